@@ -8,7 +8,7 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// Extension is an extension that comes with PostgreSQL 15, as its control file describes it.
+// Extension is an extension that comes with PostgreSQL 15 or seqd, as its control file describes it.
 type Extension struct {
 	Name     string
 	Version  string   // Default version, which CREATE EXTENSION installs.
@@ -24,7 +24,7 @@ type Extension struct {
 // stored, indexed or counted, so they have no effect in seqd.
 var supportedExtensions = map[string]bool{
 	"plpgsql": true, "btree_gin": true, "btree_gist": true, "pg_prewarm": true, "pg_stat_statements": true, "pg_trgm": true,
-	"pgcrypto": true, "uuid-ossp": true, "citext": true, "hstore": true,
+	"pgcrypto": true, "uuid-ossp": true, "citext": true, "hstore": true, engine.KeysExtension: true,
 }
 
 // Supported reports whether the extension can be created in seqd.
@@ -37,6 +37,7 @@ type extensionTables struct {
 	operators map[string][]*Operator
 	casts     map[castKey]*Cast
 	members   map[uint32]ExtensionMember
+	keys      []*Function // The functions of seqd_keys.
 }
 
 // ExtensionMember is a function, operator, operator class or type that belongs to an extension.
@@ -95,6 +96,7 @@ var extensions = sync.OnceValue(func() *extensionTables {
 	t.addCitext(pgtypes.Citext)
 	t.addCitext(pgtypes.CitextUnicode)
 	t.addHstore()
+	t.addKeys()
 	return t
 })
 

@@ -41,6 +41,9 @@ func (s *executor) Changes() changes { return changes{s.Session.Changes(), s} }
 // Put is engine.Tx.Put with protection against concurrent transactions.
 func (c changes) Put(o engine.Object) error {
 	old := c.Get(o.Key())
+	if err := c.s.protectKeyTables(old, o); err != nil {
+		return err
+	}
 	if err := c.s.lockUsedTypes(old, o); err != nil {
 		return err
 	}

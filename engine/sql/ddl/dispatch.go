@@ -44,6 +44,9 @@ func (s *executor) runDDL(stmt parser.Statement) (string, error) {
 	case *parser.CreateIndexStmt:
 		return s.createIndex(stmt)
 	case *parser.TruncateStmt:
+		if err := s.rejectKeyTables(stmt); err != nil {
+			return "", err
+		}
 		return s.truncate(stmt)
 	case *parser.SecLabelStmt:
 		return s.securityLabel(stmt)

@@ -44,8 +44,8 @@ func objectText(s Session, class, oid uint32, part int64) string {
 	case 1259:
 		return relationText(s, engine.OID(oid), part)
 	case 1255:
-		if p, ok := builtin.FunctionByOID(oid); ok {
-			return "function " + namespace.ProcedureName(p)
+		if p, ok := namespace.FunctionByOID(s, oid); ok {
+			return "function " + namespace.ProcedureName(s, p)
 		}
 	case 1247:
 		if _, ok := pgtypes.TypeByOID(oid); ok {

@@ -68,7 +68,7 @@ func typeIsVisible(s Session, oid uint32) (is, exists bool) {
 }
 
 func functionIsVisible(s Session, oid uint32) (is, exists bool) {
-	f, ok := builtin.FunctionByOID(oid)
+	f, ok := namespace.FunctionByOID(s, oid)
 	return ok && inPath(s, f.Schema), ok
 }
 

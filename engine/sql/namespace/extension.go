@@ -87,3 +87,23 @@ func memberName(s Session, m builtin.ExtensionMember, oid uint32) string {
 	}
 	return name
 }
+
+// FunctionByOID returns the function that has the given OID in the database's pg_proc. The function's Schema is set.
+func FunctionByOID(s Session, oid uint32) (*builtin.Function, bool) {
+	fn, ok := builtin.KeysFunctionByOID(oid)
+	if !ok {
+		return builtin.FunctionByOID(oid)
+	}
+	x, ok := s.Database().Extension(fn.Extension)
+	if !ok {
+		return nil, false
+	}
+	placed := *fn
+	placed.Schema, _ = SchemaName(s, x.Schema)
+	return &placed, true
+}
+
+// listedFunctions is like ExtensionFunctions, but returns only the functions that pg_proc lists.
+func listedFunctions(s Session, names []string) []*builtin.Function {
+	return slices.DeleteFunc(ExtensionFunctions(s, names), func(fn *builtin.Function) bool { return fn.Extension != engine.KeysExtension })
+}

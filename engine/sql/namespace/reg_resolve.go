@@ -47,7 +47,7 @@ func ResolveProcedure(s Session, text string) (uint32, error) {
 	if err := checkSchema(s, names); err != nil {
 		return 0, err
 	}
-	for _, f := range functionsNamed(names) {
+	for _, f := range slices.Concat(functionsNamed(names), listedFunctions(s, names)) {
 		if slices.Equal(f.Args, args) {
 			return f.OID, nil
 		}

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -154,7 +155,7 @@ func (s *scope) call(c *parser.FuncCall) (expr, error) {
 			return nil, pgtypes.OpaqueError("function "+c.Name[len(c.Name)-1], typ).At(int(c.Pos))
 		}
 		if n == 0 {
-			return nil, noFunction(c, given)
+			return nil, s.noFunction(c, given)
 		}
 	}
 	if !ok {
@@ -226,12 +227,12 @@ func noArguments(list []candidate) []candidate {
 	return out
 }
 
-func noFunction(c *parser.FuncCall, inputs []pgtypes.OID) error {
+func (s *scope) noFunction(c *parser.FuncCall, inputs []pgtypes.OID) error {
 	e := sqlstate.Errorf(sqlstate.UndefinedFunction, "function %s does not exist", signature(c.Name, c.ArgNames, inputs)).At(int(c.Pos))
 	if len(c.OrderBy) > 1 && !c.WithinGroup {
 		return e.WithHint("No aggregate function matches the given name and argument types. Perhaps you misplaced ORDER BY; ORDER BY must appear after all regular arguments of the aggregate.")
 	}
-	return e.WithHint(noFunctionHint)
+	return e.WithHint("%s", cmp.Or(s.keysHint(c, inputs), noFunctionHint))
 }
 
 // checkFunctionName looks at the qualification: only pg_catalog holds functions.
@@ -246,7 +247,7 @@ func (s *scope) checkFunctionName(c *parser.FuncCall, inputs []pgtypes.OID) erro
 		if _, ok := namespace.Schema(s.a.s, c.Name[0]); !ok {
 			return sqlstate.Errorf(sqlstate.InvalidSchemaName, `schema "%s" does not exist`, c.Name[0]).At(int(c.Pos))
 		}
-		return noFunction(c, inputs)
+		return s.noFunction(c, inputs)
 	case 3:
 		if c.Name[0] != s.a.s.Database().Name {
 			return namespace.ErrOtherDatabase(strings.Join(c.Name, ".")).At(int(c.Pos))
@@ -294,7 +295,7 @@ next:
 		}
 		return out, nil
 	}
-	return nil, noFunction(c, typesOf(args))
+	return nil, s.noFunction(c, typesOf(args))
 }
 
 // defaults returns the recorded defaults of a function's last arguments.

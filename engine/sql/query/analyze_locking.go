@@ -149,6 +149,9 @@ func (m *marker) relation(q *query, src *relationSource) ([]rowMark, error) {
 	if seq, ok := src.rel.(*sequenceRelation); ok {
 		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, `cannot lock rows in sequence "%s"`, seq.name)
 	}
+	if keys, ok := src.rel.(*keysRelation); ok {
+		return nil, keys.table.Unsupported("row locks")
+	}
 	if _, ok := src.rel.(*heapRelation); !ok {
 		return nil, nil // no statement changes the rows of a system catalog
 	}

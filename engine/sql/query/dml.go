@@ -4,6 +4,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sql/function"
+	"seqd/engine/sql/keyext"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -27,6 +28,8 @@ type modification struct {
 	viewChecks []viewCheck
 	databases  bool  // The statement is UPDATE pg_database.
 	defaults   []int // For the DEFAULT option of COPY: the target with each column's default, or -1.
+	// keyTable is set if the statement changes a table of seqd_keys.
+	keyTable keyext.Table
 	// oldRow and newRow are OLD and NEW in RETURNING. Each is nil unless the statement refers to it.
 	oldRow, newRow *returnedRow
 	// sourceMarker is a column of MERGE's query that is NULL if the target row has no source row. It is nil
@@ -92,6 +95,9 @@ func (a *analyzer) modify(stmt parser.Statement, parent *level) (*modification, 
 	case *parser.DeleteStmt:
 		err = s.delete(m, stmt)
 	}
+	if err == nil && m.keyTable != "" {
+		err = m.finishKeyChange()
+	}
 	if err == nil {
 		err = s.computeColumns(m.q)
 	}
@@ -120,6 +126,9 @@ func (s *scope) target(m *modification, v verb, n *parser.RangeVar) (*heapRelati
 			if r, err = s.targetView(r.t, v); err != nil {
 				return nil, err
 			}
+		}
+		if err := m.setKeyTable(s.a.s.Database(), r.t); err != nil {
+			return nil, err
 		}
 		if m.guard, err = newGuard(s.a.s, r); err != nil {
 			return nil, err

@@ -51,9 +51,7 @@ func requireSuperuser(s function.ServerSession, catalog string) error {
 // columns to the query's targets, because the planner omits columns that no expression reads. The update needs the
 // oid column, and OLD and NEW can need any column.
 func (m *modification) finishDatabaseUpdate(list []parser.SetClause) error {
-	for i, c := range m.guard.rel.columns {
-		m.q.targets = append(m.q.targets, &columnExpr{info: typed(c.Type, 0), slot: m.table.slot + i, name: c.Name})
-	}
+	m.readAllColumns()
 	for _, c := range list {
 		for _, t := range c.Targets {
 			if databaseColumns[t.Name] == nil {

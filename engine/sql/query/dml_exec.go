@@ -144,6 +144,8 @@ type changer struct {
 	met     bool            // the row is one that ON CONFLICT has found, and locked before it changed
 	// unmatched is set if a concurrent update has separated MERGE's current target row from its source row.
 	unmatched bool
+	// deletedKeys holds the keys that DELETE … USING has removed from sequence_keys.
+	deletedKeys map[deletedKey]bool
 }
 
 // changer starts one of the statement's modifications. outer is the frame of the level around it, nil
@@ -214,6 +216,9 @@ func (c *changer) one() error {
 		return c.insertOne(c.set)
 	case verbMerge:
 		return c.mergeOne()
+	}
+	if c.keyTable != "" {
+		return c.deleteKey()
 	}
 	if c.touched[uint32(c.f.row[c.number].Int())] {
 		return nil // a join has found it again
@@ -329,6 +334,9 @@ func (c *changer) assign(set []assignment) error {
 
 // insertRow inserts the row in the table's frame.
 func (c *changer) insertRow() error {
+	if c.keyTable != "" {
+		return c.insertKey()
+	}
 	if c.onConflict != nil {
 		if met, err := c.meets(); met || err != nil {
 			return err

@@ -66,7 +66,9 @@ func (s *scope) changed(m *modification, v verb, n *parser.RangeVar, others []pa
 		src = j.left
 	}
 	m.table = src.(*relationSource)
-	if !m.databases { // The rows of a system catalog have no numbers.
+	if m.keyTable != "" {
+		m.readAllColumns()
+	} else if !m.databases { // The rows of a system catalog have no numbers.
 		m.number = s.newSlots(1)
 		m.table.number = m.number + 1
 	}

@@ -8,7 +8,10 @@ import (
 	"strings"
 
 	"seqd/engine"
+	"seqd/engine/sql/builtin"
+	"seqd/engine/sql/keyext"
 	"seqd/engine/sql/parser"
+	"seqd/engine/sql/pgtypes"
 )
 
 // CanSkipDDL reports whether a utility statement can be skipped after it has failed. The result is false if the
@@ -20,6 +23,8 @@ func CanSkipDDL(stmt parser.Statement) bool {
 	case *parser.CreateSequenceStmt, *parser.CreateSchemaStmt, *parser.CreateDatabaseStmt, *parser.TruncateStmt,
 		*parser.DropOwnedStmt, *parser.AlterPersistenceStmt:
 		return false
+	case *parser.CreateExtensionStmt:
+		return stmt.Name != keyext.Name
 	case *parser.CreateTableStmt:
 		return stmt.Unsupported == "OF" // The columns come from a composite type, so none of them is serial.
 	case *parser.AlterSequenceStmt:
@@ -55,6 +60,9 @@ func isSequenceOrTable(object parser.ObjectType) bool {
 // target is the table that receives the rows, or nil if it does not exist. analyzed is true if the statement passed
 // analysis, so that all its functions are known.
 func CanSkipChange(db *engine.Database, stmt parser.Statement, target *engine.Table, analyzed bool) bool {
+	if name := Target(stmt); name != nil && target == nil && keyext.IsTableName(name.Name) {
+		return false // A key that is not restored would return duplicates.
+	}
 	switch stmt := stmt.(type) {
 	case *parser.CopyStmt:
 		return stmt.Where == nil && SuppliesKeys(db, stmt, target)
@@ -99,13 +107,17 @@ func Target(stmt parser.Statement) *parser.RangeVar {
 }
 
 // SuppliesKeys reports whether an INSERT or a COPY FROM gives a value for every column of t whose default could
-// call nextval. The statements of a dump always do. If t is nil, the result is true.
+// call nextval. The statements of a dump always do. If t is nil, the result is true. It is false for the tables of
+// seqd_keys, because their rows change sequences.
 func SuppliesKeys(db *engine.Database, stmt parser.Statement, t *engine.Table) bool {
 	if t == nil {
 		return true
 	}
 	if t.View != nil {
 		return false // The defaults are those of the underlying table.
+	}
+	if keyext.TableOf(db, t) != "" {
+		return false
 	}
 	var names []string
 	var rows [][]parser.Expr
@@ -165,7 +177,8 @@ func defaultCallsSequence(db *engine.Database, c *engine.Column) bool {
 	} else if t, ok := db.TypeByOID(c.Domain); ok && t.Domain != nil {
 		text = t.Domain.Default
 	}
-	return c.Identity != 0 || strings.Contains(text, "nextval") || strings.Contains(text, "setval") || strings.Contains(text, skippedDefault)
+	return c.Identity != 0 || strings.Contains(text, "nextval") || strings.Contains(text, "setval") || strings.Contains(text, skippedDefault) ||
+		slices.ContainsFunc(builtin.KeysFunctions(), func(fn *builtin.Function) bool { return strings.Contains(text, pgtypes.Mark(fn.OID)) })
 }
 
 // skippedCalls maps each function that dumps call and seqd lacks to the feature that the function restores.

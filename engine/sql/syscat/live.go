@@ -64,11 +64,15 @@ var lives = map[string]live{
 		"oid":     func(env Env, key value) Rows { return schemas(env, found(env.Database().SchemaByOID(keyOID(key)))) },
 		"nspname": func(env Env, key value) Rows { return schemas(env, found(env.Database().Schema(key.Text()))) },
 	}},
-	"pg_extension": {rows: func(env Env) Rows { return each(collect(env.Database().Extensions), extensionRow) }, by: finder{
+	"pg_extension": {rows: func(env Env) Rows { return extensionRows(env, collect(env.Database().Extensions)) }, by: finder{
 		"oid": func(env Env, key value) Rows {
-			return each(found(env.Database().ExtensionByOID(keyOID(key))), extensionRow)
+			return extensionRows(env, found(env.Database().ExtensionByOID(keyOID(key))))
 		},
-		"extname": func(env Env, key value) Rows { return each(found(env.Database().Extension(key.Text())), extensionRow) },
+		"extname": func(env Env, key value) Rows { return extensionRows(env, found(env.Database().Extension(key.Text()))) },
+	}},
+	"pg_proc": {rows: allFunctions, by: functionFinders},
+	"pg_init_privs": {rows: initialPrivileges, by: finder{
+		"objoid": func(env Env, key value) Rows { return withOID(initialPrivileges(env), 0, keyOID(key)) },
 	}},
 	"pg_default_acl": {rows: defaultACLRows},
 	"pg_description": {rows: func(env Env) Rows { return each(collect(env.Database().Comments), commentRow) }, size: perTable(1), by: finder{

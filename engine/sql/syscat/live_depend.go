@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"seqd/engine"
+	"seqd/engine/sql/keyext"
 )
 
 // dependency is a row of pg_depend.
@@ -133,6 +134,9 @@ func dependsOf(env Env, key value) Rows {
 	db, object := env.Database(), keyOID(key)
 	own := func(d *dependency) bool { return d.object == object }
 	if r, ok := db.RelationByOID(object); ok {
+		if t, _ := r.(*engine.Table); keyext.TableOf(db, t) != "" {
+			return depends(env, []engine.Relation{r}, nil, own)
+		}
 		return dependsWhere(env, []engine.Relation{r}, own)
 	}
 	list := found(db.RelationByOID(typedTable(object)))

@@ -2,6 +2,7 @@ package syscat
 
 import (
 	"seqd/engine"
+	"seqd/engine/sql/builtin"
 	"seqd/engine/sql/pgtypes"
 )
 
@@ -34,8 +35,7 @@ func extensionTypes(env Env) (rows [][]value) {
 	return rows
 }
 
-// extensionDependencies returns the dependencies of an extension and its type. pg_dump skips the type because it
-// is a member of the extension.
+// extensionDependencies returns the dependencies of an extension and its members, which pg_dump skips.
 func extensionDependencies(db *engine.Database, x *engine.Extension) []dependency {
 	list := []dependency{{class: extensionCatalog, object: x.OID, refClass: namespaceCatalog, ref: x.Schema, kind: 'n'}}
 	if typ := db.ExtensionType(x.Name); typ != engine.InvalidOID {
@@ -44,7 +44,18 @@ func extensionDependencies(db *engine.Database, x *engine.Extension) []dependenc
 			dependency{class: typeCatalog, object: typ, refClass: namespaceCatalog, ref: x.Schema, kind: 'n'},
 			dependency{class: typeCatalog, object: typ | engine.ArrayTypes, refClass: typeCatalog, ref: typ, kind: 'i'})
 	}
-	return list
+	return append(list, keysDependencies(db, x)...)
+}
+
+// extensionRows yields the rows of pg_extension for a list of extensions.
+func extensionRows(env Env, list []*engine.Extension) Rows {
+	return each(list, func(row []value, x *engine.Extension) {
+		extensionRow(row, x)
+		if known, ok := builtin.FindExtension(x.Name); ok {
+			row[4] = flag(known.Relocatable)
+		}
+		row[6], row[7] = configurationTables(env.Database(), x)
+	})
 }
 
 // droppableType reports whether a type can be dropped. pg_depend lists dependencies only on such types.

@@ -1,0 +1,48 @@
+package builtin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"seqd/engine"
+	"seqd/engine/sql/pgtypes"
+)
+
+// addKeys declares seqd's own extension seqd_keys (see package keyext).
+func (t *extensionTables) addKeys() {
+	x := &Extension{Name: engine.KeysExtension, Version: "1.0", Versions: []string{"1.0"}, Superuser: true, Trusted: true,
+		Comment: "counters per key and idempotent requests for sequences"}
+	t.byName[x.Name], t.list = x, append(t.list, x)
+	slices.SortFunc(t.list, func(a, b *Extension) int { return strings.Compare(a.Name, b.Name) })
+	declare := func(name, source string, result pgtypes.OID, names string, args ...pgtypes.OID) {
+		fn := &Function{Extension: x.Name, Name: name, Source: x.Name + "." + source, Kind: 'f', Volatility: 'v', Strict: true,
+			Result: result, Args: args, OID: uint32(engine.ExtensionOID(fmt.Sprint(x.Name, ".", name, args)))}
+		fn.names(nil, "", strings.Fields(names))
+		t.addFunction(fn)
+		t.keys = append(t.keys, fn)
+	}
+	declare("nextval", "nextval", pgtypes.Int8, "sequence key", pgtypes.Regclass, pgtypes.Text)
+	declare("nextval", "nextval_request", pgtypes.Int8, "sequence key request", pgtypes.Regclass, pgtypes.Text, pgtypes.Text)
+	declare("nextvals", "nextvals", pgtypes.ArrayOf(pgtypes.Int8), "sequence keys", pgtypes.Regclass, pgtypes.TextArray)
+}
+
+// KeysFunctions returns the functions of the extension seqd_keys. Unlike the functions of other extensions, they
+// are listed in pg_proc. The caller must not modify the slice.
+func KeysFunctions() []*Function { return extensions().keys }
+
+// KeysFunctionByOID returns the function of seqd_keys with the given OID.
+func KeysFunctionByOID(oid uint32) (*Function, bool) {
+	for _, fn := range KeysFunctions() {
+		if fn.OID == oid {
+			return fn, true
+		}
+	}
+	return nil, false
+}
+
+// withDefault gives the last input parameter of a function a default value.
+func withDefault(fn *Function, expression string) *Function {
+	fn.Defaults, fn.DefaultText = 1, expression
+	return fn
+}

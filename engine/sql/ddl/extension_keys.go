@@ -1,0 +1,174 @@
+package ddl
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+
+	"seqd/engine"
+	"seqd/engine/sql/keyext"
+	"seqd/engine/sql/parser"
+	"seqd/protocol/sqlstate"
+)
+
+// This file maintains the invariant of package keyext: the tables of seqd_keys are created and dropped together with
+// the extension, and their definitions never change.
+
+// createKeyTables creates the tables of seqd_keys. It must run before the extension itself is added, because the
+// tables are protected from then on. Like the members of any trusted extension, they belong to a superuser.
+func (s *executor) createKeyTables(schema engine.OID) error {
+	if engine.IsTemporary(schema) {
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot create extension \"%s\" in a temporary schema", keyext.Name)
+	}
+	if err := s.Evaluator().RequireFormat(keyext.Format); err != nil {
+		return err
+	}
+	in, _ := s.Database().SchemaByOID(schema)
+	script, err := parser.Parse(keyext.Definition(parser.QuoteIdent(in.Name)))
+	if err != nil {
+		return err
+	}
+	superuser, _ := s.Catalog().RoleByOID(engine.BootstrapSuperuser)
+	defer s.ActAs(superuser)()
+	for _, stmt := range script.Stmts {
+		if _, err := s.runDDL(stmt.Stmt); err != nil {
+			return sqlstate.CopyAt(err, 0) // A position would refer to the script.
+		}
+	}
+	return nil
+}
+
+// keyTable returns the table of seqd_keys that has the given OID, or "".
+func (s *executor) keyTable(oid engine.OID) keyext.Table {
+	t, _ := s.Database().TableByOID(oid)
+	return keyext.TableOf(s.Database(), t)
+}
+
+// protectKeyTables rejects an object that would change a table of seqd_keys, or that needs its rows to be stored.
+func (s *executor) protectKeyTables(old, o engine.Object) error {
+	switch o := o.(type) {
+	case *engine.Index:
+		if table := s.keyTable(o.Table); table != "" {
+			return errKeyTableFixed(table)
+		}
+	case *engine.Table:
+		before, _ := old.(*engine.Table)
+		if table := keyext.TableOf(s.Database(), before); table != "" {
+			if !reflect.DeepEqual(structureOf(before), structureOf(o)) {
+				return errKeyTableFixed(table)
+			}
+			return nil
+		}
+		for _, c := range o.Constraints {
+			if c.Kind == engine.ConstraintForeign && s.keyTable(c.References) != "" {
+				return s.keyTable(c.References).Unsupported("foreign keys").WithHint("The rows of this table are generated on demand.")
+			}
+		}
+	}
+	return nil
+}
+
+// rejectKeyTables rejects a TRUNCATE that names a table of seqd_keys. CASCADE cannot reach these tables, because they
+// reference no other table.
+func (s *executor) rejectKeyTables(c *parser.TruncateStmt) error {
+	for _, name := range c.Tables {
+		if !keyext.IsTableName(name.Name) {
+			continue
+		}
+		found, err := s.FindRelation(name, true)
+		if err != nil {
+			return err
+		}
+		if found != nil && s.keyTable(found.Key().OID) != "" {
+			return s.keyTable(found.Key().OID).Unsupported("TRUNCATE")
+		}
+	}
+	return nil
+}
+
+// structureOf returns a table's definition without the properties that can change on a table of seqd_keys. Test
+// frameworks and pg_restore disable the triggers of all tables, which has no effect on these.
+func structureOf(t *engine.Table) *engine.Table {
+	t = t.Clone()
+	t.Owner, t.ACL, t.Version, t.DisabledTriggers = 0, nil, 0, nil
+	for i := range t.Columns {
+		t.Columns[i].ACL = nil
+	}
+	return t
+}
+
+func errKeyTableFixed(table keyext.Table) error {
+	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot change the definition of table \"%s\"", table).
+		WithDetail("The table belongs to extension \"%s\", and its rows are generated on demand.", keyext.Name).
+		WithHint("Store additional data in a table of your own.")
+}
+
+// dropsKeysExtension reports whether a plan drops seqd_keys.
+func dropsKeysExtension(plan []engine.Dropped) bool {
+	x := engine.Ref{Class: engine.ClassExtension, OID: engine.ExtensionOID(keyext.Name)}
+	return slices.ContainsFunc(plan, func(d engine.Dropped) bool { return d.Ref == x })
+}
+
+// dropPlan is like db.DropPlan, but also knows that the tables of seqd_keys belong to the extension.
+func (s *executor) dropPlan(db *engine.Database, roots []engine.Ref) ([]engine.Dropped, error) {
+	plan, required := db.DropPlan(roots)
+	x, installed := db.Extension(keyext.Name)
+	if installed && dropsKeysExtension(plan) {
+		roots = slices.Clone(roots)
+		for _, t := range keyext.Tables(db, x) {
+			roots = append(roots, engine.TableRef(t.OID, 0))
+		}
+		plan, required = db.DropPlan(roots)
+	} else if installed {
+		if err := checkKeyTablesKept(keyext.Tables(db, x), plan); err != nil {
+			return nil, err
+		}
+	}
+	if required != nil {
+		return nil, errRequired(s.objectName(required.Part), s.objectName(required.Owner))
+	}
+	return plan, nil
+}
+
+// checkKeyTablesKept fails if a plan drops one of the tables, or a column or constraint of one.
+func checkKeyTablesKept(tables []*engine.Table, plan []engine.Dropped) error {
+	for _, d := range plan {
+		for _, t := range tables {
+			switch {
+			case d.Ref == engine.TableRef(t.OID, 0):
+				return errRequired("table "+t.Name, "extension "+keyext.Name)
+			case cmp.Or(d.Table, d.OID) == t.OID:
+				return errKeyTableFixed(keyext.Table(t.Name))
+			}
+		}
+	}
+	return nil
+}
+
+// checkNoKeysDropped fails if a plan drops seqd_keys, and a sequence that the plan keeps has keys.
+func (s *executor) checkNoKeysDropped(plan []engine.Dropped) error {
+	if !dropsKeysExtension(plan) {
+		return nil
+	}
+	var reader keyext.Reader
+	sequences, err := reader.Sequences(s.Evaluator())
+	if err != nil {
+		return err
+	}
+	dropped := make(map[engine.Ref]bool, len(plan))
+	for _, d := range plan {
+		dropped[d.Ref] = true
+	}
+	for _, seq := range sequences {
+		set, err := reader.Counters(s.Evaluator(), seq.OID)
+		if err != nil {
+			return err
+		}
+		if set.Len() > 0 && !dropped[engine.TableRef(seq.OID, 0)] {
+			return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop extension %s because other objects depend on it", keyext.Name).
+				WithDetail("Sequence %s has keys.", s.DisplayName(seq)).
+				WithHint("Use DROP ... CASCADE to drop the keys of all sequences too.")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,116 @@
+package function
+
+import (
+	"seqd/engine"
+	"seqd/engine/acl"
+	"seqd/engine/sql/keyext"
+	"seqd/engine/sql/namespace"
+	"seqd/engine/sql/pgtypes"
+	"seqd/protocol/sqlstate"
+)
+
+// This file implements the functions of the extension seqd_keys, and those of the schema seqd that manage keys.
+
+func init() {
+	registerAnySize(map[string]Func{"seqd_keys.nextval": nextKeyed, "seqd_keys.nextval_request": nextKeyed, "seqd_keys.nextvals": nextKeyedArray})
+	register(map[string]Func{"seqd.resume_keys": resumeKeys})
+	registerSets(map[string]SetFunc{"seqd.stat_keys": statKeys})
+}
+
+// nextKeyed implements nextval with a key and an optional request ID.
+func nextKeyed(s Session, _ *Call, a []Value) (Value, error) {
+	var request *string
+	if len(a) == 3 {
+		request = new(a[2].Text())
+	}
+	values, err := s.NextKeyed(engine.OID(a[0].OID()), []string{a[1].Text()}, request)
+	if err != nil {
+		return Value{}, err
+	}
+	return pgtypes.NewInt(values[0]), nil
+}
+
+// nextKeyedArray implements nextvals. The result has one dimension. A NULL key gives a NULL element.
+func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
+	elems := a[1].Array().Elems
+	if len(elems) > engine.MaxAllocate {
+		return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "too many keys in one call: %d, the limit is %d", len(elems), engine.MaxAllocate).
+			WithHint("Split the array into several calls.")
+	}
+	keys := make([]string, 0, len(elems))
+	for _, key := range elems {
+		if !key.IsNull() {
+			keys = append(keys, key.Text())
+		}
+	}
+	values, err := s.NextKeyed(engine.OID(a[0].OID()), keys, nil)
+	if err != nil {
+		return Value{}, err
+	}
+	result := make([]Value, len(elems))
+	for i, key := range elems {
+		if !key.IsNull() {
+			result[i], values = pgtypes.NewInt(values[0]), values[1:]
+		}
+	}
+	return pgtypes.List(pgtypes.Int8, result), nil
+}
+
+// resumeKeys implements seqd.resume_keys. It returns false and changes nothing if the sequence is not suspended, so a
+// client that repeats the call does not skip values twice.
+func resumeKeys(s Session, _ *Call, a []Value) (Value, error) {
+	seq, err := s.Sequence(engine.OID(a[0].OID()))
+	if err != nil {
+		return Value{}, err
+	}
+	if !(engine.Access{Catalog: s.Catalog(), Database: s.Database()}).Owns(CurrentRole(s), seq.Owner) {
+		return Value{}, namespace.Denied("must be owner of sequence %s", seq.Name)
+	}
+	skip := a[1].Int()
+	if skip < 0 {
+		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "skip must not be negative: %d", skip)
+	}
+	if engine.CheckKeyed(seq) == nil {
+		set, err := s.Counters(seq.OID)
+		if err != nil {
+			return Value{}, err
+		}
+		if set.Suspended() {
+			return pgtypes.NewBool(true), s.ResumeKeys(seq, uint64(skip))
+		}
+	}
+	if skip > 0 {
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "the keys of sequence \"%s\" are not suspended, so no values are skipped", seq.Name))
+	}
+	return pgtypes.NewBool(false), nil
+}
+
+// statKeys implements seqd.stat_keys. It returns a row for each sequence of the database that has keys or is
+// suspended. The sizes depend on the same privileges as the columns of seqd.stat_sequences.
+func statKeys(s Session, c *Call, _ []Value) (Set, error) {
+	var reader keyext.Reader
+	db, all := s.Database(), sees(s, engine.PgReadAllStats)
+	sequences, err := reader.Sequences(s)
+	if err != nil {
+		return nil, err
+	}
+	return func() (Value, bool, error) {
+		if len(sequences) == 0 {
+			return Value{}, false, nil
+		}
+		seq := sequences[0]
+		sequences = sequences[1:]
+		set, err := reader.Counters(s, seq.OID)
+		if err != nil {
+			return Value{}, false, err
+		}
+		row := []Value{s.Regclass(seq.OID), {}, pgtypes.NewText(seq.Name), {}, {}, {}, pgtypes.NewBool(set.Suspended())}
+		if schema, ok := db.SchemaByOID(seq.Schema); ok {
+			row[1] = pgtypes.NewText(schema.Name)
+		}
+		if u := set.Usage(); all || s.Allow(seq.OID, acl.Usage|acl.Select) == nil {
+			row[3], row[4], row[5] = pgtypes.NewInt(u.Keys), pgtypes.NewInt(u.Requests), pgtypes.NewInt(u.Bytes)
+		}
+		return RecordOf(c.Out, row), true, nil
+	}, nil
+}

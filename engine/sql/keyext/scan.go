@@ -1,0 +1,192 @@
+package keyext
+
+import (
+	"seqd/engine"
+	"seqd/engine/acl"
+	"seqd/engine/counters"
+	"seqd/engine/sql/pgtypes"
+)
+
+// Session is the part of a client's session that the extension needs.
+type Session interface {
+	// Database returns the catalog of the session's database.
+	Database() *engine.Database
+	// Sequence returns the sequence with the given OID, or the error that nextval would report.
+	Sequence(oid engine.OID) (*engine.Sequence, error)
+	// Regclass returns a relation's OID as a value of type regclass.
+	Regclass(oid engine.OID) pgtypes.Value
+	// Allow returns a permission error if the current role has none of the given privileges on a relation.
+	Allow(relation engine.OID, any acl.Privileges) error
+	// NextKeyed allocates one value from each key. If request is not nil, the call is idempotent.
+	NextKeyed(seq engine.OID, keys []string, request *string) ([]int64, error)
+	// Counters returns the latest committed keys and requests of a sequence. It does not check privileges.
+	Counters(seq engine.OID) (*counters.Set, error)
+	// ResumeKeys ends the suspension of a sequence when the transaction commits. It does not check privileges.
+	ResumeKeys(seq *engine.Sequence, skip uint64) error
+}
+
+// Reader reads keys and requests for one statement. It fetches the state of each sequence once, so a join does not
+// ask the leader for every row. The zero value is ready to use.
+type Reader struct {
+	sets map[engine.OID]*counters.Set
+	// inUse caches the result of Sequences. It is nil before the first call.
+	inUse []*engine.Sequence
+}
+
+// Counters returns the keys and requests of a sequence.
+func (r *Reader) Counters(s Session, seq engine.OID) (*counters.Set, error) {
+	if set, ok := r.sets[seq]; ok {
+		return set, nil
+	}
+	set, err := s.Counters(seq)
+	if err == nil && !set.IsZero() {
+		if r.sets == nil {
+			r.sets = map[engine.OID]*counters.Set{}
+		}
+		r.sets[seq] = set
+	}
+	return set, err
+}
+
+// Sequences returns the sequences that have keys or are suspended, regardless of privileges.
+func (r *Reader) Sequences(s Session) ([]*engine.Sequence, error) {
+	db := s.Database()
+	if r.inUse != nil || !db.HasKeysExtension() {
+		return r.inUse, nil
+	}
+	list := []*engine.Sequence{}
+	for seq := range db.Sequences {
+		if engine.CheckKeyed(seq) != nil {
+			continue
+		}
+		set, err := r.Counters(s, seq.OID)
+		if err != nil {
+			return nil, err
+		}
+		if set.Len() > 0 || set.Suspended() {
+			list = append(list, seq)
+		}
+	}
+	r.inUse = list
+	return list, nil
+}
+
+// Filter restricts a scan. It has the accepted values of SequenceColumn, KeyColumn and RequestColumn, without
+// duplicates or NULL. A nil list accepts any value. A scan can return more rows than its filter accepts, unless only
+// one column is restricted.
+type Filter [3][]pgtypes.Value
+
+// Scan is a running scan of a table. It holds at most one leaf of a trie in memory, and need not be closed.
+type Scan struct {
+	r         *Reader
+	s         Session
+	table     Table
+	filter    Filter
+	tick      func() error
+	sequences []*engine.Sequence // The sequences that have not been started.
+
+	sequence pgtypes.Value   // The current sequence as a regclass.
+	set      *counters.Set   // Its keys and requests.
+	keys     []pgtypes.Value // The keys of the filter that have not been looked up in set.
+	next     func() (counters.Request, bool)
+}
+
+// Scan starts a scan of the rows of those sequences on which the current role has the SELECT privilege. The scan
+// calls tick for each step that returns no row, so that it can be canceled.
+func (r *Reader) Scan(s Session, table Table, filter Filter, tick func() error) (*Scan, error) {
+	sc := &Scan{r: r, s: s, table: table, filter: filter, tick: tick, next: exhausted}
+	if filter[SequenceColumn] == nil {
+		var err error
+		sc.sequences, err = r.Sequences(s)
+		return sc, err
+	}
+	for _, v := range filter[SequenceColumn] {
+		if seq, ok := s.Database().SequenceByOID(engine.OID(v.OID())); ok && engine.CheckKeyed(seq) == nil {
+			sc.sequences = append(sc.sequences, seq)
+		}
+	}
+	return sc, nil
+}
+
+func exhausted() (counters.Request, bool) { return counters.Request{}, false }
+
+// Next fills in the next row, or returns false after the last one.
+func (sc *Scan) Next(row []pgtypes.Value) (bool, error) {
+	for {
+		entry, ok := sc.next()
+		switch {
+		case ok && sc.accepts(entry.ID):
+			row[SequenceColumn], row[KeyColumn] = sc.sequence, pgtypes.NewText(entry.Key)
+			if sc.table == Requests {
+				row[RequestColumn] = pgtypes.NewText(entry.ID)
+			}
+			row[len(row)-1] = pgtypes.NewInt(entry.Value)
+			return true, nil
+		case ok:
+		case len(sc.keys) > 0:
+			sc.next, sc.keys = sc.lookUp(sc.keys[0].Text()), sc.keys[1:]
+		case len(sc.sequences) == 0:
+			return false, nil
+		default:
+			if err := sc.startSequence(); err != nil {
+				return false, err
+			}
+		}
+		if err := sc.tick(); err != nil {
+			return false, err
+		}
+	}
+}
+
+// onlyRequest returns the request ID that the filter accepts, if there is exactly one.
+func (sc *Scan) onlyRequest() (string, bool) {
+	if list := sc.filter[RequestColumn]; len(list) == 1 {
+		return list[0].Text(), true
+	}
+	return "", false
+}
+
+func (sc *Scan) accepts(request string) bool {
+	want, restricted := sc.onlyRequest()
+	return !restricted || request == want
+}
+
+// startSequence continues the scan with the next sequence.
+func (sc *Scan) startSequence() (err error) {
+	oid := sc.sequences[0].OID
+	sc.sequences, sc.next = sc.sequences[1:], exhausted
+	if sc.s.Allow(oid, acl.Select) != nil {
+		return nil
+	}
+	if sc.set, err = sc.r.Counters(sc.s, oid); err != nil || sc.set.Len() == 0 {
+		return err
+	}
+	sc.sequence = sc.s.Regclass(oid)
+	switch sc.keys = sc.filter[KeyColumn]; {
+	case sc.keys != nil:
+	case sc.table == Keys:
+		sc.next = sc.set.KeyCursor().Next
+	default:
+		sc.next = sc.set.RequestCursor().Next
+	}
+	return nil
+}
+
+// lookUp returns an iterator over the entries of one key of the current sequence.
+func (sc *Scan) lookUp(key string) func() (counters.Request, bool) {
+	entry, found := counters.Request{Key: key}, false
+	switch request, restricted := sc.onlyRequest(); {
+	case sc.table == Keys:
+		entry.Value, found = sc.set.Get(key)
+	case restricted:
+		entry.ID = request
+		entry.Value, found = sc.set.Request(key, request)
+	default:
+		return sc.set.RequestCursorOf(key).Next
+	}
+	return func() (counters.Request, bool) {
+		ok := found
+		found = false
+		return entry, ok
+	}
+}

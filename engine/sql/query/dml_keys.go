@@ -1,0 +1,83 @@
+package query
+
+import (
+	"strings"
+
+	"seqd/engine"
+	"seqd/engine/sql/keyext"
+)
+
+// INSERT and DELETE on the tables of seqd_keys are analyzed like those on any table. Only the last step differs:
+// package keyext receives each row, and no row is stored or locked.
+
+// setKeyTable records that the statement's target is a table of seqd_keys, if t is one. It rejects the statements
+// that the table does not support.
+func (m *modification) setKeyTable(db *engine.Database, t *engine.Table) error {
+	m.keyTable = keyext.TableOf(db, t)
+	if m.keyTable == "" || m.verb == verbInsert || m.verb == verbDelete && m.keyTable == keyext.Keys {
+		return nil
+	}
+	return m.keyTable.Unsupported(m.verb.tag())
+}
+
+// finishKeyChange rejects the clauses that a table of seqd_keys does not support.
+func (m *modification) finishKeyChange() error {
+	if m.onConflict != nil {
+		return m.keyTable.Unsupported("ON CONFLICT").WithHint("Omit the clause. INSERT accepts an existing key, and moves it only forward.")
+	}
+	return nil
+}
+
+// readAllColumns adds the columns of the changed table to the query's targets, because the planner omits columns
+// that no expression reads.
+func (m *modification) readAllColumns() {
+	for i, c := range m.guard.rel.columns {
+		m.q.targets = append(m.q.targets, &columnExpr{info: typed(c.Type, 0), slot: m.table.slot + i, name: c.Name})
+	}
+}
+
+// insertKey loads the row in the table's frame.
+func (c *changer) insertKey() error {
+	if err := c.t.check(c.t.f); err != nil {
+		return err
+	}
+	if err := c.keyTable.Insert(c.live, c.t.f.row); err != nil {
+		return err
+	}
+	if err := c.tick(); err != nil {
+		return err
+	}
+	return c.done(verbInsert, 0)
+}
+
+// deletedKey identifies a row of sequence_keys.
+type deletedKey struct {
+	sequence uint32
+	key      string
+}
+
+// deletedKeySize is the approximate size of an entry of changer.deletedKeys without the key's text, in bytes.
+const deletedKeySize = 64
+
+// deleteKey deletes the key in the query's current row.
+func (c *changer) deleteKey() error {
+	row := c.t.f.row
+	copy(row, c.f.row[c.modification.table.slot:])
+	if c.q.from != source(c.modification.table) { // A join can return the same key again.
+		id := deletedKey{row[keyext.SequenceColumn].OID(), strings.Clone(row[keyext.KeyColumn].Text())}
+		if c.deletedKeys[id] {
+			return nil
+		}
+		if err := c.memory.Take(deletedKeySize + len(id.key)); err != nil {
+			return err
+		}
+		if c.deletedKeys == nil {
+			c.deletedKeys = map[deletedKey]bool{}
+		}
+		c.deletedKeys[id] = true
+	}
+	if err := keyext.Delete(c.live, row); err != nil {
+		return err
+	}
+	return c.done(verbDelete, 0)
+}

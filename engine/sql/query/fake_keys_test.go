@@ -1,0 +1,20 @@
+package query
+
+import (
+	"seqd/engine"
+	"seqd/engine/counters"
+	"seqd/engine/sql/pgtypes"
+)
+
+func (*fakeSession) Sequence(oid engine.OID) (*engine.Sequence, error) {
+	return &engine.Sequence{OID: oid}, nil
+}
+
+func (*fakeSession) Regclass(oid engine.OID) pgtypes.Value { return pgtypes.NewReg(uint32(oid), "") }
+
+func (*fakeSession) NextKeyed(_ engine.OID, keys []string, _ *string) ([]int64, error) {
+	return make([]int64, len(keys)), nil
+}
+
+func (*fakeSession) Counters(engine.OID) (*counters.Set, error) { return nil, nil }
+func (*fakeSession) ResumeKeys(*engine.Sequence, uint64) error  { return nil }
