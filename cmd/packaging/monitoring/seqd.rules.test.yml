@@ -21,6 +21,8 @@ tests:
       - {series: 'seqd_disk_size_bytes{job="seqd", instance="a"}', values: '1e12x80'}
       - {series: 'process_resident_memory_bytes{job="seqd", instance="a"}', values: '1e8x80'}
       - {series: 'seqd_memory_limit_bytes{job="seqd", instance="a"}', values: '1e9x80'}
+      - {series: 'seqd_key_memory_bytes{job="seqd", instance="a"}', values: '1e6x80'}
+      - {series: 'seqd_key_memory_limit_bytes{job="seqd", instance="a"}', values: '67108864x80'}
       - {series: 'seqd_table_memory_bytes{job="seqd", instance="a"}', values: '1e6x80'}
       - {series: 'seqd_table_memory_limit_bytes{job="seqd", instance="a"}', values: '67108864x80'}
       - {series: 'seqd_certificate_expiry_timestamp_seconds{job="seqd", instance="a", for="clients"}', values: '1e7x80'}
@@ -36,6 +38,7 @@ tests:
       - {eval_time: 15m, alertname: SeqdDiskNearlyFull}
       - {eval_time: 15m, alertname: SeqdMemoryNearLimit}
       - {eval_time: 15m, alertname: SeqdTableMemoryNearLimit}
+      - {eval_time: 15m, alertname: SeqdKeyMemoryNearLimit}
       - {eval_time: 15m, alertname: SeqdCertificateEndsSoon}
       - {eval_time: 15m, alertname: SeqdManyErrors}
 
@@ -111,6 +114,8 @@ tests:
       - {series: 'seqd_disk_size_bytes{job="seqd", instance="a"}', values: '1e11x80'}
       - {series: 'process_resident_memory_bytes{job="seqd", instance="a"}', values: '1073741824x80'}
       - {series: 'seqd_memory_limit_bytes{job="seqd", instance="a"}', values: '1.1e9x80'}
+      - {series: 'seqd_key_memory_bytes{job="seqd", instance="a"}', values: '62914560x80'}
+      - {series: 'seqd_key_memory_limit_bytes{job="seqd", instance="a"}', values: '67108864x80'}
       - {series: 'seqd_table_memory_bytes{job="seqd", instance="a"}', values: '62914560x80'}
       - {series: 'seqd_table_memory_limit_bytes{job="seqd", instance="a"}', values: '67108864x80'}
       - {series: 'seqd_certificate_expiry_timestamp_seconds{job="seqd", instance="a", for="clients"}', values: '87300x80'}
@@ -163,6 +168,13 @@ tests:
             exp_annotations:
               summary: 'a: table rows use 60MiB, over 80% of --table-memory'
               runbook: docs/operations.md#table-memory-nearly-full
+      - eval_time: 15m
+        alertname: SeqdKeyMemoryNearLimit
+        exp_alerts:
+          - exp_labels: {severity: warning, job: seqd, instance: a}
+            exp_annotations:
+              summary: 'a: keys and requests use 60MiB, over 80% of --key-memory'
+              runbook: docs/operations.md#key-memory-nearly-full
       - eval_time: 15m
         alertname: SeqdCertificateEndsSoon
         exp_alerts:

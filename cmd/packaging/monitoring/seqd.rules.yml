@@ -86,6 +86,14 @@ groups:
           summary: "{{ $labels.instance }}: table rows use {{ $value | humanize1024 }}B, over 80% of --table-memory"
           runbook: docs/operations.md#table-memory-nearly-full
 
+      - alert: SeqdKeyMemoryNearLimit
+        expr: seqd_key_memory_bytes > 0.8 * seqd_key_memory_limit_bytes
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: keys and requests use {{ $value | humanize1024 }}B, over 80% of --key-memory"
+          runbook: docs/operations.md#key-memory-nearly-full
+
       - alert: SeqdCertificateEndsSoon
         expr: seqd_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m
