@@ -123,7 +123,7 @@ func problem(e *pgproto3.ErrorResponse) []string {
 		add("INTERNAL POSITION", strconv.Itoa(int(e.InternalPosition)))
 	}
 	add("INTERNAL QUERY", e.InternalQuery)
-	add("CONTEXT", e.Where)
+	add("CONTEXT", withoutExtensionFrames(e.Where))
 	add("SCHEMA NAME", e.SchemaName)
 	add("TABLE NAME", e.TableName)
 	add("COLUMN NAME", e.ColumnName)
@@ -147,4 +147,16 @@ func quoteIfAmbiguous(s string) string {
 		return s
 	}
 	return quoted
+}
+
+// withoutExtensionFrames removes the call stack of PostgreSQL's version of seqd_keys from the context of an error.
+// That version is written in PL/pgSQL, whereas seqd's is built in. The position in the data of a COPY is kept.
+func withoutExtensionFrames(context string) string {
+	if !strings.Contains(context, "seqd_keys_") || !strings.HasPrefix(context, "PL/pgSQL function ") {
+		return context
+	}
+	if at := strings.LastIndex(context, "\nCOPY "); at >= 0 {
+		return context[at+1:]
+	}
+	return ""
 }

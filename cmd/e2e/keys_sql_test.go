@@ -1,0 +1,196 @@
+package e2e
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/testskip"
+)
+
+// postgresWithKeys reserves the shared PostgreSQL, on which the extension seqd_keys can be created.
+func postgresWithKeys(t *testing.T) *pgserver.Server {
+	t.Helper()
+	pg := thePostgres(t)
+	if pg == nil {
+		pgserver.Missing(t)
+	}
+	if !pg.Server.HasKeysExtension() {
+		testskip.Missing(t, testskip.Postgres, pgserver.ErrNoExtensionDir)
+	}
+	env, err := pg.Fresh(false)
+	must(t, err)
+	t.Cleanup(func() { must(t, env.Close()) })
+	return pg.Server
+}
+
+// keysFixture creates %d keys. Some of them have characters that COPY must escape, and one is outside the bounds.
+const keysFixture = `
+CREATE SCHEMA "Ids"; CREATE EXTENSION seqd_keys SCHEMA "Ids"; SET search_path = public, "Ids";
+CREATE SEQUENCE invoices START 1000; CREATE SEQUENCE "Ids"."count down" INCREMENT -1;
+CREATE TABLE notes (id bigint DEFAULT nextval('invoices', 'notes'));
+CREATE VIEW next_note AS SELECT nextvals('invoices', ARRAY['notes']);
+INSERT INTO sequence_keys SELECT 'invoices', 'key ' || n, 1000 + n FROM generate_series(1, %d) n;
+INSERT INTO sequence_keys VALUES ('invoices', 'below', 5), ('"count down"', '', -7);
+INSERT INTO sequence_requests VALUES ('invoices', E'tab\t\\.\n''é', E'\\N', 1000), ('invoices', 'key 9', 'old', 1002), ('"count down"', '', '', -3)`
+
+const keysDigest = `
+SELECT count(*), sum(hashtext(concat_ws('/', sequence, key, last_value))) FROM "Ids".sequence_keys;
+SELECT sequence::text, key, request, value FROM "Ids".sequence_requests ORDER BY value;
+SELECT pg_get_expr(adbin, adrelid), pg_get_viewdef('next_note') FROM pg_attrdef`
+
+// TestDumpKeys restores keys and requests from each server into the other one, in every way that pg_dump offers.
+// SEQD_DUMP_KEYS sets the number of keys, and adds the restores into the server that was dumped.
+func TestDumpKeys(t *testing.T) {
+	pg := postgresWithKeys(t)
+	bin, _, err := pgserver.Find() // The programs on Debian's PATH are wrappers that are slow to start.
+	must(t, err)
+	psql, dump, restore := filepath.Join(bin, "psql"), filepath.Join(bin, "pg_dump"), filepath.Join(bin, "pg_restore")
+	env, err := theSeqd(t).Fresh(false)
+	must(t, err)
+	t.Cleanup(func() { must(t, env.Close()) })
+	servers := map[string]string{"postgres": pg.Addr(), "seqd": env.Addr()}
+	sql := func(addr, database string, args ...string) string {
+		return clientRun(t, addr, psql, append([]string{"-XqAt", "-v", "ON_ERROR_STOP=1", "-d", database}, args...)...)
+	}
+	silent := func(out string) {
+		t.Helper()
+		if strings.TrimSpace(out) != "" {
+			t.Fatal(out)
+		}
+	}
+	count, large := 0, os.Getenv("SEQD_DUMP_KEYS") != ""
+	_, err = fmt.Sscan(cmp.Or(os.Getenv("SEQD_DUMP_KEYS"), "300"), &count)
+	must(t, err)
+	for _, addr := range servers {
+		silent(sql(addr, "postgres", "-c", fmt.Sprintf(keysFixture, count)))
+	}
+	want := sql(servers["postgres"], "postgres", "-c", keysDigest)
+	schema := func(server string) string {
+		return whoDumped.ReplaceAllString(clientRun(t, servers[server], dump, "--schema-only", "postgres"), "")
+	}
+	if want, got := schema("postgres"), schema("seqd"); want != got {
+		t.Errorf("pg_dump --schema-only: %s", firstDifference(want, got))
+	}
+	for from, source := range servers {
+		archive := filepath.Join(t.TempDir(), "archive")
+		silent(clientRun(t, source, dump, "-Fc", "-f", archive, "postgres"))
+		silent(clientRun(t, source, dump, "-f", archive+".sql", "postgres"))
+		for to, addr := range servers {
+			for _, way := range []string{"psql", "--single-transaction", "--jobs=2"} {
+				if to == from && !large {
+					continue
+				}
+				silent(sql(addr, "postgres", "-c", "CREATE DATABASE copy"))
+				if way == "psql" {
+					silent(sql(addr, "copy", "-o", os.DevNull, "-f", archive+".sql"))
+				} else {
+					silent(clientRun(t, addr, restore, way, "-d", "copy", archive))
+				}
+				if got := sql(addr, "copy", "-c", keysDigest); got != want {
+					t.Errorf("%s from %s to %s: %s", way, from, to, firstDifference(want, got))
+				}
+				t.Logf("restored from %s to %s with %s", from, to, way)
+				silent(sql(addr, "postgres", "-c", "DROP DATABASE copy"))
+			}
+		}
+	}
+	for _, command := range []string{`\dx seqd_keys`, `\df "Ids".nextval*`, `\dt "Ids".*`, `\di "Ids".*`} {
+		if want, got := sql(servers["postgres"], "postgres", "-c", command), sql(servers["seqd"], "postgres", "-c", command); want != got {
+			t.Errorf("%s: %s", command, firstDifference(want, got))
+		}
+	}
+	for command, shows := range map[string]string{
+		`\dx+ seqd_keys`: `function "Ids".nextvals(regclass,text[])`, `\d+ "Ids".sequence_keys`: "last_value|bigint||not null", `\df seqd.*keys`: "skip bigint DEFAULT 0",
+	} {
+		if got := sql(servers["seqd"], "postgres", "-c", command); !strings.Contains(got, shows) {
+			t.Errorf("%s does not show %q:\n%s", command, shows, got)
+		}
+	}
+}
+
+// TestKeysPage runs the examples of docs/keys.md on seqd, including a restore, and then moves the result to PostgreSQL.
+func TestKeysPage(t *testing.T) {
+	t.Parallel()
+	program(t, "psql")
+	r := newReader(t)
+	play := func(replace *strings.Replacer, headings ...string) {
+		for _, heading := range headings {
+			for _, command := range commandsOf(replace.Replace(manual.Section(t, "docs/keys.md", heading))) {
+				r.enter(command)
+			}
+		}
+	}
+	unchanged := strings.NewReplacer()
+	r.start("seqd")
+	play(unchanged, "Counters per key", "Reading, importing and deleting keys", "Idempotent requests", "Retention of requests", "Memory and statistics")
+
+	r.enter(typed{line: "seqd backup backup"})
+	backup := filepath.Join(r.dir, "backup")
+	r = newReader(t)
+	r.enter(typed{line: "seqd restore " + backup + " --data-dir ./new"})
+	r.start("seqd --data-dir ./new")
+	r.awaitServers()
+	seqd := pgserver.Connect(t, fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable", r.port))
+	if _, err := seqd.Exec(t.Context(), "SELECT nextval('invoices', 'acme/2026')"); err == nil || !strings.Contains(err.Error(), "55000") {
+		t.Errorf("nextval after a restore: %v, want 55000", err)
+	}
+	play(unchanged, "Suspension after a restore")
+
+	pg := postgresWithKeys(t)
+	application := pgserver.Connect(t, pg.DSN("postgres"))
+	numberDocuments(t, application, seqd)
+	_, port, _ := net.SplitHostPort(pg.Addr())
+	play(strings.NewReplacer("-p 5432", "-p "+port, "sudo make", "true"), "Moving to PostgreSQL")
+	var next, repeated int64
+	must(t, application.QueryRow(t.Context(), "SELECT nextval('invoices', 'acme/2026'), nextval('invoices', 'bolt/2026', 'doc-7')").Scan(&next, &repeated))
+	if next != 1252 || repeated != 1001 {
+		t.Errorf("PostgreSQL continues with %d and repeats %d, want 1252 and 1001", next, repeated)
+	}
+}
+
+// numberDocuments follows the page's procedure for gapless numbers. Its workers fail after each step in turn.
+func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
+	var steps []string
+	for _, m := range regexp.MustCompile(`-- in .*\n(.*)`).FindAllStringSubmatch(manual.Section(t, "docs/keys.md", "Gapless numbers"), -1) {
+		steps = append(steps, m[1])
+	}
+	exec := func(sql string, args ...any) {
+		_, err := application.Exec(t.Context(), sql, args...)
+		must(t, err)
+	}
+	number := func(id, key string, store bool) {
+		var n int64
+		must(t, seqd.QueryRow(t.Context(), steps[1], key, id).Scan(&n))
+		if store {
+			exec(steps[2], n, id)
+		}
+	}
+	exec("CREATE TABLE documents (id text PRIMARY KEY, number_key text, number bigint)")
+	for i := range 12 {
+		id, key := fmt.Sprint("document ", i), fmt.Sprint("tenant ", i%2)
+		if exec(steps[0], id, key); i%3 > 0 {
+			number(id, key, i%3 == 2)
+		}
+	}
+	rows, _ := application.Query(t.Context(), steps[3])
+	pending, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct{ ID, Key string }])
+	must(t, err)
+	for _, d := range pending {
+		number(d.ID, d.Key, true)
+	}
+	var numbers string
+	must(t, application.QueryRow(t.Context(), "SELECT string_agg((number - 1000)::text, '' ORDER BY number_key, number) FROM documents").Scan(&numbers))
+	if numbers != "012345012345" {
+		t.Errorf("the documents have the numbers %s after START", numbers)
+	}
+}
