@@ -1,6 +1,13 @@
 package engine
 
-import "math"
+import (
+	"encoding/hex"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
 
 // ValueKind says how a sequence chooses the values that nextval returns. The numbers are stored in the Raft log and
 // must never change.
@@ -27,6 +34,12 @@ func (k ValueKind) String() string {
 
 // Valid reports whether k is a known ValueKind.
 func (k ValueKind) Valid() bool { return k < valueKinds }
+
+// ParseValueKind returns the ValueKind with the given name.
+func ParseValueKind(name string) (ValueKind, bool) {
+	i := slices.Index(valueKindNames[:], name)
+	return ValueKind(max(i, 0)), i >= 0
+}
 
 // LabelOptions holds the options of a sequence's security label that few sequences use. It is never modified once a
 // Sequence points to it.
@@ -63,4 +76,61 @@ func (s *Sequence) Retain() uint32 {
 		return DefaultRetain
 	}
 	return s.Options.Retain
+}
+
+// HiddenSecret replaces the secret of a shuffled sequence in text that is shown to roles other than its owner.
+const HiddenSecret = "hidden"
+
+// SecretVisibleTo reports whether a role has permission to see the sequence's secret. The owner, superusers and
+// members of pg_read_all_data have this permission, so that their dumps are complete.
+func (s *Sequence) SecretVisibleTo(a Access, role OID) bool {
+	return a.Owns(role, s.Owner) || a.Inherits(role, PgReadAllData)
+}
+
+// Label returns the text of the sequence's security label, or "" if all label options have their defaults. The
+// secret of a shuffled sequence is included only if showSecret is set.
+func (s *Sequence) Label(audited, showSecret bool) string {
+	var words []string
+	if s.Order != OrderStrict {
+		words = append(words, "order="+s.Order.String())
+	}
+	if audited {
+		words = append(words, "audit=blocks")
+	}
+	switch o := s.Options; s.Values() {
+	case TimeValues:
+		words = append(words, "values=time", "epoch="+formatEpoch(o.TimeEpoch), "shift="+strconv.Itoa(int(o.Shift)))
+	case ShuffledValues:
+		secret := HiddenSecret
+		if showSecret {
+			secret = hex.EncodeToString(o.Secret[:])
+		}
+		words = append(words, "values=shuffled", "secret="+secret)
+	}
+	if s.Retain() != DefaultRetain {
+		words = append(words, "retain="+FormatRetain(s.Retain()))
+	}
+	return strings.Join(words, " ")
+}
+
+// formatEpoch formats a time in milliseconds since 1970 as a date if it is midnight UTC, and as a number otherwise.
+func formatEpoch(millis int64) string {
+	if t := time.UnixMilli(millis).UTC(); millis%(24*60*60*1000) == 0 && t.Year() >= 1 && t.Year() <= 9999 {
+		return t.Format(time.DateOnly)
+	}
+	return strconv.FormatInt(millis, 10)
+}
+
+// FormatRetain formats a value of LabelOptions.Retain in the largest unit that represents it exactly.
+func FormatRetain(minutes uint32) string {
+	n, unit := uint64(minutes), "min"
+	switch {
+	case minutes == RetainForever:
+		return "forever"
+	case n%(24*60) == 0:
+		n, unit = n/(24*60), "d"
+	case n%60 == 0:
+		n, unit = n/60, "h"
+	}
+	return strconv.FormatUint(n, 10) + unit
 }

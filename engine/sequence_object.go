@@ -71,20 +71,6 @@ type Sequence struct {
 	Version uint64
 }
 
-// Label returns the text of the sequence's security label, or "" if all label options have their defaults.
-func (s *Sequence) Label(audited bool) string {
-	order := "order=" + s.Order.String()
-	switch {
-	case !audited && s.Order == OrderStrict:
-		return ""
-	case !audited:
-		return order
-	case s.Order == OrderStrict:
-		return "audit=blocks"
-	}
-	return order + " audit=blocks"
-}
-
 // OwnedBy identifies the column that owns a sequence. The zero value means that the sequence is not owned by a
 // column.
 type OwnedBy struct {

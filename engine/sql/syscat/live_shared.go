@@ -140,8 +140,8 @@ func sharedCommentRow(row []value, c *engine.Comment) {
 	copy(row, []value{oid(c.OID), oid(engine.OID(c.Class)), text(c.Text)})
 }
 
-// securityLabels returns the labels of a database, and what seqd says as the provider of
-// one: the order of a sequence, where it is not the default, and that its runs are kept.
+// securityLabels returns the stored labels of a database, and a label for each sequence whose label options differ
+// from the defaults.
 func securityLabels(env Env) []*engine.SecurityLabel {
 	audited := map[engine.OID]bool{}
 	list := slices.DeleteFunc(collect(env.Database().SecurityLabels), func(l *engine.SecurityLabel) bool {
@@ -151,11 +151,22 @@ func securityLabels(env Env) []*engine.SecurityLabel {
 		return l.Internal()
 	})
 	for seq := range env.Database().Sequences {
-		if text := seq.Label(len(audited) > 0 && audited[seq.OID]); text != "" {
+		showSecret := seq.Values() == engine.ShuffledValues && seesSecret(env, seq)
+		if text := seq.Label(len(audited) > 0 && audited[seq.OID], showSecret); text != "" {
 			list = append(list, &engine.SecurityLabel{Class: engine.ClassRelation, OID: seq.OID, Provider: "seqd", Label: text})
 		}
 	}
 	return list
+}
+
+// seesSecret reports whether the current role has permission to see the secret of a shuffled sequence.
+func seesSecret(env Env, seq *engine.Sequence) bool {
+	viewer, ok := env.(interface{ CurrentUser() string })
+	if !ok {
+		return false
+	}
+	role, ok := env.Catalog().Role(viewer.CurrentUser())
+	return ok && seq.SecretVisibleTo(engine.Access{Catalog: env.Catalog(), Database: env.Database()}, role.OID)
 }
 
 func labelRow(row []value, l *engine.SecurityLabel) {

@@ -1,0 +1,146 @@
+package ddl
+
+import (
+	"encoding/hex"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+)
+
+// sequenceLabel is the parsed text of a security label. Options that the label does not specify are zero.
+type sequenceLabel struct {
+	order     engine.Order
+	audited   bool
+	options   engine.LabelOptions
+	specified map[string]bool // the names of the options that the label specifies
+}
+
+// labelOptions maps the name of each label option to the function that parses its value. Such a function returns
+// false if the value is invalid. The hint describes the valid values.
+var labelOptions = map[string]struct {
+	parse func(l *sequenceLabel, value string) bool
+	hint  string
+}{
+	"order":  {parseOrder, "Use order=strict (the default) or order=node."},
+	"audit":  {parseAudit, "Use audit=none (the default) or audit=blocks."},
+	"values": {parseValues, "Use values=plain (the default), values=time or values=shuffled."},
+	"epoch":  {parseEpoch, "Specify a date, as in epoch=2025-01-01, or the number of milliseconds since 1970."},
+	"shift":  {parseShift, "Specify a number of bits from 8 to 32."},
+	"secret": {parseSecret, "Specify 32 hexadecimal digits, or omit the option to let seqd generate a secret."},
+	"retain": {parseRetain, "Specify a whole number of minutes, hours or days, as in retain=90min, retain=12h or retain=30d, or use retain=forever."},
+}
+
+// spacedEquals matches an equals sign together with the white space around it.
+var spacedEquals = regexp.MustCompile(`\s*=\s*`)
+
+// parseLabel parses the text of a label. A nil text (IS NULL) specifies no options.
+func parseLabel(text *string) (sequenceLabel, error) {
+	l := sequenceLabel{specified: map[string]bool{}}
+	if text == nil {
+		return l, nil
+	}
+	for word := range strings.FieldsSeq(spacedEquals.ReplaceAllString(*text, "=")) {
+		name, value, _ := strings.Cut(word, "=")
+		option, known := labelOptions[name]
+		switch {
+		case !known:
+			return l, errInvalidLabel(*text).WithDetail("Option \"%s\" does not exist.", maskSecrets(name))
+		case l.specified[name]:
+			return l, errInvalidLabel(*text).WithDetail("Option \"%s\" is specified more than once.", name)
+		case !option.parse(&l, value):
+			return l, errLabelValue(*text, name, value).WithHint("%s", option.hint)
+		case name == "secret" && value == engine.HiddenSecret:
+			return l, sqlstate.New(sqlstate.InvalidParameterValue, "label option \"secret\" is hidden").
+				WithDetail("The label was read or dumped by a role that does not have permission to see the secret.").
+				WithHint("Dump the sequence as its owner, a superuser or a member of pg_read_all_data.")
+		}
+		l.specified[name] = true
+	}
+	if len(l.specified) == 0 {
+		return l, errInvalidLabel(*text).WithDetail("The label is empty. To remove a label, use IS NULL.")
+	}
+	return l, nil
+}
+
+func parseOrder(l *sequenceLabel, value string) (ok bool) {
+	l.order, ok = engine.ParseOrder(value)
+	return ok
+}
+
+func parseAudit(l *sequenceLabel, value string) bool {
+	l.audited = value == "blocks"
+	return l.audited || value == "none"
+}
+
+func parseValues(l *sequenceLabel, value string) (ok bool) {
+	l.options.Values, ok = engine.ParseValueKind(value)
+	return ok
+}
+
+func parseEpoch(l *sequenceLabel, value string) bool {
+	if date, err := time.Parse(time.DateOnly, value); err == nil {
+		l.options.TimeEpoch = date.UnixMilli()
+		return l.options.TimeEpoch >= 0
+	}
+	millis, err := strconv.ParseUint(value, 10, 63)
+	l.options.TimeEpoch = int64(millis)
+	return err == nil
+}
+
+func parseShift(l *sequenceLabel, value string) bool {
+	shift, err := strconv.ParseUint(value, 10, 8)
+	l.options.Shift = uint8(shift)
+	return err == nil && shift >= 8 && shift <= 32
+}
+
+func parseSecret(l *sequenceLabel, value string) bool {
+	secret, err := hex.DecodeString(value)
+	copy(l.options.Secret[:], secret)
+	return err == nil && len(secret) == len(l.options.Secret) || value == engine.HiddenSecret
+}
+
+// retainUnits maps the units of the option "retain" to minutes.
+var retainUnits = map[string]uint64{"min": 1, "m": 1, "h": 60, "d": 24 * 60}
+
+func parseRetain(l *sequenceLabel, value string) bool {
+	if value == "forever" {
+		l.options.Retain = engine.RetainForever
+		return true
+	}
+	unit := strings.TrimLeft(value, "0123456789")
+	n, err := strconv.ParseUint(strings.TrimSuffix(value, unit), 10, 32)
+	minutes := n * retainUnits[unit]
+	if minutes != uint64(engine.DefaultRetain) {
+		l.options.Retain = uint32(minutes)
+	}
+	return err == nil && minutes > 0 && minutes < uint64(engine.RetainForever)
+}
+
+// possibleSecret matches the value of the option "secret". It also matches long hexadecimal numbers anywhere, in
+// case the name of the option is misspelled.
+var possibleSecret = regexp.MustCompile(`(?i)(secret\s*=\s*)\S+|[0-9a-f]{16,}`)
+
+// maskSecrets hides the secrets in part of a label. Error messages use it because they also go to the server log.
+func maskSecrets(text string) string {
+	return possibleSecret.ReplaceAllString(text, "${1}"+engine.HiddenSecret)
+}
+
+func errInvalidLabel(text string) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.InvalidName, "\"%s\" is not a valid security label", maskSecrets(text)).
+		WithHint("A label is a list of name=value pairs, separated by spaces. The options are order, audit, values, epoch, shift, secret and retain.")
+}
+
+// errLabelValue reports that an option has an invalid value.
+func errLabelValue(text, name, value string) *sqlstate.Error {
+	switch name {
+	case "order", "audit": // Earlier releases report these options with 42602 (invalid_name).
+		return errInvalidLabel(text).WithDetail("Option \"%s\" has an invalid value.", name)
+	case "secret":
+		return sqlstate.New(sqlstate.InvalidParameterValue, "invalid value for label option \"secret\"")
+	}
+	return sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid value for label option \"%s\": \"%s\"", name, maskSecrets(value))
+}
