@@ -20,6 +20,15 @@ func (e evaluator) NextKeyed(seq engine.OID, keys []string, request *string) ([]
 	return e.s.nextKeyed(seq, keys, request)
 }
 
+// CatchUp implements keyext.Session.
+func (e evaluator) CatchUp() error {
+	e.s.yieldCPU()
+	if err := e.s.backend.CatchUp(e.s.interrupt); err != nil {
+		return e.s.clientError(err)
+	}
+	return nil
+}
+
 // Counters implements keyext.Session.
 func (e evaluator) Counters(seq engine.OID) (*keyset.Set, error) {
 	if err := e.s.interrupted(); err != nil {

@@ -71,7 +71,7 @@ func resumeKeys(s Session, _ *Call, a []Value) (Value, error) {
 		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "skip must not be negative: %d", skip)
 	}
 	if engine.CheckKeyed(seq) == nil {
-		set, err := s.Counters(seq.OID)
+		set, err := new(keyext.Reader).Counters(s, seq.OID)
 		if err != nil {
 			return Value{}, err
 		}

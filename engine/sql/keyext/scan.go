@@ -19,16 +19,19 @@ type Session interface {
 	Allow(relation engine.OID, any acl.Privileges) error
 	// NextKeyed allocates one value from each key. If request is not nil, the call is idempotent.
 	NextKeyed(seq engine.OID, keys []string, request *string) ([]int64, error)
-	// Counters returns the latest committed keys and requests of a sequence. It does not check privileges.
+	// CatchUp waits until this node has applied every change that was acknowledged before the call.
+	CatchUp() error
+	// Counters returns the keys and requests of a sequence on this node. It does not check privileges.
 	Counters(seq engine.OID) (*counters.Set, error)
 	// ResumeKeys ends the suspension of a sequence when the transaction commits. It does not check privileges.
 	ResumeKeys(seq *engine.Sequence, skip uint64) error
 }
 
-// Reader reads keys and requests for one statement. It fetches the state of each sequence once, so a join does not
-// ask the leader for every row. The zero value is ready to use.
+// Reader reads keys and requests for one statement. It catches up with the leader once, and then keeps one immutable
+// view of each sequence that it reads. The zero value is ready to use.
 type Reader struct {
-	sets map[engine.OID]*counters.Set
+	caughtUp bool
+	sets     map[engine.OID]*counters.Set
 	// inUse caches the result of Sequences. It is nil before the first call.
 	inUse []*engine.Sequence
 }
@@ -37,6 +40,12 @@ type Reader struct {
 func (r *Reader) Counters(s Session, seq engine.OID) (*counters.Set, error) {
 	if set, ok := r.sets[seq]; ok {
 		return set, nil
+	}
+	if !r.caughtUp {
+		if err := s.CatchUp(); err != nil {
+			return nil, err
+		}
+		r.caughtUp = true
 	}
 	set, err := s.Counters(seq)
 	if err == nil && !set.IsZero() {
