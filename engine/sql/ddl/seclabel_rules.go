@@ -1,0 +1,179 @@
+package ddl
+
+import (
+	"slices"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/engine/sequence/shuffle"
+	"seqd/engine/sequence/timeorder"
+	"seqd/engine/sql/parser"
+	"seqd/engine/sql/pgtypes"
+	"seqd/protocol/sqlstate"
+)
+
+// redefine replaces the definition of a locked sequence and starts a new epoch, which invalidates all cached values.
+// Every statement that changes the options or the label of a sequence calls it. The position pos is the one that
+// LockSequence returned.
+func (s *executor) redefine(old *engine.Sequence, next engine.Sequence, d engine.Definition, pos engine.Position) error {
+	next.Params = d.Params
+	if err := s.checkLabeled(old, &next, d); err != nil {
+		return err
+	}
+	s.DiscardCachedValues(old.OID)
+	return s.Changes().AlterSequence(&next, d, pos)
+}
+
+// checkLabeled validates the new definition of a sequence against the rules of the label option "values". The
+// argument d holds the position that the sequence will have.
+func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition) (err error) {
+	switch {
+	case old.Values() == engine.ShuffledValues && optionsOf(old) != optionsOf(next):
+		return errShuffleFixed(old, next)
+	case next.Values() == engine.ShuffledValues:
+		err = s.checkShuffled(old, next, d)
+	case next.Values() == engine.TimeValues:
+		err = s.checkTimeOrdered(old, next)
+	default:
+		return nil
+	}
+	if err != nil || old.Values() == next.Values() && old.OwnedBy == next.OwnedBy && sameRange(old.Params, next.Params) {
+		return err
+	}
+	db := s.Database()
+	if t, ok := db.TableByOID(next.OwnedBy.Table); ok {
+		err = s.checkColumnsFit(next, t)
+	}
+	db.DefaultUsers(next.OID, func(t *engine.Table) bool {
+		if err == nil {
+			err = s.checkColumnsFit(next, t)
+		}
+		return err == nil
+	})
+	return err
+}
+
+func sameRange(a, b sequence.Params) bool { return a.Min == b.Min && a.Max == b.Max }
+
+// checkTimeOrdered validates a definition with values=time. The rules that depend on today's date apply only if the
+// statement could shorten the sequence's lifetime. They never apply to a dump, which must remain loadable.
+func (s *executor) checkTimeOrdered(old, next *engine.Sequence) error {
+	if next.Order == engine.OrderNode {
+		return sqlstate.New(sqlstate.InvalidParameterValue, "label option order=node cannot be used with values=time").
+			WithDetail("A value from a node cache would encode an outdated time.").
+			WithHint("Remove order=node from the label.")
+	}
+	layout := timeorder.Layout{Epoch: next.Options.TimeEpoch, Shift: next.Options.Shift}
+	if s.RestoringDump() || optionsOf(old) == optionsOf(next) && next.Params.Max >= old.Params.Max {
+		return layout.CheckParams(next.Params)
+	}
+	return layout.Check(next.Params, time.Now().UnixMilli())
+}
+
+// checkShuffled validates a definition with values=shuffled.
+func (s *executor) checkShuffled(old, next *engine.Sequence, d engine.Definition) error {
+	p, added := next.Params, old.Values() != engine.ShuffledValues
+	invalid := func(what string) *sqlstate.Error {
+		return sqlstate.Errorf(sqlstate.InvalidParameterValue, "sequence \"%s\" cannot have both values=shuffled and %s", next.Name, what)
+	}
+	switch {
+	case p.Increment != 1:
+		return invalid("an INCREMENT other than 1").
+			WithDetail("A client that counts upward from a shuffled value would collide with the values of other clients.").
+			WithHint("Use INCREMENT 1.")
+	case p.Cycle:
+		return invalid("CYCLE").WithHint("Use NO CYCLE.")
+	case !added && !sameRange(old.Params, p) && (p.Min <= old.Params.Max || !d.Restarted):
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot change MINVALUE or MAXVALUE of shuffled sequence \"%s\"", next.Name).
+			WithDetail("The sequence may have returned any value from %d to %d. Another range would shuffle them differently and cause duplicates.", old.Params.Min, old.Params.Max).
+			WithHint("Choose a range that lies entirely above the current one, and specify MINVALUE, MAXVALUE, START and RESTART in one statement.")
+	case uint64(p.Max)-uint64(p.Min) < shuffle.MinSize-1:
+		return invalid("fewer than one million values").WithHint("Increase MAXVALUE or decrease MINVALUE.")
+	case added && d.State.IsCalled:
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot add values=shuffled to sequence \"%s\" because it has already been used", next.Name).
+			WithDetail("A shuffled sequence can return any value from MINVALUE to MAXVALUE, including the values that are already in use.").
+			WithHint("First move the sequence above all existing IDs with ALTER SEQUENCE ... MINVALUE n START n RESTART.")
+	case added && d.State.LastValue > p.Min && !s.RestoringDump():
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "shuffled sequence \"%s\" can return values below %d", next.Name, d.State.LastValue).
+			WithDetail("START, RESTART and setval do not limit shuffled values. Only MINVALUE (%d) and MAXVALUE do.", p.Min).
+			WithHint("If lower values are already in use, recreate the sequence with a MINVALUE above them."))
+	}
+	return nil
+}
+
+func errShuffleFixed(old, next *engine.Sequence) error {
+	option := "secret"
+	if next.Values() != engine.ShuffledValues {
+		option = "values"
+	}
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot change label option \"%s\" of shuffled sequence \"%s\"", option, old.Name).
+		WithDetail("The sequence would return values that are already in use.").
+		WithHint("Omit the option to keep its current value, or create a new sequence with a different range.")
+}
+
+// checkColumnsFit rejects an integer column of t that is too small for the values of a time-ordered or shuffled
+// sequence. Unlike a plain sequence, such a sequence returns large values from the start. The function checks the
+// column that owns the sequence, and the columns whose default is just a call of nextval on it.
+func (s *executor) checkColumnsFit(seq *engine.Sequence, t *engine.Table) error {
+	if seq.Values() == engine.PlainValues || s.RestoringDump() {
+		return nil
+	}
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		owns := seq.OwnedBy.Table == t.OID && int(seq.OwnedBy.Column) == i+1
+		if c.Dropped || !owns && defaultSequence(c) != seq.OID {
+			continue
+		}
+		if typ, err := sequenceTypeOf(pgtypes.OID(c.Type)); err == nil && (seq.Params.Max > typ.Max() || seq.Params.Min < typ.Min()) {
+			return sqlstate.Errorf(sqlstate.InvalidParameterValue, "column \"%s\" of table \"%s\" is too small for sequence \"%s\" with values=%s", c.Name, t.Name, seq.Name, seq.Values()).
+				WithDetail("The column has type %s, and the sequence returns values from %d to %d.", typ, seq.Params.Min, seq.Params.Max).
+				WithHint("Use the type bigint for the column.")
+		}
+	}
+	return nil
+}
+
+// defaultSequence returns the sequence s if the column's default is nextval('s'), and InvalidOID otherwise.
+func defaultSequence(c *engine.Column) engine.OID {
+	if c.Default == nil || !slices.Equal(c.Default.Pieces, []string{"nextval(", ")"}) {
+		return engine.InvalidOID
+	}
+	return c.Default.Sequences[0]
+}
+
+// checkSequencesFit calls checkColumnsFit for each sequence that fills a column of a new or changed table.
+func (s *executor) checkSequencesFit(t *engine.Table) (err error) {
+	db := s.Database()
+	for i := range t.Columns {
+		if seq, ok := db.SequenceByOID(defaultSequence(&t.Columns[i])); ok && err == nil {
+			err = s.checkColumnsFit(seq, t)
+		}
+	}
+	db.OwnedSequences(t.OID, func(seq *engine.Sequence) bool {
+		if err == nil {
+			err = s.checkColumnsFit(seq, t)
+		}
+		return err == nil
+	})
+	return err
+}
+
+// copyValueKind makes a new identity sequence return the same kind of values as the sequence that LIKE copies. A
+// shuffled copy gets its own secret, because the owner of the new table can read that secret.
+func (s *executor) copyValueKind(from *engine.Sequence, to engine.OID) error {
+	if from.Values() == engine.PlainValues {
+		return nil
+	}
+	seq, _ := s.Database().SequenceByOID(to)
+	seq, pos, err := s.LockSequence(parser.RangeVar{Name: seq.Name}, seq, engine.AccessExclusive)
+	if err != nil {
+		return err
+	}
+	options, next := *from.Options, *seq
+	if options.Values == engine.ShuffledValues {
+		options = defaultOptions(options.Values, seq)
+	}
+	next.Options = &options
+	return s.redefine(seq, next, engine.Definition{Params: seq.Params, State: pos.State}, pos)
+}
