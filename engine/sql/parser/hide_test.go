@@ -20,6 +20,13 @@ func TestHidePasswords(t *testing.T) {
 		{"ALTER ROLE a PASSWORD E'\\", "ALTER ROLE a PASSWORD '***'"},
 		{"ALTER ROLE ä PASSWORD 'ö' 'x'", "ALTER ROLE ä PASSWORD '***' 'x'"},
 		{"ALTER ROLE a PASSWORD 'x' \xff", hidden},
+		{"SECURITY LABEL ON SEQUENCE s IS 'values=shuffled secret=00'; SELECT 'x'", "SECURITY LABEL ON SEQUENCE s IS '***'; SELECT 'x'"},
+		{"security /**/ label on sequence secret is $$secert=0123456789abcdef$$", "security /**/ label on sequence secret is '***'"},
+		{`SECURITY LABEL ON SEQUENCE s IS E'\x73ecret=00'`, "SECURITY LABEL ON SEQUENCE s IS '***'"},
+		{`SECURITY LABEL ON SEQUENCE s IS "secret=00"`, "SECURITY LABEL ON SEQUENCE s IS '***'"},
+		{"SECURITY LABEL ON SEQUENCE s IS 'secret=00", "SECURITY LABEL ON SEQUENCE s IS '***'"},
+		{"SECURITY LABEL ON SEQUENCE s IS 'order=node'", "SECURITY LABEL ON SEQUENCE s IS 'order=node'"},
+		{"INSERT INTO t (label) VALUES ('top secret')", "INSERT INTO t (label) VALUES ('top secret')"},
 		{"", ""},
 	} {
 		if got := HidePasswords(tt.src); got != tt.want {

@@ -142,10 +142,21 @@ func settingFields(s *engine.Setting) (fields []field) {
 
 func (n names) sequenceFields(s *engine.Sequence) []field {
 	p := &s.Params
-	return []field{quoted("name", s.Name), {name: "schema", value: n.schema(s.Schema)}, n.owner(s.Owner), n.acl(s.ACL),
+	fields := []field{quoted("name", s.Name), {name: "schema", value: n.schema(s.Schema)}, n.owner(s.Owner), n.acl(s.ACL),
 		{name: "type", value: p.Type.String()}, number("increment", p.Increment), number("minvalue", p.Min), number("maxvalue", p.Max),
 		number("start", p.Start), number("cache", p.Cache), yesNo("cycle", p.Cycle),
 		{name: "persistence", value: string(s.Persistence)}, {name: "owned_by", value: n.column(s.OwnedBy)}, {name: "order", value: s.Order.String()}}
+	// The secret of a shuffled sequence is never logged. The fields are omitted if they have their defaults.
+	if s.Values() != engine.PlainValues {
+		fields = append(fields, field{name: "values", value: s.Values().String()})
+	}
+	if s.Values() == engine.TimeValues {
+		fields = append(fields, number("epoch", s.Options.TimeEpoch), number("shift", int64(s.Options.Shift)))
+	}
+	if s.Retain() != engine.DefaultRetain {
+		fields = append(fields, field{name: "retain", value: engine.FormatRetain(s.Retain())})
+	}
+	return fields
 }
 
 func (n names) tableFields(t *engine.Table) []field {
