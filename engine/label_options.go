@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"seqd/protocol/sqlstate"
 )
 
 // ValueKind says how a sequence chooses the values that nextval returns. The numbers are stored in the Raft log and
@@ -76,6 +78,14 @@ func (s *Sequence) Retain() uint32 {
 		return DefaultRetain
 	}
 	return s.Options.Retain
+}
+
+// ErrSetShuffled returns the error for a call of the named function, such as setval, that would set the position of a
+// shuffled sequence.
+func ErrSetShuffled(function string, seq *Sequence) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot use %s on shuffled sequence \"%s\"", function, seq.Name).
+		WithDetail("The function sets the sequence's position, which is unrelated to the values that nextval returns.").
+		WithHint("Omit the call. An argument such as max(id) would move the sequence close to the end of its range. To set the position deliberately, use ALTER SEQUENCE ... RESTART.")
 }
 
 // HiddenSecret replaces the secret of a shuffled sequence in text that is shown to roles other than its owner.

@@ -27,9 +27,16 @@ func (s *state) nextvalRange(oid engine.OID, n int64) (first, last int64, err er
 			return 0, 0, err
 		}
 	}
+	seq, err := s.sequenceByOID(oid)
+	if err == nil {
+		err = rejectShuffledRange(seq)
+	}
+	if err != nil {
+		return 0, 0, err
+	}
 	var block sequence.Block
 	if own {
-		block, err = s.allocatePrivate(oid, p, n)
+		block, err = s.allocatePrivate(seq, p, n)
 	} else if block, err = s.rangeShared(m, n); err != nil {
 		next, err := s.recreatedSequence(m, s.clientError(err))
 		if err != nil {
@@ -61,12 +68,27 @@ func (s *state) rangeShared(m *sequenceEntry, n int64) (sequence.Block, error) {
 	defer s.limitLockWait()()
 	defer s.noteLeaderWait(m.oid)()
 	s.yieldCPU()
-	block, _, err := m.handle.NextRange(s.interrupt, uint64(s.pid), uint64(n))
-	if m.audited && err == nil {
-		m.handle.Took(s.pid, block)
-	}
+	block, epoch, err := m.handle.NextRange(s.interrupt, uint64(s.pid), uint64(n))
 	if rate != 0 {
 		s.session.adjustQuota(uint64(n), allocatedCount(block, err))
 	}
-	return block, err
+	if err != nil {
+		return block, err
+	}
+	// The sequence may have become shuffled since the caller checked its definition.
+	seq, err := s.definitionIn(m, epoch)
+	if err != nil {
+		return block, err
+	}
+	if seq == nil || seq.Values() == engine.ShuffledValues {
+		m.handle.Unused(s.pid, block, engine.SkippedBySetval, true)
+		if seq == nil {
+			return s.rangeShared(m, n)
+		}
+		return block, rejectShuffledRange(seq)
+	}
+	if m.audited {
+		m.handle.Took(s.pid, block)
+	}
+	return block, nil
 }

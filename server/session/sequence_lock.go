@@ -24,6 +24,11 @@ func (s *state) lockSequence(name parser.RangeVar, seq *engine.Sequence, mode en
 	}
 	s.tx.audit.notePosition(seq.OID, pos.State)
 	if now, ok := s.db().SequenceByOID(seq.OID); ok {
+		// A transaction that conflicts with a newer catalog keeps its old one. Its commit will fail, but until then
+		// it must not allocate values with an outdated permutation.
+		if committed, ok := s.committedSequence(seq.OID); ok && shuffleKeyOf(committed) != shuffleKeyOf(now) {
+			return nil, pos, sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent update")
+		}
 		return now, pos, nil
 	}
 	return nil, pos, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", name.Qualified())

@@ -55,6 +55,13 @@ func (e *setvalGuard) NextVal(oid engine.OID) (int64, error) {
 // SetVal implements query.Session. It always fails if the statement reads an incomplete table. If the statement
 // reads a table that has never had rows, it fails only if the sequence would move backward.
 func (e *setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64, error) {
+	// A dump passes constants to setval, so a statement that reads a table is not part of one.
+	if seq, err := e.s.sequenceByOID(oid); err == nil && seq.Values() == engine.ShuffledValues {
+		if _, _, err := e.s.sequenceToSet(oid, "setval()"); err != nil {
+			return 0, err
+		}
+		return 0, engine.ErrSetShuffled("setval", seq)
+	}
 	incomplete, why := e.incompleteSource()
 	if why == "" && !e.readsUnusedTable(oid) {
 		return e.evaluator.SetVal(oid, value, isCalled)
@@ -77,7 +84,7 @@ func (e *setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64,
 	if why != "" {
 		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot set sequence \"%s\" from a table that is missing rows", seq.Name).
 			WithDetail("Table \"%s\" is incomplete: %s. A value such as max(id) may therefore be too low. The sequence's last value is %d, and setval was called with %d.", incomplete, why, now.LastValue, value).
-			WithHint("Compute the value in the database that has all the rows, and pass it to setval as a constant. If the table does have all its rows, run ALTER TABLE ... RESET (seqd.incomplete).")
+			WithHint("Compute the value in the database that has all the rows, and pass it to seqd.advance as a constant. If the table does have all its rows, run ALTER TABLE ... RESET (seqd.incomplete).")
 	}
 	id, to := engine.SequenceID{Database: e.s.database, Sequence: oid}, sequence.State{LastValue: value, IsCalled: isCalled}
 	// Values before START may be in use, because START is often chosen to lie beyond the keys of another database.
@@ -92,9 +99,25 @@ func (e *setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64,
 	if movesBackward(to, now, seq.Params.Increment) {
 		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot move sequence \"%s\" backward based on a table that has never had rows", seq.Name).
 			WithDetail("The table's rows are probably stored in another database. The sequence's last value is %d, and setval was called with %d.", now.LastValue, value).
-			WithHint("Compute the value in the database that has the rows, and pass it to setval as a constant.")
+			WithHint("Compute the value in the database that has the rows, and pass it to seqd.advance as a constant.")
 	}
 	return e.evaluator.SetVal(oid, value, isCalled)
+}
+
+// Advance implements query.Session. It fails if the statement reads an incomplete table, because the sequence could
+// then remain below the keys of the missing rows.
+func (e *setvalGuard) Advance(oid engine.OID, value int64) (int64, error) {
+	incomplete, why := e.incompleteSource()
+	if why == "" {
+		return e.evaluator.Advance(oid, value)
+	}
+	_, seq, err := e.s.sequenceToSet(oid, "seqd.advance()")
+	if err != nil {
+		return 0, err
+	}
+	return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot advance sequence \"%s\" from a table that is missing rows", seq.Name).
+		WithDetail("Table \"%s\" is incomplete: %s. A value such as max(id) may therefore be too low.", incomplete, why).
+		WithHint("Compute the value in the database that has all the rows, and pass it to seqd.advance as a constant.")
 }
 
 // epochOf returns the epoch of a sequence that the session has used, or 0 if the sequence has been replaced since.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/engine/sequence/shuffle"
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/ddl"
 	"seqd/engine/sql/query"
@@ -46,7 +47,8 @@ type state struct {
 	statement time.Time    // Start time of the current statement; zero until statementTime reads the clock.
 
 	sequences map[engine.OID]*sequenceEntry
-	lastUsed  *sequenceEntry // The sequence that lastval refers to.
+	lastUsed  *sequenceEntry  // The sequence that lastval refers to.
+	shuffler  *shuffle.Cursor // Nil until the session uses a shuffled sequence.
 	counters  counters
 	random    query.Random
 
