@@ -128,6 +128,13 @@ func (r *Report) examine(ctx context.Context, conn *pginspect.Conn, o Options) e
 	if err != nil {
 		return err
 	}
+	// The checks assume that a sequence counts, and their fixes would damage a sequence that does not.
+	db.Sequences = slices.DeleteFunc(db.Sequences, func(s *pginspect.Sequence) bool {
+		if s.Values != "" {
+			db.Unread = append(db.Unread, pginspect.Unread{What: s.SQL(), Why: "seqd doctor does not support sequences with values=" + s.Values})
+		}
+		return s.Values != ""
+	})
 	e := &examiner{conn: conn, db: db, scan: o.Scan}
 	if err := e.readCollisions(ctx); err != nil {
 		return err

@@ -155,6 +155,9 @@ func widenScript(ctx context.Context, conn *pginspect.Conn, sequence string) ([]
 		return nil, fmt.Errorf("--widen %s matches %s; name exactly one, as in public.orders_id_seq", sequence, count(len(matches), "sequence"))
 	}
 	s := matches[0]
+	if s.Values != "" {
+		return nil, fmt.Errorf("--widen does not support %s, because it has values=%s", s.SQL(), s.Values)
+	}
 	for _, u := range db.Unread { // A script that overlooks a column would leave that column narrow.
 		if slices.ContainsFunc(s.Columns, func(c *pginspect.Column) bool { return c.SQL() == u.What }) {
 			return nil, fmt.Errorf("cannot read %s", u)

@@ -36,9 +36,13 @@ FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), 
 		return c, err
 	}
 	var s pginspect.Sequence
-	if err := tx.QueryRow(ctx, "SELECT last_value, is_called, seqincrement, seqmin, seqmax FROM "+c.name+
-		", pg_sequence WHERE seqrelid = $1::text::regclass", c.name).Scan(&s.Last, &s.Called, &s.Increment, &s.Min, &s.Max); err != nil {
+	if err := tx.QueryRow(ctx, "SELECT last_value, is_called, seqincrement, seqmin, seqmax, coalesce((SELECT "+pginspect.ValuesSQL+
+		" FROM pg_seclabel WHERE objoid = seqrelid AND provider = 'seqd'), '') FROM "+c.name+", pg_sequence WHERE seqrelid = $1::text::regclass",
+		c.name).Scan(&s.Last, &s.Called, &s.Increment, &s.Min, &s.Max, &s.Values); err != nil {
 		return nil, err
+	}
+	if s.Values != "" {
+		return nil, fmt.Errorf("the sequence %s in seqd has values=%s, but seqd feed requires a sequence without that label option", c.name, s.Values)
 	}
 	if directionOf(&s) != d {
 		return nil, fmt.Errorf("the sequence %s in seqd counts in the opposite direction from the database's sequence", c.name)

@@ -39,6 +39,9 @@ type Sequence struct {
 	Cycle     bool
 	Unlogged  bool // whether a crash or a failover resets the sequence
 	Alterable bool // whether the current role has the privileges of the owner, which ALTER SEQUENCE requires
+	// Values is "time" or "shuffled" if a sequence in seqd has that label option, and "" otherwise. Only the function
+	// Read sets it.
+	Values string
 
 	Last   int64 // last_value: the last value returned or, if Called is false, the next one
 	Called bool

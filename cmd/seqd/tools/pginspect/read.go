@@ -51,6 +51,9 @@ func read(ctx context.Context, conn *Conn) (*Database, error) {
 	if err := r.readSequences(ctx); err != nil {
 		return nil, fmt.Errorf("cannot read the sequences: %w", err)
 	}
+	if err := r.readValueKinds(ctx); err != nil {
+		return nil, fmt.Errorf("cannot read the labels of the sequences: %w", err)
+	}
 	for _, read := range []func(context.Context) error{r.readRelations, r.readDomains, r.readColumns, r.readReferences, r.readIndexes, r.readSizes} {
 		if err := read(ctx); err != nil { // These are required: a sequence cannot be checked without its columns.
 			return nil, fmt.Errorf("cannot read the columns that use the sequences: %w", err)
@@ -134,6 +137,25 @@ func (r *reader) readSequences(ctx context.Context) error {
 	for i, s := range r.db.Sequences {
 		_, s.Note, _ = SplitComment(s.Comment)
 		s.commentErr = tasks[i].err
+	}
+	return err
+}
+
+// ValuesSQL is an expression for the option "values" of a row of pg_seclabel, or '' if the label has no such option.
+// It does not return the secret of a shuffled sequence.
+const ValuesSQL = `CASE WHEN label LIKE '%values=time%' THEN 'time' WHEN label LIKE '%values=shuffled%' THEN 'shuffled' ELSE '' END`
+
+// readValueKinds sets Sequence.Values. On PostgreSQL, no label has the provider seqd.
+func (r *reader) readValueKinds(ctx context.Context) error {
+	var oid uint32
+	var values string
+	err := r.conn.each(ctx, "SELECT objoid, "+ValuesSQL+" FROM pg_seclabel WHERE provider = 'seqd'", []any{&oid, &values}, func() {
+		if s := r.sequences[oid]; s != nil {
+			s.Values = values
+		}
+	})
+	if hasCode(err, "42501") { // insufficient_privilege: only PostgreSQL allows revoking access to a system catalog.
+		return nil
 	}
 	return err
 }

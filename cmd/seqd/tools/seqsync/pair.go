@@ -64,10 +64,18 @@ func match(source, target *database, o Options, r *Report) (pairs []*pair, err e
 			r.add(Failed, s.SQL(), "the target has no sequence "+name+"; create it, or use --map or --except")
 			continue
 		}
+		if values := cmp.Or(s.Values, t.Values); values != "" {
+			r.add(Failed, s.SQL(), "seqd sync does not support sequences with values="+values+"; use --except")
+			continue
+		}
 		pairs = append(pairs, &pair{source: s, target: t, margin: o.Margin, nodeCache: slices.Contains(target.nodeCached, t.OID)})
 	}
 	for _, t := range target.Sequences {
 		if matched[t] || !o.selects(t, nil) {
+			continue
+		}
+		if t.Values != "" {
+			r.add(Note, t.SQL(), "seqd sync does not check sequences with values="+t.Values)
 			continue
 		}
 		reason := "the source has no such sequence"
