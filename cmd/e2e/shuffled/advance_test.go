@@ -1,0 +1,73 @@
+package shuffled
+
+import "testing"
+
+func TestAdvance(t *testing.T) {
+	db := newDatabase(t, `CREATE SEQUENCE s START 10 MAXVALUE 1000; CREATE SEQUENCE down INCREMENT -1; CREATE TABLE t (id int);
+		CREATE ROLE advancer; GRANT USAGE, SELECT ON s TO advancer; GRANT UPDATE ON down TO advancer`)
+	db.on(1).script(`
+		SELECT seqd.advance('s', -5), nextval('s') => 10 10
+		ALTER SEQUENCE s RESTART
+		SELECT seqd.advance('s', 10), nextval('s') => 10 11
+		SELECT seqd.advance('s', 100), currval('s'), seqd.advance('s', 50), nextval('s') => 100 11 100 101
+		SELECT seqd.advance('s', max(id)) IS NULL FROM t => t
+		SELECT seqd.advance('s', 1001) => 22003
+		SELECT seqd.advance('t', 1) => 42809
+		BEGIN; SELECT seqd.advance('s', 200); ROLLBACK; SELECT nextval('s') => 200 201
+		BEGIN; ALTER SEQUENCE s CACHE 1; SELECT seqd.advance('s', 300), seqd.advance('s', 5), nextval('s'); ROLLBACK => 300 300 301
+		SELECT nextval('s') => 202
+		CREATE TEMP SEQUENCE tmp CACHE 10; SELECT nextval('tmp'), seqd.advance('tmp', 5), nextval('tmp') => 1 10 11
+		BEGIN READ ONLY; SELECT seqd.advance('s', 400) => 25006
+		ROLLBACK; SET ROLE advancer
+		SELECT seqd.advance('s', 400) => 42501
+		SELECT seqd.advance('down', -7), seqd.advance('down', -3), nextval('down') => -7 -7 -8`)
+}
+
+func TestAdvanceReleasesOnlyItsOwnLock(t *testing.T) {
+	db := newDatabase(t, "CREATE SEQUENCE s; CREATE SEQUENCE altered")
+	for node := range 2 {
+		s := db.on(node)
+		db.script("ALTER SEQUENCE s RESTART; SET lock_timeout = '1min'")
+		s.script("BEGIN; SELECT seqd.advance('s', 100) => 100")
+		db.script("SELECT nextval('s') => 101")
+		s.script("ALTER SEQUENCE altered CACHE 2; SELECT seqd.advance('s', 200) => 200")
+		db.script("SET lock_timeout = '20ms'; SELECT nextval('altered') => 55P03")
+		s.script("COMMIT; SELECT nextval('s') => 201")
+	}
+}
+
+func TestAdvanceDiscardsCachedValues(t *testing.T) {
+	for _, setup := range []string{"CREATE SEQUENCE s CACHE 100", "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order=node'"} {
+		db := newDatabase(t, setup)
+		sessions := []*session{db.on(1), db.on(2)}
+		for _, s := range sessions {
+			s.exec("SELECT nextval('s')")
+		}
+		last := db.values("SELECT last_value FROM s")[0]
+		db.values("SELECT seqd.advance('s', $1)", last-1)
+		for _, s := range sessions {
+			if v := s.values("SELECT nextval('s')")[0]; v < last {
+				t.Errorf("%s: nextval returns %d after advancing to %d", setup, v, last-1)
+			}
+		}
+	}
+}
+
+// TestAdvanceUnderLoad also runs the statement that seqd.advance replaces, to show that the test detects the race.
+func TestAdvanceUnderLoad(t *testing.T) {
+	run := func(sql string) int {
+		db := newDatabase(t, "CREATE SEQUENCE s")
+		count, stop := load(t, 4, func(i int) string { return db.dsn(i % nodes) })
+		awaitMore(t, count, 20)
+		sessions := []*session{db.on(0), db.on(1)}
+		for i := range 40 {
+			sessions[i%2].values(sql, count.Load()+int64(i%3*20))
+		}
+		awaitMore(t, count, 20)
+		return duplicates(stop())
+	}
+	if n := run("SELECT seqd.advance('s', $1)"); n > 0 {
+		t.Errorf("seqd.advance caused %d duplicates", n)
+	}
+	await(t, "a duplicate caused by setval", func() bool { return run("SELECT setval('s', greatest($1, last_value)) FROM s") > 0 })
+}

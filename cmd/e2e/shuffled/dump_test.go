@@ -1,0 +1,129 @@
+package shuffled
+
+import (
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+func TestDumpAndRestore(t *testing.T) {
+	db := newDatabase(t, `CREATE SEQUENCE s; CREATE SEQUENCE unused; CREATE SEQUENCE events;
+		CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, n bigserial)`)
+	db.script(`LABEL s 'values=shuffled audit=blocks'
+		LABEL unused 'values=shuffled'
+		LABEL t_id_seq 'values=shuffled'
+		LABEL t_n_seq 'values=shuffled'
+		LABEL events 'values=time epoch=1288834974657'
+		SELECT nextval('s'); INSERT INTO t DEFAULT VALUES; ALTER TABLE t ALTER id TYPE bigint`)
+	archive := filepath.Join(t.TempDir(), "dump")
+	_, err := client(t, "", "pg_dump", "-Fc", "-f", archive, db.dsn(1))
+	must(t, err)
+	const next = `SELECT nextval('s'), nextval('unused'); INSERT INTO t DEFAULT VALUES RETURNING id, n;
+		SELECT label FROM pg_seclabels ORDER BY objname`
+	want := db.exec(next)
+	for _, steps := range [][]string{{"-j3"}, {"-1"}, {"--schema-only", "--data-only -1"}, {"-s", "-a -j3"}, {"-1", "--clean"}} {
+		copied := newDatabase(t, "")
+		for _, flags := range steps {
+			_, err := client(t, "", "pg_restore", append(strings.Fields(flags), "--exit-on-error", "-d", copied.dsn(1), archive)...)
+			must(t, err)
+		}
+		if got := copied.exec(next); got != want {
+			t.Errorf("pg_restore %q:\ngot  %s\nwant %s", steps, got, want)
+		}
+	}
+}
+
+// TestCrashesAndRestore counts duplicates among the values of a small range, in which a wrong permutation or position
+// would soon repeat a value. The load moves to a restored dump in the middle of the run.
+func TestCrashesAndRestore(t *testing.T) {
+	var address atomic.Value
+	var all []int64
+	dump := "CREATE SEQUENCE s MAXVALUE 1000000 CACHE 3; SECURITY LABEL ON SEQUENCE s IS 'values=shuffled'"
+	for range 2 {
+		server, err := seqdserver.Start(seqdserver.Options{DataDir: filepath.Join(t.TempDir(), "data")})
+		must(t, err)
+		defer server.Close()
+		_, err = client(t, dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", dsn(server, "postgres"))
+		must(t, err)
+		address.Store(dsn(server, "postgres"))
+		count, stop := load(t, 4, func(int) string { return address.Load().(string) })
+		for range 2 {
+			awaitMore(t, count, 1000)
+			must(t, server.Kill9())
+			must(t, server.Restart())
+			address.Store(dsn(server, "postgres"))
+		}
+		awaitMore(t, count, 1000)
+		all = append(all, stop()...)
+		dump, err = client(t, "", "pg_dump", dsn(server, "postgres"))
+		must(t, err)
+	}
+	if n := duplicates(all); n > 0 {
+		t.Errorf("%d duplicates among %d values", n, len(all))
+	}
+}
+
+func TestSecretIsHidden(t *testing.T) {
+	const secret = "5ec4e75ec4e75ec4e75ec4e75ec4e7aa"
+	db := newDatabase(t, `CREATE SEQUENCE s; CREATE ROLE keeper; CREATE ROLE reader IN ROLE pg_read_all_data;
+		CREATE ROLE watcher LOGIN IN ROLE pg_monitor; ALTER SEQUENCE s OWNER TO keeper; GRANT ALL ON s TO watcher`)
+	db.exec("SET log_statement = 'all'; SET log_min_duration_statement = 0")
+	watcher := connect(t, db.dsn(0)+" user=watcher")
+	var seen strings.Builder
+	for _, label := range []string{
+		"'values=shuffled secert=#'", "'values=shuffled secret=#0'", "'values=shuffled #'", "'values=#'", "'secret=# order=x'",
+		"'values=shuffled secret=#", "'values=shuffled secret=#'", "$$secret = #$$", "'secret=#' -- " + strings.Repeat("x", 20000),
+	} {
+		_, err := db.try("SECURITY LABEL FOR seqd ON SEQUENCE s IS " + strings.ReplaceAll(label, "#", secret))
+		if err != nil && outcome("", err) != "42601" { // A syntax error quotes the statement, but only to its sender.
+			seen.WriteString(err.Error())
+		}
+		seen.WriteString(watcher.exec("SELECT * FROM pg_stat_activity"))
+	}
+	seen.WriteString(watcher.exec("SELECT * FROM pg_seclabel; SELECT * FROM pg_seclabels; SELECT * FROM seqd.stat_sequences()"))
+	dump, err := client(t, "", "pg_dump", "--no-owner", "--no-subscriptions", db.dsn(0)+" user=watcher")
+	must(t, err)
+	db.exec("SELECT 'end of the secret test'")
+	await(t, "the server log", func() bool { return strings.Contains(shared.log.String(), "end of the secret test") })
+	for source, text := range map[string]string{"SQL": seen.String(), "dump": dump, "server log": shared.log.String()} {
+		if at := strings.Index(text, secret[:12]); at >= 0 {
+			t.Errorf("%s contains the secret: %s", source, text[max(at-200, 0):at+12])
+		} else if !strings.Contains(text, "SECURITY LABEL") {
+			t.Errorf("%s does not contain the statement", source)
+		}
+	}
+	if out, _ := client(t, dump, "psql", "-X", newDatabase(t, "").dsn(0)); !strings.Contains(out, `ERROR:  label option "secret" is hidden`) {
+		t.Errorf("a dump without the secret was loaded:\n%s", out)
+	}
+	watcher.script(`LABELOF s => values=shuffled secret=hidden
+		SELECT seqd.position_of('s', 1) => 42501`)
+	for _, role := range []string{"keeper", "reader", "postgres"} {
+		db.script("SET ROLE " + role + "\nSELECT seqd.position_of('s', 1)\nLABELOF s => values=shuffled secret=" + secret)
+	}
+}
+
+func TestToolsRejectLabeledSequences(t *testing.T) {
+	postgres := pgserver.ForTest(t, pgserver.Options{}).DSN("postgres")
+	connect(t, postgres).exec("CREATE SEQUENCE s; SELECT setval('s', 500)")
+	for _, values := range []string{"values=shuffled", "values=time"} {
+		db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS '"+values+"'")
+		for _, args := range [][]string{
+			{"sync", "--from", postgres, "--to", db.dsn(0)},
+			{"sync", "--from", db.dsn(0), "--to", postgres},
+			{"feed", "--once", "--from", db.dsn(0), "--to", postgres},
+			{"doctor", db.dsn(0)},
+		} {
+			binary, err := seqdserver.Binary()
+			must(t, err)
+			if out, err := client(t, "", binary, args...); err == nil || !strings.Contains(out, values) {
+				t.Errorf("seqd %s does not reject %s: %v\n%s", args[0], values, err, out)
+			}
+		}
+		db.script("SELECT is_called FROM s => f")
+	}
+	connect(t, postgres).script("SELECT nextval('s') => 501")
+}

@@ -1,0 +1,260 @@
+// Package shuffled tests the label options of sequences, shuffled values and seqd.advance on real seqd processes.
+package shuffled
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/seqd/tools/proc"
+)
+
+const (
+	nodes = 3
+	// vectorSecret is the secret of the permutation's test vectors.
+	vectorSecret = "000102030405060708090a0b0c0d0e0f"
+)
+
+// shared holds the cluster that the tests share. Each test has its own database.
+var shared struct {
+	sync.Once
+	cluster   *seqdserver.Cluster
+	log       lockedBuffer // output of all nodes
+	err       error
+	databases atomic.Int64
+}
+
+type lockedBuffer struct {
+	mu sync.Mutex
+	b  bytes.Buffer
+}
+
+func (l *lockedBuffer) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.Write(p)
+}
+
+func (l *lockedBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.String()
+}
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	if shared.cluster != nil {
+		_ = shared.cluster.Close()
+	}
+	seqdserver.CleanUp()
+	os.Exit(code)
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// database is a test's database, with a superuser's session on the first node.
+type database struct {
+	*session
+	name string
+}
+
+func newDatabase(t *testing.T, setup string) *database {
+	t.Helper()
+	shared.Do(func() {
+		logs := []io.Writer{&shared.log, &shared.log, &shared.log}
+		if shared.cluster, shared.err = seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: nodes, Logs: logs}); shared.err == nil {
+			shared.err = shared.cluster.AwaitVoters()
+		}
+	})
+	must(t, shared.err)
+	db := &database{name: fmt.Sprint("db", shared.databases.Add(1))}
+	connect(t, dsn(shared.cluster.Nodes[0], "postgres")).exec("CREATE DATABASE " + db.name)
+	db.session = connect(t, db.dsn(0))
+	db.exec(setup)
+	return db
+}
+
+func dsn(server *seqdserver.Server, database string) string {
+	host, port := server.HostPort()
+	return fmt.Sprintf("host=%s port=%s user=postgres dbname=%s sslmode=disable", host, port, database)
+}
+
+func (db *database) dsn(node int) string { return dsn(shared.cluster.Nodes[node], db.name) }
+
+// on opens another session on the given node.
+func (db *database) on(node int) *session { return connect(db.t, db.dsn(node)) }
+
+type session struct {
+	t    *testing.T
+	conn *pgx.Conn
+}
+
+func connect(t *testing.T, dsn string) *session {
+	t.Helper()
+	return &session{t, pgserver.Connect(t, dsn)}
+}
+
+// try runs SQL with the simple protocol. It returns the fields of all rows, separated by spaces.
+func (s *session) try(sql string) (string, error) {
+	results, err := s.conn.PgConn().Exec(s.t.Context(), sql).ReadAll()
+	var fields []string
+	for _, result := range results {
+		for _, row := range result.Rows {
+			for _, field := range row {
+				fields = append(fields, string(field))
+			}
+		}
+	}
+	return strings.Join(fields, " "), err
+}
+
+func (s *session) exec(sql string) string {
+	s.t.Helper()
+	out, err := s.try(sql)
+	if err != nil {
+		s.t.Fatalf("%s: %v", sql, err)
+	}
+	return out
+}
+
+// values runs a query with the extended protocol, and returns its only column.
+func (s *session) values(sql string, args ...any) []int64 {
+	s.t.Helper()
+	rows, _ := s.conn.Query(s.t.Context(), sql, args...)
+	values, err := pgx.CollectRows(rows, pgx.RowTo[int64])
+	must(s.t, err)
+	return values
+}
+
+// outcome returns the output of a statement, or its SQLSTATE if it has failed.
+func outcome(out string, err error) string {
+	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
+		return pg.Code
+	} else if err != nil {
+		return err.Error()
+	}
+	return out
+}
+
+// script runs one query per line. A line can end with " => " and the expected outcome; other lines must succeed. In
+// a line, "LABEL s" abbreviates "SECURITY LABEL FOR seqd ON SEQUENCE s IS", and "LABELOF s" shows the label.
+func (s *session) script(text string) {
+	s.t.Helper()
+	for line := range strings.Lines(strings.TrimSpace(text)) {
+		sql, want, checked := strings.Cut(strings.TrimSpace(strings.ReplaceAll(line, "$SECRET", vectorSecret)), " => ")
+		switch words := strings.SplitN(sql, " ", 3); words[0] {
+		case "LABEL":
+			sql = fmt.Sprintf("SECURITY LABEL FOR seqd ON SEQUENCE %s IS %s", words[1], words[2])
+		case "LABELOF":
+			sql = fmt.Sprintf("SELECT coalesce((SELECT label FROM pg_seclabels WHERE objoid = '%s'::regclass), 'none')", words[1])
+		}
+		out, err := s.try(sql)
+		if got := outcome(out, err); checked && got != want || !checked && err != nil {
+			s.t.Errorf("%s\ngot %s (%v), want %q", sql, got, err, want)
+		}
+		if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) && strings.Contains(sql, "LABEL") && pg.Hint == "" && pg.Code != "42501" {
+			s.t.Errorf("%s\nthe error has no hint: %v", sql, err)
+		}
+	}
+}
+
+// client runs one of PostgreSQL's client programs, and returns its output.
+func client(t *testing.T, input, program string, args ...string) (string, error) {
+	t.Helper()
+	if _, err := exec.LookPath(program); err != nil {
+		testskip.Missing(t, testskip.Postgres, err)
+	}
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Stdin, cmd.Env = strings.NewReader(input), proc.Environment()
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("%s: %w\n%s", program, err, out)
+	}
+	return string(out), err
+}
+
+// duplicates returns the number of elements that repeat an earlier one.
+func duplicates(values []int64) int {
+	seen := map[int64]bool{}
+	for _, v := range values {
+		seen[v] = true
+	}
+	return len(values) - len(seen)
+}
+
+// load calls nextval on the sequence s from several sessions until the returned function is called. That function
+// returns all values. A session that fails connects again, to the server that address returns.
+func load(t *testing.T, sessions int, address func(session int) string) (count *atomic.Int64, stop func() []int64) {
+	var (
+		wg      sync.WaitGroup
+		stopped atomic.Bool
+		results = make([][]int64, sessions)
+	)
+	count = new(atomic.Int64)
+	for i := range sessions {
+		wg.Go(func() {
+			for range seqdserver.Attempts() {
+				conn, err := pgx.Connect(t.Context(), address(i))
+				for err == nil && !stopped.Load() {
+					var v int64
+					if err = conn.QueryRow(t.Context(), "SELECT nextval('s')").Scan(&v); err == nil {
+						results[i] = append(results[i], v)
+						count.Add(1)
+					}
+				}
+				if conn != nil {
+					_ = conn.Close(t.Context())
+				}
+				if stopped.Load() {
+					return
+				}
+			}
+		})
+	}
+	stop = func() (all []int64) {
+		stopped.Store(true)
+		wg.Wait()
+		for _, values := range results {
+			all = append(all, values...)
+		}
+		return all
+	}
+	t.Cleanup(func() { stop() })
+	return count, stop
+}
+
+// await waits until a condition holds.
+func await(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for range seqdserver.Attempts() {
+		if holds() {
+			return
+		}
+	}
+	t.Fatalf("timed out waiting for %s", what)
+}
+
+// awaitMore waits until a counter has grown by n.
+func awaitMore(t *testing.T, count *atomic.Int64, n int64) {
+	t.Helper()
+	goal := count.Load() + n
+	await(t, "more values", func() bool { return count.Load() >= goal })
+}
