@@ -29,7 +29,7 @@
 // A crash skips a bounded number of values. A sequence reserves the values that requests are waiting for, plus some
 // in advance. The advance is at most the greatest of three numbers: PrelogMax, 32, and the number that PostgreSQL
 // logs for one fetch. If PrelogMax is 0, there is no advance. A crash can also lose the values in node caches (see
-// ahead.go).
+// ahead.go). A time-ordered sequence reserves the values of the next second instead (see time_order.go).
 //
 // The lock order is Allocator.mu, Sequence.mu, locks.mu, workQueue.mu.
 package allocator
@@ -81,6 +81,9 @@ type Config struct {
 	Lease func() bool
 	// PrelogMax is the maximum number of values that a sequence reserves in advance. Zero disables pre-logging.
 	PrelogMax uint64
+	// Wall is the clock that time-ordered sequences follow. If it is nil, they follow the local clock.
+	Wall     WallClock
+	Mistakes Mistakes
 }
 
 // Allocator manages all sequences on a node. It lives as long as the node, and serves requests only between Start
@@ -92,6 +95,9 @@ type Allocator struct {
 	lease   func() bool
 	prelog  uint64 // Config.PrelogMax.
 	logVals uint64 // Number of values that PostgreSQL would log ahead (32), capped at Config.PrelogMax.
+
+	wall     WallClock
+	mistakes Mistakes
 
 	term        atomic.Uint64 // Raft term of the current leadership; 0 if not serving.
 	confirmed   atomic.Int64  // Latest clock reading at which this node is known to have been the leader; see Confirmed.
@@ -110,6 +116,7 @@ type Allocator struct {
 	commitTime time.Duration // Moving average of the commit latency of reservations. Only the flush goroutine uses it.
 	inDoubt    bool          // A proposal has an unknown outcome and may still be applied. Only the flush goroutine uses it.
 	idle       idleTracker   // Finds idle sequences with large reservations. Only the flush goroutine uses it.
+	renewals   renewals      // Time-ordered sequences in use. Only the flush goroutine uses it.
 
 	lastTerm atomic.Uint64      // Raft term in which this node last served as leader. Stop does not reset it.
 	end      context.CancelFunc // Stops the flush goroutine; nil if that goroutine is not running.
@@ -121,8 +128,11 @@ func New(c Config) *Allocator {
 	if c.Lease == nil {
 		c.Lease = func() bool { return true }
 	}
+	if c.Wall == nil {
+		c.Wall = localClock{}
+	}
 	return &Allocator{
-		source: c.Source, propose: c.Propose, now: c.Now, lease: c.Lease,
+		source: c.Source, propose: c.Propose, now: c.Now, lease: c.Lease, wall: c.Wall, mistakes: c.Mistakes,
 		prelog: c.PrelogMax, logVals: min(sequence.LogVals, c.PrelogMax),
 		sequences: map[engine.SequenceID]*Sequence{},
 		locks: locks{held: map[uint64][]*Sequence{}, waits: map[uint64]wait{}, keys: map[engine.LockKey]*keyLock{},

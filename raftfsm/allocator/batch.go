@@ -84,6 +84,10 @@ func (s *Sequence) runBatch(ctx context.Context, w *waiter) {
 // serveBatch serves the nextval calls in a batch until the reserved values run out. It reports whether the batch is
 // finished. If w.err is set, the calls that remain in w.batch have failed with that error.
 func (s *Sequence) serveBatch(w *waiter) bool {
+	if ok, err := s.catchUp(w.size, w.planned); !ok {
+		w.err = err
+		return err != nil
+	}
 	for len(w.batch) > 0 {
 		block, ok, err := s.take(w.size)
 		if err != nil {
@@ -108,7 +112,7 @@ func (s *Sequence) nextUnderLock(owners []uint64, out []Fetch) {
 		if owner != s.locker || !s.a.lease() {
 			continue
 		}
-		if block, ok, err := s.take(0); ok || err != nil {
+		if block, ok, err := s.takeFirst(0, 0); ok || err != nil {
 			out[i] = Fetch{Block: block, Epoch: s.epoch.Load(), Err: err}
 			s.use.lastOwner = owner
 		}

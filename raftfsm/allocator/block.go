@@ -8,7 +8,7 @@ import (
 // takeBlock allocates CACHE values at a time until it has at least n values, and returns them as one block. It
 // stops early if the next CACHE values are not all reserved, or do not directly follow the previous values.
 func (s *Sequence) takeBlock(n uint64) (run sequence.Block, ok bool, err error) {
-	run, ok, err = s.take(0)
+	run, ok, err = s.takeFirst(0, 0)
 	if !ok || err != nil || n <= 1 {
 		return run, ok, err
 	}

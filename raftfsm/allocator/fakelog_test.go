@@ -17,6 +17,7 @@ import (
 type fakeLog struct {
 	t     testing.TB
 	delay func() time.Duration // Returns the latency of one commit.
+	wall  WallClock
 	fail  atomic.Pointer[sqlstate.Error]
 
 	mu    sync.RWMutex // Stands in for the mutex of raftfsm.FSM.
@@ -51,7 +52,7 @@ func (l *fakeLog) lead(prelog uint64) {
 	start := time.Now()
 	l.term++
 	l.proposals, l.done = make(chan *proposal, 1000), make(chan struct{})
-	l.a = New(Config{Source: l, Propose: l.propose, PrelogMax: prelog,
+	l.a = New(Config{Source: l, Propose: l.propose, PrelogMax: prelog, Wall: l.wall,
 		Now: func() time.Duration { return time.Since(start) }})
 	l.a.Start(l.term)
 	go l.run(l.proposals, l.done)

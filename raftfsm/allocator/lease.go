@@ -42,12 +42,18 @@ func (s *Sequence) unconfirmed(w *waiter) bool {
 // awaitsLease reports whether the next request to be served is waiting for the leader lease to be renewed. It
 // ignores requests that are blocked by another session's lock.
 func (s *Sequence) awaitsLease() bool {
+	w := s.firstUnblocked()
+	return w != nil && s.unconfirmed(w)
+}
+
+// firstUnblocked returns the first queued request that is not blocked by another session's lock, or nil.
+func (s *Sequence) firstUnblocked() *waiter {
 	for _, w := range s.queue {
 		if s.locker == 0 || w.owner == s.locker {
-			return s.unconfirmed(w)
+			return w
 		}
 	}
-	return false
+	return nil
 }
 
 // wasConfirmed serves the requests that were waiting only for the leader lease.

@@ -48,6 +48,8 @@ type waiter struct {
 	block sequence.Block
 	epoch uint64
 	batch []Fetch // For a batch of nextval calls, the result slots that are not filled yet; nil for a single call.
+	// planned is the wall-clock time for which values of a time-ordered sequence were reserved; see Sequence.catchUp.
+	planned int64
 	// The position of the sequence, returned by a successful lock request (wantLock).
 	position engine.Position
 }
@@ -170,7 +172,7 @@ func (s *Sequence) serve(w *waiter) bool {
 			break
 		}
 		pace := s.pace
-		block, ok, err := s.take(w.size)
+		block, ok, err := s.takeFirst(w.size, w.planned)
 		if !ok && err == nil {
 			return false
 		}

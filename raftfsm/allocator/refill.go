@@ -73,71 +73,78 @@ func (s *Sequence) request() {
 // reserved values become available only when the state machine applies the entry and calls Allocator.Applied.
 func (a *Allocator) flush(ctx context.Context, done chan<- struct{}) {
 	defer close(done)
+	checked, stopped := a.runClock(ctx)
+	defer func() { <-stopped }()
+	a.renewals = renewals{}
 	for {
 		select {
 		case <-a.work.wake:
+			a.flushOnce()
 		case <-a.idle.nextPoll():
 			a.releaseIdle()
-			continue
+		case <-a.renewals.next():
+			a.renew()
+		case <-checked:
+			a.unpark()
 		case <-ctx.Done():
 			return
 		}
-		list, confirms, tasks := a.work.take()
-		for _, e := range tasks {
-			e.run()
-			e.end(nil)
-		}
-		start := a.now()
-		c := &engine.Reserve{}
-		var unconfirmed []*Sequence
-		for _, s := range list {
-			var leaseOnly bool
-			before := len(c.Items)
-			if c.Items, leaseOnly = s.plan(c.Items, start); leaseOnly {
-				unconfirmed = append(unconfirmed, s)
-			}
-			if hasSurplus(c.Items[before:], a.logVals) {
-				a.idle.track(s)
-			}
-		}
-		if len(c.Items) == 0 && len(confirms) == 0 && len(unconfirmed) == 0 {
-			continue
-		}
-		// Do not use ctx, which Stop cancels. The proposal must finish, because Allocator.Release needs to know
-		// afterward whether these values were reserved.
-		_, err := a.propose(context.Background(), c)
-		answer(confirms, err)
-		a.inDoubt = err != nil
-		if err != nil {
-			a.failed(list, err)
-			continue
-		}
-		for _, s := range unconfirmed {
-			s.wasConfirmed()
-		}
-		a.count(c.Items)
-		a.commitTime += (a.now() - start - a.commitTime) / 8
 	}
 }
 
-// hasSurplus reports whether a reservation is larger than the one that PostgreSQL would log for a single nextval.
-func hasSurplus(items []engine.ReserveItem, logVals uint64) bool {
-	total := uint64(0)
-	for _, item := range items {
-		total = addSaturated(total, item.Count)
+// flushOnce runs the queued tasks, and proposes one log entry for all queued sequences and Confirm calls.
+func (a *Allocator) flushOnce() {
+	list, confirms, tasks := a.work.take()
+	for _, e := range tasks {
+		e.run()
+		e.end(nil)
 	}
-	return total > logVals+1
+	start := a.now()
+	c := &engine.Reserve{}
+	var unconfirmed []*Sequence
+	var values uint64 // Number of reserved values, excluding time-ordered sequences, which skip most of theirs.
+	for _, s := range list {
+		var leaseOnly bool
+		before := len(c.Items)
+		if c.Items, leaseOnly = s.plan(c.Items, start); leaseOnly {
+			unconfirmed = append(unconfirmed, s)
+		}
+		if _, timed := a.renewals.seen[s]; timed {
+			continue
+		}
+		n := total(c.Items[before:])
+		if values += n; n > a.logVals+1 { // This is more than PostgreSQL would log for a single nextval.
+			a.idle.track(s)
+		}
+	}
+	if len(c.Items) == 0 && len(confirms) == 0 && len(unconfirmed) == 0 {
+		return
+	}
+	// Do not use the context that Stop cancels. The proposal must finish, because Allocator.Release needs to know
+	// afterward whether these values were reserved.
+	_, err := a.propose(context.Background(), c)
+	answer(confirms, err)
+	a.inDoubt = err != nil
+	if err != nil {
+		a.failed(list, err)
+		return
+	}
+	for _, s := range unconfirmed {
+		s.wasConfirmed()
+	}
+	if len(c.Items) > 0 { // Otherwise the entry only renewed the leader lease.
+		a.refills.Add(1)
+		a.reserved.Add(values)
+	}
+	a.commitTime += (a.now() - start - a.commitTime) / 8
 }
 
-// count updates the statistics after a successful reservation.
-func (a *Allocator) count(items []engine.ReserveItem) {
-	if len(items) == 0 {
-		return // The entry only renewed the leader lease.
-	}
-	a.refills.Add(1)
+// total returns the number of values in a reservation.
+func total(items []engine.ReserveItem) (n uint64) {
 	for _, item := range items {
-		a.reserved.Add(item.Count)
+		n = addSaturated(n, item.Count)
 	}
+	return n
 }
 
 // Refilled returns the number of reservation entries that this node has committed as leader, and the total number
@@ -171,7 +178,12 @@ func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engi
 		s.inflight = false
 		return items, false
 	}
-	waiting, after := s.demand()
+	t, parked := s.planTime(now)
+	if parked {
+		s.inflight = true // Allocator.unpark plans the reservation again.
+		return items, false
+	}
+	waiting, after := s.demand(t.from)
 	if waiting == 0 && s.locker != 0 {
 		if s.awaitsLease() {
 			return items, true
@@ -189,8 +201,9 @@ func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engi
 		s.low = ahead / 2
 	}
 	before := len(items)
-	if want := addSaturated(waiting, ahead); want > s.left {
-		items = s.reserve(items, want-s.left)
+	want := addSaturated(addSaturated(t.gap, waiting), ahead)
+	if n := max(want-min(want, s.left), t.second); n > 0 && !t.nothing {
+		items, s.inflight = s.reserve(items, n), true
 	}
 	if len(items) == before {
 		if s.awaitsLease() {
@@ -205,11 +218,11 @@ func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engi
 	return items, false
 }
 
-// demand returns the number of values that the queued requests will take, and the position that the sequence will
-// have afterward. It counts only up to the first request that is not for values, such as a lock request. It ignores
-// requests that are blocked by another session's lock.
-func (s *Sequence) demand() (total uint64, after sequence.State) {
-	after = s.state
+// demand returns the number of values that the queued requests will take from the given position, and the position
+// that the sequence will have afterward. It counts only up to the first request that is not for values, such as a
+// lock request. It ignores requests that are blocked by another session's lock.
+func (s *Sequence) demand(from sequence.State) (total uint64, after sequence.State) {
+	after = from
 	force := s.checkpoint != s.a.checkpoints.Load()
 	for _, w := range s.queue {
 		if s.locker != 0 && w.owner != s.locker {

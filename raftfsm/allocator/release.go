@@ -153,7 +153,7 @@ func (a *Allocator) releaseIdle() {
 		}
 		s.mu.Lock()
 		switch {
-		case s.dropped != nil || s.term != a.term.Load():
+		case s.dropped != nil || s.term != a.term.Load() || s.def.Values() == engine.TimeValues:
 			delete(a.idle.seen, s)
 		case last.since < 0 || s.state != last.state:
 			a.idle.seen[s] = observation{s.state, now}

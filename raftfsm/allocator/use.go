@@ -54,12 +54,13 @@ func (s *Sequence) listUse() {
 
 // countSet records the values that a command such as setval skips. The arguments are the command's Raft term and
 // the new position. Nothing counts as skipped if the sequence has not returned a value yet (is_called is false). In
-// that case, the command only chooses a starting point. s.mu must be held.
+// that case, the command only chooses a starting point. A time-ordered sequence skips most values anyway, so
+// nothing counts as skipped for it either. s.mu must be held.
 func (s *Sequence) countSet(term uint64, to sequence.State) {
 	if term != s.term || term != s.a.term.Load() {
 		return // s.state is the exact position only while this node is the leader.
 	}
-	if n := sequence.Skipped(s.def.Params, s.state, to); n > 0 && s.state.IsCalled {
+	if n := sequence.Skipped(s.def.Params, s.state, to); n > 0 && s.state.IsCalled && s.def.Values() != engine.TimeValues {
 		now := time.Now().UnixMilli()
 		s.use.set = append(s.use.set, engine.AllocationRecord{Block: sequence.SkippedBlock(s.def.Params, s.state, n),
 			Fate: engine.Skipped(engine.SkippedBySetval), From: now, Until: now})

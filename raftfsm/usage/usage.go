@@ -140,7 +140,7 @@ func (t *Table) Begin(cluster string, state Source, released bool) *Gap {
 //
 // If the previous leader gave back its unused reserved values, the values between the two positions count as
 // allocated. Otherwise they count as skipped. This is an estimate, because that leader may have allocated some of
-// them in its last second.
+// them in its last second. For a time-ordered sequence, nearly all of the values are jumps, which are not counted.
 func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, released bool, gap *Gap) bool {
 	known := r.Position
 	if known.Epoch == pos.Epoch && known.State.LastValue == pos.State.LastValue && known.State.IsCalled == pos.State.IsCalled {
@@ -148,7 +148,7 @@ func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, rel
 	}
 	r.Estimated = true
 	switch n := sequence.Skipped(seq.Params, known.State, pos.State); {
-	case n == 0 || known.Epoch != pos.Epoch:
+	case n == 0 || known.Epoch != pos.Epoch || seq.Values() == engine.TimeValues:
 	case released:
 		r.Values, r.By = engine.AddCounts(r.Values, int64(min(n, math.MaxInt64))), engine.Holder{}
 	default:

@@ -1,0 +1,224 @@
+package allocator
+
+import (
+	"context"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/engine/sequence/timeorder"
+)
+
+// A time-ordered sequence (values=time) skips forward to the clock before each request. A jump is a whole number of
+// increments and stays within the reserved values, so the Raft log sees only ordinary, large reservations.
+//
+// Invariants:
+//   - The sequence jumps to a time that was read after the request arrived.
+//   - A reservation ends reservedTime after the clock, unless the requests need more values. It is never measured
+//     from the position, because every crash would then move the sequence further ahead of the clock.
+//   - Skipped values count neither toward the rate (Pace) nor in the statistics.
+//
+// Other sequences never read the wall clock, and their handles take no more memory.
+
+const (
+	// reservedTime is how far ahead of the clock a time-ordered sequence reserves values.
+	reservedTime = time.Second
+	// renewEvery is the interval at which one log entry renews the reservations of all time-ordered sequences in use.
+	renewEvery = reservedTime / 2
+	// renewFor is how long the reservation of a time-ordered sequence is renewed after its last use.
+	renewFor = 10 * time.Second
+)
+
+// WallClock provides the time for time-ordered sequences. It is implemented by package wallclock.
+type WallClock interface {
+	// Now returns the time in milliseconds since 1970, or false if it is unknown until Run has checked it.
+	Now() (millis int64, known bool)
+	// Run keeps the time known until ctx is done, and calls checked whenever it may have become known.
+	Run(ctx context.Context, checked func())
+}
+
+// localClock is the WallClock of a node that trusts its own clock.
+type localClock struct{}
+
+func (localClock) Now() (int64, bool)          { return time.Now().UnixMilli(), true }
+func (localClock) Run(context.Context, func()) {}
+
+// Mistakes selects bugs that the simulation injects to verify that its checks detect them.
+type Mistakes struct {
+	StartFromClock      bool // A new leader starts a time-ordered sequence at its clock, not at the replicated position.
+	ReserveFromPosition bool // The reserved second is measured from the position, not from the clock.
+}
+
+// catchUp moves a time-ordered sequence forward to the clock. If it returns true, the caller must call take with
+// the same size before it releases s.mu. If it returns false and no error, the request must wait.
+//
+// The parameter "planned" is the time for which a reservation was made while the request was waiting, or 0. The
+// sequence jumps to that time if the clock has already passed the reserved values. Requests therefore make progress
+// even if a commit takes longer than reservedTime.
+func (s *Sequence) catchUp(size uint64, planned int64) (ok bool, err error) {
+	layout, timed := s.def.TimeOrder()
+	if !timed {
+		return true, nil
+	}
+	if now, known := s.a.wall.Now(); known {
+		ok, err = s.jump(layout, now, size)
+	}
+	if !ok && err == nil && planned != 0 {
+		ok, err = s.jump(layout, planned, size)
+	}
+	return ok, err
+}
+
+// jump skips the values that encode an earlier time than the given one. It changes nothing unless the following
+// fetch is reserved. In particular, a clock beyond the sequence's limit causes an error but does not move it.
+func (s *Sequence) jump(layout timeorder.Layout, millis int64, size uint64) (ok bool, err error) {
+	at := layout.CatchUp(s.def.Params, s.state, millis)
+	if at == s.state {
+		return true, nil
+	}
+	f, err := s.next(size, at, false)
+	if err != nil {
+		return false, engine.LimitReached(s.def, err)
+	}
+	if len(s.ranges) == 0 || s.ranges[0].Last < f.Block.Last {
+		return false, nil
+	}
+	s.ranges[0].First = f.Block.First
+	s.left -= sequence.Skipped(s.def.Params, s.state, at)
+	s.state = at
+	return true, nil
+}
+
+// timePlan is the part of a reservation that depends on the clock. For other sequences, only "from" is set.
+type timePlan struct {
+	from   sequence.State // position from which the waiting requests will be served
+	gap    uint64         // number of values between the exact position and "from"
+	second uint64         // number of values to reserve after the replicated position to cover reservedTime
+	// nothing is set if no values may be reserved, because the time is unknown or the clock has passed the
+	// sequence's limit. In the second case, the sequence works again if the clock turns out to be wrong.
+	nothing bool
+}
+
+// planTime reads the clock for the next reservation of a sequence. The second result is true if a request
+// must wait until the time is known. Only the flush goroutine calls planTime, and s.mu must be held.
+func (s *Sequence) planTime(now time.Duration) (t timePlan, parked bool) {
+	t.from = s.state
+	layout, timed := s.def.TimeOrder()
+	if !timed {
+		delete(s.a.renewals.seen, s)
+		return t, false
+	}
+	millis, known := s.a.wall.Now()
+	first := s.firstUnblocked()
+	parked = !known && first != nil && first.want == wantNext
+	s.a.renewals.track(s, now, parked)
+	if !known {
+		t.nothing = true
+		return t, parked
+	}
+	for _, w := range s.queue {
+		w.planned = millis
+	}
+	if s.a.mistakes.StartFromClock {
+		s.startFromClock(layout, millis)
+	}
+	p := s.def.Params
+	t.from = layout.CatchUp(p, s.state, millis)
+	if _, err := s.next(0, t.from, false); err != nil {
+		t.nothing = true
+		return t, false
+	}
+	if s.a.mistakes.ReserveFromPosition {
+		millis = layout.Time(t.from.LastValue)
+	}
+	t.gap = sequence.Skipped(p, s.state, t.from)
+	t.second = layout.Gap(p, s.replicated, millis+reservedTime.Milliseconds())
+	return t, false
+}
+
+// startFromClock injects the bug Mistakes.StartFromClock, if the sequence is unused under this leader.
+func (s *Sequence) startFromClock(layout timeorder.Layout, millis int64) {
+	floor, _ := layout.Floor(millis)
+	if step := s.def.Params.Increment; s.checkpoint == neverLogged && s.left == 0 && floor < s.state.LastValue {
+		s.install(sequence.Block{First: floor + step, Last: s.state.LastValue, Increment: step})
+		s.state.LastValue = floor
+	}
+}
+
+// renewals tracks the time-ordered sequences that are in use. Only the flush goroutine uses it.
+type renewals struct {
+	seen map[*Sequence]renewal
+	tick <-chan time.Time
+}
+
+type renewal struct {
+	observation
+	// parked is set if requests are waiting for the time to become known. The sequence's reservation counts as in
+	// flight until it is planned again.
+	parked bool
+}
+
+func (r *renewals) track(s *Sequence, now time.Duration, parked bool) {
+	if r.seen == nil {
+		r.seen = map[*Sequence]renewal{}
+	}
+	last, known := r.seen[s]
+	if !known || last.state != s.state || len(s.queue) > 0 {
+		last.observation = observation{s.state, now}
+	}
+	last.parked = parked
+	r.seen[s] = last
+}
+
+// next returns a channel that fires when the reservations should be renewed. It is nil if no sequence is in use.
+func (r *renewals) next() <-chan time.Time {
+	if len(r.seen) > 0 && r.tick == nil {
+		r.tick = time.After(renewEvery)
+	}
+	return r.tick
+}
+
+// renew requests a reservation for every time-ordered sequence that was used recently, and forgets the others.
+func (a *Allocator) renew() {
+	a.renewals.tick = nil
+	now := a.now()
+	for s, last := range a.renewals.seen {
+		s.mu.Lock()
+		switch {
+		case last.parked:
+		case s.dropped != nil || s.term != a.term.Load() || s.def.Values() != engine.TimeValues,
+			s.state == last.state && now-last.since >= renewFor:
+			delete(a.renewals.seen, s)
+		case !s.inflight && s.locker == 0 && a.stalled.Load() == nil:
+			s.request()
+		}
+		s.mu.Unlock()
+	}
+}
+
+// unpark plans the reservations that were waiting for the time to become known.
+func (a *Allocator) unpark() {
+	for s, last := range a.renewals.seen {
+		if last.parked {
+			last.parked = false
+			a.renewals.seen[s] = last
+			a.work.add(s)
+		}
+	}
+}
+
+// runClock runs the wall clock's checks until ctx is done. The first result receives a signal after each check.
+// The second result is closed when the checks have stopped.
+func (a *Allocator) runClock(ctx context.Context) (checked, stopped chan struct{}) {
+	checked, stopped = make(chan struct{}, 1), make(chan struct{})
+	go func() {
+		defer close(stopped)
+		a.wall.Run(ctx, func() {
+			select {
+			case checked <- struct{}{}:
+			default:
+			}
+		})
+	}()
+	return checked, stopped
+}
