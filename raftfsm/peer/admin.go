@@ -53,6 +53,8 @@ type Status struct {
 	// them.
 	Release string    `json:"release,omitempty"`
 	Started time.Time `json:"started,omitzero"`
+	// Clock is the responding node's wall clock, in milliseconds since 1970. Older releases omit it.
+	Clock int64 `json:"clock,omitempty"`
 }
 
 // NodeStatus describes one member of a cluster.

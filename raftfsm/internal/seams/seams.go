@@ -13,6 +13,8 @@ import (
 type Node struct {
 	// Clock is the clock for leases. If it is nil, the node uses lease.NewClock.
 	Clock func() time.Duration
+	// Wall is the wall clock that time-ordered sequences follow. If it is nil, the node uses time.Now.
+	Wall func() time.Time
 	// Boot identifies the current boot of the machine. If it is empty, the node uses lease.BootID.
 	Boot string
 	// Disk, if set, replaces the data directory.
@@ -55,6 +57,12 @@ type Mistakes struct {
 	NoRecheck bool
 	// NoPin lets a transaction commit although it has lost its row locks.
 	NoPin bool
+	// StartFromClock makes a new leader start a time-ordered sequence at its clock, not at the replicated position.
+	StartFromClock bool
+	// ReserveFromPosition measures the reserved second of a time-ordered sequence from its position, not the clock.
+	ReserveFromPosition bool
+	// NoClockLimit makes the leader trust its wall clock without asking the other voters.
+	NoClockLimit bool
 }
 
 // Disk is a node's persistent storage, which survives restarts.

@@ -1,0 +1,115 @@
+package wallclock
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// down is the skew of a voter that does not answer.
+const down = time.Duration(-1)
+
+// cluster is a Clock whose own clock and whose voters have adjustable errors.
+type cluster struct {
+	*Clock
+	skews   []atomic.Int64 // the first element is that of the node itself
+	asked   atomic.Int64
+	checked chan struct{}
+	log     bytes.Buffer
+}
+
+func start(t *testing.T, skews ...time.Duration) *cluster {
+	c := &cluster{skews: make([]atomic.Int64, len(skews)), checked: make(chan struct{}, 1)}
+	c.set(skews...)
+	wall := func(i int) time.Time { return time.Now().Add(time.Duration(c.skews[i].Load())) }
+	var voters []Voter
+	for i := 1; i < len(skews); i++ {
+		voters = append(voters, func(ctx context.Context) (time.Time, error) {
+			if c.asked.Add(1); c.skews[i].Load() == int64(down) {
+				<-ctx.Done()
+			}
+			return wall(i), ctx.Err()
+		})
+	}
+	begun := time.Now()
+	c.Clock = New(Config{Wall: func() time.Time { return wall(0) }, Monotonic: func() time.Duration { return time.Since(begun) },
+		Voters: func() []Voter { return voters }, Logger: slog.New(slog.NewTextHandler(&c.log, nil))})
+	go c.Run(t.Context(), func() { c.checked <- struct{}{} })
+	return c
+}
+
+func (c *cluster) set(skews ...time.Duration) {
+	for i, skew := range skews {
+		c.skews[i].Store(int64(skew))
+	}
+}
+
+// want checks the error of the clock. If the time is unknown, it first waits for one check.
+func (c *cluster) want(t *testing.T, skew time.Duration) {
+	t.Helper()
+	millis, known := c.Now()
+	if !known {
+		<-c.checked
+		millis, known = c.Now()
+	}
+	if got := time.Until(time.UnixMilli(millis)); known != (skew != down) || known && got != skew {
+		t.Errorf("the clock is wrong by %v (known: %v), want %v", got, known, skew)
+	}
+}
+
+func TestQuorumDecides(t *testing.T) {
+	const h = time.Hour
+	for name, c := range map[string]struct {
+		skews []time.Duration
+		want  time.Duration
+	}{
+		"single node":              {[]time.Duration{h}, h},
+		"small skew":               {[]time.Duration{MaxSkew, 0, 0}, MaxSkew},
+		"leader ahead":             {[]time.Duration{h, 0, 0}, 0},
+		"leader behind":            {[]time.Duration{-h, 0, 0}, -h},
+		"follower ahead":           {[]time.Duration{0, h, 0}, 0},
+		"follower behind":          {[]time.Duration{0, -h, 0}, 0},
+		"follower down":            {[]time.Duration{0, down, 0}, 0},
+		"leader ahead, one down":   {[]time.Duration{h, down, 0}, 0},
+		"leader ahead, one behind": {[]time.Duration{h, -h, 0}, 0},
+		"two of five ahead":        {[]time.Duration{h, h, 0, 0, 0}, 0},
+		"two of five behind":       {[]time.Duration{0, -h, -h, 0, 0}, 0},
+		"no answer":                {[]time.Duration{0, down, down}, down},
+		"no quorum of five":        {[]time.Duration{h, h, down, down, down}, down},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { start(t, c.skews...).want(t, c.want) })
+		})
+	}
+}
+
+func TestReadingsAge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, 0, 0, 0)
+		c.want(t, 0)
+		c.set(time.Hour) // The limit applies at once, without another check.
+		c.want(t, 0)
+
+		synctest.Wait()
+		asked := c.asked.Load()
+		if time.Sleep(time.Hour); c.asked.Load() != asked {
+			t.Error("the voters were asked although the clock was not used")
+		}
+		c.set(time.Hour, down, down)
+		c.want(t, 0) // The old reading has advanced with the monotonic clock.
+
+		for _, voters := range []time.Duration{0, 0, time.Hour} {
+			time.Sleep(time.Minute)
+			c.set(time.Hour, voters, voters)
+			c.want(t, voters)
+		}
+		if log := c.log.String(); strings.Count(log, "is ahead") != 1 || strings.Count(log, "agrees") != 1 {
+			t.Errorf("server log:\n%s", log)
+		}
+	})
+}
