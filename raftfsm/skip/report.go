@@ -21,6 +21,7 @@ type Report struct {
 	Sequences   int
 	Least, Most uint64 // smallest and largest number of values skipped in any sequence
 
+	timed  int // number of sequences that were advanced to the clock; Least and Most exclude them
 	plan   Plan
 	before *engine.Store
 	rates  map[engine.SequenceID]engine.SequenceRate
@@ -40,6 +41,7 @@ var concerns = [...]struct{ keyword, heading string }{
 	exhausted:     {"exhausted", "CHECK MANUALLY: these sequences are exhausted, or their values no longer fit the type of a column that uses them; use setval or ALTER SEQUENCE"},
 	capped:        {"capped", "CHECK MANUALLY: these sequences may return duplicates, because they are too close to their limits for seqd to advance them far enough"},
 	belowEstimate: {"below_estimate", "CHECK MANUALLY: these sequences may return duplicates, because --skip is smaller than the estimated number of values that they allocated after this data was written"},
+	aheadOfClock:  {"ahead_of_clock", "CHECK MANUALLY: these time-ordered sequences were ahead of this machine's clock, so they were advanced by an estimate, which may be too small"},
 	cycles:        {"cycle", "CHECK MANUALLY: these sequences have CYCLE, so advancing them may have wrapped around to values that are in use"},
 	noRate:        {"no_rate", "CHECK MANUALLY: no allocation rate was recorded for these sequences, so they were advanced by a default amount, which may be too small"},
 	shortHistory:  {"short_history", "CHECK MANUALLY: the allocation rate of these sequences was recorded for less than a day, so seqd may have skipped too few values"},
@@ -47,10 +49,15 @@ var concerns = [...]struct{ keyword, heading string }{
 }
 
 func (r *Report) add(c choice) {
-	if r.Sequences++; r.Sequences == 1 {
-		r.Least = c.steps
+	r.Sequences++
+	if c.seq.Values() == engine.TimeValues && r.plan.Steps == nil {
+		r.timed++
+	} else {
+		if r.Sequences-r.timed == 1 {
+			r.Least = c.steps
+		}
+		r.Least, r.Most = min(r.Least, c.steps), max(r.Most, c.steps)
 	}
-	r.Least, r.Most = min(r.Least, c.steps), max(r.Most, c.steps)
 	l := &r.lists[c.concern]
 	l.count++
 	i := len(l.top)
@@ -104,13 +111,17 @@ func (r *Report) printSummary(b *strings.Builder) {
 		fmt.Fprintf(b, "WARNING: the data was written at %s, but this machine's clock shows %s. The estimates assume an age of one day.\n",
 			written, r.plan.Now.Format(time.RFC3339))
 	}
+	if r.timed > 0 {
+		fmt.Fprintf(b, "Advanced %d time-ordered sequences to the current time\n", r.timed)
+	}
 	switch {
+	case r.timed > 0 && r.timed == r.Sequences:
 	case r.plan.Steps != nil:
 		fmt.Fprintf(b, "Advanced %d sequences by %d values (--skip)\n", r.Sequences, *r.plan.Steps)
 	case r.Least == r.Most:
-		fmt.Fprintf(b, "Advanced %d sequences by %d values\n", r.Sequences, r.Most)
+		fmt.Fprintf(b, "Advanced %d sequences by %d values\n", r.Sequences-r.timed, r.Most)
 	default:
-		fmt.Fprintf(b, "Advanced %d sequences (smallest advance: %d values, largest: %d values)\n", r.Sequences, r.Least, r.Most)
+		fmt.Fprintf(b, "Advanced %d sequences (smallest advance: %d values, largest: %d values)\n", r.Sequences-r.timed, r.Least, r.Most)
 	}
 }
 

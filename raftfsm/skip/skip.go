@@ -81,6 +81,7 @@ const (
 	exhausted concern = iota
 	capped
 	belowEstimate
+	aheadOfClock
 	cycles
 	noRate
 	shortHistory
@@ -137,6 +138,9 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 		c.concern = noRate
 	case rate.Observed < uint64(day/time.Second):
 		c.concern = shortHistory
+	}
+	if layout, timed := seq.TimeOrder(); timed {
+		r.plan.followClock(&c, layout, at, left)
 	}
 	return c
 }
