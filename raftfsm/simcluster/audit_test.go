@@ -217,6 +217,9 @@ func (a *audit) notStale(list []*operation) {
 // loss checks that the gaps between returned values stay within the declared budget. The budget allows a fixed
 // amount for each leadership that reserved values, plus the values of failed requests.
 func (a *audit) loss(c *cluster, q *seq, list []*operation) {
+	if q.timed {
+		return // A time-ordered sequence skips most of its values.
+	}
 	byEpoch := map[uint64][]int64{}
 	var broken uint64
 	for _, o := range list {

@@ -41,6 +41,9 @@
 // mechanisms are the leader lease, a new leader's wait for the previous lease to expire, the rejection of entries
 // proposed in another term, the cache leases, and row locks.
 //
+// Separate runs use time-ordered sequences, and also set the wall clocks forward and backward by hours. They check
+// that no value encodes a future time, and inject three more bugs (see time_order_test.go).
+//
 // A seed cannot be replayed exactly, because synctest schedules goroutines in any order and hashicorp/raft takes
 // its election timeouts from Go's global random source. Most failures recur within a few runs of the same seed. A
 // failing run also writes its complete history of requests and faults to a file in $SIM_OUT, or in the temporary

@@ -78,6 +78,7 @@ type seq struct {
 	id     engine.SequenceID
 	params sequence.Params
 	sets   bool // Sessions occasionally set its position.
+	timed  bool // It is time-ordered, with simLayout.
 	churn  bool // It may be dropped during the run.
 }
 

@@ -28,6 +28,7 @@ type member struct {
 	boot    int      // Number of times the machine has rebooted.
 	rate    float64
 	offset  time.Duration
+	skew    atomic.Int64 // Error of the wall clock, in nanoseconds.
 }
 
 // process is one run of seqd on a member.
@@ -105,7 +106,7 @@ func (m *member) start(join ...string) *process {
 		SnapshotThreshold: m.c.snapshotThreshold, SnapshotInterval: time.Second, TrailingLogs: m.c.snapshotThreshold / 2,
 		Identified: func(id peer.Identity) { l.identity.Store(&id) },
 		Fatal:      l.fatal,
-		Seams: seams.Node{Clock: m.clock(), Boot: fmt.Sprint(m.name, "-", m.boot), Disk: l.disk,
+		Seams: seams.Node{Clock: m.clock(), Wall: m.wall, Boot: fmt.Sprint(m.name, "-", m.boot), Disk: l.disk,
 			Proposing: l.proposing, Applying: m.c.log.applying, Mistakes: m.c.mistakes},
 	})
 	return l

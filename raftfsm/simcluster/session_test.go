@@ -265,6 +265,9 @@ func (s *session) make(ctx context.Context, q *seq) error {
 	err = tx.CreateSequence(engine.NewSequence{OID: oid, Schema: engine.PublicNamespace, Name: q.name,
 		Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent,
 		Definition: engine.Definition{Params: q.params, State: sequence.State{LastValue: q.params.Start}}})
+	if err == nil && q.timed {
+		err = labelTimeOrdered(tx, oid)
+	}
 	if err == nil {
 		_, err = s.on.Commit(ctx, s.owner, tx.Commit())
 	}
