@@ -25,7 +25,8 @@ type exhaustionMonitor struct {
 	used    float64                                 // Warn when this fraction of a sequence's values is used; 0 disables the warning.
 	within  time.Duration                           // Warn when a sequence will be exhausted within this time; 0 disables the warning.
 	log     *slog.Logger
-	swept   int // Number of sequences already scanned; the next scan of the catalog resumes after them.
+	ahead   map[engine.SequenceID]bool // Sequences that were reported as being ahead of the clock.
+	swept   int                        // Number of sequences already scanned; the next scan of the catalog resumes after them.
 
 	mu   sync.Mutex
 	at   time.Time // Time at which the cached list below was computed.
@@ -35,7 +36,7 @@ type exhaustionMonitor struct {
 // fillLevel describes how close a sequence is to exhaustion.
 type fillLevel struct {
 	engine.SequenceUse
-	engine.Room
+	engine.Outlook
 	database, schema, name string
 	seq                    *engine.Sequence
 	// What limits the sequence: its MAXVALUE, its MINVALUE, or the type of a column that stores its values.
@@ -81,6 +82,7 @@ func (f *exhaustionMonitor) run(m *member) {
 			if f.leads() {
 				f.sweep(m, maxSwept)
 				f.warn()
+				f.warnAhead()
 			}
 		case <-m.closing.Done():
 			return
@@ -117,12 +119,12 @@ func (f *exhaustionMonitor) known() []fillLevel {
 			continue
 		}
 		schema, _ := db.SchemaByOID(seq.Schema)
-		l := fillLevel{SequenceUse: u, Room: db.RoomOf(seq, u.Position.State), seq: seq, database: db.Name, schema: schema.Name, name: seq.Name}
+		l := fillLevel{SequenceUse: u, Outlook: db.OutlookOf(seq, &u, now/1000), seq: seq, database: db.Name, schema: schema.Name, name: seq.Name}
 		l.by = l.Room.By(db, seq)
-		if seconds, ends := l.TimeLeft(&u); ends {
-			l.lasts = time.Duration(min(seconds*float64(time.Second), math.MaxInt64/2))
+		if l.Predicted {
+			l.lasts = time.Duration(min(l.Seconds*float64(time.Second), math.MaxInt64/2))
 		}
-		soon := l.lasts > 0 && l.lasts < f.within && now-u.Since > minRateHistory.Microseconds()
+		soon := l.lasts > 0 && l.lasts < f.within && (l.ByClock || now-u.Since > minRateHistory.Microseconds())
 		l.exhausted = l.Ends && l.Left == 0
 		l.nearlyExhausted = soon || f.full(l.Room)
 		f.list = append(f.list, l)
@@ -194,6 +196,8 @@ func (l *fillLevel) title() string {
 // remedy returns advice on how to give the sequence more values, as SQL where possible.
 func (l *fillLevel) remedy() string {
 	switch widest := l.seq.Params.Type.Max(); {
+	case l.ByClock && l.Limit == math.MaxInt64:
+		return "the clock is reaching the limit of this time-ordered sequence; replace the sequence, or remove its label to make it count"
 	case l.Column != 0:
 		return "change the column that stores the sequence's values to bigint in every database, and change the sequence to bigint"
 	// Suggest ALTER SEQUENCE … AS bigint only if the sequence ends at the maximum or minimum of its data type. If
@@ -208,9 +212,10 @@ func (l *fillLevel) remedy() string {
 	return "the sequence's limit cannot be raised any further; find out what is consuming so many values"
 }
 
-// metrics returns the sequences that get their own Prometheus metrics. There are three groups: the nearly exhausted
-// sequences, the most used ones, and the busiest ones. A sequence is nearly exhausted if it has passed a warning
-// threshold. The second result is the total number of nearly exhausted sequences.
+// metrics returns the sequences that get their own Prometheus metrics. There are four groups: the nearly exhausted
+// sequences, the most used ones, the busiest ones, and the time-ordered ones that are furthest ahead of the clock. A
+// sequence is nearly exhausted if it has passed a warning threshold. The second result is the total number of nearly
+// exhausted sequences.
 func (f *exhaustionMonitor) metrics() (list []admin.Sequence, ending int) {
 	levels := slices.Clone(f.levels())
 	chosen := map[engine.SequenceID]bool{}
@@ -228,5 +233,6 @@ func (f *exhaustionMonitor) metrics() (list []admin.Sequence, ending int) {
 	choose(levels, shownSequences)
 	slices.SortStableFunc(levels, func(a, b fillLevel) int { return cmp.Compare(b.Minute, a.Minute) })
 	choose(levels, shownSequences)
+	choose(furthestAhead(levels), shownSequences)
 	return list, len(soon)
 }

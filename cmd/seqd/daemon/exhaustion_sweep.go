@@ -1,6 +1,10 @@
 package daemon
 
-import "seqd/engine"
+import (
+	"time"
+
+	"seqd/engine"
+)
 
 // The usage statistics contain only sequences on which nextval was called. But setval, a dump or a restore can
 // leave an unused sequence close to exhaustion. To find such sequences, the leader also scans a portion of the
@@ -18,6 +22,7 @@ const (
 func (f *exhaustionMonitor) sweep(m *member, limit int) {
 	passed, found, from := 0, 0, f.swept
 	f.swept = 0
+	now := time.Now().UnixMilli()
 all:
 	for db := range f.catalog().Databases {
 		if n := db.SequenceCount(); passed+n <= from {
@@ -33,7 +38,9 @@ all:
 				continue
 			}
 			id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
-			if at, ok := m.node.Replicated(id); ok && f.full(db.RoomOf(seq, at.State)) && m.usage.Track(id, at) {
+			at, ok := m.node.Replicated(id)
+			o := db.OutlookOf(seq, &engine.SequenceUse{Position: at}, now)
+			if ok && (f.full(o.Room) || o.ByClock && o.Seconds < f.within.Seconds() || o.Ahead > maxAhead) && m.usage.Track(id, at) {
 				found++
 			}
 		}

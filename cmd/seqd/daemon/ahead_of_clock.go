@@ -1,0 +1,43 @@
+package daemon
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"seqd/engine"
+)
+
+// maxAhead is the number of seconds by which a time-ordered sequence can be ahead of the clock without a warning.
+const maxAhead = 5
+
+// furthestAhead returns the time-ordered sequences in the list, starting with the one that is furthest ahead of the
+// clock.
+func furthestAhead(levels []fillLevel) (timed []fillLevel) {
+	for _, l := range levels {
+		if l.seq.Values() == engine.TimeValues {
+			timed = append(timed, l)
+		}
+	}
+	slices.SortStableFunc(timed, func(a, b fillLevel) int { return cmp.Compare(b.Ahead, a.Ahead) })
+	return timed
+}
+
+// warnAhead logs a warning when a time-ordered sequence is ahead of the clock. It repeats the warning only if the
+// clock has caught up in between. Beyond maxWarnings sequences, the warnings are deferred to the next check.
+func (f *exhaustionMonitor) warnAhead() {
+	ahead, logged := map[engine.SequenceID]bool{}, 0
+	for _, l := range furthestAhead(f.levels()) {
+		switch {
+		case l.Ahead <= maxAhead:
+		case f.ahead[l.ID]:
+			ahead[l.ID] = true
+		case logged < maxWarnings:
+			ahead[l.ID] = true
+			logged++
+			f.log.Warn("time-ordered sequence is ahead of the clock", "database", l.database, "sequence", l.title(),
+				"ahead_seconds", math.Round(l.Ahead), "remedy", "values remain unique; check the clocks of all nodes and recent setval calls")
+		}
+	}
+	f.ahead = ahead
+}

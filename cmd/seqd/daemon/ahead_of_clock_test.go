@@ -1,0 +1,54 @@
+package daemon
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/engine/sequence/timeorder"
+)
+
+func TestWarningsForTimeOrderedSequence(t *testing.T) {
+	s := startSQL(t)
+	layout := timeorder.Layout{Epoch: timeorder.DefaultEpoch, Shift: 22}
+	floor := func(d time.Duration) int64 {
+		v, _ := layout.Floor(time.Now().Add(d).UnixMilli())
+		return v
+	}
+	const day = 24 * time.Hour
+	if err := execute(s.connect("postgres"), fmt.Sprintf(`CREATE SEQUENCE events MAXVALUE %d;
+		SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time shift=22'`, floor(400*day))); err != nil {
+		t.Fatal(err)
+	}
+	db, _ := s.member.node.Catalog().Database("postgres")
+	use := engine.SequenceUse{Since: time.Now().UnixMicro()}
+	for seq := range db.Sequences {
+		use.ID = engine.SequenceID{Database: db.OID, Sequence: seq.OID}
+	}
+	var log bytes.Buffer
+	f := &exhaustionMonitor{
+		uses: func(engine.OID) []engine.SequenceUse { return []engine.SequenceUse{use} }, catalog: s.member.node.Catalog,
+		leads: func() bool { return true }, warned: func(engine.SequenceID, uint64) {},
+		within: 401 * day, log: slog.New(slog.NewTextHandler(&log, nil)),
+	}
+	for i, c := range []struct {
+		ahead    time.Duration
+		warnings int
+	}{{time.Second, 0}, {time.Hour, 1}, {time.Hour, 0}, {-time.Hour, 0}, {time.Hour, 1}} {
+		log.Reset()
+		use.Position.State, f.at = sequence.State{LastValue: floor(c.ahead), IsCalled: true}, time.Time{}
+		if f.warnAhead(); strings.Count(log.String(), "ahead of the clock") != c.warnings {
+			t.Errorf("step %d: want %d warnings, got:\n%s", i, c.warnings, &log)
+		}
+	}
+	// The clock exhausts the sequence, although it has never been used.
+	use.Position.State, f.at = sequence.State{LastValue: 1}, time.Time{}
+	if f.warn(); !strings.Contains(log.String(), "sequence is nearly exhausted") {
+		t.Errorf("no exhaustion warning:\n%s", &log)
+	}
+}
