@@ -1,6 +1,7 @@
 package shuffled
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -211,7 +212,16 @@ func TestPages(t *testing.T) {
 	}
 	got, err := client(t, input.String(), "psql", "-X", "-v", "ON_ERROR_STOP=1", newDatabase(t, "").dsn(1))
 	must(t, err)
-	if got = strings.ReplaceAll(strings.ReplaceAll(got, " \n", "\n"), "\n\n", "\n"); got != want.String() || got == "" {
+	if got = regexp.MustCompile(` *\n+`).ReplaceAllString(got, "\n"); got != want.String() || got == "" {
 		t.Errorf("psql shows:\n%s\nthe pages show:\n%s", got, &want)
 	}
+}
+
+func TestSequenceWithKeysCannotBeLabeled(t *testing.T) {
+	newDatabase(t, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE keyed; CREATE SEQUENCE s").script(`
+		SELECT nextval('keyed', 'a') => 1
+		LABEL keyed 'values=shuffled' => 55000
+		LABEL keyed 'values=time' => 55000
+		LABEL s 'values=shuffled'
+		SELECT nextval('s', 'a') => 55000`)
 }
