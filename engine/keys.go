@@ -175,6 +175,10 @@ func allocate(set *counters.Set, seq *Sequence, rules counters.Rules, call *KeyC
 	if exhausted, ok := errors.AsType[*counters.ExhaustedError](err); ok {
 		e := LimitReached(seq, exhausted.Err)
 		e.Message += fmt.Sprintf(" for key \"%s\"", exhausted.Key)
+		if v, ok := set.Get(exhausted.Key); ok && !seq.Params.InBounds(v) {
+			e = e.WithDetail("The last value of the key (%d) is outside the bounds of the sequence (%d..%d).", v, seq.Params.Min, seq.Params.Max).
+				WithHint("Change the bounds with ALTER SEQUENCE, or move or delete the key in sequence_keys.")
+		}
 		return KeyResult{Err: e}
 	}
 	return KeyResult{Err: errKeyMemory()}

@@ -123,7 +123,7 @@ func CheckKey(key, request string) *sqlstate.Error {
 		return nil
 	}
 	return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "%s is too long: %d bytes, the limit is %d", what, length, limit).
-		WithHint("Use a shorter " + what + ", or a hash of it.")
+		WithHint("Use a shorter %s, or a hash of it.", what)
 }
 
 // CheckKeyed returns an error if a sequence cannot have keys.
@@ -162,5 +162,5 @@ func errKeyMemory() *sqlstate.Error {
 
 func errNoKeysExtension() *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "extension \"%s\" is not installed in this database", KeysExtension).
-		WithHint("Run CREATE EXTENSION " + KeysExtension + ", and commit the transaction.")
+		WithHint("Run CREATE EXTENSION %s, and commit the transaction.", KeysExtension)
 }

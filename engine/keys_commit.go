@@ -82,7 +82,7 @@ func (d *keyDraft) delete(change *ChangeKeys) *sqlstate.Error {
 	set := d.writable(seq.OID)
 	for _, k := range change.Delete {
 		if v, exists := set.Get(k.Key); exists && v != k.Value {
-			return errConcurrentUpdate().WithDetail("Key \"" + k.Key + "\" of sequence \"" + seq.Name + "\" has advanced since the transaction read it.")
+			return errConcurrentUpdate().WithDetail("Key \"%s\" of sequence \"%s\" has advanced since the transaction read it.", k.Key, seq.Name)
 		} else if exists {
 			set.Delete(k.Key)
 		}

@@ -229,3 +229,14 @@ func TestTicksUseTheRetainOption(t *testing.T) {
 		s.apply(&Tick{})
 	}
 }
+
+func TestKeyOutsideTheBoundsIsExplained(t *testing.T) {
+	s := newKeyStore(t)
+	tx := s.begin()
+	s.ok(tx.LoadKey(s.seq(keyedA), "100%d", 0))
+	s.commit(tx, "")
+	err := s.apply(&Allocate{Calls: []KeyCall{keyCall(keyedA, "100%d")}}).Keys[0].Err
+	if err == nil || !strings.HasSuffix(err.Message, `for key "100%d"`) || !strings.Contains(err.Detail, "(0) is outside the bounds") {
+		t.Errorf("got %+v", err)
+	}
+}
