@@ -2,11 +2,11 @@ package engine
 
 import (
 	"encoding/hex"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"seqd/protocol/sqlstate"
 )
@@ -124,9 +124,21 @@ func (s *Sequence) Label(audited, showSecret bool) string {
 }
 
 // formatEpoch formats a time in milliseconds since 1970 as a date if it is midnight UTC, and as a number otherwise.
+// It does its own calendar arithmetic, because this package must not import package time.
 func formatEpoch(millis int64) string {
-	if t := time.UnixMilli(millis).UTC(); millis%(24*60*60*1000) == 0 && t.Year() >= 1 && t.Year() <= 9999 {
-		return t.Format(time.DateOnly)
+	const day = 24 * 60 * 60 * 1000
+	days := millis / day
+	for year := 1970; millis >= 0 && millis%day == 0 && year <= 9999; year++ {
+		lengths := [12]int64{31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31}
+		if year%4 == 0 && (year%100 != 0 || year%400 == 0) {
+			lengths[1] = 29
+		}
+		for month, length := range lengths {
+			if days < length {
+				return fmt.Sprintf("%d-%02d-%02d", year, month+1, days+1)
+			}
+			days -= length
+		}
 	}
 	return strconv.FormatInt(millis, 10)
 }

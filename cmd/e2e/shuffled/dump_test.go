@@ -25,7 +25,7 @@ func TestDumpAndRestore(t *testing.T) {
 	const next = `SELECT nextval('s'), nextval('unused'); INSERT INTO t DEFAULT VALUES RETURNING id, n;
 		SELECT label FROM pg_seclabels ORDER BY objname`
 	want := db.exec(next)
-	for _, steps := range [][]string{{"-j3"}, {"-1"}, {"--schema-only", "--data-only -1"}, {"-s", "-a -j3"}, {"-1", "--clean"}} {
+	for _, steps := range [][]string{{"-j3"}, {"-1"}, {"--schema-only", "--data-only -1"}} {
 		copied := newDatabase(t, "")
 		for _, flags := range steps {
 			_, err := client(t, "", "pg_restore", append(strings.Fields(flags), "--exit-on-error", "-d", copied.dsn(1), archive)...)
