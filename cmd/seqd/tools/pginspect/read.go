@@ -141,7 +141,7 @@ func (r *reader) readSequences(ctx context.Context) error {
 	return err
 }
 
-// ValuesSQL is an expression for the option "values" of a row of pg_seclabel, or '' if the label has no such option.
+// ValuesSQL is an expression for the option "values" of a row of pg_seclabel. It is empty if there is no such option.
 // It does not return the secret of a shuffled sequence.
 const ValuesSQL = `CASE WHEN label LIKE '%values=time%' THEN 'time' WHEN label LIKE '%values=shuffled%' THEN 'shuffled' ELSE '' END`
 
