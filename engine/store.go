@@ -168,6 +168,9 @@ func (s *Store) applySetVal(index uint64, c *SetVal) Result {
 	if !ok {
 		return Result{Err: sqlstate.Errorf(sqlstate.UndefinedTable, "could not open relation with OID %d", c.ID.Sequence)}
 	}
+	if seq.Values() == ShuffledValues { // The label may have been committed after the session checked the catalog.
+		return Result{Err: ErrSetShuffled("setval", seq)}
+	}
 	if err := CheckSetVal(seq, c.State.LastValue); err != nil {
 		return Result{Err: err}
 	}

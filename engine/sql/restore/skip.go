@@ -29,6 +29,8 @@ func CanSkipDDL(stmt parser.Statement) bool {
 		return stmt.Unsupported == "OF" // The columns come from a composite type, so none of them is serial.
 	case *parser.AlterSequenceStmt:
 		return stmt.OnlyOwnedBy() // The owner can be a table that was skipped.
+	case *parser.SecLabelStmt:
+		return stmt.Provider != "" && stmt.Provider != "seqd" // Without its label, a shuffled sequence would return duplicates.
 	case *parser.RenameStmt:
 		return !isSequenceOrTable(stmt.Object)
 	case *parser.AlterObjectSchemaStmt:
