@@ -1,0 +1,127 @@
+package timeorder
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
+)
+
+const skipped = "SELECT skipped FROM seqd.stat_sequences() WHERE sequencename = 'events'"
+
+func TestCluster(t *testing.T) {
+	t.Parallel()
+	cluster, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 3, DataDir: t.TempDir()})
+	must(t, err)
+	t.Cleanup(func() { _ = cluster.Close() })
+	must(t, cluster.AwaitVoters())
+	leader, err := cluster.Leader()
+	must(t, err)
+	follower := connect(t, cluster.DSN((leader+1)%3))
+	follower.exec(createEvents)
+	term, err := cluster.Term(leader)
+	must(t, err)
+	// A busy machine can cause an election, after which the values are up to a second ahead.
+	o, worst := &observer{ahead: time.Second}, time.Duration(0)
+	for i := range 3 {
+		o.everyWay(connect(t, cluster.DSN(i)))
+		worst = max(worst, time.Until(decodeSnowflake(o.last)))
+	}
+	if now, err := cluster.Term(leader); err == nil && now == term && worst > 0 {
+		t.Errorf("a value was %v ahead of the clock without a failover", worst)
+	}
+
+	must(t, cluster.Kill9(leader))
+	o.everyWay(follower)
+	if n := get[int64](follower, skipped); n != 0 {
+		t.Errorf("%d values count as skipped after a failover", n)
+	}
+
+	// The default is four times the largest reservation of a plain sequence, but at least 4096.
+	follower.exec("CREATE SEQUENCE plain")
+	follower.exec("SELECT nextval('plain')")
+	out, err := cluster.Command((leader+1)%3, "skip")
+	must(t, err)
+	if n := get[int64](follower, "SELECT nextval('plain')"); n > 5000 {
+		t.Errorf("the reservations of the time-ordered sequence raised the default skip to %d:\n%s", n, out)
+	}
+	o.ahead += 2 * time.Millisecond
+	o.next(follower, nextval)
+}
+
+func TestCrashAndRestore(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	port, err := seqdserver.FreePort()
+	must(t, err)
+	s, c := start(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", port}})
+	c.exec(createEvents)
+	o := &observer{}
+	o.everyWay(c)
+
+	o.ahead = time.Second // The limit holds however often the server crashes.
+	for range 3 {
+		must(t, s.Kill9())
+		must(t, s.Restart())
+		c = connect(t, s.DSN())
+		o.next(c, nextval)
+	}
+
+	backup := filepath.Join(dir, "backup")
+	_, err = seqdserver.Run("backup", backup, "--node", port)
+	must(t, err)
+	time.Sleep(1100 * time.Millisecond) // Allocate values beyond the reservation that the backup contains.
+	o.ahead = 0
+	o.everyWay(c)
+	must(t, s.Kill9())
+	for i, args := range [][]string{{"--skip", "0"}, nil} {
+		restored := filepath.Join(dir, "new"+string(rune('0'+i)))
+		out, err := seqdserver.Run(append([]string{"restore", backup, "--data-dir", restored}, args...)...)
+		if must(t, err); strings.Contains(out, "CHECK MANUALLY:") {
+			t.Errorf("restore %v:\n%s", args, out)
+		}
+		_, c = start(t, seqdserver.Options{DataDir: restored})
+		o.everyWay(c)
+		o.ahead = time.Second // By default, a restore allows for the reserved second.
+	}
+}
+
+func TestDump(t *testing.T) {
+	t.Parallel()
+	run := func(input, program string, args ...string) string {
+		if _, err := exec.LookPath(program); err != nil {
+			testskip.Missing(t, testskip.Postgres, err)
+		}
+		cmd := exec.CommandContext(t.Context(), program, args...)
+		cmd.Stdin = strings.NewReader(input)
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", program, err, out)
+		}
+		return string(out)
+	}
+	source, c := start(t, seqdserver.Options{})
+	c.exec(createEvents)
+	o := &observer{}
+	o.next(c, nextval)
+	dumped := o.last
+	dump := run("", "pg_dump", source.DSN())
+
+	target, c := start(t, seqdserver.Options{})
+	run(dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", target.DSN())
+	if last := get[int64](c, "SELECT last_value FROM events"); last != dumped {
+		t.Errorf("the loaded sequence is at %d, want %d", last, dumped)
+	}
+	o.next(c, nextval)
+
+	pg := pgserver.ForTest(t, pgserver.Options{})
+	run(dump, "psql", "-X", pg.DSN("postgres"))
+	if v := get[int64](connect(t, pg.DSN("postgres")), nextval); v != dumped+1 {
+		t.Errorf("PostgreSQL continues at %d, want %d", v, dumped+1)
+	}
+}

@@ -1,0 +1,131 @@
+package timeorder
+
+import (
+	"errors"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	seqdserver.CleanUp()
+	os.Exit(code)
+}
+
+// twitterEpoch is the epoch of the original Snowflake IDs, in milliseconds since 1970.
+const twitterEpoch = 1288834974657
+
+const createEvents = `CREATE SEQUENCE events;
+	SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time epoch=1288834974657 shift=22'`
+
+// decodeSnowflake returns the time of a Snowflake ID, which has 41 bits of milliseconds, 10 bits of worker ID and
+// 12 bits of counter.
+func decodeSnowflake(id int64) time.Time {
+	return time.UnixMilli(id>>(10+12)&(1<<41-1) + twitterEpoch)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func start(t *testing.T, o seqdserver.Options) (*seqdserver.Server, client) {
+	t.Helper()
+	s, err := seqdserver.Start(o)
+	must(t, err)
+	t.Cleanup(func() { _ = s.Close() })
+	return s, connect(t, s.DSN())
+}
+
+type client struct {
+	t *testing.T
+	*pgx.Conn
+}
+
+func connect(t *testing.T, dsn string) client { return client{t, pgserver.Connect(t, dsn)} }
+
+func (c client) exec(sql string) {
+	c.t.Helper()
+	if _, err := c.Exec(c.t.Context(), sql); err != nil {
+		c.t.Fatalf("%s: %v", sql, err)
+	}
+}
+
+func get[T any](c client, sql string, args ...any) (v T) {
+	c.t.Helper()
+	if err := c.QueryRow(c.t.Context(), sql, args...).Scan(&v); err != nil {
+		c.t.Fatalf("%s: %v", sql, err)
+	}
+	return v
+}
+
+func (c client) fails(sql, code string) {
+	c.t.Helper()
+	_, err := c.Exec(c.t.Context(), sql)
+	if e := (*pgconn.PgError)(nil); !errors.As(err, &e) || e.Code != code {
+		c.t.Errorf("%s: got %v, want %s", sql, err, code)
+	}
+}
+
+// observer checks the values of one sequence for their order and their time.
+type observer struct {
+	last  int64
+	count int64
+	ahead time.Duration // amount by which a value can encode a future time
+}
+
+// check calls allocate, and checks that its values increase and encode times during the call.
+func (o *observer) check(t *testing.T, allocate func() []int64) {
+	t.Helper()
+	before := time.Now().Truncate(time.Millisecond)
+	values := allocate()
+	after := time.Now()
+	for _, v := range values {
+		if at := decodeSnowflake(v); v <= o.last || at.Before(before) || at.After(after.Add(o.ahead)) {
+			t.Fatalf("%d (after %d) encodes %v, want %v to %v", v, o.last, at, before, after.Add(o.ahead))
+		}
+		o.last = v
+		o.count++
+	}
+}
+
+// next checks the value that a query returns.
+func (o *observer) next(c client, sql string) {
+	c.t.Helper()
+	o.check(c.t, func() []int64 { return []int64{get[int64](c, sql)} })
+}
+
+// everyWay allocates values with single calls, a pipeline, a query and a range.
+func (o *observer) everyWay(c client) {
+	c.t.Helper()
+	for range 3 {
+		o.next(c, nextval)
+		time.Sleep(3 * time.Millisecond)
+		o.check(c.t, func() []int64 {
+			values, batch := make([]int64, 300), &pgx.Batch{}
+			for i := range values {
+				batch.Queue(nextval).QueryRow(func(r pgx.Row) error { return r.Scan(&values[i]) })
+			}
+			must(c.t, c.SendBatch(c.t.Context(), batch).Close())
+			return values
+		})
+		o.check(c.t, func() []int64 {
+			return get[[]int64](c, "SELECT array_agg(nextval('events')) FROM generate_series(1, 20)")
+		})
+		time.Sleep(3 * time.Millisecond)
+		o.check(c.t, func() []int64 {
+			return get[[]int64](c, "SELECT ARRAY[first, last] FROM seqd.nextval_range('events', 2)")
+		})
+	}
+}
+
+const nextval = "SELECT nextval('events')"
