@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/wallclock"
 )
 
@@ -21,6 +22,12 @@ func (n *Node) wall() time.Time {
 // newWallClock returns the clock that time-ordered sequences follow while this node is the leader.
 func (n *Node) newWallClock() *wallclock.Clock {
 	return wallclock.New(wallclock.Config{Wall: n.wall, Monotonic: n.clock, Voters: n.voterClocks, Logger: n.config.Logger})
+}
+
+// allocatorMistakes returns the bugs that the simulation injects into time-ordered sequences.
+func (n *Node) allocatorMistakes() allocator.Mistakes {
+	m := n.config.Seams.Mistakes
+	return allocator.Mistakes{StartFromClock: m.StartFromClock, ReserveFromPosition: m.ReserveFromPosition}
 }
 
 // voterClocks returns a function for each other voter that reads the voter's wall clock.

@@ -121,9 +121,6 @@ func TestTimeOrder(t *testing.T) {
 
 // TestTimeOrderMistakesAreFound is like TestMistakesAreFound, for the bugs of time-ordered sequences.
 func TestTimeOrderMistakesAreFound(t *testing.T) {
-	if testing.Short() {
-		t.Skip("this test checks the simulation rather than seqd; it runs without -short")
-	}
 	const seeds = 40
 	for _, x := range []struct {
 		name    string
