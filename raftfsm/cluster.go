@@ -140,13 +140,13 @@ func forkCluster(c *codec.Cluster) *codec.Cluster {
 
 // noteReservations updates the recorded size of the largest reservation of sequence values. It does nothing while
 // the cluster uses log format 1. Such a cluster may include old nodes that do not record the size, and all nodes
-// must have the same state.
-func noteReservations(c *codec.Cluster, r engine.Result) {
+// must have the same state. It ignores time-ordered sequences, which skip nearly all of their reserved values.
+func noteReservations(c *codec.Cluster, catalog *engine.Catalog, r engine.Result) {
 	if c.Format < 2 {
 		return
 	}
 	for i := range r.Effects {
-		if e := &r.Effects[i]; e.Kind == engine.EffectReserved {
+		if e := &r.Effects[i]; e.Kind == engine.EffectReserved && e.Block.Count() > c.Largest && !catalog.TimeOrdered(e.ID) {
 			c.Largest = max(c.Largest, e.Block.Count())
 		}
 	}

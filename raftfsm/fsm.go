@@ -142,7 +142,7 @@ func (f *FSM) execute(index, term uint64, e *codec.Entry, r *Response) {
 	}
 	before := f.store.Catalog()
 	r.Result = f.store.Apply(index, e.Command)
-	noteReservations(f.state, r.Result)
+	noteReservations(f.state, before, r.Result)
 	r.Invalidates = invalidates(before, index, e.Command, r.Result)
 	if repeatable {
 		remember(f.state, index, e.Request, r.Result)

@@ -365,7 +365,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Instance: n.instance, Leader: id, LeaderAddr: addr,
 		Term: n.raft.CurrentTerm(), Applied: n.fsm.Applied(), Commit: n.raft.CommitIndex(), Nodes: n.nodes(),
 		Version: n.config.maxFormat(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(),
-		Release: n.config.Release, Started: n.began}
+		Release: n.config.Release, Started: n.began, Clock: n.wall().UnixMilli()}
 	if left := n.waiter.Left(); left > 0 {
 		s.LeaseHolder, s.LeaseLeft = r.Holder, left
 	}

@@ -111,7 +111,7 @@ func (n *Node) startRaft(ctx context.Context) error {
 	n.fsm.Simulate(n.config.Seams)
 	n.allocator = allocator.New(allocator.Config{
 		Source: n.fsm, Propose: n.Propose, PrelogMax: n.config.PrelogMax,
-		Now: n.clock, Lease: n.holder.Holds,
+		Now: n.clock, Lease: n.holder.Holds, Wall: n.newWallClock(), Mistakes: n.allocatorMistakes(),
 	})
 	n.workers = workers.New(workers.Config{
 		Now: n.clock, Date: time.Now, Catalog: n.fsm.Catalog, Confirm: n.Confirm,

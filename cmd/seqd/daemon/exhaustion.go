@@ -224,7 +224,8 @@ func (f *exhaustionMonitor) metrics() (list []admin.Sequence, ending int) {
 			if !chosen[l.ID] {
 				chosen[l.ID] = true
 				list = append(list, admin.Sequence{Database: l.database, Schema: l.schema, Name: l.name,
-					Used: l.Used, Left: l.Left, PerSecond: l.Minute, Lasts: l.lasts, Ending: l.nearlyExhausted, Ended: l.exhausted})
+					Used: l.Used, Left: l.Left, PerSecond: l.Minute, Lasts: l.lasts, Ending: l.nearlyExhausted, Ended: l.exhausted,
+					TimeOrdered: l.seq.Values() == engine.TimeValues, Ahead: l.Ahead})
 			}
 		}
 	}

@@ -94,6 +94,8 @@ type Sequence struct {
 	Lasts                  time.Duration // Estimated time until exhaustion; 0 if unknown.
 	Ending                 bool          // The sequence has passed a warning threshold.
 	Ended                  bool          // The sequence has no values left.
+	TimeOrdered            bool
+	Ahead                  float64 // Seconds by which a time-ordered sequence is ahead of the clock.
 }
 
 // Config configures a Server.

@@ -89,6 +89,7 @@ var (
 	rateDesc    = sequenceDesc("values_per_second", "Values allocated from the sequence per second, averaged over about one minute.")
 	lastsDesc   = sequenceDesc("lasts_seconds", "Estimated seconds until the sequence is exhausted, at its average rate over about one day.")
 	endingDesc  = sequenceDesc("ending", "1 if the sequence's usage has reached the --warn-used percentage, or if the sequence will be exhausted within the --warn-ending time; otherwise 0.")
+	aheadDesc   = sequenceDesc("ahead_of_clock_seconds", "Seconds by which the last value of a time-ordered sequence is ahead of the leader's clock; 0 if it is not ahead.")
 	latencyDesc = prometheus.NewDesc("seqd_nextval_seconds", "Time that nextval took to allocate a value on this node, including waits for the leader, the Raft log and locks. Under load, the counts are estimated from a sample.", nil, nil)
 	addressDesc = prometheus.NewDesc("seqd_follower_info", "Always 1. The labels give the ID and the cluster address of a follower. Reported by the leader.", []string{"node", "address"}, nil)
 	infoDesc    = prometheus.NewDesc("seqd_info", "Always 1. The labels give the seqd version and the leader known to this node.", []string{"version", "leader"}, nil)
@@ -106,7 +107,7 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 	for _, m := range metrics {
 		to <- m.desc
 	}
-	for _, d := range []*prometheus.Desc{errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, latencyDesc, addressDesc, infoDesc} {
+	for _, d := range []*prometheus.Desc{errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, aheadDesc, latencyDesc, addressDesc, infoDesc} {
 		to <- d
 	}
 }
@@ -152,6 +153,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		emit(leftDesc, float64(x.Left), x.Database, x.Schema, x.Name)
 		emit(rateDesc, x.PerSecond, x.Database, x.Schema, x.Name)
 		emit(endingDesc, boolValue(x.Ending), x.Database, x.Schema, x.Name)
+		if x.TimeOrdered {
+			emit(aheadDesc, x.Ahead, x.Database, x.Schema, x.Name)
+		}
 		if x.Lasts > 0 || x.Ended {
 			emit(lastsDesc, x.Lasts.Seconds(), x.Database, x.Schema, x.Name)
 		}
