@@ -2,6 +2,7 @@ package simcluster
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +27,19 @@ const (
 	lateRequest           // A request is stored by a later log entry than its value.
 	wallClockTicks        // Requests age by the leader's wall clock.
 )
+
+// pickCall returns the kind of a client's next call. A run with a bug makes only the calls that the bug affects.
+func (b keyBug) pickCall(rng *rand.Rand) int {
+	switch b {
+	case noKeyBug:
+		return rng.IntN(callKinds)
+	case lateRequest:
+		return invoiceCall
+	case wallClockTicks:
+		return expiringCall
+	}
+	return singleCall
+}
 
 // backendOf returns the backend for keyed calls in a process. With a bug, the first call replaces the process's backend
 // and server by those of a faulty node.
@@ -60,11 +74,11 @@ func (n *faultyNode) Execute(ctx context.Context, id codec.Request, h allocator.
 	case !ok:
 	case n.bug == noRequestID:
 		id = codec.Request{}
-	case n.bug == earlyResponse && n.Serving() && !slices.ContainsFunc(a.Calls, func(c engine.KeyCall) bool { return c.Idempotent }):
+	case n.bug == earlyResponse && n.Serving():
 		go n.Node.Execute(ctx, id, h, c)
 		return n.predict(a), nil
-	case n.bug == lateRequest && len(a.Calls) == 1 && a.Calls[0].Idempotent:
-		return n.storeLater(ctx, id, a.Calls[0])
+	case n.bug == lateRequest:
+		return n.storeLater(ctx, id, a)
 	}
 	return n.Node.Execute(ctx, id, h, c)
 }
@@ -85,18 +99,23 @@ func (n *faultyNode) predict(a *engine.Allocate) (r engine.Result) {
 	return r
 }
 
-// storeLater executes an idempotent call in two log entries.
-func (n *faultyNode) storeLater(ctx context.Context, id codec.Request, call engine.KeyCall) (engine.Result, error) {
-	if _, stored := n.Counters(call.ID).Request(call.Keys[0], call.Request); stored {
-		return n.Node.Execute(ctx, id, allocator.Held{}, &engine.Allocate{Calls: []engine.KeyCall{call}})
+// storeLater allocates the values of new requests in one log entry, and stores the requests in another.
+func (n *faultyNode) storeLater(ctx context.Context, id codec.Request, a *engine.Allocate) (engine.Result, error) {
+	calls := slices.Clone(a.Calls)
+	for i, c := range calls {
+		if _, stored := n.Counters(c.ID).Request(c.Keys[0], c.Request); !stored {
+			calls[i].Request, calls[i].Idempotent = "", false
+		}
 	}
-	r, err := n.Node.Execute(ctx, id, allocator.Held{}, &engine.Allocate{Calls: []engine.KeyCall{{ID: call.ID, Keys: call.Keys}}})
-	if err != nil || r.Err != nil || r.Keys[0].Err != nil {
+	r, err := n.Node.Execute(ctx, id, allocator.Held{}, &engine.Allocate{Calls: calls})
+	if err != nil || r.Err != nil {
 		return r, err
 	}
-	request := counters.Request{Key: call.Keys[0], ID: call.Request, Value: r.Keys[0].Values[0]}
-	_, err = n.Propose(ctx, &engine.Commit{Database: call.ID.Database,
-		Keys: []engine.ChangeKeys{{Sequence: call.ID.Sequence, Requests: []counters.Request{request}}}})
+	change := engine.ChangeKeys{Sequence: calls[0].ID.Sequence}
+	for i, c := range a.Calls {
+		change.Requests = append(change.Requests, counters.Request{Key: c.Keys[0], ID: c.Request, Value: r.Keys[i].Values[0]})
+	}
+	_, err = n.Propose(ctx, &engine.Commit{Database: calls[0].ID.Database, Keys: []engine.ChangeKeys{change}})
 	return r, err
 }
 
@@ -123,16 +142,16 @@ func TestKeyMistakesAreFound(t *testing.T) {
 		t.Skip("this test checks the simulation rather than seqd; it runs without -short")
 	}
 	const seeds = 40
-	crashes := []fault{{"crash", 1, (*nemesis).crash}}
+	crashes := []fault{{"crash", 1, (*nemesis).crash}, {"isolate", 2, (*nemesis).isolate}}
 	for _, x := range []struct {
 		name   string
 		bug    keyBug
 		faults []fault
 		want   string
 	}{
-		{"resent without its request ID", noRequestID, resets, "missing values"},
-		{"response before the commit", earlyResponse, zombies, "twice"},
-		{"request stored by a later entry", lateRequest, append(crashes, resets...), "not numbered 1 to n"},
+		{"resent without its request ID", noRequestID, lostAnswers, "missing values"},
+		{"response before the commit", earlyResponse, crashes, "twice"},
+		{"request stored by a later entry", lateRequest, transfers, "not numbered 1 to n"},
 		{"ticks by the wall clock", wallClockTicks, calm, "expired early"},
 	} {
 		t.Run(x.name, func(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -58,6 +59,10 @@ func simulateKeys(t *testing.T, seed uint64, bug keyBug, faults []fault) (r *key
 				counters: &seq{name: "counters", params: plain(1)}, invoices: &seq{name: "invoices", params: plain(1)},
 				short: &seq{name: "short", params: plain(1)}}
 			r.cluster = newCluster(seed, options{adjust: func(c *cluster) {
+				if bug != noKeyBug {
+					brief(c)
+					c.think, c.delays = 30*time.Millisecond, 0
+				}
 				c.workload, c.timing.Tick = []*seq{r.counters, r.invoices, r.short}, tickInterval
 			}})
 			r.run(faults)
@@ -86,7 +91,11 @@ func (r *keyRun) run(faults []fault) {
 	if r.bug == wallClockTicks {
 		clients.Go(r.tickByWallClock)
 	}
-	r.injectFaults(time.Duration(5+r.random().IntN(10))*time.Second, faults)
+	duration := time.Duration(5+r.random().IntN(10)) * time.Second
+	if r.bug != noKeyBug {
+		duration = 4 * time.Second
+	}
+	r.injectFaults(duration, faults)
 	r.heal()
 	r.recover()
 	r.quiet.Store(true)
@@ -115,16 +124,49 @@ func (r *keyRun) install() error {
 	return err
 }
 
+// These are the kinds of call that a client makes.
+const (
+	singleCall = iota
+	arrayCall
+	expiringCall
+	invoiceCall
+
+	callKinds // Number of kinds.
+)
+
+// dropAnswers keeps resetting the connections of one node, so that many forwarded calls lose their replies.
+func (n *nemesis) dropAnswers() {
+	m := n.victim()
+	n.note("drop answers of %s", m.name)
+	for i := 0; i < 20 && n.over.Err() == nil; i++ {
+		n.c.net.reset(m.addr, n.other(m).addr)
+		n.wait(200 * time.Millisecond)
+	}
+}
+
+// passAround transfers leadership several times in a row.
+func (n *nemesis) passAround() {
+	for i := 0; i < 10 && n.over.Err() == nil; i++ {
+		n.transfer()
+		n.wait(200 * time.Millisecond)
+	}
+}
+
+var (
+	lostAnswers = []fault{{"drop answers", 4, (*nemesis).dropAnswers}}
+	transfers   = []fault{{"pass around", 2, (*nemesis).passAround}}
+)
+
 // keyClient makes calls until the run ends. It outlives the processes of its member, as an application does.
 func (r *keyRun) keyClient(m *member, name string, rng *rand.Rand) {
 	key := func() string { return fmt.Sprint("k", rng.IntN(3)) }
 	for n := 0; !r.quiet.Load(); n++ {
-		switch rng.IntN(5) {
-		case 0:
+		switch r.bug.pickCall(rng) {
+		case arrayCall:
 			r.attempt(m, rng, keyCall{seq: r.counters, keys: []string{key(), key(), key()}})
-		case 1:
+		case expiringCall:
 			r.attempt(m, rng, keyCall{seq: r.short, keys: []string{""}, request: fmt.Sprint("r", rng.IntN(3))})
-		case 2:
+		case invoiceCall:
 			r.numberInvoice(m, rng, keyCall{seq: r.invoices, keys: []string{key()}, request: fmt.Sprint(name, "-", n)})
 		default:
 			r.attempt(m, rng, keyCall{seq: r.counters, keys: []string{key()}})
@@ -211,7 +253,7 @@ func TestKeys(t *testing.T) {
 	count, first := number(t, "SIM", 4), number(t, "SEED", 1)
 	outcomes, expired := map[outcome]int{}, 0
 	for seed := first; seed < first+count; seed++ {
-		r, n := simulateKeys(t, seed, noKeyBug, allFaults())
+		r, n := simulateKeys(t, seed, noKeyBug, slices.Concat(allFaults(), lostAnswers, transfers))
 		if expired += n; len(r.failures) > 0 {
 			t.Logf("to repeat seed %d, run TestKeys instead of TestSim", seed)
 			(&runResult{cluster: r.cluster}).record(t)
