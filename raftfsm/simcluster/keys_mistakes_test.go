@@ -41,21 +41,23 @@ func (b keyBug) pickCall(rng *rand.Rand) int {
 	return singleCall
 }
 
-// backendOf returns the backend for keyed calls in a process. With a bug, the first call replaces the process's backend
-// and server by those of a faulty node.
-func (r *keyRun) backendOf(l *process, s *served) *forward.Backend {
-	if r.bug == noKeyBug || r.bug == wallClockTicks {
-		return s.backend
-	}
-	r.callsMu.Lock()
-	defer r.callsMu.Unlock()
-	if r.backends[l] == nil {
+// injectBug gives every process a backend and a server that use a faultyNode. The run's faults must not restart
+// processes, because a new process would not have the bug.
+func (r *keyRun) injectBug() {
+	for _, m := range r.members {
+		l, s := m.open()
 		n := &faultyNode{Node: s.node, bug: r.bug, promised: map[string]int64{}}
 		r.backends[l] = forward.New(forward.Config{Node: n, Dial: l.dial})
 		forward.NewServer(n).Register(l.port)
 		context.AfterFunc(l.ctx, r.backends[l].Close)
 	}
-	return r.backends[l]
+	// An open connection keeps its old server.
+	for i, m := range r.members {
+		for _, other := range r.members[:i] {
+			r.net.reset(m.addr, other.addr)
+		}
+	}
+	time.Sleep(time.Second)
 }
 
 // faultyNode is a node that executes Allocate commands with a bug.
@@ -138,11 +140,8 @@ func (r *keyRun) tickByWallClock() {
 // TestKeyMistakesAreFound validates the checks of TestKeys: each bug must cause the expected violation within a few
 // seeds.
 func TestKeyMistakesAreFound(t *testing.T) {
-	if testing.Short() {
-		t.Skip("this test checks the simulation rather than seqd; it runs without -short")
-	}
 	const seeds = 40
-	crashes := []fault{{"crash", 1, (*nemesis).crash}, {"isolate", 2, (*nemesis).isolate}}
+	partitions := []fault{{"isolate", 1, (*nemesis).isolate}}
 	for _, x := range []struct {
 		name   string
 		bug    keyBug
@@ -150,7 +149,7 @@ func TestKeyMistakesAreFound(t *testing.T) {
 		want   string
 	}{
 		{"resent without its request ID", noRequestID, lostAnswers, "missing values"},
-		{"response before the commit", earlyResponse, crashes, "twice"},
+		{"response before the commit", earlyResponse, partitions, "twice"},
 		{"request stored by a later entry", lateRequest, transfers, "not numbered 1 to n"},
 		{"ticks by the wall clock", wallClockTicks, calm, "expired early"},
 	} {

@@ -1,6 +1,7 @@
 package simcluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -43,11 +44,11 @@ type keyRun struct {
 	*cluster
 	bug                       keyBug
 	counters, invoices, short *seq
-	final                     map[*seq]map[string]int64 // The last value of each key after the run.
+	final                     map[*seq]map[string]int64     // The last value of each key after the run.
+	backends                  map[*process]*forward.Backend // The backends that have the bug.
 
-	callsMu  sync.Mutex
-	calls    []*keyCall
-	backends map[*process]*forward.Backend
+	callsMu sync.Mutex
+	calls   []*keyCall
 }
 
 // simulateKeys runs one seed and checks it. The second result is the number of requests that expired.
@@ -80,6 +81,9 @@ func (r *keyRun) run(faults []fault) {
 	if err := r.install(); err != nil {
 		r.fail("the extension could not be created: %v", err)
 		return
+	}
+	if r.bug != noKeyBug {
+		r.injectBug()
 	}
 	var clients sync.WaitGroup
 	for _, m := range r.members {
@@ -206,7 +210,7 @@ func (r *keyRun) attempt(m *member, rng *rand.Rand, c keyCall) bool {
 		defer cancel()
 	}
 	c.call, c.began, c.ret, c.outcome = r.history.tick(), time.Since(r.begun), forever, unknown
-	results, err := r.backendOf(l, s).Allocate(ctx, 1, []engine.KeyCall{{ID: c.seq.id, Keys: c.keys, Request: c.request, Idempotent: c.request != ""}})
+	results, err := cmp.Or(r.backends[l], s.backend).Allocate(ctx, 1, []engine.KeyCall{{ID: c.seq.id, Keys: c.keys, Request: c.request, Idempotent: c.request != ""}})
 	l.sessions.wait()
 	switch {
 	case l.over.Load() || sqlstate.OutcomeOf(err) == sqlstate.Unknown:
