@@ -14,6 +14,7 @@ import (
 
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -90,7 +91,7 @@ func TestDumpKeys(t *testing.T) {
 				if to == from && !large {
 					continue
 				}
-				silent(sql(addr, "postgres", "-c", "CREATE DATABASE copy"))
+				silent(sql(addr, "postgres", "-c", "CREATE DATABASE copy TEMPLATE template0"))
 				if way == "psql" {
 					silent(sql(addr, "copy", "-o", os.DevNull, "-f", archive+".sql"))
 				} else {
@@ -134,6 +135,8 @@ func TestKeysPage(t *testing.T) {
 	r.start("seqd")
 	play(unchanged, "Counters per key", "Reading, importing and deleting keys", "Idempotent requests", "Retention of requests", "Memory and statistics")
 
+	r.enter(typed{line: "create sequence messages", statement: true})
+	r.enter(typed{line: "select nextval('messages', 'old')", statement: true})
 	r.enter(typed{line: "seqd backup backup"})
 	backup := filepath.Join(r.dir, "backup")
 	r = newReader(t)
@@ -145,6 +148,9 @@ func TestKeysPage(t *testing.T) {
 		t.Errorf("nextval after a restore: %v, want 55000", err)
 	}
 	play(unchanged, "Suspension after a restore")
+	if out := r.enter(typed{line: "select nextvals('messages', '{old,new}')", statement: true}); !strings.Contains(out, "{10002,10001}") {
+		t.Errorf("after skipping 10000 values:\n%s", out)
+	}
 
 	pg := postgresWithKeys(t)
 	application := pgserver.Connect(t, pg.DSN("postgres"))
@@ -193,4 +199,28 @@ func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
 	if numbers != "012345012345" {
 		t.Errorf("the documents have the numbers %s after START", numbers)
 	}
+}
+
+// TestKeyChangesAreBounded checks that uncommitted keys cannot fill the server's memory, and that a scan streams.
+func TestKeyChangesAreBounded(t *testing.T) {
+	t.Parallel()
+	server, err := seqdserver.Start(seqdserver.Options{Args: []string{"--table-memory", "1MiB", "--statement-memory", "1MiB"}})
+	must(t, err)
+	t.Cleanup(func() { _ = server.Close() })
+	conn := pgserver.Connect(t, server.DSN())
+	run := func(sql, want string) {
+		t.Helper()
+		if tag, err := conn.Exec(t.Context(), sql); !strings.Contains(fmt.Sprint(tag, err), want) {
+			t.Fatalf("%s: %v, %v; want %s", sql, tag, err, want)
+		}
+	}
+	const load = "INSERT INTO sequence_keys SELECT 's', n, 1 FROM (SELECT generate_series(%d, %d) n) numbers"
+	run("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "CREATE SEQUENCE")
+	run(fmt.Sprintf(load, 1, 1_000_000_000), "uncommitted changes to keys and requests (SQLSTATE 53200)")
+	run(fmt.Sprintf(load, 1, 25_000), "INSERT 0 25000")
+	run(fmt.Sprintf(load, 25_001, 50_000), "INSERT 0 25000")
+	run("TABLE sequence_keys", "SELECT 50000")
+	run("DELETE FROM sequence_keys", "53200")
+	run("SET statement_timeout = 50", "SET")
+	run("SELECT FROM sequence_keys a, sequence_keys b WHERE a.last_value < b.last_value", "57014")
 }
