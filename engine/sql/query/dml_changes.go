@@ -24,10 +24,11 @@ type changes struct {
 // changedTable is a table that a statement changes.
 type changedTable struct {
 	*guard
-	tx  *engine.Tx
-	f   *frame // its row is the one that is being written, or looked at
-	out []*foreignKey
-	in  []*foreignKey
+	tx    *engine.Tx
+	f     *frame // its row is the one that is being written, or looked at
+	out   []*foreignKey
+	in    []*foreignKey
+	batch keyBatch
 }
 
 // fires reports whether a change to the table's rows enforces a foreign key or a deferrable key. PostgreSQL enforces
@@ -75,7 +76,7 @@ func (t *changedTable) rows() *engine.Rows {
 
 // get puts a row into the table's frame. It returns false if the row is gone.
 func (t *changedTable) get(number uint32) (bool, error) {
-	row, ok := t.rows().Get(number)
+	row, ok := t.tx.Peek(t.rel.t.OID).Get(number)
 	if !ok {
 		return false, nil
 	}
@@ -103,8 +104,14 @@ func (c *changes) insert(t *changedTable) (uint32, error) {
 func (c *changes) write(t *changedTable, replaced engine.Row, old []value) (uint32, error) {
 	origin := replaced.ID()
 	var later []*indexKey
+	keys := make([][]byte, 0, 4)
 	for _, k := range t.keys {
-		twice, err := c.admit(t, k, replaced, old)
+		key, err := t.keyOf(k, t.f.row)
+		if err != nil {
+			return 0, err
+		}
+		keys = append(keys, key)
+		twice, err := c.admit(t, k, key, replaced, old)
 		if err != nil {
 			return 0, err
 		}
@@ -123,6 +130,9 @@ func (c *changes) write(t *changedTable, replaced engine.Row, old []value) (uint
 	if err != nil {
 		return 0, err
 	}
+	for i, k := range t.keys {
+		t.batch.add(k, keys[i])
+	}
 	for _, k := range later {
 		c.unique = append(c.unique, duplicate{t, k, row.Number})
 	}
@@ -132,7 +142,7 @@ func (c *changes) write(t *changedTable, replaced engine.Row, old []value) (uint
 // takeOut deletes a row that nobody else can change: it is locked FOR NO KEY UPDATE at least, or the
 // transaction's own. Its lock may have to become a stronger one.
 func (c *changes) takeOut(t *changedTable, number uint32, l rowLock) (row engine.Row, made bool, err error) {
-	row, _ = t.rows().Get(number)
+	row, _ = t.tx.Peek(t.rel.t.OID).Get(number)
 	if made = t.tx.Made(t.rel.t.OID, row); !made || l.modes&engine.ForUpdate != 0 {
 		_, err = t.rel.lock(c, row, l)
 	}
@@ -198,7 +208,11 @@ func (c *changes) finish(p *Plan) error {
 		}
 	}
 	c.unique = nil
-	return c.followKeys()
+	err := c.followKeys()
+	for _, t := range c.tables {
+		t.batch = keyBatch{} // A deferred check can keep t until the transaction ends.
+	}
+	return err
 }
 
 // newExecution returns an execution for evaluating expressions outside of a plan.

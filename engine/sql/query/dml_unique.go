@@ -40,10 +40,9 @@ func (t *changedTable) deferrable(k *indexKey) bool {
 
 // admit checks the key of the row in the table's frame against a unique index. replaced and old are as for write.
 // It returns true if another row has the key and the constraint is deferrable, so the key must be checked again.
-func (c *changes) admit(t *changedTable, k *indexKey, replaced engine.Row, old []value) (later bool, err error) {
-	key, err := t.keyOf(k, t.f.row)
+func (c *changes) admit(t *changedTable, k *indexKey, key []byte, replaced engine.Row, old []value) (later bool, err error) {
 	if key == nil {
-		return false, err
+		return false, nil
 	}
 	had, err := t.keyOf(k, old)
 	if err != nil {
@@ -58,7 +57,7 @@ func (c *changes) admit(t *changedTable, k *indexKey, replaced engine.Row, old [
 		}
 		// An unchanged key needs a check only if this transaction wrote the previous version, which may have had a
 		// pending check.
-		now, found, err := c.having(k, key)
+		now, found, err := c.havingUnique(t, k, key)
 		return len(found) > 0 && !(kept && now.Committed.Has(replaced)), err
 	}
 	if kept {
@@ -97,6 +96,9 @@ func (c *changes) having(k *indexKey, key []byte) (Seen, []uint32, error) {
 	if err != nil {
 		return now, nil, err
 	}
+	if t := c.tables[k.rel.t.OID]; t != nil {
+		t.batch.start(now)
+	}
 	found, err := c.live.Indexes().find(c.live, k, now.Rows, key)
 	return now, found, err
 }
@@ -107,13 +109,15 @@ func (c *changes) claim(t *changedTable, k *indexKey, key []byte, modes engine.L
 	before := c.LockCount()
 	hasKey, hasRow := false, uint64(0) // what is locked
 	for {
-		now, found, err := c.having(k, key)
+		now, found, err := c.havingUnique(t, k, key)
 		if err != nil || len(found) == 0 && hasKey {
 			return row, false, err
 		}
 		if len(found) == 0 {
 			c.UnlockTo(before)
-			hasKey, hasRow, err = true, 0, c.lockKey(t, k)
+			if hasKey, hasRow, err = true, 0, c.lockKey(t, k); err == nil && c.unchanged(t, now.Committed) {
+				return row, false, nil
+			}
 		} else {
 			if row, _ = now.Rows.Get(found[0]); row.ID() == hasRow || !now.Committed.Has(row) {
 				return row, true, nil
@@ -126,6 +130,12 @@ func (c *changes) claim(t *changedTable, k *indexKey, key []byte, modes engine.L
 			return row, false, err
 		}
 	}
+}
+
+// unchanged reports whether committed is still the newest committed version of a table.
+func (c *changes) unchanged(t *changedTable, committed *engine.Rows) bool {
+	now, err := c.Peek(t.rel.t.OID)
+	return err == nil && now.Committed == committed
 }
 
 // violated is the error for the row in the table's frame, whose key another one has. A serializable

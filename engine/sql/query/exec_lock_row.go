@@ -94,7 +94,7 @@ func (r *heapRelation) lock(s Session, row engine.Row, l rowLock) (bool, error) 
 
 // fate returns the newest version of a row, for one who wants it in some modes.
 func (v *versions) fate(s Session, row engine.Row, modes engine.LockModes) (engine.Row, rowFate, error) {
-	now, err := s.Newest(v.rel.t.OID)
+	now, err := s.Peek(v.rel.t.OID)
 	switch {
 	case err != nil || now.Rows.Has(row):
 		return row, rowSame, err

@@ -52,6 +52,9 @@ func (r *heapRelation) plainKey(i *engine.Index) *indexKey {
 	return k
 }
 
+// shortColumn is the number of bytes that hold an encoded integer column and a row number.
+const shortColumn = 16
+
 // of returns the key of the row in f. null tells that a column is NULL, so that the row is equal to
 // no other. out tells that the row is not in the index.
 func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
@@ -77,7 +80,7 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 		if key, err = f.growKey(key, k.types[i], v); err != nil {
 			return nil, false, false, err
 		}
-		key = k.appendColumn(key, i, v)
+		key = k.appendColumn(slices.Grow(key, shortColumn), i, v)
 	}
 	return key, null && !k.index.NullsNotDistinct, out, nil
 }
