@@ -32,11 +32,18 @@ type indexIterator struct {
 	// wanted is the number of rows that LIMIT and OFFSET still need. last holds the sorted columns of the last one.
 	wanted int64
 	last   []value
+	// index is the index that the last scan has read, and indexOf is the scan's key.
+	index   *tableIndex
+	indexOf *indexKey
+	// These buffers let the search for one short key run without further allocations.
+	keyBuf    [2 * shortColumn]byte
+	prefixBuf [1]string
+	aheadBuf  [4]uint32
 }
 
 func (a *indexAccess) open(src *relationSource, f *frame) (tableIterator, error) {
 	rel := src.rel.(*heapRelation)
-	it := &indexIterator{access: a, pending: a.scans, share: f.memory.Share(), wanted: math.MaxInt64}
+	it := &indexIterator{access: a, share: f.memory.Share()}
 	it.heap = heapScan{s: f.execution, r: rel, rows: f.Rows(rel.t.OID), indexed: true}
 	for _, sc := range a.scans {
 		if !sc.key.mayFail {
@@ -50,20 +57,28 @@ func (a *indexAccess) open(src *relationSource, f *frame) (tableIterator, error)
 			return src.withoutKey(src.filter).open(f)
 		}
 	}
-	it.relationIterator = relationIterator{src: src, f: f, scan: &it.heap, whole: f.joins.scratchRow(src.width)}
+	it.relationIterator = relationIterator{src: src, f: f, scan: &it.heap, whole: src.scratchRow(f)}
+	if err := it.restart(); err != nil {
+		return nil, err
+	}
+	return it, nil
+}
+
+func (it *indexIterator) restart() error {
+	a := it.access
+	it.share.Free()
+	it.pending, it.current, it.seen, it.wanted, it.last = a.scans, nil, nil, math.MaxInt64, nil
 	if len(a.scans) > 1 && !a.extremes {
 		it.seen = map[uint32]bool{}
 	}
-	if a.limited != nil {
-		skip, count, err := a.limited.bounds(f)
-		if err != nil {
-			return nil, err
-		}
-		if count >= 0 && skip+count > 0 {
-			it.wanted = skip + count
-		}
+	if a.limited == nil {
+		return nil
 	}
-	return it, nil
+	skip, count, err := a.limited.bounds(it.f)
+	if count >= 0 && skip+count > 0 {
+		it.wanted = skip + count
+	}
+	return err
 }
 
 func (it *indexIterator) next() (bool, error) {
@@ -179,10 +194,10 @@ func (it *indexIterator) advance() (bool, error) {
 // start begins the next scan.
 func (it *indexIterator) start() (err error) {
 	f, sc := it.f, it.pending[0]
-	it.current, it.pending, it.ahead = sc, it.pending[1:], it.ahead[:0]
+	it.current, it.pending, it.ahead = sc, it.pending[1:], it.aheadBuf[:0]
 	it.cursor = indexCursor{backward: sc.backward}
 	c := &it.cursor
-	if c.prefixes, err = sc.prefixes(f, &it.share); len(c.prefixes) == 0 || err != nil {
+	if c.prefixes, err = it.prefixes(sc); len(c.prefixes) == 0 || err != nil {
 		return err
 	}
 	if c.from, c.to, err = sc.span(f); c.from >= c.to || err != nil {
@@ -190,11 +205,16 @@ func (it *indexIterator) start() (err error) {
 		return err
 	}
 	sc.noteReads(f, c.prefixes)
-	index, err := f.Indexes().of(f.Session, sc.key, it.heap.rows)
-	if err != nil {
-		return err
+	if it.indexOf != sc.key {
+		if it.index, err = f.Indexes().of(f.Session, sc.key, it.heap.rows); err != nil {
+			return err
+		}
+		it.indexOf = sc.key
 	}
-	c.entries = index.tree.Iter()
+	if sc.sorted == 0 && len(c.prefixes) == 1 && it.readFew() {
+		return nil
+	}
+	c.entries = new(it.index.tree.Iter())
 	for sc.sorted == 0 && len(it.ahead) <= heapOrderRows {
 		number, err := c.next(f.execution)
 		if number == 0 || err != nil {
@@ -204,6 +224,26 @@ func (it *indexIterator) start() (err error) {
 		it.ahead = append(it.ahead, number)
 	}
 	return nil
+}
+
+// readFew reads all entries of a scan with one prefix ahead, without the cost of setting up an iterator. It returns
+// false and has no effect if there are more than heapOrderRows entries.
+func (it *indexIterator) readFew() bool {
+	c, found := &it.cursor, it.ahead
+	prefix := c.prefixes[0]
+	it.index.tree.Ascend(prefix+c.from, func(entry string) bool {
+		rest, ok := strings.CutPrefix(entry, prefix)
+		if ok = ok && rest < c.to; ok {
+			found = append(found, numberOf(rest))
+		}
+		return ok && len(found) <= heapOrderRows
+	})
+	if len(found) > heapOrderRows {
+		return false
+	}
+	slices.Sort(found)
+	it.ahead, c.prefixes = found, nil
+	return true
 }
 
 func (it *indexIterator) close() { it.share.Free() }
@@ -225,8 +265,9 @@ func (sc *indexScan) noteReads(f *frame, prefixes []string) {
 }
 
 // prefixes returns the distinct values of the leading columns that the scan searches for, encoded and in index order.
-func (sc *indexScan) prefixes(f *frame, share *budget.Share) ([]string, error) {
-	var key []byte
+// The result is valid until the next call.
+func (it *indexIterator) prefixes(sc *indexScan) ([]string, error) {
+	f, share, key := it.f, &it.share, it.keyBuf[:0]
 	var list []value
 	listColumn, listAt := -1, 0
 	for i, t := range sc.equal {
@@ -248,7 +289,7 @@ func (sc *indexScan) prefixes(f *frame, share *budget.Share) ([]string, error) {
 		key = sc.key.appendColumn(grown, i, v)
 	}
 	if listColumn < 0 {
-		return []string{meter.String(key)}, nil
+		return append(it.prefixBuf[:0], meter.String(key)), nil
 	}
 	var prefixes []string
 	var prefix []byte
@@ -336,7 +377,7 @@ func (sc *indexScan) bound(f *frame, t *indexTerm) (key string, inclusive bool, 
 // indexCursor iterates over the index entries that consist of one of the prefixes, followed by bytes in the range
 // from <= rest < to.
 type indexCursor struct {
-	entries  btree.SetIter[string]
+	entries  *btree.SetIter[string]
 	prefixes []string // The remaining prefixes, in ascending order.
 	from, to string
 	backward bool

@@ -208,10 +208,6 @@ func (it *joinIterator) nextLeft() (bool, error) {
 		return false, err
 	}
 	it.onLeft, it.matched, it.at = true, false, 0
-	if it.right != nil {
-		it.right.close()
-		it.right = nil
-	}
 	if it.src.probes && it.again {
 		if err := it.hashIfCheaper(); err != nil {
 			return false, err
@@ -219,11 +215,28 @@ func (it *joinIterator) nextLeft() (bool, error) {
 	}
 	switch {
 	case it.again:
-		it.right, err = it.src.right.open(it.f)
+		err = it.reopenRight()
 	case it.src.keys != nil:
 		err = it.probe()
 	}
 	return true, err
+}
+
+// reopenRight starts a pass over the right side for the current left row.
+func (it *joinIterator) reopenRight() (err error) {
+	if r, ok := it.right.(restarter); ok {
+		return r.restart()
+	}
+	it.closeRight()
+	it.right, err = it.src.right.open(it.f)
+	return err
+}
+
+func (it *joinIterator) closeRight() {
+	if it.right != nil {
+		it.right.close()
+		it.right = nil
+	}
 }
 
 // probe finds the rows that match the left row's keys; a NULL matches none.

@@ -172,6 +172,7 @@ func (it *joinIterator) hashIfCheaper() error {
 	if !it.state.lookups.exceedsRead(it.f.Session, it.src.right) {
 		return nil
 	}
+	it.closeRight()
 	w := &it.f.joins
 	w.building = append(w.building, it.src)
 	err := it.keepAll()

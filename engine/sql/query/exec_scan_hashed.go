@@ -53,7 +53,7 @@ func correlations(src source, conds []expr) (keys []joinKey) {
 		for i, wanted := range eq.args {
 			_, probe := wanted.(*probeExpr)
 			column, ok := bareColumn(eq.args[1-i])
-			if ok && !probe && slotsOf(column).meets(ownSlots(src)) && innermost([]expr{wanted}) > 0 {
+			if ok && !probe && !isConst(wanted) && innermost([]expr{wanted}) > 0 && slotsOf(column).meets(ownSlots(src)) {
 				keys = append(keys, joinKey{left: wanted, right: column, typ: equalityType(eq)})
 			}
 		}

@@ -53,29 +53,40 @@ func (src *relationSource) open(f *frame) (tableIterator, error) {
 	case src.index != nil:
 		return src.index.open(src, f)
 	}
-	it := &relationIterator{src: src, f: f}
-	if src.used != nil {
-		it.whole = f.joins.scratchRow(src.width)
-	}
-	if src.key == nil {
-		var err error
-		if it.scan, err = src.rel.Scan(f.Session); err != nil {
-			return nil, err
-		}
-		return it, nil
-	}
-	v, err := src.key.e.eval(f)
-	if err != nil {
+	it := &relationIterator{src: src, f: f, whole: src.scratchRow(f)}
+	if err := it.restart(); err != nil {
 		return nil, err
 	}
-	if v.IsNull() {
-		return it, nil
-	}
-	it.keys = []value{v}
-	if src.key.any {
-		it.keys = distinctKeys(src.key.e.typ(), v.Array().Elems)
-	}
 	return it, nil
+}
+
+// scratchRow returns a buffer for a whole row, or nil if all columns are used and can be read into the frame.
+func (src *relationSource) scratchRow(f *frame) []value {
+	if src.used == nil || len(src.used) == src.width {
+		return nil
+	}
+	return f.joins.scratchRow(src.width)
+}
+
+// restarter is an iterator that can start another pass at a lower cost than opening its source again.
+type restarter interface{ restart() error }
+
+func (it *relationIterator) restart() (err error) {
+	key := it.src.key
+	it.scan, it.keys = nil, it.keys[:0]
+	if key == nil {
+		it.scan, err = it.src.rel.Scan(it.f.Session)
+		return err
+	}
+	switch v, err := key.e.eval(it.f); {
+	case err != nil || v.IsNull():
+		return err
+	case key.any:
+		it.keys = distinctKeys(key.e.typ(), v.Array().Elems)
+	default:
+		it.keys = append(it.keys, v)
+	}
+	return nil
 }
 
 // distinctKeys returns the values of an array, each once and no NULL.
@@ -101,7 +112,11 @@ func (it *relationIterator) next() (bool, error) {
 			if err := it.lookUp(it.keys[0]); err != nil {
 				return false, err
 			}
-			it.keys = it.keys[1:]
+			if len(it.keys) > 1 {
+				it.keys = it.keys[1:]
+			} else {
+				it.keys = it.keys[:0] // The next pass reuses the buffer.
+			}
 		}
 		ok, err := it.read()
 		if err != nil {
@@ -146,8 +161,10 @@ func (it *relationIterator) read() (bool, error) {
 	if !ok || err != nil {
 		return false, err
 	}
-	for _, c := range src.used {
-		row[src.slot+c] = into[c]
+	if it.whole != nil {
+		for _, c := range src.used {
+			row[src.slot+c] = into[c]
+		}
 	}
 	if !src.unusedSystem {
 		row[src.system] = pgtypes.NewInt(int64(src.rel.OID()))

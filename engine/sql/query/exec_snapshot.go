@@ -40,11 +40,10 @@ func (r *execution) versionsOf(rel *heapRelation) *versions {
 // freeze locks the tables whose rows the plan changes or locks. It returns the session with the rows of
 // all tables that the plan reads, as they are then.
 func (p *Plan) freeze(s Session) (Session, error) {
-	if len(p.tables) == 0 && len(p.changes) == 0 {
-		return s, nil
-	}
-	if err := mayChange(&execution{Session: s}, p.changes); err != nil {
-		return nil, err
+	if len(p.changes) > 0 {
+		if err := mayChange(&execution{Session: s}, p.changes); err != nil {
+			return nil, err
+		}
 	}
 	if len(p.tables) == 0 {
 		return s, nil

@@ -25,7 +25,11 @@ func (p *planner) query(q *query) {
 		q.gate = slices.DeleteFunc(conjuncts(q.where), func(c expr) bool { return isVolatile(c) || !slotsOf(c).empty() })
 		var rest []expr
 		p.analyzeJoinedIndexes(q.from)
-		q.from, rest = p.place(q.from, conjuncts(q.where), nil)
+		if isTable(q.from) {
+			rest = q.from.(*relationSource).filterBy(conjuncts(q.where))
+		} else {
+			q.from, rest = p.place(q.from, conjuncts(q.where), nil)
+		}
 		q.where = conjunction(rest)
 		p.useIndexes(q.from, q)
 	}
@@ -98,19 +102,35 @@ func conjunction(list []expr) expr {
 // place arranges a FROM tree under the conditions conds, with the slots of avail
 // filled from outside. It returns the conditions that remain to be checked above.
 func (p *planner) place(src source, conds []expr, avail slotSet) (source, []expr) {
-	var moving, staying []expr
-	for _, c := range conds {
-		if isVolatile(c) {
-			staying = append(staying, c)
-		} else {
-			moving = append(moving, c)
-		}
-	}
+	moving, staying := splitVolatile(conds)
 	pool := &joinPool{p: p, avail: avail}
 	pool.flatten(src)
 	pool.conds = append(pool.conds, moving...)
-	slices.SortStableFunc(pool.conds, func(a, b expr) int { return effort(a) - effort(b) })
+	sortByEffort(pool.conds)
 	return pool.arrange(), staying
+}
+
+// filterBy is the fast path of place for a query that reads one table.
+func (src *relationSource) filterBy(conds []expr) (staying []expr) {
+	moving, staying := splitVolatile(conds)
+	sortByEffort(moving)
+	src.filter = append(src.filter, moving...)
+	return staying
+}
+
+func splitVolatile(conds []expr) (stable, volatile []expr) {
+	for _, c := range conds {
+		if isVolatile(c) {
+			volatile = append(volatile, c)
+		} else {
+			stable = append(stable, c)
+		}
+	}
+	return stable, volatile
+}
+
+func sortByEffort(conds []expr) {
+	slices.SortStableFunc(conds, func(a, b expr) int { return effort(a) - effort(b) })
 }
 
 // effort orders conditions, so that subqueries are asked only about the rows that pass the others.

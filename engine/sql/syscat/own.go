@@ -12,7 +12,7 @@ import (
 // ownRows returns the rows of the table that describe seqd's own functions and their schema. Only psql's command
 // \df seqd.* sees these rows. pg_dump and ORMs would treat them as user objects, and try to dump or drop them.
 func (t *Table) ownRows(env Env) [][]value {
-	if t.rel.Name != "pg_proc" && t.rel.Name != "pg_namespace" {
+	if !t.hasOwn {
 		return nil
 	}
 	statement, ok := env.(interface{ StatementText() string })
@@ -29,8 +29,8 @@ func listsOwnFunctions(sql string) bool {
 
 // matching returns the rows in which column equals key. It modifies the given slice.
 func (t *Table) matching(rows [][]value, column int, key value) [][]value {
-	want := pgtypes.AppendKey(nil, t.keyType(column), key)
+	want := pgtypes.AppendKey(nil, t.columns[column].keyType, key)
 	return slices.DeleteFunc(rows, func(row []value) bool {
-		return row[column].IsNull() || !bytes.Equal(pgtypes.AppendKey(nil, t.keyType(column), row[column]), want)
+		return row[column].IsNull() || !bytes.Equal(pgtypes.AppendKey(nil, t.columns[column].keyType, row[column]), want)
 	})
 }
