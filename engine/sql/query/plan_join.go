@@ -30,6 +30,10 @@ type joinItem struct {
 	rows     float64 // Estimated number of rows that pass the item's own conditions.
 	scanCost float64 // Estimated number of rows that are read to find them.
 	byKey    bool    // Whether an index finds them.
+	hashCost float64 // Estimated cost of building a hash table of them, for each run of the query.
+	// correlated reports that a condition on the item alone reads a value from outside of the pool. searched reports
+	// that such a condition is an equality.
+	correlated, searched bool
 	// anchor reports that the item's rows depend on a value that changes each time the query runs again.
 	anchor bool
 	after  []int // Indexes of the items that fill needs.

@@ -32,6 +32,8 @@ const (
 	slotWordSize = 8
 	// fewValues is the assumed number of different values of a key with a narrow type, such as a column number.
 	fewValues = 10
+	// assumedRuns is the assumed number of runs of a correlated subquery.
+	assumedRuns = 10
 )
 
 // graph analyzes the pool's conditions. It also turns left joins into inner joins where that gives the same rows.
@@ -65,7 +67,22 @@ func (pool *joinPool) graph() *joinGraph {
 			}
 		}
 	}
+	g.estimateHashCosts()
 	return g
+}
+
+// estimateHashCosts spreads the cost of hash tables over the runs of a correlated subquery. A table that the subquery
+// searches without an index is hashed once (see hashedSource), and so is an item that does not depend on the outer row.
+func (g *joinGraph) estimateHashCosts() {
+	repeats := slices.ContainsFunc(g.items, func(it *joinItem) bool { return it.correlated && !it.byKey && isTable(it.src) })
+	for _, it := range g.items {
+		if it.searched && isTable(it.src) {
+			it.scanCost = min(it.scanCost, it.rows+it.size/assumedRuns)
+		}
+		if it.hashCost = 2 * it.scanCost; repeats && !it.correlated {
+			it.hashCost /= assumedRuns
+		}
+	}
 }
 
 // each calls visit for every slot of the set, in ascending order.
@@ -125,8 +142,10 @@ func (g *joinGraph) link(item int, c expr, reads []int) {
 		} else if equality {
 			it.rows = max(1, it.rows*0.2)
 		}
-		if equality && (indexed || !isTable(it.src)) {
-			it.anchor = it.anchor || slices.ContainsFunc(eq.args, g.comesFromOutside)
+		it.correlated = it.correlated || slotsOf(c).meets(g.avail) ||
+			firstReference(c, func(_ expr, level int) bool { return level > 0 }) != nil
+		if equality && slices.ContainsFunc(eq.args, g.comesFromOutside) {
+			it.searched, it.anchor = true, it.anchor || indexed || !isTable(it.src)
 		}
 		return
 	}
@@ -241,7 +260,7 @@ func (it *joinItem) step(placed []bool, rows float64) joinStep {
 		return joinStep{rows: rows, cost: rows, keyed: true}
 	case distinct > 0:
 		after := rows * max(1, it.rows/distinct)
-		return joinStep{rows: after, cost: after - rows/2 + 2*it.scanCost, keyed: true}
+		return joinStep{rows: after, cost: after - rows/2 + it.hashCost, keyed: true}
 	}
 	return joinStep{rows: rows * it.rows, cost: it.scanCost + rows*it.rows}
 }
