@@ -16,11 +16,22 @@ import (
 // for a prefix operator. The second result is how many candidates there were: with several and no
 // operator the name is ambiguous.
 func lookupOperator(named []*builtin.Operator, left, right pgtypes.OID) (*builtin.Operator, int) {
-	var inputs []pgtypes.OID
-	if left != 0 {
-		inputs = append(inputs, left)
+	// A lone unknown operand is first supposed to be of the other's type.
+	exactLeft, exactRight := left, right
+	if left == pgtypes.Unknown {
+		exactLeft = right
+	} else if left != 0 && right == pgtypes.Unknown {
+		exactRight = left
 	}
-	inputs = append(inputs, right)
+	for _, op := range named {
+		if op.Left == exactLeft && op.Right == exactRight {
+			return op, 1
+		}
+	}
+	inputs := []pgtypes.OID{left, right}
+	if left == 0 {
+		inputs = inputs[1:]
+	}
 	var list []candidate
 	for _, op := range named {
 		if (op.Left == 0) != (left == 0) {
@@ -31,21 +42,6 @@ func lookupOperator(named []*builtin.Operator, left, right pgtypes.OID) (*builti
 			args = []pgtypes.OID{op.Left, op.Right}
 		}
 		list = append(list, candidate{op: op, args: args})
-	}
-	// A lone unknown operand is first supposed to be of the other's type.
-	exact := append([]pgtypes.OID(nil), inputs...)
-	if left != 0 {
-		switch {
-		case left == pgtypes.Unknown:
-			exact[0] = right
-		case right == pgtypes.Unknown:
-			exact[1] = left
-		}
-	}
-	for _, c := range list {
-		if exactly(c.args, exact) {
-			return c.op, 1
-		}
 	}
 	list = matching(list, inputs)
 	switch len(list) {

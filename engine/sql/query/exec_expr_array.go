@@ -59,6 +59,23 @@ func quantify(all bool, n int, compare func(i int) (value, error)) (value, error
 	return pgtypes.NewBool(all), nil
 }
 
+// searchShort computes x = ANY (list) without a function call for each element. It returns false if the values of the
+// compared type cannot be compared directly.
+func searchShort(compared pgtypes.OID, x value, list []value) (result value, ok bool) {
+	if compared != pgtypes.Int8 && compared != pgtypes.Char {
+		return value{}, false
+	}
+	result = pgtypes.NewBool(false)
+	for i := range list {
+		if list[i].IsNull() {
+			result = value{}
+		} else if pgtypes.Compare(compared, x, list[i]) == 0 {
+			return pgtypes.NewBool(true), true
+		}
+	}
+	return result, true
+}
+
 // eval computes x op ANY or ALL (array), as ExecEvalScalarArrayOp does. A NULL array gives NULL,
 // and an empty one decides.
 func (e *arrayOpExpr) eval(f *frame) (value, error) {
@@ -76,6 +93,11 @@ func (e *arrayOpExpr) eval(f *frame) (value, error) {
 	}
 	if x.IsNull() {
 		return value{}, nil
+	}
+	if set == nil && !e.all {
+		if v, ok := searchShort(equalityType(e.call), x, a.Elems); ok {
+			return v, nil
+		}
 	}
 	if set != nil {
 		if v, ok, err := set.search(f, e, x); ok || err != nil {
