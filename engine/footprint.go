@@ -2,9 +2,14 @@ package engine
 
 // This file measures the memory that a session keeps alive through this package.
 
-// writeOverhead is the approximate size in bytes of a pending write or a temporary object, excluding the object
-// itself. It covers the entries in the indexes of the Tx and of its catalog.
-const writeOverhead = 400
+// writeBytes returns the approximate memory use of a pending write in bytes.
+func writeBytes(w Write) int64 {
+	const pending = 220 // The Write itself, and its entries in the indexes of the Tx.
+	if _, o, _ := write(w); o != nil {
+		return pending + Footprint(o)
+	}
+	return pending
+}
 
 // WriteCount returns the number of catalog writes that the transaction has made, including discarded ones.
 func (t *Tx) WriteCount() int { return len(t.writes) }
@@ -15,13 +20,13 @@ func (t *Tx) WriteBytes(skip int) (bytes int64) {
 	const slot = 16
 	for _, w := range t.writes[skip:] {
 		if bytes += slot; w != nil {
-			bytes += int64(writeOverhead + SizeOf(w))
+			bytes += writeBytes(w)
 		}
 	}
 	if skip == 0 {
 		for _, step := range t.undo.steps {
 			if step.write != nil {
-				bytes += int64(writeOverhead + SizeOf(step.write))
+				bytes += writeBytes(step.write)
 			}
 		}
 	}

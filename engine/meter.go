@@ -1,6 +1,9 @@
 package engine
 
-import "reflect"
+import (
+	"maps"
+	"reflect"
+)
 
 // references counts the references to the nodes of radix trees. Databases share nodes with their templates, and each
 // version of a tree shares nodes with the previous one. The counts let a meter visit only the nodes that differ.
@@ -82,6 +85,7 @@ type CatalogMeter struct {
 	sequences   references[*Sequence]
 	types       references[*Type]
 	notes       references[[]Object]
+	owners      map[OID]int64 // Bytes by owner; nil unless the meter was created by BytesByOwner.
 }
 
 // Measure returns the approximate size of all objects in c, in bytes.
@@ -98,30 +102,111 @@ func (m *CatalogMeter) adjust(c *Catalog, by int) {
 	if c == nil {
 		return
 	}
-	notes := func(list []Object, by int) {
-		for _, o := range list {
-			m.bytes += int64(by) * Footprint(o)
+	notesOf := func(d *Database) func([]Object, int) {
+		return func(list []Object, by int) {
+			for _, o := range list {
+				m.count(d, o, by)
+			}
 		}
 	}
-	m.bytes += int64(by) * c.roleBytes
-	m.notes.adjust(c.notes.root, by, notes)
+	if m.bytes += int64(by) * c.roleBytes; m.owners != nil {
+		m.owners[0] += int64(by) * c.roleBytes
+	}
+	m.notes.adjust(c.notes.root, by, notesOf(nil))
 	m.list.adjust(c.databases.root, by, func(d *Database, by int) {
 		if m.visited++; !adjustCount(&m.databases, d, by) {
 			return
 		}
-		m.bytes += int64(by) * Footprint(&d.DatabaseInfo)
-		m.notes.adjust(d.notes.root, by, notes)
-		adjustObjects(m, &m.schemas, d.schemas, by)
-		adjustObjects(m, &m.defaultACLs, d.defaultACLs, by)
-		adjustObjects(m, &m.tables, d.tables, by)
-		adjustObjects(m, &m.indexes, d.indexes, by)
-		adjustObjects(m, &m.sequences, d.sequences, by)
-		adjustObjects(m, &m.types, d.types, by)
+		m.count(d, &d.DatabaseInfo, by)
+		m.notes.adjust(d.notes.root, by, notesOf(d))
+		adjustObjects(m, d, &m.schemas, d.schemas, by)
+		adjustObjects(m, d, &m.defaultACLs, d.defaultACLs, by)
+		adjustObjects(m, d, &m.tables, d.tables, by)
+		adjustObjects(m, d, &m.indexes, d.indexes, by)
+		adjustObjects(m, d, &m.sequences, d.sequences, by)
+		adjustObjects(m, d, &m.types, d.types, by)
 	})
 }
 
-func adjustObjects[V Object](m *CatalogMeter, r *references[V], objects dense[V], by int) {
-	r.adjust(objects.root, by, func(o V, by int) { m.bytes += int64(by) * Footprint(o) })
+func adjustObjects[V Object](m *CatalogMeter, d *Database, r *references[V], objects dense[V], by int) {
+	r.adjust(objects.root, by, func(o V, by int) { m.count(d, o, by) })
+}
+
+// count adds or removes an object of database d, which is nil for a shared object.
+func (m *CatalogMeter) count(d *Database, o Object, by int) {
+	bytes := int64(by) * Footprint(o)
+	if m.bytes += bytes; m.owners != nil {
+		m.owners[d.payer(o)] += bytes
+	}
+}
+
+// BytesByOwner returns the approximate size in bytes of the objects that each role owns, in two versions of a
+// catalog. Indexes, comments and labels count for the owner of their object. The key 0 stands for all objects without
+// an owner, such as roles. BytesByOwner visits the whole catalog.
+func BytesByOwner(old, next *Catalog) (before, after map[OID]int64) {
+	m := CatalogMeter{owners: map[OID]int64{}}
+	m.Measure(old)
+	before = maps.Clone(m.owners)
+	m.Measure(next)
+	return before, m.owners
+}
+
+// payer returns the role for which an object of d counts in BytesByOwner.
+func (d *Database) payer(o Object) OID {
+	switch o := o.(type) {
+	case *Sequence:
+		return o.Owner
+	case *Table:
+		return o.Owner
+	case *Type:
+		return o.Owner
+	case *Schema:
+		return o.Owner
+	case *DatabaseInfo:
+		return o.Owner
+	case *DefaultACL:
+		return o.Role
+	case *Index:
+		return d.payerOf(o.Table)
+	}
+	if d == nil {
+		return 0
+	}
+	return d.payerOf(o.Key().OID) // A comment or a label has the OID of its object.
+}
+
+func (d *Database) payerOf(oid OID) OID {
+	if r, ok := d.RelationByOID(oid); ok {
+		return d.payer(r.(Object))
+	}
+	if t, ok := d.types.get(oid); ok {
+		return t.Owner
+	}
+	if s, ok := d.schemas.get(oid); ok {
+		return s.Owner
+	}
+	return 0
+}
+
+// RowBytesOwnedBy returns the approximate size in bytes of the rows in a role's tables. A table that databases share
+// is counted once. Counting stops as soon as the size exceeds limit.
+func (c *Contents) RowBytesOwnedBy(role OID, limit int64) (bytes int64) {
+	counted := map[*Rows]bool{}
+	c.rows.all(func(database OID, tables dense[*Rows]) bool {
+		d, ok := c.Catalog.DatabaseByOID(database)
+		if !ok {
+			return true
+		}
+		tables.all(func(table OID, r *Rows) bool {
+			if t, ok := d.TableByOID(table); ok && t.Owner == role && !counted[r] {
+				counted[r] = true
+				bytes += r.size()
+			}
+			return bytes <= limit
+		})
+		return bytes <= limit
+	})
+	return bytes
 }
 
 // Footprint returns the approximate memory that an object uses in a catalog, in bytes, including its entries in the
