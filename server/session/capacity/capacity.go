@@ -6,7 +6,9 @@
 // data always loads, and nodes with different limits stay identical.
 //
 // Private data never blocks a small change. Otherwise any role could stop all writes by filling a temporary table.
-// Committed data still stays within the limit, because every change is checked against it.
+// Committed data is still bounded, because every change is checked against it.
+//
+// Committed data does not block a small consumer either, which can use a reserve above the limit (see reserve.go).
 package capacity
 
 import (
