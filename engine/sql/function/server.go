@@ -1,6 +1,7 @@
 package function
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/cockroachdb/apd/v3"
@@ -14,7 +15,7 @@ import (
 func init() {
 	register(map[string]Func{
 		"pg_cancel_backend":        signal(Host.Cancel, signalWords{"cancel superuser query", "query is being canceled"}),
-		"pg_terminate_backend":     signal(Host.Terminate, signalWords{"terminate superuser process", "process is being terminated"}),
+		"pg_terminate_backend":     terminateBackend,
 		"pg_postmaster_start_time": func(s Session, _ *Call, _ []Value) (Value, error) { return timeOf(s.Host().StartTime()), nil },
 		"pg_conf_load_time":        func(s Session, _ *Call, _ []Value) (Value, error) { return timeOf(s.Host().StartTime()), nil },
 		"pg_stat_get_wal":          logStatistics,
@@ -127,6 +128,34 @@ func signal(send func(Host, int32) bool, how signalWords) Func {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "PID %d is not a PostgreSQL backend process", pid))
 		return pgtypes.NewBool(false), nil
 	}
+}
+
+// terminateBackend implements pg_terminate_backend. If the timeout is positive, it waits up to that many milliseconds
+// for the session to close.
+func terminateBackend(s Session, c *Call, args []Value) (Value, error) {
+	pid, timeout := int32(args[0].Int()), args[1].Int()
+	if timeout < 0 {
+		return Value{}, sqlstate.New(sqlstate.NumericValueOutOfRange, `"timeout" must not be negative`)
+	}
+	sent, err := signal(Host.Terminate, signalWords{"terminate superuser process", "process is being terminated"})(s, c, args)
+	if err != nil || !sent.Bool() || timeout == 0 {
+		return sent, err
+	}
+	const longestPause = 100 // In milliseconds, as in PostgreSQL.
+	for left, pause := timeout, int64(1); left > 0; left, pause = left-pause, min(2*pause, longestPause) {
+		if err := s.Sleep(float64(min(pause, left)) / 1000); err != nil {
+			return Value{}, err
+		}
+		if !slices.ContainsFunc(s.Host().Activity(), func(a Activity) bool { return a.PID == pid }) {
+			return sent, nil
+		}
+	}
+	unit := "milliseconds"
+	if timeout == 1 {
+		unit = "millisecond"
+	}
+	s.Notice(sqlstate.Warningf(sqlstate.Warning, "backend with PID %d did not terminate within %d %s", pid, timeout, unit))
+	return pgtypes.NewBool(false), nil
 }
 
 func maySignal(s Session, a Activity, how signalWords) error {

@@ -176,6 +176,9 @@ func (st *Style) ParseArray(elem OID, s string, parse func(string) (Value, error
 	if err != nil {
 		return Null(), err
 	}
+	if len(s) > meter.ChunkSize { // A growing slice would need up to 2.5 times the memory.
+		r.elems = meter.Reserve(m, r.elems, countElements(m, s, delimiter(elem)))
+	}
 	if err := r.level(0); err != nil {
 		return Null(), err
 	}
@@ -204,6 +207,24 @@ func (st *Style) ParseArray(elem OID, s string, parse func(string) (Value, error
 		a.Dims = append(a.Dims, d)
 	}
 	return NewArray(a), nil
+}
+
+// countElements returns the number of elements in a valid array literal that is not empty.
+func countElements(m *meter.Meter, s string, delimiter byte) int {
+	count, quoted, escaped := 1, false, false
+	for chunk := range m.Chunks(s) {
+		for _, c := range []byte(chunk) {
+			switch {
+			case escaped || c == '\\':
+				escaped = !escaped
+			case c == '"':
+				quoted = !quoted
+			case c == delimiter && !quoted:
+				count++
+			}
+		}
+	}
+	return count
 }
 
 func (st *Style) parseArray(elem OID, s string) (Value, error) {
@@ -407,9 +428,11 @@ func (r *arrayReader) quotedItem() error {
 }
 
 func (r *arrayReader) store(text []byte, quoted bool) error {
+	mark := r.m.Mark()
 	r.m.Grow(len(text))
 	s := string(text)
 	if !quoted && strings.EqualFold(s, "null") {
+		r.m.Release(mark)
 		r.elems = meter.Append(r.m, r.elems, Null())
 		return nil
 	}
@@ -421,7 +444,11 @@ func (r *arrayReader) store(text []byte, quoted bool) error {
 		return err
 	}
 	r.m.Tick(v.Size())
-	r.m.Grow(max(0, heapSize(v)-len(s)))
+	if kept := heapSize(v); kept < len(s) && v.Text() == "" { // The element does not point into s.
+		r.m.Release(mark + kept)
+	} else {
+		r.m.Grow(max(0, kept-len(s)))
+	}
 	r.elems = meter.Append(r.m, r.elems, v)
 	return nil
 }

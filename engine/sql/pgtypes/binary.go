@@ -53,15 +53,15 @@ func appendBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, typ OID, v 
 	case TID:
 		return be.AppendUint16(be.AppendUint32(dst, uint32(v.num>>16)), uint16(v.num)), nil
 	case PgSnapshot, TxidSnapshot:
-		return appendSnapshotBinary(dst, v.str)
+		return appendSnapshotBinary(dst, v.Text())
 	case Numeric:
 		return appendNumericBinary(dst, v.Numeric()), nil
 	case JSONB, jsonpath:
-		return appendEncoded(m, enc, append(dst, 1), v.str)
+		return appendEncoded(m, enc, append(dst, 1), v.Text())
 	case Bytea, UUID:
-		return m.Write(dst, v.str), nil
+		return m.Write(dst, v.Text()), nil
 	case Bit, Varbit:
-		return appendBitsBinary(m, dst, v.str), nil
+		return appendBitsBinary(m, dst, v.Text()), nil
 	case Inet, Cidr:
 		return appendInetBinary(dst, typ, v.Inet()), nil
 	case Interval:
@@ -84,15 +84,15 @@ func appendBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, typ OID, v 
 		return be.AppendUint32(dst, uint32(v.num)), nil
 	}
 	if t := rangeTypeOf(typ); t.subtype != 0 {
-		return t.appendBinary(dst, v.str)
+		return t.appendBinary(dst, v.Text())
 	}
 	if a := v.Array(); a != nil {
 		return appendArrayBinary(dst, a, encoderFor(m, enc))
 	}
 	if IsOpaque(typ) {
-		return appendOpaqueBinary(m, enc, dst, typ, v.str)
+		return appendOpaqueBinary(m, enc, dst, typ, v.Text())
 	}
-	return appendEncoded(m, enc, dst, v.str)
+	return appendEncoded(m, enc, dst, v.Text())
 }
 
 func appendEncoded(m *meter.Meter, enc *charset.Encoding, dst []byte, text string) ([]byte, error) {

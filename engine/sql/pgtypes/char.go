@@ -20,7 +20,7 @@ func NewChar(c byte) Value {
 // Char returns the byte of a "char" value. For any other string, it returns the byte that the input function of
 // "char" reads from the string.
 func (v Value) Char() byte {
-	switch s := v.str; {
+	switch s := v.Text(); {
 	case s == "":
 		return 0
 	case len(s) == 4 && s[0] == '\\' && isOctal(s[1]) && isOctal(s[2]) && isOctal(s[3]):

@@ -30,12 +30,12 @@ func CompareMetered(m *meter.Meter, typ OID, a, b Value) int {
 		m.Tick(a.Size() + b.Size())
 		return CompareNumeric(a.Numeric(), b.Numeric())
 	case BPChar:
-		m.Tick(min(len(a.str), len(b.str)))
-		return strings.Compare(m.TrimPadding(a.str), m.TrimPadding(b.str))
+		m.Tick(min(len(a.Text()), len(b.Text())))
+		return strings.Compare(m.TrimPadding(a.Text()), m.TrimPadding(b.Text()))
 	case Char:
 		return cmp.Compare(a.Char(), b.Char())
 	case Citext, CitextUnicode:
-		return compareCitext(m, typ, a.str, b.str)
+		return compareCitext(m, typ, a.Text(), b.Text())
 	case Interval:
 		return compareInterval(a.Interval(), b.Interval())
 	case Timetz:
@@ -49,7 +49,7 @@ func CompareMetered(m *meter.Meter, typ OID, a, b Value) int {
 	case Record:
 		return compareRecord(m, a.Record(), b.Record())
 	case JSONB:
-		return compareJSONB(m, a.str, b.str)
+		return compareJSONB(m, a.Text(), b.Text())
 	}
 	if IsReg(typ) || IsEnum(typ) || typ == AnyEnum {
 		return cmp.Compare(a.num, b.num)
@@ -61,8 +61,8 @@ func CompareMetered(m *meter.Meter, typ OID, a, b Value) int {
 		return compareRecord(m, x, y)
 	}
 	mustBeComparable(typ)
-	m.Tick(min(len(a.str), len(b.str)))
-	return strings.Compare(a.str, b.str)
+	m.Tick(min(len(a.Text()), len(b.Text())))
+	return strings.Compare(a.Text(), b.Text())
 }
 
 // compareFloat orders floats. NaN is equal to itself, and above everything else.
@@ -163,14 +163,12 @@ func compareRecord(m *meter.Meter, a, b *RecordValue) int {
 // Nodes of different releases derive the lock on a unique key from these bytes, so the encoding must never change.
 func AppendKey(dst []byte, typ OID, v Value) []byte { return appendKey(nil, dst, typ, v) }
 
-// AppendKeyMetered is AppendKey for values that may be large. It counts all of dst, because a key can have many
-// columns.
+// AppendKeyMetered is AppendKey for values that may be large. The caller must have charged for the capacity of dst.
 func AppendKeyMetered(m *meter.Meter, dst []byte, typ OID, v Value) []byte {
 	if len(dst)+v.Size() < meter.ChunkSize {
 		return appendKey(nil, dst, typ, v)
 	}
 	defer m.Release(m.Mark())
-	m.Grow(cap(dst))
 	return appendKey(m, dst, typ, v)
 }
 
@@ -195,15 +193,15 @@ func appendKey(m *meter.Meter, dst []byte, typ OID, v Value) []byte {
 		dst = appendNumeric(dst, v.Numeric())
 		dst = dst[:at+5+len(trimFraction(meter.String(dst[at+5:])))]
 	case typ == BPChar:
-		dst = append(dst, m.TrimPadding(v.str)...)
+		dst = append(dst, m.TrimPadding(v.Text())...)
 	case IsCitext(typ):
-		for chunk := range m.Chunks(v.str) {
+		for chunk := range m.Chunks(v.Text()) {
 			dst = m.Write(dst, FoldCitext(typ, chunk))
 		}
 	case typ == Bytea:
 		dst = Default.appendPart(m, dst, typ, v)
 	case typ == JSONB:
-		dst = appendJSONBKey(m, dst, v.str)
+		dst = appendJSONBKey(m, dst, v.Text())
 	case typ == Interval:
 		days, us := splitSpan(v.Interval())
 		dst = AppendText(dst, Int8, NewInt(days))

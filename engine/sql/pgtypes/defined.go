@@ -87,5 +87,5 @@ func NewEnum(label OID, sort float32, name string) Value {
 	if place < 0 {
 		place ^= math.MaxInt32 // Make the integers sort in the same order as the floats.
 	}
-	return Value{num: int64(place)<<32 | int64(label), str: name, valid: true}
+	return newScalar(int64(place)<<32|int64(label), name)
 }

@@ -42,7 +42,7 @@ func newHstore(m *meter.Meter, pairs []hstorePair) Value {
 		if out = m.Write(out, "=>"); p.value.IsNull() {
 			out = m.Write(out, "NULL")
 		} else {
-			quoted(p.value.str)
+			quoted(p.value.Text())
 		}
 	}
 	return NewText(meter.String(out))
@@ -147,7 +147,7 @@ func parseHstoreBinary(m *meter.Meter, enc *charset.Encoding, b []byte) (Value, 
 		if key.IsNull() {
 			return Null(), sqlstate.New(sqlstate.NullValueNotAllowed, "null value not allowed for hstore key")
 		}
-		pair := hstorePair{key: key.str}
+		pair := hstorePair{key: key.Text()}
 		if pair.value, b, err = parseSized(Text, rest, decode); err != nil {
 			return Null(), err
 		}
@@ -166,7 +166,7 @@ func HstoreOf(m *meter.Meter, items []Value) (Value, error) {
 		if item[0].IsNull() {
 			return Null(), sqlstate.New(sqlstate.NullValueNotAllowed, "null value not allowed for hstore key")
 		}
-		pairs = append(pairs, hstorePair{item[0].str, item[1]})
+		pairs = append(pairs, hstorePair{item[0].Text(), item[1]})
 	}
 	return newHstore(m, pairs), nil
 }

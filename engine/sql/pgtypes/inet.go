@@ -27,7 +27,7 @@ func NewInet(typ OID, i InetValue) Value {
 
 // Inet returns the address of an inet or cidr.
 func (v Value) Inet() InetValue {
-	i, _ := parseInetText(v.str, false)
+	i, _ := parseInetText(v.Text(), false)
 	return i
 }
 

@@ -89,7 +89,7 @@ func (t rangeType) parseOne(st *Style, s string) ([]bounds, error) {
 	for i, b := range r {
 		if !b.value.IsNull() {
 			var err error
-			if r[i].value, err = st.ParseText(t.subtype, b.value.str); err != nil {
+			if r[i].value, err = st.ParseText(t.subtype, b.value.Text()); err != nil {
 				return nil, err
 			}
 		}

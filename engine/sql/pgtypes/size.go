@@ -3,12 +3,13 @@ package pgtypes
 import (
 	"math"
 	"unsafe"
-
-	"github.com/cockroachdb/apd/v3"
 )
 
 // valueSize is the size in bytes of a Value, excluding the data that it points to.
 const valueSize = int(unsafe.Sizeof(Value{}))
+
+// referenceSize is the approximate size in bytes of a numeric, an interval or a similar value, excluding its digits.
+const referenceSize = 48
 
 // An array or a record has its expanded size in the low sizeBits bits of Value.num, and its depth above them.
 const (
@@ -19,22 +20,22 @@ const (
 // Size returns the expanded size of v in bytes: the memory that it would need if none of its parts shared memory.
 // The time to compare, hash or store a value is proportional to this size. Size itself takes constant time.
 func (v Value) Size() int {
-	if v.ref == nil {
-		return len(v.str)
+	if !v.Refers() {
+		return int(v.tag >> kindBits)
 	}
-	return refSize(v.ref, v.num)
+	return refSize(v)
 }
 
-func refSize(ref any, num int64) int {
-	if d, ok := ref.(*apd.Decimal); ok {
+func refSize(v Value) int {
+	if d := v.Numeric(); d != nil {
 		return d.Coeff.BitLen()/3 + int(-d.Exponent) // About the number of digits.
 	}
-	return int(min(num&maxSize, math.MaxInt))
+	return int(min(v.num&maxSize, math.MaxInt))
 }
 
 // Depth returns the number of levels of arrays and rows in v. It is 0 for a scalar.
 func (v Value) Depth() int {
-	if v.ref == nil {
+	if !v.Refers() {
 		return 0
 	}
 	return int(v.num >> sizeBits)
@@ -52,8 +53,8 @@ func measure(parts []Value) int64 {
 
 // heapSize returns about how many bytes a new scalar value points to.
 func heapSize(v Value) int {
-	if v.ref != nil {
-		return valueSize + v.Size()
+	if v.Refers() {
+		return referenceSize + v.Size()
 	}
-	return len(v.str)
+	return len(v.Text())
 }

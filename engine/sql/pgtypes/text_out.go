@@ -23,9 +23,9 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 	case XID8:
 		return strconv.AppendUint(dst, uint64(v.num), 10)
 	case Text, Varchar, Unknown, Name, Cstring, JSON, JSONB, BPChar, Refcursor, AclItem, Bit, Varbit, TID, Inet, Cidr, Char, PgSnapshot, TxidSnapshot:
-		return append(dst, v.str...)
+		return append(dst, v.Text()...)
 	case XML:
-		return append(dst, xmlOutput(v.str)...)
+		return append(dst, xmlOutput(v.Text())...)
 	case Bool:
 		return append(dst, "ft"[v.num&1])
 	case Float8:
@@ -41,13 +41,13 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 	case Bytea:
 		return s.appendLarge(dst, typ, v)
 	case UUID:
-		return appendUUID(dst, v.str)
+		return appendUUID(dst, v.Text())
 	case Date, Time, Timetz, Timestamp, Timestamptz, Interval:
 		return s.appendDateTime(dst, typ, v)
 	}
 	if IsReg(typ) {
-		if v.str != "" {
-			return append(dst, v.str...)
+		if v.Text() != "" {
+			return append(dst, v.Text()...)
 		}
 		if v.num == 0 {
 			return append(dst, '-')
@@ -58,15 +58,15 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 		return s.appendLarge(dst, typ, v)
 	}
 	if isDateTimeRange(typ) {
-		return rangeTypeOf(typ).appendInStyle(s, dst, v.str)
+		return rangeTypeOf(typ).appendInStyle(s, dst, v.Text())
 	}
-	return append(dst, v.str...)
+	return append(dst, v.Text()...)
 }
 
 // TextOf is like AppendText, but returns a string.
 func (s *Style) TextOf(typ OID, v Value) string {
-	if v.ref == nil && v.num == 0 && v.str != "" && typ != Bytea && typ != UUID && typ != XML && !isDateTimeRange(typ) {
-		return v.str
+	if !v.Refers() && v.num == 0 && v.Text() != "" && typ != Bytea && typ != UUID && typ != XML && !isDateTimeRange(typ) {
+		return v.Text()
 	}
 	return meter.String(s.AppendText(nil, typ, v))
 }
@@ -99,10 +99,10 @@ func (s *Style) appendPart(m *meter.Meter, dst []byte, typ OID, v Value) []byte 
 	case a != nil:
 		return s.appendArray(m, dst, a)
 	case typ == Bytea && s.Escape:
-		return m.Write(dst, m.Map(v.str, func(chunk string) string { return meter.String(appendEscaped(nil, chunk)) }))
+		return m.Write(dst, m.Map(v.Text(), func(chunk string) string { return meter.String(appendEscaped(nil, chunk)) }))
 	case typ == Bytea:
-		dst = append(meter.Reserve(m, dst, 2+2*len(v.str)), `\x`...)
-		for chunk := range m.Chunks(v.str) {
+		dst = append(meter.Reserve(m, dst, 2+2*len(v.Text())), `\x`...)
+		for chunk := range m.Chunks(v.Text()) {
 			dst = hex.AppendEncode(dst, meter.Bytes(chunk))
 		}
 		return dst

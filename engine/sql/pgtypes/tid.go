@@ -8,7 +8,7 @@ import (
 // NewTID returns a tid value, which locates a row by page and line number.
 func NewTID(page uint32, line uint16) Value {
 	text := "(" + strconv.FormatUint(uint64(page), 10) + "," + strconv.Itoa(int(line)) + ")"
-	return Value{num: int64(page)<<16 | int64(line), str: text, valid: true}
+	return newScalar(int64(page)<<16|int64(line), text)
 }
 
 func parseTID(s string) (Value, error) {

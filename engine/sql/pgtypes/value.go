@@ -3,6 +3,7 @@ package pgtypes
 import (
 	"math"
 	"slices"
+	"unsafe"
 
 	"github.com/cockroachdb/apd/v3"
 )
@@ -15,17 +16,56 @@ import (
 //   - Integers, OIDs, bool, date (days since 2000-01-01), time and timestamps (microseconds since 2000-01-01) are
 //     in num.
 //   - Floats are in num, as their bit pattern.
-//   - Strings and bytea are in str.
-//   - A reg… value has its OID in num and its display name in str.
+//   - Strings and bytea are in the text, which consists of ptr and length.
+//   - A reg… value has its OID in num and its display name in the text.
 //   - An enum value has its label's OID in the lower half of num, the label's sort order in the upper half, and the
-//     label in str.
-//   - Numeric, interval, timetz, array and record values are in ref. Arrays and records also have their expanded
+//     label in the text.
+//   - Numeric, interval, timetz, array and record values are at ptr. Arrays and records also have their expanded
 //     size and their nesting depth in num (see Size).
+//
+// Every element of an array and every column of a row is a Value, so its size determines how much data fits into a
+// statement's memory. Like slog.Value, it therefore uses one untyped pointer instead of a string and an interface.
+// Only this file converts that pointer. To compare two values, use Same or Compare, and never reflect.DeepEqual.
 type Value struct {
-	num   int64
-	str   string
-	ref   any
-	valid bool
+	_   [0]func() // Forbids ==, which would compare the addresses of strings.
+	num int64
+	ptr unsafe.Pointer
+	tag uint64 // The length of the text in bytes, shifted left by kindBits, plus the kind.
+}
+
+// kind is the representation of a Value. It determines the type that Value.ptr points to.
+type kind uint8
+
+const (
+	kindNull   kind = iota
+	kindScalar      // A number, a text, or both.
+	kindNumeric
+	kindInterval
+	kindTimetz
+	kindArray
+	kindRecord
+
+	kindBits = 8
+)
+
+func (v Value) kind() kind { return kind(v.tag) }
+
+// newScalar returns a value that consists of a number and a text.
+func newScalar(num int64, text string) Value {
+	return Value{num: num, ptr: unsafe.Pointer(unsafe.StringData(text)), tag: uint64(len(text))<<kindBits | uint64(kindScalar)}
+}
+
+// newReference returns a value that points to data. The kind must be the one for type T.
+func newReference[T any](k kind, num int64, data *T) Value {
+	return Value{num: num, ptr: unsafe.Pointer(data), tag: uint64(k)}
+}
+
+// pointer returns the address of the value's data, or nil if the value is of another kind.
+func (v Value) pointer(k kind) unsafe.Pointer {
+	if v.kind() != k {
+		return nil
+	}
+	return v.ptr
 }
 
 // Array is an array's contents. Dims is empty for the empty array.
@@ -64,54 +104,55 @@ type TimetzValue struct {
 func Null() Value { return Value{} }
 
 // NewInt returns an integer, OID or date/time value.
-func NewInt(n int64) Value { return Value{num: n, valid: true} }
+func NewInt(n int64) Value { return Value{num: n, tag: uint64(kindScalar)} }
 
 // NewBool returns a boolean value.
 func NewBool(b bool) Value {
 	if b {
-		return Value{num: 1, valid: true}
+		return NewInt(1)
 	}
-	return Value{valid: true}
+	return NewInt(0)
 }
 
 // NewText returns a value of any string type.
-func NewText(s string) Value { return Value{str: s, valid: true} }
+func NewText(s string) Value { return newScalar(0, s) }
 
 // NewBytes returns a bytea value.
-func NewBytes(b []byte) Value { return Value{str: string(b), valid: true} }
+func NewBytes(b []byte) Value { return newScalar(0, string(b)) }
 
 // NewFloat returns a float4 or float8 value.
 func NewFloat(f float64) Value {
 	if f != f { // Use C's bit pattern for NaN, which is visible in the binary format.
-		return Value{num: 0x7ff8 << 48, valid: true}
+		return NewInt(0x7ff8 << 48)
 	}
-	return Value{num: int64(math.Float64bits(f)), valid: true}
+	return NewInt(int64(math.Float64bits(f)))
 }
 
 // NewNumeric returns a numeric value. The caller must not modify d afterward. The exponent of d must be at most 0,
 // and determines the display scale (see numeric.go).
-func NewNumeric(d *apd.Decimal) Value { return Value{ref: d, valid: true} }
+func NewNumeric(d *apd.Decimal) Value { return newReference(kindNumeric, 0, d) }
 
 // NewReg returns a value of a reg… type that is displayed as display. If display is empty, the OID is displayed
 // instead.
 func NewReg(oid OID, display string) Value {
-	return Value{num: int64(oid), str: display, valid: true}
+	return newScalar(int64(oid), display)
 }
 
 // WithText returns v with its string set to s. reg… values and enums have a string in addition to their number.
-func (v Value) WithText(s string) Value { v.str = s; return v }
+// v must not be NULL, and Refers must be false for it.
+func (v Value) WithText(s string) Value { return newScalar(v.num, s) }
 
 // NewArray returns an array value. The caller must not modify the elements afterward.
-func NewArray(a *Array) Value { return Value{num: measure(a.Elems), ref: a, valid: true} }
+func NewArray(a *Array) Value { return newReference(kindArray, measure(a.Elems), a) }
 
 // NewRecord returns a row value. The caller must not modify the fields afterward.
-func NewRecord(r *RecordValue) Value { return Value{num: measure(r.Fields), ref: r, valid: true} }
+func NewRecord(r *RecordValue) Value { return newReference(kindRecord, measure(r.Fields), r) }
 
 // NewInterval returns an interval value.
-func NewInterval(i IntervalValue) Value { return Value{ref: &i, valid: true} }
+func NewInterval(i IntervalValue) Value { return newReference(kindInterval, 0, &i) }
 
 // NewTimetz returns a value of type time with time zone.
-func NewTimetz(t TimetzValue) Value { return Value{ref: &t, valid: true} }
+func NewTimetz(t TimetzValue) Value { return newReference(kindTimetz, 0, &t) }
 
 // List returns a one-dimensional array with lower bound 1.
 func List(elem OID, elems []Value) Value {
@@ -123,10 +164,10 @@ func List(elem OID, elems []Value) Value {
 }
 
 // IsNull reports whether v is NULL.
-func (v Value) IsNull() bool { return !v.valid }
+func (v Value) IsNull() bool { return v.tag == uint64(kindNull) }
 
 // Refers reports whether v points to data other than its string, as an array or a numeric does.
-func (v Value) Refers() bool { return v.ref != nil }
+func (v Value) Refers() bool { return v.kind() > kindScalar }
 
 // Int returns the integer, OID, date or timestamp.
 func (v Value) Int() int64 { return v.num }
@@ -135,26 +176,26 @@ func (v Value) Int() int64 { return v.num }
 func (v Value) OID() OID { return OID(v.num) }
 
 // Bool returns the boolean; NULL is false.
-func (v Value) Bool() bool { return v.valid && v.num != 0 }
+func (v Value) Bool() bool { return v.num != 0 }
 
 // Text returns the string, or a reg… value's name.
-func (v Value) Text() string { return v.str }
+func (v Value) Text() string { return unsafe.String((*byte)(v.ptr), v.tag>>kindBits) }
 
 // Float returns the float.
 func (v Value) Float() float64 { return math.Float64frombits(uint64(v.num)) }
 
 // Numeric returns the numeric, or nil if v is not a numeric.
-func (v Value) Numeric() *apd.Decimal { d, _ := v.ref.(*apd.Decimal); return d }
+func (v Value) Numeric() *apd.Decimal { return (*apd.Decimal)(v.pointer(kindNumeric)) }
 
 // Array returns the array, or nil if v is not an array.
-func (v Value) Array() *Array { a, _ := v.ref.(*Array); return a }
+func (v Value) Array() *Array { return (*Array)(v.pointer(kindArray)) }
 
 // Record returns the row value, or nil if v is not a row value.
-func (v Value) Record() *RecordValue { r, _ := v.ref.(*RecordValue); return r }
+func (v Value) Record() *RecordValue { return (*RecordValue)(v.pointer(kindRecord)) }
 
 // Interval returns the interval.
 func (v Value) Interval() IntervalValue {
-	if i, ok := v.ref.(*IntervalValue); ok {
+	if i := (*IntervalValue)(v.pointer(kindInterval)); i != nil {
 		return *i
 	}
 	return IntervalValue{}
@@ -162,7 +203,7 @@ func (v Value) Interval() IntervalValue {
 
 // Timetz returns the time with time zone.
 func (v Value) Timetz() TimetzValue {
-	if t, ok := v.ref.(*TimetzValue); ok {
+	if t := (*TimetzValue)(v.pointer(kindTimetz)); t != nil {
 		return *t
 	}
 	return TimetzValue{}
@@ -171,10 +212,10 @@ func (v Value) Timetz() TimetzValue {
 // Same reports whether two values of one type have identical representations. Values for which it returns false may
 // still be equal in SQL.
 func (v Value) Same(w Value) bool {
-	if v.valid != w.valid || v.num != w.num || v.str != w.str {
+	if v.tag != w.tag || v.num != w.num || v.Text() != w.Text() {
 		return false
 	}
-	if v.ref == w.ref {
+	if !v.Refers() || v.ptr == w.ptr {
 		return true
 	}
 	a, b := v.Array(), w.Array()

@@ -218,7 +218,7 @@ func CheckDomain(s Session, table *engine.Table, column int16, t *engine.Type) e
 	defer r.memory.Close()
 	r.cells = make([]value, a.cells)
 	f := &frame{execution: r, row: make([]value, len(rel.columns))}
-	scan := &heapScan{r: rel, rows: s.Rows(table.OID)}
+	scan := &heapScan{s: s, r: rel, rows: s.Rows(table.OID)}
 	for {
 		ok, err := scan.Next(f.row)
 		if !ok || err != nil {

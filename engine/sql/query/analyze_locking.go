@@ -271,7 +271,7 @@ func (it *lockRows) lock() (bool, error) {
 		if it.own == nil {
 			it.own, f.row = f.row, slices.Clone(f.row)
 		}
-		if err := m.src.show(f.row[m.base:], newest); err != nil {
+		if err := m.src.show(f.execution, f.row[m.base:], newest); err != nil {
 			return false, err
 		}
 	}

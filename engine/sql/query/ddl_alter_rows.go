@@ -180,7 +180,7 @@ func (a *alteration) all(rows *engine.Rows, was *engine.Table) error {
 }
 
 func (a *alteration) one(row engine.Row, from, to *frame, was *engine.Table) error {
-	if err := a.old.decode(row, from.row); err != nil {
+	if err := a.old.decodeFor(a.s, row, from.row); err != nil {
 		return err
 	}
 	for i, e := range a.sources {
@@ -259,7 +259,7 @@ func (a *alteration) unique(k *indexKey, f *frame) error {
 		if err := a.execution.tick(); err != nil {
 			return err
 		}
-		if err := a.guard.rel.decode(row, f.row); err != nil {
+		if err := a.guard.rel.decodeFor(a.s, row, f.row); err != nil {
 			return err
 		}
 		key, null, out, err := k.of(f)

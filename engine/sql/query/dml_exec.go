@@ -246,7 +246,7 @@ func (c *changer) existing(decide func() (*action, error)) (rowFate, error) {
 	}
 	if fate == rowUpdated {
 		c.f.row = slices.Clone(own)
-		if err := c.modification.table.show(c.f.row, row); err != nil {
+		if err := c.modification.table.show(c.live, c.f.row, row); err != nil {
 			return fate, err
 		}
 		if still, err := c.stillSelected(); !still || err != nil {

@@ -223,10 +223,9 @@ func (c *changes) keyIn(k *foreignKey, referenced bool, values []value) (key *in
 				return key, nil, nil
 			}
 		}
-		if text, err = c.growKey(text, key.types[i], v); err != nil {
+		if text, err = c.appendIndexColumn(text, key, i, v); err != nil {
 			return nil, nil, err
 		}
-		text = key.appendColumn(text, i, v)
 	}
 	return key, text, nil
 }

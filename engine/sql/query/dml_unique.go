@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"seqd/engine"
+	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
 
@@ -79,14 +80,18 @@ func (c *changes) lockKey(t *changedTable, k *indexKey) error {
 		if err != nil {
 			return err
 		}
-		if key, err = t.f.growKey(key, k.types[i], v); err != nil {
+		if key, err = t.f.appendKey(key, k.types[i], v, appendLockKey); err != nil {
 			return err
 		}
-		key = appendLockKey(key, k.types[i], v)
 	}
 	h := fnv.New64a() // all nodes must compute the same
 	h.Write(binary.BigEndian.AppendUint32(nil, uint32(k.index.OID)))
-	h.Write(key)
+	for chunk := range slices.Chunk(key, meter.ChunkSize) {
+		if err := c.Meter().Check(len(chunk)); err != nil {
+			return err
+		}
+		h.Write(chunk)
+	}
 	_, err := c.LockWithin(k.rel.t.OID, engine.LockUnique, h.Sum64(), engine.Exclusive, false)
 	return err
 }

@@ -80,7 +80,9 @@ func (set *arraySet) search(f *frame, e *arrayOpExpr, x value) (result value, ok
 	if set.keys == nil {
 		return value{}, false, nil
 	}
-	set.key = appendKeyValue(set.key[:0], comparisonFamily(e.call), x)
+	if set.key, err = f.appendKey(set.key[:0], comparisonFamily(e.call), x, appendKeyValue); err != nil {
+		return value{}, false, err
+	}
 	_, found := set.keys[string(set.key)]
 	if !found && set.hasNull {
 		return value{}, true, nil
@@ -104,8 +106,11 @@ func (set *arraySet) build(f *frame, family pgtypes.OID) error {
 			set.hasNull = true
 			continue
 		}
-		set.key = appendKeyValue(set.key[:0], family, v)
-		if err := set.share.Take(len(set.key)); err != nil {
+		var err error
+		if set.key, err = f.appendKey(set.key[:0], family, v, appendKeyValue); err == nil {
+			err = set.share.Take(len(set.key))
+		}
+		if err != nil {
 			set.share.Release(taken)
 			return err
 		}

@@ -19,6 +19,7 @@ import (
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/tuple"
 	"seqd/protocol/sqlstate"
 )
 
@@ -209,7 +210,8 @@ func TestEveryFunctionChargesBeforeItAllocates(t *testing.T) {
 // Users pass large values to these functions, and their cost is linear.
 func TestLinearFunctionsAcceptLargeArguments(t *testing.T) {
 	names := strings.Fields(`aclcontains aclexplode bitand bitnot bitor bitshiftleft bitshiftright bitxor bpcharcmp byteacmp crc32
-		crc32c pg_get_expr position reverse set_bit text_larger text_smaller uuid_generate_v3 uuid_generate_v5 xml`)
+		crc32c pg_get_expr position reverse set_bit text_larger text_smaller uuid_generate_v3 uuid_generate_v5 xml
+		like_escape parse_ident pg_collation_for pg_options_to_table show_trgm similarity to_char to_date to_number`)
 	for _, fn := range allFunctions() {
 		if impl := function.Find(fn); impl != nil && !impl.AnySize && slices.Contains(names, fn.Name) {
 			t.Errorf("%s rejects large arguments", signature([]string{fn.Name}, nil, fn.Args))
@@ -217,9 +219,46 @@ func TestLinearFunctionsAcceptLargeArguments(t *testing.T) {
 	}
 }
 
+// Encoding and decoding a large row or key must check for cancellation, and must charge the statement.
+func TestLargeRowsAndKeysAreMetered(t *testing.T) {
+	array := pgtypes.List(pgtypes.Int4, slices.Repeat([]value{pgtypes.NewInt(7)}, 60_000))
+	text, types := pgtypes.NewText(strings.Repeat("a\x00", 1<<18)), []pgtypes.OID{pgtypes.Int4Array}
+	p := newProbe(t, testScale())
+	stored, err := tuple.Encode(p, types, []value{array})
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := func(typ pgtypes.OID, v value, encode keyEncoder) func() error {
+		return func() error {
+			r := newExecution(p)
+			defer r.memory.Close()
+			_, err := r.appendKey(nil, typ, v, encode)
+			return err
+		}
+	}
+	for name, work := range map[string]func() error{
+		"encoding":       func() error { _, err := tuple.Encode(p, types, []value{array}); return err },
+		"decoding":       func() error { return tuple.Decode(p, stored, types, make([]value, 1)) },
+		"bytea key":      key(pgtypes.Bytea, text, appendAscending),
+		"citext key":     key(pgtypes.Citext, text, appendAscending),
+		"descending key": key(pgtypes.Text, text, appendDescending),
+		"array key":      key(pgtypes.Int4Array, array, appendAscending),
+		"lock key":       key(pgtypes.Bytea, text, appendLockKey),
+	} {
+		p.pauses, p.memory = 4, 64<<20
+		if err := p.run(work); sqlstate.CodeOf(err) != sqlstate.QueryCanceled {
+			t.Errorf("%s: got %v, want a cancellation", name, err)
+		}
+		p.pauses, p.memory = 1<<30, 256<<10
+		if err := p.run(work); sqlstate.CodeOf(err) != sqlstate.OutOfMemory {
+			t.Errorf("%s: got %v, want 53200", name, err)
+		}
+	}
+}
+
 // A function without a Meter must never see a large argument.
 func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
-	p, long := newProbe(t, testScale()), pgtypes.NewText(strings.Repeat("x", meter.MaxUnmetered+1))
+	p, long := newProbe(t, testScale()), pgtypes.NewText(strings.Repeat("x.", meter.MaxUnmetered/2+1))
 	for _, fn := range allFunctions() {
 		if impl := function.Find(fn); impl != nil && !impl.AnySize && fn.Kind == 'f' && slices.Contains(fn.Args, pgtypes.Text) {
 			err := p.call(&callExpr{Call: function.Call{Fn: fn}, impl: impl}, slices.Repeat([]value{long}, len(fn.Args)))

@@ -102,8 +102,10 @@ func (v *versions) fate(s Session, row engine.Row, modes engine.LockModes) (engi
 		return row, rowSelfModified, nil
 	}
 	newest, there := v.successor(row, now.Committed)
-	if there && modes == engine.ForKeyShare && v.rel.sameKeys(row, newest) {
-		return row, rowSame, nil
+	if there && modes == engine.ForKeyShare {
+		if same, err := v.rel.sameKeys(s, row, newest); same || err != nil {
+			return row, rowSame, err
+		}
 	}
 	switch repeatable, _ := s.Repeatable(); {
 	case repeatable && !there && modes&engine.Writing != 0:
@@ -138,9 +140,13 @@ func (v *versions) successor(row engine.Row, now *engine.Rows) (engine.Row, bool
 }
 
 // sameKeys reports whether two versions of a row are equal in all that a foreign key could refer to.
-func (r *heapRelation) sameKeys(a, b engine.Row) bool {
+func (r *heapRelation) sameKeys(s Session, a, b engine.Row) (bool, error) {
 	x, y := make([]value, len(r.columns)), make([]value, len(r.columns))
-	return r.decode(a, x) == nil && r.decode(b, y) == nil && sameColumns(r, r.keyColumns, x, y)
+	if err := r.decodeFor(s, a, x); err != nil {
+		return false, err
+	}
+	err := r.decodeFor(s, b, y)
+	return err == nil && sameColumns(r, r.keyColumns, x, y), err
 }
 
 // deleting is the lock on a row that is to be deleted.

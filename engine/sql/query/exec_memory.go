@@ -74,6 +74,11 @@ const unmeteredGrowth = 32
 // admit counts the arguments of a call as work, and rejects them if they are too large for the function. It returns
 // their size.
 func (e *callExpr) admit(f *frame, args []value) (size int, err error) {
+	if !e.impl.AnySize && budget.LongBytes(args) > meter.MaxUnmetered && function.TakesNames(e.Fn) {
+		if err := e.shortenNames(f, args); err != nil {
+			return 0, err
+		}
+	}
 	bounded := 0 // Size of the numeric arguments, which their type limits.
 	for i := range args {
 		if size += args[i].Size(); args[i].Numeric() != nil {
@@ -91,6 +96,18 @@ func (e *callExpr) admit(f *frame, args []value) (size int, err error) {
 		return size, err
 	}
 	return size, f.Meter().Check(meter.Step + size)
+}
+
+// shortenNames replaces the large arguments of a function that takes names by equivalent short ones, if possible.
+func (e *callExpr) shortenNames(f *frame, args []value) (err error) {
+	m := f.Meter()
+	defer m.Finish(m.Enter(f.memory), &err)
+	for i := range args {
+		if args[i].Size() >= budget.Long {
+			args[i] = function.ShortenNames(m, args[i])
+		}
+	}
+	return nil
 }
 
 // runMetered runs a function that uses the Meter. The function's temporary memory is charged to the statement.

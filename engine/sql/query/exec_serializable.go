@@ -67,32 +67,44 @@ func (r *Reads) Check(s Session, table engine.OID, then, now *engine.Rows) error
 	}
 	t, exec := r.tables[table], newExecution(s)
 	defer exec.memory.Close()
-	hit := false
+	var hit bool
+	var failed error
 	look := func(row engine.Row) {
-		hit = hit || t.all
-		for _, x := range t.keys {
-			hit = hit || x.has(exec, row)
+		if hit = hit || t.all; hit || failed != nil {
+			return
 		}
+		for _, x := range t.keys {
+			if hit, failed = x.has(exec, row); hit || failed != nil {
+				return
+			}
+		}
+		failed = exec.tick()
 	}
 	if then.Changes(now, look, look); !hit {
-		return nil
+		return failed
 	}
 	return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to read/write dependencies among transactions").
 		WithDetail("Reason code: Canceled on identification as a pivot, during commit attempt.").
 		WithHint("The transaction might succeed if retried.")
 }
 
-// has reports whether a row may have one of the keys.
-func (x *keyReads) has(r *execution, row engine.Row) bool {
+// has reports whether a row may have one of the keys. It fails if the statement is canceled or runs out of memory.
+func (x *keyReads) has(r *execution, row engine.Row) (bool, error) {
 	rel := x.index.rel
 	if t, ok := r.Database().TableByOID(rel.t.OID); !ok || t.Version != rel.t.Version {
-		return true // the row may have other columns
+		return true, nil // the row may have other columns
 	}
 	r.cells = make([]value, x.index.cells)
 	f := &frame{execution: r, row: make([]value, len(rel.columns))}
-	if rel.decode(row, f.row) != nil {
-		return true
+	var key []byte
+	err := catchOpaque(func() (err error) {
+		if err = rel.decodeFor(r, row, f.row); err == nil {
+			key, _, _, err = x.index.of(f)
+		}
+		return err
+	})
+	if err != nil && dependsOnLoad(err) {
+		return false, err
 	}
-	key, _, _, err := x.index.of(f)
-	return err != nil || x.keys[string(key)]
+	return err != nil || x.keys[string(key)], nil
 }

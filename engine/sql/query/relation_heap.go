@@ -100,28 +100,23 @@ func (r *heapRelation) Scan(s Session) (Scan, error) {
 	return &heapScan{s: s, r: r, rows: s.Rows(r.t.OID)}, nil
 }
 
-// decode reads a row. into has a place for each of the relation's columns.
-func (r *heapRelation) decode(row engine.Row, into []value) error { return r.decodeFor(nil, row, into) }
-
-// decodeFor is like decode, but charges a session for the copies of large values.
+// decodeFor decodes a row, and charges the session if the row is large. into must have one element for each of the
+// relation's columns.
 func (r *heapRelation) decodeFor(s Session, row engine.Row, into []value) error {
 	if len(r.columns) == len(r.types) {
-		err := r.decodeValues(s, row, into)
-		r.showEnums(into)
-		return err
+		return r.decodeValues(s, row, into)
 	}
 	whole := make([]value, len(r.types))
 	if err := r.decodeValues(s, row, whole); err != nil {
 		return err
 	}
-	r.showEnums(whole)
 	for i := range r.columns {
 		into[i] = whole[r.columns[i].Attnum-1]
 	}
 	return nil
 }
 
-// encode is the reverse of decode.
+// encode is the reverse of decodeFor.
 func (r *heapRelation) encode(s Session, row []value) (string, error) {
 	if err := r.checkFormat(s, row); err != nil {
 		return "", err
@@ -138,7 +133,7 @@ func (r *heapRelation) encode(s Session, row []value) (string, error) {
 
 // heapScan reads all rows of a table, or those that an index has found.
 type heapScan struct {
-	s      Session // Pays for copies of large values; may be nil.
+	s      Session // Pays for copies of large values.
 	r      *heapRelation
 	rows   *engine.Rows
 	batch  []engine.Row

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"seqd/engine"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/pgtypes"
 )
@@ -28,21 +29,33 @@ func (r *heapRelation) stored(d *engine.Database, column int, typ pgtypes.OID) p
 	return in
 }
 
-// showEnums makes enums of the OIDs in a row that was read.
-func (r *heapRelation) showEnums(row []value) {
+// showEnums converts the OIDs in a row that has just been decoded to enums. It changes arrays in place, because the
+// session has been charged for their memory.
+func (r *heapRelation) showEnums(m *meter.Meter, row []value) error {
 	for i, t := range r.enums {
-		switch v := row[i]; {
-		case v.IsNull():
-		case v.Array() != nil:
-			row[i] = ofElements(v.Array(), pgtypes.OID(t.OID), func(v value) value { return namespace.StoredEnum(t, v.OID()) })
-		default:
-			row[i] = namespace.StoredEnum(t, v.OID())
+		a := row[i].Array()
+		if a == nil {
+			if !row[i].IsNull() {
+				row[i] = namespace.StoredEnum(t, row[i].OID())
+			}
+			continue
 		}
+		for k, v := range a.Elems {
+			if err := m.Check(meter.Step + len(t.Labels)); err != nil {
+				return err
+			}
+			if !v.IsNull() {
+				a.Elems[k] = namespace.StoredEnum(t, v.OID())
+			}
+		}
+		a.Elem = pgtypes.OID(t.OID)
+		row[i] = pgtypes.NewArray(a)
 	}
+	return nil
 }
 
-// storeEnums returns a row with the OIDs of labels in its arrays of enums. A single enum is written as
-// an oid anyway.
+// storeEnums returns a row in which the arrays of enums have the element type oid. The elements need no conversion,
+// because an enum value contains the OID of its label.
 func (r *heapRelation) storeEnums(row []value) []value {
 	copied := false
 	for i := range r.enums {
@@ -53,18 +66,7 @@ func (r *heapRelation) storeEnums(row []value) []value {
 		if !copied {
 			row, copied = slices.Clone(row), true
 		}
-		row[i] = ofElements(a, pgtypes.Oid, func(v value) value { return pgtypes.NewInt(int64(v.OID())) })
+		row[i] = pgtypes.NewArray(&pgtypes.Array{Elem: pgtypes.Oid, Dims: a.Dims, Elems: a.Elems})
 	}
 	return row
-}
-
-// ofElements returns an array with other elements. NULLs stay.
-func ofElements(a *pgtypes.Array, elem pgtypes.OID, of func(value) value) value {
-	next := &pgtypes.Array{Elem: elem, Dims: a.Dims, Elems: make([]value, len(a.Elems))}
-	for i, v := range a.Elems {
-		if !v.IsNull() {
-			next.Elems[i] = of(v)
-		}
-	}
-	return pgtypes.NewArray(next)
 }

@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/apd/v3"
 
+	"seqd/engine"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 )
 
@@ -57,19 +60,34 @@ func keepsOrder(family pgtypes.OID) bool {
 	return !pgtypes.IsEnum(family)
 }
 
-// appendColumn appends the value of the index's column i to a key.
-func (k *indexKey) appendColumn(key []byte, i int, v value) []byte {
-	c := &k.index.Columns[i]
+// columnEncoder returns the function that encodes v as a column of an index.
+func columnEncoder(c *engine.IndexColumn, v value) keyEncoder {
 	switch {
 	case v.IsNull() && c.NullsFirst:
-		return append(key, tagNullFirst...)
+		return func(_ *meter.Meter, key []byte, _ pgtypes.OID, _ value) []byte { return append(key, tagNullFirst...) }
 	case v.IsNull():
-		return append(key, tagNullLast...)
+		return func(_ *meter.Meter, key []byte, _ pgtypes.OID, _ value) []byte { return append(key, tagNullLast...) }
+	case c.Desc:
+		return appendDescending
 	}
+	return appendAscending
+}
+
+// appendColumn is like execution.appendIndexColumn, but cannot be canceled.
+func (k *indexKey) appendColumn(key []byte, i int, v value) []byte {
+	return columnEncoder(&k.index.Columns[i], v)(nil, key, k.types[i], v)
+}
+
+func appendAscending(m *meter.Meter, key []byte, t pgtypes.OID, v value) []byte {
+	return appendKeyValue(m, append(key, tagValue...), t, v)
+}
+
+func appendDescending(m *meter.Meter, key []byte, t pgtypes.OID, v value) []byte {
 	start := len(key) + len(tagValue)
-	key = appendKeyValue(append(key, tagValue...), k.types[i], v)
-	if c.Desc {
-		invert(key[start:])
+	key = appendAscending(m, key, t, v)
+	for chunk := range slices.Chunk(key[start:], meter.ChunkSize) {
+		m.Tick(len(chunk))
+		invert(chunk)
 	}
 	return key
 }
@@ -81,34 +99,48 @@ func invert(b []byte) {
 }
 
 // appendKeyValue encodes a value that is not NULL. Two encodings are equal if and only if the values are equal.
-func appendKeyValue(key []byte, t pgtypes.OID, v value) []byte {
+func appendKeyValue(m *meter.Meter, key []byte, t pgtypes.OID, v value) []byte {
 	switch family := keyFamily(t); family {
 	case pgtypes.Int8, pgtypes.Bool, pgtypes.Oid, pgtypes.Date, pgtypes.Time, pgtypes.Timestamp, pgtypes.Timestamptz:
 		return appendIntKey(key, v.Int())
 	case pgtypes.Text, pgtypes.Bytea, pgtypes.UUID:
-		return appendStringKey(key, v.Text())
+		return appendStringKey(m, key, v.Text())
 	case pgtypes.BPChar:
-		return appendStringKey(key, strings.TrimRight(v.Text(), " "))
+		return appendStringKey(m, key, m.TrimPadding(v.Text()))
 	case pgtypes.Citext, pgtypes.CitextUnicode:
-		return appendStringKey(key, pgtypes.FoldCitext(family, v.Text()))
+		for chunk := range m.Chunks(v.Text()) {
+			key = appendEscaped(key, pgtypes.FoldCitext(family, chunk))
+		}
+		return append(key, endOfString...)
 	case pgtypes.Float8:
 		return appendFloatKey(key, v.Float())
 	case pgtypes.Numeric:
 		return appendNumericKey(key, v.Numeric())
 	}
-	return pgtypes.AppendKey(key, t, v)
+	return pgtypes.AppendKeyMetered(m, key, t, v)
 }
 
 func appendIntKey(key []byte, n int64) []byte {
 	return binary.BigEndian.AppendUint64(key, uint64(n)^1<<63)
 }
 
-// appendStringKey terminates s with two zero bytes, and escapes the zero bytes in s.
-func appendStringKey(key []byte, s string) []byte {
+// endOfString terminates a string in a key.
+const endOfString = "\x00\x00"
+
+// appendStringKey appends s with its zero bytes escaped, followed by endOfString.
+func appendStringKey(m *meter.Meter, key []byte, s string) []byte {
+	for len(s) > meter.ChunkSize {
+		m.Tick(meter.ChunkSize)
+		key, s = appendEscaped(key, s[:meter.ChunkSize]), s[meter.ChunkSize:]
+	}
+	return append(appendEscaped(key, s), endOfString...)
+}
+
+func appendEscaped(key []byte, s string) []byte {
 	for {
 		before, after, found := strings.Cut(s, "\x00")
 		if key = append(key, before...); !found {
-			return append(key, 0, 0)
+			return key
 		}
 		key, s = append(key, 0, 1), after
 	}
@@ -149,9 +181,9 @@ func appendNumericKey(key []byte, d *apd.Decimal) []byte {
 
 // appendLockKey encodes a value for the lock on a unique key. Nodes of different releases must lock the same key for
 // the same value, so this encoding must never change.
-func appendLockKey(key []byte, t pgtypes.OID, v value) []byte {
+func appendLockKey(m *meter.Meter, key []byte, t pgtypes.OID, v value) []byte {
 	if !v.IsNull() && (isInteger(t) || t == pgtypes.Timestamp || t == pgtypes.Timestamptz) {
 		return binary.BigEndian.AppendUint64(append(key, 1), uint64(v.Int())^1<<63)
 	}
-	return pgtypes.AppendKey(key, t, v)
+	return pgtypes.AppendKeyMetered(m, key, t, v)
 }

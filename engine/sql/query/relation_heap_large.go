@@ -9,36 +9,44 @@ import (
 )
 
 // Many sessions can work on the same large row at once, so a session must not copy the row without being charged.
-// This file has the three places where that could happen: decoding the row, encoding it, and building a key from it.
+// Package tuple charges for decoding and encoding the row, and this file charges for building a key from it.
 
-// decodeValues decodes all columns of a row, including dropped ones. If s is nil, no session is charged.
+// decodeValues decodes all columns of a row, including dropped ones.
 func (r *heapRelation) decodeValues(s Session, row engine.Row, into []value) error {
-	if len(row.Values) < budget.Long {
-		return tuple.Decode(row.Values, r.types, nil, into)
+	if err := tuple.Decode(s, row.Values, r.types, into); err != nil || r.enums == nil {
+		return err
 	}
-	if s == nil {
-		return tuple.DecodeLarge(new(budget.Account), row.Values, r.types, into)
-	}
-	s.TimeSlice().BeforeCopy(len(row.Values))
-	account := s.Budget().Open()
-	defer account.Close()
-	return tuple.DecodeLarge(account, row.Values, r.types, into)
+	return r.showEnums(s.TimeSlice().Meter(), into)
 }
 
 // encodeValues encodes all columns of a row. The caller must count the result against the table memory limit.
 func (r *heapRelation) encodeValues(s Session, row []value) (string, error) {
-	if size := tuple.Size(row); size >= budget.Long {
-		s.TimeSlice().BeforeCopy(size)
-		if err := s.TimeSlice().Meter().Check(size); err != nil {
-			return "", err
-		}
-		account := s.Budget().Open()
-		defer account.Close()
-		if err := account.Take(size); err != nil {
-			return "", err
-		}
+	return tuple.Encode(s, r.types, r.storeEnums(row))
+}
+
+// keyEncoder appends a value to a key. It must count its work with m, which is nil for a small key.
+type keyEncoder func(m *meter.Meter, key []byte, typ pgtypes.OID, v value) []byte
+
+// appendKey appends v to the key of an index, a lock or a hash table. It fails if the statement is canceled or has
+// no room for the key.
+func (r *execution) appendKey(key []byte, typ pgtypes.OID, v value, encode keyEncoder) ([]byte, error) {
+	if v.Size()+len(key) < budget.Long {
+		return encode(nil, key, typ, v), nil
 	}
-	return tuple.Encode(r.types, r.storeEnums(row))
+	return r.appendLargeKey(key, typ, v, encode)
+}
+
+func (r *execution) appendLargeKey(key []byte, typ pgtypes.OID, v value, encode keyEncoder) (_ []byte, err error) {
+	if key, err = r.growKey(key, typ, v); err != nil {
+		return nil, err
+	}
+	defer meter.Catch(&err)
+	return encode(r.Meter(), key, typ, v), nil
+}
+
+// appendIndexColumn appends the value of an index's column i to a key.
+func (r *execution) appendIndexColumn(key []byte, k *indexKey, i int, v value) ([]byte, error) {
+	return r.appendKey(key, k.types[i], v, columnEncoder(&k.index.Columns[i], v))
 }
 
 // growKey makes room for appending v to the key of an index, a lock or a hash table. A large key is charged to the
@@ -50,6 +58,8 @@ func (r *execution) growKey(key []byte, typ pgtypes.OID, v value) ([]byte, error
 	}
 	if typ == pgtypes.Bytea { // Zero bytes are escaped, and a lock key is in hexadecimal.
 		size *= 2
+	} else if a := v.Array(); a != nil { // The key has the text of each element.
+		size += len(a.Elems) * budget.ValueSize / 2
 	}
 	const framing = 128 // Room for tags, lengths, terminators and the row's number.
 	if size += framing; size <= cap(key)-len(key) {
@@ -64,9 +74,9 @@ func (r *execution) growKey(key []byte, typ pgtypes.OID, v value) ([]byte, error
 
 // appendHashKey appends v to the key of a hash table. Like a Meter, it panics if the statement has no room for the key.
 func (r *execution) appendHashKey(key []byte, typ pgtypes.OID, v value) []byte {
-	key, err := r.growKey(key, typ, v)
+	key, err := r.appendKey(key, typ, v, pgtypes.AppendKeyMetered)
 	if err != nil {
 		meter.Throw(err)
 	}
-	return pgtypes.AppendKeyMetered(r.Meter(), key, typ, v)
+	return key
 }

@@ -1,8 +1,11 @@
 package scalar
 
 import (
+	"iter"
 	"strings"
 	"unicode/utf8"
+
+	"seqd/engine/sql/meter"
 )
 
 // formatNode is a part of a to_char format: a key word, or text that stands for
@@ -16,61 +19,62 @@ type formatNode struct {
 	quoted bool   // text that stood in double quotes
 }
 
-// parseFormat cuts a format into key words, the longest that fits first, and text.
-// prefixes and suffixes are those that a key word of dates may have.
-func parseFormat(s string, keys []string, dates bool) []formatNode {
-	out := make([]formatNode, 0, len(s))
-	for s != "" {
-		n := formatNode{}
-		if dates {
-			switch s[:min(2, len(s))] {
-			case "FM", "fm":
-				s, n.fill = s[2:], true
-			case "TM", "tm":
-				s, n.local = s[2:], true
-			}
-			if s == "" {
-				break
-			}
-		}
-		for _, k := range keys {
-			if k[0] == s[0] && strings.HasPrefix(s, k) && len(k) > len(n.key) {
-				n.key = k
-			}
-		}
-		if n.key != "" {
-			s = s[len(n.key):]
-			if dates {
-				for _, x := range []string{"TH", "th"} {
-					if strings.HasPrefix(s, x) {
-						n.suffix, s = x, s[2:]
-					}
+// parseFormat yields the parts of a format: key words, of which the longest that fits is chosen, and characters of
+// text. If dates is true, a key word can have a prefix and a suffix.
+func parseFormat(m *meter.Meter, format string, keys []string, dates bool) iter.Seq[formatNode] {
+	return func(yield func(formatNode) bool) {
+		for s, quoted := format, false; s != ""; {
+			m.Tick(meter.Step)
+			n := formatNode{}
+			if !quoted {
+				if n, s = cutKey(s, keys, dates); n.key == "" && s == "" {
+					return
 				}
 			}
-			out = append(out, n)
-			continue
-		}
-		if s[0] == '"' {
-			s = s[1:]
-			for s != "" && s[0] != '"' {
-				if s[0] == '\\' && len(s) > 1 {
+			if n.key == "" {
+				if s[0] == '"' {
+					s, quoted = s[1:], !quoted
+					continue
+				}
+				if s[0] == '\\' && len(s) > 1 && (quoted || s[1] == '"') {
 					s = s[1:]
 				}
 				_, size := utf8.DecodeRuneInString(s)
-				out = append(out, formatNode{text: s[:size], quoted: true})
-				s = s[size:]
+				n, s = formatNode{text: s[:size], quoted: quoted}, s[size:]
 			}
-			s = strings.TrimPrefix(s, `"`)
-			continue
+			if !yield(n) {
+				return
+			}
 		}
-		if strings.HasPrefix(s, `\"`) {
-			s = s[1:]
-		}
-		_, size := utf8.DecodeRuneInString(s)
-		out = append(out, formatNode{text: s[:size]})
-		s = s[size:]
 	}
-	return out
+}
+
+// cutKey removes a key word from the start of s. If there is none, it removes only a prefix, and n.key is empty.
+func cutKey(s string, keys []string, dates bool) (n formatNode, rest string) {
+	if dates {
+		switch s[:min(2, len(s))] {
+		case "FM", "fm":
+			s, n.fill = s[2:], true
+		case "TM", "tm":
+			s, n.local = s[2:], true
+		}
+		if s == "" {
+			return n, s
+		}
+	}
+	for _, k := range keys {
+		if k[0] == s[0] && strings.HasPrefix(s, k) && len(k) > len(n.key) {
+			n.key = k
+		}
+	}
+	if s = s[len(n.key):]; dates && n.key != "" {
+		for _, x := range []string{"TH", "th"} {
+			if strings.HasPrefix(s, x) {
+				n.suffix, s = x, s[2:]
+			}
+		}
+	}
+	return n, s
 }
 
 // ordinal returns the ending of a number's text: 1st, 2nd, 3rd, 4th, 11th.

@@ -4,14 +4,15 @@ import (
 	"fmt"
 	"strings"
 
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
 func init() {
-	add(map[string]Func{
-		"timestamp_to_char": func(a []Value) (Value, error) { return FormatTime(a[0], a[1].Text(), 0, "", false) },
-		"interval_to_char":  func(a []Value) (Value, error) { return formatInterval(a[0].Interval(), a[1].Text()) },
+	addMetered(map[string]MeteredFunc{
+		"timestamp_to_char": func(m *meter.Meter, a []Value) (Value, error) { return FormatTime(m, a[0], a[1].Text(), 0, "", false) },
+		"interval_to_char":  func(m *meter.Meter, a []Value) (Value, error) { return formatInterval(m, a[0].Interval(), a[1].Text()) },
 	})
 }
 
@@ -41,42 +42,42 @@ type dateParts struct {
 }
 
 // FormatTime implements to_char for a local time. If zoned is set, east and zone describe its time zone.
-func FormatTime(v Value, format string, east int64, zone string, zoned bool) (Value, error) {
+func FormatTime(m *meter.Meter, v Value, format string, east int64, zone string, zoned bool) (Value, error) {
 	if format == "" || Infinite(v) {
 		return Value{}, nil
 	}
 	p := &dateParts{fields: split(pgtypes.Timestamp, v), zoned: zoned, east: east, zone: zone}
 	p.weekday = floorMod(p.days+6, 7)
 	p.yearday = p.days - pgtypes.DaysFromCivil(p.y, 1, 1) + 1
-	return p.format(format)
+	return p.format(m, format)
 }
 
-func formatInterval(i pgtypes.IntervalValue, format string) (Value, error) {
+func formatInterval(m *meter.Meter, i pgtypes.IntervalValue, format string) (Value, error) {
 	if format == "" {
 		return Value{}, nil
 	}
 	p := &dateParts{fields: split(pgtypes.Interval, pgtypes.NewInterval(i)), interval: true}
 	p.yearday = (p.y*12+p.m)*30 + p.d
-	return p.format(format)
+	return p.format(m, format)
 }
 
-func (p *dateParts) format(format string) (Value, error) {
-	var b strings.Builder
-	for _, n := range parseFormat(format, dateKeys, true) {
+func (p *dateParts) format(m *meter.Meter, format string) (Value, error) {
+	b := meter.Reserve[byte](m, nil, len(format))
+	for n := range parseFormat(m, format, dateKeys, true) {
 		if n.key == "" {
-			b.WriteString(n.text)
+			b = m.Write(b, n.text)
 			continue
 		}
 		text, number, err := p.part(n)
 		if err != nil {
 			return Value{}, err
 		}
-		b.WriteString(text)
+		b = m.Write(b, text)
 		if number && n.suffix != "" {
-			b.WriteString(ordinal(text, n.suffix == "TH"))
+			b = m.Write(b, ordinal(text, n.suffix == "TH"))
 		}
 	}
-	return pgtypes.NewText(b.String()), nil
+	return pgtypes.NewText(meter.String(b)), nil
 }
 
 var notOfIntervals = sqlstate.New(sqlstate.InvalidDatetimeFormat, "invalid format specification for an interval value").

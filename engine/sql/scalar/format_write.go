@@ -3,6 +3,8 @@ package scalar
 import (
 	"fmt"
 	"strings"
+
+	"seqd/engine/sql/meter"
 )
 
 // numberWriter puts digits into a format (NUM_processor).
@@ -18,7 +20,7 @@ type numberWriter struct {
 	current   int
 	count     int
 	zeroStart int
-	out       strings.Builder
+	out       []byte
 }
 
 func (f *numberFormat) write(number string, spaces int, sign byte) string {
@@ -27,7 +29,7 @@ func (f *numberFormat) write(number string, spaces int, sign byte) string {
 		w.zeroStart--
 	}
 	if f.roman {
-		*f = numberFormat{nodes: f.nodes, roman: true, fill: f.fill}
+		*f = numberFormat{m: f.m, text: f.text, roman: true, fill: f.fill}
 		w.sign = 0
 	}
 	w.prepareSign()
@@ -38,11 +40,14 @@ func (f *numberFormat) write(number string, spaces int, sign byte) string {
 	if !w.signDone && spaces == 0 {
 		w.count++
 	}
-	for _, n := range f.nodes {
+	for n := range f.nodes {
 		w.node(n)
 	}
-	return w.out.String()
+	return meter.String(w.out)
 }
+
+func (w *numberWriter) writeByte(c byte)     { w.out = meter.Append(w.f.m, w.out, c) }
+func (w *numberWriter) writeString(s string) { w.out = w.f.m.Write(w.out, s) }
 
 // prepareSign decides who writes the sign: MI, PL and SG where they stand, else the number.
 func (w *numberWriter) prepareSign() {
@@ -82,18 +87,18 @@ func (w *numberWriter) node(n formatNode) {
 	f := w.f
 	switch n.key {
 	case "":
-		w.out.WriteString(n.text)
+		w.writeString(n.text)
 	case "9", "0", ".", "D":
 		w.digit(n.key)
 	case ",", "G":
 		switch {
 		case w.inNumber:
-			w.out.WriteByte(',')
+			w.writeByte(',')
 		case !f.fill:
-			w.out.WriteByte(' ')
+			w.writeByte(' ')
 		}
 	case "L":
-		w.out.WriteByte(' ')
+		w.writeByte(' ')
 	case "RN", "rn":
 		s := w.number
 		if n.key == "rn" {
@@ -102,26 +107,26 @@ func (w *numberWriter) node(n formatNode) {
 		if !f.fill {
 			s = fmt.Sprintf("%15s", s)
 		}
-		w.out.WriteString(s)
+		w.writeString(s)
 	case "TH", "th":
 		if !f.roman && w.number[0] != '#' && w.sign != '-' && !f.decimal {
-			w.out.WriteString(ordinal(w.number, n.key == "TH"))
+			w.writeString(ordinal(w.number, n.key == "TH"))
 		}
 	case "MI":
 		w.signAt(w.sign == '-', '-')
 	case "PL":
 		w.signAt(w.sign == '+', '+')
 	case "SG":
-		w.out.WriteByte(w.sign)
+		w.writeByte(w.sign)
 	}
 }
 
 func (w *numberWriter) signAt(is bool, c byte) {
 	switch {
 	case is:
-		w.out.WriteByte(c)
+		w.writeByte(c)
 	case !w.f.fill:
-		w.out.WriteByte(' ')
+		w.writeByte(' ')
 	}
 }
 
@@ -138,18 +143,18 @@ func (w *numberWriter) writeSign() {
 	switch {
 	case f.lsign != 0:
 		if f.lsign < 0 {
-			w.out.WriteByte(w.sign)
+			w.writeByte(w.sign)
 			w.signDone = true
 		}
 		return
 	case f.bracket:
-		w.out.WriteByte(map[bool]byte{true: ' ', false: '<'}[w.sign == '+'])
+		w.writeByte(map[bool]byte{true: ' ', false: '<'}[w.sign == '+'])
 	case w.sign == '+':
 		if !f.fill {
-			w.out.WriteByte(' ')
+			w.writeByte(' ')
 		}
 	default:
-		w.out.WriteByte('-')
+		w.writeByte('-')
 	}
 	w.signDone = true
 }
@@ -167,10 +172,10 @@ func (w *numberWriter) digit(key string) {
 	switch {
 	case w.current < w.spaces && (w.zeroStart > w.current || !f.zero):
 		if !f.fill {
-			w.out.WriteByte(' ')
+			w.writeByte(' ')
 		}
 	case f.zero && w.current < w.spaces:
-		w.out.WriteByte('0')
+		w.writeByte('0')
 		w.inNumber = true
 	default:
 		w.digitOfNumber(key)
@@ -187,9 +192,9 @@ func (w *numberWriter) digit(key string) {
 	}
 	if w.current+1 == end {
 		if w.signDone && f.bracket {
-			w.out.WriteByte(map[bool]byte{true: ' ', false: '>'}[w.sign == '+'])
+			w.writeByte(map[bool]byte{true: ' ', false: '>'}[w.sign == '+'])
 		} else if f.lsign > 0 {
-			w.out.WriteByte(w.sign)
+			w.writeByte(w.sign)
 		}
 	}
 	w.current++
@@ -202,17 +207,17 @@ func (w *numberWriter) digitOfNumber(key string) {
 	switch {
 	case w.number[w.at] == '.':
 		if !w.lastIsPoint() || w.f.fill {
-			w.out.WriteByte('.')
+			w.writeByte('.')
 		}
 	case w.last >= 0 && w.at > w.last && key != "0":
 	case w.leadingZero():
 		if !w.f.fill {
-			w.out.WriteByte(' ')
+			w.writeByte(' ')
 		} else if w.lastIsPoint() {
-			w.out.WriteByte('0')
+			w.writeByte('0')
 		}
 	default:
-		w.out.WriteByte(w.number[w.at])
+		w.writeByte(w.number[w.at])
 		w.inNumber = true
 	}
 	w.at++

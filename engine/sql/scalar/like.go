@@ -28,8 +28,8 @@ func init() {
 			t + "iclike": match(true, true), t + "icnlike": match(true, false),
 		})
 	}
-	add(map[string]Func{"like_escape": func(a []Value) (Value, error) {
-		p, err := likeEscape(a[0].Text(), a[1].Text())
+	addMetered(map[string]MeteredFunc{"like_escape": func(m *meter.Meter, a []Value) (Value, error) {
+		p, err := likeEscape(m, a[0].Text(), a[1].Text())
 		if err != nil {
 			return Value{}, err
 		}
@@ -102,32 +102,32 @@ func like(m *meter.Meter, s, p string) (bool, error) {
 
 // likeEscape rewrites a pattern with another escape character to one with
 // backslashes.
-func likeEscape(p, esc string) (string, error) {
-	if utf8.RuneCountInString(esc) > 1 {
+func likeEscape(m *meter.Meter, p, esc string) (string, error) {
+	if m.RuneCount(esc) > 1 {
 		return "", sqlstate.New(sqlstate.InvalidEscapeSequence, "invalid escape string").
 			WithHint("Escape string must be empty or one character.")
 	}
 	if esc == `\` {
 		return p, nil
 	}
-	var b strings.Builder
-	escaped := false
-	for _, r := range p {
-		switch {
+	b, escaped := meter.Reserve[byte](m, nil, len(p)), false
+	for p != "" {
+		_, size := utf8.DecodeRuneInString(p)
+		switch c := p[:size]; {
 		case escaped:
-			b.WriteByte('\\')
-			b.WriteRune(r)
-			escaped = false
-		case esc != "" && string(r) == esc:
+			b, escaped = m.Write(m.Write(b, `\`), c), false
+		case c == esc:
 			escaped = true
-		case r == '\\':
-			b.WriteString(`\\`)
+		case c == `\`:
+			b = m.Write(b, `\\`)
 		default:
-			b.WriteRune(r)
+			b = m.Write(b, c)
 		}
+		m.Tick(4)
+		p = p[size:]
 	}
 	if escaped {
-		b.WriteByte('\\')
+		b = m.Write(b, `\`)
 	}
-	return b.String(), nil
+	return meter.String(b), nil
 }

@@ -1,9 +1,23 @@
 package scalar
 
 import (
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
+
+func init() {
+	addMetered(map[string]MeteredFunc{"to_date": func(m *meter.Meter, a []Value) (Value, error) {
+		t, err := ReadTime(m, a[0].Text(), a[1].Text())
+		if err != nil {
+			return Value{}, err
+		}
+		if !pgtypes.DateInRange(t.Days) {
+			return Value{}, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, `date out of range: "%s"`, meter.Excerpt(a[0].Text()))
+		}
+		return pgtypes.NewInt(t.Days), nil
+	}})
+}
 
 // calendar is a date while its fields are put together. Without any it is the first day of 1 BC.
 type calendar struct {

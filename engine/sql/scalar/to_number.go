@@ -4,18 +4,19 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
-func init() { add(map[string]Func{"numeric_to_number": toNumber}) }
+func init() { addMetered(map[string]MeteredFunc{"numeric_to_number": toNumber}) }
 
 // toNumber is to_number. The format says where digits stand, and how many there may be.
-func toNumber(a []Value) (Value, error) {
+func toNumber(m *meter.Meter, a []Value) (Value, error) {
 	if a[1].Text() == "" {
 		return Value{}, nil
 	}
-	f, err := parseNumberFormat(a[1].Text())
+	f, err := parseNumberFormat(m, a[1].Text())
 	if err != nil {
 		return Value{}, err
 	}
@@ -27,7 +28,7 @@ func toNumber(a []Value) (Value, error) {
 	}
 	r := numberReader{numberFormat: f, in: a[0].Text(), sign: ' '}
 	r.read()
-	v, err := pgtypes.ParseText(pgtypes.Numeric, string(r.sign)+strings.TrimSuffix(string(r.out), "."))
+	v, err := pgtypes.ParseText(pgtypes.Numeric, m.Join(string(r.sign), strings.TrimSuffix(meter.String(r.out), ".")))
 	if err != nil {
 		return Value{}, err
 	}
@@ -36,7 +37,7 @@ func toNumber(a []Value) (Value, error) {
 	if err != nil || !f.isMulti {
 		return numeric(d, err)
 	}
-	by, err := powerNumeric(nil, pgtypes.NumericFromInt(10), pgtypes.NumericFromInt(int64(-f.multi)))
+	by, err := powerNumeric(m, pgtypes.NumericFromInt(10), pgtypes.NumericFromInt(int64(-f.multi)))
 	if err != nil {
 		return Value{}, err
 	}
@@ -54,7 +55,7 @@ type numberReader struct {
 }
 
 func (r *numberReader) read() {
-	for _, n := range r.nodes {
+	for n := range r.nodes {
 		if r.in == "" {
 			return
 		}
@@ -123,7 +124,7 @@ func (r *numberReader) part(digit bool) {
 		if r.point && r.post == r.numberFormat.post {
 			return
 		}
-		r.out = append(r.out, c)
+		r.out = meter.Append(r.m, r.out, c)
 		if r.point {
 			r.post++
 		} else {

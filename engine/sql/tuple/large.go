@@ -1,20 +1,28 @@
 package tuple
 
 import (
-	"encoding/binary"
-
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 )
 
-// shortValue is the length in bytes below which DecodeLarge copies a value without charging for it. A short value
+// Session pays for the work and the memory that a large row needs. A row is large from budget.Long bytes.
+type Session interface {
+	Budget() *budget.SessionAccount
+	TimeSlice() *budget.TimeSlice
+}
+
+// shortValue is the length in bytes below which decodeLarge copies a value without charging for it. A short value
 // then does not keep its row alive.
 const shortValue = 256
 
-// DecodeLarge is like Decode, for a row of at least budget.Long bytes that many sessions may read at once. Strings
-// point into text instead of being copied. Other values are charged to the account before they are allocated.
-func DecodeLarge(account *budget.Account, text string, types []pgtypes.OID, row []pgtypes.Value) error {
+// decodeLarge decodes a large row, which many sessions may read at once. Strings point into text instead of being
+// copied. Other values are charged before they are allocated, and stay charged until they are garbage collected.
+func decodeLarge(s Session, text string, types []pgtypes.OID, row []pgtypes.Value) (err error) {
+	s.TimeSlice().BeforeCopy(len(text))
+	m, account := s.TimeSlice().Meter(), s.Budget().Open()
+	defer account.Close()
+	defer m.Finish(m.Enter(account), &err)
 	budget.ShareRow(text)
 	for i, typ := range types {
 		value, rest, null, err := next(text)
@@ -23,24 +31,24 @@ func DecodeLarge(account *budget.Account, text string, types []pgtypes.OID, row 
 		}
 		if text = rest; null || typ == 0 {
 			row[i] = pgtypes.Null()
-		} else if row[i], err = decodeValue(account, typ, value); err != nil {
+		} else if row[i], err = decodeValue(m, account, typ, value); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func decodeValue(account *budget.Account, typ pgtypes.OID, stored string) (v pgtypes.Value, err error) {
+func decodeValue(m *meter.Meter, account *budget.Account, typ pgtypes.OID, stored string) (v pgtypes.Value, err error) {
 	switch {
 	case len(stored) < shortValue:
-		return pgtypes.ParseStored(typ, []byte(stored))
+		return pgtypes.ParseStored(nil, typ, []byte(stored))
 	case typ == pgtypes.JSONB && stored[0] == 1: // The first byte is the version of the format.
 		return pgtypes.NewText(stored[1:]), nil
 	case storedVerbatim(typ):
 		return pgtypes.NewText(stored), nil
 	}
-	if refused := account.Parse(decodedSize(typ, stored), func() pgtypes.Value {
-		v, err = pgtypes.ParseStored(typ, meter.Bytes(stored))
+	if refused := account.Parse(pgtypes.ParsedSize(typ, meter.Bytes(stored)), func() pgtypes.Value {
+		v, err = pgtypes.ParseStored(m, typ, meter.Bytes(stored))
 		return v
 	}); refused != nil {
 		return v, refused
@@ -57,24 +65,16 @@ func storedVerbatim(typ pgtypes.OID) bool {
 	return pgtypes.IsCitext(typ)
 }
 
-// decodedSize returns the approximate size in bytes that a stored value has in memory. The value must not be short.
-func decodedSize(typ pgtypes.OID, stored string) int {
-	if typ == pgtypes.Bit || typ == pgtypes.Varbit {
-		return 8 * len(stored)
+// encodeLarge encodes a large row of about the given size.
+func encodeLarge(s Session, size int, types []pgtypes.OID, row []pgtypes.Value) (_ string, err error) {
+	s.TimeSlice().BeforeCopy(size)
+	m, account := s.TimeSlice().Meter(), s.Budget().Open()
+	defer account.Close()
+	defer m.Finish(m.Enter(account), &err)
+	m.Grow(size)
+	b, err := appendRow(m, make([]byte, 0, size), types, row)
+	if cap(b)-len(b) > len(b)/64 { // The table would keep the unused part of the buffer alive.
+		b = meter.Concat(m, b)
 	}
-	if pgtypes.ElemOf(typ) == 0 {
-		return len(stored)
-	}
-	// An array has a header of 12 bytes, followed by the length and the lower bound of each dimension.
-	b, elements := meter.Bytes(stored), 1
-	for i := range min(binary.BigEndian.Uint32(b), pgtypes.MaxDims) {
-		elements = min(elements*int(binary.BigEndian.Uint32(b[12+8*i:])), len(b)/4)
-	}
-	return len(b) - 4*elements + elements*budget.ValueSize
-}
-
-// Size returns the approximate size in bytes of a row's encoding.
-func Size(row []pgtypes.Value) int {
-	const fixed = 24 // Room for the length, and for a value of fixed size.
-	return fixed*len(row) + budget.EncodedSize(row)
+	return meter.String(b), err
 }

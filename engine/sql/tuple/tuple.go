@@ -23,12 +23,21 @@ import (
 // ErrDamaged indicates that the input is not an encoded row. It cannot occur for the output of Encode.
 var ErrDamaged = errors.New("stored row is corrupt")
 
-// Encode encodes a row. types lists the column types, with 0 for a dropped column.
-func Encode(types []pgtypes.OID, row []pgtypes.Value) (string, error) {
-	var b []byte
-	if size := Size(row); size >= budget.Long {
-		b = make([]byte, 0, size)
+// Encode encodes a row. types lists the column types, with 0 for a dropped column. The caller must count the result
+// against the table memory limit.
+func Encode(s Session, types []pgtypes.OID, row []pgtypes.Value) (string, error) {
+	size := 0
+	for i := range row {
+		size += pgtypes.StoredSize(row[i])
 	}
+	if size >= budget.Long {
+		return encodeLarge(s, size, types, row)
+	}
+	b, err := appendRow(nil, nil, types, row)
+	return string(b), err
+}
+
+func appendRow(m *meter.Meter, b []byte, types []pgtypes.OID, row []pgtypes.Value) ([]byte, error) {
 	nulls := 0
 	for i, v := range row {
 		if v.IsNull() || types[i] == 0 {
@@ -41,8 +50,8 @@ func Encode(types []pgtypes.OID, row []pgtypes.Value) (string, error) {
 		start := len(b)
 		b = append(b, 0) // the length fits in one byte, usually
 		var err error
-		if b, err = pgtypes.AppendStored(b, types[i], v); err != nil {
-			return "", err
+		if b, err = pgtypes.AppendStored(m, b, types[i], v); err != nil {
+			return nil, err
 		}
 		length := uint64(len(b)-start-1) + 1
 		if length < 1<<7 {
@@ -55,15 +64,19 @@ func Encode(types []pgtypes.OID, row []pgtypes.Value) (string, error) {
 		copy(b[start+n:], b[start+1:len(b)-n+1])
 		copy(b[start:], head[:n])
 	}
-	if len(b) >= budget.Long && cap(b)-len(b) <= len(b)/64 { // Use the buffer itself if it wastes little memory.
-		return meter.String(b), nil
-	}
-	return string(b), nil
+	return b, nil
 }
 
-// Decode decodes text into row, which must have one element per column. If used is not nil, Decode reads only the
-// columns for which it is true.
-func Decode(text string, types []pgtypes.OID, used []bool, row []pgtypes.Value) error {
+// Decode decodes text into row, which must have one element per column.
+func Decode(s Session, text string, types []pgtypes.OID, row []pgtypes.Value) error {
+	if len(text) >= budget.Long {
+		return decodeLarge(s, text, types, row)
+	}
+	return decodeColumns(text, types, nil, row)
+}
+
+// decodeColumns decodes a row without limits. If used is not nil, it reads only the columns for which used is true.
+func decodeColumns(text string, types []pgtypes.OID, used []bool, row []pgtypes.Value) error {
 	for i := range types {
 		value, rest, null, err := next(text)
 		if err != nil {
@@ -74,7 +87,7 @@ func Decode(text string, types []pgtypes.OID, used []bool, row []pgtypes.Value) 
 			row[i] = pgtypes.Null()
 			continue
 		}
-		if row[i], err = pgtypes.ParseStored(types[i], []byte(value)); err != nil {
+		if row[i], err = pgtypes.ParseStored(nil, types[i], []byte(value)); err != nil {
 			return err
 		}
 	}
@@ -93,7 +106,7 @@ func HasExtendedValues(types []pgtypes.OID, rows iter.Seq[string]) bool {
 	}
 	row := make([]pgtypes.Value, len(types))
 	for text := range rows {
-		if Decode(text, types, used, row) != nil {
+		if decodeColumns(text, types, used, row) != nil {
 			return true
 		}
 		for i, v := range row {
