@@ -12,7 +12,7 @@ import (
 )
 
 func TestLargeStatementIsLoggedInParts(t *testing.T) {
-	sql, argument := "SELECT length($1), $2::text -- "+strings.Repeat("€", 200_000), strings.Repeat("é", 300_000)
+	sql, argument := "SELECT length($1), '"+strings.Repeat("€", 200_000)+"', $2::text", strings.Repeat("é", 300_000)
 	var log bytes.Buffer
 	c := &script{in: []pgproto3.FrontendMessage{
 		simple("SET log_statement = 'all'"), &pgproto3.Parse{Query: sql},

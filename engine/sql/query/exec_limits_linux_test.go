@@ -224,6 +224,7 @@ func TestLargeRowsAndKeysAreMetered(t *testing.T) {
 	array := pgtypes.List(pgtypes.Int4, slices.Repeat([]value{pgtypes.NewInt(7)}, 60_000))
 	text, types := pgtypes.NewText(strings.Repeat("a\x00", 1<<18)), []pgtypes.OID{pgtypes.Int4Array}
 	p := newProbe(t, testScale())
+	p.pauses = 1 << 30
 	stored, err := tuple.Encode(p, types, []value{array})
 	if err != nil {
 		t.Fatal(err)
@@ -259,6 +260,7 @@ func TestLargeRowsAndKeysAreMetered(t *testing.T) {
 // A function without a Meter must never see a large argument.
 func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
 	p, long := newProbe(t, testScale()), pgtypes.NewText(strings.Repeat("x.", meter.MaxUnmetered/2+1))
+	p.pauses = 1 << 30 // Shortening a name is metered.
 	for _, fn := range allFunctions() {
 		if impl := function.Find(fn); impl != nil && !impl.AnySize && fn.Kind == 'f' && slices.Contains(fn.Args, pgtypes.Text) {
 			err := p.call(&callExpr{Call: function.Call{Fn: fn}, impl: impl}, slices.Repeat([]value{long}, len(fn.Args)))

@@ -45,10 +45,10 @@ var greedy = []string{
 	"SELECT length(regexp_replace(repeat('x', 100000), 'x', repeat('y', 1000), 'g'))",
 	"SELECT length(format('%100000000s', 'x'))",
 	"SELECT length(concat(x, x, x, x, x, x)) FROM repeat('x', 1000000) x",
-	"SELECT string_to_array(repeat('x,', 100000), ',')",
-	"SELECT regexp_split_to_array(repeat('x,', 100000), ',')",
+	"SELECT string_to_array(repeat('x,', 200000), ',')",
+	"SELECT regexp_split_to_array(repeat('x,', 200000), ',')",
 	"SELECT count(*) FROM regexp_matches(repeat('x,', 100000), 'x', 'g')",
-	"SELECT ('{' || repeat('1,', 100000) || '1}')::int[]",
+	"SELECT ('{' || repeat('1,', 200000) || '1}')::int[]",
 	"SELECT repeat('x', 1000000), repeat('y', 1000000), repeat('z', 1000000), repeat('a', 1000000), repeat('b', 1000000)",
 }
 
