@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"seqd/engine"
@@ -84,15 +85,29 @@ func (s *state) undoLoads(since int) {
 	s.tx.loaded = s.tx.loaded[:since]
 }
 
-// noteUnparsedLoads calls noteFailedLoad for each INSERT and COPY FROM in a text that could not be parsed.
-func (s *state) noteUnparsedLoads(sql string, err error) {
+// noteUnparsedLoads calls noteFailedLoad for each INSERT and COPY FROM in a text that could not be parsed. If the
+// statement is canceled, only the first target is looked up. If the text may have other targets, all tables count.
+func (s *Session) noteUnparsedLoads(sql string, err error) {
 	if s.readOnly() {
 		return
 	}
-	parser.LoadTargets(sql, s.cachedSettings().strings, func(name parser.RangeVar) {
+	literals, found := s.cachedSettings().strings, false
+	note := func(name parser.RangeVar) {
 		// The columns are unknown. A COPY without a column list stands for a statement that supplies all of them.
 		s.noteFailedLoad(&parser.CopyStmt{Relation: &name, From: true}, err)
-	})
+		found = true
+	}
+	if parser.LoadTargets(s.parseMeter(sql), sql, literals, note) == nil {
+		return
+	}
+	_ = parser.LoadTargets(nil, strings.ToValidUTF8(sql[:longStatement], ""), literals, note) // Only a Meter can stop it.
+	if first, later := parser.MayLoad(sql); (later || first && !found) && s.db() != nil {
+		for t := range s.db().Tables {
+			if schema, ok := s.db().SchemaByOID(t.Schema); ok && t.View == nil {
+				note(parser.RangeVar{Schema: schema.Name, Name: t.Name})
+			}
+		}
+	}
 }
 
 // noteFailedLoad marks the target of an INSERT or a COPY FROM as incomplete if the statement fails while a dump is

@@ -40,3 +40,20 @@ func TestRowsWithoutRoom(t *testing.T) {
 		}
 	}
 }
+
+// A load that is canceled before its text has been read must still mark its table.
+func TestCanceledParsingMarksTables(t *testing.T) {
+	long := "INSERT INTO a VALUES (1, '" + strings.Repeat("x; ", 2000) + strings.Repeat("x", 100_000) + "');"
+	for sql, want := range map[string]int{long: 1, long + " INSERT INTO b VALUES (1)": 2, "SELECT " + long[21:]: 0} {
+		m := newMemory()
+		play(t, m, simple("CREATE TABLE a (id serial PRIMARY KEY, v text); CREATE TABLE b (id serial PRIMARY KEY)"))
+		s := openBudgeted(t, m, nil, nil, 1)
+		s.send(simple("SET check_function_bodies = off"))
+		s.start()
+		s.interrupt.begin()
+		s.Cancel()
+		if _, err := s.parseText(sql); err == nil || len(s.partial) != want {
+			t.Errorf("%.20s…%s: %v, and %d tables are marked, want %d", sql, sql[len(sql)-20:], err, len(s.partial), want)
+		}
+	}
+}

@@ -32,6 +32,9 @@ func TestLargeValuesFit(t *testing.T) {
 	}
 	expect(t, c, "CREATE TABLE a AS SELECT 1 n, array_fill(1, ARRAY[125000]) v", "")
 	expect(t, c, "UPDATE a SET n = 2, v[1] = 2 RETURNING v[1]", "2")
+	bytea := `\x` + strings.Repeat("ab", 1_875_000)
+	expect(t, c, "CREATE TABLE b (v bytea); INSERT INTO b VALUES ('"+bytea+"'); SELECT v FROM b", bytea)
+	expect(t, c, "SELECT array_fill(1, ARRAY[250000])", "{"+strings.Repeat("1,", 249_999)+"1}")
 }
 
 func TestLargeArguments(t *testing.T) {
@@ -88,4 +91,18 @@ func TestFullCatalogHasRoomForSmallOwners(t *testing.T) {
 	expect(t, c, "COMMENT ON TABLE mine IS '"+strings.Repeat("x", 20_000)+"'", "53200")
 	expect(t, c, "SET ROLE large; CREATE SEQUENCE another", "53200")
 	expect(t, c, "RESET ROLE; DROP TABLE t0; SET ROLE large; CREATE SEQUENCE another", "")
+}
+
+func TestFullTablesHaveRoomForSmallConsumers(t *testing.T) {
+	c := connect(t, start(t, "--table-memory", "1MiB"))
+	expect(t, c, twoRoles+"; CREATE TABLE big (v text)", "")
+	fill(t, c, "INSERT INTO big SELECT repeat('x', 100) FROM generate_series(1, 100)")
+	fill(t, c, "INSERT INTO big VALUES ('')")
+	expect(t, c, "CREATE TABLE little AS SELECT repeat('x', 5000) v", "")
+	fill(t, c, "CREATE TABLE little# AS SELECT repeat('x', 5000)")
+	fill(t, c, "INSERT INTO little VALUES ('')")
+	expect(t, c, "UPDATE big SET v = upper(v)", "")
+	expect(t, c, "SET ROLE small; CREATE TABLE mine AS SELECT repeat('x', 10000)", "")
+	expect(t, c, "CREATE TABLE more AS SELECT repeat('x', 10000)", "53200")
+	expect(t, c, "RESET ROLE; DELETE FROM big; SET ROLE small; CREATE TABLE more AS SELECT repeat('x', 10000)", "")
 }

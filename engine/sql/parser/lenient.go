@@ -1,8 +1,10 @@
 package parser
 
 import (
+	"slices"
 	"strings"
 
+	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
 
@@ -125,10 +127,13 @@ func (p *parser) lenientStmt() (s Statement) {
 
 // LoadTargets calls found with the table of each INSERT and COPY FROM statement in sql. It reads only the beginning
 // of each statement, so it also works on text with syntax errors. It stops at the first invalid token.
-func LoadTargets(sql string, literals Strings, found func(RangeVar)) {
-	p, err := newParser(nil, sql)
+//
+// LoadTargets returns an error only if m stops it. The caller can then use MayLoad.
+func LoadTargets(m *meter.Meter, sql string, literals Strings, found func(RangeVar)) (stopped error) {
+	defer meter.Catch(&stopped)
+	p, err := newParser(m, sql)
 	if err != nil {
-		return
+		return nil
 	}
 	p.strings = literals
 	_ = p.run(func() { // The caller already has an error for this text.
@@ -139,6 +144,24 @@ func LoadTargets(sql string, literals Strings, found func(RangeVar)) {
 			}
 		}
 	})
+	return nil
+}
+
+// MayLoad quickly reports whether the first statement of sql, and any later one, could be an INSERT or a COPY. It
+// does not recognize literals or comments, so a result can be true although there is no such statement.
+func MayLoad(sql string) (first, later bool) {
+	const mostStatements, mostSpaces = 10_000, 100
+	starts := func(s string) bool {
+		word := strings.ToLower(strings.TrimLeft(s[:min(len(s), mostSpaces)], " \t\n\r\f\v"))
+		return len(s) > mostSpaces && len(word) < len("insert") ||
+			slices.ContainsFunc([]string{"insert", "copy", "with", "--", "/*"}, func(w string) bool { return strings.HasPrefix(word, w) })
+	}
+	rest, more := sql, true
+	for n := 0; more && !later; n++ {
+		_, rest, more = strings.Cut(rest, ";")
+		later = n == mostStatements || starts(rest)
+	}
+	return starts(sql), later
 }
 
 // loadTarget reads the beginning of a statement, and calls found if the statement is an INSERT or a COPY FROM.

@@ -206,7 +206,7 @@ func (a *alteration) one(row engine.Row, from, to *frame, was *engine.Table) err
 		if err != nil {
 			return err
 		}
-		if err := a.s.Grow(len(text) - len(row.Values)); err != nil {
+		if err := a.s.Grow(a.guard.rel.t, len(text)-len(row.Values)); err != nil {
 			return err
 		}
 		a.tx.Rewrite(was.OID, row.Number, text)

@@ -116,7 +116,7 @@ func (c *changes) write(t *changedTable, replaced engine.Row, old []value) (uint
 	if err != nil {
 		return 0, err
 	}
-	if err := c.live.Grow(engine.RowSize(text)); err != nil {
+	if err := c.live.Grow(t.rel.t, engine.RowSize(text)); err != nil {
 		return 0, err
 	}
 	row, err := c.Add(t.rel.t.OID, engine.Row{Values: text, Origin: origin})

@@ -241,11 +241,10 @@ func (sc *indexScan) prefixes(f *frame, share *budget.Share) ([]string, error) {
 			list, listColumn, listAt = v.Array().Elems, i, len(key)
 			continue
 		}
-		grown, err := f.growKey(key, sc.key.types[i], v)
-		if err != nil {
+		var err error
+		if key, err = f.appendIndexColumn(key, sc.key, i, v); err != nil {
 			return nil, err
 		}
-		key = sc.key.appendColumn(grown, i, v)
 	}
 	if listColumn < 0 {
 		return []string{meter.String(key)}, nil
@@ -256,7 +255,11 @@ func (sc *indexScan) prefixes(f *frame, share *budget.Share) ([]string, error) {
 		if v.IsNull() {
 			continue
 		}
-		prefix = append(sc.key.appendColumn(append(prefix[:0], key[:listAt]...), listColumn, v), key[listAt:]...)
+		head, err := f.appendIndexColumn(append(prefix[:0], key[:listAt]...), sc.key, listColumn, v)
+		if err != nil {
+			return nil, err
+		}
+		prefix = append(head, key[listAt:]...)
 		if err := share.Take(2*stringSize + len(prefix)); err != nil {
 			return nil, err
 		}
@@ -325,10 +328,10 @@ func (sc *indexScan) bound(f *frame, t *indexTerm) (key string, inclusive bool, 
 		default:
 			v = pgtypes.NewInt(max(v.Int(), math.MinInt64+t.margin) - t.margin)
 		}
-		if b, err = f.growKey(b, sc.key.types[column], v); err != nil {
+		if b, err = f.appendIndexColumn(b, sc.key, column, v); err != nil {
 			return "", false, err
 		}
-		b, inclusive = sc.key.appendColumn(b, column, v), strings.HasSuffix(t.op, "=")
+		inclusive = strings.HasSuffix(t.op, "=")
 	}
 	return meter.String(b), inclusive, nil
 }

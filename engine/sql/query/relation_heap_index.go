@@ -74,10 +74,9 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 			continue
 		}
 		null = null || v.IsNull()
-		if key, err = f.growKey(key, k.types[i], v); err != nil {
+		if key, err = f.appendIndexColumn(key, k, i, v); err != nil {
 			return nil, false, false, err
 		}
-		key = k.appendColumn(key, i, v)
 	}
 	return key, null && !k.index.NullsNotDistinct, out, nil
 }

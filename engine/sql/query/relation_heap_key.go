@@ -73,11 +73,6 @@ func columnEncoder(c *engine.IndexColumn, v value) keyEncoder {
 	return appendAscending
 }
 
-// appendColumn is like execution.appendIndexColumn, but cannot be canceled.
-func (k *indexKey) appendColumn(key []byte, i int, v value) []byte {
-	return columnEncoder(&k.index.Columns[i], v)(nil, key, k.types[i], v)
-}
-
 func appendAscending(m *meter.Meter, key []byte, t pgtypes.OID, v value) []byte {
 	return appendKeyValue(m, append(key, tagValue...), t, v)
 }
