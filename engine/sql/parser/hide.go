@@ -3,6 +3,8 @@ package parser
 import (
 	"regexp"
 	"strings"
+
+	"seqd/engine/sql/meter"
 )
 
 // hidden stands in place of a password.
@@ -14,23 +16,28 @@ const hidden = "'***'"
 //
 // Whether a backslash escapes a following quote depends on the sender's settings. If that affects the result, all
 // text after the first PASSWORD or SECURITY is removed.
-func HidePasswords(src string) string {
-	labels := indexFold(src, "security") >= 0 && indexFold(src, "label") >= 0
-	if !labels && indexFold(src, "password") < 0 {
+func HidePasswords(src string) string { return HidePasswordsMetered(nil, src) }
+
+// HidePasswordsMetered is HidePasswords for a message that may be large.
+func HidePasswordsMetered(m *meter.Meter, src string) string {
+	labels := indexFold(m, src, "security") >= 0 && indexFold(m, src, "label") >= 0
+	if !labels && indexFold(m, src, "password") < 0 {
 		return src
 	}
-	shown := hidePasswords(src, Strings{}, labels)
-	if strings.Contains(src, `\'`) && hidePasswords(src, Strings{Escapes: true}, labels) != shown {
-		return src[:len(BeforeSecrets(src))+len("password")] + " " + hidden // Both words have the same length.
+	shown := hidePasswords(m, src, Strings{}, labels)
+	if strings.Contains(src, `\'`) && hidePasswords(m, src, Strings{Escapes: true}, labels) != shown {
+		return m.Join(src[:len(beforeSecrets(m, src))+len("password")], " ", hidden) // Both words have the same length.
 	}
 	return shown
 }
 
 // BeforeSecrets returns the text before the first occurrence of the word PASSWORD or SECURITY. The result is safe to
 // show even if src is only the beginning of a query message.
-func BeforeSecrets(src string) string {
+func BeforeSecrets(src string) string { return beforeSecrets(nil, src) }
+
+func beforeSecrets(m *meter.Meter, src string) string {
 	for _, word := range []string{"password", "security"} {
-		if at := indexFold(src, word); at >= 0 {
+		if at := indexFold(m, src, word); at >= 0 {
 			src = src[:at]
 		}
 	}
@@ -41,24 +48,30 @@ func BeforeSecrets(src string) string {
 // name of the option is misspelled or the label has the wrong kind of quotes.
 var labelSecret = regexp.MustCompile(`(?i)secret\s*=|[0-9a-f]{16}`)
 
-func hidePasswords(src string, literals Strings, labels bool) string {
-	l, err := newLexer(nil, src)
+// maxLabel is the length of the longest token that is searched for a secret, because the search cannot be canceled.
+// Longer tokens are always redacted.
+const maxLabel = 64 << 10
+
+func hidePasswords(m *meter.Meter, src string, literals Strings, labels bool) string {
+	l, err := newLexer(m, src)
 	if err != nil {
 		return hidden
 	}
 	l.strings = literals
-	var b strings.Builder
+	var b []byte
 	kept := 0 // src up to here is in b
 	after := false
 	for {
 		t, err := l.next()
 		switch {
 		case err != nil && (after || labels):
-			return b.String() + src[kept:t.start] + hidden
+			return meter.String(m.Write(m.Write(b, src[kept:t.start]), hidden))
+		case (err != nil || t.kind == tokEOF) && kept == 0:
+			return src
 		case err != nil || t.kind == tokEOF:
-			return b.String() + src[kept:]
-		case after && t.kind == tokString, labels && labelSecret.MatchString(t.text):
-			b.WriteString(src[kept:t.start] + hidden)
+			return meter.String(m.Write(b, src[kept:]))
+		case after && t.kind == tokString, labels && (len(t.text) > maxLabel || labelSecret.MatchString(t.text)):
+			b = m.Write(m.Write(b, src[kept:t.start]), hidden)
 			kept = t.end
 		}
 		after = t.text == "password" && t.kind != tokString
@@ -66,9 +79,9 @@ func hidePasswords(src string, literals Strings, labels bool) string {
 }
 
 // indexFold returns where s has an ASCII word in whatever case, or -1.
-func indexFold(s, word string) int {
+func indexFold(m *meter.Meter, s, word string) int {
 	for i := 0; i+len(word) <= len(s); i++ {
-		if s[i]|0x20 == word[0]|0x20 && strings.EqualFold(s[i:i+len(word)], word) {
+		if m.Tick(1); s[i]|0x20 == word[0]|0x20 && strings.EqualFold(s[i:i+len(word)], word) {
 			return i
 		}
 	}

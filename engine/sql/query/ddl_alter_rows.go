@@ -180,7 +180,7 @@ func (a *alteration) all(rows *engine.Rows, was *engine.Table) error {
 }
 
 func (a *alteration) one(row engine.Row, from, to *frame, was *engine.Table) error {
-	if err := a.old.decode(row, from.row); err != nil {
+	if err := a.old.decodeFor(a.s, row, from.row); err != nil {
 		return err
 	}
 	for i, e := range a.sources {
@@ -206,7 +206,7 @@ func (a *alteration) one(row engine.Row, from, to *frame, was *engine.Table) err
 		if err != nil {
 			return err
 		}
-		if err := a.s.Grow(len(text) - len(row.Values)); err != nil {
+		if err := a.s.Grow(a.guard.rel.t, len(text)-len(row.Values)); err != nil {
 			return err
 		}
 		a.tx.Rewrite(was.OID, row.Number, text)
@@ -259,7 +259,7 @@ func (a *alteration) unique(k *indexKey, f *frame) error {
 		if err := a.execution.tick(); err != nil {
 			return err
 		}
-		if err := a.guard.rel.decode(row, f.row); err != nil {
+		if err := a.guard.rel.decodeFor(a.s, row, f.row); err != nil {
 			return err
 		}
 		key, null, out, err := k.of(f)

@@ -77,10 +77,9 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 			continue
 		}
 		null = null || v.IsNull()
-		if key, err = f.growKey(key, k.types[i], v); err != nil {
+		if key, err = f.appendIndexColumn(slices.Grow(key, shortColumn), k, i, v); err != nil {
 			return nil, false, false, err
 		}
-		key = k.appendColumn(slices.Grow(key, shortColumn), i, v)
 	}
 	return key, null && !k.index.NullsNotDistinct, out, nil
 }
