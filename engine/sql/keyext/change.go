@@ -12,8 +12,8 @@ type Transaction interface {
 	Session
 	// Changes returns the transaction's pending changes.
 	Changes() *engine.Tx
-	// Grow fails if the pending changes, and that many more bytes, do not fit in memory.
-	Grow(bytes int) error
+	// Grow fails if the pending changes, and that many more bytes of rows in t, do not fit in memory.
+	Grow(t *engine.Table, bytes int) error
 }
 
 // Insert loads a row of the table, which must not contain NULL. It creates the row's key or moves it forward.
@@ -41,7 +41,8 @@ func change(s Transaction, row []pgtypes.Value, record func(seq *engine.Sequence
 	if err := record(seq, row[KeyColumn].Text(), row[len(row)-1].Int()); err != nil {
 		return err
 	}
-	if err := s.Grow(0); err != nil {
+	// The keys of a sequence count as one table of the sequence's owner.
+	if err := s.Grow(&engine.Table{OID: seq.OID, Owner: seq.Owner}, 0); err != nil {
 		return sqlstate.New(sqlstate.OutOfMemory, "out of memory for uncommitted changes to keys and requests").
 			WithDetail("Until COMMIT, the changes count toward the limit for the row versions of tables.").
 			WithHint("Change fewer keys in one transaction, or increase --table-memory.")
