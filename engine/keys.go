@@ -128,6 +128,10 @@ func (s *Store) applyAllocate(c *Allocate) Result {
 	start := s.keyUsage.Bytes
 	for i := range c.Calls {
 		call, result := &c.Calls[i], &r.Keys[i]
+		if call.Chained && i > 0 && r.Keys[i-1].Err != nil {
+			result.Err = sqlstate.New(sqlstate.InFailedSQLTransaction, "an earlier call has failed")
+			continue
+		}
 		db, _ := s.catalog.DatabaseByOID(call.ID.Database)
 		seq, err := keyedSequence(db, call.ID.Sequence)
 		if err == nil {

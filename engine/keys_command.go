@@ -17,7 +17,7 @@ const MaxAllocate = 4096
 const UnlimitedRoom int64 = math.MaxInt64
 
 // Allocate is the command that allocates values from keys. Its calls are executed in order, and each succeeds or
-// fails independently. Result.Keys has one element per call. The command never changes the catalog or a position.
+// fails independently unless it is Chained. Result.Keys has one element per call. The command never changes the catalog or a position.
 type Allocate struct {
 	Calls []KeyCall
 	// Seed is a random number that the leader chooses. A sequence that receives its first key adopts it.
@@ -34,6 +34,9 @@ type KeyCall struct {
 	// Request is the client's request ID. It is used if Idempotent is set, and Keys must then have one element.
 	Request    string
 	Idempotent bool
+	// Chained makes the call fail without effect if the previous call of the command has failed. A pipeline needs
+	// this, because its client never receives the values of statements that are skipped after an error.
+	Chained bool
 }
 
 // KeyResult is the outcome of a KeyCall: either one value per key, or an error.

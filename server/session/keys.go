@@ -60,7 +60,12 @@ func (s *state) allocateKeys(calls []engine.KeyCall) ([]engine.KeyResult, error)
 	if err := s.checkKeyCall(&calls[0]); err != nil {
 		return nil, err
 	}
-	calls = calls[:1]
+	n := 1
+	for ; n < len(calls) && s.checkKeyCall(&calls[n]) == nil; n++ {
+		calls[n].Chained = true
+	}
+	calls = calls[:n]
+	calls[0].Chained = false // The previous call of the command belongs to another session.
 	if err := s.requireCurrent(); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,35 @@
+package daemon
+
+import (
+	"bytes"
+	"testing"
+
+	"seqd/protocol/sqlstate"
+	"seqd/server/session"
+)
+
+// TestKeyedPipelineSharesCommand checks that every supported form of call takes the fast path, which sends a whole
+// pipeline in one command.
+func TestKeyedPipelineSharesCommand(t *testing.T) {
+	commands := 0
+	var outcome error
+	c := connectHooked(t, func(*session.Directory, uint64) error { commands++; return outcome })
+	var pipeline []byte
+	for name, first := range keyedLoads(t, 0) {
+		c.ask(first, 1)
+		commands, pipeline = 0, nil
+		for n := range 10 {
+			pipeline = append(pipeline, keyedLoads(t, n)[name]...)
+		}
+		if got := c.ask(pipeline, 10); commands != 1 || bytes.Count(got, []byte("SELECT 1")) != 10 {
+			t.Errorf("%s: %d commands for %q", name, commands, got)
+		}
+	}
+	// If the outcome is unknown, the client must not conclude that only the first statement has run.
+	outcome = sqlstate.UnknownOutcome(nil)
+	c.in <- pipeline
+	got := bytes.Clone(<-c.out)
+	if c.taken <- struct{}{}; !bytes.Contains(got, []byte("FATAL\x00C40003")) {
+		t.Errorf("%q", got)
+	}
+}
