@@ -90,6 +90,8 @@ func (s *scope) keysHint(c *parser.FuncCall, inputs []pgtypes.OID) string {
 	db, fn := s.a.s.Database(), builtin.KeysFunctions()[at]
 	x, installed := db.Extension(keyext.Name)
 	switch {
+	case !installed && matching([]candidate{{fn: fn, args: fn.Args}}, inputs) == nil:
+		return ""
 	case !installed:
 		return "To use counters per key, run CREATE EXTENSION seqd_keys in this database."
 	case !slices.Contains(s.functionsNamed(c.Name), fn):
