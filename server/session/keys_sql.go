@@ -49,5 +49,5 @@ func (e evaluator) ResumeKeys(seq *engine.Sequence, skip uint64) error {
 	if err := e.s.changes().ResumeKeys(seq, skip); err != nil {
 		return err
 	}
-	return e.Grow(0)
+	return e.Grow(&engine.Table{OID: seq.OID, Owner: seq.Owner}, 0)
 }
