@@ -111,11 +111,8 @@ func (b *Backend) proposeAllocate(c *engine.Allocate) ([]engine.KeyResult, error
 	}
 }
 
-// Counters returns the keys and requests of a sequence. It includes every change that was acknowledged before the call.
-func (b *Backend) Counters(ctx context.Context, id engine.SequenceID) (*counters.Set, error) {
-	if err := b.CatchUp(ctx); err != nil {
-		return nil, err
-	}
+// Counters returns the keys and requests of a sequence. It reads this node's state, so call CatchUp first.
+func (b *Backend) Counters(_ context.Context, id engine.SequenceID) (*counters.Set, error) {
 	return b.node.Counters(id), nil
 }
 

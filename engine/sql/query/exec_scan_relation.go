@@ -124,6 +124,10 @@ func (it *relationIterator) next() (bool, error) {
 // lookUp starts the search for one value.
 func (it *relationIterator) lookUp(v value) (err error) {
 	s, key := it.f.Session, it.src.key
+	if keys, ok := it.src.rel.(*keysRelation); ok {
+		it.scan, err = keys.lookUpAll(it.f, it.src, v)
+		return err
+	}
 	if c, ok := it.src.rel.(catalogRelation); ok {
 		it.f.joins.visited += c.t.LookupOverhead(s, key.column, v)
 		if key.choices != nil {

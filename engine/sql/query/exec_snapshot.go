@@ -1,6 +1,9 @@
 package query
 
-import "seqd/engine"
+import (
+	"seqd/engine"
+	"seqd/engine/sql/keyext"
+)
 
 // snapshot is a session as a statement sees it that reads tables: their rows stay as they were when it
 // began.
@@ -9,6 +12,7 @@ type snapshot struct {
 	seen     map[engine.OID]Seen
 	indexes  *Indexes
 	versions map[engine.OID]*versions
+	keys     keyext.Reader
 }
 
 // Rows implements Session.

@@ -50,6 +50,9 @@ func (r *keysRelation) Lookup(s Session, column int, key value) (Scan, error) {
 
 func (r *keysRelation) scan(s Session, filter keyext.Filter, tick func() error) (Scan, error) {
 	reader := &keyext.Reader{}
+	if statement, ok := s.(*snapshot); ok {
+		reader = &statement.keys
+	}
 	return reader.Scan(s, r.table, filter, tick)
 }
 
