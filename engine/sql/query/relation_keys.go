@@ -50,6 +50,9 @@ func (r *keysRelation) Lookup(s Session, column int, key value) (Scan, error) {
 
 func (r *keysRelation) scan(s Session, filter keyext.Filter, tick func() error) (Scan, error) {
 	reader := &keyext.Reader{}
+	if statement, ok := s.(*snapshot); ok {
+		reader = &statement.keys
+	}
 	return reader.Scan(s, r.table, filter, tick)
 }
 
@@ -90,6 +93,8 @@ func (s *scope) keysHint(c *parser.FuncCall, inputs []pgtypes.OID) string {
 	db, fn := s.a.s.Database(), builtin.KeysFunctions()[at]
 	x, installed := db.Extension(keyext.Name)
 	switch {
+	case !installed && matching([]candidate{{fn: fn, args: fn.Args}}, inputs) == nil:
+		return ""
 	case !installed:
 		return "To use counters per key, run CREATE EXTENSION seqd_keys in this database."
 	case !slices.Contains(s.functionsNamed(c.Name), fn):
