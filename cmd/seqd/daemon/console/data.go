@@ -19,10 +19,11 @@ type Data struct {
 	Values, Statements, Errors uint64
 	Sessions                   int
 	TableBytes, TableLimit     int64  // In bytes; a TableLimit of 0 means no limit.
+	KeyBytes, KeyLimit         int64  // Memory for keys and requests, in bytes; a KeyLimit of 0 means no limit.
 	DiskFree, DiskSize         uint64 // In bytes; DiskSize is 0 without a data directory.
 	Certificates               []Certificate
 
-	Sequences []Sequence // The sequences that have been used.
+	Sequences []Sequence // The sequences that have been used, have keys or are suspended.
 	Defined   int        // Total number of sequences.
 	Waits     []Wait
 	// The field Unanswered holds the message to show if the query for lock waits failed. It is "" if the query
@@ -63,10 +64,11 @@ type Node struct {
 	Started  time.Time
 }
 
-// Sequence describes a sequence that has been used.
+// Sequence describes a sequence. It must never hold the label, which can contain a secret.
 type Sequence struct {
 	Database, Name string
-	Last           string
+	Kind           Kind
+	Last           string  // The sequence's own position; "" if it is unused.
 	Left           float64 // Number of values left.
 	Used           float64 // Fraction of the values that is used, from 0 to 1.
 	PerSecond      float64
@@ -74,6 +76,11 @@ type Sequence struct {
 	Ends           time.Time // Predicted time of exhaustion, using the average rate of the last day; zero if there is no prediction.
 	Ending         bool      // The sequence has passed a warning threshold.
 	Cycle          bool      // The sequence has CYCLE, and wraps around before it overflows any column.
+	ByClock        bool      // The clock exhausts the sequence at the time Ends, regardless of the rate.
+	Ahead          float64   // Seconds by which the sequence is ahead of this node's clock; 0 if that is too little for a warning.
+
+	Keys, Requests, KeyBytes int64
+	Suspended                bool // Calls with a key fail until seqd.resume_keys is called.
 }
 
 // Wait describes a session that is waiting for a lock, and the session that blocks it.

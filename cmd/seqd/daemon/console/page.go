@@ -38,6 +38,10 @@ type sequenceRow struct {
 	Column                                       string // The column whose type limits the sequence; set only if there is a warning.
 	Used                                         string // Percentage of the values that is used, shown as a bar.
 	Ended                                        bool
+	Kind                                         string
+	Keys                                         string // Number and size of the keys and requests; "" if there are none.
+	KeysOnly                                     bool   // The sequence's own position is unused, so Left and Used are not shown.
+	Notice, NoticeState                          string // A problem other than exhaustion; "" if there is none.
 }
 
 type waitRow struct {
@@ -56,8 +60,8 @@ const (
 	bad  = "bad"
 )
 
-// SequencesMax limits the number of sequences on the page. The limit applies separately to two groups: the
-// sequences closest to exhaustion, and those with the highest rate.
+// SequencesMax limits the number of sequences on the page. The limit applies separately to three groups: the
+// most urgent sequences, those with the highest rate, and those with the most key memory.
 const SequencesMax = 8
 
 // queryMax is the maximum length of a query on the page, in bytes.
@@ -91,6 +95,9 @@ func newPage(d *Data, r rates) *page {
 	if d.TableBytes > 0 && d.TableLimit > 0 {
 		v.Figures = append(v.Figures, figure{"Table memory", size(float64(d.TableBytes)),
 			"of " + size(float64(d.TableLimit))})
+	}
+	if d.KeyBytes > 0 && d.KeyLimit > 0 {
+		v.Figures = append(v.Figures, figure{"Key memory", size(float64(d.KeyBytes)), "of " + size(float64(d.KeyLimit))})
 	}
 	if d.Defined > 0 {
 		v.Defined = count(float64(d.Defined))
@@ -137,7 +144,7 @@ func newNodeRow(d *Data, n Node) nodeRow {
 	return v
 }
 
-// selectSequences returns the most urgent and the busiest sequences, most urgent first.
+// selectSequences returns the most urgent, the busiest and the largest sequences, most urgent first.
 func selectSequences(all []Sequence, now time.Time) []Sequence {
 	order := make([]*Sequence, len(all))
 	for i := range all {
@@ -145,18 +152,25 @@ func selectSequences(all []Sequence, now time.Time) []Sequence {
 	}
 	urgent := func(a, b *Sequence) int {
 		return cmp.Or(b.concern()-a.concern(), cmp.Compare(a.horizon(now), b.horizon(now)), cmp.Compare(b.Used, a.Used),
-			cmp.Compare(a.Name, b.Name), cmp.Compare(a.Database, b.Database))
+			byName(a, b))
 	}
 	slices.SortFunc(order, func(a, b *Sequence) int { return cmp.Compare(b.PerSecond, a.PerSecond) })
 	busy := slices.Clone(order[:min(len(order), SequencesMax)])
+	large := slices.DeleteFunc(slices.Clone(order), func(s *Sequence) bool { return s.Keys == 0 })
+	slices.SortFunc(large, func(a, b *Sequence) int { return cmp.Or(cmp.Compare(b.KeyBytes, a.KeyBytes), byName(a, b)) })
+	large = large[:min(len(large), SequencesMax)]
 	slices.SortFunc(order, urgent)
 	var list []Sequence
 	for i, s := range order {
-		if i < SequencesMax || s.PerSecond > 0 && slices.Contains(busy, s) {
+		if i < SequencesMax || s.PerSecond > 0 && slices.Contains(busy, s) || slices.Contains(large, s) {
 			list = append(list, *s)
 		}
 	}
 	return list
+}
+
+func byName(a, b *Sequence) int {
+	return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Database, b.Database))
 }
 
 // The method "state" classifies the sequence as "good", "warn" or "bad", depending on how close it is to
@@ -171,14 +185,18 @@ func (s *Sequence) state(now time.Time) string {
 	return good
 }
 
-// concern returns the sequence's group for sorting. Sequences with a warning get the highest number, and sequences
-// with CYCLE get the lowest.
+// concern returns the sequence's group for sorting. Nearly exhausted sequences get the highest number, because the
+// summary names the first rows. Sequences whose own position cannot run out get the lowest.
 func (s *Sequence) concern() int {
 	switch {
-	case s.Cycle:
-		return -1
-	case s.Ending || s.exhausted():
+	case !s.Cycle && (s.Ending || s.exhausted()):
+		return 3
+	case s.Suspended && s.Keys > 0:
+		return 2
+	case s.Ahead > 0:
 		return 1
+	case s.Cycle || s.keysOnly():
+		return -1
 	}
 	return 0
 }
@@ -197,22 +215,26 @@ func (s *Sequence) exhausted() bool { return !s.Cycle && s.Left < 1 }
 
 // The method "lasts" predicts the number of seconds until the sequence is exhausted, or returns +Inf if it cannot.
 // It uses the current allocation rate or, for an idle sequence, the average rate of the last day. The second result
-// is a phrase that tells the user which rate was used.
+// is a phrase that tells the user which rate was used. The current rate includes values from keys, so it cannot be
+// used for a sequence that has keys.
 func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
 	switch {
 	case s.exhausted():
 		return 0, ""
 	case s.Cycle || s.Ends.IsZero():
 		return math.Inf(1), ""
-	case s.PerSecond > 0:
+	case s.ByClock:
+		return s.Ends.Sub(now).Seconds(), " by the clock"
+	case s.PerSecond > 0 && s.Keys == 0:
 		return s.Left / s.PerSecond, " at this rate"
 	}
 	return s.Ends.Sub(now).Seconds(), " at the average rate of the last day"
 }
 
 func newSequenceRow(s Sequence, now time.Time) sequenceRow {
-	v := sequenceRow{Name: visible(s.Name), Database: visible(s.Database), Last: grouped(s.Last), Left: count(s.Left), State: s.state(now),
+	v := sequenceRow{Name: visible(s.Name), Database: visible(s.Database), Left: count(s.Left), State: s.state(now),
 		Rate: rate(s.PerSecond), Used: fmt.Sprintf("%.1f", 100*s.Used)}
+	v.describeKind(&s)
 	seconds, at := s.lasts(now)
 	if !math.IsInf(seconds, 1) {
 		v.End = long(seconds) + at

@@ -14,11 +14,12 @@ const (
 	badEnds = 7 * day
 )
 
-// Warning thresholds for free disk space and table memory. The Prometheus alerts use the same values.
+// Warning thresholds for free disk space, table memory and key memory. The Prometheus alerts use the same values.
 const (
 	diskLeft = 0.1
 	diskMost = 5e9 // There is no warning while at least this many bytes are free, however large the disk is.
 	rowsUsed = 0.8
+	keysUsed = 0.8
 )
 
 // namedMax is the maximum number of sequences that the summary at the top of the page mentions by name. A longer
@@ -110,16 +111,19 @@ func problems(d *Data, v *page) (all []problem) {
 	if low > namedMax {
 		add(warn, "In total, "+count(float64(low))+" sequences are running low or exhausted", "Query seqd.stat_sequences() for the full list.")
 	}
-	return append(all, shortages(d)...)
+	return slices.Concat(all, kindProblems(d), shortages(d))
 }
 
-// shortages returns warnings about this node's disk space, table memory and certificates.
+// shortages returns warnings about this node's disk space, table memory, key memory and certificates.
 func shortages(d *Data) (all []problem) {
 	if !d.Stalled && d.DiskSize > 0 && float64(d.DiskFree) < min(diskLeft*float64(d.DiskSize), diskMost) {
 		all = append(all, problem{warn, "The disk is nearly full", "Free space: " + size(float64(d.DiskFree)) + "."})
 	}
 	if d.TableLimit > 0 && float64(d.TableBytes) > rowsUsed*float64(d.TableLimit) {
 		all = append(all, problem{warn, "Table memory is nearly full", "When table memory is full, INSERT fails. Sequences are not affected."})
+	}
+	if d.KeyLimit > 0 && float64(d.KeyBytes) > keysUsed*float64(d.KeyLimit) {
+		all = append(all, problem{warn, "Key memory is nearly full", "When key memory is full, calls with a new key or a new request ID fail."})
 	}
 	for _, c := range d.Certificates {
 		left := c.Ends.Sub(d.Now)

@@ -1,0 +1,117 @@
+package auth
+
+import (
+	"io"
+	"net/http"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+// consoleServer is a seqd process with an admin port.
+type consoleServer struct {
+	*seqdserver.Server
+	t           *testing.T
+	admin, peer string
+}
+
+const shuffleSecret = "5ec2e75ec2e75ec2e75ec2e75ec2e700"
+
+func startConsole(t *testing.T, dataDir string) *consoleServer {
+	t.Helper()
+	s := &consoleServer{t: t}
+	var err error
+	for _, port := range []*string{&s.admin, &s.peer} {
+		if *port, err = seqdserver.FreePort(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.Server, err = seqdserver.Start(seqdserver.Options{DataDir: dataDir, Args: []string{"--cluster-listen", s.peer, "--admin-listen", s.admin}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	return s
+}
+
+var tagsAndSpace = regexp.MustCompile(`(<[^>]*>|\s)+`)
+
+// await polls the console until its text matches all patterns. No version of the page may contain the secret.
+func (s *consoleServer) await(patterns ...string) {
+	s.t.Helper()
+	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		r, err := http.Get("http://" + s.admin + "/console")
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		body, err := io.ReadAll(r.Body)
+		_ = r.Body.Close()
+		if err != nil || strings.Contains(string(body), shuffleSecret[:8]) {
+			s.t.Fatalf("error %v, or the page contains the secret:\n%s", err, body)
+		}
+		text, missing := tagsAndSpace.ReplaceAllString(string(body), " "), ""
+		for _, p := range patterns {
+			if !regexp.MustCompile(p).MatchString(text) {
+				missing = p
+			}
+		}
+		if missing == "" {
+			return
+		}
+		if time.Since(began) > 30*time.Second {
+			s.t.Fatalf("the console lacks %q:\n%s", missing, text)
+		}
+	}
+}
+
+// TestConsoleShowsKinds follows a sequence of each kind through use, a lock wait, a restore and seqd.resume_keys.
+func TestConsoleShowsKinds(t *testing.T) {
+	t.Parallel()
+	s := startConsole(t, "")
+	const label = "SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'values=shuffled secret=" + shuffleSecret + "'"
+	query(t, s.DSN(), `CREATE EXTENSION seqd_keys; CREATE SEQUENCE users; CREATE SEQUENCE events; CREATE SEQUENCE orders;
+		CREATE SEQUENCE "<i>"; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';`+label)
+	query(t, s.DSN(), `SELECT nextval('users'), nextval('orders'), nextval('"<i>"', 'a'), nextval('"<i>"', 'b', 'r'),
+		setval('events', seqd.value_at('events', now() + interval '210 minutes')), nextval('events')`)
+	// A restore also advances the own position of a sequence that has keys.
+	const keyed = `&lt;i&gt; per key postgres (· last value without a key \S+ )?2 keys · 1 request · \S+ \S*B `
+	s.await("users plain postgres · last value 1 ", "orders shuffled postgres · position 1 ", keyed, "Key memory",
+		"events time-ordered .* 3 hours ahead of the clock .* years by the clock")
+
+	// The console shows the statements of a blocked session and of the session that blocks it.
+	var sessions [2]*pgconn.PgConn
+	for i := range sessions {
+		conn, err := pgconn.Connect(t.Context(), s.DSN())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close(t.Context())
+		sessions[i] = conn
+	}
+	if err := sessions[0].Exec(t.Context(), "BEGIN; ALTER SEQUENCE orders CACHE 2;"+label).Close(); err != nil {
+		t.Fatal(err)
+	}
+	blocked := sessions[1].Exec(t.Context(), label)
+	s.await("has waited .* SECURITY LABEL .* is blocking it.*SECURITY LABEL")
+	_ = sessions[0].Close(t.Context())
+	if err := blocked.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	backup, restored := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
+	for _, args := range [][]string{{"backup", "--node", s.peer, backup}, {"restore", "--data-dir", restored, backup}} {
+		if out, err := seqdserver.Run(args...); err != nil {
+			t.Fatalf("%v: %v\n%s", args, err, out)
+		}
+	}
+	s = startConsole(t, restored)
+	s.await("Sequence &lt;i&gt; is suspended Calls", keyed+"Suspended", "Sequence users is suspended without keys")
+	query(t, s.DSN(), "SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys()")
+	s.await(keyed+"0 ", "UTC (Healthy|Sequence events is ahead)")
+}

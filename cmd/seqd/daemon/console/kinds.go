@@ -1,0 +1,120 @@
+package console
+
+import (
+	"cmp"
+	"strings"
+)
+
+// Kind says how a sequence chooses its values.
+type Kind int
+
+// Values of Kind. A Plain sequence can also have keys.
+const (
+	Plain Kind = iota
+	TimeOrdered
+	Shuffled
+)
+
+// kindName returns the name under which the manual describes the sequence's kind.
+func (s *Sequence) kindName() string {
+	switch {
+	case s.Kind == TimeOrdered:
+		return "time-ordered"
+	case s.Kind == Shuffled:
+		return "shuffled"
+	case s.Keys > 0:
+		return "per key"
+	}
+	return "plain"
+}
+
+// keysOnly reports whether the sequence has keys and does not use its own position.
+func (s *Sequence) keysOnly() bool { return s.Keys > 0 && s.Last == "" && !s.Ending }
+
+// describeKind fills in the parts of a row that depend on the sequence's kind.
+func (v *sequenceRow) describeKind(s *Sequence) {
+	v.Kind, v.KeysOnly = s.kindName(), s.keysOnly()
+	switch {
+	case s.Last == "":
+	case s.Kind == Shuffled:
+		v.Last = "position " + grouped(s.Last) // No client has received this number.
+	case s.Keys > 0:
+		v.Last = "last value without a key " + grouped(s.Last)
+	default:
+		v.Last = "last value " + grouped(s.Last)
+	}
+	if s.Keys > 0 {
+		parts := []string{counted(s.Keys, "key")}
+		if s.Requests > 0 {
+			parts = append(parts, counted(s.Requests, "request"))
+		}
+		v.Keys = strings.Join(append(parts, size(float64(s.KeyBytes))), " · ")
+	}
+	switch {
+	case s.Suspended:
+		v.Notice, v.NoticeState = "Suspended: calls with a key fail", warn
+		if s.Keys > 0 {
+			v.NoticeState = bad
+		}
+	case s.Ahead > 0:
+		v.Notice, v.NoticeState = long(s.Ahead)+" ahead of the clock", warn
+	}
+}
+
+// counted formats a number with its noun: 1 key or 12,345 keys.
+func counted(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return count(float64(n)) + " " + noun
+}
+
+// group collects the sequences that have the same problem, so that the summary needs only one entry for them.
+type group struct {
+	first *Sequence // The most affected sequence.
+	size  int64
+}
+
+func (g *group) add(s *Sequence) {
+	if g.size++; g.first == nil || cmp.Or(cmp.Compare(g.first.Ahead, s.Ahead), cmp.Compare(g.first.Keys, s.Keys), byName(s, g.first)) < 0 {
+		g.first = s
+	}
+}
+
+// are returns the subject and the verb of a sentence about the group.
+func (g *group) are() string {
+	if g.size == 1 {
+		return "Sequence " + visible(g.first.Name) + " is"
+	}
+	return "Sequence " + visible(g.first.Name) + " and " + counted(g.size-1, "other") + " are"
+}
+
+// kindProblems returns the summary's entries for sequences that are suspended or ahead of the clock.
+func kindProblems(d *Data) (all []problem) {
+	var withKeys, withoutKeys, ahead group
+	for i := range d.Sequences {
+		switch s := &d.Sequences[i]; {
+		case s.Suspended && s.Keys > 0:
+			withKeys.add(s)
+		case s.Suspended:
+			withoutKeys.add(s)
+		case s.Ahead > 0:
+			ahead.add(s)
+		}
+	}
+	if withKeys.size > 0 {
+		all = append(all, problem{bad, withKeys.are() + " suspended",
+			"Calls with a key fail, because a restore or recovery may have lost allocations. Load the last value of each key, " +
+				"and then call seqd.resume_keys. Query seqd.stat_keys() in database " + visible(withKeys.first.Database) + " for details."})
+	}
+	if withoutKeys.size > 0 {
+		all = append(all, problem{warn, withoutKeys.are() + " suspended without keys",
+			"Plain nextval works, but a restore or recovery may have lost the first keys. To allow calls with a key, " +
+				"call seqd.resume_keys in database " + visible(withoutKeys.first.Database) + "."})
+	}
+	if ahead.size > 0 {
+		all = append(all, problem{warn, ahead.are() + " ahead of the clock",
+			"Values are still unique, but encode a time up to " + long(ahead.first.Ahead) + " in the future. Check the clocks and recent setval calls."})
+	}
+	return all
+}

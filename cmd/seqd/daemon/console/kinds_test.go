@@ -1,0 +1,96 @@
+package console
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/browser"
+)
+
+// kinds returns data with a sequence of each kind.
+func kinds() *Data {
+	d := busy()
+	d.Nodes, d.Waits, d.Events, d.KeyBytes, d.KeyLimit = d.Nodes[:2], nil, nil, 310<<20, 1<<30
+	d.Sequences = []Sequence{
+		{Database: "shop", Name: "users", Last: "1234", Left: 9e18, PerSecond: 3},
+		{Database: "shop", Name: "events", Kind: TimeOrdered, Last: "262283421412098049", Left: 9e18, Used: 0.03, PerSecond: 950,
+			ByClock: true, Ends: now.AddDate(67, 6, 0), Ahead: 7300},
+		{Database: "shop", Name: "orders", Kind: Shuffled, Last: "100000002", Left: 9e8, PerSecond: 12},
+		{Database: "chat", Name: "messages", Left: 9e18, PerSecond: 4100, Keys: 10_000_000, KeyBytes: 300 << 20},
+		{Database: "shop", Name: "mixed", Last: "7", Left: 1000, PerSecond: 500, Ends: now.Add(400 * day), Keys: 1, KeyBytes: 200},
+		{Database: evil, Name: evil, Left: 9e18, Keys: 1200, Requests: 98_765, KeyBytes: 10 << 20, Suspended: true},
+	}
+	return d
+}
+
+func TestRowsOfEachKind(t *testing.T) {
+	text, names := elements(t, fetch(t, served(t, kinds).URL))
+	text = strings.Join(strings.Fields(text), " ")
+	for _, want := range []string{
+		"users plain shop · last value 1,234 3 ",
+		"events time-ordered shop · last value 262,283,421,412,098,049 2 hours ahead of the clock 950 9 quintillion 67 years by the clock",
+		"orders shuffled shop · position 100,000,002 12 900 million",
+		"messages per key chat 10 million keys · 300 MiB 4,100 separate for each key",
+		// The rate of the keys must not shorten the prediction for the sequence's own position.
+		"mixed per key shop · last value without a key 7 1 key · 200 B 500 1,000 400 days",
+		evil + " per key " + evil + " 1,200 keys · 98,765 requests · 10 MiB Suspended: calls with a key fail",
+		"Sequence " + evil + " is suspended",
+		"Key memory 310 MiB of 1 GiB",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the page lacks %q:\n%s", want, text)
+		}
+	}
+	if names["script"] != 1 || names["img"] != 0 {
+		t.Errorf("elements: %v", names)
+	}
+}
+
+// TestKindsAmongManySequences checks the headline, and that many other sequences do not hide the one that it names.
+func TestKindsAmongManySequences(t *testing.T) {
+	for _, c := range []struct {
+		other, s        Sequence
+		state, headline string
+	}{
+		{Sequence{}, Sequence{Keys: 1}, good, "Healthy"},
+		{Sequence{Keys: 9, KeyBytes: 900}, Sequence{Keys: 1, Suspended: true, Cycle: true}, bad, "Sequence z is suspended"},
+		{Sequence{Keys: 1, Suspended: true}, Sequence{Keys: 2, KeyBytes: 1, Suspended: true}, bad, "Sequence z and 99 others are suspended"},
+		{Sequence{Keys: 1, Suspended: true}, Sequence{Last: "9", Ending: true}, bad, "Sequence z is exhausted"},
+		{Sequence{}, Sequence{Suspended: true, PerSecond: 9}, warn, "Sequence z is suspended without keys"},
+		{Sequence{}, Sequence{Kind: TimeOrdered, Ahead: 60}, warn, "Sequence z is ahead of the clock"},
+	} {
+		c.other.Name, c.other.Left, c.other.PerSecond, c.s.Name = "a", 1e9, 1, "z"
+		if !c.s.Ending {
+			c.s.Left = 1e18
+		}
+		v := newPage(&Data{Now: now, Leader: "a", Node: "a", Sequences: append(slices.Repeat([]Sequence{c.other}, 99), c.s)}, rates{})
+		listed := slices.ContainsFunc(v.Sequences, func(r sequenceRow) bool { return r.Name == "z" })
+		if v.State != c.state || v.Headline != c.headline || !listed || len(v.Sequences) > 3*SequencesMax || len(v.Details) > 3 {
+			t.Errorf("want %q, got %s %q %q, %d rows, listed: %v", c.headline, v.State, v.Headline, v.Details, len(v.Sequences), listed)
+		}
+	}
+}
+
+func TestKeyMemoryWarning(t *testing.T) {
+	for used, want := range map[int64]string{80: "Healthy", 81: "Key memory is nearly full"} {
+		if v := newPage(&Data{Now: now, Leader: "a", Node: "a", KeyBytes: used, KeyLimit: 100}, rates{}); v.Headline != want {
+			t.Errorf("%d%%: %q, want %q", used, v.Headline, want)
+		}
+	}
+}
+
+// checkKindsFit checks that the rows of each kind fit desktop and mobile screens.
+func checkKindsFit(t *testing.T, b *browser.Browser) {
+	t.Helper()
+	s := served(t, kinds)
+	for theme, width := range map[string]int64{"light": 1280, "dark": 360} {
+		b.Open(s.URL, theme, width)
+		b.Picture(fmt.Sprint("console-kinds-", width))
+		if n := browser.Evaluate[float64](b, `[...document.querySelectorAll("html, section, td, .figures div")].
+			filter(e => e.scrollWidth > e.clientWidth).length`); n > 0 {
+			t.Errorf("at %d pixels, the content of %v elements overflows", width, n)
+		}
+	}
+}
