@@ -138,7 +138,10 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 		return r, err
 	case *engine.Allocate:
 		e.Command = n.withKeyRoom(c)
-		return n.log(e, stalled)
+		if r, err = n.log(e, stalled); err == nil && !r.Repeated {
+			n.config.Usage.CountKeys(c.Calls, r.Result.Keys)
+		}
+		return r, err
 	case *engine.Commit:
 		if len(c.Keys) > 0 {
 			var finished func()

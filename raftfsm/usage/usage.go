@@ -56,6 +56,7 @@ type Table struct {
 	state      Source                         // the replicated state; set by Table.Begin
 
 	polls longPolls
+	keys  keyCounts
 }
 
 // row holds the statistics of one sequence. The exported fields are part of a JSON format.
@@ -65,6 +66,7 @@ type row struct {
 	Sums       [len(spans)]float64 // exponentially decaying counts of allocated values, for a minute, an hour and a day
 	Serial     uint64              // value of the table's change counter at the row's last change
 	NodeCaches []nodeCache         `json:"Stocks,omitempty"` // most recently changed first
+	Keyed      keyUse              `json:",omitzero"`
 	owner      uint64              // ID of the session that allocated the last value
 	stored     bool                // the row was loaded from the file and has not been updated since
 }
@@ -125,6 +127,10 @@ func (t *Table) Begin(cluster string, state Source, released bool) *Gap {
 			t.order.Remove(e)
 			delete(t.rows, id)
 			continue
+		}
+		if r.Keyed.Values > 0 && !r.Estimated {
+			r.Estimated = true // Nothing shows whether the previous leader counted its last values from keys.
+			t.changed(e)
 		}
 		if t.reconcile(r, seq, pos, released, gap) {
 			t.changed(e)
@@ -220,6 +226,7 @@ func (t *Table) count(uses []allocator.Use) {
 			}
 		}
 	}
+	t.countKeys(now)
 }
 
 func (r *row) addSkipped(why engine.SkipReason, n uint64) {
@@ -324,6 +331,9 @@ func (r *row) decay(now int64) {
 		for i, span := range spans {
 			r.Sums[i] *= math.Exp(-passed / span)
 		}
+		for i := range r.Keyed.Sums {
+			r.Keyed.Sums[i] *= math.Exp(-passed / spans[i])
+		}
 		r.At = now
 	}
 }
@@ -366,6 +376,7 @@ func (t *Table) List(database engine.OID) []engine.SequenceUse {
 			shown.Values = max(0, r.Values-r.held())
 			shown.Estimated = r.Estimated || slices.ContainsFunc(r.NodeCaches, func(s nodeCache) bool { return s.Lost })
 			shown.rates(now)
+			shown.includeKeys(now)
 			uses = append(uses, shown.SequenceUse)
 		}
 	}
