@@ -90,6 +90,7 @@ LANGUAGE plpgsql AS $$
 DECLARE
     last bigint;
     result numeric; -- The sum can exceed the range of bigint.
+    exhausted text;
 BEGIN
     PERFORM @extschema@.seqd_keys_check_length('key'::text, k), @extschema@.seqd_keys_check_length('request ID'::text, r);
     LOOP
@@ -108,9 +109,15 @@ BEGIN
         result := last::numeric + s.seqincrement;
         IF last NOT BETWEEN s.seqmin AND s.seqmax OR result NOT BETWEEN s.seqmin AND s.seqmax THEN
             IF NOT s.seqcycle THEN
-                RAISE sequence_generator_limit_exceeded USING MESSAGE = format('nextval: reached %s value of sequence "%s" (%s) for key "%s"',
+                exhausted := format('nextval: reached %s value of sequence "%s" (%s) for key "%s"',
                     CASE WHEN s.seqincrement > 0 THEN 'maximum' ELSE 'minimum' END, (SELECT relname FROM pg_class WHERE oid = s.seqrelid),
                     CASE WHEN s.seqincrement > 0 THEN s.seqmax ELSE s.seqmin END, k);
+                IF last BETWEEN s.seqmin AND s.seqmax THEN
+                    RAISE sequence_generator_limit_exceeded USING MESSAGE = exhausted;
+                END IF;
+                RAISE sequence_generator_limit_exceeded USING MESSAGE = exhausted,
+                    DETAIL = format('The last value of the key (%s) is outside the bounds of the sequence (%s..%s).', last, s.seqmin, s.seqmax),
+                    HINT = 'Change the bounds with ALTER SEQUENCE, or move or delete the key in sequence_keys.';
             END IF;
             result := CASE WHEN s.seqincrement > 0 THEN s.seqmin ELSE s.seqmax END;
         END IF;
