@@ -177,6 +177,9 @@ func TestLoadingKeysBlocksNoEntry(t *testing.T) {
 	k.expect(k.allocate(20000, 1), 1) // a chunk has no effect before its commit
 	k.apply(codec.Entry{Join: id, Command: &engine.Commit{Database: engine.PostgresDatabase, KeyRoom: 1}})
 	k.expect(k.allocate(20001, 2), 1)
+	if k.Applied() >= k.LastIndex() || k.Latest() != k.LastIndex() {
+		t.Errorf("entry %d is acknowledged, but the applied index is %d and the latest %d", k.LastIndex(), k.Applied(), k.Latest())
+	}
 	queued := k.allocate(20000, 3)
 	if queued.Async == nil {
 		t.Fatal("an allocation overtook the commit that loads its key")

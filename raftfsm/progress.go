@@ -46,6 +46,10 @@ func (f *FSM) Visible() uint64 {
 	return max(f.index, f.Applied())
 }
 
+// Latest returns the Raft log index of the last entry that can have had an effect. It is ahead of Visible while a
+// command is applied in the background, because later reservations and allocations overtake that command.
+func (f *FSM) Latest() uint64 { return max(f.LastIndex(), f.Applied()) }
+
 // WaitApplied waits until all entries up to index have been applied, or until ctx is done.
 func (f *FSM) WaitApplied(ctx context.Context, index uint64) error {
 	p := &f.applied

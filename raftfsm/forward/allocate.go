@@ -111,7 +111,30 @@ func (b *Backend) proposeAllocate(c *engine.Allocate) ([]engine.KeyResult, error
 	}
 }
 
-// Counters returns the keys and requests of a sequence. It reads this node's state, so call CatchUp first.
+// CatchUpKeys is like CatchUp, but also waits for the allocations that the leader has acknowledged while it applies
+// a large commit in the background. On a follower, it therefore waits for that commit too.
+func (b *Backend) CatchUpKeys(ctx context.Context) error {
+	if b.node.Format() < codec.KindsFormat {
+		// The leader may run a release that does not know kindLatest.
+		if err := b.CatchUp(ctx); err != nil || b.node.Format() < codec.KindsFormat {
+			return err
+		}
+	}
+	var index uint64
+	err := b.run(ctx, &operation{
+		kind: kindLatest, request: func() *request { return &request{} },
+		local:  b.node.Confirm, // The leader's own state includes every allocation that it has acknowledged.
+		answer: func(p *reply) { index = p.body.uint() },
+	})
+	return b.caughtUp(ctx, index, err)
+}
+
+// latest handles the request of CatchUpKeys.
+func (s *Server) latest(ctx context.Context, _ *request) ([]byte, error) {
+	return binary.AppendUvarint(nil, s.node.Latest()), s.node.Confirm(ctx)
+}
+
+// Counters returns the keys and requests of a sequence. It reads this node's state, so call CatchUpKeys first.
 func (b *Backend) Counters(_ context.Context, id engine.SequenceID) (*counters.Set, error) {
 	return b.node.Counters(id), nil
 }

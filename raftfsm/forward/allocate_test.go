@@ -6,10 +6,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/internal/seams"
 )
 
 // scriptedNode is a leader on which each Allocate command takes a second and ends with the next error of a script. The
@@ -70,4 +73,32 @@ func TestAllocateOutcomes(t *testing.T) {
 			})
 		})
 	}
+}
+
+// overtakenNode is a leader whose last entry has overtaken a commit that is still being applied in the background.
+type overtakenNode struct{ *fakeNode }
+
+func (n overtakenNode) Visible() uint64 { return n.Latest() - 1 }
+
+func TestCatchUpKeysCoversOvertakingEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, nil)
+		c.lead(0)
+		leader, follower := c.nodes[0], c.nodes[1]
+		leader.create(t, "first", nil)
+		time.Sleep(time.Second)
+		leader.server.node = overtakenNode{leader}
+		follower.fsm.Simulate(seams.Node{Applying: func(*raft.Log) { time.Sleep(lagMax / 2) }})
+		b := New(Config{Node: &scriptedNode{fakeNode: follower}, Gateway: 7, Dial: func(addr string) Client { return c.dial(follower, addr) }})
+		defer b.Close()
+		if _, err := leader.Execute(t.Context(), codec.Request{}, allocator.Held{}, &engine.Allocate{}); err != nil {
+			t.Fatal(err)
+		}
+		if follower.Applied() == leader.Latest() {
+			t.Fatal("the follower does not lag")
+		}
+		if err := b.CatchUpKeys(t.Context()); err != nil || follower.Applied() != leader.Latest() {
+			t.Errorf("the follower has applied %d of %d entries: %v", follower.Applied(), leader.Latest(), err)
+		}
+	})
 }

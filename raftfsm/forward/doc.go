@@ -55,6 +55,8 @@ type Node interface {
 	// Visible returns the index of the last log entry that readers on this node can see. A reply carries this index
 	// rather than Applied, because the reply may depend on an entry that is still being applied.
 	Visible() uint64
+	// Latest is like Visible, but also covers the entries that have overtaken a commit which is still being applied.
+	Latest() uint64
 
 	// Replicated returns a sequence's position as stored in the Raft log. The sequence resumes there after a crash.
 	// For a sequence that the current leader has not used yet, this is also the exact current position.

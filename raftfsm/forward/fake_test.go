@@ -294,6 +294,7 @@ func (n *fakeNode) Catalog() *engine.Catalog   { return n.fsm.Catalog() }
 func (n *fakeNode) Contents() *engine.Contents { return n.fsm.Contents() }
 func (n *fakeNode) Applied() uint64            { return n.fsm.Applied() }
 func (n *fakeNode) Visible() uint64            { return n.fsm.Visible() }
+func (n *fakeNode) Latest() uint64             { return n.fsm.Latest() }
 func (n *fakeNode) WaitApplied(ctx context.Context, index uint64) error {
 	return n.fsm.WaitApplied(ctx, index)
 }

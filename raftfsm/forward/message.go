@@ -45,6 +45,8 @@ const (
 	kindReclaimed byte = 28
 	// Allocate values from keys; the engine.Allocate command is encoded as a codec.Entry.
 	kindAllocate byte = 29
+	// Read a log index that covers every acknowledged allocation from a key; see Node.Latest.
+	kindLatest byte = 30
 )
 
 // maxBatch is the maximum number of nextval calls that one kindNext request can cover.

@@ -199,6 +199,7 @@ var handlers = map[byte]func(*Server, context.Context, *request) ([]byte, error)
 	kindExecute:     (*Server).execute,
 	kindReclaimed:   (*Server).reclaimed,
 	kindAllocate:    (*Server).allocate,
+	kindLatest:      (*Server).latest,
 	kindUses:        (*Server).uses,
 }
 

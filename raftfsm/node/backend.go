@@ -269,6 +269,9 @@ func (n *Node) Applied() uint64 { return n.fsm.Applied() }
 // Visible returns the index of the last log entry that readers on this node can see. It can be ahead of Applied.
 func (n *Node) Visible() uint64 { return n.fsm.Visible() }
 
+// Latest returns the index of the last log entry that can have had an effect on this node. It can be ahead of Visible.
+func (n *Node) Latest() uint64 { return n.fsm.Latest() }
+
 // WaitApplied waits until this node has applied the log entry at index.
 func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 	return n.fsm.WaitApplied(ctx, index)

@@ -41,7 +41,7 @@ type backupSource struct {
 var errBackupOver = sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the backup has ended or timed out").
 	WithHint("Start a new backup.")
 
-// Index returns the leader's applied log index, after confirming that this node is still the leader.
+// Index returns a log index that covers every acknowledged change, after confirming that this node is still the leader.
 func (a admin) Index(ctx context.Context) (uint64, error) {
 	if _, err := a.n.awaitServing(ctx); err != nil {
 		return 0, err
@@ -49,7 +49,7 @@ func (a admin) Index(ctx context.Context) (uint64, error) {
 	if err := a.n.Confirm(ctx); err != nil {
 		return 0, err
 	}
-	return a.n.Applied(), nil
+	return a.n.Latest(), nil
 }
 
 // catchUp waits until this node is up to date. Afterward, it has applied every change that was acknowledged to a

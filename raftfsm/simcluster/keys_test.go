@@ -236,7 +236,7 @@ func (r *keyRun) readFinal() {
 	for _, q := range r.workload {
 		read := func() bool {
 			_, s := r.members[0].open()
-			if s == nil || s.backend.CatchUp(ctx) != nil {
+			if s == nil || s.backend.CatchUpKeys(ctx) != nil {
 				return false
 			}
 			set, err := s.backend.Counters(ctx, q.id)

@@ -98,7 +98,9 @@ type Backend interface {
 	// ctx withdraws the calls only if they have not been proposed. Otherwise Allocate waits for their outcome. The
 	// backend may keep the keys of the calls, so the caller must not modify them.
 	Allocate(ctx context.Context, owner uint64, calls []engine.KeyCall) ([]engine.KeyResult, error)
-	// Counters returns the keys and requests of a sequence as this node has applied them. Call CatchUp first.
+	// CatchUpKeys is like CatchUp, but also waits for every allocation from a key that has been acknowledged.
+	CatchUpKeys(ctx context.Context) error
+	// Counters returns the keys and requests of a sequence as this node has applied them. Call CatchUpKeys first.
 	Counters(ctx context.Context, id engine.SequenceID) (*keyset.Set, error)
 	// Workers leases, renews, releases or lists the worker IDs of a database.
 	Workers(ctx context.Context, database engine.OID, q engine.WorkerRequest) ([]engine.LeasedID, error)

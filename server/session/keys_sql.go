@@ -23,7 +23,7 @@ func (e evaluator) NextKeyed(seq engine.OID, keys []string, request *string) ([]
 // CatchUp implements keyext.Session.
 func (e evaluator) CatchUp() error {
 	e.s.yieldCPU()
-	if err := e.s.backend.CatchUp(e.s.interrupt); err != nil {
+	if err := e.s.backend.CatchUpKeys(e.s.interrupt); err != nil {
 		return e.s.clientError(err)
 	}
 	return nil

@@ -12,6 +12,8 @@ func (b *Backend) Allocate(_ context.Context, _ uint64, calls []engine.KeyCall) 
 	return r.Keys, err
 }
 
+func (*Backend) CatchUpKeys(context.Context) error { return nil }
+
 func (b *Backend) Counters(_ context.Context, id engine.SequenceID) (*counters.Set, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
