@@ -39,6 +39,23 @@ func (s *Store) DatabaseKeyUsage(database OID) counters.Usage {
 	return d.usage
 }
 
+// KeyBytes returns the size of the keys and requests of a sequence, and its owner. The owner is InvalidOID if the
+// sequence does not exist.
+func (s *Store) KeyBytes(id SequenceID) (bytes int64, owner OID) {
+	if seq, ok := s.sequence(id); ok {
+		set, _ := s.set(id)
+		return set.Bytes(), seq.Owner
+	}
+	return 0, InvalidOID
+}
+
+// KeyBytesByOwner returns the size of the keys and requests of each role's sequences. It visits every set.
+func (s *Store) KeyBytesByOwner() map[OID]int64 {
+	owned := map[OID]int64{}
+	s.eachSet(hasKeys, func(_ SequenceID, seq *Sequence, set *counters.Set) { owned[seq.Owner] += set.Bytes() })
+	return owned
+}
+
 // Counters returns an immutable view of the keys and requests of a sequence, in constant time. The result is never
 // nil. Like Snapshot, Counters requires the same exclusive access as Apply.
 func (s *Store) Counters(id SequenceID) *counters.Set {
@@ -144,6 +161,9 @@ func (s *Store) applyAllocate(c *Allocate) Result {
 			continue
 		}
 		rules := counters.Rules{Params: seq.Params, Seed: c.Seed, Room: max(c.Room, 0) - (s.keyUsage.Bytes - start)}
+		if call.Exempt {
+			rules.Room = UnlimitedRoom
+		}
 		s.changeSet(call.ID, func(set *counters.Set) { *result = allocate(set, seq, rules, call) })
 	}
 	return r

@@ -37,6 +37,8 @@ type KeyCall struct {
 	// Chained makes the call fail without effect if the previous call of the command has failed. A pipeline needs
 	// this, because its client never receives the values of statements that are skipped after an error.
 	Chained bool
+	// Exempt lets the call exceed Allocate.Room. The leader sets it for a small consumer when memory is short.
+	Exempt bool
 }
 
 // KeyResult is the outcome of a KeyCall: either one value per key, or an error.
@@ -97,6 +99,27 @@ func (c *ChangeKeys) Size() int {
 		size += len(c.Requests[i].Key) + len(c.Requests[i].ID)
 	}
 	return size
+}
+
+// MaxGrowth returns the number of bytes by which c enlarges a set if all of its keys and requests are new.
+func (c *ChangeKeys) MaxGrowth() (bytes int64) {
+	for i := range c.Load {
+		bytes += counters.KeyBytes(c.Load[i].Key)
+	}
+	for _, q := range c.Requests {
+		bytes += counters.KeyBytes(q.Key) + counters.RequestBytes(q.Key, q.ID)
+	}
+	return bytes
+}
+
+// MaxGrowth is like ChangeKeys.MaxGrowth for a call.
+func (c *KeyCall) MaxGrowth() (bytes int64) {
+	for _, key := range c.Keys {
+		if bytes += counters.KeyBytes(key); c.Idempotent {
+			bytes += counters.RequestBytes(key, c.Request)
+		}
+	}
+	return bytes
 }
 
 // Check returns an error if the call exceeds a limit. A call that fails this check must not be proposed.

@@ -25,3 +25,13 @@ func (f *FSM) DatabaseKeyUsage(database engine.OID) counters.Usage {
 	defer f.mu.RUnlock()
 	return f.store.DatabaseKeyUsage(database)
 }
+
+// KeyBytes returns the size of the keys and requests of a sequence, and its owner. See engine.Store.KeyBytes.
+func (f *FSM) KeyBytes(id engine.SequenceID) (bytes int64, owner engine.OID) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.store.KeyBytes(id)
+}
+
+// KeyBytesByOwner returns the size of the keys and requests of each role's sequences. It does not block Apply.
+func (f *FSM) KeyBytesByOwner() map[engine.OID]int64 { return f.capture().store.KeyBytesByOwner() }

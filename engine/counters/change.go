@@ -71,8 +71,8 @@ func (s *Set) next(r *Rules, key string, extra int64) (v, previous int64, existe
 	at := position(r.Params, previous)
 	if !existed {
 		at = sequence.Skip(r.Params, sequence.State{LastValue: r.Params.Start}, s.offset)
-		if extra += entryBytes(len(key)); s.keys.root == nil {
-			extra += setBytes
+		if extra += KeyBytes(key); s.keys.root == nil {
+			extra += SetBytes
 		}
 	}
 	block, _, err := sequence.Reserve(r.Params, at, 1)
@@ -125,7 +125,7 @@ func (s *Set) AllocateOnce(r Rules, key, request string) (int64, error) {
 	}
 	var buffer [maxName]byte
 	name := requestName(buffer[:0], key, request)
-	v, _, _, err := s.next(&r, key, entryBytes(len(name)))
+	v, _, _, err := s.next(&r, key, RequestBytes(key, request))
 	if err == nil {
 		t := s.trie(true)
 		s.newer.put(&t, t.hash(name), name, v, true)

@@ -69,8 +69,14 @@ func entryBytes(nameLength int) int64 {
 	return size + size/8 + 4
 }
 
-// setBytes is the memory that is charged for a Set that has keys, in addition to its entries.
-const setBytes = 384
+// KeyBytes returns the memory that is charged for a key.
+func KeyBytes(key string) int64 { return entryBytes(len(key)) }
+
+// RequestBytes returns the memory that is charged for a request, without its key.
+func RequestBytes(key, request string) int64 { return entryBytes(1 + len(key) + len(request)) }
+
+// SetBytes is the memory that is charged for a Set that has keys, in addition to its entries.
+const SetBytes = 384
 
 // Usage is the size of one or more sets.
 type Usage struct {
@@ -94,7 +100,7 @@ func (s *Set) Usage() Usage {
 	if s == nil || s.keys.count == 0 {
 		return Usage{}
 	}
-	return Usage{s.keys.count, s.newer.count + s.older.count, setBytes + s.keys.bytes + s.newer.bytes + s.older.bytes}
+	return Usage{s.keys.count, s.newer.count + s.older.count, SetBytes + s.keys.bytes + s.newer.bytes + s.older.bytes}
 }
 
 // Len returns the number of keys.

@@ -14,7 +14,7 @@ import (
 //
 //	message Allocate   { repeated KeyCall calls = 1; bytes seed = 2; sint64 room = 3; }
 //	message KeyCall    { uint32 database = 1; uint32 sequence = 2; repeated bytes keys = 3; bytes request = 4;
-//	                     bool idempotent = 5; bool chained = 6; }
+//	                     bool idempotent = 5; bool chained = 6; bool exempt = 7; }
 //	message KeyResult  { repeated sint64 values = 1 /* packed */; Error error = 2; }
 //	message ChangeKeys { uint32 sequence = 1; repeated KeyValue delete = 2; repeated KeyValue load = 3;
 //	                     repeated KeyValue requests = 4; bool resume = 5; uint64 skip = 6; }
@@ -111,7 +111,8 @@ func appendKeyCall(b []byte, c *engine.KeyCall) []byte {
 	for _, key := range c.Keys { // appendString would omit the empty key
 		b = protowire.AppendString(protowire.AppendTag(b, 3, protowire.BytesType), key)
 	}
-	return appendBool(appendBool(appendString(b, 4, c.Request), 5, c.Idempotent), 6, c.Chained)
+	b = appendBool(appendString(b, 4, c.Request), 5, c.Idempotent)
+	return appendBool(appendBool(b, 6, c.Chained), 7, c.Exempt)
 }
 
 func decodeKeyCall(b []byte, c *engine.KeyCall) error {
@@ -130,6 +131,8 @@ func decodeKeyCall(b []byte, c *engine.KeyCall) error {
 			return x.bool(&c.Idempotent)
 		case 6:
 			return x.bool(&c.Chained)
+		case 7:
+			return x.bool(&c.Exempt)
 		}
 		return errUnknownField
 	})

@@ -42,7 +42,7 @@ func withKindEntries(entries map[string]Entry) map[string]Entry {
 	maps.Copy(entries, map[string]Entry{
 		"kinds": {Term: 3, Command: &engine.Commit{Database: 5, Writes: everyKind()}},
 		"allocate": {Term: 3, Request: Request{Gateway: 4, Counter: 5}, Command: &engine.Allocate{Seed: seed, Room: -7, Calls: []engine.KeyCall{
-			{ID: id, Keys: []string{"a", "", "a"}}, {ID: id, Keys: []string{""}, Request: "doc-7", Idempotent: true, Chained: true}, {ID: id}}}},
+			{ID: id, Keys: []string{"a", "", "a"}}, {ID: id, Keys: []string{""}, Request: "doc-7", Idempotent: true, Chained: true}, {ID: id, Exempt: true}}}},
 		"tick":       {Term: 3, Command: &engine.Tick{}},
 		"keys":       {Term: 3, Command: &engine.Commit{Database: 5, Keys: changes, ClearKeys: true, KeySeed: seed, KeyRoom: engine.UnlimitedRoom}},
 		"chunk-keys": {Term: 3, Chunk: &Chunk{ID: ChunkID(3, 1), Keys: changes}},

@@ -1,5 +1,5 @@
 // Package keyed holds the parts of keyed allocation that are not replicated: the queue in which a node combines its
-// sessions' calls into one Raft log entry, and the clock that ages idempotent requests.
+// sessions' calls into one Raft log entry, the leader's memory limit, and the clock that ages idempotent requests.
 //
 // # Invariants
 //

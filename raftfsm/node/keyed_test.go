@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"seqd/engine"
 )
 
 // sizedSnapshots is a snapshot store whose newest snapshot appears to have the given size.
@@ -30,18 +28,5 @@ func TestSnapshotsOfLargeStateAreRare(t *testing.T) {
 		if c := n.raft.ReloadableConfig(); c.SnapshotThreshold != x.scale*small.SnapshotThreshold || c.TrailingLogs != x.scale*small.TrailingLogs {
 			t.Errorf("after a snapshot of %d bytes: %+v", x.size, c)
 		}
-	}
-}
-
-func TestConcurrentLoadsShareKeyMemory(t *testing.T) {
-	const limit = 1 << 20
-	n := open(t, Config{Ephemeral: true, KeyMemory: limit})
-	load := &engine.Commit{Keys: []engine.ChangeKeys{{Load: make([]engine.KeyValue, 1000)}}}
-	first, finished := n.admitKeys(load)
-	second, alsoFinished := n.admitKeys(load)
-	finished()
-	alsoFinished()
-	if third, _ := n.admitKeys(load); first.KeyRoom != limit || second.KeyRoom > limit-8000 || third.KeyRoom != limit {
-		t.Errorf("room for %d, %d and %d bytes", first.KeyRoom, second.KeyRoom, third.KeyRoom)
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/internal/seams"
+	"seqd/raftfsm/keyed"
 	"seqd/raftfsm/lease"
 	"seqd/raftfsm/peer"
 	"seqd/raftfsm/usage"
@@ -191,13 +192,13 @@ type Node struct {
 	gap        atomic.Pointer[usage.Gap] // The values that this node skipped when it last started to serve.
 	unreleased atomic.Bool               // The node has served as leader and has not given back its reserved values.
 
-	gate    gate
-	chunks  chan struct{} // Semaphore that lets one large transaction be proposed at a time.
-	large   uint64        // Number of large transactions proposed so far. Guarded by the semaphore n.chunks.
-	loading atomic.Int64  // Approximate size of the keys in commits that are in flight, in bytes.
-	stall   stall
-	health  health
+	gate   gate
+	chunks chan struct{} // Semaphore that lets one large transaction be proposed at a time.
+	large  uint64        // Number of large transactions proposed so far. Guarded by the semaphore n.chunks.
+	stall  stall
+	health health
 
+	keyMemory  *keyed.Memory
 	backups    backups
 	oids       oids
 	departures departures

@@ -137,12 +137,16 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 		}
 		return r, err
 	case *engine.Allocate:
-		e.Command = n.withKeyRoom(c)
+		e.Command = n.keyMemory.AdmitAllocate(c)
 		return n.log(e, stalled)
+	case *engine.CreateDatabase:
+		if err := n.keyMemory.AdmitBranch(c); err != nil {
+			return r, err
+		}
 	case *engine.Commit:
 		if len(c.Keys) > 0 {
 			var finished func()
-			c, finished = n.admitKeys(c)
+			c, finished = n.keyMemory.AdmitCommit(c)
 			defer finished()
 			e.Command = c
 		}

@@ -11,6 +11,7 @@ import (
 	"seqd/engine"
 	"seqd/raftfsm"
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/keyed"
 	"seqd/raftfsm/workers"
 )
 
@@ -108,6 +109,7 @@ func (n *Node) closeStorage() error {
 // sole voter starts an election immediately.
 func (n *Node) startRaft(ctx context.Context) error {
 	n.fsm = raftfsm.New(n.identity.Cluster)
+	n.keyMemory = keyed.NewMemory(n.fsm, n.config.KeyMemory)
 	n.fsm.Simulate(n.config.Seams)
 	n.allocator = allocator.New(allocator.Config{
 		Source: n.fsm, Propose: n.Propose, PrelogMax: n.config.PrelogMax,

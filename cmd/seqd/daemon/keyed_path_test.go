@@ -256,6 +256,31 @@ func TestKeyMemory(t *testing.T) {
 	}
 }
 
+func TestFullKeyMemory(t *testing.T) {
+	srv, _, _ := startMember(t, "--key-memory", "1MiB")
+	c := connect(t, srv)
+	prepareKeyed(t, c)
+	for _, step := range []struct {
+		sql  string
+		full bool
+	}{
+		{"CREATE SEQUENCE small", false},
+		{"SELECT nextval('small', 'a')", false},
+		{"INSERT INTO sequence_keys SELECT 's', repeat('x', 200) || g, 1 FROM generate_series(1, 4000) g", false},
+		{"CREATE DATABASE branch TEMPLATE postgres", true},
+		{"SELECT nextval('s', repeat('y', 200) || g) FROM generate_series(1, 3000) g", true},
+		{"CREATE DATABASE empty", false},
+		{"SELECT nextval('small', repeat('k', 255), 'request')", false},
+		{"INSERT INTO sequence_keys VALUES ('small', repeat('l', 255), 1)", false},
+		{"SELECT nextval('small', repeat('y', 200) || g) FROM generate_series(1, 100) g", true},
+	} {
+		got := c.ask(simple(t, step.sql), 1)
+		if bytes.Contains(got, []byte("ERROR")) != step.full || bytes.Contains(got, []byte("--key-memory")) != step.full {
+			t.Fatalf("%s: %q", step.sql, got[max(0, len(got)-400):])
+		}
+	}
+}
+
 func TestKeyMemoryDefaults(t *testing.T) {
 	const gib = 1 << 30
 	for _, x := range []struct {
