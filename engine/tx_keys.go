@@ -15,6 +15,7 @@ type txKeys struct {
 	// dropped is set if the transaction has dropped the extension. That discards the changes before the index first.
 	dropped bool
 	first   int
+	resumed dense[bool] // the sequences for which ResumeKeys has been called
 }
 
 // maxChangeKeys is the maximum number of changes in one ChangeKeys, so that a large commit can be split into chunks
@@ -61,9 +62,16 @@ func (t *Tx) ResumeKeys(seq *Sequence, skip uint64) error {
 	c, err := t.changeKeys(seq, "", "")
 	if err == nil {
 		c.Resume, c.Skip = true, skip
+		t.keys.resumed.put(seq.OID, true)
 		delete(t.openKeys, seq.OID) // later changes must be executed after this one
 	}
 	return err
+}
+
+// ResumesKeys reports whether the transaction has called ResumeKeys for a sequence.
+func (t *Tx) ResumesKeys(seq OID) bool {
+	resumed, _ := t.keys.resumed.get(seq)
+	return resumed
 }
 
 // KeyChanges returns the pending changes to keys. The caller must not modify them.
@@ -104,7 +112,7 @@ func (t *Tx) dropKeys() {
 func (t *Tx) rollbackKeys(saved txKeys) {
 	n := min(len(saved.changes), len(t.keys.changes))
 	clear(t.keys.changes[n:])
-	t.keys, t.openKeys = txKeys{t.keys.changes[:n], saved.dropped, min(saved.first, n)}, nil
+	t.keys, t.openKeys = txKeys{t.keys.changes[:n], saved.dropped, min(saved.first, n), saved.resumed}, nil
 }
 
 // addKeys adds the changes to keys to c, except those of sequences that the transaction has dropped.

@@ -42,12 +42,12 @@ func (e evaluator) Counters(seq engine.OID) (*keyset.Set, error) {
 }
 
 // ResumeKeys implements keyext.Session.
-func (e evaluator) ResumeKeys(seq *engine.Sequence, skip uint64) error {
-	if err := e.s.checkWritable("resume_keys()"); err != nil {
-		return err
+func (e evaluator) ResumeKeys(seq *engine.Sequence, skip uint64) (bool, error) {
+	if err := e.s.checkWritable("resume_keys()"); err != nil || e.s.changes().ResumesKeys(seq.OID) {
+		return false, err
 	}
 	if err := e.s.changes().ResumeKeys(seq, skip); err != nil {
-		return err
+		return false, err
 	}
-	return e.Grow(&engine.Table{OID: seq.OID, Owner: seq.Owner}, 0)
+	return true, e.Grow(&engine.Table{OID: seq.OID, Owner: seq.Owner}, 0)
 }

@@ -56,8 +56,8 @@ func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.List(pgtypes.Int8, result), nil
 }
 
-// resumeKeys implements seqd.resume_keys. It returns false and changes nothing if the sequence is not suspended, so a
-// client that repeats the call does not skip values twice.
+// resumeKeys implements seqd.resume_keys. It returns false and changes nothing if the sequence is not suspended or
+// the transaction has already resumed it, so a client that repeats the call does not skip values twice.
 func resumeKeys(s Session, _ *Call, a []Value) (Value, error) {
 	seq, err := s.Sequence(engine.OID(a[0].OID()))
 	if err != nil {
@@ -76,7 +76,8 @@ func resumeKeys(s Session, _ *Call, a []Value) (Value, error) {
 			return Value{}, err
 		}
 		if set.Suspended() {
-			return pgtypes.NewBool(true), s.ResumeKeys(seq, uint64(skip))
+			resumed, err := s.ResumeKeys(seq, uint64(skip))
+			return pgtypes.NewBool(resumed), err
 		}
 	}
 	if skip > 0 {

@@ -23,8 +23,9 @@ type Session interface {
 	CatchUp() error
 	// Counters returns the keys and requests of a sequence on this node. It does not check privileges.
 	Counters(seq engine.OID) (*counters.Set, error)
-	// ResumeKeys ends the suspension of a sequence when the transaction commits. It does not check privileges.
-	ResumeKeys(seq *engine.Sequence, skip uint64) error
+	// ResumeKeys ends the suspension of a sequence when the transaction commits. It returns false and changes
+	// nothing if the transaction has already resumed the sequence. It does not check privileges.
+	ResumeKeys(seq *engine.Sequence, skip uint64) (bool, error)
 }
 
 // Reader reads keys and requests for one statement. It catches up with the leader once, and then keeps one immutable

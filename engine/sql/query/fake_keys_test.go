@@ -16,6 +16,6 @@ func (*fakeSession) NextKeyed(_ engine.OID, keys []string, _ *string) ([]int64, 
 	return make([]int64, len(keys)), nil
 }
 
-func (*fakeSession) CatchUp() error                             { return nil }
-func (*fakeSession) Counters(engine.OID) (*counters.Set, error) { return nil, nil }
-func (*fakeSession) ResumeKeys(*engine.Sequence, uint64) error  { return nil }
+func (*fakeSession) CatchUp() error                                    { return nil }
+func (*fakeSession) Counters(engine.OID) (*counters.Set, error)        { return nil, nil }
+func (*fakeSession) ResumeKeys(*engine.Sequence, uint64) (bool, error) { return false, nil }

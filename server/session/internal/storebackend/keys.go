@@ -19,3 +19,10 @@ func (b *Backend) Counters(_ context.Context, id engine.SequenceID) (*counters.S
 	defer b.mu.Unlock()
 	return b.store.Counters(id), nil
 }
+
+// SuspendKeys suspends all keys, as a restore does.
+func (b *Backend) SuspendKeys() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.store.SuspendKeys()
+}
