@@ -5,6 +5,7 @@ import (
 	keyset "seqd/engine/counters"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/pgtypes"
+	"seqd/server/session/pinned"
 )
 
 // Sequence implements keyext.Session.
@@ -34,9 +35,13 @@ func (e evaluator) Counters(seq engine.OID) (*keyset.Set, error) {
 	if err := e.s.interrupted(); err != nil {
 		return nil, err
 	}
-	set, err := e.s.backend.Counters(e.s.interrupt, engine.SequenceID{Database: e.s.database, Sequence: seq})
+	id := engine.SequenceID{Database: e.s.database, Sequence: seq}
+	set, err := e.s.backend.Counters(e.s.interrupt, id)
 	if err != nil {
 		return nil, e.s.clientError(err)
+	}
+	if pinned.WorthwhileKeys(set) {
+		e.s.directory.pins.AddKeys(e.s.pins(), id, set)
 	}
 	return set, nil
 }

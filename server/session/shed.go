@@ -130,7 +130,7 @@ func (s *state) committing(commit func() error) error {
 // Heap returns the part of the heap backstop that concerns sessions. The caller must add Limit and Live.
 func (d *Directory) Heap(b Backend, statements *StatementCache) budget.Heap {
 	return budget.Heap{
-		Pinned: func() { d.pins.Measure(b.Contents()) },
+		Pinned: func() { d.pins.Measure(b) },
 		DropCaches: func() {
 			statements.purge()
 			d.mu.Lock()

@@ -108,7 +108,7 @@ func TestEvictedIndexIsChargedToItsCursor(t *testing.T) {
 	s.send(simple("BEGIN; DECLARE c CURSOR FOR SELECT id FROM t WHERE lpad(v, 2000) >= ''; FETCH c"))
 	charged := func() int64 {
 		runtime.GC()
-		s.directory.pins.Measure(s.backend.Contents())
+		s.directory.pins.Measure(s.backend)
 		return node.Used()
 	}
 	cached := charged()

@@ -1,5 +1,5 @@
 // Package pinned measures the old row versions that open transactions and cursors keep in memory after other
-// sessions have updated or deleted the rows.
+// sessions have updated or deleted the rows. It does the same for old versions of the counters per key.
 package pinned
 
 import (
@@ -31,6 +31,7 @@ type Set struct {
 	tables  map[weak.Pointer[engine.Rows]]engine.OID
 	pruneAt int // Length of tables at which collected versions are removed.
 	caches  []Cache
+	keys    []keyView
 }
 
 // Cache is an element of a cache that a session can keep alive after the element has been evicted.
@@ -104,10 +105,10 @@ func (r *Registry) AddTable(s *Set, database engine.OID, rows *engine.Rows) {
 // tableID identifies a table across databases.
 type tableID struct{ database, table engine.OID }
 
-// Measure charges each Set for the rows that it keeps alive and that are no longer in now. Each row is charged once,
+// Measure charges each Set for the rows that it keeps alive and that are no longer in the state. Each row is charged once,
 // to the newest version that contains it. Sets that hold the same version share its charge equally.
-func (r *Registry) Measure(now *engine.Contents) {
-	sizes := map[*Set]int64{}
+func (r *Registry) Measure(state State) {
+	now, sizes := state.Contents(), r.measureKeys(state)
 	for id, holders := range r.oldVersions(now) {
 		versions := slices.SortedFunc(maps.Keys(holders), func(a, b *engine.Rows) int {
 			return cmp.Compare(b.LastUsed(), a.LastUsed())
