@@ -83,7 +83,7 @@ func (m *model) requests() map[[2]string]int64 {
 func (m *model) compare(t *testing.T, s *Set) {
 	t.Helper()
 	requests := map[[2]string]int64{}
-	for q := range s.AllRequests {
+	for q := range each(s.RequestCursor()) {
 		requests[[2]string{q.Key, q.ID}] = q.Value
 	}
 	if u := s.Usage(); !maps.Equal(maps.Collect(s.All), m.keys) || !maps.Equal(requests, m.requests()) ||
@@ -94,7 +94,7 @@ func (m *model) compare(t *testing.T, s *Set) {
 		if got, ok := s.Get(key); !ok || got != want {
 			t.Fatalf("key %q is at %d, want %d", key, got, want)
 		}
-		for q := range s.RequestsOf(key) {
+		for q := range each(s.RequestCursorOf(key)) {
 			if v, _ := s.Request(key, q.ID); v != q.Value || requests[[2]string{key, q.ID}] != v {
 				t.Fatalf("unexpected request %+v", q)
 			}
@@ -102,7 +102,7 @@ func (m *model) compare(t *testing.T, s *Set) {
 		}
 	}
 	if len(requests) > 0 {
-		t.Fatalf("RequestsOf omits %d requests", len(requests))
+		t.Fatalf("RequestCursorOf omits %d requests", len(requests))
 	}
 	// The decoder rejects any shape other than the canonical one, and computes the usage from scratch.
 	if back, err := encode(s).decode(); err != nil || back[0].Usage() != s.Usage() || !reflect.DeepEqual(encode(back[0]), encode(s)) {

@@ -1,7 +1,7 @@
 package counters
 
-// Cursor reads the keys or the requests of a Set one at a time, in no particular order. Unlike the iterators, it can
-// be abandoned at any point. Its memory does not depend on the size of the set. The set must not be modified.
+// Cursor reads the keys or the requests of a Set one at a time, in no particular order. It can be abandoned at any
+// point. Its memory does not depend on the size of the set. The set must not be modified.
 type Cursor struct {
 	t       trie
 	pending []*node   // the subtrees that have not been read

@@ -19,10 +19,7 @@
 // is as old as the retention period, so every dropped request is at least that old.
 package counters
 
-import (
-	"encoding/binary"
-	"iter"
-)
+import "encoding/binary"
 
 // Limits on lengths, in bytes. The methods that modify a Set require their arguments to be within the limits.
 const (
@@ -192,33 +189,4 @@ func (s *Set) Request(key, request string) (int64, bool) {
 		return v, true
 	}
 	return t.get(s.older.root, hash, name)
-}
-
-// AllRequests yields the stored requests, in no particular order.
-func (s *Set) AllRequests(yield func(Request) bool) {
-	if s == nil {
-		return
-	}
-	t := s.trie(true)
-	visit := func(name []byte, v int64) bool {
-		key, request := splitName(name)
-		return yield(Request{string(key), string(request), v})
-	}
-	_ = t.all(s.older.root, visit) && t.all(s.newer.root, visit)
-}
-
-// RequestsOf yields the stored requests of one key, in no particular order. It does not scan those of other keys.
-func (s *Set) RequestsOf(key string) iter.Seq[Request] {
-	return func(yield func(Request) bool) {
-		if s == nil || len(key) > MaxKey {
-			return
-		}
-		t := s.trie(true)
-		hash := t.hash(requestName(nil, key, ""))
-		visit := func(name []byte, v int64) bool {
-			other, request := splitName(name)
-			return string(other) != key || yield(Request{key, string(request), v})
-		}
-		_ = t.all(descend(s.older.root, hash, keyDepth), visit) && t.all(descend(s.newer.root, hash, keyDepth), visit)
-	}
 }

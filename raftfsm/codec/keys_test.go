@@ -98,7 +98,8 @@ func describeKeys(s *engine.Store) string {
 	sets, suspensions := s.StoredKeys()
 	for _, x := range sets {
 		lines = append(lines, fmt.Sprintf("%+v %+v suspended %v offset %d keys %v\n", x.ID, x.Set.Usage(), x.Set.Suspended(), x.Set.Offset(), maps.Collect(x.Set.All)))
-		for q := range x.Set.AllRequests {
+		requests := x.Set.RequestCursor()
+		for q, ok := requests.Next(); ok; q, ok = requests.Next() {
 			lines = append(lines, fmt.Sprintf("%+v request %+v\n", x.ID, q))
 		}
 	}
