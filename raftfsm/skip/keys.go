@@ -41,6 +41,7 @@ To resume a sequence, insert the highest value in use of each key into sequence_
 To leave a gap of N values in every key instead, run:
   SELECT seqd.resume_keys('NAME', skip => N);
 Recent idempotent requests may be lost too. Insert them into sequence_requests, or a retry will receive a new value.
+If you create a lost sequence again, it is not suspended. Insert its keys in the transaction that creates it.
 `
 
 // String returns the instructions for the operator, or "" if nothing is suspended.
