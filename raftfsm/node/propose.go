@@ -137,15 +137,19 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 		}
 		return r, err
 	case *engine.Allocate:
-		e.Command = n.withKeyRoom(c)
+		e.Command = n.keyMemory.AdmitAllocate(c)
 		if r, err = n.log(e, stalled); err == nil && !r.Repeated {
 			n.config.Usage.CountKeys(c.Calls, r.Result.Keys)
 		}
 		return r, err
+	case *engine.CreateDatabase:
+		if err := n.keyMemory.AdmitBranch(c); err != nil {
+			return r, err
+		}
 	case *engine.Commit:
 		if len(c.Keys) > 0 {
 			var finished func()
-			c, finished = n.admitKeys(c)
+			c, finished = n.keyMemory.AdmitCommit(c)
 			defer finished()
 			e.Command = c
 		}

@@ -5,6 +5,7 @@ import (
 	keyset "seqd/engine/counters"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/pgtypes"
+	"seqd/server/session/pinned"
 )
 
 // Sequence implements keyext.Session.
@@ -23,7 +24,7 @@ func (e evaluator) NextKeyed(seq engine.OID, keys []string, request *string) ([]
 // CatchUp implements keyext.Session.
 func (e evaluator) CatchUp() error {
 	e.s.yieldCPU()
-	if err := e.s.backend.CatchUp(e.s.interrupt); err != nil {
+	if err := e.s.backend.CatchUpKeys(e.s.interrupt); err != nil {
 		return e.s.clientError(err)
 	}
 	return nil
@@ -34,20 +35,24 @@ func (e evaluator) Counters(seq engine.OID) (*keyset.Set, error) {
 	if err := e.s.interrupted(); err != nil {
 		return nil, err
 	}
-	set, err := e.s.backend.Counters(e.s.interrupt, engine.SequenceID{Database: e.s.database, Sequence: seq})
+	id := engine.SequenceID{Database: e.s.database, Sequence: seq}
+	set, err := e.s.backend.Counters(e.s.interrupt, id)
 	if err != nil {
 		return nil, e.s.clientError(err)
+	}
+	if pinned.WorthwhileKeys(set) {
+		e.s.directory.pins.AddKeys(e.s.pins(), id, set)
 	}
 	return set, nil
 }
 
 // ResumeKeys implements keyext.Session.
-func (e evaluator) ResumeKeys(seq *engine.Sequence, skip uint64) error {
-	if err := e.s.checkWritable("resume_keys()"); err != nil {
-		return err
+func (e evaluator) ResumeKeys(seq *engine.Sequence, skip uint64) (bool, error) {
+	if err := e.s.checkWritable("resume_keys()"); err != nil || e.s.changes().ResumesKeys(seq.OID) {
+		return false, err
 	}
 	if err := e.s.changes().ResumeKeys(seq, skip); err != nil {
-		return err
+		return false, err
 	}
-	return e.Grow(&engine.Table{OID: seq.OID, Owner: seq.Owner}, 0)
+	return true, e.Grow(&engine.Table{OID: seq.OID, Owner: seq.Owner}, 0)
 }
