@@ -199,6 +199,9 @@ func (b *Backend) MayNotify() error {
 	return nil
 }
 
+// WallTime returns the time that time-ordered sequences follow, in milliseconds since 1970.
+func (b *Backend) WallTime(ctx context.Context) (int64, error) { return b.node.WallTime(ctx) }
+
 // Checkpoint compacts the Raft log on this node and on the leader. As after a checkpoint in PostgreSQL, the next
 // nextval call on each sequence then resets the sequence's log_cnt.
 func (b *Backend) Checkpoint(ctx context.Context) error {

@@ -90,6 +90,8 @@ type Node interface {
 	// announces that a sequence may have been locked. Before the node uses cached values of any sequence again, it
 	// must ask the leader whether that sequence is locked.
 	Rechecked() uint64
+	// WallTime returns the time that time-ordered sequences follow, in milliseconds since 1970.
+	WallTime(context.Context) (int64, error)
 
 	// The following methods work only on the serving leader. On other nodes they fail with allocator.ErrNotServing
 	// or return an empty result. The exception is the Sequence method, which returns a handle on any node.

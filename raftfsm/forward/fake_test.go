@@ -371,7 +371,9 @@ func (n *fakeNode) Announce(uint64) {}
 func (n *fakeNode) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	n.allocator.UnlockKey(owner, key, exclusive)
 }
-func (n *fakeNode) KeysReclaimed(node string) error { return n.allocator.KeysReclaimed(node) }
+func (n *fakeNode) KeysReclaimed(node string) error       { return n.allocator.KeysReclaimed(node) }
+func (*fakeNode) WallTime(context.Context) (int64, error) { return time.Now().UnixMilli(), nil }
+
 func (n *fakeNode) Checkpoint(context.Context) error {
 	n.mu.Lock()
 	n.snapshots++

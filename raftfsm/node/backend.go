@@ -27,6 +27,20 @@ func (n *Node) Contents() *engine.Contents { return n.fsm.Contents() }
 // Sequence returns the handle of a sequence, or nil if the sequence does not exist.
 func (n *Node) Sequence(id engine.SequenceID) *allocator.Sequence { return n.allocator.Sequence(id) }
 
+// WallTime returns the time that time-ordered sequences follow, in milliseconds since 1970. It is this node's clock,
+// limited by the clocks of the other voters.
+func (n *Node) WallTime(ctx context.Context) (int64, error) {
+	switch millis, known := n.wallClock.Await(ctx); {
+	case known:
+		return millis, nil
+	case ctx.Err() != nil:
+		return 0, allocator.Canceled(ctx)
+	}
+	return 0, sqlstate.New(sqlstate.CannotConnectNow, "could not compare this node's clock with a quorum of the voters").
+		WithDetail("A time-ordered sequence follows only a clock that a quorum has confirmed.").
+		WithHint("Check the other nodes with seqd cluster status, and retry the transaction.")
+}
+
 // Commit atomically makes a transaction's changes durable, and visible on this node.
 func (n *Node) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error) {
 	r, err := n.Execute(ctx, codec.Request{}, allocator.Held{Owner: owner}, codec.Fit(c, n.Format()))

@@ -25,6 +25,7 @@ import (
 	"seqd/raftfsm/lease"
 	"seqd/raftfsm/peer"
 	"seqd/raftfsm/usage"
+	"seqd/raftfsm/wallclock"
 	"seqd/raftfsm/workers"
 )
 
@@ -151,6 +152,7 @@ type Node struct {
 	raft       *raft.Raft
 	fsm        *raftfsm.FSM
 	allocator  *allocator.Allocator
+	wallClock  *wallclock.Clock
 	succession succession
 	workers    *workers.Pools
 	disk       *diskGuard // nil if ephemeral

@@ -109,9 +109,10 @@ func (n *Node) closeStorage() error {
 func (n *Node) startRaft(ctx context.Context) error {
 	n.fsm = raftfsm.New(n.identity.Cluster)
 	n.fsm.Simulate(n.config.Seams)
+	n.wallClock = n.newWallClock()
 	n.allocator = allocator.New(allocator.Config{
 		Source: n.fsm, Propose: n.Propose, PrelogMax: n.config.PrelogMax,
-		Now: n.clock, Lease: n.holder.Holds, Wall: n.newWallClock(), Mistakes: n.allocatorMistakes(),
+		Now: n.clock, Lease: n.holder.Holds, Wall: n.wallClock, Mistakes: n.allocatorMistakes(),
 	})
 	n.workers = workers.New(workers.Config{
 		Now: n.clock, Date: time.Now, Catalog: n.fsm.Catalog, Confirm: n.Confirm,

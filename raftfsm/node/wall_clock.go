@@ -19,7 +19,7 @@ func (n *Node) wall() time.Time {
 	return time.Now()
 }
 
-// newWallClock returns the clock that time-ordered sequences follow while this node is the leader.
+// newWallClock returns the clock that time-ordered sequences follow on this node.
 func (n *Node) newWallClock() *wallclock.Clock {
 	return wallclock.New(wallclock.Config{Wall: n.wall, Monotonic: n.clock, Voters: n.voterClocks, Logger: n.config.Logger})
 }

@@ -1,6 +1,6 @@
-// Package wallclock provides the time up to which the leader advances time-ordered sequences.
+// Package wallclock provides the time up to which a node advances time-ordered sequences.
 //
-// A sequence never moves backward, so a clock that is far ahead would damage it permanently. The leader therefore
+// A sequence never moves backward, so a clock that is far ahead would damage it permanently. The node therefore
 // compares its wall clock with those of the other voters. It asks them about once per second, and only while a
 // time-ordered sequence is in use.
 //
@@ -50,7 +50,8 @@ type Clock struct {
 	config  Config
 	last    atomic.Pointer[check] // nil until a quorum has answered
 	wake    chan struct{}
-	limited bool // the server log says that the limit applies; only Run uses this field
+	busy    chan struct{} // semaphore that allows one check at a time
+	limited bool          // the server log says that the limit applies; guarded by busy
 }
 
 // check is the result of asking the voters.
@@ -64,8 +65,10 @@ type check struct {
 // differ by the round-trip time.
 type reading struct{ low, high int64 }
 
-// New returns a Clock. The time is unknown until Run has checked it.
-func New(c Config) *Clock { return &Clock{config: c, wake: make(chan struct{}, 1)} }
+// New returns a Clock. The time is unknown until Run or Await has checked it.
+func New(c Config) *Clock {
+	return &Clock{config: c, wake: make(chan struct{}, 1), busy: make(chan struct{}, 1)}
+}
 
 // Now returns the time in milliseconds since 1970. If this node's clock is too far ahead, Now returns the time of
 // the other voters instead. The second result is false if the caller must wait for Run to finish a check.
@@ -87,6 +90,42 @@ func (c *Clock) Now() (millis int64, known bool) {
 	return millis, true
 }
 
+// Await is like Now, but if the time is unknown, it waits for one check or until ctx is done. It does not need Run.
+// It uses ctx only on the calling goroutine, so the check continues after ctx is done.
+func (c *Clock) Await(ctx context.Context) (millis int64, known bool) {
+	if millis, known = c.Now(); known || !c.acquire(ctx) {
+		return millis, known
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		c.checkAndRelease(context.Background())
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+	return c.Now()
+}
+
+// acquire acquires the semaphore c.busy. It returns false if ctx is done first.
+func (c *Clock) acquire(ctx context.Context) bool {
+	select {
+	case c.busy <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// checkAndRelease checks the clock unless the last check is recent, and then releases c.busy.
+func (c *Clock) checkAndRelease(ctx context.Context) {
+	if last := c.last.Load(); last == nil || c.config.Monotonic()-last.at >= checkEvery {
+		c.check(ctx)
+	}
+	<-c.busy
+}
+
 // confirms reports whether the reading allows a wall clock with the given offset to be used.
 func (r reading) confirms(offset int64) bool { return offset <= r.high+MaxSkew.Milliseconds() }
 
@@ -104,8 +143,8 @@ func (c *Clock) Run(ctx context.Context, checked func()) {
 		case <-ctx.Done():
 			return
 		}
-		if last := c.last.Load(); last == nil || c.config.Monotonic()-last.at >= checkEvery {
-			c.check(ctx)
+		if c.acquire(ctx) {
+			c.checkAndRelease(ctx)
 		}
 		checked()
 		select {

@@ -23,7 +23,7 @@ type cluster struct {
 	log     bytes.Buffer
 }
 
-func start(t *testing.T, skews ...time.Duration) *cluster {
+func newCluster(skews ...time.Duration) *cluster {
 	c := &cluster{skews: make([]atomic.Int64, len(skews)), checked: make(chan struct{}, 1)}
 	c.set(skews...)
 	wall := func(i int) time.Time { return time.Now().Add(time.Duration(c.skews[i].Load())) }
@@ -39,6 +39,11 @@ func start(t *testing.T, skews ...time.Duration) *cluster {
 	begun := time.Now()
 	c.Clock = New(Config{Wall: func() time.Time { return wall(0) }, Monotonic: func() time.Duration { return time.Since(begun) },
 		Voters: func() []Voter { return voters }, Logger: slog.New(slog.NewTextHandler(&c.log, nil))})
+	return c
+}
+
+func start(t *testing.T, skews ...time.Duration) *cluster {
+	c := newCluster(skews...)
 	go c.Run(t.Context(), func() { c.checked <- struct{}{} })
 	return c
 }
@@ -84,6 +89,12 @@ func TestQuorumDecides(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { start(t, c.skews...).want(t, c.want) })
+			synctest.Test(t, func(t *testing.T) { // A follower does not call Run.
+				millis, known := newCluster(c.skews...).Await(t.Context())
+				if got := time.Until(time.UnixMilli(millis)); known != (c.want != down) || known && got != c.want {
+					t.Errorf("Await is wrong by %v (known: %v), want %v", got, known, c.want)
+				}
+			})
 		})
 	}
 }
@@ -111,5 +122,22 @@ func TestReadingsAge(t *testing.T) {
 		if log := c.log.String(); strings.Count(log, "is ahead") != 1 || strings.Count(log, "agrees") != 1 {
 			t.Errorf("server log:\n%s", log)
 		}
+	})
+}
+
+func TestAwaitCanBeCanceled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, begun := newCluster(0, down, down), time.Now()
+		for range 3 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			if _, known := c.Await(ctx); known {
+				t.Error("the time is known without a quorum")
+			}
+			cancel()
+		}
+		if took, asked := time.Since(begun), c.asked.Load(); took != 3*time.Millisecond || asked != 2 {
+			t.Errorf("three calls took %v and sent %d requests, want 3ms and 2", took, asked)
+		}
+		time.Sleep(askTimeout)
 	})
 }

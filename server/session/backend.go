@@ -107,6 +107,9 @@ type Backend interface {
 	// Replicated returns the position that the Raft log stores for a sequence. The sequence resumes from there
 	// after a crash.
 	Replicated(id engine.SequenceID) (engine.Position, bool)
+	// WallTime returns the time that time-ordered sequences follow, in milliseconds since 1970. It is this node's
+	// clock, limited by the clocks of the other voters. The call may have to wait for their answers.
+	WallTime(ctx context.Context) (int64, error)
 	// Checkpoint compacts the Raft log. The next nextval on each sequence then has to log a new range of values, as
 	// it does after CHECKPOINT in PostgreSQL. See scenarios/log_cnt.txt.
 	Checkpoint(ctx context.Context) error
