@@ -8,6 +8,11 @@ import (
 // minLifetime is the time for which a sequence must have values left when it becomes time-ordered, in milliseconds.
 const minLifetime = 365 * 24 * 60 * 60 * 1000
 
+// maxEpoch is 9999-12-31 in milliseconds since 1970. The limit prevents overflow in Layout.Time.
+const maxEpoch = 253402214400000
+
+const epochHint = "Specify the epoch as a date, or in milliseconds since 1970."
+
 // Check returns an error with 22023 (invalid_parameter_value) if a sequence with the parameters p cannot be
 // time-ordered with this layout at the given time, in milliseconds since 1970.
 func (l Layout) Check(p sequence.Params, nowMillis int64) error {
@@ -16,8 +21,7 @@ func (l Layout) Check(p sequence.Params, nowMillis int64) error {
 	}
 	switch {
 	case l.Epoch > nowMillis:
-		return invalid("the epoch of a time-ordered sequence must not be in the future").
-			WithHint("Give the epoch as a date, or in milliseconds since 1970.")
+		return invalid("the epoch of a time-ordered sequence must not be in the future").WithHint(epochHint)
 	case l.Ends(p)-minLifetime < nowMillis:
 		return invalid("the time-ordered sequence would be exhausted in less than one year").
 			WithDetail("MAXVALUE is %d, and each millisecond since the epoch uses %d values.", p.Max, int64(1)<<l.Shift).
@@ -43,8 +47,8 @@ func (l Layout) CheckParams(p sequence.Params) error {
 	case l.Shift < MinShift || l.Shift > MaxShift:
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue,
 			"the shift of a time-ordered sequence must be between %d and %d", MinShift, MaxShift)
-	case l.Epoch < 0:
-		return invalid("the epoch of a time-ordered sequence must not be before 1970")
+	case l.Epoch < 0 || l.Epoch > maxEpoch:
+		return invalid("the epoch of a time-ordered sequence must be between the years 1970 and 9999").WithHint(epochHint)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (l Layout) Floor(millis int64) (int64, bool) {
 }
 
 // Time returns the time that a value encodes, in milliseconds since 1970. It cannot overflow for a Layout that
-// passes Check.
+// passes CheckParams.
 func (l Layout) Time(value int64) int64 { return l.Epoch + value>>l.Shift }
 
 // multiplier returns the number of increments in a stride. It is the largest power of two, up to maxMultiplier, for

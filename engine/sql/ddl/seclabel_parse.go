@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/engine/sequence/timeorder"
 	"seqd/protocol/sqlstate"
 )
 
@@ -94,7 +95,7 @@ func parseEpoch(l *sequenceLabel, value string) bool {
 func parseShift(l *sequenceLabel, value string) bool {
 	shift, err := strconv.ParseUint(value, 10, 8)
 	l.options.Shift = uint8(shift)
-	return err == nil && shift >= 8 && shift <= 32
+	return err == nil && shift >= timeorder.MinShift && shift <= timeorder.MaxShift
 }
 
 func parseSecret(l *sequenceLabel, value string) bool {

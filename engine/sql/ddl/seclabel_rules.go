@@ -7,7 +7,6 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/engine/sequence/shuffle"
-	"seqd/engine/sequence/timeorder"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -64,7 +63,7 @@ func (s *executor) checkTimeOrdered(old, next *engine.Sequence) error {
 			WithDetail("A value from a node cache would encode an outdated time.").
 			WithHint("Remove order=node from the label.")
 	}
-	layout := timeorder.Layout{Epoch: next.Options.TimeEpoch, Shift: next.Options.Shift}
+	layout, _ := next.TimeOrder()
 	if s.RestoringDump() || optionsOf(old) == optionsOf(next) && next.Params.Max >= old.Params.Max {
 		return layout.CheckParams(next.Params)
 	}
