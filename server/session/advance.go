@@ -22,9 +22,6 @@ func (s *state) advance(oid engine.OID, value int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if seq.Values() == engine.ShuffledValues {
-		return 0, engine.ErrSetShuffled("seqd.advance", seq)
-	}
 	if p, own := s.privatePosition(oid); own {
 		to, err := advanced(seq, p.State, value)
 		if err != nil {
@@ -70,7 +67,7 @@ func (s *state) advance(oid engine.OID, value int64) (int64, error) {
 
 // advanced returns the position that seqd.advance gives to a sequence that is at the position "from".
 func advanced(seq *engine.Sequence, from sequence.State, value int64) (sequence.State, error) {
-	if seq.Values() == engine.ShuffledValues { // The label was committed while the session waited for the lock.
+	if seq.Values() == engine.ShuffledValues {
 		return from, engine.ErrSetShuffled("seqd.advance", seq)
 	}
 	to := sequence.State{LastValue: value, IsCalled: true}
