@@ -1,6 +1,7 @@
 package shuffled
 
 import (
+	"errors"
 	"regexp"
 	"strings"
 	"testing"
@@ -68,6 +69,7 @@ func TestRulesOfTimeOrderedLabels(t *testing.T) {
 		SET check_function_bodies = off
 		LABEL s 'values=time epoch=1970-01-01 shift=32'
 		LABEL js 'values=time order=node' => 22023
+		LABEL js 'values=time epoch=9223372036854775807' => 22023
 		RESET check_function_bodies
 		ALTER SEQUENCE s INCREMENT 2`)
 }
@@ -190,6 +192,26 @@ func TestAuditUsesValues(t *testing.T) {
 		SELECT outcome FROM seqd.who('s', 100000001) => not reached yet
 		ALTER SEQUENCE s MINVALUE 1000000000 MAXVALUE 9999999999 START 1000000000 RESTART
 		SELECT outcome FROM seqd.who('s', 100000001) => not a value of the sequence`)
+}
+
+// TestHintsKeepOtherOptions runs the SECURITY LABEL statements that hints suggest.
+func TestHintsKeepOtherOptions(t *testing.T) {
+	db := newDatabase(t, "")
+	for _, c := range []struct{ label, call, want string }{
+		{"values=time epoch=2020-01-01", "who", "audit=blocks values=time epoch=2020-01-01 shift=22"},
+		{"order=node values=shuffled secret=$SECRET", "who", "order=node audit=blocks values=shuffled secret=$SECRET"},
+		{"retain=7d", "who", "audit=blocks retain=7d"},
+		{"audit=blocks", "time_of", "audit=blocks values=time epoch=2025-01-01 shift=22"},
+	} {
+		db.script("DROP SEQUENCE IF EXISTS s; CREATE SEQUENCE s\nLABEL s '" + c.label + "'")
+		_, err := db.try("SELECT seqd." + c.call + "('s', 1)")
+		var pg *pgconn.PgError
+		if !errors.As(err, &pg) {
+			t.Fatalf("%+v: %v", c, err)
+		}
+		_, statement, _ := strings.Cut(pg.Hint, "run: ")
+		db.script(statement + "\nLABELOF s => " + c.want)
+	}
 }
 
 // TestPages types the examples of the manual into psql, and compares the output with the page.

@@ -105,8 +105,11 @@ func TestAudit(t *testing.T) {
 			t.Errorf("who(%d): %s", v, got)
 		}
 	}
-	if got := get[string](c, "SELECT outcome FROM seqd.who('events', $1)", values[0]+1); got == "given" {
-		t.Error("a value that a jump passed over counts as given")
+	if got := get[string](c, "SELECT outcome FROM seqd.who('events', $1)", values[0]+1); !strings.HasPrefix(got, "skipped to follow the clock") {
+		t.Errorf("a value that a jump passed over: %s", got)
+	}
+	if got := get[string](c, "SELECT outcome FROM seqd.who('events', $1)", values[0]-1); !strings.HasPrefix(got, "not known") {
+		t.Errorf("a value before the first record: %s", got)
 	}
 }
 

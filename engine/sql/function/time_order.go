@@ -7,7 +7,6 @@ import (
 	"seqd/engine/acl"
 	"seqd/engine/sequence/timeorder"
 	"seqd/engine/sql/namespace"
-	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
@@ -66,9 +65,13 @@ func layoutOf(s Session, oid engine.OID) (timeorder.Layout, error) {
 		return timeorder.Layout{}, err
 	}
 	layout, timed := seq.TimeOrder()
-	if !timed {
-		return layout, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "sequence \"%s\" is not time-ordered", seq.Name).
-			WithHint("To make future values encode their time, run: SECURITY LABEL FOR seqd ON SEQUENCE %s IS 'values=time'", parser.QuoteIdent(seq.Name))
+	if timed {
+		return layout, nil
 	}
-	return layout, nil
+	err := sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "sequence \"%s\" is not time-ordered", seq.Name)
+	if seq.Values() == engine.ShuffledValues {
+		return layout, err.WithHint("The values of a shuffled sequence do not encode a time.")
+	}
+	return layout, err.WithHint("To make future values encode their time, run: %s",
+		labelStatement(seq, seq.Label(db.Audited(oid), false)+" values=time"))
 }
