@@ -26,6 +26,7 @@ import (
 	"seqd/raftfsm/lease"
 	"seqd/raftfsm/peer"
 	"seqd/raftfsm/usage"
+	"seqd/raftfsm/wallclock"
 	"seqd/raftfsm/workers"
 )
 
@@ -152,6 +153,7 @@ type Node struct {
 	raft       *raft.Raft
 	fsm        *raftfsm.FSM
 	allocator  *allocator.Allocator
+	wallClock  *wallclock.Clock
 	succession succession
 	workers    *workers.Pools
 	disk       *diskGuard // nil if ephemeral
