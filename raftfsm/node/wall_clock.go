@@ -11,10 +11,16 @@ import (
 	"seqd/raftfsm/wallclock"
 )
 
+// chaosWall replaces the wall clock of the given node. It is nil unless seqd was built with the tag "chaos".
+var chaosWall func(node string) time.Time
+
 // wall reads this node's wall clock.
 func (n *Node) wall() time.Time {
 	if n.config.Seams.Wall != nil {
 		return n.config.Seams.Wall()
+	}
+	if chaosWall != nil {
+		return chaosWall(n.identity.Node)
 	}
 	return time.Now()
 }
