@@ -62,6 +62,8 @@ func available(t *testing.T, b *testbed, selected *regexp.Regexp) (usable []faul
 			t.Run(f.name, func(t *testing.T) { testskip.Missing(t, testskip.Root, b.noNetwork) })
 		case f.disk && b.noDisks != nil:
 			t.Run(f.name, func(t *testing.T) { testskip.Missing(t, testskip.Root, b.noDisks) })
+		case f.clockLag > 0 && !b.hasClocks():
+			t.Run(f.name, func(t *testing.T) { t.Skip("this fault needs a seqd that was built with -tags chaos") })
 		default:
 			usable = append(usable, f)
 		}

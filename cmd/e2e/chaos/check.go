@@ -14,13 +14,19 @@ const (
 	checkerExclusion    = "exclusion"
 	checkerVisibility   = "visibility"
 	checkerUniqueness   = "uniqueness"
+	checkerOrder        = "order"
+	checkerTime         = "time"
+	checkerShuffle      = "shuffle"
+	checkerKeys         = "keys"
+	checkerRequests     = "requests"
 	checkerErrors       = "errors"
 	checkerAvailability = "availability"
 )
 
 // check runs all checkers.
 func check(h history) []finding {
-	return slices.Concat(checkEffects(h), checkExclusion(h), checkVersions(h), checkUniqueness(h), checkErrors(h))
+	return slices.Concat(checkEffects(h), checkExclusion(h), checkVersions(h), checkUniqueness(h), checkErrors(h),
+		checkOrder(h), checkTimes(h), checkShuffled(h), checkKeys(h))
 }
 
 // checkEffects verifies that a failed transaction has no effect, a committed one has all of its effects,

@@ -8,9 +8,12 @@
 // request. Aimed clients (aimed.go) synchronize with the fault, so that it hits sessions that hold a
 // lock, wait for a lock or are about to commit.
 //
-// The checkers (check.go) are pure functions of a history. They compare only the order of events on the
+// The checkers (check*.go) are pure functions of a history. They compare only the order of events on the
 // clients' clock and never limit a duration, so a slow machine cannot cause a finding. The one exception
 // is that a healthy cluster must serve within seqdserver.StartTimeout.
+//
+// The clock faults shift the clock that time-ordered sequences follow, in one process. They need a seqd
+// that was built with -tags chaos, as `make chaos` does.
 //
 // The seed determines the faults and the random choices of each client. It does not determine how the
 // processes are scheduled, so a finding may need several runs to appear again.

@@ -19,7 +19,9 @@ type fault struct {
 	// long makes the fault last longer than the 8 s after which an unreachable node loses its locks.
 	long          bool
 	network, disk bool // The fault needs network namespaces, or a tmpfs.
-	inject, heal  action
+	// clockLag is set if the fault shifts a clock. It is how far time-ordered values may then lag behind the time.
+	clockLag     time.Duration
+	inject, heal action
 }
 
 // action changes the cluster. An error is a finding.
@@ -30,6 +32,7 @@ type target func(roles) []int
 
 func leader(n roles) []int    { return []int{n.leader} }
 func follower(n roles) []int  { return []int{n.follower} }
+func third(n roles) []int     { return []int{n.third} }
 func followers(n roles) []int { return []int{n.follower, n.third} }
 func everyNode(n roles) []int { return []int{n.leader, n.follower, n.third} }
 
@@ -116,6 +119,15 @@ var faults = []fault{
 	{name: "partition-follower-long", network: true, long: true, inject: separate(follower, everyNode), heal: reconnect},
 	{name: "partition-follower-from-leader", network: true, long: true, inject: separate(follower, leader), heal: reconnect},
 	{name: "partition-leader-inbound", network: true, hitsLeader: true, inject: cut(followers, leader), heal: reconnect},
+	{name: "lose-answers-to-follower", network: true, inject: cut(leader, follower), heal: reconnect},
+	{name: "lose-answers-to-clients", inject: loseAnswers, heal: deliverAnswers},
+	{name: "lose-answers-and-kill-leader", inject: both(loseAnswers, kill(leader)), heal: both(restart(leader), deliverAnswers)},
+	clockFault("clock-ahead-leader", leader, clockJump, nothing, nothing),
+	clockFault("clock-behind-leader", leader, -clockJump, nothing, nothing),
+	clockFault("clock-ahead-new-leader", third, clockJump, transfer, nothing),
+	clockFault("clock-behind-new-leader", third, -clockJump, transfer, nothing),
+	clockFault("clock-ahead-follower-and-kill-leader", follower, clockJump, kill(leader), restart(leader)),
+	clockFault("clock-behind-follower-and-kill-leader", follower, -clockJump, kill(leader), restart(leader)),
 	diskFault("full-disk-leader", leader, true),
 	diskFault("full-disk-followers", followers, false),
 	diskFault("full-disk-all", everyNode, true),

@@ -49,6 +49,13 @@ type version struct {
 	id       int64
 }
 
+// allocation is one value that a call requests from a key.
+type allocation struct {
+	key     string
+	request string // Empty if the call is not idempotent.
+	n       int64  // The result, if the call succeeded.
+}
+
 // op is one transaction, with the facts that the checkers need.
 type op struct {
 	id         int64
@@ -64,6 +71,12 @@ type op struct {
 	values  []value
 	wrote   *version
 	read    *version
+
+	floors      []value         // Lower bounds for the operations that start after this one has ended.
+	above       []value         // Values that must be greater than those bounds.
+	encoded     []time.Duration // Times that the time-ordered values encode.
+	shuffled    []value
+	allocations []allocation
 
 	mustFail  string // SQLSTATE that acknowledged DDL requires of the last statement.
 	tolerated string // SQLSTATE that concurrent DDL or an expired lease may cause.
@@ -84,6 +97,10 @@ type history struct {
 	ops      []*op
 	markers  map[string]bool // Rows and objects that exist at the end; nil if they could not be read.
 	notified map[int64]bool  // IDs of the operations whose notification reached a listener.
+
+	positions map[int64]int64 // Positions of the shuffled values; nil if they could not be read.
+	// From wrongClockSince on, a time-ordered value may encode a time up to maxLag before its call.
+	wrongClockSince, maxLag time.Duration
 }
 
 // finding is a violation of a guarantee.

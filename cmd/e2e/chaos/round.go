@@ -36,9 +36,10 @@ type round struct {
 	phases        *phases
 	database      string
 
-	working context.Context // Ends when the background clients must start no more transactions.
-	ctx     context.Context // Ends when all clients must disconnect.
-	lastID  atomic.Int64
+	working     context.Context // Ends when the background clients must start no more transactions.
+	ctx         context.Context // Ends when all clients must disconnect.
+	lastID      atomic.Int64
+	lastRequest atomic.Int64
 
 	timeline []string
 	findings []finding
@@ -55,6 +56,7 @@ func (r *round) config(node int) *pgconn.Config {
 	if err != nil {
 		panic(err) // The harness builds the URL.
 	}
+	config.DialFunc = r.bed.dial
 	return config
 }
 
@@ -123,6 +125,8 @@ func (r *round) run() bool {
 	r.planLocks()
 	r.planRegisters()
 	r.planObjects()
+	r.planIDs(victim)
+	r.planKeys()
 	r.planAimed(victim)
 	if !r.expect("setup failed", retry(r.createDatabase)) {
 		return false
@@ -134,7 +138,10 @@ func (r *round) run() bool {
 			r.expect("restart failed", r.bed.Restart(node))
 		}
 	}
-	healthy := r.expect("no service after the fault", r.awaitService()) && r.expect("no consistent final state", retry(r.readMarkers))
+	healthy := r.expect("no service after the fault", r.awaitService()) &&
+		r.expect("repeating the requests failed", retry(r.repeatRequests)) &&
+		r.expect("reading the positions failed", retry(r.readPositions)) &&
+		r.expect("no consistent final state", retry(r.readMarkers))
 	r.findings = append(r.findings, check(r.history)...)
 	return healthy && r.expect("cleanup failed", retry(r.cleanUp))
 }
@@ -166,6 +173,7 @@ func (r *round) disturb(n roles, duration time.Duration) {
 	close(p.aiming)
 	waitAtMost(&p.ready, 5*time.Second)
 	r.note("%s starts, for %v", r.fault.name, duration)
+	r.history.wrongClockSince, r.history.maxLag = r.now(), r.fault.clockLag
 	close(p.injecting)
 	r.expect("injecting the fault failed", r.fault.inject(r.bed, n))
 	r.note("fault injected")
@@ -189,7 +197,8 @@ func (r *round) awaitProgress(since time.Duration) error {
 }
 
 func (r *round) progress(since time.Duration) error {
-	missing := []string{"insert", "counter", "nextval", "write ", "probe ", "create ", "use ", workerWorkload}
+	missing := []string{"insert", "counter", "nextval", "write ", "probe ", "create ", "use ", workerWorkload,
+		"time-ordered", "shuffled", "advance", "keyed", "request"}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, o := range r.history.ops {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 
 	"seqd/cmd/e2e/harness/netlab"
@@ -22,12 +23,18 @@ type testbed struct {
 	logs    []*os.File
 	// noNetwork and noDisks say why partitions and full disks are unavailable; nil if they are available.
 	noNetwork, noDisks error
+
+	losing atomic.Bool  // The clients' connections lose answers.
+	lost   atomic.Int64 // Number of answers that the current fault has lost.
 }
 
 // startTestbed starts a cluster in dir. With root, each node gets a network namespace and a tmpfs.
 // The caller must call close, even after an error.
 func startTestbed(dir string) (*testbed, error) {
 	b := &testbed{dir: dir}
+	if err := os.Setenv("CHAOS_CLOCK_DIR", dir); err != nil {
+		return b, err
+	}
 	b.noDisks = b.mountDisks()
 	b.lab, b.noNetwork = netlab.New(nodes)
 	o := seqdserver.ClusterOptions{Nodes: nodes, DataDir: dir}
