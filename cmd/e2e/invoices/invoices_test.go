@@ -30,8 +30,6 @@ const (
 	batchSize = 1000
 	// minInvoices is enough for every writer to reach every crash point.
 	minInvoices = 300
-	// maxLife is the largest number of invoices that a worker numbers before it crashes.
-	maxLife = 8
 	// anyTime stands for a SIGKILL that the test sends after a random delay.
 	anyTime = "at a random time"
 )
@@ -61,6 +59,7 @@ type run struct {
 	t       *testing.T
 	cluster *seqdserver.Cluster
 	common  order
+	maxLife int // Largest number of invoices that a worker numbers before it crashes.
 
 	mu        sync.Mutex
 	received  map[int64][]int64 // Numbers that the workers have received, by invoice ID.
@@ -77,7 +76,8 @@ func TestInvoices(t *testing.T) {
 	dsn := pgserver.ForTest(t, pgserver.Options{}).DSN("postgres")
 	postgres := pgserver.Connect(t, dsn)
 	// The table has no unique constraint on the numbers, so that the test sees a duplicate.
-	_, err = postgres.Exec(t.Context(), "CREATE TABLE documents (id bigint PRIMARY KEY, number_key text NOT NULL, number bigint)")
+	_, err = postgres.Exec(t.Context(), "CREATE TABLE documents (id bigint PRIMARY KEY, number_key text NOT NULL, number bigint);"+
+		"CREATE INDEX ON documents (id) WHERE number IS NULL")
 	must(t, err)
 	cluster, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir()})
 	must(t, err)
@@ -87,6 +87,7 @@ func TestInvoices(t *testing.T) {
 	must(t, err)
 
 	r := &run{t: t, cluster: cluster, common: order{Postgres: dsn}, received: map[int64][]int64{}, kills: map[string]int{}}
+	r.maxLife = min(total/40, 64) // Starting a process costs more than numbering many invoices.
 	var proxy proxies
 	for i, node := range cluster.Nodes {
 		r.common.Seqd = append(r.common.Seqd, strings.Replace(cluster.DSN(i), node.Addr(), proxy.listen(t, node.Addr()), 1))
@@ -149,7 +150,7 @@ func (r *run) supervise(o order) {
 		points = points[2:]
 	}
 	for life := o.Slot; !r.t.Failed(); life++ {
-		o.CrashAt, o.CrashAfter = points[life%len(points)], rand.IntN(maxLife)
+		o.CrashAt, o.CrashAfter = points[life%len(points)], rand.IntN(r.maxLife)
 		if !r.work(o) {
 			return
 		}
@@ -160,7 +161,7 @@ func (r *run) supervise(o order) {
 func (r *run) work(o order) (killed bool) {
 	point := o.CrashAt
 	if point == anyTime { // If the signal is late, the worker crashes by itself and leaves work for its successors.
-		o.CrashAt, o.CrashAfter = "after step 2", 2*maxLife
+		o.CrashAt, o.CrashAfter = "after step 2", 2*r.maxLife
 	}
 	encoded, _ := json.Marshal(o)
 	cmd := exec.Command(os.Args[0])

@@ -147,7 +147,7 @@ func (w *worker) write() error {
 
 // sweep also finds the invoices that a writer or another sweeper is numbering at the same time.
 func (w *worker) sweep() error {
-	for ; ; time.Sleep(20 * time.Millisecond) {
+	for ; ; time.Sleep(50 * time.Millisecond) {
 		rows, err := w.query("", step4)
 		if err != nil {
 			return err
@@ -156,6 +156,9 @@ func (w *worker) sweep() error {
 			if err := w.number(string(row[0]), string(row[1])); err != nil {
 				return err
 			}
+		}
+		if len(rows) > 0 {
+			continue
 		}
 		if n, err := w.integer("SELECT count(number) FROM documents"); err != nil || n >= w.Last {
 			return err
