@@ -178,6 +178,10 @@ func (r *round) disturb(n roles, duration time.Duration) {
 	r.expect("injecting the fault failed", r.fault.inject(r.bed, n))
 	r.note("fault injected")
 	close(p.injected)
+	if r.fault.clockLag > 0 { // On a busy machine, the fault could otherwise end before the clock has been used.
+		since := r.now()
+		r.expect("no progress with a wrong clock", retry(func() error { return r.progress(since, "time-ordered") }))
+	}
 	time.Sleep(duration)
 	close(p.healing)
 	time.Sleep(50 * time.Millisecond)
@@ -193,12 +197,13 @@ func (r *round) disturb(n roles, duration time.Duration) {
 // awaitProgress waits until each of the main workloads has started and committed a transaction since the
 // given time. It keeps the checkers from passing on an empty history.
 func (r *round) awaitProgress(since time.Duration) error {
-	return retry(func() error { return r.progress(since) })
+	return retry(func() error {
+		return r.progress(since, "insert", "counter", "nextval", "write ", "probe ", "create ", "use ", workerWorkload,
+			"time-ordered", "shuffled", "advance", "keyed", "request")
+	})
 }
 
-func (r *round) progress(since time.Duration) error {
-	missing := []string{"insert", "counter", "nextval", "write ", "probe ", "create ", "use ", workerWorkload,
-		"time-ordered", "shuffled", "advance", "keyed", "request"}
+func (r *round) progress(since time.Duration, missing ...string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, o := range r.history.ops {
