@@ -31,7 +31,8 @@ type part struct {
 	run   func(*suite) error
 }
 
-var allParts = []part{
+// mainParts share the main table.
+var mainParts = []part{
 	{"prepared", "one prepared statement per round trip, 32 and 8 clients, pgbench", (*suite).prepared},
 	{"simple", "one Query message per round trip, 32 clients, pgbench", (*suite).simple},
 	{"pipelined", "pipelines of 100, 8 clients, pgbench", (*suite).pipelined},
@@ -52,6 +53,18 @@ var allParts = []part{
 	{"many", "1,000,000 sequences; memory, startup time, snapshots, cold and hot access", (*suite).many},
 }
 
+// ownTableParts have a table each. See own_table.go.
+var ownTableParts = []part{
+	{"kinds", "time-ordered and shuffled values, counters per key and idempotent requests", (*suite).kinds},
+	{"keys10m", "10,000,000 keys on three nodes; memory, snapshots and failover", (*suite).manyKeys},
+}
+
+var allParts = slices.Concat(mainParts, ownTableParts)
+
+func (p part) hasOwnTable() bool {
+	return slices.ContainsFunc(ownTableParts, func(o part) bool { return o.name == p.name })
+}
+
 // errStopped says that the user has ended the run.
 var errStopped = errors.New("interrupted")
 
@@ -61,9 +74,19 @@ func (s *suite) run(parts []part, out string, rewrite bool) (err error) {
 	}
 	defer os.RemoveAll(s.folder)
 	defer s.stopAll()
-	failure := s.measure(parts)
-	table := s.table()
-	fmt.Print("\n", table)
+	var failure error
+	if shared := slices.DeleteFunc(slices.Clone(parts), part.hasOwnTable); len(shared) > 0 {
+		failure = s.measure(shared)
+		fmt.Print("\n", s.table())
+		if rewrite && failure == nil {
+			failure = s.rewrite()
+		}
+	}
+	for _, p := range parts {
+		if p.hasOwnTable() && !s.stopped.Load() {
+			failure = errors.Join(failure, s.runAlone(p, rewrite))
+		}
+	}
 	if err := os.MkdirAll(filepath.Dir(out), 0o755); err != nil {
 		return err
 	}
@@ -71,10 +94,20 @@ func (s *suite) run(parts []part, out string, rewrite bool) (err error) {
 		return err
 	}
 	fmt.Printf("\nAll measurements are in %s. To compare them with an earlier run: go run golang.org/x/perf/cmd/benchstat@latest old.txt %s\n", out, out)
-	if rewrite && failure == nil {
-		return s.rewrite()
-	}
 	return failure
+}
+
+// runAlone runs a part that has its own table, and prints that table.
+func (s *suite) runAlone(p part, rewrite bool) error {
+	s.restart(sortedKeys(s.running))
+	s.rows, s.notes, s.begun = nil, nil, time.Now()
+	err := s.measure([]part{p})
+	table := s.ownTable()
+	fmt.Print("\n", table)
+	if rewrite && err == nil {
+		return rewriteOwnTable(benchmarksPage, p.name, table)
+	}
+	return err
 }
 
 // measure runs the parts. One that fails does not cost the figures of the others.

@@ -1,0 +1,271 @@
+package main
+
+import (
+	"crypto/sha1"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"strconv"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/seqd/tools/bench/drive"
+	"seqd/cmd/seqd/tools/bench/result"
+)
+
+const (
+	kindClients  = 32
+	existingKeys = 100_000
+
+	timeOrdered = "time-ordered"
+	shuffled    = "shuffled"
+)
+
+// kinds measures time-ordered values, shuffled values, counters per key and idempotent requests.
+func (s *suite) kinds() error {
+	// Both builds of seqd must start in the same state, and later parts must not inherit the keys.
+	s.restart([]string{seqdDisk, before})
+	defer s.restart([]string{seqdDisk, postgres, redisDurable})
+	if err := s.valueKinds(); err != nil {
+		return err
+	}
+	for _, l := range keyLoads {
+		s.progress("%s", l.row)
+		if err := s.keyed(l); err != nil {
+			return fmt.Errorf("%s: %w", l.row, err)
+		}
+	}
+	s.progress("arrays of keys on three nodes")
+	return s.keyArrays()
+}
+
+// valueKinds compares a plain sequence with the earlier build, and the other kinds of sequence with the plain one.
+func (s *suite) valueKinds() error {
+	servers, err := s.start([]string{seqdDisk, before})
+	if err != nil {
+		return err
+	}
+	if err := execute(servers[0].dsn(), `CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';
+		CREATE SEQUENCE orders MINVALUE 100000000000 MAXVALUE 999999999999;
+		SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'values=shuffled'`); err != nil {
+		return err
+	}
+	sequences := map[string]string{timeOrdered: "events", shuffled: "orders"}
+	for _, name := range []string{timeOrdered, shuffled} {
+		servers = append(servers, &server{name: name, addr: servers[0].addr, pids: servers[0].pids, unordered: name == shuffled})
+	}
+	for _, l := range []struct {
+		bench, row string
+		load       drive.Load
+	}{
+		{"Kinds32", "32 clients", drive.Load{Clients: kindClients, Protocol: result.Prepared, Depth: 1, Batch: 1}},
+		{"KindsPipelined", "pipelines of 100", drive.Load{Clients: 8, Protocol: result.Pipelined, Depth: 100, Batch: 1}},
+	} {
+		s.progress("plain, time-ordered and shuffled, %s", l.row)
+		m, err := s.turns(l.bench, servers, func(v *server) (map[string]float64, error) {
+			l.load.Sequence = sequences[v.name]
+			_, figures, err := s.drive(v, l.load)
+			return figures, err
+		})
+		if err != nil {
+			return err
+		}
+		s.valueKindRows(m, l.row, l.load.Depth > 1)
+	}
+	if s.running[before] == nil {
+		s.notes = append(s.notes, beforeEnv+" is not set, so plain sequences were not compared with an earlier build.")
+	}
+	return nil
+}
+
+func (s *suite) valueKindRows(m samples, load string, pipelined bool) {
+	for _, k := range []struct{ name, server, reference, referenceName string }{
+		{"plain", seqdDisk, before, "earlier build"},
+		{timeOrdered, timeOrdered, seqdDisk, "plain"},
+		{shuffled, shuffled, seqdDisk, "plain"},
+	} {
+		rate := versus(m, k.name+", "+load+": values/s", rateUnit, k.server, k.reference, k.referenceName)
+		if k.server == shuffled && pipelined {
+			rate.targets = []target{{value: 1_500_000}}
+		} else {
+			rate.require(0.95, false)
+		}
+		s.rows = append(s.rows, rate, versus(m, k.name+", "+load+": CPU µs per value", cpuUnit, k.server, k.reference, k.referenceName))
+	}
+}
+
+// keyLoad is a workload of keyed calls, with its equivalents for PostgreSQL and Redis.
+type keyLoad struct {
+	bench, row string
+	existing   int64 // Number of keys that are created in advance.
+	argument   func(b []byte, call int64) []byte
+	seqd       string
+	postgres   string
+	reference  string   // Name of PostgreSQL's statement in the table.
+	redis      []string // The command, without its last word.
+	oneKey     bool     // All calls use the same key.
+}
+
+const (
+	nextKeyed = "SELECT nextval('keyed', $1)"
+	upsert    = "INSERT INTO counters VALUES ($1, 1) ON CONFLICT (key) DO UPDATE SET last_value = counters.last_value + 1 RETURNING last_value"
+
+	// requestScript is an idempotent request in Redis. KEYS[1] is the counter, and KEYS[2] is the request ID.
+	requestScript = `local v = redis.call('GET', KEYS[2])
+		if v then return tonumber(v) end
+		v = redis.call('INCR', KEYS[1]) redis.call('SET', KEYS[2], v) return v`
+)
+
+var keyLoads = []keyLoad{
+	{
+		bench: "NewKeys32", row: "new keys", argument: appendKey,
+		seqd: nextKeyed, postgres: upsert, reference: "PostgreSQL upsert", redis: []string{"INCR"},
+	},
+	{
+		bench: "ExistingKeys32", row: "existing keys", existing: existingKeys,
+		argument: func(b []byte, _ int64) []byte { return appendKey(b, rand.Int64N(existingKeys)) },
+		seqd:     nextKeyed, postgres: upsert, reference: "PostgreSQL upsert", redis: []string{"INCR"},
+	},
+	{
+		bench: "HotKey32", row: "one hot key", existing: 1, oneKey: true,
+		argument: func(b []byte, _ int64) []byte { return appendKey(b, 0) },
+		seqd:     nextKeyed, reference: "PostgreSQL counter row", redis: []string{"INCR"},
+		postgres: "UPDATE counters SET last_value = last_value + 1 WHERE key = $1 RETURNING last_value",
+	},
+	{
+		bench: "Requests32", row: "requests on one key", existing: 1, oneKey: true, argument: appendKey,
+		seqd: fmt.Sprintf("SELECT nextval('keyed', '%d', $1)", firstKey), reference: "PostgreSQL counter row",
+		postgres: fmt.Sprintf(`WITH c AS (UPDATE counters SET last_value = last_value + 1 WHERE key = '%d' RETURNING last_value)
+			INSERT INTO requests SELECT $1, last_value FROM c RETURNING value`, firstKey),
+		redis: []string{"EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte(requestScript))), "2", "counter"},
+	},
+}
+
+// keyed measures one keyLoad. Afterward, it checks that the counters have advanced by exactly the number of calls.
+func (s *suite) keyed(l keyLoad) error {
+	s.restart([]string{redisDurable})
+	servers, err := s.start([]string{seqdDisk, postgres, redisDurable})
+	if err != nil {
+		return err
+	}
+	loads := map[string]*callLoad{}
+	for _, v := range servers {
+		dial, err := l.prepare(v)
+		if err != nil {
+			return fmt.Errorf("%s: %w", v.name, err)
+		}
+		loads[v.name] = &callLoad{clients: kindClients, values: 1, dial: dial, argument: l.argument}
+	}
+	m, err := s.turns(l.bench, servers, func(v *server) (map[string]float64, error) { return s.measureCalls(v, loads[v.name]) })
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(
+		checkCounters(servers[0], "sequence_keys", l.existing+loads[seqdDisk].calls.Load()),
+		checkCounters(servers[1], "counters", l.existing+loads[postgres].calls.Load()),
+	); err != nil {
+		return err
+	}
+	rate := versus(m, l.row+": values/s", rateUnit, seqdDisk, postgres, l.reference)
+	used := versus(m, l.row+": CPU µs per value", cpuUnit, seqdDisk, postgres, l.reference)
+	if l.oneKey {
+		rate.require(10, false)
+	} else {
+		used.require(0.5, true)
+	}
+	s.rows = append(s.rows, rate, used)
+	return nil
+}
+
+// prepare replaces the keys of a server with those that the workload needs. It returns a function that connects.
+func (l *keyLoad) prepare(v *server) (dial func() (caller, error), err error) {
+	keys := fmt.Sprintf("n::text, 1 FROM generate_series(%d, %d) n", firstKey, firstKey+l.existing-1)
+	switch v.name {
+	case seqdDisk:
+		err = execute(v.dsn(), "CREATE EXTENSION IF NOT EXISTS seqd_keys; DROP SEQUENCE IF EXISTS keyed; CREATE SEQUENCE keyed")
+		if err == nil {
+			err = execute(v.dsn(), "INSERT INTO sequence_keys SELECT 'keyed'::regclass, "+keys)
+		}
+		return func() (caller, error) { return dialSQL(v.dsn(), l.seqd) }, err
+	case postgres:
+		err = execute(v.dsn(), `DROP TABLE IF EXISTS counters, requests;
+			CREATE TABLE counters (key text COLLATE "C" PRIMARY KEY, last_value bigint);
+			CREATE TABLE requests (request text COLLATE "C" PRIMARY KEY, value bigint);
+			INSERT INTO counters SELECT `+keys)
+		return func() (caller, error) { return dialSQL(v.dsn(), l.postgres) }, err
+	}
+	c, err := dialRedis(v.addr, "EVAL", requestScript, "2", "counter") // Redis caches the script for EVALSHA.
+	if err != nil {
+		return nil, err
+	}
+	defer c.close()
+	err = errors.Join(c.call([]byte("first")), loadRedisKeys(v, l.existing))
+	return func() (caller, error) { return dialRedis(v.addr, l.redis...) }, err
+}
+
+// checkCounters returns an error unless the counters in a table add up to the given number.
+func checkCounters(v *server, table string, want int64) error {
+	sum, err := ask(v.dsn(), "SELECT sum(last_value) FROM "+table)
+	if err == nil && sum != strconv.FormatInt(want, 10) {
+		err = fmt.Errorf("the counters of %s add up to %s, but %d values were allocated", v.name, sum, want)
+	}
+	return err
+}
+
+// keyCluster is a cluster of three nodes with the plain sequence "s", and the sequence "keyed" for keys.
+type keyCluster struct{ *seqdserver.Cluster }
+
+func (s *suite) startKeyCluster(name string) (keyCluster, error) {
+	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{
+		Nodes: 3, DataDir: filepath.Join(s.folder, name), Args: []string{"--key-memory", "1GiB"},
+	})
+	if err != nil {
+		return keyCluster{}, err
+	}
+	if err = c.AwaitVoters(); err == nil {
+		err = execute(c.DSN(0), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s; CREATE SEQUENCE keyed")
+	}
+	if err != nil {
+		return keyCluster{}, errors.Join(err, c.Close())
+	}
+	return keyCluster{c}, nil
+}
+
+// node returns one node as a server.
+func (c keyCluster) node(i int) *server {
+	return &server{name: seqdDisk, addr: c.Nodes[i].Addr(), pids: []int{c.Nodes[i].PID()}}
+}
+
+const nextKeyedArray = "SELECT nextvals('keyed', $1)"
+
+// keyArrays measures nextvals on three nodes. The calls cycle through a million keys, which the first calls create.
+func (s *suite) keyArrays() error {
+	const arrays = 1000
+	c, err := s.startKeyCluster("arrays")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }()
+	at, err := c.Leader()
+	if err != nil {
+		return err
+	}
+	leader := c.node(at)
+	l := &callLoad{
+		clients: kindClients, values: perArray,
+		dial:     func() (caller, error) { return dialSQL(leader.dsn(), nextKeyedArray) },
+		argument: func(b []byte, call int64) []byte { return appendKeyArray(b, call%arrays*perArray) },
+	}
+	m, err := s.turns("KeyArrays32", []*server{leader}, func(v *server) (map[string]float64, error) { return s.measureCalls(v, l) })
+	if err != nil {
+		return err
+	}
+	if err := checkCounters(leader, "sequence_keys", l.calls.Load()*perArray); err != nil {
+		return err
+	}
+	const name = "arrays of 1,000 keys, three nodes: "
+	s.rows = append(s.rows,
+		row{name: name + "values/s", figure: m.of(seqdDisk, rateUnit), targets: []target{{value: 200_000}}},
+		row{name: name + "leader CPU µs per value", figure: m.of(seqdDisk, cpuUnit)})
+	return nil
+}

@@ -1,0 +1,182 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	manyKeys = 10_000_000
+
+	withKeys    = "10M keys"
+	withoutKeys = "one key"
+
+	pauseUnit   = "pause-s"
+	restartUnit = "restart-s"
+	perKeyUnit  = "B/key"
+
+	// settleTime is how long a server is left idle before its memory is measured.
+	settleTime = 10 * time.Second
+)
+
+// manyKeys compares a cluster that has ten million keys with a cluster that has one.
+func (s *suite) manyKeys() error {
+	clusters := map[string]keyCluster{}
+	for _, name := range []string{withKeys, withoutKeys} {
+		c, err := s.startKeyCluster(strings.ReplaceAll(name, " ", "-"))
+		if err != nil {
+			return err
+		}
+		defer func() { _ = c.Close() }()
+		clusters[name] = c
+	}
+	if err := s.keyMemory(clusters[withKeys]); err != nil {
+		return fmt.Errorf("%w\n%s", err, clusters[withKeys].Tail())
+	}
+	s.progress("failovers")
+	m, err := s.turns("KeysFailover", []*server{{name: withKeys}, {name: withoutKeys}}, func(v *server) (map[string]float64, error) {
+		return clusters[v.name].failover()
+	})
+	if err != nil {
+		return err
+	}
+	// The election timeout is random, so equal clusters have different medians.
+	longest := slices.Max(m[withoutKeys][pauseUnit])
+	pause := versus(m, "pause after the leader is killed, s", pauseUnit, withKeys, withoutKeys, withoutKeys)
+	pause.targets = []target{{value: longest, less: true, text: fmt.Sprintf("≤ longest with one key (%s)", short(longest))}}
+	s.rows = append(s.rows, pause, versus(m, "restart of the killed node, s", restartUnit, withKeys, withoutKeys, withoutKeys))
+	return checkCounters(clusters[withKeys].node(0), "sequence_keys WHERE key <> '"+probeKey+"'", manyKeys)
+}
+
+// keyMemory creates the keys. It measures their memory, and the effect of a snapshot on a plain sequence.
+func (s *suite) keyMemory(c keyCluster) error {
+	at, err := c.Leader()
+	if err != nil {
+		return err
+	}
+	leader := c.node(at)
+	empty, began := memory(leader.pids), time.Now()
+	if err := s.createKeys(leader); err != nil {
+		return err
+	}
+	rate := manyKeys / time.Since(began).Seconds()
+	s.progress("created %d keys in %s", manyKeys, time.Since(began).Round(time.Second))
+	perKey := func(v *server) float64 {
+		time.Sleep(settleTime)
+		return (memory(v.pids) - empty) / manyKeys
+	}
+	loaded := perKey(leader)
+	calm, pause, took, err := s.pauseOfSnapshot(leader)
+	if err != nil {
+		return err
+	}
+	follower := (at + 1) % len(c.Nodes)
+	if err := c.Kill9(follower); err != nil {
+		return err
+	}
+	if err := c.rejoin(follower); err != nil {
+		return err
+	}
+	restarted := perKey(c.node(follower))
+	inRedis, err := s.redisKeyMemory()
+	if err != nil {
+		return err
+	}
+	s.record(samples{}, "ManyKeys", seqdDisk, map[string]float64{
+		rateUnit: rate, perKeyUnit: loaded, perKeyUnit + "-restarted": restarted, "pause-ms": pause, "calm-ms": calm, "snapshot-s": took})
+	limit := []target{{value: 32, less: true}}
+	s.rows = append(s.rows,
+		row{name: "bytes per key, leader that created the keys", figure: loaded, targets: limit, others: map[string]float64{redis: inRedis}},
+		row{name: "bytes per key, restarted follower", figure: restarted, targets: limit},
+		row{name: "keys created per second", figure: rate},
+		row{name: "duration of a snapshot, s", figure: took},
+		row{name: "slowest plain nextval during a snapshot, ms", figure: pause, reference: calm, referenceName: "no snapshot"})
+	return nil
+}
+
+// createKeys allocates one value from each key.
+func (s *suite) createKeys(v *server) error {
+	const clients = 4
+	errs := make([]error, clients)
+	var wg sync.WaitGroup
+	for i := range int64(clients) {
+		wg.Go(func() {
+			c, err := dialSQL(v.dsn(), nextKeyedArray)
+			if errs[i] = err; err != nil {
+				return
+			}
+			defer c.close()
+			for first := i * perArray; first < manyKeys && errs[i] == nil; first += clients * perArray {
+				if errs[i] = c.call(appendKeyArray(nil, first)); s.stopped.Load() {
+					errs[i] = errStopped
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+// redisKeyMemory returns the bytes per key that Redis needs for the same keys, or 0 if Redis is not installed.
+func (s *suite) redisKeyMemory() (float64, error) {
+	s.restart([]string{redis})
+	defer s.restart([]string{redis})
+	servers, err := s.start([]string{redis})
+	if err != nil || len(servers) == 0 {
+		return 0, err
+	}
+	empty := memory(servers[0].pids)
+	if err := loadRedisKeys(servers[0], manyKeys); err != nil {
+		return 0, err
+	}
+	time.Sleep(settleTime) // Redis frees its previous hash table gradually.
+	return (memory(servers[0].pids) - empty) / manyKeys, nil
+}
+
+// probeKey is the key that detects the end of a failover.
+const probeKey = "probe"
+
+// failover kills the leader, and measures the time until a keyed call through another node succeeds. It then
+// restarts the killed node, and measures the time until that node has caught up.
+func (c keyCluster) failover() (map[string]float64, error) {
+	at, err := c.Leader()
+	if err != nil {
+		return nil, err
+	}
+	client, err := dialSQL(c.DSN((at+1)%len(c.Nodes)), nextKeyed)
+	if err != nil {
+		return nil, err
+	}
+	defer client.close()
+	if err := client.call([]byte(probeKey)); err != nil {
+		return nil, err
+	}
+	began := time.Now()
+	if err := c.Kill9(at); err != nil {
+		return nil, err
+	}
+	// A call that was sent to the killed leader fails, because its outcome is unknown.
+	for err = client.call([]byte(probeKey)); err != nil; err = client.call([]byte(probeKey)) {
+		if time.Since(began) > callTimeout {
+			return nil, fmt.Errorf("no keyed call succeeded after the leader was killed: %w", err)
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+	pause := time.Since(began)
+	if err := c.rejoin(at); err != nil {
+		return nil, err
+	}
+	return map[string]float64{pauseUnit: pause.Seconds(), restartUnit: (time.Since(began) - pause).Seconds()}, nil
+}
+
+// rejoin restarts a node, and waits until it has applied the Raft log.
+func (c keyCluster) rejoin(i int) error {
+	if err := c.Restart(i); err != nil {
+		return err
+	}
+	return c.AwaitApplied()
+}
