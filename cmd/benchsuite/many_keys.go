@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
 )
 
 const (
@@ -21,6 +23,8 @@ const (
 
 	// settleTime is how long a server is left idle before its memory is measured.
 	settleTime = 10 * time.Second
+	// catchUpTimeout is how long a restarted node can take to apply the Raft log.
+	catchUpTimeout = 5 * time.Minute
 )
 
 // manyKeys compares a cluster that has ten million keys with a cluster that has one.
@@ -70,37 +74,43 @@ func (s *suite) keyMemory(c keyCluster) error {
 		return (memory(v.pids) - empty) / manyKeys
 	}
 	loaded := perKey(leader)
+	s.progress("%.1f bytes per key", loaded)
 	calm, pause, took, err := s.pauseOfSnapshot(leader)
 	if err != nil {
 		return err
 	}
+	s.progress("the snapshot took %.1f s, and the slowest nextval %.0f ms", took, pause)
 	follower := (at + 1) % len(c.Nodes)
 	if err := c.Kill9(follower); err != nil {
 		return err
 	}
+	began = time.Now()
 	if err := c.rejoin(follower); err != nil {
 		return err
 	}
+	restart := time.Since(began).Seconds()
 	restarted := perKey(c.node(follower))
+	s.progress("a follower restarted in %.1f s, and uses %.1f bytes per key", restart, restarted)
 	inRedis, err := s.redisKeyMemory()
 	if err != nil {
 		return err
 	}
-	s.record(samples{}, "ManyKeys", seqdDisk, map[string]float64{
-		rateUnit: rate, perKeyUnit: loaded, perKeyUnit + "-restarted": restarted, "pause-ms": pause, "calm-ms": calm, "snapshot-s": took})
+	s.record(samples{}, "ManyKeys", seqdDisk, map[string]float64{rateUnit: rate, perKeyUnit: loaded, restartUnit: restart,
+		perKeyUnit + "-restarted": restarted, "pause-ms": pause, "calm-ms": calm, "snapshot-s": took})
 	limit := []target{{value: 32, less: true}}
 	s.rows = append(s.rows,
 		row{name: "bytes per key, leader that created the keys", figure: loaded, targets: limit, others: map[string]float64{redis: inRedis}},
 		row{name: "bytes per key, restarted follower", figure: restarted, targets: limit},
 		row{name: "keys created per second", figure: rate},
 		row{name: "duration of a snapshot, s", figure: took},
-		row{name: "slowest plain nextval during a snapshot, ms", figure: pause, reference: calm, referenceName: "no snapshot"})
+		row{name: "slowest plain nextval during a snapshot, ms", figure: pause, reference: calm, referenceName: "no snapshot"},
+		row{name: "first restart of a follower, s", figure: restart})
 	return nil
 }
 
 // createKeys allocates one value from each key.
 func (s *suite) createKeys(v *server) error {
-	const clients = 4
+	const clients = 8
 	errs := make([]error, clients)
 	var wg sync.WaitGroup
 	for i := range int64(clients) {
@@ -178,5 +188,11 @@ func (c keyCluster) rejoin(i int) error {
 	if err := c.Restart(i); err != nil {
 		return err
 	}
-	return c.AwaitApplied()
+	// The node rejects connections with 57P03 (cannot_connect_now) until it has caught up.
+	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+		err := c.AwaitApplied()
+		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "57P03" || time.Since(began) > catchUpTimeout {
+			return err
+		}
+	}
 }
