@@ -169,7 +169,8 @@ func (s *Session) replayValues(q *replayEntry) (done bool, err error) {
 	if err != nil {
 		return false, s.failReplay(first, s.clientError(err))
 	}
-	if n > 1 && values.Count() < uint64(n) {
+	shuffled := n > 1 && q.sequence.hasPositions(uint64(n-1)) && s.lastUsed == q.sequence
+	if n > 1 && !shuffled && values.Count() < uint64(n) {
 		s.fast.taken, s.fast.left = values, values.Count()
 		return false, s.answerFast(q.units, s.conn.Ahead())
 	}
@@ -181,16 +182,40 @@ func (s *Session) replayValues(q *replayEntry) (done bool, err error) {
 		s.tx.queried = true
 	}
 	out := append(s.conn.Output(n*(len(q.separator)+int8RowMax)+len(q.end)), q.separator[q.head:]...)
-	if q.binary {
+	switch {
+	case shuffled:
+		out = s.appendShuffled(out, q, values.First)
+	case q.binary:
 		for v := values.First; v != values.Last; v += values.Increment {
 			out = append(appendBinaryRow(out, v), q.separator...)
 		}
 		out = appendBinaryRow(out, values.Last)
-	} else {
+	default:
 		out = q.row.appendJoined(out, values, q.separator)
 	}
 	s.conn.SetOutput(append(out, q.end...))
 	return true, nil
+}
+
+// hasPositions reports whether the session cache holds at least n positions of a shuffled sequence.
+func (m *sequenceEntry) hasPositions(n uint64) bool {
+	return m.permutation != nil && m.cached && m.cache.Count() >= n
+}
+
+// appendShuffled appends the rows for a pipeline on a shuffled sequence, whose values do not form a block. The caller
+// has allocated the first value, and has checked that the session cache holds the positions of all others.
+func (s *Session) appendShuffled(out []byte, q *replayEntry, v int64) []byte {
+	for left := uint64(len(q.units) - 1); ; left-- {
+		if q.binary {
+			out = appendBinaryRow(out, v)
+		} else {
+			out = q.row.append(out, v)
+		}
+		if left == 0 {
+			return out
+		}
+		out, v = append(out, q.separator...), s.takeShuffled(q.sequence, left).First
+	}
 }
 
 // failReplay reports an error in the first statement of a replayed request, with the same messages that the
