@@ -114,10 +114,15 @@ func (b *boundedLog) changed() {
 		b.onChange(n)
 	}
 	if b.overBudget(b.first + uint64(len(b.slots))) {
-		select {
-		case b.full <- struct{}{}:
-		default:
-		}
+		b.wake()
+	}
+}
+
+// wake prompts compactWhenFull to check whether a snapshot is due.
+func (b *boundedLog) wake() {
+	select {
+	case b.full <- struct{}{}:
+	default:
 	}
 }
 
@@ -251,19 +256,24 @@ func (n *Node) compactWhenFull(interval time.Duration) {
 	}
 }
 
-// compactLog takes a snapshot if the Raft log is too large. It returns false if a snapshot was needed but the log
-// did not get shorter.
+// compactLog takes a snapshot if the Raft log is too large or would take too long to replay. It returns false if that
+// did not help.
 func (n *Node) compactLog() bool {
 	b := n.bounded
 	n.adaptToSnapshot()
-	if !b.needsSnapshot(n.fsm.Applied()) {
+	large, stored := b.needsSnapshot(n.fsm.Applied()), n.fsm.KeyUsage()
+	if !large && !n.keyChanges.due(stored.Keys+stored.Requests) {
 		return true
 	}
 	before, _ := b.FirstIndex()
-	_ = n.snapshot() // The raft library logs any error.
+	changes := n.keyChanges.count.Load()
+	err := n.snapshot() // The raft library logs any error.
+	if err == nil {
+		n.keyChanges.count.Add(-changes)
+	}
 	n.adaptToSnapshot()
 	after, _ := b.FirstIndex()
-	return after != before
+	return after != before || !large && err == nil
 }
 
 // adaptToSnapshot sets the limits of the Raft log from the size of the newest snapshot.

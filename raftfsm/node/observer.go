@@ -37,6 +37,9 @@ func (o logObserver) Applied(index, term uint64, c engine.Command, r engine.Resu
 	if commit, ok := c.(*engine.Commit); ok && len(commit.Notifications) > 0 && r.Err == nil && o.n.config.Notifications != nil {
 		o.n.config.Notifications.Add(commit)
 	}
+	if o.n.keyChanges.add(c) {
+		o.n.bounded.wake()
+	}
 	invalidates := r.Err == nil && raftfsm.ChangesCatalog(c)
 	if _, recheck := c.(*engine.Recheck); recheck {
 		o.n.rechecked.Store(index)
