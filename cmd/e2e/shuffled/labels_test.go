@@ -74,6 +74,14 @@ func TestRulesOfTimeOrderedLabels(t *testing.T) {
 		ALTER SEQUENCE s INCREMENT 2`)
 }
 
+// TestEveryNodeConfirmsItsClock covers followers, which compare clocks only for a private position.
+func TestEveryNodeConfirmsItsClock(t *testing.T) {
+	db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'values=time'")
+	for node := range nodes {
+		db.on(node).script("ALTER SEQUENCE s RESTART; SELECT seqd.time_of('s', nextval('s')) > now() - interval '1 minute' => t")
+	}
+}
+
 func TestRulesOfShuffledLabels(t *testing.T) {
 	newDatabase(t, `CREATE SEQUENCE s MINVALUE 100000000 MAXVALUE 999999999; CREATE SEQUENCE small MAXVALUE 999999;
 		CREATE SEQUENCE steps INCREMENT 2; CREATE SEQUENCE cycles CYCLE; CREATE SEQUENCE used; SELECT nextval('used');
