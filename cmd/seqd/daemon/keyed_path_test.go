@@ -264,15 +264,15 @@ func TestFullKeyMemory(t *testing.T) {
 		sql  string
 		full bool
 	}{
-		{"CREATE SEQUENCE small", false},
-		{"SELECT nextval('small', 'a')", false},
+		{"CREATE SEQUENCE modest", false},
+		{"SELECT nextval('modest', 'a')", false},
 		{"INSERT INTO sequence_keys SELECT 's', repeat('x', 200) || g, 1 FROM generate_series(1, 4000) g", false},
 		{"CREATE DATABASE branch TEMPLATE postgres", true},
 		{"SELECT nextval('s', repeat('y', 200) || g) FROM generate_series(1, 3000) g", true},
 		{"CREATE DATABASE empty", false},
-		{"SELECT nextval('small', repeat('k', 255), 'request')", false},
-		{"INSERT INTO sequence_keys VALUES ('small', repeat('l', 255), 1)", false},
-		{"SELECT nextval('small', repeat('y', 200) || g) FROM generate_series(1, 100) g", true},
+		{"SELECT nextval('modest', repeat('k', 255), 'request')", false},
+		{"INSERT INTO sequence_keys VALUES ('modest', repeat('l', 255), 1)", false},
+		{"SELECT nextval('modest', repeat('y', 200) || g) FROM generate_series(1, 100) g", true},
 	} {
 		got := c.ask(simple(t, step.sql), 1)
 		if bytes.Contains(got, []byte("ERROR")) != step.full || bytes.Contains(got, []byte("--key-memory")) != step.full {
