@@ -101,9 +101,16 @@ func mayRead(s function.Session, reads []readRelation) error {
 	return nil
 }
 
-// mayReadColumns reports whether the reader may read all columns of a table that a
-// statement uses; if it uses none, as count(*) does, any of them.
+// pgSubscription is the only system catalog with privileges on columns. Every role can read all of its columns except
+// subconninfo, and pg_dump relies on that.
+const pgSubscription engine.OID = 6100
+
+// mayReadColumns reports whether the role has the SELECT privilege on all columns of a table that a statement uses. If
+// the statement uses none, as count(*) does, the privilege on any column is sufficient.
 func mayReadColumns(s function.Session, r readRelation) bool {
+	if r.relation == pgSubscription && r.use == nil && r.source.unusedSystem {
+		return !slices.ContainsFunc(r.source.used, func(c int) bool { return r.source.rel.Columns()[c].Name == "subconninfo" })
+	}
 	t, ok := s.Database().TableByOID(r.relation)
 	if !ok || r.use == nil && (r.source.used == nil || !r.source.unusedSystem) {
 		return false
