@@ -70,13 +70,12 @@ func advanced(seq *engine.Sequence, from sequence.State, value int64) (sequence.
 	if seq.Values() == engine.ShuffledValues {
 		return from, engine.ErrSetShuffled("seqd.advance", seq)
 	}
-	to := sequence.State{LastValue: value, IsCalled: true}
-	if !movesBackward(from, to, seq.Params.Increment) {
+	if !movesBackward(from, sequence.State{LastValue: value, IsCalled: true}, seq.Params.Increment) {
 		return from, nil
 	}
 	if err := engine.CheckSetVal(seq, value); err != nil {
 		err.Message = "seqd.advance" + err.Message[len("setval"):]
 		return from, err
 	}
-	return to, nil
+	return sequence.Past(seq.Params, from, value), nil
 }

@@ -23,6 +23,20 @@ func TestAdvance(t *testing.T) {
 		SELECT seqd.advance('down', -7), seqd.advance('down', -3), nextval('down') => -7 -7 -8`)
 }
 
+func TestAdvanceMovesByWholeIncrements(t *testing.T) {
+	newDatabase(t, `CREATE SEQUENCE odd INCREMENT 2; CREATE SEQUENCE even START 2 INCREMENT 2; CREATE SEQUENCE down INCREMENT -10;
+		CREATE SEQUENCE pooled INCREMENT 50; CREATE SEQUENCE timed START 3 INCREMENT 16`).on(1).script(`
+		SELECT seqd.advance('odd', 100), seqd.advance('even', 100), nextval('odd'), nextval('even') => 99 100 101 102
+		SELECT seqd.advance('odd', 102), nextval('odd') => 101 103
+		BEGIN; ALTER SEQUENCE odd RESTART; SELECT seqd.advance('odd', 2), nextval('odd'); ROLLBACK => 1 3
+		SELECT seqd.advance('down', -25), nextval('down') => -21 -31
+		SELECT seqd.advance('pooled', 120 + 49), nextval('pooled') - 49 => 151 152
+		SELECT seqd.advance('even', 9223372036854775807) => 9223372036854775806
+		SELECT nextval('even') => 2200H
+		LABEL timed 'values=time'
+		SELECT seqd.advance('timed', seqd.value_at('timed', now() + interval '1 hour')) % 16, nextval('timed') % 16 => 3 3`)
+}
+
 func TestAdvanceReleasesOnlyItsOwnLock(t *testing.T) {
 	db := newDatabase(t, "CREATE SEQUENCE s; CREATE SEQUENCE altered")
 	for node := range 2 {
