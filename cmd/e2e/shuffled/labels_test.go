@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/manual"
@@ -22,6 +21,9 @@ func TestLabelSyntax(t *testing.T) {
 		LABEL s 'values=time epoch=yesterday' => 22023
 		LABEL s 'values=time epoch=1969-12-31' => 22023
 		LABEL s 'values=time epoch=9223372036854775807' => 22023
+		LABEL s 'values=time epoch=20250101' => 22023
+		LABEL s 'values=time epoch=1735689600' => 22023
+		LABEL s 'values=time epoch=2025' => 22023
 		LABEL s 'values=time shift=7' => 22023
 		LABEL s 'values=time shift=264' => 22023
 		LABEL s 'shift=12' => 22023
@@ -65,6 +67,8 @@ func TestRulesOfTimeOrderedLabels(t *testing.T) {
 		BEGIN; ALTER SEQUENCE s INCREMENT 5; SELECT nextval('s') >> 20 > 400000000000; ROLLBACK => t
 		LABEL s NULL
 		LABELOF s => none
+		LABEL s 'values=time epoch=0'
+		LABELOF s => values=time epoch=1970-01-01 shift=22
 		LABEL s 'values=time epoch=1970-01-01 shift=32' => 22023
 		SET check_function_bodies = off
 		LABEL s 'values=time epoch=1970-01-01 shift=32'
@@ -176,21 +180,6 @@ func TestRolledBackEpochIsNotAdopted(t *testing.T) {
 		SELECT nextval('s') => 397184439`)
 }
 
-func TestWarningForValuesBelowStart(t *testing.T) {
-	db := newDatabase(t, "CREATE SEQUENCE s START 5000")
-	config, err := pgx.ParseConfig(db.dsn(0))
-	must(t, err)
-	var warning string
-	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { warning = n.Message }
-	conn, err := pgx.ConnectConfig(t.Context(), config)
-	must(t, err)
-	defer conn.Close(t.Context())
-	(&session{t, conn}).script("LABEL s 'values=shuffled'")
-	if !strings.Contains(warning, "can return values below 5000") {
-		t.Errorf("the warning is %q", warning)
-	}
-}
-
 func TestAuditUsesValues(t *testing.T) {
 	newDatabase(t, "CREATE SEQUENCE s MINVALUE 100000000 MAXVALUE 999999999").on(1).script(`
 		LABEL s 'audit=blocks values=shuffled secret=$SECRET'
@@ -225,6 +214,8 @@ func TestHintsKeepOtherOptions(t *testing.T) {
 // TestPages types the examples of the manual into psql, and compares the output with the page.
 func TestPages(t *testing.T) {
 	text := manual.Section(t, "docs/advance.md", "Usage")
+	increments, _, _ := strings.Cut(manual.Section(t, "docs/advance.md", "Increments other than 1"), "```sql")
+	text += increments
 	for _, heading := range []string{"Creating a shuffled sequence", "Identity columns", "Positions and values",
 		"Switching an existing sequence", "Extending the range"} {
 		text += manual.Section(t, "docs/shuffled.md", heading)

@@ -29,7 +29,7 @@ var labelOptions = map[string]struct {
 	"order":  {parseOrder, "Use order=strict (the default) or order=node."},
 	"audit":  {parseAudit, "Use audit=none (the default) or audit=blocks."},
 	"values": {parseValues, "Use values=plain (the default), values=time or values=shuffled."},
-	"epoch":  {parseEpoch, "Specify a date, as in epoch=2025-01-01, or the number of milliseconds since 1970."},
+	"epoch":  {parseEpoch, "Specify a date with hyphens, as in epoch=2025-01-01, or the number of milliseconds (not seconds) since 1970, as in epoch=1735689600000."},
 	"shift":  {parseShift, "Specify a number of bits from 8 to 32."},
 	"secret": {parseSecret, "Specify 32 hexadecimal digits, or omit the option to let seqd generate a secret."},
 	"retain": {parseRetain, "Specify a whole number of minutes, hours or days, as in retain=90min, retain=12h or retain=30d, or use retain=forever."},
@@ -82,6 +82,10 @@ func parseValues(l *sequenceLabel, value string) (ok bool) {
 	return ok
 }
 
+// minNumericEpoch is the smallest epoch other than 0 that can be written as a number. A smaller number would be a time
+// in early 1970, and is almost certainly meant as a year, a date such as 20250101, or a number of seconds.
+const minNumericEpoch = 10_000_000_000
+
 func parseEpoch(l *sequenceLabel, value string) bool {
 	if date, err := time.Parse(time.DateOnly, value); err == nil {
 		l.options.TimeEpoch = date.UnixMilli()
@@ -89,7 +93,7 @@ func parseEpoch(l *sequenceLabel, value string) bool {
 	}
 	millis, err := strconv.ParseUint(value, 10, 63)
 	l.options.TimeEpoch = int64(millis)
-	return err == nil
+	return err == nil && (millis == 0 || millis >= minNumericEpoch)
 }
 
 func parseShift(l *sequenceLabel, value string) bool {

@@ -40,17 +40,12 @@ func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition)
 	if err != nil || old.Values() == next.Values() && old.OwnedBy == next.OwnedBy && sameRange(old.Params, next.Params) {
 		return err
 	}
-	db := s.Database()
-	if t, ok := db.TableByOID(next.OwnedBy.Table); ok {
-		err = s.checkColumnsFit(next, t)
-	}
-	db.DefaultUsers(next.OID, func(t *engine.Table) bool {
-		if err == nil {
-			err = s.checkColumnsFit(next, t)
+	for _, t := range s.tablesUsing(next) {
+		if err := s.checkColumnsFit(next, t); err != nil {
+			return err
 		}
-		return err == nil
-	})
-	return err
+	}
+	return nil
 }
 
 func sameRange(a, b sequence.Params) bool { return a.Min == b.Min && a.Max == b.Max }
@@ -120,8 +115,7 @@ func (s *executor) checkColumnsFit(seq *engine.Sequence, t *engine.Table) error 
 	}
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		owns := seq.OwnedBy.Table == t.OID && int(seq.OwnedBy.Column) == i+1
-		if c.Dropped || !owns && defaultSequence(c) != seq.OID {
+		if !fillsColumn(seq, t, i) {
 			continue
 		}
 		if typ, err := sequenceTypeOf(pgtypes.OID(c.Type)); err == nil && (seq.Params.Max > typ.Max() || seq.Params.Min < typ.Min()) {

@@ -1,0 +1,92 @@
+package ddl
+
+import (
+	"slices"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/query"
+	"seqd/protocol/sqlstate"
+)
+
+// maxMillisAhead is the time by which a new label can put a sequence ahead of the clock without a warning.
+const maxMillisAhead = 5000
+
+// warnAboutLabel sends the warnings for a valid label that changes the values of a sequence.
+func (s *executor) warnAboutLabel(old, next *engine.Sequence, lastValue int64) error {
+	switch {
+	case s.RestoringDump() || optionsOf(old) == optionsOf(next):
+	case next.Values() == engine.TimeValues:
+		s.warnAheadOfClock(next, lastValue)
+	case next.Values() == engine.ShuffledValues:
+		return s.warnRowsInRange(next)
+	}
+	return nil
+}
+
+// warnAheadOfClock warns if the position of a time-ordered sequence encodes a future time.
+func (s *executor) warnAheadOfClock(seq *engine.Sequence, lastValue int64) {
+	layout, _ := seq.TimeOrder()
+	if at := layout.Time(lastValue); at > time.Now().UnixMilli()+maxMillisAhead {
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "time-ordered sequence \"%s\" is ahead of the clock: its position encodes %s UTC",
+			seq.Name, time.UnixMilli(at).UTC().Format(time.DateTime)).
+			WithDetail("The sequence never moves backward. Until that time, its values are unique but do not encode the time of their allocation.").
+			WithHint("Set the label again with an earlier epoch or a larger shift. If another generator created the existing IDs, use its epoch and shift."))
+	}
+}
+
+// warnRowsInRange warns if a column that a newly shuffled sequence fills already has a value in the sequence's range.
+// It reads only the tables that the current role owns, so that the warning reveals nothing about other tables.
+func (s *executor) warnRowsInRange(seq *engine.Sequence) error {
+	for _, t := range s.tablesUsing(seq) {
+		if !s.Authority().Owns(s.CurrentRole().OID, t.Owner) {
+			continue
+		}
+		if err := s.LockTable(t.OID, engine.AccessShare); err != nil {
+			return err
+		}
+		t, ok := s.Database().TableByOID(t.OID) // The table may have changed during the wait.
+		if !ok {
+			continue
+		}
+		for i, c := range t.Columns {
+			if _, err := sequenceTypeOf(pgtypes.OID(c.Type)); err != nil || !fillsColumn(seq, t, i) {
+				continue
+			}
+			found, err := query.ColumnHasValueBetween(s.Evaluator(), t, int16(i+1), seq.Params.Min, seq.Params.Max)
+			if err != nil {
+				return err
+			}
+			if found {
+				s.Notice(sqlstate.Warningf(sqlstate.Warning, "column \"%s\" of table \"%s\" already contains values in the range of shuffled sequence \"%s\"", c.Name, t.Name, seq.Name).
+					WithDetail("The sequence can return any value from %d to %d, so inserts can fail with duplicate keys.", seq.Params.Min, seq.Params.Max).
+					WithHint("Roll back, or move the sequence above its current MAXVALUE and all existing IDs with ALTER SEQUENCE ... MINVALUE n MAXVALUE m START n RESTART."))
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// tablesUsing returns the table that owns a sequence, and the tables that use the sequence in a column default.
+func (s *executor) tablesUsing(seq *engine.Sequence) (tables []*engine.Table) {
+	db := s.Database()
+	db.DefaultUsers(seq.OID, func(t *engine.Table) bool {
+		if t.OID != seq.OwnedBy.Table {
+			tables = append(tables, t)
+		}
+		return true
+	})
+	if t, ok := db.TableByOID(seq.OwnedBy.Table); ok {
+		tables = slices.Insert(tables, 0, t)
+	}
+	return tables
+}
+
+// fillsColumn reports whether the column with index i owns the sequence, or has just a call of nextval on the sequence
+// as its default.
+func fillsColumn(seq *engine.Sequence, t *engine.Table, i int) bool {
+	c := &t.Columns[i]
+	return !c.Dropped && (seq.OwnedBy.Table == t.OID && int(seq.OwnedBy.Column) == i+1 || defaultSequence(c) == seq.OID)
+}
