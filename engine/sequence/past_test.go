@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestPastMatchesNextval compares Past with calling nextval until the next value is beyond the argument.
+// TestPastMatchesNextval compares Past with calling nextval until it returns the argument or a value beyond it.
 func TestPastMatchesNextval(t *testing.T) {
 	for _, increment := range []int64{1, 2, 7, 50, -1, -2, -7, -50} {
 		p := Params{Type: BigInt, Increment: increment, Min: -10, Max: 10, Cache: 1}
@@ -14,9 +14,9 @@ func TestPastMatchesNextval(t *testing.T) {
 				for _, called := range []bool{false, true} {
 					from := State{LastValue: last, IsCalled: called}
 					want := from
-					for {
+					for (want.LastValue-v)*increment < 0 || want.LastValue == v && !want.IsCalled {
 						f, err := Next(p, want, 0, false)
-						if err != nil || (f.Block.First-v)*increment > 0 {
+						if err != nil {
 							break
 						}
 						want = State{LastValue: f.Block.First, IsCalled: true}

@@ -26,11 +26,11 @@ func TestAdvance(t *testing.T) {
 func TestAdvanceMovesByWholeIncrements(t *testing.T) {
 	newDatabase(t, `CREATE SEQUENCE odd INCREMENT 2; CREATE SEQUENCE even START 2 INCREMENT 2; CREATE SEQUENCE down INCREMENT -10;
 		CREATE SEQUENCE pooled INCREMENT 50; CREATE SEQUENCE timed START 3 INCREMENT 16`).on(1).script(`
-		SELECT seqd.advance('odd', 100), seqd.advance('even', 100), nextval('odd'), nextval('even') => 99 100 101 102
-		SELECT seqd.advance('odd', 102), nextval('odd') => 101 103
-		BEGIN; ALTER SEQUENCE odd RESTART; SELECT seqd.advance('odd', 2), nextval('odd'); ROLLBACK => 1 3
-		SELECT seqd.advance('down', -25), nextval('down') => -21 -31
-		SELECT seqd.advance('pooled', 120 + 49), nextval('pooled') - 49 => 151 152
+		SELECT seqd.advance('odd', 100), seqd.advance('even', 100), nextval('odd'), nextval('even') => 101 100 103 102
+		SELECT seqd.advance('odd', 102), nextval('odd') => 103 105
+		BEGIN; ALTER SEQUENCE odd RESTART; SELECT seqd.advance('odd', 2), nextval('odd'); ROLLBACK => 3 5
+		SELECT seqd.advance('down', -25), nextval('down') => -31 -41
+		SELECT seqd.advance('pooled', 120), nextval('pooled') - 49 => 151 152
 		SELECT seqd.advance('even', 9223372036854775807) => 9223372036854775806
 		SELECT nextval('even') => 2200H
 		LABEL timed 'values=time'
