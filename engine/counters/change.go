@@ -146,12 +146,16 @@ func (s *Set) Load(r Rules, key string, last int64) {
 
 // LoadRequest stores a request and loads its key. The retention period of the request starts again. If the request
 // is already stored with another value, LoadRequest changes nothing and returns false. It ignores r.Room.
+//
+// With CYCLE, an existing key does not move, because the request may be from an earlier cycle.
 func (s *Set) LoadRequest(r Rules, q Request) bool {
 	v, stored := s.Request(q.Key, q.ID)
 	if stored && v != q.Value {
 		return false
 	}
-	s.Load(r, q.Key, q.Value)
+	if _, exists := s.Get(q.Key); !exists || !r.Params.Cycle {
+		s.Load(r, q.Key, q.Value)
+	}
 	var buffer [maxName]byte
 	t, name := s.trie(true), requestName(buffer[:0], q.Key, q.ID)
 	hash := t.hash(name)

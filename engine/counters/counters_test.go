@@ -223,6 +223,9 @@ func TestLimitsApplyToEachKey(t *testing.T) {
 		{"descending loads", down, []int64{15, 12, 13}, []int64{11, 10}},
 		{"above the bounds", small, []int64{math.MaxInt64}, nil},
 		{"below the bounds", small, []int64{math.MinInt64}, nil},
+		{"one step below the bounds", small, []int64{8}, []int64{12, 16, 20}},
+		{"one step above the bounds", down, []int64{21}, []int64{20, 19, 18, 17, 16, 15, 14, 13, 12, 11, 10}},
+		{"next value overflows", sequence.Params{Start: 12, Increment: 4, Min: math.MinInt64, Max: 20}, []int64{math.MaxInt64}, nil},
 		{"outside the bounds with cycle", cycle, []int64{99}, []int64{10}},
 	} {
 		s, r := &Set{}, Rules{Params: test.params, Room: 1 << 20}
@@ -239,6 +242,18 @@ func TestLimitsApplyToEachKey(t *testing.T) {
 		if got, _ := s.Allocate(r, []string{"other"}); !slices.Equal(got, []int64{12}) {
 			t.Errorf("%s: another key returned %v", test.name, got)
 		}
+	}
+}
+
+func TestKeyBelowTheBoundsIsSkipped(t *testing.T) {
+	s, r := &Set{}, Rules{Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 100}}
+	s.Load(r, "k", 0)
+	if s.CountExhausted(r.Params) != 0 {
+		t.Error("the key counts as exhausted")
+	}
+	s.Resume(r.Params, 10)
+	if got, err := s.Allocate(r, []string{"k"}); !slices.Equal(got, []int64{11}) {
+		t.Errorf("got %v, %v; want 11", got, err)
 	}
 }
 

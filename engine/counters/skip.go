@@ -20,10 +20,11 @@ func (k *skip) since(done *skip, v int64) int64 {
 		return v
 	}
 	v = k.previous.since(done, v)
-	if !k.params.InBounds(v) && !k.params.Cycle {
-		return v // the key is exhausted
+	at := position(k.params, v)
+	if exhausted(k.params, at) {
+		return v
 	}
-	return sequence.Skip(k.params, position(k.params, v), k.steps).LastValue
+	return sequence.Skip(k.params, at, k.steps).LastValue
 }
 
 // applyTo applies the skips after done to all entries of a leaf.
@@ -64,16 +65,24 @@ func (s *Set) Resume(p sequence.Params, steps uint64) {
 	s.offset += min(steps, math.MaxUint64-s.offset)
 }
 
-// position returns the position of a key whose last value is v. A key that is outside the bounds is at its limit.
+// position returns the position of a key whose last value is v. A key that is outside the bounds is at its limit,
+// unless its next value is within them.
 func position(p sequence.Params, v int64) sequence.State {
-	switch {
+	switch next := v + p.Increment; {
 	case p.InBounds(v):
+	case p.InBounds(next) && (next > v) == (p.Increment > 0): // The second condition rules out an overflow.
+		return sequence.State{LastValue: next}
 	case p.Increment > 0:
 		v = p.Max
 	default:
 		v = p.Min
 	}
 	return sequence.State{LastValue: v, IsCalled: true}
+}
+
+// exhausted reports whether a key at the given position has no values left.
+func exhausted(p sequence.Params, at sequence.State) bool {
+	return !p.Cycle && at.IsCalled && p.StepsLeft(at.LastValue) == 0
 }
 
 // CountExhausted returns the number of keys that have no values left. It reads every key.
@@ -83,7 +92,7 @@ func (s *Set) CountExhausted(p sequence.Params) (n int64) {
 	}
 	t := s.trie(false)
 	t.all(s.keys.root, func(_ []byte, v int64) bool {
-		if p.StepsLeft(position(p, v).LastValue) == 0 {
+		if exhausted(p, position(p, v)) {
 			n++
 		}
 		return true

@@ -20,10 +20,11 @@ func (m *modification) setKeyTable(db *engine.Database, t *engine.Table) error {
 	return m.keyTable.Unsupported(m.verb.tag())
 }
 
-// finishKeyChange rejects the clauses that a table of seqd_keys does not support.
+// finishKeyChange rejects the clauses that a table of seqd_keys does not support. ON CONFLICT DO NOTHING, which
+// pg_dump can write, has no effect.
 func (m *modification) finishKeyChange() error {
-	if m.onConflict != nil {
-		return m.keyTable.Unsupported("ON CONFLICT").WithHint("Omit the clause. INSERT accepts an existing key, and moves it only forward.")
+	if m.onConflict != nil && m.onConflict.update {
+		return m.keyTable.Unsupported("ON CONFLICT DO UPDATE").WithHint("Omit the clause. INSERT accepts an existing key, and moves it only forward.")
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ BEGIN
             END IF;
         END IF;
         result := last::numeric + s.seqincrement;
-        IF last NOT BETWEEN s.seqmin AND s.seqmax OR result NOT BETWEEN s.seqmin AND s.seqmax THEN
+        IF result NOT BETWEEN s.seqmin AND s.seqmax THEN
             IF NOT s.seqcycle THEN
                 exhausted := format('nextval: reached %s value of sequence "%s" (%s) for key "%s"',
                     CASE WHEN s.seqincrement > 0 THEN 'maximum' ELSE 'minimum' END, (SELECT relname FROM pg_class WHERE oid = s.seqrelid),
@@ -193,8 +193,13 @@ END $$;
 
 CREATE FUNCTION @extschema@.seqd_keys_load_request() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET seqd_keys.internal = on AS $$
+DECLARE
+    s pg_sequence := @extschema@.seqd_keys_open(NEW.sequence, false);
 BEGIN
-    IF NOT @extschema@.seqd_keys_move(@extschema@.seqd_keys_open(NEW.sequence, false), NEW.key, NEW.value) THEN
+    IF s.seqcycle THEN -- An existing key does not move, because the request may be from an earlier cycle.
+        PERFORM @extschema@.seqd_keys_check_length('key'::text, NEW.key);
+        INSERT INTO @extschema@.sequence_keys VALUES (NEW.sequence, NEW.key, NEW.value) ON CONFLICT DO NOTHING;
+    ELSIF NOT @extschema@.seqd_keys_move(s, NEW.key, NEW.value) THEN
         INSERT INTO @extschema@.sequence_keys VALUES (NEW.sequence, NEW.key, NEW.value);
     END IF;
     PERFORM @extschema@.seqd_keys_check_length('request ID'::text, NEW.request);
