@@ -112,8 +112,8 @@ func (m *Memory) AdmitBranch(c *engine.CreateDatabase) error {
 		return nil // The command is a retry, and must receive its stored result.
 	}
 	return sqlstate.Errorf(sqlstate.OutOfMemory, "out of memory for the keys and requests of database \"%s\"", c.Database.Name).
-		WithDetail("The keys and requests of the template count again for each copy.").
-		WithHint("Use a template with fewer keys, drop other copies, or raise --key-memory on every node.")
+		WithHint("Each copy of a database counts in full toward --key-memory. " +
+			"Use a template with fewer keys, drop other copies, or raise --key-memory on every node.")
 }
 
 // grant is the part of the reserve that one command may use.
