@@ -70,6 +70,8 @@ type ChangeKeys struct {
 	// Resume ends a suspension, and advances all existing and future keys by Skip values.
 	Resume bool
 	Skip   uint64
+	// Suspend suspends the keys, because a dump has failed to load some of them.
+	Suspend bool
 }
 
 // KeyValue is a key with its last value.
@@ -81,7 +83,7 @@ type KeyValue struct {
 // Len returns the number of changes.
 func (c *ChangeKeys) Len() int {
 	n := len(c.Delete) + len(c.Load) + len(c.Requests)
-	if c.Resume {
+	if c.Resume || c.Suspend {
 		n++
 	}
 	return n
@@ -175,9 +177,9 @@ func ErrHasKeys(seq *Sequence) *sqlstate.Error {
 
 func errSuspended(seq *Sequence) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the keys of sequence \"%s\" are suspended", seq.Name).
-		WithDetail("The cluster was restored or recovered, so the most recent allocations may have been lost.").
+		WithDetail("Allocations may have been lost, because the cluster was restored or recovered, or a dump failed to load its keys or requests.").
 		WithHint("Insert the highest value in use of each key into sequence_keys, and then call seqd.resume_keys(sequence). " +
-			"To skip n values of every key instead, call seqd.resume_keys(sequence, skip => n).")
+			"Unless a dump failed to load, you can instead skip n values of every key with seqd.resume_keys(sequence, skip => n).")
 }
 
 func errKeyMemory() *sqlstate.Error {

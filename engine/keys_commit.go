@@ -109,6 +109,9 @@ func (d *keyDraft) load(change *ChangeKeys) *sqlstate.Error {
 	if change.Resume {
 		set.Resume(seq.Params, change.Skip)
 	}
+	if change.Suspend {
+		set.Suspend()
+	}
 	return nil
 }
 

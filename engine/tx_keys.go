@@ -68,6 +68,16 @@ func (t *Tx) ResumeKeys(seq *Sequence, skip uint64) error {
 	return err
 }
 
+// SuspendKeys suspends the keys of a sequence when the transaction commits.
+func (t *Tx) SuspendKeys(seq *Sequence) error {
+	c, err := t.changeKeys(seq, "", "")
+	if err == nil {
+		c.Suspend = true
+		delete(t.openKeys, seq.OID) // later changes must be executed after this one
+	}
+	return err
+}
+
 // ResumesKeys reports whether the transaction has called ResumeKeys for a sequence.
 func (t *Tx) ResumesKeys(seq OID) bool {
 	resumed, _ := t.keys.resumed.get(seq)

@@ -185,7 +185,7 @@ func appendChangeKeys(b []byte, c *engine.ChangeKeys) []byte {
 	b = appendAll(b, 4, c.Requests, func(b []byte, q *counters.Request) []byte {
 		return appendString(appendSint(appendString(b, 1, q.Key), 2, q.Value), 3, q.ID)
 	})
-	return appendUint(appendBool(b, 5, c.Resume), 6, c.Skip)
+	return appendBool(appendUint(appendBool(b, 5, c.Resume), 6, c.Skip), 7, c.Suspend)
 }
 
 func decodeChangeKeys(b []byte, c *engine.ChangeKeys) error {
@@ -203,6 +203,8 @@ func decodeChangeKeys(b []byte, c *engine.ChangeKeys) error {
 			return x.bool(&c.Resume)
 		case 6:
 			return x.uint(&c.Skip)
+		case 7:
+			return x.bool(&c.Suspend)
 		}
 		return errUnknownField
 	})

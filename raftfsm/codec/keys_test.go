@@ -38,7 +38,7 @@ func everyKind() []engine.Write {
 func withKindEntries(entries map[string]Entry) map[string]Entry {
 	id, seed := engine.SequenceID{Database: 5, Sequence: 16384}, counters.Seed{0: 7, 15: 9}
 	changes := []engine.ChangeKeys{{Sequence: 16384, Delete: []engine.KeyValue{{Key: "a", Value: -1 << 63}}, Load: []engine.KeyValue{{}, {Key: "ü", Value: 5}},
-		Requests: []counters.Request{{Key: "a", ID: "r", Value: 1<<63 - 1}, {}}, Resume: true, Skip: 1<<64 - 1}}
+		Requests: []counters.Request{{Key: "a", ID: "r", Value: 1<<63 - 1}, {}}, Resume: true, Skip: 1<<64 - 1, Suspend: true}}
 	maps.Copy(entries, map[string]Entry{
 		"kinds": {Term: 3, Command: &engine.Commit{Database: 5, Writes: everyKind()}},
 		"allocate": {Term: 3, Request: Request{Gateway: 4, Counter: 5}, Command: &engine.Allocate{Seed: seed, Room: -7, Calls: []engine.KeyCall{

@@ -10,6 +10,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
+	"seqd/engine/sql/keyext"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/query"
@@ -22,6 +23,8 @@ import (
 //
 // Such a table is marked as incomplete until it is truncated, or until its owner clears the mark. A statement that
 // reads an incomplete table cannot call setval (see setval_guard.go).
+//
+// The tables of seqd_keys are never marked. The keys are suspended instead (see partial_keys.go).
 
 // markPartialTimeout limits the time that a session spends storing markers after a transaction.
 const markPartialTimeout = 10 * time.Second
@@ -39,6 +42,7 @@ func (s *state) notePartial(table engine.OID, reason string) {
 	}
 	if !engine.IsTemporary(table) && s.partial[table] == "" {
 		s.partial[table] = reason
+		s.notePartialKeys(table, reason)
 	}
 }
 
@@ -64,7 +68,7 @@ func (s *state) noteLoad(stmt parser.Statement) {
 	if n := len(s.tx.savepoints); n > 0 {
 		since = s.tx.savepoints[n-1].loaded
 	}
-	if t := s.targetOf(stmt); t != nil && !slices.Contains(s.tx.loaded[since:], t.OID) && restore.SuppliesKeys(s.db(), stmt, t) {
+	if t := s.targetOf(stmt); t != nil && !slices.Contains(s.tx.loaded[since:], t.OID) && restore.MustNotBeLost(s.db(), stmt, t) {
 		s.tx.loaded = append(s.tx.loaded, t.OID)
 	}
 }
@@ -118,7 +122,7 @@ func (s *state) noteFailedLoad(stmt parser.Statement, err error) {
 		return
 	}
 	t := s.targetOf(stmt)
-	if t != nil && s.checkRelationPrivilege(t.OID, acl.Insert) == nil && restore.SuppliesKeys(s.db(), stmt, t) {
+	if t != nil && s.checkRelationPrivilege(t.OID, acl.Insert) == nil && restore.MustNotBeLost(s.db(), stmt, t) {
 		// The reason omits the error's message, which can contain values that other roles must not see.
 		s.notePartial(t.OID, fmt.Sprintf("rows of a dump were rejected with SQLSTATE %s", sqlstate.CodeOf(err)))
 	}
@@ -204,14 +208,17 @@ func (s *Session) markPartial() {
 	// Do not use s.interrupt, because the session may be closing.
 	ctx, cancel := context.WithTimeout(context.Background(), markPartialTimeout)
 	defer cancel()
-	for range 3 { // Retry, because another session may be marking the same tables.
+	const attempts = 3 // Retry, because another session may be marking the same tables.
+	for attempt := 1; ; attempt++ {
 		tx := engine.Begin(s.backend.Catalog(), s.database, nil)
 		db := tx.Database()
 		if db == nil {
 			return
 		}
 		for _, marker := range markers {
-			if _, there := db.TableByOID(marker.OID); there && !db.HasMarker(marker) {
+			if t, there := db.TableByOID(marker.OID); !there {
+				s.suspendKeys(ctx, tx, marker.OID)
+			} else if keyext.TableOf(db, t) == "" && !db.HasMarker(marker) {
 				_ = tx.Put(marker) // Cannot fail: the table exists.
 			}
 		}
@@ -219,7 +226,10 @@ func (s *Session) markPartial() {
 			return
 		}
 		result, err := s.backend.Commit(ctx, uint64(s.pid), tx.Commit())
-		if err == nil && result.Err == nil || s.backend.CatchUp(ctx) != nil {
+		if stored := err == nil && result.Err == nil; stored || attempt == attempts || s.backend.CatchUp(ctx) != nil {
+			if len(tx.KeyChanges()) > 0 {
+				s.notice(restore.MissingKeysWarning(stored))
+			}
 			return
 		}
 	}

@@ -80,7 +80,6 @@ func TestUnsupportedStatements(t *testing.T) {
 		"UPDATE sequence_requests SET value = 0",
 		"DELETE FROM sequence_requests",
 		"MERGE INTO sequence_keys USING (SELECT) x ON true WHEN MATCHED THEN DELETE",
-		"INSERT INTO sequence_keys VALUES ('s', 'a', 1) ON CONFLICT DO NOTHING",
 		"INSERT INTO sequence_keys VALUES ('s', 'a', 1) ON CONFLICT (sequence, key) DO UPDATE SET last_value = 1",
 		"SELECT FROM sequence_keys FOR UPDATE",
 		"SELECT FROM v FOR SHARE",
@@ -164,7 +163,49 @@ func TestRestoreNeverSkipsKeys(t *testing.T) {
 	c.expect(setUp, "")
 	copyRow(`"missing" does not exist`)
 	c.expect("INSERT INTO sequence_keys VALUES ('missing', 'a', 1)", "42P01")
-	c.expect("INSERT INTO sequence_keys VALUES ('s', 'a', 1) ON CONFLICT DO NOTHING", "0A000")
+	c.expect("INSERT INTO sequence_keys VALUES ('s', 'a', 1) ON CONFLICT DO NOTHING; SELECT seqd.resume_keys('s')", "[[t]]")
 	c.expect("CREATE TABLE t (id bigint DEFAULT nextval('s', 'a'), n int NOT NULL)", "")
 	c.expect("INSERT INTO t (n) VALUES (NULL)", "23502")
+}
+
+func TestFailedRestoreSuspendsKeys(t *testing.T) {
+	const suspended = "SELECT string_agg(sequencename, ',' ORDER BY sequencename) FROM seqd.stat_keys() WHERE suspended"
+	c, other := start(t)
+	var warnings []string
+	config, _ := pgconn.ParseConfig("postgres://postgres@" + c.conn.Conn().RemoteAddr().String() + "/postgres?sslmode=disable")
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { warnings = append(warnings, n.Hint) }
+	var err error
+	if c.conn, err = pgconn.ConnectConfig(t.Context(), config); err != nil {
+		t.Fatal(err)
+	}
+	check := func(want string) {
+		t.Helper()
+		other.expect(suspended, "[["+want+"]]")
+		other.expect("SELECT nextval('s', 'a')", "55000")
+		if len(warnings) != 1 || !strings.Contains(warnings[0], "seqd.resume_keys") {
+			t.Fatalf("the warnings have the hints %q", warnings)
+		}
+		_, resume, _ := strings.Cut(warnings[0], "Then run: ")
+		other.expect(resume, "[t]")
+		other.expect("SELECT nextval('s', 'a', 'r')", "[[2]]")
+		warnings = nil
+	}
+	c.expect(setUp+"; CREATE SEQUENCE u; CREATE ROLE app; GRANT UPDATE ON s TO app; INSERT INTO sequence_requests VALUES ('s', 'a', 'r', 2)", "")
+	c.expect("INSERT INTO sequence_keys VALUES ('s', 'b', NULL)", "23502")
+	c.expect("SET check_function_bodies = off", "")
+	c.expect("BEGIN; INSERT INTO sequence_keys VALUES ('s', 'b', 1); ROLLBACK", "")
+	other.expect(suspended, "[[]]")
+
+	if _, err := c.conn.CopyFrom(t.Context(), strings.NewReader("s\tb\t1\nmissing\ta\t1\n"), "COPY sequence_keys FROM stdin"); err == nil {
+		t.Error("COPY has succeeded")
+	}
+	check("s,u")
+	c.expect("INSERT INTO sequence_requests VALUES ('s', 'a', 'r', 3)", "23505") // This statement fails at its commit.
+	check("s,u")
+	c.expect("BEGIN; INSERT INTO sequence_keys VALUES ('s', 'b', 1); SELECT 1/0", "22012")
+	c.expect("COMMIT", "")
+	check("s,u")
+	c.expect("SET ROLE app", "")
+	c.expect("INSERT INTO sequence_keys VALUES ('u', 'b', 1)", "42501")
+	check("s")
 }
