@@ -16,13 +16,16 @@ const (
 
 // newCapacity returns the limits on stored data, from --table-memory and --catalog-memory.
 func newCapacity(cfg *config.Serve, logger *slog.Logger) *capacity.Limits {
-	catalog := int64(cfg.CatalogMemory)
-	if catalog == 0 {
-		usable := usableMemory()
-		catalog = usable / catalogShare
-		if cfg.Ephemeral {
-			catalog = usable / ephemeralCatalogShare
-		}
+	return capacity.New(int64(cfg.TableMemory), catalogMemory(cfg, usableMemory()), logger)
+}
+
+// catalogMemory returns the limit in bytes for the definitions of all objects.
+func catalogMemory(cfg *config.Serve, usable int64) int64 {
+	switch {
+	case cfg.CatalogMemory != 0:
+		return int64(cfg.CatalogMemory)
+	case cfg.Ephemeral:
+		return usable / ephemeralCatalogShare
 	}
-	return capacity.New(int64(cfg.TableMemory), catalog, logger)
+	return usable / catalogShare
 }

@@ -5,10 +5,13 @@ import "seqd/cmd/seqd/config"
 // maxDefaultKeyMemory is the largest default of --key-memory, in bytes.
 const maxDefaultKeyMemory = 1 << 30
 
-// defaultKeyMemory returns the limit in bytes that applies if --key-memory is not set. Keys get the same share of the
-// usable memory as the catalog.
+// The default of --key-memory is the usable memory divided by keyShare.
+const keyShare = 8
+
+// defaultKeyMemory returns the limit in bytes that applies if --key-memory is not set. On an ephemeral server, keys get
+// the same share of the usable memory as the catalog.
 func defaultKeyMemory(usable int64, ephemeral bool) int64 {
-	share := int64(catalogShare)
+	share := int64(keyShare)
 	if ephemeral {
 		share = ephemeralCatalogShare
 	}
@@ -27,5 +30,5 @@ func keyMemory(cfg *config.Serve, usable int64) int64 {
 // a share of the usable memory for keys, so only the part of --key-memory above that share is subtracted here. The
 // memory that keys really use is also subtracted at run time, when the heap is nearly full (see budget.Heap).
 func memoryBesideKeys(cfg *config.Serve, usable int64) int64 {
-	return max(usable-max(keyMemory(cfg, usable)-usable/catalogShare, 0), 0)
+	return max(usable-max(keyMemory(cfg, usable)-usable/keyShare, 0), 0)
 }

@@ -287,10 +287,10 @@ func TestKeyMemoryDefaults(t *testing.T) {
 		cfg                  config.Serve
 		usable, keys, beside int64
 	}{
-		{config.Serve{}, 2 * gib, gib / 2, 2 * gib},
+		{config.Serve{}, 2 * gib, gib / 4, 2 * gib},
 		{config.Serve{}, 64 * gib, gib, 64 * gib},
 		{config.Serve{Ephemeral: true}, 2 * gib, gib / 8, 2 * gib},
-		{config.Serve{KeyMemory: 3 * gib}, 4 * gib, 3 * gib, 2 * gib},
+		{config.Serve{KeyMemory: 3 * gib}, 4 * gib, 3 * gib, 3 * gib / 2},
 		{config.Serve{KeyMemory: 8 * gib}, 4 * gib, 8 * gib, 0},
 	} {
 		if keys, beside := keyMemory(&x.cfg, x.usable), memoryBesideKeys(&x.cfg, x.usable); keys != x.keys || beside != x.beside {
