@@ -233,10 +233,10 @@ func TestTicksUseTheRetainOption(t *testing.T) {
 func TestKeyOutsideTheBoundsIsExplained(t *testing.T) {
 	s := newKeyStore(t)
 	tx := s.begin()
-	s.ok(tx.LoadKey(s.seq(keyedA), "100%d", 0))
+	s.ok(tx.LoadKey(s.seq(keyedA), "100%d", -1))
 	s.commit(tx, "")
 	err := s.apply(&Allocate{Calls: []KeyCall{keyCall(keyedA, "100%d")}}).Keys[0].Err
-	if err == nil || !strings.HasSuffix(err.Message, `for key "100%d"`) || !strings.Contains(err.Detail, "(0) is outside the bounds") {
+	if err == nil || !strings.HasSuffix(err.Message, `for key "100%d"`) || !strings.Contains(err.Detail, "(-1) is outside the bounds") {
 		t.Errorf("got %+v", err)
 	}
 }

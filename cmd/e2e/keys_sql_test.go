@@ -222,5 +222,5 @@ func TestKeyChangesAreBounded(t *testing.T) {
 	run("TABLE sequence_keys", "SELECT 50000")
 	run("DELETE FROM sequence_keys", "53200")
 	run("SET statement_timeout = 50", "SET")
-	run("SELECT FROM sequence_keys a, sequence_keys b WHERE a.last_value < b.last_value", "57014")
+	run("SELECT FROM sequence_keys WHERE md5(repeat(key, 20000)) = ''", "57014")
 }

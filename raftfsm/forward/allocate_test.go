@@ -87,6 +87,7 @@ func TestCatchUpKeysCoversOvertakingEntry(t *testing.T) {
 		leader, follower := c.nodes[0], c.nodes[1]
 		leader.create(t, "first", nil)
 		time.Sleep(time.Second)
+		synctest.Wait() // No other goroutine may be using the fields that are replaced below.
 		leader.server.node = overtakenNode{leader}
 		follower.fsm.Simulate(seams.Node{Applying: func(*raft.Log) { time.Sleep(lagMax / 2) }})
 		b := New(Config{Node: &scriptedNode{fakeNode: follower}, Gateway: 7, Dial: func(addr string) Client { return c.dial(follower, addr) }})

@@ -40,7 +40,7 @@ func someRequests() map[byte]request {
 	execute.held = allocator.Held{Top: 9, Keys: []allocator.HeldKey{{Key: key.keys[0].key, Exclusive: true}},
 		Sequences: []allocator.HeldSequence{{ID: someID, At: engine.Position{Epoch: 3, Serial: 4}, Reclaimed: true}}}
 	reclaimed.node = "n1"
-	m[kindExecute], m[kindReclaimed] = execute, reclaimed
+	m[kindExecute], m[kindReclaimed], m[kindAllocate] = execute, reclaimed, entry
 	for kind := range handlers {
 		if _, ok := m[kind]; !ok {
 			m[kind] = q
