@@ -36,6 +36,10 @@ type Error struct {
 	// Position is the 1-based offset of the error in the query text. As in PostgreSQL, it counts characters, not
 	// bytes. Zero means that the error has no position.
 	Position int
+	// InternalQuery is the text of the statement inside a function that caused the error, and InternalPosition is
+	// the offset of the error in that text.
+	InternalQuery    string
+	InternalPosition int
 	// Schema, Table, Column, DataType and Constraint identify the affected object, for errors where PostgreSQL
 	// reports it. They are not transmitted between nodes, so only the node that runs the session may set them.
 	Schema, Table, Column, DataType, Constraint string

@@ -15,6 +15,7 @@ func (c *Conn) encodeError(e *sqlstate.Error) (*sqlstate.Error, error) {
 	encoded := *e
 	for _, text := range [...]*string{
 		&encoded.Message, &encoded.Detail, &encoded.Hint, &encoded.Where, &encoded.Schema, &encoded.Table, &encoded.Constraint,
+		&encoded.Column, &encoded.DataType, &encoded.InternalQuery,
 	} {
 		var err error
 		if *text, err = c.encoding.EncodeString(*text); err != nil {

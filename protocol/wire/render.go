@@ -21,6 +21,8 @@ func Render(e *sqlstate.Error) pgproto3.BackendMessage {
 		Detail:              text(e.Detail),
 		Hint:                text(e.Hint),
 		Where:               text(e.Where),
+		InternalQuery:       text(e.InternalQuery),
+		InternalPosition:    int32(min(max(e.InternalPosition, 0), math.MaxInt32)),
 		SchemaName:          text(e.Schema),
 		TableName:           text(e.Table),
 		ColumnName:          text(e.Column),

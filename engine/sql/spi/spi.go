@@ -7,8 +7,11 @@
 package spi
 
 import (
+	"errors"
+
 	"seqd/engine"
 	"seqd/engine/sql/budget"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -30,7 +33,8 @@ type Field struct {
 	Type Type
 }
 
-// Session runs SQL on behalf of a function.
+// Session runs SQL on behalf of a function. The errors of its methods, and those of its statements and results, are
+// of the type *sqlstate.Error, except for ErrTransaction and ErrCopy.
 type Session interface {
 	// Prepare parses SQL text. The statements are analyzed when they first run, and again whenever the catalog or
 	// the settings require it. vars may be nil. Errors carry a position in text.
@@ -44,6 +48,13 @@ type Session interface {
 	// Cast converts a value as a PL/pgSQL assignment does: by an assignment cast if there is one, and otherwise
 	// through the text form. It applies the type modifier and checks the domain. Rows are converted by position.
 	Cast(v pgtypes.Value, from, to Type) (pgtypes.Value, error)
+	// Store returns a copy of an array in which one element or a slice is replaced, as UPDATE … SET a[i] = part
+	// does. If a subscript is a slice, part is an array.
+	Store(array pgtypes.Value, typ Type, subscripts []Subscript, part pgtypes.Value) (pgtypes.Value, error)
+	// TypeName returns a type's name for messages, without the type modifier.
+	TypeName(typ Type) string
+	// Signature returns a function's name and input types, in the form of the type regprocedure.
+	Signature(fn *engine.Function) string
 	// Text returns the output form of a value that is not NULL.
 	Text(v pgtypes.Value, typ Type) (string, error)
 	// Subtransaction calls run. If run fails, it undoes run's changes, releases its locks and restores the settings.
@@ -59,13 +70,35 @@ type Session interface {
 	Interrupted() error
 	// Budget returns the session's memory account, or nil if there are no limits.
 	Budget() *budget.SessionAccount
+	// Meter returns the meter for long computations, and Strings returns the settings for string literals.
+	Meter() *meter.Meter
+	Strings() parser.Strings
+	// QueryText returns the client's query, to which the position of an error refers. It returns "" while a
+	// Statement is running.
+	QueryText() string
+	// Stack returns the session's stack of running functions.
+	Stack() *Stack
+}
+
+// Errors of Statement.Run for the statements that no function may run. Each language has its own message for them.
+var (
+	ErrTransaction = errors.New("transaction control inside a function")
+	ErrCopy        = errors.New("COPY from or to the client inside a function")
+)
+
+// Subscript is one subscript of an assignment to an array. A bound is nil if it was omitted. A subscript that is not
+// a slice has only an upper bound.
+type Subscript struct {
+	Lower, Upper *int64
+	Slice        bool
 }
 
 // Variables resolves the references to a function's variables while a statement is analyzed. Each distinct
 // reference gets a slot, which is its index in the arguments of Statement.Run.
 type Variables interface {
 	// Named resolves a dotted name, such as x, label.x, new.id or label.rec.field. The slot holds the value of the
-	// whole name. For rec.*, the analyzer resolves rec and expands the fields of its type.
+	// whole name. For rec.*, the analyzer resolves rec and expands the fields of its type. The analyzer ignores
+	// err, which reports a record that lacks the field, if the name matches a column.
 	Named(names []string) (v Variable, found bool, err error)
 	// Numbered resolves $n, where n starts at 1.
 	Numbered(n int) (v Variable, found bool)
@@ -113,6 +146,8 @@ type Result interface {
 	Next() ([]pgtypes.Value, error)
 	// Count returns the number of rows that the statement has changed or, for a SELECT, has returned so far.
 	Count() uint64
+	// Procedure returns the procedure that a CALL has run, or nil for any other statement.
+	Procedure() *engine.Function
 	// Close releases the result. It must be called, and may be called more than once.
 	Close()
 }
