@@ -46,6 +46,7 @@ type Database struct {
 	notes       notes
 	sequences   dense[*Sequence]
 	types       dense[*Type]
+	functions   dense[*Function]
 
 	// The remaining fields are lookup indexes. They are not stored in snapshots, and Restore rebuilds them from the
 	// objects.
@@ -60,7 +61,7 @@ type Database struct {
 	indexed    pairs // (table, index on the table)
 	references pairs // (table, table with a foreign key that references it)
 	viewed     pairs // (object, view that depends on it)
-	named      pairs // (constraint, default, rule or type, table or domain whose definition contains it)
+	named      pairs // (part, type or hash of a name, object whose definition contains it)
 
 	// mentions counts how often the database's objects refer to each role as an owner or in an ACL. DROP ROLE uses
 	// the counts. Built-in roles cannot be dropped, so they are not counted.
@@ -99,6 +100,7 @@ func (d *Database) fork() *Database {
 		notes:         d.notes.fork(),
 		sequences:     d.sequences.fork(),
 		types:         d.types.fork(),
+		functions:     d.functions.fork(),
 		schemaNames:   d.schemaNames.fork(),
 		relationNames: d.relationNames.fork(),
 		typeNames:     d.typeNames.fork(),

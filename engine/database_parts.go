@@ -15,7 +15,7 @@ func (d *Database) TypeCount() int { return d.types.len() }
 func (d *Database) SchemaCount() int { return d.schemas.len() }
 
 // TablesNaming yields the tables and views whose definitions contain an OID, in OID order. The OID is that of a
-// constraint, a column default, a view's rule, or a column type that can be dropped.
+// constraint, a trigger, a column default, a view's rule, or a column type that can be dropped.
 func (d *Database) TablesNaming(oid OID) func(yield func(*Table) bool) {
 	return func(yield func(*Table) bool) {
 		d.named.of(oid, func(table OID) bool {
@@ -64,9 +64,15 @@ func eachNamed(o Object, visit func(named, by OID)) {
 			visit(o.Constraints[i].OID, o.OID)
 			visit(ConstraintNameKey(o.Constraints[i].Name), o.OID)
 		}
+		for i := range o.Triggers {
+			visit(o.Triggers[i].OID, o.OID)
+		}
 		if o.View != nil {
 			visit(o.View.Rule, o.OID)
 		}
+	case *Function:
+		visit(functionNameKey(o.Schema, o.Name), o.OID)
+		visit(functionNameKey(InvalidOID, o.Name), o.OID)
 	case *Type:
 		if o.Domain == nil {
 			return

@@ -6,12 +6,12 @@ import (
 )
 
 // Ref identifies a node in the dependency graph: a catalog object, a table column (ClassRelation with the column
-// number in Sub), a constraint or a column default.
+// number in Sub), a constraint, a trigger or a column default.
 type Ref struct {
 	Class Class
 	OID   OID
 	Sub   int32
-	Table OID // for a constraint or default, the table that it belongs to
+	Table OID // for a constraint, trigger or default, the table or domain that it belongs to
 }
 
 // TableRef returns the Ref of a relation or, if column > 0, of that column.
@@ -46,7 +46,7 @@ type Required struct{ Part, Owner Ref }
 type dependent struct {
 	Ref
 	silent bool // the dependency is automatic or internal, in PostgreSQL's terms
-	via    OID  // ArrayTypes if the object uses an array of the dropped type, or 0 otherwise
+	via    OID  // offset to the array type if the object uses an array of the dropped type, or 0 otherwise
 }
 
 // counterOID returns r.OID without the high bits that mark a type as an enum, domain or array. The remaining number
@@ -112,7 +112,7 @@ func (p *dropPlan) visit(x dependent, because Ref) {
 		return
 	}
 	p.seen[x.Ref] = 0
-	children := append(p.d.dependents(x.Ref), p.d.dependentViews(x.Ref)...)
+	children := slices.Concat(p.d.dependents(x.Ref), p.d.dependentViews(x.Ref), p.d.dependentFunctions(x.Ref))
 	// Visit the newest dependent objects first, as PostgreSQL does when it deletes them. PostgreSQL's messages list
 	// them in the opposite order.
 	slices.SortStableFunc(children, func(a, b dependent) int {
@@ -127,7 +127,7 @@ func (p *dropPlan) visit(x dependent, because Ref) {
 	p.seen[x.Ref] = len(p.list)
 }
 
-// AllExist reports whether the schemas, types and relations among refs still exist.
+// AllExist reports whether the schemas, types, functions and relations among refs still exist.
 func (d *Database) AllExist(refs []Ref) bool {
 	return !slices.ContainsFunc(refs, func(r Ref) bool {
 		ok := true
@@ -136,6 +136,8 @@ func (d *Database) AllExist(refs []Ref) bool {
 			_, ok = d.SchemaByOID(r.OID)
 		case ClassType:
 			_, ok = d.TypeByOID(r.OID)
+		case ClassFunction:
+			_, ok = d.FunctionByOID(r.OID)
 		case ClassRelation:
 			_, ok = d.RelationByOID(r.OID)
 		}
@@ -172,7 +174,7 @@ func (t *Table) ConstraintOf(index OID) *Constraint {
 	return nil
 }
 
-// dependents returns the objects, other than views, that depend directly on r.
+// dependents returns the objects, other than views and functions, that depend directly on r.
 func (d *Database) dependents(r Ref) (list []dependent) {
 	add := func(x Ref, silent bool) { list = append(list, dependent{Ref: x, silent: silent}) }
 	switch r.Class {
@@ -191,10 +193,13 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 		}
 	case ClassType:
 		return d.dependentsOfType(r)
+	case ClassFunction:
+		return d.dependentsOfFunction(r.OID)
 	case ClassConstraint:
-		t, _ := d.TableByOID(r.Table)
-		if c := t.ConstraintByOID(r.OID); c != nil && c.Kind != ConstraintForeign && c.Index != 0 {
-			add(TableRef(c.Index, 0), true)
+		if t, ok := d.TableByOID(r.Table); ok {
+			if c := t.ConstraintByOID(r.OID); c != nil && c.Kind != ConstraintForeign && c.Index != 0 {
+				add(TableRef(c.Index, 0), true)
+			}
 		}
 	case ClassRelation:
 		if t, ok := d.TableByOID(r.OID); ok {
@@ -219,6 +224,11 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 			for k := range t.Constraints {
 				if c := &t.Constraints[k]; c.Kind == ConstraintCheck && slices.Contains(SequencesIn(c.Check), r.OID) {
 					add(ConstraintRef(t.OID, c.OID), false)
+				}
+			}
+			for k := range t.Triggers {
+				if slices.Contains(SequencesIn(t.Triggers[k].When), r.OID) {
+					add(TriggerRef(t.OID, t.Triggers[k].OID), false)
 				}
 			}
 			return true
@@ -285,6 +295,14 @@ func (d *Database) dependentsOfTable(t *Table, column int16) (list []dependent) 
 			add(TableRef(t.OID, int16(k+1)), false)
 		}
 	}
+	for k := range t.Triggers {
+		if x := &t.Triggers[k]; column == 0 || x.UsesColumn(column) {
+			add(TriggerRef(t.OID, x.OID), column == 0)
+		}
+	}
+	if column == 0 && d.rowTypeUsed(t.OID) {
+		add(Ref{Class: ClassType, OID: RowType(t.OID)}, true)
+	}
 	d.Referencing(t.OID, func(other *Table) bool {
 		for k := range other.Constraints {
 			c := &other.Constraints[k]
@@ -306,8 +324,8 @@ func (i *Index) numbers() []int16 {
 	return list
 }
 
-// DropAll executes a plan returned by DropPlan. It drops whole objects, and removes columns, constraints and
-// defaults from the remaining tables.
+// DropAll executes a plan returned by DropPlan. It drops whole objects, and removes columns, constraints,
+// triggers and defaults from the remaining tables.
 func (t *Tx) DropAll(plan []Dropped) error {
 	gone := map[Ref]bool{}
 	var touched []OID
@@ -345,7 +363,12 @@ func (t *Tx) DropAll(plan []Dropped) error {
 			}
 			continue
 		}
-		if (x.Class != ClassRelation && x.Class != ClassSchema && x.Class != ClassType) || x.Sub != 0 ||
+		if IsDefinedType(x.Table) {
+			if err := t.dropDomainCheck(x.Ref); err != nil {
+				return err
+			}
+		}
+		if (x.Class != ClassRelation && x.Class != ClassSchema && x.Class != ClassType && x.Class != ClassFunction) || x.Sub != 0 ||
 			x.Class == ClassType && IsExtensionType(x.OID) {
 			continue
 		}
@@ -356,8 +379,8 @@ func (t *Tx) DropAll(plan []Dropped) error {
 	return nil
 }
 
-// without returns a copy of the table from which the given columns, constraints and defaults have been removed. The
-// second result reports whether anything was removed.
+// without returns a copy of the table from which the given columns, constraints, triggers and defaults have been
+// removed. The second result reports whether anything was removed.
 func (t *Table) without(gone map[Ref]bool) (next *Table, different bool) {
 	next = t.Clone()
 	for i := range next.Columns {
@@ -371,5 +394,6 @@ func (t *Table) without(gone map[Ref]bool) (next *Table, different bool) {
 	}
 	n := len(next.Constraints)
 	next.Constraints = slices.DeleteFunc(next.Constraints, func(c Constraint) bool { return gone[ConstraintRef(t.OID, c.OID)] })
-	return next, different || len(next.Constraints) != n
+	next.Triggers = slices.DeleteFunc(next.Triggers, func(x Trigger) bool { return gone[TriggerRef(t.OID, x.OID)] })
+	return next, different || len(next.Constraints) != n || len(next.Triggers) != len(t.Triggers)
 }

@@ -10,8 +10,8 @@ import (
 // dependIndex lets DDL find the users of a type, role or constraint name without scanning a database. Like the other
 // lookup indexes of a Database, it is not stored in snapshots.
 type dependIndex struct {
-	// users holds the pairs (type or role, table, index or type that refers to it), and the pairs (sequence, domain
-	// whose default uses it).
+	// users holds the pairs (type, function or role; table, index, type or function that refers to it), the pairs
+	// (sequence, domain or function whose default uses it), and the pairs (schema, function in it).
 	users pairs
 	// constraintNames counts the table constraints with each name. It is keyed by relationName(schema, name).
 	constraintNames table[string, int]
@@ -50,6 +50,8 @@ func (x *dependIndex) update(o Object, by int) {
 		if o.Domain != nil {
 			o.Domain.eachUse(note)
 		}
+	case *Function:
+		o.eachUse(note)
 	default:
 		return
 	}
@@ -58,7 +60,7 @@ func (x *dependIndex) update(o Object, by int) {
 	}
 }
 
-// eachType calls visit for the types in a table's columns and expressions that can be dropped.
+// eachType calls visit for the types and functions in a table's definition that can be dropped.
 func (t *Table) eachType(visit func(OID)) {
 	for i := range t.Columns {
 		c := &t.Columns[i]
@@ -71,6 +73,10 @@ func (t *Table) eachType(visit func(OID)) {
 	}
 	for i := range t.Constraints {
 		eachTypeIn(t.Constraints[i].Check, visit)
+	}
+	for i := range t.Triggers {
+		visit(t.Triggers[i].Function)
+		eachTypeIn(t.Triggers[i].When, visit)
 	}
 }
 
@@ -94,7 +100,7 @@ func eachDroppable(visit func(OID), types ...OID) {
 	}
 }
 
-// eachTypeIn calls visit for each type for which namesType is true.
+// eachTypeIn calls visit for each type or function for which namesType is true.
 func eachTypeIn(text string, visit func(OID)) {
 	if !strings.Contains(text, "\x03") {
 		return
@@ -161,6 +167,8 @@ func (d *Database) ObjectsOf(role OID) (list []Object) {
 			add(t)
 		} else if t, ok := d.types.get(user); ok {
 			add(t)
+		} else if f, ok := d.functions.get(user); ok {
+			add(f)
 		}
 		return true
 	})

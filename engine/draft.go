@@ -50,6 +50,8 @@ func (v *draft) get(k Key) (o Object) {
 		o = found(v.d.defaultACL(k))
 	case ClassType:
 		o = found(v.d.types.get(k.OID))
+	case ClassFunction:
+		o = found(v.d.functions.get(k.OID))
 	case ClassComment, ClassSecurityLabel:
 		o = v.d.notes.find(k)
 	}
@@ -98,6 +100,8 @@ func (v *draft) put(o Object) {
 		v.d.indexes.put(o.OID, o)
 	case *Type:
 		v.d.types.put(o.OID, o)
+	case *Function:
+		v.d.functions.put(o.OID, o)
 	}
 	v.c.countRoleBytes(o, +1)
 	v.link(o)
@@ -234,6 +238,8 @@ func (v *draft) remove(o Object) {
 		v.d.indexes.delete(o.OID)
 	case *Type:
 		v.d.types.delete(o.OID)
+	case *Function:
+		v.d.functions.delete(o.OID)
 	}
 }
 
@@ -283,8 +289,8 @@ func (v *draft) removeAll(each func(yield func(Object) bool)) {
 	}
 }
 
-// detachParts removes the comments and security labels on a table's dropped columns and constraints. It finds these
-// by comparing the old and the new version of the table. The new version is nil if the whole table was dropped.
+// detachParts removes the comments and security labels on a table's dropped columns, constraints and triggers. It
+// finds these by comparing the old and the new version of the table. The new version is nil if the table was dropped.
 func (v *draft) detachParts(old, now *Table) {
 	if now == nil {
 		now = &Table{}
@@ -292,6 +298,11 @@ func (v *draft) detachParts(old, now *Table) {
 	for i := range old.Columns {
 		if number := int16(i + 1); old.ColumnAt(number) != nil && now.ColumnAt(number) == nil {
 			v.d.notes.removeAbout(ClassRelation, old.OID, int32(number))
+		}
+	}
+	for i := range old.Triggers {
+		if oid := old.Triggers[i].OID; now.TriggerByOID(oid) == nil {
+			v.d.notes.removeAbout(ClassTrigger, oid, 0)
 		}
 	}
 	for i := range old.Constraints {
@@ -356,6 +367,8 @@ func rolesOf(o Object) (list []OID) {
 		all(o.Role, o.ACL)
 	case *Type:
 		all(o.Owner, o.ACL)
+	case *Function:
+		all(o.Owner, o.ACL)
 	case *Table:
 		all(o.Owner, o.ACL)
 		for i := range o.Columns {
@@ -376,6 +389,8 @@ func ownOID(o Object) OID {
 	case *Schema:
 		return o.OID
 	case *DefaultACL:
+		return o.OID
+	case *Function:
 		return o.OID
 	case *Table:
 		return o.lastOID()

@@ -47,8 +47,8 @@ func namesType(text string, typ OID) bool {
 	return strings.Contains(text, "\x03"+strconv.FormatUint(uint64(typ), 10)+"\x03")
 }
 
-// refsNamingType returns the parts of table t that use the type typ in an expression. They can be defaults,
-// generated columns, check constraints or indexes. They depend on the type even if no column has that type.
+// refsNamingType returns the parts of table t that use the type or function typ in an expression. They can be
+// defaults, generated columns, check constraints, triggers or indexes. They depend on a type even if no column has it.
 func (d *Database) refsNamingType(t *Table, typ OID) (list []Ref) {
 	for i := range t.Columns {
 		c := &t.Columns[i]
@@ -65,6 +65,11 @@ func (d *Database) refsNamingType(t *Table, typ OID) (list []Ref) {
 			list = append(list, ConstraintRef(t.OID, c.OID))
 		}
 	}
+	for i := range t.Triggers {
+		if x := &t.Triggers[i]; x.Function == typ || namesType(x.When, typ) {
+			list = append(list, TriggerRef(t.OID, x.OID))
+		}
+	}
 	d.IndexesOf(t.OID, func(i *Index) bool {
 		if namesType(i.Predicate, typ) || slices.ContainsFunc(i.Columns, func(c IndexColumn) bool { return namesType(c.Expression, typ) }) {
 			list = append(list, TableRef(i.OID, 0))
@@ -74,8 +79,13 @@ func (d *Database) refsNamingType(t *Table, typ OID) (list []Ref) {
 	return list
 }
 
-// eachCheckSequence calls yield for every sequence used in a check constraint of the table.
+// eachCheckSequence calls yield for every sequence used in a check constraint or trigger condition of the table.
 func (t *Table) eachCheckSequence(yield func(OID)) {
+	for i := range t.Triggers {
+		for _, oid := range SequencesIn(t.Triggers[i].When) {
+			yield(oid)
+		}
+	}
 	for i := range t.Constraints {
 		if t.Constraints[i].Kind == ConstraintCheck {
 			for _, oid := range SequencesIn(t.Constraints[i].Check) {

@@ -1,6 +1,11 @@
 package engine
 
-import "seqd/engine/acl"
+import (
+	"slices"
+
+	"seqd/engine/acl"
+	"seqd/protocol/sqlstate"
+)
 
 // ClassFunction is the class of user-defined functions and procedures (pg_proc).
 const ClassFunction Class = 1255
@@ -24,6 +29,7 @@ type Function struct {
 	Version  uint64
 	Language string // a function in a language that seqd lacks is stored, and fails when it is called
 	Body     string // prosrc
+	Binary   string // probin: the object file of a function in the language C
 
 	Procedure       bool
 	Volatility      byte // provolatile: 'i', 's' or 'v'
@@ -55,3 +61,92 @@ func (p *FunctionParam) IsInput() bool { return p.Mode == 'i' || p.Mode == 'b' |
 
 // IsOutput reports whether the parameter is part of the function's result.
 func (p *FunctionParam) IsOutput() bool { return p.Mode == 'o' || p.Mode == 'b' || p.Mode == 't' }
+
+// Key implements Object.
+func (f *Function) Key() Key { return Key{Class: ClassFunction, OID: f.OID} }
+
+func (f *Function) version() uint64 { return f.Version }
+
+func (f *Function) at(version uint64) Object {
+	next := *f
+	next.Version = version
+	return &next
+}
+
+func (f *Function) size() int {
+	n := len(f.Name) + aclSize(f.ACL) + len(f.Language) + len(f.Body) + len(f.Binary)
+	for _, p := range f.Settings {
+		n += 32 + len(p.Name) + len(p.Value)
+	}
+	for i := range f.Params {
+		n += len(f.Params[i].Name) + len(f.Params[i].Default)
+	}
+	return n
+}
+
+// Noun returns "function" or "procedure".
+func (f *Function) Noun() string {
+	if f.Procedure {
+		return "procedure"
+	}
+	return "function"
+}
+
+// InputTypes returns the declared types of the input parameters (proargtypes).
+func (f *Function) InputTypes() (list []OID) {
+	for i := range f.Params {
+		if f.Params[i].IsInput() {
+			list = append(list, f.Params[i].Type)
+		}
+	}
+	return list
+}
+
+const duplicateFunction sqlstate.Code = "42723"
+
+// ErrFunctionExists returns the error for a duplicate function.
+func ErrFunctionExists(name string) *sqlstate.Error {
+	return sqlstate.Errorf(duplicateFunction, "function \"%s\" already exists with same argument types", name)
+}
+
+// FunctionByOID returns the user-defined function or procedure with the given OID.
+func (d *Database) FunctionByOID(oid OID) (*Function, bool) { return d.functions.get(oid) }
+
+// Functions yields all user-defined functions and procedures in OID order.
+func (d *Database) Functions(yield func(*Function) bool) {
+	d.functions.all(func(_ OID, f *Function) bool { return yield(f) })
+}
+
+// FunctionCount returns the number of user-defined functions and procedures.
+func (d *Database) FunctionCount() int { return d.functions.len() }
+
+// FunctionsNamed returns the functions and procedures with the given schema and name, in OID order. If schema is
+// InvalidOID, it searches all schemas.
+func (d *Database) FunctionsNamed(schema OID, name string) (list []*Function) {
+	if d.functions.root == nil {
+		return nil
+	}
+	d.named.of(functionNameKey(schema, name), func(oid OID) bool {
+		if f, ok := d.functions.get(oid); ok && f.Name == name && (schema == InvalidOID || f.Schema == schema) {
+			list = append(list, f)
+		}
+		return true
+	})
+	return list
+}
+
+// Function returns the function or procedure with the given schema, name and input types.
+func (d *Database) Function(schema OID, name string, inputs []OID) (*Function, bool) {
+	for _, f := range d.FunctionsNamed(schema, name) {
+		if slices.Equal(f.InputTypes(), inputs) {
+			return f, true
+		}
+	}
+	return nil, false
+}
+
+// functionNameKey returns the hash under which Database.named lists a function. Functions share that index, so that
+// a database without functions has no empty index to copy with each change.
+func functionNameKey(schema OID, name string) OID {
+	return ConstraintNameKey(relationName(schema, name))
+}

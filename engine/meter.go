@@ -84,6 +84,7 @@ type CatalogMeter struct {
 	indexes     references[*Index]
 	sequences   references[*Sequence]
 	types       references[*Type]
+	functions   references[*Function]
 	notes       references[[]Object]
 	owners      map[OID]int64 // Bytes by owner; nil unless the meter was created by BytesByOwner.
 }
@@ -125,6 +126,7 @@ func (m *CatalogMeter) adjust(c *Catalog, by int) {
 		adjustObjects(m, d, &m.indexes, d.indexes, by)
 		adjustObjects(m, d, &m.sequences, d.sequences, by)
 		adjustObjects(m, d, &m.types, d.types, by)
+		adjustObjects(m, d, &m.functions, d.functions, by)
 	})
 }
 
@@ -160,6 +162,8 @@ func (d *Database) payer(o Object) OID {
 		return o.Owner
 	case *Type:
 		return o.Owner
+	case *Function:
+		return o.Owner
 	case *Schema:
 		return o.Owner
 	case *DatabaseInfo:
@@ -181,6 +185,9 @@ func (d *Database) payerOf(oid OID) OID {
 	}
 	if t, ok := d.types.get(oid); ok {
 		return t.Owner
+	}
+	if f, ok := d.functions.get(oid); ok {
+		return f.Owner
 	}
 	if s, ok := d.schemas.get(oid); ok {
 		return s.Owner
@@ -218,6 +225,9 @@ func Footprint(o Object) int64 {
 		fixed = 180 // The definition, the position and the name index.
 	case *Table:
 		fixed += sizeOf[Table]() + uintptr(len(o.Columns))*sizeOf[Column]() + uintptr(len(o.Constraints))*sizeOf[Constraint]()
+		fixed += uintptr(len(o.Triggers)) * sizeOf[Trigger]()
+	case *Function:
+		fixed += uintptr(len(o.Params)) * sizeOf[FunctionParam]()
 	case *Index:
 		fixed += uintptr(len(o.Columns)) * sizeOf[IndexColumn]()
 	case *Type:

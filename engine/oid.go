@@ -90,7 +90,7 @@ type Key struct {
 }
 
 // Object is a record in the catalog: a *Role, *Membership, *Setting, *DatabaseInfo, *Schema, *Sequence, *Table,
-// *Index, *Type, *DefaultACL, *Comment or *SecurityLabel.
+// *Index, *Type, *Function, *DefaultACL, *Comment or *SecurityLabel.
 //
 // Invariant: a stored record is never modified, because readers share it without locks. To change an object, put a
 // modified copy.

@@ -16,6 +16,7 @@ const (
 	RowParts  // the rows of one table; the HeapParts tree points to one such tree per table
 	HeapParts // one entry per table, of type Rows
 	TypeParts
+	FunctionParts
 
 	PartKinds // number of PartKind values
 )
@@ -63,6 +64,7 @@ func (s *Store) Parts(d *Database) (roots [PartKinds]Part) {
 	rows, _ := s.rows.get(d.OID)
 	roots[HeapParts] = partOf(rows.root)
 	roots[TypeParts] = partOf(d.types.root)
+	roots[FunctionParts] = partOf(d.functions.root)
 	return roots
 }
 

@@ -44,6 +44,7 @@ type Table struct {
 	// TRIGGER ALL. Changes to the table's rows neither check these constraints nor run their actions. The list can
 	// include constraints that have been dropped since. It is never modified in place.
 	DisabledTriggers []OID
+	Triggers         []Trigger // user-defined triggers
 }
 
 // Column is a row of pg_attribute.
@@ -186,11 +187,12 @@ func (t *Table) Constraint(name string) *Constraint {
 	return &t.Constraints[i]
 }
 
-// Clone returns a copy whose Columns and Constraints slices can be modified. Data that their elements point to is
-// still shared with the original.
+// Clone returns a copy whose Columns, Constraints and Triggers slices can be modified. Data that their elements point
+// to is still shared with the original.
 func (t *Table) Clone() *Table {
 	next := *t
 	next.Columns, next.Constraints = slices.Clone(t.Columns), slices.Clone(t.Constraints)
+	next.Triggers = slices.Clone(t.Triggers)
 	return &next
 }
 
@@ -250,6 +252,9 @@ func (t *Table) size() int {
 		c := &t.Constraints[i]
 		n += 64 + len(c.Name) + len(c.Check) + 4*len(c.Columns) + 4*len(c.ReferencedColumns)
 	}
+	for i := range t.Triggers {
+		n += t.Triggers[i].size()
+	}
 	return n
 }
 
@@ -270,7 +275,7 @@ func (t *Table) ConstraintByOID(oid OID) *Constraint {
 	return &t.Constraints[i]
 }
 
-// lastOID returns the highest OID used by the table, its constraints, its defaults or its view rule.
+// lastOID returns the highest OID used by the table, its constraints, triggers, defaults or view rule.
 func (t *Table) lastOID() OID {
 	last := t.OID
 	if t.View != nil {
@@ -278,6 +283,9 @@ func (t *Table) lastOID() OID {
 	}
 	for i := range t.Constraints {
 		last = max(last, t.Constraints[i].OID)
+	}
+	for i := range t.Triggers {
+		last = max(last, t.Triggers[i].OID)
 	}
 	for i := range t.Columns {
 		if d := t.Columns[i].Default; d != nil {

@@ -36,6 +36,7 @@ func (d *Database) Objects(yield func(Object) bool) {
 		func(y func(Object) bool) { d.Schemas(func(o *Schema) bool { return y(o) }) },
 		func(y func(Object) bool) { d.DefaultACLs(func(o *DefaultACL) bool { return y(o) }) },
 		func(y func(Object) bool) { d.Types(func(o *Type) bool { return y(o) }) },
+		func(y func(Object) bool) { d.Functions(func(o *Function) bool { return y(o) }) },
 		func(y func(Object) bool) { d.Tables(func(o *Table) bool { return y(o) }) },
 		func(y func(Object) bool) { d.Indexes(func(o *Index) bool { return y(o) }) },
 		func(y func(Object) bool) { d.notes.each(y) },

@@ -47,7 +47,7 @@ func (r *Restore) tables(roots [PartKinds]int) (d *Database, positions dense[pac
 	for _, ok := range []bool{
 		root(r, roots[SchemaParts], &d.schemas), root(r, roots[DefaultACLParts], &d.defaultACLs), root(r, roots[TableParts], &d.tables),
 		root(r, roots[IndexParts], &d.indexes), root(r, roots[NoteParts], &d.notes.dense), root(r, roots[SequenceParts], &d.sequences),
-		root(r, roots[TypeParts], &d.types), root(r, roots[PositionParts], &positions),
+		root(r, roots[TypeParts], &d.types), root(r, roots[PositionParts], &positions), root(r, roots[FunctionParts], &d.functions),
 	} {
 		if !ok {
 			err = errPartBase
@@ -105,7 +105,7 @@ func (v *draft) switchTo(base, next *Database) error {
 	base.diff(next, unlink, func(Object) {})
 	v.d.schemas, v.d.defaultACLs, v.d.tables = next.schemas, next.defaultACLs, next.tables
 	v.d.indexes, v.d.notes, v.d.sequences = next.indexes, next.notes, next.sequences
-	v.d.types = next.types
+	v.d.types, v.d.functions = next.types, next.functions
 	base.diff(next, func(Object) {}, link)
 	if failed != nil {
 		return failed
@@ -123,6 +123,7 @@ func (v *draft) switchTo(base, next *Database) error {
 func (d *Database) diff(next *Database, before, now func(Object)) {
 	diffTable(&d.schemas, &next.schemas, before, now)
 	diffTable(&d.types, &next.types, before, now)
+	diffTable(&d.functions, &next.functions, before, now)
 	diffTable(&d.defaultACLs, &next.defaultACLs, before, now)
 	diffTable(&d.tables, &next.tables, before, now)
 	diffTable(&d.indexes, &next.indexes, before, now)

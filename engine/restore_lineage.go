@@ -9,9 +9,9 @@ type lineage struct{ last map[Part]*Database }
 
 // definitions returns the root nodes of the radix trees that hold the database's schemas, relations and other
 // catalog objects. The lookup indexes are derived from these objects.
-func (d *Database) definitions() [SequenceParts + 2]Part {
+func (d *Database) definitions() [SequenceParts + 3]Part {
 	return [...]Part{partOf(d.schemas.root), partOf(d.defaultACLs.root), partOf(d.tables.root), partOf(d.indexes.root),
-		partOf(d.notes.root), partOf(d.sequences.root), partOf(d.types.root)}
+		partOf(d.notes.root), partOf(d.sequences.root), partOf(d.types.root), partOf(d.functions.root)}
 }
 
 // nearest returns the previously restored database that shares the most catalog objects with d. If d shares no

@@ -63,6 +63,8 @@ func (r *Restore) Part(p *NewPart) error {
 		n, err = partOfObjects[*Sequence](r, p)
 	case TypeParts:
 		n, err = partOfObjects[*Type](r, p)
+	case FunctionParts:
+		n, err = partOfObjects[*Function](r, p)
 	case PositionParts:
 		n, err = partOfPositions(r, p)
 	case RowParts:

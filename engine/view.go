@@ -41,7 +41,7 @@ type Binding struct {
 	Columns []string
 }
 
-// Use is a dependency of a view on a relation, column, type, primary key or extension.
+// Use is a dependency of a view on a relation, column, type, function, primary key or extension.
 type Use struct {
 	Ref
 	Type OID // set if the view depends on a column: the column's type, which must not change
@@ -115,6 +115,8 @@ func (d *Database) has(u Use) (ok bool) {
 	switch {
 	case u.Class == ClassType:
 		return d.typesExist(u.OID)
+	case u.Class == ClassFunction:
+		_, ok = d.functions.get(u.OID)
 	case u.Class == ClassExtension:
 		_, ok = d.ExtensionByOID(u.OID)
 	case u.Class == ClassConstraint:

@@ -107,10 +107,10 @@ func (v *draft) apply(version uint64, writes ...Write) ([]Object, *sqlstate.Erro
 	return before, nil
 }
 
-// inSchema reports whether o is a relation or a type, which belong to a schema.
+// inSchema reports whether o is a relation, a type or a function, which belong to a schema.
 func inSchema(o Object) bool {
 	switch o.(type) {
-	case Relation, *Type:
+	case Relation, *Type, *Function:
 		return true
 	}
 	return false
@@ -154,6 +154,13 @@ func (v *draft) checkInsert(o Object) *sqlstate.Error {
 			return errConcurrentUpdate()
 		}
 		_, taken = v.d.Type(o.Schema, name)
+	case *Function:
+		if _, ok := v.d.SchemaByOID(o.Schema); !ok {
+			return errConcurrentUpdate()
+		}
+		if _, ok := v.d.Function(o.Schema, o.Name, o.InputTypes()); ok {
+			return ErrFunctionExists(o.Name)
+		}
 	case Relation:
 		var schema OID
 		schema, name = o.Where()
@@ -194,10 +201,15 @@ func (v *draft) checkReferences(writes []Write, before []Object) *sqlstate.Error
 // used reports whether anything still refers to a dropped object. The arguments are the dropped object's key and
 // its last version.
 func (v *draft) used(k Key, was Object) (used bool) {
-	if (k.Class == ClassRelation || k.Class == ClassType || k == extensionKey(k.OID)) && v.d.viewed.any(k.OID) {
+	if (k.Class == ClassRelation || k.Class == ClassType || k.Class == ClassFunction || k == extensionKey(k.OID)) && v.d.viewed.any(k.OID) {
+		return true
+	}
+	if (k.Class == ClassSchema || inSchema(was)) && len(v.d.FunctionsUsing(k.OID)) > 0 {
 		return true
 	}
 	switch k.Class {
+	case ClassFunction:
+		used = v.d.depends.users.any(k.OID)
 	case ClassRole:
 		v.c.Mentions(k.OID, func(OID, int) bool { used = true; return false })
 	case ClassSchema:
@@ -207,6 +219,7 @@ func (v *draft) used(k Key, was Object) (used bool) {
 		used = v.d.typeUsed(k.OID)
 	case ClassRelation:
 		used = v.d.owned.any(k.OID) || v.d.defaults.any(k.OID) || v.d.indexed.any(k.OID) || v.d.references.any(k.OID)
+		used = used || v.d.rowTypeUsed(k.OID)
 		if i, ok := was.(*Index); ok {
 			if t, ok := v.d.tables.get(i.Table); ok {
 				used = used || t.usesIndex(i.OID)
@@ -273,6 +286,8 @@ func (v *draft) refsExist(o Object) bool {
 		return ok
 	case *Type:
 		return o.Domain == nil || v.d.typesExist(o.Domain.Type, o.Domain.Over)
+	case *Function:
+		return v.d.functionRefsExist(o)
 	case *Table:
 		return v.tableRefsExist(o)
 	}
@@ -282,7 +297,7 @@ func (v *draft) refsExist(o Object) bool {
 // tableRefsExist reports whether all objects that t refers to exist. It also checks that t still has every column
 // that owns a sequence.
 func (v *draft) tableRefsExist(t *Table) bool {
-	ok := v.d.viewRefsExist(t)
+	ok := v.d.viewRefsExist(t) && v.d.triggerRefsExist(t)
 	t.uses(func(seq OID) {
 		_, found := v.d.sequences.get(seq)
 		ok = ok && found
@@ -306,14 +321,14 @@ func (v *draft) tableRefsExist(t *Table) bool {
 	return ok
 }
 
-// exists reports whether the target of a comment or security label exists. Functions, built-in types and other
-// built-in objects are not stored in the catalog. They cannot be dropped, so they always exist.
+// exists reports whether the target of a comment or security label exists. Built-in
+// objects are not stored in the catalog. They cannot be dropped, so they always exist.
 func (v *draft) exists(class Class, oid OID, column int32) bool {
 	if oid < FirstNormalObjectID {
 		return true
 	}
 	switch class {
-	case ClassRole, ClassDatabase, ClassSchema, ClassType:
+	case ClassRole, ClassDatabase, ClassSchema, ClassType, ClassFunction:
 		return v.get(Key{Class: class, OID: oid}) != nil
 	case ClassRelation:
 		r, ok := v.d.RelationByOID(oid)

@@ -17,7 +17,7 @@ import (
 const BackupVersion = 1
 
 // This declaration stops compiling when a format is added. WriteBackup must then detect the data that needs it.
-const _ uint = KindsFormat - EntryVersion
+const _ uint = FunctionsFormat - EntryVersion
 
 const backupMagic = "seqdback"
 
@@ -64,8 +64,10 @@ func WriteBackup(out io.Writer, info BackupInfo, h Header, s *engine.Store, clus
 	// Prefer format 5 (viewsFormat), so that release 0.3.0 can verify and restore the backup. Format 6
 	// (LargeFormat) is needed only for longer records, and for the options and row values of OptionsFormat. To find
 	// out whether format 5 is sufficient, first write the snapshot in that format and discard the output.
-	// KindsFormat is needed only if the catalog uses its features.
+	// KindsFormat and FunctionsFormat are needed only if the catalog uses their features.
 	switch {
+	case usesFunctions(s):
+		c.Format = FunctionsFormat
 	case usesKinds(s):
 		c.Format = KindsFormat
 	case info.ExtendedValues || WriteSnapshot(&trialWriter{}, h, s, c) != nil:

@@ -60,10 +60,11 @@
 //	message Object       { oneof { Role role = 1; Membership membership = 2; Setting setting = 3; DatabaseInfo database = 4;
 //	                       Schema schema = 5; Sequence sequence = 6; Table table = 7; Index index = 8;
 //	                       DefaultACL default_acl = 9; Comment comment = 10; SecurityLabel label = 11;
-//	                       Type type = 12 /* since format 4 */; } }
+//	                       Type type = 12 /* since format 4 */; Function function = 13 /* since format 8 */; } }
 //
 // The messages in Object have the same fields as the corresponding engine types. Their field numbers are defined by
-// the append functions, such as appendRole. Since format 5, a Table may contain a View.
+// the append functions, such as appendRole. Since format 5, a Table may contain a View, and since format 8
+// it may contain Triggers.
 //
 //	message State        { sint64 last_value = 1; sint64 log_count = 2; bool is_called = 3; }
 //	message Params       { uint32 type = 1; sint64 start = 2; sint64 increment = 3; sint64 min = 4;

@@ -29,9 +29,19 @@ func needsKinds(o engine.Object) bool {
 	return false
 }
 
-// usesKinds reports whether any object of a store requires KindsFormat. It visits the sequences that databases share
-// only once.
-func usesKinds(s *engine.Store) (found bool) {
+// usesKinds reports whether any object of a store requires KindsFormat.
+func usesKinds(s *engine.Store) bool {
+	for db := range s.Catalog().Databases {
+		if db.HasKeysExtension() {
+			return true
+		}
+	}
+	return anyObject(s, engine.SequenceParts, needsKinds)
+}
+
+// anyObject reports whether match is true for an object in one kind of tree, in any database. It visits the objects
+// that databases share only once.
+func anyObject(s *engine.Store, kind engine.PartKind, match func(engine.Object) bool) (found bool) {
 	seen := map[engine.Part]bool{nil: true}
 	var visit func(engine.Part)
 	visit = func(p engine.Part) {
@@ -44,13 +54,12 @@ func usesKinds(s *engine.Store) (found bool) {
 			if level > 0 {
 				visit(p.Child(i))
 			} else {
-				p.Objects(i, func(o engine.Object) { found = found || needsKinds(o) })
+				p.Objects(i, func(o engine.Object) { found = found || match(o) })
 			}
 		}
 	}
 	for db := range s.Catalog().Databases {
-		found = found || db.HasKeysExtension()
-		visit(s.Parts(db)[engine.SequenceParts])
+		visit(s.Parts(db)[kind])
 	}
 	return found
 }

@@ -242,6 +242,8 @@ func appendObject(b []byte, o engine.Object) []byte {
 		return appendMessage(b, 11, func(b []byte) []byte { return appendLabel(b, o) })
 	case *engine.Type:
 		return appendMessage(b, 12, func(b []byte) []byte { return appendType(b, o) })
+	case *engine.Function:
+		return appendMessage(b, 13, func(b []byte) []byte { return appendFunction(b, o) })
 	}
 	return b // reached only for an object type without a field number, which TestEveryObjectIsEncoded would detect
 }
@@ -277,6 +279,8 @@ func decodeObject(b []byte) (o engine.Object, err error) {
 			return object(x, &o, &engine.SecurityLabel{}, decodeLabel)
 		case 12:
 			return object(x, &o, &engine.Type{}, decodeType)
+		case 13:
+			return object(x, &o, &engine.Function{}, decodeFunction)
 		}
 		return errUnknownField
 	})

@@ -23,7 +23,7 @@ func appendTable(b []byte, o *engine.Table) []byte {
 	for _, oid := range o.DisabledTriggers {
 		b = appendUint(b, 11, uint64(oid))
 	}
-	return b
+	return appendAll(b, 12, o.Triggers, appendTrigger)
 }
 
 func decodeTable(b []byte, o *engine.Table) error {
@@ -53,6 +53,8 @@ func decodeTable(b []byte, o *engine.Table) error {
 		case 11:
 			o.DisabledTriggers = append(o.DisabledTriggers, 0)
 			return into(x, &o.DisabledTriggers[len(o.DisabledTriggers)-1])
+		case 12:
+			return repeated(x, &o.Triggers, decodeTrigger)
 		}
 		return errUnknownField
 	})

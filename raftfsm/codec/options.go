@@ -90,4 +90,7 @@ func (w *recordWriter) checkOptions(o engine.Object) {
 	if w.version < kindsSnapshot && needsKinds(o) {
 		w.fail(errKinds)
 	}
+	if w.version < functionsSnapshot && needsFunctions(o) {
+		w.fail(errFunctions)
+	}
 }

@@ -24,7 +24,8 @@ import (
 //   - Version 6 adds views and the Origin of rows.
 //   - Version 7 allows records of any length, and adds the object options of OptionsFormat.
 //   - Version 8 adds the label options, counters per key and idempotent requests of KindsFormat.
-const SnapshotVersion = 8
+//   - Version 9 adds the functions and triggers of FunctionsFormat.
+const SnapshotVersion = 9
 
 // oldestSnapshot is the oldest snapshot version that any release has written. Release 0.1.0 writes it until the
 // cluster's first leader has switched to a newer log format.
@@ -51,8 +52,10 @@ func snapshotVersion(c *Cluster) byte {
 		return 6
 	case f < KindsFormat:
 		return 7
+	case f < FunctionsFormat:
+		return 8
 	}
-	return 8
+	return 9
 }
 
 const snapshotMagic = "seqdsnap"
@@ -137,7 +140,8 @@ type Header struct {
 //	message Where    { State state = 1; uint64 epoch = 2; uint64 serial = 3; }
 //	message Roots    { uint32 database = 1; uint32 schemas = 2; uint32 default_acls = 3; uint32 tables = 4; uint32 indexes = 5;
 //	                   uint32 notes = 6; uint32 sequences = 7; uint32 positions = 8;
-//	                   uint32 rows = 10 /* since version 5 */; }
+//	                   uint32 rows = 10; uint32 types = 11 /* since version 5 */;
+//	                   uint32 functions = 12 /* since version 9 */; }
 //	message LeaseRecord { bytes holder = 1; bytes boot = 2; uint64 term = 3; uint64 millis = 4; }
 //	message Member   { bytes id = 1; bytes address = 2; uint64 version = 3; bool voter = 4; }
 //	message Gateway  { uint64 id = 1; uint64 used = 2; uint64 below = 3; }

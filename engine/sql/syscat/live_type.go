@@ -9,34 +9,11 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// A declared table has a row type and an array of it, which follow from the table: their
-// OIDs are the table's behind an offset that no object's own reaches. (PostgreSQL gives
-// them the next two.)
-const (
-	rowTypes   engine.OID = 1 << 30
-	arrayTypes engine.OID = rowTypes + 1<<29
-	typesOf    engine.OID = 1 << 29 // tables from here on have none
-)
+// TypedTable is engine.TypedTable.
+func TypedTable(typ engine.OID) (table engine.OID, array bool) { return engine.TypedTable(typ) }
 
-// RowType returns the pg_class.reltype of a user table.
-func RowType(table engine.OID) engine.OID {
-	if table >= typesOf {
-		return 0
-	}
-	return rowTypes + table
-}
-
-// TypedTable returns the table whose row type is typ, or 0 if there is none. array is set if typ is the array type
-// of that row type.
-func TypedTable(typ engine.OID) (table engine.OID, array bool) {
-	switch {
-	case typ >= rowTypes && typ < arrayTypes:
-		return typ - rowTypes, false
-	case typ >= arrayTypes && typ < arrayTypes+typesOf:
-		return typ - arrayTypes, true
-	}
-	return 0, false
-}
+// RowType is engine.RowType.
+func RowType(table engine.OID) engine.OID { return engine.RowType(table) }
 
 func typedTable(typ engine.OID) engine.OID {
 	table, _ := TypedTable(typ)
@@ -66,9 +43,9 @@ func typeRows(tables []*engine.Table) Rows {
 		copy(row, models[i])
 		row[schema], row[owner] = oid(t.Schema), oid(t.Owner)
 		if i == 0 {
-			row[typeOID], row[name], row[relid], row[array] = oid(rowType), text(t.Name), oid(t.OID), oid(arrayTypes+t.OID)
+			row[typeOID], row[name], row[relid], row[array] = oid(rowType), text(t.Name), oid(t.OID), oid(engine.RowArrayType(t.OID))
 		} else {
-			row[typeOID], row[name], row[elem] = oid(arrayTypes+t.OID), text(pgtypes.ClipName("_"+t.Name)), oid(rowType)
+			row[typeOID], row[name], row[elem] = oid(engine.RowArrayType(t.OID)), text(pgtypes.ClipName("_"+t.Name)), oid(rowType)
 		}
 		return true
 	})
@@ -150,6 +127,6 @@ func typeDependencies(t *engine.Table) []dependency {
 	}
 	return []dependency{
 		{class: typeCatalog, object: row, refClass: classCatalog, ref: t.OID, kind: 'i'},
-		{class: typeCatalog, object: arrayTypes + t.OID, refClass: typeCatalog, ref: row, kind: 'i'},
+		{class: typeCatalog, object: engine.RowArrayType(t.OID), refClass: typeCatalog, ref: row, kind: 'i'},
 	}
 }
