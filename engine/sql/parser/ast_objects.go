@@ -172,8 +172,9 @@ type GrantStmt struct {
 	Revoke      bool
 	Privileges  []Privilege // nil for ALL.
 	Target      GrantTarget
-	Object      ObjectType // "table" if the statement names no object type.
-	Objects     []RangeVar // Only Name is set for objects that do not belong to a schema.
+	Object      ObjectType     // "table" if the statement names no object type.
+	Objects     []RangeVar     // Only Name is set for objects that do not belong to a schema.
+	Functions   []FunctionName // Set instead of Objects for functions and procedures.
 	Grantees    []RoleSpec
 	GrantOption bool // WITH GRANT OPTION, or GRANT OPTION FOR
 	GrantedBy   *RoleSpec
@@ -207,9 +208,10 @@ type ReassignOwnedStmt struct {
 
 // CommentStmt is COMMENT ON, for the kinds of objects that seqd supports.
 type CommentStmt struct {
-	Object ObjectType
-	Name   []string // Parts of the qualified name; for a constraint, only the constraint's name.
-	On     []string // Table or domain of a constraint.
+	Object   ObjectType
+	Name     []string      // Parts of the qualified name; for a constraint, only the constraint's name.
+	On       []string      // Table or domain of a constraint.
+	Function *FunctionName // Set instead of Name for a function or procedure.
 	// OfDomain is set if On names a domain.
 	OfDomain bool
 	Comment  *string // nil for IS NULL.

@@ -102,6 +102,9 @@ func (p *parser) lenientStmt() (s Statement) {
 	if p.attempt(func() { s = p.stmt() }) {
 		return s
 	}
+	if u := p.lenientFunction(); u != nil {
+		return u
+	}
 	saved, commas := *p, 0
 	text := p.skipUntil(func(k kind) bool {
 		if k == ',' {
@@ -123,6 +126,17 @@ func (p *parser) lenientStmt() (s Statement) {
 		return p.stmt() // Report the syntax error.
 	}
 	return &UnsupportedStmt{Tag: feature, Pos: saved.tok.pos}
+}
+
+// lenientFunction skips a CREATE FUNCTION or CREATE PROCEDURE whose defaults or SQL-standard body have unknown syntax.
+// It returns nil for any other statement.
+func (p *parser) lenientFunction() *UnsupportedStmt {
+	saved := *p
+	if p.got(kwCreate) && p.startsFunction() && p.attempt(func() { p.skipStatement(false) }) {
+		return &UnsupportedStmt{Tag: "the syntax of this function", Pos: saved.tok.pos}
+	}
+	*p = saved
+	return nil
 }
 
 // LoadTargets calls found with the table of each INSERT and COPY FROM statement in sql. It reads only the beginning

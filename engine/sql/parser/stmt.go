@@ -82,6 +82,10 @@ func (p *parser) stmt() Statement {
 		return p.truncateStmt()
 	case kwReassign:
 		return p.reassignOwned()
+	case kwDo:
+		return p.doStmt()
+	case kwCall:
+		return p.callStmt()
 	case kwCopy:
 		return p.copyStmt()
 	}

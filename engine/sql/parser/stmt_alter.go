@@ -78,6 +78,8 @@ func (p *parser) alterNamed() Statement {
 	switch p.tok.kind {
 	case kwSchema:
 		return p.alterSchema()
+	case kwFunction, kwProcedure, kwRoutine:
+		return p.alterFunction()
 	case kwDomain:
 		return p.alterDomain()
 	case kwDatabase:

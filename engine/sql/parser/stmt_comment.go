@@ -25,6 +25,10 @@ func (p *parser) commentStmt() Statement {
 		p.advance()
 		s.Object = namedComments[k]
 		s.Name = []string{p.colID()}
+	case kwFunction, kwProcedure, kwRoutine:
+		p.advance()
+		name := p.functionName()
+		s.Object, s.Function = functionObjects[k], &name
 	case kwConstraint:
 		p.advance()
 		s.Object = ObjectConstraint
@@ -57,8 +61,8 @@ var namedComments = map[kind]ObjectType{
 var otherComments = map[kind]bool{
 	kwMaterialized: true, kwForeign: true, kwCollation: true, kwConversion: true, kwStatistics: true, kwText: true,
 	kwAccess: true, kwEvent: true, kwProcedural: true, kwLanguage: true, kwPublication: true, kwServer: true,
-	kwSubscription: true, kwAggregate: true, kwFunction: true, kwOperator: true,
-	kwPolicy: true, kwRule: true, kwTrigger: true, kwProcedure: true, kwRoutine: true, kwTransform: true,
+	kwSubscription: true, kwAggregate: true, kwOperator: true,
+	kwPolicy: true, kwRule: true, kwTrigger: true, kwTransform: true,
 	kwLarge: true, kwCast: true,
 }
 

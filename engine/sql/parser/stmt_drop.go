@@ -24,6 +24,8 @@ func (p *parser) dropStmt() Statement {
 		if p.peek() != kwMapping {
 			return p.dropRole()
 		}
+	case kwFunction, kwProcedure, kwRoutine:
+		return p.dropFunction()
 	case kwOwned:
 		return p.dropOwned()
 	}
@@ -77,9 +79,6 @@ var dropKinds = []struct {
 }{
 	{[]kind{kwType}, "type", dropType},
 	{[]kind{kwDomain}, "domain", dropType},
-	{[]kind{kwFunction}, "function", dropArgs},
-	{[]kind{kwProcedure}, "procedure", dropArgs},
-	{[]kind{kwRoutine}, "routine", dropArgs},
 	{[]kind{kwAggregate}, "aggregate", dropArgs},
 	{[]kind{kwOperator, kwClass}, "operator class", dropUsing},
 	{[]kind{kwOperator, kwFamily}, "operator family", dropUsing},
@@ -157,7 +156,7 @@ func (p *parser) dropRest(name string, form dropForm) Statement {
 	case dropType:
 		p.list(one(func() DropTarget { return DropTarget{Types: []TypeName{p.typeName()}} }))
 	case dropArgs:
-		p.list(one(func() DropTarget { return p.dropRoutine(name == "aggregate") }))
+		p.list(one(p.dropAggregate))
 	case dropOperator:
 		p.list(one(p.dropOperator))
 	case dropOn:
@@ -184,65 +183,19 @@ func (p *parser) dropRest(name string, form dropForm) Statement {
 	return s
 }
 
-// dropRoutine reads a function with or without its argument types; an aggregate has them.
-func (p *parser) dropRoutine(aggregate bool) DropTarget {
-	t := DropTarget{Pos: p.tok.pos, Names: p.anyName()}
-	if p.tok.kind != '(' && !aggregate {
-		return t
-	}
+// dropAggregate reads an aggregate with its argument types.
+func (p *parser) dropAggregate() DropTarget {
+	t := DropTarget{Pos: p.tok.pos, Names: p.anyName(), Args: true}
 	p.want('(')
-	t.Args = true
-	switch {
-	case aggregate && p.got('*'):
-		t.Star = true
-	case aggregate || p.tok.kind != ')':
+	if t.Star = p.got('*'); !t.Star {
 		p.list(func() {
-			if typ, input := p.routineArgument(); input {
-				t.Types = append(t.Types, typ)
+			if arg := p.functionParam(); arg.Mode != 'o' {
+				t.Types = append(t.Types, arg.Type)
 			}
 		})
 	}
 	p.want(')')
 	return t
-}
-
-// routineArgument is func_arg: [mode] [name] type, in any order of the first two. OUT
-// arguments do not count.
-func (p *parser) routineArgument() (t TypeName, input bool) {
-	input = true
-	mode := func() {
-		switch p.tok.kind {
-		case kwIn:
-			p.advance()
-			p.got(kwOut)
-		case kwOut:
-			p.advance()
-			input = false
-		case kwInout, kwVariadic:
-			p.advance()
-		}
-	}
-	mode()
-	// A name is a word with a type behind it.
-	if p.tok.kind.isTypeFunctionName() {
-		switch next := p.peek(); {
-		case next == ',' || next == ')' || next == '(' || next == '.' || next == '[' || next == kwArray || next == tokEOF:
-		case p.startsTypeWords():
-		default:
-			p.advance()
-			mode()
-		}
-	}
-	return p.typeName(), input
-}
-
-// startsTypeWords reports whether the word in hand begins a type of several words.
-func (p *parser) startsTypeWords() bool {
-	switch p.tok.kind {
-	case kwDouble, kwTime, kwTimestamp, kwInterval, kwCharacter, kwChar, kwNational, kwNchar, kwBit, kwVarchar, kwSetof:
-		return true
-	}
-	return false
 }
 
 // dropOperator reads an operator with its argument types, of which one may be NONE.

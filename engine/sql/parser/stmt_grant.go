@@ -139,7 +139,7 @@ func (p *parser) grantTarget(s *GrantStmt) {
 	case functionObjects[k] != "":
 		p.advance()
 		s.Object = functionObjects[k]
-		p.skipObjects()
+		p.list(func() { s.Functions = append(s.Functions, p.functionName()) })
 	case k == kwForeign, k == kwDomain, k == kwType, k == kwLarge, k == kwParameter:
 		p.otherTarget(s)
 	default:
@@ -175,26 +175,6 @@ func (p *parser) otherTarget(s *GrantStmt) {
 	case kwParameter:
 		s.Object = ObjectParameter
 		p.list(func() { s.Objects = append(s.Objects, RangeVar{Name: p.varName()}) })
-	}
-}
-
-// skipObjects passes over functions with their argument types.
-func (p *parser) skipObjects() {
-	before := kind(',')
-	for parens := 0; parens > 0 || p.tok.kind != kwTo && p.tok.kind != kwFrom; p.advance() {
-		switch k := p.tok.kind; k {
-		case '(':
-			parens++
-		case ')':
-			parens--
-		case kwTo, kwFrom: // within parentheses: INTERVAL DAY TO SECOND is a type
-			if before == '(' || before == ',' {
-				p.unexpected()
-			}
-		case tokEOF, ';':
-			p.unexpected()
-		}
-		before = p.tok.kind
 	}
 }
 

@@ -90,6 +90,9 @@ func (p *parser) createStmt() Statement {
 	s := &CreateSequenceStmt{Persistence: Permanent}
 	u := p.startUnsupported()
 	p.advance()
+	if p.startsFunction() {
+		return p.createFunction()
+	}
 	if p.startsView() {
 		return p.createView()
 	}
