@@ -32,6 +32,9 @@ func InputText(s Session, typ pgtypes.OID, text string) (value, error) {
 	if pgtypes.IsEnum(typ) {
 		return inputEnum(s, typ, text)
 	}
+	if pgtypes.IsTableRow(typ) {
+		return inputRow(s, typ, text)
+	}
 	if typ == pgtypes.AclItem {
 		return inputACLItem(s, text)
 	}

@@ -73,12 +73,13 @@ func appendBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, typ OID, v 
 		t := v.Timetz()
 		dst = be.AppendUint64(dst, uint64(t.Micros))
 		return be.AppendUint32(dst, uint32(t.Zone)), nil
-	case Record:
-		return appendRecordBinary(m, enc, dst, v.Record())
 	case AclItem:
 		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "no binary output function available for type %s", Format(typ))
 	case Void:
 		return dst, nil
+	}
+	if r := v.Record(); r != nil {
+		return appendRecordBinary(m, enc, dst, r)
 	}
 	if IsReg(typ) {
 		return be.AppendUint32(dst, uint32(v.num)), nil

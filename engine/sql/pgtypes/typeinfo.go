@@ -79,6 +79,9 @@ func TypeByOID(oid OID) (*Type, bool) {
 	if isDefined(oid) {
 		return defined(oid), true
 	}
+	if rowArrayOffset(oid) != 0 {
+		return tableRow(oid), true
+	}
 	t, ok := typesOnce().byOID[oid]
 	return t, ok
 }

@@ -15,8 +15,7 @@ import (
 
 const noFunctionHint = "No function matches the given name and argument types. You might need to add explicit type casts."
 
-// functionsNamed returns the functions that a call may mean. Without a schema these are those of
-// pg_catalog and of extensions: no search path leads to any others.
+// functionsNamed returns the built-in functions and the functions of extensions that a name can refer to.
 func (s *scope) functionsNamed(names []string) []*builtin.Function {
 	schema := "pg_catalog"
 	if n := len(names); n > 1 {
@@ -122,6 +121,17 @@ func (s *scope) call(c *parser.FuncCall) (expr, error) {
 		return nil, sqlstate.New(sqlstate.SyntaxError, "positional argument cannot follow named argument").
 			At(int(c.OrderBy[0].Expr.Location()))
 	}
+	switch m, err := s.resolveUserCall(c, args); {
+	case err != nil:
+		return nil, err
+	case m != nil && m.user != nil:
+		return s.userCall(c, m, args, filter)
+	}
+	return s.builtinCall(c, args, filter)
+}
+
+// builtinCall resolves a call among the built-in functions and the functions of extensions.
+func (s *scope) builtinCall(c *parser.FuncCall, args []expr, filter expr) (_ expr, err error) {
 	given := typesOf(args)
 	if err := s.checkFunctionName(c, given); err != nil {
 		return nil, err
@@ -235,7 +245,7 @@ func (s *scope) noFunction(c *parser.FuncCall, inputs []pgtypes.OID) error {
 	return e.WithHint("%s", cmp.Or(s.keysHint(c, inputs), noFunctionHint))
 }
 
-// checkFunctionName looks at the qualification: only pg_catalog holds functions.
+// checkFunctionName rejects a qualified name under which there is no built-in function.
 func (s *scope) checkFunctionName(c *parser.FuncCall, inputs []pgtypes.OID) error {
 	switch len(c.Name) {
 	case 1:
@@ -343,7 +353,7 @@ func (s *scope) callAsCast(names []string, arg expr, at parser.Pos) (expr, error
 		case pathRelabel:
 			take = true
 		case pathIO:
-			take = source != pgtypes.Record || category(t.OID) != 'S'
+			take = !isRow(source) || category(t.OID) != 'S'
 		}
 	}
 	if !take {

@@ -105,10 +105,9 @@ func canCoerce(inputs, targets []pgtypes.OID, ctx coercion) bool {
 			if p, _ := coercionPath(target, in, ctx); p != pathNone {
 				continue
 			}
-			if in == pgtypes.RecordArray && pgtypes.ElemOf(target) != 0 {
+			if in != pgtypes.Record || !isComposite(target) {
 				return false
 			}
-			return false
 		}
 	}
 	return !generic || genericConsistent(inputs, targets)
@@ -143,10 +142,24 @@ func (a *analyzer) coerce(e expr, target pgtypes.OID, typmod int32, ctx coercion
 	if source == pgtypes.Unknown {
 		switch n := e.(type) {
 		case *constExpr:
-			return a.literal(n, target, typmod)
+			e, err := a.literal(n, target, typmod)
+			if err != nil {
+				return nil, err
+			}
+			return a.checkRowInput(e), nil
 		case *paramExpr:
-			return a.params.decide(n, target)
+			e, err := a.params.decide(n, target)
+			if err != nil {
+				return nil, err
+			}
+			return a.checkRowInput(e), nil
 		}
+	}
+	switch {
+	case target == pgtypes.Record && isRow(source):
+		return e, nil
+	case source == pgtypes.Record && isComposite(target):
+		return a.recordToComposite(e, target, ctx, at)
 	}
 	p, fn := coercionPath(target, source, ctx)
 	inf := typed(target, leftmost(at, e.pos()))
@@ -157,7 +170,7 @@ func (a *analyzer) coerce(e expr, target pgtypes.OID, typmod int32, ctx coercion
 		r := &relabelExpr{info: inf, arg: e, implicit: ctx != coerceExplicit}
 		return r, nil
 	case pathIO:
-		return &ioCastExpr{info: inf, arg: e, implicit: ctx != coerceExplicit}, nil
+		return a.throughText(e, inf, ctx != coerceExplicit), nil
 	case pathArray:
 		elem := pgtypes.ElemOf(target)
 		cell := &cellExpr{info: typed(pgtypes.ElemOf(source), 0), slot: a.newCell()}

@@ -178,7 +178,7 @@ func DomainCheck(s Session, x parser.Expr, written string, typ pgtypes.OID, typm
 	}
 	d := &deparser{s: s, cells: map[int]expr{a.value.slot: &columnExpr{name: domainValue}}, stored: true}
 	if d.expr(e, false); d.unknown {
-		return written, nil
+		return a.markFunctions(written, nil), nil
 	}
 	return d.b.String(), nil
 }

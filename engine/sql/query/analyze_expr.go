@@ -24,13 +24,10 @@ func (s *scope) expr(x parser.Expr) (expr, error) {
 	case *parser.ParamRef:
 		return s.param(n)
 	case *parser.ColumnRef:
-		if n.Star && len(n.Fields) > 0 {
-			return s.starRow(n)
-		}
-		if n.Star {
+		if n.Star && len(n.Fields) == 0 {
 			return nil, sqlstate.New(sqlstate.SyntaxError, `row expansion via "*" is not supported here`).At(int(n.Pos))
 		}
-		return s.column(n)
+		return s.columnOrVariable(n)
 	case *parser.TypeCast:
 		return s.typeCast(n)
 	case *parser.FuncCall:
@@ -87,7 +84,7 @@ func (s *scope) expressionList(list []parser.Expr) ([]expr, error) {
 		var err error
 		switch {
 		case column && c.Star && len(c.Fields) > 0:
-			err = s.star(c, out)
+			err = s.starOrVariable(c, out)
 		case part && ind.Path[len(ind.Path)-1].Star:
 			err = s.rowStar(ind, out)
 		default:
@@ -140,7 +137,13 @@ func (s *scope) rowConstructor(n *parser.RowExpr) (expr, error) {
 		return nil, err
 	}
 	row := &rowExpr{info: typed(pgtypes.Record, n.Pos), args: args}
-	for _, arg := range args {
+	for i, arg := range args {
+		if arg.typ() == pgtypes.Unknown {
+			if row.written == nil {
+				row.written = make([]expr, len(args))
+			}
+			row.written[i] = arg
+		}
 		_, literal := arg.(*constExpr)
 		row.untyped = append(row.untyped, literal && arg.typ() == pgtypes.Unknown)
 	}
@@ -184,6 +187,9 @@ const maxParams = 1 << 18
 
 // param analyses $n (variable_paramref_hook).
 func (s *scope) param(n *parser.ParamRef) (expr, error) {
+	if s.a.seesVariables() {
+		return s.a.numberedVariable(n)
+	}
 	p := s.a.params
 	if n.Number < 1 || p == nil {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedParameter, "there is no parameter $%d", n.Number).At(int(n.Pos))
@@ -244,11 +250,12 @@ func (s *scope) booleanTest(n *parser.BooleanTest) (expr, error) {
 
 // typeCast analyses x::t (transformTypeCast).
 func (s *scope) typeCast(n *parser.TypeCast) (expr, error) {
-	declared, err := namespace.Resolve(s.a.s, &n.Type)
+	declared, err := namespace.ResolveAny(s.a.s, &n.Type)
 	if err != nil {
 		return nil, err
 	}
 	target, mod := declared.Type, declared.Typmod
+	s.a.noteType(target)
 	var arg expr
 	if arr, ok := n.Arg.(*parser.ArrayExpr); ok && pgtypes.ElemOf(target) != 0 {
 		arg, err = s.array(arr, target, mod)

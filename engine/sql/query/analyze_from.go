@@ -156,6 +156,9 @@ func (s *scope) rangeFunction(n *parser.RangeFunction) (source, []*namespaceItem
 	if !n.Ordinality && len(r.columns) == 1 && len(src.funcs[0].out) == 0 {
 		r.scalar = true
 	}
+	if typ := src.funcs[0].e.typ(); !n.Ordinality && len(src.funcs) == 1 && isComposite(typ) {
+		r.rowType = typ
+	}
 	src.name, src.alias = r.name, r.name
 	if err := s.alias(r, n.Alias, n.Pos); err != nil {
 		return nil, nil, err
@@ -190,21 +193,23 @@ func (s *scope) functionColumns(e expr, x parser.Expr, r *namespaceItem) (fromFu
 	if c, ok := e.(*callExpr); ok {
 		f.call = c
 		f.set = c.Fn.Set
-		for _, o := range c.Out {
-			f.out = append(f.out, o.Type)
+		for i, o := range c.Out {
+			f.out = append(f.out, rowField{name: o.Name, typ: o.Type, typmod: -1})
+			if c.Record != nil {
+				f.out[i].typmod = c.Record[i].Typmod
+			}
 		}
-		if len(c.Fn.Out) == 1 && c.Fn.Result != pgtypes.Record && c.Record == nil {
+		if len(c.Fn.Out) == 1 && c.Record == nil && (c.Fn.Result != pgtypes.Record || c.user != nil) {
 			f.out = nil
 		}
 	}
+	if isComposite(e.typ()) {
+		f.out = s.a.compositeFields(e.typ())
+	}
 	if len(f.out) > 0 {
 		f.slot = s.newSlots(len(f.out))
-		for i, o := range f.call.Out {
-			mod := int32(-1)
-			if f.call.Record != nil {
-				mod = f.call.Record[i].Typmod
-			}
-			r.columns = append(r.columns, relColumn{name: o.Name, typ: o.Type, typmod: mod, slot: f.slot + i})
+		for i, o := range f.out {
+			r.columns = append(r.columns, relColumn{name: o.name, typ: o.typ, typmod: o.typmod, slot: f.slot + i})
 		}
 		return f, nil
 	}

@@ -56,9 +56,13 @@ func (s *scope) define(e expr, defs []parser.ColumnDef) error {
 		if d.Type.SetOf {
 			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, `column "%s" cannot be declared SETOF`, d.Name).At(int(d.Pos))
 		}
-		typ, mod, err := namespace.ResolveType(s.a.s, &d.Type)
+		declared, err := namespace.ResolveAny(s.a.s, &d.Type)
 		if err != nil {
 			return err
+		}
+		typ, mod := declared.Type, declared.Typmod
+		if c.user != nil {
+			c.user.defineResult(s.a.s, d.Name, declared)
 		}
 		if seen[d.Name] {
 			return sqlstate.Errorf(sqlstate.DuplicateColumn, `column name "%s" specified more than once`, d.Name)

@@ -2,8 +2,10 @@ package query
 
 import (
 	"seqd/engine/sql/builtin"
+	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/spi"
 	"seqd/protocol/sqlstate"
 )
 
@@ -21,6 +23,9 @@ type rowField struct {
 func (s *scope) rowFields(e expr) []rowField {
 	switch n := e.(type) {
 	case *rowExpr:
+		if n.cast {
+			break
+		}
 		out := make([]rowField, len(n.args))
 		for i, a := range n.args {
 			out[i] = rowField{"f" + itoa(i+1), a.typ(), a.typmod(), nil}
@@ -30,9 +35,15 @@ func (s *scope) rowFields(e expr) []rowField {
 		}
 		return out
 	case *columnExpr:
+		if n.shape != nil && n.t == pgtypes.Record {
+			return n.shape
+		}
+	case *paramExpr:
 		if n.shape != nil {
 			return n.shape
 		}
+	case *groupExpr:
+		return s.rowFields(n.orig)
 	case *srfExpr:
 		return s.rowFields(n.call)
 	case *callExpr:
@@ -40,11 +51,11 @@ func (s *scope) rowFields(e expr) []rowField {
 			return outShape(n.Out)
 		}
 	case *sublinkExpr:
-		if len(n.q.shapes) > 0 {
+		if len(n.q.shapes) > 0 && e.typ() == pgtypes.Record {
 			return n.q.shapes[0]
 		}
 	}
-	return compositeFields(e.typ())
+	return s.a.compositeFields(e.typ())
 }
 
 func outShape(out []builtin.OutArg) []rowField {
@@ -59,18 +70,18 @@ func outShape(out []builtin.OutArg) []rowField {
 }
 
 // compositeFields returns the columns of the relation whose row type this is.
-func compositeFields(typ pgtypes.OID) []rowField {
-	t, ok := pgtypes.TypeByOID(typ)
-	if !ok || t.Relation == 0 {
-		return nil
+func (a *analyzer) compositeFields(typ pgtypes.OID) []rowField {
+	described := describeType(a.s, namespace.Declared{Type: typ})
+	if v := a.viewing(); v != nil && pgtypes.IsTableRow(typ) {
+		return v.fieldsThen(described.Table)
 	}
-	r, ok := builtin.RelationByOID(t.Relation)
-	if !ok {
-		return nil
-	}
-	out := make([]rowField, len(r.Columns))
-	for i, c := range r.Columns {
-		out[i] = rowField{c.Name, c.Type, c.Typmod, nil}
+	return shapeOf(described.Fields)
+}
+
+// outArgs converts the fields of a row to the output columns of a function.
+func outArgs(fields []spi.Field) (out []builtin.OutArg) {
+	for _, f := range fields {
+		out = append(out, builtin.OutArg{Name: f.Name, Type: valueType(f.Type)})
 	}
 	return out
 }
@@ -95,6 +106,9 @@ func (s *scope) field(e expr, name string, n *parser.Indirection) (expr, error) 
 			return &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos()}, arg: e, index: i}, nil
 		}
 	}
+	if call, err := s.rowFunction(name, func() (expr, error) { return e, nil }, n.Pos); call != nil || err != nil {
+		return call, err
+	}
 	at := int(n.Arg.Location())
 	switch {
 	case e.typ() == pgtypes.Record:
@@ -117,6 +131,11 @@ func (s *scope) rowStar(ind *parser.Indirection, out *targetList) error {
 	if err != nil {
 		return err
 	}
+	return s.spreadFields(e, s.a.grown-before, ind.Pos, out)
+}
+
+// spreadFields adds a target for each field of a row. size is the memory in bytes that the expression takes.
+func (s *scope) spreadFields(e expr, size int, at parser.Pos, out *targetList) error {
 	if row, ok := e.(*rowExpr); ok {
 		for i, f := range s.rowFields(e) {
 			out.items = append(out.items, target{name: f.name, e: row.args[i]})
@@ -124,11 +143,14 @@ func (s *scope) rowStar(ind *parser.Indirection, out *targetList) error {
 		return nil
 	}
 	fields := s.rowFields(e)
+	if fields == nil && e.typ() == pgtypes.Record {
+		return sqlstate.New(sqlstate.WrongObjectType, "record type has not been registered")
+	}
 	if fields == nil {
-		return sqlstate.Errorf(sqlstate.WrongObjectType, "type %s is not composite", pgtypes.Format(e.typ())).At(int(ind.Pos))
+		return sqlstate.Errorf(sqlstate.WrongObjectType, "type %s is not composite", pgtypes.Format(e.typ())).At(int(at))
 	}
 	// The fields share e, but every later pass over the tree visits it once for each of them.
-	if err := s.a.growBy(len(fields), s.a.grown-before); err != nil {
+	if err := s.a.growBy(len(fields), size); err != nil {
 		return err
 	}
 	for i, f := range fields {
@@ -141,7 +163,7 @@ func (s *scope) rowStar(ind *parser.Indirection, out *targetList) error {
 func (s *scope) shapesOf(targets []expr) [][]rowField {
 	var out [][]rowField
 	for i, e := range targets {
-		if !isRow(e.typ()) {
+		if e.typ() != pgtypes.Record {
 			continue
 		}
 		if out == nil {

@@ -10,6 +10,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/spi"
 	"seqd/protocol/sqlstate"
 )
 
@@ -40,12 +41,19 @@ type analyzer struct {
 	calls []uint32
 	// extended reports whether the statement uses SQL that requires extendedFormat.
 	extended bool
+	// rowTypes reports whether the statement casts to the row type of a table.
+	rowTypes bool
 	// collatedC holds the expressions that a COLLATE clause gives the C locale.
 	collatedC map[expr]bool
 	// stored is set while a stored expression of a table is analyzed.
 	stored bool
 	// argNames are the parameters' names in the body of a function.
 	argNames []string
+	// variables resolves the variables of the user-defined function that the statement belongs to. It may be nil.
+	variables spi.Variables
+	// userCalls lists the calls of user-defined functions. callNesting is the number of them that are being built.
+	userCalls   []*callExpr
+	callNesting int
 	// value is what VALUE means in the check of a domain.
 	value *cellExpr
 	// lax defers the error for an unsupported function until the function is called. It is set for system views,
@@ -97,6 +105,7 @@ const (
 	kindIndexWhere
 	kindCheck
 	kindGenerated
+	kindCall
 )
 
 // clause returns the kind's name in messages (ParseExprKindName).
@@ -130,6 +139,8 @@ func (k exprKind) clause() string {
 		return "window definitions"
 	case kindExecute:
 		return "EXECUTE parameters"
+	case kindCall:
+		return "CALL arguments"
 	case kindDefault:
 		return "DEFAULT expressions"
 	case kindReturning:
@@ -430,6 +441,9 @@ func (s *scope) qualified(schema, rel, name string, at parser.Pos) (expr, error)
 	if c == nil {
 		if r.noRow { // it might be a function of the row
 			return nil, noRowType(r)
+		}
+		if e, err := s.rowFunction(name, func() (expr, error) { return s.wholeRow(r, lvl, at) }, at); e != nil || err != nil {
+			return e, err
 		}
 		return nil, s.noColumn(rel, name, at)
 	}

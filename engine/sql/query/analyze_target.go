@@ -58,7 +58,7 @@ func (s *scope) targetList(list []parser.ResTarget) (*targetList, error) {
 	}
 	for _, rt := range list {
 		if c, ok := rt.Expr.(*parser.ColumnRef); ok && c.Star {
-			if err := in.star(c, out); err != nil {
+			if err := in.starOrVariable(c, out); err != nil {
 				return nil, err
 			}
 			continue

@@ -258,7 +258,8 @@ func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namesp
 		q.offset = &constExpr{info: typed(pgtypes.Int8, 0), v: pgtypes.NewInt(0)}
 	}
 	src.q, src.slot = q, s.newSlots(len(q.cols))
-	r := &namespaceItem{name: n.Name, relName: n.Name, schema: t.Schema, columns: columnsOf(q, src.slot), there: &src.there}
+	r := &namespaceItem{name: n.Name, relName: n.Name, schema: t.Schema, columns: columnsOf(q, src.slot), there: &src.there,
+		rowType: pgtypes.OID(engine.RowType(t.OID))}
 	for i := range r.columns {
 		c := &r.columns[i]
 		c.name, c.tableOID, c.attnum, c.use = t.Columns[i].Name, uint32(t.OID), int16(i+1), use
@@ -316,9 +317,12 @@ func DefineView(s Session, stmt *parser.SelectStmt, view *engine.View) ([]engine
 		case *domainExpr:
 			columns[i].Domain = engine.OID(e.domain)
 		case *rowExpr:
-			if e.names != nil && c.Type == pgtypes.Record {
+			if e.names != nil && (c.Type == pgtypes.Record || pgtypes.IsTableRow(c.Type)) {
 				return nil, unsupported("a whole-row reference as a view column", e.at)
 			}
+		}
+		if err := namespace.RejectRowType(s, c.Type); err != nil {
+			return nil, err
 		}
 	}
 	return columns, nil

@@ -88,7 +88,7 @@ const noSubquery = "cannot use subquery in "
 // withoutSubquery names the kinds of expressions that may have no subquery.
 var withoutSubquery = map[exprKind]string{
 	kindExecute: "EXECUTE parameter", kindDefault: "DEFAULT expression", kindCheck: "check constraint",
-	kindIndex: "index expression", kindIndexWhere: "index predicate",
+	kindIndex: "index expression", kindIndexWhere: "index predicate", kindCall: "CALL argument",
 }
 
 // isMutable reports whether a node may give another value for the same arguments, as the time or a setting
@@ -101,10 +101,11 @@ func isMutable(e expr) bool {
 		return dependsOnSettings(n.arg.typ(), "out") || dependsOnSettings(n.t, "in")
 	case *callExpr:
 		// PostgreSQL puts the bodies of these two in place of the call, and asks about those.
-		switch n.Fn.Name {
-		case "textanycat":
+		switch {
+		case n.user != nil:
+		case n.Fn.Name == "textanycat":
 			return mutableAsText(n.args[1].typ())
-		case "anytextcat":
+		case n.Fn.Name == "anytextcat":
 			return mutableAsText(n.args[0].typ())
 		}
 		return n.Fn.Volatility != 'i'

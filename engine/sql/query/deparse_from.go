@@ -189,8 +189,8 @@ func (item *writtenItem) nameFunctions(n *parser.RangeFunction) {
 	for i, f := range src.funcs {
 		switch {
 		case len(f.out) > 0:
-			for k, o := range f.call.Out {
-				item.add(f.slot+k, o.Name)
+			for k, o := range f.out {
+				item.add(f.slot+k, o.name)
 			}
 		case f.call != nil && len(f.call.Fn.Out) == 1 && f.call.Fn.Out[0].Name != "":
 			item.add(f.slot, f.call.Fn.Out[0].Name)
@@ -333,7 +333,7 @@ func (w *viewWriter) functions(item *writtenItem, n *parser.RangeFunction, names
 	definitions := func(f *fromFunction) {
 		w.put("(")
 		w.commas(len(f.out), func(i int) {
-			w.put(parser.QuoteIdent(f.call.Out[i].Name), " ", pgtypes.FormatTypmod(f.out[i], f.call.Record[i].Typmod))
+			w.put(parser.QuoteIdent(f.call.Out[i].Name), " ", pgtypes.FormatTypmod(f.out[i].typ, f.call.Record[i].Typmod))
 		})
 		w.put(")")
 	}

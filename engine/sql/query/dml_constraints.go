@@ -8,7 +8,6 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sql/function"
-	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -98,7 +97,7 @@ func (a *analyzer) overRow(rel *heapRelation, x parser.Expr) (expr, error) {
 // whole row.
 func rowLevel(rel *heapRelation) *level {
 	l := &level{}
-	r := &namespaceItem{name: rel.t.Name, relName: rel.t.Name, schema: rel.t.Schema, relVisible: true, colVisible: true}
+	r := &namespaceItem{name: rel.t.Name, relName: rel.t.Name, schema: rel.t.Schema, rowType: rel.RowType(), relVisible: true, colVisible: true}
 	base := l.newSlots(len(rel.columns))
 	for i, c := range rel.columns {
 		r.columns = append(r.columns, relColumn{name: c.Name, typ: c.Type, typmod: c.Typmod, slot: base + i, tableOID: uint32(rel.t.OID), attnum: c.Attnum})
@@ -109,16 +108,16 @@ func rowLevel(rel *heapRelation) *level {
 
 // parseExpression parses an expression that the catalog keeps as text.
 func parseExpression(s Session, text string) (parser.Expr, error) {
-	res, err := parser.Parse("SELECT " + namespace.NameTypes(catalogSession{s}, text))
-	if err != nil {
-		return nil, err
+	x, err := parseTarget(storedSQL(s, text))
+	if err == nil && engine.FunctionsIn(text) != nil {
+		bindFunctions(s, x)
 	}
-	return res.Stmts[0].Stmt.(*parser.SelectStmt).Targets[0].Expr, nil
+	return x, err
 }
 
 // keyOf analyses the key of an index.
 func (a *analyzer) keyOf(rel *heapRelation, i *engine.Index) (*indexKey, error) {
-	k := &indexKey{rel: rel, index: i}
+	k, calls := &indexKey{rel: rel, index: i}, len(a.userCalls)
 	for _, c := range i.Columns {
 		var e expr
 		if at := rel.place(c.Number); at >= 0 {
@@ -137,6 +136,7 @@ func (a *analyzer) keyOf(rel *heapRelation, i *engine.Index) (*indexKey, error) 
 			return nil, err
 		}
 	}
+	k.bindToIndex(a.s.Database(), a.userCalls[calls:])
 	// Writes compute the keys of unique indexes, and reject a row for which that fails.
 	k.mayFail = !i.Unique && (slices.ContainsFunc(k.exprs, mayFail) || k.where != nil && mayFail(k.where))
 	return k, nil

@@ -14,6 +14,10 @@ import (
 func AnalyzeChange(stmt parser.Statement, s Session, declared []pgtypes.OID) (*Plan, error) {
 	a := newAnalyzer(s, declared)
 	defer a.memory.Close()
+	return a.changePlan(stmt)
+}
+
+func (a *analyzer) changePlan(stmt parser.Statement) (*Plan, error) {
 	m, err := a.modify(stmt, nil)
 	if err != nil {
 		return nil, err
@@ -31,6 +35,8 @@ func (p *Plan) Changes() bool { return len(p.modifications) > 0 }
 // Tag returns the command tag of a statement that modifies rows, without the row count.
 func (p *Plan) Tag() string {
 	switch {
+	case p.procedure != nil:
+		return "CALL"
 	case p.change == nil:
 		return "SELECT"
 	case p.change.verb == verbInsert:

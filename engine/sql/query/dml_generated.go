@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"seqd/engine"
-	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -110,7 +109,7 @@ func Generation(s Session, x parser.Expr, written string, t *engine.Table, colum
 	if text, ok := deparseStored(fits, s); ok {
 		return text, from, nil
 	}
-	return strings.TrimSpace(written), from, nil
+	return a.markFunctions(strings.TrimSpace(written), t), from, nil
 }
 
 // generationColumns returns the columns that an expression reads. It refuses what a generated column
@@ -175,26 +174,16 @@ var reference = regexp.MustCompile(`^(?:[\pL_][\pL\pN_$]*|"(?:[^"]|"")+")(?:\s*\
 
 // renamedAsWritten is RenamedColumn for an expression that is kept as it was written. e is what it means.
 func renamedAsWritten(s Session, text string, e expr, number int16, name string) string {
-	if namespace.NameTypes(catalogSession{s}, text) != text {
-		return text // the places in e are not those in the text
-	}
-	var places []int
+	names := map[parser.Pos]string{}
 	anyExpr(e, func(e expr) bool {
 		if c, ok := e.(*columnExpr); ok && c.attnum == number {
-			places = append(places, int(c.at)-1-len("SELECT "))
+			names[c.at] = parser.QuoteIdent(name)
 		}
 		return false
 	})
-	slices.Sort(places)
-	written := []rune(text)
-	for _, at := range slices.Backward(slices.Compact(places)) {
-		if at < 0 || at >= len(written) {
-			continue
-		}
-		rest := string(written[at:])
-		if old := reference.FindString(rest); old != "" {
-			written = append(written[:at:at], []rune(parser.QuoteIdent(name)+rest[len(old):])...)
-		}
+	renamed := replaceNames(storedSQL(s, text), names) // The positions in e refer to this form of the text.
+	for _, oid := range engine.FunctionsIn(text) {
+		renamed = strings.ReplaceAll(renamed, `"`+engine.FunctionMark(oid)+`"`, engine.FunctionMark(oid))
 	}
-	return string(written)
+	return renamed
 }

@@ -31,6 +31,7 @@
 //
 //	relation*     what FROM can read: tables and their indexes, sequences, system catalogs
 //	deparse*      query tree to SQL text, for stored defaults, constraints and pg_get_viewdef
+//	routine_*     services for user-defined code: the types of variables, and assignment casts
 //	ddl_*         services for package ddl: validating expressions, rewriting rows in ALTER TABLE
 //
 // The phases share one package because a node of the query tree both describes an operation and

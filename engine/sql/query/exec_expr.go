@@ -6,6 +6,7 @@ import (
 	"seqd/engine/sql/meter"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/pgtypes"
+	"seqd/protocol/sqlstate"
 )
 
 type value = pgtypes.Value
@@ -61,6 +62,8 @@ func (e *callExpr) apply(f *frame, args []value) (v value, err error) {
 	switch {
 	case e.impl.Pure != nil:
 		v, err = e.impl.Pure(args)
+	case e.user != nil:
+		v, err = e.user.call(f, args)
 	case e.impl.AnySize:
 		v, err = e.runMetered(f, args)
 	default:
@@ -279,6 +282,9 @@ func (e *rowExpr) eval(f *frame) (value, error) {
 		}
 	}
 	r := &pgtypes.RecordValue{Types: make([]pgtypes.OID, len(e.args)), Fields: make([]value, len(e.args)), Names: e.names, Untyped: e.untyped}
+	if e.cast {
+		r.Names = e.labels
+	}
 	for i, a := range e.args {
 		v, err := a.eval(f)
 		if err != nil {
@@ -312,10 +318,22 @@ func (e *rowCompareExpr) eval(f *frame) (value, error) {
 
 func (e *fieldExpr) eval(f *frame) (value, error) {
 	v, err := e.arg.eval(f)
-	if err != nil || v.IsNull() {
+	if err != nil {
 		return value{}, err
 	}
-	return v.Record().Fields[e.index], nil
+	return fieldOf(v, e.index, e.t)
+}
+
+// fieldOf returns a field of a row that can be NULL. It checks the field's type, because a variable can hold a row
+// from before its table was altered.
+func fieldOf(row value, index int, typ pgtypes.OID) (value, error) {
+	switch r := row.Record(); {
+	case r == nil:
+		return value{}, nil
+	case index < len(r.Fields) && (r.Fields[index].IsNull() || sameValues(r.Types[index], typ)):
+		return r.Fields[index], nil
+	}
+	return value{}, sqlstate.Errorf(sqlstate.DatatypeMismatch, "attribute %d of type record has wrong type", index+1)
 }
 
 func (e *valueFuncExpr) eval(f *frame) (value, error) {

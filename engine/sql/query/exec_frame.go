@@ -31,6 +31,8 @@ type execution struct {
 	timeSlice *budget.TimeSlice
 	// changes are the rows that the statement changes, nil if it only reads.
 	changes *changes
+	// user is nil until the execution calls a user-defined function.
+	user *userState
 }
 
 // frame is one query level in execution: the row that its FROM has reached, and what grouping

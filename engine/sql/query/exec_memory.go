@@ -125,6 +125,9 @@ func (e *callExpr) open(f *frame, args []value) (set function.Set, err error) {
 	if _, err := e.admit(f, args); err != nil {
 		return nil, err
 	}
+	if e.user != nil {
+		return e.user.open(f, args)
+	}
 	m := f.Meter()
 	defer m.Finish(m.Enter(f.memory), &err)
 	return e.impl.Set(f.execution, &e.Call, args)

@@ -174,8 +174,11 @@ func mayChange(s function.Session, changes []rowAccess) error {
 // mayExecute refuses functions that the current user may not call.
 func mayExecute(s function.Session, functions []uint32) error {
 	for _, oid := range functions {
-		if !function.HasPrivilege(s, acl.Function, engine.OID(oid), acl.Execute) {
-			f, _ := builtin.FunctionByOID(oid)
+		if fn, ok := s.Database().FunctionByOID(engine.OID(oid)); ok {
+			if err := mayCall(s, fn); err != nil {
+				return err
+			}
+		} else if f, ok := builtin.FunctionByOID(oid); ok && !function.HasPrivilege(s, acl.Function, engine.OID(oid), acl.Execute) {
 			return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied for function %s", f.Name)
 		}
 	}

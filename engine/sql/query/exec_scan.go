@@ -140,7 +140,7 @@ type fromFunction struct {
 	e    expr
 	call *callExpr // nil if e is no call
 	set  bool
-	out  []pgtypes.OID // its columns if it gives a row
+	out  []rowField // its columns if it gives a row
 	slot int
 }
 
@@ -237,10 +237,9 @@ func (it *functionIterator) next() (bool, error) {
 			continue
 		}
 		for k := range fn.out {
-			if v.IsNull() {
-				it.f.row[fn.slot+k] = value{}
-			} else {
-				it.f.row[fn.slot+k] = v.Record().Fields[k]
+			var err error
+			if it.f.row[fn.slot+k], err = fieldOf(v, k, fn.out[k].typ); err != nil {
+				return false, err
 			}
 		}
 	}

@@ -35,9 +35,22 @@ func (a *analyzer) noteConstant(typ pgtypes.OID, v value) {
 	a.extended = a.extended || pgtypes.IncomparableIn(typ, v) != 0
 }
 
+// functionFormat is the first log format version in which all nodes can run SQL that uses user-defined functions or
+// the row types of tables.
+const functionFormat = 8
+
+// noteType records a cast to a type that can require functionFormat.
+func (a *analyzer) noteType(typ pgtypes.OID) {
+	table, _ := engine.TypedTable(engine.OID(typ))
+	a.rowTypes = a.rowTypes || table != engine.InvalidOID
+}
+
 // checkFormat returns an error if some node of the cluster could not run the SQL that was analyzed. It must be
 // called before that SQL is stored in the catalog.
 func (a *analyzer) checkFormat() error {
+	if a.rowTypes {
+		return a.s.RequireFormat(functionFormat)
+	}
 	if !a.extended {
 		return nil
 	}

@@ -87,6 +87,10 @@ func (f *constFolder) foldable(e expr) bool {
 		if n.Fn.Set || n.Fn.Volatility != 'i' {
 			return false
 		}
+		if n.user != nil {
+			n.user.constant = constOr(n.args, isConstantCall)
+			return false
+		}
 		// A strict function of NULL is NULL whatever else it is given.
 		if n.Fn.Strict {
 			for _, a := range n.args {
@@ -132,7 +136,7 @@ func immutableIO(t pgtypes.OID) bool {
 	case pgtypes.Date, pgtypes.Timestamp, pgtypes.Timestamptz, pgtypes.Time, pgtypes.Timetz, pgtypes.Interval:
 		return false
 	}
-	return !pgtypes.IsReg(t) && pgtypes.ElemOf(t) == 0 && t != pgtypes.Record
+	return !pgtypes.IsReg(t) && pgtypes.ElemOf(t) == 0 && !isRow(t)
 }
 
 // replace computes a node, and puts a constant in its place.

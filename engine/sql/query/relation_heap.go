@@ -48,10 +48,14 @@ func newHeapRelation(d *engine.Database, t *engine.Table) *heapRelation {
 	return r
 }
 
+// RowType implements Relation.
+func (r *heapRelation) RowType() pgtypes.OID { return pgtypes.OID(engine.RowType(r.t.OID)) }
+
 // addIndex makes an index available to queries, unless it omits rows because their values cannot be compared.
+// Queries do not use an index that calls a user-defined function, because reading a table must not run its code.
 func (r *heapRelation) addIndex(k *indexKey) {
-	if !slices.ContainsFunc(k.types, func(t pgtypes.OID) bool {
-		return pgtypes.OpaqueIn(t) != 0 || t == pgtypes.Record || pgtypes.ElemOf(t) == pgtypes.Record
+	if k.functions == nil && !slices.ContainsFunc(k.types, func(t pgtypes.OID) bool {
+		return pgtypes.OpaqueIn(t) != 0 || isRow(t) || isRow(pgtypes.ElemOf(t))
 	}) {
 		r.indexes = append(r.indexes, k)
 	}

@@ -24,6 +24,9 @@ type indexKey struct {
 	referenced bool
 	// mayFail is set if the table can have rows whose key cannot be computed.
 	mayFail bool
+	// functions lists the user-defined functions that the key calls. If there are any, database is their database.
+	functions []*engine.Function
+	database  engine.OID
 }
 
 // mayFail reports whether an expression does more than compare columns and constants.
@@ -94,7 +97,7 @@ func (k *indexKey) same(x *indexKey) bool {
 			return false
 		}
 	}
-	return slices.Equal(k.types, x.types) && slices.Equal(k.index.Columns, x.index.Columns) &&
+	return slices.Equal(k.functions, x.functions) && k.database == x.database && slices.Equal(k.types, x.types) && slices.Equal(k.index.Columns, x.index.Columns) &&
 		k.index.Predicate == x.index.Predicate && k.index.NullsNotDistinct == x.index.NullsNotDistinct
 }
 

@@ -156,7 +156,8 @@ func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, er
 func (x *Indexes) borrow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
 	id := indexID{k.rel.t.OID, k.index.OID, k.referenced}
 	have := x.known(id, k)
-	if x.level == ofServer && have.farBehind(rows) {
+	// User code must not run under the semaphore, because it can take any time and can need an index itself.
+	if x.level == ofServer && have.farBehind(rows) && k.functions == nil {
 		s.TimeSlice().Leave() // The session that is building an index may need this slot.
 		if err := x.awaitTurn(s); err != nil {
 			return nil, err

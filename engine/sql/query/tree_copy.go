@@ -99,6 +99,9 @@ func copyRare(e expr) expr {
 	case *probeExpr:
 		c := *n
 		return &c
+	case *rowInputExpr:
+		c := *n
+		return &c
 	case *fieldExpr:
 		c := *n
 		return &c

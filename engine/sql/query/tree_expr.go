@@ -43,6 +43,9 @@ type constExpr struct {
 type paramExpr struct {
 	info
 	n int // from 0
+	// domain and shape describe a variable of a user-defined function: its domain or 0, and its fields or nil.
+	domain pgtypes.OID
+	shape  []rowField
 }
 
 // columnExpr reads a slot of this query level's row, or of one further out.
@@ -62,6 +65,7 @@ type callExpr struct {
 	info
 	function.Call
 	impl *function.Implementation
+	user *userCall // nil for a built-in function.
 	args []expr
 	// op is the operator's name if it was written as one.
 	op string
@@ -197,6 +201,11 @@ type rowExpr struct {
 	untyped []bool
 	// there is not NULL where an outer join has found a row of the relation. It is nil for others.
 	there expr
+	// written has the arguments of type unknown, before they became text. It is nil if there are none.
+	written []expr
+	// cast is set if the row was converted to a table's row type, whose column names are in labels.
+	cast   bool
+	labels []string
 }
 
 // rowCompareExpr is (a, b) < (c, d) by its column comparisons.

@@ -1,0 +1,129 @@
+package query
+
+import (
+	"cmp"
+
+	"seqd/engine"
+	"seqd/engine/sql/namespace"
+	"seqd/engine/sql/parser"
+	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/spi"
+	"seqd/protocol/sqlstate"
+)
+
+// isComposite reports whether typ is the row type of a table or view.
+func isComposite(typ pgtypes.OID) bool { return typ != pgtypes.Record && isRow(typ) }
+
+// recordToComposite converts ROW(…), or the whole row of a subquery, to a row type (coerce_record_to_complex).
+func (a *analyzer) recordToComposite(e expr, target pgtypes.OID, ctx coercion, at parser.Pos) (expr, error) {
+	mismatch := sqlstate.Errorf(sqlstate.CannotCoerce, "cannot cast type record to %s", pgtypes.Format(target)).At(int(cmp.Or(at, e.pos())))
+	row, ok := e.(*rowExpr)
+	if !ok {
+		return nil, mismatch
+	}
+	typ, err := declaredType(a.s, target)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(row.args) < len(typ.Fields):
+		return nil, mismatch.WithDetail("Input has too few columns.")
+	case len(row.args) > len(typ.Fields):
+		return nil, mismatch.WithDetail("Input has too many columns.")
+	}
+	a.useColumns(typ.Table)
+	out := &rowExpr{info: typed(target, leftmost(at, e.pos())), there: row.there, cast: true}
+	for i, f := range typ.Fields {
+		arg := row.args[i]
+		if i < len(row.written) && row.written[i] != nil {
+			arg = row.written[i]
+		}
+		field, err := a.coerceTo(arg, valueType(f.Type), f.Type.Typmod, ctx, 0)
+		if field == nil && err == nil {
+			mismatch.Position = int(cmp.Or(at, arg.pos()))
+			return nil, mismatch.WithDetail("Cannot cast type %s to %s in column %d.", pgtypes.Format(arg.typ()), pgtypes.Format(f.Type.OID), i+1)
+		}
+		if err == nil {
+			field, err = a.toDomain(field, f.Type.Domain, false)
+		}
+		if err != nil {
+			return nil, err
+		}
+		out.args, out.labels = append(out.args, field), append(out.labels, f.Name)
+	}
+	return out, nil
+}
+
+// throughText returns the conversion of e through its text form.
+func (a *analyzer) throughText(e expr, to info, implicit bool) expr {
+	return a.checkRowInput(&ioCastExpr{info: to, arg: e, implicit: implicit})
+}
+
+// checkRowInput adds the checks for a row, or an array of rows, that e reads from text. It returns any other
+// expression unchanged.
+func (a *analyzer) checkRowInput(e expr) expr {
+	row := cmp.Or(pgtypes.ElemOf(e.typ()), e.typ())
+	if c, ok := e.(*constExpr); !pgtypes.IsTableRow(row) || ok && c.v.IsNull() {
+		return e
+	}
+	return &rowInputExpr{info: typed(e.typ(), e.pos()), arg: e, to: describeType(a.s, namespace.Declared{Type: row, Typmod: -1})}
+}
+
+// rowInputExpr applies the type modifiers and domains of a table's columns to a row, or to an array of rows, that
+// was read from text.
+type rowInputExpr struct {
+	info
+	arg expr
+	to  spi.Type
+}
+
+func (e *rowInputExpr) children(v func(*expr)) { v(&e.arg) }
+
+func (e *rowInputExpr) eval(f *frame) (value, error) {
+	v, err := e.arg.eval(f)
+	if err != nil {
+		return value{}, err
+	}
+	from := spi.Type{OID: pgtypes.Record}
+	if v.Array() == nil {
+		return f.types().Cast(v, from, e.to)
+	}
+	rows := *v.Array()
+	rows.Elems = make([]value, len(rows.Elems))
+	for i, row := range v.Array().Elems {
+		if rows.Elems[i], err = f.types().Cast(row, from, e.to); err != nil {
+			return value{}, err
+		}
+	}
+	return f.made(pgtypes.NewArray(&rows), nil)
+}
+
+// useColumns makes the view that is being created depend on all columns of a table.
+func (a *analyzer) useColumns(table engine.OID) {
+	if v := a.viewing(); v != nil {
+		v.fieldsThen(table)
+	}
+}
+
+// fieldsThen returns the fields of a table's row type as the view's query knows them: with the names that they had
+// when the view was created, and without columns that were added later.
+func (v *viewSession) fieldsThen(table engine.OID) (fields []rowField) {
+	t, ok := v.Database().TableByOID(table)
+	if !ok {
+		return nil
+	}
+	x := engine.Binding{Kind: engine.BindType, Written: namespace.Written("", "row", itoa(int(table))), OID: engine.RowType(table)}
+	if !v.bound.Find(&x) {
+		for i := range t.Columns {
+			if x.Columns = append(x.Columns, t.Columns[i].Name); !t.Columns[i].Dropped {
+				v.bound.Use(engine.TableRef(table, int16(i+1)), t.Columns[i].Type)
+			}
+		}
+		v.bound.Add(x)
+	}
+	for i, name := range x.Columns {
+		if c := &t.Columns[i]; !c.Dropped {
+			fields = append(fields, rowField{name: name, typ: pgtypes.OID(c.Type), typmod: c.Typmod})
+		}
+	}
+	return fields
+}

@@ -1,0 +1,142 @@
+package query
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"seqd/engine"
+	"seqd/engine/sql/namespace"
+	"seqd/engine/sql/parser"
+	"seqd/engine/sql/pgtypes"
+	"seqd/protocol/sqlstate"
+)
+
+// A stored expression names a user-defined function by its OID (see engine.FunctionMark). Renames, the search path
+// and later overloads therefore cannot change its meaning.
+
+// userCall writes the call of a user-defined function, without the arguments that it leaves to their defaults.
+func (d *deparser) userCall(n *callExpr) {
+	d.put(engine.FunctionMark(n.user.fn.OID), "(")
+	for i, w := range n.user.written {
+		if i > 0 {
+			d.put(", ")
+		}
+		if w.variadic {
+			d.put("VARIADIC ")
+		}
+		if w.name != "" {
+			d.put(parser.QuoteIdent(w.name), " => ")
+		}
+		arg := n.args[w.place]
+		if domain, ok := arg.(*domainExpr); ok {
+			shown := *domain
+			shown.asked, arg = true, &shown
+		}
+		d.expr(arg, true)
+	}
+	d.put(")")
+}
+
+// storedSQL converts a stored expression to SQL text. A user-defined function becomes a quoted identifier that
+// contains its mark.
+func storedSQL(s Session, text string) string {
+	return pgtypes.ReplaceMarks(text, func(oid pgtypes.OID) string {
+		if engine.IsFunctionOID(engine.OID(oid)) {
+			return `"` + pgtypes.Mark(oid) + `"`
+		}
+		return namespace.NameTypes(catalogSession{s}, pgtypes.Mark(oid))
+	})
+}
+
+// bindFunctions replaces the identifiers that storedSQL made with names that the analyzer resolves by OID.
+func bindFunctions(s Session, x parser.Expr) {
+	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
+		c, ok := x.(*parser.FuncCall)
+		if !ok || len(c.Name) != 1 {
+			return
+		}
+		for _, oid := range engine.FunctionsIn(c.Name[0]) {
+			if fn, ok := s.Database().FunctionByOID(oid); ok && c.Name[0] == engine.FunctionMark(oid) {
+				c.Name = []string{boundPrefix + strconv.FormatUint(uint64(oid), 10), fn.Name}
+			}
+		}
+	})
+}
+
+// StoredAsWritten returns the text to store for an expression that CanonicalText cannot deparse. It replaces the
+// names of user-defined functions in written with their marks. t is the table whose columns the expression can use,
+// or nil.
+func StoredAsWritten(s Session, written string, t *engine.Table) string {
+	return (&analyzer{s: s}).markFunctions(written, t)
+}
+
+func (a *analyzer) markFunctions(written string, t *engine.Table) string {
+	if a.s.Database().FunctionCount() == 0 {
+		return written
+	}
+	x, err := parseTarget(written)
+	if err != nil {
+		return written
+	}
+	sc := &scope{level: &level{}, a: &analyzer{s: a.s, value: a.value, cells: a.cells, lax: true}}
+	if t != nil {
+		sc.level = rowLevel(newHeapRelation(a.s.Database(), t))
+	}
+	if _, err := sc.expr(x); err != nil {
+		return written
+	}
+	names := map[parser.Pos]string{}
+	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
+		if c, ok := x.(*parser.FuncCall); ok {
+			for _, call := range sc.a.userCalls {
+				if call.at == c.Pos && !call.user.implied {
+					names[c.Pos] = engine.FunctionMark(call.user.fn.OID)
+				}
+			}
+		}
+	})
+	return replaceNames(written, names)
+}
+
+// replaceNames replaces possibly qualified names in an expression. The keys are their positions in the statement
+// that parseTarget makes of it.
+func replaceNames(text string, names map[parser.Pos]string) string {
+	places := make([]parser.Pos, 0, len(names))
+	for at := range names {
+		places = append(places, at)
+	}
+	slices.SortFunc(places, cmp.Compare)
+	runes := []rune(text)
+	var b strings.Builder
+	done := 0
+	for _, place := range places {
+		at := int(place) - 1 - len(targetPrefix)
+		if at < done || at >= len(runes) {
+			continue
+		}
+		const longestName = 1024
+		if old := reference.FindString(string(runes[at:min(at+longestName, len(runes))])); old != "" {
+			b.WriteString(string(runes[done:at]) + names[place])
+			done = at + len([]rune(old))
+		}
+	}
+	return b.String() + string(runes[done:])
+}
+
+// targetPrefix turns an expression into a statement.
+const targetPrefix = "SELECT "
+
+// parseTarget parses the SQL text of an expression.
+func parseTarget(text string) (parser.Expr, error) {
+	res, err := parser.Parse(targetPrefix + text)
+	if err != nil {
+		return nil, err
+	}
+	if sel, ok := res.Stmts[0].Stmt.(*parser.SelectStmt); ok && len(res.Stmts) == 1 && len(sel.Targets) == 1 {
+		return sel.Targets[0].Expr, nil
+	}
+	return nil, sqlstate.New(sqlstate.SyntaxError, "stored text is not a single expression")
+}
