@@ -6,6 +6,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/query"
+	"seqd/engine/sql/routine"
 	"seqd/server/session/pinned"
 )
 
@@ -41,6 +42,8 @@ type account struct {
 	settingsVersion uint64 // Version of the settings that was measured.
 
 	indexes *query.Indexes // Indexes on temporary tables; nil until first needed.
+
+	routines *routine.Runner // Nil until the session runs user-defined code.
 
 	pins *pinned.Set // Versions of tables that the transaction reads; nil if there are none.
 
@@ -135,7 +138,7 @@ func (s *Session) trimAccount() {
 	if a == nil {
 		return
 	}
-	a.writer, a.output = nil, 0
+	a.writer, a.output, a.routines = nil, 0, nil
 	f := s.footprint()
 	if f.Fixed+f.Cached > 2*budget.Granularity || len(s.cursors) > 0 || len(s.portals) > 0 || s.temp != nil ||
 		a.sequences.Load() > 0 {

@@ -56,10 +56,16 @@ func (s *state) checkDeferred(atEnd bool) error {
 	return nil
 }
 
-// checkTableNotInUse returns an error if a table has pending constraint checks, like PostgreSQL's
-// CheckTableNotInUse.
+// checkTableNotInUse returns an error if a table has pending constraint checks or is used by a running query, like
+// PostgreSQL's CheckTableNotInUse. Otherwise the table is in use until the DDL statement ends.
 func (s *state) checkTableNotInUse(r engine.Relation, statement string) error {
-	if s.tx.deferred.checks.HasTable(r.Key().OID) {
+	oid := r.Key().OID
+	if s.usedByActiveQuery(func(table engine.OID) bool { return table == oid }) {
+		_, name := r.Where()
+		return sqlstate.Errorf(sqlstate.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", statement, name)
+	}
+	s.tx.altered = append(s.tx.altered, alteredTable{oid, s.tx.frame.level()})
+	if s.tx.deferred.checks.HasTable(oid) {
 		_, name := r.Where()
 		return sqlstate.Errorf(sqlstate.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events", statement, name)
 	}

@@ -69,8 +69,9 @@ func isOmittable(err error) bool {
 	return slices.Contains(omittable, sqlstate.CodeOf(err)) && !errors.Is(err, budget.ErrShortage)
 }
 
-// restoringDump reports whether the session is in restore mode.
-func (s *state) restoringDump() bool { return s.cachedSettings().restoringDump }
+// restoringDump reports whether the session is in restore mode. Statements inside functions and DO blocks are never
+// skipped, because the following statements or an exception handler depend on their outcome.
+func (s *state) restoringDump() bool { return s.cachedSettings().restoringDump && s.tx.frame == nil }
 
 // omit suppresses an error that a dump restore can tolerate (see the list omittable), and returns nil. It warns the
 // client once for each kind of omission. Outside a restore, and for any other error, it returns err.
@@ -105,6 +106,7 @@ func omissionOf(err error) ddl.Omission {
 // runDDL executes a DDL statement. While a dump is being restored, it tolerates errors about unsupported features
 // and missing objects, and skips the statement. It never skips a statement that could change a sequence.
 func (s *state) runDDL(stmt parser.Statement) (string, error) {
+	defer func(n int) { s.tx.altered = s.tx.altered[:n] }(len(s.tx.altered))
 	if !s.restoringDump() {
 		return ddl.Run(ddlSession{s}, stmt)
 	}

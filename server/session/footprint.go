@@ -76,6 +76,11 @@ func (s *Session) footprint() budget.Footprint {
 	if s.tx != nil {
 		f.Fixed += s.tx.footprint()
 	}
+	if s.tx != nil && s.tx.frame != nil {
+		f.Fixed += a.routines.Bytes() + int64(callSize*s.tx.frame.depth)
+	} else {
+		f.Cached += a.routines.Bytes()
+	}
 	s.addIndexFootprint(&f)
 	return f
 }

@@ -30,10 +30,18 @@ type setvalGuard struct {
 	complete  bool           // An earlier setval call of this statement found that all sources are complete.
 }
 
-// evaluatorFor returns the query.Session with which to run a plan.
-func (s *Session) evaluatorFor(plan *query.Plan) query.Session {
-	e := evaluator{s}
+// evaluatorFor returns the query.Session with which to run a statement's plan.
+func (s *Session) evaluatorFor(p *prepared) query.Session {
+	e, plan := evaluator{s}, p.plan
 	firstRows := slices.ContainsFunc(plan.InsertTargets(), func(table engine.OID) bool { return !e.Rows(table).Used() })
+	if plan.CallsFunctions() || plan.Changes() || s.tx.frame != nil { // Triggers and constraints can call functions.
+		scope := s.newScope(plan)
+		scope.sources, scope.firstRows, scope.text = plan.Sources(), firstRows, p.text
+		if plan.CallsFunctions() {
+			scope.keepOwnRows()
+		}
+		return scope
+	}
 	if !firstRows && len(plan.Sources()) == 0 {
 		return e
 	}

@@ -91,6 +91,7 @@ func (s *Session) dropCaches() {
 			s.dropPlan(sql)
 		}
 	}
+	a.routines.DropCache()
 	if s.indexesDroppable() {
 		a.indexes.Clear()
 	}

@@ -8,6 +8,7 @@ import (
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/ddl"
 	"seqd/engine/sql/query"
+	"seqd/engine/sql/routine"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
 	"seqd/server/audit"
@@ -37,7 +38,7 @@ type state struct {
 	user           *engine.Role // The login role.
 	systemUser     string       // See Config.SystemUser.
 	roles          roles
-	acting         *engine.Role // While CREATE SCHEMA runs its nested statements, the role that they run as; otherwise nil.
+	acting         *engine.Role // The role of a SECURITY DEFINER function or of the statements in CREATE SCHEMA, or nil. See actAs.
 	dbName         string
 	databaseSeenIn *engine.Catalog // The last catalog in which the session's database was found.
 	path           *searchPath     // Cached result of resolvedPath, or nil.
@@ -84,6 +85,8 @@ type sessionHooks interface {
 	Terminate(cause *sqlstate.Error)
 	// evaluator returns the interface that package query uses to look up names and evaluate expressions.
 	evaluator() query.Session
+	// routines returns the runner of user-defined code.
+	routines() *routine.Runner
 	// transactionID returns the current transaction's ID, and assigns one if necessary.
 	transactionID() uint64
 	// awaitAlone waits up to databaseInUseTimeout for the other sessions in a database to close, and returns the

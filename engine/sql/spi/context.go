@@ -38,8 +38,10 @@ func (s *Stack) Context(skip int) string {
 		if size > sqlstate.MaxQuoted {
 			break
 		}
-		lines = append(lines, f.Context())
-		size += len(lines[len(lines)-1])
+		if context := f.Context(); context != "" {
+			lines = append(lines, context)
+			size += len(context)
+		}
 	}
 	return strings.Join(lines, "\n")
 }

@@ -138,6 +138,12 @@ var unlisted = []parameter{
 	{Name: "seed", Default: "unavailable", kind: real, context: user, minText: "-1", maxText: "1", noResetAll: true, Description: "Sets the seed for random-number generation."},
 	{Name: "session_authorization", context: user, noResetAll: true, Description: "Sets the session user name."},
 	{Name: "ssl_renegotiation_limit", Default: "0", kind: integer, minText: "0", maxText: "0", context: user, Description: "SSL renegotiation is no longer supported; this can only be 0."},
+	// PostgreSQL lists the parameters of PL/pgSQL only in a session that has used the language.
+	{Name: "plpgsql.check_asserts", Default: "on", kind: boolean, context: user, Description: "Perform checks given in ASSERT statements."},
+	{Name: "plpgsql.extra_errors", Default: "none", context: user, Description: "List of programming constructs that should produce an error."},
+	{Name: "plpgsql.extra_warnings", Default: "none", context: user, Description: "List of programming constructs that should produce a warning."},
+	{Name: "plpgsql.print_strict_params", Default: "off", kind: boolean, context: user, Description: "Print information about parameters in the DETAIL part of the error messages generated on INTO ... STRICT failures."},
+	{Name: "plpgsql.variable_conflict", Default: "error", kind: enum, values: []string{"error", "use_variable", "use_column"}, context: superuser, Description: "Sets handling of conflicts between PL/pgSQL variable names and table column names."},
 	// This parameter is from PostgreSQL 17, whose dumps start by setting it to 0.
 	{Name: "transaction_timeout", Default: "0", kind: integer, unit: "ms", minText: "0", maxText: "2147483647", context: user, Description: "Sets the maximum allowed duration of any transaction within a session (not a prepared transaction)."},
 }
@@ -172,7 +178,8 @@ var reported = []string{
 // identifiers, which may need quoting (GUC_LIST_QUOTE); those in wordLists do not.
 var (
 	nameLists = []string{"local_preload_libraries", "search_path", "session_preload_libraries", "shared_preload_libraries", "temp_tablespaces"}
-	wordLists = []string{"datestyle", "debug_io_direct", "listen_addresses", "log_destination", "restrict_nonsystem_relation_kind",
+	wordLists = []string{"datestyle", "debug_io_direct", "listen_addresses", "log_destination", "plpgsql.extra_errors", "plpgsql.extra_warnings",
+		"restrict_nonsystem_relation_kind",
 		"synchronous_standby_names", "unix_socket_directories", "wal_consistency_checking"}
 )
 

@@ -29,6 +29,9 @@ type Set struct {
 	// is changed. The field is next to the other flag to avoid padding.
 	reportedShared bool
 
+	// Acting overrides is_superuser in privilege checks.
+	Acting Acting
+
 	// placeholders maps the key of each custom parameter that the session has used to its original spelling. A
 	// placeholder remains defined, with an empty value, even if its assignment is rolled back.
 	placeholders map[string]string
@@ -62,8 +65,10 @@ func (s *Set) lookup(key string) (entry, bool) {
 	return s.base.get(key)
 }
 
-// superuser reports whether is_superuser is on.
-func (s *Set) superuser() bool { return s.Bool("is_superuser") }
+// superuser reports whether the current role is a superuser.
+func (s *Set) superuser() bool {
+	return s.Acting == ActingAsSuperuser || s.Acting == NotActing && s.Bool("is_superuser")
+}
 
 // readsAll reports whether the session may read restricted settings.
 func (s *Set) readsAll() bool {

@@ -1,0 +1,141 @@
+package session
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"seqd/engine/sql/parser"
+	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/query"
+	"seqd/engine/sql/routine"
+	"seqd/engine/sql/spi"
+	"seqd/protocol/sqlstate"
+)
+
+// routineHost implements routine.Host; see that interface for the documentation of the methods.
+type routineHost struct{ s *Session }
+
+func (h routineHost) Evaluator() query.Session { return evaluator{h.s} }
+
+func (h routineHost) TreeSize(text string) int64 { return syntaxTreeSize(text) }
+
+func (h routineHost) Reserve() error { return h.s.reserve() }
+
+func (h routineHost) ClientError(err error) *sqlstate.Error { return h.s.clientError(err) }
+
+func (h routineHost) Strings() parser.Strings { return h.s.cachedSettings().strings }
+
+func (h routineHost) QueryText() string { return h.s.activity.row.Text }
+
+func (h routineHost) Interrupted() error {
+	s := h.s
+	if t := s.timeSlice(); t.Tick() {
+		t.Step()
+		if s.conn.Err() != nil {
+			return errClientGone()
+		}
+		return cmp.Or(s.noticeErr, evaluator{s}.Interrupted())
+	}
+	return s.interrupted()
+}
+
+// The levels of messages in ascending order, for client_min_messages and for log_min_messages.
+var (
+	clientLevels = []string{"debug", "log", "notice", "warning", "error", "info"}
+	serverLevels = []string{"debug", "info", "notice", "warning", "error", "log", "fatal", "panic"}
+)
+
+// reaches reports whether a message is at or above the level that a setting selects.
+func (s *state) reaches(n *sqlstate.Error, setting string, levels []string) bool {
+	rank := func(level string) int {
+		return slices.IndexFunc(levels, func(l string) bool { return strings.EqualFold(l, strings.TrimRight(level, "12345")) })
+	}
+	least, _ := s.settings.Get(setting)
+	if setting == "client_min_messages" && least == "info" {
+		least = "notice" // The client receives INFO at every level.
+	}
+	return rank(string(n.Severity)) >= rank(least)
+}
+
+func (h routineHost) Notice(n *sqlstate.Error) {
+	s := h.s
+	if s.reaches(n, "log_min_messages", serverLevels) {
+		s.logLine("message from a function", []any{"severity", n.Severity, "text", sqlstate.Clip(n.Message)})
+	}
+	if s.reaches(n, "client_min_messages", clientLevels) {
+		s.sendNotice(n)
+		_ = s.flush() // Long loops report their progress this way. Interrupted reports a broken connection.
+	}
+}
+
+// Subtransaction uses a savepoint without a name. A cancel request or a statement timeout cannot be caught, because
+// a loop could otherwise ignore them forever.
+func (h routineHost) Subtransaction(run func() error) (failure *sqlstate.Error, catchable bool) {
+	s := h.s
+	i := len(s.tx.savepoints)
+	if err := s.pushSavepoint(""); err != nil {
+		return s.clientError(err), false
+	}
+	defer s.dropSavepoints(i)
+	err := run()
+	if err == nil {
+		return sqlstate.From(s.releaseSavepoint(i)), false
+	}
+	failure = s.withTypeNames(s.clientError(err))
+	s.rollbackToSavepoint(i)
+	return failure, failure.Severity == sqlstate.SeverityError && s.interrupt.pending() == nil &&
+		sqlstate.OutcomeOf(err) != sqlstate.Unknown && s.noticeErr == nil && s.conn.Err() == nil
+}
+
+func (h routineHost) Prepare(raw *parser.RawStmt, vars spi.Variables) routine.Command {
+	return &nestedStatement{s: h.s, prepared: prepared{text: raw.Text, stmt: raw.Stmt, variables: &vars, undescribed: true}}
+}
+
+// nestedStatement is a statement in a function. It implements routine.Command.
+type nestedStatement struct {
+	s *Session
+	prepared
+	expression bool // The plan is valid, and is an expression.
+}
+
+func (n *nestedStatement) Analyze() (*query.Plan, error) {
+	s := n.s
+	if n.expression && s.current(&n.prepared) {
+		return n.plan, nil
+	}
+	// Each statement of a volatile function sees everything that was committed before that statement started.
+	if f := s.tx.frame; f != nil && !f.readOnly {
+		s.caughtUp = false
+		if s.freshness == confirmed {
+			s.freshness = unchecked
+		}
+	}
+	if err := s.refreshFor(&n.prepared); err != nil {
+		return nil, err
+	}
+	if n.plan != nil && s.current(&n.prepared) {
+		return n.plan, nil
+	}
+	next := prepared{text: n.text, stmt: n.stmt, variables: n.variables, undescribed: true}
+	if err := s.plan(&next); err != nil {
+		return nil, err
+	}
+	n.prepared, n.expression = next, next.plan != nil && next.plan.IsExpression()
+	return n.plan, nil
+}
+
+func (n *nestedStatement) Start(args []pgtypes.Value) (routine.Output, error) {
+	stmt := n.prepared // A recursive call can analyze the statement again while it runs.
+	p := &portal{stmt: &stmt, args: args}
+	err := n.s.startPortal(p)
+	return routine.Output{Tag: p.tag, Plan: stmt.plan, Columns: stmt.columns, Rows: p.rows, Count: p.moved}, err
+}
+
+func (n *nestedStatement) Evaluator() query.Session { return n.s.evaluatorFor(&n.prepared) }
+
+func (n *nestedStatement) Size() int64 {
+	n.treeBytes = 1 // The Runner pays for the syntax tree.
+	fixed, cached := n.size()
+	return fixed + cached
+}

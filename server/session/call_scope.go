@@ -1,0 +1,207 @@
+package session
+
+import (
+	"slices"
+	"strings"
+
+	"seqd/engine"
+	"seqd/engine/sql/query"
+)
+
+// statementScope is the query.Session of a statement that can call user-defined code, or that runs inside such code.
+// It passes the statement's snapshot to stable functions, and extends the setval guard across statements.
+type statementScope struct {
+	setvalGuard
+	plan  *query.Plan // Nil for DO, and for an expression that is not part of a plan.
+	text  string
+	frame *callFrame      // The function that runs the statement, or nil.
+	root  *statementScope // The client's statement.
+	view  *rowsView       // Nil until it is needed.
+	reads *tableReads     // Set only in the root, once a function has run.
+	noted bool            // The statement's sources are in root.reads.
+}
+
+// rowsView is the snapshot of a statement. It covers all tables, because a function can read any of them.
+type rowsView struct {
+	catalog  *engine.Catalog
+	contents *engine.Contents // Committed rows; nil until a table is read.
+	own      engine.RowsView
+	hasOwn   bool
+	seen     map[engine.OID]query.Seen // The statement's own tables.
+}
+
+// newScope returns the scope for a statement that starts now.
+func (s *Session) newScope(plan *query.Plan) *statementScope {
+	e := &statementScope{setvalGuard: setvalGuard{evaluator: evaluator{s}}, plan: plan, frame: s.tx.frame}
+	if e.root = e; e.frame != nil {
+		e.root = e.frame.caller.root
+		if e.frame.readOnly {
+			e.view = e.frame.caller.view
+		}
+	}
+	return e
+}
+
+// keepOwnRows adds the transaction's changes to the statement's snapshot. It must be called before any function can
+// change rows.
+func (e *statementScope) keepOwnRows() {
+	if e.view == nil {
+		e.view = &rowsView{catalog: e.s.catalog()}
+	}
+	if !e.view.hasOwn {
+		e.view.own, e.view.hasOwn = e.s.tx.overlay.RowsView(), true
+	}
+}
+
+// beforeCall is called before the statement calls a function.
+func (e *statementScope) beforeCall() {
+	e.keepOwnRows()
+	if e.root.reads == nil {
+		e.root.reads = &tableReads{}
+	}
+	e.noteReads()
+}
+
+// Snapshot implements query.Session.
+func (e *statementScope) Snapshot(catalog *engine.Catalog, tables []engine.OID) (map[engine.OID]query.Seen, error) {
+	contents, seen, err := e.s.snapshotOf(catalog, tables)
+	if err != nil {
+		return nil, err
+	}
+	e.noteReads()
+	if e.view == nil {
+		e.view = &rowsView{}
+	}
+	v := e.view
+	if e.frame == nil || !e.frame.readOnly {
+		v.catalog, v.contents, v.seen = catalog, contents, seen
+		return seen, nil
+	}
+	if v.contents == nil {
+		v.catalog, v.contents = catalog, contents
+	}
+	then, _ := v.catalog.DatabaseByOID(e.s.database)
+	now, _ := catalog.DatabaseByOID(e.s.database)
+	for _, table := range tables {
+		was, _ := then.TableByOID(table)
+		if is, _ := now.TableByOID(table); was != is {
+			continue // The old rows may not match the table's new definition.
+		}
+		if seen[table], err = e.s.rowsInView(v, table); err != nil {
+			return nil, err
+		}
+	}
+	return seen, nil
+}
+
+// rowsInView returns the rows of a table in a statement's snapshot.
+func (s *state) rowsInView(v *rowsView, table engine.OID) (seen query.Seen, err error) {
+	if seen, ok := v.seen[table]; ok {
+		return seen, nil
+	}
+	committed, temporary := s.temp.Rows(table)
+	switch {
+	case temporary:
+	case s.tx.snapshot != nil:
+		committed = s.tx.snapshot.Rows(s.database, table)
+	default:
+		committed = v.contents.Rows(s.database, table)
+	}
+	rows, err := v.own.Over(table, committed)
+	return query.Seen{Rows: rows, Committed: committed}, err
+}
+
+// tableReads lists the tables that one statement of the client has read, including the reads of its functions. A
+// function can read max(id) in one statement and pass it to setval in another, and seqd does not track values through
+// variables. The setval guard therefore assumes that the value comes from one of these tables.
+type tableReads struct {
+	all    map[query.Source]struct{}
+	recent map[query.Source]struct{} // Tables that were read since a sequence was last set.
+}
+
+// noteReads records the statement's sources, if functions are involved.
+func (e *statementScope) noteReads() {
+	r := e.root.reads
+	if r == nil || e.noted || len(e.sources) == 0 {
+		return
+	}
+	if e.noted = true; r.all == nil {
+		r.all, r.recent = map[query.Source]struct{}{}, map[query.Source]struct{}{}
+	}
+	for _, source := range e.sources {
+		r.all[source], r.recent[source] = struct{}{}, struct{}{}
+	}
+}
+
+// guardFor returns the guard for a change of a sequence's position, or nil if the value cannot come from a table.
+// If a table that uses the sequence was read, the value is assumed to come from that table. Otherwise it can come
+// from any table that was read since a sequence was last set.
+func (e *statementScope) guardFor(oid engine.OID) *setvalGuard {
+	var earlier []query.Source
+	if r := e.root.reads; r != nil && !e.hasOnlyConstants() {
+		for source := range r.all {
+			if e.s.tableUsesSequence(source.Table, oid) {
+				earlier = append(earlier, source)
+			}
+		}
+		if earlier == nil {
+			for source := range r.recent {
+				earlier = append(earlier, source)
+			}
+		}
+	}
+	switch {
+	case earlier != nil:
+		slices.SortFunc(earlier, func(a, b query.Source) int { return int(a.Table) - int(b.Table) })
+		return &setvalGuard{evaluator: e.evaluator, sources: slices.Concat(e.sources, earlier)}
+	case len(e.sources) > 0 || e.firstRows:
+		return &e.setvalGuard
+	}
+	return nil
+}
+
+// hasOnlyConstants reports whether the statement is written out in its function's body, and uses neither variables
+// nor user-defined functions. The keyword SELECT is not always part of the body.
+func (e *statementScope) hasOnlyConstants() bool {
+	return e.frame != nil && e.plan != nil && len(e.plan.Params) == 0 && !e.plan.CallsFunctions() &&
+		strings.Contains(e.frame.body, strings.TrimSpace(strings.TrimPrefix(e.text, "SELECT")))
+}
+
+// tableUsesSequence reports whether a table owns a sequence or names it in a default.
+func (s *state) tableUsesSequence(table, sequence engine.OID) bool {
+	db := s.db()
+	if seq, ok := db.SequenceByOID(sequence); ok && seq.OwnedBy.Table == table {
+		return true
+	}
+	t, ok := db.TableByOID(table)
+	return ok && slices.ContainsFunc(t.Columns, func(c engine.Column) bool {
+		return c.Default != nil && slices.Contains(c.Default.Sequences, sequence)
+	})
+}
+
+// SetVal implements query.Session.
+func (e *statementScope) SetVal(oid engine.OID, value int64, isCalled bool) (int64, error) {
+	if g := e.guardFor(oid); g != nil {
+		return e.afterSet(g.SetVal(oid, value, isCalled))
+	}
+	return e.evaluator.SetVal(oid, value, isCalled)
+}
+
+// Advance implements query.Session.
+func (e *statementScope) Advance(oid engine.OID, value int64) (int64, error) {
+	if g := e.guardFor(oid); g != nil {
+		return e.afterSet(g.Advance(oid, value))
+	}
+	return e.evaluator.Advance(oid, value)
+}
+
+// afterSet forgets the recent reads once a sequence has been set. It returns its arguments.
+func (e *statementScope) afterSet(value int64, err error) (int64, error) {
+	if r := e.root.reads; r != nil && err == nil {
+		clear(r.recent)
+		for f := e.frame; f != nil; f = f.outer {
+			f.caller.noted = false // The caller's next row comes from its tables again.
+		}
+	}
+	return value, err
+}
