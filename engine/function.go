@@ -92,6 +92,17 @@ func (f *Function) Noun() string {
 	return "function"
 }
 
+// DefaultFunctionRows is the default of the option ROWS for a set-returning function.
+const DefaultFunctionRows = 1000
+
+// DefaultCost returns the default of the option COST, which depends on the language.
+func (f *Function) DefaultCost() float32 {
+	if f.Language == "c" || f.Language == "internal" {
+		return 1
+	}
+	return 100
+}
+
 // InputTypes returns the declared types of the input parameters (proargtypes).
 func (f *Function) InputTypes() (list []OID) {
 	for i := range f.Params {

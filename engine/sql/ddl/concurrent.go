@@ -47,6 +47,9 @@ func (c changes) Put(o engine.Object) error {
 	if err := c.s.lockUsedTypes(old, o); err != nil {
 		return err
 	}
+	if err := c.s.lockUsedFunctions(old, o); err != nil {
+		return err
+	}
 	if c.Outdated(o) {
 		return errConcurrentChange()
 	}
@@ -100,31 +103,13 @@ func typeUses(o engine.Object) map[typeUse]bool {
 			})
 		}
 	}
-	var checks []engine.Constraint
-	switch o := o.(type) {
-	case *engine.Table:
-		checks = o.Constraints
-		for i, c := range o.Columns {
-			if c.Default != nil {
-				add(c.Default.Pieces...)
-			}
-			if c.Domain != engine.InvalidOID && o.View == nil {
+	add(storedExpressions(o)...)
+	if t, ok := o.(*engine.Table); ok && t.View == nil {
+		for i, c := range t.Columns {
+			if c.Domain != engine.InvalidOID {
 				uses[typeUse{typ: engine.DefinedType(c.Domain), column: i + 1}] = true
 			}
 		}
-	case *engine.Index:
-		add(o.Predicate)
-		for _, c := range o.Columns {
-			add(c.Expression)
-		}
-	case *engine.Type:
-		if o.Domain != nil {
-			checks = o.Domain.Checks
-			add(o.Domain.Default)
-		}
-	}
-	for _, c := range checks {
-		add(c.Check)
 	}
 	return uses
 }

@@ -62,6 +62,19 @@ func (s *executor) runDDL(stmt parser.Statement) (string, error) {
 		return s.createExtension(stmt)
 	case *parser.AlterExtensionStmt:
 		return s.alterExtension(stmt)
+	}
+	return s.runDefinitionDDL(stmt)
+}
+
+// runDefinitionDDL executes a statement on functions or types.
+func (s *executor) runDefinitionDDL(stmt parser.Statement) (string, error) {
+	switch stmt := stmt.(type) {
+	case *parser.CreateFunctionStmt:
+		return s.createFunction(stmt)
+	case *parser.AlterFunctionStmt:
+		return s.alterFunction(stmt)
+	case *parser.DropFunctionStmt:
+		return s.dropFunctions(stmt)
 	case *parser.CreateEnumStmt:
 		return s.createEnum(stmt)
 	case *parser.AlterEnumStmt:

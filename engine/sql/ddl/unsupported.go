@@ -15,11 +15,7 @@ func Unsupported(tag string) error {
 
 // hints maps the command tag or description of an unsupported statement to a hint that suggests an alternative.
 var hints = map[string]string{
-	"ALTER SYSTEM":     "Configure the server with command-line flags or its configuration file. Use SET to change a setting for the current session.",
-	"CREATE FUNCTION":  "seqd does not run procedural code. Keep functions in your application's database, and call nextval from there.",
-	"CREATE PROCEDURE": "seqd does not run procedural code. Keep procedures in your application's database, and call nextval from there.",
-	"DO":               "seqd does not run procedural code. Send the statements individually.",
-	"CALL":             "seqd does not run procedural code. Send the statements individually.",
+	"ALTER SYSTEM": "Configure the server with command-line flags or its configuration file. Use SET to change a setting for the current session.",
 
 	"user-defined base types":      "CREATE TYPE can create only enum types. To restrict a built-in type, use CREATE DOMAIN.",
 	"user-defined composite types": "CREATE TYPE can create only enum types. Store the fields in separate columns, or as jsonb.",

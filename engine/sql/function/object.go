@@ -44,10 +44,16 @@ func objectText(s Session, class, oid uint32, part int64) string {
 	case 1259:
 		return relationText(s, engine.OID(oid), part)
 	case 1255:
+		if f, ok := s.Database().FunctionByOID(engine.OID(oid)); ok {
+			return "function " + namespace.FunctionSignature(s, f)
+		}
 		if p, ok := namespace.FunctionByOID(s, oid); ok {
 			return "function " + namespace.ProcedureName(s, p)
 		}
 	case 1247:
+		if name := namespace.TableTypeName(s, oid); name != "" {
+			return "type " + name
+		}
 		if _, ok := pgtypes.TypeByOID(oid); ok {
 			return "type " + namespace.NameTypes(s, pgtypes.Format(oid))
 		}

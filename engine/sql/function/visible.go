@@ -68,6 +68,9 @@ func typeIsVisible(s Session, oid uint32) (is, exists bool) {
 }
 
 func functionIsVisible(s Session, oid uint32) (is, exists bool) {
+	if f, ok := s.Database().FunctionByOID(engine.OID(oid)); ok {
+		return namespace.FunctionVisible(s, f), true
+	}
 	f, ok := namespace.FunctionByOID(s, oid)
 	return ok && inPath(s, f.Schema), ok
 }

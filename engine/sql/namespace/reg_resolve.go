@@ -15,13 +15,18 @@ func resolveProc(s Session, text string) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := checkSchema(s, names); err != nil {
+	defined, err := FunctionsByName(s, names)
+	if err != nil {
 		return 0, err
 	}
-	switch list := builtin.WithoutLaterOverloads(functionsNamed(names)); len(list) {
-	case 0:
+	if len(defined) == 1 && len(BuiltinsByName(s, names, defined)) == 0 {
+		return uint32(defined[0].OID), nil
+	}
+	switch list := builtin.WithoutLaterOverloads(functionsNamed(names)); {
+	case len(defined) > 0: // The name is ambiguous.
+	case len(list) == 0:
 		return 0, sqlstate.Errorf(sqlstate.UndefinedFunction, `function "%s" does not exist`, text)
-	case 1:
+	case len(list) == 1:
 		return list[0].OID, nil
 	}
 	return 0, sqlstate.Errorf(sqlstate.AmbiguousFunction, `more than one function named "%s"`, text)
@@ -44,8 +49,14 @@ func ResolveProcedure(s Session, text string) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := checkSchema(s, names); err != nil {
+	defined, err := FunctionsByName(s, names)
+	if err != nil {
 		return 0, err
+	}
+	for _, f := range defined {
+		if HasArguments(&builtin.Function{Args: args}, f.InputTypes()) {
+			return uint32(f.OID), nil
+		}
 	}
 	for _, f := range slices.Concat(functionsNamed(names), listedFunctions(s, names)) {
 		if slices.Equal(f.Args, args) {

@@ -41,7 +41,7 @@ func parseSignature(s Session, text string, none bool) (names []string, args []p
 		}
 		var oid pgtypes.OID
 		if !none || !strings.EqualFold(name, "none") {
-			if oid, err = ParseType(s, name); err != nil {
+			if oid, err = parseDeclaredType(s, name); err != nil {
 				return nil, nil, err
 			}
 		}

@@ -19,9 +19,9 @@ import (
 func CanSkipDDL(stmt parser.Statement) bool {
 	switch stmt := stmt.(type) {
 	case *parser.UnsupportedStmt:
-		return stmt.Tag != "DO" && stmt.Tag != "CALL" && !stmt.RunsQuery
+		return !stmt.RunsQuery
 	case *parser.CreateSequenceStmt, *parser.CreateSchemaStmt, *parser.CreateDatabaseStmt, *parser.TruncateStmt,
-		*parser.DropOwnedStmt, *parser.AlterPersistenceStmt:
+		*parser.DropOwnedStmt, *parser.AlterPersistenceStmt, *parser.DoStmt, *parser.CallStmt:
 		return false
 	case *parser.CreateExtensionStmt:
 		return stmt.Name != keyext.Name
@@ -74,11 +74,11 @@ func CanSkipChange(db *engine.Database, stmt parser.Statement, target *engine.Ta
 		}
 		parts := []any{stmt.Source, stmt.OnConflict, stmt.Columns}
 		return !has[*parser.RangeVar](parts) && !has[*parser.ParamRef](parts) && !has[*parser.SetToDefault](stmt.OnConflict) &&
-			!callsSequence(parts, analyzed)
+			!callsSequence(db, parts, analyzed)
 	case *parser.UpdateStmt:
 		// pg_dump updates pg_database before it drops a template. Old versions update pg_class to disable triggers.
 		return stmt.Relation.Schema == "pg_catalog" && (stmt.Relation.Name == "pg_database" || stmt.Relation.Name == "pg_class") &&
-			stmt.With == nil && stmt.Returning == nil && !callsSequence(stmt, true)
+			stmt.With == nil && stmt.Returning == nil && !callsSequence(db, stmt, true)
 	}
 	return false
 }
@@ -86,11 +86,12 @@ func CanSkipChange(db *engine.Database, stmt parser.Statement, target *engine.Ta
 func has[T any](tree any) bool { return len(parser.NodesIn[T](tree)) > 0 }
 
 // callsSequence reports whether a syntax tree could call a function that changes a sequence. Unless the functions
-// are known to exist, any call could do so.
-func callsSequence(tree any, known bool) bool {
+// are known to exist, any call could do so. So could any user-defined function.
+func callsSequence(db *engine.Database, tree any, known bool) bool {
 	return slices.ContainsFunc(parser.NodesIn[*parser.FuncCall](tree), func(call *parser.FuncCall) bool {
 		name := call.Name[len(call.Name)-1]
-		return !known || strings.HasPrefix(name, "nextval") || name == "setval" || call.Name[0] == "seqd" || callsSequence(*call, known)
+		return !known || strings.HasPrefix(name, "nextval") || name == "setval" || call.Name[0] == "seqd" ||
+			len(db.FunctionsNamed(engine.InvalidOID, name)) > 0 || callsSequence(db, *call, known)
 	})
 }
 
@@ -180,6 +181,7 @@ func defaultCallsSequence(db *engine.Database, c *engine.Column) bool {
 		text = t.Domain.Default
 	}
 	return c.Identity != 0 || strings.Contains(text, "nextval") || strings.Contains(text, "setval") || strings.Contains(text, skippedDefault) ||
+		len(engine.FunctionsIn(text)) > 0 ||
 		slices.ContainsFunc(builtin.KeysFunctions(), func(fn *builtin.Function) bool { return strings.Contains(text, pgtypes.Mark(fn.OID)) })
 }
 

@@ -70,7 +70,11 @@ var lives = map[string]live{
 		},
 		"extname": func(env Env, key value) Rows { return extensionRows(env, found(env.Database().Extension(key.Text()))) },
 	}},
-	"pg_proc": {rows: allFunctions, by: functionFinders},
+	"pg_proc": {rows: allFunctions, size: func(env Env) int { return env.Database().FunctionCount() }, by: functionFinders},
+	"pg_language": {rows: languageRows, by: finder{
+		"oid":     languageByOID,
+		"lanname": func(env Env, key value) Rows { return withText(languageRows(env), 1, key.Text()) },
+	}},
 	"pg_init_privs": {rows: initialPrivileges, by: finder{
 		"objoid": func(env Env, key value) Rows { return withOID(initialPrivileges(env), 0, keyOID(key)) },
 	}},

@@ -36,7 +36,7 @@ func dependencies(env Env, r engine.Relation) []dependency {
 		}
 		return list
 	case *engine.Table:
-		return append(tableDependencies(r), ruleDependencies(r)...)
+		return slices.Concat(tableDependencies(r), ruleDependencies(r), userTriggerDependencies(r))
 	case *engine.Index:
 		return indexDependencies(env, r)
 	}
@@ -61,7 +61,7 @@ func tableDependencies(t *engine.Table) []dependency {
 		if t.Columns[i].Generated {
 			on.kind = 'i'
 		}
-		list = append(list, on)
+		list = append(append(list, on), callDependencies(attrdefCatalog, d.OID, d.Pieces...)...)
 		for _, n := range t.Columns[i].From {
 			on.refColumn, on.kind = n, 'n'
 			list = append(list, on)
@@ -88,6 +88,7 @@ func tableDependencies(t *engine.Table) []dependency {
 		for _, seq := range engine.SequencesIn(c.Check) {
 			list = append(list, dependency{class: constraintCatalog, object: c.OID, refClass: classCatalog, ref: seq, kind: 'n'})
 		}
+		list = append(list, callDependencies(constraintCatalog, c.OID, c.Check)...)
 		if c.Kind != engine.ConstraintForeign {
 			continue
 		}
@@ -114,14 +115,17 @@ func indexDependencies(env Env, ix *engine.Index) []dependency {
 		}
 	}
 	var list []dependency
+	texts := []string{ix.Predicate}
 	for _, c := range ix.Columns {
+		texts = append(texts, c.Expression)
 		list = append(list, dependency{class: classCatalog, object: ix.OID, refClass: classCatalog, ref: ix.Table, refColumn: c.Number, kind: 'a'})
 	}
-	return list
+	return append(list, callDependencies(classCatalog, ix.OID, texts...)...)
 }
 
 func dependRows(env Env) Rows {
-	return depends(env, relations(env), collect(env.Database().Types), func(*dependency) bool { return true })
+	all := func(*dependency) bool { return true }
+	return withFunctions(depends(env, relations(env), collect(env.Database().Types), all), collect(env.Database().Functions), all)
 }
 
 // depends yields the wanted dependencies of the given relations and types, and of all extensions.
@@ -133,6 +137,9 @@ func depends(env Env, list []engine.Relation, types []*engine.Type, want func(*d
 func dependsOf(env Env, key value) Rows {
 	db, object := env.Database(), keyOID(key)
 	own := func(d *dependency) bool { return d.object == object }
+	if f, ok := db.FunctionByOID(object); ok {
+		return each(functionDependencies(f), dependRow)
+	}
 	if r, ok := db.RelationByOID(object); ok {
 		if t, _ := r.(*engine.Table); keyext.TableOf(db, t) != "" {
 			return depends(env, []engine.Relation{r}, nil, own)
@@ -167,6 +174,12 @@ func dependants(env Env, key value) Rows {
 	if _, ok := db.SchemaByOID(ref); ok {
 		db.RelationsIn(ref, add)
 		types = collect(func(yield func(*engine.Type) bool) { db.TypesIn(ref, yield) })
+	} else if _, ok := db.FunctionByOID(ref); ok {
+		types = db.DomainsUsing(ref)
+		for _, t := range db.TablesUsing(ref) {
+			add(t)
+			db.IndexesOf(t.OID, addIndex)
+		}
 	} else if t, ok := db.RelationByOID(typedTable(ref)); ok {
 		add(t)
 	} else if ix, ok := db.IndexByOID(ref); ok {
@@ -184,7 +197,8 @@ func dependants(env Env, key value) Rows {
 		}
 	}
 	db.ViewsOn(ref, addTable)
-	return depends(env, list, types, func(d *dependency) bool { return d.ref == ref })
+	want := func(d *dependency) bool { return d.ref == ref }
+	return withFunctions(depends(env, list, types, want), functionsOn(db, ref), want)
 }
 
 func dependsWhere(env Env, list []engine.Relation, want func(*dependency) bool) Rows {

@@ -58,16 +58,23 @@ func functionRows(env Env, want func(row []value) bool) Rows {
 	})
 }
 
-func allFunctions(env Env) Rows { return functionRows(env, func([]value) bool { return true }) }
+func allFunctions(env Env) Rows {
+	return procRows(env, functionRows(env, func([]value) bool { return true }), collect(env.Database().Functions))
+}
 
 var functionFinders = finder{
 	"oid": func(env Env, key value) Rows {
-		return functionRows(env, func(row []value) bool { return row[procOID].OID() == key.OID() })
+		return procRows(env, functionRows(env, func(row []value) bool { return row[procOID].OID() == key.OID() }),
+			found(env.Database().FunctionByOID(keyOID(key))))
 	},
 	"proname": func(env Env, key value) Rows {
-		return functionRows(env, func(row []value) bool { return row[procName].Text() == key.Text() })
+		return procRows(env, functionRows(env, func(row []value) bool { return row[procName].Text() == key.Text() }),
+			env.Database().FunctionsNamed(engine.InvalidOID, key.Text()))
 	},
-	"pronamespace": func(env Env, key value) Rows { return withOID(allFunctions(env), procNamespace, keyOID(key)) },
+	"pronamespace": func(env Env, key value) Rows {
+		rows := procRows(env, functionRows(env, func([]value) bool { return true }), env.Database().FunctionsUsing(keyOID(key)))
+		return withOID(rows, procNamespace, keyOID(key))
+	},
 }
 
 // initialPrivileges yields the rows of pg_init_privs for the extension's tables. pg_dump writes only the privileges

@@ -127,7 +127,8 @@ func commentRow(row []value, c *engine.Comment) {
 // commentsOf returns the comments about an object of any class, its columns included.
 func commentsOf(env Env, key value) Rows {
 	var list []*engine.Comment
-	for _, class := range []engine.Class{engine.ClassRelation, engine.ClassSchema, engine.ClassType, engine.ClassConstraint, engine.ClassDefault, engine.ClassExtension} {
+	for _, class := range []engine.Class{engine.ClassRelation, engine.ClassSchema, engine.ClassType, engine.ClassConstraint, engine.ClassDefault, engine.ClassExtension,
+		engine.ClassFunction, engine.ClassTrigger} {
 		env.Database().CommentsAbout(class, keyOID(key), func(c *engine.Comment) bool {
 			list = append(list, c)
 			return true
@@ -202,6 +203,7 @@ func sharedDependRows(env Env) Rows {
 	db.Sequences(func(s *engine.Sequence) bool { add(db.OID, classCatalog, s.OID, s.Owner, s.ACL); return true })
 	db.Tables(func(t *engine.Table) bool { add(db.OID, classCatalog, t.OID, t.Owner, t.ACL); return true })
 	db.Types(func(t *engine.Type) bool { add(db.OID, typeCatalog, t.OID, t.Owner, t.ACL); return true })
+	db.Functions(func(f *engine.Function) bool { add(db.OID, procCatalog, f.OID, f.Owner, f.ACL); return true })
 	db.DefaultACLs(func(d *engine.DefaultACL) bool {
 		add(db.OID, engine.OID(engine.ClassDefaultACL), d.OID, d.Role, d.ACL)
 		return true

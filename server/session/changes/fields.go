@@ -1,6 +1,8 @@
 package changes
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,6 +77,8 @@ func (n names) fields(o engine.Object) []field {
 			number("connection_limit", int64(o.ConnectionLimit)), yesNo("is_template", o.IsTemplate)}
 	case *engine.Type:
 		return n.typeFields(o)
+	case *engine.Function:
+		return n.functionFields(o)
 	case *engine.Schema:
 		return []field{quoted("name", o.Name), n.owner(o.Owner), n.acl(o.ACL)}
 	case *engine.Sequence:
@@ -172,6 +176,10 @@ func (n names) tableFields(t *engine.Table) []field {
 	fields := []field{quoted("name", t.Name), {name: "schema", value: n.schema(t.Schema)}, n.owner(t.Owner), n.acl(t.ACL),
 		quoted("columns", strings.Join(columns, ", ")), quoted("constraints", strings.Join(constraints, ", ")),
 		{name: "persistence", value: string(t.Persistence)}}
+	for i := range t.Triggers {
+		x := &t.Triggers[i]
+		fields = append(fields, quoted("trigger("+strconv.Quote(x.Name)+")", n.trigger(x)))
+	}
 	if t.View != nil {
 		fields = append(fields, quoted("query", t.View.Query))
 		for _, name := range []string{"check_option", "security_barrier", "security_invoker"} {
@@ -200,4 +208,22 @@ func (n names) typeFields(t *engine.Type) []field {
 		labels[i] = t.Labels[i].Name
 	}
 	return append(list, quoted("labels", strings.Join(labels, ",")))
+}
+
+// functionFields returns the properties of a function. The body can be long and can contain secrets, so only its
+// hash is logged.
+func (n names) functionFields(f *engine.Function) []field {
+	fields := []field{quoted("name", f.Name), {name: "schema", value: n.schema(f.Schema)}, n.owner(f.Owner), n.acl(f.ACL),
+		quoted("language", f.Language), {name: "volatility", value: string(f.Volatility)}, yesNo("strict", f.Strict),
+		{name: "security_definer", value: strconv.FormatBool(f.SecurityDefiner), privilege: true}, yesNo("leakproof", f.Leakproof),
+		{name: "body_sha256", value: fmt.Sprintf("%x", sha256.Sum256([]byte(f.Body)))}}
+	for _, p := range f.Settings {
+		fields = append(fields, quoted("set("+p.Name+")", p.Value))
+	}
+	return fields
+}
+
+// trigger describes the function, the type (pg_trigger.tgtype) and the state of a trigger.
+func (n names) trigger(x *engine.Trigger) string {
+	return fmt.Sprintf("%s type %d enabled %c", n.describeTarget(engine.ClassFunction, x.Function, 0), x.Type, x.Enabled)
 }
