@@ -89,13 +89,13 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// TestNoLoad: who types hears that a function can't be made, also behind a dump.
+// TestNoLoad checks that an unsupported statement is skipped only in dump mode.
 func TestNoLoad(t *testing.T) {
 	psql := program(t, "psql")
 	_, seqd := ownServers(t)
-	const function = "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1';\n"
-	out := clientRunAs(t, seqd, "postgres", function+"SET check_function_bodies = off;\n"+function+function, psql, "-X", "-d", "postgres")
-	if !strings.Contains(out, "ERROR:  seqd does not support CREATE FUNCTION") || strings.Count(out, "\nSKIPPED") != 2 || strings.Count(out, "WARNING") != 1 {
+	const create = "CREATE AGGREGATE a(int) (sfunc = int4pl, stype = int);\n"
+	out := clientRunAs(t, seqd, "postgres", create+"SET check_function_bodies = off;\n"+create+create, psql, "-X", "-d", "postgres")
+	if !strings.Contains(out, "ERROR:  seqd does not support CREATE AGGREGATE") || strings.Count(out, "\nSKIPPED") != 2 || strings.Count(out, "WARNING") != 1 {
 		t.Error(out)
 	}
 }

@@ -37,7 +37,7 @@ func TestViewsLeftOut(t *testing.T) {
 	psql := program(t, "psql")
 	pg, seqd := ownServers(t)
 	if out := clientRun(t, pg, psql, "-Xq", "-c", `CREATE TABLE t (id int PRIMARY KEY, a int);
-		CREATE FUNCTION f(int) RETURNS int LANGUAGE sql AS 'SELECT 1';
+		CREATE TYPE pair AS (x int); CREATE FUNCTION f(int, pair = NULL) RETURNS int LANGUAGE sql AS 'SELECT 1';
 		CREATE VIEW calls AS SELECT f(a) FROM t; CREATE VIEW above AS TABLE calls; GRANT SELECT ON calls TO PUBLIC;
 		CREATE VIEW keyed AS SELECT f(a) FROM t GROUP BY id; CREATE VIEW above_keyed AS TABLE keyed;
 		CREATE VIEW whole AS SELECT t FROM t; CREATE VIEW good AS TABLE t`); out != "" {

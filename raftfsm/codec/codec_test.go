@@ -78,11 +78,12 @@ func goldenEntries() map[string]Entry {
 		}}},
 		"notifications": {Term: 3, Command: &engine.Commit{Database: 5, Sender: 7<<32 | 4711,
 			Notifications: []engine.Notification{{Channel: "Kanäle", Payload: "x"}, {Channel: "c"}}}},
-		"types":   {Term: 3, Command: &engine.Commit{Database: 5, Writes: append(everyType(), &engine.Drop{Key: engine.TypeKey(engine.EnumTypes + 1), Expect: 72})}},
-		"view":    {Term: 3, Command: &engine.Commit{Database: 5, Writes: []engine.Write{someView()}, Rows: []engine.ChangeRows{{Table: 16387, Expect: 71}}}},
-		"options": {Term: 3, Command: &engine.Commit{Database: 5, Writes: everyOption()}},
-		"recheck": {Term: 3, Command: &engine.Recheck{}},
-		"piece":   {Term: 3, Chunk: &Chunk{ID: ChunkID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}}}},
+		"types":     {Term: 3, Command: &engine.Commit{Database: 5, Writes: append(everyType(), &engine.Drop{Key: engine.TypeKey(engine.EnumTypes + 1), Expect: 72})}},
+		"view":      {Term: 3, Command: &engine.Commit{Database: 5, Writes: []engine.Write{someView()}, Rows: []engine.ChangeRows{{Table: 16387, Expect: 71}}}},
+		"options":   {Term: 3, Command: &engine.Commit{Database: 5, Writes: everyOption()}},
+		"functions": functionsEntry(),
+		"recheck":   {Term: 3, Command: &engine.Recheck{}},
+		"piece":     {Term: 3, Chunk: &Chunk{ID: ChunkID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}}}},
 		"rows-locked": {Term: 3, Command: &engine.Commit{Database: 5, Ticket: 4711, Rows: []engine.ChangeRows{
 			{Table: 16386, Touch: true, Locked: true, Delete: []uint32{1}, Put: []engine.Row{{Number: 9, Values: "a", Origin: 70<<32 | 1}}}}}},
 		"rows-relied": {Term: 3, Command: &engine.Commit{Database: 5, Rows: []engine.ChangeRows{
@@ -289,7 +290,7 @@ func TestGoldenSnapshots(t *testing.T) {
 		name := filepath.Join("testdata", fmt.Sprintf("snapshot-v%d", version))
 		if *rewrite && version == SnapshotVersion {
 			h := Header{Index: 9, Term: 2, Cluster: "golden"}
-			if err := os.WriteFile(name+".bin", write(t, h, kindsStore(t, 140), kindsCluster()), 0o644); err != nil {
+			if err := os.WriteFile(name+".bin", write(t, h, functionsStore(t), functionsCluster()), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -352,7 +353,8 @@ func describe(h Header, s *engine.Store) string {
 		text, err := json.Marshal(o)
 		// Omit the fields that were added after the oldest golden files were written.
 		for _, added := range []string{`,"Domain":0,"Generated":false,"From":null`, `,"View":null`, `,"DisabledTriggers":null`, `,"DeleteColumns":null`,
-			`,"Virtual":false,"NotNullName":""`, `,"NotEnforced":false`, `,"Inherit":0,"NoSet":false`, `,"Collate":"","Ctype":""`} {
+			`,"Virtual":false,"NotNullName":""`, `,"NotEnforced":false`, `,"Inherit":0,"NoSet":false`, `,"Collate":"","Ctype":""`,
+			`,"Triggers":null`} {
 			text = bytes.ReplaceAll(text, []byte(added), nil)
 		}
 		if _, ok := o.(*engine.Sequence); ok {

@@ -100,7 +100,7 @@ func TestEveryCommandIsEncoded(t *testing.T) {
 // TestEveryObjectIsEncoded parses the engine's source and checks that every object type is covered.
 func TestEveryObjectIsEncoded(t *testing.T) {
 	known := map[string]bool{"Sequence": true} // sequences have their own write types
-	for _, w := range append(append(everyObject(), everyType()...), someView()) {
+	for _, w := range append(append(everyObject(), everyType()...), someView(), someFunction()) {
 		known[reflect.TypeOf(w.(*engine.Put).Object).Elem().Name()] = true
 	}
 	files, err := filepath.Glob("../../engine/*.go")

@@ -61,19 +61,19 @@ func outcome(t *testing.T, conn *pgconn.PgConn, sql string) (string, error) {
 
 func TestSetLocalDoesNotStartRestoreMode(t *testing.T) {
 	runScript(t, `
-		BEGIN; SET LOCAL check_function_bodies = off; CREATE FUNCTION f() RETURNS int RETURN 1 => SKIPPED
+		BEGIN; SET LOCAL check_function_bodies = off; CREATE COLLATION c FROM "C" => SKIPPED
 		COMMIT; RESET check_function_bodies
-		BEGIN; SET LOCAL check_function_bodies = off; CREATE FUNCTION f() RETURNS int RETURN 1 => 0A000
+		BEGIN; SET LOCAL check_function_bodies = off; CREATE COLLATION c FROM "C" => 0A000
 		ROLLBACK
-		BEGIN; SET check_function_bodies = off; CREATE FUNCTION f() RETURNS int RETURN 1 => SKIPPED`)
+		BEGIN; SET check_function_bodies = off; CREATE COLLATION c FROM "C" => SKIPPED`)
 }
 
 func TestSequenceChangesAreNeverSkipped(t *testing.T) {
 	runScript(t, `
 		CREATE TABLE a (id serial, n int CHECK (n > 0)); CREATE TABLE i (id int GENERATED ALWAYS AS IDENTITY)
-		CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1' => SKIPPED
-		DO $$ BEGIN PERFORM setval('a_id_seq', 25); END $$ => 0A000
-		CALL p() => 0A000
+		CREATE FUNCTION f() RETURNS missing LANGUAGE sql AS 'SELECT 1' => SKIPPED
+		DO $$ BEGIN PERFORM setval('a_id_seq', 25), f(); END $$ => 42883
+		CALL p() => 42883
 		SELECT f() => 42883
 		SELECT lo_reset_ids() => 42883
 		SELECT lo_open(lo_create(4711), 131072) => SKIPPED
@@ -254,4 +254,30 @@ func TestRestartEndsReclaiming(t *testing.T) {
 			SELECT nextval('t_id_seq') => 1
 			SELECT setval('t_id_seq', coalesce(max(id), 1), false) FROM t => 55000`)
 	}
+}
+
+func TestFunctionsAreStoredOrSkipped(t *testing.T) {
+	runScript(t, `
+		CREATE FUNCTION py() RETURNS int LANGUAGE plpython3u AS 'return 1' => CREATE FUNCTION
+		SELECT l.lanname FROM pg_proc p, pg_language l WHERE p.proname = 'py' AND l.oid = p.prolang => plpython3u
+		CREATE FUNCTION native() RETURNS int LANGUAGE c AS '$libdir/x', 'symbol' => CREATE FUNCTION
+		SELECT probin, prosrc FROM pg_proc WHERE proname = 'native' => $libdir/x|symbol
+		CREATE FUNCTION typed(a missing) RETURNS int LANGUAGE sql AS 'SELECT 1' => SKIPPED
+		ALTER FUNCTION typed(a missing) OWNER TO postgres => SKIPPED
+		GRANT ALL ON FUNCTION typed(a missing) TO PUBLIC => SKIPPED
+		COMMENT ON FUNCTION absent() IS 'x' => SKIPPED
+		CREATE FUNCTION newer() RETURNS bool LANGUAGE sql BEGIN ATOMIC SELECT '1' IS JSON; END => SKIPPED
+		CREATE FUNCTION py() RETURNS int LANGUAGE plpython3u AS 'return 1' => 42723
+		CREATE ROLE u; GRANT CREATE ON SCHEMA public TO u; SET ROLE u
+		CREATE FUNCTION untrusted() RETURNS int LANGUAGE c AS 'x' => SKIPPED
+		RESET ROLE; RESET check_function_bodies
+		CREATE FUNCTION checked() RETURNS int LANGUAGE c AS 'x' => 0A000`)
+}
+
+func TestStandardBodyKeepsItsSearchPath(t *testing.T) {
+	runScript(t, `
+		CREATE FUNCTION plain(a int) RETURNS int RETURN a + 1
+		CREATE FUNCTION reads() RETURNS int BEGIN ATOMIC SELECT 1; SELECT a FROM t; END
+		SELECT prosrc, proconfig FROM pg_proc WHERE proname = 'plain' => SELECT a + 1|
+		SELECT proconfig[1] FROM pg_proc WHERE proname = 'reads' => search_path=pg_catalog, public, pg_temp`)
 }
