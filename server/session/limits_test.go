@@ -17,9 +17,9 @@ func TestUnsupportedTypesAreNamed(t *testing.T) {
 		"CREATE TYPE c AS (a int)":                  "0A000 seqd does not support user-defined composite types",
 		"CREATE TYPE r AS RANGE (subtype = float8)": "0A000 seqd does not support user-defined range types",
 		"CREATE TYPE b":                             "0A000 seqd does not support user-defined base types",
-		"SELECT 't'::regtype":                       `0A000 seqd does not support using the row type of "t"`,
-		"SELECT ROW(1)::public.t":                   `0A000 seqd does not support using the row type of "t"`,
-		"SELECT NULL::_t":                           `0A000 seqd does not support using the row type of "t"`,
+		"CREATE DOMAIN d AS t":                      `0A000 seqd does not support using the row type of "t"`,
+		"CREATE TABLE u AS SELECT t FROM t":         `0A000 seqd does not support using the row type of "t"`,
+		"CREATE VIEW w AS SELECT NULL::_t":          `0A000 seqd does not support using the row type of "t"`,
 		"CREATE TABLE u (a v[])":                    `0A000 seqd does not support using the row type of "v"`,
 		"SELECT NULL::s":                            `42704 type "s" does not exist`,
 	} {

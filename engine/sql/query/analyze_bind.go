@@ -2,6 +2,7 @@ package query
 
 import (
 	"cmp"
+	"strings"
 
 	"seqd/engine/sql/function"
 	"seqd/engine/sql/pgtypes"
@@ -22,6 +23,10 @@ func (a *analyzer) bind(c *callExpr) error {
 		if a.s != nil && a.s.Database().UnicodeCase() {
 			a.bindUnicode(c)
 		}
+		return nil
+	}
+	if strings.Contains(c.Fn.Source, "_populate_record") && pgtypes.IsTableRow(c.t) {
+		a.bindPopulate(c)
 		return nil
 	}
 	if c.Fn.Body != "" {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"seqd/engine"
+	"seqd/engine/sql/function"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
@@ -95,6 +96,40 @@ func (e *rowInputExpr) eval(f *frame) (value, error) {
 		}
 	}
 	return f.made(pgtypes.NewArray(&rows), nil)
+}
+
+// bindPopulate implements json_populate_record and the related functions for the row type of a table.
+func (a *analyzer) bindPopulate(c *callExpr) {
+	a.noteType(c.t)
+	to, from := describeType(a.s, namespace.Declared{Type: c.t, Typmod: -1}), spi.Type{OID: pgtypes.Record}
+	shape := &function.Call{Fn: c.Fn, Args: c.Args, Out: outArgs(to.Fields)}
+	for _, f := range to.Fields {
+		shape.Record = append(shape.Record, function.RecordColumn{Type: f.Type.OID, Typmod: -1})
+	}
+	c.impl = &function.Implementation{AnySize: true}
+	c.impl.Func = func(s function.Session, _ *function.Call, args []value) (value, error) {
+		row, err := s.(*execution).conform(args[0], &to)
+		if err == nil {
+			row, err = function.PopulateRecord(s, shape, row, args[1])
+		}
+		if err != nil {
+			return value{}, err
+		}
+		return s.(*execution).types().Cast(row, from, to)
+	}
+	c.impl.Set = func(s function.Session, _ *function.Call, args []value) (function.Set, error) {
+		base, err := s.(*execution).conform(args[0], &to)
+		if err != nil {
+			return nil, err
+		}
+		rows, err := function.PopulateRecordSet(s, shape, base, args[1])
+		return func() (row value, ok bool, err error) {
+			if row, ok, err = rows(); ok {
+				row, err = s.(*execution).types().Cast(row, from, to)
+			}
+			return row, ok, err
+		}, err
+	}
 }
 
 // useColumns makes the view that is being created depend on all columns of a table.

@@ -133,9 +133,12 @@ func sortByEffort(conds []expr) {
 	slices.SortStableFunc(conds, func(a, b expr) int { return effort(a) - effort(b) })
 }
 
-// effort orders conditions, so that subqueries are asked only about the rows that pass the others.
+// effort orders conditions, so that subqueries and user-defined functions run only for the rows that pass the others.
 func effort(c expr) int {
 	if anyExpr(c, func(e expr) bool { n, ok := e.(*sublinkExpr); return ok && (n.correlated || n.compare != nil) }) {
+		return 2
+	}
+	if anyExpr(c, func(e expr) bool { n, ok := e.(*callExpr); return ok && n.user != nil }) {
 		return 1
 	}
 	return 0

@@ -45,15 +45,15 @@ func (t *Types) Cast(v pgtypes.Value, from, to spi.Type) (pgtypes.Value, error) 
 
 // compile returns the conversion for key.
 func (t *Types) compile(key castKey) (*compiledCast, error) {
+	if key.from == pgtypes.Unknown {
+		key.from = pgtypes.Text
+	}
 	if c := t.casts[key]; c != nil && (c.database == nil || c.database == t.s.Database()) {
 		return c, nil
 	}
 	c := &compiledCast{}
 	if key.domain != 0 {
 		c.database = t.s.Database()
-	}
-	if key.from == pgtypes.Unknown {
-		key.from = pgtypes.Text
 	}
 	a := &analyzer{s: t.s}
 	input := &paramExpr{info: typed(key.from, 0)}
