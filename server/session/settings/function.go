@@ -45,8 +45,8 @@ func checkExtraChecks(p *parameter, value, _ string) (string, error) {
 	if strings.EqualFold(value, "all") || strings.EqualFold(value, "none") {
 		return value, nil
 	}
-	words, ok := parser.SplitIdentifierList(value)
-	if !ok {
+	words, err := parser.SplitIdentifierList(value)
+	if err != nil {
 		return "", p.invalid(value).WithDetail("List syntax is invalid.")
 	}
 	for _, word := range words {
