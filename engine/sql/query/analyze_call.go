@@ -185,7 +185,7 @@ func (s *scope) callArguments(c *parser.FuncCall) (args []expr, filter expr, err
 	case c.Over != nil:
 		inner = s.inClause(kindWindowArgs)
 		inner.outerKind = s.kind
-	case isAggregateName(c):
+	case isAggregateName(c) && !s.takesOnlyUserOverloads(c):
 		inner = s.inClause(kindAggregate)
 	}
 	for _, x := range c.Args {

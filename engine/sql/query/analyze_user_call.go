@@ -214,6 +214,9 @@ func (s *scope) rowFunction(name string, row func() (expr, error), at parser.Pos
 	if s.a.viewing() == nil && s.a.s.Database().FunctionsNamed(engine.InvalidOID, name) == nil || s.a.s.Database().FunctionCount() == 0 {
 		return nil, nil
 	}
+	if withoutSubquery[s.kind] != "" || s.kind == kindGenerated {
+		return nil, nil // The stored text could not bind the function.
+	}
 	arg, err := row()
 	if err != nil {
 		return nil, err

@@ -67,6 +67,16 @@ func (s *scope) userOverloads(c *parser.FuncCall, procedure bool) (list []overlo
 	return list, nil
 }
 
+// takesOnlyUserOverloads reports whether a call with the name of an aggregate has an argument count that only
+// user-defined functions accept.
+func (s *scope) takesOnlyUserOverloads(c *parser.FuncCall) bool {
+	if s.a.s.Database().FunctionCount() == 0 || c.WithinGroup {
+		return false
+	}
+	return strings.HasPrefix(c.Name[0], boundPrefix) || s.a.s.Database().FunctionsNamed(engine.InvalidOID, c.Name[len(c.Name)-1]) != nil &&
+		functionCandidates(s.functionsNamed(c.Name), len(c.Args), !c.Variadic) == nil
+}
+
 // overloadOf describes a user-defined function in the form that the analyzer uses for built-in functions.
 func (a *analyzer) overloadOf(f *engine.Function, path int, withOutputs bool) overload {
 	base := func(typ engine.OID) pgtypes.OID { return namespace.ResolveOID(a.s, pgtypes.OID(typ)).Type }

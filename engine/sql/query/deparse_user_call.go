@@ -67,16 +67,13 @@ func bindFunctions(s Session, x parser.Expr) {
 }
 
 // StoredAsWritten returns the text to store for an expression that CanonicalText cannot deparse. It replaces the
-// names of user-defined functions in written with their marks. t is the table whose columns the expression can use,
-// or nil.
+// names of user-defined functions and row types in written with their marks. t is the table whose columns the
+// expression can use, or nil.
 func StoredAsWritten(s Session, written string, t *engine.Table) string {
 	return (&analyzer{s: s}).markFunctions(written, t)
 }
 
 func (a *analyzer) markFunctions(written string, t *engine.Table) string {
-	if a.s.Database().FunctionCount() == 0 {
-		return written
-	}
 	x, err := parseTarget(written)
 	if err != nil {
 		return written
@@ -90,14 +87,18 @@ func (a *analyzer) markFunctions(written string, t *engine.Table) string {
 	}
 	names := map[parser.Pos]string{}
 	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
-		if c, ok := x.(*parser.FuncCall); ok {
-			for _, call := range sc.a.userCalls {
-				if call.at == c.Pos && !call.user.implied {
-					names[c.Pos] = engine.FunctionMark(call.user.fn.OID)
-				}
+		if c, ok := x.(*parser.TypeCast); ok {
+			element := parser.TypeName{Names: c.Type.Names}
+			if d, err := namespace.ResolveAny(a.s, &element); err == nil && pgtypes.IsTableRow(d.Type) {
+				names[c.Type.Pos] = pgtypes.Mark(d.Type)
 			}
 		}
 	})
+	for _, call := range sc.a.userCalls {
+		if !call.user.implied {
+			names[call.at] = engine.FunctionMark(call.user.fn.OID)
+		}
+	}
 	return replaceNames(written, names)
 }
 
