@@ -171,7 +171,7 @@ func has[T any](tree any) bool { return len(parser.NodesIn[T](tree)) > 0 }
 
 // commandWords approximates the command tag of a utility statement by its first words.
 func commandWords(text string) string {
-	words := strings.Fields(strings.ToUpper(clip(text, 64)))
+	words := strings.Fields(strings.ToUpper(clip(text, min(len(text), 64))))
 	if len(words) > 1 && slices.Contains([]string{"CREATE", "ALTER", "DROP"}, words[0]) {
 		return words[0] + " " + words[1]
 	}
@@ -276,10 +276,38 @@ func resultColumns(f *engine.Function) (list []engine.FunctionParam) {
 
 // validateBody checks the body of a function that is already in the transaction's catalog, so that it can call itself.
 func (s *executor) validateBody(f *engine.Function) error {
-	validator, ok := s.Session.(interface{ ValidateFunction(*engine.Function) error })
-	if !ok || !s.checksBodies() {
+	if !s.checksBodies() {
 		return nil
 	}
 	stored, _ := s.Database().FunctionByOID(f.OID)
-	return validator.ValidateFunction(stored)
+	return s.validate(stored)
+}
+
+func (s *executor) validate(f *engine.Function) error {
+	if validator, ok := s.Session.(interface{ ValidateFunction(*engine.Function) error }); ok {
+		return validator.ValidateFunction(f)
+	}
+	return nil
+}
+
+// checkRunnable rejects a stored expression in a dump if it calls a function that seqd cannot run. The restore then
+// skips the constraint or generation expression, instead of failing to load the table's rows.
+func (s *executor) checkRunnable(text string) error {
+	if !s.RestoringDump() {
+		return nil
+	}
+	for _, oid := range engine.FunctionsIn(text) {
+		f, ok := s.Database().FunctionByOID(oid)
+		if !ok {
+			continue
+		}
+		if f.Language == engine.LanguageSQL || f.Language == engine.LanguagePLpgSQL {
+			// Other errors can mean that the dump has not created the objects that the body uses yet.
+			if err := s.validate(f); err == nil || !slices.Contains([]sqlstate.Code{sqlstate.FeatureNotSupported, sqlstate.SyntaxError}, sqlstate.CodeOf(err)) {
+				continue
+			}
+		}
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd cannot run function %s", namespace.FunctionSignature(s.Evaluator(), f))
+	}
+	return nil
 }

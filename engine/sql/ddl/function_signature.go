@@ -141,7 +141,7 @@ func (s *executor) parameterDefault(p *parser.FunctionParam, declared engine.OID
 	if text, ok := query.CanonicalText(p.Default, ev, nil, want, -1); ok {
 		return text, nil
 	}
-	return strings.Clone(p.DefaultText), nil
+	return query.StoredAsWritten(ev, strings.Clone(p.DefaultText), nil), nil
 }
 
 // Families of polymorphic types, and their range types. The order is that of PostgreSQL's messages.

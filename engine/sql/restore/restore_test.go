@@ -260,6 +260,9 @@ func TestFunctionsAreStoredOrSkipped(t *testing.T) {
 	runScript(t, `
 		CREATE FUNCTION py() RETURNS int LANGUAGE plpython3u AS 'return 1' => CREATE FUNCTION
 		SELECT l.lanname FROM pg_proc p, pg_language l WHERE p.proname = 'py' AND l.oid = p.prolang => plpython3u
+		CREATE FUNCTION valid(int) RETURNS bool IMMUTABLE LANGUAGE plperl AS 'return 1'
+		CREATE TABLE t (a int CHECK (valid(a)), b bool GENERATED ALWAYS AS (valid(a)) STORED)
+		COPY t (a) FROM STDIN <= 1 => COPY 1
 		CREATE FUNCTION native() RETURNS int LANGUAGE c AS '$libdir/x', 'symbol' => CREATE FUNCTION
 		SELECT probin, prosrc FROM pg_proc WHERE proname = 'native' => $libdir/x|symbol
 		CREATE FUNCTION typed(a missing) RETURNS int LANGUAGE sql AS 'SELECT 1' => SKIPPED
