@@ -280,14 +280,7 @@ func (s *executor) validateBody(f *engine.Function) error {
 		return nil
 	}
 	stored, _ := s.Database().FunctionByOID(f.OID)
-	return s.validate(stored)
-}
-
-func (s *executor) validate(f *engine.Function) error {
-	if validator, ok := s.Session.(interface{ ValidateFunction(*engine.Function) error }); ok {
-		return validator.ValidateFunction(f)
-	}
-	return nil
+	return s.ValidateFunction(stored)
 }
 
 // checkRunnable rejects a stored expression in a dump if it calls a function that seqd cannot run. The restore then
@@ -303,7 +296,7 @@ func (s *executor) checkRunnable(text string) error {
 		}
 		if f.Language == engine.LanguageSQL || f.Language == engine.LanguagePLpgSQL {
 			// Other errors can mean that the dump has not created the objects that the body uses yet.
-			if err := s.validate(f); err == nil || !slices.Contains([]sqlstate.Code{sqlstate.FeatureNotSupported, sqlstate.SyntaxError}, sqlstate.CodeOf(err)) {
+			if err := s.ValidateFunction(f); err == nil || !slices.Contains([]sqlstate.Code{sqlstate.FeatureNotSupported, sqlstate.SyntaxError}, sqlstate.CodeOf(err)) {
 				continue
 			}
 		}
