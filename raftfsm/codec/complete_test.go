@@ -205,16 +205,17 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	for _, w := range append(append(everyObject(), everyType()...), someView()) {
 		set.walk(reflect.ValueOf(w))
 	}
-	set.walk(reflect.ValueOf(everyOption()))    // TestOptionsNeedTheirFormat checks their round trip
-	set.walk(reflect.ValueOf(localeDatabase())) // see TestLocalesAndExtensionTypesNeedTheirFormat
-	set.walk(reflect.ValueOf(kindsCluster()))   // see TestSnapshotKeepsKeys
+	set.walk(reflect.ValueOf(everyOption()))                                      // TestOptionsNeedTheirFormat checks their round trip
+	set.walk(reflect.ValueOf(localeDatabase()))                                   // see TestLocalesAndExtensionTypesNeedTheirFormat
+	set.walk(reflect.ValueOf(kindsCluster()))                                     // see TestSnapshotKeepsKeys
+	set.walk(reflect.ValueOf([]engine.Write{someFunction(), someTrigger(20010)})) // see TestGoldenSnapshots
 	for _, w := range everyKind()[:3] {
 		set.walk(reflect.ValueOf(w.(*engine.PutSequence).Sequence))
 	}
 	set.walk(reflect.ValueOf(someCluster()))               // TestSnapshotsRoundTrip checks its round trip
 	set[reflect.TypeFor[sqlstate.Error]()]["Cause"] = true // only for logging; command results never have a Cause
 	set[reflect.TypeFor[Cluster]()]["rates"] = true        // only in backups: see TestBackupRoundTrip
-	for _, name := range []string{"Schema", "Table", "Column", "DataType", "Constraint", "Routine"} {
+	for _, name := range []string{"Schema", "Table", "Column", "DataType", "Constraint", "Routine", "InternalQuery", "InternalPosition"} {
 		set[reflect.TypeFor[sqlstate.Error]()][name] = true // set only by the session that reports the error
 	}
 	set.check(t)
