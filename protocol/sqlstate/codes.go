@@ -122,6 +122,8 @@ const (
 	GeneratedAlways                Code = "428C9"
 	CardinalityViolation           Code = "21000"
 	TriggeredActionException       Code = "09000"
+	TriggeredDataChangeViolation   Code = "27000"
+	TriggerProtocolViolated        Code = "39P01"
 	InvalidArgumentForPowerFunc    Code = "2201F"
 	InvalidArgumentForLogarithm    Code = "2201E"
 	InvalidArgumentForWidthBucket  Code = "2201G"

@@ -42,6 +42,8 @@ type account struct {
 
 	indexes *query.Indexes // Indexes on temporary tables; nil until first needed.
 
+	running query.Running // Statements that are waiting for a user-defined function.
+
 	pins *pinned.Set // Versions of tables that the transaction reads; nil if there are none.
 
 	// These fields identify suspects for Directory.shedSuspect, which reads them on another goroutine.

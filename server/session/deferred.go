@@ -56,11 +56,14 @@ func (s *state) checkDeferred(atEnd bool) error {
 	return nil
 }
 
-// checkTableNotInUse returns an error if a table has pending constraint checks, like PostgreSQL's
-// CheckTableNotInUse.
+// checkTableNotInUse returns an error if an enclosing statement uses a table, or if the table has pending constraint
+// checks, like PostgreSQL's CheckTableNotInUse.
 func (s *state) checkTableNotInUse(r engine.Relation, statement string) error {
+	_, name := r.Where()
+	if s.session.evaluator().Running().Uses(r.Key().OID) {
+		return query.ErrInUse(statement, name)
+	}
 	if s.tx.deferred.checks.HasTable(r.Key().OID) {
-		_, name := r.Where()
 		return sqlstate.Errorf(sqlstate.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events", statement, name)
 	}
 	return nil

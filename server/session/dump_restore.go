@@ -48,7 +48,7 @@ var omissions = map[ddl.Omission]struct{ message, hint string }{
 		"An INSERT that needs a skipped default fails. Give the column a value, or set another default."},
 	ddl.OmitGenerated: {"%s: the affected generated columns are created as ordinary columns instead",
 		"A dump does not contain the values of generated columns, so these columns are NULL in all rows."},
-	ddl.OmitTrigger: {"%s: triggers and rules are skipped in this restore",
+	ddl.OmitTrigger: {"%s: the affected triggers and rules are skipped in this restore",
 		"Skipped triggers and rules will not run when rows change. If one of them assigns IDs, give the column a default that calls nextval."},
 }
 
@@ -114,7 +114,11 @@ func (s *state) runDDL(stmt parser.Statement) (string, error) {
 	}
 	tag, err := ddl.Run(ddlSession{s}, stmt)
 	if err != nil {
-		if !skippable || s.omit(omissionOf(err), err) != nil {
+		kind := omissionOf(err)
+		if _, trigger := stmt.(*parser.CreateTriggerStmt); trigger {
+			kind = ddl.OmitTrigger
+		}
+		if !skippable || s.omit(kind, err) != nil {
 			s.noteFailedChild(stmt)
 			return "", err
 		}
@@ -157,7 +161,7 @@ func (s *state) omitStatement(u *parser.UnsupportedStmt) (string, error) {
 	if !s.restoringDump() || !restore.CanSkipDDL(u) {
 		return "", err
 	}
-	if u.Tag == "CREATE TRIGGER" || u.Tag == "CREATE RULE" {
+	if u.Tag == "CREATE TRIGGER" || u.Tag == "CREATE CONSTRAINT TRIGGER" || u.Tag == "CREATE RULE" {
 		kind = ddl.OmitTrigger
 	}
 	if u.Inherits != nil {

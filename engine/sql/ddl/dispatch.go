@@ -66,7 +66,7 @@ func (s *executor) runDDL(stmt parser.Statement) (string, error) {
 	return s.runDefinitionDDL(stmt)
 }
 
-// runDefinitionDDL executes a statement on functions or types.
+// runDefinitionDDL executes a statement on functions, triggers or types.
 func (s *executor) runDefinitionDDL(stmt parser.Statement) (string, error) {
 	switch stmt := stmt.(type) {
 	case *parser.CreateFunctionStmt:
@@ -75,6 +75,10 @@ func (s *executor) runDefinitionDDL(stmt parser.Statement) (string, error) {
 		return s.alterFunction(stmt)
 	case *parser.DropFunctionStmt:
 		return s.dropFunctions(stmt)
+	case *parser.CreateTriggerStmt:
+		return s.createTrigger(stmt)
+	case *parser.RenameTriggerStmt:
+		return s.renameTrigger(stmt)
 	case *parser.CreateEnumStmt:
 		return s.createEnum(stmt)
 	case *parser.AlterEnumStmt:

@@ -17,6 +17,12 @@ func Unsupported(tag string) error {
 var hints = map[string]string{
 	"ALTER SYSTEM": "Configure the server with command-line flags or its configuration file. Use SET to change a setting for the current session.",
 
+	"CREATE CONSTRAINT TRIGGER":     "Use an AFTER trigger, which fires at the end of the statement and cannot be deferred.",
+	"CREATE EVENT TRIGGER":          "Only tables can have triggers. To record DDL statements, use the audit log.",
+	"INSTEAD OF triggers":           "Write to the view's tables directly, or call a function that does so. Simple views are updatable without a trigger.",
+	"triggers on views":             "Create the trigger on the view's table. It also fires for writes through the view.",
+	"transition tables in triggers": "Remove the REFERENCING clause, and use OLD and NEW in a trigger FOR EACH ROW.",
+
 	"user-defined base types":      "CREATE TYPE can create only enum types. To restrict a built-in type, use CREATE DOMAIN.",
 	"user-defined composite types": "CREATE TYPE can create only enum types. Store the fields in separate columns, or as jsonb.",
 	"user-defined range types":     "CREATE TYPE can create only enum types. Store the bounds in separate columns.",

@@ -2,6 +2,7 @@ package function
 
 import (
 	"fmt"
+	"strings"
 
 	"seqd/engine"
 	"seqd/engine/sql/builtin"
@@ -17,18 +18,14 @@ var triggerEvents = map[int64]string{
 
 // triggerDefinition implements pg_get_triggerdef.
 func triggerDefinition(s Session, call *Call, a []Value) (Value, error) {
+	if t, x := findUserTrigger(s.Database(), engine.OID(a[0].OID())); x != nil {
+		return pgtypes.NewText(userTriggerDefinition(s, t, x, pretty(call, a))), nil
+	}
 	t := findTrigger(s.Database(), engine.OID(a[0].OID()))
 	if t == nil {
 		return Value{}, nil
 	}
-	table := namespace.RelationName(s, t.Table.OID)
-	if schema, ok := s.Database().SchemaByOID(t.Table.Schema); ok && !pretty(call, a) {
-		name := schema.Name
-		if engine.IsTemporary(schema.OID) {
-			name = namespace.TempSchema
-		}
-		table = parser.QuoteIdent(name) + "." + parser.QuoteIdent(t.Table.Name)
-	}
+	table := triggerTable(s, t.Table, pretty(call, a))
 	if t.Other != 0 {
 		table += " FROM " + namespace.RelationName(s, t.Other)
 	}
@@ -43,7 +40,72 @@ func triggerDefinition(s Session, call *Call, a []Value) (Value, error) {
 		parser.QuoteIdent(t.Name()), triggerEvents[t.Events], table, timing, parser.QuoteIdent(proc[procs.ColumnAt("proname")].Text()))), nil
 }
 
-// findTrigger returns the trigger with the given OID, or nil if there is none.
+// triggerTable returns the name of a trigger's table. Only the pretty form can omit the schema.
+func triggerTable(s Session, t *engine.Table, pretty bool) string {
+	schema, ok := s.Database().SchemaByOID(t.Schema)
+	if !ok || pretty {
+		return namespace.RelationName(s, t.OID)
+	}
+	name := schema.Name
+	if engine.IsTemporary(schema.OID) {
+		name = namespace.TempSchema
+	}
+	return parser.QuoteIdent(name) + "." + parser.QuoteIdent(t.Name)
+}
+
+// userTriggerDefinition returns the CREATE TRIGGER statement of a user-defined trigger.
+func userTriggerDefinition(s Session, t *engine.Table, x *engine.Trigger, pretty bool) string {
+	timing, level, update := "AFTER", "STATEMENT", "UPDATE"
+	if x.Type&engine.TriggerBefore != 0 {
+		timing = "BEFORE"
+	}
+	if x.Type&engine.TriggerRow != 0 {
+		level = "ROW"
+	}
+	var columns, events, args []string
+	for _, n := range x.Columns {
+		columns = append(columns, parser.QuoteIdent(t.ColumnAt(n).Name))
+	}
+	if columns != nil {
+		update += " OF " + strings.Join(columns, ", ")
+	}
+	for i, event := range [...]string{"INSERT", "DELETE", update, "TRUNCATE"} {
+		if x.Type&(engine.TriggerInsert<<i) != 0 {
+			events = append(events, event)
+		}
+	}
+	if x.When != "" {
+		level += " WHEN (" + namespace.NameObjects(s, s.TriggerCondition(t, x.When, pretty)) + ")"
+	}
+	for _, arg := range x.Args {
+		args = append(args, "'"+strings.ReplaceAll(arg, "'", "''")+"'")
+	}
+	var function string
+	if fn, ok := s.Database().FunctionByOID(x.Function); ok {
+		function = namespace.NameTypes(s, engine.FunctionMark(fn.OID))
+	} else if fn, ok := namespace.FunctionByOID(s, uint32(x.Function)); ok {
+		function = parser.QuoteIdent(fn.Name)
+	}
+	return fmt.Sprintf("CREATE TRIGGER %s %s %s ON %s FOR EACH %s EXECUTE FUNCTION %s(%s)", parser.QuoteIdent(x.Name), timing,
+		strings.Join(events, " OR "), triggerTable(s, t, pretty), level, function, strings.Join(args, ", "))
+}
+
+// findUserTrigger returns the user-defined trigger with the given OID and its table, or nil if there is none.
+func findUserTrigger(db *engine.Database, oid engine.OID) (*engine.Table, *engine.Trigger) {
+	for t := range db.TablesNaming(oid) {
+		if x := t.TriggerByOID(oid); x != nil {
+			return t, x
+		}
+	}
+	return nil, nil
+}
+
+// triggerDepth implements pg_trigger_depth.
+func triggerDepth(s Session, _ *Call, _ []Value) (Value, error) {
+	return pgtypes.NewInt(int64(s.TriggerDepth())), nil
+}
+
+// findTrigger returns the internal trigger with the given OID, or nil if there is none.
 func findTrigger(db *engine.Database, oid engine.OID) *syscat.Trigger {
 	for t := range db.TablesNaming(oid / syscat.TriggersPerConstraint) {
 		for i := range t.Constraints {

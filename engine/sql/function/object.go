@@ -77,6 +77,10 @@ func objectText(s Session, class, oid uint32, part int64) string {
 		if t, c := findConstraint(s, engine.OID(oid)); c != nil {
 			return "constraint " + parser.QuoteIdent(c.Name) + " on " + relationText(s, t.OID, 0)
 		}
+	case uint32(engine.ClassTrigger):
+		if t, x := findUserTrigger(s.Database(), engine.OID(oid)); x != nil {
+			return "trigger " + x.Name + " on " + relationText(s, t.OID, 0)
+		}
 	case 2604:
 		return defaultOwner(s, engine.OID(oid))
 	case 2618:

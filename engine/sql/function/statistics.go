@@ -22,7 +22,7 @@ func init() {
 		"pg_tablespace_size_oid":  func(s Session, c *Call, a []Value) (Value, error) { return databaseSize(s, c, a) },
 		"pg_tablespace_size_name": func(s Session, c *Call, a []Value) (Value, error) { return databaseSize(s, c, a) },
 
-		"pg_trigger_depth":                     func(Session, *Call, []Value) (Value, error) { return pgtypes.NewInt(0), nil },
+		"pg_trigger_depth":                     triggerDepth,
 		"pg_jit_available":                     func(Session, *Call, []Value) (Value, error) { return pgtypes.NewBool(false), nil },
 		"xid_age":                              func(Session, *Call, []Value) (Value, error) { return pgtypes.NewInt(0), nil },
 		"mxid_age":                             func(Session, *Call, []Value) (Value, error) { return pgtypes.NewInt(0), nil },

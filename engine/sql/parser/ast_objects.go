@@ -6,6 +6,7 @@ package parser
 const (
 	ObjectColumn     ObjectType = "column"
 	ObjectConstraint ObjectType = "constraint"
+	ObjectTrigger    ObjectType = "trigger"
 	ObjectTablespace ObjectType = "tablespace"
 	ObjectLanguage   ObjectType = "language"
 	ObjectOfType     ObjectType = "type"
@@ -210,7 +211,7 @@ type ReassignOwnedStmt struct {
 type CommentStmt struct {
 	Object   ObjectType
 	Name     []string      // Parts of the qualified name; for a constraint, only the constraint's name.
-	On       []string      // Table or domain of a constraint.
+	On       []string      // Table or domain of a constraint, or table of a trigger.
 	Function *FunctionName // Set instead of Name for a function or procedure.
 	// OfDomain is set if On names a domain.
 	OfDomain bool

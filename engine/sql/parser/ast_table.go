@@ -150,10 +150,9 @@ const (
 	AlterLogged
 	AlterUnlogged
 	AlterSetExpression
-	AlterEnableTriggers  // ENABLE TRIGGER ALL
-	AlterDisableTriggers // DISABLE TRIGGER ALL
-	AlterIgnored         // Storage, statistics and similar subcommands, which have no effect in seqd.
-	AlterOther           // An unsupported subcommand, described by Name.
+	AlterTriggers // ENABLE TRIGGER or DISABLE TRIGGER. Name is "" for ALL and USER.
+	AlterIgnored  // Storage, statistics and similar subcommands, which have no effect in seqd.
+	AlterOther    // An unsupported subcommand, described by Name.
 )
 
 // AlterTableCmd is one subcommand of ALTER TABLE.
@@ -175,6 +174,8 @@ type AlterTableCmd struct {
 	Parent         *RangeVar // Argument of INHERIT.
 	Owner          RoleSpec
 	Behavior       DropBehavior
+	Enabled        byte // New value of tgenabled, if Kind is AlterTriggers.
+	Internal       bool // The subcommand is ENABLE or DISABLE TRIGGER ALL, which includes the triggers of constraints.
 }
 
 // AlterTableStmt is ALTER TABLE with a list of subcommands. It also represents the forms of ALTER INDEX, SEQUENCE

@@ -105,6 +105,9 @@ func (p *parser) lenientStmt() (s Statement) {
 	if u := p.lenientFunction(); u != nil {
 		return u
 	}
+	if u := p.lenientTrigger(); u != nil {
+		return u
+	}
 	saved, commas := *p, 0
 	text := p.skipUntil(func(k kind) bool {
 		if k == ',' {

@@ -80,6 +80,8 @@ func (p *parser) alterNamed() Statement {
 		return p.alterSchema()
 	case kwFunction, kwProcedure, kwRoutine:
 		return p.alterFunction()
+	case kwTrigger:
+		return p.alterTrigger()
 	case kwDomain:
 		return p.alterDomain()
 	case kwDatabase:

@@ -341,14 +341,7 @@ func (p *parser) alterOther() AlterTableCmd {
 		p.wants(kwRow, kwLevel, kwSecurity)
 		c.Action = "FORCE ROW SECURITY"
 	case kwEnable, kwDisable:
-		switch c.Action += p.enabled(k); c.Action {
-		case "ENABLE TRIGGER ALL":
-			c.Kind = AlterEnableTriggers
-		case "DISABLE TRIGGER ALL":
-			c.Kind = AlterDisableTriggers
-		case "ENABLE TRIGGER USER", "DISABLE TRIGGER USER": // seqd has no user-defined triggers.
-			c.Kind, c.Name = AlterIgnored, ""
-		}
+		p.enabled(&c, k)
 	case kwOptions:
 		if p.tok.kind != '(' {
 			p.unexpected()
@@ -356,28 +349,4 @@ func (p *parser) alterOther() AlterTableCmd {
 		p.skipStatement(false)
 	}
 	return c
-}
-
-// enabled reads what ENABLE and DISABLE are about, and returns how PostgreSQL calls it.
-func (p *parser) enabled(k kind) (what string) {
-	if p.gotWords(kwRow, kwLevel, kwSecurity) {
-		return " ROW SECURITY"
-	}
-	if k == kwEnable && (p.tok.kind == kwAlways || p.tok.kind == kwReplica) {
-		what = " " + upper(p.tok.text)
-		p.advance()
-	}
-	if p.got(kwTrigger) {
-		what += " TRIGGER"
-		if what == " TRIGGER" && (p.tok.kind == kwAll || p.tok.kind == kwUser) {
-			what += " " + upper(p.tok.text)
-			p.advance()
-		} else {
-			p.colID()
-		}
-		return what
-	}
-	p.want(kwRule)
-	p.colID()
-	return what + " RULE"
 }

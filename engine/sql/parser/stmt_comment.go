@@ -29,6 +29,11 @@ func (p *parser) commentStmt() Statement {
 		p.advance()
 		name := p.functionName()
 		s.Object, s.Function = functionObjects[k], &name
+	case kwTrigger:
+		p.advance()
+		s.Object, s.Name = ObjectTrigger, []string{p.colID()}
+		p.want(kwOn)
+		s.On = p.anyName()
 	case kwConstraint:
 		p.advance()
 		s.Object = ObjectConstraint
@@ -62,7 +67,7 @@ var otherComments = map[kind]bool{
 	kwMaterialized: true, kwForeign: true, kwCollation: true, kwConversion: true, kwStatistics: true, kwText: true,
 	kwAccess: true, kwEvent: true, kwProcedural: true, kwLanguage: true, kwPublication: true, kwServer: true,
 	kwSubscription: true, kwAggregate: true, kwOperator: true,
-	kwPolicy: true, kwRule: true, kwTrigger: true, kwTransform: true,
+	kwPolicy: true, kwRule: true, kwTransform: true,
 	kwLarge: true, kwCast: true,
 }
 

@@ -93,6 +93,9 @@ func (p *parser) createStmt() Statement {
 	if p.startsFunction() {
 		return p.createFunction()
 	}
+	if p.startsTrigger() {
+		return p.createTrigger()
+	}
 	if p.startsView() {
 		return p.createView()
 	}

@@ -105,6 +105,7 @@ const (
 	kindIndexWhere
 	kindCheck
 	kindGenerated
+	kindTriggerWhen
 	kindCall
 )
 
@@ -153,6 +154,8 @@ func (k exprKind) clause() string {
 		return "MERGE WHEN conditions"
 	case kindUpdateSource:
 		return "UPDATE"
+	case kindTriggerWhen:
+		return "trigger WHEN conditions"
 	case kindCheck:
 		return "check constraints"
 	case kindGenerated:

@@ -68,6 +68,7 @@ func AlterRows(s Session, change TableChange) error {
 		return sqlstate.CopyAt(err, 0) // PostgreSQL has lost the statement's text by then
 	}
 	a.execution.cells = make([]value, a.cells+a.guard.cells)
+	defer a.execution.holdForAlter(was.OID, a.rewrite)()
 	return a.all(rows, was)
 }
 
@@ -293,7 +294,8 @@ func (a *alteration) unique(k *indexKey, f *frame) error {
 
 // CheckForeignKeys returns an error if an existing row of a table violates one of the given foreign keys.
 func CheckForeignKeys(s Session, t *engine.Table, constraints []engine.OID) error {
-	c := &changes{execution: newExecution(s), live: s, validating: true}
+	c := newChanges(newExecution(s), s)
+	c.validating = true
 	defer c.memory.Close()
 	x, err := c.table(t, nil)
 	if err != nil {

@@ -89,6 +89,7 @@ const noSubquery = "cannot use subquery in "
 var withoutSubquery = map[exprKind]string{
 	kindExecute: "EXECUTE parameter", kindDefault: "DEFAULT expression", kindCheck: "check constraint",
 	kindIndex: "index expression", kindIndexWhere: "index predicate", kindCall: "CALL argument",
+	kindTriggerWhen: "trigger WHEN condition",
 }
 
 // isMutable reports whether a node may give another value for the same arguments, as the time or a setting

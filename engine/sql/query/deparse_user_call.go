@@ -74,6 +74,13 @@ func StoredAsWritten(s Session, written string, t *engine.Table) string {
 }
 
 func (a *analyzer) markFunctions(written string, t *engine.Table) string {
+	if t == nil {
+		return a.markFunctionsIn(written, &level{})
+	}
+	return a.markFunctionsIn(written, rowLevel(newHeapRelation(a.s.Database(), t)))
+}
+
+func (a *analyzer) markFunctionsIn(written string, l *level) string {
 	if a.s.Database().FunctionCount() == 0 {
 		return written
 	}
@@ -81,10 +88,7 @@ func (a *analyzer) markFunctions(written string, t *engine.Table) string {
 	if err != nil {
 		return written
 	}
-	sc := &scope{level: &level{}, a: &analyzer{s: a.s, value: a.value, cells: a.cells, lax: true}}
-	if t != nil {
-		sc.level = rowLevel(newHeapRelation(a.s.Database(), t))
-	}
+	sc := &scope{level: l, a: &analyzer{s: a.s, value: a.value, cells: a.cells, lax: true}}
 	if _, err := sc.expr(x); err != nil {
 		return written
 	}

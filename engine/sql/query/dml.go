@@ -250,6 +250,6 @@ func defaultValue(r *execution, rel *heapRelation, column int) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
-	own := &execution{Session: r.Session, cells: make([]value, a.cells), memory: r.memory, timeSlice: r.timeSlice}
+	own := &execution{Session: r.Session, cells: make([]value, a.cells), memory: r.memory, timeSlice: r.timeSlice, changes: r.changes}
 	return e.eval(&frame{execution: own})
 }

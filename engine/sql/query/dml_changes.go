@@ -12,13 +12,20 @@ type changes struct {
 	*execution
 	live   Session // as it is in the middle of the statement
 	tables map[engine.OID]*changedTable
-	events []event // what foreign keys have to do when the rows are written
+	events []event // Pending AFTER triggers, and checks and actions of foreign keys.
 	unique []duplicate
 	items  map[*cte]*cteState // the WITH items that have run
 	// validating tells that all rows are looked at for a new foreign key.
 	validating bool
 	// replicationRole caches the setting session_replication_role. It is empty until it is first needed.
 	replicationRole string
+
+	running   *Running
+	began     uint64     // Running.writes when the statement began.
+	manyParts bool       // The statement has several modifications, because of WITH.
+	changers  []*changer // The modifications that have started, if manyParts is set.
+	queued    int        // Bytes that are charged for the triggers in events.
+	actingAs  engine.OID // Owner of the table that a referential action is changing, or 0.
 }
 
 // changedTable is a table that a statement changes.
@@ -29,16 +36,23 @@ type changedTable struct {
 	out   []*foreignKey
 	in    []*foreignKey
 	batch keyBatch
+
+	statements map[engine.TriggerType]*statementTriggers // By event.
 }
 
 // fires reports whether a change to the table's rows enforces a foreign key or a deferrable key. PostgreSQL enforces
 // these constraints with triggers, which DISABLE TRIGGER ALL and session_replication_role can turn off. The answer
 // applies when the row is written, so a check that has already been deferred still runs.
 func (c *changes) fires(t *changedTable, constraint *engine.Constraint) bool {
+	return !c.isReplica() && !slices.Contains(t.rel.t.DisabledTriggers, constraint.OID)
+}
+
+// isReplica reports whether session_replication_role is replica.
+func (c *changes) isReplica() bool {
 	if c.replicationRole == "" {
 		c.replicationRole, _ = c.live.Setting("session_replication_role")
 	}
-	return c.replicationRole != "replica" && !slices.Contains(t.rel.t.DisabledTriggers, constraint.OID)
+	return c.replicationRole == "replica"
 }
 
 // table returns a table for changes.
@@ -59,7 +73,8 @@ func (c *changes) table(t *engine.Table, g *guard) (*changedTable, error) {
 		}
 	}
 	x := &changedTable{guard: g, tx: tx}
-	x.f = &frame{execution: &execution{Session: c.Session, cells: make([]value, g.cells), memory: c.memory, timeSlice: c.timeSlice}, row: make([]value, len(g.rel.columns))}
+	own := &execution{Session: c.Session, cells: make([]value, g.cells), memory: c.memory, timeSlice: c.timeSlice, changes: c}
+	x.f = &frame{execution: own, row: make([]value, len(g.rel.columns))}
 	x.out, x.in = foreignKeys(c.Database(), t)
 	if c.tables == nil {
 		c.tables = map[engine.OID]*changedTable{}
@@ -95,14 +110,18 @@ func (c *changes) insert(t *changedTable) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
+	first := len(c.events)
 	c.refer(t, number, nil, true)
+	if err := c.afterRow(t, engine.TriggerInsert, nil, nil, t.f.row, first); err != nil {
+		return 0, err
+	}
 	return number, c.tick()
 }
 
 // write stores the row in the table's frame. For an update, replaced is the previous version of the row, and old
 // contains its values.
 func (c *changes) write(t *changedTable, replaced engine.Row, old []value) (uint32, error) {
-	origin := replaced.ID()
+	origin, writes := replaced.ID(), c.running.writes
 	var later []*indexKey
 	keys := make([][]byte, 0, 4)
 	for _, k := range t.keys {
@@ -118,6 +137,9 @@ func (c *changes) write(t *changedTable, replaced engine.Row, old []value) (uint
 		if twice && c.fires(t, t.rel.t.ConstraintOf(k.index.OID)) {
 			later = append(later, k)
 		}
+	}
+	if c.running.writes != writes {
+		return 0, errIndexWrites(t.rel.t)
 	}
 	text, err := t.rel.encode(c.live, t.f.row)
 	if err != nil {
@@ -142,7 +164,13 @@ func (c *changes) write(t *changedTable, replaced engine.Row, old []value) (uint
 // takeOut deletes a row that nobody else can change: it is locked FOR NO KEY UPDATE at least, or the
 // transaction's own. Its lock may have to become a stronger one.
 func (c *changes) takeOut(t *changedTable, number uint32, l rowLock) (row engine.Row, made bool, err error) {
-	row, _ = t.tx.Peek(t.rel.t.OID).Get(number)
+	row, there := t.tx.Peek(t.rel.t.OID).Get(number)
+	switch {
+	case !there && l == deleting:
+		return row, false, errTriggered("deleted")
+	case !there:
+		return row, false, errTriggered("updated")
+	}
 	if made = t.tx.Made(t.rel.t.OID, row); !made || l.modes&engine.ForUpdate != 0 {
 		_, err = t.rel.lock(c, row, l)
 	}
@@ -152,16 +180,20 @@ func (c *changes) takeOut(t *changedTable, number uint32, l rowLock) (row engine
 
 // remove deletes a row, which stands in the table's frame.
 func (c *changes) remove(t *changedTable, number uint32) error {
-	old := append([]value(nil), t.f.row...)
+	old, first := slices.Clone(t.f.row), len(c.events)
 	if _, _, err := c.takeOut(t, number, deleting); err != nil {
 		return err
 	}
 	c.unrefer(t, old, 0)
+	if err := c.afterRow(t, engine.TriggerDelete, nil, old, nil, first); err != nil {
+		return err
+	}
 	return c.tick()
 }
 
-// replace writes the row in the table's frame in place of another one, which was old.
-func (c *changes) replace(t *changedTable, number uint32, old []value) (uint32, error) {
+// replace writes the row in the table's frame in place of another one, which was old. set lists the
+// assignments of the update.
+func (c *changes) replace(t *changedTable, number uint32, set []assignment, old []value) (uint32, error) {
 	if err := t.check(t.f); err != nil {
 		return 0, err
 	}
@@ -173,13 +205,16 @@ func (c *changes) replace(t *changedTable, number uint32, old []value) (uint32, 
 	if err != nil {
 		return 0, err
 	}
+	first := len(c.events)
 	c.unrefer(t, old, next)
 	c.refer(t, next, old, made)
+	if err := c.afterRow(t, engine.TriggerUpdate, set, old, t.f.row, first); err != nil {
+		return 0, err
+	}
 	return next, c.tick()
 }
 
-// finish does what is left when all rows are written: it runs the WITH items that nobody has read,
-// follows foreign keys, and looks at unique constraints that count only now.
+// finish completes a statement whose rows are written. It runs the unread WITH items, and then the queued events.
 func (c *changes) finish(p *Plan) error {
 	root := p.root
 	if p.change != nil {
@@ -193,6 +228,42 @@ func (c *changes) finish(p *Plan) error {
 			return err
 		}
 	}
+	err := c.runEvents()
+	for _, t := range c.tables {
+		t.batch, t.statements, t.f.changes = keyBatch{}, nil, nil // A deferred check can keep t until the transaction ends.
+	}
+	return err
+}
+
+// runEvents checks deferrable unique constraints and foreign keys, and runs referential actions and AFTER triggers.
+// An action can queue more events.
+func (c *changes) runEvents() error {
+	for i := 0; ; i++ {
+		if err := c.recheckUnique(); err != nil {
+			return err
+		}
+		if i == len(c.events) {
+			break
+		}
+		e, err := c.events[i], c.tick()
+		switch {
+		case err != nil:
+		case e.call == nil:
+			err = c.followOrDefer(e)
+		case !e.call.canceled:
+			_, err = c.fire(e.t, e.call)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	c.memory.Release(c.queued)
+	c.events, c.queued = nil, 0
+	return nil
+}
+
+// recheckUnique checks or defers the rows that had a duplicate key when they were written.
+func (c *changes) recheckUnique() error {
 	for i := 0; i < len(c.unique); i++ {
 		if err := c.tick(); err != nil {
 			return err
@@ -208,11 +279,7 @@ func (c *changes) finish(p *Plan) error {
 		}
 	}
 	c.unique = nil
-	err := c.followKeys()
-	for _, t := range c.tables {
-		t.batch = keyBatch{} // A deferred check can keep t until the transaction ends.
-	}
-	return err
+	return nil
 }
 
 // newExecution returns an execution for evaluating expressions outside of a plan.

@@ -19,7 +19,8 @@ type guard struct {
 	rel       *heapRelation
 	generated []generatedColumn
 	checks    []rowCheck
-	keys      []*indexKey // of unique indexes, in the order in which PostgreSQL asks them
+	keys      []*indexKey    // of unique indexes, in the order in which PostgreSQL asks them
+	triggers  *tableTriggers // nil if the table has no enabled triggers
 	cells     int
 }
 
@@ -50,6 +51,9 @@ func newGuard(s Session, rel *heapRelation) (*guard, error) {
 			}
 		}
 		var err error
+		if g.triggers, err = a.analyzeTriggers(rel); err != nil {
+			return err
+		}
 		s.Database().IndexesOf(rel.t.OID, func(i *engine.Index) bool {
 			if !i.Unique {
 				return true

@@ -115,8 +115,11 @@ func (d *DeferredChecks) Run(s Session, keep func(*engine.Constraint) bool) erro
 }
 
 func (d deferredCheck) run(s Session) error {
-	c := &changes{execution: newExecution(s), live: s}
+	c := newChanges(newExecution(s), s)
 	defer c.memory.Close()
+	if f := d.table.f; f.changes != nil { // SET CONSTRAINTS is nested in the statement that owns the frame.
+		defer copy(f.row, slices.Clone(f.row))
+	}
 	if err := c.tick(); err != nil {
 		return err
 	}

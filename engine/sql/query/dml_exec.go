@@ -87,7 +87,8 @@ func (p *Plan) begin(s Session, args []pgtypes.Value) (*execution, *returned, er
 	out := &returned{width: len(p.Columns)}
 	out.memory.Reset(s.Budget())
 	r := &execution{Session: seen, args: p.named(s, args), timeSlice: s.TimeSlice(), memory: &out.memory, cells: make([]value, p.cells)}
-	r.changes = &changes{execution: r, live: s}
+	s.Running().writes++
+	newChanges(r, s).manyParts = len(p.modifications) > 1
 	if err = p.mayStart(r); err != nil {
 		out.Close()
 	}
@@ -154,8 +155,8 @@ type changer struct {
 	deletedKeys map[deletedKey]bool
 }
 
-// changer starts one of the statement's modifications. outer is the frame of the level around it, nil
-// if it is the statement itself.
+// changer starts one of the statement's modifications, and fires its BEFORE STATEMENT triggers. outer is the frame
+// of the enclosing level, or nil for the statement itself.
 func (c *changes) changer(m *modification, outer *frame, out *returned) (*changer, error) {
 	t := &changedTable{guard: m.guard, f: &frame{}}
 	if !m.databases {
@@ -165,7 +166,11 @@ func (c *changes) changer(m *modification, outer *frame, out *returned) (*change
 		}
 	}
 	f := &frame{execution: c.execution, outer: outer, row: make([]value, m.q.slots)}
-	return &changer{modification: m, changes: c, t: t, f: f, out: out, touched: map[uint32]bool{}}, nil
+	x := &changer{modification: m, changes: c, t: t, f: f, out: out, touched: map[uint32]bool{}}
+	if c.manyParts {
+		c.changers = append(c.changers, x)
+	}
+	return x, x.beginStatement()
 }
 
 // item runs a WITH item that changes rows, if it has not run yet, and returns its rows. def is the
@@ -204,8 +209,11 @@ func (c *changer) all() error {
 	defer in.close()
 	for {
 		ok, err := in.next()
-		if !ok || err != nil {
+		if err != nil {
 			return err
+		}
+		if !ok {
+			return c.endStatement()
 		}
 		if err := c.one(); err != nil {
 			return err
@@ -252,6 +260,9 @@ func (c *changer) existing(decide func() (*action, error)) (rowFate, error) {
 		return rowSame, err
 	}
 	row, fate, err := v.lock(c, number, l)
+	if fate == rowSelfModified && err == nil && c.changedByNested(number) {
+		err = errTriggered(c.lostAction(a))
+	}
 	if fate >= rowGone || err != nil {
 		return fate, err
 	}
@@ -267,14 +278,34 @@ func (c *changer) existing(decide func() (*action, error)) (rowFate, error) {
 			return fate, err
 		}
 	}
-	c.touched[number] = true
 	if a.verb == verbUpdate {
-		return fate, c.updateOne(row.Number, old)
+		return fate, c.updateOne(number, row.Number, a.set, old)
 	}
+	if proceed, err := c.beforeRow(c.t, engine.TriggerDelete, nil, c.t.f.row); !proceed {
+		return fate, err
+	}
+	c.touched[number] = true
 	if err := c.remove(c.t, row.Number); err != nil {
 		return fate, err
 	}
 	return fate, c.done(verbDelete, row.Number)
+}
+
+// lostAction returns PostgreSQL's word for an action on a row that a nested statement has already changed.
+func (c *changer) lostAction(a *action) string {
+	const beforeRow = engine.TriggerBefore | engine.TriggerRow
+	event := engine.TriggerUpdate
+	if a.verb == verbDelete {
+		event = engine.TriggerDelete
+	}
+	switch {
+	case c.t.triggers.has(beforeRow | event):
+	case c.verb == verbMerge:
+		return "updated or deleted"
+	case c.verb == verbDelete:
+		return "deleted"
+	}
+	return "updated"
 }
 
 // stillSelected reports whether the statement still applies to a row that another transaction has updated. The
@@ -301,9 +332,14 @@ func (c *changer) prepare(row engine.Row, decide func() (*action, error)) (a *ac
 	return a, old, c.t.rel.updating(old, c.t.f.row), err
 }
 
-// updateOne writes the row in the table's frame in place of another one, which was old.
-func (c *changer) updateOne(number uint32, old []value) error {
-	next, err := c.replace(c.t, number, old)
+// updateOne writes the row in the table's frame in place of another one, which was old. seen is the number under
+// which the statement found the row. It differs from number after a concurrent update.
+func (c *changer) updateOne(seen, number uint32, set []assignment, old []value) error {
+	if proceed, err := c.beforeRow(c.t, engine.TriggerUpdate, set, old); !proceed {
+		return err
+	}
+	c.touched[seen] = true
+	next, err := c.replace(c.t, number, set, old)
 	if err != nil {
 		return err
 	}
@@ -342,6 +378,9 @@ func (c *changer) assign(set []assignment) error {
 func (c *changer) insertRow() error {
 	if c.keyTable != "" {
 		return c.insertKey()
+	}
+	if proceed, err := c.beforeRow(c.t, engine.TriggerInsert, nil, nil); !proceed {
+		return err
 	}
 	if c.onConflict != nil {
 		if met, err := c.meets(); met || err != nil {

@@ -55,13 +55,15 @@ func CanRefer(foreign, key pgtypes.OID) bool {
 	return k.Mixed != 0 || canCoerce([]pgtypes.OID{foreign, foreign}, []pgtypes.OID{key, k.Takes}, coerceImplicit)
 }
 
-// event is a row that a foreign key has to look at when the statement has written its rows: a new
-// one of the child, or an old one of the parent.
+// event is work that waits until the statement has written its rows. It is either the call of an AFTER trigger, or a
+// row that a foreign key must check: a new row of the child, or an old row of the parent.
 type event struct {
 	key    *foreignKey
 	t      *changedTable
-	number uint32  // of the new row; 0: the row was deleted
-	old    []value // of the parent
+	number uint32       // of the new row; 0: the row was deleted
+	old    []value      // of the parent
+	next   *[]value     // The parent's new key, for ON UPDATE CASCADE.
+	call   *triggerCall // Set instead of key for a trigger.
 }
 
 // refer notes a new row of a table with foreign keys. before is the row that it replaces, nil if
@@ -85,7 +87,12 @@ func (c *changes) refer(t *changedTable, number uint32, before []value, made boo
 func (c *changes) unrefer(t *changedTable, old []value, number uint32) {
 	for _, k := range t.in {
 		if c.fires(t, k.Constraint) && (number == 0 || !sameColumns(t.rel, k.ReferencedColumns, old, t.f.row)) {
-			c.events = append(c.events, event{key: k, t: t, number: number, old: old})
+			e := event{key: k, t: t, number: number, old: old}
+			if number != 0 && k.OnUpdate == 'c' {
+				next, _ := k.values(t.rel, k.ReferencedColumns, t.f.row)
+				e.next = &next
+			}
+			c.events = append(c.events, e)
 		}
 	}
 }
@@ -103,24 +110,13 @@ func sameColumns(rel *heapRelation, numbers []int16, a, b []value) bool {
 	return true
 }
 
-// followKeys does what foreign keys ask for, and what follows from that.
-func (c *changes) followKeys() error {
-	for i := 0; i < len(c.events); i++ {
-		if err := c.tick(); err != nil {
-			return err
-		}
-		e := c.events[i]
-		acts := e.old != nil && e.action() != 'a'
-		if !acts && c.live.Deferred(e.key.Constraint) {
-			c.live.DeferredChecks().add(checkTarget{constraint: e.key.Constraint, table: e.t, foreign: e.key}, e.number, e.old)
-			continue
-		}
-		if err := c.follow(e); err != nil {
-			return err
-		}
+// followOrDefer runs the check or the action of a foreign key, or defers the check.
+func (c *changes) followOrDefer(e event) error {
+	if acts := e.old != nil && e.action() != 'a'; !acts && c.live.Deferred(e.key.Constraint) {
+		c.live.DeferredChecks().add(checkTarget{constraint: e.key.Constraint, table: e.t, foreign: e.key}, e.number, e.old)
+		return nil
 	}
-	c.events = nil
-	return nil
+	return c.follow(e)
 }
 
 func (e *event) action() byte {
@@ -139,6 +135,11 @@ func (e *event) assigned() []int16 {
 }
 
 func (c *changes) follow(e event) error {
+	if d := c.Database(); d != e.key.database {
+		if child, ok := d.TableByOID(e.key.child.OID); !ok || child.ConstraintByOID(e.key.OID) == nil {
+			return nil // A later or nested statement has dropped the constraint.
+		}
+	}
 	if e.old == nil {
 		return c.present(e)
 	}
@@ -348,61 +349,91 @@ func (c *changes) describe(k *foreignKey, referenced bool, values []value) strin
 	return " (" + strings.Join(names, ", ") + ")=(" + strings.Join(texts, ", ") + ")"
 }
 
-// act is CASCADE, SET NULL and SET DEFAULT: it deletes or changes the rows that refer to a row.
-func (c *changes) act(e event, values []value) error {
-	deletes, modes := e.number == 0 && e.key.OnDelete == 'c', engine.ForNoKeyUpdate|engine.Writing
-	if deletes {
-		modes = deleting.modes
+// act runs CASCADE, SET NULL or SET DEFAULT on the rows that refer to a key. Like a statement, it fires the triggers of
+// the referencing table.
+func (c *changes) act(e event, values []value) (err error) {
+	child, ok := c.Database().TableByOID(e.key.child.OID)
+	if !ok {
+		return nil
+	}
+	c.actingAs = child.Owner
+	defer func() { c.actingAs = engine.InvalidOID }()
+	kind, modes := engine.TriggerUpdate, engine.ForNoKeyUpdate|engine.Writing
+	if e.number == 0 && e.key.OnDelete == 'c' {
+		kind, modes = engine.TriggerDelete, deleting.modes
+	}
+	var t *changedTable
+	var set []assignment
+	open := func() error {
+		if t, err = c.table(child, nil); err != nil {
+			return err
+		}
+		if kind == engine.TriggerUpdate {
+			for _, n := range e.assigned() {
+				set = append(set, assignment{column: t.rel.place(n)})
+			}
+		}
+		return c.beforeStatement(t, kind, set)
+	}
+	if len(child.Triggers) > 0 { // Statement-level triggers fire even if no row refers to the key.
+		if err := open(); err != nil {
+			return err
+		}
 	}
 	children, err := c.referring(e.key, values, engine.RowExclusive, modes)
-	if len(children) == 0 || err != nil {
+	if err != nil || t == nil && len(children) == 0 {
 		return err
 	}
-	if err := c.mustSee(e.key.child.OID, children...); err != nil {
+	if err := c.mustSee(child.OID, children...); err != nil {
 		return err
 	}
-	t, err := c.table(e.key.child, nil)
+	if t == nil {
+		if err := open(); err != nil {
+			return err
+		}
+	}
+	for _, row := range children {
+		if err := c.actOnRow(e, t, row.Number, kind, set); err != nil {
+			return err
+		}
+	}
+	if err := c.afterStatement(t, kind, set); err != nil || e.action() != 'd' {
+		return err
+	}
+	return c.unreferred(e.key, values) // The default can be the key that was removed.
+}
+
+// actOnRow deletes or updates one referencing row.
+func (c *changes) actOnRow(e event, t *changedTable, number uint32, kind engine.TriggerType, set []assignment) error {
+	there, err := t.get(number)
 	if err != nil {
 		return err
 	}
-	var next []value
-	if e.number != 0 {
-		if there, err := e.t.get(e.number); !there || err != nil {
-			return err
-		}
-		next, _ = e.key.values(e.t.rel, e.key.ReferencedColumns, e.t.f.row)
+	if !there {
+		return errTriggered("updated")
 	}
-	for _, row := range children {
-		number := row.Number
-		if there, err := t.get(number); !there || err != nil {
+	if kind == engine.TriggerDelete {
+		if proceed, err := c.beforeRow(t, kind, nil, t.f.row); !proceed {
 			return err
 		}
-		if deletes {
-			if err := c.remove(t, number); err != nil {
+		return c.remove(t, number)
+	}
+	old := slices.Clone(t.f.row)
+	for i, a := range set {
+		var v value
+		switch e.action() {
+		case 'c':
+			v = (*e.next)[i]
+		case 'd':
+			if v, err = defaultValue(c.execution, t.rel, a.column); err != nil {
 				return err
 			}
-			continue
 		}
-		old := slices.Clone(t.f.row)
-		for i, n := range e.assigned() {
-			at := t.rel.place(n)
-			switch e.action() {
-			case 'c':
-				t.f.row[at] = next[i]
-			case 'n':
-				t.f.row[at] = value{}
-			default:
-				if t.f.row[at], err = defaultValue(c.execution, t.rel, at); err != nil {
-					return err
-				}
-			}
-		}
-		if _, err := c.replace(t, number, old); err != nil {
-			return err
-		}
+		t.f.row[a.column] = v
 	}
-	if e.action() != 'd' {
-		return nil
+	if proceed, err := c.beforeRow(t, kind, set, old); !proceed {
+		return err
 	}
-	return c.unreferred(e.key, values) // the default may be the key that is about to go
+	_, err = c.replace(t, number, set, old)
+	return err
 }

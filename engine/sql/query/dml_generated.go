@@ -181,7 +181,12 @@ func renamedAsWritten(s Session, text string, e expr, number int16, name string)
 		}
 		return false
 	})
-	renamed := replaceNames(storedSQL(s, text), names) // The positions in e refer to this form of the text.
+	return replaceStoredNames(s, text, names)
+}
+
+// replaceStoredNames is like replaceNames, for the positions in an analyzed stored expression.
+func replaceStoredNames(s Session, text string, names map[parser.Pos]string) string {
+	renamed := replaceNames(storedSQL(s, text), names)
 	for _, oid := range engine.FunctionsIn(text) {
 		renamed = strings.ReplaceAll(renamed, `"`+engine.FunctionMark(oid)+`"`, engine.FunctionMark(oid))
 	}

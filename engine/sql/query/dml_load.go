@@ -103,8 +103,13 @@ func (l *Loader) Insert(values []pgtypes.Value) error {
 	return l.InsertRow()
 }
 
-// Finish runs the end-of-statement checks and returns the number of inserted rows.
-func (l *Loader) Finish() (int, error) { return l.c.out.count, l.c.finish(l.p) }
+// Finish runs the end-of-statement checks and AFTER triggers, and returns the number of inserted rows.
+func (l *Loader) Finish() (int, error) {
+	if err := l.c.endStatement(); err != nil {
+		return 0, err
+	}
+	return l.c.out.count, l.c.finish(l.p)
+}
 
 // Close releases the Loader's memory.
 func (l *Loader) Close() { l.c.out.Close() }

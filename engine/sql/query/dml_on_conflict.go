@@ -16,7 +16,7 @@ func (c *changer) meets() (bool, error) {
 	if keys == nil {
 		keys = c.t.keys
 	}
-	before := c.LockCount()
+	before, writes := c.LockCount(), c.running.writes
 	for _, k := range keys {
 		if c.t.deferrable(k) {
 			return false, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
@@ -33,6 +33,9 @@ func (c *changer) meets() (bool, error) {
 		if err != nil {
 			return false, err
 		}
+		if c.running.writes != writes {
+			return false, errIndexWrites(c.t.rel.t)
+		}
 		if !taken {
 			continue
 		}
@@ -42,7 +45,7 @@ func (c *changer) meets() (bool, error) {
 			c.UnlockTo(before) // the row's other keys are not needed
 			return true, err
 		}
-		return true, c.updateExisting(row.Number)
+		return true, c.updateExisting(row)
 	}
 	return false, nil
 }
@@ -65,9 +68,10 @@ func (c *changer) conflictLock() engine.LockModes {
 }
 
 // updateExisting is DO UPDATE for the row that a new one meets.
-func (c *changer) updateExisting(number uint32) error {
-	on := c.onConflict
-	if c.touched[number] {
+func (c *changer) updateExisting(row engine.Row) error {
+	on, number := c.onConflict, row.Number
+	byNested := c.hasNestedWrites() && c.t.tx.Made(c.t.rel.t.OID, row) && !c.versionsOf(c.t.rel).seen.Rows.Has(row)
+	if c.touched[number] || byNested {
 		return sqlstate.New(sqlstate.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
 			WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
 	}
@@ -87,5 +91,5 @@ func (c *changer) updateExisting(number uint32) error {
 	if err := c.assign(on.set); err != nil {
 		return err
 	}
-	return c.updateOne(number, old)
+	return c.updateOne(number, number, on.set, old)
 }

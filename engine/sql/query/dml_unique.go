@@ -102,7 +102,7 @@ func (c *changes) having(k *indexKey, key []byte) (Seen, []uint32, error) {
 		return now, nil, err
 	}
 	if t := c.tables[k.rel.t.OID]; t != nil {
-		t.batch.start(now)
+		t.batch.start(now, c.running.writes)
 	}
 	found, err := c.live.Indexes().find(c.live, k, now.Rows, key)
 	return now, found, err

@@ -13,6 +13,7 @@ import (
 type keyBatch struct {
 	base    Seen // Rows that the indexes cover.
 	started bool
+	writes  uint64   // Running.writes at the start. The batch does not know the keys that nested statements add.
 	written []uint64 // Hashes of the unique keys of the rows that were written after base.
 	bytes   int      // Total length of those keys.
 }
@@ -30,8 +31,8 @@ func batchHash(k *indexKey, key []byte) uint64 {
 }
 
 // start begins a new batch.
-func (b *keyBatch) start(base Seen) {
-	*b = keyBatch{base: base, started: true, written: b.written[:0]}
+func (b *keyBatch) start(base Seen, writes uint64) {
+	*b = keyBatch{base: base, started: true, writes: writes, written: b.written[:0]}
 }
 
 // add records a key of a row that has been written. A nil key is ignored, because it equals no other key.
@@ -49,7 +50,7 @@ func (b *keyBatch) add(k *indexKey, key []byte) {
 // the field Committed of the returned Seen is set.
 func (c *changes) havingUnique(t *changedTable, k *indexKey, key []byte) (Seen, []uint32, error) {
 	b := &t.batch
-	if !b.started || slices.Contains(b.written, batchHash(k, key)) {
+	if !b.started || b.writes != c.running.writes || slices.Contains(b.written, batchHash(k, key)) {
 		return c.having(k, key)
 	}
 	now, err := c.Peek(t.rel.t.OID)

@@ -83,9 +83,9 @@ func triggersInto(buf []Trigger, db *engine.Database, t *engine.Table) []Trigger
 	return list
 }
 
-// hasTriggers reports whether Triggers returns at least one trigger. It stops at the first one.
+// hasTriggers reports whether a table has a user-defined or an internal trigger.
 func hasTriggers(db *engine.Database, t *engine.Table) bool {
-	has := slices.ContainsFunc(t.Constraints, func(c engine.Constraint) bool {
+	has := len(t.Triggers) > 0 || slices.ContainsFunc(t.Constraints, func(c engine.Constraint) bool {
 		return c.Kind == engine.ConstraintForeign && !c.NotEnforced ||
 			c.Deferrable && (c.Kind == engine.ConstraintPrimary || c.Kind == engine.ConstraintUnique)
 	})
@@ -98,11 +98,17 @@ func hasTriggers(db *engine.Database, t *engine.Table) bool {
 	return has
 }
 
-// triggerByOID finds a trigger on the table of its constraint, or on the table that the constraint references.
+// triggerByOID finds a user-defined trigger. Otherwise it finds an internal trigger on the table of its constraint, or
+// on the table that the constraint references.
 func triggerByOID(env Env, key value) Rows {
 	db, constraint := env.Database(), keyOID(key)/TriggersPerConstraint
 	if constraint == 0 { // pg_dump looks up the parent of every trigger, which is always 0.
 		return noRows
+	}
+	for t := range db.TablesNaming(keyOID(key)) {
+		if t.TriggerByOID(keyOID(key)) != nil {
+			return withOID(triggerRows(env, []*engine.Table{t}), 0, keyOID(key))
+		}
 	}
 	var tables []*engine.Table
 	for t := range db.TablesNaming(constraint) {
@@ -117,13 +123,21 @@ func triggerByOID(env Env, key value) Rows {
 // triggerRows returns the rows of pg_trigger for the given tables.
 func triggerRows(env Env, tables []*engine.Table) Rows {
 	var list []Trigger
+	var table *engine.Table
+	var defined []engine.Trigger
 	at := 0
 	return func(row []value) bool {
-		for at == len(list) {
+		for at == len(list) && len(defined) == 0 {
 			if len(tables) == 0 {
 				return false
 			}
-			list, tables, at = triggersInto(list, env.Database(), tables[0]), tables[1:], 0
+			table, tables = tables[0], tables[1:]
+			list, defined, at = triggersInto(list, env.Database(), table), table.Triggers, 0
+		}
+		if at == len(list) {
+			fillUserTrigger(env, row, table, &defined[0])
+			defined = defined[1:]
+			return true
 		}
 		list[at].fill(row)
 		at++
@@ -132,6 +146,26 @@ func triggerRows(env Env, tables []*engine.Table) Rows {
 }
 
 var noColumns = vector(pgtypes.Int2, nil)
+
+func fillUserTrigger(env Env, row []value, t *engine.Table, x *engine.Trigger) {
+	var columns []value
+	for _, n := range x.Columns {
+		columns = append(columns, num(int64(n)))
+	}
+	var args []byte
+	for _, arg := range x.Args {
+		args = append(append(args, arg...), 0)
+	}
+	condition := null
+	if x.When != "" {
+		condition = text(withNames(env, x.When))
+	}
+	copy(row, []value{
+		oid(x.OID), oid(t.OID), num(0), text(x.Name), oid(x.Function), num(int64(x.Type)), char(x.Enabled), flag(false),
+		num(0), num(0), num(0), flag(false), flag(false), num(int64(len(x.Args))),
+		vector(pgtypes.Int2, columns), pgtypes.NewBytes(args), condition, null, null,
+	})
+}
 
 func (t *Trigger) fill(row []value) {
 	const forEachRow = 1
