@@ -68,7 +68,9 @@ func AlterRows(s Session, change TableChange) error {
 		return sqlstate.CopyAt(err, 0) // PostgreSQL has lost the statement's text by then
 	}
 	a.execution.cells = make([]value, a.cells+a.guard.cells)
-	defer a.execution.holdForAlter(was.OID, a.rewrite)()
+	if a.rewrite {
+		defer s.Running().convert(was.OID)()
+	}
 	return a.all(rows, was)
 }
 

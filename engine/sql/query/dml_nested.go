@@ -11,7 +11,7 @@ import (
 // A trigger or a volatile function runs nested statements while its caller is only partly done. These rules keep the
 // caller correct:
 //
-//   - DDL cannot change or truncate a table that a caller uses (Running.Uses).
+//   - DDL cannot change or truncate a table that a caller changes (Running.Changes).
 //   - A row that a nested statement has changed cannot be changed by the caller (errTriggered).
 //   - The caller discards what it knows about unique keys after any nested write (keyBatch.writes).
 //   - A pending foreign key action carries its own values, and does not depend on the parent row (event.next).
@@ -25,18 +25,7 @@ type Running struct {
 	converting []engine.OID
 }
 
-// Uses reports whether a waiting statement reads or changes a table.
-func (r *Running) Uses(table engine.OID) bool {
-	return r.Changes(table) || slices.ContainsFunc(r.callers, func(caller *execution) bool {
-		s, ok := caller.Session.(*snapshot)
-		if ok {
-			_, ok = s.seen[table]
-		}
-		return ok
-	})
-}
-
-// Changes reports whether a waiting statement changes the rows of a table.
+// Changes reports whether a waiting statement changes the rows of a table, directly or by a referential action.
 func (r *Running) Changes(table engine.OID) bool {
 	return slices.ContainsFunc(r.callers, func(caller *execution) bool {
 		return caller.changes != nil && caller.changes.tables[table] != nil
@@ -78,15 +67,11 @@ func newChanges(r *execution, live Session) *changes {
 	return r.changes
 }
 
-// holdForAlter protects a table from the functions that ALTER TABLE calls for its rows, until release is called.
-func (r *execution) holdForAlter(table engine.OID, converts bool) (release func()) {
-	c := newChanges(r, r.Session)
-	c.tables = map[engine.OID]*changedTable{table: {}}
-	outer := c.running.converting
-	if converts {
-		c.running.converting = append(slices.Clip(outer), table)
-	}
-	return func() { c.running.converting = outer }
+// convert records that ALTER TABLE is converting the rows of a table, until done is called.
+func (r *Running) convert(table engine.OID) (done func()) {
+	outer := r.converting
+	r.converting = append(slices.Clip(outer), table)
+	return func() { r.converting = outer }
 }
 
 // hasNestedWrites reports whether another data-modifying statement has run since this one began.
