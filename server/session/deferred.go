@@ -60,11 +60,13 @@ func (s *state) checkDeferred(atEnd bool) error {
 // PostgreSQL's CheckTableNotInUse. Otherwise the table is in use until the DDL statement ends.
 func (s *state) checkTableNotInUse(r engine.Relation, statement string) error {
 	oid := r.Key().OID
-	if s.usedByActiveQuery(func(table engine.OID) bool { return table == oid }) {
+	if s.usedByActiveQuery(func(table engine.OID) bool { return table == oid }) || s.session.evaluator().Running().Changes(oid) {
 		_, name := r.Where()
-		return sqlstate.Errorf(sqlstate.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", statement, name)
+		return query.ErrInUse(statement, name)
 	}
-	s.tx.altered = append(s.tx.altered, alteredTable{oid, s.tx.frame.level()})
+	if statement != "TRUNCATE" { // Its triggers can write to the table, and query.Running protects it from DDL.
+		s.tx.altered = append(s.tx.altered, alteredTable{oid, s.tx.frame.level()})
+	}
 	if s.tx.deferred.checks.HasTable(oid) {
 		_, name := r.Where()
 		return sqlstate.Errorf(sqlstate.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events", statement, name)
