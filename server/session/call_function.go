@@ -20,7 +20,9 @@ type callFrame struct {
 	caller   *statementScope // The statement that made the call.
 	depth    int             // 1 for the outermost frame.
 	readOnly bool            // The function is not volatile, so its statements use the caller's snapshot.
-	body     string
+	// restricted is set while the keys of an index are computed. See spi.Call.Restricted.
+	restricted bool
+	body       string
 }
 
 // Limits of recursion. One call can use much of the Go stack, if it is part of a deeply nested expression. The
@@ -53,6 +55,10 @@ func (e *statementScope) CallFunction(c *spi.Call) (v pgtypes.Value, err error) 
 		return v, err
 	}
 	defer s.popFrame()
+	if c.Restricted {
+		s.tx.frame.restricted = true
+		defer s.settings.RollbackTo(s.settings.Savepoint())
+	}
 	if fn.SecurityDefiner {
 		owner, ok := s.catalog().RoleByOID(fn.Owner)
 		if !ok {
@@ -76,6 +82,7 @@ func (e *statementScope) CallFunction(c *spi.Call) (v pgtypes.Value, err error) 
 // pushFrame records the start of a function. Unless it fails, the caller must call popFrame.
 func (s *Session) pushFrame(caller *statementScope, readOnly bool, body string) error {
 	f := &callFrame{outer: s.tx.frame, caller: caller, depth: s.tx.frame.level() + 1, readOnly: readOnly, body: body}
+	f.restricted = f.outer != nil && f.outer.restricted
 	var pc [1]uintptr
 	if f.depth > maxCallDepth || f.depth%stackCheckInterval == 0 && runtime.Callers(maxStackFrames, pc[:]) > 0 {
 		return sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").

@@ -69,6 +69,14 @@ func (h routineHost) Notice(n *sqlstate.Error) {
 	}
 }
 
+// withCallStack adds the running functions to the CONTEXT of a notice that has none.
+func (s *Session) withCallStack(n *sqlstate.Error) *sqlstate.Error {
+	if s.tx.frame == nil || n.Where != "" {
+		return n
+	}
+	return spi.WithContext(n, s.routines().Stack().Context(0))
+}
+
 // Subtransaction uses a savepoint without a name. A cancel request or a statement timeout cannot be caught, because
 // a loop could otherwise ignore them forever.
 func (h routineHost) Subtransaction(run func() error) (failure *sqlstate.Error, catchable bool) {
@@ -127,6 +135,13 @@ func (n *nestedStatement) Analyze() (*query.Plan, error) {
 
 func (n *nestedStatement) Start(args []pgtypes.Value) (routine.Output, error) {
 	stmt := n.prepared // A recursive call can analyze the statement again while it runs.
+	if n.s.tx.frame.restricted && !stmt.streams() {
+		return routine.Output{}, sqlstate.New(sqlstate.InsufficientPrivilege, "only SELECT is allowed within security-restricted operation").
+			WithHint("A function in an index must not have side effects.")
+	}
+	if err := n.s.guardRestart(&stmt); err != nil {
+		return routine.Output{}, err
+	}
 	p := &portal{stmt: &stmt, args: args}
 	err := n.s.startPortal(p)
 	return routine.Output{Tag: p.tag, Plan: stmt.plan, Columns: stmt.columns, Rows: p.rows, Count: p.moved}, err

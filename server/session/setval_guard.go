@@ -70,46 +70,57 @@ func (e *setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64,
 		}
 		return 0, engine.ErrSetShuffled("setval", seq)
 	}
+	to := sequence.State{LastValue: value, IsCalled: isCalled}
+	reclaimed, err := e.check(oid, to, "setval")
+	if err != nil {
+		return 0, err
+	}
+	result, err := e.evaluator.SetVal(oid, value, isCalled)
+	if err == nil && reclaimed != nil {
+		e.s.directory.reclaimable.Set(engine.SequenceID{Database: e.s.database, Sequence: oid}, reclaimed.Params, e.s.epochOf(oid), to)
+	}
+	return result, err
+}
+
+// check returns an error if the statement must not set a sequence to the given state. It returns the sequence if the
+// change is allowed because all of its values are reclaimable.
+func (e *setvalGuard) check(oid engine.OID, to sequence.State, operation string) (reclaimed *engine.Sequence, _ error) {
 	incomplete, why := e.incompleteSource()
 	if why == "" && !e.readsUnusedTable(oid) {
-		return e.evaluator.SetVal(oid, value, isCalled)
+		return nil, nil
 	}
 	m, err := e.s.entryFor(oid)
 	if err == nil {
 		err = e.s.checkSequencePrivilege(m, acl.Update)
 	}
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	seq, err := e.s.sequenceByOID(oid)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	now, err := e.s.sequenceState(oid)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	if why != "" {
-		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot set sequence \"%s\" from a table that is missing rows", seq.Name).
-			WithDetail("Table \"%s\" is incomplete: %s. A value such as max(id) may therefore be too low. The sequence's last value is %d, and setval was called with %d.", incomplete, why, now.LastValue, value).
+		return nil, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot set sequence \"%s\" from a table that is missing rows", seq.Name).
+			WithDetail("Table \"%s\" is incomplete: %s. A value such as max(id) may therefore be too low. The sequence's last value is %d, and %s was called with %d.", incomplete, why, now.LastValue, operation, to.LastValue).
 			WithHint("Compute the value in the database that has all the rows, and pass it to seqd.advance as a constant. If the table does have all its rows, run ALTER TABLE ... RESET (seqd.incomplete).")
 	}
-	id, to := engine.SequenceID{Database: e.s.database, Sequence: oid}, sequence.State{LastValue: value, IsCalled: isCalled}
 	// Values before START may be in use, because START is often chosen to lie beyond the keys of another database.
 	beforeStart := movesBackward(to, sequence.State{LastValue: seq.Params.Start}, seq.Params.Increment)
-	if reclaimable := &e.s.directory.reclaimable; !beforeStart && reclaimable.All(id, seq.Params, e.s.epochOf(oid), now) {
-		result, err := e.evaluator.SetVal(oid, value, isCalled)
-		if err == nil {
-			reclaimable.Set(id, seq.Params, e.s.epochOf(oid), to)
-		}
-		return result, err
+	id := engine.SequenceID{Database: e.s.database, Sequence: oid}
+	if !beforeStart && e.s.directory.reclaimable.All(id, seq.Params, e.s.epochOf(oid), now) {
+		return seq, nil
 	}
 	if movesBackward(to, now, seq.Params.Increment) {
-		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot move sequence \"%s\" backward based on a table that has never had rows", seq.Name).
-			WithDetail("The table's rows are probably stored in another database. The sequence's last value is %d, and setval was called with %d.", now.LastValue, value).
+		return nil, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot move sequence \"%s\" backward based on a table that has never had rows", seq.Name).
+			WithDetail("The table's rows are probably stored in another database. The sequence's last value is %d, and %s was called with %d.", now.LastValue, operation, to.LastValue).
 			WithHint("Compute the value in the database that has the rows, and pass it to seqd.advance as a constant.")
 	}
-	return e.evaluator.SetVal(oid, value, isCalled)
+	return nil, nil
 }
 
 // Advance implements query.Session. It fails if the statement reads an incomplete table, because the sequence could

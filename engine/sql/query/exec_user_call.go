@@ -84,7 +84,7 @@ func (u *userCall) invoke(f *frame, st *callState, args []value, emit func(value
 	if err := f.tick(); err != nil {
 		return value{}, err
 	}
-	return f.CallFunction(&spi.Call{Function: st.fn, Args: args, Params: u.params, Result: u.result, Emit: emit})
+	return f.CallFunction(&spi.Call{Function: st.fn, Args: args, Params: u.params, Result: u.result, Emit: emit, Restricted: u.index != nil})
 }
 
 // conform gives a row the fields of its type. A whole row can have other names, through column aliases.

@@ -291,7 +291,10 @@ func (res *result) Next() ([]pgtypes.Value, error) {
 	if err != nil {
 		return nil, res.r.host.ClientError(err)
 	}
-	if row != nil && !res.counted {
+	if row == nil {
+		return nil, res.r.Interrupted() // The statement may have canceled itself.
+	}
+	if !res.counted {
 		res.count++
 	}
 	return row, nil

@@ -165,6 +165,9 @@ type Call struct {
 	// Emit receives the rows of a set-returning function, as values of the type Result.
 	Emit    func(pgtypes.Value) error
 	Trigger *TriggerData // set if a trigger fired
+	// Restricted is set if the call computes a key of an index. Any session can cause such a call just by reading the
+	// table, so the function must not change that session's settings, objects or rows.
+	Restricted bool
 }
 
 // TriggerData describes the event that fired a trigger. The result of the Call is a value of the type Row, or NULL.

@@ -58,6 +58,11 @@ var kinds = []kind{
 	{"large row copies", "", repeated(1, "COPY load.large TO STDOUT CSV")},
 	{"large row updates", "", repeated(1, "UPDATE load.large SET n = n + 1")},
 	{"large row errors", "", quoteLargeRow},
+	{"variables", "", repeated(1, "DO $$ DECLARE a text[]; BEGIN FOR i IN 1..200 LOOP a[i] := repeat('x', 20000) || #; END LOOP; END $$")},
+	{"function results", "", repeated(1, "SELECT count(*) FROM load.lines(2000)")},
+	{"recursion", "", repeated(1, "SELECT load.descend(200, repeat('x', 20000))")},
+	{"compiled functions", "", repeated(2, "CREATE FUNCTION pg_temp.f#(n int) RETURNS int LANGUAGE sql AS 'SELECT "+
+		strings.Repeat("n + ", 500)+"1'; SELECT pg_temp.f#(1)")},
 }
 
 // setup creates the objects that the load uses, and the roles for the load and for the bystander.
@@ -70,6 +75,12 @@ const setup = `
 	CREATE TABLE load.churn AS SELECT g AS id, repeat('x', 10000) AS v FROM generate_series(1, 100) g;
 	CREATE TABLE load.large (n int CHECK (n >= 0), v text PRIMARY KEY); INSERT INTO load.large VALUES (0, repeat('x', 1000000));
 	CREATE TABLE load.large_child (v text REFERENCES load.large);
+	CREATE FUNCTION load.lines(n int) RETURNS SETOF text LANGUAGE plpgsql AS
+		$$ BEGIN FOR i IN 1..n LOOP RETURN NEXT repeat('x', 2000) || i; END LOOP; END $$;
+	CREATE FUNCTION load.descend(n int, v text) RETURNS int LANGUAGE plpgsql AS $$ BEGIN
+		IF n = 0 THEN RETURN 0; END IF;
+		RETURN load.descend(n - 1, v || n);
+	EXCEPTION WHEN division_by_zero THEN RETURN 1; END $$;
 	GRANT ALL ON ALL TABLES IN SCHEMA load TO load_0, load_1`
 
 func randomStatements(w *worker, _ int) error {

@@ -1,0 +1,60 @@
+package session
+
+import (
+	"strconv"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/engine/sql/parser"
+)
+
+// guardRestart applies the setval guard to RESTART WITH inside a function, where dynamic SQL can compute the value
+// from a table. Any other fault of the statement is reported when the statement runs.
+func (s *Session) guardRestart(p *prepared) error {
+	switch stmt := p.stmt.(type) {
+	case *parser.AlterSequenceStmt:
+		found, _ := s.lookUpRelation(stmt.Name)
+		if seq, ok := found.(*engine.Sequence); ok {
+			return s.checkRestart(p, seq, stmt.Options)
+		}
+	case *parser.AlterTableStmt:
+		found, _ := s.lookUpRelation(stmt.Name)
+		t, ok := found.(*engine.Table)
+		for i := 0; ok && i < len(stmt.Commands); i++ {
+			if seq := s.identityOf(t, stmt.Commands[i].Name); seq != nil && stmt.Commands[i].Kind == parser.AlterSetIdentity {
+				if err := s.checkRestart(p, seq, stmt.Commands[i].Options); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// identityOf returns the sequence of an identity column, or nil if there is none.
+func (s *state) identityOf(t *engine.Table, name string) (found *engine.Sequence) {
+	s.db().OwnedSequences(t.OID, func(seq *engine.Sequence) bool {
+		if n := int(seq.OwnedBy.Column); seq.OwnedBy.Identity && t.Columns[n-1].Name == name {
+			found = seq
+		}
+		return found == nil
+	})
+	return found
+}
+
+func (s *Session) checkRestart(p *prepared, seq *engine.Sequence, options []parser.SeqOption) error {
+	for _, o := range options {
+		if o.Kind != parser.SeqRestart || seq.Values() == engine.ShuffledValues || !s.authority().Owns(s.currentRole().OID, s.ownerOf(seq)) {
+			continue
+		}
+		value, err := strconv.ParseInt(o.Value, 10, 64)
+		scope := s.newScope(nil)
+		scope.text = p.text
+		if g := scope.guardFor(seq.OID); err == nil && g != nil {
+			_, err = g.check(seq.OID, sequence.State{LastValue: value}, "RESTART")
+			_, err = scope.afterSet(0, err)
+			return err
+		}
+	}
+	return nil
+}
