@@ -182,6 +182,6 @@ func TestForeignDump(t *testing.T) {
 var unheld = []string{
 	"TYPE public.pair", "FUNCTION", "AGGREGATE", "COLLATION", "MATERIALIZED VIEW",
 	"COMMENT public.FUNCTION", "TABLE public.moody", "TABLE public.part", "TABLE public.child", "TABLE ATTACH",
-	"STATISTICS", "RULE", "TRIGGER", "POLICY", "ROW SECURITY", "PUBLICATION", "ACL public.FUNCTION",
+	"STATISTICS", "RULE", "POLICY", "ROW SECURITY", "PUBLICATION", "ACL public.FUNCTION",
 	"ACL public.COLUMN", "CONSTRAINT public.excl",
 }

@@ -13,11 +13,11 @@ import (
 func (e evaluator) Running() *query.Running { return &e.s.account().running }
 
 // checkNotConverting returns an error if ALTER TABLE is converting the rows of a table.
-func (e evaluator) checkNotConverting(table engine.OID) error {
-	if !e.Running().Converts(table) {
+func (s *Session) checkNotConverting(table engine.OID) error {
+	if !s.account().running.Converts(table) {
 		return nil
 	}
-	t, _ := e.s.db().TableByOID(table)
+	t, _ := s.db().TableByOID(table)
 	return query.ErrInUse("access", t.Name)
 }
 
@@ -31,7 +31,7 @@ var unrunnable = []sqlstate.Code{
 // table's owner, who could disable the trigger anyway.
 func (e evaluator) RunTrigger(t *engine.Table, run func() error) (omitted bool, err error) {
 	s := e.s
-	if !s.restoringDump() || !s.authority().Owns(e.CurrentUser(), t.Owner) || e.Running().InTrigger() {
+	if !s.restoringDump() || !s.authority().Owns(s.currentRole().OID, t.Owner) || e.Running().InTrigger() {
 		return false, run()
 	}
 	undo, deferred := s.internalSavepoint(), s.tx.deferred.savepoint()
