@@ -48,7 +48,7 @@ var omissions = map[ddl.Omission]struct{ message, hint string }{
 		"An INSERT that needs a skipped default fails. Give the column a value, or set another default."},
 	ddl.OmitGenerated: {"%s: the affected generated columns are created as ordinary columns instead",
 		"A dump does not contain the values of generated columns, so these columns are NULL in all rows."},
-	ddl.OmitTrigger: {"%s: triggers and rules are skipped in this restore",
+	ddl.OmitTrigger: {"%s: the affected triggers and rules are skipped in this restore",
 		"Skipped triggers and rules will not run when rows change. If one of them assigns IDs, give the column a default that calls nextval."},
 }
 
@@ -69,8 +69,9 @@ func isOmittable(err error) bool {
 	return slices.Contains(omittable, sqlstate.CodeOf(err)) && !errors.Is(err, budget.ErrShortage)
 }
 
-// restoringDump reports whether the session is in restore mode.
-func (s *state) restoringDump() bool { return s.cachedSettings().restoringDump }
+// restoringDump reports whether the session is in restore mode. Statements inside functions and DO blocks are never
+// skipped, because the following statements or an exception handler depend on their outcome.
+func (s *state) restoringDump() bool { return s.cachedSettings().restoringDump && s.tx.frame == nil }
 
 // omit suppresses an error that a dump restore can tolerate (see the list omittable), and returns nil. It warns the
 // client once for each kind of omission. Outside a restore, and for any other error, it returns err.
@@ -105,6 +106,7 @@ func omissionOf(err error) ddl.Omission {
 // runDDL executes a DDL statement. While a dump is being restored, it tolerates errors about unsupported features
 // and missing objects, and skips the statement. It never skips a statement that could change a sequence.
 func (s *state) runDDL(stmt parser.Statement) (string, error) {
+	defer func(n int) { s.tx.altered = s.tx.altered[:n] }(len(s.tx.altered))
 	if !s.restoringDump() {
 		return ddl.Run(ddlSession{s}, stmt)
 	}
@@ -114,7 +116,11 @@ func (s *state) runDDL(stmt parser.Statement) (string, error) {
 	}
 	tag, err := ddl.Run(ddlSession{s}, stmt)
 	if err != nil {
-		if !skippable || s.omit(omissionOf(err), err) != nil {
+		kind := omissionOf(err)
+		if _, trigger := stmt.(*parser.CreateTriggerStmt); trigger {
+			kind = ddl.OmitTrigger
+		}
+		if !skippable || s.omit(kind, err) != nil {
 			s.noteFailedChild(stmt)
 			return "", err
 		}
@@ -157,7 +163,7 @@ func (s *state) omitStatement(u *parser.UnsupportedStmt) (string, error) {
 	if !s.restoringDump() || !restore.CanSkipDDL(u) {
 		return "", err
 	}
-	if u.Tag == "CREATE TRIGGER" || u.Tag == "CREATE RULE" {
+	if u.Tag == "CREATE TRIGGER" || u.Tag == "CREATE CONSTRAINT TRIGGER" || u.Tag == "CREATE RULE" {
 		kind = ddl.OmitTrigger
 	}
 	if u.Inherits != nil {

@@ -15,11 +15,13 @@ func Unsupported(tag string) error {
 
 // hints maps the command tag or description of an unsupported statement to a hint that suggests an alternative.
 var hints = map[string]string{
-	"ALTER SYSTEM":     "Configure the server with command-line flags or its configuration file. Use SET to change a setting for the current session.",
-	"CREATE FUNCTION":  "seqd does not run procedural code. Keep functions in your application's database, and call nextval from there.",
-	"CREATE PROCEDURE": "seqd does not run procedural code. Keep procedures in your application's database, and call nextval from there.",
-	"DO":               "seqd does not run procedural code. Send the statements individually.",
-	"CALL":             "seqd does not run procedural code. Send the statements individually.",
+	"ALTER SYSTEM": "Configure the server with command-line flags or its configuration file. Use SET to change a setting for the current session.",
+
+	"CREATE CONSTRAINT TRIGGER":     "Use an AFTER trigger, which fires at the end of the statement and cannot be deferred.",
+	"CREATE EVENT TRIGGER":          "Only tables can have triggers. To record DDL statements, use the audit log.",
+	"INSTEAD OF triggers":           "Write to the view's tables directly, or call a function that does so. Simple views are updatable without a trigger.",
+	"triggers on views":             "Create the trigger on the view's table. It also fires for writes through the view.",
+	"transition tables in triggers": "Remove the REFERENCING clause, and use OLD and NEW in a trigger FOR EACH ROW.",
 
 	"user-defined base types":      "CREATE TYPE can create only enum types. To restrict a built-in type, use CREATE DOMAIN.",
 	"user-defined composite types": "CREATE TYPE can create only enum types. Store the fields in separate columns, or as jsonb.",

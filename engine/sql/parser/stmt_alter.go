@@ -78,6 +78,10 @@ func (p *parser) alterNamed() Statement {
 	switch p.tok.kind {
 	case kwSchema:
 		return p.alterSchema()
+	case kwFunction, kwProcedure, kwRoutine:
+		return p.alterFunction()
+	case kwTrigger:
+		return p.alterTrigger()
 	case kwDomain:
 		return p.alterDomain()
 	case kwDatabase:

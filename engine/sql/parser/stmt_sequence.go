@@ -90,6 +90,12 @@ func (p *parser) createStmt() Statement {
 	s := &CreateSequenceStmt{Persistence: Permanent}
 	u := p.startUnsupported()
 	p.advance()
+	if p.startsFunction() {
+		return p.createFunction()
+	}
+	if p.startsTrigger() {
+		return p.createTrigger()
+	}
 	if p.startsView() {
 		return p.createView()
 	}
