@@ -180,6 +180,9 @@ func (s *scope) callArguments(c *parser.FuncCall) (args []expr, filter expr, err
 	if len(c.Args) > 100 {
 		return nil, nil, sqlstate.Errorf(sqlstate.TooManyArguments, "cannot pass more than %d arguments to a function", 100).At(int(c.Pos))
 	}
+	if err := checkArgumentNames(c); err != nil {
+		return nil, nil, err
+	}
 	inner := s
 	switch {
 	case c.Over != nil:

@@ -146,11 +146,7 @@ func (a *analyzer) ofValue(text string, value *cellExpr) (e expr, err error) {
 	outer := a.value
 	defer func() { a.value = outer }()
 	a.value = value
-	err = a.asCatalog(func() error {
-		e, err = (&scope{level: &level{}, a: a}).expr(x)
-		return err
-	})
-	if err != nil {
+	if e, err = a.nestedDefinition(x); err != nil {
 		return nil, err
 	}
 	f := constFolder{a: a}
@@ -254,6 +250,9 @@ func domainDefault(db *engine.Database, t *engine.Type) string {
 
 // CheckInput implements function.Session.
 func (r *execution) CheckInput(text string, typ namespace.Declared) error {
+	if r.castDepth >= maxDefinitionDepth {
+		return errDefinitionDepth
+	}
 	a := &analyzer{s: r.Session}
 	e, err := a.coerceTo(&constExpr{info: typed(pgtypes.Unknown, 0), v: pgtypes.NewText(text)}, typ.Type, typ.Typmod, coerceAssignment, 0)
 	if e == nil || err != nil {
@@ -262,6 +261,7 @@ func (r *execution) CheckInput(text string, typ namespace.Declared) error {
 	if e, err = a.toDomain(e, typ.Domain, false); err != nil {
 		return err
 	}
-	_, err = e.eval(&frame{execution: &execution{Session: r.Session, cells: make([]value, a.cells), memory: r.memory, timeSlice: r.timeSlice}})
+	_, err = e.eval(&frame{execution: &execution{Session: r.Session, cells: make([]value, a.cells), memory: r.memory, timeSlice: r.timeSlice,
+		castDepth: r.castDepth + 1}})
 	return err
 }

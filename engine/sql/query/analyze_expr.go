@@ -21,6 +21,8 @@ func (s *scope) expr(x parser.Expr) (expr, error) {
 	switch n := x.(type) {
 	case *parser.Const:
 		return constant(n)
+	case *expandedField:
+		return n.e, n.err
 	case *parser.ParamRef:
 		return s.param(n)
 	case *parser.ColumnRef:

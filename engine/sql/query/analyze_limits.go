@@ -1,6 +1,9 @@
 package query
 
-import "seqd/protocol/sqlstate"
+import (
+	"seqd/engine/sql/parser"
+	"seqd/protocol/sqlstate"
+)
 
 // Approximate sizes in bytes of the parts of a plan.
 const (
@@ -16,6 +19,25 @@ const maxFromItems = 2000
 func errTooManyFromItems() error {
 	return sqlstate.Errorf(sqlstate.StatementTooComplex, "a FROM clause can have at most %d items", maxFromItems).
 		WithHint("Split the query, or move some of the items into subqueries.")
+}
+
+// maxDefinitionDepth limits how deeply the constraints of domains and the defaults of parameters can use one another.
+// Such definitions can be circular.
+const maxDefinitionDepth = 32
+
+var errDefinitionDepth error = sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
+	WithHint("Check for a domain constraint or a parameter default that depends on itself. They can be nested at most %d levels deep.",
+		maxDefinitionDepth)
+
+// nestedDefinition analyzes the constraint of a domain or the default of a parameter.
+func (a *analyzer) nestedDefinition(x parser.Expr) (e expr, err error) {
+	if a.definitionDepth >= maxDefinitionDepth {
+		return nil, errDefinitionDepth
+	}
+	a.definitionDepth++
+	defer func() { a.definitionDepth-- }()
+	err = a.asCatalog(func() (err error) { e, err = (&scope{level: &level{}, a: a}).expr(x); return err })
+	return e, err
 }
 
 // grow charges memory of the plan and counts one unit of work. If the analysis takes long, grow lets other statements

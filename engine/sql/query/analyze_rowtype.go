@@ -1,6 +1,9 @@
 package query
 
 import (
+	"iter"
+	"slices"
+
 	"seqd/engine/sql/builtin"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
@@ -157,6 +160,57 @@ func (s *scope) spreadFields(e expr, size int, at parser.Pos, out *targetList) e
 		out.items = append(out.items, target{name: f.name, e: &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos()}, arg: e, index: i}})
 	}
 	return nil
+}
+
+// expandedField stands for one field of x.* in a list of syntax trees. It is already analyzed.
+type expandedField struct {
+	parser.Expr
+	e   expr
+	err error
+}
+
+// expandedRows yields the rows of INSERT … VALUES, with x.* replaced by the fields of x.
+func (s *scope) expandedRows(rows [][]parser.Expr) iter.Seq[[]parser.Expr] {
+	return func(yield func([]parser.Expr) bool) {
+		for _, row := range rows {
+			if slices.ContainsFunc(row, isStar) {
+				row = s.expandStars(row)
+			}
+			if !yield(row) {
+				return
+			}
+		}
+	}
+}
+
+func isStar(x parser.Expr) bool {
+	switch n := x.(type) {
+	case *parser.ColumnRef:
+		return n.Star && len(n.Fields) > 0
+	case *parser.Indirection:
+		return n.Path[len(n.Path)-1].Star
+	}
+	return false
+}
+
+func (s *scope) expandStars(row []parser.Expr) (out []parser.Expr) {
+	for _, x := range row {
+		if !isStar(x) {
+			out = append(out, x)
+			continue
+		}
+		fields, err := s.expressionList([]parser.Expr{x})
+		if err == nil && len(fields) == 0 {
+			err = unsupported("expanding a row without columns in VALUES", x.Location())
+		}
+		if err != nil {
+			out = append(out, &expandedField{Expr: x, err: err})
+		}
+		for _, e := range fields {
+			out = append(out, &expandedField{Expr: x, e: e})
+		}
+	}
+	return out
 }
 
 // shapesOf returns the shapes of a query's columns that are rows.

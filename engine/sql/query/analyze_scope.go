@@ -51,9 +51,10 @@ type analyzer struct {
 	argNames []string
 	// variables resolves the variables of the user-defined function that the statement belongs to. It may be nil.
 	variables spi.Variables
-	// userCalls lists the calls of user-defined functions. callNesting is the number of them that are being built.
-	userCalls   []*callExpr
-	callNesting int
+	// userCalls lists the calls of user-defined functions.
+	userCalls []*callExpr
+	// definitionDepth is the number of running calls of nestedDefinition.
+	definitionDepth int
 	// value is what VALUE means in the check of a domain.
 	value *cellExpr
 	// lax defers the error for an unsupported function until the function is called. It is set for system views,

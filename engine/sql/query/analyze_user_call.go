@@ -23,6 +23,8 @@ type userCall struct {
 	// constant is set if the function is immutable and its arguments are constants. It then runs at most once per
 	// execution. PostgreSQL runs it during planning, but seqd never runs user code while it analyzes a statement.
 	constant bool
+	// unread is set if the statement does not need the result (see markUnread).
+	unread bool
 	// implied is set if the call is part of a parameter default or a domain constraint, and not of the analyzed text.
 	implied bool
 	// index is set if the call computes a key of an index.
@@ -35,10 +37,6 @@ type writtenArg struct {
 	name     string // Parameter name, or "" in positional notation.
 	variadic bool
 }
-
-// maxCallNesting limits how deeply the analysis of a call can lead to other calls, through parameter defaults and
-// the constraints of domains. Such definitions can be circular.
-const maxCallNesting = 100
 
 // userCall builds the call of a user-defined function.
 func (s *scope) userCall(c *parser.FuncCall, m *match, args []expr, filter expr) (expr, error) {
@@ -62,12 +60,6 @@ func (s *scope) userCall(c *parser.FuncCall, m *match, args []expr, filter expr)
 // buildUserCall supplies the defaults, resolves polymorphic types and converts the arguments.
 func (s *scope) buildUserCall(c *parser.FuncCall, m *match, args []expr) (*callExpr, error) {
 	a := s.a
-	a.callNesting++
-	defer func() { a.callNesting-- }()
-	if a.callNesting > maxCallNesting {
-		return nil, sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
-			WithHint("A parameter default or a domain constraint of function %s calls the function again.", m.user.Name)
-	}
 	if c.Variadic && c.ArgNames != nil && m.fn.Variadic != 0 && m.places[len(args)-1] != len(m.declared)-1 {
 		return nil, s.noFunction(c, typesOf(args))
 	}
@@ -83,6 +75,7 @@ func (s *scope) buildUserCall(c *parser.FuncCall, m *match, args []expr) (*callE
 			u.written = append(u.written, w)
 		}
 	}
+	given := len(args)
 	args, err := a.addDefaults(m, args)
 	if err != nil {
 		return nil, err
@@ -98,23 +91,33 @@ func (s *scope) buildUserCall(c *parser.FuncCall, m *match, args []expr) (*callE
 	if err := u.resolveTypes(actual); err != nil {
 		return nil, err
 	}
-	if call.args, err = a.userArguments(m, args, actual); err != nil {
+	if call.args, err = a.userArguments(m, args, given, actual); err != nil {
 		return nil, err
 	}
 	call.info = info{t: valueType(u.result), mod: u.result.Typmod, at: c.Pos}
 	call.Result, call.Args = call.t, typesOf(call.args)
 	call.Out = outArgs(u.outputs())
-	a.noteUserCall(call)
+	a.userCalls = append(a.userCalls, call)
 	return call, a.growBy(1+len(u.params)+len(u.result.Fields), nodeSize)
 }
 
-// noteUserCall records that the statement calls a user-defined function.
-func (a *analyzer) noteUserCall(call *callExpr) {
-	a.userCalls = append(a.userCalls, call)
-	// A view can have columns that the statement does not read. Their functions are checked only if they are called.
-	if oid := call.Fn.OID; a.viewing() == nil && !slices.Contains(a.calls, oid) {
-		a.calls = append(a.calls, oid)
+// requireExecute adds the user-defined functions to the functions whose EXECUTE privilege the plan checks.
+func (a *analyzer) requireExecute() {
+	for _, call := range a.userCalls {
+		if oid := call.Fn.OID; !call.user.unread && !slices.Contains(a.calls, oid) {
+			a.calls = append(a.calls, oid)
+		}
 	}
+}
+
+// markUnread exempts the calls in an unread column of a subquery from the check at the start of the statement.
+func markUnread(e expr) {
+	anyExpr(e, func(e expr) bool {
+		if call, ok := e.(*callExpr); ok && call.user != nil {
+			call.user.unread = true
+		}
+		return false
+	})
 }
 
 // addDefaults appends the defaults of the parameters that a call omits, and extends m accordingly.
@@ -132,8 +135,8 @@ func (a *analyzer) addDefaults(m *match, args []expr) ([]expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		var e expr
-		if err := a.asCatalog(func() (err error) { e, err = (&scope{level: &level{}, a: a}).expr(x); return err }); err != nil {
+		e, err := a.nestedDefinition(x)
+		if err != nil {
 			return nil, sqlstate.CopyAt(err, 0)
 		}
 		args, m.places, m.wanted = append(args, e), append(m.places, place), append(m.wanted, m.declared[place])
@@ -173,8 +176,9 @@ func (u *userCall) outputs() (out []spi.Field) {
 	return out
 }
 
-// userArguments converts the arguments of a call, and returns one for each of m.declared.
-func (a *analyzer) userArguments(m *match, args []expr, actual func(engine.OID) (spi.Type, error)) ([]expr, error) {
+// userArguments converts the arguments of a call, and returns one for each of m.declared. The arguments from
+// index given on are defaults.
+func (a *analyzer) userArguments(m *match, args []expr, given int, actual func(engine.OID) (spi.Type, error)) ([]expr, error) {
 	out := make([]expr, len(m.declared))
 	last := len(out) - 1
 	var elements []expr
@@ -183,7 +187,11 @@ func (a *analyzer) userArguments(m *match, args []expr, actual func(engine.OID) 
 		if err != nil {
 			return nil, err
 		}
-		e, err := a.coerceTo(arg, valueType(typ), typ.Typmod, coerceImplicit, 0)
+		ctx := coerceImplicit
+		if i >= given {
+			ctx = coerceAssignment
+		}
+		e, err := a.coerceTo(arg, valueType(typ), typ.Typmod, ctx, 0)
 		if e == nil && err == nil {
 			err = sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot pass type %s to a parameter of type %s", pgtypes.Format(arg.typ()),
 				pgtypes.Format(valueType(typ))).At(int(arg.pos()))

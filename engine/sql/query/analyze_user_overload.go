@@ -77,6 +77,19 @@ func (s *scope) takesOnlyUserOverloads(c *parser.FuncCall) bool {
 		functionCandidates(s.functionsNamed(c.Name), len(c.Args), !c.Variadic) == nil
 }
 
+// checkArgumentNames rejects a repeated name, and a positional argument after a named one.
+func checkArgumentNames(c *parser.FuncCall) error {
+	for i, name := range c.ArgNames {
+		switch at := int(c.Args[i].Location()); {
+		case name == "" && i > 0 && c.ArgNames[i-1] != "":
+			return sqlstate.New(sqlstate.SyntaxError, "positional argument cannot follow named argument").At(at)
+		case name != "" && slices.Contains(c.ArgNames[:i], name):
+			return sqlstate.Errorf(sqlstate.SyntaxError, `argument name "%s" used more than once`, name).At(at)
+		}
+	}
+	return nil
+}
+
 // overloadOf describes a user-defined function in the form that the analyzer uses for built-in functions.
 func (a *analyzer) overloadOf(f *engine.Function, path int, withOutputs bool) overload {
 	base := func(typ engine.OID) pgtypes.OID { return namespace.ResolveOID(a.s, pgtypes.OID(typ)).Type }

@@ -67,7 +67,7 @@ func bindFunctions(s Session, x parser.Expr) {
 }
 
 // StoredAsWritten returns the text to store for an expression that CanonicalText cannot deparse. It replaces the
-// names of user-defined functions and row types in written with their marks. t is the table whose columns the
+// names of user-defined functions and types in written with their marks. t is the table whose columns the
 // expression can use, or nil.
 func StoredAsWritten(s Session, written string, t *engine.Table) string {
 	return (&analyzer{s: s}).markFunctions(written, t)
@@ -89,8 +89,9 @@ func (a *analyzer) markFunctions(written string, t *engine.Table) string {
 	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
 		if c, ok := x.(*parser.TypeCast); ok {
 			element := parser.TypeName{Names: c.Type.Names}
-			if d, err := namespace.ResolveAny(a.s, &element); err == nil && pgtypes.IsTableRow(d.Type) {
-				names[c.Type.Pos] = pgtypes.Mark(d.Type)
+			d, _ := namespace.ResolveAny(a.s, &element) // The expression has been analyzed.
+			if typ := cmp.Or(d.Domain, d.Type); pgtypes.ElemOf(typ) == 0 && (pgtypes.IsTableRow(typ) || engine.IsDefinedType(engine.OID(typ))) {
+				names[c.Type.Pos] = pgtypes.Mark(typ)
 			}
 		}
 	})

@@ -33,6 +33,8 @@ type execution struct {
 	changes *changes
 	// user is nil until the execution calls a user-defined function.
 	user *userState
+	// castDepth is the number of conversions by Types, or input checks, that enclose this execution.
+	castDepth int
 }
 
 // frame is one query level in execution: the row that its FROM has reached, and what grouping

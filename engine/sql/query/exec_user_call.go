@@ -32,7 +32,7 @@ type callState struct {
 
 func (r *execution) userState() *userState {
 	if r.user == nil {
-		r.user = &userState{calls: map[*userCall]*callState{}, types: Types{s: r.Session}}
+		r.user = &userState{calls: map[*userCall]*callState{}, types: Types{s: r.Session, depth: r.castDepth}}
 	}
 	return r.user
 }

@@ -363,7 +363,9 @@ func (p *planner) prune(q *query) {
 func (q *query) skipTargets(unread func(column int) bool) {
 	q.unread = make([]bool, len(q.targets))
 	for i := range q.cols {
-		q.unread[i] = unread(i) && !q.compares(i)
+		if q.unread[i] = unread(i) && !q.compares(i); q.unread[i] {
+			markUnread(q.targets[i])
+		}
 	}
 }
 

@@ -250,5 +250,9 @@ func (x *Indexes) find(s Session, k *indexKey, rows *engine.Rows, key []byte) ([
 	if err != nil {
 		return nil, err
 	}
-	return t.find(key), nil
+	found := t.find(key)
+	if k.functions != nil { // If a function is not really immutable, the entry of a deleted row stays in the tree.
+		found = slices.DeleteFunc(found, func(number uint32) bool { _, ok := rows.Get(number); return !ok })
+	}
+	return found, nil
 }

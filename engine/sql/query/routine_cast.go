@@ -76,6 +76,9 @@ func (t *Types) compile(key castKey) (*compiledCast, error) {
 
 // evaluate computes an expression that refers to nothing but its one parameter.
 func (t *Types) evaluate(e expr, cells int, arg value) (v value, err error) {
+	if t.depth >= maxDefinitionDepth {
+		return value{}, errDefinitionDepth
+	}
 	var room struct { // One allocation serves the whole evaluation.
 		execution execution
 		frame     frame
@@ -86,7 +89,7 @@ func (t *Types) evaluate(e expr, cells int, arg value) (v value, err error) {
 	defer room.memory.Close()
 	room.values[0] = arg
 	room.execution = execution{Session: t.s, args: room.values[:1:1], stack: room.values[1:1], cells: make([]value, cells),
-		memory: &room.memory, timeSlice: t.s.TimeSlice()}
+		memory: &room.memory, timeSlice: t.s.TimeSlice(), castDepth: t.depth + 1}
 	room.frame.execution = &room.execution
 	err = catchOpaque(func() (err error) { v, err = e.eval(&room.frame); return err })
 	return v, err

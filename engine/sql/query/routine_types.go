@@ -17,6 +17,7 @@ import (
 type Types struct {
 	s     Session
 	casts map[castKey]*compiledCast
+	depth int // Number of conversions that are running. The constraint of a domain can start another one.
 }
 
 // NewTypes returns the Types for a session.
