@@ -43,6 +43,7 @@ type account struct {
 
 	indexes *query.Indexes // Indexes on temporary tables; nil until first needed.
 
+	running  query.Running   // Statements that are waiting for a user-defined function.
 	routines *routine.Runner // Nil until the session runs user-defined code.
 
 	pins *pinned.Set // Versions of tables that the transaction reads; nil if there are none.
