@@ -281,7 +281,7 @@ func (c *changer) existing(decide func() (*action, error)) (rowFate, error) {
 	if a.verb == verbUpdate {
 		return fate, c.updateOne(number, row.Number, a.set, old)
 	}
-	if proceed, err := c.beforeRow(c.t, engine.TriggerDelete, nil, c.t.f.row); !proceed {
+	if proceed, err := c.beforeChange(row.Number, engine.TriggerDelete, nil, c.t.f.row); !proceed {
 		return fate, err
 	}
 	c.touched[number] = true
@@ -289,6 +289,15 @@ func (c *changer) existing(decide func() (*action, error)) (rowFate, error) {
 		return fate, err
 	}
 	return fate, c.done(verbDelete, row.Number)
+}
+
+// beforeChange is beforeRow for an existing row. MERGE has its own message for a row that a trigger has changed.
+func (c *changer) beforeChange(number uint32, event engine.TriggerType, set []assignment, old []value) (bool, error) {
+	proceed, err := c.beforeRow(c.t, event, set, old)
+	if proceed && c.verb == verbMerge && c.hasNestedWrites() && !exists(c.t.tx.Peek(c.t.rel.t.OID), number) {
+		return false, errTriggered("updated or deleted")
+	}
+	return proceed, err
 }
 
 // lostAction returns PostgreSQL's word for an action on a row that a nested statement has already changed.
@@ -335,7 +344,7 @@ func (c *changer) prepare(row engine.Row, decide func() (*action, error)) (a *ac
 // updateOne writes the row in the table's frame in place of another one, which was old. seen is the number under
 // which the statement found the row. It differs from number after a concurrent update.
 func (c *changer) updateOne(seen, number uint32, set []assignment, old []value) error {
-	if proceed, err := c.beforeRow(c.t, engine.TriggerUpdate, set, old); !proceed {
+	if proceed, err := c.beforeChange(number, engine.TriggerUpdate, set, old); !proceed {
 		return err
 	}
 	c.touched[seen] = true

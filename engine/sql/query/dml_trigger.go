@@ -238,15 +238,11 @@ func (c *changes) beforeStatement(t *changedTable, event engine.TriggerType, set
 	for i := range t.triggers.list {
 		x := &t.triggers.list[i]
 		fires, err := c.applies(t, x, engine.TriggerBefore|event, set, nil, nil)
-		var result value
 		if fires && err == nil {
-			result, err = c.fire(t, &triggerCall{trigger: x, event: event})
+			_, err = c.fire(t, &triggerCall{trigger: x, event: event})
 		}
 		if err != nil {
 			return err
-		}
-		if !result.IsNull() {
-			return sqlstate.New(sqlstate.TriggerProtocolViolated, "BEFORE STATEMENT trigger cannot return a value")
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 
@@ -163,7 +164,7 @@ func (r *execution) TriggerCondition(t *engine.Table, text string, pretty bool) 
 	if err != nil {
 		return text
 	}
-	if shown, ok := deparseCondition(e, &deparser{s: r.Session, pretty: pretty}); ok && !strings.Contains(strings.ToUpper(text), "COLLATE") {
+	if shown, ok := deparseCondition(e, &deparser{s: r.Session, pretty: pretty, stored: true}); ok && !strings.Contains(strings.ToUpper(text), "COLLATE") {
 		return shown
 	}
 	return text
@@ -175,15 +176,20 @@ func RenamedInCondition(s Session, text string, t *engine.Table, number int16, n
 	if err != nil {
 		return text
 	}
-	names := map[parser.Pos]string{}
 	eachRowReference(e, func(c *columnExpr, whole bool) {
 		if !whole && c.attnum == number {
 			c.name = name
-			names[c.at] = c.rel.name + "." + parser.QuoteIdent(name)
 		}
 	})
 	if renamed, ok := deparseCondition(e, &deparser{s: s, stored: true}); ok && !strings.Contains(strings.ToUpper(text), "COLLATE") {
 		return renamed
 	}
+	x, _ := parseExpression(s, text) // The analysis has already parsed the text.
+	names := map[parser.Pos]string{}
+	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
+		if c, ok := x.(*parser.ColumnRef); ok && !c.Star && len(c.Fields) == 2 && c.Fields[1] == t.ColumnAt(number).Name {
+			names[c.Pos] = c.Fields[0] + "." + parser.QuoteIdent(name)
+		}
+	})
 	return replaceStoredNames(s, text, names)
 }

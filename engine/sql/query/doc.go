@@ -25,7 +25,7 @@
 //	exec*         row iterators, expression evaluation, privilege checks, row locks, memory limits;
 //	              start with exec.go and exec_expr.go
 //	dml*          analysis and execution of statements that modify rows, with NOT NULL, CHECK, unique
-//	              and foreign key constraints; start with dml.go and dml_exec.go
+//	              and foreign key constraints, and triggers; start with dml.go and dml_exec.go
 //
 // The remaining files support those phases or other packages:
 //
