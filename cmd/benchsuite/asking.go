@@ -1,9 +1,6 @@
 package main
 
-import (
-	"fmt"
-	"strings"
-)
+import "fmt"
 
 // Clients that don't prepare their statements, and those that ask for many sequences.
 const askedSequences = 100
@@ -17,7 +14,7 @@ func (s *suite) asking() error {
 		return err
 	}
 	for _, v := range servers {
-		if err := makeAsked(v); err != nil {
+		if err := createSequences(v, "n", askedSequences); err != nil {
 			return err
 		}
 	}
@@ -26,7 +23,7 @@ func (s *suite) asking() error {
 		targets                      []any
 	}{
 		{"Parsed32", "extended", "SELECT nextval('s');\n", "values/s, the statement parsed each time (-M extended), 32 clients", nil},
-		{"Named32", "simple", fmt.Sprintf("\\set i random(1, %d)\nSELECT nextval('n:i');\n", askedSequences),
+		{"Named32", "simple", randomScript("n", askedSequences),
 			fmt.Sprintf("values/s, one of %d sequences by name (-M simple), 32 clients", askedSequences), nil},
 		{"Transaction32", "prepared", "BEGIN;\nSELECT nextval('s');\nCOMMIT;\n", "values/s, each in a transaction (BEGIN, COMMIT; -M prepared), 32 clients", []any{atLeast(3, postgres)}},
 	} {
@@ -39,13 +36,4 @@ func (s *suite) asking() error {
 		s.compare(m, way.row, rateUnit, way.targets...)
 	}
 	return nil
-}
-
-// makeAsked makes the sequences that asking asks for.
-func makeAsked(v *server) error {
-	var b strings.Builder
-	for i := range askedSequences {
-		fmt.Fprintf(&b, "CREATE SEQUENCE n%d;", i+1)
-	}
-	return execute(v.dsn(), b.String())
 }

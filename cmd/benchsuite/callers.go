@@ -2,16 +2,21 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/seqd/tools/bench/result"
 )
 
 // callTimeout limits the time of one call, so that a server that hangs fails the benchmark.
@@ -23,7 +28,7 @@ type caller interface {
 	close()
 }
 
-// sqlCaller runs a prepared statement that has one parameter and returns one row.
+// sqlCaller runs a prepared statement that returns one row. A nil argument means that it has no parameter.
 type sqlCaller struct{ conn *pgconn.PgConn }
 
 func dialSQL(dsn, statement string) (caller, error) {
@@ -42,7 +47,11 @@ func dialSQL(dsn, statement string) (caller, error) {
 func (c sqlCaller) call(argument []byte) error {
 	// A deadline costs the client less CPU time than a context.
 	_ = c.conn.Conn().SetDeadline(time.Now().Add(callTimeout))
-	tag, err := c.conn.ExecPrepared(context.Background(), "call", [][]byte{argument}, nil, nil).Close()
+	parameters := [][]byte{argument}
+	if argument == nil {
+		parameters = nil
+	}
+	tag, err := c.conn.ExecPrepared(context.Background(), "call", parameters, nil, nil).Close()
 	if err == nil && tag.RowsAffected() != 1 {
 		err = fmt.Errorf("expected one row, but the command tag is %q", tag)
 	}
@@ -57,6 +66,7 @@ type redisCaller struct {
 	in      *bufio.Reader
 	head    []byte // The encoded command, without its last word.
 	message []byte
+	reply   []byte // The last reply, valid until the next call.
 }
 
 func dialRedis(addr string, words ...string) (*redisCaller, error) {
@@ -96,11 +106,24 @@ func (c *redisCaller) pipeline(arguments [][]byte) error {
 		if line[0] != ':' {
 			return fmt.Errorf("expected an integer from Redis, but received %q", line)
 		}
+		c.reply = line
 	}
 	return nil
 }
 
 func (c *redisCaller) close() { _ = c.conn.Close() }
+
+// sumRedisKeys returns the sum of the counters whose names appendKey has made.
+func sumRedisKeys(v *server) (string, error) {
+	const script = "local n = 0 for _, k in ipairs(redis.call('KEYS', ARGV[1])) do n = n + redis.call('GET', k) end return n"
+	c, err := dialRedis(v.addr, "EVAL", script, "0")
+	if err != nil {
+		return "", err
+	}
+	defer c.close()
+	err = c.call([]byte("[1-9]???????"))
+	return strings.Trim(string(c.reply), ":\r\n"), err
+}
 
 // callLoad is a workload in which each client waits for a response before it makes its next call.
 type callLoad struct {
@@ -122,37 +145,43 @@ func (s *suite) measureCalls(v *server, l *callLoad) (map[string]float64, error)
 		defer c.close()
 		callers = append(callers, c)
 	}
-	if err := l.run(callers, s.span/10); err != nil {
+	if _, err := l.run(callers, s.warmUp()); err != nil {
 		return nil, err
 	}
 	calls, used, began := l.calls.Load(), cpu(v.pids), time.Now()
-	if err := l.run(callers, s.span); err != nil {
+	latency, err := l.run(callers, s.span)
+	if err != nil {
 		return nil, err
 	}
-	return costs(float64(l.calls.Load()-calls)*float64(l.values), time.Since(began).Seconds(), cpu(v.pids)-used), nil
+	figures := costs(float64(l.calls.Load()-calls)*float64(l.values), time.Since(began).Seconds(), cpu(v.pids)-used)
+	maps.Copy(figures, percentiles(latency))
+	return figures, nil
 }
 
-// run makes calls for the given time, and at least one on each connection.
-func (l *callLoad) run(callers []caller, span time.Duration) error {
+// run makes calls for the given time, and at least one on each connection. It returns the first client's latencies.
+func (l *callLoad) run(callers []caller, span time.Duration) (*result.Latency, error) {
+	latency := result.NewLatency()
 	until := time.Now().Add(span)
 	errs := make([]error, len(callers))
 	var wg sync.WaitGroup
 	for i, c := range callers {
 		wg.Go(func() {
 			var argument []byte
-			for again := true; again; again = errs[i] == nil && time.Now().Before(until) {
+			for sent := time.Now(); ; {
 				argument = l.argument(argument[:0], l.calls.Add(1)-1)
 				errs[i] = c.call(argument)
+				now := time.Now()
+				if i == 0 {
+					latency.Record(now.Sub(sent), 1)
+				}
+				if sent = now; errs[i] != nil || !now.Before(until) {
+					return
+				}
 			}
 		})
 	}
 	wg.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return latency, cmp.Or(errs...)
 }
 
 // appendKey appends the key with the given number. All keys below number 90 million are 8 bytes long.

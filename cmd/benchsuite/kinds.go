@@ -4,7 +4,6 @@ import (
 	"crypto/sha1"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"strconv"
 
@@ -14,8 +13,7 @@ import (
 )
 
 const (
-	kindClients  = 32
-	existingKeys = 100_000
+	kindClients = 32
 
 	timeOrdered = "time-ordered"
 	shuffled    = "shuffled"
@@ -107,6 +105,7 @@ type keyLoad struct {
 }
 
 const (
+	nextPlain = "SELECT nextval('s')"
 	nextKeyed = "SELECT nextval('keyed', $1)"
 	upsert    = "INSERT INTO counters VALUES ($1, 1) ON CONFLICT (key) DO UPDATE SET last_value = counters.last_value + 1 RETURNING last_value"
 
@@ -120,11 +119,6 @@ var keyLoads = []keyLoad{
 	{
 		bench: "NewKeys32", row: "new keys", argument: appendKey,
 		seqd: nextKeyed, postgres: upsert, reference: "PostgreSQL upsert", redis: []string{"INCR"},
-	},
-	{
-		bench: "ExistingKeys32", row: "existing keys", existing: existingKeys,
-		argument: func(b []byte, _ int64) []byte { return appendKey(b, rand.Int64N(existingKeys)) },
-		seqd:     nextKeyed, postgres: upsert, reference: "PostgreSQL upsert", redis: []string{"INCR"},
 	},
 	{
 		bench: "HotKey32", row: "one hot key", existing: 1, oneKey: true,
@@ -148,23 +142,18 @@ func (s *suite) keyed(l keyLoad) error {
 	if err != nil {
 		return err
 	}
-	loads := map[string]*callLoad{}
-	for _, v := range servers {
-		dial, err := l.prepare(v)
-		if err != nil {
-			return fmt.Errorf("%s: %w", v.name, err)
-		}
-		loads[v.name] = &callLoad{clients: kindClients, values: 1, dial: dial, argument: l.argument}
+	loads, err := l.prepareAll(servers)
+	if err != nil {
+		return err
 	}
 	m, err := s.turns(l.bench, servers, func(v *server) (map[string]float64, error) { return s.measureCalls(v, loads[v.name]) })
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(
-		checkCounters(servers[0], "sequence_keys", l.existing+loads[seqdDisk].calls.Load()),
-		checkCounters(servers[1], "counters", l.existing+loads[postgres].calls.Load()),
-	); err != nil {
-		return err
+	for _, v := range servers[:2] { // Redis stores request IDs in the same namespace as its counters.
+		if err := checkCounters(v, counterTables[v.name], l.existing+loads[v.name].calls.Load()); err != nil {
+			return err
+		}
 	}
 	rate := versus(m, l.row+": values/s", rateUnit, seqdDisk, postgres, l.reference)
 	used := versus(m, l.row+": CPU µs per value", cpuUnit, seqdDisk, postgres, l.reference)
@@ -175,6 +164,22 @@ func (s *suite) keyed(l keyLoad) error {
 	}
 	s.rows = append(s.rows, rate, used)
 	return nil
+}
+
+// counterTables names the table in which each SQL server keeps the counters of a keyLoad.
+var counterTables = map[string]string{seqdDisk: "sequence_keys", postgres: "counters"}
+
+// prepareAll prepares the servers, and returns the workload for each of them by name.
+func (l *keyLoad) prepareAll(servers []*server) (map[string]*callLoad, error) {
+	loads := map[string]*callLoad{}
+	for _, v := range servers {
+		dial, err := l.prepare(v)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", v.name, err)
+		}
+		loads[v.name] = &callLoad{clients: kindClients, values: 1, dial: dial, argument: l.argument}
+	}
+	return loads, nil
 }
 
 // prepare replaces the keys of a server with those that the workload needs. It returns a function that connects.
@@ -203,9 +208,15 @@ func (l *keyLoad) prepare(v *server) (dial func() (caller, error), err error) {
 	return func() (caller, error) { return dialRedis(v.addr, l.redis...) }, err
 }
 
-// checkCounters returns an error unless the counters in a table add up to the given number.
-func checkCounters(v *server, table string, want int64) error {
-	sum, err := ask(v.dsn(), "SELECT sum(last_value) FROM "+table)
+// checkCounters returns an error unless the counters in a table add up to the given number. For Redis, it ignores
+// the table and adds up the keys.
+func checkCounters(v *server, table string, want int64) (err error) {
+	var sum string
+	if v.name == redisDurable {
+		sum, err = sumRedisKeys(v)
+	} else {
+		sum, err = ask(v.dsn(), "SELECT sum(last_value) FROM "+table)
+	}
 	if err == nil && sum != strconv.FormatInt(want, 10) {
 		err = fmt.Errorf("the counters of %s add up to %s, but %d values were allocated", v.name, sum, want)
 	}

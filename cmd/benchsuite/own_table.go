@@ -3,18 +3,23 @@ package main
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 )
 
 // Each of the ownTableParts has a separate table in docs/benchmarks.md, which can be rewritten without running
 // the other parts. Each row of such a table names its own reference.
 
-// versus returns a row that compares two servers of the same measurement.
+// compared returns a row that compares two servers of the same measurement.
+func compared(m samples, name, unit, server, reference, referenceName string) row {
+	return row{name: name, figure: m.of(server, unit), reference: m.of(reference, unit), referenceName: referenceName}
+}
+
+// versus is like compared, but also shows the figure of durable Redis.
 func versus(m samples, name, unit, server, reference, referenceName string) row {
-	return row{
-		name: name, figure: m.of(server, unit), reference: m.of(reference, unit), referenceName: referenceName,
-		others: map[string]float64{redis: m.of(redisDurable, unit)},
-	}
+	r := compared(m, name, unit, server, reference, referenceName)
+	r.others = map[string]float64{redis: m.of(redisDurable, unit)}
+	return r
 }
 
 // require adds a target that is a multiple of the row's reference. If less is true, the target is an upper limit.
@@ -37,6 +42,12 @@ func (s *suite) ownTable() string {
 		targets, verdict := r.verdict()
 		lines = append(lines, []string{r.name, short(r.figure), r.referenceName, shortOrNone(r.reference),
 			ratio(r.figure, r.reference), shortOrNone(r.others[redis]), targets, verdict})
+	}
+	if !slices.ContainsFunc(s.rows, func(r row) bool { return r.others[redis] > 0 }) {
+		column := slices.Index(lines[0], redis)
+		for i := range lines {
+			lines[i] = slices.Delete(lines[i], column, column+1)
+		}
 	}
 	return s.withSummary(lines)
 }

@@ -49,12 +49,13 @@ var mainParts = []part{
 	{"crowded", "10,000 connections of which 100 are busy, pgbench", (*suite).crowded},
 	{"branches", "CREATE DATABASE from a template that contains rows", (*suite).branches},
 	{"rows", "a queue, a gapless counter, updates of different rows; 32 clients, pgbench", (*suite).rowLocks},
-	{"cluster", "three nodes: one hot sequence, and nextval through a follower", (*suite).cluster},
-	{"many", "1,000,000 sequences; memory, startup time, snapshots, cold and hot access", (*suite).many},
+	{"cluster", "one hot sequence on three nodes", (*suite).cluster},
+	{"many", "1,000,000 sequences; memory, startup time and snapshots", (*suite).many},
 }
 
 // ownTableParts have a table each. See own_table.go.
 var ownTableParts = []part{
+	{"waiting", "durable counters against Redis, followers, many sequences, io_uring", (*suite).waiting},
 	{"kinds", "time-ordered and shuffled values, counters per key and idempotent requests", (*suite).kinds},
 	{"keys10m", "10,000,000 keys on three nodes; memory, snapshots and failover", (*suite).manyKeys},
 }
@@ -79,7 +80,7 @@ func (s *suite) run(parts []part, out string, rewrite bool) (err error) {
 		failure = s.measure(shared)
 		fmt.Print("\n", s.table())
 		if rewrite && failure == nil {
-			failure = s.rewrite()
+			failure = s.rewrite(shared)
 		}
 	}
 	for _, p := range parts {

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// ioUring compares seqd without io_uring with the null server, and with seqd's default configuration.
+func (s *suite) ioUring() error {
+	const withRing, withoutRing = "with io_uring", "without io_uring"
+	with, err := s.startNode(withRing)
+	if err != nil {
+		return err
+	}
+	defer with.stop()
+	without, err := s.startNode(withoutRing, "--io-uring=false")
+	if err != nil {
+		return err
+	}
+	defer without.stop()
+	null, err := s.start([]string{nullRaw})
+	if err != nil {
+		return err
+	}
+	if usesIOUring(without) {
+		return errors.New("seqd uses io_uring despite --io-uring=false")
+	}
+	if !usesIOUring(with) {
+		s.notes = append(s.notes, "io_uring is not available on this machine, so no measured server used it.")
+	}
+	for _, clients := range []int{32, 8} {
+		m, err := s.turns(fmt.Sprint("IOUring", clients), []*server{without, null[0], with}, func(v *server) (map[string]float64, error) {
+			return s.pgbench(v, clients, 1)
+		})
+		if err != nil {
+			return err
+		}
+		load := fmt.Sprintf(", %d clients: ", clients)
+		used := compared(m, withoutRing+load+"CPU µs per value", cpuUnit, withoutRing, nullRaw, nullRaw)
+		if clients == 32 {
+			used.require(1.1, true)
+		}
+		s.rows = append(s.rows, compared(m, withoutRing+load+"values/s", rateUnit, withoutRing, nullRaw, nullRaw), used,
+			compared(m, withRing+load+"values/s", rateUnit, withRing, withoutRing, withoutRing),
+			compared(m, withRing+load+"CPU µs per value", cpuUnit, withRing, withoutRing, withoutRing))
+	}
+	return errors.Join(checkCounters(with, "s", with.received), checkCounters(without, "s", without.received))
+}
+
+// usesIOUring reports whether a server has an io_uring instance open.
+func usesIOUring(v *server) bool {
+	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", v.pids[0]))
+	return slices.ContainsFunc(descriptors, func(path string) bool {
+		to, _ := os.Readlink(path)
+		return to == "anon_inode:[io_uring]"
+	})
+}

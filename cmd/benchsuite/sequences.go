@@ -1,0 +1,117 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// createSequences creates the sequences prefix1 to prefixN in one transaction.
+func createSequences(v *server, prefix string, n int) error {
+	var b strings.Builder
+	for i := range n {
+		fmt.Fprintf(&b, "CREATE SEQUENCE %s%d;", prefix, i+1)
+	}
+	return execute(v.dsn(), b.String())
+}
+
+// randomScript returns a pgbench script that calls nextval for one of the sequences prefix1 to prefixN.
+func randomScript(prefix string, n int) string {
+	return fmt.Sprintf("\\set i random(1, %d)\nSELECT nextval('%s:i');\n", n, prefix)
+}
+
+// randomSequences compares calls for many sequences with calls for one. Each workload has its own server, so that
+// background work for the many sequences does not count as CPU time of the single sequence.
+func (s *suite) randomSequences() error {
+	const clients, many, one = 32, "10,000 sequences", "one sequence"
+	counts := map[string]int{many: 10_000, one: 1}
+	measure := func(v *server) (figures map[string]float64, err error) {
+		first := v.received
+		entries, err := countEntries(v, func() (err error) {
+			figures, err = s.script(v, clients, "simple", randomScript("q", counts[v.name]), 1)
+			return err
+		})
+		if err == nil {
+			figures[perEntryUnit] = float64(v.received-first) / max(entries, 1)
+		}
+		return figures, err
+	}
+	var servers []*server
+	for _, name := range []string{many, one} {
+		v, err := s.startNode(name)
+		if err != nil {
+			return err
+		}
+		defer v.stop()
+		if err := createSequences(v, "q", counts[name]); err != nil {
+			return err
+		}
+		if _, err := measure(v); err != nil { // The warm-up makes the first reservations.
+			return err
+		}
+		servers = append(servers, v)
+	}
+	m, err := s.turns("RandomSequences32", servers, measure)
+	if err != nil {
+		return err
+	}
+	for _, v := range servers {
+		if err := checkCounters(v, "pg_sequences", v.received); err != nil {
+			return err
+		}
+	}
+	const name = many + ", 32 clients: "
+	used := compared(m, name+"CPU µs per value", cpuUnit, many, one, one)
+	used.require(1.6, true)
+	s.rows = append(s.rows, compared(m, name+"values/s", rateUnit, many, one, one), used,
+		row{name: name + "values per log entry", figure: m.of(many, perEntryUnit)})
+	return nil
+}
+
+// coldSequences counts the log entries for one statement that calls nextval for sequences that were never used.
+func (s *suite) coldSequences() error {
+	const sequences, maxEntries = 200, 10
+	v, err := s.startNode(seqdDisk)
+	if err != nil {
+		return err
+	}
+	defer v.stop()
+	statements := 0
+	for _, form := range []struct {
+		bench, row string
+		sql        func(prefix string) string // Returns a statement that adds up the first values of the sequences.
+	}{
+		{"ColdByName", "200 calls", func(prefix string) string {
+			calls := make([]string, sequences)
+			for i := range calls {
+				calls[i] = fmt.Sprintf("nextval('%s%d')", prefix, i+1)
+			}
+			return "SELECT " + strings.Join(calls, " + ")
+		}},
+		{"ColdByRow", "200 rows", func(prefix string) string {
+			return fmt.Sprintf("SELECT sum(nextval('%s' || i)) FROM generate_series(1, %d) i", prefix, sequences)
+		}},
+	} {
+		m, err := s.turns(form.bench, []*server{v}, func(v *server) (map[string]float64, error) {
+			statements++
+			prefix := fmt.Sprintf("cold%d_", statements)
+			if err := createSequences(v, prefix, sequences); err != nil {
+				return nil, err
+			}
+			entries, err := countEntries(v, func() error {
+				sum, err := ask(v.dsn(), form.sql(prefix))
+				if err == nil && sum != strconv.Itoa(sequences) {
+					err = fmt.Errorf("the first values of %d sequences add up to %s", sequences, sum)
+				}
+				return err
+			})
+			return map[string]float64{entriesUnit: entries}, err
+		})
+		if err != nil {
+			return err
+		}
+		s.rows = append(s.rows, row{name: "200 cold sequences, one statement with " + form.row + ": log entries",
+			figure: m.of(seqdDisk, entriesUnit), targets: []target{{value: maxEntries, less: true}}})
+	}
+	return nil
+}

@@ -1,0 +1,209 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+const (
+	perEntryUnit = "values/entry"
+	entriesUnit  = "entries"
+)
+
+// waiting measures requests that must wait for the Raft log or for the leader, and the effect of io_uring.
+func (s *suite) waiting() error {
+	defer s.restart([]string{redisDurable, postgres})
+	for _, step := range []part{
+		{name: "every value committed", run: (*suite).everyValueCommitted},
+		{name: "counters per key", run: (*suite).countersPerKey},
+		{name: "through a follower", run: (*suite).follower},
+		{name: "10,000 sequences", run: (*suite).randomSequences},
+		{name: "200 cold sequences", run: (*suite).coldSequences},
+		{name: "with and without io_uring", run: (*suite).ioUring},
+	} {
+		s.progress("%s", step.name)
+		if err := step.run(s); err != nil {
+			return fmt.Errorf("%s: %w", step.name, err)
+		}
+	}
+	return nil
+}
+
+// startNode starts a durable one-node cluster that has the sequence "s". The caller must stop it.
+func (s *suite) startNode(name string, args ...string) (*server, error) {
+	dir, err := os.MkdirTemp(s.folder, "node")
+	if err != nil {
+		return nil, err
+	}
+	o := seqdserver.ClusterOptions{Nodes: 1, DataDir: dir, Args: args}
+	if name == before {
+		o.Binary = os.Getenv(beforeEnv)
+	}
+	c, err := seqdserver.StartCluster(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := execute(c.DSN(0), "CREATE SEQUENCE s"); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return &server{
+		name: name, addr: c.Nodes[0].Addr(), pids: []int{c.Nodes[0].PID()}, stop: func() { _ = c.Close() },
+		entries: func() (int64, error) { return committed(c, 0) },
+	}, nil
+}
+
+// countEntries runs f, and returns the number of Raft log entries that a server from startNode committed meanwhile.
+func countEntries(v *server, f func() error) (float64, error) {
+	first, err := v.entries()
+	if err != nil {
+		return 0, err
+	}
+	if err := f(); err != nil {
+		return 0, err
+	}
+	last, err := v.entries()
+	return float64(last - first), err
+}
+
+// everyValueCommitted compares a sequence that reserves no values in advance with INCR in durable Redis.
+func (s *suite) everyValueCommitted() error {
+	s.restart([]string{redisDurable})
+	servers, err := s.start([]string{redisDurable})
+	if err != nil {
+		return err
+	}
+	loads := map[string]*callLoad{redisDurable: {
+		values: 1, argument: func(b []byte, _ int64) []byte { return appendKey(b, 0) },
+		dial: func() (caller, error) { return dialRedis(servers[0].addr, "INCR") },
+	}}
+	names := []string{seqdDisk}
+	if os.Getenv(beforeEnv) != "" {
+		names = append(names, before)
+	}
+	for _, name := range names {
+		v, err := s.startNode(name, "--prelog-max", "0")
+		if err != nil {
+			return err
+		}
+		defer v.stop()
+		servers = append(servers, v)
+		loads[name] = &callLoad{
+			values: 1, argument: func([]byte, int64) []byte { return nil },
+			dial: func() (caller, error) { return dialSQL(v.dsn(), nextPlain) },
+		}
+	}
+	if err := s.againstRedis("Committed", "every value committed", servers, loads); err != nil {
+		return err
+	}
+	for _, v := range servers {
+		err = errors.Join(err, checkCounters(v, "s", loads[v.name].calls.Load()))
+	}
+	return err
+}
+
+const existingKeys = 100_000
+
+var existingKeysLoad = keyLoad{
+	existing: existingKeys,
+	argument: func(b []byte, _ int64) []byte { return appendKey(b, rand.Int64N(existingKeys)) },
+	seqd:     nextKeyed, postgres: upsert, redis: []string{"INCR"},
+}
+
+// countersPerKey compares calls for existing keys with INCR in durable Redis, and with an upsert in PostgreSQL.
+func (s *suite) countersPerKey() error {
+	s.restart([]string{redisDurable})
+	others, err := s.start([]string{postgres, redisDurable})
+	if err != nil {
+		return err
+	}
+	node, err := s.startNode(seqdDisk)
+	if err != nil {
+		return err
+	}
+	defer node.stop()
+	servers := append([]*server{node}, others...)
+	loads, err := existingKeysLoad.prepareAll(servers)
+	if err != nil {
+		return err
+	}
+	if err := s.againstRedis("ExistingKeys", "counters per key", servers, loads); err != nil {
+		return err
+	}
+	for _, v := range servers {
+		err = errors.Join(err, checkCounters(v, counterTables[v.name], existingKeys+loads[v.name].calls.Load()))
+	}
+	return err
+}
+
+// againstRedis measures a workload in which every call is durable, with 32 clients, 256 clients and one client.
+// PostgreSQL is measured only with 32 clients, and the earlier build only with one.
+func (s *suite) againstRedis(bench, name string, servers []*server, loads map[string]*callLoad) error {
+	for _, clients := range []int{32, 256, 1} {
+		measured := slices.DeleteFunc(slices.Clone(servers), func(v *server) bool {
+			return v.name == postgres && clients != 32 || v.name == before && clients != 1
+		})
+		m, err := s.turns(fmt.Sprint(bench, clients), measured, func(v *server) (map[string]float64, error) {
+			loads[v.name].clients = clients
+			return s.measureDurableCalls(v, loads[v.name])
+		})
+		if err != nil {
+			return err
+		}
+		s.rows = append(s.rows, durableRows(m, name, clients)...)
+	}
+	return nil
+}
+
+// measureDurableCalls is like measureCalls. For seqd, it also checks that every call has waited for a log entry.
+func (s *suite) measureDurableCalls(v *server, l *callLoad) (figures map[string]float64, err error) {
+	if v.name != seqdDisk {
+		return s.measureCalls(v, l)
+	}
+	first := l.calls.Load()
+	entries, err := countEntries(v, func() (err error) {
+		figures, err = s.measureCalls(v, l)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	// A client has one call in progress at a time, so an entry can hold at most one value for each client.
+	calls := float64(l.calls.Load() - first)
+	if calls > entries*float64(l.clients) {
+		return nil, fmt.Errorf("%d clients received %g values, but only %g log entries were committed", l.clients, calls, entries)
+	}
+	figures[perEntryUnit] = calls / entries
+	return figures, nil
+}
+
+// durableRows returns the rows for one measurement of againstRedis.
+func durableRows(m samples, name string, clients int) []row {
+	against := func(what, unit string) row {
+		return compared(m, name+", "+what, unit, seqdDisk, redisDurable, "durable Redis")
+	}
+	if clients == 1 {
+		latency := against("one client: p50 µs", p50Unit)
+		if earlier := m.of(before, p50Unit); earlier > 0 {
+			latency.note = "earlier build: " + short(earlier)
+		}
+		return []row{latency}
+	}
+	load := fmt.Sprintf("%d clients: ", clients)
+	rate, used := against(load+"values/s", rateUnit), against(load+"CPU µs per value", cpuUnit)
+	if clients == 32 {
+		rate.require(0.9, false)
+		used.require(1.1, true)
+	} else {
+		rate.require(1.1, false)
+		used.require(0.8, true)
+	}
+	if pg := m.of(postgres, cpuUnit); pg > 0 {
+		used.targets = append(used.targets, target{0.5 * pg, true, fmt.Sprintf("≤ 0.5 × PostgreSQL upsert (%s)", short(pg))})
+	}
+	return []row{rate, used, {name: name + ", " + load + "values per log entry", figure: m.of(seqdDisk, perEntryUnit)}}
+}
