@@ -19,6 +19,15 @@ import (
 //
 // An engine.Allocate is also applied immediately, unless it overlaps with a queued command. It is then queued too,
 // because waiting for the queue would block the reservations that follow it in the log.
+//
+// The queue holds decoded commands, which can be far larger than their compressed log entries. A node that replays its
+// log, or a follower that catches up, decodes commands faster than it applies them. Two rules therefore bound the queue:
+// it holds at most one chunked transaction, and about maxQueuedBytes of other commands. The first rule never delays a
+// leader, which proposes a chunked transaction only after the previous one has been applied.
+
+// maxQueuedBytes is the total size of the queued commands, not counting a chunked transaction, above which the next
+// command waits for the queue to drain.
+const maxQueuedBytes = 32 << 20
 
 // task is a command that a background goroutine applies, so that it does not block Raft's FSM goroutine.
 type task struct {
@@ -27,8 +36,9 @@ type task struct {
 	command     engine.Command
 	writes      map[engine.OID]engine.Write // the writes of a Commit, keyed by relation OID
 	keys        engine.KeyScope
-	chunked     bool // the command was assembled from chunks
-	done        bool // the command has been applied and its changes have been merged into FSM.store
+	bytes       int64 // approximate size of the command; 0 if it is chunked
+	chunked     bool  // the command was assembled from chunks
+	done        bool  // the command has been applied and its changes have been merged into FSM.store
 	result      chan Response
 }
 
@@ -37,9 +47,15 @@ type task struct {
 //
 // Invariant: while the queue is not empty, exactly one goroutine (runTasks) processes it.
 type tasks struct {
-	list []*task
-	idle chan struct{}               // closed when the queue becomes empty; nil if no goroutine is waiting for that
-	next map[engine.OID]engine.Write // the writes in the chunks received so far, keyed by relation OID
+	list  []*task
+	bytes int64                       // sum of task.bytes in list
+	idle  chan struct{}               // closed when the queue becomes empty; nil if no goroutine is waiting for that
+	next  map[engine.OID]engine.Write // the writes in the chunks received so far, keyed by relation OID
+}
+
+// hasChunked reports whether the queue holds a chunked transaction.
+func (q *tasks) hasChunked() bool {
+	return slices.ContainsFunc(q.list, func(t *task) bool { return t.chunked })
 }
 
 // keptEffects is the maximum number of engine.Effect values in the result of a chunked transaction. The result is
@@ -47,8 +63,11 @@ type tasks struct {
 const keptEffects = 10_000
 
 // addChunk stores a chunk of a transaction until its Commit arrives. It discards the chunks of any other
-// transaction.
+// transaction. The caller must hold f.mu, which is released while an earlier chunked transaction is being applied.
 func (f *FSM) addChunk(p *codec.Chunk) {
+	if f.tasks.hasChunked() {
+		f.await()
+	}
 	s := f.state
 	if len(s.Chunks) > 0 && s.Chunks[0].ID != p.ID {
 		f.discardChunks()
@@ -145,6 +164,13 @@ func (f *FSM) applyAsync(index, term uint64, e *codec.Entry, r *Response) bool {
 		}
 		return false
 	}
+	if !t.chunked {
+		if f.tasks.bytes > maxQueuedBytes {
+			f.await()
+		}
+		t.bytes = commandBytes(t.command)
+		f.tasks.bytes += t.bytes
+	}
 	t.keys = engine.KeyScopeOf(t.command, t.writes)
 	if t.request.Counter != 0 {
 		remember(f.state, index, t.request, engine.Result{})
@@ -154,6 +180,35 @@ func (f *FSM) applyAsync(index, term uint64, e *codec.Entry, r *Response) bool {
 	}
 	r.Async = t.result
 	return true
+}
+
+// commandBytes estimates the memory that a queued command uses.
+func commandBytes(c engine.Command) int64 {
+	const perTask, perItem = 512, 64 // Overhead in bytes.
+	size := int64(perTask)
+	switch c := c.(type) {
+	case *engine.Allocate:
+		for i := range c.Calls {
+			size += c.Calls[i].MaxGrowth()
+		}
+	case *engine.Commit:
+		for _, w := range c.Writes {
+			size += int64(perItem + engine.SizeOf(w))
+		}
+		for i := range c.Rows {
+			size += int64(8 * len(c.Rows[i].Delete))
+			for _, row := range c.Rows[i].Put {
+				size += int64(perItem + len(row.Values))
+			}
+		}
+		for i := range c.Keys {
+			size += int64(c.Keys[i].Size())
+		}
+		for _, n := range c.Notifications {
+			size += int64(perItem + len(n.Payload))
+		}
+	}
+	return size
 }
 
 // conflictsWithTasks reports whether c affects the same sequences as a command in the background queue. If so, c
@@ -252,6 +307,8 @@ func (f *FSM) runTasks() {
 func (f *FSM) finish() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.tasks.bytes -= f.tasks.list[0].bytes
+	f.tasks.list[0] = nil // The slice's array must not keep the command in memory.
 	if f.tasks.list = f.tasks.list[1:]; len(f.tasks.list) > 0 {
 		f.applied.advance(f.tasks.list[0].index - 1)
 		return true

@@ -27,7 +27,7 @@ func logOf(t *testing.T, index uint64, e codec.Entry) *raft.Log {
 	return &raft.Log{Index: index, Term: 1, Data: data}
 }
 
-// keyLogs returns a random log with keys, and the same log with a chunk before each commit that can be split.
+// keyLogs returns a random log with keys, and the same log with a chunk before about half of the commits.
 func keyLogs(t *testing.T, seed uint64, n int) (whole, chunked []*raft.Log) {
 	g := logtest.New(seed)
 	g.Objects, g.Keys = true, true
@@ -40,7 +40,7 @@ func keyLogs(t *testing.T, seed uint64, n int) (whole, chunked []*raft.Log) {
 			e.Request = codec.Request{Gateway: i % 2, Counter: 1 + i, AckBelow: i / 2}
 		}
 		whole = append(whole, logOf(t, index, e))
-		if c, ok := e.Command.(*engine.Commit); ok && len(c.Writes)+len(c.Keys) > 0 {
+		if c, ok := e.Command.(*engine.Commit); ok && i%2 == 0 && len(c.Writes)+len(c.Keys) > 0 {
 			last, chunk := *c, &codec.Chunk{ID: codec.ChunkID(1, i), Writes: c.Writes, Keys: c.Keys[:(len(c.Keys)+1)/2]}
 			last.Writes, last.Keys = nil, c.Keys[len(chunk.Keys):]
 			e.Join, e.Command = chunk.ID, &last
@@ -67,10 +67,11 @@ func overtake(t *testing.T, f *FSM, logs []*raft.Log) (results map[uint64]engine
 			updateResult(f.state, x.request, results[x.index])
 			start = f.store.Snapshot()
 		}
-		f.tasks.list, start = []*task{placeholder}, nil
+		f.tasks.list, f.tasks.bytes, start = []*task{placeholder}, 0, nil
 	}
 	for i, l := range logs {
-		if e, _ := codec.DecodeEntry(l.Data); i%8 == 0 || f.conflictsWithTasks(e.Command) {
+		// No goroutine drains the queue, so drain it whenever Apply would wait for that.
+		if e, _ := codec.DecodeEntry(l.Data); i%8 == 0 || f.conflictsWithTasks(e.Command) || e.Chunk != nil && f.tasks.hasChunked() {
 			drain()
 		}
 		if r := f.Apply(l).(Response); r.Async == nil {
