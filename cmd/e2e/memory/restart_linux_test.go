@@ -1,0 +1,47 @@
+package memory
+
+import (
+	"fmt"
+	"os"
+	"testing"
+
+	"seqd/cmd/e2e/harness/memorylimit"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+// The rows use more than half of the memory, and replaying the Raft log creates much garbage. The restart therefore
+// succeeds only if the garbage collector is configured before the node loads its data.
+func TestFullNodeRestarts(t *testing.T) {
+	const limit, rows = 128 << 20, 1200
+	opts := seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--table-memory", "100MiB"}}
+	// Fill the node without a memory limit, which is faster.
+	first, err := seqdserver.Start(opts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer first.Close()
+	insert := fmt.Sprintf("BEGIN; INSERT INTO t SELECT #, repeat('x', 64000) FROM generate_series(1, %d); COMMIT;", rows/40)
+	update := "BEGIN; UPDATE t SET v = v WHERE part = #; COMMIT;"
+	if err := query("CREATE TABLE t (part int, v text);"+numbered(insert, 40)+numbered(update, 10))(t, connect(t, first)); err != nil {
+		t.Fatal(err)
+	}
+	if err := first.Kill9(); err != nil {
+		t.Fatal(err)
+	}
+
+	server, err := memorylimit.Start(limit, opts)
+	if err != nil {
+		t.Fatalf("restart: %v", err)
+	}
+	defer server.Close()
+	if server.NoCgroup != nil {
+		fmt.Fprintf(os.Stderr, "\n*** NOTE: %s cannot limit the memory during startup without a cgroup: %v ***\n\n", t.Name(), server.NoCgroup)
+	}
+	results, err := connect(t, server.Server).Exec(t.Context(), "SELECT count(*) FROM t").ReadAll()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, server.Tail())
+	}
+	if got := string(results[0].Rows[0][0]); got != fmt.Sprint(rows) {
+		t.Errorf("the table has %s rows, want %d", got, rows)
+	}
+}
