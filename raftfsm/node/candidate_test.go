@@ -17,7 +17,7 @@ func TestCandidateForgetsALostLeader(t *testing.T) {
 		_, near := raft.NewInmemTransport("near")
 		_, others := raft.NewInmemTransport("others")
 		others.Connect("near", near)
-		w := wrapTransport(near, nil, nil)
+		w := wrapTransport(near, nil, nil, nil)
 		c := raft.DefaultConfig()
 		c.LocalID, c.LogOutput = "near", io.Discard
 		members := raft.Configuration{Servers: []raft.Server{{ID: "near", Address: "near"}, {ID: "lost", Address: "lost"}, {ID: "next", Address: "next"}}}

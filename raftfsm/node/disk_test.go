@@ -307,7 +307,7 @@ func (unwritable) StoreLogs([]*raft.Log) error { return syscall.EIO }
 // TestNothingArrivesAfterAFailedAppend checks that raft receives no requests after a failed append. It has already
 // truncated its log but assumes that the new entries exist, so it would panic on learning that they are committed.
 func TestNothingArrivesAfterAFailedAppend(t *testing.T) {
-	w := wrapTransport(newLoopback("a"), nil, nil)
+	w := wrapTransport(newLoopback("a"), nil, nil, nil)
 	var failed error
 	s := newLogStore(unwritable{}, func(error) {}, func(err error) { failed = err })
 	s.disconnect = func() { _ = w.Close() }

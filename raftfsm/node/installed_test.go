@@ -57,7 +57,7 @@ func TestUncommittedLog(t *testing.T) {
 		c := raft.DefaultConfig()
 		c.LocalID, c.LogOutput = "near", io.Discard
 		machine := &recording{}
-		r, err := raft.NewRaft(c, machine, store, stable, snapshots, wrapTransport(near, nil, store.endsWith))
+		r, err := raft.NewRaft(c, machine, store, stable, snapshots, wrapTransport(near, nil, store.endsWith, nil))
 		must(t, err)
 
 		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("leader"), Addr: []byte("leader")}

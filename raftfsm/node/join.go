@@ -122,7 +122,7 @@ func (n *Node) awaitInitialState(ctx context.Context) {
 	defer n.beginWait("waiting to receive the cluster's data after joining").end()
 	for ctx.Err() == nil {
 		changed := time.After(5 * time.Millisecond)
-		if id, _, _ := n.Leader(); id != "" && n.fsm.Applied() > 0 && n.fsm.Applied() >= n.raft.CommitIndex() {
+		if id, _, _ := n.Leader(); id != "" && n.fsm.Applied() > 0 && n.fsm.Applied() >= n.commitIndex() {
 			if n.storage != nil && n.joining {
 				if err := n.storage.markJoined(); err != nil {
 					n.failed(err)

@@ -172,6 +172,7 @@ type Node struct {
 	grants        *lease.CacheLeases
 	receipts      *receipts
 	bounded       *boundedLog
+	readAhead     *readAhead
 	keyChanges    keyChanges
 	invalidations invalidations
 	// rechecked is the log index of the last applied engine.Recheck entry; see Node.Rechecked.

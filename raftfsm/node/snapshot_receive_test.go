@@ -16,7 +16,7 @@ func TestRaftRunsWhileASnapshotArrives(t *testing.T) {
 		_, near := raft.NewInmemTransportWithTimeout("near", time.Minute)
 		_, far := raft.NewInmemTransportWithTimeout("far", time.Minute)
 		far.Connect("near", near)
-		w := wrapTransport(near, n.collect, nil)
+		w := wrapTransport(near, n.collect, nil, nil)
 		defer w.Close()
 		from, to := io.Pipe()
 		results := make(chan error, 2)

@@ -32,7 +32,7 @@ func (n *Node) raftConfig() *raft.Config {
 	c.Logger = n.logger("raft")
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = n.timing.Election, n.timing.Election, n.timing.Election
 	c.CommitTimeout = n.timing.Commit
-	c.MaxAppendEntries = 64
+	c.MaxAppendEntries = readBatch
 	c.NoLegacyTelemetry = true
 	c.SnapshotThreshold, c.SnapshotInterval, c.TrailingLogs = 8192, time.Minute, 20480
 	if n.config.SnapshotThreshold != 0 {
@@ -196,6 +196,7 @@ func (n *Node) openLogs() (*installable, raft.StableStore, error) {
 	last, sizes := n.contents.entrySizes()
 	n.bounded = newBoundedLog(logs, n.config.leastLogBudget(), last, sizes)
 	n.receipts = &receipts{LogStore: n.bounded, now: n.clock}
-	store, err := newInstallable(n.receipts, n.snapshots)
+	n.readAhead = n.newReadAhead(n.receipts)
+	store, err := newInstallable(n.readAhead, n.snapshots)
 	return store, stable, err
 }

@@ -35,9 +35,10 @@ type transport struct {
 	endsWith func(index, term uint64) bool          // Reports whether the installed snapshot ends with the given entry; may be nil.
 	// Latest term in which this node has stepped down as leader. No AppendEntries request is sent for that term or
 	// an earlier one.
-	resigned atomic.Uint64
-	raft     atomic.Pointer[raft.Raft] // Used by demoteStuckCandidate; nil until Raft has started.
-	progress followerProgress
+	resigned  atomic.Uint64
+	raft      atomic.Pointer[raft.Raft] // Used by demoteStuckCandidate; nil until Raft has started.
+	readAhead *readAhead                // Limits the commit index of incoming requests; may be nil.
+	progress  followerProgress
 	// skipWindow controls when a redundant AppendEntries request to a distant follower is skipped. The request is
 	// skipped only if the follower has responded within this duration. Heartbeats are never skipped.
 	//
@@ -97,10 +98,11 @@ func entriesToSend(entries []*raft.Log) int {
 
 func (t *transport) isStuck() bool { return t.stuck != nil && t.stuck() }
 
-// wrapTransport wraps t and starts passing its incoming requests to Raft. The two function arguments may be nil;
-// see the fields transport.collect and transport.endsWith.
-func wrapTransport(t fullTransport, collect func(io.Reader) (io.ReadCloser, error), endsWith func(index, term uint64) bool) *transport {
-	w := &transport{fullTransport: t, collect: collect, endsWith: endsWith, rpcs: make(chan raft.RPC), closed: make(chan struct{})}
+// wrapTransport wraps t and starts passing its incoming requests to Raft. The other arguments may be nil; see the
+// fields transport.collect, transport.endsWith and transport.readAhead.
+func wrapTransport(t fullTransport, collect func(io.Reader) (io.ReadCloser, error), endsWith func(index, term uint64) bool,
+	ahead *readAhead) *transport {
+	w := &transport{fullTransport: t, collect: collect, endsWith: endsWith, readAhead: ahead, rpcs: make(chan raft.RPC), closed: make(chan struct{})}
 	go w.forward()
 	return w
 }
@@ -122,13 +124,9 @@ func (t *transport) forward() {
 				go t.receive(rpc, snapshot)
 				continue
 			}
-			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && a.PrevLogEntry > 0 && t.endsWith != nil && t.endsWith(a.PrevLogEntry, a.PrevLogTerm) {
-				known := *a
-				// The raft library would look up the entry PrevLogEntry in the log and fail, because that entry
-				// exists only as the end of the snapshot. Its index and term are known to match, so set them to 0,
-				// which makes the library skip the lookup.
-				known.PrevLogEntry, known.PrevLogTerm = 0, 0
-				rpc.Command = &known
+			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+				t.deliverEntries(rpc, a)
+				continue
 			}
 			if _, ok := rpc.Command.(*raft.RequestPreVoteRequest); ok {
 				t.demoteStuckCandidate()
@@ -138,6 +136,31 @@ func (t *transport) forward() {
 			return
 		}
 	}
+}
+
+// deliverEntries passes an incoming AppendEntries request to Raft. See read_ahead.go for the changes to its commit index.
+func (t *transport) deliverEntries(rpc raft.RPC, a *raft.AppendEntriesRequest) {
+	var repeat *raft.AppendEntriesRequest
+	if r := t.readAhead; r != nil {
+		a, repeat = r.limitCommit(a), r.repeatAfter(a)
+	}
+	rpc.Command = t.afterSnapshot(a)
+	t.deliver(rpc)
+	if repeat != nil {
+		t.deliver(raft.RPC{Command: t.afterSnapshot(repeat), RespChan: make(chan raft.RPCResponse, 1)})
+	}
+}
+
+// afterSnapshot adapts a request whose predecessor is the last entry of the installed snapshot. The raft library would
+// look up that entry in the log and fail. Its index and term are known to match, so afterSnapshot sets them to 0, which
+// makes the library skip the lookup. Other requests are returned unchanged.
+func (t *transport) afterSnapshot(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	if a.PrevLogEntry == 0 || t.endsWith == nil || !t.endsWith(a.PrevLogEntry, a.PrevLogTerm) {
+		return a
+	}
+	known := *a
+	known.PrevLogEntry, known.PrevLogTerm = 0, 0
+	return &known
 }
 
 // deliver passes an incoming request to Raft. It delivers nothing once the transport is closed, because
@@ -205,7 +228,7 @@ func (n *Node) newTransport(endsWith func(index, term uint64) bool) *transport {
 	if n.config.wrapTransport != nil {
 		t = n.config.wrapTransport(t)
 	}
-	w := wrapTransport(t, n.collect, endsWith)
+	w := wrapTransport(t, n.collect, endsWith, n.readAhead)
 	w.skipWindow = n.timing.Election / 4
 	if n.store != nil && n.config.Peer != nil {
 		w.stuck = func() bool { return n.store.busyFor() > stuckAfter*n.timing.Election }

@@ -195,7 +195,7 @@ func (c *trio) diverges() bool {
 }
 
 func TestHeartbeatsDoNotOvertake(t *testing.T) {
-	if c := newTrio(t, func(f fullTransport) raft.Transport { return wrapTransport(f, nil, nil) }); c.diverges() {
+	if c := newTrio(t, func(f fullTransport) raft.Transport { return wrapTransport(f, nil, nil, nil) }); c.diverges() {
 		t.Error("an entry was logged under another leader's term")
 	}
 }

@@ -1,0 +1,94 @@
+package node
+
+import (
+	"bytes"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// readMeter is a log store that measures how far Raft reads ahead of a slow state machine.
+type readMeter struct {
+	bolt
+	applying, ahead atomic.Int64
+}
+
+func (m *readMeter) GetLog(index uint64, l *raft.Log) error {
+	// Reads before the first entry is applied belong to the startup checks, which keep no entries.
+	if at := m.applying.Load(); at > 0 {
+		m.ahead.Store(max(m.ahead.Load(), int64(index)-at))
+	}
+	return m.bolt.GetLog(index, l)
+}
+
+func TestRestartReadsLittleAhead(t *testing.T) {
+	const entries, size = 300, 1 << 10
+	dir := t.TempDir()
+	n := open(t, Config{DataDir: dir})
+	rewriteComment(t, n, entries, size)
+	kill(t, n)
+	m := new(readMeter)
+	c := Config{DataDir: dir, logBudget: 8 * size, wrapBolt: func(b bolt) bolt { m.bolt = b; return m }}
+	c.Seams.Applying = func(l *raft.Log) {
+		m.applying.Store(int64(l.Index))
+		time.Sleep(time.Millisecond)
+	}
+	open(t, c)
+	if ahead := m.ahead.Load(); ahead == 0 || ahead > 2*readBatch {
+		t.Errorf("Raft read %d entries ahead of the state machine", ahead)
+	}
+}
+
+func TestFollowerRaisesCommitIndexInSteps(t *testing.T) {
+	const entries, size = 100, 1 << 10
+	x := newTestCluster(t, Config{Timing: stableTiming}).start(2)
+	leader, follower := x.leader().node.Load(), x.nodes[1]
+	rewriteComment(t, leader, entries, size)
+	want := content(t, leader)
+	follower.stop(false)
+	var ahead atomic.Uint64
+	follower.config.logBudget = 8 * size
+	follower.config.Seams.Applying = func(l *raft.Log) {
+		if n := follower.node.Load(); n != nil {
+			ahead.Store(max(ahead.Load(), n.raft.CommitIndex()-l.Index))
+		}
+		time.Sleep(time.Millisecond)
+	}
+	follower.start()
+	eventually(t, "the same state", func() bool { return bytes.Equal(content(t, follower.node.Load()), want) })
+	if ahead.Load() > entries/4 {
+		t.Errorf("the commit index was %d entries ahead of the state machine", ahead.Load())
+	}
+}
+
+// appliedUpTo is a state machine with a fixed applied index.
+type appliedUpTo struct {
+	appliedIndex
+	index uint64
+}
+
+func (a appliedUpTo) Applied() uint64 { return a.index }
+
+func TestHeartbeatsRaiseWithheldCommitIndex(t *testing.T) {
+	r := &readAhead{sizes: newBoundedLog(nil, logBudget, 6, []int{10, 10, 10, 10, 10, 10}), limit: 15, fsm: appliedUpTo{}}
+	sent := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, PrevLogTerm: 1, Entries: []*raft.Log{{Index: 5, Term: 2}}, LeaderCommitIndex: 9}
+	if got := r.limitCommit(sent); got.LeaderCommitIndex != 2 || len(got.Entries) != 1 {
+		t.Fatalf("first request: %+v", got)
+	}
+	if got := r.repeatAfter(&raft.AppendEntriesRequest{Term: 4}); got != nil {
+		t.Errorf("a heartbeat of another leader repeated %+v", got)
+	}
+	heartbeat := &raft.AppendEntriesRequest{Term: 3}
+	for _, step := range []struct{ applied, commit uint64 }{{2, 4}, {4, 5}} {
+		r.fsm = appliedUpTo{index: step.applied}
+		got := r.repeatAfter(heartbeat)
+		if got == nil || got.LeaderCommitIndex != step.commit || got.PrevLogEntry != 5 || got.PrevLogTerm != 2 || got.Entries != nil {
+			t.Fatalf("with %d entries applied: %+v", step.applied, got)
+		}
+	}
+	if got := r.repeatAfter(heartbeat); got != nil {
+		t.Errorf("nothing is withheld, but a heartbeat repeated %+v", got)
+	}
+}
