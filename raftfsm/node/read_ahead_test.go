@@ -43,10 +43,9 @@ func TestRestartReadsLittleAhead(t *testing.T) {
 
 func TestFollowerRaisesCommitIndexInSteps(t *testing.T) {
 	const entries, size = 100, 1 << 10
-	x := newTestCluster(t, Config{Timing: stableTiming}).start(2)
+	x := newTestCluster(t, Config{Timing: stableTiming}).start(3) // The leader keeps its quorum while a follower restarts.
 	leader, follower := x.leader().node.Load(), x.nodes[1]
 	rewriteComment(t, leader, entries, size)
-	want := content(t, leader)
 	follower.stop(false)
 	var ahead atomic.Uint64
 	follower.config.logBudget = 8 * size
@@ -57,7 +56,7 @@ func TestFollowerRaisesCommitIndexInSteps(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	follower.start()
-	eventually(t, "the same state", func() bool { return bytes.Equal(content(t, follower.node.Load()), want) })
+	eventually(t, "the same state", func() bool { return bytes.Equal(content(t, follower.node.Load()), content(t, leader)) })
 	if ahead.Load() > entries/4 {
 		t.Errorf("the commit index was %d entries ahead of the state machine", ahead.Load())
 	}
