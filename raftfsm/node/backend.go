@@ -315,7 +315,7 @@ func (n *Node) Status() Status {
 	s := Status{
 		NodeID: n.identity.Node, ClusterID: n.identity.Cluster, Leader: string(leader),
 		Serving: n.gate.current() != 0, Term: n.raft.CurrentTerm(),
-		LastIndex: n.raft.LastIndex(), Commit: n.raft.CommitIndex(), Applied: n.fsm.Applied(), DiskFull: n.diskFull(),
+		LastIndex: n.raft.LastIndex(), Commit: n.commitIndex(), Applied: n.fsm.Applied(), DiskFull: n.diskFull(),
 	}
 	if list, err := n.snapshots.List(); err == nil && len(list) > 0 {
 		s.Snapshot, s.SnapshotTime = list[0].Index, snapshotTime(list[0])

@@ -363,7 +363,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	}
 	r := n.waiter.Record()
 	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Instance: n.instance, Leader: id, LeaderAddr: addr,
-		Term: n.raft.CurrentTerm(), Applied: n.fsm.Applied(), Commit: n.raft.CommitIndex(), Nodes: n.nodes(),
+		Term: n.raft.CurrentTerm(), Applied: n.fsm.Applied(), Commit: n.commitIndex(), Nodes: n.nodes(),
 		Version: n.config.maxFormat(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(),
 		Release: n.config.Release, Started: n.began, Clock: n.wall().UnixMilli()}
 	if left := n.waiter.Left(); left > 0 {
