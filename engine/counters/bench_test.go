@@ -37,6 +37,15 @@ func BenchmarkKeys(b *testing.B) {
 				b.ReportMetric(float64(load.Nanoseconds())/float64(n), "ns/new-key")
 				b.ReportMetric(float64(collection.Milliseconds()), "ms/gc")
 			})
+			b.Run("allocate-array", func(b *testing.B) {
+				keys := make([]string, 1000)
+				for i := 0; b.Loop(); {
+					for j := range keys {
+						keys[j], i = key(i%n), i+1
+					}
+					_, _ = s.Allocate(rules, keys)
+				}
+			})
 			b.Run("allocate-after-snapshot", func(b *testing.B) {
 				for i := 0; b.Loop(); i++ {
 					s.Snapshot()

@@ -3,6 +3,7 @@ package counters
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"seqd/engine/sequence"
 )
@@ -46,9 +47,9 @@ func (s *Set) settle() {
 	}
 }
 
-func (b *table) put(t *trie, hash uint64, name []byte, v int64, isNew bool) {
-	b.root = t.put(b.root, 0, hash, name, v, isNew)
-	if isNew {
+func (b *table) put(t *trie, hash uint64, name []byte, v int64, at place) {
+	b.root = t.put(b.root, 0, hash, name, v, at)
+	if !at.found {
 		b.add(name)
 	}
 }
@@ -67,9 +68,9 @@ func (s *Set) next(r *Rules, key string, extra int64) (v, previous int64, existe
 	var buffer [MaxKey]byte
 	t, name := s.trie(false), append(buffer[:0], key...)
 	hash := t.hash(name)
-	previous, existed = t.get(s.keys.root, hash, name)
+	previous, entry := t.get(s.keys.root, hash, name)
 	at := position(r.Params, previous)
-	if !existed {
+	if !entry.found {
 		at = sequence.Skip(r.Params, sequence.State{LastValue: r.Params.Start}, s.offset)
 		if extra += KeyBytes(key); s.keys.root == nil {
 			extra += SetBytes
@@ -86,8 +87,8 @@ func (s *Set) next(r *Rules, key string, extra int64) (v, previous int64, existe
 		return 0, 0, false, err
 	}
 	r.Room -= extra
-	s.keys.put(&t, hash, name, block.First, !existed)
-	return block.First, previous, existed, nil
+	s.keys.put(&t, hash, name, block.First, entry)
+	return block.First, previous, entry.found, nil
 }
 
 // Allocate returns the next value of each key, in order. A key can occur several times. If one allocation fails,
@@ -97,8 +98,11 @@ func (s *Set) Allocate(r Rules, keys []string) ([]int64, error) {
 		previous int64
 		existed  bool
 	}
-	values, undo := make([]int64, len(keys)), make([]step, 0, 16)
+	values, undo := make([]int64, len(keys)), slices.Grow(make([]step, 0, 16), len(keys))
 	for i, key := range keys {
+		if i%prefetchGroup == 0 {
+			s.prefetch(keys[i:])
+		}
 		v, previous, existed, err := s.next(&r, key, 0)
 		if err == nil {
 			values[i], undo = v, append(undo, step{previous, existed})
@@ -110,7 +114,9 @@ func (s *Set) Allocate(r Rules, keys []string) ([]int64, error) {
 				continue
 			}
 			t, name := s.trie(false), []byte(keys[i])
-			s.keys.put(&t, t.hash(name), name, undo[i].previous, false)
+			hash := t.hash(name)
+			_, at := t.get(s.keys.root, hash, name)
+			s.keys.put(&t, hash, name, undo[i].previous, at)
 		}
 		return nil, err
 	}
@@ -120,15 +126,20 @@ func (s *Set) Allocate(r Rules, keys []string) ([]int64, error) {
 // AllocateOnce returns the value that is stored for a request. If there is none, it allocates the next value of the
 // key and stores it. It fails like Allocate.
 func (s *Set) AllocateOnce(r Rules, key, request string) (int64, error) {
-	if v, ok := s.Request(key, request); ok {
+	var buffer [maxName]byte
+	s.prepare(r.Seed) // The hash depends on the seed.
+	t, name := s.trie(true), requestName(buffer[:0], key, request)
+	hash := t.hash(name)
+	v, at := t.get(s.newer.root, hash, name)
+	if at.found {
 		return v, nil
 	}
-	var buffer [maxName]byte
-	name := requestName(buffer[:0], key, request)
+	if v, older := t.get(s.older.root, hash, name); older.found {
+		return v, nil
+	}
 	v, _, _, err := s.next(&r, key, RequestBytes(key, request))
 	if err == nil {
-		t := s.trie(true)
-		s.newer.put(&t, t.hash(name), name, v, true)
+		s.newer.put(&t, hash, name, v, at)
 	}
 	return v, err
 }
@@ -139,8 +150,8 @@ func (s *Set) Load(r Rules, key string, last int64) {
 	s.prepare(r.Seed)
 	t, name := s.trie(false), []byte(key)
 	hash := t.hash(name)
-	if v, ok := t.get(s.keys.root, hash, name); !ok || v != last && (last > v) == (r.Params.Increment > 0) {
-		s.keys.put(&t, hash, name, last, !ok)
+	if v, at := t.get(s.keys.root, hash, name); !at.found || v != last && (last > v) == (r.Params.Increment > 0) {
+		s.keys.put(&t, hash, name, last, at)
 	}
 }
 
@@ -159,13 +170,14 @@ func (s *Set) LoadRequest(r Rules, q Request) bool {
 	var buffer [maxName]byte
 	t, name := s.trie(true), requestName(buffer[:0], q.Key, q.ID)
 	hash := t.hash(name)
+	_, at := t.get(s.newer.root, hash, name)
+	if at.found {
+		return true
+	}
 	if stored {
-		if _, newer := t.get(s.newer.root, hash, name); newer {
-			return true
-		}
 		s.older.remove(&t, maxDepth, hash, func(other []byte) bool { return bytes.Equal(other, name) })
 	}
-	s.newer.put(&t, hash, name, q.Value, true)
+	s.newer.put(&t, hash, name, q.Value, at)
 	return true
 }
 

@@ -160,7 +160,8 @@ func (s *Set) Get(key string) (int64, bool) {
 		return 0, false
 	}
 	t, name := s.trie(false), []byte(key)
-	return t.get(s.keys.root, t.hash(name), name)
+	v, at := t.get(s.keys.root, t.hash(name), name)
+	return v, at.found
 }
 
 // All yields each key with its last value, in no particular order.
@@ -185,8 +186,9 @@ func (s *Set) Request(key, request string) (int64, bool) {
 	var buffer [maxName]byte
 	t, name := s.trie(true), requestName(buffer[:0], key, request)
 	hash := t.hash(name)
-	if v, ok := t.get(s.newer.root, hash, name); ok {
-		return v, true
+	v, at := t.get(s.newer.root, hash, name)
+	if !at.found {
+		v, at = t.get(s.older.root, hash, name)
 	}
-	return t.get(s.older.root, hash, name)
+	return v, at.found
 }

@@ -81,18 +81,45 @@ func setValueAt(data []byte, end int, v int64) {
 	binary.LittleEndian.PutUint64(data[end-valueSize:], uint64(v))
 }
 
-// find returns the offset at which the entry with the given name ends, or 0 if the leaf has no such entry.
-func find(data, name []byte) int {
-	last := len(name) - 1
-	for i := 0; i < len(data); {
-		other, end := entryAt(data, i)
-		// Names often have a common prefix, so the last byte rules out most entries without a call.
-		if len(other) == len(name) && (last < 0 || other[last] == name[last]) && bytes.Equal(other, name) {
-			return end
+// place is the position of a name in its leaf. It stays valid until an entry is added to the trie or removed from it.
+type place struct {
+	start int  // offset at which the entry starts, or at which it must be inserted
+	found bool // the leaf has an entry with the name
+}
+
+// search returns the place of a name in a leaf.
+//
+// The names in a set often have equal lengths, so search treats a leaf as a list of runs of entries of one size. It
+// uses binary search within a run. The loads that measure a run do not depend on each other, so the CPU fetches all
+// cache lines of the leaf in parallel.
+func search(data, name []byte) place {
+	for start := 0; start < len(data); {
+		last, end := entryAt(data, start)
+		size, count := end-start, 1
+		if length := data[start]; length < 0x80 {
+			for ; end < len(data) && data[end] == length; end += size {
+				count++
+			}
+			last = data[end-size+1 : end-valueSize]
 		}
-		i = end
+		order := bytes.Compare(last, name)
+		if order < 0 {
+			start = end
+			continue
+		}
+		low, high := 0, count-1 // Entry number high is not below the name, and order is the result of comparing them.
+		for low < high && order != 0 {
+			middle := (low + high) / 2
+			other, _ := entryAt(data, start+middle*size)
+			if c := bytes.Compare(other, name); c < 0 {
+				low = middle + 1
+			} else {
+				high, order = middle, c
+			}
+		}
+		return place{start + high*size, order == 0}
 	}
-	return 0
+	return place{start: len(data)}
 }
 
 // resized returns a copy of data with room for at least size bytes. It rounds the capacity up only to the size class
@@ -101,16 +128,8 @@ func resized(data []byte, size int) []byte {
 	return append(slices.Grow([]byte(nil), size), data...)
 }
 
-// insert adds an entry to a leaf that does not contain the name.
-func insert(data, name []byte, v int64) []byte {
-	at := 0
-	for at < len(data) {
-		other, end := entryAt(data, at)
-		if bytes.Compare(other, name) > 0 {
-			break
-		}
-		at = end
-	}
+// insert adds an entry to a leaf at the given offset.
+func insert(data []byte, at int, name []byte, v int64) []byte {
 	var buffer [2 + maxName + valueSize]byte
 	entry := append(binary.AppendUvarint(buffer[:0], uint64(len(name))), name...)
 	entry = binary.LittleEndian.AppendUint64(entry, uint64(v))
@@ -131,13 +150,18 @@ func descend(n *node, hash uint64, levels int) *node {
 	return n
 }
 
-func (t *trie) get(root *node, hash uint64, name []byte) (int64, bool) {
-	if n := descend(root, hash, maxDepth); n != nil {
-		if end := find(n.data, name); end > 0 {
-			return t.skipped.since(n.skipped, valueAt(n.data, end)), true
-		}
+// get returns the value and the place of a name. The value is 0 if the name is not found.
+func (t *trie) get(root *node, hash uint64, name []byte) (int64, place) {
+	n := descend(root, hash, maxDepth)
+	if n == nil {
+		return 0, place{}
 	}
-	return 0, false
+	at := search(n.data, name)
+	if !at.found {
+		return 0, at
+	}
+	_, end := entryAt(n.data, at.start)
+	return t.skipped.since(n.skipped, valueAt(n.data, end)), at
 }
 
 // own returns a version of n that may be modified. The values of a leaf then include all skips.
@@ -154,25 +178,26 @@ func (t *trie) own(n *node) *node {
 	return n
 }
 
-// put stores an entry in the subtree n, and returns the new subtree. The caller states whether the name is new.
-func (t *trie) put(n *node, depth int, hash uint64, name []byte, v int64, isNew bool) *node {
+// put stores an entry in the subtree n, and returns the new subtree. The place must be a result of get.
+func (t *trie) put(n *node, depth int, hash uint64, name []byte, v int64, at place) *node {
 	if n == nil {
-		return &node{owner: t.owner, count: 1, data: insert(nil, name, v), skipped: t.skipped}
+		return &node{owner: t.owner, count: 1, data: insert(nil, 0, name, v), skipped: t.skipped}
 	}
-	if n = t.own(n); isNew {
+	if n = t.own(n); !at.found {
 		n.count++
 	}
 	switch {
 	case n.data == nil:
 		child := &n.children[slot(hash, depth)]
-		if next := t.put(*child, depth+1, hash, name, v, isNew); next != *child {
+		if next := t.put(*child, depth+1, hash, name, v, at); next != *child {
 			*child = next
 		}
-	case isNew:
-		n.data = insert(n.data, name, v)
+	case !at.found:
+		n.data = insert(n.data, at.start, name, v)
 		t.split(n, depth)
 	default:
-		setValueAt(n.data, find(n.data, name), v)
+		_, end := entryAt(n.data, at.start)
+		setValueAt(n.data, end, v)
 	}
 	return n
 }
@@ -182,11 +207,19 @@ func (t *trie) split(n *node, depth int) {
 	if n.count <= leafMax || depth == maxDepth {
 		return
 	}
+	var sizes [fanout]int
+	slots := make([]uint8, 0, leafMax+1)
 	for i := 0; i < len(n.data); {
 		name, end := entryAt(n.data, i)
-		child := &n.children[slot(t.hash(name), depth)]
+		s := slot(t.hash(name), depth)
+		slots, sizes[s], i = append(slots, uint8(s)), sizes[s]+end-i, end
+	}
+	i := 0
+	for _, s := range slots {
+		_, end := entryAt(n.data, i)
+		child := &n.children[s]
 		if *child == nil {
-			*child = &node{owner: t.owner, skipped: t.skipped, data: make([]byte, 0, len(n.data))}
+			*child = &node{owner: t.owner, skipped: t.skipped, data: resized(nil, sizes[s])}
 		}
 		(*child).count++
 		(*child).data = append((*child).data, n.data[i:end]...)
@@ -195,7 +228,6 @@ func (t *trie) split(n *node, depth int) {
 	n.data, n.skipped = nil, nil
 	for _, child := range n.children {
 		if child != nil {
-			child.data = slices.Clone(child.data)
 			t.split(child, depth+1)
 		}
 	}
@@ -262,7 +294,7 @@ func (t *trie) collapse(n *node) *node {
 	}
 	var data []byte
 	t.all(n, func(name []byte, v int64) bool {
-		data = insert(data, name, v)
+		data = insert(data, search(data, name).start, name, v)
 		return true
 	})
 	return &node{owner: t.owner, count: n.count, data: data, skipped: t.skipped}

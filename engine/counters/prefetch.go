@@ -1,0 +1,47 @@
+package counters
+
+import "runtime"
+
+const (
+	// prefetchGroup is the number of keys that are prefetched together. Their leaves fit in the CPU's L2 cache.
+	prefetchGroup = 32
+	// prefetchLeast is the smallest number of stored keys for which prefetching is useful. Smaller sets stay cached.
+	prefetchLeast = 1 << 14
+	cacheLine     = 64
+)
+
+// prefetch loads the nodes and leaves of up to prefetchGroup keys into the CPU cache. It has no other effect.
+//
+// In a large set, a lookup spends most of its time on a chain of cache misses. The chains of different keys are
+// independent, so prefetch advances all of them one level at a time, which lets the CPU overlap the misses.
+func (s *Set) prefetch(keys []string) {
+	if len(keys) < 2 || s.keys.count < prefetchLeast {
+		return
+	}
+	var (
+		hashes [prefetchGroup]uint64
+		nodes  [prefetchGroup]*node
+		buffer [MaxKey]byte
+	)
+	t, group := s.trie(false), nodes[:min(len(keys), prefetchGroup)]
+	for i := range group {
+		group[i], hashes[i] = s.keys.root, t.hash(append(buffer[:0], keys[i]...))
+	}
+	for depth, moved := 0, true; moved; depth++ {
+		moved = false
+		for i, n := range group {
+			if n != nil && n.data == nil {
+				group[i], moved = n.children[slot(hashes[i], depth)], true
+			}
+		}
+	}
+	var sum byte
+	for _, n := range group {
+		if n != nil {
+			for data, i := n.data, 0; i < len(data); i += cacheLine {
+				sum += data[i]
+			}
+		}
+	}
+	runtime.KeepAlive(sum) // Otherwise the compiler would remove the loads.
+}
