@@ -2,6 +2,8 @@ package codec
 
 import (
 	"errors"
+	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -116,6 +118,17 @@ func appendKeyCall(b []byte, c *engine.KeyCall) []byte {
 }
 
 func decodeKeyCall(b []byte, c *engine.KeyCall) error {
+	// The keys share one string, so that an array does not need a heap allocation per key.
+	var text strings.Builder
+	count, size := 0, 0
+	_ = eachField(b, func(x field) error { // The second pass reports any error.
+		if x.number == 3 {
+			count, size = count+1, size+len(x.bytes)
+		}
+		return nil
+	})
+	text.Grow(size)
+	c.Keys = slices.Grow(c.Keys, min(count, engine.MaxAllocate))
 	err := eachField(b, func(x field) error {
 		switch x.number {
 		case 1:
@@ -123,8 +136,10 @@ func decodeKeyCall(b []byte, c *engine.KeyCall) error {
 		case 2:
 			return into(x, &c.ID.Sequence)
 		case 3:
-			c.Keys = append(c.Keys, "")
-			return x.string(&c.Keys[len(c.Keys)-1])
+			key, err := x.message()
+			text.Write(key)
+			c.Keys = append(c.Keys, text.String()[text.Len()-len(key):])
+			return err
 		case 4:
 			return x.string(&c.Request)
 		case 5:
