@@ -7,6 +7,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+	"sync"
 )
 
 // A large entry delays all later entries until it has been replicated. The names and definitions in it are
@@ -23,6 +24,12 @@ const (
 	maxUnpackedSize = 1 << 30
 )
 
+// packers holds compressors for reuse. A compressor occupies more than a megabyte, which is far more than most entries.
+var packers = sync.Pool{New: func() any {
+	w, _ := flate.NewWriter(nil, flate.BestSpeed) // It fails only for an invalid level.
+	return w
+}}
+
 // Pack compresses an encoded entry if it is large enough and the cluster format allows it. Otherwise it returns the
 // entry unchanged.
 func Pack(entry []byte, format uint64) []byte {
@@ -30,11 +37,11 @@ func Pack(entry []byte, format uint64) []byte {
 		return entry
 	}
 	b := bytes.NewBuffer(append(make([]byte, 0, len(entry)/4), packedFormat, typePacked))
-	w, err := flate.NewWriter(b, flate.BestSpeed)
-	if err == nil {
-		_, err = w.Write(entry)
-		err = errors.Join(err, w.Close())
-	}
+	w := packers.Get().(*flate.Writer)
+	w.Reset(b)
+	_, err := w.Write(entry)
+	err = errors.Join(err, w.Close())
+	packers.Put(w)
 	if err != nil || b.Len()+entryTrailer >= len(entry) {
 		return entry
 	}

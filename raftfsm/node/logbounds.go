@@ -131,6 +131,7 @@ func (b *boundedLog) StoreLog(l *raft.Log) error { return b.StoreLogs([]*raft.Lo
 
 // StoreLogs implements raft.LogStore.
 func (b *boundedLog) StoreLogs(logs []*raft.Log) error {
+	logs = detached(logs)
 	if err := b.LogStore.StoreLogs(logs); err != nil {
 		return err
 	}
