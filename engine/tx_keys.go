@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"math"
 	"strings"
 
 	"seqd/engine/bigslice"
@@ -15,8 +16,22 @@ type txKeys struct {
 	// dropped is set if the transaction has dropped the extension. That discards the changes before the index first.
 	dropped bool
 	first   int
-	resumed dense[bool] // the sequences for which ResumeKeys has been called
+	resumed dense[keyResume] // keyed by sequence
+	// restoring is set if the changes may use the reserve of the key memory.
+	restoring bool
 }
+
+// keyResume is what a transaction knows about the calls of seqd.resume_keys for one sequence.
+type keyResume struct {
+	known     bool   // NoteKeyOffset has been called
+	committed uint64 // the argument of NoteKeyOffset
+	own       bool   // the transaction has called ResumeKeys
+	skip      uint64 // the argument of ResumeKeys
+}
+
+// RestoreRoom is the value of Commit.KeyRoom with which a session asks the leader for the whole reserve of the key
+// memory. The leader replaces it with a number of bytes.
+const RestoreRoom = UnlimitedRoom - 1
 
 // maxChangeKeys is the maximum number of changes in one ChangeKeys, so that a large commit can be split into chunks
 // between the elements of Commit.Keys.
@@ -62,7 +77,9 @@ func (t *Tx) ResumeKeys(seq *Sequence, skip uint64) error {
 	c, err := t.changeKeys(seq, "", "")
 	if err == nil {
 		c.Resume, c.Skip = true, skip
-		t.keys.resumed.put(seq.OID, true)
+		r, _ := t.keys.resumed.get(seq.OID)
+		r.own, r.skip = true, skip
+		t.keys.resumed.put(seq.OID, r)
 		delete(t.openKeys, seq.OID) // later changes must be executed after this one
 	}
 	return err
@@ -80,8 +97,33 @@ func (t *Tx) SuspendKeys(seq *Sequence) error {
 
 // ResumesKeys reports whether the transaction has called ResumeKeys for a sequence.
 func (t *Tx) ResumesKeys(seq OID) bool {
-	resumed, _ := t.keys.resumed.get(seq)
-	return resumed
+	r, _ := t.keys.resumed.get(seq)
+	return r.own
+}
+
+// NoteKeyOffset records the committed result of counters.Set.Offset for a sequence.
+func (t *Tx) NoteKeyOffset(seq OID, offset uint64) {
+	r, _ := t.keys.resumed.get(seq)
+	r.known, r.committed = true, offset
+	t.keys.resumed.put(seq, r)
+}
+
+// KeyOffset returns the number of values that a new key of a sequence will skip after the transaction has committed.
+// The second result is false until NoteKeyOffset has been called.
+func (t *Tx) KeyOffset(seq OID) (offset uint64, known bool) {
+	r, _ := t.keys.resumed.get(seq)
+	return r.committed + min(r.skip, math.MaxUint64-r.committed), r.known
+}
+
+// UseKeyReserve makes the commit ask for RestoreRoom.
+func (t *Tx) UseKeyReserve() { t.keys.restoring = true }
+
+// TakeKeys returns the result of Commit, and removes the changes from the transaction, which can then collect more.
+// The transaction must have changed nothing but keys, and must not roll back to a savepoint afterward.
+func (t *Tx) TakeKeys() *Commit {
+	c := t.Commit()
+	t.keys.changes, t.keys.first, t.openKeys, t.usage = nil, 0, nil, RowUsage{}
+	return c
 }
 
 // KeyChanges returns the pending changes to keys. The caller must not modify them.
@@ -122,7 +164,7 @@ func (t *Tx) dropKeys() {
 func (t *Tx) rollbackKeys(saved txKeys) {
 	n := min(len(saved.changes), len(t.keys.changes))
 	clear(t.keys.changes[n:])
-	t.keys, t.openKeys = txKeys{t.keys.changes[:n], saved.dropped, min(saved.first, n), saved.resumed}, nil
+	t.keys, t.openKeys = txKeys{t.keys.changes[:n], saved.dropped, min(saved.first, n), saved.resumed, saved.restoring}, nil
 }
 
 // addKeys adds the changes to keys to c, except those of sequences that the transaction has dropped.
@@ -136,5 +178,8 @@ func (t *Tx) addKeys(c *Commit) {
 		if _, exists := t.Get(RelationKey(change.Sequence)).(*Sequence); exists {
 			c.Keys, c.KeyRoom = append(c.Keys, change), UnlimitedRoom
 		}
+	}
+	if t.keys.restoring && len(c.Keys) > 0 {
+		c.KeyRoom = RestoreRoom
 	}
 }

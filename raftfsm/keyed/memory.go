@@ -9,6 +9,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/counters"
+	"seqd/engine/reserve"
 	"seqd/protocol/sqlstate"
 )
 
@@ -24,12 +25,12 @@ type State interface {
 // Memory enforces --key-memory on the leader. The limit can differ between nodes, so Memory stores its decisions in
 // the commands. The allocations in flight are not counted, and can exceed the limit by one command per node.
 //
-// Like the limit for tables, this limit has a reserve above it, so that a role that fills it does not block small
-// consumers. A small sequence of a large owner may use only the first half of the reserve. Otherwise that owner
-// could use it up with many small sequences.
+// Small consumers can exceed the limit (see package reserve). A superuser who restores a dump can use the whole
+// reserve, because the dumped node may have used it, and the dump lists the keys in a different order.
 type Memory struct {
 	state   State
-	limit   int64        // In bytes.
+	limit   int64 // In bytes.
+	reserve reserve.Limit
 	loading atomic.Int64 // Maximum growth of the commits in flight, in bytes.
 
 	mu       sync.Mutex
@@ -43,14 +44,8 @@ func NewMemory(state State, limit int64) *Memory {
 	if limit == 0 {
 		limit = engine.UnlimitedRoom / 2 // Adding the reserve must not overflow.
 	}
-	return &Memory{state: state, limit: limit}
+	return &Memory{state: state, limit: limit, reserve: reserve.Limit(limit)}
 }
-
-// reserve returns the number of bytes by which small consumers may exceed the limit.
-func (m *Memory) reserve() int64 { return m.limit / 8 }
-
-// share returns the size in bytes up to which a role or a sequence is a small consumer.
-func (m *Memory) share() int64 { return m.limit / 64 }
 
 func newSeed() (seed counters.Seed) {
 	_, _ = rand.Read(seed[:]) // It never fails.
@@ -88,6 +83,9 @@ func (m *Memory) AdmitCommit(c *engine.Commit) (_ *engine.Commit, finished func(
 	g := grant{m: m, used: m.state.KeyUsage().Bytes + others}
 	admitted := *c
 	admitted.KeySeed, admitted.KeyRoom = newSeed(), m.limit-g.used
+	if c.KeyRoom == engine.RestoreRoom {
+		admitted.KeyRoom += m.reserve.Size()
+	}
 	large := func(k engine.ChangeKeys) bool {
 		bytes := k.MaxGrowth()
 		return bytes > 0 && !g.add(engine.SequenceID{Database: c.Database, Sequence: k.Sequence}, bytes)
@@ -102,8 +100,8 @@ func (m *Memory) AdmitCommit(c *engine.Commit) (_ *engine.Commit, finished func(
 // from existing keys are never rejected and end the sharing with the template.
 func (m *Memory) AdmitBranch(c *engine.CreateDatabase) error {
 	bytes, limit := m.state.DatabaseKeyUsage(c.Template).Bytes, m.limit
-	if bytes <= m.share() {
-		limit += m.reserve() / 2
+	if bytes <= m.reserve.Share() {
+		limit += m.reserve.ForLargeOwner()
 	}
 	if bytes == 0 || m.state.KeyUsage().Bytes+m.loading.Load()+bytes <= limit {
 		return nil
@@ -132,8 +130,8 @@ func (g *grant) add(id engine.SequenceID, growth int64) bool {
 	}
 	growth += g.granted
 	excess := g.used + growth - m.limit
-	if owner == engine.InvalidOID || bytes+growth > m.share() || excess > m.reserve() ||
-		excess > m.reserve()/2 && m.ownedBy(owner)+growth > m.share() {
+	if owner == engine.InvalidOID || bytes+growth > m.reserve.Share() || excess > m.reserve.Size() ||
+		excess > m.reserve.ForLargeOwner() && m.ownedBy(owner)+growth > m.reserve.Share() {
 		return false
 	}
 	g.granted = growth
@@ -146,7 +144,7 @@ func (m *Memory) ownedBy(role engine.OID) int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	total := m.state.KeyUsage().Bytes
-	if total < m.total || total > m.total+m.share()/8 || time.Since(m.measured) > time.Second {
+	if total < m.total || total > m.total+m.reserve.Share()/8 || time.Since(m.measured) > time.Second {
 		m.owned, m.total, m.measured = m.state.KeyBytesByOwner(), total, time.Now()
 	}
 	return m.owned[role] + total - m.total

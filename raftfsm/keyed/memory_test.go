@@ -51,10 +51,10 @@ func TestLargeOwnerCannotUseUpTheReserve(t *testing.T) {
 	for oid := largeSequence + 1; oid <= lastSequence; oid++ {
 		fill(s, m, oid)
 	}
-	if excess := s.KeyUsage().Bytes - testLimit; excess > m.reserve()/2 || excess < m.reserve()/4 {
+	if excess := s.KeyUsage().Bytes - testLimit; excess > m.reserve.ForLargeOwner() || excess < m.reserve.Size()/4 {
 		t.Errorf("the small sequences of a large owner exceed the limit by %d bytes", excess)
 	}
-	if bytes := fill(s, m, smallSequence); bytes > m.share() || bytes < m.share()*3/4 {
+	if bytes := fill(s, m, smallSequence); bytes > m.reserve.Share() || bytes < m.reserve.Share()*3/4 {
 		t.Errorf("a small owner has %d bytes", bytes)
 	}
 }

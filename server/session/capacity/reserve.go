@@ -1,25 +1,20 @@
 package capacity
 
-import "seqd/engine"
+import (
+	"seqd/engine"
+	"seqd/engine/reserve"
+)
 
-// Each limit has a reserve for small consumers, so that a role that fills the limit does not block other roles. The
-// reserve is in addition to the limit, so a single role can still store as much as the limit says.
-//
-// Whether a consumer is small depends only on the stored data, so it is the same on all nodes and after a restart.
-
-// reserve returns the number of bytes by which small consumers may exceed the limit.
-func (l *limit[State]) reserve() int64 { return l.max / 8 }
+// reserve returns the size of the limit's reserve, in bytes. Package reserve has the rules.
+func (l *limit[State]) reserve() int64 { return reserve.Limit(l.max).Size() }
 
 // share returns the size in bytes up to which a role or a table is a small consumer.
-func (l *limit[State]) share() int64 { return l.max / 64 }
+func (l *limit[State]) share() int64 { return reserve.Limit(l.max).Share() }
 
 // Table identifies the table to which a row is written.
 type Table struct{ Database, OID, Owner engine.OID }
 
 // rowReserve returns the part of the reserve that a transaction may use if it adds growth bytes and writes to t.
-//
-// A small table of a large owner may use only the first half. Such tables must work, because applications often
-// write to tables that one role owns. But that role must not be able to use up the reserve with many small tables.
 func (c *Claim) rowReserve(contents *engine.Contents, t Table, growth int64) int64 {
 	l := &c.limits.rows
 	room := l.share() - max(0, growth)
@@ -30,7 +25,7 @@ func (c *Claim) rowReserve(contents *engine.Contents, t Table, growth int64) int
 		c.owner, c.owned = t.Owner, contents.RowBytesOwnedBy(t.Owner, l.share())
 	}
 	if c.owned > room {
-		return l.reserve() / 2
+		return reserve.Limit(l.max).ForLargeOwner()
 	}
 	return l.reserve()
 }
