@@ -3,6 +3,7 @@ package session
 import (
 	"seqd/engine"
 	keyset "seqd/engine/counters"
+	"seqd/engine/sql/keyext"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/pgtypes"
 	"seqd/server/session/pinned"
@@ -51,8 +52,20 @@ func (e evaluator) ResumeKeys(seq *engine.Sequence, skip uint64) (bool, error) {
 	if err := e.s.checkWritable("resume_keys()"); err != nil || e.s.changes().ResumesKeys(seq.OID) {
 		return false, err
 	}
+	if err := e.LockKeys(seq.OID, keyext.ResumeLock); err != nil {
+		return false, err
+	}
+	if set, err := e.Counters(seq.OID); err != nil || !set.Suspended() {
+		return false, err
+	}
 	if err := e.s.changes().ResumeKeys(seq, skip); err != nil {
 		return false, err
 	}
 	return true, e.Grow(&engine.Table{OID: seq.OID, Owner: seq.Owner}, 0)
+}
+
+// LockKeys implements keyext.Session. It takes a table lock with the sequence's OID, which does not block nextval.
+func (e evaluator) LockKeys(seq engine.OID, mode engine.LockModes) error {
+	_, err := e.s.takeLock(engine.TableKey(e.s.database, seq), mode, false)
+	return err
 }

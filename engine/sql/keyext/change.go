@@ -3,6 +3,7 @@ package keyext
 import (
 	"seqd/engine"
 	"seqd/engine/acl"
+	"seqd/engine/sequence"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
@@ -16,14 +17,62 @@ type Transaction interface {
 	Grow(t *engine.Table, bytes int) error
 }
 
+// The lock modes for the keys of a suspended sequence. Loads run concurrently with each other, and seqd.resume_keys
+// runs alone. Allocations take no lock.
+const (
+	LoadLock   = engine.RowExclusive
+	ResumeLock = engine.ShareRowExclusive
+)
+
 // Insert loads a row of the table, which must not contain NULL. It creates the row's key or moves it forward.
 func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 	return change(s, row, func(seq *engine.Sequence, key string, value int64) error {
+		if err := applySkip(s, seq, key, value); err != nil {
+			return err
+		}
 		if t == Requests {
 			return s.Changes().LoadRequest(seq, key, row[RequestColumn].Text(), value)
 		}
 		return s.Changes().LoadKey(seq, key, value)
 	})
+}
+
+// applySkip keeps a row from moving an absent key backward. After seqd.resume_keys has skipped values, an absent key
+// starts after those values, because lost log entries may have allocated them.
+func applySkip(s Transaction, seq *engine.Sequence, key string, value int64) error {
+	offset, err := offsetOf(s, seq.OID)
+	if err != nil || offset == 0 || seq.Params.Cycle {
+		return err
+	}
+	skipped := sequence.Skip(seq.Params, sequence.State{LastValue: seq.Params.Start}, offset).LastValue
+	if skipped == value || (value > skipped) == (seq.Params.Increment > 0) {
+		return nil
+	}
+	set, err := s.Counters(seq.OID)
+	if _, exists := set.Get(key); err != nil || exists {
+		return err
+	}
+	return s.Changes().LoadKey(seq, key, skipped)
+}
+
+// offsetOf returns the number of values that an absent key skips. Only resuming a suspended sequence changes that
+// number, so only a suspended sequence is locked. The statement's lock on the table has brought this node up to date.
+func offsetOf(s Transaction, seq engine.OID) (uint64, error) {
+	if offset, known := s.Changes().KeyOffset(seq); known {
+		return offset, nil
+	}
+	set, err := s.Counters(seq)
+	if err == nil && set.Suspended() {
+		if err = s.LockKeys(seq, LoadLock); err == nil {
+			set, err = s.Counters(seq)
+		}
+	}
+	if err != nil {
+		return 0, err
+	}
+	s.Changes().NoteKeyOffset(seq, set.Offset())
+	offset, _ := s.Changes().KeyOffset(seq)
+	return offset, nil
 }
 
 // Delete deletes a row that a scan of Keys has returned, together with the key's requests.
@@ -45,7 +94,8 @@ func change(s Transaction, row []pgtypes.Value, record func(seq *engine.Sequence
 	if err := s.Grow(&engine.Table{OID: seq.OID, Owner: seq.Owner}, 0); err != nil {
 		return sqlstate.New(sqlstate.OutOfMemory, "out of memory for uncommitted changes to keys and requests").
 			WithDetail("Until COMMIT, the changes count toward the limit for the row versions of tables.").
-			WithHint("Change fewer keys in one transaction, or increase --table-memory.")
+			WithHint("Change fewer keys in one transaction, or increase --table-memory. " +
+				"To restore a dump of any size, use COPY instead of INSERT, and omit --single-transaction.")
 	}
 	return nil
 }

@@ -23,8 +23,11 @@ type Session interface {
 	CatchUp() error
 	// Counters returns the keys and requests of a sequence on this node. It does not check privileges.
 	Counters(seq engine.OID) (*counters.Set, error)
-	// ResumeKeys ends the suspension of a sequence when the transaction commits. It returns false and changes
-	// nothing if the transaction has already resumed the sequence. It does not check privileges.
+	// LockKeys locks the keys of a sequence until the transaction ends, and brings this node up to date.
+	LockKeys(seq engine.OID, mode engine.LockModes) error
+	// ResumeKeys ends the suspension of a sequence when the transaction commits. It waits for concurrent
+	// loads and calls. It returns false and changes nothing if the sequence is no longer suspended by then, or if the
+	// transaction has already resumed it. It does not check privileges.
 	ResumeKeys(seq *engine.Sequence, skip uint64) (bool, error)
 }
 

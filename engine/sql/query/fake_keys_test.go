@@ -19,3 +19,4 @@ func (*fakeSession) NextKeyed(_ engine.OID, keys []string, _ *string) ([]int64, 
 func (*fakeSession) CatchUp() error                                    { return nil }
 func (*fakeSession) Counters(engine.OID) (*counters.Set, error)        { return nil, nil }
 func (*fakeSession) ResumeKeys(*engine.Sequence, uint64) (bool, error) { return false, nil }
+func (*fakeSession) LockKeys(engine.OID, engine.LockModes) error       { return nil }
