@@ -189,3 +189,31 @@ tests:
             exp_annotations:
               summary: a is returning 10 errors per second to clients
               runbook: docs/operations.md#high-error-rate
+
+  - name: keys
+    interval: 15s
+    input_series:
+      - {series: 'seqd_sequences_suspended{job="seqd", instance="a"}', values: '2x80'}
+      - {series: 'seqd_sequences_suspended{job="seqd", instance="b"}', values: '2x80'}
+      - {series: 'seqd_sequences_suspended{job="other", instance="c"}', values: '0x80'}
+      - {series: 'seqd_sequence_key_values_left{job="seqd", instance="a", database="shop", schema="public", sequence="s"}', values: '0x80'}
+      - {series: 'seqd_sequence_key_nearly_exhausted{job="seqd", instance="a", database="shop", schema="public", sequence="s"}', values: '1x80'}
+      - {series: 'seqd_sequence_key_values_left{job="seqd", instance="a", database="shop", schema="public", sequence="t"}', values: '900x80'}
+      - {series: 'seqd_sequence_key_nearly_exhausted{job="seqd", instance="a", database="shop", schema="public", sequence="t"}', values: '0x80'}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: SeqdKeysSuspended
+        exp_alerts:
+          - exp_labels: {severity: critical, job: seqd}
+            exp_annotations:
+              summary: 'seqd: the keys of 2 sequences are suspended'
+              description: Calls of nextval with a key fail until the sequences are resumed.
+              runbook: docs/operations.md#suspended-keys
+      - eval_time: 15m
+        alertname: SeqdKeyNearlyExhausted
+        exp_alerts:
+          - exp_labels: {severity: warning, job: seqd, instance: a, database: shop, schema: public, sequence: s}
+            exp_annotations:
+              summary: 'seqd: a key of sequence public.s in shop has 0 values left'
+              description: When the key is exhausted, nextval with that key will fail.
+              runbook: docs/operations.md#sequence-exhaustion

@@ -94,6 +94,24 @@ groups:
           summary: "{{ $labels.instance }}: keys and requests use {{ $value | humanize1024 }}B, over 80% of --key-memory"
           runbook: docs/operations.md#key-memory-nearly-full
 
+      - alert: SeqdKeysSuspended
+        expr: max by (job) (seqd_sequences_suspended) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: the keys of {{ $value }} sequences are suspended"
+          description: Calls of nextval with a key fail until the sequences are resumed.
+          runbook: docs/operations.md#suspended-keys
+
+      - alert: SeqdKeyNearlyExhausted
+        expr: seqd_sequence_key_values_left and seqd_sequence_key_nearly_exhausted == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: a key of sequence {{ $labels.schema }}.{{ $labels.sequence }} in {{ $labels.database }} has {{ $value | humanize }} values left"
+          description: When the key is exhausted, nextval with that key will fail.
+          runbook: docs/operations.md#sequence-exhaustion
+
       - alert: SeqdCertificateEndsSoon
         expr: seqd_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m

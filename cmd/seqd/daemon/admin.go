@@ -127,7 +127,7 @@ func (w *adminServer) state() (s admin.State) {
 	keys, keyLimit := x.node.KeyUsage()
 	s.Keys, s.Requests, s.KeyBytes, s.KeyLimit = keys.Keys, keys.Requests, keys.Bytes, keyLimit
 	s.DiskFree, s.DiskSize, _ = x.node.Space()
-	s.Sequences = x.exhaustion.metrics
+	s.Sequences, s.KeyStates = x.exhaustion.metrics, x.exhaustion.keys.metrics
 	for _, f := range x.node.Followers() {
 		s.Followers = append(s.Followers, admin.Follower{Node: f.ID, Address: f.Addr, Answers: f.Answers, Behind: f.Behind})
 	}

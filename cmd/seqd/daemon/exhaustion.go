@@ -25,6 +25,7 @@ type exhaustionMonitor struct {
 	used    float64                                 // Warn when this fraction of a sequence's values is used; 0 disables the warning.
 	within  time.Duration                           // Warn when a sequence will be exhausted within this time; 0 disables the warning.
 	log     *slog.Logger
+	keys    *keyMonitor
 	ahead   map[engine.SequenceID]bool // Sequences that were reported as being ahead of the clock.
 	swept   int                        // Number of sequences already scanned; the next scan of the catalog resumes after them.
 
@@ -68,7 +69,9 @@ func monitorExhaustion(cfg *config.Serve, m *member, logger *slog.Logger) *exhau
 		uses: m.usage.List, catalog: m.node.Catalog, leads: m.node.Serving, warned: m.usage.Warned,
 		used: float64(cfg.WarnUsed) / 100, within: cfg.WarnEnding, log: logger,
 	}
+	f.keys = &keyMonitor{source: m.node, full: f.full, log: logger}
 	go f.run(m)
+	go f.keys.run(m.closing.Done())
 	return f
 }
 

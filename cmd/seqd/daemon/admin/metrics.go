@@ -59,6 +59,7 @@ var metrics = []metric{
 	gauge("catalog_memory_limit_bytes", "Memory limit for the definitions of all objects (--catalog-memory), in bytes.", func(s *State) float64 { return float64(s.CatalogLimit) }),
 	gauge("keys", "Number of keys of all sequences.", func(s *State) float64 { return float64(s.Keys) }),
 	gauge("key_requests", "Number of stored idempotent requests of all sequences.", func(s *State) float64 { return float64(s.Requests) }),
+	gauge("sequences_suspended", "Number of sequences whose keys are suspended after a restore, a recovery or a failed load, or while a dump loads them.", func(s *State) float64 { return float64(s.suspended) }),
 	gauge("key_memory_bytes", "Memory used by keys and idempotent requests, in bytes.", func(s *State) float64 { return float64(s.KeyBytes) }),
 	gauge("key_memory_limit_bytes", "Memory limit for keys and idempotent requests (--key-memory), in bytes.", func(s *State) float64 { return float64(s.KeyLimit) }),
 	gauge("table_memory_bytes", "Memory used by the rows of all tables, in bytes.", func(s *State) float64 { return float64(s.TableBytes) }),
@@ -90,6 +91,9 @@ var (
 	lastsDesc   = sequenceDesc("lasts_seconds", "Estimated seconds until the sequence is exhausted, at its average rate over about one day.")
 	endingDesc  = sequenceDesc("ending", "1 if the sequence's usage has reached the --warn-used percentage, or if the sequence will be exhausted within the --warn-ending time; otherwise 0.")
 	aheadDesc   = sequenceDesc("ahead_of_clock_seconds", "Seconds by which the last value of a time-ordered sequence is ahead of the leader's clock; 0 if it is not ahead.")
+	keyUsedDesc = sequenceDesc("key_used_ratio", "Fraction of its values that the sequence's most advanced key has used. The leader reports this metric only for sequences with a nearly exhausted key, and for the sequences with the highest fraction.")
+	keyLeftDesc = sequenceDesc("key_values_left", "Number of values left for the sequence's most advanced key.")
+	keyNearDesc = sequenceDesc("key_nearly_exhausted", "1 if a key of the sequence has used the --warn-used percentage of its values, otherwise 0.")
 	latencyDesc = prometheus.NewDesc("seqd_nextval_seconds", "Time that nextval took to allocate a value on this node, including waits for the leader, the Raft log and locks. Under load, the counts are estimated from a sample.", nil, nil)
 	addressDesc = prometheus.NewDesc("seqd_follower_info", "Always 1. The labels give the ID and the cluster address of a follower. Reported by the leader.", []string{"node", "address"}, nil)
 	infoDesc    = prometheus.NewDesc("seqd_info", "Always 1. The labels give the seqd version and the leader known to this node.", []string{"version", "leader"}, nil)
@@ -107,7 +111,7 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 	for _, m := range metrics {
 		to <- m.desc
 	}
-	for _, d := range []*prometheus.Desc{errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, aheadDesc, latencyDesc, addressDesc, infoDesc} {
+	for _, d := range []*prometheus.Desc{errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, aheadDesc, keyUsedDesc, keyLeftDesc, keyNearDesc, latencyDesc, addressDesc, infoDesc} {
 		to <- d
 	}
 }
@@ -115,7 +119,10 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c collector) Collect(to chan<- prometheus.Metric) {
 	s := c.State()
-	var sequences []Sequence
+	var sequences, keys []Sequence
+	if s.KeyStates != nil {
+		keys, s.suspended = s.KeyStates()
+	}
 	if s.Sequences != nil {
 		sequences, s.ending = s.Sequences()
 	}
@@ -159,6 +166,11 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		if x.Lasts > 0 || x.Ended {
 			emit(lastsDesc, x.Lasts.Seconds(), x.Database, x.Schema, x.Name)
 		}
+	}
+	for _, x := range keys {
+		emit(keyUsedDesc, x.Used, x.Database, x.Schema, x.Name)
+		emit(keyLeftDesc, float64(x.Left), x.Database, x.Schema, x.Name)
+		emit(keyNearDesc, boolValue(x.Ending), x.Database, x.Schema, x.Name)
 	}
 	emit(infoDesc, 1, c.Version, s.Leader)
 }

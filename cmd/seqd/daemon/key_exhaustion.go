@@ -1,0 +1,138 @@
+package daemon
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"seqd/cmd/seqd/daemon/admin"
+	"seqd/engine"
+	"seqd/engine/counters"
+	"seqd/engine/sequence"
+	"seqd/engine/sql/parser"
+)
+
+// The leader reads all keys in the background, so a metrics scrape reads none. After each scan, it pauses for
+// keyScanPause times the scan's duration, and for at least keyScanInterval.
+const (
+	keyScanInterval = 5 * time.Second
+	keyScanPause    = 200
+)
+
+// keySource provides the keys of a node.
+type keySource interface {
+	KeyOverview() *engine.KeyOverview
+	Counters(id engine.SequenceID) *counters.Set
+	Serving() bool
+}
+
+// keyMonitor finds the key of each sequence that is closest to exhaustion. Keys are user data, so its metrics and
+// warnings name only the sequence.
+type keyMonitor struct {
+	source keySource
+	full   func(engine.Room) bool // Reports whether a key has passed the warning threshold.
+	log    *slog.Logger
+	// warned has the number of values that were left at the last warning for each sequence.
+	warned map[engine.SequenceID]uint64
+	shown  atomic.Pointer[[]admin.Sequence] // The result of the last scan.
+}
+
+// keyLevel describes the key of a sequence that is closest to exhaustion.
+type keyLevel struct {
+	admin.Sequence
+	id engine.SequenceID
+}
+
+// run scans the keys periodically while this node is the leader. It returns when done is closed.
+func (k *keyMonitor) run(done <-chan struct{}) {
+	for pause := keyScanInterval; ; {
+		select {
+		case <-done:
+			return
+		case <-time.After(pause):
+		}
+		began := time.Now()
+		k.scan()
+		pause = max(keyScanInterval, keyScanPause*time.Since(began))
+	}
+}
+
+// scan reads all keys, logs warnings and updates the metrics.
+func (k *keyMonitor) scan() {
+	if !k.source.Serving() {
+		k.shown.Store(nil)
+		return
+	}
+	var levels []keyLevel
+	k.source.KeyOverview().Each(func(db *engine.Database, seq *engine.Sequence, state engine.KeyState) {
+		if state.Keys == 0 {
+			return
+		}
+		id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
+		last, found := furthestKey(k.source.Counters(id), seq.Params.Increment > 0)
+		if room := db.RoomOf(seq, sequence.State{LastValue: last, IsCalled: true}); found && room.Ends {
+			schema, _ := db.SchemaByOID(seq.Schema)
+			levels = append(levels, keyLevel{id: id, Sequence: admin.Sequence{Database: db.Name, Schema: schema.Name, Name: seq.Name,
+				Used: room.Used, Left: room.Left, Ending: k.full(room)}})
+		}
+	})
+	slices.SortFunc(levels, func(a, b keyLevel) int {
+		return cmp.Or(cmp.Compare(b.Used, a.Used), cmp.Compare(a.id.Database, b.id.Database), cmp.Compare(a.id.Sequence, b.id.Sequence))
+	})
+	var shown []admin.Sequence
+	for i, l := range levels {
+		if i < shownSequences || l.Ending && i < shownEnding {
+			shown = append(shown, l.Sequence)
+		}
+	}
+	k.shown.Store(&shown)
+	k.warn(levels)
+}
+
+// furthestKey returns the last value of the key that has advanced furthest.
+func furthestKey(set *counters.Set, ascending bool) (last int64, found bool) {
+	for _, v := range set.All {
+		if !found || (v > last) == ascending {
+			last, found = v, true
+		}
+	}
+	return last, found
+}
+
+// warn logs a warning for each sequence with a nearly exhausted key, and again whenever the number of remaining values
+// has halved. It defers all but maxWarnings of the warnings to later scans.
+func (k *keyMonitor) warn(levels []keyLevel) {
+	warned, logged := map[engine.SequenceID]uint64{}, 0
+	for _, l := range levels {
+		if !l.Ending {
+			continue
+		}
+		before, known := k.warned[l.id]
+		if (!known || l.Left <= before/2 && before > 0) && logged < maxWarnings {
+			k.log.Warn("key is exhausted or nearly exhausted", "database", l.Database, "sequence", parser.QuoteIdent(l.Schema)+"."+parser.QuoteIdent(l.Name),
+				"used", fmt.Sprintf("%.1f%%", 100*l.Used), "values_left", l.Left, "remedy", "find the key in sequence_keys, and raise the limit of the sequence")
+			warned[l.id] = l.Left
+			logged++
+		} else if known {
+			warned[l.id] = max(before, l.Left)
+		}
+	}
+	k.warned = warned
+}
+
+// metrics returns the result of the last scan, which is empty on a follower, and the current number of sequences whose
+// keys are suspended.
+func (k *keyMonitor) metrics() (furthest []admin.Sequence, suspended int) {
+	k.source.KeyOverview().Each(func(_ *engine.Database, _ *engine.Sequence, state engine.KeyState) {
+		if state.Suspended {
+			suspended++
+		}
+	})
+	if shown := k.shown.Load(); shown != nil && k.source.Serving() {
+		furthest = *shown
+	}
+	return furthest, suspended
+}

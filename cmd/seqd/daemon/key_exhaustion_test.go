@@ -1,0 +1,59 @@
+package daemon
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"seqd/engine"
+	"seqd/engine/counters"
+)
+
+// countedKeys counts how often the keys of a sequence are read.
+type countedKeys struct {
+	keySource
+	reads int
+}
+
+func (c *countedKeys) Counters(id engine.SequenceID) *counters.Set {
+	c.reads++
+	return c.keySource.Counters(id)
+}
+
+func TestKeyMonitor(t *testing.T) {
+	srv, _, m := startMember(t)
+	c, source := connect(t, srv), &countedKeys{keySource: m.node}
+	var log bytes.Buffer
+	k := &keyMonitor{source: source, full: (&exhaustionMonitor{used: 0.8}).full, log: slog.New(slog.NewTextHandler(&log, nil))}
+	for _, step := range []struct {
+		sql, want string
+		warnings  int
+	}{
+		{`CREATE EXTENSION seqd_keys; CREATE SEQUENCE up MAXVALUE 100; CREATE SEQUENCE down INCREMENT -1 MINVALUE -100;
+			CREATE SEQUENCE laps MAXVALUE 5 CYCLE; CREATE SEQUENCE unused;
+			INSERT INTO sequence_keys VALUES ('up', 'a', 3), ('up', 'b', 70), ('down', 'a', -60), ('down', 'b', -2), ('laps', 'a', 5)`,
+			"up 30 false,down 40 false,0", 0},
+		{"INSERT INTO sequence_keys VALUES ('down', 'secret', -90)", "down 10 true,up 30 false,0", 1},
+		{"SELECT nextval('down', 'secret')", "down 9 true,up 30 false,0", 1},
+		{"INSERT INTO sequence_keys VALUES ('down', 'secret', -100)", "down 0 true,up 30 false,0", 2},
+		{"SET check_function_bodies = off", "down 0 true,up 30 false,0", 2},
+		{"INSERT INTO sequence_keys VALUES ('up', 'a', NULL)", "down 0 true,up 30 false,4", 2},
+		{"DROP SEQUENCE down", "up 30 false,3", 2},
+	} {
+		c.ask(simple(t, step.sql), 1)
+		k.scan()
+		reads, got := source.reads, ""
+		furthest, suspended := k.metrics()
+		for _, s := range furthest {
+			got += fmt.Sprintf("%s %d %t,", s.Name, s.Left, s.Ending)
+		}
+		if got += fmt.Sprint(suspended); got != step.want || source.reads != reads {
+			t.Errorf("%s: got %q, want %q; the scrape read %d sets", step.sql, got, step.want, source.reads-reads)
+		}
+		if text := log.String(); strings.Count(text, "\n") != step.warnings || strings.Contains(text, "secret") {
+			t.Errorf("%s: want %d warnings:\n%s", step.sql, step.warnings, text)
+		}
+	}
+}
