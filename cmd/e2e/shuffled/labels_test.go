@@ -64,6 +64,13 @@ func TestRulesOfTimeOrderedLabels(t *testing.T) {
 		ALTER SEQUENCE s AS integer => 22023
 		ALTER SEQUENCE s OWNED BY t.n => 22023
 		ALTER TABLE t ALTER n SET DEFAULT nextval('s') => 22023
+		ALTER TABLE t ALTER n SET DEFAULT nextval('s'::text) => 22023
+		CREATE TABLE bad (id int DEFAULT nextval('public."s"'::varchar)) => 22023
+		CREATE TABLE by_name (id int DEFAULT nextval('later'::text)); CREATE SEQUENCE later
+		LABEL later 'values=time' => 22023
+		ALTER TABLE by_name ALTER id TYPE bigint
+		LABEL later 'values=time'
+		ALTER TABLE by_name ALTER id TYPE int => 22023
 		BEGIN; ALTER SEQUENCE s INCREMENT 5; SELECT nextval('s') >> 20 > 400000000000; ROLLBACK => t
 		LABEL s NULL
 		LABELOF s => none

@@ -1,7 +1,9 @@
 package ddl
 
 import (
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"seqd/engine"
@@ -37,7 +39,7 @@ func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition)
 	default:
 		return nil
 	}
-	if err != nil || old.Values() == next.Values() && old.OwnedBy == next.OwnedBy && sameRange(old.Params, next.Params) {
+	if err != nil || s.RestoringDump() || old.Values() == next.Values() && old.OwnedBy == next.OwnedBy && sameRange(old.Params, next.Params) {
 		return err
 	}
 	for _, t := range s.tablesUsing(next) {
@@ -115,7 +117,7 @@ func (s *executor) checkColumnsFit(seq *engine.Sequence, t *engine.Table) error 
 	}
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		if !fillsColumn(seq, t, i) {
+		if !s.fillsColumn(seq, t, i) {
 			continue
 		}
 		if typ, err := sequenceTypeOf(pgtypes.OID(c.Type)); err == nil && (seq.Params.Max > typ.Max() || seq.Params.Min < typ.Min()) {
@@ -127,19 +129,48 @@ func (s *executor) checkColumnsFit(seq *engine.Sequence, t *engine.Table) error 
 	return nil
 }
 
-// defaultSequence returns the sequence s if the column's default is nextval('s'), and InvalidOID otherwise.
-func defaultSequence(c *engine.Column) engine.OID {
-	if c.Default == nil || !slices.Equal(c.Default.Pieces, []string{"nextval(", ")"}) {
+// nextvalByName matches the canonical text of nextval('s'::text). The submatch is the contents of the literal.
+var nextvalByName = regexp.MustCompile(`^nextval\(\('((?:[^']|'')*)'::(?:text|character varying)\)::regclass\)$`)
+
+// defaultSequence returns the sequence s if the column's default is nextval('s') or nextval('s'::text), and
+// InvalidOID otherwise.
+func (s *executor) defaultSequence(c *engine.Column) engine.OID {
+	if c.Default != nil && slices.Equal(c.Default.Pieces, []string{"nextval(", ")"}) {
+		return c.Default.Sequences[0]
+	}
+	return s.sequenceNamedByDefault(c)
+}
+
+// sequenceNamedByDefault returns the sequence s if the column's default is nextval('s'::text), and InvalidOID
+// otherwise. Such a default looks the name up at each call, so the result depends on the current search path.
+func (s *executor) sequenceNamedByDefault(c *engine.Column) engine.OID {
+	if c.Default == nil || !strings.HasPrefix(c.Default.Pieces[0], "nextval(('") {
 		return engine.InvalidOID
 	}
-	return c.Default.Sequences[0]
+	match := nextvalByName.FindStringSubmatch(c.Default.Pieces[0])
+	if match == nil {
+		return engine.InvalidOID
+	}
+	names, err := parser.ParseNameList(strings.ReplaceAll(match[1], "''", "'"))
+	if err != nil || len(names) == 0 {
+		return engine.InvalidOID
+	}
+	name := parser.RangeVar{Name: names[len(names)-1]}
+	if len(names) > 1 {
+		name.Schema = names[len(names)-2]
+	}
+	found, _ := s.LookUpRelation(name)
+	if seq, ok := found.(*engine.Sequence); ok {
+		return seq.OID
+	}
+	return engine.InvalidOID
 }
 
 // checkSequencesFit calls checkColumnsFit for each sequence that fills a column of a new or changed table.
 func (s *executor) checkSequencesFit(t *engine.Table) (err error) {
 	db := s.Database()
 	for i := range t.Columns {
-		if seq, ok := db.SequenceByOID(defaultSequence(&t.Columns[i])); ok && err == nil {
+		if seq, ok := db.SequenceByOID(s.defaultSequence(&t.Columns[i])); ok && err == nil {
 			err = s.checkColumnsFit(seq, t)
 		}
 	}

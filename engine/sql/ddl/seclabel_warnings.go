@@ -51,7 +51,7 @@ func (s *executor) warnRowsInRange(seq *engine.Sequence) error {
 			continue
 		}
 		for i, c := range t.Columns {
-			if _, err := sequenceTypeOf(pgtypes.OID(c.Type)); err != nil || !fillsColumn(seq, t, i) {
+			if _, err := sequenceTypeOf(pgtypes.OID(c.Type)); err != nil || !s.fillsColumn(seq, t, i) {
 				continue
 			}
 			found, err := query.ColumnHasValueBetween(s.Evaluator(), t, int16(i+1), seq.Params.Min, seq.Params.Max)
@@ -78,6 +78,14 @@ func (s *executor) tablesUsing(seq *engine.Sequence) (tables []*engine.Table) {
 		}
 		return true
 	})
+	// A default that passes the name as text has no dependency on the sequence, so no index lists its table.
+	for t := range db.Tables {
+		for i := range t.Columns {
+			if s.sequenceNamedByDefault(&t.Columns[i]) == seq.OID && t.OID != seq.OwnedBy.Table && !slices.Contains(tables, t) {
+				tables = append(tables, t)
+			}
+		}
+	}
 	if t, ok := db.TableByOID(seq.OwnedBy.Table); ok {
 		tables = slices.Insert(tables, 0, t)
 	}
@@ -86,7 +94,7 @@ func (s *executor) tablesUsing(seq *engine.Sequence) (tables []*engine.Table) {
 
 // fillsColumn reports whether the column with index i owns the sequence, or has just a call of nextval on the sequence
 // as its default.
-func fillsColumn(seq *engine.Sequence, t *engine.Table, i int) bool {
+func (s *executor) fillsColumn(seq *engine.Sequence, t *engine.Table, i int) bool {
 	c := &t.Columns[i]
-	return !c.Dropped && (seq.OwnedBy.Table == t.OID && int(seq.OwnedBy.Column) == i+1 || defaultSequence(c) == seq.OID)
+	return !c.Dropped && (seq.OwnedBy.Table == t.OID && int(seq.OwnedBy.Column) == i+1 || s.defaultSequence(c) == seq.OID)
 }
