@@ -73,8 +73,7 @@ func advanced(seq *engine.Sequence, from sequence.State, value int64) (sequence.
 	if !movesBackward(from, sequence.State{LastValue: value, IsCalled: true}, seq.Params.Increment) {
 		return from, nil
 	}
-	if err := engine.CheckSetVal(seq, value); err != nil {
-		err.Message = "seqd.advance" + err.Message[len("setval"):]
+	if err := engine.CheckBounds("seqd.advance", seq, value); err != nil {
 		return from, err
 	}
 	return sequence.Past(seq.Params, from, value), nil
