@@ -1,12 +1,9 @@
 package engine
 
 import (
-	"encoding/hex"
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"seqd/protocol/sqlstate"
 )
@@ -95,52 +92,6 @@ const HiddenSecret = "hidden"
 // members of pg_read_all_data have this permission, so that their dumps are complete.
 func (s *Sequence) SecretVisibleTo(a Access, role OID) bool {
 	return a.Owns(role, s.Owner) || a.Inherits(role, PgReadAllData)
-}
-
-// Label returns the text of the sequence's security label, or "" if all label options have their defaults. The
-// secret of a shuffled sequence is included only if showSecret is set.
-func (s *Sequence) Label(audited, showSecret bool) string {
-	var words []string
-	if s.Order != OrderStrict {
-		words = append(words, "order="+s.Order.String())
-	}
-	if audited {
-		words = append(words, "audit=blocks")
-	}
-	switch o := s.Options; s.Values() {
-	case TimeValues:
-		words = append(words, "values=time", "epoch="+formatEpoch(o.TimeEpoch), "shift="+strconv.Itoa(int(o.Shift)))
-	case ShuffledValues:
-		secret := HiddenSecret
-		if showSecret {
-			secret = hex.EncodeToString(o.Secret[:])
-		}
-		words = append(words, "values=shuffled", "secret="+secret)
-	}
-	if s.Retain() != DefaultRetain {
-		words = append(words, "retain="+FormatRetain(s.Retain()))
-	}
-	return strings.Join(words, " ")
-}
-
-// formatEpoch formats a time in milliseconds since 1970 as a date if it is midnight UTC, and as a number otherwise.
-// It does its own calendar arithmetic, because this package must not import package time.
-func formatEpoch(millis int64) string {
-	const day = 24 * 60 * 60 * 1000
-	days := millis / day
-	for year := 1970; millis >= 0 && millis%day == 0 && year <= 9999; year++ {
-		lengths := [12]int64{31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31}
-		if year%4 == 0 && (year%100 != 0 || year%400 == 0) {
-			lengths[1] = 29
-		}
-		for month, length := range lengths {
-			if days < length {
-				return fmt.Sprintf("%d-%02d-%02d", year, month+1, days+1)
-			}
-			days -= length
-		}
-	}
-	return strconv.FormatInt(millis, 10)
 }
 
 // FormatRetain formats a value of LabelOptions.Retain in the largest unit that represents it exactly.

@@ -179,13 +179,7 @@ func (s *Store) applySetVal(index uint64, c *SetVal) Result {
 }
 
 // CheckSetVal returns setval's out-of-bounds error if v is outside the bounds of the sequence.
-func CheckSetVal(seq *Sequence, v int64) *sqlstate.Error {
-	if seq.Params.InBounds(v) {
-		return nil
-	}
-	return sqlstate.Errorf(sqlstate.NumericValueOutOfRange,
-		"setval: value %d is out of bounds for sequence \"%s\" (%d..%d)", v, seq.Name, seq.Params.Min, seq.Params.Max)
-}
+func CheckSetVal(seq *Sequence, v int64) *sqlstate.Error { return CheckBounds("setval", seq, v) }
 
 // LimitReached converts an error from sequence.Next to the error that nextval reports for an exhausted sequence.
 func LimitReached(seq *Sequence, err error) *sqlstate.Error {

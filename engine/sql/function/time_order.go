@@ -8,6 +8,7 @@ import (
 	"seqd/engine/sequence/timeorder"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/syscat"
 	"seqd/protocol/sqlstate"
 )
 
@@ -73,5 +74,5 @@ func layoutOf(s Session, oid engine.OID) (timeorder.Layout, error) {
 		return layout, err.WithHint("The values of a shuffled sequence do not encode a time.")
 	}
 	return layout, err.WithHint("To make future values encode their time, run: %s",
-		labelStatement(seq, seq.Label(db.Audited(oid), false)+" values=time"))
+		labelStatement(seq, syscat.SequenceLabel(seq, db.Audited(oid), false)+" values=time"))
 }

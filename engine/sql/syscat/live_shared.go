@@ -152,7 +152,7 @@ func securityLabels(env Env) []*engine.SecurityLabel {
 	})
 	for seq := range env.Database().Sequences {
 		showSecret := seq.Values() == engine.ShuffledValues && seesSecret(env, seq)
-		if text := seq.Label(len(audited) > 0 && audited[seq.OID], showSecret); text != "" {
+		if text := SequenceLabel(seq, len(audited) > 0 && audited[seq.OID], showSecret); text != "" {
 			list = append(list, &engine.SecurityLabel{Class: engine.ClassRelation, OID: seq.OID, Provider: "seqd", Label: text})
 		}
 	}
