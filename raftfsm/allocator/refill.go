@@ -2,7 +2,9 @@ package allocator
 
 import (
 	"context"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"seqd/engine"
@@ -37,6 +39,11 @@ type workQueue struct {
 	confirms []chan error
 	tasks    []*task
 	wake     chan struct{}
+
+	deferred []deferral  // Reservations that no request is waiting for; see deferred.go.
+	due      *time.Timer // Wakes the flush goroutine when the oldest deferred reservation is due.
+	crowded  atomic.Bool // Many sequences are in use.
+	crowd    crowd
 }
 
 func (d *workQueue) add(s *Sequence) {
@@ -64,6 +71,11 @@ func (d *workQueue) take() ([]*Sequence, []chan error, []*task) {
 // request asks the flush goroutine to reserve more values for the sequence in its next log entry. s.mu must be
 // held.
 func (s *Sequence) request() {
+	if s.refillCanWait() {
+		s.low = 0 // Queue the sequence only once.
+		s.a.work.postpone(deferral{seq: s})
+		return
+	}
 	s.inflight = true
 	s.a.work.add(s)
 }
@@ -100,20 +112,27 @@ func (a *Allocator) flushOnce() {
 		e.end(nil)
 	}
 	start := a.now()
-	c := &engine.Reserve{}
+	requested, deferred := len(list), a.work.takeDeferred()
+	deferred = slices.DeleteFunc(deferred, func(x deferral) bool { return !x.admit() })
+	for _, x := range deferred {
+		list = append(list, x.seq)
+	}
+	a.work.crowded.Store(a.work.crowd.add(start, len(list)) && a.logVals == sequence.LogVals)
+	c := &engine.Reserve{Items: make([]engine.ReserveItem, 0, len(list))}
 	var unconfirmed []*Sequence
 	var values uint64 // Number of reserved values, excluding time-ordered sequences, which skip most of theirs.
-	for _, s := range list {
+	for i, s := range list {
 		var leaseOnly bool
-		before := len(c.Items)
-		if c.Items, leaseOnly = s.plan(c.Items, start); leaseOnly {
+		before, expected := len(c.Items), i >= requested && deferred[i-requested].expected
+		if c.Items, leaseOnly = s.plan(c.Items, start, expected); leaseOnly {
 			unconfirmed = append(unconfirmed, s)
 		}
 		if _, timed := a.renewals.seen[s]; timed {
 			continue
 		}
 		n := total(c.Items[before:])
-		if values += n; n > a.logVals+1 { // This is more than PostgreSQL would log for a single nextval.
+		// Track reservations that exceed what PostgreSQL would log for one nextval, or that may never be used.
+		if values += n; n > a.logVals+1 || expected {
 			a.idle.track(s)
 		}
 	}
@@ -168,10 +187,11 @@ func (a *Allocator) failed(list []*Sequence, err error) {
 
 // plan appends the sequence's next reservation to the list of items. The reservation covers the waiting requests,
 // plus some spare values. Under light load, there are as many spare values as PostgreSQL would log ahead. Under
-// heavy load, there are enough to last for about 250 ms (the horizon constant).
+// heavy load, there are enough to last for about 250 ms (the horizon constant). If "expected" is true and no request
+// is waiting, the reservation covers one future nextval call.
 //
 // The "leaseOnly" result is true if the sequence needs no values, but needs a log entry to renew the leader lease.
-func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engine.ReserveItem, leaseOnly bool) {
+func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration, expected bool) (_ []engine.ReserveItem, leaseOnly bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.dropped != nil || s.term == 0 || s.term != s.a.term.Load() {
@@ -194,10 +214,13 @@ func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engi
 		s.serveQueue()
 		return items, false
 	}
+	if waiting == 0 && expected {
+		waiting, after = s.expectedDemand(t.from)
+	}
 	s.pace.Step(now, min(max(horizon, commitsAhead*s.a.commitTime), horizonMax), s.a.prelog)
 	ahead := s.ahead(after)
 	s.low = 0
-	if s.pace.batch > sequence.LogVals {
+	if s.pace.batch > sequence.LogVals || s.a.work.crowded.Load() {
 		s.low = ahead / 2
 	}
 	before := len(items)
@@ -247,6 +270,9 @@ func (s *Sequence) demand(from sequence.State) (total uint64, after sequence.Sta
 func (s *Sequence) ahead(at sequence.State) uint64 {
 	n := min(uint64(at.LogCount), s.a.logVals)
 	if s.pace.batch <= sequence.LogVals {
+		if s.a.work.crowded.Load() {
+			return s.a.logVals // An early refill tops the reservation up, whatever log_cnt is.
+		}
 		return n // Under light load, reserve the same amount as PostgreSQL.
 	}
 	lap := max(s.def.Params.StepsLeft(at.LastValue)/reserveDivisor, sequence.LogVals)

@@ -160,7 +160,11 @@ func (a *Allocator) releaseIdle() {
 		case now-last.since < idleAfter || s.inflight || s.setvals > 0 || s.locker != 0 || len(s.queue) > 0:
 		default:
 			delete(a.idle.seen, s)
-			if keep := min(uint64(max(0, s.state.LogCount)), a.logVals); s.left > keep {
+			keep := min(uint64(max(0, s.state.LogCount)), a.logVals)
+			if s.checkpoint == neverLogged {
+				keep = 0 // The values were reserved for an expected call, and this leader has not used the sequence.
+			}
+			if s.left > keep {
 				item, g := s.trimReserved(keep)
 				c.Items, list = append(c.Items, item), append(list, g)
 				s.pace, s.low = NewPace(), 0

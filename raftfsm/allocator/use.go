@@ -15,6 +15,9 @@ type Use struct {
 	Allocated int64           // Number of values allocated, minus the unused values that nodes gave back from their caches.
 	Returned  int64           // Number of values that nodes gave back from their caches and that could not be reused.
 	LastOwner uint64          // Session that received the last value; 0 if unknown.
+	// Expected is set if values were reserved for an expected call. The replicated position may then differ from
+	// Position although no value was allocated.
+	Expected bool
 	// Set lists the ranges of values that setval or ALTER SEQUENCE skipped.
 	Set []engine.AllocationRecord
 }
@@ -27,6 +30,7 @@ type use struct {
 	returned  int64 // Number of values that nodes gave back from their caches and that could not be reused.
 	lastOwner uint64
 	set       []engine.AllocationRecord
+	expected  bool
 	listed    bool // The sequence is already in Allocator.used, the list of sequences with unreported statistics.
 }
 
@@ -43,6 +47,12 @@ func (s *Sequence) count(n int64) {
 	if !s.use.listed {
 		s.listUse()
 	}
+}
+
+// noteExpected records that values are being reserved for an expected call. s.mu must be held.
+func (s *Sequence) noteExpected() {
+	s.use.expected = true
+	s.count(0)
 }
 
 func (s *Sequence) listUse() {
@@ -113,7 +123,8 @@ func (a *Allocator) Uses() []Use {
 		u := s.use
 		s.use = use{lastOwner: u.lastOwner}
 		if s.dropped == nil {
-			uses = append(uses, Use{ID: s.id, Position: s.position(), Allocated: u.allocated, Returned: u.returned, LastOwner: u.lastOwner, Set: u.set})
+			uses = append(uses, Use{ID: s.id, Position: s.position(), Allocated: u.allocated, Returned: u.returned, LastOwner: u.lastOwner,
+				Expected: u.expected, Set: u.set})
 		}
 		s.mu.Unlock()
 	}

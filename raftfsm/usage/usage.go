@@ -197,7 +197,7 @@ func (t *Table) count(uses []allocator.Use) {
 	for _, u := range uses {
 		e := t.rows[u.ID]
 		if e == nil {
-			if u.Allocated <= 0 && len(u.Set) == 0 {
+			if u.Allocated <= 0 && len(u.Set) == 0 && !u.Expected {
 				continue
 			}
 			e = t.add(&row{SequenceUse: engine.SequenceUse{ID: u.ID, Since: now}, At: now})
