@@ -18,6 +18,15 @@ type names struct {
 	// has the key "", so every name maps to a page.
 	pages table[string, *page]
 	owner *owner
+	// recent is where the writer last looked for a name. Readers never use it.
+	recent place
+}
+
+// place is a position in a page of the index.
+type place struct {
+	key string
+	p   *page // nil if there is no such position
+	i   int
 }
 
 // page holds the OIDs of up to pageLength consecutive relations in the index.
@@ -45,11 +54,36 @@ func (n *names) page(name string) (key string, p *page) {
 // search returns the position of a relation in the page. If the relation is not found, it returns the insertion
 // point and false.
 func (p *page) search(by finder, schema OID, name string) (int, bool) {
-	return slices.BinarySearchFunc(p.list, name, func(oid OID, _ string) int {
-		r, _ := by(oid)
-		s, other := r.Where()
-		return cmp.Or(cmp.Compare(s, schema), strings.Compare(other, name))
-	})
+	return slices.BinarySearchFunc(p.list, name, func(oid OID, _ string) int { return compareName(by, oid, schema, name) })
+}
+
+// compareName compares the schema and name of a relation with the given ones.
+func compareName(by finder, oid, schema OID, name string) int {
+	r, _ := by(oid)
+	s, other := r.Where()
+	if s != schema {
+		return cmp.Compare(s, schema)
+	}
+	return strings.Compare(other, name)
+}
+
+// seek reports whether a name is in use, and moves n.recent to its position or insertion point. Only the writer may
+// call it. A writer first checks a name and then adds it, and generated names are often adjacent. seek therefore tries
+// the previous position before it searches.
+func (n *names) seek(by finder, schema OID, name string) (found bool) {
+	at := &n.recent
+	if at.p != nil && at.i > 0 && at.i < len(at.p.list) &&
+		compareName(by, at.p.list[at.i-1], schema, name) < 0 && compareName(by, at.p.list[at.i], schema, name) > 0 {
+		return false
+	}
+	key, p := n.page(relationName(schema, name))
+	if *at = (place{key: key, p: p}); p == nil {
+		return false
+	}
+	if at.i = len(p.list); at.i > 0 && compareName(by, p.list[at.i-1], schema, name) >= 0 {
+		at.i, found = p.search(by, schema, name)
+	}
+	return found
 }
 
 func (n *names) get(by finder, schema OID, name string) (Relation, bool) {
@@ -67,14 +101,15 @@ func (n *names) get(by finder, schema OID, name string) (Relation, bool) {
 // put adds a relation to the index. Its name must not be in use.
 func (n *names) put(by finder, r Relation) {
 	schema, name := r.Where()
-	full, oid := relationName(schema, name), r.Key().OID
-	key, p := n.own(full)
-	i, _ := p.search(by, schema, name)
+	n.seek(by, schema, name)
+	p := n.ownRecent()
+	key, i, oid := n.recent.key, n.recent.i, r.Key().OID
 	switch {
 	case len(p.list) < pageLength:
 		p.list = slices.Insert(p.list, i, oid)
+		n.recent.i++
 	case i == pageLength: // Start a new page instead of splitting, so that names inserted in order fill every page.
-		n.pages.put(full, &page{owner: n.owner, list: []OID{oid}})
+		n.pages.put(relationName(schema, name), &page{owner: n.owner, list: []OID{oid}})
 	default:
 		const half = pageLength / 2
 		middle, _ := by(p.list[half])
@@ -87,39 +122,39 @@ func (n *names) put(by finder, r Relation) {
 		schema, name := middle.Where()
 		n.pages.put(key, &page{owner: n.owner, list: left})
 		n.pages.put(relationName(schema, name), &page{owner: n.owner, list: right})
+		n.recent = place{}
 	}
 }
 
-// own returns a writable version of the page whose range contains the given name, and the key of that page. A page
-// that is shared with another copy of the index is cloned first.
-func (n *names) own(name string) (string, *page) {
+// ownRecent returns a writable version of the page of n.recent. A page that is shared with another copy of the index
+// is cloned first.
+func (n *names) ownRecent() *page {
 	if n.owner == nil {
 		n.owner = &owner{}
 	}
-	key, p := n.page(name)
+	at := &n.recent
 	switch {
-	case p == nil:
-		p = &page{owner: n.owner}
-	case p.owner != n.owner:
-		p = &page{owner: n.owner, list: slices.Clone(p.list)}
+	case at.p == nil:
+		at.p = &page{owner: n.owner}
+	case at.p.owner != n.owner:
+		at.p = &page{owner: n.owner, list: slices.Clone(at.p.list)}
 	default:
-		return key, p
+		return at.p
 	}
-	n.pages.put(key, p)
-	return key, p
+	n.pages.put(at.key, at.p)
+	return at.p
 }
 
 // delete removes a relation from the index.
 func (n *names) delete(by finder, r Relation) {
-	schema, name := r.Where()
-	key, p := n.own(relationName(schema, name))
-	i, found := p.search(by, schema, name)
-	if !found {
+	if schema, name := r.Where(); !n.seek(by, schema, name) {
 		return
 	}
-	p.list = slices.Delete(p.list, i, i+1)
-	if len(p.list) == 0 && key != "" {
-		n.pages.delete(key)
+	p, at := n.ownRecent(), n.recent
+	p.list = slices.Delete(p.list, at.i, at.i+1)
+	if len(p.list) == 0 && at.key != "" {
+		n.pages.delete(at.key)
+		n.recent = place{}
 	}
 }
 

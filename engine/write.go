@@ -160,7 +160,7 @@ func (v *draft) checkInsert(o Object) *sqlstate.Error {
 		if _, ok := v.d.SchemaByOID(schema); !ok {
 			return errConcurrentUpdate()
 		}
-		_, taken = v.d.Relation(schema, name)
+		taken = v.d.relationNames.seek(v.d.RelationByOID, schema, name)
 	}
 	switch {
 	case taken:
