@@ -2,6 +2,7 @@ package codec
 
 import (
 	"bytes"
+	"cmp"
 	"hash/crc32"
 	"math/bits"
 
@@ -267,10 +268,11 @@ func (l *loader) part(b []byte) error {
 		case partObject:
 			return embedded(x, func(b []byte) error {
 				o, err := decodeObject(b)
-				p.Objects = append(p.Objects, o)
+				p.Objects = append(sizedFor(p, p.Objects), o)
 				return err
 			})
 		case partPosition:
+			p.Positions = sizedFor(p, p.Positions)
 			return repeated(x, &p.Positions, decodeWhere)
 		case partRow:
 			return repeated(x, &p.Rows, func(b []byte, r *engine.Row) error { r.Values = string(b); return nil })
@@ -292,6 +294,14 @@ func (l *loader) part(b []byte) error {
 	}
 	p.Kind = engine.PartKind(kind)
 	return l.pipeline.put(l.restore, decoded{part: p})
+}
+
+// sizedFor allocates an empty list with room for the entries of p, whose bitmaps precede the entries in a record.
+func sizedFor[T any](p *engine.NewPart, list []T) []T {
+	if list != nil {
+		return list
+	}
+	return make([]T, 0, bits.OnesCount64(cmp.Or(p.Fresh, p.Occupied)))
 }
 
 func decodeWhere(b []byte, pos *engine.Position) error {

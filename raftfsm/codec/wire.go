@@ -69,6 +69,23 @@ type field struct {
 // must return errUnknownField for a field that it does not recognize.
 func eachField(b []byte, f func(field) error) error {
 	for len(b) > 0 {
+		// Most fields have a one-byte tag, followed by a one-byte value or length.
+		if tag := b[0]; len(b) > 1 && tag|b[1] < 0x80 && tag >= 1<<3 {
+			x := field{number: protowire.Number(tag >> 3), typ: protowire.Type(tag & 7)}
+			n := 0
+			if x.typ == protowire.VarintType {
+				x.num, n = uint64(b[1]), 2
+			} else if end := 2 + int(b[1]); x.typ == protowire.BytesType && end <= len(b) {
+				x.bytes, n = b[2:end], end
+			}
+			if n > 0 {
+				if err := f(x); err != nil {
+					return fmt.Errorf("field %d: %w", x.number, err)
+				}
+				b = b[n:]
+				continue
+			}
+		}
 		number, typ, n := protowire.ConsumeTag(b)
 		if n < 0 {
 			return errMalformed
@@ -191,10 +208,9 @@ func repeatedNumber(x field, list *[]int16) error {
 
 // repeated decodes one element of a repeated message field and appends it to list.
 func repeated[T any](x field, list *[]T, read func([]byte, *T) error) error {
-	var v T
-	err := embedded(x, func(b []byte) error { return read(b, &v) })
-	*list = append(*list, v)
-	return err
+	var zero T
+	*list = append(*list, zero) // Decode in place, because a local variable would escape to the heap.
+	return embedded(x, func(b []byte) error { return read(b, &(*list)[len(*list)-1]) })
 }
 
 // embedded decodes an embedded message with f.

@@ -186,7 +186,7 @@ func (c *contents) verifyOld(s *logStore, current uint64) error {
 }
 
 // verifyEntries checks the log entries in the given index range, and returns the error of the first invalid entry.
-// Decoding the entries is the slowest step, so it runs on all CPUs.
+// Checking the entries is the slowest step, so it runs on all CPUs.
 func verifyEntries(s *logStore, first, last, current uint64) error {
 	type failure struct {
 		index uint64
@@ -198,7 +198,7 @@ func verifyEntries(s *logStore, first, last, current uint64) error {
 		go func() {
 			var worst failure
 			for l := range entries {
-				if _, err := codec.DecodeEntry(l.Data); err != nil && worst.err == nil {
+				if err := codec.CheckEntry(l.Data); err != nil && worst.err == nil {
 					if !errors.Is(err, codec.ErrDamaged) {
 						// The checksum matches, so the entry is not corrupt. A newer release must have written it.
 						err = fmt.Errorf("%w: %w", errNewer, err)
