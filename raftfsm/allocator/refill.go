@@ -43,7 +43,7 @@ type workQueue struct {
 	deferred []deferral  // Reservations that no request is waiting for; see deferred.go.
 	due      *time.Timer // Wakes the flush goroutine when the oldest deferred reservation is due.
 	crowded  atomic.Bool // Many sequences are in use.
-	crowd    crowd
+	crowd    crowdMeter
 }
 
 func (d *workQueue) add(s *Sequence) {
