@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 	"encoding/binary"
+	"weak"
 
 	"seqd/engine"
 	"seqd/engine/sql/namespace"
@@ -14,8 +15,9 @@ import (
 // serve all of these statements if the name is looked up each time. This file locates the name in a message and
 // resolves it.
 
-// maxNamed is the maximum number of sequence names that a session caches.
-const maxNamed = 4096
+// maxNamed is the maximum number of sequence names that a session caches. A session that uses more
+// names switches to sharedNames.
+const maxNamed = 128
 
 // namedSequences caches the resolution of sequence names to OIDs. The cache is valid until the catalog or a setting
 // that affects name resolution changes.
@@ -23,6 +25,10 @@ type namedSequences struct {
 	catalog    *engine.Catalog
 	resolution string
 	known      map[string]*namedSequence
+	scope      uint64        // The session's scope in sharedNames; 0 until it is needed.
+	last       namedSequence // The latest result that is not in the map "known".
+	// announced is the number of upcoming statements that expectPipeline has already announced.
+	announced int
 }
 
 // namedSequence is the result of resolving a sequence name.
@@ -50,31 +56,65 @@ func plainName(text []byte) bool {
 }
 
 // sequenceNamed resolves a sequence name as a cast to regclass would. It returns nil if the sequence does not exist
-// or if the lookup needs the slow path.
+// or if the lookup needs the slow path. The result is valid until the next call.
 func (s *Session) sequenceNamed(name []byte) *namedSequence {
 	if s.temp != nil {
 		return nil
 	}
 	n := &s.fast.named
 	if catalog, resolution := s.catalog(), s.cachedSettings().resolution; n.catalog != catalog || n.resolution != resolution {
-		*n = namedSequences{catalog: catalog, resolution: resolution, known: map[string]*namedSequence{}}
+		*n = namedSequences{catalog: catalog, resolution: resolution, known: map[string]*namedSequence{}, announced: n.announced}
+	}
+	if len(n.known) >= maxNamed && s.tx.overlay == nil {
+		return s.sharedNamed(name)
 	}
 	if found := n.known[string(name)]; found != nil {
 		return found
 	}
-	if !plainName(name) {
-		return nil
-	}
-	oid, ok := namespace.SequenceNamed(evaluator{s}, string(name))
+	oid, ok := s.resolvePlainName(name)
 	if !ok {
 		return nil
 	}
-	if len(n.known) >= maxNamed {
-		clear(n.known)
-	}
 	found := &namedSequence{oid: oid}
-	n.known[string(name)] = found
+	if len(n.known) < maxNamed {
+		n.known[string(name)] = found
+	}
 	return found
+}
+
+func (s *Session) resolvePlainName(name []byte) (engine.OID, bool) {
+	if !plainName(name) {
+		return engine.InvalidOID, false
+	}
+	return namespace.SequenceNamed(evaluator{s}, string(name))
+}
+
+// sharedNamed is the part of sequenceNamed that uses the cache of all sessions.
+func (s *Session) sharedNamed(name []byte) *namedSequence {
+	n, shared := &s.fast.named, s.cache.names
+	if n.scope == 0 {
+		n.scope = shared.number(nameScope{weak.Make(n.catalog), s.database, n.resolution})
+	}
+	var head, tail []byte // The SQL text around the name in the session's Query messages.
+	h := s.fast.byName
+	if h != nil {
+		head, tail = h.message[queryText:h.nameFrom], h.message[h.nameTo:len(h.message)-1]
+	}
+	if e := shared.get(n.scope, name); e != nil {
+		if n.last = (namedSequence{oid: e.oid}); e.text[:e.from] == string(head) && e.text[e.to:] == string(tail) {
+			n.last.text, n.last.entry = e.text, h
+		}
+		return &n.last
+	}
+	oid, ok := s.resolvePlainName(name)
+	if !ok {
+		return nil
+	}
+	if s.catalog() == n.catalog { // Otherwise the name may have been resolved in a newer catalog.
+		shared.add(n.scope, oid, head, name, tail)
+	}
+	n.last = namedSequence{oid: oid}
+	return &n.last
 }
 
 // lengthOf returns the total length of the first message in the input, according to its header. It returns 0 if the
