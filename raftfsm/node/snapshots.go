@@ -85,6 +85,8 @@ type snapshotSink struct {
 	index uint64
 	dir   string
 	named bool // The snapshot's directory has been synced.
+	// unsynced is the number of bytes written since the file was last synced.
+	unsynced int
 }
 
 // Close finishes the snapshot. The raft library calls it twice. Close syncs the snapshot's directory before the
