@@ -69,6 +69,7 @@ type Backend struct {
 	retention   Retention
 	audit       auditBuffer
 	reporter    reporter
+	expected    expectations
 	arrived     atomic.Bool // This node has caught up with the leader at least once; see AwaitInitialSync.
 
 	mu        sync.RWMutex

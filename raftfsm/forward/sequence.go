@@ -23,6 +23,7 @@ type Sequence struct {
 	// sequence locks with engine.Recheck log entries, and this field holds the index of the last such entry at the
 	// time of the request. The confirmation is valid until this node applies another one.
 	unlockedAt atomic.Uint64
+	announced  atomic.Pointer[chan struct{}] // See awaitAnnouncement.
 
 	mu      sync.Mutex
 	pending []*waiter // Sessions that are waiting for the next batch.
@@ -106,6 +107,7 @@ const maxForwardedValues = 1024
 // with the values that the Next method would return. If more values are immediately available, NextBlock adds them
 // until the block has n values. On a follower, NextBlock needs only one request to the leader.
 func (s *Sequence) NextBlock(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
+	s.awaitAnnouncement(ctx)
 	perNode := s.local.PerNode()
 	if perNode > 0 && (s.cache.any.Load() || !s.b.route.Load().self) {
 		if block, epoch, ok, err := s.nextPerNode(ctx, owner, uint64(perNode)); ok || err != nil {

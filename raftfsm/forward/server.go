@@ -200,6 +200,7 @@ var handlers = map[byte]func(*Server, context.Context, *request) ([]byte, error)
 	kindReclaimed:   (*Server).reclaimed,
 	kindAllocate:    (*Server).allocate,
 	kindLatest:      (*Server).latest,
+	kindExpect:      (*Server).expect,
 	kindUses:        (*Server).uses,
 }
 

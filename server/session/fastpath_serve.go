@@ -41,6 +41,7 @@ func (s *Session) answerFast(units []fastUnit, in []byte) error {
 		s.dropPortal("")
 	}
 	s.counters.statements += uint64(len(units))
+	s.expectUnits(units)
 	answered, err := s.writeFastAnswers(units)
 	s.interrupt.end()
 	if err != nil {

@@ -24,6 +24,8 @@ type execution struct {
 	hashed map[*hashedSource]*hashedRows
 	// sets are the long arrays that ANY and ALL search.
 	sets map[*arrayOpExpr]*arraySet
+	// scouts holds the state of the scans that announce sequences.
+	scouts map[*callExpr]*scout
 	// joins is what the joins of the execution share.
 	joins joinWork
 	// memory tracks the memory that all operators of the execution retain. timeSlice schedules its use of the CPU.

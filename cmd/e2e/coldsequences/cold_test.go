@@ -1,0 +1,192 @@
+// Package coldsequences tests statements and pipelines that use many sequences without reserved values.
+package coldsequences
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+const (
+	sequences = 200
+	// fewEntries is far below one entry per sequence. It leaves room for lease renewals on a busy machine.
+	fewEntries = sequences / 4
+)
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	seqdserver.CleanUp()
+	os.Exit(code)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func connect(t *testing.T, dsn string) *pgconn.PgConn {
+	t.Helper()
+	conn, err := pgconn.Connect(t.Context(), dsn)
+	must(t, err)
+	t.Cleanup(func() { _ = conn.Close(t.Context()) })
+	return conn
+}
+
+// fields returns the fields of all rows, separated by spaces.
+func fields(t *testing.T, reader *pgconn.MultiResultReader) string {
+	t.Helper()
+	results, err := reader.ReadAll()
+	must(t, err)
+	var all []string
+	for _, result := range results {
+		for _, row := range result.Rows {
+			for _, field := range row {
+				all = append(all, string(field))
+			}
+		}
+	}
+	return strings.Join(all, " ")
+}
+
+func exec(t *testing.T, conn *pgconn.PgConn, sql string) string {
+	t.Helper()
+	return fields(t, conn.Exec(t.Context(), sql))
+}
+
+// repeat joins one copy of the text per sequence, with # replaced by the sequence's number.
+func repeat(text, separator string) string {
+	list := make([]string, sequences)
+	for i := range list {
+		list[i] = strings.ReplaceAll(text, "#", strconv.Itoa(i))
+	}
+	return strings.Join(list, separator)
+}
+
+var committedLine = regexp.MustCompile(`(?m)^committed: +([0-9]+)`)
+
+func committed(t *testing.T, c *seqdserver.Cluster, node int) int {
+	t.Helper()
+	out, err := c.Command(node, "status")
+	must(t, err)
+	m := committedLine.FindStringSubmatch(out)
+	if m == nil {
+		t.Fatalf("the status has no commit index:\n%s", out)
+	}
+	n, err := strconv.Atoi(m[1])
+	must(t, err)
+	return n
+}
+
+func TestFewCommits(t *testing.T) {
+	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 2})
+	must(t, err)
+	defer func() { _ = c.Close() }()
+	must(t, c.AwaitVoters())
+	leader, err := c.Leader()
+	must(t, err)
+	create, ones := repeat("CREATE SEQUENCE s#", ";"), repeat("1", " ")
+	const inSchema = " FROM pg_class WHERE relkind = 'S' AND relnamespace = current_schema()::regnamespace"
+	cases := []struct {
+		name, setup, sql, want string
+		pipeline               func(b *pgconn.Batch, sequence string)
+	}{
+		{name: "row", setup: create, sql: "SELECT " + repeat("nextval('s#')", ","), want: ones},
+		{name: "expressions", setup: create, sql: "SELECT " + repeat("nextval('s#') + 0", ","), want: ones},
+		{name: "catalog", setup: create, sql: "SELECT nextval(oid)" + inSchema, want: ones},
+		{name: "aggregate", setup: create, sql: "SELECT sum(nextval(oid))" + inSchema, want: strconv.Itoa(sequences)},
+		{name: "script", setup: create, sql: repeat("SELECT nextval('s#')", ";"), want: ones},
+		{name: "serial", setup: "CREATE TABLE t (" + repeat("c# serial", ",") + ")", sql: "INSERT INTO t DEFAULT VALUES RETURNING *", want: ones},
+		{name: "identity", setup: "CREATE TABLE t (" + repeat("c# int GENERATED ALWAYS AS IDENTITY", ",") + ")",
+			sql: "INSERT INTO t DEFAULT VALUES RETURNING *", want: ones},
+		{name: "prepared", setup: create, want: ones, pipeline: func(b *pgconn.Batch, sequence string) {
+			b.ExecPrepared("next", [][]byte{[]byte(sequence)}, nil, nil)
+		}},
+		{name: "unnamed", setup: create, want: ones, pipeline: func(b *pgconn.Batch, sequence string) {
+			b.ExecParams("SELECT nextval('"+sequence+"')", nil, nil, nil, nil)
+		}},
+	}
+	for role, node := range map[string]int{"leader": leader, "follower": 1 - leader} {
+		for _, x := range cases {
+			t.Run(role+"/"+x.name, func(t *testing.T) {
+				conn := connect(t, c.DSN(node))
+				exec(t, conn, fmt.Sprintf("CREATE SCHEMA %[1]s_%[2]s; SET search_path = %[1]s_%[2]s; %s", role, x.name, x.setup))
+				_, err := conn.Prepare(t.Context(), "next", "SELECT nextval($1)", nil)
+				must(t, err)
+				before, got := committed(t, c, leader), ""
+				if x.pipeline == nil {
+					got = exec(t, conn, x.sql)
+				} else {
+					batch := &pgconn.Batch{}
+					for i := range sequences {
+						x.pipeline(batch, fmt.Sprint("s", i))
+					}
+					got = fields(t, conn.ExecBatch(t.Context(), batch))
+				}
+				entries := committed(t, c, leader) - before
+				t.Logf("%d log entries", entries)
+				if got != x.want || entries > fewEntries {
+					t.Errorf("%d log entries, want at most %d; result: %s", entries, fewEntries, got)
+				}
+			})
+		}
+	}
+}
+
+// TestAnnouncementsAreInvisible checks that a sequence is unchanged if a statement fails before it reaches the sequence.
+func TestAnnouncementsAreInvisible(t *testing.T) {
+	server, err := seqdserver.Start(seqdserver.Options{})
+	must(t, err)
+	defer func() { _ = server.Close() }()
+	conn := connect(t, server.DSN())
+	exec(t, conn, "CREATE SEQUENCE a; CREATE SEQUENCE denied; CREATE SEQUENCE b; CREATE SEQUENCE c; CREATE ROLE app; GRANT USAGE ON a, b, c TO app")
+	exec(t, conn, "SET ROLE app")
+	for _, sql := range []string{
+		"SELECT nextval('a'), nextval('denied'), nextval('b'), nextval('c')",
+		"SELECT nextval(s::regclass) FROM unnest('{a,a,denied,b,c,missing}'::text[]) s",
+	} {
+		if _, err := conn.Exec(t.Context(), sql).ReadAll(); err == nil || !strings.Contains(err.Error(), "permission denied for sequence denied") {
+			t.Errorf("%s: %v", sql, err)
+		}
+	}
+	got := exec(t, conn, "RESET ROLE; SELECT lastval(); TABLE a; TABLE denied; TABLE b; TABLE c; SELECT nextval('b'); TABLE b")
+	if want := "3 3 30 t 1 0 f 1 0 f 1 0 f 1 1 32 t"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// TestSharedNames checks the name cache that sessions share once they use more than a few sequences.
+func TestSharedNames(t *testing.T) {
+	server, err := seqdserver.Start(seqdserver.Options{})
+	must(t, err)
+	defer func() { _ = server.Close() }()
+	a, b := connect(t, server.DSN()), connect(t, server.DSN())
+	exec(t, a, "CREATE SCHEMA a; CREATE SCHEMA b; SET search_path = a;"+repeat("CREATE SEQUENCE a.s#; CREATE SEQUENCE b.s# START 1001", ";"))
+	exec(t, b, "SET search_path = b")
+	all := func(conn *pgconn.PgConn, suffix string, want int) {
+		t.Helper()
+		for i := range sequences {
+			if got := exec(t, conn, fmt.Sprintf("SELECT nextval('s%d')%s", i, suffix)); got != strconv.Itoa(want) {
+				t.Fatalf("s%d returned %s, want %d", i, got, want)
+			}
+		}
+	}
+	all(a, "", 1)
+	all(b, "", 1001)
+	all(a, "", 2)
+	all(a, ";", 3)
+	activity := fmt.Sprint("SELECT query FROM pg_stat_activity WHERE pid = ", a.PID())
+	if got, want := exec(t, b, activity), "SELECT nextval('s199');"; got != want {
+		t.Errorf("pg_stat_activity shows %q, want %q", got, want)
+	}
+	exec(t, b, "ALTER SCHEMA a RENAME TO c; ALTER SCHEMA b RENAME TO a")
+	all(a, "", 1002)
+}
