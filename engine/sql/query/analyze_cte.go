@@ -259,8 +259,10 @@ func (src *cteSource) open(f *frame) (tableIterator, error) {
 		it.it, err = src.cte.q.open(f.execution, def, nil)
 		return it, err
 	}
-	if def.ctes == nil {
-		def.ctes = make([]*cteState, src.cte.index+1)
+	if f.changes != nil && slices.Contains(f.changes.with, src.cte) {
+		var err error
+		it.state, err = f.changes.shared(src.cte, def)
+		return it, err
 	}
 	for len(def.ctes) <= src.cte.index {
 		def.ctes = append(def.ctes, nil)

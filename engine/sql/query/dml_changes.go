@@ -14,7 +14,8 @@ type changes struct {
 	tables map[engine.OID]*changedTable
 	events []event // Pending AFTER triggers, and checks and actions of foreign keys.
 	unique []duplicate
-	items  map[*cte]*cteState // the WITH items that have run
+	with   []*cte             // The statement's own WITH items.
+	items  map[*cte]*cteState // The state of those items that have started.
 	// validating tells that all rows are looked at for a new foreign key.
 	validating bool
 	// replicationRole caches the setting session_replication_role. It is empty until it is first needed.
@@ -216,10 +217,7 @@ func (c *changes) replace(t *changedTable, number uint32, set []assignment, old 
 
 // finish completes a statement whose rows are written. It runs the unread WITH items, and then the queued events.
 func (c *changes) finish(p *Plan) error {
-	root := p.root
-	if p.change != nil {
-		root = p.change.q
-	}
+	root := p.topLevel()
 	for _, x := range root.ctes {
 		if x.change == nil {
 			continue

@@ -59,8 +59,17 @@ func (p *Plan) Change(s Session, args []pgtypes.Value) (int, Rows, error) {
 	return out.count, out, nil
 }
 
+// topLevel returns the outermost query of the statement.
+func (p *Plan) topLevel() *query {
+	if p.change != nil {
+		return p.change.q
+	}
+	return p.root
+}
+
 // complete runs a statement that begin has started, and collects its result in out.
 func (p *Plan) complete(r *execution, out *returned) (err error) {
+	r.changes.with = p.topLevel().ctes
 	if p.change != nil {
 		var c *changer
 		if c, err = r.changes.changer(p.change, nil, out); err == nil {
@@ -191,6 +200,22 @@ func (c *changes) item(x *cte, def *frame) (*cteState, error) {
 	}
 	state.rows = out.rows
 	return state, err
+}
+
+// shared starts one of the statement's WITH queries, if it has not started yet. Its rows are kept until the statement
+// ends, because an item that changes rows can read them after the main query has completed.
+func (c *changes) shared(x *cte, def *frame) (*cteState, error) {
+	if c.items[x] == nil {
+		rows, err := x.q.open(c.execution, def, nil)
+		if err != nil {
+			return nil, err
+		}
+		if c.items == nil {
+			c.items = map[*cte]*cteState{}
+		}
+		c.items[x] = &cteState{it: rows, share: c.memory.Share()}
+	}
+	return c.items[x], nil
 }
 
 // all goes through the rows of the query.
