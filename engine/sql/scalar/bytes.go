@@ -24,7 +24,26 @@ func init() {
 		"binary_decode": decode,
 		"byteaSetByte":  setBits(8),
 		"byteaSetBit":   setBits(1),
+		"byteaoverlay": func(m *meter.Meter, a []Value) (Value, error) {
+			return overlayBytes(m, a[0].Text(), a[1].Text(), a[2].Int(), a[3].Int())
+		},
+		"byteaoverlay_no_len": func(m *meter.Meter, a []Value) (Value, error) {
+			return overlayBytes(m, a[0].Text(), a[1].Text(), a[2].Int(), int64(len(a[1].Text())))
+		},
 	})
+}
+
+// overlayBytes replaces n bytes of s, beginning at the 1-based position start.
+func overlayBytes(m *meter.Meter, s, with string, start, n int64) (Value, error) {
+	before, err := byteSubstr(s, 1, start-1, true)
+	if err != nil {
+		return before, err
+	}
+	end := start + n
+	if end != int64(int32(end)) {
+		return Value{}, outOfRange("integer")
+	}
+	return text(m.Join(before.Text(), with, s[min(max(end-1, 0), int64(len(s))):]))
 }
 
 func encode(m *meter.Meter, a []Value) (Value, error) {
