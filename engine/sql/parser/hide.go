@@ -11,8 +11,9 @@ import (
 const hidden = "'***'"
 
 // HidePasswords redacts the literals that follow the word PASSWORD in a query message, so that the message can be
-// shown to other users. Any text after that word that cannot be tokenized is removed entirely. In a message that
-// contains SECURITY LABEL, it also redacts the literals that may contain the secret of a shuffled sequence.
+// shown to other users. Any text after that word that cannot be tokenized is removed entirely, and so is a
+// function body that sets a password. In a message that contains SECURITY LABEL, it also redacts the literals that may
+// contain the secret of a shuffled sequence.
 //
 // Whether a backslash escapes a following quote depends on the sender's settings. If that affects the result, all
 // text after the first PASSWORD or SECURITY is removed.
@@ -70,12 +71,21 @@ func hidePasswords(m *meter.Meter, src string, literals Strings, labels bool) st
 			return src
 		case err != nil || t.kind == tokEOF:
 			return meter.String(m.Write(b, src[kept:]))
-		case after && t.kind == tokString, labels && (len(t.text) > maxLabel || labelSecret.MatchString(t.text)):
+		case t.kind == tokString && (after || embedsPassword(m, t.text)), labels && (len(t.text) > maxLabel || labelSecret.MatchString(t.text)):
 			b = m.Write(m.Write(b, src[kept:t.start]), hidden)
 			kept = t.end
 		}
 		after = t.text == "password" && t.kind != tokString
 	}
+}
+
+// embeddedPassword matches the start of a password in SQL text, including the placeholder of format().
+var embeddedPassword = regexp.MustCompile(`(?i)\bpassword\s*(e?'|u&'|\$|%L|$)`)
+
+// embedsPassword reports whether a literal looks like code that sets a password, such as the body of a DO block.
+func embedsPassword(m *meter.Meter, literal string) bool {
+	return indexFold(m, literal, "password") >= 0 && (indexFold(m, literal, "role") >= 0 || indexFold(m, literal, "user") >= 0) &&
+		(len(literal) > maxLabel || embeddedPassword.MatchString(literal))
 }
 
 // indexFold returns where s has an ASCII word in whatever case, or -1.

@@ -27,6 +27,9 @@ func TestHidePasswords(t *testing.T) {
 		{"SECURITY LABEL ON SEQUENCE s IS 'secret=00", "SECURITY LABEL ON SEQUENCE s IS '***'"},
 		{"SECURITY LABEL ON SEQUENCE s IS 'order=node'", "SECURITY LABEL ON SEQUENCE s IS 'order=node'"},
 		{"INSERT INTO t (label) VALUES ('top secret')", "INSERT INTO t (label) VALUES ('top secret')"},
+		{"DO $$ BEGIN CREATE ROLE a PASSWORD 'x'; END $$; SELECT 'y'", "DO '***'; SELECT 'y'"},
+		{"DO 'BEGIN EXECUTE format(''ALTER USER a PASSWORD %L'', ''x''); END'", "DO '***'"},
+		{"DO $$ BEGIN UPDATE users SET password = ''; END $$", "DO $$ BEGIN UPDATE users SET password = ''; END $$"},
 		{"", ""},
 	} {
 		if got := HidePasswords(tt.src); got != tt.want {
