@@ -43,6 +43,10 @@ func (c *compiler) forLoop(at source, label string) statement {
 	if source := c.list[in+1]; source.is("reverse") && !c.list[in+2].is("(") {
 		throw(c.errorAt(source, sqlstate.SyntaxError, "cannot specify REVERSE in query FOR loop"))
 	}
+	if c.at = in + 1; c.namesCursor() {
+		c.rejectCursor()
+	}
+	c.at = first
 	s := &queryLoop{target: c.loopTarget("loop variable of loop over rows must be a record variable or list of scalar variables")}
 	c.expect("in")
 	if s.rows = c.command("loop"); s.rows.dynamic {
@@ -52,6 +56,12 @@ func (c *compiler) forLoop(at source, label string) statement {
 	}
 	s.loop, _ = c.loopBody(at, label, "")
 	return s
+}
+
+// namesCursor reports whether the source of a FOR loop is a variable, which could only be a cursor.
+func (c *compiler) namesCursor() bool {
+	names, length := c.dottedName()
+	return names != nil && c.ahead(length).is("loop") && c.visible.lookup(names).variable != nil
 }
 
 // loopTarget compiles the variables that a loop assigns. unknown is the message for a name that is not a variable.

@@ -86,6 +86,10 @@ func (s *assignment) replacePart(f *frame, part typed) (typed, error) {
 		return typed{}, err
 	}
 	partType := spi.Type{OID: pgtypes.ElemOf(array.typ.OID), Typmod: array.typ.Typmod}
+	if array.typ.OID == pgtypes.JSONB {
+		return typed{}, sqlstate.New(sqlstate.FeatureNotSupported, "assignment to a subscript of jsonb is not supported").
+			WithHint("Use jsonb_set instead.")
+	}
 	if partType.OID == 0 {
 		return typed{}, sqlstate.Errorf(sqlstate.DatatypeMismatch,
 			"cannot subscript type %s because it does not support subscripting", f.s.TypeName(*array.typ))

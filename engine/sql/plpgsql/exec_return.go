@@ -3,6 +3,7 @@ package plpgsql
 import (
 	"slices"
 
+	"seqd/engine"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/spi"
 	"seqd/protocol/sqlstate"
@@ -35,6 +36,8 @@ func (f *frame) returned(explicit bool) (pgtypes.Value, error) {
 		return pgtypes.Null(), sqlstate.New(noReturnStatement, "control reached end of trigger procedure without RETURN")
 	case !explicit:
 		return pgtypes.Null(), sqlstate.New(noReturnStatement, "control reached end of function without RETURN")
+	case p.isTrigger() && f.call.Trigger.Trigger.Type&engine.TriggerRow == 0:
+		return pgtypes.Null(), nil
 	case p.isTrigger():
 		f.activity = exiting
 		return f.conform(f.result, &f.call.Trigger.Row, "returned row structure does not match the structure of the triggering table")
@@ -72,16 +75,16 @@ func (f *frame) conform(row typed, want *spi.Type, mismatch string) (pgtypes.Val
 
 // checkFields verifies that rows with the fields got are valid rows with the fields want.
 func (f *frame) checkFields(got, want []spi.Field, mismatch string) error {
-	if len(got) != len(want) {
-		return sqlstate.New(sqlstate.DatatypeMismatch, mismatch).
-			WithDetail("Number of returned columns (%d) does not match expected column count (%d).", len(got), len(want))
-	}
-	for i := range got {
+	for i := range min(len(got), len(want)) {
 		g, w := got[i].Type, want[i].Type
 		if g.OID != w.OID || w.Typmod >= 0 && g.Typmod != w.Typmod || w.Domain != 0 && g.Domain != w.Domain {
 			return sqlstate.New(sqlstate.DatatypeMismatch, mismatch).
 				WithDetail("Returned type %s does not match expected type %s in column %d.", f.typeName(g), f.typeName(w), i+1)
 		}
+	}
+	if len(got) != len(want) {
+		return sqlstate.New(sqlstate.DatatypeMismatch, mismatch).
+			WithDetail("Number of returned columns (%d) does not match expected column count (%d).", len(got), len(want))
 	}
 	return nil
 }

@@ -263,5 +263,9 @@ func repeatableSource(src source) bool {
 }
 
 func repeatableExpr(e expr) bool {
-	return !isVolatile(e) && !anyExpr(e, func(e expr) bool { _, ok := e.(*sublinkExpr); return ok })
+	return !isVolatile(e) && !anyExpr(e, func(e expr) bool {
+		_, subquery := e.(*sublinkExpr)
+		call, _ := e.(*callExpr)
+		return subquery || call != nil && call.user != nil // Even a stable function can raise a notice.
+	})
 }
