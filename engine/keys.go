@@ -30,6 +30,23 @@ var keysExtensionKey = extensionKey(ExtensionOID(KeysExtension))
 // HasKeysExtension reports whether the extension KeysExtension is installed. It does not allocate memory.
 func (d *Database) HasKeysExtension() bool { return d.notes.find(keysExtensionKey) != nil }
 
+// KeysVersion returns the catalog version of the extension KeysExtension, or 0 if it is not installed.
+func (d *Database) KeysVersion() uint64 {
+	if x := d.notes.find(keysExtensionKey); x != nil {
+		return x.version()
+	}
+	return 0
+}
+
+// IsKeysTable reports whether t is one of the tables of the extension KeysExtension.
+func (d *Database) IsKeysTable(t *Table) bool {
+	if t.Name != KeysTable && t.Name != RequestsTable {
+		return false
+	}
+	x, ok := d.Extension(KeysExtension)
+	return ok && x.Schema == t.Schema
+}
+
 // KeyUsage returns the size of the keys and requests of all databases, in constant time.
 func (s *Store) KeyUsage() counters.Usage { return s.keyUsage }
 

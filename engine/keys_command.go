@@ -10,6 +10,12 @@ import (
 // KeysExtension is the name of the extension that provides counters per key and idempotent requests.
 const KeysExtension = "seqd_keys"
 
+// The names of the tables of KeysExtension.
+const (
+	KeysTable     = "sequence_keys"
+	RequestsTable = "sequence_requests"
+)
+
 // MaxAllocate is the maximum number of keys in one Allocate command, and therefore also in one call.
 const MaxAllocate = 4096
 

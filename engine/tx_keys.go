@@ -95,6 +95,16 @@ func (t *Tx) SuspendKeys(seq *Sequence) error {
 	return err
 }
 
+// TouchKeys makes the commit change Database.KeysVersion. The commit fails with 40001 (serialization_failure) if
+// another transaction changes that version first.
+func (t *Tx) TouchKeys() error {
+	x := t.Get(keysExtensionKey)
+	if x == nil {
+		return errNoKeysExtension()
+	}
+	return t.Put(x)
+}
+
 // ResumesKeys reports whether the transaction has called ResumeKeys for a sequence.
 func (t *Tx) ResumesKeys(seq OID) bool {
 	r, _ := t.keys.resumed.get(seq)

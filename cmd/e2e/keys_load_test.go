@@ -188,3 +188,24 @@ func TestResumeKeys(t *testing.T) {
 	race("INSERT INTO sequence_keys VALUES ('live', 'a', 5)", "SELECT seqd.resume_keys('live', 100)", "[[t]]")
 	a.expect("SELECT nextval('later', 'a'), nextval('live', 'a')", "[[101 106]]")
 }
+
+// TestLoadKeepsSuspensionOfFailedLoad fails an INSERT of a dump while a COPY has suspended the same sequences.
+func TestLoadKeepsSuspensionOfFailedLoad(t *testing.T) {
+	t.Parallel()
+	s, c := startKeys(t)
+	loader := connectKeys(t, s)
+	loader.expect(dumpMode, "[]")
+	rows, w := io.Pipe()
+	loaded := make(chan string, 1)
+	go func() { loaded <- loader.load(rows) }()
+	_, err := io.WriteString(w, keyRows(1000))
+	must(t, err)
+	c.await(suspendedKeys, "[[later,live,s]]")
+	c.suspend()
+	must(t, w.Close())
+	if got := <-loaded; got != "<nil>" {
+		t.Fatal(got)
+	}
+	c.expect(suspendedKeys, "[[later,live,s]]")
+	c.expect("SELECT count(*) FROM sequence_keys", "[[1000]]")
+}

@@ -8,14 +8,18 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sql/keyext"
+	"seqd/engine/sql/restore"
 	"seqd/protocol/sqlstate"
 )
 
 // A dump can have more keys than one transaction can hold. Loading only moves keys forward, so a dump's COPY into a
 // table of seqd_keys commits its rows in batches, unless it is part of a larger transaction.
 //
-// Invariant: from the first batch until the COPY commits, every sequence that may lack rows is suspended. A failed
-// load therefore leaves the sequences suspended even if the node crashes.
+// Invariant: from the first batch until the COPY commits, every sequence that has received rows or has no keys is
+// suspended. A failed load therefore leaves these sequences suspended even if the node crashes.
+//
+// Invariant: a COPY resumes nothing if another load has failed since it began, because that load relies on the same
+// suspension. A failed load and a COPY that resumes both call Tx.TouchKeys, so neither can overlook the other.
 
 // keyBatchBytes is the size at which a batch is committed. A batch fits in one Raft log entry, so other calls wait for
 // at most one batch.
@@ -24,6 +28,7 @@ const keyBatchBytes = 128 << 10
 // keyBatches holds the state of a COPY that loads keys in batches. A nil keyBatches does nothing.
 type keyBatches struct {
 	s         *Session
+	version   uint64              // Database.KeysVersion at the start of the load.
 	suspended map[engine.OID]bool // The sequences that the load has suspended; nil before the first batch.
 	committed bool                // At least one batch has been committed.
 }
@@ -43,7 +48,11 @@ func (s *Session) beginKeyLoad(t *engine.Table) (*keyBatches, error) {
 	// Loads take turns. Otherwise one load could resume a sequence whose suspension another one relies on.
 	extension, _ := s.db().Extension(keyext.Name)
 	_, err := s.takeLock(engine.TableKey(s.database, keyext.Tables(s.db(), extension)[0].OID), engine.ShareUpdateExclusive, false)
-	return &keyBatches{s: s}, err
+	b := &keyBatches{s: s}
+	if db := s.db(); db != nil {
+		b.version = db.KeysVersion()
+	}
+	return b, err
 }
 
 // rowAdded commits the current batch if it is full.
@@ -60,10 +69,17 @@ func (b *keyBatches) finish() error {
 	if b == nil || !b.committed {
 		return nil
 	}
-	if err := b.commit(); err != nil {
+	if err := b.commit(); err != nil || len(b.suspended) == 0 {
 		return err
 	}
-	db := b.s.db()
+	db := b.s.changes().Database() // TouchKeys must see the same catalog.
+	if db == nil || db.KeysVersion() != b.version {
+		b.s.notice(restore.ConcurrentLoadWarning())
+		return nil
+	}
+	if err := b.s.changes().TouchKeys(); err != nil {
+		return err
+	}
 	for _, oid := range slices.Sorted(maps.Keys(b.suspended)) {
 		if seq, ok := db.SequenceByOID(oid); ok {
 			if err := b.s.changes().ResumeKeys(seq, 0); err != nil {

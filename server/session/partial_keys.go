@@ -25,13 +25,19 @@ func (s *state) notePartialKeys(table engine.OID, reason string) {
 	}
 }
 
-// suspendKeys suspends the keys of a sequence in tx, unless the sequence does not exist or is already suspended.
-func (s *state) suspendKeys(ctx context.Context, tx *engine.Tx, oid engine.OID) {
-	seq, ok := tx.Database().SequenceByOID(oid)
-	if !ok || !tx.Database().HasKeysExtension() {
-		return
+// suspendKeys makes tx suspend the keys of the given sequences. It returns false if there is nothing to suspend.
+//
+// A sequence may already be suspended by a running COPY, so the transaction always touches the keys (see keyBatches).
+func (s *state) suspendKeys(ctx context.Context, tx *engine.Tx, sequences []*engine.Sequence) bool {
+	if len(sequences) == 0 || tx.TouchKeys() != nil {
+		return false
 	}
-	if set, err := s.backend.Counters(ctx, engine.SequenceID{Database: s.database, Sequence: oid}); err != nil || !set.Suspended() {
-		_ = tx.SuspendKeys(seq) // It fails only if the sequence cannot have keys.
+	current := s.backend.CatchUpKeys(ctx) == nil // Otherwise this node may see a suspension that has already ended.
+	for _, seq := range sequences {
+		set, err := s.backend.Counters(ctx, engine.SequenceID{Database: s.database, Sequence: seq.OID})
+		if err != nil || !current || !set.Suspended() {
+			_ = tx.SuspendKeys(seq) // It fails only if the sequence cannot have keys.
+		}
 	}
+	return true
 }

@@ -208,27 +208,34 @@ func (s *Session) markPartial() {
 	// Do not use s.interrupt, because the session may be closing.
 	ctx, cancel := context.WithTimeout(context.Background(), markPartialTimeout)
 	defer cancel()
-	const attempts = 3 // Retry, because another session may be marking the same tables.
+	// Retry a conflict until the timeout, because any number of sessions can be marking the same objects.
+	const attempts = 3 // The limit for other errors.
 	for attempt := 1; ; attempt++ {
 		tx := engine.Begin(s.backend.Catalog(), s.database, nil)
 		db := tx.Database()
 		if db == nil {
 			return
 		}
+		var sequences []*engine.Sequence
 		for _, marker := range markers {
-			if t, there := db.TableByOID(marker.OID); !there {
-				s.suspendKeys(ctx, tx, marker.OID)
-			} else if keyext.TableOf(db, t) == "" && !db.HasMarker(marker) {
+			if seq, ok := db.SequenceByOID(marker.OID); ok {
+				sequences = append(sequences, seq)
+			} else if t, ok := db.TableByOID(marker.OID); ok && keyext.TableOf(db, t) == "" && !db.HasMarker(marker) {
 				_ = tx.Put(marker) // Cannot fail: the table exists.
 			}
 		}
+		suspends := s.suspendKeys(ctx, tx, sequences)
 		if !tx.Dirty() {
 			return
 		}
 		result, err := s.backend.Commit(ctx, uint64(s.pid), tx.Commit())
-		if stored := err == nil && result.Err == nil; stored || attempt == attempts || s.backend.CatchUp(ctx) != nil {
-			if len(tx.KeyChanges()) > 0 {
-				s.notice(restore.MissingKeysWarning(stored))
+		if err == nil && result.Err != nil {
+			err = result.Err
+		}
+		retry := err != nil && ctx.Err() == nil && (attempt < attempts || sqlstate.CodeOf(err) == sqlstate.SerializationFailure)
+		if !retry || s.backend.CatchUp(ctx) != nil {
+			if suspends {
+				s.notice(restore.MissingKeysWarning(err == nil))
 			}
 			return
 		}

@@ -33,8 +33,8 @@ type Table string
 
 // The extension's tables.
 const (
-	Keys     Table = "sequence_keys"
-	Requests Table = "sequence_requests"
+	Keys     Table = engine.KeysTable
+	Requests Table = engine.RequestsTable
 )
 
 // Positions of the columns that identify a row. Only Requests has RequestColumn. The value is the last column.
@@ -63,10 +63,7 @@ func IsTableName(name string) bool { return Table(name) == Keys || Table(name) =
 
 // TableOf returns which of the extension's tables t is, or "" if it is another table or nil.
 func TableOf(db *engine.Database, t *engine.Table) Table {
-	if t == nil || !IsTableName(t.Name) {
-		return ""
-	}
-	if x, ok := db.Extension(Name); !ok || x.Schema != t.Schema {
+	if t == nil || !db.IsKeysTable(t) {
 		return ""
 	}
 	return Table(t.Name)

@@ -23,3 +23,10 @@ func MissingKeysWarning(suspended bool) *sqlstate.Error {
 		WithHint("Fix the cause and load sequence_keys and sequence_requests again. " +
 			"Then run: SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys() WHERE suspended;")
 }
+
+// ConcurrentLoadWarning returns the warning for a COPY that has loaded all of its rows, but must not resume the keys.
+func ConcurrentLoadWarning() *sqlstate.Error {
+	w := MissingKeysWarning(true)
+	w.Message = "keys remain suspended, because another session failed to load keys or requests during this COPY"
+	return w
+}
