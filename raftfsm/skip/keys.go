@@ -36,11 +36,12 @@ func (k Suspended) withKeys(visit func(db *engine.Database, seq *engine.Sequence
 const resumeInstructions = `
 The most recent allocations from keys may be lost, and no key was advanced. In these databases, nextval(sequence, key)
 fails with 55000 (object_not_in_prerequisite_state) until you resume the sequence, even if it has no keys yet.
+For gapless numbers, follow "Gapless numbers after a restore" in docs/keys.md instead of these steps.
+Recent idempotent requests may be lost. Insert them into sequence_requests first, or a retry will receive a new value.
 To resume a sequence, insert the highest value in use of each key into sequence_keys, and then run:
   SELECT seqd.resume_keys('NAME');
 To leave a gap of N values in every key instead, run:
   SELECT seqd.resume_keys('NAME', skip => N);
-Recent idempotent requests may be lost too. Insert them into sequence_requests, or a retry will receive a new value.
 If you create a lost sequence again, it is not suspended. Insert its keys in the transaction that creates it.
 `
 

@@ -21,11 +21,12 @@ type Report struct {
 	Sequences   int
 	Least, Most uint64 // smallest and largest number of values skipped in any sequence
 
-	timed  int // number of sequences that were advanced to the clock; Least and Most exclude them
-	plan   Plan
-	before *engine.Store
-	rates  map[engine.SequenceID]engine.SequenceRate
-	lists  [noConcern + 1]list
+	timed    int  // number of sequences that were advanced to the clock; Least and Most exclude them
+	shuffled bool // whether the operator must check a shuffled sequence
+	plan     Plan
+	before   *engine.Store
+	rates    map[engine.SequenceID]engine.SequenceRate
+	lists    [noConcern + 1]list
 }
 
 // list counts the sequences that the operator must check for one particular reason. It also keeps a few of them for
@@ -38,7 +39,7 @@ type list struct {
 // concerns holds two texts for each reason to check a sequence: its keyword in the checklist file and its heading
 // in the printed report.
 var concerns = [...]struct{ keyword, heading string }{
-	exhausted:     {"exhausted", "CHECK MANUALLY: these sequences are exhausted, or their values no longer fit the type of a column that uses them; use setval or ALTER SEQUENCE"},
+	exhausted:     {"exhausted", "CHECK MANUALLY: these sequences are exhausted, or their values no longer fit the type of a column that uses them; extend the range with ALTER SEQUENCE, or change the column's type"},
 	capped:        {"capped", "CHECK MANUALLY: these sequences may return duplicates, because they are too close to their limits for seqd to advance them far enough"},
 	belowEstimate: {"below_estimate", "CHECK MANUALLY: these sequences may return duplicates, because --skip is smaller than the estimated number of values that they allocated after this data was written"},
 	aheadOfClock:  {"ahead_of_clock", "CHECK MANUALLY: these time-ordered sequences were ahead of this machine's clock, so they were advanced by an estimate, which may be too small"},
@@ -58,6 +59,7 @@ func (r *Report) add(c choice) {
 		}
 		r.Least, r.Most = min(r.Least, c.steps), max(r.Most, c.steps)
 	}
+	r.shuffled = r.shuffled || c.concern != noConcern && c.seq.Values() == engine.ShuffledValues
 	l := &r.lists[c.concern]
 	l.count++
 	i := len(l.top)
@@ -80,7 +82,11 @@ func (r *Report) String() string {
 			if c.estimate > c.steps && (r.plan.Steps == nil || c.concern == belowEstimate) {
 				line += fmt.Sprintf(" (estimate: %d)", c.estimate)
 			}
-			lines = append(lines, fmt.Sprintf("%s, last_value %d", line, c.after.LastValue))
+			line += fmt.Sprintf(", last_value %d", c.after.LastValue)
+			if c.seq.Values() == engine.ShuffledValues {
+				line += " (shuffled)"
+			}
+			lines = append(lines, line)
 		}
 		printList(b, concerns[concern].heading, l.count, lines)
 	}
@@ -96,9 +102,19 @@ func (r *Report) String() string {
 		b.WriteString("\nCHECK MANUALLY: this node's data may lack the most recent worker ID leases, so the node could lease worker IDs that are still in use.\n" +
 			"Stop all processes that hold a worker ID before you start this node.\n")
 	}
-	b.WriteString("\nAll changes made after this node's data was written are lost, including setval calls and new sequences.\nCompare each sequence marked CHECK MANUALLY with the last value that your applications have stored,\nand correct the sequence with setval.\n")
+	b.WriteString("\nAll changes made after this node's data was written are lost, including setval calls and new sequences.\nCompare each sequence marked CHECK MANUALLY with the last value that your applications have stored,\nand correct the sequence with seqd.advance.\n")
+	if r.shuffled {
+		b.WriteString(shuffledInstructions)
+	}
 	return b.String()
 }
+
+const shuffledInstructions = `
+A shuffled sequence rejects seqd.advance and setval, and its last_value is a position instead of a value.
+Convert the stored values with seqd.position_of('NAME', value). If the highest position is above last_value, run
+this statement with a position P above the highest one:
+  ALTER SEQUENCE NAME RESTART WITH P;
+`
 
 func (r *Report) printSummary(b *strings.Builder) {
 	written := r.plan.Written.Format(time.RFC3339)
@@ -137,13 +153,13 @@ func printList(b *strings.Builder, heading string, count int, lines []string) {
 
 // tables yields all tables, starting with the non-empty ones. The operator must check every table, because any of
 // them might hold an application's counter. Even a text column can hold a counter. An empty table may have received
-// rows after the restored data was written.
+// rows after the restored data was written. The tables of seqd_keys are omitted, because Suspended covers them.
 func (r *Report) tables(yield func(*engine.Database, *engine.Table) bool) {
 	contents := r.before.Contents()
 	for _, empty := range []bool{false, true} {
 		for db := range contents.Catalog.Databases {
 			for t := range db.Tables {
-				if t.View == nil && (contents.Rows(db.OID, t.OID).Len() == 0) == empty && !yield(db, t) {
+				if t.View == nil && !db.IsKeysTable(t) && (contents.Rows(db.OID, t.OID).Len() == 0) == empty && !yield(db, t) {
 					return
 				}
 			}
