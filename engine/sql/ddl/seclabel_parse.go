@@ -126,12 +126,19 @@ func parseRetain(l *sequenceLabel, value string) bool {
 }
 
 // possibleSecret matches the value of the option "secret". It also matches long hexadecimal numbers anywhere, in
-// case the name of the option is misspelled.
-var possibleSecret = regexp.MustCompile(`(?i)(secret\s*=\s*)\S+|[0-9a-f]{16,}`)
+// case the name of the option is misspelled. The first alternative matches the value of a numeric option that is too
+// short to be a secret, and keeps it visible.
+var possibleSecret = regexp.MustCompile(`(?i)((?:epoch|shift|retain)\s*=\s*[-+]?[0-9]{1,30}(?:min|[mhd])?\b)|(secret\s*=\s*)\S+|[0-9a-f]{16,}`)
 
 // maskSecrets hides the secrets in part of a label. Error messages use it because they also go to the server log.
 func maskSecrets(text string) string {
-	return possibleSecret.ReplaceAllString(text, "${1}"+engine.HiddenSecret)
+	return possibleSecret.ReplaceAllStringFunc(text, func(match string) string {
+		parts := possibleSecret.FindStringSubmatch(match)
+		if parts[1] != "" {
+			return match
+		}
+		return parts[2] + engine.HiddenSecret
+	})
 }
 
 func errInvalidLabel(text string) *sqlstate.Error {
@@ -147,5 +154,6 @@ func errLabelValue(text, name, value string) *sqlstate.Error {
 	case "secret":
 		return sqlstate.New(sqlstate.InvalidParameterValue, "invalid value for label option \"secret\"")
 	}
-	return sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid value for label option \"%s\": \"%s\"", name, maskSecrets(value))
+	value = strings.TrimPrefix(maskSecrets(name+"="+value), name+"=")
+	return sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid value for label option \"%s\": \"%s\"", name, value)
 }

@@ -209,3 +209,20 @@ func TestFailedRestoreSuspendsKeys(t *testing.T) {
 	c.expect("INSERT INTO sequence_keys VALUES ('u', 'b', 1)", "42501")
 	check("s")
 }
+
+func TestLabelErrorsHideOnlySecrets(t *testing.T) {
+	const number, secret = "99999999999999999999", "12345678901234567890123456789012"
+	c, _ := start(t)
+	c.expect(setUp, "")
+	for label, want := range map[string]string{
+		"epoch=" + number:                  `"epoch": "` + number + `"`,
+		"shift=-" + number:                 `"shift": "-` + number + `"`,
+		"retain=" + number + "d":           `"retain": "` + number + `d"`,
+		"x=1 epoch=" + number:              `"x=1 epoch=` + number + `"`,
+		"epoch=" + secret:                  `"epoch": "hidden"`,
+		"epoch=1,secret=abc":               `"epoch": "1,secret=hidden"`,
+		"secrte=" + secret + " secret = 1": `"secrte=hidden secret = hidden"`,
+	} {
+		c.expect("SECURITY LABEL FOR seqd ON SEQUENCE s IS '"+label+"'", want)
+	}
+}
