@@ -133,7 +133,9 @@ func TestKeysPage(t *testing.T) {
 	}
 	unchanged := strings.NewReplacer()
 	r.start("seqd")
-	play(unchanged, "Counters per key", "Reading, importing and deleting keys", "Idempotent requests", "Retention of requests", "Memory and statistics")
+	play(unchanged, "Counters per key", "Reading, importing and deleting keys", "Idempotent requests", "Retention of requests", "Memory and statistics",
+		"Importing keys of interleaved sequences")
+	r.enter(typed{line: "drop sequence odd, even", statement: true})
 
 	r.enter(typed{line: "create sequence messages", statement: true})
 	r.enter(typed{line: "select nextval('messages', 'old')", statement: true})
