@@ -60,8 +60,8 @@ func (c *Conn) Unsent() []byte {
 // unsent output or new input is served in a new goroutine.
 func (p *poller) send() {
 	together := p.ring != nil && len(p.responses) > 1
-	if together {
-		p.ring.send(p.responses)
+	for i := 0; together && i < len(p.responses); i += eventsMax {
+		p.ring.send(p.responses[i:min(i+eventsMax, len(p.responses))])
 	}
 	for _, r := range p.responses {
 		c, rest := r.to, r.bytes

@@ -116,6 +116,9 @@ func (c *Conn) control(op int, events uint32) error {
 // event records epoll events for the connection. It returns true if no goroutine was serving the connection, in
 // which case the caller must now serve it.
 func (c *Conn) event(events uint32) (mine bool) {
+	if events == 0 && c.state.CompareAndSwap(parked, owned) {
+		return true // The event comes from Resume, so there is no reason to read.
+	}
 	if events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR) != 0 {
 		c.peerClosed.Store(true)
 	}
@@ -163,10 +166,11 @@ func (c *Conn) Wake() {
 // Park returns the connection to the event loop to wait for input, without a goroutine. The event loop runs the
 // serve callback when input arrives or Wake is called. Park returns false if more input may already be available;
 // the caller then still owns the connection and must read again.
-func (c *Conn) Park(serve func()) bool {
-	if !c.drained {
-		return false
-	}
+func (c *Conn) Park(serve func()) bool { return c.drained && c.Suspend(serve) }
+
+// Suspend is like Park, but leaves unread input in the socket. It is for an owner that is waiting for Resume.
+func (c *Conn) Suspend(serve func()) bool {
+	p := c.poller
 	c.serve, c.poller = serve, nil
 	if c.waiter.Load() != nil {
 		c.waiter.Store(nil)
@@ -174,6 +178,7 @@ func (c *Conn) Park(serve func()) bool {
 	if c.state.CompareAndSwap(owned, parked) {
 		return true
 	}
+	c.poller = p
 	c.ackEvents()
 	return false
 }

@@ -28,6 +28,10 @@ func start() bool {
 			return
 		}
 		epoll = fd
+		if resumed.eventfd, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil ||
+			(&Conn{fd: resumed.eventfd}).control(unix.EPOLL_CTL_ADD, input) != nil {
+			return
+		}
 		// Add one spare P (the Go scheduler's logical processor). A goroutine keeps its P while it is blocked in
 		// epoll_wait. If no other P is idle, the runtime takes that P away within 20 µs, and the goroutine must
 		// reacquire it for the next event. This overhead was measured at 10% of total CPU time.
@@ -61,7 +65,7 @@ type poller struct {
 	yield      atomic.Bool // set by the watchdog; makes the poller call runtime.Gosched before it next polls
 
 	// Only the goroutine that runs the poller may access these fields.
-	events    [eventsMax]unix.EpollEvent
+	events    [eventsMax + resumedMax]unix.EpollEvent
 	next, n   int        // events[next:n] have not been processed yet
 	crowded   bool       // the last poll returned more than one event
 	responses []response // batched responses; see SendAndPark
@@ -80,6 +84,9 @@ func (p *poller) run() {
 		for p.next < p.n {
 			e := &p.events[p.next]
 			p.next++
+			if int(e.Fd) == resumed.eventfd {
+				p.takeResumed()
+			}
 			c := conns.get(e.Fd)
 			if c == nil || !c.event(e.Events) {
 				continue
@@ -145,7 +152,7 @@ func (p *poller) wait() int {
 		}
 	}
 	p.idle.Store(true)
-	n, _ := unix.EpollWait(epoll, p.events[:], -1) // the only possible error is EINTR
+	n, _ := unix.EpollWait(epoll, p.events[:eventsMax], -1) // the only possible error is EINTR
 	p.idle.Store(false)
 	startWatchdog()
 	p.crowded = n > 1

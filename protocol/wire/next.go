@@ -162,11 +162,24 @@ func (c *Conn) Wake() {
 
 // Borrow runs f with exclusive access to the connection if the connection is idle, waiting for input in the event
 // loop. It reports whether it ran f.
-func (c *Conn) Borrow(f func()) bool {
+func (c *Conn) Borrow(f func()) (idle bool) {
 	return c.loop != nil && c.loop.Borrow(func() {
-		c.messages = nil
-		f()
-	})
+		if idle = !c.Ready(); idle { // A suspended connection still holds its request.
+			c.messages = nil
+			f()
+		}
+	}) && idle
+}
+
+// Suspend is eventloop.Conn.Suspend. The unanswered request must still be buffered, and Resumer must not return nil.
+func (c *Conn) Suspend(serve func()) bool { return c.loop.Suspend(serve) }
+
+// Resumer returns eventloop.Conn.Resume for this connection, or nil if there is no event loop.
+func (c *Conn) Resumer() func() {
+	if c.loop == nil {
+		return nil
+	}
+	return c.loop.Resume
 }
 
 // HandOff frees the event loop to serve other connections. The goroutine that serves this connection must call it

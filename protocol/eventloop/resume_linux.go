@@ -1,0 +1,43 @@
+package eventloop
+
+import (
+	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+// resumedMax is the maximum number of resumed connections that a poller serves in one round.
+const resumedMax = 256
+
+// resumed is the queue of Resume. While it is not empty, an event for the eventfd is pending or about to be raised.
+var resumed struct {
+	sync.Mutex
+	events  []unix.EpollEvent // events without any flags
+	eventfd int               // edge-triggered, so it never needs to be read
+}
+
+// Resume makes a poller serve the connection. Connections that are resumed at about the same time share one round,
+// and thus one wake-up and one batched send. Resume may be called from any goroutine and never blocks.
+func (c *Conn) Resume() {
+	resumed.Lock()
+	resumed.events = append(resumed.events, unix.EpollEvent{Fd: int32(c.fd)})
+	first := len(resumed.events) == 1
+	resumed.Unlock()
+	if first {
+		signalResumed()
+	}
+}
+
+func signalResumed() { _, _ = unix.Write(resumed.eventfd, []byte{0: 1, 7: 0}) } // fails only if the counter overflows
+
+// takeResumed adds resumed connections to the poller's current round.
+func (p *poller) takeResumed() {
+	resumed.Lock()
+	defer resumed.Unlock()
+	n := copy(p.events[p.n:], resumed.events)
+	p.n += n
+	if resumed.events = slices.Delete(resumed.events, 0, n); len(resumed.events) > 0 {
+		signalResumed()
+	}
+}
