@@ -14,7 +14,7 @@ import (
 )
 
 // connection serves one client from startup until it disconnects. It has no goroutine while the session is waiting
-// for input; see package eventloop.
+// for input or has parked a statement; see package eventloop.
 type connection struct {
 	*Server
 	conn    *wire.Conn
@@ -40,16 +40,22 @@ func (c *connection) open(l *login) {
 // connection continues on its own goroutine, so that a client that never stops sending cannot starve other clients.
 const readBurst = 8
 
-// serve runs the session until it has no more input or has ended.
+// serve runs the session until it has no more input, has parked a statement or has ended.
 func (c *connection) serve() {
 	for n := 0; c.conn.Next(c.again); n++ {
 		if n == readBurst {
 			c.conn.HandOff()
 		}
-		if !c.run() {
+		if !c.run() || c.conn.Ready() && c.suspend() {
 			return
 		}
 	}
+}
+
+// suspend gives up the connection if its session has parked a statement, and reports whether it did.
+func (c *connection) suspend() bool {
+	s, ok := c.session.(Parker)
+	return ok && s.Parked() && c.conn.Suspend(c.again)
 }
 
 func (c *connection) begin(l *login) (err error) {

@@ -41,6 +41,13 @@ type Session interface {
 	Run() (waits bool, err error)
 }
 
+// Parker is a Session that can wait in the middle of a statement without a goroutine.
+type Parker interface {
+	// Parked reports whether Run has returned with a statement unanswered and still in the input buffer. The server
+	// calls Run again when the function from wire.Conn.Resumer has been called, and possibly earlier.
+	Parked() bool
+}
+
 // Authenticator verifies the identity of clients.
 type Authenticator interface {
 	// Authenticate returns nil if the client proves its identity, and the server then sends AuthenticationOk. After

@@ -43,6 +43,10 @@ type waiter struct {
 
 	done chan struct{} // Closed when the request finishes and its results are set.
 	err  error
+	// parked is true for a request from StartBlock that had to wait. It counts in the flusher's gather.Group, and its
+	// wake function, if there is one, is called after done is closed.
+	parked bool
+	wake   func()
 	// These fields are used only by requests for values (wantNext).
 	size  uint64 // Number of values to fetch; 0 means the sequence's CACHE.
 	block sequence.Block
@@ -59,7 +63,25 @@ func (w *waiter) finish(err error) {
 	if w.blocked {
 		w.seq.a.locks.unblock(w)
 	}
+	if w.parked {
+		w.seq.a.work.gather.Leave()
+	}
 	close(w.done)
+	if w.wake != nil {
+		w.wake()
+	}
+}
+
+// Pending is a request for values that StartBlock has queued.
+type Pending waiter
+
+// Wait blocks until the request has finished, and returns the results of NextBlock. It must be called exactly once. If
+// ctx is canceled first, Wait withdraws the request.
+func (p *Pending) Wait(ctx context.Context) (sequence.Block, uint64, error) {
+	if err := p.seq.wait(ctx, (*waiter)(p)); err != nil {
+		return sequence.Block{}, 0, err
+	}
+	return p.block, p.epoch, nil
 }
 
 // enqueue appends a request to the sequence's queue, and then serves as many queued requests as possible. The
@@ -77,6 +99,11 @@ func (s *Sequence) enqueue(ctx context.Context, what want, owner, size uint64) (
 // wait blocks until the request finishes or ctx is canceled. If both happen at the same time, the request's result
 // is returned, so that its values are not lost.
 func (s *Sequence) wait(ctx context.Context, w *waiter) error {
+	select {
+	case <-w.done:
+		return w.err
+	default: // A call of ctx.Done tells a session that it is about to block.
+	}
 	select {
 	case <-w.done:
 		return w.err

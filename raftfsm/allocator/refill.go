@@ -8,6 +8,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/gather"
 )
 
 const (
@@ -37,6 +38,7 @@ type workQueue struct {
 	confirms []chan error
 	tasks    []*task
 	wake     chan struct{}
+	gather   gather.Group // Counts the nextval calls that are waiting.
 }
 
 func (d *workQueue) add(s *Sequence) {
@@ -137,6 +139,9 @@ func (a *Allocator) flushOnce() {
 		a.reserved.Add(values)
 	}
 	a.commitTime += (a.now() - start - a.commitTime) / 8
+	if a.prelog == 0 { // Otherwise the clients that were just served do not need the next entry.
+		a.work.gather.Pause(a.commitTime)
+	}
 }
 
 // total returns the number of values in a reservation.

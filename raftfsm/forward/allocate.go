@@ -11,6 +11,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/keyed"
 )
 
 // Allocate executes a session's keyed calls exactly once, and returns one result per call. The calls share a log entry
@@ -19,7 +20,22 @@ import (
 // Canceling ctx withdraws the calls if they have not been proposed. Otherwise Allocate waits for their outcome, because
 // a value that does not reach its client is a gap. Only the error 40003 (statement_completion_unknown) means that
 // values may have been allocated.
-func (b *Backend) Allocate(ctx context.Context, _ uint64, calls []engine.KeyCall) ([]engine.KeyResult, error) {
+func (b *Backend) Allocate(ctx context.Context, owner uint64, calls []engine.KeyCall) ([]engine.KeyResult, error) {
+	pending, err := b.StartAllocate(ctx, owner, calls, nil)
+	if err != nil {
+		return nil, err
+	}
+	return pending.Wait(ctx)
+}
+
+// PendingKeys is a request that StartAllocate has started. Wait must be called exactly once.
+type PendingKeys = interface {
+	Wait(context.Context) ([]engine.KeyResult, error)
+}
+
+// StartAllocate is like Allocate, but does not wait for the outcome. If wake is not nil, it is called when the outcome
+// is known, and must not block.
+func (b *Backend) StartAllocate(ctx context.Context, _ uint64, calls []engine.KeyCall, wake func()) (PendingKeys, error) {
 	if !b.allocates.Load() {
 		if err := b.RequireFormat(ctx, codec.KindsFormat); err != nil {
 			return nil, err
@@ -29,15 +45,20 @@ func (b *Backend) Allocate(ctx context.Context, _ uint64, calls []engine.KeyCall
 	if ctx.Err() != nil {
 		return nil, allocator.Canceled(ctx)
 	}
-	t, start := b.allocations.Add(calls)
+	t, start := b.allocations.Add(calls, wake)
 	if start {
 		// Close does not wait for the sender. A proposal on this node can block until the node itself is closed.
 		go b.sendAllocations()
 	}
-	select {
-	case <-t.Done():
-	case <-ctx.Done():
-		b.allocations.Cancel(t, allocator.Canceled(ctx))
+	return ticket{t}, nil
+}
+
+// ticket implements PendingKeys.
+type ticket struct{ *keyed.Ticket }
+
+func (t ticket) Wait(ctx context.Context) ([]engine.KeyResult, error) {
+	if !received(ctx, t.Done()) {
+		t.Cancel(allocator.Canceled(ctx))
 		<-t.Done()
 	}
 	return t.Results, t.Err

@@ -13,6 +13,8 @@ import (
 
 // waiter is a session that is waiting for sequence values from the leader.
 type waiter struct {
+	seq   *Sequence
+	wake  func() // Called after done is signaled; may be nil.
 	owner uint64
 	want  int // Number of nextval calls for which the session needs values.
 	since time.Time
@@ -21,30 +23,47 @@ type waiter struct {
 	fetch allocator.Fetch
 }
 
-// join adds a session to the next batched request for sequence values, and waits for the leader's reply. The "want"
-// parameter is the number of nextval calls to serve. Their values are returned as one contiguous block.
-func (s *Sequence) join(ctx context.Context, owner uint64, want int) allocator.Fetch {
+// join adds a session to the next batched request for sequence values. The "want" parameter is the number of nextval
+// calls to serve. Their values are returned as one contiguous block.
+func (s *Sequence) join(owner uint64, want int, wake func()) *waiter {
 	w := s.b.waiters.Get().(*waiter)
-	w.owner, w.want, w.since = owner, want, time.Now()
+	w.seq, w.wake, w.owner, w.want, w.since = s, wake, owner, want, time.Now()
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.pending = append(s.pending, w)
-	s.gather.joined(len(s.pending))
+	s.gather.Join()
 	if !s.sending {
 		s.sending = true
 		s.b.spawn(s.sendBatches)
 	}
-	s.mu.Unlock()
-	select {
-	case <-w.done:
-	case <-ctx.Done():
-		if !s.leave(w) {
-			return allocator.Fetch{Err: allocator.Canceled(ctx)}
-		}
+	return w
+}
+
+// result waits for the leader's reply to w. The caller must not use w afterward.
+func (s *Sequence) result(ctx context.Context, w *waiter) allocator.Fetch {
+	if !received(ctx, w.done) && !s.leave(w) {
+		return allocator.Fetch{Err: allocator.Canceled(ctx)}
 	}
 	f := w.fetch
-	w.fetch = allocator.Fetch{}
+	w.seq, w.wake, w.fetch = nil, nil, allocator.Fetch{}
 	s.b.waiters.Put(w)
 	return f
+}
+
+// received waits for a value from the channel, and returns false if ctx is canceled first. It calls ctx.Done only if it
+// has to block, because that call makes a session leave the event loop.
+func received(ctx context.Context, done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	default:
+	}
+	select {
+	case <-done:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // leave cancels a session's wait for sequence values. It returns true if the values or an error have already
@@ -62,6 +81,7 @@ func (s *Sequence) leave(w *waiter) (served bool) {
 		s.pending = slices.Delete(s.pending, i, i+1)
 	}
 	w.gone.Store(true)
+	s.gather.Leave()
 	return false
 }
 
@@ -71,7 +91,6 @@ func (s *Sequence) sendBatches() {
 	f := &s.batch
 	for {
 		s.mu.Lock()
-		s.awaitOthers()
 		if len(s.pending) == 0 {
 			s.sending = false
 			s.mu.Unlock()
@@ -81,10 +100,9 @@ func (s *Sequence) sendBatches() {
 		s.mu.Unlock()
 		began := time.Now()
 		s.request(f)
-		now := time.Now()
-		s.mu.Lock()
-		s.gather.finished(now, now.Sub(began), f.served+len(s.pending))
-		s.mu.Unlock()
+		if !s.b.Leads() { // On the leader, the allocator fills its own batches.
+			s.gather.Pause(time.Since(began))
+		}
 	}
 }
 
@@ -112,7 +130,6 @@ type batch struct {
 	waiters []*waiter
 	owners  []uint64
 	fetches []allocator.Fetch
-	served  int // Number of waiters that the last request served.
 }
 
 // request gets sequence values from the leader for every session in the batch, retrying as necessary. While no
@@ -120,7 +137,6 @@ type batch struct {
 // would otherwise have to wait until this batch had timed out.
 func (s *Sequence) request(f *batch) {
 	var t retryState
-	f.served = 0
 	for {
 		r := s.b.route.Load()
 		s.attempt(r, f)
@@ -211,7 +227,6 @@ func (s *Sequence) deliver(f *batch) (failed error) {
 			failed = x.Err
 			left = append(left, w)
 		default:
-			f.served++
 			s.finish(w, x)
 		}
 	}
@@ -239,9 +254,15 @@ func mergeFetches(fetches []allocator.Fetch) allocator.Fetch {
 func (s *Sequence) finish(w *waiter, x allocator.Fetch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !w.gone.Load() {
-		w.fetch = x
-		w.done <- struct{}{}
+	if w.gone.Load() {
+		return
+	}
+	s.gather.Leave()
+	wake := w.wake // The session may reuse w as soon as it has the result.
+	w.fetch = x
+	w.done <- struct{}{}
+	if wake != nil {
+		wake()
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/gather"
 )
 
 // Sequence is the handle of one sequence, shared by all sessions on this node.
@@ -27,7 +28,7 @@ type Sequence struct {
 	mu      sync.Mutex
 	pending []*waiter // Sessions that are waiting for the next batch.
 	sending bool      // The sendBatches goroutine is running.
-	gather  gather
+	gather  gather.Group
 	batch   batch // Used only by sendBatches.
 }
 
@@ -106,19 +107,63 @@ const maxForwardedValues = 1024
 // with the values that the Next method would return. If more values are immediately available, NextBlock adds them
 // until the block has n values. On a follower, NextBlock needs only one request to the leader.
 func (s *Sequence) NextBlock(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
+	block, epoch, pending, err := s.StartBlock(ctx, owner, n, nil)
+	if pending != nil {
+		return pending.Wait(ctx)
+	}
+	return block, epoch, err
+}
+
+// PendingBlock is a request that StartBlock has started. Wait must be called exactly once.
+type PendingBlock = interface {
+	Wait(context.Context) (sequence.Block, uint64, error)
+}
+
+// StartBlock is like NextBlock, but returns a pending request instead of waiting in the allocator's queue or for a
+// batched request to the leader. The other results are then not set. If wake is not nil, it is called when that wait
+// is over, and must not block. StartBlock itself blocks for a refill of the node cache, and for a range request.
+func (s *Sequence) StartBlock(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, PendingBlock, error) {
 	perNode := s.local.PerNode()
 	if perNode > 0 && (s.cache.any.Load() || !s.b.route.Load().self) {
 		if block, epoch, ok, err := s.nextPerNode(ctx, owner, uint64(perNode)); ok || err != nil {
-			return block, epoch, err
+			return block, epoch, nil, err
 		}
 		s.invalidateCache() // The next value comes from the leader, so any cached values would be out of order.
 	}
 	if s.b.route.Load().self {
-		block, epoch, err := s.local.NextBlock(ctx, owner, n)
+		block, epoch, queued, err := s.local.StartBlock(ctx, owner, n, wake)
+		if queued != nil {
+			return block, epoch, &localRequest{s, queued, owner, n}, nil
+		}
 		if err == nil || !errors.Is(err, allocator.ErrNotServing) {
-			return block, epoch, err
+			return block, epoch, nil, err
 		}
 	}
+	return s.startForwarded(ctx, owner, n, wake)
+}
+
+// localRequest is a request that is waiting in this node's allocator.
+type localRequest struct {
+	s        *Sequence
+	queued   *allocator.Pending
+	owner, n uint64
+}
+
+// Wait implements PendingBlock. If this node has lost the leadership, Wait forwards the request.
+func (r *localRequest) Wait(ctx context.Context) (sequence.Block, uint64, error) {
+	block, epoch, err := r.queued.Wait(ctx)
+	if err == nil || !errors.Is(err, allocator.ErrNotServing) {
+		return block, epoch, err
+	}
+	block, epoch, pending, err := r.s.startForwarded(ctx, r.owner, r.n, nil)
+	if pending != nil {
+		return pending.Wait(ctx)
+	}
+	return block, epoch, err
+}
+
+// startForwarded is the part of StartBlock that sends the request to whichever node is the leader.
+func (s *Sequence) startForwarded(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, PendingBlock, error) {
 	want := 1
 	if s.local.Uncached() {
 		want = int(min(n, maxForwardedValues))
@@ -128,11 +173,17 @@ func (s *Sequence) NextBlock(ctx context.Context, owner, n uint64) (sequence.Blo
 	if want > 1 && s.local.Cycles() {
 		block, epoch, err := s.NextRange(ctx, owner, uint64(want))
 		if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported { // A leader running version 0.1.0 does not support ranges.
-			return block, epoch, err
+			return block, epoch, nil, err
 		}
 		want = 1
 	}
-	f := s.join(ctx, owner, want)
+	return sequence.Block{}, 0, s.join(owner, want, wake), nil
+}
+
+// Wait implements PendingBlock. If the sequence is locked, Wait repeats the request outside the batch.
+func (w *waiter) Wait(ctx context.Context) (sequence.Block, uint64, error) {
+	s, owner := w.seq, w.owner
+	f := s.result(ctx, w)
 	if f.Err == allocator.ErrBlocked {
 		f = s.nextAlone(ctx, owner)
 	}

@@ -29,10 +29,10 @@ func succeed(q *Queue, b *Batch) {
 
 func TestBatches(t *testing.T) {
 	var q Queue
-	_, start := q.Add(calls(1))
-	pipeline, again := q.Add(calls(1, 1))
-	q.Add(calls(engine.MaxAllocate))
-	q.Add(calls(1))
+	_, start := q.Add(calls(1), nil)
+	pipeline, again := q.Add(calls(1, 1), nil)
+	q.Add(calls(engine.MaxAllocate), nil)
+	q.Add(calls(1), nil)
 	if !start || again {
 		t.Errorf("senders started: %v, %v", start, again)
 	}
@@ -44,7 +44,7 @@ func TestBatches(t *testing.T) {
 	if <-pipeline.Done(); !slices.Equal(sizes, []int{3, 1, 1}) || len(pipeline.Results) != 2 || pipeline.Results[0].Values[0] != 1 {
 		t.Errorf("batches of %v calls, results %v", sizes, pipeline.Results)
 	}
-	if _, start := q.Add(calls(1)); !start {
+	if _, start := q.Add(calls(1), nil); !start {
 		t.Error("no sender starts after the queue was empty")
 	}
 }
@@ -59,22 +59,22 @@ func TestCancelAndRetry(t *testing.T) {
 				t.Errorf("%s: got %v, want %v", name, x.Err, err)
 			}
 		}
-		old, _ := q.Add(calls(1))
+		old, _ := q.Add(calls(1), nil)
 		time.Sleep(time.Second)
-		inFlight, _ := q.Add(calls(1))
-		proposed, _ := q.Add(calls(1))
+		inFlight, _ := q.Add(calls(1), nil)
+		proposed, _ := q.Add(calls(1), nil)
 		b := q.Take()
-		waiting, _ := q.Add(calls(1))
-		q.Cancel(waiting, canceled)
+		waiting, _ := q.Add(calls(1), nil)
+		waiting.Cancel(canceled)
 		want("waiting", waiting, canceled)
-		q.Cancel(inFlight, canceled)
+		inFlight.Cancel(canceled)
 		q.Retry(b, time.Second, expired)
 		want("not proposed", inFlight, canceled)
 		want("old", old, expired)
 		if b = q.Take(); len(b.Calls) != 1 {
 			t.Fatalf("%d calls remain", len(b.Calls))
 		}
-		q.Cancel(proposed, canceled)
+		proposed.Cancel(canceled)
 		succeed(&q, b)
 		want("proposed", proposed, nil)
 	})
@@ -96,7 +96,7 @@ func runClients(t *testing.T, clients, rounds int) (batches int, took time.Durat
 			go func() {
 				for round := range rounds {
 					time.Sleep(time.Duration((i+round)%clients) * 10 * time.Microsecond)
-					x, start := q.Add(calls(1))
+					x, start := q.Add(calls(1), nil)
 					if start {
 						go send()
 					}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/raftfsm/gather"
 )
 
 // Ticket is the request of one session: one call, or the calls of a pipeline.
@@ -23,6 +24,8 @@ type Ticket struct {
 	Results []engine.KeyResult
 	Err     error
 
+	queue    *Queue
+	wake     func() // Called when the ticket has completed; may be nil.
 	calls    []engine.KeyCall
 	keys     int       // Number of keys in all calls.
 	added    time.Time // When the ticket joined the queue.
@@ -35,7 +38,11 @@ func (t *Ticket) Done() <-chan struct{} { return t.done }
 
 func (t *Ticket) complete(results []engine.KeyResult, err error) {
 	t.Results, t.Err = results, err
+	t.queue.gather.Leave()
 	t.done <- struct{}{}
+	if t.wake != nil {
+		t.wake()
+	}
 }
 
 // Batch is the content of one Allocate command.
@@ -45,33 +52,35 @@ type Batch struct {
 	taken   time.Time
 }
 
-// Queue combines tickets into batches. Sessions call Add and Cancel. One goroutine, the sender, calls Take in a loop
+// Queue combines tickets into batches. Sessions call Add and Ticket.Cancel. One goroutine, the sender, calls Take in a loop
 // and passes each batch to either Complete or Retry. The zero value is an empty queue.
 type Queue struct {
 	mu      sync.Mutex
 	waiting []*Ticket
 	sending bool // A sender is running.
-	gather  gather
+	gather  gather.Group
 }
 
 // Add queues the calls. The caller can reuse the slice once the ticket has completed, but must never modify the keys.
-// If start is true, no sender is running, and the caller must start one.
-func (q *Queue) Add(calls []engine.KeyCall) (t *Ticket, start bool) {
-	t = &Ticket{calls: calls, added: time.Now(), done: make(chan struct{}, 1)}
+// If start is true, no sender is running, and the caller must start one. If wake is not nil, it is called when the
+// ticket has completed, and must not block.
+func (q *Queue) Add(calls []engine.KeyCall, wake func()) (t *Ticket, start bool) {
+	t = &Ticket{queue: q, wake: wake, calls: calls, added: time.Now(), done: make(chan struct{}, 1)}
 	for i := range calls {
 		t.keys += len(calls[i].Keys)
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.waiting = append(q.waiting, t)
-	q.gather.joined(len(q.waiting))
+	q.gather.Join()
 	start, q.sending = !q.sending, true
 	return t, start
 }
 
 // Cancel completes a waiting ticket with the given error. A ticket that is in flight keeps its outcome, and gets the
 // error only if its batch turns out not to have been proposed. In either case the caller must wait for Done.
-func (q *Queue) Cancel(t *Ticket, cause error) {
+func (t *Ticket) Cancel(cause error) {
+	q := t.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	t.canceled = cause
@@ -81,14 +90,11 @@ func (q *Queue) Cancel(t *Ticket, cause error) {
 	}
 }
 
-// Take returns the next batch, which has at most engine.MaxAllocate keys unless its first ticket has more. It
-// may wait briefly for more sessions to join. If the result is nil, the queue is empty and the sender must exit.
+// Take returns the next batch, which has at most engine.MaxAllocate keys unless its first ticket has more. If the
+// result is nil, the queue is empty and the sender must exit.
 func (q *Queue) Take() *Batch {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.waiting) > 0 && q.fitting() == len(q.waiting) {
-		q.awaitOthers()
-	}
 	n := q.fitting()
 	if n == 0 {
 		q.sending = false
@@ -113,11 +119,10 @@ func (q *Queue) fitting() int {
 	return len(q.waiting)
 }
 
-// Complete delivers the outcome of a batch: either one result per call, or an error for all of them.
+// Complete delivers the outcome of a batch: either one result per call, or an error for all of them. It may then
+// wait briefly, so that the sessions can join the next batch.
 func (q *Queue) Complete(b *Batch, results []engine.KeyResult, err error) {
-	q.mu.Lock()
-	q.gather.finished(b.taken, len(b.tickets)+len(q.waiting))
-	q.mu.Unlock()
+	defer q.gather.Pause(time.Since(b.taken))
 	for _, t := range b.tickets {
 		if err != nil {
 			t.complete(nil, err)

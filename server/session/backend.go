@@ -98,6 +98,9 @@ type Backend interface {
 	// ctx withdraws the calls only if they have not been proposed. Otherwise Allocate waits for their outcome. The
 	// backend may keep the keys of the calls, so the caller must not modify them.
 	Allocate(ctx context.Context, owner uint64, calls []engine.KeyCall) ([]engine.KeyResult, error)
+	// StartAllocate is like Allocate, but does not wait for the log entry. It calls wake as Sequence.StartBlock does.
+	// The caller must not modify the calls until it has waited for the result.
+	StartAllocate(ctx context.Context, owner uint64, calls []engine.KeyCall, wake func()) (PendingKeys, error)
 	// CatchUpKeys is like CatchUp, but also waits for every allocation from a key that has been acknowledged.
 	CatchUpKeys(ctx context.Context) error
 	// Counters returns the keys and requests of a sequence as this node has applied them. Call CatchUpKeys first.
@@ -117,12 +120,29 @@ type Backend interface {
 	Checkpoint(ctx context.Context) error
 }
 
+// PendingBlock and PendingKeys are requests that have been started. The caller must call Wait exactly once, with the
+// context that started the request. Starting and then waiting has the same results as the blocking method. Wait calls
+// ctx.Done only if it is about to block.
+type (
+	PendingBlock = interface {
+		Wait(ctx context.Context) (block sequence.Block, epoch uint64, err error)
+	}
+	PendingKeys = interface {
+		Wait(ctx context.Context) ([]engine.KeyResult, error)
+	}
+)
+
 // Sequence is a handle for one sequence in a Backend.
 type Sequence interface {
 	// NextBlock allocates approximately n values, and at least one. Values are allocated in whole multiples of
 	// CACHE, except at the sequence's limit. The values have already been reserved in the Raft log, so a crash
 	// cannot repeat them. NextBlock waits while another session has the sequence locked.
 	NextBlock(ctx context.Context, owner, n uint64) (block sequence.Block, epoch uint64, err error)
+	// StartBlock is like NextBlock, but returns a pending request instead of waiting for the Raft log, the leader or a
+	// lock. It may still block in unusual cases. If pending is nil, the other results are final, and wake is not
+	// called. Otherwise the backend calls wake when the request has finished or needs a retry. That call can come from
+	// any goroutine, even before StartBlock returns, and must not block.
+	StartBlock(ctx context.Context, owner, n uint64, wake func()) (block sequence.Block, epoch uint64, pending PendingBlock, err error)
 	// NextRange allocates n consecutive values regardless of CACHE, or fewer if the sequence reaches its limit.
 	// Otherwise it behaves like NextBlock.
 	NextRange(ctx context.Context, owner, n uint64) (block sequence.Block, epoch uint64, err error)

@@ -59,6 +59,16 @@ type fastPath struct {
 	left   uint64
 	values []int64    // Current row of a statement with several columns, or with a key.
 	keyed  *keyedPath // Nil until a keyed call is eligible for the fast path.
+
+	parking parking
+}
+
+// setTaken stores the values for the next statements, unless their allocation has failed. It returns err.
+func (f *fastPath) setTaken(block sequence.Block, err error) error {
+	if err == nil {
+		f.taken, f.left = block, block.Count()
+	}
+	return err
 }
 
 // maxFastMessage is the size in bytes of the largest message that the fast path caches.
@@ -126,7 +136,7 @@ func (s *Session) learnFast(p *portal, text string) {
 	}
 	p.stmt.fast = h
 	if s.fast == nil {
-		s.fast = new(fastPath)
+		s.fast = s.newFastPath()
 	}
 	if keyed != nil {
 		s.learnKeyed(h)

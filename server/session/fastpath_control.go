@@ -58,7 +58,7 @@ func (s *Session) learnControl(p *portal, text string, control txControl, answer
 		s.keepPlan(text, p.stmt)
 	}
 	if s.fast == nil {
-		s.fast = new(fastPath)
+		s.fast = s.newFastPath()
 	}
 }
 

@@ -184,7 +184,7 @@ func (s *Session) allocateKeyedUnit(remaining int) (err error) {
 	k := s.fast.keyed
 	calls := k.calls[len(k.calls)-remaining:]
 	if len(k.results) == 0 {
-		if k.results, err = s.allocateKeys(calls); err != nil {
+		if k.results, err = s.allocateKeys(calls, s.fast.parkingIfAllowed()); err != nil {
 			return err
 		}
 	}

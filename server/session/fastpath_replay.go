@@ -159,15 +159,22 @@ func (s *Session) replayControl(c txControl) {
 	s.tx.state, s.tx.bare, s.tx.queried, s.tx.started = txNone, false, false, time.Time{}
 }
 
-// replayValues allocates the values for a request and appends the response to the output. If the allocation fails
-// or returns too few values, it lets the ordinary fast path finish the request, and returns done=false.
+// replayValues allocates the values for a request and appends the response to the output. If the allocation fails,
+// is parked or returns too few values, it lets the ordinary fast path finish the request, and returns done=false.
 func (s *Session) replayValues(q *replayEntry) (done bool, err error) {
 	first, n := &q.units[0], len(q.units)
 	s.interrupt.begin()
 	s.unpublished = first.text
-	values, err := s.allocateShared(q.sequence, uint64(n))
+	values, err := s.allocateShared(q.sequence, uint64(n), s.fast.parkingIfAllowed())
+	if err == errParked {
+		s.beginFast(q.units)
+		s.park(q.units)
+		return false, nil
+	}
 	if err != nil {
-		return false, s.failReplay(first, s.clientError(err))
+		s.counters.statements++
+		s.fast.portal = nil
+		return false, s.failBeforeAnswer(first, s.clientError(err))
 	}
 	shuffled := n > 1 && q.sequence.hasPositions(uint64(n-1)) && s.lastUsed == q.sequence
 	if n > 1 && !shuffled && values.Count() < uint64(n) {
@@ -216,15 +223,4 @@ func (s *Session) appendShuffled(out []byte, q *replayEntry, v int64) []byte {
 		}
 		out, v = append(out, q.separator...), s.takeShuffled(q.sequence, left).First
 	}
-}
-
-// failReplay reports an error in the first statement of a replayed request, with the same messages that the
-// ordinary fast path would send.
-func (s *Session) failReplay(u *fastUnit, cause error) error {
-	s.interrupt.end()
-	s.counters.statements++
-	s.fast.portal = nil
-	s.startUnit(u)
-	s.conn.SetOutput(u.appendHead(s.conn.Output(fastAnswerSize)))
-	return s.failFast(u, cause)
 }

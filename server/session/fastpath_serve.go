@@ -12,6 +12,9 @@ func (s *Session) serveFast() (bool, error) {
 	if s.fast == nil {
 		return false, nil
 	}
+	if s.Parked() {
+		return true, s.resumeParked()
+	}
 	in := s.conn.Ahead()
 	if len(in) == 0 || in[0] != 'B' && in[0] != 'Q' && in[0] != 'P' || !s.fastReady() {
 		return false, nil
@@ -34,14 +37,28 @@ func (s *Session) serveFast() (bool, error) {
 // answerFast answers the statements that scanFast found in the input. After an error, the remaining messages stay
 // in the input buffer and are processed later. The caller must have called s.interrupt.begin.
 func (s *Session) answerFast(units []fastUnit, in []byte) error {
-	known := s.replayEntries()
+	s.beginFast(units)
+	return s.continueFast(s.replayEntries(), units, in)
+}
+
+// beginFast updates the session's state before a batch of statements runs.
+func (s *Session) beginFast(units []fastUnit) {
 	s.statement, s.caughtUp = time.Time{}, false
 	s.fast.portal = nil
 	if len(s.portals) > 0 {
 		s.dropPortal("")
 	}
 	s.counters.statements += uint64(len(units))
+}
+
+// continueFast answers the remaining statements of a batch, or parks one of them. If "known" is not nil, the units
+// must be the whole batch; see learnReplay.
+func (s *Session) continueFast(known *replayEntries, units []fastUnit, in []byte) error {
 	answered, err := s.writeFastAnswers(units)
+	if err == errParked {
+		s.park(units[answered:])
+		return nil
+	}
 	s.interrupt.end()
 	if err != nil {
 		return s.failFast(&units[answered], err)
@@ -88,12 +105,20 @@ func (s *Session) failFast(u *fastUnit, err error) error {
 	return s.step(fail)
 }
 
+// failBeforeAnswer is like failFast for a running statement that has no output yet.
+func (s *Session) failBeforeAnswer(u *fastUnit, cause error) error {
+	s.interrupt.end()
+	s.startUnit(u)
+	s.conn.SetOutput(u.appendHead(s.conn.Output(fastAnswerSize)))
+	return s.failFast(u, cause)
+}
+
 // fastAnswerSize is the approximate size in bytes of the fast path's response to one statement.
 const fastAnswerSize = 80
 
 // writeFastAnswers appends the responses to the output, and returns the number of statements that it answered
 // completely. If it returns an error, units[answered] is the statement that failed. The output then already holds
-// the messages that precede that statement's first row.
+// the messages that precede that statement's first row, unless the error is errParked.
 func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
 	reported := false
 	var pattern int8Pattern
@@ -109,7 +134,9 @@ func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
 			out = s.conn.Output(0)
 		case u.series == nil && (u.single == 0 || s.fast.left == 0):
 			s.conn.SetOutput(out) // Store the responses so far in the connection, so that they can be flushed if the allocation blocks.
-			err = s.allocateForUnits(units[i:])
+			if err = s.allocateForUnits(units[i:]); err == errParked {
+				return i, err
+			}
 			out = s.conn.Output(0)
 		}
 		out = u.appendHead(out)
@@ -197,11 +224,7 @@ func (s *Session) allocateForUnits(units []fastUnit) error {
 	for n < len(units) && units[n].single == u.single {
 		n++
 	}
-	block, err := s.nextvals(u.single, uint64(n))
-	if err == nil {
-		s.fast.taken, s.fast.left = block, block.Count()
-	}
-	return err
+	return s.fast.setTaken(s.nextvalsOrPark(u.single, uint64(n), s.fast.parkingIfAllowed()))
 }
 
 // sendFastSeries sends the rows of a generate_series statement, followed by CommandComplete.

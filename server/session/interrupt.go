@@ -20,13 +20,14 @@ type interrupt struct {
 	// generation is a counter that identifies the current statement. It is incremented when a statement starts and
 	// again when it ends, so it is odd while a statement is running. Only the session's own goroutine changes it.
 	generation atomic.Uint64
-	raised     atomic.Bool // Whether the cause field is set; can be read without holding mu.
 
 	mu              sync.Mutex
 	cause           *sqlstate.Error // Reason that the statement must stop, or nil.
 	causeGeneration uint64          // Identifies the statement that must stop; see the generation field.
 	fatal           bool            // The whole session must close, so the cause field is never cleared.
 	committing      bool            // A commit is in progress, so the shed method must not interrupt the statement.
+	raised          atomic.Bool     // Whether the cause field is set; can be read without holding mu.
+	wake            func()          // Resumes the running statement if it is parked; otherwise nil.
 	done            chan struct{}   // Channel returned by Done, created on demand. It is closed when the statement must stop.
 }
 
@@ -68,6 +69,20 @@ func (i *interrupt) raise(cause *sqlstate.Error, of uint64) {
 	i.raised.Store(true) // Set this before closing done, because waiters read the cause as soon as they wake.
 	if first && i.done != nil {
 		close(i.done)
+	}
+	if i.wake != nil {
+		i.wake()
+	}
+}
+
+// setWake sets the function that is called if the running statement must stop. It replaces Done for a parked
+// statement. If the statement has already been interrupted, the function is called at once.
+func (i *interrupt) setWake(wake func()) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.wake = wake
+	if i.forgetOld(); wake != nil && i.cause != nil {
+		wake()
 	}
 }
 

@@ -17,7 +17,7 @@ func (s *state) nextKeyed(oid engine.OID, keys []string, request *string) ([]int
 	if len(keys) == 0 {
 		return nil, s.checkKeyCall(&calls[0])
 	}
-	results, err := s.allocateKeys(calls)
+	results, err := s.allocateKeys(calls, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -55,8 +55,9 @@ func (s *state) checkKeyCall(call *engine.KeyCall) error {
 }
 
 // allocateKeys executes one or more calls from the start of the list in one command, and returns their results. The
-// caller must pass each result to takeKeyed, and stop at the first error.
-func (s *state) allocateKeys(calls []engine.KeyCall) ([]engine.KeyResult, error) {
+// caller must pass each result to takeKeyed, and stop at the first error. If p is not nil, allocateKeys only
+// starts the command and returns errParked.
+func (s *state) allocateKeys(calls []engine.KeyCall, p *parking) ([]engine.KeyResult, error) {
 	if err := s.checkKeyCall(&calls[0]); err != nil {
 		return nil, err
 	}
@@ -76,6 +77,9 @@ func (s *state) allocateKeys(calls []engine.KeyCall) ([]engine.KeyResult, error)
 		}
 	}
 	s.yieldCPU()
+	if p != nil {
+		return nil, s.startKeys(calls, p)
+	}
 	var results []engine.KeyResult
 	err := s.committing(func() (err error) {
 		results, err = s.backend.Allocate(s.interrupt, uint64(s.pid), calls)
@@ -84,15 +88,41 @@ func (s *state) allocateKeys(calls []engine.KeyCall) ([]engine.KeyResult, error)
 	if rate != 0 && (err != nil || results[0].Err != nil) {
 		s.session.adjustQuota(charged, 0)
 	}
+	return results, s.keysError(err, len(calls))
+}
+
+// startKeys starts the calls and returns errParked, unless it fails. The commit lasts until resumeKeys returns.
+func (s *state) startKeys(calls []engine.KeyCall, p *parking) (err error) {
+	if cause := s.interrupt.beginCommit(); cause != nil {
+		return cause
+	}
+	if p.keys, err = s.backend.StartAllocate(s.interrupt, uint64(s.pid), calls, p.wake); err != nil {
+		s.interrupt.endCommit()
+		return s.keysError(err, len(calls))
+	}
+	p.calls = len(calls)
+	return errParked
+}
+
+// resumeKeys returns the results of allocateKeys after errParked.
+func (s *state) resumeKeys(p *parking) ([]engine.KeyResult, error) {
+	defer s.interrupt.endCommit()
+	results, err := p.keys.Wait(s.interrupt)
+	p.keys = nil
+	return results, s.keysError(err, p.calls)
+}
+
+// keysError converts the error of a command with the given number of calls for the client. The error may be nil.
+func (s *state) keysError(err error, calls int) error {
 	if err == nil {
-		return results, nil
+		return nil
 	}
 	e := *s.clientError(err) // The sessions of a batch share the error.
-	if len(calls) > 1 && sqlstate.OutcomeOf(err) == sqlstate.Unknown {
+	if calls > 1 && sqlstate.OutcomeOf(err) == sqlstate.Unknown {
 		// An ordinary error would tell the client that the rest of its pipeline has not run yet.
 		e.Severity = sqlstate.SeverityFatal
 	}
-	return nil, &e
+	return &e
 }
 
 // takeKeyed returns the values of a call, and records them for currval, lastval and the statistics.

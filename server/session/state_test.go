@@ -13,6 +13,7 @@ var allowedIndirections = map[string]string{
 	"state.audit":          "the audit log",
 	"sequenceEntry.handle": "a sequence of the backend",
 	"interrupt.onWait":     "flushes completed responses before a statement blocks",
+	"interrupt.wake":       "makes the event loop serve the session again",
 }
 
 // reach collects the types of this package that are reachable from t, and the reachable fields that are interfaces
