@@ -1,14 +1,9 @@
 package eventloop
 
-// Responses are sent in batches. A poller (a goroutine of the event loop) first serves every connection that one
-// epoll call returned, and then sends all of the responses. This cycle is called a round. Batching has two
-// benefits.
-//
-// First, a write runs enough kernel code to evict the session code from the CPU caches. With batching, only the
-// first session of a round suffers those cache misses.
-//
-// Second, io_uring sends all responses in one system call. With separate calls, the first client to wake up could
-// preempt the poller and delay the remaining responses.
+// Responses are sent in batches. A poller first serves every connection that one epoll call returned, and then sends
+// all of the responses. This cycle is called a round. A write runs enough kernel code to evict the session code from
+// the CPU caches, so batching saves cache misses. With io_uring, it also takes only one system call, so the first
+// client to wake up cannot preempt the poller and delay the remaining responses.
 
 // batchMax is the maximum number of response bytes that are buffered while one batch of epoll events is served.
 const batchMax = 64 << 10

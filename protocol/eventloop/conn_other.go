@@ -24,7 +24,6 @@ func (*Conn) SendAndPark([]byte, func()) bool        { return false }
 func (*Conn) Unsent() []byte                         { return nil }
 func (*Conn) Park(func()) bool                       { return false }
 func (*Conn) Suspend(func()) bool                    { return false }
-func (*Conn) Resume()                                {}
 func (*Conn) Borrow(func()) bool                     { return false }
 func (*Conn) SetPeerTimeout(time.Duration)           {}
 func (*Conn) InterruptWrites()                       {}

@@ -9,7 +9,7 @@
 // Before an owner blocks on anything else, it calls Conn.HandOff. If the owner is a poller, another goroutine takes
 // over polling, and the owner continues as an ordinary goroutine. Blocking code therefore needs no asynchronous
 // variant. If an owner blocks or computes for several milliseconds without calling HandOff, a watchdog hands the
-// poller off on its behalf.
+// poller off on its behalf. An owner that can save its work calls Conn.Suspend instead of blocking.
 //
 // The event loop is only available on Linux. On other platforms, Adopt returns nil and each connection has its own
 // goroutine.

@@ -1,13 +1,10 @@
 package eventloop
 
-import (
-	"sync/atomic"
-)
+import "sync/atomic"
 
-// Goroutines that have finished polling are kept for reuse until the event loop becomes idle. This matters on a
-// Raft follower. There, every request blocks to wait for the leader, so another goroutine must take over the
-// polling. If that were a new goroutine each time, the node would spend a seventh of its CPU time on growing
-// stacks.
+// Goroutines that have finished polling are kept for reuse until the event loop becomes idle. On a Raft follower,
+// every slow-path nextval blocks, so another goroutine must take over the polling. If that were a new goroutine each
+// time, the node would spend a seventh of its CPU time on growing stacks.
 
 // sparesMax is the maximum number of idle goroutines that are kept for reuse as pollers.
 const sparesMax = 256

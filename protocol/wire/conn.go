@@ -89,7 +89,7 @@ func New(conn net.Conn, cfg Config) *Conn {
 func (c *Conn) RemoteAddr() net.Addr { return c.net.RemoteAddr() }
 
 // NetConn returns the underlying connection, for example to look up the peer's credentials. The caller must not
-// read from it or write to it.
+// read from it or write to it. If there is an event loop, the result is an *eventloop.Conn.
 func (c *Conn) NetConn() net.Conn { return c.net }
 
 // LocalAddr returns the server address that the client connected to.

@@ -171,17 +171,6 @@ func (c *Conn) Borrow(f func()) (idle bool) {
 	}) && idle
 }
 
-// Suspend is eventloop.Conn.Suspend. The unanswered request must still be buffered, and Resumer must not return nil.
-func (c *Conn) Suspend(serve func()) bool { return c.loop.Suspend(serve) }
-
-// Resumer returns eventloop.Conn.Resume for this connection, or nil if there is no event loop.
-func (c *Conn) Resumer() func() {
-	if c.loop == nil {
-		return nil
-	}
-	return c.loop.Resume
-}
-
 // HandOff frees the event loop to serve other connections. The goroutine that serves this connection must call it
 // before it blocks on anything other than the client, and before a long computation. See eventloop.Conn.HandOff.
 func (c *Conn) HandOff() {
