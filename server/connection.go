@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"seqd/protocol/eventloop"
 	"seqd/protocol/sqlstate"
 	"seqd/protocol/wire"
 )
@@ -55,7 +56,7 @@ func (c *connection) serve() {
 // suspend gives up the connection if its session has parked a statement, and reports whether it did.
 func (c *connection) suspend() bool {
 	s, ok := c.session.(Parker)
-	return ok && s.Parked() && c.conn.Suspend(c.again)
+	return ok && s.Parked() && c.conn.NetConn().(*eventloop.Conn).Suspend(c.again)
 }
 
 func (c *connection) begin(l *login) (err error) {

@@ -43,8 +43,8 @@ type Session interface {
 
 // Parker is a Session that can wait in the middle of a statement without a goroutine.
 type Parker interface {
-	// Parked reports whether Run has returned with a statement unanswered and still in the input buffer. The server
-	// calls Run again when the function from wire.Conn.Resumer has been called, and possibly earlier.
+	// Parked reports whether Run has returned with a statement unanswered and still in the input buffer. This
+	// requires an event loop. The server calls Run again after eventloop.Conn.Resume, and possibly earlier.
 	Parked() bool
 }
 

@@ -58,3 +58,16 @@ func (s *Sequence) repeat(n uint64) uint64 {
 	s.state = state
 	return fetches
 }
+
+// maxQueuedSize is the largest number of values that one queued request reserves for the calls of a pipeline.
+const maxQueuedSize = 1024
+
+// queuedSize returns the size of the queued request for n nextval calls; 0 means one fetch of CACHE values. Normally
+// one fetch is enough, because its reservation also covers the next calls. Without pre-logging, each call would need a
+// log entry of its own, so the request covers all of them. log_cnt is then always 0, so the result is the same.
+func (s *Sequence) queuedSize(n uint64) uint64 {
+	if _, timed := s.def.TimeOrder(); n < 2 || s.a.prelog > 0 || s.def.Params.Cache > 1 || timed {
+		return 0
+	}
+	return min(n, maxQueuedSize)
+}

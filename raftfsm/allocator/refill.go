@@ -32,13 +32,14 @@ const (
 // workQueue holds the pending work of the flush goroutine. The "list" field contains the sequences that need more
 // values reserved in the Raft log.
 type workQueue struct {
+	gather gather.Group // Counts the nextval calls that are waiting. It has its own mutex.
+
 	mu   sync.Mutex
 	list []*Sequence
 	// confirms has one channel for each Confirm call that is waiting for a log entry.
 	confirms []chan error
 	tasks    []*task
 	wake     chan struct{}
-	gather   gather.Group // Counts the nextval calls that are waiting.
 }
 
 func (d *workQueue) add(s *Sequence) {

@@ -2,6 +2,7 @@ package session
 
 import (
 	"errors"
+	"net"
 	"sync/atomic"
 )
 
@@ -17,15 +18,23 @@ import (
 //   - A wake-up is only a hint that the wait will not block. If the wait blocks anyway, for example to retry on a new
 //     leader or to learn the outcome of a canceled call, it hands off the poller as any other wait does.
 //   - The session is woken when the request finishes, and when the statement is interrupted.
+//
+// The detour through the event loop wakes one more thread. A batch shares that cost, but a single client would pay it
+// as latency. A session therefore blocks instead while it is the only one that has to wait.
 
 // errParked reports that a request has been started and stored in a parking. It never reaches a client.
 var errParked = errors.New("the request is parked")
 
+// parkedSessions counts the sessions that are between park and the end of their wait. It is global, like the event loop.
+var parkedSessions atomic.Int32
+
 // parking holds a session's parked statement.
 type parking struct {
-	wake  func()      // Sets woken and resumes the connection; nil if the connection cannot be suspended.
-	woken atomic.Bool // The session should stop being parked.
-	units []fastUnit  // The parked statement, followed by the rest of its batch; empty if nothing is parked.
+	wake    func()      // Sets woken and resumes the connection; nil if the connection cannot be suspended.
+	woken   atomic.Bool // The session should stop being parked.
+	alone   atomic.Bool // The session is blocking instead, so wake does nothing.
+	crowded bool        // Another session was waiting at the same time as this session's latest request.
+	units   []fastUnit  // The parked statement, followed by the rest of its batch; empty if nothing is parked.
 
 	// The started request is either a fetch or a list of keyed calls.
 	fetch fetch
@@ -36,11 +45,13 @@ type parking struct {
 // newFastPath returns the initial fast-path state of the session.
 func (s *Session) newFastPath() *fastPath {
 	f := new(fastPath)
-	if c, ok := s.conn.(interface{ Resumer() func() }); ok {
-		if resume := c.Resumer(); resume != nil {
+	if c, ok := s.conn.(interface{ NetConn() net.Conn }); ok {
+		if socket, ok := c.NetConn().(interface{ Resume() }); ok { // The connection belongs to the event loop.
 			f.parking.wake = func() {
-				f.parking.woken.Store(true)
-				resume()
+				if !f.parking.alone.Load() {
+					f.parking.woken.Store(true)
+					socket.Resume()
+				}
 			}
 		}
 	}
@@ -55,36 +66,50 @@ func (f *fastPath) parkingIfAllowed() *parking {
 	return &f.parking
 }
 
-// Parked reports whether Run has returned in the middle of a statement. See Run.
+// Parked reports whether the session is in the middle of a statement, although Run has returned.
 func (s *Session) Parked() bool { return s.fast != nil && len(s.fast.parking.units) > 0 }
+
+// staysParked reports whether the session has a parked statement that cannot continue yet.
+func (s *Session) staysParked() bool { return s.Parked() && !s.fast.parking.woken.Load() }
 
 // park saves the statements that remain after errParked. The first one has started the request.
 func (s *Session) park(units []fastUnit) {
 	p := &s.fast.parking
 	p.units = append(p.units[:0], units...)
 	s.publishWait()
+	crowded := parkedSessions.Add(1) > 1
+	if !crowded && !p.crowded {
+		p.alone.Store(true)
+		p.woken.Store(true)
+		return
+	}
+	p.crowded = crowded
 	s.interrupt.setWake(p.wake)
 }
 
-// resumeParked finishes the parked request and answers the rest of its batch. It does nothing if the session has not
-// been woken, for example if only more input has arrived.
+// resumeParked finishes the parked request and answers the rest of its batch.
 func (s *Session) resumeParked() error {
 	p := &s.fast.parking
-	if !p.woken.Swap(false) {
-		return nil
-	}
-	s.interrupt.setWake(nil)
 	units := p.units
 	p.units = units[:0]
 	defer func() { clear(units[len(p.units):]) }() // A later statement of the batch may have been parked.
-	var err error
-	if p.keys != nil {
-		s.fast.keyed.results, err = s.resumeKeys(p)
-	} else {
-		err = s.fast.setTaken(s.resumeFetch(p))
-	}
-	if err != nil {
+	if err := s.awaitParked(p); err != nil {
 		return s.failBeforeAnswer(&units[0], s.clientError(err))
 	}
 	return s.continueFast(nil, units, nil)
+}
+
+// awaitParked waits for the parked request, and stores its values where writeFastAnswers looks for them.
+func (s *Session) awaitParked(p *parking) (err error) {
+	s.interrupt.setWake(nil)
+	defer func() {
+		p.crowded = parkedSessions.Add(-1) > 0 || p.crowded
+		p.woken.Store(false) // Reset this flag last, because the request may set it again during the wait.
+		p.alone.Store(false)
+	}()
+	if p.keys == nil {
+		return s.fast.setTaken(s.resumeFetch(p))
+	}
+	s.fast.keyed.results, err = s.resumeKeys(p)
+	return err
 }
