@@ -141,7 +141,7 @@ func (a *Allocator) flushOnce() {
 	}
 	a.commitTime += (a.now() - start - a.commitTime) / 8
 	if a.prelog == 0 { // Otherwise the clients that were just served do not need the next entry.
-		a.work.gather.Pause(a.commitTime)
+		a.work.gather.Pause(a.now() - start)
 	}
 }
 

@@ -19,10 +19,9 @@ import (
 )
 
 const (
-	// A pause lasts for at most pauseBatches times the duration of a batch, clamped to the range from minPause to
-	// maxPause.
+	// The first request that joins after pauseBatches times the duration of a batch ends the pause. Without such a
+	// request, the pause ends after maxPause.
 	pauseBatches = 3
-	minPause     = 20 * time.Microsecond
 	maxPause     = 2 * time.Millisecond
 	// After useless pauses, at most 1 << maxMissed batches in a row are sent without a pause.
 	maxMissed = 7
@@ -34,13 +33,15 @@ type Group struct {
 	waiting int           // Number of requests that have joined and not left.
 	peak    int           // Largest value of waiting since the last pause.
 	target  int           // Number of waiting requests that ends the current pause; 0 if there is no pause.
-	full    chan struct{} // Receives a value when the target is reached.
+	began   time.Time     // Start of the current pause.
+	full    chan struct{} // Receives a value when the pause ends.
+	// The timer is not stopped or moved for each pause, because setting a timer wakes the thread that waits for timers.
+	timer *time.Timer
+	armed bool // The timer is running.
 
-	// Only the sender uses these fields.
 	latency time.Duration // Moving average of the duration of a batch.
 	missed  int           // Number of consecutive pauses that attracted too few requests.
 	backoff int           // Number of upcoming pauses to skip because of those misses.
-	timer   *time.Timer
 }
 
 // Join records that a request has started to wait. The sender must already be able to find the request.
@@ -49,7 +50,7 @@ func (g *Group) Join() {
 	defer g.mu.Unlock()
 	g.waiting++
 	g.peak = max(g.peak, g.waiting)
-	if g.target > 0 && g.waiting >= g.target {
+	if g.target > 0 && (g.waiting >= g.target || time.Since(g.began) > pauseBatches*g.latency) {
 		g.target = 0
 		g.full <- struct{}{}
 	}
@@ -65,9 +66,9 @@ func (g *Group) Leave() {
 // Pause blocks until the next batch is worth sending. The sender calls it after it has delivered the results of a
 // batch, and passes the time that the batch took.
 func (g *Group) Pause(took time.Duration) {
-	g.latency += (took - g.latency) / 8
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.latency += (took - g.latency) / 8
 	before, enough := g.waiting, g.peak*7/8 // Some clients will have moved on to other work.
 	switch {
 	case g.backoff > 0:
@@ -86,21 +87,27 @@ func (g *Group) Pause(took time.Duration) {
 // await blocks until the given number of requests are waiting, or until the pause has lasted too long. The caller must
 // hold g.mu, which is released in the meantime.
 func (g *Group) await(target int) {
-	limit := min(max(pauseBatches*g.latency, minPause), maxPause)
 	if g.timer == nil {
-		g.timer, g.full = time.NewTimer(limit), make(chan struct{}, 1)
-	} else {
-		g.timer.Reset(limit)
+		g.timer, g.full = time.AfterFunc(maxPause, g.expire), make(chan struct{}, 1)
+	} else if !g.armed {
+		g.timer.Reset(maxPause)
 	}
-	g.target = target
+	g.target, g.began, g.armed = target, time.Now(), true
 	g.mu.Unlock()
-	select {
-	case <-g.full:
-		g.timer.Stop()
-	case <-g.timer.C:
-	}
+	<-g.full
 	g.mu.Lock()
-	if g.target = 0; len(g.full) > 0 { // The target was reached just as the timer fired.
-		<-g.full
+}
+
+// expire runs when the timer fires. It ends a pause that has lasted for maxPause.
+func (g *Group) expire() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	left := maxPause - time.Since(g.began)
+	switch g.armed = g.target > 0 && left > 0; {
+	case g.armed:
+		g.timer.Reset(left)
+	case g.target > 0:
+		g.target = 0
+		g.full <- struct{}{}
 	}
 }

@@ -50,6 +50,16 @@ func TestPauseEndsWhenClientsReturn(t *testing.T) {
 	})
 }
 
+// Requests that arrive slowly must not wait for maxPause if a batch takes much less time.
+func TestLateRequestEndsPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var g Group
+		if d := serve(&g, 32, func() { time.AfterFunc(maxPause/2, g.Join) }); d != maxPause/2 {
+			t.Errorf("the pause lasted for %v", d)
+		}
+	})
+}
+
 func TestUselessPausesBecomeRare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g Group
