@@ -40,13 +40,7 @@ var hotEvents = []struct {
 	}},
 	{"half-closed", "EOF", func(c *crowd) {
 		c.send(habit)
-		for _, m := range c.members {
-			socket := m.Conn()
-			if encrypted, ok := socket.(*tls.Conn); ok {
-				socket = encrypted.NetConn()
-			}
-			must(c.t, socket.(*net.TCPConn).CloseWrite())
-		}
+		c.closeWrite()
 		c.hear()
 		c.hearTheEnd()
 	}},
@@ -67,6 +61,19 @@ var hotEvents = []struct {
 		c.hear()
 		c.renew()
 		c.exchange(habit)
+	}},
+	{"input while waiting", "SELECT 1", func(c *crowd) {
+		c.block()
+		c.send(c.around(&pgproto3.Query{String: "SELECT lastval()"}))
+		must(c.t, c.other.PgConn().Exec(c.t.Context(), "COMMIT").Close())
+		c.hear()
+	}},
+	{"half-closed while waiting", "EOF", func(c *crowd) {
+		c.block()
+		c.closeWrite()
+		must(c.t, c.other.PgConn().Exec(c.t.Context(), "COMMIT").Close())
+		c.hear()
+		c.hearTheEnd()
 	}},
 	{"lock_timeout", "C55P03", func(c *crowd) {
 		c.lock()
@@ -90,6 +97,7 @@ func TestShortWayEvents(t *testing.T) {
 	nodes := map[string]*seqdserver.Server{
 		"durable":     freshSeqd(t, seqdserver.Options{Args: args, DataDir: t.TempDir()}),
 		"no io_uring": freshSeqd(t, seqdserver.Options{Args: append(args, "--io-uring=false")}),
+		"parked":      freshSeqd(t, seqdserver.Options{Args: append(slices.Clip(args), "--prelog-max", "0")}),
 		"follower":    freshFollower(t, args...),
 	}
 	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", nodes["no io_uring"].PID()))
@@ -281,4 +289,15 @@ func (c *crowd) terminate() {
 		c.ask("SELECT pg_terminate_backend($1)::text", m.PID())
 	}
 	c.hearTheEnd()
+}
+
+// closeWrite shuts down the writing side of every member's socket.
+func (c *crowd) closeWrite() {
+	for _, m := range c.members {
+		socket := m.Conn()
+		if encrypted, ok := socket.(*tls.Conn); ok {
+			socket = encrypted.NetConn()
+		}
+		must(c.t, socket.(*net.TCPConn).CloseWrite())
+	}
 }

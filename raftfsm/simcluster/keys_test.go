@@ -210,7 +210,7 @@ func (r *keyRun) attempt(m *member, rng *rand.Rand, c keyCall) bool {
 		defer cancel()
 	}
 	c.call, c.began, c.ret, c.outcome = r.history.tick(), time.Since(r.begun), forever, unknown
-	results, err := cmp.Or(r.backends[l], s.backend).Allocate(ctx, 1, []engine.KeyCall{{ID: c.seq.id, Keys: c.keys, Request: c.request, Idempotent: c.request != ""}})
+	results, err := allocateParked(ctx, cmp.Or(r.backends[l], s.backend), []engine.KeyCall{{ID: c.seq.id, Keys: c.keys, Request: c.request, Idempotent: c.request != ""}})
 	l.sessions.wait()
 	switch {
 	case l.over.Load() || sqlstate.OutcomeOf(err) == sqlstate.Unknown:

@@ -134,7 +134,7 @@ func (s *session) next(ctx context.Context, q *seq) bool {
 	if r != nil && r.epoch == h.Epoch() {
 		o.cached = true
 	} else {
-		b, epoch, err := h.Next(ctx, s.owner)
+		b, epoch, err := nextParked(ctx, h, s.owner, 1)
 		if err != nil {
 			s.c.end(s, o, err)
 			return false
@@ -164,7 +164,7 @@ func (s *session) nextRun(ctx context.Context, q *seq, n int) {
 		list[i].within = i > 0
 	}
 	for len(list) > 0 {
-		run, epoch, err := h.NextBlock(ctx, s.owner, uint64(len(list)))
+		run, epoch, err := nextParked(ctx, h, s.owner, uint64(len(list)))
 		if err != nil {
 			for _, o := range list { // The requests after an error are not executed.
 				s.c.end(s, o, err)

@@ -1,0 +1,141 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+// TestParkedMatchesSlowPath is TestShortWay and TestShortestWay for a server that commits every value, so that it parks
+// every fast-path statement.
+func TestParkedMatchesSlowPath(t *testing.T) {
+	options := seqdserver.Options{Args: []string{"--prelog-max", "0"}}
+	parked, slow := freshSeqd(t, options), freshSeqd(t, options)
+	keepOneWaiting(t, parked)
+	keepOneWaiting(t, slow)
+	own := ownSettings(t, slow)
+	for seed := range uint64(3) {
+		compareHot(t, seed, own, parked.Addr(), slow.Addr())
+	}
+	compareQuick(t, 1, parked, slow)
+}
+
+// keepOneWaiting makes a fast-path statement wait for a lock until the test ends. A session that waits alone is not
+// parked, so a test with a single client needs this company.
+func keepOneWaiting(t *testing.T, server *seqdserver.Server) {
+	exec := func(conn *pgx.Conn, sql string) { must(t, conn.PgConn().Exec(t.Context(), sql).Close()) }
+	observer := connectTo(t, server, "postgres")
+	exec(observer, "CREATE DATABASE waiting")
+	waiter, holder := connectTo(t, server, "waiting"), connectTo(t, server, "waiting")
+	exec(holder, "CREATE SEQUENCE s")
+	const call = "SELECT nextval('s')"
+	for range 3 {
+		exec(waiter, call)
+	}
+	exec(holder, "BEGIN; ALTER SEQUENCE s INCREMENT 2")
+	frontend := waiter.PgConn().Frontend()
+	frontend.SendQuery(&pgproto3.Query{String: call})
+	must(t, frontend.Flush())
+	for range seqdserver.Attempts() {
+		var waits bool
+		must(t, observer.QueryRow(t.Context(), "SELECT count(*) > 0 FROM pg_locks WHERE NOT granted").Scan(&waits))
+		if waits {
+			return
+		}
+	}
+	t.Fatal("the statement does not wait")
+}
+
+// TestParkedAcrossLeaderChanges transfers the leadership and cancels statements while clients on all nodes are parked.
+// A canceled call with a key must have had no effect, so the key has no gaps.
+func TestParkedAcrossLeaderChanges(t *testing.T) {
+	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: clusterNodes, Args: []string{"--prelog-max", "0"}})
+	must(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	must(t, c.AwaitVoters())
+	_, err = connectTo(t, c.Nodes[0], "postgres").Exec(t.Context(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s")
+	must(t, err)
+
+	var stop atomic.Bool
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop.Store(true)
+	var clients []*loopingClient
+	for i := range 4 * clusterNodes {
+		conn := connectTo(t, c.Nodes[i%clusterNodes], "postgres")
+		client := &loopingClient{conn: conn.PgConn(), keyed: i%2 == 0}
+		clients = append(clients, client)
+		running.Go(func() { client.run(t, &stop) })
+	}
+	progress := func() {
+		for _, client := range clients {
+			for until := client.calls.Load() + 3; client.calls.Load() < until && !t.Failed(); {
+				time.Sleep(time.Millisecond)
+			}
+			must(t, client.conn.CancelRequest(t.Context()))
+		}
+	}
+	for range 2 {
+		progress()
+		_, err := c.Command(0, "transfer")
+		must(t, err)
+	}
+	progress()
+	stop.Store(true)
+	running.Wait()
+
+	values := map[bool][]int64{}
+	for _, client := range clients {
+		if !slices.IsSorted(client.values) {
+			t.Errorf("values out of order: %v", client.values)
+		}
+		values[client.keyed] = append(values[client.keyed], client.values...)
+	}
+	for keyed, list := range values {
+		slices.Sort(list)
+		if n := len(list); len(slices.Compact(list)) != n || keyed && list[n-1] != int64(n) {
+			t.Errorf("duplicates or gaps (with a key: %v): %v", keyed, list)
+		}
+	}
+}
+
+// loopingClient calls nextval in a loop, and accepts no error except for a cancellation.
+type loopingClient struct {
+	conn   *pgconn.PgConn
+	keyed  bool
+	calls  atomic.Int64
+	values []int64
+}
+
+func (c *loopingClient) run(t *testing.T, stop *atomic.Bool) {
+	sql := "SELECT nextval('s')"
+	if c.keyed {
+		sql = "SELECT nextval('s', 'k')"
+	}
+	for ; !stop.Load(); c.calls.Add(1) {
+		results, err := c.conn.Exec(context.Background(), sql).ReadAll()
+		if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "57014" {
+			continue
+		}
+		var value int64
+		if err == nil {
+			_, err = fmt.Sscan(string(results[0].Rows[0][0]), &value)
+		}
+		if err != nil {
+			t.Errorf("%s: %v", sql, err)
+			return
+		}
+		c.values = append(c.values, value)
+	}
+}
