@@ -43,10 +43,9 @@ type waiter struct {
 
 	done chan struct{} // Closed when the request finishes and its results are set.
 	err  error
-	// parked is true for a request from StartBlock that had to wait. It counts in the flusher's gather.Group, and its
-	// wake function, if there is one, is called after done is closed.
-	parked bool
-	wake   func()
+	// gathered is true for a request from StartBlock that had to wait, and thus counts in the flusher's gather.Group.
+	gathered bool
+	wake     func() // Called after done is closed; may be nil.
 	// These fields are used only by requests for values (wantNext).
 	size  uint64 // Number of values to fetch; 0 means the sequence's CACHE.
 	block sequence.Block
@@ -63,7 +62,7 @@ func (w *waiter) finish(err error) {
 	if w.blocked {
 		w.seq.a.locks.unblock(w)
 	}
-	if w.parked {
+	if w.gathered {
 		w.seq.a.work.gather.Leave()
 	}
 	close(w.done)

@@ -52,8 +52,8 @@ type Batch struct {
 	taken   time.Time
 }
 
-// Queue combines tickets into batches. Sessions call Add and Ticket.Cancel. One goroutine, the sender, calls Take in a loop
-// and passes each batch to either Complete or Retry. The zero value is an empty queue.
+// Queue combines tickets into batches. Sessions call Add and Ticket.Cancel. One goroutine, the sender, calls Take in a
+// loop and passes each batch to either Complete or Retry. The zero value is an empty queue.
 type Queue struct {
 	mu      sync.Mutex
 	waiting []*Ticket

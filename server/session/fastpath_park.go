@@ -25,7 +25,7 @@ import (
 // errParked reports that a request has been started and stored in a parking. It never reaches a client.
 var errParked = errors.New("the request is parked")
 
-// parkedSessions counts the sessions that are between park and the end of their wait. It is global, like the event loop.
+// parkedSessions counts the sessions between park and the end of their wait. It is global, like the event loop.
 var parkedSessions atomic.Int32
 
 // parking holds a session's parked statement.
