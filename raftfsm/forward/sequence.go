@@ -177,6 +177,11 @@ func (s *Sequence) startForwarded(ctx context.Context, owner, n uint64, wake fun
 		}
 		want = 1
 	}
+	if wake == nil {
+		// Let the session leave the event loop first. Go runs the goroutine that was started last on this thread, and
+		// that should be the sender.
+		ctx.Done()
+	}
 	return sequence.Block{}, 0, s.join(owner, want, wake), nil
 }
 

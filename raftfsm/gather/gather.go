@@ -23,6 +23,9 @@ const (
 	// request, the pause ends after maxPause.
 	pauseBatches = 3
 	maxPause     = 2 * time.Millisecond
+	// A pause is useful if it attracts half of the missing requests, or at least this many. A large crowd of clients
+	// cannot return within one pause, but still fills the batch.
+	worthwhile = 8
 	// After useless pauses, at most 1 << maxMissed batches in a row are sent without a pause.
 	maxMissed = 7
 )
@@ -74,7 +77,7 @@ func (g *Group) Pause(took time.Duration) {
 	case g.backoff > 0:
 		g.backoff--
 	case enough > 1 && before < enough:
-		if g.await(enough); 2*g.waiting >= before+enough {
+		if g.await(enough); g.waiting-before >= min((enough-before+1)/2, worthwhile) {
 			g.missed = 0
 			break
 		}

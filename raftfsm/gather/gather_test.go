@@ -60,6 +60,25 @@ func TestLateRequestEndsPause(t *testing.T) {
 	})
 }
 
+func TestLargeCrowdKeepsPausing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var g Group
+		for round := range 10 {
+			d := serve(&g, 256, func() {
+				for range 32 {
+					time.AfterFunc(time.Microsecond, g.Join)
+				}
+			})
+			if d == 0 {
+				t.Fatalf("no pause in round %d, although each has attracted 32 requests", round)
+			}
+			for range 32 {
+				g.Leave()
+			}
+		}
+	})
+}
+
 func TestUselessPausesBecomeRare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g Group

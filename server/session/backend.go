@@ -141,7 +141,8 @@ type Sequence interface {
 	// StartBlock is like NextBlock, but returns a pending request instead of waiting for the Raft log, the leader or a
 	// lock. It may still block in unusual cases. If pending is nil, the other results are final, and wake is not
 	// called. Otherwise the backend calls wake when the request has finished or needs a retry. That call can come from
-	// any goroutine, even before StartBlock returns, and must not block.
+	// any goroutine, even before StartBlock returns, and must not block. If wake is nil, the caller will call Wait
+	// at once.
 	StartBlock(ctx context.Context, owner, n uint64, wake func()) (block sequence.Block, epoch uint64, pending PendingBlock, err error)
 	// NextRange allocates n consecutive values regardless of CACHE, or fewer if the sequence reaches its limit.
 	// Otherwise it behaves like NextBlock.

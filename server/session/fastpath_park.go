@@ -32,7 +32,7 @@ var parkedSessions atomic.Int32
 type parking struct {
 	wake    func()      // Sets woken and resumes the connection; nil if the connection cannot be suspended.
 	woken   atomic.Bool // The session should stop being parked.
-	alone   atomic.Bool // The session is blocking instead, so wake does nothing.
+	alone   bool        // The started request will not call wake, so the session must block.
 	crowded bool        // Another session was waiting at the same time as this session's latest request.
 	units   []fastUnit  // The parked statement, followed by the rest of its batch; empty if nothing is parked.
 
@@ -48,10 +48,8 @@ func (s *Session) newFastPath() *fastPath {
 	if c, ok := s.conn.(interface{ NetConn() net.Conn }); ok {
 		if socket, ok := c.NetConn().(interface{ Resume() }); ok { // The connection belongs to the event loop.
 			f.parking.wake = func() {
-				if !f.parking.alone.Load() {
-					f.parking.woken.Store(true)
-					socket.Resume()
-				}
+				f.parking.woken.Store(true)
+				socket.Resume()
 			}
 		}
 	}
@@ -66,6 +64,14 @@ func (f *fastPath) parkingIfAllowed() *parking {
 	return &f.parking
 }
 
+// wakeForStart returns the wake function for a request that is about to start. It is nil if the session will block.
+func (p *parking) wakeForStart() func() {
+	if p.alone = !p.crowded && parkedSessions.Load() == 0; p.alone {
+		return nil
+	}
+	return p.wake
+}
+
 // Parked reports whether the session is in the middle of a statement, although Run has returned.
 func (s *Session) Parked() bool { return s.fast != nil && len(s.fast.parking.units) > 0 }
 
@@ -77,13 +83,11 @@ func (s *Session) park(units []fastUnit) {
 	p := &s.fast.parking
 	p.units = append(p.units[:0], units...)
 	s.publishWait()
-	crowded := parkedSessions.Add(1) > 1
-	if !crowded && !p.crowded {
-		p.alone.Store(true)
+	p.crowded = parkedSessions.Add(1) > 1
+	if p.alone {
 		p.woken.Store(true)
 		return
 	}
-	p.crowded = crowded
 	s.interrupt.setWake(p.wake)
 }
 
@@ -105,7 +109,6 @@ func (s *Session) awaitParked(p *parking) (err error) {
 	defer func() {
 		p.crowded = parkedSessions.Add(-1) > 0 || p.crowded
 		p.woken.Store(false) // Reset this flag last, because the request may set it again during the wait.
-		p.alone.Store(false)
 	}()
 	if p.keys == nil {
 		return s.fast.setTaken(s.resumeFetch(p))

@@ -96,7 +96,7 @@ func (s *state) startKeys(calls []engine.KeyCall, p *parking) (err error) {
 	if cause := s.interrupt.beginCommit(); cause != nil {
 		return cause
 	}
-	if p.keys, err = s.backend.StartAllocate(s.interrupt, uint64(s.pid), calls, p.wake); err != nil {
+	if p.keys, err = s.backend.StartAllocate(s.interrupt, uint64(s.pid), calls, p.wakeForStart()); err != nil {
 		s.interrupt.endCommit()
 		return s.keysError(err, len(calls))
 	}

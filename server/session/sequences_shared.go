@@ -106,7 +106,10 @@ func (s *state) fetchShared(m *sequenceEntry, n uint64, p *parking) (err error) 
 	var epoch uint64
 	if p == nil {
 		block, epoch, err = m.handle.NextBlock(s.interrupt, uint64(s.pid), f.n)
-	} else if block, epoch, f.pending, err = m.handle.StartBlock(s.interrupt, uint64(s.pid), f.n, p.wake); f.pending != nil {
+	} else {
+		block, epoch, f.pending, err = m.handle.StartBlock(s.interrupt, uint64(s.pid), f.n, p.wakeForStart())
+	}
+	if f.pending != nil {
 		p.fetch = f
 		return errParked
 	}

@@ -28,7 +28,9 @@ func (b *Backend) StartAllocate(ctx context.Context, owner uint64, calls []engin
 	if err != nil {
 		return nil, err
 	}
-	wake()
+	if wake != nil {
+		wake()
+	}
 	return finishedKeys(results), nil
 }
 
