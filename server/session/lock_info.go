@@ -107,6 +107,31 @@ func (s *state) noteLeaderWait(oid engine.OID) (done func()) {
 	if s.backend.Leads() {
 		return func() {}
 	}
-	noted := s.locks.beginWait(s.relationLock(oid, engine.RowExclusive.String()), engine.LockKey{}, 0)
-	return func() { noted(false) }
+	w, _ := leaderWaits.Get().(*leaderWait)
+	if w == nil {
+		w = new(leaderWait)
+		w.done = w.end
+	}
+	w.of, w.Lock, w.since = &s.locks, s.relationLock(oid, engine.RowExclusive.String()), time.Now()
+	s.locks.mu.Lock()
+	defer s.locks.mu.Unlock()
+	s.locks.wanted = &w.lockRequest
+	return w.done
+}
+
+// leaderWait is the record of one noteLeaderWait call. Every nextval on a follower needs one, so they are reused.
+type leaderWait struct {
+	lockRequest
+	of   *lockInfo
+	done func() // The method value of end.
+}
+
+var leaderWaits sync.Pool
+
+func (w *leaderWait) end() {
+	w.of.mu.Lock()
+	w.of.wanted = nil
+	w.of.mu.Unlock()
+	w.of = nil
+	leaderWaits.Put(w)
 }
