@@ -52,6 +52,21 @@ const (
 	parked                // no goroutine is serving the connection; the next event assigns one
 )
 
+// deadline is a point in time, stored as the time elapsed since the process started. Zero means no deadline. The
+// type saves memory: every connection has two deadlines, and a time.Time would be three times as large.
+type deadline time.Duration
+
+var origin = time.Now()
+
+func deadlineAt(t time.Time) deadline {
+	if t.IsZero() {
+		return 0
+	}
+	return deadline(max(t.Sub(origin), 1))
+}
+
+func (d deadline) left() time.Duration { return time.Duration(d) - time.Since(origin) }
+
 // errWouldBlock is the type of ErrWouldBlock. It is a temporary error, so crypto/tls allows further reads after it.
 type errWouldBlock struct{}
 
@@ -116,6 +131,9 @@ func (c *Conn) control(op int, events uint32) error {
 // event records epoll events for the connection. It returns true if no goroutine was serving the connection, in
 // which case the caller must now serve it.
 func (c *Conn) event(events uint32) (mine bool) {
+	if events == 0 && c.state.CompareAndSwap(parked, owned) {
+		return true // The event comes from Resume, so there is no reason to read.
+	}
 	if events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR) != 0 {
 		c.peerClosed.Store(true)
 	}
@@ -163,10 +181,11 @@ func (c *Conn) Wake() {
 // Park returns the connection to the event loop to wait for input, without a goroutine. The event loop runs the
 // serve callback when input arrives or Wake is called. Park returns false if more input may already be available;
 // the caller then still owns the connection and must read again.
-func (c *Conn) Park(serve func()) bool {
-	if !c.drained {
-		return false
-	}
+func (c *Conn) Park(serve func()) bool { return c.drained && c.Suspend(serve) }
+
+// Suspend is like Park, but leaves unread input in the socket. It is for an owner that is waiting for Resume.
+func (c *Conn) Suspend(serve func()) bool {
+	p := c.poller
 	c.serve, c.poller = serve, nil
 	if c.waiter.Load() != nil {
 		c.waiter.Store(nil)
@@ -174,6 +193,7 @@ func (c *Conn) Park(serve func()) bool {
 	if c.state.CompareAndSwap(owned, parked) {
 		return true
 	}
+	c.poller = p
 	c.ackEvents()
 	return false
 }

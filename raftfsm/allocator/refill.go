@@ -10,6 +10,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/gather"
 )
 
 const (
@@ -33,6 +34,8 @@ const (
 // workQueue holds the pending work of the flush goroutine. The "list" field contains the sequences that need more
 // values reserved in the Raft log.
 type workQueue struct {
+	gather gather.Group // Counts the nextval calls that are waiting. It has its own mutex.
+
 	mu   sync.Mutex
 	list []*Sequence
 	// confirms has one channel for each Confirm call that is waiting for a log entry.
@@ -156,6 +159,9 @@ func (a *Allocator) flushOnce() {
 		a.reserved.Add(values)
 	}
 	a.commitTime += (a.now() - start - a.commitTime) / 8
+	if a.prelog == 0 { // Otherwise the clients that were just served do not need the next entry.
+		a.work.gather.Pause(a.now() - start)
+	}
 }
 
 // total returns the number of values in a reservation.
