@@ -138,12 +138,12 @@ func TestIncompleteTables(t *testing.T) {
 		"duplicate key":    "COPY t FROM STDIN <= 1\t1/40\t1",
 		"failed COPY":      "COPY t FROM STDIN <= 40 => 22P04",
 		"COPY of a column": "COPY t (id, gone) FROM STDIN <= 40\t1",
-		"failed block":     "BEGIN; INSERT INTO t VALUES (40, 1)\nCALL p() => 0A000\nCOMMIT => ROLLBACK",
-		"COPY in a block":  "BEGIN\nCOPY t FROM STDIN <= 40\t1\nCALL p() => 0A000\nROLLBACK",
-		"failed savepoint": "BEGIN; SAVEPOINT s; INSERT INTO t VALUES (40, 1); CALL p() => 0A000\nROLLBACK TO s; COMMIT",
-		"after the error":  "BEGIN; CALL p() => 0A000\nINSERT INTO t VALUES (40, 1) => 25P02\nROLLBACK",
-		"earlier in query": "INSERT INTO t VALUES (40, 1); CALL p() => 0A000",
-		"later in query":   "CALL p(); INSERT INTO t VALUES (40, 1) => 0A000",
+		"failed block":     "BEGIN; INSERT INTO t VALUES (40, 1)\nCALL p() => 42883\nCOMMIT => ROLLBACK",
+		"COPY in a block":  "BEGIN\nCOPY t FROM STDIN <= 40\t1\nCALL p() => 42883\nROLLBACK",
+		"failed savepoint": "BEGIN; SAVEPOINT s; INSERT INTO t VALUES (40, 1); CALL p() => 42883\nROLLBACK TO s; COMMIT",
+		"after the error":  "BEGIN; CALL p() => 42883\nINSERT INTO t VALUES (40, 1) => 25P02\nROLLBACK",
+		"earlier in query": "INSERT INTO t VALUES (40, 1); CALL p() => 42883",
+		"later in query":   "CALL p(); INSERT INTO t VALUES (40, 1) => 42883",
 		"unparsed INSERT":  "SELECT ); INSERT INTO public.t VALUES (40, json_object('a': 1)) => 42601",
 		"unparsed COPY":    "COPY t (id, n) FROM STDIN nonsense => 42601",
 		"generated column": "ALTER TABLE t ADD g int GENERATED ALWAYS AS (f(id)) STORED",
@@ -234,9 +234,9 @@ func TestHarmlessRollbacksDoNotMarkTables(t *testing.T) {
 		CREATE TABLE t (id serial)
 		BEGIN; INSERT INTO t VALUES (9); ROLLBACK
 		BEGIN; SAVEPOINT s; INSERT INTO t VALUES (9); ROLLBACK TO s; COMMIT
-		BEGIN; INSERT INTO t VALUES (7); SAVEPOINT s; CALL p() => 0A000
+		BEGIN; INSERT INTO t VALUES (7); SAVEPOINT s; CALL p() => 42883
 		ROLLBACK TO s; COMMIT
-		INSERT INTO t DEFAULT VALUES; CALL p() => 0A000
+		INSERT INTO t DEFAULT VALUES; CALL p() => 42883
 		COPY t TO STDOUT nonsense => 42601
 		SELECT setval('t_id_seq', max(id)) FROM t => 7`)
 }
