@@ -16,11 +16,11 @@ import (
 
 // This file implements restore mode, in which a session runs the output of pg_dump. Sequences are restored
 // completely. Objects that seqd does not support are omitted and the restore continues, because a restore that
-// stopped at the first function would never reach the setval statements.
+// stopped at the first aggregate would never reach the setval statements.
 //
 // A session is in restore mode while check_function_bodies is off. pg_dump and pg_restore turn that setting off at
-// the start of each connection, whereas interactive users normally leave it on. A user who types CREATE FUNCTION
-// therefore still gets an error, and is not misled into thinking that the function exists. SET LOCAL does
+// the start of each connection, whereas interactive users normally leave it on. A user who types CREATE POLICY
+// therefore still gets an error, and is not misled into thinking that the policy exists. SET LOCAL does
 // not start restore mode, because dumps never use it.
 //
 // Migrations turn the setting off too, so restore mode must be safe for any script. It never skips a statement that
@@ -115,6 +115,12 @@ func (s *state) runDDL(stmt parser.Statement) (string, error) {
 		undo = s.internalSavepoint()
 	}
 	tag, err := ddl.Run(ddlSession{s}, stmt)
+	// A parallel job can change a table between GRANT's lookup and its write (see maxTries).
+	_, grant := stmt.(*parser.GrantStmt)
+	for tries := 0; grant && tries < maxTries && sqlstate.CodeOf(err) == sqlstate.SerializationFailure; tries++ {
+		undo()
+		tag, err = ddl.Run(ddlSession{s}, stmt)
+	}
 	if err != nil {
 		kind := omissionOf(err)
 		if _, trigger := stmt.(*parser.CreateTriggerStmt); trigger {
