@@ -240,7 +240,7 @@ func (s *scope) given(rel *heapRelation, columns []insertColumn, values []expr, 
 // insertValues analyses the rows of VALUES. Each value becomes one of its column.
 func (s *scope) insertValues(rel *heapRelation, columns []insertColumn, src *parser.SelectStmt, check func(int, parser.Pos) error, overriding string) (rows [][]expr, err error) {
 	in := s.inClause(kindValues)
-	for _, list := range src.Values {
+	for list := range in.expandedRows(src.Values) {
 		if len(rows) > 0 && len(list) != len(rows[0]) {
 			return nil, sqlstate.New(sqlstate.SyntaxError, "VALUES lists must all be the same length").At(int(list[0].Location()))
 		}
