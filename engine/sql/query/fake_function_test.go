@@ -1,0 +1,11 @@
+package query
+
+import (
+	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/spi"
+)
+
+// CallFunction implements Session. The fake catalog has no user-defined functions; the scenarios test their calls.
+func (f *fakeSession) CallFunction(*spi.Call) (pgtypes.Value, error) {
+	panic("unexpected call of a user-defined function")
+}
