@@ -17,9 +17,9 @@ import (
 // callFrame is a function, procedure or DO block that is running.
 type callFrame struct {
 	outer    *callFrame
-	caller   *statementScope // The statement that made the call.
-	depth    int             // 1 for the outermost frame.
-	readOnly bool            // The function is not volatile, so its statements use the caller's snapshot.
+	caller   *callerState // The statement that made the call.
+	depth    int          // 1 for the outermost frame.
+	readOnly bool         // The function is not volatile, so its statements use the caller's snapshot.
 	// restricted is set while the keys of an index are computed. See spi.Call.Restricted.
 	restricted bool
 	body       string
@@ -81,7 +81,7 @@ func (e *statementScope) CallFunction(c *spi.Call) (v pgtypes.Value, err error) 
 
 // pushFrame records the start of a function. Unless it fails, the caller must call popFrame.
 func (s *Session) pushFrame(caller *statementScope, readOnly bool, body string) error {
-	f := &callFrame{outer: s.tx.frame, caller: caller, depth: s.tx.frame.level() + 1, readOnly: readOnly, body: body}
+	f := &callFrame{outer: s.tx.frame, caller: &caller.callerState, depth: s.tx.frame.level() + 1, readOnly: readOnly, body: body}
 	f.restricted = f.outer != nil && f.outer.restricted
 	var pc [1]uintptr
 	if f.depth > maxCallDepth || f.depth%stackCheckInterval == 0 && runtime.Callers(maxStackFrames, pc[:]) > 0 {
@@ -193,7 +193,7 @@ func (s *state) usedByActiveQuery(matches func(table engine.OID) bool) bool {
 		return false
 	}
 	for f := s.tx.frame; f != nil; f = f.outer {
-		if plan := f.caller.plan; plan != nil && slices.ContainsFunc(plan.Tables(), matches) {
+		if slices.ContainsFunc(f.caller.tables, matches) {
 			return true
 		}
 	}

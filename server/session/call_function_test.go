@@ -8,7 +8,7 @@ import (
 	"seqd/engine/sql/budget"
 )
 
-func TestHandlersCannotCatchTimeouts(t *testing.T) {
+func TestHandlersCannotIgnoreTimeouts(t *testing.T) {
 	for _, handler := range []string{"OTHERS", "query_canceled"} {
 		got := play(t, newMemory(), simple("SET statement_timeout = 20"),
 			simple("DO $$ BEGIN LOOP BEGIN LOOP END LOOP; EXCEPTION WHEN "+handler+" THEN NULL; END; END LOOP; END $$"))
@@ -39,6 +39,7 @@ func TestFunctionsReleaseTheirMemory(t *testing.T) {
 		t.Errorf("%d bytes and %d savepoints remain", s.account().routines.Bytes(), len(s.tx.savepoints))
 	}
 	s.send(simple("COMMIT"))
+	defer s.resume() // Closing the session needs a transaction.
 	if s.trim(); s.memory.Load() != nil {
 		t.Error("the idle session keeps its account")
 	}

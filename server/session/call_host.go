@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
@@ -77,8 +78,7 @@ func (s *Session) withCallStack(n *sqlstate.Error) *sqlstate.Error {
 	return spi.WithContext(n, s.routines().Stack().Context(0))
 }
 
-// Subtransaction uses a savepoint without a name. A cancel request or a statement timeout cannot be caught, because
-// a loop could otherwise ignore them forever.
+// Subtransaction uses a savepoint without a name.
 func (h routineHost) Subtransaction(run func() error) (failure *sqlstate.Error, catchable bool) {
 	s := h.s
 	i := len(s.tx.savepoints)
@@ -92,8 +92,28 @@ func (h routineHost) Subtransaction(run func() error) (failure *sqlstate.Error, 
 	}
 	failure = s.withTypeNames(s.clientError(err))
 	s.rollbackToSavepoint(i)
+	if failure.Code == sqlstate.QueryCanceled {
+		s.clearFirstCancel()
+	}
 	return failure, failure.Severity == sqlstate.SeverityError && s.interrupt.pending() == nil &&
 		sqlstate.OutcomeOf(err) != sqlstate.Unknown && s.noticeErr == nil && s.conn.Err() == nil
+}
+
+// clearFirstCancel lets a handler for query_canceled run. It does so only once in each statement of the client,
+// because a loop could otherwise ignore cancel requests forever. An expired statement_timeout starts again.
+func (s *Session) clearFirstCancel() {
+	root, i := s.tx.frame.caller.root, s.interrupt
+	i.mu.Lock()
+	first := !root.canceled && !i.fatal && i.cause != nil && i.cause.Code == sqlstate.QueryCanceled
+	if first {
+		root.canceled = true
+		i.forget()
+	}
+	i.mu.Unlock()
+	if first && !s.deadline.IsZero() && !time.Now().Before(s.deadline) {
+		s.deadline = time.Time{}
+		s.timeStatement()
+	}
 }
 
 func (h routineHost) Prepare(raw *parser.RawStmt, vars spi.Variables) routine.Command {

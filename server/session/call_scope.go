@@ -14,11 +14,19 @@ type statementScope struct {
 	setvalGuard
 	plan  *query.Plan // Nil for DO, and for an expression that is not part of a plan.
 	text  string
-	frame *callFrame      // The function that runs the statement, or nil.
-	root  *statementScope // The client's statement.
-	view  *rowsView       // Nil until it is needed.
-	reads *tableReads     // Set only in the root, once a function has run.
-	noted bool            // The statement's sources are in root.reads.
+	frame *callFrame // The function that runs the statement, or nil.
+	callerState
+}
+
+// callerState is the part of a statementScope that the functions that it calls can access.
+type callerState struct {
+	root   *callerState // The client's statement.
+	tables []engine.OID // Tables that the statement reads or modifies.
+	view   *rowsView    // Nil until it is needed.
+	reads  *tableReads  // Set only in the root, once a function has run.
+	noted  bool         // The statement's sources are in root.reads.
+	// canceled is set in the root once an exception handler has been allowed to catch a cancellation.
+	canceled bool
 }
 
 // rowsView is the snapshot of a statement. It covers all tables, because a function can read any of them.
@@ -33,7 +41,10 @@ type rowsView struct {
 // newScope returns the scope for a statement that starts now.
 func (s *Session) newScope(plan *query.Plan) *statementScope {
 	e := &statementScope{setvalGuard: setvalGuard{evaluator: evaluator{s}}, plan: plan, frame: s.tx.frame}
-	if e.root = e; e.frame != nil {
+	if plan != nil {
+		e.tables = plan.Tables()
+	}
+	if e.root = &e.callerState; e.frame != nil {
 		e.root = e.frame.caller.root
 		if e.frame.readOnly {
 			e.view = e.frame.caller.view

@@ -53,6 +53,40 @@ func (b *sqlBody) checkResult() (wholeRow bool, err error) {
 	return true, nil
 }
 
+// checkRow checks the fields of a row that the final statement returns in one column, which checkResult cannot do.
+// The fields are converted only if the result is the row type of a table. row is nil if the value is not a row.
+func (b *sqlBody) checkRow(row *pgtypes.RecordValue, want spi.Type) error {
+	mismatch := func(detail string, args ...any) error {
+		return sqlstate.New(sqlstate.DatatypeMismatch, "function return row and query-specified return row do not match").WithDetail(detail, args...)
+	}
+	switch {
+	case row == nil || want.Fields == nil:
+		return nil
+	case want.Table != 0 && len(row.Fields) == len(want.Fields):
+		return nil
+	case want.Table != 0:
+		amount := "few"
+		if len(row.Fields) > len(want.Fields) {
+			amount = "many"
+		}
+		return sqlstate.Errorf(sqlstate.CannotCoerce, "cannot cast type record to %s", b.r.TypeName(want)).
+			WithDetail("Input has too %s columns.", amount)
+	case len(row.Fields) == 1 && len(want.Fields) != 1:
+		return mismatch("Returned row contains 1 attribute, but query expects %d.", len(want.Fields))
+	case len(row.Fields) != len(want.Fields):
+		return mismatch("Returned row contains %d attributes, but query expects %d.", len(row.Fields), len(want.Fields))
+	}
+	for i, f := range want.Fields {
+		if got := row.Types[i]; got != f.Type.OID && f.Type.OID != pgtypes.Record && !(isText(got) && isText(f.Type.OID)) {
+			return mismatch("Returned type %s at ordinal position %d, but query expects %s.",
+				b.r.TypeName(spi.Type{OID: got}), i+1, b.r.TypeName(f.Type))
+		}
+	}
+	return nil
+}
+
+func isText(typ pgtypes.OID) bool { return typ == pgtypes.Text || typ == pgtypes.Varchar }
+
 // returnRows returns the first row of the final statement, or emits all rows of a set. It closes res.
 func (b *sqlBody) returnRows(res *result, call *spi.Call, wholeRow bool) (pgtypes.Value, error) {
 	defer res.Close()
@@ -75,6 +109,9 @@ func (b *sqlBody) returnRows(res *result, call *spi.Call, wholeRow bool) (pgtype
 			v = pgtypes.NewRecord(&pgtypes.RecordValue{Names: shape.Names, Types: shape.Types, Fields: append([]pgtypes.Value{}, row...)})
 		} else {
 			v = row[0]
+			if err := b.checkRow(v.Record(), call.Result); err != nil {
+				return pgtypes.Null(), err
+			}
 		}
 		if v, err = b.r.Cast(v, from, call.Result); err != nil || !call.Function.ReturnsSet {
 			return v, err
