@@ -15,6 +15,8 @@ var classes = map[string]string{
 		datestyle default_transaction_deferrable default_transaction_isolation default_transaction_read_only
 		escape_string_warning extra_float_digits idle_in_transaction_session_timeout idle_session_timeout
 		intervalstyle lock_timeout log_duration log_min_duration_statement log_statement
+		plpgsql.check_asserts plpgsql.extra_errors plpgsql.extra_warnings plpgsql.print_strict_params
+		plpgsql.variable_conflict
 		restrict_nonsystem_relation_kind role search_path seed seqd.max_staleness seqd.max_values_per_second
 		session_authorization session_replication_role standard_conforming_strings statement_timeout
 		tcp_keepalives_count tcp_keepalives_idle tcp_keepalives_interval tcp_user_timeout timezone
