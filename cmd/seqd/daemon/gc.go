@@ -80,3 +80,11 @@ func (c *collector) adjust(live uint64) {
 	c.percent = percent
 	c.set(percent)
 }
+
+// configureCollector configures the garbage collector. It must run before the node loads its data, because replaying
+// the Raft log creates much garbage, and Go's defaults would let the heap grow to twice the size of the data.
+func configureCollector() {
+	limitHeap()
+	tuneCollector()
+	releaseAfterBursts()
+}

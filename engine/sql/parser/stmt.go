@@ -63,13 +63,8 @@ func (p *parser) stmt() Statement {
 		return p.closeStmt()
 	case kwLock:
 		return p.lockStmt()
-	case kwListen:
-		p.advance()
-		return &ListenStmt{Channel: p.colID()}
-	case kwUnlisten:
-		return p.unlistenStmt()
-	case kwNotify:
-		return p.notifyStmt()
+	case kwListen, kwUnlisten, kwNotify:
+		return p.channelStmt()
 	case kwVacuum, kwAnalyze, kwAnalyse, kwReindex, kwCluster, kwRefresh, kwLoad:
 		return p.maintenanceStmt()
 	case kwGrant:
@@ -90,6 +85,18 @@ func (p *parser) stmt() Statement {
 		return p.copyStmt()
 	}
 	return p.unsupported()
+}
+
+// channelStmt parses LISTEN, UNLISTEN or NOTIFY.
+func (p *parser) channelStmt() Statement {
+	switch p.tok.kind {
+	case kwUnlisten:
+		return p.unlistenStmt()
+	case kwNotify:
+		return p.notifyStmt()
+	}
+	p.want(kwListen)
+	return &ListenStmt{Channel: p.colID()}
 }
 
 // withStmt reads a statement that starts with WITH, which may precede other
