@@ -157,7 +157,7 @@ var clients = []client{
 	{name: "postgres.js", version: npm("postgres"), command: script("node", "postgresjs_client.js"), fast: true},
 	{name: "knex", version: npm("knex"), command: script("node", "knex_client.js")},
 	{name: "node-pg-migrate", version: npm("node-pg-migrate"), command: script("node", "pg_migrate.js")},
-	{name: "Sequelize", version: npm("sequelize"), command: script("node", "sequelize_client.js"), notes: "findOrCreate needs PL/pgSQL, which seqd does not support. Use findCreateFind instead."},
+	{name: "Sequelize", version: npm("sequelize"), command: script("node", "sequelize_client.js")},
 	{name: "TypeORM", version: npm("typeorm"), command: script("node", "typeorm_client.js")},
 	{name: "DBD::Pg", version: []string{"perl", "-MDBD::Pg", "-e", "print $DBD::Pg::VERSION"}, command: script("perl", "dbd_pg.pl"), fast: true},
 	{name: "ruby-pg", version: debian("ruby-pg"), command: script("ruby", "ruby_pg.rb")},

@@ -129,9 +129,10 @@ func (c *compiler) declaration(b *block) {
 	b.variables = append(b.variables, v)
 }
 
-// checkShadowing reports a declaration that hides a variable, if the extra check shadowed_variables is on.
+// checkShadowing reports a declaration that hides a variable, if the extra check shadowed_variables is on. Only
+// CREATE FUNCTION makes this check.
 func (c *compiler) checkShadowing(name token) {
-	if !c.validating || c.visible.lookup([]string{name.Text}).variable == nil {
+	if c.program.signature != "" || c.visible.lookup([]string{name.Text}).variable == nil {
 		return
 	}
 	severity, _ := extraCheck(c.s, "shadowed_variables")

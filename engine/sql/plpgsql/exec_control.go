@@ -69,6 +69,10 @@ func (b *block) try(f *frame) (flow flow, err error) {
 }
 
 func (s *assignment) exec(f *frame) (flow, error) {
+	if _, err := f.read(s.target); err != nil {
+		f.running = s.value // PostgreSQL finds a missing field while it analyzes the assignment.
+		return flowNext, err
+	}
 	v, err := f.eval(s.value)
 	if err == nil && s.subscripts != nil {
 		v, err = s.replacePart(f, v)

@@ -31,7 +31,7 @@ const blockName = "inline_code_block"
 // Program is a compiled function. It is valid for one set of parameter types, and until the catalog changes.
 type Program struct {
 	function  *engine.Function
-	signature string
+	signature string // the function's name in messages; "" if it is compiled only to validate it
 	result    spi.Type
 	body      *block
 	variables []*variable

@@ -60,7 +60,7 @@ async function main() {
   show(plain(ann), plain(await Author.bulkCreate([{ name: 'Bob' }, { name: 'Cid' }])))
   show(plain(await Author.findAll({ include: Book, order: ['id', [Book, 'id']] })))
   show(await Book.update({ sold: true }, { where: { tags: { [Op.contains]: ['a'] } } }), plain(await Book.increment({ price: 2 }, { where: { sold: true } })))
-  show(plain(await Author.findCreateFind({ where: { name: 'Bob' } })), plain(await Author.findCreateFind({ where: { name: 'Dan' } })), plain(await Author.upsert({ id: 1, name: 'Anna' })))
+  show(plain(await Author.findOrCreate({ where: { name: 'Bob' } })), plain(await Author.findOrCreate({ where: { name: 'Dan' } })), plain(await Author.upsert({ id: 1, name: 'Anna' })))
   await refused('unique', () => Author.create({ name: 'Bob' }))
   await refused('null', () => Author.create({ name: null }, { validate: false }))
   await refused('foreign key', () => Book.create({ authorId: 99 }))
