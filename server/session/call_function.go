@@ -123,7 +123,7 @@ func (s *state) actAs(role *engine.Role) (previous *engine.Role) {
 		s.settings.Acting = settings.ActingAsUser
 	}
 	if c, now := s.settingsCache, s.currentRole(); c != nil && now != before {
-		c.resolution = c.searchPath + "\x00" + now.Name
+		c.resolution = resolutionKey(c.searchPath, now)
 	}
 	return previous
 }

@@ -93,7 +93,7 @@ func (s *Session) resolvePlainName(name []byte) (engine.OID, bool) {
 func (s *Session) sharedNamed(name []byte) *namedSequence {
 	n, shared := &s.fast.named, s.cache.names
 	if n.scope == 0 {
-		n.scope = shared.number(nameScope{weak.Make(n.catalog), s.database, n.resolution})
+		n.scope = shared.number(nameScope{weak.Make(n.catalog), s.database, s.currentRole().OID, n.resolution})
 	}
 	var head, tail []byte // The SQL text around the name in the session's Query messages.
 	h := s.fast.byName

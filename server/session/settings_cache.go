@@ -1,8 +1,10 @@
 package session
 
 import (
+	"strconv"
 	"time"
 
+	"seqd/engine"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/charset"
@@ -28,12 +30,19 @@ type settingsCache struct {
 	fastPathOK bool
 	searchPath string
 	// resolution is a key built from the two settings that affect name resolution: search_path and the current
-	// role. Cached plans and fast-path responses store this key, and become invalid when it changes.
+	// role. Cached plans and fast-path responses store this key, and become invalid when it changes. The key is
+	// not updated when another session drops the role, so a cache that sessions share must also compare the role.
 	resolution string
 	style      *pgtypes.Style
 	strings    parser.Strings    // Parser options for string literals.
 	keepAlive  keepAliveSettings // The values last applied to the connection.
 	encoding   *charset.Encoding // Client encoding; nil if no conversion is needed.
+}
+
+// resolutionKey returns the value of settingsCache.resolution. It contains the role's OID, because another role can
+// take over the name.
+func resolutionKey(searchPath string, role *engine.Role) string {
+	return searchPath + "\x00" + strconv.FormatUint(uint64(role.OID), 10)
 }
 
 // cachedSettings returns the settings cache, after rebuilding it if a setting has changed.
@@ -45,7 +54,7 @@ func (s *state) cachedSettings() *settingsCache {
 }
 
 func (s *state) readSettings() {
-	role := s.currentRole().Name // Also updates is_superuser.
+	role := s.currentRole() // Also updates is_superuser.
 	timeout := func(name string) time.Duration {
 		return time.Duration(s.settings.Number(name)) * time.Millisecond
 	}
@@ -79,7 +88,7 @@ func (s *state) readSettings() {
 		isolation:          isolations[s.transactionSetting("transaction_isolation")],
 		restoringDump:      checkBodies == "off" && s.settings.GetAfterCommit("check_function_bodies") == "off",
 		searchPath:         path,
-		resolution:         path + "\x00" + role,
+		resolution:         resolutionKey(path, role),
 		style:              s.readStyle(),
 		encoding:           encoding,
 		strings:            literals,

@@ -34,6 +34,7 @@ type nameSet [nameWays]atomic.Pointer[sharedName]
 type nameScope struct {
 	catalog    weak.Pointer[engine.Catalog]
 	database   engine.OID
+	role       engine.OID
 	resolution string
 }
 
