@@ -122,7 +122,7 @@ func (q *Queue) fitting() int {
 // Complete delivers the outcome of a batch: either one result per call, or an error for all of them. It may then
 // wait briefly, so that the sessions can join the next batch.
 func (q *Queue) Complete(b *Batch, results []engine.KeyResult, err error) {
-	defer q.gather.Pause(time.Since(b.taken))
+	latency := time.Since(b.taken)
 	for _, t := range b.tickets {
 		if err != nil {
 			t.complete(nil, err)
@@ -132,6 +132,7 @@ func (q *Queue) Complete(b *Batch, results []engine.KeyResult, err error) {
 		t.complete(results[:n:n], nil)
 		results = results[n:]
 	}
+	q.gather.Pause(latency)
 }
 
 // Retry returns a batch that was certainly not proposed to the front of the queue. Canceled tickets complete with
