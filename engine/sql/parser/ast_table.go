@@ -152,7 +152,7 @@ const (
 	AlterSetExpression
 	AlterTriggers // ENABLE TRIGGER or DISABLE TRIGGER. Name is "" for ALL and USER.
 	AlterIgnored  // Storage, statistics and similar subcommands, which have no effect in seqd.
-	AlterOther    // An unsupported subcommand, described by Name.
+	AlterOther    // An unsupported subcommand, described by Action.
 )
 
 // AlterTableCmd is one subcommand of ALTER TABLE.
