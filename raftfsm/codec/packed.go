@@ -7,6 +7,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+	"sync"
 )
 
 // A large entry delays all later entries until it has been replicated. The names and definitions in it are
@@ -23,6 +24,12 @@ const (
 	maxUnpackedSize = 1 << 30
 )
 
+// packers holds compressors for reuse. A compressor occupies more than a megabyte, which is far more than most entries.
+var packers = sync.Pool{New: func() any {
+	w, _ := flate.NewWriter(nil, flate.BestSpeed) // It fails only for an invalid level.
+	return w
+}}
+
 // Pack compresses an encoded entry if it is large enough and the cluster format allows it. Otherwise it returns the
 // entry unchanged.
 func Pack(entry []byte, format uint64) []byte {
@@ -30,11 +37,11 @@ func Pack(entry []byte, format uint64) []byte {
 		return entry
 	}
 	b := bytes.NewBuffer(append(make([]byte, 0, len(entry)/4), packedFormat, typePacked))
-	w, err := flate.NewWriter(b, flate.BestSpeed)
-	if err == nil {
-		_, err = w.Write(entry)
-		err = errors.Join(err, w.Close())
-	}
+	w := packers.Get().(*flate.Writer)
+	w.Reset(b)
+	_, err := w.Write(entry)
+	err = errors.Join(err, w.Close())
+	packers.Put(w)
 	if err != nil || b.Len()+entryTrailer >= len(entry) {
 		return entry
 	}
@@ -50,4 +57,23 @@ func unpack(body []byte) ([]byte, error) {
 		return nil, errMalformed
 	}
 	return b, nil
+}
+
+// CheckEntry returns the error that DecodeEntry would return for an entry that is damaged or that a newer release
+// wrote. It decodes only the header of a compressed entry, which can hold thousands of objects. The checksum covers the
+// compressed bytes, and a newer release marks its additions with a newer version or type.
+func CheckEntry(b []byte) error {
+	if len(b) >= entryHeader+entryTrailer && b[0] == packedFormat && b[1] == typePacked {
+		content, sum := b[:len(b)-entryTrailer], b[len(b)-entryTrailer:]
+		if crc32.Checksum(content, castagnoli) != binary.LittleEndian.Uint32(sum) {
+			return ErrDamaged
+		}
+		var head [entryHeader]byte
+		_, err := io.ReadFull(flate.NewReader(bytes.NewReader(content[entryHeader:])), head[:])
+		if err == nil && head[0] >= 1 && head[0] <= EntryVersion && (head[1] == typeCommit || head[1] == typeChunk) {
+			return nil
+		}
+	}
+	_, err := DecodeEntry(b)
+	return err
 }
