@@ -30,6 +30,9 @@ type Function struct {
 	Language string // a function in a language that seqd lacks is stored, and fails when it is called
 	Body     string // prosrc
 	Binary   string // probin: the object file of a function in the language C
+	// Standard is the SQL-standard body, or nil if the body is a string. Its Query is the text of RETURN or BEGIN ATOMIC,
+	// and its names are bound like those of a view. Body is then empty.
+	Standard *View
 
 	Procedure       bool
 	Volatility      byte // provolatile: 'i', 's' or 'v'
@@ -74,7 +77,7 @@ func (f *Function) at(version uint64) Object {
 }
 
 func (f *Function) size() int {
-	n := len(f.Name) + aclSize(f.ACL) + len(f.Language) + len(f.Body) + len(f.Binary)
+	n := len(f.Name) + aclSize(f.ACL) + len(f.Language) + len(f.Body) + len(f.Binary) + f.Standard.size()
 	for _, p := range f.Settings {
 		n += 32 + len(p.Name) + len(p.Value)
 	}
@@ -82,6 +85,14 @@ func (f *Function) size() int {
 		n += len(f.Params[i].Name) + len(f.Params[i].Default)
 	}
 	return n
+}
+
+// Source returns the body as it was written.
+func (f *Function) Source() string {
+	if f.Standard != nil {
+		return f.Standard.Query
+	}
+	return f.Body
 }
 
 // Noun returns "function" or "procedure".

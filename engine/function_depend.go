@@ -42,9 +42,12 @@ func (f *Function) Types() []OID {
 }
 
 // eachUse calls visit for the function's schema, and for the types, functions and sequences that its signature and
-// its defaults name. The body creates no dependencies, as in PostgreSQL.
+// its defaults name. As in PostgreSQL, a body creates dependencies only if it is a SQL-standard body.
 func (f *Function) eachUse(visit func(OID)) {
 	visit(f.Schema)
+	for _, u := range f.BodyUses() {
+		visit(u.OID)
+	}
 	for _, typ := range f.Types() {
 		if element := droppableElement(typ); element != InvalidOID {
 			visit(element)
@@ -58,7 +61,18 @@ func (f *Function) eachUse(visit func(OID)) {
 	}
 }
 
-// FunctionsUsing returns the functions that depend directly on a schema, type, function or sequence, in OID order.
+// BodyUses returns the dependencies of a SQL-standard body, or nil for any other body.
+func (f *Function) BodyUses() []Use {
+	if f.Standard == nil {
+		return nil
+	}
+	return f.Standard.Uses
+}
+
+// bodyRefsExist reports whether all objects that the function's body depends on exist.
+func (d *Database) bodyRefsExist(f *Function) bool { return f.Standard == nil || d.HasAll(f.Standard) }
+
+// FunctionsUsing returns the functions that depend directly on an object or on one of its columns, in OID order.
 func (d *Database) FunctionsUsing(oid OID) (list []*Function) {
 	if d.functions.root == nil {
 		return nil
@@ -74,10 +88,10 @@ func (d *Database) FunctionsUsing(oid OID) (list []*Function) {
 
 // dependentFunctions returns the functions that depend directly on r.
 func (d *Database) dependentFunctions(r Ref) (list []dependent) {
-	if r.Sub != 0 {
-		return nil
-	}
 	for _, f := range d.FunctionsUsing(r.OID) {
+		if r.Sub != 0 && (f.Standard == nil || !f.Standard.Needs(r)) {
+			continue
+		}
 		x := dependent{Ref: FunctionRef(f.OID)}
 		if types := f.Types(); r.Class == ClassType && !slices.Contains(types, r.OID) {
 			if i := slices.IndexFunc(types, func(typ OID) bool { return droppableElement(typ) == r.OID }); i >= 0 {
@@ -116,9 +130,10 @@ func (d *Database) rowTypeUsed(table OID) bool {
 	return typ != InvalidOID && (len(d.FunctionsUsing(typ)) > 0 || d.viewed.any(typ))
 }
 
-// functionRefsExist reports whether the types in a function's signature and the objects in its defaults exist.
+// functionRefsExist reports whether the types in a function's signature and the objects in its defaults and its
+// body exist.
 func (d *Database) functionRefsExist(f *Function) bool {
-	ok := d.typesExist(f.Types()...)
+	ok := d.typesExist(f.Types()...) && d.bodyRefsExist(f)
 	for _, typ := range f.Types() {
 		if table, _ := TypedTable(typ); table != InvalidOID {
 			_, found := d.tables.get(table)

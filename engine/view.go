@@ -26,6 +26,10 @@ const (
 	BindFunction BindingKind = 'f' // a function of an extension
 	BindLiteral  BindingKind = 'l'
 	BindSetting  BindingKind = 's' // a setting that affects how literals are parsed
+
+	// These kinds occur only in Function.Standard.
+	BindOwnName    BindingKind = 'n' // the function's name, which can qualify its parameters
+	BindConstraint BindingKind = 'c' // the constraint of ON CONFLICT
 )
 
 // Binding records what a name or literal in a view's query resolved to when the view was created.
@@ -131,13 +135,13 @@ func (d *Database) has(u Use) (ok bool) {
 	return ok
 }
 
-// viewRefsExist reports whether the views that depend on t still have all the objects that they use. If t is itself
-// a view, it is checked too.
+// viewRefsExist reports whether the views and functions that depend on t still have all the objects that they use.
+// If t is itself a view, it is checked too.
 func (d *Database) viewRefsExist(t *Table) bool {
 	ok := t.View == nil || d.HasAll(t.View)
 	d.ViewsOn(t.OID, func(above *Table) bool {
 		ok = ok && d.HasAll(above.View)
 		return ok
 	})
-	return ok
+	return ok && !slices.ContainsFunc(d.FunctionsUsing(t.OID), func(f *Function) bool { return !d.bodyRefsExist(f) })
 }

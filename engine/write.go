@@ -204,7 +204,7 @@ func (v *draft) used(k Key, was Object) (used bool) {
 	if (k.Class == ClassRelation || k.Class == ClassType || k.Class == ClassFunction || k == extensionKey(k.OID)) && v.d.viewed.any(k.OID) {
 		return true
 	}
-	if (k.Class == ClassSchema || inSchema(was)) && len(v.d.FunctionsUsing(k.OID)) > 0 {
+	if (k.Class == ClassSchema || inSchema(was) || k == extensionKey(k.OID)) && len(v.d.FunctionsUsing(k.OID)) > 0 {
 		return true
 	}
 	switch k.Class {

@@ -74,7 +74,11 @@ func appendFunction(b []byte, o *engine.Function) []byte {
 	b = appendAll(b, 18, o.Settings, appendParameter)
 	b = appendAll(b, 19, o.Params, appendFunctionParam)
 	b = appendUint(b, 20, uint64(o.Result))
-	return appendBool(b, 21, o.ReturnsSet)
+	b = appendBool(b, 21, o.ReturnsSet)
+	if o.Standard != nil {
+		b = appendMessage(b, 22, func(b []byte) []byte { return appendView(b, o.Standard) })
+	}
+	return b
 }
 
 func decodeFunction(b []byte, o *engine.Function) error {
@@ -122,6 +126,9 @@ func decodeFunction(b []byte, o *engine.Function) error {
 			return into(x, &o.Result)
 		case 21:
 			return x.bool(&o.ReturnsSet)
+		case 22:
+			o.Standard = &engine.View{}
+			return embedded(x, func(b []byte) error { return decodeView(b, o.Standard) })
 		}
 		return errUnknownField
 	})

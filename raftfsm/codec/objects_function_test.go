@@ -16,6 +16,8 @@ func someFunction() *engine.Put {
 		Language: "c", Body: "symbol", Binary: "$libdir/x", Procedure: true, Volatility: 's', Parallel: 'r', Strict: true, SecurityDefiner: true,
 		Leakproof: true, Cost: 0.5, Rows: 7, Settings: []engine.Parameter{{Name: "search_path", Value: `""`}},
 		Params: []engine.FunctionParam{{Name: "a", Type: 23, Mode: 'b', Default: "1"}, {Type: 25, Mode: 'o'}}, Result: 2249, ReturnsSet: true,
+		Standard: &engine.View{Query: "RETURN f.a", Escapes: true, Bindings: []engine.Binding{{Kind: engine.BindOwnName, Value: "f"}},
+			Uses: []engine.Use{{Ref: engine.FunctionRef(20010)}}},
 	}}
 }
 

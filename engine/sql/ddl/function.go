@@ -122,7 +122,7 @@ func (s *executor) setBody(f *engine.Function, c *parser.CreateFunctionStmt, as 
 	case c.Standard && f.Language != engine.LanguageSQL:
 		return errDefinition("inline SQL function body only valid for language SQL")
 	case c.Standard:
-		return s.setStandardBody(f, c.Body)
+		return s.setStandardBody(f, c)
 	case f.Language == "c":
 		if f.Binary, f.Body = strings.Clone(as.List[0]), f.Name; len(as.List) > 1 {
 			f.Body = strings.Clone(as.List[1])
@@ -135,52 +135,12 @@ func (s *executor) setBody(f *engine.Function, c *parser.CreateFunctionStmt, as 
 	return nil
 }
 
-// setStandardBody stores the statements of RETURN or BEGIN ATOMIC as an ordinary body. PostgreSQL resolves their
-// names when the function is created. To keep the caller's search_path from changing what they refer to, the function
-// gets a SET clause with the current path.
-func (s *executor) setStandardBody(f *engine.Function, body []parser.RawStmt) error {
-	if slices.ContainsFunc(f.InputTypes(), isPolymorphic) {
-		return errDefinition("SQL function with unquoted function body cannot have polymorphic arguments")
-	}
-	texts := make([]string, len(body))
-	for i, raw := range body {
-		switch raw.Stmt.(type) {
-		case *parser.SelectStmt, *parser.InsertStmt, *parser.UpdateStmt, *parser.DeleteStmt, *parser.MergeStmt:
-		default:
-			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s is not yet supported in unquoted SQL function body", commandWords(raw.Text))
-		}
-		texts[i] = raw.Text
-	}
-	f.Body = strings.Clone(strings.Join(texts, ";\n"))
-	var path []string
-	for _, schema := range s.Evaluator().SearchPath() {
-		if name, ok := namespace.SchemaName(s.Evaluator(), schema); ok && !engine.IsTemporary(schema) {
-			path = append(path, parser.QuoteIdent(name))
-		}
-	}
-	// If the path has only pg_catalog, as in a dump, all other names are qualified.
-	dependsOnPath := len(path) > 1 && (has[*parser.RangeVar](body) || has[*parser.FuncCall](body) || has[*parser.TypeCast](body) ||
-		slices.ContainsFunc(body, func(raw parser.RawStmt) bool { _, ok := raw.Stmt.(*parser.SelectStmt); return !ok }))
-	if (dependsOnPath || f.SecurityDefiner) && settingAt(f.Settings, "search_path") < 0 {
-		f.Settings = append(f.Settings, engine.Parameter{Name: "search_path", Value: strings.Join(append(path, namespace.TempSchema), ", ")})
-	}
-	return nil
-}
-
-func has[T any](tree any) bool { return len(parser.NodesIn[T](tree)) > 0 }
-
-// commandWords approximates the command tag of a utility statement by its first words.
-func commandWords(text string) string {
-	words := strings.Fields(strings.ToUpper(clip(text, min(len(text), 64))))
-	if len(words) > 1 && slices.Contains([]string{"CREATE", "ALTER", "DROP"}, words[0]) {
-		return words[0] + " " + words[1]
-	}
-	return words[0]
-}
-
 // storeFunction adds a function to the catalog, or replaces the function with the same signature.
 func (s *executor) storeFunction(f *engine.Function, persistence engine.Persistence, replace bool) (err error) {
 	if err := s.lockSignature(f); err != nil {
+		return err
+	}
+	if err := s.rejectExtensionDuplicate(f, replace); err != nil {
 		return err
 	}
 	if old, exists := s.Database().Function(f.Schema, f.Name, f.InputTypes()); exists {

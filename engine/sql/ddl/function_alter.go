@@ -153,12 +153,10 @@ func (s *executor) claimSignature(f *engine.Function) error {
 	if err := s.lockSignature(f); err != nil {
 		return err
 	}
-	if _, taken := s.Database().Function(f.Schema, f.Name, f.InputTypes()); !taken {
+	if _, taken := s.Database().Function(f.Schema, f.Name, f.InputTypes()); !taken && namespace.ExtensionWithFunction(s.Evaluator(), f) == "" {
 		return nil
 	}
-	schema, _ := namespace.SchemaName(s.Evaluator(), f.Schema)
-	return sqlstate.Errorf(engine.ErrFunctionExists(f.Name).Code, "function %s(%s) already exists in schema \"%s\"",
-		f.Name, namespace.DeclaredTypeNames(s.Evaluator(), f.InputTypes(), ", "), schema)
+	return s.errFunctionInSchema(f)
 }
 
 func (s *executor) setFunctionOwner(a *parser.AlterFunctionStmt) error {

@@ -80,6 +80,13 @@ func functionsCalledBy(o engine.Object) []engine.OID {
 			}
 		}
 	}
+	if f, ok := o.(*engine.Function); ok {
+		for _, u := range f.BodyUses() {
+			if u.Class == engine.ClassFunction {
+				list = append(list, u.OID)
+			}
+		}
+	}
 	slices.Sort(list)
 	return slices.Compact(list)
 }
@@ -120,6 +127,8 @@ func usesTemporaryRelation(f *engine.Function) bool {
 		return engine.IsTemporary(table)
 	}) || slices.ContainsFunc(f.Params, func(p engine.FunctionParam) bool {
 		return slices.ContainsFunc(engine.SequencesIn(p.Default), engine.IsTemporary)
+	}) || slices.ContainsFunc(f.BodyUses(), func(u engine.Use) bool {
+		return u.Class == engine.ClassRelation && engine.IsTemporary(u.OID)
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 
 func init() {
 	register(map[string]Func{
-		"pg_get_functiondef": orUser(functionText(functionDefinition), userDefinition),
+		"pg_get_functiondef": withStandardBody(orUser(functionText(functionDefinition), userDefinition), userHeader, "\n"),
 		"pg_relation_is_publishable": func(_ Session, _ *Call, a []Value) (Value, error) {
 			return pgtypes.NewBool(a[0].OID() >= 16384), nil
 		},

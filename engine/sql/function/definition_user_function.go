@@ -80,8 +80,8 @@ func argumentDefault(s Session, _ *Call, a []Value) (Value, error) {
 	return Value{}, nil
 }
 
-// userDefinition is pg_get_functiondef.
-func userDefinition(s Session, f *engine.Function) (string, bool) {
+// userHeader returns the part of pg_get_functiondef that precedes the body.
+func userHeader(s Session, f *engine.Function) string {
 	name := namespace.QualifiedFunctionName(s, f)
 	if engine.IsTemporary(f.Schema) {
 		name = namespace.TempSchema + "." + parser.QuoteIdent(f.Name)
@@ -98,7 +98,13 @@ func userDefinition(s Session, f *engine.Function) (string, bool) {
 	for _, p := range f.Settings {
 		b.WriteString(" SET " + parser.QuoteIdent(p.Name) + " TO " + settingLiterals(p) + "\n")
 	}
-	b.WriteString("AS ")
+	return b.String()
+}
+
+// userDefinition is pg_get_functiondef for a function whose body is a string.
+func userDefinition(s Session, f *engine.Function) (string, bool) {
+	var b strings.Builder
+	b.WriteString(userHeader(s, f) + "AS ")
 	if f.Binary != "" {
 		b.WriteString(scalar.QuoteLiteral(nil, f.Binary) + ", ")
 	}

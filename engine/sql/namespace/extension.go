@@ -107,3 +107,26 @@ func FunctionByOID(s Session, oid uint32) (*builtin.Function, bool) {
 func listedFunctions(s Session, names []string) []*builtin.Function {
 	return slices.DeleteFunc(ExtensionFunctions(s, names), func(fn *builtin.Function) bool { return fn.Extension != engine.KeysExtension })
 }
+
+// ExtensionWithFunction returns the name of the installed extension that has a function with the same schema, name and
+// input types as f, or "" if there is none.
+func ExtensionWithFunction(s Session, f *engine.Function) string {
+	for _, fn := range builtin.ExtensionFunctions(f.Name) {
+		if x, ok := s.Database().Extension(fn.Extension); ok && x.Schema == f.Schema && sameSignature(s, fn, f) {
+			return x.Name
+		}
+	}
+	return ""
+}
+
+// ExtensionDeclares reports whether an extension, which need not be installed, has a function with the same name and
+// input types as f.
+func ExtensionDeclares(s Session, extension string, f *engine.Function) bool {
+	return slices.ContainsFunc(builtin.ExtensionFunctions(f.Name), func(fn *builtin.Function) bool {
+		return fn.Extension == extension && sameSignature(s, fn, f)
+	})
+}
+
+func sameSignature(s Session, fn *builtin.Function, f *engine.Function) bool {
+	return inThisDatabase(s, fn) && HasArguments(fn, f.InputTypes())
+}

@@ -140,7 +140,7 @@ func FunctionsByName(s Session, names []string) (list []*engine.Function, err er
 		for _, f := range s.Database().FunctionsNamed(schema, name) {
 			inputs := f.InputTypes()
 			if !slices.ContainsFunc(earlier, func(g *engine.Function) bool { return slices.Equal(g.InputTypes(), inputs) }) &&
-				!slices.ContainsFunc(hiding, func(g *builtin.Function) bool { return HasArguments(g, inputs) }) {
+				!slices.ContainsFunc(hiding, func(g *builtin.Function) bool { return !g.Later && HasArguments(g, inputs) }) {
 				list = append(list, f)
 			}
 		}

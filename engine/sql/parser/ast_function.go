@@ -63,6 +63,9 @@ type CreateFunctionStmt struct {
 	// SELECT that is equivalent to RETURN.
 	Standard bool
 	Body     []RawStmt
+	// BodyText is the source text of that body. Escapes is the value of Strings.Escapes with which it must be parsed.
+	BodyText string
+	Escapes  bool
 }
 
 // AlterFunctionStmt is ALTER FUNCTION, PROCEDURE or ROUTINE. Exactly one of the fields after Function is set.

@@ -154,7 +154,10 @@ func (p *parser) createFunction() Statement {
 		}
 		s.Options = append(s.Options, o)
 	}
-	p.standardBody(s)
+	start := p.tok.start
+	if p.standardBody(s); s.Standard {
+		s.BodyText, s.Escapes = p.src[start:p.prevEnd], p.strings.Escapes
+	}
 	return s
 }
 
@@ -201,9 +204,8 @@ func (p *parser) routineStmt() RawStmt {
 		stmt := p.stmt()
 		return RawStmt{Stmt: stmt, Text: p.src[start:p.prevEnd], Pos: pos}
 	}
-	start = p.tok.start
 	stmt := &SelectStmt{Targets: []ResTarget{{Expr: p.expr()}}}
-	return RawStmt{Stmt: stmt, Text: "SELECT " + p.src[start:p.prevEnd], Pos: pos}
+	return RawStmt{Stmt: stmt, Text: p.src[start:p.prevEnd], Pos: pos}
 }
 
 // createFunctionOption is createfunc_opt_item. It returns false if no option follows.

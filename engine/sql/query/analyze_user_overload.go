@@ -61,7 +61,9 @@ func (s *scope) userOverloads(c *parser.FuncCall, procedure bool) (list []overlo
 			continue // As in PostgreSQL, a temporary function cannot capture an unqualified call.
 		}
 		for _, f := range db.FunctionsNamed(schema, name) {
-			list = append(list, s.a.overloadOf(f, i, procedure))
+			if namespace.ExtensionWithFunction(s.a.s, f) == "" {
+				list = append(list, s.a.overloadOf(f, i, procedure))
+			}
 		}
 	}
 	return list, nil

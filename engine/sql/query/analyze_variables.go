@@ -20,6 +20,13 @@ func AnalyzeWith(stmt parser.Statement, s Session, vars spi.Variables) (*Plan, e
 	if vars != nil {
 		a.variables, a.params = vars, &params{}
 	}
+	if p, ok := vars.(FunctionParameters); ok && p.Function().Standard != nil {
+		return a.analyzeBound(stmt, p.Function())
+	}
+	return a.statementPlan(stmt)
+}
+
+func (a *analyzer) statementPlan(stmt parser.Statement) (*Plan, error) {
 	switch stmt := stmt.(type) {
 	case *parser.SelectStmt:
 		return a.selectPlan(stmt)
@@ -35,8 +42,10 @@ func (a *analyzer) seesVariables() bool {
 	if a.variables == nil || a.stored {
 		return false
 	}
-	switch a.s.(type) {
-	case *viewSession, catalogSession:
+	switch s := a.s.(type) {
+	case *viewSession:
+		return s.function != nil
+	case catalogSession:
 		return false
 	}
 	return true
@@ -52,6 +61,9 @@ func (a *analyzer) variable(v spi.Variable, at parser.Pos) expr {
 		a.params.types = append(a.params.types, pgtypes.Text) // The plan never reads a slot that it skips.
 	}
 	a.params.types[v.Slot] = typ
+	if a.viewing() != nil && pgtypes.IsTableRow(typ) {
+		v.Type.Fields = nil // The names of the fields are bound (see fieldsThen).
+	}
 	return &paramExpr{info: info{t: typ, mod: v.Type.Typmod, at: at}, n: v.Slot, domain: v.Type.Domain, shape: shapeOf(v.Type.Fields)}
 }
 
@@ -128,6 +140,9 @@ func (s *scope) unlessVariable(c *parser.ColumnRef, asColumn func() error) (expr
 
 // namedVariable returns the variable that a reference names, or nil if there is none.
 func (s *scope) namedVariable(c *parser.ColumnRef) (expr, error) {
+	if body := s.a.viewing(); body != nil {
+		return s.bodyParameter(body, c), nil
+	}
 	v, found, err := s.a.variables.Named(c.Fields)
 	if !found || err != nil || c.Star && !isRow(v.Type.OID) {
 		return nil, err

@@ -27,6 +27,8 @@ type viewSession struct {
 	// items is nil if the query is to run. If it is only looked at, the views that it names count as tables, and
 	// here is what each name has become.
 	items map[*parser.RangeVar]*namespaceItem
+	// function is set if the text is the SQL-standard body of a function (see bodySession).
+	function *engine.Function
 }
 
 // Bindings returns the view's bindings, which package namespace uses to resolve names.

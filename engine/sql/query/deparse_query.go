@@ -25,6 +25,8 @@ type viewWriter struct {
 	fields   map[*string]string    // the names in the text of the fields of whole rows, by rowField.origin
 	early    bool                  // a field was written before its row, so its name is missing
 	regrole  bool                  // a constant names a role
+	a        *analyzer             // set for the body of a function (see changeWriter)
+	err      error                 // first error of that analyzer
 }
 
 type writtenCall struct {
@@ -176,9 +178,8 @@ func (w *viewWriter) lines(n int, write func(i int)) {
 }
 
 func (w *viewWriter) query(stmt *parser.SelectStmt, q *query, h heading) {
-	l := &writtenLevel{stmt: stmt, q: q, columns: map[int]*writtenColumn{}, windows: map[string]*windowSpec{}}
-	w.levels = append(w.levels, l)
-	defer func(indent int) { w.levels, w.indent = w.levels[:len(w.levels)-1], indent }(w.indent)
+	l := &writtenLevel{stmt: stmt, q: q}
+	defer w.enter(l)()
 	w.nameFrom(l)
 	if stmt.With != nil {
 		w.with(stmt.With, q)
@@ -208,7 +209,7 @@ func (w *viewWriter) query(stmt *parser.SelectStmt, q *query, h heading) {
 
 func (w *viewWriter) with(with *parser.WithClause, q *query) {
 	w.indent += queryIndent
-	w.put(" WITH ")
+	w.keyword("WITH ")
 	w.putIf(with.Recursive, "RECURSIVE ")
 	w.commas(len(with.CTEs), func(i int) {
 		c := &with.CTEs[i]
@@ -222,7 +223,7 @@ func (w *viewWriter) with(with *parser.WithClause, q *query) {
 		w.put("(")
 		w.line("")
 		item := q.ctes[slices.IndexFunc(q.ctes, func(item *cte) bool { return item.name == c.Name })]
-		w.query(c.Query.(*parser.SelectStmt), item.q, heading{})
+		w.withItem(with, i, q, item)
 		w.line(")")
 		if item.trail != nil {
 			w.trail(item.trail)
@@ -349,7 +350,7 @@ func (w *viewWriter) values(q *query, h heading) {
 func (w *viewWriter) plainSelect(stmt *parser.SelectStmt, q *query, h heading) {
 	l := w.here()
 	w.indent += queryIndent
-	w.put(" SELECT")
+	w.keyword("SELECT")
 	if w.putIf(stmt.Distinct, " DISTINCT"); stmt.DistinctOn != nil {
 		w.put(" ON (")
 		w.commas(len(q.on), func(i int) { w.key(q.targets[q.on[i]]) })

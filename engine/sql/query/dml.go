@@ -130,7 +130,7 @@ func (s *scope) target(m *modification, v verb, n *parser.RangeVar) (*heapRelati
 		if err := m.setKeyTable(s.a.s.Database(), r.t); err != nil {
 			return nil, err
 		}
-		if m.guard, err = newGuard(s.a.s, r); err != nil {
+		if m.guard, err = newGuard(s.a.unbound(), r); err != nil {
 			return nil, err
 		}
 		s.a.changes = append(s.a.changes, rowAccess{table: r.t.OID, privilege: v.privilege()})
@@ -170,8 +170,9 @@ func (s *scope) assign(rel *heapRelation, column int, e expr) (expr, error) {
 // assigned finds the column that an assignment names.
 func (s *scope) assigned(rel *heapRelation, t *parser.AssignTarget, update bool) (int, error) {
 	if s.through != nil {
-		return s.through.place(t)
+		return s.through.place(s.a.currentTarget(s.through.stack[0].t, t))
 	}
+	t = s.a.currentTarget(rel.t, t)
 	for i := range rel.columns {
 		if rel.columns[i].Name == t.Name {
 			return i, nil

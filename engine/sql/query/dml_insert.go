@@ -32,7 +32,7 @@ func (s *scope) insert(m *modification, stmt *parser.InsertStmt) error {
 	// RETURNING and ON CONFLICT see the table, and nothing else of the statement.
 	s.names = nil
 	item := s.row(m, rel, &stmt.Relation)
-	if err := s.asView(item); err != nil {
+	if err := s.asTarget(&stmt.Relation, item); err != nil {
 		return err
 	}
 	s.rels[len(s.rels)-1] = item
@@ -330,7 +330,7 @@ func (s *scope) conflictClause(m *modification, rel *heapRelation, item *namespa
 	if c.Update {
 		excluded = s.row(m, rel, &parser.RangeVar{Name: "excluded"})
 		on.excluded = excluded.columns[0].slot
-		if err := s.asView(excluded); err != nil {
+		if err := s.asTarget(&stmt.Relation, excluded); err != nil {
 			return err
 		}
 		excluded.system = nil
@@ -365,7 +365,7 @@ func (s *scope) arbiters(m *modification, rel *heapRelation, c *parser.OnConflic
 		if s.through != nil {
 			named = s.through.stack[0].t
 		}
-		constraint := named.Constraint(c.Constraint)
+		constraint := s.a.namedConstraint(named, c.Constraint)
 		if constraint == nil {
 			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", c.Constraint, named.Name)
 		}
@@ -383,9 +383,7 @@ func (s *scope) arbiters(m *modification, rel *heapRelation, c *parser.OnConflic
 	if err != nil {
 		return nil, err
 	}
-	if s.through != nil {
-		s.names = []*namespaceItem{s.through.table} // indexes know the names of the table
-	}
+	s.useIndexNames()
 	var found []*indexKey
 	for _, k := range m.guard.keys {
 		fits, err := s.infers(k, want)
@@ -396,7 +394,7 @@ func (s *scope) arbiters(m *modification, rel *heapRelation, c *parser.OnConflic
 			found = append(found, k)
 		}
 	}
-	if found == nil {
+	if found == nil && !s.a.definingBody() {
 		return nil, sqlstate.New(sqlstate.InvalidColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
 	}
 	return found, nil

@@ -45,7 +45,7 @@ type viewCheck struct {
 
 // targetView makes the statement one on the table below a view.
 func (s *scope) targetView(t *engine.Table, v verb) (*heapRelation, error) {
-	stack, table, err := stackOf(s.a.s, t, v)
+	stack, table, err := stackOf(s.a.unbound(), t, v)
 	if err != nil {
 		return nil, err
 	}

@@ -277,10 +277,14 @@ func TestFunctionsAreStoredOrSkipped(t *testing.T) {
 		CREATE FUNCTION checked() RETURNS int LANGUAGE c AS 'x' => 0A000`)
 }
 
-func TestStandardBodyKeepsItsSearchPath(t *testing.T) {
+func TestRestoreSkipsFunctionsThatCannotBeBound(t *testing.T) {
 	runScript(t, `
-		CREATE FUNCTION plain(a int) RETURNS int RETURN a + 1
-		CREATE FUNCTION reads() RETURNS int BEGIN ATOMIC SELECT 1; SELECT a FROM t; END
-		SELECT prosrc, proconfig FROM pg_proc WHERE proname = 'plain' => SELECT a + 1|
-		SELECT proconfig[1] FROM pg_proc WHERE proname = 'reads' => search_path=pg_catalog, public, pg_temp`)
+		SET check_function_bodies = off
+		CREATE FUNCTION reads() RETURNS int BEGIN ATOMIC SELECT a FROM skipped; END => SKIPPED
+		CREATE TABLE t (a int); CREATE VIEW v AS SELECT count(*) FROM t
+		CREATE PROCEDURE instead() BEGIN ATOMIC DELETE FROM v; END => SKIPPED
+		CREATE FUNCTION digest(text, text) RETURNS bytea LANGUAGE sql AS 'SELECT NULL::bytea' => CREATE FUNCTION
+		CREATE EXTENSION pgcrypto => CREATE EXTENSION
+		CREATE FUNCTION digest(bytea, text) RETURNS bytea LANGUAGE c AS '$libdir/pgcrypto', 'pg_digest' => SKIPPED
+		SELECT length(digest('a'::text, 'md5')) => 16`)
 }

@@ -36,6 +36,9 @@ type slot struct {
 	field    int // -1 for the whole argument
 }
 
+// Function implements query.FunctionParameters.
+func (p *parameters) Function() *engine.Function { return p.call.Function }
+
 // Conflict implements spi.Variables.
 func (p *parameters) Conflict() spi.Conflict { return spi.UseColumn }
 
@@ -97,7 +100,11 @@ func (p *parameters) values(args []pgtypes.Value) []pgtypes.Value {
 // parseSQL parses the body of a function. An error has a position in the body.
 func (r *Runner) parseSQL(call *spi.Call) (b *sqlBody, err error) {
 	b = &sqlBody{r: r, params: parameters{call: &spi.Call{Function: call.Function, Params: call.Params, Result: call.Result}}}
-	b.script, err = r.prepare(call.Function.Body, &b.params)
+	if standard := call.Function.Standard; standard != nil {
+		b.script, err = r.prepareWith(parser.ParseStandardBody, standard.Query, parser.Strings{Escapes: standard.Escapes}, &b.params)
+	} else {
+		b.script, err = r.prepare(call.Function.Body, &b.params)
+	}
 	return b, err
 }
 

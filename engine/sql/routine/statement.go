@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"seqd/engine"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/query"
@@ -45,12 +46,17 @@ func (r *Runner) Prepare(text string, vars spi.Variables) (spi.Statement, error)
 
 // prepare parses a text. It bypasses the server's statement cache, which dynamic SQL would fill with texts that are
 // never repeated.
-func (r *Runner) prepare(text string, vars spi.Variables) (_ *script, err error) {
+func (r *Runner) prepare(text string, vars spi.Variables) (*script, error) {
+	return r.prepareWith(parser.ParseMetered, text, r.Strings(), vars)
+}
+
+func (r *Runner) prepareWith(parse func(*meter.Meter, string, parser.Strings) (parser.Result, error),
+	text string, literals parser.Strings, vars spi.Variables) (_ *script, err error) {
 	s := &script{r: r, bytes: r.host.TreeSize(text)}
 	r.bytes += s.bytes
 	var parsed parser.Result
 	if err = r.host.Reserve(); err == nil {
-		parsed, err = parser.ParseMetered(r.Meter(), text, r.Strings())
+		parsed, err = parse(r.Meter(), text, literals)
 	}
 	for _, n := range parsed.Notices {
 		r.Notice(spi.InQuery(n, text, 0))

@@ -115,10 +115,18 @@ func definedFunctions(env Env, list []*engine.Function) Rows {
 			oidVector(inputs), nullUnless(hasModes, pgtypes.List(pgtypes.Oid, oidValues(f.Types()[1:]))),
 			nullUnless(hasModes, pgtypes.List(pgtypes.Char, modes)), nullUnless(named, pgtypes.List(pgtypes.Text, names)),
 			nullUnless(defaults != nil, text(strings.Join(defaults, listMark))), null, // protrftypes
-			text(f.Body), nullUnless(f.Binary != "", text(f.Binary)), null, // prosqlbody
+			text(f.Body), nullUnless(f.Binary != "", text(f.Binary)), standardBody(f),
 			nullUnless(settings != nil, pgtypes.List(pgtypes.Text, settings)), ACL(env.Catalog(), f.ACL),
 		})
 	})
+}
+
+// standardBody returns prosqlbody. PostgreSQL shows its syntax tree there, and seqd shows the source text.
+func standardBody(f *engine.Function) value {
+	if f.Standard == nil {
+		return null
+	}
+	return text(f.Standard.Query)
 }
 
 func nullUnless(present bool, v value) value {
@@ -171,6 +179,13 @@ func functionDependencies(f *engine.Function) (list []dependency) {
 		})
 		for _, sequence := range engine.SequencesIn(p.Default) {
 			add(classCatalog, sequence)
+		}
+	}
+	for _, u := range f.BodyUses() {
+		if u.Sub == 0 {
+			add(engine.OID(u.Class), u.OID)
+		} else {
+			list = append(list, dependency{class: procCatalog, object: f.OID, refClass: classCatalog, ref: u.OID, refColumn: int16(u.Sub), kind: 'n'})
 		}
 	}
 	return list

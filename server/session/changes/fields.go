@@ -216,7 +216,7 @@ func (n names) functionFields(f *engine.Function) []field {
 	fields := []field{quoted("name", f.Name), {name: "schema", value: n.schema(f.Schema)}, n.owner(f.Owner), n.acl(f.ACL),
 		quoted("language", f.Language), {name: "volatility", value: string(f.Volatility)}, yesNo("strict", f.Strict),
 		{name: "security_definer", value: strconv.FormatBool(f.SecurityDefiner), privilege: true}, yesNo("leakproof", f.Leakproof),
-		{name: "body_sha256", value: fmt.Sprintf("%x", sha256.Sum256([]byte(f.Body)))}}
+		{name: "body_sha256", value: fmt.Sprintf("%x", sha256.Sum256([]byte(f.Source())))}}
 	for _, p := range f.Settings {
 		fields = append(fields, quoted("set("+p.Name+")", p.Value))
 	}
