@@ -162,11 +162,13 @@ func (c *Conn) Wake() {
 
 // Borrow runs f with exclusive access to the connection if the connection is idle, waiting for input in the event
 // loop. It reports whether it ran f.
-func (c *Conn) Borrow(f func()) bool {
+func (c *Conn) Borrow(f func()) (idle bool) {
 	return c.loop != nil && c.loop.Borrow(func() {
-		c.messages = nil
-		f()
-	})
+		if idle = !c.Ready(); idle { // A suspended connection still holds its request.
+			c.messages = nil
+			f()
+		}
+	}) && idle
 }
 
 // HandOff frees the event loop to serve other connections. The goroutine that serves this connection must call it

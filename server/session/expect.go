@@ -175,7 +175,7 @@ func (s *Session) expectNamed(name []byte) {
 // fastState returns the session's fast-path state, which it creates if necessary.
 func (s *Session) fastState() *fastPath {
 	if s.fast == nil {
-		s.fast = new(fastPath)
+		s.fast = s.newFastPath()
 	}
 	return s.fast
 }
