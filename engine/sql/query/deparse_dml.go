@@ -96,8 +96,7 @@ func (c *changeWriter) begin(verb string, with *parser.WithClause, table *parser
 	c.indent += queryIndent
 	c.keyword(verb)
 	if own := c.relation(c.target); table.Alias != nil || c.target.name != own {
-		c.putIf(!strings.HasPrefix(verb, "MERGE"), " AS")
-		c.put(" ", parser.QuoteIdent(c.target.name))
+		c.put(" AS ", parser.QuoteIdent(c.target.name))
 	}
 	return c.err == nil
 }
