@@ -1,7 +1,5 @@
 package counters
 
-import "runtime"
-
 const (
 	// prefetchGroup is the number of keys that are prefetched together. Their leaves fit in the CPU's L2 cache.
 	prefetchGroup = 32
@@ -10,13 +8,16 @@ const (
 	cacheLine     = 64
 )
 
-// prefetch loads the nodes and leaves of up to prefetchGroup keys into the CPU cache. It has no other effect.
+// prefetch loads the nodes and leaves of up to prefetchGroup keys into the CPU cache. It has no other effect. The result
+// is meaningless, but without it, or with inlining, the compiler could remove the loads.
 //
 // In a large set, a lookup spends most of its time on a chain of cache misses. The chains of different keys are
 // independent, so prefetch advances all of them one level at a time, which lets the CPU overlap the misses.
-func (s *Set) prefetch(keys []string) {
+//
+//go:noinline
+func (s *Set) prefetch(keys []string) (sum byte) {
 	if len(keys) < 2 || s.keys.count < prefetchLeast {
-		return
+		return 0
 	}
 	var (
 		hashes [prefetchGroup]uint64
@@ -35,7 +36,6 @@ func (s *Set) prefetch(keys []string) {
 			}
 		}
 	}
-	var sum byte
 	for _, n := range group {
 		if n != nil {
 			for data, i := n.data, 0; i < len(data); i += cacheLine {
@@ -43,5 +43,5 @@ func (s *Set) prefetch(keys []string) {
 			}
 		}
 	}
-	runtime.KeepAlive(sum) // Otherwise the compiler would remove the loads.
+	return sum
 }

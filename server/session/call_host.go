@@ -17,7 +17,7 @@ import (
 // routineHost implements routine.Host; see that interface for the documentation of the methods.
 type routineHost struct{ s *Session }
 
-func (h routineHost) Evaluator() query.Session { return evaluator{h.s} }
+func (h routineHost) Evaluator() query.Session { return h.s.evaluator() }
 
 func (h routineHost) TreeSize(text string) int64 { return syntaxTreeSize(text) }
 
