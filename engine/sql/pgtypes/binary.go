@@ -316,6 +316,10 @@ func parseBinaryRest(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (
 	if IsOpaque(typ) {
 		return Null(), errBinaryFormat(typ)
 	}
+	if IsTableRow(typ) {
+		return Null(), sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support binary input for the row type %s", Format(typ)).
+			WithHint("Send the parameter in text format.")
+	}
 	return Null(), sqlstate.Errorf(sqlstate.UndefinedFunction, "no binary input function available for type %s", Format(typ))
 }
 
