@@ -19,6 +19,7 @@ const (
 	checkerShuffle      = "shuffle"
 	checkerKeys         = "keys"
 	checkerRequests     = "requests"
+	checkerGapless      = "gapless"
 	checkerErrors       = "errors"
 	checkerAvailability = "availability"
 )
@@ -26,7 +27,7 @@ const (
 // check runs all checkers.
 func check(h history) []finding {
 	return slices.Concat(checkEffects(h), checkExclusion(h), checkVersions(h), checkUniqueness(h), checkErrors(h),
-		checkOrder(h), checkTimes(h), checkShuffled(h), checkKeys(h))
+		checkOrder(h), checkTimes(h), checkShuffled(h), checkKeys(h), checkGapless(h))
 }
 
 // checkEffects verifies that a failed transaction has no effect, a committed one has all of its effects,

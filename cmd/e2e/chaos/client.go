@@ -169,8 +169,10 @@ func (t *txn) record(sql string, start time.Duration, result *pgconn.Result, err
 }
 
 // number returns the last column of the latest result, or -1 if that is not an integer.
-func (t *txn) number() int64 {
-	n, err := strconv.ParseInt(t.last, 10, 64)
+func (t *txn) number() int64 { return integer(t.last) }
+
+func integer(text string) int64 {
+	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
 		return -1
 	}

@@ -127,6 +127,7 @@ func (r *round) run() bool {
 	r.planObjects()
 	r.planIDs(victim)
 	r.planKeys()
+	r.planFunctions()
 	r.planAimed(victim)
 	if !r.expect("setup failed", retry(r.createDatabase)) {
 		return false
@@ -199,7 +200,7 @@ func (r *round) disturb(n roles, duration time.Duration) {
 func (r *round) awaitProgress(since time.Duration) error {
 	return retry(func() error {
 		return r.progress(since, "insert", "counter", "nextval", "write ", "probe ", "create ", "use ", workerWorkload,
-			"time-ordered", "shuffled", "advance", "keyed", "request")
+			"time-ordered", "shuffled", "advance", "keyed", "request", "invoice", "retried invoice")
 	})
 }
 
@@ -279,7 +280,7 @@ func (r *round) createDatabase() error {
 
 // awaitService waits until every node serves DDL, writes and nextval, and no lock is left behind.
 func (r *round) awaitService() error {
-	locks := []string{"LOCK TABLE ledger, swapped, counter"}
+	locks := []string{"LOCK TABLE ledger, swapped, counter, tenants, invoices, audit, slots"}
 	for _, l := range r.locks {
 		locks = append(locks, fill(l.acquire, l.number))
 	}

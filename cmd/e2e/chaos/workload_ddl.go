@@ -43,6 +43,17 @@ var registers = []register{
 		write: "CREATE OR REPLACE VIEW replaced AS SELECT # AS v"},
 	{name: "truncated table", setup: "CREATE TABLE truncated AS SELECT 0 AS v", probe: "UPDATE truncated SET v = v RETURNING v",
 		write: "TRUNCATE truncated; INSERT INTO truncated VALUES (#)"},
+	{name: "replaced function", setup: "CREATE FUNCTION body() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 0;END'",
+		write: "CREATE OR REPLACE FUNCTION body() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN #;END'",
+		probe: "INSERT INTO sink VALUES (body()) RETURNING v"},
+	{name: "function called by another", read: true, probe: "SELECT caller()",
+		setup: "CREATE FUNCTION callee() RETURNS int LANGUAGE sql AS 'SELECT 0'; " +
+			"CREATE FUNCTION caller() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN callee();END'",
+		write: "CREATE OR REPLACE FUNCTION callee() RETURNS int LANGUAGE sql AS 'SELECT #'"},
+	{name: "trigger function", probe: "INSERT INTO stamped DEFAULT VALUES RETURNING v",
+		setup: "CREATE TABLE stamped (v int); CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.v := 0;RETURN NEW;END'; " +
+			"CREATE TRIGGER stamp BEFORE INSERT ON stamped FOR EACH ROW EXECUTE FUNCTION stamp()",
+		write: "CREATE OR REPLACE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.v := #;RETURN NEW;END'"},
 	{name: "comment", read: true, setup: "CREATE TABLE commented (); COMMENT ON TABLE commented IS '0'", write: "COMMENT ON TABLE commented IS '#'",
 		probe: "SELECT obj_description('commented'::regclass, 'pg_class')"},
 }
@@ -137,6 +148,10 @@ var objectKinds = []objectKind{
 	{name: "schema", marker: "schema n#", create: "CREATE SCHEMA n#", use: "CREATE TABLE n#.t ()", drop: "DROP SCHEMA n# CASCADE", afterDrop: "3F000"},
 	{name: "role", marker: "role chaos#", create: "CREATE ROLE chaos#", use: "ALTER ROLE chaos# CONNECTION LIMIT 1",
 		drop: "DROP ROLE chaos#", afterDrop: "42704"},
+	{name: "function", marker: "function f#", create: "CREATE FUNCTION f#() RETURNS int LANGUAGE sql AS 'SELECT 1'",
+		use: "INSERT INTO sink VALUES (f#())", drop: "DROP FUNCTION f#", afterDrop: "42883"},
+	{name: "trigger", marker: "trigger r#", create: "CREATE TRIGGER r# AFTER INSERT ON @ FOR EACH ROW WHEN (NEW.v = #) EXECUTE FUNCTION reject()",
+		use: "INSERT INTO @ (v) VALUES (#)", drop: "DROP TRIGGER r# ON @", whilePresent: "23514"},
 	{name: "grant", marker: "grant g#", create: "CREATE SEQUENCE g#; GRANT USAGE ON g# TO app", use: "SET LOCAL ROLE app; SELECT nextval('g#')",
 		drop: "REVOKE USAGE ON g# FROM app", afterDrop: "42501"},
 }
@@ -147,6 +162,8 @@ var catalogMarkers = []string{
 	"SELECT 'column ' || attname FROM pg_attribute WHERE attrelid IN ('own0'::regclass, 'own1'::regclass, 'own2'::regclass)",
 	"SELECT 'type ' || typname FROM pg_type WHERE oid >= 16384",
 	"SELECT 'schema ' || nspname FROM pg_namespace",
+	"SELECT 'function ' || proname FROM pg_proc WHERE oid >= 16384",
+	"SELECT 'trigger ' || tgname FROM pg_trigger",
 	"SELECT 'role ' || rolname FROM pg_roles",
 	"SELECT 'grant ' || relname FROM pg_class WHERE relkind = 'S' AND relacl::text LIKE '%app=U%'",
 }
@@ -154,6 +171,7 @@ var catalogMarkers = []string{
 // planObjects adds the clients that create, use and drop objects, each step on a random node.
 func (r *round) planObjects() {
 	r.markerQueries = append(r.markerQueries, catalogMarkers...)
+	r.setup = append(r.setup, "CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE check_violation; END'")
 	for i := range nodes {
 		table := fmt.Sprintf("own%d", i)
 		r.setup = append(r.setup, "CREATE TABLE "+table+" (v bigint)")
