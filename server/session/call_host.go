@@ -92,16 +92,25 @@ func (h routineHost) Subtransaction(run func() error) (failure *sqlstate.Error, 
 	}
 	failure = s.withTypeNames(s.clientError(err))
 	s.rollbackToSavepoint(i)
-	if failure.Code == sqlstate.QueryCanceled {
-		s.clearFirstCancel()
+	if failure.Severity != sqlstate.SeverityError || sqlstate.OutcomeOf(err) == sqlstate.Unknown || s.conn.Err() != nil {
+		return failure, false
 	}
-	return failure, failure.Severity == sqlstate.SeverityError && s.interrupt.pending() == nil &&
-		sqlstate.OutcomeOf(err) != sqlstate.Unknown && s.noticeErr == nil && s.conn.Err() == nil
+	// An interrupt keeps the handlers from running, so it replaces the error. The client would otherwise receive an
+	// error that the function handles.
+	stop := cmp.Or(s.noticeErr, s.interrupted())
+	if stop == nil {
+		return failure, true
+	}
+	if cause := s.clientError(stop); cause.Code != failure.Code {
+		failure = spi.WithContext(cause, failure.Where)
+	}
+	return failure, failure.Code == sqlstate.QueryCanceled && s.clearFirstCancel()
 }
 
 // clearFirstCancel lets a handler for query_canceled run. It does so only once in each statement of the client,
 // because a loop could otherwise ignore cancel requests forever. An expired statement_timeout starts again.
-func (s *Session) clearFirstCancel() {
+// It reports whether it cleared the request.
+func (s *Session) clearFirstCancel() bool {
 	root, i := s.tx.frame.caller.root, s.interrupt
 	i.mu.Lock()
 	first := !root.canceled && !i.fatal && i.cause != nil && i.cause.Code == sqlstate.QueryCanceled
@@ -114,6 +123,7 @@ func (s *Session) clearFirstCancel() {
 		s.deadline = time.Time{}
 		s.timeStatement()
 	}
+	return first
 }
 
 func (h routineHost) Prepare(raw *parser.RawStmt, vars spi.Variables) routine.Command {
