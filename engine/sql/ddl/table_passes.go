@@ -121,7 +121,7 @@ func (a *alteration) prepareType(c *parser.AlterTableCmd) error {
 	}
 	k := &columnMaker{tableMaker: &tableMaker{s: a.s, table: next}, c: *column}
 	if err := k.setType(&c.Column.Type); err != nil {
-		return err
+		return sqlstate.From(err).At(0) // PostgreSQL reports no position here.
 	}
 	if _, err := sequenceTypeOf(declaredType(&k.c)); err != nil && column.Identity != 0 && !a.dropsIdentity(c.Name) {
 		return errIdentityType()
