@@ -150,11 +150,37 @@ func compareArray(m *meter.Meter, a, b *Array) int {
 
 func compareRecord(m *meter.Meter, a, b *RecordValue) int {
 	for i := 0; i < len(a.Fields) && i < len(b.Fields); i++ {
+		// Two rows of the same type can have different fields: the type can be record, or a variable can hold a row
+		// from before its table was altered.
+		if x, y := a.Types[i], b.Types[i]; x != y && !a.Fields[i].IsNull() && !b.Fields[i].IsNull() {
+			if c := cmp.Compare(representation(x), representation(y)); c != 0 {
+				return c
+			}
+		}
 		if c := compareNullable(m, a.Types[i], a.Fields[i], b.Fields[i]); c != 0 {
 			return c
 		}
 	}
 	return cmp.Compare(len(a.Fields), len(b.Fields))
+}
+
+// representation returns the same OID for all types whose values Compare can compare with each other.
+func representation(typ OID) OID {
+	switch typ {
+	case Int2, Int4:
+		return Int8
+	case Float4:
+		return Float8
+	case Varchar, BPChar, Name, Unknown:
+		return Text
+	}
+	if elem := ElemOf(typ); elem != 0 {
+		return cmp.Or(ArrayOf(representation(elem)), typ)
+	}
+	if t, ok := TypeByOID(typ); ok && t.Kind == 'c' {
+		return Record
+	}
+	return typ
 }
 
 // AppendKey appends a key for hashing and grouping. Two keys are equal if and only if Compare considers the values

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"seqd/engine/sql/budget"
+	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/spi"
 	"seqd/protocol/sqlstate"
@@ -87,6 +88,10 @@ func (f *frame) read(r reference) (typed, error) {
 func (f *frame) store(v *variable, to typed) error {
 	if v.notNull && to.value.IsNull() {
 		return sqlstate.Errorf(sqlstate.NullValueNotAllowed, `null value cannot be assigned to variable "%s" declared NOT NULL`, v.name)
+	}
+	if to.value.Depth() > parser.MaxDepth { // A loop can select a record into itself.
+		return sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
+			WithHint("Rows and arrays can be nested at most %d levels deep.", parser.MaxDepth)
 	}
 	c := &f.cells[v.index]
 	bytes := budget.Bytes([]pgtypes.Value{to.value})
