@@ -65,22 +65,34 @@ func errConcurrentChange() *sqlstate.Error {
 		WithHint("Retry the transaction.")
 }
 
-// pinSequences rewrites, unchanged, the sequences in the new default of a domain. The commit does not
-// check this dependency, but it checks the version of every object that is written. So either this
-// transaction or a concurrent DROP SEQUENCE fails, and nextval does not have to wait for a lock.
+// pinSequences rewrites, unchanged, the sequences in the new defaults of a domain or a function. The
+// commit does not check this dependency, but it checks the version of every object that is written. So either
+// this transaction or a concurrent DROP SEQUENCE fails, and nextval does not have to wait for a lock.
 func (c changes) pinSequences(old, o engine.Object) error {
-	t, ok := o.(*engine.Type)
-	if before, _ := old.(*engine.Type); !ok || t.Domain == nil || before != nil && before.Domain.Default == t.Domain.Default {
-		return nil
-	}
-	for _, oid := range engine.SequencesIn(t.Domain.Default) {
-		if seq, ok := c.Database().SequenceByOID(oid); ok {
+	before := defaultSequences(old)
+	for _, oid := range defaultSequences(o) {
+		if seq, ok := c.Database().SequenceByOID(oid); ok && !slices.Contains(before, oid) {
 			if err := c.Tx.Put(seq); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// defaultSequences returns the sequences in the defaults of a domain or a function. o may be nil.
+func defaultSequences(o engine.Object) (list []engine.OID) {
+	switch o := o.(type) {
+	case *engine.Type:
+		if o.Domain != nil {
+			list = engine.SequencesIn(o.Domain.Default)
+		}
+	case *engine.Function:
+		for i := range o.Params {
+			list = append(list, engine.SequencesIn(o.Params[i].Default)...)
+		}
+	}
+	return list
 }
 
 // typeUse is a dependency of an object on an enum or a domain.
