@@ -274,6 +274,9 @@ func (s *scope) resolveUserCall(c *parser.FuncCall, args []expr) (*match, error)
 	if c.SQLSyntax || c.WithinGroup || s.a.s.Database().FunctionCount() == 0 {
 		return nil, nil
 	}
+	if _, stored := s.a.s.(catalogSession); stored {
+		return nil, nil // A later overload must not capture a stored call of an extension's function.
+	}
 	view := s.a.viewing()
 	var x engine.Binding
 	if view != nil {

@@ -27,6 +27,8 @@ type viewSession struct {
 	// items is nil if the query is to run. If it is only looked at, the views that it names count as tables, and
 	// here is what each name has become.
 	items map[*parser.RangeVar]*namespaceItem
+	// untypedRows is set while a view is created with whole-row references of type record.
+	untypedRows bool
 }
 
 // Bindings returns the view's bindings, which package namespace uses to resolve names.
@@ -275,10 +277,19 @@ func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namesp
 // DefineView analyzes the query of a new view and returns the view's columns. It records the resolved names and the
 // dependencies in view.
 func DefineView(s Session, stmt *parser.SelectStmt, view *engine.View) ([]engine.Column, error) {
+	return defineView(s, stmt, view, false)
+}
+
+// DefineUntypedView is like DefineView, but whole-row references have the type record, as in earlier releases.
+func DefineUntypedView(s Session, stmt *parser.SelectStmt, view *engine.View) ([]engine.Column, error) {
+	return defineView(s, stmt, view, true)
+}
+
+func defineView(s Session, stmt *parser.SelectStmt, view *engine.View, untypedRows bool) ([]engine.Column, error) {
 	if stmt.Into != nil {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "views must not contain SELECT INTO")
 	}
-	v := &viewSession{Session: s, t: &engine.Table{View: view}, stmt: stmt, bound: namespace.NewBindings(view)}
+	v := &viewSession{Session: s, t: &engine.Table{View: view}, stmt: stmt, bound: namespace.NewBindings(view), untypedRows: untypedRows}
 	v.bound.Recording = true
 	q, a, err := v.inspect()
 	if err == nil {

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"seqd/engine"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -20,7 +21,7 @@ func (s *scope) wholeRow(r *namespaceItem, lvl int, at parser.Pos) (expr, error)
 		return nil, err
 	}
 	row := &rowExpr{info: typed(pgtypes.Record, at)}
-	if r.rowType != 0 {
+	if r.rowType != 0 && s.a.typesWholeRow(r.rowType) {
 		row.t = r.rowType
 	}
 	for _, c := range s.wholeColumns(r) {
@@ -31,6 +32,20 @@ func (s *scope) wholeRow(r *namespaceItem, lvl int, at parser.Pos) (expr, error)
 		row.there = columnNode(c, r, lvl, at)
 	}
 	return row, nil
+}
+
+// typesWholeRow reports whether a whole-row reference has the row type typ, instead of record. Earlier releases used
+// record for all user tables, so their views can mix the rows of different tables. Those views lack the binding.
+func (a *analyzer) typesWholeRow(typ pgtypes.OID) bool {
+	v := a.viewing()
+	if v == nil || !pgtypes.IsTableRow(typ) {
+		return true
+	}
+	x := engine.Binding{Kind: engine.BindSetting, Written: "row types"}
+	if !v.untypedRows {
+		v.bound.Add(x)
+	}
+	return v.bound.Find(&x)
 }
 
 // thereColumn returns a column that is NULL only where an outer join has no row of a relation, or nil:
