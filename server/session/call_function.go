@@ -51,6 +51,16 @@ func (e evaluator) CallFunction(c *spi.Call) (pgtypes.Value, error) {
 // CallFunction implements query.Session.
 func (e *statementScope) CallFunction(c *spi.Call) (v pgtypes.Value, err error) {
 	s, fn := e.s, c.Function
+	if s.tx.frame == nil && c.Trigger == nil && s.account().running.Load != nil {
+		// The load can continue after an error, so a failed call must leave no changes.
+		undo, deferred := s.internalSavepoint(), s.tx.deferred.savepoint()
+		defer func() {
+			if err != nil {
+				undo()
+				s.tx.deferred = deferred
+			}
+		}()
+	}
 	if err := s.pushFrame(e, fn.Volatility != 'v', fn.Body); err != nil {
 		return v, err
 	}

@@ -48,6 +48,10 @@ var omissions = map[ddl.Omission]struct{ message, hint string }{
 		"An INSERT that needs a skipped default fails. Give the column a value, or set another default."},
 	ddl.OmitGenerated: {"%s: the affected generated columns are created as ordinary columns instead",
 		"A dump does not contain the values of generated columns, so these columns are NULL in all rows."},
+	ddl.OmitCheck: {"%s: rows are loaded without the affected checks in this restore",
+		"A function in a check constraint failed or rejected a row. The constraint still applies to later changes."},
+	ddl.OmitValue: {"%s: the affected generated columns are NULL in the rows of this restore",
+		"A function in the generation expression failed. Fix the function and update the rows, or use ALTER COLUMN ... DROP EXPRESSION."},
 	ddl.OmitTrigger: {"%s: the affected triggers and rules are skipped in this restore",
 		"Skipped triggers and rules will not run when rows change. If one of them assigns IDs, give the column a default that calls nextval."},
 }
@@ -79,6 +83,12 @@ func (s *state) omit(what ddl.Omission, err error) error {
 	if err == nil || !s.restoringDump() || !isOmittable(err) {
 		return err
 	}
+	s.warnOmitted(what, err)
+	return nil
+}
+
+// warnOmitted counts an omission, and warns the client if it is the first of its kind.
+func (s *state) warnOmitted(what ddl.Omission, err error) {
 	if s.omitted == nil {
 		s.omitted = map[ddl.Omission]int{}
 	}
@@ -88,7 +98,6 @@ func (s *state) omit(what ddl.Omission, err error) error {
 		w.Hint = o.hint
 		s.notice(w)
 	}
-	return nil
 }
 
 // omissionOf classifies the error of a statement that a restore skips. The cause is an unsupported feature, a
@@ -190,7 +199,8 @@ func (s *Session) logOmissions() {
 	}
 	names := map[ddl.Omission]string{ddl.OmitRows: "rows", ddl.OmitStatement: "statements", ddl.OmitMissing: "on_missing_objects", ddl.OmitRole: "on_missing_roles",
 		ddl.OmitType: "column_types", ddl.OmitTable: "table_kinds", ddl.OmitPart: "defaults_and_constraints", ddl.OmitEncoding: "encodings", ddl.OmitView: "views",
-		ddl.OmitDefault: "defaults", ddl.OmitGenerated: "generated_columns", ddl.OmitTrigger: "triggers_and_rules"}
+		ddl.OmitDefault: "defaults", ddl.OmitGenerated: "generated_columns", ddl.OmitTrigger: "triggers_and_rules",
+		ddl.OmitCheck: "row_checks", ddl.OmitValue: "generated_values"}
 	attrs := []any{"pid", s.pid, "database", s.dbName}
 	for _, what := range slices.Sorted(maps.Keys(s.omitted)) {
 		attrs = append(attrs, names[what], s.omitted[what])

@@ -24,6 +24,8 @@ func (s *Session) checkNotConverting(table engine.OID) error {
 // unrunnable lists the errors of a trigger function that needs a missing feature or object.
 var unrunnable = []sqlstate.Code{
 	sqlstate.FeatureNotSupported, sqlstate.UndefinedTable, sqlstate.UndefinedObject, sqlstate.UndefinedFunction, sqlstate.InvalidSchemaName,
+	// The function can use newer syntax, or a column that became text because its type was skipped.
+	sqlstate.SyntaxError, sqlstate.UndefinedColumn, sqlstate.WrongObjectType, sqlstate.DatatypeMismatch, sqlstate.CannotCoerce,
 }
 
 // RunTrigger implements query.Session. A dump can create triggers before it loads rows. A trigger that cannot run must
@@ -35,9 +37,10 @@ func (e evaluator) RunTrigger(t *engine.Table, run func() error) (omitted bool, 
 		return false, run()
 	}
 	undo, deferred := s.internalSavepoint(), s.tx.deferred.savepoint()
-	if err = run(); !slices.Contains(unrunnable, sqlstate.CodeOf(err)) || s.omit(ddl.OmitTrigger, err) != nil {
+	if err = run(); !slices.Contains(unrunnable, sqlstate.CodeOf(err)) {
 		return false, err
 	}
+	s.warnOmitted(ddl.OmitTrigger, err)
 	undo()
 	s.tx.deferred = deferred
 	return true, nil

@@ -27,6 +27,8 @@ const (
 	OmitDefault            // The default of a column or a domain.
 	OmitGenerated          // The expression of a generated column.
 	OmitTrigger            // A trigger or a rule.
+	OmitCheck              // The evaluation of a check constraint for a row.
+	OmitValue              // The value of a generated column in a row.
 )
 
 // checkDefault checks the default of a column or a domain, and reports whether it is NULL. While a dump is being

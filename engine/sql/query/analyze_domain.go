@@ -42,13 +42,13 @@ func (e *domainExpr) eval(f *frame) (value, error) {
 	defer f.setCell(e.cell.slot, old)
 	for _, c := range e.checks {
 		ok, err := c.e.eval(f)
-		if err != nil {
-			return value{}, err
+		if err == nil && !ok.IsNull() && !ok.Bool() {
+			violation := sqlstate.Errorf(sqlstate.CheckViolation, "value for domain %s violates check constraint \"%s\"", pgtypes.Format(e.domain), c.name)
+			violation.Constraint = c.name
+			err = e.annotate(violation)
 		}
-		if !ok.IsNull() && !ok.Bool() {
-			err := sqlstate.Errorf(sqlstate.CheckViolation, "value for domain %s violates check constraint \"%s\"", pgtypes.Format(e.domain), c.name)
-			err.Constraint = c.name
-			return value{}, e.annotate(err)
+		if err != nil && !f.omits(Part{Kind: PartDomainCheck, OID: c.domain}, c.e, err) {
+			return value{}, err
 		}
 	}
 	return v, nil
@@ -131,7 +131,7 @@ func (a *analyzer) domainChecks(d *domainExpr, t *engine.Type) error {
 		if err != nil {
 			return err
 		}
-		d.checks = append(d.checks, rowCheck{c.Name, e})
+		d.checks = append(d.checks, rowCheck{name: c.Name, e: e, domain: t.OID})
 	}
 	slices.SortFunc(d.checks[own:], func(a, b rowCheck) int { return cmp.Compare(a.name, b.name) })
 	return nil

@@ -8,6 +8,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sql/function"
+	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -25,8 +26,9 @@ type guard struct {
 }
 
 type rowCheck struct {
-	name string
-	e    expr
+	name   string
+	e      expr
+	domain engine.OID // The domain that has the constraint, or 0 for a table's constraint.
 }
 
 // newGuard analyses the constraints of a table, and the expressions of its unique indexes.
@@ -47,7 +49,7 @@ func newGuard(s Session, rel *heapRelation) (*guard, error) {
 				return err
 			}
 			if !c.NotEnforced {
-				g.checks = append(g.checks, rowCheck{c.Name, e})
+				g.checks = append(g.checks, rowCheck{name: c.Name, e: e})
 			}
 		}
 		var err error
@@ -155,6 +157,9 @@ func (g *guard) check(f *frame) error {
 	t := g.rel.t
 	for i, c := range g.rel.columns {
 		if f.row[i].IsNull() && t.Columns[c.Attnum-1].NotNull {
+			if load := f.Running().Load; load != nil && load.Omitted(g.generatedPart(i)) {
+				continue
+			}
 			err := sqlstate.Errorf(sqlstate.NotNullViolation, "null value in column \"%s\" of relation \"%s\" violates not-null constraint", c.Name, t.Name)
 			err.Column = c.Name
 			return g.about(f, err)
@@ -162,13 +167,13 @@ func (g *guard) check(f *frame) error {
 	}
 	for _, c := range g.checks {
 		v, err := c.e.eval(f)
-		if err != nil {
-			return err
+		if err == nil && !v.IsNull() && !v.Bool() {
+			violation := sqlstate.Errorf(sqlstate.CheckViolation, "new row for relation \"%s\" violates check constraint \"%s\"", t.Name, c.name)
+			violation.Constraint = c.name
+			err = g.about(f, violation)
 		}
-		if !v.IsNull() && !v.Bool() {
-			err := sqlstate.Errorf(sqlstate.CheckViolation, "new row for relation \"%s\" violates check constraint \"%s\"", t.Name, c.name)
-			err.Constraint = c.name
-			return g.about(f, err)
+		if err != nil && !f.omits(Part{Kind: PartCheck, OID: t.OID}, c.e, err) {
+			return err
 		}
 	}
 	return nil
@@ -241,7 +246,7 @@ func (k *indexKey) describe(f *frame) string {
 			if text[0] == '(' { // those around it belong to the definition of the index
 				text = text[1 : len(text)-1]
 			}
-			names = append(names, text)
+			names = append(names, namespace.NameTypes(f.Session, text))
 		}
 		v, err := e.eval(f)
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"seqd/engine"
 	"seqd/engine/sql/parser"
@@ -41,11 +42,18 @@ func (g *guard) compute(f *frame) error {
 	for _, c := range g.generated {
 		v, err := c.e.eval(f)
 		if err != nil {
-			return err
+			if !f.omits(g.generatedPart(c.column), c.e, err) {
+				return err
+			}
+			v = value{}
 		}
 		f.row[c.column] = v
 	}
 	return nil
+}
+
+func (g *guard) generatedPart(column int) Part {
+	return Part{Kind: PartGenerated, OID: g.rel.t.OID, Column: g.rel.columns[column].Attnum}
 }
 
 // rejectValue rejects an explicit value for a column that generates its own values. overriding is the OVERRIDING
@@ -186,9 +194,17 @@ func renamedAsWritten(s Session, text string, e expr, number int16, name string)
 
 // replaceStoredNames is like replaceNames, for the positions in an analyzed stored expression.
 func replaceStoredNames(s Session, text string, names map[parser.Pos]string) string {
-	renamed := replaceNames(storedSQL(s, text), names)
-	for _, oid := range engine.FunctionsIn(text) {
-		renamed = strings.ReplaceAll(renamed, `"`+engine.FunctionMark(oid)+`"`, engine.FunctionMark(oid))
-	}
-	return renamed
+	// storedSQL replaces the marks of types and functions with names, so those names must become marks again.
+	rest, at := text, len(targetPrefix)+1
+	pgtypes.ReplaceMarks(text, func(oid pgtypes.OID) string {
+		mark := pgtypes.Mark(oid)
+		before, after, _ := strings.Cut(rest, mark)
+		name := storedSQL(s, mark)
+		if at += utf8.RuneCountInString(before); reference.FindString(name) == name {
+			names[parser.Pos(at)] = mark
+		}
+		rest, at = after, at+utf8.RuneCountInString(name)
+		return ""
+	})
+	return replaceNames(storedSQL(s, text), names)
 }

@@ -23,6 +23,8 @@ type Running struct {
 	triggers int          // Number of trigger functions that are running.
 	// converting lists the tables whose rows ALTER TABLE is converting. Their rows do not match their columns.
 	converting []engine.OID
+	// Load is set while the client's statement loads the rows of a dump.
+	Load DumpLoad
 }
 
 // Changes reports whether a waiting statement changes the rows of a table, directly or by a referential action.

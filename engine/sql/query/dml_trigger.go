@@ -108,7 +108,11 @@ func (c *changes) applies(t *changedTable, x *trigger, kind engine.TriggerType, 
 	if x.when == nil {
 		return true, nil
 	}
-	return holds(&frame{execution: t.f.execution, row: conditionRow(t.rel, old, next)}, x.when)
+	fires, err := holds(&frame{execution: t.f.execution, row: conditionRow(t.rel, old, next)}, x.when)
+	if err != nil && t.f.omits(Part{Kind: PartTriggerCondition, OID: t.rel.t.OID}, x.when, err) {
+		return false, nil
+	}
+	return fires, err
 }
 
 // updates reports whether assignments count as an update of a column, for UPDATE OF.

@@ -27,7 +27,7 @@ func (t *changedTable) keyOf(k *indexKey, row []value) ([]byte, error) {
 	if row == nil {
 		return nil, nil
 	}
-	key, null, out, err := k.of(&frame{execution: t.f.execution, row: row})
+	key, null, out, err := k.keyUnlessOmitted(&frame{execution: t.f.execution, row: row})
 	if err != nil || null || out {
 		return nil, err
 	}
