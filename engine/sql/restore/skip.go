@@ -174,6 +174,9 @@ func usesDefault(rows [][]parser.Expr, position int) bool {
 
 // defaultCallsSequence reports whether the default of a column could change a sequence.
 func defaultCallsSequence(db *engine.Database, c *engine.Column) bool {
+	if c.Generated {
+		return false // The expression is immutable.
+	}
 	text := ""
 	if c.Default != nil {
 		text = strings.Join(c.Default.Pieces, "")
