@@ -1,6 +1,8 @@
 package query
 
 import (
+	"seqd/engine"
+	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 )
@@ -19,6 +21,9 @@ type PlanNode struct {
 	Details         []Detail // Additional lines below the node's own line.
 	Relationship    string   // The "Parent Relationship" property.
 	Children        []*PlanNode
+	// Schema is the name of the function's schema, for a function scan. Explain derives it from schemaOID.
+	Schema    string
+	schemaOID engine.OID
 }
 
 // Detail is an additional property of a PlanNode, such as its sort key. Formats other than text display List, if it
@@ -31,9 +36,9 @@ type Detail struct {
 // Explain returns the plan as a tree. It includes the output expressions only if the plan has a single node.
 func (p *Plan) Explain(s Session) *PlanNode {
 	if p.change != nil {
-		return p.change.explain()
+		return p.change.explain().nameSchemas(s)
 	}
-	n := explainQuery(p.root)
+	n := explainQuery(p.root).nameSchemas(s)
 	if len(n.Children) == 0 && p.root.op == parser.SetOpNone {
 		for _, e := range p.root.targets {
 			text, ok := deparse(e, s, false)
@@ -41,8 +46,19 @@ func (p *Plan) Explain(s Session) *PlanNode {
 				n.Output = nil
 				break
 			}
-			n.Output = append(n.Output, text)
+			n.Output = append(n.Output, namespace.NameObjects(s, text))
 		}
+	}
+	return n
+}
+
+// nameSchemas sets Schema in all nodes of a tree, and returns the tree.
+func (n *PlanNode) nameSchemas(s Session) *PlanNode {
+	if schema, ok := s.Database().SchemaByOID(n.schemaOID); ok {
+		n.Schema = schema.Name
+	}
+	for _, child := range n.Children {
+		child.nameSchemas(s)
 	}
 	return n
 }
@@ -225,7 +241,10 @@ func explainSource(src source, q *query) *PlanNode {
 		c.Total, c.Rows = 1.01, 1
 	case *functionSource:
 		c = scanNode("Function Scan", "Function Name", n.name, n.alias)
-		c.Start, c.Rows = callCost, 1
+		c.Start, c.Rows, c.schemaOID = callCost, 1, engine.PgCatalogNamespace
+		if call := n.funcs[0].call; call != nil && call.user != nil {
+			c.schemaOID = call.user.fn.Schema
+		}
 		if n.funcs[0].set {
 			c.Rows = setRows(&n.funcs[0])
 		}
