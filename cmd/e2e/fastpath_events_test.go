@@ -159,7 +159,7 @@ func gather(t *testing.T, server *seqdserver.Server, timeout string) *crowd {
 	unit := roundTrip{&pgproto3.Bind{PreparedStatement: "draw"}, &pgproto3.Execute{}}
 	for _, mode := range []string{"disable", "require"} {
 		for _, way := range []string{"simple", "prepared", "pipeline", "block"} {
-			conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+server.Addr()+"/postgres?sslmode="+mode+"&statement_timeout="+timeout)
+			conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+server.Addr()+"/postgres?sslmode="+mode+"&transaction_timeout="+timeout)
 			must(t, err)
 			t.Cleanup(func() { _ = conn.Close(context.Background()) })
 			must(t, conn.SyncConn(t.Context())) // or a goroutine of pgconn may still read

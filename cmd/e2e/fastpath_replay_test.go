@@ -83,7 +83,7 @@ func quickAnswers(t *testing.T, seed uint64, server *seqdserver.Server, timeout 
 	must(t, conn.Exec(t.Context(), `DROP SEQUENCE IF EXISTS a, ring, small; DROP TABLE IF EXISTS t; CREATE TABLE t (i int);
 		CREATE SEQUENCE a START 990 CACHE 5; CREATE SEQUENCE ring MAXVALUE 23 CYCLE; CREATE SEQUENCE small MAXVALUE 40;
 		DROP SCHEMA IF EXISTS x CASCADE; CREATE SCHEMA x CREATE SEQUENCE a; LISTEN heard;
-		SET statement_timeout = `+timeout).Close())
+		SET transaction_timeout = `+timeout).Close())
 	for name, sql := range map[string]string{"begin": "BEGIN", "commit": "COMMIT", "rollback": "ROLLBACK",
 		"a": "SELECT nextval('a')", "ring": "SELECT nextval('ring')", "small": "SELECT nextval('small')"} {
 		_, err := conn.Prepare(t.Context(), name, sql, nil)

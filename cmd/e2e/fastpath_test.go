@@ -15,11 +15,11 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// TestShortWay sends the same bytes to two sessions, one of which has a statement_timeout and so
-// answers everything the general way. Whatever the messages, whatever seqd's own settings say, and
-// however the bytes are cut into packets, the answers must be equal to the byte.
+// TestShortWay sends the same bytes to two sessions. One has a transaction_timeout, which disables the fast path.
+// The responses must be identical for any messages, any values of seqd's own settings, and any division of the input
+// into packets.
 //
-// If it fails with a new setting, fastPathAllowed in server/session does not know of that yet.
+// If a new setting makes this test fail, add that setting to fastPathAllowed in server/session.
 func TestShortWay(t *testing.T) {
 	short, general := freshSeqd(t, seqdserver.Options{}), freshSeqd(t, seqdserver.Options{})
 	own := ownSettings(t, short)
@@ -97,8 +97,8 @@ func compareHot(t *testing.T, seed uint64, own []ownSetting, short, general stri
 	t.Helper()
 	r := rand.New(rand.NewPCG(seed, 1))
 	messages := hotMessages(t, r, own)
-	a := hotAnswers(t, short, "", messages, r)
-	b := hotAnswers(t, general, "-c statement_timeout=1h", messages, r)
+	a := hotAnswers(t, short, fmt.Sprintf("-c statement_timeout=%dh", seed%2), messages, r)
+	b := hotAnswers(t, general, "-c transaction_timeout=1h", messages, r)
 	sameAnswers(t, fmt.Sprint("seed ", seed), a, b)
 }
 

@@ -193,9 +193,10 @@ type fastUnits [maxFastUnits]fastUnit
 
 var fastUnitsPool = sync.Pool{New: func() any { return new(fastUnits) }}
 
-// fastReady reports whether the session's current state permits the fast path.
+// fastReady reports whether the session's current state permits the fast path. A statement_timeout that an earlier
+// message has started needs the slow path.
 func (s *Session) fastReady() bool {
-	return !s.skipToSync && s.fastPathAllowed() && s.isCurrent()
+	return !s.skipToSync && s.deadline.IsZero() && s.fastPathAllowed() && s.isCurrent()
 }
 
 // scanFast splits the input into fastUnits, one per statement. It stops at the first message that the fast path

@@ -70,7 +70,7 @@ func (s *Session) beginsBare() bool {
 
 // runFastControl executes a BEGIN, COMMIT or ROLLBACK on the fast path.
 func (s *Session) runFastControl(u *fastUnit) error {
-	s.unpublished = u.text
+	s.beginWork(u)
 	switch u.control {
 	case begins:
 		s.start()

@@ -62,7 +62,8 @@ func (s *Session) replayEntries() *replayEntries {
 func (s *Session) learnReplay(to *replayEntries, units []fastUnit, in []byte) {
 	u, last := &units[0], &units[len(units)-1]
 	if to == nil || !last.synced || last.end != len(in) || len(in) > maxReplayRequest || !replayable(units) ||
-		u.control != noControl && !s.beginsBare() || s.temp != nil || len(s.portals) > 0 || !s.fastPathAllowed() {
+		u.control != noControl && !s.beginsBare() || s.temp != nil || len(s.portals) > 0 || !s.fastPathAllowed() ||
+		s.cachedSettings().statementTimeout != 0 {
 		return
 	}
 	place := &to.values

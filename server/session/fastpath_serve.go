@@ -60,7 +60,7 @@ func (s *Session) continueFast(known *replayEntries, units []fastUnit, in []byte
 		s.park(units[answered:])
 		return nil
 	}
-	s.interrupt.end()
+	s.endFast()
 	if err != nil {
 		return s.failFast(&units[answered], err)
 	}
@@ -74,6 +74,15 @@ func (s *Session) continueFast(known *replayEntries, units []fastUnit, in []byte
 	}
 	s.unflushed = max(s.unflushed, someAnswers)
 	return nil
+}
+
+// endFast records that no statement of the batch is running anymore.
+func (s *Session) endFast() {
+	if s.stopTimeout != nil {
+		s.endTimeout()
+		s.deadline = time.Time{}
+	}
+	s.interrupt.end()
 }
 
 // leavePortal remembers the unnamed portal that the statement u leaves open. Inside a transaction block, a portal
@@ -108,7 +117,7 @@ func (s *Session) failFast(u *fastUnit, err error) error {
 
 // failBeforeAnswer is like failFast for a running statement that has no output yet.
 func (s *Session) failBeforeAnswer(u *fastUnit, cause error) error {
-	s.interrupt.end()
+	s.endFast()
 	s.startUnit(u)
 	s.conn.SetOutput(u.appendHead(s.conn.Output(fastAnswerSize)))
 	return s.failFast(u, cause)
@@ -210,12 +219,22 @@ func (s *Session) startUnit(u *fastUnit) {
 	}
 }
 
+// beginWork is called before a fast-path statement does anything that can wait. It starts statement_timeout, which
+// keeps running while the statement is parked.
+func (s *Session) beginWork(u *fastUnit) {
+	s.unpublished = u.text
+	if s.cachedSettings().statementTimeout != 0 {
+		s.deadline = time.Time{}
+		s.timeStatement()
+	}
+}
+
 // allocateForUnits allocates the values for the first statement in the list. If consecutive statements each request
 // one value from the same sequence, it allocates for all of them at once. Clients cannot observe the early
 // allocation, because all of these statements have arrived and none has been answered.
 func (s *Session) allocateForUnits(units []fastUnit) error {
 	u, n := &units[0], 1
-	s.unpublished = u.text
+	s.beginWork(u)
 	if u.single == 0 {
 		if u.keyed != nil {
 			return s.allocateKeyedUnit(len(units))
@@ -233,7 +252,7 @@ func (s *Session) sendFastSeries(u *fastUnit) error {
 	// Afterward, restart the CPU time slice. Otherwise the time spent here would make the next statement count as
 	// long-running.
 	defer s.slice.Begin()
-	s.unpublished = u.text
+	s.beginWork(u)
 	u.series.left = u.series.count
 	if _, err := u.series.send(&u.portal, 0); err != nil {
 		return err

@@ -90,6 +90,10 @@ func (i *interrupt) setWake(wake func()) {
 func (i *interrupt) cancel(cause *sqlstate.Error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	i.cancelLocked(cause)
+}
+
+func (i *interrupt) cancelLocked(cause *sqlstate.Error) {
 	i.forgetOld()
 	if t := i.generation.Load(); t%2 == 1 && i.cause == nil {
 		i.raise(cause, t)
@@ -161,12 +165,19 @@ func (i *interrupt) endCommit() {
 // the timer has already fired, the function withdraws the cancellation, because the statement may have succeeded
 // anyway.
 func (i *interrupt) cancelAfter(d time.Duration, cause *sqlstate.Error) (stop func()) {
-	timer := time.AfterFunc(d, func() { i.cancel(cause) })
+	stopped := false // A timer that fires while it is being stopped must not cancel the next statement.
+	timer := time.AfterFunc(d, func() {
+		i.mu.Lock()
+		defer i.mu.Unlock()
+		if !stopped {
+			i.cancelLocked(cause)
+		}
+	})
 	return func() {
 		timer.Stop()
 		i.mu.Lock()
 		defer i.mu.Unlock()
-		if i.cause == cause && !i.fatal {
+		if stopped = true; i.cause == cause && !i.fatal {
 			i.forget()
 		}
 	}

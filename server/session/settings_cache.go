@@ -96,6 +96,6 @@ func (s *state) readSettings() {
 		logged:             s.readStatementLog(),
 	}
 	s.settingsCache.bounded = s.settingsCache.lockTimeout != 0 || s.settingsCache.valuesPerSecond != 0
-	s.settingsCache.fastPathOK = s.settingsCache.statementTimeout == 0 && s.settingsCache.transactionTimeout == 0 &&
-		s.settingsCache.valuesPerSecond == 0 && !s.settingsCache.logged.enabled()
+	s.settingsCache.fastPathOK = s.settingsCache.transactionTimeout == 0 && s.settingsCache.valuesPerSecond == 0 &&
+		!s.settingsCache.logged.enabled()
 }

@@ -136,13 +136,13 @@ func (r keyedStream) pipeline() (b []byte) {
 	return b
 }
 
-// TestKeyedFastPathMatchesSlowPath sends the same pipelines to two servers. A statement_timeout disables the fast path
+// TestKeyedFastPathMatchesSlowPath sends the same pipelines to two servers. A transaction_timeout disables the fast path
 // on the second. The responses must be identical, so the fast path also cannot allocate for a statement that is skipped.
 func TestKeyedFastPathMatchesSlowPath(t *testing.T) {
 	fast, slow := connect(t, startPlain(t)), connect(t, startPlain(t))
 	prepareKeyed(t, fast)
 	prepareKeyed(t, slow)
-	slow.ask(simple(t, "SET statement_timeout = '1h'"), 1)
+	slow.ask(simple(t, "SET transaction_timeout = '1h'"), 1)
 	r, rows, exhausted := keyedStream{Rand: rand.New(rand.NewPCG(1, 2)), t: t}, 0, 0
 	for ; r.round < 600; r.round++ {
 		messages := r.pipeline()

@@ -95,7 +95,8 @@ func TestParkedMatchesSlowPath(t *testing.T) {
 	slow := connect(t, startPlain(t))
 	prepareKeyed(t, parked)
 	prepareKeyed(t, slow)
-	slow.ask(simple(t, "SET statement_timeout = '1h'"), 1)
+	parked.ask(simple(t, "SET statement_timeout = '1h'"), 1)
+	slow.ask(simple(t, "SET transaction_timeout = '1h'"), 1)
 	for r := (keyedStream{Rand: rand.New(rand.NewPCG(3, 4)), t: t}); r.round < 300; r.round++ {
 		messages := r.pipeline()
 		if got, want := parked.askAll(messages), slow.askAll(messages); !bytes.Equal(got, want) {
@@ -275,4 +276,40 @@ func TestParkedEvents(t *testing.T) {
 		p.in <- bytes.Repeat(p.request, 2)
 		p.expect("SFATAL\x00VFATAL\x00C40003")
 	})
+}
+
+// TestParkedStatementTimeout checks that statement_timeout does not prevent parking, and cancels a parked statement.
+func TestParkedStatementTimeout(t *testing.T) {
+	keepOneWaiting(t)
+	srv := startPlain(t)
+	holder, request := connect(t, srv), simple(t, "SELECT nextval('s')")
+	holder.ask(simple(t, "CREATE SEQUENCE s"), 1)
+	// wait starts a statement that waits for the holder's lock, in a session that has already allocated three values.
+	wait := func(timeout string) *parkedClient {
+		p := &parkedClient{other: connect(t, srv)}
+		p.wireClient, p.socket, p.pid = connectSocket(t, srv)
+		p.ask(simple(t, "SET statement_timeout = '"+timeout+"'"), 1)
+		for values := 0; values < 3; {
+			if !bytes.Contains(p.ask(request, 1), []byte("57014")) { // A busy machine can exceed a short timeout.
+				values++
+			}
+		}
+		holder.ask(simple(t, "BEGIN; ALTER SEQUENCE s INCREMENT 1"), 1)
+		p.in <- request
+		return p
+	}
+
+	patient := wait("1h")
+	patient.awaitActivity("active")
+	for bytes.Count(stacks(), []byte("(*Session).Run(")) > 1 { // One goroutine belongs to keepOneWaiting.
+		time.Sleep(time.Millisecond) // The test times out if the waiting session keeps a goroutine.
+	}
+	holder.ask(simple(t, "ROLLBACK"), 1)
+	patient.expect(row(4))
+
+	impatient := wait("100ms")
+	impatient.expect("canceling statement due to statement timeout")
+	holder.ask(simple(t, "ROLLBACK"), 1)
+	for bytes.Contains(impatient.ask(request, 1), []byte("57014")) { // The test times out if the deadline is not reset.
+	}
 }
