@@ -51,8 +51,8 @@ func (c *Conn) Unsent() []byte {
 	return b
 }
 
-// send sends the batched responses. Each connection then normally waits for input again. A connection that has
-// unsent output or new input is served in a new goroutine.
+// send sends the batched responses. Each connection then normally waits for input again. A connection that already
+// has new input is served in a later round, and a connection with unsent output in a new goroutine.
 func (p *poller) send() {
 	together := p.ring != nil && len(p.responses) > 1
 	for i := 0; together && i < len(p.responses); i += eventsMax {
@@ -65,10 +65,12 @@ func (p *poller) send() {
 		}
 		if len(rest) > 0 { // If the send failed, c.serve will write these bytes again, get an error too, and report it.
 			c.unsent = string(rest)
-		} else if c.Park(c.serve) {
-			continue
+			go c.serve()
+		} else if !c.Park(c.serve) {
+			for !c.Suspend(c.serve) { // Each failed call has acknowledged an event.
+			}
+			c.Resume()
 		}
-		go c.serve()
 	}
 	clear(p.responses)
 	p.responses, p.output = p.responses[:0], p.output[:0]
