@@ -14,6 +14,9 @@ import (
 // connection.
 const bulkBody = 64 << 10
 
+// directWrite is the maximum number of bytes that a caller writes itself. They fit into any empty socket buffer.
+const directWrite = 2 << 10
+
 // Client makes calls to one peer, multiplexed over a single connection. It dials on first use, and again after the
 // connection breaks. Large requests use a second connection, so that they do not delay small ones.
 type Client struct {
@@ -109,9 +112,12 @@ func (c *Client) dial(a *attempt) {
 // clientConn is the calling side of a connection.
 type clientConn struct {
 	*link
-	lastID uint64           // lastID and calls are guarded by link.mu.
-	calls  map[uint64]*call // Calls that are waiting for a reply, by ID.
-	free   sync.Pool        // Pool of *call.
+	free sync.Pool // Pool of *call.
+
+	// These fields are guarded by link.mu.
+	lastID   uint64           // ID of the latest call.
+	answered uint64           // Highest ID of a call to which the peer has replied.
+	calls    map[uint64]*call // Calls that are waiting for a reply, by ID.
 }
 
 type call struct {
@@ -153,8 +159,14 @@ func (c *clientConn) call(ctx context.Context, kind byte, body []byte) ([]byte, 
 	id := c.lastID
 	k.offset = c.put(frameCall, kind, id, body)
 	c.calls[id] = k
-	c.mu.Unlock()
-	c.wakeWriter()
+	// If the peer has answered the previous call, it has read all earlier requests. A small write then cannot block,
+	// and there is no other request to combine it with, so waking the writer goroutine would only add latency.
+	if id > 1 && c.answered == id-1 && len(c.out) <= directWrite {
+		c.unlockAndWrite()
+	} else {
+		c.mu.Unlock()
+		c.wakeWriter()
+	}
 
 	select {
 	case <-k.done:
@@ -237,6 +249,7 @@ func (c *clientConn) read() error {
 			return fmt.Errorf("%w: unexpected frame type %d from the server", errFrame, byte(f.typ))
 		}
 		c.mu.Lock()
+		c.answered = max(c.answered, f.id)
 		k := c.calls[f.id]
 		if k != nil {
 			delete(c.calls, f.id)

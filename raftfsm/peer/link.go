@@ -153,7 +153,14 @@ func (l *link) Read(b []byte) (int, error) {
 // writeNow writes the queued frames on the calling goroutine. If a write is already in progress, the frames are
 // sent after it instead.
 func (l *link) writeNow() {
-	out, _ := l.take()
+	l.mu.Lock()
+	l.unlockAndWrite()
+}
+
+// unlockAndWrite is like writeNow for a caller that holds mu. It writes only the frames that are already queued.
+func (l *link) unlockAndWrite() {
+	out, _ := l.takeLocked()
+	l.mu.Unlock()
 	if out == nil {
 		return
 	}
@@ -182,6 +189,10 @@ const keepBuffer = 1 << 20
 func (l *link) take() (_ []byte, last bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.takeLocked()
+}
+
+func (l *link) takeLocked() (_ []byte, last bool) {
 	if l.busy {
 		return nil, false // The goroutine that is writing now will wake the writer goroutine when it is done.
 	}
