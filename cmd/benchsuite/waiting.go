@@ -24,6 +24,7 @@ func (s *suite) waiting() error {
 		{name: "through a follower", run: (*suite).follower},
 		{name: "10,000 sequences", run: (*suite).randomSequences},
 		{name: "200 cold sequences", run: (*suite).coldSequences},
+		{name: "with statement_timeout", run: (*suite).statementTimeout},
 		{name: "with and without io_uring", run: (*suite).ioUring},
 	} {
 		s.progress("%s", step.name)
@@ -206,4 +207,24 @@ func durableRows(m samples, name string, clients int) []row {
 		used.targets = append(used.targets, target{0.5 * pg, true, fmt.Sprintf("≤ 0.5 × PostgreSQL upsert (%s)", short(pg))})
 	}
 	return []row{rate, used, {name: name + ", " + load + "values per log entry", figure: m.of(seqdDisk, perEntryUnit)}}
+}
+
+// statementTimeout compares clients that have a statement_timeout with clients that have none.
+func (s *suite) statementTimeout() error {
+	const with, without = "with statement_timeout", "no timeout"
+	var servers []*server
+	for _, x := range [][2]string{{with, "1min"}, {without, "0"}} {
+		v, err := s.startNode(x[0], "--prelog-max", "0", "--set", "statement_timeout="+x[1])
+		if err != nil {
+			return err
+		}
+		defer v.stop()
+		servers = append(servers, v)
+	}
+	m, err := s.turns("StatementTimeout32", servers, func(v *server) (map[string]float64, error) { return s.pgbench(v, 32, 1) })
+	if err != nil {
+		return err
+	}
+	s.rows = append(s.rows, compared(m, "every value committed, with statement_timeout: CPU µs per value", cpuUnit, with, without, without))
+	return nil
 }
