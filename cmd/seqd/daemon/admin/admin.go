@@ -34,6 +34,7 @@ type State struct {
 	Stalled                                    bool   // The Raft log is waiting for disk space.
 	Silence                                    time.Duration
 	UnavailableReason                          string // Why the cluster is making no progress; "" if it is healthy.
+	Stopping                                   bool   // The server has begun to shut down.
 
 	Sessions, Pending    int
 	Accepted             uint64 // Connections accepted since startup.
@@ -68,6 +69,8 @@ type State struct {
 	// whose keys are suspended. The field is nil during startup.
 	KeyStates func() (furthest []Sequence, suspended int)
 	suspended int // Set during a metrics scrape.
+	// Offline describes the sequences with the label option offline. The field is nil during startup.
+	Offline func() Offline
 	// DiskFree and DiskSize describe the file system of the data directory, in bytes. DiskSize is 0 if there is no
 	// data directory.
 	DiskFree, DiskSize uint64
@@ -141,7 +144,7 @@ func New(c Config) *Server {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(r, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { ready(w, c.State()) })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { ready(w, r, c.State()) })
 	for path, h := range map[string]http.HandlerFunc{
 		"": pprof.Index, "cmdline": pprof.Cmdline, "profile": pprof.Profile, "symbol": pprof.Symbol, "trace": pprof.Trace,
 	} {
@@ -255,22 +258,36 @@ func mayBeRebound(r *http.Request) bool {
 	return ip == nil && host != "" && !strings.EqualFold(host, "localhost") && (err != nil || !strings.EqualFold(host, own))
 }
 
-// ready writes the response of /readyz: 200 if this node can serve clients, and otherwise 503 with the reason.
-func ready(w http.ResponseWriter, s State) {
+// ready serves /readyz and /readyz?offline.
+func ready(w http.ResponseWriter, r *http.Request, s State) {
+	check := readiness
+	if r.URL.Query().Has("offline") {
+		check = offlineReadiness
+	}
+	status, text := check(s)
+	if status != http.StatusOK {
+		http.Error(w, text, status)
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	fmt.Fprintln(w, text)
+}
+
+// readiness returns the response of /readyz: 200 if this node can serve clients, and otherwise 503 with the reason.
+func readiness(s State) (status int, text string) {
 	switch {
 	case s.Stalled:
-		http.Error(w, "disk full: the Raft log is waiting for free space", http.StatusServiceUnavailable)
+		return http.StatusServiceUnavailable, "disk full: the Raft log is waiting for free space"
 	case s.UnavailableReason != "":
-		http.Error(w, s.UnavailableReason, http.StatusServiceUnavailable)
+		return http.StatusServiceUnavailable, s.UnavailableReason
 	case s.Leads:
-		fmt.Fprintln(w, "ok: leads")
+		return http.StatusOK, "ok: leads"
 	case s.Silence > silenceMax:
-		http.Error(w, "no contact with a leader "+formatSilence(s.Silence), http.StatusServiceUnavailable)
+		return http.StatusServiceUnavailable, "no contact with a leader " + formatSilence(s.Silence)
 	case s.Leader == "":
-		fmt.Fprintln(w, "ok: waits for an election")
-	default:
-		fmt.Fprintf(w, "ok: follows %s\n", s.Leader)
+		return http.StatusOK, "ok: waits for an election"
 	}
+	return http.StatusOK, "ok: follows " + s.Leader
 }
 
 func formatSilence(d time.Duration) string {

@@ -114,6 +114,9 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, aheadDesc, keyUsedDesc, keyLeftDesc, keyNearDesc, latencyDesc, addressDesc, infoDesc} {
 		to <- d
 	}
+	for _, d := range offlineDescs {
+		to <- d
+	}
 }
 
 // Collect implements prometheus.Collector.
@@ -171,6 +174,10 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		emit(keyUsedDesc, x.Used, x.Database, x.Schema, x.Name)
 		emit(keyLeftDesc, float64(x.Left), x.Database, x.Schema, x.Name)
 		emit(keyNearDesc, boolValue(x.Ending), x.Database, x.Schema, x.Name)
+	}
+	if s.Offline != nil {
+		offline := s.Offline()
+		offline.collect(emit)
 	}
 	emit(infoDesc, 1, c.Version, s.Leader)
 }

@@ -23,7 +23,7 @@ type Data struct {
 	DiskFree, DiskSize         uint64 // In bytes; DiskSize is 0 without a data directory.
 	Certificates               []Certificate
 
-	Sequences []Sequence // The sequences that have been used, have keys or are suspended.
+	Sequences []Sequence // The sequences that have been used, have keys or the option offline, or are suspended.
 	Defined   int        // Total number of sequences.
 	Waits     []Wait
 	// The field Unanswered holds the message to show if the query for lock waits failed. It is "" if the query
@@ -81,6 +81,8 @@ type Sequence struct {
 
 	Keys, Requests, KeyBytes int64
 	Suspended                bool // Calls with a key fail until seqd.resume_keys is called.
+
+	Offline Offline
 }
 
 // Wait describes a session that is waiting for a lock, and the session that blocks it.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"seqd/cmd/e2e/harness/browser"
 )
@@ -17,7 +18,8 @@ func kinds() *Data {
 		{Database: "shop", Name: "users", Last: "1234", Left: 9e18, PerSecond: 3},
 		{Database: "shop", Name: "events", Kind: TimeOrdered, Last: "262283421412098049", Left: 9e18, Used: 0.03, PerSecond: 950,
 			ByClock: true, Ends: now.AddDate(67, 6, 0), Ahead: 7300},
-		{Database: "shop", Name: "orders", Kind: Shuffled, Last: "100000002", Left: 9e8, PerSecond: 12},
+		{Database: "shop", Name: "orders", Kind: Shuffled, Last: "100000002", Left: 9e8, PerSecond: 12,
+			Offline: Offline{Period: time.Hour, Remaining: 9 * time.Minute, Lasts: 9 * time.Minute, TooSmall: true}},
 		{Database: "chat", Name: "messages", Left: 9e18, PerSecond: 4100, Keys: 10_000_000, KeyBytes: 300 << 20},
 		{Database: "shop", Name: "mixed", Last: "7", Left: 1000, PerSecond: 500, Ends: now.Add(400 * day), Keys: 1, KeyBytes: 200},
 		{Database: evil, Name: evil, Left: 9e18, Keys: 1200, Requests: 98_765, KeyBytes: 10 << 20, Suspended: true},
@@ -31,13 +33,14 @@ func TestRowsOfEachKind(t *testing.T) {
 	for _, want := range []string{
 		"users plain shop · last value 1,234 3 ",
 		"events time-ordered shop · last value 262,283,421,412,098,049 2 hours ahead of the clock 950 9 quintillion 67 years by the clock",
-		"orders shuffled shop · position 100,000,002 12 900 million",
+		"orders shuffled shop · position 100,000,002 can continue offline for 9 min of 60 min The node cache lasts only 9 min 12 900 million",
 		"messages per key chat 10 million keys · 300 MiB 4,100 separate for each key",
 		// The rate of the keys must not shorten the prediction for the sequence's own position.
 		"mixed per key shop · last value without a key 7 1 key · 200 B 500 1,000 400 days",
 		evil + " per key " + evil + " 1,200 keys · 98,765 requests · 10 MiB Suspended: calls with a key fail",
 		"Sequence " + evil + " is suspended",
 		"Key memory 310 MiB of 1 GiB",
+		"Offline time 9 min on this node",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the page lacks %q:\n%s", want, text)

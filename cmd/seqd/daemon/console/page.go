@@ -27,6 +27,7 @@ type page struct {
 	Events         []eventRow
 	Psql           string
 	Defined        string // Total number of sequences; "" if there are none.
+	offline        offlineSummary
 }
 
 type figure struct{ Name, Value, Unit string }
@@ -41,6 +42,7 @@ type sequenceRow struct {
 	Kind                                         string
 	Keys                                         string // Number and size of the keys and requests; "" if there are none.
 	KeysOnly                                     bool   // The sequence's own position is unused, so Left and Used are not shown.
+	Offline                                      string // How long the node can serve the sequence without a leader; "" without the option offline.
 	Notice, NoticeState                          string // A problem other than exhaustion; "" if there is none.
 }
 
@@ -98,6 +100,9 @@ func newPage(d *Data, r rates) *page {
 	}
 	if d.KeyBytes > 0 && d.KeyLimit > 0 {
 		v.Figures = append(v.Figures, figure{"Key memory", size(float64(d.KeyBytes)), "of " + size(float64(d.KeyLimit))})
+	}
+	if v.offline = summarizeOffline(d); v.offline.total > 0 {
+		v.Figures = append(v.Figures, figure{"Offline time", timeLeft(v.offline.least.Offline.Remaining), "on this node"})
 	}
 	if d.Defined > 0 {
 		v.Defined = count(float64(d.Defined))
@@ -193,7 +198,7 @@ func (s *Sequence) concern() int {
 		return 3
 	case s.Suspended && s.Keys > 0:
 		return 2
-	case s.Ahead > 0:
+	case s.Ahead > 0 || s.Offline.TooSmall:
 		return 1
 	case s.Cycle || s.keysOnly():
 		return -1
@@ -235,6 +240,7 @@ func newSequenceRow(s Sequence, now time.Time) sequenceRow {
 	v := sequenceRow{Name: visible(s.Name), Database: visible(s.Database), Left: count(s.Left), State: s.state(now),
 		Rate: rate(s.PerSecond), Used: fmt.Sprintf("%.1f", 100*s.Used)}
 	v.describeKind(&s)
+	v.describeOffline(s.Offline)
 	seconds, at := s.lasts(now)
 	if !math.IsInf(seconds, 1) {
 		v.End = long(seconds) + at

@@ -78,14 +78,17 @@ func problems(d *Data, v *page) (all []problem) {
 	switch {
 	case d.UnavailableReason != "":
 		add(bad, "The cluster is unavailable", sentence(d.UnavailableReason))
-		return all
+		return append(all, v.offline.duringOutage()...)
 	case d.Leader == "":
 		more := "Sequences return no values until a majority of the voters can reach each other."
+		if v.offline.served > 0 {
+			more = "Only offline sequences return values until a majority of the voters can reach each other."
+		}
 		if d.Silence < year*time.Second {
 			more = "The last contact with a leader was " + span(d.Silence) + " ago. " + more
 		}
 		add(bad, "There is no leader", more)
-		return all
+		return append(all, v.offline.duringOutage()...)
 	}
 	for _, n := range v.Nodes {
 		if n.State != good {
@@ -111,7 +114,7 @@ func problems(d *Data, v *page) (all []problem) {
 	if low > namedMax {
 		add(warn, "In total, "+count(float64(low))+" sequences are running low or exhausted", "Query seqd.stat_sequences() for the full list.")
 	}
-	return slices.Concat(all, kindProblems(d), shortages(d))
+	return slices.Concat(all, kindProblems(d), v.offline.problems(), shortages(d))
 }
 
 // shortages returns warnings about this node's disk space, table memory, key memory and certificates.
