@@ -116,11 +116,13 @@ spec:
           httpGet: {path: /healthz, port: admin}
           periodSeconds: 1
           failureThreshold: 60
-        livenessProbe:
+        livenessProbe:  # Must not depend on a leader. A restart discards the values that a node serves offline.
           httpGet: {path: /healthz, port: admin}
           periodSeconds: 10
           timeoutSeconds: 5
           failureThreshold: 6
+        # If clients use only offline sequences, set the path to "/readyz?offline", so that the service keeps a
+        # node that has lost its leader. See docs/clusters.md#clients-and-load-balancers.
         readinessProbe:
           httpGet: {path: /readyz, port: admin}
           periodSeconds: 2

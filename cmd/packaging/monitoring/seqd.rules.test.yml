@@ -129,7 +129,7 @@ tests:
           - exp_labels: {severity: critical, job: seqd}
             exp_annotations:
               summary: seqd has no leader
-              description: Sequences return no new values, and all writes fail.
+              description: All writes fail. Sequences return no new values, except offline sequences during their offline period.
               runbook: docs/operations.md#no-leader
       - eval_time: 15m
         alertname: SeqdNodeBehind
@@ -217,3 +217,40 @@ tests:
               summary: 'seqd: a key of sequence public.s in shop has 0 values left'
               description: When the key is exhausted, nextval with that key will fail.
               runbook: docs/operations.md#sequence-exhaustion
+
+  - name: a borderline offline cache fires without flapping, and a load spike does not fire
+    interval: 1m
+    input_series:
+      - {series: 'seqd_offline_caches_too_small{job="seqd", instance="healthy"}', values: '0x30'}
+      - {series: 'seqd_offline_caches_too_small{job="seqd", instance="spike"}', values: '0x7 3x7 0x14'}
+      - {series: 'seqd_offline_caches_too_small{job="seqd", instance="borderline"}', values: '1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0x11'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: SeqdOfflineCacheTooSmall}
+      - eval_time: 16m
+        alertname: SeqdOfflineCacheTooSmall
+        exp_alerts: &tooSmall
+          - exp_labels: {severity: warning, job: seqd, instance: borderline}
+            exp_annotations:
+              summary: 'borderline: the node caches of 1 sequences cannot last for the offline period'
+              description: If the cluster loses its leader, nextval on this node will fail before the offline period ends.
+              runbook: docs/operations.md#offline-cache-too-small
+      - {eval_time: 17m, alertname: SeqdOfflineCacheTooSmall, exp_alerts: *tooSmall}
+      - {eval_time: 18m, alertname: SeqdOfflineCacheTooSmall, exp_alerts: *tooSmall}
+      - {eval_time: 20m, alertname: SeqdOfflineCacheTooSmall, exp_alerts: *tooSmall}
+      - {eval_time: 25m, alertname: SeqdOfflineCacheTooSmall}
+
+  - name: an offline lease expires, and a refill after setval does not fire
+    interval: 15s
+    input_series:
+      - {series: 'seqd_offline_remaining_seconds{job="seqd", instance="a"}', values: '30x7 0 30x11'}
+      - {series: 'seqd_offline_remaining_seconds{job="seqd", instance="b"}', values: '30x6 15 0x12'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: SeqdOfflineUnavailable}
+      - eval_time: 4m
+        alertname: SeqdOfflineUnavailable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: seqd, instance: b}
+            exp_annotations:
+              summary: b cannot serve all offline sequences without a leader
+              description: The offline lease has expired or a node cache is empty, so nextval on this node needs a leader.
+              runbook: docs/operations.md#offline-sequences-unavailable

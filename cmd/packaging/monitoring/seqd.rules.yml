@@ -12,7 +12,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no leader"
-          description: Sequences return no new values, and all writes fail.
+          description: All writes fail. Sequences return no new values, except offline sequences during their offline period.
           runbook: docs/operations.md#no-leader
 
       - alert: SeqdNodeAway
@@ -111,6 +111,26 @@ groups:
           summary: "{{ $labels.job }}: a key of sequence {{ $labels.schema }}.{{ $labels.sequence }} in {{ $labels.database }} has {{ $value | humanize }} values left"
           description: When the key is exhausted, nextval with that key will fail.
           runbook: docs/operations.md#sequence-exhaustion
+
+      - alert: SeqdOfflineCacheTooSmall
+        # A cache near the threshold crosses it with every refill, so the range keeps the alert from flapping. The
+        # duration is longer than the range, so a single load spike does not trigger the alert.
+        expr: max_over_time(seqd_offline_caches_too_small[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the node caches of {{ $value }} sequences cannot last for the offline period"
+          description: If the cluster loses its leader, nextval on this node will fail before the offline period ends.
+          runbook: docs/operations.md#offline-cache-too-small
+
+      - alert: SeqdOfflineUnavailable
+        expr: seqd_offline_remaining_seconds == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve all offline sequences without a leader"
+          description: The offline lease has expired or a node cache is empty, so nextval on this node needs a leader.
+          runbook: docs/operations.md#offline-sequences-unavailable
 
       - alert: SeqdCertificateEndsSoon
         expr: seqd_certificate_expiry_timestamp_seconds - time() < 14 * 86400

@@ -28,6 +28,7 @@ type adminServer struct {
 	ring    *console.Ring
 	current atomic.Pointer[running]
 	waits   atomic.Pointer[string] // Description of what the node is waiting for; set only if startup is slow.
+	stopped atomic.Bool            // The server has begun to shut down.
 }
 
 // The type "running" holds the components of a started server, from which the admin port gets its data.
@@ -86,6 +87,13 @@ func (w *adminServer) waitForOthers(what string) {
 	}
 }
 
+// stopping records that the server has begun to shut down.
+func (w *adminServer) stopping() {
+	if w != nil {
+		w.stopped.Store(true)
+	}
+}
+
 func (w *adminServer) close() {
 	if w != nil {
 		_ = w.server.Close() // The server is shutting down, so an error does not matter.
@@ -128,6 +136,7 @@ func (w *adminServer) state() (s admin.State) {
 	s.Keys, s.Requests, s.KeyBytes, s.KeyLimit = keys.Keys, keys.Requests, keys.Bytes, keyLimit
 	s.DiskFree, s.DiskSize, _ = x.node.Space()
 	s.Sequences, s.KeyStates = x.exhaustion.metrics, x.exhaustion.keys.metrics
+	s.Offline, s.Stopping = x.offline, w.stopped.Load()
 	for _, f := range x.node.Followers() {
 		s.Followers = append(s.Followers, admin.Follower{Node: f.ID, Address: f.Addr, Answers: f.Answers, Behind: f.Behind})
 	}
