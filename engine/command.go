@@ -90,7 +90,12 @@ type Notification struct{ Channel, Payload string }
 // values after the newest Raft log entries were lost: those entries may have reserved values that clients have
 // already received. The command invalidates all earlier reservations and cached values. It also advances every
 // existing key.
-type SkipAll struct{ Steps uint64 }
+type SkipAll struct {
+	Steps uint64
+	// OfflineCache is the maximum size of a node cache, in values. If it is not 0, each offline sequence is also
+	// advanced by Sequence.OfflineSkip.
+	OfflineCache uint64
+}
 
 // CreateDatabase creates a database as a branch (a copy-on-write copy) of a template database. The branch starts
 // with all objects of the template, with the same OIDs. The command's running time does not depend on the number of

@@ -68,6 +68,7 @@ type Database struct {
 	mentions table[OID, int]
 
 	depends dependIndex
+	offline dense[struct{}] // OIDs of the sequences that have the label option "offline"
 }
 
 // pairs is a sorted set of pairs of OIDs.
@@ -113,6 +114,7 @@ func (d *Database) fork() *Database {
 		named:         d.named.fork(),
 		mentions:      d.mentions.fork(),
 		depends:       d.depends.fork(),
+		offline:       d.offline.fork(),
 	}
 }
 

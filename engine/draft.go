@@ -141,6 +141,7 @@ func (v *draft) link(o Object) {
 		if o.OwnedBy.Table != 0 {
 			v.d.owned.add(o.OwnedBy.Table, o.OID)
 		}
+		v.d.indexOffline(o.OID, 0, o.Offline())
 	case *Table:
 		o.uses(func(seq OID) { v.d.defaults.add(seq, o.OID) }, func(table OID) { v.d.references.add(table, o.OID) })
 		o.eachCheckSequence(func(seq OID) { v.d.defaults.add(seq, o.OID) })
@@ -177,6 +178,7 @@ func (v *draft) unlink(o Object) {
 		if o.OwnedBy.Table != 0 {
 			v.d.owned.remove(o.OwnedBy.Table, o.OID)
 		}
+		v.d.indexOffline(o.OID, o.Offline(), 0)
 	case *Table:
 		o.uses(func(seq OID) { v.d.defaults.remove(seq, o.OID) }, func(table OID) { v.d.references.remove(table, o.OID) })
 		o.eachCheckSequence(func(seq OID) { v.d.defaults.remove(seq, o.OID) })
@@ -250,6 +252,7 @@ func (v *draft) replace(was, is *Sequence) {
 		v.mention(was, -1)
 		v.mention(is, +1)
 	}
+	v.d.indexOffline(is.OID, was.Offline(), is.Offline())
 	v.d.sequences.put(is.OID, is)
 }
 

@@ -52,6 +52,9 @@ type LabelOptions struct {
 	Secret [16]byte
 	// Retain is the minimum time for which idempotent requests are stored, in minutes. 0 means DefaultRetain.
 	Retain uint32
+	// Offline is the period for which a node may return cached values without a leader, in seconds. It is between
+	// MinOffline and MaxOffline, or 0 if the option is not set. It is used with OrderNode.
+	Offline uint32
 }
 
 // Special values of LabelOptions.Retain.

@@ -27,7 +27,7 @@ func Conflicts(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID)
 			return true
 		}
 		old, ok := d.SequenceByOID(id.Sequence)
-		return !ok || old.Params != put.Sequence.Params || !put.definesOnly()
+		return !ok || old.Params != put.Sequence.Params || old.Offline() != put.Sequence.Offline() || !put.definesOnly()
 	case *CreateDatabase:
 		return id.Database == earlier.Template || id.Database == earlier.Database.OID
 	case *DropDatabase:

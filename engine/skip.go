@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"math"
 	"slices"
 
 	"seqd/engine/sequence"
@@ -56,7 +57,7 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 // which is much faster than setting each position separately. A tree node that several databases share is processed
 // only once.
 func (s *Store) applySkipAll(index uint64, c *SkipAll) {
-	done := skipper{index: index, steps: c.Steps, nodes: map[skipKey]*node[packed]{}}
+	done := skipper{index: index, steps: c.Steps, offlineCache: c.OfflineCache, nodes: map[skipKey]*node[packed]{}}
 	s.catalog.Databases(func(db *Database) bool {
 		old, _ := s.positions.get(db.OID)
 		if old.root != nil {
@@ -68,6 +69,7 @@ func (s *Store) applySkipAll(index uint64, c *SkipAll) {
 
 type skipper struct {
 	index, steps uint64
+	offlineCache uint64
 	nodes        map[skipKey]*node[packed]
 }
 
@@ -101,7 +103,9 @@ func (k *skipper) skip(p *node[packed], s *node[*Sequence]) *node[packed] {
 		table := dense[*Sequence]{root: s}
 		p.all(func(oid OID, pos packed) bool {
 			if seq, ok := table.get(oid); ok {
-				state := sequence.Skip(seq.Params, pos.unpack().State, k.steps)
+				at := pos.unpack().State
+				extra := min(seq.OfflineSkip(at, k.offlineCache), math.MaxUint64-k.steps)
+				state := sequence.Skip(seq.Params, at, k.steps+extra)
 				pos = pack(Position{State: state, Epoch: k.index, Serial: k.index})
 			}
 			next.items = append(next.items, pos)

@@ -173,7 +173,7 @@ func (f *FSM) applyAsync(index, term uint64, e *codec.Entry, r *Response) bool {
 	}
 	t.keys = engine.KeyScopeOf(t.command, t.writes)
 	if t.request.Counter != 0 {
-		remember(f.state, index, t.request, engine.Result{})
+		remember(f.state, index, t.request, engine.Result{}, codec.OfflineWait{})
 	}
 	if f.tasks.list = append(f.tasks.list, t); len(f.tasks.list) == 1 {
 		go f.runTasks()
@@ -278,20 +278,22 @@ func (f *FSM) runTasks() {
 	for more := true; more; {
 		f.mu.Lock()
 		t := f.tasks.list[0]
-		start := f.store.Snapshot()
+		start, records := f.store.Snapshot(), f.state.Offline.Unconfirmed
 		f.mu.Unlock()
 		next := start.Snapshot()
 		r := Response{Index: t.index}
 		r.Result = next.Apply(t.index, t.command)
 		r.Invalidates = invalidates(start.Catalog(), t.index, t.command, r.Result)
+		offline := offlineEffectOf(start.Catalog(), next.Catalog(), records, t.index, t.command, r.Result)
 		f.mu.Lock()
 		f.store.Merge(start, next)
+		r.Offline = f.applyOffline(&offline)
 		f.publish()
 		t.done = true
 		effects := r.Result
 		r.Result = t.trimResult(r.Result)
 		if t.request.Counter != 0 {
-			updateResult(f.state, t.request, r.Result)
+			updateResult(f.state, t.request, r.Result, r.Offline)
 		}
 		f.mu.Unlock()
 		if f.observer != nil {
@@ -356,9 +358,12 @@ func (t *task) trimResult(r engine.Result) engine.Result {
 // apply when the copy was made.
 func catchUp(store *engine.Store, state *codec.Cluster, pending []*task) {
 	for _, t := range pending {
-		r := t.trimResult(store.Apply(t.index, t.command))
+		before := store.Catalog()
+		r := store.Apply(t.index, t.command)
+		offline := offlineEffectOf(before, store.Catalog(), state.Offline.Unconfirmed, t.index, t.command, r)
+		wait := offline.record(&state.Offline)
 		if t.request.Counter != 0 {
-			updateResult(state, t.request, r)
+			updateResult(state, t.request, t.trimResult(r), wait)
 		}
 	}
 }

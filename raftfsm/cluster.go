@@ -39,30 +39,31 @@ func putMember(c *codec.Cluster, m *codec.PutMember) {
 // The function remembered looks up the result of an already executed request, so that a retry is not executed
 // again. If the stored result has been evicted, the returned result has an "outcome unknown" error. The request is
 // not executed in that case either, because that could cause duplicate values.
-func remembered(c *codec.Cluster, id codec.Request) (engine.Result, bool) {
+func remembered(c *codec.Cluster, id codec.Request) (codec.Outcome, bool) {
 	g := gateway(c, id.Gateway)
 	if g == nil {
-		return engine.Result{}, false
+		return codec.Outcome{}, false
 	}
 	if i, found := outcome(g, id.Counter); found {
-		return g.Results[i].Result, true
+		return g.Results[i], true
 	}
 	if id.Counter < g.Below {
-		return engine.Result{Err: sqlstate.New(sqlstate.StatementCompletionUnknown, "the outcome of the statement is unknown").
-			WithDetail("The request was sent to the leader again, but the result of the first attempt is no longer stored.")}, true
+		err := sqlstate.New(sqlstate.StatementCompletionUnknown, "the outcome of the statement is unknown").
+			WithDetail("The request was sent to the leader again, but the result of the first attempt is no longer stored.")
+		return codec.Outcome{Counter: id.Counter, Result: engine.Result{Err: err}}, true
 	}
-	return engine.Result{}, false
+	return codec.Outcome{}, false
 }
 
 // remember stores the result of a request that was executed at the given Raft log index.
-func remember(c *codec.Cluster, index uint64, id codec.Request, r engine.Result) {
+func remember(c *codec.Cluster, index uint64, id codec.Request, r engine.Result, wait codec.OfflineWait) {
 	g := gateway(c, id.Gateway)
 	if g == nil {
 		g = addGateway(c, id.Gateway)
 	}
 	g.Used = index
 	i, _ := outcome(g, id.Counter)
-	o := codec.Outcome{Counter: id.Counter, Result: r}
+	o := codec.Outcome{Counter: id.Counter, Result: r, Offline: wait}
 	if i == len(g.Results) {
 		g.Results = append(g.Results, o)
 	} else { // Insert into a copy, because a snapshot may share the slice.
@@ -77,14 +78,14 @@ func remember(c *codec.Cluster, index uint64, id codec.Request, r engine.Result)
 // updateResult stores the real result of a request that was applied in the background. It replaces the placeholder
 // that was stored when the request was queued. It modifies a copy of the slice, because a snapshot may share the
 // original.
-func updateResult(c *codec.Cluster, id codec.Request, r engine.Result) {
+func updateResult(c *codec.Cluster, id codec.Request, r engine.Result, wait codec.OfflineWait) {
 	g := gateway(c, id.Gateway)
 	if g == nil {
 		return // the stored results of the requesting node have been evicted in the meantime
 	}
 	if i, found := outcome(g, id.Counter); found {
 		g.Results = slices.Clone(g.Results)
-		g.Results[i].Result = r
+		g.Results[i].Result, g.Results[i].Offline = r, wait
 	}
 }
 
@@ -140,14 +141,15 @@ func forkCluster(c *codec.Cluster) *codec.Cluster {
 
 // noteReservations updates the recorded size of the largest reservation of sequence values. It does nothing while
 // the cluster uses log format 1. Such a cluster may include old nodes that do not record the size, and all nodes
-// must have the same state. It ignores time-ordered sequences, which skip nearly all of their reserved values.
+// must have the same state. It ignores time-ordered sequences, which skip nearly all of their reserved values. It
+// also ignores offline sequences, whose large node caches would raise the default skip of all other sequences.
 func noteReservations(c *codec.Cluster, catalog *engine.Catalog, r engine.Result) {
 	if c.Format < 2 {
 		return
 	}
 	for i := range r.Effects {
-		if e := &r.Effects[i]; e.Kind == engine.EffectReserved && e.Block.Count() > c.Largest && !catalog.TimeOrdered(e.ID) {
-			c.Largest = max(c.Largest, e.Block.Count())
+		if e := &r.Effects[i]; e.Kind == engine.EffectReserved && e.Block.Count() > c.Largest && !catalog.TimeOrdered(e.ID) && catalog.Offline(e.ID) == 0 {
+			c.Largest = e.Block.Count()
 		}
 	}
 }

@@ -52,6 +52,9 @@ type Response struct {
 	// The leader must then wait for the other nodes to apply the command before it replies to the client (see
 	// visible.go).
 	Invalidates bool
+	// Offline is the additional wait that the command requires because it invalidated offline sequences (see
+	// offline.go). A retry receives the wait of the original request.
+	Offline codec.OfflineWait
 }
 
 // FSM implements raft.FSM on top of an engine.Store. Reading a sequence's position takes the FSM's lock. Reading
@@ -69,6 +72,7 @@ type FSM struct {
 
 	catalog  atomic.Pointer[engine.Catalog]
 	contents atomic.Pointer[engine.Contents]
+	offline  atomic.Pointer[offlineView]
 	seams    seams.Node
 	observer Observer
 	applied  progress
@@ -77,6 +81,7 @@ type FSM struct {
 // New returns the state machine of a new cluster with the given ID.
 func New(cluster string) *FSM {
 	f := &FSM{cluster: cluster, store: engine.NewStore(), state: &codec.Cluster{}}
+	f.publishOffline(nil)
 	f.publish()
 	f.applied.init()
 	return f
@@ -125,7 +130,13 @@ func (f *FSM) execute(index, term uint64, e *codec.Entry, r *Response) {
 		f.state.Lease = e.Lease.Record
 	}
 	if e.Member != nil {
+		if e.Member.Gone {
+			f.recordRemoval(index, e.Member.ID)
+		}
 		putMember(f.state, e.Member)
+	}
+	if len(e.OfflineConfirmed) > 0 {
+		f.confirmOffline(e.OfflineConfirmed)
 	}
 	f.state.Format = max(f.state.Format, e.Format)
 	if e.Chunk != nil {
@@ -136,7 +147,8 @@ func (f *FSM) execute(index, term uint64, e *codec.Entry, r *Response) {
 	}
 	repeatable := e.Request.Counter != 0
 	if repeatable {
-		if r.Result, r.Repeated = remembered(f.state, e.Request); r.Repeated {
+		if o, known := remembered(f.state, e.Request); known {
+			r.Result, r.Offline, r.Repeated = o.Result, o.Offline, true
 			return
 		}
 	}
@@ -144,8 +156,10 @@ func (f *FSM) execute(index, term uint64, e *codec.Entry, r *Response) {
 	r.Result = f.store.Apply(index, e.Command)
 	noteReservations(f.state, before, r.Result)
 	r.Invalidates = invalidates(before, index, e.Command, r.Result)
+	offline := offlineEffectOf(before, f.store.Catalog(), f.state.Offline.Unconfirmed, index, e.Command, r.Result)
+	r.Offline = f.applyOffline(&offline)
 	if repeatable {
-		remember(f.state, index, e.Request, r.Result)
+		remember(f.state, index, e.Request, r.Result, r.Offline)
 	}
 }
 
@@ -218,6 +232,7 @@ func (f *FSM) Restore(in io.ReadCloser) error {
 		bySequence(f.tasks.next, state.Chunks[i].Writes)
 	}
 	f.store, f.state, f.index, f.term = store, state, h.Index, h.Term
+	f.publishOffline(listOffline(store.Catalog()))
 	f.publish()
 	f.mu.Unlock()
 	if f.observer != nil {

@@ -64,7 +64,7 @@ func overtake(t *testing.T, f *FSM, logs []*raft.Log) (results map[uint64]engine
 			next := start.Snapshot()
 			results[x.index] = next.Apply(x.index, x.command)
 			f.store.Merge(start, next)
-			updateResult(f.state, x.request, results[x.index])
+			updateResult(f.state, x.request, results[x.index], codec.OfflineWait{})
 			start = f.store.Snapshot()
 		}
 		f.tasks.list, f.tasks.bytes, start = []*task{placeholder}, 0, nil

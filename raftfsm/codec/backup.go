@@ -17,7 +17,7 @@ import (
 const BackupVersion = 1
 
 // This declaration stops compiling when a format is added. WriteBackup must then detect the data that needs it.
-const _ uint = FunctionsFormat - EntryVersion
+const _ uint = OfflineFormat - EntryVersion
 
 const backupMagic = "seqdback"
 
@@ -40,7 +40,7 @@ type BackupInfo struct {
 const ratesField = skippableField
 
 // WriteBackup writes a backup from which a new cluster can be bootstrapped. It omits the state that is specific to
-// the old cluster: the leader lease, the members and the request results. The format is:
+// the old cluster: the leader lease, the members, the request results and the unconfirmed changes. The format is:
 //
 //	magic "seqdback", format version (1 byte)
 //	length (uvarint), message BackupInfo { uint64 created = 1; bytes node = 2; }
@@ -64,8 +64,10 @@ func WriteBackup(out io.Writer, info BackupInfo, h Header, s *engine.Store, clus
 	// Prefer format 5 (viewsFormat), so that release 0.3.0 can verify and restore the backup. Format 6
 	// (LargeFormat) is needed only for longer records, and for the options and row values of OptionsFormat. To find
 	// out whether format 5 is sufficient, first write the snapshot in that format and discard the output.
-	// KindsFormat and FunctionsFormat are needed only if the catalog uses their features.
+	// The later formats are needed only if the catalog uses their features.
 	switch {
+	case usesOffline(s):
+		c.Format = OfflineFormat
 	case usesFunctions(s):
 		c.Format = FunctionsFormat
 	case usesKinds(s):

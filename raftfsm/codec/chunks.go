@@ -3,6 +3,7 @@ package codec
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"seqd/engine"
 )
@@ -80,13 +81,10 @@ func Encodable(e Entry) error {
 	if _, err := typeOf(e); err != nil {
 		return err
 	}
-	var writes []engine.Write
-	if c, ok := e.Command.(*engine.Commit); ok {
-		writes = c.Writes
-	} else if e.Chunk != nil {
-		writes = e.Chunk.Writes
+	if slices.Contains(e.OfflineConfirmed, 0) {
+		return errors.New("cannot encode a confirmation of log index 0")
 	}
-	for _, w := range writes {
+	for _, w := range writesOf(e) {
 		switch w.(type) {
 		case *engine.PutSequence, *engine.DropSequence, *engine.Put, *engine.Drop:
 		default:

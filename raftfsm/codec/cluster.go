@@ -20,10 +20,12 @@ type Cluster struct {
 	// set it yet, and is equivalent to 1.
 	Format uint64
 	// Largest is the number of sequence values in the largest reservation so far. It counts only reservations made
-	// since the cluster switched to format 2.
+	// since the cluster switched to format 2, and ignores time-ordered and offline sequences.
 	Largest uint64
 	// Chunks holds the chunks of a large transaction whose Commit has not been applied yet.
 	Chunks []Chunk
+	// Offline holds the unconfirmed changes to offline sequences.
+	Offline OfflineState
 
 	rates string // encoded BackupInfo.Rates; set only while a backup is written or read
 }
@@ -75,6 +77,7 @@ type Gateway struct {
 type Outcome struct {
 	Counter uint64
 	Result  engine.Result
+	Offline OfflineWait
 }
 
 func appendRecord(b []byte, r lease.Record) []byte {
@@ -160,7 +163,8 @@ func appendOutcome(b []byte, gateway uint64, o *Outcome) []byte {
 	for i := range o.Result.Effects {
 		b = appendMessage(b, 4, func(b []byte) []byte { return appendEffect(b, &o.Result.Effects[i]) })
 	}
-	return appendAll(b, 5, o.Result.Keys, appendKeyResult)
+	b = appendAll(b, 5, o.Result.Keys, appendKeyResult)
+	return appendUint(appendUint(b, 6, o.Offline.Index), 7, uint64(o.Offline.Seconds))
 }
 
 // outcome decodes an Outcome record, which is the stored result of a request. It adds the result to the Gateway of
@@ -186,6 +190,10 @@ func (l *loader) outcome(b []byte) error {
 			})
 		case 5:
 			return repeated(x, &o.Result.Keys, decodeKeyResult)
+		case 6:
+			return x.uint(&o.Offline.Index)
+		case 7:
+			return into(x, &o.Offline.Seconds)
 		}
 		return errUnknownField
 	})

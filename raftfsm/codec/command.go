@@ -28,6 +28,8 @@ const (
 
 	typeAllocate byte = 14 // since format 7
 	typeTick     byte = 15 // since format 7
+
+	typeOfflineConfirmed byte = 16 // since format 9
 )
 
 // maySkip is a flag in the entry type. A replica that does not recognize a type with this flag may ignore the
@@ -66,6 +68,8 @@ func typeOf(e Entry) (byte, error) {
 		return typeFormat, nil
 	case e.Chunk != nil:
 		return typeChunk, nil
+	case len(e.OfflineConfirmed) > 0:
+		return typeOfflineConfirmed, nil
 	case e.Lease != nil:
 		return typeLease, nil
 	}
@@ -100,7 +104,7 @@ func appendCommand(b []byte, c engine.Command) []byte {
 	case *engine.Allocate:
 		b = appendAllocate(b, c)
 	case *engine.SkipAll:
-		b = appendUint(b, 1, c.Steps)
+		b = appendUint(appendUint(b, 1, c.Steps), 2, c.OfflineCache)
 	case *engine.CreateDatabase:
 		b = appendMessage(b, 1, func(b []byte) []byte { return appendDatabase(b, &c.Database) })
 		b = appendUint(b, 2, uint64(c.Template))
@@ -122,8 +126,7 @@ func decodeCommand(typ byte, b []byte) (engine.Command, error) {
 	case typeCommit:
 		return decodeCommit(b)
 	case typeSkipAll:
-		c := &engine.SkipAll{}
-		return c, decodeNumber(b, &c.Steps)
+		return decodeSkipAll(b)
 	case typeCreateDatabase:
 		return decodeCreateDatabase(b)
 	case typeDropDatabase:

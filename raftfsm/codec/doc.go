@@ -43,7 +43,8 @@
 //	message DropSequence { uint32 oid = 1; uint64 expect = 2; }
 //	                                                                    // type 5: a lease without a command
 //	message PutMember    { bytes id = 1; bytes address = 2; uint64 version = 3; bool voter = 4; bool gone = 5; }  // type 6
-//	message SkipAll      { uint64 steps = 1; }                          // type 7, since format 2
+//	message SkipAll      { uint64 steps = 1;                            // type 7, since format 2
+//	                       uint64 offline_cache = 2 /* since format 9 */; }
 //	message Format       { uint64 format = 1; }                         // type 8, since format 2
 //	message CreateDatabase { DatabaseInfo database = 1; uint32 template = 2; repeated ReleaseItem exact = 3; }  // type 9, since format 2
 //	message DropDatabase { uint32 oid = 1; uint64 expect = 2; }         // type 10, since format 2
@@ -53,6 +54,7 @@
 //	                       repeated ChangeKeys keys = 4 /* since format 7 */; }  // type 13, since format 3
 //	message Allocate     { … }                                          // type 14, since format 7; see keys.go
 //	message Tick         { }                                            // type 15, since format 7
+//	message OfflineConfirmed { repeated uint64 index = 1; }             // type 16, since format 9
 //
 //	message Put          { Object object = 1; uint64 expect = 2; }
 //	message Drop         { Key key = 1; uint64 expect = 2; }

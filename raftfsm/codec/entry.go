@@ -16,7 +16,7 @@ import (
 
 // EntryVersion is the newest log entry format that this release supports. All earlier formats can be read too. Each
 // entry is written in the oldest format that can represent it (see FormatOf).
-const EntryVersion = 8
+const EntryVersion = 9
 
 // LargeFormat is the first format without two older size limits. Snapshot records may have any length, and requests
 // between nodes may exceed 16 MiB.
@@ -28,6 +28,9 @@ const LargeFormat = 6
 // When you add something to entries or snapshots, increment EntryVersion (at most once per release) and return the
 // new format here for the entries that need it.
 func FormatOf(e Entry) uint64 {
+	if writesOffline(e) {
+		return OfflineFormat
+	}
 	if writesFunctions(e) {
 		return FunctionsFormat
 	}
@@ -226,13 +229,15 @@ type Entry struct {
 	// Join is set on the final Commit of a transaction that was split into chunks. It holds the ID of those chunks.
 	// The writes in the chunks are applied before the Commit's own writes. Join is zero in all other entries.
 	Join uint64
-	// At most one of the fields Command, Member, Format and Chunk is set. All four are unset if the entry contains
-	// only a Lease. They are also unset if the entry has an unknown type that may safely be skipped.
+	// At most one of the fields Command, Member, Format, Chunk and OfflineConfirmed is set. All are unset if the entry
+	// contains only a Lease. They are also unset if the entry has an unknown type that may safely be skipped.
 	Command engine.Command
 	Member  *PutMember
 	// Format is the cluster format that takes effect with this entry. All members support it.
 	Format uint64
 	Chunk  *Chunk
+	// OfflineConfirmed lists log indexes. The entry deletes every OfflineChange that has one of them.
+	OfflineConfirmed []uint64
 }
 
 // EncodeEntry encodes an entry. Equal entries produce identical bytes.
@@ -255,6 +260,8 @@ func EncodeEntry(e Entry) ([]byte, error) {
 			return appendBool(appendMember(b, e.Member.Member), 5, e.Member.Gone)
 		case e.Chunk != nil:
 			return appendChunk(b, e.Chunk)
+		case typ == typeOfflineConfirmed:
+			return appendConfirmed(b, e.OfflineConfirmed)
 		}
 		return appendCommand(appendUint(b, 1, e.Format), e.Command)
 	})
@@ -341,6 +348,8 @@ func (e *Entry) decodeBody(typ byte, body []byte) (err error) {
 	case typeChunk:
 		e.Chunk = &Chunk{}
 		return decodeChunk(body, e.Chunk)
+	case typeOfflineConfirmed:
+		e.OfflineConfirmed, err = decodeConfirmed(body)
 	default:
 		e.Command, err = decodeCommand(typ, body)
 	}

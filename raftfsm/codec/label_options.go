@@ -80,7 +80,7 @@ func writesKinds(e Entry) bool {
 // appendLabelOptions encodes this message:
 //
 //	message LabelOptions { uint32 values = 1; uint32 shift = 2; sint64 time_epoch = 3; bytes secret = 4;
-//	                       uint32 retain = 5; }
+//	                       uint32 retain = 5; uint32 offline = 6 /* since format 9 */; }
 func appendLabelOptions(b []byte, o *engine.LabelOptions) []byte {
 	b = appendUint(b, 1, uint64(o.Values))
 	b = appendUint(b, 2, uint64(o.Shift))
@@ -88,7 +88,7 @@ func appendLabelOptions(b []byte, o *engine.LabelOptions) []byte {
 	if o.Values == engine.ShuffledValues {
 		b = appendString(b, 4, string(o.Secret[:]))
 	}
-	return appendUint(b, 5, uint64(o.Retain))
+	return appendUint(appendUint(b, 5, uint64(o.Retain)), 6, uint64(o.Offline))
 }
 
 func decodeLabelOptions(b []byte, o *engine.LabelOptions) error {
@@ -105,6 +105,8 @@ func decodeLabelOptions(b []byte, o *engine.LabelOptions) error {
 			return x.string(&secret)
 		case 5:
 			return into(x, &o.Retain)
+		case 6:
+			return into(x, &o.Offline)
 		}
 		return errUnknownField
 	})
@@ -119,6 +121,8 @@ func decodeLabelOptions(b []byte, o *engine.LabelOptions) error {
 		return fmt.Errorf("sequence has an unknown value (%d) for the \"values\" option", o.Values)
 	case o.Shift > 32 || len(secret) != secretLength:
 		return fmt.Errorf("sequence has an invalid shift (%d) or secret (%d bytes)", o.Shift, len(secret))
+	case o.Offline != 0 && (o.Offline < engine.MinOffline || o.Offline > engine.MaxOffline):
+		return fmt.Errorf("sequence has an invalid value (%d seconds) for the \"offline\" option", o.Offline)
 	}
 	copy(o.Secret[:], secret)
 	return nil

@@ -93,4 +93,7 @@ func (w *recordWriter) checkOptions(o engine.Object) {
 	if w.version < functionsSnapshot && needsFunctions(o) {
 		w.fail(errFunctions)
 	}
+	if w.version < offlineSnapshot && needsOffline(o) {
+		w.fail(errOffline)
+	}
 }

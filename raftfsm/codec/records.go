@@ -62,7 +62,7 @@ func (l *loader) read(in io.Reader) error {
 // order lists the record tags in the order in which they must appear. The tags for roles, databases, schemas and
 // sequences are used only in snapshot version 2.
 var order = []byte{tagHeader, tagRole, tagDatabase, tagSchema, tagSequence, tagShared, tagObject,
-	tagPosition, tagRoots, tagKeySets, tagSuspension, tagLease, tagMember, tagGateway, tagOutcome, tagFormat, tagChunk}
+	tagPosition, tagRoots, tagKeySets, tagSuspension, tagLease, tagMember, tagGateway, tagOutcome, tagFormat, tagOffline, tagChunk}
 
 func (l *loader) record(tag byte, body []byte) error {
 	rank := slices.Index(order, tag)
@@ -109,6 +109,8 @@ func (l *loader) record(tag byte, body []byte) error {
 		return l.gateway(body)
 	case tagFormat:
 		return l.format(body)
+	case tagOffline:
+		return l.offline(body)
 	case tagChunk:
 		return l.chunk(body)
 	}

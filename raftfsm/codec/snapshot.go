@@ -25,7 +25,8 @@ import (
 //   - Version 7 allows records of any length, and adds the object options of OptionsFormat.
 //   - Version 8 adds the label options, counters per key and idempotent requests of KindsFormat.
 //   - Version 9 adds the functions and triggers of FunctionsFormat.
-const SnapshotVersion = 9
+//   - Version 10 adds the label option and the unconfirmed changes of OfflineFormat.
+const SnapshotVersion = 10
 
 // oldestSnapshot is the oldest snapshot version that any release has written. Release 0.1.0 writes it until the
 // cluster's first leader has switched to a newer log format.
@@ -54,8 +55,10 @@ func snapshotVersion(c *Cluster) byte {
 		return 7
 	case f < FunctionsFormat:
 		return 8
+	case f < OfflineFormat:
+		return 9
 	}
-	return 9
+	return 10
 }
 
 const snapshotMagic = "seqdsnap"
@@ -82,6 +85,8 @@ const (
 	tagKeyNode    byte = 17 // since version 8
 	tagKeySets    byte = 18 // since version 8
 	tagSuspension byte = 19 // since version 8
+
+	tagOffline byte = 20 // since version 10
 
 	tagEnd byte = 0xff
 )
@@ -123,6 +128,7 @@ type Header struct {
 //   - The LeaseRecord, if a leader lease has ever been recorded.
 //   - The Member, Gateway and Outcome records.
 //   - The Format record.
+//   - The Offline record, unless it is empty (see offline.go).
 //   - The Chunk records, in log order.
 //   - The End record, which holds the number of preceding records.
 //
@@ -146,7 +152,8 @@ type Header struct {
 //	message Member   { bytes id = 1; bytes address = 2; uint64 version = 3; bool voter = 4; }
 //	message Gateway  { uint64 id = 1; uint64 used = 2; uint64 below = 3; }
 //	message Outcome  { uint64 gateway = 1; uint64 counter = 2; Error error = 3; repeated Effect effects = 4;
-//	                   repeated KeyResult keys = 5 /* since version 8 */; }
+//	                   repeated KeyResult keys = 5 /* since version 8 */;
+//	                   uint64 offline_index = 6; uint32 offline_seconds = 7 /* since version 10 */; }
 //	message Error    { bytes severity = 1; bytes code = 2; bytes message = 3; bytes detail = 4; bytes hint = 5;
 //	                   bytes where = 6; sint64 position = 7; }
 //	message Effect   { uint32 kind = 1; uint32 database = 2; uint32 sequence = 3; uint64 epoch = 4; Block block = 5; State state = 6; }
@@ -246,6 +253,7 @@ func (w *recordWriter) cluster(c *Cluster) {
 	if c.Format >= formatRecord {
 		w.record(tagFormat, func(b []byte) []byte { return appendFormat(b, c) })
 	}
+	w.offline(c.Offline)
 	for i := range c.Chunks { // chunks exist only since format 3
 		w.record(tagChunk, func(b []byte) []byte { return appendChunk(b, &c.Chunks[i]) })
 	}

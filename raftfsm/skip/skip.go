@@ -27,6 +27,8 @@ const (
 	// usualReservation is the largest number of values that the leader reserves at once for nextval, assuming
 	// default settings.
 	usualReservation = 1 << 17
+	// defaultPrelogMax is allocator.DefaultPrelogMax.
+	defaultPrelogMax = 1 << 22
 
 	day = 24 * time.Hour
 )
@@ -113,6 +115,7 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 		used := sequence.Skipped(seq.Params, sequence.State{LastValue: seq.Params.Start}, at)
 		c.estimate = min(ByReservation(r.plan.Largest), ByReservation(max(used, usualReservation)))
 	}
+	c.estimate += min(seq.OfflineSkip(at, offlineCache(seq, rate)), math.MaxUint64-c.estimate)
 	left, ends := room(db, seq, at)
 	switch {
 	case r.plan.Steps != nil:
@@ -143,6 +146,15 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 		r.plan.followClock(&c, layout, at, left)
 	}
 	return c
+}
+
+// offlineCache returns the largest size that a node cache of an offline sequence may have had, in values. A cache
+// follows the rate within a second, so even a short burst that the recorded rate does not show can fill it to the
+// limit. The limit is --prelog-max, which is not recorded. The rate covers a cluster that has raised it.
+func offlineCache(seq *engine.Sequence, rate engine.SequenceRate) uint64 {
+	const reserve = 1.25 // A cache lasts this many periods.
+	values := float64(rate.PerDay) / day.Seconds() * float64(seq.Offline()) * reserve
+	return max(defaultPrelogMax, uint64(math.Ceil(values)))
 }
 
 // room returns how many values a sequence has left. It considers both the sequence's own limit and the limits of

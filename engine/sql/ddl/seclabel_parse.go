@@ -26,13 +26,14 @@ var labelOptions = map[string]struct {
 	parse func(l *sequenceLabel, value string) bool
 	hint  string
 }{
-	"order":  {parseOrder, "Use order=strict (the default) or order=node."},
-	"audit":  {parseAudit, "Use audit=none (the default) or audit=blocks."},
-	"values": {parseValues, "Use values=plain (the default), values=time or values=shuffled."},
-	"epoch":  {parseEpoch, "Specify a date with hyphens, as in epoch=2025-01-01, or the number of milliseconds (not seconds) since 1970, as in epoch=1735689600000."},
-	"shift":  {parseShift, "Specify a number of bits from 8 to 32."},
-	"secret": {parseSecret, "Specify 32 hexadecimal digits, or omit the option to let seqd generate a secret."},
-	"retain": {parseRetain, "Specify a whole number of minutes, hours or days, as in retain=90min, retain=12h or retain=30d, or use retain=forever."},
+	"order":   {parseOrder, "Use order=strict (the default) or order=node."},
+	"audit":   {parseAudit, "Use audit=none (the default) or audit=blocks."},
+	"values":  {parseValues, "Use values=plain (the default), values=time or values=shuffled."},
+	"epoch":   {parseEpoch, "Specify a date with hyphens, as in epoch=2025-01-01, or the number of milliseconds (not seconds) since 1970, as in epoch=1735689600000."},
+	"shift":   {parseShift, "Specify a number of bits from 8 to 32."},
+	"secret":  {parseSecret, "Specify 32 hexadecimal digits, or omit the option to let seqd generate a secret."},
+	"retain":  {parseRetain, "Specify a whole number of minutes, hours or days, as in retain=90min, retain=12h or retain=30d, or use retain=forever."},
+	"offline": {parseOffline, "Specify a whole number of seconds, minutes or hours from 2s to 1h, as in offline=30s or offline=5min. To disable the option, omit it from the label."},
 }
 
 // spacedEquals matches an equals sign together with the white space around it.
@@ -108,27 +109,44 @@ func parseSecret(l *sequenceLabel, value string) bool {
 	return err == nil && len(secret) == len(l.options.Secret) || value == engine.HiddenSecret
 }
 
-// retainUnits maps the units of the option "retain" to minutes.
-var retainUnits = map[string]uint64{"min": 1, "m": 1, "h": 60, "d": 24 * 60}
+// durationUnits maps the units of the options "retain" and "offline" to seconds.
+var durationUnits = map[string]uint64{"s": 1, "min": 60, "m": 60, "h": 60 * 60, "d": 24 * 60 * 60}
+
+// parseDuration parses a whole number that is followed by a unit. It returns the number and the length of the unit in
+// seconds. At least one of them is 0 if the text is invalid.
+func parseDuration(value string) (n, unitSeconds uint64) {
+	unit := strings.TrimLeft(value, "0123456789")
+	n, err := strconv.ParseUint(strings.TrimSuffix(value, unit), 10, 32)
+	if err != nil {
+		return 0, 0
+	}
+	return n, durationUnits[unit]
+}
+
+func parseOffline(l *sequenceLabel, value string) bool {
+	n, unit := parseDuration(value)
+	seconds := n * unit
+	l.options.Offline = uint32(seconds)
+	return seconds >= engine.MinOffline && seconds <= engine.MaxOffline
+}
 
 func parseRetain(l *sequenceLabel, value string) bool {
 	if value == "forever" {
 		l.options.Retain = engine.RetainForever
 		return true
 	}
-	unit := strings.TrimLeft(value, "0123456789")
-	n, err := strconv.ParseUint(strings.TrimSuffix(value, unit), 10, 32)
-	minutes := n * retainUnits[unit]
+	n, unit := parseDuration(value)
+	minutes := n * (unit / 60) // The unit "s" is invalid here.
 	if minutes != uint64(engine.DefaultRetain) {
 		l.options.Retain = uint32(minutes)
 	}
-	return err == nil && minutes > 0 && minutes < uint64(engine.RetainForever)
+	return minutes > 0 && minutes < uint64(engine.RetainForever)
 }
 
 // possibleSecret matches the value of the option "secret". It also matches long hexadecimal numbers anywhere, in
 // case the name of the option is misspelled. The first alternative matches the value of a numeric option that is too
 // short to be a secret, and keeps it visible.
-var possibleSecret = regexp.MustCompile(`(?i)((?:epoch|shift|retain)\s*=\s*[-+]?[0-9]{1,30}(?:min|[mhd])?\b)|(secret\s*=\s*)\S+|[0-9a-f]{16,}`)
+var possibleSecret = regexp.MustCompile(`(?i)((?:epoch|shift|retain|offline)\s*=\s*[-+]?[0-9]{1,30}(?:min|[smhd])?\b)|(secret\s*=\s*)\S+|[0-9a-f]{16,}`)
 
 // maskSecrets hides the secrets in part of a label. Error messages use it because they also go to the server log.
 func maskSecrets(text string) string {
@@ -143,7 +161,7 @@ func maskSecrets(text string) string {
 
 func errInvalidLabel(text string) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.InvalidName, "\"%s\" is not a valid security label", maskSecrets(text)).
-		WithHint("A label is a list of name=value pairs, separated by spaces. The options are order, audit, values, epoch, shift, secret and retain.")
+		WithHint("A label is a list of name=value pairs, separated by spaces. The options are order, offline, audit, values, epoch, shift, secret and retain.")
 }
 
 // errLabelValue reports that an option has an invalid value.

@@ -30,7 +30,7 @@ func (s *executor) redefine(old *engine.Sequence, next engine.Sequence, d engine
 // argument d holds the position that the sequence will have.
 func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition) (err error) {
 	switch {
-	case old.Values() == engine.ShuffledValues && optionsOf(old) != optionsOf(next):
+	case old.Values() == engine.ShuffledValues && !sameValues(old, next):
 		return errShuffleFixed(old, next)
 	case next.Values() == engine.ShuffledValues:
 		err = s.checkShuffled(old, next, d)
@@ -50,6 +50,27 @@ func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition)
 	return nil
 }
 
+// checkOffline validates the option "offline" in a new label of seq.
+func (s *executor) checkOffline(seq *engine.Sequence, order engine.Order, o engine.LabelOptions) error {
+	switch {
+	case o.Offline == 0:
+		return nil
+	case seq.Persistence == engine.Temporary:
+		return sqlstate.Errorf(sqlstate.InvalidParameterValue, "label option \"offline\" cannot be used with temporary sequence \"%s\"", seq.Name).
+			WithDetail("A temporary sequence belongs to one session, and has no node cache.").
+			WithHint("Remove the option \"offline\" from the label, or use a permanent sequence.")
+	case o.Values == engine.TimeValues:
+		return sqlstate.New(sqlstate.InvalidParameterValue, "label option \"offline\" cannot be used with values=time").
+			WithDetail("A value from a node cache would encode an outdated time.").
+			WithHint("Remove the option \"offline\" from the label. To generate time-ordered IDs without a leader, use a worker ID.")
+	case order != engine.OrderNode:
+		return sqlstate.New(sqlstate.InvalidParameterValue, "label option \"offline\" requires order=node").
+			WithDetail("Strict ordering requires a leader. A label replaces the previous one, so it must repeat order=node.").
+			WithHint("Use the label 'order=node offline=%s', or remove the option \"offline\".", engine.FormatOffline(o.Offline))
+	}
+	return s.Evaluator().RequireFormat(offlineFormat)
+}
+
 func sameRange(a, b sequence.Params) bool { return a.Min == b.Min && a.Max == b.Max }
 
 // checkTimeOrdered validates a definition with values=time. The rules that depend on today's date apply only if the
@@ -61,7 +82,7 @@ func (s *executor) checkTimeOrdered(old, next *engine.Sequence) error {
 			WithHint("Remove order=node from the label.")
 	}
 	layout, _ := next.TimeOrder()
-	if s.RestoringDump() || optionsOf(old) == optionsOf(next) && next.Params.Max >= old.Params.Max {
+	if s.RestoringDump() || sameValues(old, next) && next.Params.Max >= old.Params.Max {
 		return layout.CheckParams(next.Params)
 	}
 	return layout.Check(next.Params, time.Now().UnixMilli())

@@ -16,6 +16,9 @@ func SequenceLabel(s *engine.Sequence, audited, showSecret bool) string {
 	if s.Order != engine.OrderStrict {
 		words = append(words, "order="+s.Order.String())
 	}
+	if s.Offline() != 0 {
+		words = append(words, "offline="+engine.FormatOffline(s.Offline()))
+	}
 	if audited {
 		words = append(words, "audit=blocks")
 	}

@@ -1,0 +1,109 @@
+package engine
+
+import (
+	"strconv"
+
+	"seqd/engine/sequence"
+)
+
+// An offline sequence is a sequence with the label option "offline". A node may return the values in its node cache
+// for that period without contacting a leader.
+
+// Limits of LabelOptions.Offline, in seconds.
+const (
+	MinOffline = 2
+	MaxOffline = 60 * 60
+)
+
+// Offline returns the period for which a node may return cached values without a leader, in seconds. It returns 0 if
+// the sequence does not have the option.
+func (s *Sequence) Offline() uint32 {
+	if s.Options == nil {
+		return 0
+	}
+	return s.Options.Offline
+}
+
+// Offline is like Sequence.Offline. It returns 0 if the sequence does not exist.
+func (c *Catalog) Offline(id SequenceID) uint32 {
+	if d, ok := c.DatabaseByOID(id.Database); ok {
+		if s, ok := d.SequenceByOID(id.Sequence); ok {
+			return s.Offline()
+		}
+	}
+	return 0
+}
+
+// FormatOffline formats a value of LabelOptions.Offline in the largest unit that represents it exactly.
+func FormatOffline(seconds uint32) string {
+	if seconds == 0 || seconds%60 != 0 {
+		return strconv.FormatUint(uint64(seconds), 10) + "s"
+	}
+	return FormatRetain(seconds / 60)
+}
+
+// OfflineSequences yields the database's offline sequences in OID order. It does not visit other sequences.
+func (d *Database) OfflineSequences(yield func(*Sequence) bool) {
+	d.offline.all(func(oid OID, _ struct{}) bool {
+		s, _ := d.sequences.get(oid)
+		return yield(s)
+	})
+}
+
+// HasOfflineSequences reports whether the database has an offline sequence.
+func (d *Database) HasOfflineSequences() bool { return d.offline.root != nil }
+
+// OfflineSequences yields the offline sequences of all databases, ordered by database and then by OID.
+func (c *Catalog) OfflineSequences(yield func(*Database, *Sequence) bool) {
+	for d := range c.Databases {
+		for s := range d.OfflineSequences {
+			if !yield(d, s) {
+				return
+			}
+		}
+	}
+}
+
+// SameOfflineSequences reports, in constant time, whether a database has the same set of offline sequences in both
+// catalogs. It can return false for equal sets, for example after an offline sequence was renamed.
+func (c *Catalog) SameOfflineSequences(other *Catalog, database OID) bool {
+	root := func(c *Catalog) *node[struct{}] {
+		if d, ok := c.DatabaseByOID(database); ok {
+			return d.offline.root
+		}
+		return nil
+	}
+	return root(c) == root(other)
+}
+
+// indexOffline updates the set of offline sequences when a sequence's period changes. A period is 0 if the sequence
+// does not exist.
+func (d *Database) indexOffline(oid OID, was, is uint32) {
+	switch {
+	case was == 0 && is != 0:
+		d.offline.put(oid, struct{}{})
+	case was != 0 && is == 0:
+		d.offline.delete(oid)
+	}
+}
+
+// OfflineCaches is the number of full node caches that the default skip of an offline sequence allows for. After the
+// last known log entry, every node may have refilled its cache, and may have lost and refilled it again.
+const OfflineCaches = 16
+
+// offlineShare is the inverse of the largest part of the remaining range that one node cache can hold.
+const offlineShare = 1024
+
+// OfflineSkip returns the number of values that a default skip adds for the node caches of a sequence at the given
+// position, if a cache holds at most cacheSize values. It returns 0 unless the sequence is an offline sequence.
+func (s *Sequence) OfflineSkip(at sequence.State, cacheSize uint64) uint64 {
+	if s.Offline() == 0 {
+		return 0
+	}
+	p := &s.Params
+	left := p.StepsLeft(at.LastValue)
+	if p.Cycle {
+		left = max(p.StepsLeft(p.Min), p.StepsLeft(p.Max))
+	}
+	return OfflineCaches * min(cacheSize, left/offlineShare)
+}
