@@ -63,6 +63,16 @@ type Mistakes struct {
 	ReserveFromPosition bool
 	// NoClockLimit makes the leader trust its wall clock without asking the other voters.
 	NoClockLimit bool
+	// NoOfflineWait makes the leader acknowledge a change without waiting for offline leases.
+	NoOfflineWait bool
+	// NoInheritedOffline makes a new leader ignore the offline leases that earlier leaders issued.
+	NoInheritedOffline bool
+	// NoRemovedHolders makes the leader ignore the offline lease of a removed member.
+	NoRemovedHolders bool
+	// EarlyOfflineConfirm makes the leader confirm a change of an offline sequence while a node still lags.
+	EarlyOfflineConfirm bool
+	// NoOfflineExpiry lets a node use its offline lease after the lease has expired.
+	NoOfflineExpiry bool
 }
 
 // Disk is a node's persistent storage, which survives restarts.
