@@ -73,6 +73,8 @@ type Mistakes struct {
 	EarlyOfflineConfirm bool
 	// NoOfflineExpiry lets a node use its offline lease after the lease has expired.
 	NoOfflineExpiry bool
+	// NoOldPeriod makes a change of an offline sequence ignore the period of the sequence's unconfirmed record.
+	NoOldPeriod bool
 }
 
 // Disk is a node's persistent storage, which survives restarts.
