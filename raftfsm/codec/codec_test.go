@@ -78,12 +78,15 @@ func goldenEntries() map[string]Entry {
 		}}},
 		"notifications": {Term: 3, Command: &engine.Commit{Database: 5, Sender: 7<<32 | 4711,
 			Notifications: []engine.Notification{{Channel: "Kanäle", Payload: "x"}, {Channel: "c"}}}},
-		"types":     {Term: 3, Command: &engine.Commit{Database: 5, Writes: append(everyType(), &engine.Drop{Key: engine.TypeKey(engine.EnumTypes + 1), Expect: 72})}},
-		"view":      {Term: 3, Command: &engine.Commit{Database: 5, Writes: []engine.Write{someView()}, Rows: []engine.ChangeRows{{Table: 16387, Expect: 71}}}},
-		"options":   {Term: 3, Command: &engine.Commit{Database: 5, Writes: everyOption()}},
-		"functions": functionsEntry(),
-		"recheck":   {Term: 3, Command: &engine.Recheck{}},
-		"piece":     {Term: 3, Chunk: &Chunk{ID: ChunkID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}}}},
+		"types":        {Term: 3, Command: &engine.Commit{Database: 5, Writes: append(everyType(), &engine.Drop{Key: engine.TypeKey(engine.EnumTypes + 1), Expect: 72})}},
+		"view":         {Term: 3, Command: &engine.Commit{Database: 5, Writes: []engine.Write{someView()}, Rows: []engine.ChangeRows{{Table: 16387, Expect: 71}}}},
+		"options":      {Term: 3, Command: &engine.Commit{Database: 5, Writes: everyOption()}},
+		"functions":    functionsEntry(),
+		"offline":      {Term: 3, Command: offlineCommit(engine.MaxOffline)},
+		"confirmed":    {Term: 3, OfflineConfirmed: []uint64{7, 1<<64 - 1}},
+		"skip-offline": {Term: 3, Command: &engine.SkipAll{Steps: 4096, OfflineCache: 1 << 22}},
+		"recheck":      {Term: 3, Command: &engine.Recheck{}},
+		"piece":        {Term: 3, Chunk: &Chunk{ID: ChunkID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}}}},
 		"rows-locked": {Term: 3, Command: &engine.Commit{Database: 5, Ticket: 4711, Rows: []engine.ChangeRows{
 			{Table: 16386, Touch: true, Locked: true, Delete: []uint32{1}, Put: []engine.Row{{Number: 9, Values: "a", Origin: 70<<32 | 1}}}}}},
 		"rows-relied": {Term: 3, Command: &engine.Commit{Database: 5, Rows: []engine.ChangeRows{
@@ -125,7 +128,7 @@ func TestGoldenEntries(t *testing.T) {
 func TestEntriesRoundTrip(t *testing.T) {
 	for seed := range uint64(20) {
 		g := logtest.New(seed)
-		g.Objects, g.Rows, g.Keys = true, true, seed%4 == 0
+		g.Objects, g.Rows, g.Keys, g.Offline = true, true, seed%4 == 0, seed%4 == 1
 		for range 200 {
 			e := Entry{Term: seed, Request: Request{Gateway: seed, Counter: seed / 2}, Command: g.Next()}
 			b := encode(t, e)
@@ -196,8 +199,8 @@ func TestUnknownEntries(t *testing.T) {
 		}
 	}
 	var version *VersionError
-	if _, err := DecodeEntry(seal(9, 1)); !errors.As(err, &version) || version.Have != 9 {
-		t.Errorf("version 9: %v", err)
+	if _, err := DecodeEntry(seal(99, 1)); !errors.As(err, &version) || version.Have != 99 {
+		t.Errorf("version 99: %v", err)
 	}
 }
 
@@ -290,7 +293,7 @@ func TestGoldenSnapshots(t *testing.T) {
 		name := filepath.Join("testdata", fmt.Sprintf("snapshot-v%d", version))
 		if *rewrite && version == SnapshotVersion {
 			h := Header{Index: 9, Term: 2, Cluster: "golden"}
-			if err := os.WriteFile(name+".bin", write(t, h, functionsStore(t), functionsCluster()), 0o644); err != nil {
+			if err := os.WriteFile(name+".bin", write(t, h, offlineStore(t), offlineCluster()), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -331,6 +334,9 @@ func describeCluster(c *Cluster) string {
 		fmt.Fprintf(&b, "gateway %d used %d below %d\n", g.ID, g.Used, g.Below)
 		for _, o := range g.Results {
 			fmt.Fprintf(&b, "%d: %v %+v\n", o.Counter, o.Result.Err, o.Result.Effects)
+			if o.Offline.Index != 0 {
+				fmt.Fprintf(&b, "wait %+v\n", o.Offline)
+			}
 			for _, r := range o.Result.Keys {
 				fmt.Fprintf(&b, "call: %v %v\n", r.Values, r.Err)
 			}
@@ -338,6 +344,9 @@ func describeCluster(c *Cluster) string {
 	}
 	if c.Format != 0 {
 		fmt.Fprintf(&b, "format %d largest reservation %d\n", c.Format, c.Largest)
+	}
+	if c.Offline.Latest != 0 {
+		fmt.Fprintf(&b, "offline %+v\n", c.Offline)
 	}
 	for _, p := range c.Chunks {
 		fmt.Fprintf(&b, "piece %d of %d writes\n", p.ID, len(p.Writes))
@@ -354,7 +363,7 @@ func describe(h Header, s *engine.Store) string {
 		// Omit the fields that were added after the oldest golden files were written.
 		for _, added := range []string{`,"Domain":0,"Generated":false,"From":null`, `,"View":null`, `,"DisabledTriggers":null`, `,"DeleteColumns":null`,
 			`,"Virtual":false,"NotNullName":""`, `,"NotEnforced":false`, `,"Inherit":0,"NoSet":false`, `,"Collate":"","Ctype":""`,
-			`,"Triggers":null`} {
+			`,"Triggers":null`, `,"Offline":0`} {
 			text = bytes.ReplaceAll(text, []byte(added), nil)
 		}
 		if _, ok := o.(*engine.Sequence); ok {

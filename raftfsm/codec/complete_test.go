@@ -209,7 +209,8 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	set.walk(reflect.ValueOf(localeDatabase()))                                   // see TestLocalesAndExtensionTypesNeedTheirFormat
 	set.walk(reflect.ValueOf(kindsCluster()))                                     // see TestSnapshotKeepsKeys
 	set.walk(reflect.ValueOf([]engine.Write{someFunction(), someTrigger(20010)})) // see TestGoldenSnapshots
-	for _, w := range everyKind()[:3] {
+	set.walk(reflect.ValueOf(offlineCluster()))                                   // see TestSnapshotKeepsOfflineState
+	for _, w := range append(everyKind()[:3], offlineSequence(30)) {
 		set.walk(reflect.ValueOf(w.(*engine.PutSequence).Sequence))
 	}
 	set.walk(reflect.ValueOf(someCluster()))               // TestSnapshotsRoundTrip checks its round trip

@@ -23,6 +23,8 @@ type Generator struct {
 	Rows bool
 	// Keys enables commands on keys, requests and label options. These commands require log format 7.
 	Keys bool
+	// Offline enables commands on offline sequences. These commands require log format 9.
+	Offline bool
 }
 
 // New returns a generator. The same seed always produces the same log.
@@ -46,6 +48,11 @@ func (g *Generator) NextAt(index uint64) engine.Command {
 }
 
 func (g *Generator) command() engine.Command {
+	if g.Offline && g.rng.IntN(3) > 0 {
+		if c := g.offlineCommand(); c != nil {
+			return c
+		}
+	}
 	if g.Keys && g.rng.IntN(3) > 0 {
 		if c := g.keyCommand(); c != nil {
 			return c
