@@ -5,6 +5,7 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/internal/seams"
 )
 
 // This file implements asynchronous apply.
@@ -280,28 +281,45 @@ func (f *FSM) runTasks() {
 		t := f.tasks.list[0]
 		start, records := f.store.Snapshot(), f.state.Offline.Unconfirmed
 		f.mu.Unlock()
-		next := start.Snapshot()
-		r := Response{Index: t.index}
-		r.Result = next.Apply(t.index, t.command)
-		r.Invalidates = invalidates(start.Catalog(), t.index, t.command, r.Result)
-		offline := offlineEffectOf(start.Catalog(), next.Catalog(), records, t.index, t.command, r.Result)
+		applied := t.apply(start, records)
 		f.mu.Lock()
-		f.store.Merge(start, next)
-		r.Offline = f.applyOffline(&offline)
-		f.publish()
-		t.done = true
-		effects := r.Result
-		r.Result = t.trimResult(r.Result)
-		if t.request.Counter != 0 {
-			updateResult(f.state, t.request, r.Result, r.Offline)
-		}
+		r := f.merge(t, start, applied)
 		f.mu.Unlock()
 		if f.observer != nil {
-			f.observer.Applied(t.index, t.term, t.command, effects)
+			f.observer.Applied(t.index, t.term, t.command, applied.result)
 		}
 		more = f.finish()
 		t.result <- r
 	}
+}
+
+// appliedTask is the outcome of a task that has not been merged into the state machine yet.
+type appliedTask struct {
+	store       *engine.Store
+	result      engine.Result
+	invalidates bool
+	offline     offlineEffect
+}
+
+// apply applies the command to a copy of start. The parameter "records" holds the unconfirmed changes to offline
+// sequences that belong to start. No lock is needed.
+func (t *task) apply(start *engine.Store, records []codec.OfflineChange) *appliedTask {
+	next := start.Snapshot()
+	r := next.Apply(t.index, t.command)
+	return &appliedTask{store: next, result: r, invalidates: invalidates(start.Catalog(), t.index, t.command, r),
+		offline: offlineEffectOf(start.Catalog(), next.Catalog(), records, t.index, t.command, r)}
+}
+
+// merge publishes the outcome of t.apply(start), and returns the task's response. The caller must hold f.mu.
+func (f *FSM) merge(t *task, start *engine.Store, a *appliedTask) Response {
+	f.store.Merge(start, a.store)
+	r := Response{Index: t.index, Result: t.trimResult(a.result), Invalidates: a.invalidates, Offline: f.applyOffline(&a.offline)}
+	f.publish()
+	t.done = true
+	if t.request.Counter != 0 {
+		updateResult(f.state, t.request, r.Result, r.Offline)
+	}
+	return r
 }
 
 // finish removes the first task from the queue, advances the applied index, and reports whether more tasks are
@@ -361,7 +379,7 @@ func catchUp(store *engine.Store, state *codec.Cluster, pending []*task) {
 		before := store.Catalog()
 		r := store.Apply(t.index, t.command)
 		offline := offlineEffectOf(before, store.Catalog(), state.Offline.Unconfirmed, t.index, t.command, r)
-		wait := offline.record(&state.Offline)
+		wait := offline.record(&state.Offline, seams.Mistakes{})
 		if t.request.Counter != 0 {
 			updateResult(state, t.request, t.trimResult(r), wait)
 		}

@@ -53,37 +53,46 @@ func keyLogs(t *testing.T, seed uint64, n int) (whole, chunked []*raft.Log) {
 
 // overtake applies a log in the order that differs most from the log order. It holds back the background goroutine,
 // lets up to eight entries overtake a queued command, and applies them between that command's Snapshot and Merge.
-// It returns the results by index, and a snapshot after each entry.
-func overtake(t *testing.T, f *FSM, logs []*raft.Log) (results map[uint64]engine.Result, snapshots []raft.FSMSnapshot) {
-	results = map[uint64]engine.Result{}
+// It returns the responses by index, and a snapshot after each entry.
+func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Response, snapshots []raft.FSMSnapshot) {
+	responses = map[uint64]Response{}
 	placeholder := &task{command: &engine.Tick{}, done: true} // a queue that is not empty starts no goroutine
 	f.tasks.list = []*task{placeholder}
 	var start *engine.Store
+	var records []codec.OfflineChange
 	drain := func() {
 		for _, x := range f.tasks.list[1:] {
-			next := start.Snapshot()
-			results[x.index] = next.Apply(x.index, x.command)
-			f.store.Merge(start, next)
-			updateResult(f.state, x.request, results[x.index], codec.OfflineWait{})
-			start = f.store.Snapshot()
+			applied := x.apply(start, records)
+			r := f.merge(x, start, applied)
+			r.Result = applied.result // The caller compares all effects.
+			responses[x.index] = r
+			start, records = f.store.Snapshot(), f.state.Offline.Unconfirmed
 		}
 		f.tasks.list, f.tasks.bytes, start = []*task{placeholder}, 0, nil
 	}
 	for i, l := range logs {
 		// No goroutine drains the queue, so drain it whenever Apply would wait for that.
-		if e, _ := codec.DecodeEntry(l.Data); i%8 == 0 || f.conflictsWithTasks(e.Command) || e.Chunk != nil && f.tasks.hasChunked() {
+		e, _ := codec.DecodeEntry(l.Data)
+		removal := e.Member != nil && e.Member.Gone
+		if i%8 == 0 || f.conflictsWithTasks(e.Command) || e.Chunk != nil && f.tasks.hasChunked() || removal || f.confirmationConflicts(e.OfflineConfirmed) {
 			drain()
 		}
+		if removal {
+			f.tasks.list = nil // A removal would wait even for the placeholder.
+		}
 		if r := f.Apply(l).(Response); r.Async == nil {
-			results[r.Index] = r.Result
+			responses[r.Index] = r
 		} else if start == nil {
-			start = f.store.Snapshot()
+			start, records = f.store.Snapshot(), f.state.Offline.Unconfirmed
+		}
+		if removal {
+			f.tasks.list = []*task{placeholder}
 		}
 		snapshots = append(snapshots, capture(t, f))
 	}
 	drain()
 	f.tasks.list = nil
-	return results, snapshots
+	return responses, snapshots
 }
 
 // TestKeysFollowLogOrder checks that results and snapshots do not depend on which commands are applied in the
@@ -96,7 +105,7 @@ func TestKeysFollowLogOrder(t *testing.T) {
 		results, snapshots := overtake(t, reordered, chunked)
 		for _, l := range whole {
 			want := inOrder.Apply(l).(Response).Result
-			if got := results[l.Index]; !reflect.DeepEqual(got, want) {
+			if got := results[l.Index].Result; !reflect.DeepEqual(got, want) {
 				t.Fatalf("seed %d, entry %d: got %+v, want %+v", seed, l.Index, got, want)
 			}
 			for _, r := range want.Keys {

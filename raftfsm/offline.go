@@ -5,6 +5,7 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/internal/seams"
 )
 
 // A node may return cached values of an offline sequence for up to an hour without contacting a leader. A command
@@ -132,17 +133,17 @@ func (e *offlineEffect) addEffects(before, after *engine.Catalog, records []code
 }
 
 // record adds or replaces the records of the invalidated sequences, and returns the wait that the command requires.
-func (e *offlineEffect) record(s *codec.OfflineState) (wait codec.OfflineWait) {
+func (e *offlineEffect) record(s *codec.OfflineState, mistakes seams.Mistakes) (wait codec.OfflineWait) {
 	if len(e.invalidated) == 0 {
 		return wait
 	}
 	old := map[engine.SequenceID]codec.OfflineChange{}
 	list := make([]codec.OfflineChange, 0, len(s.Unconfirmed)+len(e.invalidated))
 	for _, c := range s.Unconfirmed {
-		if _, replaced := e.invalidated[c.ID]; replaced {
-			old[c.ID] = c
-		} else {
+		if _, replaced := e.invalidated[c.ID]; !replaced {
 			list = append(list, c)
+		} else if !mistakes.NoOldPeriod {
+			old[c.ID] = c
 		}
 	}
 	for _, id := range e.order {
@@ -158,7 +159,7 @@ func (e *offlineEffect) record(s *codec.OfflineState) (wait codec.OfflineWait) {
 // applyOffline records and publishes the effect of a command that has been applied to f.store. The caller must hold
 // f.mu.
 func (f *FSM) applyOffline(e *offlineEffect) codec.OfflineWait {
-	wait := e.record(&f.state.Offline)
+	wait := e.record(&f.state.Offline, f.seams.Mistakes)
 	switch {
 	case e.listChanged:
 		f.publishOffline(listOffline(f.store.Catalog()))
@@ -192,25 +193,35 @@ func (f *FSM) recordRemoval(index uint64, node string) {
 // confirmOffline deletes the records with the given indexes. The caller must hold f.mu, which is released while
 // waiting.
 func (f *FSM) confirmOffline(indexes []uint64) {
-	indexes = slices.Sorted(slices.Values(indexes))
-	confirmed := func(c codec.OfflineChange) bool {
-		_, found := slices.BinarySearch(indexes, c.Index)
-		return found
-	}
-	if slices.ContainsFunc(f.tasks.list, func(t *task) bool {
-		return t.index <= indexes[len(indexes)-1] ||
-			slices.ContainsFunc(f.state.Offline.Unconfirmed, func(c codec.OfflineChange) bool { return confirmed(c) && t.mayInvalidate(c.ID) })
-	}) {
+	if f.confirmationConflicts(indexes) {
 		f.await()
 	}
-	var list []codec.OfflineChange
-	for _, c := range f.state.Offline.Unconfirmed {
-		if !confirmed(c) {
-			list = append(list, c)
+	_, f.state.Offline.Unconfirmed = splitRecords(f.state.Offline.Unconfirmed, indexes)
+	f.publishOffline(f.OfflineSequences())
+}
+
+// splitRecords separates the records that have one of the indexes from the others.
+func splitRecords(records []codec.OfflineChange, indexes []uint64) (matching, others []codec.OfflineChange) {
+	indexes = slices.Sorted(slices.Values(indexes))
+	for _, c := range records {
+		if _, found := slices.BinarySearch(indexes, c.Index); found {
+			matching = append(matching, c)
+		} else {
+			others = append(others, c)
 		}
 	}
-	f.state.Offline.Unconfirmed = list
-	f.publishOffline(f.OfflineSequences())
+	return matching, others
+}
+
+// confirmationConflicts reports whether a queued command may add or replace a record with one of the indexes.
+func (f *FSM) confirmationConflicts(indexes []uint64) bool {
+	if len(f.tasks.list) == 0 {
+		return false
+	}
+	confirmed, _ := splitRecords(f.state.Offline.Unconfirmed, indexes)
+	return slices.ContainsFunc(f.tasks.list, func(t *task) bool {
+		return slices.Contains(indexes, t.index) || slices.ContainsFunc(confirmed, func(c codec.OfflineChange) bool { return t.mayInvalidate(c.ID) })
+	})
 }
 
 // mayInvalidate reports whether the queued command can replace the record of a sequence.
