@@ -14,6 +14,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
+	"seqd/engine"
 	"seqd/raftfsm"
 	"seqd/raftfsm/lease"
 	"seqd/raftfsm/peer"
@@ -162,7 +163,11 @@ func (s *Survivor) plan(steps *uint64) (*bootstrapState, identity) {
 	h.Index, h.Term = s.Index, max(s.Term, s.current)
 	statistics := usage.New()
 	statistics.Open(s.dir.file(usage.FileName))
-	f := newBootstrapState(h, store, id.Cluster, skip.Plan{
+	oldOffline := map[engine.SequenceID]uint32{}
+	for _, change := range c.Offline.Unconfirmed {
+		oldOffline[change.ID] = change.Seconds
+	}
+	f := newBootstrapState(h, store, id.Cluster, skip.Plan{OldOffline: oldOffline,
 		Steps: steps, Rates: statistics.Rates(s.Cluster, s.state, s.Written), Largest: c.Largest, Written: s.Written, Now: time.Now()})
 	f.address = id.Node
 	// Store a leader lease that is already released. Its only purpose is to show that the cluster once had other

@@ -23,6 +23,7 @@ type Report struct {
 
 	timed    int  // number of sequences that were advanced to the clock; Least and Most exclude them
 	shuffled bool // whether the operator must check a shuffled sequence
+	offline  longestOffline
 	plan     Plan
 	before   *engine.Store
 	rates    map[engine.SequenceID]engine.SequenceRate
@@ -98,6 +99,7 @@ func (r *Report) String() string {
 		}
 	}
 	printList(b, "CHECK MANUALLY: these tables may be out of date. If an application uses a row in one of them as a counter, increase the counter with UPDATE to avoid duplicates", tables, lines)
+	r.offline.print(b)
 	if r.hasWorkerIDs() {
 		b.WriteString("\nCHECK MANUALLY: this node's data may lack the most recent worker ID leases, so the node could lease worker IDs that are still in use.\n" +
 			"Stop all processes that hold a worker ID before you start this node.\n")

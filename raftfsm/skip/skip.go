@@ -27,8 +27,6 @@ const (
 	// usualReservation is the largest number of values that the leader reserves at once for nextval, assuming
 	// default settings.
 	usualReservation = 1 << 17
-	// defaultPrelogMax is allocator.DefaultPrelogMax.
-	defaultPrelogMax = 1 << 22
 
 	day = 24 * time.Hour
 )
@@ -52,6 +50,9 @@ type Plan struct {
 	Largest uint64    // size of the old cluster's largest reservation; 0 if unknown
 	Written time.Time // time at which the restored data was written; zero if unknown
 	Now     time.Time
+	// OldOffline holds the offline periods, in seconds, that sequences had before an unconfirmed change. A node of the
+	// old cluster may still use them.
+	OldOffline map[engine.SequenceID]uint32
 }
 
 // age returns the age of the data. If the write time is unknown or in the future, it returns one day and false.
@@ -71,6 +72,7 @@ func (p Plan) Apply(s *engine.Store, index uint64) *Report {
 	s.SkipEach(index, func(db *engine.Database, seq *engine.Sequence, at sequence.State) uint64 {
 		c := r.choose(db, seq, at)
 		r.add(c)
+		r.noteOffline(db, seq)
 		return c.steps
 	})
 	return r
@@ -146,15 +148,6 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 		r.plan.followClock(&c, layout, at, left)
 	}
 	return c
-}
-
-// offlineCache returns the largest size that a node cache of an offline sequence may have had, in values. A cache
-// follows the rate within a second, so even a short burst that the recorded rate does not show can fill it to the
-// limit. The limit is --prelog-max, which is not recorded. The rate covers a cluster that has raised it.
-func offlineCache(seq *engine.Sequence, rate engine.SequenceRate) uint64 {
-	const reserve = 1.25 // A cache lasts this many periods.
-	values := float64(rate.PerDay) / day.Seconds() * float64(seq.Offline()) * reserve
-	return max(defaultPrelogMax, uint64(math.Ceil(values)))
 }
 
 // room returns how many values a sequence has left. It considers both the sequence's own limit and the limits of
