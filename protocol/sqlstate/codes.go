@@ -84,6 +84,7 @@ const (
 	IndeterminateDatatype          Code = "42P18"
 	IndeterminateCollation         Code = "42P22"
 	InvalidColumnReference         Code = "42P10"
+	InvalidFunctionDefinition      Code = "42P13"
 	InvalidSchemaDefinition        Code = "42P15"
 	InvalidForeignKey              Code = "42830"
 	InvalidTableDefinition         Code = "42P16"

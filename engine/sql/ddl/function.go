@@ -17,8 +17,7 @@ import (
 const functionsFormat = 8
 
 func errDefinition(format string, args ...any) *sqlstate.Error {
-	const invalidFunctionDefinition sqlstate.Code = "42P13"
-	return sqlstate.Errorf(invalidFunctionDefinition, format, args...)
+	return sqlstate.Errorf(sqlstate.InvalidFunctionDefinition, format, args...)
 }
 
 // createFunction is CREATE [OR REPLACE] FUNCTION and PROCEDURE.

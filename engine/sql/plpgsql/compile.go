@@ -107,7 +107,7 @@ func (c *compiler) parameters(call *spi.Call) {
 	case fn.Result == eventTriggerType:
 		throw(sqlstate.New(sqlstate.FeatureNotSupported, "event triggers are not supported"))
 	case p.isTrigger() && len(fn.Params) > 0:
-		throw(sqlstate.New(invalidFunction, "trigger functions cannot have declared arguments").
+		throw(sqlstate.New(sqlstate.InvalidFunctionDefinition, "trigger functions cannot have declared arguments").
 			WithHint("The arguments of the trigger can be accessed through TG_NARGS and TG_ARGV instead."))
 	case p.isTrigger():
 		if call.Trigger == nil && !c.validating {
@@ -127,7 +127,7 @@ func (c *compiler) parameters(call *spi.Call) {
 		v := c.declare("$"+strconv.Itoa(i+1), call.Params[i])
 		if param.Name != "" {
 			if _, taken := c.visible.scope.names[param.Name]; taken {
-				throw(sqlstate.Errorf(invalidFunction, `parameter name "%s" used more than once`, param.Name))
+				throw(sqlstate.Errorf(sqlstate.InvalidFunctionDefinition, `parameter name "%s" used more than once`, param.Name))
 			}
 			v.name = param.Name
 			c.alias(param.Name, v)

@@ -14,7 +14,6 @@ const (
 	caseNotFound        sqlstate.Code = "20000"
 	errorInAssignment   sqlstate.Code = "22005"
 	noReturnStatement   sqlstate.Code = "2F005"
-	invalidFunction     sqlstate.Code = "42P13"
 	raiseException      sqlstate.Code = "P0001"
 	noDataFound         sqlstate.Code = "P0002"
 	tooManyRows         sqlstate.Code = "P0003"

@@ -7,8 +7,6 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-const invalidFunctionDefinition sqlstate.Code = "42P13"
-
 // checkResult checks that the final statement, which must have been analyzed, returns the function's result type.
 // It reports whether all columns together form the result. Otherwise the result is the only column.
 func (b *sqlBody) checkResult() (wholeRow bool, err error) {
@@ -17,7 +15,7 @@ func (b *sqlBody) checkResult() (wholeRow bool, err error) {
 		return false, nil
 	}
 	mismatch := func(detail string, args ...any) (bool, error) {
-		return false, sqlstate.Errorf(invalidFunctionDefinition, "return type mismatch in function declared to return %s",
+		return false, sqlstate.Errorf(sqlstate.InvalidFunctionDefinition, "return type mismatch in function declared to return %s",
 			b.r.TypeName(want)).WithDetail(detail, args...)
 	}
 	var columns []spi.Field
