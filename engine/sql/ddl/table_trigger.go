@@ -8,12 +8,10 @@ import (
 	"seqd/engine/acl"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
+	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
 )
-
-// triggerPseudoType is the OID of the type trigger.
-const triggerPseudoType = 2279
 
 // triggerBits maps the words of CREATE TRIGGER to the bits of pg_trigger.tgtype.
 var triggerBits = map[string]engine.TriggerType{
@@ -136,7 +134,7 @@ func (s *executor) triggerFunction(names []string) (engine.OID, error) {
 		return 0, err
 	case f != nil && s.Authority().Has(s.CurrentRole().OID, acl.Function, f.Owner, f.ACL, acl.Execute) == 0:
 		return 0, namespace.Denied("permission denied for function %s", name)
-	case f != nil && f.Result != triggerPseudoType, f == nil && builtin.Result != triggerPseudoType:
+	case f != nil && pgtypes.OID(f.Result) != pgtypes.Trigger, f == nil && pgtypes.OID(builtin.Result) != pgtypes.Trigger:
 		return 0, sqlstate.Errorf(sqlstate.InvalidObjectDefinition, "function %s must return type trigger", name)
 	case f == nil && engine.OID(builtin.OID) == query.SuppressRedundantUpdates:
 		return query.SuppressRedundantUpdates, nil

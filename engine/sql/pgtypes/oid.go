@@ -78,6 +78,7 @@ const (
 	Any                     OID = 2276
 	AnyArray                OID = 2277
 	Void                    OID = 2278
+	Trigger                 OID = 2279
 	Internal                OID = 2281
 	AnyElement              OID = 2283
 	RecordArray             OID = 2287
@@ -90,6 +91,7 @@ const (
 	Regdictionary           OID = 3769
 	JSONB                   OID = 3802
 	AnyRange                OID = 3831
+	EventTrigger            OID = 3838
 	Regnamespace            OID = 4089
 	Regrole                 OID = 4096
 	Regcollation            OID = 4191

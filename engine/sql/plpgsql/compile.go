@@ -104,7 +104,7 @@ var triggerVariables = []spi.Field{
 func (c *compiler) parameters(call *spi.Call) {
 	p, fn := c.program, call.Function
 	switch {
-	case fn.Result == eventTriggerType:
+	case pgtypes.OID(fn.Result) == pgtypes.EventTrigger:
 		throw(sqlstate.New(sqlstate.FeatureNotSupported, "event triggers are not supported"))
 	case p.isTrigger() && len(fn.Params) > 0:
 		throw(sqlstate.New(sqlstate.InvalidFunctionDefinition, "trigger functions cannot have declared arguments").

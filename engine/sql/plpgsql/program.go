@@ -19,12 +19,6 @@ import (
 	"seqd/engine/sql/spi"
 )
 
-// OIDs of the pseudo-types trigger and event_trigger.
-const (
-	triggerType      engine.OID = 2279
-	eventTriggerType engine.OID = 3838
-)
-
 // blockName is the name of a DO block in messages.
 const blockName = "inline_code_block"
 
@@ -110,7 +104,7 @@ func (p *Program) Close() {
 	}
 }
 
-func (p *Program) isTrigger() bool { return p.function.Result == triggerType }
+func (p *Program) isTrigger() bool { return pgtypes.OID(p.function.Result) == pgtypes.Trigger }
 
 func (p *Program) returnsVoid() bool { return p.result.OID == pgtypes.Void }
 
