@@ -104,16 +104,11 @@ func (p *plan) Conflict() spi.Conflict { return p.conflict }
 // fits reports whether the plan's variables still have the types with which it was analyzed.
 func (p *plan) fits(f *frame) bool {
 	for i := range p.slots {
-		if current, err := f.read(p.slots[i].reference); err != nil || !sameType(current.typ, &p.slots[i].typ) {
+		if current, err := f.read(p.slots[i].reference); err != nil || !current.typ.Equal(&p.slots[i].typ) {
 			return false
 		}
 	}
 	return true
-}
-
-func sameType(a, b *spi.Type) bool {
-	return a.OID == b.OID && a.Typmod == b.Typmod && a.Domain == b.Domain && a.Table == b.Table &&
-		slices.EqualFunc(a.Fields, b.Fields, func(x, y spi.Field) bool { return x.Name == y.Name && sameType(&x.Type, &y.Type) })
 }
 
 // arguments returns the current values of the plan's slots.

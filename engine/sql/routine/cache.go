@@ -44,7 +44,7 @@ func (e *entry) fits(call *spi.Call) bool {
 	a, b := e.call.Function, call.Function
 	return (a == b || a.Body == b.Body && a.Standard == b.Standard && a.Language == b.Language && a.Volatility == b.Volatility &&
 		slices.Equal(a.Params, b.Params)) &&
-		sameType(e.call.Result, call.Result) && slices.EqualFunc(e.call.Params, call.Params, sameType)
+		e.call.Result.Equal(&call.Result) && slices.EqualFunc(e.call.Params, call.Params, func(a, b spi.Type) bool { return a.Equal(&b) })
 }
 
 // compiled returns the compiled function for a call. The caller must release it.
@@ -103,9 +103,4 @@ func (r *Runner) DropCache() {
 		}
 	}
 	r.cache = cache{}
-}
-
-func sameType(a, b spi.Type) bool {
-	return a.OID == b.OID && a.Typmod == b.Typmod && a.Domain == b.Domain && a.Table == b.Table &&
-		slices.EqualFunc(a.Fields, b.Fields, func(x, y spi.Field) bool { return x.Name == y.Name && sameType(x.Type, y.Type) })
 }

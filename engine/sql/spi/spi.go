@@ -8,6 +8,7 @@ package spi
 
 import (
 	"errors"
+	"slices"
 
 	"seqd/engine"
 	"seqd/engine/sql/budget"
@@ -25,6 +26,12 @@ type Type struct {
 	Domain pgtypes.OID // the declared domain, or 0
 	Table  engine.OID  // the table or view whose row type this is, or 0
 	Fields []Field     // the fields of a row; nil if they are not known until there is a value
+}
+
+// Equal reports whether two types are the same, including the names and types of their fields.
+func (t *Type) Equal(other *Type) bool {
+	return t.OID == other.OID && t.Typmod == other.Typmod && t.Domain == other.Domain && t.Table == other.Table &&
+		slices.EqualFunc(t.Fields, other.Fields, func(a, b Field) bool { return a.Name == b.Name && a.Type.Equal(&b.Type) })
 }
 
 // Field is a field of a row, or a column of a result. Dropped columns are omitted.
