@@ -127,7 +127,7 @@ func (s *executor) parameterDefault(p *parser.FunctionParam, declared engine.OID
 	ev := s.Evaluator()
 	want := namespace.ResolveOID(ev, pgtypes.OID(declared)).Type
 	checked := want
-	if table, _ := engine.TypedTable(declared); table != engine.InvalidOID || isPseudo(declared) {
+	if table, _ := engine.TypedTable(declared); table != engine.InvalidOID || pgtypes.IsPseudo(pgtypes.OID(declared)) {
 		want, checked = 0, pgtypes.Text // The default keeps its own type until the function is called.
 	}
 	if _, err := query.CheckDefault(p.Default, ev, "", checked, -1); err != nil {
@@ -154,11 +154,6 @@ var (
 
 func isPolymorphic(typ engine.OID) bool {
 	return slices.Contains(anyTypes, pgtypes.OID(typ)) || slices.Contains(compatibleTypes, pgtypes.OID(typ))
-}
-
-func isPseudo(typ engine.OID) bool {
-	t, ok := pgtypes.TypeByOID(pgtypes.OID(typ))
-	return ok && t.Kind == 'p'
 }
 
 // checkResultDetermined rejects a polymorphic result that the inputs do not determine.
@@ -191,7 +186,7 @@ func (s *executor) checkResultDetermined(f *engine.Function, results []engine.OI
 // checkPseudoTypes rejects the pseudo-types that a function's language cannot accept or return.
 func (s *executor) checkPseudoTypes(f *engine.Function) error {
 	rejected := func(typ engine.OID, allowed ...string) bool {
-		return isPseudo(typ) && !isPolymorphic(typ) && !slices.Contains(allowed, s.typeName(typ))
+		return pgtypes.IsPseudo(pgtypes.OID(typ)) && !isPolymorphic(typ) && !slices.Contains(allowed, s.typeName(typ))
 	}
 	switch f.Language {
 	case engine.LanguageSQL:

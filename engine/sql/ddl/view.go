@@ -82,8 +82,8 @@ func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 		if i < len(c.Columns) {
 			column.Name = c.Columns[i]
 		}
-		if typ, ok := pgtypes.TypeByOID(pgtypes.OID(column.Type)); ok && typ.Kind == 'p' {
-			return nil, sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", column.Name, pgtypes.Format(typ.OID))
+		if typ := pgtypes.OID(column.Type); pgtypes.IsPseudo(typ) {
+			return nil, sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", column.Name, pgtypes.Format(typ))
 		}
 	}
 	return t, nil

@@ -86,6 +86,12 @@ func TypeByOID(oid OID) (*Type, bool) {
 	return t, ok
 }
 
+// IsPseudo reports whether oid is a pseudo-type, such as record, void or anyelement.
+func IsPseudo(oid OID) bool {
+	t, ok := TypeByOID(oid)
+	return ok && t.Kind == 'p'
+}
+
 // TypeByName returns the built-in type with the given internal name, such as int4 or _text.
 func TypeByName(name string) (*Type, bool) { return TypeIn("pg_catalog", name) }
 

@@ -150,8 +150,7 @@ func errNotTrigger() error {
 
 // isPseudoType reports whether no variable can have the type.
 func isPseudoType(oid pgtypes.OID) bool {
-	t, ok := pgtypes.TypeByOID(oid)
-	return ok && t.Kind == 'p' && oid != pgtypes.Record && oid != pgtypes.ArrayOf(pgtypes.Record)
+	return pgtypes.IsPseudo(oid) && oid != pgtypes.Record && oid != pgtypes.ArrayOf(pgtypes.Record)
 }
 
 // conflictRules lists the values of plpgsql.variable_conflict.

@@ -68,7 +68,7 @@ func (s *scope) define(e expr, defs []parser.ColumnDef) error {
 			return sqlstate.Errorf(sqlstate.DuplicateColumn, `column name "%s" specified more than once`, d.Name)
 		}
 		seen[d.Name] = true
-		if t, ok := pgtypes.TypeByOID(typ); ok && t.Kind == 'p' && typ != pgtypes.Record {
+		if pgtypes.IsPseudo(typ) && typ != pgtypes.Record {
 			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, `column "%s" has pseudo-type %s`, d.Name, pgtypes.Format(typ))
 		}
 		column, err := s.a.recordColumn(typ, mod)
