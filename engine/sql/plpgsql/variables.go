@@ -217,7 +217,6 @@ func (f *frame) send(e *sqlstate.Error) error {
 	if e.Severity == sqlstate.SeverityError {
 		return e
 	}
-	e.Where = f.s.Stack().Context(0)
 	f.s.Notice(e)
 	return nil
 }

@@ -68,7 +68,8 @@ type Session interface {
 	// It returns run's error in the form that a client would receive. catchable is false for an error that no
 	// exception handler may see, such as the termination of the session or an unknown outcome (40003).
 	Subtransaction(run func() error) (err *sqlstate.Error, catchable bool)
-	// Notice sends a message to the client and the server log, subject to their minimum levels.
+	// Notice sends a message to the client and the server log, subject to their minimum levels. If the message has
+	// no CONTEXT, the client receives the call stack as its CONTEXT.
 	Notice(n *sqlstate.Error)
 	// Setting returns the current value of a setting.
 	Setting(name string) (string, error)
