@@ -125,6 +125,7 @@ func (s *Sequence) redefine() {
 // epoch, which invalidates all cached values. s.mu must be held.
 func (s *Sequence) drop(index uint64) {
 	s.epoch.Store(index)
+	s.offline.Store(0)
 	s.dropped = errDropped(s.def.Name)
 	s.failAll(s.dropped)
 	a := s.a

@@ -51,6 +51,7 @@ type waiter struct {
 	block sequence.Block
 	epoch uint64
 	batch []Fetch // For a batch of nextval calls, the result slots that are not filled yet; nil for a single call.
+	topUp bool    // The values are for the cache of an offline sequence; see StartTopUp.
 	// planned is the wall-clock time for which values of a time-ordered sequence were reserved; see Sequence.catchUp.
 	planned int64
 	// The position of the sequence, returned by a successful lock request (wantLock).
@@ -208,7 +209,7 @@ func (s *Sequence) serve(w *waiter) bool {
 			s.pace = pace
 		}
 		w.block, w.epoch = block, s.epoch.Load()
-		s.use.lastOwner = w.owner
+		s.countServed(w)
 		w.finish(err)
 	case wantSetVal:
 		s.setvals++

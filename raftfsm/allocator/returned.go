@@ -32,6 +32,9 @@ func (s *Sequence) Return(r Returned) {
 	// unless Sequence.rewind makes them available again.
 	s.use.returned += int64(r.Block.Count())
 	s.count(-int64(r.Block.Count()))
+	if s.def.Offline() != 0 {
+		s.use.cached -= int64(r.Block.Count())
+	}
 	if r.Epoch != s.epoch.Load() || s.locker != 0 || s.setvals > 0 || s.def.Params.Cycle ||
 		s.def.Order != engine.OrderNode || len(s.returned) == maxReturned {
 		return

@@ -15,6 +15,9 @@ type Use struct {
 	Allocated int64           // Number of values allocated, minus the unused values that nodes gave back from their caches.
 	Returned  int64           // Number of values that nodes gave back from their caches and that could not be reused.
 	LastOwner uint64          // Session that received the last value; 0 if unknown.
+	// Cached is the number of values that went to the node caches of an offline sequence, minus the values that nodes
+	// have used or given back. Sessions therefore received Allocated - Cached values.
+	Cached int64
 	// Expected is set if values were reserved for an expected call. The replicated position may then differ from
 	// Position although no value was allocated.
 	Expected bool
@@ -28,6 +31,7 @@ type Use struct {
 type use struct {
 	allocated int64
 	returned  int64 // Number of values that nodes gave back from their caches and that could not be reused.
+	cached    int64 // See Use.Cached.
 	lastOwner uint64
 	set       []engine.AllocationRecord
 	expected  bool
@@ -124,7 +128,7 @@ func (a *Allocator) Uses() []Use {
 		s.use = use{lastOwner: u.lastOwner}
 		if s.dropped == nil {
 			uses = append(uses, Use{ID: s.id, Position: s.position(), Allocated: u.allocated, Returned: u.returned, LastOwner: u.lastOwner,
-				Expected: u.expected, Set: u.set})
+				Cached: u.cached, Expected: u.expected, Set: u.set})
 		}
 		s.mu.Unlock()
 	}

@@ -64,6 +64,7 @@ type row struct {
 	engine.SequenceUse
 	At         int64               // time at which decay was last applied to the field Sums, in Unix microseconds
 	Sums       [len(spans)]float64 // exponentially decaying counts of allocated values, for a minute, an hour and a day
+	Cached     [len(spans)]float64 `json:",omitzero"` // the part of Sums that no session has received; see allocator.Use.Cached
 	Serial     uint64              // value of the table's change counter at the row's last change
 	NodeCaches []nodeCache         `json:"Stocks,omitempty"` // most recently changed first
 	Keyed      keyUse              `json:",omitzero"`
@@ -210,13 +211,17 @@ func (t *Table) count(uses []allocator.Use) {
 			r.addSkipped(engine.SkippedBySetval, run.Block.Count())
 			t.queueSkipped(u.ID, run)
 		}
-		if u.Allocated == 0 {
+		if u.Allocated == 0 && u.Cached == 0 {
 			continue
 		}
 		r.Values = engine.AddCounts(r.Values, u.Allocated)
 		r.decay(now)
 		for i := range r.Sums {
 			r.Sums[i] = max(0, r.Sums[i]+float64(u.Allocated))
+			r.Cached[i] += float64(u.Cached)
+		}
+		if u.Allocated == u.Cached {
+			continue // Values have only moved to or from node caches.
 		}
 		r.Last = now
 		if u.LastOwner != r.owner || u.LastOwner == 0 {
@@ -329,7 +334,9 @@ func (t *Table) Warned(id engine.SequenceID, left uint64) {
 func (r *row) decay(now int64) {
 	if passed := float64(now-r.At) / 1e6; passed > 0 {
 		for i, span := range spans {
-			r.Sums[i] *= math.Exp(-passed / span)
+			factor := math.Exp(-passed / span)
+			r.Sums[i] *= factor
+			r.Cached[i] *= factor
 		}
 		for i := range r.Keyed.Sums {
 			r.Keyed.Sums[i] *= math.Exp(-passed / spans[i])
@@ -342,8 +349,12 @@ func (r *row) decay(now int64) {
 func (r *row) rates(now int64) {
 	r.decay(now)
 	known := float64(now-r.Since) / 1e6
-	rate := func(i int) float64 { return r.Sums[i] / (spans[i] * -math.Expm1(-known/spans[i])) }
+	used := func(i int) float64 { return max(0, r.Sums[i]-r.Cached[i]) }
+	rate := func(i int) float64 { return used(i) / (spans[i] * -math.Expm1(-known/spans[i])) }
 	all := float64(max(r.Values, 0))
+	if day := len(spans) - 1; r.Cached[day] != 0 {
+		all = min(all, used(day)) // r.Values includes each refill until the node has reported the size of its cache
+	}
 	// A sequence that has only just come into use may not keep its current rate, so do not extrapolate. Divide the
 	// count by at least a full minute for the Minute rate, and by at least a full hour for the Hour rate.
 	r.Minute = all / spans[0]

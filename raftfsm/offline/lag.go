@@ -1,0 +1,50 @@
+package offline
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/codec"
+)
+
+// Lag describes the nodes that a committed change is still waiting for.
+type Lag struct {
+	Nodes []string      // Node IDs; empty if the wait is over, or if the leader has not named the nodes yet.
+	Left  time.Duration // Time until the last of their leases expires.
+}
+
+// WorstLag returns the Lag to assume before the leader has answered.
+func WorstLag(w codec.OfflineWait) Lag { return Lag{Left: WithMargin(Period(w.Seconds))} }
+
+// Notice returns the message for a client whose statement is waiting.
+func (l Lag) Notice() *sqlstate.Error {
+	return sqlstate.Noticef(sqlstate.SuccessfulCompletion, "waiting up to %s for %s to confirm the change", l.left(), l.names()).
+		WithDetail("The change is committed. A sequence with the option \"offline\" lets an unreachable node return older values until its offline lease expires.")
+}
+
+// Error returns the error for a wait that the given cause has interrupted. The cause is not wrapped, so that no caller
+// can mistake the error for a cancellation without effect.
+func (l Lag) Error(cause error) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "stopped waiting for %s to confirm the change: %s", l.names(), sqlstate.From(cause).Message).
+		WithDetail("The change is committed, but %s may return older values of a sequence with the option \"offline\" for up to %s.", l.names(), l.left()).
+		WithHint("Do not repeat the change. It takes full effect when that time has passed, or when all nodes have reached the leader.")
+}
+
+func (l Lag) names() string {
+	quoted := make([]string, len(l.Nodes))
+	for i, node := range l.Nodes {
+		quoted[i] = fmt.Sprintf("%q", node)
+	}
+	switch len(quoted) {
+	case 0:
+		return "the other nodes"
+	case 1:
+		return "node " + quoted[0]
+	}
+	return "nodes " + strings.Join(quoted, ", ")
+}
+
+// left returns the remaining time, rounded up to a whole second.
+func (l Lag) left() time.Duration { return (max(l.Left, 1) + time.Second - 1).Truncate(time.Second) }

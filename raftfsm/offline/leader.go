@@ -1,0 +1,160 @@
+// Package offline contains the rules for sequences with the label option "offline", which nodes keep serving from their
+// node caches while the cluster has no leader:
+//   - Leader decides which nodes receive an offline lease, and which nodes a change must wait for.
+//   - Demand sizes a node cache for the allocation rate of the whole cluster.
+//   - Lag describes a wait to the client.
+//
+// See lease.OfflineLeases for the protocol. The package starts no goroutines and does no I/O. Package node connects it
+// to Raft, and package forward sends the requests and fills the caches.
+package offline
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"seqd/raftfsm/codec"
+	"seqd/raftfsm/internal/seams"
+	"seqd/raftfsm/lease"
+)
+
+// State provides read access to the replicated state; see raftfsm.FSM.
+type State interface {
+	Members() []codec.Member
+	Offline() codec.OfflineState
+}
+
+// Request is a node's request for an offline lease.
+type Request struct {
+	Node    string // Node ID of the sender.
+	Ticket  uint64 // Ticket from the leader's previous reply.
+	Applied uint64 // Log index that the sender has applied.
+	Release bool   // The sender is shutting down, and gives up its lease instead of requesting one.
+	// Uses counts the values that the sender has returned during the last Window. Window is 0 if the request carries
+	// no measurement.
+	Uses   []Use
+	Window time.Duration
+}
+
+// Reply is the leader's reply to a Request.
+type Reply struct {
+	Ticket  uint64
+	Granted bool
+	Index   uint64 // Log index that the node must apply before it uses the lease or asks again.
+	Rates   []Rate // Allocation rates of the whole cluster; set only if the request carried a measurement.
+}
+
+// Leader is the leader's side of offline leases. It does not check that this node is the leader. The caller must
+// confirm that after each call, before it acts on the result.
+type Leader struct {
+	self     string
+	state    State
+	now      func() time.Duration
+	mistakes seams.Mistakes
+	leases   *lease.OfflineLeases
+	rates    rates
+}
+
+// NewLeader returns the Leader of the node with the given ID.
+func NewLeader(self string, state State, now func() time.Duration, mistakes seams.Mistakes) *Leader {
+	return &Leader{self: self, state: state, now: now, mistakes: mistakes, leases: lease.NewOfflineLeases(now)}
+}
+
+// Open must be called before this node starts to serve in a term, and after the previous leader's lease has expired.
+// From then on, the leader assumes that every member has just received a lease from an earlier leader.
+func (l *Leader) Open(term uint64) {
+	ended := l.now()
+	if l.mistakes.NoInheritedOffline {
+		ended -= 24 * time.Hour
+	}
+	l.leases.Open(term, ended)
+}
+
+// Request grants or releases a lease. It does not set Reply.Index.
+func (l *Leader) Request(q Request) (r Reply) {
+	// A new node can join with the ID of a removed member that is still running. Its reports must not count for that
+	// member.
+	if slices.ContainsFunc(l.state.Offline().Unconfirmed, func(c codec.OfflineChange) bool { return c.Node == q.Node }) {
+		return r
+	}
+	if q.Release {
+		l.leases.Release(q.Node, q.Ticket)
+		return r
+	}
+	if !l.isMember(q.Node) {
+		return r
+	}
+	r.Ticket, r.Granted = l.leases.Request(q.Node, q.Ticket, q.Applied, func() bool {
+		return l.isMember(q.Node) && q.Applied >= l.state.Offline().Latest
+	})
+	if q.Window > 0 {
+		r.Rates = l.rates.report(q, l.now())
+	}
+	return r
+}
+
+func (l *Leader) isMember(node string) bool {
+	return slices.ContainsFunc(l.state.Members(), func(m codec.Member) bool { return m.ID == node })
+}
+
+// holders returns the nodes that a change may have to wait for, and the unconfirmed changes.
+func (l *Leader) holders() (nodes []string, changes []codec.OfflineChange) {
+	// Read the members first. A member that is removed in between is then found in both lists instead of in neither.
+	for _, m := range l.state.Members() {
+		if m.ID != l.self {
+			nodes = append(nodes, m.ID)
+		}
+	}
+	changes = l.state.Offline().Unconfirmed
+	for _, c := range changes {
+		if c.Node != "" && !slices.Contains(nodes, c.Node) && !l.mistakes.NoRemovedHolders {
+			nodes = append(nodes, c.Node)
+		}
+	}
+	return nodes, changes
+}
+
+// Lag returns the nodes that may still return values that a change has invalidated. This node must have applied the
+// change. The channel is closed when the result may have changed, other than by the expiry of a lease.
+func (l *Leader) Lag(w codec.OfflineWait) (lag Lag, changed <-chan struct{}) {
+	nodes, changes := l.holders()
+	if Settled(changes) || l.mistakes.NoOfflineWait {
+		return lag, nil
+	}
+	lag.Nodes, lag.Left, changed = l.leases.Lagging(nodes, w.Index, Period(w.Seconds))
+	return lag, changed
+}
+
+// Confirmable returns the log indexes of the changes that no longer have to wait for any node. The leader deletes
+// their records with codec.Entry.OfflineConfirmed.
+func (l *Leader) Confirmable() (indexes []uint64) {
+	nodes, changes := l.holders()
+	for len(changes) > 0 {
+		// The records of one log entry are adjacent, and are deleted together.
+		c := changes[0]
+		for ; len(changes) > 0 && changes[0].Index == c.Index; changes = changes[1:] {
+			c.Seconds = max(c.Seconds, changes[0].Seconds)
+		}
+		holders, index := nodes, c.Index
+		if c.Node != "" {
+			holders, index = []string{c.Node}, math.MaxUint64
+		}
+		if lagging, _, _ := l.leases.Lagging(holders, index, Period(c.Seconds)); len(lagging) == 0 || l.mistakes.EarlyOfflineConfirm {
+			indexes = append(indexes, c.Index)
+		}
+	}
+	return indexes
+}
+
+// Settled reports whether the unconfirmed changes include no change of a sequence. Every command that had been applied
+// when the list was read has then taken effect on all nodes.
+func Settled(changes []codec.OfflineChange) bool {
+	return !slices.ContainsFunc(changes, func(c codec.OfflineChange) bool { return c.Node == "" })
+}
+
+// Period converts the value of the option "offline" to a duration.
+func Period(seconds uint32) time.Duration { return time.Duration(seconds) * time.Second }
+
+// WithMargin returns 1.25 times the period. A node cache is sized to last that long, and a change waits for an
+// unreachable node for at most that long.
+func WithMargin(period time.Duration) time.Duration { return period + period/4 }
