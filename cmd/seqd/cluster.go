@@ -51,7 +51,7 @@ func administer(command string, c *config.Cluster, out io.Writer) error {
 		err = join(ctx, node, &c.Join, out)
 	case "cluster skip", "cluster skip <steps>":
 		var reply peer.SkipReply
-		if reply, err = node.Skip(ctx, peer.SkipRequest{Steps: c.Skip.Steps}); err == nil {
+		if reply, err = node.Skip(ctx, peer.SkipRequest{Steps: c.Skip.Steps, Timeout: c.Timeout}); err == nil {
 			err = printSkipped(out, reply)
 		}
 	default:

@@ -58,8 +58,15 @@ func (n *Node) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engi
 // format with codec.Fit.
 //
 // A command may invalidate state that other nodes cache. Execute then waits until each node has applied the command
-// or lost its cache lease.
+// or lost its cache lease. It does not wait for offline leases; see Change.
 func (n *Node) Execute(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (engine.Result, error) {
+	r, _, err := n.Change(ctx, id, h, c)
+	return r, err
+}
+
+// Change is like Execute, but also returns the wait that the command requires if it has invalidated offline sequences.
+// The caller must not acknowledge such a command until OfflineLag has reported that no node is left.
+func (n *Node) Change(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (engine.Result, codec.OfflineWait, error) {
 	var r raftfsm.Response
 	var err error
 	propose := func(ctx context.Context, c engine.Command) (_ engine.Result, err error) {
@@ -77,14 +84,15 @@ func (n *Node) Execute(ctx context.Context, id codec.Request, h allocator.Held, 
 	case *engine.CreateDatabase:
 		_, err = n.allocator.Branch(ctx, c, func(c *engine.CreateDatabase) (engine.Result, error) { return propose(context.Background(), c) })
 	case *engine.Allocate:
-		return propose(ctx, c) // No node caches keys, so not even a retry has to wait for the other nodes.
+		_, err = propose(ctx, c)
+		return r.Result, r.Offline, err // No node caches keys, so not even a retry has to wait for the other nodes.
 	default:
 		_, err = propose(ctx, c)
 	}
 	if err != nil {
-		return engine.Result{}, err
+		return engine.Result{}, codec.OfflineWait{}, err
 	}
-	return r.Result, n.awaitNodes(r)
+	return r.Result, r.Offline, n.awaitNodes(r)
 }
 
 // CheckLocks returns allocator.ErrLocksLost unless the session still holds the locks in h.

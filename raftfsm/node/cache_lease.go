@@ -25,13 +25,14 @@ func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (in
 	//     requesting node registered, so that the leader waits for that node to apply the change.
 	//   - Checking that this node holds the leader lease. The next leader waits out only those cache leases that
 	//     were registered before the leader lease ended.
-	if n.gate.current() == 0 || !n.grants.Register(gateway, applied, d) {
+	term := n.gate.current()
+	if term == 0 || !n.grants.Register(gateway, applied, d) {
 		return 0, 0, allocator.ErrNotServing
 	}
 	if index, _ = n.invalidations.last(); index > applied {
 		n.Announce(index)
 	}
-	if err := n.allocator.Confirm(ctx); err != nil {
+	if err := n.confirmTerm(ctx, term); err != nil {
 		return 0, 0, err
 	}
 	return index, d, nil

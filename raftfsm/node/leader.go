@@ -107,6 +107,7 @@ func (n *Node) serve() {
 		_ = n.raiseFormat(term, n.leave) // On failure, manageMembership retries later.
 	}
 	n.openGrants()
+	n.offline.Open(term)
 	l := &leadership{term: term, stop: make(chan struct{})}
 	n.leadership = l
 	if len(n.servers()) > 1 {
@@ -123,6 +124,7 @@ func (n *Node) serve() {
 	l.tasks.Go(func() { n.manageMembership(l) })
 	l.tasks.Go(func() { n.sweepWorkers(l) })
 	l.tasks.Go(func() { n.ageRequests(l) })
+	l.tasks.Go(func() { n.confirmOfflineChanges(l) })
 	n.markReady()
 	n.changes.notify()
 	n.logFailover(last, n.gap.Load())

@@ -193,6 +193,9 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	if err := n.prepareJoin(ctx, r); err != nil {
 		return peer.JoinReply{}, err
 	}
+	if err := n.retireOldProcess(term, r.ID); err != nil {
+		return peer.JoinReply{}, err
+	}
 	m := codec.Member{ID: r.ID, Address: r.Addr, Version: uint64(r.Version), Voter: !r.NonVoter}
 	if _, err := n.log(codec.Entry{Term: term, Member: &codec.PutMember{Member: m}}, n.leave); err != nil {
 		return peer.JoinReply{}, err
@@ -287,6 +290,9 @@ func (a admin) Remove(ctx context.Context, id string) error {
 
 func (n *Node) remove(ctx context.Context, id string) error {
 	if !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id }) {
+		if term := n.gate.current(); term != 0 && n.hasMemberRecord(id) {
+			return n.logRemoval(term, id) // A leader failed in the middle of this node's join or removal.
+		}
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no node %q", id)
 	}
 	return n.onLeadershipLoop(ctx, func() error {
@@ -310,8 +316,7 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		if n.onlyVoter() {
 			n.holder.Exempt(true)
 		}
-		_, err = n.log(codec.Entry{Term: term, Member: &codec.PutMember{Member: codec.Member{ID: id}, Gone: true}}, n.leave)
-		return err
+		return n.logRemoval(term, id)
 	})
 }
 

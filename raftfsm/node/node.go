@@ -24,6 +24,7 @@ import (
 	"seqd/raftfsm/internal/seams"
 	"seqd/raftfsm/keyed"
 	"seqd/raftfsm/lease"
+	"seqd/raftfsm/offline"
 	"seqd/raftfsm/peer"
 	"seqd/raftfsm/usage"
 	"seqd/raftfsm/wallclock"
@@ -170,6 +171,7 @@ type Node struct {
 	holder        *lease.Holder
 	waiter        *lease.Waiter
 	grants        *lease.CacheLeases
+	offline       *offline.Leader
 	receipts      *receipts
 	bounded       *boundedLog
 	readAhead     *readAhead

@@ -2,9 +2,13 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/codec"
+	"seqd/raftfsm/offline"
 	"seqd/raftfsm/peer"
 	"seqd/raftfsm/skip"
 )
@@ -19,13 +23,15 @@ func (a admin) Skip(ctx context.Context, r peer.SkipRequest) (reply peer.SkipRep
 	if err := n.require(2, term); err != nil {
 		return reply, err
 	}
-	reply.Steps = skip.ByReservation(n.fsm.LargestReservation())
+	began, c := time.Now(), &engine.SkipAll{}
 	if r.Steps != nil {
-		reply.Steps = *r.Steps
-	} else if err := n.checkDefaultSkip(reply.Steps); err != nil {
+		c.Steps = *r.Steps
+	} else if c, err = n.defaultSkip(); err != nil {
 		return reply, err
 	}
-	if _, err = n.Propose(ctx, &engine.SkipAll{Steps: reply.Steps}); err != nil {
+	reply.Steps = c.Steps
+	_, wait, err := n.Change(ctx, codec.Request{}, allocator.Held{}, c)
+	if err != nil {
 		return reply, err
 	}
 	_, store, _ := n.fsm.State()
@@ -33,26 +39,57 @@ func (a admin) Skip(ctx context.Context, r peer.SkipRequest) (reply peer.SkipRep
 	reply.Keys, reply.KeysAtLimit = store.KeyUsage().Keys, store.CountExhaustedKeys()
 	n.config.Logger.Info("advanced all sequences (seqd cluster skip)",
 		"values", reply.Steps, "sequences", reply.Sequences, "exhausted", reply.AtLimits, "keys", reply.Keys)
-	return reply, nil
+	return reply, n.awaitSkip(ctx, wait, began, r.Timeout)
+}
+
+// errSkipTimeout is the reason for ending the wait of a skip before the client's own timeout expires.
+var errSkipTimeout = sqlstate.New(sqlstate.QueryCanceled, "--timeout has expired")
+
+// awaitSkip waits until no node can return cached values of an offline sequence from before the skip. It stops shortly
+// before the client's timeout expires, so that the client learns which nodes are missing.
+func (n *Node) awaitSkip(ctx context.Context, w codec.OfflineWait, began time.Time, timeout time.Duration) error {
+	const poll = 100 * time.Millisecond
+	for lag := offline.WorstLag(w); w.Index != 0; {
+		next, err := n.OfflineLag(ctx, w, poll)
+		if err != nil {
+			return lag.Error(err)
+		}
+		if lag = next; len(lag.Nodes) == 0 {
+			break
+		}
+		if timeout > 0 && time.Since(began) > timeout*9/10-poll {
+			return lag.Error(errSkipTimeout)
+		}
+	}
+	return nil
+}
+
+// defaultSkip returns the command that skips the default number of values.
+func (n *Node) defaultSkip() (*engine.SkipAll, error) {
+	c := &engine.SkipAll{Steps: skip.ByReservation(n.fsm.LargestReservation())}
+	if len(n.fsm.OfflineSequences()) > 0 {
+		c.OfflineCache = n.config.PrelogMax
+	}
+	return c, n.checkDefaultSkip(c)
 }
 
 // checkDefaultSkip returns an error if skipping the default number of values would exhaust a sequence or a key. That
 // sequence cannot be advanced by a smaller amount than the others, because the engine.SkipAll command has a single
 // amount for all sequences.
-func (n *Node) checkDefaultSkip(steps uint64) error {
+func (n *Node) checkDefaultSkip(c *engine.SkipAll) error {
 	h, store, _ := n.fsm.State()
 	_, before, _ := AtLimit(store)
 	keysBefore := store.CountExhaustedKeys()
-	store.Apply(h.Index+1, &engine.SkipAll{Steps: steps})
+	store.Apply(h.Index+1, c)
 	if _, after, _ := AtLimit(store); after > before {
 		return sqlstate.Errorf(sqlstate.SequenceGeneratorLimitExceeded,
 			"no sequence was advanced: skipping %d values (the default) would exhaust %d of the sequences; pass a smaller number (seqd cluster skip N), or use setval",
-			steps, after-before)
+			c.Steps, after-before)
 	}
 	if after := store.CountExhaustedKeys(); after > keysBefore {
 		return sqlstate.Errorf(sqlstate.SequenceGeneratorLimitExceeded,
 			"no sequence was advanced: skipping %d values (the default) would exhaust %d of the counters per key; pass a smaller number (seqd cluster skip N)",
-			steps, after-keysBefore)
+			c.Steps, after-keysBefore)
 	}
 	return nil
 }

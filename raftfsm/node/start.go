@@ -111,6 +111,7 @@ func (n *Node) startRaft(ctx context.Context) error {
 	n.fsm = raftfsm.New(n.identity.Cluster)
 	n.keyMemory = keyed.NewMemory(n.fsm, n.config.KeyMemory)
 	n.fsm.Simulate(n.config.Seams)
+	n.offline = n.newOfflineLeader()
 	n.wallClock = n.newWallClock()
 	n.allocator = allocator.New(allocator.Config{
 		Source: n.fsm, Propose: n.Propose, PrelogMax: n.config.PrelogMax,

@@ -87,6 +87,8 @@ type TransferRequest struct {
 // from the largest reservation.
 type SkipRequest struct {
 	Steps *uint64 `json:"steps"`
+	// Timeout is how long the client waits for the reply; 0 means unknown.
+	Timeout time.Duration `json:"timeout,omitempty"`
 }
 
 // SkipReply reports by how many values the leader advanced the sequences, how many sequences there are, and which
