@@ -1,7 +1,9 @@
 package forward
 
 import (
+	"cmp"
 	"context"
+	"log/slog"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -30,6 +32,10 @@ type Config struct {
 	// of the stored allocation records.
 	Name      string
 	Retention Retention
+	// Logger receives warnings. Nil discards them.
+	Logger *slog.Logger
+	// NoOfflineExpiry injects a bug for the cluster simulation: the offline lease never expires.
+	NoOfflineExpiry bool
 }
 
 // Default timeouts.
@@ -63,6 +69,8 @@ type Backend struct {
 	allocations keyed.Queue
 	allocates   atomic.Bool // The cluster's log format is known to support keyed calls.
 	cacheLease  cacheLease
+	offline     offlineState
+	logger      *slog.Logger
 	calls       atomic.Int64 // Number of calls to a leader, for tests.
 	usage       *usage.Table
 	name        string
@@ -97,7 +105,9 @@ func New(c Config) *Backend {
 	b.waiters.New = func() any { return &waiter{done: make(chan struct{}, 1)} }
 	b.rows.txs = map[uint64]*txLocks{}
 	b.cacheLease.wake = make(chan struct{}, 1)
+	b.logger, b.offline.noExpiry = cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), c.NoOfflineExpiry
 	b.updateRoute()
+	b.startOffline()
 	b.tasks.Go(b.follow)
 	b.tasks.Go(b.maintainCacheLease)
 	b.tasks.Go(b.maintainKeys)
@@ -107,9 +117,10 @@ func New(c Config) *Backend {
 	return b
 }
 
-// Close gives this node's unused cached values back to the leader, releases all locks, and waits until the
-// background goroutines have stopped. All sessions must already be closed.
+// Close gives this node's unused cached values back to the leader, releases its offline lease and all locks, and
+// waits until the background goroutines have stopped. All sessions must already be closed.
 func (b *Backend) Close() {
+	b.stopOffline()
 	b.returnCaches()
 	b.reportLast()
 	b.spawning.Lock()

@@ -107,10 +107,13 @@ const cutOffAfter = 4 * time.Second
 
 // TryCurrent is like AwaitCurrent, but is meant for callers that can tolerate a stale catalog. It stops waiting and
 // returns false if the leader has been unreachable for cutOffAfter. Further calls then return false immediately,
-// until the leader responds again.
+// until the leader responds again. While this node serves offline sequences, TryCurrent does not wait at all.
 func (b *Backend) TryCurrent(ctx context.Context) bool {
 	if b.Current() {
 		return true
+	}
+	if b.ServesOffline() {
+		return false
 	}
 	// Try to renew the lease for at least a second, even if this node has not heard from the leader for a long
 	// time. The silence may be due to a pause of this process, not to a partition.

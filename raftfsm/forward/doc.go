@@ -26,6 +26,8 @@
 //     whose own request may be in the next batch.
 //   - Sessions use the catalog and their cached values only while the node is known to be up to date. This check
 //     costs only a few requests to the leader per second (see cache_lease.go).
+//     A sequence with the label option "offline" is the exception: its cached values need only the offline lease
+//     (see offline.go).
 //   - Locks exist only in the leader's memory and can be lost. Every request for a change therefore lists the
 //     session's locks. The request fails with 40001 (serialization_failure) unless the session has held all of them
 //     without interruption.
@@ -46,6 +48,8 @@ import (
 
 // Node is the set of methods that Backend and Server need from the local Raft node.
 type Node interface {
+	OfflineNode
+
 	// Catalog, Contents, Applied and WaitApplied refer to this node's copy of the replicated state.
 	Catalog() *engine.Catalog
 	Contents() *engine.Contents
@@ -147,6 +151,10 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 		e.Cause = cause
 	}
 	return e
+}
+
+func errInvalidRequest(kind byte, cause error) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.ProtocolViolation, "invalid request of type %d from another node: %w", kind, cause)
 }
 
 func errNoSequence(id engine.SequenceID) *sqlstate.Error {

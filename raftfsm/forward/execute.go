@@ -140,6 +140,7 @@ type proposal struct {
 	sent    bool           // An attempt has been made.
 	unlocks bool           // If the current attempt succeeds, the leader also releases the transaction's table and row locks.
 	result  engine.Result
+	wait    codec.OfflineWait // See Backend.AwaitOffline.
 }
 
 // once proposes a command to the Raft log and returns the state machine's result. All retries use the same request
@@ -155,15 +156,22 @@ func (b *Backend) once(ctx context.Context, owner uint64, c engine.Command) (_ e
 		changes: true, request: p.encode, unblock: p.awaitUnlock,
 		before: func(r *route) error { return p.prepare(ctx, r) },
 		local: func(ctx context.Context) (err error) {
-			p.result, err = executeOnLeader(ctx, b.node, b.requests.id(p.counter), p.held, p.command)
+			p.result, p.wait, err = executeOnLeader(ctx, b.node, b.requests.id(p.counter), p.held, p.command)
 			return err
 		},
-		answer: func(r *reply) { p.result = r.body.result() },
+		answer: func(r *reply) {
+			if p.result = r.body.result(); len(r.body.b) > 0 {
+				p.wait = r.body.offlineWait()
+			}
+		},
 	}
 	s := b.rows.of(owner)
 	reclaims := s.reclaimCount()
 	if err = b.run(ctx, &p.operation); err == nil && p.result.Err == nil && p.unlocks && s != nil {
 		s.committed(reclaims)
+	}
+	if err == nil {
+		b.offline.waits.add(owner, p.wait)
 	}
 	return p.result, err
 }
@@ -241,27 +249,27 @@ func kindFor(c engine.Command) byte {
 
 // executeOnLeader executes a session's command on this node, which is the leader. An error means that the command
 // was not executed, unless the error reports an unknown outcome.
-func executeOnLeader(ctx context.Context, n Node, id codec.Request, h allocator.Held, c engine.Command) (r engine.Result, err error) {
+func executeOnLeader(ctx context.Context, n Node, id codec.Request, h allocator.Held, c engine.Command) (r engine.Result, w codec.OfflineWait, err error) {
 	set, ok := c.(*engine.SetVal)
 	if !ok {
-		return n.Execute(ctx, id, h, c)
+		return n.Change(ctx, id, h, c)
 	}
 	s := n.Sequence(set.ID)
 	if s == nil {
 		// The sequence was dropped, but an earlier attempt may have been committed before the drop. Propose the
 		// command anyway, so that the state machine can return the result of that attempt.
-		return n.Execute(ctx, id, h, c)
+		return n.Change(ctx, id, h, c)
 	}
 	executed := false
 	_, err = s.TrySetVal(ctx, h.Owner, set.State, func(ctx context.Context, c engine.Command) (_ engine.Result, err error) {
-		r, err = n.Execute(ctx, id, h, c)
+		r, w, err = n.Change(ctx, id, h, c)
 		executed = err == nil
 		return r, err
 	})
 	if executed && err != nil {
 		r.Err, err = sqlstate.From(err), nil
 	}
-	return r, err
+	return r, w, err
 }
 
 // execute runs a command that another node has forwarded. A kindExecute request contains the command and the
@@ -283,11 +291,15 @@ func (s *Server) execute(ctx context.Context, q *request) ([]byte, error) {
 		h.Top = c.Ticket
 		defer func() { s.node.Announce(s.node.Applied()) }()
 	}
-	r, err := executeOnLeader(ctx, s.node, e.Request, h, e.Command)
+	r, w, err := executeOnLeader(ctx, s.node, e.Request, h, e.Command)
 	if err != nil {
 		return nil, err
 	}
-	return appendResult(nil, r), nil
+	if w.Index == 0 {
+		return appendResult(nil, r), nil
+	}
+	// Only a cluster with codec.OfflineFormat has such waits, so the sender understands the additional field.
+	return appendOfflineWait(appendResult(nil, r), w), nil
 }
 
 func appendHeld(b []byte, h *allocator.Held) []byte {

@@ -28,6 +28,9 @@ type expectations struct {
 // Expect announces that a session is about to call nextval, so that the leader can reserve values for several
 // sequences in one log entry. It allocates no value and never blocks.
 func (s *Sequence) Expect() {
+	if s.keepsOffline() {
+		return // The node cache is refilled in the background.
+	}
 	r := s.b.route.Load()
 	if r.self {
 		s.local.Expect()

@@ -67,9 +67,10 @@ type fakeNode struct {
 	allocator *allocator.Allocator
 	server    *Server
 	backend   *Backend
-	lingers   atomic.Int64 // Duration by which the reply to the next lock request is delayed.
-	isolated  atomic.Bool  // The node's outgoing requests are dropped.
-	freeze    atomic.Int64 // Duration for which the node is isolated and reads no reply, after its next request.
+	fakeOffline
+	lingers  atomic.Int64 // Duration by which the reply to the next lock request is delayed.
+	isolated atomic.Bool  // The node's outgoing requests are dropped.
+	freeze   atomic.Int64 // Duration for which the node is isolated and reads no reply, after its next request.
 
 	workersUnknown atomic.Bool // The next worker ID request has an unknown outcome.
 
@@ -93,6 +94,7 @@ func newCluster(t testing.TB, nodes int, f *faults) *fakeCluster {
 			},
 			Now: func() time.Duration { return time.Since(c.start) }})
 		n.fsm.Observe(fakeObserver{n.allocator, n})
+		n.initOffline()
 		n.server = NewServer(n)
 		c.nodes = append(c.nodes, n)
 		c.tasks.Go(n.apply)
@@ -122,6 +124,7 @@ func (o fakeObserver) Applied(index, term uint64, c engine.Command, r engine.Res
 		o.n.c.executed(c, r)
 	}
 	o.Allocator.Applied(index, term, c, r)
+	o.n.noteInvalidation(index, c, r)
 }
 
 func (fakeObserver) Leased(_, _ uint64, _ codec.Lease) {}
@@ -150,6 +153,7 @@ func (c *fakeCluster) lead(i int) {
 	c.mu.Unlock()
 	_ = n.fsm.WaitApplied(c.ctx, barrier)
 	n.allocator.StartGracePeriod(c.names())
+	n.leases.Open(term)
 	n.allocator.Start(term)
 	n.serve(term)
 }
@@ -195,7 +199,7 @@ func (n *fakeNode) learn(leader int, term uint64) {
 func (n *fakeNode) apply() {
 	for next := 0; ; next++ {
 		n.c.mu.Lock()
-		for len(n.c.log) == next {
+		for len(n.c.log) == next || n.lags {
 			grown := n.c.grown
 			n.c.mu.Unlock()
 			select {
@@ -219,31 +223,32 @@ func (n *fakeNode) apply() {
 }
 
 // propose appends a command to the log if the session still holds its locks.
-func (n *fakeNode) propose(id codec.Request, h allocator.Held, cmd engine.Command) (engine.Result, error) {
+func (n *fakeNode) propose(id codec.Request, h allocator.Held, cmd engine.Command) (raftfsm.Response, error) {
 	unpin, err := n.allocator.Pin(h, cmd)
 	if err == allocator.ErrLocksLost {
-		r, err := n.log(id, allocator.Rejected(cmd))
+		r, err := n.log(codec.Entry{Request: id, Command: allocator.Rejected(cmd)})
 		if err == nil && !r.Repeated {
 			r.Result.Err = allocator.ErrLocksLost
 		}
-		return r.Result, err
+		return r, err
 	}
 	if err != nil {
-		return engine.Result{}, err
+		return raftfsm.Response{}, err
 	}
-	r, err := n.log(id, cmd)
+	r, err := n.log(codec.Entry{Request: id, Command: cmd})
 	if r.Result.Err != nil {
 		r.Index = 0
 	}
 	unpin(r.Index)
-	return r.Result, err
+	return r, err
 }
 
-func (n *fakeNode) log(id codec.Request, cmd engine.Command) (none raftfsm.Response, _ error) {
+func (n *fakeNode) log(e codec.Entry) (none raftfsm.Response, _ error) {
 	n.mu.Lock()
 	term := n.serving
 	n.mu.Unlock()
-	data, err := codec.EncodeEntry(codec.Entry{Term: term, Request: id, Command: cmd})
+	e.Term = term
+	data, err := codec.EncodeEntry(e)
 	if err != nil {
 		return none, err
 	}
@@ -263,7 +268,7 @@ func (n *fakeNode) log(id codec.Request, cmd engine.Command) (none raftfsm.Respo
 	close(c.grown)
 	c.grown = make(chan struct{})
 	c.mu.Unlock()
-	if id.Counter != 0 && c.faults.hits(func(f *faults) int { return f.unknown }) {
+	if e.Request.Counter != 0 && c.faults.hits(func(f *faults) int { return f.unknown }) {
 		return none, sqlstate.UnknownOutcome(nil)
 	}
 	return <-done, nil
@@ -271,13 +276,26 @@ func (n *fakeNode) log(id codec.Request, cmd engine.Command) (none raftfsm.Respo
 
 // Execute implements Node.
 func (n *fakeNode) Execute(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (engine.Result, error) {
+	r, _, err := n.Change(ctx, id, h, c)
+	return r, err
+}
+
+// Change implements Node.
+func (n *fakeNode) Change(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (r engine.Result, w codec.OfflineWait, err error) {
+	propose := func(c engine.Command) (engine.Result, error) {
+		response, err := n.propose(id, h, c)
+		w = response.Offline
+		return response.Result, err
+	}
 	switch c := c.(type) {
 	case *engine.Commit:
-		return n.allocator.Commit(ctx, h.Owner, c, func(c *engine.Commit) (engine.Result, error) { return n.propose(id, h, c) })
+		r, err = n.allocator.Commit(ctx, h.Owner, c, func(c *engine.Commit) (engine.Result, error) { return propose(c) })
 	case *engine.CreateDatabase:
-		return n.allocator.Branch(ctx, c, func(c *engine.CreateDatabase) (engine.Result, error) { return n.propose(id, h, c) })
+		r, err = n.allocator.Branch(ctx, c, func(c *engine.CreateDatabase) (engine.Result, error) { return propose(c) })
+	default:
+		r, err = propose(c)
 	}
-	return n.propose(id, h, c)
+	return r, w, err
 }
 
 func (n *fakeNode) CheckLocks(_ context.Context, h allocator.Held) error {
@@ -287,8 +305,6 @@ func (n *fakeNode) CheckLocks(_ context.Context, h allocator.Held) error {
 	}
 	return err
 }
-
-func (n *fakeNode) Rechecked() uint64 { return 0 }
 
 func (n *fakeNode) Catalog() *engine.Catalog   { return n.fsm.Catalog() }
 func (n *fakeNode) Contents() *engine.Contents { return n.fsm.Contents() }
@@ -345,9 +361,8 @@ func (n *fakeNode) Lock(ctx context.Context, owner uint64, id engine.SequenceID)
 func (n *fakeNode) AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error {
 	return n.allocator.AwaitUnlock(ctx, owner, id)
 }
-func (n *fakeNode) Now() time.Duration                          { return time.Since(n.c.start) }
-func (n *fakeNode) Holds() bool                                 { return n.Serving() }
-func (n *fakeNode) LastInvalidation() (uint64, <-chan struct{}) { return 0, nil }
+func (n *fakeNode) Now() time.Duration { return time.Since(n.c.start) }
+func (n *fakeNode) Holds() bool        { return n.Serving() }
 func (n *fakeNode) IssueCacheLease(context.Context, uint64, uint64) (uint64, time.Duration, error) {
 	if !n.Serving() {
 		return 0, 0, allocator.ErrNotServing

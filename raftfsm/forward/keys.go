@@ -385,8 +385,11 @@ func (b *Backend) reportReclaimed(ctx context.Context, r *route) error {
 
 // Depart tells the new leader at addr that this node holds no advisory locks. A new leader grants no new advisory
 // locks until every node has reacquired its old ones, and the call saves it from waiting for this node. A former
-// leader calls Depart during its shutdown, after Close and after the leadership transfer.
+// leader calls Depart during its shutdown, after Close and after the leadership transfer. Depart also releases the
+// offline lease again, because the new leader assumes that every member holds one.
 func (b *Backend) Depart(ctx context.Context, addr string) {
 	// A failure is harmless. The new leader merely waits longer before it grants advisory locks to new holders.
-	_ = b.reportReclaimed(ctx, &route{addr: addr, client: b.dial(addr), ctx: ctx})
+	r := &route{addr: addr, client: b.dial(addr), ctx: ctx}
+	_ = b.reportReclaimed(ctx, r)
+	b.releaseOfflineLease(ctx, r)
 }

@@ -86,13 +86,19 @@ func (b *Backend) reclaimSequences(owner uint64) error {
 // holder committed.
 func (b *Backend) AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error {
 	var index uint64
-	err := b.run(ctx, &operation{
+	err := b.run(ctx, b.unlockOperation(owner, id, &index))
+	return b.caughtUp(ctx, index, err)
+}
+
+// unlockOperation returns the operation that waits until no other session holds a sequence's lock. It stores the log
+// index that this node must apply afterward.
+func (b *Backend) unlockOperation(owner uint64, id engine.SequenceID, index *uint64) *operation {
+	return &operation{
 		kind: kindAwaitUnlock, waits: true,
 		request: func() *request { return &request{id: id, owner: uint32(owner)} },
 		local:   func(ctx context.Context) error { return b.node.AwaitUnlock(ctx, owner, id) },
-		answer:  func(p *reply) { index = p.applied },
-	})
-	return b.caughtUp(ctx, index, err)
+		answer:  func(p *reply) { *index = p.applied },
+	}
 }
 
 // note records that a sequence lock was granted. If the transaction had already locked the sequence, the record

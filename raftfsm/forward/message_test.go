@@ -41,7 +41,7 @@ func someRequests() map[byte]request {
 		Sequences: []allocator.HeldSequence{{ID: someID, At: engine.Position{Epoch: 3, Serial: 4}, Reclaimed: true}}}
 	reclaimed.node = "n1"
 	m[kindExecute], m[kindReclaimed], m[kindAllocate] = execute, reclaimed, entry
-	m[kindExpect] = entry
+	m[kindExpect], m[kindOfflineLease], m[kindOfflineWait], m[kindTopUp] = entry, entry, entry, entry
 	for kind := range handlers {
 		if _, ok := m[kind]; !ok {
 			m[kind] = q

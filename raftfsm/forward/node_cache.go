@@ -23,7 +23,8 @@ import (
 // from the leader. The cache and any refill in flight are then discarded, because their values may be older than
 // the fetched value.
 //
-// The leader needs no node cache, but first uses up any values that it cached as a follower.
+// The leader needs no node cache, but first uses up any values that it cached as a follower. The exception is
+// a sequence with the option "offline", whose cache is filled and used differently (see offlineCache).
 type nodeCache struct {
 	any    atomic.Bool // Whether the cache holds any values. It can be read without holding mu.
 	mu     sync.Mutex
@@ -39,6 +40,8 @@ type nodeCache struct {
 	lastOwner uint64        // The session that used the cache last.
 	notBefore time.Duration // Earliest time of the next refill; set after a refill returns no values.
 	rtt       time.Duration // Moving average of a refill's round-trip time.
+
+	offline *offlineCache // Nil unless the sequence has or had the option "offline".
 }
 
 const (
@@ -81,12 +84,15 @@ func (s *Sequence) nextPerNode(ctx context.Context, owner, cache uint64) (b sequ
 	return b, 0, false, nil
 }
 
-// confirmed waits until this node is up to date and no other session holds the sequence's lock. It returns the
-// sequence's current epoch. Only values that were cached in that epoch may be used.
+// confirmed waits until this node is up to date, unless the offline lease covers the sequence, and until no other
+// session holds the sequence's lock. It returns the sequence's current epoch. Only values that were cached in that epoch
+// may be used.
 func (s *Sequence) confirmed(ctx context.Context, owner uint64) (uint64, error) {
 	for {
-		if err := s.b.AwaitCurrent(ctx); err != nil {
-			return 0, err
+		if !s.Offline() {
+			if err := s.b.AwaitCurrent(ctx); err != nil {
+				return 0, err
+			}
 		}
 		if s.Free(owner) { // This check must follow AwaitCurrent. Before that call, this node might not know of a new lock.
 			return s.Epoch(), nil
@@ -105,6 +111,17 @@ func (s *Sequence) takeCached(owner, epoch, n uint64) (sequence.Block, bool) {
 	if k.left == 0 || k.epoch != epoch {
 		return sequence.Block{}, false
 	}
+	head, n := k.take(owner, n)
+	k.pace.Use(n)
+	if k.left < k.low {
+		s.startRefill()
+	}
+	return head, true
+}
+
+// take removes up to n values from the first block of the cache, and returns them with their number. The cache must not
+// be empty, and k.mu must be held.
+func (k *nodeCache) take(owner, n uint64) (sequence.Block, uint64) {
 	k.lastOwner = owner
 	n = min(n, k.blocks[0].Count())
 	head, rest, more := k.blocks[0].Cut(n)
@@ -115,11 +132,7 @@ func (s *Sequence) takeCached(owner, epoch, n uint64) (sequence.Block, bool) {
 	}
 	k.left -= n
 	k.any.Store(k.left > 0)
-	k.pace.Use(n)
-	if k.left < k.low {
-		s.startRefill()
-	}
-	return head, true
+	return head, n
 }
 
 // awaitRefill starts a refill unless one is in flight, and returns a channel that is closed when the refill

@@ -76,17 +76,21 @@ func (b *Backend) sweep() {
 func (s *Sequence) Epoch() uint64 { return s.local.Epoch() }
 
 // Free returns true if this node knows that no other session holds the sequence's lock. A false result means locked
-// or unknown. The caller must then call AwaitFree, which asks the leader.
+// or unknown. The caller must then call AwaitFree, which asks the leader. An offline sequence also counts as free
+// while this node cannot reach the leader.
 func (s *Sequence) Free(owner uint64) bool {
 	if s.b.route.Load().self {
-		return s.local.Free(owner)
+		return s.local.Free(owner) || s.ignoresLocks()
 	}
-	return s.unlockedAt.Load() == s.b.node.Rechecked() || s.b.locks.had(owner, s.id)
+	return s.unlockedAt.Load() == s.b.node.Rechecked() || s.ignoresLocks() || s.b.locks.had(owner, s.id)
 }
 
 // AwaitFree waits until no other session holds the sequence's lock. Another session may lock the sequence again
 // before AwaitFree returns. The caller must therefore repeat its checks with the methods AwaitCurrent and Free.
 func (s *Sequence) AwaitFree(ctx context.Context, owner uint64) error {
+	if s.Offline() {
+		return s.awaitFreeOffline(ctx, owner)
+	}
 	rechecked := s.b.node.Rechecked()
 	if err := s.b.AwaitUnlock(ctx, owner, s.id); err != nil {
 		return s.clientError(err)
@@ -124,9 +128,14 @@ type PendingBlock = interface {
 // batched request to the leader. The other results are then not set. If wake is not nil, it is called when that wait
 // is over, and must not block. StartBlock itself blocks for a refill of the node cache, and for a range request.
 func (s *Sequence) StartBlock(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, PendingBlock, error) {
-	s.awaitAnnouncement(ctx)
 	perNode := s.local.PerNode()
-	if perNode > 0 && (s.cache.any.Load() || !s.b.route.Load().self) {
+	if perNode > 0 && s.keepsOffline() {
+		if block, epoch, ok, err := s.nextOffline(ctx, owner, n); ok || err != nil {
+			return block, epoch, nil, err
+		}
+	}
+	s.awaitAnnouncement(ctx)
+	if perNode > 0 && (s.cache.any.Load() || !s.b.route.Load().self) && !s.keepsOffline() {
 		if block, epoch, ok, err := s.nextPerNode(ctx, owner, uint64(perNode)); ok || err != nil {
 			return block, epoch, nil, err
 		}
@@ -136,6 +145,9 @@ func (s *Sequence) StartBlock(ctx context.Context, owner, n uint64, wake func())
 		block, epoch, queued, err := s.local.StartBlock(ctx, owner, n, wake)
 		if queued != nil {
 			return block, epoch, &localRequest{s, queued, owner, n}, nil
+		}
+		if err == nil && s.keepsOffline() {
+			s.fetchedDirectly(owner, block)
 		}
 		if err == nil || !errors.Is(err, allocator.ErrNotServing) {
 			return block, epoch, nil, err
@@ -154,6 +166,9 @@ type localRequest struct {
 // Wait implements PendingBlock. If this node has lost the leadership, Wait forwards the request.
 func (r *localRequest) Wait(ctx context.Context) (sequence.Block, uint64, error) {
 	block, epoch, err := r.queued.Wait(ctx)
+	if err == nil && r.s.keepsOffline() {
+		r.s.fetchedDirectly(r.owner, block)
+	}
 	if err == nil || !errors.Is(err, allocator.ErrNotServing) {
 		return block, epoch, err
 	}
@@ -199,7 +214,10 @@ func (w *waiter) Wait(ctx context.Context) (sequence.Block, uint64, error) {
 	}
 	// Discard any values in the node cache, because they may be older than the value just received. While this
 	// request was in flight, a refill may have started, or the sequence may have been changed to order=node.
-	if s.local.PerNode() > 0 {
+	switch {
+	case s.keepsOffline():
+		s.fetchedDirectly(owner, f.Block)
+	case s.local.PerNode() > 0:
 		s.invalidateCache()
 	}
 	return f.Block, f.Epoch, nil

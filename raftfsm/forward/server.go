@@ -95,7 +95,7 @@ func (s *Server) Handle(ctx context.Context, kind byte, body []byte) ([]byte, er
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "unsupported request type %d from another node", kind)
 	}
 	if err := q.decode(kind, body); err != nil {
-		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation, "invalid request of type %d from another node: %w", kind, err)
+		return nil, errInvalidRequest(kind, err)
 	}
 	err := s.serving(ctx)
 	if err == nil {
@@ -202,6 +202,10 @@ var handlers = map[byte]func(*Server, context.Context, *request) ([]byte, error)
 	kindLatest:      (*Server).latest,
 	kindExpect:      (*Server).expect,
 	kindUses:        (*Server).uses,
+
+	kindOfflineLease: (*Server).offlineLease,
+	kindOfflineWait:  (*Server).offlineWait,
+	kindTopUp:        (*Server).topUp,
 }
 
 func (s *Server) sequence(id engine.SequenceID) (*allocator.Sequence, error) {

@@ -182,6 +182,8 @@ func (b *Backend) share(ctx context.Context, r *route, last bool) error {
 		b.countUses()
 		return b.writeAudit()
 	case r.client == nil:
+		// Sessions may still return cached values. The queue holds far more of their records than the buffer does.
+		b.usage.Queue(b.drainAudit()...)
 		return errLeaderUnknown
 	}
 	return b.report(ctx, r, last)

@@ -1,0 +1,245 @@
+package forward
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"seqd/engine"
+	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/offline"
+)
+
+// One goroutine refills the caches of all offline sequences, with one request for many sequences. An idle sequence with
+// a full cache is in none of the queues below, so it causes no periodic work.
+
+// offlineQueues lists the offline sequences that need attention. Its mutex is acquired after nodeCache.mu.
+type offlineQueues struct {
+	mu       sync.Mutex
+	used     []*Sequence        // Sequences that have returned values since the last measurement.
+	due      []*Sequence        // Sequences that wait for a refill, oldest first.
+	deferred map[*Sequence]bool // Sequences to review at the next renewal of the lease.
+	wake     chan struct{}      // Signaled when a sequence becomes due.
+
+	warned time.Time // Time of the last warning about a limit. Only refillOfflineCaches uses it.
+}
+
+func (q *offlineQueues) addUsed(s *Sequence) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.used = append(q.used, s)
+}
+
+func (q *offlineQueues) takeUsed() (list []*Sequence) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	list, q.used = q.used, nil
+	return list
+}
+
+func (q *offlineQueues) addDue(s *Sequence) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.due = append(q.due, s)
+	select {
+	case q.wake <- struct{}{}:
+	default:
+	}
+}
+
+// takeDue moves due sequences to the batch until it is full.
+func (q *offlineQueues) takeDue(batch []*Sequence) []*Sequence {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	n := min(len(q.due), maxTopUps-len(batch))
+	batch = append(batch, q.due[:n]...)
+	q.due = slices.Delete(q.due, 0, n)
+	return batch
+}
+
+func (q *offlineQueues) addDeferred(s *Sequence) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.deferred == nil {
+		q.deferred = map[*Sequence]bool{}
+	}
+	q.deferred[s] = true
+}
+
+// reviewDeferred reviews the caches whose refill could not be started earlier.
+func (b *Backend) reviewDeferred() {
+	q := &b.offline.queues
+	q.mu.Lock()
+	deferred := q.deferred
+	q.deferred = nil
+	q.mu.Unlock()
+	for s := range deferred {
+		s.reviewCache(0)
+	}
+}
+
+// maxTopUps is the maximum number of sequences in one kindTopUp request.
+const maxTopUps = 1024
+
+// topUp is the part of a kindTopUp request and reply that concerns one sequence.
+type topUp struct {
+	id engine.SequenceID
+	allocator.TopUp
+	serial uint64 // nodeCache.serial at the time of the request; not sent.
+
+	limit uint64 // See allocator.PendingTopUp.
+	fetch allocator.Fetch
+}
+
+// refillOfflineCaches sends one batch of refills at a time, and retries it until a leader answers.
+func (b *Backend) refillOfflineCaches(ctx context.Context) {
+	var batch []*Sequence
+	for ctx.Err() == nil {
+		r := b.route.Load()
+		var wake <-chan struct{}
+		var retry <-chan time.Time
+		switch batch = b.offline.queues.takeDue(batch); {
+		case len(batch) == 0:
+			wake = b.offline.queues.wake
+		case r.self || r.client != nil:
+			if batch = b.topUp(ctx, r, batch); len(batch) == 0 {
+				continue
+			}
+			retry = time.After(backoffMax)
+		}
+		select {
+		case <-wake:
+		case <-retry:
+		case <-r.superseded:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// topUp makes one attempt to refill the caches of a batch of sequences. It returns the sequences to retry.
+func (b *Backend) topUp(ctx context.Context, r *route, batch []*Sequence) (failed []*Sequence) {
+	list := make([]topUp, len(batch))
+	for i, s := range batch {
+		list[i] = s.planTopUp()
+	}
+	var index uint64
+	rechecked := b.node.Rechecked()
+	err := b.attempt(ctx, r, &operation{
+		kind: kindTopUp, request: func() *request { return &request{entry: appendTopUps(nil, list)} },
+		local: func(ctx context.Context) error {
+			topUpOnLeader(ctx, b.node, list)
+			return nil
+		},
+		answer: func(p *reply) { index = p.body.topUpResults(list) },
+	})
+	// A sequence counts as unlocked only once this node has applied everything that the last lock holder committed.
+	unknown := slices.ContainsFunc(batch, func(s *Sequence) bool { return s.unlockedAt.Load() != rechecked })
+	caughtUp := err == nil && unknown && b.await(ctx, index, lagMax)
+	for i, s := range batch {
+		t := &list[i]
+		if err != nil {
+			t.fetch = allocator.Fetch{Err: err}
+		}
+		if kind := kindOf(t.fetch.Err); kind == failedSafe || kind == failedLost {
+			failed = append(failed, s)
+			continue
+		}
+		if t.fetch.Err == nil && caughtUp {
+			s.unlockedAt.Store(rechecked)
+		}
+		s.finishTopUp(t)
+		b.warnAboutLimit(s, t)
+	}
+	return failed
+}
+
+func (s *Sequence) planTopUp() topUp {
+	k := &s.cache
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	t := topUp{id: s.id, serial: k.serial}
+	if t.Target = s.target(); k.epoch >= s.Epoch() {
+		t.Have = k.left
+	}
+	t.Waiting = k.offline.waiting > 0 && t.Have == 0
+	return t
+}
+
+// finishTopUp stores the leader's answer, and wakes the sessions that are waiting for it.
+func (s *Sequence) finishTopUp(t *topUp) {
+	k, f, now := &s.cache, t.fetch, s.b.node.Now()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	o := k.offline
+	if o.blocked = f.Err == allocator.ErrBlocked; f.Err == nil {
+		o.limit, o.limitAt, o.epoch = t.limit, now, max(f.Epoch, s.Epoch())
+	}
+	switch {
+	case f.Err != nil || f.Block.Increment == 0:
+		if k.notBefore = now + refillPause; t.Waiting && !o.blocked {
+			o.directUntil = k.notBefore
+		}
+	case t.serial == k.serial:
+		// The values stay valid if the leader has changed in the meantime. Every direct fetch increments k.serial, so
+		// this node has not returned a later value.
+		s.skip(k.add(f.Block, f.Epoch), engine.SkippedBySetval)
+		s.b.reporter.addCached(s)
+	default:
+		s.Unused(0, f.Block, engine.SkippedByNode, true)
+	}
+	close(k.refill)
+	k.refill = nil
+	s.review()
+}
+
+// limitWarningInterval is the minimum time between two warnings about a limit.
+const limitWarningInterval = 10 * time.Minute
+
+// warnAboutLimit logs a warning if the leader's limit keeps a cache from lasting for the sequence's period.
+func (b *Backend) warnAboutLimit(s *Sequence, t *topUp) {
+	q := &b.offline.queues
+	if t.fetch.Err != nil || t.limit >= t.Target || !q.warned.IsZero() && time.Since(q.warned) < limitWarningInterval {
+		return
+	}
+	period := offline.Period(s.local.Offline())
+	s.cache.mu.Lock()
+	lasts := s.cache.offline.demand.Lasts(t.limit, b.demandTime(), period)
+	s.cache.mu.Unlock()
+	db, ok := b.node.Catalog().DatabaseByOID(s.id.Database)
+	if !ok || lasts >= period {
+		return
+	}
+	if def, ok := db.SequenceByOID(s.id.Sequence); ok {
+		q.warned = time.Now()
+		b.logger.Warn("the node cache of an offline sequence is too small for its period", "database", db.Name, "sequence", def.Name,
+			"offline", period.String(), "lasts", lasts.Round(100*time.Millisecond).String(), "limit", t.limit,
+			"hint", "a node cache is limited by the leader's --prelog-max, and to 1/1024 of the sequence's remaining values")
+	}
+}
+
+// topUpOnLeader allocates the values for a batch of refills. It starts all of them before it waits, so that they can
+// share a log entry.
+func topUpOnLeader(ctx context.Context, n Node, list []topUp) {
+	pending := make([]allocator.PendingTopUp, len(list))
+	for i := range list {
+		if s := n.Sequence(list[i].id); s != nil {
+			pending[i] = s.StartTopUp(ctx, list[i].TopUp)
+		}
+	}
+	for i, p := range pending {
+		list[i].limit, list[i].fetch = p.Limit, p.Wait(ctx)
+	}
+}
+
+// topUp handles a kindTopUp request.
+func (s *Server) topUp(ctx context.Context, q *request) ([]byte, error) {
+	r := reader{b: q.entry}
+	list := r.topUps()
+	if err := r.end(); err != nil {
+		return nil, errInvalidRequest(kindTopUp, err)
+	}
+	topUpOnLeader(ctx, s.node, list)
+	index, _ := s.node.LastInvalidation()
+	return appendTopUpResults(nil, index, list), nil
+}
