@@ -12,12 +12,20 @@ func (e evaluator) Advance(oid engine.OID, value int64) (int64, error) {
 }
 
 // advance implements seqd.advance. It makes a sequence continue after value, and returns the resulting last_value.
-// It locks the sequence between reading and setting the position, so that the sequence never moves backward.
+func (s *state) advance(oid engine.OID, value int64) (int64, error) {
+	last, err := s.advancePosition(oid, value)
+	if err != nil {
+		return 0, err
+	}
+	return last, s.session.awaitOffline()
+}
+
+// advancePosition locks the sequence between reading and setting the position, so that it never moves backward.
 //
 // Like setval, it takes effect immediately and is not undone by a rollback, unless the position is private to the
-// transaction. The lock is therefore released before advance returns. The backend can only release all of a session's
-// sequence locks at once, so a transaction that already holds one keeps this lock too.
-func (s *state) advance(oid engine.OID, value int64) (int64, error) {
+// transaction. The lock is therefore released before the method returns. The backend can only release all of a
+// session's sequence locks at once, so a transaction that already holds one keeps this lock too.
+func (s *state) advancePosition(oid engine.OID, value int64) (int64, error) {
 	m, seq, err := s.sequenceToSet(oid, "seqd.advance()")
 	if err != nil {
 		return 0, err
@@ -49,7 +57,7 @@ func (s *state) advance(oid engine.OID, value int64) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		return s.advance(next, value)
+		return s.advancePosition(next, value)
 	}
 	to, err := advanced(seq, pos.State, value)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"seqd/engine"
 	keyset "seqd/engine/counters"
 	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
 )
 
 // Backend is a session's interface to the replicated engine. In all methods, the parameter named owner is the
@@ -89,11 +90,18 @@ type Backend interface {
 	// has applied every DDL statement that has been acknowledged to a client. It must also have applied every
 	// acknowledged command that invalidates cached values, such as setval.
 	Current() bool
-	// TryCurrent is like AwaitCurrent, but it returns false quickly if the node cannot reach the leader.
+	// TryCurrent is like AwaitCurrent, but it returns false quickly if the node cannot reach the leader. It does not
+	// wait at all while ServesOffline is true.
 	TryCurrent(ctx context.Context) bool
 	// AwaitCurrent waits until this node is up to date, as defined by Current. A nil result means that the node was
 	// up to date at some point during the call. It returns an error if no leader is available before a timeout.
 	AwaitCurrent(ctx context.Context) error
+	// ServesOffline reports whether Sequence.Offline is true for any sequence. It is cheap.
+	ServesOffline() bool
+	// AwaitOffline waits until no node can return values of an offline sequence that the session's commands have
+	// invalidated since the previous call. It is cheap if there were no such commands. If the wait is long, it calls
+	// notify with a notice for the client, on the calling goroutine. The commands are committed even if it fails.
+	AwaitOffline(ctx context.Context, owner uint64, notify func(*sqlstate.Error)) error
 	// Allocate executes the keyed calls in order, in one Raft log entry, and returns one result per call. Canceling
 	// ctx withdraws the calls only if they have not been proposed. Otherwise Allocate waits for their outcome. The
 	// backend may keep the keys of the calls, so the caller must not modify them.
@@ -165,10 +173,13 @@ type Sequence interface {
 	// Epoch returns a counter that changes whenever cached values of the sequence become invalid, for example after
 	// setval. It costs one atomic load.
 	Epoch() uint64
+	// Offline reports whether the sequence has the option offline, and this node's offline lease covers it now. The
+	// sequence's name, epoch and cached values can then be used as if the node were current. It is cheap.
+	Offline() bool
 	// Free reports whether the sequence is known not to be locked by another session. If the result is false, the
 	// calling session must not return any of the sequence's values, not even cached ones. The call is cheap.
 	//
-	// To validate cached values, call Backend.AwaitCurrent, Free and Epoch, in that order.
+	// To validate cached values, call Backend.AwaitCurrent (or Offline), Free and Epoch, in that order.
 	Free(owner uint64) bool
 	// AwaitFree waits until no other session has the sequence locked. Afterward, the caller must repeat its calls
 	// of Backend.AwaitCurrent and Sequence.Free.

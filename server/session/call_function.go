@@ -98,9 +98,8 @@ func (s *Session) pushFrame(caller *statementScope, readOnly bool, body string) 
 		return sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
 			WithHint("Check for infinite recursion. Function calls can be nested at most %d levels deep, or fewer inside deeply nested expressions.", maxCallDepth)
 	}
-	// A volatile function can change data, so it must not come from an outdated catalog.
 	if !readOnly {
-		if err := s.requireCurrent(); err != nil {
+		if err := s.admitVolatile(); err != nil {
 			return err
 		}
 	}

@@ -172,6 +172,15 @@ func (n *nestedStatement) Start(args []pgtypes.Value) (routine.Output, error) {
 	if err := n.s.guardRestart(&stmt); err != nil {
 		return routine.Output{}, err
 	}
+	switch stmt.stmt.(type) {
+	case *parser.CallStmt, *parser.DoStmt, *parser.VariableSetStmt, *parser.VariableShowStmt:
+	default:
+		if !stmt.streams() {
+			if err := n.s.requireCurrentCode(); err != nil {
+				return routine.Output{}, err
+			}
+		}
+	}
 	p := &portal{stmt: &stmt, args: args}
 	err := n.s.startPortal(p)
 	return routine.Output{Tag: p.tag, Plan: stmt.plan, Columns: stmt.columns, Rows: p.rows, Count: p.moved}, err

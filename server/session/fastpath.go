@@ -195,7 +195,7 @@ var fastUnitsPool = sync.Pool{New: func() any { return new(fastUnits) }}
 
 // fastReady reports whether the session's current state permits the fast path.
 func (s *Session) fastReady() bool {
-	return !s.skipToSync && s.fastPathAllowed() && s.isCurrent()
+	return !s.skipToSync && s.fastPathAllowed()
 }
 
 // scanFast splits the input into fastUnits, one per statement. It stops at the first message that the fast path

@@ -123,9 +123,12 @@ func (s *Session) serveReplay() (served bool, err error) {
 			return false, nil
 		}
 	}
-	// Do not replay if the catalog may have changed. Also do not replay if a notification or a change of
+	if !s.isCurrent() && q == known.values && !q.sequence.handle.Offline() {
+		return false, nil
+	}
+	// Do not replay if the catalog has changed. Also do not replay if a notification or a change of
 	// in_hot_standby is pending, because the cached response would not report it. See readyForQuery.
-	if !s.isCurrent() || s.backend.Catalog() != q.catalog || s.backend.Leads() == s.standby || s.hasNotifications() {
+	if s.backend.Catalog() != q.catalog || s.backend.Leads() == s.standby || s.hasNotifications() {
 		return false, nil
 	}
 	s.idleTimer.end()

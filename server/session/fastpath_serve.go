@@ -20,8 +20,10 @@ func (s *Session) serveFast() (bool, error) {
 		return false, nil
 	}
 	buffer := fastUnitsPool.Get().(*fastUnits)
-	units := s.scanFast(in, buffer)
-	if len(units) == 0 && s.fast.keyed != nil {
+	var units []fastUnit
+	if !s.isCurrent() {
+		units = s.scanOffline(in, buffer)
+	} else if units = s.scanFast(in, buffer); len(units) == 0 && s.fast.keyed != nil {
 		units = s.scanKeyed(in, buffer)
 	}
 	var err error

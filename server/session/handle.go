@@ -129,7 +129,7 @@ func (s *Session) runGuarded(f func() error) (failed bool, err error) {
 	if err == nil {
 		return false, nil
 	}
-	s.deadline = time.Time{}
+	s.deadline, s.warning = time.Time{}, noWarning
 	e := s.clientError(err)
 	if e.Severity == sqlstate.SeverityFatal || s.interrupt.terminated() != nil {
 		return true, e

@@ -13,7 +13,7 @@ import (
 // The caller must have checked these conditions:
 //   - The role has the necessary privileges.
 //   - The transaction is not read-only.
-//   - The node's catalog is up to date.
+//   - The node's catalog is up to date, or the sequence is usable offline.
 func (s *state) allocateShared(m *sequenceEntry, n uint64, p *parking) (sequence.Block, error) {
 	var err error
 	// The counters make the key differ for each call, including calls that fail.
@@ -151,8 +151,10 @@ func (s *state) finishFetch(f *fetch, block sequence.Block, epoch uint64, err er
 // locked the sequence, cacheValid waits for that transaction to end, because its commit may invalidate the values.
 func (s *state) cacheValid(m *sequenceEntry) (bool, error) {
 	for {
-		if err := s.awaitCurrent(); err != nil {
-			return false, err
+		if !s.isCurrent() && !m.handle.Offline() {
+			if err := s.awaitCurrent(); err != nil {
+				return false, err
+			}
 		}
 		if m.handle.Free(uint64(s.pid)) {
 			return m.handle.Epoch() == m.epoch, nil

@@ -27,6 +27,16 @@ func (s *state) sequenceToSet(oid engine.OID, function string) (*sequenceEntry, 
 // setval implements the SQL function setval, like PostgreSQL's do_setval. To prevent duplicates, it invalidates the
 // cached values of all sessions, whereas PostgreSQL invalidates only the caller's. See scenarios/setval.txt.
 func (s *state) setval(oid engine.OID, value int64, isCalled bool) (int64, error) {
+	value, err := s.setPosition(oid, value, isCalled)
+	if err != nil {
+		return 0, err
+	}
+	// An unreachable node's offline lease expires only once, so later calls in the statement do not wait again.
+	return value, s.session.awaitOffline()
+}
+
+// setPosition is the part of setval that is subject to lock_timeout.
+func (s *state) setPosition(oid engine.OID, value int64, isCalled bool) (int64, error) {
 	m, seq, err := s.sequenceToSet(oid, "setval()")
 	if err != nil {
 		return 0, err
@@ -46,7 +56,7 @@ func (s *state) setval(oid engine.OID, value int64, isCalled bool) (int64, error
 		if err != nil {
 			return 0, err
 		}
-		return s.setval(next, value, isCalled)
+		return s.setPosition(next, value, isCalled)
 	}
 	m.discardCache(s.pid, engine.SkippedBySetval)
 	if isCalled {

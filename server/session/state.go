@@ -30,6 +30,7 @@ type state struct {
 	within    engine.OID // While CREATE SCHEMA runs its nested statements, the new schema; otherwise 0.
 	caughtUp  bool       // The current statement has already waited for this node to catch up with the leader.
 	freshness freshness
+	warning   staleWarning
 
 	interrupt     *interrupt
 	settings      *settings.Set
@@ -97,6 +98,8 @@ type sessionHooks interface {
 	awaitQuota(n uint64, rate int64) error
 	// adjustQuota corrects the quota if awaitQuota deducted more or fewer values than were actually allocated.
 	adjustQuota(charged, allocated uint64)
+	// awaitOffline waits until no node can return values that the session's committed changes have invalidated.
+	awaitOffline() error
 	// terminateOthers terminates the other sessions in a database.
 	terminateOthers(database engine.OID)
 	// countSequences publishes the number of sequences that the session has used, for Directory.shedSuspect.

@@ -10,6 +10,9 @@ const maxPoolName = 63
 
 // workers sends a worker ID request to the leader. Like nextval, the request is not undone by ROLLBACK.
 func (s *state) workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
+	if err := s.requireCurrentCode(); err != nil {
+		return nil, err
+	}
 	if q.Do == engine.WorkerLease {
 		if err := s.checkWritable("lease()"); err != nil {
 			return nil, err

@@ -93,8 +93,11 @@ func (a *access) mockSecret() []byte {
 // leader. Before that, the node's roles and passwords may be out of date. The web console's in-process connections
 // need no authentication.
 func (a *access) Authenticate(ctx context.Context, client *server.Client) error {
-	if err := a.member.forward.AwaitInitialSync(ctx); err != nil {
-		return err
+	// An offline lease also proves that the node has caught up. The first login may arrive only after the leader fails.
+	if !a.member.backend.ServesOffline() {
+		if err := a.member.forward.AwaitInitialSync(ctx); err != nil {
+			return err
+		}
 	}
 	if _, ok := client.Conn.NetConn().(*inProcessConn); ok {
 		return nil

@@ -1,0 +1,182 @@
+package session
+
+import (
+	"seqd/engine"
+	"seqd/engine/sql/query"
+	"seqd/protocol/sqlstate"
+)
+
+// A sequence with the option offline can be used on a node that is not current, for as long as Sequence.Offline is
+// true. While the node has such a sequence, a query does not wait for the leader. It reads the local catalog, which
+// marks its transaction as outdated. The decision is made where a sequence is used: requireUsable accepts an offline
+// sequence, and every other use or change waits for a current node and fails if the catalog was wrong.
+//
+// A statement that consists only of nextval calls names its sequences in advance. If one of them needs the leader,
+// the statement waits before it resolves its names, so that it never fails because of an outdated catalog.
+
+// inOutage reports whether this node is not current, but can still serve offline sequences.
+func (s *state) inOutage() bool { return !s.isCurrent() && s.backend.ServesOffline() }
+
+// requireUsable is like requireCurrent, for a nextval call on a shared sequence.
+func (s *state) requireUsable(m *sequenceEntry) error {
+	if s.isCurrent() && s.tx.outdated == nil {
+		return nil
+	}
+	if s.usableOffline(m) {
+		s.excuseStaleness(m)
+		return nil
+	}
+	return s.requireCurrent()
+}
+
+// usableOffline reports whether nextval can use a sequence although this node is not current.
+//
+// A valid offline lease proves that the node has applied every acknowledged rename of the sequence. However, the
+// lease may have been renewed after the transaction resolved the name, so the name must not have changed since then.
+func (s *state) usableOffline(m *sequenceEntry) bool {
+	if m.handle == nil || !m.handle.Offline() {
+		return false
+	}
+	if !s.missedChanges() {
+		return true
+	}
+	now, exists := s.committedSequence(m.oid)
+	db, ok := s.tx.outdated.DatabaseByOID(s.database)
+	if !exists || !ok {
+		return false
+	}
+	then, ok := db.SequenceByOID(m.oid)
+	return ok && then.Schema == now.Schema && then.Name == now.Name
+}
+
+// allOffline reports whether usableOffline is true for all of the given sequences.
+func (s *state) allOffline(oids ...engine.OID) bool {
+	for _, oid := range oids {
+		if m, err := s.entryFor(oid); err != nil || !s.usableOffline(m) {
+			return false
+		}
+	}
+	return true
+}
+
+// runsOffline reports whether a plan for which onlyNextval is true can run although this node is not current. It
+// ignores sequences that are passed as parameters.
+func (s *state) runsOffline(plan *query.Plan) bool {
+	if series := plan.NextvalSeries(); series != nil {
+		return s.allOffline(series.Sequence)
+	}
+	for _, call := range plan.Nextvals() {
+		if call.Param < 0 && !s.allOffline(call.Sequence) {
+			return false
+		}
+	}
+	return plan.Nextvals() != nil && s.backend.ServesOffline()
+}
+
+// bindsOffline reports whether every sequence that a portal passes to nextval as a parameter is usable offline.
+func (s *state) bindsOffline(p *portal) bool {
+	if p.stmt.plan == nil {
+		return true
+	}
+	for _, call := range p.stmt.plan.Nextvals() {
+		if call.Param >= 0 && !p.args[call.Param].IsNull() && !s.allOffline(engine.OID(p.args[call.Param].OID())) {
+			return false
+		}
+	}
+	return true
+}
+
+// refreshForNextval is the part of refreshFor for a plan that only calls nextval, if this node is not current.
+func (s *Session) refreshForNextval(p *prepared) error {
+	if !s.backend.ServesOffline() {
+		return s.awaitCurrent()
+	}
+	if !s.current(p) { // The names may refer to other sequences by now.
+		if p.variables != nil {
+			return nil // The function plans the statement again.
+		}
+		if err := s.replan(p); err != nil {
+			return err
+		}
+	}
+	if !s.runsOffline(p.plan) {
+		return s.awaitCurrent()
+	}
+	s.tryCurrent()
+	return nil
+}
+
+// scanOffline is like scanFast, for a node that is not current. It stops at the first statement that needs the leader.
+func (s *Session) scanOffline(in []byte, buffer *fastUnits) []fastUnit {
+	if !s.backend.ServesOffline() {
+		return nil
+	}
+	// Resolving a name must neither wait nor mark the transaction as outdated, because the names are verified below.
+	s.freshness = outdated
+	catalog := s.catalog()
+	units := s.scanFast(in, buffer)
+	s.freshness = unchecked
+	n := 0
+	for ; n < len(units); n++ {
+		repeated := n > 0 && units[n].single != 0 && units[n].single == units[n-1].single
+		if !repeated && !s.unitOffline(&units[n]) {
+			break
+		}
+	}
+	if s.catalog() != catalog { // The offline leases do not vouch for the names in an older catalog.
+		n = 0
+	}
+	clear(units[n:])
+	return units[:n]
+}
+
+// unitOffline reports whether a fast-path statement uses only sequences that are usable offline.
+func (s *state) unitOffline(u *fastUnit) bool {
+	switch {
+	case u.single != 0:
+		return s.allOffline(u.single)
+	case u.series != nil:
+		return s.allOffline(u.series.oid)
+	}
+	return s.allOffline(u.oids...)
+}
+
+// admitVolatile is called before a volatile function runs. Such a function can change data, so it must not come from
+// an outdated catalog. It may only call nextval, however. If this node has offline sequences, the check is therefore
+// left to requireCurrentCode.
+func (s *state) admitVolatile() error {
+	if s.isCurrent() && s.tx.outdated == nil {
+		return nil
+	}
+	if !s.backend.ServesOffline() {
+		return s.requireCurrent()
+	}
+	s.tryCurrent()
+	return nil
+}
+
+// requireCurrentCode is called before an operation that other sessions can observe. It fails if the operation is part
+// of a function that came from an outdated catalog.
+func (s *state) requireCurrentCode() error {
+	if s.tx.frame == nil || s.tx.outdated == nil {
+		return nil
+	}
+	return s.requireCurrent()
+}
+
+// awaitOffline implements sessionHooks. It waits until no node can return values that the session's committed changes
+// have invalidated. The changes cannot be undone, so every error is 40003 (statement_completion_unknown).
+func (s *Session) awaitOffline() error {
+	s.activity.setWaitEvent("Extension", "OfflineLease")
+	defer s.activity.setWaitEvent("", "")
+	err := s.backend.AwaitOffline(s.interrupt, uint64(s.pid), func(n *sqlstate.Error) {
+		s.notice(n)
+		_ = s.flush() // The next Receive reports a broken connection.
+	})
+	if err == nil {
+		return nil
+	}
+	unknown := *sqlstate.UnknownOutcome(err)
+	unknown.Cause = nil // clientError would replace an error that wraps a cancellation.
+	return &unknown
+}
