@@ -31,7 +31,7 @@ func (v *sequenceRow) describeOffline(o Offline) {
 	if o.Period == 0 {
 		return
 	}
-	v.Offline = "can continue offline for " + timeLeft(o.Remaining) + " of " + span(o.Period)
+	v.Offline = "offline time " + timeLeft(o.Remaining) + " of " + span(o.Period)
 	if o.TooSmall && v.Notice == "" {
 		v.Notice, v.NoticeState = "The node cache lasts only "+timeLeft(o.Lasts), warn
 	}
