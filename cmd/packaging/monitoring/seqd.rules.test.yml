@@ -254,3 +254,11 @@ tests:
               summary: b cannot serve all offline sequences without a leader
               description: The offline lease has expired or a node cache is empty, so nextval on this node needs a leader.
               runbook: docs/operations.md#offline-sequences-unavailable
+
+  - name: a starting node has not reported its memory limit yet
+    interval: 1m
+    input_series:
+      - {series: 'process_resident_memory_bytes{job="seqd", instance="a"}', values: '1e8x10'}
+      - {series: 'seqd_memory_limit_bytes{job="seqd", instance="a"}', values: '0x10'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: SeqdMemoryNearLimit}

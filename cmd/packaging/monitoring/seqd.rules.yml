@@ -71,7 +71,8 @@ groups:
           runbook: docs/operations.md#low-disk-space
 
       - alert: SeqdMemoryNearLimit
-        expr: process_resident_memory_bytes > 0.9 * seqd_memory_limit_bytes
+        # The limit is 0 while the node is starting.
+        expr: process_resident_memory_bytes > 0.9 * (seqd_memory_limit_bytes > 0)
         for: 5m
         labels: {severity: warning}
         annotations:
