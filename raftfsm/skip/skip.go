@@ -50,6 +50,9 @@ type Plan struct {
 	Largest uint64    // size of the old cluster's largest reservation; 0 if unknown
 	Written time.Time // time at which the restored data was written; zero if unknown
 	Now     time.Time
+	// OldOffline holds the offline periods, in seconds, that sequences had before an unconfirmed change. A node of the
+	// old cluster may still use them.
+	OldOffline map[engine.SequenceID]uint32
 }
 
 // age returns the age of the data. If the write time is unknown or in the future, it returns one day and false.
@@ -69,6 +72,7 @@ func (p Plan) Apply(s *engine.Store, index uint64) *Report {
 	s.SkipEach(index, func(db *engine.Database, seq *engine.Sequence, at sequence.State) uint64 {
 		c := r.choose(db, seq, at)
 		r.add(c)
+		r.noteOffline(db, seq)
 		return c.steps
 	})
 	return r
@@ -113,6 +117,7 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 		used := sequence.Skipped(seq.Params, sequence.State{LastValue: seq.Params.Start}, at)
 		c.estimate = min(ByReservation(r.plan.Largest), ByReservation(max(used, usualReservation)))
 	}
+	c.estimate += min(seq.OfflineSkip(at, offlineCache(seq, rate)), math.MaxUint64-c.estimate)
 	left, ends := room(db, seq, at)
 	switch {
 	case r.plan.Steps != nil:

@@ -104,10 +104,10 @@ var triggerVariables = []spi.Field{
 func (c *compiler) parameters(call *spi.Call) {
 	p, fn := c.program, call.Function
 	switch {
-	case fn.Result == eventTriggerType:
+	case pgtypes.OID(fn.Result) == pgtypes.EventTrigger:
 		throw(sqlstate.New(sqlstate.FeatureNotSupported, "event triggers are not supported"))
 	case p.isTrigger() && len(fn.Params) > 0:
-		throw(sqlstate.New(invalidFunction, "trigger functions cannot have declared arguments").
+		throw(sqlstate.New(sqlstate.InvalidFunctionDefinition, "trigger functions cannot have declared arguments").
 			WithHint("The arguments of the trigger can be accessed through TG_NARGS and TG_ARGV instead."))
 	case p.isTrigger():
 		if call.Trigger == nil && !c.validating {
@@ -127,7 +127,7 @@ func (c *compiler) parameters(call *spi.Call) {
 		v := c.declare("$"+strconv.Itoa(i+1), call.Params[i])
 		if param.Name != "" {
 			if _, taken := c.visible.scope.names[param.Name]; taken {
-				throw(sqlstate.Errorf(invalidFunction, `parameter name "%s" used more than once`, param.Name))
+				throw(sqlstate.Errorf(sqlstate.InvalidFunctionDefinition, `parameter name "%s" used more than once`, param.Name))
 			}
 			v.name = param.Name
 			c.alias(param.Name, v)
@@ -150,8 +150,7 @@ func errNotTrigger() error {
 
 // isPseudoType reports whether no variable can have the type.
 func isPseudoType(oid pgtypes.OID) bool {
-	t, ok := pgtypes.TypeByOID(oid)
-	return ok && t.Kind == 'p' && oid != pgtypes.Record && oid != pgtypes.ArrayOf(pgtypes.Record)
+	return pgtypes.IsPseudo(oid) && oid != pgtypes.Record && oid != pgtypes.ArrayOf(pgtypes.Record)
 }
 
 // conflictRules lists the values of plpgsql.variable_conflict.
