@@ -188,6 +188,24 @@ func TestOfflineCachesRaiseOnlyTheirOwnSkip(t *testing.T) {
 	s.at(1000 + 5 + 16*100 + 5)
 }
 
+// TestConfirmationWaitsForQueuedChange checks that a queued command still finds the old period in the record that a
+// later entry confirms.
+func TestConfirmationWaitsForQueuedChange(t *testing.T) {
+	for _, command := range []func(*script) engine.Command{
+		func(s *script) engine.Command { return s.label(3) },
+		func(*script) engine.Command { return &engine.SkipAll{} },
+		func(s *script) engine.Command {
+			db, _ := s.f.Catalog().DatabaseByOID(seqID.Database)
+			return &engine.DropDatabase{OID: db.OID, Expect: db.Version}
+		},
+	} {
+		s := newOfflineScript(t)
+		reduced := s.apply(codec.Entry{Command: s.label(2)}).Index
+		overtake(t, s.f, []*raft.Log{logOf(t, 20, codec.Entry{Command: command(s)}), logOf(t, 21, codec.Entry{OfflineConfirmed: []uint64{reduced}})})
+		s.unconfirmed(20, codec.OfflineChange{Index: 20, ID: seqID, Seconds: 30})
+	}
+}
+
 // offlineLogs returns a random log with offline sequences, confirmations and removed members, in which about half of
 // the commits have a chunk. It also returns the state machine that has applied the log without chunks, and its waits.
 func offlineLogs(t *testing.T, seed uint64, n int) (chunked []*raft.Log, inOrder *FSM, waits map[uint64]codec.OfflineWait) {
