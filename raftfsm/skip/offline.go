@@ -38,8 +38,9 @@ func (o longestOffline) print(b *strings.Builder) {
 		return
 	}
 	fmt.Fprintf(b, `
-CHECK MANUALLY: do not start this node until the other nodes of the old cluster have been down for at least %[1]s.
-A node that is only unreachable keeps returning cached values for that long, and the new cluster does not wait for it.
+CHECK MANUALLY: before you start this node, the other nodes of the old cluster must have been down for at least %[1]s,
+unless you know that their processes have exited. A node that is only unreachable keeps returning cached values for
+that long, and the new cluster does not wait for it.
 The sequence with the longest period (offline=%[1]s) is:
   %[2]s
 `, engine.FormatOffline(o.seconds), o.name)
