@@ -82,6 +82,9 @@ func checkHealth(c *config.Health, out, errOut io.Writer) int {
 // are now exhausted.
 func printSkipped(out io.Writer, r peer.SkipReply) error {
 	_, err := fmt.Fprintf(out, "%d sequences advanced by %d values\n", r.Sequences, r.Steps)
+	if r.Offline > 0 && err == nil {
+		_, err = fmt.Fprintf(out, "%d of them have the option offline, and were advanced further to allow for their node caches\n", r.Offline)
+	}
 	if r.Keys > 0 && err == nil {
 		_, err = fmt.Fprintf(out, "%d keys advanced by %d values, and %d of them are exhausted; new keys are not affected\n", r.Keys, r.Steps, r.KeysAtLimit)
 	}

@@ -29,7 +29,9 @@ func (a admin) Skip(ctx context.Context, r peer.SkipRequest) (reply peer.SkipRep
 	} else if c, err = n.defaultSkip(); err != nil {
 		return reply, err
 	}
-	reply.Steps = c.Steps
+	if reply.Steps = c.Steps; c.OfflineCache != 0 {
+		reply.Offline = len(n.fsm.OfflineSequences())
+	}
 	_, wait, err := n.Change(ctx, codec.Request{}, allocator.Held{}, c)
 	if err != nil {
 		return reply, err

@@ -102,6 +102,8 @@ type SkipReply struct {
 	// Keys is the number of counters per key that were advanced, and KeysAtLimit is the number of exhausted ones.
 	Keys        int64 `json:"keys,omitempty"`
 	KeysAtLimit int64 `json:"keys_at_limit,omitempty"`
+	// Offline is the number of offline sequences that the default skip also advanced past their node caches.
+	Offline int `json:"offline,omitempty"`
 }
 
 // BackupRequest starts a backup, or requests the next part of a backup in progress.

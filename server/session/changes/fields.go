@@ -157,6 +157,9 @@ func (n names) sequenceFields(s *engine.Sequence) []field {
 	if s.Values() == engine.TimeValues {
 		fields = append(fields, number("epoch", s.Options.TimeEpoch), number("shift", int64(s.Options.Shift)))
 	}
+	if s.Offline() != 0 {
+		fields = append(fields, field{name: "offline", value: engine.FormatOffline(s.Offline())})
+	}
 	if s.Retain() != engine.DefaultRetain {
 		fields = append(fields, field{name: "retain", value: engine.FormatRetain(s.Retain())})
 	}
