@@ -147,8 +147,8 @@ func (a *Allocator) Restored() {
 		s.mu.Lock()
 		s.term = 0
 		if ok {
-			s.define(def)
 			s.epoch.Store(pos.Epoch)
+			s.define(def)
 		} else {
 			s.drop(neverLogged)
 		}
