@@ -83,6 +83,17 @@ func (t *Table) setNodeCaches(gateway uint64, list []Skip) {
 	if !t.leads {
 		return
 	}
+	// A node may cache thousands of idle sequences. If it lists the same sequences as before, visit only the changes.
+	if last, ok := t.held[gateway]; ok && slices.EqualFunc(last, list, func(a, b Skip) bool { return a.ID == b.ID }) {
+		for i, s := range list {
+			if s != last[i] {
+				last[i] = s
+				t.setNodeCache(s.ID, nodeCache{Gateway: gateway, Count: int64(s.Count)})
+			}
+		}
+		return
+	}
+	t.held[gateway] = slices.Clone(list)
 	counts := map[engine.SequenceID]int64{}
 	for _, id := range t.cached[gateway] {
 		counts[id] = 0
@@ -91,13 +102,17 @@ func (t *Table) setNodeCaches(gateway uint64, list []Skip) {
 	for _, s := range list {
 		counts[s.ID] = int64(s.Count)
 		t.cached[gateway] = append(t.cached[gateway], s.ID)
+		if t.rows[s.ID] == nil {
+			delete(t.held, gateway) // The next report must set this count again.
+		}
 	}
 	for id, n := range counts {
 		t.setNodeCache(id, nodeCache{Gateway: gateway, Count: n})
 	}
 }
 
-// SetOwnCaches records the values that remain in the leader's own node cache from when it was a follower.
+// SetOwnCaches records the values that remain in the leader's own node cache. The cache holds offline sequences, and
+// values from when the leader was a follower.
 func (t *Table) SetOwnCaches(gateway uint64, list []Skip) {
 	t.mu.Lock()
 	t.setNodeCaches(gateway, list)
@@ -121,6 +136,7 @@ func (t *Table) ExpireSilentNodes() {
 		}
 	}
 	for _, gateway := range late {
+		delete(t.held, gateway)
 		for _, id := range t.cached[gateway] {
 			if e := t.rows[id]; e != nil {
 				t.setNodeCache(id, nodeCache{gateway, e.Value.(*row).cacheOf(gateway).Count, true})
