@@ -26,7 +26,11 @@ import (
 // The leader needs no node cache, but first uses up any values that it cached as a follower. The exception is
 // a sequence with the option "offline", whose cache is filled and used differently (see offlineCache).
 type nodeCache struct {
-	any    atomic.Bool // Whether the cache holds any values. It can be read without holding mu.
+	any atomic.Bool // Whether the cache holds any values. It can be read without holding mu.
+	// toppedUp is set once the cache has been refilled for the option "offline". Such refills also run on the leader, and
+	// one can still be in flight after the option has been removed.
+	toppedUp atomic.Bool
+
 	mu     sync.Mutex
 	epoch  uint64
 	blocks []sequence.Block // Cached values, in allocation order.

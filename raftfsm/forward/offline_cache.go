@@ -97,9 +97,12 @@ func (s *Sequence) takeUse() (u offline.Use) {
 	return u
 }
 
-// fetchedDirectly is called when a session has received a block of an offline sequence from the leader's allocator.
+// fetchedDirectly is called when a session has received a block from the leader's allocator, for a sequence that has
+// or had the option "offline".
 func (s *Sequence) fetchedDirectly(owner uint64, b sequence.Block) {
-	s.invalidateCache()
+	if s.invalidateCache(); !s.keepsOffline() {
+		return
+	}
 	s.cache.mu.Lock()
 	defer s.cache.mu.Unlock()
 	s.countUse(owner, b.Count()) // The next measurement also reviews the cache.
@@ -196,6 +199,7 @@ func (s *Sequence) target() uint64 {
 func (s *Sequence) queueRefill() {
 	if s.cache.refill == nil {
 		s.cache.refill = make(chan struct{})
+		s.cache.toppedUp.Store(true)
 		s.b.offline.queues.addDue(s)
 	}
 }

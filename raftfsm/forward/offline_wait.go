@@ -106,7 +106,9 @@ func (b *Backend) AwaitOffline(ctx context.Context, owner uint64, notify func(*s
 			answer: func(p *reply) { next = p.body.lag() },
 		})
 		if err != nil {
-			lag.Left -= time.Since(answered)
+			if lag.Left -= time.Since(answered); ctx.Err() != nil {
+				err = errWaitCanceled
+			}
 			return lag.Error(err)
 		}
 		if lag, answered = next, time.Now(); len(lag.Nodes) == 0 {
@@ -119,6 +121,9 @@ func (b *Backend) AwaitOffline(ctx context.Context, owner uint64, notify func(*s
 	}
 	return nil
 }
+
+// errWaitCanceled is the reason for ending a wait whose context is done. Only the session knows the exact reason.
+var errWaitCanceled = sqlstate.New(sqlstate.QueryCanceled, "the statement was canceled or timed out")
 
 // offlineWait handles a kindOfflineWait request.
 func (s *Server) offlineWait(ctx context.Context, q *request) ([]byte, error) {

@@ -146,7 +146,7 @@ func (s *Sequence) StartBlock(ctx context.Context, owner, n uint64, wake func())
 		if queued != nil {
 			return block, epoch, &localRequest{s, queued, owner, n}, nil
 		}
-		if err == nil && s.keepsOffline() {
+		if err == nil && s.cache.toppedUp.Load() {
 			s.fetchedDirectly(owner, block)
 		}
 		if err == nil || !errors.Is(err, allocator.ErrNotServing) {
@@ -166,7 +166,7 @@ type localRequest struct {
 // Wait implements PendingBlock. If this node has lost the leadership, Wait forwards the request.
 func (r *localRequest) Wait(ctx context.Context) (sequence.Block, uint64, error) {
 	block, epoch, err := r.queued.Wait(ctx)
-	if err == nil && r.s.keepsOffline() {
+	if err == nil && r.s.cache.toppedUp.Load() {
 		r.s.fetchedDirectly(r.owner, block)
 	}
 	if err == nil || !errors.Is(err, allocator.ErrNotServing) {
@@ -215,7 +215,7 @@ func (w *waiter) Wait(ctx context.Context) (sequence.Block, uint64, error) {
 	// Discard any values in the node cache, because they may be older than the value just received. While this
 	// request was in flight, a refill may have started, or the sequence may have been changed to order=node.
 	switch {
-	case s.keepsOffline():
+	case s.cache.toppedUp.Load():
 		s.fetchedDirectly(owner, f.Block)
 	case s.local.PerNode() > 0:
 		s.invalidateCache()

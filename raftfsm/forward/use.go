@@ -32,6 +32,8 @@ type reporter struct {
 	mu     sync.Mutex
 	skips  usage.Report       // Counts of skipped values that have not been put into a report yet.
 	cached map[*Sequence]bool // Sequences whose node cache may be non-empty.
+	// order lists the keys of cached, or is nil after they have changed. A stable order makes reports cheap to compare.
+	order []*Sequence
 
 	// The remaining fields need no lock. Only the shareUses goroutine uses them, and reportLast after that
 	// goroutine has exited.
@@ -113,13 +115,18 @@ func (r *reporter) addCached(s *Sequence) {
 	if r.cached == nil {
 		r.cached = map[*Sequence]bool{}
 	}
-	r.cached[s] = true
+	if !r.cached[s] {
+		r.cached[s], r.order = true, nil
+	}
 }
 
 // held returns the number of values in each non-empty node cache.
 func (r *reporter) held() (list []usage.Skip) {
 	r.mu.Lock()
-	cached := slices.Collect(maps.Keys(r.cached))
+	if r.order == nil {
+		r.order = slices.Collect(maps.Keys(r.cached))
+	}
+	cached := r.order
 	r.mu.Unlock()
 	for _, s := range cached {
 		s.cache.mu.Lock()
@@ -128,6 +135,7 @@ func (r *reporter) held() (list []usage.Skip) {
 		} else if s.cache.refill == nil {
 			r.mu.Lock()
 			delete(r.cached, s)
+			r.order = nil
 			r.mu.Unlock()
 		}
 		s.cache.mu.Unlock()

@@ -52,16 +52,23 @@ func (n *Node) awaitSkip(ctx context.Context, w codec.OfflineWait, began time.Ti
 	for lag := offline.WorstLag(w); w.Index != 0; {
 		next, err := n.OfflineLag(ctx, w, poll)
 		if err != nil {
-			return lag.Error(err)
+			return errSkipUnconfirmed(lag, err)
 		}
 		if lag = next; len(lag.Nodes) == 0 {
 			break
 		}
 		if timeout > 0 && time.Since(began) > timeout*9/10-poll {
-			return lag.Error(errSkipTimeout)
+			return errSkipUnconfirmed(lag, errSkipTimeout)
 		}
 	}
 	return nil
+}
+
+// errSkipUnconfirmed returns the error for an interrupted wait. The command line tool prints only the message, so the
+// message must say that the skip is committed.
+func errSkipUnconfirmed(lag offline.Lag, cause error) error {
+	e := lag.Error(cause)
+	return sqlstate.Errorf(e.Code, "%s. %s Do not repeat the skip", e.Message, e.Detail)
 }
 
 // defaultSkip returns the command that skips the default number of values.

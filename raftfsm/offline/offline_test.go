@@ -1,0 +1,98 @@
+package offline
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"seqd/engine"
+	"seqd/raftfsm/codec"
+	"seqd/raftfsm/internal/seams"
+)
+
+// cluster is the replicated state and the clock of a test. Node "a" is the leader.
+type cluster struct {
+	*Leader
+	members []codec.Member
+	state   codec.OfflineState
+	now     time.Duration
+}
+
+func (c *cluster) Members() []codec.Member     { return c.members }
+func (c *cluster) Offline() codec.OfflineState { return c.state }
+
+func newCluster() *cluster {
+	c := &cluster{members: []codec.Member{{ID: "a"}, {ID: "b"}}}
+	c.Leader = NewLeader("a", c, func() time.Duration { return c.now }, seams.Mistakes{})
+	c.Open(1)
+	return c
+}
+
+// renew obtains a ticket and then requests a lease.
+func (c *cluster) renew(node string, applied uint64) bool {
+	ticket := c.Request(Request{Node: node}).Ticket
+	return c.Request(Request{Node: node, Ticket: ticket, Applied: applied}).Granted
+}
+
+var first, second = engine.SequenceID{Database: 5, Sequence: 1}, engine.SequenceID{Database: 5, Sequence: 2}
+
+func TestAdmission(t *testing.T) {
+	c := newCluster()
+	c.state.Latest = 7
+	if c.renew("b", 6) || !c.renew("b", 7) || c.renew("x", 7) {
+		t.Error("only a member that has applied the latest change may receive a lease")
+	}
+}
+
+// TestConfirmationUsesLongestPeriod covers one log entry that changes two sequences.
+func TestConfirmationUsesLongestPeriod(t *testing.T) {
+	c := newCluster()
+	c.state.Unconfirmed = []codec.OfflineChange{{Index: 7, ID: first, Seconds: 4}, {Index: 7, ID: second, Seconds: 40}, {Index: 8, ID: first, Seconds: 4}}
+	for _, x := range []struct {
+		now  time.Duration
+		want []uint64
+	}{{4 * time.Second, nil}, {49 * time.Second, []uint64{8}}, {50 * time.Second, []uint64{7, 8}}} {
+		if c.now = x.now; !slices.Equal(c.Confirmable(), x.want) {
+			t.Errorf("after %v: %v, want %v", x.now, c.Confirmable(), x.want)
+		}
+	}
+}
+
+// TestReusedNodeID checks that a new node cannot end the wait for a removed member with the same ID.
+func TestReusedNodeID(t *testing.T) {
+	for _, id := range []string{"a", "b"} {
+		c := newCluster()
+		c.state = codec.OfflineState{Latest: 8, Unconfirmed: []codec.OfflineChange{{Index: 7, Node: id, Seconds: 4}, {Index: 8, ID: first, Seconds: 4}}}
+		granted := c.renew(id, 8)
+		if lag, _ := c.Lag(codec.OfflineWait{Index: 8, Seconds: 4}); granted || !slices.Contains(lag.Nodes, id) || c.Confirmable() != nil {
+			t.Errorf("%s: granted %v, lag %+v, confirmable %v", id, granted, lag, c.Confirmable())
+		}
+	}
+}
+
+func TestRatesAreSummed(t *testing.T) {
+	c := newCluster()
+	report := func(node string, count uint64) uint64 {
+		return c.Request(Request{Node: node, Window: time.Second / 2, Uses: []Use{{ID: first, Count: count}}}).Rates[0].PerSecond
+	}
+	report("a", 999)
+	if a, both := report("a", 100), report("b", 50); a != 200 || both != 300 {
+		t.Errorf("rates %d and %d", a, both)
+	}
+	if c.now += 2 * time.Second; report("b", 50) != 100 {
+		t.Error("the report of a silent node still counts")
+	}
+}
+
+func TestDemand(t *testing.T) {
+	const period = 40 * time.Second
+	var d Demand
+	if d.Target(0, period) != minCache || d.Lasts(1, 0, period) != 50*time.Second || d.Lasts(0, 0, period) != 0 {
+		t.Error("wrong results for an unused sequence")
+	}
+	d.Observe(1000, 0)
+	d.Observe(10, time.Second)
+	if d.Target(0, period) != 50_000 || d.Target(halfLife, period) != 25_000 || d.Lasts(2000, 0, period) != 2*time.Second {
+		t.Errorf("targets %d and %d", d.Target(0, period), d.Target(halfLife, period))
+	}
+}
