@@ -2,8 +2,6 @@ package lease
 
 import (
 	"fmt"
-	"hash/maphash"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -16,6 +14,8 @@ import (
 // A value belongs to the epoch (the number of setvals) that the session's node has applied when the value is
 // allocated. It is a violation to return a value from an epoch that had been replaced by an acknowledged setval
 // before the value was requested, because such a value may be a duplicate.
+//
+// The longer lease of sequences with the option "offline" is checked in offline_model_test.go.
 
 const (
 	grantD        = 2
@@ -76,13 +76,7 @@ type grantModel struct {
 	out                         []grantStep
 }
 
-type grantStep struct {
-	state           grantState
-	what, violation string
-	args            []any
-}
-
-func (x grantStep) String() string { return fmt.Sprintf(x.what, x.args...) }
+type grantStep = modelStep[grantState]
 
 func (m *grantModel) add(s grantState, what string, args ...any) {
 	for n := range s.until {
@@ -300,60 +294,13 @@ func (m *grantModel) values(s grantState, n int8) {
 	}
 }
 
-// explore visits all reachable states, breadth first. It returns the number of states, and the shortest trace that
-// leads to a violation, if any.
-func (m *grantModel) explore(t *testing.T, limit int) (states int, trace []string) {
-	seed := maphash.MakeSeed()
-	var begin grantState
-	from := map[uint64]uint64{maphash.Comparable(seed, begin): 0}
-	for level := []grantState{begin}; len(level) > 0; {
-		var following []grantState
-		for _, s := range level {
-			own := maphash.Comparable(seed, s)
-			for _, x := range m.next(s) {
-				if x.violation != "" {
-					return len(from), append(m.path(seed, from, own), x.String(), x.violation)
-				}
-				h := maphash.Comparable(seed, x.state)
-				if _, known := from[h]; !known {
-					from[h] = own
-					following = append(following, x.state)
-				}
-			}
-		}
-		if len(from) > limit {
-			t.Fatalf("more than %d states", limit)
-		}
-		level = following
-	}
-	return len(from), nil
-}
-
-// path returns the steps from the initial state to the given state.
-func (m *grantModel) path(seed maphash.Seed, from map[uint64]uint64, to uint64) (trace []string) {
-	var way []uint64
-	for h := to; from[h] != 0; h = from[h] {
-		way = append(way, h)
-	}
-	var at grantState
-	for _, h := range slices.Backward(way) {
-		for _, x := range slices.Clone(m.next(at)) {
-			if maphash.Comparable(seed, x.state) == h {
-				trace, at = append(trace, x.String()), x.state
-				break
-			}
-		}
-	}
-	return trace
-}
-
 func TestCacheLeasesPreventStaleValues(t *testing.T) {
 	for name, m := range map[string]*grantModel{
 		"a change":       {ticks: 4, sets: 1, asks: 1, requests: 2},
 		"several grants": {ticks: 3, sets: 1, asks: 2, requests: 1, onlyF: true},
 		"two changes":    {ticks: 4, sets: 2, asks: 1, requests: 1, onlyF: true},
 	} {
-		states, trace := m.explore(t, 4_000_000)
+		states, trace := exploreStates(t, grantState{}, m.next, 4_000_000)
 		t.Logf("%s: %d states", name, states)
 		if trace != nil {
 			t.Errorf("%s:\n%s", name, strings.Join(trace, "\n"))
@@ -374,7 +321,7 @@ func TestMistakesWithGrantsAreFound(t *testing.T) {
 		"own sessions without a lease":        {ownUnchecked: true},
 	} {
 		m := &grantModel{grantMistakes: mistakes, ticks: 4, sets: 1, asks: 1, requests: 1}
-		states, trace := m.explore(t, 4_000_000)
+		states, trace := exploreStates(t, grantState{}, m.next, 4_000_000)
 		t.Logf("%s: %d states, %d steps", name, states, len(trace))
 		if trace == nil {
 			t.Errorf("%s: no violation found", name)
