@@ -29,6 +29,11 @@ func (a *audit) run(c *cluster) {
 		if !q.params.Cycle {
 			a.unique(q, list)
 			a.reserved(list)
+		}
+		switch {
+		case q.offline != 0:
+			a.nodeOrder(q, list)
+		case !q.params.Cycle:
 			a.order(q, list)
 			a.loss(c, q, list)
 		}

@@ -36,11 +36,15 @@ type cluster struct {
 	rows              int  // Percentage of requests that operate on rows.
 	lingers           bool // See lingering.
 	careless          bool // See trial.
+	reduces           bool // Sessions set an offline sequence only right after they have reduced its period.
 
-	quiet     atomic.Bool // Tells the sessions to stop.
-	lostCalls atomic.Int64
-	names     atomic.Int64
-	changes   atomic.Int64 // Number of transactions that have tried to change rows.
+	quiet          atomic.Bool // Tells the sessions to stop.
+	lostCalls      atomic.Int64
+	names          atomic.Int64
+	rewinds        atomic.Int64 // Number of positions that were chosen for offline sequences.
+	exclusiveFault atomic.Bool  // A fault is running that must not overlap with itself.
+	notices        atomic.Int64 // Number of notices about a wait for a silent node.
+	changes        atomic.Int64 // Number of transactions that have tried to change rows.
 
 	mu         sync.Mutex
 	rng        *rand.Rand
@@ -175,18 +179,7 @@ func (c *cluster) assemble() bool {
 			return false
 		}
 	}
-	voters := func() bool {
-		_, s := c.members[0].open()
-		status, err := s.node.Admin().Status(ctx)
-		n := 0
-		for _, x := range status.Nodes {
-			if x.Voter {
-				n++
-			}
-		}
-		return err == nil && n == len(c.members)
-	}
-	if !c.until(ctx, voters) {
+	if !c.until(ctx, func() bool { return c.allVote(ctx) }) {
 		c.fail("not all nodes became voters in time")
 		return false
 	}

@@ -44,6 +44,9 @@
 // Separate runs use time-ordered sequences, and also set the wall clocks forward and backward by hours. They check
 // that no value encodes a future time, and inject three more bugs (see time_order_test.go).
 //
+// Other runs use sequences with the option "offline". They also move positions backward, change the period and
+// replace members, and check that values are returned without a leader but are never stale (see offline_test.go).
+//
 // A seed cannot be replayed exactly, because synctest schedules goroutines in any order and hashicorp/raft takes
 // its election timeouts from Go's global random source. Most failures recur within a few runs of the same seed. A
 // failing run also writes its complete history of requests and faults to a file in $SIM_OUT, or in the temporary

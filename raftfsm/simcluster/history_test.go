@@ -20,6 +20,7 @@ const (
 	restart kind = "restart"
 	create  kind = "create"
 	drop    kind = "drop"
+	relabel kind = "relabel" // A change of the option "offline".
 )
 
 // outcome is the result of a request, as the session knows it.
@@ -35,6 +36,7 @@ const (
 // Virtual time cannot do that, because many events share the same instant.
 type operation struct {
 	session   string
+	process   *process
 	kind      kind
 	seq       *seq
 	call, ret int64
@@ -43,12 +45,15 @@ type operation struct {
 
 	state sequence.State // The state that set or restart requested, or that read returned.
 
+	offline uint32 // The period that relabel requested, in seconds.
+
 	outcome outcome
 	err     error
 	value   int64 // The value that nextval returned.
 	within  bool  // The nextval is part of a pipeline, but not its first request.
 	cached  bool  // The value came from the session cache.
 	private bool  // The value was allocated in a transaction that had altered the sequence.
+	unaided bool  // The node held neither the leader lease nor a cache lease during the request.
 	block   sequence.Block
 	epoch   uint64 // Epoch of the value or position.
 }
@@ -60,6 +65,11 @@ func (o *operation) String() string {
 		if o.outcome == done {
 			text += fmt.Sprintf(" %d epoch %d cached %v block %d..%d", o.value, o.epoch, o.cached, o.block.First, o.block.Last)
 		}
+		if o.unaided {
+			text += " offline"
+		}
+	case relabel:
+		text += fmt.Sprintf(" offline=%ds", o.offline)
 	case set, read, restart:
 		text += fmt.Sprintf(" %d,%v epoch %d", o.state.LastValue, o.state.IsCalled, o.epoch)
 	}
@@ -80,9 +90,11 @@ type seq struct {
 	sets   bool // Sessions occasionally set its position.
 	timed  bool // It is time-ordered, with simLayout.
 	churn  bool // It may be dropped during the run.
+	// offline is the initial period of a sequence with order=node, in seconds; 0 for a strictly ordered sequence.
+	offline uint32
 }
 
-func (q *seq) strict() bool { return q.params.Cache == 1 && !q.params.Cycle }
+func (q *seq) strict() bool { return q.params.Cache == 1 && !q.params.Cycle && q.offline == 0 }
 
 // history records all requests and events of a run.
 type history struct {
@@ -103,7 +115,7 @@ func (h *history) tick() int64 {
 
 // begin records the start of a request.
 func (c *cluster) begin(s *session, k kind, q *seq) *operation {
-	o := &operation{session: s.name, kind: k, seq: q, began: time.Since(c.begun), ret: forever, outcome: unknown}
+	o := &operation{session: s.name, process: s.process, kind: k, seq: q, began: time.Since(c.begun), ret: forever, outcome: unknown}
 	c.history.mu.Lock()
 	defer c.history.mu.Unlock()
 	c.history.clock++

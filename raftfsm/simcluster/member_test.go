@@ -26,6 +26,8 @@ type member struct {
 	image   *image   // The disk's content while no process is running.
 	process *process // The running process, or nil.
 	boot    int      // Number of times the machine has rebooted.
+	removed bool     // The machine is being replaced, and starts no process.
+	join    []string // The addresses at which a process with an empty disk joins the cluster.
 	rate    float64
 	offset  time.Duration
 	skew    atomic.Int64 // Error of the wall clock, in nanoseconds.
@@ -80,8 +82,11 @@ func (m *member) open() (*process, *served) {
 func (m *member) start(join ...string) *process {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.process != nil {
+	if m.process != nil || m.removed {
 		return m.process
+	}
+	if join != nil {
+		m.join = join
 	}
 	l := &process{m: m, gone: make(chan struct{})}
 	l.ctx, l.end = context.WithCancelCause(context.Background())
@@ -102,7 +107,7 @@ func (m *member) start(join ...string) *process {
 	m.c.processes = append(m.c.processes, l)
 	m.c.mu.Unlock()
 	go l.run(node.Config{
-		NodeID: m.name, PrelogMax: m.c.prelogMax, Peer: port, Join: join, Timing: m.c.timing, Logger: logger,
+		NodeID: m.name, PrelogMax: m.c.prelogMax, Peer: port, Join: m.join, Timing: m.c.timing, Logger: logger,
 		SnapshotThreshold: m.c.snapshotThreshold, SnapshotInterval: time.Second, TrailingLogs: m.c.snapshotThreshold / 2,
 		Identified: func(id peer.Identity) { l.identity.Store(&id) },
 		Fatal:      l.fatal,
@@ -117,7 +122,7 @@ func (l *process) run(c node.Config) {
 	defer close(l.gone)
 	n, err := node.Open(l.ctx, c)
 	if err == nil {
-		s := &served{node: n, backend: forward.New(forward.Config{Node: n, Dial: l.dial})}
+		s := &served{node: n, backend: forward.New(forward.Config{Node: n, Dial: l.dial, NoOfflineExpiry: c.Seams.Mistakes.NoOfflineExpiry})}
 		forward.NewServer(n).Register(l.port)
 		l.server.Store(s)
 		<-l.ctx.Done()

@@ -65,6 +65,8 @@ func (s *session) step() {
 		return
 	}
 	switch n := s.rng.IntN(100 + s.c.redefines); {
+	case q.offline != 0:
+		s.offlineStep(ctx, q)
 	case n >= 100 && !s.nextvalOnly:
 		s.redefine(ctx, q)
 	case n < 6:
@@ -121,8 +123,12 @@ func (s *session) next(ctx context.Context, q *seq) bool {
 	}
 	o := s.c.begin(s, next, q)
 	r := s.rest[q]
+	unaided := q.offline != 0 && !s.on.Current()
 	for free := r == nil; !free; {
-		err := s.on.AwaitCurrent(ctx)
+		var err error
+		if !h.Offline() {
+			err = s.on.AwaitCurrent(ctx)
+		}
 		if free = h.Free(s.owner); err == nil && !free {
 			err = h.AwaitFree(ctx, s.owner)
 		}
@@ -143,6 +149,7 @@ func (s *session) next(ctx context.Context, q *seq) bool {
 		s.rest[q] = r
 	}
 	o.value, o.block, o.epoch, o.private = r.First, r.Block, r.epoch, r.private
+	o.unaided = unaided && !s.on.Current() && time.Since(s.c.begun) == o.began
 	if r.First == r.Last {
 		delete(s.rest, q)
 	} else {
@@ -201,13 +208,13 @@ func (s *session) set(ctx context.Context, q *seq) {
 		return
 	}
 	o := s.c.begin(s, set, q)
-	o.state = sequence.State{LastValue: s.c.unique(s.rng), IsCalled: s.rng.IntN(2) == 0}
+	o.state = sequence.State{LastValue: s.c.position(q, s.rng), IsCalled: s.rng.IntN(2) == 0}
 	epoch, err := h.SetVal(ctx, s.owner, o.state)
 	o.epoch = epoch
 	if err == nil {
 		delete(s.rest, q)
 	}
-	s.c.end(s, o, err)
+	s.finish(ctx, o, err)
 }
 
 // restart simulates ALTER SEQUENCE … RESTART WITH.
@@ -216,10 +223,10 @@ func (s *session) restart(ctx context.Context, q *seq) {
 		return
 	}
 	o := s.c.begin(s, restart, q)
-	o.state = sequence.State{LastValue: s.c.unique(s.rng)}
+	o.state = sequence.State{LastValue: s.c.position(q, s.rng)}
 	err := s.alter(ctx, q, o)
 	s.on.Unlock(s.owner)
-	s.c.end(s, o, err)
+	s.finish(ctx, o, err)
 }
 
 func (s *session) alter(ctx context.Context, q *seq, o *operation) error {
@@ -268,6 +275,9 @@ func (s *session) make(ctx context.Context, q *seq) error {
 	if err == nil && q.timed {
 		err = labelTimeOrdered(tx, oid)
 	}
+	if err == nil && q.offline != 0 {
+		err = labelOffline(tx, oid, q.offline)
+	}
 	if err == nil {
 		_, err = s.on.Commit(ctx, s.owner, tx.Commit())
 	}
@@ -303,7 +313,7 @@ func (s *session) drop(ctx context.Context, q *seq) {
 		return err
 	}()
 	s.on.Unlock(s.owner)
-	s.c.end(s, o, err)
+	s.finish(ctx, o, err)
 }
 
 // plain returns the parameters of an ascending sequence that is practically unbounded.
