@@ -33,7 +33,8 @@ import (
 //   - The leader confirms that it is still the leader, in the same term as before Request. Only then does it reply.
 //     Every lease therefore starts before the leader lease ends, which is the time that the next leader passes to
 //     Open.
-//   - For each call, a session checks the lease first and reads the sequence's epoch afterward.
+//   - For each call, a session checks the lease first and reads the sequence's epoch afterward. The node publishes
+//     a new epoch before a new period, because a longer period can make an expired lease valid again.
 //
 // The leader acknowledges a change as follows:
 //

@@ -63,7 +63,7 @@ func (m *offlineModel) commit(s offlineState) {
 	s.committed++
 	switch after := m.at[s.committed]; {
 	case after.removal == s.committed:
-		s.records[s.committed] = longPeriod
+		s.records[s.committed] = max(before.period, s.record(before.change))
 	case after.change != s.committed:
 	case m.newPeriod:
 		s.records[s.committed] = max(after.period, s.record(before.change))
@@ -84,7 +84,7 @@ func (m *offlineModel) confirm(s offlineState) {
 		t.confirmed |= 1 << r.change
 		m.add(t, "record %d is confirmed", r.change)
 	}
-	if s.record(r.removal) != unset && !m.lags(&s, l, math.MaxUint64, max(r.period, s.record(r.change))) {
+	if p := s.record(r.removal); p != unset && !m.lags(&s, l, math.MaxUint64, p) {
 		s.confirmed |= 1 << r.removal
 		m.add(s, "the removal is confirmed")
 	}

@@ -104,7 +104,7 @@ type modelLeader struct {
 
 type offlineState struct {
 	term, committed int8
-	// records holds the period of the record that each log entry has left. A removal has longPeriod.
+	// records holds the period of the record that each log entry has left.
 	records [maxEntries + 1]modelPeriod
 	// confirmed has a bit for each index whose record is confirmed.
 	confirmed uint8
@@ -187,7 +187,7 @@ func (m *offlineModel) begin() (s offlineState) {
 // latest returns OfflineState.Latest at a log index.
 func (m *offlineModel) latest(s *offlineState, index int8) int8 {
 	for ; index > 0; index-- {
-		if s.records[index] != unset && !(m.removalNotLast && m.log[index-1] == doRemove) {
+		if removal := m.at[index].removal == index; removal && !m.removalNotLast || !removal && s.records[index] != unset {
 			break
 		}
 	}
