@@ -109,9 +109,8 @@ func (n *Node) closeStorage() error {
 // sole voter starts an election immediately.
 func (n *Node) startRaft(ctx context.Context) error {
 	n.fsm = raftfsm.New(n.identity.Cluster)
-	n.keyMemory = keyed.NewMemory(n.fsm, n.config.KeyMemory)
+	n.keyMemory, n.offline = keyed.NewMemory(n.fsm, n.config.KeyMemory), n.newOfflineLeader()
 	n.fsm.Simulate(n.config.Seams)
-	n.offline = n.newOfflineLeader()
 	n.wallClock = n.newWallClock()
 	n.allocator = allocator.New(allocator.Config{
 		Source: n.fsm, Propose: n.Propose, PrelogMax: n.config.PrelogMax,
