@@ -99,7 +99,7 @@ func alsoPostgres(e *sqlstate.Error) bool {
 }
 
 // runAll runs sessions until next returns no more statements.
-func (a *generatorConn) runAll(t *testing.T, m *memory) {
+func (a *generatorConn) runAll(t *testing.T, m Backend) {
 	for !a.over {
 		a.in, a.parameters = nil, 0
 		s, err := New(Config{

@@ -1,7 +1,10 @@
 package session
 
 import (
+	"slices"
+
 	"seqd/engine"
+	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
 )
@@ -11,8 +14,8 @@ import (
 // marks its transaction as outdated. The decision is made where a sequence is used: requireUsable accepts an offline
 // sequence, and every other use or change waits for a current node and fails if the catalog was wrong.
 //
-// A statement that consists only of nextval calls names its sequences in advance. If one of them needs the leader,
-// the statement waits before it resolves its names, so that it never fails because of an outdated catalog.
+// Most queries name their sequences in advance. If one of them needs the leader, the query waits before it starts and
+// then resolves its names again (see mustWait). That only avoids the failure; correctness does not depend on it.
 
 // inOutage reports whether this node is not current, but can still serve offline sequences.
 func (s *state) inOutage() bool { return !s.isCurrent() && s.backend.ServesOffline() }
@@ -59,47 +62,33 @@ func (s *state) allOffline(oids ...engine.OID) bool {
 	return true
 }
 
-// runsOffline reports whether a plan for which onlyNextval is true can run although this node is not current. It
-// ignores sequences that are passed as parameters.
-func (s *state) runsOffline(plan *query.Plan) bool {
-	if series := plan.NextvalSeries(); series != nil {
-		return s.allOffline(series.Sequence)
-	}
-	for _, call := range plan.Nextvals() {
-		if call.Param < 0 && !s.allOffline(call.Sequence) {
-			return false
-		}
-	}
-	return plan.Nextvals() != nil && s.backend.ServesOffline()
-}
-
-// bindsOffline reports whether every sequence that a portal passes to nextval as a parameter is usable offline.
-func (s *state) bindsOffline(p *portal) bool {
-	if p.stmt.plan == nil {
-		return true
-	}
-	for _, call := range p.stmt.plan.Nextvals() {
-		if call.Param >= 0 && !p.args[call.Param].IsNull() && !s.allOffline(engine.OID(p.args[call.Param].OID())) {
-			return false
-		}
-	}
-	return true
-}
-
-// refreshForNextval is the part of refreshFor for a plan that only calls nextval, if this node is not current.
-func (s *Session) refreshForNextval(p *prepared) error {
+// mustWait reports whether a query has to wait for the leader before it starts, on a node that is not current. The
+// parameter args is nil before Bind.
+func (s *state) mustWait(plan *query.Plan, args []pgtypes.Value) bool {
 	if !s.backend.ServesOffline() {
-		return s.awaitCurrent()
+		return onlyNextval(plan)
 	}
-	if !s.current(p) { // The names may refer to other sequences by now.
+	nextvals, others := plan.SequenceCalls()
+	return others || slices.ContainsFunc(nextvals, func(call query.Nextval) bool {
+		if call.Param < 0 {
+			return !s.allOffline(call.Sequence)
+		}
+		return args != nil && !args[call.Param].IsNull() && !s.allOffline(engine.OID(args[call.Param].OID()))
+	})
+}
+
+// refreshQuery is the part of refreshFor for a query on a node that is not current.
+func (s *Session) refreshQuery(p *prepared) error {
+	if s.backend.ServesOffline() && !s.current(p) { // The names may refer to other sequences by now.
 		if p.variables != nil {
+			s.tryCurrent()
 			return nil // The function plans the statement again.
 		}
 		if err := s.replan(p); err != nil {
 			return err
 		}
 	}
-	if !s.runsOffline(p.plan) {
+	if s.mustWait(p.plan, nil) {
 		return s.awaitCurrent()
 	}
 	s.tryCurrent()

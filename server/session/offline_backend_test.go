@@ -32,6 +32,7 @@ func newOfflineMemory(t *testing.T) *offlineMemory {
 		create function next_o() returns text language sql as $$select 'id' || nextval('o')$$;
 		create function loop_o() returns bigint language plpgsql as $$declare v bigint; begin
 			for i in 1..3 loop v := nextval('o'); end loop; select v + 0 into v; return v; end$$;
+		create procedure take_o() language sql as $$select nextval('o')$$;
 		create function next_s() returns bigint language sql as $$select nextval('s')$$;
 		create function run(sql text) returns int language plpgsql as $$begin execute sql; return 1; end$$`)
 	db, _ := b.Catalog().Database("postgres")
@@ -218,3 +219,10 @@ func bound(name string, args ...string) []pgproto3.FrontendMessage {
 func unnamed(sql string, args ...string) []pgproto3.FrontendMessage {
 	return slices.Insert(bound("", args...), 0, pgproto3.FrontendMessage(&pgproto3.Parse{Query: sql}))
 }
+
+// neverCurrent is a node with offline sequences that is current only right after a session has waited for that.
+type neverCurrent struct{ *memory }
+
+func (neverCurrent) Current() bool                   { return false }
+func (neverCurrent) TryCurrent(context.Context) bool { return false }
+func (neverCurrent) ServesOffline() bool             { return true }

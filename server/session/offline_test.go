@@ -31,6 +31,8 @@ func TestOfflineSequenceNeedsNoLeader(t *testing.T) {
 		{unnamed("select nextval($1)", "public.o"), true},
 		{unnamed("select nextval($1::text)::text", "o"), false},
 		{queries("select to_char(nextval('o'), '000'), currval('o')", "select currval('o')", "select lastval()"), false},
+		{queries("with recursive r(n) as (select 1 union all select n + 1 from r where n < 2) select (select nextval('o') + n) from r"), false},
+		{queries("call take_o()"), false},
 		{queries("select array_agg(nextval('cached')) from generate_series(1, 5)"), false},
 		{queries("select next_o()", "select loop_o()", "do $$begin perform nextval('o'); end$$"), false},
 		{queries("prepare p as select nextval('o')", "execute p", "deallocate p"), false},
@@ -132,7 +134,10 @@ func TestOfflineNodeThatCatchesUp(t *testing.T) {
 		want string
 	}{
 		{queries("select nextval('s')"), "100"},
-		{queries("select nextval('o') * 0, nextval('s')"), "40001"},
+		{queries("select nextval('o') * 0, nextval('s')"), "0 100"},
+		{queries("select (select max(x) from (select nextval('s') x union all select 0) v)"), "100"},
+		{queries("select setval('s', 7), (select start_value from pg_sequence_parameters('s'::regclass))"), "7 100"},
+		{unnamed("select nextval($1)::text", "s"), "100"},
 		{queries("select nextval('s') from generate_series(1, 2)"), "100 101"},
 		{unnamed("select nextval($1)", "s"), "100"},
 		{bound("named", "s"), "100"},

@@ -86,18 +86,14 @@ func (s *state) requireCurrent() error {
 
 // refreshFor brings this node's catalog up to date before a prepared statement is used. If the leader is
 // unreachable, a read-only query may continue with the old catalog. A statement that changes rows gets an error,
-// and so does a statement that only calls nextval, unless its sequences are usable offline.
+// and so does a statement that allocates values, unless its sequences are usable offline.
 func (s *Session) refreshFor(p *prepared) error {
 	switch {
 	case p.plan == nil:
-	case onlyNextval(p.plan):
-		if !s.isCurrent() {
-			return s.refreshForNextval(p)
-		}
 	case p.plan.Changes():
 		return s.awaitCurrent()
-	case p.readsCatalog:
-		s.tryCurrent()
+	case (p.readsCatalog || onlyNextval(p.plan)) && !s.isCurrent():
+		return s.refreshQuery(p)
 	}
 	return nil
 }
