@@ -1,0 +1,138 @@
+package offline
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+// ledger records the values that each sequence has returned.
+type ledger map[string]bool
+
+func (l ledger) add(t *testing.T, sequence string, values ...int64) {
+	t.Helper()
+	for _, v := range values {
+		key := fmt.Sprint(sequence, " ", v)
+		if l[key] {
+			t.Fatalf("duplicate value: %s", key)
+		}
+		l[key] = true
+	}
+}
+
+// allocate calls nextval in many ways. It repeats each statement, so that the fast paths take over.
+func (l ledger) allocate(c client) {
+	c.t.Helper()
+	for range 4 {
+		for _, name := range []string{"plain", "cached", "shuffled"} {
+			call := fmt.Sprintf("nextval('%s')", name)
+			l.add(c.t, name, c.values("SELECT "+call)...)
+			l.add(c.t, name, c.values("SELECT "+call, pgx.QueryExecModeSimpleProtocol)...)
+			l.add(c.t, name, c.values("SELECT nextval($1)", name)...)
+			l.add(c.t, name, c.values("SELECT "+call+" FROM generate_series(1, 3)")...)
+			l.add(c.t, name, c.values("SELECT "+call+"::text::int8")...)
+		}
+		c.exec("BEGIN")
+		l.add(c.t, "plain", c.values("SELECT next_id()")...)
+		c.values("SELECT currval('plain') + lastval()")
+		c.exec("COMMIT")
+		batch := &pgx.Batch{}
+		for range 5 {
+			batch.Queue("SELECT nextval('plain')").QueryRow(func(r pgx.Row) (err error) {
+				var v int64
+				if err = r.Scan(&v); err == nil {
+					l.add(c.t, "plain", v)
+				}
+				return err
+			})
+		}
+		must(c.t, c.SendBatch(c.t.Context(), batch).Close())
+	}
+	if len(c.notices) > 0 {
+		c.t.Fatalf("unexpected notice: %+v", <-c.notices)
+	}
+}
+
+func asApplication(config *pgx.ConnConfig) { config.User, config.Password = "app", "secret" }
+
+// checkOutage checks a node that has lost the other two, through a new connection.
+func checkOutage(t *testing.T, dsn string, seen ledger) {
+	t.Helper()
+	probe := connect(t, dsn)
+	eventually(t, "the node warns that it is not current", func() bool {
+		probe.exec("SELECT 'plain'::regclass")
+		return len(probe.notices) > 0
+	})
+	app, err := dial(t, dsn, asApplication)
+	must(t, err)
+	seen.allocate(app)
+	app.exec("DISCARD ALL")
+	_, err = dial(t, dsn, asApplication)
+	wantError(t, "login above the connection limit", err, "53300")
+	must(t, app.Close(t.Context()))
+	eventually(t, "the closed session has left", func() bool {
+		return probe.values("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'")[0] == 0
+	})
+
+	probe.exec("SET statement_timeout = 300")
+	for _, sql := range []string{"SELECT nextval('strict')", "SELECT setval('plain', 1)"} {
+		wantError(t, sql, probe.try(sql), "57014")
+	}
+	eventually(t, "the short lease expires", func() bool { return probe.try("SELECT nextval('short')") != nil })
+	wantError(t, "nextval after the period", probe.try("SELECT nextval('short')"), "57014")
+}
+
+func TestValuesWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	c, seen := startCluster(t), ledger{}
+	leader, idle, other := c.roles()
+	admin := connect(t, c.DSN(leader))
+	admin.exec(create("plain", "1h") + create("shuffled", "1h values=shuffled") + create("short", "2s") + `
+		CREATE SEQUENCE cached CACHE 7;` + label("cached", "1h") + `
+		CREATE SEQUENCE strict CACHE 100;
+		CREATE FUNCTION next_id() RETURNS int8 LANGUAGE sql AS $$SELECT nextval('plain')$$;
+		CREATE ROLE app LOGIN PASSWORD 'secret' CONNECTION LIMIT 1;
+		GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO app`)
+	seen.allocate(admin)
+
+	// All clients move to a follower that has never had a session.
+	c.awaitLeases(idle)
+	must(t, c.Pause(leader))
+	must(t, c.Pause(other))
+	checkOutage(t, c.DSN(idle), seen)
+	must(t, c.Resume(leader))
+	must(t, c.Resume(other))
+	eventually(t, "the cluster has recovered", func() bool { return admin.try("SELECT nextval('strict')") == nil })
+
+	// The leader loses both followers, and keeps its sessions.
+	leader, follower, other := c.roles()
+	old := connect(t, c.DSN(leader))
+	seen.allocate(old)
+	old.exec("SELECT nextval('strict')")
+	c.awaitLeases(leader)
+	must(t, c.Kill9(follower))
+	must(t, c.Kill9(other))
+	seen.allocate(old)
+	checkOutage(t, c.DSN(leader), seen)
+	seen.allocate(old)
+	old.exec("SET statement_timeout = 300")
+	wantError(t, "cached value of a strict sequence", old.try("SELECT nextval('strict')"), "57014")
+}
+
+// A single node needs no offline cache, so the option skips no values and delays no change.
+func TestSingleNode(t *testing.T) {
+	s, err := seqdserver.Start(seqdserver.Options{})
+	must(t, err)
+	defer s.Close()
+	c := connect(t, s.DSN())
+	c.exec(create("ids", "1h"))
+	got := c.values("SELECT nextval('ids') UNION ALL SELECT last_value FROM ids")
+	got = append(got, c.values("SELECT setval('ids', 50) UNION ALL SELECT nextval('ids')")...)
+	c.exec("DROP SEQUENCE ids")
+	if fmt.Sprint(got) != "[1 1 50 51]" || len(c.notices) > 0 {
+		t.Errorf("got %v and %d notices", got, len(c.notices))
+	}
+}
