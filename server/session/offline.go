@@ -2,6 +2,7 @@ package session
 
 import (
 	"slices"
+	"strings"
 
 	"seqd/engine"
 	"seqd/engine/sql/pgtypes"
@@ -167,5 +168,9 @@ func (s *Session) awaitOffline() error {
 	}
 	unknown := *sqlstate.UnknownOutcome(err)
 	unknown.Cause = nil // clientError would replace an error that wraps a cancellation.
+	// The backend cannot tell a cancel request from a timeout or a shutdown.
+	if cause := s.interrupt.pending(); cause != nil {
+		unknown.Message = strings.Replace(unknown.Message, cancelMessage, cause.Message, 1)
+	}
 	return &unknown
 }

@@ -66,7 +66,9 @@ func TestChangesWaitForASilentNode(t *testing.T) {
 	remote.cancelWaiting(label("reduced", "2s"), silent)
 	admin.cancelWaiting("SELECT seqd.advance('reduced', 1000000)", silent)
 	remote.exec("SET statement_timeout = '1500ms'")
-	wantError(t, "DROP DATABASE", remote.try("DROP DATABASE shop"), "40003")
+	if e := wantError(t, "DROP DATABASE", remote.try("DROP DATABASE shop"), "40003"); !strings.Contains(e.Message, "timeout") {
+		t.Errorf("the error does not mention the timeout: %s", e.Message)
+	}
 
 	// A wait that ends when the node returns. The first request that the node reads must not get an old value.
 	done := admin.startWaiting("DROP SEQUENCE dropped", silent)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -85,14 +86,21 @@ func (c cluster) roles() (leader, follower, other int) {
 // adminURL finds the URL of the admin port in a node's output.
 var adminURL = regexp.MustCompile(`address=(http://\S+)`)
 
+// canServeOffline matches the metrics of a node that can serve all offline sequences for at least a second.
+var canServeOffline = regexp.MustCompile(`(?m)^seqd_offline_remaining_seconds [1-9][0-9.]*$`)
+
 // awaitLeases waits until a node has a lease and cached values for every offline sequence. It does not log in.
 func (c cluster) awaitLeases(node int) {
 	c.t.Helper()
 	must(c.t, c.AwaitApplied())
 	urls := adminURL.FindAllStringSubmatch(c.Nodes[node].Tail(), -1) // Each restart adds one.
 	eventually(c.t, "the node can serve offline", func() bool {
-		r, err := http.Get(urls[len(urls)-1][1] + "/readyz?offline")
-		return err == nil && r.Body.Close() == nil && r.StatusCode == http.StatusOK
+		r, err := http.Get(urls[len(urls)-1][1] + "/metrics")
+		must(c.t, err)
+		defer r.Body.Close()
+		metrics, err := io.ReadAll(r.Body)
+		must(c.t, err)
+		return canServeOffline.Match(metrics)
 	})
 }
 

@@ -94,7 +94,10 @@ func (a *access) mockSecret() []byte {
 // need no authentication.
 func (a *access) Authenticate(ctx context.Context, client *server.Client) error {
 	// An offline lease also proves that the node has caught up. The first login may arrive only after the leader fails.
-	if !a.member.backend.ServesOffline() {
+	if a.member.backend.ServesOffline() {
+		a.member.leased.Store(true)
+	}
+	if !a.member.leased.Load() {
 		if err := a.member.forward.AwaitInitialSync(ctx); err != nil {
 			return err
 		}
