@@ -123,6 +123,10 @@ func TestChaos(t *testing.T) {
 	}
 	fmt.Printf("chaos: seed %d, %d rounds in %v: %d transactions committed, %d failed, %d unknown\n", o.seed, rounds,
 		time.Since(p.began).Round(time.Second), p.outcomes[committed], p.outcomes[failed], p.outcomes[unknown])
+	fmt.Printf("chaos: offline sequences: %v\n", p.offline)
+	if o.duration > 0 && (p.offline.values == 0 || p.offline.acknowledged == 0) {
+		fmt.Println("chaos: this run did not test offline sequences on an isolated node; to do so, set FAULTS='partition.*long'")
+	}
 	if len(p.tallies) > 0 {
 		t.Errorf("findings with seed %d (details in %s):\n%s", o.seed, p.dir, p.summary())
 	}

@@ -20,6 +20,7 @@ const (
 	checkerKeys         = "keys"
 	checkerRequests     = "requests"
 	checkerGapless      = "gapless"
+	checkerOffline      = "offline"
 	checkerErrors       = "errors"
 	checkerAvailability = "availability"
 )
@@ -27,7 +28,7 @@ const (
 // check runs all checkers.
 func check(h history) []finding {
 	return slices.Concat(checkEffects(h), checkExclusion(h), checkVersions(h), checkUniqueness(h), checkErrors(h),
-		checkOrder(h), checkTimes(h), checkShuffled(h), checkKeys(h), checkGapless(h))
+		checkOrder(h), checkTimes(h), checkShuffled(h), checkKeys(h), checkGapless(h), checkOffline(h))
 }
 
 // checkEffects verifies that a failed transaction has no effect, a committed one has all of its effects,

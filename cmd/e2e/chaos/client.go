@@ -54,6 +54,7 @@ type txn struct {
 	aborted bool
 	last    string // Last column of the last row of the latest statement.
 	row     [][]byte
+	rows    [][][]byte // All rows of the latest statement.
 }
 
 // start begins an operation. The caller must call finish.
@@ -146,11 +147,11 @@ func firstResult(reader *pgconn.MultiResultReader) (*pgconn.Result, error) {
 
 func (t *txn) record(sql string, start time.Duration, result *pgconn.Result, err error) {
 	s := step{sql: sql, start: start, end: t.c.r.now()}
-	t.row, t.last = nil, ""
+	t.rows, t.row, t.last = nil, nil, ""
 	var server *pgconn.PgError
 	switch {
 	case err == nil && len(result.Rows) > 0:
-		t.row = result.Rows[len(result.Rows)-1]
+		t.rows, t.row = result.Rows, result.Rows[len(result.Rows)-1]
 		t.last, s.result = string(t.row[len(t.row)-1]), string(bytes.Join(t.row[max(0, len(t.row)-3):], []byte("|")))
 	case err == nil:
 		s.result = result.CommandTag.String()

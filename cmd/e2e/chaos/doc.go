@@ -12,6 +12,10 @@
 // clients' clock and never limit a duration, so a slow machine cannot cause a finding. The one exception
 // is that a healthy cluster must serve within seqdserver.StartTimeout.
 //
+// Sequences with the label option "offline" are moved backward, altered and dropped while a node is isolated
+// (workload_offline.go). The report counts the values that such nodes returned without a leader. If that number is
+// zero, the run says little about the option.
+//
 // The clock faults shift the clock that time-ordered sequences follow, in one process. They need a seqd
 // that was built with -tags chaos, as `make chaos` does.
 //

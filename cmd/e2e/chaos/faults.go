@@ -20,7 +20,9 @@ type fault struct {
 	long          bool
 	network, disk bool // The fault needs network namespaces, or a tmpfs.
 	// clockLag is set if the fault shifts a clock. It is how far time-ordered values may then lag behind the time.
-	clockLag     time.Duration
+	clockLag time.Duration
+	// isolates selects the nodes that keep running but cannot reach a leader during the fault. It may be nil.
+	isolates     target
 	inject, heal action
 }
 
@@ -30,11 +32,12 @@ type action func(b *testbed, n roles) error
 // target selects the nodes of an action.
 type target func(roles) []int
 
-func leader(n roles) []int    { return []int{n.leader} }
-func follower(n roles) []int  { return []int{n.follower} }
-func third(n roles) []int     { return []int{n.third} }
-func followers(n roles) []int { return []int{n.follower, n.third} }
-func everyNode(n roles) []int { return []int{n.leader, n.follower, n.third} }
+func leader(n roles) []int         { return []int{n.leader} }
+func follower(n roles) []int       { return []int{n.follower} }
+func third(n roles) []int          { return []int{n.third} }
+func followers(n roles) []int      { return []int{n.follower, n.third} }
+func leaderAndThird(n roles) []int { return []int{n.leader, n.third} }
+func everyNode(n roles) []int      { return []int{n.leader, n.follower, n.third} }
 
 // on returns an action that calls f for the selected nodes concurrently.
 func on(nodes target, f func(*testbed, int) error) action {
@@ -100,7 +103,7 @@ func diskFault(name string, t target, hitsLeader bool) fault {
 }
 
 var faults = []fault{
-	{name: "pause-followers", hitsLeader: true, inject: pause(followers), heal: resume(followers)},
+	{name: "pause-followers", hitsLeader: true, isolates: leader, inject: pause(followers), heal: resume(followers)},
 	{name: "pause-follower", inject: pause(follower), heal: resume(follower)},
 	{name: "pause-follower-long", long: true, inject: pause(follower), heal: resume(follower)},
 	{name: "pause-follower-and-transfer", inject: both(pause(follower), transfer), heal: resume(follower)},
@@ -110,16 +113,23 @@ var faults = []fault{
 	{name: "transfer", hitsLeader: true, inject: transfer, heal: nothing},
 	{name: "kill-leader", inject: kill(leader), heal: restart(leader)},
 	{name: "kill-follower", inject: kill(follower), heal: restart(follower)},
+	{name: "kill-followers", hitsLeader: true, isolates: leader, inject: kill(followers), heal: restart(followers)},
+	{name: "kill-leader-and-follower", isolates: follower, inject: kill(leaderAndThird), heal: restart(leaderAndThird)},
 	{name: "kill-all", inject: kill(everyNode), heal: restart(everyNode)},
 	{name: "stop-leader", hitsLeader: true, inject: stop(leader), heal: restart(leader)},
 	{name: "stop-follower", inject: stop(follower), heal: restart(follower)},
 	{name: "stop-all", inject: stop(everyNode), heal: restart(everyNode)},
-	{name: "partition-leader", network: true, hitsLeader: true, inject: separate(leader, followers), heal: reconnect},
-	{name: "partition-leader-long", network: true, hitsLeader: true, long: true, inject: separate(leader, followers), heal: reconnect},
-	{name: "partition-follower-long", network: true, long: true, inject: separate(follower, everyNode), heal: reconnect},
-	{name: "partition-follower-from-leader", network: true, long: true, inject: separate(follower, leader), heal: reconnect},
-	{name: "partition-leader-inbound", network: true, hitsLeader: true, inject: cut(followers, leader), heal: reconnect},
-	{name: "lose-answers-to-follower", network: true, inject: cut(leader, follower), heal: reconnect},
+	{name: "partition-leader", network: true, hitsLeader: true, isolates: leader, inject: separate(leader, followers), heal: reconnect},
+	{name: "partition-leader-long", network: true, hitsLeader: true, long: true, isolates: leader,
+		inject: separate(leader, followers), heal: reconnect},
+	{name: "partition-follower-long", network: true, long: true, isolates: follower, inject: separate(follower, everyNode), heal: reconnect},
+	{name: "partition-follower-long-and-transfer", network: true, long: true, isolates: follower,
+		inject: both(separate(follower, everyNode), transfer), heal: reconnect},
+	{name: "partition-follower-long-and-restart-others", network: true, long: true, isolates: follower,
+		inject: both(separate(follower, everyNode), both(kill(leaderAndThird), restart(leaderAndThird))), heal: reconnect},
+	{name: "partition-follower-from-leader", network: true, long: true, isolates: follower, inject: separate(follower, leader), heal: reconnect},
+	{name: "partition-leader-inbound", network: true, hitsLeader: true, isolates: leader, inject: cut(followers, leader), heal: reconnect},
+	{name: "lose-answers-to-follower", network: true, isolates: follower, inject: cut(leader, follower), heal: reconnect},
 	{name: "lose-answers-to-clients", inject: loseAnswers, heal: deliverAnswers},
 	{name: "lose-answers-and-kill-leader", inject: both(loseAnswers, kill(leader)), heal: both(restart(leader), deliverAnswers)},
 	clockFault("clock-ahead-leader", leader, clockJump, nothing, nothing),

@@ -77,6 +77,8 @@ type op struct {
 	encoded     []time.Duration // Times that the time-ordered values encode.
 	shuffled    []value
 	allocations []allocation
+	offline     []value  // Values of an offline sequence.
+	newEpoch    *version // Epoch of an offline sequence that the transaction starts.
 
 	mustFail  string // SQLSTATE that acknowledged DDL requires of the last statement.
 	tolerated string // SQLSTATE that concurrent DDL or an expired lease may cause.
@@ -101,6 +103,7 @@ type history struct {
 	positions map[int64]int64 // Positions of the shuffled values; nil if they could not be read.
 	// From wrongClockSince on, a time-ordered value may encode a time up to maxLag before its call.
 	wrongClockSince, maxLag time.Duration
+	isolation               isolation
 }
 
 // finding is a violation of a guarantee.

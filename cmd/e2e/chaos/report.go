@@ -27,6 +27,7 @@ type report struct {
 	dir      string // Directory for the rounds with findings; created on first use.
 	saved    int
 	outcomes [3]int
+	offline  offlineCoverage
 	tallies  map[string]*tally // By checker and kind of finding.
 }
 
@@ -45,6 +46,12 @@ func (p *report) add(r *round) error {
 	elapsed := time.Since(p.began).Round(time.Second)
 	fmt.Fprintf(p.out, "%6v  round %d, %s: %d committed, %d failed, %d unknown; %d findings\n",
 		elapsed, r.number, r.fault.name, outcomes[committed], outcomes[failed], outcomes[unknown], len(r.findings))
+	if r.hasOffline() && r.fault.isolates != nil {
+		var offline offlineCoverage
+		offline.add(r.history)
+		p.offline.add(r.history)
+		fmt.Fprintf(p.out, "        offline sequences: %v\n", offline)
+	}
 	header := fmt.Sprintf("seed %d, round %d, %s (times in seconds):\n%s\n", r.seed, r.number, r.fault.name, strings.Join(r.timeline, "\n"))
 	var all, fresh strings.Builder
 	for _, f := range r.findings {

@@ -128,6 +128,9 @@ func (r *round) run() bool {
 	r.planIDs(victim)
 	r.planKeys()
 	r.planFunctions()
+	if r.hasOffline() {
+		r.planOffline(victim)
+	}
 	r.planAimed(victim)
 	if !r.expect("setup failed", retry(r.createDatabase)) {
 		return false
@@ -146,6 +149,10 @@ func (r *round) run() bool {
 	r.findings = append(r.findings, check(r.history)...)
 	return healthy && r.expect("cleanup failed", retry(r.cleanUp))
 }
+
+// hasOffline reports whether the round has offline sequences. Some rounds have none, because their presence changes
+// how all sessions of a node wait for a leader.
+func (r *round) hasOffline() bool { return r.number%5 != 0 }
 
 // runClients runs the clients while during runs. It then abandons the statements that still wait.
 func (r *round) runClients(during func()) {
@@ -178,6 +185,7 @@ func (r *round) disturb(n roles, duration time.Duration) {
 	close(p.injecting)
 	r.expect("injecting the fault failed", r.fault.inject(r.bed, n))
 	r.note("fault injected")
+	injectedAt := r.now()
 	close(p.injected)
 	if r.fault.clockLag > 0 { // On a busy machine, the fault could otherwise end before the clock has been used.
 		since := r.now()
@@ -187,6 +195,9 @@ func (r *round) disturb(n roles, duration time.Duration) {
 	close(p.healing)
 	time.Sleep(50 * time.Millisecond)
 	r.note("healing")
+	if r.fault.isolates != nil {
+		r.history.isolation = isolation{r.fault.isolates(n), injectedAt, r.now()}
+	}
 	r.expect("healing the fault failed", r.fault.heal(r.bed, n))
 	r.note("fault healed")
 	p.healedAt = r.now()
@@ -198,10 +209,12 @@ func (r *round) disturb(n roles, duration time.Duration) {
 // awaitProgress waits until each of the main workloads has started and committed a transaction since the
 // given time. It keeps the checkers from passing on an empty history.
 func (r *round) awaitProgress(since time.Duration) error {
-	return retry(func() error {
-		return r.progress(since, "insert", "counter", "nextval", "write ", "probe ", "create ", "use ", workerWorkload,
-			"time-ordered", "shuffled", "advance", "keyed", "request", "invoice", "retried invoice")
-	})
+	workloads := []string{"insert", "counter", "nextval", "write ", "probe ", "create ", "use ", workerWorkload,
+		"time-ordered", "shuffled", "advance", "keyed", "request", "invoice", "retried invoice"}
+	if r.hasOffline() {
+		workloads = append(workloads, offlineNextvalWorkload, offlineChangeWorkload)
+	}
+	return retry(func() error { return r.progress(since, slices.Clone(workloads)...) })
 }
 
 func (r *round) progress(since time.Duration, missing ...string) error {
