@@ -22,7 +22,8 @@ func TestFailoverTime(t *testing.T) {
 	}
 	x.judge(t)
 	median, longest := middle(x.sums[kill.name].silences)
-	fmt.Printf("failover after kill -9 of the leader: %d kills, median %v, max %v without service on the survivors\n", kills, median, longest)
+	fmt.Printf("failover after kill -9 of the leader: %d kills, median %v, max %v without service on the survivors (target: %s)\n",
+		kills, median, longest, pauseVerdict(median, failoverTarget))
 	// Far beyond what an election takes, so that a slow machine passes.
 	if longest > answerTimeout/2 {
 		t.Errorf("%v without service", longest)

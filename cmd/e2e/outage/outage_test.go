@@ -1,0 +1,268 @@
+package outage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/audit"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	seqdserver.CleanUp()
+	os.Exit(code)
+}
+
+const (
+	nodes       = 3
+	offline     = "order=node offline=30s"
+	warmUp      = 2 * time.Second // The node caches adapt to the rate during this time.
+	afterOutage = time.Second     // The clients continue for this long after the cluster has recovered.
+	// maxProblems limits the number of failed calls and of wrong values that a round prints.
+	maxProblems = 10
+)
+
+var sequence = audit.Sequence{Name: sequenceName, Start: 1, Increment: 1, Cache: 1, Min: 1, Max: 1 << 40, PerNode: true}
+
+// fault is one row of the table.
+type fault struct {
+	name     string
+	killed   []int // 0 is the leader, and 1 and 2 are the followers.
+	duration time.Duration
+	// idle makes all clients prefer the leader, so that the followers have no client before the outage.
+	idle     bool
+	shuffled bool
+}
+
+var faults = []fault{
+	{name: "offline: kill -9 leader", killed: []int{0}, duration: 3 * time.Second},
+	{name: "offline: two down 20 s, leader survives", killed: []int{1, 2}, duration: 20 * time.Second},
+	{name: "offline: two down 20 s, follower survives", killed: []int{0, 1}, duration: 20 * time.Second},
+	{name: "offline: move to an idle node", killed: []int{0}, duration: 3 * time.Second, idle: true},
+	{name: "offline: move to an idle node, two down 8 s, shuffled", killed: []int{0, 1}, duration: 8 * time.Second, idle: true, shuffled: true},
+}
+
+// TestOfflineFaults runs each fault that matches $CLUSTER_FAULTS, $CLUSTER_ROUNDS times. One round of all faults takes
+// two minutes, so the test runs only if SEQD_BENCH is 1, like the benchmarks.
+func TestOfflineFaults(t *testing.T) {
+	if os.Getenv("SEQD_BENCH") != "1" {
+		return
+	}
+	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("CLUSTER_ROUNDS"), "1"))
+	if err != nil || rounds < 1 {
+		t.Fatalf("ROUNDS is %q, but must be a positive integer", os.Getenv("CLUSTER_ROUNDS"))
+	}
+	selected, err := regexp.Compile(os.Getenv("CLUSTER_FAULTS"))
+	if err != nil {
+		t.Fatalf("CLUSTER_FAULTS: %v", err)
+	}
+	var summaries []*summary
+	for _, f := range faults {
+		if !selected.MatchString(f.name) {
+			continue
+		}
+		s := &summary{name: f.name}
+		summaries = append(summaries, s)
+		for range rounds {
+			t.Run(f.name, func(t *testing.T) { f.run(t, s) })
+		}
+	}
+	if len(summaries) == 0 {
+		fmt.Printf("no offline fault matches %q\n", selected)
+		return
+	}
+	fmt.Printf("\n%s, %d values and %d logins per second; rounds: %d\n", offline, rate, time.Second/loginInterval, rounds)
+	fmt.Printf("Target: no duplicate, no error, and no call or login over %v on the surviving nodes during the outage.\n", slowCall)
+	must(t, printTable(os.Stdout, summaries))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// run runs one round on a new cluster, and adds the result to s.
+func (f fault) run(t *testing.T, s *summary) {
+	c := f.startCluster(t)
+	leader, err := c.Leader()
+	must(t, err)
+	var killed, survivors []int
+	for i := range nodes {
+		if slices.Contains(f.killed, i) {
+			killed = append(killed, (leader+i)%nodes)
+		} else {
+			survivors = append(survivors, (leader+i)%nodes)
+		}
+	}
+	l := f.startLoad(c, leader)
+	defer l.stop()
+	if !f.idle {
+		l.startLogins(survivors)
+	}
+	var at timeline
+	time.Sleep(warmUp)
+	at.noFault = l.now()
+	time.Sleep(f.duration)
+	at.outage = l.now()
+	must(t, concurrently(killed, c.Kill9))
+	if f.idle {
+		l.startLogins(survivors)
+	}
+	time.Sleep(f.duration)
+	at.recovery = l.now()
+	must(t, concurrently(killed, c.Restart))
+	must(t, awaitLeader(l, survivors))
+	time.Sleep(afterOutage)
+	observed := l.stop()
+
+	s.reconnects = append(s.reconnects, observed.reconnects...)
+	failed := s.addCalls(observed.calls, at, killed)
+	for _, call := range failed[:min(len(failed), maxProblems)] {
+		t.Errorf("a call that began %v after the kill failed after %v: %v", call.begin-at.outage, call.end-call.begin, call.err)
+	}
+	f.checkValues(t, l, observed.draws, s)
+	if t.Failed() {
+		t.Log(c.Tail())
+	}
+}
+
+func concurrently(nodes []int, f func(node int) error) (err error) {
+	results := make(chan error)
+	for _, node := range nodes {
+		go func() { results <- f(node) }()
+	}
+	for range nodes {
+		err = errors.Join(err, <-results)
+	}
+	return err
+}
+
+func retry(f func() error) (err error) {
+	for range seqdserver.Attempts() {
+		if err = f(); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+// awaitLeader waits until the nodes can reach a leader. It does not run `seqd cluster status`, because starting a
+// process would delay the clients.
+func awaitLeader(l *load, nodes []int) error {
+	return concurrently(nodes, func(node int) error {
+		return retry(func() error {
+			_, err := l.query(node, "SELECT nextval('strict_order')")
+			return err
+		})
+	})
+}
+
+func (f fault) startCluster(t *testing.T) *seqdserver.Cluster {
+	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir()})
+	must(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	must(t, c.AwaitVoters())
+	label := offline
+	if f.shuffled {
+		label += " values=shuffled"
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
+	defer cancel()
+	conn, err := pgconn.Connect(ctx, c.DSN(0))
+	must(t, err)
+	defer conn.Close(ctx)
+	_, err = conn.Exec(ctx, fmt.Sprintf("CREATE SEQUENCE strict_order; CREATE SEQUENCE %s MAXVALUE %d; "+
+		"SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS '%[3]s'", sequenceName, sequence.Max, label)).ReadAll()
+	must(t, err)
+	return c
+}
+
+// startLoad starts the persistent clients.
+func (f fault) startLoad(c *seqdserver.Cluster, leader int) *load {
+	l := &load{began: time.Now()}
+	for _, node := range c.Nodes {
+		l.addrs = append(l.addrs, node.Addr())
+	}
+	for i := range clients {
+		first := leader
+		if !f.idle {
+			first += i
+		}
+		l.startPersistent([]int{first % nodes, (first + 1) % nodes, (first + 2) % nodes})
+	}
+	return l
+}
+
+// checkValues checks the values for duplicates and order, and counts the skipped ones. It first empties the node
+// caches, so that their values are checked too and do not count as skipped.
+func (f fault) checkValues(t *testing.T, l *load, draws []audit.Draw, s *summary) {
+	must(t, awaitLeader(l, []int{0, 1, 2}))
+	last, err := l.query(0, "SELECT last_value FROM "+sequenceName)
+	must(t, err)
+	must(t, f.toPositions(l, draws))
+	_, problems := audit.Lost(sequence, sequence.Start, last[0]+1, draws)
+	for node := range nodes {
+		cached, err := f.drain(l, node, last[0])
+		must(t, err)
+		draws = append(draws, cached...)
+	}
+	wrong, duplicates := audit.Judge(sequence, draws)
+	problems = append(problems, wrong...)
+	for _, p := range problems[:min(len(problems), maxProblems)] {
+		t.Error(p)
+	}
+	returned := len(slices.DeleteFunc(draws, func(d audit.Draw) bool { return d.Value > last[0] }))
+	s.duplicates += duplicates
+	s.skipped = max(s.skipped, last[0]-int64(returned-duplicates))
+}
+
+// drain calls nextval on a node until it returns a position after last.
+func (f fault) drain(l *load, node int, last int64) (draws []audit.Draw, err error) {
+	for len(draws) == 0 || draws[len(draws)-1].Value <= last {
+		begin, session := l.now(), int(l.sessions.Add(1))
+		values, err := l.query(node, "SELECT nextval('"+sequenceName+"') FROM generate_series(1, 10000)")
+		if err != nil {
+			return nil, err
+		}
+		end := l.now()
+		for i, v := range values { // The begin times give the order within the session.
+			draws = append(draws, audit.Draw{Value: v, Session: session, Node: node, Begin: begin + time.Duration(i), End: end})
+		}
+		if err := f.toPositions(l, draws[len(draws)-len(values):]); err != nil {
+			return nil, err
+		}
+		if int64(len(draws)) > last+int64(len(values)) {
+			break // The node repeats values, which the caller reports.
+		}
+	}
+	return draws, nil
+}
+
+// toPositions replaces shuffled values with their positions. Equal values have equal positions.
+func (f fault) toPositions(l *load, draws []audit.Draw) error {
+	if !f.shuffled {
+		return nil
+	}
+	values := make([]int64, len(draws))
+	for i, d := range draws {
+		values[i] = d.Value
+	}
+	positions, err := l.query(0, "SELECT seqd.position_of('"+sequenceName+"', v) FROM unnest($1::bigint[]) v", values)
+	for i, p := range positions {
+		draws[i].Value = p
+	}
+	return err
+}
