@@ -28,6 +28,8 @@ type offlineChange struct {
 const (
 	// offlineShuffled is the name of the shuffled offline sequence.
 	offlineShuffled = "offline_shuffled"
+	// offlineDropped is the name of the offline sequence that is dropped, renamed and created again.
+	offlineDropped = "offline_dropped"
 	// offlineForward is the name of the offline sequence that never moves backward.
 	offlineForward = "offline_forward"
 
@@ -66,7 +68,7 @@ func offlineSequences() []offlineSequence {
 		{"offline_cached", create("CACHE 20", "6s"), []script{{setval}, {cancel(setval), setval}, {cancel(restart), setval}, {restart}}},
 		// The change after a canceled reduction must still wait for the old period.
 		{"offline_reduced", create("", "6s"), []script{{reduce, setval, raise}, {remove, setval, raise}, {reduce, remove, restart, raise}}},
-		{"offline_dropped", create("", "6s"), []script{{recreate}, {drop, recreate}, {rename}}},
+		{offlineDropped, create("", "6s"), []script{{recreate}, {drop, recreate}, {rename}}},
 		{offlineShuffled, "CREATE SEQUENCE @ " + rangeOptions(1) + "; " + label("@", shuffledLabel+" order=node offline=6s") + "; " + restart.sql,
 			[]script{{restart}, {cancel(restart), restart}, {reduce, restart, raise}}},
 		{offlineForward, "CREATE SEQUENCE @; " + period("6s"), []script{{{sql: "SELECT seqd.advance('@', %)", forward: true}},
@@ -128,12 +130,18 @@ func (c *client) nextOffline(s *offlineState) {
 	}
 	t := c.start(offlineNextvalWorkload)
 	defer t.finish()
-	t.tolerated = undefinedTable
+	if s.name == offlineDropped {
+		t.tolerated = undefinedTable
+	}
 	sql := "SELECT nextval('" + s.name + "')"
 	if c.oneIn(8) {
 		sql += " FROM generate_series(1, 10)"
 	}
 	if !t.decide(sql) {
+		// PostgreSQL also reports an internal error if the sequence is dropped while the statement runs.
+		if s.name == offlineDropped && strings.Contains(t.steps[len(t.steps)-1].result, "could not open relation with OID") {
+			t.tolerated = lastCode(t.op)
+		}
 		return
 	}
 	for _, row := range t.rows {
