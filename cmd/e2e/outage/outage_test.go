@@ -133,9 +133,21 @@ func (f fault) run(t *testing.T, s *summary) {
 	for _, call := range failed[:min(len(failed), maxProblems)] {
 		t.Errorf("a call that began %v after the kill failed after %v: %v", call.begin-at.outage, call.end-call.begin, call.err)
 	}
+	logSlowest(t, observed.calls, at, killed)
 	f.checkValues(t, l, observed.draws, s)
 	if t.Failed() {
 		t.Log(c.Tail())
+	}
+}
+
+// logSlowest shows when the slowest calls of the outage began, which helps to tell a stall from noise.
+func logSlowest(t *testing.T, calls []call, at timeline, killed []int) {
+	calls = slices.DeleteFunc(slices.Clone(calls), func(c call) bool {
+		return c.end-c.begin <= slowCall || c.end < at.outage || c.begin >= at.recovery || slices.Contains(killed, c.node)
+	})
+	slices.SortFunc(calls, func(a, b call) int { return cmp.Compare(b.end-b.begin, a.end-a.begin) })
+	for _, c := range calls[:min(len(calls), 3)] {
+		t.Logf("a call that began %s after the kill took %s", milliseconds(c.begin-at.outage), milliseconds(c.end-c.begin))
 	}
 }
 
