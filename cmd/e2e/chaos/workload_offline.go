@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -37,8 +38,10 @@ const (
 	offlineNextvalWorkload = "offline nextval"
 	offlineChangeWorkload  = "offline change"
 
-	// offlinePace is the longest pause between two scripts. Most of the time, the node caches are therefore full.
+	// offlinePace is the longest pause between two scripts.
 	offlinePace = 800 * time.Millisecond
+	// refillTime is long enough for all nodes to refill their caches after a change.
+	refillTime = 400 * time.Millisecond
 )
 
 // offlineSequences returns the sequences of the workload. With a period of 2 s, the lease also expires during short
@@ -114,13 +117,32 @@ func (r *round) planOffline(victim int) {
 			c.nextOffline(s)
 		})
 		// Only the other nodes can complete a change during the fault, so the victim is chosen less often.
-		r.background((victim+pick(r.rand, []int{0, 1, 1, 1, 2, 2, 2}))%nodes, func(c *client) {
-			for _, change := range pick(c.rand, s.scripts) {
-				c.changeOffline(s, change)
-			}
-			sleep(r.working, c.upTo(offlinePace))
-		})
+		r.planOfflineChanges(s, (victim+pick(r.rand, []int{0, 1, 1, 1, 2, 2, 2}))%nodes)
 	}
+}
+
+// planOfflineChanges adds the client that changes a sequence. A change empties the node caches, so the client usually
+// pauses before the fault. Otherwise the victim would seldom have values to return.
+func (r *round) planOfflineChanges(s *offlineState, node int) {
+	var changing sync.Mutex
+	r.background(node, func(c *client) {
+		changing.Lock()
+		for _, change := range pick(c.rand, s.scripts) {
+			c.changeOffline(s, change)
+		}
+		changing.Unlock()
+		sleep(r.working, c.upTo(offlinePace))
+	})
+	if r.rand.IntN(5) == 0 {
+		return
+	}
+	r.aim(node, func(_ *client, ready func()) {
+		changing.Lock()
+		defer changing.Unlock()
+		sleep(r.ctx, refillTime)
+		ready()
+		r.await(r.phases.injected)
+	})
 }
 
 // nextOffline calls nextval, sometimes on a new connection.
