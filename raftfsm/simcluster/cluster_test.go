@@ -286,10 +286,18 @@ func (c *cluster) allocateOnce(ctx context.Context, m *member, q *seq, rng *rand
 	return x.next(ctx, q)
 }
 
-// finish waits until all nodes have applied the same index, and makes each take a snapshot.
+// finish waits until the leader has confirmed all changes and all nodes have applied the same index. It then makes
+// each node take a snapshot.
 func (c *cluster) finish() {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
+	confirmed := func() bool {
+		s := c.serving()
+		return s != nil && len(s.node.Offline().Unconfirmed) == 0
+	}
+	if !c.until(ctx, confirmed) {
+		c.fail("the changes of offline sequences are not confirmed within %v", recoveryTimeout)
+	}
 	same := func() bool {
 		var index uint64
 		for _, m := range c.members {

@@ -130,6 +130,9 @@ func (l *process) run(c node.Config) {
 		end, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
 		_ = n.Close(end) // This may fail if no other node can take over.
+		if addr := n.Successor(); addr != "" {
+			s.backend.Depart(end, addr)
+		}
 	} else if l.ctx.Err() == nil {
 		l.m.c.fail("%s does not start: %v", l.m.name, err)
 	}

@@ -37,9 +37,16 @@ func reducing(c *cluster) {
 	c.reduces = true
 }
 
+// hesitant is like reducing, with many delayed proposals. The option is then often removed during a refill.
+func hesitant(c *cluster) {
+	reducing(c)
+	c.delays, c.delay = 2, 400*time.Millisecond
+}
+
 var (
 	strandings   = []fault{{"strand", 8, (*nemesis).strand}}
 	replacements = []fault{{"replace", 4, (*nemesis).replace}}
+	restarts     = []fault{{"stop", 2, (*nemesis).stop}, {"crash", 1, (*nemesis).crash}}
 	// loneStrandings isolates one node at a time, so that the others keep their quorum.
 	loneStrandings = []fault{{"strand", 1, func(n *nemesis) {
 		if n.c.exclusiveFault.CompareAndSwap(false, true) {
@@ -59,7 +66,8 @@ func TestOffline(t *testing.T) {
 			{adjust: offline, faults: slices.Concat(allFaults(), strandings, replacements)},
 			{adjust: offline, faults: loneStrandings},
 			{adjust: reducing, faults: loneStrandings},
-			{adjust: offlineBrief, faults: replacements},
+			{adjust: offlineBrief, faults: slices.Concat(replacements, restarts)},
+			{adjust: hesitant, faults: calm},
 		} {
 			s := simulate(t, seed, o)
 			if len(s.failures) > 0 {
