@@ -125,17 +125,19 @@ func (c *Config) maxFormat() int { return cmp.Or(c.version, codec.EntryVersion) 
 type Timing struct {
 	Election time.Duration // Minimum time without contact from the leader before an election starts.
 	Commit   time.Duration // Delay before followers learn the commit index when no new entries arrive.
-	Lease    time.Duration // Duration of the leader lease, called D in package lease.
-	Renew    time.Duration
+	Lease    time.Duration // Duration of a cache lease, and the longest duration of the leader lease.
+	Renew    time.Duration // Interval at which a leader lease of the longest duration is renewed.
 	Tick     time.Duration // Interval at which requests age; 0 means keyed.TickInterval. Only tests set it.
 }
 
-// With defaultTiming, failover takes 0.7 to 2.1 s, and usually less than 1.5 s.
+// With defaultTiming, failover takes about 0.6 s if the leader's process exits and commits are fast. The followers
+// then elect a new leader at once (see early_election.go), which waits for the shortest leader lease to expire. If
+// the leader hangs or becomes unreachable, failover takes 0.7 to 2.1 s, and usually less than 1.5 s.
 //
 // A follower receives a heartbeat every 70 to 140 ms. It checks for heartbeats at random intervals of one to two
 // election timeouts. If none has arrived for a whole election timeout, it considers the leader failed. In a
 // three-node cluster, both followers must notice the failure, because a node that still has a leader refuses to
-// vote. Meanwhile the failed leader's lease expires, 0.8 to 1.2 s after the failure.
+// vote. Meanwhile the failed leader's lease expires, at most 1.2 s after the failure.
 //
 // A process, disk or network stall causes no election if it is shorter than the election timeout. With pre-voting,
 // even a longer stall is harmless if it affects only one follower. An election timeout of 500 ms would make
@@ -189,8 +191,11 @@ type Node struct {
 	choosing atomic.Bool
 	// The node has not yet decided whether to keep its one-node cluster or join another; see chooseCluster.
 	choosingCluster atomic.Bool
-	shuttingDown    atomic.Bool               // The node is shutting down.
+	stopping        atomic.Bool               // Close has been called.
+	shuttingDown    atomic.Bool               // The node is shutting down Raft.
 	served          atomic.Pointer[time.Time] // When this node last stopped serving.
+
+	exited atomic.Pointer[leaderContact] // The last contact with the latest leader that appeared to have exited.
 
 	running    *dataDir                  // The data directory, once lastRunFile says that the node is running.
 	gap        atomic.Pointer[usage.Gap] // The values that this node skipped when it last started to serve.
@@ -360,6 +365,7 @@ func (n *Node) Close(ctx context.Context) error {
 }
 
 func (n *Node) stop(ctx context.Context) error {
+	n.stopping.Store(true)
 	if _, stalled := n.stall.state(); stalled {
 		n.store.stopWaiting() // Make log writes fail instead of waiting for disk space. Otherwise the shutdown would block forever.
 	}

@@ -172,6 +172,9 @@ func (n *Node) startRaft(ctx context.Context) error {
 	n.observeRaft()
 	n.boundLog()
 	n.started.Store(true)
+	if n.config.Peer != nil {
+		go n.watchLeader()
+	}
 	if n.onlyVoter() {
 		n.trans.electAtOnce(id, address)
 	}

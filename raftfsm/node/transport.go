@@ -79,6 +79,27 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *ra
 	return nil
 }
 
+// RequestVote implements raft.Transport.
+func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, a *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
+	return retryStale(func() error { return t.fullTransport.RequestVote(id, to, a, r) })
+}
+
+// RequestPreVote implements raft.WithPreVote.
+func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, a *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
+	return retryStale(func() error { return t.fullTransport.RequestPreVote(id, to, a, r) })
+}
+
+// retryStale sends an idempotent request, and repeats it if it fails without a timeout. The raft library keeps up to
+// raftPool idle connections to each node, and does not notice that they close when that node restarts. It sends
+// each vote request only once, so such a connection would delay the election by an election timeout.
+func retryStale(send func() error) error {
+	began, err := time.Now(), send()
+	for i := 0; err != nil && i < raftPool && time.Since(began) < raftTimeout; i++ {
+		err = send()
+	}
+	return err
+}
+
 // maxMessageBytes is the maximum size of the entries in one AppendEntries request, unless a single entry is larger.
 // It limits how much must be resent if the connection breaks.
 const maxMessageBytes = 1 << 20
@@ -183,8 +204,8 @@ func (t *transport) Close() error {
 	return t.fullTransport.Close()
 }
 
-// electAtOnce makes a sole voter start an election immediately instead of after the election timeout. It does so by
-// injecting a TimeoutNow request, as in a leadership transfer.
+// electAtOnce makes this node start an election immediately instead of after the election timeout. It does so by
+// injecting a TimeoutNow request, as in a leadership transfer. Such an election deposes even a healthy leader.
 func (t *transport) electAtOnce(id raft.ServerID, address raft.ServerAddress) {
 	go t.deliver(raft.RPC{
 		Command:  &raft.TimeoutNowRequest{RPCHeader: t.header(id, address)},

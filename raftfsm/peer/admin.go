@@ -25,6 +25,7 @@ const (
 	AdminEnter             byte = 10 // Takes EnterRequest; returns EnterReply.
 	AdminUnavailableReason byte = 11 // No request body; returns a string.
 	AdminLeave             byte = 12 // Takes LeaveRequest.
+	AdminLeaderExit        byte = 13 // No request body; returns LeaderExit.
 )
 
 // Status is one node's view of the cluster. Only the leader reports the lag of other nodes. The JSON field names
@@ -170,6 +171,8 @@ type Admin interface {
 	// Leave asks the leader for permission to stop a node. It returns nil once the node can stop without causing a
 	// gap in any sequence.
 	Leave(ctx context.Context, id string) error
+	// LeaderExit reports whether the leader's process appears to have exited.
+	LeaderExit(ctx context.Context) (LeaderExit, error)
 }
 
 // NotLeader is the error returned by a node that is not the leader. LeaderAddr is the leader's cluster address, or
@@ -268,6 +271,8 @@ func administer(ctx context.Context, a Admin, kind byte, body []byte) (any, erro
 			return nil, err
 		}
 		return nil, a.Leave(ctx, r.ID)
+	case AdminLeaderExit:
+		return a.LeaderExit(ctx)
 	}
 	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "this node does not support administrative request %d", kind)
 }

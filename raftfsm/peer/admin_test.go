@@ -55,6 +55,10 @@ func (f *fakeNode) Announce(_ context.Context, a Announcement) error {
 }
 func (f *fakeNode) UnavailableReason(context.Context) (string, error) { return "none", nil }
 
+func (f *fakeNode) LeaderExit(context.Context) (LeaderExit, error) {
+	return LeaderExit{Node: "b", Term: 4, LastTerm: 3, LastIndex: 1 << 60}, nil
+}
+
 func (f *fakeNode) Leave(_ context.Context, id string) error {
 	return f.Remove(context.Background(), id)
 }
@@ -104,6 +108,9 @@ func TestAdmin(t *testing.T) {
 		t.Error(err)
 	}
 	if r, err := c.Enter(ctx, EnterRequest{Addr: "h:3"}); err != nil || r != (EnterReply{Node: "b", Cluster: "d"}) {
+		t.Errorf("%+v, %v", r, err)
+	}
+	if r, err := c.LeaderExit(ctx); err != nil || r != (LeaderExit{Node: "b", Term: 4, LastTerm: 3, LastIndex: 1 << 60}) {
 		t.Errorf("%+v, %v", r, err)
 	}
 	if err := c.Remove(ctx, "unknown"); sqlstate.CodeOf(err) != sqlstate.UndefinedObject {

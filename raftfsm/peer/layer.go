@@ -33,11 +33,14 @@ type raftLayer struct {
 	mu    sync.Mutex
 	done  bool
 	conns map[*raftConn]struct{} // Open connections. The layer's Close method closes them, because hashicorp/raft does not.
+	// Closed when an incoming connection closes; nil if Transport.RaftConnected has not been called since.
+	disconnected chan struct{}
 }
 
 type raftConn struct {
 	net.Conn
 	layer *raftLayer
+	from  string // ID of the node that dialed; "" for an outgoing connection.
 	flow  flow
 	// These two fields describe the message being sent: "timeout" is how long hashicorp/raft waits for the response
 	// (0 means forever), and "sent" is the number of bytes written so far. No lock is needed, because only one
@@ -98,6 +101,10 @@ func (t *Transport) SendingUntil() time.Time {
 func (c *raftConn) Close() error {
 	c.layer.mu.Lock()
 	delete(c.layer.conns, c)
+	if c.from != "" && c.layer.disconnected != nil {
+		close(c.layer.disconnected)
+		c.layer.disconnected = nil
+	}
 	c.layer.mu.Unlock()
 	return c.Conn.Close()
 }
@@ -112,8 +119,8 @@ func (c *raftConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (l *raftLayer) keep(conn net.Conn) (net.Conn, error) {
-	c := &raftConn{Conn: conn, layer: l, flow: newFlow(conn)}
+func (l *raftLayer) keep(conn net.Conn, from string) (net.Conn, error) {
+	c := &raftConn{Conn: conn, layer: l, from: from, flow: newFlow(conn)}
 	l.mu.Lock()
 	if !l.done {
 		l.conns[c] = struct{}{}
@@ -125,9 +132,9 @@ func (l *raftLayer) keep(conn net.Conn) (net.Conn, error) {
 	return nil, ErrClosed
 }
 
-// deliver passes an accepted connection to raft.
-func (l *raftLayer) deliver(conn net.Conn) {
-	c, err := l.keep(conn)
+// deliver passes a connection that was accepted from the given node to raft.
+func (l *raftLayer) deliver(conn net.Conn, from string) {
+	c, err := l.keep(conn, from)
 	if err != nil {
 		return
 	}
@@ -157,7 +164,7 @@ func (l *raftLayer) Accept() (net.Conn, error) {
 // Dial implements raft.StreamLayer.
 func (l *raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if ready := l.spares.take(string(address)); ready != nil {
-		return l.keep(ready)
+		return l.keep(ready, "")
 	}
 	if timeout <= 0 || timeout > handshakeTimeout {
 		timeout = handshakeTimeout
@@ -166,7 +173,7 @@ func (l *raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net
 	if err != nil {
 		return nil, err
 	}
-	return l.keep(conn)
+	return l.keep(conn, "")
 }
 
 // Close implements net.Listener.

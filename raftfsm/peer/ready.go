@@ -12,7 +12,8 @@ import (
 
 // Opening a connection takes several round trips, and more with TLS: about half a second between continents. During
 // a failover, the new leader needs several connections at once for votes and heartbeats, and every other node needs
-// a connection to it. These connections are therefore opened in advance.
+// a connection to it. Before that, the followers ask each other whether the leader has exited (see LeaderExit).
+// These connections are therefore opened in advance.
 
 // sparesKept is the number of idle Raft connections kept for each peer: one for votes and replication, and one for
 // heartbeats.
@@ -29,11 +30,13 @@ func (t *Transport) KeepReady(addrs []string) {
 	}
 	layer.spares.keepOnly(addrs)
 	for _, addr := range addrs {
-		t.spawn(func() {
-			ctx, cancel := context.WithTimeout(t.ctx, handshakeTimeout)
-			defer cancel()
-			_, _ = t.Client(addr, StreamRPC).connection(ctx) // On failure, the next call of KeepReady retries.
-		})
+		for _, s := range []StreamType{StreamRPC, StreamAdmin} {
+			t.spawn(func() {
+				ctx, cancel := context.WithTimeout(t.ctx, handshakeTimeout)
+				defer cancel()
+				_, _ = t.Client(addr, s).connection(ctx) // On failure, the next call of KeepReady retries.
+			})
+		}
 		for range layer.spares.missing(addr) {
 			if !t.spawn(func() { layer.spares.put(addr, layer.dialSpare(addr)) }) {
 				layer.spares.put(addr, nil)

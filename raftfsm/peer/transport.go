@@ -417,7 +417,7 @@ func (t *Transport) serve(conn, raw net.Conn) {
 		return
 	}
 	if s == StreamRaft {
-		t.raft.deliver(conn)
+		t.raft.deliver(conn, from.NodeID)
 		return
 	}
 	t.mu.Lock()
