@@ -9,6 +9,9 @@
 // new leader on another node waits until D has passed since it received the last lease entry. Until then it serves
 // nothing and proposes no lease of its own.
 //
+// The leader chooses D for each entry (see Holder.NextDuration). A shorter lease does not end an earlier, longer
+// one, so a new leader waits for the lease that expires last.
+//
 // Invariant: two leaders never serve at the same time, even if a paused or partitioned leader does not know that it
 // has been deposed.
 //
@@ -32,12 +35,22 @@ import (
 
 // Timing of the leader lease.
 const (
-	// Duration is the length of a lease, called D in the package comment.
+	// Duration is the longest duration of a leader lease. The shortest is half as long. Duration is also the
+	// duration of every cache lease. A node assumes that no other node uses more, so it must never be changed.
 	Duration = 1200 * time.Millisecond
-	// RenewEvery is the interval at which a lease in use is renewed.
+	// RenewEvery is the interval at which a lease of the longest duration is renewed while it is in use.
 	RenewEvery = 400 * time.Millisecond
 	// WarmFor is how long a lease continues to be renewed after its last use.
 	WarmFor = 10 * time.Second
+)
+
+const (
+	// commitsPerLease is the duration of a leader lease as a multiple of the commit latency. About half of the
+	// duration is left for the commit of a renewal, so that commit may take three times as long as the slowest
+	// recent one.
+	commitsPerLease = 6
+	// latencyWindow is the minimum time for which a slow commit lengthens the leader lease.
+	latencyWindow = 10 * time.Second
 )
 
 // UsableFor returns how long the holder may use a lease of duration d, which is 0.8 d. The remainder is a margin
@@ -67,6 +80,12 @@ type Holder struct {
 	term     uint64        // Current term as leader; 0 if not the leader.
 	asked    time.Duration // Time at which the latest lease was requested.
 	lastUsed time.Duration
+	duration time.Duration // Duration of the last applied lease.
+
+	// The highest commit latencies of lease entries in the current and the previous window. They are kept across
+	// terms and idle periods.
+	slowest     [2]time.Duration
+	windowBegan time.Duration
 }
 
 // NewHolder returns a Holder without a lease. The clock function must keep advancing while the machine is
@@ -116,7 +135,30 @@ func (h *Holder) Applied(r Record, asked time.Duration) bool {
 	}
 	h.asked = max(h.asked, asked)
 	h.until.Store(max(h.until.Load(), int64(asked+UsableFor(r.Duration()))))
+	h.duration = r.Duration()
+	now := h.now()
+	if now-h.windowBegan >= latencyWindow {
+		h.slowest, h.windowBegan = [2]time.Duration{0, h.slowest[0]}, now
+	}
+	h.slowest[0] = max(h.slowest[0], now-asked)
 	return true
+}
+
+// NextDuration returns the duration for the next lease entry, between half of longest and longest.
+//
+// A short lease shortens a failover, because the next leader waits for it. However, requests must wait if a lease
+// expires before its renewal is committed. The duration therefore follows the highest recent commit latency.
+func (h *Holder) NextDuration(longest time.Duration) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return min(max(commitsPerLease*max(h.slowest[0], h.slowest[1]), longest/2), longest)
+}
+
+// LastDuration returns the duration of the last lease that this node obtained, or 0 if there was none.
+func (h *Holder) LastDuration() time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.duration
 }
 
 // Holds reports whether the node may serve from memory at this moment. The check must come after the client's

@@ -72,6 +72,7 @@ func TestProtocolIsLinearizable(t *testing.T) {
 		"three terms":         {duration: 1, ticks: 1, terms: 3, requests: 3},
 		"three terms, setval": {duration: 1, ticks: 1, terms: 3, requests: 2, sets: 1},
 		"crash":               {duration: 2, ticks: 2, terms: 2, requests: 3, crashes: 1},
+		"shorter lease":       {duration: 2, ticks: 1, terms: 2, requests: 3, crashes: 1, renewals: 1},
 	} {
 		states, trace := m.explore(t, 3_000_000)
 		t.Logf("%s: %d states", name, states)
@@ -94,6 +95,8 @@ func TestMistakesAreFound(t *testing.T) {
 		"range kept over setval":         {terms: 1, requests: 3, sets: 1, mistakes: mistakes{keepRange: true}},
 		"no fence":                       {terms: 3, requests: 3, sets: 1, mistakes: mistakes{noFence: true}},
 		"late waiters served at apply":   {ticks: 2, terms: 2, requests: 3, mistakes: mistakes{lateWaiters: true}},
+		"only the last lease counts":     {ticks: 1, terms: 2, requests: 3, renewals: 1, mistakes: mistakes{lastLeaseOnly: true}},
+		"short lease of a snapshot":      {ticks: 1, terms: 2, requests: 3, crashes: 1, renewals: 1, mistakes: mistakes{trustSnapshot: true}},
 	} {
 		m.duration = 2
 		states, trace := m.explore(t, 4_000_000)

@@ -36,6 +36,7 @@ type modelEntry struct {
 	kind, node, asked int8
 	term              int8 // Term in which the entry was proposed.
 	void              bool // The entry was logged in a different term, so term fencing rejects it.
+	shorter           int8 // Number of ticks by which the lease is shorter than model.duration.
 	covers            int8 // Bit set of the requests that were waiting when the entry was proposed.
 }
 
@@ -71,6 +72,7 @@ type request struct {
 // modelRecord is the state of a node's state machine.
 type modelRecord struct {
 	holder    int8 // The lease holder's node number + 1.
+	shorter   int8 // See modelEntry.
 	released  bool
 	gen, last int8
 }
@@ -81,25 +83,27 @@ type state struct {
 	log               [logLimit]modelEntry
 	logged            int8
 	applied           [nodes]int8
-	seen              [nodes]int8 // Time at which each node received its last applied lease entry.
+	seen              [nodes]int8 // For each node, the expiry time of the applied leases minus model.duration.
 	queue             [nodes][queueMax]modelEntry
 	queued            [nodes]int8
 	sessions          [nodes]modelSession
 	requests          [slots]request
 
 	requested, sets, releases, crashes int8
-	greatest                           int8
+	renewals, greatest                 int8
 	returned                           uint64 // Bit set of the values returned so far.
 }
 
 type mistakes struct {
 	noLease, noWait, shortWait, ungatedSetval, askedAtApply, earlyAcquire bool
 	releaseWhileServing, prefetch, keepRange, noFence, lateWaiters        bool
+	lastLeaseOnly, trustSnapshot                                          bool
 }
 
 type model struct {
 	mistakes
 	duration, ticks, terms, requests, sets, releases, crashes int8
+	renewals                                                  int8 // Maximum number of renewals with a shorter duration.
 	trace                                                     bool // Record a description of each step.
 	out                                                       []step
 }
@@ -127,9 +131,9 @@ func (r modelRecord) apply(e modelEntry) modelRecord {
 	switch e.kind {
 	case reserveEntry:
 		r.last += block
-		r.holder, r.released = e.node+1, false
+		r.holder, r.released, r.shorter = e.node+1, false, e.shorter
 	case leaseEntry:
-		r.holder, r.released = e.node+1, false
+		r.holder, r.released, r.shorter = e.node+1, false, e.shorter
 	case setvalEntry:
 		r.gen, r.last = r.gen+1, 0
 	case releaseEntry:
@@ -270,7 +274,10 @@ func (m *model) logSteps(s state, n int8) {
 		t.crashes++
 		t.sessions[n] = modelSession{next: 1}
 		t.queue[n], t.queued[n] = [queueMax]modelEntry{}, 0
-		t.applied[n], t.seen[n] = t.logged, t.now
+		t.applied[n], t.seen[n] = t.logged, t.now // The node restores a snapshot, and assumes the longest lease.
+		if m.trustSnapshot {
+			t.seen[n] -= t.record(n).shorter
+		}
 		for i := range t.requests {
 			if r := &t.requests[i]; r.phase != free && r.node == n {
 				*r = request{}
@@ -294,13 +301,16 @@ func (m *model) applyAt(s state, n int8) {
 	}
 	mine := e.node == n && x.phase == serving && (x.term == e.term || m.noFence)
 	if e.kind == reserveEntry || e.kind == leaseEntry {
-		t.seen[n] = e.asked // The earliest possible time of receipt, which is the worst case.
+		t.seen[n] = e.asked - e.shorter // Assume the earliest possible time of receipt, which is the worst case.
+		if before.holder == after.holder && !before.released && !m.lastLeaseOnly {
+			t.seen[n] = max(t.seen[n], s.seen[n])
+		}
 		from := e.asked
 		if m.askedAtApply {
 			from = t.now
 		}
 		if mine {
-			x.until = max(x.until, from+m.duration)
+			x.until = max(x.until, from+m.duration-e.shorter)
 		}
 	}
 	if e.kind == reserveEntry && mine {
@@ -360,6 +370,12 @@ func (m *model) sessionSteps(s state, n int8) {
 			m.add(t, "%d proposes a lease while it waits", n)
 		}
 	case serving:
+		if room && s.renewals < m.renewals {
+			t := s
+			t.renewals++
+			t.propose(n, modelEntry{kind: leaseEntry, shorter: 1})
+			m.add(t, "%d proposes a shorter lease", n)
+		}
 		if room && s.releases < m.releases {
 			t := s
 			t.releases++

@@ -25,13 +25,19 @@ func NewWaiter(node, boot string, now func() time.Duration) *Waiter {
 
 // Applied records a lease entry and the time at which this node received it. Entries must be passed in log order.
 // An entry that releases the lease cancels only earlier entries, not later ones.
-//
-// After a snapshot is restored, Applied is called with the snapshot's lease and the current time, as if the lease
-// had just been requested.
-func (w *Waiter) Applied(r Record, received time.Duration) {
+func (w *Waiter) Applied(r Record, received time.Duration) { w.add(r, received+r.Duration()) }
+
+// Restored records the lease of a restored snapshot, as if the lease had just been requested. A snapshot contains
+// only the last lease entry, but the holder may still be using an earlier and longer lease. Restored therefore
+// assumes the longest duration that any leader uses.
+func (w *Waiter) Restored(r Record, longest time.Duration) {
+	w.add(r, w.now()+max(r.Duration(), longest))
+}
+
+// add records a lease that expires at the given time.
+func (w *Waiter) add(r Record, until time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	until := received + r.Duration()
 	switch {
 	case r.Millis == 0:
 		until = 0

@@ -207,7 +207,7 @@ func (n *Node) takeLease(term uint64) bool {
 // lease from when they receive it. The lease therefore expires on this node no later than on any other node.
 func (n *Node) newLease(term uint64) *codec.Lease {
 	l := n.endedLease(term)
-	l.Millis, l.Asked = uint64(n.timing.Lease/time.Millisecond), uint64(n.clock())
+	l.Millis, l.Asked = uint64(n.leaseDuration()/time.Millisecond), uint64(n.clock())
 	return l
 }
 
@@ -231,7 +231,7 @@ func (n *Node) renewLease(l *leadership) {
 		case <-l.stop:
 			return
 		}
-		if n.holder.Due(n.timing.Renew) {
+		if n.holder.Due(n.renewEvery()) {
 			// If this fails, the lease expires, and the next request that needs it triggers a new proposal.
 			_ = n.proposeLease(l.term, l.stop)
 		}

@@ -56,7 +56,7 @@ func (o logObserver) Applied(index, term uint64, c engine.Command, r engine.Resu
 // Restored is called when a snapshot has replaced the state. It assumes that the snapshot may contain any kind of
 // change, and invalidates all cached state.
 func (o logObserver) Restored() {
-	o.n.waiter.Applied(o.n.fsm.Lease(), o.n.clock())
+	o.n.waiter.Restored(o.n.fsm.Lease(), o.n.timing.Lease)
 	// The snapshot may cover an engine.Recheck entry, so behave as if one had just been applied.
 	o.n.rechecked.Store(o.n.fsm.LastIndex())
 	// The snapshot may also cover a leader change, so assume that one has just occurred.
