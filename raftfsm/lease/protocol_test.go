@@ -269,7 +269,7 @@ func (m *model) logSteps(s state, n int8) {
 		t.sessions[n] = modelSession{next: 1}
 		m.add(t, "%d notices that it was deposed", n)
 	}
-	if s.crashes < m.crashes {
+	if s.crashes < m.crashes && (m.renewals == 0 || s.leader != n && s.renewals > 0) { // Limits the number of states.
 		t := s
 		t.crashes++
 		t.sessions[n] = modelSession{next: 1}
@@ -370,7 +370,7 @@ func (m *model) sessionSteps(s state, n int8) {
 			m.add(t, "%d proposes a lease while it waits", n)
 		}
 	case serving:
-		if room && s.renewals < m.renewals {
+		if room && s.renewals < m.renewals && x.term < m.terms { // The last leader's lease does not matter.
 			t := s
 			t.renewals++
 			t.propose(n, modelEntry{kind: leaseEntry, shorter: 1})
