@@ -18,8 +18,8 @@ import (
 //
 // Calls in flight on the old route continue for drainTimeout. During a leadership transfer, the old leader still
 // answers each call, either with sequence values or with "not serving". Abandoning the calls would lose those
-// values. If the old leader has crashed, the wait costs nothing, because an election takes longer than
-// drainTimeout.
+// values. If the old leader has failed, the wait costs nothing. Either its connections have closed, which ends the
+// calls, or the election timeout has to expire, which takes longer than drainTimeout.
 type route struct {
 	self       bool
 	addr       string        // Cluster address of the leader; "" if it is unknown or is this node.
@@ -33,8 +33,8 @@ type route struct {
 	noCacheLeases atomic.Bool // The leader runs a release without cache leases.
 }
 
-// drainTimeout is how long this node continues to wait for replies from a former leader. It is shorter than an
-// election takes.
+// drainTimeout is how long this node continues to wait for replies from a former leader. It is shorter than the
+// election timeout.
 const drainTimeout = 500 * time.Millisecond
 
 func (r *route) replaced() bool {
