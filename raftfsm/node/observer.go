@@ -202,6 +202,7 @@ func (n *Node) observeRaft() {
 	go n.handleObservations(events, heartbeats)
 	go n.monitorHealth()
 	if n.config.Peer != nil {
+		go n.watchLeader()
 		go n.detectRemoval()
 		go n.announce()
 		go n.transferOnDiskFull()

@@ -172,9 +172,6 @@ func (n *Node) startRaft(ctx context.Context) error {
 	n.observeRaft()
 	n.boundLog()
 	n.started.Store(true)
-	if n.config.Peer != nil {
-		go n.watchLeader()
-	}
 	if n.onlyVoter() {
 		n.trans.electAtOnce(id, address)
 	}
