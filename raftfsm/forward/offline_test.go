@@ -20,6 +20,10 @@ import (
 // caches are already filled.
 func offlineCluster(t *testing.T, size int, change func(*sequence.Params)) (*fakeCluster, []*Sequence) {
 	c := newCluster(t, size, nil)
+	return c, c.createOffline(t, change)
+}
+
+func (c *fakeCluster) createOffline(t *testing.T, change func(*sequence.Params)) (handles []*Sequence) {
 	c.lead(0)
 	for _, name := range c.names() {
 		e := codec.Entry{Format: codec.EntryVersion, Member: &codec.PutMember{Member: codec.Member{ID: name, Voter: true}}}
@@ -30,11 +34,10 @@ func offlineCluster(t *testing.T, size int, change func(*sequence.Params)) (*fak
 	first := c.nodes[0].create(t, "s", change)
 	first.setOffline(t, 30)
 	time.Sleep(time.Second)
-	var handles []*Sequence
 	for _, n := range c.nodes {
 		handles = append(handles, first.at(t, n))
 	}
-	return c, handles
+	return handles
 }
 
 // setOffline gives the sequence the label "order=node", with the option "offline" unless seconds is 0.
@@ -93,6 +96,7 @@ func TestOfflineOutage(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, handles := offlineCluster(t, 3, nil)
 				l, s := newLoad(t), handles[survivor]
+				time.Sleep(10 * time.Millisecond) // No call coincides with a measurement.
 				l.run(handles[1], 1500*time.Millisecond)
 				if x := s.offlineStatus(); x.Lasts < x.Period || x.Rate < 1000 || x.Rate > 1200 || x.Limited {
 					t.Errorf("status %+v", x)
@@ -364,7 +368,9 @@ func TestOfflineExhaustion(t *testing.T) {
 func TestManyOfflineSequences(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 1500
-		c, handles := offlineCluster(t, 2, nil)
+		// Requests must take time. Otherwise the size of each batch would depend on the scheduler.
+		c := newCluster(t, 2, &faults{delay: time.Millisecond})
+		handles := c.createOffline(t, nil)
 		leader, b := c.nodes[0], handles[1].b
 		def, _, _ := leader.fsm.Sequence(handles[0].id)
 		create, drop := &engine.Commit{Database: engine.PostgresDatabase}, &engine.Commit{Database: engine.PostgresDatabase}
