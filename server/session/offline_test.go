@@ -211,6 +211,7 @@ func TestCatalogQueryIsWarnedDuringAnOutage(t *testing.T) {
 	b := newOfflineMemory(t)
 	c := b.connect(t)
 	b.loseLeader()
+	c.check("", &pgproto3.Parse{Query: "select next_o()"}, &pgproto3.Describe{ObjectType: 'S'}, &pgproto3.Sync{}, simple("discard plans"))
 	c.check("id1", simple("select next_o()"))
 	c.check("s 01000", simple("select 's'::regclass"))
 	c.check("s", simple("select 's'::regclass"))
