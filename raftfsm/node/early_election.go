@@ -136,7 +136,7 @@ func (n *Node) isChosen(c leaderContact) bool {
 		if agreed++; agreed == quorum {
 			// A voter that has not responded yet may outrank this node, and two candidates could split the vote.
 			// Wait for it, but only briefly, because it may be down.
-			defer time.AfterFunc(max(time.Since(began), n.timing.Election/4), cancel).Stop()
+			time.AfterFunc(max(time.Since(began), n.timing.Election/4), cancel)
 		}
 	}
 	return agreed >= quorum

@@ -95,7 +95,7 @@ func TestAdmin(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 	steps := uint64(7)
-	if r, err := c.Skip(ctx, SkipRequest{&steps}); err != nil || r.Steps != 7 || r.Sequences != 3 || r.AtLimits != 1 || len(r.AtLimit) != 1 {
+	if r, err := c.Skip(ctx, SkipRequest{Steps: &steps}); err != nil || r.Steps != 7 || r.Sequences != 3 || r.AtLimits != 1 || len(r.AtLimit) != 1 {
 		t.Errorf("%+v, %v", r, err)
 	}
 	if i, err := c.Index(ctx); err != nil || i != 1<<60 {
