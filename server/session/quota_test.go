@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -13,7 +14,10 @@ import (
 
 // TestQuotaIsShared checks that waiting sessions get equal shares regardless of the size of their requests, and
 // that their total does not exceed the rate.
-func TestQuotaIsShared(t *testing.T) {
+func TestQuotaIsShared(t *testing.T) { synctest.Test(t, testQuotaIsShared) }
+
+func testQuotaIsShared(t *testing.T) {
+	defer time.Sleep(time.Second) // Let the goroutine that distributes the quota exit.
 	const rate = 2000
 	var q quota
 	if err := q.take(t.Context(), rate, rate); err != nil { // Use up the initial burst.
