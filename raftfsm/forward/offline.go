@@ -135,7 +135,7 @@ func (s *Sequence) offlineStatus() OfflineStatus {
 	defer k.mu.Unlock()
 	o, period, at := k.offlineCache(), offline.Period(s.local.Offline()), s.b.demandTime()
 	status := OfflineStatus{ID: s.id, Period: period, Lease: s.b.offlineLeaseLeft(period), Rate: o.demand.Rate(at),
-		Limited: o.limit < o.demand.Target(at, period)}
+		Limited: o.limit < o.demand.Target(at, period, s.local.PerNode())}
 	if k.epoch == s.Epoch() {
 		status.Cached = k.left
 	}

@@ -192,7 +192,7 @@ func (s *Sequence) review() {
 func (s *Sequence) target() uint64 {
 	o := s.cache.offlineCache()
 	// The last two terms let the cache grow under a sudden load, before the rate has been measured.
-	return max(o.demand.Target(s.b.demandTime(), offline.Period(s.local.Offline())), o.use.Count, o.waiting)
+	return max(o.demand.Target(s.b.demandTime(), offline.Period(s.local.Offline()), s.local.PerNode()), o.use.Count, o.waiting)
 }
 
 // queueRefill adds the sequence to the next refill request, unless a refill is in progress. s.cache.mu must be held.

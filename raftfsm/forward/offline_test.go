@@ -193,6 +193,16 @@ func TestOfflineBlocksAreMultiplesOfCache(t *testing.T) {
 	})
 }
 
+// TestIdleOfflineCacheAllowsForCache checks that a node that was idle can fill the caches of many sessions.
+func TestIdleOfflineCacheAllowsForCache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, handles := offlineCluster(t, 2, func(p *sequence.Params) { p.Cache = 50 })
+		if cached := handles[1].offlineStatus().Cached; cached < 1000*50 {
+			t.Errorf("the node has cached only %d values", cached)
+		}
+	})
+}
+
 // setvalAndWait restarts the sequence, and returns the duration, notices and error of the wait for offline leases.
 func setvalAndWait(ctx context.Context, t *testing.T, s *Sequence) (d time.Duration, notices []string, err error) {
 	t.Helper()

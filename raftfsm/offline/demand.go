@@ -32,8 +32,8 @@ func (u Use) PerSecond(window time.Duration) uint64 {
 }
 
 const (
-	// minCache is the smallest target size of a node cache, in values.
-	minCache = 1024
+	// minFetches is the smallest number of session caches that a node cache should be able to fill.
+	minFetches = 1024
 	// maxValues caps rates and sizes, so that their sums cannot overflow.
 	maxValues = 1 << 52
 	// halfLife is the time in which the assumed rate halves after the load has stopped.
@@ -96,9 +96,10 @@ func (d *Demand) Rate(now time.Duration) float64 {
 	return d.peak * math.Exp2(-max(now-d.at, 0).Seconds()/halfLife.Seconds())
 }
 
-// Target returns the number of values that the node cache should hold, for a sequence with the given period.
-func (d *Demand) Target(now, period time.Duration) uint64 {
-	return max(minCache, uint64(min(d.Rate(now)*WithMargin(period).Seconds(), maxValues)))
+// Target returns the number of values that the node cache should hold, for a sequence with the given period and
+// CACHE setting.
+func (d *Demand) Target(now, period time.Duration, cache int64) uint64 {
+	return max(minFetches*uint64(min(max(cache, 1), maxValues/minFetches)), uint64(min(d.Rate(now)*WithMargin(period).Seconds(), maxValues)))
 }
 
 // Lasts returns how long the given number of values lasts at the current rate, up to WithMargin(period).

@@ -87,12 +87,12 @@ func TestRatesAreSummed(t *testing.T) {
 func TestDemand(t *testing.T) {
 	const period = 40 * time.Second
 	var d Demand
-	if d.Target(0, period) != minCache || d.Lasts(1, 0, period) != 50*time.Second || d.Lasts(0, 0, period) != 0 {
+	if d.Target(0, period, 1) != minFetches || d.Lasts(1, 0, period) != 50*time.Second || d.Lasts(0, 0, period) != 0 {
 		t.Error("wrong results for an unused sequence")
 	}
 	d.Observe(1000, 0)
 	d.Observe(10, time.Second)
-	if d.Target(0, period) != 50_000 || d.Target(halfLife, period) != 25_000 || d.Lasts(2000, 0, period) != 2*time.Second {
-		t.Errorf("targets %d and %d", d.Target(0, period), d.Target(halfLife, period))
+	if d.Target(0, period, 1) != 50_000 || d.Target(halfLife, period, 1) != 25_000 || d.Lasts(2000, 0, period) != 2*time.Second {
+		t.Errorf("targets %d and %d", d.Target(0, period, 1), d.Target(halfLife, period, 1))
 	}
 }
