@@ -106,9 +106,7 @@ func (b *Backend) AwaitOffline(ctx context.Context, owner uint64, notify func(*s
 			answer: func(p *reply) { next = p.body.lag() },
 		})
 		if err != nil {
-			if lag.Left -= time.Since(answered); ctx.Err() != nil {
-				err = errWaitCanceled
-			}
+			lag.Left -= time.Since(answered)
 			return lag.Error(err)
 		}
 		if lag, answered = next, time.Now(); len(lag.Nodes) == 0 {
@@ -121,9 +119,6 @@ func (b *Backend) AwaitOffline(ctx context.Context, owner uint64, notify func(*s
 	}
 	return nil
 }
-
-// errWaitCanceled is the reason for ending a wait whose context is done. Only the session knows the exact reason.
-var errWaitCanceled = sqlstate.New(sqlstate.QueryCanceled, "the statement was canceled or timed out")
 
 // offlineWait handles a kindOfflineWait request.
 func (s *Server) offlineWait(ctx context.Context, q *request) ([]byte, error) {

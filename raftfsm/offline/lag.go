@@ -29,7 +29,7 @@ func (l Lag) Notice() *sqlstate.Error {
 func (l Lag) Error(cause error) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "stopped waiting for %s to confirm the change: %s", l.names(), sqlstate.From(cause).Message).
 		WithDetail("The change is committed, but %s may return older values of a sequence with the option \"offline\" for up to %s.", l.names(), l.left()).
-		WithHint("Do not repeat the change. It takes full effect when that time has passed, or when all nodes have reached the leader.")
+		WithHint("You do not need to repeat the change. It takes full effect when that time has passed, or when all nodes have reached the leader.")
 }
 
 func (l Lag) names() string {

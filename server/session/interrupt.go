@@ -232,12 +232,16 @@ func (i *interrupt) Done() <-chan struct{} {
 	return i.done
 }
 
-// Err implements context.Context.
+// Err implements context.Context. The error wraps context.Canceled and has the text of the reason, so that the backend
+// can quote that reason in an error of its own.
 func (i *interrupt) Err() error {
-	if i.pending() != nil {
-		return context.Canceled
+	cause := i.pending()
+	if cause == nil {
+		return nil
 	}
-	return nil
+	err := *cause
+	err.Cause = context.Canceled
+	return &err
 }
 
 // Value implements context.Context.

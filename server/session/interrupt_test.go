@@ -1,6 +1,8 @@
 package session
 
 import (
+	"context"
+	"errors"
 	"sync"
 	"testing"
 
@@ -16,6 +18,9 @@ func TestInterrupt(t *testing.T) {
 		t.Helper()
 		if got := i.pending(); got != want {
 			t.Errorf("%s: pending %v, want %v", when, got, want)
+		}
+		if err := context.Cause(i); want != nil && (!errors.Is(err, context.Canceled) || sqlstate.From(err).Message != want.Message) {
+			t.Errorf("%s: the cause is %v, want %v", when, err, want)
 		}
 		select {
 		case <-i.Done():

@@ -1,13 +1,11 @@
 package session
 
 import (
-	"slices"
-	"strings"
-
 	"seqd/engine"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
+	"slices"
 )
 
 // A sequence with the option offline can be used on a node that is not current, for as long as Sequence.Offline is
@@ -168,9 +166,5 @@ func (s *Session) awaitOffline() error {
 	}
 	unknown := *sqlstate.UnknownOutcome(err)
 	unknown.Cause = nil // clientError would replace an error that wraps a cancellation.
-	// The backend cannot tell a cancel request from a timeout or a shutdown.
-	if cause := s.interrupt.pending(); cause != nil {
-		unknown.Message = strings.Replace(unknown.Message, cancelMessage, cause.Message, 1)
-	}
 	return &unknown
 }

@@ -110,7 +110,7 @@ func (s *executor) checkShuffled(old, next *engine.Sequence, d engine.Definition
 	case added && d.State.IsCalled:
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot add values=shuffled to sequence \"%s\" because it has already been used", next.Name).
 			WithDetail("A shuffled sequence can return any value from MINVALUE to MAXVALUE, including the values that are already in use.").
-			WithHint("First move the sequence above all existing IDs with ALTER SEQUENCE ... MINVALUE n START n RESTART.")
+			WithHint("In the same transaction, first move the sequence above all existing IDs with ALTER SEQUENCE ... MINVALUE n START n RESTART.")
 	case added && d.State.LastValue > p.Min && !s.RestoringDump():
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "shuffled sequence \"%s\" can return values below %d", next.Name, d.State.LastValue).
 			WithDetail("START, RESTART and setval do not limit shuffled values. Only MINVALUE (%d) and MAXVALUE do.", p.Min).
