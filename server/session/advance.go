@@ -63,13 +63,12 @@ func (s *state) advancePosition(oid engine.OID, value int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	// Cached values can be lower than the argument even if the position is not. Setting the position invalidates them.
-	if to != pos.State || seq.Params.Cache > 1 || seq.Order == engine.OrderNode {
-		if _, err := s.proposeSetVal(m, to); err != nil {
-			return 0, s.clientError(err)
-		}
-		m.discardCache(s.pid, engine.SkippedBySetval)
+	// Set the position even if it does not change, because cached values can be lower than the argument. That is possible
+	// for any sequence: an unreachable node may still be using the option offline after it was removed.
+	if _, err := s.proposeSetVal(m, to); err != nil {
+		return 0, s.clientError(err)
 	}
+	m.discardCache(s.pid, engine.SkippedBySetval)
 	return to.LastValue, nil
 }
 

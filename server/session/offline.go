@@ -130,7 +130,7 @@ func (s *state) unitOffline(u *fastUnit) bool {
 }
 
 // admitVolatile is called before a volatile function runs. Such a function can change data, so it must not come from
-// an outdated catalog. It may only call nextval, however. If this node has offline sequences, the check is therefore
+// an outdated catalog. However, it might do nothing but call nextval. If this node has offline sequences, the check is therefore
 // left to requireCurrentCode.
 func (s *state) admitVolatile() error {
 	if s.isCurrent() && s.tx.outdated == nil {

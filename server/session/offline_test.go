@@ -253,3 +253,18 @@ func TestChangesWaitForOfflineNodes(t *testing.T) {
 		}
 	}
 }
+
+// A sequence may have lost the option offline while an unreachable node still has its cached values.
+func TestAdvanceWaitsEvenIfThePositionIsHigher(t *testing.T) {
+	b := newOfflineMemory(t)
+	c := b.connect(t)
+	c.check("100", simple("select setval('s', 100)"))
+	waited := false
+	b.await = func(context.Context, func(*sqlstate.Error)) error {
+		waited = true
+		return nil
+	}
+	if c.check("100", simple("select seqd.advance('s', 5)")); !waited {
+		t.Error("the statement did not wait for the other nodes")
+	}
+}
