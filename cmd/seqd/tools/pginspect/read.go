@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"syscall"
 	"time"
 
@@ -95,7 +96,11 @@ func Reason(err error) string {
 		return "the server closed the connection"
 	}
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
-		return fmt.Sprintf("%s (SQLSTATE %s)", Printable(pg.Message), Printable(pg.Code))
+		reason := fmt.Sprintf("%s (SQLSTATE %s)", Printable(pg.Message), Printable(pg.Code))
+		if pg.Code == "40003" && pg.Detail != "" { // seqd uses the detail to say whether the change is committed.
+			reason += ". " + strings.TrimSuffix(Printable(pg.Detail), ".")
+		}
+		return reason
 	}
 	return Printable(err.Error())
 }
