@@ -31,8 +31,7 @@ import (
 //   - The leader calls Request. It admits only a member that has applied Latest. A lagging node therefore can
 //     neither use old values under a new lease nor prolong a wait.
 //   - The leader confirms that it is still the leader, in the same term as before Request. Only then does it reply.
-//     Every lease therefore starts before the leader lease ends, which is the time that the next leader passes to
-//     Open.
+//     Every lease therefore starts before the leader lease ends, and thus before the next leader calls Open.
 //   - For each call, a session checks the lease first and reads the sequence's epoch afterward. The node publishes
 //     a new epoch before a new period, because a longer period can make an expired lease valid again.
 //
@@ -82,7 +81,7 @@ func NewOfflineLeases(now func() time.Duration) *OfflineLeases {
 }
 
 // Open starts a term in which this node is the leader. Any member may hold a lease that an earlier leader issued up
-// to the time "ended" (see Waiter.Ended). Open forgets all tickets and reports.
+// to the time "ended". Open forgets all tickets and reports.
 func (t *OfflineLeases) Open(term uint64, ended time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
