@@ -331,10 +331,27 @@ func ReadSnapshot(in io.Reader) (Header, *engine.Store, *Cluster, error) {
 		return Header{}, nil, nil, err
 	}
 	store, err := load.restore.Store()
+	if err == nil {
+		err = checkFeatures(store, load.cluster.KnownFormat())
+	}
 	if err != nil {
 		return Header{}, nil, nil, err
 	}
 	return load.header, store, &load.cluster, nil
+}
+
+// checkFeatures rejects a catalog that uses a feature which the cluster's format lacks. A node could not write a
+// snapshot of such a state.
+func checkFeatures(s *engine.Store, format uint64) error {
+	switch {
+	case format < OfflineFormat && usesOffline(s):
+		return errOffline
+	case format < FunctionsFormat && usesFunctions(s):
+		return errFunctions
+	case format < KindsFormat && usesKinds(s):
+		return errKinds
+	}
+	return nil
 }
 
 type recordReader struct {
