@@ -25,10 +25,6 @@ func TestSessionsShareLargeRow(t *testing.T) {
 		CREATE TABLE arrays AS SELECT array_fill(1, ARRAY[100000])`)(t, owner); err != nil {
 		t.Fatal(err)
 	}
-	sessions := make([]*pgconn.PgConn, 70)
-	for i := range sessions {
-		sessions[i] = connect(t, server.Server)
-	}
 	for _, x := range []struct {
 		sql   string
 		codes []string // Permitted results.
@@ -39,6 +35,11 @@ func TestSessionsShareLargeRow(t *testing.T) {
 		{"BEGIN; INSERT INTO t TABLE t", []string{"23505", "53200"}},
 		{"BEGIN; SELECT FROM arrays FOR SHARE", []string{"<nil>", "53200"}},
 	} {
+		// Each statement gets new sessions, because 53200 can also terminate a session.
+		sessions := make([]*pgconn.PgConn, 70)
+		for i := range sessions {
+			sessions[i] = connect(t, server.Server)
+		}
 		if err := query("BEGIN; SELECT FROM t, arrays FOR UPDATE")(t, owner); err != nil {
 			t.Fatal(err)
 		}
