@@ -27,6 +27,9 @@ var (
 
 // TestOfflineLeasesPreventStaleValues checks larger configurations too if SEQD_MODEL_FULL is set.
 func TestOfflineLeasesPreventStaleValues(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the model uses one goroutine, so the race detector would only slow it down; it runs without -short")
+	}
 	models := map[string]offlineModel{
 		"restarts":                  {period: shortPeriod, log: setvalLog, restarts: true, timed: true},
 		"deposed leader":            {period: longPeriod, log: setvalLog, failovers: 1, zombies: true},

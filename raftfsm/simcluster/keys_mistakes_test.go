@@ -140,6 +140,7 @@ func (r *keyRun) tickByWallClock() {
 // TestKeyMistakesAreFound validates the checks of TestKeys: each bug must cause the expected violation within a few
 // seeds.
 func TestKeyMistakesAreFound(t *testing.T) {
+	skipIfShort(t)
 	const seeds = 40
 	partitions := []fault{{"isolate", 1, (*nemesis).isolate}}
 	for _, x := range []struct {

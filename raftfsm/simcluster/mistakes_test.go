@@ -98,9 +98,7 @@ var trials = []trial{
 // and checks must find a violation within a few seeds. The measured detection rates were 75, 92, 39, 68, 23 and
 // nearly 100 of 100 seeds. At the lowest rate, one test run in 30,000 would fail by chance.
 func TestMistakesAreFound(t *testing.T) {
-	if testing.Short() {
-		t.Skip("this test checks the simulation rather than seqd; it runs without -short")
-	}
+	skipIfShort(t)
 	const seeds = 40
 	for _, x := range trials {
 		t.Run(x.name, func(t *testing.T) {
@@ -132,4 +130,11 @@ func TestNoMistake(t *testing.T) {
 		}
 	}
 	t.Logf("%d entries were late", late)
+}
+
+// skipIfShort skips a test that injects bugs. make check runs these tests once, without the race detector.
+func skipIfShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("this test checks the simulation rather than seqd; it runs without -short")
+	}
 }

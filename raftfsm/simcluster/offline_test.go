@@ -142,6 +142,7 @@ func (c *cluster) runWithoutLeader() {
 
 // TestOfflineMistakesAreFound is like TestMistakesAreFound, for the bugs of offline leases.
 func TestOfflineMistakesAreFound(t *testing.T) {
+	skipIfShort(t)
 	const seeds = 40
 	for _, x := range []struct {
 		name    string

@@ -121,6 +121,7 @@ func TestTimeOrder(t *testing.T) {
 
 // TestTimeOrderMistakesAreFound is like TestMistakesAreFound, for the bugs of time-ordered sequences.
 func TestTimeOrderMistakesAreFound(t *testing.T) {
+	skipIfShort(t)
 	const seeds = 40
 	for _, x := range []struct {
 		name    string
