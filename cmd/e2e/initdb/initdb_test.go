@@ -295,6 +295,8 @@ func TestHealthOfNodesThatCannotServe(t *testing.T) {
 	node(1, t.TempDir())
 	last := node(2, t.TempDir()).await("ready:")
 	await("healthy: all 3", "health")
+	// A transfer succeeds only to a voter. A node that is not a voter yet would be allowed to join again.
+	await("leadership transferred", "cluster", "transfer", peers[2])
 	await("leadership transferred", "cluster", "transfer", peers[1])
 	must(t, last.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
 	node(2, t.TempDir()).await("not ready yet")
