@@ -214,6 +214,11 @@ func (s *Sequence) invalidateCache() {
 	for _, left := range k.blocks {
 		s.Unused(0, left, engine.SkippedByNode, true)
 	}
+	k.clear()
+}
+
+// clear removes all values from the cache. k.mu must be held.
+func (k *nodeCache) clear() {
 	k.blocks, k.left = nil, 0
 	k.any.Store(false)
 }

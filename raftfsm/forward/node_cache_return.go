@@ -54,8 +54,7 @@ func (b *Backend) drainCaches() (list []allocator.Returned) {
 			list = append(list, allocator.Returned{ID: id, Epoch: k.epoch, Block: k.blocks[i]})
 		}
 		k.serial++ // Invalidate any refill in flight.
-		k.blocks, k.left = nil, 0
-		k.any.Store(false)
+		k.clear()
 		k.mu.Unlock()
 	}
 	return list

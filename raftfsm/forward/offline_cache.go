@@ -28,8 +28,8 @@ type offlineCache struct {
 	directUntil time.Duration
 }
 
-// limitLifetime is how long a node believes a limit that keeps its cache small. The limit rises when a CYCLE sequence
-// wraps around, or when a node with a larger --prelog-max becomes the leader.
+// limitLifetime is how long a node keeps using the cache size limit that the leader reported. The limit rises when
+// a CYCLE sequence wraps around, or when a node with a larger --prelog-max becomes the leader.
 const limitLifetime = 5 * time.Second
 
 // offlineCache returns k.offline, which is allocated on first use. k.mu must be held.
@@ -167,8 +167,7 @@ func (s *Sequence) review() {
 	k, epoch := &s.cache, s.Epoch()
 	if k.epoch < epoch && k.left > 0 {
 		s.skip(k.left, engine.SkippedBySetval)
-		k.blocks, k.left = nil, 0
-		k.any.Store(false)
+		k.clear()
 	}
 	k.low = 0
 	if !s.keepsOffline() {
