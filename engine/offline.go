@@ -91,8 +91,8 @@ func (d *Database) indexOffline(oid OID, was, is uint32) {
 // last known log entry, every node may have refilled its cache, and may have lost and refilled it again.
 const OfflineCaches = 16
 
-// offlineShare is the inverse of the largest part of the remaining range that one node cache can hold.
-const offlineShare = 1024
+// ReserveDivisor limits a reservation or a node cache to 1/1024 of the sequence's remaining values.
+const ReserveDivisor = 1024
 
 // OfflineSkip returns the number of values that a default skip adds for the node caches of a sequence at the given
 // position, if a cache holds at most cacheSize values. It returns 0 unless the sequence is an offline sequence.
@@ -105,5 +105,5 @@ func (s *Sequence) OfflineSkip(at sequence.State, cacheSize uint64) uint64 {
 	if p.Cycle {
 		left = max(p.StepsLeft(p.Min), p.StepsLeft(p.Max))
 	}
-	return OfflineCaches * min(cacheSize, left/offlineShare)
+	return OfflineCaches * min(cacheSize, left/ReserveDivisor)
 }

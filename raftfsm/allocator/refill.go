@@ -25,7 +25,7 @@ const (
 	// reserveDivisor limits a reservation to 1/1024 of the values that remain before the sequence's limit. A crash
 	// skips all reserved values, so a larger reservation could exhaust a small sequence. A reservation of 32
 	// values, the number that PostgreSQL logs ahead, is always allowed.
-	reserveDivisor = 1024
+	reserveDivisor = engine.ReserveDivisor
 	// maxItems is the maximum number of blocks that one log entry reserves for a sequence. Normally one block is
 	// enough. A CYCLE sequence needs an additional block for each wraparound.
 	maxItems = 64

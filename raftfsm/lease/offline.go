@@ -153,7 +153,7 @@ func (t *OfflineLeases) Lagging(nodes []string, index uint64, period time.Durati
 	now := t.now()
 	for _, node := range nodes {
 		h := t.nodes[node]
-		if rest := max(h.start, t.ended) + period + period/4 - now; h.applied < index && rest > 0 {
+		if rest := max(h.start, t.ended) + WithMargin(period) - now; h.applied < index && rest > 0 {
 			lagging, left = append(lagging, node), max(left, rest)
 		}
 	}
@@ -162,3 +162,7 @@ func (t *OfflineLeases) Lagging(nodes []string, index uint64, period time.Durati
 	}
 	return lagging, left, t.changed
 }
+
+// WithMargin returns 1.25 times an offline period. A change waits for an unreachable node for at most that long, and a
+// node cache is sized to last that long.
+func WithMargin(period time.Duration) time.Duration { return period + period/4 }

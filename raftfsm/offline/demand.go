@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/raftfsm/lease"
 )
 
 // When a node fails, its clients move to another node, which may have been idle. Every node therefore sizes its cache
@@ -99,15 +100,15 @@ func (d *Demand) Rate(now time.Duration) float64 {
 // Target returns the number of values that the node cache should hold, for a sequence with the given period and
 // CACHE setting.
 func (d *Demand) Target(now, period time.Duration, cache int64) uint64 {
-	return max(minFetches*uint64(min(max(cache, 1), maxValues/minFetches)), uint64(min(d.Rate(now)*WithMargin(period).Seconds(), maxValues)))
+	return max(minFetches*uint64(min(max(cache, 1), maxValues/minFetches)), uint64(min(d.Rate(now)*lease.WithMargin(period).Seconds(), maxValues)))
 }
 
-// Lasts returns how long the given number of values lasts at the current rate, up to WithMargin(period).
+// Lasts returns how long the given number of values lasts at the current rate, up to lease.WithMargin(period).
 func (d *Demand) Lasts(values uint64, now, period time.Duration) time.Duration {
 	if values == 0 {
 		return 0
 	}
-	longest := WithMargin(period)
+	longest := lease.WithMargin(period)
 	if seconds := float64(values) / d.Rate(now); seconds < longest.Seconds() {
 		return time.Duration(seconds * float64(time.Second))
 	}

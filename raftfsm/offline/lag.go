@@ -7,6 +7,7 @@ import (
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/lease"
 )
 
 // Lag describes the nodes that a committed change is still waiting for.
@@ -16,7 +17,7 @@ type Lag struct {
 }
 
 // WorstLag returns the Lag to assume before the leader has answered.
-func WorstLag(w codec.OfflineWait) Lag { return Lag{Left: WithMargin(Period(w.Seconds))} }
+func WorstLag(w codec.OfflineWait) Lag { return Lag{Left: lease.WithMargin(Period(w.Seconds))} }
 
 // Notice returns the message for a client whose statement is waiting.
 func (l Lag) Notice() *sqlstate.Error {

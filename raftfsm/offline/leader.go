@@ -154,7 +154,3 @@ func Settled(changes []codec.OfflineChange) bool {
 
 // Period converts the value of the option "offline" to a duration.
 func Period(seconds uint32) time.Duration { return time.Duration(seconds) * time.Second }
-
-// WithMargin returns 1.25 times the period. A node cache is sized to last that long, and a change waits for an
-// unreachable node for at most that long.
-func WithMargin(period time.Duration) time.Duration { return period + period/4 }

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"time"
 
 	"seqd/engine"
+	"seqd/raftfsm/lease"
 )
 
 // defaultPrelogMax is the default of --prelog-max (allocator.DefaultPrelogMax).
@@ -15,8 +17,8 @@ const defaultPrelogMax = 1 << 22
 // follows the rate within a second, so even a short burst that the recorded rate does not show can fill it to the
 // limit. The limit is --prelog-max, which is not recorded. The rate covers a cluster that has raised it.
 func offlineCache(seq *engine.Sequence, rate engine.SequenceRate) uint64 {
-	const periods = 1.25 // A full cache lasts this many periods.
-	values := float64(rate.PerDay) / day.Seconds() * float64(seq.Offline()) * periods
+	lasts := lease.WithMargin(time.Duration(seq.Offline()) * time.Second)
+	values := float64(rate.PerDay) / day.Seconds() * lasts.Seconds()
 	return max(defaultPrelogMax, uint64(math.Ceil(values)))
 }
 

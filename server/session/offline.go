@@ -1,11 +1,12 @@
 package session
 
 import (
+	"slices"
+
 	"seqd/engine"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
-	"slices"
 )
 
 // A sequence with the option offline can be used on a node that is not current, for as long as Sequence.Offline is
