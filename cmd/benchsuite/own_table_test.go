@@ -27,7 +27,7 @@ func TestVerdictsOfOwnTable(t *testing.T) {
 			t.Errorf("%g of 10: verdict %q, want %q", figure, got, want)
 		}
 	}
-	if table := s.ownTable(); !strings.Contains(table, "Rows that miss their target: 1.") {
+	if table := s.ownTable(); !strings.Contains(table, "Number of results that miss their target: 1.") {
 		t.Errorf("wrong number of missed targets in\n%s", table)
 	}
 }

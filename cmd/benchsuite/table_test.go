@@ -20,7 +20,7 @@ func TestTable(t *testing.T) {
 	s.compare(m, "values/s again", rateUnit, atLeast(0.5, nullRaw))
 	text := s.table()
 	for _, want := range []string{"| values/s       | 300 k | 30 k       | –     | 600 k | –             | 10.00        | 0.50   | ≥ 0.5 × null, ≥ 12 × PostgreSQL | **missed** |",
-		"| values/s again | 300 k | 30 k       | –     | 600 k | –             | 10.00        | 0.50   | ≥ 0.5 × null                    | met        |", "Rows that miss their target: 1."} {
+		"| values/s again | 300 k | 30 k       | –     | 600 k | –             | 10.00        | 0.50   | ≥ 0.5 × null                    | met        |", "Number of results that miss their target: 1."} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
