@@ -48,7 +48,8 @@ func (s *suite) manyKeys() error {
 	if err != nil {
 		return err
 	}
-	// The election timeout is random, so equal clusters have different medians.
+	// The new leader waits for the rest of the old leader's lease. That time varies with the moment of the kill, so
+	// equal clusters have different medians.
 	longest := slices.Max(m[withoutKeys][pauseUnit])
 	pause := versus(m, "pause after the leader is killed, s", pauseUnit, withKeys, withoutKeys, withoutKeys)
 	pause.targets = []target{{value: longest, less: true, text: fmt.Sprintf("≤ longest with one key (%s)", short(longest))}}
