@@ -39,9 +39,9 @@ func makeServerCertificates(cfg *config.Cert, out io.Writer) error {
 	}
 	report := []string{fmt.Sprintf("Files in %s:", cfg.Dir)}
 	say := func(file, what string) { report = append(report, fmt.Sprintf("  %-12s %s", file, what)) }
-	authority := "existing CA certificate; clients need it (sslrootcert)"
+	authority := "existing CA certificate; clients need it as sslrootcert"
 	if set.Created {
-		authority = "new CA certificate, valid for ten years; clients need it (sslrootcert)"
+		authority = "new CA certificate, valid for ten years; clients need it as sslrootcert"
 	}
 	say(certs.CACert, authority)
 	say(certs.CAKey, "CA private key, used only by seqd cert; keep it safe, preferably not on the server")

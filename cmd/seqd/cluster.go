@@ -83,10 +83,10 @@ func checkHealth(c *config.Health, out, errOut io.Writer) int {
 func printSkipped(out io.Writer, r peer.SkipReply) error {
 	_, err := fmt.Fprintf(out, "%d sequences advanced by %d values\n", r.Sequences, r.Steps)
 	if r.Offline > 0 && err == nil {
-		_, err = fmt.Fprintf(out, "%d of them have the option offline, and were advanced further to allow for their node caches\n", r.Offline)
+		_, err = fmt.Fprintf(out, "%d of them have the label option offline=, and were advanced further to skip the values that nodes may have cached\n", r.Offline)
 	}
 	if r.Keys > 0 && err == nil {
-		_, err = fmt.Fprintf(out, "%d keys advanced by %d values, and %d of them are exhausted; new keys are not affected\n", r.Keys, r.Steps, r.KeysAtLimit)
+		_, err = fmt.Fprintf(out, "%d keys advanced by %d values, and %d of those keys are exhausted; new keys are not affected\n", r.Keys, r.Steps, r.KeysAtLimit)
 	}
 	if r.AtLimits > 0 && err == nil {
 		_, err = fmt.Fprintf(out, "%d sequences are now exhausted and return no values until you run setval or ALTER SEQUENCE:\n", r.AtLimits)

@@ -122,12 +122,12 @@ func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, as
 			continue
 		case p.err != nil:
 			fmt.Fprintf(out, "node %s ACCEPTS CONNECTIONS, but the handshake failed: %v\n", where, p.err)
-			hint = "\nA node whose handshake failed may still be running. The node may be paused, run as another user, or use different TLS settings. To see the node's state, " +
-				"run this command with that node's --config file. Alternatively, pass the node's --cluster-cert, --cluster-key and --cluster-ca. If the cluster does not use TLS, omit these three flags."
+			hint = "\nA node whose handshake failed may still be running. It may be paused, it may belong to another user, or its TLS settings may differ. To see the node's state, " +
+				"repeat this command with the node's --config file. Alternatively, pass the node's --cluster-cert, --cluster-key and --cluster-ca. If the cluster does not use TLS, omit these three flags."
 		case p.status.ClusterID == "":
 			fmt.Fprintf(out, "node %s is RUNNING, and is waiting to join a cluster\n", where)
 		default:
-			fmt.Fprintf(out, "node %s is RUNNING in another cluster (%s). If that cluster is a recovered or restored copy of yours, join that cluster instead of running a recovery\n", where, p.status.ClusterID)
+			fmt.Fprintf(out, "node %s is RUNNING in another cluster (%s). If that cluster is a recovered or restored copy of this one, do not recover again; join that cluster instead\n", where, p.status.ClusterID)
 		}
 		up = append(up, where)
 	}

@@ -113,7 +113,7 @@ func TestSelection(t *testing.T) {
 	args = append(args, "--except", "invoices_*")
 	before := definitions(t, a, b)
 	plan, err := seqdserver.Run(slices.Concat(args, []string{"--dry-run"})...)
-	for _, want := range []string{"assign the block of values 42 to 341\n", "the next value jumps from 42 to 342", "excluded by --except", "must fit in a smallint",
+	for _, want := range []string{"assign the block of values 42 to 341\n", "the next value jumps from 42 to 342", "excluded by --except", "or one of its columns is a smallint",
 		"public.rentals.customer (smallint) is narrower", "belongs to an extension", "a block of 300 values does not fit"} {
 		if err != nil || !strings.Contains(plan, want) {
 			t.Errorf("the plan lacks %q: %v\n%s", want, err, plan)
@@ -247,7 +247,7 @@ func TestOutliersDoNotStarveAFedSequence(t *testing.T) {
 	t.Cleanup(func() { run(t, a.DSN("postgres"), "DROP DATABASE narrow_copy WITH (FORCE)") })
 	clone, wide := base{a.server, "narrow_copy"}, emptyBase(t, servers(t)[1], "wide")
 	run(t, wide.dsn(), "CREATE SEQUENCE t_id_seq START 3000000000")
-	fails(t, feedArgs(source.DSN(), a, wide), "would leave no room")
+	fails(t, feedArgs(source.DSN(), a, wide), "no room is left for the other sequence")
 	once(t, feedArgs(source.DSN(), a, clone))
 	if got := run(t, clone.dsn(), "SELECT nextval('t_id_seq')"); got != "301" {
 		t.Errorf("the copy continues at %s", got)

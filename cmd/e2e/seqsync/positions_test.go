@@ -184,7 +184,7 @@ func TestTwoSourcesForOneTarget(t *testing.T) {
 	for _, flag := range []string{"--dry-run", "--wait=1s"} {
 		out := runSync(from, to, 0, "--map", "y=x", flag)
 		wantLine(t, out, "public.x", "from 1 to 101, because the source's last value is 100")
-		wantLine(t, out, "note", "public.y", "is paired with public.x")
+		wantLine(t, out, "note", "public.y", "sequence of the same name with public.x")
 		if strings.Count(out, "next value") != 1 {
 			t.Errorf("want one line about the move:\n%s", out)
 		}

@@ -65,7 +65,7 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 			status, err = psqlFailed, s.RunCommand(ctx, action.value, stdin)
 		case action.value == "-":
 			if stdin == os.Stdin && term.IsTerminal(int(os.Stdin.Fd())) {
-				fmt.Fprintln(stderr, `This psql has no prompt and no \d commands. End each statement with a semicolon, and type \q to quit.`)
+				fmt.Fprintln(stderr, `This is seqd's minimal substitute for psql. It has no prompt and no \d commands. End each statement with a semicolon, and type \q to quit.`)
 			}
 			status, err = psqlScriptFailed, s.Run(ctx, "<stdin>", stdin)
 		default:

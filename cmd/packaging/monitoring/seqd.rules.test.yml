@@ -129,7 +129,7 @@ tests:
           - exp_labels: {severity: critical, job: seqd}
             exp_annotations:
               summary: seqd has no leader
-              description: All writes fail. Sequences return no new values, except offline sequences during their offline period.
+              description: All writes fail. Sequences return no new values, except that a sequence labeled offline=DURATION keeps working for that duration.
               runbook: docs/operations.md#no-leader
       - eval_time: 15m
         alertname: SeqdNodeBehind
@@ -137,7 +137,7 @@ tests:
           - exp_labels: {severity: warning, job: seqd, instance: a, node: b}
             exp_annotations:
               summary: 'seqd: b at 10.0.0.2:5533 is 20k entries behind'
-              description: The node is catching up or cannot keep up. It does not help to commit new entries until it has caught up.
+              description: The node is catching up or cannot keep up. Until the node has caught up, the leader must rely on the other nodes to commit new Raft log entries.
               runbook: docs/operations.md#replication-lag
       - eval_time: 15m
         alertname: SeqdLogStalled
@@ -207,7 +207,7 @@ tests:
           - exp_labels: {severity: critical, job: seqd}
             exp_annotations:
               summary: 'seqd: the keys of 2 sequences are suspended'
-              description: Calls of nextval with a key fail until the sequences are resumed.
+              description: On these sequences, nextval calls that pass a key fail, usually because of a restore or recovery. Load the last value of each key, and then call seqd.resume_keys.
               runbook: docs/operations.md#suspended-keys
       - eval_time: 15m
         alertname: SeqdKeyNearlyExhausted
@@ -215,7 +215,7 @@ tests:
           - exp_labels: {severity: warning, job: seqd, instance: a, database: shop, schema: public, sequence: s}
             exp_annotations:
               summary: 'seqd: a key of sequence public.s in shop has 0 values left'
-              description: When the key is exhausted, nextval with that key will fail.
+              description: The sequence has a separate counter for each key that is passed to nextval. When a key's counter reaches the sequence's limit, nextval with that key will fail.
               runbook: docs/operations.md#sequence-exhaustion
 
   - name: a borderline offline cache fires without flapping, and a load spike does not fire
@@ -231,8 +231,8 @@ tests:
         exp_alerts: &tooSmall
           - exp_labels: {severity: warning, job: seqd, instance: borderline}
             exp_annotations:
-              summary: 'borderline: the node caches of 1 sequences cannot last for the offline period'
-              description: If the cluster loses its leader, nextval on this node will fail before the offline period ends.
+              summary: 'borderline: the cached values of 1 offline sequences would run out too early in an outage'
+              description: If the cluster loses its leader, this node will use up its cached values, and nextval will fail, before the time set by the label option offline= has passed.
               runbook: docs/operations.md#offline-cache-too-small
       - {eval_time: 17m, alertname: SeqdOfflineCacheTooSmall, exp_alerts: *tooSmall}
       - {eval_time: 18m, alertname: SeqdOfflineCacheTooSmall, exp_alerts: *tooSmall}
@@ -251,8 +251,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: b}
             exp_annotations:
-              summary: b cannot serve all offline sequences without a leader
-              description: The offline lease has expired or a node cache is empty, so nextval on this node needs a leader.
+              summary: b needs a leader to serve at least one offline sequence
+              description: A sequence with the label option offline= should keep working without a leader. On this node it cannot, because the node has no cached values or its permission to use them (the offline lease) has expired.
               runbook: docs/operations.md#offline-sequences-unavailable
 
   - name: a starting node has not reported its memory limit yet

@@ -12,7 +12,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no leader"
-          description: All writes fail. Sequences return no new values, except offline sequences during their offline period.
+          description: All writes fail. Sequences return no new values, except that a sequence labeled offline=DURATION keeps working for that duration.
           runbook: docs/operations.md#no-leader
 
       - alert: SeqdNodeAway
@@ -32,7 +32,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: {{ $labels.node }}{{ range printf `seqd_follower_info{instance=%q,node=%q}` $labels.instance $labels.node | query }} at {{ .Labels.address }}{{ end }} is {{ $value | humanize }} entries behind"
-          description: The node is catching up or cannot keep up. It does not help to commit new entries until it has caught up.
+          description: The node is catching up or cannot keep up. Until the node has caught up, the leader must rely on the other nodes to commit new Raft log entries.
           runbook: docs/operations.md#replication-lag
 
       - alert: SeqdLogStalled
@@ -101,7 +101,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }}: the keys of {{ $value }} sequences are suspended"
-          description: Calls of nextval with a key fail until the sequences are resumed.
+          description: On these sequences, nextval calls that pass a key fail, usually because of a restore or recovery. Load the last value of each key, and then call seqd.resume_keys.
           runbook: docs/operations.md#suspended-keys
 
       - alert: SeqdKeyNearlyExhausted
@@ -110,7 +110,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: a key of sequence {{ $labels.schema }}.{{ $labels.sequence }} in {{ $labels.database }} has {{ $value | humanize }} values left"
-          description: When the key is exhausted, nextval with that key will fail.
+          description: The sequence has a separate counter for each key that is passed to nextval. When a key's counter reaches the sequence's limit, nextval with that key will fail.
           runbook: docs/operations.md#sequence-exhaustion
 
       - alert: SeqdOfflineCacheTooSmall
@@ -120,8 +120,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: the node caches of {{ $value }} sequences cannot last for the offline period"
-          description: If the cluster loses its leader, nextval on this node will fail before the offline period ends.
+          summary: "{{ $labels.instance }}: the cached values of {{ $value }} offline sequences would run out too early in an outage"
+          description: If the cluster loses its leader, this node will use up its cached values, and nextval will fail, before the time set by the label option offline= has passed.
           runbook: docs/operations.md#offline-cache-too-small
 
       - alert: SeqdOfflineUnavailable
@@ -129,8 +129,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot serve all offline sequences without a leader"
-          description: The offline lease has expired or a node cache is empty, so nextval on this node needs a leader.
+          summary: "{{ $labels.instance }} needs a leader to serve at least one offline sequence"
+          description: A sequence with the label option offline= should keep working without a leader. On this node it cannot, because the node has no cached values or its permission to use them (the offline lease) has expired.
           runbook: docs/operations.md#offline-sequences-unavailable
 
       - alert: SeqdCertificateEndsSoon

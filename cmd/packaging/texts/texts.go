@@ -56,9 +56,9 @@ const precedence = "Every flag can also be set by an environment variable (--dat
 var exitStatuses = []string{
 	"The command succeeded, or the server shut down cleanly.",
 	"The command failed, or the server could not start or stopped because of an error. Standard error gives the reason. " +
-		"seqd doctor exits with 1 if there are findings, and seqd sync if a sequence is not synchronized.",
+		"seqd doctor exits with 1 if there are findings, and seqd sync exits with 1 if a sequence is not synchronized.",
 	"A flag, an environment variable or the configuration file is invalid, and nothing was changed. " +
-		"seqd doctor also exits with 2 if something could not be checked. So does seqd sync, which may have moved other sequences.",
+		"seqd doctor and seqd sync also exit with 2 if they could not check something. In that case, seqd sync may still have advanced the sequences that it could check.",
 }
 
 // brief returns the first sentence or clause of a help text, without the default and the final period.

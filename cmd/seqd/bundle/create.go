@@ -59,7 +59,7 @@ func Create(cfg *config.Cert, out io.Writer) error {
 		host, _, _ := strings.Cut(machine, ",")
 		b.join = append(b.join, net.JoinHostPort(host, clusterPort))
 	}
-	report := "Bundles, one for each machine:\n"
+	report := "Bundles of certificates and settings, one for each machine:\n"
 	for _, machine := range cfg.Bundle {
 		line, err := b.write(strings.Split(machine, ","))
 		if err != nil {

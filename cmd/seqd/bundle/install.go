@@ -168,14 +168,14 @@ func (b *contents) mergeSettings(file io.Reader) (added string, warnings []strin
 	}
 	want, err := config.ReadSettings(strings.NewReader(b.settings))
 	if err != nil {
-		return "", nil, fmt.Errorf("the settings in the bundle: %w", err)
+		return "", nil, fmt.Errorf("cannot read the settings in the bundle: %w", err)
 	}
 	if own, _, err := net.SplitHostPort(have["cluster-advertise"]); err == nil && b.leaves[certs.ServerCert].VerifyHostname(own) != nil {
 		return "", nil, fmt.Errorf("the bundle is for %s, but this machine is %s (cluster-advertise in %s); install this machine's own bundle",
 			b.leaves[certs.ServerCert].Subject.CommonName, own, config.ServiceFile)
 	}
 	if have["cluster-cert"] != "" && want["cluster-cert"] == "" {
-		warnings = append(warnings, "the bundle has no node certificate, so "+have["cluster-cert"]+" was not renewed; to renew it, create the bundles of all machines in one command")
+		warnings = append(warnings, "the bundle has no node certificate, so "+have["cluster-cert"]+" was not renewed; to renew it, run seqd cert once with a --bundle flag for every machine of the cluster")
 	}
 	for line := range strings.Lines(b.settings) {
 		name, _, _ := strings.Cut(line, ":")
@@ -217,7 +217,7 @@ func (b *contents) lostNames() (warnings []string) {
 	}
 	for _, host := range certs.Hosts(old) {
 		if !slices.Contains(certs.Hosts(b.leaves[certs.ServerCert]), host) {
-			warnings = append(warnings, fmt.Sprintf("the new server certificate is not valid for %q; if clients use that name, add it to the machine's --bundle flag after a comma", host))
+			warnings = append(warnings, fmt.Sprintf("the new server certificate is not valid for %q; if clients use that name, create the bundle again with the name added, as in --bundle HOST,NAME", host))
 		}
 	}
 	return warnings
@@ -236,8 +236,8 @@ func (b *contents) writeFiles() error {
 			return err
 		}
 		if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots}); err != nil {
-			return fmt.Errorf("the bundle was not signed by the CA in %[1]s, so nothing was changed. Create the bundle again with --dir "+
-				"and the directory that has that CA's key. To switch to the new CA instead, delete %[1]s on every machine", installed(ca))
+			return fmt.Errorf("the bundle was not signed by the CA in %[1]s, so nothing was changed. Create the bundle again with --dir set to "+
+				"the directory that has that CA's key. To switch to the CA that signed this bundle instead, delete %[1]s on every machine", installed(ca))
 		}
 	}
 	for _, m := range b.members {

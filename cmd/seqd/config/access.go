@@ -9,7 +9,7 @@ import (
 
 // AccessFlags are the server's flags for client authentication and TLS.
 type AccessFlags struct {
-	HBAFile              string `name:"hba-file" type:"path" placeholder:"FILE" help:"Client authentication rules, in the format of PostgreSQL's pg_hba.conf. Without this flag or a password (--password-file), seqd requires no password, and for safety --listen accepts only loopback addresses. SIGHUP reloads the file."`
+	HBAFile              string `name:"hba-file" type:"path" placeholder:"FILE" help:"Client authentication rules, in the format of PostgreSQL's pg_hba.conf. If you set neither this flag nor a superuser password (--password-file), anyone can log in without a password, so --listen accepts only loopback addresses. SIGHUP reloads the file."`
 	IdentFile            string `name:"ident-file" type:"path" placeholder:"FILE" help:"User name maps for certificate and peer authentication, in the format of PostgreSQL's pg_ident.conf. Requires --hba-file."`
 	AllowUnauthenticated bool   `name:"allow-unauthenticated" help:"Allow listening on non-loopback addresses without --hba-file. Anyone who can reach the port can log in as a superuser without a password."`
 	TLSCert              string `name:"tls-cert" type:"path" placeholder:"FILE" help:"Server certificate for client connections, followed by any intermediate certificates (PEM). seqd reloads the file when it changes."`
@@ -21,7 +21,7 @@ type AccessFlags struct {
 type Cert struct {
 	Hosts       []string `arg:"" optional:"" name:"host" help:"Host names and IP addresses that clients use to reach the server. localhost and this machine's host name are always added."`
 	Dir         string   `default:"./seqd-tls" placeholder:"DIR" help:"Directory for the certificates and keys (default: ${default}). If it already contains a CA, that CA signs the new certificates."`
-	Client      []string `placeholder:"USER" help:"Also create client certificates for these users. An existing server certificate is replaced only if you also give a host argument."`
+	Client      []string `placeholder:"USER" help:"Also create client certificates for these users. With this flag, an existing server certificate is kept, unless you also pass host names as arguments."`
 	ClusterNode []string `sep:"none" placeholder:"HOST,..." help:"Create a certificate for one cluster node (for --cluster-cert), valid for these host names and addresses. Repeat the flag for each node. Node certificates have a separate CA and are written to the subdirectory \"cluster\"."`
 	Days        int      `default:"825" placeholder:"N" help:"Number of days for which the certificates are valid (default: ${default}). A new CA is valid for ten years."`
 

@@ -12,18 +12,18 @@ type Bench struct {
 	Targets []string `arg:"" optional:"" name:"target" help:"Servers to benchmark, as psql connection strings. Prefix a string with NAME= to label it in the report. The special target \"own\" is a temporary seqd server that the benchmark starts itself (default: own). Put passwords in PGPASSWORD or ~/.pgpass, because other users of the machine can read command lines."`
 
 	Preset   string   `default:"default" placeholder:"NAME" group:"Workload:" help:"Predefined workload (default: ${default}). The presets are \"default\" (three CACHE sizes, with one client and under load), \"cache\" (CACHE from 1 to 1000), \"clients\" (1 to 64 clients), \"pooler\" (short-lived sessions) and \"cluster\" (one node and three nodes). The other workload flags override parts of the preset. Each of those flags takes a list, and every combination of their values is measured."`
-	Cache    []int64  `placeholder:"N" group:"Workload:" help:"CACHE settings of the sequence."`
-	Clients  []int    `placeholder:"N" group:"Workload:" help:"Numbers of concurrent clients."`
+	Cache    []int64  `placeholder:"N" group:"Workload:" help:"CACHE sizes to measure."`
+	Clients  []int    `placeholder:"N" group:"Workload:" help:"Client counts to measure: how many clients run at the same time."`
 	Protocol []string `placeholder:"NAME" group:"Workload:" help:"Query protocols: simple, extended, prepared or pipelined."`
-	Depth    []int    `placeholder:"N" group:"Workload:" help:"Numbers of statements in flight for each pipelined client (default: 50)."`
-	Batch    []int    `placeholder:"N" group:"Workload:" help:"Numbers of values per statement (default: 1)."`
-	Session  []string `placeholder:"STYLE" group:"Workload:" help:"Session styles: \"long\", \"reconnect:N\" or \"discard:N\". With \"long\", each client keeps one session for the whole measurement. With the other styles, it reconnects or runs DISCARD ALL every N statements on average."`
+	Depth    []int    `placeholder:"N" group:"Workload:" help:"Pipeline depths to measure: how many statements each pipelined client has in flight (default: 50)."`
+	Batch    []int    `placeholder:"N" group:"Workload:" help:"Batch sizes to measure: how many values each statement requests (default: 1)."`
+	Session  []string `placeholder:"STYLE" group:"Workload:" help:"Session styles to measure: \"long\", \"reconnect:N\" or \"discard:N\". With \"long\", each client keeps one session for the whole measurement. With \"reconnect:N\", it reconnects every N statements on average. With \"discard:N\", it runs DISCARD ALL at that interval instead."`
 	Prelog   []uint64 `placeholder:"N" group:"Workload:" help:"Values of --prelog-max for the server that the benchmark starts (the \"own\" target)."`
-	Nodes    []int    `placeholder:"N" group:"Workload:" help:"Numbers of nodes in the cluster that the benchmark starts (the \"own\" target)."`
+	Nodes    []int    `placeholder:"N" group:"Workload:" help:"Cluster sizes to measure: how many seqd nodes the benchmark starts (the \"own\" target)."`
 
-	TimeLimit *time.Duration `placeholder:"TIME" group:"Measurement:" help:"Start no new round after this time, even if the recommendation is not clear yet. The default is 50s for the default workload on one or two targets, and longer for larger runs. With --rounds, there is no limit by default."`
+	TimeLimit *time.Duration `placeholder:"TIME" group:"Measurement:" help:"Start no new round of measurements after running for this long, even if it is not yet clear which CACHE to recommend. The default is at least 50s, and grows with the number of targets and workloads. With --rounds, there is no limit by default."`
 	Rounds    *int           `placeholder:"N" group:"Measurement:" help:"Measure every workload exactly this many times on every target (default: measure until the recommendation is clear). A recommendation usually needs at least 15 rounds."`
-	Duration  time.Duration  `placeholder:"TIME" group:"Measurement:" help:"Duration of each measurement (default: 80ms). With --rounds, the default is at most 1s, and chosen so that the whole run takes about 100s."`
+	Duration  time.Duration  `placeholder:"TIME" group:"Measurement:" help:"Duration of each measurement (default: 80ms). If you pass --rounds without this flag, the duration is chosen so that the whole run takes about 100s, but no measurement is longer than 1s."`
 	Kill      bool           `group:"Measurement:" help:"Also measure how many values a crash skips, by killing the server with SIGKILL under load. Only the server that the benchmark starts (the \"own\" target) is killed."`
 	OwnDir    string         `placeholder:"DIR" group:"Measurement:" help:"Directory for the data of the server that the benchmark starts (default: the system's temporary directory). Choose a directory on the disk that you want to measure."`
 	Yes       bool           `group:"Measurement:" help:"Allow benchmarking servers on other machines."`
@@ -35,8 +35,8 @@ type Bench struct {
 	HTML      string `name:"html" placeholder:"FILE" group:"Output:" help:"Write a self-contained HTML report with the recommendation and plots."`
 	PNG       string `name:"png" placeholder:"DIR" group:"Output:" help:"Write the plots to this directory as PNG images."`
 	SVG       string `name:"svg" placeholder:"DIR" group:"Output:" help:"Write the plots to this directory as SVG images that adapt to light and dark themes."`
-	Show      bool   `group:"Output:" help:"Report a saved run instead of measuring. Give the --json file in place of the targets."`
-	Compare   bool   `group:"Output:" help:"Compare two saved runs instead of measuring. Give the two --json files in place of the targets."`
+	Show      bool   `group:"Output:" help:"Report a saved run instead of measuring. The argument is then not a server, but a file that an earlier run wrote with --json."`
+	Compare   bool   `group:"Output:" help:"Compare two saved runs instead of measuring. The arguments are then not servers, but two files that earlier runs wrote with --json."`
 }
 
 // OwnTarget is the argument of "seqd bench" that selects a temporary server, which the benchmark starts itself.
@@ -49,7 +49,7 @@ func (b *Bench) validate() error {
 	case b.Compare && len(b.Targets) != 2:
 		return fmt.Errorf("--compare: expected two files saved with --json, got %d", len(b.Targets))
 	case b.Compare && b.JSON+b.CSV+b.Benchstat+b.HTML+b.PNG+b.SVG != "":
-		return errors.New("--compare only prints tables and cannot be combined with flags that write files")
+		return errors.New("--compare only prints its results and cannot be combined with flags that write files")
 	case b.Show && len(b.Targets) != 1:
 		return fmt.Errorf("--show: expected one file saved with --json, got %d", len(b.Targets))
 	case b.Compare:
@@ -98,7 +98,7 @@ func (*Bench) Help() string {
 	return `The benchmark ends with a recommendation for each target: the CACHE to use, its gain in throughput, and its cost
 in lost values and ordering. If the measurements are too noisy, it says "Inconclusive" and what to change.
 
-To compare seqd with a local PostgreSQL server and write an HTML report, run:
+To compare a temporary seqd server ("own") with a local PostgreSQL server and write an HTML report, run:
 
   seqd bench own pg=postgres://postgres@127.0.0.1:5432/postgres --html report.html
 

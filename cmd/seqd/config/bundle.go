@@ -10,7 +10,7 @@ import (
 // BundleFlags are the flags of "seqd cert" that set up packaged services.
 type BundleFlags struct {
 	Bundle  []string `sep:"none" placeholder:"HOST,..." help:"Create the bundle for one machine that runs the packaged service: a tar file with the machine's certificates and settings. Repeat the flag for each machine of a cluster. If one machine has several names or addresses, separate them with commas."`
-	Install string   `type:"path" placeholder:"FILE" help:"Install a bundle on this machine: copy its certificates to /etc/seqd/tls, and add the missing settings to /etc/seqd/seqd.yaml."`
+	Install string   `type:"path" placeholder:"FILE" help:"Install a file that --bundle created for this machine: copy its certificates to /etc/seqd/tls, and add the missing settings to /etc/seqd/seqd.yaml."`
 }
 
 func (c *Cert) validateBundles() error {
@@ -28,7 +28,7 @@ func (c *Cert) validateBundles() error {
 			return fmt.Errorf("--bundle: %w", err)
 		}
 		if slices.Contains(machines, hosts[0]) {
-			return fmt.Errorf("--bundle %s: the machine is listed twice; list each machine's own name first", hosts[0])
+			return fmt.Errorf("--bundle %s: the machine is listed twice; the first name in each --bundle flag identifies the machine, so put shared names after it", hosts[0])
 		}
 		machines, c.Bundle[i] = append(machines, hosts[0]), strings.Join(hosts, ",")
 	}

@@ -42,7 +42,7 @@ type Cluster struct {
 	AnyNode `embed:""`
 
 	Status   Status   `cmd:"" help:"Show the leader, and the role, replication lag, release and state of each node."`
-	Join     Join     `cmd:"" help:"Add the node at --node to another cluster. The node must be running alone, and must be unused: the command fails if any object was ever created on it."`
+	Join     Join     `cmd:"" help:"Make a standalone node (--node) join an existing cluster. The node must be running alone, and must be unused: the command fails if any object was ever created on it."`
 	Remove   Remove   `cmd:"" help:"Permanently remove a node from the cluster. Its data directory cannot be used again."`
 	Transfer Transfer `cmd:"" help:"Transfer leadership to another node. No values are skipped."`
 	Skip     Skip     `cmd:"" help:"Advance every sequence, to skip values that clients may already have received."`
@@ -90,7 +90,7 @@ type Backup struct {
 type Restore struct {
 	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Data directory to create (default: ${default}). It must be empty or not exist."`
 	NodeID  string  `name:"node-id" placeholder:"NAME" help:"Name of the node in the new cluster (default: generated)."`
-	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it. By default, seqd estimates how far to advance each sequence from its allocation rate and the age of the backup."`
+	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it. By default, seqd uses each sequence's allocation rate and the age of the backup to estimate how far to advance it."`
 	File    string  `arg:"" help:"Backup file to read, or - for standard input."`
 }
 
@@ -102,7 +102,7 @@ type Join struct {
 
 // Skip holds the arguments of the command "seqd cluster skip".
 type Skip struct {
-	Steps *uint64 `arg:"" optional:"" help:"Number of values to skip. The default is four times the largest range of values that the cluster has ever reserved, and at least 4096. If you omit the number, the command fails rather than exhaust a sequence."`
+	Steps *uint64 `arg:"" optional:"" help:"Number of values to skip. The default is four times the largest number of values that a sequence has ever reserved ahead of use (see --prelog-max), and at least 4096. If you omit the number, the command fails rather than exhaust a sequence."`
 }
 
 // Trial holds the arguments of the command "seqd trial".

@@ -7,12 +7,12 @@ package config
 func (*Serve) Help() string {
 	return `SIGTERM or Ctrl-C shuts the server down cleanly. SIGHUP reloads the authentication rules and the certificates for client connections.
 
-Sizes and durations take the units of postgresql.conf, such as 64MB, 30s or 5min. A duration without a unit is in seconds, except for --max-staleness.`
+Sizes and durations take the units of postgresql.conf, such as 64MB, 30s or 5min. A duration without a unit is in seconds (milliseconds for --max-staleness).`
 }
 
 // Help returns the detailed description of the command.
 func (*Cluster) Help() string {
-	return `All subcommands except "recover" connect to the cluster port of one node, which forwards the request to the leader if necessary. If the cluster uses TLS, pass --cluster-cert, --cluster-key and --cluster-ca, or the node's --config file. On a machine that runs the packaged service, use sudo instead: without --config, the commands take the node address and the certificates from /etc/seqd/seqd.yaml.`
+	return `All subcommands except "recover" connect to the cluster port of one node, which forwards the request to the leader if necessary. If the cluster uses TLS, pass --cluster-cert, --cluster-key and --cluster-ca, or the node's --config file. On a machine that runs the packaged service, you can omit these flags and run the command with sudo. It then reads the node address and the certificates from /etc/seqd/seqd.yaml.`
 }
 
 // Help returns the detailed description of the command.
@@ -22,7 +22,7 @@ func (*Restore) Help() string {
 
 // Help returns the detailed description of the command.
 func (*Recover) Help() string {
-	return `Stop all remaining nodes first, and make sure that the lost nodes cannot come back. The recovery advances every sequence. Changes that had not reached this node are lost.`
+	return `Stop all remaining nodes first, and make sure that the lost nodes cannot come back. The recovery advances every sequence, to skip values that the lost nodes may have returned. Changes that had not reached this node are lost.`
 }
 
 // Help returns the detailed description of the command.
@@ -37,5 +37,5 @@ func (*Feed) Help() string {
 
 // Help returns the detailed description of the command.
 func (*Return) Help() string {
-	return `Stop seqd feed first. Each sequence gets its original bounds back and continues after the values in its table.`
+	return `Stop seqd feed first. Each sequence gets back the MINVALUE and MAXVALUE that it had before seqd feed changed them, and continues after the IDs in the table that uses it.`
 }

@@ -99,7 +99,7 @@ func (d serviceDefaults) forNode(n *AnyNode) error {
 	}
 	if s, err := readService(); !errors.Is(err, fs.ErrNotExist) && loopback(host) && privateServer(port, s) {
 		if !nodeGiven {
-			d.note("ignoring %s, because the server at %s is not the service", ServiceFile, n.Node)
+			d.note("ignoring %s, because the server at %s is your own process and not the packaged seqd service", ServiceFile, n.Node)
 		}
 		return nil
 	}
@@ -158,7 +158,7 @@ func (d serviceDefaults) forRestore(r *Restore) error {
 		}
 		if vacant(s.DataDir) {
 			r.DataDir = s.DataDir
-			d.note("using the data directory %s from %s", s.DataDir, ServiceFile)
+			d.note("using the data directory %s, which is set in %s", s.DataDir, ServiceFile)
 		} else {
 			d.note("restoring to %s and not to the service's data directory %s, which is not empty", r.DataDir, s.DataDir)
 		}
@@ -190,12 +190,12 @@ func (d serviceDefaults) forRecover(c *Cluster) error {
 		case err != nil:
 			return err
 		case !administersService():
-			return fmt.Errorf("%s does not exist; to recover the service, use sudo", c.Recover.DataDir)
+			return fmt.Errorf("data directory %s does not exist; to recover the packaged seqd service instead, use sudo", c.Recover.DataDir)
 		case c.Recover.Yes:
-			return fmt.Errorf("%s does not exist; to recover the service, confirm its directory with --data-dir %s", c.Recover.DataDir, s.DataDir)
+			return fmt.Errorf("data directory %s does not exist; to recover the packaged seqd service instead, pass --data-dir %s", c.Recover.DataDir, s.DataDir)
 		}
 		c.Recover.DataDir = s.DataDir
-		d.note("using the data directory %s from %s", s.DataDir, ServiceFile)
+		d.note("using the data directory %s, which is set in %s", s.DataDir, ServiceFile)
 	}
 	if s == nil || !samePath(c.Recover.DataDir, s.DataDir) || d.certificatesGiven() {
 		return nil
@@ -220,7 +220,7 @@ func (d serviceDefaults) forCert(c *Cert) {
 	switch dir := filepath.Dir(s.TLSCert); {
 	case !exists(filepath.Join(dir, certs.CACert)):
 	case len(c.Hosts) > 0:
-		d.note("writing to %s; to replace the service's certificate instead, pass --dir %s", c.Dir, dir)
+		d.note("writing the certificates to %s; to replace the service's certificate instead, pass --dir %s", c.Dir, dir)
 	default:
 		c.Dir = dir
 		d.note("using the certificate directory %s from %s", dir, ServiceFile)

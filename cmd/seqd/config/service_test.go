@@ -109,7 +109,7 @@ func TestServiceDirectories(t *testing.T) {
 		{"restore f --data-dir DIR/data", "", "DIR/data n1"},
 		{"restore f --node-id n2", "", "DIR/data n2"},
 		{"cluster recover", "", "DIR/data"},
-		{"cluster recover --yes", "", "confirm its directory with --data-dir DIR/data"},
+		{"cluster recover --yes", "", "to recover the packaged seqd service instead, pass --data-dir DIR/data"},
 		{"cluster recover --yes", "seqd-data", "./seqd-data"},
 		{"cert", "DIR/tls/ca.pem", "DIR/tls"},
 		{"cert", "", "./seqd-tls"},

@@ -14,22 +14,22 @@ type Sync struct {
 
 	Margin uint64 `placeholder:"N" help:"Skip this many additional values of each sequence (default: 0). Use it if the source is still allocating values."`
 	DryRun bool   `help:"Show what the command would do, and change nothing."`
-	Check  bool   `help:"Change nothing, and exit with status 1 if a sequence of the target must be moved."`
+	Check  bool   `help:"Change nothing, and exit with status 1 if any sequence in the target database needs to be advanced."`
 
 	Only   []string `placeholder:"PATTERN" help:"Synchronize only the sequences that match one of these patterns. A pattern is a sequence name with an optional schema, such as \"sales.orders_id_seq\". In a pattern, * matches any text."`
 	Except []string `placeholder:"PATTERN" help:"Omit the sequences that match one of these patterns."`
 	Map    []string `placeholder:"SOURCE=TARGET" help:"Pair two sequences that have different names. Repeat the flag for each pair."`
 
-	MaxGap uint64        `default:"10000" placeholder:"N" help:"Largest gap between consecutive IDs in a table that sync advances a sequence past (default: ${default}). IDs after a larger gap may come from another database, so sync does not advance the sequence past them and reports it as failed."`
-	Scan   Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
-	Wait   time.Duration `default:"10s" placeholder:"TIME" help:"How long to retry a sequence of the target that an open transaction has locked (default: ${default})."`
+	MaxGap uint64        `default:"10000" placeholder:"N" help:"Maximum gap between consecutive IDs in a table (default: ${default}). The command normally advances a sequence past all IDs in its table. IDs that follow a larger gap may come from another database, so the command stops before them and reports the sequence as failed."`
+	Scan   Bytes         `default:"64MiB" placeholder:"SIZE" help:"Size limit for tables that are scanned in full to find the largest value of a column without a suitable index (default: ${default})."`
+	Wait   time.Duration `default:"10s" placeholder:"TIME" help:"How long to keep trying if an open transaction has locked a sequence in the target database (default: ${default})."`
 
 	PrintGrants string `name:"print-grants" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in the --from and --to databases, and exit. A superuser must run the SQL. With --check, the SQL grants only the privileges to read."`
 }
 
 // Help returns the detailed description of the command.
 func (*Sync) Help() string {
-	return `The command pairs the sequences of the two databases by name. It moves each sequence of the target past the source's position, and past the IDs in the sequence's table. It never moves a sequence backward, and it is safe while applications write to the target. It needs no seqd server.
+	return `The command pairs the sequences of the two databases by name. It advances each sequence in the target database past the last value of the source's sequence, and past the IDs in the table that uses the sequence. It never moves a sequence backward, and it is safe while applications write to the target. It needs no seqd server.
 
 It exits with status 0 if all sequences are synchronized, and with 1 if some are not. The status is 2 if the command could not run, or could not check a sequence or column.`
 }

@@ -21,7 +21,7 @@ var yamlMistakes = []struct {
 	{regexp.MustCompile(`: +("[^"]*|'[^']*)$`), "the closing quotation mark is missing"},
 	{regexp.MustCompile(`: +"[^"]*\\`), "a backslash inside double quotes starts an escape sequence; use single quotes"},
 	{regexp.MustCompile(`: +\[[^\]]*$`), "the list has no closing bracket"},
-	{regexp.MustCompile("^[\\w-]+: +([*\\[{@%`&!|>]|.*:( |$))"), `YAML gives a character of this value a special meaning; put the value in quotes, as in listen: "[::]:5433"`},
+	{regexp.MustCompile("^[\\w-]+: +([*\\[{@%`&!|>]|.*:( |$))"), `the value contains a character that is special in YAML; put the value in quotes, as in listen: "[::]:5433"`},
 }
 
 // explainSyntax replaces a YAML syntax error with one that names the cause. The YAML library describes the state of

@@ -70,7 +70,7 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 		}
 	}
 	if cli.Serve.Password != "" && cli.Serve.AllowUnauthenticated {
-		list = append(list, Warning{"setting has no effect, because a password is set", "allow-unauthenticated", "remove one of the two"})
+		list = append(list, Warning{"setting has no effect, because a password is set", "allow-unauthenticated", "remove either this setting or the password"})
 	}
 	return append(list, cli.Serve.implausibleValues()...)
 }
@@ -154,7 +154,7 @@ func (s *Serve) implausibleValues() (list []Warning) {
 		value time.Duration
 	}{{"warn-ending", s.WarnEnding}, {"blocks-keep", s.BlocksKeep}} {
 		if period.value > 0 && period.value < 15*time.Minute {
-			list = append(list, Warning{message, period.name, fmt.Sprintf("the period is %v; write days as 30d", period.value)})
+			list = append(list, Warning{message, period.name, fmt.Sprintf("the duration is only %v; if you meant days, add the unit d, as in 30d", period.value)})
 		}
 	}
 	return list

@@ -20,7 +20,7 @@ func TestWarnings(t *testing.T) {
 		{file: "metrics: 127.0.0.1:1", want: "did you mean admin-listen?"},
 		{file: "node: alpha", want: "did you mean node-id?"},
 		{file: "table-memory: 64", want: "did you mean 64MiB?"},
-		{file: "blocks-keep: 30", want: "the period is 30s"},
+		{file: "blocks-keep: 30", want: "the duration is only 30s"},
 
 		{variable: "SEQD_DATA_DIR=/srv", file: "prelog-max: 0"},
 		{variable: "SEQD_DATADIR="},

@@ -36,7 +36,7 @@ func (f *exhaustionMonitor) warnAhead() {
 			ahead[l.ID] = true
 			logged++
 			f.log.Warn("time-ordered sequence is ahead of the clock", "database", l.database, "sequence", l.title(),
-				"ahead_seconds", math.Round(l.Ahead), "remedy", "values remain unique; check the clocks of all nodes and recent setval calls")
+				"ahead_seconds", math.Round(l.Ahead), "remedy", "values remain unique, but encode a future time; check the clocks of all nodes, and whether setval moved the sequence forward")
 		}
 	}
 	f.ahead = ahead

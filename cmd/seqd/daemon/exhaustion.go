@@ -188,7 +188,7 @@ func (f *exhaustionMonitor) warn() {
 		}
 	}
 	if due > maxWarnings {
-		f.log.Warn("more sequences are exhausted or nearly exhausted; their warnings were omitted", "count", due-maxWarnings, "remedy", "query seqd.stat_sequences() for the full list")
+		f.log.Warn("more sequences are exhausted or nearly exhausted; their warnings were omitted", "count", due-maxWarnings, "remedy", "to list all sequences and their usage, query seqd.stat_sequences()")
 	}
 }
 
@@ -200,7 +200,7 @@ func (l *fillLevel) title() string {
 func (l *fillLevel) remedy() string {
 	switch widest := l.seq.Params.Type.Max(); {
 	case l.ByClock && l.Limit == math.MaxInt64:
-		return "the clock is reaching the limit of this time-ordered sequence; replace the sequence, or remove its label to make it count"
+		return "the current time is close to the latest time that this time-ordered sequence can encode; replace the sequence, or remove its label to turn it into an ordinary sequence"
 	case l.Column != 0:
 		return "change the column that stores the sequence's values to bigint in every database, and change the sequence to bigint"
 	// Suggest ALTER SEQUENCE … AS bigint only if the sequence ends at the maximum or minimum of its data type. If

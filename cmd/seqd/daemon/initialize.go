@@ -93,7 +93,7 @@ func (i *initialization) reportSkipped(a *access) {
 	switch {
 	case !exists && (cfg.Superuser != "" || cfg.Password != ""):
 		logger.Warn("the configured superuser does not exist", "role", cfg.SuperuserName(),
-			"hint", "the superuser's name and password are set only when a cluster is created")
+			"hint", "the configured name and password were ignored, because they apply only when a cluster is created")
 	case cfg.Password != "" && (!hasPassword || !verifier.Matches(cfg.Password)):
 		logger.Warn("the configured password is not the superuser's password", "role", cfg.SuperuserName(),
 			"hint", "the password is set only when a cluster is created; to change it, connect through the Unix socket and run ALTER ROLE")
@@ -104,7 +104,7 @@ func (i *initialization) reportSkipped(a *access) {
 	}
 	if !found {
 		logger.Warn("the configured database does not exist", "database", cfg.Database,
-			"hint", "the database is created only with a new cluster; run CREATE DATABASE")
+			"hint", "seqd creates the configured database only when it creates a new cluster; run CREATE DATABASE")
 	}
 }
 

@@ -113,7 +113,7 @@ func (k *keyMonitor) warn(levels []keyLevel) {
 		before, known := k.warned[l.id]
 		if (!known || l.Left <= before/2 && before > 0) && logged < maxWarnings {
 			k.log.Warn("key is exhausted or nearly exhausted", "database", l.Database, "sequence", parser.QuoteIdent(l.Schema)+"."+parser.QuoteIdent(l.Name),
-				"used", fmt.Sprintf("%.1f%%", 100*l.Used), "values_left", l.Left, "remedy", "find the key in sequence_keys, and raise the limit of the sequence")
+				"used", fmt.Sprintf("%.1f%%", 100*l.Used), "values_left", l.Left, "remedy", "query sequence_keys to find the key whose counter is near the limit, and extend the sequence's range with ALTER SEQUENCE")
 			warned[l.id] = l.Left
 			logged++
 		} else if known {

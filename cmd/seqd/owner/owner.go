@@ -172,7 +172,7 @@ func (t *Target) assume(setGroup, setUser func(int) error) bool {
 	if err != nil {
 		fmt.Fprintf(t.notes, "seqd: warning: cannot switch to user %s, who owns %s (%v); new files will belong to root\n", t.User(), t.dir, err)
 	} else {
-		fmt.Fprintf(t.notes, "seqd: writing as user %s, who owns %s\n", t.User(), t.dir)
+		fmt.Fprintf(t.notes, "seqd: writing files as user %s, who owns %s\n", t.User(), t.dir)
 	}
 	t.notes = io.Discard // Report only once, even if Do is called several times.
 	return err == nil

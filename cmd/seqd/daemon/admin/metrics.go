@@ -57,11 +57,11 @@ var metrics = []metric{
 	counter("refills", "Total number of times that this node, as leader, reserved a range of sequence values in the Raft log.", func(s *State) float64 { return float64(s.Refills) }),
 	gauge("catalog_memory_bytes", "Memory used by the definitions of all objects, in bytes.", func(s *State) float64 { return float64(s.CatalogBytes) }),
 	gauge("catalog_memory_limit_bytes", "Memory limit for the definitions of all objects (--catalog-memory), in bytes.", func(s *State) float64 { return float64(s.CatalogLimit) }),
-	gauge("keys", "Number of keys of all sequences.", func(s *State) float64 { return float64(s.Keys) }),
-	gauge("key_requests", "Number of stored idempotent requests of all sequences.", func(s *State) float64 { return float64(s.Requests) }),
-	gauge("sequences_suspended", "Number of sequences whose keys are suspended after a restore, a recovery or a failed load, or while a dump loads them.", func(s *State) float64 { return float64(s.suspended) }),
-	gauge("key_memory_bytes", "Memory used by keys and idempotent requests, in bytes.", func(s *State) float64 { return float64(s.KeyBytes) }),
-	gauge("key_memory_limit_bytes", "Memory limit for keys and idempotent requests (--key-memory), in bytes.", func(s *State) float64 { return float64(s.KeyLimit) }),
+	gauge("keys", "Number of per-key counters in all sequences.", func(s *State) float64 { return float64(s.Keys) }),
+	gauge("key_requests", "Number of request IDs that are stored, in all sequences, so that a repeated nextval call returns the same value.", func(s *State) float64 { return float64(s.Requests) }),
+	gauge("sequences_suspended", "Number of sequences that reject nextval calls with a key. Keys are suspended while they are loaded from a dump, and after a restore, a recovery or a failed load.", func(s *State) float64 { return float64(s.suspended) }),
+	gauge("key_memory_bytes", "Memory used by per-key counters and stored request IDs, in bytes.", func(s *State) float64 { return float64(s.KeyBytes) }),
+	gauge("key_memory_limit_bytes", "Memory limit for per-key counters and stored request IDs (--key-memory), in bytes.", func(s *State) float64 { return float64(s.KeyLimit) }),
 	gauge("table_memory_bytes", "Memory used by the rows of all tables, in bytes.", func(s *State) float64 { return float64(s.TableBytes) }),
 	gauge("table_memory_limit_bytes", "Memory limit for the rows of all tables (--table-memory), in bytes; +Inf if there is no limit.", func(s *State) float64 {
 		if s.TableLimit == 0 {
@@ -70,7 +70,7 @@ var metrics = []metric{
 		return float64(s.TableLimit)
 	}),
 	gauge("session_memory_bytes", "Memory charged to all sessions, in bytes.", func(s *State) float64 { return float64(s.SessionBytes) }),
-	gauge("session_memory_limit_bytes", "Memory limit for all sessions, in bytes. It is below --query-memory while the server's memory is nearly full.", func(s *State) float64 { return float64(s.SessionLimit) }),
+	gauge("session_memory_limit_bytes", "Memory limit for all sessions, in bytes. seqd lowers the limit below --query-memory while the server's memory is nearly full.", func(s *State) float64 { return float64(s.SessionLimit) }),
 	counter("memory_rejections", "Total number of requests that were rejected because the sessions had reached their memory limit.", func(s *State) float64 { return float64(s.MemoryRejections) }),
 	counter("memory_victims", "Total number of statements canceled and sessions terminated to free memory.", func(s *State) float64 { return float64(s.MemoryVictims) }),
 	gauge("memory_limit_bytes", "Memory of the machine, or the cgroup limit if that is lower, in bytes.", func(s *State) float64 { return float64(s.MemoryLimit) }),
@@ -80,8 +80,8 @@ var metrics = []metric{
 
 var (
 	errorsDesc  = prometheus.NewDesc("seqd_errors_total", "Total number of errors returned to clients, by SQLSTATE class.", []string{"class"}, nil)
-	answersDesc = prometheus.NewDesc("seqd_follower_answers", "1 if the follower responds to the leader, otherwise 0. Reported by the leader.", []string{"node"}, nil)
-	behindDesc  = prometheus.NewDesc("seqd_follower_behind_entries", "Replication lag of the follower, in Raft log entries. Reported by the leader.", []string{"node"}, nil)
+	answersDesc = prometheus.NewDesc("seqd_follower_answers", "1 if the follower responds to the leader, otherwise 0. Only the leader reports this metric.", []string{"node"}, nil)
+	behindDesc  = prometheus.NewDesc("seqd_follower_behind_entries", "Replication lag of the follower, in Raft log entries. Only the leader reports this metric.", []string{"node"}, nil)
 	freeDesc    = prometheus.NewDesc("seqd_disk_free_bytes", "Free space on the file system of the data directory, in bytes.", nil, nil)
 	sizeDesc    = prometheus.NewDesc("seqd_disk_size_bytes", "Size of the file system of the data directory, in bytes.", nil, nil)
 	expiryDesc  = prometheus.NewDesc("seqd_certificate_expiry_timestamp_seconds", "Expiry time of a TLS certificate of this node (for client connections or for the cluster port), in Unix seconds.", []string{"for"}, nil)
@@ -91,11 +91,11 @@ var (
 	lastsDesc   = sequenceDesc("lasts_seconds", "Estimated seconds until the sequence is exhausted, at its average rate over about one day.")
 	endingDesc  = sequenceDesc("ending", "1 if the sequence's usage has reached the --warn-used percentage, or if the sequence will be exhausted within the --warn-ending time; otherwise 0.")
 	aheadDesc   = sequenceDesc("ahead_of_clock_seconds", "Seconds by which the last value of a time-ordered sequence is ahead of the leader's clock; 0 if it is not ahead.")
-	keyUsedDesc = sequenceDesc("key_used_ratio", "Fraction of its values that the sequence's most advanced key has used. The leader reports this metric only for sequences with a nearly exhausted key, and for the sequences with the highest fraction.")
-	keyLeftDesc = sequenceDesc("key_values_left", "Number of values left for the sequence's most advanced key.")
-	keyNearDesc = sequenceDesc("key_nearly_exhausted", "1 if a key of the sequence has used the --warn-used percentage of its values, otherwise 0.")
-	latencyDesc = prometheus.NewDesc("seqd_nextval_seconds", "Time that nextval took to allocate a value on this node, including waits for the leader, the Raft log and locks. Under load, the counts are estimated from a sample.", nil, nil)
-	addressDesc = prometheus.NewDesc("seqd_follower_info", "Always 1. The labels give the ID and the cluster address of a follower. Reported by the leader.", []string{"node", "address"}, nil)
+	keyUsedDesc = sequenceDesc("key_used_ratio", "Fraction of the sequence's range that its most advanced per-key counter has used. The leader reports only the sequences that have a nearly exhausted key or that rank highest by this fraction.")
+	keyLeftDesc = sequenceDesc("key_values_left", "Number of values left for the sequence's most advanced per-key counter.")
+	keyNearDesc = sequenceDesc("key_nearly_exhausted", "1 if one of the sequence's per-key counters has used at least the percentage of its values that --warn-used sets, otherwise 0.")
+	latencyDesc = prometheus.NewDesc("seqd_nextval_seconds", "Time that nextval took to allocate a value on this node, including waits for the leader, the Raft log and locks. Under load, the histogram's counts are estimated from a sample.", nil, nil)
+	addressDesc = prometheus.NewDesc("seqd_follower_info", "Always 1. The labels give the ID and the cluster address of a follower. Only the leader reports this metric.", []string{"node", "address"}, nil)
 	infoDesc    = prometheus.NewDesc("seqd_info", "Always 1. The labels give the seqd version and the leader known to this node.", []string{"version", "leader"}, nil)
 )
 

@@ -39,7 +39,7 @@ func (v *sequenceRow) describeKind(s *Sequence) {
 	case s.Kind == Shuffled:
 		v.Last = "position " + grouped(s.Last) // No client has received this number.
 	case s.Keys > 0:
-		v.Last = "last value without a key " + grouped(s.Last)
+		v.Last = "last value of nextval without a key: " + grouped(s.Last)
 	default:
 		v.Last = "last value " + grouped(s.Last)
 	}
@@ -52,7 +52,7 @@ func (v *sequenceRow) describeKind(s *Sequence) {
 	}
 	switch {
 	case s.Suspended:
-		v.Notice, v.NoticeState = "Suspended: calls with a key fail", warn
+		v.Notice, v.NoticeState = "Suspended: nextval calls with a key fail", warn
 		if s.Keys > 0 {
 			v.NoticeState = bad
 		}
@@ -104,12 +104,12 @@ func kindProblems(d *Data) (all []problem) {
 	}
 	if withKeys.size > 0 {
 		all = append(all, problem{bad, withKeys.are() + " suspended",
-			"Calls with a key fail, because a restore or recovery may have lost allocations. Load the last value of each key, " +
+			"Calls of nextval with a key fail, because a restore or recovery may have lost allocations. Insert each key's highest value in use into sequence_keys, " +
 				"and then call seqd.resume_keys. Query seqd.stat_keys() in database " + visible(withKeys.first.Database) + " for details."})
 	}
 	if withoutKeys.size > 0 {
 		all = append(all, problem{warn, withoutKeys.are() + " suspended without keys",
-			"Plain nextval works, but a restore or recovery may have lost the first keys. To allow calls with a key, " +
+			"Calls of nextval without a key work. No per-key counters exist, but a restore or recovery may have lost some. To allow keys again, " +
 				"call seqd.resume_keys in database " + visible(withoutKeys.first.Database) + "."})
 	}
 	if ahead.size > 0 {

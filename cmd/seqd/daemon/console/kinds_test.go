@@ -33,11 +33,11 @@ func TestRowsOfEachKind(t *testing.T) {
 	for _, want := range []string{
 		"users plain shop · last value 1,234 3 ",
 		"events time-ordered shop · last value 262,283,421,412,098,049 2 hours ahead of the clock 950 9 quintillion 67 years by the clock",
-		"orders shuffled shop · position 100,000,002 offline time 9 min of 60 min The node cache lasts only 9 min 12 900 million",
+		"orders shuffled shop · position 100,000,002 offline time 9 min of 60 min This node's cached values last only 9 min 12 900 million",
 		"messages per key chat 10 million keys · 300 MiB 4,100 separate for each key",
 		// The rate of the keys must not shorten the prediction for the sequence's own position.
-		"mixed per key shop · last value without a key 7 1 key · 200 B 500 1,000 400 days",
-		evil + " per key " + evil + " 1,200 keys · 98,765 requests · 10 MiB Suspended: calls with a key fail",
+		"mixed per key shop · last value of nextval without a key: 7 1 key · 200 B 500 1,000 400 days",
+		evil + " per key " + evil + " 1,200 keys · 98,765 requests · 10 MiB Suspended: nextval calls with a key fail",
 		"Sequence " + evil + " is suspended",
 		"Key memory 310 MiB of 1 GiB",
 		"Offline time 9 min on this node",

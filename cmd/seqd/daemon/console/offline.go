@@ -33,7 +33,7 @@ func (v *sequenceRow) describeOffline(o Offline) {
 	}
 	v.Offline = "offline time " + timeLeft(o.Remaining) + " of " + span(o.Period)
 	if o.TooSmall && v.Notice == "" {
-		v.Notice, v.NoticeState = "The node cache lasts only "+timeLeft(o.Lasts), warn
+		v.Notice, v.NoticeState = "This node's cached values last only "+timeLeft(o.Lasts), warn
 	}
 }
 
@@ -73,7 +73,7 @@ func (o *offlineSummary) duringOutage() []problem {
 		return []problem{{warn, "This node can serve its offline sequences for another " + timeLeft(o.least.Offline.Remaining), ""}}
 	}
 	return []problem{{warn, "This node can no longer serve " + count(float64(o.total-o.served)) + " of " + counted(o.total, "offline sequence"),
-		"The offline lease has expired or the node cache is empty for sequence " + visible(o.least.Name) + "."}}
+		"For sequence " + visible(o.least.Name) + ", this node has no cached values, or its permission to use them without a leader (the offline lease) has expired."}}
 }
 
 // problems returns the summary's entry for node caches that are too small.
@@ -83,6 +83,6 @@ func (o *offlineSummary) problems() []problem {
 	}
 	s := o.tooSmall.first
 	return []problem{{warn, o.tooSmall.are() + " short of values for the offline period",
-		"The node cache of " + visible(s.Name) + " lasts " + timeLeft(s.Offline.Lasts) + " instead of " + span(s.Offline.Period) +
+		"Without a leader, this node's cached values of " + visible(s.Name) + " would last " + timeLeft(s.Offline.Lasts) + " instead of " + span(s.Offline.Period) +
 			". Raise --prelog-max, extend the sequence's range, or shorten the period."}}
 }

@@ -82,7 +82,7 @@ func problems(d *Data, v *page) (all []problem) {
 	case d.Leader == "":
 		more := "Sequences return no values until a majority of the voters can reach each other."
 		if v.offline.served > 0 {
-			more = "Only offline sequences return values until a majority of the voters can reach each other."
+			more = "Until a majority of the voters can reach each other, only offline sequences (label option offline=) return values."
 		}
 		if d.Silence < year*time.Second {
 			more = "The last contact with a leader was " + span(d.Silence) + " ago. " + more
@@ -126,7 +126,7 @@ func shortages(d *Data) (all []problem) {
 		all = append(all, problem{warn, "Table memory is nearly full", "When table memory is full, INSERT fails. Sequences are not affected."})
 	}
 	if d.KeyLimit > 0 && float64(d.KeyBytes) > keysUsed*float64(d.KeyLimit) {
-		all = append(all, problem{warn, "Key memory is nearly full", "When key memory is full, calls with a new key or a new request ID fail."})
+		all = append(all, problem{warn, "Key memory is nearly full", "Key memory (--key-memory) holds the per-key counters of sequences. When it is full, nextval calls with a new key or a new request ID fail."})
 	}
 	for _, c := range d.Certificates {
 		left := c.Ends.Sub(d.Now)

@@ -157,7 +157,7 @@ func findScripts(paths []string, logger *slog.Logger) (scripts []string, err err
 			case !info.IsDir(), ends(".sql"), ends(".sql.gz"):
 				scripts = append(scripts, file)
 			default:
-				logger.Warn("ignoring file that is not an initialization script", "file", file, "hint", "script names end in .sql or .sql.gz")
+				logger.Warn("ignoring file that is not an initialization script", "file", file, "hint", "the name of a script must end in .sql or .sql.gz")
 			}
 		}
 	}

@@ -93,7 +93,7 @@ func (f *Finding) moveTo(value int64) {
 }
 
 const otherRangeRisk = "the conflicting rows may come from another database that has its own range of IDs. If so, the fix would make both databases generate the same IDs. " +
-	"In that case, do not apply the fix. Use MINVALUE and MAXVALUE to limit this sequence to its own range."
+	"In that case, do not apply the fix. Use MINVALUE and MAXVALUE to keep this sequence out of the other database's range."
 
 // checkCollision returns a finding for the values that start at b.First. If more values follow after a large gap, it
 // returns a second finding for those.
@@ -110,7 +110,7 @@ func checkCollision(b collision) []Finding {
 	}
 	f.Text = collisionText(b, unique, part)
 	if s.Note != nil {
-		f.Text += ". The sequence is managed by seqd feed: to advance the sequence past the existing values, run seqd return and then seqd feed"
+		f.Text += ". The sequence is managed by seqd feed: to advance the sequence past the existing values, run \"seqd return\" and then \"seqd feed\""
 		return []Finding{f}
 	}
 	f.moveTo(b.end)
@@ -152,7 +152,7 @@ func collisionText(b collision, unique, part bool) string {
 		last = b.Furthest
 	}
 	if !c.Formula.Plain() {
-		return fmt.Sprintf("%s returns %d next, but %s already contains values derived from sequence values up to %d: %s, %s",
+		return fmt.Sprintf("%s returns %d next, but %s already contains IDs that were computed from sequence values up to %d: %s, %s",
 			s.SQL(), next, c.SQL(), last, consequence, when)
 	}
 	return fmt.Sprintf("%s returns %d next, but %s already contains values up to %d: %s, %s",

@@ -131,7 +131,7 @@ func (r *Report) examine(ctx context.Context, conn *pginspect.Conn, o Options) e
 	// The checks assume that a sequence counts, and their fixes would damage a sequence that does not.
 	db.Sequences = slices.DeleteFunc(db.Sequences, func(s *pginspect.Sequence) bool {
 		if s.Values != "" {
-			db.Unread = append(db.Unread, pginspect.Unread{What: s.SQL(), Why: "seqd doctor does not support sequences with values=" + s.Values})
+			db.Unread = append(db.Unread, pginspect.Unread{What: s.SQL(), Why: "seqd doctor does not support sequences with the label option values=" + s.Values})
 		}
 		return s.Values != ""
 	})

@@ -120,7 +120,7 @@ func (f *Finding) extend(s *pginspect.Sequence, by *pginspect.Column, limit int6
 		return
 	case by == nil && limit != typeLimit(s, s.Type) && !slices.ContainsFunc(changed, atLimit):
 		if f.sequence.Note != nil { // The SQL would remove the bound that seqd feed has set.
-			f.Text += ". The sequence is managed by seqd feed: run seqd return before you change its limit"
+			f.Text += ". The sequence is managed by seqd feed: run \"seqd return\" before you change the sequence's limit"
 			return
 		}
 		f.SQL = []string{fmt.Sprintf("ALTER SEQUENCE %s NO %s", s.SQL(), boundName(s))}
@@ -201,7 +201,7 @@ func checkBlock(s *pginspect.Sequence) []Finding {
 	if left == 0 {
 		f.Level, f.Text = Critical, fmt.Sprintf("%s has used up the ID range that seqd feed has assigned: inserts fail", s.SQL())
 	}
-	f.Text += ". Check that seqd feed is running and read its log, or run seqd return so that the database no longer depends on seqd feed"
+	f.Text += ". Check that seqd feed is running and read its log, or run \"seqd return\" so that the database no longer depends on seqd feed"
 	return []Finding{f}
 }
 

@@ -17,7 +17,7 @@ const indent = "          "
 var summaries = map[Kind]string{
 	Pooled:    "%d columns contain IDs that a pooled ID generator (such as Hibernate's) would use next",
 	Reference: "%d foreign key columns are narrower than the keys that they reference",
-	Narrower:  "%d columns are wider than their sequences",
+	Narrower:  "%d columns have a larger data type than their sequences",
 }
 
 // printer collects lines. It escapes each of them, so that no text from the server can start a new line or send

@@ -156,7 +156,7 @@ func widenScript(ctx context.Context, conn *pginspect.Conn, sequence string) ([]
 	}
 	s := matches[0]
 	if s.Values != "" {
-		return nil, fmt.Errorf("--widen does not support %s, because it has values=%s", s.SQL(), s.Values)
+		return nil, fmt.Errorf("--widen does not support %s, because the sequence has the label option values=%s", s.SQL(), s.Values)
 	}
 	for _, u := range db.Unread { // A script that overlooks a column would leave that column narrow.
 		if slices.ContainsFunc(s.Columns, func(c *pginspect.Column) bool { return c.SQL() == u.What }) {

@@ -193,7 +193,7 @@ func damageFromJump(s *pginspect.Sequence) string {
 	}
 	smallKey := func(c *pginspect.Column) bool { return c.HoldsValues() && c.Type == pginspect.SmallInt }
 	if s.Type == pginspect.SmallInt || slices.ContainsFunc(s.Columns, smallKey) {
-		return "the sequence's values must fit in a smallint, and assigning large ranges would soon exhaust them" + override
+		return "the sequence or one of its columns is a smallint, so the large ranges that seqd feed assigns would soon exhaust it" + override
 	}
 	for _, c := range s.References {
 		if directionOf(s).convert(s.Limit(c)) < columnLimit(s) {
@@ -216,7 +216,7 @@ func (f *Feeder) checkRoom(j job) {
 		}
 		switch {
 		case m.need == needFirst && room < width:
-			reason := fmt.Sprintf("a block of %d values does not fit between %d and the limit of %d in database %s", m.size, d.convert(at), d.convert(m.limit), m.db.name)
+			reason := fmt.Sprintf("a block of %d values does not fit between the last allocated value %d and the limit of %d in database %s", m.size, d.convert(at), d.convert(m.limit), m.db.name)
 			for _, each := range j {
 				each.leftAlone = reason
 			}
@@ -233,7 +233,7 @@ func (f *Feeder) checkRoom(j job) {
 	// A newly added database must not use up the values that the already managed databases need.
 	for _, other := range j[0].group.members {
 		if other.s.Note != nil && distance(at, other.limit) < widthOf(other.s, other.size) {
-			j.fail(fmt.Errorf("this sequence shares its supply of values with sequence %s, whose limit is %d. Assigning values to this sequence would leave no room below that limit for the other sequence; change the other sequence and its columns to bigint first",
+			j.fail(fmt.Errorf("this sequence would take its values from the same counter in seqd as sequence %s, whose limit is %d. That would advance the counter so far that no room is left for the other sequence; change the other sequence and its columns to bigint first",
 				other, other.direction().convert(other.limit)))
 		}
 	}

@@ -42,7 +42,7 @@ FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), 
 		return nil, err
 	}
 	if s.Values != "" {
-		return nil, fmt.Errorf("the sequence %s in seqd has values=%s, but seqd feed requires a sequence without that label option", c.name, s.Values)
+		return nil, fmt.Errorf("the sequence %s in seqd has the label option values=%s, but seqd feed requires a sequence without that label option", c.name, s.Values)
 	}
 	if directionOf(&s) != d {
 		return nil, fmt.Errorf("the sequence %s in seqd counts in the opposite direction from the database's sequence", c.name)
@@ -119,7 +119,7 @@ func (c *counter) blockFor(ctx context.Context, m *member, after int64) (span, e
 	width := widthOf(m.s, m.size)
 	if block.empty() || block.first <= after || block.last > m.limit || distance(block.first, block.last) < width-1 {
 		if c.at >= m.limit {
-			return span{}, errors.New("no values are left below the limit of the sequence and its columns")
+			return span{}, errors.New("no values are left below the limit of the sequence or of a column that uses it")
 		}
 		if block, err = c.take(ctx, min(width, distance(c.at, m.limit))); err != nil {
 			return span{}, err
@@ -170,7 +170,7 @@ func (c *counter) unfreeze(ctx context.Context, databases int) error {
 		return err
 	}
 	if shards > databases {
-		return fmt.Errorf("%d databases have generated this sequence's values on their own since seqd return --shard was run; name all of them in --to", shards)
+		return fmt.Errorf("%d databases were detached with \"seqd return --shard\" and now generate this sequence's values on their own; name all of them in --to", shards)
 	}
 	if _, err := c.tx.Exec(ctx, "DELETE FROM seqd_feed.shards WHERE sequence = $1", c.name); err != nil {
 		return err

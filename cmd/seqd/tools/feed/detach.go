@@ -114,7 +114,7 @@ func (o *ReturnOptions) check(ctx context.Context, t *target, seqd *source) ([]*
 			return nil, fmt.Errorf("%s: %w", m, errNotOwner)
 		}
 		if c := src.counters[src.resolve(m.key)]; o.Shard.Of > 1 && (c == nil || position(c) < m.direction().span(m.s.Note.Block).last) {
-			return nil, fmt.Errorf("%s: seqd has no record of the block of values that this sequence uses; check --from, or run seqd feed --once for all databases first", m)
+			return nil, fmt.Errorf("%s: seqd has no record of the block of values that this sequence uses; check that --from names the right server, or run seqd feed --once for all databases first", m)
 		}
 	}
 	if o.Shard.Of > 1 && !src.complete {
@@ -135,7 +135,7 @@ func (o *ReturnOptions) selected(all []*member) (members []*member) {
 			members = append(members, m)
 		case o.From == "" && !m.s.Cycle && m.s.Min != lowest && m.s.Max != highest:
 			o.Log.Warn("sequence may have been managed by seqd feed: it has an explicit MINVALUE and MAXVALUE, but its comment contains no seqd feed state", "database", m.db.name, "sequence", m.s.SQL(),
-				"hint", "If seqd feed managed the sequence and its comment has been replaced, run this command again with --from.")
+				"hint", "seqd feed marks the sequences that it manages with a comment. If that comment has been replaced, run this command again with --from and the seqd server's connection string.")
 		}
 	}
 	return members

@@ -29,7 +29,7 @@ func (f *Feeder) Metrics() http.Handler {
 	m := &metrics{
 		seconds: gauges("block_lasts_seconds", "Estimated time until the range of values (block) assigned to the sequence is used up at the current rate, in seconds.", "database", "sequence"),
 		values:  gauges("block_left_values", "Number of values left in the range (block) that seqd feed has assigned to the sequence.", "database", "sequence"),
-		failing: gauges("sequence_failing", "1 if the sequence needs a new range of values (block), but the last poll could not assign one.", "database", "sequence"),
+		failing: gauges("sequence_failing", "1 if the sequence needs a new range of values (block), but seqd feed could not assign one at its last check.", "database", "sequence"),
 		skipped: gauges("sequence_left_alone", "1 for each sequence that seqd feed deliberately does not manage.", "database", "sequence"),
 
 		databaseUp: gauges("database_up", "1 if the last poll could read the database.", "database"),

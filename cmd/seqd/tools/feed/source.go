@@ -301,7 +301,7 @@ func (s *source) freeze(ctx context.Context, m *member, shard Shard) (last int64
 			return err
 		}
 		if c.frozen() && c.stride != stride(m.s) {
-			return fmt.Errorf("this sequence had INCREMENT %d in a database on which seqd return --shard was already run, "+
+			return fmt.Errorf("this sequence had INCREMENT %d in a database that was already detached with \"seqd return --shard\", "+
 				"but has INCREMENT %d in this database; make the increments equal first", c.stride, m.s.Increment)
 		}
 		if err := c.claim(ctx, shard, m.db.server); err != nil {

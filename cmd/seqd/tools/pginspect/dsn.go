@@ -33,7 +33,7 @@ func CheckDSN(dsn string, cfg *pgconn.Config) error {
 		case key == "hostaddr":
 			return errors.New(`the parameter "hostaddr" is not supported; use "host"`)
 		case !slices.Contains(usualSettings, strings.ToLower(key)) && !namesServer.MatchString(dsn):
-			return fmt.Errorf("unknown parameter %q; if it is a server setting, also specify the host", key)
+			return fmt.Errorf("unknown parameter %q; check the spelling (server settings are accepted only if the connection string also names a host)", key)
 		}
 	}
 	return nil

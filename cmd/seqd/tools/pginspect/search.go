@@ -38,7 +38,7 @@ func (c *Column) parts(unindexed int64) (parts []tablePart, unread string) {
 	case scanned > unindexed:
 		why := "no index starts with this column"
 		if c.Formula.Text {
-			why = "the column embeds its numbers in text, so no index can find the largest one"
+			why = "the column embeds its numbers in text (such as INV-42), so no index can find the largest one"
 		}
 		return slices.DeleteFunc(parts, func(p tablePart) bool { return c.needsScan(p.relation) }),
 			fmt.Sprintf("%s, and the table (%d MiB) is too large for a full scan; raise --scan to check it", why, scanned>>20)

@@ -65,7 +65,7 @@ func match(source, target *database, o Options, r *Report) (pairs []*pair, err e
 			continue
 		}
 		if values := cmp.Or(s.Values, t.Values); values != "" {
-			r.add(Failed, s.SQL(), "seqd sync does not support sequences with values="+values+"; use --except")
+			r.add(Failed, s.SQL(), "seqd sync does not support sequences with the label option values="+values+"; use --except")
 			continue
 		}
 		pairs = append(pairs, &pair{source: s, target: t, margin: o.Margin, nodeCache: slices.Contains(target.nodeCached, t.OID)})
@@ -75,12 +75,12 @@ func match(source, target *database, o Options, r *Report) (pairs []*pair, err e
 			continue
 		}
 		if t.Values != "" {
-			r.add(Note, t.SQL(), "seqd sync does not check sequences with values="+t.Values)
+			r.add(Note, t.SQL(), "seqd sync does not check sequences with the label option values="+t.Values)
 			continue
 		}
 		reason := "the source has no such sequence"
 		if other := pairedWith[t.SQL()]; other != "" {
-			reason = "the source's sequence of this name is paired with " + other
+			reason = "--map pairs the source's sequence of the same name with " + other
 		}
 		r.add(Note, t.SQL(), reason+", so this sequence is checked only against the target's tables")
 		pairs = append(pairs, &pair{target: t})

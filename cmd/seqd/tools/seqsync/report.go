@@ -166,7 +166,7 @@ func (r rows) describeGap(t *pginspect.Sequence, side string) string {
 		bound = "a MINVALUE above"
 	}
 	return fmt.Sprintf("%s after a gap of %d values. Another database may have generated that ID, so the sequence is not advanced past it. "+
-		"If this sequence generated the ID, raise --max-gap to at least %[2]d. If another database did, give the %[3]s's sequence %[4]s %[5]d",
+		"If this sequence generated the ID, raise --max-gap to at least %[2]d. If another database generated it, give the %[3]s's sequence %[4]s %[5]d",
 		r.far.describe(t, side), r.gap, side, bound, r.far.at.value(t))
 }
 
@@ -185,7 +185,7 @@ func (r *Report) addNotes(p *pair, targetIsSeqd bool) {
 	}
 	if p.cycles() && s != nil {
 		r.add(Note, t.SQL(), fmt.Sprintf("the sequence has CYCLE, so it may have wrapped around (the last value is %d on the source and %d on the target); "+
-			"this command never sets the target sequence back. The target may return values that were already used", s.Last, t.Last))
+			"this command never moves a sequence backward. The target may return values that were already used", s.Last, t.Last))
 	}
 	switch {
 	case s == nil || s.Note == nil:
@@ -195,7 +195,7 @@ func (r *Report) addNotes(p *pair, targetIsSeqd bool) {
 		r.add(Note, t.SQL(), "the target uses a range of IDs that seqd feed assigned to the source, so both databases can generate the same IDs; if you will write to both, first run seqd feed for the target")
 	}
 	if p.mayHaveCachedValues() && !t.Alterable && !r.preview {
-		r.add(Note, t.SQL(), "sessions on the target may have cached values that the source has used, which would cause duplicate IDs. This role cannot discard the cached values, because it does not own the sequence. Reconnect the applications instead")
+		r.add(Note, t.SQL(), "sessions on the target may have cached values that the source has used, which would cause duplicate IDs. This role cannot discard the cached values, because it does not own the sequence. To discard them, make the applications reconnect to the target")
 	}
 	if limit, by := t.Capacity(); by != nil && p.moved && next(t) > pointOf(t, limit) {
 		r.add(Note, t.SQL(), fmt.Sprintf("column %s on the target refers to this sequence's values, but the column cannot store values beyond %d; change the column's type", by.SQL(), limit))

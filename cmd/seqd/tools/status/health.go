@@ -56,7 +56,7 @@ func Check(ctx context.Context, t *peer.Transport, addr string) (h Health) {
 		return v.Health(ctx, t)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		h.add(Unavailable, "nothing listens on the cluster port %s. If seqd is running, pass its cluster port with --node. "+
-			"To check a server that runs with --cluster-listen off, use pg_isready, or /readyz of --admin-listen", addr)
+			"To check a server that runs with --cluster-listen off, use pg_isready, or request /readyz on the admin port (--admin-listen)", addr)
 	case ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded):
 		h.add(Unavailable, "the node at %s accepts connections but did not respond in time", addr)
 	default:

@@ -11,8 +11,8 @@ import (
 )
 
 // rule explains the decision of package decide to the reader of a report.
-var rule = fmt.Sprintf("A CACHE is recommended if no larger CACHE is more than %.0f%% faster, and every smaller CACHE would give up a gain of more than %.0f%%. "+
-	"The error bars are %.0f%% confidence intervals, widened to allow for repeated checks and several comparisons.",
+var rule = fmt.Sprintf("A CACHE is recommended if no larger CACHE is more than %.0f%% faster, and every smaller CACHE is too small. A CACHE is too small if some larger CACHE is more than %.0f%% faster. "+
+	"The error bars are %.0f%% confidence intervals, widened because the benchmark compares several sizes and evaluates the results repeatedly while it runs.",
 	100*decide.MaxGain, 100*decide.MinGain, 100*decide.Confidence)
 
 // decision is the choice of a CACHE for one target and one family of workloads.
@@ -147,7 +147,7 @@ func (v *page) describeGain(d decision) string {
 	text := fmt.Sprintf("%s throughput over %s %s. ", change(g.Ratio, math.Round), v.cache(d, 0), withInterval(g))
 	switch {
 	case d.Choice == len(d.points)-1:
-		return text + "A larger CACHE may gain more; to measure one, add it to --cache."
+		return text + "A larger CACHE may be faster still; to find out, add a larger size to --cache."
 	case most <= 0:
 		return text + "A larger CACHE gains nothing more."
 	}

@@ -51,7 +51,7 @@ func TestAdvice(t *testing.T) {
 		{"flat", noise(1.035), "Use CACHE 1", []string{"A larger CACHE gains at most 4%", "None when a session closes"}},
 		{"larger is slower", scale(func(p result.Point, _ int) float64 { return 1 / float64(p.Cache) }), "Use CACHE 1", []string{"gains nothing"}},
 		{"keeps rising", scale(func(p result.Point, _ int) float64 { return float64(p.Cache) }), "Use CACHE 1,024",
-			[]string{"+102,300% throughput over CACHE 1", "may gain more", "Up to 1,023 each time", "were returned out of order"}},
+			[]string{"+102,300% throughput over CACHE 1", "may be faster still", "Up to 1,023 each time", "were returned out of order"}},
 		{"extreme ratio", scale(func(p result.Point, _ int) float64 { return max(2e-5, 9e13*float64(2-p.Cache)) }), "Use CACHE 1", []string{"gains nothing"}},
 		{"depends on the workload", scale(func(p result.Point, _ int) float64 { return float64(min(p.Cache, int64(p.Clients))) }), "Use CACHE 16",
 			[]string{"With 1 client, DISCARD ALL every 100 statements on average, use CACHE 1."}},

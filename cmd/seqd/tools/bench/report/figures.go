@@ -238,8 +238,10 @@ func (v *page) killsAlongCache(f family) figure {
 
 func (v *page) cpuAlongCache(f family) figure {
 	return figure{id: "cpu", title: "Server CPU time", x: v.cacheScale(f),
-		y:      scale{label: "CPU seconds per million values", show: short},
-		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) { return v.flat(c, c.cpu, digits(c.cpu)+" CPU s per million values") })}
+		y: scale{label: "CPU seconds per million values", show: short},
+		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) {
+			return v.flat(c, c.cpu, digits(c.cpu)+" CPU seconds per million values")
+		})}
 }
 
 func (v *page) throughputAlong(x axis) func(family) figure {

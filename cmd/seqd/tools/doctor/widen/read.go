@@ -155,7 +155,7 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = %d`,
 	}
 	name := triggerAfter(lastTrigger)
 	t.trigger = pginspect.Identifier(name)
-	add(&p.Unsupported, name <= lastTrigger, "The script's trigger must fire last, and triggers fire in name order. The script cannot generate a name that sorts after the existing trigger %s on %s. Rename the existing trigger.", pginspect.Identifier(lastTrigger), t.SQL())
+	add(&p.Unsupported, name <= lastTrigger, "The script adds a trigger that must fire last, and triggers fire in name order. The script cannot give its trigger a name that sorts after %s, an existing trigger on %s. Rename the existing trigger.", pginspect.Identifier(lastTrigger), t.SQL())
 	add(&p.Unsupported, !ordinary, "%s is a partitioned, inherited, typed or foreign table.", t.SQL())
 	add(&p.Obstacles, published, "%s is published for logical replication. Add the new bigint columns on each subscriber before you run step 1. You must also replace the old columns on each subscriber.", t.SQL())
 	add(&p.Obstacles, forcesPolicies, "%s forces row-level security, so step 2 may miss rows when it copies the values. Run the script as a role with BYPASSRLS.", t.SQL())
@@ -218,8 +218,8 @@ WHERE a.attrelid = %d AND a.attnum = %d`, attachedQuery(c), c.Table.OID, c.Numbe
 	s := p.sequence
 	add(&p.Unsupported, !plain, "%s is a generated column, or its type is a domain.", c.SQL())
 	add(&p.Unsupported, started, "%s already has a column %s. If you have already started the change to bigint, continue with the script that you saved.", c.Table.SQL(), c.new())
-	add(&p.Unsupported, c.identity != "" && !c.Identity, "%s is an identity column of a different sequence than the sequence that this script changes.", c.SQL())
-	add(&p.Unsupported, c.Identity && s.Note != nil, "%s is an identity column, and its sequence is managed by seqd feed. Run seqd return first.", c.SQL())
+	add(&p.Unsupported, c.identity != "" && !c.Identity, "%s is an identity column, and its own sequence is not the one that this script changes.", c.SQL())
+	add(&p.Unsupported, c.Identity && s.Note != nil, "%s is an identity column, and its sequence is managed by seqd feed. Run \"seqd return\" first.", c.SQL())
 	add(&p.Unsupported, c.Identity && len(s.Columns) > 1, "%s is an identity column, and other columns also use its sequence.", c.SQL())
 	add(&p.Obstacles, hasPrivileges, "%s has column privileges, which the new column does not inherit. Grant them again at the end of step 4.", c.SQL())
 	add(&p.cautions, hasOptions, "The new column does not inherit the statistics settings of %s.", c.SQL())
@@ -255,7 +255,7 @@ ORDER BY x.relname`, c.Table.OID, c.Number, dependsOn(c)),
 		[]any{&i.oid, &i.name, &i.definition, &i.predicate, &i.tablespace, &i.comment, &i.constraint, &i.constraintComment,
 			&i.unique, &i.replicaIdentity, &i.clusters, &supported, &hasTarget}, func() {
 			add(&p.cautions, hasTarget, "The script's copy of the index %s does not inherit its statistics target. Set the target again with ALTER INDEX.", pginspect.Identifier(i.name))
-			add(&p.Unsupported, !supported, "%s has the deferrable or exclusion constraint %s.", c.SQL(), pginspect.Identifier(i.name))
+			add(&p.Unsupported, !supported, "%s has the constraint %s, which is deferrable or is an exclusion constraint.", c.SQL(), pginspect.Identifier(i.name))
 			if !slices.Contains(p.indexes, i) {
 				p.indexes = append(p.indexes, i)
 			}
