@@ -43,14 +43,14 @@ func (r *Restore) Keys(sets []StoredSet, suspensions []Suspension) error {
 	for _, x := range suspensions {
 		db, ok := s.catalog.DatabaseByOID(x.Database)
 		if _, repeated := s.keys.get(x.Database); !ok || repeated || !db.HasKeysExtension() || x.Below == 0 || x.Below > s.catalog.nextOID {
-			return fmt.Errorf("the suspension of the keys of database %d is invalid", x.Database)
+			return fmt.Errorf("the snapshot has an invalid record of suspended sequence keys for the database with OID %d", x.Database)
 		}
 		s.putDatabaseKeys(x.Database, databaseKeys{suspendedBelow: x.Below})
 	}
 	for _, x := range sets {
 		db, _ := s.catalog.DatabaseByOID(x.ID.Database)
 		if seq, err := keyedSequence(db, x.ID.Sequence); seq == nil || err != nil && x.Set.Len() > 0 {
-			return fmt.Errorf("the stored keys of sequence %d are invalid: %w", x.ID.Sequence, err)
+			return fmt.Errorf("the snapshot has invalid keys for the sequence with OID %d: %w", x.ID.Sequence, err)
 		}
 		if _, repeated := s.set(x.ID); repeated {
 			return fmt.Errorf("the keys of sequence %d are stored more than once", x.ID.Sequence)

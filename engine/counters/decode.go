@@ -71,7 +71,7 @@ func (d *Decoder) node(number uint32) (decodedNode, error) {
 	case number == 0:
 		return decodedNode{}, nil
 	case uint64(number) > uint64(len(d.nodes)):
-		return decodedNode{}, errors.New("stored keys or requests refer to a missing node")
+		return decodedNode{}, errors.New("the stored tree of sequence keys or requests refers to a missing tree node")
 	}
 	return d.nodes[number-1], nil
 }

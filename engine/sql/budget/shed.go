@@ -45,7 +45,7 @@ var ErrShortage = errors.New("the sessions are short of memory")
 func (s Shortage) Error() *sqlstate.Error {
 	e := sqlstate.New(sqlstate.OutOfMemory, "out of memory")
 	e.Cause = ErrShortage
-	const usage = "This session uses %s, and all sessions of its role use %s."
+	const usage = "This session uses %s of query memory, and all sessions of its role use %s."
 	const advice = "Process fewer rows at a time, commit more often, close unused cursors and prepared statements, or retry later. "
 	if s.HeapFull {
 		return e.WithDetail("The server's memory is nearly full. "+usage, Size(s.Session), Size(s.Role)).

@@ -167,7 +167,7 @@ func (s *executor) checkNoKeysDropped(plan []engine.Dropped) error {
 		if set.Len() > 0 && !dropped[engine.TableRef(seq.OID, 0)] {
 			return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop extension %s because other objects depend on it", keyext.Name).
 				WithDetail("Sequence %s has keys.", s.DisplayName(seq)).
-				WithHint("Use DROP ... CASCADE to drop the keys of all sequences too.")
+				WithHint("Use DROP ... CASCADE to drop the extension together with the keys of all sequences in this database.")
 		}
 	}
 	return nil

@@ -27,7 +27,7 @@ var labelOptions = map[string]struct {
 	hint  string
 }{
 	"order":   {parseOrder, "Use order=strict (the default) or order=node."},
-	"audit":   {parseAudit, "Use audit=none (the default) or audit=blocks."},
+	"audit":   {parseAudit, "Use audit=none (the default), or audit=blocks to record which session receives each range of values."},
 	"values":  {parseValues, "Use values=plain (the default), values=time or values=shuffled."},
 	"epoch":   {parseEpoch, "Specify a date with hyphens, as in epoch=2025-01-01, or the number of milliseconds (not seconds) since 1970, as in epoch=1735689600000."},
 	"shift":   {parseShift, "Specify a number of bits from 8 to 32."},
@@ -57,7 +57,7 @@ func parseLabel(text *string) (sequenceLabel, error) {
 			return l, errLabelValue(*text, name, value).WithHint("%s", option.hint)
 		case name == "secret" && value == engine.HiddenSecret:
 			return l, sqlstate.New(sqlstate.InvalidParameterValue, "label option \"secret\" is hidden").
-				WithDetail("The label was read or dumped by a role that does not have permission to see the secret.").
+				WithDetail("The label contains a placeholder instead of the secret, because it was read or dumped by a role that does not have permission to see the secret.").
 				WithHint("Dump the sequence as its owner, a superuser or a member of pg_read_all_data.")
 		}
 		l.specified[name] = true

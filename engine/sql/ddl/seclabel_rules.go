@@ -57,15 +57,16 @@ func (s *executor) checkOffline(seq *engine.Sequence, order engine.Order, o engi
 		return nil
 	case seq.Persistence == engine.Temporary:
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue, "label option \"offline\" cannot be used with temporary sequence \"%s\"", seq.Name).
-			WithDetail("A temporary sequence belongs to one session, and has no node cache.").
+			WithDetail("The option relies on values that each node caches in advance. A temporary sequence belongs to one session and has no such cache.").
 			WithHint("Remove the option \"offline\" from the label, or use a permanent sequence.")
 	case o.Values == engine.TimeValues:
 		return sqlstate.New(sqlstate.InvalidParameterValue, "label option \"offline\" cannot be used with values=time").
-			WithDetail("A value from a node cache would encode an outdated time.").
-			WithHint("Remove the option \"offline\" from the label. To generate time-ordered IDs without a leader, use a worker ID.")
+			WithDetail("The option makes each node cache values in advance, and a cached value would encode an outdated time.").
+			WithHint("Remove the option \"offline\" from the label. To generate time-ordered IDs without a leader, lease a worker ID and generate them in the application.")
 	case order != engine.OrderNode:
 		return sqlstate.New(sqlstate.InvalidParameterValue, "label option \"offline\" requires order=node").
-			WithDetail("Strict ordering requires a leader. A label replaces the previous one, so it must repeat order=node.").
+			WithDetail("With order=strict (the default), values cannot be allocated without a leader. "+
+				"SECURITY LABEL replaces all options, so the new label must include order=node even if the old one did.").
 			WithHint("Use the label 'order=node offline=%s', or remove the option \"offline\".", engine.FormatOffline(o.Offline))
 	}
 	return s.Evaluator().RequireFormat(offlineFormat)
@@ -78,7 +79,7 @@ func sameRange(a, b sequence.Params) bool { return a.Min == b.Min && a.Max == b.
 func (s *executor) checkTimeOrdered(old, next *engine.Sequence) error {
 	if next.Order == engine.OrderNode {
 		return sqlstate.New(sqlstate.InvalidParameterValue, "label option order=node cannot be used with values=time").
-			WithDetail("A value from a node cache would encode an outdated time.").
+			WithDetail("The option makes each node cache values in advance, and a cached value would encode an outdated time.").
 			WithHint("Remove order=node from the label.")
 	}
 	layout, _ := next.TimeOrder()
@@ -97,13 +98,13 @@ func (s *executor) checkShuffled(old, next *engine.Sequence, d engine.Definition
 	switch {
 	case p.Increment != 1:
 		return invalid("an INCREMENT other than 1").
-			WithDetail("A client that counts upward from a shuffled value would collide with the values of other clients.").
+			WithDetail("Clients use a larger INCREMENT to reserve the numbers that follow each value. In a shuffled sequence, other clients could receive those numbers.").
 			WithHint("Use INCREMENT 1.")
 	case p.Cycle:
 		return invalid("CYCLE").WithHint("Use NO CYCLE.")
 	case !added && !sameRange(old.Params, p) && (p.Min <= old.Params.Max || !d.Restarted):
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot change MINVALUE or MAXVALUE of shuffled sequence \"%s\"", next.Name).
-			WithDetail("The sequence may have returned any value from %d to %d. Another range would shuffle them differently and cause duplicates.", old.Params.Min, old.Params.Max).
+			WithDetail("The sequence may have returned any value from %d to %d. Changing the range changes the shuffled order, so those values could be returned again.", old.Params.Min, old.Params.Max).
 			WithHint("Choose a range that lies entirely above the current one, and specify MINVALUE, MAXVALUE, START and RESTART in one statement.")
 	case uint64(p.Max)-uint64(p.Min) < shuffle.MinSize-1:
 		return invalid("fewer than one million values").WithHint("Increase MAXVALUE or decrease MINVALUE.")
@@ -113,8 +114,8 @@ func (s *executor) checkShuffled(old, next *engine.Sequence, d engine.Definition
 			WithHint("In the same transaction, first move the sequence above all existing IDs with ALTER SEQUENCE ... MINVALUE n START n RESTART.")
 	case added && d.State.LastValue > p.Min && !s.RestoringDump():
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "shuffled sequence \"%s\" can return values below %d", next.Name, d.State.LastValue).
-			WithDetail("START, RESTART and setval do not limit shuffled values. Only MINVALUE (%d) and MAXVALUE do.", p.Min).
-			WithHint("If lower values are already in use, recreate the sequence with a MINVALUE above them."))
+			WithDetail("A shuffled sequence can return any value from MINVALUE (%d) to MAXVALUE, regardless of START, RESTART and setval.", p.Min).
+			WithHint("If any values in that range are already in use, recreate the sequence with a MINVALUE above them."))
 	}
 	return nil
 }

@@ -31,8 +31,8 @@ func (s *executor) warnAheadOfClock(seq *engine.Sequence, lastValue int64) {
 	if at := layout.Time(lastValue); at > time.Now().UnixMilli()+maxMillisAhead {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "time-ordered sequence \"%s\" is ahead of the clock: its position encodes %s UTC",
 			seq.Name, time.UnixMilli(at).UTC().Format(time.DateTime)).
-			WithDetail("The sequence never moves backward. Until that time, its values are unique but do not encode the time of their allocation.").
-			WithHint("Set the label again with an earlier epoch or a larger shift. If another generator created the existing IDs, use its epoch and shift."))
+			WithDetail("The sequence never moves backward. Until the clock catches up, its values are unique but do not encode the time of their allocation.").
+			WithHint("Run SECURITY LABEL again with an earlier \"epoch\" or a larger \"shift\". If another generator created the existing IDs, use the same epoch and shift as that generator."))
 	}
 }
 
@@ -61,7 +61,8 @@ func (s *executor) warnRowsInRange(seq *engine.Sequence) error {
 			if found {
 				s.Notice(sqlstate.Warningf(sqlstate.Warning, "column \"%s\" of table \"%s\" already contains values in the range of shuffled sequence \"%s\"", c.Name, t.Name, seq.Name).
 					WithDetail("The sequence can return any value from %d to %d, so inserts can fail with duplicate keys.", seq.Params.Min, seq.Params.Max).
-					WithHint("Roll back, or move the sequence above its current MAXVALUE and all existing IDs with ALTER SEQUENCE ... MINVALUE n MAXVALUE m START n RESTART."))
+					WithHint("Roll back, or give the sequence a new range with ALTER SEQUENCE ... MINVALUE n MAXVALUE m START n RESTART, " +
+						"where n is above the current MAXVALUE and all existing IDs."))
 				return nil
 			}
 		}

@@ -81,7 +81,7 @@ func resumeKeys(s Session, _ *Call, a []Value) (Value, error) {
 		}
 	}
 	if skip > 0 {
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "the keys of sequence \"%s\" are not suspended, so no values are skipped", seq.Name))
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "the keys of sequence \"%s\" are not suspended, so the \"skip\" argument is ignored", seq.Name))
 	}
 	return pgtypes.NewBool(false), nil
 }

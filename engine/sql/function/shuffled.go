@@ -27,7 +27,7 @@ func positionOf(s Session, _ *Call, a []Value) (Value, error) {
 	case !seq.Params.InBounds(value):
 		return Value{}, sqlstate.Errorf(sqlstate.NumericValueOutOfRange, "value %d is out of bounds for sequence \"%s\" (%d..%d)",
 			value, seq.Name, seq.Params.Min, seq.Params.Max).
-			WithHint("Positions are known only for the sequence's current range.")
+			WithHint("Pass a value between the sequence's current MINVALUE and MAXVALUE. Other values have no position in its shuffled order.")
 	}
 	return pgtypes.NewInt(shuffledPosition(seq, value)), nil
 }

@@ -93,7 +93,7 @@ func change(s Transaction, row []pgtypes.Value, record func(seq *engine.Sequence
 	// The keys of a sequence count as one table of the sequence's owner.
 	if err := s.Grow(&engine.Table{OID: seq.OID, Owner: seq.Owner}, 0); err != nil {
 		return sqlstate.New(sqlstate.OutOfMemory, "out of memory for uncommitted changes to keys and requests").
-			WithDetail("Until COMMIT, the changes count toward the limit for the row versions of tables.").
+			WithDetail("Until COMMIT, changes to sequence_keys and sequence_requests count toward table memory, like uncommitted changes to other tables.").
 			WithHint("Change fewer keys in one transaction, or increase --table-memory. " +
 				"To restore a dump of any size, use COPY instead of INSERT, and omit --single-transaction.")
 	}

@@ -87,7 +87,7 @@ func Tables(db *engine.Database, x *engine.Extension) (list []*engine.Table) {
 func (t Table) Unsupported(operation string) *sqlstate.Error {
 	hint := "Use INSERT to move a key forward, and DELETE to remove it."
 	if t == Requests {
-		hint = "Requests expire after the sequence's retain period. Deleting a key from sequence_keys also deletes its requests."
+		hint = "Rows of this table expire after the period in the sequence's \"retain\" option. Deleting a key from sequence_keys also deletes the rows for that key."
 	}
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "table \"%s\" does not support %s", t, operation).WithHint("%s", hint)
 }

@@ -24,7 +24,7 @@ func (e *probeExpr) children(v func(*expr)) { v(&e.arg) }
 
 func (e *probeExpr) eval(f *frame) (value, error) {
 	if slices.Contains(f.joins.building, e.join) {
-		return value{}, sqlstate.New(sqlstate.InternalError, "a suspended join condition was evaluated")
+		return value{}, sqlstate.New(sqlstate.InternalError, "a join condition was evaluated while the hash table for that join was being built")
 	}
 	return e.arg.eval(f)
 }

@@ -32,11 +32,11 @@ func (ts Tables) WhyIncomplete(table engine.OID, only bool) string {
 		return why
 	}
 	if ts.DB.HasMarker(engine.NullColumnMarker(table)) {
-		return "seqd cannot evaluate one of its generated columns, and loaded that column as NULL"
+		return "one of its generated columns was loaded as NULL, because seqd cannot evaluate the column's expression"
 	}
 	relative := ts.ancestorWithRows(table)
 	if relative != nil {
-		return fmt.Sprintf("it was a partition of table \"%s\", and seqd keeps the rows of that table separately", relative.Name)
+		return fmt.Sprintf("it was a partition of table \"%s\", and seqd does not route that table's rows to partitions", relative.Name)
 	}
 	if only || !ts.DB.HasMarker(engine.HasChildrenMarker(table)) {
 		return ""
@@ -48,7 +48,7 @@ func (ts Tables) WhyIncomplete(table engine.OID, only bool) string {
 		return relative == nil
 	})
 	if relative != nil {
-		return fmt.Sprintf("table \"%s\" was its partition or child table, and seqd keeps the rows of that table separately", relative.Name)
+		return fmt.Sprintf("table \"%s\" was its partition or child table, and seqd does not include a child's rows in the parent table", relative.Name)
 	}
 	return ""
 }

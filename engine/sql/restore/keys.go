@@ -16,10 +16,12 @@ func MustNotBeLost(db *engine.Database, stmt parser.Statement, t *engine.Table) 
 // if the suspension of the keys was not confirmed.
 func MissingKeysWarning(suspended bool) *sqlstate.Error {
 	if !suspended {
-		return sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState, "keys or requests of the dump were not loaded, and suspending the keys has failed").
-			WithHint("Load sequence_keys and sequence_requests again before you use any key. A missing key starts again at START.")
+		return sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState, "could not suspend keys after sequence_keys or sequence_requests failed to load from the dump").
+			WithHint("Load both tables from the dump again before you call nextval with a key. " +
+				"Otherwise a missing key starts again at the sequence's START value and can return duplicates.")
 	}
-	return sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState, "keys are suspended, because keys or requests of the dump were not loaded").
+	return sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState, "keys are suspended, because sequence_keys or sequence_requests failed to load from the dump").
+		WithDetail("Calls of nextval with a key fail until you resume the keys, because a missing key could return duplicates.").
 		WithHint("Fix the cause and load sequence_keys and sequence_requests again. " +
 			"Then run: SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys() WHERE suspended;")
 }
@@ -27,6 +29,6 @@ func MissingKeysWarning(suspended bool) *sqlstate.Error {
 // ConcurrentLoadWarning returns the warning for a COPY that has loaded all of its rows, but must not resume the keys.
 func ConcurrentLoadWarning() *sqlstate.Error {
 	w := MissingKeysWarning(true)
-	w.Message = "keys remain suspended, because another session failed to load keys or requests during this COPY"
+	w.Message = "keys remain suspended, because another session failed to load sequence_keys or sequence_requests during this COPY"
 	return w
 }

@@ -24,5 +24,5 @@ func IgnoredSetting(name string) *sqlstate.Error {
 		return nil
 	}
 	return sqlstate.Warningf(sqlstate.FeatureNotSupported, "seqd ignores parameter \"%s\"", name).
-		WithHint("The parameter was added after PostgreSQL 15. Its value is not stored.")
+		WithHint("The parameter was added after PostgreSQL 15. Setting it has no effect, and its value is not stored.")
 }
