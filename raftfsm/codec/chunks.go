@@ -82,7 +82,7 @@ func Encodable(e Entry) error {
 		return err
 	}
 	if slices.Contains(e.OfflineConfirmed, 0) {
-		return errors.New("cannot encode a confirmation of log index 0")
+		return errors.New("cannot encode a Raft log entry that confirms a change to an offline sequence at the invalid index 0")
 	}
 	for _, w := range writesOf(e) {
 		switch w.(type) {

@@ -148,7 +148,7 @@ func (l *loader) gateway(b []byte) error {
 	}
 	list := l.cluster.Gateways
 	if n := len(list); n > 0 && list[n-1].ID >= g.ID {
-		return fmt.Errorf("the snapshot's list of nodes that forward requests to the leader is not sorted (at node %d)", g.ID)
+		return fmt.Errorf("invalid snapshot: node %d is out of order in the list of nodes that forward requests", g.ID)
 	}
 	l.cluster.Gateways = append(list, g)
 	return nil
@@ -205,11 +205,11 @@ func (l *loader) outcome(b []byte) error {
 		l.filling++
 	}
 	if l.filling == len(list) || list[l.filling].ID != gateway {
-		return fmt.Errorf("the snapshot stores the result of a request that was forwarded by unknown node %d", gateway)
+		return fmt.Errorf("invalid snapshot: it stores the result of a request that was forwarded by unknown node %d", gateway)
 	}
 	g := &list[l.filling]
 	if n := len(g.Results); o.Counter < g.Below || (n > 0 && g.Results[n-1].Counter >= o.Counter) {
-		return fmt.Errorf("the snapshot's results of forwarded requests are not sorted (at request %d from node %d)", o.Counter, gateway)
+		return fmt.Errorf("invalid snapshot: the stored result of request %d, forwarded by node %d, is out of order", o.Counter, gateway)
 	}
 	g.Results = append(g.Results, o)
 	return nil

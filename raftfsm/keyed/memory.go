@@ -110,7 +110,7 @@ func (m *Memory) AdmitBranch(c *engine.CreateDatabase) error {
 		return nil // The command is a retry, and must receive its stored result.
 	}
 	return sqlstate.Errorf(sqlstate.OutOfMemory, "out of memory for the keys and requests of database \"%s\"", c.Database.Name).
-		WithHint("Each copy of a database counts in full toward --key-memory. " +
+		WithHint("A new database copies the sequence keys and stored requests of its template, and each copy counts in full toward --key-memory. " +
 			"Use a template with fewer keys, drop other copies, or raise --key-memory on every node.")
 }
 

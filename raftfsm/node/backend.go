@@ -37,7 +37,7 @@ func (n *Node) WallTime(ctx context.Context) (int64, error) {
 		return 0, allocator.Canceled(ctx)
 	}
 	return 0, sqlstate.New(sqlstate.CannotConnectNow, "could not compare this node's clock with a quorum of the voters").
-		WithDetail("A time-ordered sequence follows only a clock that a quorum has confirmed.").
+		WithDetail("Before a time-ordered sequence uses this node's clock, the clock must be checked against a majority of the voting nodes.").
 		WithHint("Check the other nodes with seqd cluster status, and retry the transaction.")
 }
 

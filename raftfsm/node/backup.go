@@ -38,7 +38,7 @@ type backupSource struct {
 	idle *time.Timer
 }
 
-var errBackupOver = sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the backup has ended or timed out").
+var errBackupOver = sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the backup is no longer in progress: it was closed or timed out").
 	WithHint("Start a new backup.")
 
 // Index returns a log index that covers every acknowledged change, after confirming that this node is still the leader.

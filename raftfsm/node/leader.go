@@ -296,7 +296,7 @@ func (n *Node) release(term uint64) (over <-chan struct{}) {
 	select {
 	case <-done:
 	case <-stalled:
-		n.config.Logger.Warn("cannot commit the last used value of each sequence: disk is full")
+		n.config.Logger.Warn("cannot commit the last used value of each sequence: disk is full, so unused reserved values may be skipped")
 	}
 	return done
 }

@@ -70,7 +70,7 @@ func (n *Node) awaitSkip(ctx context.Context, w codec.OfflineWait, began time.Ti
 // message must say that the skip is committed.
 func errSkipUnconfirmed(lag offline.Lag, cause error) error {
 	e := lag.Error(cause)
-	return sqlstate.Errorf(e.Code, "%s. %s Do not repeat the skip", e.Message, e.Detail)
+	return sqlstate.Errorf(e.Code, "%s. %s Do not repeat the skip: the sequences have already been advanced", e.Message, e.Detail)
 }
 
 // defaultSkip returns the command that skips the default number of values.
@@ -97,7 +97,7 @@ func (n *Node) checkDefaultSkip(c *engine.SkipAll) error {
 	}
 	if after := store.CountExhaustedKeys(); after > keysBefore {
 		return sqlstate.Errorf(sqlstate.SequenceGeneratorLimitExceeded,
-			"no sequence was advanced: skipping %d values (the default) would exhaust %d of the counters per key; pass a smaller number (seqd cluster skip N)",
+			"no sequence was advanced: skipping %d values (the default) would exhaust %d of the per-key counters; pass a smaller number (seqd cluster skip N)",
 			c.Steps, after-keysBefore)
 	}
 	return nil

@@ -22,15 +22,17 @@ func WorstLag(w codec.OfflineWait) Lag { return Lag{Left: lease.WithMargin(Perio
 // Notice returns the message for a client whose statement is waiting.
 func (l Lag) Notice() *sqlstate.Error {
 	return sqlstate.Noticef(sqlstate.SuccessfulCompletion, "waiting up to %s for %s to confirm the change", l.left(), l.names()).
-		WithDetail("The change is committed. A sequence with the option \"offline\" lets an unreachable node return older values until its offline lease expires.")
+		WithDetail("The change is committed. If a sequence has the option \"offline\", an unreachable node can return values " +
+			"that it cached before the change, until the period set by that option has passed.")
 }
 
 // Error returns the error for a wait that the given cause has interrupted. The cause is not wrapped, so that no caller
 // can mistake the error for a cancellation without effect.
 func (l Lag) Error(cause error) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "stopped waiting for %s to confirm the change: %s", l.names(), sqlstate.From(cause).Message).
-		WithDetail("The change is committed, but %s may return older values of a sequence with the option \"offline\" for up to %s.", l.names(), l.left()).
-		WithHint("You do not need to repeat the change. It takes full effect when that time has passed, or when all nodes have reached the leader.")
+		WithDetail("The change is committed, but %s may return values that were cached before the change. "+
+			"This affects only sequences with the option \"offline\", and lasts at most %s.", l.names(), l.left()).
+		WithHint("You do not need to repeat the change. It takes full effect within %s, or as soon as all nodes have confirmed it to the leader.", l.left())
 }
 
 func (l Lag) names() string {

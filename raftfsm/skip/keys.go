@@ -34,15 +34,18 @@ func (k Suspended) withKeys(visit func(db *engine.Database, seq *engine.Sequence
 }
 
 const resumeInstructions = `
-The most recent allocations from keys may be lost, and no key was advanced. In these databases, nextval(sequence, key)
-fails with 55000 (object_not_in_prerequisite_state) until you resume the sequence, even if it has no keys yet.
+The counters of nextval(sequence, key) may be out of date, and no key was advanced, so they could return duplicates.
+In the databases listed above, such calls therefore fail with 55000 (object_not_in_prerequisite_state) until you
+resume the sequence, even if it has no keys yet.
 For gapless numbers, follow "Gapless numbers after a restore" in docs/keys.md instead of these steps.
-Recent idempotent requests may be lost. Insert them into sequence_requests first, or a retry will receive a new value.
+Recent request IDs may be lost too, so a retried request would receive a new value. To prevent that, insert the
+requests that your application has recorded into sequence_requests before you resume the sequence.
 To resume a sequence, insert the highest value in use of each key into sequence_keys, and then run:
   SELECT seqd.resume_keys('NAME');
 To leave a gap of N values in every key instead, run:
   SELECT seqd.resume_keys('NAME', skip => N);
-If you create a lost sequence again, it is not suspended. Insert its keys in the transaction that creates it.
+If a whole sequence was lost and you create it again, it is not suspended, so its keys would start again at START.
+To avoid duplicates, create the sequence and insert its keys into sequence_keys in the same transaction.
 `
 
 // String returns the instructions for the operator, or "" if nothing is suspended.

@@ -54,7 +54,7 @@ func TestReportNamesLongestOfflinePeriod(t *testing.T) {
 		t.Errorf("no sequence has the option:\n%s", text)
 	}
 	reduced := map[engine.SequenceID]uint32{{Database: 1001, Sequence: first.Sequence + 1}: 120}
-	for want, plan := range map[string]Plan{"(offline=30s) is:\n  a: public.s\n": {}, "(offline=2min) is:\n  b: public.plain\n": {OldOffline: reduced}} {
+	for want, plan := range map[string]Plan{"(offline=30s):\n  a: public.s\n": {}, "(offline=2min):\n  b: public.plain\n": {OldOffline: reduced}} {
 		if text := plan.Apply(offlineStore(t, ascending, 30), 9).String(); !strings.Contains(text, want) {
 			t.Errorf("no %q in:\n%s", want, text)
 		}

@@ -42,7 +42,7 @@ type list struct {
 var concerns = [...]struct{ keyword, heading string }{
 	exhausted:     {"exhausted", "CHECK MANUALLY: these sequences are exhausted, or their values no longer fit the type of a column that uses them; extend the range with ALTER SEQUENCE, or change the column's type"},
 	capped:        {"capped", "CHECK MANUALLY: these sequences may return duplicates, because they are too close to their limits for seqd to advance them far enough"},
-	belowEstimate: {"below_estimate", "CHECK MANUALLY: these sequences may return duplicates, because --skip is smaller than the estimated number of values that they allocated after this data was written"},
+	belowEstimate: {"below_estimate", "CHECK MANUALLY: these sequences may return duplicates, because --skip is smaller than the estimated number of values allocated since this node's data was written"},
 	aheadOfClock:  {"ahead_of_clock", "CHECK MANUALLY: these time-ordered sequences were ahead of this machine's clock, so they were advanced by an estimate, which may be too small"},
 	cycles:        {"cycle", "CHECK MANUALLY: these sequences have CYCLE, so advancing them may have wrapped around to values that are in use"},
 	noRate:        {"no_rate", "CHECK MANUALLY: no allocation rate was recorded for these sequences, so they were advanced by a default amount, which may be too small"},
@@ -112,9 +112,9 @@ func (r *Report) String() string {
 }
 
 const shuffledInstructions = `
-A shuffled sequence rejects seqd.advance and setval, and its last_value is a position instead of a value.
-Convert the stored values with seqd.position_of('NAME', value). If the highest position is above last_value, run
-this statement with a position P above the highest one:
+A shuffled sequence rejects seqd.advance and setval, and its last_value is a position in the shuffled order.
+Convert the values that your applications have stored to positions with seqd.position_of('NAME', value). If any of
+these positions is above last_value, choose a number P above all of them and run:
   ALTER SEQUENCE NAME RESTART WITH P;
 `
 
@@ -124,9 +124,9 @@ func (r *Report) printSummary(b *strings.Builder) {
 	case known:
 		fmt.Fprintf(b, "Age of the data: %s (written at %s)\n", age.Round(time.Second), written)
 	case r.plan.Written.IsZero():
-		b.WriteString("WARNING: the age of the data is unknown. The estimates assume an age of one day.\n")
+		b.WriteString("WARNING: the age of the data is unknown. To estimate how many values to skip, seqd assumes an age of one day.\n")
 	default:
-		fmt.Fprintf(b, "WARNING: the data was written at %s, but this machine's clock shows %s. The estimates assume an age of one day.\n",
+		fmt.Fprintf(b, "WARNING: the data was written at %s, but this machine's clock shows %s. To estimate how many values to skip, seqd assumes an age of one day.\n",
 			written, r.plan.Now.Format(time.RFC3339))
 	}
 	if r.timed > 0 {

@@ -222,7 +222,7 @@ func (c *Clock) report(r reading) {
 	case limited == c.limited:
 	case limited:
 		c.limited = true
-		c.config.Logger.Warn("this node's clock is ahead of the other voters: time-ordered sequences follow their clocks",
+		c.config.Logger.Warn("this node's clock is ahead of the other voters: time-ordered sequences use the other voters' time instead",
 			"ahead_seconds", float64(own-r.high)/1000, "remedy", "synchronize the clocks of all nodes")
 	default:
 		c.limited = false

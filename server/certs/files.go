@@ -120,7 +120,7 @@ func unreadable(name string, err error) error {
 	if u, err := user.LookupId(who); err == nil {
 		who = u.Username
 	}
-	return fmt.Errorf("user %s cannot read %s: %w. For an administrative command, use sudo. For a server, make its user the owner of the file and its directory",
+	return fmt.Errorf("user %s cannot read %s: %w. For an administrative command, use sudo. For a server, change the owner of the file and its directory to the user that runs seqd",
 		who, name, fs.ErrPermission)
 }
 

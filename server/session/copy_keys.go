@@ -157,7 +157,7 @@ func (b *keyBatches) explain(err error) error {
 		return err
 	}
 	e := *b.s.clientError(err)
-	e.Detail = strings.TrimSpace(e.Detail + " Earlier rows of this COPY have been committed, and the keys are suspended.")
+	e.Detail = strings.TrimSpace(e.Detail + " Earlier rows of this COPY have been committed. Keys are now suspended, so nextval calls with a key fail.")
 	e.Hint = strings.TrimSpace(e.Hint + " Fix the cause and load sequence_keys and sequence_requests again. " +
 		"Then run: SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys() WHERE suspended;")
 	return &e

@@ -191,7 +191,7 @@ func (s *state) chargeQuota(n uint64, rate int64) error {
 	why := *s.clientError(err)
 	if n > uint64(rate) {
 		why.WithHint("The statement allocates %d values at once, to fill the sequence's CACHE or to return a range of values. "+
-			"The role is limited to %d values per second (seqd.max_values_per_second).", n, rate)
+			"The role is limited to %d values per second (seqd.max_values_per_second). Allocate fewer values at once, or raise the limit.", n, rate)
 	}
 	return &why
 }

@@ -106,7 +106,7 @@ func (e *setvalGuard) check(oid engine.OID, to sequence.State, operation string)
 	}
 	if why != "" {
 		return nil, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot set sequence \"%s\" from a table that is missing rows", seq.Name).
-			WithDetail("Table \"%s\" is incomplete: %s. A value such as max(id) may therefore be too low. The sequence's last value is %d, and %s was called with %d.", incomplete, why, now.LastValue, operation, to.LastValue).
+			WithDetail("Table \"%s\" is incomplete: %s. A value computed from it, such as max(id), may be lower than IDs that are already in use. The sequence's last value is %d, and %s was called with %d.", incomplete, why, now.LastValue, operation, to.LastValue).
 			WithHint("Compute the value in the database that has all the rows, and pass it to seqd.advance as a constant. If the table does have all its rows, run ALTER TABLE ... RESET (seqd.incomplete).")
 	}
 	// Values before START may be in use, because START is often chosen to lie beyond the keys of another database.
@@ -135,7 +135,7 @@ func (e *setvalGuard) Advance(oid engine.OID, value int64) (int64, error) {
 		return 0, err
 	}
 	return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot advance sequence \"%s\" from a table that is missing rows", seq.Name).
-		WithDetail("Table \"%s\" is incomplete: %s. A value such as max(id) may therefore be too low.", incomplete, why).
+		WithDetail("Table \"%s\" is incomplete: %s. A value computed from it, such as max(id), may be lower than IDs that are already in use.", incomplete, why).
 		WithHint("Compute the value in the database that has all the rows, and pass it to seqd.advance as a constant.")
 }
 

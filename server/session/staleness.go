@@ -175,7 +175,7 @@ func (s *state) excuseStaleness(m *sequenceEntry) {
 // sendDeferredWarning is called at the end of a statement.
 func (s *Session) sendDeferredWarning() {
 	if s.warning == warningDue && !s.stale {
-		s.warnStale("Only sequences with the option offline are available on this node.")
+		s.warnStale("Only sequences with the option \"offline\" are available on this node.")
 	}
 	s.warning = noWarning
 }

@@ -123,7 +123,7 @@ func (c *Claim) checkRows(excess, temporary, reserve int64) error {
 			WithHint("seqd is designed for small tables, such as test fixtures. Keep application data in your main database, or increase --table-memory.")
 	case versions > 2*l.max+usedReserve+reserve:
 		return sqlstate.New(sqlstate.OutOfMemory, "out of table memory: open transactions keep too many row versions").
-			WithDetail("The old and new versions of all rows together can use twice the limit of %s.", budget.Size(l.max)).
+			WithDetail("The old and new versions of all rows together can use at most twice the table memory limit. That limit is %s.", budget.Size(l.max)).
 			WithHint("Commit more often, release savepoints that are no longer needed, or increase --table-memory.")
 	}
 	return nil
