@@ -109,8 +109,8 @@ func (s *Store) changeSet(id SequenceID, change func(*counters.Set)) {
 	}
 }
 
-// putSet stores a set that nothing else refers to, or removes the sequence's set if the argument is nil. The last
-// argument is the usage of the set that it replaces.
+// putSet replaces the per-key counters of a sequence with set, or removes them if set is nil. Nothing else may refer
+// to set. The parameter before is the usage of the counters that are replaced.
 func (s *Store) putSet(id SequenceID, set *counters.Set, before counters.Usage) {
 	if s.owner == nil {
 		s.owner = &owner{}

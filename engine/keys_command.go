@@ -26,7 +26,7 @@ const UnlimitedRoom int64 = math.MaxInt64
 // fails independently unless it is Chained. Result.Keys has one element per call. The command never changes the catalog or a position.
 type Allocate struct {
 	Calls []KeyCall
-	// Seed is a random number that the leader chooses. A sequence that receives its first key adopts it.
+	// Seed is a random number that the leader chooses. A sequence adopts this seed when it receives its first key.
 	Seed counters.Seed
 	// Room is the number of bytes that new keys and requests may use. The leader computes it from its memory limit
 	// and Store.KeyUsage. If it is zero or negative, only existing keys and requests work.

@@ -76,8 +76,8 @@ func (c *Catalog) SameOfflineSequences(other *Catalog, database OID) bool {
 	return root(c) == root(other)
 }
 
-// indexOffline updates the set of offline sequences when a sequence's period changes. A period is 0 if the sequence
-// does not exist.
+// indexOffline updates the set of offline sequences when the option "offline" of a sequence changes. The parameters
+// was and is hold its old and new value, or 0 if the sequence does not exist or does not have the option.
 func (d *Database) indexOffline(oid OID, was, is uint32) {
 	switch {
 	case was == 0 && is != 0:

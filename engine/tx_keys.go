@@ -71,8 +71,9 @@ func (t *Tx) DeleteKey(seq *Sequence, key string, seen int64) error {
 	return err
 }
 
-// ResumeKeys ends the suspension of a sequence when the transaction commits. It also advances all existing and
-// future keys by the given number of values, even if the sequence is not suspended.
+// ResumeKeys ends the suspension of a sequence when the transaction commits. It also makes the counter of every
+// key skip the given number of values, including keys that are created later. The counters skip values even if the
+// sequence is not suspended.
 func (t *Tx) ResumeKeys(seq *Sequence, skip uint64) error {
 	c, err := t.changeKeys(seq, "", "")
 	if err == nil {
@@ -85,7 +86,8 @@ func (t *Tx) ResumeKeys(seq *Sequence, skip uint64) error {
 	return err
 }
 
-// SuspendKeys suspends the keys of a sequence when the transaction commits.
+// SuspendKeys suspends the per-key counters of a sequence when the transaction commits. Calls that pass a key then
+// fail until ResumeKeys is called.
 func (t *Tx) SuspendKeys(seq *Sequence) error {
 	c, err := t.changeKeys(seq, "", "")
 	if err == nil {

@@ -37,5 +37,5 @@ func (*Feed) Help() string {
 
 // Help returns the detailed description of the command.
 func (*Return) Help() string {
-	return `Stop seqd feed first. Each sequence gets back the MINVALUE and MAXVALUE that it had before seqd feed changed them, and continues after the IDs in the table that uses it.`
+	return `Stop seqd feed first. Each sequence gets back the MINVALUE and MAXVALUE that it had before seqd feed changed them. The sequence then continues after the last ID in its table.`
 }

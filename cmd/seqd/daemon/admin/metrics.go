@@ -91,7 +91,7 @@ var (
 	lastsDesc   = sequenceDesc("lasts_seconds", "Estimated seconds until the sequence is exhausted, at its average rate over about one day.")
 	endingDesc  = sequenceDesc("ending", "1 if the sequence's usage has reached the --warn-used percentage, or if the sequence will be exhausted within the --warn-ending time; otherwise 0.")
 	aheadDesc   = sequenceDesc("ahead_of_clock_seconds", "Seconds by which the last value of a time-ordered sequence is ahead of the leader's clock; 0 if it is not ahead.")
-	keyUsedDesc = sequenceDesc("key_used_ratio", "Fraction of the sequence's range that its most advanced per-key counter has used. The leader reports only the sequences that have a nearly exhausted key or that rank highest by this fraction.")
+	keyUsedDesc = sequenceDesc("key_used_ratio", "Fraction of the sequence's range that its most advanced per-key counter has used. The leader reports the sequences with the highest fractions, and those with a nearly exhausted counter.")
 	keyLeftDesc = sequenceDesc("key_values_left", "Number of values left for the sequence's most advanced per-key counter.")
 	keyNearDesc = sequenceDesc("key_nearly_exhausted", "1 if one of the sequence's per-key counters has used at least the percentage of its values that --warn-used sets, otherwise 0.")
 	latencyDesc = prometheus.NewDesc("seqd_nextval_seconds", "Time that nextval took to allocate a value on this node, including waits for the leader, the Raft log and locks. Under load, the histogram's counts are estimated from a sample.", nil, nil)

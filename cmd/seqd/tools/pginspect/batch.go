@@ -129,7 +129,7 @@ func (c *Conn) runBatch(ctx context.Context, tasks []*task) (done int) {
 		batch.Queue(c.encode(t.sql()))
 	}
 	results := c.conn.SendBatch(ctx, batch)
-	defer func() { _ = results.Close() }() // returns the error of the task again
+	defer func() { _ = results.Close() }() // Close only repeats the error that a task has recorded.
 	if _, tasks[0].err = results.Exec(); tasks[0].err != nil {
 		return 0
 	}
