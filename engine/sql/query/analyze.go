@@ -8,7 +8,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// query analyses one SELECT; parent is the level around it.
+// query analyzes one SELECT. parent is the enclosing query level, or nil.
 func (a *analyzer) query(stmt *parser.SelectStmt, parent *level) (*query, error) {
 	return a.queryIn(stmt, &level{parent: parent})
 }
@@ -17,7 +17,7 @@ func (a *analyzer) queryIn(stmt *parser.SelectStmt, l *level) (*query, error) {
 	return (&scope{level: l, a: a}).analyse(stmt, &query{})
 }
 
-// analyse fills q with a statement that has the scope's level for itself.
+// analyse analyzes stmt into q. The scope's level must belong to this statement alone.
 func (s *scope) analyse(stmt *parser.SelectStmt, q *query) (*query, error) {
 	l := s.level
 	if err := s.a.grow(querySize); err != nil {
@@ -56,15 +56,15 @@ func (s *scope) analyse(stmt *parser.SelectStmt, q *query) (*query, error) {
 	return q, nil
 }
 
-// maxTargets is PostgreSQL's MaxTupleAttributeNumber: output columns and those
-// that ORDER BY and GROUP BY add.
+// maxTargets is the maximum number of targets in a query (PostgreSQL's MaxTupleAttributeNumber). It counts the output
+// columns and the expressions that ORDER BY and GROUP BY add.
 const maxTargets = 1664
 
 func errTooManyTargets() error {
 	return sqlstate.Errorf(sqlstate.TooManyColumns, "target lists can have at most %d entries", maxTargets)
 }
 
-// selectQuery analyses a plain SELECT, in transformSelectStmt's order.
+// selectQuery analyzes a plain SELECT, in transformSelectStmt's order.
 func (s *scope) selectQuery(stmt *parser.SelectStmt, q *query) error {
 	var err error
 	if q.from, err = s.from(stmt.From); err != nil {
@@ -89,7 +89,7 @@ func (s *scope) selectQuery(stmt *parser.SelectStmt, q *query) error {
 	return s.result(stmt, q, targets, having)
 }
 
-// result analyses the clauses that group, order and limit the rows, and completes the targets.
+// result analyzes the clauses that group, order and limit the rows, and completes the targets.
 func (s *scope) result(stmt *parser.SelectStmt, q *query, targets *targetList, having expr) error {
 	if err := s.orderBy(stmt.OrderBy, targets, q); err != nil {
 		return err
@@ -145,8 +145,8 @@ func (s *scope) condition(x parser.Expr, kind exprKind, name string) (expr, erro
 	return s.a.toBoolean(e, name)
 }
 
-// resolveTargets makes text of those unknown literals and parameters in the target list that
-// nothing else has given a type (resolveTargetListUnknowns).
+// resolveTargets converts the targets whose type is still unknown, which are literals and parameters, to text
+// (resolveTargetListUnknowns).
 func (a *analyzer) resolveTargets(t *targetList) error {
 	for i := range t.items {
 		if err := a.resolveTarget(&t.items[i]); err != nil {
@@ -187,7 +187,7 @@ func (q *query) deferTargets() {
 	}
 }
 
-// compares reports whether ORDER BY or DISTINCT need a target.
+// compares reports whether ORDER BY or DISTINCT compares the values of a target.
 func (q *query) compares(target int) bool {
 	return q.distinct && len(q.on) == 0 || slices.ContainsFunc(q.sort, func(k sortKey) bool { return k.target == target })
 }
@@ -207,7 +207,7 @@ func (q *query) setSortTypes() {
 	}
 }
 
-// computeVolatile reports whether running the query again may give other rows.
+// computeVolatile reports whether running the query again may return different rows.
 func (q *query) computeVolatile() bool {
 	if q.left != nil && (q.left.volatile || q.right.volatile) {
 		return true
@@ -225,7 +225,7 @@ func (q *query) computeVolatile() bool {
 	return v
 }
 
-// exprs visits the expressions of this level, without those of FROM.
+// exprs visits the expressions of this query level, except for the expressions in FROM.
 func (q *query) exprs(visit func(*expr)) {
 	visitAll(q.targets, visit)
 	for _, row := range q.values {
@@ -247,7 +247,7 @@ func (q *query) exprs(visit func(*expr)) {
 	}
 }
 
-// valuesQuery analyses VALUES as a statement.
+// valuesQuery analyzes VALUES as a statement.
 func (s *scope) valuesQuery(stmt *parser.SelectStmt, q *query) error {
 	rows, types, mods, err := s.valuesLists(stmt.Values)
 	if err != nil {
@@ -265,7 +265,7 @@ func (s *scope) valuesQuery(stmt *parser.SelectStmt, q *query) error {
 	return s.result(stmt, q, t, nil)
 }
 
-// valuesLists analyses the rows of VALUES and gives each column its common type.
+// valuesLists analyzes the rows of VALUES and gives each column its common type.
 func (s *scope) valuesLists(lists [][]parser.Expr) (rows [][]expr, types []pgtypes.OID, mods []int32, err error) {
 	in := s.inClause(kindValues)
 	for _, list := range lists {
@@ -298,7 +298,7 @@ func (s *scope) valuesLists(lists [][]parser.Expr) (rows [][]expr, types []pgtyp
 	return rows, types, mods, nil
 }
 
-// limits analyses LIMIT, OFFSET and FETCH.
+// limits analyzes LIMIT, OFFSET and FETCH.
 func (s *scope) limits(stmt *parser.SelectStmt, q *query) error {
 	one := func(x parser.Expr, kind exprKind, name string) (expr, error) {
 		if x == nil {

@@ -28,7 +28,7 @@ func (s *scope) functionsNamed(names []string) []*builtin.Function {
 	return list
 }
 
-// functionCandidates is FuncnameGetCandidates for the functions of a name.
+// functionCandidates returns the functions in named that accept nargs arguments (FuncnameGetCandidates).
 func functionCandidates(named []*builtin.Function, nargs int, expandVariadic bool) []candidate {
 	var out []candidate
 	for _, fn := range named {
@@ -48,8 +48,8 @@ func functionCandidates(named []*builtin.Function, nargs int, expandVariadic boo
 	return out
 }
 
-// dedupe drops what namespace lookup drops: of candidates with equal argument
-// types one that is not variadic, or needs fewer defaults, wins.
+// dedupe keeps one candidate for each list of argument types, as PostgreSQL's name lookup does. It prefers a candidate
+// that is not variadic or that needs fewer defaults.
 func dedupe(list []candidate, nargs int) []candidate {
 	var out []candidate
 next:
@@ -68,7 +68,7 @@ next:
 	return out
 }
 
-// exactFunction returns the candidate whose declared types are just those of the arguments.
+// exactFunction returns the candidate whose declared types exactly match the argument types.
 func exactFunction(list []candidate, inputs []pgtypes.OID) (candidate, bool) {
 	for _, c := range list {
 		if exactly(c.args, inputs) {
@@ -78,8 +78,8 @@ func exactFunction(list []candidate, inputs []pgtypes.OID) (candidate, bool) {
 	return candidate{}, false
 }
 
-// nearFunction returns the best of the candidates that implicit casts reach. n is how many they
-// reach: with several and no best one the call is ambiguous.
+// nearFunction returns the best candidate that accepts the arguments after implicit casts. n is the number of
+// candidates that accept them. If n > 1 and ok is false, the call is ambiguous.
 func nearFunction(list []candidate, inputs []pgtypes.OID) (c candidate, ok bool, n int) {
 	list = matching(list, inputs)
 	switch len(list) {
@@ -92,8 +92,7 @@ func nearFunction(list []candidate, inputs []pgtypes.OID) (c candidate, ok bool,
 	return c, ok, len(list)
 }
 
-// signature writes a call as messages show it: the name, and the types of the arguments
-// (funcname_signature_string).
+// signature formats a function's name and argument types for an error message (funcname_signature_string).
 func signature(name []string, argNames []string, inputs []pgtypes.OID) string {
 	parts := make([]string, len(inputs))
 	for i, t := range inputs {
@@ -105,7 +104,7 @@ func signature(name []string, argNames []string, inputs []pgtypes.OID) string {
 	return strings.Join(name, ".") + "(" + strings.Join(parts, ", ") + ")"
 }
 
-// call analyses a function call (ParseFuncOrColumn).
+// call analyzes a function call (ParseFuncOrColumn).
 func (s *scope) call(c *parser.FuncCall) (expr, error) {
 	if c.SQLSyntax && c.Name[0] == "grouping" {
 		return s.groupingCall(c)
@@ -117,7 +116,7 @@ func (s *scope) call(c *parser.FuncCall) (expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.WithinGroup && c.ArgNames != nil { // what it orders by counts as further arguments
+	if c.WithinGroup && c.ArgNames != nil { // The ORDER BY expressions count as further positional arguments.
 		return nil, sqlstate.New(sqlstate.SyntaxError, "positional argument cannot follow named argument").
 			At(int(c.OrderBy[0].Expr.Location()))
 	}
@@ -175,7 +174,7 @@ func (s *scope) builtinCall(c *parser.FuncCall, args []expr, filter expr) (_ exp
 	return s.buildCall(c, found, args, filter)
 }
 
-// callArguments analyses a call's arguments and its FILTER.
+// callArguments analyzes a call's arguments and its FILTER.
 func (s *scope) callArguments(c *parser.FuncCall) (args []expr, filter expr, err error) {
 	if len(c.Args) > 100 {
 		return nil, nil, sqlstate.Errorf(sqlstate.TooManyArguments, "cannot pass more than %d arguments to a function", 100).At(int(c.Pos))
@@ -209,8 +208,8 @@ func (s *scope) callArguments(c *parser.FuncCall) (args []expr, filter expr, err
 	return args, filter, err
 }
 
-// isAggregateName reports whether a name is an aggregate's: its arguments may hold
-// no other aggregate of their level.
+// isAggregateName reports whether a call has the name of an aggregate and no OVER clause. The arguments of such a call
+// cannot contain another aggregate of the same query level.
 func isAggregateName(c *parser.FuncCall) bool {
 	for _, fn := range builtin.Functions(c.Name[len(c.Name)-1]) {
 		if fn.Kind == 'a' {
@@ -228,8 +227,7 @@ func typesOf(args []expr) []pgtypes.OID {
 	return out
 }
 
-// noArguments keeps the candidates that f(*) may call: those without arguments, as count(*) and
-// row_number(*).
+// noArguments returns the candidates that are aggregates, for a call of the form f(*), such as count(*).
 func noArguments(list []candidate) []candidate {
 	var out []candidate
 	for _, c := range list {
@@ -272,8 +270,8 @@ func (s *scope) checkFunctionName(c *parser.FuncCall, inputs []pgtypes.OID) erro
 	return sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s", strings.Join(c.Name, ".")).At(int(c.Pos))
 }
 
-// reorderNamed puts name => value arguments in their places, and defaults where none
-// is given between them.
+// reorderNamed moves named arguments (name => value) to their positions, and fills the remaining positions with
+// defaults.
 func (s *scope) reorderNamed(c *parser.FuncCall, args []expr) ([]expr, error) {
 next:
 	for _, fn := range s.functionsNamed(c.Name) {
@@ -338,8 +336,8 @@ func (s *scope) defaults(fn *builtin.Function) ([]expr, error) {
 	return out, nil
 }
 
-// callAsCast is func_get_detail's reading of type(x) as a cast, where the name is
-// a type's and the cast is free or by text.
+// callAsCast interprets name(x) as a cast, as func_get_detail does. It returns nil unless the name is a type name and x
+// is of unknown type, is binary-coercible or is converted through text.
 func (s *scope) callAsCast(names []string, arg expr, at parser.Pos) (expr, error) {
 	name := names[len(names)-1]
 	t, ok := pgtypes.TypeByName(name)
@@ -365,7 +363,7 @@ func (s *scope) callAsCast(names []string, arg expr, at parser.Pos) (expr, error
 	return s.a.coerce(arg, t.OID, -1, coerceExplicit, at)
 }
 
-// buildCall makes the node of a resolved call.
+// buildCall builds the expression node for a resolved call.
 func (s *scope) buildCall(c *parser.FuncCall, found candidate, args []expr, filter expr) (expr, error) {
 	fn := found.fn
 	if err := checkCallForm(c, fn, filter != nil); err != nil {
@@ -384,7 +382,7 @@ func (s *scope) buildCall(c *parser.FuncCall, found candidate, args []expr, filt
 			return nil, err
 		}
 		if args[i].typ() == pgtypes.Unknown && actual[i] == pgtypes.Any {
-			// "any" takes unknown as it is.
+			// A parameter of type "any" accepts an unknown value without conversion.
 			continue
 		}
 	}
@@ -433,8 +431,7 @@ func (s *scope) buildCall(c *parser.FuncCall, found candidate, args []expr, filt
 	return call, nil
 }
 
-// checkCallForm refuses DISTINCT, ORDER BY, FILTER, OVER and * where the kind of
-// function does not take them.
+// checkCallForm rejects DISTINCT, ORDER BY, FILTER, OVER and * if this kind of function does not accept them.
 func checkCallForm(c *parser.FuncCall, fn *builtin.Function, filter bool) error {
 	at, name := int(c.Pos), strings.Join(c.Name, ".")
 	switch {

@@ -10,7 +10,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// coercion is CoercionContext: how far a conversion may go unasked.
+// coercion is the context of a type conversion, which determines the casts that are allowed (CoercionContext).
 type coercion byte
 
 const (
@@ -19,7 +19,7 @@ const (
 	coerceExplicit
 )
 
-// path is CoercionPathType: how to get from one type to another.
+// path is the method by which one type is converted to another (CoercionPathType).
 type path byte
 
 const (
@@ -40,7 +40,8 @@ func allowed(c *builtin.Cast, ctx coercion) bool {
 	return ctx == coerceExplicit
 }
 
-// coercionPath is find_coercion_pathway.
+// coercionPath returns the method that converts source to target, and the cast function if the method needs one
+// (find_coercion_pathway).
 func coercionPath(target, source pgtypes.OID, ctx coercion) (path, *builtin.Function) {
 	if source == target {
 		return pathRelabel, nil
@@ -61,7 +62,7 @@ func coercionPath(target, source pgtypes.OID, ctx coercion) (path, *builtin.Func
 		return pathRelabel, nil
 	}
 	te, se := pgtypes.ElemOf(target), pgtypes.ElemOf(source)
-	// The vector types would capture what is meant for real array types.
+	// oidvector and int2vector are excluded as targets, because they would capture casts meant for real array types.
 	if te != 0 && se != 0 && target != pgtypes.OidVector && target != pgtypes.Int2Vector {
 		switch p, _ := coercionPath(te, se, ctx); p {
 		case pathNone:
@@ -71,7 +72,7 @@ func coercionPath(target, source pgtypes.OID, ctx coercion) (path, *builtin.Func
 			return pathArray, nil
 		}
 	}
-	// Through text, to a string type on assignment, from one if asked for.
+	// Conversion through text needs at least an assignment to reach a string type, and an explicit cast to leave one.
 	if ctx >= coerceAssignment && category(target) == 'S' || ctx == coerceExplicit && category(source) == 'S' {
 		return pathIO, nil
 	}
@@ -90,8 +91,8 @@ func preferred(t pgtypes.OID) bool {
 	return ok && typ.Preferred
 }
 
-// canCoerce reports whether each of the inputs converts to the target beside it, as far as ctx
-// allows (can_coerce_type).
+// canCoerce reports whether each input type can be converted to the corresponding target type in the context ctx
+// (can_coerce_type).
 func canCoerce(inputs, targets []pgtypes.OID, ctx coercion) bool {
 	generic := false
 	for i, in := range inputs {
@@ -113,8 +114,8 @@ func canCoerce(inputs, targets []pgtypes.OID, ctx coercion) bool {
 	return !generic || genericConsistent(inputs, targets)
 }
 
-// coerceTo converts an expression to a type and a modifier (coerce_to_target_type). The result is
-// nil if there is no way.
+// coerceTo converts an expression to a type and a type modifier (coerce_to_target_type). It returns nil if no
+// conversion is possible.
 func (a *analyzer) coerceTo(e expr, target pgtypes.OID, typmod int32, ctx coercion, at parser.Pos) (expr, error) {
 	if !canCoerce([]pgtypes.OID{e.typ()}, []pgtypes.OID{target}, ctx) {
 		return nil, nil
@@ -185,8 +186,8 @@ func (a *analyzer) coerce(e expr, target pgtypes.OID, typmod int32, ctx coercion
 		pgtypes.Format(source), pgtypes.Format(target))
 }
 
-// castCall calls a cast function, which may take the modifier and whether the
-// cast is explicit.
+// castCall builds a call of a cast function. If the function has further parameters, they receive the type modifier and
+// whether the cast is explicit.
 func (a *analyzer) castCall(fn *builtin.Function, e expr, target pgtypes.OID, ctx coercion, typmod int32, inf info) (expr, error) {
 	c := &callExpr{info: inf, Call: function.Call{Fn: fn}, args: []expr{e}, cast: true, implicit: true}
 	if ctx == coerceExplicit {
@@ -198,7 +199,7 @@ func (a *analyzer) castCall(fn *builtin.Function, e expr, target pgtypes.OID, ct
 	if len(fn.Args) > 2 {
 		c.args = append(c.args, &constExpr{info: typed(pgtypes.Bool, 0), v: pgtypes.NewBool(ctx == coerceExplicit)})
 	}
-	if fn.Result != target { // an oid on its way to a reg… type
+	if fn.Result != target { // For example, the function returns oid and the target is a reg… type.
 		c.t = fn.Result
 	}
 	if err := a.bind(c); err != nil {
@@ -210,8 +211,8 @@ func (a *analyzer) castCall(fn *builtin.Function, e expr, target pgtypes.OID, ct
 	return c, nil
 }
 
-// applyTypmod adds the cast that fits a value to a modifier, as to the length of varchar(3), if
-// the type has such a cast (coerce_type_typmod).
+// applyTypmod adds the cast that enforces a type modifier, such as the length in varchar(3), if the type has such a
+// cast (coerce_type_typmod).
 func (a *analyzer) applyTypmod(e expr, target pgtypes.OID, typmod int32, ctx coercion, at parser.Pos, changed bool) (expr, error) {
 	if typmod < 0 || typmod == e.typmod() {
 		return e, nil
@@ -237,8 +238,8 @@ func (a *analyzer) applyTypmod(e expr, target pgtypes.OID, typmod int32, ctx coe
 	return a.castCall(c.Func, e, target, ctx, typmod, info{t: target, mod: typmod, at: leftmost(at, e.pos())})
 }
 
-// literal reads an unknown literal as a type (coerce_type's Const branch): errors
-// point at the literal.
+// literal parses a literal of unknown type as a value of type target (the Const branch of coerce_type). Errors have the
+// position of the literal.
 func (a *analyzer) literal(c *constExpr, target pgtypes.OID, typmod int32) (expr, error) {
 	out := &constExpr{info: typed(target, c.at)}
 	if a.collatedC[c] {
@@ -248,7 +249,7 @@ func (a *analyzer) literal(c *constExpr, target pgtypes.OID, typmod int32) (expr
 		return out, nil
 	}
 	if pgtypes.IsPolymorphic(target) {
-		// The only way here is an array or range type that nothing determined.
+		// This happens only for a polymorphic array or range type that no argument has resolved.
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot accept a value of type %s", typeName(target)).At(int(c.at))
 	}
 	mod := int32(-1)
@@ -279,8 +280,7 @@ func typeName(t pgtypes.OID) string {
 	return pgtypes.Format(t)
 }
 
-// leftmost returns the smaller of two positions. A position of 0 is not known, and does not
-// count.
+// leftmost returns the smaller of two positions. A position of 0 means unknown and is ignored.
 func leftmost(a, b parser.Pos) parser.Pos {
 	if a == 0 || b != 0 && b < a {
 		return b
@@ -288,8 +288,8 @@ func leftmost(a, b parser.Pos) parser.Pos {
 	return a
 }
 
-// toBoolean converts an operand of AND, WHERE and their like to boolean (coerce_to_boolean).
-// construct names the place in the error.
+// toBoolean converts the operand of a construct such as AND or WHERE to boolean (coerce_to_boolean). construct is the
+// name to use in error messages.
 func (a *analyzer) toBoolean(e expr, construct string) (expr, error) {
 	if e.typ() != pgtypes.Bool {
 		r, err := a.coerceTo(e, pgtypes.Bool, -1, coerceAssignment, 0)
@@ -308,8 +308,8 @@ func (a *analyzer) toBoolean(e expr, construct string) (expr, error) {
 	return e, nil
 }
 
-// toType converts an operand of LIMIT and its like to the type that is needed there
-// (coerce_to_specific_type). construct names the place in the error.
+// toType converts the operand of a construct such as LIMIT to the required type (coerce_to_specific_type). construct is
+// the name to use in error messages.
 func (a *analyzer) toType(e expr, target pgtypes.OID, construct string) (expr, error) {
 	if e.typ() != target {
 		r, err := a.coerceTo(e, target, -1, coerceAssignment, 0)
@@ -328,9 +328,9 @@ func (a *analyzer) toType(e expr, target pgtypes.OID, construct string) (expr, e
 	return e, nil
 }
 
-// commonType chooses the type that several expressions get together, as the results of CASE do
-// (select_common_type). context names the place in the error. If it is "", types that do not
-// match give 0 and no error.
+// commonType chooses a common type for several expressions, such as the results of a CASE (select_common_type). context
+// names the construct in error messages. If context is "" and the types do not match, commonType returns 0 and no
+// error.
 func commonType(list []expr, context string) (pgtypes.OID, error) {
 	same := true
 	first := list[0].typ()
@@ -379,7 +379,7 @@ func (a *analyzer) toCommon(e expr, target pgtypes.OID, context string) (expr, e
 		context, pgtypes.Format(e.typ()), pgtypes.Format(target)).At(int(e.pos()))
 }
 
-// allToCommon brings a list to its common type and modifier.
+// allToCommon converts the expressions in place to their common type, and returns that type and the common modifier.
 func (a *analyzer) allToCommon(list []expr, context string) (pgtypes.OID, int32, error) {
 	t, err := commonType(list, context)
 	if err != nil {
@@ -403,10 +403,10 @@ func commonTypmod(list []expr) int32 {
 	return mod
 }
 
-// params are the parameters' types as far as they are known.
+// params holds the parameter types that have been determined so far.
 type params struct {
-	types []pgtypes.OID // Unknown: not yet; 0: $n was skipped
-	seen  []parser.Pos  // where each was seen first
+	types []pgtypes.OID // Unknown if not determined yet; 0 if $n has not appeared.
+	seen  []parser.Pos  // Position of each parameter's first use.
 	// domains has the parameters that were declared with a domain, by zero-based index. types has their base types.
 	domains map[int]namespace.Declared
 }

@@ -5,19 +5,19 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// maxFuzzyDistance is how many letters a name may be off to be hinted at.
+// maxFuzzyDistance is the maximum edit distance at which a column is suggested in a hint.
 const maxFuzzyDistance = 3
 
-// fuzzyMatch is the search for a column that was perhaps meant (FuzzyAttrMatchState).
+// fuzzyMatch is the state of the search for a column that the user may have meant (FuzzyAttrMatchState).
 type fuzzyMatch struct {
 	distance      int
 	first, second *namespaceItem
-	firstColumn   string // "" if first has the column, out of reach
+	firstColumn   string // "" if first has the exact column, but the query cannot refer to it here.
 	secondColumn  string
 }
 
-// noColumn returns the error for a column that does not exist, with a hint at what may have been
-// meant (errorMissingColumn).
+// noColumn returns the error for a column that does not exist, with a hint that suggests similar columns
+// (errorMissingColumn).
 func (s *scope) noColumn(rel, name string, at parser.Pos) error {
 	e := sqlstate.Errorf(sqlstate.UndefinedColumn, `column "%s" does not exist`, name).At(int(at))
 	if rel != "" {
@@ -38,8 +38,8 @@ func (s *scope) noColumn(rel, name string, at parser.Pos) error {
 	return e
 }
 
-// searchColumn looks in all relations in sight for a column of that name, or of a name like it
-// (searchRangeTableForCol).
+// searchColumn searches the relations of this and all enclosing query levels for a column with the given name or a
+// similar one (searchRangeTableForCol).
 func (s *scope) searchColumn(rel, name string) fuzzyMatch {
 	m := fuzzyMatch{distance: maxFuzzyDistance + 1}
 	for l := s.level; l != nil; l = l.parent {
@@ -67,7 +67,7 @@ func (s *scope) searchColumn(rel, name string) fuzzyMatch {
 	return m
 }
 
-// consider weighs one column (updateFuzzyAttrMatchState).
+// consider records a column if it is among the closest matches so far (updateFuzzyAttrMatchState).
 func (m *fuzzyMatch) consider(r *namespaceItem, column, name string, penalty int) {
 	if penalty > m.distance || column == "" {
 		return
@@ -79,7 +79,7 @@ func (m *fuzzyMatch) consider(r *namespaceItem, column, name string, penalty int
 	switch d += penalty; {
 	case d < m.distance:
 		*m = fuzzyMatch{distance: d, first: r, firstColumn: column}
-	case d == m.distance && m.second != nil: // too many at this distance
+	case d == m.distance && m.second != nil: // Too many columns are equally close, so suggest none of them.
 		*m = fuzzyMatch{distance: d - 1}
 	case d == m.distance && m.first != nil:
 		m.second, m.secondColumn = r, column
@@ -88,7 +88,7 @@ func (m *fuzzyMatch) consider(r *namespaceItem, column, name string, penalty int
 	}
 }
 
-// editDistance is Levenshtein's distance of two names. It stops counting above limit.
+// editDistance returns the Levenshtein distance between two names, or limit+1 if the distance exceeds limit.
 func editDistance(a, b string, limit int) int {
 	x, y := []rune(a), []rune(b)
 	if len(x) > 255 || len(y) > 255 || len(x)-len(y) > limit || len(y)-len(x) > limit {

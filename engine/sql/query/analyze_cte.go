@@ -10,7 +10,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// cte is a WITH item. It runs when it is read first, as far as it is read.
+// cte is a WITH item (common table expression). Its query runs lazily, and produces only the rows that are read.
 type cte struct {
 	name    string
 	q       *query // nil while it is under analysis
@@ -18,19 +18,19 @@ type cte struct {
 	cols    []relColumn
 	index   int
 	refs    int
-	// shared tells that the rows are kept, for several readers or for one that reads twice.
+	// shared is set if the rows are materialized, because the item has several readers or may be read repeatedly.
 	shared bool
-	// trail is what SEARCH and CYCLE add, nil without them.
+	// trail describes the columns that SEARCH and CYCLE add. It is nil if the item has neither clause.
 	trail *trail
 	pos   parser.Pos
-	// change is set for an item that changes rows, whose query gives what RETURNING does.
+	// change is set for a data-modifying item. q then returns the rows of RETURNING.
 	change *modification
 }
 
 // queries visits the item's queries.
 func (c *cte) queries(visit func(*query)) { visit(c.q) }
 
-// withClause analyses WITH. An item sees those before it, and with RECURSIVE all.
+// withClause analyzes WITH. An item can refer to the items before it or, with RECURSIVE, to all items.
 func (s *scope) withClause(w *parser.WithClause) error {
 	items, names := make([]withItem, len(w.CTEs)), map[string]bool{}
 	for i, c := range w.CTEs {
@@ -52,7 +52,8 @@ func (s *scope) withClause(w *parser.WithClause) error {
 	return nil
 }
 
-// hintAtLater explains why a relation is missing that has the name of an item which is not in sight yet.
+// hintAtLater adds a detail and a hint to a missing-relation error if the name belongs to a WITH item that is not
+// visible yet.
 func hintAtLater(err error, later []withItem) error {
 	e := sqlstate.From(err)
 	for _, c := range later {
@@ -94,7 +95,7 @@ func (s *scope) withItem(c *withItem) (err error) {
 	return nil
 }
 
-// changingItem analyses a WITH item that changes rows. It runs once, whoever reads it.
+// changingItem analyzes a data-modifying WITH item. The item runs exactly once, however often it is read.
 func (s *scope) changingItem(c *parser.CommonTableExpr) error {
 	if s.parent != nil {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "WITH clause containing a data-modifying statement must be at the top level").At(int(c.Pos))
@@ -125,7 +126,7 @@ func (c *cte) setColumns(cols []relColumn) error {
 	return nil
 }
 
-// startRecursion gives the item the columns of its first part, for the second.
+// startRecursion takes the item's columns from its non-recursive term, so that the recursive term can refer to them.
 func (c *cte) startRecursion(left *query) error {
 	cols := columnsOf(left, 0)
 	for i := range cols {
@@ -140,7 +141,7 @@ func (c *cte) startRecursion(left *query) error {
 	return err
 }
 
-// checkRecursion refuses a second part that would change the type of a column.
+// checkRecursion rejects a recursive term that would change the type of column i.
 func (c *cte) checkRecursion(i int, left expr, typ pgtypes.OID, typmod int32) error {
 	if c.cols[i].typ == typ && c.cols[i].typmod == typmod {
 		return nil
@@ -150,7 +151,7 @@ func (c *cte) checkRecursion(i int, left expr, typ pgtypes.OID, typmod int32) er
 		WithHint("Cast the output of the non-recursive term to the correct type.").At(int(left.pos()))
 }
 
-// cteRef finds a WITH item of this level or one further out.
+// cteRef resolves a name as a WITH item of this or an enclosing query level. It returns nil if there is no such item.
 func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 	lvl := 0
 	for l := s.level; l != nil; l = l.parent {
@@ -165,7 +166,7 @@ func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 			if c.change != nil && !c.change.returns {
 				return nil, nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "WITH query \"%s\" does not have a RETURNING clause", c.name).At(int(n.Pos))
 			}
-			if c.q != nil { // reading its own rows is not reading the item
+			if c.q != nil { // A recursive self-reference does not count as a reader.
 				c.refs++
 			}
 			c.shared = c.shared || c.refs > 1 || lvl > 0
@@ -178,7 +179,7 @@ func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 			if err := s.alias(r, n.Alias, n.Pos); err != nil {
 				return nil, nil, err
 			}
-			if c.trail != nil && lvl > 0 { // as system columns, they have names there, and are no part of *
+			if c.trail != nil && lvl > 0 { // Like system columns, the added columns can be named but are not in *.
 				n := len(c.cols) - len(c.trail.cols)
 				r.columns, r.system = r.columns[:n], r.columns[n:]
 			}
@@ -190,7 +191,7 @@ func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 	return nil, nil, nil
 }
 
-// cteState is a WITH item in execution: the rows read so far.
+// cteState is the execution state of a WITH item. It holds the rows that have been read so far.
 type cteState struct {
 	it    rowIterator
 	rows  [][]value
@@ -230,7 +231,7 @@ type cteSource struct {
 	level int
 	slot  int
 	alias string
-	work  bool // reads the last round's rows of a recursion that is under way
+	work  bool // Set for a recursive self-reference, which reads the rows of the previous iteration.
 	there presence
 }
 
@@ -238,7 +239,7 @@ type cteIterator struct {
 	src   *cteSource
 	f     *frame
 	state *cteState
-	it    rowIterator // reads directly if nobody else does
+	it    rowIterator // Reads the item's query directly if the item is not shared.
 	at    int
 }
 

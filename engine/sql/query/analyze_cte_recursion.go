@@ -9,22 +9,22 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// withItem is a WITH item as it is written, and what it names under RECURSIVE.
+// withItem is the syntax of a WITH item and, in WITH RECURSIVE, its references to WITH items.
 type withItem struct {
 	*parser.CommonTableExpr
-	needs map[string]bool // other items
+	needs map[string]bool // Names of the other items that it refers to.
 	self  []mention
 }
 
 // mention is a place where a query names a WITH item.
 type mention struct {
 	*parser.RangeVar
-	// within is what stands around it, if a recursive reference is not allowed there.
+	// within names the enclosing construct if that construct forbids a recursive reference. Otherwise it is "".
 	within string
 }
 
-// orderItems puts each item of WITH RECURSIVE behind those that it reads, and checks the form of
-// those that read themselves.
+// orderItems sorts the items of WITH RECURSIVE so that each comes after the items that it reads. It also checks the
+// form of self-referencing items.
 func (a *analyzer) orderItems(items []withItem, names map[string]bool) error {
 	for i := range items {
 		c := &items[i]
@@ -57,7 +57,7 @@ func (a *analyzer) orderItems(items []withItem, names map[string]bool) error {
 	return nil
 }
 
-// checkForm refuses a recursion that can't be computed round by round.
+// checkForm rejects a recursive item that cannot be evaluated iteratively.
 func (c *withItem) checkForm() error {
 	invalid := func(at parser.Pos, format string) error {
 		return sqlstate.Errorf(sqlstate.InvalidRecursion, format, c.Name).At(int(at))
@@ -92,16 +92,17 @@ func (c *withItem) checkForm() error {
 	return nil
 }
 
-// mentionSearch goes through a syntax tree for names that may be those of WITH items around it.
-// Each step down has its own copy.
+// mentionSearch searches a syntax tree for names that may refer to enclosing WITH items. It is passed by value, so
+// changes to its fields apply only to the current subtree.
 type mentionSearch struct {
 	root   parser.Statement
 	found  func(mention)
 	within string
-	hidden []string // names that a WITH further in has taken
+	hidden []string // Names that an inner WITH shadows.
 }
 
-// in returns the search for a part in which recursion is not allowed, if is holds.
+// in returns the search for a subtree. If is is true, the subtree is inside the construct named by what, which forbids
+// a recursive reference.
 func (s mentionSearch) in(is bool, what string) mentionSearch {
 	if is && s.within == "" {
 		s.within = what
@@ -115,7 +116,7 @@ func (s mentionSearch) node(x any) {
 		if n.Schema == "" && !slices.Contains(s.hidden, n.Name) {
 			s.found(mention{n, s.within})
 		}
-	case *parser.WithClause: // its statement has searched it
+	case *parser.WithClause: // Already searched as part of its statement.
 	case *parser.SubLink:
 		s.within = "a subquery"
 		s.parts(reflect.ValueOf(*n))
@@ -181,7 +182,7 @@ func (s mentionSearch) parts(v reflect.Value) {
 	}
 }
 
-// lastRound returns the item of FROM by which a recursive query reads itself, or nil.
+// lastRound returns the FROM item through which a recursive query reads its previous iteration, or nil.
 func lastRound(src source) *cteSource {
 	switch n := src.(type) {
 	case *cteSource:

@@ -8,20 +8,22 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// trail is SEARCH and CYCLE of a recursive WITH item. They add columns that tell how a row was
-// reached, and that are computed from those of the row that it was made of, its parent.
+// trail holds the SEARCH and CYCLE clauses of a recursive WITH item. These clauses add columns that record how a row
+// was reached. The columns are computed from the same columns of the parent row, which is the row of the previous
+// iteration that produced the row.
 type trail struct {
 	search *parser.SearchClause
 	cycle  *parser.CycleClause
-	// cols are the added columns: the sequence of SEARCH, then mark and path of CYCLE.
+	// cols are the added columns: the sequence column of SEARCH, then the mark and path columns of CYCLE.
 	cols []relColumn
-	// searchBy and cycleBy are the columns that the clauses name. A slot is a place in the item's row.
+	// searchBy and cycleBy are the columns that the clauses name. Their slots are indexes in the item's row.
 	searchBy, cycleBy []relColumn
-	// marks are for a row that closes a cycle, and for any other.
+	// marks are the values of the mark column: first for a row that closes a cycle, then for all other rows.
 	marks [2]expr
 }
 
-// newTrail analyses as much of SEARCH and CYCLE as the item's query needs: it may name their columns.
+// newTrail determines the columns that SEARCH and CYCLE add. It runs before the item's query is analyzed, because that
+// query can refer to them.
 func (s *scope) newTrail(c *withItem) (*trail, error) {
 	if c.Search == nil && c.Cycle == nil {
 		return nil, nil
@@ -89,11 +91,11 @@ func (t *trail) attach(c *cte) error {
 	return nil
 }
 
-// goesOnExpr reports whether a trail goes on from the parent row: always, unless that has closed a cycle.
-// It has no text in SQL, so a view that has one is shown as it was written.
+// goesOnExpr reports whether the recursion continues from the parent row. It does unless that row closed a cycle. The
+// expression has no SQL syntax, so a view that contains it is shown as it was written.
 type goesOnExpr struct {
 	info
-	marks []expr // the parent's, and that for a cycle; nil without CYCLE
+	marks []expr // The parent row's mark and the mark for a cycle; nil without CYCLE.
 }
 
 func (e *goesOnExpr) children(visit func(*expr)) { visitAll(e.marks, visit) }
@@ -108,7 +110,7 @@ func (e *goesOnExpr) eval(f *frame) (_ value, err error) {
 	return pgtypes.NewBool(e.marks == nil || pgtypes.Compare(e.marks[0].typ(), v[0], v[1]) != 0), nil
 }
 
-// resolve finds the columns that the clauses name, and sees to it that the added ones have new names.
+// resolve finds the columns that the clauses name, and checks that the names of the added columns are unique.
 func (t *trail) resolve(own []relColumn) (err error) {
 	type added struct {
 		role, name string
@@ -153,7 +155,7 @@ func columnsNamed(own []relColumn, names []string, clause string, at parser.Pos)
 	return out, nil
 }
 
-// extend returns the first n columns of a row with the added ones behind them.
+// extend returns the first n columns of a row, followed by the added columns.
 func (t *trail) extend(f *frame, row []value, n int, hasParent bool) ([]value, error) {
 	out := slices.Clip(row[:n])
 	var parent [3]value
@@ -184,7 +186,7 @@ func (t *trail) extend(f *frame, row []value, n int, hasParent bool) ([]value, e
 	return append(out, mark, pgtypes.List(pgtypes.Record, append(steps, step))), err
 }
 
-// withFields returns a record with some columns of a row added.
+// withFields returns the record r with the given columns of row appended.
 func withFields(r pgtypes.RecordValue, columns []relColumn, row []value) value {
 	for _, c := range columns {
 		r.Names, r.Types, r.Fields = append(r.Names, c.name), append(r.Types, c.typ), append(r.Fields, row[c.slot])
@@ -192,7 +194,7 @@ func withFields(r pgtypes.RecordValue, columns []relColumn, row []value) value {
 	return pgtypes.NewRecord(&r)
 }
 
-// stepsOf returns the elements of a path. Appending to them leaves the path as it is.
+// stepsOf returns the elements of a path. Appending to the result does not modify the path.
 func stepsOf(path value) []value {
 	if path.IsNull() {
 		return nil

@@ -11,11 +11,10 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// domainValue is how the value is called in the checks of a domain.
+// domainValue is the name by which a domain's CHECK constraints refer to the value.
 const domainValue = "VALUE"
 
-// domainExpr refuses values that a domain does not allow (CoerceToDomain). Its type is the one below the
-// domain.
+// domainExpr rejects values that violate a domain's constraints (CoerceToDomain). Its type is the domain's base type.
 type domainExpr struct {
 	info
 	arg     expr
@@ -25,7 +24,7 @@ type domainExpr struct {
 	cell    *cellExpr // VALUE in the checks
 	notNull bool
 	checks  []rowCheck
-	asked   bool // by a cast that somebody wrote
+	asked   bool // Set if the statement has an explicit cast to the domain.
 }
 
 func (e *domainExpr) children(v func(*expr)) { v(&e.arg) }
@@ -54,14 +53,14 @@ func (e *domainExpr) eval(f *frame) (value, error) {
 	return v, nil
 }
 
-// annotate has the error name the domain.
+// annotate adds the domain's schema and name to an error.
 func (e *domainExpr) annotate(err *sqlstate.Error) error {
 	err.Schema, err.DataType = e.schema, e.name
 	return err
 }
 
-// toDomain checks that a value is one of a domain, or of an array of it. The value has the type below
-// the domain already. Without a domain (0) it returns e.
+// toDomain wraps e in a check of a domain's constraints. For an array of a domain, each element is checked. e must
+// already have the base type. If domain is 0, toDomain returns e.
 func (a *analyzer) toDomain(e expr, domain pgtypes.OID, asked bool) (expr, error) {
 	if domain == 0 {
 		return e, nil
@@ -109,7 +108,8 @@ func (a *analyzer) checkDomainParam(p *paramExpr) (expr, error) {
 	return a.toDomain(e, d.Domain, false)
 }
 
-// domainChecks adds what a domain asks to d. What the domain below asks comes first.
+// domainChecks adds the constraints of domain t to d. If t is based on another domain, that domain's constraints come
+// first.
 func (a *analyzer) domainChecks(d *domainExpr, t *engine.Type) error {
 	over := pgtypes.OID(t.Domain.Over)
 	below, ok := a.s.Database().TypeByOID(t.Domain.Over)
@@ -137,7 +137,7 @@ func (a *analyzer) domainChecks(d *domainExpr, t *engine.Type) error {
 	return nil
 }
 
-// ofValue analyses a check of a domain, as the catalog keeps it.
+// ofValue analyzes a domain's CHECK expression from the text stored in the catalog. value stands for VALUE.
 func (a *analyzer) ofValue(text string, value *cellExpr) (e expr, err error) {
 	x, err := parseExpression(a.s, text)
 	if err != nil {
@@ -179,7 +179,7 @@ func DomainCheck(s Session, x parser.Expr, written string, typ pgtypes.OID, typm
 	return d.b.String(), nil
 }
 
-// prettyCheck returns a check of a domain without needless parentheses.
+// prettyCheck returns a domain's CHECK expression without redundant parentheses.
 func prettyCheck(s Session, text string, domain *engine.Domain) string {
 	a := &analyzer{s: s}
 	a.value = &cellExpr{info: info{t: pgtypes.OID(domain.Type), mod: domain.Typmod}, slot: a.newCell()}
@@ -236,7 +236,7 @@ func CheckDomain(s Session, table *engine.Table, column int16, t *engine.Type) e
 	}
 }
 
-// domainDefault returns the default of a domain, which may be that of the one below it.
+// domainDefault returns a domain's default, which may be inherited from the domain that it is based on.
 func domainDefault(db *engine.Database, t *engine.Type) string {
 	for t.Domain.Default == "" {
 		below, ok := db.TypeByOID(t.Domain.Over)

@@ -13,7 +13,7 @@ func unsupported(what string, at parser.Pos) error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s is not supported", what).At(int(at))
 }
 
-// expr analyses an expression (transformExpr).
+// expr analyzes an expression (transformExpr).
 func (s *scope) expr(x parser.Expr) (expr, error) {
 	if err := s.a.grow(nodeSize); err != nil {
 		return nil, err
@@ -76,7 +76,7 @@ func (s *scope) expr(x parser.Expr) (expr, error) {
 	return nil, unsupported("this expression", x.Location())
 }
 
-// expressionList analyses a list in which x.* stands for several (transformExpressionList).
+// expressionList analyzes a list of expressions, and expands each x.* into its fields (transformExpressionList).
 func (s *scope) expressionList(list []parser.Expr) ([]expr, error) {
 	out := &targetList{}
 	for _, x := range list {
@@ -117,8 +117,7 @@ func (s *scope) exprs(list []parser.Expr) ([]expr, error) {
 	return out, nil
 }
 
-// resolveUnknowns makes text of unknown literals and parameters that nothing
-// else decides (resolveTargetListUnknowns).
+// resolveUnknowns converts the literals and parameters whose type is still unknown to text (resolveTargetListUnknowns).
 func (s *scope) resolveUnknowns(list []expr) error {
 	for i, e := range list {
 		if e.typ() == pgtypes.Unknown {
@@ -187,7 +186,7 @@ func constant(c *parser.Const) (expr, error) {
 // A Bind message has at most 65535 values, but PostgreSQL lets a client prepare a statement with more parameters.
 const maxParams = 1 << 18
 
-// param analyses $n (variable_paramref_hook).
+// param analyzes $n (variable_paramref_hook).
 func (s *scope) param(n *parser.ParamRef) (expr, error) {
 	if s.a.seesVariables() {
 		return s.a.numberedVariable(n)
@@ -250,7 +249,7 @@ func (s *scope) booleanTest(n *parser.BooleanTest) (expr, error) {
 	return &booleanTestExpr{info: typed(pgtypes.Bool, leftmost(n.Pos, arg.pos())), arg: arg, test: n.Test, not: n.Not}, nil
 }
 
-// typeCast analyses x::t (transformTypeCast).
+// typeCast analyzes x::t (transformTypeCast).
 func (s *scope) typeCast(n *parser.TypeCast) (expr, error) {
 	declared, err := namespace.ResolveAny(s.a.s, &n.Type)
 	if err != nil {
@@ -352,7 +351,7 @@ func (s *scope) minMax(n *parser.MinMaxExpr) (expr, error) {
 	return &minMaxExpr{info: info{t: t, mod: mod, at: n.Pos}, least: n.Least, args: args}, nil
 }
 
-// caseExpr analyses CASE (transformCaseExpr).
+// caseExpr analyzes CASE (transformCaseExpr).
 func (s *scope) caseExpr(n *parser.CaseExpr) (expr, error) {
 	c := &caseExpr{info: typed(0, n.Pos)}
 	if n.Arg != nil {
@@ -360,7 +359,7 @@ func (s *scope) caseExpr(n *parser.CaseExpr) (expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		// An unknown test value is text, as PostgreSQL takes it.
+		// As in PostgreSQL, a test value of unknown type is treated as text.
 		list := []expr{arg}
 		if err := s.resolveUnknowns(list); err != nil {
 			return nil, err
@@ -398,7 +397,7 @@ func (s *scope) caseExpr(n *parser.CaseExpr) (expr, error) {
 			return nil, err
 		}
 	}
-	// ELSE comes first where the common type is chosen.
+	// The ELSE result is considered first when the common type is chosen.
 	results = append([]expr{els}, results...)
 	t, err := commonType(results, "CASE")
 	if err != nil {
@@ -429,7 +428,7 @@ func whenConditions(c *caseExpr) []expr {
 	return out
 }
 
-// valueFunction gives CURRENT_USER and kin their types.
+// valueFunction analyzes a SQL value function, such as CURRENT_USER or CURRENT_DATE.
 func valueFunction(n *parser.SQLValueFunction) (expr, error) {
 	e := &valueFuncExpr{info: info{mod: int32(n.Typmod), at: n.Pos}, name: n.Name}
 	switch n.Name {

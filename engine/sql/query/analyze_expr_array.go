@@ -6,7 +6,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// array analyses ARRAY[…]; want is the type of a cast right around it.
+// array analyzes ARRAY[…]. want is the target type of a directly enclosing cast, or 0.
 func (s *scope) array(n *parser.ArrayExpr, want pgtypes.OID, mod int32) (expr, error) {
 	out := &arrayExpr{info: typed(0, n.Pos)}
 	var args []expr
@@ -64,7 +64,7 @@ func (s *scope) array(n *parser.ArrayExpr, want pgtypes.OID, mod int32) (expr, e
 	return out, nil
 }
 
-// indirection analyses x[1], x[1:2] and (x).field.
+// indirection analyzes x[1], x[1:2] and (x).field.
 func (s *scope) indirection(n *parser.Indirection) (expr, error) {
 	e, err := s.expr(n.Arg)
 	if err != nil {
@@ -99,7 +99,7 @@ func (s *scope) indirection(n *parser.Indirection) (expr, error) {
 	return e, nil
 }
 
-// jsonbSubscripts is value['key'][0], which finds what value #> '{key,0}' does (jsonb_subscript_transform).
+// jsonbSubscripts analyzes value['key'][0] as the equivalent value #> '{key,0}' (jsonb_subscript_transform).
 func (s *scope) jsonbSubscripts(e expr, steps []parser.IndirectionStep) (expr, error) {
 	path := &arrayExpr{info: typed(pgtypes.TextArray, e.pos()), elem: pgtypes.Text}
 	for _, st := range steps {
@@ -163,7 +163,7 @@ func (s *scope) subscripts(e expr, steps []parser.IndirectionStep) (*subscriptEx
 	}
 	for _, st := range steps {
 		lower, upper := st.Index, st.Upper
-		if out.slice && !st.Slice { // [n] among slices means [1:n]
+		if out.slice && !st.Slice { // If any subscript is a slice, [n] means [1:n].
 			lower, upper = &parser.Const{Kind: parser.ConstInt, Text: "1"}, st.Index
 		}
 		lo, err := bound(lower)

@@ -10,7 +10,7 @@ import (
 
 func itoa(n int) string { return strconv.Itoa(n) }
 
-// aexpr analyses the forms of an operator expression.
+// aexpr analyzes the forms of an operator expression.
 func (s *scope) aexpr(n *parser.AExpr) (expr, error) {
 	switch n.Kind {
 	case parser.AExprIn:
@@ -61,7 +61,7 @@ func (s *scope) aexpr(n *parser.AExpr) (expr, error) {
 }
 
 func (s *scope) distinctFrom(n *parser.AExpr, left, right expr) (expr, error) {
-	// Against a NULL literal it is a null test, and needs no operator.
+	// A comparison with a NULL literal becomes a null test, which needs no operator.
 	inf := func(arg expr) info { return typed(pgtypes.Bool, leftmost(n.Pos, arg.pos())) }
 	not := n.Kind == parser.AExprNotDistinct
 	if isNullConst(n.Right) {
@@ -93,8 +93,8 @@ func (s *scope) nullIf(n *parser.AExpr, left, right expr) (expr, error) {
 	return &nullIfExpr{info: info{t: eq.args[0].typ(), mod: eq.args[0].typmod(), at: eq.at}, eq: eq}, nil
 }
 
-// in analyses x IN (list): one array comparison over what holds no column if that
-// has a common type, else one comparison each (transformAExprIn).
+// in analyzes x IN (list) (transformAExprIn). The items that contain no column reference become one array comparison if
+// they have a common type. Every other item gets its own comparison.
 func (s *scope) in(n *parser.AExpr) (expr, error) {
 	list, ok := n.Right.(*parser.ExprList)
 	if !ok {
@@ -125,7 +125,8 @@ func (s *scope) rowIn(n *parser.AExpr, row *parser.RowExpr, list *parser.ExprLis
 	return nil
 }
 
-// rowAgainst compares a written row with another one field by field, and with anything else as a whole.
+// rowAgainst compares a row constructor with x: field by field if x is also a row constructor, and otherwise as a
+// single value.
 func (s *scope) rowAgainst(op []string, row *parser.RowExpr, x parser.Expr, at parser.Pos) (expr, error) {
 	if other, ok := x.(*parser.RowExpr); ok {
 		return s.rowCompare(op, row, other, at)
@@ -185,7 +186,7 @@ func (s *scope) scalarIn(n *parser.AExpr, list *parser.ExprList, out *boolExpr) 
 	return nil
 }
 
-// allReach reports whether all expressions convert to a type implicitly (verify_common_type).
+// allReach reports whether all expressions can be implicitly converted to type t (verify_common_type).
 func allReach(list []expr, t pgtypes.OID) bool {
 	for _, e := range list {
 		if !canCoerceOne(e.typ(), t) {
@@ -195,13 +196,12 @@ func allReach(list []expr, t pgtypes.OID) bool {
 	return true
 }
 
-// maxRepeats bounds how deep BETWEENs whose left side must be computed anew for
-// each comparison may nest: the work doubles with every level.
+// maxRepeats limits the nesting depth of BETWEEN expressions whose left operand must be evaluated again for each
+// comparison. The work doubles with every level.
 const maxRepeats = 6
 
-// between rewrites to comparisons (transformAExprBetween). PostgreSQL copies the
-// left side into each; here it is computed once unless it is volatile, so that
-// nested BETWEENs take no exponential time.
+// between rewrites BETWEEN as comparisons (transformAExprBetween). PostgreSQL copies the left operand into each
+// comparison. seqd evaluates it once unless it is volatile, so that nested BETWEENs do not take exponential time.
 func (s *scope) between(n *parser.AExpr) (expr, error) {
 	b, ok := n.Right.(*parser.ExprList)
 	if !ok || len(b.Items) != 2 {
@@ -313,7 +313,7 @@ func (o *operand) wrap(body expr) expr {
 	return &letExpr{info: typed(body.typ(), body.pos()), cell: o.cell, arg: o.first, body: body}
 }
 
-// rowPair analyses the fields of two written rows that are compared.
+// rowPair analyzes the fields of two row constructors that are compared.
 func (s *scope) rowPair(l, r *parser.RowExpr, at parser.Pos) (left, right []expr, err error) {
 	if left, err = s.expressionList(l.Args); err == nil {
 		right, err = s.expressionList(r.Args)
@@ -324,7 +324,7 @@ func (s *scope) rowPair(l, r *parser.RowExpr, at parser.Pos) (left, right []expr
 	return left, right, err
 }
 
-// rowDistinct is IS [NOT] DISTINCT FROM over two written rows. Each pair of fields has its own operator.
+// rowDistinct analyzes IS [NOT] DISTINCT FROM for two row constructors. Each pair of fields has its own operator.
 func (s *scope) rowDistinct(n *parser.AExpr, l, r *parser.RowExpr) (expr, error) {
 	left, right, err := s.rowPair(l, r, n.Pos)
 	if err != nil {
@@ -341,7 +341,7 @@ func (s *scope) rowDistinct(n *parser.AExpr, l, r *parser.RowExpr) (expr, error)
 	return &boolExpr{info: typed(pgtypes.Bool, l.Pos), or: n.Kind == parser.AExprDistinct, args: left}, nil
 }
 
-// rowCompare is make_row_comparison_op over two written rows.
+// rowCompare analyzes a comparison of two row constructors (make_row_comparison_op).
 func (s *scope) rowCompare(op []string, l, r *parser.RowExpr, at parser.Pos) (expr, error) {
 	left, right, err := s.rowPair(l, r, at)
 	if err != nil {

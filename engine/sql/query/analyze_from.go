@@ -9,7 +9,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// from analyses the FROM list: its items are cross-joined.
+// from analyzes the FROM list: its items are cross-joined.
 func (s *scope) from(list []parser.TableRef) (source, error) {
 	var src source
 	for _, ref := range list {
@@ -20,8 +20,8 @@ func (s *scope) from(list []parser.TableRef) (source, error) {
 		if err := s.checkNames(names); err != nil {
 			return nil, err
 		}
-		// Until FROM ends, only LATERAL items see those to their left, and none sees the table that
-		// the statement changes.
+		// Within FROM, only LATERAL items can refer to the items on their left, and no item can refer to the table that
+		// the statement modifies.
 		for _, r := range names {
 			r.lateralOnly, r.lateralOK = true, ref != parser.TableRef(s.a.target)
 		}
@@ -38,7 +38,8 @@ func (s *scope) from(list []parser.TableRef) (source, error) {
 	return src, nil
 }
 
-// hintAtTarget explains a LATERAL reference to the table that a statement changes: no join is to blame.
+// hintAtTarget corrects the error for a LATERAL reference to the table that the statement modifies. It replaces the
+// usual detail about the join type, which does not apply, with a hint.
 func (s *scope) hintAtTarget(err error) error {
 	if len(s.names) == 0 || s.names[0].lateralOK {
 		return err
@@ -50,7 +51,7 @@ func (s *scope) hintAtTarget(err error) error {
 	return e.WithDetail("").WithHint(`There is an entry for table "%s", but it cannot be referenced from this part of the query.`, target.name)
 }
 
-// checkNames refuses two relations of one name in FROM (checkNameSpaceConflicts).
+// checkNames rejects two relations with the same name in FROM (checkNameSpaceConflicts).
 func (s *scope) checkNames(names []*namespaceItem) error {
 	for _, have := range s.names {
 		if !have.relVisible {
@@ -65,7 +66,7 @@ func (s *scope) checkNames(names []*namespaceItem) error {
 	return nil
 }
 
-// fromItem analyses one FROM item and the names it brings.
+// fromItem analyzes one FROM item, and returns its source and the names that it adds to the namespace.
 func (s *scope) fromItem(ref parser.TableRef) (source, []*namespaceItem, error) {
 	if _, join := ref.(*parser.JoinExpr); !join && len(s.rels) >= maxFromItems {
 		return nil, nil, errTooManyFromItems()
@@ -111,7 +112,7 @@ func (s *scope) alias(r *namespaceItem, a *parser.Alias, at parser.Pos) error {
 	return nil
 }
 
-// rangeFunction analyses a function in FROM, maybe WITH ORDINALITY.
+// rangeFunction analyzes a function in FROM, with an optional WITH ORDINALITY.
 func (s *scope) rangeFunction(n *parser.RangeFunction) (source, []*namespaceItem, error) {
 	src := &functionSource{ordinality: n.Ordinality}
 	r := &namespaceItem{there: &src.there}
@@ -149,7 +150,7 @@ func (s *scope) rangeFunction(n *parser.RangeFunction) (source, []*namespaceItem
 		r.columns = append(r.columns, relColumn{name: "ordinality", typ: pgtypes.Int8, typmod: -1, slot: src.ordSlot})
 	}
 	r.name = s.figureName(n.Functions[0])
-	// A function that gives one unnamed column names it as its alias.
+	// If the function returns one unnamed column, the table alias also names that column.
 	if n.Alias != nil && len(src.funcs) == 1 && len(src.funcs[0].out) == 0 && len(n.Alias.Columns) == 0 && src.funcs[0].outName() == "" {
 		r.columns[0].name = n.Alias.Name
 	}
@@ -167,8 +168,8 @@ func (s *scope) rangeFunction(n *parser.RangeFunction) (source, []*namespaceItem
 	return src, []*namespaceItem{r}, nil
 }
 
-// unnested makes unnest(a, b) in FROM the unnest(a), unnest(b) that it stands for, and
-// tells which function each comes from.
+// unnested returns the functions of a FROM item, with unnest(a, b) expanded to unnest(a), unnest(b). For each function
+// in list, itemOf has the index of its origin in n.Functions.
 func unnested(n *parser.RangeFunction) (list []parser.Expr, itemOf []int) {
 	for i, x := range n.Functions {
 		c, ok := x.(*parser.FuncCall)
@@ -251,7 +252,7 @@ func (s *scope) rangeSubselect(n *parser.RangeSubselect) (source, []*namespaceIt
 	return src, []*namespaceItem{r}, nil
 }
 
-// join analyses a join (transformFromClauseItem's JoinExpr).
+// join analyzes a join (transformFromClauseItem's JoinExpr).
 func (s *scope) join(n *parser.JoinExpr) (source, []*namespaceItem, error) {
 	left, lnames, err := s.fromItem(n.Left)
 	if err != nil {
@@ -323,12 +324,12 @@ func mayMiss(side []*namespaceItem) {
 	}
 }
 
-// joinAlias hides the joined items behind the join's alias.
+// joinAlias applies a join's alias, which hides the names of the joined items.
 func (s *scope) joinAlias(n *parser.JoinExpr, j *joinSource, names []*namespaceItem) (source, []*namespaceItem, error) {
 	all := &namespaceItem{join: true}
 	for _, r := range names {
 		if !r.colVisible {
-			r.relVisible = false // a name that USING … AS gave
+			r.relVisible = false // The item is the alias from USING … AS.
 			continue
 		}
 		for _, c := range r.columns {
@@ -385,7 +386,7 @@ func countVisible(list []*namespaceItem, name string) int {
 	return n
 }
 
-// using joins by equal columns. It returns the merged ones, which stand first in *.
+// using builds the equality condition of JOIN … USING. It returns the merged columns, which come first in *.
 func (s *scope) using(j *joinSource, names []string, left, right []*namespaceItem) (*namespaceItem, error) {
 	merged := &namespaceItem{join: true, colVisible: true}
 	on := &boolExpr{info: typed(pgtypes.Bool, 0)}
@@ -442,7 +443,7 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 	return merged, nil
 }
 
-// mergedColumn returns what a join in a FROM tree computes for a slot, or nil.
+// mergedColumn returns the expression of the merged USING column that a join in src computes for a slot, or nil.
 func mergedColumn(src source, slot int) expr {
 	j, ok := src.(*joinSource)
 	if !ok {
@@ -456,7 +457,7 @@ func mergedColumn(src source, slot int) expr {
 	return cmp.Or(mergedColumn(j.left, slot), mergedColumn(j.right, slot))
 }
 
-// origin returns a column of a join as that of the FROM item which it comes from.
+// origin maps a column of a join to the column of the FROM item that it comes from.
 func (l *level) origin(c *columnExpr) *columnExpr {
 	for _, r := range l.rels {
 		for i := range r.columns {

@@ -94,7 +94,8 @@ func (v *viewSession) check(stmt parser.Statement) (err error) {
 	return err
 }
 
-// recordUses records the dependencies of a statement. It writes the statement, which also proves that it can be dumped.
+// recordUses records the dependencies of a statement. It deparses the statement, which also proves that it can be
+// dumped.
 func (v *viewSession) recordUses(raw parser.RawStmt) error {
 	w := newViewWriter(v, false, 0)
 	reads, err := w.bodyStatement(raw)
@@ -191,7 +192,7 @@ func (a *analyzer) currentTarget(table *engine.Table, t *parser.AssignTarget) *p
 	return &renamed
 }
 
-// asTarget gives a row of INSERT's table the columns by which the statement knows it.
+// asTarget gives r, a row of the statement's target table, the column names that the statement uses for that table.
 func (s *scope) asTarget(n *parser.RangeVar, r *namespaceItem) error {
 	err := s.asView(r)
 	if err == nil {

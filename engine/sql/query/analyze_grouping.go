@@ -11,13 +11,13 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// grouping is GROUP BY, HAVING and the aggregates of one level.
+// grouping holds the GROUP BY keys, the HAVING condition and the aggregates of one query level.
 type grouping struct {
 	keys []expr
-	// targets are those that GROUP BY names, by key. Two that are equal are two keys.
+	// targets has the index in the target list of each GROUP BY key. Two targets with equal expressions are separate
+	// keys.
 	targets []int
-	// sets are the grouping sets as places of keys; one with all keys if GROUP BY
-	// is a plain list.
+	// sets are the grouping sets, as indexes in keys. A plain GROUP BY list has one set, which contains all keys.
 	sets   [][]int
 	having expr
 	aggs   []*aggExpr
@@ -26,14 +26,14 @@ type grouping struct {
 	determined int
 }
 
-// aggregateCall makes an aggregate of this level, or of the level that its
-// arguments' columns come from.
+// aggregateCall builds an aggregate call. The aggregate belongs to this query level, unless its arguments refer only to
+// columns of enclosing levels.
 func (s *scope) aggregateCall(c *parser.FuncCall, fn *builtin.Function, args []expr, filter expr, result pgtypes.OID) (expr, error) {
 	impl := function.FindAggregate(fn)
 	if impl == nil && !c.WithinGroup {
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "aggregate function %s is not supported", fn.Name).At(int(c.Pos))
 	}
-	if c.Distinct { // a literal of an "any" argument must be compared as something
+	if c.Distinct { // DISTINCT compares the arguments, so a literal passed as "any" needs a type.
 		if err := s.resolveUnknowns(args); err != nil {
 			return nil, err
 		}
@@ -56,7 +56,7 @@ func (s *scope) aggregateCall(c *parser.FuncCall, fn *builtin.Function, args []e
 	return agg, s.mayAggregate(aggregateFunctions, c.Pos)
 }
 
-// aggregateOrder analyses ORDER BY and DISTINCT in the arguments of an aggregate.
+// aggregateOrder analyzes ORDER BY and DISTINCT in the arguments of an aggregate.
 func (s *scope) aggregateOrder(c *parser.FuncCall, agg *aggExpr) error {
 	for _, sb := range c.OrderBy {
 		e, err := s.inClause(kindAggregate).key(sb.Expr)
@@ -83,21 +83,21 @@ func (s *scope) aggregateOrder(c *parser.FuncCall, agg *aggExpr) error {
 	return nil
 }
 
-// writtenAs reports whether an argument is e, but for a cast that nobody wrote.
+// writtenAs reports whether arg equals e, ignoring an implicit cast around arg.
 func writtenAs(arg, e expr) bool {
 	inner, implicit := castOf(arg)
 	return sameExpr(arg, e) || implicit && sameExpr(inner, e)
 }
 
-// grouper is a grouping while its query is analysed.
+// grouper is a grouping together with the state that is needed while its query is analyzed.
 type grouper struct {
 	*grouping
 	s    *scope
 	from source
 }
 
-// grouping rewrites targets and HAVING to read the groups (parseCheckAggregates):
-// a column that is neither grouped nor aggregated is 42803.
+// grouping rewrites the targets and HAVING to read from the groups (parseCheckAggregates). A column that is neither
+// grouped nor aggregated causes the error 42803 (grouping_error).
 func (s *scope) grouping(q *query, groups *grouping, having expr, named []*windowSpec) (err error) {
 	g := &grouper{grouping: groups, s: s, from: q.from}
 	q.group, g.having, g.aggs = groups, having, s.aggs
@@ -127,13 +127,13 @@ func (s *scope) grouping(q *query, groups *grouping, having expr, named []*windo
 	return nil
 }
 
-// read returns what reads a key of the current group.
+// read returns an expression that reads a key of the current group.
 func (g *grouping) read(key int, at parser.Pos) expr {
 	k := g.keys[key]
 	return &groupExpr{info: info{t: k.typ(), mod: k.typmod(), at: at}, slot: key, orig: k}
 }
 
-// rewrite replaces what equals a grouping expression.
+// rewrite replaces each subexpression of e that equals a grouping expression with a reference to that key.
 func (g *grouper) rewrite(e *expr) error {
 	switch n := (*e).(type) {
 	case *aggExpr:
@@ -160,7 +160,7 @@ func (g *grouper) rewrite(e *expr) error {
 			return g.rewrite(e)
 		}
 		if c = g.s.origin(c); g.determines(c) {
-			// A column with one value in every group can be a key itself.
+			// The column has a single value within each group, so it can be added as a key.
 			g.keys = append(g.keys, c)
 			g.determined++
 			if err := g.s.a.grow(setKeySize * len(g.sets)); err != nil {
@@ -186,8 +186,9 @@ func (g *grouper) rewrite(e *expr) error {
 	return err
 }
 
-// determines reports whether every grouping set holds the primary key of a column's table
-// (check_functional_grouping). Of a subquery's rows that key says nothing.
+// determines reports whether every grouping set contains the primary key of a column's table
+// (check_functional_grouping). It returns false for a column of a subquery, because the key need not be unique among
+// the subquery's rows.
 func (g *grouper) determines(c *columnExpr) bool {
 	if c.rel == nil || c.rel.there != nil || c.tableOID == 0 || c.attnum <= 0 {
 		return false
@@ -212,9 +213,9 @@ func (c *columnExpr) fullName() string {
 	return c.name
 }
 
-// rewriteSubquery lets a correlated subquery read grouped columns: the group's
-// first row is in place when it runs, and a grouped column has one value. Any
-// other column is refused.
+// rewriteSubquery checks that a correlated subquery reads only grouped columns of this query. The subquery runs with
+// the group's first row in the frame, which is correct because a grouped column has the same value in all rows of the
+// group.
 func (g *grouper) rewriteSubquery(n *sublinkExpr) (err error) {
 	n.q.references(1, func(e expr, level int) {
 		c, ok := e.(*columnExpr)

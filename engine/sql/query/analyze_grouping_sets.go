@@ -9,7 +9,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// maxGroupingSets is PostgreSQL's limit.
+// maxGroupingSets is the maximum number of grouping sets in a query, as in PostgreSQL.
 const maxGroupingSets = 4096
 
 // setKeySize is the size in bytes of one key in a grouping set.
@@ -19,7 +19,7 @@ func errTooManySets() error {
 	return sqlstate.Errorf(sqlstate.StatementTooComplex, "too many grouping sets present (maximum %d)", maxGroupingSets)
 }
 
-// groupBy analyses GROUP BY: its expressions, and the sets in which they group.
+// groupBy analyzes GROUP BY, and returns its expressions and grouping sets.
 func (s *scope) groupBy(stmt *parser.SelectStmt, t *targetList) (*grouping, error) {
 	g := &grouping{sets: [][]int{{}}}
 	for _, x := range stmt.GroupBy {
@@ -27,7 +27,7 @@ func (s *scope) groupBy(stmt *parser.SelectStmt, t *targetList) (*grouping, erro
 		if err != nil {
 			return nil, err
 		}
-		// Items next to each other multiply.
+		// The grouping sets of successive items combine as a cross product.
 		if len(g.sets)*len(sets) > maxGroupingSets {
 			return nil, errTooManySets()
 		}
@@ -52,7 +52,7 @@ func (s *scope) groupBy(stmt *parser.SelectStmt, t *targetList) (*grouping, erro
 	return g, nil
 }
 
-// keyBits is a set of places of grouping keys. Every key is a target, which limits their number.
+// keyBits is a bit set of grouping key indexes. Every key is a target, so maxTargets limits their number.
 type keyBits [maxTargets/64 + 1]uint64
 
 // add adds a key and reports whether it is new.
@@ -134,7 +134,7 @@ func (s *scope) groupingSets(g *grouping, x parser.Expr, t *targetList) ([][]int
 	return s.a.rollup(parts)
 }
 
-// rollup returns every prefix of the parts, beginning with the whole.
+// rollup returns every prefix of parts, longest first.
 func (a *analyzer) rollup(parts [][]int) (out [][]int, err error) {
 	if len(parts) >= maxGroupingSets {
 		return nil, errTooManySets()
@@ -151,7 +151,7 @@ func (a *analyzer) rollup(parts [][]int) (out [][]int, err error) {
 	return out, nil
 }
 
-// cube returns every subset of the parts, beginning with the whole.
+// cube returns every subset of parts, starting with the full set.
 func (a *analyzer) cube(parts [][]int) (out [][]int, err error) {
 	for bits := 1<<len(parts) - 1; bits >= 0; bits-- {
 		var all []int
@@ -168,8 +168,8 @@ func (a *analyzer) cube(parts [][]int) (out [][]int, err error) {
 	return out, nil
 }
 
-// groupingKeys adds the expressions of an item, which may be a list in parentheses,
-// to the keys and returns their places.
+// groupingKeys adds the expressions of a GROUP BY item to the keys, and returns their indexes. The item may be a list
+// in parentheses.
 func (s *scope) groupingKeys(g *grouping, x parser.Expr, t *targetList) ([]int, error) {
 	if row, ok := x.(*parser.RowExpr); ok && !row.Explicit {
 		var out []int
@@ -205,11 +205,11 @@ func (s *scope) groupingKeys(g *grouping, x parser.Expr, t *targetList) ([]int, 
 	return []int{len(g.keys) - 1}, nil
 }
 
-// groupingExpr is GROUPING(…): a bit for each argument that the row's grouping set
-// leaves out.
+// groupingExpr is a GROUPING(…) call. Its result has one bit per argument, which is set if the row's grouping set omits
+// that argument.
 type groupingExpr struct {
 	info
-	level int // how far out the query is whose groups are meant
+	level int // Number of levels out to the query whose groups it refers to.
 	args  []expr
 	g     *grouping
 	keys  []int
@@ -229,11 +229,11 @@ func (e *groupingExpr) eval(f *frame) (value, error) {
 	return pgtypes.NewInt(bits), nil
 }
 
-// groupingMax is how many arguments GROUPING takes: its result is an integer.
+// groupingMax is the maximum number of arguments of GROUPING, whose result must fit in an integer.
 const groupingMax = 31
 
-// groupingCall analyses GROUPING(…). As an aggregate does, it belongs to the innermost
-// query whose columns it names.
+// groupingCall analyzes GROUPING(…). Like an aggregate, the call belongs to the innermost query whose columns it refers
+// to.
 func (s *scope) groupingCall(n *parser.FuncCall) (expr, error) {
 	if len(n.Args) > groupingMax {
 		return nil, sqlstate.Errorf(sqlstate.TooManyArguments, "GROUPING must have fewer than %d arguments", groupingMax+1).At(int(n.Pos))
@@ -252,8 +252,7 @@ func (s *scope) groupingCall(n *parser.FuncCall) (expr, error) {
 	return e, nil
 }
 
-// bindGrouping finds the arguments among the grouping expressions, which GROUPING may
-// name from within a subquery.
+// bindGrouping matches each argument of a GROUPING call with a grouping expression. The call may be in a subquery.
 func (g *grouping) bindGrouping(e *groupingExpr) error {
 	if e.g != nil {
 		return nil

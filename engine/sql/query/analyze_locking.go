@@ -12,8 +12,8 @@ import (
 // rowMark is a table whose rows a query locks (RowMarkClause).
 type rowMark struct {
 	src *relationSource
-	// base is where the row of the level that reads the table begins in the query's own: see
-	// subquerySource.carried.
+	// base is the offset, in the locking query's row, of the row of the query level that reads the table (see
+	// subquerySource.carried).
 	base int
 	rowLock
 }
@@ -39,7 +39,8 @@ func (p *Plan) Locks() string {
 	return ""
 }
 
-// locking analyses FOR UPDATE and its like (transformLockingClause). q has its slots, and may get more.
+// locking analyzes FOR UPDATE and the other locking clauses (transformLockingClause). q.slots must already be set, and
+// locking may increase it.
 func (s *scope) locking(stmt *parser.SelectStmt, q *query) error {
 	for i := range stmt.Locking {
 		clause := &stmt.Locking[i]
@@ -67,18 +68,18 @@ func (s *scope) locking(stmt *parser.SelectStmt, q *query) error {
 	return nil
 }
 
-// marker finds the tables that one locking clause is about.
+// marker finds the tables that one locking clause applies to.
 type marker struct {
 	a      *analyzer
 	clause *parser.LockingClause
-	found  map[string]bool // names of OF
+	found  map[string]bool // Names in the OF list that have been found.
 }
 
 func (m *marker) reject(what string) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "FOR %s cannot be applied to %s", m.clause.Strength, what)
 }
 
-// query returns the marks for the items of a query's FROM that are named, or for all.
+// query returns the row marks for the named items in a query's FROM clause, or for all items if names is nil.
 func (m *marker) query(q *query, names []parser.RangeVar) ([]rowMark, error) {
 	if what := q.unlockable(); what != "" {
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "FOR %s is not allowed with %s", m.clause.Strength, what)
@@ -86,7 +87,8 @@ func (m *marker) query(q *query, names []parser.RangeVar) ([]rowMark, error) {
 	return m.item(q, q.from, names, false)
 }
 
-// unlockable tells why the rows of a query are not those of tables, "" if they are (CheckSelectLocking).
+// unlockable returns the name of the construct that prevents locking because the query's rows are not table rows. It
+// returns "" if there is none (CheckSelectLocking).
 func (q *query) unlockable() string {
 	switch {
 	case q.op != parser.SetOpNone:
@@ -153,7 +155,7 @@ func (m *marker) relation(q *query, src *relationSource) ([]rowMark, error) {
 		return nil, keys.table.Unsupported("row locks")
 	}
 	if _, ok := src.rel.(*heapRelation); !ok {
-		return nil, nil // no statement changes the rows of a system catalog
+		return nil, nil // System catalog rows need no locks, because no statement modifies them.
 	}
 	if src.number == 0 {
 		q.slots++
@@ -171,7 +173,7 @@ func (m *marker) relation(q *query, src *relationSource) ([]rowMark, error) {
 	return []rowMark{{src: src, rowLock: l}}, nil
 }
 
-// needsUpdate notes that who reads a table or a view must be allowed to update it, too.
+// needsUpdate records that the role that reads a table or view also needs the UPDATE privilege on it.
 func (m *marker) needsUpdate(src source) {
 	for _, r := range m.a.reads {
 		if src == r.source || src == r.view {
@@ -180,8 +182,9 @@ func (m *marker) needsUpdate(src source) {
 	}
 }
 
-// subquery marks the tables of a subquery or view. Their rows are locked when they are known to be in the
-// result, unless the subquery has to know which it has got.
+// subquery marks the tables of a subquery or view. Normally the outer query locks their rows, once it knows that they
+// are in its result. A subquery with LIMIT, OFFSET or its own locking clause locks the rows itself, because its result
+// depends on which rows it could lock.
 func (m *marker) subquery(q *query, src *subquerySource) ([]rowMark, error) {
 	m.needsUpdate(src)
 	marks, err := m.query(src.q, nil)
@@ -203,7 +206,7 @@ func (m *marker) subquery(q *query, src *subquerySource) ([]rowMark, error) {
 	return marks, nil
 }
 
-// mark has a query lock rows. Of two marks for one table the stronger one counts.
+// mark adds row marks to a query. If a table is marked twice, the stronger mark wins.
 func (q *query) mark(marks []rowMark) {
 	for _, m := range marks {
 		q.keepFrame()
@@ -215,20 +218,21 @@ func (q *query) mark(marks []rowMark) {
 	}
 }
 
-// keepFrame sees to it that the frame has the row that a result was made of, also after sorting.
+// keepFrame ensures that the frame holds the input row of each result row, even after sorting.
 func (q *query) keepFrame() {
 	if len(q.sort) > 0 && q.late == nil {
 		q.late = make([]bool, len(q.targets))
 	}
 }
 
-// lockRows locks the rows that each result is made of, and lets it through if it still is one
-// (ExecLockRows). It stands between ORDER BY and LIMIT.
+// lockRows locks the table rows that each result row comes from (ExecLockRows). If a table row has been updated in the
+// meantime, the result row is returned only if it still qualifies. lockRows runs between ORDER BY and LIMIT.
 type lockRows struct {
 	in rowIterator
 	q  *query
 	f  *frame
-	// own is the row that the query's iterators go on from, while the frame has one with newer versions.
+	// own saves the frame's original row while the frame holds a copy with newer row versions. The query's iterators
+	// continue from the original.
 	own []value
 }
 
@@ -259,7 +263,8 @@ func (it *lockRows) next() ([]value, error) {
 	}
 }
 
-// lock locks the rows in the frame. It returns false if one of them can't be had.
+// lock locks the table rows in the frame. It returns false if one of them was deleted, is skipped by SKIP LOCKED, or
+// was modified by this transaction itself.
 func (it *lockRows) lock() (bool, error) {
 	f := it.f
 	for _, m := range it.q.marks {

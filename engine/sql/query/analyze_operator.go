@@ -12,11 +12,11 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// lookupOperator finds the operator that types of operands choose (oper, left_oper). left is 0
-// for a prefix operator. The second result is how many candidates there were: with several and no
-// operator the name is ambiguous.
+// lookupOperator chooses the operator that matches the operand types (oper, left_oper). left is 0 for a prefix
+// operator. The second result is the number of candidates. If it is greater than 1, the operator is ambiguous and the
+// first result is nil.
 func lookupOperator(named []*builtin.Operator, left, right pgtypes.OID) (*builtin.Operator, int) {
-	// A lone unknown operand is first supposed to be of the other's type.
+	// If only one operand has an unknown type, first assume that it has the other operand's type.
 	exactLeft, exactRight := left, right
 	if left == pgtypes.Unknown {
 		exactLeft = right
@@ -94,7 +94,7 @@ func concatenates(left, right pgtypes.OID) bool {
 	return strings.ContainsAny("SA", string([]byte{category(left), category(right)}))
 }
 
-// operator is make_op: an operator over analysed operands, left nil for a prefix one.
+// operator builds an operator call from analyzed operands (make_op). left is nil for a prefix operator.
 func (s *scope) operator(op []string, left, right expr, at parser.Pos) (*callExpr, error) {
 	lt := pgtypes.OID(0)
 	if left != nil {
@@ -110,7 +110,7 @@ func (s *scope) operator(op []string, left, right expr, at parser.Pos) (*callExp
 	return s.a.operatorCall(found, left, right, at)
 }
 
-// operatorCall coerces the operands and makes the call.
+// operatorCall coerces the operands and builds the call.
 func (a *analyzer) operatorCall(op *builtin.Operator, left, right expr, at parser.Pos) (*callExpr, error) {
 	args, declared := []expr{right}, []pgtypes.OID{op.Right}
 	if left != nil {
@@ -155,7 +155,7 @@ func noOperator(op []string, left, right pgtypes.OID, candidates int, at parser.
 	return e.WithHint("No operator matches the given name and argument types. You might need to add explicit type casts.")
 }
 
-// arrayOperator is make_scalar_array_op: left op ANY/ALL (right).
+// arrayOperator builds left op ANY (right) or left op ALL (right) (make_scalar_array_op).
 func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser.Pos) (expr, error) {
 	rt := right.typ()
 	elem := pgtypes.OID(pgtypes.Unknown)
@@ -178,7 +178,7 @@ func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser
 	if left, err = s.a.coerce(left, actual[0], -1, coerceImplicit, 0); err != nil {
 		return nil, err
 	}
-	// The declared type of the array may be polymorphic only for the elements.
+	// The operator takes an element, so derive the array type from the resolved element type.
 	want := pgtypes.ArrayOf(actual[1])
 	if want == 0 {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "could not find array type for data type %s", pgtypes.Format(actual[1])).At(int(at))

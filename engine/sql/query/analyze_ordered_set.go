@@ -11,8 +11,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// orderedSets are the aggregates with WITHIN GROUP. The hypothetical ones ask where a row would
-// stand among those of the group.
+// orderedSets lists the aggregates that take WITHIN GROUP. A hypothetical-set aggregate computes the rank that a given
+// row would have among the rows of the group.
 var orderedSets = map[string]struct {
 	hypothetical bool
 	result       function.OrderedSet
@@ -26,8 +26,7 @@ var orderedSets = map[string]struct {
 	"cume_dist":       {hypothetical: true},
 }
 
-// withinGroup adds the expressions of WITHIN GROUP to a call's arguments. The function is looked
-// for with both.
+// withinGroup appends the WITHIN GROUP expressions to a call's arguments, because function lookup uses both.
 func (s *scope) withinGroup(c *parser.FuncCall, args []expr) ([]expr, error) {
 	in := s.inClause(kindAggregate)
 	for _, sb := range c.OrderBy {
@@ -43,7 +42,7 @@ func (s *scope) withinGroup(c *parser.FuncCall, args []expr) ([]expr, error) {
 	return args, nil
 }
 
-// matchHypothetical gives each argument the type that it shares with its column
+// matchHypothetical converts each direct argument and its ordering column to their common type
 // (unify_hypothetical_args).
 func (s *scope) matchHypothetical(args []expr) error {
 	n := len(args) / 2
@@ -61,8 +60,8 @@ func (s *scope) matchHypothetical(args []expr) error {
 	return nil
 }
 
-// checkWithinGroup refuses WITHIN GROUP where the aggregate does not take it, and its lack where it
-// is needed.
+// checkWithinGroup rejects a call that has WITHIN GROUP if the aggregate does not accept it, or that lacks WITHIN GROUP
+// if the aggregate requires it.
 func checkWithinGroup(c *parser.FuncCall, fn *builtin.Function, args []expr) error {
 	set, ordered := orderedSets[fn.Name]
 	at, name := int(c.Pos), strings.Join(c.Name, ".")
@@ -83,7 +82,8 @@ func checkWithinGroup(c *parser.FuncCall, fn *builtin.Function, args []expr) err
 	return nil
 }
 
-// orderedSetCall makes the aggregate. Its direct arguments come first.
+// orderedSetCall completes an ordered-set aggregate. It splits agg.args into the direct arguments, which come first,
+// and the sort keys.
 func (s *scope) orderedSetCall(c *parser.FuncCall, agg *aggExpr) error {
 	n := len(agg.args) - len(c.OrderBy)
 	agg.direct, agg.args = agg.args[:n:n], agg.args[n:]
@@ -117,7 +117,7 @@ type orderedSetAcc struct {
 	agg    *aggExpr
 	f      *frame
 	direct []value // computed with the group's first row
-	err    error   // of computing them
+	err    error   // Error from computing direct.
 	rows   [][]value
 }
 
@@ -171,7 +171,8 @@ func (s *orderedSetAcc) Result() (value, error) {
 	return set.result(s.f.Meter(), s.agg.args[0].typ(), s.direct, column)
 }
 
-// place tells where the direct arguments would stand.
+// place computes a hypothetical-set aggregate from the position that the direct arguments would have among the sorted
+// rows.
 func (s *orderedSetAcc) place() (value, error) {
 	var before [][]value
 	peers := 0

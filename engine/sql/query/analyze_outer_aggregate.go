@@ -7,8 +7,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// outerAggExpr reads an aggregate of a query further out. An aggregate belongs to the innermost
-// query whose columns it names, wherever it is written.
+// outerAggExpr reads an aggregate of an enclosing query. An aggregate belongs to the innermost query whose columns it
+// refers to, regardless of where it is written.
 type outerAggExpr struct {
 	info
 	level int
@@ -19,7 +19,7 @@ func (e *outerAggExpr) children(func(*expr)) {}
 
 func (e *outerAggExpr) eval(f *frame) (value, error) { return e.agg.eval(f.up(e.level)) }
 
-// outerAggregate analyses a call anew in the query that it belongs to.
+// outerAggregate analyzes an aggregate call again, in the enclosing query that it belongs to.
 func (s *scope) outerAggregate(c *parser.FuncCall, level int, here *aggExpr) (expr, error) {
 	if e := firstReference(here, func(e expr, l int) bool { return l == level && !isColumn(e) }); e != nil {
 		return nil, s.inClause(kindAggregate).mayAggregate(aggregateFunctions, e.pos())
@@ -39,7 +39,8 @@ func (s *scope) outerAggregate(c *parser.FuncCall, level int, here *aggExpr) (ex
 	return &outerAggExpr{info: typed(agg.typ(), c.Pos), level: level, agg: agg}, nil
 }
 
-// noInnerItems refuses an aggregate that reads a WITH item which its own query does not see.
+// noInnerItems rejects an aggregate that reads a WITH item that is not visible in the query that the aggregate belongs
+// to.
 func (s *scope) noInnerItems(c *parser.FuncCall, level int) (err error) {
 	mentionSearch{found: func(m mention) {
 		for n := range level {
@@ -52,7 +53,7 @@ func (s *scope) noInnerItems(c *parser.FuncCall, level int) (err error) {
 	return err
 }
 
-// out returns the place n levels out, in which this query stands.
+// out returns the scope n query levels out, for the clause that contains this query.
 func (s *scope) out(n int) *scope {
 	for range n {
 		s = &scope{level: s.parent, a: s.a, kind: s.parent.clause}
@@ -60,13 +61,13 @@ func (s *scope) out(n int) *scope {
 	return s
 }
 
-// These are what messages call aggregates and GROUPING.
+// Error messages use these names for aggregates and GROUPING.
 const (
 	aggregateFunctions = "aggregate functions"
 	groupingOperations = "grouping operations"
 )
 
-// mayAggregate refuses an aggregate or GROUPING in a clause that does not see groups.
+// mayAggregate rejects an aggregate or GROUPING in a clause that has no access to groups.
 func (s *scope) mayAggregate(what string, at parser.Pos) error {
 	kind := s.kind
 	if kind == kindWindowArgs {
@@ -87,7 +88,7 @@ func misplaced(what, clause string, at parser.Pos) error {
 	return sqlstate.Errorf(sqlstate.GroupingError, "%s are not allowed in %s", what, clause).At(int(at))
 }
 
-// noAggregates refuses an expression that reads the groups of its query.
+// noAggregates rejects an expression that contains an aggregate or GROUPING of its own query level.
 func noAggregates(e expr, clause string) error {
 	if found := firstReference(e, func(e expr, level int) bool { return level == 0 && !isColumn(e) }); found != nil {
 		return misplaced(aggregateFunctions, clause, found.pos())
@@ -95,7 +96,7 @@ func noAggregates(e expr, clause string) error {
 	return nil
 }
 
-// noVariables refuses an expression that reads the rows of its query.
+// noVariables rejects an expression that refers to a column of its own query level.
 func noVariables(e expr, clause string) error {
 	if found := firstReference(e, func(e expr, level int) bool { return level == 0 && isColumn(e) }); found != nil {
 		return sqlstate.Errorf(sqlstate.InvalidColumnReference, "argument of %s must not contain variables", clause).At(int(found.pos()))
@@ -105,7 +106,7 @@ func noVariables(e expr, clause string) error {
 
 func isColumn(e expr) bool { _, ok := e.(*columnExpr); return ok }
 
-// innermost returns the level of the nearest query that the expressions read, 0 if they read none.
+// innermost returns the level of the nearest query that the expressions refer to, or 0 if they refer to none.
 func innermost(list []expr) int {
 	low := -1
 	for _, e := range list {
@@ -118,7 +119,7 @@ func innermost(list []expr) int {
 	return max(low, 0)
 }
 
-// firstReference returns the first of an expression's references that is wanted, or nil.
+// firstReference returns the first reference in e for which wanted returns true, or nil.
 func firstReference(e expr, wanted func(e expr, level int) bool) (found expr) {
 	references(e, 0, func(e expr, level int) {
 		if found == nil && wanted(e, level) {
@@ -128,15 +129,15 @@ func firstReference(e expr, wanted func(e expr, level int) bool) (found expr) {
 	return found
 }
 
-// references visits the columns, aggregates and GROUPINGs that an expression and its subqueries read
-// of the query depth levels out, and of those around that one. Their levels count from there.
+// references visits the columns, aggregates and GROUPING calls in an expression and its subqueries that belong to the
+// query depth levels out, or to a query that encloses it. The level passed to visit is relative to that query.
 func references(e expr, depth int, visit func(e expr, level int)) {
 	level := -1
 	switch n := e.(type) {
 	case *columnExpr:
 		level = n.level
 	case *aggExpr:
-		if depth > 0 { // its query visits its parts
+		if depth > 0 { // The aggregate's own query visits its arguments.
 			return
 		}
 		level = 0
@@ -157,8 +158,8 @@ func (q *query) references(depth int, visit func(e expr, level int)) {
 	q.walkAll(depth, func(depth int) func(*expr) { return func(e *expr) { references(*e, depth, visit) } })
 }
 
-// walkAll visits every expression of a query and of the queries in it; depth is
-// how far out the level of interest is.
+// walkAll visits every expression of a query and of its nested queries. depth is the number of levels from q out to the
+// query of interest, and increases by one for each nested query.
 func (q *query) walkAll(depth int, visit func(depth int) func(*expr)) {
 	q.exprs(visit(depth))
 	if q.from != nil {

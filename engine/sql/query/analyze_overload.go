@@ -12,17 +12,17 @@ type candidate struct {
 	fn   *builtin.Function
 	op   *builtin.Operator
 	args []pgtypes.OID // declared types, expanded to the call's arguments
-	// variadic tells that the last declared array was spread over several arguments.
+	// variadic is set if the variadic parameter was expanded to match the call's arguments.
 	variadic bool
 	defaults int // arguments that the call leaves to their defaults
 }
 
-// exactly reports whether the first arguments have just these types.
+// exactly reports whether args starts with exactly the types in inputs.
 func exactly(args, inputs []pgtypes.OID) bool {
 	return len(args) >= len(inputs) && slices.Equal(args[:len(inputs)], inputs)
 }
 
-// matching is func_match_argtypes: those candidates that implicit casts can reach.
+// matching returns the candidates that accept the input types after implicit casts (func_match_argtypes).
 func matching(list []candidate, inputs []pgtypes.OID) []candidate {
 	var out []candidate
 	for _, c := range list {
@@ -33,8 +33,8 @@ func matching(list []candidate, inputs []pgtypes.OID) []candidate {
 	return out
 }
 
-// choose is func_select_candidate: PostgreSQL's rules of preference, one after
-// the other, until one candidate is left. False if they stay ambiguous.
+// choose applies PostgreSQL's preference rules in order until one candidate is left (func_select_candidate). It returns
+// false if the call remains ambiguous.
 func choose(list []candidate, inputs []pgtypes.OID) (candidate, bool) {
 	unknowns := 0
 	for _, t := range inputs {
@@ -42,7 +42,7 @@ func choose(list []candidate, inputs []pgtypes.OID) (candidate, bool) {
 			unknowns++
 		}
 	}
-	// Most exact matches on known types.
+	// Keep the candidates with the most exact matches on known types.
 	list = best(list, func(c candidate) int {
 		n := 0
 		for i, t := range inputs {
@@ -55,7 +55,7 @@ func choose(list []candidate, inputs []pgtypes.OID) (candidate, bool) {
 	if len(list) == 1 {
 		return list[0], true
 	}
-	// Most exact matches or preferred types where a conversion is needed.
+	// Keep the candidates with the most exact matches, counting a conversion to a preferred type as a match.
 	list = best(list, func(c candidate) int {
 		n := 0
 		for i, t := range inputs {
@@ -98,8 +98,8 @@ func best(list []candidate, score func(candidate) int) []candidate {
 	return out
 }
 
-// byCategory decides the category of each unknown argument from what the
-// candidates take there: string if any does, else the one that all share.
+// byCategory narrows the candidates by choosing a type category for each unknown argument. It chooses the string
+// category if any candidate accepts a string at that position. Otherwise all candidates must agree on the category.
 func byCategory(list []candidate, inputs []pgtypes.OID) ([]candidate, bool) {
 	cats := make([]byte, len(inputs))
 	wantPreferred := make([]bool, len(inputs))
@@ -145,8 +145,8 @@ func byCategory(list []candidate, inputs []pgtypes.OID) ([]candidate, bool) {
 	return out, len(out) > 0
 }
 
-// byKnownType supposes that the unknown arguments are of the type that all known
-// ones have.
+// byKnownType chooses a candidate by assuming that the unknown arguments have the same type as the known ones. It
+// applies only if all known arguments have one type.
 func byKnownType(list []candidate, inputs []pgtypes.OID, unknowns int) (candidate, bool) {
 	if unknowns == len(inputs) {
 		return candidate{}, false

@@ -5,21 +5,21 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Binding of the any… pseudo-types of a call to its arguments' types. Ranges and
-// multiranges are known as types only, so any… of them binds to nothing.
+// This file resolves the polymorphic pseudo-types of a call (anyelement, anyarray and so on) from its argument types.
+// Ranges and multiranges are opaque types in seqd, so anyrange and the related pseudo-types are never resolved.
 
-// binding is what the polymorphic arguments agree on.
+// binding holds the actual types that a call's polymorphic arguments determine.
 type binding struct {
 	elem, array    pgtypes.OID // anyelement family
 	compat         []pgtypes.OID
 	compatArray    pgtypes.OID
-	unknown        bool // an unknown stands where anyelement does
+	unknown        bool // An argument of the anyelement family has an unknown type.
 	unknownCompat  bool
 	nonArray       bool
 	nonArrayCompat bool
 }
 
-// collect reads the arguments; a text says what contradicts.
+// collect records the types of the polymorphic arguments. If they conflict, it returns an error message and a detail.
 func (b *binding) collect(inputs, targets []pgtypes.OID) (problem, detail string) {
 	for i, target := range targets {
 		in := inputs[i]
@@ -82,7 +82,7 @@ func (b *binding) collect(inputs, targets []pgtypes.OID) (problem, detail string
 	return b.unite()
 }
 
-// unite checks element against array types.
+// unite checks that the element type and the array type are consistent, and derives the element type if it is missing.
 func (b *binding) unite() (problem, detail string) {
 	if b.array != 0 {
 		e := pgtypes.ElemOf(b.array)
@@ -126,7 +126,8 @@ func (b *binding) compatType() (pgtypes.OID, bool) {
 	return t, !b.nonArrayCompat || pgtypes.ElemOf(t) == 0
 }
 
-// genericConsistent is check_generic_type_consistency.
+// genericConsistent reports whether the input types are consistent with the polymorphic target types
+// (check_generic_type_consistency).
 func genericConsistent(inputs, targets []pgtypes.OID) bool {
 	var b binding
 	if problem, _ := b.collect(inputs, targets); problem != "" {
@@ -139,8 +140,8 @@ func genericConsistent(inputs, targets []pgtypes.OID) bool {
 	return b.compatArray == 0 || t == 0 || pgtypes.ArrayOf(t) != 0
 }
 
-// bindPolymorphic is enforce_generic_type_consistency: it replaces polymorphic
-// declared types by actual ones and returns the call's result type.
+// bindPolymorphic replaces polymorphic declared types with actual types, and returns them with the call's result type
+// (enforce_generic_type_consistency).
 func bindPolymorphic(inputs, declared []pgtypes.OID, result pgtypes.OID) (actual []pgtypes.OID, out pgtypes.OID, err error) {
 	var b binding
 	if problem, detail := b.collect(inputs, declared); problem != "" {
@@ -168,8 +169,8 @@ func bindPolymorphic(inputs, declared []pgtypes.OID, result pgtypes.OID) (actual
 	return actual, out, nil
 }
 
-// resolve returns the actual type for a declared one. otherwise is the type for what no argument
-// has decided.
+// resolve returns the actual type for a declared type. If no argument determines a polymorphic type, resolve returns
+// the parameter otherwise.
 func (b *binding) resolve(declared, compat, otherwise pgtypes.OID) pgtypes.OID {
 	switch declared {
 	case pgtypes.AnyElement, pgtypes.AnyNonArray, pgtypes.AnyEnum:

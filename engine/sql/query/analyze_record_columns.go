@@ -38,7 +38,7 @@ func definitionLists(n *parser.RangeFunction, functions []parser.Expr) ([][]pars
 	return [][]parser.ColumnDef{n.ColumnDefs}, nil
 }
 
-// define gives a function that returns record its columns (addRangeTableEntryForFunction).
+// define applies a column definition list to a function that returns record (addRangeTableEntryForFunction).
 func (s *scope) define(e expr, defs []parser.ColumnDef) error {
 	at := int(defs[0].Pos)
 	c, ok := e.(*callExpr)
@@ -81,8 +81,8 @@ func (s *scope) define(e expr, defs []parser.ColumnDef) error {
 	return nil
 }
 
-// recordColumn makes a column of a column definition list. Its Fit runs the cast to the
-// column's length, if there is one, on a cell that has the value.
+// recordColumn builds one column of a column definition list. If the column's type modifier needs a cast, the column's
+// Fit function applies that cast to a value.
 func (a *analyzer) recordColumn(typ pgtypes.OID, typmod int32) (function.RecordColumn, error) {
 	cell := &cellExpr{info: typed(typ, 0), slot: a.newCell()}
 	fit, err := a.applyTypmod(cell, typ, typmod, coerceAssignment, 0, false)

@@ -21,8 +21,8 @@ type rowField struct {
 	origin *string
 }
 
-// rowFields returns the fields of an expression that is a row, nil if it is none or
-// nobody knows them (lookup_rowtype_tupdesc, expandRecordVariable).
+// rowFields returns the fields of a row-valued expression. It returns nil if the expression is not a row or its fields
+// are unknown (lookup_rowtype_tupdesc, expandRecordVariable).
 func (s *scope) rowFields(e expr) []rowField {
 	switch n := e.(type) {
 	case *rowExpr:
@@ -72,7 +72,7 @@ func outShape(out []builtin.OutArg) []rowField {
 	return fields
 }
 
-// compositeFields returns the columns of the relation whose row type this is.
+// compositeFields returns the columns of the relation whose row type is typ.
 func (a *analyzer) compositeFields(typ pgtypes.OID) []rowField {
 	described := describeType(a.s, namespace.Declared{Type: typ})
 	if v := a.viewing(); v != nil && pgtypes.IsTableRow(typ) {
@@ -98,7 +98,7 @@ func isRow(typ pgtypes.OID) bool {
 	return ok && t.Kind == 'c'
 }
 
-// field is (row).name. Of the whole row of a relation it is the column itself.
+// field analyzes (row).name. If the row is a whole-row reference, the result is the relation's column itself.
 func (s *scope) field(e expr, name string, n *parser.Indirection) (expr, error) {
 	fields := s.rowFields(e)
 	for i, f := range fields {
@@ -123,7 +123,7 @@ func (s *scope) field(e expr, name string, n *parser.Indirection) (expr, error) 
 		name, pgtypes.Format(e.typ())).At(at)
 }
 
-// rowStar spreads (row).*.
+// rowStar expands (row).* into one target per field.
 func (s *scope) rowStar(ind *parser.Indirection, out *targetList) error {
 	inner := parser.Expr(&parser.Indirection{Arg: ind.Arg, Path: ind.Path[:len(ind.Path)-1], Pos: ind.Pos})
 	if len(ind.Path) == 1 {
@@ -213,7 +213,8 @@ func (s *scope) expandStars(row []parser.Expr) (out []parser.Expr) {
 	return out
 }
 
-// shapesOf returns the shapes of a query's columns that are rows.
+// shapesOf returns the fields of each target of type record, indexed like targets. It returns nil if there is no such
+// target.
 func (s *scope) shapesOf(targets []expr) [][]rowField {
 	var out [][]rowField
 	for i, e := range targets {

@@ -14,7 +14,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// analyzer is one analysis of one statement.
+// analyzer holds the state of one analysis of a statement.
 type analyzer struct {
 	s      Session
 	params *params
@@ -24,20 +24,20 @@ type analyzer struct {
 	subNames map[*parser.SubLink]string
 	// reads are the relations that the statement itself names.
 	reads []readRelation
-	// changes are the tables whose rows it changes, and tables all that it reads or changes, in views
-	// and subqueries, too.
+	// changes lists the tables whose rows the statement modifies. tables lists all tables that it reads or modifies,
+	// including those in views and subqueries.
 	changes       []rowAccess
 	tables        []engine.OID
 	sources       []Source
 	modifications []*modification
 	locks         []lockedTable
-	// target is the table that UPDATE or DELETE change. WITH items of its name are not meant.
+	// target is the table that UPDATE or DELETE modifies. Its name never refers to a WITH item.
 	target *parser.RangeVar
-	// inserted is the query of INSERT … SELECT. Its literals get the types of the columns.
+	// inserted is the query of INSERT … SELECT. Its untyped literals take the types of the target columns.
 	inserted *parser.SelectStmt
-	// refusedSet tells that VALUES had a set-returning function.
+	// refusedSet is set if a set-returning function in VALUES was rejected.
 	refusedSet bool
-	// calls are the functions in it that not everybody may execute, those in views, too.
+	// calls lists the called functions whose EXECUTE privilege must be checked, including calls in views.
 	calls []uint32
 	// extended reports whether the statement uses SQL that requires extendedFormat.
 	extended bool
@@ -55,16 +55,16 @@ type analyzer struct {
 	userCalls []*callExpr
 	// definitionDepth is the number of running calls of nestedDefinition.
 	definitionDepth int
-	// value is what VALUE means in the check of a domain.
+	// value is the expression that VALUE stands for in a domain's CHECK constraint.
 	value *cellExpr
 	// lax defers the error for an unsupported function until the function is called. It is set for system views,
 	// which refer to many such functions.
 	lax bool
-	// recursing are the WITH RECURSIVE items under analysis, by their queries.
+	// recursing holds the recursive WITH items that are being analyzed, keyed by their queries.
 	recursing map[*parser.SelectStmt]*cte
-	// repeats is how many expressions around the current one are analysed twice.
+	// repeats is the number of enclosing BETWEEN expressions whose left operand is analyzed more than once.
 	repeats int
-	// memory is what the plan takes as it grows.
+	// memory accounts for the memory that the plan uses.
 	memory budget.Account
 	// grown is the number of bytes that grow has charged.
 	grown int
@@ -75,8 +75,8 @@ func (a *analyzer) newCell() int {
 	return a.cells - 1
 }
 
-// exprKind is where an expression stands (ParseExprKind), which decides what it
-// may hold.
+// exprKind identifies the clause that contains an expression (ParseExprKind). The clause determines which constructs
+// the expression may use.
 type exprKind byte
 
 const (
@@ -165,12 +165,12 @@ func (k exprKind) clause() string {
 	return "this context"
 }
 
-// scope is where an expression is analysed: a query level and a clause of it.
+// scope is the context in which an expression is analyzed: a query level and one of its clauses.
 type scope struct {
 	*level
 	a    *analyzer
 	kind exprKind
-	// outerKind is where a window function stands, in its arguments.
+	// outerKind is the clause that contains the window function, while that function's arguments are analyzed.
 	outerKind exprKind
 }
 
@@ -178,25 +178,25 @@ func (s *scope) inClause(kind exprKind) *scope {
 	return &scope{level: s.level, a: s.a, kind: kind}
 }
 
-// level is a query level in the making (ParseState).
+// level is the state of one query level during analysis (ParseState).
 type level struct {
 	parent *level
 	rels   []*namespaceItem // all relations of FROM, in order
-	names  []*namespaceItem // the name space: what can be referred to now
+	names  []*namespaceItem // the namespace: the items that can currently be referred to
 	slots  int              // width of the row
 	ctes   []*cte
 	aggs   []*aggExpr
-	// groupings are the GROUPING(…) about this level's groups, those in subqueries, too.
+	// groupings lists the GROUPING(…) calls that belong to this level, including calls in subqueries.
 	groupings []*groupingExpr
-	// clause is where the subquery stands that is analysed now.
+	// clause is the clause of this level that contains the subquery being analyzed.
 	clause exprKind
 	srfs   []*callExpr
 	wins   []*windowCall
-	// windowDefs are those of the WINDOW clause.
+	// windowDefs are the definitions in the WINDOW clause.
 	windowDefs []parser.WindowDef
-	// reaches is how far out its expressions refer: 0 if nowhere.
+	// reaches is the largest number of levels out that this level refers to, or 0 if it has no outer references.
 	reaches int
-	// near tells that an expression reads a row of the level right around.
+	// near is set if an expression reads a row of the directly enclosing level.
 	near bool
 	// through is the view that the statement of this level changes, or nil.
 	through *viewTarget
@@ -204,28 +204,28 @@ type level struct {
 	inReturning *returningScope
 }
 
-// namespaceItem is a FROM item as the name space sees it (ParseNamespaceItem).
+// namespaceItem describes a FROM item for name resolution (ParseNamespaceItem).
 type namespaceItem struct {
 	name    string      // alias or name
 	relName string      // the name in the catalog
-	noRow   bool        // a sequence: its row has no composite type
-	schema  engine.OID  // of a relation that was not given an alias
-	rowType pgtypes.OID // the composite type of its rows, 0: none
+	noRow   bool        // set for a sequence, whose row has no composite type
+	schema  engine.OID  // the relation's schema, or 0 if the item has an alias
+	rowType pgtypes.OID // the composite type of its rows, or 0
 	columns []relColumn
 	system  []relColumn
-	// current are the columns that a relation has now, if columns are those that a view knows of it.
+	// current has the relation's present columns when a view's query is analyzed. columns then has the columns as they
+	// were when the view was created.
 	current []relColumn
-	// Visible as name.column, and as bare columns.
+	// relVisible allows qualified references (name.column), and colVisible allows unqualified column names.
 	relVisible, colVisible bool
-	// lateralOnly tells that the relation is in sight for LATERAL items to its right alone.
+	// lateralOnly is set while only LATERAL items on its right can refer to the relation.
 	lateralOnly bool
 	lateralOK   bool
 	join        bool
-	// nullable tells that an outer join may have no row of it.
+	// nullable is set if the relation is on the nullable side of an outer join.
 	nullable bool
-	there    *presence // of a subquery or WITH item
-	// scalar tells that the relation is a function that returns one scalar, which may stand for
-	// its whole row.
+	there    *presence // Set for a subquery, function or WITH item (see thereColumn).
+	// scalar is set if the relation is a function that returns a scalar. A whole-row reference then means that scalar.
 	scalar bool
 	pos    parser.Pos
 }
@@ -237,10 +237,9 @@ type relColumn struct {
 	slot     int
 	tableOID uint32
 	attnum   int16
-	// hidden tells that the column is not part of *: USING has merged it, or it is a system
-	// column.
+	// hidden is set if * omits the column, because USING has merged it or because it is a system column.
 	hidden bool
-	// shape are the fields of a row value, where they are known.
+	// shape lists the fields of a row-valued column, if they are known.
 	shape []rowField
 	// use, if not nil, notes that the column is read.
 	use *columnUse
@@ -251,7 +250,7 @@ func (l *level) newSlots(n int) int {
 	return l.slots - n
 }
 
-// refer notes that an expression of this level reads one n levels out.
+// refer records that an expression of this level refers to the query n levels out.
 func (l *level) refer(n int) {
 	for ; n > 0; n-- {
 		l.reaches = max(l.reaches, n)
@@ -260,7 +259,8 @@ func (l *level) refer(n int) {
 	}
 }
 
-// referCTE is refer for a WITH item: its rows don't change with the rows of FROM.
+// referCTE is like refer, for a reference to a WITH item. It does not set near, because the item's rows do not depend
+// on the enclosing query's current row.
 func (l *level) referCTE(n int) {
 	for ; n > 0; n-- {
 		l.reaches = max(l.reaches, n)
@@ -287,8 +287,8 @@ func (r *namespaceItem) column(name string) *relColumn {
 	return nil
 }
 
-// bare finds a column by its name alone: one that USING merged is found in the
-// join instead.
+// bare finds a column by its unqualified name. It returns nil for a column that USING has merged, because the name then
+// refers to the join's column.
 func (r *namespaceItem) bare(name string) *relColumn {
 	c := r.column(name)
 	if c != nil && c.hidden && c.attnum >= 0 {
@@ -308,7 +308,7 @@ func (r *namespaceItem) ambiguous(name string) bool {
 	return n > 1
 }
 
-// columnByName is colNameToVar: an unqualified column, innermost level first.
+// columnByName resolves an unqualified column name, searching from the innermost query level outward (colNameToVar).
 func (s *scope) columnByName(name string, at parser.Pos) (expr, error) {
 	lvl := 0
 	for l := s.level; l != nil; l = l.parent {
@@ -391,7 +391,7 @@ func (s *scope) relationByName(schema, name string, at parser.Pos) (*namespaceIt
 	return nil, 0, nil
 }
 
-// column analyses a.b.c (transformColumnRef).
+// column analyzes a.b.c (transformColumnRef).
 func (s *scope) column(c *parser.ColumnRef) (expr, error) {
 	fields := c.Fields
 	switch len(fields) {
@@ -443,7 +443,7 @@ func (s *scope) qualified(schema, rel, name string, at parser.Pos) (expr, error)
 	}
 	c := r.column(name)
 	if c == nil {
-		if r.noRow { // it might be a function of the row
+		if r.noRow { // The name could be a function of the whole row, which a sequence does not have.
 			return nil, noRowType(r)
 		}
 		if e, err := s.rowFunction(name, func() (expr, error) { return s.wholeRow(r, lvl, at) }, at); e != nil || err != nil {
@@ -455,8 +455,8 @@ func (s *scope) qualified(schema, rel, name string, at parser.Pos) (expr, error)
 	return columnNode(c, r, lvl, at), nil
 }
 
-// noRelation returns the error for a name that no relation in sight has, with a hint at what may
-// have been meant (errorMissingRTE).
+// noRelation returns the error for a name that matches no visible relation, with a hint if the relation has an alias or
+// cannot be referenced here (errorMissingRTE).
 func (s *scope) noRelation(schema, rel string, at parser.Pos) error {
 	for l := s.level; l != nil; l = l.parent {
 		for _, r := range l.rels {

@@ -8,8 +8,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// setStage is where a set-returning function multiplies the rows of its query: before the first
-// step that needs its value.
+// setStage is the point in a query's execution at which a set-returning function expands the rows. A function runs
+// before the first step that needs its value.
 type setStage byte
 
 const (
@@ -42,7 +42,7 @@ func (s *scope) setReturning(c *callExpr) (expr, error) {
 	return &srfExpr{info: typed(c.t, c.at), slot: len(s.srfs) - 1, place: s.newSlots(1), call: c}, nil
 }
 
-// stageSets finds the set-returning functions of a query, and when each of them runs.
+// stageSets finds the set-returning functions of a query and assigns a stage to each.
 func (q *query) stageSets() {
 	if q.group != nil {
 		for _, key := range q.group.keys {
@@ -65,7 +65,7 @@ func (q *query) stageSets() {
 	slices.SortStableFunc(q.sets, func(a, b *srfExpr) int { return cmp.Or(cmp.Compare(a.stage, b.stage), cmp.Compare(a.depth, b.depth)) })
 }
 
-// addSets gives a stage the functions in an expression, and returns how deep they are nested.
+// addSets assigns a stage to the set-returning functions in an expression, and returns their nesting depth.
 func (q *query) addSets(e expr, stage setStage) (depth int) {
 	set, ok := e.(*srfExpr)
 	for _, have := range q.sets {
@@ -73,7 +73,7 @@ func (q *query) addSets(e expr, stage setStage) (depth int) {
 			break
 		}
 		if have.stage == beforeWindows && sameExpr(have, set) {
-			set.place = have.place // the rows have that value already
+			set.place = have.place // An earlier stage has already computed this value.
 			return 0
 		}
 	}
@@ -88,7 +88,8 @@ func (q *query) addSets(e expr, stage setStage) (depth int) {
 	return depth + 1
 }
 
-// withSets multiplies rows by the functions of a stage. Those of one depth run side by side.
+// withSets expands the rows of in with the set-returning functions of a stage. Functions at the same nesting depth
+// advance in lockstep.
 func (q *query) withSets(in tableIterator, f *frame, stage setStage) tableIterator {
 	var last *projectSet
 	for _, set := range q.sets {
@@ -112,13 +113,12 @@ func (q *query) withSets(in tableIterator, f *frame, stage setStage) tableIterat
 	return in
 }
 
-// projectSet runs set-returning functions side by side for
-// each row (ExecProjectSRF).
+// projectSet runs set-returning functions in lockstep for each input row (ExecProjectSRF).
 type projectSet struct {
 	in    tableIterator
 	calls []*srfExpr
-	// beside are the volatile targets that PostgreSQL computes before it knows whether the sets go
-	// on. So a nextval among them skips a value each time the sets end.
+	// beside lists the volatile targets that PostgreSQL evaluates before it knows whether the functions return another
+	// row. As a result, a nextval call among them skips a value each time the functions run out of rows.
 	beside []expr
 	f      *frame
 	sets   []function.Set

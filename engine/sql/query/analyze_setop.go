@@ -16,7 +16,7 @@ func setOpName(op parser.SetOp) string {
 	return "UNION"
 }
 
-// setOperation analyses UNION, INTERSECT, EXCEPT (transformSetOperationStmt).
+// setOperation analyzes UNION, INTERSECT, EXCEPT (transformSetOperationStmt).
 func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 	q.op, q.all = stmt.Op, stmt.All
 	var err error
@@ -81,7 +81,7 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 	return nil
 }
 
-// side analyses a side of a set operation.
+// side analyzes a side of a set operation.
 func (s *scope) side(stmt *parser.SelectStmt) (*query, error) {
 	q, err := (&scope{level: &level{parent: s.level}, a: s.a}).analyse(stmt, &query{side: true})
 	if err == nil {
@@ -90,7 +90,8 @@ func (s *scope) side(stmt *parser.SelectStmt) (*query, error) {
 	return q, err
 }
 
-// setOpSide returns a side as PostgreSQL names it, for hints.
+// setOpSide returns a namespace item for one side of a set operation. It has PostgreSQL's name for that side, for use
+// in error hints.
 func setOpSide(q *query, n int) *namespaceItem {
 	r := &namespaceItem{name: "*SELECT* " + itoa(n)}
 	for _, c := range q.cols {
@@ -112,7 +113,7 @@ func firstTarget(stmt *parser.SelectStmt) parser.Pos {
 	return stmt.Pos
 }
 
-// setColumn brings column i of both sides to their common type.
+// setColumn converts column i of both sides to their common type.
 func (s *scope) setColumn(q *query, i int, name string) (pgtypes.OID, int32, error) {
 	pair := []expr{q.left.targets[i], q.right.targets[i]}
 	t, err := commonType(pair, name)
@@ -138,8 +139,8 @@ func (s *scope) setColumn(q *query, i int, name string) (pgtypes.OID, int32, err
 	return t, mods[0], nil
 }
 
-// setTarget gives a column of one side another type. In a plain SELECT the target is converted.
-// In a query that sorts or compares by it, the result is.
+// setTarget changes the type of column i in one side of a set operation. Normally it replaces the target with e. If the
+// side sorts or compares by that column, or is itself a set operation, its result rows are converted afterward instead.
 func (q *query) setTarget(a *analyzer, i int, e expr, t pgtypes.OID) error {
 	if !q.compares(i) && q.op == parser.SetOpNone {
 		q.targets[i] = e
@@ -158,5 +159,5 @@ func (q *query) setTarget(a *analyzer, i int, e expr, t pgtypes.OID) error {
 	return nil
 }
 
-// convertColumn says which result column a conversion reads through which cell.
+// convertColumn pairs a result column with the cell through which its conversion reads the value.
 type convertColumn struct{ column, cell int }

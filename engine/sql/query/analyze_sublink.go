@@ -8,7 +8,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// sublink analyses a subquery in an expression (transformSubLink).
+// sublink analyzes a subquery in an expression (transformSubLink).
 func (s *scope) sublink(n *parser.SubLink) (expr, error) {
 	if place, ok := withoutSubquery[s.kind]; ok {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, noSubquery+place).At(int(n.Pos))
@@ -17,7 +17,7 @@ func (s *scope) sublink(n *parser.SubLink) (expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	var test []expr // after the subquery, as errors come in that order
+	var test []expr // Analyzed after the subquery, so that errors are reported in that order.
 	if n.Test != nil {
 		tests := []parser.Expr{n.Test}
 		if row, ok := n.Test.(*parser.RowExpr); ok {
@@ -52,14 +52,14 @@ func (s *scope) sublink(n *parser.SubLink) (expr, error) {
 			}
 		}
 	case parser.SubLinkExists:
-		if q.offset == nil && q.srfs == nil { // else PostgreSQL computes them, too
+		if q.offset == nil && q.srfs == nil { // Otherwise PostgreSQL evaluates the targets too.
 			q.skipTargets(func(int) bool { return true })
 		}
 	}
 	return e, nil
 }
 
-// subquery analyses a query that stands in a clause of this one.
+// subquery analyzes a query that is nested in a clause of this query.
 func (s *scope) subquery(stmt *parser.SelectStmt, clause exprKind) (*query, error) {
 	if clause == kindWindowArgs {
 		clause = s.outerKind
@@ -113,21 +113,21 @@ func (s *scope) quantified(e *sublinkExpr, n *parser.SubLink, left []expr) (expr
 	return e, nil
 }
 
-// keptResult is what a subquery gave, where it need not run again.
+// keptResult holds the result of a subquery, so that an uncorrelated subquery need not run again.
 type keptResult struct {
 	rows [][]value
-	// byKey holds the rows' keys, once somebody looked for them; rows with a NULL
-	// among theirs are in nulls.
+	// byKey holds the hash keys of the rows, and is built on the first lookup. Rows whose key contains a NULL are
+	// listed in nulls instead.
 	byKey map[string]struct{}
 	nulls []int
 	share budget.Share
 }
 
-// results runs the subquery up to limit rows (0: all), or returns what was kept.
+// results returns up to limit rows of the subquery, or all rows if limit is 0. It uses a cached result if possible.
 func (e *sublinkExpr) results(f *frame, limit int) (*keptResult, error) {
 	if !e.correlated {
 		where := &f.execution.kept
-		if e.q.reaches > 0 { // depends on a level further out: keep it for this frame only
+		if e.q.reaches > 0 { // The result depends on an outer level, so cache it for this frame only.
 			where = &f.kept
 		}
 		if k, ok := (*where)[e.id]; ok {
@@ -238,10 +238,10 @@ func (e *sublinkExpr) show(f *frame, row []value) {
 	}
 }
 
-// hashFrom is how many rows a subquery needs for a hash table to pay.
+// hashFrom is the number of subquery rows above which IN uses a hash table.
 const hashFrom = 8
 
-// hashKeys returns the equalities of an IN, nil if it compares otherwise.
+// hashKeys returns the equality conditions of an IN subquery, or nil if the comparison cannot use a hash table.
 func (e *sublinkExpr) hashKeys() []joinKey {
 	if e.all {
 		return nil
@@ -295,7 +295,7 @@ func (e *sublinkExpr) lookUp(f *frame, k *keptResult, keys []joinKey, compare fu
 	if err != nil {
 		return value{}, err
 	}
-	if null { // which rows it might equal is for the comparison to say
+	if null { // A key that contains NULL cannot be looked up, so compare it with every row.
 		return quantify(false, len(k.rows), compare)
 	}
 	if _, ok := k.byKey[string(key)]; ok {

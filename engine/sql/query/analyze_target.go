@@ -20,7 +20,7 @@ type target struct {
 
 type targetList struct{ items []target }
 
-// add appends a junk target, or finds an equal one.
+// add returns the index of the target that equals e. If there is none, it appends e as a junk target.
 func (t *targetList) add(a *analyzer, e expr) (int, error) {
 	for i := range t.items {
 		if same, err := a.same(t.items[i].e, e); same || err != nil {
@@ -34,7 +34,8 @@ func (t *targetList) add(a *analyzer, e expr) (int, error) {
 	return len(t.items) - 1, nil
 }
 
-// finish moves the list into the query: visible columns first, as junk only comes last.
+// finish moves the target list into the query. The output columns come first, because junk targets are always appended
+// after them.
 func (t *targetList) finish(q *query) {
 	for _, item := range t.items {
 		q.targets = append(q.targets, item.e)
@@ -49,7 +50,7 @@ func (t *targetList) finish(q *query) {
 	}
 }
 
-// targetList analyses the SELECT list, with stars spread.
+// targetList analyzes the SELECT list and expands each *.
 func (s *scope) targetList(list []parser.ResTarget) (*targetList, error) {
 	out := &targetList{}
 	in := s.inClause(kindTarget)
@@ -82,7 +83,7 @@ func (s *scope) targetList(list []parser.ResTarget) (*targetList, error) {
 	return out, nil
 }
 
-// star spreads * and rel.*.
+// star expands * or rel.* into one target per column.
 func (s *scope) star(c *parser.ColumnRef, out *targetList) error {
 	if len(c.Fields) == 0 {
 		found := false
@@ -115,7 +116,7 @@ func (s *scope) star(c *parser.ColumnRef, out *targetList) error {
 	return s.spread(r, lvl, c.Pos, out, true)
 }
 
-// starRow is rel.* inside an expression: the relation's row.
+// starRow analyzes rel.* inside an expression, where it means the relation's whole row.
 func (s *scope) starRow(c *parser.ColumnRef) (expr, error) {
 	schema, name := "", c.Fields[len(c.Fields)-1]
 	if len(c.Fields) > 1 {
@@ -144,7 +145,7 @@ func (s *scope) spread(r *namespaceItem, lvl int, at parser.Pos, out *targetList
 	return nil
 }
 
-// figureName is FigureColname: the name of a column that was given none.
+// figureName returns the name of an output column that has no alias (FigureColname).
 func (s *scope) figureName(x parser.Expr) string {
 	if name, _ := s.figure(x); name != "" {
 		return name
@@ -152,7 +153,8 @@ func (s *scope) figureName(x parser.Expr) string {
 	return "?column?"
 }
 
-// figure is FigureColnameInternal: strength 1 is a weak name, 2 a good one.
+// figure returns a column name for an expression, and the name's strength: 0 for no name, 1 for a fallback and 2 for a
+// good name (FigureColnameInternal).
 func (s *scope) figure(x parser.Expr) (string, int) {
 	switch n := x.(type) {
 	case *parser.ColumnRef:
@@ -214,14 +216,14 @@ func (s *scope) figureSubLink(n *parser.SubLink) (string, int) {
 	case parser.SubLinkArray:
 		return "array", 2
 	case parser.SubLinkExpr:
-		if name, ok := s.a.subNames[n]; ok { // the subquery's own column, also if it has no name
+		if name, ok := s.a.subNames[n]; ok { // Use the name of the subquery's column, even if it is "?column?".
 			return name, 2
 		}
 	}
 	return "", 0
 }
 
-// orderBy analyses ORDER BY (transformSortClause).
+// orderBy analyzes ORDER BY (transformSortClause).
 func (s *scope) orderBy(list []parser.SortBy, t *targetList, q *query) error {
 	for _, sb := range list {
 		i, err := s.findTarget(sb.Expr, t, kindOrderBy, true)
@@ -263,9 +265,10 @@ func (s *scope) sortKey(sb parser.SortBy, e expr) (sortKey, error) {
 	return k, nil
 }
 
-// findTarget is findTargetlistEntrySQL92: a bare name is first an output column's,
-// a bare number its place; anything else is an expression over FROM. GROUP BY
-// takes names from FROM first.
+// findTarget returns the index of the target that an ORDER BY, GROUP BY or DISTINCT ON item refers to
+// (findTargetlistEntrySQL92). An unqualified name refers to the output column of that name, if there is one, and an
+// integer is a position in the SELECT list. Anything else is an expression over the columns of FROM. If outputFirst is
+// false, as for GROUP BY, a column of FROM takes precedence over an output column.
 func (s *scope) findTarget(x parser.Expr, t *targetList, kind exprKind, outputFirst bool) (int, error) {
 	if len(t.items) > maxTargets {
 		return 0, errTooManyTargets()
@@ -326,13 +329,13 @@ func (s *scope) matchTarget(x parser.Expr, t *targetList, kind exprKind, outputF
 	if err != nil {
 		return 0, err
 	}
-	if i < targets { // what it calls is computed once, for the target
+	if i < targets { // An existing target matches, so drop the duplicate aggregate and window calls.
 		s.aggs, s.wins = s.aggs[:aggs], s.wins[:wins]
 	}
 	return i, nil
 }
 
-// key analyses an expression that rows are compared by. A literal is text there.
+// key analyzes an expression that rows are compared by. An untyped literal becomes text.
 func (s *scope) key(x parser.Expr) (expr, error) {
 	e, err := s.expr(x)
 	if err != nil || e.typ() != pgtypes.Unknown {
@@ -349,7 +352,7 @@ func needEquality(t pgtypes.OID, at parser.Pos) error {
 	return sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an equality operator for type %s", pgtypes.Format(t)).At(int(at))
 }
 
-// byName finds an output column; -1 if there is none of that name.
+// byName returns the index of the output column with the given name, or -1 if there is none.
 func (t *targetList) byName(a *analyzer, c *parser.ColumnRef, clause string) (int, error) {
 	found := -1
 	for i := range t.items {
@@ -367,7 +370,7 @@ func (t *targetList) byName(a *analyzer, c *parser.ColumnRef, clause string) (in
 	return found, nil
 }
 
-// distinct analyses DISTINCT and DISTINCT ON.
+// distinct analyzes DISTINCT and DISTINCT ON.
 func (s *scope) distinct(stmt *parser.SelectStmt, t *targetList, q *query) error {
 	if !stmt.Distinct {
 		return nil
@@ -393,7 +396,7 @@ func (s *scope) distinct(stmt *parser.SelectStmt, t *targetList, q *query) error
 	return s.distinctOn(stmt.DistinctOn, t, q)
 }
 
-// distinctOn analyses DISTINCT ON. Rows are sorted by its expressions before all others.
+// distinctOn analyzes DISTINCT ON. Rows are sorted by its expressions before all others.
 func (s *scope) distinctOn(list []parser.Expr, t *targetList, q *query) error {
 	sorted := map[int]bool{}
 	for _, k := range q.sort {

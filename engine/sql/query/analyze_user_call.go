@@ -18,7 +18,7 @@ type userCall struct {
 	fn     *engine.Function
 	params []spi.Type // Types of fn.Params.
 	result spi.Type
-	// written lists the arguments that the call spells out, in their order there.
+	// written lists the arguments that appear in the call's text, in the order in which they were written.
 	written []writtenArg
 	// constant is set if the function is immutable and its arguments are constants. It then runs at most once per
 	// execution. PostgreSQL runs it during planning, but seqd never runs user code while it analyzes a statement.
@@ -31,7 +31,7 @@ type userCall struct {
 	index *indexOwner
 }
 
-// writtenArg is an argument as a call spells it.
+// writtenArg is an argument as it was written in a call.
 type writtenArg struct {
 	place    int    // Index in callExpr.args.
 	name     string // Parameter name, or "" in positional notation.

@@ -14,18 +14,19 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// maxViewDepth is how many views may lie on each other.
+// maxViewDepth is the maximum nesting depth of views.
 const maxViewDepth = 100
 
-// viewSession is a session as the query of a view sees it: names mean what they meant when the view was made.
+// viewSession is the session in which a view's query is analyzed. It resolves names to the objects that they referred
+// to when the view was created.
 type viewSession struct {
 	Session
 	t     *engine.Table
 	stmt  *parser.SelectStmt
 	bound *namespace.Bindings
-	outer *viewSession // of the view that reads this one
-	// items is nil if the query is to run. If it is only looked at, the views that it names count as tables, and
-	// here is what each name has become.
+	outer *viewSession // Session of the view that reads this view, or nil.
+	// items is nil if the query is analyzed for execution. If the query is only inspected, the views that it names are
+	// treated as tables, and items maps each relation name to its namespace item.
 	items map[*parser.RangeVar]*namespaceItem
 	// function is set if the text is the SQL-standard body of a function (see bodySession).
 	function *engine.Function
@@ -47,7 +48,7 @@ func (v *viewSession) Style() *pgtypes.Style {
 	return &style
 }
 
-// openView parses the query of a view, which the view of outer reads, if that is not nil.
+// openView parses the query of view t. outer is the session of the view that reads t, or nil.
 func openView(s Session, t *engine.Table, outer *viewSession) (*viewSession, error) {
 	depth := 1
 	for o := outer; o != nil; o = o.outer {
@@ -76,13 +77,14 @@ func errBrokenView(t *engine.Table) error {
 		WithHint("Drop the view and create it again.")
 }
 
-// viewing returns the view whose query is being analysed, or nil.
+// viewing returns the view whose query is being analyzed, or nil.
 func (a *analyzer) viewing() *viewSession {
 	v, _ := a.s.(*viewSession)
 	return v
 }
 
-// within runs f with names as a view means them. An error has no position, since the client has sent another text.
+// within runs f with names resolved as in view v. It removes the position from an error, because the position refers to
+// the view's text and not to the client's statement.
 func (a *analyzer) within(v *viewSession, f func() error) error {
 	defer func(outer Session) { a.s = outer }(a.s)
 	a.s = v
@@ -92,7 +94,7 @@ func (a *analyzer) within(v *viewSession, f func() error) error {
 	return nil
 }
 
-// inspect analyses the view's own query, and not those of the views below it.
+// inspect analyzes the view's own query without expanding the views that it reads.
 func (v *viewSession) inspect() (*query, *analyzer, error) {
 	v.items = map[*parser.RangeVar]*namespaceItem{}
 	a := newAnalyzer(v, nil)
@@ -107,7 +109,7 @@ func (v *viewSession) is(option string) bool {
 	return on
 }
 
-// reader returns the role that needs privileges on what the view names, 0 for the current user.
+// reader returns the role that needs privileges on the relations that the view reads, or 0 for the current user.
 func (v *viewSession) reader() engine.OID {
 	if v == nil || v.is("security_invoker") {
 		return 0
@@ -121,7 +123,7 @@ func (v *viewSession) binding(n *parser.RangeVar) (x engine.Binding, ok bool) {
 	return x, ok
 }
 
-// relation is lookupRelation in the query of a view.
+// relation is like lookupRelation, for a name in the query of a view.
 func (v *viewSession) relation(n *parser.RangeVar) (Relation, *builtin.Relation, error) {
 	x, bound := v.binding(n)
 	if !v.bound.Recording {
@@ -152,7 +154,8 @@ func (v *viewSession) relation(n *parser.RangeVar) (Relation, *builtin.Relation,
 	return rel, system, nil
 }
 
-// schemaThen returns a number that stands for the schema which had a name when the view was made.
+// schemaThen returns a number that identifies the schema that had the given name when the view was created. The number
+// is not the schema's OID.
 func (v *viewSession) schemaThen(name string) (engine.OID, bool) {
 	i := slices.IndexFunc(v.t.View.Bindings, func(x engine.Binding) bool {
 		return x.Kind == engine.BindRelation && (x.Value == name || name == "pg_temp" && engine.IsTemporary(x.OID))
@@ -160,8 +163,8 @@ func (v *viewSession) schemaThen(name string) (engine.OID, bool) {
 	return engine.OID(i + 1), i >= 0
 }
 
-// asBound gives a relation that the query of a view names the columns that it had when the view was made. One that
-// was dropped since is not read, but keeps its place in lists of aliases.
+// asBound gives a relation in a view's query the columns that it had when the view was created. A column that has since
+// been dropped is never read, but keeps its position in column alias lists.
 func (s *scope) asBound(n *parser.RangeVar, r *namespaceItem) {
 	v := s.a.viewing()
 	if v == nil {
@@ -190,8 +193,9 @@ func (s *scope) asBound(n *parser.RangeVar, r *namespaceItem) {
 	}
 }
 
-// wholeColumns returns the fields of a relation's whole row. In a view they are the columns that the relation has
-// now, and the view depends on none of them, unless its query takes rows apart by the names that they had.
+// wholeColumns returns the fields of a whole-row reference to a relation. In a view, these are normally the relation's
+// current columns, and the view depends on none of them. If the view's query selects fields from a row, they are the
+// columns as of the view's creation instead.
 func (s *scope) wholeColumns(r *namespaceItem) []relColumn {
 	v := s.a.viewing()
 	if v == nil || r.current == nil || selectsFields(v.stmt) {
@@ -239,7 +243,7 @@ func eachSyntax(v reflect.Value, visit func(parser.Expr)) {
 	}
 }
 
-// userView analyses the name of a view in FROM: its query becomes a subquery.
+// userView analyzes a reference to a view in FROM. The view's query becomes a subquery.
 func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namespaceItem, error) {
 	if err := s.a.grow(len(t.View.Query) + slotSize*len(t.Columns)); err != nil {
 		return nil, nil, err
@@ -258,7 +262,7 @@ func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namesp
 		return nil, nil, errBrokenView(t)
 	}
 	if v.is("security_barrier") && q.offset == nil {
-		// No condition moves below an OFFSET, so none sees a row that the view hides.
+		// Conditions are never pushed below an OFFSET, so they cannot see rows that the view hides.
 		q.offset = &constExpr{info: typed(pgtypes.Int8, 0), v: pgtypes.NewInt(0)}
 	}
 	src.q, src.slot = q, s.newSlots(len(q.cols))
@@ -306,12 +310,12 @@ func defineView(s Session, stmt *parser.SelectStmt, view *engine.View, untypedRo
 	for _, r := range a.reads {
 		v.dependOn(r)
 	}
-	// Writing the query shows that it can be dumped, and meets the keys and the extensions that it needs.
+	// Deparsing the query proves that it can be dumped, and records the primary keys and extensions that it needs.
 	w := newViewWriter(v, false, 0)
 	if err := w.write(q, heading{}); err != nil {
 		return nil, err
 	}
-	if w.regrole { // nothing would keep the role from being dropped
+	if w.regrole { // Nothing would prevent the role from being dropped.
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "constant of the type regrole cannot be used here")
 	}
 	columns := make([]engine.Column, len(q.cols))
@@ -341,7 +345,8 @@ func defineView(s Session, stmt *parser.SelectStmt, view *engine.View, untypedRo
 	return columns, nil
 }
 
-// dependOn records that the view depends on the columns that it reads of a relation, or else on the relation.
+// dependOn records the view's dependency on the columns that it reads from a relation. If it reads no columns, the view
+// depends on the relation itself.
 func (v *viewSession) dependOn(r readRelation) {
 	t, ok := v.Database().TableByOID(r.relation)
 	if !ok || len(r.use.columns) == 0 {

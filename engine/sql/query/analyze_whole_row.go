@@ -7,8 +7,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// wholeRow returns what a relation's name means as an expression: its row, or the value itself of
-// a function in FROM that gives scalars.
+// wholeRow returns the expression for a relation name that is used as a value. This is the relation's whole row or, for
+// a scalar function in FROM, the function's value.
 func (s *scope) wholeRow(r *namespaceItem, lvl int, at parser.Pos) (expr, error) {
 	s.refer(lvl)
 	if r.noRow {
@@ -48,8 +48,8 @@ func (a *analyzer) typesWholeRow(typ pgtypes.OID) bool {
 	return v.bound.Find(&x)
 }
 
-// thereColumn returns a column that is NULL only where an outer join has no row of a relation, or nil:
-// there always is one, or nobody knows.
+// thereColumn returns a column that is NULL only when an outer join found no matching row in the relation. It returns
+// nil if the relation is not on the nullable side of an outer join, or if no such column is available.
 func (s *scope) thereColumn(r *namespaceItem, lvl int) *relColumn {
 	switch {
 	case !r.nullable:

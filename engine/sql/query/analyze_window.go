@@ -10,18 +10,17 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// windowCall is a window function over the rows of a level.
+// windowCall is a call of a window function in one query level.
 type windowCall struct {
 	fn     *builtin.Function
 	agg    *aggExpr // an aggregate used as a window function
 	args   []expr
 	filter expr
 	spec   *windowSpec
-	slot   int // of its result
+	slot   int // index of its result
 }
 
-// windowSpec is a window: how rows are divided and ordered, and which of them a
-// function sees.
+// windowSpec is a window definition: the partitioning, the sort order and the frame.
 type windowSpec struct {
 	partition []expr
 	order     []sortKey
@@ -31,11 +30,11 @@ type windowSpec struct {
 	exclude   string
 }
 
-// windowBound is an end of a frame; offset is nil for UNBOUNDED and CURRENT ROW.
+// windowBound is the start or the end of a window frame. offset is nil for UNBOUNDED and CURRENT ROW.
 type windowBound struct {
 	unbounded, following bool
 	offset               expr
-	// inRange compares with the bound, in a frame of RANGE with an offset.
+	// inRange is the in_range call that compares a row with the bound. It is set for a RANGE frame with an offset.
 	inRange *callExpr
 }
 
@@ -52,7 +51,7 @@ func (w *windowSpec) exprs(visit func(*expr)) {
 	}
 }
 
-// sameOrder reports whether two windows order the rows alike.
+// sameOrder reports whether two windows have the same PARTITION BY and ORDER BY.
 func (w *windowSpec) sameOrder(o *windowSpec) bool {
 	if len(w.partition) != len(o.partition) || len(w.order) != len(o.order) {
 		return false
@@ -74,7 +73,7 @@ func hasWindow(e expr) bool {
 	return anyExpr(e, func(e expr) bool { _, ok := e.(*windowExpr); return ok })
 }
 
-// windowFunction analyses a call with OVER (transformWindowFuncCall).
+// windowFunction analyzes a call with OVER (transformWindowFuncCall).
 func (s *scope) windowFunction(c *parser.FuncCall, fn *builtin.Function, args []expr, filter expr, result pgtypes.OID) (expr, error) {
 	at := int(c.Pos)
 	switch s.kind {
@@ -112,7 +111,7 @@ func (s *scope) windowFunction(c *parser.FuncCall, fn *builtin.Function, args []
 	return &windowExpr{info: typed(result, c.Pos), call: call}, nil
 }
 
-// windowSpec analyses OVER: a name, or a definition that may build on a named one.
+// windowSpec analyzes OVER: a name, or a definition that may build on a named one.
 func (s *scope) windowSpec(d *parser.WindowDef) (*windowSpec, error) {
 	if d.Name == "" {
 		return s.defineWindow(d, s.windowDefs)
@@ -131,7 +130,7 @@ func namedWindow(list []parser.WindowDef, name string, at parser.Pos) (int, erro
 	return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `window "%s" does not exist`, name).At(int(at))
 }
 
-// windowClause analyses the windows of WINDOW. Their mistakes count even if no function uses them.
+// windowClause analyzes the WINDOW clause. It reports errors in a window even if no function uses that window.
 func (s *scope) windowClause() (named []*windowSpec, err error) {
 	for i, d := range s.windowDefs {
 		if err := s.a.growBy(i/64, 0); err != nil {
@@ -149,7 +148,7 @@ func (s *scope) windowClause() (named []*windowSpec, err error) {
 	return named, nil
 }
 
-// baseWindow returns the window that a definition begins with: the one that it names, or all rows.
+// baseWindow returns the window that a definition extends: the named window that it refers to, or the default window.
 func (s *scope) baseWindow(d *parser.WindowDef, before []parser.WindowDef) (*windowSpec, error) {
 	if err := s.a.grow(nodeSize); err != nil {
 		return nil, err
@@ -182,7 +181,7 @@ func (s *scope) baseWindow(d *parser.WindowDef, before []parser.WindowDef) (*win
 	return w, nil
 }
 
-// defineWindow is transformWindowDefinitions for one window, which may build on those before it.
+// defineWindow analyzes one window definition, which may extend a window in before (transformWindowDefinitions).
 func (s *scope) defineWindow(d *parser.WindowDef, before []parser.WindowDef) (*windowSpec, error) {
 	w, err := s.baseWindow(d, before)
 	if err != nil {
@@ -213,7 +212,7 @@ func (s *scope) defineWindow(d *parser.WindowDef, before []parser.WindowDef) (*w
 	return w, in.windowFrame(w, d)
 }
 
-// windowFrame analyses a frame clause.
+// windowFrame analyzes a frame clause.
 func (s *scope) windowFrame(w *windowSpec, d *parser.WindowDef) (err error) {
 	f := d.Frame
 	switch {
@@ -231,7 +230,7 @@ func (s *scope) windowFrame(w *windowSpec, d *parser.WindowDef) (err error) {
 	return err
 }
 
-// frameBound analyses an end of a frame. Its offset is the same for all rows.
+// frameBound analyzes the start or the end of a window frame. The offset must be the same for all rows.
 func (s *scope) frameBound(w *windowSpec, b parser.FrameBound) (windowBound, error) {
 	out := windowBound{unbounded: b.Unbounded, following: b.Following}
 	if b.Offset == nil {
@@ -260,7 +259,7 @@ func (s *scope) frameBound(w *windowSpec, b parser.FrameBound) (windowBound, err
 	return out, noVariables(e, w.mode)
 }
 
-// inRangeFor chooses the in_range function for the type that a window is ordered by, and an offset.
+// inRangeFor chooses the in_range function for the type of a window's ORDER BY column and the type of an offset.
 func inRangeFor(column pgtypes.OID, offset expr) (*callExpr, error) {
 	preferred := offset.typ()
 	if preferred == pgtypes.Unknown {
@@ -284,7 +283,7 @@ func inRangeFor(column pgtypes.OID, offset expr) (*callExpr, error) {
 	case known:
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, refusal+" and offset type %s", pgtypes.Format(column), pgtypes.Format(offset.typ())).
 			WithHint("Cast the offset value to an appropriate type.").At(int(offset.pos()))
-	case column == pgtypes.Varchar: // it is ordered as text
+	case column == pgtypes.Varchar: // varchar is sorted as text.
 		column = pgtypes.Text
 	}
 	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, refusal, pgtypes.Format(column)).At(int(offset.pos()))
