@@ -17,7 +17,7 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// auditLine is a line of the audit log, as far as the tests look at it.
+// auditLine holds the fields of an audit log line that the tests check.
 type auditLine struct {
 	Level, Msg, Event, Role, Login, Database, Address, Action, Object, Old, New, Error, Reason, Outcome string
 
@@ -29,7 +29,7 @@ func (l auditLine) String() string {
 	return strings.Join([]string{l.Event, l.Role, l.SessionRole, l.Login, l.Action, l.Object, l.Old, l.New}, "|")
 }
 
-// auditLines are the lines in a server's log so far.
+// auditLines parses the audit lines in a server log.
 func auditLines(t *testing.T, log string) (list []auditLine) {
 	t.Helper()
 	for line := range strings.Lines(log) {
@@ -60,8 +60,8 @@ func startLogged(t *testing.T, args ...string) *seqdserver.Server {
 
 var marks int
 
-// settled are the events up to now, of which the test's own mark was the next: the log
-// comes through a pipe.
+// settled returns all audit events so far. The log arrives through a pipe and may lag, so settled causes a marker event
+// and waits for it to appear. The result does not include that marker.
 func settled(t *testing.T, s *seqdserver.Server) []auditLine {
 	t.Helper()
 	marks++
@@ -88,8 +88,8 @@ func open(t *testing.T, dsn string) *pgconn.PgConn {
 	return conn
 }
 
-// auditedStatements are run one after the other in one session of postgres, each with
-// the events that it is to leave behind: event|role|action|object|old|new.
+// auditedStatements run in order in one session of the role postgres. Each lists the events that it must log, in the
+// form event|role|action|object|old|new.
 var auditedStatements = []struct {
 	sql    string
 	events []string
@@ -104,12 +104,12 @@ var auditedStatements = []struct {
 	{"GRANT pg_monitor TO joe WITH ADMIN OPTION", []string{"privilege change|postgres|CREATE|membership of joe in pg_monitor||admin=true grantor=postgres"}},
 	{"REVOKE ADMIN OPTION FOR pg_monitor FROM joe", []string{"privilege change|postgres|ALTER|membership of joe in pg_monitor|admin=true|admin=false"}},
 	{"ALTER DEFAULT PRIVILEGES FOR ROLE joe GRANT USAGE ON SEQUENCES TO PUBLIC", []string{"privilege change|postgres|CREATE|default privileges of joe on sequences||acl={=U/joe,joe=rwU/joe}"}},
-	// Nothing of what is rolled back, or refused, has happened.
+	// Statements that are rolled back or rejected log no events.
 	{"BEGIN; DROP SEQUENCE s; CREATE SEQUENCE gone; GRANT ALL ON SEQUENCE gone TO joe; ROLLBACK", nil},
 	{"BEGIN; CREATE SEQUENCE gone; SELECT 1/0", nil},
 	{"ROLLBACK", nil},
 	{"GRANT ALL ON SEQUENCE nosuch TO joe", nil},
-	// Forward moves are no events, backward ones are.
+	// Moving a sequence backward is an event, but moving it forward is not.
 	{"SELECT nextval('s'), setval('s', 100), setval('s', 200, false)", nil},
 	{"SELECT setval('s', 7)", []string{"sequence moved back|postgres|setval|sequence public.s|last_value=200 is_called=false|last_value=7 is_called=true"}},
 	{"SELECT nextval('s')", nil},
@@ -130,7 +130,7 @@ var auditedStatements = []struct {
 		"definition|postgres|ALTER|sequence public.t_id_seq|last_value=2 is_called=true|last_value=1 is_called=false",
 		"sequence moved back|postgres|ALTER|sequence public.t_id_seq|last_value=2 is_called=true|last_value=1 is_called=false"}},
 	{"GRANT SELECT (id) ON t TO joe", []string{"privilege change|postgres|ALTER|table public.t||acl(id)={joe=r/postgres}"}},
-	// Who: the role, whose it is, and the login.
+	// An event names the role that was current when the change was made.
 	{"GRANT CREATE ON SCHEMA public TO joe", []string{"privilege change|postgres|ALTER|schema public|acl={pg_database_owner=UC/pg_database_owner,=U/pg_database_owner}|acl={pg_database_owner=UC/pg_database_owner,=U/pg_database_owner,joe=C/pg_database_owner}"}},
 	{"SET ROLE joe; CREATE SCHEMA AUTHORIZATION joe", nil},
 	{"SET ROLE joe", nil},
@@ -147,7 +147,7 @@ var auditedStatements = []struct {
 	{"CREATE TEMP SEQUENCE tmp; SELECT setval('tmp', 5); SELECT setval('tmp', 1)", nil},
 }
 
-// TestAudit: each statement leaves its lines behind, and no others.
+// TestAudit checks that each statement logs exactly the expected audit events.
 func TestAudit(t *testing.T) {
 	s := startLogged(t)
 	conn := open(t, s.DSN())
@@ -164,15 +164,15 @@ func TestAudit(t *testing.T) {
 				t.Errorf("%s: by %+v", st.sql, l)
 			}
 		}
-		seen = len(lines) + 1 // the marker
+		seen = len(lines) + 1 // Skip the marker event of settled.
 		if strings.Join(got, "\n") != strings.Join(st.events, "\n") {
 			t.Errorf("%s\ngot\n%s\nwant\n%s", st.sql, strings.Join(got, "\n"), strings.Join(st.events, "\n"))
 		}
 	}
 }
 
-// TestAuditOfSessions: who logged in is told apart from who the session is, and refusals
-// at the login that no rule makes are written down, too.
+// TestAuditOfSessions checks that an event distinguishes the role that logged in from the session user. It also checks
+// that a refused login is logged when the cause is not an authentication rule.
 func TestAuditOfSessions(t *testing.T) {
 	s := startLogged(t)
 	admin := open(t, s.DSN())
@@ -218,8 +218,8 @@ func TestAuditOfSessions(t *testing.T) {
 	}
 }
 
-// TestPasswordsStaySecret: a password is nowhere but in the client: not in the log, in
-// errors, in what others see of a session, in the raft log or in a snapshot.
+// TestPasswordsStaySecret checks that a password does not appear in the server log, in errors, in what other users can
+// see of a session, in the Raft log or in a snapshot.
 func TestPasswordsStaySecret(t *testing.T) {
 	rules := filepath.Join(t.TempDir(), "hba.conf")
 	if err := os.WriteFile(rules, []byte("host all joe all scram-sha-256\nhost all all all trust\n"), 0o600); err != nil {

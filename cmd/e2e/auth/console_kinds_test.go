@@ -79,7 +79,7 @@ func TestConsoleShowsKinds(t *testing.T) {
 		CREATE SEQUENCE "<i>"; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';`+label)
 	query(t, s.DSN(), `SELECT nextval('users'), nextval('orders'), nextval('"<i>"', 'a'), nextval('"<i>"', 'b', 'r'),
 		setval('events', seqd.value_at('events', now() + interval '210 minutes')), nextval('events')`)
-	// A restore also advances the own position of a sequence that has keys.
+	// A restore also advances the position that nextval uses without a key.
 	const keyed = `&lt;i&gt; per key postgres (· last value of nextval without a key: \S+ )?2 keys · 1 request · \S+ \S*B `
 	s.await("users plain postgres · last value 1 ", "orders shuffled postgres · position 1 ", keyed, "Key memory",
 		"events time-ordered .* 3 hours ahead of the clock .* years by the clock")

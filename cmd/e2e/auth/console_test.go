@@ -16,8 +16,9 @@ import (
 	"seqd/protocol/loopback/otheruser"
 )
 
-// TestConsole: the console is for the user who runs the server, and for roles that may see what others
-// do, with their password and over TLS. Nobody else learns anything.
+// TestConsole checks who can open the web console. The operating system user who runs the server has access. So do
+// roles that have permission to see other sessions' activity, if they send their password over TLS. Other users get no
+// information.
 func TestConsole(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "tls")
 	if _, err := seqdserver.Run("cert", "--dir", dir); err != nil {
@@ -78,7 +79,7 @@ CREATE SEQUENCE "<b>bold</b>"`)
 		return answer.StatusCode, answer.Header, string(body)
 	}
 	const shown = "&lt;b&gt;bold&lt;/b&gt;"
-	for began := time.Now(); ; time.Sleep(50 * time.Millisecond) { // what is used is counted once a second
+	for began := time.Now(); ; time.Sleep(50 * time.Millisecond) { // Sequence usage is sampled once per second.
 		if _, _, body := ask("http://x/console", "localhost", "", "", false); strings.Contains(body, shown) {
 			break
 		}

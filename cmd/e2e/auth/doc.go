@@ -1,3 +1,3 @@
-// Package auth tests from outside who gets in and who does not: rules, passwords,
-// certificates and TLS, with a real PostgreSQL 15 as the judge and real clients.
+// Package auth contains black-box tests of authentication: rules, passwords, certificates and TLS. The tests use real
+// clients, and a real PostgreSQL 15 as the reference.
 package auth

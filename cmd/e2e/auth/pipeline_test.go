@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// pipeline sends simple queries without waiting for answers, and returns what came back
-// for each: rows, notices, errors and changed settings, as text.
+// pipeline sends simple queries without waiting for responses. It returns the response to each query as text: rows,
+// notices, errors and changed settings.
 func pipeline(t *testing.T, addr string, queries []string) []string {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
@@ -33,7 +33,7 @@ func pipeline(t *testing.T, addr string, queries []string) []string {
 	}
 	sent := make(chan error, 1)
 	go func() {
-		out := pgproto3.NewFrontend(nil, conn) // Send and Receive of one Frontend share no state, but say so nowhere
+		out := pgproto3.NewFrontend(nil, conn) // Concurrent Send and Receive are not documented as safe.
 		for i, q := range queries {
 			out.Send(&pgproto3.Query{String: q})
 			if i%64 == 63 || i+1 == len(queries) {
@@ -57,7 +57,7 @@ func pipeline(t *testing.T, addr string, queries []string) []string {
 	return answers
 }
 
-// answer reads up to ReadyForQuery.
+// answer reads one response, up to ReadyForQuery.
 func answer(f *pgproto3.Frontend) (string, error) {
 	var b strings.Builder
 	for {

@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// TestSASLDialogue: messages of SCRAM that are wrong in one place, put to both. The
-// user is one that nobody knows, which must not show before the very end.
+// TestSASLDialogue sends SCRAM messages that each have one defect to both servers, and compares the responses. The user
+// does not exist, which the server must not reveal during the exchange.
 func TestSASLDialogue(t *testing.T) {
 	pg, seqd, _ := both(t)
 	const rules = "host all all all scram-sha-256"
@@ -74,7 +74,7 @@ func TestSASLDialogue(t *testing.T) {
 	}
 }
 
-// dialogue is what came back, with the challenge's nonce and salt left out.
+// dialogue runs one SCRAM exchange. It returns the server's responses, without the challenge's nonce and salt.
 func (j *judged) dialogue(t *testing.T, mechanism, first, final string) string {
 	t.Helper()
 	conn, err := net.Dial("tcp", j.addr)
@@ -88,7 +88,7 @@ func (j *judged) dialogue(t *testing.T, mechanism, first, final string) string {
 	f := pgproto3.NewFrontend(conn, conn)
 	f.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30,
 		Parameters: map[string]string{"user": fmt.Sprintf("nobody %d", len(first+final)), "database": "postgres"}})
-	_ = f.Flush() // a failure shows when nothing comes
+	_ = f.Flush() // If the write fails, so does the following read.
 	var seen []string
 	for {
 		msg, err := f.Receive()

@@ -11,8 +11,8 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// seedSession is what the seed "permission denied for sequence" types into psql, up to
-// the moment when its program fails, and seedCure the three steps of its solution.
+// These psql scripts reproduce a user's problem with "permission denied for sequence", called the seed here.
+// seedSession contains the statements up to the point where the user's program fails. seedCure contains the solution.
 const (
 	seedSession = `CREATE ROLE "Stephen" LOGIN SUPERUSER;
 CREATE USER sdc PASSWORD 'seed';
@@ -40,8 +40,9 @@ SELECT current_database(), session_user;
 `
 )
 
-// TestSeedPermissionDenied plays the seed's session with psql and the real node-postgres
-// on both servers: alike at every step, 42501 before the GRANT and a value after it.
+// TestSeedPermissionDenied runs seedSession and seedCure on both servers, with psql and the real node-postgres. The
+// output must match at every step. The program must get 42501 (insufficient_privilege) before the GRANT, and a value
+// after it.
 func TestSeedPermissionDenied(t *testing.T) {
 	if err := runs("node", "-e", "require('pg')")(); err != nil {
 		testskip.Missing(t, testskip.Clients, err)
