@@ -1,3 +1,2 @@
-// Package bench tests `seqd bench`, and the driver in it, against seqd, PostgreSQL and
-// servers that do nothing.
+// Package bench tests `seqd bench` and its load driver against seqd, PostgreSQL and stub servers.
 package bench

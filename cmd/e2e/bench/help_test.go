@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// execute runs SQL and returns the first column of the last answer.
+// execute runs SQL and returns the first column of the last result.
 func execute(t *testing.T, dsn, sql string) string {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), dsn)
