@@ -1,10 +1,10 @@
 package catalogs
 
-// createExtensions makes the extensions whose functions are recorded.
+// createExtensions creates the extensions whose functions are recorded.
 const createExtensions = `CREATE EXTENSION pgcrypto; CREATE EXTENSION "uuid-ossp"; CREATE EXTENSION pg_trgm`
 
-// extensionQueries read which extensions there are, and their functions. They leave out functions that
-// only the server calls, and those that return sets.
+// extensionQueries read the list of extensions and their functions. They omit functions that only the server calls, and
+// functions that return sets.
 var extensionQueries = map[string]string{
 	"extensions.tsv": `SELECT v.name, v.version, a.default_version, superuser, trusted, relocatable, schema, requires, v.comment
  FROM pg_available_extension_versions v JOIN pg_available_extensions a USING (name) ORDER BY v.name COLLATE "C", v.version COLLATE "C"`,
