@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// phases tells the aimed clients how far the fault has progressed. Each channel is closed in turn.
+// phases signals the progress of the fault to the aimed clients, which time their statements to coincide with it. Each
+// channel is closed in turn.
 type phases struct {
 	ready     sync.WaitGroup // Counts the aimed clients that are not yet in position.
 	done      sync.WaitGroup // Counts the aimed clients that have not finished.

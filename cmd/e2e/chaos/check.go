@@ -113,8 +113,8 @@ func checkExclusion(h history) (found []finding) {
 	return found
 }
 
-// checkVersions verifies that no statement uses a definition that failed, or one that acknowledged DDL
-// had replaced before the statement started.
+// checkVersions verifies that no statement uses a definition from a failed transaction, or a definition that
+// acknowledged DDL had replaced before the statement started.
 func checkVersions(h history) (found []finding) {
 	writer := map[version]*op{}
 	acknowledged := map[string][]*op{}

@@ -61,8 +61,9 @@ func checkTimes(h history) (found []finding) {
 	return found
 }
 
-// maxPositions is more than a round can use or skip. If the server returns a position without converting it, the
-// position of that number is random, and is this close to the start of the range with a probability of 10^-9.
+// maxPositions is more positions than a round can use or skip. If the server wrongly returns a position without
+// shuffling it, that number maps back to a random position. The probability that a random position is within
+// maxPositions of the start of the range is 10^-9.
 const maxPositions = 1_000_000_000
 
 func inShuffledRange(v value) bool {

@@ -106,7 +106,7 @@ func (r *round) background(node int, transaction func(*client)) {
 	})
 }
 
-// run runs the round, and reports whether the cluster is fit for another one.
+// run runs the round, and reports whether the cluster is healthy enough for another one.
 func (r *round) run() bool {
 	r.began, r.phases, r.history.notified = time.Now(), newPhases(), map[int64]bool{}
 	first, err := r.bed.Leader()

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// sharedKeys is the number of keys that all clients use, with and without requests.
+	// sharedKeys is the number of keys that all clients use, with and without request IDs.
 	sharedKeys = 3
 	// limitExceeded is the error of a call that includes the exhausted key.
 	limitExceeded = "2200H"
