@@ -16,7 +16,7 @@ import (
 
 const (
 	sequences = 200
-	// fewEntries is far below one entry per sequence. It leaves room for lease renewals on a busy machine.
+	// fewEntries is far below one Raft log entry per sequence. It leaves room for lease renewals on a busy machine.
 	fewEntries = sequences / 4
 )
 
