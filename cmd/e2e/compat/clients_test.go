@@ -10,23 +10,23 @@ import (
 	"testing"
 )
 
-// client is a program that works with a server and prints what it sees.
+// client is a program that uses a server and prints the results.
 type client struct {
 	name string
-	// version is a command whose output names the installed one; it fails without it.
+	// version is a command that prints the installed version of the client. It fails if the client is not installed.
 	version []string
-	// command is made once, and run for each server.
+	// command is called once, and returns the command line to run against each server.
 	command func(t *testing.T) []string
-	// through puts something in between: it returns what to connect to.
+	// through starts a proxy in front of a server, and returns the proxy for the client to connect to.
 	through func(t *testing.T, on server) server
 	env     []string
-	local   string // a database on PostgreSQL for what looks at the server from there
-	fast    bool   // is played by go test -short
-	notes   string // what the table has to say
+	local   string // Name prefix of a PostgreSQL database from which the client accesses the server.
+	fast    bool   // Whether the client also runs with go test -short.
+	notes   string // Remarks for the table in docs/compatibility.md.
 }
 
 const (
-	python = "/usr/bin/python3" // Debian's, which has Debian's packages
+	python = "/usr/bin/python3" // Debian's interpreter, which finds Debian's Python packages.
 	jars   = "/usr/share/java/"
 	jdbc   = jars + "postgresql.jar"
 )
@@ -36,14 +36,15 @@ func script(line ...string) func(*testing.T) []string {
 		line := append([]string(nil), line...)
 		file := &line[len(line)-1]
 		*file, _ = filepath.Abs(filepath.Join("testdata", "clients", *file))
-		if _, err := os.ReadFile(*file); err != nil { // also tells go test's cache what the result depends on
+		if _, err := os.ReadFile(*file); err != nil { // Reading also makes go test's cache depend on the file.
 			t.Fatal(err)
 		}
 		return line
 	}
 }
 
-// python3 finds the version in the name of a folder: to start Python for it takes a hundred times as long.
+// python3 returns a command that prints the name of a module's metadata directory, which contains the version. Starting
+// Python to ask for the version would take a hundred times as long.
 func python3(module string) []string {
 	return []string{"sh", "-c", "ls -d /usr/lib/python3/dist-packages/" + module + "-*info"}
 }
@@ -52,7 +53,7 @@ func npm(module string) []string {
 	return []string{"node", "-p", fmt.Sprintf("require(process.env.NODE_PATH + '/%s/package.json').version", module)}
 }
 
-// debian names the version of a package that has no other way to tell.
+// debian returns a command that prints the version of a Debian package, for clients that cannot report their own.
 func debian(name string) []string { return []string{"dpkg-query", "-W", "-f", "${Version}", name} }
 
 const goModules = "testdata/go"
@@ -67,8 +68,8 @@ var goPrograms struct {
 	err  error
 }
 
-// goProgram builds the programs of testdata/go, which is a module of its own: what
-// those clients need is none of seqd's business.
+// goProgram builds the programs in testdata/go. That directory is a separate module, so that the dependencies of these
+// clients do not become dependencies of seqd.
 func goProgram(name string) func(*testing.T) []string {
 	return func(t *testing.T) []string {
 		goPrograms.once.Do(func() {
@@ -90,7 +91,7 @@ func goProgram(name string) func(*testing.T) []string {
 	}
 }
 
-// goBuild links without what only a debugger reads: linking is most of the work.
+// goBuild builds programs without debug information, because linking takes most of the time.
 func goBuild(output string, packages ...string) error {
 	cmd := exec.Command("go", append([]string{"build", "-ldflags=-s -w", "-o", output}, packages...)...)
 	cmd.Dir = goModules
@@ -100,7 +101,7 @@ func goBuild(output string, packages ...string) error {
 	return nil
 }
 
-// javaProgram compiles a program.
+// javaProgram compiles a Java program.
 func javaProgram(name, classPath string, options ...string) func(*testing.T) []string {
 	return func(t *testing.T) []string {
 		dir := t.TempDir()
@@ -109,8 +110,8 @@ func javaProgram(name, classPath string, options ...string) func(*testing.T) []s
 	}
 }
 
-// compileJava and java are for programs that end soon: the second compiler of the virtual machine and threads that
-// collect garbage would only cost time.
+// compileJava compiles Java sources. Like the function java, it disables the JVM's optimizing compiler and its garbage
+// collector threads, which only slow down a short-lived program.
 func compileJava(t *testing.T, dir, classPath string, sources ...string) {
 	t.Helper()
 	line := append([]string{"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-nowarn", "-proc:none", "-cp", classPath, "-d", dir}, sources...)
@@ -132,7 +133,7 @@ func hibernateJars() string {
 	return strings.Join(list, ":")
 }
 
-// hibernateOpens is what Hibernate needs to make its classes.
+// hibernateOpens is the JVM option that Hibernate needs to generate classes.
 const hibernateOpens = "--add-opens=java.base/java.lang=ALL-UNNAMED"
 
 const otherTypes = "seqd cannot compute with geometric and range types."
