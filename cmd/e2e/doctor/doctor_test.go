@@ -1,4 +1,4 @@
-// Package doctor plays seqd doctor against a real PostgreSQL.
+// Package doctor tests seqd doctor against a real PostgreSQL.
 package doctor
 
 import (
@@ -17,7 +17,7 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// planted has one fault of each kind, in odd places, each marked with what must be found.
+// planted creates one fault of each kind, in unusual places. An SQL comment marks each fault with the expected finding.
 const planted = `
 CREATE SCHEMA "My App";
 CREATE TABLE imported (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY);        -- behind imported.id
@@ -78,7 +78,7 @@ CREATE SCHEMA closed; CREATE TABLE closed.doors (id serial PRIMARY KEY);        
 GRANT INSERT ON closed.doors TO clerk; GRANT USAGE ON SEQUENCE closed.doors_id_seq TO clerk;
 `
 
-// healthy looks odd, and nothing is wrong with it.
+// healthy creates objects that look suspicious but have no faults.
 const healthy = `
 CREATE TABLE far (id int PRIMARY KEY); CREATE SEQUENCE far_id_seq AS int MAXVALUE 999999 OWNED BY far.id; ALTER TABLE far ALTER id SET DEFAULT nextval('far_id_seq'); INSERT INTO far VALUES (5000000);
 CREATE TABLE never_used (id serial PRIMARY KEY);
@@ -101,8 +101,8 @@ CREATE TABLE theirs (id bigint); CREATE SEQUENCE their_seq; ALTER TABLE theirs A
 CREATE TABLE busy (id bigserial PRIMARY KEY, n int);
 `
 
-// TestPlantedFaults finds each of them and nothing else, while others insert. What is mended stays
-// mended, and no insert fails meanwhile.
+// TestPlantedFaults checks that seqd doctor finds exactly the planted faults while other sessions insert rows. A fixed
+// fault must not return, and no insert may fail during the test.
 func TestPlantedFaults(t *testing.T) {
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	conn := pgserver.Connect(t, pg.DSN("postgres"))
@@ -153,8 +153,9 @@ func TestPlantedFaults(t *testing.T) {
 	}
 }
 
-// TestInTheWay: a database that does not answer is told from one with findings. What somebody has locked, or a
-// role may not see, is named, and nothing is said of it. A GRANT that grants nothing mends nothing.
+// TestInTheWay checks how seqd doctor reports obstacles. A failed connection has a different exit code than a database
+// with findings. An object that is locked, or that the role has no permission to read, is named but produces no
+// finding. A GRANT that grants no privileges does not count as a fix.
 func TestInTheWay(t *testing.T) {
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	for dsn, want := range map[string]string{
@@ -207,7 +208,7 @@ func run(t *testing.T, args ...string) (out string, exit int) {
 	out, err := seqdserver.Run(args...)
 	if failed := (*exec.ExitError)(nil); errors.As(err, &failed) {
 		if out == "" {
-			out = err.Error() // with what it has said of the error
+			out = err.Error() // The error includes the command's error output.
 		}
 		return out, failed.ExitCode()
 	} else if err != nil {
@@ -216,7 +217,7 @@ func run(t *testing.T, args ...string) (out string, exit int) {
 	return out, 0
 }
 
-// insert lets four clients insert into the tables with nothing wrong, until stop.
+// insert starts four clients that insert into the healthy tables until stop is called.
 func insert(t *testing.T, dsn string) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -229,7 +230,7 @@ func insert(t *testing.T, dsn string) (stop func()) {
 					t.Error(err)
 					return
 				}
-				time.Sleep(time.Millisecond) // others need the machine, too
+				time.Sleep(time.Millisecond) // Leave CPU time for other processes.
 			}
 		})
 	}

@@ -11,8 +11,8 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// TestInspectText tests names and comments on the same versions of PostgreSQL as TestVersions, which reports it if
-// only one is installed.
+// TestInspectText tests names and comments on the same versions of PostgreSQL as TestVersions. If only one version is
+// installed, TestVersions reports that, so this test does not.
 func TestInspectText(t *testing.T) {
 	t.Parallel()
 	versions := pgserver.Others(filepath.Join("..", "..", ".."))
