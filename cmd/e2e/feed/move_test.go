@@ -16,8 +16,8 @@ import (
 	"seqd/cmd/seqd/tools/proc"
 )
 
-// TestMove types what docs/with-postgresql.md shows of a move to another server, with writers on the
-// old one, then on both, then on the new one. All keys are there at the end, and none came twice.
+// TestMove runs the commands for moving a database to another server from docs/with-postgresql.md. Clients write to the
+// old server, then to both, and then to the new one. At the end, no row may be missing and no ID duplicated.
 func TestMove(t *testing.T) {
 	s := servers(t)
 	before, after := base{s[0], "shop"}, base{s[1], "shop"}
@@ -51,7 +51,7 @@ func TestMove(t *testing.T) {
 		}
 	}
 	leaveNew()
-	for _, table := range tables { // past whatever the old server's blocks have brought
+	for _, table := range tables { // Insert past all IDs from the old server's blocks.
 		run(t, after.dsn(), "INSERT INTO "+table+" SELECT FROM generate_series(1, 3000)")
 		all := "SELECT concat_ws(' ', count(*), sum(id)) FROM " + table + " WHERE made IS NOT DISTINCT FROM 'shop" + fmt.Sprint(before.Port) + "'"
 		if was, is := run(t, before.dsn(), all), run(t, after.dsn(), all); was != is {
@@ -62,7 +62,7 @@ func TestMove(t *testing.T) {
 	t.Logf("%d inserts, %d refused", w.inserts.Load(), w.refused.Load())
 }
 
-// steps are the commands that the page shows.
+// steps returns the commands that the page shows.
 func steps(t *testing.T) (lines []string) {
 	t.Helper()
 	section := manual.Section(t, "docs/with-postgresql.md", "Migrating to a new server")
@@ -75,15 +75,15 @@ func steps(t *testing.T) (lines []string) {
 	return lines
 }
 
-// shell is where the commands of the page are typed.
+// shell runs the commands of the page.
 type shell struct {
 	t       *testing.T
 	dir     string
-	here    *strings.Replacer // of the machines that the page names
+	here    *strings.Replacer // Replaces the host names that the page uses.
 	feeding *proc.Process
 }
 
-// newShell starts a seqd as ids1, and has the names of all three lead to this machine.
+// newShell starts a seqd server in the role of the host ids1, and maps the page's three host names to local servers.
 func newShell(t *testing.T, before, after base) *shell {
 	t.Helper()
 	ids, err := seqdserver.Start(seqdserver.Options{})
@@ -125,7 +125,7 @@ func (sh *shell) enter(line string) {
 	}
 }
 
-// retry runs a command until it succeeds and prints what it should.
+// retry repeats a command until it succeeds and prints the expected output.
 func (sh *shell) retry(line, want string) {
 	sh.t.Helper()
 	var out []byte
@@ -138,7 +138,7 @@ func (sh *shell) retry(line, want string) {
 	sh.t.Fatalf("%s\n%v\n%s", line, err, out)
 }
 
-// feed starts a feeder instead of the one that runs.
+// feed starts a feeder, which replaces the running one.
 func (sh *shell) feed(line string) {
 	sh.t.Helper()
 	sh.endFeed()

@@ -197,8 +197,8 @@ func TestTableWrittenBeforeItIsFed(t *testing.T) {
 	fails(t, append(args, "--to", late.dsn()), "may both have returned the values 1 to 10")
 }
 
-// TestTableRebuiltBetweenPolls replaces a table with a copy, so that no sequence has the note of the copy's block. The
-// names contain a line break.
+// TestTableRebuiltBetweenPolls replaces a table with a copy, so that no sequence has the comment in which seqd feed
+// recorded the copy's block. The names contain a line break.
 func TestTableRebuiltBetweenPolls(t *testing.T) {
 	_, b, args := twoBases(t, "rebuilt", "CREATE TABLE \"t\n\" (id bigint GENERATED ALWAYS AS IDENTITY)")
 	once(t, args)
