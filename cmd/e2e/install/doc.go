@@ -1,3 +1,3 @@
-// Package install installs seqd as its users do, on a system that is thrown away: the .deb by dpkg,
-// the sources by git clone and make install, and the image by what Kubernetes does with the manifests.
+// Package install installs seqd on a disposable system in the same ways as users do: the .deb with dpkg, the sources
+// with git clone and make install, and the container image as Kubernetes would run it from the manifests.
 package install

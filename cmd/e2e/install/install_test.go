@@ -16,12 +16,12 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// freshEnv names the root file system of a Debian on which the .deb is installed, instead of this
-// machine's. make packages-check makes one.
+// freshEnv is the environment variable that names a Debian root file system. If it is set, the .deb is installed there
+// instead of on a copy of this machine's. make packages-check creates such a file system.
 const freshEnv = "SEQD_FRESH_DEBIAN"
 
-// TestMakeInstall clones the repository and installs what make builds there. With this machine's
-// own Debian it takes the seqd that is tested for what was built, since building takes long.
+// TestMakeInstall clones the repository and runs make install in the clone. Building is slow, so unless freshEnv is
+// set, the test supplies the seqd binary under test as the result of the build.
 func TestMakeInstall(t *testing.T) {
 	t.Parallel()
 	shared := t.TempDir()

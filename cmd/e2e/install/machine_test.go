@@ -19,18 +19,19 @@ import (
 	"seqd/cmd/seqd/tools/proc"
 )
 
-// machine is a system to be thrown away. All that is changed there stays in memory. It has processes of
-// its own, which end with it, and a network of its own, so that every port is free.
+// machine is a disposable system. All changes to its files stay in memory. It has its own processes, which exit with
+// it, and its own network, in which every port is free.
 type machine struct {
-	root   string // where it sees /
+	root   string // Path of the machine's root directory.
 	holder *exec.Cmd
 	init   int // Process ID of systemd if the machine was booted, and otherwise 0.
 }
 
-// mount is a folder or a file of this machine that another one sees.
+// mount makes a directory or file of the host visible inside a machine.
 type mount struct{ from, to string }
 
-// begin makes a machine of a root file system. It reports when it is there, and ends with its input.
+// begin is the script that sets up a machine from a root file system. It prints a line when the machine is ready, and
+// exits when its standard input is closed.
 const begin = `set -e
 dir=$1 like=$2
 shift 2
@@ -49,8 +50,8 @@ ip link set lo up
 echo there
 exec cat`
 
-// newMachine makes a machine that begins with the file system in a folder. network is what a command
-// begins with that is to run in its network.
+// newMachine creates a machine whose files start as a copy of the directory like. The argument network is the command
+// prefix that runs a command in the machine's network.
 func newMachine(t *testing.T, like string, network []string, mounts ...mount) *machine {
 	t.Helper()
 	if os.Getuid() != 0 {
@@ -80,13 +81,13 @@ func newMachine(t *testing.T, like string, network []string, mounts ...mount) *m
 	return m
 }
 
-// ownNetwork is a network that nobody else is in.
+// ownNetwork is the command prefix for a new, private network namespace.
 var ownNetwork = []string{"unshare", "--net"}
 
-// environment is what services and commands of a machine have.
+// environment is the environment of a machine's services and commands.
 var environment = []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8", "DEBIAN_FRONTEND=noninteractive"}
 
-// command is one that runs there as a user, by number.
+// command returns a command that runs in the machine with the given user ID.
 func (m *machine) command(user int, args ...string) *exec.Cmd {
 	holder, id := fmt.Sprintf("/proc/%d/", m.holder.Process.Pid), strconv.Itoa(user)
 	root := filepath.Join(holder, "root", m.root)
@@ -100,7 +101,7 @@ func (m *machine) command(user int, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// run runs a command there as root and returns what it prints.
+// run runs a command in the machine as root, and returns its output.
 func (m *machine) run(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := m.command(0, args...).CombinedOutput()
@@ -110,8 +111,8 @@ func (m *machine) run(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// end sends a signal to what a machine's command runs, and waits for its end. nsenter waits for it in
-// another process, and would leave it behind.
+// end sends a signal to the program that a machine's command runs, and waits for it to exit. The program is a child of
+// nsenter, so signaling nsenter itself would leave the program running.
 func end(p *proc.Process, sig syscall.Signal) error {
 	children, err := os.ReadFile(fmt.Sprintf("/proc/%[1]d/task/%[1]d/children", p.PID()))
 	if err != nil {
@@ -124,7 +125,7 @@ func end(p *proc.Process, sig syscall.Signal) error {
 	return errors.Join(syscall.Kill(pid, sig), p.Wait(seqdserver.StopTimeout))
 }
 
-// draw makes a sequence by psql, and returns its first value.
+// draw creates a sequence with psql, and returns its first value.
 func (m *machine) draw(t *testing.T, host string) string {
 	t.Helper()
 	out := m.run(t, "psql", "-X", "-h", host, "-p", "5433", "-U", "postgres", "-Atq",
@@ -139,7 +140,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// repository is the top folder of the sources.
+// repository returns the root directory of the repository.
 func repository(t *testing.T) string {
 	t.Helper()
 	out, err := exec.Command("go", "env", "GOMOD").Output()
@@ -151,17 +152,17 @@ func repository(t *testing.T) string {
 func build(t *testing.T, args ...string) {
 	t.Helper()
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Dir, cmd.Env = repository(t), append(proc.Environment(), "MAKEFLAGS=") // make may have started the test
+	cmd.Dir, cmd.Env = repository(t), append(proc.Environment(), "MAKEFLAGS=") // The test may run under make.
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, out)
 	}
 }
 
-// pack makes one kind of package for this machine, of the seqd that is tested, and returns its path.
+// pack builds one kind of package for this platform from the seqd under test, and returns the package's path.
 func pack(t *testing.T, kind, folder string) string {
 	t.Helper()
 	args := []string{"go", "run", "./cmd/packaging", "-only", kind, "-platforms", "linux/" + runtime.GOARCH, "-out", folder}
-	if bin := os.Getenv(seqdserver.BinEnv); bin != "" { // else it builds one that needs no library
+	if bin := os.Getenv(seqdserver.BinEnv); bin != "" { // Otherwise cmd/packaging builds a static binary.
 		bin, err := filepath.Abs(bin)
 		must(t, err)
 		args = append(args, "-binary", bin)

@@ -115,7 +115,7 @@ func clusterLifecycle(s *site) {
 	s.whileChecking = func() { s.output(db1, `psql -h 127.0.0.1 -p 6433 -U postgres -c "select last_value from orders"`) }
 	blocks = section(t, "Backing up and restoring a service")
 	s.play(blocks[:1])
-	c.nextvalAt(2) // The backup does not know this value.
+	c.nextvalAt(2) // This value is allocated after the backup.
 	t.Log("Restore")
 	s.play(blocks[1:])
 	s.awaitCluster(db1)
