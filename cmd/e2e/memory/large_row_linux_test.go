@@ -13,7 +13,8 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// The copies of the row would need more memory than the server has, if each session had one.
+// TestSessionsShareLargeRow checks that sessions do not copy a large row. One copy per session would need more memory
+// than the server has.
 func TestSessionsShareLargeRow(t *testing.T) {
 	server, err := memorylimit.Start(256<<20, seqdserver.Options{})
 	if err != nil {

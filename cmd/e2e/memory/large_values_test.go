@@ -23,7 +23,7 @@ func expect(t *testing.T, c *pgconn.PgConn, sql, want string) {
 	}
 }
 
-// The limits and the values are one sixteenth of those on a server with 1 GiB of memory.
+// TestLargeValuesFit uses limits and values that are one sixteenth of those on a server with 1 GiB of memory.
 func TestLargeValuesFit(t *testing.T) {
 	c := connect(t, start(t, "--statement-memory", "8MiB", "--query-memory", "16MiB"))
 	array := []byte("{" + strings.Repeat("1234567,", 249_999) + "1}")

@@ -9,8 +9,8 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// The rows use more than half of the memory, and replaying the Raft log creates much garbage. The restart therefore
-// succeeds only if the garbage collector is configured before the node loads its data.
+// TestFullNodeRestarts restarts a node whose rows use more than half of its memory. Replaying the Raft log creates much
+// garbage, so the restart succeeds only if the garbage collector is configured before the node loads its data.
 func TestFullNodeRestarts(t *testing.T) {
 	const limit, rows = 128 << 20, 1200
 	opts := seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--table-memory", "100MiB"}}
