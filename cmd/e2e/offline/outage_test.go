@@ -122,7 +122,8 @@ func TestValuesWithoutAQuorum(t *testing.T) {
 	wantError(t, "cached value of a strict sequence", old.try("SELECT nextval('strict')"), "57014")
 }
 
-// A single node needs no offline cache, so the option skips no values and delays no change.
+// TestSingleNode checks that on a single node, the option offline skips no values and delays no change. A single node
+// needs no offline cache.
 func TestSingleNode(t *testing.T) {
 	s, err := seqdserver.Start(seqdserver.Options{})
 	must(t, err)
