@@ -85,7 +85,8 @@ func TestRulesOfTimeOrderedLabels(t *testing.T) {
 		ALTER SEQUENCE s INCREMENT 2`)
 }
 
-// TestEveryNodeConfirmsItsClock covers followers, which compare clocks only for a private position.
+// TestEveryNodeConfirmsItsClock covers followers, which compare clocks only when a sequence's position is private to a
+// session or its transaction.
 func TestEveryNodeConfirmsItsClock(t *testing.T) {
 	db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'values=time'")
 	for node := range nodes {
@@ -179,7 +180,8 @@ func TestPrivateSequences(t *testing.T) {
 		SELECT seqd.position_of('s', nextval('s')) => 100000011`)
 }
 
-// TestRolledBackEpochIsNotAdopted repeats the private epoch of a transaction that has rolled back.
+// TestRolledBackEpochIsNotAdopted checks that a new label takes effect after a transaction has altered and used the
+// sequence and then rolled back. The label's epoch repeats the private epoch of that transaction.
 func TestRolledBackEpochIsNotAdopted(t *testing.T) {
 	newDatabase(t, "CREATE SEQUENCE s MINVALUE 100000000 MAXVALUE 999999999").script(`
 		BEGIN; ALTER SEQUENCE s CACHE 1; SELECT nextval('s'); ROLLBACK => 100000000

@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// A sequence with the default range returns a value below this limit with a probability of one in ten billion, so
-// such a value is a position.
+// positionLimit distinguishes positions from shuffled values. A sequence with the default range returns a value below
+// this limit with a probability of one in ten billion, so such a value is taken to be a position.
 const positionLimit = 1e9
 
 func parse(t *testing.T, text string) (values []int64) {
