@@ -10,8 +10,8 @@ import (
 
 // suite describes the tests of one client, and the server that they expect.
 type suite struct {
-	name      string // in -suites, and of the list in testdata
-	client    string // in docs/compatibility.md
+	name      string // the name in the flag -suites, and the name of the suite's list in testdata
+	client    string // the client's name in docs/compatibility.md
 	framework framework
 	port      int
 	// setup is the input of a psql session that runs before the tests. It starts in the database postgres.
