@@ -13,8 +13,8 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// TestBenchDistance measures what nodes that are far from each other cost: statements on the
-// leader and on a follower, and changes of leaders.
+// TestBenchDistance measures how latency between nodes affects statements on the leader and on a follower, and leader
+// changes.
 func TestBenchDistance(t *testing.T) {
 	if _, yes := benching(); !yes {
 		return
@@ -32,7 +32,7 @@ func TestBenchDistance(t *testing.T) {
 	}
 }
 
-// benchStatements prints the median and the longest time of statements.
+// benchStatements prints the median and maximum latency of several statements, on the leader and on a follower.
 func benchStatements(t *testing.T, c *seqdserver.Cluster) {
 	t.Helper()
 	leader, err := c.Leader()

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// benching tells whether SEQD_BENCH is 1, and returns the number of an environment
-// variable.
+// benching reports whether SEQD_BENCH is 1. It also returns a function that reads a positive integer from an
+// environment variable, with a default.
 func benching() (number func(env string, otherwise int) int, yes bool) {
 	return func(env string, otherwise int) int {
 		if n, err := strconv.Atoi(os.Getenv(env)); err == nil && n > 0 {
@@ -19,8 +19,8 @@ func benching() (number func(env string, otherwise int) int, yes bool) {
 	}, os.Getenv("SEQD_BENCH") == "1"
 }
 
-// TestBenchFaults measures how long a leader's end and a hand-over take, 50 times each
-// ($CLUSTER_ROUNDS).
+// TestBenchFaults measures the pause after the leader is killed and after each planned fault, such as a leadership
+// transfer. Each fault runs $CLUSTER_ROUNDS times (default: 50).
 func TestBenchFaults(t *testing.T) {
 	if _, yes := benching(); !yes {
 		return

@@ -19,8 +19,7 @@ import (
 	"seqd/cmd/e2e/harness/target"
 )
 
-// onBoth lets a client work with PostgreSQL and with seqd, and compares what it
-// reports, line by line.
+// onBoth runs a client against PostgreSQL and against seqd, and compares the two outputs line by line.
 func onBoth(t *testing.T, client func(t *testing.T, addr string) string) {
 	t.Helper()
 	pg, seqd := thePostgres(t), theSeqd(t)
@@ -157,7 +156,7 @@ type transcript struct{ strings.Builder }
 
 func (tr *transcript) line(format string, args ...any) { fmt.Fprintf(tr, format+"\n", args...) }
 
-// failure shows a server's error as the drivers pass it on.
+// failure records a server's error as the driver reports it.
 func (tr *transcript) failure(what string, err error) {
 	var pgErr *pgconn.PgError
 	var pqErr *pq.Error
@@ -266,7 +265,7 @@ func pgxSession(t *testing.T, addr string, mode pgx.QueryExecMode) string {
 	return tr.String()
 }
 
-// pgxTransactions is the part of a session with blocks and batches.
+// pgxTransactions is the part of pgxSession that tests transaction blocks and batches.
 func pgxTransactions(ctx context.Context, tr *transcript, conn *pgx.Conn) {
 	err := pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
 		var n int64

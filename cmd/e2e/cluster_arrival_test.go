@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// TestRestartedNodeKnowsWhatWas: what a node had applied before it was started again holds
-// from its first client on, not only when the leader has told it anew.
+// TestRestartedNodeKnowsWhatWas checks that the changes that a node applied before a restart are in effect for its very
+// first client after the restart. No client may log in before the node has applied them again.
 func TestRestartedNodeKnowsWhatWas(t *testing.T) {
 	t.Parallel()
 	c := startVoters(t)
@@ -29,7 +29,7 @@ func TestRestartedNodeKnowsWhatWas(t *testing.T) {
 	run(0, "CREATE ROLE boss SUPERUSER LOGIN")
 	run(node, "CHECKPOINT")
 	run(0, "DROP ROLE boss")
-	run(node, "CREATE SEQUENCE s") // the node has applied both
+	run(node, "CREATE SEQUENCE s") // After this, the node has applied both role changes.
 	for range 5 {
 		if err := errors.Join(c.Stop(node), c.Restart(node)); err != nil {
 			t.Fatal(err)
@@ -45,7 +45,7 @@ func TestRestartedNodeKnowsWhatWas(t *testing.T) {
 		}
 		run(node, "SELECT nextval('s')")
 	}
-	// Alone it can't know.
+	// Without the other nodes, the node cannot know whether it is up to date, so it refuses connections.
 	if err := c.StopAll(); err != nil {
 		t.Fatal(err)
 	}

@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// TestFailoverTime measures for how long the surviving nodes answer nobody when the
-// leader is killed under light load.
+// TestFailoverTime measures how long the surviving nodes are unavailable after the leader is killed under light load.
 func TestFailoverTime(t *testing.T) {
 	kills := clusterRounds(3)
 	if testing.Short() {
@@ -24,7 +23,7 @@ func TestFailoverTime(t *testing.T) {
 	median, longest := middle(x.sums[kill.name].silences)
 	fmt.Printf("failover after kill -9 of the leader: %d kills, median %v, max %v without service on the survivors (target: %s)\n",
 		kills, median, longest, pauseVerdict(median, failoverTarget))
-	// Far beyond what an election takes, so that a slow machine passes.
+	// The limit is far longer than an election takes, so that a slow machine passes.
 	if longest > answerTimeout/2 {
 		t.Errorf("%v without service", longest)
 	}

@@ -9,16 +9,15 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// jumps is a sequence with CACHE 10 that one client sets ahead again and again, to the
-// next multiple of jumpBy, while all draw from it. When setval has returned no client
-// may get a value from before any more, though sessions on all nodes have such values
-// cached; and none may come twice.
+// jumps tracks a sequence with CACHE 10. One client repeatedly advances it with setval to the next multiple of jumpBy
+// (a jump), while the other clients call nextval. Once setval has returned, no client may receive a value from before
+// the jump, although sessions on all nodes have such values cached. Values must also be unique.
 type jumps struct {
 	mu      sync.Mutex
-	begun   int64            // the newest jump that was asked for
-	done    int64            // the newest that has returned
-	at      [2]time.Duration // when it was asked for, and returned
-	unknown map[int64]bool   // jumps that failed: they may come to pass at any time
+	begun   int64            // Number of the latest jump that was requested.
+	done    int64            // Number of the latest jump that succeeded.
+	at      [2]time.Duration // Start and end times of that jump.
+	unknown map[int64]bool   // Jumps that returned an error, and may still take effect at any time.
 	seen    map[int64]bool
 	wrong   []string
 }
@@ -30,7 +29,7 @@ const (
 
 func newJumps() *jumps { return &jumps{unknown: map[int64]bool{}, seen: map[int64]bool{}} }
 
-// jump draws a value, or sets the sequence if the member is the first one.
+// jump calls setval if m is the first member of the crew, and nextval otherwise.
 func (m *crewMember) jump(conn *pgx.Conn) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
@@ -76,7 +75,7 @@ func (j *jumps) returned() int64 {
 	return j.done
 }
 
-// drawn judges a value that was asked for when jump before had returned.
+// drawn checks the value v. before is the latest jump that had succeeded when the value was requested.
 func (j *jumps) drawn(v, before int64, m *crewMember, began time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -91,7 +90,7 @@ func (j *jumps) drawn(v, before int64, m *crewMember, began time.Duration) {
 	j.seen[v] = true
 }
 
-// judge returns what was wrong since it was asked last.
+// judge returns the violations found since the previous call.
 func (j *jumps) judge() []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -10,8 +10,7 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// TestClusterNames: what one node has created or altered, every other node knows
-// the moment after.
+// TestClusterNames checks that a sequence created or altered on one node is immediately visible on every other node.
 func TestClusterNames(t *testing.T) {
 	t.Parallel()
 	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: clusterNodes})

@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// TestOrderNode: with order "node" values are new on every node, and what voids them
-// voids them everywhere before it is answered.
+// TestOrderNode checks that a sequence with order=node returns unique values across all nodes. A statement that
+// invalidates cached values must invalidate them on every node before it returns.
 func TestOrderNode(t *testing.T) {
 	t.Parallel()
 	c := startVoters(t)
@@ -41,7 +41,7 @@ func TestOrderNode(t *testing.T) {
 	far := false
 	for round := range int64(20) {
 		base := (round + 1) * 1_000_000
-		for range 40 { // so that all nodes have values in stock
+		for range 40 { // Fill the caches of all nodes.
 			for node := range conns {
 				next(node)
 			}
@@ -76,8 +76,8 @@ func TestOrderNode(t *testing.T) {
 	}
 }
 
-// TestBenchOrders shows what the order costs through the leader and through a follower.
-// It runs when SEQD_BENCH is 1.
+// TestBenchOrders compares the throughput of strict order and order=node, on the leader and on a follower. It runs when
+// SEQD_BENCH is 1.
 func TestBenchOrders(t *testing.T) {
 	if _, yes := benching(); !yes {
 		return

@@ -10,9 +10,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// TestClusterRevoke: what is revoked on one node is refused on another at once, in the
-// middle of a block that a session has cached there; what is granted again goes on with
-// the block (P7).
+// TestClusterRevoke checks that a REVOKE on one node takes effect on all nodes at once, even for a session that still
+// has cached values. When the privilege is granted again, the session continues with those values. This is case P7
+// of the scenario file sequence_privileges.txt, on a cluster.
 func TestClusterRevoke(t *testing.T) {
 	t.Parallel()
 	c := startVoters(t)
@@ -24,7 +24,7 @@ func TestClusterRevoke(t *testing.T) {
 		config.User = user
 		conn, err := pgconn.ConnectConfig(t.Context(), config)
 		for deadline := time.Now().Add(30 * time.Second); err != nil; conn, err = pgconn.ConnectConfig(t.Context(), config) {
-			if time.Now().After(deadline) { // a new role takes a moment to get to the other nodes
+			if time.Now().After(deadline) { // A new role takes a moment to reach the other nodes.
 				t.Fatal(err)
 			}
 			time.Sleep(time.Millisecond)
@@ -68,13 +68,13 @@ func TestClusterRevoke(t *testing.T) {
 				}
 			}
 			do(admin, revoke)
-			for i, session := range sessions { // acknowledged: not one value more
+			for i, session := range sessions { // REVOKE has returned, so no session may receive another value.
 				if got := do(session, "SELECT nextval('s')"); got != "42501 permission denied for sequence s" {
 					t.Errorf("%s on node %d, round %d: %s after %s", user, i, round, got, revoke)
 				}
 			}
 			do(admin, grant)
-			for i, session := range sessions { // a grant may take a moment to get there
+			for i, session := range sessions { // A GRANT may take a moment to reach the other nodes.
 				for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
 					if got := do(session, "SELECT has_sequence_privilege('s', 'USAGE, UPDATE')"); got == "t" {
 						break

@@ -26,7 +26,7 @@ func connectAll(t *testing.T, c *seqdserver.Cluster) (conns []*pgx.Conn) {
 	return conns
 }
 
-// codeOf executes statements in one message, and returns the SQLSTATE of their error.
+// codeOf executes statements in one message, and returns the SQLSTATE of the error, or "" if they succeed.
 func codeOf(conn *pgx.Conn, sql string) string {
 	_, err := conn.Exec(context.Background(), sql, pgx.QueryExecModeSimpleProtocol)
 	var answer *pgconn.PgError
@@ -46,7 +46,7 @@ func expect(t *testing.T, conn *pgx.Conn, sql, code string) {
 	}
 }
 
-// answers asks for a number on a node.
+// answers checks that a query returns the number want.
 func answers(t *testing.T, conn *pgx.Conn, sql string, want int) {
 	t.Helper()
 	var n int
@@ -55,13 +55,13 @@ func answers(t *testing.T, conn *pgx.Conn, sql string, want int) {
 	}
 }
 
-// TestClusterRows: sessions on different nodes change the same tables.
+// TestClusterRows has sessions on different nodes change the same tables.
 func TestClusterRows(t *testing.T) {
 	t.Parallel()
 	c := startVoters(t)
 	on := connectAll(t, c)
 	expect(t, on[0], "CREATE TABLE t (id int PRIMARY KEY, node int)", "")
-	// Who reads after another's commit sees it, wherever both are.
+	// A read that starts after a commit sees that commit, on any node.
 	for n := range 30 {
 		expect(t, on[n%3], fmt.Sprintf("INSERT INTO t VALUES (%d, %d)", n, n%3), "")
 		answers(t, on[(n+1+n/15)%3], "SELECT count(*) FROM t", n+1)
@@ -112,7 +112,7 @@ func TestClusterRows(t *testing.T) {
 		{"DELETE FROM x", "CREATE TABLE y (a int REFERENCES x (a)); INSERT INTO y VALUES (0)", "42830", "0"},
 	} {
 		expect(t, on[0], "CREATE TABLE x (a int); INSERT INTO x VALUES (0)", "")
-		answers(t, on[1], "SELECT count(*) FROM x", 1) // who reads rows hears of the new table
+		answers(t, on[1], "SELECT count(*) FROM x", 1) // Reading rows makes the node catch up with the new table.
 		expect(t, on[1], "BEGIN; "+x.first, "")
 		var code string
 		wait.Go(func() { code = codeOf(on[2], x.second) })
@@ -133,8 +133,8 @@ func TestClusterRows(t *testing.T) {
 	}
 }
 
-// TestClusterRowLocks: who holds a lock on rows for long keeps it, also when another node begins to
-// lead. Who can't be reached loses it, and then its commit is refused if others have come first.
+// TestClusterRowLocks checks that a long transaction keeps its row locks, even across a leader change. A transaction on
+// an unreachable node loses its locks, and its commit then fails if other transactions have made conflicting changes.
 func TestClusterRowLocks(t *testing.T) {
 	t.Parallel()
 	c := startVoters(t)
@@ -145,7 +145,8 @@ func TestClusterRowLocks(t *testing.T) {
 	expect(t, on[leader], `CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int REFERENCES p); CREATE TABLE t (id int PRIMARY KEY);
 		INSERT INTO p VALUES (1), (2), (3)`, "")
 
-	// A node hangs. Its transactions have deleted what another one refers to, and taken a key.
+	// Pause a node with two open transactions. One has deleted a row that another session is about to reference, and
+	// the other has inserted a primary key that the same session is about to insert.
 	second, err := pgx.Connect(t.Context(), c.DSN(far))
 	must(t, err)
 	defer second.Close(context.Background())
@@ -159,7 +160,7 @@ func TestClusterRowLocks(t *testing.T) {
 	expect(t, second, "COMMIT", "40001")
 	answers(t, on[leader], "SELECT count(*) FROM p JOIN c USING (id) JOIN t USING (id)", 1)
 
-	// A transaction that takes longer than the leader keeps the locks of nodes that say nothing.
+	// Keep a transaction open for longer than the leader keeps the locks of an unresponsive node.
 	expect(t, on[far], "BEGIN; DELETE FROM p WHERE id = 2", "")
 	for range 10 {
 		time.Sleep(time.Second)
@@ -167,7 +168,7 @@ func TestClusterRowLocks(t *testing.T) {
 	}
 	expect(t, on[next], "SET lock_timeout = '100ms'", "")
 	expect(t, on[next], "INSERT INTO c VALUES (2)", "55P03")
-	// Another node leads. The locks are the same soon.
+	// Transfer the leadership. The new leader soon has the same locks.
 	_, err = c.Command(leader, "transfer", seqdserver.NodeID(next))
 	must(t, err)
 	time.Sleep(time.Second)
@@ -176,7 +177,7 @@ func TestClusterRowLocks(t *testing.T) {
 	expect(t, on[next], "INSERT INTO c VALUES (2)", "23503")
 }
 
-// TestClusterRowFaults plays a rowGame while leaders and others die, hang, and hand over.
+// TestClusterRowFaults runs a rowGame while nodes crash, hang and transfer the leadership.
 func TestClusterRowFaults(t *testing.T) {
 	t.Parallel()
 	c := startVotersWith(t, seqdserver.ClusterOptions{Nodes: clusterNodes, DataDir: t.TempDir()})

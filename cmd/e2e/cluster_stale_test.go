@@ -12,8 +12,8 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// TestCutOffNode: what a node says that has lost the others. Sequences need the leader;
-// the catalog is shown with a warning, or not at all if that is wanted.
+// TestCutOffNode checks how a node responds after it loses contact with the other nodes. nextval fails, because it
+// needs the leader. Catalog lookups succeed with a warning, or fail if seqd.max_staleness is 0.
 func TestCutOffNode(t *testing.T) {
 	t.Parallel()
 	c := startVoters(t)

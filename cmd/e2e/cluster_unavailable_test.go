@@ -15,7 +15,7 @@ import (
 
 var adminPort = regexp.MustCompile(`address=(http://\S+)`)
 
-// ready is what a node answers load balancers.
+// ready returns the node's response to /readyz, the readiness check for load balancers.
 func ready(t *testing.T, s *seqdserver.Server) (code int, text string) {
 	t.Helper()
 	all := adminPort.FindAllStringSubmatch(s.Tail(), -1)
@@ -30,8 +30,8 @@ func ready(t *testing.T, s *seqdserver.Server) (code int, text string) {
 	return r.StatusCode, string(b)
 }
 
-// TestTheLastNodeSaysWhy: two of three nodes die. The third one says so where operators,
-// load balancers and clients look, and serves again when one is back.
+// TestTheLastNodeSaysWhy kills two of three nodes. The third node must explain the lost quorum in its server log, in
+// /readyz and in errors to clients, and must serve again when one node is back.
 func TestTheLastNodeSaysWhy(t *testing.T) {
 	t.Parallel()
 	c := startVotersWith(t, seqdserver.ClusterOptions{Args: []string{"--admin-listen", "127.0.0.1:0"}})

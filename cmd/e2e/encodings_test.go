@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// windowsLines are what somebody types into psql on Windows, here in UTF-8.
+// windowsLines are lines that a user might type into psql on Windows. They are stored here in UTF-8.
 var windowsLines = []string{
 	`CREATE SEQUENCE "Zähler" START 7;`, `SELECT nextval('"Zähler"') AS "größe €";`, `\ds`, `\d "Zähler"`, `\encoding`,
 	`SELECT 'Müller' FROM "Übung";`, `SELECT chr(1071);`, `CREATE SEQUENCE IF NOT EXISTS "Zähler";`, `COMMENT ON SEQUENCE "Zähler" IS '„…“ – ™';`,
@@ -15,8 +15,8 @@ var windowsLines = []string{
 	`SELECT chr(12477);`, `\encoding`, `\encoding nosuch`,
 }
 
-// TestEncodings: psql shows the same bytes on both servers, and a dump in LATIN1 goes in and comes
-// out.
+// TestEncodings checks that psql prints the same bytes for both servers in various client encodings, and that seqd can
+// load a dump in LATIN1 and reproduce it.
 func TestEncodings(t *testing.T) {
 	psql, dump := program(t, "psql"), program(t, "pg_dump")
 	pg, seqd := ownServers(t)

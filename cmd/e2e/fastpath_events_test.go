@@ -22,8 +22,8 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// hotEvents is what can happen to sessions that have drawn values for a while. Each client must hear mark, so that
-// two servers can't agree by both missing the event.
+// hotEvents lists events that can happen to sessions that have been calling nextval repeatedly. Each client's responses
+// must contain mark, so that the test cannot pass if both servers miss the event.
 var hotEvents = []struct {
 	name, mark string
 	play       func(*crowd)
@@ -45,7 +45,7 @@ var hotEvents = []struct {
 		c.hearTheEnd()
 	}},
 	{"late readers", "SELECT 1500", func(c *crowd) {
-		for range 200 { // more than sockets take, in answers that a loop sends itself
+		for range 200 { // Overflow the socket buffers with responses that the event loop sends itself.
 			c.send(func(m *member) roundTrip {
 				return roundTrip{&pgproto3.Query{String: m.draw + " FROM generate_series(1, 1500)"}}
 			})
@@ -89,8 +89,8 @@ var hotEvents = []struct {
 	{"shutdown", "C57P01", func(c *crowd) { must(c.t, c.server.Stop()); c.hearTheEnd() }},
 }
 
-// TestShortWayEvents is TestShortWay for what no stream of messages can bring about, on each kind of node, with and
-// without TLS.
+// TestShortWayEvents is like TestShortWay, for events that a stream of messages alone cannot cause. It runs on each
+// kind of node, with and without TLS.
 func TestShortWayEvents(t *testing.T) {
 	args := tlsFlags(t)
 	general := freshSeqd(t, seqdserver.Options{Args: args})
@@ -124,7 +124,7 @@ func TestShortWayEvents(t *testing.T) {
 	}
 }
 
-// tlsFlags makes a certificate, and returns the flags that name it.
+// tlsFlags creates a certificate, and returns the flags that make a server use it.
 func tlsFlags(t *testing.T) []string {
 	dir := filepath.Join(t.TempDir(), "tls")
 	_, err := seqdserver.Run("cert", "--dir", dir)
@@ -132,28 +132,30 @@ func tlsFlags(t *testing.T) []string {
 	return []string{"--tls-cert", filepath.Join(dir, "server.pem"), "--tls-key", filepath.Join(dir, "server.key")}
 }
 
-// crowd is clients that all ask before any of them reads, so that a loop has several in a round.
+// crowd is a group of clients that all send their requests before any of them reads, so that an event loop handles
+// several clients in one iteration.
 type crowd struct {
 	t       *testing.T
 	server  *seqdserver.Server
-	other   *pgx.Conn // sees to the events
+	other   *pgx.Conn // A separate session that triggers the events.
 	members []*member
 }
 
-// member is a client that draws from a sequence of its own, always in the same way.
+// member is a client that calls nextval on its own sequence, always with the same messages (its habit).
 type member struct {
 	*pgconn.PgConn
 	sequence, draw string
 	habit          roundTrip
 	inBlock        bool
 	answers        *bufio.Reader
-	owed           int // how many ReadyForQuery are to come
+	owed           int // Number of ReadyForQuery messages still expected.
 	heard          []byte
 }
 
 func habit(m *member) roundTrip { return m.habit }
 
-// gather returns a crowd whose sessions know their clients' habits.
+// gather connects a crowd, and repeats each client's habit until its session can use the fast path. timeout is the
+// transaction_timeout of the sessions; a value other than 0 disables the fast path.
 func gather(t *testing.T, server *seqdserver.Server, timeout string) *crowd {
 	c := &crowd{t: t, server: server, other: connectTo(t, server, "postgres")}
 	unit := roundTrip{&pgproto3.Bind{PreparedStatement: "draw"}, &pgproto3.Execute{}}
@@ -162,7 +164,7 @@ func gather(t *testing.T, server *seqdserver.Server, timeout string) *crowd {
 			conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+server.Addr()+"/postgres?sslmode="+mode+"&transaction_timeout="+timeout)
 			must(t, err)
 			t.Cleanup(func() { _ = conn.Close(context.Background()) })
-			must(t, conn.SyncConn(t.Context())) // or a goroutine of pgconn may still read
+			must(t, conn.SyncConn(t.Context())) // Otherwise a pgconn goroutine may still be reading.
 			m := &member{PgConn: conn, sequence: way + "_ssl_" + mode, answers: bufio.NewReader(conn.Conn()), inBlock: way == "block"}
 			m.draw = "SELECT nextval('" + m.sequence + "')"
 			m.habit = roundTrip{&pgproto3.Query{String: m.draw}}
@@ -175,7 +177,7 @@ func gather(t *testing.T, server *seqdserver.Server, timeout string) *crowd {
 	c.renew()
 	c.exchange(func(m *member) roundTrip {
 		trip := roundTrip{&pgproto3.Parse{Name: "draw", Query: m.draw}, &pgproto3.Sync{}}
-		if m.inBlock { // the short way knows the last BEGIN
+		if m.inBlock { // Repeat BEGIN, so that the fast path handles the last one.
 			for _, sql := range []string{"BEGIN", "COMMIT", "BEGIN", "COMMIT", "BEGIN"} {
 				trip = append(trip, &pgproto3.Query{String: sql})
 			}
@@ -188,7 +190,7 @@ func gather(t *testing.T, server *seqdserver.Server, timeout string) *crowd {
 	return c
 }
 
-// around returns the messages between two draws.
+// around returns a round trip that sends the messages between two repetitions of a member's habit.
 func (*crowd) around(messages ...pgproto3.FrontendMessage) func(*member) roundTrip {
 	return func(m *member) roundTrip { return slices.Concat(m.habit, messages, m.habit) }
 }
@@ -216,7 +218,7 @@ func (c *crowd) send(trip func(*member) roundTrip) {
 	}
 }
 
-// hear reads the answers to all that was sent.
+// hear reads the responses to all requests sent so far.
 func (c *crowd) hear() {
 	for _, m := range c.members {
 		for m.owed > 0 {
@@ -250,7 +252,7 @@ func (c *crowd) ask(sql string, args ...any) (answer string) {
 	return answer
 }
 
-// each runs statements for the sequence of each member, between two others.
+// each runs first, then format for each member's sequence, and then last.
 func (c *crowd) each(first, format, last string) {
 	for _, m := range c.members {
 		first += fmt.Sprintf(";"+format, m.sequence)
@@ -258,15 +260,15 @@ func (c *crowd) each(first, format, last string) {
 	must(c.t, c.other.PgConn().Exec(c.t.Context(), first+";"+last).Close())
 }
 
-// renew makes new sequences, and ends what lock has begun.
+// renew recreates the sequences, and commits the transaction that lock started, if there is one.
 func (c *crowd) renew() {
 	c.each("BEGIN; CREATE TABLE IF NOT EXISTS t (i int)", "DROP SEQUENCE IF EXISTS %[1]s; CREATE SEQUENCE %[1]s START 99999999980", "COMMIT")
 }
 
-// lock makes all draws wait.
+// lock locks the members' sequences, so that their nextval calls wait.
 func (c *crowd) lock() { c.each("BEGIN", "ALTER SEQUENCE %s INCREMENT 2", "") }
 
-// block returns when each member waits in a draw.
+// block makes every member call nextval, and returns once all of them are waiting for a lock.
 func (c *crowd) block() {
 	c.lock()
 	c.send(habit)

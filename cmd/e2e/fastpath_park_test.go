@@ -31,8 +31,8 @@ func TestParkedMatchesSlowPath(t *testing.T) {
 	compareQuick(t, 1, parked, slow)
 }
 
-// keepOneWaiting makes a fast-path statement wait for a lock until the test ends. A session that waits alone is not
-// parked, so a test with a single client needs this company.
+// keepOneWaiting makes a fast-path statement wait for a lock until the test ends. A session is not parked if it is the
+// only one waiting, so a test with a single client needs this second session.
 func keepOneWaiting(t *testing.T, server *seqdserver.Server) {
 	exec := func(conn *pgx.Conn, sql string) { must(t, conn.PgConn().Exec(t.Context(), sql).Close()) }
 	observer := connectTo(t, server, "postgres")

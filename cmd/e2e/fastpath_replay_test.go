@@ -16,11 +16,11 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// roundTrip is what a client sends before it waits. It ends with Sync or Query.
+// roundTrip holds the messages that a client sends before it waits for a response. It ends with Sync or Query.
 type roundTrip []pgproto3.FrontendMessage
 
-// TestShortestWay is TestShortWay for clients that wait for each answer, and repeat themselves. Now and then
-// something else comes between two round trips, from the same session or another one.
+// TestShortestWay is like TestShortWay, for clients that repeat the same requests and wait for each response.
+// Occasionally, another statement from the same or a different session runs between two round trips.
 func TestShortestWay(t *testing.T) {
 	short, general := freshSeqd(t, seqdserver.Options{}), freshSeqd(t, seqdserver.Options{})
 	compareQuick(t, 20, short, general)
@@ -38,7 +38,8 @@ func compareQuick(t *testing.T, seeds uint64, short, general *seqdserver.Server)
 	}
 }
 
-// quickTrips returns habits of a client, and what may come between their round trips.
+// quickTrips returns the habits (series of round trips that a client repeats), and the round trips that can interrupt
+// them.
 func quickTrips() (habits [][]roundTrip, odd []roundTrip) {
 	sync := roundTrip{&pgproto3.Sync{}}
 	query := func(sql string) roundTrip { return roundTrip{&pgproto3.Query{String: sql}} }
@@ -60,7 +61,8 @@ func quickTrips() (habits [][]roundTrip, odd []roundTrip) {
 		}
 	}
 	draw := query("SELECT nextval('a')")
-	for _, sql := range []string{"NOTIFY heard", "SET LOCAL search_path = x, public"} { // what must end with its transaction
+	// The effects of these statements must end with their transaction.
+	for _, sql := range []string{"NOTIFY heard", "SET LOCAL search_path = x, public"} {
 		with := []roundTrip{query("BEGIN"), query(sql), draw, draw, synced(unit("commit", 0))}
 		habit := append(slices.Repeat(with, 2), query("BEGIN"), draw, query("COMMIT"))
 		habits = append(habits, habit, habit)
@@ -76,7 +78,7 @@ func quickTrips() (habits [][]roundTrip, odd []roundTrip) {
 	return habits, odd
 }
 
-// quickAnswers returns the round trips of a seed with their answers.
+// quickAnswers runs the random round trips for a seed, and returns a transcript of each one with its responses.
 func quickAnswers(t *testing.T, seed uint64, server *seqdserver.Server, timeout string) (answers []string) {
 	t.Helper()
 	conn, other := connectTo(t, server, "postgres").PgConn(), connectTo(t, server, "postgres").PgConn()
@@ -133,7 +135,8 @@ func (trip roundTrip) play(t *testing.T, conn *pgconn.PgConn) string {
 	return said.String()
 }
 
-// The answers to the first queries of a pipeline arrive while a later one waits, however often it has come before.
+// TestAnswersBeforeAWait checks that the responses to the first queries of a pipeline arrive while a later query waits
+// for a lock, even if the client has sent the same pipeline many times before.
 func TestAnswersBeforeAWait(t *testing.T) {
 	server := freshSeqd(t, seqdserver.Options{})
 	conn, other := connectTo(t, server, "postgres").PgConn(), connectTo(t, server, "postgres").PgConn()
@@ -144,12 +147,14 @@ func TestAnswersBeforeAWait(t *testing.T) {
 	}
 	must(t, other.Exec(t.Context(), "BEGIN; ALTER SEQUENCE locked INCREMENT 2").Close())
 	conn.Frontend().Send(both[0])
-	if first := both[1:].play(t, conn); !strings.Contains(first, `{"text":"6"}`) { // play waits for one answer
+	// play reads only one response, which is the first query's.
+	if first := both[1:].play(t, conn); !strings.Contains(first, `{"text":"6"}`) {
 		t.Error(first)
 	}
 }
 
-// An answer arrives although the beginning of the next request has come with its own, as libpq's pipelines have it.
+// TestAnswerBeforeAnUnfinishedRequest checks that a request is answered even if it arrives together with the beginning
+// of the next request, as happens with libpq's pipelines.
 func TestAnswerBeforeAnUnfinishedRequest(t *testing.T) {
 	server := freshSeqd(t, seqdserver.Options{Args: tlsFlags(t)})
 	for _, timeout := range []string{"0", "1h"} {
@@ -164,7 +169,7 @@ func TestAnswerBeforeAnUnfinishedRequest(t *testing.T) {
 	}
 }
 
-// piece is bytes that need not be a whole message.
+// piece holds raw bytes, which need not form a complete message.
 type piece struct {
 	pgproto3.FrontendMessage
 	bytes []byte
@@ -172,7 +177,7 @@ type piece struct {
 
 func (p piece) Encode(to []byte) ([]byte, error) { return append(to, p.bytes...), nil }
 
-// A request is answered although a broken TLS record has come behind it.
+// TestAnswerBeforeABrokenRecord checks that a request is answered even if a corrupt TLS record follows it.
 func TestAnswerBeforeABrokenRecord(t *testing.T) {
 	server := freshSeqd(t, seqdserver.Options{Args: tlsFlags(t)})
 	config, err := pgconn.ParseConfig("postgres://postgres@" + server.Addr() + "/postgres?sslmode=require")

@@ -34,8 +34,8 @@ type ownSetting struct {
 	values []string
 }
 
-// ownSettings lists all that a session can SET. It asks the server, so that a new setting is tried
-// without anybody thinking of it.
+// ownSettings returns the seqd-specific settings that a session can SET. It asks the server, so that new settings are
+// tested automatically.
 func ownSettings(t *testing.T, server *seqdserver.Server) (list []ownSetting) {
 	t.Helper()
 	rows, err := connectTo(t, server, "postgres").Query(t.Context(), `SELECT name, CASE vartype
@@ -54,14 +54,14 @@ func ownSettings(t *testing.T, server *seqdserver.Server) (list []ownSetting) {
 		if len(s.values) == 0 {
 			t.Fatalf("%s is a text: say here which values it takes", s.name)
 		}
-		if s.name == "seqd.max_values_per_second" { // with a small one the streams would take minutes
+		if s.name == "seqd.max_values_per_second" { // A low limit would make the test take minutes.
 			list[i].values = []string{"0", "1000000000"}
 		}
 	}
 	return list
 }
 
-// setAll is a SET of each setting to one of its values.
+// setAll returns statements that SET each setting to one of its values, chosen at random.
 func setAll(r *rand.Rand, own []ownSetting) string {
 	var sql strings.Builder
 	for _, s := range own {
@@ -70,8 +70,8 @@ func setAll(r *rand.Rand, own []ownSetting) string {
 	return sql.String()
 }
 
-// TestShortWayFollower: a node that draws for all messages of a pipeline at once gives each
-// the value that it would have had by itself, and none is lost on the way.
+// TestShortWayFollower tests the fast path on a follower, which fetches the values for a whole pipeline at once. Each
+// call must return the value that it would have returned on its own, and no value may be skipped.
 func TestShortWayFollower(t *testing.T) {
 	follower := freshFollower(t)
 	general := freshSeqd(t, seqdserver.Options{})
@@ -82,7 +82,7 @@ func TestShortWayFollower(t *testing.T) {
 	compareQuick(t, 4, follower, general)
 }
 
-// freshFollower starts a cluster, and returns a node that does not lead it.
+// freshFollower starts a cluster and returns one of its followers.
 func freshFollower(t *testing.T, args ...string) *seqdserver.Server {
 	t.Helper()
 	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: clusterNodes, Args: args})
@@ -102,7 +102,7 @@ func compareHot(t *testing.T, seed uint64, own []ownSetting, short, general stri
 	sameAnswers(t, fmt.Sprint("seed ", seed), a, b)
 }
 
-// sameAnswers ends the test unless the short way's answers a are the general way's b.
+// sameAnswers fails the test unless the fast path's responses a equal the slow path's responses b.
 func sameAnswers(t *testing.T, where string, a, b []byte) {
 	t.Helper()
 	if !bytes.Equal(a, b) {
@@ -116,8 +116,8 @@ func sameAnswers(t *testing.T, where string, a, b []byte) {
 	}
 }
 
-// hotMessages is a random stream in which the same few messages come again and again,
-// on sequences of which one comes to its end.
+// hotMessages returns a random stream in which a few messages repeat often. One of the sequences that they use becomes
+// exhausted.
 func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 	t.Helper()
 	encode := func(m pgproto3.FrontendMessage) []byte {
@@ -161,7 +161,7 @@ func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 		group(rows(1500, 0), describe, execute, sync),
 		group(rows(3, 1), execute, bind("a"), execute, rows(3, 1), describe, execute, rows(0), execute, sync),
 	}
-	// Transactions as ORMs send them: each message by itself, or all together.
+	// Add transactions as ORMs send them, with a Sync after each statement or only at the end.
 	draws := group(query("SELECT nextval('a')"), bind("c", 1), describe, execute, sync)
 	for _, end := range []string{"commit", "rollback", "COMMIT", "end transaction"} {
 		frequent = append(frequent, group(query("BEGIN"), draws, query(end)),
@@ -170,7 +170,7 @@ func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 			group(bind("begin"), execute, bind("a"), execute, bind("commit"), execute, bind("a"), execute, sync),
 			query("START TRANSACTION"), query(end), group(bind("commit"), execute), group(bind("begin"), describe, execute, sync))
 	}
-	// Names that change, by Query, Bind or both; the whole of the extended protocol each time.
+	// Vary the sequence name in Query and Bind messages. Some variants send Parse again for each call.
 	names := []string{"a", "c", "small", "other", "nosuch", "A", "public.a", "pg_class", "t",
 		"x.a", "", "16384", `"a"`, "a'b", strings.Repeat("n", 64), "renamed"}
 	name := func() string {
@@ -179,7 +179,7 @@ func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 		}
 		return names[r.IntN(len(names))]
 	}
-	long := strings.Repeat("long", 20) // is cut, with a notice
+	long := strings.Repeat("long", 20) // The server truncates this name and sends a notice.
 	for range 6 {
 		n := name()
 		texts := []string{"SELECT nextval($1)", "SELECT nextval('a')", "SELECT nextval('c') AS " + long}
@@ -262,8 +262,7 @@ func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 	return append(list, sync, query("ROLLBACK"), query("SELECT 'the end'"))
 }
 
-// hotAnswers sends the messages, cut anywhere, and returns all that comes back after
-// the greeting.
+// hotAnswers sends the messages, possibly split at random points, and returns all responses after the startup.
 func hotAnswers(t *testing.T, addr, options string, messages [][]byte, r *rand.Rand) []byte {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
@@ -289,7 +288,7 @@ func hotAnswers(t *testing.T, addr, options string, messages [][]byte, r *rand.R
 	readUntil(t, conn, []byte("Z\x00\x00\x00\x05I"))
 	stream := bytes.Join(messages, nil)
 	go func() {
-		if r.IntN(2) == 0 { // as round trips: each is answered before the next comes, mostly
+		if r.IntN(2) == 0 { // Send one message at a time, so that most are answered before the next arrives.
 			for _, m := range messages {
 				if _, err := conn.Write(m); err != nil {
 					return
@@ -309,7 +308,7 @@ func hotAnswers(t *testing.T, addr, options string, messages [][]byte, r *rand.R
 	return readUntil(t, conn, []byte("the end\x00\x00"), []byte("C\x00\x00\x00\x0dSELECT 1\x00Z\x00\x00\x00\x05I"))
 }
 
-// readUntil reads until the marks have come, the first maybe with other bytes behind.
+// readUntil reads until the input ends with the last mark. With several marks, the input must also contain "the end".
 func readUntil(t *testing.T, conn net.Conn, marks ...[]byte) []byte {
 	t.Helper()
 	var got []byte

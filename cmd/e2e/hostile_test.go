@@ -14,18 +14,17 @@ import (
 )
 
 const (
-	// deep statements end in 54001 on seqd, or as on PostgreSQL, whose parser stack
-	// runs out first ("memory exhausted", 42601).
+	// deep statements either fail with 54001 on seqd, or have the same result as on PostgreSQL, whose parser stack can
+	// overflow first ("memory exhausted", 42601).
 	deep = "deep"
-	// slow ones take PostgreSQL a minute (its lexer looks at open comments again and
-	// again): they go to seqd alone, which takes milliseconds; a busy machine gets more time.
+	// slow statements take PostgreSQL a minute, because its lexer rescans open comments, so they run only on seqd. seqd
+	// takes milliseconds, but the time limit allows for a busy machine.
 	slow = "slow"
-	// big ones may be refused by seqd with 54000.
+	// big statements may be rejected by seqd with 54000.
 	big = "big"
 )
 
-// hostile are statements that are too much in one way or another. A server may
-// refuse them, and must live on.
+// hostile lists statements of extreme size or depth. A server may reject them, but must keep running.
 var hostile = []struct {
 	name string
 	kind string
@@ -76,7 +75,7 @@ var hostile = []struct {
 	{"lpad without end", "", func() string { return "SELECT length(lpad('x', 2000000000))" }},
 }
 
-// TestHostileInput sends them to both servers and compares the SQLSTATEs.
+// TestHostileInput sends the hostile statements to both servers and compares the SQLSTATEs.
 func TestHostileInput(t *testing.T) {
 	pg, seqd := thePostgres(t), theSeqd(t)
 	if pg == nil {
@@ -124,8 +123,8 @@ func TestHostileInput(t *testing.T) {
 	}
 }
 
-// outcome is "answered" or the SQLSTATE, and says if the session or the server is
-// gone afterwards.
+// outcome runs a statement, and returns "answered" or the SQLSTATE. It appends a note if the session or the server no
+// longer works afterward.
 func outcome(t *testing.T, addr, sql string) string {
 	dsn := "postgres://postgres@" + addr + "/postgres?sslmode=disable"
 	conn, err := pgconn.Connect(t.Context(), dsn)

@@ -13,9 +13,9 @@ import (
 	"seqd/cmd/e2e/harness/target"
 )
 
-// TestIsolation plays specs of PostgreSQL's own isolation tests: make isolation PG_SRC=…. The number of
-// permutations whose output is the expected one must not fall (isolationFloor). On PostgreSQL itself all
-// must be, which checks the way they are played.
+// TestIsolation runs specs from PostgreSQL's own isolation tests (make isolation PG_SRC=…). The number of permutations
+// with the expected output must not fall below isolationFloor. On PostgreSQL itself, all permutations must match, which
+// validates the test harness.
 func TestIsolation(t *testing.T) {
 	dir, on := os.Getenv("SEQD_PG_ISOLATION"), os.Getenv("SEQD_ISOLATION_ON")
 	if dir == "" {
@@ -52,7 +52,7 @@ func TestIsolation(t *testing.T) {
 	fmt.Printf("isolation %-30s %3d equal of %3d\n", "in all", equal, all)
 }
 
-// isolationServers returns what gives fresh servers of a kind.
+// isolationServers returns a function that provides fresh servers of the given kind.
 func isolationServers(t *testing.T, kind string) func() (target.Env, error) {
 	var servers target.Target
 	var err error
@@ -60,7 +60,7 @@ func isolationServers(t *testing.T, kind string) func() (target.Env, error) {
 	switch kind {
 	case "", "seqd":
 		servers, err = target.NewSeqd()
-		onDisk = true // That is a new process each time, in which no lock can have stayed behind.
+		onDisk = true // This starts a new process each time, so no locks can be left over.
 	case "follower":
 		servers, err = target.NewCluster(true, 1)
 	case "postgres":
@@ -73,7 +73,8 @@ func isolationServers(t *testing.T, kind string) func() (target.Env, error) {
 	return func() (target.Env, error) { return servers.Fresh(onDisk) }
 }
 
-// isolationSpecs are the names of the specs that were asked for.
+// isolationSpecs returns the names of the specs to run: those in $SEQD_ISOLATION_SPECS, or else those in
+// isolationFloor.
 func isolationSpecs(t *testing.T, dir string) []string {
 	names := strings.Fields(os.Getenv("SEQD_ISOLATION_SPECS"))
 	if len(names) == 0 {
@@ -92,7 +93,7 @@ func isolationSpecs(t *testing.T, dir string) []string {
 	return names
 }
 
-// isolationFloor is the number of equal permutations reached so far, by spec.
+// isolationFloor is the highest number of matching permutations reached so far, by spec.
 var isolationFloor = map[string]int{
 	// Row locks.
 	"aborted-keyrevoke": 14, "delete-abort-savept": 7, "delete-abort-savept-2": 4, "eval-plan-qual": 29,

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// sequencesOf is a psql script that shows all that a database has of sequences.
+// sequencesOf is a psql script that prints everything about the sequences of a database.
 const sequencesOf = `
 SELECT format('%I.%I', nspname, relname), s.*, pg_get_userbyid(relowner), relacl, obj_description(c.oid, 'pg_class'),
   (SELECT string_agg(concat(deptype, refobjid::regclass, '.', attname), ',') FROM pg_depend d
@@ -21,8 +21,8 @@ SELECT attrelid::regclass::text, attname, attidentity, pg_get_expr(adbin, adreli
   WHERE attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE '%nextval%' ORDER BY 1, 2;
 `
 
-// TestLoad: the dump of an application's database brings all sequences in, however it is made and
-// loaded, and no error stops it. What is left out is told in a few lines.
+// TestLoad loads the dump of an application's database in various formats and with various tools. All sequences must
+// arrive without an error, and a few warnings must summarize the skipped objects.
 func TestLoad(t *testing.T) {
 	psql, dump, restore, all := program(t, "psql"), program(t, "pg_dump"), program(t, "pg_restore"), program(t, "pg_dumpall")
 	pg, seqd := ownServers(t)
@@ -53,7 +53,7 @@ func TestLoad(t *testing.T) {
 		_ = clientRun(t, seqd, psql, "-X", "-q", "-d", "postgres", "-c", "DROP DATABASE IF EXISTS shop", "-c", "CREATE DATABASE shop")
 	}
 
-	// Without the roles all but owners and privileges comes in.
+	// If the roles do not exist, everything except owners and privileges is loaded.
 	fresh()
 	if out := clientRun(t, seqd, psql, append(psqlArgs, "shop", "-f", file("plain"))...); !strings.Contains(out, `role "app_owner" does not exist`) ||
 		strings.Contains(out, "ERROR") || strings.Count(sequences(seqd), "\n") != strings.Count(want, "\n") {

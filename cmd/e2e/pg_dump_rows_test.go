@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestDumpRows: a database with rows goes from PostgreSQL to seqd and back, by each kind of dump,
-// and every row arrives.
+// TestDumpRows copies a database from PostgreSQL to seqd and from seqd to PostgreSQL with each kind of dump, and checks
+// that every row arrives.
 func TestDumpRows(t *testing.T) {
 	psql, dump, restore := program(t, "psql"), program(t, "pg_dump"), program(t, "pg_restore")
 	pg, seqd := ownServers(t)

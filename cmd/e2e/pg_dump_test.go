@@ -10,11 +10,10 @@ import (
 	"testing"
 )
 
-// whoDumped are the lines of a dump that name the server's build, and a key that
-// pg_dump draws.
+// whoDumped matches the lines that differ between equivalent dumps: the version comments, and pg_dump's random key.
 var whoDumped = regexp.MustCompile(`(?m)^(-- Dumped (from|by) .*|\\(un)?restrict .*)\n`)
 
-// dumped are the arguments of the dumps that are compared.
+// dumped lists the pg_dump arguments for the dumps that TestPgDump compares.
 var dumped = [][]string{
 	{"postgres"},
 	{"-C", "--clean", "--if-exists", "postgres"},
@@ -28,13 +27,13 @@ var dumped = [][]string{
 	{"nosuch"},
 }
 
-// extensions makes some extensions, and what needs their functions and operator classes.
+// extensions creates some extensions, and objects that use their functions and operator classes.
 const extensions = `CREATE EXTENSION "uuid-ossp" SCHEMA sales; CREATE EXTENSION pg_trgm; CREATE EXTENSION btree_gist;
 COMMENT ON EXTENSION pg_trgm IS 'mine';
 CREATE TABLE named (id uuid DEFAULT sales.uuid_generate_v4(), name text);
 CREATE INDEX ON named USING gin (name gin_trgm_ops)`
 
-// TestPgDump: a dump is PostgreSQL's to the byte.
+// TestPgDump checks that dumps of seqd and PostgreSQL are identical, byte for byte.
 func TestPgDump(t *testing.T) {
 	psql, dump, dumpall := program(t, "psql"), program(t, "pg_dump"), program(t, "pg_dumpall")
 	pg, seqd := ownServers(t)
@@ -56,8 +55,8 @@ func TestPgDump(t *testing.T) {
 	compareBlocks(t, asSeqd(t, all(pg), pg, seqd), all(seqd))
 }
 
-// TestPgRestore: what seqd holds goes into another seqd and into PostgreSQL, by each
-// kind of dump, and gives the same dump there.
+// TestPgRestore restores each kind of dump of a seqd into another seqd and into PostgreSQL. Dumping either of them must
+// reproduce the original dump.
 func TestPgRestore(t *testing.T) {
 	psql, dump, dumpall, restore := program(t, "psql"), program(t, "pg_dump"), program(t, "pg_dumpall"), program(t, "pg_restore")
 	_, from := ownServers(t)
@@ -104,7 +103,7 @@ func TestPgRestore(t *testing.T) {
 			}
 		}
 		must(clientRun(t, addr, restore, "--clean", "--if-exists", "-d", "again", file("custom")))
-		// What was made anew has the default privileges too.
+		// The recreated objects also get the default privileges, so compare the servers with each other.
 		cleaned = append(cleaned, plain(addr, "again"))
 	}
 	if cleaned[0] != cleaned[1] {
@@ -122,10 +121,10 @@ func firstDifference(want, got string) string {
 	return "more lines"
 }
 
-// entry is the title of a part of a dump.
+// entry matches the title of an entry in a dump.
 var entry = regexp.MustCompile(`(?m)^-- (?:Data for )?Name: (.*); Type: (.*); Schema: (.*); Owner: .*$`)
 
-// entries are the parts of a dump by title.
+// entries splits a dump into its entries, keyed by title.
 func entries(dump string) map[string]string {
 	out := map[string]string{}
 	at := entry.FindAllStringSubmatchIndex(dump, -1)
@@ -141,8 +140,8 @@ func entries(dump string) map[string]string {
 	return out
 }
 
-// TestForeignDump: a dump of a PostgreSQL with more than seqd can hold goes into seqd.
-// What it can't hold is left out, and all the rest is the same.
+// TestForeignDump loads a PostgreSQL dump that contains objects that seqd does not support. seqd must skip those
+// objects and load all others unchanged.
 func TestForeignDump(t *testing.T) {
 	psql, dump := program(t, "psql"), program(t, "pg_dump")
 	pg, seqd := ownServers(t)
@@ -178,7 +177,7 @@ func TestForeignDump(t *testing.T) {
 	}
 }
 
-// unheld are entries of foreign.sql that have no place in seqd, or come in as something simpler.
+// unheld lists the entries of foreign.sql that seqd skips, or loads in a simplified form.
 var unheld = []string{
 	"TYPE public.pair", "FUNCTION", "AGGREGATE", "COLLATION", "MATERIALIZED VIEW",
 	"COMMENT public.FUNCTION", "TABLE public.moody", "TABLE public.part", "TABLE public.child", "TABLE ATTACH",

@@ -12,13 +12,13 @@ import (
 	"seqd/cmd/e2e/harness/regress"
 )
 
-// regressDir names src/test/regress/sql of PostgreSQL's source.
+// regressDir is the environment variable that holds the path of src/test/regress/sql in PostgreSQL's source.
 const regressDir = "SEQD_PG_REGRESS"
 
-// TestRegress plays scripts of PostgreSQL's own regression tests on both servers:
-// make regress PG_SRC=…. What is equal is a report, not a gate: many statements are about what
-// seqd does not serve. The number of equal statements must not fall (regressFloor), and no
-// statement may end in an internal error, end its session, or hang.
+// TestRegress runs scripts from PostgreSQL's own regression tests on both servers (make regress PG_SRC=…). Differences
+// are reported but do not fail the test, because many statements use features that seqd does not support. The number of
+// matching statements must not fall below regressFloor, and no statement may cause an internal error, close its
+// session, or hang.
 func TestRegress(t *testing.T) {
 	dir := os.Getenv(regressDir)
 	if dir == "" {
@@ -62,7 +62,7 @@ func TestRegress(t *testing.T) {
 	}
 }
 
-// allScripts are the names of the scripts in a folder.
+// allScripts returns the names of the scripts in a directory.
 func allScripts(t *testing.T, dir string) (names []string) {
 	paths, err := filepath.Glob(filepath.Join(dir, "*.sql"))
 	if err != nil || len(paths) == 0 {
@@ -74,8 +74,8 @@ func allScripts(t *testing.T, dir string) (names []string) {
 	return names
 }
 
-// regressFloor is the number of equal statements reached so far, by script. Those in another
-// order count, too: the order is a matter of the plan.
+// regressFloor is the highest number of matching statements reached so far, by script. A result whose rows are in a
+// different order also counts, because the order depends on the query plan.
 var regressFloor = map[string]int{
 	"advisory_lock": 18, "aggregates": 279, "alter_table": 1035, "arrays": 380, "case": 49,
 	"constraints": 230, "copy": 42, "copy2": 81, "create_role": 97, "create_schema": 24, "create_table": 69,

@@ -13,8 +13,8 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// TestVanishedClient: a client that is cut off while it gets an answer loses its locks after
-// tcp_user_timeout, and not when the system gives up sending, a quarter of an hour later.
+// TestVanishedClient cuts off a client's network while the client is due a response. Its locks must be released after
+// tcp_user_timeout, rather than about 15 minutes later, when the kernel would stop retransmitting.
 func TestVanishedClient(t *testing.T) {
 	psql := program(t, "psql")
 	lab, err := netlab.New(2)

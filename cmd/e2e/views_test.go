@@ -8,7 +8,8 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// TestViewsInDumps: psql and pg_dump say the same of the views of both servers, and each takes the other's dump.
+// TestViewsInDumps checks that psql and pg_dump describe the views of both servers identically, and that each server
+// can load the other's dump.
 func TestViewsInDumps(t *testing.T) {
 	psql, dump := program(t, "psql"), program(t, "pg_dump")
 	pg, seqd := ownServers(t)
@@ -32,7 +33,7 @@ func TestViewsInDumps(t *testing.T) {
 	}
 }
 
-// TestViewsLeftOut: a dump loads without the views that need what seqd lacks, and with all others.
+// TestViewsLeftOut checks that loading a dump skips the views that need unsupported features, and creates all others.
 func TestViewsLeftOut(t *testing.T) {
 	psql := program(t, "psql")
 	pg, seqd := ownServers(t)
@@ -53,7 +54,8 @@ func TestViewsLeftOut(t *testing.T) {
 	}
 }
 
-// TestViewsAreBounded: a few lines can make views that are very deep, or that double at each step.
+// TestViewsAreBounded checks the limits on views that are nested very deeply, or that double in size at each level. A
+// short script is enough to create such views.
 func TestViewsAreBounded(t *testing.T) {
 	psql := program(t, "psql")
 	server, err := seqdserver.Start(seqdserver.Options{Args: []string{"--statement-memory", "4MiB"}})
