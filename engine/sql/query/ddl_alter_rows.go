@@ -65,7 +65,7 @@ func AlterRows(s Session, change TableChange) error {
 		return err
 	}
 	if a.guard, err = newGuard(s, a.guard.rel); err != nil {
-		return sqlstate.CopyAt(err, 0) // PostgreSQL has lost the statement's text by then
+		return sqlstate.CopyAt(err, 0) // PostgreSQL reports no error position at this stage.
 	}
 	a.execution.cells = make([]value, a.cells+a.guard.cells)
 	if a.rewrite {
@@ -87,19 +87,19 @@ func (a *alteration) retype(change *TableChange) error {
 	return sqlstate.CopyAt(err, 0)
 }
 
-// alteration is an ALTER TABLE at work on the rows.
+// alteration holds the state of an ALTER TABLE while it converts and validates rows.
 type alteration struct {
 	s         Session
 	tx        *engine.Tx
 	execution *execution
 	old       *heapRelation
 	guard     *guard
-	sources   []expr // of each new column, over the old row; nil: the old value
+	sources   []expr // Computes each new column from the old row; nil keeps the old value.
 	rewrite   bool
 	cells     int
 }
 
-// columns finds out where the value of each column comes from.
+// columns determines how the value of each column is computed.
 func (a *alteration) columns(change *TableChange) error {
 	an := &analyzer{s: a.s}
 	now, added := a.guard.rel, newHeapRelation(a.s.Database(), change.Added)
@@ -126,7 +126,7 @@ func (a *alteration) columns(change *TableChange) error {
 	return nil
 }
 
-// converted is how a column gets another type (ATPrepAlterColumnType).
+// converted returns the expression that converts a column to its new type (ATPrepAlterColumnType).
 func (a *analyzer) converted(old, now *heapRelation, column int, using parser.Expr) (expr, error) {
 	c := now.columns[column]
 	x := using
@@ -217,7 +217,7 @@ func (a *alteration) one(row engine.Row, from, to *frame, was *engine.Table) err
 	return a.execution.tick()
 }
 
-// fits checks what the new definition asks of a row (ATRewriteTable).
+// fits checks a row against the NOT NULL and CHECK constraints of the new definition (ATRewriteTable).
 func (a *alteration) fits(f *frame, was *engine.Table) error {
 	t := a.guard.rel.t
 	for i, c := range a.guard.rel.columns {
@@ -250,7 +250,7 @@ func Validated(t *engine.Table, constraint engine.OID) bool {
 	return c != nil && !c.NotValid
 }
 
-// unique refuses a unique index if two rows have the same key.
+// unique returns an error if two rows have the same key in a unique index.
 func (a *alteration) unique(k *indexKey, f *frame) error {
 	rows, _ := a.tx.Rows(a.guard.rel.t.OID)
 	// The set holds 128-bit hashes, so that its size does not depend on the length of the keys.

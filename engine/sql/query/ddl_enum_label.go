@@ -7,8 +7,8 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// labelLiteral finds the literals in an expression that the catalog keeps, with the mark of the enum or of
-// the array of enums that they are. It also finds quoted names, since they may have an apostrophe.
+// labelLiteral matches a literal in a stored expression, with its optional cast to an enum or enum array (see
+// pgtypes.Mark). It also matches quoted identifiers, because they can contain an apostrophe.
 var labelLiteral = regexp.MustCompile(`"(?:[^"]|"")*"|'((?:[^']|'')*)'(?:::(\x03[0-9]+\x03)(\[\])?)?`)
 
 // RenamedLabel returns the stored expression text, updated for the renaming of an enum label from old to name.

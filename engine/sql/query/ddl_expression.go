@@ -82,7 +82,7 @@ func rejectOpaqueComparison(e expr) error {
 	return pgtypes.OpaqueError("comparison", typ)
 }
 
-// noSubquery is how the error begins that an expression may have no subquery.
+// noSubquery is the prefix of the error message for a subquery in an expression that does not allow one.
 const noSubquery = "cannot use subquery in "
 
 // withoutSubquery names the kinds of expressions that may have no subquery.
@@ -92,8 +92,8 @@ var withoutSubquery = map[exprKind]string{
 	kindTriggerWhen: "trigger WHEN condition",
 }
 
-// isMutable reports whether a node may give another value for the same arguments, as the time or a setting
-// is another (contain_mutable_functions).
+// isMutable reports whether a node can return different values for the same arguments, because it depends on the time
+// or on a setting (contain_mutable_functions).
 func isMutable(e expr) bool {
 	switch n := e.(type) {
 	case *valueFuncExpr:
@@ -101,7 +101,7 @@ func isMutable(e expr) bool {
 	case *ioCastExpr:
 		return dependsOnSettings(n.arg.typ(), "out") || dependsOnSettings(n.t, "in")
 	case *callExpr:
-		// PostgreSQL puts the bodies of these two in place of the call, and asks about those.
+		// PostgreSQL inlines these two functions, so the volatility of their bodies applies.
 		switch {
 		case n.user != nil:
 		case n.Fn.Name == "textanycat":

@@ -11,14 +11,14 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// writtenItem is an item of FROM with the names that the text gives it. They are those that its relations and columns
-// have now, as far as the query means the same with them. Where it would not, the text has aliases.
+// writtenItem is a FROM item with the names that it gets in the deparsed text. The text uses the current names of
+// relations and columns, and adds aliases where those names would change the meaning of the query.
 type writtenItem struct {
 	syntax      parser.TableRef
 	src         source
 	alias       *parser.Alias
 	relation    engine.OID
-	then, name  string // in the view's query, and in the text; "" for a join without an alias
+	then, name  string // Names in the original query and in the output; "" for a join without an alias.
 	columns     []*writtenColumn
 	left, right *writtenItem
 	using       []*writtenColumn
@@ -28,14 +28,14 @@ type writtenItem struct {
 type writtenColumn struct {
 	of   *writtenItem
 	slot int
-	// then is its name in the view's query, "" if it was added later. own is the one that it has without an alias, and
-	// name the one in the text. These two are "" if it was dropped.
+	// then is the column's name in the original query, or "" if the column was added later. own is its name without an
+	// alias, and name is its name in the output. Both are "" if the column was dropped.
 	then, own, name string
-	joined          []*writtenColumn // by USING, so that they must have the same name
-	below           *writtenColumn   // what a column of a join with an alias is within the join
+	joined          []*writtenColumn // Columns joined to this one by USING, which must have the same name.
+	below           *writtenColumn   // For a column of an aliased join, the underlying column inside the join.
 }
 
-// nameFrom finds the names for the FROM of a query.
+// nameFrom chooses the names for the FROM items of a query.
 func (w *viewWriter) nameFrom(l *writtenLevel) {
 	sources := make([]source, len(l.stmt.From))
 	src := l.q.from
@@ -51,7 +51,7 @@ func (w *viewWriter) nameFrom(l *writtenLevel) {
 		all = append(all, l.from[i].columns...)
 	}
 	for _, c := range all {
-		if c.of.name == "" { // what FULL JOIN has merged can't be qualified, so no other column may have its name
+		if c.of.name == "" { // A column merged by FULL JOIN cannot be qualified, so its name must be unique.
 			reserve(all, c, c.name)
 		}
 	}
@@ -91,7 +91,7 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 	item.name = unusedName(item.name, w.relationNamed)
 	l.relations = append(l.relations, item)
 	taken := map[string]bool{}
-	for _, added := range []bool{false, true} { // the columns that the query knows choose first
+	for _, added := range []bool{false, true} { // Columns that were added later get their names last.
 		for _, c := range item.columns {
 			if l.columns[c.slot] = c; c.name != "" && added == (c.then == "") {
 				c.name = unusedName(c.name, func(name string) bool { return taken[name] })
@@ -108,7 +108,7 @@ func (item *writtenItem) add(slot int, name string) *writtenColumn {
 	return c
 }
 
-// aliasColumns gives names to the first of the columns that the view's query knows.
+// aliasColumns applies column aliases in order, skipping columns that were added after the view was created.
 func (item *writtenItem) aliasColumns(names []string) {
 	for _, c := range item.columns {
 		if c.then == "" || len(names) == 0 {
@@ -126,7 +126,7 @@ func (w *viewWriter) relationNamed(name string) bool {
 	})
 }
 
-// unusedName returns name, or else name_1, name_2 and so on, cut to the length that a name may have.
+// unusedName returns name, or else name_1, name_2 and so on, truncated to the maximum identifier length.
 func unusedName(name string, taken func(string) bool) string {
 	const longest = 63
 	next := name
@@ -137,7 +137,7 @@ func unusedName(name string, taken func(string) bool) string {
 	return next
 }
 
-// rename gives a name to a column, and to those that it is joined with.
+// rename renames a column and the columns that are joined to it.
 func (c *writtenColumn) rename(name string) {
 	if c.name == name {
 		return
@@ -148,7 +148,7 @@ func (c *writtenColumn) rename(name string) {
 	}
 }
 
-// reserve gives one column of a list a name, and another name to all others that have it.
+// reserve gives the name to c, and renames all other columns in list that have this name.
 func reserve(list []*writtenColumn, c *writtenColumn, name string) {
 	c.rename(name)
 	for _, other := range list {
@@ -205,7 +205,7 @@ func (item *writtenItem) nameFunctions(n *parser.RangeFunction) {
 	}
 }
 
-// known returns the column that the view's query calls so, or nil.
+// known returns the column that has the given name in the original query, or nil.
 func (item *writtenItem) known(name string) *writtenColumn {
 	if i := slices.IndexFunc(item.columns, func(c *writtenColumn) bool { return c.then == name }); i >= 0 && name != "" {
 		return item.columns[i]
@@ -249,7 +249,7 @@ func (w *viewWriter) nameJoin(item *writtenItem, n *parser.JoinExpr) {
 	}
 }
 
-// merged returns the column that USING makes of two.
+// merged returns the column that results from joining left and right with USING.
 func (w *viewWriter) merged(j *joinSource, left, right *writtenColumn) *writtenColumn {
 	either := func(e expr) bool {
 		c, ok := e.(*columnExpr)
@@ -363,7 +363,7 @@ func (w *viewWriter) functions(item *writtenItem, n *parser.RangeFunction, names
 	w.put(" ", parser.QuoteIdent(item.name), "(", quotedNames(names), ")")
 }
 
-// tableFunction writes an expression so that it looks like a call, since nothing else may stand in FROM.
+// tableFunction writes an expression in the form of a call, because FROM allows no other expression.
 func (w *viewWriter) tableFunction(e expr) {
 	call := false
 	switch n := e.(type) {
@@ -378,7 +378,7 @@ func (w *viewWriter) tableFunction(e expr) {
 }
 
 func (w *viewWriter) join(item *writtenItem, n *parser.JoinExpr) {
-	if n.Alias != nil { // within the join its alias is not known
+	if n.Alias != nil { // The join's alias is not visible inside the join.
 		columns := w.here().columns
 		for _, c := range item.columns {
 			columns[c.slot] = c.below

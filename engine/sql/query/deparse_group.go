@@ -8,8 +8,8 @@ import (
 	"seqd/engine/sql/parser"
 )
 
-// groupBy writes the items of GROUP BY. The analysis has made a key of each different expression, in the order in
-// which they were written, and then of each column that a primary key determines.
+// groupBy writes the items of GROUP BY. The analyzer has created a grouping key for each distinct expression, in the
+// order written, followed by a key for each column that a primary key determines.
 func (w *viewWriter) groupBy(stmt *parser.SelectStmt, g *grouping) {
 	written := groupLeaves(nil, stmt.GroupBy)
 	plain := !slices.ContainsFunc(stmt.GroupBy, func(x parser.Expr) bool { _, ok := x.(*parser.GroupingSet); return ok })
@@ -19,7 +19,7 @@ func (w *viewWriter) groupBy(stmt *parser.SelectStmt, g *grouping) {
 		w.commas(len(g.targets), func(i int) { w.key(g.keys[i]) })
 	case len(written) == len(g.targets):
 		w.groupItems(stmt.GroupBy, false, func(x parser.Expr) { w.key(g.keys[indexOfSyntax(written, x)]) })
-	default: // a key was written in two ways, so only the sets tell which is which
+	default: // One key was written in two ways, so the syntax cannot be matched to the keys. Write the expanded sets.
 		w.put("GROUPING SETS (")
 		w.commas(len(g.sets), func(i int) {
 			w.put("(")
@@ -30,7 +30,7 @@ func (w *viewWriter) groupBy(stmt *parser.SelectStmt, g *grouping) {
 	}
 }
 
-// groupsBy reports whether GROUP BY has an expression, or what it stands for.
+// groupsBy reports whether GROUP BY contains e, or the expression that e stands for.
 func (l *writtenLevel) groupsBy(e expr) bool {
 	if n, ok := e.(*groupExpr); ok {
 		e = n.orig
@@ -39,13 +39,14 @@ func (l *writtenLevel) groupsBy(e expr) bool {
 	return g != nil && slices.ContainsFunc(g.keys[:len(g.targets)], func(key expr) bool { return sameExpr(key, e) })
 }
 
-// overRows notes that what is written reads rows and not groups, until its result is called.
+// overRows records that expressions refer to input rows instead of groups, until done is called.
 func (l *writtenLevel) overRows() (done func()) {
 	l.perRow++
 	return func() { l.perRow-- }
 }
 
-// needKeyFor makes a new view depend on a primary key, if it reads a column of a group that only this key determines.
+// needKeyFor makes a new view depend on a primary key if e is an ungrouped column that is valid only because the query
+// groups by that key.
 func (w *viewWriter) needKeyFor(e *columnExpr) {
 	l, table := w.levels[len(w.levels)-1-e.level], engine.OID(e.tableOID)
 	own := *e
@@ -61,7 +62,7 @@ func (w *viewWriter) needKeyFor(e *columnExpr) {
 	}
 }
 
-// groupParts returns what an item of GROUP BY is a list of, and the words before that list.
+// groupParts returns the elements of a GROUP BY item that is a list, and the keywords that precede the list.
 func groupParts(x parser.Expr) (words string, parts []parser.Expr, ok bool) {
 	switch n := x.(type) {
 	case *parser.GroupingSet:
@@ -74,7 +75,7 @@ func groupParts(x parser.Expr) (words string, parts []parser.Expr, ok bool) {
 
 const groupingSetsWords = "GROUPING SETS "
 
-// groupLeaves adds the expressions in some items of GROUP BY to a list, each once.
+// groupLeaves appends the expressions in the given GROUP BY items to list, omitting duplicates.
 func groupLeaves(list, items []parser.Expr) []parser.Expr {
 	for _, x := range items {
 		if _, parts, ok := groupParts(x); ok {
@@ -90,7 +91,7 @@ func indexOfSyntax(list []parser.Expr, x parser.Expr) int {
 	return slices.IndexFunc(list, func(y parser.Expr) bool { return sameSyntax(reflect.ValueOf(x), reflect.ValueOf(y)) })
 }
 
-// groupItems writes items as they were written. If they are sets, one of a single key has parentheses, too.
+// groupItems writes items in their original form. If sets is true, even a single key is enclosed in parentheses.
 func (w *viewWriter) groupItems(items []parser.Expr, sets bool, key func(parser.Expr)) {
 	w.commas(len(items), func(i int) {
 		words, parts, list := groupParts(items[i])
@@ -120,7 +121,7 @@ func (w *viewWriter) aggregate(n *aggExpr) {
 	w.filter(n.filter)
 }
 
-// filter ends the call of an aggregate.
+// filter writes an aggregate's FILTER clause, if any, and the closing parenthesis.
 func (w *viewWriter) filter(condition expr) {
 	if condition != nil {
 		w.put(") FILTER (WHERE ")
@@ -146,7 +147,7 @@ func (w *viewWriter) windowCall(n *windowExpr) {
 	}
 }
 
-// window writes the definition of a window, with all that it has taken from another one.
+// window writes the definition of a window, including the clauses that it inherits from another window.
 func (w *viewWriter) window(spec *windowSpec, frame *parser.WindowFrame) {
 	w.put("(")
 	if len(spec.partition) > 0 {

@@ -2,7 +2,7 @@ package query
 
 import "strings"
 
-// simple is isSimpleNode: whether a part needs no parentheses in the pretty form.
+// simple reports whether e needs no parentheses inside parent in the pretty form (isSimpleNode).
 func (d *deparser) simple(e, parent expr) bool {
 	if d.view != nil {
 		e = d.view.meant(e)
@@ -48,8 +48,7 @@ func (d *deparser) simple(e, parent expr) bool {
 
 func negates(parent expr) bool { _, ok := parent.(*notExpr); return ok }
 
-// separates reports whether a node's parts stand between key words or in parentheses of
-// its own.
+// separates reports whether a node already delimits its operands with keywords or parentheses.
 func separates(parent expr) bool {
 	switch p := parent.(type) {
 	case *callExpr:
@@ -60,8 +59,8 @@ func separates(parent expr) bool {
 	return false
 }
 
-// bindsTighter reports whether an operator needs no parentheses as an operand of another one. That
-// is known of + - and * / % alone.
+// bindsTighter reports whether an operator needs no parentheses as an operand of another operator. It knows only the
+// precedence of + - * / and %.
 func bindsTighter(n, parent *callExpr) bool {
 	priority := func(c *callExpr) int {
 		switch {

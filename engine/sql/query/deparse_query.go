@@ -13,16 +13,17 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// viewWriter writes the query of a view as pg_get_viewdef does. It goes through the syntax tree and the analysed
-// query side by side: the one has the clauses as they were written, the other what names and types they have now.
+// viewWriter writes the query of a view as pg_get_viewdef does. It walks the syntax tree and the analyzed query
+// together. The syntax tree has the clauses as they were written, and the analyzed query has the current names and
+// types.
 type viewWriter struct {
 	deparser
 	v        *viewSession
-	width    int             // of lines in lists; negative: any
-	levels   []*writtenLevel // the query that is being written is the last
+	width    int             // Line width at which lists wrap; negative means no limit.
+	levels   []*writtenLevel // The current query is last.
 	calls    map[writtenCall]*parser.FuncCall
 	collated map[parser.Pos]string // see markCollations
-	fields   map[*string]string    // the names in the text of the fields of whole rows, by rowField.origin
+	fields   map[*string]string    // Output names of whole-row fields, by rowField.origin.
 	early    bool                  // a field was written before its row, so its name is missing
 	regrole  bool                  // a constant names a role
 	a        *analyzer             // set for the body of a function (see changeWriter)
@@ -39,20 +40,20 @@ type writtenLevel struct {
 	stmt      *parser.SelectStmt
 	q         *query
 	from      []*writtenItem
-	relations []*writtenItem         // all that have a name
+	relations []*writtenItem         // All FROM items that have a name.
 	columns   map[int]*writtenColumn // by slot
-	windows   map[string]*windowSpec // the named ones that were used; nil behind the WINDOW clause
+	windows   map[string]*windowSpec // Named windows that were used; nil after the WINDOW clause.
 	perRow    int                    // see overRows
 }
 
-// heading says what the result columns of a query are called.
+// heading describes how the result columns of a query are named.
 type heading struct {
-	names  []string // nil: as the query calls them
-	unseen bool     // nobody asks for them
+	names  []string // If nil, the query's own column names apply.
+	unseen bool     // The column names are not visible outside the query.
 	side   bool     // the query is a side of a set operation, which converts the columns itself
 }
 
-// queryIndent is how far a query stands to the right of the one around it.
+// queryIndent is the indentation of a nested query, in spaces.
 const queryIndent = 8
 
 func newViewWriter(v *viewSession, pretty bool, width int) *viewWriter {
@@ -76,7 +77,7 @@ func (r *execution) ViewText(t *engine.Table, pretty bool, width int) (string, e
 }
 
 func viewText(s Session, t *engine.Table, pretty bool, width int, collations bool) (string, error) {
-	if !s.Database().HasAll(t.View) { // such a view is temporary, and so in no dump
+	if !s.Database().HasAll(t.View) { // Such a view is temporary, so no dump contains it.
 		return " " + t.View.Query + ";", nil
 	}
 	v, err := openView(s, t, nil)
@@ -101,8 +102,8 @@ func viewText(s Session, t *engine.Table, pretty bool, width int, collations boo
 	return namespace.NameTypes(s, w.b.String()) + ";", nil
 }
 
-// write writes the whole query, or fails. The text as it was typed is no substitute: its names may mean
-// something else by now.
+// write writes the whole query, or fails. It cannot fall back to the original text, because the names in that text may
+// now refer to different objects.
 func (w *viewWriter) write(q *query, h heading) (err error) {
 	defer catchAbandoned(&err)
 	if w.query(w.v.stmt, q, h); w.early {
@@ -119,8 +120,8 @@ func (w *viewWriter) write(q *query, h heading) (err error) {
 	return nil
 }
 
-// markCollations puts a CASE below each COLLATE. The analysis leaves no trace of a COLLATE, since all collations
-// sort alike here, but the CASE stays, and is known by its position.
+// markCollations wraps the argument of each COLLATE in a CASE. The analyzer discards COLLATE, because all collations
+// sort alike in seqd. The CASE survives analysis, and is recognized by its position.
 func (w *viewWriter) markCollations() {
 	w.collated = map[parser.Pos]string{}
 	eachSyntax(reflect.ValueOf(w.v.stmt), func(x parser.Expr) {
@@ -134,14 +135,14 @@ func (w *viewWriter) markCollations() {
 
 func (w *viewWriter) here() *writtenLevel { return w.levels[len(w.levels)-1] }
 
-// clause begins a line at the left edge of the query. The words bring the spaces along that align them.
+// clause starts a line at the left margin of the query. words must include any leading spaces for alignment.
 func (w *viewWriter) clause(words string) {
 	w.indent -= queryIndent
 	w.line(words)
 	w.indent += queryIndent
 }
 
-// commas writes n things with commas between them.
+// commas writes n items, separated by commas.
 func (w *viewWriter) commas(n int, write func(i int)) {
 	for i := range n {
 		w.putIf(i > 0, ", ")
@@ -155,11 +156,11 @@ func (w *viewWriter) putIf(condition bool, parts ...string) {
 	}
 }
 
-// lines is commas for a list that goes on in a new line where one gets too long.
+// lines is like commas, but starts a new line when a line gets too long.
 func (w *viewWriter) lines(n int, write func(i int)) {
-	tall := false // the thing before took several lines
+	tall := false // The previous item took several lines.
 	w.commas(n, func(i int) {
-		w.put("\x00") // keeps the spaces before it, until it is known what follows
+		w.put("\x00") // Protects the preceding spaces from trimming while the item is written.
 		start := w.b.Len()
 		write(i)
 		text := string(w.b.Bytes()[start:])
@@ -249,7 +250,7 @@ func (w *viewWriter) trail(t *trail) {
 			w.put(word)
 			anyExpr(t.marks[i], func(e expr) bool {
 				mark, ok := e.(*constExpr)
-				if ok { // no cast may stand here
+				if ok { // The grammar does not allow a cast here.
 					w.putIf(category(mark.t) != 'N' && mark.t != pgtypes.Bool && !mark.v.IsNull(), pgtypes.FormatTypmod(mark.t, -1), " ")
 					w.constant(mark, false)
 				}
@@ -296,7 +297,8 @@ func (w *viewWriter) setOperation(stmt *parser.SelectStmt, q *query, h heading) 
 	}
 }
 
-// hasOuterClauses reports whether a query has clauses that would be those of a set operation, but for parentheses.
+// hasOuterClauses reports whether an operand of a set operation needs parentheses, because its clauses would otherwise
+// apply to the whole operation.
 func hasOuterClauses(stmt *parser.SelectStmt) bool {
 	return stmt.With != nil || stmt.OrderBy != nil || stmt.Limit != nil || stmt.Offset != nil || stmt.Locking != nil
 }
@@ -320,7 +322,7 @@ func (w *viewWriter) nestedSide(stmt *parser.SelectStmt, q *query, h heading) {
 	w.line(")")
 }
 
-// values writes VALUES, within a SELECT if its columns have got other names.
+// values writes VALUES, wrapped in a SELECT if its columns have been renamed.
 func (w *viewWriter) values(q *query, h heading) {
 	src := q.from.(*valuesSource)
 	item := &writtenItem{}
@@ -408,7 +410,7 @@ func (w *viewWriter) targets(q *query, h heading) {
 	})
 }
 
-// key writes what is sorted or grouped by, so that it can't be taken for a position or for ROLLUP.
+// key writes a sort or grouping key so that it cannot be mistaken for a column number or for ROLLUP.
 func (w *viewWriter) key(e expr) {
 	enclose := w.pretty
 	switch n := w.meant(e).(type) {

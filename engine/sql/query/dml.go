@@ -10,9 +10,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// modification is an analysed INSERT, UPDATE, DELETE or MERGE. The rows that q.from gives say what to
-// insert, or which rows to change. The targets of q are the values to assign, and then the columns of
-// RETURNING.
+// modification is an analyzed INSERT, UPDATE, DELETE or MERGE. The rows of q.from supply the values to insert, or
+// identify the rows to change. The targets of q are the values to assign, followed by the columns of RETURNING.
 type modification struct {
 	verb  verb
 	guard *guard
@@ -22,7 +21,7 @@ type modification struct {
 	number     int
 	set        []assignment
 	when       []mergeWhen
-	from       int // the first target that is a column of RETURNING
+	from       int // Index of the first target that belongs to RETURNING.
 	returns    bool
 	onConflict *onConflict
 	viewChecks []viewCheck
@@ -54,17 +53,18 @@ func (v verb) privilege() acl.Privileges {
 	return [...]acl.Privileges{acl.Insert, acl.Update, acl.Delete, 0}[v]
 }
 
-// assignment gives a column (its place in the relation) the value of a target.
+// assignment assigns the value of a query target to a column. Both are identified by index.
 type assignment struct {
 	column, target int
-	// old is read by assignments to parts of the column, for what it has had. It is nil for others.
-	// If column is inCell, old gets the value of the target, which others read.
+	// old holds the column's previous value for an assignment to a part of the column, and is nil for other
+	// assignments. If column is inCell, the target's value is stored in old for later assignments to read.
 	old *cellExpr
 }
 
 const inCell = -1
 
-// modify analyses a statement that changes rows. parent is the level whose WITH it stands in, or nil.
+// modify analyzes a statement that changes rows. parent is the query level whose WITH clause contains the statement, or
+// nil.
 func (a *analyzer) modify(stmt parser.Statement, parent *level) (*modification, error) {
 	s := &scope{level: &level{parent: parent}, a: a}
 	var with *parser.WithClause
@@ -142,14 +142,14 @@ func (s *scope) target(m *modification, v verb, n *parser.RangeVar) (*heapRelati
 	return s.catalogTarget(m, found, n.Name)
 }
 
-// rowAccess is what a statement does to the rows of a table, and to which columns: nil for all.
+// rowAccess describes the privilege that a statement needs on a table's columns. Nil columns means all.
 type rowAccess struct {
 	table     engine.OID
 	catalog   string // name of the table if it is a system catalog, which only a superuser can modify
-	anyColumn bool   // the privilege on one column is enough, whichever it is
+	anyColumn bool   // The privilege on any one column is enough.
 	privilege acl.Privileges
 	columns   []int16
-	as        engine.OID // the owner of the view through which it is done; 0: the current user needs the privilege
+	as        engine.OID // For access through a view, the view's owner; 0 means the current user.
 }
 
 // assign converts an expression to the type of a column (transformAssignedExpr).
@@ -192,7 +192,7 @@ func storedText(d *engine.Default) string {
 	return d.Text(func(oid engine.OID) string { return itoa(int(oid)) + "::pg_catalog.regclass" })
 }
 
-// defaultOf analyses the default of a column: NULL if it has none.
+// defaultOf analyzes the default of a column. It returns a NULL constant if the column has none.
 func (a *analyzer) defaultOf(rel *heapRelation, column int) (expr, error) {
 	number := rel.columns[column].Attnum
 	c := &rel.t.Columns[number-1]

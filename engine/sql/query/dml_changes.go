@@ -7,16 +7,16 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// changes are the tables that a statement changes, while it runs.
+// changes holds the state of a running statement that modifies tables.
 type changes struct {
 	*execution
-	live   Session // as it is in the middle of the statement
+	live   Session // The session without the statement's snapshot, so it sees the changes so far.
 	tables map[engine.OID]*changedTable
 	events []event // Pending AFTER triggers, and checks and actions of foreign keys.
 	unique []duplicate
 	with   []*cte             // The statement's own WITH items.
 	items  map[*cte]*cteState // The state of those items that have started.
-	// validating tells that all rows are looked at for a new foreign key.
+	// validating is set while all existing rows are checked against a new foreign key.
 	validating bool
 	// replicationRole caches the setting session_replication_role. It is empty until it is first needed.
 	replicationRole string
@@ -33,7 +33,7 @@ type changes struct {
 type changedTable struct {
 	*guard
 	tx    *engine.Tx
-	f     *frame // its row is the one that is being written, or looked at
+	f     *frame // Holds the row that is being written or checked.
 	out   []*foreignKey
 	in    []*foreignKey
 	batch keyBatch
@@ -56,7 +56,7 @@ func (c *changes) isReplica() bool {
 	return c.replicationRole == "replica"
 }
 
-// table returns a table for changes.
+// table locks a table for modification and returns its state, which it creates on first use.
 func (c *changes) table(t *engine.Table, g *guard) (*changedTable, error) {
 	if x := c.tables[t.OID]; x != nil {
 		return x, nil
@@ -67,7 +67,7 @@ func (c *changes) table(t *engine.Table, g *guard) (*changedTable, error) {
 	}
 	if g == nil {
 		if now, ok := c.Database().TableByOID(t.OID); ok {
-			t = now // who had the lock may have altered it
+			t = now // The previous lock holder may have altered the table.
 		}
 		if g, err = newGuard(c.live, newHeapRelation(c.Database(), t)); err != nil {
 			return nil, err
@@ -162,8 +162,8 @@ func (c *changes) write(t *changedTable, replaced engine.Row, old []value) (uint
 	return row.Number, nil
 }
 
-// takeOut deletes a row that nobody else can change: it is locked FOR NO KEY UPDATE at least, or the
-// transaction's own. Its lock may have to become a stronger one.
+// takeOut deletes a row that no other transaction can change, because this transaction created it or has locked it at
+// least FOR NO KEY UPDATE. It upgrades the lock if necessary.
 func (c *changes) takeOut(t *changedTable, number uint32, l rowLock) (row engine.Row, made bool, err error) {
 	row, there := t.tx.Peek(t.rel.t.OID).Get(number)
 	switch {
@@ -179,7 +179,7 @@ func (c *changes) takeOut(t *changedTable, number uint32, l rowLock) (row engine
 	return row, made, err
 }
 
-// remove deletes a row, which stands in the table's frame.
+// remove deletes a row. The table's frame must contain the row's values.
 func (c *changes) remove(t *changedTable, number uint32) error {
 	old, first := slices.Clone(t.f.row), len(c.events)
 	if _, _, err := c.takeOut(t, number, deleting); err != nil {
@@ -192,8 +192,8 @@ func (c *changes) remove(t *changedTable, number uint32) error {
 	return c.tick()
 }
 
-// replace writes the row in the table's frame in place of another one, which was old. set lists the
-// assignments of the update.
+// replace replaces row number, whose values are old, with the row in the table's frame. set lists the assignments of
+// the update.
 func (c *changes) replace(t *changedTable, number uint32, set []assignment, old []value) (uint32, error) {
 	if err := t.check(t.f); err != nil {
 		return 0, err

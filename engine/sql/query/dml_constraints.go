@@ -14,13 +14,13 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// guard is what the rows of a table must obey. Its expressions are about one row of the table, which
-// is the whole row of a frame.
+// guard holds the constraints, generated columns and triggers of a table. Its expressions are evaluated in a frame that
+// contains exactly one row of the table.
 type guard struct {
 	rel       *heapRelation
 	generated []generatedColumn
 	checks    []rowCheck
-	keys      []*indexKey    // of unique indexes, in the order in which PostgreSQL asks them
+	keys      []*indexKey    // Keys of the unique indexes, in the order in which PostgreSQL checks them.
 	triggers  *tableTriggers // nil if the table has no enabled triggers
 	cells     int
 }
@@ -31,7 +31,7 @@ type rowCheck struct {
 	domain engine.OID // The domain that has the constraint, or 0 for a table's constraint.
 }
 
-// newGuard analyses the constraints of a table, and the expressions of its unique indexes.
+// newGuard analyzes the constraints of a table, and the expressions of its unique indexes.
 func newGuard(s Session, rel *heapRelation) (*guard, error) {
 	a := &analyzer{s: s}
 	g := &guard{rel: rel}
@@ -77,7 +77,7 @@ func newGuard(s Session, rel *heapRelation) (*guard, error) {
 	return g, err
 }
 
-// ofRow analyses an expression over one row of a table, as the catalog keeps it.
+// ofRow analyzes the stored text of an expression over one row of a table.
 func (a *analyzer) ofRow(rel *heapRelation, text string) (expr, error) {
 	x, err := parseExpression(a.s, text)
 	if err != nil {
@@ -88,7 +88,7 @@ func (a *analyzer) ofRow(rel *heapRelation, text string) (expr, error) {
 	return a.overRow(rel, x)
 }
 
-// overRow analyses an expression over one row of a table.
+// overRow analyzes an expression over one row of a table.
 func (a *analyzer) overRow(rel *heapRelation, x parser.Expr) (expr, error) {
 	e, err := (&scope{level: rowLevel(rel), a: a}).expr(x)
 	if err != nil {
@@ -99,8 +99,7 @@ func (a *analyzer) overRow(rel *heapRelation, x parser.Expr) (expr, error) {
 	return e, f.err
 }
 
-// rowLevel returns a level in which the columns of a table have names, and where one row of it is the
-// whole row.
+// rowLevel returns a query level in which the columns of a table are visible, and whose row contains nothing else.
 func rowLevel(rel *heapRelation) *level {
 	l := &level{}
 	r := &namespaceItem{name: rel.t.Name, relName: rel.t.Name, schema: rel.t.Schema, rowType: rel.RowType(), relVisible: true, colVisible: true}
@@ -112,7 +111,7 @@ func rowLevel(rel *heapRelation) *level {
 	return l
 }
 
-// parseExpression parses an expression that the catalog keeps as text.
+// parseExpression parses an expression that is stored as text in the catalog.
 func parseExpression(s Session, text string) (parser.Expr, error) {
 	x, err := parseTarget(storedSQL(s, text))
 	if err == nil && engine.FunctionsIn(text) != nil {
@@ -121,7 +120,7 @@ func parseExpression(s Session, text string) (parser.Expr, error) {
 	return x, err
 }
 
-// keyOf analyses the key of an index.
+// keyOf analyzes the key of an index.
 func (a *analyzer) keyOf(rel *heapRelation, i *engine.Index) (*indexKey, error) {
 	k, calls := &indexKey{rel: rel, index: i}, len(a.userCalls)
 	for _, c := range i.Columns {
@@ -148,8 +147,8 @@ func (a *analyzer) keyOf(rel *heapRelation, i *engine.Index) (*indexKey, error) 
 	return k, nil
 }
 
-// check computes the generated columns of a row, and refuses one that the table can't have
-// (ExecConstraints). The row stands in f.
+// check computes the generated columns of the row in f, and returns an error if the row violates a NOT NULL or CHECK
+// constraint (ExecConstraints).
 func (g *guard) check(f *frame) error {
 	if err := g.compute(f); err != nil {
 		return err
@@ -179,7 +178,7 @@ func (g *guard) check(f *frame) error {
 	return nil
 }
 
-// about adds to an error what PostgreSQL tells of the row and its table.
+// about adds the failing row and the table's name to an error, as PostgreSQL does.
 func (g *guard) about(f *frame, err *sqlstate.Error) error {
 	if row := describeRow(f, g.rel); row != "" {
 		err = err.WithDetail("Failing row contains %s.", row)
@@ -195,7 +194,7 @@ func (g *guard) of(s Session, err *sqlstate.Error) error {
 	return err
 }
 
-// longestShown is how much of a value such messages show.
+// longestShown is the maximum number of bytes of a value that describeRow shows.
 const longestShown = 64
 
 // describeRow returns the columns of a row that the user may read, "" if there are none
@@ -229,7 +228,7 @@ func shown(style *pgtypes.Style, t pgtypes.OID, v value) string {
 		return text
 	}
 	end := longestShown
-	for end > 0 && text[end]&0xc0 == 0x80 { // not within a character
+	for end > 0 && text[end]&0xc0 == 0x80 { // Do not split a UTF-8 character.
 		end--
 	}
 	return text[:end] + "..."
@@ -243,7 +242,7 @@ func (k *indexKey) describe(f *frame) string {
 			names = append(names, parser.QuoteIdent(k.rel.columns[at].Name))
 		} else {
 			text := k.index.Columns[i].Expression
-			if text[0] == '(' { // those around it belong to the definition of the index
+			if text[0] == '(' { // The outer parentheses belong to the index definition.
 				text = text[1 : len(text)-1]
 			}
 			names = append(names, namespace.NameTypes(f.Session, text))

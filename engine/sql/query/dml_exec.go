@@ -104,7 +104,7 @@ func (p *Plan) begin(s Session, args []pgtypes.Value) (*execution, *returned, er
 	return r, out, err
 }
 
-// returned are the rows of RETURNING.
+// returned holds the result rows of a statement that modifies rows, such as those of RETURNING.
 type returned struct {
 	memory budget.Account
 	rows   [][]value
@@ -123,7 +123,7 @@ func (r *returned) Next() ([]pgtypes.Value, error) {
 	return row[:r.width], nil
 }
 
-// all keeps the rows of a query.
+// all runs a query and stores its rows.
 func (r *returned) all(q *query, run *execution) error {
 	it, err := q.open(run, nil, nil)
 	if err != nil {
@@ -149,15 +149,15 @@ func (r *returned) Close() {
 	r.memory.Close()
 }
 
-// changer is a modification in execution.
+// changer holds the state of a running modification.
 type changer struct {
 	*modification
 	*changes
 	t       *changedTable
-	f       *frame // its row is one of q
+	f       *frame // Holds the current row of q.
 	out     *returned
 	touched map[uint32]bool // rows that the statement has written, or changed
-	met     bool            // the row is one that ON CONFLICT has found, and locked before it changed
+	met     bool            // ON CONFLICT found the current row, and locked it before the change.
 	// unmatched is set if a concurrent update has separated MERGE's current target row from its source row.
 	unmatched bool
 	// deletedKeys holds the keys that DELETE … USING has removed from sequence_keys.
@@ -182,8 +182,8 @@ func (c *changes) changer(m *modification, outer *frame, out *returned) (*change
 	return x, x.beginStatement()
 }
 
-// item runs a WITH item that changes rows, if it has not run yet, and returns its rows. def is the
-// frame of the level whose WITH it is in.
+// item runs a data-modifying WITH item, if it has not run yet, and returns its rows. def is the frame of the query
+// level that has the WITH clause.
 func (c *changes) item(x *cte, def *frame) (*cteState, error) {
 	if done := c.items[x]; done != nil {
 		return done, nil
@@ -218,7 +218,7 @@ func (c *changes) shared(x *cte, def *frame) (*cteState, error) {
 	return c.items[x], nil
 }
 
-// all goes through the rows of the query.
+// all applies the modification to each row of its query.
 func (c *changer) all() error {
 	defer c.f.release()
 	var in tableIterator = &singleRow{}
@@ -260,21 +260,21 @@ func (c *changer) one() error {
 		return c.deleteKey()
 	}
 	if c.touched[uint32(c.f.row[c.number].Int())] {
-		return nil // a join has found it again
+		return nil // A join has returned the same row again.
 	}
 	_, err := c.existing(func() (*action, error) { return &action{c.verb, c.modification.set}, nil })
 	return err
 }
 
-// action is what is done to one row.
+// action describes the change to one row.
 type action struct {
 	verb verb
 	set  []assignment
 }
 
-// existing updates or deletes the table's row in the query's. decide says which, or nil for neither. If
-// another transaction has updated the row, and the query has the new version, too, decide is asked again;
-// if it has not, the row counts as gone.
+// existing updates or deletes the table row that the query's current row refers to. decide returns the action, or nil
+// for none. If another transaction has updated the row and the query still selects the new version, decide is called
+// again. If the query no longer selects it, the result is rowGone.
 func (c *changer) existing(decide func() (*action, error)) (rowFate, error) {
 	number, own := uint32(c.f.row[c.number].Int()), c.f.row
 	defer func() { c.f.row = own }()
@@ -352,8 +352,8 @@ func (c *changer) stillSelected() (bool, error) {
 	return still && !c.f.row[c.number].IsNull(), err
 }
 
-// prepare puts a row into the table's frame, with its new values if it is to be updated. They tell which
-// lock that takes.
+// prepare loads a row into the table's frame and, for an update, assigns its new values. The new values determine which
+// lock is needed.
 func (c *changer) prepare(row engine.Row, decide func() (*action, error)) (a *action, old []value, l rowLock, err error) {
 	if a, err = decide(); a == nil || err != nil {
 		return nil, nil, l, err
@@ -366,7 +366,7 @@ func (c *changer) prepare(row engine.Row, decide func() (*action, error)) (a *ac
 	return a, old, c.t.rel.updating(old, c.t.f.row), err
 }
 
-// updateOne writes the row in the table's frame in place of another one, which was old. seen is the number under
+// updateOne replaces row number, whose values are old, with the row in the table's frame. seen is the number under
 // which the statement found the row. It differs from number after a concurrent update.
 func (c *changer) updateOne(seen, number uint32, set []assignment, old []value) error {
 	if proceed, err := c.beforeChange(number, engine.TriggerUpdate, set, old); !proceed {
@@ -431,7 +431,7 @@ func (c *changer) insertRow() error {
 	return c.done(verbInsert, number)
 }
 
-// see puts the row of the table's frame into the one of q, as the statement's expressions see it.
+// see copies the row in the table's frame to the query's row, where the statement's expressions can read it.
 func (c *changer) see(number uint32) {
 	copy(c.f.row[c.modification.table.slot:], c.t.f.row)
 	c.setSystemColumns(c.modification.table.system, number)

@@ -60,20 +60,20 @@ func CanRefer(foreign, key pgtypes.OID) bool {
 type event struct {
 	key    *foreignKey
 	t      *changedTable
-	number uint32       // of the new row; 0: the row was deleted
-	old    []value      // of the parent
+	number uint32       // Number of the new row; 0 if the row was deleted.
+	old    []value      // The parent's old row.
 	next   *[]value     // The parent's new key, for ON UPDATE CASCADE.
 	call   *triggerCall // Set instead of key for a trigger.
 }
 
-// refer notes a new row of a table with foreign keys. before is the row that it replaces, nil if
-// there was none. made tells that the transaction has made that one, too: then nobody may have looked at
-// it yet, and nobody will, now that it is gone.
+// refer queues the foreign key checks for a new row of a referencing table. before is the replaced row, or nil. made is
+// true if this transaction also created the replaced row. The new row must then be checked even if its key is
+// unchanged, because a pending check of the replaced row will be skipped.
 func (c *changes) refer(t *changedTable, number uint32, before []value, made bool) {
 	for _, k := range t.out {
 		if before != nil {
 			if _, null := k.values(t.rel, k.Columns, t.f.row); null && k.Match != 'f' {
-				continue // it refers to nothing now
+				continue // A key with a NULL references no row.
 			}
 		}
 		if c.fires(t, k.Constraint) && (made || !sameColumns(t.rel, k.Columns, before, t.f.row)) {
@@ -82,8 +82,8 @@ func (c *changes) refer(t *changedTable, number uint32, before []value, made boo
 	}
 }
 
-// unrefer notes a row that others may refer to, and that is deleted (number is 0) or replaced by the
-// one in the table's frame.
+// unrefer queues the foreign key events for a row of a referenced table. The row is either deleted (number is 0) or
+// replaced by the row in the table's frame.
 func (c *changes) unrefer(t *changedTable, old []value, number uint32) {
 	for _, k := range t.in {
 		if c.fires(t, k.Constraint) && (number == 0 || !sameColumns(t.rel, k.ReferencedColumns, old, t.f.row)) {
@@ -145,7 +145,7 @@ func (c *changes) follow(e event) error {
 	}
 	values, null := e.key.values(e.t.rel, e.key.ReferencedColumns, e.old)
 	if null {
-		return nil // nobody refers to it
+		return nil // No row can reference a key with a NULL.
 	}
 	switch e.action() {
 	case 'c', 'n', 'd':
@@ -159,9 +159,9 @@ func (c *changes) follow(e event) error {
 	return c.unreferred(e.key, values)
 }
 
-// unreferred refuses to let a key of the parent go that somebody refers to.
+// unreferred returns an error if a child row still references a key that is removed from the parent.
 func (c *changes) unreferred(k *foreignKey, values []value) error {
-	// Nobody can begin to refer to it, but one who does may be about to stop.
+	// No new reference can appear, but another transaction may be about to remove an existing one.
 	if children, err := c.referring(k, values, engine.RowShare, engine.ForKeyShare); err != nil || len(children) == 0 {
 		return err
 	}
@@ -177,7 +177,8 @@ func (k *foreignKey) values(rel *heapRelation, numbers []int16, row []value) (va
 	return values, null
 }
 
-// side returns the columns of one side as a key. The other side has its values in these types.
+// side returns an index key on the referenced or the referencing columns. Values from the other side are converted to
+// the types of this key.
 func (k *foreignKey) side(d *engine.Database, referenced bool) *indexKey {
 	if k.database != d {
 		k.database, k.childKey, k.parentKey = d, k.newSide(d, false), k.newSide(d, true)
@@ -214,8 +215,8 @@ func (k *foreignKey) newSide(d *engine.Database, referenced bool) *indexKey {
 	return key
 }
 
-// keyIn returns the index of one side, and the key that values of the other side have in it: nil if no row
-// can have them.
+// keyIn returns the index of one side, and encodes values from the other side as a key of that index. The encoded key
+// is nil if no row can have these values.
 func (c *changes) keyIn(k *foreignKey, referenced bool, values []value) (key *indexKey, text []byte, err error) {
 	key, other := k.side(c.Database(), referenced), k.side(c.Database(), !referenced)
 	for i, v := range values {
@@ -231,8 +232,8 @@ func (c *changes) keyIn(k *foreignKey, referenced bool, values []value) (key *in
 	return key, text, nil
 }
 
-// referring returns the newest rows of the child that refer to a key, and has them locked. If there are
-// any, it locks their table. For ForKeyShare one row is enough.
+// referring locks and returns the newest child rows that reference a key. If there are any, it also locks their table.
+// For ForKeyShare, it returns at most one row.
 func (c *changes) referring(k *foreignKey, values []value, table, rows engine.LockModes) (list []engine.Row, err error) {
 	locked := map[uint64]bool{}
 	for waited := true; waited; {
@@ -268,11 +269,11 @@ func (c *changes) referring(k *foreignKey, values []value, table, rows engine.Lo
 	return list, nil
 }
 
-// referred reports whether the parent has a key, and sees to it that it keeps it.
+// referred reports whether the parent contains a key, and takes a lock that prevents the key's removal.
 func (c *changes) referred(k *foreignKey, values []value) (bool, error) {
 	mode := engine.RowShare
 	if c.validating {
-		mode = engine.ShareRowExclusive // instead of a lock on each row
+		mode = engine.ShareRowExclusive // This replaces a lock on each row.
 	}
 	if _, err := c.LockTable(k.parent.OID, mode); err != nil {
 		return false, err
@@ -301,11 +302,11 @@ func (c *changes) referred(k *foreignKey, values []value) (bool, error) {
 	}
 }
 
-// present refuses a row of the child that refers to none of the parent (RI_FKey_check).
+// present returns an error if a child row references no parent row (RI_FKey_check).
 func (c *changes) present(e event) error {
 	k := e.key
 	if there, err := e.t.get(e.number); !there || err != nil {
-		return err // it has changed since
+		return err // The row has since been updated or deleted.
 	}
 	values, null := k.values(e.t.rel, k.Columns, e.t.f.row)
 	if null {
@@ -329,7 +330,7 @@ func (k *foreignKey) violated(format string, args ...any) *sqlstate.Error {
 	return err
 }
 
-// stillReferred is the error for a row of the parent that somebody refers to.
+// stillReferred returns the error for a parent row that is still referenced.
 func (c *changes) stillReferred(k *foreignKey, values []value) error {
 	err := k.violated("update or delete on table \"%s\" violates foreign key constraint \"%s\" on table \"%s\"", k.parent.Name, k.Name, k.child.Name).
 		WithDetail("Key%s is still referenced from table \"%s\".", c.describe(k, true, values), k.child.Name)

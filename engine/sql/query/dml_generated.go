@@ -12,13 +12,13 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// generatedColumn is how a GENERATED ALWAYS AS (…) STORED column gets its value.
+// generatedColumn holds the expression of a GENERATED ALWAYS AS (…) STORED column.
 type generatedColumn struct {
-	column int // its place in the relation
+	column int // Index in the relation's columns.
 	e      expr
 }
 
-// generate analyses the expressions of generated columns.
+// generate analyzes the expressions of generated columns.
 func (g *guard) generate(a *analyzer) error {
 	for i := range g.rel.columns {
 		c := &g.rel.t.Columns[g.rel.columns[i].Attnum-1]
@@ -74,7 +74,7 @@ func rejectUpdate(rel *heapRelation, column int) error {
 	return nil
 }
 
-// aboutGenerated says in an error why a column takes no value.
+// aboutGenerated adds a detail to err that explains why the column accepts no explicit value.
 func aboutGenerated(err *sqlstate.Error, c *engine.Column, insert bool) error {
 	if c.Generated {
 		return err.WithDetail("Column \"%s\" is a generated column.", c.Name)
@@ -120,8 +120,8 @@ func Generation(s Session, x parser.Expr, written string, t *engine.Table, colum
 	return a.markFunctions(strings.TrimSpace(written), t), from, nil
 }
 
-// generationColumns returns the columns that an expression reads. It refuses what a generated column
-// can't depend on.
+// generationColumns returns the columns that an expression reads. It rejects references that a generated column cannot
+// use.
 func generationColumns(e expr, t *engine.Table) (from []int16, err error) {
 	anyExpr(e, func(e expr) bool {
 		switch n := e.(type) {
@@ -177,10 +177,10 @@ func RenamedColumn(s Session, text string, t *engine.Table, number int16, name s
 	return renamedAsWritten(s, text, e, number, name)
 }
 
-// reference is a column in the text of an expression, with or without its table's name.
+// reference matches a possibly qualified name at the start of a text.
 var reference = regexp.MustCompile(`^(?:[\pL_][\pL\pN_$]*|"(?:[^"]|"")+")(?:\s*\.\s*(?:[\pL_][\pL\pN_$]*|"(?:[^"]|"")+"))*`)
 
-// renamedAsWritten is RenamedColumn for an expression that is kept as it was written. e is what it means.
+// renamedAsWritten is like RenamedColumn, for an expression that is stored as written. e is the analyzed expression.
 func renamedAsWritten(s Session, text string, e expr, number int16, name string) string {
 	names := map[parser.Pos]string{}
 	anyExpr(e, func(e expr) bool {

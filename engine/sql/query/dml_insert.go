@@ -10,7 +10,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// insert analyses INSERT (transformInsertStmt).
+// insert analyzes INSERT (transformInsertStmt).
 func (s *scope) insert(m *modification, stmt *parser.InsertStmt) error {
 	rel, err := s.target(m, verbInsert, &stmt.Relation)
 	if err != nil {
@@ -20,7 +20,7 @@ func (s *scope) insert(m *modification, stmt *parser.InsertStmt) error {
 	if stmt.Relation.Alias != nil {
 		hidden.name = stmt.Relation.Alias.Name
 	}
-	s.rels = append(s.rels, hidden) // for the hint of who names it in VALUES
+	s.rels = append(s.rels, hidden) // Used for the error hint if VALUES refers to the table.
 	if m.set, err = s.insertAssignments(m, rel, stmt); err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (s *scope) insert(m *modification, stmt *parser.InsertStmt) error {
 	return s.returning(m, stmt.Returning)
 }
 
-// insertAssignments analyses what each column of a new row gets.
+// insertAssignments analyzes the value for each column of a new row.
 func (s *scope) insertAssignments(m *modification, rel *heapRelation, stmt *parser.InsertStmt) (set []assignment, err error) {
 	columns, err := s.insertColumns(rel, stmt)
 	if err != nil {
@@ -94,9 +94,9 @@ func (s *scope) row(m *modification, rel *heapRelation, n *parser.RangeVar) *nam
 	return item
 }
 
-// insertColumn is a column that INSERT gives a value, or to a part of it.
+// insertColumn is a column, or a part of a column, to which INSERT assigns a value.
 type insertColumn struct {
-	at   int                  // its place in the relation
+	at   int                  // Index in the relation's columns.
 	name *parser.AssignTarget // nil if the statement names no columns
 }
 
@@ -130,7 +130,7 @@ func (s *scope) insertColumns(rel *heapRelation, stmt *parser.InsertStmt) (colum
 	return columns, nil
 }
 
-// insertSource analyses where the rows come from. It returns the value of each column, nil where the
+// insertSource analyzes where the rows come from. It returns the value of each column, nil where the
 // column gets its default.
 func (s *scope) insertSource(m *modification, rel *heapRelation, columns []insertColumn, stmt *parser.InsertStmt) ([]expr, error) {
 	if stmt.Source == nil {
@@ -159,7 +159,7 @@ func (s *scope) insertSource(m *modification, rel *heapRelation, columns []inser
 		if err != nil {
 			return nil, err
 		}
-		if values = rows[0]; len(rows) > 1 { // the values of one row are computed for the one row that there is
+		if values = rows[0]; len(rows) > 1 { // A single row needs no valuesSource.
 			slot := s.newSlots(len(values))
 			m.q.from = &valuesSource{rows: rows, slot: slot}
 			values = make([]expr, len(values))
@@ -172,8 +172,8 @@ func (s *scope) insertSource(m *modification, rel *heapRelation, columns []inser
 	return s.insertSelected(m, rel, columns, src, check, stmt.Overriding)
 }
 
-// selectOfValues returns VALUES of one row as a SELECT, which may have functions that return sets, and the
-// columns that it is for: a column that gets DEFAULT is as one that is not named.
+// selectOfValues converts a single-row VALUES to a SELECT, which can contain set-returning functions. It also returns
+// the target columns, omitting those whose value is DEFAULT.
 func selectOfValues(columns []insertColumn, src *parser.SelectStmt) (named []insertColumn, sel *parser.SelectStmt) {
 	sel = &parser.SelectStmt{Pos: src.Pos}
 	for i, x := range src.Values[0] {
@@ -196,7 +196,7 @@ func (s *scope) insertSelected(m *modification, rel *heapRelation, columns []ins
 	m.q.from = &subquerySource{q: q, slot: slot, alias: "*SELECT*"}
 	for i := range values {
 		at := src.Pos
-		if len(src.Targets) == len(values) { // no * among them
+		if len(src.Targets) == len(values) { // The target list contains no *.
 			at = src.Targets[i].Expr.Location()
 		}
 		c := &columnExpr{info: info{t: q.cols[i].Type, mod: q.cols[i].Typmod, at: at}, slot: slot + i, name: q.cols[i].Name}
@@ -210,7 +210,7 @@ func (s *scope) insertSelected(m *modification, rel *heapRelation, columns []ins
 	return s.given(rel, columns, values, overriding)
 }
 
-// given returns the value of each column of the relation. Parts of a column are put together.
+// given returns the value of each column of the relation. It combines assignments to parts of the same column.
 func (s *scope) given(rel *heapRelation, columns []insertColumn, values []expr, overriding string) (given []expr, err error) {
 	given = make([]expr, len(rel.columns))
 	for i, e := range values {
@@ -237,7 +237,7 @@ func (s *scope) given(rel *heapRelation, columns []insertColumn, values []expr, 
 	return given, nil
 }
 
-// insertValues analyses the rows of VALUES. Each value becomes one of its column.
+// insertValues analyzes the rows of VALUES, and coerces each value to the type of its column.
 func (s *scope) insertValues(rel *heapRelation, columns []insertColumn, src *parser.SelectStmt, check func(int, parser.Pos) error, overriding string) (rows [][]expr, err error) {
 	in := s.inClause(kindValues)
 	for list := range in.expandedRows(src.Values) {
@@ -255,7 +255,7 @@ func (s *scope) insertValues(rel *heapRelation, columns []insertColumn, src *par
 					return nil, errPartDefault(columns[i].name)
 				}
 				if overriding == "user" && rel.t.Columns[rel.columns[column].Attnum-1].Identity != 0 {
-					row[i] = &constExpr{info: typed(rel.columns[column].Type, 0)} // see given: one value is enough
+					row[i] = &constExpr{info: typed(rel.columns[column].Type, 0)} // See scope.given.
 				} else if row[i], err = s.insertDefault(rel, column); err != nil {
 					return nil, err
 				}
@@ -283,8 +283,7 @@ func (s *scope) insertValues(rel *heapRelation, columns []insertColumn, src *par
 	return rows, nil
 }
 
-// insertQuery analyses the query of INSERT … SELECT. Literals in it that have no type yet get that of
-// their column.
+// insertQuery analyzes the query of INSERT … SELECT. Untyped literals get the type of their target column.
 func (s *scope) insertQuery(rel *heapRelation, columns []insertColumn, src *parser.SelectStmt, check func(int, parser.Pos) error) (*query, error) {
 	s.a.inserted = src
 	q, err := s.a.query(src, s.level)
@@ -308,16 +307,16 @@ func (s *scope) insertQuery(rel *heapRelation, columns []insertColumn, src *pars
 	return q, nil
 }
 
-// onConflict is ON CONFLICT.
+// onConflict is an analyzed ON CONFLICT clause.
 type onConflict struct {
-	keys     []*indexKey // the unique indexes that may be violated; nil: all
+	keys     []*indexKey // The arbiter indexes; nil means all unique indexes.
 	update   bool
 	set      []assignment
-	where    int // the target that is the condition of DO UPDATE; -1: none
-	excluded int // where the row that was to be inserted begins
+	where    int // Index of the target that holds the condition of DO UPDATE, or -1.
+	excluded int // First slot of the EXCLUDED row.
 }
 
-// conflictClause analyses ON CONFLICT.
+// conflictClause analyzes ON CONFLICT.
 func (s *scope) conflictClause(m *modification, rel *heapRelation, item *namespaceItem, stmt *parser.InsertStmt) error {
 	c := stmt.OnConflict
 	on := &onConflict{update: c.Update, where: -1}
@@ -358,7 +357,7 @@ func (s *scope) conflictClause(m *modification, rel *heapRelation, item *namespa
 	return nil
 }
 
-// arbiters finds the unique indexes that ON CONFLICT means (infer_arbiter_indexes).
+// arbiters finds the unique indexes to which ON CONFLICT applies (infer_arbiter_indexes).
 func (s *scope) arbiters(m *modification, rel *heapRelation, c *parser.OnConflictClause) ([]*indexKey, error) {
 	if c.Constraint != "" {
 		named := rel.t
@@ -400,14 +399,14 @@ func (s *scope) arbiters(m *modification, rel *heapRelation, c *parser.OnConflic
 	return found, nil
 }
 
-// inference is what ON CONFLICT says of the index that it means.
+// inference is the conflict target of ON CONFLICT, from which the unique indexes are inferred.
 type inference struct {
 	columns []int16
 	exprs   []expr
-	where   []expr // conditions that all hold
+	where   []expr // The conjuncts of the WHERE clause.
 }
 
-// inference analyses what ON CONFLICT says (transformOnConflictArbiter).
+// inference analyzes the conflict target of ON CONFLICT (transformOnConflictArbiter).
 func (s *scope) inference(m *modification, rel *heapRelation, c *parser.OnConflictClause) (want inference, err error) {
 	for _, e := range c.Elements {
 		x := e.Expr
@@ -434,8 +433,8 @@ func (s *scope) inference(m *modification, rel *heapRelation, c *parser.OnConfli
 	return want, cmp.Or(s.computeColumns(&query{targets: want.exprs}), s.computeColumns(&query{targets: want.where}))
 }
 
-// infers reports whether an index has just the columns and expressions that ON CONFLICT names, and no
-// condition that its WHERE lacks.
+// infers reports whether an index has exactly the columns and expressions that ON CONFLICT names, and whether the WHERE
+// of the conflict target includes every condition of the index predicate.
 func (s *scope) infers(k *indexKey, want inference) (bool, error) {
 	var columns []int16
 	var exprs []expr
@@ -470,7 +469,7 @@ func (s *scope) infers(k *indexKey, want inference) (bool, error) {
 	return err == nil && s.covers(want.where, conjuncts(predicate)), err
 }
 
-// stored analyses an expression that the catalog keeps of a table, over the row in sight.
+// stored analyzes a table's stored expression against the columns that are in scope.
 func (s *scope) stored(text string) (e expr, err error) {
 	x, err := parseExpression(s.a.s, text)
 	if err != nil {
@@ -483,7 +482,7 @@ func (s *scope) stored(text string) (e expr, err error) {
 	return e, err
 }
 
-// covers reports whether each of some expressions is in a list.
+// covers reports whether list contains every expression in some.
 func (s *scope) covers(list, some []expr) bool {
 	for _, e := range some {
 		text, written := deparse(e, s.a.s, false)

@@ -12,7 +12,7 @@ import (
 // mergeWhen is a WHEN clause of MERGE.
 type mergeWhen struct {
 	match     parser.MergeMatch
-	condition int     // the target that is its condition; -1: none
+	condition int     // Index of the target that holds the condition, or -1.
 	action    *action // nil: DO NOTHING
 }
 
@@ -81,7 +81,7 @@ func (s *scope) keepUnmatched(m *modification, join *joinSource) {
 	join.left = &joinSource{left: marker, right: join.left, kind: parser.JoinCross}
 }
 
-// checkMerge refuses clauses that can't be meant, and relations that are no tables.
+// checkMerge rejects WITH RECURSIVE, unreachable WHEN clauses, and a target that is a view or a sequence.
 func (s *scope) checkMerge(stmt *parser.MergeStmt) error {
 	if stmt.With != nil && stmt.With.Recursive {
 		return sqlstate.New(sqlstate.SyntaxError, "WITH RECURSIVE is not supported for MERGE statement")

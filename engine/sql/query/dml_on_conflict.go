@@ -7,7 +7,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// meets looks whether ON CONFLICT applies to the row in the table's frame, and does what it says.
+// meets reports whether the row in the table's frame conflicts with an existing row. If so, it runs the action of ON
+// CONFLICT.
 func (c *changer) meets() (bool, error) {
 	if err := c.t.check(c.t.f); err != nil {
 		return false, err
@@ -50,14 +51,14 @@ func (c *changer) meets() (bool, error) {
 	return false, nil
 }
 
-// conflictLock returns how the row is locked that a new one meets (ExecUpdateLockMode).
+// conflictLock returns the lock mode for an existing row that conflicts with a new one (ExecUpdateLockMode).
 func (c *changer) conflictLock() engine.LockModes {
 	if !c.onConflict.update {
 		return engine.AwaitingWriter
 	}
 	writing := engine.Writing
 	if c.onConflict.where >= 0 {
-		writing = 0 // the row may only be locked
+		writing = 0 // If the condition is false, the row is locked but not written.
 	}
 	for _, a := range c.onConflict.set {
 		if a.column != inCell && slices.Contains(c.t.rel.keyColumns, c.t.rel.columns[a.column].Attnum) {
@@ -67,7 +68,7 @@ func (c *changer) conflictLock() engine.LockModes {
 	return engine.ForNoKeyUpdate | writing
 }
 
-// updateExisting is DO UPDATE for the row that a new one meets.
+// updateExisting runs DO UPDATE on the existing row that conflicts with the new one.
 func (c *changer) updateExisting(row engine.Row) error {
 	on, number := c.onConflict, row.Number
 	byNested := c.hasNestedWrites() && c.t.tx.Made(c.t.rel.t.OID, row) && !c.versionsOf(c.t.rel).seen.Rows.Has(row)

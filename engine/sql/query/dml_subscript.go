@@ -12,8 +12,8 @@ import (
 
 // Assignments to a part of a column: a[1] = …, a[2:3] = ….
 
-// partType returns the type of what an assignment to a part of a column takes. The value of an element
-// must also be one of domain, if it is not 0.
+// partType returns the type of the value that an assignment to a part of a column requires. Unless domain is 0, the
+// value must also belong to that domain.
 func partType(rel *heapRelation, column int, t *parser.AssignTarget) (typ, domain pgtypes.OID, err error) {
 	c := rel.columns[column]
 	typ, domain = c.Type, pgtypes.OID(rel.t.Columns[c.Attnum-1].Domain)
@@ -37,7 +37,7 @@ func partType(rel *heapRelation, column int, t *parser.AssignTarget) (typ, domai
 		return 0, 0, unsupported("subscripted assignment to a value of type "+pgtypes.Format(typ), t.Pos)
 	}
 	if pgtypes.ElemOf(domain) == 0 {
-		domain = 0 // it is about the whole array
+		domain = 0 // The domain applies to the whole array.
 	}
 	if slice {
 		return typ, domain, nil
@@ -45,13 +45,13 @@ func partType(rel *heapRelation, column int, t *parser.AssignTarget) (typ, domai
 	return elem, pgtypes.ElemOf(domain), nil
 }
 
-// assignPart converts an expression to what an assignment takes: that of the column, or of a part of it.
+// assignPart converts an expression to the type of the assigned column, or of the assigned part of that column.
 func (s *scope) assignPart(rel *heapRelation, column int, t *parser.AssignTarget, e expr) (expr, error) {
 	if t == nil || len(t.Indirection) == 0 {
 		return s.assign(rel, column, e)
 	}
 	typ, domain, err := partType(rel, column, t)
-	if err != nil || typ == 0 { // storePart tells that there are no parts
+	if err != nil || typ == 0 { // If the type has no parts, storePart reports the error.
 		return e, err
 	}
 	r, err := s.a.coerceTo(e, typ, rel.columns[column].Typmod, coerceAssignment, 0)
@@ -66,7 +66,7 @@ func (s *scope) assignPart(rel *heapRelation, column int, t *parser.AssignTarget
 	return s.a.toDomain(r, domain, false)
 }
 
-// storePart returns a column's value with a new part in it.
+// storePart returns an expression for the column value whole with one part replaced.
 func (s *scope) storePart(rel *heapRelation, column int, t *parser.AssignTarget, whole, part expr) (expr, error) {
 	to, err := s.subscripts(whole, t.Indirection)
 	if err != nil {
@@ -93,7 +93,7 @@ func errPartDefault(t *parser.AssignTarget) error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot set %s to DEFAULT", what).At(int(t.Pos))
 }
 
-// storeExpr is an array in which an element or a slice has got a new value.
+// storeExpr is an array with one element or slice replaced.
 type storeExpr struct {
 	info
 	to   *subscriptExpr
@@ -147,8 +147,8 @@ var (
 	errSourceSize error = sqlstate.New(sqlstate.ArraySubscriptError, "source array too small")
 )
 
-// storeSlice returns an array whose elements between bounds are those of from, one after the other
-// (array_set_slice). Only an array of one dimension grows by it; what lies in between is NULL then.
+// storeSlice returns a copy of an array in which the elements between the bounds are replaced with those of from
+// (array_set_slice). Only a one-dimensional array can grow in this way, and any gap is filled with NULLs.
 func storeSlice(f *frame, in *pgtypes.Array, lower, upper []*int64, from []value) (value, error) {
 	if len(in.Dims) == 0 {
 		return newSlice(in.Elem, lower, upper, from)
@@ -204,7 +204,7 @@ func storeSlice(f *frame, in *pgtypes.Array, lower, upper []*int64, from []value
 	return pgtypes.NewArray(out), nil
 }
 
-// newSlice returns an array that has nothing but a slice.
+// newSlice returns the result of assigning a slice to an empty array.
 func newSlice(elem pgtypes.OID, lower, upper []*int64, from []value) (value, error) {
 	out := &pgtypes.Array{Elem: elem}
 	total := int64(1)

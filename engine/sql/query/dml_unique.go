@@ -11,18 +11,18 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Transactions don't see each other's new rows. So who adds a key to a unique index locks the key, and
-// then looks for it in the newest rows. Who finds it waits for a transaction that may be taking it away.
+// Transactions cannot see each other's uncommitted rows. A transaction that adds a key to a unique index therefore
+// locks the key, and then searches for it in the newest rows. If it finds the key, it waits for any transaction that
+// may be deleting or updating that row.
 
-// duplicate is a row that had the key of another one when it was written, in a unique constraint
-// that counts only later.
+// duplicate is a row that violated a deferrable unique constraint when it was written, and must be checked again.
 type duplicate struct {
 	t      *changedTable
 	k      *indexKey
 	number uint32
 }
 
-// keyOf returns the key of a row in an index, nil if it can't be equal to that of another row.
+// keyOf returns the key of a row in an index, or nil if the row cannot conflict with any other row.
 func (t *changedTable) keyOf(k *indexKey, row []value) ([]byte, error) {
 	if row == nil {
 		return nil, nil
@@ -49,7 +49,7 @@ func (c *changes) admit(t *changedTable, k *indexKey, key []byte, replaced engin
 	if err != nil {
 		return false, err
 	}
-	kept := bytes.Equal(key, had) // then the lock on the row keeps others from the key
+	kept := bytes.Equal(key, had) // If so, the row lock already protects the key.
 	if t.deferrable(k) {
 		if !kept {
 			if err := c.lockKey(t, k); err != nil {
@@ -83,7 +83,7 @@ func (c *changes) lockKey(t *changedTable, k *indexKey) error {
 			return err
 		}
 	}
-	h := fnv.New64a() // all nodes must compute the same
+	h := fnv.New64a() // All nodes must compute the same hash.
 	h.Write(binary.BigEndian.AppendUint32(nil, uint32(k.index.OID)))
 	for chunk := range slices.Chunk(key, meter.ChunkSize) {
 		if err := c.Meter().Check(len(chunk)); err != nil {
@@ -95,7 +95,7 @@ func (c *changes) lockKey(t *changedTable, k *indexKey) error {
 	return err
 }
 
-// having returns the newest rows of a table, and which of them have a key.
+// having returns the newest rows of a table, and the numbers of the rows that have the given key.
 func (c *changes) having(k *indexKey, key []byte) (Seen, []uint32, error) {
 	now, err := c.Newest(k.rel.t.OID)
 	if err != nil {
@@ -112,7 +112,7 @@ func (c *changes) having(k *indexKey, key []byte) (Seen, []uint32, error) {
 // modes instead, and returns it.
 func (c *changes) claim(t *changedTable, k *indexKey, key []byte, modes engine.LockModes) (row engine.Row, taken bool, err error) {
 	before := c.LockCount()
-	hasKey, hasRow := false, uint64(0) // what is locked
+	hasKey, hasRow := false, uint64(0) // The locks held so far.
 	for {
 		now, found, err := c.havingUnique(t, k, key)
 		if err != nil || len(found) == 0 && hasKey {
@@ -143,8 +143,8 @@ func (c *changes) unchanged(t *changedTable, committed *engine.Rows) bool {
 	return err == nil && now.Committed == committed
 }
 
-// violated is the error for the row in the table's frame, whose key another one has. A serializable
-// transaction may have looked for the key before, and not found it: then it is told to try again.
+// violated returns the error for a duplicate key in the row in the table's frame. If a serializable transaction
+// searched for the key earlier and did not find it, the error is a serialization failure, so that the client retries.
 func (c *changes) violated(t *changedTable, k *indexKey, key []byte) error {
 	if _, reads := c.Repeatable(); reads != nil {
 		table := t.rel.t.OID
@@ -173,7 +173,7 @@ func (c *changes) violated(t *changedTable, k *indexKey, key []byte) error {
 	return t.of(t.f.Session, err)
 }
 
-// again looks whether a row still has the key of another one.
+// again rechecks a duplicate, and returns an error if another row still has the same key.
 func (c *changes) again(d duplicate) error {
 	if there, err := d.t.get(d.number); !there || err != nil {
 		return err
@@ -197,7 +197,8 @@ func (c *changes) again(d duplicate) error {
 	return err
 }
 
-// mustSee refuses, above READ COMMITTED, to go on from rows that the transaction's snapshot has not.
+// mustSee returns a serialization failure if the isolation level is above READ COMMITTED and one of the rows is not in
+// the transaction's snapshot.
 func (c *changes) mustSee(table engine.OID, rows ...engine.Row) error {
 	if repeatable, _ := c.Repeatable(); !repeatable {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// update analyses UPDATE (transformUpdateStmt).
+// update analyzes UPDATE (transformUpdateStmt).
 func (s *scope) update(m *modification, stmt *parser.UpdateStmt) error {
 	rel, err := s.changed(m, verbUpdate, &stmt.Relation, stmt.From, stmt.Cursor)
 	if err != nil {
@@ -30,7 +30,7 @@ func (s *scope) update(m *modification, stmt *parser.UpdateStmt) error {
 	return s.returning(m, stmt.Returning)
 }
 
-// delete analyses DELETE (transformDeleteStmt).
+// delete analyzes DELETE (transformDeleteStmt).
 func (s *scope) delete(m *modification, stmt *parser.DeleteStmt) error {
 	_, err := s.changed(m, verbDelete, &stmt.Relation, stmt.Using, stmt.Cursor)
 	if err != nil {
@@ -44,7 +44,7 @@ func (s *scope) delete(m *modification, stmt *parser.DeleteStmt) error {
 	return s.returning(m, stmt.Returning)
 }
 
-// changed puts the table into FROM, and what else the statement reads behind it.
+// changed analyzes the target table, and builds a FROM list of that table followed by the other relations.
 func (s *scope) changed(m *modification, v verb, n *parser.RangeVar, others []parser.TableRef, cursor string) (*heapRelation, error) {
 	if cursor != "" {
 		return nil, unsupported("WHERE CURRENT OF", n.Pos)
@@ -80,7 +80,7 @@ func (s *scope) changed(m *modification, v verb, n *parser.RangeVar, others []pa
 	return rel, nil
 }
 
-// setClauses analyses the assignments of UPDATE.
+// setClauses analyzes the assignments of UPDATE.
 func (s *scope) setClauses(m *modification, rel *heapRelation, list []parser.SetClause) (set []assignment, err error) {
 	access := &s.a.changes[len(s.a.changes)-1]
 	access.columns = []int16{}
@@ -140,7 +140,7 @@ func (s *scope) setClauses(m *modification, rel *heapRelation, list []parser.Set
 	return set, nil
 }
 
-// updateValue analyses the new value of a column.
+// updateValue analyzes the new value of a column.
 func (s *scope) updateValue(in *scope, rel *heapRelation, column int, t *parser.AssignTarget, from updateSource) (expr, error) {
 	if _, ok := from.syntax.(*parser.SetToDefault); ok {
 		if len(t.Indirection) > 0 {
@@ -161,8 +161,7 @@ func (s *scope) updateValue(in *scope, rel *heapRelation, column int, t *parser.
 	return s.assignPart(rel, column, t, e)
 }
 
-// updateSource is what a column gets: an expression that is analysed when its turn comes, or one that is
-// analysed already.
+// updateSource is the new value of a column, either as syntax that is analyzed later or as an analyzed expression.
 type updateSource struct {
 	syntax parser.Expr
 	e      expr
@@ -174,7 +173,7 @@ type sourceRow struct {
 	cell *cellExpr
 }
 
-// sources returns what an assignment gives, for each of its columns (transformMultiAssignRef).
+// sources returns the value for each column of a SET clause (transformMultiAssignRef).
 func (s *scope) sources(c *parser.SetClause) (list []updateSource, row *sourceRow, err error) {
 	if !c.Row {
 		return []updateSource{{syntax: c.Expr}}, nil, nil
@@ -202,7 +201,7 @@ func (s *scope) sources(c *parser.SetClause) (list []updateSource, row *sourceRo
 	return list, row, nil
 }
 
-// fieldsOfRow returns the fields of ROW(…), in which x.* stands for several.
+// fieldsOfRow returns the fields of ROW(…), with x.* expanded.
 func (s *scope) fieldsOfRow(x *parser.RowExpr) (list []updateSource, err error) {
 	for _, a := range x.Args {
 		if c, ok := a.(*parser.ColumnRef); !ok || !c.Star {
@@ -220,8 +219,8 @@ func (s *scope) fieldsOfRow(x *parser.RowExpr) (list []updateSource, err error) 
 	return list, nil
 }
 
-// columnsOfQuery returns the columns of a subquery, which runs once for all of them: it is asked for its
-// row as one value.
+// columnsOfQuery returns the columns of a subquery. It rewrites the subquery to return its row as one value, so that it
+// runs only once for all columns.
 func (s *scope) columnsOfQuery(x *parser.SubLink) (list []updateSource, row *sourceRow, err error) {
 	const name = "*SELECT*"
 	whole := *x

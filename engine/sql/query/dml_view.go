@@ -11,28 +11,28 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// viewTarget is a view that a statement changes. The statement is analysed as one on the table below, whose row it
-// sees under the view's names. A column that a view computes has a slot that nothing fills: in the end its
-// expression takes the place of each reference to that slot.
+// viewTarget is a view that a statement modifies. The statement is analyzed as a statement on the base table, using the
+// view's column names. A computed column of the view gets a slot that is never filled, because computeColumns finally
+// replaces each reference to that slot with the column's expression.
 type viewTarget struct {
 	stack viewStack
 	verb  verb
 	rel   *heapRelation
-	read  columnUse // what the statement reads of the topmost view
-	// table is the changed row under the table's own names, and seen has it as each view of the stack names it.
+	read  columnUse // The columns that the statement reads from the topmost view.
+	// table is the changed row with the table's own names. seen holds the row as each view in the stack names it.
 	table    *namespaceItem
 	seen     []*namespaceItem
 	computed map[int]computedColumn // by slot
-	// assigned has the number in the topmost view of each column that gets a value, by its number in the table.
+	// assigned maps the table's number of each assigned column to its number in the topmost view.
 	assigned map[int16]int16
 }
 
-// computedColumn is a column of a view that is none of the relation below.
+// computedColumn is a view column that is not a plain column of the underlying relation.
 type computedColumn struct {
 	layer  *viewLayer
 	from   *namespaceItem
 	target parser.ResTarget
-	field  int // which of the columns that the target stands for
+	field  int // Index among the columns that the target expands to.
 	// exists is set for a column of OLD or NEW. It is NULL if that row does not exist.
 	exists *relColumn
 }
@@ -43,7 +43,7 @@ type viewCheck struct {
 	target int
 }
 
-// targetView makes the statement one on the table below a view.
+// targetView redirects the statement from a view to its base table.
 func (s *scope) targetView(t *engine.Table, v verb) (*heapRelation, error) {
 	stack, table, err := stackOf(s.a.unbound(), t, v)
 	if err != nil {
@@ -58,7 +58,7 @@ func (s *scope) targetView(t *engine.Table, v verb) (*heapRelation, error) {
 	return through.rel, nil
 }
 
-// over analyses a part of a view's query, for a place that lies depth subqueries within the statement.
+// over analyzes a part of a view's query, for use at a subquery nesting level of depth within the statement.
 func (a *analyzer) over(l *viewLayer, from *namespaceItem, depth int, analyse func(*scope) error) error {
 	in := &level{names: []*namespaceItem{from}}
 	for range depth {
@@ -89,14 +89,14 @@ func (s *scope) asView(r *namespaceItem) error {
 			return err
 		}
 	}
-	if through.table == nil { // the second row is EXCLUDED, which anybody may read
+	if through.table == nil { // A second call is for EXCLUDED, which needs no privilege.
 		through.table, through.seen = &table, seen
 		through.read.watch(r)
 	}
 	return nil
 }
 
-// layerColumns returns the columns of a view over the one row that is in sight.
+// layerColumns returns the columns of a view in terms of the single row that is in scope.
 func (s *scope) layerColumns(l *viewLayer, in *scope) (columns []relColumn, err error) {
 	defer func(n int) { s.a.reads = s.a.reads[:n] }(len(s.a.reads)) // a subquery needs privileges only if it is used
 	for _, target := range l.stmt.Targets {
@@ -119,7 +119,7 @@ func (s *scope) layerColumns(l *viewLayer, in *scope) (columns []relColumn, err 
 	return columns, nil
 }
 
-// place returns where in the table the column is that an assignment to a column of the view means.
+// place returns the index of the table column that an assignment to a view column refers to.
 func (through *viewTarget) place(t *parser.AssignTarget) (int, error) {
 	view := through.stack[0].t
 	_, own := view.Column(t.Name)
@@ -137,7 +137,7 @@ func (through *viewTarget) place(t *parser.AssignTarget) (int, error) {
 	return through.rel.place(number), nil
 }
 
-// fill finds the places of the first columns of the view, for an INSERT that names none and has values for these.
+// fill resolves the leading columns of the view, for an INSERT without a column list.
 func (through *viewTarget) fill(columns []insertColumn) (err error) {
 	for i := range columns {
 		if columns[i].at, err = through.place(&parser.AssignTarget{Name: through.stack[0].t.Columns[i].Name}); err != nil {
@@ -155,8 +155,8 @@ func (through *viewTarget) nameOf(c RelationColumn) string {
 	return through.stack[0].t.Columns[through.assigned[c.Attnum]-1].Name
 }
 
-// insertDefault analyses what a new row gets for a column without a value: the default of the topmost view that
-// has one, or else that of the table.
+// insertDefault analyzes the default for a column of a new row. It uses the default of the topmost view that has one,
+// or else the table's default.
 func (s *scope) insertDefault(rel *heapRelation, column int) (expr, error) {
 	if s.through == nil {
 		return s.a.defaultOf(rel, column)
@@ -182,7 +182,7 @@ func (s *scope) insertDefault(rel *heapRelation, column int) (expr, error) {
 	return s.a.defaultOf(rel, column)
 }
 
-// updateDefault analyses SET column = DEFAULT. Through a view it is the view's own default, or NULL.
+// updateDefault analyzes SET column = DEFAULT. Through a view it is the view's own default, or NULL.
 func (s *scope) updateDefault(rel *heapRelation, column int) (expr, error) {
 	if s.through == nil {
 		return s.a.defaultOf(rel, column)
@@ -194,8 +194,9 @@ func (s *scope) updateDefault(rel *heapRelation, column int) (expr, error) {
 	return s.a.defaultOf(newHeapRelation(s.a.s.Database(), s.through.stack[0].t), int(own-1))
 }
 
-// viewPrivileges turns the privilege that was asked for last, on the table, into one on each view and the table.
-// Each is needed by who reads for the view above. It ends a list of assignments.
+// viewPrivileges replaces the most recently recorded privilege check on the table with one check for each view and for
+// the table. Below the topmost view, each check applies to the role with which the view above accesses the relation.
+// Call it at the end of each list of assignments.
 func (s *scope) viewPrivileges() {
 	through := s.through
 	if through == nil {
@@ -252,8 +253,8 @@ func (s *scope) viewConditions(m *modification) error {
 	return nil
 }
 
-// restrict returns the condition of a view and those above it as one. Behind a barrier, all that might tell of a
-// row by failing is computed only for the rows that the view shows.
+// restrict combines a view's condition (shown) with the conditions above it. For a security_barrier view, conditions
+// that could leak a row by failing are evaluated only for rows that pass the view's condition.
 func (through *viewTarget) restrict(shown, above expr, barrier bool) expr {
 	var free, guarded []expr
 	for _, c := range conjuncts(above) {
@@ -330,8 +331,8 @@ func (c *computedColumn) analyse(a *analyzer, depth int) (e expr, err error) {
 	return e, err
 }
 
-// checkViews refuses the row that was just written if a view WITH CHECK OPTION would not show it. The lowest view is
-// asked first.
+// checkViews rejects the row that was just written if it would not be visible in a view that has WITH CHECK OPTION. The
+// innermost view is checked first.
 func (c *changer) checkViews(number uint32) error {
 	for _, check := range slices.Backward(c.viewChecks) {
 		c.see(number)

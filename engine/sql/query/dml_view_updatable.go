@@ -9,18 +9,18 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// viewLayer is a view as a statement sees it that changes rows through it.
+// viewLayer is one of the views through which a statement modifies rows.
 type viewLayer struct {
 	*viewSession
-	// obstacle says why the view is not automatically updatable. If it is not empty, the other fields are.
+	// obstacle is the reason why the view is not automatically updatable. If it is set, the fields below are not.
 	obstacle string
 	from     *parser.RangeVar
 	below    engine.OID
 	columns  []viewColumn
-	read     *columnUse // what the view's query reads of the relation below
+	read     *columnUse // The columns that the view's query reads from the underlying relation.
 }
 
-// viewColumn is the column of the relation below that a column of a view stands for, or why there is none.
+// viewColumn is the underlying column that a view column maps to, or the reason why there is none.
 type viewColumn struct {
 	number   int16
 	obstacle string
@@ -33,7 +33,7 @@ const (
 	withoutColumns = "that have no updatable columns"
 )
 
-// layerOf finds out whether rows can be changed through a view, and which columns.
+// layerOf determines whether a view is automatically updatable, and which of its columns are.
 func layerOf(s Session, t *engine.Table, outer *viewSession) (*viewLayer, error) {
 	v, err := openView(s, t, outer)
 	if err != nil {
@@ -61,7 +61,7 @@ func layerOf(s Session, t *engine.Table, outer *viewSession) (*viewLayer, error)
 	return l, nil
 }
 
-// obstacleIn returns what keeps the rows of the view's query from being those of one relation, or "".
+// obstacleIn returns the reason why the view's rows do not map one-to-one to rows of a single relation, or "".
 func (v *viewSession) obstacleIn(q *query) string {
 	switch stmt := v.stmt; {
 	case stmt.Distinct:
@@ -99,7 +99,7 @@ func (l *viewLayer) obstacleTo(v verb) string {
 	return l.obstacle
 }
 
-// doing is the verb as in "cannot insert into".
+// doing returns the verb as it appears in an error such as "cannot insert into".
 func (v verb) doing() string { return [...]string{"insert into", "update", "delete from"}[v] }
 
 func errNotUpdatable(v verb, view, obstacle string) error {
@@ -122,7 +122,7 @@ func CheckViewOption(s Session, t *engine.Table) error {
 		WithHint("%s", notUpdatable(l.obstacleTo(verbUpdate)))
 }
 
-// viewStack are the views between a statement and the table that it changes, from the one that it names down.
+// viewStack lists the views between a statement and its base table, starting with the view that the statement names.
 type viewStack []*viewLayer
 
 // stackOf follows a view down to its table.
@@ -146,7 +146,7 @@ func stackOf(s Session, t *engine.Table, v verb) (stack viewStack, table *engine
 	return stack, t, nil
 }
 
-// column returns the number of the table's column that one of the topmost view stands for.
+// column maps a column number of the topmost view to a column number of the base table.
 func (stack viewStack) column(number int16, v verb) (int16, error) {
 	for _, l := range stack {
 		c := l.columns[number-1]

@@ -7,25 +7,25 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// rowIterator yields the result rows of a query, nil at the end; junk columns
-// follow the visible ones. The slice is reused.
+// rowIterator yields the result rows of a query, and nil at the end. Hidden columns, such as sort keys, follow the
+// visible ones. The slice is reused.
 type rowIterator interface {
 	next() ([]value, error)
 	close()
 }
 
-// open starts a query for the rows of an outer frame. buf may be used for the row.
+// open starts a query. outer is the frame of the enclosing query, if any. buf may be reused for the result row.
 func (q *query) open(r *execution, outer *frame, buf []value) (rowIterator, error) {
 	return q.openIn(&frame{execution: r, outer: outer}, buf)
 }
 
-// openIn is open in a new frame that the caller has made.
+// openIn is like open, but uses a new frame that the caller supplies.
 func (q *query) openIn(f *frame, buf []value) (rowIterator, error) {
 	if q.slots > 0 {
 		f.row = make([]value, q.slots)
 	}
 	if buf == nil || cap(buf) < len(q.targets) {
-		buf = make([]value, len(q.targets)) // not nil even for SELECT FROM s: nil is the end
+		buf = make([]value, len(q.targets)) // Never nil, even without columns: a nil row marks the end.
 	}
 	buf = buf[:len(q.targets)]
 	skip, count, err := q.bounds(f)
@@ -93,10 +93,10 @@ func (q *query) bounds(f *frame) (skip, count int64, err error) {
 	return skip, count, nil
 }
 
-// topN returns how many rows of the sorted result can be asked for, or 0 if all can.
+// topN returns the number of leading rows that the sort must keep, or 0 if it must keep all rows.
 func topN(skip, count int64, q *query) int {
 	if slices.ContainsFunc(q.sets, func(set *srfExpr) bool { return set.stage == afterSort }) {
-		return 0 // the first rows may have empty sets
+		return 0 // A set-returning function may return nothing for the first rows.
 	}
 	if count < 0 || q.withTies || q.marks != nil || len(q.on) > 0 || skip+count < 0 || skip+count > 1<<16 {
 		return 0
@@ -133,7 +133,7 @@ func (q *query) produce(f *frame, buf []value) (rowIterator, error) {
 	return &projectRows{q: q, f: f, in: in, buf: buf}, nil
 }
 
-// openFrom starts the rows of FROM, or none where they can't matter.
+// openFrom opens FROM. It returns an empty iterator if the rows cannot affect the result.
 func (q *query) openFrom(f *frame) (tableIterator, error) {
 	if q.from == nil {
 		return &singleRow{}, nil
@@ -311,7 +311,7 @@ func newLateRows(sorted rowIterator, q *query, f *frame) *lateRows {
 	return it
 }
 
-// currentRow makes a tableIterator of a rowIterator.
+// currentRow adapts a rowIterator to the tableIterator interface.
 type currentRow struct {
 	rowIterator
 	row []value
@@ -323,7 +323,7 @@ func (it *currentRow) next() (ok bool, err error) {
 }
 
 func (it *lateRows) next() ([]value, error) {
-	if ok, err := it.in.next(); !ok || err != nil { // sortRows has put the frame's row back
+	if ok, err := it.in.next(); !ok || err != nil { // sortRows has restored the frame's row.
 		return nil, err
 	}
 	it.buf = append(it.buf[:0], it.sorted.row...)
@@ -332,7 +332,7 @@ func (it *lateRows) next() ([]value, error) {
 
 func (it *lateRows) close() { it.in.close() }
 
-// convertRows gives result columns the types of a set operation above.
+// convertRows converts result columns to the types of the enclosing set operation.
 type convertRows struct {
 	in rowIterator
 	q  *query

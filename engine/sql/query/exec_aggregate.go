@@ -66,7 +66,7 @@ func (s *sortedAcc) Result() (value, error) {
 	for i := range keys {
 		at[i] = n + i
 	}
-	if s.agg.distinct { // all arguments, after what ORDER BY says
+	if s.agg.distinct { // Sort by all arguments, after the ORDER BY keys.
 		for i, a := range s.agg.args {
 			keys, at = append(keys, sortKey{typ: a.typ()}), append(at, i)
 		}

@@ -44,8 +44,7 @@ func (e *callExpr) eval(f *frame) (value, error) {
 	return v, err
 }
 
-// apply runs the function on arguments that were computed. The result of a strict function is
-// NULL if one of them is.
+// apply calls the function with evaluated arguments. A strict function returns NULL if any argument is NULL.
 func (e *callExpr) apply(f *frame, args []value) (v value, err error) {
 	size := 0
 	for i := range args {
@@ -91,12 +90,12 @@ func (e *relabelExpr) eval(f *frame) (value, error) {
 	if err != nil || v.IsNull() {
 		return v, err
 	}
-	// A reg… value shows its name; as an oid, or as another reg type, it is a number.
+	// A value of a reg* type carries its object's name, so a cast must keep only the number.
 	if from := e.arg.typ(); from != e.t {
 		switch {
 		case pgtypes.IsReg(e.t):
 			return namespace.RegValue(f.Session, e.t, v.OID()), nil
-		case e.t == pgtypes.Oid: // the same 32 bits without a sign
+		case e.t == pgtypes.Oid: // The same 32 bits, unsigned.
 			return pgtypes.NewInt(int64(v.OID())), nil
 		case e.t == pgtypes.Int4:
 			return pgtypes.NewInt(int64(int32(v.Int()))), nil

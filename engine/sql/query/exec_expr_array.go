@@ -38,8 +38,8 @@ func (e *arrayCastExpr) eval(f *frame) (value, error) {
 	return f.made(pgtypes.NewArray(out), nil)
 }
 
-// quantify computes ANY or ALL over n comparisons. It stops at the first one that decides. If
-// none does, the result is NULL if one of them was.
+// quantify computes ANY or ALL over n comparisons. It stops at the first comparison that determines the result. If
+// there is none, the result is NULL if any comparison was NULL.
 func quantify(all bool, n int, compare func(i int) (value, error)) (value, error) {
 	unknown := false
 	for i := range n {
@@ -76,8 +76,8 @@ func searchShort(compared pgtypes.OID, x value, list []value) (result value, ok 
 	return result, true
 }
 
-// eval computes x op ANY or ALL (array), as ExecEvalScalarArrayOp does. A NULL array gives NULL,
-// and an empty one decides.
+// eval computes x op ANY or ALL (array), as ExecEvalScalarArrayOp does. The result is NULL for a NULL array. For an
+// empty array, ANY is false and ALL is true, even if x is NULL.
 func (e *arrayOpExpr) eval(f *frame) (value, error) {
 	x, err := e.call.args[0].eval(f)
 	if err != nil {
@@ -157,7 +157,7 @@ func (e *subscriptExpr) eval(f *frame) (value, error) {
 	return f.made(slice(v.Array(), lower, upper), nil)
 }
 
-// bounds computes subscripts: nil where one was left out. null tells that one of them is NULL.
+// bounds evaluates subscripts, and returns nil for each omitted one. null is true if any subscript is NULL.
 func bounds(f *frame, list []expr) (out []*int64, null bool, err error) {
 	out = make([]*int64, len(list))
 	for i, x := range list {
@@ -174,8 +174,8 @@ func bounds(f *frame, list []expr) (out []*int64, null bool, err error) {
 	return out, false, nil
 }
 
-// nameByte returns name[n]: one of the 64 bytes of a name, counted from 0. Those behind the
-// name's end are zero, which "char" shows as nothing.
+// nameByte returns name[n], which is one of the 64 bytes of a name, counted from 0. The bytes after the end of the name
+// are zero, which "char" displays as an empty string.
 func nameByte(name string, index []*int64, slice bool) value {
 	if slice || len(index) != 1 || index[0] == nil || *index[0] < 0 || *index[0] >= 64 {
 		return value{}
@@ -202,7 +202,7 @@ func subscript(a *pgtypes.Array, index []*int64) value {
 	return a.Elems[at]
 }
 
-// slice cuts a sub-array; dimensions that were not given are taken whole.
+// slice returns a slice of an array. Dimensions without bounds are included in full.
 func slice(a *pgtypes.Array, lower, upper []*int64) value {
 	out := &pgtypes.Array{Elem: a.Elem}
 	if len(lower) > len(a.Dims) || len(a.Dims) == 0 {
@@ -232,7 +232,7 @@ func slice(a *pgtypes.Array, lower, upper []*int64) value {
 // span is a part of a dimension: the first element, from 0, and how many there are.
 type span struct{ from, n int64 }
 
-// eachIn calls visit for the places of a slice's elements, in their order.
+// eachIn calls visit with the index of each element of a slice, in order.
 func eachIn(dims []pgtypes.Dim, spans []span, visit func(at int64)) {
 	var walk func(dim int, at int64)
 	walk = func(dim int, at int64) {

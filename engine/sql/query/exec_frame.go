@@ -18,20 +18,20 @@ type execution struct {
 	stack []pgtypes.Value
 	// cells are the values that cellExpr nodes read.
 	cells []pgtypes.Value
-	// kept are the results of subqueries that depend on nothing.
+	// kept caches the results of uncorrelated subqueries.
 	kept map[int]*keptResult
-	// hashed are the tables that subqueries search again and again.
+	// hashed holds the hash tables for relations that subqueries search repeatedly.
 	hashed map[*hashedSource]*hashedRows
 	// sets are the long arrays that ANY and ALL search.
 	sets map[*arrayOpExpr]*arraySet
-	// scouts holds the state of the scans that announce sequences.
+	// scouts holds the state of the scans that announce in advance which sequences they will read (see scout).
 	scouts map[*callExpr]*scout
-	// joins is what the joins of the execution share.
+	// joins is the state that all joins of the execution share.
 	joins joinWork
 	// memory tracks the memory that all operators of the execution retain. timeSlice schedules its use of the CPU.
 	memory    *budget.Account
 	timeSlice *budget.TimeSlice
-	// changes are the rows that the statement changes, nil if it only reads.
+	// changes is the state of the statement's modifications, or nil if the statement only reads.
 	changes *changes
 	// user is nil until the execution calls a user-defined function.
 	user *userState
@@ -39,9 +39,8 @@ type execution struct {
 	castDepth int
 }
 
-// frame is one query level in execution: the row that its FROM has reached, and what grouping
-// and window functions have computed for it. The frame of a window function
-// is another thing: see windowSpec.
+// frame holds the execution state of one query level: the current row of its FROM, and the results of grouping and
+// window functions for that row. It is unrelated to a window frame (see windowSpec).
 type frame struct {
 	*execution
 	outer   *frame
@@ -50,11 +49,11 @@ type frame struct {
 	groups  []pgtypes.Value
 	windows []pgtypes.Value
 	ctes    []*cteState
-	working map[int][][]pgtypes.Value // of recursive WITH items: the rows of the last round
+	working map[int][][]pgtypes.Value // The previous round's rows of each recursive WITH item.
 	kept    map[int]*keptResult
 }
 
-// release gives back what WITH items and subqueries of the level have kept.
+// release frees the memory that the level's WITH items and subqueries have retained.
 func (f *frame) release() {
 	for _, c := range f.ctes {
 		if c != nil {
@@ -66,7 +65,7 @@ func (f *frame) release() {
 	}
 }
 
-// up returns the frame n levels out.
+// up returns the nth enclosing frame.
 func (f *frame) up(n int) *frame {
 	for ; n > 0; n-- {
 		f = f.outer
@@ -84,7 +83,7 @@ func (r *execution) PrettyText(text string, t *engine.Table) string {
 	return prettyText(text, r.Session, t)
 }
 
-// tick counts a piece of work. Now and then it lets others run, and asks whether to stop.
+// tick counts a unit of work. It periodically yields the CPU and checks for cancellation.
 func (r *execution) tick() error {
 	if r.timeSlice.Tick() {
 		r.timeSlice.Step()
@@ -93,10 +92,10 @@ func (r *execution) tick() error {
 	return nil
 }
 
-// keySize is about how many bytes a key of a hash table takes beside its text.
+// keySize is the approximate overhead in bytes of a hash table key, in addition to its text.
 const keySize = 64
 
-// keep copies a row that outlives the next one, and counts it.
+// keep copies a row that must outlive the iterator's next call, and charges its memory to share.
 func keep(share *budget.Share, row []pgtypes.Value) ([]pgtypes.Value, error) {
 	if err := share.Row(row); err != nil {
 		return nil, err
@@ -104,8 +103,7 @@ func keep(share *budget.Share, row []pgtypes.Value) ([]pgtypes.Value, error) {
 	return slices.Clone(row), nil
 }
 
-// sortKept orders what an operator has kept, and leaves equals as they came. It ends early
-// if the statement does.
+// sortKept sorts an operator's buffered rows with a stable sort. It returns early if the statement is canceled.
 func sortKept[T any](r *execution, rows []T, compare func(a, b T) int) error {
 	return sortBy(r, slices.SortStableFunc[[]T], rows, compare)
 }
@@ -117,7 +115,7 @@ func sortBy[T any](r *execution, sort func([]T, func(a, b T) int), rows []T, com
 			stopped = r.tick()
 		}
 		if stopped != nil {
-			return 0 // all are equal: there is little left to do
+			return 0 // Treating all rows as equal ends the sort quickly.
 		}
 		return compare(a, b)
 	})
@@ -126,8 +124,8 @@ func sortBy[T any](r *execution, sort func([]T, func(a, b T) int), rows []T, com
 
 func (r *execution) cell(i int) pgtypes.Value { return r.cells[i] }
 
-// setCell stores a cell's value. It returns the one before, which the caller puts back: the
-// cell's expression may be running further out.
+// setCell stores a cell's value and returns the previous value. The caller restores that value, because an enclosing
+// evaluation may be using the same cell.
 func (r *execution) setCell(i int, v pgtypes.Value) pgtypes.Value {
 	old := r.cells[i]
 	r.cells[i] = v

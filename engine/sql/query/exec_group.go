@@ -8,9 +8,9 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// group is one group while its rows come in.
+// group is the state of one group during aggregation.
 type group struct {
-	slots []value // the row that opened it
+	slots []value // The group's first row.
 	set   int
 	keys  []value
 	accs  []function.Accumulator
@@ -118,7 +118,7 @@ func (it *groupRows) groupFor(set int, all []value) (*group, error) {
 	g := it.byKey[string(it.key)]
 	if g == nil {
 		keys := all
-		if len(gr.sets) > 1 { // what the set leaves out is NULL
+		if len(gr.sets) > 1 { // Keys outside the grouping set are NULL.
 			keys = make([]value, len(all))
 			for _, k := range gr.sets[set] {
 				keys[k] = all[k]
@@ -139,15 +139,15 @@ func (it *groupRows) groupFor(set int, all []value) (*group, error) {
 	return g, nil
 }
 
-// newGroup starts a group; behind its keys stands the number of its grouping set.
+// newGroup starts a group. It appends the number of the grouping set to the group's keys.
 func (it *groupRows) newGroup(set int, keys []value) (*group, error) {
 	g := &group{set: set, keys: append(slices.Clip(keys), pgtypes.NewInt(int64(set)))}
 	var err error
 	if g.slots, err = keep(&it.share, it.f.row); err != nil {
 		return nil, err
 	}
-	// Subqueries and direct arguments read grouped columns from the row. They, too, must see NULL for
-	// what the set leaves out.
+	// Subqueries and direct arguments read grouped columns from the row, so keys outside the grouping set must be NULL
+	// there too.
 	row := it.f.row
 	defer func() { it.f.row = row }()
 	it.f.row = g.slots
@@ -162,8 +162,8 @@ func (it *groupRows) newGroup(set int, keys []value) (*group, error) {
 	return g, it.share.Take(groupSize + accumulatorSize*len(g.accs) + 2*budget.Bytes(g.keys))
 }
 
-// groupSize is about how many bytes a group takes beside its values, and accumulatorSize how many
-// each of its aggregates takes at first.
+// groupSize is the approximate size in bytes of a group without its values. accumulatorSize is the approximate initial
+// size of each of its aggregates.
 const (
 	groupSize       = 192
 	accumulatorSize = 160

@@ -8,8 +8,8 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// joinSource joins two FROM items. The right side is read once and kept, by its
-// keys if there are some, unless it reads the left side's row.
+// joinSource joins two FROM items. Unless the right side depends on the left row, it is read once and buffered, in a
+// hash table if the join has keys.
 type joinSource struct {
 	left, right source
 	kind        parser.JoinType
@@ -18,8 +18,8 @@ type joinSource struct {
 	// keys are the equality conditions between the two sides that a hash table evaluates. on holds the remaining
 	// conditions.
 	keys   []joinKey
-	origin []expr // what the keys were written as
-	// lateral tells that the right side reads the left side's row, and is opened for each.
+	origin []expr // The original conditions from which the keys came.
+	// lateral is set if the right side depends on the left row, and so is reopened for each left row.
 	lateral bool
 	// probes reports that the keys are also conditions inside the right side (see probeExpr). The join starts with
 	// one lookup for each left row, and switches to a hash table if the lookups cost too much.
@@ -65,7 +65,7 @@ func (src *joinSource) span(add func(slot, n int)) {
 	}
 }
 
-// spans are the slots of a source, to be saved, put back or set to NULL.
+// spans lists the slots of a source, so that they can be saved, restored or set to NULL.
 type spans []struct{ slot, n int }
 
 func spansOf(src source) spans {
@@ -104,8 +104,8 @@ type keptRows struct {
 	in    tableIterator
 	rows  [][]value
 	all   bool
-	hit   []bool             // RIGHT and FULL: which rows found a partner
-	byKey map[string][]int32 // of a join with keys
+	hit   []bool             // For RIGHT and FULL joins: which rows have matched.
+	byKey map[string][]int32 // The hash table, if the join has keys.
 	share budget.Share
 }
 
@@ -114,10 +114,10 @@ type joinIterator struct {
 	f           *frame
 	left        tableIterator
 	rightS      spans         // set when the first row is kept or cleared
-	right       tableIterator // lateral: the pass for the left row
+	right       tableIterator // The current pass over the right side, if again is set.
 	kept        *keptRows     // &own, or rows that an earlier run of the join has kept
 	own         keptRows
-	state       *joinState // of a join with keys
+	state       *joinState // Set only if the join has keys.
 	at          int        // how many right rows the left row has seen
 	partners    []int32    // with keys: the rows that the left row may match
 	buf         []byte
@@ -125,7 +125,7 @@ type joinIterator struct {
 	onLeft      bool // a left row is in place
 	matched     bool
 	leftS       spans // set before the pass over unmatched right rows
-	unmatchedAt int   // where the pass over unmatched right rows is, -1 before it
+	unmatchedAt int   // Position in the pass over unmatched right rows, or -1 before that pass.
 }
 
 func (src *joinSource) open(f *frame) (tableIterator, error) {
@@ -149,8 +149,7 @@ func (it *joinIterator) rightSlots() spans {
 	return it.rightS
 }
 
-// streams reports whether the right side is as quickly computed again for each left row as
-// it could be kept.
+// streams reports whether recomputing the right side for each left row is as fast as buffering it.
 func (src *joinSource) streams() bool {
 	if src.keys != nil || src.kind == parser.JoinRight || src.kind == parser.JoinFull {
 		return false
@@ -201,7 +200,7 @@ func (it *joinIterator) next() (bool, error) {
 	return it.unmatched()
 }
 
-// nextLeft moves the left side on and starts the right side for its row.
+// nextLeft advances to the next left row, and starts a pass over the right side for it.
 func (it *joinIterator) nextLeft() (bool, error) {
 	ok, err := it.left.next()
 	if !ok || err != nil {
@@ -301,7 +300,7 @@ func (it *joinIterator) nextRight() (bool, error) {
 	return ok, err
 }
 
-// keepNext reads one more row of the right side; it is in the frame then.
+// keepNext reads one more row of the right side into the frame, and buffers it.
 func (it *joinIterator) keepNext() (bool, error) {
 	k := it.kept
 	if k.all {
@@ -332,7 +331,7 @@ func (it *joinIterator) keepNext() (bool, error) {
 	return true, it.f.tick()
 }
 
-// keepAll reads the right side to its end, and files its rows by their keys.
+// keepAll buffers the rest of the right side, and adds the rows to the hash table if the join has keys.
 func (it *joinIterator) keepAll() error {
 	k := it.kept
 	if k.all {
@@ -367,7 +366,7 @@ func (it *joinIterator) keepAll() error {
 	}
 }
 
-// markHit notes that the current right row has a partner.
+// markHit records that the current right row has matched.
 func (it *joinIterator) markHit() {
 	switch {
 	case it.kept.hit == nil:
@@ -383,7 +382,7 @@ func (it *joinIterator) unmatched() (bool, error) {
 	if it.src.kind != parser.JoinRight && it.src.kind != parser.JoinFull {
 		return false, nil
 	}
-	if err := it.keepAll(); err != nil { // no left row at all: nobody read the right side
+	if err := it.keepAll(); err != nil { // If there was no left row, the right side is still unread.
 		return false, err
 	}
 	if it.leftS == nil {

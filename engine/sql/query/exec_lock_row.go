@@ -5,14 +5,15 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// rowLock is how a row is to be locked.
+// rowLock describes how to lock a row.
 type rowLock struct {
 	modes engine.LockModes
 	wait  waitPolicy
-	doing string // what an error says was done to the row; "": locking
+	doing string // The verb for the error context; "" means "locking".
 }
 
-// waitPolicy is what to do if another transaction has a row (LockWaitPolicy). Of two the later one counts.
+// waitPolicy says what to do if another transaction has locked a row (LockWaitPolicy). If two policies apply, the
+// greater value wins.
 type waitPolicy byte
 
 const (
@@ -21,13 +22,13 @@ const (
 	noWait
 )
 
-// rowFate is what has become of a row since a statement saw it (TM_Result).
+// rowFate describes what has happened to a row since a statement read it (TM_Result).
 type rowFate byte
 
 const (
 	rowSame         rowFate = iota
 	rowUpdated              // another transaction has committed a new version
-	rowGone                 // another transaction has deleted it, or has it locked and it is to be skipped
+	rowGone                 // another transaction has deleted it, or holds a lock and SKIP LOCKED applies
 	rowSelfModified         // the transaction itself has changed or deleted it
 )
 
@@ -35,7 +36,7 @@ const (
 type versions struct {
 	rel  *heapRelation
 	seen Seen
-	// newer has the rows that others have written since, by their IDs, up to the state followed.
+	// newer maps row IDs to the versions that other transactions have committed between seen and followed.
 	newer    map[uint64]engine.Row
 	followed *engine.Rows
 }
@@ -47,10 +48,10 @@ func (v *versions) lock(s Session, number uint32, l rowLock) (engine.Row, rowFat
 		return row, fate, err
 	}
 	if l.modes&engine.ForUpdate == 0 && !v.seen.Committed.Has(row) {
-		return row, rowSame, nil // who has written a row has as much
+		return row, rowSame, nil // The transaction wrote this row, which implies a lock at least as strong.
 	}
 	if l.modes == engine.ForKeyShare && l.wait == waitForRow {
-		// Who has waited for a row goes on with its newest version, even if the key is the same.
+		// After waiting for a row, continue with its newest version even if the key is unchanged.
 		got, err := v.rel.lock(s, row, rowLock{modes: l.modes, wait: skipLocked})
 		if err != nil {
 			return row, rowGone, err
@@ -62,7 +63,7 @@ func (v *versions) lock(s Session, number uint32, l rowLock) (engine.Row, rowFat
 	return v.take(s, row, l, l.modes)
 }
 
-// take locks a row, and returns what one who wants it in some modes makes of its newest version.
+// take locks a row, and returns its newest version and its fate for the given lock modes.
 func (v *versions) take(s Session, row engine.Row, l rowLock, modes engine.LockModes) (engine.Row, rowFate, error) {
 	before := s.LockCount()
 	if got, err := v.rel.lock(s, row, l); !got || err != nil {
@@ -70,7 +71,7 @@ func (v *versions) take(s Session, row engine.Row, l rowLock, modes engine.LockM
 	}
 	newest, fate, err := v.fate(s, row, modes)
 	if fate == rowGone {
-		s.UnlockTo(before) // others wait for it in vain, too
+		s.UnlockTo(before) // Do not make other transactions wait for a row that is gone.
 	}
 	return newest, fate, err
 }
@@ -92,7 +93,8 @@ func (r *heapRelation) lock(s Session, row engine.Row, l rowLock) (bool, error) 
 	return got, nil
 }
 
-// fate returns the newest version of a row, for one who wants it in some modes.
+// fate returns the newest version of a row, and what has happened to the row. With ForKeyShare, an update that leaves
+// the key columns unchanged is ignored.
 func (v *versions) fate(s Session, row engine.Row, modes engine.LockModes) (engine.Row, rowFate, error) {
 	now, err := s.Peek(v.rel.t.OID)
 	switch {
@@ -124,7 +126,7 @@ func errConcurrent(what string) error {
 	return sqlstate.Errorf(sqlstate.SerializationFailure, "could not serialize access due to concurrent %s", what)
 }
 
-// successor returns the version of a row among later committed ones, which do not have the row itself.
+// successor returns the newer version of a row in now, which no longer contains the row itself.
 func (v *versions) successor(row engine.Row, now *engine.Rows) (engine.Row, bool) {
 	if v.newer == nil {
 		v.newer, v.followed = map[uint64]engine.Row{}, v.seen.Committed
@@ -139,7 +141,7 @@ func (v *versions) successor(row engine.Row, now *engine.Rows) (engine.Row, bool
 	return newest, there
 }
 
-// sameKeys reports whether two versions of a row are equal in all that a foreign key could refer to.
+// sameKeys reports whether two versions of a row are equal in all columns that a foreign key could reference.
 func (r *heapRelation) sameKeys(s Session, a, b engine.Row) (bool, error) {
 	x, y := make([]value, len(r.columns)), make([]value, len(r.columns))
 	if err := r.decodeFor(s, a, x); err != nil {
@@ -152,7 +154,7 @@ func (r *heapRelation) sameKeys(s Session, a, b engine.Row) (bool, error) {
 // deleting is the lock on a row that is to be deleted.
 var deleting = rowLock{modes: engine.ForUpdate | engine.Writing, doing: "deleting"}
 
-// updating returns the lock on a row that is to get other values.
+// updating returns the lock that is needed to update a row from old to next.
 func (r *heapRelation) updating(old, next []value) rowLock {
 	if sameColumns(r, r.keyColumns, old, next) {
 		return rowLock{modes: engine.ForNoKeyUpdate | engine.Writing, doing: "updating"}

@@ -22,7 +22,7 @@ func (r *execution) Meter() *meter.Meter { return r.timeSlice.Meter() }
 // Made implements function.Session.
 func (r *execution) Made(v value) error { return r.memory.Made(v) }
 
-// made charges a value that was computed.
+// made charges the memory of a computed value to the statement.
 func (r *execution) made(v value, err error) (value, error) {
 	if err == nil && v.Size() >= budget.Long {
 		if err = r.memory.Made(v); err == nil {
@@ -143,7 +143,7 @@ func (r *execution) result(acc function.Accumulator) (v value, err error) {
 	return v, r.checkExpanded(v)
 }
 
-// isAny reports whether a function has returned an argument as it was.
+// isAny reports whether a function's result v is one of its arguments, unchanged.
 func isAny(v value, args []value) bool {
 	for _, a := range args {
 		if v.Array() != nil && v.Array() == a.Array() || v.Text() != "" && budget.Same(v, a) {

@@ -8,9 +8,9 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// packedRows keeps many rows in little memory. Rows of a listing that follow each other
-// differ in a few columns: of each is kept what differs from the first one of its part. So
-// a million sequences can be sorted in about what their names take.
+// packedRows stores many rows compactly. Consecutive rows of a listing usually differ in only a few columns, so each
+// row stores only the columns that differ from the first row of its part. Sorting a million sequences therefore needs
+// about as much memory as their names.
 type packedRows struct {
 	share budget.Share
 	width int
@@ -24,26 +24,25 @@ type packedPart struct {
 	data  []byte
 }
 
-// place is where a row begins: in which part, and where there. Its first bytes tell which
-// columns differ.
+// place locates a row by its part and its offset in that part. The row starts with a bitmap of the columns that differ.
 type place struct{ part, at uint32 }
 
 const (
 	leastPart = 1 << 10
 	mostPart  = 256 << 10
-	longText  = 1 << 10 // from this length on a text is shared, and not copied
+	longText  = 1 << 10 // Longer texts are shared instead of copied.
 )
 
-// How a column is written that differs.
+// The encodings of a column that differs from the part's first row.
 const (
 	packedNull   = iota
 	packedNumber // a varint
 	packedText   // its length and the bytes
-	packedNamed  // both
+	packedNamed  // a varint, followed by a text
 	packedOdd    // its index in odd
 )
 
-// add keeps a row.
+// add appends a row.
 func (p *packedRows) add(row []value) error {
 	p.width = len(row)
 	if err := p.room(row); err != nil {
@@ -116,7 +115,7 @@ func (p *packedRows) pack(to []byte, v value) ([]byte, error) {
 	return append(to, text...), nil
 }
 
-// unpack reads a column, and returns what is behind it.
+// unpack decodes a column, and returns the remaining bytes.
 func (p *packedRows) unpack(from []byte) (value, []byte) {
 	kind := from[0]
 	from = from[1:]
@@ -135,13 +134,13 @@ func (p *packedRows) unpack(from []byte) (value, []byte) {
 	}
 	size, n := binary.Uvarint(from)
 	from = from[n:]
-	// Nothing that was written is written again, so the text may lie where it is.
+	// Packed data is never overwritten, so the string can point into it.
 	text := unsafe.String(unsafe.SliceData(from), int(size))
 	return pgtypes.NewInt(number).WithText(text), from[size:]
 }
 
-// find returns where and how a row is written: the first row of its part, which columns differ
-// from that, and what they have instead.
+// find returns the first row of a row's part, the bitmap of the columns that differ from it, and the encoded values of
+// those columns.
 func (p *packedRows) find(at place) (first []value, differs, rest []byte) {
 	part := &p.parts[at.part]
 	head := (p.width + 7) / 8
@@ -175,7 +174,7 @@ func (p *packedRows) column(at place, column int) value {
 	return v
 }
 
-// free gives everything back.
+// free releases all rows and their memory.
 func (p *packedRows) free() {
 	p.share.Free()
 	p.rows, p.parts, p.odd = nil, nil, nil

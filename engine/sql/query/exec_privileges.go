@@ -16,15 +16,15 @@ import (
 type readRelation struct {
 	relation engine.OID
 	source   *relationSource
-	view     *subquerySource // of a user's view
-	// changed tells that the statement changes rows of the table. If it reads no column, it needs no
-	// right to read.
+	view     *subquerySource // Set for a user-defined view.
+	// changed is set if the statement modifies the table. It then needs SELECT only if it reads a column.
 	changed bool
-	// as is the owner of the view that names the relation, 0 if the current user needs the right.
+	// as is the owner of the view that names the relation, or 0 if the current user needs the privilege.
 	as engine.OID
-	// use has the columns that are read of a view, or by one. It is nil if source knows them.
+	// use lists the columns that are read from a view or by a view. It is nil if source lists them.
 	use *columnUse
-	// when, if not nil, is what a statement reads of the view that it changes. If that is nothing, no right is needed.
+	// when, if not nil, lists the columns that a statement reads from the view that it modifies. If there are none, no
+	// privilege is needed.
 	when *columnUse
 }
 
@@ -48,7 +48,7 @@ func (u *columnUse) note(column int16) {
 	}
 }
 
-// allowAs refuses a relation on which a role, or with 0 the current user, lacks a privilege.
+// allowAs returns an error if a role lacks a privilege on a relation. Role 0 means the current user.
 func allowAs(s function.Session, role, relation engine.OID, p acl.Privileges) error {
 	if _, ok := s.Database().RelationByOID(relation); ok && role == 0 {
 		return s.Allow(relation, p)
@@ -87,8 +87,8 @@ func mayUseViews(s function.Session, reads []readRelation) error {
 	return nil
 }
 
-// mayRead refuses relations that the current user may not read, pg_authid
-// with its passwords above all.
+// mayRead returns an error if the user lacks the SELECT privilege on a relation. Most importantly, this protects the
+// passwords in pg_authid.
 func mayRead(s function.Session, reads []readRelation) error {
 	for _, r := range reads {
 		if r.changed && len(r.source.used) == 0 && r.source.unusedSystem || r.when != nil && r.when.columns == nil {
@@ -133,7 +133,8 @@ func mayReadColumns(s function.Session, r readRelation) bool {
 	return len(use.columns) > 0 || slices.ContainsFunc(t.Columns, func(c engine.Column) bool { return !c.Dropped && may(&c) })
 }
 
-// readable reports whether an error may show the values of a key. They may be of columns that a view hides.
+// readable reports whether an error message may show the values of a key, which could come from columns that a view
+// hides.
 func (k *indexKey) readable(s function.Session) bool {
 	use := &columnUse{}
 	for _, c := range k.index.Columns {
@@ -142,7 +143,7 @@ func (k *indexKey) readable(s function.Session) bool {
 	return mayRead(s, []readRelation{{relation: k.rel.t.OID, use: use}}) == nil
 }
 
-// mayChange refuses changes of tables without the privileges for them.
+// mayChange returns an error if the user lacks a privilege that the changes require.
 func mayChange(s function.Session, changes []rowAccess) error {
 	access, user := engine.Access{Catalog: s.Catalog(), Database: s.Database()}, function.CurrentRole(s)
 	for _, c := range changes {
@@ -171,7 +172,7 @@ func mayChange(s function.Session, changes []rowAccess) error {
 	return nil
 }
 
-// mayExecute refuses functions that the current user may not call.
+// mayExecute returns an error if the current user lacks the EXECUTE privilege on one of the functions.
 func mayExecute(s function.Session, functions []uint32) error {
 	for _, oid := range functions {
 		if fn, ok := s.Database().FunctionByOID(engine.OID(oid)); ok {

@@ -7,9 +7,9 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// recheck reports whether the frame's row is still one of the query, now that it has newer versions of some
-// tables' rows (EvalPlanQual). It runs FROM and WHERE again, each item of FROM having just the row that it
-// has in the frame. The frame's row must be a copy, since the query's own iterators go on from theirs.
+// recheck reports whether the query still selects the frame's row after some of its tables' rows were replaced with
+// newer versions (EvalPlanQual). It evaluates FROM and WHERE again, with each FROM item restricted to its row in the
+// frame. The frame's row must be a copy, because the query's own iterators continue from the original.
 func (q *query) recheck(f *frame) (bool, error) {
 	in, err := pinned(q.from, slices.Clone(f.row)).open(f)
 	if err != nil {
@@ -22,8 +22,8 @@ func (q *query) recheck(f *frame) (bool, error) {
 	return in.next()
 }
 
-// pinned returns a FROM tree whose items give what they have in a row. One that an outer join has no row
-// of gives NULLs, which comes to the same whether they match or not.
+// pinned returns a FROM tree in which each item yields only its values in row. An item that an outer join did not match
+// yields NULLs, so the result is the same whether or not those match.
 func pinned(src source, row []value) source {
 	var conds []expr
 	switch n := src.(type) {
@@ -45,7 +45,7 @@ func pinned(src source, row []value) source {
 	return &filterSource{in: &pinnedSource{src, row}, conds: conds}
 }
 
-// pinnedSource gives the one row that an item of FROM has in row.
+// pinnedSource yields a single row: the values that a FROM item has in row.
 type pinnedSource struct {
 	source
 	row []value

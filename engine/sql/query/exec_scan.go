@@ -18,7 +18,7 @@ type source interface {
 	span(add func(slot, n int))
 }
 
-// tableIterator moves the frame's row on: false at the end.
+// tableIterator advances the frame's row. Its next method returns false at the end.
 type tableIterator interface {
 	next() (bool, error)
 	close()
@@ -73,13 +73,13 @@ type subquerySource struct {
 	there presence
 	// pushed are the conditions on its columns that the planner has moved into the subquery.
 	pushed []expr
-	// carried is the slot, from 1, at which the subquery's own row follows its result, so that the rows
-	// of its tables can be locked further out. It is 0 if they are not.
+	// carried is the 1-based slot at which the subquery's internal row follows its result, so that an enclosing query
+	// can lock the rows of its tables. It is 0 if no such locks are needed.
 	carried int
 }
 
-// presence is the slot, from 1, that is true beside each row of a FROM item, and that an outer join
-// without one makes NULL. It is 0 if nobody asks.
+// presence is a 1-based slot that is true for each row of a FROM item, and NULL if an outer join found no row. It is 0
+// if the query does not need this information.
 type presence int
 
 func (p presence) note(row []value) {
@@ -138,9 +138,9 @@ func (src *subquerySource) span(add func(slot, n int)) {
 // fromFunction is one function of a functionSource.
 type fromFunction struct {
 	e    expr
-	call *callExpr // nil if e is no call
+	call *callExpr // nil if e is not a call
 	set  bool
-	out  []rowField // its columns if it gives a row
+	out  []rowField // its columns if it returns a row
 	slot int
 }
 
@@ -166,7 +166,7 @@ type functionSource struct {
 type functionIterator struct {
 	src  *functionSource
 	f    *frame
-	sets []function.Set // nil for a function that is at its end
+	sets []function.Set // nil for a function that has no more rows
 	row  int64
 }
 
@@ -277,13 +277,13 @@ func (src *functionSource) span(add func(slot, n int)) {
 
 func returnsSet(e expr) bool { return lastSet(e) != nil }
 
-// lastSet returns the last set-returning function in an expression: a call in FROM, elsewhere
-// what reads its rows.
+// lastSet returns the last set-returning function in an expression. The result is a callExpr in FROM, and an srfExpr
+// elsewhere.
 func lastSet(e expr) (last expr) {
 	switch n := e.(type) {
 	case *srfExpr:
 		return n
-	case *windowExpr: // a set in its window makes the rows that it is computed over
+	case *windowExpr: // A set in the window definition is expanded before the window function runs.
 		return nil
 	case *callExpr:
 		if n.Fn.Set {
@@ -298,7 +298,7 @@ func lastSet(e expr) (last expr) {
 	return last
 }
 
-// checkFromFunction refuses a function in FROM with a set-returning one inside.
+// checkFromFunction rejects a function in FROM that contains a nested set-returning function.
 func checkFromFunction(e expr) error {
 	list := []expr{e}
 	if c, ok := e.(*callExpr); ok {

@@ -13,17 +13,18 @@ type hashedSource struct {
 	conds []expr    // All conditions, including that of the index.
 }
 
-// hashedRows is what an execution keeps of a hashedSource.
+// hashedRows is the state of a hashedSource during one execution.
 type hashedRows struct {
 	cost  lookupCost
 	slots spans
 	byKey map[string][][]value // nil while the table is scanned
 }
 
-// scansBeforeHash is how many scans cost about as much as making the hash table does.
+// scansBeforeHash is the number of scans that cost about as much as building the hash table.
 const scansBeforeHash = 4
 
-// hashed returns a planned relation as a hashedSource, if it has a condition for that.
+// hashed wraps a planned relation in a hashedSource if one of its conditions is an equality with a value from an outer
+// query. Otherwise it returns src.
 func hashed(src *relationSource) source {
 	_, table := src.rel.(*heapRelation)
 	_, catalog := src.rel.(catalogRelation)
@@ -80,7 +81,7 @@ func (src *hashedSource) open(f *frame) (tableIterator, error) {
 	if h.byKey == nil && h.cost.exceedsRead(f.Session, src) {
 		share := f.memory.Share()
 		if err := src.fill(f, h, &share); sqlstate.CodeOf(err) == sqlstate.OutOfMemory {
-			h.byKey, h.cost.noMemory = nil, true // scans take longer, and no memory
+			h.byKey, h.cost.noMemory = nil, true // Fall back to scans, which are slower but need no memory.
 			share.Free()
 		} else if err != nil {
 			return nil, err
@@ -92,7 +93,7 @@ func (src *hashedSource) open(f *frame) (tableIterator, error) {
 	var key []byte
 	for _, k := range src.by {
 		v, err := k.left.eval(f)
-		if err != nil { // a scan fails only if a row gets as far as this condition
+		if err != nil { // A scan raises the error only if a row reaches this condition.
 			return src.search(f, h)
 		}
 		key = f.appendHashKey(key, k.typ, v)

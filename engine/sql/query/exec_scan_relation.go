@@ -11,23 +11,22 @@ type relationSource struct {
 	rel         Relation
 	slot, width int
 	system      int // the slots of syscat.SystemColumns
-	// number is the slot behind the one that gets the number of a table's row; 0: nobody wants it.
+	// number is the 1-based slot that receives the number of a table's row, or 0 if the number is not needed.
 	number      int
 	name, alias string
 
 	// key is the value that an indexed column must have. It is nil if all rows are read.
 	key   *lookupKey
 	index *indexAccess // Tables use this field instead of key.
-	// filter has the conditions that a row must satisfy, all of them.
+	// filter lists the conditions that a row must satisfy.
 	filter []expr
-	// used are the columns that anybody reads, all if it is nil.
+	// used lists the columns that the query reads. nil means all columns.
 	used []int
-	// unusedSystem tells that nobody reads a system column.
+	// unusedSystem is set if the query reads no system column.
 	unusedSystem bool
 }
 
-// lookupKey is an indexed column and the value to look up, or with any an array of
-// values.
+// lookupKey is an indexed column and the value to look up. If any is set, e is an array of values.
 type lookupKey struct {
 	column int
 	e      expr
@@ -89,7 +88,7 @@ func (it *relationIterator) restart() (err error) {
 	return nil
 }
 
-// distinctKeys returns the values of an array, each once and no NULL.
+// distinctKeys returns the distinct non-NULL values of an array.
 func distinctKeys(array pgtypes.OID, list []value) []value {
 	seen := map[string]bool{}
 	var out []value
@@ -220,7 +219,7 @@ func (src *relationSource) span(add func(slot, n int)) {
 	}
 }
 
-// filterSource lets through what satisfies its conditions.
+// filterSource yields the rows of another source that satisfy its conditions.
 type filterSource struct {
 	in    source
 	conds []expr

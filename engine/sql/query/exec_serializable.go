@@ -15,9 +15,9 @@ type Reads struct {
 	bytes  int // Total size of all recorded keys.
 }
 
-// tableReads are the keys that were looked up in a table, found or not, by index.
+// tableReads records, for each index of a table, the keys that were looked up, whether or not they were found.
 type tableReads struct {
-	all  bool // it was read without an index
+	all  bool // The read counts as a read of the whole table.
 	keys map[engine.OID]*keyReads
 }
 
@@ -26,10 +26,10 @@ type keyReads struct {
 	keys  map[string]bool
 }
 
-// readsMax is how many bytes of keys are kept. Beyond that a look-up counts as a look at all rows.
+// readsMax limits the recorded keys, in bytes. Beyond this limit, a lookup counts as a read of the whole table.
 const readsMax = 1 << 20
 
-// note notes that a key was looked up; if k is nil, that all rows were read.
+// note records that a key was looked up or, if k is nil, that all rows were read.
 func (r *Reads) note(table engine.OID, k *indexKey, key []byte) {
 	if r == nil || engine.IsTemporary(table) {
 		return
@@ -92,7 +92,7 @@ func (r *Reads) Check(s Session, table engine.OID, then, now *engine.Rows) error
 func (x *keyReads) has(r *execution, row engine.Row) (bool, error) {
 	rel := x.index.rel
 	if t, ok := r.Database().TableByOID(rel.t.OID); !ok || t.Version != rel.t.Version {
-		return true, nil // the row may have other columns
+		return true, nil // The table was altered, so the row may have different columns.
 	}
 	r.cells = make([]value, x.index.cells)
 	f := &frame{execution: r, row: make([]value, len(rel.columns))}

@@ -39,7 +39,7 @@ func (it *setOpRows) keyOf(row []value) string {
 	return string(it.key)
 }
 
-// count sets the number of a key, and counts the memory of a new one.
+// count sets the count for a key, and charges the memory of a new key.
 func (it *setOpRows) count(key string, n int) error {
 	before := len(it.counts)
 	if it.counts[key] = n; len(it.counts) == before {
@@ -135,7 +135,7 @@ func (it *setOpRows) union() (bool, error) {
 	}
 }
 
-// seen reports whether a UNION has had the row already.
+// seen reports whether a UNION has already returned the row.
 func (it *setOpRows) seen(row []value) (bool, error) {
 	if err := it.f.tick(); err != nil {
 		return false, err
@@ -153,13 +153,13 @@ func (it *setOpRows) close() {
 	it.share.Free()
 }
 
-// recursiveRows is WITH RECURSIVE: the rows of the first part, then those that the
-// second part makes of the rows of the round before, until a round makes none.
+// recursiveRows executes WITH RECURSIVE. It yields the rows of the non-recursive term, and then runs the recursive term
+// on the previous round's rows until a round produces none.
 type recursiveRows struct {
 	setOpRows
 	round  [][]value    // rows of this round
-	rounds budget.Share // the memory of this round's rows, and of those of the round before
-	taken  int          // how much of rounds is for the round before
+	rounds budget.Share // Memory of the rows of this round and the previous one.
+	taken  int          // The part of rounds that belongs to the previous round.
 }
 
 func (it *recursiveRows) next() (bool, error) {
@@ -199,12 +199,12 @@ func (it *recursiveRows) next() (bool, error) {
 	}
 }
 
-// nextRound starts the second part over the rows of the round that has ended.
+// nextRound starts the recursive term on the rows of the round that has just ended.
 func (it *recursiveRows) nextRound() (bool, error) {
 	if len(it.round) == 0 {
 		return false, nil
 	}
-	def := it.f.outer // where the WITH item stands
+	def := it.f.outer // The level that defines the WITH item.
 	if def.working == nil {
 		def.working = map[int][][]value{}
 	}

@@ -5,7 +5,7 @@ import (
 	"seqd/engine/sql/keyext"
 )
 
-// snapshot is a session as a statement sees it that reads tables: their rows stay as they were when it
+// snapshot is the session as seen by a statement that reads tables. The rows stay as they were when the statement
 // began.
 type snapshot struct {
 	Session
@@ -27,7 +27,7 @@ func (s *snapshot) Rows(table engine.OID) *engine.Rows {
 // cover rows that the statement may modify.
 func (s *snapshot) Indexes() *Indexes { return s.indexes }
 
-// versionsOf returns the versions of the rows that the statement sees of one of its tables.
+// versionsOf returns the tracker of row versions for one of the statement's tables.
 func (r *execution) versionsOf(rel *heapRelation) *versions {
 	s := r.Session.(*snapshot)
 	v := s.versions[rel.t.OID]
@@ -41,8 +41,8 @@ func (r *execution) versionsOf(rel *heapRelation) *versions {
 	return v
 }
 
-// freeze locks the tables whose rows the plan changes or locks. It returns the session with the rows of
-// all tables that the plan reads, as they are then.
+// freeze locks the tables whose rows the plan changes or locks. It then returns the session with a snapshot of all
+// tables that the plan reads.
 func (p *Plan) freeze(s Session) (Session, error) {
 	if len(p.changes) > 0 {
 		if err := mayChange(&execution{Session: s}, p.changes); err != nil {

@@ -12,7 +12,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// sqlFunction is a function that PostgreSQL has in SQL: its body, analysed for the
+// sqlFunction is a function that PostgreSQL has in SQL: its body, analyzed for the
 // types of one call's arguments.
 type sqlFunction struct {
 	q     *query
@@ -22,7 +22,7 @@ type sqlFunction struct {
 	cell    *cellExpr
 }
 
-// sqlFunctions are the bodies analysed so far. Their names are resolved in pg_catalog, so
+// sqlFunctions are the bodies analyzed so far. Their names are resolved in pg_catalog, so
 // they depend only on the argument types and on the database's LC_CTYPE.
 var sqlFunctions sync.Map // string → *sqlFunction
 
@@ -43,7 +43,7 @@ func (a *analyzer) sqlBody(c *callExpr) error {
 	return nil
 }
 
-// compile analyses a body. Its parameters are $1 …, by number or by name.
+// compile analyzes a body. Its parameters are $1 …, by number or by name.
 func (a *analyzer) compile(c *callExpr, inputs []pgtypes.OID) (*sqlFunction, error) {
 	stmt, err := parseBody(c.Fn)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// expr is an analysed expression: typed, with every name resolved. Nodes are
+// expr is an analyzed expression: typed, with every name resolved. Nodes are
 // immutable once analysis is done, and shared by all executions.
 type expr interface {
 	typ() pgtypes.OID
