@@ -24,7 +24,7 @@ type execution struct {
 	hashed map[*hashedSource]*hashedRows
 	// sets are the long arrays that ANY and ALL search.
 	sets map[*arrayOpExpr]*arraySet
-	// scouts holds the state of the scans that announce in advance which sequences they will read (see scout).
+	// scouts holds the state of the look-ahead scans that find the sequences for nextval calls (see scout).
 	scouts map[*callExpr]*scout
 	// joins is the state that all joins of the execution share.
 	joins joinWork

@@ -10,9 +10,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// greedy are statements that would hold more with every row, or in one value.
+// greedy lists statements whose memory use grows with every row, or that build one huge value.
 var greedy = []string{
-	// Joins, sorts, and what looks for equals.
+	// Joins, sorts and duplicate elimination.
 	"SELECT 1 FROM generate_series(1, 1000000) a JOIN generate_series(1, 1000000) b ON a = b",
 	"SELECT 1 FROM generate_series(1, 1000000) a FULL JOIN generate_series(1, 1000000) b ON a = b AND a > 3",
 	"SELECT a FROM generate_series(1, 10000000) a ORDER BY a DESC",
@@ -52,7 +52,7 @@ var greedy = []string{
 	"SELECT repeat('x', 1000000), repeat('y', 1000000), repeat('z', 1000000), repeat('a', 1000000), repeat('b', 1000000)",
 }
 
-// streaming are statements that hold little, however long they run.
+// streaming lists statements that need little memory, however long they run.
 var streaming = []string{
 	"SELECT count(*) FROM generate_series(1, 300) a, generate_series(1, 1000) b",
 	"SELECT sum(a) FROM (SELECT a FROM generate_series(1, 200000) a UNION ALL SELECT 1) t",
@@ -102,7 +102,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		} else if sqlstate.From(err).Hint == "" {
 			t.Errorf("%s: no hint", sql)
 		}
-		// What the system had to give for it, garbage included.
+		// Measure the memory obtained from the OS, including garbage.
 		if grown := int64(after.HeapSys) - int64(before.HeapSys); grown > 20*limit {
 			t.Errorf("%s: the heap has grown by %s", sql, budget.Size(grown))
 		}
@@ -124,7 +124,7 @@ func TestStreamingIsNotRejected(t *testing.T) {
 	}
 }
 
-// However much others hold, small statements go on.
+// Small statements must run regardless of how much memory other statements hold.
 func TestSmallStatementsRunWhenMemoryIsFull(t *testing.T) {
 	node := budget.NewNode(8<<20, 8<<20, 2)
 	var held []*budget.Account

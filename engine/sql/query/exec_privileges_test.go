@@ -6,13 +6,13 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// plainUser is a session of a role that nobody granted anything.
+// plainUser is a session of a role without any granted privileges.
 type plainUser struct{ *fakeSession }
 
 func (plainUser) CurrentUser() string { return "pg_monitor" }
 
-// TestRestrictedCatalogs: passwords are for superusers; what views show
-// of the same table is for all.
+// TestRestrictedCatalogs checks that only superusers can read passwords, and that all roles can read the views over the
+// same catalog.
 func TestRestrictedCatalogs(t *testing.T) {
 	f := plainUser{newFakeSession()}
 	open := func(sql string) error {

@@ -12,12 +12,12 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// sqlFunction is a function that PostgreSQL has in SQL: its body, analyzed for the
-// types of one call's arguments.
+// sqlFunction is the body of a built-in function that PostgreSQL implements in SQL, analyzed for one list of argument
+// types.
 type sqlFunction struct {
 	q     *query
 	cells int
-	// convert makes the function's result of what the body gives, which it reads from cell.
+	// convert converts the body's result, which it reads from cell, to the function's result type.
 	convert expr
 	cell    *cellExpr
 }
@@ -26,7 +26,7 @@ type sqlFunction struct {
 // they depend only on the argument types and on the database's LC_CTYPE.
 var sqlFunctions sync.Map // string → *sqlFunction
 
-// sqlBody gives a call of a function in SQL its implementation.
+// sqlBody sets the implementation for a call of a built-in function that is written in SQL.
 func (a *analyzer) sqlBody(c *callExpr) error {
 	inputs := typesOf(c.args)
 	key := fmt.Sprint(c.Fn.OID, c.t, inputs, a.s.Database().UnicodeCase())
@@ -43,7 +43,7 @@ func (a *analyzer) sqlBody(c *callExpr) error {
 	return nil
 }
 
-// compile analyzes a body. Its parameters are $1 …, by number or by name.
+// compile analyzes a function body, which can refer to its parameters by number or by name.
 func (a *analyzer) compile(c *callExpr, inputs []pgtypes.OID) (*sqlFunction, error) {
 	stmt, err := parseBody(c.Fn)
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// windowFunctions by pg_proc.prosrc compute one row of a partition.
+// windowFunctions maps pg_proc.prosrc to the function that computes the result for one row of a partition.
 var windowFunctions = map[string]func(p *windowPartition, i int) (value, error){
 	"window_row_number": func(_ *windowPartition, i int) (value, error) { return pgtypes.NewInt(int64(i) + 1), nil },
 	"window_rank":       func(p *windowPartition, i int) (value, error) { return pgtypes.NewInt(int64(p.peerFrom[i]) + 1), nil },
@@ -44,7 +44,7 @@ var windowFunctions = map[string]func(p *windowPartition, i int) (value, error){
 	},
 }
 
-// inFrame returns the argument's value in one row of the frame, which the function which chooses.
+// inFrame returns the argument's value in the row of the frame that which selects (see nth).
 func (p *windowPartition) inFrame(i int, which func(n int) int) (value, error) {
 	if k := p.nth(i, which); k >= 0 {
 		return p.args[k][0], nil
@@ -52,8 +52,7 @@ func (p *windowPartition) inFrame(i int, which func(n int) int) (value, error) {
 	return value{}, nil
 }
 
-// neighbour computes lag (sign -1) and lead (sign 1): the argument's value some rows before or
-// behind.
+// neighbour computes lag (sign -1) and lead (sign 1), which return the argument's value in an earlier or later row.
 func (p *windowPartition) neighbour(i, sign int) (value, error) {
 	args, by := p.args[i], 1
 	if len(args) > 1 {

@@ -63,7 +63,7 @@ func (n *PlanNode) nameSchemas(s Session) *PlanNode {
 	return n
 }
 
-// explain returns the node of a change of rows, above that of the query that finds them.
+// explain returns the ModifyTable node, whose child is the query that finds the rows.
 func (m *modification) explain() *PlanNode {
 	verb := [...]string{"Insert", "Update", "Delete", "Merge"}[m.verb]
 	child := explainQuery(m.q)
@@ -93,7 +93,7 @@ func (m *modification) explain() *PlanNode {
 	return n
 }
 
-// width is that of what the query gives for each row: the new values, and where the old row is.
+// width returns the width of the query's rows, which consist of the new values and the old row's ctid.
 func (m *modification) width() int {
 	w := 0
 	for _, a := range m.set {
@@ -107,14 +107,14 @@ func (m *modification) width() int {
 	return w
 }
 
-// over puts a node above another, whose costs it begins with.
+// over returns a parent node for child, initialized with the child's costs.
 func over(child *PlanNode, typ, text string, strategy ...[2]string) *PlanNode {
 	child.Relationship = "Outer"
 	return &PlanNode{Type: typ, Text: text, Strategy: strategy, Start: child.Start, Total: child.Total, Rows: child.Rows,
 		Width: child.Width, Children: []*PlanNode{child}}
 }
 
-// explainQuery makes a query's nodes from below.
+// explainQuery builds the nodes of a query from the bottom up.
 func explainQuery(q *query) *PlanNode {
 	n := explainBase(q)
 	n.Width = q.width()
@@ -151,7 +151,7 @@ func explainQuery(q *query) *PlanNode {
 	return n
 }
 
-// limitCost scales to the part that LIMIT asks for.
+// limitCost scales a node's cost and row count to the rows that LIMIT requests.
 func (q *query) limitCost(c *PlanNode) {
 	n := c.Rows
 	if k, ok := q.limit.(*constExpr); ok && !k.v.IsNull() {
@@ -196,8 +196,7 @@ func explainBase(q *query) *PlanNode {
 	return explainSource(q.from, q)
 }
 
-// callCost is PostgreSQL's cpu_operator_cost: what a row costs for every call in
-// the select list.
+// callCost is PostgreSQL's cpu_operator_cost, the cost per row of each call in the select list.
 const callCost = 0.0025
 
 func (q *query) calls() float64 {
@@ -213,7 +212,7 @@ func (q *query) calls() float64 {
 	return n
 }
 
-// scanNode returns a node that reads what has a name.
+// scanNode returns a node that scans a named object.
 func scanNode(typ, key, name, alias string) *PlanNode {
 	text := typ + " on " + parser.QuoteIdent(name)
 	if alias == "" {
@@ -284,7 +283,7 @@ func explainJoin(j *joinSource, q *query) *PlanNode {
 	return n
 }
 
-// setRows estimates a function's rows: those of a series with constant ends are known.
+// setRows estimates the number of rows that a function returns. It is exact for a series with constant bounds.
 func setRows(f *fromFunction) float64 {
 	if f.call != nil && f.call.Fn.Name == "generate_series" {
 		lo, ok1 := f.call.args[0].(*constExpr)

@@ -8,7 +8,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// foldMemory bounds the memory of what is computed while statements are planned.
+// foldMemory limits the memory of the values that are computed during constant folding.
 var foldMemory = budget.NewNode(64<<10, math.MaxInt64, 1)
 
 // constFolder performs constant folding (eval_const_expressions). It evaluates immutable calls with constant
@@ -20,7 +20,7 @@ type constFolder struct {
 	cells []value // Shared by all evaluations.
 }
 
-// query folds a query and all that is in it.
+// query folds the constants in a query and in its nested queries.
 func (f *constFolder) query(q *query) {
 	for _, c := range q.ctes {
 		if c.refs > 0 {
@@ -49,7 +49,7 @@ func (f *constFolder) query(q *query) {
 	}
 }
 
-// expr folds in place. Errors stop it: the first one is kept.
+// expr folds an expression in place. It stops at the first error, which it stores in f.err.
 func (f *constFolder) expr(e *expr) {
 	if f.err != nil || *e == nil {
 		return
@@ -91,7 +91,7 @@ func (f *constFolder) foldable(e expr) bool {
 			n.user.constant = constOr(n.args, isConstantCall)
 			return false
 		}
-		// A strict function of NULL is NULL whatever else it is given.
+		// A strict function returns NULL if any argument is NULL.
 		if n.Fn.Strict {
 			for _, a := range n.args {
 				if c, ok := a.(*constExpr); ok && c.v.IsNull() {
@@ -149,7 +149,7 @@ func (f *constFolder) replace(e *expr) {
 	var v value
 	err := catchOpaque(func() (err error) { v, err = (*e).eval(&frame{execution: r}); return err })
 	if sqlstate.CodeOf(err) == sqlstate.OutOfMemory {
-		return // too long to lie in a plan: it is computed when it is asked for
+		return // The value is too large to store in a plan, so compute it at run time.
 	}
 	if err == nil && v.Size() > nodeSize {
 		growth := v.Size() // The result replaces its inputs in the plan.
@@ -167,7 +167,7 @@ func (f *constFolder) replace(e *expr) {
 	*e = &constExpr{info: info{t: (*e).typ(), mod: (*e).typmod(), at: (*e).pos()}, v: v}
 }
 
-// caseExpr drops branches that can't be taken and stops at one that must be.
+// caseExpr drops the branches that cannot be taken, and those after a branch that is always taken.
 func (f *constFolder) caseExpr(e *expr, n *caseExpr) {
 	if n.arg != nil {
 		f.expr(&n.arg)
@@ -247,7 +247,7 @@ func (f *constFolder) coalesce(e *expr, n *coalesceExpr) {
 	}
 }
 
-// boolean simplifies AND and OR: an input that decides makes the whole constant.
+// boolean simplifies AND and OR. A constant input that determines the result replaces the whole expression.
 func (f *constFolder) boolean(e *expr, n *boolExpr) {
 	var args []expr
 	null := false

@@ -6,8 +6,8 @@ import (
 	"seqd/engine/sql/parser"
 )
 
-// joinPool is a tree of inner and left joins taken apart: its items, and the
-// conditions that may be checked as soon as the items that they read are joined.
+// joinPool is a flattened tree of inner and left joins. It holds the items, and the conditions that can be checked as
+// soon as the items that they read are joined.
 type joinPool struct {
 	p     *planner
 	avail slotSet
@@ -15,13 +15,12 @@ type joinPool struct {
 	conds []expr
 }
 
-// joinItem is one item of the pool. An outer one is the right side of a left join:
-// its own conditions decide which of its rows match, and there is a row of NULLs
-// where none does.
+// joinItem is one item of the pool. An outer item is the right side of a left join: its own conditions determine which
+// rows match, and it yields a row of NULLs if none does.
 type joinItem struct {
 	src   source
 	own   slotSet
-	needs slotSet // slots of other items that must be there first
+	needs slotSet // Slots of other items that must be joined first.
 	size  float64
 	outer bool
 	on    []expr
@@ -147,8 +146,7 @@ type joined struct {
 	size float64 // Estimated number of rows.
 }
 
-// join adds an item to what is joined so far, under conditions that can be checked
-// from now on.
+// join joins an item to left. ready lists the conditions that can be checked once the item is joined.
 func (pool *joinPool) join(left joined, it *joinItem, ready []expr) source {
 	p := pool.p
 	if left.src == nil {
@@ -158,7 +156,7 @@ func (pool *joinPool) join(left joined, it *joinItem, ready []expr) source {
 	j.planned = j
 	matching, above := ready, []expr(nil)
 	if it.outer {
-		// What stands above a left join must see its rows of NULLs.
+		// Conditions above a left join must also see its NULL-extended rows.
 		j.kind, matching, above = parser.JoinLeft, it.on, ready
 	}
 	var into, across, on []expr
@@ -269,7 +267,7 @@ func isTable(src source) bool {
 	return ok
 }
 
-// leafOrTree plans an item: a tree of joins in a pool of its own.
+// leafOrTree plans an item. If the item is itself a tree of joins, it gets its own pool.
 func (p *planner) leafOrTree(src source, conds []expr, avail slotSet) source {
 	if j, ok := src.(*joinSource); ok && j.merged == nil && j.kind != parser.JoinFull && (j.on == nil || !isVolatile(j.on)) {
 		src, conds = p.place(src, conds, avail)
@@ -281,14 +279,14 @@ func (p *planner) leafOrTree(src source, conds []expr, avail slotSet) source {
 	return p.leaf(src, conds, avail)
 }
 
-// rowsByKey is how many rows an index is expected to find.
+// rowsByKey is the estimated number of rows that an index lookup finds.
 const rowsByKey = 2
 
-// maxHashed is how many rows a hash table may hold where an index would do, too.
+// maxHashed is the maximum number of rows in a hash table that replaces index lookups.
 const maxHashed = 4096
 
-// lookupPays reports whether the item is better looked up for each row on the left
-// than read whole: where there are fewer rows on the left, or a relation is large.
+// lookupPays reports whether one lookup for each left row is cheaper than reading the whole item. That is the case if
+// the left side has fewer rows, or if the item is a large relation.
 func lookupPays(src source, size, rows float64) bool {
 	if _, plain := src.(*relationSource); plain {
 		return rows < size || size > maxHashed

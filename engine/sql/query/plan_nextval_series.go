@@ -79,5 +79,5 @@ func (n *NextvalSeries) Count(args []pgtypes.Value) (count uint64, ok bool) {
 	default:
 		count = (uint64(from)-uint64(to))/-uint64(step) + 1
 	}
-	return count, count != 0 // 0: 2^64 of them
+	return count, count != 0 // The count overflows to 0 for 2^64 rows.
 }

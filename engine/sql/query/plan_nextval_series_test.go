@@ -6,8 +6,8 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// TestNextvalSeries: which statements are one, and that it has as many rows as the plan
-// when it is run.
+// TestNextvalSeries checks which statements are recognized as a NextvalSeries, and that Count matches the number of
+// rows that the plan returns.
 func TestNextvalSeries(t *testing.T) {
 	f := newFakeSession()
 	for sql, want := range map[string]bool{

@@ -6,8 +6,7 @@ import (
 	"seqd/engine/sql/parser"
 )
 
-// pushDown moves conditions on a subquery's columns into the subquery; what can't
-// move is returned.
+// pushDown moves conditions on a subquery's columns into the subquery. It returns the conditions that cannot move.
 func (p *planner) pushDown(src *subquerySource, conds []expr) []expr {
 	var moved []expr
 	arms := src.q.arms()
@@ -41,7 +40,7 @@ func nodeCount(e expr) (n int) {
 	return n
 }
 
-// inner returns a condition as the subquery would check it, or nil if the subquery must not.
+// inner rewrites a condition for use inside the subquery. It returns nil if the condition cannot be pushed down.
 func (src *subquerySource) inner(c expr) expr {
 	there := func(e expr) bool {
 		n, ok := e.(*columnExpr)
@@ -56,11 +55,11 @@ func (src *subquerySource) inner(c expr) expr {
 	})
 }
 
-// growthMax is by how many nodes a condition may grow when it moves into a subquery. It could double with
-// each one.
+// growthMax is the number of nodes by which a condition may grow when it moves into a subquery. Without a limit, its
+// size could double at each nesting level.
 const growthMax = 1000
 
-// growth returns how many nodes more a condition has within the subquery, or some number above growthMax.
+// growth returns the number of nodes that a condition gains in the subquery. It stops counting above growthMax.
 func (src *subquerySource) growth(c expr) (more int) {
 	anyExpr(c, func(e expr) bool {
 		if n, ok := e.(*columnExpr); ok && n.level == 0 && n.slot >= src.slot && n.slot < src.slot+len(src.q.cols) {
@@ -71,7 +70,7 @@ func (src *subquerySource) growth(c expr) (more int) {
 	return more
 }
 
-// nodesOf returns the size of the largest expression that stands behind a column.
+// nodesOf returns the number of nodes in the largest expression that computes a column.
 func (q *query) nodesOf(column int) int {
 	if q.op != parser.SetOpNone {
 		return max(q.left.nodesOf(column), q.right.nodesOf(column))
@@ -82,8 +81,8 @@ func (q *query) nodesOf(column int) int {
 	return 0
 }
 
-// translate copies a condition for a query one level further in: what column takes
-// for one of the query's columns becomes the expression behind it.
+// translate copies a condition for use in a query one level further in. Each reference that the function column
+// identifies as a result column of that query is replaced with the column's expression, from targetOf.
 func translate(c expr, targetOf func(column int) expr, column func(*columnExpr) (int, bool)) expr {
 	ok, any := true, false
 	out := copyExpr(c, func(e expr) expr {
@@ -113,22 +112,21 @@ func translate(c expr, targetOf func(column int) expr, column func(*columnExpr) 
 	return out
 }
 
-// takesConditions reports whether a condition on the result may be checked on the
-// rows that the result is made of.
+// takesConditions reports whether a condition on the query's result can be checked on its input rows instead.
 func (q *query) takesConditions() bool {
 	switch {
 	case q.limit != nil || q.offset != nil || len(q.srfs) > 0 && (q.volatile || q.group != nil) || len(q.windows) > 0 || len(q.on) > 0 || q.values != nil || q.recursive != nil:
 		return false
 	case q.group != nil && (len(q.group.sets) != 1 || len(q.group.sets[0]) == 0):
-		return false // some rows of the result are made of no row, or of rows that differ in the keys
+		return false // A result row can come from no input row, or from rows with different keys.
 	case q.op != parser.SetOpNone:
 		return q.left.takesConditions() && q.right.takesConditions()
 	}
 	return true
 }
 
-// movable returns a copy of a target for use in a condition. It is nil if the target is volatile,
-// or more than an expression over the rows.
+// movable returns a copy of a target for use in a pushed-down condition. It returns nil if the target is volatile, or
+// is not a plain expression over the input row, such as an aggregate or a subquery.
 func (q *query) movable(i int) expr {
 	if q.convert != nil && q.convert[i] != nil {
 		return nil

@@ -18,7 +18,7 @@ type planner struct {
 	tableOrder bool
 }
 
-// query plans a query and all that is in it, from the top down.
+// query plans a query and its nested queries, from the top down.
 func (p *planner) query(q *query) {
 	defer p.setTableOrder(p.setTableOrder((p.tableOrder || q.volatile) && q.limit == nil))
 	if q.from != nil && q.op == parser.SetOpNone {
@@ -99,8 +99,8 @@ func conjunction(list []expr) expr {
 	return &boolExpr{info: typed(pgtypes.Bool, list[0].pos()), args: list}
 }
 
-// place arranges a FROM tree under the conditions conds, with the slots of avail
-// filled from outside. It returns the conditions that remain to be checked above.
+// place plans a FROM tree with the conditions conds. The slots in avail are filled from outside the tree. It returns
+// the conditions that the caller must still check.
 func (p *planner) place(src source, conds []expr, avail slotSet) (source, []expr) {
 	moving, staying := splitVolatile(conds)
 	pool := &joinPool{p: p, avail: avail}
@@ -144,7 +144,7 @@ func effort(c expr) int {
 	return 0
 }
 
-// leaf gives a FROM item that is no inner or left join its conditions.
+// leaf applies conditions to a FROM item that is not a reorderable inner or left join.
 func (p *planner) leaf(src source, conds []expr, avail slotSet) source {
 	switch n := src.(type) {
 	case *relationSource:
@@ -182,8 +182,8 @@ func (p *planner) relation(n *relationSource, conds []expr, avail slotSet) {
 	}
 }
 
-// keyOf reads a condition as an indexed column's equality with something that does
-// not come from the relation itself.
+// keyOf returns a lookup key if a condition compares an indexed column for equality with a value that does not depend
+// on the relation. Otherwise it returns nil.
 func (src *relationSource) keyOf(c expr, own slotSet) *lookupKey {
 	if rel, ok := src.rel.(*heapRelation); ok {
 		return src.tableKeyOf(rel, c, own)
@@ -227,8 +227,8 @@ func (src *relationSource) indexedColumn(e expr) (int, bool) {
 	return c.slot - src.slot, true
 }
 
-// bareColumn returns the column that an expression is. It sees through casts that change neither
-// bits nor order.
+// bareColumn returns the column if e is a column reference. It ignores casts that change neither the representation nor
+// the sort order.
 func bareColumn(e expr) (*columnExpr, bool) {
 	for {
 		r, ok := e.(*relabelExpr)
@@ -269,9 +269,8 @@ func equalityType(c *callExpr) pgtypes.OID {
 	return 0
 }
 
-// opaqueJoin plans a join whose sides can't be mixed with others: FULL joins, and
-// those with columns that USING merged. Conditions on the side that always has a
-// row move into it.
+// opaqueJoin plans a join whose sides cannot be reordered with other items, such as a FULL join or a join with columns
+// merged by USING. Conditions move into a side only if that side is never NULL-extended.
 func (p *planner) opaqueJoin(j *joinSource, conds []expr, avail slotSet) source {
 	var left, right, above []expr
 	l, r := ownSlots(j.left).with(avail), ownSlots(j.right).with(avail)
@@ -306,7 +305,7 @@ func (p *planner) opaqueJoin(j *joinSource, conds []expr, avail slotSet) source 
 	return &filterSource{in: j, conds: above}
 }
 
-// hashKey takes a condition as a key of the join, if it is an equality of both sides.
+// hashKey adds a condition to the join's keys if it is an equality between the two sides, and reports whether it did.
 func (p *planner) hashKey(j *joinSource, c expr) bool {
 	n, ok := c.(*callExpr)
 	if !ok || isVolatile(c) {
@@ -328,13 +327,13 @@ func (p *planner) hashKey(j *joinSource, c expr) bool {
 	return false
 }
 
-// keysToOn makes conditions of the keys again, where no hash table can be kept.
+// keysToOn turns the join's keys back into ON conditions, for a join that cannot use a hash table.
 func (j *joinSource) keysToOn() {
 	j.on = conjunction(append(conjuncts(j.on), j.origin...))
 	j.keys, j.origin = nil, nil
 }
 
-// prune notes which columns of each relation and subquery anybody reads.
+// prune records which columns of each relation and subquery are used.
 func (p *planner) prune(q *query) {
 	var used slotSet
 	querySlots(q, 0, used.add)
@@ -359,7 +358,7 @@ func (p *planner) prune(q *query) {
 	visit(&q.from)
 }
 
-// skipTargets keeps a subquery from computing columns that nobody reads: they may cost much, or fail.
+// skipTargets prevents a subquery from computing unused columns, which could be expensive or fail.
 func (q *query) skipTargets(unread func(column int) bool) {
 	q.unread = make([]bool, len(q.targets))
 	for i := range q.cols {
@@ -389,12 +388,12 @@ func (src *relationSource) mark(used *slotSet) {
 	}
 }
 
-// oneName is a regular expression that lets one value through, as psql writes a name
-// without wildcards. Characters beyond ASCII stand for themselves.
+// oneName matches the regular expression that psql sends for a name without wildcards, which accepts exactly one value.
+// Non-ASCII characters are literals.
 var oneName = regexp.MustCompile(`^\^\(([A-Za-z0-9_\x{80}-\x{10FFFF}]+)\)\$$`)
 
-// nameInPattern returns the one value that a comparison with such a pattern lets through, or nil
-// for any other comparison.
+// nameInPattern returns the single value that a match against such a pattern (see oneName) accepts. It returns nil for
+// any other comparison.
 func nameInPattern(c *callExpr) expr {
 	if c.Fn.Source != "nameregexeq" && c.Fn.Source != "textregexeq" {
 		return nil

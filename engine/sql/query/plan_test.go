@@ -25,8 +25,7 @@ func analyze(t *testing.T, f *fakeSession, sql string, declared ...pgtypes.OID) 
 	return p
 }
 
-// TestParameterTypes expects the types that PostgreSQL 15 says in ParameterDescription, or shows in
-// pg_prepared_statements.
+// TestParameterTypes expects the types that PostgreSQL 15 reports in ParameterDescription or pg_prepared_statements.
 func TestParameterTypes(t *testing.T) {
 	for _, c := range []struct {
 		sql      string
@@ -108,8 +107,7 @@ func TestNextvals(t *testing.T) {
 	}
 }
 
-// TestStreams: a long series needs no memory that grows with it, and asks for
-// cancellation as it goes.
+// TestStreams checks that a long series runs in constant memory, and checks for cancellation regularly.
 func TestStreams(t *testing.T) {
 	f := newFakeSession()
 	rows, err := analyze(t, f, "SELECT nextval('s') FROM generate_series(1, 1000000)").Open(f, nil)
@@ -164,7 +162,7 @@ func TestCancelStopsEveryLoop(t *testing.T) {
 	}
 }
 
-// TestPlanIsReusable: two executions at once of one plan don't disturb each other.
+// TestPlanIsReusable checks that two interleaved executions of one plan do not affect each other.
 func TestPlanIsReusable(t *testing.T) {
 	f := newFakeSession()
 	p := analyze(t, f, "SELECT x, CASE x WHEN 1 THEN 'a' ELSE 'b' END, (SELECT count(*) FROM generate_series(1, x)), x BETWEEN 1 AND $1 FROM generate_series(1, 3) x ORDER BY x")
@@ -236,7 +234,7 @@ func TestEvalConst(t *testing.T) {
 	}
 }
 
-// FuzzRun: nothing that parses makes analysis, planning or a few rows panic.
+// FuzzRun checks that no statement that parses causes a panic in analysis, in planning or in its first rows.
 func FuzzRun(f *testing.F) {
 	for _, s := range []string{
 		"SELECT nextval('s') FROM generate_series(1,3) x ORDER BY x DESC LIMIT 1",
@@ -288,13 +286,14 @@ func FuzzRun(f *testing.F) {
 	})
 }
 
-// isSQLError tells a refusal from a bug: XX000 is what only a sequence's OID may give.
+// isSQLError reports whether err is an ordinary SQL error and not a bug. XX000 (internal_error) is acceptable only for
+// an OID that identifies no object.
 func isSQLError(err error) bool {
 	e := sqlstate.From(err)
 	return e.Code != sqlstate.InternalError || strings.HasPrefix(e.Message, "could not open relation") || strings.HasPrefix(e.Message, "cache lookup failed")
 }
 
-// TestExplain: the costs that PostgreSQL 15 prints for the simple cases.
+// TestExplain expects the costs that PostgreSQL 15 prints for simple queries.
 func TestExplain(t *testing.T) {
 	f := newFakeSession()
 	for sql, want := range map[string]string{

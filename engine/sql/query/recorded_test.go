@@ -17,11 +17,9 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "record expectations from the PostgreSQL 15 at SEQD_PG_DSN")
 
-// TestRecorded compares with what a real PostgreSQL 15 said. A file holds
-// statements, each followed by its result: names and type OIDs of the columns and
-// the rows, or SQLSTATE, position, message, detail and hint. A statement that is
-// to differ, or is unsupported, is preceded by "# differs: why" and has seqd's own
-// result after "seqd:".
+// TestRecorded compares results with those recorded from PostgreSQL 15. In a file, each statement is followed by its
+// result: either the column names, type OIDs and rows, or the SQLSTATE, position, message, detail and hint. A statement
+// that is unsupported or differs on purpose is preceded by "# differs: why", and has seqd's own result after "seqd:".
 func TestRecorded(t *testing.T) {
 	files, err := filepath.Glob("testdata/recorded/*.txt")
 	if err != nil || len(files) == 0 {
@@ -122,7 +120,7 @@ func readRecorded(t *testing.T, file string) []recordedEntry {
 	return list
 }
 
-// record writes the file anew with the server's results.
+// record rewrites the file with the results from a PostgreSQL server.
 func record(t *testing.T, file string, entries []recordedEntry) {
 	dsn := os.Getenv("SEQD_PG_DSN")
 	if dsn == "" {

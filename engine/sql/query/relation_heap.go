@@ -12,15 +12,14 @@ type heapRelation struct {
 	unindexed // The planner reads a table's indexes through indexAccess instead of Lookup.
 	t         *engine.Table
 	columns   []RelationColumn
-	types     []pgtypes.OID // by the columns' numbers, dropped ones too: 0
+	types     []pgtypes.OID // Indexed by column number minus 1; 0 for a dropped column.
 	// indexes are the indexes that queries can search. unanalyzed are those with an expression or a predicate,
 	// until analyzeIndexes needs them.
 	indexes    []*indexKey
 	unanalyzed []*engine.Index
 	// keyColumns are the columns of unique indexes that a foreign key could refer to.
 	keyColumns []int16
-	// enums has the enums among the columns' types, by the index in types. Rows hold the OIDs of their
-	// labels.
+	// enums maps indexes of types to the enum types of those columns. Rows store the OIDs of the labels.
 	enums map[int]*engine.Type
 }
 
@@ -75,7 +74,7 @@ func (r *heapRelation) analyzeIndexes(s Session) {
 	r.unanalyzed = nil
 }
 
-// place returns the index in columns of the column with a number.
+// place returns the index in r.columns of the column with the given attribute number, or -1.
 func (r *heapRelation) place(number int16) int {
 	for i := range r.columns {
 		if r.columns[i].Attnum == number {
@@ -142,7 +141,7 @@ type heapScan struct {
 	rows   *engine.Rows
 	batch  []engine.Row
 	next   uint32
-	number uint32 // of the last row
+	number uint32 // Number of the row that was read last.
 	// indexed is set if an index scan chooses the rows. It sets number before each call of Next.
 	indexed bool
 }
@@ -164,11 +163,11 @@ func (sc *heapScan) Next(row []value) (bool, error) {
 	return true, sc.r.decodeFor(sc.s, x, row)
 }
 
-// rowsPerPage is how many rows a page has, if one believes ctid. Tables have no pages here.
+// rowsPerPage is the number of rows per page that ctid values simulate. Tables in seqd have no pages.
 const rowsPerPage = 256
 
-// placed sets the system columns that differ from row to row. xmin stands for the transaction that
-// wrote the row, and programs compare it to see whether a row has changed. So does the row's number.
+// placed sets xmin and ctid, the system columns that differ from row to row. Applications compare xmin to detect that a
+// row has changed. The row's number also changes with every update, so it serves as xmin.
 func placed(system []value, number uint32) {
 	system[4] = pgtypes.NewInt(int64(number))
 	system[5] = placeOf(number)

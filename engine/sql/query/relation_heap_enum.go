@@ -9,10 +9,10 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// Rows hold the OID of an enum's label, as PostgreSQL's do, and an array of enums an oid[]. So a label
-// can get another name or place, and no row changes.
+// As in PostgreSQL, rows store an enum value as the OID of its label, and an array of enums as an oid[]. A label can
+// therefore be renamed or change its sort position without any change to the rows.
 
-// stored returns the type that the values of a column have in rows. column is its index in types.
+// stored returns the type with which a column's values are stored in rows. column is its index in r.types.
 func (r *heapRelation) stored(d *engine.Database, column int, typ pgtypes.OID) pgtypes.OID {
 	in := pgtypes.OID(pgtypes.Oid)
 	if pgtypes.ElemOf(typ) != 0 {

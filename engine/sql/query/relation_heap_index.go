@@ -12,7 +12,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// indexKey is what an index has of each row.
+// indexKey describes how an index computes the key of a row.
 type indexKey struct {
 	rel   *heapRelation
 	index *engine.Index
@@ -20,7 +20,7 @@ type indexKey struct {
 	types []pgtypes.OID
 	where expr // nil: all rows are in the index
 	cells int
-	// referenced tells that the columns are those that a foreign key refers to, see indexID.
+	// referenced is set if the columns are the referenced columns of a foreign key (see indexID).
 	referenced bool
 	// mayFail is set if the table can have rows whose key cannot be computed.
 	mayFail bool
@@ -58,8 +58,8 @@ func (r *heapRelation) plainKey(i *engine.Index) *indexKey {
 // shortColumn is the number of bytes that hold an encoded integer column and a row number.
 const shortColumn = 16
 
-// of returns the key of the row in f. null tells that a column is NULL, so that the row is equal to
-// no other. out tells that the row is not in the index.
+// of returns the key of the row in f. null is true if a NULL makes the key distinct from all other keys. out is true if
+// the index omits the row.
 func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 	if k.where != nil {
 		if v, err := k.where.eval(f); err != nil || !v.Bool() {
@@ -101,8 +101,8 @@ func (k *indexKey) same(x *indexKey) bool {
 		k.index.Predicate == x.index.Predicate && k.index.NullsNotDistinct == x.index.NullsNotDistinct
 }
 
-// tableIndex is an index at one moment. tree has the keys of the rows, each with the row's number
-// behind it. Unless it is private, a tree is never changed.
+// tableIndex is one version of an index. Each entry of tree is a row's key followed by the row's number. The tree is
+// immutable unless private is set.
 type tableIndex struct {
 	key  *indexKey
 	rows *engine.Rows
@@ -122,7 +122,7 @@ type tableIndex struct {
 // entrySize returns the approximate memory use in bytes of an index entry, including its slot in a half-full node.
 func entrySize(entry string) int64 { return int64(len(entry)+len(entry)/16+15)&^15 + 2*stringSize }
 
-// manyRows are so many that an index takes a millisecond to follow them.
+// manyRows is the number of changed rows for which updating an index takes about a millisecond.
 const manyRows = 1000
 
 // farBehind reports whether many rows were written since the index was made. t may be nil.
@@ -130,7 +130,7 @@ func (t *tableIndex) farBehind(rows *engine.Rows) bool {
 	return rows.Len() > manyRows && (t == nil || int32(rows.NextNumber()-t.rows.NextNumber()) > manyRows)
 }
 
-// follow returns the version of an index for other rows of its table.
+// follow returns a version of the index t that is updated to match rows.
 func (x *Indexes) follow(s Session, t *tableIndex, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
 	if rows.Len() < t.rows.Len()/4 {
 		t = &tableIndex{level: x.level} // Building the index again is faster than deleting most entries.

@@ -136,7 +136,7 @@ func (x *Indexes) keep(s Session, id indexID, t *tableIndex) {
 	x.makeRoom()
 }
 
-// of returns an index of rows that never changes.
+// of returns an immutable index of rows.
 func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
 	t, err := x.borrow(s, k, rows)
 	if err != nil {

@@ -2,14 +2,14 @@ package query
 
 import "slices"
 
-// copyExpr copies an expression. Where replace returns an expression, the copy has that in place
-// of the node. Subqueries, aggregates and their like are shared with the original.
+// copyExpr copies an expression. If replace returns a non-nil expression for a node, the copy contains that expression
+// instead. Subqueries, aggregates and similar nodes are shared with the original.
 func copyExpr(e expr, replace func(expr) expr) expr {
 	if r := replace(e); r != nil {
 		return r
 	}
 	out := shallowCopy(e)
-	if out == e { // the node is shared, with all that is in it
+	if out == e { // The node and its children are shared.
 		return e
 	}
 	out.children(func(c *expr) { *c = copyExpr(*c, replace) })
@@ -109,7 +109,7 @@ func copyRare(e expr) expr {
 		c := *n
 		return &c
 	}
-	return e // without children, or never changed
+	return e // The node has no children, or is never modified.
 }
 
 func copyCall(n *callExpr) *callExpr {

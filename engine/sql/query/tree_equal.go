@@ -10,13 +10,13 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// sameExpr is equal(): whether two expressions are the same, wherever they stand.
+// sameExpr reports whether two expressions are equal, ignoring their positions, like PostgreSQL's equal().
 func sameExpr(a, b expr) bool { return (&sameness{}).same(a, b) }
 
 // sameness compares two trees; cells are equal if they first occur at the same places.
 type sameness struct {
 	cells map[int]int
-	// deeper is how many queries further in the second expression stands.
+	// deeper is the number of query levels by which the second expression is nested more deeply.
 	deeper int
 	// compared is the number of pairs of nodes that same has visited.
 	compared int
@@ -45,7 +45,7 @@ func (s *sameness) same(a, b expr) bool {
 		return true
 	}
 	if x, ok := a.(*sublinkExpr); ok {
-		// The same text at the same level means the same.
+		// Identical subqueries at the same level have the same meaning.
 		return sameSyntax(reflect.ValueOf(x.syntax), reflect.ValueOf(b.(*sublinkExpr).syntax))
 	}
 	if x, ok := a.(*columnExpr); ok {
@@ -119,8 +119,8 @@ func sameSyntax(a, b reflect.Value) bool {
 	return a.Equal(b)
 }
 
-// properties writes what a node has beside its type and children, so that equal
-// nodes, and only those, give the same text.
+// properties encodes the attributes of a node other than its type and children. Two nodes have the same encoding if and
+// only if those attributes are equal.
 func properties(e expr) string {
 	w := &strings.Builder{}
 	switch n := e.(type) {
@@ -168,7 +168,7 @@ func properties(e expr) string {
 	return w.String()
 }
 
-// properties writes what a window function has beside its expressions.
+// properties encodes the attributes of a window function other than its expressions.
 func (c *windowCall) properties() string {
 	w := c.spec
 	text := fmt.Sprintln(c.fn.OID, c.filter != nil, len(w.partition), w.mode, w.exclude)

@@ -12,7 +12,7 @@ import (
 type expr interface {
 	typ() pgtypes.OID
 	typmod() int32
-	// pos is what exprLocation gives for the node after analysis.
+	// pos returns the node's position in the statement, like PostgreSQL's exprLocation.
 	pos() parser.Pos
 	eval(f *frame) (pgtypes.Value, error)
 	// children visits the direct subexpressions through pointers, so that a walk
@@ -48,7 +48,7 @@ type paramExpr struct {
 	shape  []rowField
 }
 
-// columnExpr reads a slot of this query level's row, or of one further out.
+// columnExpr reads a slot of the row of this query level or of an enclosing level.
 type columnExpr struct {
 	info
 	level    int
@@ -69,7 +69,7 @@ type callExpr struct {
 	args []expr
 	// op is the operator's name if it was written as one.
 	op string
-	// cast marks a call that came from a cast, implicit one that nobody wrote.
+	// cast is set if the call implements a cast, and implicit is set if that cast is implicit.
 	cast, implicit bool
 }
 
@@ -127,7 +127,7 @@ type nullTestExpr struct {
 	info
 	arg expr
 	not bool
-	row bool // the argument is a row: every field is asked
+	row bool // The argument is a row, so every field is tested.
 }
 
 // booleanTestExpr is IS [NOT] TRUE/FALSE/UNKNOWN.
@@ -162,7 +162,7 @@ type minMaxExpr struct {
 	args  []expr
 }
 
-// nullIfExpr is NULLIF: eq compares both, the result is the first.
+// nullIfExpr is NULLIF. eq compares the two arguments.
 type nullIfExpr struct {
 	info
 	eq *callExpr
@@ -184,7 +184,7 @@ type arrayOpExpr struct {
 	all  bool
 }
 
-// arrayExpr is ARRAY[…]; nested: its elements are arrays themselves.
+// arrayExpr is ARRAY[…]. nested is set if its elements are arrays themselves.
 type arrayExpr struct {
 	info
 	elem   pgtypes.OID
@@ -199,7 +199,8 @@ type rowExpr struct {
 	names []string
 	// untyped marks the literals without a type; see pgtypes.RecordValue.
 	untyped []bool
-	// there is not NULL where an outer join has found a row of the relation. It is nil for others.
+	// there is an expression that is NULL if an outer join has found no row of the relation. The field is nil if no
+	// such test is needed.
 	there expr
 	// written has the arguments of type unknown, before they became text. It is nil if there are none.
 	written []expr
@@ -219,7 +220,7 @@ type rowCompareExpr struct {
 type subscriptExpr struct {
 	info
 	arg          expr
-	index, upper []expr // per dimension; nil entries are left out
+	index, upper []expr // One entry per dimension; nil for an omitted bound.
 	slice        bool
 }
 
@@ -230,7 +231,7 @@ type fieldExpr struct {
 	index int
 }
 
-// valueFuncExpr is CURRENT_USER and kin.
+// valueFuncExpr is a SQL value function, such as CURRENT_USER.
 type valueFuncExpr struct {
 	info
 	name string
@@ -247,13 +248,13 @@ type sublinkExpr struct {
 	compare expr
 	cells   []*cellExpr
 	all     bool
-	// correlated tells that the subquery reads this level's row, so its result can't be kept.
+	// correlated is set if the subquery reads this level's row, so its result cannot be cached.
 	correlated bool
 	id         int
 	planned    bool
 }
 
-// aggExpr is an aggregate, read from where grouping left its result.
+// aggExpr is an aggregate call. It reads the result that grouping has computed.
 type aggExpr struct {
 	info
 	fn       *builtin.Function
@@ -278,11 +279,11 @@ type groupExpr struct {
 // srfExpr reads the current value of a set-returning function outside of FROM.
 type srfExpr struct {
 	info
-	slot  int // in query.srfs
-	place int // of its value in the row
+	slot  int // Index in query.srfs.
+	place int // Slot of its value in the row.
 	call  *callExpr
 	stage setStage
-	// depth is how deep other such functions are nested in its arguments.
+	// depth is the nesting depth of other set-returning functions in its arguments.
 	depth int
 }
 
@@ -399,7 +400,7 @@ func visitAll(list []expr, visit func(*expr)) {
 	}
 }
 
-// anyExpr reports whether the predicate holds for e or for something in it.
+// anyExpr reports whether the predicate holds for e or for any of its subexpressions.
 func anyExpr(e expr, is func(expr) bool) bool {
 	if is(e) {
 		return true
@@ -413,8 +414,8 @@ func anyExpr(e expr, is func(expr) bool) bool {
 	return found
 }
 
-// isVolatile reports whether an expression calls a volatile function, so that it may give another
-// value each time (contain_volatile_functions).
+// isVolatile reports whether an expression calls a volatile function, so that its value can differ in each evaluation
+// (contain_volatile_functions).
 func isVolatile(e expr) bool {
 	return anyExpr(e, func(e expr) bool {
 		switch n := e.(type) {
