@@ -1,6 +1,6 @@
-// Package audit judges what clients were given by a sequence: no value twice,
-// none out of bounds or off the sequence's steps, in order, and no more lost than
-// declared. It knows nothing of the server, only what clients saw and when.
+// Package audit checks the values that clients received from a sequence. The values must be unique, within the
+// sequence's bounds, consistent with its increment, and in order. The package also counts skipped values. It knows
+// nothing about the server, only what clients received and when.
 package audit
 
 import (
@@ -10,34 +10,34 @@ import (
 	"time"
 )
 
-// Sequence is what the clients may rely on. It must not cycle.
+// Sequence describes the guarantees that clients can rely on. The sequence must not cycle.
 type Sequence struct {
 	Name      string
 	Start     int64
 	Increment int64
 	Cache     int64
 	Min, Max  int64
-	PerNode   bool // order "node": what holds between sessions holds on one node alone
+	PerNode   bool // With order=node, values are ordered only among the sessions of one node.
 }
 
-// Draw is one value as a client got it.
+// Draw records one value that a client received.
 type Draw struct {
 	Value   int64
-	Session int           // unique over all connections
-	Node    int           // that the session is on
-	Life    int           // the server's life (from start to kill) that it came from
-	Begin   time.Duration // before the request was sent, on a clock shared by all clients
-	End     time.Duration // after the answer was there
+	Session int           // Session number, unique across all connections.
+	Node    int           // Node that the session is connected to.
+	Life    int           // Number of the server run (from start to kill) that returned the value.
+	Begin   time.Duration // Time before the request was sent, on a clock that all clients share.
+	End     time.Duration // Time after the response arrived.
 }
 
-// step is the number of increments from the start to a value.
+// step returns the number of increments from the sequence's start to a value.
 func (s Sequence) step(v int64) int64 { return (v - s.Start) / s.Increment }
 
-// Problem is a broken promise.
+// Problem describes a violated guarantee.
 type Problem string
 
-// Judge returns what is wrong with the draws of a sequence, and how many are
-// duplicates. It sorts draws.
+// Judge checks the values that clients received from a sequence, and returns the problems and the number of duplicates.
+// It reorders draws.
 func Judge(s Sequence, draws []Draw) (problems []Problem, duplicates int) {
 	problems = append(problems, outOfBounds(s, draws)...)
 	dup, duplicates := repeated(s, draws)
@@ -67,8 +67,7 @@ func repeated(s Sequence, draws []Draw) (out []Problem, n int) {
 	return out, n
 }
 
-// sessionOrder checks that a session's values go up (or down) strictly, as they
-// do with any CACHE.
+// sessionOrder checks that each session's values strictly increase (or decrease). This holds for any CACHE.
 func sessionOrder(s Sequence, draws []Draw) (out []Problem) {
 	slices.SortFunc(draws, func(a, b Draw) int {
 		return cmp.Or(cmp.Compare(a.Session, b.Session), cmp.Compare(a.Begin, b.Begin))
@@ -81,9 +80,9 @@ func sessionOrder(s Sequence, draws []Draw) (out []Problem) {
 	return out
 }
 
-// timeOrder checks the order between sessions: a value asked for after another one
-// was answered is the later one. That holds for CACHE 1; with a cache it holds
-// between two lives of the server, which no cache outlives.
+// timeOrder checks the order across sessions. With CACHE 1, a request that starts after another one has finished must
+// receive a later value. With a larger CACHE, this holds only for requests in different runs of the server, because no
+// cache survives a restart.
 func timeOrder(s Sequence, draws []Draw) (out []Problem) {
 	if s.PerNode {
 		return nodeOrder(s, draws)
@@ -91,8 +90,8 @@ func timeOrder(s Sequence, draws []Draw) (out []Problem) {
 	if s.Cache == 1 {
 		return append(out, strictOrder(s, draws)...)
 	}
-	last := map[int]int64{}  // furthest step of each life
-	first := map[int]int64{} // nearest step of each life
+	last := map[int]int64{}  // Highest step in each run of the server.
+	first := map[int]int64{} // Lowest step in each run of the server.
 	for _, d := range draws {
 		step := s.step(d.Value)
 		if v, ok := last[d.Life]; !ok || step > v {
@@ -115,8 +114,8 @@ func timeOrder(s Sequence, draws []Draw) (out []Problem) {
 	return out
 }
 
-// nodeOrder checks the order between sessions of a node: no further than CACHE allows,
-// and nothing between lives, which a node may outlive with values in stock.
+// nodeOrder checks the order across the sessions of each node, which is guaranteed only with CACHE 1. It does not
+// compare runs of the server, because a node can keep its cached values while another node restarts.
 func nodeOrder(s Sequence, draws []Draw) (out []Problem) {
 	if s.Cache != 1 {
 		return nil
@@ -136,7 +135,7 @@ func strictOrder(s Sequence, draws []Draw) (out []Problem) {
 	slices.SortFunc(byEnd, func(a, b Draw) int { return cmp.Compare(a.End, b.End) })
 	slices.SortFunc(draws, func(a, b Draw) int { return cmp.Compare(a.Begin, b.Begin) })
 	done := 0
-	var furthest *Draw // of the draws that had ended before d began
+	var furthest *Draw // Furthest value among the draws that ended before d began.
 	for i := range draws {
 		d := &draws[i]
 		for done < len(byEnd) && byEnd[done].End < d.Begin {
@@ -152,10 +151,9 @@ func strictOrder(s Sequence, draws []Draw) (out []Problem) {
 	return out
 }
 
-// Lost is the number of values between two positions of a sequence (the value
-// that nextval would give at the start of a life, and at the start of the next
-// one) that no client has seen. A value seen outside of the two is a problem: the
-// one behind next would be given again.
+// Lost returns the number of values that one run of the server skipped. from is the next value of the sequence at the
+// start of that run, and next is the next value at the start of the following run. A value in seen that is outside this
+// range is a problem: a value at or after next would be returned again.
 func Lost(s Sequence, from, next int64, seen []Draw) (lost int64, problems []Problem) {
 	for _, d := range seen {
 		if step := s.step(d.Value); step < s.step(from) || step >= s.step(next) {

@@ -9,7 +9,7 @@ import (
 
 var up = Sequence{Name: "up", Start: 1, Increment: 1, Cache: 1, Min: 1, Max: 1000}
 
-// at is a draw by a session at a time, answered one tick later.
+// at returns a draw that a session starts at time t, and that ends one tick later.
 func at(t int, session int, value int64) Draw {
 	return Draw{Value: value, Session: session, Begin: time.Duration(t), End: time.Duration(t + 1)}
 }
@@ -32,7 +32,7 @@ func TestJudge(t *testing.T) {
 		name  string
 		seq   Sequence
 		draws []Draw
-		want  string // part of the only problem; "" for none
+		want  string // Substring of the only expected problem; empty if none is expected.
 		dups  int
 	}{
 		{"in order", up, []Draw{at(1, 1, 1), at(3, 2, 2), at(5, 1, 3)}, "", 0},
@@ -67,7 +67,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// TestJudgeFindsOneInMany puts one fault into many good draws.
+// TestJudgeFindsOneInMany checks that Judge finds a single fault among many correct draws.
 func TestJudgeFindsOneInMany(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	seq := Sequence{Name: "s", Start: 1, Increment: 1, Cache: 1, Min: 1, Max: 1 << 40}

@@ -8,20 +8,20 @@ import (
 	"seqd/cmd/e2e/harness/scenario"
 )
 
-// Result tells how the permutations of a spec went.
+// Result summarizes the outcomes of a spec's permutations.
 type Result struct {
 	All, Equal int
-	// Alternative is how many of the equal ones are so only by an alternative output. Some of these
-	// are meant for servers with another default isolation level.
+	// Alternative is the number of Equal permutations that match only an alternative expected output. Some of those
+	// outputs are meant for servers with a different default isolation level.
 	Alternative int
-	Different   []string // shows how each of the others differs
-	Hung        int      // of the different ones
-	Refused     []string // statements of the setup that were left out, with their errors
+	Different   []string // A diff for each permutation that matches no expected output.
+	Hung        int      // Number of Different permutations that hung.
+	Refused     []string // Setup statements that were omitted, with their errors.
 }
 
 func (r *Result) played() int { return r.Equal + len(r.Different) }
 
-// add judges the output of the next permutation.
+// add compares the output of the next permutation with the expected outputs, and records the outcome.
 func (r *Result) add(s *Spec, got string) {
 	i := r.played()
 	if file := slices.IndexFunc(s.expected, func(outs []string) bool { return i < len(outs) && outs[i] == got }); file >= 0 {
@@ -38,7 +38,7 @@ func (r *Result) add(s *Spec, got string) {
 	r.Different = append(r.Different, fmt.Sprintf("permutation %d: %s (- expected, + got)\n%s", i+1, stepsOf(got), strings.Join(lines, "\n")))
 }
 
-// String says it in one line.
+// String returns a one-line summary.
 func (r *Result) String() string {
 	line := fmt.Sprintf("%3d equal of %3d", r.Equal, r.All)
 	remark := func(n int, what string) {

@@ -1,6 +1,6 @@
-// Package isolation plays the specs of PostgreSQL's isolation tests on a server, with PostgreSQL's
-// isolationtester, and compares what comes out with what PostgreSQL's source expects. A spec has
-// sessions with steps, and a permutation is one order of these steps.
+// Package isolation runs the specs of PostgreSQL's isolation tests against a server, using PostgreSQL's
+// isolationtester, and compares the output with the expected output in PostgreSQL's source. A spec defines sessions
+// that consist of steps, and a permutation is one ordering of those steps.
 package isolation
 
 import (
@@ -14,15 +14,16 @@ import (
 // Spec is a spec with its expected outputs.
 type Spec struct {
 	name         string
-	setups       []string // blocks of SQL that run before each permutation
-	teardown     string   // SQL that runs after each
-	sessions     string   // as the file has them
-	permutations []string // as a file has them
-	// expected has the outputs of all permutations: the usual ones, and then each alternative.
+	setups       []string // Blocks of SQL that run before each permutation.
+	teardown     string   // SQL that runs after each permutation.
+	sessions     string   // Session definitions, as written in the file.
+	permutations []string // Permutations, in the syntax of a spec file.
+	// expected holds the outputs of all permutations, first from the main expected file and then from each alternative
+	// file.
 	expected [][]string
 }
 
-// Read reads a spec from the folder src/test/isolation of PostgreSQL's source.
+// Read reads a spec from the directory src/test/isolation of PostgreSQL's source.
 func Read(dir, name string) (*Spec, error) {
 	text, err := os.ReadFile(filepath.Join(dir, "specs", name+".spec"))
 	if err != nil {
@@ -41,7 +42,7 @@ func Read(dir, name string) (*Spec, error) {
 		}
 		s.expected = append(s.expected, byPermutation(string(out)))
 	}
-	if s.permutations == nil { // A spec that names none means all.
+	if s.permutations == nil { // A spec that lists no permutations runs all possible ones.
 		for _, out := range s.expected[0] {
 			s.permutations = append(s.permutations, `permutation "`+strings.ReplaceAll(stepsOf(out), " ", `" "`)+`"`)
 		}
@@ -52,13 +53,13 @@ func Read(dir, name string) (*Spec, error) {
 	return s, nil
 }
 
-// token is a comment, a block of SQL, a quoted name or a word.
+// token matches a comment, a block of SQL, a quoted name or a word.
 var token = regexp.MustCompile(`#.*|\{[^}]*\}|"[^"]*"|\w+`)
 
-// parse cuts a spec into its parts, which come in the order of Spec's fields.
+// parse splits a spec into its parts, which appear in the order of Spec's fields.
 func parse(name, text string) *Spec {
 	s := &Spec{name: name}
-	var starts []int // of the first session, and of each permutation
+	var starts []int // Offsets of the first session and of each permutation.
 	keyword := ""
 	for _, at := range token.FindAllStringIndex(text, -1) {
 		switch t := text[at[0]:at[1]]; {
@@ -84,7 +85,7 @@ func parse(name, text string) *Spec {
 	return s
 }
 
-// from is the text of the spec without the permutations before the given one.
+// from returns the text of the spec without the permutations before the given one.
 func (s *Spec) from(first int) string {
 	var b strings.Builder
 	block := func(keyword, sql string) {
@@ -99,12 +100,12 @@ func (s *Spec) from(first int) string {
 	return b.String() + s.sessions + "\n" + strings.Join(s.permutations[first:], "\n") + "\n"
 }
 
-// byPermutation cuts the output of isolationtester into that of each permutation.
+// byPermutation splits the output of isolationtester into one string per permutation.
 func byPermutation(out string) []string {
 	return strings.Split(out, "\nstarting permutation: ")[1:]
 }
 
-// stepsOf returns the names of the steps, with which the output of a permutation begins.
+// stepsOf returns the step names at the start of a permutation's output.
 func stepsOf(out string) string {
 	steps, _, _ := strings.Cut(out, "\n")
 	return steps

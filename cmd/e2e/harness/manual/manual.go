@@ -1,4 +1,4 @@
-// Package manual reads the documents, so that tests play what they say.
+// Package manual reads the documentation, so that tests can run the commands in it.
 package manual
 
 import (
@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Section returns the text below a heading of a page, which is named as from the repository's root.
+// Section returns the text under a heading of a page. The page's path is relative to the root of the repository.
 func Section(t testing.TB, page, heading string) string {
 	t.Helper()
 	root := "."

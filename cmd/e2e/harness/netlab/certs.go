@@ -15,21 +15,21 @@ import (
 	"time"
 )
 
-// Authority signs certificates for nodes, into a folder.
+// Authority is a CA that signs node certificates and writes them to a directory.
 type Authority struct {
 	dir  string
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-// NewAuthority makes an authority in a folder.
+// NewAuthority creates a CA in a directory.
 func NewAuthority(dir string) (*Authority, error) {
 	a := &Authority{dir: dir}
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: "authority"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
 	return a, a.make("ca", template)
 }
 
-// Flags are seqd's flags with a certificate for a name and an address.
+// Flags issues a certificate for a name and an IP address, and returns the flags that make seqd use it.
 func (a *Authority) Flags(name, addr string) ([]string, error) {
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IPAddresses: []net.IP{net.ParseIP(addr)},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
@@ -39,7 +39,8 @@ func (a *Authority) Flags(name, addr string) ([]string, error) {
 
 func (a *Authority) file(name string) string { return filepath.Join(a.dir, name) }
 
-// make signs a certificate, the authority's own by itself, and writes it and its key.
+// make signs a certificate, and writes it and its key to files. The first certificate is the CA's own, and is
+// self-signed.
 func (a *Authority) make(name string, template *x509.Certificate) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// Distance puts nodes far away from each other, on one machine and without root: each is
-// reached by way of a listener that passes on what comes as late as the way takes.
+// Distance simulates network latency between nodes on one machine, without root privileges. Each node is reached
+// through a proxy that delays all data.
 type Distance struct {
-	way time.Duration // there, and as long back
+	way time.Duration // One-way delay.
 
 	mu    sync.Mutex
 	ends  []net.Listener
 	conns []net.Conn
 }
 
-// NewDistance makes a network in which a message and its answer take trip together.
+// NewDistance returns a network with the given round-trip time.
 func NewDistance(trip time.Duration) *Distance { return &Distance{way: trip / 2} }
 
-// To returns an address that leads to another one, from afar.
+// To starts a proxy that forwards to addr with a delay, and returns the proxy's address.
 func (d *Distance) To(addr string) (string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -32,7 +32,7 @@ func (d *Distance) To(addr string) (string, error) {
 		for {
 			near, err := l.Accept()
 			if err != nil {
-				return // closed
+				return // The listener was closed.
 			}
 			go d.pass(near, addr)
 		}
@@ -41,7 +41,7 @@ func (d *Distance) To(addr string) (string, error) {
 }
 
 func (d *Distance) pass(near net.Conn, addr string) {
-	time.Sleep(2 * d.way) // a connection takes a message and its answer to make
+	time.Sleep(2 * d.way) // The TCP handshake takes one round trip.
 	far, err := net.Dial("tcp", addr)
 	if err != nil {
 		_ = near.Close()
@@ -54,7 +54,7 @@ func (d *Distance) pass(near net.Conn, addr string) {
 	go d.carry(far, near)
 }
 
-// piece is what was read at a time; without bytes: the end.
+// piece is the data from one read, with the time at which to deliver it. The last piece can be empty.
 type piece struct {
 	bytes []byte
 	due   time.Time
@@ -82,7 +82,7 @@ func (d *Distance) carry(from, to net.Conn) {
 	_ = to.Close()
 }
 
-// Close ends all connections.
+// Close closes all listeners and connections.
 func (d *Distance) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -1,6 +1,6 @@
-// Package netlab makes a network for the nodes of a cluster, each in a namespace of
-// its own, and breaks it: cuts in one direction or both, loss, slow links. Clients in
-// the usual namespace reach every node all the time. It needs root, ip and nft.
+// Package netlab puts each node of a cluster in its own network namespace, and injects network faults: one-way or
+// two-way partitions, packet loss and slow links. Clients in the default namespace can always reach every node. The
+// package requires root privileges, ip and nft.
 package netlab
 
 import (
@@ -12,14 +12,14 @@ import (
 	"strings"
 )
 
-// Lab is one such network. Its methods are for one goroutine.
+// Lab is a network of namespaces, one per node. It is not safe for concurrent use.
 type Lab struct {
 	name  string
 	net   int
 	nodes int
 }
 
-// New makes a network of that many nodes.
+// New creates a network for the given number of nodes.
 func New(nodes int) (*Lab, error) {
 	pid := os.Getpid()
 	l := &Lab{name: "sq" + strconv.FormatInt(int64(pid), 36), net: pid % 250, nodes: nodes}
@@ -55,16 +55,16 @@ func (l *Lab) port(i int) string      { return fmt.Sprintf("%sv%d", l.name, i) }
 func (l *Lab) namespace(i int) string { return fmt.Sprintf("%sn%d", l.name, i) }
 func (l *Lab) host(n int) string      { return fmt.Sprintf("10.77.%d.%d", l.net, n) }
 
-// Addr is the IP address of a node.
+// Addr returns the IP address of a node.
 func (l *Lab) Addr(node int) string { return l.host(node + 1) }
 
-// Prefix is what a command begins with that is to run at a node.
+// Prefix returns the command prefix that runs a command in a node's namespace.
 func (l *Lab) Prefix(node int) []string { return []string{"ip", "netns", "exec", l.namespace(node)} }
 
-// Cut loses everything that one node sends another.
+// Cut drops all packets from one node to another.
 func (l *Lab) Cut(from, to int) error { return l.drop(from, to, "") }
 
-// Lose loses that many percent of the packets from one node to another.
+// Lose drops the given percentage of the packets from one node to another.
 func (l *Lab) Lose(from, to, percent int) error {
 	return l.drop(from, to, fmt.Sprintf("numgen random mod 100 < %d", percent))
 }
@@ -73,12 +73,12 @@ func (l *Lab) drop(from, to int, when string) error {
 	return l.nft(fmt.Sprintf("add rule bridge %%s fw iifname %q oifname %q %s drop", l.port(from), l.port(to), when))
 }
 
-// Slow makes everything that is sent to a node queue up.
+// Slow limits the bandwidth to a node, so that the packets sent to it queue up.
 func (l *Lab) Slow(node int) error {
 	return l.run("tc", "qdisc", "add", "dev", l.port(node), "root", "tbf", "rate", "400kbit", "burst", "8kbit", "latency", "500ms")
 }
 
-// Narrow gives every node that many Mbit/s for all that it sends, clients' answers included.
+// Narrow limits each node's outgoing bandwidth to mbit Mbit/s. The limit includes responses to clients.
 func (l *Lab) Narrow(mbit int) error {
 	for i := range l.nodes {
 		err := l.run("ip", "netns", "exec", l.namespace(i), "tc", "qdisc", "add", "dev", "e0", "root",
@@ -90,16 +90,16 @@ func (l *Lab) Narrow(mbit int) error {
 	return nil
 }
 
-// Heal ends whatever was broken.
+// Heal removes all injected faults.
 func (l *Lab) Heal() error {
 	for i := range l.nodes {
-		_ = l.run("tc", "qdisc", "del", "dev", l.port(i), "root") // it may not be slow
+		_ = l.run("tc", "qdisc", "del", "dev", l.port(i), "root") // Fails if the link was not slowed.
 		_ = l.run("ip", "netns", "exec", l.namespace(i), "tc", "qdisc", "del", "dev", "e0", "root")
 	}
 	return l.nft("flush chain bridge %s fw")
 }
 
-// Close takes the network away.
+// Close removes the network.
 func (l *Lab) Close() error {
 	_ = l.nft("delete table bridge %s")
 	var err error

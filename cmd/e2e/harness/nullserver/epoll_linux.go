@@ -10,16 +10,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// serveEpoll has one thread wait for the clients of all connections and answer them, by one read
-// and one write for each request.
+// serveEpoll serves all connections from one thread, with one read and one write per request.
 func serveEpoll(l *net.TCPListener) error {
 	f, err := l.File()
 	if err != nil {
 		return err
 	}
-	defer f.Close() // without a use of f, the first garbage collection would close the descriptor
+	defer f.Close() // Keeps f alive. Otherwise the first garbage collection would close the descriptor.
 	listener := int(f.Fd())
-	if err := unix.SetNonblock(listener, true); err != nil { // a client may leave before it is accepted
+	if err := unix.SetNonblock(listener, true); err != nil { // A client can disconnect before it is accepted.
 		return err
 	}
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
@@ -61,10 +60,10 @@ func serveEpoll(l *net.TCPListener) error {
 type epollClient struct {
 	fd      int
 	greeted bool
-	part    []byte // the beginning of a message
+	part    []byte // Start of an incomplete message.
 }
 
-// serve answers what has arrived. It returns false when the client has left.
+// serve responds to the messages that have arrived. It returns false if the client has disconnected.
 func (c *epollClient) serve(in, out []byte) bool {
 	held := copy(in, c.part)
 	n, errno := once(unix.SYS_READ, c.fd, in[held:])
@@ -92,7 +91,7 @@ func (c *epollClient) serve(in, out []byte) bool {
 	c.part = append(c.part[:0], rest...)
 	for len(out) > 0 {
 		n, errno := once(unix.SYS_WRITE, c.fd, out)
-		if errno != 0 && errno != unix.EAGAIN { // it may spin for a slow reader
+		if errno != 0 && errno != unix.EAGAIN { // On EAGAIN, spin until a slow reader catches up.
 			return false
 		}
 		out = out[n:]
@@ -100,7 +99,7 @@ func (c *epollClient) serve(in, out []byte) bool {
 	return len(c.part) < len(in)
 }
 
-// greet answers start-up packets.
+// greet responds to startup packets.
 func (c *epollClient) greet(in, out []byte) (rest, answers []byte) {
 	for !c.greeted && len(in) >= 8 {
 		size := int(binary.BigEndian.Uint32(in))
@@ -117,7 +116,7 @@ func (c *epollClient) greet(in, out []byte) (rest, answers []byte) {
 	return in, out
 }
 
-// once reads or writes without telling Go's scheduler, since the socket never blocks.
+// once makes one read or write system call. It does not notify Go's scheduler, because the socket never blocks.
 func once(trap uintptr, fd int, b []byte) (int, syscall.Errno) {
 	n, _, errno := syscall.RawSyscall(trap, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
 	if errno != 0 {

@@ -1,7 +1,7 @@
-// Package nullserver is servers that answer every query from a canned buffer: the floor under what a
-// PostgreSQL server in Go can cost. Raw and Epoll are written by hand and allocate nothing, one with a
-// goroutine for each client and the other with one thread for all; Proto reads and writes with
-// pgproto3. They know no SQL, so nothing but a benchmark may talk to them.
+// Package nullserver provides servers that answer every query from a canned buffer. They show the minimum cost of a
+// PostgreSQL server written in Go. Raw and Epoll handle the protocol by hand and do not allocate: Raw uses a goroutine
+// per client, and Epoll uses one thread for all clients. Proto reads and writes with pgproto3. The servers do not parse
+// SQL, so they are useful only for benchmarks.
 package nullserver
 
 import (
@@ -14,18 +14,18 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// Kind is which of the servers.
+// Kind selects one of the server implementations.
 type Kind string
 
-// The kinds.
+// These are the server implementations; see the package comment.
 const (
 	Raw   Kind = "raw"
 	Epoll Kind = "epoll"
 	Proto Kind = "pgproto3"
 )
 
-// env asks this test binary to be a null server: each is a process of its own, so
-// that its CPU time can be told from the client's.
+// env is the environment variable that makes this binary run as a null server. Each server is a separate process, so
+// that its CPU time can be measured separately from the client's.
 const env = "SEQD_NULL_SERVER"
 
 // RunIfAsked makes this process a null server if it was started as one. TestMain
@@ -58,13 +58,13 @@ func RunIfAsked() {
 	}
 }
 
-// Server is a null server in a process of its own.
+// Server is a null server that runs in a separate process.
 type Server struct {
 	cmd  *exec.Cmd
 	addr string
 }
 
-// Start starts one.
+// Start starts a null server of the given kind.
 func Start(kind Kind) (*Server, error) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), env+"="+string(kind))
@@ -85,22 +85,22 @@ func Start(kind Kind) (*Server, error) {
 	return &Server{cmd: cmd, addr: addr}, nil
 }
 
-// Addr is where it listens.
+// Addr returns the address on which the server listens.
 func (s *Server) Addr() string { return s.addr }
 
-// PID is its process.
+// PID returns the server's process ID.
 func (s *Server) PID() int { return s.cmd.Process.Pid }
 
-// Stop ends it.
+// Stop kills the server.
 func (s *Server) Stop() {
 	_ = s.cmd.Process.Kill()
 	_ = s.cmd.Wait()
 }
 
-// seriesRows is how many rows the answer to a generate_series has.
+// seriesRows is the number of rows in the response to a generate_series query.
 const seriesRows = 1000
 
-// canned are the answers.
+// canned holds the encoded responses.
 var canned = func() (a struct{ hello, parse, bind, describe, columns, execute, sync, query, series, done []byte }) {
 	add := func(to *[]byte, msgs ...pgproto3.BackendMessage) {
 		for _, m := range msgs {

@@ -16,7 +16,7 @@ var (
 	ready     = &pgproto3.ReadyForQuery{TxStatus: 'I'}
 )
 
-// serveProto does what serveRaw does, with pgproto3's messages.
+// serveProto is like serveRaw, but uses pgproto3 to decode and encode messages.
 func serveProto(conn net.Conn) {
 	defer conn.Close()
 	if !greet(conn, make([]byte, 16<<10)) {

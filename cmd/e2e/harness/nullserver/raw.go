@@ -7,8 +7,8 @@ import (
 	"net"
 )
 
-// serveRaw answers all messages of one read with one write. It keeps no buffer while
-// it waits beyond the first bytes, as a server of many idle connections would.
+// serveRaw serves one connection. It responds to all the messages from one read with one write, unless the responses
+// exceed 48 KiB.
 func serveRaw(conn net.Conn) {
 	defer conn.Close()
 	in := make([]byte, 16<<10)
@@ -58,7 +58,7 @@ func serveRaw(conn net.Conn) {
 	}
 }
 
-// greet answers the start-up packet, after refusing encryption.
+// greet declines encryption requests, and then responds to the startup packet.
 func greet(conn net.Conn, in []byte) bool {
 	for {
 		if _, err := io.ReadFull(conn, in[:8]); err != nil {
@@ -82,7 +82,7 @@ func greet(conn net.Conn, in []byte) bool {
 	}
 }
 
-// asksForEncryption tells whether a start-up packet is an SSLRequest or a GSSENCRequest.
+// asksForEncryption reports whether a startup packet is an SSLRequest or a GSSENCRequest.
 func asksForEncryption(code uint32) bool { return code == 80877103 || code == 80877104 }
 
 var series = []byte("generate_series")

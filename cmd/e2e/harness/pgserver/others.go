@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// Others returns the folders of the programs of other PostgreSQLs than 15 on this machine, by version: those
-// of Debian's packages, and those of conda-forge, which Install puts below the repository's root, or for the
-// user root in /var/cache.
+// Others returns the program directories of the installed PostgreSQL versions other than 15, keyed by version. It finds
+// Debian's packages, and the conda-forge packages that the Install command puts under the root of the repository (or
+// under /var/cache, if run as root).
 func Others(root string) map[string]string {
 	found := map[string]string{}
 	for _, pattern := range []string{
@@ -34,7 +34,7 @@ func Others(root string) map[string]string {
 	return found
 }
 
-// Install is how to get other PostgreSQLs than 15, here two of them.
+// Install is the command that installs two PostgreSQL versions other than 15.
 const Install = "make other-postgres"
 
 // Err18NotFound reports that PostgreSQL 18 is not installed.

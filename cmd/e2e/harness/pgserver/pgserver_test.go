@@ -43,7 +43,7 @@ func TestStartCrashRestartStop(t *testing.T) {
 	if err := s.Restart(); err != nil {
 		t.Fatal(err)
 	}
-	// What PostgreSQL has pre-logged is skipped: proof that this was no clean stop.
+	// PostgreSQL skips the values that it had reserved in its WAL, which proves that the stop was not clean.
 	if got := one("SELECT nextval('s')"); got != "34" {
 		t.Errorf("nextval after a crash = %s, want 34", got)
 	}

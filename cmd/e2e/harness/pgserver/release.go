@@ -12,14 +12,13 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// ownOptions are options that PostgreSQL itself gives to the columns of tables and views,
-// since 15.20 the version of a column. A user can set n_distinct and its kin alone. The
-// rights of a role pg_… look alike but for their slash.
+// ownOptions matches the options that PostgreSQL itself sets on the columns of tables and views, such as a column's
+// version since 15.20. Users can set only n_distinct and related options. The pattern excludes slashes so that it does
+// not match the privileges of a role named pg_…, which otherwise look the same.
 var ownOptions = regexp.MustCompile(`\{pg_\w+=[^{}/]*\}`)
 
-// AsRelease is what a PostgreSQL of minor release from ("15.20") said, as one of release
-// to would say it. A comparison of PostgreSQL with seqd goes through here, so that a new
-// minor release changes no result.
+// AsRelease converts output from the PostgreSQL minor release from (such as "15.20") to the output that the release to
+// would produce. Comparisons of PostgreSQL with seqd use it, so that a new minor release does not change their results.
 func AsRelease(text, from, to string) string {
 	text = ownOptions.ReplaceAllString(text, "")
 	major, old, ok := strings.Cut(from, ".")
@@ -27,7 +26,7 @@ func AsRelease(text, from, to string) string {
 	if !ok || !okTo || old == minor {
 		return text
 	}
-	// As drivers show it: 15.20, (15, 20), "major=15, minor=0, micro=20".
+	// Drivers format the version in several ways: 15.20, (15, 20), "major=15, minor=0, micro=20".
 	parts := regexp.MustCompile(fmt.Sprintf(`\b(%s(?:\.|, |, minor=|, minor=0, micro=))%s\b`, major, old))
 	text = parts.ReplaceAllString(text, "${1}"+minor)
 	number := func(minor string) string { return fmt.Sprintf("%s%04s", major, minor) } // server_version_num
@@ -110,7 +109,7 @@ func Report(tb testing.TB, differences []string, answers int) {
 	}
 }
 
-// ReportLines reports the lines in which what PostgreSQL gave and what seqd gave differ.
+// ReportLines reports the lines that differ between PostgreSQL's output and seqd's output.
 func ReportLines(tb testing.TB, postgres, seqd string) {
 	tb.Helper()
 	p, s := strings.Split(postgres, "\n"), strings.Split(seqd, "\n")
@@ -129,7 +128,7 @@ func ReportLines(tb testing.TB, postgres, seqd string) {
 	Report(tb, differences, len(p))
 }
 
-// VersionOf is the release that the server at host:port says it is, as in "15.20".
+// VersionOf returns the version that the server at addr reports, as in "15.20".
 func VersionOf(tb testing.TB, addr string) string {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), time.Minute)

@@ -14,16 +14,16 @@ import (
 	"seqd/cmd/e2e/harness/target"
 )
 
-// Report is how a script's statements compare.
+// Report is the result of comparing the two servers' responses to a script.
 type Report struct {
-	// By has the statements by their verdicts. Those that are different come with the two answers.
+	// By lists the statements by verdict. An entry under Different includes both responses.
 	By map[Verdict][]string
-	// Broken are those that end in an internal error, end the session, or keep it, where
-	// PostgreSQL answers: there may be none.
+	// Broken lists the statements that cause an internal error, close the session or hang in seqd, but not in
+	// PostgreSQL. It must be empty.
 	Broken []string
 }
 
-// String gives the numbers.
+// String returns the number of statements for each verdict.
 func (r Report) String() string {
 	var parts []string
 	total := 0
@@ -34,12 +34,12 @@ func (r Report) String() string {
 	return fmt.Sprintf("%4d statements: %s", total, strings.Join(parts, ","))
 }
 
-// passesMax bounds how often a script is played to find what seqd refuses. A refused
-// statement is left out the next time, because in a transaction block it would take
-// the statements behind it along.
+// passesMax limits how many times a script is run to find the statements that seqd does not support. Each pass omits
+// the statements that were rejected before, because an error in a transaction block also makes the following statements
+// fail.
 const passesMax = 50
 
-// Compare plays a script on both servers.
+// Compare runs a script on both servers and compares the responses.
 func Compare(s *Script, postgres, seqd target.Target) (Report, error) {
 	r := Report{By: map[Verdict][]string{}}
 	c := toCase(s.Statements)
@@ -80,7 +80,7 @@ func Compare(s *Script, postgres, seqd target.Target) (Report, error) {
 	return r, nil
 }
 
-// toCase makes one session of the script; a new connection is a new session.
+// toCase converts a script to a case with one session, which reconnects wherever the script does.
 func toCase(statements []Statement) *scenario.Case {
 	c := &scenario.Case{}
 	user := "postgres"
@@ -103,19 +103,19 @@ func toCase(statements []Statement) *scenario.Case {
 	return c
 }
 
-// toStep makes a step of a statement. The rows of COPY go with it in one write: a server that
-// refuses the statement passes over them.
+// toStep converts a statement to a step. The rows for a COPY are sent in the same write as the statement. A server that
+// rejects the statement ignores them.
 func toStep(s Statement) *scenario.Step {
 	step := &scenario.Step{Session: "A", Kind: scenario.Query, SQL: s.SQL, Line: s.Line}
 	if s.Rows != "" {
-		query, _ := json.Marshal(pgproto3.Query{String: s.SQL}) // texts can always be written
+		query, _ := json.Marshal(pgproto3.Query{String: s.SQL}) // Strings always marshal.
 		rows, _ := json.Marshal(pgproto3.CopyData{Data: []byte(s.Rows)})
 		step.Kind, step.SQL = scenario.Wire, fmt.Sprintf("Query %s\nCopyData %s\nCopyDone", query, rows)
 	}
 	return step
 }
 
-// withErrorLine adds to the messages that answer a COPY the line that other errors have.
+// withErrorLine appends an error line in the usual format if the response to a COPY contains an ErrorResponse.
 func withErrorLine(answer []string) []string {
 	for _, line := range answer {
 		var e struct{ Severity, Code, Message string }
@@ -126,13 +126,14 @@ func withErrorLine(answer []string) []string {
 	return answer
 }
 
-// timeLimit ends a statement that hangs.
+// timeLimit is the statement_timeout, which cancels a statement that hangs.
 const timeLimit = patience + time.Second
 
-// patience is how long a statement may take that PostgreSQL answers in a tenth of that.
+// patience is how long a statement can take in seqd. A slower statement counts as broken if it also takes more than ten
+// times as long as in PostgreSQL.
 const patience = 3 * time.Second
 
-// broken tells what no statement may do, "" if it did nothing of that.
+// broken returns the reason why a statement belongs in Report.Broken, or "" if it does not.
 func broken(wanted, got []string, expected, took time.Duration) string {
 	begins := func(answer []string, with string) bool {
 		return slices.ContainsFunc(answer, func(l string) bool { return strings.HasPrefix(l, with) })
@@ -166,8 +167,8 @@ func (s *Script) play(c *scenario.Case, on target.Target, isSeqd bool, took map[
 	return answers, err
 }
 
-// leaveOutRefused keeps from both servers what seqd says that it does not serve. A
-// refusal that is PostgreSQL's own, with the same code, says nothing of seqd.
+// leaveOutRefused marks the statements that seqd rejected as unsupported, so that neither server runs them, and reports
+// whether it found any. It ignores 0A000 errors that do not mention seqd, because PostgreSQL returns those too.
 func leaveOutRefused(c *scenario.Case, answers [][]string) (found bool) {
 	for i, step := range c.Steps {
 		if step.Kind != scenario.Action && step.Runs(true) && refused(answers[i]) {

@@ -16,9 +16,9 @@ import (
 // Script is one of PostgreSQL's regression tests.
 type Script struct {
 	Statements []Statement
-	// setup makes and fills the common tables that the statements name.
+	// setup creates and fills the shared tables that the statements refer to.
 	setup []Statement
-	// expected is what psql prints when PostgreSQL plays all of the script.
+	// expected is psql's output when PostgreSQL runs the whole script.
 	expected string
 }
 
@@ -48,16 +48,16 @@ func Load(dir, name string) (*Script, error) {
 }
 
 var (
-	// copyFile is a COPY from a file of the server. Its rows are sent by the client instead.
+	// copyFile matches a COPY from a file on the server. Load rewrites it so that the client sends the rows.
 	copyFile = regexp.MustCompile(`\\set filename :abs_srcdir '(.*)'\n(COPY \w+ FROM) :'filename';\n`)
-	// aboutTable finds the table that a statement makes or fills.
+	// aboutTable matches a statement that creates, fills or vacuums a table, and captures the table's name.
 	aboutTable = regexp.MustCompile(`(?i)^(?:create table|insert into|copy|vacuum analyze|vacuum) (\w+)`)
-	// aboutIndex finds an index, and its table.
+	// aboutIndex matches CREATE INDEX, and captures the names of the index and its table.
 	aboutIndex = regexp.MustCompile(`^CREATE INDEX (\w+) ON (\w+)`)
 )
 
-// setupFor chooses the statements about the tables that a script names, and about those that they
-// are made of. Loading all would take longer than most scripts do.
+// setupFor selects the setup statements for the tables that a script mentions, and for the tables that those are built
+// from. Loading all tables would take longer than running most scripts.
 func setupFor(script string, common, indexes []Statement) (setup []Statement) {
 	named, made := strings.ToLower(script), map[string]bool{}
 	for _, s := range slices.Backward(common) {
@@ -74,7 +74,7 @@ func setupFor(script string, common, indexes []Statement) (setup []Statement) {
 	}
 	slices.Reverse(setup)
 	for _, s := range indexes {
-		// Those that stay for later scripts are named after their tables.
+		// The indexes that later scripts rely on are named after their tables.
 		if m := aboutIndex.FindStringSubmatch(s.SQL); m != nil && made[m[2]] && strings.HasPrefix(m[1], m[2]+"_") {
 			setup = append(setup, s)
 		}
@@ -82,8 +82,8 @@ func setupFor(script string, common, indexes []Statement) (setup []Statement) {
 	return setup
 }
 
-// prepare plays the setup on a server. What seqd can't make is taken out of it, so that PostgreSQL
-// goes without it, too.
+// prepare runs the setup on a server. It removes the statements that seqd does not support from the setup, so that
+// PostgreSQL runs without them too.
 func (s *Script) prepare(addr string, isSeqd bool) error {
 	ctx := context.Background()
 	conn, err := pgconn.Connect(ctx, "postgres://postgres@"+addr+"/postgres?sslmode=disable")

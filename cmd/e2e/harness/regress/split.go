@@ -1,6 +1,5 @@
-// Package regress plays psql scripts, above all PostgreSQL's own regression tests,
-// on PostgreSQL and on seqd and compares every statement's answer. The scripts are
-// not part of this repository: they come with PostgreSQL's source.
+// Package regress runs psql scripts, mainly PostgreSQL's own regression tests, on PostgreSQL and on seqd, and compares
+// the responses to every statement. The scripts are not part of this repository: they come with PostgreSQL's source.
 package regress
 
 import (
@@ -8,17 +7,16 @@ import (
 	"strings"
 )
 
-// Statement is one statement of a script, or a change of the connection.
+// Statement is one statement of a script, or a command to reconnect.
 type Statement struct {
-	SQL     string // "" for a new connection
-	Connect string // \c: user to connect as; "-" keeps the user
-	Rows    string // the data of COPY FROM stdin
+	SQL     string // Empty for a command to reconnect.
+	Connect string // For \c, the user to connect as; "-" keeps the current user.
+	Rows    string // Data for COPY FROM stdin.
 	Line    int
 }
 
-// Split cuts a psql script into statements, as psql's own scanner does: at
-// semicolons outside of quotes, comments, parentheses and dollar quotes. Backslash
-// commands are left out, but for \c.
+// Split splits a psql script into statements as psql's scanner does, at semicolons outside quotes, comments,
+// parentheses and dollar quotes. It omits backslash commands other than \c.
 func Split(script string) []Statement {
 	s := splitter{rest: script, line: 1}
 	for s.rest != "" {
@@ -32,7 +30,7 @@ type splitter struct {
 	line    int
 	current strings.Builder
 	begun   int // line on which the current statement begins
-	depth   int // of parentheses
+	depth   int // Nesting depth of parentheses.
 	out     []Statement
 }
 
@@ -104,8 +102,7 @@ func (s *splitter) end() {
 	}
 }
 
-// command is a backslash command: one that sends what stands before it ends the
-// statement.
+// command handles a backslash command. A command that sends the query buffer, such as \g, ends the current statement.
 func (s *splitter) command(text string) {
 	if strings.HasPrefix(text, `\g`) || strings.HasPrefix(text, `\crosstab`) || strings.HasPrefix(text, `\watch`) {
 		s.end()
@@ -120,7 +117,7 @@ func (s *splitter) command(text string) {
 	}
 }
 
-// quoted is the length of the quoted text at the beginning.
+// quoted returns the length of the quoted text at the start of the remaining input.
 func (s *splitter) quoted(quote byte) int {
 	before := strings.ToLower(s.current.String())
 	escapes := quote == '\'' && strings.HasSuffix(before, "e") &&
@@ -140,7 +137,7 @@ func isWord(c byte) bool {
 	return c == '_' || c >= 'a' && c <= 'z' || c >= '0' && c <= '9'
 }
 
-// until is the length of text up to the end of the first mark at or behind from.
+// until returns the offset just past the first occurrence of mark at or after the offset from.
 func until(text, mark string, from int) int {
 	if i := strings.Index(text[from:], mark); i >= 0 {
 		return from + i + len(mark)
@@ -148,7 +145,7 @@ func until(text, mark string, from int) int {
 	return len(text)
 }
 
-// comment is the length of the nested comment at the beginning.
+// comment returns the length of the block comment at the start of text. Block comments can be nested.
 func comment(text string) int {
 	depth := 0
 	for i := 0; i+1 < len(text); i++ {

@@ -6,29 +6,29 @@ import (
 	"strings"
 )
 
-// Verdict is how the two answers to a statement compare.
+// Verdict is the result of comparing the two servers' responses to a statement.
 type Verdict string
 
 const (
-	// Equal answers are the same to the byte.
+	// Equal means that the responses are identical.
 	Equal Verdict = "equal"
-	// Unordered answers have the same rows, in an order that the statement leaves open.
+	// Unordered means that the responses have the same rows in a different order, and the statement specifies no order.
 	Unordered Verdict = "in other order"
-	// OtherPlan is an EXPLAIN that both servers answer, each with its plan.
+	// OtherPlan means that both servers ran an EXPLAIN, and returned different plans.
 	OtherPlan Verdict = "other plan"
-	// Moot statements fail on both servers, and would not fail so if nothing had been left out
-	// before them. They say nothing of seqd.
+	// Moot means that the statement fails on both servers only because an earlier statement was omitted. It says
+	// nothing about seqd.
 	Moot Verdict = "moot"
-	// NotServed statements are refused by seqd with 0A000, and played on neither server.
+	// NotServed means that seqd rejects the statement with 0A000 (feature_not_supported), so neither server runs it.
 	NotServed Verdict = "unsupported"
-	// Different is everything else.
+	// Different covers all other cases.
 	Different Verdict = "different"
 )
 
-// Verdicts are all there are, in the order of a report.
+// Verdicts lists all verdicts in the order in which a report shows them.
 var Verdicts = []Verdict{Equal, Unordered, OtherPlan, Moot, NotServed, Different}
 
-// judge compares the answers to a statement that both servers have played.
+// judge compares the responses to a statement that both servers have run.
 func (s *Script) judge(sql string, wanted, got []string) Verdict {
 	explained := func(answer []string) bool { return slices.Contains(answer, "EXPLAIN") }
 	switch message := failure(wanted); {
@@ -44,10 +44,10 @@ func (s *Script) judge(sql string, wanted, got []string) Verdict {
 	return Different
 }
 
-// errorLine finds the message of an error, as far as nothing in it is escaped.
+// errorLine matches an error line, and captures its message up to the first escape sequence.
 var errorLine = regexp.MustCompile(`^ERROR: \w{5}: ([^\\]*)`)
 
-// failure returns the message of an answer's error, "" if it has none.
+// failure returns the error message in a response, or "" if there is none.
 func failure(answer []string) string {
 	for _, line := range answer {
 		if m := errorLine.FindStringSubmatch(line); m != nil {
@@ -62,7 +62,7 @@ var (
 	orderBy     = regexp.MustCompile(`(?i)\border\s+by\b`)
 )
 
-// ordersRows tells whether a statement has an ORDER BY outside of all parentheses.
+// ordersRows reports whether a statement has an ORDER BY outside all parentheses.
 func ordersRows(sql string) bool {
 	for parentheses.MatchString(sql) {
 		sql = parentheses.ReplaceAllString(sql, " ")

@@ -12,8 +12,8 @@ import (
 	"seqd/cmd/e2e/harness/wireclient"
 )
 
-// extended plays Parse, Bind, Describe, Execute and Sync, one Execute after the
-// other while the portal is suspended.
+// extended runs a step with the extended protocol: Parse, Bind, Describe, Execute and Sync. It repeats Execute while
+// the portal is suspended.
 func (p *player) extended(s *Step, sess *session) ([]string, error) {
 	o, err := parseOptions(s.Options)
 	if err != nil {
@@ -57,7 +57,7 @@ func (p *player) collectExtended(name string, sess *session, o options) ([]strin
 		case *pgproto3.ParameterDescription:
 			statementDescribed = true
 		case *pgproto3.RowDescription:
-			// Statement and portal are both described; the portal's has the formats.
+			// Both the statement and the portal are described. Only the portal's description has the formats.
 			if statementDescribed {
 				statementDescribed, lines = false, nil
 			}
@@ -80,7 +80,7 @@ func (p *player) collectExtended(name string, sess *session, o options) ([]strin
 	}
 }
 
-// options are those of an extended step: see the package comment.
+// options holds the options of an extended step; see the package comment.
 type options struct {
 	name    string
 	types   []uint32

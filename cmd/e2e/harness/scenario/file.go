@@ -1,7 +1,6 @@
-// Package scenario reads, runs and records scenario files: statements of one or
-// more sessions with all that a server answers, as text that people can read.
-// The files are recorded from PostgreSQL alone and hold for seqd too; where seqd
-// differs on purpose, the file says so and gives the reason.
+// Package scenario reads, runs and records scenario files. A scenario file is readable text that holds the statements
+// of one or more sessions, with the server's complete responses. The responses are always recorded from PostgreSQL, and
+// seqd must match them. Where seqd differs on purpose, the file says so and gives the reason.
 //
 // A file whose name ends in _pg18.txt is recorded from PostgreSQL 18, and every other file from PostgreSQL 15.
 //
@@ -17,7 +16,7 @@
 //	1 | two lines
 //	SELECT 1
 //
-// Input lines name their session, a capital letter, opened on first use:
+// An input line names its session with a capital letter. A session is opened on first use:
 //
 //	A> sql       one Query message; ".> " continues it on a new line
 //	A| sql       Parse, Bind, Describe, Execute and Sync; ".. " lines are options:
@@ -31,9 +30,9 @@
 //	A= message   writes a message; ".> " adds another one to the same write. A message
 //	             is its name and its JSON in pgproto3, raw "bytes as a Go string", or
 //	             raw T "body"; the answer is shown in the same form
-//	A! connect k=v …, A! disconnect, A! cancel, A! open (with no start-up packet)
-//	A! hear      reads what the server sends without being asked: notifications
-//	! crash      kill -9 of the server, and a new start; ! restart: after a clean stop
+//	A! connect k=v …, A! disconnect, A! cancel, A! open (with no startup packet)
+//	A! hear      reads asynchronous messages from the server, such as notifications
+//	! crash      kills the server with SIGKILL and restarts it; "! restart" stops it cleanly instead
 //
 // The lines up to the next input are the output. Where seqd differs on purpose:
 //
@@ -43,9 +42,9 @@
 //	SEQD:
 //	…
 //
-// The output "(not run)" in one of the two keeps a statement from that server. A
-// statement that seqd does not serve yet carries "# not yet: what is missing" under
-// its output: seqd must then refuse it with 0A000, and must not answer it wrongly.
+// If one of the two blocks is "(not run)", the statement is not sent to that server. A statement that seqd does not
+// support yet has the line "# not yet: what is missing" under its output. seqd must then reject it with 0A000
+// (feature_not_supported) rather than return a wrong result.
 package scenario
 
 import (
@@ -55,10 +54,10 @@ import (
 	"strings"
 )
 
-// Kind is what a step does.
+// Kind is the type of a step.
 type Kind string
 
-// The kinds of steps, by the mark behind the session's letter.
+// In a file, the marker after the session's letter selects the kind of step.
 const (
 	Query    Kind = ">"
 	Extended Kind = "|"
@@ -68,7 +67,7 @@ const (
 	Wire     Kind = "="
 )
 
-// NotRun is the output of a step that one of the servers is not given.
+// NotRun is the output of a step that is not sent to one of the servers.
 const NotRun = "(not run)"
 
 // File is a parsed scenario file.
@@ -78,32 +77,32 @@ type File struct {
 	trail []string // comments and blank lines at the end
 }
 
-// Case is a story on a server of its own.
+// Case is a list of steps that runs on a fresh server.
 type Case struct {
-	ID    string // first word of the title, such as a row of the semantics table
-	Title string // whole text after "case "
+	ID    string // First word of the title, such as the ID of a row in the semantics table.
+	Title string // All text after "case ".
 	Steps []*Step
 	Line  int
-	lead  []string // comments and blank lines above it
+	lead  []string // Comments and blank lines above the case.
 }
 
-// Step is one message (or group of messages) of one session and its answer.
+// Step is one message (or group of messages) from one session, with the server's response.
 type Step struct {
-	Session string // a capital letter; "" for an action on the server
+	Session string // A capital letter; empty for an action on the server.
 	Kind    Kind
-	SQL     string   // or the action
-	Options []string // of an extended step, as written
+	SQL     string   // The statement, or the text of the action.
+	Options []string // Options of an extended step, as written.
 	Line    int
 
-	Postgres []string // output of PostgreSQL
-	Seqd     []string // output of seqd where it differs on purpose, else nil
-	Differs  string   // the reason for that
-	NotYet   string   // what seqd lacks to serve it; it must refuse it
+	Postgres []string // PostgreSQL's output.
+	Seqd     []string // seqd's output if it differs on purpose; otherwise nil.
+	Differs  string   // Reason for the difference.
+	NotYet   string   // Feature that seqd lacks for this step. If it is set, seqd must reject the step.
 
 	lead []string
 }
 
-// Want is the output expected from PostgreSQL or from seqd.
+// Want returns the output expected from PostgreSQL or from seqd.
 func (s *Step) Want(seqd bool) []string {
 	if seqd && s.Seqd != nil {
 		return s.Seqd
@@ -111,13 +110,13 @@ func (s *Step) Want(seqd bool) []string {
 	return s.Postgres
 }
 
-// Runs tells whether the server is given the step at all.
+// Runs reports whether the step is sent to the given server.
 func (s *Step) Runs(seqd bool) bool {
 	w := s.Want(seqd)
 	return len(w) != 1 || w[0] != NotRun
 }
 
-// Input is the step's input as written in the file.
+// Input returns the step's input as written in the file.
 func (s *Step) Input() []string {
 	lines := strings.Split(s.SQL, "\n")
 	mark := s.Session + string(s.Kind)
@@ -148,7 +147,7 @@ func ParseFile(path string) (*File, error) {
 	return Parse(path, string(b))
 }
 
-// parser holds where Parse is: the step that output lines belong to, and which of its blocks.
+// parser holds the state of Parse: the step and the block that the next output lines belong to.
 type parser struct {
 	file    *File
 	lead    []string
@@ -252,7 +251,7 @@ func (p *parser) startBlock(name string) error {
 	return nil
 }
 
-// continuation and option lines must directly follow the input.
+// continuation parses a continuation line or an option line, which must directly follow the input.
 func (p *parser) continuation(line string) error {
 	if p.step == nil || len(p.step.Postgres) > 0 || len(p.lead) > 0 || len(p.step.Options) > 0 {
 		return fmt.Errorf("nothing to continue")
@@ -287,7 +286,7 @@ func (p *parser) output(line string) error {
 	return nil
 }
 
-// String is the file's text, as Parse reads it.
+// String returns the file's text, in the format that Parse reads.
 func (f *File) String() string {
 	var out []string
 	for _, c := range f.Cases {

@@ -22,8 +22,8 @@ type renderer struct {
 
 var txStatus = map[byte]string{'I': "idle", 'T': "in transaction", 'E': "failed transaction"}
 
-// message returns the lines that one message of the server is worth; what only
-// acknowledges (ParseComplete, BindComplete …) is worth none.
+// message returns the output lines for one server message. Acknowledgments such as ParseComplete and BindComplete
+// produce no lines.
 func (r *renderer) message(m pgproto3.BackendMessage) []string {
 	switch m := m.(type) {
 	case *pgproto3.RowDescription:
@@ -101,8 +101,8 @@ func (r *renderer) row(values [][]byte) string {
 	return strings.Join(cells, " | ")
 }
 
-// problem shows an ErrorResponse or NoticeResponse. File, line and routine of the
-// server's source are left out.
+// problem formats an ErrorResponse or NoticeResponse. It omits the location in the server's source (file, line and
+// routine).
 func problem(e *pgproto3.ErrorResponse) []string {
 	severity := e.Severity
 	if e.SeverityUnlocalized != e.Severity {
@@ -139,7 +139,7 @@ func oneLine(s string) string {
 // looksLikeSyntax matches values that a reader of the file (or Parse) would take for something else.
 var looksLikeSyntax = regexp.MustCompile(`^([A-Z]?(>|\||!|<<|=)|#|case |PG:|SEQD:|\.>|\.\.|\([a-z]|[A-Z ]+: |0x)| \| `)
 
-// quoteIfAmbiguous keeps plain values plain and quotes the others as Go does.
+// quoteIfAmbiguous returns a value in Go's quoted form if it could be misread, and unchanged otherwise.
 func quoteIfAmbiguous(s string) string {
 	quoted := strconv.Quote(s)
 	plain := s != "" && s != null && s == strings.TrimSpace(s) && quoted == `"`+s+`"` && !looksLikeSyntax.MatchString(s)

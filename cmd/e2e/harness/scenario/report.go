@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Compare sets a server's outputs against the file, and returns a report of what
-// differs, or "" if nothing does. outs may be short after playErr.
+// Compare compares a server's outputs with the file, and returns a report of the differences, or "" if there are none.
+// If playErr is not nil, outs can have fewer entries than the case has steps.
 func Compare(c *Case, outs [][]string, seqd bool, playErr error) string {
 	var b strings.Builder
 	bad := playErr != nil
@@ -42,7 +42,7 @@ func Compare(c *Case, outs [][]string, seqd bool, playErr error) string {
 	return b.String()
 }
 
-// refused tells whether a statement was answered with feature_not_supported.
+// refused reports whether a statement failed with 0A000 (feature_not_supported).
 func refused(out []string) bool {
 	return slices.ContainsFunc(out, func(l string) bool {
 		return strings.HasPrefix(l, "ERROR: 0A000: ") || strings.HasPrefix(l, "ErrorResponse ") && strings.Contains(l, `"Code":"0A000"`)
@@ -84,8 +84,8 @@ func Diff(want, got []string) []string {
 	return out
 }
 
-// Record puts PostgreSQL's outputs into the case. A statement whose output is
-// marked as different on purpose keeps seqd's side and its reason.
+// Record stores PostgreSQL's outputs in the case. If a step is marked as different on purpose, seqd's output and the
+// reason are kept.
 func Record(c *Case, outs [][]string) {
 	for i, s := range c.Steps {
 		if s.Runs(false) {
@@ -99,7 +99,7 @@ type Tally struct {
 	Cases, Statements, Equal, Different, NotYet int
 }
 
-// Add counts a case that was as the file says.
+// Add counts a case whose output matched the file.
 func (t *Tally) Add(c *Case) {
 	t.Cases++
 	for _, s := range c.Steps {
@@ -115,7 +115,7 @@ func (t *Tally) Add(c *Case) {
 	}
 }
 
-// Sum is the line for the end of a run.
+// Sum returns the summary line for the end of a run.
 func (t *Tally) Sum(version string) string {
 	line := fmt.Sprintf("%d cases, %d statements, %d equal to PostgreSQL %s, %d deliberate differences",
 		t.Cases, t.Statements, t.Equal, version, t.Different)
@@ -125,7 +125,7 @@ func (t *Tally) Sum(version string) string {
 	return line
 }
 
-// NeedsDisk tells whether the case stops its server and goes on.
+// NeedsDisk reports whether the case crashes or restarts its server, so that the data must be on disk.
 func (c *Case) NeedsDisk() bool {
 	return slices.ContainsFunc(c.Steps, func(s *Step) bool { return s.Kind == Action && s.Session == "" })
 }

@@ -16,27 +16,27 @@ import (
 // Env is a fresh server for one case.
 type Env interface {
 	Addr() string
-	Crash() error   // kill -9, and a new start on the same data
-	Restart() error // a clean stop, and a new start
+	Crash() error   // Kills the server with SIGKILL, and starts it again on the same data.
+	Restart() error // Stops the server cleanly, and starts it again.
 	Close() error
 }
 
-// waiting is the output of a statement without an answer.
+// waiting is the output of a statement that has not received a response yet.
 const waiting = "(waiting)"
 
-// waitingTime is how long a statement must stay without an answer to count as waiting.
+// waitingTime is how long a statement must go without a response to count as waiting.
 const waitingTime = 300 * time.Millisecond
 
-// Mode says for whom a case is played.
+// Mode configures how a case is run.
 type Mode struct {
-	Seqd   bool // against seqd, not PostgreSQL
-	Record bool // with no expectation of the answers
-	// Switch, if not nil, is called before a step of another session than the last.
+	Seqd   bool // The server is seqd rather than PostgreSQL.
+	Record bool // The responses are not known in advance.
+	// Switch, if not nil, is called before a step whose session differs from the previous step's session.
 	Switch func() error
-	// Took, if not nil, is told how long each step took.
+	// Took, if not nil, is called with the duration of each step.
 	Took func(*Step, time.Duration)
-	// Waits, if not nil, is called when a statement that must wait was silent for a while.
-	// It returns when the statement has surely arrived where it waits.
+	// Waits, if not nil, is called when a statement that is expected to wait has had no response for waitingTime. It
+	// must return only when the statement has reached the point where it waits.
 	Waits func() error
 }
 
@@ -47,8 +47,8 @@ func (m *Mode) arrived() error {
 	return m.Waits()
 }
 
-// Run plays a case and returns the output of each step. An error means that the
-// play could not go on; outputs up to there are returned.
+// Run runs a case and returns the output of each step. If it cannot continue, it returns the outputs so far and an
+// error.
 func Run(c *Case, env Env, mode Mode) ([][]string, error) {
 	p := &player{env: env, mode: mode, sessions: map[string]*session{}}
 	defer p.closeAll()
@@ -89,12 +89,12 @@ type player struct {
 type session struct {
 	conn   *wireclient.Conn
 	render *renderer
-	asked  []uint32 // SSLRequest and GSSENCRequest, once answered
-	raw    bool     // bytes were sent that may be no whole message
-	held   []string // lines of a statement that waits: when they are sent is no matter
+	asked  []uint32 // Codes of the SSLRequest and GSSENCRequest that the server has answered.
+	raw    bool     // Raw bytes were sent, which may not form a complete message.
+	held   []string // Output of a waiting statement, held back so that its timing does not matter.
 }
 
-// end closes the session, politely where the server can understand it.
+// end closes the session. It sends Terminate first, if the server is in a state to understand it.
 func (s *session) end() {
 	if s.raw {
 		_ = s.conn.Close()
@@ -142,8 +142,8 @@ func (p *player) step(s *Step) ([]string, error) {
 	return p.collect(s.Session, sess, wireclient.Timeout)
 }
 
-// session returns the session of that name, opening it on first use. When the
-// server refuses it, the session is nil and out says what the server said.
+// session returns the named session, and opens it on first use. If the server refuses the connection, the session is
+// nil and out holds the server's response.
 func (p *player) session(name string, params map[string]string) (sess *session, out []string, err error) {
 	if s := p.sessions[name]; s != nil {
 		return s, nil, nil
@@ -168,7 +168,7 @@ func (p *player) session(name string, params map[string]string) (sess *session, 
 	return p.add(name, conn), nil, nil
 }
 
-// open connects and sends no start-up packet.
+// open connects without sending a startup packet.
 func (p *player) open(name string) error {
 	conn, err := wireclient.Dial(p.env.Addr())
 	if err == nil {
@@ -184,8 +184,9 @@ func (p *player) add(name string, conn *wireclient.Conn) *session {
 	return s
 }
 
-// collect reads up to ReadyForQuery. After patience without a message a Query
-// counts as waiting; the end of the connection is shown, and ends the session.
+// collect reads up to ReadyForQuery, and waits at most patience for each message. If patience is waitingTime, a timeout
+// means that the statement is waiting. If the connection closes, collect notes that in the output and removes the
+// session.
 func (p *player) collect(name string, sess *session, patience time.Duration) ([]string, error) {
 	out := append([]string{}, sess.held...)
 	sess.held = nil
@@ -212,7 +213,7 @@ func (p *player) collect(name string, sess *session, patience time.Duration) ([]
 	}
 }
 
-// hear reads what the server sends without being asked.
+// hear reads asynchronous messages from the server, such as notifications.
 func (p *player) hear(s *Step, sess *session) (out []string, err error) {
 	for {
 		m, err := sess.conn.Receive(p.patience(s, batch{}, len(out)))
@@ -268,7 +269,7 @@ func (p *player) action(s *Step) ([]string, error) {
 func (p *player) serverAction(verb string) error {
 	switch verb {
 	case "crash":
-		// Sessions stay connected until then: an open transaction must be open when it comes.
+		// Close the sessions only after the crash, so that open transactions are still open when it happens.
 		err := p.env.Crash()
 		for _, s := range p.sessions {
 			_ = s.conn.Close()

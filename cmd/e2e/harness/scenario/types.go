@@ -2,8 +2,8 @@ package scenario
 
 import "fmt"
 
-// typeNames are the types by which columns and parameters are shown: object ids
-// of PostgreSQL's built-in types never change (pg_type.dat).
+// typeNames maps type OIDs to the names that are shown for columns and parameters. The OIDs of PostgreSQL's built-in
+// types never change (see pg_type.dat).
 var typeNames = map[uint32]string{
 	16: "bool", 17: "bytea", 18: "char", 19: "name", 20: "int8", 21: "int2", 22: "int2vector",
 	23: "int4", 24: "regproc", 25: "text", 26: "oid", 27: "tid", 28: "xid", 29: "cid", 30: "oidvector",
@@ -18,7 +18,7 @@ var typeNames = map[uint32]string{
 	3926: "int8range", 4089: "regnamespace", 4096: "regrole", 5069: "xid8", 5038: "pg_snapshot",
 }
 
-// typeOIDs is the reverse, for the option "types".
+// typeOIDs is the inverse of typeNames, for the option "types".
 var typeOIDs = func() map[string]uint32 {
 	m := make(map[string]uint32, len(typeNames))
 	for oid, name := range typeNames {
@@ -27,7 +27,8 @@ var typeOIDs = func() map[string]uint32 {
 	return m
 }()
 
-// typeName shows an object id that is not built in as "type?", since it differs from run to run.
+// typeName returns the name of a type. A type that is not built in is shown as "type?", because its OID differs from
+// run to run.
 func typeName(oid uint32, typmod int32) string {
 	name, ok := typeNames[oid]
 	if !ok {

@@ -18,44 +18,44 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// ClusterOptions says how a cluster is started.
+// ClusterOptions configures a cluster.
 type ClusterOptions struct {
 	Nodes   int
-	DataDir string   // of all, with a folder for each; "" is --ephemeral
-	Args    []string // further flags of each
-	Binary  string   // see Options
-	// Hosts are where the nodes run; nil: all on this machine's loopback.
+	DataDir string   // Parent of the nodes' data directories; empty means --ephemeral.
+	Args    []string // Additional flags for every node.
+	Binary  string   // See Options.Binary.
+	// Hosts describes where each node runs. If it is nil, all nodes use this machine's loopback address.
 	Hosts []Host
-	// CommandArgs are further flags of Command.
+	// CommandArgs are additional flags for Command.
 	CommandArgs []string
-	// Advertise returns where others reach a node that listens at an address; nil: there.
+	// Advertise maps a node's listen address to the address at which other nodes reach it. If it is nil, they use the
+	// listen address.
 	Advertise func(addr string) (string, error)
 	// Logs has an Options.Log for each node. It may be nil.
 	Logs []io.Writer
 }
 
-// Host is where a node runs.
+// Host describes where a node runs.
 type Host struct {
-	Addr   string   // IP address
-	Prefix []string // of the command, if it has to be run otherwise than by itself
-	Args   []string // further flags
+	Addr   string   // IP address.
+	Prefix []string // Command prefix, if seqd must run through another program.
+	Args   []string // Additional flags.
 }
 
-// Cluster is several seqd processes of one cluster, each with ports that it keeps
-// over its restarts. Node i is named node<i+1>. Its methods may be used by several
-// goroutines, on different nodes.
+// Cluster is a cluster of seqd processes. Each node keeps its ports across restarts, and node i is named node<i+1>.
+// Methods can be called concurrently for different nodes.
 type Cluster struct {
 	Nodes []*Server
 
-	sql, peer []string // addresses
-	advertise []string // nil: peer
+	sql, peer []string // Client and cluster addresses of the nodes.
+	advertise []string // Advertised cluster addresses; nil means the same as peer.
 	options   ClusterOptions
 	mu        sync.Mutex
-	silent    map[int]bool // paused or ended: not to be asked
+	silent    map[int]bool // Nodes that are paused or stopped, and must not be queried.
 }
 
-// StartCluster starts the first node, and then the others at once, and waits until
-// all are ready. They may not have their votes yet: see AwaitVoters.
+// StartCluster starts the first node, then the others concurrently, and waits until all are ready. The other nodes
+// might not be voters yet; see AwaitVoters.
 func StartCluster(o ClusterOptions) (*Cluster, error) {
 	if _, err := Binary(); err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func StartCluster(o ClusterOptions) (*Cluster, error) {
 	}
 	for i, s := range c.Nodes {
 		if s.opts.DataDir != "" {
-			s.opts.Args = c.argsOf(i) // a restart needs to be told of nobody
+			s.opts.Args = c.argsOf(i) // A node that has data restarts without --join.
 		}
 	}
 	return c, nil
@@ -124,19 +124,19 @@ func (c *Cluster) argsOf(i int) []string {
 	return args
 }
 
-// NodeID is the name of node i.
+// NodeID returns the name of node i.
 func NodeID(i int) string { return fmt.Sprintf("node%d", i+1) }
 
-// Ports that the kernel hands out by itself (from 32768 on) are no good for a node
-// that comes back after a while: any connection may have taken its port meanwhile.
+// Nodes use ports below the kernel's ephemeral range, which starts at 32768. While a node is down, any outgoing
+// connection could take an ephemeral port, and the node could then not restart on it.
 const (
 	firstPort = 10000
 	lastPort  = 32000
 	blockSize = 1000
 )
 
-// block is the ports that this process alone takes: tests of several packages run at
-// the same time. It listens on the first of them for as long as it lives.
+// block is the range of ports that is reserved for this process, because the tests of several packages run at the same
+// time. The process claims the range by listening on its first port until it exits.
 var block struct {
 	sync.Mutex
 	claim net.Listener
@@ -144,7 +144,7 @@ var block struct {
 	used  int
 }
 
-// FreePort is an address of this machine that nobody listens on, for this process alone.
+// FreePort returns an unused loopback address whose port is reserved for this process.
 func FreePort() (string, error) {
 	ports, err := freePorts(1)
 	if err != nil {
@@ -153,7 +153,7 @@ func FreePort() (string, error) {
 	return ports[0], nil
 }
 
-// freePorts returns addresses on which nobody listens.
+// freePorts returns n unused loopback addresses.
 func freePorts(n int) (addrs []string, err error) {
 	block.Lock()
 	defer block.Unlock()
@@ -182,7 +182,7 @@ func freePorts(n int) (addrs []string, err error) {
 	return nil, fmt.Errorf("fewer than %d free ports", n)
 }
 
-// each calls f for all nodes from the first one on at once.
+// each calls f concurrently for every node whose index is at least first.
 func (c *Cluster) each(first int, f func(*Server) error) error {
 	errs := make([]error, len(c.Nodes))
 	var wg sync.WaitGroup
@@ -193,7 +193,7 @@ func (c *Cluster) each(first int, f func(*Server) error) error {
 	return errors.Join(errs...)
 }
 
-// DSN is a connection URL of node i, the same for ever.
+// DSN returns the connection URL of node i, which stays the same across restarts.
 func (c *Cluster) DSN(i int) string {
 	return "postgres://postgres@" + c.sql[i] + "/postgres?sslmode=disable"
 }
@@ -218,13 +218,13 @@ func (c *Cluster) KillAll() error {
 	return c.each(0, (*Server).Kill9)
 }
 
-// Stop asks node i to end and waits until it has.
+// Stop shuts down node i and waits until it has exited.
 func (c *Cluster) Stop(i int) error {
 	c.setSilent(i, true)
 	return c.Nodes[i].Stop()
 }
 
-// StopAll asks all nodes to end at the same moment, and waits until they have.
+// StopAll shuts down all nodes concurrently and waits until they have exited.
 func (c *Cluster) StopAll() error {
 	for i := range c.Nodes {
 		c.setSilent(i, true)
@@ -239,7 +239,7 @@ func (c *Cluster) Restart(i int) error {
 	return err
 }
 
-// RestartAll starts all nodes again, at once: none is ready before a majority runs.
+// RestartAll restarts all nodes concurrently, because no node becomes ready until a quorum is running.
 func (c *Cluster) RestartAll() error {
 	err := c.each(0, (*Server).Restart)
 	for i := range c.Nodes {
@@ -254,14 +254,14 @@ func (c *Cluster) Pause(i int) error {
 	return c.Nodes[i].Pause()
 }
 
-// Resume lets a paused node i go on.
+// Resume continues node i after Pause.
 func (c *Cluster) Resume(i int) error {
 	err := c.Nodes[i].Resume()
 	c.setSilent(i, err != nil)
 	return err
 }
 
-// Command runs `seqd cluster …` by way of node i and returns what it prints.
+// Command runs `seqd cluster …` against node i and returns its output.
 func (c *Cluster) Command(i int, args ...string) (string, error) {
 	bin, err := Binary()
 	if err != nil {
@@ -281,7 +281,7 @@ var leaderLine = regexp.MustCompile(`(?m)^leader: +node([0-9]+)$`)
 
 var termLine = regexp.MustCompile(`(?m)^term: +([0-9]+)$`)
 
-// Term is the number of the newest leadership that node i knows of.
+// Term returns the latest Raft term that node i knows of.
 func (c *Cluster) Term(i int) (int, error) {
 	status, err := c.Command(i, "status")
 	m := termLine.FindStringSubmatch(status)
@@ -291,7 +291,7 @@ func (c *Cluster) Term(i int) (int, error) {
 	return strconv.Atoi(m[1])
 }
 
-// Leader is the node that leads, and knows it; it waits for one.
+// Leader waits until a node reports itself as the leader, and returns its index.
 func (c *Cluster) Leader() (int, error) {
 	var last error
 	for range Attempts() {
@@ -312,8 +312,8 @@ func (c *Cluster) Leader() (int, error) {
 	return 0, fmt.Errorf("no leader within %v: %w\n%s", StartTimeout, last, c.Tail())
 }
 
-// LeaderAsSeenBy is the node that leads in the eyes of another one, "" if that knows of none.
-// One whose disk hangs takes itself for the leader until the disk answers.
+// LeaderAsSeenBy returns the name of the leader according to node i, or "" if that node knows of no leader. A leader
+// whose disk hangs still reports itself as the leader until the disk responds.
 func (c *Cluster) LeaderAsSeenBy(i int) (string, error) {
 	status, err := c.Command(i, "status")
 	m := leaderLine.FindStringSubmatch(status)
@@ -323,8 +323,8 @@ func (c *Cluster) LeaderAsSeenBy(i int) (string, error) {
 	return "node" + m[1], nil
 }
 
-// AwaitVoters waits until all nodes have their votes and have what is committed, but for what
-// clients commit at that moment.
+// AwaitVoters waits until all nodes are voters and have caught up with the leader. It tolerates a lag of a few entries,
+// which clients may be committing at that moment.
 func (c *Cluster) AwaitVoters() error {
 	want := regexp.MustCompile(`(?m)^node\d+ .* (voter|leader) +\d `)
 	var status string
@@ -340,8 +340,8 @@ func (c *Cluster) AwaitVoters() error {
 	return fmt.Errorf("not all nodes have kept up and a vote after %v:\n%s", StartTimeout, status)
 }
 
-// AwaitApplied waits until every node has applied what the leader has applied by
-// now: before a node says that a name does not exist, it does just that.
+// AwaitApplied waits until every node has applied all entries that the leader has applied so far. It drops a
+// nonexistent sequence on each node, because a node catches up before it reports that a name does not exist.
 func (c *Cluster) AwaitApplied() error {
 	ctx, cancel := context.WithTimeout(context.Background(), StartTimeout)
 	defer cancel()
@@ -358,7 +358,7 @@ func (c *Cluster) AwaitApplied() error {
 	return nil
 }
 
-// Tail is the last output of all nodes.
+// Tail returns the most recent output of all nodes.
 func (c *Cluster) Tail() string {
 	var b strings.Builder
 	for i, s := range c.Nodes {
@@ -369,7 +369,7 @@ func (c *Cluster) Tail() string {
 	return b.String()
 }
 
-// Close kills all nodes that still run.
+// Close kills all nodes that are still running.
 func (c *Cluster) Close() error {
 	return c.each(0, func(s *Server) error {
 		if s.proc == nil {

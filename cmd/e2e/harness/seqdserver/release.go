@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// ErrNoHistory says that the sources of an earlier release are not at hand: this is
-// no clone with its history.
+// ErrNoHistory reports that the source of an earlier release is unavailable, because this checkout lacks the Git
+// history.
 var ErrNoHistory = errors.New("the sources of the release are not in the history of this clone")
 
-// BuildRelease builds the seqd of an earlier commit into a folder.
+// BuildRelease builds seqd from an earlier commit into a directory.
 func BuildRelease(commit, folder string) (string, error) {
 	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	if err != nil {

@@ -2,13 +2,13 @@ package target
 
 import "sync"
 
-// pool has the servers that no case uses at the moment.
+// pool holds the servers that no case is using.
 type pool[T any] struct {
 	mu   sync.Mutex
 	list []T
 }
 
-// take returns one of them, and false if there is none.
+// take removes and returns an idle server. It returns false if there is none.
 func (p *pool[T]) take() (x T, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -9,12 +9,12 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// sharedSQL lists the statements that drop what users have created beside the database postgres.
+// sharedSQL generates the statements that drop the databases and roles that users have created.
 const sharedSQL = `
 SELECT format('DROP DATABASE %I WITH (FORCE)', datname) FROM pg_database WHERE oid >= 16384
 UNION ALL` + rolesSQL
 
-// looksSQL are questions whose answers tell whether it is as new.
+// looksSQL lists the queries whose results show whether a server is in its initial state.
 var looksSQL = []string{
 	"SELECT concat_ws('|', oid, datname, datdba, datacl, datallowconn, datconnlimit, datistemplate) FROM pg_database ORDER BY oid",
 	"SELECT concat_ws('|', rolname, rolsuper, rolinherit, rolcreaterole, rolcreatedb, rolcanlogin, rolreplication, rolbypassrls, " +
@@ -25,8 +25,8 @@ var looksSQL = []string{
 	leftSQL,
 }
 
-// renew drops all that users have created, and tells how a seqd looks then. The database
-// postgres stays: its OID, by which PostgreSQL sorts what it lists, is below all others.
+// renew drops all objects that users have created in seqd, and returns the results of looksSQL. It does not recreate
+// the database postgres, which must keep the lowest OID because PostgreSQL sorts some lists by OID.
 func renew(dsn string) (looks string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), seqdserver.StartTimeout)
 	defer cancel()

@@ -1,5 +1,5 @@
-// Package testskip ends tests that lack something which is not part of the repository:
-// they are skipped aloud, or fail where it must be there.
+// Package testskip handles tests whose external dependencies are missing. Such a test is skipped with a prominent
+// message, or fails if the environment requires the dependency.
 package testskip
 
 import (
@@ -8,14 +8,15 @@ import (
 	"testing"
 )
 
-// Variables that, set to 1, turn something missing into a failure. CI sets them.
+// Setting one of these environment variables to 1 makes a missing dependency a failure. CI sets them.
 const (
 	Postgres = "SEQD_REQUIRE_POSTGRES" // PostgreSQL 15
 	Clients  = "SEQD_REQUIRE_CLIENTS"  // drivers, tools, a browser
-	Root     = "SEQD_REQUIRE_ROOT"     // the right to run programs as other users, and setpriv
+	Root     = "SEQD_REQUIRE_ROOT"     // setpriv, and permission to run programs as other users
 )
 
-// Missing ends a test that can't run, why tells what it lacks.
+// Missing skips a test that cannot run, or fails it if the environment variable is set to 1. why describes the missing
+// dependency.
 func Missing(tb testing.TB, variable string, why error) {
 	tb.Helper()
 	if os.Getenv(variable) == "1" {

@@ -1,6 +1,5 @@
-// Package wireclient is a PostgreSQL client that hides nothing: it sends the
-// messages it is told to, and hands out every message of the server as it came.
-// The scenario and dialogue tests look through it.
+// Package wireclient is a low-level PostgreSQL client. It sends exactly the messages that the caller passes, and
+// returns every server message unchanged. The scenario and dialogue tests use it.
 package wireclient
 
 import (
@@ -16,25 +15,25 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// Timeout is how long an answer may take before a test gives up.
+// Timeout is how long a test waits for a response.
 const Timeout = 20 * time.Second
 
-// ErrClosed says that the server has closed the connection.
+// ErrClosed reports that the server has closed the connection.
 var ErrClosed = errors.New("connection closed by the server")
 
-// ErrNotMessage says that the server sent what is no message of protocol 3.
+// ErrNotMessage reports that the server sent data that is not a valid message of protocol version 3.
 var ErrNotMessage = errors.New("not a message of protocol 3")
 
-// Conn is one connection. Its methods are for one goroutine.
+// Conn is a connection. It is not safe for concurrent use.
 type Conn struct {
-	// PID and SecretKey are what BackendKeyData said.
+	// PID and SecretKey are the values from BackendKeyData.
 	PID       uint32
 	SecretKey []byte
 
 	nc       net.Conn
 	frontend *pgproto3.Frontend
 	incoming chan pgproto3.BackendMessage
-	readErr  error // why read ended; valid once incoming is closed
+	readErr  error // Error that stopped read; valid once incoming is closed.
 }
 
 // Dial opens a connection and sends nothing.
@@ -46,8 +45,8 @@ func Dial(addr string) (*Conn, error) {
 	return &Conn{nc: nc, frontend: pgproto3.NewFrontend(nc, nc)}, nil
 }
 
-// Connect opens a connection and starts a session, which must be let in without a
-// password. It returns what the server said up to ReadyForQuery.
+// Connect opens a connection and starts a session. The server must not require a password. Connect also returns the
+// server's messages up to ReadyForQuery.
 func Connect(addr string, params map[string]string) (*Conn, []pgproto3.BackendMessage, error) {
 	c, err := Dial(addr)
 	if err != nil {
@@ -74,8 +73,8 @@ func Connect(addr string, params map[string]string) (*Conn, []pgproto3.BackendMe
 	}
 }
 
-// Cancel sends a CancelRequest for pid on a connection of its own, and waits for
-// the server to close that, as it does whether or not the key fits.
+// Cancel sends a CancelRequest for pid on a new connection. It waits for the server to close that connection, which the
+// server does whether or not the key is correct.
 func Cancel(addr string, pid uint32, key []byte) error {
 	c, err := Dial(addr)
 	if err != nil {
@@ -91,7 +90,7 @@ func Cancel(addr string, pid uint32, key []byte) error {
 	return nil
 }
 
-// Send writes the messages in one piece.
+// Send sends the messages in a single write.
 func (c *Conn) Send(msgs ...pgproto3.FrontendMessage) error {
 	var buf []byte
 	for _, m := range msgs {
@@ -103,7 +102,7 @@ func (c *Conn) Send(msgs ...pgproto3.FrontendMessage) error {
 	return c.SendRaw(buf)
 }
 
-// SendRaw writes bytes that need be no message.
+// SendRaw writes arbitrary bytes, which need not form a message.
 func (c *Conn) SendRaw(b []byte) error {
 	if err := c.nc.SetWriteDeadline(time.Now().Add(Timeout)); err != nil {
 		return err
@@ -129,8 +128,8 @@ func (c *Conn) ReceiveByte() (byte, error) {
 	return b[0], nil
 }
 
-// Receive returns the server's next message, or os.ErrDeadlineExceeded when none
-// has come within d; it may then be called again.
+// Receive returns the server's next message, or os.ErrDeadlineExceeded if none arrives within d. It can be called again
+// after a timeout.
 func (c *Conn) Receive(d time.Duration) (pgproto3.BackendMessage, error) {
 	if c.incoming == nil {
 		c.incoming = make(chan pgproto3.BackendMessage, 1024)
@@ -149,8 +148,8 @@ func (c *Conn) Receive(d time.Duration) (pgproto3.BackendMessage, error) {
 	}
 }
 
-// read runs until the connection ends, so that a waiting statement can be watched
-// without a deadline that might cut a message in two.
+// read receives messages in the background until the connection closes. Receive can then time out on a waiting
+// statement without a socket deadline, which could expire in the middle of a message.
 func (c *Conn) read() {
 	defer close(c.incoming)
 	for {
@@ -167,13 +166,13 @@ func (c *Conn) read() {
 func (c *Conn) Close() error {
 	err := c.nc.Close()
 	if c.incoming != nil {
-		for range c.incoming { // let read end
+		for range c.incoming { // Drain the channel so that read can return.
 		}
 	}
 	return err
 }
 
-// Terminate ends the session politely and waits until the server has let go.
+// Terminate sends a Terminate message, and waits until the server has closed the connection.
 func (c *Conn) Terminate() {
 	if c.Send(&pgproto3.Terminate{}) == nil {
 		deadline := time.Now().Add(Timeout)
@@ -186,12 +185,12 @@ func (c *Conn) Terminate() {
 	_ = c.Close()
 }
 
-// clone copies a message, because Frontend reuses the one that it hands out.
+// clone copies a message, because Frontend reuses the messages that it returns.
 func clone(m pgproto3.BackendMessage) pgproto3.BackendMessage {
 	const header = 5
 	b, err := m.Encode(nil)
 	if err != nil {
-		panic(fmt.Sprintf("encode %T: %v", m, err)) // it was decoded a moment ago
+		panic(fmt.Sprintf("encode %T: %v", m, err)) // Cannot happen: the message was just decoded.
 	}
 	if int(binary.BigEndian.Uint32(b[1:])) != len(b)-1 {
 		panic(fmt.Sprintf("%T: not one message", m))
@@ -203,7 +202,7 @@ func clone(m pgproto3.BackendMessage) pgproto3.BackendMessage {
 	return c
 }
 
-// closedOr tells the end of a connection from an answer that is no message.
+// closedOr converts a read error to ErrClosed or ErrNotMessage. It returns a timeout unchanged.
 func closedOr(err error) error {
 	var ne *net.OpError
 	switch {
