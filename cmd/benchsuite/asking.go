@@ -2,10 +2,11 @@ package main
 
 import "fmt"
 
-// Clients that don't prepare their statements, and those that ask for many sequences.
+// askedSequences is the number of sequences in the workload that selects a sequence by name.
 const askedSequences = 100
 
-// asking compares other ways to ask for one value. The null server shows what the round trips alone allow.
+// asking measures other ways to request one value, such as unprepared statements. The null server, which sends canned
+// responses, shows the limit that the round trips alone impose.
 func (s *suite) asking() error {
 	const clients = 32
 	names := []string{seqdDisk, before, postgres}

@@ -12,12 +12,12 @@ import (
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
-// neighbour is a client that could hold others up. It sends one query again and again.
+// neighbour is a client that could delay other clients. It sends one query repeatedly.
 type neighbour struct {
 	bench, row string
 	sql        string
-	depth      int  // how many queries it sends at once; 0: it stays silent
-	slow       bool // it reads little at a time
+	depth      int  // Number of queries that it sends at once; 0 means that it is idle.
+	slow       bool // It reads the responses slowly.
 }
 
 var neighbours = []neighbour{
@@ -29,7 +29,7 @@ var neighbours = []neighbour{
 	{"Mutex", "during mutex contention (pg_stat_activity)", "SELECT count(last_value) FROM pg_stat_activity, s", 1, false},
 }
 
-// beside measures a light client beside each of the neighbours.
+// beside measures the latency of a light client while each of the neighbours runs.
 func (s *suite) beside() error {
 	for _, n := range neighbours {
 		m, err := s.inTurn("Beside"+n.bench, []string{seqdDisk, before, postgres}, func(v *server) (map[string]float64, error) {
@@ -56,7 +56,7 @@ func (s *suite) beside() error {
 	return nil
 }
 
-// light draws a value about every millisecond.
+// light calls nextval about once per millisecond.
 func light(conn net.Conn, span time.Duration) (*result.Latency, error) {
 	query, err := (&pgproto3.Query{String: "SELECT nextval('s')"}).Encode(nil)
 	latency, answers := result.NewLatency(), bufio.NewReader(conn)
@@ -70,7 +70,7 @@ func light(conn net.Conn, span time.Duration) (*result.Latency, error) {
 	return latency, err
 }
 
-// pester goes on until the connection is closed.
+// pester sends the query repeatedly until the connection is closed.
 func (n neighbour) pester(conn net.Conn) error {
 	query, err := (&pgproto3.Query{String: n.sql}).Encode(nil)
 	queries, answers := bytes.Repeat(query, n.depth), bufio.NewReaderSize(conn, 64<<10)

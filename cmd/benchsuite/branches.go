@@ -8,10 +8,10 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// branchRows is how many rows the template has: a test's fixtures.
+// branchRows is the number of rows in the template database. They represent a test's fixtures.
 const branchRows = 10_000
 
-// branches measures what a new database for a test costs, with its fixtures in it.
+// branches measures the cost of creating a test database from a template that holds fixtures.
 func (s *suite) branches() error {
 	names := []string{seqdDisk, postgres}
 	servers, err := s.start(names)
@@ -50,7 +50,7 @@ func makeGolden(v *server) error {
 	return err
 }
 
-// branch makes databases for one turn. Dropping them is not measured.
+// branch creates databases repeatedly for one measurement. The time to drop them is not included.
 func (s *suite) branch(v *server) (map[string]float64, error) {
 	ctx := context.Background()
 	conn, err := pgx.Connect(ctx, v.dsn())

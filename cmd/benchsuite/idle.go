@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// openIdle opens connections that log in, draw one value and then say nothing. They are
-// bare sockets, so that this process needs little for them.
+// openIdle opens connections that log in, call nextval once and then stay idle. They are bare sockets, so that they use
+// little memory in this process.
 func openIdle(addr string, n int) ([]net.Conn, error) {
 	conns := make([]net.Conn, n)
 	errs := make([]error, n)

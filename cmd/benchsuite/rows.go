@@ -11,14 +11,14 @@ const (
 	workUnit   = "transactions/s"
 )
 
-// rowLoad is transactions that change rows.
+// rowLoad is a workload of transactions that change rows.
 type rowLoad struct {
 	bench, row string
-	tables     string // are made anew for each turn
+	tables     string // Tables that are recreated for each measurement.
 	setup      string
-	script     string // for pgbench
-	// done counts the work in the tables, since a worker that finds no job has had a transaction, too. It
-	// gives NULL if they are not as they must be.
+	script     string // The pgbench script.
+	// done is a query that counts the completed work in the tables, and returns NULL if they are inconsistent. The
+	// number of transactions would be too high, because it includes workers that found no job.
 	done string
 }
 
@@ -53,7 +53,7 @@ var rowLoads = []rowLoad{
 	},
 }
 
-// rowLocks measures what people build of row locks.
+// rowLocks measures common uses of row locks, such as a job queue.
 func (s *suite) rowLocks() error {
 	servers, err := s.withRowLocks()
 	if err != nil {
@@ -71,7 +71,7 @@ func (s *suite) rowLocks() error {
 	return nil
 }
 
-// withRowLocks returns the servers to compare. An older build of seqd may not be among them.
+// withRowLocks returns the servers to compare. It omits the earlier build of seqd if that build lacks row locks.
 func (s *suite) withRowLocks() ([]*server, error) {
 	servers, err := s.start([]string{seqdDisk, before, postgres})
 	return slices.DeleteFunc(servers, func(v *server) bool {
@@ -84,7 +84,7 @@ func (s *suite) withRowLocks() ([]*server, error) {
 	}), err
 }
 
-// changeRows is one turn of a load.
+// changeRows runs one measurement of a workload.
 func (s *suite) changeRows(v *server, l rowLoad) (map[string]float64, error) {
 	if err := execute(v.dsn(), l.setup); err != nil {
 		return nil, err

@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// suite is one run.
+// suite holds the state of one benchmark run.
 type suite struct {
 	rounds  int
 	span    time.Duration
 	begun   time.Time
 	stopped atomic.Bool
 	running map[string]*server
-	folder  string // of the data, thrown away at the end
+	folder  string // Directory for the servers' data; deleted at the end.
 	rows    []row
-	lines   []string // for benchstat
+	lines   []string // Output for benchstat.
 	notes   []string
 }
 
@@ -66,7 +66,7 @@ func (p part) hasOwnTable() bool {
 	return slices.ContainsFunc(ownTableParts, func(o part) bool { return o.name == p.name })
 }
 
-// errStopped says that the user has ended the run.
+// errStopped reports that the user has interrupted the run.
 var errStopped = errors.New("interrupted")
 
 func (s *suite) run(parts []part, out string, rewrite bool) (err error) {
@@ -111,7 +111,7 @@ func (s *suite) runAlone(p part, rewrite bool) error {
 	return err
 }
 
-// measure runs the parts. One that fails does not cost the figures of the others.
+// measure runs the parts. If a part fails, the remaining parts still run.
 func (s *suite) measure(parts []part) (failure error) {
 	for i, p := range parts {
 		fmt.Fprintf(os.Stderr, "%5s  %d/%d %s: %s\n", s.clock(), i+1, len(parts), p.name, p.about)
@@ -124,7 +124,7 @@ func (s *suite) measure(parts []part) (failure error) {
 		if s.stopped.Load() {
 			break
 		}
-		s.restart(sortedKeys(s.running)) // nobody knows in what state the part has left them
+		s.restart(sortedKeys(s.running)) // The failed part may have left the servers in any state.
 	}
 	return failure
 }
@@ -133,12 +133,12 @@ func (s *suite) clock() string {
 	return time.Since(s.begun).Round(time.Second).String()
 }
 
-// progress says what is being done, when it is slow.
+// progress prints a progress message for a slow step.
 func (s *suite) progress(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, "%5s      %s\n", s.clock(), fmt.Sprintf(format, args...))
 }
 
-// samples are the turns of several servers, by name and unit.
+// samples holds the measurements of several servers, by server name and unit.
 type samples map[string]map[string][]float64
 
 func (m samples) add(server, unit string, v float64) {
@@ -148,11 +148,11 @@ func (m samples) add(server, unit string, v float64) {
 	m[server][unit] = append(m[server][unit], v)
 }
 
-// of is the median, 0 if it was not measured.
+// of returns the median of a server's measurements in a unit, or 0 if there are none.
 func (m samples) of(server, unit string) float64 { return median(m[server][unit]) }
 
-// inTurn measures every server once in each round: A B A B, so that a machine that is
-// slow for a while is slow for all.
+// inTurn measures every server once in each round (A B A B), so that a temporary slowdown of the machine affects all
+// servers.
 func (s *suite) inTurn(bench string, names []string, measure func(*server) (map[string]float64, error)) (samples, error) {
 	servers, err := s.start(names)
 	if err != nil {
@@ -178,7 +178,7 @@ func (s *suite) turns(bench string, servers []*server, measure func(*server) (ma
 	return m, nil
 }
 
-// record keeps a turn, for the table and for benchstat.
+// record stores one measurement for the table and for benchstat.
 func (s *suite) record(m samples, bench, server string, figures map[string]float64) {
 	line := fmt.Sprintf("Benchmark%s/server=%s 1", bench, strings.ReplaceAll(server, " ", "-"))
 	for _, unit := range sortedKeys(figures) {

@@ -34,7 +34,7 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// The figures of README.md are those of docs/benchmarks.md, from one run.
+// TestOneSetOfFigures checks that README.md and docs/benchmarks.md show figures from the same run.
 func TestOneSetOfFigures(t *testing.T) {
 	var tables []string
 	for _, file := range []string{"docs/benchmarks.md", "README.md"} {

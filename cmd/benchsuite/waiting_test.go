@@ -9,7 +9,7 @@ import (
 func TestDurableTargets(t *testing.T) {
 	for _, c := range []struct {
 		clients        int
-		rate, used, pg float64 // Redis has 100 of both.
+		rate, used, pg float64 // Redis's rate and CPU time are both 100.
 		want           string
 	}{
 		{32, 91, 109, 0, "met"},
