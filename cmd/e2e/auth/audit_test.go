@@ -73,7 +73,7 @@ func settled(t *testing.T, s *seqdserver.Server) []auditLine {
 			return lines[:n-1]
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("the log does not show %s:\n%s", mark, s.Tail())
+			t.Fatalf("the marker event %s did not appear in the server log:\n%s", mark, s.Tail())
 		}
 	}
 }
@@ -161,7 +161,7 @@ func TestAudit(t *testing.T) {
 		for _, l := range lines[seen:] {
 			got = append(got, strings.Join([]string{l.Event, l.Role, l.Action, l.Object, l.Old, l.New}, "|"))
 			if l.SessionRole != "postgres" || l.Login != "postgres" || l.Database != "postgres" || l.Address != "127.0.0.1" || l.PID != int(conn.PID()) {
-				t.Errorf("%s: by %+v", st.sql, l)
+				t.Errorf("%s: the event is attributed to the wrong session: %+v", st.sql, l)
 			}
 		}
 		seen = len(lines) + 1 // Skip the marker event of settled.
@@ -189,7 +189,7 @@ func TestAuditOfSessions(t *testing.T) {
 	}
 	lines := settled(t, s)[before:]
 	if len(lines) != 1 || lines[0].String() != "privilege change|joe|joe|postgres|ALTER|role joe|password=none|password=set" {
-		t.Errorf("%v", lines)
+		t.Errorf("got the audit events %v, want one for joe's password change", lines)
 	}
 	for _, refused := range []struct{ user, database, want string }{
 		{"joe", "nosuch", `database "nosuch" does not exist`},
@@ -208,12 +208,12 @@ func TestAuditOfSessions(t *testing.T) {
 		config.User, config.Database = refused.user, refused.database
 		if conn, err := pgconn.ConnectConfig(t.Context(), config); err == nil {
 			_ = conn.Close(t.Context())
-			t.Errorf("%s got into %s", refused.user, refused.database)
+			t.Errorf("user %s connected to database %s, want a refused login", refused.user, refused.database)
 		}
 		lines := settled(t, s)[before:]
 		if len(lines) != 1 || lines[0].Event != "login refused" || lines[0].Error != refused.want || lines[0].Level != "WARN" ||
 			lines[0].Role != refused.user || lines[0].Database != refused.database || lines[0].Address != "127.0.0.1" {
-			t.Errorf("%+v, want %q", lines, refused.want)
+			t.Errorf("got the audit events %+v, want one refused login with %q", lines, refused.want)
 		}
 	}
 }
@@ -264,7 +264,7 @@ func TestPasswordsStaySecret(t *testing.T) {
 	login(secret + "!")
 	login(secret)
 	if last := said[len(said)-1]; last != "<nil>" {
-		t.Fatalf("the password does not do: %s", last)
+		t.Fatalf("login with the correct password failed: %s", last)
 	}
 	if _, err := conn.Exec(t.Context(), "CHECKPOINT").ReadAll(); err != nil {
 		t.Fatal(err)
@@ -288,7 +288,7 @@ func TestPasswordsStaySecret(t *testing.T) {
 			t.Errorf("the password is in %s", path)
 		}
 		if filepath.Base(path) == "raft.db" && !bytes.Contains(content, []byte("SCRAM-SHA-256$")) {
-			t.Error("no verifier is in the log either: the test looks in the wrong place")
+			t.Error("raft.db contains no SCRAM verifier, so the test is searching the wrong file for the password")
 		}
 		return err
 	})

@@ -127,7 +127,7 @@ CREATE SEQUENCE "<b>bold</b>"`)
 		code, header, body := ask(tt.url, tt.host, tt.user, tt.password, tt.other)
 		if code != tt.code || !strings.Contains(body, tt.says) ||
 			(header.Get("WWW-Authenticate") != "") != tt.challenge || strings.Contains(body, shown) != tt.seesNames {
-			t.Errorf("%s: %d %v\n%s", tt.name, code, header, body)
+			t.Errorf("%s: unexpected response with status %d and headers %v:\n%s", tt.name, code, header, body)
 		}
 	}
 }

@@ -77,7 +77,7 @@ func checkLogins(t *testing.T, port string) {
 		}
 		rejected := err != nil && strings.Contains(err.Error(), "pg_hba.conf rejects connection")
 		if c.accepted && err != nil || !c.accepted && !rejected {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: unexpected login result: %v", c, err)
 		}
 	}
 }

@@ -76,10 +76,10 @@ func TestSeedPermissionDenied(t *testing.T) {
 		cured := psql(seedCure)
 		worked := program() + "\n" + program()
 		if want := "There was an error! --> error ERROR 42501 permission denied for sequence descriptions_id_seq"; failed != want {
-			t.Errorf("%s: before the GRANT: %s", j.addr, failed)
+			t.Errorf("%s: before the GRANT: got %s, want a permission error", j.addr, failed)
 		}
 		if want := "SELECT 1: 1\nSELECT 1: 2"; worked != want {
-			t.Errorf("%s: after the GRANT: %s", j.addr, worked)
+			t.Errorf("%s: after the GRANT: got %s, want the values 1 and 2", j.addr, worked)
 		}
 		said = append(said, before+failed+cured+worked)
 	}
@@ -89,7 +89,7 @@ func TestSeedPermissionDenied(t *testing.T) {
 	for _, shown := range []string{"=Tc/Stephen", "sdc=CTc/Stephen", "Stephen=arwdDxt/Stephen", "sdc=arwdDxt/Stephen", "sdc=rwU/Stephen",
 		`You are now connected to database "sdc" as user "postgres".`} {
 		if !strings.Contains(said[1], shown) {
-			t.Errorf("%s is not shown", shown)
+			t.Errorf("seqd's output does not contain %s", shown)
 		}
 	}
 }
