@@ -23,13 +23,13 @@ func TestBenchRecommends(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(r.Samples) != 2*r.Settings.Rounds {
-		t.Errorf("%d measurements in %d rounds", len(r.Samples), r.Settings.Rounds)
+		t.Errorf("got %d samples in %d rounds, want 2 per round", len(r.Samples), r.Settings.Rounds)
 	}
 	for _, s := range r.Samples { // Later rounds use the same sequence, but must count only their own losses.
 		checkLosses(t, r.Targets[0], r.Points[s.Point], s)
 	}
 	if n := schemas(t, seqd.DSN()); n != "0" {
-		t.Errorf("%s schemas are left", n)
+		t.Errorf("%s benchmark schemas were not dropped", n)
 	}
 	again := newCommand(t, "--show", file)
 	if code := again.code(t); code != 0 || again.out.String() != c.out.String() {
