@@ -129,7 +129,7 @@ func TestPlantedFaults(t *testing.T) {
 		t.Fatalf("exit code %d:\n%s", exit, out)
 	}
 	if got, _ := examine(t, pg.DSN("postgres")); len(got) != len(want)-11 { // 8 sequences were moved, and 3 privileges granted.
-		t.Fatalf("after --fix:\n%s", strings.Join(got, "\n"))
+		t.Fatalf("wrong number of findings after --fix:\n%s", strings.Join(got, "\n"))
 	}
 	if out, exit := run(t, "doctor", "--fix", "--yes", "--include", "narrower,wider,unowned", pg.DSN("postgres")); strings.Contains(out, "failed:") || exit != 1 {
 		t.Fatalf("exit code %d:\n%s", exit, out)
@@ -138,7 +138,7 @@ func TestPlantedFaults(t *testing.T) {
 		`behind "My App"."It's"."the ""No"""`, "cycles wheel.id", "denied closed.doors.id", "ends short.no", "ends tickets.id", "ends tiny.id", "shared b.id",
 	}
 	if got, _ := examine(t, pg.DSN("postgres")); !slices.Equal(got, left) {
-		t.Fatalf("after --fix:\n%s", strings.Join(got, "\n"))
+		t.Fatalf("unexpected findings after --fix --include:\n%s", strings.Join(got, "\n"))
 	}
 	for _, insert := range []string{
 		"INSERT INTO imported DEFAULT VALUES",
@@ -149,14 +149,14 @@ func TestPlantedFaults(t *testing.T) {
 		}
 	}
 	if _, exit := run(t, "doctor", "--skip", "ends,shared,cycles,denied,unowned", pg.DSN("postgres")); exit != 0 {
-		t.Errorf("nothing to find: exit code %d", exit)
+		t.Errorf("with all remaining kinds of findings skipped: exit code %d, want 0", exit)
 	}
 }
 
-// TestInTheWay checks how seqd doctor reports obstacles. A failed connection has a different exit code than a database
+// TestObstacles checks how seqd doctor reports obstacles. A failed connection has a different exit code than a database
 // with findings. An object that is locked, or that the role has no permission to read, is named but produces no
 // finding. A GRANT that grants no privileges does not count as a fix.
-func TestInTheWay(t *testing.T) {
+func TestObstacles(t *testing.T) {
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	for dsn, want := range map[string]string{
 		pg.DSN("nosuch"): `FATAL: database "nosuch" does not exist (SQLSTATE 3D000)`,
@@ -180,7 +180,7 @@ CREATE ROLE clerk LOGIN; CREATE ROLE reader LOGIN IN ROLE pg_read_all_data; GRAN
 		"reader": `no privileges were granted for "b_id_seq"`,
 	} {
 		if out, _ := run(t, "doctor", "--fix", "--yes", strings.Replace(pg.DSN("postgres"), "postgres@", user+"@", 1)); !strings.Contains(out, want) {
-			t.Errorf("%s:\n%s", user, out)
+			t.Errorf("--fix as user %s: the output lacks the expected message:\n%s", user, out)
 		}
 	}
 }

@@ -242,7 +242,7 @@ INSERT INTO "Items $$" SELECT id, n FROM orders WHERE n < 500`)
 			}
 		}
 		if alone := p.doctor(0, "--widen", "orders_id_seq"); alone != script {
-			p.Fatalf("--widen printed:\n%s\nThe report has:\n%s", alone, script)
+			p.Fatalf("the two scripts differ; --widen printed:\n%s\nThe report has:\n%s", alone, script)
 		}
 		var wg sync.WaitGroup
 		var stop atomic.Bool

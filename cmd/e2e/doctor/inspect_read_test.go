@@ -258,7 +258,7 @@ CREATE ROLE parent_only LOGIN; GRANT SELECT ON t, t_id_seq, u_id_seq TO parent_o
 	db := limited.read()
 	d.expect(limited.ahead(db, page), conflict)
 	if db.Sequences[0].Alterable || !d.read().Sequences[0].Alterable {
-		d.Error("only the owner can alter the sequence")
+		d.Error("Alterable is wrong, want true for the sequence's owner and false for another role")
 	}
 
 	d.exec("BEGIN; REINDEX INDEX t2_id_idx")

@@ -79,7 +79,7 @@ CREATE SEQUENCE %[2]s OWNED BY %[1]s.%[1]s; COMMENT ON SEQUENCE %[2]s IS %[3]s`,
 	db := d.read()
 	found := d.ahead(db, 0)
 	if len(found) != 1 || !strings.HasSuffix(found[0], "collides 5..5") || pginspect.Printable(found[0]) != found[0] {
-		d.Fatalf("%q", found)
+		d.Fatalf("got %q, want one collision at 5..5, in printable characters", found)
 	}
 	s := db.Sequences[0]
 	d.check(d.conn.Transact(d.Context(), time.Second, func(tx pginspect.Tx) error {
