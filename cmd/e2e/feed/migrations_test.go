@@ -188,7 +188,7 @@ func (p *pair) insertBatches(i, batches int) {
 				return
 			}
 		}
-		p.t.Fatalf("database %d gets no block\n%s", i, p.feeder.Tail())
+		p.t.Fatalf("timed out waiting for database %d to receive a block\n%s", i, p.feeder.Tail())
 	}
 	for await(); batches > 0; batches-- {
 		p.insert(conn, i, 400)
@@ -249,7 +249,7 @@ func (p *pair) dump() {
 	p.mark.Lock()
 	defer p.mark.Unlock()
 	if _, used := p.owner[id]; used {
-		p.t.Errorf("the copy has returned %s again", id)
+		p.t.Errorf("the copy of the database returned the duplicate ID %s", id)
 	}
 	p.owner[id] = len(p.bases)
 }
@@ -266,7 +266,7 @@ func (p *pair) finish() {
 			p.t.Fatal(err)
 		}
 		if got := run(p.t, b.dsn(), "SELECT seqmin || ' ' || seqmax FROM pg_sequence WHERE seqrelid = '"+p.sequence(i)+"'::regclass"); got != "1 9223372036854775807" {
-			p.t.Errorf("database %d: the bounds are %s", i, got)
+			p.t.Errorf("database %d: the bounds after seqd return are %s, want the defaults", i, got)
 		}
 	}
 	p.t.Logf("%d IDs", len(p.owner))

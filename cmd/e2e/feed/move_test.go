@@ -55,11 +55,11 @@ func TestMove(t *testing.T) {
 		run(t, after.dsn(), "INSERT INTO "+table+" SELECT FROM generate_series(1, 3000)")
 		all := "SELECT concat_ws(' ', count(*), sum(id)) FROM " + table + " WHERE made IS NOT DISTINCT FROM 'shop" + fmt.Sprint(before.Port) + "'"
 		if was, is := run(t, before.dsn(), all), run(t, after.dsn(), all); was != is {
-			t.Errorf("%s: the old server has %s rows, and sum of keys, and the new one %s", table, was, is)
+			t.Errorf("%s: the row count and sum of IDs are %s on the old server, but %s on the new server", table, was, is)
 		}
 	}
 	audit(t, before, after)
-	t.Logf("%d inserts, %d refused", w.inserts.Load(), w.refused.Load())
+	t.Logf("%d inserts succeeded, %d found their block exhausted", w.inserts.Load(), w.refused.Load())
 }
 
 // steps returns the commands that the page shows.
@@ -70,7 +70,7 @@ func steps(t *testing.T) (lines []string) {
 		lines = append(lines, m[1])
 	}
 	if len(lines) < 5 {
-		t.Fatalf("the page shows %q", lines)
+		t.Fatalf("docs/with-postgresql.md shows the commands %q, want at least 5", lines)
 	}
 	return lines
 }

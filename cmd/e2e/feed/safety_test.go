@@ -49,7 +49,7 @@ func await(t *testing.T, b base, query string) {
 			return
 		}
 	}
-	t.Fatalf("%s: never true: %s", b.name, query)
+	t.Fatalf("%s: timed out waiting for this query to return true: %s", b.name, query)
 }
 
 // awaitNoFeeder waits until the server has noticed that a killed feeder is gone.
@@ -101,7 +101,7 @@ func TestFailedFirstRunChangesNothing(t *testing.T) {
 		CREATE EVENT TRIGGER refuse ON ddl_command_end WHEN TAG IN ('COMMENT') EXECUTE FUNCTION refuse()`)
 	fails(t, args, "comments are frozen")
 	if after := definitions(t, a, b); after != before {
-		t.Errorf("before:\n%safter:\n%s", before, after)
+		t.Errorf("the failed run changed the sequences; before:\n%safter:\n%s", before, after)
 	}
 }
 
@@ -124,12 +124,12 @@ func TestSelection(t *testing.T) {
 	}
 	once(t, args)
 	if got := fedSequences(t, a) + " " + run(t, b.dsn(), "SELECT nextval('plain_id_seq')"); got != "plain_id_seq 342" {
-		t.Errorf("by default: %s", got)
+		t.Errorf("default selection: wrong fed sequences or next value: %s", got)
 	}
 	run(t, a.dsn(), "SELECT setval('plain_id_seq', 340)")
 	once(t, append(args, "--only", "kinds_id_seq"))
 	if got := fedSequences(t, a) + " " + run(t, a.dsn(), "SELECT nextval('plain_id_seq')"); got != "plain_id_seq kinds_id_seq 642" {
-		t.Errorf("with --only: %s", got)
+		t.Errorf("with --only: wrong fed sequences or next value: %s", got)
 	}
 }
 
@@ -155,10 +155,10 @@ func TestBlockedSequence(t *testing.T) {
 	run(t, a.dsn(), "SELECT setval('free', 280)")
 	await(t, a, "SELECT seqmin > 300 FROM pg_sequence WHERE seqrelid = 'free'::regclass")
 	if log := f.Tail(); !strings.Contains(log, fmt.Sprint(forgotten.PID())) || !strings.Contains(log, "importer") {
-		t.Errorf("the log does not name the blocker:\n%s", log)
+		t.Errorf("the feeder's log does not name the blocking session:\n%s", log)
 	}
 	if _, err := seqdserver.Run("return", "--to", b.dsn()); err == nil || !strings.Contains(err.Error(), "seqd feed is running") {
-		t.Errorf("seqd return beside a running feeder: %v", err)
+		t.Errorf("seqd return while a feeder is running: got %v, want an error that names seqd feed", err)
 	}
 	if _, err := forgotten.Exec(t.Context(), "COMMIT").ReadAll(); err != nil {
 		t.Fatal(err)
@@ -205,13 +205,13 @@ func TestTableRebuiltBetweenPolls(t *testing.T) {
 	run(t, b.dsn(), "CREATE TABLE u (LIKE \"t\n\" INCLUDING ALL); DROP TABLE \"t\n\"")
 	once(t, args)
 	if got := run(t, b.dsn(), "COMMENT ON SEQUENCE u_id_seq IS NULL; SELECT nextval('u_id_seq')"); got != "601" {
-		t.Errorf("the copy continues at %s", got)
+		t.Errorf("the copy continues at %s, want 601", got)
 	}
 	if _, err := seqdserver.Run("return", "--from", args[slices.Index(args, "--from")+1], "--to", b.dsn()); err != nil {
 		t.Fatal(err)
 	}
 	if got := definitions(t, b); got != "u_id_seq 1 9223372036854775807\n" {
-		t.Errorf("after seqd return: %s", got)
+		t.Errorf("wrong sequence definition after seqd return: %s", got)
 	}
 }
 
@@ -250,7 +250,7 @@ func TestOutliersDoNotStarveAFedSequence(t *testing.T) {
 	fails(t, feedArgs(source.DSN(), a, wide), "no room is left for the other sequence")
 	once(t, feedArgs(source.DSN(), a, clone))
 	if got := run(t, clone.dsn(), "SELECT nextval('t_id_seq')"); got != "301" {
-		t.Errorf("the copy continues at %s", got)
+		t.Errorf("the copy continues at %s, want 301", got)
 	}
 }
 
@@ -264,7 +264,7 @@ func TestOverlapIsRepaired(t *testing.T) {
 	}
 	fails(t, args, "may both have returned the values 1 to 7")
 	if got := run(t, a.dsn(), "SELECT nextval('s')") + " " + run(t, b.dsn(), "SELECT nextval('s')"); got != "301 601" {
-		t.Errorf("the next values are %s", got)
+		t.Errorf("the next values are %s, want 301 and 601", got)
 	}
 }
 
@@ -292,6 +292,6 @@ func TestFormatVersion1(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := definitions(t, a) + run(t, a.dsn(), "SELECT nextval('u')"); got != "u 1 9223372036854775807 mine\n5001" {
-		t.Errorf("after seqd return: %s", got)
+		t.Errorf("wrong sequence definition or next value after seqd return: %s", got)
 	}
 }
