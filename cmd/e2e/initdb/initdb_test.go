@@ -234,7 +234,7 @@ func TestClusterInitializesOnce(t *testing.T) {
 		s.await("ready:").expect("", password, "select nextval('t_id_seq')", fmt.Sprint(i+2))
 		s.expect("", "", "select 1", "28P01")
 		if ran := s.logged("running initialization script"); ran != (i == 0) {
-			t.Errorf("node %d ran the script: %v", i, ran)
+			t.Errorf("node %d ran the script: %v; want only node 0 to run it", i, ran)
 		}
 	}
 	for range seqdserver.Attempts() {
