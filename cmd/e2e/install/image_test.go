@@ -37,7 +37,7 @@ func TestImage(t *testing.T) {
 			"mvdan.cc/sh/v3 v": true, "chromedp": false,
 		} {
 			if strings.Contains(string(text), part) != want {
-				t.Errorf("the licenses contain %q: %v", part, !want)
+				t.Errorf("THIRD-PARTY-LICENSES contains %q: got %v, want the opposite", part, !want)
 			}
 		}
 	})
@@ -95,7 +95,7 @@ func testAsPostgres(t *testing.T, i *image, lab *netlab.Lab) {
 	c.expect(3, "<stdin>:1: ERROR", "sh", "-c", "echo 'select 1/0;' | psql ids -v ON_ERROR_STOP=1")
 	c.expect(2, "28P01", "psql", "-h", "127.0.0.1", "ids", "-c", "select 1")
 	if output, err := c.command(1234, "psql", "ids", "-c", "select 1").CombinedOutput(); !strings.Contains(string(output), "28P01") {
-		t.Errorf("another user on the Unix socket: %v\n%s", err, output)
+		t.Errorf("login of another OS user on the Unix socket: got %v, want 28P01\n%s", err, output)
 	}
 	c.stop()
 

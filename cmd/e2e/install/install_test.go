@@ -44,9 +44,9 @@ func TestMakeInstall(t *testing.T) {
 	select {
 	case <-ready:
 	case <-p.Done():
-		t.Fatalf("seqd has ended:\n%s", p.Tail())
+		t.Fatalf("seqd exited unexpectedly:\n%s", p.Tail())
 	}
 	if got := m.draw(t, "127.0.0.1"); got != "1000" {
-		t.Errorf("psql shows %q", got)
+		t.Errorf("nextval through psql returned %q, want 1000", got)
 	}
 }

@@ -50,13 +50,13 @@ func growth(s *site) {
 	s.whileChecking = func() { s.output(db1, `psql -h 127.0.0.1 -p 6433 -U postgres -c "select last_value from orders"`) }
 	s.follow("Backing up and restoring a service")
 	if c.nextvalAt(1); c.last != 524289 { // A restore advances an unused sequence by 524,288.
-		t.Errorf("the first value after the restore is %d", c.last)
+		t.Errorf("the first value after the restore is %d, want 524289", c.last)
 	}
 	s.provide(2)
 	s.provide(3)
 	s.follow("Growing from one node to three")
 	if c.nextvalAt(1, 2, 3); c.last != 524292 {
-		t.Errorf("growing skipped values: the last one is %d", c.last)
+		t.Errorf("adding nodes skipped values: the last value is %d, want 524292", c.last)
 	}
 	s.serviceOwnsItsFiles()
 
@@ -87,7 +87,7 @@ func clusterLifecycle(s *site) {
 	s.hasSettingsOf("Running a cluster as services")
 	c.nextvalAt(1, 2, 3)
 	if out, err := db1.typed("", "seqd cluster status").CombinedOutput(); err == nil || !strings.Contains(string(out), "use sudo") {
-		t.Errorf("seqd cluster status without sudo: %v\n%s", err, out)
+		t.Errorf("seqd cluster status without sudo: got %v, want an error that suggests sudo\n%s", err, out)
 	}
 
 	t.Log("Failover") // db1 is the client's first choice, so make it the leader before it fails.
@@ -107,7 +107,7 @@ func clusterLifecycle(s *site) {
 	s.follow("Renewing the certificates of a service")
 	for line := range strings.Lines(s.output(db1, certificates)) {
 		if strings.Contains(before, line) {
-			t.Errorf("not renewed: %s", line)
+			t.Errorf("a certificate was not renewed: %s", line)
 		}
 	}
 	c.nextvalAt(1, 2, 3)
