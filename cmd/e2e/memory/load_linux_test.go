@@ -62,7 +62,7 @@ func TestLoginsCannotExhaustMemory(t *testing.T) {
 	default:
 	}
 	if r.BystanderErr != nil {
-		t.Errorf("bystander: %v\n%s", r.BystanderErr, server.Tail())
+		t.Errorf("the bystander session failed: %v\n%s", r.BystanderErr, server.Tail())
 	}
 	for _, e := range r.Unexpected {
 		t.Error(e)
