@@ -73,7 +73,7 @@ func TestChangesWaitForASilentNode(t *testing.T) {
 	// A wait that ends when the node returns. The first request that the node reads must not get an old value.
 	done := admin.startWaiting("DROP SEQUENCE dropped", silent)
 	if n := connect(t, c.DSN(leader)).values("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'OfflineLease'")[0]; n != 1 {
-		t.Errorf("pg_stat_activity shows %d waits", n)
+		t.Errorf("pg_stat_activity shows %d OfflineLease waits, want 1", n)
 	}
 	result := stale.PgConn().Exec(t.Context(), "SELECT nextval('short') > 2000000")
 	must(t, c.Resume(silent))

@@ -134,6 +134,6 @@ func TestSingleNode(t *testing.T) {
 	got = append(got, c.values("SELECT setval('ids', 50) UNION ALL SELECT nextval('ids')")...)
 	c.exec("DROP SEQUENCE ids")
 	if fmt.Sprint(got) != "[1 1 50 51]" || len(c.notices) > 0 {
-		t.Errorf("got %v and %d notices", got, len(c.notices))
+		t.Errorf("got %v and %d notices, want [1 1 50 51] and none", got, len(c.notices))
 	}
 }
