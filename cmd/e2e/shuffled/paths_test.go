@@ -77,7 +77,7 @@ func TestNoPathReturnsAPosition(t *testing.T) {
 				}
 				for _, v := range values {
 					if v < positionLimit {
-						t.Fatalf("%+v, node %d, %s: %d is a position", c, node, name, v)
+						t.Fatalf("%+v, node %d, %s: got the unshuffled position %d, want a shuffled value", c, node, name, v)
 					}
 				}
 				last := values[len(values)-1]
@@ -140,7 +140,7 @@ func TestRangeChangesUnderLoad(t *testing.T) {
 		values := stop()
 		for _, v := range values {
 			if v >= width && v%width < 1<<22 {
-				t.Fatalf("order=%s: %d is a position", order, v)
+				t.Fatalf("order=%s: got the unshuffled position %d, want a shuffled value", order, v)
 			}
 		}
 		if n := duplicates(values); n > 0 {
