@@ -45,7 +45,7 @@ func TestStatements(t *testing.T) {
 
 	c.exec("SECURITY LABEL FOR seqd ON SEQUENCE events IS NULL")
 	if v := get[int64](c, nextval); v != o.last+50 {
-		t.Errorf("without the label, %d follows %d", v, o.last)
+		t.Errorf("without the label, %d follows %d, want a step of 50", v, o.last)
 	}
 	c.exec("SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time epoch=1288834974657 shift=22'")
 	time.Sleep(2 * time.Millisecond)
@@ -102,14 +102,14 @@ func TestAudit(t *testing.T) {
 	values := get[[]int64](c, "SELECT array_agg(nextval('events') + length(pg_sleep(0.002)::text)) FROM generate_series(1, 3)")
 	for _, v := range values {
 		if got := get[string](c, "SELECT outcome || ' ' || (last - first) FROM seqd.who('events', $1)", v); got != "given 0" {
-			t.Errorf("who(%d): %s", v, got)
+			t.Errorf("seqd.who(%d) = %s, want \"given 0\"", v, got)
 		}
 	}
 	if got := get[string](c, "SELECT outcome FROM seqd.who('events', $1)", values[0]+1); !strings.HasPrefix(got, "skipped to follow the clock") {
-		t.Errorf("a value that a jump passed over: %s", got)
+		t.Errorf("seqd.who of a value that was skipped to follow the clock: unexpected outcome %s", got)
 	}
 	if got := get[string](c, "SELECT outcome FROM seqd.who('events', $1)", values[0]-1); !strings.HasPrefix(got, "not known") {
-		t.Errorf("a value before the first record: %s", got)
+		t.Errorf("seqd.who of a value before the first allocation record: got %s, want \"not known\"", got)
 	}
 }
 
