@@ -2,9 +2,8 @@ package parser
 
 import "slices"
 
-// The AST follows PostgreSQL 15's parse nodes (parsenodes.h, primnodes.h) in
-// names and shape, so that what is known of gram.y applies here. It holds
-// syntax only: no OID, no resolved name, no privilege.
+// The AST follows PostgreSQL 15's parse nodes (parsenodes.h, primnodes.h) in names and shape, so knowledge of gram.y
+// applies here. It holds only syntax, without OIDs, resolved names or privileges.
 
 // Pos is a position in a query message as PostgreSQL reports it: a 1-based character offset from the start of the
 // message. 0 means unknown.

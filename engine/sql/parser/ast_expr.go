@@ -307,7 +307,7 @@ func (e *SetToDefault) Location() Pos { return e.Pos }
 // Location implements Expr.
 func (e *GroupingSet) Location() Pos { return e.Pos }
 
-// leftmost returns the smallest known position of two and an argument's.
+// leftmost returns the smallest known position among a, b and the location of arg.
 func leftmost(a, b Pos, arg Expr) Pos {
 	best := a
 	if best == 0 || (b != 0 && b < best) {

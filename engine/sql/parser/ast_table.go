@@ -1,6 +1,6 @@
 package parser
 
-// Statements about tables, which seqd declares and keeps no rows of.
+// Statements that define tables and indexes.
 
 // ConstraintKind identifies the kind of a Constraint.
 type ConstraintKind byte

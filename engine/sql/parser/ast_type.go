@@ -1,7 +1,7 @@
 package parser
 
-// Statements about enums and domains. RenameStmt, AlterOwnerStmt, AlterObjectSchemaStmt, CommentStmt and
-// GrantStmt are about them, too, and DropOtherStmt drops them.
+// Statements about enums and domains. RenameStmt, AlterOwnerStmt, AlterObjectSchemaStmt, CommentStmt and GrantStmt also
+// apply to these types, and DropOtherStmt drops them.
 
 // CreateEnumStmt is CREATE TYPE … AS ENUM.
 type CreateEnumStmt struct {

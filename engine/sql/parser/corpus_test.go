@@ -17,16 +17,14 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// The corpus says of each statement whether PostgreSQL 15 parses it, and if not,
-// with what error. Expectations are recorded from a server, never from seqd:
+// The corpus records whether PostgreSQL 15 parses each statement, and if not, the error. Expectations are recorded from
+// a PostgreSQL server, never from seqd:
 //
 //	SEQD_PG_DSN=postgres://… go test ./engine/sql/parser -run TestSyntaxCorpus -rewrite
 //
-// A case is some lines of SQL (or one line of a Go string, for characters that
-// would not show), then "=> ok" or "=> SQLSTATE @position message", then maybe
-// HINT and NOTICE lines. Lines that start with "#" before the SQL are comment. A
-// line "!! …" after the outcome is a deliberate difference of seqd, with what seqd
-// answers instead of PostgreSQL.
+// A case consists of lines of SQL (or one Go string literal, for unprintable characters), then "=> ok" or
+// "=> SQLSTATE @position message", then optional HINT and NOTICE lines. Lines that start with "#" before the SQL are
+// comments. A line "!! …" after the outcome gives seqd's result where it deliberately differs from PostgreSQL's.
 
 var rewrite = flag.Bool("rewrite", false, "record the outcomes of testdata/syntax*.txt from the server at SEQD_PG_DSN")
 
@@ -35,7 +33,7 @@ type syntaxCase struct {
 	sql     string
 	quoted  bool // written as a Go string
 	want    string
-	differs string // what seqd answers on purpose
+	differs string // seqd's result, if it deliberately differs
 	line    int
 }
 
@@ -77,7 +75,7 @@ func readCorpus(t testing.TB, path string) []syntaxCase {
 	return cases
 }
 
-// outcome is what a case's "=>" lines say of an error and notices.
+// outcome formats an error and notices as the "=>" lines of a case.
 func outcome(err *sqlstate.Error, notices []string) string {
 	s := "ok"
 	if err != nil {
@@ -149,7 +147,7 @@ func TestSyntaxCorpus(t *testing.T) {
 	}
 }
 
-// recordCorpus asks PostgreSQL and writes the file anew.
+// recordCorpus runs the cases on PostgreSQL and rewrites the file with the results.
 func recordCorpus(t *testing.T, path string, cases []syntaxCase) {
 	t.Helper()
 	pg := newOracle(t)
@@ -179,7 +177,7 @@ func recordCorpus(t *testing.T, path string, cases []syntaxCase) {
 	}
 }
 
-// oracle asks a PostgreSQL 15 what its parser alone says.
+// oracle gets the results of PostgreSQL 15's parser, without analyzing or running the statements.
 type oracle struct {
 	conn    *pgconn.PgConn
 	notices []string
@@ -205,8 +203,8 @@ func newOracle(t *testing.T) *oracle {
 	return o
 }
 
-// twoMore makes the message one of several statements, which a Parse message must
-// not be: PostgreSQL says so after its parser and before anything else.
+// twoMore adds statements to a message. PostgreSQL rejects a Parse message with several statements after parsing it
+// and before doing anything else.
 const twoMore = "SELECT 1;SELECT 2;"
 
 func (o *oracle) outcome(t *testing.T, sql string) string {

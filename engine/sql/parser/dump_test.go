@@ -71,7 +71,7 @@ func dumpStruct(b *strings.Builder, v reflect.Value) {
 	b.WriteByte('}')
 }
 
-// dumpNames quotes what is not a plain word; key words are left alone.
+// dumpNames quotes names that are not plain words. It does not quote keywords.
 func dumpNames(names []string) string {
 	quoted := make([]string, len(names))
 	for i, n := range names {
@@ -112,7 +112,7 @@ func dumpConst(c *Const) string {
 	case ConstBit:
 		return c.Text[:1] + "'" + c.Text[1:] + "'"
 	case ConstFloat:
-		return c.Text + "f" // to be told from an integer
+		return c.Text + "f" // The suffix distinguishes it from an integer.
 	}
 	return c.Text
 }

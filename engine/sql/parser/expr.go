@@ -2,8 +2,8 @@ package parser
 
 import "seqd/protocol/sqlstate"
 
-// Precedences of gram.y, lowest first. An operator binds what is on its left if
-// its precedence is higher than that of the construct being read.
+// Precedences of gram.y, lowest first. An operator takes the expression on its left as an operand if its precedence is
+// higher than that of the construct being parsed.
 const (
 	precNone = iota
 	precOr
@@ -22,32 +22,32 @@ const (
 	precTypecast
 )
 
-// exprMode tells where an expression stands, for the few words that can either go
-// on with it or end it.
+// exprMode identifies the context of an expression. Depending on the context, a few words either continue the
+// expression or end it.
 type exprMode byte
 
 const (
 	modeExpr     exprMode = iota // a_expr
 	modeRestrict                 // b_expr: no AND, OR, NOT, IN, LIKE, BETWEEN, IS NULL …
-	modeTarget                   // an output column, which a label without AS may follow
+	modeTarget                   // an output column, which may be followed by a label without AS
 	modeSubstr                   // first argument of SUBSTRING (a SIMILAR b ESCAPE c)
 )
 
 // expr reads any expression (a_expr).
 func (p *parser) expr() Expr { return p.exprPrec(precNone, modeExpr) }
 
-// restricted reads an expression that has AND, OR, NOT, IN, LIKE, BETWEEN and IS NULL in
-// parentheses alone (b_expr).
+// restricted parses b_expr: an expression in which AND, OR, NOT, IN, LIKE, BETWEEN and IS NULL are allowed only inside
+// parentheses.
 func (p *parser) restricted() Expr { return p.exprPrec(precNone, modeRestrict) }
 
-// exprPrec reads an expression of operators that bind tighter than min. The mode's special words
-// count in this expression only, not in its operands. But b_expr holds for the operands, too.
+// exprPrec parses an expression whose operators bind tighter than min. The mode applies only to this expression and not
+// to its operands, except for modeRestrict, which applies to both.
 func (p *parser) exprPrec(min int, mode exprMode) Expr {
 	outer := p.down()
 	left := p.prefix(mode)
 	left = p.operators(left, min, mode)
-	// down has added a level to the tree, which is that of the nodes made here. So none is added
-	// again.
+	// The nodes created here have already counted their levels of the tree, so undo down without calling up, which
+	// would count another.
 	p.depth--
 	p.join(outer)
 	return left
@@ -61,7 +61,7 @@ func (p *parser) operand(prec int, mode exprMode) Expr {
 	return p.exprPrec(prec, mode)
 }
 
-// exprList is expr_list.
+// exprList parses expr_list.
 func (p *parser) exprList() (list []Expr) {
 	for {
 		list = append(list, p.expr())
@@ -71,8 +71,7 @@ func (p *parser) exprList() (list []Expr) {
 	}
 }
 
-// prefix reads what an expression starts with: a prefix operator with its operand,
-// or a primary.
+// prefix parses the start of an expression: a prefix operator with its operand, or a primary.
 func (p *parser) prefix(mode exprMode) Expr {
 	pos := p.tok.pos
 	switch p.tok.kind {
@@ -117,7 +116,7 @@ func (p *parser) prefix(mode exprMode) Expr {
 	return p.primary(mode)
 }
 
-// uniquePredicate is UNIQUE (query), which PostgreSQL's grammar knows and refuses.
+// uniquePredicate parses UNIQUE (query), which PostgreSQL's grammar recognizes and then rejects.
 func (p *parser) uniquePredicate() {
 	pos := p.want(kwUnique)
 	if p.got(kwNulls) {
@@ -133,7 +132,7 @@ func (p *parser) unary(op string, arg Expr, pos Pos) Expr {
 	return &AExpr{Op: []string{op}, Right: arg, Pos: pos}
 }
 
-// negated folds a minus sign into a number (doNegate); nil if arg is none.
+// negated folds a minus sign into a numeric literal (doNegate). It returns nil if arg is not a numeric literal.
 func negated(arg Expr, pos Pos) Expr {
 	if c, ok := arg.(*Const); ok && (c.Kind == ConstInt || c.Kind == ConstFloat) {
 		return &Const{Kind: c.Kind, Text: negate(c.Text), Pos: pos}
@@ -141,8 +140,8 @@ func negated(arg Expr, pos Pos) Expr {
 	return nil
 }
 
-// precedence is that of the token in hand as an operator after an expression,
-// precNone if it is none.
+// precedence returns the precedence of the current token as an infix or postfix operator, or precNone if the token is
+// not such an operator.
 func (p *parser) precedence() int {
 	switch p.tok.kind {
 	case kwOr:
@@ -173,9 +172,9 @@ func (p *parser) precedence() int {
 	return precNone
 }
 
-// operators reads operators tighter than min and their operands, with left as
-// their first. closed is the precedence of a nonassociative operator whose right
-// operand was just read: another of the same precedence is an error.
+// operators parses operators that bind tighter than min, and their operands. left is the first operand. After the right
+// operand of a nonassociative operator, closed holds that operator's precedence, because another operator of the same
+// precedence is then an error.
 func (p *parser) operators(left Expr, min int, mode exprMode) Expr {
 	closed := precNone
 	for {
@@ -194,7 +193,7 @@ func (p *parser) operators(left Expr, min int, mode exprMode) Expr {
 		switch prec {
 		case precOr, precAnd:
 			left = p.boolean(left, prec, mode)
-			continue // grows only where it does not flatten
+			continue // boolean has already counted the depth.
 		case precIs:
 			left, closed = p.is(left, mode)
 		case precLike:
@@ -220,7 +219,7 @@ func (p *parser) operators(left Expr, min int, mode exprMode) Expr {
 	}
 }
 
-// inRestricted reports whether an operator may stand in b_expr.
+// inRestricted reports whether an operator is allowed in b_expr.
 func (p *parser) inRestricted(prec int) bool {
 	switch prec {
 	case precIs:
@@ -243,8 +242,8 @@ func (p *parser) endsHere(mode exprMode) bool {
 	return false
 }
 
-// followsTarget tells the tokens that can come after a column label: "SELECT 1 and
-// FROM t" names a column "and".
+// followsTarget reports whether a token can follow a column label. For example, "SELECT 1 and FROM t" names a column
+// "and".
 func followsTarget(k kind) bool {
 	switch k {
 	case tokEOF, ';', ',', ')', kwFrom, kwInto, kwWhere, kwGroup, kwHaving, kwWindow,
@@ -264,7 +263,7 @@ func (p *parser) boolean(left Expr, prec int, mode exprMode) Expr {
 	if b, ok := left.(*BoolExpr); ok && b.Op == op {
 		inner := p.mark()
 		right := p.operand(prec, mode)
-		p.grow() // the operand is one level below the node there is
+		p.grow() // The operand is one level below the existing node.
 		p.join(inner)
 		b.Args = append(b.Args, right)
 		return b
@@ -295,7 +294,7 @@ func (p *parser) binary(left Expr, prec int, mode exprMode) (Expr, int) {
 	return &AExpr{Op: op, Left: left, Right: right, Pos: pos}, closed
 }
 
-// qualOp is qual_Op: an operator, or OPERATOR(schema.op).
+// qualOp parses qual_Op: an operator, or OPERATOR(schema.op).
 func (p *parser) qualOp() []string {
 	if p.tok.kind != kwOperator {
 		return []string{p.take(p.tok.kind == tokOp)}
@@ -342,7 +341,7 @@ func (p *parser) quantified(left Expr, op []string, pos Pos) Expr {
 	return &AExpr{Kind: kind, Op: op, Left: left, Right: arg[0], Pos: pos}
 }
 
-// systemCall makes a call of the function of pg_catalog that a piece of SQL syntax stands for.
+// systemCall returns a call of the pg_catalog function that implements a special SQL syntax.
 func systemCall(name string, pos Pos, args ...Expr) *FuncCall {
 	return &FuncCall{Name: systemName(name), Args: args, SQLSyntax: true, Pos: pos}
 }

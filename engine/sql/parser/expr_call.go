@@ -2,8 +2,8 @@ package parser
 
 import "seqd/protocol/sqlstate"
 
-// call reads the arguments of a function and what may follow them. With a string
-// after them it is a constant of a type with modifiers: numeric(3) '1'.
+// call parses the arguments of a function and any clauses after them. If a string follows the arguments, the whole
+// expression is instead a constant of a type with modifiers: numeric(3) '1'.
 func (p *parser) call(name []string, pos Pos) Expr {
 	f, named, plain := p.application(name, pos)
 	if !plain || p.tok.kind != tokString {
@@ -19,11 +19,11 @@ func (p *parser) call(name []string, pos Pos) Expr {
 	return &TypeCast{Arg: p.stringConst(), Type: TypeName{Names: name, Typmods: f.Args, Pos: pos}, Pos: pos}
 }
 
-// callPos has the positions of the parts of a call that the modifiers of a type can't have.
-type callPos struct{ arg, sort Pos } // the first argument with a name, ORDER BY
+// callPos holds the positions of the parts of a call that are not allowed in type modifiers.
+type callPos struct{ arg, sort Pos } // The first named argument, and ORDER BY.
 
-// application is func_application. plain reports whether the arguments could be the
-// modifiers of a type, but for what callPos says.
+// application parses func_application. plain reports whether the arguments could be type modifiers, ignoring the parts
+// that callPos records.
 func (p *parser) application(name []string, pos Pos) (f *FuncCall, at callPos, plain bool) {
 	f = &FuncCall{Name: name, Pos: pos}
 	outer := p.down()
@@ -55,8 +55,8 @@ func (p *parser) application(name []string, pos Pos) (f *FuncCall, at callPos, p
 	return f, at, plain
 }
 
-// args is func_arg_list; VARIADIC stands before the last one, and not after
-// DISTINCT or ALL. It returns where the first argument with a name stood.
+// args parses func_arg_list. VARIADIC is allowed only before the last argument, and not after DISTINCT or ALL. args
+// returns the position of the first named argument.
 func (p *parser) args(f *FuncCall, variadic bool) (named Pos) {
 	for {
 		if variadic && p.got(kwVariadic) {
@@ -84,7 +84,7 @@ func (p *parser) args(f *FuncCall, variadic bool) (named Pos) {
 	}
 }
 
-// callSuffix is WITHIN GROUP, FILTER and OVER.
+// callSuffix parses WITHIN GROUP, FILTER and OVER.
 func (p *parser) callSuffix(f *FuncCall) {
 	if pos := p.tok.pos; p.tok.kind == kwWithin {
 		p.advance()
@@ -118,8 +118,7 @@ func (p *parser) callSuffix(f *FuncCall) {
 	}
 }
 
-// plainCall is func_arg_list_opt in the parentheses of a construct that may also
-// be called as a plain function.
+// plainCall parses func_arg_list_opt in the parentheses of a construct that may also be called as a plain function.
 func (p *parser) plainCall(name string, pos Pos, first Expr) Expr {
 	f := &FuncCall{Name: []string{name}, Pos: pos}
 	if first != nil {
@@ -132,13 +131,13 @@ func (p *parser) plainCall(name string, pos Pos, first Expr) Expr {
 	return f
 }
 
-// startsNamedArg reports whether an argument with a name comes, which makes
-// SUBSTRING and OVERLAY plain functions.
+// startsNamedArg reports whether a named argument follows. With such an argument, SUBSTRING and OVERLAY are ordinary
+// function calls.
 func (p *parser) startsNamedArg() bool {
 	return p.tok.kind.isTypeFunctionName() && (p.peek() == tokColonEquals || p.peek() == tokEqualsGreater)
 }
 
-// overlay is OVERLAY(a PLACING b FROM c [FOR d]), or overlay(a, …).
+// overlay parses OVERLAY(a PLACING b FROM c [FOR d]), or overlay(a, …).
 func (p *parser) overlay() (e Expr) {
 	word := p.tok.pos
 	p.inParens(func() {
@@ -166,7 +165,7 @@ func (p *parser) overlay() (e Expr) {
 	return e
 }
 
-// substring is SUBSTRING(a FROM b FOR c) and its other forms, or substring(a, …).
+// substring parses SUBSTRING(a FROM b FOR c) and its other forms, or substring(a, …).
 func (p *parser) substring() (e Expr) {
 	word := p.tok.pos
 	p.inParens(func() {
@@ -188,8 +187,8 @@ func (p *parser) substring() (e Expr) {
 	return e
 }
 
-// substringArgs reads FROM, FOR or SIMILAR; nil if none is there. FOR alone means
-// from the first character, with a length that must be an integer.
+// substringArgs parses the FROM, FOR or SIMILAR clauses, and returns nil if there are none. FOR without FROM starts at
+// the first character, and its length is cast to an integer.
 func (p *parser) substringArgs(first Expr) []Expr {
 	switch {
 	case p.got(kwFrom):

@@ -2,11 +2,11 @@ package parser
 
 import "seqd/protocol/sqlstate"
 
-// constructs are the expressions that begin with a key word and have a syntax of
-// their own. Those whose word is not reserved are so only before "(".
+// constructs holds the parsers of expressions that begin with a keyword and have special syntax. A keyword that is not
+// reserved begins such an expression only if "(" follows.
 var constructs map[kind]func(*parser, exprMode) Expr
 
-func init() { // not in the declaration: the functions refer to the map
+func init() { // Initialized here to avoid a cycle: the functions refer to the map.
 	plain := func(f func(*parser) Expr) func(*parser, exprMode) Expr {
 		return func(p *parser, _ exprMode) Expr { return f(p) }
 	}
@@ -43,8 +43,8 @@ func init() { // not in the declaration: the functions refer to the map
 	}
 }
 
-// inParens reads the word of a construct, "(", what f reads, and ")". Together they are one level
-// of the tree.
+// inParens consumes the keyword of a construct and "(", calls f, and consumes ")". The construct counts as one level of
+// the tree.
 func (p *parser) inParens(f func()) Pos {
 	pos := p.tok.pos
 	outer := p.down()
@@ -56,7 +56,7 @@ func (p *parser) inParens(f func()) Pos {
 	return pos
 }
 
-// exprsInParens is inParens of an expression list.
+// exprsInParens calls inParens to parse an expression list.
 func (p *parser) exprsInParens() (args []Expr, pos Pos) {
 	pos = p.inParens(func() { args = p.exprList() })
 	return args, pos
@@ -86,7 +86,7 @@ func (p *parser) caseExpr() Expr {
 	return c
 }
 
-// array is ARRAY(query) or ARRAY[…].
+// array parses ARRAY(query) or ARRAY[…].
 func (p *parser) array() Expr {
 	pos := p.want(kwArray)
 	if p.tok.kind == '(' {
@@ -97,7 +97,7 @@ func (p *parser) array() Expr {
 	return a
 }
 
-// arrayElements is [a, b] or, to any depth, [[a], [b]].
+// arrayElements parses [a, b] or, to any depth, [[a], [b]].
 func (p *parser) arrayElements() *ArrayExpr {
 	outer := p.down()
 	a := &ArrayExpr{Pos: p.want('[')}
@@ -171,7 +171,7 @@ func (p *parser) nullIf() Expr {
 	return e
 }
 
-// grouping is GROUPING(…), which has no node of its own.
+// grouping parses GROUPING(…), which has no node of its own.
 func (p *parser) grouping() Expr {
 	args, pos := p.exprsInParens()
 	return &FuncCall{Name: []string{"grouping"}, Args: args, SQLSyntax: true, Pos: pos}
@@ -184,7 +184,7 @@ func (p *parser) collationFor() Expr {
 	return systemCall("pg_collation_for", pos, arg)
 }
 
-// valueFunction is CURRENT_DATE and kin; the times may have a precision.
+// valueFunction parses CURRENT_DATE and similar functions. The time and timestamp functions may have a precision.
 func (p *parser) valueFunction() Expr {
 	k := p.tok.kind
 	f := &SQLValueFunction{Name: p.tok.text, Typmod: -1, Pos: p.tok.pos}
@@ -205,7 +205,7 @@ func (p *parser) xml() Expr {
 	return nil
 }
 
-// extract is EXTRACT(field FROM x): the field is a string for the function.
+// extract parses EXTRACT(field FROM x). The field is passed to the function as a string.
 func (p *parser) extract() Expr {
 	field := &Const{Kind: ConstString}
 	var arg Expr
@@ -241,7 +241,7 @@ func (p *parser) normalize() Expr {
 	return systemCall("normalize", pos, args...)
 }
 
-// position is POSITION(a IN b): the function's arguments are the other way round.
+// position parses POSITION(a IN b). The function takes its arguments in the opposite order.
 func (p *parser) position() Expr {
 	var needle, hay Expr
 	pos := p.inParens(func() {

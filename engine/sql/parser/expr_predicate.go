@@ -53,7 +53,7 @@ func (p *parser) is(left Expr, mode exprMode) (Expr, int) {
 
 var booleanTests = map[kind]string{kwTrue: "TRUE", kwFalse: "FALSE", kwUnknown: "UNKNOWN"}
 
-// upper makes ASCII letters upper case, as the names of Unicode normal forms are compared.
+// upper converts ASCII letters to upper case.
 func upper(s string) string {
 	b := []byte(s)
 	for i, c := range b {
@@ -64,7 +64,7 @@ func upper(s string) string {
 	return string(b)
 }
 
-// negateIf wraps e in NOT.
+// negateIf wraps e in NOT if not is true.
 func (p *parser) negateIf(not bool, e Expr, pos Pos) Expr {
 	if !not {
 		return e

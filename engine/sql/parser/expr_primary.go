@@ -6,7 +6,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// primary is c_expr, and in a_expr the OVERLAPS of two rows.
+// primary parses c_expr, and in a_expr the OVERLAPS of two rows.
 func (p *parser) primary(mode exprMode) Expr {
 	pos := p.tok.pos
 	k := p.tok.kind
@@ -60,7 +60,7 @@ func (p *parser) literal(k kind) Expr {
 	return c
 }
 
-// paramNumber is atol's answer cut to an int, as scan.l has it: $4294967297 is $1.
+// paramNumber converts digits as scan.l does, by truncating the result of atol to an int: $4294967297 is $1.
 func paramNumber(digits string) int {
 	n, err := strconv.ParseInt(digits, 10, 64)
 	if err != nil {
@@ -69,8 +69,7 @@ func paramNumber(digits string) int {
 	return int(int32(n))
 }
 
-// keywordExpr reads a primary that starts with a key word: a construct of its own, or
-// a name.
+// keywordExpr parses a primary that starts with a keyword: either a construct with special syntax or a name.
 func (p *parser) keywordExpr(k kind, mode exprMode) Expr {
 	if p.startsTypedConst(k) {
 		return p.typedConst()
@@ -87,8 +86,8 @@ func (p *parser) keywordExpr(k kind, mode exprMode) Expr {
 	return p.nameExpr()
 }
 
-// startsTypedConst reports whether a type's key word starts a constant of that type
-// (INTERVAL '1 day') rather than being a name.
+// startsTypedConst reports whether a type's keyword starts a constant of that type (INTERVAL '1 day') rather than being
+// a name.
 func (p *parser) startsTypedConst(k kind) bool {
 	switch k {
 	case kwInt, kwInteger, kwSmallint, kwBigint, kwReal, kwBoolean:
@@ -111,7 +110,7 @@ func (p *parser) typedConst() Expr {
 	outer := p.mark()
 	t, _ := p.keywordType()
 	if len(t.Typmods) == 1 && t.Typmods[0].Location() == 0 {
-		t.Typmods = nil // the default length of char and bit is not a constant's
+		t.Typmods = nil // The default length of char and bit does not apply to constants.
 	}
 	c := p.stringConst()
 	if t.Names[1] == "interval" && t.Typmods == nil {
@@ -157,8 +156,8 @@ func (p *parser) nameExpr() Expr {
 	return p.columnRef(names, rest, first.pos)
 }
 
-// columnRef is makeColumnRef: the dotted names are the column, anything from the
-// first subscript on is applied to it.
+// columnRef builds a column reference (makeColumnRef). The dotted names identify the column, and the steps from the
+// first subscript onward are applied to that column.
 func (p *parser) columnRef(names []string, rest []IndirectionStep, pos Pos) Expr {
 	ref := &ColumnRef{Fields: names, Pos: pos}
 	if len(rest) > 0 && rest[0].Star {
@@ -196,7 +195,7 @@ func (p *parser) indirection() (steps []IndirectionStep) {
 	}
 }
 
-// subscript reads what stands between [ and ].
+// subscript parses the contents of [ and ].
 func (p *parser) subscript() (s IndirectionStep) {
 	if p.tok.kind != ':' {
 		s.Index = p.expr()
@@ -212,7 +211,7 @@ func (p *parser) subscript() (s IndirectionStep) {
 	return s
 }
 
-// indirected applies what indirection follows to e.
+// indirected parses any subscripts and field selections after e, and applies them to e.
 func (p *parser) indirected(e Expr, pos Pos) Expr {
 	if p.tok.kind != '.' && p.tok.kind != '[' {
 		return e
@@ -233,10 +232,9 @@ func (p *parser) indirectedBy(e Expr, steps []IndirectionStep, pos Pos) Expr {
 	return &Indirection{Arg: e, Path: steps, Pos: pos}
 }
 
-// parenthesized reads (query) or (expressions), whichever it is. PostgreSQL's
-// grammar lets a query have as many parentheses around it as it can, so an inner
-// one that is a query leaves the question open: ((SELECT 1) UNION SELECT 2) is a
-// query, ((SELECT 1) + 2) is not.
+// parenthesized parses either (query) or (expressions). PostgreSQL's grammar allows any number of parentheses around a
+// query, so an inner query does not decide between the two: ((SELECT 1) UNION SELECT 2) is a query, but ((SELECT 1) +
+// 2) is not.
 func (p *parser) parenthesized(what parens) (*SelectStmt, []Expr) {
 	outer := p.down()
 	p.want('(')
@@ -246,7 +244,7 @@ func (p *parser) parenthesized(what parens) (*SelectStmt, []Expr) {
 	return query, list
 }
 
-// parens tells what may stand in parentheses.
+// parens specifies what is allowed inside parentheses.
 type parens byte
 
 const (
@@ -285,7 +283,7 @@ func (p *parser) insideParens(what parens) (*SelectStmt, []Expr) {
 	return nil, list
 }
 
-// afterParens makes an operand of what parenthesized read.
+// afterParens converts the result of parenthesized to an operand.
 func (p *parser) afterParens(query *SelectStmt, list []Expr, pos Pos, mode exprMode) Expr {
 	switch {
 	case query != nil:

@@ -2,8 +2,8 @@ package parser
 
 import "testing"
 
-// expressionCases say what gram.y makes of expressions. Parentheses show what binds
-// what; casts, calls and folded signs show what a construct stands for.
+// expressionCases lists the trees that gram.y builds for expressions. Parentheses show the grouping. Casts, calls and
+// folded signs show what each construct is converted to.
 var expressionCases = []struct{ sql, want string }{
 	{"1 + 2 * 3", "(1 + (2 * 3))"},
 	{"1 - 2 - 3", "((1 - 2) - 3)"},
@@ -135,8 +135,8 @@ func TestExpressions(t *testing.T) {
 	}
 }
 
-// Where PostgreSQL's exprLocation and parser_errposition point, as psql's caret
-// shows it for errors of analysis.
+// TestLocations checks the positions that PostgreSQL's exprLocation and parser_errposition report, which psql marks
+// with a caret in analysis errors.
 func TestLocations(t *testing.T) {
 	for _, c := range []struct {
 		sql           string

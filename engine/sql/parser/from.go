@@ -1,6 +1,6 @@
 package parser
 
-// tableRef is table_ref: a primary and the joins that follow it.
+// tableRef parses table_ref: a primary and the joins that follow it.
 func (p *parser) tableRef() TableRef {
 	outer := p.down()
 	t := p.joins(p.tablePrimary())
@@ -16,8 +16,8 @@ func (p *parser) startsJoin() bool {
 	return false
 }
 
-// joins reads joins with left as their first table. What is right of a JOIN that
-// needs a condition takes all joins up to it; CROSS and NATURAL JOIN take one table.
+// joins parses a series of joins whose first table is left. If a JOIN needs a condition, its right side includes all
+// joins before that condition. The right side of CROSS JOIN and NATURAL JOIN is a single table.
 func (p *parser) joins(left TableRef) TableRef {
 	for p.startsJoin() {
 		j := &JoinExpr{Left: left, Pos: p.tok.pos}
@@ -107,7 +107,7 @@ func (p *parser) tablePrimary() TableRef {
 	return p.relationOrFunction(pos)
 }
 
-// isCommonSubexpr tells the constructs that stand in FROM as functions
+// isCommonSubexpr reports whether k starts a construct that is allowed in FROM as a function
 // (func_expr_common_subexpr).
 func (p *parser) isCommonSubexpr(k kind) bool {
 	switch k {
@@ -121,7 +121,7 @@ func (p *parser) isCommonSubexpr(k kind) bool {
 	return constructs[k] != nil && (k.isReserved() || p.peek() == '(')
 }
 
-// relationOrFunction reads a name, which is a function's if "(" follows.
+// relationOrFunction parses a relation name, or a function call if "(" follows the name.
 func (p *parser) relationOrFunction(pos Pos) TableRef {
 	k := p.tok.kind
 	if !k.isColID() || k.isTypeFunctionName() && p.peek() == '(' {
@@ -150,7 +150,7 @@ func (p *parser) relationOrFunction(pos Pos) TableRef {
 	return p.aliased(rv)
 }
 
-// relationExpr is relation_expr: a name, maybe with ONLY or a star.
+// relationExpr parses relation_expr: a name, optionally with ONLY or an asterisk.
 func (p *parser) relationExpr() RangeVar {
 	if !p.got(kwOnly) {
 		rv := p.qualifiedName()
@@ -200,7 +200,7 @@ func (p *parser) tableSample() bool {
 	return true
 }
 
-// alias is opt_alias_clause.
+// alias parses opt_alias_clause.
 func (p *parser) alias() *Alias {
 	if !p.got(kwAs) && !p.tok.kind.isColID() {
 		return nil

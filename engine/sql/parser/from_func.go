@@ -1,6 +1,6 @@
 package parser
 
-// funcTable is func_table with its alias: a function, or ROWS FROM (functions).
+// funcTable parses func_table with its alias: a function, or ROWS FROM (functions).
 func (p *parser) funcTable(lateral bool, pos Pos) TableRef {
 	if p.tok.kind != kwRows || p.peek() != kwFrom {
 		return p.functionItem(p.windowlessCall(), lateral, pos)
@@ -23,7 +23,7 @@ func (p *parser) funcTable(lateral bool, pos Pos) TableRef {
 	return f
 }
 
-// windowlessCall is func_expr_windowless: a call without FILTER or OVER.
+// windowlessCall parses func_expr_windowless: a call without FILTER or OVER.
 func (p *parser) windowlessCall() Expr {
 	pos := p.tok.pos
 	k := p.tok.kind
@@ -90,7 +90,7 @@ func (p *parser) functionRest(f *RangeFunction) {
 	p.want(')')
 }
 
-// columnDefs is TableFuncElementList, the first name of which may be read already.
+// columnDefs parses TableFuncElementList. The caller may already have consumed the first name.
 func (p *parser) columnDefs(first *ColumnDef) (defs []ColumnDef) {
 	for {
 		var d ColumnDef

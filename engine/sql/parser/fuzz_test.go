@@ -20,8 +20,7 @@ func seedCorpus(f *testing.F) {
 	}
 }
 
-// FuzzLexer: tokens follow each other, lie within the text, and their positions
-// count its characters.
+// FuzzLexer checks that tokens are in order and within the text, and that their positions are counted in characters.
 func FuzzLexer(f *testing.F) {
 	seedCorpus(f)
 	f.Fuzz(func(t *testing.T, sql string) {
@@ -56,8 +55,8 @@ func FuzzLexer(f *testing.F) {
 	})
 }
 
-// FuzzParse: a text always has the same outcome, errors point into it, and the
-// text of each of its statements is one statement with the same tree.
+// FuzzParse checks that parsing is deterministic, that error positions are within the text, and that the text of each
+// statement parses as one statement with the same tree.
 func FuzzParse(f *testing.F) {
 	seedCorpus(f)
 	f.Fuzz(func(t *testing.T, sql string) {
@@ -88,7 +87,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// FuzzNames: what is quoted reads back as the same name.
+// FuzzNames checks that a quoted name parses as the original name.
 func FuzzNames(f *testing.F) {
 	f.Add(`a."B".c`)
 	f.Add("select")

@@ -7,7 +7,7 @@ import (
 	"seqd/engine/sql/meter"
 )
 
-// hidden stands in place of a password.
+// hidden is the replacement for a password.
 const hidden = "'***'"
 
 // HidePasswords redacts the literals that follow the word PASSWORD in a query message, so that the message can be
@@ -60,7 +60,7 @@ func hidePasswords(m *meter.Meter, src string, literals Strings, labels bool) st
 	}
 	l.strings = literals
 	var b []byte
-	kept := 0 // src up to here is in b
+	kept := 0 // src[:kept] has been handled in b.
 	after := false
 	for {
 		t, err := l.next()
@@ -88,7 +88,7 @@ func embedsPassword(m *meter.Meter, literal string) bool {
 		(len(literal) > maxLabel || embeddedPassword.MatchString(literal))
 }
 
-// indexFold returns where s has an ASCII word in whatever case, or -1.
+// indexFold returns the index of an ASCII word in s, ignoring case, or -1 if s does not contain it.
 func indexFold(m *meter.Meter, s, word string) int {
 	for i := 0; i+len(word) <= len(s); i++ {
 		if m.Tick(1); s[i]|0x20 == word[0]|0x20 && strings.EqualFold(s[i:i+len(word)], word) {

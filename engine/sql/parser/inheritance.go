@@ -1,6 +1,6 @@
 package parser
 
-// Inheritance says that a statement makes a table a partition or a child of other tables.
+// Inheritance records that a statement makes a table a partition or a child of other tables.
 type Inheritance struct {
 	Child     RangeVar
 	Parents   []RangeVar

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// keywordClass tells where a key word may stand as a name (gram.y's four lists).
+// keywordClass specifies where a keyword can be used as a name (gram.y's four lists).
 type keywordClass byte
 
 const (
@@ -22,7 +22,7 @@ type keyword struct {
 	bare  bool // may be a column label without AS
 }
 
-// The lists are what pg_get_keywords() of PostgreSQL 15 answers.
+// These lists are the output of pg_get_keywords() in PostgreSQL 15.
 const reservedWords = `
 all analyse analyze and any array as asc asymmetric both case cast check collate column constraint
 create current_catalog current_date current_role current_time current_timestamp current_user default
@@ -69,17 +69,16 @@ trusted type types uescape unbounded uncommitted unencrypted unknown unlisten un
 vacuum valid validate validator value varying version view views volatile whitespace within without
 work wrapper write xml year yes zone`
 
-// asLabelWords can be column labels after AS only.
+// asLabelWords lists the keywords that can be column labels only after AS.
 const asLabelWords = `
 array as char character create day except fetch filter for from grant group having hour intersect
 into isnull limit minute month notnull offset on order over overlaps precision returning second to
 union varying where window with within without year`
 
-// keywordTable holds all key words in alphabetical order: keywordTable[k-firstKeyword]
-// is that of kind k.
+// keywordTable holds all keywords in alphabetical order. The entry for kind k is keywordTable[k-firstKeyword].
 var keywordTable = buildKeywords()
 
-// maxKeywordLen is the length of the longest key word; nothing longer is looked up.
+// maxKeywordLen is the length of the longest keyword; nothing longer is looked up.
 const maxKeywordLen = len("current_timestamp")
 
 var keywordKinds = func() map[string]kind {
@@ -109,7 +108,7 @@ func buildKeywords() []keyword {
 
 func (k kind) isKeyword() bool { return k >= firstKeyword }
 
-// word returns the entry of a key word's kind.
+// word returns the entry of a keyword's kind.
 func (k kind) word() *keyword { return &keywordTable[k-firstKeyword] }
 
 // Keyword describes a keyword as pg_get_keywords lists it.

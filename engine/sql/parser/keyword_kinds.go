@@ -1,7 +1,7 @@
 package parser
 
-// The key words of PostgreSQL 15 (kwlist.h), in alphabetical order. The order is
-// that of keywordNames, and the test compares them.
+// The keywords of PostgreSQL 15 (kwlist.h), in alphabetical order. TestKeywordConstants checks that the order matches
+// keywordTable.
 const (
 	_ kind = firstKeyword + iota - 1
 	kwAbort

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// The constants of keyword_kinds.go are numbered by their order, so each must
-// stand where its word stands in keywordTable.
+// TestKeywordConstants checks that the constants of keyword_kinds.go, which are numbered by position, are in the same
+// order as keywordTable.
 func TestKeywordConstants(t *testing.T) {
 	f, err := goparser.ParseFile(gotoken.NewFileSet(), "keyword_kinds.go", nil, 0)
 	if err != nil {

@@ -8,20 +8,19 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// lexer cuts a message into tokens by the rules of PostgreSQL 15's scan.l. It
-// goes through the text once; what it has seen of an operator run is kept, so
-// that no input makes it look at the same bytes more than a few times.
+// lexer splits a message into tokens by the rules of PostgreSQL 15's scan.l. It makes one pass over the text. It
+// remembers the current run of operator characters, so no input makes it examine a byte more than a few times.
 type lexer struct {
 	src     string
 	strings Strings
 	meter   *meter.Meter
-	off     int // where the next token (or the space before it) starts
-	tokens  int // how many tokens were cut, for the limit
+	off     int // Offset of the next token, or of the white space before it.
+	tokens  int // Number of tokens so far, which is limited to maxTokens.
 	notices []*sqlstate.Error
 
-	// These keep the position. In a message of ASCII alone, each byte is a character.
+	// These fields convert byte offsets to character positions. If the message is all ASCII, each byte is a character.
 	ascii   bool
-	charOff int // byte offset for which charPos is known; positions are asked in rising order
+	charOff int // Byte offset for which charPos is known. It usually only increases.
 	charPos Pos // characters before charOff
 
 	run opRun
@@ -52,8 +51,7 @@ func isASCII(s string) bool {
 	return true
 }
 
-// checkUTF8 refuses text that is not UTF-8, or that holds a NUL, with
-// report_invalid_encoding's message.
+// checkUTF8 rejects text that is invalid UTF-8 or contains a NUL, with the message of report_invalid_encoding.
 func checkUTF8(m *meter.Meter, s string) *sqlstate.Error {
 	for i := 0; i < len(s); {
 		m.Tick(1)
@@ -66,7 +64,7 @@ func checkUTF8(m *meter.Meter, s string) *sqlstate.Error {
 	return nil
 }
 
-// invalidByteSequence shows as many bytes as the first one announces.
+// invalidByteSequence returns an error that shows the invalid sequence, whose length is determined by its first byte.
 func invalidByteSequence(s string) *sqlstate.Error {
 	n := 1
 	switch c := s[0]; {
@@ -91,8 +89,8 @@ func invalidByteSequence(s string) *sqlstate.Error {
 		`invalid byte sequence for encoding "UTF8": %s`, b.String())
 }
 
-// posAt returns the position of a byte offset. Callers ask in rising order where it matters: for
-// an offset before the last one, the characters are counted back from there.
+// posAt returns the position of a byte offset. It counts characters forward or backward from the offset of the previous
+// call, so it is fastest when offsets increase.
 func (l *lexer) posAt(off int) Pos {
 	if l.ascii {
 		return Pos(off + 1)
@@ -106,8 +104,8 @@ func (l *lexer) posAt(off int) Pos {
 	return l.charPos + 1
 }
 
-// errorAt is scanner_yyerror: message, then the text from start to end or
-// "at end of input".
+// errorAt returns a syntax error as scanner_yyerror does: the message, followed by the text from start to end or by "at
+// end of input".
 func (l *lexer) errorAt(message string, start, end int) *sqlstate.Error {
 	var e *sqlstate.Error
 	if start >= len(l.src) {
@@ -118,7 +116,7 @@ func (l *lexer) errorAt(message string, start, end int) *sqlstate.Error {
 	return e.At(int(l.posAt(start)))
 }
 
-// skipSpace goes over white space and comments.
+// skipSpace skips white space and comments.
 func (l *lexer) skipSpace() *sqlstate.Error {
 	for l.off < len(l.src) {
 		l.meter.Tick(1)
@@ -149,8 +147,8 @@ func lineEnd(s string, off int) int {
 	return len(s)
 }
 
-// commentEnd returns the offset after the comment that starts at off, -1 if it has no
-// end. Comments nest.
+// commentEnd returns the offset after the comment that starts at off, or -1 if the comment is unterminated. Comments
+// can be nested.
 func commentEnd(m *meter.Meter, s string, off int) int {
 	depth := 0
 	for i := off; i+1 < len(s); i++ {
@@ -170,9 +168,8 @@ func commentEnd(m *meter.Meter, s string, off int) int {
 	return -1
 }
 
-// next cuts the next token. The key words that depend on what follows (NOT,
-// NULLS, WITH) and the UESCAPE clause are the parser's part, as they are
-// base_yylex's in PostgreSQL.
+// next scans the next token. The filter handles the UESCAPE clause and the keywords that depend on the following token
+// (NOT, NULLS, WITH), as base_yylex does in PostgreSQL.
 func (l *lexer) next() (token, *sqlstate.Error) {
 	l.meter.Tick(4 * meter.Step)
 	if err := l.skipSpace(); err != nil {
@@ -221,7 +218,7 @@ func (l *lexer) at(off int) byte {
 	return 0
 }
 
-// word cuts an identifier, a key word, or a string with a prefix.
+// word scans an identifier, a keyword, or a string with a prefix.
 func (l *lexer) word(t *token) *sqlstate.Error {
 	if next := l.at(t.start + 1); next == '\'' || next == '&' {
 		if done, err := l.prefixed(t, next); done || err != nil {
@@ -250,8 +247,8 @@ func (l *lexer) word(t *token) *sqlstate.Error {
 	return nil
 }
 
-// prefixed cuts B”, X”, E”, N” and U&: the forms whose first letter is no
-// identifier because a quote follows.
+// prefixed scans B'…', X'…', E'…', N'…' and the U& forms. Their first letter is not an identifier, because a quote
+// follows.
 func (l *lexer) prefixed(t *token, next byte) (bool, *sqlstate.Error) {
 	first := lower(l.src[t.start])
 	if next == '&' {
@@ -271,7 +268,7 @@ func (l *lexer) prefixed(t *token, next byte) (bool, *sqlstate.Error) {
 		return true, l.bitString(t, first)
 	case 'e':
 		return true, l.escapeString(t, t.start+2, false)
-	case 'n': // N'…' is the key word NCHAR and a string
+	case 'n': // N'…' is the keyword NCHAR and a string
 		t.kind, t.text, t.end = kwNchar, "nchar", t.start+1
 		return true, nil
 	}
@@ -285,7 +282,7 @@ func (l *lexer) identEnd(off int) int {
 	return off
 }
 
-// dollar cuts $1, $$…$$, $tag$…$tag$, or a lone $.
+// dollar scans $1, $$…$$, $tag$…$tag$, or a lone $.
 func (l *lexer) dollar(t *token) *sqlstate.Error {
 	end := t.start + 1
 	if isDigit(l.at(end)) {

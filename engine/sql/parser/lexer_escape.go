@@ -16,17 +16,17 @@ type Strings struct {
 	NoQuote bool
 }
 
-// escapes reads an E'…' string, or a '…' with escapes.
+// escapes holds the state for scanning an E'…' string, or a '…' string with escapes.
 type escapes struct {
 	*lexer
 	token  *token
-	warn   bool // the next escape gives a warning
+	warn   bool // Whether the next escape causes a warning.
 	out    []byte
-	first  rune // a high surrogate that waits for its partner
-	verify bool // an escape named a byte, so the result may not be UTF-8
+	first  rune // A high surrogate that a low surrogate must follow.
+	verify bool // Whether an escape specified a byte, so the result may be invalid UTF-8.
 }
 
-// escapeString cuts E'…', or a '…' with escapes. from is the offset behind the opening quote.
+// escapeString scans E'…', or a '…' with escapes. from is the offset after the opening quote.
 func (l *lexer) escapeString(t *token, from int, warn bool) *sqlstate.Error {
 	e := escapes{lexer: l, token: t, warn: warn}
 	for i := from; ; {
@@ -44,7 +44,7 @@ func (l *lexer) escapeString(t *token, from int, warn bool) *sqlstate.Error {
 			if err != nil {
 				return err
 			}
-			if n == 0 { // a backslash ends the message
+			if n == 0 { // The message ends with a backslash.
 				return l.errorAt("unterminated quoted string", t.start, len(l.src))
 			}
 			i += n
@@ -109,7 +109,7 @@ func (e *escapes) escape(i int) (int, *sqlstate.Error) {
 		e.byte(v)
 	default:
 		e.out = append(e.out, plainEscape(c))
-		if c >= utf8.RuneSelf { // the rest of a character of several bytes
+		if c >= utf8.RuneSelf { // Copy the rest of a multibyte character.
 			_, size := utf8.DecodeRuneInString(e.src[i+1:])
 			e.out = append(e.out, e.src[i+2:i+1+size]...)
 			n = 1 + size
@@ -118,7 +118,7 @@ func (e *escapes) escape(i int) (int, *sqlstate.Error) {
 	return n, nil
 }
 
-// warnOf warns of a string's first escape, whose letter is c.
+// warnOf adds the warning for a string's first escape. c is the character after the backslash.
 func (e *escapes) warnOf(c byte) {
 	if !e.warn {
 		return
@@ -135,7 +135,7 @@ func (e *escapes) warnOf(c byte) {
 		WithHint("%s", hint).At(int(e.token.pos)))
 }
 
-// byte takes a byte that an escape named by its number.
+// byte appends a byte that was specified by a numeric escape.
 func (e *escapes) byte(b byte) {
 	if b == 0 || b >= utf8.RuneSelf {
 		e.verify = true
@@ -143,7 +143,7 @@ func (e *escapes) byte(b byte) {
 	e.out = append(e.out, b)
 }
 
-// plainEscape returns what \b, \n … mean; any other character is itself.
+// plainEscape returns the byte for an escape such as \b or \n. Any other character represents itself.
 func plainEscape(c byte) byte {
 	switch c {
 	case 'b':

@@ -2,8 +2,8 @@ package parser
 
 import "seqd/protocol/sqlstate"
 
-// filter is base_yylex: it turns NOT, NULLS and WITH into tokens of their own
-// where the next word decides the grammar, and gives U&'…' and U&"…" their value.
+// filter corresponds to base_yylex. It converts NOT, NULLS and WITH to special tokens if the next word determines the
+// grammar rule, and it decodes U&'…' and U&"…".
 type filter struct {
 	lexer
 	ahead    token
@@ -65,7 +65,7 @@ func lookaheadKind(k, next kind) kind {
 	return k
 }
 
-// finishUnicode takes a UESCAPE clause, if there is one, and resolves the escapes.
+// finishUnicode consumes an optional UESCAPE clause, and resolves the escapes.
 func (f *filter) finishUnicode(t *token) *sqlstate.Error {
 	if err := f.look(); err != nil {
 		return err

@@ -2,19 +2,19 @@ package parser
 
 import "seqd/protocol/sqlstate"
 
-// maxOperatorLen is how long an operator may be (NAMEDATALEN-1).
+// maxOperatorLen is the maximum length of an operator (NAMEDATALEN-1).
 const maxOperatorLen = 63
 
-// opRun is what is known of a run of operator characters. It ends where they do, or where a
-// comment starts. Whether a trailing + or - belongs to an operator depends on the last places of
-// two kinds of characters. They are looked for once in a run, so "+-+-+-…" takes linear time.
+// opRun describes a run of operator characters, which ends at any other character or at the start of a comment. Whether
+// a trailing + or - belongs to an operator depends on lastSpecial and lastOther. They are computed once per run, so
+// "+-+-+-…" takes linear time.
 type opRun struct {
 	end         int // offset after the run; valid while the token starts before it
-	lastSpecial int // of ~ ! @ # ^ & | ` ? %
-	lastOther   int // of anything but + and -
+	lastSpecial int // offset of the last of ~ ! @ # ^ & | ` ? %
+	lastOther   int // offset of the last character other than + and -
 }
 
-// punctuation cuts an operator or a single character.
+// punctuation scans an operator or a single character.
 func (l *lexer) punctuation(t *token) *sqlstate.Error {
 	c := l.src[t.start]
 	next := l.at(t.start + 1)
@@ -42,8 +42,8 @@ func (l *lexer) operator(t *token) *sqlstate.Error {
 		l.scanRun(t.start)
 	}
 	end := l.run.end
-	// An operator may end in + or - only if it has a character that no
-	// SQL-standard operator has; else "a=-1" would not mean what it says.
+	// An operator may end in + or - only if it contains a character that no SQL-standard operator has. Otherwise "a=-1"
+	// would be parsed with the operator "=-".
 	if c := l.src[end-1]; (c == '+' || c == '-') && l.run.lastSpecial < t.start {
 		end = max(t.start+1, l.run.lastOther+1)
 	}

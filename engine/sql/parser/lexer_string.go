@@ -7,9 +7,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// quoted reads text up to the closing quote, doubled quotes halved; from is the
-// offset after the opening one. It returns the offset after the closing quote, -1
-// if there is none.
+// quoted reads text up to the closing quote, and replaces each doubled quote with a single one. from is the offset
+// after the opening quote. It returns the offset after the closing quote, or -1 if there is none.
 func (l *lexer) quoted(from int, quote byte) (string, int) {
 	var joined []byte
 	for i := from; ; {
@@ -32,9 +31,9 @@ func (l *lexer) quoted(from int, quote byte) (string, int) {
 	}
 }
 
-// continuation returns where a string goes on that a quote has closed at end. That is behind the
-// opening quote of a next part, and only white space with a line break may stand before it. The
-// result is -1 if there is no such part.
+// continuation checks whether the string that was closed at end continues in another quoted part. The parts must be
+// separated by white space that includes a line break. It returns the offset after the next part's opening quote, or -1
+// if there is no such part.
 func (l *lexer) continuation(end int) int {
 	newline := false
 	for i := end; i < len(l.src); {
@@ -66,7 +65,7 @@ func (l *lexer) stringParts(t *token, from int, what string) *sqlstate.Error {
 			t.text, t.end = text, end
 			return nil
 		}
-		var b strings.Builder // several parts: joined in one buffer
+		var b strings.Builder // Join the parts in one buffer.
 		b.WriteString(text)
 		for more >= 0 {
 			l.meter.Tick(2)
@@ -86,9 +85,8 @@ func (l *lexer) plainString(t *token, from int) *sqlstate.Error {
 	return l.stringParts(t, from, "quoted string")
 }
 
-// bitString cuts B'…' and X'…'; whether the digits are good is asked when the
-// literal gets its value. In these the doubled quote is no quote either: scan.l
-// ends the string at the first one.
+// bitString scans B'…' and X'…'. The digits are validated later, when the literal is converted to a value. A doubled
+// quote is not an escape here: scan.l ends the string at the first quote.
 func (l *lexer) bitString(t *token, prefix byte) *sqlstate.Error {
 	what := "bit string literal"
 	if prefix == 'x' {
@@ -110,7 +108,7 @@ func (l *lexer) bitString(t *token, prefix byte) *sqlstate.Error {
 	return nil
 }
 
-// quotedIdent cuts "…".
+// quotedIdent scans "…".
 func (l *lexer) quotedIdent(t *token, from int) (string, *sqlstate.Error) {
 	text, end := l.quoted(from, '"')
 	if end < 0 {
@@ -123,8 +121,8 @@ func (l *lexer) quotedIdent(t *token, from int) (string, *sqlstate.Error) {
 	return l.truncate(text), nil
 }
 
-// unicodeToken cuts U&'…' and U&"…" raw; resolveUnicode gives them their value
-// once it is known whether UESCAPE follows.
+// unicodeToken scans U&'…' and U&"…" without decoding them. resolveUnicode decodes them once it is known whether
+// UESCAPE follows.
 func (l *lexer) unicodeToken(t *token, ident bool) *sqlstate.Error {
 	t.unicode = true
 	if !ident && l.strings.Escapes {
@@ -145,11 +143,11 @@ func (l *lexer) unicodeToken(t *token, ident bool) *sqlstate.Error {
 	return nil
 }
 
-// resolveUnicode is str_udeescape: \XXXX and \+XXXXXX become characters.
+// resolveUnicode converts \XXXX and \+XXXXXX to characters (str_udeescape).
 func (l *lexer) resolveUnicode(t *token, escape byte) *sqlstate.Error {
 	s := t.text
 	var b strings.Builder
-	var first rune // a high surrogate that waits for its partner
+	var first rune // A high surrogate that a low surrogate must follow.
 	fail := func(message string, at int) *sqlstate.Error {
 		return sqlstate.New(sqlstate.SyntaxError, message).At(int(l.posAt(t.start + 3 + at)))
 	}

@@ -10,8 +10,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// deep are the ways to make a tree high: what opens a level, the innermost part,
-// and what closes a level.
+// deep lists constructs that make a tree deep. Each has the text that opens a level, the innermost text, and the text
+// that closes a level.
 var deep = []struct{ name, before, open, inner, close, after string }{
 	{"parentheses", "SELECT ", "(", "1", ")", ""},
 	{"sum", "SELECT ", "", "1", "+1", ""},
@@ -50,8 +50,8 @@ var deep = []struct{ name, before, open, inner, close, after string }{
 	{"values", "", "VALUES ((", "VALUES (1)", "))", ""},
 }
 
-// A tree of some hundred levels is parsed, one of 100,000 is refused, and the
-// highest one that is parsed can be walked by recursion.
+// TestDepth checks that a tree of a few hundred levels is accepted, that a tree of 100,000 levels is rejected, and that
+// the deepest accepted tree can be walked recursively.
 func TestDepth(t *testing.T) {
 	for _, d := range deep {
 		t.Run(d.name, func(t *testing.T) {
@@ -101,14 +101,14 @@ func TestDepthErrorIsPostgreSQLs(t *testing.T) {
 	}
 }
 
-// Height adds up over parts that are each within the limit.
+// TestDepthAddsUp checks that the depths of nested parts add up, even if each part is within the limit.
 func TestDepthAddsUp(t *testing.T) {
 	sum := strings.Repeat("+1", 1000)
 	sql := "SELECT " + strings.Repeat("(", 10) + "1" + strings.Repeat(sum+")", 10)
 	if _, err := Parse(sql); sqlstate.CodeOf(err) != sqlstate.StatementTooComplex {
 		t.Errorf("ten sums of 1,000 inside each other: %v", err)
 	}
-	// … but not over neighbours.
+	// The depths of siblings do not add up.
 	for _, sql := range []string{
 		"SELECT " + strings.Repeat("1+1, ", 20_000) + "1",
 		"VALUES " + strings.Repeat("(1+1, -2),", 20_000) + "(1, 1)",
@@ -181,8 +181,8 @@ func TestLongInput(t *testing.T) {
 	}
 }
 
-// An error's text may hold the whole rest of the message, as PostgreSQL's does;
-// it must not be built more than once.
+// TestOpenCommentsAreLinear checks that an error message is built only once. As in PostgreSQL, it can contain all the
+// remaining input.
 func TestOpenCommentsAreLinear(t *testing.T) {
 	_, err := Parse(strings.Repeat("/*", 1_000_000))
 	if e := sqlstate.From(err); e.Code != sqlstate.SyntaxError || e.Position != 1 ||

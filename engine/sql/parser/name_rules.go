@@ -6,8 +6,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// These functions tell which key words may stand where a name of a certain class does, by the
-// lists of gram.y.
+// These functions report whether a token can be used as a name of a given class, according to the keyword lists of
+// gram.y.
 
 func (k kind) isColID() bool {
 	return k == tokIdent || k.isKeyword() && k.word().class <= colName
@@ -27,7 +27,7 @@ func (k kind) isColLabel() bool { return k == tokIdent || k.isKeyword() }
 
 func (k kind) isBareLabel() bool { return k == tokIdent || k.isKeyword() && k.word().bare }
 
-// take returns the text of the token in hand, which must be acceptable.
+// take consumes the current token and returns its text. It reports a syntax error unless acceptable is true.
 func (p *parser) take(acceptable bool) string {
 	if !acceptable {
 		p.unexpected()
@@ -54,7 +54,7 @@ func (p *parser) anyName() []string {
 	return names
 }
 
-// nameList is names with commas.
+// nameList parses a comma-separated list of names.
 func (p *parser) nameList() (names []string) {
 	p.list(func() { names = append(names, p.colID()) })
 	return names
@@ -68,8 +68,8 @@ func (p *parser) parenNameList() []string {
 	return names
 }
 
-// qualifiedName reads the name of a relation: up to three parts. Subscripts and stars
-// belong to the grammar of names, and are refused once the name is complete.
+// qualifiedName parses a relation name of up to three parts. The grammar also allows subscripts and asterisks, which
+// are rejected after the whole name has been parsed.
 func (p *parser) qualifiedName() RangeVar {
 	pos := p.tok.pos
 	rv := RangeVar{Name: p.colID(), Pos: pos}
@@ -89,7 +89,7 @@ func (p *parser) qualifiedName() RangeVar {
 	return p.checkedRangeVar(names, pos)
 }
 
-// checkedRangeVar is makeRangeVarFromQualifiedName.
+// checkedRangeVar converts a dotted name to a RangeVar (makeRangeVarFromQualifiedName).
 func (p *parser) checkedRangeVar(names []string, pos Pos) RangeVar {
 	if len(names) > 3 {
 		p.fail(sqlstate.SyntaxError, pos, "improper qualified name (too many dotted names): %s", strings.Join(names, "."))
@@ -108,7 +108,7 @@ func MakeRangeVar(names []string) (RangeVar, error) {
 	return rangeVarOf(names), nil
 }
 
-// rangeVarOf makes a relation's name of one to three parts.
+// rangeVarOf converts a name of one to three parts to a RangeVar.
 func rangeVarOf(names []string) RangeVar {
 	switch n := len(names); n {
 	case 1:
@@ -120,8 +120,8 @@ func rangeVarOf(names []string) RangeVar {
 	}
 }
 
-// anyNameRelation reads a relation's name in DROP, where PostgreSQL counts the parts
-// only when it runs the statement and gives no position.
+// anyNameRelation parses a relation name in DROP. PostgreSQL checks the number of parts only when it runs the
+// statement, so that error has no position.
 func (p *parser) anyNameRelation() RangeVar {
 	pos := p.tok.pos
 	names := p.anyName()
@@ -133,7 +133,7 @@ func (p *parser) anyNameRelation() RangeVar {
 	return rv
 }
 
-// ifExists takes IF EXISTS. An IF without it is a name.
+// ifExists consumes an optional IF EXISTS. IF without EXISTS is a name.
 func (p *parser) ifExists() bool {
 	if p.tok.kind != kwIf || p.peek() != kwExists {
 		return false
@@ -142,7 +142,7 @@ func (p *parser) ifExists() bool {
 	return true
 }
 
-// roleSpec reads a role, or one of the words that mean one.
+// roleSpec parses a role name, or a keyword that refers to a role, such as CURRENT_USER.
 func (p *parser) roleSpec() RoleSpec {
 	pos := p.tok.pos
 	switch p.tok.kind {
@@ -161,7 +161,7 @@ func (p *parser) roleSpec() RoleSpec {
 	return RoleSpec{Name: name, Pos: pos}
 }
 
-// signedNumber is NumericOnly: the digits with a minus sign if there is one.
+// signedNumber parses NumericOnly: the digits with a minus sign if there is one.
 func (p *parser) signedNumber() (text string, k kind) {
 	minus := p.got('-')
 	if !minus {
@@ -175,7 +175,7 @@ func (p *parser) signedNumber() (text string, k kind) {
 	return text, k
 }
 
-// negate puts the sign of a number's text the other way round.
+// negate reverses the sign in the text of a number.
 func negate(text string) string {
 	if text[0] == '-' {
 		return text[1:]

@@ -8,7 +8,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// maxNameLen is how many bytes of a name are kept (NAMEDATALEN-1).
+// maxNameLen is the maximum length of a name in bytes (NAMEDATALEN-1).
 const maxNameLen = 63
 
 func lower(c byte) byte {
@@ -32,7 +32,7 @@ func fold(s string) string {
 	return s
 }
 
-// clip cuts a name to what PostgreSQL stores, at a character's boundary.
+// clip truncates a name to maxNameLen bytes, at a character boundary.
 func clip(s string) string {
 	if len(s) <= maxNameLen {
 		return s
@@ -44,7 +44,7 @@ func clip(s string) string {
 	return s[:n]
 }
 
-// truncate clips an identifier and says so.
+// truncate clips an identifier, and adds a notice if it was too long.
 func (l *lexer) truncate(s string) string {
 	short := clip(s)
 	if len(short) < len(s) {

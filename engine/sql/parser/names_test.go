@@ -8,7 +8,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-func TestQuoteIdent(t *testing.T) { // quote_ident() of PostgreSQL 15
+func TestQuoteIdent(t *testing.T) { // The expected results are those of quote_ident() in PostgreSQL 15.
 	for in, want := range map[string]string{
 		"abc": "abc", "a1_b": "a1_b", "_a": "_a", "Abc": `"Abc"`, "1a": `"1a"`, "a b": `"a b"`, "a$b": `"a$b"`,
 		`a"b`: `"a""b"`, "": `""`, "é": `"é"`, "select": `"select"`, "left": `"left"`, "between": `"between"`,
@@ -24,8 +24,8 @@ func TestNameLists(t *testing.T) {
 	long := strings.Repeat("a", 70)
 	for _, c := range []struct {
 		in     string
-		dotted []string // nil: 42602, as 'in'::regclass answers
-		commas []string // nil: an error, as SET search_path TO 'in' answers
+		dotted []string // As in a cast to regclass; nil means 42602 (invalid_name).
+		commas []string // As in SET search_path; nil means an error.
 	}{
 		{"s", []string{"s"}, []string{"s"}},
 		{"S", []string{"s"}, []string{"s"}},
@@ -69,7 +69,7 @@ func TestNameLists(t *testing.T) {
 	}
 }
 
-func TestParseTypeName(t *testing.T) { // 'in'::regtype
+func TestParseTypeName(t *testing.T) { // The expected results are those of a cast to regtype.
 	for in, want := range map[string]string{
 		"int": "pg_catalog.int4", " INT8 ": "int8", "a.B": "a.b", `"A"`: `"A"`, "int[]": "pg_catalog.int4[]",
 		"numeric(10,2)": "pg_catalog.numeric(10, 2)", "timestamp with time zone": "pg_catalog.timestamptz",

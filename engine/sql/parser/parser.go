@@ -11,7 +11,7 @@
 // safe to walk a statement recursively.
 //
 // Most functions parse one rule of PostgreSQL's grammar (gram.y). Their comments name the rule or show the
-// statement, as in "limitCount is limit_clause".
+// statement, as in "limitCount parses limit_clause".
 package parser
 
 import (
@@ -88,18 +88,18 @@ func ParseTypeName(s string) (TypeName, error) {
 	return t, nil
 }
 
-// parser is a recursive-descent parser with one token in hand.
+// parser is a recursive-descent parser with one token of lookahead.
 type parser struct {
 	skipViews bool // see ParseWithoutViews
 
 	filter
-	tok     token // the token in hand
-	prevEnd int   // where the one before it ended
-	buf     token // the one after it, if peeked
+	tok     token // The current token.
+	prevEnd int   // End offset of the previous token.
+	buf     token // The next token, if peek has read it.
 	peeked  bool
 	peekErr *sqlstate.Error
 
-	depth int // how deep the parser is in its recursion
+	depth int // Current recursion depth.
 	high  int // height of the highest tree finished since the innermost mark (see mark)
 }
 
@@ -111,10 +111,10 @@ func newParser(m *meter.Meter, sql string) (*parser, *sqlstate.Error) {
 	return &parser{filter: filter{lexer: l}}, nil
 }
 
-// bailout carries an error from the depth of the recursion up to run.
+// bailout is the panic value that carries an error from the recursive calls up to run.
 type bailout struct{ err *sqlstate.Error }
 
-// run gets the first token and calls f; the panics of fail end here.
+// run reads the first token and calls f. It converts a panic from fail or throw to an error.
 func (p *parser) run(f func()) (err *sqlstate.Error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -130,23 +130,23 @@ func (p *parser) run(f func()) (err *sqlstate.Error) {
 	return nil
 }
 
-// throw ends the parsing with an error.
+// throw aborts parsing with an error.
 func (p *parser) throw(err *sqlstate.Error) { panic(bailout{err}) }
 
 func (p *parser) fail(code sqlstate.Code, pos Pos, format string, args ...any) {
 	p.throw(sqlstate.Errorf(code, format, args...).At(int(pos)))
 }
 
-// unexpected reports a syntax error at the token in hand.
+// unexpected reports a syntax error at the current token.
 func (p *parser) unexpected() { p.yyerror("syntax error") }
 
-// yyerror reports an error at the token in hand, whose text the error shows.
+// yyerror reports an error at the current token. The error includes the token's text.
 func (p *parser) yyerror(message string) {
 	p.throw(p.errorAt(message, p.tok.start, p.tok.end))
 }
 
-// advance takes the next token in hand. A lexical error counts from then on, not
-// when peek met it: a syntax error before it comes first.
+// advance moves to the next token. If peek found a lexical error in that token, the error is reported only now, so that
+// an earlier syntax error takes precedence.
 func (p *parser) advance() {
 	p.prevEnd = p.tok.end
 	if p.peeked {
@@ -164,7 +164,7 @@ func (p *parser) advance() {
 	p.tok = t
 }
 
-// peek returns the kind of the token behind the one in hand.
+// peek returns the kind of the token after the current one.
 func (p *parser) peek() kind {
 	if !p.peeked {
 		p.buf, p.peekErr = p.token()
@@ -176,7 +176,7 @@ func (p *parser) peek() kind {
 	return p.buf.kind
 }
 
-// got takes the token in hand if it is of kind k.
+// got consumes the current token if it is of kind k, and reports whether it did.
 func (p *parser) got(k kind) bool {
 	if p.tok.kind != k {
 		return false
@@ -185,7 +185,7 @@ func (p *parser) got(k kind) bool {
 	return true
 }
 
-// want takes the token in hand, which must be of kind k, and returns its position.
+// want consumes the current token, which must be of kind k, and returns its position.
 func (p *parser) want(k kind) Pos {
 	if p.tok.kind != k {
 		p.unexpected()
@@ -195,14 +195,14 @@ func (p *parser) want(k kind) Pos {
 	return pos
 }
 
-// wants takes several tokens in a row.
+// wants calls want for each kind in order.
 func (p *parser) wants(kinds ...kind) {
 	for _, k := range kinds {
 		p.want(k)
 	}
 }
 
-// gotWords takes a first key word if it is there, and the rest, which must follow.
+// gotWords consumes the keyword first if it is present. The remaining keywords must then follow.
 func (p *parser) gotWords(first kind, rest ...kind) bool {
 	if !p.got(first) {
 		return false
@@ -211,7 +211,7 @@ func (p *parser) gotWords(first kind, rest ...kind) bool {
 	return true
 }
 
-// list calls item for each element of a list with commas.
+// list calls item for each element of a comma-separated list.
 func (p *parser) list(item func()) {
 	for {
 		item()
@@ -223,8 +223,8 @@ func (p *parser) list(item func()) {
 
 // ---- depth
 
-// mark starts measuring a new tree and returns what join needs to add it to the
-// one around it. Between them high is the height of the new tree so far.
+// mark starts measuring the height of a subtree, and returns the argument for join. Until join is called, p.high is the
+// height of the subtree so far.
 func (p *parser) mark() (outer int) {
 	outer = p.high
 	p.high = 0
@@ -239,11 +239,10 @@ func (p *parser) grow() {
 	}
 }
 
-// join ends the measuring that mark began. The tree around is now at least as high.
+// join ends the measurement that mark began. The enclosing tree is at least as high as the subtree.
 func (p *parser) join(outer int) { p.high = max(p.high, outer) }
 
-// down and up enclose everything that recurses: they bound the parser's own stack
-// and count one level of the tree.
+// down and up must enclose every recursive call. They limit the parser's stack depth and count one level of the tree.
 func (p *parser) down() (outer int) {
 	p.depth++
 	if p.depth > maxRecursion {

@@ -1,7 +1,7 @@
 package parser
 
-// startsSelect reports whether a query starts at the token in hand, where an
-// expression may stand too: VALUES is also a column's name.
+// startsSelect reports whether the current token starts a query, in a context that also allows an expression. VALUES
+// can also be a column name there.
 func (p *parser) startsSelect() bool {
 	switch p.tok.kind {
 	case kwSelect, kwWith, tokWithLA, kwTable:
@@ -12,7 +12,7 @@ func (p *parser) startsSelect() bool {
 	return false
 }
 
-// continuesSelect reports whether a query in parentheses goes on after them.
+// continuesSelect reports whether a parenthesized query continues after the closing parenthesis.
 func (p *parser) continuesSelect() bool {
 	switch p.tok.kind {
 	case kwUnion, kwIntersect, kwExcept, kwOrder, kwLimit, kwOffset, kwFetch, kwFor:
@@ -21,7 +21,7 @@ func (p *parser) continuesSelect() bool {
 	return false
 }
 
-// selectStmt is SelectStmt: a query, maybe in parentheses.
+// selectStmt parses SelectStmt: a query, optionally in parentheses.
 func (p *parser) selectStmt() *SelectStmt {
 	if p.tok.kind != '(' {
 		return p.selectNoParens()
@@ -33,8 +33,8 @@ func (p *parser) selectStmt() *SelectStmt {
 	return q
 }
 
-// selectWithParens is select_with_parens. The parentheses leave no trace: ORDER BY
-// and LIMIT after them go to the query inside.
+// selectWithParens parses select_with_parens. The parentheses create no node, so ORDER BY and LIMIT after them are
+// attached to the inner query.
 func (p *parser) selectWithParens() *SelectStmt {
 	outer := p.down()
 	p.want('(')
@@ -44,7 +44,7 @@ func (p *parser) selectWithParens() *SelectStmt {
 	return q
 }
 
-// selectNoParens is select_no_parens.
+// selectNoParens parses select_no_parens.
 func (p *parser) selectNoParens() *SelectStmt {
 	outer := p.down()
 	with := p.withClause()
@@ -54,7 +54,7 @@ func (p *parser) selectNoParens() *SelectStmt {
 	return q
 }
 
-// selectRest goes on with a query that was read in parentheses.
+// selectRest parses the rest of a query that begins with the parenthesized query q.
 func (p *parser) selectRest(q *SelectStmt) *SelectStmt {
 	q = p.setOperations(q, setOpNone)
 	p.selectOptions(q, nil)
@@ -98,8 +98,7 @@ func (p *parser) setOperations(left *SelectStmt, min int) *SelectStmt {
 	}
 }
 
-// selectClause is select_clause: a query without ORDER BY and its like, or one in
-// parentheses.
+// selectClause parses select_clause: either a query without ORDER BY and similar clauses, or a parenthesized query.
 func (p *parser) selectClause() *SelectStmt {
 	switch p.tok.kind {
 	case kwSelect:
@@ -115,7 +114,7 @@ func (p *parser) selectClause() *SelectStmt {
 	return nil
 }
 
-// simpleSelect is SELECT … up to WINDOW.
+// simpleSelect parses SELECT … up to WINDOW.
 func (p *parser) simpleSelect() *SelectStmt {
 	q := &SelectStmt{Pos: p.want(kwSelect)}
 	switch {
@@ -157,10 +156,10 @@ func (p *parser) simpleSelect() *SelectStmt {
 	return q
 }
 
-// optTargetList is opt_target_list: SELECT may have no column at all.
+// optTargetList parses opt_target_list: SELECT may have no column at all.
 func (p *parser) optTargetList() []ResTarget {
 	switch k := p.tok.kind; k {
-	case ',': // never a column: targetList reports it
+	case ',': // A comma cannot start a column. targetList reports the error.
 	default:
 		if followsTarget(k) {
 			return nil
@@ -193,7 +192,7 @@ func (p *parser) target() ResTarget {
 	return t
 }
 
-// intoTarget is OptTempTableName.
+// intoTarget parses OptTempTableName.
 func (p *parser) intoTarget() (RangeVar, Persistence) {
 	persistence := Permanent
 	switch k := p.tok.kind; k {
@@ -208,8 +207,7 @@ func (p *parser) intoTarget() (RangeVar, Persistence) {
 			persistence = Temporary
 		}
 	case kwTemp, kwTemporary, kwUnlogged:
-		// A table may have such a name; the words before a table's name are meant
-		// if a name follows.
+		// These words can also be a table's name. They are keywords only if TABLE or a name follows.
 		if next := p.peek(); next == kwTable || next.isColID() {
 			if persistence = Temporary; k == kwUnlogged {
 				persistence = Unlogged
@@ -223,7 +221,7 @@ func (p *parser) intoTarget() (RangeVar, Persistence) {
 	return p.qualifiedName(), persistence
 }
 
-// valuesClause is VALUES (…), (…).
+// valuesClause parses VALUES (…), (…).
 func (p *parser) valuesClause() *SelectStmt {
 	q := &SelectStmt{Pos: p.want(kwValues)}
 	p.list(func() {
@@ -234,7 +232,7 @@ func (p *parser) valuesClause() *SelectStmt {
 	return q
 }
 
-// tableCommand is TABLE x, which is SELECT * FROM x.
+// tableCommand parses TABLE x, which is SELECT * FROM x.
 func (p *parser) tableCommand() *SelectStmt {
 	pos := p.want(kwTable)
 	from := p.relationExpr()
@@ -245,7 +243,7 @@ func (p *parser) tableCommand() *SelectStmt {
 	}
 }
 
-// groupByList is group_by_list.
+// groupByList parses group_by_list.
 func (p *parser) groupByList() (list []Expr) {
 	p.list(func() { list = append(list, p.groupByItem()) })
 	return list
@@ -278,7 +276,7 @@ func (p *parser) groupByItem() Expr {
 	return p.expr()
 }
 
-// sortClause is ORDER BY.
+// sortClause parses ORDER BY.
 func (p *parser) sortClause() (list []SortBy) {
 	p.wants(kwOrder, kwBy)
 	p.list(func() {
@@ -301,7 +299,7 @@ func (p *parser) sortClause() (list []SortBy) {
 	return list
 }
 
-// qualifiedOperator is qual_all_Op.
+// qualifiedOperator parses qual_all_Op.
 func (p *parser) qualifiedOperator() []string {
 	if p.tok.kind == kwOperator {
 		return p.qualOp()
@@ -309,14 +307,14 @@ func (p *parser) qualifiedOperator() []string {
 	return []string{p.take(p.tok.kind.isOperator())}
 }
 
-// withClause is WITH, nil if there is none.
+// withClause parses an optional WITH clause, and returns nil if there is none.
 func (p *parser) withClause() *WithClause {
 	if p.tok.kind != kwWith && p.tok.kind != tokWithLA {
 		return nil
 	}
 	w := &WithClause{Pos: p.tok.pos}
 	p.advance()
-	if p.tok.kind == kwRecursive && p.peek().isColID() { // else it is a name
+	if p.tok.kind == kwRecursive && p.peek().isColID() { // Otherwise RECURSIVE is a name.
 		w.Recursive = true
 		p.advance()
 	}
@@ -374,7 +372,7 @@ func (p *parser) searchAndCycle(c *CommonTableExpr) {
 	}
 }
 
-// constant is AexprConst.
+// constant parses AexprConst.
 func (p *parser) constant() Expr {
 	if k := p.tok.kind; constructs[k] != nil && k.isReserved() || k == kwCase || k == kwArray {
 		p.unexpected()

@@ -2,9 +2,9 @@ package parser
 
 import "seqd/protocol/sqlstate"
 
-// selectOptions reads ORDER BY, LIMIT, OFFSET and locking in the orders that
-// PostgreSQL takes, and gives them, and WITH, to q. If q came in parentheses with
-// such a clause of its own, a second one is an error (insertSelectOptions).
+// selectOptions parses ORDER BY, LIMIT, OFFSET and locking clauses in the orders that PostgreSQL accepts, and attaches
+// them and the WITH clause to q. If q was parenthesized and already has such a clause, a second one is an error
+// (insertSelectOptions).
 func (p *parser) selectOptions(q *SelectStmt, with *WithClause) {
 	var opts SelectStmt
 	if p.tok.kind == kwOrder {
@@ -46,7 +46,7 @@ func (p *parser) limit(l *limitClause) bool {
 	return true
 }
 
-// limitCount is limit_clause.
+// limitCount parses limit_clause.
 func (p *parser) limitCount(l *limitClause) {
 	l.limitPos = p.tok.pos
 	if p.got(kwFetch) {
@@ -107,7 +107,7 @@ func (p *parser) signedConst() Expr {
 	return p.unary("+", c, pos)
 }
 
-// offset is offset_clause. ROW or ROWS may follow a number or a primary only.
+// offset parses offset_clause. ROW or ROWS may follow a number or a primary only.
 func (p *parser) offset(l *limitClause) {
 	p.want(kwOffset)
 	l.offsetPos = p.tok.pos
@@ -136,7 +136,7 @@ func (p *parser) offset(l *limitClause) {
 	p.join(outer)
 }
 
-// insertOptions is insertSelectOptions.
+// insertOptions attaches the parsed clauses to q (insertSelectOptions).
 func (p *parser) insertOptions(q *SelectStmt, opts SelectStmt, limited bool, l limitClause, with *WithClause) {
 	once := func(has, had bool, pos Pos, what string) {
 		if has && had {
@@ -168,8 +168,7 @@ func (p *parser) insertOptions(q *SelectStmt, opts SelectStmt, limited bool, l l
 	}
 }
 
-// noSkippedTies refuses SKIP LOCKED with WITH TIES: ties can't be counted if locked rows are left
-// out.
+// noSkippedTies rejects SKIP LOCKED with WITH TIES: ties cannot be counted if locked rows are left out.
 func (p *parser) noSkippedTies(q *SelectStmt) {
 	for _, lock := range q.Locking {
 		if q.WithTies && lock.Skip {
@@ -178,7 +177,7 @@ func (p *parser) noSkippedTies(q *SelectStmt) {
 	}
 }
 
-// locking is for_locking_clause. FOR READ ONLY is none.
+// locking parses for_locking_clause. FOR READ ONLY results in an empty list.
 func (p *parser) locking() (list []LockingClause) {
 	if p.tok.kind == kwFor && p.peek() == kwRead {
 		p.advance()

@@ -1,6 +1,6 @@
 package parser
 
-// stmtMulti is stmtmulti: statements between semicolons, empty ones left out.
+// stmtMulti parses stmtmulti: statements separated by semicolons. Empty statements are omitted.
 func (p *parser) stmtMulti() (list []RawStmt) {
 	for {
 		for p.got(';') {
@@ -99,8 +99,7 @@ func (p *parser) channelStmt() Statement {
 	return &ListenStmt{Channel: p.colID()}
 }
 
-// withStmt reads a statement that starts with WITH, which may precede other
-// statements than queries.
+// withStmt parses a statement that starts with WITH, which is not necessarily a query.
 func (p *parser) withStmt() Statement {
 	outer := p.down()
 	with := p.withClause()
@@ -116,7 +115,7 @@ func (p *parser) withStmt() Statement {
 	return q
 }
 
-// preparableStmt is PreparableStmt.
+// preparableStmt parses PreparableStmt.
 func (p *parser) preparableStmt() Statement {
 	switch p.tok.kind {
 	case kwInsert, kwUpdate, kwDelete, kwMerge:

@@ -57,7 +57,7 @@ func (p *parser) alterStmt() Statement {
 	return p.alterTable(object, ifExists, name)
 }
 
-// alterSequence reads the options of ALTER SEQUENCE. The result is nil if none comes.
+// alterSequence parses the options of ALTER SEQUENCE. It returns nil if no option follows.
 func (p *parser) alterSequence(ifExists bool, name RangeVar) Statement {
 	s := &AlterSequenceStmt{IfExists: ifExists, Name: name}
 	for {
@@ -102,7 +102,7 @@ func (p *parser) alterNamed() Statement {
 	return nil
 }
 
-// alterRelation reads the forms that all relations share; nil if none comes.
+// alterRelation parses the forms of ALTER that all relations share. It returns nil for any other form.
 func (p *parser) alterRelation(object ObjectType, ifExists bool, name RangeVar) Statement {
 	switch {
 	case p.tok.kind == kwRename && (p.peek() == kwTo || object == ObjectSequence || object == ObjectIndex):

@@ -1,13 +1,13 @@
 package parser
 
-// alterTable reads the commands of ALTER TABLE that no other node stands for.
+// alterTable parses the subcommands of ALTER TABLE that have no statement node of their own.
 func (p *parser) alterTable(object ObjectType, ifExists bool, name RangeVar) Statement {
 	s := &AlterTableStmt{Object: object, IfExists: ifExists, Name: name}
 	p.list(func() { s.Commands = append(s.Commands, p.alterTableCmd()) })
 	return s
 }
 
-// alterFurther reads the commands behind a first one.
+// alterFurther parses the subcommands after the first one.
 func (p *parser) alterFurther(object ObjectType, ifExists bool, name RangeVar, first AlterTableCmd) Statement {
 	p.want(',')
 	s := p.alterTable(object, ifExists, name).(*AlterTableStmt)
@@ -15,7 +15,7 @@ func (p *parser) alterFurther(object ObjectType, ifExists bool, name RangeVar, f
 	return s
 }
 
-// renamePart is RENAME of a column or a constraint.
+// renamePart parses RENAME of a column or a constraint.
 func (p *parser) renamePart(object ObjectType, ifExists bool, name RangeVar) Statement {
 	p.want(kwRename)
 	s := &RenamePartStmt{Object: object, Part: ObjectColumn, IfExists: ifExists, Relation: name}
@@ -32,7 +32,7 @@ func (p *parser) renamePart(object ObjectType, ifExists bool, name RangeVar) Sta
 	return s
 }
 
-// alterTableCmd is alter_table_cmd.
+// alterTableCmd parses alter_table_cmd.
 func (p *parser) alterTableCmd() (c AlterTableCmd) {
 	switch p.tok.kind {
 	case kwAdd:
@@ -70,7 +70,7 @@ func (p *parser) alterTableCmd() (c AlterTableCmd) {
 	return p.alterOther()
 }
 
-// alterAdd is ADD of a column or a constraint.
+// alterAdd parses ADD of a column or a constraint.
 func (p *parser) alterAdd() AlterTableCmd {
 	p.want(kwAdd)
 	column := p.got(kwColumn)
@@ -88,7 +88,7 @@ func (p *parser) alterAdd() AlterTableCmd {
 	return c
 }
 
-// tableElementStart reports whether a constraint begins here and not a column.
+// tableElementStart reports whether the current token starts a constraint rather than a column.
 func (p *parser) tableElementStart() bool {
 	switch p.tok.kind {
 	case kwConstraint, kwCheck, kwUnique, kwPrimary, kwForeign:
@@ -101,7 +101,7 @@ func (p *parser) tableElementStart() bool {
 	return false
 }
 
-// alterDrop is DROP of a column or a constraint.
+// alterDrop parses DROP of a column or a constraint.
 func (p *parser) alterDrop() AlterTableCmd {
 	p.want(kwDrop)
 	c := AlterTableCmd{Kind: AlterDropColumn}
@@ -116,7 +116,7 @@ func (p *parser) alterDrop() AlterTableCmd {
 	return c
 }
 
-// alterColumn is ALTER of a column or a constraint.
+// alterColumn parses ALTER of a column or a constraint.
 func (p *parser) alterColumn() AlterTableCmd {
 	p.want(kwAlter)
 	if p.got(kwConstraint) {
@@ -161,7 +161,7 @@ func (p *parser) alterColumn() AlterTableCmd {
 	return c
 }
 
-// alterColumnSet is ALTER COLUMN name SET ….
+// alterColumnSet parses ALTER COLUMN name SET ….
 func (p *parser) alterColumnSet(c *AlterTableCmd) {
 	switch p.peek() {
 	case kwDefault:
@@ -210,7 +210,7 @@ func (p *parser) statisticsTarget() {
 // unsupportedHere maps the sequence options that ALTER COLUMN SET rejects to PostgreSQL's names for them.
 var unsupportedHere = map[SeqOptionKind]string{SeqAs: "as", SeqRestart: "restart", SeqOwnedBy: "owned_by"}
 
-// alterIdentity is alter_identity_column_option_list.
+// alterIdentity parses alter_identity_column_option_list.
 func (p *parser) alterIdentity(c *AlterTableCmd) {
 	c.Kind = AlterSetIdentity
 	for {
@@ -244,7 +244,7 @@ func (p *parser) alterIdentity(c *AlterTableCmd) {
 	}
 }
 
-// alterColumnDrop is ALTER COLUMN name DROP ….
+// alterColumnDrop parses ALTER COLUMN name DROP ….
 func (p *parser) alterColumnDrop(c *AlterTableCmd) {
 	p.want(kwDrop)
 	switch p.tok.kind {
@@ -267,7 +267,7 @@ func (p *parser) alterColumnDrop(c *AlterTableCmd) {
 	}
 }
 
-// alterType is TYPE typename with its clauses.
+// alterType parses TYPE typename with its clauses.
 func (p *parser) alterType(c *AlterTableCmd) {
 	p.want(kwType)
 	c.Kind = AlterColumnType

@@ -62,7 +62,7 @@ var namedComments = map[kind]ObjectType{
 	kwSchema: ObjectSchema, kwDatabase: ObjectDatabase, kwRole: ObjectRole, kwTablespace: ObjectTablespace, kwExtension: ObjectExtension,
 }
 
-// otherComments are the words that other kinds of objects begin with.
+// otherComments holds the first keywords of the object kinds for which COMMENT ON is unsupported.
 var otherComments = map[kind]bool{
 	kwMaterialized: true, kwForeign: true, kwCollation: true, kwConversion: true, kwStatistics: true, kwText: true,
 	kwAccess: true, kwEvent: true, kwProcedural: true, kwLanguage: true, kwPublication: true, kwServer: true,

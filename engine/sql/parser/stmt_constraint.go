@@ -4,7 +4,7 @@ import "seqd/protocol/sqlstate"
 
 const syntaxError = sqlstate.SyntaxError
 
-// columnConstraint is ColConstraint; ok is false if none comes.
+// columnConstraint parses ColConstraint. ok is false if no constraint follows.
 func (p *parser) columnConstraint() (c Constraint, ok bool) {
 	c.Pos = p.tok.pos
 	named := p.got(kwConstraint)
@@ -52,7 +52,7 @@ func (p *parser) columnConstraint() (c Constraint, ok bool) {
 	return c, true
 }
 
-// constraintAttribute reads any attribute of a constraint but NOT DEFERRABLE (ConstraintAttr).
+// constraintAttribute parses any constraint attribute except NOT DEFERRABLE (ConstraintAttr).
 func (p *parser) constraintAttribute(c *Constraint) bool {
 	switch {
 	case p.got(kwDeferrable):
@@ -109,7 +109,7 @@ func (p *parser) textOf(read func() Expr) (Expr, string) {
 	return e, p.src[start:p.prevEnd]
 }
 
-// keyConstraint is UNIQUE [NULLS [NOT] DISTINCT] or PRIMARY KEY.
+// keyConstraint parses UNIQUE [NULLS [NOT] DISTINCT] or PRIMARY KEY.
 func (p *parser) keyConstraint(c *Constraint) {
 	if p.got(kwUnique) {
 		c.Kind = ConstraintUnique
@@ -129,7 +129,7 @@ func (p *parser) nullsNotDistinct() (not bool) {
 	return not
 }
 
-// indexClauses are WITH (…) and USING INDEX TABLESPACE.
+// indexClauses parses WITH (…) and USING INDEX TABLESPACE.
 func (p *parser) indexClauses() {
 	if p.gotWith() {
 		p.relOptions()
@@ -147,7 +147,7 @@ func (p *parser) checkConstraint(c *Constraint) {
 	p.want(')')
 }
 
-// generatedConstraint is GENERATED … AS IDENTITY or AS (expression) [STORED | VIRTUAL].
+// generatedConstraint parses GENERATED … AS IDENTITY or AS (expression) [STORED | VIRTUAL].
 func (p *parser) generatedConstraint(c *Constraint) {
 	p.want(kwGenerated)
 	when := p.tok.pos
@@ -178,7 +178,7 @@ func (p *parser) generatedWhen() (always bool) {
 	return false
 }
 
-// parenSeqOptions is OptParenthesizedSeqOptList.
+// parenSeqOptions parses OptParenthesizedSeqOptList.
 func (p *parser) parenSeqOptions() (list []SeqOption) {
 	if !p.got('(') {
 		return nil
@@ -197,7 +197,7 @@ func (p *parser) parenSeqOptions() (list []SeqOption) {
 	return list
 }
 
-// references is REFERENCES … with its clauses.
+// references parses REFERENCES … with its clauses.
 func (p *parser) references(c *Constraint) {
 	p.want(kwReferences)
 	c.References = p.qualifiedName()
@@ -261,7 +261,7 @@ func (p *parser) referentialAction() (action ReferentialAction, columns []string
 	return action, columns
 }
 
-// tableConstraint is TableConstraint.
+// tableConstraint parses TableConstraint.
 func (p *parser) tableConstraint() *Constraint { return p.tableConstraintBody(p.constraintName()) }
 
 // constraintName parses an optional CONSTRAINT name, and returns a new constraint with that name.
@@ -316,7 +316,7 @@ func (p *parser) tableConstraintBody(c *Constraint) *Constraint {
 	return c
 }
 
-// skipElement passes over the rest of a table's element.
+// skipElement skips the rest of a table element.
 func (p *parser) skipElement() {
 	for parens := 0; parens > 0 || p.tok.kind != ',' && p.tok.kind != ')' && p.tok.kind != ';' && p.tok.kind != tokEOF; p.advance() {
 		switch p.tok.kind {
@@ -330,10 +330,10 @@ func (p *parser) skipElement() {
 	}
 }
 
-// attributesOf says which attributes a constraint may have.
+// attributesOf specifies which attributes a kind of constraint allows.
 type attributesOf struct{ deferrable, notValid, noInherit, enforced bool }
 
-// attributes is ConstraintAttributeSpec, checked as PostgreSQL's grammar does.
+// attributes parses ConstraintAttributeSpec, checked as PostgreSQL's grammar does.
 func (p *parser) attributes(c *Constraint, what string, may attributesOf) {
 	var not, deferrable, immediate, deferred, enforced bool
 	for {
@@ -378,8 +378,8 @@ func (p *parser) attributes(c *Constraint, what string, may attributesOf) {
 	}
 }
 
-// checkAttributes refuses attributes that a kind of constraint can't have. The error has no
-// position, since PostgreSQL's is that of an empty list.
+// checkAttributes rejects attributes that a kind of constraint does not allow. The error has no position, because
+// PostgreSQL takes its position from an empty list.
 func (p *parser) checkAttributes(c *Constraint, what string, may attributesOf) {
 	for _, a := range []struct {
 		is, may bool

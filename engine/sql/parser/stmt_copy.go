@@ -2,7 +2,7 @@ package parser
 
 import "seqd/protocol/sqlstate"
 
-// copyStmt is COPY.
+// copyStmt parses COPY.
 func (p *parser) copyStmt() Statement {
 	pos := p.want(kwCopy)
 	s := &CopyStmt{Pos: pos}
@@ -42,8 +42,8 @@ func (p *parser) copyStmt() Statement {
 	return s
 }
 
-// copyFile is opt_program copy_file_name; which of STDIN and STDOUT is written makes no
-// difference. pos is where PostgreSQL points at when they can't be.
+// copyFile parses opt_program copy_file_name. STDIN and STDOUT are interchangeable. pos is the position at which
+// PostgreSQL reports the error if they are combined with PROGRAM.
 func (p *parser) copyFile(s *CopyStmt, pos Pos) {
 	s.Program = p.got(kwProgram)
 	if p.tok.kind == kwStdin || p.tok.kind == kwStdout {
@@ -76,7 +76,7 @@ func (s *CopyStmt) option(name string, pos Pos) *CopyOption {
 	return &s.Options[len(s.Options)-1]
 }
 
-// copyOptions is copy_options, in parentheses or as before PostgreSQL 9.0.
+// copyOptions parses copy_options, either in parentheses or in the syntax used before PostgreSQL 9.0.
 func (p *parser) copyOptions(s *CopyStmt) {
 	if p.got('(') {
 		p.list(func() { s.Options = append(s.Options, p.copyOption()) })
@@ -87,7 +87,7 @@ func (p *parser) copyOptions(s *CopyStmt) {
 	}
 }
 
-// copyOption is copy_generic_opt_elem.
+// copyOption parses copy_generic_opt_elem.
 func (p *parser) copyOption() (o CopyOption) {
 	o.Pos = p.tok.pos
 	o.Name = p.colLabel()
@@ -110,7 +110,7 @@ func (p *parser) copyOption() (o CopyOption) {
 	return o
 }
 
-// oldCopyOption is copy_opt_item.
+// oldCopyOption parses copy_opt_item.
 func (p *parser) oldCopyOption(s *CopyStmt) bool {
 	k, pos := p.tok.kind, p.tok.pos
 	switch k {

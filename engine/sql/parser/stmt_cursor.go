@@ -2,7 +2,7 @@ package parser
 
 import "strconv"
 
-// declareStmt is DECLARE.
+// declareStmt parses DECLARE.
 func (p *parser) declareStmt() Statement {
 	p.want(kwDeclare)
 	s := &DeclareCursorStmt{Name: p.colID()}
@@ -38,7 +38,7 @@ func (p *parser) declareStmt() Statement {
 	return s
 }
 
-// fetchStmt is FETCH and MOVE.
+// fetchStmt parses FETCH and MOVE.
 func (p *parser) fetchStmt() Statement {
 	s := &FetchStmt{Move: p.tok.kind == kwMove, Direction: FetchForward, Count: 1}
 	p.advance()
@@ -47,8 +47,7 @@ func (p *parser) fetchStmt() Statement {
 	return s
 }
 
-// fetchArgs reads the words up to the cursor's name. A word of them may be the name
-// itself.
+// fetchArgs parses the words before the cursor name. A direction keyword that ends the statement is the name itself.
 func (p *parser) fetchArgs(s *FetchStmt) {
 	if next := p.peek(); p.tok.kind.isColID() && (next == tokEOF || next == ';') {
 		return
@@ -93,7 +92,7 @@ func (p *parser) fetchArgs(s *FetchStmt) {
 	}
 }
 
-// signedIconst is SignedIconst: a number that fits into an int.
+// signedIconst parses SignedIconst: a number that fits into an int.
 func (p *parser) signedIconst() int64 {
 	minus := p.got('-')
 	if !minus {
@@ -110,7 +109,7 @@ func (p *parser) signedIconst() int64 {
 	return n
 }
 
-// closeStmt is CLOSE.
+// closeStmt parses CLOSE.
 func (p *parser) closeStmt() Statement {
 	p.want(kwClose)
 	if p.got(kwAll) {
@@ -119,13 +118,13 @@ func (p *parser) closeStmt() Statement {
 	return &CloseStmt{Name: p.colID()}
 }
 
-// lockModes are the words of LOCK's modes.
+// lockModes lists the keywords of each lock mode.
 var lockModes = [][]kind{
 	{kwAccess, kwShare}, {kwRow, kwShare}, {kwRow, kwExclusive}, {kwShare, kwUpdate, kwExclusive},
 	{kwShare, kwRow, kwExclusive}, {kwShare}, {kwExclusive}, {kwAccess, kwExclusive},
 }
 
-// lockStmt is LOCK TABLE.
+// lockStmt parses LOCK TABLE.
 func (p *parser) lockStmt() Statement {
 	p.want(kwLock)
 	p.got(kwTable)
@@ -139,8 +138,7 @@ func (p *parser) lockStmt() Statement {
 	return s
 }
 
-// lockMode reads the words up to MODE: the longest beginning of a mode decides
-// where an error is.
+// lockMode parses the words before MODE. A syntax error is reported after the longest prefix of a valid mode.
 func (p *parser) lockMode() string {
 	words, modes := "", lockModes
 	for i := 0; ; i++ {
@@ -169,7 +167,7 @@ func (p *parser) lockMode() string {
 	}
 }
 
-// notifyStmt is NOTIFY.
+// notifyStmt parses NOTIFY.
 func (p *parser) notifyStmt() Statement {
 	p.want(kwNotify)
 	s := &NotifyStmt{Channel: p.colID()}
@@ -179,7 +177,7 @@ func (p *parser) notifyStmt() Statement {
 	return s
 }
 
-// unlistenStmt is UNLISTEN.
+// unlistenStmt parses UNLISTEN.
 func (p *parser) unlistenStmt() Statement {
 	p.want(kwUnlisten)
 	if p.got('*') {

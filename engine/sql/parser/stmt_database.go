@@ -1,6 +1,6 @@
 package parser
 
-// createDatabase is CREATE DATABASE from DATABASE on.
+// createDatabase parses CREATE DATABASE, starting at DATABASE.
 func (p *parser) createDatabase() Statement {
 	p.want(kwDatabase)
 	s := &CreateDatabaseStmt{Name: p.colID()}
@@ -9,7 +9,7 @@ func (p *parser) createDatabase() Statement {
 	return s
 }
 
-// databaseOptions is createdb_opt_list.
+// databaseOptions parses createdb_opt_list.
 func (p *parser) databaseOptions() (list []DatabaseOption) {
 	for {
 		o := DatabaseOption{Pos: p.tok.pos}
@@ -38,7 +38,7 @@ func (p *parser) databaseOptions() (list []DatabaseOption) {
 	}
 }
 
-// booleanOrString is opt_boolean_or_string.
+// booleanOrString parses opt_boolean_or_string.
 func (p *parser) booleanOrString() string {
 	switch p.tok.kind {
 	case kwTrue, kwFalse, kwOn:
@@ -49,7 +49,7 @@ func (p *parser) booleanOrString() string {
 	return p.nonReservedWordOrString()
 }
 
-// alterDatabase is ALTER DATABASE from DATABASE on.
+// alterDatabase parses ALTER DATABASE, starting at DATABASE.
 func (p *parser) alterDatabase() Statement {
 	p.want(kwDatabase)
 	name := p.colID()
@@ -79,14 +79,14 @@ func (p *parser) alterDatabase() Statement {
 	return &AlterDatabaseStmt{Name: name, Options: p.databaseOptions()}
 }
 
-// setClause is set_rest behind the SET of another statement.
+// setClause parses set_rest after the SET of another statement.
 func (p *parser) setClause() *VariableSetStmt {
 	s := &VariableSetStmt{Pos: p.tok.pos}
 	p.setRest(s)
 	return s
 }
 
-// dropDatabase is DROP DATABASE from DATABASE on.
+// dropDatabase parses DROP DATABASE, starting at DATABASE.
 func (p *parser) dropDatabase() Statement {
 	p.want(kwDatabase)
 	s := &DropDatabaseStmt{IfExists: p.ifExists()}

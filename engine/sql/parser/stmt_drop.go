@@ -11,7 +11,7 @@ var dropObjects = map[kind]ObjectType{
 	kwSequence: ObjectSequence, kwTable: ObjectTable, kwView: ObjectView, kwIndex: ObjectIndex, kwSchema: ObjectSchema,
 }
 
-// dropStmt is DROP.
+// dropStmt parses DROP.
 func (p *parser) dropStmt() Statement {
 	u := p.startUnsupported()
 	p.advance()
@@ -55,7 +55,7 @@ func (p *parser) dropStmt() Statement {
 	return s
 }
 
-// dropForm is how a DROP names its objects.
+// dropForm is the syntax with which a DROP names its objects.
 type dropForm byte
 
 const (
@@ -71,7 +71,7 @@ const (
 	dropTransform
 )
 
-// dropKinds are the kinds of objects that seqd has none of but those of initdb.
+// dropKinds lists the object kinds that dropOther parses, with the syntax of each.
 var dropKinds = []struct {
 	words []kind
 	name  string
@@ -103,14 +103,13 @@ var dropKinds = []struct {
 	{[]kind{kwTablespace}, "tablespace", dropOne},
 }
 
-// searchObjects are what comes after DROP TEXT SEARCH.
+// searchObjects lists the object kinds that can follow DROP TEXT SEARCH.
 var searchObjects = map[kind]string{
 	kwParser: "text search parser", kwDictionary: "text search dictionary",
 	kwTemplate: "text search template", kwConfiguration: "text search configuration",
 }
 
-// dropOther is DROP of a kind that seqd makes none of; nil if the words are none of
-// those.
+// dropOther parses DROP of an object kind in dropKinds or searchObjects. It returns nil for any other kind.
 func (p *parser) dropOther() Statement {
 	for _, k := range dropKinds {
 		if p.tok.kind == k.words[0] && (len(k.words) == 1 || p.peek() == k.words[1]) {

@@ -2,7 +2,7 @@ package parser
 
 import "seqd/protocol/sqlstate"
 
-// createExtension is CREATE EXTENSION.
+// createExtension parses CREATE EXTENSION.
 func (p *parser) createExtension() Statement {
 	p.advance()
 	s := &CreateExtensionStmt{}

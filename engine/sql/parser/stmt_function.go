@@ -8,7 +8,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// doStmt is DoStmt.
+// doStmt parses DoStmt.
 func (p *parser) doStmt() Statement {
 	p.want(kwDo)
 	s := &DoStmt{}
@@ -33,7 +33,7 @@ func (p *parser) doStmt() Statement {
 	return s
 }
 
-// callStmt is CallStmt.
+// callStmt parses CallStmt.
 func (p *parser) callStmt() Statement {
 	p.want(kwCall)
 	pos := p.tok.pos
@@ -45,7 +45,7 @@ func (p *parser) callStmt() Statement {
 	return &CallStmt{Call: f}
 }
 
-// funcName is func_name.
+// funcName parses func_name.
 func (p *parser) funcName() []string {
 	if p.tok.kind.isColID() && p.peek() == '.' {
 		return p.anyName()
@@ -57,7 +57,7 @@ func (p *parser) funcName() []string {
 	return []string{p.take(p.tok.kind.isTypeFunctionName())}
 }
 
-// functionName is function_with_argtypes.
+// functionName parses function_with_argtypes.
 func (p *parser) functionName() (f FunctionName) {
 	if k := p.tok.kind; k.isColID() && !k.isTypeFunctionName() && p.peek() != '.' {
 		return FunctionName{Names: []string{p.colID()}}
@@ -72,7 +72,7 @@ func (p *parser) functionName() (f FunctionName) {
 	return f
 }
 
-// paramMode is an optional arg_class.
+// paramMode parses an optional arg_class.
 func (p *parser) paramMode() byte {
 	switch {
 	case p.got(kwIn):
@@ -90,7 +90,7 @@ func (p *parser) paramMode() byte {
 	return 0
 }
 
-// functionParam is func_arg: an optional mode and an optional name in either order, and a type.
+// functionParam parses func_arg: an optional mode and an optional name in either order, and a type.
 func (p *parser) functionParam() (param FunctionParam) {
 	param.Mode = p.paramMode()
 	if k := p.tok.kind; k.isTypeFunctionName() {
@@ -106,7 +106,7 @@ func (p *parser) functionParam() (param FunctionParam) {
 	return param
 }
 
-// functionType is func_type: a type name, or table.column%TYPE.
+// functionType parses func_type: a type name, or table.column%TYPE.
 func (p *parser) functionType() TypeName {
 	t := p.typeName()
 	if p.tok.kind == '%' && len(t.Names) > 1 && t.Typmods == nil && t.ArrayDims == 0 {
@@ -124,7 +124,7 @@ func (p *parser) startsFunction() bool {
 	return p.tok.kind == kwFunction || p.tok.kind == kwProcedure
 }
 
-// createFunction is CreateFunctionStmt, after CREATE.
+// createFunction parses CreateFunctionStmt, after CREATE.
 func (p *parser) createFunction() Statement {
 	s := &CreateFunctionStmt{Replace: p.gotWords(kwOr, kwReplace)}
 	s.Procedure = p.tok.kind == kwProcedure
@@ -178,7 +178,7 @@ func (p *parser) returns(s *CreateFunctionStmt) {
 	}
 }
 
-// standardBody is opt_routine_body.
+// standardBody parses opt_routine_body.
 func (p *parser) standardBody(s *CreateFunctionStmt) {
 	if p.tok.kind == kwReturn {
 		s.Standard, s.Body = true, []RawStmt{p.routineStmt()}
@@ -197,7 +197,7 @@ func (p *parser) standardBody(s *CreateFunctionStmt) {
 	p.up(outer)
 }
 
-// routineStmt is routine_body_stmt. It converts RETURN to SELECT.
+// routineStmt parses routine_body_stmt. It converts RETURN to SELECT.
 func (p *parser) routineStmt() RawStmt {
 	start, pos := p.tok.start, p.tok.pos
 	if !p.got(kwReturn) {
@@ -208,7 +208,7 @@ func (p *parser) routineStmt() RawStmt {
 	return RawStmt{Stmt: stmt, Text: p.src[start:p.prevEnd], Pos: pos}
 }
 
-// createFunctionOption is createfunc_opt_item. It returns false if no option follows.
+// createFunctionOption parses createfunc_opt_item. It returns false if no option follows.
 func (p *parser) createFunctionOption() (FunctionOption, bool) {
 	o := FunctionOption{Pos: p.tok.pos}
 	switch {
@@ -232,7 +232,7 @@ func (p *parser) createFunctionOption() (FunctionOption, bool) {
 	return o, true
 }
 
-// functionOption is common_func_opt_item. It returns false if no option follows.
+// functionOption parses common_func_opt_item. It returns false if no option follows.
 func (p *parser) functionOption() (FunctionOption, bool) {
 	o := FunctionOption{Pos: p.tok.pos}
 	switch k := p.tok.kind; {
@@ -298,7 +298,7 @@ func (p *parser) alterFunction() Statement {
 	return s
 }
 
-// dropFunction is RemoveFuncStmt, after DROP.
+// dropFunction parses RemoveFuncStmt, after DROP.
 func (p *parser) dropFunction() Statement {
 	s := &DropFunctionStmt{Object: functionObjects[p.tok.kind]}
 	p.advance()

@@ -1,6 +1,6 @@
 package parser
 
-// grantStmt is GRANT, of privileges or of roles.
+// grantStmt parses GRANT, of privileges or of roles.
 func (p *parser) grantStmt() Statement {
 	p.want(kwGrant)
 	list, all := p.privileges()
@@ -32,7 +32,7 @@ func (p *parser) memberOption() MemberOption {
 	return o
 }
 
-// revokeStmt is REVOKE, of privileges or of roles.
+// revokeStmt parses REVOKE, of privileges or of roles.
 func (p *parser) revokeStmt() Statement {
 	p.want(kwRevoke)
 	var options []MemberOption
@@ -64,7 +64,7 @@ func (p *parser) revokeStmt() Statement {
 	return s
 }
 
-// privileges is ALL, whose list is nil or its columns, or a list of names.
+// privileges parses ALL or a list of privilege names. For ALL, list is nil unless columns are given.
 func (p *parser) privileges() (list []Privilege, all bool) {
 	if pos := p.tok.pos; p.got(kwAll) {
 		p.got(kwPrivileges)
@@ -95,12 +95,12 @@ func (p *parser) privileges() (list []Privilege, all bool) {
 	return list, false
 }
 
-// namesWithoutSchema are the objects whose names have one part.
+// namesWithoutSchema lists the object kinds whose names cannot be schema-qualified.
 var namesWithoutSchema = map[kind]ObjectType{
 	kwDatabase: ObjectDatabase, kwSchema: ObjectSchema, kwTablespace: ObjectTablespace, kwLanguage: ObjectLanguage,
 }
 
-// allInSchema are the objects of ALL … IN SCHEMA.
+// allInSchema lists the object kinds allowed in ALL … IN SCHEMA.
 var allInSchema = map[kind]ObjectType{
 	kwTables: ObjectTable, kwSequences: ObjectSequence, kwFunctions: ObjectFunction,
 	kwProcedures: ObjectProcedure, kwRoutines: ObjectRoutine,
@@ -108,7 +108,7 @@ var allInSchema = map[kind]ObjectType{
 
 var functionObjects = map[kind]ObjectType{kwFunction: ObjectFunction, kwProcedure: ObjectProcedure, kwRoutine: ObjectRoutine}
 
-// grantTarget is privilege_target.
+// grantTarget parses privilege_target.
 func (p *parser) grantTarget(s *GrantStmt) {
 	k := p.tok.kind
 	switch p.peek() {
@@ -148,7 +148,7 @@ func (p *parser) grantTarget(s *GrantStmt) {
 	}
 }
 
-// otherTarget reads an object of a kind that seqd has none of.
+// otherTarget parses a foreign server, foreign-data wrapper, domain, type, large object or parameter as the target.
 func (p *parser) otherTarget(s *GrantStmt) {
 	k := p.tok.kind
 	p.advance()
@@ -186,7 +186,7 @@ func plainNames(names []string) []RangeVar {
 	return list
 }
 
-// grantees is grantee_list.
+// grantees parses grantee_list.
 func (p *parser) grantees() (list []RoleSpec) {
 	p.list(func() {
 		if p.tok.kind == kwGroup {
@@ -206,7 +206,7 @@ func (p *parser) gotGrantOption() bool {
 	return true
 }
 
-// grantedBy is opt_granted_by.
+// grantedBy parses opt_granted_by.
 func (p *parser) grantedBy() *RoleSpec {
 	if !p.gotWords(kwGranted, kwBy) {
 		return nil
@@ -215,7 +215,7 @@ func (p *parser) grantedBy() *RoleSpec {
 	return &role
 }
 
-// alterDefaultPrivileges is ALTER DEFAULT PRIVILEGES from DEFAULT on.
+// alterDefaultPrivileges parses ALTER DEFAULT PRIVILEGES, starting at DEFAULT.
 func (p *parser) alterDefaultPrivileges() Statement {
 	p.wants(kwDefault, kwPrivileges)
 	s := &AlterDefaultPrivilegesStmt{}
@@ -243,7 +243,7 @@ var defaultObjects = map[kind]ObjectType{
 	kwTypes: ObjectOfType, kwSchemas: ObjectSchema,
 }
 
-// defaultsAction is DefACLAction: GRANT or REVOKE without objects.
+// defaultsAction parses DefACLAction: GRANT or REVOKE without objects.
 func (p *parser) defaultsAction() *GrantStmt {
 	s := &GrantStmt{Target: GrantDefaults, Revoke: p.tok.kind == kwRevoke}
 	if !s.Revoke {

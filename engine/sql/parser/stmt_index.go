@@ -1,6 +1,6 @@
 package parser
 
-// createIndex is CREATE INDEX from INDEX on.
+// createIndex parses CREATE INDEX, starting at INDEX.
 func (p *parser) createIndex(unique bool) Statement {
 	p.want(kwIndex)
 	s := &CreateIndexStmt{Unique: unique, Concurrently: p.got(kwConcurrently)}
@@ -36,8 +36,7 @@ func (p *parser) createIndex(unique bool) Statement {
 	return s
 }
 
-// indexElem is index_elem: a column, a function call, or any expression in
-// parentheses, with what follows of it.
+// indexElem parses index_elem: a column, a function call or a parenthesized expression, followed by its options.
 func (p *parser) indexElem() (e IndexElem) {
 	start := p.tok.start
 	switch {

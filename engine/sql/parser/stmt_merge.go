@@ -32,7 +32,7 @@ type MergeWhenClause struct {
 	Insert    *InsertStmt // Has no Relation, and at most one row of VALUES.
 }
 
-// mergeStmt is MergeStmt.
+// mergeStmt parses MergeStmt.
 func (p *parser) mergeStmt(with *WithClause) Statement {
 	s := &MergeStmt{With: with, Pos: p.want(kwMerge)}
 	p.want(kwInto)
@@ -48,7 +48,7 @@ func (p *parser) mergeStmt(with *WithClause) Statement {
 	return s
 }
 
-// mergeWhen is merge_when_clause.
+// mergeWhen parses merge_when_clause.
 func (p *parser) mergeWhen() (c MergeWhenClause) {
 	p.want(kwWhen)
 	c.Match = p.mergeMatch()
@@ -86,7 +86,7 @@ func (p *parser) mergeMatch() MergeMatch {
 	return NotMatchedByTarget
 }
 
-// mergeInsert is merge_insert.
+// mergeInsert parses merge_insert.
 func (p *parser) mergeInsert() *InsertStmt {
 	s := &InsertStmt{Pos: p.want(kwInsert)}
 	if p.got(kwDefault) {

@@ -1,6 +1,6 @@
 package parser
 
-// modifyStmt reads INSERT, UPDATE, DELETE or MERGE behind its WITH clause, nil if it has none.
+// modifyStmt parses INSERT, UPDATE, DELETE or MERGE. with is the preceding WITH clause, or nil if there is none.
 func (p *parser) modifyStmt(with *WithClause) Statement {
 	outer := p.down()
 	defer func() { p.up(outer) }()
@@ -15,7 +15,7 @@ func (p *parser) modifyStmt(with *WithClause) Statement {
 	return p.deleteStmt(with)
 }
 
-// insertStmt is InsertStmt.
+// insertStmt parses InsertStmt.
 func (p *parser) insertStmt(with *WithClause) Statement {
 	s := &InsertStmt{With: with, Pos: p.want(kwInsert)}
 	p.want(kwInto)
@@ -50,8 +50,7 @@ func (p *parser) overriding() (whose string) {
 	return whose
 }
 
-// startsInsertColumns reports whether the parenthesis in hand holds the names of columns, and not
-// the query.
+// startsInsertColumns reports whether the current parenthesis opens a list of column names rather than a query.
 func (p *parser) startsInsertColumns() bool {
 	switch next := p.peek(); next {
 	case '(', kwSelect, kwWith, tokWithLA, kwTable:
@@ -72,7 +71,7 @@ func (p *parser) insertEnd(s *InsertStmt) {
 	s.Returning = p.returning()
 }
 
-// onConflict is opt_on_conflict.
+// onConflict parses opt_on_conflict.
 func (p *parser) onConflict() *OnConflictClause {
 	c := &OnConflictClause{Pos: p.want(kwOn)}
 	p.want(kwConflict)
@@ -99,7 +98,7 @@ func (p *parser) onConflict() *OnConflictClause {
 	return c
 }
 
-// updateStmt is UpdateStmt.
+// updateStmt parses UpdateStmt.
 func (p *parser) updateStmt(with *WithClause) Statement {
 	s := &UpdateStmt{With: with, Pos: p.want(kwUpdate)}
 	s.Relation = p.modifiedRelation()
@@ -113,7 +112,7 @@ func (p *parser) updateStmt(with *WithClause) Statement {
 	return s
 }
 
-// deleteStmt is DeleteStmt.
+// deleteStmt parses DeleteStmt.
 func (p *parser) deleteStmt(with *WithClause) Statement {
 	s := &DeleteStmt{With: with, Pos: p.want(kwDelete)}
 	p.want(kwFrom)
@@ -126,7 +125,7 @@ func (p *parser) deleteStmt(with *WithClause) Statement {
 	return s
 }
 
-// modifiedRelation is relation_expr_opt_alias. SET is no alias.
+// modifiedRelation parses relation_expr_opt_alias. It does not treat SET as an alias.
 func (p *parser) modifiedRelation() RangeVar {
 	r := p.relationExpr()
 	if p.got(kwAs) || p.tok.kind.isColID() && p.tok.kind != kwSet {
@@ -135,7 +134,7 @@ func (p *parser) modifiedRelation() RangeVar {
 	return r
 }
 
-// setClauses is set_clause_list.
+// setClauses parses set_clause_list.
 func (p *parser) setClauses() (list []SetClause) {
 	p.list(func() {
 		var c SetClause
@@ -152,7 +151,7 @@ func (p *parser) setClauses() (list []SetClause) {
 	return list
 }
 
-// assignTarget is set_target and insert_column_item.
+// assignTarget parses set_target and insert_column_item.
 func (p *parser) assignTarget() AssignTarget {
 	t := AssignTarget{Pos: p.tok.pos}
 	t.Name = p.colID()
@@ -160,7 +159,7 @@ func (p *parser) assignTarget() AssignTarget {
 	return t
 }
 
-// whereOrCurrent is where_or_current_clause.
+// whereOrCurrent parses where_or_current_clause.
 func (p *parser) whereOrCurrent() (where Expr, cursor string) {
 	if !p.got(kwWhere) {
 		return nil, ""

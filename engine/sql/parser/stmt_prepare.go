@@ -1,6 +1,6 @@
 package parser
 
-// prepareStmt is PREPARE name [(types)] AS statement, and PREPARE TRANSACTION.
+// prepareStmt parses PREPARE name [(types)] AS statement, and PREPARE TRANSACTION.
 func (p *parser) prepareStmt() Statement {
 	p.want(kwPrepare)
 	if p.tok.kind == kwTransaction && p.peek() == tokString {
@@ -17,7 +17,7 @@ func (p *parser) prepareStmt() Statement {
 	return s
 }
 
-// executeStmt is EXECUTE name [(arguments)].
+// executeStmt parses EXECUTE name [(arguments)].
 func (p *parser) executeStmt() Statement {
 	p.want(kwExecute)
 	s := &ExecuteStmt{Name: p.colID()}
@@ -28,7 +28,7 @@ func (p *parser) executeStmt() Statement {
 	return s
 }
 
-// deallocateStmt is DEALLOCATE [PREPARE] name or ALL; a statement may be called prepare.
+// deallocateStmt parses DEALLOCATE [PREPARE] name or ALL; a statement may be called prepare.
 func (p *parser) deallocateStmt() Statement {
 	p.want(kwDeallocate)
 	if p.tok.kind == kwPrepare && (p.peek() == kwAll || p.peek().isColID()) {
@@ -40,7 +40,7 @@ func (p *parser) deallocateStmt() Statement {
 	return &DeallocateStmt{Name: p.colID()}
 }
 
-// explainStmt is EXPLAIN. In parentheses stand options, unless a query does.
+// explainStmt parses EXPLAIN. Parentheses after the keyword contain either options or a query.
 func (p *parser) explainStmt() Statement {
 	p.want(kwExplain)
 	s := &ExplainStmt{}
@@ -58,7 +58,7 @@ func (p *parser) explainStmt() Statement {
 	return s
 }
 
-// restOfParens reads a query in parentheses, the first of which was taken.
+// restOfParens parses a parenthesized query whose opening parenthesis has been consumed.
 func (p *parser) restOfParens() *SelectStmt {
 	q := p.selectStmt()
 	p.want(')')
@@ -68,7 +68,7 @@ func (p *parser) restOfParens() *SelectStmt {
 	return q
 }
 
-// explainWords are ANALYZE and VERBOSE without parentheses.
+// explainWords parses ANALYZE and VERBOSE without parentheses.
 func (p *parser) explainWords() (list []ExplainOption) {
 	if p.tok.kind == kwAnalyze || p.tok.kind == kwAnalyse {
 		list = append(list, ExplainOption{Name: "analyze", Pos: p.tok.pos})
@@ -95,7 +95,7 @@ func (p *parser) explainOption() ExplainOption {
 	return o
 }
 
-// explainable is ExplainableStmt.
+// explainable parses ExplainableStmt.
 func (p *parser) explainable() Statement {
 	switch p.tok.kind {
 	case kwDeclare:

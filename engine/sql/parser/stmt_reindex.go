@@ -30,7 +30,7 @@ func (*ClusterStmt) statement()        {}
 func (*RefreshMatViewStmt) statement() {}
 func (*LoadStmt) statement()           {}
 
-// maintenanceStmt reads one of the statements that care for what is stored.
+// maintenanceStmt parses REINDEX, CLUSTER, REFRESH, LOAD, VACUUM or ANALYZE.
 func (p *parser) maintenanceStmt() Statement {
 	switch p.tok.kind {
 	case kwReindex:
@@ -46,7 +46,7 @@ func (p *parser) maintenanceStmt() Statement {
 	return p.vacuumStmt()
 }
 
-// reindexStmt is ReindexStmt.
+// reindexStmt parses ReindexStmt.
 func (p *parser) reindexStmt() Statement {
 	p.advance()
 	s := &ReindexStmt{}
@@ -69,7 +69,7 @@ func (p *parser) reindexStmt() Statement {
 	return s
 }
 
-// clusterStmt is ClusterStmt.
+// clusterStmt parses ClusterStmt.
 func (p *parser) clusterStmt() Statement {
 	p.advance()
 	s := &ClusterStmt{}
@@ -95,7 +95,7 @@ func (p *parser) clusterStmt() Statement {
 	return s
 }
 
-// refreshStmt is RefreshMatViewStmt.
+// refreshStmt parses RefreshMatViewStmt.
 func (p *parser) refreshStmt() Statement {
 	p.wants(kwRefresh, kwMaterialized, kwView)
 	s := &RefreshMatViewStmt{Concurrently: p.got(kwConcurrently)}

@@ -2,7 +2,7 @@ package parser
 
 import "seqd/protocol/sqlstate"
 
-// createRole is CREATE ROLE, USER and GROUP from that word on.
+// createRole parses CREATE ROLE, USER and GROUP, starting at that word.
 func (p *parser) createRole() Statement {
 	s := &CreateRoleStmt{User: p.tok.kind == kwUser}
 	p.advance()
@@ -12,7 +12,7 @@ func (p *parser) createRole() Statement {
 	return s
 }
 
-// roleID reads a role's own name: none of the words that stand for one.
+// roleID parses a role name. It rejects keywords that refer to a role, such as CURRENT_USER.
 func (p *parser) roleID() string {
 	r := p.roleSpec()
 	switch {
@@ -29,7 +29,7 @@ func (p *parser) roleList() (list []RoleSpec) {
 	return list
 }
 
-// roleWords are the options that are no key words, with what they set.
+// roleWords maps the role options that are not keywords to the values that they set.
 var roleWords = map[string]RoleOption{
 	"superuser": {Name: "superuser", Bool: true}, "nosuperuser": {Name: "superuser"},
 	"createrole": {Name: "createrole", Bool: true}, "nocreaterole": {Name: "createrole"},
@@ -40,7 +40,7 @@ var roleWords = map[string]RoleOption{
 	"noinherit": {Name: "inherit"},
 }
 
-// roleOptions is OptRoleList or, not to create, AlterOptRoleList.
+// roleOptions parses OptRoleList if create is set, and otherwise AlterOptRoleList.
 func (p *parser) roleOptions(create bool) (list []RoleOption) {
 	for {
 		o, ok := p.roleOption(create)
@@ -88,7 +88,7 @@ func (p *parser) roleOption(create bool) (o RoleOption, ok bool) {
 	return o, true
 }
 
-// creationOption reads one that CREATE alone has.
+// creationOption parses a role option that only CREATE allows.
 func (p *parser) creationOption() (RoleOption, bool) {
 	switch p.tok.kind {
 	case kwSysid:
@@ -131,7 +131,7 @@ func (p *parser) passwordOption() RoleOption {
 	return o
 }
 
-// signedInteger is SignedIconst.
+// signedInteger parses SignedIconst.
 func (p *parser) signedInteger() string {
 	sign := ""
 	if p.got('-') {
@@ -142,7 +142,7 @@ func (p *parser) signedInteger() string {
 	return sign + p.take(p.tok.kind == tokInt)
 }
 
-// alterRole is ALTER ROLE and USER from that word on.
+// alterRole parses ALTER ROLE and USER, starting at that word.
 func (p *parser) alterRole() Statement {
 	p.advance()
 	if p.got(kwAll) {
@@ -159,7 +159,7 @@ func (p *parser) alterRole() Statement {
 	return &AlterRoleStmt{Role: role, Options: p.roleOptions(false)}
 }
 
-// renameRole reads RENAME TO. Its grammar has a role's own name before it, too.
+// renameRole parses RENAME TO. Like the new name, the old name must not be a keyword such as CURRENT_USER.
 func (p *parser) renameRole(role RoleSpec) Statement {
 	if role.Keyword == "public" {
 		p.fail(sqlstate.ReservedName, role.Pos, `role name "%s" is reserved`, role.Keyword)
@@ -184,7 +184,7 @@ func (p *parser) alterRoleSet(role *RoleSpec) Statement {
 	return s
 }
 
-// alterGroup is ALTER GROUP from GROUP on.
+// alterGroup parses ALTER GROUP, starting at GROUP.
 func (p *parser) alterGroup() Statement {
 	p.want(kwGroup)
 	role := p.roleSpec()
@@ -201,19 +201,19 @@ func (p *parser) alterGroup() Statement {
 	return s
 }
 
-// dropRole is DROP ROLE, USER and GROUP from that word on.
+// dropRole parses DROP ROLE, USER and GROUP, starting at that word.
 func (p *parser) dropRole() Statement {
 	p.advance()
 	return &DropRoleStmt{IfExists: p.ifExists(), Roles: p.roleList()}
 }
 
-// dropOwned is DROP OWNED BY from OWNED on.
+// dropOwned parses DROP OWNED BY, starting at OWNED.
 func (p *parser) dropOwned() Statement {
 	p.wants(kwOwned, kwBy)
 	return &DropOwnedStmt{Roles: p.roleList(), Behavior: p.dropBehavior()}
 }
 
-// reassignOwned is REASSIGN OWNED BY … TO.
+// reassignOwned parses REASSIGN OWNED BY … TO.
 func (p *parser) reassignOwned() Statement {
 	p.wants(kwReassign, kwOwned, kwBy)
 	s := &ReassignOwnedStmt{Roles: p.roleList()}
@@ -222,7 +222,7 @@ func (p *parser) reassignOwned() Statement {
 	return s
 }
 
-// dropBehavior is opt_drop_behavior.
+// dropBehavior parses opt_drop_behavior.
 func (p *parser) dropBehavior() DropBehavior {
 	if p.got(kwCascade) {
 		return Cascade

@@ -2,7 +2,7 @@ package parser
 
 import "seqd/protocol/sqlstate"
 
-// createSchema is CREATE SCHEMA from SCHEMA on.
+// createSchema parses CREATE SCHEMA, starting at SCHEMA.
 func (p *parser) createSchema() Statement {
 	p.want(kwSchema)
 	s := &CreateSchemaStmt{}
@@ -24,8 +24,8 @@ func (p *parser) createSchema() Statement {
 	return s
 }
 
-// schemaElements are statements that stand within CREATE SCHEMA with nothing
-// between them, so each is read by its own grammar up to the next CREATE or GRANT.
+// schemaElements parses the statements inside CREATE SCHEMA. They have no separators, so each is parsed by its own
+// grammar up to the next CREATE or GRANT.
 func (p *parser) schemaElements() (list []RawStmt) {
 	for p.tok.kind == kwCreate || p.tok.kind == kwGrant {
 		if p.tok.kind == kwCreate && !schemaElements[p.peek()] {
@@ -39,13 +39,13 @@ func (p *parser) schemaElements() (list []RawStmt) {
 	return list
 }
 
-// schemaElements are the words behind CREATE that schema_stmt begins with.
+// schemaElements holds the keywords that can follow CREATE in schema_stmt.
 var schemaElements = map[kind]bool{
 	kwTable: true, kwTemp: true, kwTemporary: true, kwLocal: true, kwGlobal: true, kwUnlogged: true, kwIndex: true,
 	kwUnique: true, kwSequence: true, kwTrigger: true, kwConstraint: true, kwView: true, kwRecursive: true, kwOr: true,
 }
 
-// alterSchema is ALTER SCHEMA from SCHEMA on.
+// alterSchema parses ALTER SCHEMA, starting at SCHEMA.
 func (p *parser) alterSchema() Statement {
 	p.want(kwSchema)
 	name := RangeVar{Name: p.colID()}

@@ -2,7 +2,7 @@ package parser
 
 import "seqd/protocol/sqlstate"
 
-// createSequence is CREATE SEQUENCE from SEQUENCE on.
+// createSequence parses CREATE SEQUENCE, starting at SEQUENCE.
 func (p *parser) createSequence(s *CreateSequenceStmt) Statement {
 	p.want(kwSequence)
 	if s.IfNotExists = p.tok.kind == kwIf && p.peek() == kwNot; s.IfNotExists {
@@ -18,7 +18,7 @@ func (p *parser) createSequence(s *CreateSequenceStmt) Statement {
 	}
 }
 
-// seqOption is SeqOptElem.
+// seqOption parses SeqOptElem.
 func (p *parser) seqOption() (SeqOption, bool) {
 	o := SeqOption{Pos: p.tok.pos}
 	k := p.tok.kind
@@ -74,7 +74,7 @@ var seqOptionKinds = map[kind]SeqOptionKind{
 // noSeqOptions are the options that NO may precede.
 var noSeqOptions = map[kind]SeqOptionKind{kwCycle: SeqCycle, kwMaxvalue: SeqMaxValue, kwMinvalue: SeqMinValue}
 
-// gotWith takes a WITH, whatever the next word makes of it (opt_with).
+// gotWith consumes an optional WITH (opt_with), even if the filter has converted it to tokWithLA.
 func (p *parser) gotWith() bool { return p.got(kwWith) || p.got(tokWithLA) }
 
 func (p *parser) startsNumber() bool {
@@ -155,7 +155,7 @@ func (p *parser) createStmt() Statement {
 	return u.finish(p)
 }
 
-// warnGlobal adds the warning about GLOBAL, which means nothing and is deprecated.
+// warnGlobal adds the warning about GLOBAL, which has no effect and is deprecated.
 func (p *parser) warnGlobal(pos Pos) {
 	p.notices = append(p.notices, sqlstate.Warningf(sqlstate.Warning,
 		"GLOBAL is deprecated in temporary table creation").At(int(pos)))

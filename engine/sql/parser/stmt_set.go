@@ -6,7 +6,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// setStmt is SET.
+// setStmt parses SET.
 func (p *parser) setStmt() Statement {
 	s := &VariableSetStmt{}
 	p.want(kwSet)
@@ -27,7 +27,7 @@ func (p *parser) setStmt() Statement {
 	return s
 }
 
-// setRest is set_rest.
+// setRest parses set_rest.
 func (p *parser) setRest(s *VariableSetStmt) {
 	switch k := p.tok.kind; {
 	case p.namesVariable():
@@ -91,8 +91,8 @@ func (p *parser) setConstraints() Statement {
 	return s
 }
 
-// namesVariable reports whether the word in hand is a variable's name, though it
-// may be one that starts a special form: what follows a name decides.
+// namesVariable reports whether the current word is a variable name rather than the start of a special form of SET. The
+// next token decides.
 func (p *parser) namesVariable() bool {
 	if !p.tok.kind.isColID() {
 		return false
@@ -104,7 +104,7 @@ func (p *parser) namesVariable() bool {
 	return false
 }
 
-// varName is var_name: words with dots.
+// varName parses var_name: words with dots.
 func (p *parser) varName() string {
 	name := p.colID()
 	for p.got('.') {
@@ -113,7 +113,7 @@ func (p *parser) varName() string {
 	return name
 }
 
-// setGeneric is name TO values, name = values, name FROM CURRENT.
+// setGeneric parses "name TO values", "name = values" or "name FROM CURRENT".
 func (p *parser) setGeneric(s *VariableSetStmt) {
 	s.Name = p.varName()
 	if p.gotWords(kwFrom, kwCurrent) {
@@ -130,7 +130,7 @@ func (p *parser) setGeneric(s *VariableSetStmt) {
 	p.list(func() { s.Values = append(s.Values, p.varValue()) })
 }
 
-// varValue is var_value: a word, a string or a number.
+// varValue parses var_value: a word, a string or a number.
 func (p *parser) varValue() Expr {
 	pos := p.tok.pos
 	switch p.tok.kind {
@@ -149,14 +149,14 @@ func (p *parser) varValue() Expr {
 	return p.wordConst()
 }
 
-// wordConst is NonReservedWord_or_Sconst as a string.
+// wordConst parses NonReservedWord_or_Sconst as a string.
 func (p *parser) wordConst() Expr {
 	c := &Const{Kind: ConstString, Pos: p.tok.pos}
 	c.Text = p.nonReservedWordOrString()
 	return c
 }
 
-// setTransaction is SET TRANSACTION modes, or SNAPSHOT.
+// setTransaction parses SET TRANSACTION modes, or SNAPSHOT.
 func (p *parser) setTransaction(s *VariableSetStmt) {
 	p.advance()
 	if p.got(kwSnapshot) {
@@ -168,13 +168,13 @@ func (p *parser) setTransaction(s *VariableSetStmt) {
 	s.Modes = p.transactionModes(true)
 }
 
-// startsSession tells the words after SET SESSION with which SESSION is part of
-// the setting and not its scope.
+// startsSession reports whether the word after SET SESSION makes SESSION part of the setting's name rather than its
+// scope.
 func (p *parser) startsSession() bool {
 	return p.tok.kind == kwAuthorization || p.tok.kind == kwCharacteristics && !p.namesVariable()
 }
 
-// setSession is SET SESSION CHARACTERISTICS and SET SESSION AUTHORIZATION after SESSION.
+// setSession parses SET SESSION CHARACTERISTICS and SET SESSION AUTHORIZATION after SESSION.
 func (p *parser) setSession(s *VariableSetStmt) {
 	if p.gotWords(kwCharacteristics, kwAs, kwTransaction) {
 		s.Name = "SESSION CHARACTERISTICS"
@@ -190,7 +190,7 @@ func (p *parser) setSession(s *VariableSetStmt) {
 	s.Values = []Expr{p.wordConst()}
 }
 
-// zoneValue is zone_value.
+// zoneValue parses zone_value.
 func (p *parser) zoneValue(s *VariableSetStmt) {
 	pos := p.tok.pos
 	switch p.tok.kind {
@@ -210,7 +210,7 @@ func (p *parser) zoneValue(s *VariableSetStmt) {
 	}
 }
 
-// zoneInterval is INTERVAL '…' with fields that make sense for a time zone.
+// zoneInterval parses INTERVAL '…' with fields that make sense for a time zone.
 func (p *parser) zoneInterval(pos Pos) Expr {
 	t, _ := p.keywordType()
 	c := p.stringConst()
@@ -226,7 +226,7 @@ func (p *parser) zoneInterval(pos Pos) Expr {
 	return &TypeCast{Arg: c, Type: t, Pos: pos}
 }
 
-// resetStmt is RESET.
+// resetStmt parses RESET.
 func (p *parser) resetStmt() Statement {
 	p.want(kwReset)
 	s := &VariableSetStmt{Reset: true, Pos: p.tok.pos}
@@ -239,7 +239,7 @@ func (p *parser) resetStmt() Statement {
 	return s
 }
 
-// showStmt is SHOW.
+// showStmt parses SHOW.
 func (p *parser) showStmt() Statement {
 	p.want(kwShow)
 	if p.got(kwAll) {
@@ -248,7 +248,7 @@ func (p *parser) showStmt() Statement {
 	return &VariableShowStmt{Name: p.settingName()}
 }
 
-// settingName reads a variable's name, or the words that stand for one.
+// settingName parses a variable name, or a special form of one such as TIME ZONE.
 func (p *parser) settingName() string {
 	switch next := p.peek(); {
 	case p.tok.kind == kwTime && next == kwZone:
@@ -267,7 +267,7 @@ func (p *parser) settingName() string {
 	return p.varName()
 }
 
-// discardStmt is DISCARD.
+// discardStmt parses DISCARD.
 func (p *parser) discardStmt() Statement {
 	p.want(kwDiscard)
 	s := &DiscardStmt{}

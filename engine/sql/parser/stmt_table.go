@@ -2,7 +2,7 @@ package parser
 
 import "seqd/protocol/sqlstate"
 
-// createTable is CREATE TABLE from TABLE on.
+// createTable parses CREATE TABLE, starting at TABLE.
 func (p *parser) createTable(persistence Persistence) Statement {
 	p.want(kwTable)
 	s := &CreateTableStmt{Persistence: persistence}
@@ -43,9 +43,9 @@ func (p *parser) createTable(persistence Persistence) Statement {
 	return s
 }
 
-// isNameList reports whether the parenthesis in hand holds the column names of CREATE
-// TABLE AS and not definitions: a name that a comma or parenthesis follows. It looks
-// two tokens ahead, which only the text can tell.
+// isNameList reports whether the current parenthesis opens the column names of CREATE TABLE AS rather than column
+// definitions. That is the case if a comma or a parenthesis follows the first name. This needs two tokens of lookahead,
+// so isNameList saves and restores the parser's state.
 func (p *parser) isNameList() bool {
 	saved := *p
 	defer func() { *p = saved }()
@@ -57,7 +57,7 @@ func (p *parser) isNameList() bool {
 	return p.peekErr == nil && (next == ',' || next == ')')
 }
 
-// otherTable skips what is left of a table that seqd does not declare.
+// otherTable skips the rest of a CREATE TABLE that has an unsupported clause.
 func (p *parser) otherTable(s *CreateTableStmt, what string) Statement {
 	s.Unsupported = what
 	if p.tok.kind == tokEOF || p.tok.kind == ';' {
@@ -67,7 +67,7 @@ func (p *parser) otherTable(s *CreateTableStmt, what string) Statement {
 	return s
 }
 
-// createTableAs reads CREATE TABLE AS from behind the table's name.
+// createTableAs parses the part of CREATE TABLE AS that follows the table name.
 func (p *parser) createTableAs(t *CreateTableStmt) Statement {
 	s := &CreateTableAsStmt{Persistence: t.Persistence, IfNotExists: t.IfNotExists, Name: t.Name}
 	if p.tok.kind == '(' {
@@ -88,7 +88,7 @@ func (p *parser) createTableAs(t *CreateTableStmt) Statement {
 	return s
 }
 
-// tableOptions reads the clauses behind a table's elements.
+// tableOptions reads the clauses after a table's elements.
 func (p *parser) tableOptions(s *CreateTableStmt) {
 	if p.got(kwUsing) {
 		p.colID()
@@ -116,7 +116,7 @@ func (p *parser) tableOptions(s *CreateTableStmt) {
 	}
 }
 
-// relOptions is reloptions: storage parameters, which mean nothing here.
+// relOptions parses reloptions: a parenthesized list of options, such as storage parameters.
 func (p *parser) relOptions() (list []RelOption) {
 	p.want('(')
 	p.list(func() {
@@ -138,7 +138,7 @@ func (p *parser) relOptions() (list []RelOption) {
 	return list
 }
 
-// definitionArg is def_arg.
+// definitionArg parses def_arg.
 func (p *parser) definitionArg() {
 	switch k := p.tok.kind; {
 	case k == tokString:
@@ -156,7 +156,7 @@ func (p *parser) definitionArg() {
 	}
 }
 
-// tableElement is TableElement.
+// tableElement parses TableElement.
 func (p *parser) tableElement() TableElement {
 	switch p.tok.kind {
 	case kwLike:
@@ -175,7 +175,7 @@ func (p *parser) tableElement() TableElement {
 	return TableElement{Column: p.columnDef()}
 }
 
-// likeOptions are the words of INCLUDING and EXCLUDING.
+// likeOptions lists the keywords that can follow INCLUDING and EXCLUDING.
 var likeOptions = map[kind]string{
 	kwComments: "comments", kwCompression: "compression", kwConstraints: "constraints", kwDefaults: "defaults",
 	kwIdentity: "identity", kwGenerated: "generated", kwIndexes: "indexes", kwStatistics: "statistics", kwStorage: "storage",
@@ -203,7 +203,7 @@ func (p *parser) tableLike() *TableLike {
 	return l
 }
 
-// columnDef is columnDef.
+// columnDef parses a column definition (columnDef).
 func (p *parser) columnDef() *TableColumn {
 	c := &TableColumn{Pos: p.tok.pos}
 	c.Name = p.colID()
@@ -250,7 +250,7 @@ func (p *parser) nameOrDefault() string {
 	return p.colID()
 }
 
-// truncateStmt is TRUNCATE.
+// truncateStmt parses TRUNCATE.
 func (p *parser) truncateStmt() Statement {
 	p.want(kwTruncate)
 	p.got(kwTable)

@@ -2,7 +2,7 @@ package parser
 
 import "testing"
 
-// What statements become. Positions and empty fields are left out.
+// TestStatements checks the syntax trees of statements. Positions and empty fields are omitted.
 func TestStatements(t *testing.T) {
 	for _, c := range []struct{ sql, want string }{
 		{"create temp sequence if not exists a.b as int increment by - 5 no maxvalue cycle owned by none",

@@ -1,6 +1,6 @@
 package parser
 
-// transactionStmt is TransactionStmt, except PREPARE TRANSACTION.
+// transactionStmt parses TransactionStmt, except PREPARE TRANSACTION.
 func (p *parser) transactionStmt() Statement {
 	s := &TransactionStmt{}
 	k := p.tok.kind
@@ -26,7 +26,7 @@ func (p *parser) transactionStmt() Statement {
 	return s
 }
 
-// endTransaction is COMMIT, END, ROLLBACK and ABORT after the first word.
+// endTransaction parses COMMIT, END, ROLLBACK and ABORT after the first word.
 func (p *parser) endTransaction(s *TransactionStmt, k kind) {
 	s.Kind = TxRollback
 	if k == kwCommit || k == kwEnd {
@@ -54,7 +54,7 @@ func (p *parser) endTransaction(s *TransactionStmt, k kind) {
 	}
 }
 
-// savepointName is [SAVEPOINT] name; a savepoint may be called savepoint.
+// savepointName parses [SAVEPOINT] name; a savepoint may be called savepoint.
 func (p *parser) savepointName(s *TransactionStmt) {
 	if p.tok.kind == kwSavepoint && p.peek().isColID() {
 		p.advance()
@@ -68,7 +68,7 @@ func (p *parser) optTransaction() {
 	}
 }
 
-// transactionModes is transaction_mode_list: items with or without commas.
+// transactionModes parses transaction_mode_list: items with or without commas.
 func (p *parser) transactionModes(required bool) (modes []TransactionMode) {
 	for required || p.startsMode() {
 		modes = append(modes, p.transactionMode())

@@ -42,7 +42,7 @@ func (p *parser) startsTrigger() bool {
 	return p.gotWords(kwOr, kwReplace) && p.tok.kind == kwTrigger
 }
 
-// createTrigger is CreateTrigStmt, after CREATE.
+// createTrigger parses CreateTrigStmt, after CREATE.
 func (p *parser) createTrigger() Statement {
 	s := &CreateTriggerStmt{Replace: p.gotWords(kwOr, kwReplace)}
 	p.want(kwTrigger)
@@ -87,7 +87,7 @@ func (p *parser) createTrigger() Statement {
 // oneOf consumes one of several keywords, and returns it in lower case.
 func (p *parser) oneOf(keywords ...kind) string { return p.take(slices.Contains(keywords, p.tok.kind)) }
 
-// triggerEvent is TriggerOneEvent.
+// triggerEvent parses TriggerOneEvent.
 func (p *parser) triggerEvent(s *CreateTriggerStmt) {
 	last := p.tok
 	event := p.oneOf(kwInsert, kwUpdate, kwDelete, kwTruncate)
@@ -103,7 +103,7 @@ func (p *parser) triggerEvent(s *CreateTriggerStmt) {
 	s.Events = append(s.Events, event)
 }
 
-// alterTrigger is ALTER TRIGGER, from TRIGGER on.
+// alterTrigger parses ALTER TRIGGER, starting at TRIGGER.
 func (p *parser) alterTrigger() Statement {
 	pos := p.want(kwTrigger)
 	s := &RenameTriggerStmt{Name: p.colID()}

@@ -26,7 +26,7 @@ func (p *parser) createType(u *unsupportedWords) Statement {
 	return s
 }
 
-// createDomain is CREATE DOMAIN from DOMAIN on.
+// createDomain parses CREATE DOMAIN, starting at DOMAIN.
 func (p *parser) createDomain() Statement {
 	p.want(kwDomain)
 	s := &CreateDomainStmt{Name: p.anyNameRelation()}
@@ -45,7 +45,7 @@ func (p *parser) createDomain() Statement {
 	}
 }
 
-// alterDefinedType is ALTER TYPE from TYPE on.
+// alterDefinedType parses ALTER TYPE, starting at TYPE.
 func (p *parser) alterDefinedType(u *unsupportedWords) Statement {
 	p.want(kwType)
 	name := p.anyNameRelation()
@@ -72,7 +72,7 @@ func (p *parser) alterDefinedType(u *unsupportedWords) Statement {
 		return s
 	}
 	switch p.tok.kind {
-	case kwAdd, kwDrop, kwAlter, kwRename, kwSet: // of composite and base types
+	case kwAdd, kwDrop, kwAlter, kwRename, kwSet: // These forms apply to composite and base types.
 	default:
 		p.unexpected()
 	}
@@ -81,7 +81,7 @@ func (p *parser) alterDefinedType(u *unsupportedWords) Statement {
 	return &UnsupportedStmt{Tag: "ALTER TYPE", Pos: u.pos}
 }
 
-// alterTypeName reads what ALTER TYPE and ALTER DOMAIN share; nil if it is not that.
+// alterTypeName parses the forms that ALTER TYPE and ALTER DOMAIN share. It returns nil for any other form.
 func (p *parser) alterTypeName(object ObjectType, name RangeVar) Statement {
 	switch {
 	case p.tok.kind == kwRename && p.peek() == kwTo:
@@ -110,7 +110,7 @@ func (p *parser) addDomainConstraint(s *AlterDomainStmt) {
 	}
 }
 
-// alterDomain is ALTER DOMAIN from DOMAIN on.
+// alterDomain parses ALTER DOMAIN, starting at DOMAIN.
 func (p *parser) alterDomain() Statement {
 	p.want(kwDomain)
 	name := p.anyNameRelation()

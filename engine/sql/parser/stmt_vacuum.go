@@ -15,7 +15,7 @@ type VacuumRelation struct {
 
 func (*VacuumStmt) statement() {}
 
-// vacuumStmt is VacuumStmt and AnalyzeStmt.
+// vacuumStmt parses VacuumStmt and AnalyzeStmt.
 func (p *parser) vacuumStmt() Statement {
 	s := &VacuumStmt{Analyze: p.tok.kind != kwVacuum}
 	p.advance()

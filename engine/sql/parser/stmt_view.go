@@ -31,7 +31,7 @@ type RelOption struct {
 	Given           bool // Whether the option has a value.
 }
 
-// startsView reports whether the words behind CREATE lead to VIEW.
+// startsView reports whether the words after CREATE lead to VIEW.
 func (p *parser) startsView() bool {
 	saved := *p
 	defer func() { *p = saved }()

@@ -1,11 +1,9 @@
 package parser
 
-// kind is the kind of a token: a single character's code, one of the constants
-// below, or a key word.
+// kind is the kind of a token: a single character's code, one of the constants below, or a keyword.
 type kind uint16
 
-// Kinds of tokens that are neither a single character nor a key word. The names
-// on the right are gram.y's.
+// Kinds of tokens that are neither a single character nor a keyword. The names on the right are gram.y's.
 const (
 	tokEOF    kind = 0
 	tokIdent  kind = 256 + iota // IDENT
@@ -22,8 +20,8 @@ const (
 	tokLessEquals
 	tokGreaterEquals
 	tokNotEquals
-	// The lexer's filter makes these of NOT, NULLS and WITH by the next word, as base_yylex does
-	// to keep the grammar LALR(1). The positions of errors depend on it.
+	// The filter converts NOT, NULLS and WITH to these kinds depending on the next word, as base_yylex does to keep the
+	// grammar LALR(1). Error positions depend on this.
 	tokNotLA
 	tokNullsLA
 	tokWithLA
@@ -31,13 +29,12 @@ const (
 	firstKeyword kind = 300
 )
 
-// token is one lexical element. text is what the parser needs of it: the folded
-// name of an identifier or key word, the value of a string, the digits of a
-// number, the characters of an operator.
+// token is one lexical element. text is what the parser needs of it: the folded name of an identifier or keyword, the
+// value of a string, the digits of a number, the characters of an operator.
 type token struct {
 	kind       kind
 	start, end int // byte offsets in the message
-	pos        Pos // of start
+	pos        Pos // character position of start
 	text       string
 	unicode    bool // U&…, escapes not yet resolved
 }
@@ -48,8 +45,7 @@ func isSpace(c byte) bool {
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
-// isIdentStart and isIdentCont take every byte of a character beyond ASCII for a letter, as
-// scan.l does.
+// isIdentStart and isIdentCont treat every byte of a non-ASCII character as a letter, as scan.l does.
 func isIdentStart(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '_' || c >= 0x80
 }
@@ -68,7 +64,7 @@ func isOpChar(c byte) bool {
 	return false
 }
 
-// isSelfChar tells the characters that are tokens of their own.
+// isSelfChar reports whether c is a token by itself.
 func isSelfChar(c byte) bool {
 	switch c {
 	case ',', '(', ')', '[', ']', '.', ';', ':', '+', '-', '*', '/', '%', '^', '<', '>', '=':

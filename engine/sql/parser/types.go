@@ -17,13 +17,13 @@ const (
 	intervalFullRange = 0x7FFF
 )
 
-// intConst makes a number that is not in the text. It has no position.
+// intConst returns an integer constant that does not appear in the source text, and therefore has no position.
 func intConst(n int) Expr { return &Const{Kind: ConstInt, Text: strconv.Itoa(n)} }
 
 // systemName returns a name in pg_catalog.
 func systemName(name string) []string { return []string{"pg_catalog", name} }
 
-// typeName is Typename: [SETOF] type with array bounds.
+// typeName parses Typename: [SETOF] type with array bounds.
 func (p *parser) typeName() TypeName {
 	outer := p.down()
 	setOf := p.got(kwSetof)
@@ -46,7 +46,7 @@ func (p *parser) typeName() TypeName {
 	return t
 }
 
-// simpleTypeName is SimpleTypename.
+// simpleTypeName parses SimpleTypename.
 func (p *parser) simpleTypeName() TypeName {
 	if t, ok := p.keywordType(); ok {
 		if t.Names[1] == "interval" && t.Typmods == nil {
@@ -63,7 +63,7 @@ func (p *parser) simpleTypeName() TypeName {
 	return t
 }
 
-// typeModifiers is opt_type_modifiers.
+// typeModifiers parses opt_type_modifiers.
 func (p *parser) typeModifiers() []Expr {
 	if !p.got('(') {
 		return nil
@@ -73,9 +73,9 @@ func (p *parser) typeModifiers() []Expr {
 	return mods
 }
 
-// keywordType reads a type that has key words of its own (ConstTypename and
-// ConstInterval without its fields), false if there is none. A character or bit
-// type without length gets length 1; a constant of that type then loses it.
+// keywordType parses a type that is named by keywords (ConstTypename, and ConstInterval without its fields). It returns
+// false if there is none. A character or bit type without a length gets length 1, which the caller removes for a typed
+// constant.
 func (p *parser) keywordType() (TypeName, bool) {
 	t := TypeName{Pos: p.tok.pos}
 	named := func(name string) { t.Names = systemName(name) }
@@ -130,7 +130,7 @@ func (p *parser) iconst() Expr {
 	return c
 }
 
-// floatPrecision is opt_float, and the type it asks for.
+// floatPrecision parses opt_float, and returns the name of the type that the precision selects.
 func (p *parser) floatPrecision() string {
 	if !p.got('(') {
 		return "float8"
@@ -205,7 +205,7 @@ func (p *parser) datetimeType(t *TypeName, k kind) {
 	t.Names = systemName(name)
 }
 
-// intervalFields is opt_interval: YEAR, DAY TO SECOND(3) …
+// intervalFields parses opt_interval: YEAR, DAY TO SECOND(3) …
 func (p *parser) intervalFields() []Expr {
 	pos := p.tok.pos
 	field := func(mask int) []Expr {
@@ -224,7 +224,7 @@ func (p *parser) intervalFields() []Expr {
 	if k == kwMonth || !p.got(kwTo) {
 		return field(mask)
 	}
-	// The second field must be a smaller one; the mask holds all from the first to it.
+	// The second field must be a smaller unit. The mask includes every field from the first to the second.
 	last := p.tok.kind
 	switch k {
 	case kwYear:
@@ -254,7 +254,7 @@ var intervalBits = map[kind]int{
 	kwYear: intervalYear, kwMonth: intervalMonth, kwDay: intervalDay, kwHour: intervalHour, kwMinute: intervalMinute,
 }
 
-// intervalSecond is interval_second with the mask it belongs to.
+// intervalSecond parses interval_second, and returns the type modifiers for the given field mask.
 func (p *parser) intervalSecond(mask int) []Expr {
 	pos := p.want(kwSecond)
 	mods := []Expr{&Const{Kind: ConstInt, Text: strconv.Itoa(mask), Pos: pos}}

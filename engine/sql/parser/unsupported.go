@@ -46,11 +46,11 @@ IMPORT FOREIGN SCHEMA …
 SECURITY LABEL …
 `
 
-// phrase is a node of the tree of leading key words.
+// phrase is a node of the tree of leading keywords.
 type phrase struct {
 	next map[kind]*phrase
-	tag  string // if a statement's words may end here
-	more bool   // something must follow
+	tag  string // Command tag, if a phrase can end here.
+	more bool   // Whether more tokens must follow.
 }
 
 // phrases is the trie of unsupportedPhrases. It is built on first use.
@@ -64,7 +64,7 @@ var phrases = sync.OnceValue(func() *phrase {
 	return root
 })
 
-// add puts all spellings of a phrase under ph; soFar are the words above it.
+// add inserts all variants of a phrase below ph. soFar holds the words on the path to ph.
 func (ph *phrase) add(words []string, soFar, tag string, more bool) {
 	if len(words) == 0 {
 		if tag == "" {
@@ -124,7 +124,7 @@ func (u *unsupportedWords) step(p *parser) {
 	p.advance()
 }
 
-// finish reads on to the longest phrase, and skips the rest of the statement.
+// finish consumes the longest matching phrase, and skips the rest of the statement.
 func (u *unsupportedWords) finish(p *parser) *UnsupportedStmt {
 	if u.at == nil {
 		p.unexpected()
@@ -152,9 +152,8 @@ func (p *parser) unsupported() *UnsupportedStmt {
 	return u.finish(p)
 }
 
-// skipStatement goes to the end of a statement: a semicolon that does not belong
-// to the actions of a rule or to a function's BEGIN ATOMIC … END, or the
-// parenthesis that closes what the statement stands in.
+// skipStatement skips to the end of a statement. The end is either the parenthesis that closes the enclosing construct,
+// or a semicolon outside a rule's actions and a function's BEGIN ATOMIC … END.
 func (p *parser) skipStatement(rule bool) {
 	parens, blocks := 0, 0
 	for {

@@ -2,7 +2,7 @@ package parser
 
 import "seqd/protocol/sqlstate"
 
-// over is over_clause after OVER: a name or a specification.
+// over parses over_clause after OVER: a name or a specification.
 func (p *parser) over() *WindowDef {
 	if p.tok.kind == '(' {
 		w := p.windowSpecification()
@@ -25,8 +25,7 @@ func (p *parser) windowDefinition() WindowDef {
 	return w
 }
 
-// windowSpecification reads what stands in OVER (…). PARTITION, RANGE, ROWS and
-// GROUPS there are never a window's name.
+// windowSpecification parses the contents of OVER (…). PARTITION, RANGE, ROWS and GROUPS are never window names there.
 func (p *parser) windowSpecification() WindowDef {
 	outer := p.down()
 	w := WindowDef{Pos: p.want('(')}
@@ -52,7 +51,7 @@ func (p *parser) windowSpecification() WindowDef {
 	return w
 }
 
-// boundKind orders the bounds of a frame as the rules about them need.
+// boundKind is the kind of a frame bound. The kinds are ordered from earliest to latest, so they can be compared.
 type boundKind byte
 
 const (
@@ -63,7 +62,7 @@ const (
 	unboundedFollowing
 )
 
-// frame is opt_frame_clause.
+// frame parses opt_frame_clause.
 func (p *parser) frame() *WindowFrame {
 	f := &WindowFrame{Mode: "ROWS"}
 	switch p.tok.kind {
@@ -77,7 +76,7 @@ func (p *parser) frame() *WindowFrame {
 	var startPos, endPos Pos
 	between := p.got(kwBetween)
 	if between && p.tok.kind == kwBetween {
-		p.unexpected() // the word could be a column here and there: gram.y takes neither
+		p.unexpected() // BETWEEN could be a column name in either place, but gram.y rejects both readings.
 	}
 	startPos = p.tok.pos
 	start, f.Start = p.frameBound()
@@ -105,7 +104,7 @@ func (p *parser) frame() *WindowFrame {
 	return f
 }
 
-// checkFrame refuses the frames that make no sense whatever the offsets are.
+// checkFrame rejects frames that are invalid regardless of their offsets.
 func (p *parser) checkFrame(start, end boundKind, startPos, endPos Pos, between bool) {
 	fail := func(pos Pos, message string) { p.fail(sqlstate.WindowingError, pos, "%s", message) }
 	switch {
