@@ -35,7 +35,7 @@ func parseVector(elem OID, s string) (Value, error) {
 		}
 		a.Elems = append(a.Elems, v)
 	}
-	a.Dims = []Dim{{Len: int32(len(a.Elems)), Lower: 0}} // one dimension, also if it is empty
+	a.Dims = []Dim{{Len: int32(len(a.Elems)), Lower: 0}} // One dimension, even if there are no elements.
 	return NewArray(a), nil
 }
 
@@ -249,7 +249,7 @@ func (r *arrayReader) peek() byte {
 	return 0
 }
 
-// bounds reads [l:u][l:u]= if it is there.
+// bounds parses the optional prefix [l:u][l:u]=.
 func (r *arrayReader) bounds() ([]Dim, error) {
 	r.space()
 	if r.peek() != '[' {
@@ -295,7 +295,7 @@ func (r *arrayReader) bounds() ([]Dim, error) {
 	return dims, nil
 }
 
-// level reads one {…}; off is at its brace.
+// level parses one {…}. r.off must be at the opening brace.
 func (r *arrayReader) level(depth int) error {
 	if depth >= MaxDims {
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "number of array dimensions (%d) exceeds the maximum allowed (%d)", depth+1, MaxDims)

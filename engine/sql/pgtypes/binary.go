@@ -303,7 +303,7 @@ func parseBinaryRest(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (
 	if IsReg(typ) {
 		return NewReg(binary.BigEndian.Uint32(b), ""), nil
 	}
-	if IsEnum(typ) { // only the catalog knows which label that is
+	if IsEnum(typ) { // Only the catalog can resolve the label.
 		s, err := validText(m, enc, b)
 		return NewText(s), err
 	}
@@ -347,7 +347,7 @@ func fixedSize(typ OID) int {
 	return 0
 }
 
-// validText returns a text in UTF-8. It refuses what is invalid in the client's encoding.
+// validText converts b to UTF-8. It rejects input that is invalid in the client encoding.
 func validText(m *meter.Meter, enc *charset.Encoding, b []byte) (string, error) {
 	m.Tick(len(b))
 	m.Grow(len(b))
@@ -387,8 +387,7 @@ func parseArrayBinary(m *meter.Meter, elem OID, b []byte, decode decoder) (Value
 		d := Dim{Len: int32(be.Uint32(b)), Lower: int32(be.Uint32(b[4:]))}
 		b = b[8:]
 		count *= int64(d.Len)
-		// An element takes at least four bytes, so there can't be more elements than what is left
-		// has room for.
+		// An element takes at least four bytes, so the remaining input limits the number of elements.
 		if d.Len < 0 || count > int64(len(b)) {
 			return Null(), tooShort()
 		}

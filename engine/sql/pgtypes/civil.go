@@ -24,8 +24,8 @@ const (
 	TimestampInfinity    = math.MaxInt64
 )
 
-// Limits of what PostgreSQL stores: 4713-01-01 BC, and 5874897 for a date,
-// 294276 for a timestamp.
+// Limits of PostgreSQL's types. Dates and timestamps start in 4713 BC. Dates end in the year 5874897, and timestamps in
+// 294276.
 var (
 	minDate      = DaysFromCivil(-4713, 11, 24)
 	maxDate      = DaysFromCivil(5874897, 12, 31)

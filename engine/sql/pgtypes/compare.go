@@ -247,7 +247,7 @@ func appendKey(m *meter.Meter, dst []byte, typ OID, v Value) []byte {
 		}
 	case IsReg(typ):
 		dst = AppendText(dst, Oid, v)
-	case IsEnum(typ): // the label's OID, which stays when the label gets another name or place
+	case IsEnum(typ): // Use the label's OID, which does not change when the label is renamed or reordered.
 		dst = AppendText(dst, Oid, NewInt(int64(v.OID())))
 	default:
 		mustBeComparable(typ)

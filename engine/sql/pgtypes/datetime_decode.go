@@ -8,7 +8,7 @@ import (
 	"seqd/engine/sql/timezone"
 )
 
-// fieldSet has the fields that a text has given already. None may come twice.
+// fieldSet is the set of fields that have been read from the input. Each field may occur only once.
 type fieldSet uint32
 
 const (
@@ -19,8 +19,8 @@ const (
 	minuteField
 	secondField
 	zoneField
-	summerField   // an abbreviation of summer time
-	modifierField // dst
+	summerField   // an abbreviation for daylight saving time
+	modifierField // the word "dst"
 	yeardayField
 	weekdayField
 	eraField
@@ -31,8 +31,8 @@ const (
 	timeFields = hourField | minuteField | secondField
 )
 
-// dateDecoder finds out what the tokens of a date or time mean, from left to right
-// (DecodeDateTime; DecodeTimeOnly where timeOnly).
+// dateDecoder interprets the tokens of a date or time from left to right. It corresponds to DecodeDateTime, or to
+// DecodeTimeOnly if timeOnly is set.
 type dateDecoder struct {
 	st       *Style
 	tokens   []token
@@ -41,18 +41,18 @@ type dateDecoder struct {
 	seen                         fieldSet
 	year, month, day, yearday    int64
 	hour, minute, second, micros int64
-	east                         int64 // of UTC, in seconds
+	east                         int64 // Offset in seconds east of UTC.
 	zone                         *time.Location
 	abbreviation                 *timezone.Abbreviated
 	half                         int64 // 0 am, 1 pm, -1 neither
 	bc, twoDigits, textMonth     bool
 	julian                       bool
-	unit                         byte   // what the next number is, 0: not said
+	unit                         byte   // Unit of the next number; 0 if not specified.
 	special                      string // epoch, infinity, -infinity
 	unknownZone                  string
 }
 
-// have returns the fields that count as given. For a time alone, the date does.
+// have returns the fields that count as already read. If timeOnly is set, they include the date fields.
 func (d *dateDecoder) have() fieldSet {
 	if d.timeOnly {
 		return d.seen | dateFields
@@ -111,10 +111,10 @@ func (d *dateDecoder) token(i int) (fieldSet, dateProblem) {
 	return d.word(i)
 }
 
-// dateText reads a date, or what else looks like one: the name of a zone, or a time that runs
-// into an offset (040506-08).
+// dateText parses a token that looks like a date. The token can also be a zone name, or a time with an attached offset
+// (040506-08).
 func (d *dateDecoder) dateText(s string) (fieldSet, dateProblem) {
-	if d.unit == 'j' { // a day number and an offset
+	if d.unit == 'j' { // a Julian day with an offset
 		n, rest, over := leadingInt(s)
 		if over || n < 0 {
 			return 0, fieldOverflow
@@ -136,8 +136,8 @@ func (d *dateDecoder) dateText(s string) (fieldSet, dateProblem) {
 	return zoneField, d.namedZone(s)
 }
 
-// dateInTime reads a token that looks like a date, in a time alone. It is a zone, a time with an
-// offset, or, if it stands first, a date that decides which offset a zone has.
+// dateInTime parses a token that looks like a date when timeOnly is set. The token is a zone or a time with an offset.
+// The first token can also be a date, which then determines the zone's offset.
 func (d *dateDecoder) dateInTime(i int) (fieldSet, dateProblem) {
 	s, n := d.tokens[i].text, len(d.tokens)
 	if i == 0 && n >= 2 && (d.tokens[n-1].kind == dateToken || d.tokens[1].kind == timeToken) {
@@ -182,7 +182,7 @@ func (d *dateDecoder) date(s string) (got fieldSet, p dateProblem) {
 		return 0, badFormat
 	}
 	before := d.seen
-	defer func() { d.seen = before }() // the caller adds what was got
+	defer func() { d.seen = before }() // The caller adds got to d.seen.
 	add := func(f fieldSet) bool {
 		again := d.seen&f != 0
 		d.seen |= f
@@ -225,8 +225,7 @@ func (d *dateDecoder) date(s string) (got fieldSet, p dateProblem) {
 	return got, noProblem
 }
 
-// splitDate cuts a date into digits and letters. The result is nil if the date ends in a
-// separator.
+// splitDate splits a date into runs of digits and runs of letters. It returns nil if the date ends in a separator.
 func splitDate(s string) []string {
 	var parts []string
 	for s != "" {
@@ -245,7 +244,7 @@ func splitDate(s string) []string {
 			n++
 		}
 		parts = append(parts, s[:n])
-		if s = s[n:]; s != "" { // one separator, whatever it is
+		if s = s[n:]; s != "" { // Skip one separator of any kind.
 			s = s[1:]
 		}
 	}
@@ -348,7 +347,7 @@ func (d *dateDecoder) runTogether(s string) (fieldSet, dateProblem) {
 	return timeFields, noProblem
 }
 
-// labelled reads a number behind a word that says what the number is.
+// labelled parses a number that follows a word that specifies its unit.
 func (d *dateDecoder) labelled(s string) (fieldSet, dateProblem) {
 	n, rest, over := leadingInt(s)
 	unit := d.unit
@@ -390,7 +389,7 @@ func (d *dateDecoder) labelled(s string) (fieldSet, dateProblem) {
 		return d.julianNumber(n, rest)
 	case 't':
 		before := d.timeOnly
-		d.timeOnly = true // the date counts as given
+		d.timeOnly = true // Treat the date fields as already read.
 		got, p := d.runTogether(s)
 		d.timeOnly = before
 		if p == noProblem && got != timeFields {

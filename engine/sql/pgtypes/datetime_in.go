@@ -6,7 +6,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// dateProblem is what is wrong with a text, in PostgreSQL's classes (DTERR_…).
+// dateProblem classifies a parse error, as PostgreSQL's DTERR_… codes do.
 type dateProblem byte
 
 const (
@@ -62,7 +62,7 @@ func (st *Style) parseDateTime(typ OID, s string) (Value, error) {
 	return v, nil
 }
 
-// value makes the datum. ok is false if the type can't hold it.
+// value returns the decoded value. The second result is false if the value is out of range for the type.
 func (d *dateDecoder) value(typ OID) (Value, bool) {
 	us := d.clockMicros()
 	switch typ {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// clock reads a time with colons (DecodeTimeCommon). unit is the smaller unit of a text with two
-// fields, if the type's modifier says so, else 0.
+// clock parses a time with colons (DecodeTimeCommon). unit is the unit of the second field in a time with two fields if
+// the type modifier specifies it, and otherwise 0.
 func (d *dateDecoder) clock(s string, unit byte) dateProblem {
 	h, m, sec, us, p := clockFields(s, unit)
 	d.hour, d.minute, d.second, d.micros = h, m, sec, us
@@ -93,8 +93,8 @@ func (d *dateDecoder) offset(s string) dateProblem {
 	return noProblem
 }
 
-// leadingInt reads the digits that a text begins with, as a number of 32 bits. Without digits the
-// number is 0, as with C's strtol.
+// leadingInt parses the digits at the start of s as a 32-bit integer. If there are no digits, the result is 0, as with
+// C's strtol.
 func leadingInt(s string) (n int64, rest string, over bool) {
 	i := 0
 	for i < len(s) && isDigit(s[i]) {

@@ -12,7 +12,7 @@ var (
 	dayNames   = [...]string{"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"}
 )
 
-// appendDateTime writes dates and times as the style has them.
+// appendDateTime appends a date or time in the style's output format.
 func (s *Style) appendDateTime(dst []byte, typ OID, v Value) []byte {
 	switch typ {
 	case Date:
@@ -61,7 +61,7 @@ func (s *Style) appendDateTime(dst []byte, typ OID, v Value) []byte {
 	return appendBC(dst, bc)
 }
 
-// maxZoneName is how much of a zone's name is shown (MAXTZLEN).
+// maxZoneName is the maximum displayed length of a zone name (MAXTZLEN).
 const maxZoneName = 10
 
 // zoneAt returns the offset and the abbreviation of the style's zone at a timestamp.
@@ -115,7 +115,7 @@ func (s *Style) appendCivil(dst []byte, days int64, sep byte) ([]byte, bool) {
 	return appendPadded(append(dst, sep), y, 4), bc
 }
 
-// appendTraditional is style Postgres: Wed Dec 17 07:37:16 1997.
+// appendTraditional appends a timestamp in the Postgres style: Wed Dec 17 07:37:16 1997.
 func (s *Style) appendTraditional(dst []byte, days, us int64) ([]byte, bool) {
 	y, m, d := CivilFromDays(days)
 	bc := y <= 0

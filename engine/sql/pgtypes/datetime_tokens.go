@@ -2,11 +2,11 @@ package pgtypes
 
 import "strings"
 
-// tokenKind is what the look of a token says of it (ParseDateTime's field types).
+// tokenKind is the lexical class of a token (ParseDateTime's field types).
 type tokenKind byte
 
 const (
-	numberToken  tokenKind = iota // digits, maybe a point
+	numberToken  tokenKind = iota // digits, optionally with a decimal point
 	dateToken                     // digits and two separators, digits and text, or a zone's name
 	timeToken                     // digits and colons
 	wordToken                     // letters
@@ -20,18 +20,18 @@ type token struct {
 	text string
 }
 
-// Limits of what is read (MAXDATEFIELDS, MAXDATELEN).
+// Limits on the input (MAXDATEFIELDS, MAXDATELEN).
 const (
 	maxTokens   = 25
 	maxDateText = 128
-	maxWord     = 10 // letters of a key word that count
+	maxWord     = 10 // Number of significant letters in a keyword.
 )
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 func isAlpha(c byte) bool { return c >= 'a' && c <= 'z' }
 func isSpace(c byte) bool { return strings.IndexByte(spaces, c) >= 0 }
 
-// lexer cuts a text, which is in lower case, into tokens.
+// lexer splits lowercase text into tokens.
 type lexer struct {
 	s  string
 	at int
@@ -50,7 +50,7 @@ func (l *lexer) skip(is func(byte) bool) {
 	}
 }
 
-// tokens cuts up a text; false if it has something that no date has.
+// tokens splits s into tokens. It returns false if s cannot be a date, time or interval.
 func tokens(s string) ([]token, bool) {
 	l := &lexer{s: strings.Map(func(r rune) rune {
 		if r >= 'A' && r <= 'Z' {
@@ -91,7 +91,7 @@ func tokens(s string) ([]token, bool) {
 				return nil, false
 			}
 			t.text = string(c) + l.s[body:l.at]
-		case c > ' ' && c < 0x7f: // other punctuation separates
+		case c > ' ' && c < 0x7f: // Other punctuation separates tokens.
 			l.at++
 			continue
 		default:
@@ -108,7 +108,7 @@ func tokens(s string) ([]token, bool) {
 	}
 }
 
-// digits reads what begins with a digit: a time, a date, or a number.
+// digits scans a token that begins with a digit: a time, a date or a number.
 func (l *lexer) digits() tokenKind {
 	l.skip(isDigit)
 	c := l.peek()
@@ -136,8 +136,8 @@ func (l *lexer) digits() tokenKind {
 	return dateToken
 }
 
-// word reads letters, or a date or the name of a zone that begins with them. A key
-// word before a digit or plus is a token of its own.
+// word scans a token that begins with letters: a word, a date or a zone name. A keyword before a digit or a plus sign
+// is a separate token.
 func (l *lexer) word() tokenKind {
 	start := l.at
 	l.skip(isAlpha)
@@ -154,7 +154,7 @@ func (l *lexer) word() tokenKind {
 	return dateToken
 }
 
-// wordKind is what a key word does.
+// wordKind is the category of a keyword.
 type wordKind byte
 
 const (
@@ -174,7 +174,7 @@ type dateKeyword struct {
 	value int64
 }
 
-// dateWords are PostgreSQL's key words of dates (datetktbl).
+// dateWords holds PostgreSQL's date and time keywords (datetktbl).
 var dateWords = func() map[string]dateKeyword {
 	m := map[string]dateKeyword{
 		"ad": {eraWord, 0}, "bc": {eraWord, 1}, "am": {halfWord, 0}, "pm": {halfWord, 1},
@@ -198,7 +198,7 @@ var dateWords = func() map[string]dateKeyword {
 
 func dateWord(s string) (dateKeyword, bool) {
 	w, ok := dateWords[s]
-	if !ok && len(s) > maxWord { // PostgreSQL compares that many letters
+	if !ok && len(s) > maxWord { // PostgreSQL compares only the first maxWord letters.
 		w, ok = dateWords[s[:maxWord]]
 	}
 	return w, ok

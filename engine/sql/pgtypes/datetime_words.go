@@ -2,7 +2,7 @@ package pgtypes
 
 import "seqd/engine/sql/timezone"
 
-// word reads a token of letters: an abbreviation of a zone, a key word, or a zone's name.
+// word reads a token of letters: an abbreviation of a zone, a keyword, or a zone's name.
 func (d *dateDecoder) word(i int) (fieldSet, dateProblem) {
 	s := d.tokens[i].text
 	if a, ok := timezone.FindAbbreviation(s); ok {
@@ -25,7 +25,7 @@ func (d *dateDecoder) word(i int) (fieldSet, dateProblem) {
 			return 0, badFormat
 		}
 		got := monthField
-		// A number before may have been the day.
+		// An earlier number that was read as the month may actually be the day.
 		if d.seen&monthField != 0 && !d.textMonth && d.seen&dayField == 0 && d.month >= 1 && d.month <= 31 {
 			d.day, got = d.month, dayField
 		}
@@ -129,7 +129,7 @@ func (d *dateDecoder) timeOverflows() bool {
 		d.micros < 0 || d.micros > MicrosPerSecond || d.clockMicros() > MicrosPerDay
 }
 
-// finish checks what was given, and finds the offset of a zone.
+// finish validates the fields that were read, and determines the zone's offset.
 func (d *dateDecoder) finish() dateProblem {
 	if p := d.validDate(); p != noProblem {
 		return p
@@ -162,8 +162,8 @@ func (d *dateDecoder) finish() dateProblem {
 	return d.findOffset(given)
 }
 
-// findOffset finds the offset that the zone has at the date given, which for a time alone is
-// today. A zone that is named in a time alone must always have the same offset.
+// findOffset determines the zone's offset on the given date, or today if the input has no date. If the input names a
+// zone but has no date, the zone must have a fixed offset.
 func (d *dateDecoder) findOffset(given bool) dateProblem {
 	zone := d.zone
 	if zone == nil && d.abbreviation == nil {
@@ -197,8 +197,7 @@ func (d *dateDecoder) findOffset(given bool) dateProblem {
 	return noProblem
 }
 
-// validDate completes the year, by BC or for two digits, and refuses a day that does not exist
-// (ValidateDate).
+// validDate adjusts BC and two-digit years, and rejects a date that does not exist (ValidateDate).
 func (d *dateDecoder) validDate() dateProblem {
 	if d.seen&yearField != 0 && !d.julian {
 		switch {

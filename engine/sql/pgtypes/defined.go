@@ -6,15 +6,14 @@ import (
 	"strings"
 )
 
-// Types that users make are in the catalog of a database, which this package does not know. Their OIDs
-// tell all that is needed to treat their values: see engine/type.go, which has the same numbers. Only
-// whoever needs names has to ask the catalog.
+// User-defined types are stored in a database's catalog, which this package cannot access. Their OIDs encode everything
+// that is needed to process their values, so the catalog is needed only for names. engine/type.go has the same numbers.
 //
-// No value has a domain as its type, but the type below it.
+// A value never has a domain as its type. It has the domain's base type instead.
 const (
 	enumTypes   OID = 0x80000000
 	domainTypes OID = 0xa0000000
-	arrayTypes  OID = 0x10000000 // from a type to the array of it
+	arrayTypes  OID = 0x10000000 // Offset from a type's OID to the OID of its array type.
 )
 
 // IsEnum reports whether a type is an enum.
@@ -29,10 +28,10 @@ func IsDomain(oid OID) bool {
 	return ok && t.Kind == 'd'
 }
 
-// isDefined reports whether a user has made a type, or the type of its elements.
+// isDefined reports whether oid is a user-defined enum or domain, or an array of one.
 func isDefined(oid OID) bool { return oid >= enumTypes && oid < domainTypes+2*arrayTypes }
 
-// defined returns the properties of such a type.
+// defined returns the properties of a type for which isDefined is true.
 func defined(oid OID) *Type {
 	base := oid &^ arrayTypes
 	t := &Type{OID: oid, Kind: 'e', Category: 'E', Len: 4, ByVal: true, Align: 'i', Storage: 'p', Delim: ',', BaseTypmod: -1, Format: Mark(base)}

@@ -2,8 +2,8 @@ package pgtypes
 
 import "testing"
 
-// TestFloats: what PostgreSQL 15 writes where the shortest text that rounds to the float lies
-// halfway to its neighbour.
+// TestFloats compares with PostgreSQL 15's output for floats whose shortest text lies exactly halfway to a neighboring
+// float.
 func TestFloats(t *testing.T) {
 	for f, want := range map[float64]string{
 		47342657607658656:  "4.7342657607658656e+16",

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// FuzzParseText: no input panics, and what was read goes out and comes back as
-// itself, as text and in binary.
+// FuzzParseText checks that no input causes a panic, and that a parsed value survives a round trip through the text and
+// binary formats.
 func FuzzParseText(f *testing.F) {
 	for _, s := range []string{"1", "-12.50e3", "{1,2,{3}}", "[0:1]={a,\"b c\"}", "2024-01-15 10:20:30.5+02", "1 year -2 mons 3 days 04:05:06.7", `\x6162`, "NaN", "t", "P1Y2DT3H", "0x1p4"} {
 		for _, typ := range []OID{Int8, Numeric, Int4Array, TextArray, Timestamptz, Interval, Bytea, Float8, Bool} {
@@ -46,7 +46,7 @@ func isUTF8Type(_ OID, s string) bool {
 	return err == nil
 }
 
-// FuzzParseBinary: no bytes panic, and what is read can be written.
+// FuzzParseBinary checks that no input causes a panic, and that every parsed value can be formatted.
 func FuzzParseBinary(f *testing.F) {
 	for _, typ := range []OID{Int8, Numeric, Int4Array, TextArray, Timestamptz, Interval, Text, Float8, Bool, Regclass} {
 		for _, s := range []string{"1", "{1,2}", "2024-01-15"} {

@@ -94,8 +94,8 @@ func parseInetText(s string, cidr bool) (InetValue, bool) {
 	return i, true
 }
 
-// classBits is the length of a network's mask where none is given: that of its old class, and at
-// least what the octets need.
+// classBits returns the default netmask length of a network. This is the length for its classful address range,
+// extended to cover all the given octets.
 func classBits(octets []byte) int {
 	n := 8
 	switch first := octets[0]; {
@@ -141,7 +141,7 @@ func parseOctets(s string) ([]byte, bool) {
 	return out, true
 }
 
-// parseIPv6 returns nil if the text is no address.
+// parseIPv6 parses an IPv6 address. It returns nil if s is invalid.
 func parseIPv6(s string) []byte {
 	head, tail, short := strings.Cut(s, "::")
 	front, ok1 := parseGroups(head)
@@ -253,7 +253,7 @@ func (i InetValue) Family() byte {
 	return 3
 }
 
-// noByteLeft is tooShort for what is read byte by byte.
+// noByteLeft is like tooShort, for input that PostgreSQL reads one byte at a time.
 func noByteLeft() error { return sqlstate.New(sqlstate.ProtocolViolation, "no data left in message") }
 
 func appendInetBinary(dst []byte, typ OID, i InetValue) []byte {

@@ -8,8 +8,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// intervalUnit is what a unit such as "week" counts. A fraction of it goes to the next smaller
-// field: of years to months, of months to days, of days to the time.
+// intervalUnit is the length of a unit such as "week". A fraction of a unit carries into the next smaller field: from
+// years to months, from months to days, and from days to the time.
 type intervalUnit struct{ years, months, days, micros int64 }
 
 // intervalUnits are the words of PostgreSQL's deltatktbl.
@@ -110,7 +110,7 @@ func isInfinity(s string) bool {
 	return s == "infinity" || s == "+infinity" || s == "-infinity"
 }
 
-// intervalSum adds up fields; years, months and days stay in 32 bits.
+// intervalSum accumulates the fields of an interval. Years, months and days must fit in 32 bits.
 type intervalSum struct {
 	years, months, days, micros int64
 }
@@ -175,7 +175,7 @@ func (a *intervalSum) add(n int64, f float64, u intervalUnit) bool {
 	return addMul(&a.micros, n, u.micros) && a.addMicros(f, u.micros)
 }
 
-// lowest returns the unit of a number without one: the smallest unit of the modifier's range.
+// lowest returns the default unit for a number, which is the smallest unit in the type modifier's range.
 func lowest(rng int32) intervalUnit {
 	switch {
 	case rng == fullRange, rng&secondRange != 0:
@@ -192,8 +192,8 @@ func lowest(rng int32) intervalUnit {
 	return intervalUnits["year"]
 }
 
-// tokens reads from the right, so that a unit comes before its number (DecodeInterval).
-// The standard's style has a sign in front count for all fields.
+// tokens decodes the tokens from right to left, so that it sees each unit before its number (DecodeInterval). In the
+// SQL standard style, a leading minus sign applies to all fields unless another field has a sign.
 func (a *intervalSum) tokens(list []token, rng int32, standard bool) dateProblem {
 	negate := standard && len(list) > 0 && list[0].text[0] == '-'
 	for i := 1; negate && i < len(list); i++ {
@@ -251,7 +251,7 @@ func (a *intervalSum) tokens(list []token, rng int32, standard bool) dateProblem
 	return noProblem
 }
 
-// Bits for what an interval has given already.
+// Bits that record which fields of an interval have been read.
 const (
 	secondBit, milliBit, microBit = 1 << 0, 1 << 1, 1 << 2
 	clockBits                     = secondBit | 1<<3 | 1<<4
@@ -331,7 +331,7 @@ func (a *intervalSum) number(s string, unit *intervalUnit, negate bool) (uint32,
 	if !a.add(n, f, u) {
 		return 0, fieldOverflow
 	}
-	if u.micros == MicrosPerHour { // a number before it is days
+	if u.micros == MicrosPerHour { // A number to the left of the hours is a number of days.
 		*unit = intervalUnits["day"]
 	}
 	return unitBit(u, f != 0), noProblem

@@ -12,7 +12,7 @@ var isoUnits = map[bool]map[byte]string{
 	true:  {'H': "hour", 'M': "minute", 'S': "second"},
 }
 
-// iso is P1Y2M3DT4H5M6S, or P0001-02-03T04:05:06, or without separators
+// iso parses an ISO 8601 interval: P1Y2M3DT4H5M6S, P0001-02-03T04:05:06, or the latter without separators
 // (DecodeISO8601Interval).
 func (a *intervalSum) iso(s string) dateProblem {
 	if len(s) < 2 || s[0] != 'P' {
@@ -56,7 +56,7 @@ func (a *intervalSum) iso(s string) dateProblem {
 	return noProblem
 }
 
-// isoPacked is yyyymmdd or hhmmss.
+// isoPacked decodes yyyymmdd or hhmmss.
 func (a *intervalSum) isoPacked(n int64, f float64, clock bool) bool {
 	high, middle, low := n/10000, n/100%100, n%100
 	if clock {
@@ -66,8 +66,8 @@ func (a *intervalSum) isoPacked(n int64, f float64, clock bool) bool {
 	return a.add(high, 0, intervalUnits["year"]) && a.add(middle, 0, intervalUnits["month"]) && a.add(low, f, intervalUnits["day"])
 }
 
-// isoExtended is y-m-d or h:m:s, of which the first number has been read; end is what
-// stands behind it.
+// isoExtended parses y-m-d or h:m:s after the first number has been read. It stores the character that follows the last
+// number in end.
 func (a *intervalSum) isoExtended(n int64, f float64, unit byte, s *string, clock, fields bool, end *byte) dateProblem {
 	sep, names := byte('-'), []string{"year", "month", "day"}
 	if clock {
@@ -100,7 +100,7 @@ func (a *intervalSum) isoExtended(n int64, f float64, unit byte, s *string, cloc
 	return noProblem
 }
 
-// isoNumber takes what C's strtod would, in its integer and fractional parts.
+// isoNumber parses a number as C's strtod does, and returns its integer and fractional parts.
 func isoNumber(s string) (n int64, f float64, rest string, p dateProblem) {
 	if s == "" || !isDigit(s[0]) && s[0] != '-' && s[0] != '.' {
 		return 0, 0, s, badFormat

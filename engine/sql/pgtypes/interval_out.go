@@ -2,8 +2,7 @@ package pgtypes
 
 import "strconv"
 
-// span is an interval by its fields (pg_itm): those of months have one sign, and
-// so have those of the time.
+// span is an interval split into fields (pg_itm). Years and months have the same sign, and so do all the time fields.
 type span struct{ years, months, days, hours, minutes, seconds, micros int64 }
 
 func fieldsOf(i IntervalValue) span {
@@ -159,10 +158,10 @@ func abs(n int64) int64 {
 	return n
 }
 
-// appendPostgres writes each field with its own sign, a plus after a negative one.
+// appendPostgres writes each field with its own sign. A positive field gets a plus sign if it follows a negative one.
 func appendPostgres(dst []byte, i IntervalValue) []byte {
 	start := len(dst)
-	negative := false // was the field before negative?
+	negative := false // Whether the previous field was negative.
 	field := func(n int64, unit string) {
 		if n == 0 {
 			return

@@ -11,8 +11,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// A numeric is an apd.Decimal whose exponent is minus its display scale, so never
-// above 0; NaN and the infinities are apd's forms. There is no negative zero.
+// A numeric is an apd.Decimal whose exponent is the negated display scale, and therefore never above 0. NaN and the
+// infinities use apd's special forms. There is no negative zero.
 
 const (
 	maxNumericWeight   = 131072 // digits before the point
@@ -79,7 +79,7 @@ func numericTo(d *apd.Decimal, scale int, round bool) *apd.Decimal {
 		return NumericFromBig(new(big.Int).Mul(NumericBig(d), Pow10(scale-have)), scale)
 	}
 	if drop := have - scale; drop > d.Coeff.MathBigInt().BitLen()+2 {
-		// All digits are cut off, and rounding can't carry.
+		// All digits are cut off, and rounding cannot carry.
 		return NumericFromBig(new(big.Int), max(scale, 0))
 	}
 	q := divRound(NumericBig(d), Pow10(have-scale), round)
@@ -90,7 +90,7 @@ func numericTo(d *apd.Decimal, scale int, round bool) *apd.Decimal {
 	return NumericFromBig(q, scale)
 }
 
-// divRound returns a / b for b > 0. It rounds half away from zero, or cuts off.
+// divRound returns a / b for b > 0. It rounds half away from zero if round is set, and otherwise truncates.
 func divRound(a, b *big.Int, round bool) *big.Int {
 	q, r := new(big.Int).QuoRem(a, b, new(big.Int))
 	if round && r.Abs(r).Lsh(r, 1).Cmp(b) >= 0 {
@@ -109,8 +109,8 @@ func NumericCheck(d *apd.Decimal) (*apd.Decimal, error) {
 	return d, nil
 }
 
-// parseNumeric is numeric_in without a type modifier. Without syntax the text is
-// no number; with overflow it is too large a one.
+// parseNumeric is numeric_in without a type modifier. syntax is false if the text is not a number, and overflow is true
+// if the number is too large.
 func parseNumeric(s string) (d *apd.Decimal, syntax bool, overflow bool) {
 	t := strings.Trim(s, spaces)
 	switch strings.ToLower(t) {
@@ -203,7 +203,7 @@ func parseDigits(digits []byte) *big.Int {
 	return n.Add(n.Mul(n, Pow10(len(digits)-half)), parseDigits(digits[half:]))
 }
 
-// appendNumeric is numeric_out: never an exponent, always the display scale.
+// appendNumeric implements numeric_out. It always uses the display scale, and never writes an exponent.
 func appendNumeric(dst []byte, d *apd.Decimal) []byte {
 	switch d.Form {
 	case apd.NaN, apd.NaNSignaling:

@@ -132,7 +132,7 @@ func parseNumericBinary(b []byte) (Value, error) {
 	if sign == numericNegative {
 		coeff.Neg(coeff)
 	}
-	if have > 200_000 { // a weight of -32768 with many digits: nothing is left at any scale
+	if have > 200_000 { // For example, a weight of -32768 with many digits. The value is 0 at any scale.
 		return NewNumeric(NumericFromBig(new(big.Int), scale)), nil
 	}
 	return NewNumeric(NumericTrunc(NumericFromBig(coeff, have), scale)), nil

@@ -39,7 +39,7 @@ func connect(t *testing.T) *pgconn.PgConn {
 	return c
 }
 
-// TestTypesTable: the recorded pg_type is whole and consistent.
+// TestTypesTable checks that the recorded pg_type is complete and consistent.
 func TestTypesTable(t *testing.T) {
 	if *rewrite {
 		r := connect(t).ExecParams(context.Background(), typesQuery, nil, nil, nil, nil).Read()
@@ -74,9 +74,9 @@ func TestTypesTable(t *testing.T) {
 	}
 }
 
-// TestRecordedValues reads each literal as its type, writes it as text and in
-// binary, reads the binary back, and compares with what a PostgreSQL 15 did:
-// type, literal (Go syntax), then either output and binary in hex, or the error.
+// TestRecordedValues parses each literal, formats it as text and in binary, parses the binary again, and compares the
+// results with those recorded from PostgreSQL 15. Each record has the type, the literal (in Go syntax), and then either
+// the text output and the binary in hex, or the error.
 func TestRecordedValues(t *testing.T) {
 	const file = "testdata/values.txt"
 	data, err := os.ReadFile(file)

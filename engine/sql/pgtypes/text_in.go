@@ -13,7 +13,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// spaces are what C's isspace takes in the C locale.
+// spaces holds the characters that C's isspace accepts in the C locale.
 const spaces = " \t\n\v\f\r"
 
 // ParseText parses a value as the type's input function does. For a reg… type it accepts only a number or "-",
@@ -34,7 +34,7 @@ func (st *Style) ParseText(typ OID, s string) (Value, error) {
 	case XID8:
 		return parseXID8(s)
 	case PgSnapshot, TxidSnapshot:
-		snapshot, err := ParseSnapshot("pg_snapshot", s) // both, as they share PostgreSQL's code
+		snapshot, err := ParseSnapshot("pg_snapshot", s) // As in PostgreSQL, errors name pg_snapshot for both types.
 		if err != nil {
 			return Null(), err
 		}
@@ -166,7 +166,7 @@ func parseOID(typ OID, s string) (Value, error) {
 	if negative {
 		v = -v
 	}
-	// Both an unsigned 32-bit number and a sign-extended negative one are taken.
+	// Accept both an unsigned 32-bit number and a sign-extended negative one.
 	if v != uint64(uint32(v)) && int64(v) != int64(int32(v)) {
 		return Null(), outOfRange(name, s)
 	}
@@ -177,9 +177,8 @@ func parseXID8(s string) (Value, error) {
 	return NewInt(int64(strtoul(s))), nil
 }
 
-// strtoul is C's with base 0, by which transaction ids are read: octal after 0,
-// hexadecimal after 0x, whatever follows the digits is ignored, -1 is the largest
-// number, and so is what is too large.
+// strtoul emulates C's strtoul with base 0, which PostgreSQL uses for transaction IDs. The prefix 0 means octal, and 0x
+// means hexadecimal. Any text after the digits is ignored. The result for -1 or on overflow is the maximum value.
 func strtoul(s string) uint64 {
 	t := strings.TrimLeft(s, spaces)
 	negative := strings.HasPrefix(t, "-")
@@ -282,7 +281,7 @@ func parseFloat(s string, bits int, name string) (Value, error) {
 	if t == "" || strings.ContainsAny(t, "_iInN") {
 		return Null(), invalidSyntax(name, s)
 	}
-	// C takes hexadecimal without an exponent, Go does not.
+	// C accepts hexadecimal without an exponent, but Go does not.
 	if h := strings.ToLower(strings.TrimLeft(t, "+-")); strings.HasPrefix(h, "0x") && !strings.Contains(h, "p") {
 		t += "p0"
 	}
@@ -386,7 +385,8 @@ func isHex(c byte) bool {
 	return c >= '0' && c <= '9' || c >= 'a' && c <= 'f' || c >= 'A' && c <= 'F'
 }
 
-// parseUUID is uuid_in: 32 digits, a hyphen allowed after every fourth, maybe in braces.
+// parseUUID implements uuid_in. It accepts 32 digits, with an optional hyphen after any group of four, and optional
+// braces.
 func parseUUID(s string) (Value, error) {
 	t := s
 	if strings.HasPrefix(t, "{") {

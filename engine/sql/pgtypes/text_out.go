@@ -114,7 +114,7 @@ func (s *Style) appendPart(m *meter.Meter, dst []byte, typ OID, v Value) []byte 
 // scalarText is about the longest text of a value of fixed size, in bytes.
 const scalarText = 64
 
-// appendEscaped is bytea_output escape.
+// appendEscaped appends a bytea in the escape format (bytea_output = escape).
 func appendEscaped(dst []byte, raw string) []byte {
 	for i := 0; i < len(raw); i++ {
 		switch c := raw[i]; {
@@ -129,8 +129,7 @@ func appendEscaped(dst []byte, raw string) []byte {
 	return dst
 }
 
-// appendFloat writes a float as extra_float_digits wants it: rounded like %g, or
-// exact.
+// appendFloat appends a float as extra_float_digits specifies: either rounded like %g, or exact.
 func (s *Style) appendFloat(dst []byte, f float64, bits int) []byte {
 	if s.FloatDigits > 0 || math.IsNaN(f) || math.IsInf(f, 0) || f == 0 {
 		return appendFloat(dst, f, bits)
@@ -196,11 +195,11 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 	return strconv.AppendFloat(dst, f, 'f', -1, bits)
 }
 
-// shortest is the shortest text that every reader takes for f. Go's own may lie halfway between f and
-// its neighbour, which only those take for f who round to even.
+// shortest returns the shortest text that every parser converts back to f. Go's shortest text can lie exactly halfway
+// between f and a neighboring float, and then yields f only in parsers that round half to even.
 func shortest(buf []byte, f float64, bits int) []byte {
 	e := strconv.AppendFloat(buf, f, 'e', -1, bits)
-	integers := 1 << 24 // from here on, halfway is an integer too, and can be short
+	integers := 1 << 24 // From this magnitude on, a halfway point is an integer and can have a short text.
 	if bits == 64 {
 		integers = 1 << 53
 	}
@@ -214,7 +213,7 @@ func shortest(buf []byte, f float64, bits int) []byte {
 	return e
 }
 
-// halfway reports whether text lies exactly between f and one of its neighbours.
+// halfway reports whether text lies exactly between f and one of its neighbors.
 func halfway(text string, f float64, bits int) bool {
 	const exact = 256
 	x, _, err := big.ParseFloat(text, 10, exact, big.ToNearestEven)

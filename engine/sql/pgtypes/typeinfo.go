@@ -33,8 +33,8 @@ type Type struct {
 	Extension  string // Name of the extension that provides the type; "" for a type that initdb creates.
 }
 
-// types.tsv holds pg_type's rows as PostgreSQL 15 has them after initdb;
-// TestRecordedTypes compares it with a server and -rewrite records it.
+// typesTSV holds the rows of pg_type in PostgreSQL 15 after initdb. TestRecordedTypes compares them with a server, and
+// records them again with -rewrite.
 //
 //go:embed types.tsv
 var typesTSV string
