@@ -17,8 +17,8 @@ var Tests = map[string]func(c int) bool{
 	"ge": func(c int) bool { return c >= 0 },
 }
 
-// compared lists the families of comparison functions: the C names' beginning
-// (with an underscore where they have one) and the type whose order they follow.
+// compared lists the families of comparison functions. Each has the prefix of its C names (including any underscore),
+// and the type whose ordering it uses.
 var compared = []struct {
 	prefix string
 	typ    pgtypes.OID
@@ -73,8 +73,8 @@ func MeteredComparison(typ pgtypes.OID, test func(int) bool) MeteredFunc {
 	}
 }
 
-// recordComparison compares rows up to the first fields that differ. Only now is it known whether
-// they can be compared.
+// recordComparison compares rows up to the first fields that differ. Whether the fields are comparable can be checked
+// only at run time.
 func recordComparison(test func(int) bool) MeteredFunc {
 	return func(m *meter.Meter, a []Value) (Value, error) {
 		order, err := compareFields(m, a[0].Record(), a[1].Record())
@@ -82,7 +82,7 @@ func recordComparison(test func(int) bool) MeteredFunc {
 	}
 }
 
-// arrayComparison compares arrays. Rows in them are checked as those that stand alone.
+// arrayComparison compares arrays. Elements that are rows get the same checks as in recordComparison.
 func arrayComparison(test func(int) bool) MeteredFunc {
 	return func(m *meter.Meter, a []Value) (Value, error) {
 		x, y := a[0].Array(), a[1].Array()

@@ -7,7 +7,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Dates and times without a zone; timestamptz is computed with by way of its local time.
+// These functions work on dates and times without a time zone. A timestamptz is first converted to its local time.
 
 var (
 	timestampOutOfRange = sqlstate.New(sqlstate.DatetimeFieldOverflow, "timestamp out of range")
@@ -76,7 +76,7 @@ func Infinite(v Value) bool {
 	return v.Int() == pgtypes.TimestampInfinity || v.Int() == pgtypes.TimestampNegInfinity
 }
 
-// dateInRange is InRange for what was a date.
+// dateInRange is like InRange, for a timestamp that was converted from a date.
 func dateInRange(v Value) (Value, error) {
 	if v, err := InRange(v); err == nil {
 		return v, nil
@@ -146,8 +146,8 @@ func ShiftZoned(st *pgtypes.Style, t Value, i pgtypes.IntervalValue, sign int64)
 	return shift(t, pgtypes.IntervalValue{Micros: i.Micros}, sign)
 }
 
-// shift adds an interval: months keep the day as far as the month has it, then
-// days, then time.
+// shift adds an interval to a timestamp: first the months, then the days, and then the time. After the months are
+// added, the day is limited to the length of the new month.
 func shift(t Value, i pgtypes.IntervalValue, sign int64) (Value, error) {
 	if Infinite(t) {
 		return t, nil
@@ -239,7 +239,7 @@ func toTime(a []Value) (Value, error) {
 	return pgtypes.NewInt(us), nil
 }
 
-// rounding applies a precision in digits.
+// rounding rounds a time or timestamp to a given number of fractional digits.
 func rounding(a []Value) (Value, error) {
 	p := a[1].Int()
 	if p < 0 || p >= 6 || Infinite(a[0]) {
@@ -271,7 +271,7 @@ func age(a []Value) (Value, error) {
 		us += pgtypes.MicrosPerDay
 		days--
 	}
-	if days < 0 { // borrow the earlier date's month, or the one before the later's
+	if days < 0 { // Borrow the length of the second argument's month.
 		if sign < 0 {
 			days += pgtypes.DaysInMonth(ly, lm)
 		} else {

@@ -64,7 +64,7 @@ func shiftTimetz(v Value, by int64) (Value, error) {
 	return pgtypes.NewTimetz(t), err
 }
 
-// timetzPart is extract from a time with its offset.
+// timetzPart returns the implementation of extract for timetz.
 func timetzPart(exact bool) Func {
 	inner := part(pgtypes.Time, exact)
 	return func(a []Value) (Value, error) {
@@ -135,7 +135,8 @@ func makeInterval(a []Value) (Value, error) {
 	return pgtypes.NewInterval(pgtypes.IntervalValue{Micros: total, Days: int32(days), Months: int32(months)}), nil
 }
 
-// justify makes months of 30 days, and days of 24 hours, with one sign for all.
+// justify returns a function that converts each 30 days to a month if days is set, and each 24 hours to a day if hours
+// is set. It gives the affected fields the same sign.
 func justify(days, hours bool) Func {
 	return func(a []Value) (Value, error) {
 		i := a[0].Interval()
@@ -215,7 +216,7 @@ func fromEpoch(a []Value) (Value, error) {
 	return Value{}, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, `timestamp out of range: "%s"`, formatG(f, 6))
 }
 
-// dateAndTimetz returns the moment of a date and a time with its offset.
+// dateAndTimetz combines a date and a timetz into a timestamptz.
 func dateAndTimetz(a []Value) (Value, error) {
 	d := Midnight(a[0])
 	if Infinite(d) {
@@ -225,8 +226,8 @@ func dateAndTimetz(a []Value) (Value, error) {
 	return InRange(pgtypes.NewInt(d.Int() + t.Micros + int64(t.Zone)*pgtypes.MicrosPerSecond))
 }
 
-// overlaps reports whether two periods, each given by its ends in any order, have a
-// moment in common; an end that is NULL is not known.
+// overlaps returns a function that reports whether two periods overlap. Each period is given by its endpoints, in
+// either order. A NULL endpoint is unknown.
 func overlaps(typ pgtypes.OID) Func {
 	return func(a []Value) (Value, error) {
 		s1, e1, s2, e2 := a[0], a[1], a[2], a[3]
@@ -234,14 +235,14 @@ func overlaps(typ pgtypes.OID) Func {
 			switch {
 			case p[0].IsNull() && p[1].IsNull():
 				return Value{}, nil
-			case p[0].IsNull(): // the end is known: take it as the start
+			case p[0].IsNull(): // Use the known endpoint as the start.
 				*p[0], *p[1] = *p[1], Value{}
 			case !p[1].IsNull() && pgtypes.Compare(typ, *p[0], *p[1]) > 0:
 				*p[0], *p[1] = *p[1], *p[0]
 			}
 		}
 		c := pgtypes.Compare(typ, s1, s2)
-		if c < 0 { // the one that starts later decides
+		if c < 0 { // Make s1 the later start.
 			s1, e1, s2, e2 = s2, e2, s1, e1
 		}
 		switch {

@@ -24,7 +24,7 @@ func init() {
 	})
 }
 
-// fields are the parts of a value that extract and date_trunc take apart.
+// fields holds the components of a value for extract and date_trunc.
 type fields struct {
 	y, m, d, h, min, s, us int64
 	days                   int64
@@ -59,7 +59,7 @@ func notSupported(unit string, typ pgtypes.OID) error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, `unit "%s" not supported for type %s`, unit, pgtypes.Format(typ))
 }
 
-// part is date_part and, as numeric, extract.
+// part returns the implementation of date_part, or of extract (whose result is numeric) if exact is set.
 func part(typ pgtypes.OID, exact bool) Func {
 	return func(a []Value) (Value, error) {
 		unit := strings.ToLower(a[0].Text())
@@ -78,7 +78,7 @@ func part(typ pgtypes.OID, exact bool) Func {
 	}
 }
 
-// unitOf returns a part of a value as an integer with a number of decimal places.
+// unitOf returns one field of a value, as an integer and its scale.
 func unitOf(unit, given string, typ pgtypes.OID, v Value) (*big.Int, int, error) {
 	f := split(typ, v)
 	hasTime, hasDate := typ != pgtypes.Date, typ != pgtypes.Time
@@ -135,7 +135,7 @@ func NamesType(err error, from, to pgtypes.OID) error {
 	return &e
 }
 
-// clock returns the units of the time of day, with their decimal places.
+// clock returns a time-of-day field, as an integer and its scale.
 func (f *fields) clock(unit string) (n int64, scale int, ok bool) {
 	us := f.s*pgtypes.MicrosPerSecond + f.us
 	switch unit {
@@ -153,7 +153,7 @@ func (f *fields) clock(unit string) (n int64, scale int, ok bool) {
 	return 0, 0, false
 }
 
-// date returns the units that dates and intervals have.
+// date returns a field that exists in both dates and intervals.
 func (f *fields) date(unit string, typ pgtypes.OID) (int64, bool) {
 	interval := typ == pgtypes.Interval
 	ages := func(n int64) int64 { // centuries and millennia count from 1, and from -1 down
@@ -190,7 +190,7 @@ func (f *fields) date(unit string, typ pgtypes.OID) (int64, bool) {
 	return 0, false
 }
 
-// calendar returns the units that only a day in the calendar has.
+// calendar returns a field that exists in calendar dates but not in intervals.
 func (f *fields) calendar(unit string) (int64, bool) {
 	switch unit {
 	case "dow":
@@ -236,7 +236,7 @@ func floorDiv(a, b int64) int64 {
 
 func floorMod(a, b int64) int64 { return a - floorDiv(a, b)*b }
 
-// isoWeek returns the ISO 8601 year and week: the week of a date is its Thursday's.
+// isoWeek returns the ISO 8601 year and week. A week belongs to the year that contains its Thursday.
 func isoWeek(f fields) (year, week int64) {
 	thursday := f.days - floorMod(f.days+5, 7) + 3
 	y, _, _ := pgtypes.CivilFromDays(thursday)

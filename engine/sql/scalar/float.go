@@ -95,7 +95,7 @@ var (
 	underflow = sqlstate.New(sqlstate.NumericValueOutOfRange, "value out of range: underflow")
 )
 
-// checked refuses an infinite result of finite arguments.
+// checked rejects an infinite result if the arguments are finite.
 func checked(v float64, err error, args []Value, single bool) (Value, error) {
 	if err != nil {
 		return Value{}, err
@@ -158,8 +158,8 @@ func dpow(a []Value) (Value, error) {
 	return checked(v, nil, a, false)
 }
 
-// precise computes a function in decimal, where the result is an ordinary number:
-// Go's own are off by a last digit more often than C's.
+// precise refines approx by computing f in decimal arithmetic, unless the magnitude is extreme. Go's math functions are
+// wrong in the last digit more often than C's.
 func precise(approx float64, f func(*apd.Context, *apd.Decimal) bool) float64 {
 	if m := math.Abs(approx); !(m > 1e-200 && m < 1e200) {
 		return approx
@@ -188,8 +188,8 @@ func decimalFunc(x float64, f func(*apd.Context, *apd.Decimal, *apd.Decimal) (ap
 	}
 }
 
-// decimalOf returns the exact decimal of a float. It is nil if the float is no number, or too
-// long to be worth it.
+// decimalOf converts a float to a decimal with 60 significant digits. It returns nil if the float is not finite, or if
+// its magnitude is extreme.
 func decimalOf(x float64) *apd.Decimal {
 	if m := math.Abs(x); !(m <= 1e30) || m < 1e-30 && m != 0 {
 		return nil
@@ -214,8 +214,8 @@ func logarithm(f func(float64) float64, exact func(*apd.Context, *apd.Decimal, *
 	}
 }
 
-// normalLog returns a logarithm that is right for subnormal numbers, too; Go's is not on all
-// processors.
+// normalLog wraps a logarithm function so that it is also correct for subnormal numbers. Go's functions get these wrong
+// on some processors.
 func normalLog(log func(float64) float64) func(float64) float64 {
 	return func(x float64) float64 {
 		const scale = 1 << 60

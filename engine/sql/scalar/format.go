@@ -8,19 +8,18 @@ import (
 	"seqd/engine/sql/meter"
 )
 
-// formatNode is a part of a to_char format: a key word, or text that stands for
-// itself.
+// formatNode is a part of a to_char format: a keyword or literal text.
 type formatNode struct {
 	key    string // "" for text
 	text   string
 	fill   bool   // FM: without padding
 	local  bool   // TM: a name in the session's language, which is English, without padding
 	suffix string // TH or th
-	quoted bool   // text that stood in double quotes
+	quoted bool   // Whether the text was in double quotes.
 }
 
-// parseFormat yields the parts of a format: key words, of which the longest that fits is chosen, and characters of
-// text. If dates is true, a key word can have a prefix and a suffix.
+// parseFormat yields the parts of a format: keywords, of which the longest that fits is chosen, and characters of text.
+// If dates is true, a keyword can have a prefix and a suffix.
 func parseFormat(m *meter.Meter, format string, keys []string, dates bool) iter.Seq[formatNode] {
 	return func(yield func(formatNode) bool) {
 		for s, quoted := format, false; s != ""; {
@@ -49,7 +48,7 @@ func parseFormat(m *meter.Meter, format string, keys []string, dates bool) iter.
 	}
 }
 
-// cutKey removes a key word from the start of s. If there is none, it removes only a prefix, and n.key is empty.
+// cutKey removes a keyword from the start of s. If there is none, it removes only a prefix, and n.key is empty.
 func cutKey(s string, keys []string, dates bool) (n formatNode, rest string) {
 	if dates {
 		switch s[:min(2, len(s))] {
@@ -77,7 +76,7 @@ func cutKey(s string, keys []string, dates bool) (n formatNode, rest string) {
 	return n, s
 }
 
-// ordinal returns the ending of a number's text: 1st, 2nd, 3rd, 4th, 11th.
+// ordinal returns the ordinal suffix for a number, as in 1st, 2nd, 3rd, 4th and 11th.
 func ordinal(digits string, upper bool) string {
 	th := "th"
 	if n := len(digits); n > 0 && (n < 2 || digits[n-2] != '1') {

@@ -83,7 +83,7 @@ func (p *dateParts) format(m *meter.Meter, format string) (Value, error) {
 var notOfIntervals = sqlstate.New(sqlstate.InvalidDatetimeFormat, "invalid format specification for an interval value").
 	WithHint("Intervals are not tied to specific calendar dates.")
 
-// part writes a key word; number tells that an ordinal's ending may follow.
+// part returns the text for a keyword. number reports whether an ordinal suffix may follow.
 func (p *dateParts) part(n formatNode) (text string, number bool, err error) {
 	upper := strings.ToUpper(n.key)
 	if text, ok := p.word(n, upper); ok {
@@ -110,13 +110,13 @@ func (p *dateParts) part(n formatNode) (text string, number bool, err error) {
 	if n.fill {
 		width = 0
 	}
-	if v < 0 && width > 0 { // the sign is not counted
+	if v < 0 && width > 0 { // The width does not include the sign.
 		width++
 	}
 	return fmt.Sprintf("%0*d", width, v), true, nil
 }
 
-// word returns the parts in letters.
+// word returns the text for a keyword whose value is a word, such as a month name.
 func (p *dateParts) word(n formatNode, upper string) (string, bool) {
 	pick := func(yes bool, a, b string) (string, bool) {
 		s := b
@@ -220,7 +220,7 @@ func (p *dateParts) romanMonth(n formatNode) string {
 	return s
 }
 
-// shownYear returns a year without 0: 1 BC is 1.
+// shownYear returns the year as it is displayed. There is no year 0, so 1 BC is 1.
 func (p *dateParts) shownYear() int64 {
 	if !p.interval && p.y <= 0 {
 		return 1 - p.y
@@ -228,7 +228,7 @@ func (p *dateParts) shownYear() int64 {
 	return p.y
 }
 
-// number returns the parts in digits, with their width.
+// number returns the value and the width for a numeric keyword.
 func (p *dateParts) number(upper string) (n int64, width int) {
 	year := p.shownYear()
 	if strings.HasPrefix(upper, "IY") || upper == "I" {
@@ -276,7 +276,7 @@ func (p *dateParts) number(upper string) (n int64, width int) {
 	return p.dayNumber(upper)
 }
 
-// dayNumber returns those of the calendar.
+// dayNumber is like number, for calendar keywords such as MM and DD.
 func (p *dateParts) dayNumber(upper string) (n int64, width int) {
 	switch upper {
 	case "MM":

@@ -11,8 +11,8 @@ import (
 type numberWriter struct {
 	f         *numberFormat
 	number    string
-	at        int // in number
-	last      int // index of the last relevant digit, -1: not looked for
+	at        int // Current index in number.
+	last      int // Index of the last significant digit; -1 if not computed.
 	spaces    int
 	sign      byte
 	signDone  bool
@@ -49,7 +49,8 @@ func (f *numberFormat) write(number string, spaces int, sign byte) string {
 func (w *numberWriter) writeByte(c byte)     { w.out = meter.Append(w.f.m, w.out, c) }
 func (w *numberWriter) writeString(s string) { w.out = w.f.m.Write(w.out, s) }
 
-// prepareSign decides who writes the sign: MI, PL and SG where they stand, else the number.
+// prepareSign determines where the sign is written: at MI, PL or SG if the format has them, and otherwise with the
+// digits.
 func (w *numberWriter) prepareSign() {
 	f := w.f
 	if f.plus || f.minus {
@@ -65,8 +66,8 @@ func (w *numberWriter) prepareSign() {
 	}
 }
 
-// findLast finds the last digit that FM shows. It is the last one of the fraction that is not 0,
-// or one for which the format has a 0.
+// findLast finds the last digit that FM shows. This is the last nonzero digit of the fraction, or a later digit for
+// which the format has a 0.
 func (w *numberWriter) findLast() {
 	point := strings.IndexByte(w.number, '.')
 	if point < 0 {
@@ -130,8 +131,8 @@ func (w *numberWriter) signAt(is bool, c byte) {
 	}
 }
 
-// leadingZero reports whether a number below 1 shows no 0 before its point, as 0.1 in the format
-// 9.9 does not (IS_PREDEC_SPACE).
+// leadingZero reports whether the 0 before the decimal point is omitted, as for 0.1 in the format 9.9
+// (IS_PREDEC_SPACE).
 func (w *numberWriter) leadingZero() bool {
 	return !w.f.zero && w.at == 0 && w.number[0] == '0' && w.f.post != 0
 }
@@ -159,7 +160,7 @@ func (w *numberWriter) writeSign() {
 	w.signDone = true
 }
 
-// digit writes what stands for one digit of the format (NUM_numpart_to_char).
+// digit writes the output for one digit position of the format (NUM_numpart_to_char).
 func (w *numberWriter) digit(key string) {
 	f := w.f
 	if f.roman {

@@ -41,7 +41,7 @@ func badOffset() (Value, error) {
 	return Value{}, sqlstate.New(sqlstate.InvalidPrecedingOrFollowing, "invalid preceding or following size in window function")
 }
 
-// onSide gives the result of in_range for a value that compares so with the bound.
+// onSide returns the result of in_range. order is the result of comparing the value with the bound.
 func onSide(a []Value, order int) (Value, error) {
 	return boolean(order == 0 || (order < 0) == a[4].Bool())
 }
@@ -71,7 +71,7 @@ func inRangeFloat(a []Value) (Value, error) {
 	switch {
 	case math.IsNaN(a[0].Float()) || math.IsNaN(base):
 		return onSide(a, pgtypes.Compare(pgtypes.Float8, a[0], a[1]))
-	case math.IsNaN(base + by): // an infinite way back from infinity passes all numbers
+	case math.IsNaN(base + by): // Infinity minus infinity: every value is in range.
 		return boolean(true)
 	}
 	return onSide(a, cmp.Compare(a[0].Float(), base+by))

@@ -86,7 +86,7 @@ func typeOfBits(n int) string {
 	return "bigint"
 }
 
-// fit returns a function that refuses a sum which the type of that width can't hold.
+// fit returns a function that returns v, or an error if ok is false or v overflows an integer of the given width.
 func fit(v int64, ok bool) func(bits int) (Value, error) {
 	return func(n int) (Value, error) {
 		if !ok || n == 32 && v != int64(int32(v)) || n == 16 && v != int64(int16(v)) {
@@ -122,7 +122,7 @@ func divInt(a, b int64, n int) (Value, error) {
 	if b == 0 {
 		return Value{}, divisionByZero
 	}
-	if b == -1 { // the least number has no positive twin
+	if b == -1 { // Negating the minimum value overflows.
 		return fit(subInt(0, a))(n)
 	}
 	return pgtypes.NewInt(a / b), nil

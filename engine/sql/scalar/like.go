@@ -37,8 +37,8 @@ func init() {
 	}})
 }
 
-// like matches % and _, with a backslash before a character taken literally. Back
-// tracking goes to the last % only: linear in the text for each % in the pattern.
+// like matches s against a pattern with % and _. A backslash makes the next character literal. It backtracks only to
+// the last %, so each % in the pattern takes time linear in the text.
 func like(m *meter.Meter, s, p string) (bool, error) {
 	star, starText := -1, 0
 	i, j := 0, 0
@@ -100,8 +100,7 @@ func like(m *meter.Meter, s, p string) (bool, error) {
 	}
 }
 
-// likeEscape rewrites a pattern with another escape character to one with
-// backslashes.
+// likeEscape rewrites a pattern that uses the escape character esc so that it uses backslashes.
 func likeEscape(m *meter.Meter, p, esc string) (string, error) {
 	if m.RuneCount(esc) > 1 {
 		return "", sqlstate.New(sqlstate.InvalidEscapeSequence, "invalid escape string").

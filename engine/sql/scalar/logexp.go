@@ -10,11 +10,10 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// Logarithms and powers with thousands of digits. Arguments are brought near to 1 (or 0)
-// by square roots (or halving), where few terms of a series do.
+// This file computes logarithms and powers with thousands of digits. Square roots bring an argument close to 1 (or
+// halving brings it close to 0), where a series converges in few terms.
 
-// guardBits is how many bits are computed beyond those that are asked for, against errors of
-// rounding.
+// guardBits is the number of extra bits that are computed to absorb rounding errors.
 const guardBits = 64
 
 func newFloat(bits uint) *big.Float { return new(big.Float).SetPrec(bits) }
@@ -24,18 +23,18 @@ func floatOf(d *apd.Decimal, bits uint) *big.Float {
 	return x.Quo(x, newFloat(bits).SetInt(pgtypes.Pow10(pgtypes.NumericScale(d))))
 }
 
-// halvings returns how many roots to take before a series, so that the roots take about as long
-// as the series behind them.
+// halvings returns the number of square roots or halvings to apply before a series, chosen so that both steps take
+// about equally long.
 func halvings(bits uint) int { return 4 + int(math.Sqrt(float64(bits)))/4 }
 
-// lnFloat returns the natural logarithm of a positive number, with so many bits behind the point.
+// lnFloat returns the natural logarithm of a positive number, with the given number of fractional bits.
 func lnFloat(m *meter.Meter, x *big.Float, bits uint) *big.Float {
 	n := halvings(bits)
 	bits += guardBits + 2*uint(n)
 	mantissa := newFloat(bits)
 	exp := x.MantExp(mantissa)
 	mantissa.SetPrec(bits)
-	if mantissa.Cmp(big.NewFloat(math.Sqrt2/2)) < 0 { // between 0.7 and 1.4
+	if mantissa.Cmp(big.NewFloat(math.Sqrt2/2)) < 0 { // Bring the mantissa between 0.7 and 1.4.
 		mantissa.SetMantExp(mantissa, 1)
 		exp--
 	}
@@ -45,7 +44,7 @@ func lnFloat(m *meter.Meter, x *big.Float, bits uint) *big.Float {
 	}
 	one := newFloat(bits).SetInt64(1)
 	z := newFloat(bits).Quo(newFloat(bits).Sub(mantissa, one), newFloat(bits).Add(mantissa, one))
-	sum := newFloat(bits).Set(z) // of z^k/k for odd k: half the logarithm
+	sum := newFloat(bits).Set(z) // The sum of z^k/k for odd k is half the logarithm.
 	square := newFloat(bits).Mul(z, z)
 	for k := int64(3); z.Sign() != 0; k += 2 {
 		m.Tick(int(bits))
@@ -77,7 +76,7 @@ func ln2(m *meter.Meter, bits uint) *big.Float {
 	return x.SetMantExp(x, -int(bits+guardBits))
 }
 
-// expFloat is e to the x, with so many bits in all.
+// expFloat returns e^x with the given number of significant bits.
 func expFloat(m *meter.Meter, x *big.Float, bits uint) *big.Float {
 	n := halvings(bits)
 	bits += guardBits + 2*uint(n)
@@ -103,10 +102,10 @@ func expFloat(m *meter.Meter, x *big.Float, bits uint) *big.Float {
 	return sum.SetMantExp(sum, int(twos))
 }
 
-// powFloat returns a positive number to any power.
+// powFloat returns a^b for a positive a.
 func powFloat(m *meter.Meter, a, b *apd.Decimal, bits uint) *big.Float {
-	// The product may have six digits before the point, and is as exact as the logarithm
-	// behind what b multiplies.
+	// The product b × ln(a) can have six digits before the decimal point, and b magnifies the error of the logarithm.
+	// Both require extra bits.
 	more := bits + 32 + uint(max(0, floatOf(b, guardBits).MantExp(nil)))
 	x := lnFloat(m, floatOf(a, more+guardBits), more)
 	return expFloat(m, x.Mul(x, floatOf(b, x.Prec())), bits)

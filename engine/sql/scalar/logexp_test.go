@@ -43,7 +43,7 @@ func TestLogarithmsAgree(t *testing.T) {
 	}
 }
 
-// TestLogarithmsOfTinyNumbers: a thousand digits, which once took minutes.
+// TestLogarithmsOfTinyNumbers computes results with a thousand digits, which a slow algorithm needs minutes for.
 func TestLogarithmsOfTinyNumbers(t *testing.T) {
 	tiny := pgtypes.NumericFromBig(big.NewInt(1), maxScale)
 	for name, f := range map[string]func(*meter.Meter, *apd.Decimal) (*apd.Decimal, error){"ln": lnNumeric, "exp": expNumeric} {

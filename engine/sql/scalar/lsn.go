@@ -60,10 +60,10 @@ func toLSN(d *apd.Decimal) (Value, error) {
 	return pgtypes.NewInt(int64(n.Uint64())), nil
 }
 
-// walSegment is how many bytes PostgreSQL writes to a file of its log (wal_segment_size).
+// walSegment is the size in bytes of a PostgreSQL WAL file (wal_segment_size).
 const walSegment = 16 << 20
 
-// walFile names the file of timeline 1 that PostgreSQL has the byte before lsn in.
+// walFile returns the name of the PostgreSQL WAL file on timeline 1 that contains the byte before lsn.
 func walFile(lsn uint64) string {
 	const perID = 1 << 32 / walSegment
 	segment := (lsn - 1) / walSegment

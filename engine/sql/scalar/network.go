@@ -83,7 +83,7 @@ func differentSizes(what string) error {
 	return sqlstate.Errorf(sqlstate.InvalidParameterValue, "cannot %s inet values of different sizes", what)
 }
 
-// contains makes a test of two addresses, which fails for those of different families.
+// contains returns a function that applies test to two addresses. The result is false if their families differ.
 func contains(test func(a, b inet) bool) Func {
 	return func(a []Value) (Value, error) {
 		x, y := a[0].Inet(), a[1].Inet()
@@ -94,13 +94,13 @@ func contains(test func(a, b inet) bool) Func {
 // within reports whether an address lies in the network of another.
 func within(a, network inet) bool { return a.Prefix(network, network.Bits) == network.Bits }
 
-// hostMask has the bits set that an address's mask leaves to the host.
+// hostMask returns a mask in which the host bits of the address are set.
 func hostMask(i inet) []byte {
 	all := inet{Addr: slices.Repeat([]byte{0xff}, len(i.Addr)), Bits: i.Bits}
 	return all.Masked(false)
 }
 
-// bitwise makes an inet of two addresses, byte by byte.
+// bitwise combines two addresses byte by byte into an inet value.
 func bitwise(a, b []byte, bits int, f func(a, b byte) byte) (Value, error) {
 	out := make([]byte, len(a))
 	for i := range a {
@@ -150,7 +150,7 @@ func setMask(typ pgtypes.OID) Func {
 	}
 }
 
-// mergeNetworks returns the smallest network that has both.
+// mergeNetworks returns the smallest network that contains both arguments.
 func mergeNetworks(a []Value) (Value, error) {
 	x, y := a[0].Inet(), a[1].Inet()
 	if len(x.Addr) != len(y.Addr) {
@@ -160,7 +160,7 @@ func mergeNetworks(a []Value) (Value, error) {
 	return pgtypes.NewInet(pgtypes.Cidr, inet{Addr: x.Masked(true), Bits: x.Bits}), nil
 }
 
-// abbreviate leaves out the octets of a network that its mask does not reach.
+// abbreviate formats a network without the octets that its netmask does not cover.
 func abbreviate(a []Value) (Value, error) {
 	i := a[0].Inet()
 	if len(i.Addr) != 4 {

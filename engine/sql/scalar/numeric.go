@@ -275,10 +275,10 @@ func sqrtNumeric(a *apd.Decimal) (*apd.Decimal, error) {
 	return sqrtTo(a, min(scale, maxScale)), nil
 }
 
-// sqrtTo returns the root of a number that is not negative, rounded to a scale.
+// sqrtTo returns the square root of a nonnegative number, rounded to scale.
 func sqrtTo(a *apd.Decimal, scale int) *apd.Decimal {
-	// One digit more than asked for, then rounded: exact, as the root of an
-	// integer is either an integer or irrational.
+	// Compute one extra digit and then round. The result is correctly rounded, because the square root of an integer is
+	// either an integer or irrational.
 	c := scaled(a, max(pgtypes.NumericScale(a), 0))
 	up := 2*(scale+1) - pgtypes.NumericScale(a)
 	if up >= 0 {
@@ -316,7 +316,8 @@ func toFloat(d *apd.Decimal, typ pgtypes.OID) (Value, error) {
 	return pgtypes.ParseText(typ, pgtypes.TextOf(pgtypes.Numeric, pgtypes.NewNumeric(d)))
 }
 
-// fromFloat goes through the decimal text with the type's sure digits.
+// fromFloat returns the cast from a float to numeric. It converts through decimal text with the given number of
+// significant digits.
 func fromFloat(digits int, typ pgtypes.OID) Func {
 	return func(a []Value) (Value, error) {
 		f := a[0].Float()

@@ -89,8 +89,8 @@ func powerNumeric(m *meter.Meter, a, b *apd.Decimal) (*apd.Decimal, error) {
 	})
 }
 
-// powerWeight is log10 of a power, also of a number that differs from 1 in its last digit
-// alone; ±infinity if it has no float.
+// powerWeight returns log10(a^b), or ±infinity if that overflows a float. It is accurate even if a differs from 1 only
+// in its last digit.
 func powerWeight(m *meter.Meter, a, b *apd.Decimal) float64 {
 	bits := uint(2 * guardBits)
 	if math.Abs(approxLog10(a)) < 1 { // Only near 1 does the logarithm depend on the last digits.
@@ -105,7 +105,7 @@ func isOne(d *apd.Decimal) bool {
 	return d.Form == apd.Finite && d.Cmp(pgtypes.NumericFromInt(1)) == 0
 }
 
-// powerInfinite returns a power with an infinity in it, by the rules of pow(3).
+// powerInfinite returns a^b when a or b is infinite, by the rules of pow(3).
 func powerInfinite(a, b *apd.Decimal) *apd.Decimal {
 	one := pgtypes.NumericFromInt(1)
 	abs := new(apd.Decimal).Abs(a)
@@ -137,7 +137,7 @@ func approxLog10(a *apd.Decimal) float64 {
 	return math.Log10(v) + float64(len(text)-len(lead)) - float64(pgtypes.NumericScale(a))
 }
 
-// compute runs a function with bits enough for a scale, and rounds to it.
+// compute calls f with enough bits of precision for scale, and rounds the result to that scale.
 func compute(scale int, weight float64, f func(bits uint) *big.Float) (*apd.Decimal, error) {
 	digits := scale + int(math.Abs(weight)) + 20
 	if digits > maxWork {
@@ -174,7 +174,7 @@ func powerInt(m *meter.Meter, a *apd.Decimal, n int64) (*apd.Decimal, error) {
 	}
 	abs := max(n, -n)
 	if float64(abs)*float64(a.NumDigits()) > 200_000 {
-		// Too many digits to keep all: round on the way.
+		// The exact result has too many digits, so round the intermediate results.
 		return compute(scale, weight, func(bits uint) *big.Float {
 			x := powFloat(m, new(apd.Decimal).Abs(a), pgtypes.NumericFromInt(n), bits)
 			if a.Negative && n%2 != 0 {
@@ -210,7 +210,7 @@ func expNumeric(m *meter.Meter, a *apd.Decimal) (*apd.Decimal, error) {
 	return compute(scale, weight, func(bits uint) *big.Float { return expFloat(m, floatOf(a, bits+guardBits), bits) })
 }
 
-// checkLog refuses what has no logarithm.
+// checkLog rejects a number whose logarithm is undefined.
 func checkLog(d *apd.Decimal) error {
 	switch {
 	case d.IsZero():

@@ -83,8 +83,8 @@ func regexError(err error) error {
 // longestClass is an upper bound for the length of a character class such as [:alpha:].
 const longestClass = 64
 
-// translateRegex maps what the two dialects spell differently. What Go has no like
-// of (back references, look-around) is 0A000.
+// translateRegex converts PostgreSQL's regular expression syntax to Go's. Features that Go lacks (back references,
+// lookaround) fail with 0A000 (feature_not_supported).
 func translateRegex(p string, unicode bool) (string, error) {
 	if rest, ok := strings.CutPrefix(p, "***="); ok {
 		return regexp.QuoteMeta(rest), nil
@@ -114,7 +114,7 @@ func translateRegex(p string, unicode bool) (string, error) {
 				b.WriteByte('^')
 				i++
 			}
-			if i+1 < len(p) && p[i+1] == ']' { // a bracket that stands first is literal
+			if i+1 < len(p) && p[i+1] == ']' { // A ] at the start of a bracket expression is literal.
 				b.WriteString(`\]`)
 				i++
 			}
@@ -149,8 +149,7 @@ func unsupportedRegex(what string) error {
 // escapes are PostgreSQL's constraint and character escapes with another spelling in Go.
 var escapes = map[byte]string{'m': `\b`, 'M': `\b`, 'y': `\b`, 'Y': `\B`, 'A': `\A`, 'Z': `\z`, 'e': `\x1b`, 'B': `\\`}
 
-// translateEscape writes the escape that starts behind a backslash, and returns
-// its length.
+// translateEscape translates the escape at the start of p, which follows a backslash, and returns its length.
 func translateEscape(b *strings.Builder, p string) (int, error) {
 	if s, ok := escapes[p[0]]; ok {
 		b.WriteString(s)
@@ -165,7 +164,7 @@ func translateEscape(b *strings.Builder, p string) (int, error) {
 		return 5, nil
 	case p[0] >= '1' && p[0] <= '9':
 		return 0, unsupportedRegex("a back reference")
-	case p[0] >= utf8.RuneSelf: // Go escapes ASCII only
+	case p[0] >= utf8.RuneSelf: // Go allows only ASCII characters to be escaped.
 		_, n := utf8.DecodeRuneInString(p)
 		b.WriteString(p[:n])
 		return n, nil
@@ -336,11 +335,11 @@ func regexSplit(m *meter.Meter, a []Value, flags string) (Value, error) {
 	return pgtypes.List(pgtypes.Text, elems), nil
 }
 
-// beforePart stands in a pattern of SUBSTRING … SIMILAR before the part that is the result. What is before it
-// matches as little as it can.
+// beforePart precedes the part to be returned in a translated pattern of SUBSTRING … SIMILAR. The pattern before it
+// matches as little as possible.
 const beforePart = "){1,1}?("
 
-// similarPattern is SIMILAR TO's pattern as a regular expression over the whole text.
+// similarPattern converts a SIMILAR TO pattern to a regular expression that must match the whole text.
 func similarPattern(p, esc string) (Value, error) {
 	if utf8.RuneCountInString(esc) > 1 {
 		return Value{}, sqlstate.New(sqlstate.InvalidEscapeSequence, "invalid escape string").

@@ -95,7 +95,7 @@ func newRegex(m *meter.Meter, pattern, flags string) (*regex, error) {
 func goSyntax(pattern, flags string) (string, error) {
 	pattern, unicode := strings.CutPrefix(pattern, unicodePrefix)
 	if before, rest, ok := strings.Cut(strings.TrimPrefix(pattern, "^(?:"), beforePart); ok {
-		pattern = "^(?U:" + before + ")(" + rest // In Go each repetition is lazy or greedy, in PostgreSQL the group.
+		pattern = "^(?U:" + before + ")(" + rest // Go sets laziness per repetition, and PostgreSQL per group.
 	}
 	translated, err := translateRegex(pattern, unicode)
 	mode := "s" // A dot also matches a newline.

@@ -2,8 +2,8 @@ package scalar
 
 import "regexp/syntax"
 
-// behind is a flag that this package adds to those of users. The search begins behind the start
-// of the text, so nothing matches that must stand at the start.
+// behind is an internal flag that is added to the user's flags when a search begins after the start of the text. With
+// this flag, anchors for the start of the text never match.
 const behind = "^"
 
 func behindStart(start int64) string {

@@ -19,8 +19,7 @@ func init() {
 	})
 }
 
-// sizeUnits are the units of pg_size_pretty: each is shown up to a limit, and the
-// next is that many bits larger.
+// sizeUnits lists the units of pg_size_pretty. A unit is used for numbers below its limit, and equals 2^bits bytes.
 var sizeUnits = []struct {
 	name  string
 	limit int64
@@ -29,8 +28,7 @@ var sizeUnits = []struct {
 }{{"bytes", 10 * 1024, false, 0}, {"kB", 20*1024 - 1, true, 10}, {"MB", 20*1024 - 1, true, 20}, {"GB", 20*1024 - 1, true, 30},
 	{"TB", 20*1024 - 1, true, 40}, {"PB", 20*1024 - 1, true, 50}}
 
-// prettySize is pg_size_pretty's loop; size is halved less one bit, which rounding
-// takes.
+// prettySize implements the loop of pg_size_pretty. When it scales the size down, it keeps one extra bit for rounding.
 func prettySize(size *big.Int, fraction string) string {
 	n := new(big.Int).Set(size)
 	for i, u := range sizeUnits {

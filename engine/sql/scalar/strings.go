@@ -11,7 +11,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// maxText is as large as a text may get (1 GB less a header).
+// maxText is the maximum length of a text in bytes (1 GB minus a header).
 const maxText = 1<<30 - 5
 
 var tooLong = sqlstate.New(sqlstate.ProgramLimitExceeded, "requested length too large")
@@ -137,7 +137,7 @@ func trim(m *meter.Meter, s, cutset string, start, end bool) string {
 	return s
 }
 
-// asciiMap shifts letters of a range: collation "C" knows no others.
+// asciiMap adds by to each byte between from and to, to change its case. Collation "C" has only ASCII letters.
 func asciiMap(s string, from, to byte, by int) string {
 	for i := 0; i < len(s); i++ {
 		if s[i] >= from && s[i] <= to {
@@ -176,7 +176,8 @@ func initcap(m *meter.Meter, s string) string {
 	return meter.String(b)
 }
 
-// substr counts characters from 1; a start before the text uses up length.
+// substr returns a substring, counting characters from 1. If start is below 1, the positions before the text count
+// toward the length n.
 func substr(m *meter.Meter, s string, start, n int64, limited bool) (Value, error) {
 	end := int64(len(s)) + 1
 	if limited {
@@ -422,8 +423,8 @@ func QuoteIdent(m *meter.Meter, s string) string {
 	return s
 }
 
-// lengthCoercion is varchar(n) and char(n): an explicit cast cuts, an assignment
-// refuses what is more than spaces.
+// lengthCoercion implements the casts to varchar(n) and char(n). An explicit cast truncates. An assignment fails unless
+// the excess characters are all spaces.
 func lengthCoercion(m *meter.Meter, a []Value, blankPadded bool) (Value, error) {
 	s, n, explicit := a[0].Text(), a[1].Int()-4, a[2].Bool()
 	if n < 0 {

@@ -51,7 +51,7 @@ func (s *Sum) Add(typ pgtypes.OID, v Value) error {
 	return nil
 }
 
-// addFloat refuses an infinite sum of finite values.
+// addFloat rejects an infinite sum of finite values.
 func (s *Sum) addFloat(x float64) error {
 	was := s.f
 	s.f += x
@@ -119,8 +119,8 @@ func divInterval(i pgtypes.IntervalValue, by float64) (Value, error) {
 	return scaleInterval(i, func(x float64) float64 { return x / by })
 }
 
-// scaleInterval multiplies or divides each field; what is left of months goes to
-// days, of days to time, rounded where PostgreSQL rounds (interval_mul).
+// scaleInterval multiplies or divides each field. Fractional months carry into days, and fractional days into the time,
+// with the same rounding as PostgreSQL's interval_mul.
 func scaleInterval(i pgtypes.IntervalValue, scale func(float64) float64) (Value, error) {
 	const secondsPerDay = 86400
 	months, days := math.Trunc(scale(float64(i.Months))), math.Trunc(scale(float64(i.Days)))

@@ -19,7 +19,7 @@ func init() {
 	}})
 }
 
-// calendar is a date while its fields are put together. Without any it is the first day of 1 BC.
+// calendar holds a date while it is assembled from fields. The default is the first day of 1 BC.
 type calendar struct {
 	year, month, day          int64
 	hasYear, hasMonth, hasDay bool
@@ -30,7 +30,7 @@ func (c *calendar) set(days int64) {
 	c.hasYear, c.hasMonth, c.hasDay = true, true, true
 }
 
-// valid looks only at fields that the text has.
+// valid reports whether the date exists. It checks only the fields that the input contained.
 func (c *calendar) valid() bool {
 	switch {
 	case c.hasMonth && (c.month < 1 || c.month > 12), c.hasDay && (c.day < 1 || c.day > 31):
@@ -39,7 +39,7 @@ func (c *calendar) valid() bool {
 	return !c.hasYear || !c.hasMonth || !c.hasDay || c.day <= pgtypes.DaysInMonth(c.year, c.month)
 }
 
-// result makes a time of the fields (do_to_timestamp).
+// result combines the parsed fields into a date and time (do_to_timestamp).
 func (r *timeReader) result() (ReadResult, error) {
 	overflow := sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, `date/time field value out of range: "%s"`, r.text)
 	clock, err := r.clock()
@@ -68,8 +68,7 @@ func (r *timeReader) result() (ReadResult, error) {
 	}, nil
 }
 
-// clock puts the time of day together. Hours, minutes and seconds win over the seconds since
-// midnight.
+// clock assembles the time of day. Hours, minutes and seconds take precedence over the seconds since midnight.
 func (r *timeReader) clock() (fields, error) {
 	f := fields{h: r.sinceDay / 3600, min: r.sinceDay % 3600 / 60, s: r.sinceDay % 60}
 	if r.hour != 0 {
@@ -126,14 +125,14 @@ func (r *timeReader) setYear(c *calendar) {
 	c.hasYear = true
 }
 
-// setDay takes the day from what says it: a Julian day, a week, a month, or a day of the year.
+// setDay determines the day from the available field: a Julian day, a week, a month or a day of the year.
 func (r *timeReader) setDay(c *calendar) error {
 	if r.julian != 0 {
 		c.set(r.julian - julianEpoch)
 	}
 	yearday := r.yearday
 	if r.week != 0 && r.convention == weekDate {
-		day := int64(0) // Monday, if the text has no other
+		day := int64(0) // Monday, unless the input specifies a weekday.
 		if r.weekday != 0 {
 			day = floorMod(r.weekday-2, 7)
 		}
@@ -164,8 +163,7 @@ func (r *timeReader) setDay(c *calendar) error {
 	return nil
 }
 
-// setYearday gives the month and the day that a day of the year has, as far as they are not
-// known.
+// setYearday derives the month and the day from a day of the year, unless they are already known.
 func (r *timeReader) setYearday(c *calendar, yearday int64) {
 	month, before := int64(1), int64(0)
 	for ; month <= 12 && yearday > before+pgtypes.DaysInMonth(c.year, month); month++ {
@@ -183,7 +181,7 @@ func (r *timeReader) setYearday(c *calendar, yearday int64) {
 // julianEpoch is the Julian day of 2000-01-01.
 const julianEpoch = 2451545
 
-// isoYearStart returns the Monday of the week that has 4 January.
+// isoYearStart returns the Monday of the week that contains January 4.
 func isoYearStart(year int64) int64 {
 	fourth := pgtypes.DaysFromCivil(year, 1, 4)
 	return fourth - floorMod(fourth+5, 7)

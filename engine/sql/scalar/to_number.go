@@ -11,7 +11,7 @@ import (
 
 func init() { addMetered(map[string]MeteredFunc{"numeric_to_number": toNumber}) }
 
-// toNumber is to_number. The format says where digits stand, and how many there may be.
+// toNumber implements to_number. The format specifies the positions and the maximum number of digits.
 func toNumber(m *meter.Meter, a []Value) (Value, error) {
 	if a[1].Text() == "" {
 		return Value{}, nil
@@ -50,7 +50,7 @@ type numberReader struct {
 	in        string // what is left of the text
 	sign      byte   // a space until a sign was read
 	out       []byte // the digits and the decimal point
-	pre, post int    // how many digits were read before and behind the decimal point
+	pre, post int    // Number of digits read before and after the decimal point.
 	point     bool   // the decimal point was read
 }
 
@@ -60,7 +60,7 @@ func (r *numberReader) read() {
 			return
 		}
 		switch n.key {
-		case "": // other text stands for one character, whichever it is
+		case "": // Literal text skips one input character of any kind.
 			_, size := utf8.DecodeRuneInString(r.in)
 			r.skip(size)
 		case "0", "9", ".", "D":
@@ -88,7 +88,7 @@ func (r *numberReader) read() {
 
 func (r *numberReader) skip(n int) { r.in = r.in[min(n, len(r.in)):] }
 
-// other skips up to n characters that can't belong to a number.
+// other skips up to n characters that cannot belong to a number.
 func (r *numberReader) other(n int) {
 	for ; n > 0 && r.in != "" && !strings.Contains("0123456789.,+-", r.in[:1]); n-- {
 		_, size := utf8.DecodeRuneInString(r.in)
@@ -96,7 +96,7 @@ func (r *numberReader) other(n int) {
 	}
 }
 
-// signOr reads one of some signs, or skips another character.
+// signOr consumes a sign if it is in signs, and otherwise skips a character.
 func (r *numberReader) signOr(signs string) {
 	if strings.Contains(signs, r.in[:1]) {
 		r.sign = r.in[0]
@@ -106,8 +106,8 @@ func (r *numberReader) signOr(signs string) {
 	r.other(1)
 }
 
-// part reads what stands for a digit or the decimal point of the format, with a sign before or
-// behind it. It leaves the last character that it has read to its caller.
+// part parses the input for a digit or the decimal point of the format, including a sign before or after it. The caller
+// must skip the last character that part has read.
 func (r *numberReader) part(digit bool) {
 	if strings.HasPrefix(r.in, " ") {
 		r.skip(1)
@@ -142,7 +142,7 @@ func (r *numberReader) part(digit bool) {
 
 func (r *numberReader) signBefore() {
 	switch c := r.in[0]; {
-	case r.lsign > 0: // S behind the number
+	case r.lsign > 0: // S follows the number.
 		if c != '-' && c != '+' {
 			return
 		}
@@ -157,8 +157,8 @@ func (r *numberReader) signBefore() {
 	r.skip(1)
 }
 
-// signBehind reads the sign that S in the format anchors to the last digit. For MI, PL and SG it
-// reads one that stands in place of a digit, since the number may be shorter than the format.
+// signBehind parses the trailing sign that the format S anchors to the last digit. For MI, PL and SG, it accepts a sign
+// in place of a digit, because the number may be shorter than the format.
 func (r *numberReader) signBehind(taken bool) {
 	isSign := func(i int) bool { return i < len(r.in) && (r.in[i] == '-' || r.in[i] == '+') }
 	switch {

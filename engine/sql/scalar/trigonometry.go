@@ -21,7 +21,7 @@ func init() {
 	})
 }
 
-// trigonometric refuses the numbers for which f is not defined.
+// trigonometric wraps f so that it rejects arguments for which f is undefined.
 func trigonometric(f func(float64) float64) Func {
 	return func(a []Value) (Value, error) {
 		x := a[0].Float()

@@ -15,7 +15,7 @@ func noBucket(message string) error {
 	return sqlstate.New(sqlstate.InvalidArgumentForWidthBucket, message)
 }
 
-// checkBuckets refuses arguments that say nothing about where the buckets are.
+// checkBuckets rejects arguments that do not define valid buckets.
 func checkBuckets(count int64, nan, infinite, empty bool) error {
 	switch {
 	case count <= 0:
@@ -30,7 +30,7 @@ func checkBuckets(count int64, nan, infinite, empty bool) error {
 	return nil
 }
 
-// outside returns the bucket of an operand before the first bound or from the second one on.
+// outside returns the bucket for an operand before the first bound, or at or after the second bound.
 func outside(before bool, count int64) (Value, error) {
 	if before {
 		return pgtypes.NewInt(0), nil
@@ -41,8 +41,8 @@ func outside(before bool, count int64) (Value, error) {
 	return pgtypes.NewInt(count + 1), nil
 }
 
-// bucketNumeric rounds the quotient as PostgreSQL does, so an operand just before the second bound
-// may be outside. The bounds may stand in either order.
+// bucketNumeric rounds the quotient as PostgreSQL does, so an operand just before the second bound can fall outside the
+// range. The bounds may be in either order.
 func bucketNumeric(a []Value) (Value, error) {
 	x, from, to, count := a[0].Numeric(), a[1].Numeric(), a[2].Numeric(), a[3].Int()
 	order := pgtypes.Compare(pgtypes.Numeric, a[1], a[2])
@@ -68,7 +68,7 @@ func bucketNumeric(a []Value) (Value, error) {
 	return pgtypes.NewInt(bucket), nil
 }
 
-// bucketFloat computes in floats as PostgreSQL does, with its errors of rounding.
+// bucketFloat uses floating-point arithmetic as PostgreSQL does, with the same rounding errors.
 func bucketFloat(a []Value) (Value, error) {
 	x, from, to, count := a[0].Float(), a[1].Float(), a[2].Float(), a[3].Int()
 	nan := math.IsNaN(x) || math.IsNaN(from) || math.IsNaN(to)
@@ -82,7 +82,7 @@ func bucketFloat(a []Value) (Value, error) {
 		return outside(x < from, count)
 	}
 	bucket := float64(count)*(x-from)/(to-from) + 1
-	if !(bucket <= math.MaxInt32) { // so PostgreSQL 15 converts what an int4 can't hold
+	if !(bucket <= math.MaxInt32) { // PostgreSQL 15 gets this result when the conversion to int4 overflows.
 		return pgtypes.NewInt(math.MinInt32), nil
 	}
 	return pgtypes.NewInt(int64(bucket)), nil
