@@ -57,9 +57,9 @@ func Fixed(z *time.Location) (east int64, ok bool) {
 	return int64(e), start.IsZero() && end.IsZero()
 }
 
-// abbreviationsText has the abbreviations that a timestamp may have instead of a zone: PostgreSQL's
-// set Default. Each comes with an offset, and a D if it is summer time. If its meaning has changed
-// over time, it comes with a zone instead.
+// abbreviationsText lists the abbreviations that a timestamp can use in place of a zone name (PostgreSQL's Default
+// set). Each has an offset, and a D if it denotes daylight saving time. An abbreviation whose meaning has changed over
+// time has a zone instead.
 //
 //go:embed abbreviations.txt
 var abbreviationsText string
@@ -130,7 +130,7 @@ func (a Abbreviated) At(unix int64) (east int64, dst bool) {
 		if end.IsZero() {
 			break
 		}
-		if !end.After(at) { // package time does so at the end of some years
+		if !end.After(at) { // ZoneBounds returns such an end at the end of some years.
 			end = at.AddDate(0, 0, 1)
 		}
 		at = end

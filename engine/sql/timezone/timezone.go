@@ -12,11 +12,11 @@ import (
 	"strings"
 	"sync"
 	"time"
-	_ "time/tzdata" // zones are known on machines without a zone database
+	_ "time/tzdata" // Embeds the zone database for machines that lack one.
 )
 
-// namesText has the zones that PostgreSQL 15 knows (pg_timezone_names), one in each line. They are
-// recorded by record_test.go of server/session/settings.
+// namesText lists the zones of PostgreSQL 15 (pg_timezone_names), one per line. The list is recorded by record_test.go
+// in server/session/settings.
 //
 //go:embed names.txt
 var namesText string
@@ -32,8 +32,8 @@ var byLower = sync.OnceValue(func() map[string]string {
 	return m
 })
 
-// loaded has the zones that Lookup has returned, by their names. It has only those of the zone
-// database, because clients could fill the memory with specifications of their own.
+// loaded caches the zones that Lookup has returned, by name. It holds only zones from the zone database, because
+// clients could otherwise exhaust memory with arbitrary specifications.
 var loaded sync.Map
 
 // Find returns the zone for a value of the TimeZone setting. The zone's String method returns the text that SHOW
@@ -92,11 +92,11 @@ func Abbreviation(t time.Time) string {
 	return name
 }
 
-// maxSpec bounds a POSIX specification, as PostgreSQL's TZ_STRLEN_MAX does.
+// maxSpec is the maximum length of a POSIX specification (TZ_STRLEN_MAX in PostgreSQL).
 const maxSpec = 255
 
-// posixSpec matches a POSIX specification: a name and an offset. For summer time another name
-// follows, and then an offset and the days of the changes, which are optional.
+// posixSpec matches a POSIX specification: a name and an offset. For daylight saving time, a second name follows,
+// optionally with an offset and the transition dates.
 var posixSpec = sync.OnceValue(func() *regexp.Regexp {
 	const first, name, offset = `(<[^>]*>|[^<0-9,+-]*)`, `(<[^>]+>|[^<0-9,+-]+)`, `([+-]?[0-9]{1,3}(?::[0-9]{1,2}){0,2})`
 	const day = `,(?:J?[0-9]{1,3}|M[0-9]{1,2}\.[0-9]\.[0-9])(?:/[+-]?[0-9]{1,3}(?::[0-9]{1,2}){0,2})?`
@@ -119,7 +119,8 @@ func posix(spec string) (*time.Location, bool) {
 	return rules(spec)
 }
 
-// seconds reads hh:mm:ss. Seconds of an offset are leap seconds to PostgreSQL.
+// seconds converts an offset hh:mm:ss to seconds. It rejects an offset that is not a whole number of minutes, which
+// PostgreSQL takes as a sign that the zone uses leap seconds.
 func seconds(offset string) (int, bool) {
 	sign := 1
 	if strings.HasPrefix(offset, "-") {
@@ -134,9 +135,8 @@ func seconds(offset string) (int, bool) {
 	return sign * total, total < 168*3600 && total%60 == 0
 }
 
-// rules returns the zone for a specification with summer time. Package time can't read one
-// directly. But it reads zone files, which may contain a specification instead of a list of
-// changes.
+// rules returns the zone for a specification with daylight saving time. Package time cannot parse a specification
+// directly, but it can read a zone file that contains one in place of a list of transitions.
 func rules(spec string) (*time.Location, bool) {
 	header := func(types, chars uint32) []byte {
 		b := append([]byte("TZif2"), make([]byte, 15)...)
@@ -145,7 +145,7 @@ func rules(spec string) (*time.Location, bool) {
 		}
 		return b
 	}
-	const never = "?" // the name of the file's one type, which the rules replace
+	const never = "?" // Name of the file's only local time type, which the rules override.
 	file := append(header(0, 0), header(1, uint32(len(never)+1))...)
 	file = append(append(file, make([]byte, 6)...), never+"\x00\n"+spec+"\n"...)
 	z, err := time.LoadLocationFromTZData(spec, file)

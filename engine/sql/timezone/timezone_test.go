@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// What SHOW TimeZone prints after SET on PostgreSQL 15 ("": refused), and what noon
-// UTC on 2020-07-01 is there.
+// TestFind checks what SHOW TimeZone prints after SET in PostgreSQL 15 ("" if the value is rejected), and the local
+// time at noon UTC on 2020-07-01.
 func TestFind(t *testing.T) {
 	for _, c := range []struct{ spec, show, noon, abbreviation string }{
 		{"0", "<+00>-00", "12:00", "+00"},
