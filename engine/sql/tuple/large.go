@@ -6,7 +6,8 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// Session pays for the work and the memory that a large row needs. A row is large from budget.Long bytes.
+// Session is charged for the work and the memory that a large row needs. A row is large if it has at least budget.Long
+// bytes.
 type Session interface {
 	Budget() *budget.SessionAccount
 	TimeSlice() *budget.TimeSlice

@@ -48,7 +48,7 @@ func appendRow(m *meter.Meter, b []byte, types []pgtypes.OID, row []pgtypes.Valu
 			b = append(b, 0)
 		}
 		start := len(b)
-		b = append(b, 0) // the length fits in one byte, usually
+		b = append(b, 0) // The length usually fits in one byte.
 		var err error
 		if b, err = pgtypes.AppendStored(m, b, types[i], v); err != nil {
 			return nil, err
@@ -118,7 +118,7 @@ func HasExtendedValues(types []pgtypes.OID, rows iter.Seq[string]) bool {
 	return false
 }
 
-// next returns the first value of a text, and what follows it. Behind the end all values are NULL.
+// next returns the first value in text, and the rest of text. After the end of text, all values are NULL.
 func next(text string) (value, rest string, null bool, err error) {
 	if text == "" {
 		return "", "", true, nil
