@@ -31,7 +31,7 @@ type parser struct {
 	start, end int // where the current token begins and ends in src
 	kind       tokenKind
 	text       string // the characters of a stringToken
-	// decode makes \u0000 and single halves of surrogate pairs an error: no text can contain them.
+	// decode makes \u0000 and unpaired surrogates an error, because a text value cannot contain them.
 	decode  bool
 	depth   int
 	discard bool        // Whether the parser builds no tree.

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// FuzzParse: no text panics, and what is read comes out as what reads the same.
+// FuzzParse checks that no input causes a panic, and that a parsed value survives a round trip through text.
 func FuzzParse(f *testing.F) {
 	for _, s := range []string{`{"a": [1, 2.5e3, "x\u00e9\n", null, true]}`, `[`, `"\ud800"`, `{"a":1,"a":2}`, "tru", `"\`, "[1,]", "-"} {
 		f.Add(s, true)
@@ -22,7 +22,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// TestDepth: nesting ends in an error, not in the end of the stack.
+// TestDepth checks that deep nesting causes an error rather than a stack overflow.
 func TestDepth(t *testing.T) {
 	if _, err := Parse(nil, strings.Repeat("[", 1_000_000), true); err == nil {
 		t.Error("a million brackets are taken")
