@@ -29,7 +29,7 @@ func (m *Maker) function() *builtin.Function {
 	return pick(m, lists().usual)
 }
 
-// expr writes an expression, mostly of the type that was asked for.
+// expr generates an expression, usually of type t.
 func (m *Maker) expr(t pgtypes.OID, depth int) string {
 	t = m.concrete(t)
 	if depth <= 0 || m.oneIn(3) {
@@ -82,7 +82,7 @@ func (m *Maker) array(elem pgtypes.OID, depth int) string {
 	return "ARRAY[" + list() + "]"
 }
 
-// construct writes an expression that has a syntax of its own.
+// construct generates an expression that has special syntax.
 func (m *Maker) construct(t pgtypes.OID, depth int) string {
 	e := func() string { return m.expr(t, depth) }
 	list := func() string { return m.many(1, 3, ", ", e) }
@@ -139,7 +139,7 @@ func (m *Maker) operation(o *builtin.Operator, depth int) string {
 	return "(" + m.expr(o.Left, depth) + " " + o.Name + " " + right + ")"
 }
 
-// call writes a call of a function, now and then with arguments that the function does not take.
+// call generates a function call, occasionally with arguments that the function does not accept.
 func (m *Maker) call(f *builtin.Function, depth int) string {
 	var args []string
 	for i, t := range f.Args {
@@ -183,7 +183,7 @@ func (m *Maker) ordered(f *builtin.Function) string {
 	return ""
 }
 
-// behind writes what may follow the arguments of an aggregate or a window function.
+// behind generates the clauses that can follow the arguments of an aggregate or a window function.
 func (m *Maker) behind(f *builtin.Function) string {
 	out := ""
 	if f.Kind == 'a' && m.oneIn(6) || m.mistake() {

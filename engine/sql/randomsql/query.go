@@ -7,8 +7,7 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// query writes a SELECT or VALUES. The expressions that are made next may use the names in it,
-// and so may those of subqueries.
+// query generates a SELECT or VALUES. Later expressions and subqueries can use the names that it defines.
 func (m *Maker) query(depth int) string {
 	around := m.column
 	defer func() { m.column = around }()

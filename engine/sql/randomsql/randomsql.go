@@ -49,7 +49,7 @@ func (m *Maker) Statement() string {
 
 func (m *Maker) oneIn(n int) bool { return m.IntN(n) == 0 }
 
-// mistake reports whether to make a mistake: seldom, and more often in a wild statement.
+// mistake reports whether to generate something invalid. This is rare, but more frequent if m.wild is set.
 func (m *Maker) mistake() bool { return m.oneIn(200) || m.wild && m.oneIn(10) }
 
 // anyType chooses a type of the catalogs, mostly one that has literals.
@@ -62,7 +62,7 @@ func (m *Maker) anyType() pgtypes.OID {
 
 func pick[T any](m *Maker, list []T) T { return list[m.IntN(len(list))] }
 
-// many joins between least and most texts that one makes.
+// many calls the function one between least and most times, and joins the results with separator.
 func (m *Maker) many(least, most int, separator string, one func() string) string {
 	list := make([]string, least+m.IntN(most-least+1))
 	for i := range list {
@@ -71,19 +71,19 @@ func (m *Maker) many(least, most int, separator string, one func() string) strin
 	return strings.Join(list, separator)
 }
 
-// catalog is what there is to choose from, in a fixed order.
+// catalog lists the objects to choose from, in a fixed order.
 type catalog struct {
 	all, sets []*builtin.Function
-	giving    map[pgtypes.OID][]*builtin.Function // by result
+	giving    map[pgtypes.OID][]*builtin.Function // Functions by result type.
 	operators []*builtin.Operator
-	yielding  map[pgtypes.OID][]*builtin.Operator // by result
+	yielding  map[pgtypes.OID][]*builtin.Operator // Operators by result type.
 	types     []*pgtypes.Type
-	known     []pgtypes.OID       // those with odd values
-	usual     []*builtin.Function // those that take and give such types alone
+	known     []pgtypes.OID       // Types that have edge-case values in odd.
+	usual     []*builtin.Function // Functions whose argument and result types are all in known.
 	relations []string
 }
 
-// leftOut are functions that wait, and those that end sessions.
+// leftOut lists the functions that are never called, because they wait or terminate sessions.
 var leftOut = []string{"pg_sleep", "pg_sleep_for", "pg_sleep_until", "pg_terminate_backend"}
 
 var lists = sync.OnceValue(func() *catalog {

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// tokens cuts a statement into words, literals and signs.
+// tokens matches the words, literals and punctuation of a statement.
 var tokens = regexp.MustCompile(`(?s)'(?:[^']|'')*'|"(?:[^"]|"")*"|\$\d+|[\p{L}_][\p{L}\d_]*|\d+(?:\.\d+)?|::|[-+*/<>=~!@#%^&|]+|\S`)
 
-// spliced returns a statement of others in which some tokens are missing, doubled or exchanged.
+// spliced returns one of the given statements with some tokens deleted, duplicated or replaced.
 func (m *Maker) spliced() string {
 	out := slices.Clone(pick(m, m.pieces))
 	for range 1 + m.IntN(2) {
@@ -34,7 +34,7 @@ func (m *Maker) spliced() string {
 			out = append(out[:at:at], other[from:]...)
 		case 4:
 			out[at] = m.expr(m.anyType(), 1)
-		default: // another word for a word, another literal for a literal
+		default: // Replace the token with another of the same class.
 			for ; from < len(other); from++ {
 				if sort(other[from]) == sort(out[at]) {
 					out[at] = other[from]
@@ -46,7 +46,7 @@ func (m *Maker) spliced() string {
 	return strings.Join(out, " ")
 }
 
-// sort tells words from literals and signs.
+// sort returns the class of a token: 1 for a literal, 2 for a word and 3 for punctuation.
 func sort(token string) int {
 	switch c := token[0]; {
 	case c == '\'' || c >= '0' && c <= '9':

@@ -6,7 +6,7 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// odd has values at which functions fail, by the name of their type.
+// odd maps a type name to edge-case values that are likely to make functions fail.
 var odd = map[string][]string{
 	"bool":          {"t", "f"},
 	"int2":          {"0", "1", "-1", "32767", "-32768"},
@@ -48,7 +48,7 @@ var odd = map[string][]string{
 	"refcursor":     {"", "c"},
 }
 
-// literal writes one of a type's odd values, with the type or bare.
+// literal generates one of a type's edge-case values, with or without an explicit type.
 func (m *Maker) literal(t pgtypes.OID) string {
 	info, ok := pgtypes.TypeByOID(t)
 	if !ok || m.mistake() {
