@@ -271,12 +271,8 @@ func age(a []Value) (Value, error) {
 		us += pgtypes.MicrosPerDay
 		days--
 	}
-	if days < 0 { // Borrow the length of the second argument's month.
-		if sign < 0 {
-			days += pgtypes.DaysInMonth(ly, lm)
-		} else {
-			days += pgtypes.DaysInMonth(ey, em)
-		}
+	if days < 0 { // Borrow the length of the earlier date's month.
+		days += pgtypes.DaysInMonth(ey, em)
 		months--
 	}
 	return pgtypes.NewInterval(pgtypes.IntervalValue{Micros: sign * us, Days: int32(sign * days), Months: int32(sign * months)}), nil
