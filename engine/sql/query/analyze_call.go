@@ -148,9 +148,6 @@ func (s *scope) builtinCall(c *parser.FuncCall, args []expr, filter expr) (_ exp
 	}
 	inputs := typesOf(args)
 	list := dedupe(functionCandidates(s.functionsNamed(c.Name), len(args), !c.Variadic), len(args))
-	if c.Star {
-		list = noArguments(list)
-	}
 	found, ok := exactFunction(list, inputs)
 	if !ok && len(args) == 1 && !c.Variadic && !c.Distinct && len(c.OrderBy) == 0 && c.Over == nil && filter == nil {
 		if e, err := s.callAsCast(c.Name, args[0], c.Pos); e != nil || err != nil {
@@ -223,17 +220,6 @@ func typesOf(args []expr) []pgtypes.OID {
 	out := make([]pgtypes.OID, len(args))
 	for i, e := range args {
 		out[i] = e.typ()
-	}
-	return out
-}
-
-// noArguments returns the candidates that are aggregates, for a call of the form f(*), such as count(*).
-func noArguments(list []candidate) []candidate {
-	var out []candidate
-	for _, c := range list {
-		if c.fn.Kind == 'a' {
-			out = append(out, c)
-		}
 	}
 	return out
 }
