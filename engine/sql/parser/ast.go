@@ -179,7 +179,7 @@ type DropStmt struct {
 	Behavior     DropBehavior
 }
 
-// DropOtherStmt is DROP for a kind of object that cannot be created in seqd.
+// DropOtherStmt is DROP for a kind of object that has no statement type of its own.
 type DropOtherStmt struct {
 	Kind     string // Kind of object, as spelled in PostgreSQL's messages.
 	IfExists bool

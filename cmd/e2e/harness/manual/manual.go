@@ -14,7 +14,7 @@ func Section(t testing.TB, page, heading string) string {
 	root := "."
 	for _, err := os.Stat(filepath.Join(root, "go.mod")); err != nil; _, err = os.Stat(filepath.Join(root, "go.mod")) {
 		if root = filepath.Join(root, ".."); len(root) > 100 {
-			t.Fatal("no go.mod above this folder")
+			t.Fatal("no go.mod above this directory")
 		}
 	}
 	text, err := os.ReadFile(filepath.Join(root, page))
