@@ -20,7 +20,7 @@ func errDefinition(format string, args ...any) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.InvalidFunctionDefinition, format, args...)
 }
 
-// createFunction is CREATE [OR REPLACE] FUNCTION and PROCEDURE.
+// createFunction executes CREATE [OR REPLACE] FUNCTION and PROCEDURE.
 func (s *executor) createFunction(c *parser.CreateFunctionStmt) (string, error) {
 	f := &engine.Function{Procedure: c.Procedure, Name: c.Names[len(c.Names)-1], Owner: s.CurrentRole().OID, Volatility: 'v', Parallel: 'u'}
 	tag := "CREATE " + strings.ToUpper(f.Noun())

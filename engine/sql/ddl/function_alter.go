@@ -94,7 +94,7 @@ func (s *executor) ownedFunction(object parser.ObjectType, name *parser.Function
 	})
 }
 
-// alterFunction is ALTER FUNCTION, PROCEDURE and ROUTINE.
+// alterFunction executes ALTER FUNCTION, PROCEDURE and ROUTINE.
 func (s *executor) alterFunction(a *parser.AlterFunctionStmt) (string, error) {
 	tag := "ALTER " + strings.ToUpper(string(a.Object))
 	if err := s.CheckWritable(tag); err != nil {
@@ -195,7 +195,7 @@ func withACL(f *engine.Function) func(acl.ACL) engine.Object {
 	}
 }
 
-// dropFunctions is DROP FUNCTION, PROCEDURE and ROUTINE.
+// dropFunctions executes DROP FUNCTION, PROCEDURE and ROUTINE.
 func (s *executor) dropFunctions(d *parser.DropFunctionStmt) (string, error) {
 	tag := "DROP " + strings.ToUpper(string(d.Object))
 	if err := s.CheckWritable(tag); err != nil {

@@ -8,8 +8,8 @@ import (
 // maxName is NAMEDATALEN - 1.
 const maxName = 63
 
-// objectName is PostgreSQL's makeObjectName. It returns name1_name2_label, and shortens the longer
-// of the two names until that fits.
+// objectName corresponds to PostgreSQL's makeObjectName. It returns name1_name2_label, and shortens the longer of the
+// two names until the result fits in maxName bytes.
 func objectName(name1, name2, label string) string {
 	overhead := 0
 	if name2 != "" {
@@ -36,7 +36,7 @@ func objectName(name1, name2, label string) string {
 	return name
 }
 
-// clip returns the first n bytes of s, or fewer, so that it cuts no character.
+// clip truncates s to at most n bytes, without splitting a character.
 func clip(s string, n int) string {
 	for n > 0 && n < len(s) && !utf8.RuneStart(s[n]) {
 		n--
@@ -44,7 +44,7 @@ func clip(s string, n int) string {
 	return s[:n]
 }
 
-// numbered returns the label for another try: the first has no number.
+// numbered returns the label for an attempt to choose an unused name. Every attempt except the first appends a number.
 func numbered(label string, pass int) string {
 	if pass == 0 {
 		return label

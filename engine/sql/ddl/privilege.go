@@ -43,8 +43,8 @@ func (s *executor) mustMaintain(r engine.Relation) error {
 	return s.mustOwnRelation(r)
 }
 
-// mayGiveTo refuses to make a role the owner of an object in a schema in which it may not create
-// one. The session's role must be a member of the new owner.
+// mayGiveTo checks that the current role can make owner the owner of an object in a schema. Unless the current role is
+// a superuser, it must be a member of owner, and owner must have the CREATE privilege on the schema.
 func (s *executor) mayGiveTo(owner *engine.Role, schema engine.OID) error {
 	me := s.CurrentRole()
 	if me.Superuser {
@@ -74,8 +74,8 @@ func (s *executor) mustBeMember(owner *engine.Role) error {
 	return namespace.Denied("must be member of role \"%s\"", owner.Name)
 }
 
-// mustOwnRole refuses unless the session's role may comment on a role and the like. Roles have no
-// owner: CREATEROLE is enough, but for a superuser's it takes a superuser.
+// mustOwnRole checks the permission for statements such as COMMENT ON ROLE. Roles have no owner, so CREATEROLE is
+// sufficient. If r is a superuser, the current role must be a superuser too.
 func (s *executor) mustOwnRole(r *engine.Role) error {
 	switch me := s.CurrentRole(); {
 	case me.Superuser:

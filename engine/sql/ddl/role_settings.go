@@ -11,7 +11,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// setOfRole is ALTER ROLE … SET and ALTER ROLE … RESET.
+// setOfRole executes ALTER ROLE … SET and ALTER ROLE … RESET.
 func (s *executor) setOfRole(a *parser.AlterRoleSetStmt) (string, error) {
 	const tag = "ALTER ROLE"
 	if err := s.CheckWritable(tag); err != nil {
@@ -54,7 +54,7 @@ func (s *executor) setOfRole(a *parser.AlterRoleSetStmt) (string, error) {
 	return tag, s.storeSetting(of, a.Set)
 }
 
-// setOfDatabase is ALTER DATABASE … SET and ALTER DATABASE … RESET.
+// setOfDatabase executes ALTER DATABASE … SET and ALTER DATABASE … RESET.
 func (s *executor) setOfDatabase(a *parser.AlterDatabaseSetStmt) (string, error) {
 	const tag = "ALTER DATABASE"
 	if err := s.CheckWritable(tag); err != nil {
@@ -70,8 +70,8 @@ func (s *executor) setOfDatabase(a *parser.AlterDatabaseSetStmt) (string, error)
 	return tag, s.storeSetting(engine.Setting{Database: db.OID}, a.Set)
 }
 
-// storeSetting changes the settings that a role, a database or both have stored for new sessions.
-// of names these two.
+// storeSetting changes the settings that a role, a database or both have stored for new sessions. The argument of
+// identifies the role and the database.
 func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) error {
 	if warning := restore.IgnoredSetting(v.Name); warning != nil {
 		s.Notice(warning)
@@ -83,7 +83,7 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 	if v.All {
 		of.Config = slices.DeleteFunc(of.Config, func(p engine.Parameter) bool {
 			_, err := s.StorableSetting(p.Name, "", false)
-			return err == nil // RESET ALL keeps those that this role may not change
+			return err == nil // RESET ALL keeps the settings that this role cannot change.
 		})
 		return s.putSetting(&of)
 	}

@@ -8,8 +8,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// systemColumns are the columns that every table has anyway, with the numbers -6 to -1. They can be
-// read, and little else.
+// systemColumns lists the columns that every table has implicitly, with the numbers -6 to -1. They can be read, but
+// most other uses are rejected.
 var systemColumns = []string{"tableoid", "cmax", "xmax", "cmin", "xmin", "ctid"}
 
 func isSystemColumn(name string) bool { return slices.Contains(systemColumns, name) }
@@ -18,7 +18,7 @@ func errAlterSystemColumn(name string) error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot alter system column \"%s\"", name)
 }
 
-// errNotAlterable is the error for ALTER COLUMN of a column that is not the table's own.
+// errNotAlterable returns the error for an ALTER COLUMN that names a system column or a column that does not exist.
 func errNotAlterable(name string, t *engine.Table) error {
 	if isSystemColumn(name) {
 		return errAlterSystemColumn(name)
@@ -30,8 +30,8 @@ func errSystemColumnName(name string) error {
 	return sqlstate.Errorf(sqlstate.DuplicateColumn, "column name \"%s\" conflicts with a system column name", name)
 }
 
-// errSystemColumnInIndex is the error for an index on a system column. Most of their types have no
-// order.
+// errSystemColumnInIndex returns the error for an index on a system column. The types of most system columns have no
+// sort order.
 func errSystemColumnInIndex(name, method string) error {
 	if typ := map[string]string{"cmax": "cid", "cmin": "cid", "xmax": "xid", "xmin": "xid"}[name]; typ != "" {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "data type %s has no default operator class for access method \"%s\"", typ, method).

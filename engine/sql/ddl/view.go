@@ -14,7 +14,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// createView is CREATE [OR REPLACE] VIEW.
+// createView executes CREATE [OR REPLACE] VIEW.
 func (s *executor) createView(c *parser.ViewStmt) (string, error) {
 	const tag = "CREATE VIEW"
 	if err := s.CheckWritable(tag); err != nil {
@@ -51,7 +51,7 @@ func (s *executor) createView(c *parser.ViewStmt) (string, error) {
 	return tag, s.addView(t)
 }
 
-// defineView returns a view with its query and its columns, which has no place in the catalog yet.
+// defineView returns a view with its query and columns. It does not add the view to the catalog.
 func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 	if c.Query == nil {
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the syntax used in view \"%s\"", c.Name.Name)
@@ -89,8 +89,8 @@ func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 	return t, nil
 }
 
-// leaveOutView returns err, unless a dump is being loaded. Then the view was good in PostgreSQL, and whatever is wrong
-// with its query comes from what seqd lacks.
+// leaveOutView skips a view while a dump is being restored, and otherwise returns err. A view in a dump was valid in
+// PostgreSQL, so any error in its query comes from a feature that seqd lacks.
 func (s *executor) leaveOutView(c *parser.ViewStmt, err error) (string, error) {
 	e := sqlstate.From(err)
 	if !s.RestoringDump() || e.Code == sqlstate.InsufficientPrivilege || !slices.Contains([]sqlstate.Code{"0A", "22", "3F", "42", "54"}, e.Code[:2]) {
@@ -99,7 +99,8 @@ func (s *executor) leaveOutView(c *parser.ViewStmt, err error) (string, error) {
 	if err := s.Omit(OmitView, sqlstate.New(sqlstate.FeatureNotSupported, e.Message)); err != nil {
 		return "", err
 	}
-	// Where dependencies go in a circle, a dump first has a view of NULLs, which must not stay in place of the real one.
+	// To break a circular dependency, a dump first creates a placeholder view of NULLs. The placeholder must not
+	// remain.
 	found, _ := s.LookUpRelation(c.Name)
 	old, ok := found.(*engine.Table)
 	if !ok || !c.Replace || old.View == nil || !strings.HasPrefix(old.View.Query, "SELECT\n    NULL::") || s.mustOwnRelation(old) != nil {
@@ -143,7 +144,8 @@ func (s *executor) addView(t *engine.Table) (err error) {
 	return s.Changes().Put(t)
 }
 
-// replaceView gives a view the query and the options of t. Others rely on its columns, so it can only get more.
+// replaceView gives a view the query and the options of t. Other objects depend on the view's columns, so columns can
+// only be added.
 func (s *executor) replaceView(found engine.Relation, t *engine.Table) error {
 	if err := s.mustOwnRelation(found); err != nil {
 		return err
@@ -160,7 +162,7 @@ func (s *executor) replaceView(found engine.Relation, t *engine.Table) error {
 		case was.Name != is.Name:
 			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change name of view column \"%s\" to \"%s\"", was.Name, is.Name).
 				WithHint("Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead.")
-		case is.Domain == 0 && was.Type == is.Type && was.Typmod == is.Typmod: // most expressions forget their domain
+		case is.Domain == 0 && was.Type == is.Type && was.Typmod == is.Typmod: // Most expressions lose their domain type.
 		case shownType(was) != shownType(is):
 			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change data type of view column \"%s\" from %s to %s",
 				was.Name, shownType(was), shownType(is))
@@ -187,7 +189,7 @@ func withoutOptions(have []engine.Parameter, named []parser.RelOption) []engine.
 	})
 }
 
-// setViewOptions returns the options of a view after some were set.
+// setViewOptions returns the options of a view after applying those in set.
 func setViewOptions(have []engine.Parameter, set []parser.RelOption) ([]engine.Parameter, error) {
 	const invalid = sqlstate.InvalidParameterValue
 	have = withoutOptions(have, set)
