@@ -65,7 +65,8 @@ func init() {
 	})
 }
 
-// dimension reads a property of one dimension, NULL if there is none.
+// dimension returns a function that reads a property of one array dimension. The result is NULL if the array has no
+// such dimension.
 func dimension(of func(pgtypes.Dim) int64) Func {
 	return func(_ Session, _ *Call, a []Value) (Value, error) {
 		dims, n := a[0].Array().Dims, a[1].Int()
@@ -87,7 +88,7 @@ func arrayDims(_ Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.NewText(b.String()), nil
 }
 
-// appendElement adds at one end of a one-dimensional array; NULL counts as empty.
+// appendElement adds an element at one end of a one-dimensional array. A NULL array counts as empty.
 func appendElement(m *meter.Meter, c *Call, arr, v Value, front bool) (Value, error) {
 	out := &pgtypes.Array{Elem: pgtypes.ElemOf(c.Result)}
 	lower := int32(1)
@@ -110,7 +111,8 @@ func appendElement(m *meter.Meter, c *Call, arr, v Value, front bool) (Value, er
 	return pgtypes.NewArray(out), nil
 }
 
-// arrayCat joins arrays of equal dimensions, or one with an element of it.
+// arrayCat concatenates two arrays. They must have the same number of dimensions, or one must have the shape of an
+// element of the other.
 func arrayCat(s Session, _ *Call, a []Value) (Value, error) {
 	switch {
 	case a[0].IsNull():
@@ -158,7 +160,7 @@ func sameLengths(a, b []pgtypes.Dim) bool {
 	return true
 }
 
-// indexOf finds v from an index on; NULL equals NULL here. -1 if it is not there.
+// indexOf returns the first index of v at or after from, or -1 if there is none. NULL matches NULL.
 func indexOf(m *meter.Meter, a *pgtypes.Array, v Value, from int) int {
 	for i := from; i < len(a.Elems); i++ {
 		m.Tick(8)
@@ -211,7 +213,7 @@ func arrayPosition(s Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.NewInt(int64(arr.Dims[0].Lower) + int64(i)), nil
 }
 
-// arrayPositions returns all places of a value; NULL equals NULL here.
+// arrayPositions returns all positions of a value in an array. NULL matches NULL.
 func arrayPositions(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, nil
@@ -227,7 +229,7 @@ func arrayPositions(s Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.List(pgtypes.Int4, out), nil
 }
 
-// trimArray is trim_array: without its last elements.
+// trimArray implements trim_array, which removes the last elements of an array.
 func trimArray(_ Session, _ *Call, a []Value) (Value, error) {
 	arr, n := a[0].Array(), a[1].Int()
 	size := int64(0)
@@ -246,7 +248,7 @@ func trimArray(_ Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.NewArray(out), nil
 }
 
-// arrayFill is array_fill: a value as often as the dimensions say.
+// arrayFill implements array_fill, which fills an array of the given dimensions with one value.
 func arrayFill(s Session, c *Call, a []Value) (Value, error) {
 	wrong := func(detail string) error {
 		return sqlstate.New(sqlstate.ArraySubscriptError, "wrong number of array subscripts").WithDetail("%s", detail)
@@ -336,7 +338,7 @@ func arrayReplace(s Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.NewArray(out), nil
 }
 
-// arrayToText is array_to_string: NULLs are left out unless a text stands for them.
+// arrayToText implements array_to_string. NULL elements are omitted unless the call passes a replacement text.
 func arrayToText(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() || a[1].IsNull() {
 		return Value{}, nil
@@ -362,7 +364,7 @@ func arrayToText(s Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.NewText(meter.String(b)), nil
 }
 
-// textToArray is string_to_array: without a separator every character is a field.
+// textToArray implements string_to_array. If the separator is NULL, each character becomes an element.
 func textToArray(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, nil
@@ -393,7 +395,7 @@ func textToArray(s Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.List(pgtypes.Text, elems), nil
 }
 
-// bucketArray is width_bucket with a sorted list of the buckets' lower bounds.
+// bucketArray implements width_bucket with a sorted list of the buckets' lower bounds.
 func bucketArray(s Session, c *Call, a []Value) (Value, error) {
 	bounds := a[1].Array()
 	if len(bounds.Dims) > 1 {

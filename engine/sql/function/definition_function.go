@@ -17,7 +17,7 @@ func init() {
 	})
 }
 
-// functionDefinition is pg_get_functiondef.
+// functionDefinition implements pg_get_functiondef.
 func functionDefinition(fn *builtin.Function) (string, bool) {
 	r, row := builtin.Row("pg_proc", "oid", fn.OID)
 	if row == nil || fn.Kind == 'a' {

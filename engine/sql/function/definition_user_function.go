@@ -71,7 +71,7 @@ func userResult(s Session, f *engine.Function) (string, bool) {
 	return namespace.DeclaredTypeName(s, f.Result), !f.Procedure
 }
 
-// argumentDefault is pg_get_function_arg_default. The second argument counts all parameters, starting at 1.
+// argumentDefault implements pg_get_function_arg_default. The second argument counts all parameters, starting at 1.
 func argumentDefault(s Session, _ *Call, a []Value) (Value, error) {
 	f, ok := s.Database().FunctionByOID(engine.OID(a[0].OID()))
 	if n := a[1].Int(); ok && n >= 1 && n <= int64(len(f.Params)) && f.Params[n-1].Default != "" {
@@ -101,7 +101,7 @@ func userHeader(s Session, f *engine.Function) string {
 	return b.String()
 }
 
-// userDefinition is pg_get_functiondef for a function whose body is a string.
+// userDefinition implements pg_get_functiondef for a function whose body is a string.
 func userDefinition(s Session, f *engine.Function) (string, bool) {
 	var b strings.Builder
 	b.WriteString(userHeader(s, f) + "AS ")

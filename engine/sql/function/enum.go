@@ -16,7 +16,7 @@ func init() {
 	})
 }
 
-// enumValues returns all values of the enum that an argument has as its type. The argument itself is
+// enumValues returns all values of the argument's enum type. It uses only the type, because the argument itself is
 // often NULL.
 func enumValues(s Session, c *Call) ([]Value, error) {
 	t, ok := s.Database().TypeByOID(engine.OID(c.Args[0]))
@@ -43,7 +43,7 @@ func enumEnd(which func([]Value) Value) Func {
 	}
 }
 
-// enumRange is enum_range with or without bounds. A bound that is NULL is none.
+// enumRange implements enum_range, with or without bounds. A NULL bound leaves that end of the range open.
 func enumRange(s Session, c *Call, a []Value) (Value, error) {
 	list, err := enumValues(s, c)
 	if err != nil {

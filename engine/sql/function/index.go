@@ -26,7 +26,7 @@ func init() {
 	registerSets(map[string]SetFunc{"pg_get_keywords": keywords})
 }
 
-// accessMethods are the index access methods that initdb makes.
+// accessMethods lists the built-in index access methods.
 var accessMethods = []string{"btree", "hash", "gist", "gin", "spgist", "brin"}
 
 func methodOf(oid uint32) string {
@@ -36,8 +36,8 @@ func methodOf(oid uint32) string {
 	return ""
 }
 
-// methodsWith tells which access methods have a property; what is in none of the lists
-// has an answer of NULL.
+// methodsWith reports whether an access method has a property. lists maps each property to the methods that have it.
+// The result is NULL for a property that is not in lists.
 func methodsWith(method, property string, lists map[string]string) Value {
 	list, ok := lists[property]
 	if !ok || method == "" {
@@ -60,11 +60,11 @@ func indexProperty(method, property string) Value {
 	})
 }
 
-// indexShape is what the properties of an index's columns follow from.
+// indexShape holds the facts about an index that determine the properties of its columns.
 type indexShape struct {
 	method  string
 	keys    []engine.IndexColumn
-	columns int // with those of INCLUDE
+	columns int // number of columns, including INCLUDE columns
 }
 
 func indexShapeOf(s Session, oid uint32) indexShape {
@@ -79,8 +79,8 @@ func indexShapeOf(s Session, oid uint32) indexShape {
 	return indexShape{method: "btree", keys: make([]engine.IndexColumn, n), columns: n}
 }
 
-// columnProperty answers for a column as PostgreSQL's indexam_property does. What gist and spgist
-// can do depends on the operator class, which is not asked.
+// columnProperty returns a property of an index column, as PostgreSQL's indexam_property does. For gist and spgist, the
+// true result depends on the operator class, which columnProperty ignores.
 func (ix indexShape) columnProperty(column int64, property string) Value {
 	if column <= 0 || column > int64(ix.columns) {
 		return Value{}
@@ -105,7 +105,7 @@ func (ix indexShape) columnProperty(column int64, property string) Value {
 	return methodsWith(ix.method, property, map[string]string{"search_array": "btree", "search_nulls": "btree gist spgist brin"})
 }
 
-// keywords is pg_get_keywords.
+// keywords implements pg_get_keywords.
 func keywords(_ Session, c *Call, _ []Value) (Set, error) {
 	var rows []Value
 	for _, k := range parser.Keywords() {

@@ -10,7 +10,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Functions that make json and jsonb of other values.
+// These functions build json and jsonb from other values.
 func init() {
 	registerAnySize(map[string]Func{
 		"to_json":                   func(s Session, c *Call, a []Value) (Value, error) { return toJSON(s, c, a, false) },
@@ -36,7 +36,7 @@ func constantText(s string) Func {
 	return func(Session, *Call, []Value) (Value, error) { return pgtypes.NewText(s), nil }
 }
 
-// jsonWriter writes values as JSON in a style.
+// jsonWriter writes values as JSON.
 type jsonWriter struct {
 	st  *pgtypes.Style
 	m   *meter.Meter
@@ -51,8 +51,8 @@ func writerOf(s Session) *jsonWriter {
 	return &jsonWriter{st: &st, m: s.Meter()}
 }
 
-// value appends any value (datum_to_json); pretty breaks the line between the parts of
-// an array or row.
+// value appends a value of any type (datum_to_json). If pretty is set, it puts line breaks between the elements of an
+// array or the fields of a row.
 func (w *jsonWriter) value(typ pgtypes.OID, v Value, pretty bool) {
 	w.m.Tick(meter.Step)
 	switch {
@@ -144,7 +144,7 @@ func (w *jsonWriter) record(r *pgtypes.RecordValue, pretty bool) {
 	w.write("}")
 }
 
-// key appends a value as an object's key: a scalar's text.
+// key appends the text of a scalar value as an object key.
 func (w *jsonWriter) key(typ pgtypes.OID, v Value) error {
 	if v.Array() != nil || v.Record() != nil || typ == pgtypes.JSON || typ == pgtypes.JSONB {
 		return sqlstate.New(sqlstate.InvalidParameterValue, "key value must be scalar, not array, composite, or json")
@@ -186,8 +186,7 @@ type typedArg struct {
 	v   Value
 }
 
-// anyArgs returns the arguments, or the elements of a VARIADIC array. null tells that the array
-// itself was NULL.
+// anyArgs returns the arguments, or the elements of a VARIADIC array. null is true if the array itself is NULL.
 func anyArgs(m *meter.Meter, c *Call, a []Value) (out []typedArg, null bool) {
 	if c.Variadic {
 		if a[0].IsNull() {
@@ -258,7 +257,7 @@ func buildArray(jsonb bool) Func {
 	}
 }
 
-// objectOf is json_object: of keys and values in one array, in pairs, or in two.
+// objectOf implements json_object. The keys and values come from one flat array, an array of pairs, or two arrays.
 func objectOf(jsonb bool) Func {
 	return func(s Session, c *Call, a []Value) (Value, error) {
 		keys, err := pairsOf(s.Meter(), a)

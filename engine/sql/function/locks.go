@@ -7,7 +7,7 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// locks is pg_lock_status, in the order of its columns.
+// locks implements pg_lock_status, in the order of its columns.
 func locks(s Session, c *Call, _ []Value) (Set, error) {
 	var rows [][]Value
 	n := Value{}
@@ -30,15 +30,15 @@ func locks(s Session, c *Call, _ []Value) (Set, error) {
 // pgLocks is the OID of the view pg_locks.
 const pgLocks = 12073
 
-// readersLock is the lock on pg_locks itself that whoever reads it has in PostgreSQL. Monitoring
-// takes a list without a lock for a failure.
+// readersLock returns the row for the lock that, in PostgreSQL, every reader of pg_locks holds on pg_locks itself.
+// Monitoring tools treat an empty list of locks as a failure.
 func readersLock(s Session, own Lock) []Value {
 	n := Value{}
 	return []Value{pgtypes.NewText("relation"), oidOrNull(s.Database().OID), oidOrNull(pgLocks), n, n, n, n, n, n, n,
 		pgtypes.NewText(own.Owner), pgtypes.NewInt(int64(own.PID)), pgtypes.NewText("AccessShareLock"), pgtypes.NewBool(true), pgtypes.NewBool(true), n}
 }
 
-// xidOrNull returns the xid of a transaction ID: its lower half.
+// xidOrNull returns the lower 32 bits of a transaction ID as an xid.
 func xidOrNull(id uint64) Value {
 	if id == 0 {
 		return Value{}
@@ -46,7 +46,7 @@ func xidOrNull(id uint64) Value {
 	return pgtypes.NewInt(int64(uint32(id)))
 }
 
-// blockingPIDs is pg_blocking_pids.
+// blockingPIDs implements pg_blocking_pids.
 func blockingPIDs(s Session, _ *Call, a []Value) (Value, error) {
 	var pids []Value
 	for _, pid := range blockers(s, int32(a[0].Int())) {
@@ -55,7 +55,8 @@ func blockingPIDs(s Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.List(pgtypes.Int4, pids), nil
 }
 
-// sessionIsBlocked is pg_isolation_test_session_is_blocked: does a process wait for one of some others?
+// sessionIsBlocked implements pg_isolation_test_session_is_blocked. It reports whether a process is waiting for any of
+// the given processes.
 func sessionIsBlocked(s Session, _ *Call, a []Value) (Value, error) {
 	pids := blockers(s, int32(a[0].Int()))
 	return pgtypes.NewBool(slices.ContainsFunc(a[1].Array().Elems, func(v Value) bool {

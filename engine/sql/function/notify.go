@@ -21,7 +21,7 @@ func init() {
 	})
 }
 
-// notify is pg_notify, for which NULL is an empty text.
+// notify implements pg_notify, which treats NULL as an empty string.
 func notify(s Session, _ *Call, a []Value) (Value, error) {
 	text := func(v Value) string {
 		if v.IsNull() {

@@ -14,8 +14,7 @@ func init() {
 		"pg_available_extensions": availableExtensions, "pg_available_extension_versions": availableVersions})
 }
 
-// plainObjects are catalogs of objects that messages call by a word and their name, with
-// the column of the name.
+// plainObjects lists the catalogs whose objects are described in messages by a fixed word and the object's name.
 var plainObjects = map[uint32]struct{ catalog, word string }{
 	3079: {"pg_extension", "extension "}, 2612: {"pg_language", "language "}, 3456: {"pg_collation", "collation "},
 	2601: {"pg_am", "access method "}, 1213: {"pg_tablespace", "tablespace "}, 3600: {"pg_ts_dict", "text search dictionary "},
@@ -23,8 +22,8 @@ var plainObjects = map[uint32]struct{ catalog, word string }{
 	3764: {"pg_ts_template", "text search template "}, 2607: {"pg_conversion", "conversion "},
 }
 
-// describeObject is pg_describe_object: an object as messages about dependencies call it.
-// What is of no such object, of an index method's parts for example, is NULL.
+// describeObject implements pg_describe_object. It describes an object as messages about dependencies do. The result is
+// NULL for unsupported kinds of objects, such as the parts of an index access method.
 func describeObject(s Session, _ *Call, a []Value) (Value, error) {
 	class, oid, part := a[0].OID(), a[1].OID(), a[2].Int()
 	if text := objectText(s, class, oid, part); text != "" {
@@ -122,7 +121,7 @@ func relationKind(s Session, oid engine.OID) string {
 	return ""
 }
 
-// relationText returns a relation, or a column of it.
+// relationText describes a relation or one of its columns.
 func relationText(s Session, oid engine.OID, column int64) string {
 	kind := relationKind(s, oid)
 	if kind == "" {
@@ -151,7 +150,7 @@ func defaultOwner(s Session, oid engine.OID) (text string) {
 	return text
 }
 
-// tokens are the kinds of words that the text search parser "default" tells apart.
+// tokens lists the token types of the text search parser "default".
 var tokens = [][2]string{
 	{"asciiword", "Word, all ASCII"}, {"word", "Word, all letters"}, {"numword", "Word, letters and digits"}, {"email", "Email address"},
 	{"url", "URL"}, {"host", "Host"}, {"sfloat", "Scientific notation"}, {"version", "Version number"},
@@ -162,7 +161,7 @@ var tokens = [][2]string{
 	{"uint", "Unsigned integer"}, {"entity", "XML entity"},
 }
 
-// tokenTypes is ts_token_type: there is one parser.
+// tokenTypes implements ts_token_type. It ignores its argument, because there is only one parser.
 func tokenTypes(_ Session, c *Call, _ []Value) (Set, error) {
 	var rows []Value
 	for i, t := range tokens {
@@ -171,7 +170,7 @@ func tokenTypes(_ Session, c *Call, _ []Value) (Set, error) {
 	return fromList(rows, nil)
 }
 
-// availableExtensions is pg_available_extensions: those that CREATE EXTENSION can make.
+// availableExtensions implements pg_available_extensions. It lists the extensions that CREATE EXTENSION can install.
 func availableExtensions(_ Session, c *Call, _ []Value) (Set, error) {
 	var rows []Value
 	for _, x := range builtin.Extensions() {

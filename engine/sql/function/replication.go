@@ -9,8 +9,8 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// Positions in the log (pg_lsn) are numbers of its entries. All nodes of a cluster number them
-// alike, so that positions of two nodes can be compared.
+// A pg_lsn value is the index of an entry in the Raft log. An entry has the same index on all nodes of a cluster, so
+// values from different nodes can be compared.
 
 func init() {
 	register(map[string]Func{
@@ -42,12 +42,12 @@ func inRecoveryOnly(position func(LogStatistics) uint64) Func {
 	}
 }
 
-// replicaPID stands for the process that sends the log to a node. There is none, and no session has
-// a negative process ID.
+// replicaPID returns a placeholder PID for the WAL sender of another node. seqd has no such process. The PID is
+// negative, so that it cannot collide with the PID of a session.
 func replicaPID(i int) Value { return pgtypes.NewInt(int64(-1 - i)) }
 
-// replicaRows are the rows that pg_stat_get_activity has for other nodes. pg_stat_replication
-// joins them with those of pg_stat_get_wal_senders.
+// replicaRows returns the rows of pg_stat_get_activity for other nodes. pg_stat_replication joins them with the rows of
+// pg_stat_get_wal_senders.
 func replicaRows(s Session) [][]Value {
 	var rows [][]Value
 	for i, r := range s.Host().Replicas(false) {
@@ -61,7 +61,8 @@ func replicaRows(s Session) [][]Value {
 	return rows
 }
 
-// walSenders is pg_stat_get_wal_senders. A voter counts for commits, as a standby of a quorum does.
+// walSenders implements pg_stat_get_wal_senders. A voter is reported as a quorum standby, because it counts toward
+// commits.
 func walSenders(s Session, c *Call, _ []Value) (Set, error) {
 	n := Value{}
 	var rows [][]Value
@@ -81,7 +82,7 @@ func walSenders(s Session, c *Call, _ []Value) (Set, error) {
 	return table(c, rows)
 }
 
-// walReceiver is pg_stat_get_wal_receiver. The term of the leader is its timeline.
+// walReceiver implements pg_stat_get_wal_receiver. It reports the leader's Raft term as the timeline.
 func walReceiver(s Session, c *Call, _ []Value) (Value, error) {
 	up, ok := s.Host().Upstream()
 	if !ok {
@@ -93,9 +94,9 @@ func walReceiver(s Session, c *Call, _ []Value) (Value, error) {
 		textOrNull(up.Address), portOrNull(up.Address, up.Port), n}), nil
 }
 
-// controlCheckpoint is pg_control_checkpoint: the newest snapshot. Before there is one, the state
-// is that of the server's start. What only PostgreSQL's storage has is 0, since programs that read
-// it expect numbers.
+// controlCheckpoint implements pg_control_checkpoint. It reports the newest Raft snapshot as the checkpoint, or the
+// server's start if there is no snapshot yet. Columns that are specific to PostgreSQL's storage are 0, because the
+// programs that read them expect numbers.
 func controlCheckpoint(s Session, c *Call, _ []Value) (Value, error) {
 	log, xids := s.Host().Log(), s.Host().Snapshot(0)
 	row := make([]Value, len(c.Out))
@@ -114,13 +115,13 @@ func controlCheckpoint(s Session, c *Call, _ []Value) (Value, error) {
 	return RecordOf(c.Out, row), nil
 }
 
-// controlRecovery is pg_control_recovery as a server gives it that is not being recovered.
+// controlRecovery implements pg_control_recovery. It returns the values of a server that is not in recovery.
 func controlRecovery(_ Session, c *Call, _ []Value) (Value, error) {
 	zero := pgtypes.NewInt(0)
 	return RecordOf(c.Out, []Value{zero, zero, zero, zero, pgtypes.NewBool(false)}), nil
 }
 
-// controlInit is pg_control_init: the constants that PostgreSQL 15 is built with.
+// controlInit implements pg_control_init. It returns the compile-time constants of PostgreSQL 15.
 func controlInit(_ Session, c *Call, _ []Value) (Value, error) {
 	var row []Value
 	for _, n := range []int64{8, pageSize, 131072, 8192, 16 << 20, 64, 32, 1996, 2048} {
@@ -136,7 +137,7 @@ func databaseStatistic(of func(DatabaseStatistics) int64) Func {
 	}
 }
 
-// countedSince tells since when the server counts.
+// countedSince returns the time since which the server has collected statistics.
 func countedSince(s Session, o builtin.OutArg) Value {
 	if o.Name == "stats_reset" {
 		return timeOf(s.Host().StartTime())

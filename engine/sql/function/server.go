@@ -51,7 +51,7 @@ func init() {
 	})
 }
 
-// timeOf makes a timestamptz of a time that the server gave, or NULL if there is none.
+// timeOf converts a time from the Host to a timestamptz. It returns NULL if the time is not set.
 func timeOf(us int64) Value {
 	if us == 0 {
 		return Value{}
@@ -66,7 +66,7 @@ func textOrNull(s string) Value {
 	return pgtypes.NewText(s)
 }
 
-// portOrNull is NULL over a Unix socket.
+// portOrNull returns the port, or NULL for a Unix socket connection.
 func portOrNull(address string, port int32) Value {
 	if address == "" {
 		return Value{}
@@ -74,13 +74,13 @@ func portOrNull(address string, port int32) Value {
 	return pgtypes.NewInt(int64(port))
 }
 
-// Of PostgreSQL 15: PG_CONTROL_VERSION and CATALOG_VERSION_NO.
+// These are PG_CONTROL_VERSION and CATALOG_VERSION_NO of PostgreSQL 15.
 const (
 	controlVersion = 1300
 	catalogVersion = 202209061
 )
 
-// controlSystem is pg_control_system. Its identifier tells clusters apart.
+// controlSystem implements pg_control_system. The system identifier distinguishes one cluster from another.
 func controlSystem(s Session, c *Call, _ []Value) (Value, error) {
 	h := s.Host()
 	return RecordOf(c.Out, []Value{pgtypes.NewInt(controlVersion), pgtypes.NewInt(catalogVersion), pgtypes.NewInt(h.SystemIdentifier()), timeOf(h.StartTime())}), nil
@@ -169,10 +169,10 @@ func maySignal(s Session, a Activity, how signalWords) error {
 	return nil
 }
 
-// signalWords are what refusals call a signal.
+// signalWords holds the wording that permission errors use for a signal.
 type signalWords struct{ superuser, member string }
 
-// table makes a set-returning function of rows.
+// table returns the given rows as the result of a set-returning function.
 func table(c *Call, rows [][]Value) (Set, error) {
 	at := 0
 	return func() (Value, bool, error) {
@@ -204,7 +204,7 @@ func allSettings(s Session, c *Call, _ []Value) (Set, error) {
 	return table(c, s.AllSettings())
 }
 
-// activity is pg_stat_get_activity(pid); NULL asks for all.
+// activity implements pg_stat_get_activity(pid). A NULL pid selects all sessions.
 func activity(s Session, c *Call, args []Value) (Set, error) {
 	var rows [][]Value
 	for _, a := range s.Host().Activity() {
@@ -222,7 +222,7 @@ func activity(s Session, c *Call, args []Value) (Set, error) {
 	return table(c, rows)
 }
 
-// sees reports whether the current user may see what a role's sessions do.
+// sees reports whether the current role has permission to see the activity of a role's sessions.
 func sees(s Session, role engine.OID) bool {
 	access := engine.Access{Catalog: s.Catalog(), Database: s.Database()}
 	return access.Inherits(CurrentRole(s), role) || access.Inherits(CurrentRole(s), engine.PgReadAllStats)
@@ -286,8 +286,8 @@ func cursors(s Session, c *Call, _ []Value) (Set, error) {
 	return table(c, rows)
 }
 
-// logStatistics is pg_stat_wal: the node's own log. Full pages and buffers are
-// PostgreSQL's alone, and times are 0 there too unless track_wal_io_timing is on.
+// logStatistics returns the row of pg_stat_wal, which describes this node's Raft log. The counters for full pages and
+// buffers apply only to PostgreSQL. The times are 0, as in PostgreSQL when track_wal_io_timing is off.
 func logStatistics(s Session, c *Call, _ []Value) (Value, error) {
 	host := s.Host()
 	log, zero := host.Log(), pgtypes.NewInt(0)

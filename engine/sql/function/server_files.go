@@ -42,8 +42,8 @@ func noSuchFile(what, name, why string) error {
 	return sqlstate.Errorf(sqlstate.UndefinedFile, `could not %s "%s"%s: No such file or directory`, what, name, why)
 }
 
-// missingFile returns a function that reads a file. missing_ok is the argument behind the first
-// ones, if there is one.
+// missingFile returns the implementation of a function that reads a file, which never exists. before is the number of
+// arguments that precede the optional argument missing_ok.
 func missingFile(what string, before int) Func {
 	why := ""
 	if what == "open file" {
@@ -92,7 +92,7 @@ func statFile(s Session, c *Call, a []Value) (Value, error) {
 	return RecordOf(c.Out, []Value{pgtypes.NewInt(f.Size), modified, modified, modified, Value{}, pgtypes.NewBool(false)}), nil
 }
 
-// logFiles is pg_ls_waldir.
+// logFiles implements pg_ls_waldir.
 func logFiles(s Session, c *Call, _ []Value) (Set, error) {
 	f := s.Host().Log().File
 	if f.Name == "" {

@@ -58,7 +58,7 @@ func nothing(Session, *Call, []Value) (Value, error) { return pgtypes.NewText(""
 func statistic(fn *builtin.Function) *Implementation {
 	zero := Value{}
 	if strings.Contains(fn.Source, "_function_") {
-		return &Implementation{Set: noSet, Func: noText} // nothing was counted for it
+		return &Implementation{Set: noSet, Func: noText} // seqd keeps no statistics on functions.
 	}
 	switch fn.Result {
 	case pgtypes.Int8, pgtypes.Int4:
@@ -102,7 +102,7 @@ func databaseSize(s Session, c *Call, a []Value) (Value, error) {
 	return pgtypes.NewInt(int64(db.SequenceCount()+1) * pageSize), nil
 }
 
-// backendNumbers count the sessions; backendPID tells which one a number is.
+// backendNumbers returns the numbers from 1 to the number of sessions. backendPID maps such a number to a process ID.
 func backendNumbers(s Session, _ *Call, _ []Value) (Set, error) {
 	return series([]Value{pgtypes.NewInt(1), pgtypes.NewInt(int64(len(s.Host().Activity())))}, 32)
 }

@@ -11,13 +11,13 @@ func init() {
 	register(map[string]Func{"pg_relation_is_updatable": relationUpdatable, "pg_column_is_updatable": columnUpdatable})
 }
 
-// userView returns a view that a user has made.
+// userView returns the user-defined view with the given OID.
 func userView(s Session, oid uint32) (*engine.Table, bool) {
 	t, ok := s.Database().TableByOID(engine.OID(oid))
 	return t, ok && t.View != nil
 }
 
-// viewOfRule returns the view that a row of pg_rewrite makes, or nil.
+// viewOfRule returns the view that a row of pg_rewrite defines, or nil.
 func viewOfRule(s Session, rule uint32) *engine.Table {
 	for t := range s.Database().TablesNaming(engine.OID(rule)) {
 		if t.View != nil && t.View.Rule == engine.OID(rule) {
@@ -27,7 +27,8 @@ func viewOfRule(s Session, rule uint32) *engine.Table {
 	return nil
 }
 
-// relationUpdatable is pg_relation_is_updatable: a bit for each kind of statement that can change a relation.
+// relationUpdatable implements pg_relation_is_updatable. The result has a bit for each kind of statement that can
+// change the relation.
 func relationUpdatable(s Session, _ *Call, a []Value) (Value, error) {
 	const updates, inserts, deletes = 4, 8, 16
 	rows := relationKind(s, engine.OID(a[0].OID())) == "table"
@@ -54,7 +55,7 @@ func columnUpdatable(s Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.NewBool(a[1].Int() > 0 && relationKind(s, engine.OID(a[0].OID())) == "table"), nil
 }
 
-// fileNode is pg_relation_filenode. A view has no file.
+// fileNode implements pg_relation_filenode. A view has no file.
 func fileNode(s Session, _ *Call, a []Value) (Value, error) {
 	if kind := relationKind(s, engine.OID(a[0].OID())); kind == "view" || kind == "" {
 		return Value{}, nil

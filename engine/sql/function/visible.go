@@ -43,8 +43,8 @@ func tableIsVisible(s Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.NewBool(namespace.RelationVisible(s, oid, schema, name)), nil
 }
 
-// visible makes a function of a test. The test reports whether an object is visible, and whether it
-// exists. The function gives NULL if it does not.
+// visible converts a test to a Func. The test reports whether an object is visible and whether it exists. The Func
+// returns NULL if the object does not exist.
 func visible(test func(s Session, oid uint32) (is, exists bool)) Func {
 	return func(s Session, _ *Call, a []Value) (Value, error) {
 		is, exists := test(s, a[0].OID())
@@ -75,7 +75,7 @@ func functionIsVisible(s Session, oid uint32) (is, exists bool) {
 	return ok && inPath(s, f.Schema), ok
 }
 
-// inPath reports whether the search path has a schema that initdb has made.
+// inPath reports whether the search path contains the given built-in schema.
 func inPath(s Session, schema string) bool {
 	if schema == "pg_catalog" {
 		return true
