@@ -6,7 +6,7 @@ import (
 
 type finder = map[string]func(env Env, key value) Rows
 
-// lives has the tables with rows of the engine, by name.
+// lives maps the name of a system catalog to its live part: the rows that are generated from the engine's objects.
 var lives = map[string]live{
 	"pg_class":     {rows: classRows, size: relationCount, by: finder{"oid": classByOID, "relname": classByName}},
 	"pg_attribute": {rows: attributeRows, size: attributeCount, by: finder{"attrelid": attributesOf}},
@@ -125,12 +125,12 @@ func tablesNaming(env Env, key value) []*engine.Table {
 	return collect(env.Database().TablesNaming(keyOID(key)))
 }
 
-// tableOf returns the table that a key names.
+// tableOf returns a list that contains the table with the OID key, or nil if there is no such table.
 func tableOf(env Env, key value) []*engine.Table {
 	return found(env.Database().TableByOID(keyOID(key)))
 }
 
-// flat makes one list of the rows of each object.
+// flat concatenates the rows of all objects in list.
 func flat[T, R any](list []T, rows func(T) []R) []R {
 	var out []R
 	for _, x := range list {
@@ -139,7 +139,7 @@ func flat[T, R any](list []T, rows func(T) []R) []R {
 	return out
 }
 
-// allTables yields rows of every declared table.
+// allTables yields the rows of every user-defined table.
 func allTables(rows func(*engine.Table) [][]value) func(env Env) Rows {
 	return func(env Env) Rows { return each(flat(collect(env.Database().Tables), rows), fillRow) }
 }

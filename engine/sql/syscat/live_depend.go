@@ -80,7 +80,7 @@ func tableDependencies(t *engine.Table) []dependency {
 			d := part
 			d.ref, d.refColumn, d.kind = t.OID, n, 'a'
 			list = append(list, d)
-			if c.Kind == engine.ConstraintCheck { // once more, for the expression
+			if c.Kind == engine.ConstraintCheck { // A check has a second dependency, for its expression.
 				d.kind = 'n'
 				list = append(list, d)
 			}

@@ -24,7 +24,7 @@ func ACL(c *engine.Catalog, list acl.ACL) value {
 			return pgtypes.TextOf(pgtypes.Oid, oid(role))
 		}))
 	}
-	if len(elems) == 0 { // PostgreSQL makes these with a dimension, which psql 18 asks for
+	if len(elems) == 0 { // PostgreSQL's empty ACL has one dimension, and psql 18 checks for that.
 		return pgtypes.NewArray(&pgtypes.Array{Elem: pgtypes.AclItem, Dims: []pgtypes.Dim{{Lower: 1}}})
 	}
 	return pgtypes.List(pgtypes.AclItem, elems)
@@ -36,15 +36,15 @@ func schemas(env Env, list []*engine.Schema) Rows {
 	})
 }
 
-// firstRoles are the predefined roles that initdb makes before those of lower OIDs, and
-// lastRoles those that it makes behind greater ones.
+// initdb does not create the predefined roles in OID order. It creates firstRoles before some roles with lower OIDs,
+// and lastRoles after some roles with higher OIDs.
 var (
 	firstRoles = []engine.OID{engine.BootstrapSuperuser, engine.PgDatabaseOwner, engine.PgReadAllData, engine.PgWriteAllData}
 	lastRoles  = []engine.OID{engine.PgSignalBackend, engine.PgCheckpoint}
 )
 
-// inInitdbOrder puts roles into the order in which PostgreSQL finds them in pg_authid:
-// queries that do not sort show it (psql's \du, with the roles that a role is in).
+// inInitdbOrder sorts roles into their physical order in PostgreSQL's pg_authid. This order is visible in queries that
+// do not sort, such as the list of a role's memberships in psql's \du.
 func inInitdbOrder[T any](list []T, role func(T) engine.OID) []T {
 	rank := func(oid engine.OID) int {
 		switch i := slices.Index(lastRoles, oid); {
@@ -82,7 +82,7 @@ func timeValue(t engine.Time) value {
 	if !t.Set {
 		return null
 	}
-	return num(t.Micros) // both count from 2000
+	return num(t.Micros) // Both representations count from 2000-01-01.
 }
 
 func memberRow(row []value, m *engine.Membership) {
@@ -178,8 +178,8 @@ func sharedLabelRow(row []value, l *engine.SecurityLabel) {
 	copy(row, []value{oid(l.OID), oid(engine.OID(l.Class)), text(l.Provider), text(l.Label)})
 }
 
-// sharedDependRows returns which roles stand where: as owners (o) and in ACLs (a). PostgreSQL
-// leaves out roles that can't be dropped.
+// sharedDependRows returns the dependencies of objects on roles, as owners (o) and in ACLs (a). Like PostgreSQL, it
+// omits the roles that cannot be dropped.
 func sharedDependRows(env Env) Rows {
 	var rows [][]value
 	add := func(database, class, object, owner engine.OID, list acl.ACL) {

@@ -57,7 +57,7 @@ func someTypes(env Env, tables []*engine.Table, types []*engine.Type) Rows {
 	return chain(rows, func() Rows { return definedTypeRows(env, types) })
 }
 
-// recordedTypes are initdb's rows of pg_type by name.
+// recordedTypes maps the name of each built-in type to its row in pg_type.
 var recordedTypes = sync.OnceValue(func() map[string][]value {
 	r, _ := builtin.FindRelation("", "pg_type")
 	named, m := r.ColumnAt("typname"), map[string][]value{}
@@ -81,7 +81,7 @@ func typesWhere(column string, table func(key engine.OID) engine.OID) func(env E
 func typesNamed(env Env, key value) Rows {
 	db, name := env.Database(), key.Text()
 	tables, types := tablesNamed(env, name), definedTypesNamed(env, name)
-	if element, isArray := strings.CutPrefix(name, "_"); isArray && len(name)+maxCharBytes > maxNameBytes { // The name may be clipped.
+	if element, isArray := strings.CutPrefix(name, "_"); isArray && len(name)+maxCharBytes > maxNameBytes { // The name may have been truncated.
 		tables, types = collect(db.Tables), collect(db.Types)
 	} else if isArray {
 		tables, types = append(tables, tablesNamed(env, element)...), append(types, definedTypesNamed(env, element)...)
@@ -105,7 +105,7 @@ func definedTypesNamed(env Env, name string) (list []*engine.Type) {
 	return list
 }
 
-// tablesNamed looks in every schema.
+// tablesNamed returns the tables with the given name, in any schema.
 func tablesNamed(env Env, name string) (list []*engine.Table) {
 	env.Database().Schemas(func(s *engine.Schema) bool {
 		if r, ok := env.Database().Relation(s.OID, name); ok {
@@ -118,8 +118,8 @@ func tablesNamed(env Env, name string) (list []*engine.Table) {
 	return list
 }
 
-// typeDependencies returns the dependencies of a table's types. The row type goes with the table,
-// and the array with the row type.
+// typeDependencies returns the dependencies of a table's types. The row type depends on the table, and the array type
+// depends on the row type.
 func typeDependencies(t *engine.Table) []dependency {
 	row := RowType(t.OID)
 	if row == 0 {

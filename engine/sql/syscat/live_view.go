@@ -20,7 +20,7 @@ func viewClass(env Env, row []value, t *engine.Table) {
 	c.fill(row)
 }
 
-// ruleRows returns the row of pg_rewrite that makes a view, and none for a table.
+// ruleRows returns the row of pg_rewrite that defines a view. It returns no rows for a table.
 func ruleRows(t *engine.Table) [][]value {
 	if t.View == nil {
 		return nil
