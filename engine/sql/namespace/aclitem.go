@@ -9,7 +9,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// inputACLItem is aclitem's input: the item as it is shown again.
+// inputACLItem is the input function of aclitem. It returns the item in its canonical text form.
 func inputACLItem(s Session, text string) (value, error) {
 	item, err := ParseACLItem(s, text)
 	if err != nil {
@@ -59,7 +59,7 @@ func ParseACLItem(s Session, text string) (item acl.Item, err error) {
 	return item, nil
 }
 
-// aclModes reads the letters of an item.
+// aclModes parses the privilege letters of an aclitem.
 func aclModes(s string, item *acl.Item) (rest string, err error) {
 	var last acl.Privileges
 	for ; s != "" && s[0] != '/' && (s[0] == '*' || s[0]|0x20 >= 'a' && s[0]|0x20 <= 'z'); s = s[1:] {
@@ -69,7 +69,7 @@ func aclModes(s string, item *acl.Item) (rest string, err error) {
 		}
 		p, ok := acl.ParseLetter(s[0])
 		if s[0] == 'R' {
-			p, ok = acl.None, true // RULE, which there was once
+			p, ok = acl.None, true // RULE is an obsolete privilege.
 		}
 		if !ok {
 			return s, badACLItem(`invalid mode character: must be one of "%s"`, "arwdDxtXUCTcsA")
@@ -79,7 +79,7 @@ func aclModes(s string, item *acl.Item) (rest string, err error) {
 	return s, nil
 }
 
-// aclGrantor reads what is behind the slash. Without one the first superuser is meant.
+// aclGrantor parses the grantor, which follows the slash. If there is no slash, the grantor is the bootstrap superuser.
 func aclGrantor(s Session, text string, item *acl.Item) (rest string, err error) {
 	if text == "" || text[0] != '/' {
 		item.Grantor = engine.BootstrapSuperuser
@@ -97,10 +97,10 @@ func aclGrantor(s Session, text string, item *acl.Item) (rest string, err error)
 	return rest, err
 }
 
-// aclSpace is what isspace takes for space.
+// aclSpace lists the characters that C's isspace treats as white space.
 const aclSpace = " \t\n\v\f\r"
 
-// aclName is getid: a role's name or a key word, which may be quoted, with space around.
+// aclName parses a role name or a keyword, which may be quoted and surrounded by white space (PostgreSQL's getid).
 func aclName(s string) (name, rest string, err error) {
 	s = strings.TrimLeft(s, aclSpace)
 	var b strings.Builder
@@ -129,7 +129,7 @@ func aclRole(s Session, name string) (engine.OID, error) {
 	if oid, ok := Role(s, name); ok {
 		return oid, nil
 	}
-	if v, err := pgtypes.ParseText(pgtypes.Oid, name); err == nil { // of a role that is gone
+	if v, err := pgtypes.ParseText(pgtypes.Oid, name); err == nil { // A dropped role appears as its OID.
 		return engine.OID(v.OID()), nil
 	}
 	return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `role "%s" does not exist`, name)

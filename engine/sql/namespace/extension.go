@@ -19,8 +19,8 @@ func ExtensionFunctions(s Session, names []string) (list []*builtin.Function) {
 	return list
 }
 
-// memberVisible reports whether a name, with or without a schema, leads to what an extension has under
-// its last part.
+// memberVisible reports whether a possibly qualified name can refer to the extension member with the given OID. The
+// extension's schema must match the name's schema or, for an unqualified name, be in the search path.
 func memberVisible(s Session, names []string, oid uint32) bool {
 	if b := bindingsOf(s); b != nil {
 		return b.memberVisible(s, names, oid)

@@ -32,7 +32,7 @@ func resolveProc(s Session, text string) (uint32, error) {
 	return 0, sqlstate.Errorf(sqlstate.AmbiguousFunction, `more than one function named "%s"`, text)
 }
 
-// functionsNamed returns the functions that a name, maybe with a schema, may mean.
+// functionsNamed returns the functions that a possibly qualified name can refer to.
 func functionsNamed(names []string) []*builtin.Function {
 	switch len(names) {
 	case 1:
@@ -66,7 +66,7 @@ func ResolveProcedure(s Session, text string) (uint32, error) {
 	return 0, sqlstate.Errorf(sqlstate.UndefinedFunction, `function "%s" does not exist`, text)
 }
 
-// resolveOperator is regoperin and regoperatorin.
+// resolveOperator implements regoperin and regoperatorin.
 func resolveOperator(s Session, typ pgtypes.OID, text string) (uint32, error) {
 	if typ == pgtypes.Regoperator {
 		return resolveOperatorWithArgs(s, text)
@@ -109,7 +109,7 @@ func resolveOperatorWithArgs(s Session, text string) (uint32, error) {
 	return 0, sqlstate.Errorf(sqlstate.UndefinedFunction, "operator does not exist: %s", text)
 }
 
-// operatorsNamed returns the operators that a name, maybe with a schema, may mean.
+// operatorsNamed returns the operators that a possibly qualified name can refer to.
 func operatorsNamed(names []string) []*builtin.Operator {
 	if len(names) == 1 || len(names) == 2 && names[0] == "pg_catalog" {
 		return builtin.Operators(names[len(names)-1])

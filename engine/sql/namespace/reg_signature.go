@@ -8,14 +8,14 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// signatureArgs is the most that a signature may name (FUNC_MAX_ARGS).
+// signatureArgs is the maximum number of arguments in a signature (FUNC_MAX_ARGS).
 const signatureArgs = 100
 
-// signatureSpace is what may stand between the parts of a signature (scanner_isspace).
+// signatureSpace lists the white space characters allowed between the parts of a signature (scanner_isspace).
 const signatureSpace = " \t\n\r\f"
 
-// parseSignature reads name(type, type), the form of a function or operator with its
-// argument types (parseNameAndArgTypes). With none the word NONE is a type, too: 0.
+// parseSignature parses the signature of a function or operator, such as name(type, type) (parseNameAndArgTypes). If
+// none is set, it also accepts the word NONE as a type, and returns OID 0 for it.
 func parseSignature(s Session, text string, none bool) (names []string, args []pgtypes.OID, err error) {
 	open := indexUnquoted(text, "(")
 	if open < 0 {
@@ -52,8 +52,7 @@ func parseSignature(s Session, text string, none bool) (names []string, args []p
 	}
 }
 
-// cutTypeName takes the first type from a list with commas, which may stand in quotes and
-// parentheses as well.
+// cutTypeName splits the first type name off a comma-separated list. It ignores commas inside quotes and parentheses.
 func cutTypeName(list string) (name, rest string, comma bool, err error) {
 	depth, quoted, end := 0, false, len(list)
 scan:
@@ -78,7 +77,7 @@ scan:
 	return strings.TrimRight(list[:end], signatureSpace), strings.TrimPrefix(list[end:], ","), comma, nil
 }
 
-// indexUnquoted returns where a character first stands outside of double quotes, -1 if nowhere.
+// indexUnquoted returns the index of the first occurrence of a character outside double quotes, or -1 if there is none.
 func indexUnquoted(text, char string) int {
 	quoted := false
 	for i := range len(text) {
