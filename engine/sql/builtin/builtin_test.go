@@ -6,7 +6,7 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// TestTablesAreWhole: what one table says of another's rows is there.
+// TestTablesAreWhole checks that the recorded tables are complete, and that the functions of operators and casts exist.
 func TestTablesAreWhole(t *testing.T) {
 	tab := load()
 	if r, ok := FindRelation("", "pg_class"); !ok || r.OID != 1259 || len(relations().byOID) < 400 {
@@ -35,8 +35,8 @@ func TestTablesAreWhole(t *testing.T) {
 	}
 }
 
-// TestSequenceFunctions checks the functions that seqd is about. Clients may call them by OID, so
-// the OIDs must be PostgreSQL's.
+// TestSequenceFunctions checks the sequence functions, such as nextval. Clients can call them by OID, so the OIDs must
+// match PostgreSQL's.
 func TestSequenceFunctions(t *testing.T) {
 	for oid, want := range map[uint32]struct {
 		name string
@@ -57,7 +57,7 @@ func TestSequenceFunctions(t *testing.T) {
 	}
 }
 
-// TestRecordedRows: every recorded file can be read, and belongs to a relation.
+// TestRecordedRows checks that every recorded file can be read and belongs to a relation.
 func TestRecordedRows(t *testing.T) {
 	total := 0
 	for r := range Relations() {
