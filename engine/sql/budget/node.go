@@ -2,8 +2,8 @@
 //
 // Memory is counted at three levels. An Account holds the memory of one statement. A SessionAccount holds the
 // accounts of a session's statements and everything else that the session keeps alive. The Node holds all sessions.
-// When the node is short of memory, the largest consumer loses (shed.go). A backstop on the measured heap covers
-// memory that no account knows about (heap.go).
+// When the node is short of memory, it sheds (cancels or terminates) the largest consumer (shed.go). A backstop on
+// the measured heap covers memory that no account tracks (heap.go).
 package budget
 
 import (

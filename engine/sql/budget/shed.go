@@ -7,7 +7,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// This file decides who loses when the sessions of a node need more memory than the limit allows:
+// This file decides which session must give up memory when the sessions of a node need more than the limit allows:
 //
 //  1. A small session always proceeds at once.
 //  2. Sessions drop their caches, and unreachable large values are collected.
@@ -192,8 +192,8 @@ func (n *Node) dropCaches(requester *SessionAccount) {
 	}
 }
 
-// choose returns the session that must lose next, or nil if all sessions are small. It also returns the number of
-// bytes that earlier victims are about to release. The caller must hold n.shedding.
+// choose returns the next victim, or nil if all sessions are small. It also returns the number of bytes that earlier
+// victims are about to release. The caller must hold n.shedding.
 func (n *Node) choose(requester *SessionAccount) (victim *SessionAccount, why Shortage, releasing int64) {
 	type role struct {
 		used, most int64
