@@ -33,7 +33,7 @@ func TestCommandToCopy(t *testing.T) {
 		command, _, _ = strings.Cut(command, " (and")
 		got, err := exec.Command("sh", "-c", "printf %s "+command).Output()
 		if err != nil || string(got) != dir {
-			t.Errorf("%s: a shell makes %q of %s, %v", dir, got, command, err)
+			t.Errorf("%s: the shell printed %q for the command %s, error %v", dir, got, command, err)
 		}
 	}
 }
@@ -83,6 +83,6 @@ func TestBackupBelongsToTheOwnerOfItsDirectory(t *testing.T) {
 		_, err = writeBackup(&content, file)
 	}
 	if info, _ := os.Stat(path); err != nil || info.Sys().(*syscall.Stat_t).Uid != other {
-		t.Errorf("the backup has another owner (%v)", err)
+		t.Errorf("the backup is not owned by the owner of its directory (%v)", err)
 	}
 }

@@ -48,7 +48,7 @@ func TestRenewalKeepsOwnership(t *testing.T) {
 			info, err = os.Stat(filepath.Join(cfg.Dir, certs.ServerKey))
 		}
 		if err != nil || info.Sys().(*syscall.Stat_t).Uid != other {
-			t.Errorf("%s: the key has another owner (%v)", owned, err)
+			t.Errorf("%s: the key's owner has changed (%v)", owned, err)
 		}
 	}
 }
