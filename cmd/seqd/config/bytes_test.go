@@ -21,7 +21,7 @@ func TestBytes(t *testing.T) {
 	}
 	for _, text := range []string{"", "MB", "-1", "1XB", "nan", "inf", "1 2", "99999999TB"} {
 		if err := new(Bytes).UnmarshalText([]byte(text)); err == nil {
-			t.Errorf("%q is taken for a size", text)
+			t.Errorf("%q was accepted as a size, want an error", text)
 		}
 	}
 }
@@ -39,6 +39,6 @@ func TestMemoryFlags(t *testing.T) {
 		t.Errorf("%s, %s", cli.Serve.StatementMemory, cli.Serve.QueryMemory)
 	}
 	if _, _, err := parse(t, "--query-memory", "10"); err == nil {
-		t.Error("10 bytes for all statements are accepted")
+		t.Error("--query-memory 10 was accepted, want an error")
 	}
 }

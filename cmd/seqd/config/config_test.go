@@ -133,11 +133,11 @@ func TestSeveralAddresses(t *testing.T) {
 	}
 	for _, all := range []string{"*:5433", "0.0.0.0:5433"} {
 		if _, _, err := parse(t, "--listen", all); err == nil || !strings.Contains(err.Error(), "seqd cert db.example.org\n") {
-			t.Errorf("--listen %s: the first command makes no certificate with the names of clients: %v", all, err)
+			t.Errorf("--listen %s: the error does not suggest a seqd cert command with a host name: %v", all, err)
 		}
 	}
 	if _, _, err := parse(t, "--listen", "127.0.0.1:1,0.0.0.0:2"); err == nil || !strings.Contains(err.Error(), "--hba-file") {
-		t.Errorf("one of two on a network: %v", err)
+		t.Errorf("with one of two addresses not on loopback: got %v, want an error that names --hba-file", err)
 	}
 }
 
@@ -167,6 +167,6 @@ func TestBareHelpShowsTheServersFlags(t *testing.T) {
 		}
 	}
 	if !exited {
-		t.Error("went on after the help")
+		t.Error("the parser did not exit after printing the help")
 	}
 }

@@ -140,7 +140,7 @@ func TestNumbers(t *testing.T) {
 	}
 	for _, text := range []string{"1.5", "10,000", "100.000", "1.000.000", "ten", "", "inf"} {
 		if _, _, err := parse(t, "restore", "--skip", text, "b"); err == nil {
-			t.Errorf("%q is taken for a number", text)
+			t.Errorf("%q was accepted as a number, want an error", text)
 		}
 	}
 	cli, _, err := parse(t, "bench", "--cache", "1, 010, 100")
@@ -203,10 +203,10 @@ func TestDataDir(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s, err := withFile(t, "data-dir:\n"); err != nil || s.DataDir != emptyKey {
-		t.Errorf("the folder of release 0.1.0 is left: %v", err)
+		t.Errorf("an empty data-dir does not select the same directory as in release 0.1.0: %v", err)
 	}
 	if s, err := withFile(t, "data-dir: 007\nnode-id: 01\n"); err != nil || s.DataDir != "7" || s.NodeID != "1" {
-		t.Errorf("the names of release 0.1.0 are left: %+v, %v", s, err)
+		t.Errorf("numeric names are not read as in release 0.1.0: %+v, %v", s, err)
 	}
 }
 
