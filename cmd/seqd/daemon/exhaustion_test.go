@@ -134,7 +134,7 @@ func TestRemedies(t *testing.T) {
 	f, _ := manualMonitor(s.member)
 	levels := f.levels()
 	if last := levels[len(levels)-1].name; last != "laps" {
-		t.Errorf("%s is the least full", last)
+		t.Errorf("the least exhausted sequence is %s, want laps", last)
 	}
 	for _, l := range levels[:4] {
 		sql, _, _ := strings.Cut(l.remedy(), ",")

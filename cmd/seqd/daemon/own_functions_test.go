@@ -154,7 +154,7 @@ func TestWho(t *testing.T) {
 	})
 	db, _ := s.member.node.Catalog().Database("postgres")
 	if seq := slices.Collect(db.Sequences)[0]; len(db.AuditPages(seq.OID)) > 0 {
-		t.Error("what was kept is still there")
+		t.Error("the sequence still has allocation records")
 	}
 }
 

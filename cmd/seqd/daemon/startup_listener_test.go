@@ -36,14 +36,14 @@ func TestStartupListener(t *testing.T) {
 	told := make([]byte, 100)
 	n, err := systemd.Read(told)
 	if want := "READY=1\nSTATUS=it looks for b"; err != nil || string(told[:n]) != want {
-		t.Errorf("systemd is told %q, %v", told[:n], err)
+		t.Errorf("systemd received %q, %v; want READY=1 and the status", told[:n], err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	_, err = pgx.Connect(ctx, "postgres://postgres@"+listener.Addr().String()+"/postgres?sslmode=prefer")
 	var refusal *pgconn.PgError
 	if !errors.As(err, &refusal) || refusal.Code != "57P03" || !strings.HasSuffix(refusal.Message, "starting up: it looks for b") {
-		t.Errorf("refused with %v", err)
+		t.Errorf("got %v, want 57P03 (cannot_connect_now) with the startup status", err)
 	}
 	if err := l.close(); err != nil {
 		t.Fatal(err)
@@ -63,6 +63,6 @@ func TestStartupListener(t *testing.T) {
 	}
 	defer conn.Close()
 	if err := <-accepted; err != nil {
-		t.Errorf("the listener was not given back: %v", err)
+		t.Errorf("Accept failed after the startup listener released the socket: %v", err)
 	}
 }
