@@ -142,13 +142,13 @@ func TestProfilesAreOwnerOnly(t *testing.T) {
 		}
 	}
 	if len(away) != 6 || away[0] != conn.LocalAddr().String() {
-		t.Errorf("turned away: %q", away)
+		t.Errorf("rejected connections: %q, want 6, starting with this client's", away)
 	}
 	w := httptest.NewRecorder()
 	// The request appears to come from another machine.
 	s.http.Handler.ServeHTTP(w, httptest.NewRequest("GET", "/debug/pprof/cmdline", nil))
 	if w.Code != 403 {
-		t.Errorf("whose user nobody can know: %d", w.Code)
+		t.Errorf("a request whose OS user cannot be determined got status %d, want 403", w.Code)
 	}
 }
 
