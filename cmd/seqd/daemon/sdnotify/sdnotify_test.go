@@ -9,12 +9,12 @@ import (
 func TestSend(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "")
 	if err := Send(Ready); err != nil {
-		t.Errorf("nobody has asked: %v", err)
+		t.Errorf("Send without a notification socket returned %v, want nil", err)
 	}
 	path := filepath.Join(t.TempDir(), "notify")
 	t.Setenv("NOTIFY_SOCKET", path)
 	if err := Send(Ready); err == nil {
-		t.Error("nobody listens, and Send does not say so")
+		t.Error("Send to a socket with no listener succeeded, want an error")
 	}
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
