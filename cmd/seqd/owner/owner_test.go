@@ -60,7 +60,7 @@ func TestNewFilesBelongToTheOwner(t *testing.T) {
 	}
 }
 
-func TestLinksOfTheOwnerReachNothingElse(t *testing.T) {
+func TestSymlinksCannotEscapeDirectory(t *testing.T) {
 	roots, others := directories(t)
 	secret := filepath.Join(roots, "secret")
 	must(t, os.WriteFile(secret, []byte("old"), 0o660))
