@@ -91,7 +91,7 @@ func TestPageInBrowser(t *testing.T) {
 		}
 	}
 	if complaints := b.Complaints(); len(complaints) > 0 {
-		t.Errorf("the browser complains: %q", complaints)
+		t.Errorf("the browser reported errors: %q", complaints)
 	}
 	if requests := b.Requests(); len(requests) != views || slices.ContainsFunc(requests, func(u string) bool { return u != "file://"+file }) {
 		t.Errorf("requests: %q", requests)
@@ -107,13 +107,13 @@ func check(t *testing.T, name string, got seen) {
 		t.Errorf("%s: %d plots, %d unfolded, %d without a name; too small: %q; ids twice: %q", name, got.Plots, got.Unfolded, got.Nameless, got.Small, got.Twice)
 	}
 	if got.Smallest < 8 {
-		t.Errorf("%s: text of %.1f pixels", name, got.Smallest)
+		t.Errorf("%s: the smallest text is %.1f pixels, want at least 8", name, got.Smallest)
 	}
 	if len(got.Outside) > 0 {
-		t.Errorf("%s: outside of its plot: %q", name, got.Outside)
+		t.Errorf("%s: elements extend outside their plot: %q", name, got.Outside)
 	}
 	if len(got.Meeting) > 0 {
-		t.Errorf("%s: text over text: %q", name, got.Meeting)
+		t.Errorf("%s: overlapping text: %q", name, got.Meeting)
 	}
 }
 

@@ -23,7 +23,7 @@ func TestSections(t *testing.T) {
 		count[s.id] = len(s.figures)
 		for _, f := range s.figures {
 			if ids[f.id] {
-				t.Errorf("figure %s stands twice", f.id)
+				t.Errorf("figure %s appears twice", f.id)
 			}
 			ids[f.id] = true
 		}
@@ -74,7 +74,7 @@ func TestRateScale(t *testing.T) {
 		return rates([]series{s}).form
 	}
 	if of(10, 290) != linear || of(10, 310) != logarithmic || of(0, 310) != linear || of() != linear {
-		t.Error("the form of the scale")
+		t.Error("wrong choice between a linear and a logarithmic scale")
 	}
 }
 
@@ -154,7 +154,7 @@ func TestAnyShape(t *testing.T) {
 				t.Errorf("no %s", tt.want)
 			}
 			if strings.Contains(doc, "NaN") || strings.Contains(doc, "Inf") {
-				t.Error("a number that is none")
+				t.Error("the page contains NaN or Inf")
 			}
 			if _, err := Images(r, SVG); err != nil {
 				t.Error(err)
@@ -180,7 +180,7 @@ func TestPageEscapes(t *testing.T) {
 	r.Samples[0].Errors = []result.Error{{SQLState: "XX000", Message: evil, Count: 1}}
 	doc := shownBy(t, func(w io.Writer) error { return HTML(w, r) })
 	if strings.Contains(doc, "<script") {
-		t.Error("a script in the page")
+		t.Error("the page contains an unescaped script tag")
 	}
 	for _, banned := range []string{"http://", "https://", "url(", "@import", "src="} {
 		if rest := strings.ReplaceAll(doc, "http://www.w3.org/2000/svg", ""); strings.Contains(rest, banned) {
@@ -193,7 +193,7 @@ func TestPageEscapes(t *testing.T) {
 	}
 	for _, i := range images {
 		if strings.Contains(string(i.Bytes), "<script") {
-			t.Errorf("a script in %s", i.Name)
+			t.Errorf("%s contains an unescaped script tag", i.Name)
 		}
 	}
 }
@@ -244,7 +244,7 @@ func TestImages(t *testing.T) {
 			}
 		}
 		if !found {
-			t.Errorf("%s: nothing in the first target's colour", i.Name)
+			t.Errorf("%s: no element has the first target's color", i.Name)
 		}
 	}
 	if _, err := Images(r, "gif"); err == nil || !strings.Contains(err.Error(), "must be png or svg") {
