@@ -127,7 +127,7 @@ func TestBitFlips(t *testing.T) {
 		text[i] ^= 1 << (i % 7)
 		if r, err := Read(bytes.NewReader(text)); err == nil {
 			if err := Write(&bytes.Buffer{}, r); err != nil {
-				t.Errorf("byte %d: read, but not to be written: %v", i, err)
+				t.Errorf("byte %d: the corrupted file was read, but writing it back failed: %v", i, err)
 			}
 		}
 	}
