@@ -47,7 +47,7 @@ func fakeProc(t *testing.T) *cpuMeter {
 	return &cpuMeter{proc: dir, clock: clock}
 }
 
-func TestCPUOfATree(t *testing.T) {
+func TestCPUOfProcessTree(t *testing.T) {
 	m := fakeProc(t)
 	m.roots = []int{10}
 	if got, err := m.read(); err != nil || got != (10+11+13)*time.Millisecond+3100*time.Millisecond+4*500*time.Millisecond {
@@ -55,7 +55,7 @@ func TestCPUOfATree(t *testing.T) {
 	}
 	m.roots = []int{99}
 	if _, err := m.read(); err == nil {
-		t.Error("a server that is gone has used nothing")
+		t.Error("reading the CPU time of an exited process succeeded, want an error")
 	}
 }
 
@@ -82,7 +82,7 @@ func TestListenerOfThisProcess(t *testing.T) {
 	m := newCPUMeter()
 	pid, err := m.listener("127.0.0.1", l.Addr().(*net.TCPAddr).Port)
 	if err != nil || pid != os.Getpid() {
-		t.Errorf("process %d, %v; this is %d", pid, err, os.Getpid())
+		t.Errorf("got process %d, %v; want this process, %d", pid, err, os.Getpid())
 	}
 	m.roots = []int{pid}
 	before, err := m.read()
@@ -92,7 +92,7 @@ func TestListenerOfThisProcess(t *testing.T) {
 	for began := time.Now(); time.Since(began) < 3*time.Millisecond; { // Use CPU for less than one tick.
 	}
 	if after, err := m.read(); err != nil || after <= before || after%(time.Second/ticksPerSecond) == 0 {
-		t.Errorf("%v, after some work %v: %v", before, after, err)
+		t.Errorf("CPU time was %v before some work and %v after it, want a precise increase: %v", before, after, err)
 	}
 }
 

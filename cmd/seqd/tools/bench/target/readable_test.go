@@ -20,7 +20,7 @@ func TestReadableConnectionError(t *testing.T) {
 	l.Close()
 	_, err = pgconn.Connect(context.Background(), "host=127.0.0.1 user=u password=secret port="+strconv.Itoa(port))
 	if err == nil {
-		t.Fatal("somebody answers")
+		t.Fatal("the connection succeeded, want an error")
 	}
 	got := readable(err).Error()
 	if !strings.HasPrefix(got, "cannot connect: dial tcp 127.0.0.1:") || strings.Count(got, "dial") != 1 || strings.Contains(got, "secret") {
@@ -36,7 +36,7 @@ func TestReadableTimeout(t *testing.T) {
 	defer l.Close()
 	_, err = pgconn.Connect(context.Background(), "host=127.0.0.1 user=u connect_timeout=1 port="+strconv.Itoa(l.Addr().(*net.TCPAddr).Port))
 	if err == nil {
-		t.Fatal("somebody answers")
+		t.Fatal("the connection succeeded, want a timeout")
 	}
 	if got := readable(err).Error(); got != "timed out waiting for the server" {
 		t.Error(got)
