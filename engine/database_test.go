@@ -23,7 +23,7 @@ func TestBranch(t *testing.T) {
 		t.Errorf("the branch is at %+v", p.State)
 	}
 	if p, _ := s.store.Position(SequenceID{db, other}); p.State != (sequence.State{LastValue: 1}) {
-		t.Errorf("an item of an epoch that is over moved the branch to %+v", p.State)
+		t.Errorf("an item from an earlier epoch moved the branch to %+v", p.State)
 	}
 	if p := s.position(oid); p.State.LastValue != 33 {
 		t.Errorf("the template is at %+v", p.State)
@@ -37,7 +37,7 @@ func TestBranch(t *testing.T) {
 		t.Errorf("setval in the branch moved the template to %+v", p.State)
 	}
 	if find(s.begin(), "other") == nil {
-		t.Error("a drop in the branch reached the template")
+		t.Error("dropping a sequence in the branch also dropped it in the template")
 	}
 	// Duplicate names are rejected, including when two commands race.
 	again := *create
@@ -51,7 +51,7 @@ func TestBranch(t *testing.T) {
 		t.Errorf("effects %+v", r.Effects)
 	}
 	if _, ok := s.store.Position(SequenceID{db, oid}); ok {
-		t.Error("a position of a dropped database is left")
+		t.Error("the store still has a position of the dropped database")
 	}
 	s.must(errorOf(s.apply(&again)))
 }
@@ -64,21 +64,21 @@ func TestRenameDatabase(t *testing.T) {
 	next.Name = "e"
 	s.must(s.put(&next, &Comment{Class: ClassDatabase, OID: d.OID, Text: "x"}, &Setting{Database: d.OID, Config: []Parameter{{"a", "b"}}}))
 	if _, there := s.store.Catalog().Database("d"); there {
-		t.Error("the old name is there")
+		t.Error("the database is still found under its old name")
 	}
 	e, ok := s.store.Catalog().Database("e")
 	if !ok || e.OID != d.OID {
-		t.Fatal("the new name is not there")
+		t.Fatal("the database is not found under its new name")
 	}
 	if _, ok := e.Schema("public"); !ok {
-		t.Error("what it held is gone")
+		t.Error("the renamed database has lost its public schema")
 	}
 	s.must(errorOf(s.apply(&DropDatabase{OID: e.OID, Expect: e.Version})))
 	if _, there := s.store.Catalog().Comment(ClassDatabase, d.OID); there {
-		t.Error("its comment is left")
+		t.Error("the dropped database's comment still exists")
 	}
 	if _, there := s.store.Catalog().Setting(d.OID, 0); there {
-		t.Error("its settings are left")
+		t.Error("the dropped database's settings still exist")
 	}
 }
 

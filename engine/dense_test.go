@@ -165,7 +165,7 @@ func TestPackedPosition(t *testing.T) {
 		}
 	}
 	if err := manyRestore(maxIndex + 1); err == nil {
-		t.Error("an epoch that no log reaches was restored")
+		t.Error("restoring an epoch above the largest log index succeeded, want an error")
 	}
 }
 
@@ -229,7 +229,7 @@ func TestDenseHasOneForm(t *testing.T) {
 			fresh.put(x, v)
 		}
 		if !sameNodes(b.root, fresh.root) || b.len() != len(twin) {
-			t.Fatal("equal tables have other nodes")
+			t.Fatal("equal tables have different nodes")
 		}
 		var gone, come, wantGone, wantCome []int
 		differences(a.root, b.root, func(x, y int) bool { return x == y }, func(v int) { gone = append(gone, v) }, func(v int) { come = append(come, v) })
@@ -247,7 +247,7 @@ func TestDenseHasOneForm(t *testing.T) {
 			slices.Sort(list)
 		}
 		if !slices.Equal(gone, wantGone) || !slices.Equal(come, wantCome) {
-			t.Fatalf("gone %v, not %v; come %v, not %v", gone, wantGone, come, wantCome)
+			t.Fatalf("removed %v, want %v; added %v, want %v", gone, wantGone, come, wantCome)
 		}
 	}
 }

@@ -100,9 +100,9 @@ func TestConcurrentUpdate(t *testing.T) {
 	s.wants(errorOf(s.commit(b)), sqlstate.SerializationFailure, "could not serialize")
 }
 
-// TestNothingDangles runs pairs of transactions that together would leave a dangling reference. The first must
+// TestNoDanglingReferences runs pairs of transactions that together would leave a dangling reference. The first must
 // commit and the second must be rejected.
-func TestNothingDangles(t *testing.T) {
+func TestNoDanglingReferences(t *testing.T) {
 	type step func(s *script, tx *Tx)
 	owned := func(s *script, tx *Tx) {
 		table, _ := tx.Database().Relation(PublicNamespace, "t")
@@ -190,7 +190,7 @@ func TestNothingDangles(t *testing.T) {
 				t.Errorf("%s (other order: %v): %v", name, swap, r.Err)
 			}
 			if s.store.Catalog() != before {
-				t.Errorf("%s: a refused commit changed the catalog", name)
+				t.Errorf("%s: a rejected commit changed the catalog", name)
 			}
 		}
 	}
@@ -245,7 +245,7 @@ func TestDropColumnDropsComment(t *testing.T) {
 	next.Columns[0].Dropped = true
 	s.must(s.put(next))
 	if _, there := s.db().Comment(ClassRelation, table.OID, 1); there {
-		t.Error("the comment on a dropped column is there")
+		t.Error("the comment on the dropped column still exists")
 	}
 	if text, _ := s.db().Comment(ClassRelation, table.OID, 2); text != "b" {
 		t.Error("the comment on the other column is gone")
@@ -262,7 +262,7 @@ func TestCircularMembership(t *testing.T) {
 	s.wants(errorOf(s.commit(tx)), sqlstate.InvalidGrantOperation, `role "a" is a member of role "b"`)
 }
 
-func TestDroppedAndMadeAgainInOneTransaction(t *testing.T) {
+func TestDropAndRecreateInOneTransaction(t *testing.T) {
 	s := newScript(t)
 	c := &Comment{Class: ClassSchema, OID: PublicNamespace, Text: "new"}
 	tx := s.begin()

@@ -95,10 +95,10 @@ func TestRows(t *testing.T) {
 		model = now
 		rows := s.Contents().Rows(PostgresDatabase, table)
 		if !slices.Equal(valuesOf(rows), model) {
-			t.Fatalf("committed are %q, not %q", valuesOf(rows), model)
+			t.Fatalf("the committed rows are %q, want %q", valuesOf(rows), model)
 		}
 		if rows.Bytes != new(RowMeter).Measure(s.Contents()) {
-			t.Fatalf("%d bytes are counted, there are %d", rows.Bytes, new(RowMeter).Measure(s.Contents()))
+			t.Fatalf("the rows are counted as %d bytes, want %d", rows.Bytes, new(RowMeter).Measure(s.Contents()))
 		}
 	}
 }
@@ -114,10 +114,10 @@ func checkRowUsage(t *testing.T, tx *Tx, table OID, seen *Rows) {
 	}
 }
 
-// TestRowsOfOthers verifies that a commit is rejected if another transaction has changed rows that it depends on,
-// even if the table was empty. It also verifies that a branch has its own rows, which use no extra memory until it
-// changes them.
-func TestRowsOfOthers(t *testing.T) {
+// TestRowConflictsAndBranchRows verifies that a commit is rejected if another transaction has changed rows that it
+// depends on, even if the table was empty. It also verifies that a branch has its own rows, which use no extra memory
+// until it changes them.
+func TestRowConflictsAndBranchRows(t *testing.T) {
 	s, table := rowsStore(t)
 	begin := func(database OID) *Tx {
 		tx := Begin(s.Catalog(), database, nil)
@@ -138,11 +138,11 @@ func TestRowsOfOthers(t *testing.T) {
 	}
 	for _, tx := range []*Tx{reads, late} {
 		if r := s.Apply(4, tx.Commit()); r.Err == nil {
-			t.Error("a transaction has overlooked the rows of another one")
+			t.Error("a commit that conflicts with another transaction's rows succeeded, want an error")
 		}
 	}
 	if s.Catalog() != s.Contents().Catalog {
-		t.Error("the contents have another catalog")
+		t.Error("Contents().Catalog differs from Catalog()")
 	}
 	before := new(RowMeter).Measure(s.Contents())
 	r := s.Apply(5, &CreateDatabase{Database: DatabaseInfo{OID: 16500, Name: "branch", Owner: BootstrapSuperuser, ConnectionLimit: -1}, Template: PostgresDatabase})
@@ -169,7 +169,7 @@ func TestRowsOfOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r := s.Apply(7, drop.Commit()); r.Err != nil || s.Contents().Rows(PostgresDatabase, table) != nil || s.Contents().Rows(16500, table) == nil {
-		t.Errorf("%v: the rows of a dropped table", r.Err)
+		t.Errorf("error %v; want the dropped table's rows removed from this database and kept in the branch", r.Err)
 	}
 }
 

@@ -147,14 +147,14 @@ func TestDropDoesNotScanWrites(t *testing.T) {
 	}
 	for _, oid := range oids {
 		if n := len(tx.attached[parent{ClassRelation, oid}]); n != 1 {
-			t.Fatalf("%d writes are looked at, want 1", n)
+			t.Fatalf("the drop would examine %d writes, want 1", n)
 		}
 		if err := tx.Drop(RelationKey(oid)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if tx.Dirty() {
-		t.Error("comments are left of what was made and dropped")
+		t.Error("the transaction still has comments on objects that it created and dropped")
 	}
 }
 
@@ -197,7 +197,7 @@ func TestManyTemporaryObjects(t *testing.T) {
 	few := add(100)
 	add(2000)
 	if many := add(100); many > 4*few {
-		t.Errorf("the first hundred take %d bytes, a hundred after two thousand %d", few, many)
+		t.Errorf("the first 100 objects allocate %d bytes, but 100 more after 2,000 allocate %d", few, many)
 	}
 }
 
@@ -226,7 +226,7 @@ func TestRefreshWithOtherDatabases(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		s.create(tx, "last")
 		if tx.Drop(find(tx, "last").Key()) != nil || commitOf(tx) != want {
-			t.Error("the transaction's changes are others")
+			t.Error("the transaction's changes differ after the refresh")
 		}
 		s.must(errorOf(s.commit(tx)))
 		return after.TotalAlloc - before.TotalAlloc

@@ -20,7 +20,7 @@ func TestTemporaryObjectsArePrivate(t *testing.T) {
 	s := newScript(t)
 	temp := NewTemp(PostgresDatabase, 3)
 	if temp.Over(s.store.Catalog()) != s.store.Catalog() {
-		t.Error("a session without temporary objects does not see the catalog itself")
+		t.Error("a session without temporary objects does not use the shared catalog directly")
 	}
 	tx := Begin(s.store.Catalog(), PostgresDatabase, temp)
 	oid := s.tempSequence(tx, temp, "t")
@@ -34,26 +34,26 @@ func TestTemporaryObjectsArePrivate(t *testing.T) {
 	p.State.LastValue = 9
 	tx.KeepTemp()
 	if temp.Empty() {
-		t.Error("nothing was kept")
+		t.Error("the temporary objects were not kept after the commit")
 	}
 
 	view := temp.Over(s.store.Catalog())
 	if view != temp.Over(s.store.Catalog()) {
-		t.Error("two answers for one catalog")
+		t.Error("Over returned two different views of the same catalog")
 	}
 	db, _ := view.DatabaseByOID(PostgresDatabase)
 	schema, ok := db.Schema("pg_temp_3")
 	if !ok || schema.OID != temp.Schema() {
-		t.Fatal("the schema is not there")
+		t.Fatal("the temporary schema is missing")
 	}
 	if _, ok := db.Sequence(schema.OID, "t"); !ok {
-		t.Error("the sequence is not there")
+		t.Error("the temporary sequence is missing")
 	}
 	if _, ok := s.db().SequenceByOID(oid); ok {
-		t.Error("others see it")
+		t.Error("other sessions see the temporary sequence")
 	}
 	if s.store.Catalog().NextOID() >= FirstTemporaryOID {
-		t.Error("the OID counter has moved into the temporary ones")
+		t.Error("the OID counter has moved into the range of temporary OIDs")
 	}
 
 	// A nextval is not rolled back unless the transaction also created or altered the sequence.
@@ -63,7 +63,7 @@ func TestTemporaryObjectsArePrivate(t *testing.T) {
 	}
 	tx.temp.positions[oid].State.LastValue = 10
 	if p, _ := temp.Position(oid); p.State.LastValue != 10 {
-		t.Error("the value went back")
+		t.Error("a nextval on the temporary sequence is not visible outside its transaction")
 	}
 
 	temp.Clear()
@@ -81,7 +81,7 @@ func TestTemporaryObjectsAndRollback(t *testing.T) {
 	tx.RollbackTo(before)
 	oid := s.tempSequence(tx, temp, "a") // the name is available again, and the schema still exists
 	if tx.Commit() != nil {
-		t.Error("there is something to be logged")
+		t.Error("Commit returned a command for the Raft log, want nil")
 	}
 	tx.KeepTemp()
 
@@ -127,10 +127,10 @@ func TestTemporaryNamesHideNothing(t *testing.T) {
 	s.must(s.put(s.table("t", "a")))
 	tx.Refresh(s.store.Catalog())
 	if _, ok := tx.Database().Relation(PublicNamespace, "t"); !ok {
-		t.Error("the other's table is not seen")
+		t.Error("the table that another transaction committed is not visible")
 	}
 	if _, ok := tx.Database().Sequence(temp.Schema(), "s"); !ok {
-		t.Error("the own sequence is gone")
+		t.Error("the session's own temporary sequence is missing")
 	}
 }
 

@@ -22,7 +22,7 @@ func TestConcurrentRowChanges(t *testing.T) {
 		}
 		tx.Delete(table, old)
 		if _, ok := tx.Add(table, Row{Number: 1}); ok {
-			t.Fatal("a number was given that a committed row has")
+			t.Fatal("Add accepted the number of a committed row")
 		}
 		tx.Add(table, Row{Number: number, Values: values})
 		return tx
@@ -34,7 +34,7 @@ func TestConcurrentRowChanges(t *testing.T) {
 	}
 	for i, tx := range losers {
 		if tx.Follow(table, newest()) == nil || s.Apply(5, tx.Commit()).Err == nil {
-			t.Errorf("loser %d goes on", i)
+			t.Errorf("conflicting transaction %d succeeded, want an error", i)
 		}
 	}
 	if err := early.Follow(table, newest()); err != nil {
@@ -47,7 +47,7 @@ func TestConcurrentRowChanges(t *testing.T) {
 		t.Errorf("%q, next %d, %v", valuesOf(newest()), newest().NextNumber(), r.Err)
 	}
 	if _, ok := early.Add(table, Row{Number: math.MaxUint32}); ok {
-		t.Error("a scan would begin again behind this number")
+		t.Error("Add accepted row number MaxUint32, after which a scan would wrap around")
 	}
 }
 

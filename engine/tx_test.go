@@ -61,7 +61,7 @@ func TestTransactionIsPrivateUntilCommitted(t *testing.T) {
 		t.Error("the transaction does not see its own sequence")
 	}
 	if find(s.begin(), "a") != nil {
-		t.Error("others see it before the commit")
+		t.Error("another transaction sees the sequence before the commit")
 	}
 	if r := s.commit(tx); r.Err != nil {
 		t.Fatal(r.Err)
@@ -108,7 +108,7 @@ func TestCreatedAndDroppedLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if tx.Dirty() || tx.Commit() != nil {
-		t.Error("there is something to commit")
+		t.Error("the transaction has changes to commit, want none")
 	}
 }
 
@@ -149,7 +149,7 @@ func TestTransactionSeesWhatOthersCommit(t *testing.T) {
 	for range 2 {
 		mine.Refresh(s.store.Catalog())
 		if find(mine, "mine") == nil || find(mine, "theirs") == nil {
-			t.Fatal("own and others' sequences are not both seen")
+			t.Fatal("the transaction does not see both its own sequence and the one that another committed")
 		}
 		mine.RollbackTo(sp) // returns to a catalog from before the other transaction's commit
 	}
@@ -159,7 +159,7 @@ func TestTransactionSeesWhatOthersCommit(t *testing.T) {
 	s.commit(clash)
 	mine.Refresh(s.store.Catalog())
 	if seq := find(mine, "mine"); seq == nil || seq.Version != 0 {
-		t.Errorf("the transaction lost sight of its own sequence: %+v", seq)
+		t.Errorf("the transaction no longer sees its own uncommitted sequence: %+v", seq)
 	}
 	if r := s.commit(mine); r.Err == nil || r.Err.Code != sqlstate.DuplicateTable {
 		t.Errorf("commit: %v", r.Err)
@@ -219,7 +219,7 @@ func TestLostRaces(t *testing.T) {
 				t.Errorf("commit: %v, want %s", r.Err, c.want)
 			}
 			if c.want == "40001" && s.position(oid) != before {
-				t.Error("a refused commit moved the position")
+				t.Error("a rejected commit moved the position")
 			}
 		})
 	}
@@ -313,7 +313,7 @@ func TestReserveAndReleaseRespectTheEpoch(t *testing.T) {
 	s.apply(&SetVal{ID: id, State: sequence.State{LastValue: 100}})
 	r = s.apply(&Release{Items: []ReleaseItem{{ID: id, Epoch: epoch, State: sequence.State{LastValue: 3, IsCalled: true}}}})
 	if r.Effects[0].Kind != EffectRejected || s.position(oid).State.LastValue != 100 {
-		t.Errorf("a release from before setval was taken: %+v", s.position(oid))
+		t.Errorf("a release from before the setval was applied, want it rejected: %+v", s.position(oid))
 	}
 }
 
@@ -356,7 +356,7 @@ func TestSnapshotIsImmutable(t *testing.T) {
 		}
 	}
 	if len(snapshots) < 10 {
-		t.Fatal("too few snapshots to mean anything")
+		t.Fatal("fewer than 10 snapshots were taken, too few for a meaningful test")
 	}
 	for i, k := range snapshots {
 		if dump(k.store) != k.text {

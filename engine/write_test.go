@@ -18,12 +18,12 @@ func TestOutdated(t *testing.T) {
 	tx := commit(10, &Put{Object: &Schema{OID: oid, Name: "a", Owner: db.Owner}})
 	read := tx.Get(Key{Class: ClassSchema, OID: oid})
 	if tx.Outdated(read) {
-		t.Error("the current version is outdated")
+		t.Error("Outdated = true for the current version, want false")
 	}
 	if tx = commit(11, &Put{Object: &Schema{OID: oid, Name: "b", Owner: db.Owner}, Expect: 10}); !tx.Outdated(read) {
-		t.Error("a replaced version is not outdated")
+		t.Error("Outdated = false for a replaced version, want true")
 	}
 	if tx = commit(12, &Drop{Key: read.Key(), Expect: 11}); !tx.Outdated(read) {
-		t.Error("a dropped object is not outdated")
+		t.Error("Outdated = false for a dropped object, want true")
 	}
 }
