@@ -27,7 +27,7 @@ func TestDefault(t *testing.T) {
 		}
 	}
 	if len(kinds) != 13 {
-		t.Error("a kind is not in the table above")
+		t.Error("the number of kinds has changed; update the table in this test")
 	}
 }
 
@@ -50,7 +50,7 @@ func TestNewOwner(t *testing.T) {
 		t.Error(got)
 	}
 	if ACL(nil).NewOwner(1, 2) != nil {
-		t.Error("the default is not the default any more")
+		t.Error("NewOwner of the default (nil) ACL is not nil")
 	}
 }
 

@@ -235,7 +235,7 @@ func TestRecordedGrants(t *testing.T) {
 	}
 	for _, code := range []string{"", "01007", "01006", "42501", "0LP01", "2BP01"} {
 		if kinds[code] < 4 {
-			t.Errorf("%q happened %d times only: the record shows too little", code, kinds[code])
+			t.Errorf("%q occurs only %d times in the recording, want at least 4", code, kinds[code])
 		}
 	}
 }
