@@ -22,7 +22,7 @@ func TestLists(t *testing.T) {
 		t.Error("a clone shares its entries with the list")
 	}
 	if Clone[int](nil) != nil {
-		t.Error("the clone of no list is one")
+		t.Error("Clone(nil) is not nil")
 	}
 }
 
