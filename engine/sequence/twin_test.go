@@ -173,7 +173,7 @@ func TestRepeatMatchesNext(t *testing.T) {
 		}
 		left := stepsLeft(p, at.LastValue)
 		if fetches < n && at.IsCalled && (left >= uint64(p.Cache)+logVals || fetches == 0 && min(left, uint64(at.LogCount)) >= uint64(p.Cache)) {
-			t.Fatalf("case %d: %+v %+v, %d of %d fetches, and one more was to be had", i, p, s, fetches, n)
+			t.Fatalf("case %d: %+v %+v, repeated only %d of %d fetches although another was possible", i, p, s, fetches, n)
 		}
 	}
 	if repeated < 1_000_000 || records < 100_000 {
