@@ -25,7 +25,7 @@ func TestSendAndParkWithFullSocket(t *testing.T) {
 		sent = append(sent, answer...)
 		c.poller = l
 		if !c.SendAndPark(answer, serve) {
-			t.Fatal("the poller has not taken the answer")
+			t.Fatal("SendAndPark = false, want the poller to accept the response")
 		}
 		clear(answer)
 		if l.send(); !c.notify() { // the connection was not parked, so serve writes the rest
@@ -36,7 +36,7 @@ func TestSendAndParkWithFullSocket(t *testing.T) {
 	_ = client.SetDeadline(time.Now().Add(time.Minute))
 	got, err := io.ReadAll(client)
 	if err != nil || <-written != nil || !bytes.Equal(got, append(sent, "end"...)) {
-		t.Errorf("%d of %d bytes, or other ones: %v", len(got), len(sent)+len("end"), err)
+		t.Errorf("received %d of %d bytes, or the wrong bytes: %v", len(got), len(sent)+len("end"), err)
 	}
 }
 
@@ -51,7 +51,7 @@ func TestSendAndParkIsRefused(t *testing.T) {
 	} {
 		c.poller = l
 		if c.SendAndPark([]byte("x"), nil) {
-			t.Error("taken although ", why)
+			t.Error("SendAndPark succeeded although ", why)
 		}
 	}
 }

@@ -121,9 +121,9 @@ func TestBlockedOwnerDoesNotStallOthers(t *testing.T) {
 	}
 }
 
-// TestCrowd runs many clients that connect, send random single and pipelined requests, and disconnect. Responses
+// TestManyClients runs many clients that connect, send random single and pipelined requests, and disconnect. Responses
 // must arrive in order, and no connection may have two owners at once.
-func TestCrowd(t *testing.T) {
+func TestManyClients(t *testing.T) {
 	var crowd sync.WaitGroup
 	for i := range 50 {
 		crowd.Go(func() {
@@ -132,7 +132,7 @@ func TestCrowd(t *testing.T) {
 				var inside atomic.Int32
 				client, e := startEcho(t, func(c *Conn, b byte) {
 					if inside.Add(1) != 1 {
-						t.Error("two serve one connection")
+						t.Error("two goroutines serve the same connection")
 					}
 					switch b % 16 {
 					case 0:
@@ -190,7 +190,7 @@ func TestWriteWaits(t *testing.T) {
 	read := func(n int) {
 		_ = client.SetReadDeadline(time.Now().Add(time.Minute))
 		if _, err := io.CopyN(io.Discard, client, int64(n)); err != nil {
-			t.Errorf("what was written has not arrived: %v", err)
+			t.Errorf("reading the written bytes: %v", err)
 		}
 	}
 	b := make([]byte, 16<<20) // larger than the socket buffers
@@ -215,16 +215,16 @@ func TestWriteWaits(t *testing.T) {
 	}
 	_ = c.SetWriteDeadline(time.Now().Add(time.Millisecond))
 	if err := flood(); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("a client that does not read: %v", err)
+		t.Errorf("writing to a client that does not read returned %v, want a timeout", err)
 	}
 	_ = c.SetWriteDeadline(time.Time{})
 	go func() { time.Sleep(time.Millisecond); c.InterruptWrites() }()
 	if err := flood(); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("InterruptWrites has not ended a write that waits: %v", err)
+		t.Errorf("a blocked Write returned %v after InterruptWrites, want a timeout", err)
 	}
 	read(unread)
 	if _, err := c.Write(b[:1]); err != nil {
-		t.Errorf("a write that need not wait, after InterruptWrites: %v", err)
+		t.Errorf("a nonblocking Write failed after InterruptWrites: %v", err)
 	}
 }
 
@@ -241,7 +241,7 @@ func TestDeadlineDuringRead(t *testing.T) {
 		setter.Go(func() { _ = c.SetReadDeadline(time.Unix(1, 0)); set.Store(true) })
 		for _, err := c.Read(b); err == ErrWouldBlock; _, err = c.Read(b) {
 			if set.Load() && c.Park(func() {}) {
-				t.Fatal("the connection waits beyond its deadline")
+				t.Fatal("the connection was parked past its deadline")
 			}
 		}
 		setter.Wait()

@@ -26,7 +26,7 @@ func ringOrSkip(t *testing.T) *ring {
 	_ = unix.Close(int(fd))
 	r := newRing()
 	if r == nil {
-		t.Fatal("the system has io_uring, and it is not used")
+		t.Fatal("io_uring is available but is not used")
 	}
 	t.Cleanup(r.close)
 	return r
@@ -71,7 +71,7 @@ func TestRing(t *testing.T) {
 		conns[i].Release()
 		_ = client.SetDeadline(time.Now().Add(time.Minute))
 		if got, err := io.ReadAll(client); err != nil || !bytes.Equal(got, sent[i]) {
-			t.Errorf("client %d has %d of %d bytes, or other ones: %v", i, len(got), len(sent[i]), err)
+			t.Errorf("client %d received %d of %d bytes, or the wrong bytes: %v", i, len(got), len(sent[i]), err)
 		}
 	}
 }
