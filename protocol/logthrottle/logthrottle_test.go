@@ -16,9 +16,9 @@ func TestThrottle(t *testing.T) {
 		}
 	}
 	if len(told) != 3 || told[0] != 1 || told[1] != 120 || told[2] != 120 {
-		t.Errorf("told of %v", told)
+		t.Errorf("the logged counts are %v, want [1 120 120]", told)
 	}
 	if r.Due("other", start) != 1 {
-		t.Error("another kind is not told at once")
+		t.Error("the first message of another kind is not due immediately")
 	}
 }
