@@ -60,10 +60,10 @@ func TestOtherUser(t *testing.T) {
 		accepted, dialled := pair(t, address[0], address[1], as)
 		var stranger *loopback.UntrustedError
 		if err := loopback.Trust(soon(t), accepted); !errors.As(err, &stranger) || stranger.User != otheruser.Nobody {
-			t.Errorf("who has dialled %s: %v", address[0], err)
+			t.Errorf("Trust of a connection that another user dialed to %s returned %v, want an error that identifies the user", address[0], err)
 		}
 		if err := loopback.Trust(soon(t), dialled); err != nil {
-			t.Errorf("who has accepted: %v", err)
+			t.Errorf("Trust of the accepting side returned %v, want nil", err)
 		}
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -81,7 +81,7 @@ func TestOtherUser(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	if u, err := loopback.Peer(ctx, dialled); !errors.Is(err, loopback.ErrUnknown) {
-		t.Errorf("not accepted yet: user %d, %v", u, err)
+		t.Errorf("Peer before Accept = %d, %v; want ErrUnknown", u, err)
 	}
 	otheruser.Do(t, func() {
 		accepted, err := l.Accept()
@@ -91,7 +91,7 @@ func TestOtherUser(t *testing.T) {
 		t.Cleanup(func() { _ = accepted.Close() })
 	})
 	if u, err := loopback.Peer(soon(t), dialled); u != otheruser.Nobody || err != nil {
-		t.Errorf("accepted by nobody: user %d, %v", u, err)
+		t.Errorf("Peer of a connection accepted by user nobody = %d, %v; want that user", u, err)
 	}
 }
 

@@ -58,14 +58,14 @@ func TestFindInList(t *testing.T) {
 		}
 	}
 	if _, known, err := findInList(list, six, server); known || err != nil {
-		t.Errorf("not there: %t, %v", known, err)
+		t.Errorf("findInList of a missing connection = %t, %v; want false, nil", known, err)
 	}
 	if _, _, err := findInList(list, other, server); err == nil {
-		t.Error("two users of one connection are one")
+		t.Error("findInList of a connection with two different users succeeded, want an error")
 	}
 	for _, broken := range [][]byte{list[:len(list)-8], append(append([]byte(nil), edge...), make([]byte, 8)...)} {
 		if _, _, err := findInList(broken, four, server); err == nil {
-			t.Error("a list that can't be read is believed")
+			t.Error("findInList of a malformed list succeeded, want an error")
 		}
 	}
 }

@@ -37,7 +37,7 @@ func TestIPv4ByIPv6(t *testing.T) {
 	}
 	end, other := addrPort(accepted.RemoteAddr()), addrPort(accepted.LocalAddr())
 	if s, err := lookupProc(end, other); err != nil || s.inode == 0 {
-		t.Errorf("in the list: %+v, %v", s, err)
+		t.Errorf("lookupProc = %+v, %v; want a socket with an inode", s, err)
 	}
 }
 
@@ -66,10 +66,10 @@ func TestTable(t *testing.T) {
 		}
 		listed, err := lookupProc(end, other)
 		if err != nil || listed != asked || asked.inode == 0 || asked.uid != uint32(os.Getuid()) {
-			t.Errorf("asked: %+v, listed: %+v, %v", asked, listed, err)
+			t.Errorf("the kernel query returned %+v and the /proc list %+v, error %v; want the same socket of this user", asked, listed, err)
 		}
 		if s, err := lookupProc(end, netip.AddrPortFrom(other.Addr(), 1)); s != (socket{}) || err != nil {
-			t.Errorf("a connection that is not there: %+v, %v", s, err)
+			t.Errorf("lookupProc of a missing connection = %+v, %v; want no socket and no error", s, err)
 		}
 	}
 }
