@@ -14,7 +14,7 @@ import (
 
 var (
 	rewrite = flag.Bool("rewrite", false, "record testdata/verifiers.txt from the PostgreSQL 15 at SEQD_PG_DSN, a server of encoding UTF8")
-	every   = flag.Int("every", 1000, "with -rewrite: also compare each character whose number is a multiple of this, which writes nothing")
+	every   = flag.Int("every", 1000, "with -rewrite: also compare each code point that is a multiple of this number (the results are not recorded)")
 )
 
 // odd lists characters that SASLprep maps, normalizes or prohibits, and some of their neighbors.
@@ -53,7 +53,7 @@ func TestSASLprep(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !fitsNow(password, text) {
-			t.Errorf("%s: PostgreSQL prepares it otherwise than %q", quoted, prepare(password))
+			t.Errorf("%s: PostgreSQL's SASLprep result differs from %q", quoted, prepare(password))
 		}
 	}
 }
@@ -90,16 +90,16 @@ func recordVerifiers(t *testing.T, file string) {
 	for r := rune(0x80); r <= 0x10ffff; r++ {
 		if int(r)%*every == 0 && (r < 0xd800 || r >= 0xe000) {
 			if password := "a" + string(r) + "\u00bd"; !fitsNow(password, made(password)) {
-				t.Errorf("%+q: PostgreSQL prepares it otherwise than %+q", password, prepare(password))
+				t.Errorf("%+q: PostgreSQL's SASLprep result differs from %+q", password, prepare(password))
 			}
 		}
 	}
 }
 
-// TestVerifiersOfReleases checks that a verifier created by release 0.1.0 for an unusual password still matches.
-func TestVerifiersOfReleases(t *testing.T) {
+// TestVerifierFromOldRelease checks that a verifier created by release 0.1.0 for an unusual password still matches.
+func TestVerifierFromOldRelease(t *testing.T) {
 	v := derive("ab", []byte("salt"), 10) // release 0.1.0 removed U+200B
 	if !v.Matches("a\u200bb") || v.Matches("a b") {
-		t.Error("a verifier that the release before has made")
+		t.Error("a verifier from release 0.1.0 rejects its password or accepts a wrong one")
 	}
 }

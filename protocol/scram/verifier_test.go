@@ -23,7 +23,7 @@ func TestVerifiersOfPostgres(t *testing.T) {
 			continue
 		}
 		if !v.Matches(password) || v.Matches(password+"x") || v.Matches("") {
-			t.Errorf("%q does not fit alone", password)
+			t.Errorf("the verifier of %q rejects that password or accepts a wrong one", password)
 		}
 	}
 }
@@ -39,11 +39,11 @@ func TestNewVerifier(t *testing.T) {
 	}
 	a.Iterations = maxIterations + 1
 	if a.Matches("secret") {
-		t.Error("more was computed than may be")
+		t.Error("Matches accepted a verifier with more than maxIterations iterations")
 	}
 }
 
-func TestParseVerifierRefuses(t *testing.T) {
+func TestParseVerifierRejects(t *testing.T) {
 	good := NewVerifier("x").String()
 	for _, text := range []string{
 		"", "secret", "md5" + strings.Repeat("0", 32), scheme, scheme + "$", strings.ToLower(good),
@@ -60,7 +60,7 @@ func TestParseVerifierRefuses(t *testing.T) {
 func TestMock(t *testing.T) {
 	a, again, b, other := Mock([]byte("k"), "a"), Mock([]byte("k"), "a"), Mock([]byte("k"), "b"), Mock([]byte("l"), "a")
 	if !bytes.Equal(a.Salt, again.Salt) || bytes.Equal(a.Salt, b.Salt) || bytes.Equal(a.Salt, other.Salt) {
-		t.Error("salts are not one for each name and secret")
+		t.Error("the salt must be stable for one name and secret, and differ for others")
 	}
 	if len(a.Salt) != saltLen || a.Iterations != Iterations || a.Matches("") {
 		t.Error(a)
