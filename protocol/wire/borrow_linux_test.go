@@ -10,21 +10,21 @@ import (
 // served afterward.
 func TestBorrow(t *testing.T) {
 	client, c := socketPair(t, "tcp")
-	if c.Borrow(func() { t.Error("somebody serves it") }) {
+	if c.Borrow(func() { t.Error("the Borrow callback ran for a connection that is being served") }) {
 		t.Error("a connection that is being served was borrowed")
 	}
 	served := make(chan struct{}, 1)
 	if c.Next(func() { served <- struct{}{} }) {
-		t.Fatal("there is something to do")
+		t.Fatal("Next = true on an idle connection, want false")
 	}
 	if !c.Borrow(func() {
 		_, _ = client.Write(message('S'))
 		time.Sleep(5 * time.Millisecond)
 		if len(served) > 0 {
-			t.Error("it was served meanwhile")
+			t.Error("the connection was served while it was borrowed")
 		}
 	}) {
-		t.Error("a connection that waits can't be borrowed")
+		t.Error("Borrow of an idle connection failed")
 	}
 	<-served
 	next(t, c)

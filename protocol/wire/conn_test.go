@@ -54,7 +54,7 @@ func TestBuffersAreReleased(t *testing.T) {
 		t.Errorf("input keeps %d bytes", len(c.in.buf))
 	}
 	if c.messages != nil && len(c.query.String) != 0 {
-		t.Errorf("the query's text is kept: %d bytes", len(c.query.String))
+		t.Errorf("the connection still holds the query text: %d bytes", len(c.query.String))
 	}
 	c.Send(&pgproto3.CommandComplete{CommandTag: bytes.Repeat([]byte("x"), 30_000)})
 	if err := c.Flush(); err != nil {
@@ -110,7 +110,7 @@ func TestFlushIsOneWrite(t *testing.T) {
 		t.Errorf("%d writes of %d bytes, %d left, %v", f.writes, len(f.out), c.Buffered(), err)
 	}
 	if err := c.Flush(); err != nil || f.writes != 1 {
-		t.Errorf("a Flush of nothing: %d writes, %v", f.writes, err)
+		t.Errorf("Flush of an empty buffer: %d writes in total, %v; want 1, nil", f.writes, err)
 	}
 }
 
@@ -122,7 +122,7 @@ func TestLongResultIsWrittenInChunks(t *testing.T) {
 	for range 1000 {
 		c.Send(row)
 		if c.Buffered() >= flushThreshold {
-			t.Fatalf("%d bytes wait", c.Buffered())
+			t.Fatalf("%d bytes are buffered, want fewer than flushThreshold", c.Buffered())
 		}
 		want, _ = row.Encode(want)
 	}
@@ -145,7 +145,7 @@ func TestWriteTimeout(t *testing.T) {
 	}
 	c.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 	if err := c.Flush(); !IsTimeout(err) || !IsTimeout(c.Err()) {
-		t.Errorf("the error did not stay: %v, %v", err, c.Err())
+		t.Errorf("want the timeout to persist, got Flush = %v, Err = %v", err, c.Err())
 	}
 	c.Close()
 }
@@ -264,7 +264,7 @@ func TestPeerGone(t *testing.T) {
 	c := New(server, Config{})
 	defer c.Close()
 	if c.PeerGone() {
-		t.Error("a client that is there is taken for gone")
+		t.Error("PeerGone = true for a connected client")
 	}
 	if _, err := client.Write(message('S')); err != nil {
 		t.Fatal(err)
@@ -275,11 +275,11 @@ func TestPeerGone(t *testing.T) {
 	client.Close()
 	for deadline := time.Now().Add(10 * time.Second); !c.PeerGone(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("a client that closed is taken for present")
+			t.Fatal("PeerGone = false for a client that has closed the connection")
 		}
 	}
 	if _, err := c.Receive(); err != io.EOF {
-		t.Errorf("PeerGone took something away: %v", err)
+		t.Errorf("Receive after PeerGone returned %v, want EOF", err)
 	}
 }
 

@@ -126,7 +126,7 @@ func FuzzMessages(f *testing.F) {
 		whole := receiveAll(t, New(&fakeConn{in: in}, cfg), in)
 		pieces := receiveAll(t, New(&fakeConn{in: in, chunk: max(1, int(chunk))}, cfg), in)
 		if whole != pieces {
-			t.Errorf("in pieces of %d: %+v, whole: %+v", chunk, pieces, whole)
+			t.Errorf("the result in chunks of %d is %+v, want %+v as for the whole input", chunk, pieces, whole)
 		}
 	})
 }
@@ -155,7 +155,7 @@ func receiveAll(t *testing.T, c *Conn, in []byte) reception {
 			continue
 		case err != nil:
 			if waiting && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
-				t.Fatalf("a message was said to wait, then %v", err)
+				t.Fatalf("a message was reported as waiting, but receiving it returned %v", err)
 			}
 			if err != io.EOF && err != io.ErrUnexpectedEOF {
 				checkFatal(t, err)
@@ -202,6 +202,6 @@ func checkMessage(t *testing.T, msg pgproto3.FrontendMessage, frame []byte) {
 		}
 	}
 	if again := encode(t, msg, nil); !bytes.Equal(again, frame) {
-		t.Fatalf("%T: encoded %q, came as %q", msg, again, frame)
+		t.Fatalf("%T: encodes as %q, but was received as %q", msg, again, frame)
 	}
 }

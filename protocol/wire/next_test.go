@@ -36,7 +36,7 @@ func next(t *testing.T, c *Conn) {
 		select {
 		case <-called:
 		case <-time.After(10 * time.Second):
-			t.Fatal("nobody serves the connection")
+			t.Fatal("the connection was not served within 10 s")
 		}
 	}
 }
@@ -70,7 +70,7 @@ func TestNext(t *testing.T) {
 					}
 					next(t, c)
 					if !c.Ready() {
-						t.Fatal("there is nothing to receive")
+						t.Fatal("Ready = false, want true")
 					}
 					_, err := c.Receive()
 					if !errors.Is(err, x.want) && !(x.want == net.ErrClosed && err != nil) {
@@ -89,11 +89,11 @@ func TestWake(t *testing.T) {
 		for range 100 {
 			c.Wake()
 			if next(t, c); c.Ready() {
-				t.Fatal("there is input, or an error")
+				t.Fatal("Ready = true after Wake without input, want false")
 			}
 			go c.Wake()
 			if next(t, c); c.Ready() {
-				t.Fatal("there is input, or an error")
+				t.Fatal("Ready = true after Wake without input, want false")
 			}
 		}
 		go func() {

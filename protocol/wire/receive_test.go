@@ -220,7 +220,7 @@ func TestReceive(t *testing.T) {
 	}
 }
 
-func TestBindTellsNullFromEmpty(t *testing.T) {
+func TestBindDistinguishesNullFromEmpty(t *testing.T) {
 	c := New(&fakeConn{in: message('B', "\x00\x00", int16(0), int16(3), -1, 0, 0, int16(0))}, Config{})
 	msg, err := c.Receive()
 	if err != nil {

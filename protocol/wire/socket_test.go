@@ -50,13 +50,13 @@ func TestSocketWaitsWithoutBuffer(t *testing.T) {
 				}
 			}
 			if c.in.pool() != largeBuffers {
-				t.Error("small buffers for a client that sends much")
+				t.Error("the connection uses small buffers after large messages, want large buffers")
 			}
 			for range maxShortReads + 2 {
 				send(1)
 			}
 			if c.in.pool() != smallBuffers {
-				t.Error("large buffers for a client that sends little")
+				t.Error("the connection uses large buffers after small messages, want small buffers")
 			}
 			if err := client.Close(); err != nil {
 				t.Fatal(err)
@@ -81,7 +81,7 @@ func idle(t *testing.T, c *Conn) {
 		t.Fatalf("got %v, want a timeout", err)
 	}
 	if c.dropMessage(); c.in.buf != nil || c.in.lent != nil || c.message != nil {
-		t.Errorf("a connection that waits has a buffer of %d bytes", len(c.in.buf))
+		t.Errorf("an idle connection holds a buffer of %d bytes", len(c.in.buf))
 	}
 	if err := c.SetReadDeadline(time.Time{}); err != nil {
 		t.Fatal(err)
