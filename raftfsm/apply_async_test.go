@@ -81,7 +81,7 @@ func TestChunksAreOneTransaction(t *testing.T) {
 		}
 		b.WaitAsync()
 		if !bytes.Equal(state(t, a), state(t, b)) {
-			t.Fatalf("seed %d: pieces lead elsewhere", seed)
+			t.Fatalf("seed %d: applying the transaction in chunks produces a different state", seed)
 		}
 		want := persist(t, capture(t, b))
 		for i := 0; i < len(snapshots); i += 7 {
@@ -95,7 +95,7 @@ func TestChunksAreOneTransaction(t *testing.T) {
 				t.Fatalf("applied %d", f.Applied())
 			}
 			if !bytes.Equal(persist(t, capture(t, f)), want) {
-				t.Fatalf("seed %d: the snapshot after %d entries and the rest of the log lead elsewhere", seed, i)
+				t.Fatalf("seed %d: the snapshot after %d entries and the rest of the log produce a different state", seed, i)
 			}
 		}
 	}
@@ -151,7 +151,7 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 	apply(codec.Entry{Chunk: &codec.Chunk{ID: codec.ChunkID(term, 1), Writes: change.Writes[:150]}})
 	r := apply(codec.Entry{Join: codec.ChunkID(term, 1), Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: change.Writes[150:]}})
 	if r.Async == nil {
-		t.Fatal("it was not executed beside the log")
+		t.Fatal("the large transaction was not applied in the background")
 	}
 	<-s.large
 	reserve := func(oid engine.OID) Response {
@@ -162,7 +162,7 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	if f.Applied() >= r.Index {
-		t.Error("what is under way counts as applied")
+		t.Error("an entry counts as applied while it is still in progress")
 	}
 	done := begin(func() Response { return reserve(first + n - 1) })
 	select {

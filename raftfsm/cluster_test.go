@@ -74,7 +74,7 @@ func TestRepeatedRequests(t *testing.T) {
 	again := s.setval(codec.Request{Gateway: 9, Counter: 1}, 10)
 	s.at(20)
 	if !again.Repeated || again.Result.Effects[0] != first.Result.Effects[0] || len(r.indexes) != 2 {
-		t.Errorf("repeated: %+v, first %+v; the observer heard of %v", again, first, r.indexes)
+		t.Errorf("the retry returned %+v, want the first result %+v; the observer saw entries %v", again, first, r.indexes)
 	}
 	s.setval(codec.Request{Gateway: 8, Counter: 1}, 30) // same counter, different gateway
 	s.at(30)
@@ -85,17 +85,17 @@ func TestRepeatedRequests(t *testing.T) {
 	s.at(30)
 	s.setval(codec.Request{Gateway: 9, Counter: 3, AckBelow: 3}, 40)
 	if got := s.setval(codec.Request{Gateway: 9, Counter: 2}, 20); sqlstate.CodeOf(got.Result.Err) != sqlstate.StatementCompletionUnknown {
-		t.Errorf("a request that had been acknowledged: %+v", got)
+		t.Errorf("the retry of an acknowledged request returned %+v, want statement_completion_unknown", got)
 	}
 	s.at(40)
 	refused := s.setval(codec.Request{Gateway: 9, Counter: 4}, -5)
 	s.restart()
 	if again := s.setval(codec.Request{Gateway: 9, Counter: 4}, -5); again.Result.Err == nil || again.Result.Err.Message != refused.Result.Err.Message {
-		t.Errorf("a refusal, repeated: %+v, first %+v", again.Result, refused.Result)
+		t.Errorf("the retry of a rejected request returned %+v, want the first result %+v", again.Result, refused.Result)
 	}
 	for range 2 {
 		if s.setval(codec.Request{Gateway: 9}, 50).Repeated {
-			t.Error("requests without a counter are not repeated")
+			t.Error("a request without a counter was treated as a retry")
 		}
 	}
 	fenced := s.apply(codec.Entry{Term: 2, Request: codec.Request{Gateway: 9, Counter: 6}, Command: &engine.SetVal{ID: seqID, State: sequence.State{LastValue: 60}}})

@@ -105,7 +105,7 @@ func TestSameLogTwiceGivesEqualBytes(t *testing.T) {
 			}
 		}
 		if !bytes.Equal(persist(t, capture(t, a)), persist(t, capture(t, b))) {
-			t.Fatal("equal logs, other bytes")
+			t.Fatal("equal logs produced different snapshots")
 		}
 	}
 }
@@ -126,7 +126,7 @@ func TestSnapshotAndTailGiveEqualBytes(t *testing.T) {
 		}
 		replay(f, logs[i:])
 		if !bytes.Equal(persist(t, capture(t, f)), want) {
-			t.Fatalf("snapshot after %d entries and the rest of the log lead elsewhere", i)
+			t.Fatalf("the snapshot after %d entries and the rest of the log produce a different state", i)
 		}
 	}
 }
@@ -167,11 +167,11 @@ func (r *recorder) Applied(index, _ uint64, c engine.Command, _ engine.Result) {
 	if put, ok := commit.Writes[0].(*engine.PutSequence); ok && put.Sequence.Name == "new" {
 		db, _ := r.f.Catalog().DatabaseByOID(commit.Database)
 		if _, ok := db.SequenceByOID(put.Sequence.OID); !ok {
-			r.t.Error("told of a commit that readers can't see")
+			r.t.Error("the observer was notified of a commit that readers cannot see yet")
 		}
 	}
 	if r.f.Applied() >= index {
-		r.t.Error("counted as applied before the observer knew")
+		r.t.Error("the entry counted as applied before the observer was notified")
 	}
 }
 
@@ -200,14 +200,14 @@ func TestFence(t *testing.T) {
 	f.Observe(r)
 	got := f.Apply(&raft.Log{Index: 5, Term: 3, Data: putNew(t, 2)}).(Response)
 	if !got.Fenced || len(got.Result.Effects) != 0 || f.Catalog().NextOID() != engine.FirstNormalObjectID || len(r.indexes) != 0 {
-		t.Errorf("an entry of another term: %+v", got)
+		t.Errorf("an entry from another term returned %+v, want it fenced with no effect", got)
 	}
 	if f.Applied() != 5 {
-		t.Error("a refused entry is applied, too")
+		t.Error("the applied index did not advance past the fenced entry")
 	}
 	got = f.Apply(&raft.Log{Index: 6, Term: 3, Data: putNew(t, 3)}).(Response)
 	if got.Fenced || got.Index != 6 || len(got.Result.Effects) != 1 || len(r.indexes) != 1 {
-		t.Errorf("an entry of its term: %+v", got)
+		t.Errorf("an entry from the current term returned %+v, want it executed", got)
 	}
 	if _, pos, ok := f.Sequence(engine.SequenceID{Database: 5, Sequence: 16384}); !ok || pos.Serial != 6 {
 		t.Errorf("position %+v", pos)
@@ -236,10 +236,10 @@ func TestRestoreRejects(t *testing.T) {
 	foreign := New("other")
 	err := foreign.Restore(io.NopCloser(bytes.NewReader(before)))
 	if err == nil || !strings.Contains(err.Error(), "belongs to cluster mine, not other") || foreign.RestoreError() == nil {
-		t.Errorf("a foreign snapshot: %v", err)
+		t.Errorf("Restore of another cluster's snapshot returned %v, want an error that names both clusters", err)
 	}
 	if err := f.Restore(io.NopCloser(strings.NewReader("rubbish"))); err == nil {
-		t.Error("rubbish was restored")
+		t.Error("Restore of invalid data succeeded, want an error")
 	}
 	if !bytes.Equal(persist(t, capture(t, f)), before) {
 		t.Error("a failed restore changed the state")
@@ -265,7 +265,7 @@ func TestWaitApplied(t *testing.T) {
 	gone, stop := context.WithCancel(t.Context())
 	stop()
 	if err := f.WaitApplied(gone, 1000); err != context.Canceled {
-		t.Errorf("a wait that was given up: %v", err)
+		t.Errorf("a canceled WaitApplied returned %v, want context.Canceled", err)
 	}
 }
 
