@@ -10,8 +10,8 @@ import (
 
 func perNode(def *engine.Sequence) { def.Order = engine.OrderNode }
 
-// TestAheadIsOneFetch checks that a node cache refill changes the position in the same way as one fetch with CACHE.
-func TestAheadIsOneFetch(t *testing.T) {
+// TestNextAheadIsOneFetch checks that a node cache refill changes the position in the same way as one fetch with CACHE.
+func TestNextAheadIsOneFetch(t *testing.T) {
 	l := newFakeLog(t, DefaultPrelogMax, nil)
 	cached := l.create("cached", func(p *sequence.Params) { p.Cache = 100 })
 	s := l.create("s", nil)
@@ -22,10 +22,10 @@ func TestAheadIsOneFetch(t *testing.T) {
 			t.Fatal(err)
 		}
 		if f := s.NextAhead(t.Context(), 100); f.Err != nil || f.Block != want || f.Epoch != s.Epoch() {
-			t.Fatalf("%+v, with CACHE %+v", f, want)
+			t.Fatalf("NextAhead returned %+v, want %+v as with CACHE", f, want)
 		}
 		if a, b := exact(t, s), exact(t, cached); a != b {
-			t.Fatalf("position %+v, with CACHE %+v", a, b)
+			t.Fatalf("the position is %+v, want %+v as with CACHE", a, b)
 		}
 	}
 	if v := value(t, s, 1); v != 501 {
@@ -33,9 +33,9 @@ func TestAheadIsOneFetch(t *testing.T) {
 	}
 }
 
-// TestNothingAhead checks that a node gets no values for its cache if that would violate the sequence's order or
-// the limit on skipped values.
-func TestNothingAhead(t *testing.T) {
+// TestNextAheadRespectsLimits checks that a node gets no values for its cache if that would violate the sequence's
+// order or the limit on skipped values.
+func TestNextAheadRespectsLimits(t *testing.T) {
 	none := func(name string, s *Sequence) {
 		t.Helper()
 		before := exact(t, s)
@@ -48,15 +48,15 @@ func TestNothingAhead(t *testing.T) {
 	none("strict order", s)
 	l.alter(s, nil, perNode)
 	if n := s.PerNode(); n != 1 {
-		t.Errorf("per node %d", n)
+		t.Errorf("PerNode = %d, want 1", n)
 	}
 	if f := s.NextAhead(t.Context(), 5000); f.Err != nil || f.Block.Count() != 1000 {
-		t.Errorf("the loss budget: %+v", f)
+		t.Errorf("NextAhead returned %+v, want 1000 values, the limit on skipped values", f)
 	}
 	l.alter(s, &sequence.State{LastValue: 1}, func(def *engine.Sequence) { def.Order = engine.OrderStrict })
 	none("strict order again", s)
 	if n := s.PerNode(); n != 0 {
-		t.Errorf("per node %d", n)
+		t.Errorf("PerNode = %d, want 0", n)
 	}
 	small := l.create("small", func(p *sequence.Params) { p.Max = 100 })
 	l.alter(small, nil, perNode)
@@ -67,7 +67,7 @@ func TestNothingAhead(t *testing.T) {
 		}
 		if f == (Fetch{}) {
 			if left > aheadDivisor || left == 0 {
-				t.Errorf("nothing ahead with %d left", left)
+				t.Errorf("NextAhead returned no values with %d values left", left)
 			}
 			break
 		}

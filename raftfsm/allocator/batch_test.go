@@ -34,7 +34,7 @@ func TestBatchEqualsSingles(t *testing.T) {
 			fetches := make([]Fetch, len(owners))
 			if many.TryNextBatch(1, fetches) {
 				if tried++; cache != 1 {
-					t.Errorf("CACHE %d without waiting", cache)
+					t.Errorf("a batch was served without waiting although CACHE is %d", cache)
 				}
 			} else {
 				many.NextBatch(t.Context(), owners, fetches)
@@ -72,7 +72,7 @@ func TestBatchReservesOnce(t *testing.T) {
 	}
 }
 
-func TestBatchEndsPartly(t *testing.T) {
+func TestBatchReachesLimit(t *testing.T) {
 	l := newFakeLog(t, 32, nil)
 	s := l.create("s", func(p *sequence.Params) { p.Max = 3 })
 	got := batch(t.Context(), s, 1, 2, 3, 4, 5)
@@ -135,7 +135,7 @@ func TestBatchWaitsBeforeLock(t *testing.T) {
 		go func() { lock(t, l, 3, s); locked = true }()
 		synctest.Wait()
 		if f := batch(t.Context(), s, 4); f[0].Err != ErrBlocked {
-			t.Errorf("a batch behind a lock that is wanted: %+v", f)
+			t.Errorf("a batch queued after a pending lock request returned %+v, want ErrBlocked", f)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()

@@ -105,7 +105,7 @@ func TestSetValDuringBranch(t *testing.T) {
 		t.Fatal(err, r.Err)
 	}
 	if v := value(t, l.a.Sequence(engine.SequenceID{Database: 20000, Sequence: s.id.Sequence}), 1); v != 501 {
-		t.Errorf("the branch goes on with %d", v)
+		t.Errorf("the branch's next value is %d, want 501", v)
 	}
 	l.stop()
 }
@@ -119,7 +119,7 @@ func TestBranchWithoutLeadership(t *testing.T) {
 	l.crash()
 }
 
-func TestDroppedDatabaseEndsItsSequences(t *testing.T) {
+func TestDropDatabaseInvalidatesSequences(t *testing.T) {
 	l := newFakeLog(t, DefaultPrelogMax, nil)
 	s := l.create("s", nil)
 	if err := l.branch(20000, "d"); err != nil {
@@ -134,10 +134,10 @@ func TestDroppedDatabaseEndsItsSequences(t *testing.T) {
 		t.Fatal(err, r.Err)
 	}
 	if _, _, err := copied.Next(t.Context(), 1); err == nil {
-		t.Error("a sequence of a dropped database gives values")
+		t.Error("Next on a sequence of a dropped database succeeded, want an error")
 	}
 	if v := value(t, s, 1); v != 1 {
-		t.Errorf("the template's sequence gives %d", v)
+		t.Errorf("the template's sequence returned %d, want 1", v)
 	}
 	l.stop()
 }

@@ -35,26 +35,26 @@ func crowd(t *testing.T, n int, exclusive, holding bool) uint64 {
 	return a.locks.visited
 }
 
-// TestCrowdAtOneLock checks the cost of deadlock detection when many sessions wait for one lock, as when all
+// TestManyWaitersOnOneLock checks the cost of deadlock detection when many sessions wait for one lock, as when all
 // replicas of a service run migrations at startup. The cost of a new waiter must be constant, or at most linear in
 // the queue length if every waiter holds a contended lock.
-func TestCrowdAtOneLock(t *testing.T) {
+func TestManyWaitersOnOneLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 200
 		for _, exclusive := range []bool{true, false} {
 			if looked := crowd(t, n, exclusive, false); looked > 0 {
-				t.Errorf("exclusive %v: %d blockers looked at for %d who have nothing that others want", exclusive, looked, n)
+				t.Errorf("exclusive %v: the deadlock check visited %d blockers for %d waiters that hold no contended lock, want 0", exclusive, looked, n)
 			}
 			if looked := crowd(t, n, exclusive, true); looked > n*(n+1) {
-				t.Errorf("exclusive %v: %d blockers looked at for %d who have what others want", exclusive, looked, n)
+				t.Errorf("exclusive %v: the deadlock check visited %d blockers for %d waiters that hold contended locks, want at most n*(n+1)", exclusive, looked, n)
 			}
 		}
 	})
 }
 
-// TestDeadlockInACrowd checks that a deadlock is detected in a long queue, and that the error lists only the
+// TestDeadlockInLongQueue checks that a deadlock is detected in a long queue, and that the error lists only the
 // sessions in the cycle.
-func TestDeadlockInACrowd(t *testing.T) {
+func TestDeadlockInLongQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := startedForKeys()
 		defer a.Stop()
@@ -73,16 +73,16 @@ func TestDeadlockInACrowd(t *testing.T) {
 	})
 }
 
-// TestDeadlocksAsByDefinition compares deadlock detection with a naive search of the wait-for graph, on random lock
-// requests.
-func TestDeadlocksAsByDefinition(t *testing.T) {
+// TestDeadlockDetectionMatchesNaiveSearch compares deadlock detection with a naive search of the wait-for graph, on
+// random lock requests.
+func TestDeadlockDetectionMatchesNaiveSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		found := 0
 		for seed := range int64(300) {
 			found += randomWaits(t, seed)
 		}
 		if found < 50 {
-			t.Errorf("only %d circles: the test shows little", found)
+			t.Errorf("only %d deadlocks occurred, want at least 50 for a meaningful test", found)
 		}
 	})
 }
@@ -104,7 +104,7 @@ func randomWaits(t *testing.T, seed int64) (circles int) {
 		want := closesCycle(l, owner, k, exclusive)
 		_, _, err := l.acquireKey(a, owner, k, KeyRequest{Exclusive: exclusive})
 		if (err != nil) != want {
-			t.Fatalf("seed %d: owner %d for %v, exclusive %v: got %v, circle: %v", seed, owner, k, exclusive, err, want)
+			t.Fatalf("seed %d: owner %d requested %v, exclusive %v: got %v, want deadlock: %v", seed, owner, k, exclusive, err, want)
 		}
 		if want {
 			circles++

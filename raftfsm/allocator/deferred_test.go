@@ -76,9 +76,9 @@ func TestExpectReservesNothingRisky(t *testing.T) {
 	}
 }
 
-// TestCrowdRefillsEarly checks that lightly used sequences are refilled together before a request has to wait, and
-// that a crash still skips at most 32 values.
-func TestCrowdRefillsEarly(t *testing.T) {
+// TestLightlyUsedSequencesRefillEarly checks that lightly used sequences are refilled together before a request has to
+// wait, and that a crash still skips at most 32 values.
+func TestLightlyUsedSequencesRefillEarly(t *testing.T) {
 	l := newFakeLog(t, sequence.LogVals, nil)
 	l.a.Stop()
 	l.a.now = func() time.Duration { return 0 } // All reservations fall into one window, however busy the machine is.

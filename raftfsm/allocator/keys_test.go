@@ -68,7 +68,7 @@ func TestKeysAreServedInOrder(t *testing.T) {
 		shared := lockAsync(ctx, a, 3, 7, false)
 		waits(t, shared, "shared behind a waiting exclusive")
 		if got, err := a.LockKey(ctx, 4, key(7), KeyRequest{Try: true}); got || err != nil {
-			t.Errorf("a try overtakes: %v, %v", got, err)
+			t.Errorf("a try-lock with waiters in the queue returned %v, %v; want false, nil", got, err)
 		}
 		if err := ended(t, lockAsync(ctx, a, 1, 7, true), "a holder of the key"); err != nil {
 			t.Fatal(err)
@@ -86,7 +86,7 @@ func TestKeysAreServedInOrder(t *testing.T) {
 		}
 		a.UnlockKey(3, key(7), false)
 		if len(a.locks.keys) != 0 || len(a.locks.waits) != 0 || len(a.locks.owned) != 0 {
-			t.Errorf("left behind: %v, %v, %v", a.locks.keys, a.locks.waits, a.locks.owned)
+			t.Errorf("lock state was leaked: %v, %v, %v", a.locks.keys, a.locks.waits, a.locks.owned)
 		}
 	})
 }
@@ -158,7 +158,7 @@ func TestKeysGrace(t *testing.T) {
 		time.Sleep(2 * LockLease)
 		waits(t, other, "another session, behind the one that was back")
 		if got, err := a.LockKey(ctx, 3, key(7), KeyRequest{Exclusive: true, Again: true}); got || err != nil {
-			t.Errorf("too late, and still given: %v", err)
+			t.Errorf("reclaiming a lock after the grace period succeeded or returned an error: %v", err)
 		}
 		a.unlockKeys(1)
 		if err := ended(t, other, "another session"); err != nil {

@@ -56,7 +56,7 @@ func TestLapsedLease(t *testing.T) {
 	entries := l.entries.Load()
 	nextOf(t, s)
 	if l.entries.Load() != entries {
-		t.Error("a value from memory cost an entry")
+		t.Error("returning a value from memory wrote a log entry")
 	}
 	l.holds.Store(false)
 	for want := int64(3); want < 50; want++ {
@@ -65,7 +65,7 @@ func TestLapsedLease(t *testing.T) {
 			t.Fatalf("value %d, want %d", got, want)
 		}
 		if l.entries.Load() == before {
-			t.Fatalf("value %d was handed out without the lease", want)
+			t.Fatalf("value %d was returned without renewing the expired lease", want)
 		}
 	}
 	before := l.entries.Load()
@@ -95,7 +95,7 @@ func TestLapsedLease(t *testing.T) {
 	l.holds.Store(false)
 	before = l.entries.Load()
 	if _, _, err := s.Next(t.Context(), 1); err == nil || l.entries.Load() == before {
-		t.Errorf("at the limit: %v", err)
+		t.Errorf("Next at the sequence's limit returned %v, want an error after a lease renewal", err)
 	}
 }
 
@@ -131,7 +131,7 @@ func TestLateWaiters(t *testing.T) {
 	}
 	select {
 	case v := <-done:
-		t.Errorf("value %d for who came after the proposal", v)
+		t.Errorf("a caller that arrived after the proposal got value %d, want it to wait", v)
 	case <-time.After(20 * time.Millisecond):
 	}
 	close(gate)
@@ -148,24 +148,24 @@ func (l *leased) waiting(s *Sequence, n int) bool {
 
 func (d *workQueue) wakeable() bool { return len(d.wake) > 0 }
 
-// TestNoLeaseToBeHad checks that requests fail, instead of hanging or succeeding, if the lease has expired and the
+// TestLeaseRenewalFails checks that requests fail, instead of hanging or succeeding, if the lease has expired and the
 // log rejects proposals.
-func TestNoLeaseToBeHad(t *testing.T) {
+func TestLeaseRenewalFails(t *testing.T) {
 	l, s := newLeased(t)
 	nextOf(t, s)
 	l.holds.Store(false)
 	l.fail.Store(ErrNotServing)
 	if b, _, err := s.Next(t.Context(), 1); err == nil {
-		t.Errorf("values %+v without a lease", b)
+		t.Errorf("Next returned %+v without a lease, want an error", b)
 	}
 	if _, err := s.Position(t.Context()); err == nil {
-		t.Error("a position without a lease")
+		t.Error("Position succeeded without a lease, want an error")
 	}
 	if _, err := l.a.Lock(t.Context(), 2, s.ID()); err == nil {
-		t.Error("a lock without a lease")
+		t.Error("Lock succeeded without a lease, want an error")
 	}
 	if err := l.a.Confirm(t.Context()); err == nil {
-		t.Error("confirmed without a lease")
+		t.Error("Confirm succeeded without a lease, want an error")
 	}
 	l.fail.Store(nil)
 	if got := nextOf(t, s); got != 2 {

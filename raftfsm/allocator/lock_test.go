@@ -34,7 +34,7 @@ func later(f func() error) (done *bool, err *error) {
 	return done, err
 }
 
-func TestLockKeepsOthersOff(t *testing.T) {
+func TestLockBlocksOtherSessions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, nil)
 		s := l.create("s", nil)
@@ -48,7 +48,7 @@ func TestLockKeepsOthersOff(t *testing.T) {
 		second, _ := later(func() error { _, err := l.a.Lock(t.Context(), 4, s.id); return err })
 		free, _ := later(func() error { return l.a.AwaitUnlock(t.Context(), 5, s.id) })
 		if *next || *setval || *second || *free {
-			t.Error("the lock keeps nobody off")
+			t.Error("another session's request completed while the lock was held")
 		}
 		if again := lock(t, l, 1, s); again != pos {
 			t.Errorf("the position moved from %+v to %+v under the lock", pos, again)
@@ -133,7 +133,7 @@ func TestLockAndAlter(t *testing.T) {
 		}
 		synctest.Wait()
 		if *next {
-			t.Error("served before the lock was given back")
+			t.Error("nextval returned before the lock was released")
 		}
 		l.a.Unlock(1)
 		synctest.Wait()
@@ -164,7 +164,7 @@ func TestCancelledBeforeUnlock(t *testing.T) {
 			l.a.Unlock(1)
 			synctest.Wait()
 			if sqlstate.CodeOf(*err) != sqlstate.QueryCanceled {
-				t.Fatalf("who gave up got %v", *err)
+				t.Fatalf("the canceled waiter got %v, want query_canceled", *err)
 			}
 			if v := value(t, s, 3); v != want {
 				t.Fatalf("got %d, want %d", v, want)
@@ -187,7 +187,7 @@ func TestCancelledLock(t *testing.T) {
 			t.Errorf("value %d", v)
 		}
 		if len(l.a.locks.held) != 0 || len(l.a.locks.waits) != 0 {
-			t.Errorf("left over: %v, %v", l.a.locks.held, l.a.locks.waits)
+			t.Errorf("lock state was leaked: %v, %v", l.a.locks.held, l.a.locks.waits)
 		}
 		l.crash()
 	})
@@ -213,30 +213,30 @@ Process 2 waits for RowExclusiveLock on relation C of database 5; blocked by pro
 			t.Errorf("detail:\n%s\nwant:\n%s", got, want)
 		}
 		if *one || *two || *bystander {
-			t.Error("only the one that closes the circle is refused")
+			t.Error("a waiter finished, but only the request that completes the cycle should fail")
 		}
 		l.a.Unlock(3)
 		synctest.Wait()
 		if *one || !*two {
-			t.Error("the next in the circle should go on")
+			t.Error("only the next waiter in the cycle should proceed")
 		}
 		l.a.Unlock(2)
 		synctest.Wait()
 		if !*one || *bystander {
-			t.Error("the circle is open, all but the bystander should go on")
+			t.Error("after the cycle is broken, all waiters except the bystander should proceed")
 		}
 		l.a.Unlock(1)
 		synctest.Wait()
 		if !*bystander {
-			t.Error("the bystander waits for nobody")
+			t.Error("the bystander still waits although its lock is free")
 		}
 		l.crash()
 	})
 }
 
-// TestDeadlockThroughHandOver checks that a deadlock is detected if one of its waits began before the lock passed
-// to a new holder.
-func TestDeadlockThroughHandOver(t *testing.T) {
+// TestDeadlockAfterLockChangesHolder checks that a deadlock is detected if one of its waits began before the lock
+// passed to a new holder.
+func TestDeadlockAfterLockChangesHolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, nil)
 		a, b := l.create("a", nil), l.create("b", nil)
@@ -247,14 +247,14 @@ func TestDeadlockThroughHandOver(t *testing.T) {
 		l.a.Unlock(1) // Now session 3 waits for session 2.
 		synctest.Wait()
 		if !*second || *third {
-			t.Fatal("the lock should have passed to 2")
+			t.Fatal("the lock should have passed to owner 2")
 		}
 		_, err := l.a.Lock(t.Context(), 2, b.id)
 		wantCode(t, err, sqlstate.DeadlockDetected, "deadlock detected")
 		l.a.Unlock(2)
 		synctest.Wait()
 		if !*third {
-			t.Error("3 should go on")
+			t.Error("owner 3 still waits, want it to proceed")
 		}
 		l.crash()
 	})

@@ -35,12 +35,12 @@ func TestIdleSequencesRelease(t *testing.T) {
 		lastB := burst(t, b, 50_000)
 		lastA := burst(t, a, 10)
 		if reserved := l.position(a.id).State.LastValue - lastA; reserved < 1000 {
-			t.Fatalf("only %d values are reserved: there is nothing to give back", reserved)
+			t.Fatalf("only %d values are reserved, want at least 1000 to test their release", reserved)
 		}
 		time.Sleep(3 * idleAfter)
 		synctest.Wait()
 		if releases != 1 {
-			t.Errorf("%d entries that give back, not 1", releases)
+			t.Errorf("got %d release entries, want 1", releases)
 		}
 		if v := value(t, a, 1); v != lastA+1 {
 			t.Errorf("%d after %d", v, lastA)
@@ -53,10 +53,10 @@ func TestIdleSequencesRelease(t *testing.T) {
 		l.lead(DefaultPrelogMax)
 		a, b = l.a.Sequence(a.id), l.a.Sequence(b.id)
 		if v := value(t, a, 1); v <= lastA+1 || v > lastA+2+sequence.LogVals {
-			t.Errorf("after the crash %d came behind %d", v, lastA+1)
+			t.Errorf("after the crash, nextval returned %d after %d, want a gap no larger than a default reservation", v, lastA+1)
 		}
 		if v := value(t, b, 1); v >= lastB || v < lastB-3*(1+sequence.LogVals) {
-			t.Errorf("after the crash %d came behind %d", v, lastB)
+			t.Errorf("after the crash, nextval returned %d after %d, want a gap no larger than a default reservation", v, lastB)
 		}
 		l.stop()
 	})
@@ -73,15 +73,15 @@ func TestRejectedRelease(t *testing.T) {
 		synctest.Wait()
 		// Reserved values can be allocated while the log is failing.
 		if v := burst(t, s, 500); v != last+500 {
-			t.Errorf("%d, 500 values after %d", v, last)
+			t.Errorf("got %d, want 500 more than %d", v, last)
 		}
 		l.fail.Store(nil)
 		if v := burst(t, s, 50_000); v != last+50_500 {
-			t.Errorf("%d, 50,500 values after %d", v, last)
+			t.Errorf("got %d, want 50,500 more than %d", v, last)
 		}
 		l.stop()
 		if at := l.position(s.id).State.LastValue; at != last+50_500 {
-			t.Errorf("a clean stop at %d, not %d", at, last+50_500)
+			t.Errorf("the position after a clean shutdown is %d, want %d", at, last+50_500)
 		}
 	})
 }

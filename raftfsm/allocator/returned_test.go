@@ -41,7 +41,7 @@ func TestReturnedValues(t *testing.T) {
 	_, used, _ := ahead().Block.Cut(10) // The node has used 4 to 13.
 	s.Return(Returned{ID: s.ID(), Epoch: s.Epoch(), Block: used})
 	if v := value(t, s, 1); v != 14 {
-		t.Errorf("%d behind what was handed out, want 14", v)
+		t.Errorf("the next value is %d, want 14", v)
 	}
 	old := ahead()
 	l.alter(s, &sequence.State{LastValue: old.Block.Last, IsCalled: true}, nil)

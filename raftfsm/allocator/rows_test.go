@@ -40,7 +40,7 @@ func transactions(t *testing.T, play func(x, y, z *transaction)) {
 		a.locks.mu.Lock()
 		defer a.locks.mu.Unlock()
 		if l := &a.locks; len(l.keys)+len(l.txs)+len(l.owned)+len(l.waits) > 0 {
-			t.Errorf("left behind: %v, %v, %v, %v", l.keys, l.txs, l.owned, l.waits)
+			t.Errorf("lock state was leaked: %v, %v, %v, %v", l.keys, l.txs, l.owned, l.waits)
 		}
 	})
 }
@@ -76,7 +76,7 @@ func (x *transaction) pin() func(uint64) {
 	return unpin
 }
 
-func TestLocksStayWhileTheirCommitIsUnderWay(t *testing.T) {
+func TestLocksAreHeldDuringCommit(t *testing.T) {
 	transactions(t, func(x, y, _ *transaction) {
 		x.gets(someRow(1), engine.ForUpdate, true)
 		unpin := x.pin()
@@ -86,7 +86,7 @@ func TestLocksStayWhileTheirCommitIsUnderWay(t *testing.T) {
 		y.gets(someRow(1), engine.ForKeyShare, false)
 		unpin(77)
 		if r := y.gets(someRow(1), engine.ForKeyShare, true); r.MustApply != 77 {
-			x.t.Errorf("the next holder is to wait for entry %d", r.MustApply)
+			x.t.Errorf("the next holder must apply entry %d, want 77", r.MustApply)
 		}
 	})
 }
@@ -95,12 +95,12 @@ func TestLostLocksCommitNothing(t *testing.T) {
 	transactions(t, func(x, y, z *transaction) {
 		x.gets(someTable, engine.RowExclusive, true)
 		if z.pin() != nil {
-			x.t.Error("a commit without locks has passed one that has some")
+			x.t.Error("Pin accepted a commit without locks while another transaction holds one")
 		}
 		time.Sleep(2 * someLease)
 		y.gets(someTable, engine.Exclusive, true)
 		if r, _ := x.ask(RowsReclaim, someTable, engine.RowExclusive); !r.Lost || x.pin() != nil {
-			x.t.Error("a lock that another has counts")
+			x.t.Error("a lock was reclaimed while another transaction held it")
 		}
 		time.Sleep(2 * someLease)
 		if r, _ := x.ask(RowsReclaim, someTable, engine.RowExclusive); !r.Lost {
@@ -124,7 +124,7 @@ func TestLostAnswersAndLateRequests(t *testing.T) {
 	})
 }
 
-func TestCircleOfRows(t *testing.T) {
+func TestRowLockDeadlock(t *testing.T) {
 	transactions(t, func(x, y, _ *transaction) {
 		x.gets(someRow(1), engine.ForShare, true)
 		y.gets(someRow(1), engine.ForShare, true)

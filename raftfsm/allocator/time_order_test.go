@@ -190,7 +190,7 @@ func TestRequestsWaitForTheTime(t *testing.T) {
 	})
 }
 
-func TestBranchAndShutdownGiveBackTheReservedSecond(t *testing.T) {
+func TestBranchAndShutdownReleaseReservedTime(t *testing.T) {
 	withTimeOrder(t, time.Millisecond, func(t *testing.T, l *fakeLog, s *Sequence, _ *fakeWall) {
 		v := value(t, s, 1)
 		c := &engine.CreateDatabase{Template: engine.PostgresDatabase}

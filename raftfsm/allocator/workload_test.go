@@ -46,7 +46,7 @@ func (a *auditor) checkAlterations() {
 	defer a.mu.Unlock()
 	for _, x := range a.altered {
 		if a.last[x.epoch] > x.at {
-			a.t.Errorf("epoch %d ended at %d, but has given %d", x.epoch, x.at, a.last[x.epoch])
+			a.t.Errorf("epoch %d ended at %d, but value %d was returned in it", x.epoch, x.at, a.last[x.epoch])
 		}
 	}
 }
@@ -70,11 +70,11 @@ func (a *auditor) next(ctx context.Context, owner uint64) error {
 	if _, pos, ok := a.log.Sequence(a.s.id); ok && pos.Epoch == epoch {
 		// The replicated position must cover every value returned in its epoch.
 		if b.Last > pos.State.LastValue || !pos.State.IsCalled {
-			a.t.Errorf("handed out %+v above the replicated bound %+v", b, pos)
+			a.t.Errorf("returned %+v, which is above the replicated position %+v", b, pos)
 		}
 	}
 	if v, ok := before[epoch]; ok && b.First <= v {
-		a.t.Errorf("handed out %d after %d had been returned", b.First, v)
+		a.t.Errorf("returned %d after %d had been returned", b.First, v)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -85,7 +85,7 @@ func (a *auditor) next(ctx context.Context, owner uint64) error {
 	}
 	for v := b.First; ; v += b.Increment {
 		if seen[v] {
-			a.t.Errorf("value %d twice in epoch %d", v, epoch)
+			a.t.Errorf("duplicate value %d in epoch %d", v, epoch)
 		}
 		seen[v] = true
 		a.took++
@@ -182,7 +182,7 @@ func checkLoss(t *testing.T, a *auditor, prelog uint64, sessions int, clean bool
 		budget = 0
 	}
 	if lost > budget {
-		t.Errorf("%d values lost (clean stop: %v), the budget is %d", lost, clean, budget)
+		t.Errorf("%d values were skipped (clean shutdown: %v), want at most %d", lost, clean, budget)
 	}
 }
 
