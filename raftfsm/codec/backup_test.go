@@ -59,7 +59,7 @@ func TestBackupRoundTrip(t *testing.T) {
 	}
 	want, _ := someStore(3, 30)
 	if describe(h, store) != describe(h, want) {
-		t.Error("the state is another one")
+		t.Error("the backup was read as a different state")
 	}
 }
 
@@ -89,7 +89,7 @@ func TestDamagedBackups(t *testing.T) {
 	newer[len(backupMagic)] = BackupVersion + 1
 	var version *VersionError
 	if _, _, _, _, err := ReadBackup(bytes.NewReader(newer)); !errors.As(err, &version) || version.Have != BackupVersion+1 {
-		t.Errorf("a newer format: %v", err)
+		t.Errorf("ReadBackup of a newer format returned %v, want a version error", err)
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 	"seqd/raftfsm/logtest"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write testdata anew: only with a new format version")
+var rewrite = flag.Bool("rewrite", false, "regenerate testdata (use only with a new format version)")
 
 func encode(t testing.TB, e Entry) []byte {
 	t.Helper()
@@ -137,26 +137,26 @@ func TestEntriesRoundTrip(t *testing.T) {
 				t.Fatalf("%+v\nwas read as %+v, %v", e.Command, back.Command, err)
 			}
 			if !bytes.Equal(encode(t, back), b) {
-				t.Fatal("equal entries, other bytes")
+				t.Fatal("encoding the decoded entry produced different bytes")
 			}
 		}
 	}
 }
 
-// TestEveryBitCounts checks that any flipped bit or truncation of an entry is detected.
-func TestEveryBitCounts(t *testing.T) {
+// TestCorruptEntriesAreDetected checks that any flipped bit or truncation of an entry is detected.
+func TestCorruptEntriesAreDetected(t *testing.T) {
 	for name, e := range goldenEntries() {
 		b := encode(t, e)
 		for i := range len(b) * 8 {
 			c := bytes.Clone(b)
 			c[i/8] ^= 1 << (i % 8)
 			if _, err := DecodeEntry(c); err == nil {
-				t.Errorf("%s: bit %d was changed unnoticed", name, i)
+				t.Errorf("%s: DecodeEntry accepted an entry with bit %d flipped", name, i)
 			}
 		}
 		for n := range b {
 			if _, err := DecodeEntry(b[:n]); err == nil {
-				t.Errorf("%s: cut to %d bytes unnoticed", name, n)
+				t.Errorf("%s: DecodeEntry accepted an entry truncated to %d bytes", name, n)
 			}
 		}
 	}
@@ -174,7 +174,7 @@ func TestUnknownEntries(t *testing.T) {
 		b    []byte
 		want string // expected error; empty if decoding must succeed
 	}{
-		{"lease of nobody", seal(1, typeLease, 0x08, 0x03, 0x22, 0), "invalid leader lease"},
+		{"lease without a holder", seal(1, typeLease, 0x08, 0x03, 0x22, 0), "invalid leader lease"},
 		{"lease that lacks one", seal(1, typeLease, 0x08, 0x03), "malformed"},
 		{"member without an ID", seal(1, typeMember, 0x08, 0x03), "has no node ID"},
 		{"newer format", seal(EntryVersion+1, typeReserve), fmt.Sprintf("format version %d, but this release supports only up to version %d", EntryVersion+1, EntryVersion)},
@@ -264,13 +264,13 @@ func TestSnapshotsRoundTrip(t *testing.T) {
 			t.Fatalf("%+v\nwas read as %+v", c, cluster)
 		}
 		if !bytes.Equal(write(t, h, restored, cluster), b) {
-			t.Fatal("the restored store gives other bytes")
+			t.Fatal("the restored store encodes to different bytes")
 		}
 	}
 }
 
-// TestClusterRecordsInDisorder checks that cluster state that the FSM could never have written is rejected.
-func TestClusterRecordsInDisorder(t *testing.T) {
+// TestInvalidClusterRecords checks that cluster state that the FSM could never have written is rejected.
+func TestInvalidClusterRecords(t *testing.T) {
 	s, h := someStore(1, 10)
 	for name, change := range map[string]func(*Cluster){
 		"members":            func(c *Cluster) { c.Members[0], c.Members[1] = c.Members[1], c.Members[0] },
@@ -306,7 +306,7 @@ func TestGoldenSnapshots(t *testing.T) {
 			t.Fatal(err)
 		}
 		if version >= optionsSnapshot && !bytes.Equal(write(t, h, s, c), b) {
-			t.Error("what was read is written differently now")
+			t.Error("the golden snapshot encodes to different bytes after decoding")
 		}
 		said := describe(h, s) + describeCluster(c)
 		if *rewrite && version == SnapshotVersion {
@@ -319,7 +319,7 @@ func TestGoldenSnapshots(t *testing.T) {
 			t.Fatal(err)
 		}
 		if said != string(text) {
-			t.Errorf("the snapshot says now:\n%s", said)
+			t.Errorf("the decoded snapshot differs from its golden description:\n%s", said)
 		}
 	}
 }
@@ -398,19 +398,19 @@ func TestDamagedSnapshots(t *testing.T) {
 		c := bytes.Clone(b)
 		c[i] ^= 1 << (i % 8)
 		if _, _, _, err := ReadSnapshot(bytes.NewReader(c)); err == nil {
-			t.Errorf("byte %d was changed unnoticed", i)
+			t.Errorf("ReadSnapshot accepted a snapshot with byte %d changed", i)
 		}
 		if _, _, _, err := ReadSnapshot(bytes.NewReader(b[:i])); err == nil {
-			t.Errorf("cut to %d bytes unnoticed", i)
+			t.Errorf("ReadSnapshot accepted a snapshot truncated to %d bytes", i)
 		}
 	}
 	if _, _, _, err := ReadSnapshot(bytes.NewReader(append(bytes.Clone(b), 0))); err == nil {
-		t.Error("trailing data unnoticed")
+		t.Error("ReadSnapshot accepted trailing data")
 	}
 	newer := bytes.Clone(b)
 	newer[len(snapshotMagic)] = SnapshotVersion + 1
 	var version *VersionError
 	if _, _, _, err := ReadSnapshot(bytes.NewReader(newer)); !errors.As(err, &version) {
-		t.Errorf("a newer format: %v", err)
+		t.Errorf("ReadSnapshot of a newer format returned %v, want a version error", err)
 	}
 }

@@ -59,7 +59,7 @@ func (f fields) check(t *testing.T) {
 	for typ, seen := range f {
 		for i := range typ.NumField() {
 			if name := typ.Field(i).Name; !seen[name] {
-				t.Errorf("%s.%s is set nowhere: is it encoded?", typ, name)
+				t.Errorf("no test data sets %s.%s; check that the field is encoded", typ, name)
 			}
 		}
 	}
@@ -253,7 +253,7 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	}
 	db, _ := back.Catalog().DatabaseByOID(16399)
 	if db == nil || back.Catalog().NextOID() != 20000 {
-		t.Fatal("the database is not there, or the counter is wrong")
+		t.Fatal("the restored store lacks the database or has the wrong next OID")
 	}
 	got := map[engine.Key]engine.Object{db.Key(): &db.DatabaseInfo}
 	collect := func(o engine.Object) bool { got[o.Key()] = o; return true }

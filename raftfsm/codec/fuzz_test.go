@@ -62,7 +62,7 @@ func FuzzReadSnapshot(f *testing.F) {
 		first := write(t, h, s, c)
 		_, back, backCluster, err := ReadSnapshot(bytes.NewReader(first))
 		if err != nil || !bytes.Equal(write(t, h, back, backCluster), first) {
-			t.Fatalf("what was read can't be written and read again: %v", err)
+			t.Fatalf("the decoded snapshot does not survive a round trip: %v", err)
 		}
 	})
 }

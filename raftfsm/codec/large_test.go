@@ -28,7 +28,7 @@ func (w *world) roundTrip(c *Cluster) []byte {
 		w.t.Fatal(err)
 	}
 	if !bytes.Equal(write(w.t, Header{}, back, c), b) {
-		w.t.Error("the snapshot was read as another state")
+		w.t.Error("the snapshot was read as a different state")
 	}
 	return b
 }

@@ -27,20 +27,20 @@ func TestPackedEntries(t *testing.T) {
 	b := encode(t, e)
 	packed := Pack(b, 3)
 	if len(packed) > len(b)/4 {
-		t.Errorf("%d of %d bytes are left", len(packed), len(b))
+		t.Errorf("packing left %d of %d bytes, want at most a quarter", len(packed), len(b))
 	}
 	if back, err := DecodeEntry(packed); err != nil || !reflect.DeepEqual(back, e) {
-		t.Errorf("read as another entry: %v", err)
+		t.Errorf("the packed entry was read as a different entry: %v", err)
 	}
 	if len(Pack(b, 2)) != len(b) {
-		t.Error("packed for a cluster that may have members who can't read it")
+		t.Error("an entry was packed for a format version that does not support packing")
 	}
 	short := encode(t, manySequences(1))
 	if len(Pack(short, 3)) != len(short) {
 		t.Error("a short entry was packed")
 	}
 	if _, err := DecodeEntry(seal(3, typePacked, 1, 2, 3)); err == nil {
-		t.Error("what can't be unpacked was read")
+		t.Error("DecodeEntry of invalid packed data succeeded, want an error")
 	}
 }
 
@@ -63,6 +63,6 @@ func TestGoldenPackedEntry(t *testing.T) {
 		t.Fatal(err)
 	}
 	if back, err := DecodeEntry(b); err != nil || b[1] != typePacked || !reflect.DeepEqual(back, e) {
-		t.Errorf("type %d, read as another entry: %v", b[1], err)
+		t.Errorf("the golden entry has type %d or was read as a different entry: %v", b[1], err)
 	}
 }

@@ -166,10 +166,10 @@ func TestBranchesRoundTrip(t *testing.T) {
 		old := restored(t, write(t, Header{}, w.store, &Cluster{Format: formatParts - 1}))
 		for _, s := range []*engine.Store{restored(t, b), old} {
 			if describe(Header{}, s) != want {
-				t.Fatalf("seed %d: the state is another one", seed)
+				t.Fatalf("seed %d: the restored state differs from the original", seed)
 			}
 			if !bytes.Equal(write(t, Header{}, s, newest), b) {
-				t.Fatalf("seed %d: equal states, other bytes", seed)
+				t.Fatalf("seed %d: equal states encode to different bytes", seed)
 			}
 		}
 		// Apply the same changes to both stores, to check that names, references and indexes were restored
@@ -184,7 +184,7 @@ func TestBranchesRoundTrip(t *testing.T) {
 			}
 		}
 		if !bytes.Equal(write(t, Header{}, w.store, newest), write(t, Header{}, twin.store, newest)) {
-			t.Fatalf("seed %d: what was restored goes on differently", seed)
+			t.Fatalf("seed %d: the restored store diverges from the original after further changes", seed)
 		}
 	}
 }
@@ -198,7 +198,7 @@ func heap() int {
 
 // A branch must take space only for its differences, both in a snapshot and in memory after a restore, whatever has
 // happened to its template.
-func TestBranchesCostWhatDiffers(t *testing.T) {
+func TestBranchesStoreOnlyDifferences(t *testing.T) {
 	const sequences, branches = 5000, 300
 	draw := func(w *world, d engine.OID) {
 		db, _ := w.store.Catalog().DatabaseByOID(d)

@@ -76,7 +76,7 @@ func TestPipelineNamesTheFirstBadRecord(t *testing.T) {
 			t.Errorf("%v, not %s", err, want)
 		}
 		if bad < n/2 && !told {
-			t.Errorf("%d: all was read to the end", bad)
+			t.Errorf("bad record %d: the reader was not stopped early", bad)
 		}
 	}
 }
