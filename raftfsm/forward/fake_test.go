@@ -432,7 +432,7 @@ func (n *fakeNode) create(t testing.TB, name string, change func(*sequence.Param
 	}
 	s := n.backend.Sequence(engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid})
 	if s == nil {
-		t.Fatal("what was committed is not there")
+		t.Fatal("the sequence is missing after its commit")
 	}
 	return s
 }
@@ -457,7 +457,7 @@ func (s *Sequence) at(t testing.TB, n *fakeNode) *Sequence {
 	}
 	other := n.backend.Sequence(s.id)
 	if other == nil {
-		t.Fatal("not there after CatchUp")
+		t.Fatal("the sequence is missing after CatchUp")
 	}
 	return other
 }

@@ -28,7 +28,7 @@ func TestFollower(t *testing.T) {
 			t.Fatal(b, err)
 		}
 		if s.Epoch() != epoch {
-			t.Errorf("the block is of epoch %d, the node in %d: it would count as void", epoch, s.Epoch())
+			t.Errorf("the block has epoch %d but the node has epoch %d, so the block would count as invalid", epoch, s.Epoch())
 		}
 		if p, err := s.Position(ctx); err != nil || p.State.LastValue != 5 {
 			t.Error(p, err)
@@ -38,10 +38,10 @@ func TestFollower(t *testing.T) {
 			t.Error("the session does not see its own setval:", set, s.Epoch(), err)
 		}
 		if was, ok := s.Replaced(set); !ok || was.LastValue != 5 || !was.IsCalled {
-			t.Error("what the setval replaced:", was, ok)
+			t.Error("Replaced returned the wrong position from before the setval:", was, ok)
 		}
 		if was, ok := s.Replaced(epoch); ok {
-			t.Error("nothing was replaced when the sequence was made:", was)
+			t.Error("Replaced reports a previous position for a new sequence:", was)
 		}
 		if v := value(t, s, 1); v != 41 {
 			t.Error(v)
@@ -84,7 +84,7 @@ func TestFollower(t *testing.T) {
 		n.backend.sweep()
 		n.backend.mu.Unlock()
 		if n.backend.Sequence(s.id) != nil {
-			t.Error("a dropped sequence is remembered")
+			t.Error("the backend still has the dropped sequence")
 		}
 	})
 }
@@ -119,7 +119,7 @@ func TestNoLeader(t *testing.T) {
 			t.Error("no hint")
 		}
 		if d := time.Since(begun); d < DefaultMaxWait || d > DefaultMaxWait+time.Second {
-			t.Error("it took", d)
+			t.Error("want the call to fail after DefaultMaxWait, but it took", d)
 		}
 		_, err = s.SetVal(t.Context(), 1, sequence.State{LastValue: 5})
 		wantCode(t, err, sqlstate.CannotConnectNow)
@@ -259,7 +259,7 @@ func TestLostGateway(t *testing.T) {
 		begun := time.Now()
 		value(t, s.at(t, c.nodes[2]), 1)
 		if d := time.Since(begun); d != attachTimeout {
-			t.Error("freed after", d)
+			t.Error("want the lock to be released after attachTimeout, but it took", d)
 		}
 	})
 }
@@ -308,7 +308,7 @@ func TestMerge(t *testing.T) {
 			wg.Go(func() {
 				for range 10 {
 					if v := value(t, s, owner); v > 10000 || seen[v].Swap(true) {
-						t.Errorf("value %d: twice, or not the next", v)
+						t.Errorf("value %d is a duplicate or out of range", v)
 					}
 				}
 			})

@@ -20,9 +20,9 @@ func giveUp(t *testing.T, leader *fakeNode, ask func(context.Context) error) {
 	}
 }
 
-// TestGivenUpLock checks that the cleanup of a canceled lock request does not release the session's other locks,
-// whether they belong to the next transaction or were acquired before a savepoint.
-func TestGivenUpLock(t *testing.T) {
+// TestCanceledLockRequest checks that the cleanup of a canceled lock request does not release the session's other
+// locks, whether they belong to the next transaction or were acquired before a savepoint.
+func TestCanceledLockRequest(t *testing.T) {
 	for _, when := range []string{"later", "earlier"} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3, &faults{delay: time.Millisecond})
@@ -43,17 +43,17 @@ func TestGivenUpLock(t *testing.T) {
 				lock()
 			}
 			if time.Sleep(2 * time.Second); kept.Free(8) {
-				t.Errorf("the %s lock is lost", when)
+				t.Errorf("the %s lock was released by the canceled request", when)
 			}
 			b.Unlock(7)
 			if time.Sleep(time.Second); !kept.Free(8) || !slow.Free(8) {
-				t.Errorf("%s: a lock is left behind", when)
+				t.Errorf("%s: a lock was never released", when)
 			}
 		})
 	}
 }
 
-func TestGivenUpKey(t *testing.T) {
+func TestCanceledKeyLockRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, &faults{delay: time.Millisecond})
 		c.lead(0)
@@ -67,7 +67,7 @@ func TestGivenUpKey(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		if got, err := try(t.Context(), 2); got || err != nil {
-			t.Errorf("a second session asks for the key: %v, %v", got, err)
+			t.Errorf("a second session's try-lock returned %v, %v; want false, nil", got, err)
 		}
 	})
 }

@@ -22,7 +22,7 @@ func (n *fakeNode) tryKey(t *testing.T, owner, k uint64, lost func()) bool {
 	return got
 }
 
-func TestKeysOfTheWholeCluster(t *testing.T) {
+func TestKeyLocksAreClusterWide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, &faults{delay: 5 * time.Millisecond})
 		c.lead(0)
@@ -31,7 +31,7 @@ func TestKeysOfTheWholeCluster(t *testing.T) {
 		}
 		time.Sleep(time.Minute) // The node renews the lock in the background.
 		if c.nodes[2].tryKey(t, 1, 7, nil) {
-			t.Error("forgotten after a minute")
+			t.Error("another session acquired the lock after a minute, want it still held")
 		}
 		waiting := make(chan error, 1)
 		go func() {
@@ -54,7 +54,7 @@ func TestKeysAcrossLeaders(t *testing.T) {
 		var lost atomic.Int32
 		for i, n := range c.nodes {
 			if !n.tryKey(t, 1, uint64(i), func() { lost.Add(1) }) {
-				t.Fatal("not free")
+				t.Fatal("could not lock a key that should be free")
 			}
 		}
 		for _, leader := range []int{1, 2, 0, 1} {
@@ -63,7 +63,7 @@ func TestKeysAcrossLeaders(t *testing.T) {
 		}
 		for i := range c.nodes {
 			if c.nodes[0].tryKey(t, 9, uint64(i), nil) {
-				t.Errorf("the key of node %d was given to somebody else", i)
+				t.Errorf("another session acquired the key that node %d holds", i)
 			}
 		}
 		if n := lost.Load(); n != 0 {
@@ -81,7 +81,7 @@ func TestKeysLost(t *testing.T) {
 		var lostAt atomic.Int64
 		n := c.nodes[1]
 		if !n.tryKey(t, 1, 7, func() { lostAt.Store(time.Now().UnixNano()) }) {
-			t.Fatal("not free")
+			t.Fatal("could not lock a key that should be free")
 		}
 		go c.nodes[0].pause(time.Minute) // Block requests from other nodes.
 		synctest.Wait()
@@ -90,7 +90,7 @@ func TestKeysLost(t *testing.T) {
 		}
 		given := time.Now().UnixNano()
 		if at := lostAt.Load(); at == 0 || at >= given {
-			t.Errorf("given to another session at %d, lost at %d", given, at)
+			t.Errorf("another session acquired the lock at %d, want the holder to be notified first (notified at %d)", given, at)
 		}
 	})
 }

@@ -27,10 +27,10 @@ func TestPerNode(t *testing.T) {
 				start := time.Now()
 				v := value(t, s, 1)
 				if seen[v] {
-					t.Fatalf("node %d gave %d again", i, v)
+					t.Fatalf("node %d returned duplicate value %d", i, v)
 				}
 				if v <= last[i] {
-					t.Errorf("node %d gave %d after %d", i, v, last[i])
+					t.Errorf("node %d returned %d after %d, want increasing values", i, v, last[i])
 				}
 				seen[v], last[i] = true, v
 				if time.Since(start) > 0 && i > 0 {
@@ -51,7 +51,7 @@ func TestPerNode(t *testing.T) {
 		}
 		p, err := first.Position(t.Context())
 		if err != nil || p.State.LastValue < greatest {
-			t.Errorf("last_value is %d, %d was handed out: %v", p.State.LastValue, greatest, err)
+			t.Errorf("last_value is %d, but %d was returned: %v", p.State.LastValue, greatest, err)
 		}
 		// Each node cache should hold about 250 ms worth of values.
 		if most := int64(len(seen)) + 2*3*10_000; p.State.LastValue > most {
@@ -87,11 +87,11 @@ func TestNodeCacheAndEpochs(t *testing.T) {
 		synctest.Wait()
 		s.cache.add(sequence.Block{First: 1, Last: 9, Increment: 1}, old)
 		if v := value(t, s, 1); v <= 1000 {
-			t.Errorf("%d of an older epoch", v)
+			t.Errorf("nextval returned %d from an older epoch, want more than 1000", v)
 		}
 		s.cache.add(sequence.Block{First: 5000, Last: 5009, Increment: 1}, s.Epoch()+1)
 		if v := value(t, s, 1); v >= 5000 {
-			t.Errorf("%d of a change that is not known", v)
+			t.Errorf("nextval returned %d, which reflects a change that the node has not applied", v)
 		}
 		synctest.Wait() // A reservation in flight would conflict with the change below.
 		first.order(t, engine.OrderStrict)
@@ -100,7 +100,7 @@ func TestNodeCacheAndEpochs(t *testing.T) {
 		}
 		a, b := value(t, s, 1), value(t, first, 1)
 		if b != a+1 {
-			t.Errorf("strict again: %d, then %d on the leader", a, b)
+			t.Errorf("with strict order restored, got %d and then %d on the leader, want consecutive values", a, b)
 		}
 	})
 }
@@ -179,7 +179,7 @@ func TestNodeCachesAreReturned(t *testing.T) {
 			n.backend.Close()
 		}
 		if p, err := first.Position(t.Context()); err != nil || p.State.LastValue != newest {
-			t.Errorf("at %+v, %d was handed out: %v", p.State, newest, err)
+			t.Errorf("the position is %+v, want the last returned value %d: %v", p.State, newest, err)
 		}
 	})
 }

@@ -129,7 +129,7 @@ func TestRealCluster(t *testing.T) {
 	t.Logf("%d values in %d epochs, %d sequences created, %d requests, leadership moved %d times, longest wait %v",
 		a.took, len(a.seen), created.Load(), calls, moved, time.Duration(longest.Load()))
 	if moved == 0 || a.took < 100 {
-		t.Error("that was too little to prove anything")
+		t.Error("the run had too few values or leader changes for a meaningful test")
 	}
 	// Another node's cached values become invalid as soon as it has applied a setval.
 	s, other := members[0].backend.Sequence(first.id), members[1].backend.Sequence(first.id)
@@ -144,6 +144,6 @@ func TestRealCluster(t *testing.T) {
 		t.Error(p, err)
 	}
 	if members[1].backend.Sequence(engine.SequenceID{Database: first.id.Database, Sequence: 1}) != nil {
-		t.Error("a sequence that does not exist")
+		t.Error("Sequence returned a handle for a nonexistent sequence, want nil")
 	}
 }

@@ -70,7 +70,7 @@ func (a *auditor) allocate(ctx context.Context, take func(ctx context.Context, o
 		key[1] = owner >> 8 // The node number, since each node has its own order.
 	}
 	if epoch < epochBefore && !a.perNode {
-		a.t.Errorf("node %d gave a value of epoch %d after setval of epoch %d had returned", owner>>8, epoch, epochBefore)
+		a.t.Errorf("node %d returned a value of epoch %d after the setval of epoch %d had completed", owner>>8, epoch, epochBefore)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -81,17 +81,17 @@ func (a *auditor) allocate(ctx context.Context, take func(ctx context.Context, o
 	last, ok := before[key]
 	for v := run.First; v <= run.Last; v++ {
 		if ok && v <= last {
-			a.t.Errorf("node %d gave %d after %d in epoch %d", owner>>8, v, last, epoch)
+			a.t.Errorf("node %d returned %d after %d in epoch %d", owner>>8, v, last, epoch)
 		}
 		if a.seen[epoch][v] {
-			a.t.Errorf("value %d twice in epoch %d", v, epoch)
+			a.t.Errorf("duplicate value %d in epoch %d", v, epoch)
 		}
 		a.seen[epoch][v] = true
 		last, ok = v, true
 		values++
 	}
 	if values == 0 || values > n {
-		a.t.Errorf("%d fetches of one value brought %d: %+v", n, values, run)
+		a.t.Errorf("%d fetches of one value returned %d values: %+v", n, values, run)
 	}
 	if values > 1 {
 		a.runs++
@@ -123,7 +123,7 @@ func (a *auditor) checkSetVals() {
 			a.unknown++
 		case err == nil && n == 1, err != nil && code != sqlstate.StatementCompletionUnknown && n == 0:
 		default:
-			a.t.Errorf("setval to %d was executed %d times, its session was told %v", v, n, err)
+			a.t.Errorf("setval to %d was executed %d times, but its session got %v", v, n, err)
 		}
 	}
 	for v, n := range a.executed {
@@ -203,7 +203,7 @@ func workload(t *testing.T, order engine.Order) {
 	t.Logf("%d values in %d epochs, %d setvals (%d unknown), %d commits, %d canceled; %d, %d, %d calls", a.took, len(a.seen), len(a.results),
 		a.unknown, commits.Load(), canceled.Load(), c.nodes[0].backend.calls.Load(), c.nodes[1].backend.calls.Load(), c.nodes[2].backend.calls.Load())
 	if a.took < 1000 || len(a.results) < 20 || commits.Load() == 0 || canceled.Load() == 0 || (a.runs == 0 && !a.perNode) {
-		t.Error("that was too little to prove anything")
+		t.Error("the run had too few operations for a meaningful test")
 	}
 }
 
@@ -246,7 +246,7 @@ func step(t *testing.T, c *fakeCluster, a *auditor, s *Sequence, owner uint64, s
 			Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: p}, Position: &sequence.State{LastValue: 1}}
 		_, err = s.b.Commit(ctx, owner, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{put}})
 		if err == nil && s.b.Sequence(engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid}) == nil {
-			t.Error("what was committed is not there")
+			t.Error("the sequence is missing after its commit")
 		}
 		commits.Add(1)
 		return err
