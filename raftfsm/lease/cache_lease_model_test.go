@@ -308,7 +308,7 @@ func TestCacheLeasesPreventStaleValues(t *testing.T) {
 	}
 }
 
-func TestMistakesWithGrantsAreFound(t *testing.T) {
+func TestCacheLeaseMistakesAreFound(t *testing.T) {
 	for name, mistakes := range map[string]grantMistakes{
 		"no wait":                             {noWait: true},
 		"the wait is too short":               {shortWait: true},

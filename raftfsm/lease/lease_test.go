@@ -23,11 +23,11 @@ func wantHolds(t *testing.T, h *Holder, c *clock, at time.Duration, want bool) {
 	t.Helper()
 	c.at = at
 	if got := h.Holds(); got != want {
-		t.Errorf("at %v: holds %v", at, got)
+		t.Errorf("at %v: Holds = %v, want the opposite", at, got)
 	}
 }
 
-func TestHolderServesFromWhatItAskedFor(t *testing.T) {
+func TestLeaseStartsAtRequestTime(t *testing.T) {
 	c := &clock{at: 10_000 * ms}
 	h := NewHolder(c.now)
 	wantHolds(t, h, c, 10_000*ms, false)
@@ -35,7 +35,7 @@ func TestHolderServesFromWhatItAskedFor(t *testing.T) {
 	wantHolds(t, h, c, 10_000*ms, false)
 	c.at = 10_900 * ms // The commit is slow.
 	if !h.Applied(grant("a", 7), 10_000*ms) {
-		t.Error("its own lease was not recognized")
+		t.Error("the holder did not recognize its own lease")
 	}
 	wantHolds(t, h, c, 11_199*ms, true)
 	wantHolds(t, h, c, 11_200*ms, false)
@@ -44,7 +44,7 @@ func TestHolderServesFromWhatItAskedFor(t *testing.T) {
 	wantHolds(t, h, c, 11_699*ms, true)
 	wantHolds(t, h, c, 11_700*ms, false)
 	if h.Applied(grant("a", 6), 11_700*ms) || h.Applied(Record{Holder: "a", Term: 7}, 11_700*ms) {
-		t.Error("a lease of another session, or its end, counts")
+		t.Error("the holder accepted a lease from another term, or a release, as its own lease")
 	}
 	wantHolds(t, h, c, 11_700*ms, false)
 	h.Close()
@@ -58,7 +58,7 @@ func TestTheOnlyVoterIsExempt(t *testing.T) {
 	h.Open(1, true)
 	wantHolds(t, h, c, 0, true)
 	if h.Due(500 * ms) {
-		t.Error("renews what it doesn't need")
+		t.Error("a renewal is due although the only voter needs no lease")
 	}
 	h.Exempt(false)
 	wantHolds(t, h, c, 1, false)
@@ -154,7 +154,7 @@ func TestClocksThatDrift(t *testing.T) {
 			}
 		}
 		if overlap > 0 {
-			t.Errorf("rates %v: both serve for %d ms", rates, overlap)
+			t.Errorf("clock rates %v: the old and new leaders both serve for %d ms", rates, overlap)
 		}
 	}
 }
@@ -164,6 +164,6 @@ func TestMachine(t *testing.T) {
 		t.Errorf("the clock went from %v to %v", a, b)
 	}
 	if first, again := BootID(), BootID(); first != again {
-		t.Error("the boot changed")
+		t.Error("BootID changed between two calls")
 	}
 }

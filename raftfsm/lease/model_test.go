@@ -35,7 +35,7 @@ func (m *model) explore(t *testing.T, limit int) (states int, trace []string) {
 			}
 		}
 		if len(from) > limit {
-			t.Fatalf("more than %d states: the configuration is not explored to its end", limit)
+			t.Fatalf("more than %d states: the model was not fully explored", limit)
 		}
 		level = nextLevel
 	}
@@ -85,7 +85,7 @@ func TestProtocolIsLinearizable(t *testing.T) {
 func TestMistakesAreFound(t *testing.T) {
 	for name, m := range map[string]*model{
 		"no lease":                       {terms: 2, requests: 3, mistakes: mistakes{noLease: true}},
-		"nobody waits for the lease":     {terms: 2, requests: 3, mistakes: mistakes{noWait: true}},
+		"no wait for the old lease":      {terms: 2, requests: 3, mistakes: mistakes{noWait: true}},
 		"the wait is too short":          {ticks: 1, terms: 2, requests: 3, mistakes: mistakes{shortWait: true}},
 		"setval during the wait":         {terms: 2, requests: 3, sets: 1, mistakes: mistakes{ungatedSetval: true}},
 		"counted from apply":             {ticks: 2, terms: 2, requests: 3, mistakes: mistakes{askedAtApply: true}},
