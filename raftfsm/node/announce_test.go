@@ -21,7 +21,7 @@ func TestMovedMembers(t *testing.T) {
 		m.addr = ""
 		m.start()
 		if m.addr == old {
-			t.Fatal("the same address")
+			t.Fatal("the restarted node has the same address, want a new one")
 		}
 		eventually(t, "the new address everywhere", func() bool {
 			for _, n := range x.running() {
@@ -38,7 +38,7 @@ func TestMovedMembers(t *testing.T) {
 		}
 		v := next(t, x.leader().node.Load().Sequence(id))
 		if v <= last {
-			t.Errorf("value %d after %d", v, last)
+			t.Errorf("nextval returned %d, want more than %d", v, last)
 		}
 		last = v
 	}

@@ -173,9 +173,9 @@ func TestCachedValuesWithoutCacheLeases(t *testing.T) {
 	c.report("without grants")
 }
 
-// TestTransferLosesNothingElsewhere checks that sessions on all nodes see no errors and no gaps during repeated
+// TestTransferSkipsNoValuesOnAnyNode checks that sessions on all nodes see no errors and no gaps during repeated
 // leadership transfers.
-func TestTransferLosesNothingElsewhere(t *testing.T) {
+func TestTransferSkipsNoValuesOnAnyNode(t *testing.T) {
 	x := newTestCluster(t, Config{PrelogMax: 5000, Timing: stableTiming}).start(3)
 	x.late = 20 * time.Millisecond
 	id := create(t, x.leader().node.Load(), "s", nil)
@@ -214,8 +214,8 @@ func TestTransferLosesNothingElsewhere(t *testing.T) {
 		t.Error(v)
 	}
 	last := slices.MaxFunc(d.list, func(a, b allocation) int { return cmp.Compare(a.value, b.value) }).value
-	t.Logf("%d values, %d hand-overs, %v without a value at most", len(d.list), hands, d.longestGap())
+	t.Logf("%d values, %d leadership transfers, longest gap between values %v", len(d.list), hands, d.longestGap())
 	if int(last) != len(d.list) {
-		t.Errorf("%d of %d values were lost", int(last)-len(d.list), last)
+		t.Errorf("%d of %d values were skipped, want none", int(last)-len(d.list), last)
 	}
 }

@@ -44,7 +44,7 @@ func TestCandidateForgetsALostLeader(t *testing.T) {
 		}
 		if !answer.Granted {
 			address, _ := r.LeaderWithID()
-			t.Errorf("a %v waits for %s, and votes for nobody", r.State(), address)
+			t.Errorf("a node in state %v still treats %s as the leader, so it grants no votes", r.State(), address)
 		}
 		must(t, r.Shutdown().Error())
 	})

@@ -51,12 +51,12 @@ func TestJoinAfterRunningAlone(t *testing.T) {
 	full := x.ranAlone(true)
 	full.config.Join = to
 	if err := full.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "empty data directory") {
-		t.Errorf("a node with objects: %v", err)
+		t.Errorf("joining with a node that holds data: got %v, want an error that asks for an empty data directory", err)
 	}
 	full.config.Join = nil
 	full.start() // The node still has its data.
 	if full.node.Load().Blank() {
-		t.Error("the node that could not join has nothing any more")
+		t.Error("the node lost its data in the failed join")
 	}
 	full.stop(true)
 
@@ -67,7 +67,7 @@ func TestJoinAfterRunningAlone(t *testing.T) {
 	}
 	x.voters(2)
 	if got, want := blank.node.Load().identity, x.nodes[0].node.Load().identity.Cluster; got.Cluster != want || got.Node != blank.name {
-		t.Errorf("the node is %+v, the cluster is %s", got, want)
+		t.Errorf("the node's identity is %+v, want its own name and cluster %s", got, want)
 	}
 
 	// An existing member starts even if the other nodes are down.
@@ -105,7 +105,7 @@ func TestNodesFindEachOtherAfterRunningAlone(t *testing.T) {
 
 // A node with data waits for the nodes in its join list, because they may have a cluster. If they have none, they
 // join its cluster.
-func TestRanAloneWaitsForOthers(t *testing.T) {
+func TestNodeWithDataWaitsForJoinList(t *testing.T) {
 	x := newTestCluster(t, Config{})
 	full, other := x.ranAlone(true), x.add()
 	full.config.Join, other.config.Join = []string{other.addr}, []string{full.addr}
@@ -114,7 +114,7 @@ func TestRanAloneWaitsForOthers(t *testing.T) {
 	}
 	other.port = nil
 	if err := full.open(time.Second); err == nil || !strings.Contains(err.Error(), "could not find the nodes") {
-		t.Errorf("it serves alone: %v", err)
+		t.Errorf("Open with the other nodes down returned %v, want an error that they were not found", err)
 	}
 	var wg sync.WaitGroup
 	for _, m := range x.nodes {
@@ -132,7 +132,7 @@ func TestRanAloneWaitsForOthers(t *testing.T) {
 }
 
 // The last member of a cluster starts alone, even after a recovery and with its old join list.
-func TestLastMemberGoesOnAlone(t *testing.T) {
+func TestLastMemberStartsAlone(t *testing.T) {
 	x := newTestCluster(t, Config{}).start(2)
 	create(t, x.leader().node.Load(), "s", nil)
 	gone, left := x.nodes[0], x.nodes[1]
@@ -152,7 +152,7 @@ func TestLastMemberGoesOnAlone(t *testing.T) {
 	gone.start()
 	left.stop(true)
 	if err := left.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "Do not remove --join") {
-		t.Errorf("two clusters: %v", err)
+		t.Errorf("Open returned %v, want an error that warns against removing --join", err)
 	}
 }
 
@@ -169,7 +169,7 @@ func recoverDataDir(t *testing.T, path string) {
 }
 
 // A copied data directory has the original's identity, so it must not start while the original runs.
-func TestCopyDoesNotStartBesideTheOriginal(t *testing.T) {
+func TestCopyDoesNotStartWhileOriginalRuns(t *testing.T) {
 	x := newTestCluster(t, Config{})
 	original, second := x.ranAlone(true), x.add()
 	if err := os.CopyFS(second.config.DataDir, os.DirFS(original.config.DataDir)); err != nil {
@@ -178,7 +178,7 @@ func TestCopyDoesNotStartBesideTheOriginal(t *testing.T) {
 	original.start()
 	second.config.NodeID, second.config.Join = "", []string{original.addr}
 	if err := second.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "copy") {
-		t.Errorf("a copy beside its original: %v", err)
+		t.Errorf("Open of a copy while the original runs returned %v, want an error about the copy", err)
 	}
 	// An alias of the node's own address is not mistaken for a copy.
 	original.stop(true)

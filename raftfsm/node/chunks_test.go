@@ -24,7 +24,7 @@ func TestLargeTransactionsGoInChunks(t *testing.T) {
 		t.Fatal(err, r.Err)
 	}
 	if entries := n.raft.LastIndex() - before; entries < 10 {
-		t.Errorf("it was %d entries", entries)
+		t.Errorf("the transaction took %d log entries, want at least 10", entries)
 	}
 	count := func(n *Node) int {
 		d, _ := n.Catalog().DatabaseByOID(engine.PostgresDatabase)

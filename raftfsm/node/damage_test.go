@@ -79,12 +79,12 @@ func rejectedOrIntact(t *testing.T, dir string, want []byte, what string) (refus
 	n, err := Open(ctx, Config{DataDir: dir})
 	if err != nil {
 		if ctx.Err() != nil || fingerprint(t, dir) != before {
-			t.Errorf("%s: the folder was changed before it was refused: %v", what, err)
+			t.Errorf("%s: Open timed out, or changed the data directory before rejecting it: %v", what, err)
 		}
 		return true
 	}
 	if !bytes.Equal(content(t, n), want) {
-		t.Errorf("%s: opened with another state", what)
+		t.Errorf("%s: the node opened with a different state", what)
 	}
 	closeNode(t, n)
 	return false
@@ -129,9 +129,9 @@ func TestDamagedLogFile(t *testing.T) {
 		}
 	}
 	if refusals < runs/10 {
-		t.Errorf("only %d of %d damaged files were refused", refusals, runs)
+		t.Errorf("only %d of %d damaged files were rejected, want at least a tenth", refusals, runs)
 	}
-	t.Logf("%d of %d files with a flipped bit were refused, the others opened whole", refusals, runs)
+	t.Logf("%d of %d files with a flipped bit were rejected; the others opened with the correct state", refusals, runs)
 	file, err := os.ReadFile(filepath.Join(dir, logFile))
 	if err != nil {
 		t.Fatal(err)
@@ -165,7 +165,7 @@ func TestDamagedSnapshot(t *testing.T) {
 			c := copyDataDir(t, dir)
 			flip(t, filepath.Join(c, snapshotsDir, name, file), at, 1<<(at%7))
 			if !rejectedOrIntact(t, c, want, file) && file == "state.bin" {
-				t.Errorf("byte %d of the state was changed unnoticed", at)
+				t.Errorf("corruption of byte %d of state.bin was not detected", at)
 			}
 		}
 	}
@@ -216,7 +216,7 @@ func TestPagesThatLostElements(t *testing.T) {
 			at, mask := page*4096+10, byte(1)<<bit
 			flip(t, file, at, mask)
 			if state, _, err := read(t, dir); err == nil && !bytes.Equal(state, want) {
-				t.Errorf("page %d, bit %d: another state", page, bit)
+				t.Errorf("page %d, bit %d: the damaged file was read as a different state, want an error", page, bit)
 			}
 			flip(t, file, at, mask)
 		}

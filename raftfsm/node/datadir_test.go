@@ -40,13 +40,13 @@ func wantRefusal(t testing.TB, c Config, message string) {
 	n, err := Open(t.Context(), c)
 	if err == nil {
 		closeNode(t, n)
-		t.Fatal("the folder was not refused")
+		t.Fatal("Open succeeded, want it to reject the data directory")
 	}
 	if !strings.Contains(err.Error(), message) {
 		t.Errorf("error %q, want %q in it", err, message)
 	}
 	if fingerprint(t, c.DataDir) != before {
-		t.Errorf("the folder was changed, although it was refused: %v", err)
+		t.Errorf("Open changed the data directory that it rejected: %v", err)
 	}
 }
 
@@ -57,12 +57,12 @@ func put(t testing.TB, path, content string) {
 	}
 }
 
-func TestSecondProcessIsRefused(t *testing.T) {
+func TestSecondProcessIsRejected(t *testing.T) {
 	c := Config{DataDir: t.TempDir()}
 	n := open(t, c)
 	wantRefusal(t, c, "in use by another seqd (process "+strconv.Itoa(os.Getpid())+")")
 	if !strings.Contains(fmt.Sprint(Open(t.Context(), c)), c.DataDir) {
-		t.Error("the folder is not named")
+		t.Error("the error does not name the data directory")
 	}
 	create(t, n, "s", nil) // The first node keeps working.
 	closeNode(t, n)
@@ -77,7 +77,7 @@ func TestForeignDirectories(t *testing.T) {
 	}{
 		{"empty", nil, ""},
 		{"file system root", map[string]string{"lost+found": ""}, ""},
-		{"somebody's files", map[string]string{"thesis.txt": "x"}, `was not created by seqd (it contains "thesis.txt"`},
+		{"unrelated files", map[string]string{"thesis.txt": "x"}, `was not created by seqd (it contains "thesis.txt"`},
 		{"PostgreSQL's", map[string]string{"PG_VERSION": "15"}, "was not created by seqd"},
 		{"only a log", map[string]string{"raft.db": "x"}, "was not created by seqd"},
 		{"begun, not finished", map[string]string{initFile: "", logFile: "half a"}, ""},
@@ -109,7 +109,7 @@ func TestForeignDirectories(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	put(t, file, "x")
 	if _, err := Open(t.Context(), Config{DataDir: file}); err == nil {
-		t.Error("a file was taken for a folder")
+		t.Error("Open with a regular file as the data directory succeeded, want an error")
 	}
 }
 

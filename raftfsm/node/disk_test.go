@@ -55,7 +55,7 @@ func eventually(t testing.TB, what string, ok func() bool) {
 			return
 		}
 	}
-	t.Fatal("never came about: " + what)
+	t.Fatal("timed out waiting for: " + what)
 }
 
 // faultyNode opens a node on a faulty store, with a sequence that has reserved values.
@@ -98,13 +98,13 @@ func TestDiskFull(t *testing.T) {
 	f.broken(nil)
 	eventually(t, "recovery", func() bool { return !n.Status().DiskFull })
 	if got := next(t, s); got != 34 {
-		t.Errorf("value %d after the recovery", got)
+		t.Errorf("nextval returned %d after the disk had space again, want 34", got)
 	}
 	if got := next(t, other); got != 101 {
-		t.Errorf("value %d: the setval of unknown outcome was the one that raft held", got)
+		t.Errorf("nextval returned %d, want 101: the setval with an unknown outcome should have been committed", got)
 	}
 	if term := n.Status().Term; term != 2 {
-		t.Errorf("term %d: leadership flapped", term)
+		t.Errorf("the term is %d, want 2: leadership flapped", term)
 	}
 }
 
@@ -129,7 +129,7 @@ func diskFullWhileReserving(t *testing.T, full error) {
 	f.broken(nil)
 	eventually(t, "recovery", func() bool { return !n.Status().DiskFull })
 	if got := next(t, s); got != 34 {
-		t.Errorf("value %d: the reservation that was held up should serve", got)
+		t.Errorf("nextval returned %d, want 34 from the delayed reservation", got)
 	}
 }
 
@@ -149,7 +149,7 @@ func TestCloseOnFullDisk(t *testing.T) {
 	c.wrapBolt = nil
 	n = open(t, c)
 	if got := next(t, n.Sequence(id)); got != 34 {
-		t.Errorf("value %d after a stop that could not be clean", got)
+		t.Errorf("nextval returned %d after an unclean shutdown, want 34", got)
 	}
 }
 
@@ -165,11 +165,11 @@ func TestOtherDiskErrorsAreFatal(t *testing.T) {
 			t.Error(err)
 		}
 	case <-time.After(10 * time.Second):
-		t.Error("the node goes on with a broken disk")
+		t.Error("the node did not report a fatal error within 10 s of a disk error")
 	}
 }
 
-func TestGuard(t *testing.T) {
+func TestLowDiskSpaceGuard(t *testing.T) {
 	var free atomic.Uint64
 	free.Store(1 << 40)
 	var log logBuffer
@@ -181,7 +181,7 @@ func TestGuard(t *testing.T) {
 	wantCode(t, err, sqlstate.DiskFull)
 	wantCode(t, n.Checkpoint(t.Context()), sqlstate.DiskFull)
 	if !n.Status().DiskFull {
-		t.Error("the status says nothing of the full disk")
+		t.Error("Status does not report the full disk")
 	}
 	eventually(t, "a line in the log", func() bool { return strings.Contains(log.String(), "disk is almost full") })
 	for range 32 {
@@ -192,7 +192,7 @@ func TestGuard(t *testing.T) {
 	free.Store(reserveBytes)
 	time.Sleep(2 * spaceCheckInterval)
 	if got := next(t, s); got != 34 {
-		t.Errorf("value %d: what was refused must not have happened", got)
+		t.Errorf("nextval returned %d, want 34: a rejected request must have no effect", got)
 	}
 	eventually(t, "the end of it", func() bool {
 		return !n.Status().DiskFull && strings.Contains(log.String(), "disk space is available again")
@@ -264,14 +264,14 @@ func fillAndRecover(t *testing.T, c Config, dir string) {
 		return err == nil
 	})
 	if st := state(t, s); st.LastValue != last && st.LastValue != last+1 {
-		t.Errorf("at %+v, the last setval that was answered set %d", st, last)
+		t.Errorf("the position is %+v, but the last acknowledged setval set %d", st, last)
 	}
 	t.Logf("%d setvals until the disk was full", last)
 	at := state(t, stock)
 	closeNode(t, n)
 	n = open(t, c)
 	if got := state(t, n.Sequence(stock.ID())); got != at {
-		t.Errorf("at %+v after the restart, %+v before", got, at)
+		t.Errorf("the position is %+v after the restart, want %+v", got, at)
 	}
 	closeNode(t, n)
 }
@@ -323,7 +323,7 @@ func TestNothingArrivesAfterAFailedAppend(t *testing.T) {
 	w.deliver(raft.RPC{})
 	select {
 	case <-w.Consumer():
-		t.Error("a message arrived")
+		t.Error("a message was delivered after a failed append")
 	default:
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-func TestLeadersDie(t *testing.T) {
+func TestRepeatedLeaderCrashes(t *testing.T) {
 	x := newTestCluster(t, Config{PrelogMax: 5000}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
 	var d allocations
@@ -45,9 +45,9 @@ func TestLeadersDie(t *testing.T) {
 	t.Logf("%d values; without a leader for %v with election timeout %v and lease %v", len(d.list), took, fastTiming.Election, fastTiming.Lease)
 }
 
-// TestTransferLosesNothing checks that no values are skipped when leadership moves, either on request or because
+// TestTransferSkipsNoValues checks that no values are skipped when leadership moves, either on request or because
 // the leader shuts down.
-func TestTransferLosesNothing(t *testing.T) {
+func TestTransferSkipsNoValues(t *testing.T) {
 	x := newTestCluster(t, Config{PrelogMax: 5000, Timing: stableTiming}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
 	var d allocations
@@ -77,11 +77,11 @@ func TestTransferLosesNothing(t *testing.T) {
 		greatest = max(greatest, v.value)
 	}
 	if greatest != int64(len(d.list)) {
-		t.Errorf("%d values, the greatest is %d", len(d.list), greatest)
+		t.Errorf("%d values were returned and the largest is %d, want no gaps", len(d.list), greatest)
 	}
-	t.Logf("%d values; hand-overs took %v, the longest time without a value was %v", len(d.list), took, d.longestGap())
+	t.Logf("%d values; leadership transfers took %v; longest gap between values %v", len(d.list), took, d.longestGap())
 	if slices.Sort(took); took[len(took)/2] > stableTiming.Lease {
-		t.Error("most hand-overs took as long as a lease")
+		t.Error("the median leadership transfer took longer than the leader lease")
 	}
 }
 
@@ -97,11 +97,11 @@ func TestTransferToANamedNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := x.leader(); got != to {
-			t.Errorf("%s leads, not %s", got.name, to.name)
+			t.Errorf("the leader is %s, want %s", got.name, to.name)
 		}
 	}
 	if err := old.port.Admin(old.addr).Transfer(t.Context(), "nobody"); err == nil {
-		t.Error("transferred to nobody")
+		t.Error("Transfer to an unknown node succeeded, want an error")
 	}
 	x.leader()
 }
@@ -167,7 +167,7 @@ func TestPausedLeaderReturnsNoStaleValues(t *testing.T) {
 		t.Error(v)
 	}
 	if len(d.list) < 60 {
-		t.Errorf("only %d values: the paused leader has its lease for a while", len(d.list))
+		t.Errorf("got %d values, want at least 60: the paused leader should serve until its lease expires", len(d.list))
 	}
 }
 
@@ -175,16 +175,16 @@ func TestPausedLeaderReturnsNoStaleValues(t *testing.T) {
 // leader lease, or if the new leader does not wait for it.
 func TestPausedLeaderIsNoticed(t *testing.T) {
 	if v := pausedLeader(t, fastTiming, seams.Mistakes{NoLease: true}).violation(); v == "" {
-		t.Error("without a lease nothing was out of order: the test tests nothing")
+		t.Error("no ordering violation with the lease disabled, so the test cannot detect stale values")
 	}
 	long := fastTiming
 	long.Lease = 5 * time.Second // Make the lease outlast an election.
 	if v := pausedLeader(t, long, seams.Mistakes{NoWait: true}).violation(); v == "" {
-		t.Error("although nobody waited for the lease nothing was out of order: the test tests nothing")
+		t.Error("no ordering violation with the wait for the old lease disabled, so the test cannot detect stale values")
 	}
 }
 
-func TestAllStopAndStartAgain(t *testing.T) {
+func TestFullClusterRestart(t *testing.T) {
 	x := newTestCluster(t, Config{PrelogMax: 1000, Timing: stableTiming}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
 	var d allocations
@@ -207,13 +207,13 @@ func TestAllStopAndStartAgain(t *testing.T) {
 		at := state(t, x.leader().node.Load().Sequence(id)).LastValue
 		greatest := slices.MaxFunc(d.list, func(a, b allocation) int { return int(a.value - b.value) }).value
 		if lost := at - greatest; lost < 0 || lost > 1000+32 || (clean && lost > 0) {
-			t.Errorf("clean stop: %v, %d values lost", clean, lost)
+			t.Errorf("clean shutdown: %v; %d values were skipped, which is outside the allowed range", clean, lost)
 		}
 	}
 	slices.SortFunc(d.list, func(a, b allocation) int { return int(a.value - b.value) })
 	for i := 1; i < len(d.list); i++ {
 		if d.list[i].value == d.list[i-1].value {
-			t.Errorf("value %d twice", d.list[i].value)
+			t.Errorf("duplicate value %d", d.list[i].value)
 		}
 	}
 }
@@ -259,7 +259,7 @@ func TestJoinFromSnapshot(t *testing.T) {
 	eventually(t, "the new node serves", joined.Serving)
 	again, err := joined.Execute(t.Context(), request, allocator.Held{}, set)
 	if err != nil || again.Effects[0] != first.Effects[0] {
-		t.Errorf("repeated: %+v, %v; first %+v", again, err, first)
+		t.Errorf("the retry returned %+v, %v; want the first result %+v", again, err, first)
 	}
 	if got := next(t, joined.Sequence(id)); got != 1100 {
 		t.Errorf("value %d: the setval was executed again", got)
@@ -320,7 +320,7 @@ func TestRemove(t *testing.T) {
 	}
 	x.voters(1)
 	if !n.holder.Exempted() {
-		t.Error("alone again, the leader still needs a lease")
+		t.Error("the leader still needs a lease although it is the only voter again")
 	}
 	time.Sleep(2 * fastTiming.Lease)
 	next(t, s)
@@ -331,7 +331,7 @@ func TestRemove(t *testing.T) {
 		t.Error("the only voter was removed")
 	}
 	if err := n.Admin().Remove(t.Context(), "nobody"); err == nil {
-		t.Error("nobody was removed")
+		t.Error("Remove of an unknown node succeeded, want an error")
 	}
 	// With a second voter, the leader must hold a lease again.
 	again := x.add()
@@ -339,7 +339,7 @@ func TestRemove(t *testing.T) {
 	again.start()
 	x.voters(2)
 	if n.holder.Exempted() || n.fsm.Lease().Holder != leader.name {
-		t.Errorf("a leader of two without a lease: %+v", n.fsm.Lease())
+		t.Errorf("the leader of two nodes is exempt from the lease or does not hold it: %+v", n.fsm.Lease())
 	}
 }
 
@@ -373,7 +373,7 @@ func TestRemovedNodesExit(t *testing.T) {
 		select {
 		case name := <-ended:
 			if name != m.name {
-				t.Errorf("%s ended, not %s", name, m.name)
+				t.Errorf("node %s exited, want %s", name, m.name)
 			}
 		case <-time.After(10 * time.Second):
 			t.Fatalf("%s does not know that it was removed", m.name)
@@ -402,12 +402,12 @@ func TestStuckDisk(t *testing.T) {
 	next(t, successor.Sequence(id))
 	release()
 	if err := <-hung; err == nil {
-		t.Error("a value from a leader that could not write")
+		t.Error("a leader with a stuck disk returned a value, want an error")
 	}
 	eventually(t, "the old leader follows", func() bool { return n.Applied() == successor.Applied() })
 }
 
-func TestJoinIsRefused(t *testing.T) {
+func TestJoinIsRejected(t *testing.T) {
 	x := newTestCluster(t, Config{}).start(2)
 	admin := x.nodes[0].port.Admin(x.nodes[0].addr)
 	for name, r := range map[string]peer.JoinRequest{
@@ -417,7 +417,7 @@ func TestJoinIsRefused(t *testing.T) {
 		"no ID":                     {Addr: "127.0.0.1:1"},
 	} {
 		if _, err := admin.Join(t.Context(), r); err == nil {
-			t.Errorf("%s: was let in", name)
+			t.Errorf("%s: Join succeeded, want an error", name)
 		} else {
 			t.Log(name+":", err)
 		}
@@ -427,13 +427,13 @@ func TestJoinIsRefused(t *testing.T) {
 		t.Errorf("status %+v, %v", s, err)
 	}
 	if _, err := Open(t.Context(), Config{Ephemeral: true, Join: []string{"x"}}); err == nil {
-		t.Error("joined without a cluster port")
+		t.Error("Open with Join but no cluster port succeeded, want an error")
 	}
 	x.nodes[1].stop(true)
 	c := x.nodes[1].config
 	c.Peer, c.wrapTransport = nil, nil
 	if n, err := Open(t.Context(), c); err == nil {
-		t.Error("a member of several was started alone")
+		t.Error("a member of a multi-node cluster started on its own, want an error")
 		_ = n.Close(context.Background())
 	}
 	if errors.Is(err, ErrRemoved) {

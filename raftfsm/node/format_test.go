@@ -12,8 +12,8 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// TestFormatOfALoneNode checks that a standalone node starts with the newest format that it supports.
-func TestFormatOfALoneNode(t *testing.T) {
+// TestStandaloneNodeFormat checks that a standalone node starts with the newest format that it supports.
+func TestStandaloneNodeFormat(t *testing.T) {
 	if f := open(t, Config{Ephemeral: true}).fsm.Format(); f != codec.EntryVersion {
 		t.Errorf("format %d", f)
 	}
@@ -36,17 +36,17 @@ func TestRollingUpgrade(t *testing.T) {
 		first := next(t, x.leader().node.Load().Sequence(id))
 		err := skip()
 		if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported {
-			t.Fatalf("%d nodes are new: %v", i, err)
+			t.Fatalf("with %d nodes upgraded: got %v, want feature_not_supported", i, err)
 		}
 		if e := sqlstate.From(err); x.leader().config.version == later && !strings.Contains(e.Detail, "supports only data formats up to 1") {
-			t.Errorf("%d nodes are new: nobody is named in %+v", i, e)
+			t.Errorf("with %d nodes upgraded: the error does not identify an outdated node: %+v", i, e)
 		}
 		m := x.nodes[i]
 		m.stop(true)
 		m.config.version = later
 		m.start()
 		if second := next(t, x.leader().node.Load().Sequence(id)); second <= first {
-			t.Errorf("value %d after %d", second, first)
+			t.Errorf("nextval returned %d, want more than %d", second, first)
 		}
 	}
 	eventually(t, "the new format", func() bool { return x.leader().node.Load().fsm.Format() == later })
@@ -55,7 +55,7 @@ func TestRollingUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	if after := next(t, x.leader().node.Load().Sequence(id)); after < before+100 {
-		t.Errorf("value %d after %d and a hundred skipped", after, before)
+		t.Errorf("nextval returned %d after %d, want a skip of at least 100", after, before)
 	}
 	// A node that does not support the new format can no longer join.
 	old := x.add()
@@ -65,7 +65,7 @@ func TestRollingUpgrade(t *testing.T) {
 	defer cancel()
 	_, err := old.port.Admin(x.leader().addr).Join(ctx, peer.JoinRequest{ID: old.name, Addr: old.addr, Version: 1})
 	if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported || !strings.Contains(err.Error(), "supports only data formats up to 1") {
-		t.Errorf("an old node joins: %v", err)
+		t.Errorf("joining with an old release: got %v, want an error about its data format", err)
 	}
 	_ = old.port.Close()
 }
@@ -97,7 +97,7 @@ func TestSkipReportsExhaustedSequences(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 	if _, _, err := n.Sequence(small).Next(t.Context(), me); sqlstate.CodeOf(err) != sqlstate.SequenceGeneratorLimitExceeded {
-		t.Errorf("beyond the limit: %v", err)
+		t.Errorf("nextval on the exhausted sequence returned %v, want sequence_generator_limit_exceeded", err)
 	}
 }
 

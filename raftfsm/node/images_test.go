@@ -264,7 +264,7 @@ func (a *crashImages) check(cluster string) {
 		if want, ok := states[last]; ok {
 			compared++
 			if !bytes.Equal(state, want) {
-				t.Errorf("%s: another state behind entry %d", filepath.Base(dir), last[0])
+				t.Errorf("%s: the state after entry %d differs from the expected state", filepath.Base(dir), last[0])
 			}
 		}
 		if i%4 != 0 {
@@ -284,10 +284,10 @@ func (a *crashImages) check(cluster string) {
 			t.Errorf("%s: %v", filepath.Base(dir), err)
 		}
 		if again, behind, err := read(t, dir); err != nil || behind == last && !bytes.Equal(again, state) || behind[0] < last[0] {
-			t.Errorf("%s: entry %d became %d by a start (%v)", filepath.Base(dir), last[0], behind[0], err)
+			t.Errorf("%s: starting the node changed the state or lost entries: last entry %d before, %d after (%v)", filepath.Base(dir), last[0], behind[0], err)
 		}
 	}
-	t.Logf("%d images, %d compared, %d that begin behind a snapshot", len(a.images), compared, gaps)
+	t.Logf("%d images, %d compared, %d whose log starts after a snapshot", len(a.images), compared, gaps)
 	if compared < len(a.images)/2 || len(a.images) < 50 {
 		t.Errorf("only %d of %d images could be compared", compared, len(a.images))
 	}

@@ -36,7 +36,7 @@ func TestLogUnderAnInstalledSnapshot(t *testing.T) {
 			}
 			s := &installable{LogStore: logs, snapshots: snapshots}
 			if goes := s.IsMonotonic(); goes != x.goes || s.lastPlaceholder != x.ghosts {
-				t.Errorf("goes %t, ghosts up to %d", goes, s.lastPlaceholder)
+				t.Errorf("IsMonotonic = %t and lastPlaceholder = %d, which differ from the test case", goes, s.lastPlaceholder)
 			}
 		})
 	}
@@ -77,7 +77,7 @@ func TestUncommittedLog(t *testing.T) {
 		}
 		// The second request repeats the first, as if its response had been lost.
 		if !installed.Success || !send(101, 102) || !send(101, 103) {
-			t.Errorf("its log ended at %d: it does not follow", last)
+			t.Errorf("a node whose log ended at entry %d rejected the new leader's snapshot or entries", last)
 		}
 		eventually(t, fmt.Sprintf("its log ended at %d: it applies what is new", last), func() bool {
 			return slices.Equal(machine.entries(), []string{"101: new", "102: new", "103: new"})
@@ -86,8 +86,8 @@ func TestUncommittedLog(t *testing.T) {
 	}
 }
 
-// TestLeaderThatWentOnAlone runs the scenario of TestUncommittedLog in a real cluster.
-func TestLeaderThatWentOnAlone(t *testing.T) {
+// TestPartitionedLeaderRejoins runs the scenario of TestUncommittedLog in a real cluster.
+func TestPartitionedLeaderRejoins(t *testing.T) {
 	x := newTestCluster(t, Config{TrailingLogs: 1, SnapshotThreshold: 1 << 30}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
 	x.cutOff(id, 60, func(old *testNode) {
@@ -98,7 +98,7 @@ func TestLeaderThatWentOnAlone(t *testing.T) {
 		}
 		must(t, next.Checkpoint(t.Context()))
 		if alone, agreed := old.node.Load().raft.LastIndex(), next.raft.LastIndex(); alone <= agreed {
-			t.Fatalf("alone it logged up to entry %d only, the others up to %d", alone, agreed)
+			t.Fatalf("the partitioned leader's log ends at entry %d, want it longer than the majority's %d", alone, agreed)
 		}
 	})
 	next := x.leader().node.Load()

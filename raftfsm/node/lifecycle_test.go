@@ -55,7 +55,7 @@ func TestKills(t *testing.T) {
 					mu.Lock()
 					for v := b.First; v <= b.Last; v++ {
 						if seen[i][v] {
-							t.Errorf("value %d of sequence %d twice", v, i)
+							t.Errorf("duplicate value %d from sequence %d", v, i)
 						}
 						seen[i][v] = true
 					}
@@ -78,7 +78,7 @@ func TestKills(t *testing.T) {
 			lost := at - max(greatest[i], began[i])
 			began[i] = at
 			if greatest[i] > 0 && (lost < 0 || lost > 1000+8*10 || clean && lost != 0) {
-				t.Errorf("sequence %d: %d values lost, clean stop: %v", i, lost, clean)
+				t.Errorf("sequence %d: %d values were skipped, which is outside the allowed range (clean shutdown: %v)", i, lost, clean)
 			}
 		}
 	}
@@ -112,10 +112,10 @@ func TestCompaction(t *testing.T) {
 	kill(t, n)
 	n = open(t, c)
 	if !bytes.Equal(content(t, n), want) {
-		t.Error("snapshot and tail give another state")
+		t.Error("the snapshot and the rest of the log produce a different state")
 	}
 	if got := next(t, n.Sequence(id)); got != value+1 {
-		t.Errorf("value %d after %d", got, value)
+		t.Errorf("nextval returned %d, want the value after %d", got, value)
 	}
 }
 
@@ -183,7 +183,7 @@ func TestCommitConflict(t *testing.T) {
 	}
 	if db, _ := n.Catalog().DatabaseByOID(engine.PostgresDatabase); db != nil {
 		if _, ok := db.Sequence(engine.PublicNamespace, "one"); !ok {
-			t.Error("a commit is not visible when it returns")
+			t.Error("the sequence is not visible after its commit returned")
 		}
 	}
 	wantCode(t, change("two"), sqlstate.SerializationFailure)
@@ -241,7 +241,7 @@ func TestCommitIsNotCancelled(t *testing.T) {
 	cancel()
 	select {
 	case err := <-done:
-		t.Errorf("cancelled in the middle of a commit: %v", err)
+		t.Errorf("the call returned %v when canceled during its commit, want it to wait for the outcome", err)
 	case <-time.After(50 * time.Millisecond):
 	}
 	s.mu.Unlock()
@@ -249,7 +249,7 @@ func TestCommitIsNotCancelled(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := n.Sequence(id).SetVal(ctx, me, sequence.State{LastValue: 5}); err == nil {
-		t.Error("a request that was cancelled before it began was served")
+		t.Error("SetVal with a canceled context succeeded, want an error")
 	}
 }
 
@@ -307,7 +307,7 @@ func ours() map[string]string {
 	return list
 }
 
-func TestCloseLeavesNothingBehind(t *testing.T) {
+func TestCloseLeaksNothing(t *testing.T) {
 	earlier := ours() // Goroutines left by other tests, such as their Raft connections.
 	for _, c := range []Config{{Ephemeral: true}, {DataDir: t.TempDir()}} {
 		n := open(t, c)
@@ -325,7 +325,7 @@ func TestCloseLeavesNothingBehind(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		for _, g := range left {
-			t.Errorf("left over: %s", g)
+			t.Errorf("leaked goroutine: %s", g)
 		}
 		if c.DataDir == "" {
 			continue
@@ -342,8 +342,8 @@ func TestCloseLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-// TestOpenGivesUp checks that Open returns at its context's deadline if the node cannot become ready.
-func TestOpenGivesUp(t *testing.T) {
+// TestOpenStopsAtDeadline checks that Open returns at its context's deadline if the node cannot become ready.
+func TestOpenStopsAtDeadline(t *testing.T) {
 	c := Config{DataDir: t.TempDir()}
 	closeNode(t, open(t, c))
 	f := &faulty{}
@@ -354,7 +354,7 @@ func TestOpenGivesUp(t *testing.T) {
 	defer cancel()
 	if n, err := Open(ctx, c); err == nil {
 		closeNode(t, n)
-		t.Error("a node without a log serves")
+		t.Error("Open succeeded although the Raft log cannot be written")
 	}
 	c.wrapBolt = nil
 	open(t, c)

@@ -124,7 +124,7 @@ func (n *logBuffer) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(n, &slog.HandlerOptions{Level: slog.LevelInfo}))
 }
 
-func TestNormalLife(t *testing.T) {
+func TestNodeLifecycle(t *testing.T) {
 	var log logBuffer
 	c := Config{DataDir: t.TempDir(), PrelogMax: DefaultPrelogMax, Logger: log.logger()}
 	n := open(t, c)
@@ -141,10 +141,10 @@ func TestNormalLife(t *testing.T) {
 	}
 	epoch, err := s.SetVal(t.Context(), me, sequence.State{LastValue: 100, IsCalled: true})
 	if err != nil || epoch != s.Epoch() {
-		t.Fatalf("setval: epoch %d of %d, %v", epoch, s.Epoch(), err)
+		t.Fatalf("SetVal returned epoch %d, want %d; error %v", epoch, s.Epoch(), err)
 	}
 	if got := next(t, s); got != 101 {
-		t.Fatalf("value %d after setval 100", got)
+		t.Fatalf("nextval returned %d after setval to 100, want 101", got)
 	}
 	closeNode(t, n)
 
@@ -152,7 +152,7 @@ func TestNormalLife(t *testing.T) {
 	s = n.Sequence(id)
 	wantState(t, s, sequence.State{LastValue: 101, LogCount: 32, IsCalled: true})
 	if got := next(t, s); got != 102 {
-		t.Fatalf("value %d after a clean stop at 101", got)
+		t.Fatalf("nextval returned %d after a clean shutdown at 101, want 102", got)
 	}
 	wantState(t, s, sequence.State{LastValue: 102, LogCount: 32, IsCalled: true}) // The restart forces a new reservation.
 	kill(t, n)
@@ -161,14 +161,14 @@ func TestNormalLife(t *testing.T) {
 	s = n.Sequence(id)
 	wantState(t, s, sequence.State{LastValue: 134, IsCalled: true})
 	if got := next(t, s); got != 135 {
-		t.Fatalf("value %d after a crash with 134 reserved", got)
+		t.Fatalf("nextval returned %d after a crash with values reserved up to 134, want 135", got)
 	}
 	closeNode(t, n)
 	if text := log.String(); strings.Count(text, "\n") != 2 || strings.Count(text, `msg="previous shutdown was `) != 2 {
-		t.Errorf("a normal life makes noise:\n%s", log.String())
+		t.Errorf("want only two lines about the previous shutdown in the server log, got:\n%s", log.String())
 	}
 	_, _, err = s.Next(t.Context(), me)
 	if !errors.Is(err, allocator.ErrNotServing) || sqlstate.CodeOf(err) != sqlstate.CannotConnectNow {
-		t.Errorf("nextval after the end: %v", err)
+		t.Errorf("nextval after Close returned %v, want ErrNotServing", err)
 	}
 }

@@ -27,7 +27,7 @@ func TestSnapshotsArePaced(t *testing.T) {
 				}
 			}
 			if took := time.Since(began); took != x.want || !bytes.Equal(got.Bytes(), want.Bytes()) {
-				t.Errorf("%d writes took %v, not %v", x.writes, took, x.want)
+				t.Errorf("%d writes took %v, want %v and unchanged data", x.writes, took, x.want)
 			}
 		})
 	}

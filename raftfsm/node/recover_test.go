@@ -67,7 +67,7 @@ func TestRecover(t *testing.T) {
 			}
 			n := openAt(t, path)
 			if v := next(t, n.Sequence(id)); v <= last+1000 {
-				t.Errorf("value %d after %d and 1000 skipped", v, last)
+				t.Errorf("nextval returned %d after %d, want a skip of at least 1000", v, last)
 			}
 			if n.Status().ClusterID != f.Cluster {
 				t.Error("the node belongs to the old cluster")
@@ -76,7 +76,7 @@ func TestRecover(t *testing.T) {
 			// The old files that were moved aside still form a valid data directory.
 			again := openAt(t, filepath.Join(path, beforeRecovery(f.Cluster)))
 			if v := next(t, again.Sequence(id)); v <= last || v > last+1000 {
-				t.Errorf("the old content gives %d", v)
+				t.Errorf("nextval on the data from before the recovery returned %d, want a value without the skip", v)
 			}
 		})
 	}
@@ -105,22 +105,22 @@ func TestInterruptedRecovery(t *testing.T) {
 		rename = os.Rename
 		if err == nil {
 			if at < 7 {
-				t.Errorf("only %d renames", at)
+				t.Errorf("the recovery made only %d renames, want at least 7", at)
 			}
 			return
 		}
 		if n, err := Open(t.Context(), Config{DataDir: path}); err == nil {
 			// The recovery had not started, so all the old files are still in place.
 			if v := next(t, n.Sequence(id)); v <= last || v > last+1000 || at > 0 {
-				t.Errorf("broken off at rename %d, the folder gives %d", at, v)
+				t.Errorf("recovery interrupted at rename %d: the data directory opened and nextval returned %d", at, v)
 			}
 			closeNode(t, n)
 		} else if !strings.Contains(err.Error(), "run `seqd cluster recover` again") {
-			t.Errorf("broken off at rename %d: %v", at, err)
+			t.Errorf("recovery interrupted at rename %d: got %v, want advice to run it again", at, err)
 		}
 		s, err = OpenSurvivor(path)
 		if err != nil {
-			t.Fatalf("broken off at rename %d: %v", at, err)
+			t.Fatalf("recovery interrupted at rename %d: %v", at, err)
 		}
 		if _, err := s.Recover(&steps); err != nil {
 			t.Fatal(err)
@@ -128,7 +128,7 @@ func TestInterruptedRecovery(t *testing.T) {
 		s.Close()
 		node := openAt(t, path)
 		if v := next(t, node.Sequence(id)); v <= last+1000 {
-			t.Errorf("broken off at rename %d: value %d after %d", at, v, last)
+			t.Errorf("recovery interrupted at rename %d: nextval returned %d after %d, want a skip of at least 1000", at, v, last)
 		}
 		closeNode(t, node)
 	}
@@ -137,22 +137,22 @@ func TestInterruptedRecovery(t *testing.T) {
 func TestNothingToRecover(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing")
 	if _, err := OpenSurvivor(missing); err == nil {
-		t.Error("recovered from nothing")
+		t.Error("OpenSurvivor of a missing directory succeeded, want an error")
 	}
 	if _, err := os.Stat(missing); err == nil {
-		t.Error("a folder was made")
+		t.Error("OpenSurvivor created the missing directory")
 	}
 	path, _, _ := survivor(t, Config{})
 	n := openAt(t, path)
 	if _, err := OpenSurvivor(path); err == nil || !strings.Contains(err.Error(), "in use") {
-		t.Errorf("of a running node: %v", err)
+		t.Errorf("OpenSurvivor of a running node's directory returned %v, want an error that it is in use", err)
 	}
 	closeNode(t, n)
 	if err := os.Truncate(filepath.Join(path, logFile), 5000); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := OpenSurvivor(path); err == nil {
-		t.Error("of a damaged folder")
+		t.Error("OpenSurvivor of a damaged directory succeeded, want an error")
 	}
 }
 
@@ -202,7 +202,7 @@ func TestBackupOfALargeCatalog(t *testing.T) {
 		t.Errorf("%d sequences", count)
 	}
 	if _, err := n.Admin().Backup(t.Context(), peer.BackupRequest{Token: 12345}); err == nil {
-		t.Error("a part of a backup that there is not")
+		t.Error("Backup with an unknown token succeeded, want an error")
 	}
 	for range backupsMax {
 		if _, err := n.Admin().Backup(t.Context(), peer.BackupRequest{}); err != nil {
@@ -210,7 +210,7 @@ func TestBackupOfALargeCatalog(t *testing.T) {
 		}
 	}
 	if _, err := n.Admin().Backup(t.Context(), peer.BackupRequest{}); err == nil {
-		t.Error("any number of backups at a time")
+		t.Error("Backup succeeded beyond the limit on concurrent backups, want an error")
 	}
 }
 
@@ -239,15 +239,15 @@ func TestRestore(t *testing.T) {
 	// Values returned before the backup are never repeated, regardless of the skip distance.
 	m := openAt(t, path)
 	if v := next(t, m.Sequence(id)); v <= last {
-		t.Errorf("value %d after %d", v, last)
+		t.Errorf("nextval returned %d, want more than %d", v, last)
 	}
 	if v := next(t, m.Sequence(unused)); v != 1 {
-		t.Errorf("the first value of a sequence that nobody had used: %d", v)
+		t.Errorf("the first value of an unused sequence is %d, want 1", v)
 	}
 	closeNode(t, m)
 	h, s, c = read()
 	if _, err := Restore(path, "", info, h, s, c, nil); err == nil || !strings.Contains(err.Error(), "not empty") {
-		t.Errorf("over a data folder: %v", err)
+		t.Errorf("Restore into an existing data directory returned %v, want an error that it is not empty", err)
 	}
 	foreign := t.TempDir()
 	if err := os.WriteFile(filepath.Join(foreign, "thesis.txt"), nil, 0o600); err != nil {
@@ -255,7 +255,7 @@ func TestRestore(t *testing.T) {
 	}
 	h, s, c = read()
 	if _, err := Restore(foreign, "", info, h, s, c, nil); err == nil {
-		t.Error("into a folder of something else")
+		t.Error("Restore into a directory with unrelated files succeeded, want an error")
 	}
 	h, s, c = read()
 	path = t.TempDir() // An existing but empty directory.
@@ -285,18 +285,18 @@ func TestBackupOfAFollower(t *testing.T) {
 	}
 }
 
-// TestSurvivorThatCannotBeRead checks that an unreadable directory, such as another user's, is not reported as not
+// TestOpenSurvivorErrors checks that an unreadable directory, such as another user's, is not reported as not
 // being a seqd data directory.
-func TestSurvivorThatCannotBeRead(t *testing.T) {
+func TestOpenSurvivorErrors(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if _, err := OpenSurvivor(dir); err == nil || !strings.Contains(err.Error(), "is not a seqd data directory") {
-		t.Error("a folder that is not there:", err)
+		t.Error("OpenSurvivor of a missing directory: want \"is not a seqd data directory\", got", err)
 	}
 	if err := os.Symlink(dir, dir); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := OpenSurvivor(dir); err == nil || strings.Contains(err.Error(), "is not a seqd data directory") {
-		t.Error("a folder that leads to itself:", err)
+		t.Error("OpenSurvivor of a symlink loop: want the file system's error, got", err)
 	}
 }
 

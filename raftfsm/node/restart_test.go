@@ -77,7 +77,7 @@ func survey(t testing.TB, dir string) *contents {
 	}
 	s, err := OpenSurvivor(dir)
 	if err != nil {
-		t.Fatal("for a recovery:", err)
+		t.Fatal("reading the data directory for a recovery:", err)
 	}
 	s.Close()
 	return found

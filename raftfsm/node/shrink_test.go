@@ -30,20 +30,20 @@ func TestLogFileShrinks(t *testing.T) {
 	for _, c := range []Config{{DataDir: dir, FreeSpace: full}, {DataDir: dir}} {
 		n := open(t, c)
 		if !bytes.Equal(content(t, n), want) {
-			t.Error("opened with another state")
+			t.Error("the node opened with a different state")
 		}
 		kill(t, n)
 		if _, err := os.Stat(filepath.Join(dir, copiedFile)); err == nil {
-			t.Error("a copy is left")
+			t.Error("the temporary copy of the log file was not removed")
 		}
 		if c.FreeSpace != nil && size() != before {
-			t.Error("copied without the room for it")
+			t.Error("the log file was rewritten although the disk had no room for a copy")
 		}
 	}
 	if after := size(); before < shrinkAbove || after > before/8 {
-		t.Errorf("%d bytes became %d", before, after)
+		t.Errorf("the log file went from %d to %d bytes, want a large file to shrink to an eighth", before, after)
 	}
 	if again := survey(t, dir); again.last < found.last {
-		t.Errorf("the log ended at %d, and ends at %d", found.last, again.last)
+		t.Errorf("the last log index went back from %d to %d", found.last, again.last)
 	}
 }

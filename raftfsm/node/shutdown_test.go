@@ -10,9 +10,9 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// TestStopsSkipNothing stops all nodes of a cluster, in every order and simultaneously, while clients allocate from
-// the current leader. No value may be skipped.
-func TestStopsSkipNothing(t *testing.T) {
+// TestCleanShutdownsSkipNoValues stops all nodes of a cluster, in every order and simultaneously, while clients
+// allocate from the current leader. No value may be skipped.
+func TestCleanShutdownsSkipNoValues(t *testing.T) {
 	x := newTestCluster(t, Config{PrelogMax: 1 << 20, Timing: stableTiming}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
 	allocated := int64(0)
@@ -29,7 +29,7 @@ func TestStopsSkipNothing(t *testing.T) {
 		}
 		at := state(t, x.leader().node.Load().Sequence(id)).LastValue
 		if allocated += int64(len(d.list)); at != allocated {
-			t.Errorf("%s: %d values drawn, the sequence is at %d", order, allocated, at)
+			t.Errorf("%s: %d values were allocated but the position is %d, want no skipped values", order, allocated, at)
 		}
 		if v := d.violation(); v != "" {
 			t.Errorf("%s: %s", order, v)
@@ -66,9 +66,9 @@ func (x *testCluster) stopAll(order string, leader *testNode) {
 	}
 }
 
-// TestANodeThatComesBack stops a node that the quorum depends on, and restarts it soon. The cluster must serve
+// TestQuorumNodeRestarts stops a node that the quorum depends on, and restarts it soon. The cluster must serve
 // again, whether or not the leader has changed.
-func TestANodeThatComesBack(t *testing.T) {
+func TestQuorumNodeRestarts(t *testing.T) {
 	x := newTestCluster(t, Config{PrelogMax: 5000}).start(3)
 	leader := x.leader()
 	var others []*testNode
@@ -81,7 +81,7 @@ func TestANodeThatComesBack(t *testing.T) {
 	for _, pause := range []time.Duration{0, 4 * fastTiming.Election} {
 		others[1].stop(true)
 		if leader.node.Load().Serving() {
-			t.Error("the leader serves after a node has left without which there is no majority")
+			t.Error("the leader still serves after a shutdown that lost the quorum")
 		}
 		time.Sleep(pause)
 		others[1].start()
@@ -104,7 +104,7 @@ func TestLeaderThatRejectsShutdowns(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			m.node.Load().requestShutdown(ctx)
 			if ctx.Err() != nil {
-				t.Error("it would have waited for ever")
+				t.Error("the shutdown waited until the test's deadline")
 			}
 			cancel()
 			return

@@ -12,7 +12,7 @@ import (
 // TestRaftRunsWhileASnapshotArrives checks that raft keeps receiving other requests during a snapshot transfer, and
 // receives the snapshot once it is complete.
 func TestRaftRunsWhileASnapshotArrives(t *testing.T) {
-	for name, n := range map[string]*Node{"in memory": {}, "in the data folder": {storage: &dataDir{path: t.TempDir()}}} {
+	for name, n := range map[string]*Node{"in memory": {}, "in the data directory": {storage: &dataDir{path: t.TempDir()}}} {
 		_, near := raft.NewInmemTransportWithTimeout("near", time.Minute)
 		_, far := raft.NewInmemTransportWithTimeout("far", time.Minute)
 		far.Connect("near", near)
@@ -31,7 +31,7 @@ func TestRaftRunsWhileASnapshotArrives(t *testing.T) {
 		}()
 		rpc := <-w.Consumer()
 		if a, ok := rpc.Command.(*raft.AppendEntriesRequest); !ok || a.Term != 4 {
-			t.Fatalf("%s: raft gets %T first", name, rpc.Command)
+			t.Fatalf("%s: Raft first received a %T, want the AppendEntries request of term 4", name, rpc.Command)
 		}
 		rpc.Respond(&raft.AppendEntriesResponse{}, nil)
 		if _, err := to.Write([]byte("two three")); err != nil {

@@ -9,8 +9,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// TestFullLeaderHandsOver checks that the cluster accepts writes as long as any voter has disk space.
-func TestFullLeaderHandsOver(t *testing.T) {
+// TestFullDiskTransfersLeadership checks that the cluster accepts writes as long as any voter has disk space.
+func TestFullDiskTransfersLeadership(t *testing.T) {
 	x := newTestCluster(t, Config{})
 	full := make([]atomic.Bool, 3)
 	for i := range full {
@@ -45,7 +45,7 @@ func TestFullLeaderHandsOver(t *testing.T) {
 		return sqlstate.CodeOf(err) == sqlstate.DiskFull
 	})
 	if got := x.leader(); got != third {
-		t.Errorf("%s leads, not %s", got.name, third.name)
+		t.Errorf("the leader is %s, want %s", got.name, third.name)
 	}
 	full[index(first)].Store(false)
 	create(t, x.leader(second, third).node.Load(), "t", nil)

@@ -51,7 +51,7 @@ func TestTransferToANodeThatHangs(t *testing.T) {
 	goOn := hangs.hang()
 	for range 2 {
 		if err := old.node.Load().Admin().Transfer(t.Context(), hangs.name); err == nil {
-			t.Error("transferred to a node that hangs")
+			t.Error("Transfer to an unresponsive node succeeded, want an error")
 		}
 	}
 	x.partFor(old, 2*fastTiming.Election)
@@ -59,10 +59,10 @@ func TestTransferToANodeThatHangs(t *testing.T) {
 	x.serves(old)
 }
 
-// TestLeaderThatIsRefused reproduces hashicorp/raft issue 696: raft's own leadership transfer can leave a node
+// TestStuckLeaderStepsDown reproduces hashicorp/raft issue 696: raft's own leadership transfer can leave a node
 // rejecting all proposals in every later term that it leads. Such a leader must step down. If the test can no
 // longer reach that state, the bug has been fixed upstream.
-func TestLeaderThatIsRefused(t *testing.T) {
+func TestStuckLeaderStepsDown(t *testing.T) {
 	x := newTestCluster(t, Config{}).start(3)
 	old := x.leader()
 	n := old.node.Load()
@@ -72,7 +72,7 @@ func TestLeaderThatIsRefused(t *testing.T) {
 	}
 	for round := 1; n.trans.resigned.Load() == 0; round++ { // About half of the attempts trigger the bug.
 		if round > 20 {
-			t.Fatal("raft's transfer leaves no leader that is refused any more")
+			t.Fatal("could not reproduce a leader that is rejected after Raft's leadership transfer")
 		}
 		x.interruptTransfers(old, hangs)
 		eventually(t, old.name+" leads again", func() bool {

@@ -189,7 +189,7 @@ func (c *trio) diverges() bool {
 		time.Sleep(10 * time.Millisecond)
 	}
 	if !same {
-		c.t.Logf("A applied %q, %q it was", c.machines["A"].entries(), end())
+		c.t.Logf("node A applied %q, want %q", c.machines["A"].entries(), end())
 	}
 	return !same
 }
@@ -208,5 +208,5 @@ func TestFastPathStillDiverges(t *testing.T) {
 			return
 		}
 	}
-	t.Error("raft with its heartbeat fast path did not diverge: does the test still test anything?")
+	t.Error("Raft did not diverge with its heartbeat fast path, so this test may no longer reproduce the bug")
 }

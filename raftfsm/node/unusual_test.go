@@ -67,12 +67,12 @@ func TestUnusualDataDirs(t *testing.T) {
 			must(t, os.Mkdir(old, 0o700))
 			put(t, filepath.Join(old, stateFile), "half")
 		},
-		"another half of it": func(t *testing.T, dir string) {
+		"a snapshot without its state file": func(t *testing.T, dir string) {
 			old := filepath.Join(dir, snapshotsDir, "1-3-1500000000000")
 			must(t, os.CopyFS(old, os.DirFS(filepath.Join(dir, snapshot))))
 			must(t, os.Remove(filepath.Join(old, stateFile)))
 		},
-		"nothing of it but the folder": func(t *testing.T, dir string) {
+		"an empty snapshot directory": func(t *testing.T, dir string) {
 			must(t, os.Mkdir(filepath.Join(dir, snapshotsDir, "1-3-1500000000000"), 0o700))
 		},
 		"a snapshot half written": func(t *testing.T, dir string) {
@@ -94,11 +94,11 @@ func TestUnusualDataDirs(t *testing.T) {
 			dir := copyDataDir(t, dir)
 			change(t, dir)
 			if state, _, err := read(t, dir); err != nil || !bytes.Equal(state, want) {
-				t.Errorf("for a recovery: another state, %v", err)
+				t.Errorf("reading for a recovery returned a different state or an error: %v", err)
 			}
 			n := open(t, Config{DataDir: dir})
 			if !bytes.Equal(content(t, n), want) {
-				t.Error("opened with another state")
+				t.Error("the node opened with a different state")
 			}
 			kill(t, n)
 			inLog(t, dir, func(s *logStore) {
@@ -142,7 +142,7 @@ func TestSnapshotOverAnotherLog(t *testing.T) {
 				must(t, s.StoreLogs(list))
 			})
 			if state, _, err := read(t, dir); err != nil || !bytes.Equal(state, want) {
-				t.Errorf("for a recovery: another state, %v", err)
+				t.Errorf("reading for a recovery returned a different state or an error: %v", err)
 			}
 			kill(t, open(t, Config{DataDir: dir}))
 			inLog(t, dir, func(s *logStore) {
@@ -185,13 +185,13 @@ func TestForeignOwner(t *testing.T) {
 		asOtherUser(func() {
 			_, err := Open(t.Context(), Config{DataDir: dir})
 			if err == nil || !strings.Contains(err.Error(), "must be owned by") || strings.Contains(err.Error(), "remove it from the cluster") {
-				t.Errorf("%s of another user: %v", name, err)
+				t.Errorf("%s owned by another user: got %v, want an ownership error without advice to remove the node", name, err)
 			}
 		})
 	}
 	must(t, os.Chmod(filepath.Join(dir, lockFile), 0o700))
 	n := open(t, Config{DataDir: dir})
 	if !bytes.Equal(content(t, n), want) {
-		t.Error("opened with another state")
+		t.Error("the node opened with a different state")
 	}
 }

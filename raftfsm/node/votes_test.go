@@ -65,16 +65,16 @@ func TestCrashWhileVoting(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !askVote(t, store, &voteStore{StableStore: store}, "X", 4, 10, 3) {
-			t.Fatal("X did not get the vote that it could have")
+			t.Fatal("X's valid vote request was denied")
 		}
 		if !askVote(t, store, &voteStore{StableStore: &crashing{store, writes}}, "Y", 5, 10, 3) {
-			t.Fatal("Y did not get the vote that it could have")
+			t.Fatal("Y's valid vote request was denied")
 		}
 		if askVote(t, store, &voteStore{StableStore: store}, "X", 5, 1, 1) {
-			t.Errorf("after a crash behind %d writes X gets a vote, although it lacks what A has", writes)
+			t.Errorf("after a crash at %d writes, A voted for X although X's log is behind A's", writes)
 		}
 		if !askVote(t, store, &voteStore{StableStore: store}, "Y", 6, 10, 3) {
-			t.Errorf("after a crash behind %d writes nobody gets a vote in the next term", writes)
+			t.Errorf("after a crash at %d writes, a valid vote request in the next term was denied", writes)
 		}
 	}
 }

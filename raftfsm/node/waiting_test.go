@@ -10,7 +10,7 @@ import (
 )
 
 // A node that finds no cluster reports the addresses that it tries and why they fail.
-func TestNobodyToJoin(t *testing.T) {
+func TestJoinFindsNoCluster(t *testing.T) {
 	var log logBuffer
 	x := newTestCluster(t, Config{Logger: log.logger()})
 	const nobody = "127.0.0.1:1"
@@ -21,22 +21,22 @@ func TestNobodyToJoin(t *testing.T) {
 	m.config.Join = []string{m.addr, nobody}
 	m.config.Waiting = func(what string) { reported <- what; cancel() }
 	if _, err := Open(ctx, m.config); err == nil || !strings.Contains(err.Error(), nobody) {
-		t.Errorf("gave up with %v", err)
+		t.Errorf("Open returned %v, want an error that names the unreachable address", err)
 	}
 	if what := <-reported; !strings.Contains(what, "looking for a cluster to join at "+m.addr+", "+nobody) {
-		t.Errorf("waits for %q", what)
+		t.Errorf("the reported wait is %q, want it to list the join addresses", what)
 	}
 	if text := log.String(); strings.Count(text, "not ready yet") != 1 || !strings.Contains(text, "connection refused") {
-		t.Errorf("the log says\n%s", text)
+		t.Errorf("want one \"not ready yet\" line and the connection error in the server log, got:\n%s", text)
 	}
 	if err := m.port.Close(); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestRefusedNodeSaysWhatHelps checks that the hint in another node's rejection reaches the server log and the
+// TestRejectedJoinReportsHint checks that the hint in another node's rejection reaches the server log and the
 // clients.
-func TestRefusedNodeSaysWhatHelps(t *testing.T) {
+func TestRejectedJoinReportsHint(t *testing.T) {
 	var log logBuffer
 	reported := make(chan string, 1)
 	n := &Node{config: Config{Logger: log.logger(), Waiting: func(what string) { reported <- what }}}

@@ -30,7 +30,7 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, taken := held[ids[0].Number]; taken || ids[0].Token <= greatest {
-				t.Errorf("%d was given twice, or its token %d is not above %d", ids[0].Number, ids[0].Token, greatest)
+				t.Errorf("worker ID %d was leased twice, or its token %d is not above %d", ids[0].Number, ids[0].Token, greatest)
 			}
 			held[ids[0].Number], greatest = ids[0].WorkerID, ids[0].Token
 		}
@@ -44,11 +44,11 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 		}
 	}
 	if ids, err := ask(x.nodes[1], engine.WorkerList, engine.WorkerID{}); err != nil || len(ids) != len(held) {
-		t.Errorf("%d are leased, not %d (%v)", len(ids), len(held), err)
+		t.Errorf("%d worker IDs are leased, want %d (%v)", len(ids), len(held), err)
 	}
 	wrong := held[0]
 	wrong.Token++
 	if _, err := ask(x.nodes[2], engine.WorkerRenew, wrong); sqlstate.CodeOf(err) != sqlstate.ObjectNotInPrerequisiteState {
-		t.Errorf("another's lease was renewed: %v", err)
+		t.Errorf("renewing another holder's lease returned %v, want object_not_in_prerequisite_state", err)
 	}
 }
