@@ -126,7 +126,7 @@ func pipe(t *testing.T) (*clientConn, net.Conn) {
 
 // If the peer reads nothing, the writer holds the first call, which may have been sent. The later calls are still
 // queued and were not sent.
-func TestWhatIsQueuedWasNotSent(t *testing.T) {
+func TestQueuedCallsAreReportedAsNotSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := pipe(t)
 		go c.run()
@@ -243,7 +243,7 @@ func TestSilence(t *testing.T) {
 		// An idle connection stays open. The server side also detects a client that disappears silently.
 		time.Sleep(10 * deadAfter)
 		if c.isBroken() {
-			t.Error("an idle connection was broken")
+			t.Error("an idle connection was closed as broken")
 		}
 		c.fail(errors.New("cut"))
 		<-served
@@ -259,7 +259,7 @@ func TestSilence(t *testing.T) {
 }
 
 // Callers block while the queue is full, until their context is done.
-func TestAFullQueueHoldsCallersUp(t *testing.T) {
+func TestFullQueueBlocksCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := pipe(t)
 		go c.run()
@@ -349,32 +349,32 @@ func TestNotSentWasNotExecuted(t *testing.T) {
 		case o.err == nil:
 			count["answered"]++
 			if n != 1 {
-				t.Errorf("call %x was answered and carried out %d times", o.id, n)
+				t.Errorf("call %x was answered but executed %d times, want once", o.id, n)
 			}
 		case errors.Is(o.err, ErrNotSent) == errors.Is(o.err, ErrLost):
 			t.Errorf("call %x: %v", o.id, o.err)
 		case errors.Is(o.err, ErrNotSent):
 			count["not sent"]++
 			if n != 0 {
-				t.Errorf("call %x counts as not sent (%v) and was carried out", o.id, o.err)
+				t.Errorf("call %x was reported as not sent (%v) but was executed", o.id, o.err)
 			}
 		default:
 			count["lost"]++
 			if n > 1 {
-				t.Errorf("call %x was carried out %d times", o.id, n)
+				t.Errorf("call %x was executed %d times, want at most once", o.id, n)
 			}
 		}
 	}
 	t.Log(count)
 	for _, what := range []string{"answered", "not sent", "lost"} {
 		if count[what] == 0 {
-			t.Errorf("no call was %s: nothing has been tested", what)
+			t.Errorf("no call was %s, so that outcome was not tested", what)
 		}
 	}
 }
 
-// TestCloseSendsWhatIsAnswered checks that the last replies of a closing Transport reach the caller.
-func TestCloseSendsWhatIsAnswered(t *testing.T) {
+// TestCloseFlushesReplies checks that the last replies of a closing Transport reach the caller.
+func TestCloseFlushesReplies(t *testing.T) {
 	a, b := listen(t, node("a")), listen(t, node("b"))
 	const calls = 50
 	var begun sync.WaitGroup
@@ -405,8 +405,9 @@ func TestCloseSendsWhatIsAnswered(t *testing.T) {
 	}
 }
 
-// TestLastAnswersDespiteInput checks that the last replies arrive even if the closing side has unread input.
-func TestLastAnswersDespiteInput(t *testing.T) {
+// TestLastRepliesArriveDespiteUnreadInput checks that the last replies arrive even if the closing side has unread
+// input.
+func TestLastRepliesArriveDespiteUnreadInput(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

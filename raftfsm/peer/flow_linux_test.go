@@ -39,7 +39,7 @@ func TestDataInFlightIsLimited(t *testing.T) {
 		last = sent.Load()
 	}
 	if waiting, window, _ := f.inFlight(); waiting > window+writeChunkSize {
-		t.Errorf("%d bytes wait, %d may", waiting, window)
+		t.Errorf("%d bytes are in flight, but the window is %d", waiting, window)
 	}
 	if _, err := io.CopyN(io.Discard, far, int64(len(long))); err != nil {
 		t.Fatal(err)

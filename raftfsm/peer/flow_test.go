@@ -112,12 +112,12 @@ func TestLongEntryOnASlowLink(t *testing.T) {
 			t.Fatalf("after %v: %v", time.Since(began), err)
 		}
 		if !bytes.Equal(<-got, long) {
-			t.Error("another entry arrived")
+			t.Error("the received entry differs from the sent entry")
 		}
 		n.still.Store(true)
 		began = time.Now()
 		if err := send(long); err == nil || time.Since(began) > 10*time.Second {
-			t.Errorf("where nothing moves the message ended after %v: %v", time.Since(began), err)
+			t.Errorf("on a stalled link, send returned after %v with %v, want an error within 10 s", time.Since(began), err)
 		}
 	})
 }
@@ -142,7 +142,7 @@ func TestLongCallOnASlowLink(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		short := time.Now()
 		if _, err := c.Call(t.Context(), kindEcho, []byte("short")); err != nil || time.Since(short) > 100*time.Millisecond {
-			t.Errorf("a short request took %v beside a long one: %v", time.Since(short), err)
+			t.Errorf("a short request took %v while a long request was in flight: %v", time.Since(short), err)
 		}
 		if err := <-answered; err != nil || time.Since(began) < 2*deadAfter {
 			t.Errorf("after %v: %v", time.Since(began), err)

@@ -11,7 +11,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-func TestFramesAreRefused(t *testing.T) {
+func TestInvalidFramesAreRejected(t *testing.T) {
 	good := appendFrame(nil, frameCall, 1, 2, []byte("body"))
 	for _, c := range []struct {
 		name string
@@ -34,7 +34,7 @@ func TestFramesAreRefused(t *testing.T) {
 }
 
 // A header that announces 16 MiB does not allocate that memory before the bytes arrive.
-func TestALengthAloneTakesNoMemory(t *testing.T) {
+func TestFrameLengthDoesNotPreallocate(t *testing.T) {
 	announced := appendFrame(nil, frameCall, 1, 2, make([]byte, 100))
 	announced[0], announced[1] = 0x01, 0x00 // 16 MiB
 	announced[2], announced[3] = 0x00, 0x00
@@ -46,7 +46,7 @@ func TestALengthAloneTakesNoMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	if took := after.TotalAlloc - before.TotalAlloc; took > 1<<20 {
-		t.Errorf("%d bytes of memory for 100 that came", took)
+		t.Errorf("allocated %d bytes after receiving only 100, want at most 1 MiB", took)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestBodiesAreNotOverwritten(t *testing.T) {
 	}
 }
 
-func TestErrorsTravel(t *testing.T) {
+func TestErrorRoundTrip(t *testing.T) {
 	for _, e := range []*sqlstate.Error{
 		{},
 		sqlstate.New(sqlstate.UndefinedTable, `relation "x" does not exist`).At(15),
@@ -81,7 +81,7 @@ func TestErrorsTravel(t *testing.T) {
 	} {
 		got, err := decodeError(appendError(nil, e))
 		if err != nil || !reflect.DeepEqual(got, e) {
-			t.Errorf("%#v came as %#v (%v)", e, got, err)
+			t.Errorf("%#v was decoded as %#v (%v)", e, got, err)
 		}
 	}
 	whole := appendError(nil, sqlstate.New(sqlstate.UndefinedTable, "text"))
@@ -91,7 +91,7 @@ func TestErrorsTravel(t *testing.T) {
 		}
 	}
 	if _, err := decodeError(append(whole, 0)); !errors.Is(err, errFrame) {
-		t.Error("a byte too many is taken")
+		t.Error("decodeError did not reject a trailing byte")
 	}
 }
 

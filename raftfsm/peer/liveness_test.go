@@ -28,10 +28,10 @@ func TestExitIsObserved(t *testing.T) {
 				incoming = append(incoming, conn)
 			}
 			if connected, _ := leader.RaftConnected("follower"); connected {
-				t.Error("an outgoing connection counts")
+				t.Error("RaftConnected counts an outgoing connection")
 			}
 			if connected, _ := follower.RaftConnected("other"); connected {
-				t.Error("another node's connection counts")
+				t.Error("RaftConnected counts another node's connection")
 			}
 			if follower.Refuses(leader.Addr(), testTimeout) {
 				t.Error("a running node refuses connections")

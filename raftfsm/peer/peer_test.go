@@ -66,7 +66,7 @@ func TestCall(t *testing.T) {
 	b.Handle(StreamRPC, echo)
 	c := a.Client(b.Addr(), StreamRPC)
 	if c != a.Client(b.Addr(), StreamRPC) {
-		t.Error("one address and stream, two clients")
+		t.Error("Client returned two different clients for the same address and stream")
 	}
 	ctx := soon(t)
 	for _, n := range []int{0, 1, 24, smallBody, smallBody + 1, growStep, growStep + 1, 1 << 20, OldMaxBody + 1} {
@@ -89,7 +89,7 @@ func TestCall(t *testing.T) {
 	}
 }
 
-func TestNobodyThere(t *testing.T) {
+func TestPeerNotListening(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ func TestAdmit(t *testing.T) {
 	}
 }
 
-func TestPrefaceIsRefused(t *testing.T) {
+func TestInvalidPrefaceIsRejected(t *testing.T) {
 	good, err := appendPreface(nil, StreamRPC, node("a"))
 	if err != nil {
 		t.Fatal(err)

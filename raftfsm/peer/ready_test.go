@@ -42,7 +42,7 @@ func TestConnectionsAreReady(t *testing.T) {
 	await(sparesKept)
 	conn, err := from.Dial("127.0.0.1:1", time.Second) // Nothing listens on this port.
 	if err == nil {
-		t.Fatal("connected to nobody", conn)
+		t.Fatal("the dial succeeded although nothing is listening:", conn)
 	}
 	if conn, err = from.Dial(raft.ServerAddress(b.Addr()), time.Second); err != nil || ready() != sparesKept-1 {
 		t.Fatal(err, ready())
@@ -78,7 +78,7 @@ func TestConnectionsAreReady(t *testing.T) {
 		}
 	}
 	if !gone() {
-		t.Error("connected to a node that has gone")
+		t.Error("still connected to a node that has stopped")
 	}
 	a.KeepReady(nil)
 	await(0)

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func TestListenRefuses(t *testing.T) {
+func TestListenRejectsInvalidConfig(t *testing.T) {
 	ca := newAuthority(t)
 	noRoots, noClients, noCertificate := ca.config(t), ca.config(t), ca.config(t)
 	noRoots.RootCAs, noClients.ClientCAs, noCertificate.Certificates = nil, nil, nil
@@ -57,7 +57,7 @@ func TestConnectionsAreRefused(t *testing.T) {
 		{"another cluster", Identity{"d", "b"}, node("a"), StreamRPC, `cluster "d"`},
 		{"another cluster's administrator", Identity{"d", "b"}, node("a"), StreamAdmin, `cluster "d"`},
 		{"not a member", Identity{"", "b"}, node("a"), StreamRPC, "members"},
-		{"nobody answers", node("b"), node("a"), StreamRaft, "does not accept raft"},
+		{"no Raft handler", node("b"), node("a"), StreamRaft, "does not accept raft"},
 	} {
 		a, b := listen(t, c.to), listen(t, c.from)
 		a.Handle(StreamRPC, echo)
@@ -198,7 +198,7 @@ func TestReconnects(t *testing.T) {
 	exactlyOne(t, <-blocked, ErrLost, ErrNotSent)
 	_, err := c.Call(soon(t), kindEcho, nil)
 	if err == nil {
-		t.Fatal("answered by nobody")
+		t.Fatal("the call succeeded although the peer is down, want an error")
 	}
 	b = listen(t, node("b"), at(addr))
 	b.Handle(StreamRPC, echo)
@@ -207,7 +207,7 @@ func TestReconnects(t *testing.T) {
 	}
 }
 
-func TestCloseLeavesNothing(t *testing.T) {
+func TestCloseLeaksNothing(t *testing.T) {
 	a, b := listen(t, node("a")), listen(t, node("b"))
 	b.Handle(StreamRPC, echo)
 	b.Handle(StreamAdmin, echo)
@@ -253,7 +253,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	if left != "" {
-		t.Error("left behind:", left)
+		t.Error("leaked goroutines:", left)
 	}
 	if err := a.Close(); err != nil {
 		t.Error("a second Close:", err)
@@ -299,7 +299,7 @@ func TestRaftLayer(t *testing.T) {
 	<-answered
 	err := left.RequestVote("b", raft.ServerAddress(impostor.Addr()), &raft.RequestVoteRequest{Term: 7}, &vote)
 	if err == nil || !strings.Contains(err.Error(), `belongs to node "c", not "b"`) {
-		t.Error("another node's vote:", err)
+		t.Error("a vote request to the wrong node: want an identity error, got", err)
 	}
 	// Closing the Raft transport does not affect the other streams.
 	_ = right.Close()

@@ -35,7 +35,7 @@ func TestOtherUsers(t *testing.T) {
 			}
 			var stranger *loopback.UntrustedError
 			if why := <-seen; !errors.As(why, &stranger) || stranger.User != otheruser.Nobody {
-				t.Errorf("%s, %s is known as: %v", who, s, why)
+				t.Errorf("%s, %s: got %v, want an error that identifies the other user", who, s, why)
 			}
 		}
 	}
@@ -102,7 +102,7 @@ func TestTakenPort(t *testing.T) {
 	}
 	b := listen(t, node("b"))
 	if told, err := answered(b); told != "" || err == nil || !strings.Contains(err.Error(), "the node runs as user "+otheruser.Nobody.String()) {
-		t.Errorf("a node tells %q: %v", told, err)
+		t.Errorf("the node sent %q to another user's port, with error %v; want nothing sent and an error about the user", told, err)
 	}
 	var met []loopback.User
 	tool, err := Dialer(Config{Identity: func() Identity { return Identity{} }, OnOtherUser: func(u loopback.User) { met = append(met, u) }})
@@ -115,9 +115,9 @@ func TestTakenPort(t *testing.T) {
 	}
 }
 
-// TestNobodyAccepts checks that nothing is sent on a connection that has not been accepted, because its owner is
-// not known yet.
-func TestNobodyAccepts(t *testing.T) {
+// TestNothingIsSentBeforeAccept checks that nothing is sent on a connection that has not been accepted, because its
+// owner is not known yet.
+func TestNothingIsSentBeforeAccept(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
