@@ -165,7 +165,7 @@ func TestOfflineMistakesAreFound(t *testing.T) {
 					return
 				}
 			}
-			t.Errorf("%d seeds found nothing: the simulation would not notice", seeds)
+			t.Errorf("%d seeds found no violation, so the simulation cannot detect this bug", seeds)
 		})
 	}
 }

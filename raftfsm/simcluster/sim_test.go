@@ -195,6 +195,6 @@ func TestSim(t *testing.T) {
 	t.Logf("%d seeds: %d requests, %d values, %d changes of rows, %d states compared, %d histories undecided, %d OIDs used again, slowest recovery %v",
 		count, ops, vals, changes, states, undecided, reused, slowest)
 	if vals < int(count)*50 || changes < int(count)*5 || states < int(count) {
-		t.Error("that was too little to prove anything")
+		t.Error("the runs had too few operations for a meaningful test")
 	}
 }

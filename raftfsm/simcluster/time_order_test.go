@@ -142,7 +142,7 @@ func TestTimeOrderMistakesAreFound(t *testing.T) {
 					}
 				}
 			}
-			t.Errorf("%d seeds found nothing: the simulation would not notice", seeds)
+			t.Errorf("%d seeds found no violation, so the simulation cannot detect this bug", seeds)
 		})
 	}
 }
