@@ -80,7 +80,7 @@ func TestSuccessor(t *testing.T) {
 	}
 	copied(t, first, second)
 	if one(t, second).Position.State.LastValue != 36 {
-		t.Error("a leader has taken over an old copy")
+		t.Error("the leader replaced its statistics with an outdated copy")
 	}
 }
 
@@ -105,7 +105,7 @@ func TestFile(t *testing.T) {
 		t.Errorf("%+v", list)
 	}
 	if list := open("d"); len(list) != 0 {
-		t.Errorf("of another cluster: %+v", list)
+		t.Errorf("loaded %+v from another cluster's file, want nothing", list)
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -116,7 +116,7 @@ func TestFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		if list := open("c"); len(list) != 0 {
-			t.Errorf("of a damaged file: %+v", list)
+			t.Errorf("loaded %+v from a damaged file, want nothing", list)
 		}
 	}
 }
@@ -235,10 +235,10 @@ func TestResetWithoutAllocator(t *testing.T) {
 	table.Begin("c", &replicated, false)
 	draw(table, 1, 1, 7)
 	if u := one(t, table); u.Position != at(1) {
-		t.Errorf("a reservation has moved it to %+v", u.Position)
+		t.Errorf("a reservation moved the reported position to %+v", u.Position)
 	}
 	replicated.State.LastValue, replicated.Epoch = 1000, 4
 	if u := one(t, table); u.Position != engine.Position(replicated) {
-		t.Errorf("it is still at %+v", u.Position)
+		t.Errorf("the reported position is still %+v, want the replicated position", u.Position)
 	}
 }
