@@ -100,7 +100,7 @@ func (c *cluster) want(what, pool string, numbers ...int64) {
 		}
 	}
 	if fmt.Sprint(got) != fmt.Sprint(numbers) {
-		c.t.Errorf("%s: %v are leased, not %v", what, got, numbers)
+		c.t.Errorf("%s: the leased worker IDs are %v, want %v", what, got, numbers)
 	}
 }
 
@@ -121,19 +121,19 @@ func TestLeases(t *testing.T) {
 		time.Sleep(1500 * time.Millisecond)
 		c.want("one was renewed", "p", 1)
 		if _, err := c.do(engine.WorkerRenew, a); err != nil {
-			t.Errorf("nobody else has the number: %v", err)
+			t.Errorf("renewing a worker ID that no other process has leased: %v", err)
 		}
 		time.Sleep(ttl + 2*time.Second)
 		next := c.lease("p", ttl)
 		if next.Number != 0 || next.Token <= other.Token {
-			t.Errorf("the next one is %d with token %d", next.Number, next.Token)
+			t.Errorf("the next lease has worker ID %d and token %d, want ID 0 and a higher token", next.Number, next.Token)
 		}
 		if _, err := c.do(engine.WorkerRenew, a); sqlstate.CodeOf(err) != sqlstate.ObjectNotInPrerequisiteState {
-			t.Errorf("a lease that is lost was renewed: %v", err)
+			t.Errorf("renewing a lost lease returned %v, want object_not_in_prerequisite_state", err)
 		}
 		for _, want := range []int{1, 0} {
 			if ids, err := c.do(engine.WorkerRelease, next); err != nil || len(ids) != want {
-				t.Errorf("a release says %v, %v", ids, err)
+				t.Errorf("the release returned an unexpected result: %v, %v", ids, err)
 			}
 		}
 		c.want("all have ended", "p")
@@ -152,11 +152,11 @@ func TestNewLeader(t *testing.T) {
 		c.Start()
 		c.want("a new leader", "p", 0)
 		if b := c.lease("p", 10*time.Second); b.Number != 1 || b.Token != a.Token+1 {
-			t.Errorf("it leases %d with token %d behind %d", b.Number, b.Token, a.Token)
+			t.Errorf("the new leader leased worker ID %d with token %d, want ID 1 and the token after %d", b.Number, b.Token, a.Token)
 		}
 		c.down = true
 		if _, err := c.do(engine.WorkerRenew, a); !errors.Is(err, errDown) {
-			t.Errorf("a leader that was deposed renews: %v", err)
+			t.Errorf("renewing on a deposed leader returned %v, want errDown", err)
 		}
 	})
 }
@@ -178,7 +178,7 @@ func TestWorkerIDsAreUnique(t *testing.T) {
 					x := c.lease("p", ttl)
 					mu.Lock()
 					if tokens[x.Token] || holders[x.Number] != 0 {
-						t.Errorf("%d was given with token %d while %d others had it", x.Number, x.Token, holders[x.Number])
+						t.Errorf("worker ID %d was leased with token %d while %d others held it", x.Number, x.Token, holders[x.Number])
 					}
 					holders[x.Number]++
 					tokens[x.Token], greatest = true, max(greatest, x.Number)
@@ -242,7 +242,7 @@ func TestTooMany(t *testing.T) {
 			}
 		}
 		if failed != 1 {
-			t.Errorf("%d were refused", failed)
+			t.Errorf("%d requests were rejected, want 1", failed)
 		}
 		time.Sleep(2 * time.Second)
 		c.lease("a job of its own", time.Second) // Expired leases do not count toward the limit.
@@ -255,14 +255,14 @@ func TestTooMany(t *testing.T) {
 			left++
 		}
 		if left != 1 { // Only the record of the last token remains.
-			t.Errorf("%d are kept for ever", left)
+			t.Errorf("%d records remain, want 1", left)
 		}
 	})
 }
 
-// TestLeasesOfACopy checks that the leases in a database created from a template last their full duration, however
+// TestLeasesInABranch checks that the leases in a database created from a template last their full duration, however
 // long the leader has been serving.
-func TestLeasesOfACopy(t *testing.T) {
+func TestLeasesInABranch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		time.Sleep(time.Hour)
