@@ -41,8 +41,8 @@ func TestAcceptErrors(t *testing.T) {
 	}
 }
 
-// TestAcceptWaitEndsByShutdown checks that Shutdown interrupts the backoff after EMFILE.
-func TestAcceptWaitEndsByShutdown(t *testing.T) {
+// TestShutdownInterruptsAcceptBackoff checks that Shutdown interrupts the backoff after EMFILE.
+func TestShutdownInterruptsAcceptBackoff(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +76,7 @@ func TestServeConn(t *testing.T) {
 	client, server = net.Pipe()
 	s.ServeConn(server)
 	if _, err := client.Write([]byte{0}); err == nil {
-		t.Error("a closed server serves")
+		t.Error("a closed server accepted data from a client")
 	}
 }
 

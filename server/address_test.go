@@ -14,6 +14,6 @@ func TestNetwork(t *testing.T) {
 		}
 	}
 	if Network(netip.Addr{}).IsValid() {
-		t.Error("a Unix socket has an address")
+		t.Error("Network of a Unix socket client is valid, want the zero value")
 	}
 }

@@ -52,7 +52,7 @@ func TestAuthQueueOrder(t *testing.T) {
 			(<-c).release()
 		}
 		if l.busy != 0 || l.waiting != 0 || len(l.lanes) != 0 || l.next.Len() != 0 {
-			t.Errorf("left behind: %+v", l)
+			t.Errorf("the queue is not empty at the end: %+v", l)
 		}
 	})
 }
@@ -96,7 +96,7 @@ func TestAuthQueueFull(t *testing.T) {
 		second, last := comes(l, here), comes(l, here)
 		other := comes(l, there)
 		if _, ok := <-last; ok {
-			t.Error("the last of the crowd is not refused")
+			t.Error("the last client was admitted to a full queue, want it refused")
 		}
 		cancel()
 		if err := <-left; !errors.Is(err, context.Canceled) {
@@ -106,7 +106,7 @@ func TestAuthQueueFull(t *testing.T) {
 		(<-other).release()
 		(<-second).release()
 		if l.busy != 0 || l.waiting != 0 {
-			t.Errorf("left behind: %+v", l)
+			t.Errorf("the queue is not empty at the end: %+v", l)
 		}
 	})
 }

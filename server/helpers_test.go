@@ -189,7 +189,7 @@ func (p *peer) expectFatal(code, message string) {
 func (p *peer) expectEnd() {
 	p.t.Helper()
 	if n, err := p.conn.Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
-		p.t.Errorf("got %d bytes, %v; want the end", n, err)
+		p.t.Errorf("got %d bytes, %v; want EOF", n, err)
 	}
 }
 
@@ -210,7 +210,7 @@ func wait[T any](t testing.TB, ch <-chan T) T {
 	case v := <-ch:
 		return v
 	case <-time.After(testTimeout):
-		t.Fatal("waited in vain")
+		t.Fatal("timed out waiting on a channel")
 		panic("unreachable")
 	}
 }

@@ -14,19 +14,19 @@ func TestIdleGC(t *testing.T) {
 		s.count(1)
 	}
 	if s.timer != nil {
-		t.Error("a few sessions were taken for a crowd")
+		t.Error("a few sessions scheduled a garbage collection")
 	}
 	for range idleGCMinSessions {
 		s.count(1)
 	}
 	if s.timer == nil || len(collected) > 0 {
-		t.Error("a crowd was not noticed, or not waited for")
+		t.Error("many sessions should schedule a garbage collection, but not run it immediately")
 	}
 	s.quiet = time.Millisecond
 	s.count(1)
 	select {
 	case <-collected:
 	case <-time.After(time.Minute):
-		t.Error("nothing was collected after a crowd")
+		t.Error("no garbage collection ran after many sessions")
 	}
 }

@@ -58,7 +58,7 @@ func TestListenAllOrNone(t *testing.T) {
 func TestListenFamilies(t *testing.T) {
 	six, err := net.Listen("tcp", "[::1]:0")
 	if err != nil {
-		t.Log("left out: this machine has no IPv6")
+		t.Log("skipping the IPv6 cases: this machine has no IPv6")
 		return
 	}
 	_ = six.Close()

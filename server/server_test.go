@@ -57,7 +57,7 @@ func TestUnixSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(log.String(), "client=[local]") {
-		t.Errorf("the log names the client otherwise:\n%s", log.String())
+		t.Errorf("the server log does not contain client=[local]:\n%s", log.String())
 	}
 }
 
@@ -75,7 +75,7 @@ func TestCancelRequest(t *testing.T) {
 		"the key's beginning":            {ProcessID: key.ProcessID, SecretKey: key.SecretKey[:4]},
 		"the key and more":               {ProcessID: key.ProcessID, SecretKey: append(slices.Clone(key.SecretKey), 0)},
 		"another's process ID":           {ProcessID: other.ProcessID, SecretKey: key.SecretKey},
-		"a process ID that nobody has":   {ProcessID: max(key.ProcessID, other.ProcessID) + 1, SecretKey: key.SecretKey},
+		"an unused process ID":           {ProcessID: max(key.ProcessID, other.ProcessID) + 1, SecretKey: key.SecretKey},
 		"an empty session's process ID":  {ProcessID: 0, SecretKey: zeros},
 		"a negative process ID's number": {ProcessID: 1 << 31, SecretKey: zeros},
 	} {
@@ -91,7 +91,7 @@ func TestCancelRequest(t *testing.T) {
 	p.expectEnd()
 	// libpq relies on the cancel request having been processed by the time the connection closes.
 	if len(canceled) != 1 || <-canceled != key.ProcessID {
-		t.Error("the right key did not cancel")
+		t.Error("a cancel request with the correct key did not cancel the session")
 	}
 }
 

@@ -44,6 +44,6 @@ func TestFormatDN(t *testing.T) {
 		}
 	}
 	if formatDN([]byte("nonsense")) != "" {
-		t.Error("a name of nonsense")
+		t.Error("formatDN of invalid data is not empty")
 	}
 }

@@ -41,13 +41,13 @@ func TestListenUnix(t *testing.T) {
 	startOn(t, Config{}, l).login(v30)
 	_ = l.Close()
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("left behind: %v, %v", left, err)
+		t.Errorf("files were not removed: %v, %v", left, err)
 	}
 }
 
-// TestListenUnixAfterOthers checks that the files of a dead server are replaced, and that those of a running server
+// TestListenUnixStaleFiles checks that the files of a dead server are replaced, and that those of a running server
 // are not.
-func TestListenUnixAfterOthers(t *testing.T) {
+func TestListenUnixStaleFiles(t *testing.T) {
 	over := exec.Command("true")
 	if err := over.Run(); err != nil {
 		t.Fatal(err)
@@ -68,7 +68,7 @@ func TestListenUnixAfterOthers(t *testing.T) {
 		{"without a lock", 0, "left", false, true},
 		{"starting", live.Process.Pid, "none", false, false},
 		{"dead before a reboot, its process ID is another program's", live.Process.Pid, "left", false, true},
-		{"the same without a socket, in the data folder", live.Process.Pid, "none", true, true},
+		{"the same without a socket, in the data directory", live.Process.Pid, "none", true, true},
 		{"in another container", over.Process.Pid, "listening", false, false},
 		{"listening without a lock", 0, "listening", false, false},
 	} {

@@ -121,7 +121,7 @@ func TestOnlySilentClientsAreEvicted(t *testing.T) {
 	p.makeRoom()
 	p.makeRoom()
 	if p.evicted(eager) || !p.evicted(silent) {
-		t.Errorf("closed: who has spoken %v, who is silent %v", p.evicted(eager), p.evicted(silent))
+		t.Errorf("evicted: active client %v, silent client %v; want false, true", p.evicted(eager), p.evicted(silent))
 	}
 }
 
