@@ -87,7 +87,7 @@ func TestManInTheMiddle(t *testing.T) {
 		client          *xdg.ClientConversation
 		want            string
 	}{
-		{"nobody between", scram.SHA256Plus, secret.NewConversationWithChannelBinding(own), "in"},
+		{"no man in the middle", scram.SHA256Plus, secret.NewConversationWithChannelBinding(own), "in"},
 		{"unbound", scram.SHA256, secret.NewConversation(), "in"},
 		{"another certificate", scram.SHA256Plus,
 			secret.NewConversationWithChannelBinding(xdg.ChannelBinding{Type: xdg.ChannelBindingTLSServerEndpoint, Data: bytes.Repeat([]byte("x"), 32)}),
@@ -174,9 +174,9 @@ func (r *running) raw(user string, answer []byte) string {
 	return "answered"
 }
 
-// TestIdleCrowd checks that 10,000 connections that send nothing, or stall during startup, do not lock out other
-// clients, and that MaxPending is enforced.
-func TestIdleCrowd(t *testing.T) {
+// TestManyIdleConnections checks that 10,000 connections that send nothing, or stall during startup, do not lock out
+// other clients, and that MaxPending is enforced.
+func TestManyIdleConnections(t *testing.T) {
 	crowd := 10000
 	if testing.Short() {
 		crowd = 2000
@@ -202,7 +202,7 @@ func TestIdleCrowd(t *testing.T) {
 	for range 20 {
 		began := time.Now()
 		if _, err := stays.Exec(t.Context(), "").ReadAll(); err != nil {
-			t.Fatalf("a session that was there: %v", err)
+			t.Fatalf("a query on an existing session failed: %v", err)
 		}
 		// A login may be evicted during such a flood, but a retry must succeed.
 		eventually(t, "a login", func() bool { return s.outcome(attempt{user: "joe", password: "secret", plain: true}) == "in" })

@@ -65,7 +65,7 @@ func TestManyAtOnce(t *testing.T) {
 		r.dial()
 	}
 	if e := receive[*pgproto3.ErrorResponse](t, pgproto3.NewFrontend(mute, mute)); e.Code != "53300" || !strings.Contains(e.Detail, "idle the longest") {
-		t.Errorf("the oldest of the silent crowd hears %+v", e)
+		t.Errorf("the oldest idle connection received %+v, want 53300 (too_many_connections)", e)
 	}
 	for _, p := range provers {
 		challenge := receive[*pgproto3.AuthenticationSASLContinue](t, p.Frontend)

@@ -12,8 +12,8 @@ import (
 	"seqd/server"
 )
 
-// TestPeerIsNoTrust checks that a peer rule refuses a client whose OS user does not match the role.
-func TestPeerIsNoTrust(t *testing.T) {
+// TestPeerMismatch checks that a peer rule refuses a client whose OS user does not match the role.
+func TestPeerMismatch(t *testing.T) {
 	r := start(t, "local all all peer\nhost all all all trust\n", "", nil)
 	dir := t.TempDir()
 	listener, err := net.Listen("unix", filepath.Join(dir, ".s.PGSQL.5433"))
@@ -28,6 +28,6 @@ func TestPeerIsNoTrust(t *testing.T) {
 		t.Error(err)
 	}
 	if got := r.outcome(attempt{user: "joe", plain: true}); got != "in" {
-		t.Errorf("a TCP connection met the line for sockets: %s", got)
+		t.Errorf("a TCP login returned %s, want success: the local rule must not match it", got)
 	}
 }

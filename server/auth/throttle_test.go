@@ -47,10 +47,10 @@ func TestDelays(t *testing.T) {
 			}
 		}
 		if last := delays[24]; last < pairLimits.max-pairLimits.step {
-			t.Errorf("after 25 wrong ones an answer takes %v", last)
+			t.Errorf("the delay after 25 wrong passwords is %v, want nearly the maximum", last)
 		}
 		if d := th.took(t, here, "joe", right, nil); d != 0 {
-			t.Errorf("the right one took %v", d)
+			t.Errorf("the correct password was delayed by %v, want 0", d)
 		}
 		for _, other := range []struct {
 			addr netip.Addr
@@ -62,14 +62,14 @@ func TestDelays(t *testing.T) {
 		}
 		time.Sleep(30 * pairLimits.forget)
 		if d := th.took(t, here, "joe", wrong, errWrong); d != 0 {
-			t.Errorf("not forgotten: %v", d)
+			t.Errorf("a wrong password was delayed by %v, want earlier failures to be forgotten", d)
 		}
 	})
 }
 
-// TestCrowd checks that 1,000 concurrent attackers on one user get about one guess per second in total, and that
-// other users are unaffected, even at the same address.
-func TestCrowd(t *testing.T) {
+// TestConcurrentGuessesAreThrottled checks that 1,000 concurrent attackers on one user get about one guess per second
+// in total, and that other users are unaffected, even at the same address.
+func TestConcurrentGuessesAreThrottled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := newThrottle()
 		th.took(t, here, "ann", right, nil) // a legitimate user at the same address
@@ -105,7 +105,7 @@ func TestCrowd(t *testing.T) {
 			t.Errorf("%d guesses in ten minutes", n)
 		}
 		if refused.Load() == 0 {
-			t.Error("all thousand waited")
+			t.Error("no attempt was refused, want the queue to be limited")
 		}
 	})
 }
@@ -157,13 +157,13 @@ func TestMemory(t *testing.T) {
 		}
 	}
 	if th.pairs.Len() != pairsMax || th.addresses.Len() != addressesMax {
-		t.Errorf("%d and %d are remembered", th.pairs.Len(), th.addresses.Len())
+		t.Errorf("the throttle tracks %d pairs and %d addresses, want pairsMax and addressesMax", th.pairs.Len(), th.addresses.Len())
 	}
 }
 
-// TestTimeIsUp checks that the authentication timeout ends the wait for a slot but does not shorten the delay after
-// a failure. A server shutdown ends both.
-func TestTimeIsUp(t *testing.T) {
+// TestTimeoutDuringThrottling checks that the authentication timeout ends the wait for a slot but does not shorten the
+// delay after a failure. A server shutdown ends both.
+func TestTimeoutDuringThrottling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := newThrottle()
 		for range 20 {
@@ -186,13 +186,13 @@ func TestTimeIsUp(t *testing.T) {
 		}
 		crowd.Wait()
 		if n := late.Load(); n != int64(pairLimits.queue) {
-			t.Errorf("%d of %d did not get their turn", n, pairLimits.queue)
+			t.Errorf("%d of %d attempts timed out in the queue, want all", n, pairLimits.queue)
 		}
 		stopping, stop := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, stop)
 		began := time.Now()
 		if err := th.attempt(stopping, here, "joe", wrong); err != errWrong || time.Since(began) != time.Second {
-			t.Errorf("at a stop: %v after %v", err, time.Since(began))
+			t.Errorf("during shutdown: got %v after %v, want errWrong after 1s", err, time.Since(began))
 		}
 	})
 }
