@@ -90,7 +90,7 @@ func TestSet(t *testing.T) {
 		}
 	}
 	if left, _ := filepath.Glob(set.Path(".new-*")); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
+		t.Errorf("temporary files were not removed: %v", left)
 	}
 	store, err := NewStore(set.files(), alpn, discard())
 	if err != nil {
@@ -113,7 +113,7 @@ func TestSet(t *testing.T) {
 		{"TLS 1.2", &tls.Config{RootCAs: set.pool(t), ServerName: "db.example.org", MaxVersion: tls.VersionTLS12}, true},
 		{"TLS 1.1", &tls.Config{RootCAs: set.pool(t), ServerName: "db.example.org", MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}, false},
 		{"with a certificate", &tls.Config{RootCAs: set.pool(t), ServerName: "db.example.org", Certificates: []tls.Certificate{joe}}, true},
-		{"with a stranger's certificate", &tls.Config{RootCAs: set.pool(t), ServerName: "db.example.org",
+		{"with an untrusted certificate", &tls.Config{RootCAs: set.pool(t), ServerName: "db.example.org",
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &strange, nil }}, false},
 	} {
 		state, err := handshake(t, store.Config(), tt.client)
@@ -160,13 +160,13 @@ func TestSetAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := OpenSet(set.Dir, 30); err == nil {
-			t.Errorf("another authority was made when %s was lost", name)
+			t.Errorf("OpenSet succeeded with %s missing, want an error instead of a new CA", name)
 		}
 		if err := os.WriteFile(set.Path(name), []byte("nonsense"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := OpenSet(set.Dir, 30); err == nil {
-			t.Errorf("%s of nonsense", name)
+			t.Errorf("OpenSet succeeded with invalid data in %s, want an error", name)
 		}
 		if err := os.WriteFile(set.Path(name), content, 0o600); err != nil {
 			t.Fatal(err)
@@ -193,7 +193,7 @@ func TestReload(t *testing.T) {
 	before := serial()
 	later()
 	if serial() != before || log.Len() > 0 {
-		t.Errorf("changed without a change: %s", &log)
+		t.Errorf("the certificate changed or a message was logged although no file changed: %s", &log)
 	}
 	move := func(name string) {
 		t.Helper()
@@ -204,24 +204,24 @@ func TestReload(t *testing.T) {
 	move(ServerCert)
 	later()
 	if serial() != before || !strings.Contains(log.String(), "not reloaded") {
-		t.Errorf("a certificate without its key: %s", &log)
+		t.Errorf("want a certificate without its key to be rejected and logged, got: %s", &log)
 	}
 	log.Reset()
 	later()
 	if serial(); log.Len() > 0 {
-		t.Errorf("said twice: %s", &log)
+		t.Errorf("the same failure was logged twice: %s", &log)
 	}
 	move(ServerKey)
 	later()
 	after := serial()
 	if after == before || !strings.Contains(log.String(), "certificates were reloaded") {
-		t.Errorf("not reloaded: %s", &log)
+		t.Errorf("the new certificate was not loaded, or the reload was not logged: %s", &log)
 	}
 	if err := os.Remove(set.Path(CACert)); err != nil {
 		t.Fatal(err)
 	}
 	if store.Reload() || serial() != after {
-		t.Error("a missing file was taken for a change")
+		t.Error("Reload with a missing file succeeded or changed the certificate")
 	}
 }
 

@@ -60,8 +60,8 @@ func TestFilesFromWindows(t *testing.T) {
 	}
 }
 
-// TestRefusedFiles checks that each error names the invalid file and the problem.
-func TestRefusedFiles(t *testing.T) {
+// TestRejectedFiles checks that each error names the invalid file and the problem.
+func TestRejectedFiles(t *testing.T) {
 	set := newSet(t)
 	cert, key, authority := set.Path(ServerCert), set.Path(ServerKey), set.Path(CACert)
 	certText, keyText, authorityText := read(t, cert), read(t, key), read(t, authority)
@@ -97,14 +97,14 @@ func TestRefusedFiles(t *testing.T) {
 		}
 	}
 	if _, err := LoadPair(write(t, "chain.pem", certText, authorityText), key); err != nil {
-		t.Errorf("a chain in its order: %v", err)
+		t.Errorf("LoadPair of a correctly ordered chain: %v", err)
 	}
 	if _, err := LoadPool(write(t, "ca.der", der(authorityText))); err == nil || !strings.Contains(err.Error(), "in DER") {
 		t.Error(err)
 	}
 	broken := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("x")})
 	if _, err := LoadPool(write(t, "some.pem", broken, authorityText)); err != nil {
-		t.Errorf("one of two authorities is good: %v", err)
+		t.Errorf("LoadPool with one valid and one invalid CA certificate: %v", err)
 	}
 	if _, err := LoadPool(write(t, "broken.pem", broken)); err == nil || !strings.Contains(err.Error(), "certificate 1") {
 		t.Error(err)
@@ -158,7 +158,7 @@ func TestSwappedFiles(t *testing.T) {
 	}
 	cert, key := set.Path(ServerCert), set.Path(ServerKey)
 	if Swapped(cert, key) || Swapped(cert, cert) || !Swapped(key, cert) {
-		t.Error("the files are taken for the other ones")
+		t.Error("Swapped must be true only when the key and the certificate are exchanged")
 	}
 	_, err = NewStore(Files{Cert: key, Key: cert}, "x", slog.New(slog.DiscardHandler))
 	if err == nil || !strings.Contains(err.Error(), "swapped") {
