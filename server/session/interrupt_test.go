@@ -29,7 +29,7 @@ func TestInterrupt(t *testing.T) {
 			}
 		default:
 			if want != nil {
-				t.Errorf("%s: not done", when)
+				t.Errorf("%s: Done is not closed, want it closed", when)
 			}
 		}
 	}
@@ -87,7 +87,7 @@ func TestInterruptRace(t *testing.T) {
 		if n%3 == 0 {
 			<-i.Done() // The goroutine above cancels it.
 			if i.pending() == nil {
-				t.Fatal("done without a cause")
+				t.Fatal("Done is closed, but no cause is pending")
 			}
 			seen++
 		}
@@ -97,7 +97,7 @@ func TestInterruptRace(t *testing.T) {
 	canceling.Wait()
 	i.begin()
 	if i.pending() != nil {
-		t.Error("a statement that nobody has canceled is to stop")
+		t.Error("an interrupt is pending for a statement that was not canceled")
 	}
 	if seen == 0 {
 		t.Error("nothing was canceled")

@@ -9,9 +9,9 @@ import (
 	"seqd/server/session/capacity"
 )
 
-// TestRowsWithoutRoom checks that after an import that only partly fits in table memory, a sequence cannot be set
-// from the table's largest key, which would cause duplicates.
-func TestRowsWithoutRoom(t *testing.T) {
+// TestPartialImportCannotSetSequence checks that after an import that only partly fits in table memory, a sequence
+// cannot be set from the table's largest key, which would cause duplicates.
+func TestPartialImportCannotSetSequence(t *testing.T) {
 	const load = "insert into t select i, repeat('x', 1000) from generate_series(%, % + 9) i"
 	rows := func(from string) string { return strings.ReplaceAll(load, "%", from) }
 	const reset, marked = "select setval('t_id_seq', (select max(id) from t))", "ERROR 55000 cannot set sequence \"t_id_seq\" from a table that is missing rows"
@@ -21,7 +21,7 @@ func TestRowsWithoutRoom(t *testing.T) {
 			{"truncate t", "TRUNCATE TABLE"}, {rows("1"), "INSERT"}, {reset, "SELECT 1"}},
 		"a load that leaves out": {{"set check_function_bodies = off; " + rows("1"), "INSERT"}, {"set check_function_bodies = off; begin; " + rows("11") + "; " + rows("21") + "; commit", "COMMIT"}, {reset, marked}},
 		"a transaction":          {{rows("1"), "INSERT"}, {"begin; " + rows("11") + "; " + rows("21"), "ERROR 53200"}, {reset, marked}},
-		"keys that were drawn":   {{rows("1"), "INSERT"}, {"select setval('t_id_seq', 10)", "SELECT 1"}, {"insert into t (filler) values (repeat('x', 15000))", "ERROR 53200"}, {reset, "SELECT 1"}},
+		"keys from nextval":      {{rows("1"), "INSERT"}, {"select setval('t_id_seq', 10)", "SELECT 1"}, {"insert into t (filler) values (repeat('x', 15000))", "ERROR 53200"}, {reset, "SELECT 1"}},
 		"comments":               {{rows("1"), "INSERT"}, {rows("11") + ";" + rows("21"), "ERROR 53200"}, {"select 1 / count(*) from pg_description where objoid = 't'::regclass", "ERROR 22012"}, {reset, marked}},
 	} {
 		m := newMemory()

@@ -50,12 +50,12 @@ func testQuotaIsShared(t *testing.T) {
 		t.Error(err)
 	}
 	if most := int(time.Since(began).Seconds() * rate); sum > most {
-		t.Errorf("%d values were drawn, and %d may be", sum, most)
+		t.Errorf("%d values were allocated, want at most %d", sum, most)
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.queue) > 0 || q.free < 1 {
-		t.Errorf("%d wait, %v free: what was not drawn does not come back", len(q.queue), q.free)
+		t.Errorf("%d waiters and %v free quota; want unused quota to be returned", len(q.queue), q.free)
 	}
 }
 

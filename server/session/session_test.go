@@ -249,7 +249,7 @@ func TestOneCatchUpPerStatement(t *testing.T) {
 		"RowDescription", `DataRow "0"`, "CommandComplete SELECT 1",
 		"RowDescription", "DataRow \"\"", "CommandComplete SELECT 1", "ReadyForQuery I")
 	if m.asked != 2 {
-		t.Errorf("two statements asked %d times", m.asked)
+		t.Errorf("two statements made %d catch-up requests, want 2", m.asked)
 	}
 }
 
@@ -318,7 +318,7 @@ func TestStaleness(t *testing.T) {
 		"CommandComplete SET", "ReadyForQuery I",
 		"RowDescription", `DataRow "9"`, "CommandComplete SELECT 1", "ReadyForQuery I")
 	if m.asked != 1 {
-		t.Errorf("asked %d times", m.asked)
+		t.Errorf("got %d catch-up requests, want 1", m.asked)
 	}
 }
 
@@ -405,7 +405,7 @@ func TestLeaderCatchesUpBeforeReadingRows(t *testing.T) {
 	play(t, m, simple("create table t (a int)"))
 	asked := m.asked
 	if got := play(t, m, simple("select a from t")); m.asked != asked+1 {
-		t.Errorf("asked %d times: %v", m.asked-asked, got)
+		t.Errorf("got %d catch-up requests, want 1: %v", m.asked-asked, got)
 	}
 	m.lost = sqlstate.New(sqlstate.CannotConnectNow, "there is no leader")
 	expect(t, play(t, m, simple("select a from t")), "ERROR 57P03 there is no leader", "ReadyForQuery I")
@@ -445,7 +445,7 @@ func TestCachedValuesAreConfirmed(t *testing.T) {
 			t.Fatal(err)
 		}
 		if i > 1 && m.confirms != len(arrive) {
-			t.Errorf("arrival %d: asked %d times", i, m.confirms)
+			t.Errorf("arrival %d: wrong number of confirmations: %d", i, m.confirms)
 		}
 	}
 }

@@ -34,10 +34,10 @@ func TestTransactionStatus(t *testing.T) {
 	status(0, "")
 	status(1, "committed")
 	if _, err := d.TransactionStatus(1003); sqlstate.CodeOf(err) != sqlstate.InvalidParameterValue {
-		t.Errorf("the future: %v", err)
+		t.Errorf("TransactionStatus of a future ID returned %v, want invalid_parameter_value", err)
 	}
 	if s := d.Snapshot(0).String(); s != "1000:1003:1000" {
-		t.Errorf("snapshot of another: %s", s)
+		t.Errorf("another transaction's snapshot is %s, want 1000:1003:1000", s)
 	}
 	if s := d.Snapshot(first).String(); s != "1000:1003:" {
 		t.Errorf("own snapshot: %s", s)
@@ -47,7 +47,7 @@ func TestTransactionStatus(t *testing.T) {
 	}
 	status(second, "") // The outcome is forgotten, and must not be reported as committed.
 	if n := len(d.xids.failed); n != maxAborted || len(d.xids.order) != n {
-		t.Errorf("%d and %d are remembered", n, len(d.xids.order))
+		t.Errorf("the failed set has %d IDs and its order list has %d, want maxAborted in both", n, len(d.xids.order))
 	}
 	status(first, "in progress")
 }
