@@ -75,7 +75,7 @@ func TestListeners(t *testing.T) {
 		l.Close()
 	}
 	if len(q.all)+len(q.channels) > 0 || q.open || q.stop != nil {
-		t.Errorf("nobody listens, but %d listeners, %d channels, open %t", len(q.all), len(q.channels), q.open)
+		t.Errorf("after the last listener left, the queue has %d listeners and %d channels, open %t", len(q.all), len(q.channels), q.open)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestSlowListener(t *testing.T) {
 		}
 		if i == n/2 {
 			if u := q.Usage(); u < 0.4 || u > 0.6 {
-				t.Errorf("half of the queue is used: %g", u)
+				t.Errorf("Usage = %g, want about 0.5", u)
 			}
 		}
 	}
@@ -128,7 +128,7 @@ func TestMissed(t *testing.T) {
 	q.Missed() // This has no effect while there are no listeners.
 	l := listen(q, database, "a")
 	if expect(t, l); len(l.ended) > 0 {
-		t.Error("nothing was missed")
+		t.Error("the listener was terminated although it missed no notification")
 	}
 	q.Missed()
 	select {
@@ -137,7 +137,7 @@ func TestMissed(t *testing.T) {
 			t.Errorf("%v", e)
 		}
 	case <-time.After(10 * time.Second):
-		t.Error("it does not know")
+		t.Error("the listener was not terminated after missed notifications")
 	}
 }
 
@@ -197,7 +197,7 @@ func TestWaitingWhileDistributed(t *testing.T) {
 		for looks := 0; looks < 100_000 && q.position.Load() != q.newest.end; looks++ {
 			for range 1000 {
 				if !l.Waiting() {
-					t.Fatalf("round %d: nothing waits, though the notification was not read", round)
+					t.Fatalf("round %d: Waiting = false although a notification is unread", round)
 				}
 			}
 		}
