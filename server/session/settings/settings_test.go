@@ -165,7 +165,7 @@ func TestReportSendsChangesOnce(t *testing.T) {
 		t.Errorf("%d parameters reported at the start, PostgreSQL 15 reports 13: %v", n, reported)
 	}
 	if len(report()) != 0 {
-		t.Errorf("told again: %v", reported)
+		t.Errorf("unchanged parameters were reported again: %v", reported)
 	}
 	if _, err := s.Assign("timezone", "Europe/Berlin", false); err != nil {
 		t.Fatal(err)
@@ -272,7 +272,7 @@ func TestShare(t *testing.T) {
 		s.Share(&common)
 	}
 	if &a.base[0] != &b.base[0] || &a.reported[0] != &b.reported[0] {
-		t.Error("nothing is shared")
+		t.Error("two sets with equal settings do not share memory")
 	}
 	if err := a.SetBase("application_name", "other"); err != nil {
 		t.Fatal(err)
@@ -285,7 +285,7 @@ func TestShare(t *testing.T) {
 	}
 	b.version++
 	if got := reported(b); len(got) != 0 {
-		t.Errorf("the other was told %q", got)
+		t.Errorf("the other set reported %q, want nothing", got)
 	}
 	for range 3 * sharedMax {
 		s := New()
