@@ -40,7 +40,7 @@ func onBoth(t *testing.T, client func(t *testing.T, addr string) string) {
 	}
 	want := run(pg)
 	if strings.TrimSpace(want) == "" {
-		t.Fatal("the client reports nothing")
+		t.Fatal("the client produced no output on PostgreSQL, so there is nothing to compare")
 	}
 	if seqd == nil {
 		return

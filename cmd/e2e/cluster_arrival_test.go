@@ -9,9 +9,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// TestRestartedNodeKnowsWhatWas checks that the changes that a node applied before a restart are in effect for its very
-// first client after the restart. No client may log in before the node has applied them again.
-func TestRestartedNodeKnowsWhatWas(t *testing.T) {
+// TestRestartAppliesLogBeforeLogins checks that the changes that a node applied before a restart are in effect for its
+// very first client after the restart. No client may log in before the node has applied them again.
+func TestRestartAppliesLogBeforeLogins(t *testing.T) {
 	t.Parallel()
 	c := startVoters(t)
 	const node = 2
@@ -41,7 +41,7 @@ func TestRestartedNodeKnowsWhatWas(t *testing.T) {
 		config.User = "boss"
 		if conn, err := pgx.ConnectConfig(t.Context(), config); err == nil {
 			_ = conn.Close(context.Background())
-			t.Fatal("a role that was dropped before the start gets in")
+			t.Fatal("login as a role that was dropped before the restart succeeded, want an error")
 		}
 		run(node, "SELECT nextval('s')")
 	}
@@ -54,6 +54,6 @@ func TestRestartedNodeKnowsWhatWas(t *testing.T) {
 	}
 	var answer *pgconn.PgError
 	if _, err := pgx.Connect(t.Context(), c.DSN(node)); !errors.As(err, &answer) || answer.Code != "57P03" {
-		t.Errorf("without the others: %v", err)
+		t.Errorf("connect while the other nodes are down: got %v, want 57P03 (cannot_connect_now)", err)
 	}
 }

@@ -160,7 +160,7 @@ func (r *auditRun) check(complete bool) {
 			return
 		}
 		if time.Now().After(deadline) {
-			r.t.Fatalf("%d differences:\n%s", len(wrong), strings.Join(wrong[:min(len(wrong), 20)], "\n"))
+			r.t.Fatalf("the allocation records and statistics differ from what the clients received in %d places:\n%s", len(wrong), strings.Join(wrong[:min(len(wrong), 20)], "\n"))
 		}
 	}
 }

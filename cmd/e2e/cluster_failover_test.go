@@ -25,6 +25,6 @@ func TestFailoverTime(t *testing.T) {
 		kills, median, longest, pauseVerdict(median, failoverTarget))
 	// The limit is far longer than an election takes, so that a slow machine passes.
 	if longest > answerTimeout/2 {
-		t.Errorf("%v without service", longest)
+		t.Errorf("the longest failover left clients without service for %v, which exceeds the limit", longest)
 	}
 }

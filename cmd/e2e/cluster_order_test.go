@@ -55,7 +55,7 @@ func TestOrderNode(t *testing.T) {
 			for node := range conns {
 				v := next(node)
 				if seen[v] || v <= last[node] || v <= base || v > base+100_000 {
-					t.Fatalf("round %d: node%d gave %d after %d; set to %d; there before: %v", round, node+1, v, last[node], base, seen[v])
+					t.Fatalf("round %d: node%d returned %d after %d, want increasing, unique values just above %d (duplicate: %v)", round, node+1, v, last[node], base, seen[v])
 				}
 				seen[v], last[node] = true, v
 				far = far || v > base+300
@@ -63,14 +63,14 @@ func TestOrderNode(t *testing.T) {
 		}
 	}
 	if !far {
-		t.Error("no value came out of order: no node has handed out values by itself")
+		t.Error("all values were in order, so no node returned values from its node cache")
 	}
 	run(2, "SECURITY LABEL FOR seqd ON SEQUENCE s IS NULL")
 	last := int64(0)
 	for i := range 100 {
 		v := next(i % 3)
 		if v <= last || (i > 0 && v != last+1) {
-			t.Fatalf("strict again, node%d gave %d after %d", i%3+1, v, last)
+			t.Fatalf("after strict ordering was restored, node%d returned %d after %d, want consecutive values", i%3+1, v, last)
 		}
 		last = v
 	}
@@ -98,7 +98,7 @@ func TestBenchOrders(t *testing.T) {
 				if m := tps.FindStringSubmatch(out); m != nil && !strings.Contains(out, "aborted") {
 					line += fmt.Sprintf(" %s %s", s, m[1])
 				} else {
-					t.Errorf("pgbench says:\n%s", out)
+					t.Errorf("pgbench aborted or reported no throughput:\n%s", out)
 				}
 			}
 			t.Log(line)

@@ -64,13 +64,13 @@ func TestClusterRevoke(t *testing.T) {
 			for i, session := range sessions {
 				next[i]++
 				if got := do(session, "SELECT nextval('s')"); got != fmt.Sprint(next[i]) {
-					t.Fatalf("%s on node %d, round %d: %s, the block goes on with %d", user, i, round, got, next[i])
+					t.Fatalf("%s on node %d, round %d: nextval = %s, want %d (the session's next cached value)", user, i, round, got, next[i])
 				}
 			}
 			do(admin, revoke)
 			for i, session := range sessions { // REVOKE has returned, so no session may receive another value.
 				if got := do(session, "SELECT nextval('s')"); got != "42501 permission denied for sequence s" {
-					t.Errorf("%s on node %d, round %d: %s after %s", user, i, round, got, revoke)
+					t.Errorf("%s on node %d, round %d: nextval = %s after %s, want 42501 (insufficient_privilege)", user, i, round, got, revoke)
 				}
 			}
 			do(admin, grant)
@@ -80,7 +80,7 @@ func TestClusterRevoke(t *testing.T) {
 						break
 					}
 					if time.Now().After(deadline) {
-						t.Fatalf("%s on node %d never gets its right back", user, i)
+						t.Fatalf("timed out waiting for %s to regain the privilege on node %d", user, i)
 					}
 				}
 			}

@@ -42,7 +42,7 @@ func codeOf(conn *pgx.Conn, sql string) string {
 func expect(t *testing.T, conn *pgx.Conn, sql, code string) {
 	t.Helper()
 	if got := codeOf(conn, sql); got != code {
-		t.Errorf("%s: %q, not %q", sql, got, code)
+		t.Errorf("%s: got SQLSTATE %q, want %q", sql, got, code)
 	}
 }
 
@@ -51,7 +51,7 @@ func answers(t *testing.T, conn *pgx.Conn, sql string, want int) {
 	t.Helper()
 	var n int
 	if err := conn.QueryRow(t.Context(), sql).Scan(&n); err != nil || n != want {
-		t.Errorf("%s: %d, not %d: %v", sql, n, want, err)
+		t.Errorf("%s: got %d, want %d (error: %v)", sql, n, want, err)
 	}
 }
 
@@ -93,7 +93,7 @@ func TestClusterRows(t *testing.T) {
 	}
 	wait.Wait()
 	if mine+other != "40P01" {
-		t.Errorf("a deadlock: %q and %q", mine, other)
+		t.Errorf("deadlock: got SQLSTATEs %q and %q, want one success and one 40P01 (deadlock_detected)", mine, other)
 	}
 	expect(t, on[1], "COMMIT", "")
 	expect(t, on[2], "COMMIT", "")
@@ -120,13 +120,13 @@ func TestClusterRows(t *testing.T) {
 		expect(t, on[1], "COMMIT", "")
 		wait.Wait()
 		if code != x.code {
-			t.Errorf("%s, and %s meanwhile: %q, not %q", x.first, x.second, code, x.code)
+			t.Errorf("%s, concurrently with %s: got SQLSTATE %q, want %q", x.first, x.second, code, x.code)
 		}
 		if x.left != "" {
 			var n string
 			must(t, on[0].QueryRow(t.Context(), "SELECT count(*)::text FROM x").Scan(&n))
 			if n != x.left {
-				t.Errorf("%s, and %s meanwhile: %s rows are left, not %s", x.first, x.second, n, x.left)
+				t.Errorf("%s, concurrently with %s: %s rows are left, want %s", x.first, x.second, n, x.left)
 			}
 		}
 		expect(t, on[0], "DROP TABLE IF EXISTS x", "")

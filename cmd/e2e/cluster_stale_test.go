@@ -46,7 +46,7 @@ func TestCutOffNode(t *testing.T) {
 	run("SET seqd.max_staleness = 0", "")
 	run("SELECT 's'::regclass", "")
 	if len(notices) > 0 {
-		t.Errorf("warned of %s", notices[0].Message)
+		t.Errorf("got the notice %s, want none while all nodes are up", notices[0].Message)
 	}
 	for _, i := range []int{0, 2} {
 		if err := c.Kill9(i); err != nil {
@@ -61,7 +61,7 @@ func TestCutOffNode(t *testing.T) {
 	run("SELECT 's'::regclass", "")
 	run("SELECT 's'::regclass", "")
 	if len(notices) != 1 || notices[0].Code != "01000" || notices[0].Severity != "WARNING" || !strings.Contains(notices[0].Detail, "heard from the leader") {
-		t.Errorf("%d notices: %+v", len(notices), notices)
+		t.Errorf("got %d notices, want one warning about lost contact with the leader: %+v", len(notices), notices)
 	}
 	for _, i := range []int{0, 2} {
 		if err := c.Restart(i); err != nil {

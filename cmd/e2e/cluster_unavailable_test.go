@@ -20,7 +20,7 @@ func ready(t *testing.T, s *seqdserver.Server) (code int, text string) {
 	t.Helper()
 	all := adminPort.FindAllStringSubmatch(s.Tail(), -1)
 	if all == nil {
-		t.Fatalf("no port for operators in\n%s", s.Tail())
+		t.Fatalf("the server log does not show the admin port:\n%s", s.Tail())
 	}
 	r, err := http.Get(all[len(all)-1][1] + "/readyz")
 	must(t, err)
@@ -30,9 +30,9 @@ func ready(t *testing.T, s *seqdserver.Server) (code int, text string) {
 	return r.StatusCode, string(b)
 }
 
-// TestTheLastNodeSaysWhy kills two of three nodes. The third node must explain the lost quorum in its server log, in
-// /readyz and in errors to clients, and must serve again when one node is back.
-func TestTheLastNodeSaysWhy(t *testing.T) {
+// TestLastNodeReportsLostQuorum kills two of three nodes. The third node must explain the lost quorum in its server
+// log, in /readyz and in errors to clients, and must serve again when one node is back.
+func TestLastNodeReportsLostQuorum(t *testing.T) {
 	t.Parallel()
 	c := startVotersWith(t, seqdserver.ClusterOptions{Args: []string{"--admin-listen", "127.0.0.1:0"}})
 	conn, err := pgx.Connect(t.Context(), c.DSN(0))
@@ -41,7 +41,7 @@ func TestTheLastNodeSaysWhy(t *testing.T) {
 	_, err = conn.Exec(t.Context(), "CREATE SEQUENCE s")
 	must(t, err)
 	if code, text := ready(t, c.Nodes[0]); code != 200 {
-		t.Errorf("before: %d %s", code, text)
+		t.Errorf("/readyz with all nodes up: got %d %s, want 200", code, text)
 	}
 	must(t, c.Kill9(1))
 	must(t, c.Kill9(2))
@@ -54,14 +54,14 @@ func TestTheLastNodeSaysWhy(t *testing.T) {
 		}
 	}
 	if code != 503 || !why.MatchString(text) {
-		t.Errorf("/readyz: %d %s", code, text)
+		t.Errorf("/readyz without a quorum: got %d %s, want 503 and the reason", code, text)
 	}
 	if !why.MatchString(c.Nodes[0].Tail()) {
-		t.Errorf("the log does not say why:\n%s", c.Nodes[0].Tail())
+		t.Errorf("the server log does not explain the lost quorum:\n%s", c.Nodes[0].Tail())
 	}
 	var told *pgconn.PgError
 	if _, err = conn.Exec(t.Context(), "SELECT nextval('s')"); !errors.As(err, &told) || told.Code != "57P03" || !why.MatchString(told.Detail) {
-		t.Errorf("a client is told %v (%+v)", err, told)
+		t.Errorf("nextval without a quorum: got %v (%+v), want 57P03 (cannot_connect_now) and the reason", err, told)
 	}
 	must(t, c.Restart(1))
 	_, err = conn.Exec(t.Context(), "SELECT nextval('s')")
@@ -72,6 +72,6 @@ func TestTheLastNodeSaysWhy(t *testing.T) {
 		}
 	}
 	if code != 200 {
-		t.Errorf("with a majority: %d %s", code, text)
+		t.Errorf("/readyz after the quorum was restored: got %d %s, want 200", code, text)
 	}
 }

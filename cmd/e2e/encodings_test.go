@@ -36,7 +36,7 @@ func TestEncodings(t *testing.T) {
 	}
 	of := windows(pg)
 	if !strings.Contains(of, latin1("größe €")) || !strings.Contains(of, "\x83\x5c") {
-		t.Errorf("PostgreSQL's answers are not in the client's encodings:\n%q", of)
+		t.Errorf("PostgreSQL's output is not in the client encodings:\n%q", of)
 	}
 	compareBlocks(t, of, windows(seqd))
 
@@ -53,14 +53,14 @@ func TestEncodings(t *testing.T) {
 	}
 	_ = clientRun(t, seqd, psql, "-X", "-q", "-d", "postgres", "-c", `DROP SEQUENCE "Zähler"`)
 	if out := clientRun(t, seqd, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres", "-f", file); out != "" {
-		t.Errorf("the dump says\n%s", out)
+		t.Errorf("loading the dump printed the following, want no output:\n%s", out)
 	}
 	text, err := os.ReadFile(file)
 	if err != nil || !strings.Contains(string(text), latin1("Zählt Bücher")) {
-		t.Fatalf("%v, the dump is not in LATIN1:\n%s", err, text)
+		t.Fatalf("the dump is unreadable (error: %v) or not in LATIN1:\n%s", err, text)
 	}
 	again := clientRun(t, seqd, dump, "-E", "LATIN1", "postgres")
 	if want, got := whoDumped.ReplaceAllString(string(text), ""), whoDumped.ReplaceAllString(again, ""); got != want {
-		t.Errorf("the dump of what was loaded: %s", firstDifference(want, got))
+		t.Errorf("a second dump differs from the dump that was loaded: %s", firstDifference(want, got))
 	}
 }

@@ -89,9 +89,9 @@ var hotEvents = []struct {
 	{"shutdown", "C57P01", func(c *crowd) { must(c.t, c.server.Stop()); c.hearTheEnd() }},
 }
 
-// TestShortWayEvents is like TestShortWay, for events that a stream of messages alone cannot cause. It runs on each
+// TestFastPathEvents is like TestFastPath, for events that a stream of messages alone cannot cause. It runs on each
 // kind of node, with and without TLS.
-func TestShortWayEvents(t *testing.T) {
+func TestFastPathEvents(t *testing.T) {
 	args := tlsFlags(t)
 	general := freshSeqd(t, seqdserver.Options{Args: args})
 	nodes := map[string]*seqdserver.Server{
@@ -103,7 +103,7 @@ func TestShortWayEvents(t *testing.T) {
 	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", nodes["no io_uring"].PID()))
 	for _, path := range descriptors {
 		if to, _ := os.Readlink(path); to == "anon_inode:[io_uring]" {
-			t.Error("--io-uring=false is not obeyed")
+			t.Error("the server uses io_uring despite --io-uring=false")
 		}
 	}
 	for _, event := range hotEvents {
@@ -116,7 +116,7 @@ func TestShortWayEvents(t *testing.T) {
 				for i, m := range got.members {
 					sameAnswers(t, kind+", "+m.sequence, m.heard, want.members[i].heard)
 					if !strings.Contains(string(m.heard), event.mark) {
-						t.Errorf("%s, %s: no %q in %.2000q", kind, m.sequence, event.mark, m.heard)
+						t.Errorf("%s, %s: want %q in the responses, got %.2000q", kind, m.sequence, event.mark, m.heard)
 					}
 				}
 			}
@@ -281,7 +281,7 @@ func (c *crowd) block() {
 			}
 		}
 		if shown != m.draw {
-			c.t.Fatalf("%s is to wait for a lock, and pg_stat_activity says that of %q", m.draw, shown)
+			c.t.Fatalf("want %s to wait for a lock, but the session's waiting query in pg_stat_activity is %q", m.draw, shown)
 		}
 	}
 }

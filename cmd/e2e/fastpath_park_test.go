@@ -17,8 +17,8 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// TestParkedMatchesSlowPath is TestShortWay and TestShortestWay for a server that commits every value, so that it parks
-// every fast-path statement.
+// TestParkedMatchesSlowPath is TestFastPath and TestFastPathReplay for a server that commits every value, so that it
+// parks every fast-path statement.
 func TestParkedMatchesSlowPath(t *testing.T) {
 	options := seqdserver.Options{Args: []string{"--prelog-max", "0"}}
 	parked, slow := freshSeqd(t, options), freshSeqd(t, options)
@@ -54,7 +54,7 @@ func keepOneWaiting(t *testing.T, server *seqdserver.Server) {
 			return
 		}
 	}
-	t.Fatal("the statement does not wait")
+	t.Fatal("pg_locks shows no waiting lock, want the statement to wait for the open ALTER SEQUENCE")
 }
 
 // TestParkedAcrossLeaderChanges transfers the leadership and cancels statements while clients on all nodes are parked.

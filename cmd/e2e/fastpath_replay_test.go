@@ -19,9 +19,9 @@ import (
 // roundTrip holds the messages that a client sends before it waits for a response. It ends with Sync or Query.
 type roundTrip []pgproto3.FrontendMessage
 
-// TestShortestWay is like TestShortWay, for clients that repeat the same requests and wait for each response.
+// TestFastPathReplay is like TestFastPath, for clients that repeat the same requests and wait for each response.
 // Occasionally, another statement from the same or a different session runs between two round trips.
-func TestShortestWay(t *testing.T) {
+func TestFastPathReplay(t *testing.T) {
 	short, general := freshSeqd(t, seqdserver.Options{}), freshSeqd(t, seqdserver.Options{})
 	compareQuick(t, 20, short, general)
 }
@@ -32,7 +32,7 @@ func compareQuick(t *testing.T, seeds uint64, short, general *seqdserver.Server)
 		a, b := quickAnswers(t, seed, short, "0"), quickAnswers(t, seed, general, "'1h'")
 		for i := range a {
 			if a[i] != b[i] {
-				t.Fatalf("seed %d, after\n%s\nshortest way\n%s\ngeneral way\n%s", seed, strings.Join(a[max(0, i-4):i], "\n"), a[i], b[i])
+				t.Fatalf("seed %d: the responses differ after\n%s\nfast path:\n%s\nslow path:\n%s", seed, strings.Join(a[max(0, i-4):i], "\n"), a[i], b[i])
 			}
 		}
 	}
@@ -135,9 +135,9 @@ func (trip roundTrip) play(t *testing.T, conn *pgconn.PgConn) string {
 	return said.String()
 }
 
-// TestAnswersBeforeAWait checks that the responses to the first queries of a pipeline arrive while a later query waits
-// for a lock, even if the client has sent the same pipeline many times before.
-func TestAnswersBeforeAWait(t *testing.T) {
+// TestResponsesBeforeLockWait checks that the responses to the first queries of a pipeline arrive while a later query
+// waits for a lock, even if the client has sent the same pipeline many times before.
+func TestResponsesBeforeLockWait(t *testing.T) {
 	server := freshSeqd(t, seqdserver.Options{})
 	conn, other := connectTo(t, server, "postgres").PgConn(), connectTo(t, server, "postgres").PgConn()
 	must(t, conn.Exec(t.Context(), "CREATE SEQUENCE free; CREATE SEQUENCE locked").Close())
@@ -153,9 +153,9 @@ func TestAnswersBeforeAWait(t *testing.T) {
 	}
 }
 
-// TestAnswerBeforeAnUnfinishedRequest checks that a request is answered even if it arrives together with the beginning
+// TestResponseBeforePartialRequest checks that a request is answered even if it arrives together with the beginning
 // of the next request, as happens with libpq's pipelines.
-func TestAnswerBeforeAnUnfinishedRequest(t *testing.T) {
+func TestResponseBeforePartialRequest(t *testing.T) {
 	server := freshSeqd(t, seqdserver.Options{Args: tlsFlags(t)})
 	for _, timeout := range []string{"0", "1h"} {
 		c := gather(t, server, timeout)
@@ -177,8 +177,8 @@ type piece struct {
 
 func (p piece) Encode(to []byte) ([]byte, error) { return append(to, p.bytes...), nil }
 
-// TestAnswerBeforeABrokenRecord checks that a request is answered even if a corrupt TLS record follows it.
-func TestAnswerBeforeABrokenRecord(t *testing.T) {
+// TestResponseBeforeCorruptTLSRecord checks that a request is answered even if a corrupt TLS record follows it.
+func TestResponseBeforeCorruptTLSRecord(t *testing.T) {
 	server := freshSeqd(t, seqdserver.Options{Args: tlsFlags(t)})
 	config, err := pgconn.ParseConfig("postgres://postgres@" + server.Addr() + "/postgres?sslmode=require")
 	must(t, err)

@@ -15,12 +15,12 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// TestShortWay sends the same bytes to two sessions. One has a transaction_timeout, which disables the fast path.
+// TestFastPath sends the same bytes to two sessions. One has a transaction_timeout, which disables the fast path.
 // The responses must be identical for any messages, any values of seqd's own settings, and any division of the input
 // into packets.
 //
 // If a new setting makes this test fail, add that setting to fastPathAllowed in server/session.
-func TestShortWay(t *testing.T) {
+func TestFastPath(t *testing.T) {
 	short, general := freshSeqd(t, seqdserver.Options{}), freshSeqd(t, seqdserver.Options{})
 	own := ownSettings(t, short)
 	for seed := range uint64(50) {
@@ -48,11 +48,11 @@ func ownSettings(t *testing.T, server *seqdserver.Server) (list []ownSetting) {
 	})
 	must(t, err)
 	if len(list) == 0 {
-		t.Fatal("pg_settings shows no setting of seqd's own")
+		t.Fatal("pg_settings shows no seqd-specific settings")
 	}
 	for i, s := range list {
 		if len(s.values) == 0 {
-			t.Fatalf("%s is a text: say here which values it takes", s.name)
+			t.Fatalf("%s is a string setting; add the values to test to ownSettings", s.name)
 		}
 		if s.name == "seqd.max_values_per_second" { // A low limit would make the test take minutes.
 			list[i].values = []string{"0", "1000000000"}
@@ -70,9 +70,9 @@ func setAll(r *rand.Rand, own []ownSetting) string {
 	return sql.String()
 }
 
-// TestShortWayFollower tests the fast path on a follower, which fetches the values for a whole pipeline at once. Each
+// TestFastPathFollower tests the fast path on a follower, which fetches the values for a whole pipeline at once. Each
 // call must return the value that it would have returned on its own, and no value may be skipped.
-func TestShortWayFollower(t *testing.T) {
+func TestFastPathFollower(t *testing.T) {
 	follower := freshFollower(t)
 	general := freshSeqd(t, seqdserver.Options{})
 	own := ownSettings(t, general)
@@ -111,7 +111,7 @@ func sameAnswers(t *testing.T, where string, a, b []byte) {
 			at++
 		}
 		from := max(0, at-200)
-		t.Fatalf("%s, from byte %d on: short way\n%q\ngeneral way\n%q",
+		t.Fatalf("%s: the responses differ; from byte %d, fast path:\n%q\nslow path:\n%q",
 			where, from, a[from:min(at+200, len(a))], b[from:min(at+200, len(b))])
 	}
 }
@@ -320,7 +320,7 @@ func readUntil(t *testing.T, conn net.Conn, marks ...[]byte) []byte {
 			return got
 		}
 		if err != nil {
-			t.Fatalf("%v after %q", err, got)
+			t.Fatalf("read failed: %v, after receiving %q", err, got)
 		}
 	}
 }

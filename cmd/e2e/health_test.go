@@ -58,6 +58,6 @@ func TestHealth(t *testing.T) {
 	}
 	must(t, json.Unmarshal([]byte(out), &status))
 	if n := status.Nodes; status.Health != "unavailable" || len(n) != 3 || n[0].Address != c.Peer(0) || n[0].State != "down" || n[1].Release+n[2].Release == "" {
-		t.Errorf("cluster status --json:\n%s", out)
+		t.Errorf("cluster status --json does not describe the unavailable cluster as expected:\n%s", out)
 	}
 }

@@ -114,10 +114,10 @@ func TestHostileInput(t *testing.T) {
 			got := outcome(t, seqdEnv.Addr(), sql)
 			allowed := tt.kind == deep && got == "54001" || tt.kind == big && got == "54000"
 			if got != want && !allowed {
-				t.Errorf("PostgreSQL: %s, seqd: %s", want, got)
+				t.Errorf("the outcomes differ: PostgreSQL: %s, seqd: %s", want, got)
 			}
 			if took := time.Since(began); tt.kind == slow && took > 15*time.Second {
-				t.Errorf("took %v", took)
+				t.Errorf("the statement took %v, want at most 15s", took)
 			}
 		})
 	}

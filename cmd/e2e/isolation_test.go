@@ -33,7 +33,7 @@ func TestIsolation(t *testing.T) {
 			r, err := player.Play(spec)
 			must(t, err)
 			for _, sql := range r.Refused {
-				t.Log("left out of the setup: " + sql)
+				t.Log("skipped in the setup: " + sql)
 			}
 			for _, d := range r.Different {
 				t.Log(d)
@@ -45,7 +45,7 @@ func TestIsolation(t *testing.T) {
 				floor = r.All
 			}
 			if r.Equal < floor {
-				t.Errorf("%d permutations are equal; it were %d", r.Equal, floor)
+				t.Errorf("%d permutations match the expected output, want at least %d", r.Equal, floor)
 			}
 		})
 	}

@@ -80,7 +80,7 @@ func TestDumpKeys(t *testing.T) {
 		return whoDumped.ReplaceAllString(clientRun(t, servers[server], dump, "--schema-only", "postgres"), "")
 	}
 	if want, got := schema("postgres"), schema("seqd"); want != got {
-		t.Errorf("pg_dump --schema-only: %s", firstDifference(want, got))
+		t.Errorf("pg_dump --schema-only differs between PostgreSQL and seqd: %s", firstDifference(want, got))
 	}
 	for from, source := range servers {
 		archive := filepath.Join(t.TempDir(), "archive")
@@ -98,7 +98,7 @@ func TestDumpKeys(t *testing.T) {
 					silent(clientRun(t, addr, restore, way, "-d", "copy", archive))
 				}
 				if got := sql(addr, "copy", "-c", keysDigest); got != want {
-					t.Errorf("%s from %s to %s: %s", way, from, to, firstDifference(want, got))
+					t.Errorf("the keys differ after a restore with %s from %s to %s: %s", way, from, to, firstDifference(want, got))
 				}
 				t.Logf("restored from %s to %s with %s", from, to, way)
 				silent(sql(addr, "postgres", "-c", "DROP DATABASE copy"))
@@ -151,7 +151,7 @@ func TestKeysPage(t *testing.T) {
 	}
 	play(unchanged, "Suspension after a restore")
 	if out := r.enter(typed{line: "select nextvals('messages', '{old,new}')", statement: true}); !strings.Contains(out, "{10002,10001}") {
-		t.Errorf("after skipping 10000 values:\n%s", out)
+		t.Errorf("after skipping 10000 values, want {10002,10001}, got:\n%s", out)
 	}
 
 	pg := postgresWithKeys(t)
@@ -199,7 +199,7 @@ func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
 	var numbers string
 	must(t, application.QueryRow(t.Context(), "SELECT string_agg((number - 1000)::text, '' ORDER BY number_key, number) FROM documents").Scan(&numbers))
 	if numbers != "012345012345" {
-		t.Errorf("the documents have the numbers %s after START", numbers)
+		t.Errorf("the document numbers, as offsets from START, are %s, want 012345012345", numbers)
 	}
 }
 

@@ -57,11 +57,11 @@ func TestLoad(t *testing.T) {
 	fresh()
 	if out := clientRun(t, seqd, psql, append(psqlArgs, "shop", "-f", file("plain"))...); !strings.Contains(out, `role "app_owner" does not exist`) ||
 		strings.Contains(out, "ERROR") || strings.Count(sequences(seqd), "\n") != strings.Count(want, "\n") {
-		t.Errorf("without roles: %s", out)
+		t.Errorf("loading without the roles: want all sequences, a warning about the missing role and no error; output: %s", out)
 	}
 	roles := clientRun(t, pg, all, "--roles-only")
 	if out := clientRunAs(t, seqd, "postgres", roles, psql, "-X", "-q", "-d", "postgres"); strings.Count(out, "ERROR") != 1 {
-		t.Errorf("roles: %s", out)
+		t.Errorf("loading the roles: want exactly one error, got: %s", out)
 	}
 
 	warning := regexp.MustCompile(`(?m)^psql:.*WARNING:  (.*)$`)
@@ -81,7 +81,7 @@ func TestLoad(t *testing.T) {
 		fresh()
 		out := clientRun(t, seqd, c.program, c.args...)
 		if told := len(warning.FindAllString(out, -1)); strings.Contains(out, "rror") || c.program == psql && (told < 4 || told > 10) {
-			t.Errorf("%s says\n%s", c.how, out)
+			t.Errorf("%s printed an error or an unexpected number of warnings:\n%s", c.how, out)
 		}
 		if got := sequences(seqd); got != want {
 			t.Errorf("%s: %s", c.how, firstDifference(want, got))
@@ -89,8 +89,8 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// TestNoLoad checks that an unsupported statement is skipped only in dump mode.
-func TestNoLoad(t *testing.T) {
+// TestSkipOnlyInDumpMode checks that an unsupported statement is skipped only in dump mode.
+func TestSkipOnlyInDumpMode(t *testing.T) {
 	psql := program(t, "psql")
 	_, seqd := ownServers(t)
 	const create = "CREATE AGGREGATE a(int) (sfunc = int4pl, stype = int);\n"

@@ -25,7 +25,7 @@ func TestDumpRows(t *testing.T) {
 	}
 	want := all(pg, "postgres")
 	if got := all(seqd, "postgres"); got != want {
-		t.Fatalf("pg_dump: %s", firstDifference(want, got))
+		t.Fatalf("pg_dump differs between PostgreSQL and seqd: %s", firstDifference(want, got))
 	}
 	kinds := map[string][]string{
 		"copy":    nil,
@@ -45,7 +45,7 @@ func TestDumpRows(t *testing.T) {
 				must(clientRun(t, to, psql, "-X", "-q", "-o", os.DevNull, "-d", kind, "-f", file))
 			}
 			if got := all(to, kind); got != want {
-				t.Errorf("%s, from %s to %s: %s", kind, from, to, firstDifference(want, got))
+				t.Errorf("the dump differs after a %s restore from %s to %s: %s", kind, from, to, firstDifference(want, got))
 			}
 		}
 	}

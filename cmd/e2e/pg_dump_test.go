@@ -85,10 +85,10 @@ func TestPgRestore(t *testing.T) {
 	for who, addr := range map[string]string{"PostgreSQL": pg, "seqd": seqd} {
 		out := clientRun(t, addr, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres", "-f", file("all.sql"))
 		if !strings.Contains(out, `role "postgres" already exists`) || strings.Count(out, "ERROR") != 1 {
-			t.Errorf("%s, pg_dumpall's output says\n%s", who, out)
+			t.Errorf("%s: loading pg_dumpall's output: want only the error that role postgres exists, got\n%s", who, out)
 		}
 		if got := everything(addr); got != want {
-			t.Errorf("%s, pg_dumpall after pg_dumpall: %s", who, firstDifference(want, got))
+			t.Errorf("%s: pg_dumpall differs from the dump that was loaded: %s", who, firstDifference(want, got))
 		}
 		for _, kind := range []string{"custom", "folder"} {
 			args := []string{"-X", "-q", "-d", "template1", "-c", "DROP DATABASE IF EXISTS again", "-c", "CREATE DATABASE again TEMPLATE template0"}
@@ -99,7 +99,7 @@ func TestPgRestore(t *testing.T) {
 			}
 			must(clientRun(t, addr, restore, "-j", jobs, "-d", "again", file(kind)))
 			if got := plain(addr, "again"); got != database {
-				t.Errorf("%s, pg_dump after pg_restore of %s: %s", who, kind, firstDifference(database, got))
+				t.Errorf("%s: pg_dump differs after pg_restore of %s: %s", who, kind, firstDifference(database, got))
 			}
 		}
 		must(clientRun(t, addr, restore, "--clean", "--if-exists", "-d", "again", file("custom")))
@@ -107,7 +107,7 @@ func TestPgRestore(t *testing.T) {
 		cleaned = append(cleaned, plain(addr, "again"))
 	}
 	if cleaned[0] != cleaned[1] {
-		t.Errorf("after pg_restore --clean: %s", firstDifference(cleaned[0], cleaned[1]))
+		t.Errorf("the servers' dumps differ after pg_restore --clean: %s", firstDifference(cleaned[0], cleaned[1]))
 	}
 }
 
@@ -151,7 +151,7 @@ func TestForeignDump(t *testing.T) {
 	}
 	roles := clientRun(t, pg, program(t, "pg_dumpall"), "-g")
 	if out := clientRunAs(t, seqd, "postgres", roles, psql, "-X", "-q", "-d", "postgres"); strings.Count(out, "ERROR") != 1 {
-		t.Errorf("roles and settings: %s", out)
+		t.Errorf("loading the roles and settings: want exactly one error, got: %s", out)
 	}
 	text := clientRun(t, pg, dump, "postgres")
 	if out := clientRunAs(t, seqd, "postgres", text, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres"); strings.Contains(out, "ERROR") {
@@ -167,13 +167,13 @@ func TestForeignDump(t *testing.T) {
 		case ok && have == body:
 			same++
 		case ok:
-			t.Errorf("%s is other than it was\n%s\n%s", title, body, have)
+			t.Errorf("dump entry %s differs; PostgreSQL:\n%s\nseqd:\n%s", title, body, have)
 		default:
-			t.Errorf("%s is missing", title)
+			t.Errorf("entry %s is missing from seqd's dump", title)
 		}
 	}
 	if same < 80 {
-		t.Errorf("only %d entries are the same", same)
+		t.Errorf("only %d dump entries match, want at least 80", same)
 	}
 }
 

@@ -27,7 +27,7 @@ func TestRegress(t *testing.T) {
 	}
 	pg, seqd := thePostgres(t), theSeqd(t)
 	if pg == nil || seqd == nil {
-		t.Fatal("needs both servers")
+		t.Fatal("this test needs both PostgreSQL and seqd")
 	}
 	files := strings.Fields(os.Getenv("SEQD_REGRESS_FILES"))
 	if len(files) == 0 {
@@ -56,7 +56,7 @@ func TestRegress(t *testing.T) {
 				t.Error(b)
 			}
 			if n := len(r.By[regress.Equal]) + len(r.By[regress.Unordered]); n < regressFloor[name] {
-				t.Errorf("%d statements are equal; it were %d", n, regressFloor[name])
+				t.Errorf("%d statements match PostgreSQL, want at least %d", n, regressFloor[name])
 			}
 		})
 	}

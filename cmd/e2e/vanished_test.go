@@ -59,11 +59,11 @@ func TestVanishedClient(t *testing.T) {
 	for !strings.Contains(string(said), "locked") {
 		n, err := output.Read(said[len(said):cap(said)])
 		if said = said[:len(said)+n]; err != nil {
-			t.Fatalf("%v after %q", err, said)
+			t.Fatalf("reading psql's output failed: %v, after %q", err, said)
 		}
 	}
 	if !strings.HasPrefix(string(said), "3000\n") {
-		t.Errorf("psql says %q", said)
+		t.Errorf("psql printed %q, want 3000 on the first line", said)
 	}
 	for _, way := range [][2]int{{0, 1}, {1, 0}} {
 		if err := lab.Cut(way[0], way[1]); err != nil {
@@ -73,7 +73,7 @@ func TestVanishedClient(t *testing.T) {
 	began := time.Now()
 	out := clientRun(t, lab.Addr(0)+":5433", psql, "-X", "-At", "-d", "postgres", "-c", "SET lock_timeout = '30s'", "-c", "SELECT 'mine' FROM pg_advisory_lock(1)")
 	if !strings.Contains(out, "mine") {
-		t.Errorf("the lock of a client that has vanished: %s", out)
+		t.Errorf("could not acquire the lock that the unreachable client held: %s", out)
 	}
 	t.Logf("the lock was free after %v", time.Since(began))
 }

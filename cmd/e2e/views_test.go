@@ -33,8 +33,9 @@ func TestViewsInDumps(t *testing.T) {
 	}
 }
 
-// TestViewsLeftOut checks that loading a dump skips the views that need unsupported features, and creates all others.
-func TestViewsLeftOut(t *testing.T) {
+// TestUnsupportedViewsAreSkipped checks that loading a dump skips the views that need unsupported features, and creates
+// all others.
+func TestUnsupportedViewsAreSkipped(t *testing.T) {
 	psql := program(t, "psql")
 	pg, seqd := ownServers(t)
 	if out := clientRun(t, pg, psql, "-Xq", "-c", `CREATE TABLE t (id int PRIMARY KEY, a int);
@@ -50,7 +51,7 @@ func TestViewsLeftOut(t *testing.T) {
 		t.Error(out)
 	}
 	if got := clientRun(t, seqd, psql, "-XAtc", "SELECT viewname FROM pg_views WHERE schemaname = 'public'"); got != "good\n" {
-		t.Errorf("views: %s", got)
+		t.Errorf("views after the load: got %s, want only the view good", got)
 	}
 }
 
@@ -75,7 +76,7 @@ func TestViewsAreBounded(t *testing.T) {
 			script += fmt.Sprintf("CREATE VIEW v%d AS %s;", i+1, fmt.Sprintf(c.query, fmt.Sprint("v", i)))
 		}
 		if got := clientRunAs(t, seqd, "postgres", script+c.statement+"; ROLLBACK", psql, "-XAtq", "-v", "VERBOSITY=sqlstate"); got != c.want+"\n" {
-			t.Errorf("%s over %s: %s", c.statement, c.query, got)
+			t.Errorf("%s on nested views defined as %s: unexpected result %s", c.statement, c.query, got)
 		}
 	}
 }
