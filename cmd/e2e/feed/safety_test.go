@@ -233,7 +233,7 @@ func TestOverlappingShardsAreRejected(t *testing.T) {
 			t.Errorf("--shard %s: want %q, got %v", c.shard, c.want, err)
 		}
 	}
-	fails(t, feedArgs(from, a), "name all of them in --to")
+	fails(t, feedArgs(from, a), "list all of those databases in --to")
 }
 
 // TestOutliersDoNotStarveAFedSequence checks two sources of very large values: a placeholder row that a copy of the
@@ -247,7 +247,7 @@ func TestOutliersDoNotStarveAFedSequence(t *testing.T) {
 	t.Cleanup(func() { run(t, a.DSN("postgres"), "DROP DATABASE narrow_copy WITH (FORCE)") })
 	clone, wide := base{a.server, "narrow_copy"}, emptyBase(t, servers(t)[1], "wide")
 	run(t, wide.dsn(), "CREATE SEQUENCE t_id_seq START 3000000000")
-	fails(t, feedArgs(source.DSN(), a, wide), "no room is left for the other sequence")
+	fails(t, feedArgs(source.DSN(), a, wide), "would advance the counter too far for that limit")
 	once(t, feedArgs(source.DSN(), a, clone))
 	if got := run(t, clone.dsn(), "SELECT nextval('t_id_seq')"); got != "301" {
 		t.Errorf("the copy continues at %s, want 301", got)

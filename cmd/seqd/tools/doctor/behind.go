@@ -169,7 +169,7 @@ func checkPool(p pginspect.Conflict) []Finding {
 		"Hibernate's pooled optimizer treats each result of nextval as the last ID of a range. If your application allocates IDs that way, it can generate an ID that already exists, and the insert then fails",
 		s.SQL(), next, p.Column.SQL(), p.Furthest)
 	if f.moveTo(next); f.SQL != nil && f.Risk == "" {
-		f.Risk = "the fix would skip one range of IDs, whose size is the sequence's INCREMENT. No fix is needed if the application treats each result of nextval as the first ID of a range. Hibernate's pooled-lo optimizer does that."
+		f.Risk = "the fix would skip as many IDs as the sequence's INCREMENT. No fix is needed if the application treats each result of nextval as the first ID of a range. Hibernate's pooled-lo optimizer does that."
 	}
 	return []Finding{f}
 }

@@ -29,7 +29,7 @@ func deniedFinding(d pginspect.Denied) Finding {
 		f.Text = fmt.Sprintf("%s has INSERT on %s but lacks USAGE on schema %s: %s fail (permission denied for schema)",
 			d.Role, into, d.Schema, whose)
 		f.SQL = []string{fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s", d.Schema, d.Role)}
-		f.Risk = "the fix would also give the role access to every other object in the schema on which it has been granted privileges. Access to the schema may have been denied on purpose."
+		f.Risk = "if the role has privileges on other objects in the schema, the fix would also let it use those objects. Access to the schema may have been denied on purpose."
 		return f
 	}
 	f.Text = fmt.Sprintf("%s has INSERT on %s but lacks USAGE on sequence %s: %s fail (permission denied for sequence)",

@@ -197,7 +197,7 @@ func damageFromJump(s *pginspect.Sequence) string {
 	}
 	for _, c := range s.References {
 		if directionOf(s).convert(s.Limit(c)) < columnLimit(s) {
-			return fmt.Sprintf("the foreign key column %s (%s) is narrower than the key, so values assigned by seqd feed may not fit in it%s", c.SQL(), c.Type, override)
+			return fmt.Sprintf("the foreign key column %s (%s) is narrower than the key that it references, so values assigned by seqd feed may not fit in it%s", c.SQL(), c.Type, override)
 		}
 	}
 	return ""
@@ -233,7 +233,7 @@ func (f *Feeder) checkRoom(j job) {
 	// A newly added database must not use up the values that the already managed databases need.
 	for _, other := range j[0].group.members {
 		if other.s.Note != nil && distance(at, other.limit) < widthOf(other.s, other.size) {
-			j.fail(fmt.Errorf("this sequence would take its values from the same counter in seqd as sequence %s, whose limit is %d. That would advance the counter so far that no room is left for the other sequence; change the other sequence and its columns to bigint first",
+			j.fail(fmt.Errorf("this sequence would share a counter in seqd with sequence %s, whose limit is %d. Assigning values to this sequence would advance the counter too far for that limit; change the other sequence and its columns to bigint first",
 				other, other.direction().convert(other.limit)))
 		}
 	}

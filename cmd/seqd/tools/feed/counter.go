@@ -170,7 +170,7 @@ func (c *counter) unfreeze(ctx context.Context, databases int) error {
 		return err
 	}
 	if shards > databases {
-		return fmt.Errorf("%d databases were detached with \"seqd return --shard\" and now generate this sequence's values on their own; name all of them in --to", shards)
+		return fmt.Errorf("%d databases were detached with \"seqd return --shard\" and now generate this sequence's values on their own; list all of those databases in --to", shards)
 	}
 	if _, err := c.tx.Exec(ctx, "DELETE FROM seqd_feed.shards WHERE sequence = $1", c.name); err != nil {
 		return err

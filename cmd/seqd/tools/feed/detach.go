@@ -135,7 +135,7 @@ func (o *ReturnOptions) selected(all []*member) (members []*member) {
 			members = append(members, m)
 		case o.From == "" && !m.s.Cycle && m.s.Min != lowest && m.s.Max != highest:
 			o.Log.Warn("sequence may have been managed by seqd feed: it has an explicit MINVALUE and MAXVALUE, but its comment contains no seqd feed state", "database", m.db.name, "sequence", m.s.SQL(),
-				"hint", "seqd feed marks the sequences that it manages with a comment. If that comment has been replaced, run this command again with --from and the seqd server's connection string.")
+				"hint", "seqd feed stores its state in the comment of each sequence that it manages. If that comment has been replaced, run this command again with --from and the seqd server's connection string.")
 		}
 	}
 	return members

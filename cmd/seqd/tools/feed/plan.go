@@ -169,7 +169,7 @@ func shareVerdicts(members []*member) {
 		switch c := cause[m.s.SQL()]; {
 		case c == nil || m.s.Note != nil || !m.passed():
 		case c.problem != nil:
-			m.problem = fmt.Errorf("the sequence of the same name in %s cannot be managed by seqd feed: %w", c.db.name, c.problem)
+			m.problem = fmt.Errorf("seqd feed cannot manage the sequence of the same name in database %s: %w", c.db.name, c.problem)
 		default:
 			m.leftAlone = fmt.Sprintf("seqd feed also skips the sequence of the same name in database %s: %s", c.db.name, c.leftAlone)
 		}

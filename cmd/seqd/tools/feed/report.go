@@ -88,7 +88,7 @@ func (f *Feeder) announce(done []assignment) {
 		}
 		for _, both := range m.group.blocksElsewhere(m) {
 			f.Log.Warn("possible duplicate IDs: sequence has used values that are assigned to a database not listed in --to", "database", m.db.name, "sequence", m.s.SQL(),
-				"values", m.direction().format(both), "hint", "Add the missing database to --to and run seqd feed now. Then check whether both databases have rows with IDs in the logged range of values.")
+				"values", m.direction().format(both), "hint", "Add the missing database to --to and run seqd feed now. Then check whether both databases have rows with IDs in the range that this message shows.")
 		}
 	}
 }

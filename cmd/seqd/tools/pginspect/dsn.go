@@ -46,7 +46,7 @@ func expandBareWord(dsn string) (string, error) {
 		return dsn, nil
 	}
 	if strings.ContainsAny(dsn, ":/@") || (strings.Count(dsn, ".") == 3 && strings.Trim(dsn, "0123456789.") == "") {
-		return "", errors.New("write an address as postgres://user@host:port/database, or an unusual database name as dbname='NAME'")
+		return "", errors.New("write an address as postgres://user@host:port/database; if this is a database name, write dbname='NAME'")
 	}
 	return "dbname='" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(dsn) + "'", nil
 }

@@ -261,9 +261,9 @@ func (p *pair) checkLimit() {
 	case t.Note != nil:
 		p.failure = fmt.Sprintf("%s, but seqd feed limits the target sequence to a range of IDs that ends at %d; detach the target with \"seqd return\" first, or use --except", cause, limit)
 	case t.Ascending():
-		p.failure = fmt.Sprintf("%s, but the target has MAXVALUE %d; raise it with ALTER SEQUENCE%s", cause, limit, widen)
+		p.failure = fmt.Sprintf("%s, but the target has MAXVALUE %d; raise MAXVALUE with ALTER SEQUENCE%s", cause, limit, widen)
 	default:
-		p.failure = fmt.Sprintf("%s, but the target has MINVALUE %d; lower it with ALTER SEQUENCE%s", cause, limit, widen)
+		p.failure = fmt.Sprintf("%s, but the target has MINVALUE %d; lower MINVALUE with ALTER SEQUENCE%s", cause, limit, widen)
 	}
 }
 

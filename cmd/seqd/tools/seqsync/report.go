@@ -192,10 +192,10 @@ func (r *Report) addNotes(p *pair, targetIsSeqd bool) {
 	case t.Note == nil && !targetIsSeqd:
 		r.add(Note, t.SQL(), "seqd feed manages this sequence on the source but not on the target, so the target may generate IDs that seqd feed has assigned to other databases")
 	case t.Note != nil && p.comparable():
-		r.add(Note, t.SQL(), "the target uses a range of IDs that seqd feed assigned to the source, so both databases can generate the same IDs; if you will write to both, first run seqd feed for the target")
+		r.add(Note, t.SQL(), "the target uses a range of IDs that seqd feed assigned to the source, so both databases can generate the same IDs; before you write to both databases, run seqd feed for the target")
 	}
 	if p.mayHaveCachedValues() && !t.Alterable && !r.preview {
-		r.add(Note, t.SQL(), "sessions on the target may have cached values that the source has used, which would cause duplicate IDs. This role cannot discard the cached values, because it does not own the sequence. To discard them, make the applications reconnect to the target")
+		r.add(Note, t.SQL(), "sessions on the target may have cached some values that the source has already used, which would cause duplicate IDs. This role cannot discard the cached values, because it does not own the sequence. To discard them, make the applications reconnect to the target")
 	}
 	if limit, by := t.Capacity(); by != nil && p.moved && next(t) > pointOf(t, limit) {
 		r.add(Note, t.SQL(), fmt.Sprintf("column %s on the target refers to this sequence's values, but the column cannot store values beyond %d; change the column's type", by.SQL(), limit))

@@ -11,9 +11,9 @@ import (
 )
 
 // rule explains the decision of package decide to the reader of a report.
-var rule = fmt.Sprintf("A CACHE is recommended if no larger CACHE is more than %.0f%% faster, and every smaller CACHE is too small. A CACHE is too small if some larger CACHE is more than %.0f%% faster. "+
+var rule = fmt.Sprintf("A CACHE size counts as too small if some larger size is more than %.0f%% faster. A size is recommended if all smaller sizes are too small and no larger size is more than %.0f%% faster. "+
 	"The error bars are %.0f%% confidence intervals, widened because the benchmark compares several sizes and evaluates the results repeatedly while it runs.",
-	100*decide.MaxGain, 100*decide.MinGain, 100*decide.Confidence)
+	100*decide.MinGain, 100*decide.MaxGain, 100*decide.Confidence)
 
 // decision is the choice of a CACHE for one target and one family of workloads.
 type decision struct {
@@ -157,7 +157,7 @@ func (v *page) describeGain(d decision) string {
 // costs describes the values that the recommended CACHE loses and returns out of order.
 func (v *page) costs(d decision) []fact {
 	c, p := v.at(d.target, d.points[d.Choice]), v.Points[d.points[d.Choice]]
-	lost := "None when a session closes."
+	lost := "No values are lost when a session closes."
 	if p.Cache > 1 {
 		lost = "Up to " + whole(float64(p.Cache-1)) + " each time a session closes or runs DISCARD ALL."
 	}

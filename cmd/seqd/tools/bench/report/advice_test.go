@@ -48,7 +48,7 @@ func TestAdvice(t *testing.T) {
 		verdict string
 		want    []string
 	}{
-		{"flat", noise(1.035), "Use CACHE 1", []string{"A larger CACHE gains at most 4%", "None when a session closes"}},
+		{"flat", noise(1.035), "Use CACHE 1", []string{"A larger CACHE gains at most 4%", "No values are lost when a session closes"}},
 		{"larger is slower", scale(func(p result.Point, _ int) float64 { return 1 / float64(p.Cache) }), "Use CACHE 1", []string{"gains nothing"}},
 		{"keeps rising", scale(func(p result.Point, _ int) float64 { return float64(p.Cache) }), "Use CACHE 1,024",
 			[]string{"+102,300% throughput over CACHE 1", "may be faster still", "Up to 1,023 each time", "were returned out of order"}},

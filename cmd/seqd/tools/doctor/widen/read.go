@@ -218,7 +218,7 @@ WHERE a.attrelid = %d AND a.attnum = %d`, attachedQuery(c), c.Table.OID, c.Numbe
 	s := p.sequence
 	add(&p.Unsupported, !plain, "%s is a generated column, or its type is a domain.", c.SQL())
 	add(&p.Unsupported, started, "%s already has a column %s. If you have already started the change to bigint, continue with the script that you saved.", c.Table.SQL(), c.new())
-	add(&p.Unsupported, c.identity != "" && !c.Identity, "%s is an identity column, and its own sequence is not the one that this script changes.", c.SQL())
+	add(&p.Unsupported, c.identity != "" && !c.Identity, "%s is an identity column whose sequence is not the one that this script changes.", c.SQL())
 	add(&p.Unsupported, c.Identity && s.Note != nil, "%s is an identity column, and its sequence is managed by seqd feed. Run \"seqd return\" first.", c.SQL())
 	add(&p.Unsupported, c.Identity && len(s.Columns) > 1, "%s is an identity column, and other columns also use its sequence.", c.SQL())
 	add(&p.Obstacles, hasPrivileges, "%s has column privileges, which the new column does not inherit. Grant them again at the end of step 4.", c.SQL())
@@ -254,7 +254,7 @@ WHERE i.indrelid = %d AND i.indisvalid AND (%d = ANY (i.indkey::int2[])
 ORDER BY x.relname`, c.Table.OID, c.Number, dependsOn(c)),
 		[]any{&i.oid, &i.name, &i.definition, &i.predicate, &i.tablespace, &i.comment, &i.constraint, &i.constraintComment,
 			&i.unique, &i.replicaIdentity, &i.clusters, &supported, &hasTarget}, func() {
-			add(&p.cautions, hasTarget, "The script's copy of the index %s does not inherit its statistics target. Set the target again with ALTER INDEX.", pginspect.Identifier(i.name))
+			add(&p.cautions, hasTarget, "The script's copy of the index %s does not inherit its statistics target. Set the statistics target again with ALTER INDEX.", pginspect.Identifier(i.name))
 			add(&p.Unsupported, !supported, "%s has the constraint %s, which is deferrable or is an exclusion constraint.", c.SQL(), pginspect.Identifier(i.name))
 			if !slices.Contains(p.indexes, i) {
 				p.indexes = append(p.indexes, i)

@@ -78,7 +78,7 @@ func (p *Plan) Script() []string {
 	w.add("-- Save this script and try it on a copy of the database. Run it with psql as the owner of the tables, without a statement_timeout.")
 	w.add("-- If a step fails, correct the cause. Then rerun the failed transaction or statement, and continue. The SQL that undoes steps 1 to 3 is at the end.")
 	w.add("-- Do not change the schema of these tables until the script has finished.")
-	w.add("-- The first step adds a bigint copy of each column that is being changed. Until step 4, SELECT * and NEW.* return both columns.")
+	w.add("-- Step 1 adds a bigint copy of each column that is being changed. Until step 4, SELECT * and NEW.* return both the column and its copy.")
 	w.add("-- The changed columns become the last columns of their tables, which changes the order of SELECT *.")
 	w.add("-- Make sure that every INSERT and COPY has a column list. Without a column list, the statement would store its values in the wrong columns.")
 	w.add("-- After step 4, a prepared statement that returns a changed column fails until the client prepares it again.")
