@@ -47,7 +47,7 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 			first = " --join " + host + ":5533"
 		}
 	}
-	fmt.Fprintf(w, "\nCopy %s and each node's certificate and key to that node. Then start the nodes:\n%s", certs.CACert, commands.String())
+	fmt.Fprintf(w, "\nGive each node a copy of %s, and its own certificate and key. Then start the nodes:\n%s", certs.CACert, commands.String())
 	if err := w.Flush(); err != nil {
 		return err
 	}

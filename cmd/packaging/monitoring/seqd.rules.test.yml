@@ -251,8 +251,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: b}
             exp_annotations:
-              summary: b needs a leader to serve at least one offline sequence
-              description: A sequence with the label option offline= should keep working without a leader. On this node it cannot, because the node has no cached values or its permission to use them (the offline lease) has expired.
+              summary: b has an offline sequence that it cannot serve without a leader
+              description: A sequence with the label option offline= should keep working without a leader. This node cannot serve it, because the node has no cached values or its permission to use them (the offline lease) has expired.
               runbook: docs/operations.md#offline-sequences-unavailable
 
   - name: a starting node has not reported its memory limit yet

@@ -17,11 +17,11 @@ type Bench struct {
 	Protocol []string `placeholder:"NAME" group:"Workload:" help:"Query protocols: simple, extended, prepared or pipelined."`
 	Depth    []int    `placeholder:"N" group:"Workload:" help:"Pipeline depths to measure: how many statements each pipelined client has in flight (default: 50)."`
 	Batch    []int    `placeholder:"N" group:"Workload:" help:"Batch sizes to measure: how many values each statement requests (default: 1)."`
-	Session  []string `placeholder:"STYLE" group:"Workload:" help:"Session styles to measure: \"long\", \"reconnect:N\" or \"discard:N\". With \"long\", each client keeps one session for the whole measurement. With \"reconnect:N\", it reconnects every N statements on average. With \"discard:N\", it runs DISCARD ALL at that interval instead."`
+	Session  []string `placeholder:"STYLE" group:"Workload:" help:"Session styles to measure: \"long\", \"reconnect:N\" or \"discard:N\". With \"long\", each client keeps one session for the whole measurement. With \"reconnect:N\", it reconnects every N statements on average. With \"discard:N\", it keeps the connection and runs DISCARD ALL every N statements on average."`
 	Prelog   []uint64 `placeholder:"N" group:"Workload:" help:"Values of --prelog-max for the server that the benchmark starts (the \"own\" target)."`
 	Nodes    []int    `placeholder:"N" group:"Workload:" help:"Cluster sizes to measure: how many seqd nodes the benchmark starts (the \"own\" target)."`
 
-	TimeLimit *time.Duration `placeholder:"TIME" group:"Measurement:" help:"Start no new round of measurements after running for this long, even if it is not yet clear which CACHE to recommend. The default is at least 50s, and grows with the number of targets and workloads. With --rounds, there is no limit by default."`
+	TimeLimit *time.Duration `placeholder:"TIME" group:"Measurement:" help:"Stop starting new rounds of measurements after this time, even if it is not yet clear which CACHE to recommend. The default is at least 50s, and grows with the number of targets and workloads. With --rounds, there is no limit by default."`
 	Rounds    *int           `placeholder:"N" group:"Measurement:" help:"Measure every workload exactly this many times on every target (default: measure until the recommendation is clear). A recommendation usually needs at least 15 rounds."`
 	Duration  time.Duration  `placeholder:"TIME" group:"Measurement:" help:"Duration of each measurement (default: 80ms). If you pass --rounds without this flag, the duration is chosen so that the whole run takes about 100s, but no measurement is longer than 1s."`
 	Kill      bool           `group:"Measurement:" help:"Also measure how many values a crash skips, by killing the server with SIGKILL under load. Only the server that the benchmark starts (the \"own\" target) is killed."`
@@ -35,8 +35,8 @@ type Bench struct {
 	HTML      string `name:"html" placeholder:"FILE" group:"Output:" help:"Write a self-contained HTML report with the recommendation and plots."`
 	PNG       string `name:"png" placeholder:"DIR" group:"Output:" help:"Write the plots to this directory as PNG images."`
 	SVG       string `name:"svg" placeholder:"DIR" group:"Output:" help:"Write the plots to this directory as SVG images that adapt to light and dark themes."`
-	Show      bool   `group:"Output:" help:"Report a saved run instead of measuring. The argument is then not a server, but a file that an earlier run wrote with --json."`
-	Compare   bool   `group:"Output:" help:"Compare two saved runs instead of measuring. The arguments are then not servers, but two files that earlier runs wrote with --json."`
+	Show      bool   `group:"Output:" help:"Report a saved run instead of measuring. Instead of a server, pass a file that an earlier run wrote with --json."`
+	Compare   bool   `group:"Output:" help:"Compare two saved runs instead of measuring. Instead of servers, pass two files that earlier runs wrote with --json."`
 }
 
 // OwnTarget is the argument of "seqd bench" that selects a temporary server, which the benchmark starts itself.

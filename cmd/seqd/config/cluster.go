@@ -17,7 +17,7 @@ type ClusterFlags struct {
 	NodeID           string   `name:"node-id" placeholder:"NAME" help:"Name of this node in the cluster (default: generated). It is stored in the data directory."`
 	ClusterListen    string   `placeholder:"HOST:PORT" help:"Address of the cluster port, which other nodes and the cluster commands connect to (default: 127.0.0.1, with the port of --listen plus 100). The value \"off\" disables the port, so the node runs alone. A non-loopback address requires --cluster-cert, --cluster-key and --cluster-ca."`
 	ClusterAdvertise string   `placeholder:"HOST:PORT" help:"Address that other nodes use to reach this node (default: the address of --cluster-listen)."`
-	Join             []string `placeholder:"HOST:PORT" help:"Cluster ports of the nodes to contact in order to join their cluster. A node that is already a member of a cluster ignores this flag."`
+	Join             []string `placeholder:"HOST:PORT" help:"Join an existing or new cluster by contacting the nodes at these cluster ports. A node that is already a member of a cluster ignores this flag."`
 	BootstrapExpect  int      `placeholder:"N" help:"Form a new cluster as soon as N new nodes have found each other. Requires --join."`
 	NonVoter         bool     `help:"Join as a non-voter, which serves clients but never votes or becomes the leader. Requires --join."`
 	Certificates     `embed:""`
@@ -74,10 +74,10 @@ type Transfer struct {
 // Recover holds the arguments of the command "seqd cluster recover".
 type Recover struct {
 	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Data directory of the surviving node, which must be stopped (default: ${default})."`
-	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it. By default, seqd estimates how far to advance each sequence from its allocation rate and the age of the data."`
+	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it. By default, seqd uses each sequence's allocation rate and the age of the data to estimate how far to advance it."`
 	Yes     bool    `help:"Perform the recovery. Without this flag, the command only shows what it would do."`
 
-	AssumeDown []string `placeholder:"NODE" help:"Treat this member as down although its address accepts connections. Use this only if a proxy or another program has taken the address. If the member is still running, the old cluster and the recovered cluster will return duplicate values."`
+	AssumeDown []string `placeholder:"NODE" help:"Treat this member as down although its address accepts connections. Use this flag only if a proxy or another program now listens on the address. If the member is still running, the old cluster and the recovered cluster will return duplicate values."`
 }
 
 // Backup holds the arguments of the command "seqd backup".
@@ -102,7 +102,7 @@ type Join struct {
 
 // Skip holds the arguments of the command "seqd cluster skip".
 type Skip struct {
-	Steps *uint64 `arg:"" optional:"" help:"Number of values to skip. The default is four times the largest number of values that a sequence has ever reserved ahead of use (see --prelog-max), and at least 4096. If you omit the number, the command fails rather than exhaust a sequence."`
+	Steps *uint64 `arg:"" optional:"" help:"Number of values to skip. The default is four times the largest number of values that a sequence has ever reserved ahead of use (see --prelog-max), and at least 4096. If skipping the default number would exhaust a sequence, the command fails."`
 }
 
 // Trial holds the arguments of the command "seqd trial".

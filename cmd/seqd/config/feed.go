@@ -15,12 +15,12 @@ type Feed struct {
 	Except []string `placeholder:"PATTERN" help:"Do not start managing the sequences that match one of these patterns. The flag does not affect sequences that seqd feed already manages."`
 	DryRun bool     `help:"Print what would be done to each sequence, and exit without changing anything."`
 
-	Block       uint64        `placeholder:"N" help:"Minimum number of values in each range (block) that seqd feed assigns to a sequence (default: 1000000, or 20000 for the type integer). Make the block large enough that it cannot run out between two checks (--every), even at peak load. A block must also have more values than your largest batch insert has rows. If a sequence has fewer than this many values left, seqd feed does not start managing it."`
+	Block       uint64        `placeholder:"N" help:"Minimum number of values in each range (block) that seqd feed assigns to a sequence (default: 1000000, or 20000 for the type integer). Make the block large enough that it cannot run out between two checks (--every), even at peak load. A block must also have more values than your largest batch insert has rows. If a sequence has too few values left for one such block, seqd feed does not start managing it."`
 	Ahead       time.Duration `default:"24h" placeholder:"TIME" help:"How long each block of values should last at the sequence's current rate (default: ${default}). The databases can keep inserting for this long while the seqd server or seqd feed is down."`
 	Every       time.Duration `default:"10s" placeholder:"TIME" help:"How often to check whether a sequence in the --to databases needs a new block of values (default: ${default})."`
 	Metrics     string        `placeholder:"HOST:PORT" help:"Address on which to serve Prometheus metrics, which show failures and how long each block of values will last."`
 	Once        bool          `help:"Check the databases once, assign new blocks of values where needed, and exit. The exit status is 1 if anything failed."`
-	Scan        Bytes         `default:"64MiB" placeholder:"SIZE" help:"Size limit for tables that are scanned in full to find the largest value of a column without a suitable index (default: ${default}). That value determines where a sequence's first block of values can start."`
+	Scan        Bytes         `default:"64MiB" placeholder:"SIZE" help:"Size limit for tables that are scanned in full to find the largest value of a column without a suitable index (default: ${default}). The column's largest value determines where a sequence's first block of values can start."`
 	PrintGrants string        `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in each --from and --to database, and exit. A superuser must run the SQL."`
 }
 
@@ -42,7 +42,7 @@ func (f *Feed) validate() error {
 
 // Return holds the arguments of seqd return.
 type Return struct {
-	From  string   `placeholder:"DSN" help:"Connection string of the seqd server. It is required with --shard. Also pass it if you have replaced the comment on a sequence: the command normally recognizes the sequences that seqd feed manages by their comments, and with this flag it asks the server."`
+	From  string   `placeholder:"DSN" help:"Connection string of the seqd server. It is required with --shard. Also pass it if you have replaced the comment on a sequence. Without this flag, the command relies on those comments to tell which sequences seqd feed manages; with it, the command asks the server."`
 	To    string   `placeholder:"DSN" help:"Connection string of the PostgreSQL database to detach from seqd feed."`
 	Only  []string `placeholder:"PATTERN" help:"Detach only the sequences that match one of these patterns. A pattern is a sequence name with an optional schema, such as \"sales.orders_id_seq\". In a pattern, * matches any text."`
 	Scan  Bytes    `default:"64MiB" placeholder:"SIZE" help:"Size limit for tables that are scanned in full to find the largest value of a column without a suitable index (default: ${default})."`

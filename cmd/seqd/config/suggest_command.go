@@ -18,7 +18,7 @@ var foreignCommands = map[string]string{
 	"start": startAdvice, "run": startAdvice, "server": startAdvice, "stop": stopAdvice, "shutdown": stopAdvice,
 	"status": nodesAdvice, "members": nodesAdvice, "nodes": nodesAdvice,
 	"cluster list": nodesAdvice, "cluster members": nodesAdvice, "cluster nodes": nodesAdvice,
-	"restart": `To restart the packaged service, run "sudo systemctl restart seqd". Otherwise stop the server with SIGTERM, and run "seqd serve".`,
+	"restart": `To restart the packaged service, run "sudo systemctl restart seqd". To restart any other server, stop it with SIGTERM and run "seqd serve".`,
 	"reload":  `To reload the authentication rules and certificates, send the server SIGHUP.`,
 	"init":    `No initialization is needed: "seqd serve" creates the data directory.`,
 	"initdb":  `No initialization is needed: "seqd serve" creates the data directory.`,

@@ -12,7 +12,7 @@ type Sync struct {
 	From string `placeholder:"DSN" help:"Connection string of the source database, in PostgreSQL or seqd. The command only reads it."`
 	To   string `placeholder:"DSN" help:"Connection string of the target database, in PostgreSQL or seqd. The role must be allowed to alter the database's sequences."`
 
-	Margin uint64 `placeholder:"N" help:"Skip this many additional values of each sequence (default: 0). Use it if the source is still allocating values."`
+	Margin uint64 `placeholder:"N" help:"Skip this many additional values of each sequence (default: 0). Use this flag if the source is still allocating values."`
 	DryRun bool   `help:"Show what the command would do, and change nothing."`
 	Check  bool   `help:"Change nothing, and exit with status 1 if any sequence in the target database needs to be advanced."`
 
@@ -20,7 +20,7 @@ type Sync struct {
 	Except []string `placeholder:"PATTERN" help:"Omit the sequences that match one of these patterns."`
 	Map    []string `placeholder:"SOURCE=TARGET" help:"Pair two sequences that have different names. Repeat the flag for each pair."`
 
-	MaxGap uint64        `default:"10000" placeholder:"N" help:"Maximum gap between consecutive IDs in a table (default: ${default}). The command normally advances a sequence past all IDs in its table. IDs that follow a larger gap may come from another database, so the command stops before them and reports the sequence as failed."`
+	MaxGap uint64        `default:"10000" placeholder:"N" help:"Maximum gap between consecutive IDs in a table (default: ${default}). The command normally advances a sequence past all IDs in its table. If a gap exceeds this maximum, the IDs after it may come from another database, so the command stops before them and reports the sequence as failed."`
 	Scan   Bytes         `default:"64MiB" placeholder:"SIZE" help:"Size limit for tables that are scanned in full to find the largest value of a column without a suitable index (default: ${default})."`
 	Wait   time.Duration `default:"10s" placeholder:"TIME" help:"How long to keep trying if an open transaction has locked a sequence in the target database (default: ${default})."`
 

@@ -202,7 +202,7 @@ func (l *fillLevel) remedy() string {
 	case l.ByClock && l.Limit == math.MaxInt64:
 		return "the current time is close to the latest time that this time-ordered sequence can encode; replace the sequence, or remove its label to turn it into an ordinary sequence"
 	case l.Column != 0:
-		return "change the column that stores the sequence's values to bigint in every database, and change the sequence to bigint"
+		return "use the type bigint for the sequence and, in every database, for the column that stores its values"
 	// Suggest ALTER SEQUENCE … AS bigint only if the sequence ends at the maximum or minimum of its data type. If
 	// it has a custom MAXVALUE or MINVALUE, changing the type would not move that limit.
 	case widest < math.MaxInt64 && (l.Limit == widest || l.Limit == -widest-1):

@@ -93,7 +93,7 @@ func (i *initialization) reportSkipped(a *access) {
 	switch {
 	case !exists && (cfg.Superuser != "" || cfg.Password != ""):
 		logger.Warn("the configured superuser does not exist", "role", cfg.SuperuserName(),
-			"hint", "the configured name and password were ignored, because they apply only when a cluster is created")
+			"hint", "the configured superuser name and password were ignored, because they apply only when a cluster is created")
 	case cfg.Password != "" && (!hasPassword || !verifier.Matches(cfg.Password)):
 		logger.Warn("the configured password is not the superuser's password", "role", cfg.SuperuserName(),
 			"hint", "the password is set only when a cluster is created; to change it, connect through the Unix socket and run ALTER ROLE")
@@ -116,7 +116,7 @@ func warnIfPasswordUnchecked(cfg *config.Serve, a *access, logger *slog.Logger) 
 	}
 	for role := range a.member.backend.Catalog().Roles {
 		if role.Superuser && role.Password != "" {
-			logger.Warn("a superuser has a password, but logins do not require it", "role", role.Name,
+			logger.Warn("a superuser has a password, but clients can log in without it", "role", role.Name,
 				"hint", "to require passwords, pass --password-file or --hba-file, or set "+config.PasswordVariable)
 			return
 		}

@@ -58,8 +58,8 @@ var metrics = []metric{
 	gauge("catalog_memory_bytes", "Memory used by the definitions of all objects, in bytes.", func(s *State) float64 { return float64(s.CatalogBytes) }),
 	gauge("catalog_memory_limit_bytes", "Memory limit for the definitions of all objects (--catalog-memory), in bytes.", func(s *State) float64 { return float64(s.CatalogLimit) }),
 	gauge("keys", "Number of per-key counters in all sequences.", func(s *State) float64 { return float64(s.Keys) }),
-	gauge("key_requests", "Number of request IDs that are stored, in all sequences, so that a repeated nextval call returns the same value.", func(s *State) float64 { return float64(s.Requests) }),
-	gauge("sequences_suspended", "Number of sequences that reject nextval calls with a key. Keys are suspended while they are loaded from a dump, and after a restore, a recovery or a failed load.", func(s *State) float64 { return float64(s.suspended) }),
+	gauge("key_requests", "Number of request IDs stored in all sequences. A nextval call that repeats a stored request ID returns the same value again.", func(s *State) float64 { return float64(s.Requests) }),
+	gauge("sequences_suspended", "Number of sequences whose per-key counters are suspended, so that nextval calls that pass a key fail. Counters are suspended while they are loaded from a dump, and after a restore, a recovery or a failed load.", func(s *State) float64 { return float64(s.suspended) }),
 	gauge("key_memory_bytes", "Memory used by per-key counters and stored request IDs, in bytes.", func(s *State) float64 { return float64(s.KeyBytes) }),
 	gauge("key_memory_limit_bytes", "Memory limit for per-key counters and stored request IDs (--key-memory), in bytes.", func(s *State) float64 { return float64(s.KeyLimit) }),
 	gauge("table_memory_bytes", "Memory used by the rows of all tables, in bytes.", func(s *State) float64 { return float64(s.TableBytes) }),
@@ -93,7 +93,7 @@ var (
 	aheadDesc   = sequenceDesc("ahead_of_clock_seconds", "Seconds by which the last value of a time-ordered sequence is ahead of the leader's clock; 0 if it is not ahead.")
 	keyUsedDesc = sequenceDesc("key_used_ratio", "Fraction of the sequence's range that its most advanced per-key counter has used. The leader reports the sequences with the highest fractions, and those with a nearly exhausted counter.")
 	keyLeftDesc = sequenceDesc("key_values_left", "Number of values left for the sequence's most advanced per-key counter.")
-	keyNearDesc = sequenceDesc("key_nearly_exhausted", "1 if one of the sequence's per-key counters has used at least the percentage of its values that --warn-used sets, otherwise 0.")
+	keyNearDesc = sequenceDesc("key_nearly_exhausted", "1 if the usage of one of the sequence's per-key counters has reached the --warn-used percentage, otherwise 0.")
 	latencyDesc = prometheus.NewDesc("seqd_nextval_seconds", "Time that nextval took to allocate a value on this node, including waits for the leader, the Raft log and locks. Under load, the histogram's counts are estimated from a sample.", nil, nil)
 	addressDesc = prometheus.NewDesc("seqd_follower_info", "Always 1. The labels give the ID and the cluster address of a follower. Only the leader reports this metric.", []string{"node", "address"}, nil)
 	infoDesc    = prometheus.NewDesc("seqd_info", "Always 1. The labels give the seqd version and the leader known to this node.", []string{"version", "leader"}, nil)

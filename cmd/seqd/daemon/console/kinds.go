@@ -52,7 +52,7 @@ func (v *sequenceRow) describeKind(s *Sequence) {
 	}
 	switch {
 	case s.Suspended:
-		v.Notice, v.NoticeState = "Suspended: nextval calls with a key fail", warn
+		v.Notice, v.NoticeState = "Suspended: nextval calls that pass a key fail", warn
 		if s.Keys > 0 {
 			v.NoticeState = bad
 		}
@@ -104,7 +104,7 @@ func kindProblems(d *Data) (all []problem) {
 	}
 	if withKeys.size > 0 {
 		all = append(all, problem{bad, withKeys.are() + " suspended",
-			"Calls of nextval with a key fail, because a restore or recovery may have lost allocations. Insert each key's highest value in use into sequence_keys, " +
+			"Calls of nextval that pass a key fail, because a restore or recovery may have lost allocations. Insert into sequence_keys the highest value in use for each key, " +
 				"and then call seqd.resume_keys. Query seqd.stat_keys() in database " + visible(withKeys.first.Database) + " for details."})
 	}
 	if withoutKeys.size > 0 {

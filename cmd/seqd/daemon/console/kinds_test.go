@@ -37,7 +37,7 @@ func TestRowsOfEachKind(t *testing.T) {
 		"messages per key chat 10 million keys · 300 MiB 4,100 separate for each key",
 		// The rate of the keys must not shorten the prediction for the sequence's own position.
 		"mixed per key shop · last value of nextval without a key: 7 1 key · 200 B 500 1,000 400 days",
-		evil + " per key " + evil + " 1,200 keys · 98,765 requests · 10 MiB Suspended: nextval calls with a key fail",
+		evil + " per key " + evil + " 1,200 keys · 98,765 requests · 10 MiB Suspended: nextval calls that pass a key fail",
 		"Sequence " + evil + " is suspended",
 		"Key memory 310 MiB of 1 GiB",
 		"Offline time 9 min on this node",
