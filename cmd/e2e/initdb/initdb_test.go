@@ -214,7 +214,7 @@ func TestPasswordOnExistingCluster(t *testing.T) {
 	s.expect("", "wrong", "select 1", "28P01")
 	must(t, s.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 
-	start(t, "", "--data-dir", data).await("logins do not require it")
+	start(t, "", "--data-dir", data).await("clients can log in without it")
 }
 
 func TestClusterInitializesOnce(t *testing.T) {
