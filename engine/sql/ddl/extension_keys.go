@@ -61,7 +61,8 @@ func (s *executor) protectKeyTables(old, o engine.Object) error {
 		}
 		for _, c := range o.Constraints {
 			if c.Kind == engine.ConstraintForeign && s.keyTable(c.References) != "" {
-				return s.keyTable(c.References).Unsupported("foreign keys").WithHint("The rows of this table are generated on demand.")
+				return s.keyTable(c.References).Unsupported("foreign keys").
+					WithHint("The rows of this table are generated on demand, so a foreign key cannot reference them.")
 			}
 		}
 	}

@@ -92,22 +92,23 @@ func (s *executor) checkTimeOrdered(old, next *engine.Sequence) error {
 // checkShuffled validates a definition with values=shuffled.
 func (s *executor) checkShuffled(old, next *engine.Sequence, d engine.Definition) error {
 	p, added := next.Params, old.Values() != engine.ShuffledValues
-	invalid := func(what string) *sqlstate.Error {
-		return sqlstate.Errorf(sqlstate.InvalidParameterValue, "sequence \"%s\" cannot have both values=shuffled and %s", next.Name, what)
+	invalid := func(format string) *sqlstate.Error {
+		return sqlstate.Errorf(sqlstate.InvalidParameterValue, format, next.Name)
 	}
 	switch {
 	case p.Increment != 1:
-		return invalid("an INCREMENT other than 1").
-			WithDetail("Clients use a larger INCREMENT to reserve the numbers that follow each value. In a shuffled sequence, other clients could receive those numbers.").
+		return invalid("sequence \"%s\" cannot have both values=shuffled and an INCREMENT other than 1").
+			WithDetail("With a larger INCREMENT, a client typically also uses the numbers that follow each value it receives. A shuffled sequence could return those numbers to other clients.").
 			WithHint("Use INCREMENT 1.")
 	case p.Cycle:
-		return invalid("CYCLE").WithHint("Use NO CYCLE.")
+		return invalid("sequence \"%s\" cannot have both values=shuffled and CYCLE").WithHint("Use NO CYCLE.")
 	case !added && !sameRange(old.Params, p) && (p.Min <= old.Params.Max || !d.Restarted):
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot change MINVALUE or MAXVALUE of shuffled sequence \"%s\"", next.Name).
 			WithDetail("The sequence may have returned any value from %d to %d. Changing the range changes the shuffled order, so those values could be returned again.", old.Params.Min, old.Params.Max).
 			WithHint("Choose a range that lies entirely above the current one, and specify MINVALUE, MAXVALUE, START and RESTART in one statement.")
 	case uint64(p.Max)-uint64(p.Min) < shuffle.MinSize-1:
-		return invalid("fewer than one million values").WithHint("Increase MAXVALUE or decrease MINVALUE.")
+		return invalid("sequence \"%s\" must have at least one million values to use values=shuffled").
+			WithHint("Increase MAXVALUE or decrease MINVALUE.")
 	case added && d.State.IsCalled:
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot add values=shuffled to sequence \"%s\" because it has already been used", next.Name).
 			WithDetail("A shuffled sequence can return any value from MINVALUE to MAXVALUE, including the values that are already in use.").

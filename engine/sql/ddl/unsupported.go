@@ -20,7 +20,7 @@ var hints = map[string]string{
 	"CREATE CONSTRAINT TRIGGER":     "Use an AFTER trigger, which fires at the end of the statement and cannot be deferred.",
 	"CREATE EVENT TRIGGER":          "Only tables can have triggers. To record DDL statements, use the audit log.",
 	"INSTEAD OF triggers":           "Write to the view's tables directly, or call a function that does so. Simple views are updatable without a trigger.",
-	"triggers on views":             "Create the trigger on the view's table. It also fires for writes through the view.",
+	"triggers on views":             "Create the trigger on the view's table. A trigger on the table also fires for writes through the view.",
 	"transition tables in triggers": "Remove the REFERENCING clause, and use OLD and NEW in a trigger FOR EACH ROW.",
 
 	"user-defined base types":      "CREATE TYPE can create only enum types. To restrict a built-in type, use CREATE DOMAIN.",

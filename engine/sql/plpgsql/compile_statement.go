@@ -151,21 +151,21 @@ func (c *compiler) returnStatement(at source) statement {
 	if c.sees("next", "query") {
 		return c.returnRows(at, keyword)
 	}
-	reject := func(code sqlstate.Code, where string) *sqlstate.Error {
-		return c.errorAt(c.peek(), code, "RETURN cannot have a parameter in %s", where)
+	reject := func(code sqlstate.Code, message string) *sqlstate.Error {
+		return c.errorAt(c.peek(), code, "%s", message)
 	}
 	switch {
 	case !p.function.ReturnsSet && !p.returnsVoid() && len(p.outputs) == 0:
 		return &returnStatement{source: at, value: c.expression(";")}
 	case c.sees(";"):
 	case p.function.ReturnsSet:
-		throw(reject(sqlstate.DatatypeMismatch, "function returning set").WithHint("Use RETURN NEXT or RETURN QUERY."))
+		throw(reject(sqlstate.DatatypeMismatch, "RETURN cannot have a parameter in function returning set").WithHint("Use RETURN NEXT or RETURN QUERY."))
 	case !p.returnsVoid():
-		throw(reject(sqlstate.DatatypeMismatch, "function with OUT parameters"))
+		throw(reject(sqlstate.DatatypeMismatch, "RETURN cannot have a parameter in function with OUT parameters"))
 	case p.function.Procedure:
-		throw(reject(sqlstate.SyntaxError, "a procedure"))
+		throw(reject(sqlstate.SyntaxError, "RETURN cannot have a parameter in a procedure"))
 	default:
-		throw(reject(sqlstate.DatatypeMismatch, "function returning void"))
+		throw(reject(sqlstate.DatatypeMismatch, "RETURN cannot have a parameter in function returning void"))
 	}
 	return &returnStatement{source: at}
 }

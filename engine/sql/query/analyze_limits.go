@@ -26,7 +26,7 @@ func errTooManyFromItems() error {
 const maxDefinitionDepth = 32
 
 var errDefinitionDepth error = sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
-	WithHint("Check for a domain constraint or a parameter default that depends on itself. They can be nested at most %d levels deep.",
+	WithHint("Check for a domain constraint or a parameter default that depends on itself. Such constraints and defaults can be nested at most %d levels deep.",
 		maxDefinitionDepth)
 
 // nestedDefinition analyzes the constraint of a domain or the default of a parameter.

@@ -26,11 +26,9 @@ type viewColumn struct {
 	obstacle string
 }
 
-func notUpdatable(which string) string { return "Views " + which + " are not automatically updatable." }
-
 const (
-	notSingle      = "that do not select from a single table or view"
-	withoutColumns = "that have no updatable columns"
+	notSingle      = "Views that do not select from a single table or view are not automatically updatable."
+	withoutColumns = "Views that have no updatable columns are not automatically updatable."
 )
 
 // layerOf determines whether a view is automatically updatable, and which of its columns are.
@@ -51,9 +49,9 @@ func layerOf(s Session, t *engine.Table, outer *viewSession) (*viewLayer, error)
 	for _, e := range q.targets[:len(q.cols)] {
 		switch c, ok := e.(*columnExpr); {
 		case !ok:
-			l.columns = append(l.columns, viewColumn{obstacle: "are not columns of their base relation"})
+			l.columns = append(l.columns, viewColumn{obstacle: "View columns that are not columns of their base relation are not updatable."})
 		case c.attnum < 0:
-			l.columns = append(l.columns, viewColumn{obstacle: "refer to system columns"})
+			l.columns = append(l.columns, viewColumn{obstacle: "View columns that refer to system columns are not updatable."})
 		default:
 			l.columns = append(l.columns, viewColumn{number: c.attnum})
 		}
@@ -65,23 +63,23 @@ func layerOf(s Session, t *engine.Table, outer *viewSession) (*viewLayer, error)
 func (v *viewSession) obstacleIn(q *query) string {
 	switch stmt := v.stmt; {
 	case stmt.Distinct:
-		return "containing DISTINCT"
+		return "Views containing DISTINCT are not automatically updatable."
 	case len(stmt.GroupBy) > 0:
-		return "containing GROUP BY"
+		return "Views containing GROUP BY are not automatically updatable."
 	case stmt.Having != nil:
-		return "containing HAVING"
+		return "Views containing HAVING are not automatically updatable."
 	case stmt.Op != parser.SetOpNone:
-		return "containing UNION, INTERSECT, or EXCEPT"
+		return "Views containing UNION, INTERSECT, or EXCEPT are not automatically updatable."
 	case stmt.With != nil:
-		return "containing WITH"
+		return "Views containing WITH are not automatically updatable."
 	case stmt.Limit != nil || stmt.Offset != nil:
-		return "containing LIMIT or OFFSET"
+		return "Views containing LIMIT or OFFSET are not automatically updatable."
 	case q.group != nil:
-		return "that return aggregate functions"
+		return "Views that return aggregate functions are not automatically updatable."
 	case len(q.windows) > 0:
-		return "that return window functions"
+		return "Views that return window functions are not automatically updatable."
 	case len(q.srfs) > 0:
-		return "that return set-returning functions"
+		return "Views that return set-returning functions are not automatically updatable."
 	case len(stmt.From) != 1:
 		return notSingle
 	}
@@ -104,7 +102,7 @@ func (v verb) doing() string { return [...]string{"insert into", "update", "dele
 
 func errNotUpdatable(v verb, view, obstacle string) error {
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot %s view \"%s\"", v.doing(), view).
-		WithDetail("%s", notUpdatable(obstacle)).
+		WithDetail("%s", obstacle).
 		WithHint("To enable %s the view, provide an INSTEAD OF %s trigger or an unconditional ON %[2]s DO INSTEAD rule.",
 			[...]string{"inserting into", "updating", "deleting from"}[v], v.tag())
 }
@@ -119,7 +117,7 @@ func CheckViewOption(s Session, t *engine.Table) error {
 		return err
 	}
 	return sqlstate.New(sqlstate.FeatureNotSupported, "WITH CHECK OPTION is supported only on automatically updatable views").
-		WithHint("%s", notUpdatable(l.obstacleTo(verbUpdate)))
+		WithHint("%s", l.obstacleTo(verbUpdate))
 }
 
 // viewStack lists the views between a statement and its base table, starting with the view that the statement names.
@@ -152,7 +150,7 @@ func (stack viewStack) column(number int16, v verb) (int16, error) {
 		c := l.columns[number-1]
 		if c.number == 0 {
 			return 0, sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot %s column \"%s\" of view \"%s\"", v.doing(), l.t.Columns[number-1].Name, l.t.Name).
-				WithDetail("View columns that %s are not updatable.", c.obstacle)
+				WithDetail("%s", c.obstacle)
 		}
 		number = c.number
 	}

@@ -21,7 +21,7 @@ func MissingKeysWarning(suspended bool) *sqlstate.Error {
 				"Otherwise a missing key starts again at the sequence's START value and can return duplicates.")
 	}
 	return sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState, "keys are suspended, because sequence_keys or sequence_requests failed to load from the dump").
-		WithDetail("Calls of nextval with a key fail until you resume the keys, because a missing key could return duplicates.").
+		WithDetail("A key that was not loaded could return duplicates, so nextval calls that pass a key fail until you resume the keys.").
 		WithHint("Fix the cause and load sequence_keys and sequence_requests again. " +
 			"Then run: SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys() WHERE suspended;")
 }

@@ -90,8 +90,8 @@ type Session interface {
 
 // Errors of Statement.Run for the statements that no function may run. Each language has its own message for them.
 var (
-	ErrTransaction = errors.New("transaction control inside a function")
-	ErrCopy        = errors.New("COPY from or to the client inside a function")
+	ErrTransaction = errors.New("transaction control is not allowed inside a function")
+	ErrCopy        = errors.New("COPY from or to the client is not allowed inside a function")
 )
 
 // Subscript is one subscript of an assignment to an array. A bound is nil if it was omitted. A subscript that is not
