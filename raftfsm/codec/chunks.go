@@ -82,7 +82,7 @@ func Encodable(e Entry) error {
 		return err
 	}
 	if slices.Contains(e.OfflineConfirmed, 0) {
-		return errors.New("cannot encode a Raft log entry that confirms a change to an offline sequence at the invalid index 0")
+		return errors.New("cannot encode the confirmation of a change to an offline sequence: 0 is not a valid Raft log index")
 	}
 	for _, w := range writesOf(e) {
 		switch w.(type) {

@@ -120,7 +120,7 @@ func decodeLabelOptions(b []byte, o *engine.LabelOptions) error {
 	case !o.Values.Valid():
 		return fmt.Errorf("sequence has an unknown value (%d) for the \"values\" option", o.Values)
 	case o.Shift > 32 || len(secret) != secretLength:
-		return fmt.Errorf("sequence has an invalid shift (%d) or secret (%d bytes)", o.Shift, len(secret))
+		return fmt.Errorf("sequence has an invalid value for the \"shift\" option (%d) or the \"secret\" option (%d bytes)", o.Shift, len(secret))
 	case o.Offline != 0 && (o.Offline < engine.MinOffline || o.Offline > engine.MaxOffline):
 		return fmt.Errorf("sequence has an invalid value (%d seconds) for the \"offline\" option", o.Offline)
 	}

@@ -87,12 +87,12 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 // that case the error warns against removing --join, because the two clusters could return the same values.
 func otherCluster(addr string, fromCluster bool) error {
 	if fromCluster {
-		return fmt.Errorf("the node at %s belongs to another cluster, which this node cannot join because it has data from a backup, a recovery or an earlier cluster. "+
+		return fmt.Errorf("the node at %s belongs to another cluster. This node cannot join that cluster, because this node has data from a backup, a recovery or an earlier cluster. "+
 			"To keep that cluster's data, start this node with an empty data directory. "+
 			"To keep this node's data instead, stop all nodes of that cluster and restart them with empty data directories, so that they join this node. "+
 			"Do not remove --join to avoid this error: this node would run separately from that cluster, and the two could return the same values", addr)
 	}
-	return fmt.Errorf("the node at %s belongs to another cluster, and joining that cluster would delete the objects that were created on this node. To join, start this node with an empty data directory. To run this node standalone instead, remove --join. Never do that if this node's data is a backup or a copy of that cluster's data, because the node and the cluster would return the same values", addr)
+	return fmt.Errorf("the node at %s belongs to another cluster, and joining that cluster would delete the objects that were created on this node. To join, start this node with an empty data directory. To run this node standalone instead, remove --join. Never run it standalone if this node's data is a backup or a copy of that cluster's data, because the node and the cluster would return the same values", addr)
 }
 
 // restored reports whether the data directory is known to come from a restore or a recovery.

@@ -63,7 +63,7 @@ func (n *Node) logLastRun(record string) {
 		}, n.gapAttrs(n.gap.Load())...)...)
 	default:
 		logger.Warn("previous shutdown was not clean", "effect", "any values cached on this node were skipped; "+
-			"reserved values were skipped only if this node was the leader, in which case the next leader reports them in its server log")
+			"reserved values were skipped only if this node was the leader (if so, the next leader reports the skipped values in its server log)")
 	}
 }
 

@@ -161,7 +161,7 @@ func (n *Node) approveShutdown(ctx context.Context, id raft.ServerID) error {
 		n.departures.add(id)
 		return nil
 	}
-	n.config.Logger.Info("saving the last used value of each sequence, because the cluster will lose its quorum when a node shuts down", "node", id, "address", n.addressOf(string(id)))
+	n.config.Logger.Info("saving the last used value of each sequence, because the cluster will lose its quorum when the departing node shuts down", "node", id, "address", n.addressOf(string(id)))
 	term = n.stopServing()
 	n.awaitProposals(ctx)
 	over := n.release(term)

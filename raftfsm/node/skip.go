@@ -97,7 +97,7 @@ func (n *Node) checkDefaultSkip(c *engine.SkipAll) error {
 	}
 	if after := store.CountExhaustedKeys(); after > keysBefore {
 		return sqlstate.Errorf(sqlstate.SequenceGeneratorLimitExceeded,
-			"no sequence was advanced: skipping %d values (the default) would exhaust %d of the per-key counters; pass a smaller number (seqd cluster skip N)",
+			"no sequence was advanced: skipping %d values (the default) would exhaust %d of the counters used by nextval(sequence, key); pass a smaller number (seqd cluster skip N)",
 			c.Steps, after-keysBefore)
 	}
 	return nil

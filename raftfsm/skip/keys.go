@@ -34,9 +34,9 @@ func (k Suspended) withKeys(visit func(db *engine.Database, seq *engine.Sequence
 }
 
 const resumeInstructions = `
-The counters of nextval(sequence, key) may be out of date, and no key was advanced, so they could return duplicates.
-In the databases listed above, such calls therefore fail with 55000 (object_not_in_prerequisite_state) until you
-resume the sequence, even if it has no keys yet.
+The counters of nextval(sequence, key) may be out of date and were not advanced, so they could return duplicates.
+In the databases listed above, nextval calls that pass a key therefore fail with 55000
+(object_not_in_prerequisite_state) until you resume the sequence, even if it has no keys yet.
 For gapless numbers, follow "Gapless numbers after a restore" in docs/keys.md instead of these steps.
 Recent request IDs may be lost too, so a retried request would receive a new value. To prevent that, insert the
 requests that your application has recorded into sequence_requests before you resume the sequence.
@@ -44,7 +44,7 @@ To resume a sequence, insert the highest value in use of each key into sequence_
   SELECT seqd.resume_keys('NAME');
 To leave a gap of N values in every key instead, run:
   SELECT seqd.resume_keys('NAME', skip => N);
-If a whole sequence was lost and you create it again, it is not suspended, so its keys would start again at START.
+If you recreate a sequence that was lost, the new sequence is not suspended, so its keys would start again at START.
 To avoid duplicates, create the sequence and insert its keys into sequence_keys in the same transaction.
 `
 

@@ -174,8 +174,8 @@ func CheckNode(certFile, caFile string, now time.Time) error {
 	case err == nil:
 		return nil
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return fmt.Errorf("the certificate in %s was issued by %q, which is not a CA in %s; check that both files belong to the cluster port, "+
-			"whose CA is separate from the CA for SQL clients", certFile, chain[0].Issuer, caFile)
+		return fmt.Errorf("the certificate in %s was issued by %q, which is not a CA in %s; check that both files are meant for the cluster port, "+
+			"which uses a different CA than SQL clients do", certFile, chain[0].Issuer, caFile)
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
 		return fmt.Errorf("the certificate in %s is not a node certificate, because it lacks the extended key usage clientAuth; "+
 			"create one with seqd cert --cluster-node", certFile)

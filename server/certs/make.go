@@ -204,7 +204,7 @@ func (s *Set) Client(user string) (*x509.Certificate, error) {
 	}
 	for _, taken := range []string{CACert, ServerCert} {
 		if user+".pem" == taken {
-			return nil, fmt.Errorf("client %q: the file name %s is reserved for the CA or the server, and a client's certificate file is named after the client; choose another name", user, taken)
+			return nil, fmt.Errorf("client %q: the client's certificate would be written to %s, but that file name is reserved for the CA or the server; choose another client name", user, taken)
 		}
 	}
 	cert, key, err := s.issue(&x509.Certificate{

@@ -23,7 +23,7 @@ import (
 // as latency. A session therefore blocks instead while it is the only one that has to wait.
 
 // errParked reports that a request has been started and stored in a parking. It never reaches a client.
-var errParked = errors.New("the request is parked")
+var errParked = errors.New("the request has been started, and the session will resume when it finishes")
 
 // parkedSessions counts the sessions between park and the end of their wait. It is global, like the event loop.
 var parkedSessions atomic.Int32

@@ -45,7 +45,7 @@ func (s *state) checkKeyCall(call *engine.KeyCall) error {
 	}
 	if _, own := s.privatePosition(m.oid); own {
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
-			"cannot use the keys of sequence \"%s\", because this transaction has created or altered it", seq.Name).
+			"cannot use the keys of sequence \"%s\", because this transaction has created or altered the sequence", seq.Name).
 			WithHint("Commit the transaction first.")
 	}
 	if err := call.Check(); err != nil {
