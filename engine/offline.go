@@ -7,7 +7,7 @@ import (
 )
 
 // An offline sequence is a sequence with the label option "offline". A node may return the values in its node cache
-// for that period without contacting a leader.
+// for the duration that the option sets, without contacting a leader.
 
 // Limits of LabelOptions.Offline, in seconds.
 const (

@@ -8,7 +8,7 @@ import "context"
 // TopUp is a node's request to fill its cache of an offline sequence.
 type TopUp struct {
 	Target  uint64 // Number of values that the cache should hold.
-	Have    uint64 // Number of values that it holds.
+	Have    uint64 // Number of values that the cache holds now.
 	Waiting bool   // A session is waiting for the values.
 }
 
