@@ -332,8 +332,8 @@ func (n *Node) findCluster(ctx context.Context) error {
 func (n *Node) stalled(err error) {
 	if err == nil {
 		n.config.Logger.Info("disk space is available again: resuming writes to the Raft log")
+		n.allocator.Stalled(nil) // This comes first, so that nextval works once Status no longer reports a full disk.
 		n.stall.set(false)
-		n.allocator.Stalled(nil)
 		return
 	}
 	n.config.Logger.Error("cannot write to the Raft log: waiting for disk space and serving only sequence values that are already reserved", "error", err)
