@@ -1,12 +1,82 @@
-// Package testskip handles tests whose external dependencies are missing. Such a test is skipped with a prominent
-// message, or fails if the environment requires the dependency.
+// Package testskip is the only way for a test to skip work, so that no skip goes unnoticed.
+//
+// make test runs go test -short. In that run, Slow and Shortened defer work to make check: they add the test to a list,
+// which make test summarizes and make check then runs without -short. Missing handles a test that cannot run on this
+// machine at all.
 package testskip
 
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 )
+
+// Reason says why make test leaves a test, or a part of it, to make check.
+type Reason string
+
+// The summary of make test counts the deferred tests by these reasons.
+const (
+	NeedsPostgres Reason = "run PostgreSQL or its client programs"
+	NeedsProgram  Reason = "run other drivers, tools or a browser"
+	NeedsRoot     Reason = "need root, for network faults, small disks or packages"
+	NeedsRelease  Reason = "build an earlier release"
+	MoreCases     Reason = "repeat with more seeds, more cases or larger data"
+	TakesLong     Reason = "wait for real timeouts or generate heavy load"
+)
+
+// deferredEnv is the environment variable that names the list of deferred tests. Each line of the list has a package
+// directory, a top-level test and a Reason, separated by tabs.
+const deferredEnv = "SEQD_DEFERRED"
+
+// Slow skips the test under -short, and defers it to make check.
+func Slow(tb testing.TB, why Reason) {
+	tb.Helper()
+	if Shortened(tb, why) {
+		tb.Skipf("make check runs the tests that %s", why)
+	}
+}
+
+// Shortened reports whether the test must run in its short form. If so, make check runs the whole top-level test again
+// in its full form.
+func Shortened(tb testing.TB, why Reason) bool {
+	tb.Helper()
+	if !testing.Short() {
+		return false
+	}
+	if list := os.Getenv(deferredEnv); list != "" {
+		test, _, _ := strings.Cut(tb.Name(), "/")
+		if err := appendLine(list, fmt.Sprintf("%s\t%s\t%s\n", packageDir, test, why)); err != nil {
+			tb.Fatalf("cannot defer the test to make check: %v", err)
+		}
+	}
+	return true
+}
+
+// Size returns short under -short, and full otherwise. See Shortened.
+func Size[T any](tb testing.TB, short, full T) T {
+	tb.Helper()
+	if Shortened(tb, MoreCases) {
+		return short
+	}
+	return full
+}
+
+// packageDir is read at startup, because a test can change the working directory.
+var packageDir, _ = os.Getwd()
+
+// appendLine adds a line with one write, so that the lines of concurrent test processes do not mix.
+func appendLine(path, line string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	if _, err := f.WriteString(line); err != nil {
+		_ = f.Close()
+		return err
+	}
+	return f.Close()
+}
 
 // Setting one of these environment variables to 1 makes a missing dependency a failure. CI sets them.
 const (
