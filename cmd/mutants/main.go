@@ -20,12 +20,14 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"time"
 )
 
 var (
 	control = flag.Bool("control", true, "first check that each package's tests pass without a fault")
 	also    = flag.Bool("also", true, "run the tests that the Also lines name")
 	only    = flag.String("run", "", "run only these tests of the faulty package (a regular expression)")
+	limit   = flag.Duration("timeout", time.Minute, "the time within which a package's own tests must fail")
 )
 
 // repository is the tree that the command works on.

@@ -16,11 +16,10 @@ import (
 // suite selects tests of a package. Without a test, it selects those that make test runs.
 type suite struct{ pkg, test string }
 
-// A package's own tests must fail within ownTimeout. A named test of another package is usually a simulation, which
-// gets more time and tries up to simulationSeeds seeds.
+// A named test of another package is usually a simulation. It gets more time than a package's own tests, and tries up
+// to simulationSeeds seeds.
 const (
-	ownTimeout      = time.Minute
-	namedTimeout    = 3 * time.Minute
+	namedTimeFactor = 3
 	simulationSeeds = "200"
 )
 
@@ -53,10 +52,10 @@ func (s suite) run(files map[string]string, only string) result {
 	if err != nil {
 		return result{verdict: broken, detail: err.Error()}
 	}
-	timeout, env, args := ownTimeout, []string{}, []string{"-test.short", "-test.run", only}
+	timeout, env, args := *limit, []string{}, []string{"-test.short", "-test.run", only}
 	if s.test != "" {
 		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(s.test), "/", "$/^") + "$"
-		timeout, env, args = namedTimeout, []string{"SIM=" + simulationSeeds}, []string{"-test.run", pattern}
+		timeout, env, args = namedTimeFactor*timeout, []string{"SIM=" + simulationSeeds}, []string{"-test.run", pattern}
 	}
 	// The test binary enforces the timeout, because it then prints the tests that hang. The context is a backstop.
 	ctx, cancel := context.WithTimeout(context.Background(), 2*timeout)
