@@ -69,7 +69,7 @@ func (d *Database) Audited(seq OID) bool { return d.notes.find(AuditLabel(seq).K
 
 // AuditPages returns the pages that store the allocation records of a sequence, oldest first.
 func (d *Database) AuditPages(seq OID) (pages []*SecurityLabel) {
-	list, _ := d.notes.get(seq)
+	list, _ := denseGet(d.notes.dense, seq)
 	for _, o := range list {
 		if l, ok := o.(*SecurityLabel); ok && strings.HasPrefix(l.Provider, auditProvider+" ") {
 			pages = append(pages, l)

@@ -22,15 +22,15 @@ type Catalog struct {
 func (c *Catalog) fork() *Catalog {
 	return &Catalog{
 		nextOID:       c.nextOID,
-		roles:         c.roles.fork(),
-		roleNames:     c.roleNames.fork(),
-		memberships:   c.memberships.fork(),
+		roles:         tableFork(c.roles),
+		roleNames:     tableFork(c.roleNames),
+		memberships:   tableFork(c.memberships),
 		memberOf:      c.memberOf.fork(),
-		settings:      c.settings.fork(),
-		databases:     c.databases.fork(),
-		databaseNames: c.databaseNames.fork(),
+		settings:      tableFork(c.settings),
+		databases:     denseFork(c.databases),
+		databaseNames: tableFork(c.databaseNames),
 		notes:         c.notes.fork(),
-		mentions:      c.mentions.fork(),
+		mentions:      tableFork(c.mentions),
 		roleBytes:     c.roleBytes,
 	}
 }
@@ -40,57 +40,57 @@ func (c *Catalog) NextOID() OID { return c.nextOID }
 
 // Database returns the database with the given name.
 func (c *Catalog) Database(name string) (*Database, bool) {
-	oid, ok := c.databaseNames.get(name)
+	oid, ok := tableGet(c.databaseNames, name)
 	if !ok {
 		return nil, false
 	}
-	return c.databases.get(oid)
+	return denseGet(c.databases, oid)
 }
 
 // DatabaseByOID returns the database with the given OID.
-func (c *Catalog) DatabaseByOID(oid OID) (*Database, bool) { return c.databases.get(oid) }
+func (c *Catalog) DatabaseByOID(oid OID) (*Database, bool) { return denseGet(c.databases, oid) }
 
 // Databases yields all databases in OID order.
 func (c *Catalog) Databases(yield func(*Database) bool) {
-	c.databases.all(func(_ OID, d *Database) bool { return yield(d) })
+	denseAll(c.databases, func(_ OID, d *Database) bool { return yield(d) })
 }
 
 // Role returns the role with the given name.
 func (c *Catalog) Role(name string) (*Role, bool) {
-	oid, ok := c.roleNames.get(name)
+	oid, ok := tableGet(c.roleNames, name)
 	if !ok {
 		return nil, false
 	}
-	return c.roles.get(oid)
+	return tableGet(c.roles, oid)
 }
 
 // RoleByOID returns the role with the given OID.
-func (c *Catalog) RoleByOID(oid OID) (*Role, bool) { return c.roles.get(oid) }
+func (c *Catalog) RoleByOID(oid OID) (*Role, bool) { return tableGet(c.roles, oid) }
 
 // Roles yields all roles in OID order.
 func (c *Catalog) Roles(yield func(*Role) bool) {
-	c.roles.all(func(_ OID, r *Role) bool { return yield(r) })
+	tableAll(c.roles, func(_ OID, r *Role) bool { return yield(r) })
 }
 
 // Membership returns the record that makes member a direct member of role.
 func (c *Catalog) Membership(role, member OID) (*Membership, bool) {
-	return c.memberships.get(pair(role, member))
+	return tableGet(c.memberships, pair(role, member))
 }
 
 // Memberships yields all role memberships, ordered by role and then by member.
 func (c *Catalog) Memberships(yield func(*Membership) bool) {
-	c.memberships.all(func(_ uint64, m *Membership) bool { return yield(m) })
+	tableAll(c.memberships, func(_ uint64, m *Membership) bool { return yield(m) })
 }
 
 // MembersOf yields one Membership for each direct member of the given role, ordered by the member's OID.
 func (c *Catalog) MembersOf(role OID, yield func(*Membership) bool) {
-	c.memberships.from(pair(role, 0), func(_ uint64, m *Membership) bool { return m.Role == role && yield(m) })
+	tableFrom(c.memberships, pair(role, 0), func(_ uint64, m *Membership) bool { return m.Role == role && yield(m) })
 }
 
 // RolesOf yields the direct memberships of member in other roles, ordered by the OID of the granted role.
 func (c *Catalog) RolesOf(member OID, yield func(*Membership) bool) {
 	c.memberOf.of(member, func(role OID) bool {
-		m, _ := c.memberships.get(pair(role, member))
+		m, _ := tableGet(c.memberships, pair(role, member))
 		return yield(m)
 	})
 }
@@ -98,12 +98,12 @@ func (c *Catalog) RolesOf(member OID, yield func(*Membership) bool) {
 // Setting returns the parameter settings for a role in a database. An OID of 0 selects the entry that applies to
 // all databases or to all roles.
 func (c *Catalog) Setting(database, role OID) (*Setting, bool) {
-	return c.settings.get(pair(database, role))
+	return tableGet(c.settings, pair(database, role))
 }
 
 // Settings yields all settings, ordered by database and then by role.
 func (c *Catalog) Settings(yield func(*Setting) bool) {
-	c.settings.all(func(_ uint64, s *Setting) bool { return yield(s) })
+	tableAll(c.settings, func(_ uint64, s *Setting) bool { return yield(s) })
 }
 
 // Comment returns the comment on a shared object: a role or a database.
@@ -119,10 +119,10 @@ func (c *Catalog) SecurityLabels(yield func(*SecurityLabel) bool) { c.notes.labe
 // contains such references. References by the databases themselves, such as a database's owner, are yielded as a
 // separate count with InvalidOID as the database.
 func (c *Catalog) Mentions(role OID, yield func(database OID, n int) bool) {
-	if n, ok := c.mentions.get(role); ok && !yield(InvalidOID, n) {
+	if n, ok := tableGet(c.mentions, role); ok && !yield(InvalidOID, n) {
 		return
 	}
-	c.databases.all(func(oid OID, d *Database) bool {
+	denseAll(c.databases, func(oid OID, d *Database) bool {
 		n := d.Mentions(role)
 		return n == 0 || yield(oid, n)
 	})

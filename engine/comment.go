@@ -96,7 +96,7 @@ func (l *SecurityLabel) at(version uint64) Object {
 // Invariant: copies of the map share the lists, so a list is always replaced and never modified in place.
 type notes struct{ dense[[]Object] }
 
-func (n *notes) fork() notes { return notes{n.dense.fork()} }
+func (n *notes) fork() notes { return notes{denseFork(n.dense)} }
 
 // compareNotes compares the key of a comment or security label with k, for sorting. The entries for one OID are
 // ordered by class, column and provider. Comments have no provider, so they sort before security labels.
@@ -107,7 +107,7 @@ func compareNotes(o Object, k Key) int {
 
 // find returns the comment or security label with key k, or nil if there is none.
 func (n *notes) find(k Key) Object {
-	list, _ := n.get(k.OID)
+	list, _ := denseGet(n.dense, k.OID)
 	if i, found := slices.BinarySearchFunc(list, k, compareNotes); found {
 		return list[i]
 	}
@@ -116,7 +116,7 @@ func (n *notes) find(k Key) Object {
 
 func (n *notes) add(o Object) {
 	k := o.Key()
-	list, _ := n.get(k.OID)
+	list, _ := denseGet(n.dense, k.OID)
 	i, found := slices.BinarySearchFunc(list, k, compareNotes)
 	list = slices.Clone(list)
 	if found {
@@ -124,7 +124,7 @@ func (n *notes) add(o Object) {
 	} else {
 		list = slices.Insert(list, i, o)
 	}
-	n.put(k.OID, list)
+	densePut(&n.dense, k.OID, list)
 }
 
 func (n *notes) remove(k Key) {
@@ -135,7 +135,7 @@ func (n *notes) remove(k Key) {
 // false.
 func (n *notes) filter(oid OID, keep func(Object) bool) {
 	var kept []Object
-	list, _ := n.get(oid)
+	list, _ := denseGet(n.dense, oid)
 	for _, o := range list {
 		if keep(o) {
 			kept = append(kept, o)
@@ -144,9 +144,9 @@ func (n *notes) filter(oid OID, keep func(Object) bool) {
 	switch {
 	case len(kept) == len(list):
 	case len(kept) == 0:
-		n.delete(oid)
+		denseDelete(&n.dense, oid)
 	default:
-		n.put(oid, kept)
+		densePut(&n.dense, oid, kept)
 	}
 }
 
@@ -174,7 +174,7 @@ func (n *notes) comment(class Class, oid OID, column int32) (string, bool) {
 func (n *notes) each(yield func(Object) bool) {
 	more := true
 	for _, class := range n.classes() {
-		n.all(func(_ OID, list []Object) bool {
+		denseAll(n.dense, func(_ OID, list []Object) bool {
 			for _, o := range list {
 				if more = more && (o.Key().Second != class || yield(o)); !more {
 					return false
@@ -187,7 +187,7 @@ func (n *notes) each(yield func(Object) bool) {
 
 // classes returns the sorted classes of all objects that have a comment or security label.
 func (n *notes) classes() (list []OID) {
-	n.all(func(_ OID, notes []Object) bool {
+	denseAll(n.dense, func(_ OID, notes []Object) bool {
 		for _, o := range notes {
 			class := o.Key().Second
 			if i, found := slices.BinarySearch(list, class); !found {
@@ -215,7 +215,7 @@ func (n *notes) labels(yield func(*SecurityLabel) bool) {
 
 // CommentsAbout yields the user-defined comments on an object and its columns.
 func (d *Database) CommentsAbout(class Class, oid OID, yield func(*Comment) bool) {
-	list, _ := d.notes.get(oid)
+	list, _ := denseGet(d.notes.dense, oid)
 	for _, o := range list {
 		if c, ok := o.(*Comment); ok && c.Column >= 0 && isAbout(o, class, 0) && !yield(c) {
 			return

@@ -75,14 +75,14 @@ type Database struct {
 type pairs struct{ table[uint64, struct{}] }
 
 func pair(a, b OID) uint64       { return uint64(a)<<32 | uint64(b) }
-func (p *pairs) add(a, b OID)    { p.put(pair(a, b), struct{}{}) }
-func (p *pairs) remove(a, b OID) { p.delete(pair(a, b)) }
-func (p *pairs) fork() pairs     { return pairs{p.table.fork()} }
+func (p *pairs) add(a, b OID)    { tablePut(&p.table, pair(a, b), struct{}{}) }
+func (p *pairs) remove(a, b OID) { tableDelete(&p.table, pair(a, b)) }
+func (p *pairs) fork() pairs     { return pairs{tableFork(p.table)} }
 
 // The method "of" finds all pairs in the set that start with the given OID. It yields the second OID of each, in
 // ascending order.
 func (p *pairs) of(a OID, yield func(OID) bool) {
-	p.from(pair(a, 0), func(k uint64, _ struct{}) bool { return OID(k>>32) == a && yield(OID(k)) })
+	tableFrom(p.table, pair(a, 0), func(k uint64, _ struct{}) bool { return OID(k>>32) == a && yield(OID(k)) })
 }
 
 // The method "any" reports whether the set contains a pair that starts with the given OID.
@@ -94,45 +94,45 @@ func (p *pairs) any(a OID) (found bool) {
 func (d *Database) fork() *Database {
 	return &Database{
 		DatabaseInfo:  d.DatabaseInfo,
-		schemas:       d.schemas.fork(),
-		defaultACLs:   d.defaultACLs.fork(),
-		tables:        d.tables.fork(),
-		indexes:       d.indexes.fork(),
+		schemas:       denseFork(d.schemas),
+		defaultACLs:   denseFork(d.defaultACLs),
+		tables:        denseFork(d.tables),
+		indexes:       denseFork(d.indexes),
 		notes:         d.notes.fork(),
-		sequences:     d.sequences.fork(),
-		types:         d.types.fork(),
-		functions:     d.functions.fork(),
-		schemaNames:   d.schemaNames.fork(),
+		sequences:     denseFork(d.sequences),
+		types:         denseFork(d.types),
+		functions:     denseFork(d.functions),
+		schemaNames:   tableFork(d.schemaNames),
 		relationNames: d.relationNames.fork(),
-		typeNames:     d.typeNames.fork(),
-		defaultKeys:   d.defaultKeys.fork(),
+		typeNames:     tableFork(d.typeNames),
+		defaultKeys:   tableFork(d.defaultKeys),
 		owned:         d.owned.fork(),
 		defaults:      d.defaults.fork(),
 		indexed:       d.indexed.fork(),
 		references:    d.references.fork(),
 		viewed:        d.viewed.fork(),
 		named:         d.named.fork(),
-		mentions:      d.mentions.fork(),
+		mentions:      tableFork(d.mentions),
 		depends:       d.depends.fork(),
-		offline:       d.offline.fork(),
+		offline:       denseFork(d.offline),
 	}
 }
 
 // Schema returns the schema with the given name.
 func (d *Database) Schema(name string) (*Schema, bool) {
-	oid, ok := d.schemaNames.get(name)
+	oid, ok := tableGet(d.schemaNames, name)
 	if !ok {
 		return nil, false
 	}
-	return d.schemas.get(oid)
+	return denseGet(d.schemas, oid)
 }
 
 // SchemaByOID returns the schema with the given OID.
-func (d *Database) SchemaByOID(oid OID) (*Schema, bool) { return d.schemas.get(oid) }
+func (d *Database) SchemaByOID(oid OID) (*Schema, bool) { return denseGet(d.schemas, oid) }
 
 // Schemas yields all schemas in OID order.
 func (d *Database) Schemas(yield func(*Schema) bool) {
-	d.schemas.all(func(_ OID, s *Schema) bool { return yield(s) })
+	denseAll(d.schemas, func(_ OID, s *Schema) bool { return yield(s) })
 }
 
 // Relation returns the sequence, table, view or index with the given schema and name.
@@ -142,13 +142,13 @@ func (d *Database) Relation(schema OID, name string) (Relation, bool) {
 
 // RelationByOID returns the sequence, table, view or index with the given OID.
 func (d *Database) RelationByOID(oid OID) (Relation, bool) {
-	if s, ok := d.sequences.get(oid); ok {
+	if s, ok := denseGet(d.sequences, oid); ok {
 		return s, true
 	}
-	if t, ok := d.tables.get(oid); ok {
+	if t, ok := denseGet(d.tables, oid); ok {
 		return t, true
 	}
-	if i, ok := d.indexes.get(oid); ok {
+	if i, ok := denseGet(d.indexes, oid); ok {
 		return i, true
 	}
 	return nil, false
@@ -167,36 +167,36 @@ func (d *Database) Sequence(schema OID, name string) (*Sequence, bool) {
 }
 
 // SequenceByOID returns the sequence with the given OID.
-func (d *Database) SequenceByOID(oid OID) (*Sequence, bool) { return d.sequences.get(oid) }
+func (d *Database) SequenceByOID(oid OID) (*Sequence, bool) { return denseGet(d.sequences, oid) }
 
 // Sequences yields all sequences in OID order.
 func (d *Database) Sequences(yield func(*Sequence) bool) {
-	d.sequences.all(func(_ OID, s *Sequence) bool { return yield(s) })
+	denseAll(d.sequences, func(_ OID, s *Sequence) bool { return yield(s) })
 }
 
 // SequenceCount returns the number of sequences in the database.
-func (d *Database) SequenceCount() int { return d.sequences.len() }
+func (d *Database) SequenceCount() int { return denseLen(d.sequences) }
 
 // TableByOID returns the table or view with the given OID.
-func (d *Database) TableByOID(oid OID) (*Table, bool) { return d.tables.get(oid) }
+func (d *Database) TableByOID(oid OID) (*Table, bool) { return denseGet(d.tables, oid) }
 
 // Tables yields all tables and views in OID order.
 func (d *Database) Tables(yield func(*Table) bool) {
-	d.tables.all(func(_ OID, t *Table) bool { return yield(t) })
+	denseAll(d.tables, func(_ OID, t *Table) bool { return yield(t) })
 }
 
 // IndexByOID returns the index with the given OID.
-func (d *Database) IndexByOID(oid OID) (*Index, bool) { return d.indexes.get(oid) }
+func (d *Database) IndexByOID(oid OID) (*Index, bool) { return denseGet(d.indexes, oid) }
 
 // Indexes yields all indexes in OID order.
 func (d *Database) Indexes(yield func(*Index) bool) {
-	d.indexes.all(func(_ OID, i *Index) bool { return yield(i) })
+	denseAll(d.indexes, func(_ OID, i *Index) bool { return yield(i) })
 }
 
 // OwnedSequences yields the sequences owned by the columns of a table, in OID order.
 func (d *Database) OwnedSequences(table OID, yield func(*Sequence) bool) {
 	d.owned.of(table, func(oid OID) bool {
-		s, _ := d.sequences.get(oid)
+		s, _ := denseGet(d.sequences, oid)
 		return yield(s)
 	})
 }
@@ -204,7 +204,7 @@ func (d *Database) OwnedSequences(table OID, yield func(*Sequence) bool) {
 // IndexesOf yields the indexes of a table in OID order.
 func (d *Database) IndexesOf(table OID, yield func(*Index) bool) {
 	d.indexed.of(table, func(oid OID) bool {
-		i, _ := d.indexes.get(oid)
+		i, _ := denseGet(d.indexes, oid)
 		return yield(i)
 	})
 }
@@ -212,7 +212,7 @@ func (d *Database) IndexesOf(table OID, yield func(*Index) bool) {
 // DefaultUsers yields the tables that use a sequence in a column default or a check constraint.
 func (d *Database) DefaultUsers(sequence OID, yield func(*Table) bool) {
 	d.defaults.of(sequence, func(oid OID) bool {
-		t, _ := d.tables.get(oid)
+		t, _ := denseGet(d.tables, oid)
 		return yield(t)
 	})
 }
@@ -221,7 +221,7 @@ func (d *Database) DefaultUsers(sequence OID, yield func(*Table) bool) {
 // included.
 func (d *Database) Referencing(table OID, yield func(*Table) bool) {
 	d.references.of(table, func(oid OID) bool {
-		t, _ := d.tables.get(oid)
+		t, _ := denseGet(d.tables, oid)
 		return yield(t)
 	})
 }
@@ -232,17 +232,17 @@ func (d *Database) DefaultACL(role, schema OID, kind byte) (*DefaultACL, bool) {
 }
 
 func (d *Database) defaultACL(k Key) (*DefaultACL, bool) {
-	oid, ok := d.defaultKeys.get(defaultKey(k))
+	oid, ok := tableGet(d.defaultKeys, defaultKey(k))
 	if !ok {
 		return nil, false
 	}
-	return d.defaultACLs.get(oid)
+	return denseGet(d.defaultACLs, oid)
 }
 
 // DefaultACLs yields all default privileges, ordered by role, schema and kind.
 func (d *Database) DefaultACLs(yield func(*DefaultACL) bool) {
-	d.defaultKeys.all(func(_ string, oid OID) bool {
-		a, _ := d.defaultACLs.get(oid)
+	tableAll(d.defaultKeys, func(_ string, oid OID) bool {
+		a, _ := denseGet(d.defaultACLs, oid)
 		return yield(a)
 	})
 }
@@ -263,7 +263,7 @@ func (d *Database) SecurityLabels(yield func(*SecurityLabel) bool) { d.notes.lab
 // Mentions returns how often the database's objects refer to role as an owner or in an ACL. It returns 0 for
 // built-in roles, which cannot be dropped.
 func (d *Database) Mentions(role OID) int {
-	n, _ := d.mentions.get(role)
+	n, _ := tableGet(d.mentions, role)
 	return n
 }
 

@@ -3,23 +3,23 @@ package engine
 import "hash/fnv"
 
 // TableCount returns the number of tables and views.
-func (d *Database) TableCount() int { return d.tables.len() }
+func (d *Database) TableCount() int { return denseLen(d.tables) }
 
 // IndexCount returns the number of indexes.
-func (d *Database) IndexCount() int { return d.indexes.len() }
+func (d *Database) IndexCount() int { return denseLen(d.indexes) }
 
 // TypeCount returns the number of enums and domains.
-func (d *Database) TypeCount() int { return d.types.len() }
+func (d *Database) TypeCount() int { return denseLen(d.types) }
 
 // SchemaCount returns the number of schemas.
-func (d *Database) SchemaCount() int { return d.schemas.len() }
+func (d *Database) SchemaCount() int { return denseLen(d.schemas) }
 
 // TablesNaming yields the tables and views whose definitions contain an OID, in OID order. The OID is that of a
 // constraint, a trigger, a column default, a view's rule, or a column type that can be dropped.
 func (d *Database) TablesNaming(oid OID) func(yield func(*Table) bool) {
 	return func(yield func(*Table) bool) {
 		d.named.of(oid, func(table OID) bool {
-			t, ok := d.tables.get(table)
+			t, ok := denseGet(d.tables, table)
 			return !ok || yield(t)
 		})
 	}
@@ -30,7 +30,7 @@ func (d *Database) TablesNaming(oid OID) func(yield func(*Table) bool) {
 func (d *Database) DomainsNaming(oid OID) func(yield func(*Type) bool) {
 	return func(yield func(*Type) bool) {
 		d.named.of(oid, func(domain OID) bool {
-			t, ok := d.types.get(domain)
+			t, ok := denseGet(d.types, domain)
 			return !ok || yield(t)
 		})
 	}

@@ -5,13 +5,16 @@ import (
 	"slices"
 )
 
-// dense is an ordered map keyed by OID, implemented as a copy-on-write radix tree. The method fork copies it in
+// dense is an ordered map keyed by OID, implemented as a copy-on-write radix tree. denseFork copies it in
 // constant time. The map stays compact even with a million entries, because OIDs are allocated consecutively and
 // most leaves are nearly full.
 //
 // Invariant: the shape of the tree depends only on the set of keys, not on the insertion order. The map of sequence
 // definitions and the map of their positions therefore have the same shape. When a snapshot is loaded, Restore
 // relies on this to compare the two maps node by node.
+//
+// Do not give dense or node methods. Every package that imports engine would compile them again for each type of
+// value (see "Build time" in doc.go).
 type dense[V any] struct {
 	root  *node[V] // nil if the map is empty
 	owner *owner   // nil until the first modification
@@ -46,23 +49,23 @@ type node[V any] struct {
 }
 
 // covers reports whether oid is in the node's range.
-func (n *node[V]) covers(oid OID) bool {
+func covers[V any](n *node[V], oid OID) bool {
 	shift := slotBits * (uint(n.level) + 1)
 	return oid>>shift == n.first>>shift
 }
 
-// The method "at" locates the slot for oid. It returns the slot's index i in n.items or n.children, and the slot's
+// slotOf locates the slot for oid. It returns the slot's index i in n.items or n.children, and the slot's
 // bit in n.occupied. If the slot is empty, the last result is false and i is the insertion point.
-func (n *node[V]) at(oid OID) (i int, bit uint64, found bool) {
+func slotOf[V any](n *node[V], oid OID) (i int, bit uint64, found bool) {
 	bit = 1 << (oid >> (slotBits * uint(n.level)) % fanout)
 	return bits.OnesCount64(n.occupied & (bit - 1)), bit, n.occupied&bit != 0
 }
 
-func (t *dense[V]) fork() dense[V] { return dense[V]{root: t.root} }
+func denseFork[V any](t dense[V]) dense[V] { return dense[V]{root: t.root} }
 
-func (t *dense[V]) get(oid OID) (v V, ok bool) {
-	for n := t.root; n != nil && n.covers(oid); {
-		i, _, found := n.at(oid)
+func denseGet[V any](t dense[V], oid OID) (v V, ok bool) {
+	for n := t.root; n != nil && covers(n, oid); {
+		i, _, found := slotOf(n, oid)
 		if !found {
 			return v, false
 		}
@@ -74,16 +77,16 @@ func (t *dense[V]) get(oid OID) (v V, ok bool) {
 	return v, false
 }
 
-func (t *dense[V]) put(oid OID, v V) {
+func densePut[V any](t *dense[V], oid OID, v V) {
 	if t.owner == nil {
 		t.owner = &owner{}
 	}
-	t.root = t.set(t.root, oid, v)
+	t.root = setEntry(t, t.root, oid, v)
 }
 
-// own returns a writable version of the tree node n. If the node belongs to the map t, the result is n itself.
+// ownNode returns a writable version of the tree node n. If the node belongs to the map t, the result is n itself.
 // Otherwise it is a copy.
-func (t *dense[V]) own(n *node[V]) *node[V] {
+func ownNode[V any](t *dense[V], n *node[V]) *node[V] {
 	if n.owner == t.owner {
 		return n
 	}
@@ -92,24 +95,24 @@ func (t *dense[V]) own(n *node[V]) *node[V] {
 	return &next
 }
 
-// set adds or replaces an entry in the subtree n and returns the subtree's new root.
-func (t *dense[V]) set(n *node[V], oid OID, v V) *node[V] {
-	if n == nil || !n.covers(oid) {
+// setEntry adds or replaces an entry in the subtree n and returns the subtree's new root.
+func setEntry[V any](t *dense[V], n *node[V], oid OID, v V) *node[V] {
+	if n == nil || !covers(n, oid) {
 		run := &node[V]{owner: t.owner, first: oid &^ (fanout - 1), occupied: 1 << (oid % fanout), count: 1, items: []V{v}}
 		if n == nil {
 			return run
 		}
-		return t.join(n, run)
+		return joinNodes(t, n, run)
 	}
-	n = t.own(n)
-	i, bit, found := n.at(oid)
+	n = ownNode(t, n)
+	i, bit, found := slotOf(n, oid)
 	switch {
 	case n.level > 0 && found:
 		before := n.children[i].count
-		n.children[i] = t.set(n.children[i], oid, v)
+		n.children[i] = setEntry(t, n.children[i], oid, v)
 		n.count += n.children[i].count - before
 	case n.level > 0:
-		n.children = slices.Insert(n.children, i, t.set(nil, oid, v))
+		n.children = slices.Insert(n.children, i, setEntry(t, nil, oid, v))
 		n.occupied |= bit
 		n.count++
 	case found:
@@ -122,18 +125,18 @@ func (t *dense[V]) set(n *node[V], oid OID, v V) *node[V] {
 	return n
 }
 
-// join returns a new parent for two nodes with disjoint ranges.
-func (t *dense[V]) join(a, b *node[V]) *node[V] {
+// joinNodes returns a new parent for two nodes with disjoint ranges.
+func joinNodes[V any](t *dense[V], a, b *node[V]) *node[V] {
 	if a.first > b.first {
 		a, b = b, a
 	}
 	p := &node[V]{owner: t.owner, first: a.first, level: max(a.level, b.level), count: a.count + b.count, children: []*node[V]{a, b}}
-	for !p.covers(b.first) {
+	for !covers(p, b.first) {
 		p.level++
 	}
 	p.first = firstOf(a.first, p.level)
 	for _, c := range p.children {
-		_, bit, _ := p.at(c.first)
+		_, bit, _ := slotOf(p, c.first)
 		p.occupied |= bit
 	}
 	return p
@@ -145,26 +148,26 @@ func firstOf(oid OID, level uint8) OID {
 	return oid >> shift << shift
 }
 
-func (t *dense[V]) delete(oid OID) {
-	if _, there := t.get(oid); !there {
+func denseDelete[V any](t *dense[V], oid OID) {
+	if _, there := denseGet(*t, oid); !there {
 		return
 	}
 	if t.owner == nil {
 		t.owner = &owner{}
 	}
-	t.root = t.unset(t.root, oid)
+	t.root = unsetEntry(t, t.root, oid)
 }
 
-// unset removes an existing entry from the subtree n and returns the subtree's new root, or nil if it became empty.
-func (t *dense[V]) unset(n *node[V], oid OID) *node[V] {
+// unsetEntry removes an existing entry from the subtree n and returns the subtree's new root, or nil if it is empty.
+func unsetEntry[V any](t *dense[V], n *node[V], oid OID) *node[V] {
 	if n.count == 1 {
 		return nil
 	}
-	i, bit, _ := n.at(oid)
+	i, bit, _ := slotOf(n, oid)
 	if n.level > 0 && len(n.children) == 2 && n.children[i].count == 1 {
 		return n.children[1-i]
 	}
-	n = t.own(n)
+	n = ownNode(t, n)
 	n.count--
 	switch {
 	case n.level == 0:
@@ -174,28 +177,28 @@ func (t *dense[V]) unset(n *node[V], oid OID) *node[V] {
 		n.children = slices.Delete(n.children, i, i+1)
 		n.occupied &^= bit
 	default:
-		n.children[i] = t.unset(n.children[i], oid)
+		n.children[i] = unsetEntry(t, n.children[i], oid)
 	}
 	return n
 }
 
-func (t *dense[V]) len() int {
+func denseLen[V any](t dense[V]) int {
 	if t.root == nil {
 		return 0
 	}
 	return t.root.count
 }
 
-// all yields the entries in OID order. yield must not modify the map.
-func (t *dense[V]) all(yield func(OID, V) bool) {
+// denseAll yields the entries in OID order. yield must not modify the map.
+func denseAll[V any](t dense[V], yield func(OID, V) bool) {
 	if t.root != nil {
-		t.root.all(yield)
+		nodeAll(t.root, yield)
 	}
 }
 
-func (n *node[V]) all(yield func(OID, V) bool) bool {
+func nodeAll[V any](n *node[V], yield func(OID, V) bool) bool {
 	for _, c := range n.children {
-		if !c.all(yield) {
+		if !nodeAll(c, yield) {
 			return false
 		}
 	}
@@ -222,14 +225,14 @@ func differences[V any](a, b *node[V], same func(V, V) bool, before, now func(V)
 	switch {
 	case a == b:
 	case a == nil:
-		b.all(func(_ OID, v V) bool { now(v); return true })
+		nodeAll(b, func(_ OID, v V) bool { now(v); return true })
 	case b == nil:
-		a.all(func(_ OID, v V) bool { before(v); return true })
+		nodeAll(a, func(_ OID, v V) bool { before(v); return true })
 	case a.first == b.first && a.level == b.level:
 		diffSameRange(a, b, same, before, now)
-	case a.level > b.level && a.covers(b.first):
+	case a.level > b.level && covers(a, b.first):
 		diffNested(a, b, func(x, y *node[V]) { differences(x, y, same, before, now) })
-	case b.level > a.level && b.covers(a.first):
+	case b.level > a.level && covers(b, a.first):
 		diffNested(b, a, func(y, x *node[V]) { differences(x, y, same, before, now) })
 	default:
 		differences(a, nil, same, before, now)
@@ -269,7 +272,7 @@ func diffSameRange[V any](a, b *node[V], same func(V, V) bool, before, now func(
 // diffNested compares two tree nodes when the OID range of the outer node contains the range of the inner node. It
 // is a helper of the function differences.
 func diffNested[V any](outer, inner *node[V], compare func(ofOuter, ofInner *node[V])) {
-	at, _, found := outer.at(inner.first)
+	at, _, found := slotOf(outer, inner.first)
 	for i, c := range outer.children {
 		if found && i == at {
 			compare(c, inner)

@@ -23,15 +23,15 @@ func TestDenseIsAMap(t *testing.T) {
 	check := func(s *state) {
 		t.Helper()
 		var have []OID
-		s.table.all(func(oid OID, v int) bool {
+		denseAll(s.table, func(oid OID, v int) bool {
 			if s.twin[oid] != v {
 				t.Fatalf("%d: %d, not %d", oid, v, s.twin[oid])
 			}
 			have = append(have, oid)
 			return true
 		})
-		if want := slices.Sorted(maps.Keys(s.twin)); !slices.Equal(have, want) || s.table.len() != len(want) {
-			t.Fatalf("%v, not %v; %d", have, want, s.table.len())
+		if want := slices.Sorted(maps.Keys(s.twin)); !slices.Equal(have, want) || denseLen(s.table) != len(want) {
+			t.Fatalf("%v, not %v; %d", have, want, denseLen(s.table))
 		}
 	}
 	for step := range 20_000 {
@@ -43,14 +43,14 @@ func TestDenseIsAMap(t *testing.T) {
 		}
 		switch n := rng.IntN(100); {
 		case n < 55:
-			s.table.put(oid, step)
+			densePut(&s.table, oid, step)
 			s.twin[oid] = step
 		case n < 99:
-			s.table.delete(oid)
+			denseDelete(&s.table, oid)
 			delete(s.twin, oid)
 		default: // A published map must not be modified, so both sides continue with a fork.
-			next := state{s.table.fork(), maps.Clone(s.twin)}
-			s.table = s.table.fork()
+			next := state{denseFork(s.table), maps.Clone(s.twin)}
+			s.table = denseFork(s.table)
 			if len(states) < 5 {
 				states = append(states, next)
 			} else {
@@ -58,7 +58,7 @@ func TestDenseIsAMap(t *testing.T) {
 				states[0] = next
 			}
 		}
-		if v, ok := states[i].table.get(oid); v != states[i].twin[oid] || ok != (v != 0 || hasKey(states[i].twin, oid)) {
+		if v, ok := denseGet(states[i].table, oid); v != states[i].twin[oid] || ok != (v != 0 || hasKey(states[i].twin, oid)) {
 			t.Fatalf("%d: %d %v", oid, v, ok)
 		}
 	}
@@ -93,12 +93,12 @@ func TestNamesAreInOrder(t *testing.T) {
 			key := relationName(r.Schema, r.Name)
 			if old, there := twin[key]; there && rng.IntN(2) == 0 {
 				d.relationNames.delete(d.RelationByOID, old)
-				d.sequences.delete(old.Key().OID)
+				denseDelete(&d.sequences, old.Key().OID)
 				delete(twin, key)
 			} else if !there {
 				next++
 				r.OID = next
-				d.sequences.put(r.OID, r)
+				densePut(&d.sequences, r.OID, r)
 				d.relationNames.put(d.RelationByOID, r)
 				twin[key] = r
 			}
@@ -114,7 +114,7 @@ func TestNamesAreInOrder(t *testing.T) {
 		for _, key := range slices.Sorted(maps.Keys(twin)) {
 			if rng.IntN(10) > 0 {
 				d.relationNames.delete(d.RelationByOID, twin[key])
-				d.sequences.delete(twin[key].Key().OID)
+				denseDelete(&d.sequences, twin[key].Key().OID)
 				delete(twin, key)
 			}
 		}
@@ -144,10 +144,12 @@ func TestPagesOfNamesAreFull(t *testing.T) {
 	d := &Database{}
 	for i := range n {
 		r := &Sequence{OID: OID(i + 1), Schema: 1, Name: fmt.Sprintf("s%06d", i)}
-		d.sequences.put(r.OID, r)
+		densePut(&d.sequences, r.OID, r)
 		d.relationNames.put(d.RelationByOID, r)
 	}
-	if pages := d.relationNames.pages.m.Len(); pages != n/pageLength {
+	pages := 0
+	tableAll(d.relationNames.pages, func(string, *page) bool { pages++; return true })
+	if pages != n/pageLength {
 		t.Errorf("%d pages", pages)
 	}
 }
@@ -208,27 +210,27 @@ func TestDenseHasOneForm(t *testing.T) {
 	for range 200 {
 		var a dense[int]
 		for i := range rng.IntN(300) {
-			a.put(oid(), i)
+			densePut(&a, oid(), i)
 		}
-		b, twin := a.fork(), map[OID]int{}
-		a.all(func(oid OID, v int) bool { twin[oid] = v; return true })
+		b, twin := denseFork(a), map[OID]int{}
+		denseAll(a, func(oid OID, v int) bool { twin[oid] = v; return true })
 		was := maps.Clone(twin)
 		for i := range rng.IntN(300) {
 			if keys := slices.Sorted(maps.Keys(twin)); len(keys) > 0 && rng.IntN(2) == 0 {
 				gone := keys[rng.IntN(len(keys))]
-				b.delete(gone)
+				denseDelete(&b, gone)
 				delete(twin, gone)
 				continue
 			}
 			x := oid()
-			b.put(x, 1000+i)
+			densePut(&b, x, 1000+i)
 			twin[x] = 1000 + i
 		}
 		var fresh dense[int]
 		for x, v := range twin { // insert in random order
-			fresh.put(x, v)
+			densePut(&fresh, x, v)
 		}
-		if !sameNodes(b.root, fresh.root) || b.len() != len(twin) {
+		if !sameNodes(b.root, fresh.root) || denseLen(b) != len(twin) {
 			t.Fatal("equal tables have different nodes")
 		}
 		var gone, come, wantGone, wantCome []int

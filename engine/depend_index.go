@@ -18,7 +18,7 @@ type dependIndex struct {
 }
 
 func (x *dependIndex) fork() dependIndex {
-	return dependIndex{users: x.users.fork(), constraintNames: x.constraintNames.fork()}
+	return dependIndex{users: x.users.fork(), constraintNames: tableFork(x.constraintNames)}
 }
 
 // update adds an object to the index if by is +1, and removes it if by is -1.
@@ -35,10 +35,10 @@ func (x *dependIndex) update(o Object, by int) {
 		o.eachType(note)
 		for i := range o.Constraints {
 			key := relationName(o.Schema, o.Constraints[i].Name)
-			if n, _ := x.constraintNames.get(key); n+by == 0 {
-				x.constraintNames.delete(key)
+			if n, _ := tableGet(x.constraintNames, key); n+by == 0 {
+				tableDelete(&x.constraintNames, key)
 			} else {
-				x.constraintNames.put(key, n+by)
+				tablePut(&x.constraintNames, key, n+by)
 			}
 		}
 	case *Index:
@@ -114,7 +114,7 @@ func eachTypeIn(text string, visit func(OID)) {
 
 // HasConstraint reports whether a table in the schema has a constraint with the given name.
 func (d *Database) HasConstraint(schema OID, name string) bool {
-	_, ok := d.depends.constraintNames.get(relationName(schema, name))
+	_, ok := tableGet(d.depends.constraintNames, relationName(schema, name))
 	return ok
 }
 
@@ -123,10 +123,10 @@ func (d *Database) HasConstraint(schema OID, name string) bool {
 func (d *Database) TablesUsing(types ...OID) (list []*Table) {
 	for _, typ := range types {
 		d.depends.users.of(typ, func(user OID) bool {
-			if i, ok := d.indexes.get(user); ok {
+			if i, ok := denseGet(d.indexes, user); ok {
 				user = i.Table
 			}
-			if t, ok := d.tables.get(user); ok {
+			if t, ok := denseGet(d.tables, user); ok {
 				list = append(list, t)
 			}
 			return true
@@ -139,7 +139,7 @@ func (d *Database) TablesUsing(types ...OID) (list []*Table) {
 // DomainsUsing returns the domains that use a type or a sequence directly, in OID order.
 func (d *Database) DomainsUsing(oid OID) (list []*Type) {
 	d.depends.users.of(oid, func(user OID) bool {
-		if t, ok := d.types.get(user); ok && t.Domain != nil {
+		if t, ok := denseGet(d.types, user); ok && t.Domain != nil {
 			list = append(list, t)
 		}
 		return true
@@ -163,11 +163,11 @@ func (d *Database) ObjectsOf(role OID) (list []Object) {
 		return missing > 0
 	}
 	d.depends.users.of(role, func(user OID) bool {
-		if t, ok := d.tables.get(user); ok {
+		if t, ok := denseGet(d.tables, user); ok {
 			add(t)
-		} else if t, ok := d.types.get(user); ok {
+		} else if t, ok := denseGet(d.types, user); ok {
 			add(t)
-		} else if f, ok := d.functions.get(user); ok {
+		} else if f, ok := denseGet(d.functions, user); ok {
 			add(f)
 		}
 		return true

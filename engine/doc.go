@@ -48,4 +48,13 @@
 //
 // CREATE DATABASE and DROP DATABASE are separate commands, CreateDatabase and DropDatabase. To rename a database or
 // change its owner, Put its DatabaseInfo.
+//
+// # Build time
+//
+// When a package uses a type, the Go compiler loads every type that it can reach through fields and method
+// signatures, exported or not. If it finds an instance of a generic type, it compiles all methods of that instance
+// again, with the generic functions that they call. The catalog has about 25 such instances and as many importers.
+// Methods on its containers (dense, node and table) would more than double the time to rebuild seqd after a change in
+// this package. Their operations are therefore generic functions, which are compiled only where they are called.
+// TestImportersCompileNoGenericMethods enforces this.
 package engine

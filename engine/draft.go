@@ -21,7 +21,7 @@ func open(c *Catalog, database OID) *draft {
 		return nil
 	}
 	v := &draft{c.fork(), d.fork()}
-	v.c.databases.put(database, v.d)
+	densePut(&v.c.databases, database, v.d)
 	return v
 }
 
@@ -29,19 +29,19 @@ func open(c *Catalog, database OID) *draft {
 func (v *draft) get(k Key) (o Object) {
 	switch k.Class {
 	case ClassRole:
-		o = found(v.c.roles.get(k.OID))
+		o = found(tableGet(v.c.roles, k.OID))
 	case ClassMembership:
-		o = found(v.c.memberships.get(pair(k.OID, k.Second)))
+		o = found(tableGet(v.c.memberships, pair(k.OID, k.Second)))
 	case ClassSetting:
-		o = found(v.c.settings.get(pair(k.OID, k.Second)))
+		o = found(tableGet(v.c.settings, pair(k.OID, k.Second)))
 	case ClassDatabase:
-		if d, ok := v.c.databases.get(k.OID); ok {
+		if d, ok := denseGet(v.c.databases, k.OID); ok {
 			o = &d.DatabaseInfo
 		}
 	case ClassSharedComment, ClassSharedSecurityLabel:
 		o = v.c.notes.find(k)
 	case ClassSchema:
-		o = found(v.d.schemas.get(k.OID))
+		o = found(denseGet(v.d.schemas, k.OID))
 	case ClassRelation:
 		if r, ok := v.d.RelationByOID(k.OID); ok {
 			o = r
@@ -49,9 +49,9 @@ func (v *draft) get(k Key) (o Object) {
 	case ClassDefaultACL:
 		o = found(v.d.defaultACL(k))
 	case ClassType:
-		o = found(v.d.types.get(k.OID))
+		o = found(denseGet(v.d.types, k.OID))
 	case ClassFunction:
-		o = found(v.d.functions.get(k.OID))
+		o = found(denseGet(v.d.functions, k.OID))
 	case ClassComment, ClassSecurityLabel:
 		o = v.d.notes.find(k)
 	}
@@ -75,33 +75,33 @@ func found[T Object](o T, ok bool) Object {
 func (v *draft) put(o Object) {
 	switch o := o.(type) {
 	case *Role:
-		v.c.roles.put(o.OID, o)
-		v.c.roleNames.put(o.Name, o.OID)
+		tablePut(&v.c.roles, o.OID, o)
+		tablePut(&v.c.roleNames, o.Name, o.OID)
 	case *Membership:
-		v.c.memberships.put(pair(o.Role, o.Member), o)
+		tablePut(&v.c.memberships, pair(o.Role, o.Member), o)
 		v.c.memberOf.add(o.Member, o.Role)
 	case *Setting:
-		v.c.settings.put(pair(o.Database, o.Role), o)
+		tablePut(&v.c.settings, pair(o.Database, o.Role), o)
 	case *DatabaseInfo:
 		d := v.database(o.OID)
 		d.DatabaseInfo = *o
-		v.c.databaseNames.put(o.Name, o.OID)
+		tablePut(&v.c.databaseNames, o.Name, o.OID)
 	case *Comment, *SecurityLabel:
 		v.notes(o.Key()).add(o)
 	case *Schema:
-		v.d.schemas.put(o.OID, o)
+		densePut(&v.d.schemas, o.OID, o)
 	case *DefaultACL:
-		v.d.defaultACLs.put(o.OID, o)
+		densePut(&v.d.defaultACLs, o.OID, o)
 	case *Sequence:
-		v.d.sequences.put(o.OID, o)
+		densePut(&v.d.sequences, o.OID, o)
 	case *Table:
-		v.d.tables.put(o.OID, o)
+		densePut(&v.d.tables, o.OID, o)
 	case *Index:
-		v.d.indexes.put(o.OID, o)
+		densePut(&v.d.indexes, o.OID, o)
 	case *Type:
-		v.d.types.put(o.OID, o)
+		densePut(&v.d.types, o.OID, o)
 	case *Function:
-		v.d.functions.put(o.OID, o)
+		densePut(&v.d.functions, o.OID, o)
 	}
 	v.c.countRoleBytes(o, +1)
 	v.link(o)
@@ -112,12 +112,12 @@ func (v *draft) database(oid OID) *Database {
 	if oid == v.d.OID {
 		return v.d
 	}
-	d, ok := v.c.databases.get(oid)
+	d, ok := denseGet(v.c.databases, oid)
 	if !ok {
 		d = &Database{}
 	}
 	d = d.fork()
-	v.c.databases.put(oid, d)
+	densePut(&v.c.databases, oid, d)
 	return d
 }
 
@@ -134,9 +134,9 @@ func (v *draft) link(o Object) {
 	v.d.depends.update(o, +1)
 	switch o := o.(type) {
 	case *Schema:
-		v.d.schemaNames.put(o.Name, o.OID)
+		tablePut(&v.d.schemaNames, o.Name, o.OID)
 	case *DefaultACL:
-		v.d.defaultKeys.put(defaultKey(o.Key()), o.OID)
+		tablePut(&v.d.defaultKeys, defaultKey(o.Key()), o.OID)
 	case *Sequence:
 		if o.OwnedBy.Table != 0 {
 			v.d.owned.add(o.OwnedBy.Table, o.OID)
@@ -151,7 +151,7 @@ func (v *draft) link(o Object) {
 	case *Index:
 		v.d.indexed.add(o.Table, o.OID)
 	case *Type:
-		v.d.typeNames.put(relationName(o.Schema, o.Name), o.OID)
+		tablePut(&v.d.typeNames, relationName(o.Schema, o.Name), o.OID)
 	}
 	if r, ok := o.(Relation); ok {
 		v.d.relationNames.put(v.d.RelationByOID, r)
@@ -171,9 +171,9 @@ func (v *draft) unlink(o Object) {
 	}
 	switch o := o.(type) {
 	case *Schema:
-		v.d.schemaNames.delete(o.Name)
+		tableDelete(&v.d.schemaNames, o.Name)
 	case *DefaultACL:
-		v.d.defaultKeys.delete(defaultKey(o.Key()))
+		tableDelete(&v.d.defaultKeys, defaultKey(o.Key()))
 	case *Sequence:
 		if o.OwnedBy.Table != 0 {
 			v.d.owned.remove(o.OwnedBy.Table, o.OID)
@@ -188,7 +188,7 @@ func (v *draft) unlink(o Object) {
 	case *Index:
 		v.d.indexed.remove(o.Table, o.OID)
 	case *Type:
-		v.d.typeNames.delete(relationName(o.Schema, o.Name))
+		tableDelete(&v.d.typeNames, relationName(o.Schema, o.Name))
 	}
 	v.d.depends.update(o, -1)
 }
@@ -217,31 +217,31 @@ func (v *draft) remove(o Object) {
 	v.c.countRoleBytes(o, -1)
 	switch o := o.(type) {
 	case *Role:
-		v.c.roles.delete(o.OID)
-		v.c.roleNames.delete(o.Name)
+		tableDelete(&v.c.roles, o.OID)
+		tableDelete(&v.c.roleNames, o.Name)
 	case *Membership:
-		v.c.memberships.delete(pair(o.Role, o.Member))
+		tableDelete(&v.c.memberships, pair(o.Role, o.Member))
 		v.c.memberOf.remove(o.Member, o.Role)
 	case *Setting:
-		v.c.settings.delete(pair(o.Database, o.Role))
+		tableDelete(&v.c.settings, pair(o.Database, o.Role))
 	case *DatabaseInfo:
-		v.c.databaseNames.delete(o.Name) // the database's contents are kept
+		tableDelete(&v.c.databaseNames, o.Name) // the database's contents are kept
 	case *Comment, *SecurityLabel:
 		v.notes(o.Key()).remove(o.Key())
 	case *Schema:
-		v.d.schemas.delete(o.OID)
+		denseDelete(&v.d.schemas, o.OID)
 	case *DefaultACL:
-		v.d.defaultACLs.delete(o.OID)
+		denseDelete(&v.d.defaultACLs, o.OID)
 	case *Sequence:
-		v.d.sequences.delete(o.OID)
+		denseDelete(&v.d.sequences, o.OID)
 	case *Table:
-		v.d.tables.delete(o.OID)
+		denseDelete(&v.d.tables, o.OID)
 	case *Index:
-		v.d.indexes.delete(o.OID)
+		denseDelete(&v.d.indexes, o.OID)
 	case *Type:
-		v.d.types.delete(o.OID)
+		denseDelete(&v.d.types, o.OID)
 	case *Function:
-		v.d.functions.delete(o.OID)
+		denseDelete(&v.d.functions, o.OID)
 	}
 }
 
@@ -253,7 +253,7 @@ func (v *draft) replace(was, is *Sequence) {
 		v.mention(is, +1)
 	}
 	v.d.indexOffline(is.OID, was.Offline(), is.Offline())
-	v.d.sequences.put(is.OID, is)
+	densePut(&v.d.sequences, is.OID, is)
 }
 
 // detach removes the objects that are attached to a dropped object, such as its comments. The type Drop has the
@@ -337,11 +337,11 @@ func (v *draft) mention(o Object, by int) {
 		counts = &v.c.mentions
 	}
 	for _, role := range rolesOf(o) {
-		n, _ := counts.get(role)
+		n, _ := tableGet(*counts, role)
 		if n += by; n == 0 {
-			counts.delete(role)
+			tableDelete(counts, role)
 		} else {
-			counts.put(role, n)
+			tablePut(counts, role, n)
 		}
 	}
 }

@@ -41,8 +41,8 @@ func (t *Tx) SavepointBytes() int64 {
 
 // EachTable calls f with the rows of each table in each database.
 func (c *Contents) EachTable(f func(database OID, rows *Rows)) {
-	c.rows.all(func(database OID, tables dense[*Rows]) bool {
-		tables.all(func(_ OID, r *Rows) bool {
+	denseAll(c.rows, func(database OID, tables dense[*Rows]) bool {
+		denseAll(tables, func(_ OID, r *Rows) bool {
 			f(database, r)
 			return true
 		})

@@ -132,15 +132,15 @@ func ErrFunctionExists(name string) *sqlstate.Error {
 }
 
 // FunctionByOID returns the user-defined function or procedure with the given OID.
-func (d *Database) FunctionByOID(oid OID) (*Function, bool) { return d.functions.get(oid) }
+func (d *Database) FunctionByOID(oid OID) (*Function, bool) { return denseGet(d.functions, oid) }
 
 // Functions yields all user-defined functions and procedures in OID order.
 func (d *Database) Functions(yield func(*Function) bool) {
-	d.functions.all(func(_ OID, f *Function) bool { return yield(f) })
+	denseAll(d.functions, func(_ OID, f *Function) bool { return yield(f) })
 }
 
 // FunctionCount returns the number of user-defined functions and procedures.
-func (d *Database) FunctionCount() int { return d.functions.len() }
+func (d *Database) FunctionCount() int { return denseLen(d.functions) }
 
 // FunctionsNamed returns the functions and procedures with the given schema and name, in OID order. If schema is
 // InvalidOID, it searches all schemas.
@@ -149,7 +149,7 @@ func (d *Database) FunctionsNamed(schema OID, name string) (list []*Function) {
 		return nil
 	}
 	d.named.of(functionNameKey(schema, name), func(oid OID) bool {
-		if f, ok := d.functions.get(oid); ok && f.Name == name && (schema == InvalidOID || f.Schema == schema) {
+		if f, ok := denseGet(d.functions, oid); ok && f.Name == name && (schema == InvalidOID || f.Schema == schema) {
 			list = append(list, f)
 		}
 		return true

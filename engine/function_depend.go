@@ -78,7 +78,7 @@ func (d *Database) FunctionsUsing(oid OID) (list []*Function) {
 		return nil
 	}
 	d.depends.users.of(oid, func(user OID) bool {
-		if f, ok := d.functions.get(user); ok {
+		if f, ok := denseGet(d.functions, user); ok {
 			list = append(list, f)
 		}
 		return true
@@ -136,13 +136,13 @@ func (d *Database) functionRefsExist(f *Function) bool {
 	ok := d.typesExist(f.Types()...) && d.bodyRefsExist(f)
 	for _, typ := range f.Types() {
 		if table, _ := TypedTable(typ); table != InvalidOID {
-			_, found := d.tables.get(table)
+			_, found := denseGet(d.tables, table)
 			ok = ok && found
 		}
 	}
 	for i := range f.Params {
 		for _, oid := range FunctionsIn(f.Params[i].Default) {
-			_, found := d.functions.get(oid)
+			_, found := denseGet(d.functions, oid)
 			ok = ok && found
 		}
 	}

@@ -109,7 +109,7 @@ func TestCachedTemporaryCatalog(t *testing.T) {
 				return true
 			})
 		}
-		return append(list, fmt.Sprint(d.sequences.len(), d.tables.len(), d.notes.len()))
+		return append(list, fmt.Sprint(denseLen(d.sequences), denseLen(d.tables), denseLen(d.notes.dense)))
 	}
 	var previous *Table
 	for i := range 10 {

@@ -71,7 +71,7 @@ func addDatabase(c *Catalog, info DatabaseInfo) {
 	info.Owner, info.ConnectionLimit, info.Version = BootstrapSuperuser, -1, firstVersion
 	d := &Database{DatabaseInfo: info}
 	v := &draft{c: c, d: d}
-	c.databases.put(info.OID, d)
+	densePut(&c.databases, info.OID, d)
 	v.put(&info)
 	addSchemas(d)
 }

@@ -52,7 +52,7 @@ func (s *Store) KeyUsage() counters.Usage { return s.keyUsage }
 
 // DatabaseKeyUsage returns the size of the keys and requests of one database, in constant time.
 func (s *Store) DatabaseKeyUsage(database OID) counters.Usage {
-	d, _ := s.keys.get(database)
+	d, _ := denseGet(s.keys, database)
 	return d.usage
 }
 
@@ -85,8 +85,8 @@ func (s *Store) Counters(id SequenceID) *counters.Set {
 
 // set returns the set of a sequence, which can be nil, and reports whether s may modify it in place.
 func (s *Store) set(id SequenceID) (set *counters.Set, owned bool) {
-	d, _ := s.keys.get(id.Database)
-	if o, ok := d.sets.get(id.Sequence); ok {
+	d, _ := denseGet(s.keys, id.Database)
+	if o, ok := denseGet(d.sets, id.Sequence); ok {
 		return o.set, s.owner != nil && o.owner == s.owner
 	}
 	if id.Sequence < d.suspendedBelow {
@@ -115,12 +115,12 @@ func (s *Store) putSet(id SequenceID, set *counters.Set, before counters.Usage) 
 	if s.owner == nil {
 		s.owner = &owner{}
 	}
-	d, _ := s.keys.get(id.Database)
+	d, _ := denseGet(s.keys, id.Database)
 	d.sets.owner = s.owner
 	if set == nil || set.IsZero() && id.Sequence >= d.suspendedBelow {
-		d.sets.delete(id.Sequence)
-	} else if o, ok := d.sets.get(id.Sequence); !ok || o.set != set {
-		d.sets.put(id.Sequence, &ownedSet{s.owner, set})
+		denseDelete(&d.sets, id.Sequence)
+	} else if o, ok := denseGet(d.sets, id.Sequence); !ok || o.set != set {
+		densePut(&d.sets, id.Sequence, &ownedSet{s.owner, set})
 	}
 	d.usage = d.usage.Plus(set.Usage()).Minus(before)
 	s.putDatabaseKeys(id.Database, d)
@@ -130,9 +130,9 @@ func (s *Store) putSet(id SequenceID, set *counters.Set, before counters.Usage) 
 func (s *Store) putDatabaseKeys(database OID, d databaseKeys) {
 	s.keyUsage = s.keyUsage.Plus(d.usage).Minus(s.DatabaseKeyUsage(database))
 	if d.sets.root == nil && d.suspendedBelow == 0 {
-		s.keys.delete(database)
+		denseDelete(&s.keys, database)
 	} else {
-		s.keys.put(database, d)
+		densePut(&s.keys, database, d)
 	}
 }
 
@@ -140,9 +140,9 @@ func (s *Store) putDatabaseKeys(database OID, d databaseKeys) {
 // accept the total of the set's database. The callback may change the set.
 func (s *Store) eachSet(filter func(counters.Usage) bool, visit func(SequenceID, *Sequence, *counters.Set)) {
 	var sets []StoredSet
-	s.keys.all(func(database OID, d databaseKeys) bool {
+	denseAll(s.keys, func(database OID, d databaseKeys) bool {
 		if filter(d.usage) {
-			d.sets.all(func(oid OID, o *ownedSet) bool {
+			denseAll(d.sets, func(oid OID, o *ownedSet) bool {
 				if filter(o.set.Usage()) {
 					sets = append(sets, StoredSet{SequenceID{database, oid}, o.set})
 				}
@@ -251,7 +251,7 @@ func (s *Store) SuspendKeys() (suspended []*Database) {
 	}
 	for db := range s.catalog.Databases {
 		if db.HasKeysExtension() && db.SequenceCount() > 0 {
-			d, _ := s.keys.get(db.OID)
+			d, _ := denseGet(s.keys, db.OID)
 			d.suspendedBelow = s.catalog.NextOID()
 			s.putDatabaseKeys(db.OID, d)
 			suspended = append(suspended, db)

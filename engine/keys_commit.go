@@ -17,7 +17,7 @@ type keyDraft struct {
 
 // draftKeys validates the effects of a Commit on keys and computes the new sets. It does not modify s.
 func (s *Store) draftKeys(c *Commit, db *Database) (*keyDraft, *sqlstate.Error) {
-	if _, has := s.keys.get(c.Database); !has && len(c.Keys) == 0 {
+	if _, has := denseGet(s.keys, c.Database); !has && len(c.Keys) == 0 {
 		return nil, nil
 	}
 	d := &keyDraft{store: s, c: c, db: db, clear: c.ClearKeys || !db.HasKeysExtension(), sets: map[OID]*counters.Set{}}

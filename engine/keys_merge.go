@@ -79,9 +79,9 @@ func (s *Store) SlowOnKeys(c Command) bool {
 		}
 	case *Tick:
 		sets := 0
-		s.keys.all(func(_ OID, d databaseKeys) bool {
+		denseAll(s.keys, func(_ OID, d databaseKeys) bool {
 			if hasRequests(d.usage) {
-				sets += d.sets.len()
+				sets += denseLen(d.sets)
 			}
 			return true
 		})
@@ -93,10 +93,10 @@ func (s *Store) SlowOnKeys(c Command) bool {
 // mergeKeys is the part of Merge that concerns keys. It starts from the keys of next, and adds the sets that Allocate
 // commands have changed in s since start. An Allocate never removes a set.
 func (s *Store) mergeKeys(start, next *Store) {
-	own := s.keys.fork()
-	s.keys, s.keyUsage = next.keys.fork(), next.keyUsage
-	own.all(func(database OID, now databaseKeys) bool {
-		if was, _ := start.keys.get(database); now.sets.root != nil {
+	own := denseFork(s.keys)
+	s.keys, s.keyUsage = denseFork(next.keys), next.keyUsage
+	denseAll(own, func(database OID, now databaseKeys) bool {
+		if was, _ := denseGet(start.keys, database); now.sets.root != nil {
 			changed(was.sets.root, now.sets.root, func(oid OID, o *ownedSet) {
 				id := SequenceID{database, oid}
 				old, _ := s.set(id)

@@ -19,12 +19,14 @@ type KeyOverview struct {
 // KeyOverview returns the state of all keys. Its running time depends only on the number of sequences that have keys.
 func (s *Store) KeyOverview() *KeyOverview {
 	o := &KeyOverview{catalog: s.catalog, states: map[SequenceID]KeyState{}, suspendedBelow: map[OID]OID{}}
-	for database, d := range s.keys.all {
+	denseAll(s.keys, func(database OID, d databaseKeys) bool {
 		o.suspendedBelow[database] = d.suspendedBelow
-		for oid, x := range d.sets.all {
+		denseAll(d.sets, func(oid OID, x *ownedSet) bool {
 			o.states[SequenceID{database, oid}] = KeyState{x.set.Usage(), x.set.Suspended()}
-		}
-	}
+			return true
+		})
+		return true
+	})
 	return o
 }
 

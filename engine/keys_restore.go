@@ -21,11 +21,11 @@ type Suspension struct{ Database, Below OID }
 // StoredKeys returns the state of all keys and requests. The sets are sorted by sequence and then by database, so
 // that the copies of a sequence in the branches of a database are adjacent. They are valid until s is modified.
 func (s *Store) StoredKeys() (sets []StoredSet, suspensions []Suspension) {
-	s.keys.all(func(database OID, d databaseKeys) bool {
+	denseAll(s.keys, func(database OID, d databaseKeys) bool {
 		if d.suspendedBelow != 0 {
 			suspensions = append(suspensions, Suspension{database, d.suspendedBelow})
 		}
-		d.sets.all(func(oid OID, o *ownedSet) bool {
+		denseAll(d.sets, func(oid OID, o *ownedSet) bool {
 			sets = append(sets, StoredSet{SequenceID{database, oid}, o.set})
 			return true
 		})
@@ -42,7 +42,8 @@ func (r *Restore) Keys(sets []StoredSet, suspensions []Suspension) error {
 	s := r.store
 	for _, x := range suspensions {
 		db, ok := s.catalog.DatabaseByOID(x.Database)
-		if _, repeated := s.keys.get(x.Database); !ok || repeated || !db.HasKeysExtension() || x.Below == 0 || x.Below > s.catalog.nextOID {
+		_, repeated := denseGet(s.keys, x.Database)
+		if !ok || repeated || !db.HasKeysExtension() || x.Below == 0 || x.Below > s.catalog.nextOID {
 			return fmt.Errorf("the snapshot has an invalid record of suspended sequence keys for the database with OID %d", x.Database)
 		}
 		s.putDatabaseKeys(x.Database, databaseKeys{suspendedBelow: x.Below})

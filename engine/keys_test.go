@@ -188,7 +188,7 @@ func TestDropsRemoveKeys(t *testing.T) {
 		}
 	}
 	s.expect("55000 [4]", keyCall(keyedB, "a"), inBranch)
-	if s.apply(&DropDatabase{OID: 30000, Expect: version}); s.KeyUsage() != (counters.Usage{}) || s.keys.len() != 0 {
+	if s.apply(&DropDatabase{OID: 30000, Expect: version}); s.KeyUsage() != (counters.Usage{}) || denseLen(s.keys) != 0 {
 		t.Errorf("%+v is left", s.KeyUsage())
 	}
 }

@@ -51,22 +51,22 @@ func (w *PutSequence) definesOnly() bool {
 // Invariant: since the copy was made, nothing but sequence positions and keys has changed in s. Conflicts returned
 // false for each of those positions, and KeyScope.Overlaps for each Allocate.
 func (s *Store) Merge(start, next *Store) {
-	s.catalog, s.rows, s.contents = next.catalog, next.rows.fork(), nil
-	positions := next.positions.fork()
+	s.catalog, s.rows, s.contents = next.catalog, denseFork(next.rows), nil
+	positions := tableFork(next.positions)
 	s.owner = &owner{}
-	s.positions.all(func(db OID, now dense[packed]) bool {
-		was, _ := start.positions.get(db)
-		then, there := next.positions.get(db)
+	tableAll(s.positions, func(db OID, now dense[packed]) bool {
+		was, _ := tableGet(start.positions, db)
+		then, there := tableGet(next.positions, db)
 		if now.root == was.root || !there {
 			return true
 		}
 		if then.root == was.root {
-			positions.put(db, now)
+			tablePut(&positions, db, now)
 			return true
 		}
 		then.owner = s.owner
-		changed(was.root, now.root, func(oid OID, p packed) { then.put(oid, p) })
-		positions.put(db, then)
+		changed(was.root, now.root, func(oid OID, p packed) { densePut(&then, oid, p) })
+		tablePut(&positions, db, then)
 		return true
 	})
 	s.positions = positions
@@ -81,13 +81,13 @@ func changed[V comparable](was, now *node[V], yield func(OID, V)) {
 	}
 	before := dense[V]{root: was}
 	for _, c := range now.children {
-		changed(was.within(c), c, yield)
+		changed(within(was, c), c, yield)
 	}
 	if now.level > 0 {
 		return
 	}
-	now.all(func(oid OID, p V) bool {
-		if old, ok := before.get(oid); !ok || old != p {
+	nodeAll(now, func(oid OID, p V) bool {
+		if old, ok := denseGet(before, oid); !ok || old != p {
 			yield(oid, p)
 		}
 		return true
@@ -95,11 +95,11 @@ func changed[V comparable](was, now *node[V], yield func(OID, V)) {
 }
 
 // within descends from n to the first node whose level is at most that of other, following the range of other. It
-// returns nil if n has no entries in that range. The receiver may be nil.
-func (n *node[V]) within(other *node[V]) *node[V] {
+// returns nil if n has no entries in that range. n may be nil.
+func within[V any](n *node[V], other *node[V]) *node[V] {
 	for n != nil && n.level > other.level {
-		i, _, found := n.at(other.first)
-		if !found || !n.covers(other.first) {
+		i, _, found := slotOf(n, other.first)
+		if !found || !covers(n, other.first) {
 			return nil
 		}
 		n = n.children[i]

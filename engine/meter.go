@@ -9,14 +9,14 @@ import (
 // version of a tree shares nodes with the previous one. The counts let a meter visit only the nodes that differ.
 type references[V any] map[*node[V]]int
 
-// adjust adds (by = +1) or removes (by = -1) a reference to n. If n thereby becomes referenced or unreferenced, the
-// same applies to its children, and entry is called for each entry of a leaf.
-func (r *references[V]) adjust(n *node[V], by int, entry func(v V, by int)) {
+// adjustReferences adds (by = +1) or removes (by = -1) a reference to n. If n thereby becomes referenced or
+// unreferenced, the same applies to its children, and entry is called for each entry of a leaf.
+func adjustReferences[V any](r *references[V], n *node[V], by int, entry func(v V, by int)) {
 	if n == nil || !adjustCount((*map[*node[V]]int)(r), n, by) {
 		return
 	}
 	for _, child := range n.children {
-		r.adjust(child, by, entry)
+		adjustReferences(r, child, by, entry)
 	}
 	for _, v := range n.items {
 		entry(v, by)
@@ -64,10 +64,10 @@ func (m *RowMeter) adjust(c *Contents, by int) {
 		return
 	}
 	row := func(r Row, by int) { m.bytes += int64(by * RowSize(r.Values)) }
-	table := func(r *Rows, by int) { m.rows.adjust(r.root(), by, row) }
-	m.databases.adjust(c.rows.root, by, func(tables dense[*Rows], by int) {
+	table := func(r *Rows, by int) { adjustReferences(&m.rows, r.root(), by, row) }
+	adjustReferences(&m.databases, c.rows.root, by, func(tables dense[*Rows], by int) {
 		m.visited++
-		m.tables.adjust(tables.root, by, table)
+		adjustReferences(&m.tables, tables.root, by, table)
 	})
 }
 
@@ -113,13 +113,13 @@ func (m *CatalogMeter) adjust(c *Catalog, by int) {
 	if m.bytes += int64(by) * c.roleBytes; m.owners != nil {
 		m.owners[0] += int64(by) * c.roleBytes
 	}
-	m.notes.adjust(c.notes.root, by, notesOf(nil))
-	m.list.adjust(c.databases.root, by, func(d *Database, by int) {
+	adjustReferences(&m.notes, c.notes.root, by, notesOf(nil))
+	adjustReferences(&m.list, c.databases.root, by, func(d *Database, by int) {
 		if m.visited++; !adjustCount(&m.databases, d, by) {
 			return
 		}
 		m.count(d, &d.DatabaseInfo, by)
-		m.notes.adjust(d.notes.root, by, notesOf(d))
+		adjustReferences(&m.notes, d.notes.root, by, notesOf(d))
 		adjustObjects(m, d, &m.schemas, d.schemas, by)
 		adjustObjects(m, d, &m.defaultACLs, d.defaultACLs, by)
 		adjustObjects(m, d, &m.tables, d.tables, by)
@@ -131,7 +131,7 @@ func (m *CatalogMeter) adjust(c *Catalog, by int) {
 }
 
 func adjustObjects[V Object](m *CatalogMeter, d *Database, r *references[V], objects dense[V], by int) {
-	r.adjust(objects.root, by, func(o V, by int) { m.count(d, o, by) })
+	adjustReferences(r, objects.root, by, func(o V, by int) { m.count(d, o, by) })
 }
 
 // count adds or removes an object of database d, which is nil for a shared object.
@@ -183,13 +183,13 @@ func (d *Database) payerOf(oid OID) OID {
 	if r, ok := d.RelationByOID(oid); ok {
 		return d.payer(r.(Object))
 	}
-	if t, ok := d.types.get(oid); ok {
+	if t, ok := denseGet(d.types, oid); ok {
 		return t.Owner
 	}
-	if f, ok := d.functions.get(oid); ok {
+	if f, ok := denseGet(d.functions, oid); ok {
 		return f.Owner
 	}
-	if s, ok := d.schemas.get(oid); ok {
+	if s, ok := denseGet(d.schemas, oid); ok {
 		return s.Owner
 	}
 	return 0
@@ -199,12 +199,12 @@ func (d *Database) payerOf(oid OID) OID {
 // is counted once. Counting stops as soon as the size exceeds limit.
 func (c *Contents) RowBytesOwnedBy(role OID, limit int64) (bytes int64) {
 	counted := map[*Rows]bool{}
-	c.rows.all(func(database OID, tables dense[*Rows]) bool {
+	denseAll(c.rows, func(database OID, tables dense[*Rows]) bool {
 		d, ok := c.Catalog.DatabaseByOID(database)
 		if !ok {
 			return true
 		}
-		tables.all(func(table OID, r *Rows) bool {
+		denseAll(tables, func(table OID, r *Rows) bool {
 			if t, ok := d.TableByOID(table); ok && t.Owner == role && !counted[r] {
 				counted[r] = true
 				bytes += r.size()

@@ -40,16 +40,10 @@ const pageLength = 128
 // finder returns a relation by its OID.
 type finder func(OID) (Relation, bool)
 
-func (n *names) fork() names { return names{pages: n.pages.fork()} }
+func (n *names) fork() names { return names{pages: tableFork(n.pages)} }
 
 // page returns the page whose range contains name, and the key of that page.
-func (n *names) page(name string) (key string, p *page) {
-	n.pages.m.Descend(name, func(k string, at *page) bool {
-		key, p = k, at
-		return false
-	})
-	return key, p
-}
+func (n *names) page(name string) (key string, p *page) { return tableFloor(n.pages, name) }
 
 // search returns the position of a relation in the page. If the relation is not found, it returns the insertion
 // point and false.
@@ -109,7 +103,7 @@ func (n *names) put(by finder, r Relation) {
 		p.list = slices.Insert(p.list, i, oid)
 		n.recent.i++
 	case i == pageLength: // Start a new page instead of splitting, so that names inserted in order fill every page.
-		n.pages.put(relationName(schema, name), &page{owner: n.owner, list: []OID{oid}})
+		tablePut(&n.pages, relationName(schema, name), &page{owner: n.owner, list: []OID{oid}})
 	default:
 		const half = pageLength / 2
 		middle, _ := by(p.list[half])
@@ -120,8 +114,8 @@ func (n *names) put(by finder, r Relation) {
 			right = slices.Insert(right, i-half, oid)
 		}
 		schema, name := middle.Where()
-		n.pages.put(key, &page{owner: n.owner, list: left})
-		n.pages.put(relationName(schema, name), &page{owner: n.owner, list: right})
+		tablePut(&n.pages, key, &page{owner: n.owner, list: left})
+		tablePut(&n.pages, relationName(schema, name), &page{owner: n.owner, list: right})
 		n.recent = place{}
 	}
 }
@@ -141,7 +135,7 @@ func (n *names) ownRecent() *page {
 	default:
 		return at.p
 	}
-	n.pages.put(at.key, at.p)
+	tablePut(&n.pages, at.key, at.p)
 	return at.p
 }
 
@@ -153,7 +147,7 @@ func (n *names) delete(by finder, r Relation) {
 	p, at := n.ownRecent(), n.recent
 	p.list = slices.Delete(p.list, at.i, at.i+1)
 	if len(p.list) == 0 && at.key != "" {
-		n.pages.delete(at.key)
+		tableDelete(&n.pages, at.key)
 		n.recent = place{}
 	}
 }
@@ -165,7 +159,7 @@ func (n *names) in(by finder, schema OID, yield func(Relation) bool) {
 		return
 	}
 	skip, _ := p.search(by, schema, "")
-	n.pages.from(key, func(_ string, p *page) bool {
+	tableFrom(n.pages, key, func(_ string, p *page) bool {
 		rest := p.list[skip:]
 		skip = 0 // later pages are read from the start
 		for _, oid := range rest {

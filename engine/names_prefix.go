@@ -13,7 +13,7 @@ func (d *Database) RelationsWithPrefix(schema OID, prefix string) iter.Seq[Relat
 			return
 		}
 		skip, _ := first.search(d.RelationByOID, schema, prefix)
-		d.relationNames.pages.from(key, func(_ string, p *page) bool {
+		tableFrom(d.relationNames.pages, key, func(_ string, p *page) bool {
 			rest := p.list[skip:]
 			skip = 0 // Later pages are read from the start.
 			for _, oid := range rest {

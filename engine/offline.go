@@ -44,8 +44,8 @@ func FormatOffline(seconds uint32) string {
 
 // OfflineSequences yields the database's offline sequences in OID order. It does not visit other sequences.
 func (d *Database) OfflineSequences(yield func(*Sequence) bool) {
-	d.offline.all(func(oid OID, _ struct{}) bool {
-		s, _ := d.sequences.get(oid)
+	denseAll(d.offline, func(oid OID, _ struct{}) bool {
+		s, _ := denseGet(d.sequences, oid)
 		return yield(s)
 	})
 }
@@ -81,9 +81,9 @@ func (c *Catalog) SameOfflineSequences(other *Catalog, database OID) bool {
 func (d *Database) indexOffline(oid OID, was, is uint32) {
 	switch {
 	case was == 0 && is != 0:
-		d.offline.put(oid, struct{}{})
+		densePut(&d.offline, oid, struct{}{})
 	case was != 0 && is == 0:
-		d.offline.delete(oid)
+		denseDelete(&d.offline, oid)
 	}
 }
 

@@ -53,7 +53,7 @@ type Part interface {
 // Parts returns the root nodes of the radix trees that store a database, indexed by PartKind. The root of an empty
 // tree is nil.
 func (s *Store) Parts(d *Database) (roots [PartKinds]Part) {
-	positions, _ := s.positions.get(d.OID)
+	positions, _ := tableGet(s.positions, d.OID)
 	roots[SchemaParts] = partOf(d.schemas.root)
 	roots[DefaultACLParts] = partOf(d.defaultACLs.root)
 	roots[TableParts] = partOf(d.tables.root)
@@ -61,11 +61,21 @@ func (s *Store) Parts(d *Database) (roots [PartKinds]Part) {
 	roots[NoteParts] = partOf(d.notes.root)
 	roots[SequenceParts] = partOf(d.sequences.root)
 	roots[PositionParts] = partOf(positions.root)
-	rows, _ := s.rows.get(d.OID)
+	rows, _ := denseGet(s.rows, d.OID)
 	roots[HeapParts] = partOf(rows.root)
 	roots[TypeParts] = partOf(d.types.root)
 	roots[FunctionParts] = partOf(d.functions.root)
 	return roots
+}
+
+// part is a node with the methods of Part. It is a separate type because node must have no methods. For the same
+// reason, do not use part in a field or in the signature of a method (see "Build time" in doc.go).
+type part[V any] node[V]
+
+// nodeOf is the inverse of partOf. It returns false if p is nil or belongs to another kind of tree.
+func nodeOf[V any](p Part) (*node[V], bool) {
+	n, ok := p.(*part[V])
+	return (*node[V])(n), ok
 }
 
 // partOf converts n to a Part. For a nil n it returns a nil interface rather than an interface that holds a nil
@@ -74,23 +84,23 @@ func partOf[V any](n *node[V]) Part {
 	if n == nil {
 		return nil
 	}
-	return n
+	return (*part[V])(n)
 }
 
 // Range implements Part.
-func (n *node[V]) Range() (OID, int) { return n.first, int(n.level) }
+func (n *part[V]) Range() (OID, int) { return n.first, int(n.level) }
 
 // Occupied implements Part.
-func (n *node[V]) Occupied() uint64 { return n.occupied }
+func (n *part[V]) Occupied() uint64 { return n.occupied }
 
 // Child implements Part.
-func (n *node[V]) Child(i int) Part { return n.children[i] }
+func (n *part[V]) Child(i int) Part { return (*part[V])(n.children[i]) }
 
-func (n *node[V]) size() int       { return n.count }
-func (n *node[V]) childCount() int { return len(n.children) }
+func (n *part[V]) size() int       { return n.count }
+func (n *part[V]) childCount() int { return len(n.children) }
 
 // Objects implements Part.
-func (n *node[V]) Objects(i int, yield func(Object)) {
+func (n *part[V]) Objects(i int, yield func(Object)) {
 	switch x := any(&n.items[i]).(type) {
 	case *[]Object:
 		for _, o := range *x {
@@ -104,19 +114,19 @@ func (n *node[V]) Objects(i int, yield func(Object)) {
 }
 
 // Position implements Part.
-func (n *node[V]) Position(i int) Position {
+func (n *part[V]) Position(i int) Position {
 	p, _ := any(&n.items[i]).(*packed)
 	return p.unpack()
 }
 
 // Row implements Part.
-func (n *node[V]) Row(i int) Row {
+func (n *part[V]) Row(i int) Row {
 	r, _ := any(&n.items[i]).(*Row)
 	return *r
 }
 
 // Rows implements Part.
-func (n *node[V]) Rows(i int) (*Rows, Part) {
+func (n *part[V]) Rows(i int) (*Rows, Part) {
 	r, _ := any(n.items[i]).(*Rows)
 	return r, partOf(r.rows.root)
 }

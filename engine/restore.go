@@ -8,9 +8,9 @@ import (
 
 // Positions yields the replicated positions of all sequences, ordered by SequenceID.
 func (s *Store) Positions(yield func(SequenceID, Position) bool) {
-	s.positions.all(func(db OID, t dense[packed]) bool {
+	tableAll(s.positions, func(db OID, t dense[packed]) bool {
 		more := true
-		t.all(func(seq OID, p packed) bool {
+		denseAll(t, func(seq OID, p packed) bool {
 			more = yield(SequenceID{db, seq}, p.unpack())
 			return more
 		})
@@ -101,9 +101,9 @@ func (r *Restore) Shared(o Object) error {
 	}
 	c := r.store.catalog
 	if info, ok := o.(*DatabaseInfo); ok {
-		if _, there := c.databases.get(info.OID); !there {
+		if _, there := denseGet(c.databases, info.OID); !there {
 			d := &Database{DatabaseInfo: *info}
-			c.databases.put(info.OID, d)
+			densePut(&c.databases, info.OID, d)
 			r.open[info.OID] = &draft{c, d}
 			return r.add(&draft{c, d}, o, true)
 		}
@@ -181,9 +181,10 @@ func (r *Restore) Store() (*Store, error) {
 		if r.filled[d.OID] {
 			continue
 		}
-		t, _ := r.store.positions.get(d.OID)
-		if t.len() != d.SequenceCount() {
-			return nil, fmt.Errorf("database %q has %d sequences but %d stored sequence values", d.Name, d.SequenceCount(), t.len())
+		t, _ := tableGet(r.store.positions, d.OID)
+		if denseLen(t) != d.SequenceCount() {
+			return nil, fmt.Errorf("database %q has %d sequences but %d stored sequence values",
+				d.Name, d.SequenceCount(), denseLen(t))
 		}
 		for o := range d.Objects {
 			if err := v.checkObject(o); err != nil {

@@ -32,7 +32,7 @@ func (r *Restore) Fill(database OID, roots [PartKinds]int) error {
 	if err := r.matches(next.sequences.root, positions.root); err != nil {
 		return fmt.Errorf("database %q: %w", info.Name, err)
 	}
-	r.store.positions.put(database, positions)
+	tablePut(&r.store.positions, database, positions)
 	if err := r.attachRows(v.d, roots[HeapParts]); err != nil {
 		return fmt.Errorf("database %q: %w", info.Name, err)
 	}
@@ -67,15 +67,15 @@ func (r *Restore) attachRows(d *Database, number int) error {
 		return nil
 	}
 	lost := false
-	tables.all(func(table OID, _ *Rows) bool {
-		_, ok := d.tables.get(table)
+	denseAll(tables, func(table OID, _ *Rows) bool {
+		_, ok := denseGet(d.tables, table)
 		lost = !ok
 		return ok
 	})
 	if lost {
 		return errors.New("the snapshot contains rows of a table that does not exist")
 	}
-	r.store.rows.put(d.OID, tables)
+	densePut(&r.store.rows, d.OID, tables)
 	return nil
 }
 
@@ -83,7 +83,7 @@ func root[V any](r *Restore, number int, t *dense[V]) (ok bool) {
 	if number == 0 {
 		return true
 	}
-	t.root, ok = r.part(number).(*node[V])
+	t.root, ok = nodeOf[V](r.part(number))
 	return ok
 }
 
@@ -159,7 +159,7 @@ func (v *draft) linkNew(o Object) error {
 		}
 		twice = n > 1
 	case *DefaultACL:
-		_, twice = v.d.defaultKeys.get(defaultKey(o.Key()))
+		_, twice = tableGet(v.d.defaultKeys, defaultKey(o.Key()))
 	}
 	if twice {
 		return fmt.Errorf("duplicate object %+v", o.Key())
@@ -172,7 +172,7 @@ func (v *draft) linkNew(o Object) error {
 }
 
 func has[V any](t *dense[V], r Relation) bool {
-	_, ok := t.get(r.Key().OID)
+	_, ok := denseGet(*t, r.Key().OID)
 	return ok
 }
 
@@ -187,7 +187,7 @@ func (v *draft) hasDanglingRefs(was Object) (dangles bool) {
 		v.d.DefaultACLs(func(d *DefaultACL) bool { dangles = d.Schema == k.OID; return !dangles })
 	}
 	if k.Class == ClassSchema || k.Class == ClassRelation {
-		notes, _ := v.d.notes.get(k.OID)
+		notes, _ := denseGet(v.d.notes.dense, k.OID)
 		for _, o := range notes {
 			dangles = dangles || v.checkObject(o) != nil
 		}
@@ -201,7 +201,7 @@ var errPositions = errors.New("the current values of sequences in the snapshot d
 // the node p. Every sequence must have a position within its bounds, and every position must have a sequence. The
 // result is cached for each pair of nodes, because databases created from the same template share most nodes.
 func (r *Restore) matches(s *node[*Sequence], p *node[packed]) error {
-	if s == nil && p == nil || r.matched[[2]Part{s, p}] {
+	if s == nil && p == nil || r.matched[[2]Part{partOf(s), partOf(p)}] {
 		return nil
 	}
 	if s == nil || p == nil || s.first != p.first || s.level != p.level || s.occupied != p.occupied {
@@ -217,6 +217,6 @@ func (r *Restore) matches(s *node[*Sequence], p *node[packed]) error {
 			return fmt.Errorf("position %d of sequence %q is out of bounds", last, seq.Name)
 		}
 	}
-	r.matched[[2]Part{s, p}] = true
+	r.matched[[2]Part{partOf(s), partOf(p)}] = true
 	return nil
 }

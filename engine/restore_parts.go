@@ -153,9 +153,10 @@ func partOfTables(r *Restore, p *NewPart) (Part, error) {
 				failed = errPartBase
 				return
 			}
-			for _, row := range rows.rows.all {
+			denseAll(rows.rows, func(_ OID, row Row) bool {
 				rows.Bytes += int64(RowSize(row.Values))
-			}
+				return true
+			})
 			list[i] = rows
 		})
 	}
@@ -170,7 +171,7 @@ func partOfTables(r *Restore, p *NewPart) (Part, error) {
 	})
 }
 
-// newNode builds the tree node that p describes. It rejects a node that normal insertion (dense.put) could not have
+// newNode builds the tree node that p describes. It rejects a node that normal insertion (densePut) could not have
 // produced. The callback place() returns the OID of an entry. The callback is nil for sequence positions, which do
 // not store their OID.
 func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part, error) {
@@ -181,7 +182,7 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 	base := &node[V]{}
 	if p.Base != 0 {
 		var ok bool
-		if base, ok = r.part(p.Base).(*node[V]); !ok || base.first != n.first || base.level != n.level {
+		if base, ok = nodeOf[V](r.part(p.Base)); !ok || base.first != n.first || base.level != n.level {
 			return nil, errPartBase
 		}
 	}
@@ -189,7 +190,7 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 		return nil, errPartBase
 	}
 	if p.Level > 0 {
-		return n, n.fill(r, p, base)
+		return partOf(n), fillNode(n, r, p, base)
 	}
 	if len(items) != bits.OnesCount64(p.Fresh) || len(p.Children) > 0 {
 		return nil, errPartRange
@@ -207,12 +208,12 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 		}
 		n.items, items = append(n.items, items[0]), items[1:]
 	}
-	return n, nil
+	return partOf(n), nil
 }
 
-// fill sets the children of an inner node. Each child must belong to the same kind of tree, and its OID range must
+// fillNode sets the children of an inner node. Each child must belong to the same kind of tree, and its OID range must
 // lie within the slot that it occupies.
-func (n *node[V]) fill(r *Restore, p *NewPart, base *node[V]) error {
+func fillNode[V any](n *node[V], r *Restore, p *NewPart, base *node[V]) error {
 	fresh := p.Children
 	if len(fresh) != bits.OnesCount64(p.Fresh) || bits.OnesCount64(p.Occupied) < 2 || len(p.Objects)+len(p.Positions)+len(p.Rows)+len(p.RowsOf) > 0 {
 		return errPartRange
@@ -224,12 +225,12 @@ func (n *node[V]) fill(r *Restore, p *NewPart, base *node[V]) error {
 			c = base.children[bits.OnesCount64(base.occupied&(bit-1))]
 		} else {
 			var ok bool
-			if c, ok = r.part(fresh[0]).(*node[V]); !ok {
+			if c, ok = nodeOf[V](r.part(fresh[0])); !ok {
 				return errPartBase
 			}
 			fresh = fresh[1:]
 		}
-		if _, place, _ := n.at(c.first); c.level >= n.level || !n.covers(c.first) || place != bit {
+		if _, place, _ := slotOf(n, c.first); c.level >= n.level || !covers(n, c.first) || place != bit {
 			return errPartRange
 		}
 		n.children = append(n.children, c)

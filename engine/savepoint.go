@@ -34,7 +34,7 @@ type undoStep struct {
 
 // Savepoint returns a savepoint for the current state.
 func (t *Tx) Savepoint() *Savepoint {
-	t.undo.on, t.openKeys, t.keys.resumed = true, nil, t.keys.resumed.fork()
+	t.undo.on, t.openKeys, t.keys.resumed = true, nil, denseFork(t.keys.resumed)
 	return &Savepoint{
 		base: t.base, view: t.view, writes: len(t.writes), undone: len(t.undo.steps), rows: t.savedRows(), keys: t.keys, usage: t.usage,
 	}

@@ -32,7 +32,7 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 			next.children[i] = skip(db, c)
 		}
 		if p.level == 0 {
-			p.all(func(oid OID, pos packed) bool {
+			nodeAll(p, func(oid OID, pos packed) bool {
 				if seq, ok := db.SequenceByOID(oid); ok {
 					at := pos.unpack().State
 					pos = pack(Position{State: sequence.Skip(seq.Params, at, steps(db, seq, at)), Epoch: index, Serial: index})
@@ -47,8 +47,8 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 		return latest[p]
 	}
 	for db := range s.catalog.Databases {
-		if old, _ := s.positions.get(db.OID); old.root != nil {
-			s.positions.put(db.OID, dense[packed]{root: skip(db, old.root)})
+		if old, _ := tableGet(s.positions, db.OID); old.root != nil {
+			tablePut(&s.positions, db.OID, dense[packed]{root: skip(db, old.root)})
 		}
 	}
 }
@@ -59,9 +59,9 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 func (s *Store) applySkipAll(index uint64, c *SkipAll) {
 	done := skipper{index: index, steps: c.Steps, offlineCache: c.OfflineCache, nodes: map[skipKey]*node[packed]{}}
 	s.catalog.Databases(func(db *Database) bool {
-		old, _ := s.positions.get(db.OID)
+		old, _ := tableGet(s.positions, db.OID)
 		if old.root != nil {
-			s.positions.put(db.OID, dense[packed]{root: done.skip(old.root, db.sequences.root)})
+			tablePut(&s.positions, db.OID, dense[packed]{root: done.skip(old.root, db.sequences.root)})
 		}
 		return true
 	})
@@ -83,8 +83,8 @@ type skipKey struct {
 
 func (k *skipper) skip(p *node[packed], s *node[*Sequence]) *node[packed] {
 	for s != nil && s.level > p.level {
-		i, _, found := s.at(p.first)
-		if !found || !s.covers(p.first) {
+		i, _, found := slotOf(s, p.first)
+		if !found || !covers(s, p.first) {
 			s = nil
 			break
 		}
@@ -101,8 +101,8 @@ func (k *skipper) skip(p *node[packed], s *node[*Sequence]) *node[packed] {
 	}
 	if p.level == 0 {
 		table := dense[*Sequence]{root: s}
-		p.all(func(oid OID, pos packed) bool {
-			if seq, ok := table.get(oid); ok {
+		nodeAll(p, func(oid OID, pos packed) bool {
+			if seq, ok := denseGet(table, oid); ok {
 				at := pos.unpack().State
 				extra := min(seq.OfflineSkip(at, k.offlineCache), math.MaxUint64-k.steps)
 				state := sequence.Skip(seq.Params, at, k.steps+extra)

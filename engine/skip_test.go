@@ -85,13 +85,13 @@ func BenchmarkSkipAll(b *testing.B) {
 // TestSkipEachKeepsBranchesShared advances one sequence of one branch further than all others.
 func TestSkipEachKeepsBranchesShared(t *testing.T) {
 	s := manySequences(t, 1, 200)
-	template, _ := s.positions.get(1000)
+	template, _ := tableGet(s.positions, 1000)
 	db, _ := s.catalog.DatabaseByOID(1000)
 	for _, oid := range []OID{2000, 2001, 2002} {
 		branch := db.fork()
 		branch.OID = oid
-		s.catalog.databases.put(oid, branch)
-		s.positions.put(oid, template)
+		densePut(&s.catalog.databases, oid, branch)
+		tablePut(&s.positions, oid, template)
 	}
 	uniform := s.Snapshot()
 	uniform.Apply(77, &SkipAll{Steps: 10})
@@ -110,8 +110,8 @@ func TestSkipEachKeepsBranchesShared(t *testing.T) {
 			t.Errorf("%v is at %+v, want %+v", id, got, want)
 		}
 	}
-	first, _ := s.positions.get(2000)
-	if second, _ := s.positions.get(2001); first.root != second.root {
+	first, _ := tableGet(s.positions, 2000)
+	if second, _ := tableGet(s.positions, 2001); first.root != second.root {
 		t.Error("equal branches no longer share their positions")
 	}
 }

@@ -45,20 +45,21 @@ func (s *Store) Catalog() *Catalog { return s.catalog }
 
 // Position returns the replicated position of a sequence.
 func (s *Store) Position(id SequenceID) (Position, bool) {
-	t, ok := s.positions.get(id.Database)
+	t, ok := tableGet(s.positions, id.Database)
 	if !ok {
 		return Position{}, false
 	}
-	p, ok := t.get(id.Sequence)
+	p, ok := denseGet(t, id.Sequence)
 	return p.unpack(), ok
 }
 
 // Snapshot returns a copy of the state in constant time. Later changes to s do not affect the copy. Snapshot
 // modifies s, so it requires the same exclusive access as Apply.
 func (s *Store) Snapshot() *Store {
-	c := &Store{catalog: s.catalog, positions: s.positions.fork(), rows: s.rows.fork(), keys: s.keys.fork(), keyUsage: s.keyUsage}
+	c := &Store{catalog: s.catalog, keyUsage: s.keyUsage}
+	c.positions, c.rows, c.keys = tableFork(s.positions), denseFork(s.rows), denseFork(s.keys)
 	// The Store now shares its nodes with the copy and must no longer modify them in place.
-	s.positions, s.rows, s.keys, s.owner = c.positions.fork(), c.rows.fork(), c.keys.fork(), nil
+	s.positions, s.rows, s.keys, s.owner = tableFork(c.positions), denseFork(c.rows), denseFork(c.keys), nil
 	return c
 }
 
@@ -104,8 +105,8 @@ func (s *Store) sequence(id SequenceID) (*Sequence, bool) {
 
 func (s *Store) setPosition(id SequenceID, p Position) {
 	t := s.writable(id.Database)
-	t.put(id.Sequence, pack(p))
-	s.positions.put(id.Database, t)
+	densePut(&t, id.Sequence, pack(p))
+	tablePut(&s.positions, id.Database, t)
 }
 
 // writable returns a writable version of a database's positions. The caller must store it back in s.positions.
@@ -113,7 +114,7 @@ func (s *Store) writable(database OID) dense[packed] {
 	if s.owner == nil {
 		s.owner = &owner{}
 	}
-	t, _ := s.positions.get(database)
+	t, _ := tableGet(s.positions, database)
 	t.owner = s.owner
 	return t
 }
@@ -299,8 +300,8 @@ func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 			effects = append(effects, e)
 		case *DropSequence:
 			t := s.writable(c.Database)
-			t.delete(w.OID)
-			s.positions.put(c.Database, t)
+			denseDelete(&t, w.OID)
+			tablePut(&s.positions, c.Database, t)
 			effects = append(effects, Effect{Kind: EffectDropped, ID: SequenceID{c.Database, w.OID}})
 		}
 	}
@@ -325,19 +326,19 @@ func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	db := template.fork()
 	v := &draft{s.catalog.fork(), db}
 	db.DatabaseInfo = info
-	v.c.databases.put(info.OID, db)
+	densePut(&v.c.databases, info.OID, db)
 	v.put(&info)
 	if err := v.checkObject(&info); err != nil {
 		return Result{Err: err}
 	}
 	s.catalog = v.c
-	shared, _ := s.positions.get(c.Template)
-	s.positions.put(info.OID, shared)
+	shared, _ := tableGet(s.positions, c.Template)
+	tablePut(&s.positions, info.OID, shared)
 	s.owner = nil // the nodes are now shared and must not be modified in place
-	if rows, ok := s.rows.get(c.Template); ok {
-		s.rows.put(info.OID, rows)
+	if rows, ok := denseGet(s.rows, c.Template); ok {
+		densePut(&s.rows, info.OID, rows)
 	}
-	keys, _ := s.keys.get(c.Template)
+	keys, _ := denseGet(s.keys, c.Template)
 	s.putDatabaseKeys(info.OID, keys)
 	for _, item := range c.Exact {
 		id := SequenceID{info.OID, item.ID.Sequence}
@@ -357,10 +358,10 @@ func (s *Store) applyDropDatabase(c *DropDatabase) Result {
 	info := v.d.DatabaseInfo
 	v.remove(&info)
 	v.detach(info.Key())
-	v.c.databases.delete(c.OID)
+	denseDelete(&v.c.databases, c.OID)
 	s.catalog = v.c
-	s.positions.delete(c.OID)
-	s.rows.delete(c.OID)
+	tableDelete(&s.positions, c.OID)
+	denseDelete(&s.rows, c.OID)
 	s.putDatabaseKeys(c.OID, databaseKeys{})
 	return Result{Effects: []Effect{{Kind: EffectDatabaseDropped, ID: SequenceID{Database: c.OID}}}}
 }

@@ -6,27 +6,75 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// table is an ordered copy-on-write map, not a SQL table. The method fork copies it in constant time, because the
-// copy shares its tree nodes with the original until one of the two is modified.
-type table[K cmp.Ordered, V any] struct{ m btree.Map[K, V] }
-
-// fork returns a writable copy. It only reads the receiver, so any number of goroutines can call it concurrently.
+// table is an ordered copy-on-write map, not a SQL table. tableFork copies it in constant time, because the copy
+// shares its tree nodes with the original until one of the two is modified. The zero value is an empty map.
 //
-// Invariant: the receiver is not modified while the copy is in use. A write to the receiver would change shared
-// tree nodes in place and corrupt the copy. To change a map that readers can see, modify a copy instead.
-func (t *table[K, V]) fork() table[K, V] {
-	local := t.m
-	return table[K, V]{*local.Copy()}
+// Do not give table methods, and do not name btree.Map in its fields. Either would make every package that imports
+// engine compile the B-tree again (see "Build time" in doc.go).
+type table[K cmp.Ordered, V any] struct {
+	tree  any  // a *btree.Map[K, V], or nil if the map is empty
+	owned bool // false while tree is shared with the table that this one was forked from
 }
 
-func (t *table[K, V]) get(k K) (V, bool) { return t.m.Get(k) }
-func (t *table[K, V]) put(k K, v V)      { t.m.Set(k, v) }
+// tableFork returns a writable copy. It only reads t, so any number of goroutines can call it concurrently.
+//
+// Invariant: the original is not modified while the copy is in use. A write to the original would change shared
+// tree nodes in place and corrupt the copy. To change a map that readers can see, modify a copy instead.
+func tableFork[K cmp.Ordered, V any](t table[K, V]) table[K, V] { return table[K, V]{tree: t.tree} }
 
-func (t *table[K, V]) delete(k K) { t.m.Delete(k) }
+// ownTree returns the B-tree of t for writing. The first write after tableFork makes the tree copy-on-write.
+func ownTree[K cmp.Ordered, V any](t *table[K, V]) *btree.Map[K, V] {
+	if !t.owned {
+		var local btree.Map[K, V] // Copy writes to its receiver, so it must not be called on the shared tree.
+		if t.tree != nil {
+			local = *t.tree.(*btree.Map[K, V])
+		}
+		t.tree, t.owned = local.Copy(), true
+	}
+	return t.tree.(*btree.Map[K, V])
+}
 
-// all yields the entries in key order. Apply and snapshots must iterate only in this order, so that they are
+func tableGet[K cmp.Ordered, V any](t table[K, V], k K) (v V, ok bool) {
+	if t.tree == nil {
+		return v, false
+	}
+	return t.tree.(*btree.Map[K, V]).Get(k)
+}
+
+func tablePut[K cmp.Ordered, V any](t *table[K, V], k K, v V) { ownTree(t).Set(k, v) }
+
+func tableDelete[K cmp.Ordered, V any](t *table[K, V], k K) {
+	if t.tree == nil {
+		return
+	}
+	tree := ownTree(t)
+	if tree.Delete(k); tree.Len() == 0 {
+		*t = table[K, V]{}
+	}
+}
+
+// tableAll yields the entries in key order. Apply and snapshots must iterate only in this order, so that they are
 // deterministic.
-func (t *table[K, V]) all(yield func(K, V) bool) { t.m.Scan(yield) }
+func tableAll[K cmp.Ordered, V any](t table[K, V], yield func(K, V) bool) {
+	if t.tree != nil {
+		t.tree.(*btree.Map[K, V]).Scan(yield)
+	}
+}
 
-// from yields the entries with keys greater than or equal to k, in key order.
-func (t *table[K, V]) from(k K, yield func(K, V) bool) { t.m.Ascend(k, yield) }
+// tableFrom yields the entries with keys greater than or equal to k, in key order.
+func tableFrom[K cmp.Ordered, V any](t table[K, V], k K, yield func(K, V) bool) {
+	if t.tree != nil {
+		t.tree.(*btree.Map[K, V]).Ascend(k, yield)
+	}
+}
+
+// tableFloor returns the entry with the greatest key that is less than or equal to k, or zero values if there is none.
+func tableFloor[K cmp.Ordered, V any](t table[K, V], k K) (key K, value V) {
+	if t.tree != nil {
+		t.tree.(*btree.Map[K, V]).Descend(k, func(k K, v V) bool {
+			key, value = k, v
+			return false
+		})
+	}
+	return key, value
+}

@@ -68,7 +68,7 @@ func (x *Trigger) size() int {
 func (d *Database) triggerRefsExist(t *Table) bool {
 	missing := func(number int16) bool { return t.ColumnAt(number) == nil }
 	return !slices.ContainsFunc(t.Triggers, func(x Trigger) bool {
-		_, found := d.functions.get(x.Function)
+		_, found := denseGet(d.functions, x.Function)
 		return !found && x.Function >= FirstNormalObjectID ||
 			slices.ContainsFunc(x.Columns, missing) || slices.ContainsFunc(x.WhenColumns, missing)
 	})

@@ -147,7 +147,7 @@ func (t *Tx) graft(c *Catalog) bool {
 		return false
 	}
 	view := c.fork()
-	view.databases.put(t.database, t.Database())
+	densePut(&view.databases, t.database, t.Database())
 	view.nextOID = max(view.nextOID, t.view.nextOID)
 	t.base, t.view = c, view
 	return true

@@ -78,9 +78,9 @@ func (t *Tx) ResumeKeys(seq *Sequence, skip uint64) error {
 	c, err := t.changeKeys(seq, "", "")
 	if err == nil {
 		c.Resume, c.Skip = true, skip
-		r, _ := t.keys.resumed.get(seq.OID)
+		r, _ := denseGet(t.keys.resumed, seq.OID)
 		r.own, r.skip = true, skip
-		t.keys.resumed.put(seq.OID, r)
+		densePut(&t.keys.resumed, seq.OID, r)
 		delete(t.openKeys, seq.OID) // later changes must be executed after this one
 	}
 	return err
@@ -109,21 +109,21 @@ func (t *Tx) TouchKeys() error {
 
 // ResumesKeys reports whether the transaction has called ResumeKeys for a sequence.
 func (t *Tx) ResumesKeys(seq OID) bool {
-	r, _ := t.keys.resumed.get(seq)
+	r, _ := denseGet(t.keys.resumed, seq)
 	return r.own
 }
 
 // NoteKeyOffset records the committed result of counters.Set.Offset for a sequence.
 func (t *Tx) NoteKeyOffset(seq OID, offset uint64) {
-	r, _ := t.keys.resumed.get(seq)
+	r, _ := denseGet(t.keys.resumed, seq)
 	r.known, r.committed = true, offset
-	t.keys.resumed.put(seq, r)
+	densePut(&t.keys.resumed, seq, r)
 }
 
 // KeyOffset returns the number of values that a new key of a sequence will skip after the transaction has committed.
 // The second result is false until NoteKeyOffset has been called.
 func (t *Tx) KeyOffset(seq OID) (offset uint64, known bool) {
-	r, _ := t.keys.resumed.get(seq)
+	r, _ := denseGet(t.keys.resumed, seq)
 	return r.committed + min(r.skip, math.MaxUint64-r.committed), r.known
 }
 

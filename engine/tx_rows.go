@@ -210,7 +210,7 @@ func (t *Tx) CreatedOrTruncated(table OID, since *Savepoint) bool {
 		since = &Savepoint{view: t.Base()}
 	}
 	if r := t.rows[table]; r != nil && r.truncations > 0 {
-		if then, ok := since.rows.get(table); !ok || r.truncations > then.truncations {
+		if then, ok := denseGet(since.rows, table); !ok || r.truncations > then.truncations {
 			return true
 		}
 	}
@@ -296,16 +296,16 @@ func (t *Tx) savedRows() dense[*txRows] {
 	for _, table := range t.unsaved {
 		r := t.rows[table]
 		r.unshared, r.unsaved = false, false
-		t.saved.put(table, new(*r))
+		densePut(&t.saved, table, new(*r))
 	}
-	t.lastSaved, t.unsaved, t.saved = len(t.unsaved), t.unsaved[:0], t.saved.fork()
+	t.lastSaved, t.unsaved, t.saved = len(t.unsaved), t.unsaved[:0], denseFork(t.saved)
 	return t.saved
 }
 
 // restoreRows restores the row state saved by savedRows.
 func (t *Tx) restoreRows(saved dense[*txRows]) {
 	restore := func(table OID) {
-		if r, ok := saved.get(table); ok {
+		if r, ok := denseGet(saved, table); ok {
 			t.rows[table] = new(*r)
 		} else {
 			delete(t.rows, table)

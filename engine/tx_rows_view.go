@@ -14,7 +14,7 @@ func (t *Tx) RowsView() RowsView {
 
 // Over is like Tx.Over. The changes to a temporary or rewritten table replace the committed rows.
 func (v RowsView) Over(table OID, committed *Rows) (*Rows, error) {
-	r, changed := v.rows.get(table)
+	r, changed := denseGet(v.rows, table)
 	switch {
 	case !changed:
 		return committed, nil

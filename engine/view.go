@@ -93,7 +93,7 @@ func (t *Table) viewUses() []Use {
 // ViewsOn yields the views that depend on an object or on one of its columns.
 func (d *Database) ViewsOn(oid OID, yield func(*Table) bool) {
 	d.viewed.of(oid, func(view OID) bool {
-		t, _ := d.tables.get(view)
+		t, _ := denseGet(d.tables, view)
 		return yield(t)
 	})
 }
@@ -120,14 +120,14 @@ func (d *Database) has(u Use) (ok bool) {
 	case u.Class == ClassType:
 		return d.typesExist(u.OID)
 	case u.Class == ClassFunction:
-		_, ok = d.functions.get(u.OID)
+		_, ok = denseGet(d.functions, u.OID)
 	case u.Class == ClassExtension:
 		_, ok = d.ExtensionByOID(u.OID)
 	case u.Class == ClassConstraint:
-		t, ok := d.tables.get(u.Table)
+		t, ok := denseGet(d.tables, u.Table)
 		return ok && t.ConstraintByOID(u.OID) != nil
 	case u.Sub > 0:
-		t, ok := d.tables.get(u.OID)
+		t, ok := denseGet(d.tables, u.OID)
 		return ok && t.ColumnAt(int16(u.Sub)) != nil && t.ColumnAt(int16(u.Sub)).Type == u.Type
 	default:
 		_, ok = d.RelationByOID(u.OID)

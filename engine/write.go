@@ -138,16 +138,16 @@ func (v *draft) checkInsert(o Object) *sqlstate.Error {
 	switch o := o.(type) {
 	case *Role:
 		name = o.Name
-		_, taken = v.c.roleNames.get(name)
+		_, taken = tableGet(v.c.roleNames, name)
 	case *DatabaseInfo:
 		name = o.Name
-		_, taken = v.c.databaseNames.get(name)
-		if _, ok := v.c.databases.get(o.OID); !ok {
+		_, taken = tableGet(v.c.databaseNames, name)
+		if _, ok := denseGet(v.c.databases, o.OID); !ok {
 			return errConcurrentUpdate() // another session dropped the database, and a Put cannot create one
 		}
 	case *Schema:
 		name = o.Name
-		_, taken = v.d.schemaNames.get(name)
+		_, taken = tableGet(v.d.schemaNames, name)
 	case *Type:
 		name = o.Name
 		if _, ok := v.d.SchemaByOID(o.Schema); !ok {
@@ -221,7 +221,7 @@ func (v *draft) used(k Key, was Object) (used bool) {
 		used = v.d.owned.any(k.OID) || v.d.defaults.any(k.OID) || v.d.indexed.any(k.OID) || v.d.references.any(k.OID)
 		used = used || v.d.rowTypeUsed(k.OID)
 		if i, ok := was.(*Index); ok {
-			if t, ok := v.d.tables.get(i.Table); ok {
+			if t, ok := denseGet(v.d.tables, i.Table); ok {
 				used = used || t.usesIndex(i.OID)
 			}
 			v.d.Referencing(i.Table, func(t *Table) bool { used = used || t.usesIndex(i.OID); return !used })
@@ -236,7 +236,7 @@ func (v *draft) checkObject(o Object) *sqlstate.Error {
 		return sqlstate.New(sqlstate.InternalError, "a temporary object cannot be committed")
 	}
 	for _, role := range rolesOf(o) {
-		if _, ok := v.c.roles.get(role); !ok {
+		if _, ok := tableGet(v.c.roles, role); !ok {
 			return sqlstate.Errorf(sqlstate.UndefinedObject, "role %d was concurrently dropped", role)
 		}
 	}
@@ -265,15 +265,15 @@ func (c *Catalog) ErrCircularMembership(role, member OID) *sqlstate.Error {
 }
 
 func (v *draft) refsExist(o Object) bool {
-	role := func(oid OID) bool { _, ok := v.c.roles.get(oid); return ok }
+	role := func(oid OID) bool { _, ok := tableGet(v.c.roles, oid); return ok }
 	switch o := o.(type) {
 	case *Membership:
 		return role(o.Role) && role(o.Member)
 	case *Setting:
-		_, database := v.c.databases.get(o.Database)
+		_, database := denseGet(v.c.databases, o.Database)
 		return (o.Role == 0 || role(o.Role)) && (o.Database == 0 || database)
 	case *DefaultACL:
-		_, schema := v.d.schemas.get(o.Schema)
+		_, schema := denseGet(v.d.schemas, o.Schema)
 		return role(o.Role) && (o.Schema == 0 || schema)
 	case *Comment:
 		return v.exists(o.Class, o.OID, o.Column)
@@ -282,7 +282,7 @@ func (v *draft) refsExist(o Object) bool {
 	case *Sequence:
 		return o.OwnedBy.Table == 0 || v.exists(ClassRelation, o.OwnedBy.Table, int32(o.OwnedBy.Column))
 	case *Index:
-		_, ok := v.d.tables.get(o.Table)
+		_, ok := denseGet(v.d.tables, o.Table)
 		return ok
 	case *Type:
 		return o.Domain == nil || v.d.typesExist(o.Domain.Type, o.Domain.Over)
@@ -299,10 +299,10 @@ func (v *draft) refsExist(o Object) bool {
 func (v *draft) tableRefsExist(t *Table) bool {
 	ok := v.d.viewRefsExist(t) && v.d.triggerRefsExist(t)
 	t.uses(func(seq OID) {
-		_, found := v.d.sequences.get(seq)
+		_, found := denseGet(v.d.sequences, seq)
 		ok = ok && found
 	}, func(table OID) {
-		_, found := v.d.tables.get(table)
+		_, found := denseGet(v.d.tables, table)
 		ok = ok && found
 	})
 	for i := range t.Columns {
@@ -310,7 +310,7 @@ func (v *draft) tableRefsExist(t *Table) bool {
 	}
 	for i := range t.Constraints {
 		if c := &t.Constraints[i]; c.Index != 0 {
-			_, found := v.d.indexes.get(c.Index)
+			_, found := denseGet(v.d.indexes, c.Index)
 			ok = ok && found
 		}
 	}
