@@ -75,7 +75,7 @@ func (d *Database) internalLabels(yield func(*SecurityLabel) bool) {
 		return
 	}
 	for next := firstExtensionOID; ; {
-		batch := d.notes.root.batch(next)
+		batch := nodeBatch(d.notes.root, next)
 		if len(batch) == 0 {
 			return
 		}
