@@ -3,8 +3,11 @@ package chaos
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
+
+	seqhistory "seqd/engine/sequence/history"
 )
 
 // Names of the checkers.
@@ -157,17 +160,52 @@ func checkVersions(h history) (found []finding) {
 }
 
 // checkUniqueness verifies that no source returned a value twice.
-func checkUniqueness(h history) (found []finding) {
-	first := map[value]*op{}
+func checkUniqueness(h history) []finding {
+	calls := callsBySource{}
 	for _, o := range h.ops {
-		for _, v := range o.values {
-			if p := first[v]; p != nil {
-				found = append(found, finding{checkerUniqueness, "duplicate value: " + v.source, fmt.Sprintf("%d was returned twice", v.n), []*op{p, o}})
-			}
-			first[v] = o
+		calls.add(o, seqhistory.Next, o.values)
+	}
+	return calls.check(checkerUniqueness, seqhistory.CheckUnique)
+}
+
+// checkOrder verifies that a value is greater than every floor that was acknowledged before its call started.
+func checkOrder(h history) []finding {
+	calls := callsBySource{}
+	for _, o := range h.ops {
+		calls.add(o, seqhistory.Advance, o.floors)
+		calls.add(o, seqhistory.Next, o.above)
+	}
+	return calls.check(checkerOrder, seqhistory.CheckStale)
+}
+
+// callsBySource holds the history of each source of values. All sources ascend.
+type callsBySource map[string][]seqhistory.Call
+
+func (calls callsBySource) add(o *op, what seqhistory.Op, values []value) {
+	for _, v := range values {
+		calls[v.source] = append(calls[v.source], seqhistory.Call{Op: what, First: v.n, Last: v.n, Begin: o.start, End: o.end, Source: o})
+	}
+}
+
+func (calls callsBySource) check(checker string, check func(seqhistory.Sequence, []seqhistory.Call) seqhistory.Violations) []finding {
+	var found []finding
+	for _, source := range slices.Sorted(maps.Keys(calls)) {
+		for _, v := range check(seqhistory.Sequence{Name: source, Increment: 1}, calls[source]) {
+			found = append(found, findingOf(checker, source, v))
 		}
 	}
 	return found
+}
+
+// findingOf converts a violation. The summary groups the findings by their kind and by the given group.
+func findingOf(checker, group string, v seqhistory.Violation) finding {
+	f := finding{checker: checker, kind: string(v.Kind) + ": " + group, detail: v.Sequence + ": " + v.Detail}
+	for _, c := range v.Calls {
+		if o, ok := c.Source.(*op); ok {
+			f.ops = append(f.ops, o)
+		}
+	}
+	return f
 }
 
 // transient lists the errors that faults, timeouts and contention may cause in any statement.
