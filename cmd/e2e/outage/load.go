@@ -11,7 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"seqd/cmd/e2e/harness/audit"
+	"seqd/engine/sequence/history"
 )
 
 const (
@@ -38,7 +38,7 @@ const noNode = -1
 // record is what clients have observed.
 type record struct {
 	calls []call
-	draws []audit.Draw
+	draws []history.Call
 	// reconnects holds, for each lost connection, the time from the start of the failed call to the next login.
 	reconnects []time.Duration
 }
@@ -155,9 +155,9 @@ func (c *client) connect(nodes ...int) {
 func (c *client) nextval() {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	d := audit.Draw{Session: c.session, Node: c.node, Begin: c.load.now()}
-	err := c.conn.QueryRow(ctx, "SELECT nextval('"+sequenceName+"')").Scan(&d.Value)
-	d.End = c.load.now()
+	d := history.Call{Session: c.session, Node: c.node, Begin: c.load.now()}
+	err := c.conn.QueryRow(ctx, "SELECT nextval('"+sequenceName+"')").Scan(&d.First)
+	d.Last, d.End = d.First, c.load.now()
 	c.calls = append(c.calls, call{c.node, d.Begin, d.End, err})
 	if err == nil {
 		c.draws = append(c.draws, d)

@@ -14,8 +14,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"seqd/cmd/e2e/harness/audit"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/engine/sequence/history"
 )
 
 func TestMain(m *testing.M) {
@@ -29,11 +29,11 @@ const (
 	offline     = "order=node offline=30s"
 	warmUp      = 2 * time.Second // The node caches adapt to the rate during this time.
 	afterOutage = time.Second     // The clients continue for this long after the cluster has recovered.
-	// maxProblems limits the number of failed calls and of wrong values that a round prints.
+	// maxProblems limits the number of failed calls that a round prints.
 	maxProblems = 10
 )
 
-var sequence = audit.Sequence{Name: sequenceName, Start: 1, Increment: 1, Cache: 1, Min: 1, Max: 1 << 40, PerNode: true}
+var sequence = history.Sequence{Name: sequenceName, Start: 1, Increment: 1, Cache: 1, Min: 1, Max: 1 << 40, PerNode: true}
 
 // fault is one row of the table.
 type fault struct {
@@ -220,30 +220,30 @@ func (f fault) startLoad(c *seqdserver.Cluster, leader int) *load {
 
 // checkValues checks the values for duplicates and order, and counts the skipped ones. It first empties the node
 // caches, so that their values are checked too and do not count as skipped.
-func (f fault) checkValues(t *testing.T, l *load, draws []audit.Draw, s *summary) {
+func (f fault) checkValues(t *testing.T, l *load, draws []history.Call, s *summary) {
 	must(t, awaitLeader(l, []int{0, 1, 2}))
 	last, err := l.query(0, "SELECT last_value FROM "+sequenceName)
 	must(t, err)
 	must(t, f.toPositions(l, draws))
-	_, problems := audit.Lost(sequence, sequence.Start, last[0]+1, draws)
+	_, found := history.Skipped(sequence, sequence.Start, last[0]+1, draws)
 	for node := range nodes {
 		cached, err := f.drain(l, node, last[0])
 		must(t, err)
 		draws = append(draws, cached...)
 	}
-	wrong, duplicates := audit.Judge(sequence, draws)
-	problems = append(problems, wrong...)
-	for _, p := range problems[:min(len(problems), maxProblems)] {
-		t.Error(p)
+	found = append(found, history.Check(sequence, draws)...)
+	if err := found.Err(); err != nil {
+		t.Error(err)
 	}
-	returned := len(slices.DeleteFunc(draws, func(d audit.Draw) bool { return d.Value > last[0] }))
+	duplicates := found.Count(history.Duplicate)
+	returned := len(slices.DeleteFunc(draws, func(d history.Call) bool { return d.First > last[0] }))
 	s.duplicates += duplicates
 	s.skipped = max(s.skipped, last[0]-int64(returned-duplicates))
 }
 
 // drain calls nextval on a node until it returns a position after last.
-func (f fault) drain(l *load, node int, last int64) (draws []audit.Draw, err error) {
-	for len(draws) == 0 || draws[len(draws)-1].Value <= last {
+func (f fault) drain(l *load, node int, last int64) (draws []history.Call, err error) {
+	for len(draws) == 0 || draws[len(draws)-1].First <= last {
 		begin, session := l.now(), int(l.sessions.Add(1))
 		values, err := l.query(node, "SELECT nextval('"+sequenceName+"') FROM generate_series(1, 10000)")
 		if err != nil {
@@ -251,7 +251,7 @@ func (f fault) drain(l *load, node int, last int64) (draws []audit.Draw, err err
 		}
 		end := l.now()
 		for i, v := range values { // The begin times give the order within the session.
-			draws = append(draws, audit.Draw{Value: v, Session: session, Node: node, Begin: begin + time.Duration(i), End: end})
+			draws = append(draws, history.Call{First: v, Last: v, Session: session, Node: node, Begin: begin + time.Duration(i), End: end})
 		}
 		if err := f.toPositions(l, draws[len(draws)-len(values):]); err != nil {
 			return nil, err
@@ -264,17 +264,17 @@ func (f fault) drain(l *load, node int, last int64) (draws []audit.Draw, err err
 }
 
 // toPositions replaces shuffled values with their positions. Equal values have equal positions.
-func (f fault) toPositions(l *load, draws []audit.Draw) error {
+func (f fault) toPositions(l *load, draws []history.Call) error {
 	if !f.shuffled {
 		return nil
 	}
 	values := make([]int64, len(draws))
 	for i, d := range draws {
-		values[i] = d.Value
+		values[i] = d.First
 	}
 	positions, err := l.query(0, "SELECT seqd.position_of('"+sequenceName+"', v) FROM unnest($1::bigint[]) v", values)
 	for i, p := range positions {
-		draws[i].Value = p
+		draws[i].First, draws[i].Last = p, p
 	}
 	return err
 }
