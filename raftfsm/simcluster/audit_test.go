@@ -1,9 +1,10 @@
 package simcluster
 
 import (
-	"cmp"
 	"slices"
+	"time"
 
+	seqhistory "seqd/engine/sequence/history"
 	"seqd/protocol/sqlstate"
 )
 
@@ -23,11 +24,12 @@ func (a *audit) run(c *cluster) {
 		a.expected(o)
 	}
 	for q, list := range bySeq {
-		a.bounds(q, list)
-		a.notStale(list)
+		s, calls := q.guarantees(), callsOf(list, false)
+		a.report("", seqhistory.CheckBounds(s, calls))
+		a.report("a void value of ", seqhistory.CheckStale(s, calls))
 		a.lockExcludes(q, list, c.exclusives)
 		if !q.params.Cycle {
-			a.unique(q, list)
+			a.report("", seqhistory.CheckUnique(s, calls))
 			a.reserved(list)
 		}
 		switch {
@@ -81,31 +83,48 @@ func values(list []*operation) (some []*operation) {
 	return some
 }
 
-func (a *audit) bounds(q *seq, list []*operation) {
-	for _, o := range values(list) {
-		if o.value < q.params.Min || o.value > q.params.Max {
-			a.fail("out of bounds: %v", o)
+// guarantees describes the sequence to the checker. It omits CACHE, because sessions know which values were cached.
+func (q *seq) guarantees() seqhistory.Sequence {
+	p := q.params
+	return seqhistory.Sequence{Name: q.name, Start: p.Start, Increment: p.Increment, Min: p.Min, Max: p.Max, Resets: q.sets || p.Cycle}
+}
+
+var historyOps = map[kind]seqhistory.Op{
+	next: seqhistory.Next, read: seqhistory.Read, set: seqhistory.Set, restart: seqhistory.Set, drop: seqhistory.Drop,
+}
+
+// callsOf converts the successful operations. If fetches is set, a nextval stands for the whole block that it fetched,
+// and is left out if its value came from the session cache.
+func callsOf(list []*operation, fetches bool) (calls []seqhistory.Call) {
+	for _, o := range list {
+		op, ok := historyOps[o.kind]
+		if !ok || o.outcome != done || fetches && o.cached {
+			continue
 		}
+		c := seqhistory.Call{Op: op, Epoch: o.epoch, Begin: time.Duration(o.call), End: time.Duration(o.ret), Source: o}
+		switch {
+		case o.kind != next:
+			c.First, c.Uncalled = o.state.LastValue, !o.state.IsCalled
+		case fetches:
+			c.First, c.Last = o.block.First, o.block.Last
+		default:
+			c.First, c.Last = o.value, o.value
+		}
+		calls = append(calls, c)
+	}
+	return calls
+}
+
+func (a *audit) report(prefix string, found seqhistory.Violations) {
+	for _, v := range found {
+		a.fail("%s%v", prefix, v)
 	}
 }
 
-// unique checks that no value is returned twice within an epoch.
-func (a *audit) unique(q *seq, list []*operation) {
-	type key struct {
-		epoch uint64
-		value int64
-	}
-	seen := map[key]*operation{}
-	for _, o := range values(list) {
-		k := key{o.epoch, o.value}
-		if !q.sets {
-			k.epoch = 0 // The sequence is never reset, so values must be unique across epochs too.
-		}
-		if was := seen[k]; was != nil {
-			a.fail("the same value twice:\n%v\n%v", was, o)
-		}
-		seen[k] = o
-	}
+// order checks real-time order: an operation that started after another one returned must come later in the
+// sequence. Values from a session cache are exempt, as in PostgreSQL, but they must not be stale.
+func (a *audit) order(q *seq, list []*operation) {
+	a.report("", seqhistory.CheckOrder(q.guarantees(), callsOf(list, true)))
 }
 
 // reserved checks that every returned value was reserved in the Raft log.
@@ -118,103 +137,6 @@ func (a *audit) reserved(list []*operation) {
 		}
 		if !found {
 			a.fail("not reserved by the log: %v", o)
-		}
-	}
-}
-
-// point is a position in the total order of a sequence's operations. Later points compare greater.
-type point struct {
-	epoch uint64
-	at    int64
-}
-
-func (p point) compare(x point) int {
-	return cmp.Or(cmp.Compare(p.epoch, x.epoch), cmp.Compare(p.at, x.at))
-}
-
-// place returns the points of the first and the last value of an operation.
-func place(q *seq, o *operation) (first, last point) {
-	sign := int64(1)
-	if q.params.Increment < 0 {
-		sign = -1
-	}
-	at := func(v int64, called bool) point {
-		p := point{o.epoch, 2 * sign * v}
-		if called {
-			p.at++
-		}
-		return p
-	}
-	switch o.kind {
-	case next:
-		return at(o.block.First, true), at(o.block.Last, true)
-	default:
-		p := at(o.state.LastValue, o.state.IsCalled)
-		return p, p
-	}
-}
-
-// order checks real-time order: an operation that started after another one returned must come later in the
-// sequence. Values from a session cache are exempt, as in PostgreSQL, but they must not be stale (see notStale).
-func (a *audit) order(q *seq, list []*operation) {
-	var some []*operation
-	for _, o := range list {
-		switch {
-		case o.outcome != done || o.cached || o.kind == create || o.kind == drop:
-		default:
-			some = append(some, o)
-		}
-	}
-	byCall, byRet := slices.Clone(some), slices.Clone(some)
-	slices.SortFunc(byCall, func(x, y *operation) int { return cmp.Compare(x.call, y.call) })
-	slices.SortFunc(byRet, func(x, y *operation) int { return cmp.Compare(x.ret, y.ret) })
-	var greatest point
-	var by *operation
-	for _, o := range byCall {
-		for len(byRet) > 0 && byRet[0].ret < o.call {
-			if _, last := place(q, byRet[0]); by == nil || last.compare(greatest) > 0 {
-				greatest, by = last, byRet[0]
-			}
-			byRet = byRet[1:]
-		}
-		if by == nil {
-			continue
-		}
-		first, _ := place(q, o)
-		if n := first.compare(greatest); n < 0 || (n == 0 && o.kind != read) {
-			a.fail("out of order:\n%v\n%v", by, o)
-		}
-	}
-}
-
-// notStale checks that no value is returned after an acknowledged setval or RESTART has invalidated it, or after
-// the sequence was dropped.
-func (a *audit) notStale(list []*operation) {
-	byRet := slices.Clone(list)
-	slices.SortFunc(byRet, func(x, y *operation) int { return cmp.Compare(x.ret, y.ret) })
-	byCall := slices.Clone(list)
-	slices.SortFunc(byCall, func(x, y *operation) int { return cmp.Compare(x.call, y.call) })
-	var newest uint64
-	var by, dropped *operation
-	for _, o := range byCall {
-		for len(byRet) > 0 && byRet[0].ret < o.call {
-			switch x := byRet[0]; {
-			case x.outcome != done:
-			case x.kind == drop:
-				dropped = x
-			case (x.kind == set || x.kind == restart) && x.epoch > newest:
-				newest, by = x.epoch, x
-			}
-			byRet = byRet[1:]
-		}
-		if o.kind != next || o.outcome != done {
-			continue
-		}
-		if o.epoch < newest {
-			a.fail("a void value:\n%v\n%v", by, o)
-		}
-		if dropped != nil {
-			a.fail("a value of a dropped sequence:\n%v\n%v", dropped, o)
 		}
 	}
 }

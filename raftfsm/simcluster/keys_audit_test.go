@@ -2,9 +2,10 @@ package simcluster
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
+
+	seqhistory "seqd/engine/sequence/history"
 )
 
 // allocation is a value that a call returned or may have allocated.
@@ -43,63 +44,43 @@ func (r *keyRun) checkKeys() (expired int) {
 	return expired
 }
 
-// checkCounter verifies that a key is a linearizable counter. The list is sorted by value, and starts with the calls
-// that got no answer, whose value is 0.
-//
-// The values determine the only possible order. That order must agree with real time, and each missing value needs an
-// unanswered call of its own that began before any higher value was returned.
+// checkCounter verifies that a key is a linearizable counter that has stopped at last.
 func (r *keyRun) checkCounter(name string, list []allocation, last int64) {
-	var unanswered []int64 // The times at which those calls began.
-	for len(list) > 0 && list[0].outcome == unknown {
-		unanswered, list = append(unanswered, list[0].call), list[1:]
-	}
-	slices.Sort(unanswered)
-	var previous, latestCall int64
-	for i, a := range list {
-		possible, _ := slices.BinarySearch(unanswered, a.ret)
-		switch missing := a.value - 1 - int64(i); {
-		case a.value == previous:
-			r.fail("%s returned %d twice", name, a.value)
-		case a.ret < latestCall:
-			r.fail("%s returned %d out of order", name, a.value)
-		case missing > int64(possible):
-			r.fail("%s has %d missing values below %d, but only %d unanswered calls", name, missing, a.value, possible)
-		default:
-			previous, latestCall = a.value, max(latestCall, a.call)
-			continue
+	var calls []seqhistory.Call
+	for _, a := range list {
+		c := seqhistory.Call{First: a.value, Last: a.value, Begin: time.Duration(a.call), End: time.Duration(a.ret)}
+		if a.outcome == unknown {
+			c.Op = seqhistory.Unanswered
 		}
-		return
+		calls = append(calls, c)
 	}
-	switch missing := last - int64(len(list)); {
-	case last < previous:
-		r.fail("%s returned %d, but is at %d and would return it twice", name, previous, last)
-	case missing > int64(len(unanswered)):
-		r.fail("%s has %d missing values, but only %d unanswered calls", name, missing, len(unanswered))
-	}
+	r.checkCalls(name, calls, last)
 }
 
 // checkInvoices verifies that the requests of a key have exactly the numbers 1 to last, and that each kept its number.
 func (r *keyRun) checkInvoices(name string, list []allocation, last int64) {
+	name += " is not numbered 1 to n"
 	numbers := map[string]int64{}
+	var calls []seqhistory.Call // One for each request. They have no times, so any order is correct.
 	for _, a := range list {
-		if a.outcome != done {
-			continue
-		}
-		if known, ok := numbers[a.request]; ok && known != a.value {
-			r.fail("%s is not numbered 1 to n: request %s got %d and %d", name, a.request, known, a.value)
-			return
-		}
-		numbers[a.request] = a.value
-	}
-	sorted := slices.Sorted(maps.Values(numbers))
-	for i, v := range sorted {
-		if v != int64(i+1) {
-			r.fail("%s is not numbered 1 to n: number %d is %d", name, i+1, v)
+		switch known, ok := numbers[a.request]; {
+		case a.outcome != done:
+		case !ok:
+			numbers[a.request] = a.value
+			calls = append(calls, seqhistory.Call{First: a.value, Last: a.value, Source: "request " + a.request})
+		case known != a.value:
+			r.fail("%s: request %s got %d and %d", name, a.request, known, a.value)
 			return
 		}
 	}
-	if last != int64(len(sorted)) {
-		r.fail("%s is not numbered 1 to n: it is at %d after %d requests", name, last, len(sorted))
+	r.checkCalls(name, calls, last)
+}
+
+func (r *keyRun) checkCalls(name string, calls []seqhistory.Call, last int64) {
+	end := time.Duration(forever)
+	calls = append(calls, seqhistory.Call{Op: seqhistory.Read, First: last, Begin: end, End: end, Source: "the final read"})
+	if err := seqhistory.CheckCounter(name, calls).Err(); err != nil {
+		r.fail("%v", err)
 	}
 }
 
