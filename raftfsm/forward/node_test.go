@@ -67,7 +67,7 @@ func TestRealCluster(t *testing.T) {
 		return f.create(t, name, nil)
 	}
 	first := create(members[2], "s")
-	a := &auditor{t: t, seen: map[uint64]map[int64]bool{}, last: map[[2]uint64]int64{}, executed: map[int64]int{}, results: map[int64]error{}}
+	a := newAuditor(t, engine.OrderStrict)
 	var stop atomic.Bool
 	var longest, created atomic.Int64
 	var wg sync.WaitGroup
@@ -126,9 +126,9 @@ func TestRealCluster(t *testing.T) {
 	for _, m := range members {
 		calls += m.backend.calls.Load()
 	}
-	t.Logf("%d values in %d epochs, %d sequences created, %d requests, leadership moved %d times, longest wait %v",
-		a.took, len(a.seen), created.Load(), calls, moved, time.Duration(longest.Load()))
-	if moved == 0 || a.took < 100 {
+	t.Logf("%d values, %d sequences created, %d requests, leadership moved %d times, longest wait %v",
+		a.took.Load(), created.Load(), calls, moved, time.Duration(longest.Load()))
+	if moved == 0 || a.took.Load() < 100 {
 		t.Error("the run had too few values or leader changes for a meaningful test")
 	}
 	// Another node's cached values become invalid as soon as it has applied a setval.

@@ -3,6 +3,7 @@ package forward
 import (
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -10,109 +11,86 @@ import (
 	"testing/synctest"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/engine/sequence/history"
 	"seqd/protocol/sqlstate"
 )
 
-// auditor checks one sequence across all nodes. Within an epoch, every value must be unique and, with CACHE 1,
-// greater than all values returned before it was requested. After a setval has returned, no value from an earlier
-// epoch may be returned. A successful setval must be executed exactly once, and one with an unknown outcome at most
-// once.
+// auditor records the calls of all nodes to one sequence with default parameters, and checks the history when the test
+// ends.
 type auditor struct {
-	t *testing.T
-	// Order is checked per node only, and epochs not at all, because the fake cluster does not enforce cache
-	// leases.
+	t       *testing.T
 	perNode bool
+	calls   history.Recorder
+	took    atomic.Int64 // Number of values returned.
+	runs    atomic.Int64 // Number of allocations that returned several values.
 
 	mu       sync.Mutex
-	seen     map[uint64]map[int64]bool // Values returned, by epoch.
-	last     map[[2]uint64]int64       // Greatest value returned, by epoch and node.
-	epoch    uint64                    // Epoch of the latest setval that has returned.
-	executed map[int64]int             // Number of executions of each setval, keyed by its value.
-	results  map[int64]error           // Result that each setval's session received.
-	took     int
-	runs     int // Number of allocations that returned several values.
+	executed map[int64]int   // Number of executions of each setval, keyed by its value.
+	results  map[int64]error // Result that each setval's session received.
 	unknown  int
 }
 
-func newAuditor(t *testing.T, c *fakeCluster) *auditor {
-	a := &auditor{t: t, seen: map[uint64]map[int64]bool{}, last: map[[2]uint64]int64{}, executed: map[int64]int{}, results: map[int64]error{}}
-	c.executed = func(cmd engine.Command, r engine.Result) {
-		if set, ok := cmd.(*engine.SetVal); ok && r.Err == nil {
-			a.mu.Lock()
-			a.executed[set.State.LastValue]++
-			a.mu.Unlock()
+func newAuditor(t *testing.T, order engine.Order) *auditor {
+	a := &auditor{t: t, perNode: order == engine.OrderNode, executed: map[int64]int{}, results: map[int64]error{}}
+	t.Cleanup(func() {
+		s := history.Sequence{Name: "s", Increment: 1, Min: 1, Max: math.MaxInt64, PerNode: a.perNode, Resets: true}
+		if err := history.Check(s, a.calls.Calls()).Err(); err != nil {
+			t.Error(err)
 		}
-	}
+	})
 	return a
+}
+
+// countSetVal is called for every command that the cluster executes.
+func (a *auditor) countSetVal(cmd engine.Command, r engine.Result) {
+	if set, ok := cmd.(*engine.SetVal); ok && r.Err == nil {
+		a.mu.Lock()
+		a.executed[set.State.LastValue]++
+		a.mu.Unlock()
+	}
 }
 
 func (a *auditor) next(ctx context.Context, s *Sequence, owner uint64) error {
 	return a.allocate(ctx, s.NextBlock, owner, 1)
 }
 
-// allocate allocates up to n values at once, and checks them.
+// allocate allocates up to n values at once. The upper bits of owner are the number of the node.
 func (a *auditor) allocate(ctx context.Context, take func(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error), owner uint64, n int) error {
-	a.mu.Lock()
-	epochBefore := a.epoch
-	before := map[[2]uint64]int64{}
-	for epoch, v := range a.last {
-		before[epoch] = v
-	}
-	a.mu.Unlock()
+	begin := a.calls.Begin()
 	run, epoch, err := take(ctx, owner, uint64(n))
 	if err != nil {
 		return err
 	}
-	key := [2]uint64{epoch}
-	if a.perNode {
-		key[1] = owner >> 8 // The node number, since each node has its own order.
-	}
-	if epoch < epochBefore && !a.perNode {
-		a.t.Errorf("node %d returned a value of epoch %d after the setval of epoch %d had completed", owner>>8, epoch, epochBefore)
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.seen[epoch] == nil {
-		a.seen[epoch] = map[int64]bool{}
-	}
-	values := 0
-	last, ok := before[key]
-	for v := run.First; v <= run.Last; v++ {
-		if ok && v <= last {
-			a.t.Errorf("node %d returned %d after %d in epoch %d", owner>>8, v, last, epoch)
-		}
-		if a.seen[epoch][v] {
-			a.t.Errorf("duplicate value %d in epoch %d", v, epoch)
-		}
-		a.seen[epoch][v] = true
-		last, ok = v, true
-		values++
-	}
-	if values == 0 || values > n {
+	a.calls.End(history.Call{First: run.First, Last: run.Last, Epoch: epoch, Begin: begin, Session: int(owner), Node: int(owner >> 8)})
+	values := run.Last - run.First + 1
+	if values < 1 || values > int64(n) {
 		a.t.Errorf("%d fetches of one value returned %d values: %+v", n, values, run)
 	}
 	if values > 1 {
-		a.runs++
+		a.runs.Add(1)
 	}
-	a.last[key] = max(a.last[key], last)
-	a.took += values
+	a.took.Add(values)
 	return nil
 }
 
 func (a *auditor) setval(ctx context.Context, s *Sequence, owner uint64, v int64) error {
+	begin := a.calls.Begin()
 	epoch, err := s.SetVal(ctx, owner, sequence.State{LastValue: v, IsCalled: true})
+	// The fake cluster does not enforce cache leases, so a setval does not invalidate node caches before it returns.
+	if err == nil && !a.perNode {
+		a.calls.End(history.Call{Op: history.Set, First: v, Epoch: epoch, Begin: begin, Session: int(owner), Node: int(owner >> 8)})
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.results[v] = err
-	if err == nil {
-		a.epoch = max(a.epoch, epoch)
-	}
 	return err
 }
 
-// checkSetVals compares the results that sessions received with the setvals that were executed.
+// checkSetVals checks that a successful setval was executed exactly once, a failed one never, and one with an unknown
+// outcome at most once.
 func (a *auditor) checkSetVals() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -145,8 +123,8 @@ func TestWorkload(t *testing.T) {
 
 func workload(t *testing.T, order engine.Order) {
 	c := newCluster(t, 3, &faults{delay: 10 * time.Millisecond, notSent: 30, lost: 30, unknown: 60})
-	a := newAuditor(t, c)
-	a.perNode = order == engine.OrderNode
+	a := newAuditor(t, order)
+	c.executed = a.countSetVal
 	c.lead(0)
 	first := c.nodes[0].create(t, "s", nil)
 	first.order(t, order)
@@ -190,19 +168,15 @@ func workload(t *testing.T, order engine.Order) {
 		}
 		c.lead(1)
 	})
-	duration := 90 * time.Second // This is simulated time.
-	if testing.Short() {
-		duration = 30 * time.Second
-	}
-	time.Sleep(duration)
+	time.Sleep(testskip.Size(t, 30*time.Second, 90*time.Second)) // This is simulated time.
 	stop.Store(true)
 	troublemaker.Wait()
 	sessions.Wait()
 	time.Sleep(time.Second)
 	a.checkSetVals()
-	t.Logf("%d values in %d epochs, %d setvals (%d unknown), %d commits, %d canceled; %d, %d, %d calls", a.took, len(a.seen), len(a.results),
+	t.Logf("%d values, %d setvals (%d unknown), %d commits, %d canceled; %d, %d, %d calls", a.took.Load(), len(a.results),
 		a.unknown, commits.Load(), canceled.Load(), c.nodes[0].backend.calls.Load(), c.nodes[1].backend.calls.Load(), c.nodes[2].backend.calls.Load())
-	if a.took < 1000 || len(a.results) < 20 || commits.Load() == 0 || canceled.Load() == 0 || (a.runs == 0 && !a.perNode) {
+	if a.took.Load() < 1000 || len(a.results) < 20 || commits.Load() == 0 || canceled.Load() == 0 || (a.runs.Load() == 0 && !a.perNode) {
 		t.Error("the run had too few operations for a meaningful test")
 	}
 }
