@@ -9,21 +9,21 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/engine/sequence/history"
 	"seqd/protocol/sqlstate"
 )
 
-// auditor checks the values of one sequence. Each value must be unique within its epoch, greater than all values
-// returned before it was requested, and covered by the replicated position.
+// auditor records the values of one sequence, and checks that the replicated position covers them.
 type auditor struct {
-	t    *testing.T
-	log  *fakeLog
-	s    *Sequence
-	mu   sync.Mutex
-	seen map[uint64]map[int64]bool // Values returned, by epoch.
-	last map[uint64]int64          // Greatest value returned, by epoch.
-	took uint64
+	t     *testing.T
+	log   *fakeLog
+	s     *Sequence
+	calls history.Recorder
+	mu    sync.Mutex
+	last  map[uint64]int64 // Greatest value returned, by epoch.
 	// began is the replicated position at the start of the round, so that values skipped by an earlier crash are
 	// not counted again.
 	began engine.Position
@@ -39,11 +39,15 @@ type alteration struct {
 	at    int64
 }
 
-// checkAlterations checks that no epoch returned a value after the position at which it ended. The next epoch would
-// repeat such a value.
-func (a *auditor) checkAlterations() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+// check checks the history after the last round. In addition, no epoch may have returned a value after the position at
+// which it ended, because the next epoch would repeat such a value.
+func (a *auditor) check() {
+	def, _, _ := a.log.Sequence(a.s.id)
+	s := history.Sequence{Name: def.Name, Increment: def.Params.Increment, Min: def.Params.Min, Max: def.Params.Max, Resets: true}
+	if err := history.Check(s, a.calls.Calls()).Err(); err != nil { // The allocator itself has no caches, so the order is strict.
+		a.t.Error(err)
+	}
+	a.t.Logf("%d blocks in %d epochs", len(a.calls.Calls()), len(a.last))
 	for _, x := range a.altered {
 		if a.last[x.epoch] > x.at {
 			a.t.Errorf("epoch %d ended at %d, but value %d was returned in it", x.epoch, x.at, a.last[x.epoch])
@@ -51,48 +55,22 @@ func (a *auditor) checkAlterations() {
 	}
 }
 
-func newAuditor(t *testing.T, l *fakeLog, s *Sequence) *auditor {
-	return &auditor{t: t, log: l, s: s, seen: map[uint64]map[int64]bool{}, last: map[uint64]int64{}}
-}
-
-// next performs one allocation and checks the result.
+// next performs one allocation and records the result.
 func (a *auditor) next(ctx context.Context, owner uint64) error {
-	a.mu.Lock()
-	before := make(map[uint64]int64, 1)
-	for epoch, v := range a.last {
-		before[epoch] = v
-	}
-	a.mu.Unlock()
+	begin := a.calls.Begin()
 	b, epoch, err := a.allocate(ctx, owner)
 	if err != nil {
 		return err
 	}
+	a.calls.End(history.Call{First: b.First, Last: b.Last, Epoch: epoch, Begin: begin, Session: int(owner)})
 	if _, pos, ok := a.log.Sequence(a.s.id); ok && pos.Epoch == epoch {
 		// The replicated position must cover every value returned in its epoch.
 		if b.Last > pos.State.LastValue || !pos.State.IsCalled {
 			a.t.Errorf("returned %+v, which is above the replicated position %+v", b, pos)
 		}
 	}
-	if v, ok := before[epoch]; ok && b.First <= v {
-		a.t.Errorf("returned %d after %d had been returned", b.First, v)
-	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	seen := a.seen[epoch]
-	if seen == nil {
-		seen = map[int64]bool{}
-		a.seen[epoch] = seen
-	}
-	for v := b.First; ; v += b.Increment {
-		if seen[v] {
-			a.t.Errorf("duplicate value %d in epoch %d", v, epoch)
-		}
-		seen[v] = true
-		a.took++
-		if v == b.Last {
-			break
-		}
-	}
 	a.last[epoch] = max(a.last[epoch], b.Last)
 	return nil
 }
@@ -131,10 +109,7 @@ func (a *auditor) greatest() (int64, bool) {
 // TestWorkload runs random allocations, setvals, alterations, locks and cancellations, with crashes and clean
 // shutdowns between the rounds.
 func TestWorkload(t *testing.T) {
-	rounds, sessions := 12, 8
-	if testing.Short() {
-		rounds = 4
-	}
+	rounds, sessions := testskip.Size(t, 4, 12), 8
 	for _, prelog := range []uint64{0, 10, 32, DefaultPrelogMax} {
 		t.Run(fmt.Sprint(prelog), func(t *testing.T) {
 			t.Parallel()
@@ -145,14 +120,14 @@ func TestWorkload(t *testing.T) {
 				if i%2 == 1 {
 					l.alter(s, nil, func(def *engine.Sequence) { def.Order = engine.OrderNode })
 				}
-				audits = append(audits, newAuditor(t, l, s))
+				audits = append(audits, &auditor{t: t, log: l, s: s, last: map[uint64]int64{}})
 			}
 			for round := range rounds {
 				clean := round%3 == 2
 				for _, a := range audits {
 					a.began = l.position(a.s.id)
 				}
-				runRound(t, l, audits, sessions, clean)
+				runRound(t, l, audits, sessions, 600+min(prelog, 5000), clean) // Small reservations make operations slow.
 				l.lead(prelog)
 				for _, a := range audits {
 					a.s = l.a.Sequence(a.s.id)
@@ -160,8 +135,7 @@ func TestWorkload(t *testing.T) {
 				}
 			}
 			for _, a := range audits {
-				a.checkAlterations()
-				t.Logf("%d values in %d epochs", a.took, len(a.seen))
+				a.check()
 			}
 		})
 	}
@@ -186,14 +160,37 @@ func checkLoss(t *testing.T, a *auditor, prelog uint64, sessions int, clean bool
 	}
 }
 
-func runRound(t *testing.T, l *fakeLog, audits []*auditor, sessions int, clean bool) {
+// runRound runs sessions until they have performed the given number of operations, so that a slow machine tests as much
+// as a fast one. It then stops the allocator.
+func runRound(t *testing.T, l *fakeLog, audits []*auditor, sessions int, operations uint64, clean bool) {
 	t.Helper()
 	var wg sync.WaitGroup
 	var stop atomic.Bool
+	var steps atomic.Uint64
+	enough := make(chan struct{})
 	for owner := range uint64(sessions) {
-		wg.Go(func() { session(t, l, audits, owner+1, &stop) })
+		wg.Go(func() {
+			for !stop.Load() {
+				switch err := step(l, audits, audits[rand.IntN(len(audits))], owner+1); sqlstate.CodeOf(err) {
+				case sqlstate.DeadlockDetected, sqlstate.QueryCanceled, sqlstate.SerializationFailure:
+				default:
+					if err != nil && err != ErrNotServing {
+						t.Error(err)
+					}
+				}
+				if steps.Add(1) == operations {
+					close(enough)
+				}
+			}
+		})
 	}
-	time.Sleep(40 * time.Millisecond)
+	select {
+	case <-enough:
+	case <-time.After(30 * time.Second):
+		t.Errorf("the sessions are stuck after %d operations", steps.Load())
+		clean = false // Stopping the allocator wakes them.
+		defer t.FailNow()
+	}
 	if clean {
 		stop.Store(true) // In a clean shutdown, the sessions close first.
 		wg.Wait()
@@ -204,19 +201,6 @@ func runRound(t *testing.T, l *fakeLog, audits []*auditor, sessions int, clean b
 	stop.Store(true)
 	wg.Wait()
 	l.crash()
-}
-
-func session(t *testing.T, l *fakeLog, audits []*auditor, owner uint64, stop *atomic.Bool) {
-	for !stop.Load() {
-		a := audits[rand.IntN(len(audits))]
-		err := step(l, audits, a, owner)
-		switch code := sqlstate.CodeOf(err); {
-		case err == nil, err == ErrNotServing:
-		case code == sqlstate.DeadlockDetected, code == sqlstate.QueryCanceled, code == sqlstate.SerializationFailure:
-		default:
-			t.Error(err)
-		}
-	}
 }
 
 // step performs one random operation.
