@@ -21,9 +21,9 @@ func CheckBounds(s Sequence, calls []Call) (found Violations) {
 	for _, c := range only(calls, Next) {
 		switch {
 		case min(c.First, c.Last) < s.Min || max(c.First, c.Last) > s.Max:
-			found = append(found, s.violation(OutOfBounds, fmt.Sprintf("%s is not between %d and %d", c.result(), s.Min, s.Max), c))
+			found = append(found, s.violation(OutOfBounds, fmt.Sprintf("%s, but the range is %d to %d", c.result(), s.Min, s.Max), c))
 		case !s.reaches(c.First, c.Last) || !s.Resets && !s.reaches(s.Start, c.First):
-			detail := fmt.Sprintf("%s does not match START %d and INCREMENT %d", c.result(), s.Start, s.Increment)
+			detail := fmt.Sprintf("%s, but START is %d and INCREMENT is %d", c.result(), s.Start, s.Increment)
 			found = append(found, s.violation(OutOfBounds, detail, c))
 		}
 	}
@@ -99,7 +99,7 @@ func CheckStale(s Sequence, calls []Call) (found Violations) {
 		return s.first(c)
 	}
 	s.sweep(only(calls, Set, Advance, Drop), only(calls, Next), realTime, invalidated, func(earlier, c *Call) {
-		found = append(found, s.violation(Stale, fmt.Sprintf("%s was returned after %s", c.result(), earlier.result()), earlier, c))
+		found = append(found, s.violation(Stale, fmt.Sprintf("%s came after %s", c.result(), earlier.result()), earlier, c))
 	})
 	return found
 }
@@ -129,7 +129,7 @@ func Skipped(s Sequence, from, next int64, calls []Call) (skipped int64, found V
 	for _, c := range only(calls, Next) {
 		skipped -= (c.Last-c.First)/s.Increment + 1
 		if s.rank(c.First) < s.rank(from) || s.rank(c.Last) >= s.rank(next) {
-			detail := fmt.Sprintf("%s was returned while the next value moved from %d to %d", c.result(), from, next)
+			detail := fmt.Sprintf("%s, but the next value moved from %d to %d", c.result(), from, next)
 			found = append(found, s.violation(OutOfBounds, detail, c))
 		}
 	}

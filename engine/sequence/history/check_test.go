@@ -49,10 +49,10 @@ func TestCheck(t *testing.T) {
 		{"in order, with a gap", up, []Call{next(1, 1), next(3, 2).to(9), next(5, 34)}, ""},
 		{"descending to the smallest bigint", down, []Call{next(1, -1), next(3, -4).to(-10), next(5, math.MinInt64+1)}, ""},
 
-		{"above the maximum", up, []Call{next(1, 999).to(1001)}, "out of bounds: values 999 to 1001 is not between 1 and 1000"},
-		{"below the minimum", resetting, []Call{next(1, 0)}, "out of bounds: value 0 is not between"},
-		{"before the start", down, []Call{next(1, 0)}, "out of bounds: value 0 does not match START -1"},
-		{"between two increments", down, []Call{next(1, -2)}, "out of bounds: value -2 does not match"},
+		{"above the maximum", up, []Call{next(1, 999).to(1001)}, "out of bounds: values 999 to 1001, but the range is 1 to 1000"},
+		{"below the minimum", resetting, []Call{next(1, 0)}, "out of bounds: value 0, but the range is"},
+		{"before the start", down, []Call{next(1, 0)}, "out of bounds: value 0, but START is -1"},
+		{"between two increments", down, []Call{next(1, -2)}, "out of bounds: value -2, but START is -1 and INCREMENT is -3"},
 		{"any value after a reset", resetting, []Call{next(1, 2).to(6)}, ""},
 		{"block with half an increment", resetting, []Call{next(1, 2).to(5)}, "out of bounds"},
 		{"reversed block", up, []Call{next(1, 5).to(4)}, "out of bounds"},
@@ -79,10 +79,10 @@ func TestCheck(t *testing.T) {
 		{"value below a setval", up, []Call{at(1, Set, 7).epoch(1), next(3, 5).epoch(1)}, "out of order"},
 
 		{"cached value during a setval", cached, []Call{at(1, Set, 1).epoch(1), next(2, 5)}, ""},
-		{"cached value after a setval", cached, []Call{at(1, Set, 1).epoch(1), next(3, 5)}, "stale value: value 5 was returned after setval"},
+		{"cached value after a setval", cached, []Call{at(1, Set, 1).epoch(1), next(3, 5)}, "stale value: value 5 came after setval"},
 		{"value above an advance", perNode, []Call{at(1, Advance, 5), next(3, 6).node(1)}, ""},
 		{"value of an advance", perNode, []Call{at(1, Advance, 5), next(3, 5).node(1)}, "stale value"},
-		{"value after a drop", up, []Call{at(1, Drop, 0), next(3, 5)}, "stale value: value 5 was returned after the sequence was dropped"},
+		{"value after a drop", up, []Call{at(1, Drop, 0), next(3, 5)}, "stale value: value 5 came after the sequence was dropped"},
 	} {
 		expect(t, tt.name, Check(tt.seq, tt.calls), tt.want)
 	}

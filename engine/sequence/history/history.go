@@ -32,7 +32,7 @@ const (
 	Unanswered           // The call may have allocated one value, but received no answer.
 	Read                 // The call read the position First.
 	Set                  // The call began Epoch at the position First, as setval and RESTART do.
-	Advance              // The call invalidated all values up to First, as seqd.advance does.
+	Advance              // The call made First a lower bound for all later values, as seqd.advance does.
 	Drop                 // The call dropped the sequence.
 )
 
@@ -69,7 +69,7 @@ func (c Call) result() string {
 	case c.Op == Drop:
 		return "the sequence was dropped"
 	case c.Op != Next:
-		return fmt.Sprintf("%s %d", map[Op]string{Read: "position", Set: "setval to", Advance: "advance to"}[c.Op], c.First)
+		return fmt.Sprintf("%s %d", map[Op]string{Read: "position", Set: "setval to", Advance: "lower bound"}[c.Op], c.First)
 	case c.First != c.Last:
 		return fmt.Sprintf("values %d to %d", c.First, c.Last)
 	}
