@@ -31,7 +31,7 @@ var shared struct {
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if shared.postgres != nil {
-		_ = shared.postgres.Stop()
+		_ = shared.postgres.Close()
 	}
 	if shared.seqd != nil {
 		_ = shared.seqd.Close()

@@ -66,7 +66,7 @@ func startServer(s *suite, w *workspace, seqd string) (*server, error) {
 		return nil, err
 	}
 	// If PostgreSQL exits, the comparison reports the tests that failed on it.
-	return &server{socketDir: pg.Path(""), stop: pg.Stop, checkRunning: func() error { return nil }}, nil
+	return &server{socketDir: pg.Path(""), stop: pg.Close, checkRunning: func() error { return nil }}, nil
 }
 
 func startSeqd(opts seqdserver.Options, socketDir string) (*server, error) {

@@ -10,6 +10,11 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"sync/atomic"
+	"testing"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // Lab is a network of namespaces, one per node. It is not safe for concurrent use.
@@ -19,15 +24,43 @@ type Lab struct {
 	nodes int
 }
 
+// ForTest defers the test to make check, and creates a network that is removed when the test ends. If that is
+// impossible, the test is skipped.
+func ForTest(tb testing.TB, nodes int) *Lab {
+	tb.Helper()
+	testskip.Slow(tb, testskip.NeedsRoot)
+	l, err := New(nodes)
+	if err != nil {
+		testskip.Missing(tb, testskip.Root, err)
+	}
+	tb.Cleanup(func() { must.OK(tb, l.Close()) })
+	return l
+}
+
+// subnets is the number of labs that can exist on a machine.
+const subnets = 250
+
+// attempts counts the subnets that this process has tried.
+var attempts atomic.Int64
+
 // New creates a network for the given number of nodes.
 func New(nodes int) (*Lab, error) {
-	pid := os.Getpid()
-	l := &Lab{name: "sq" + strconv.FormatInt(int64(pid), 36), net: pid % 250, nodes: nodes}
 	if os.Geteuid() != 0 {
 		return nil, errors.New("network namespaces need root")
 	}
-	err := l.run("ip", "link", "add", l.bridge(), "type", "bridge")
-	err = errors.Join(err, l.run("ip", "addr", "add", l.host(254)+"/24", "dev", l.bridge()), l.run("ip", "link", "set", l.bridge(), "up"))
+	l := &Lab{nodes: nodes}
+	var err error
+	for range subnets { // The bridge is named after the subnet, so creating it fails if another lab has that subnet.
+		l.net = (os.Getpid() + int(attempts.Add(1))) % subnets
+		if err = l.run("ip", "link", "add", l.bridge(), "type", "bridge"); err == nil || !strings.Contains(err.Error(), "File exists") {
+			break
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	l.name = fmt.Sprintf("sq%sx%d", strconv.FormatInt(int64(os.Getpid()), 36), l.net)
+	err = errors.Join(l.run("ip", "addr", "add", l.host(254)+"/24", "dev", l.bridge()), l.run("ip", "link", "set", l.bridge(), "up"))
 	for i := range nodes {
 		if err != nil {
 			break
@@ -50,7 +83,7 @@ func New(nodes int) (*Lab, error) {
 	return l, nil
 }
 
-func (l *Lab) bridge() string         { return l.name + "b" }
+func (l *Lab) bridge() string         { return fmt.Sprint("seqd-lab", l.net) }
 func (l *Lab) port(i int) string      { return fmt.Sprintf("%sv%d", l.name, i) }
 func (l *Lab) namespace(i int) string { return fmt.Sprintf("%sn%d", l.name, i) }
 func (l *Lab) host(n int) string      { return fmt.Sprintf("10.77.%d.%d", l.net, n) }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/must"
 )
 
 func TestStartCrashRestartStop(t *testing.T) {
@@ -56,10 +58,28 @@ func TestStartCrashRestartStop(t *testing.T) {
 	if got := one("SELECT nextval('s')"); got != "35" {
 		t.Errorf("nextval after a clean stop = %s, want 35", got)
 	}
-	if err := s.Stop(); err != nil {
+	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(s.dir); !os.IsNotExist(err) {
 		t.Errorf("folder left behind: %v", err)
+	}
+}
+
+// TestDataIsCopied checks that servers get their data from the cached result of initdb, unless RunInitdb is set, and
+// that they do not see each other's changes.
+func TestDataIsCopied(t *testing.T) {
+	identifier := func(opts Options) (id int64) {
+		conn := Connect(t, ForTest(t, opts).DSN("postgres"))
+		_, err := conn.Exec(t.Context(), "CREATE SEQUENCE s; CHECKPOINT")
+		must.OK(t, err)
+		must.OK(t, conn.QueryRow(t.Context(), "SELECT system_identifier FROM pg_control_system()").Scan(&id))
+		return id
+	}
+	cache := t.TempDir()
+	t.Setenv("XDG_CACHE_HOME", cache)
+	t.Setenv("HOME", cache)
+	if first, copied, own := identifier(Options{}), identifier(Options{}), identifier(Options{RunInitdb: true}); copied != first || own == first {
+		t.Errorf("the system identifiers are %d, %d and %d, want only the first two to be equal", first, copied, own)
 	}
 }

@@ -1,26 +1,24 @@
 package seqdserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/netlab"
 )
 
 // ClusterOptions configures a cluster.
 type ClusterOptions struct {
-	Nodes   int
+	Nodes   int      // Number of nodes; 0 means three.
 	DataDir string   // Parent of the nodes' data directories; empty means --ephemeral.
 	Args    []string // Additional flags for every node.
 	Binary  string   // See Options.Binary.
@@ -42,6 +40,27 @@ type Host struct {
 	Args   []string // Additional flags.
 }
 
+// PlaceIn puts each node in its namespace of a network lab. The nodes then need TLS, so PlaceIn writes their
+// certificates to dir.
+func (o *ClusterOptions) PlaceIn(lab *netlab.Lab, dir string) error {
+	ca, err := netlab.NewAuthority(dir)
+	if err != nil {
+		return err
+	}
+	o.Args = append(o.Args, "--allow-unauthenticated")
+	for i := range o.size() {
+		flags, err := ca.Flags(NodeID(i), lab.Addr(i))
+		if err != nil {
+			return err
+		}
+		o.Hosts = append(o.Hosts, Host{Addr: lab.Addr(i), Prefix: lab.Prefix(i), Args: flags})
+	}
+	o.CommandArgs, err = ca.Flags("admin", "127.0.0.1")
+	return err
+}
+
+func (o *ClusterOptions) size() int { return cmp.Or(o.Nodes, 3) }
+
 // Cluster is a cluster of seqd processes. Each node keeps its ports across restarts, and node i is named node<i+1>.
 // Methods can be called concurrently for different nodes.
 type Cluster struct {
@@ -55,21 +74,20 @@ type Cluster struct {
 }
 
 // StartCluster starts the first node, then the others concurrently, and waits until all are ready. The other nodes
-// might not be voters yet; see AwaitVoters.
+// might not be voters yet; see StartVoters.
 func StartCluster(o ClusterOptions) (*Cluster, error) {
-	if _, err := Binary(); err != nil {
-		return nil, err
-	}
+	o.Nodes = o.size()
 	c := &Cluster{options: o, silent: map[int]bool{}}
 	for _, h := range o.Hosts {
 		c.sql, c.peer = append(c.sql, h.Addr+":5433"), append(c.peer, h.Addr+":5533")
 	}
-	if o.Hosts == nil {
-		ports, err := freePorts(2 * o.Nodes)
-		if err != nil {
+	for len(c.sql) < o.Nodes {
+		sql, errSQL := FreePort()
+		peer, errPeer := FreePort()
+		if err := errors.Join(errSQL, errPeer); err != nil {
 			return nil, err
 		}
-		c.sql, c.peer = ports[:o.Nodes], ports[o.Nodes:]
+		c.sql, c.peer = append(c.sql, sql), append(c.peer, peer)
 	}
 	for i := 0; o.Advertise != nil && i < o.Nodes; i++ {
 		addr, err := o.Advertise(c.peer[i])
@@ -92,6 +110,18 @@ func StartCluster(o ClusterOptions) (*Cluster, error) {
 		if s.opts.DataDir != "" {
 			s.opts.Args = c.argsOf(i) // A node that has data restarts without --join.
 		}
+	}
+	return c, nil
+}
+
+// StartVoters starts a cluster, and waits until all nodes are voters.
+func StartVoters(o ClusterOptions) (*Cluster, error) {
+	c, err := StartCluster(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.AwaitVoters(); err != nil {
+		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
 }
@@ -127,61 +157,6 @@ func (c *Cluster) argsOf(i int) []string {
 // NodeID returns the name of node i.
 func NodeID(i int) string { return fmt.Sprintf("node%d", i+1) }
 
-// Nodes use ports below the kernel's ephemeral range, which starts at 32768. While a node is down, any outgoing
-// connection could take an ephemeral port, and the node could then not restart on it.
-const (
-	firstPort = 10000
-	lastPort  = 32000
-	blockSize = 1000
-)
-
-// block is the range of ports that is reserved for this process, because the tests of several packages run at the same
-// time. The process claims the range by listening on its first port until it exits.
-var block struct {
-	sync.Mutex
-	claim net.Listener
-	first int
-	used  int
-}
-
-// FreePort returns an unused loopback address whose port is reserved for this process.
-func FreePort() (string, error) {
-	ports, err := freePorts(1)
-	if err != nil {
-		return "", err
-	}
-	return ports[0], nil
-}
-
-// freePorts returns n unused loopback addresses.
-func freePorts(n int) (addrs []string, err error) {
-	block.Lock()
-	defer block.Unlock()
-	const blocks = (lastPort - firstPort) / blockSize
-	for i := 0; block.claim == nil; i++ {
-		if i == blocks {
-			return nil, errors.New("all blocks of ports are taken")
-		}
-		first := firstPort + (os.Getpid()+i)%blocks*blockSize
-		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", first)); err == nil {
-			block.claim, block.first = l, first
-		}
-	}
-	for range blockSize {
-		addr := fmt.Sprintf("127.0.0.1:%d", block.first+1+block.used%(blockSize-1))
-		block.used++
-		l, err := net.Listen("tcp", addr)
-		if err != nil {
-			continue
-		}
-		_ = l.Close()
-		if addrs = append(addrs, addr); len(addrs) == n {
-			return addrs, nil
-		}
-	}
-	return nil, fmt.Errorf("fewer than %d free ports", n)
-}
-
 // each calls f concurrently for every node whose index is at least first.
 func (c *Cluster) each(first int, f func(*Server) error) error {
 	errs := make([]error, len(c.Nodes))
@@ -202,6 +177,12 @@ func (c *Cluster) setSilent(i int, silent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.silent[i] = silent
+}
+
+func (c *Cluster) isSilent(i int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.silent[i]
 }
 
 // Kill9 kills node i.
@@ -263,81 +244,14 @@ func (c *Cluster) Resume(i int) error {
 
 // Command runs `seqd cluster …` against node i and returns its output.
 func (c *Cluster) Command(i int, args ...string) (string, error) {
-	bin, err := Binary()
-	if err != nil {
-		return "", err
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), StartTimeout)
 	defer cancel()
 	args = slices.Concat([]string{"cluster", "--node", c.peer[i]}, c.options.CommandArgs, args)
-	out, err := exec.CommandContext(ctx, bin, args...).CombinedOutput()
+	out, err := Cmd(ctx, args...).CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("seqd %s: %w\n%s", strings.Join(args, " "), err, out)
 	}
 	return string(out), err
-}
-
-var leaderLine = regexp.MustCompile(`(?m)^leader: +node([0-9]+)$`)
-
-var termLine = regexp.MustCompile(`(?m)^term: +([0-9]+)$`)
-
-// Term returns the latest Raft term that node i knows of.
-func (c *Cluster) Term(i int) (int, error) {
-	status, err := c.Command(i, "status")
-	m := termLine.FindStringSubmatch(status)
-	if err != nil || m == nil {
-		return 0, errors.Join(err, fmt.Errorf("no term in %q", status))
-	}
-	return strconv.Atoi(m[1])
-}
-
-// Leader waits until a node reports itself as the leader, and returns its index.
-func (c *Cluster) Leader() (int, error) {
-	var last error
-	for range Attempts() {
-		for i := range c.Nodes {
-			c.mu.Lock()
-			silent := c.silent[i]
-			c.mu.Unlock()
-			if silent {
-				continue
-			}
-			status, err := c.Command(i, "status")
-			if m := leaderLine.FindStringSubmatch(status); err == nil && m != nil && "node"+m[1] == NodeID(i) {
-				return i, nil
-			}
-			last = errors.Join(err, errors.New(status))
-		}
-	}
-	return 0, fmt.Errorf("no leader within %v: %w\n%s", StartTimeout, last, c.Tail())
-}
-
-// LeaderAsSeenBy returns the name of the leader according to node i, or "" if that node knows of no leader. A leader
-// whose disk hangs still reports itself as the leader until the disk responds.
-func (c *Cluster) LeaderAsSeenBy(i int) (string, error) {
-	status, err := c.Command(i, "status")
-	m := leaderLine.FindStringSubmatch(status)
-	if err != nil || m == nil {
-		return "", err
-	}
-	return "node" + m[1], nil
-}
-
-// AwaitVoters waits until all nodes are voters and have caught up with the leader. It tolerates a lag of a few entries,
-// which clients may be committing at that moment.
-func (c *Cluster) AwaitVoters() error {
-	want := regexp.MustCompile(`(?m)^node\d+ .* (voter|leader) +\d `)
-	var status string
-	for range Attempts() {
-		leader, err := c.Leader()
-		if err != nil {
-			return err
-		}
-		if status, err = c.Command(leader, "status"); err == nil && len(want.FindAllString(status, -1)) == len(c.Nodes) {
-			return nil
-		}
-	}
-	return fmt.Errorf("not all nodes have kept up and a vote after %v:\n%s", StartTimeout, status)
 }
 
 // AwaitApplied waits until every node has applied all entries that the leader has applied so far. It drops a
@@ -370,11 +284,4 @@ func (c *Cluster) Tail() string {
 }
 
 // Close kills all nodes that are still running.
-func (c *Cluster) Close() error {
-	return c.each(0, func(s *Server) error {
-		if s.proc == nil {
-			return nil
-		}
-		return s.Kill9()
-	})
-}
+func (c *Cluster) Close() error { return c.each(0, (*Server).Close) }

@@ -1,0 +1,55 @@
+package seqdserver
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+
+	"seqd/cmd/e2e/harness/must"
+)
+
+func TestMain(m *testing.M) { Main(m) }
+
+func TestConcurrentReservationsDiffer(t *testing.T) {
+	var seen sync.Map
+	var all sync.WaitGroup
+	for range 8 {
+		all.Go(func() {
+			for range blockSize / 4 { // Together they need a second block.
+				port, err := ReservePort()
+				if _, repeated := seen.LoadOrStore(port, true); err != nil || repeated || port%blockSize == 0 {
+					t.Errorf("got port %d (repeated: %t), error %v", port, repeated, err)
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
+func TestPortWithListenerIsNotFree(t *testing.T) {
+	port, err := ReservePort()
+	must.OK(t, err)
+	l, err := net.Listen("tcp", loopback(port))
+	must.OK(t, err)
+	defer l.Close()
+	if isFree(port) {
+		t.Errorf("port %d counts as free", port)
+	}
+}
+
+// TestStatusMatchesCommand checks that the harness sees the cluster as the command shows it.
+func TestStatusMatchesCommand(t *testing.T) {
+	c := ClusterForTest(t, ClusterOptions{Nodes: 2})
+	Eventually(t, "the command shows the same leader and term, and a second voter", func() bool {
+		leader, err := c.Leader()
+		must.OK(t, err)
+		term, err := c.Term(leader)
+		must.OK(t, err)
+		out, err := c.Command(1-leader, "status")
+		must.OK(t, err)
+		out = strings.Join(strings.Fields(out), " ")
+		return strings.Contains(out, fmt.Sprintf("leader: %s term: %d ", NodeID(leader), term)) && strings.Contains(out, " voter ")
+	})
+}
