@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -51,9 +52,7 @@ func startLogged(t *testing.T, args ...string) *seqdserver.Server {
 	t.Helper()
 	s, err := seqdserver.Start(seqdserver.Options{DataDir: filepath.Join(t.TempDir(), "data"),
 		Args: append([]string{"--cluster-listen", "off", "--log-format", "json"}, args...)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { _ = s.Close() })
 	return s
 }
@@ -81,9 +80,7 @@ func settled(t *testing.T, s *seqdserver.Server) []auditLine {
 func open(t *testing.T, dsn string) *pgconn.PgConn {
 	t.Helper()
 	conn, err := pgconn.Connect(t.Context(), dsn)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { _ = conn.Close(context.Background()) })
 	return conn
 }
@@ -202,9 +199,7 @@ func TestAuditOfSessions(t *testing.T) {
 	} {
 		before := len(settled(t, s)) + 1
 		config, err := pgconn.ParseConfig(s.DSN())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		config.User, config.Database = refused.user, refused.database
 		if conn, err := pgconn.ConnectConfig(t.Context(), config); err == nil {
 			_ = conn.Close(t.Context())
@@ -222,14 +217,10 @@ func TestAuditOfSessions(t *testing.T) {
 // see of a session, in the Raft log or in a snapshot.
 func TestPasswordsStaySecret(t *testing.T) {
 	rules := filepath.Join(t.TempDir(), "hba.conf")
-	if err := os.WriteFile(rules, []byte("host all joe all scram-sha-256\nhost all all all trust\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.WriteFile(rules, []byte("host all joe all scram-sha-256\nhost all all all trust\n"), 0o600))
 	dir := filepath.Join(t.TempDir(), "data")
 	s, err := seqdserver.Start(seqdserver.Options{DataDir: dir, Args: []string{"--cluster-listen", "127.0.0.1:0", "--log-level", "debug", "--hba-file", rules}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer s.Close()
 	conn := open(t, s.DSN())
 	const secret = "hunter2-very-secret"
@@ -251,9 +242,7 @@ func TestPasswordsStaySecret(t *testing.T) {
 	said = append(said, fmt.Sprint(prepared.Err))
 	login := func(password string) {
 		config, err := pgconn.ParseConfig(s.DSN())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		config.User, config.Password = "joe", password
 		c, err := pgconn.ConnectConfig(t.Context(), config)
 		if err == nil {
@@ -274,9 +263,7 @@ func TestPasswordsStaySecret(t *testing.T) {
 			t.Errorf("the password is in %q", text)
 		}
 	}
-	if err := s.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, s.Stop())
 	files := 0
 	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -33,9 +34,7 @@ func startConsole(t *testing.T, dataDir string) *consoleServer {
 		}
 	}
 	s.Server, err = seqdserver.Start(seqdserver.Options{DataDir: dataDir, Args: []string{"--cluster-listen", s.peer, "--admin-listen", s.admin}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { _ = s.Close() })
 	return s
 }
@@ -47,9 +46,7 @@ func (s *consoleServer) await(patterns ...string) {
 	s.t.Helper()
 	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		r, err := http.Get("http://" + s.admin + "/console")
-		if err != nil {
-			s.t.Fatal(err)
-		}
+		must.OK(s.t, err)
 		body, err := io.ReadAll(r.Body)
 		_ = r.Body.Close()
 		if err != nil || strings.Contains(string(body), shuffleSecret[:8]) {
@@ -88,21 +85,15 @@ func TestConsoleShowsKinds(t *testing.T) {
 	var sessions [2]*pgconn.PgConn
 	for i := range sessions {
 		conn, err := pgconn.Connect(t.Context(), s.DSN())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		defer conn.Close(t.Context())
 		sessions[i] = conn
 	}
-	if err := sessions[0].Exec(t.Context(), "BEGIN; ALTER SEQUENCE orders CACHE 2;"+label).Close(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, sessions[0].Exec(t.Context(), "BEGIN; ALTER SEQUENCE orders CACHE 2;"+label).Close())
 	blocked := sessions[1].Exec(t.Context(), label)
 	s.await("has waited .* SECURITY LABEL .* is blocking it.*SECURITY LABEL")
 	_ = sessions[0].Close(t.Context())
-	if err := blocked.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, blocked.Close())
 
 	backup, restored := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
 	for _, args := range [][]string{{"backup", "--node", s.peer, backup}, {"restore", "--data-dir", restored, backup}} {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/protocol/loopback/otheruser"
 )
@@ -26,19 +27,13 @@ func TestConsole(t *testing.T) {
 	}
 	rules := filepath.Join(dir, "pg_hba.conf")
 	text := "host all postgres,believed samehost trust\nhostssl all all all scram-sha-256\n"
-	if err := os.WriteFile(rules, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.WriteFile(rules, []byte(text), 0o600))
 	port, err := seqdserver.FreePort()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	s, err := seqdserver.Start(seqdserver.Options{Args: []string{"--cluster-listen", "off", "--admin-listen", port,
 		"--hba-file", rules,
 		"--tls-cert", filepath.Join(dir, "server.pem"), "--tls-key", filepath.Join(dir, "server.key")}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { _ = s.Close() })
 	query(t, s.DSN(), `CREATE ROLE watcher LOGIN PASSWORD 'sesame'; GRANT pg_monitor TO watcher;
 CREATE ROLE joe LOGIN PASSWORD 'sesame'; CREATE ROLE believed LOGIN PASSWORD 'sesame'; GRANT pg_monitor TO believed;
@@ -54,13 +49,9 @@ CREATE SEQUENCE "<b>bold</b>"`)
 		} else {
 			dial()
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		r, err := http.NewRequest("GET", url, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		r.Host = host
 		if user != "" {
 			r.SetBasicAuth(user, password)
@@ -68,14 +59,10 @@ CREATE SEQUENCE "<b>bold</b>"`)
 		transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 			DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }}
 		answer, err := transport.RoundTrip(r)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		defer answer.Body.Close()
 		body, err := io.ReadAll(answer.Body)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		return answer.StatusCode, answer.Header, string(body)
 	}
 	const shown = "&lt;b&gt;bold&lt;/b&gt;"

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
@@ -30,18 +31,18 @@ func TestPatternsAndIncludes(t *testing.T) {
 		"nested":                  "host all /(?i)^NESTED all reject\n",
 	}
 	dir, err := os.MkdirTemp("", "seqd-rules-") // PostgreSQL may run as another user, who cannot read t.TempDir.
-	check(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	check(t, os.Chmod(dir, 0o755))
+	must.OK(t, os.Chmod(dir, 0o755))
 	for name, content := range files {
 		path := filepath.Join(dir, name)
-		check(t, os.MkdirAll(filepath.Dir(path), 0o755))
-		check(t, os.WriteFile(path, []byte(content), 0o644))
+		must.OK(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		must.OK(t, os.WriteFile(path, []byte(content), 0o644))
 	}
 	rules := filepath.Join(dir, "rules.conf")
 	t.Run("seqd", func(t *testing.T) {
 		s, err := seqdserver.Start(seqdserver.Options{Args: []string{"--cluster-listen", "off", "--hba-file", rules}})
-		check(t, err)
+		must.OK(t, err)
 		t.Cleanup(func() { _ = s.Close() })
 		_, port := s.HostPort()
 		checkLogins(t, port)
@@ -79,12 +80,5 @@ func checkLogins(t *testing.T, port string) {
 		if c.accepted && err != nil || !c.accepted && !rejected {
 			t.Errorf("%+v: unexpected login result: %v", c, err)
 		}
-	}
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"seqd/cmd/e2e/harness/must"
 )
 
 // pipeline sends simple queries without waiting for responses. It returns the response to each query as text: rows,
@@ -15,19 +17,13 @@ import (
 func pipeline(t *testing.T, addr string, queries []string) []string {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(5 * time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, conn.SetDeadline(time.Now().Add(5*time.Minute)))
 	f := pgproto3.NewFrontend(conn, conn)
 	f.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30,
 		Parameters: map[string]string{"user": "postgres", "database": "postgres"}})
-	if err := f.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, f.Flush())
 	if _, err := answer(f); err != nil {
 		t.Fatal(err)
 	}
@@ -51,9 +47,7 @@ func pipeline(t *testing.T, addr string, queries []string) []string {
 			t.Fatalf("%s: %v", queries[i], err)
 		}
 	}
-	if err := <-sent; err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, <-sent)
 	return answers
 }
 

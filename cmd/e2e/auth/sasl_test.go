@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"seqd/cmd/e2e/harness/must"
 )
 
 // TestSASLDialogue sends SCRAM messages that each have one defect to both servers, and compares the responses. The user
@@ -78,13 +80,9 @@ func TestSASLDialogue(t *testing.T) {
 func (j *judged) dialogue(t *testing.T, mechanism, first, final string) string {
 	t.Helper()
 	conn, err := net.Dial("tcp", j.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, conn.SetDeadline(time.Now().Add(30*time.Second)))
 	f := pgproto3.NewFrontend(conn, conn)
 	f.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30,
 		Parameters: map[string]string{"user": fmt.Sprintf("nobody %d", len(first+final)), "database": "postgres"}})

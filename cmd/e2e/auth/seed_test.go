@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -52,14 +53,10 @@ func TestSeedPermissionDenied(t *testing.T) {
 	for _, j := range []*judged{pg, seqd} {
 		j.rules(t, "host all postgres all trust\nhost all all all scram-sha-256")
 		host, port, err := net.SplitHostPort(j.addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		psql := func(script string) string {
 			file := filepath.Join(t.TempDir(), "script.sql")
-			if err := os.WriteFile(file, []byte(script), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, os.WriteFile(file, []byte(script), 0o600))
 			cmd := exec.Command("psql", "-X", "-a", "-w", "-h", host, "-p", port, "-U", "postgres", "-f", file)
 			cmd.Env = clientEnv()
 			out, err := cmd.CombinedOutput()

@@ -5,15 +5,15 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/must"
 )
 
 // execute runs SQL and returns the first column of the last result.
 func execute(t *testing.T, dsn, sql string) string {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), dsn)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer conn.Close(context.Background())
 	answers, err := conn.PgConn().Exec(t.Context(), sql).ReadAll()
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/bench/result"
 )
@@ -19,9 +20,7 @@ func TestBenchRecommends(t *testing.T) {
 		t.Fatalf("exit code %d\n%s%s", code, &c.out, &c.errOut)
 	}
 	r, err := result.Load(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	if len(r.Samples) != 2*r.Settings.Rounds {
 		t.Errorf("got %d samples in %d rounds, want 2 per round", len(r.Samples), r.Settings.Rounds)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
@@ -37,9 +38,7 @@ type server struct {
 
 func connect(t *testing.T, dsn string) *server {
 	conn, err := pgconn.Connect(t.Context(), dsn)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { _ = conn.Conn().Close() })
 	return &server{T: t, conn: conn, pid: int(conn.PID())}
 }
@@ -107,9 +106,7 @@ func (s *server) measure(sql string) (ms float64, rows int) {
 // readQueries returns the client, name, growth and SQL of each selected query.
 func readQueries(t *testing.T) (queries [][]string) {
 	data, err := os.ReadFile(queriesFile)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	selected := regexp.MustCompile(os.Getenv("BENCH_QUERIES"))
 	for line := range strings.Lines(string(data)) {
 		if q := strings.SplitN(line, " | ", 4); !strings.HasPrefix(line, "#") && selected.MatchString(q[0]+" "+q[1]) {
@@ -130,9 +127,7 @@ func TestBenchCatalogs(t *testing.T) {
 		"shared_buffers": "256MB",
 	}}).DSN("postgres"))
 	process, err := seqdserver.Start(seqdserver.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { _ = process.Close() })
 	seqd := connect(t, process.DSN())
 	seqd.pid = process.PID()

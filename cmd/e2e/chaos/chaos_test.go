@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -101,9 +102,7 @@ func TestChaos(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	p := &report{out: os.Stdout, began: time.Now(), tallies: map[string]*tally{}}
 	rounds := 0
 	for f := range schedule(o, available(t, bed, o.faults)) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -26,17 +27,10 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func connect(t *testing.T, dsn string) *pgconn.PgConn {
 	t.Helper()
 	conn, err := pgconn.Connect(t.Context(), dsn)
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = conn.Close(t.Context()) })
 	return conn
 }
@@ -45,7 +39,7 @@ func connect(t *testing.T, dsn string) *pgconn.PgConn {
 func fields(t *testing.T, reader *pgconn.MultiResultReader) string {
 	t.Helper()
 	results, err := reader.ReadAll()
-	must(t, err)
+	must.OK(t, err)
 	var all []string
 	for _, result := range results {
 		for _, row := range result.Rows {
@@ -76,23 +70,23 @@ var committedLine = regexp.MustCompile(`(?m)^committed: +([0-9]+)`)
 func committed(t *testing.T, c *seqdserver.Cluster, node int) int {
 	t.Helper()
 	out, err := c.Command(node, "status")
-	must(t, err)
+	must.OK(t, err)
 	m := committedLine.FindStringSubmatch(out)
 	if m == nil {
 		t.Fatalf("the status has no commit index:\n%s", out)
 	}
 	n, err := strconv.Atoi(m[1])
-	must(t, err)
+	must.OK(t, err)
 	return n
 }
 
 func TestFewCommits(t *testing.T) {
 	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 2})
-	must(t, err)
+	must.OK(t, err)
 	defer func() { _ = c.Close() }()
-	must(t, c.AwaitVoters())
+	must.OK(t, c.AwaitVoters())
 	leader, err := c.Leader()
-	must(t, err)
+	must.OK(t, err)
 	create, ones := repeat("CREATE SEQUENCE s#", ";"), repeat("1", " ")
 	const inSchema = " FROM pg_class WHERE relkind = 'S' AND relnamespace = current_schema()::regnamespace"
 	cases := []struct {
@@ -120,7 +114,7 @@ func TestFewCommits(t *testing.T) {
 				conn := connect(t, c.DSN(node))
 				exec(t, conn, fmt.Sprintf("CREATE SCHEMA %[1]s_%[2]s; SET search_path = %[1]s_%[2]s; %s", role, x.name, x.setup))
 				_, err := conn.Prepare(t.Context(), "next", "SELECT nextval($1)", nil)
-				must(t, err)
+				must.OK(t, err)
 				before, got := committed(t, c, leader), ""
 				if x.pipeline == nil {
 					got = exec(t, conn, x.sql)
@@ -144,7 +138,7 @@ func TestFewCommits(t *testing.T) {
 // TestAnnouncementsAreInvisible checks that a sequence is unchanged if a statement fails before it reaches the sequence.
 func TestAnnouncementsAreInvisible(t *testing.T) {
 	server, err := seqdserver.Start(seqdserver.Options{})
-	must(t, err)
+	must.OK(t, err)
 	defer func() { _ = server.Close() }()
 	conn := connect(t, server.DSN())
 	exec(t, conn, "CREATE SEQUENCE a; CREATE SEQUENCE denied; CREATE SEQUENCE b; CREATE SEQUENCE c; CREATE ROLE app; GRANT USAGE ON a, b, c TO app")
@@ -166,7 +160,7 @@ func TestAnnouncementsAreInvisible(t *testing.T) {
 // TestSharedNames checks the name cache that sessions share once they use more than a few sequences.
 func TestSharedNames(t *testing.T) {
 	server, err := seqdserver.Start(seqdserver.Options{})
-	must(t, err)
+	must.OK(t, err)
 	defer func() { _ = server.Close() }()
 	a, b := connect(t, server.DSN()), connect(t, server.DSN())
 	exec(t, a, "CREATE SCHEMA a; CREATE SCHEMA b; SET search_path = a;"+repeat("CREATE SEQUENCE a.s#; CREATE SEQUENCE b.s# START 1001", ";"))

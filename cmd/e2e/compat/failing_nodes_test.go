@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -21,9 +22,7 @@ type failingNodes struct {
 
 func startFailingNodes(t *testing.T, server string) *failingNodes {
 	address, err := seqdserver.FreePort()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	n := &failingNodes{}
 	_, n.port, _ = net.SplitHostPort(address)
 	startProxy(t, "127.0.0.2:"+n.port, server, func(bool) bool { return n.requests.Add(1) < 2 })
@@ -51,9 +50,7 @@ func (n *failingNodes) check(t *testing.T) {
 // stops listening.
 func startProxy(t *testing.T, address, server string, allow func(first bool) bool) {
 	l, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	forward := func(client net.Conn) {
 		defer client.Close()

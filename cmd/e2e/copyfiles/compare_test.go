@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
@@ -49,9 +50,7 @@ func TestPostgres18(t *testing.T) {
 
 func compare(t *testing.T, pg *pgserver.Server, files int, newer bool) {
 	server, err := seqdserver.Start(seqdserver.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer server.Close()
 	postgres, seqd := connect(t, pg.Addr()), connect(t, server.Addr())
 	first, files := number(t, "SEQD_COPY_SEED", 0), number(t, "SEQD_COPY_FILES", files)
@@ -116,9 +115,7 @@ func number(t *testing.T, name string, defaultValue int) int {
 
 func connect(t *testing.T, addr string) *wireclient.Conn {
 	c, _, err := wireclient.Connect(addr, map[string]string{"user": "postgres", "database": "postgres", "client_encoding": "UTF8"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(c.Terminate)
 	if answer := exchange(t, c, &pgproto3.Query{String: schema}); len(answer) != strings.Count(schema, "CREATE")+1 {
 		t.Fatal(answer)
@@ -143,9 +140,7 @@ func (f *file) messages() []pgproto3.FrontendMessage {
 
 // exchange sends messages and returns a description of each message of the response.
 func exchange(t *testing.T, c *wireclient.Conn, messages ...pgproto3.FrontendMessage) (answer []string) {
-	if err := c.Send(messages...); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, c.Send(messages...))
 	pending := 0
 	for _, m := range messages {
 		if _, ok := m.(*pgproto3.Query); ok {

@@ -167,14 +167,14 @@ func TestObstacles(t *testing.T) {
 		}
 	}
 	conn := pgserver.Connect(t, pg.DSN("postgres"))
-	must(t, conn, `CREATE TABLE a (id serial PRIMARY KEY); CREATE TABLE b (id serial PRIMARY KEY); CREATE VIEW v AS SELECT * FROM a;
+	execute(t, conn, `CREATE TABLE a (id serial PRIMARY KEY); CREATE TABLE b (id serial PRIMARY KEY); CREATE VIEW v AS SELECT * FROM a;
 CREATE ROLE clerk LOGIN; CREATE ROLE reader LOGIN IN ROLE pg_read_all_data; GRANT INSERT ON b TO clerk`)
-	must(t, conn, "BEGIN; LOCK a")
+	execute(t, conn, "BEGIN; LOCK a")
 	out, exit := run(t, "doctor", "--skip", "denied", pg.DSN("postgres"))
 	if exit != 2 || !strings.Contains(out, "no findings") || !strings.Contains(out, "public.a.id: the table is locked by another session") {
 		t.Errorf("exit code %d:\n%s", exit, out)
 	}
-	must(t, conn, "ROLLBACK")
+	execute(t, conn, "ROLLBACK")
 	for user, want := range map[string]string{
 		"clerk":  "public.a_id_seq: permission denied for sequence a_id_seq (SQLSTATE 42501)",
 		"reader": `no privileges were granted for "b_id_seq"`,

@@ -16,6 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
@@ -71,7 +72,7 @@ func TestDoctor(t *testing.T) {
 		"text": testText, "widen_serial": testWiden("serial"), "widen_identity": testWiden("int GENERATED ALWAYS AS IDENTITY"), "obstacles": testObstacles,
 		"widen_triggers": testWidenTriggers, "widen_later_objects": testWidenLaterObjects, "casts": testCasts,
 	} {
-		must(t, admin, "CREATE DATABASE "+name)
+		execute(t, admin, "CREATE DATABASE "+name)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(patient{t, pg.DSN(name), pgserver.Connect(t, pg.DSN(name))})
@@ -80,7 +81,7 @@ func TestDoctor(t *testing.T) {
 }
 
 func testLevels(p patient) {
-	must(p.T, p.conn, `
+	execute(p.T, p.conn, `
 CREATE TABLE parent (id bigserial PRIMARY KEY); CREATE TABLE child (parent int REFERENCES parent); SELECT setval('parent_id_seq', 2147483000);
 CREATE TABLE small (id serial PRIMARY KEY); CREATE TABLE smaller (small smallint REFERENCES small);
 CREATE TABLE owns (id int PRIMARY KEY); CREATE SEQUENCE owns_seq OWNED BY owns.id; SELECT setval('owns_seq', 1800000000);
@@ -91,9 +92,7 @@ INSERT INTO pool SELECT generate_series(1, 1037); SELECT setval('pool_seq', 1001
 	var reports []struct {
 		Findings []struct{ Level, Kind, Column, Risk, Care string }
 	}
-	if err := json.Unmarshal([]byte(p.doctor(1, "--json", "--fail-on", "critical")), &reports); err != nil {
-		p.Fatal(err)
-	}
+	must.OK(p, json.Unmarshal([]byte(p.doctor(1, "--json", "--fail-on", "critical")), &reports))
 	var got []string
 	for _, f := range reports[0].Findings {
 		got = append(got, fmt.Sprintf("%s %s %s %t", f.Level, f.Kind, f.Column, f.Risk != "" && f.Risk == f.Care))
@@ -109,19 +108,19 @@ INSERT INTO pool SELECT generate_series(1, 1037); SELECT setval('pool_seq', 1001
 }
 
 func testQuiet(p patient) {
-	must(p.T, p.conn, `CREATE SEQUENCE s; CREATE TABLE a (id int PRIMARY KEY DEFAULT nextval('s'))`)
+	execute(p.T, p.conn, `CREATE SEQUENCE s; CREATE TABLE a (id int PRIMARY KEY DEFAULT nextval('s'))`)
 	if out := p.doctor(1); strings.Count(out, "\n") != 2 {
 		p.Errorf("want a heading and a summary of the notes:\n%s", out)
 	}
 	p.contains(p.doctor(0, "--notes", "--fail-on", "warning"), "note      wider: ", "note      unowned: ")
-	must(p.T, p.conn, "CREATE TABLE b (x smallint REFERENCES a, y smallint REFERENCES a, z smallint REFERENCES a)")
+	execute(p.T, p.conn, "CREATE TABLE b (x smallint REFERENCES a, y smallint REFERENCES a, z smallint REFERENCES a)")
 	if out := p.doctor(1, "--fail-on", "warning"); strings.Count(out, "\n") != 6 {
 		p.Errorf("want one entry for the foreign keys:\n%s", out)
 	}
 }
 
 func testSafeFixes(p patient) {
-	must(p.T, p.conn, `
+	execute(p.T, p.conn, `
 CREATE TABLE site (id bigserial PRIMARY KEY); INSERT INTO site SELECT 1000000 + generate_series(1, 9);
 CREATE TABLE mixed (id bigserial PRIMARY KEY); INSERT INTO mixed SELECT generate_series(1, 30000, 100) UNION SELECT 1000000;
 CREATE TABLE heap (id bigserial); INSERT INTO heap TABLE mixed;
@@ -145,31 +144,27 @@ CREATE EVENT TRIGGER log_ddl ON ddl_command_end EXECUTE FUNCTION log_ddl()`)
 // testBlocked checks that a fix names an old transaction and never requests the lock that it holds. An event trigger
 // counts the attempts in a sequence, which a rollback does not reset.
 func testBlocked(p patient) {
-	must(p.T, p.conn, `CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (2); CREATE SEQUENCE attempts;
+	execute(p.T, p.conn, `CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (2); CREATE SEQUENCE attempts;
 CREATE FUNCTION attempt() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN PERFORM nextval('attempts'); END$$;
 CREATE EVENT TRIGGER attempt ON ddl_command_start EXECUTE FUNCTION attempt()`)
-	must(p.T, p.conn, "BEGIN; INSERT INTO t DEFAULT VALUES; SELECT pg_sleep(0.5)")
+	execute(p.T, p.conn, "BEGIN; INSERT INTO t DEFAULT VALUES; SELECT pg_sleep(0.5)")
 	p.contains(p.doctor(1, "--fix", "--yes"), "failed: ", "blocked by process "+p.value("pg_backend_pid()"))
 	p.expect("SELECT is_called FROM attempts", "false")
 }
 
 // testConcurrentChange alters the sequence while seqd doctor waits for confirmation.
 func testConcurrentChange(p patient) {
-	must(p.T, p.conn, "CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (1)")
+	execute(p.T, p.conn, "CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (1)")
 	binary, err := seqdserver.Binary()
-	if err != nil {
-		p.Fatal(err)
-	}
+	must.OK(p, err)
 	cmd := exec.CommandContext(p.Context(), binary, "doctor", "--fix", p.dsn)
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
-	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
-		p.Fatal(err)
-	}
+	must.OK(p, errors.Join(inErr, outErr, cmd.Start()))
 	if _, err := out.Read(make([]byte, 1)); err != nil { // The report is printed after the database was read.
 		p.Fatal(err)
 	}
-	must(p.T, p.conn, "ALTER SEQUENCE t_id_seq CACHE 7")
+	execute(p.T, p.conn, "ALTER SEQUENCE t_id_seq CACHE 7")
 	fmt.Fprintln(in, "y")
 	rest, _ := io.ReadAll(out)
 	_ = cmd.Wait() // The finding remains, so the exit code is 1.
@@ -178,24 +173,22 @@ func testConcurrentChange(p patient) {
 }
 
 func testText(p patient) {
-	must(p.T, p.conn, `CREATE SEQUENCE U&"s\000a""\\"; CREATE TABLE one (id bigint DEFAULT nextval(E'"s\n""\\"'));
+	execute(p.T, p.conn, `CREATE SEQUENCE U&"s\000a""\\"; CREATE TABLE one (id bigint DEFAULT nextval(E'"s\n""\\"'));
 CREATE TABLE two (label text DEFAULT E'a\n; DROP TABLE one; --\n\x1b[31m' || nextval(E'"s\n""\\"')); SELECT setval(E'"s\n""\\"', 5)`)
 	out := p.doctor(1, "--notes")
 	_, sql, _ := strings.Cut(out, "\n          ")
-	must(p.T, p.conn, sql)
+	execute(p.T, p.conn, sql)
 	if p.expect("SELECT count(*) FROM one", "0"); strings.Contains(out, "\x1b") {
 		p.Errorf("the output contains ESC: %q", out)
 	}
 	p.doctor(1, "--fix", "--yes", "--include", "shared")
-	must(p.T, p.conn, "INSERT INTO two DEFAULT VALUES")
+	execute(p.T, p.conn, "INSERT INTO two DEFAULT VALUES")
 	p.expect("TABLE two", "a\n; DROP TABLE one; --\n\x1b[31m"+p.value("currval('two_label_seq')"))
 
 	file := filepath.Join(p.TempDir(), "doctor.prom")
 	p.doctor(2, "--prometheus-file", file, p.dsn, "port=x")
 	metrics, err := os.ReadFile(file)
-	if err != nil {
-		p.Fatal(err)
-	}
+	must.OK(p, err)
 	p.contains(string(metrics), `seqd_doctor_up{database="invalid connection string"} 0`, "seqd_doctor_sequence_used_ratio{")
 	p.contains(p.doctor(1, "--prometheus"), `level="note",kind="unowned"} 1`)
 	if _, err := exec.LookPath("promtool"); err != nil {
@@ -210,9 +203,7 @@ CREATE TABLE two (label text DEFAULT E'a\n; DROP TABLE one; --\n\x1b[31m' || nex
 
 func (p patient) psql(script string) (string, error) {
 	bin, _, err := pgserver.Find()
-	if err != nil {
-		p.Fatal(err)
-	}
+	must.OK(p, err)
 	cmd := exec.CommandContext(p.Context(), filepath.Join(bin, "psql"), "-Xq", p.dsn)
 	cmd.Stdin = strings.NewReader(script)
 	out, err := cmd.CombinedOutput()
@@ -230,7 +221,7 @@ UNION ALL SELECT pg_get_serial_sequence('orders', 'id') || has_sequence_privileg
 // testWiden runs the steps from the report, while clients insert and update rows in both tables.
 func testWiden(key string) func(patient) {
 	return func(p patient) {
-		must(p.T, p.conn, `CREATE TABLE orders (id `+key+` PRIMARY KEY CHECK (id > 0), n int, parent int REFERENCES orders);
+		execute(p.T, p.conn, `CREATE TABLE orders (id `+key+` PRIMARY KEY CHECK (id > 0), n int, parent int REFERENCES orders);
 CREATE TABLE "Items $$" ("order" int NOT NULL REFERENCES orders ON DELETE CASCADE, n int, UNIQUE ("order", n));
 CREATE INDEX ON orders (n) INCLUDE (id) WHERE id > 7; COMMENT ON COLUMN orders.id IS E'two\nlines'; GRANT USAGE ON orders_id_seq TO PUBLIC;
 SELECT setval('orders_id_seq', 2100000000); INSERT INTO orders (n) SELECT generate_series(1, 12000);
@@ -268,13 +259,13 @@ WITH o AS (INSERT INTO orders (n) VALUES (-1) RETURNING id) INSERT INTO "Items $
 		p.expect(definitions, before)
 		p.expect("SELECT count(*) FROM orders WHERE n > 0 AND id = 2100000000 + n AND coalesce(parent, id) = id", "12000")
 		p.expect(`SELECT count(*) FROM "Items $$" i JOIN orders o ON o.id = i."order" AND o.n = i.n`, fmt.Sprint(499+inserted.Load()))
-		must(p.T, p.conn, `SELECT setval('orders_id_seq', 3000000000); INSERT INTO orders (parent) VALUES (3000000001); INSERT INTO "Items $$" ("order") VALUES (3000000001)`)
+		execute(p.T, p.conn, `SELECT setval('orders_id_seq', 3000000000); INSERT INTO orders (parent) VALUES (3000000001); INSERT INTO "Items $$" ("order") VALUES (3000000001)`)
 		p.doctor(0)
 	}
 }
 
 func testObstacles(p patient) {
-	must(p.T, p.conn, `CREATE TABLE t (id serial PRIMARY KEY); CREATE VIEW v AS TABLE t; CREATE TABLE parts (id serial) PARTITION BY RANGE (id);
+	execute(p.T, p.conn, `CREATE TABLE t (id serial PRIMARY KEY); CREATE VIEW v AS TABLE t; CREATE TABLE parts (id serial) PARTITION BY RANGE (id);
 SELECT setval('t_id_seq', 2100000000), setval('parts_id_seq', 2100000000)`)
 	p.contains(p.doctor(1), "Obstacle: The view public.v depends on public.t.id", "public.parts is a partitioned")
 	out, _ := p.psql(p.doctor(0, "--widen", "t_id_seq"))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/bouncer"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/pginspect"
@@ -21,7 +22,7 @@ func inspectThroughPooler(direct inspected, port int) {
 		testskip.Missing(direct.T, testskip.Clients, err)
 	}
 	pooler, err := bouncer.Start(port, "transaction", 1)
-	direct.check(err)
+	must.OK(direct, err)
 	defer pooler.Close()
 	direct.exec("CREATE TABLE orders (id serial PRIMARY KEY); INSERT INTO orders VALUES (5); CREATE VIEW v AS SELECT * FROM orders")
 	dsn := strings.Replace(direct.dsn, fmt.Sprint(":", port), fmt.Sprint(":", pooler.Port), 1)
@@ -31,7 +32,7 @@ func inspectThroughPooler(direct inspected, port int) {
 		result, err := d.admin.PgConn().Exec(d.Context(), `
 SELECT concat_ws(E'\n', pg_backend_pid(), (SELECT string_agg(name || '=' || setting, E'\n' ORDER BY name) FROM pg_settings),
   (SELECT count(*) FROM pg_prepared_statements), (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'))`).ReadAll()
-		d.check(err)
+		must.OK(d, err)
 		return string(result[0].Rows[0][0])
 	}
 	before := state()
@@ -50,7 +51,7 @@ SELECT concat_ws(E'\n', pg_backend_pid(), (SELECT string_agg(name || '=' || sett
 	unchanged("a failed query")
 	for _, result := range []error{nil, errors.New("roll back")} {
 		if err := d.conn.Transact(d.Context(), time.Second, func(tx pginspect.Tx) error {
-			d.check(tx.DDL(d.Context(), "ALTER SEQUENCE public.orders_id_seq CACHE 1"))
+			must.OK(d, tx.DDL(d.Context(), "ALTER SEQUENCE public.orders_id_seq CACHE 1"))
 			return result
 		}); err != result {
 			d.Fatal(err)
@@ -77,7 +78,7 @@ func TestInspectSmallLockTable(t *testing.T) {
 END LOOP; END $$`)
 	db := d.read()
 	_, err := db.ReadDenied(t.Context(), d.conn)
-	d.check(err)
+	must.OK(d, err)
 	d.expect(d.ahead(db, 0), "t.id furthest 300 collides 1..300")
 	if strings.Contains(pg.Log(), "out of shared memory") {
 		t.Errorf("the lock table overflowed:\n%s", pg.Log())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/pginspect"
@@ -24,29 +25,20 @@ type inspected struct {
 func inspect(t *testing.T, dsn string) inspected {
 	t.Helper()
 	conn, err := pginspect.Connect(t.Context(), dsn)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(conn.Close)
 	return inspected{t, dsn, conn, pgserver.Connect(t, dsn)}
 }
 
 func (d inspected) exec(sql string) {
 	d.Helper()
-	must(d.T, d.admin, sql)
-}
-
-func (d inspected) check(err error) {
-	d.Helper()
-	if err != nil {
-		d.Fatal(err)
-	}
+	execute(d.T, d.admin, sql)
 }
 
 func (d inspected) read() *pginspect.Database {
 	d.Helper()
 	db, err := pginspect.Read(d.Context(), d.conn)
-	d.check(err)
+	must.OK(d, err)
 	return db
 }
 
@@ -54,7 +46,7 @@ func (d inspected) read() *pginspect.Database {
 func (d inspected) ahead(db *pginspect.Database, scan int64) (lines []string) {
 	d.Helper()
 	conflicts, err := db.ReadValuesAhead(d.Context(), d.conn, scan)
-	d.check(err)
+	must.OK(d, err)
 	for _, c := range conflicts {
 		line := fmt.Sprintf("%s furthest %d", c.Column.SQL(), c.Furthest)
 		if c.Pooled {
@@ -84,7 +76,7 @@ func inspectEach(t *testing.T, dsn func(database string) string, tests map[strin
 	admin := pgserver.Connect(t, dsn("postgres"))
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			must(t, admin, "CREATE DATABASE "+name)
+			execute(t, admin, "CREATE DATABASE "+name)
 			test(inspect(t, dsn(name)))
 		})
 	}
@@ -109,9 +101,7 @@ func TestInspect(t *testing.T) {
 	})
 	t.Run("seqd", func(t *testing.T) {
 		server, err := seqdserver.Start(seqdserver.Options{DataDir: t.TempDir()})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		defer server.Close()
 		host, port := server.HostPort()
 		inspectEach(t, func(database string) string {
@@ -205,7 +195,7 @@ ALTER SEQUENCE a_id_seq RENAME TO swap; ALTER SEQUENCE b_id_seq RENAME TO a_id_s
 ALTER TABLE a RENAME TO swap; ALTER TABLE b RENAME TO a; ALTER TABLE swap RENAME TO b;
 CREATE SCHEMA moved; ALTER TABLE c SET SCHEMA moved;
 DROP TABLE gone; CREATE TABLE gone (id serial PRIMARY KEY); INSERT INTO gone VALUES (55)`)
-	d.check(db.ReadPositions(d.Context(), d.conn, db.Sequences))
+	must.OK(d, db.ReadPositions(d.Context(), d.conn, db.Sequences))
 	var got []string
 	for _, s := range db.Sequences {
 		if s.Read {
@@ -227,11 +217,11 @@ INSERT INTO b VALUES (5); INSERT INTO c VALUES (5)`)
 	defer d.exec("ROLLBACK")
 	db := d.read()
 	_, err := db.ReadDenied(d.Context(), d.conn)
-	d.check(err)
+	must.OK(d, err)
 	d.expect(d.ahead(db, 0), "c.id furthest 5 collides 5..5",
 		"a: the sequence is locked by another session", "b.id: the table is locked by another session")
 	_, err = d.conn.Blockers(d.Context())
-	d.check(err)
+	must.OK(d, err)
 }
 
 func inspectPartitions(d inspected) {
@@ -271,7 +261,7 @@ func inspectBlockers(d inspected) {
 	d.exec("BEGIN; SELECT nextval('prepared'); PREPARE TRANSACTION 'order 7'")
 	d.exec("BEGIN; SET application_name = 'shop'; SELECT nextval('open') FROM read")
 	blockers, err := d.conn.Blockers(d.Context())
-	d.check(err)
+	must.OK(d, err)
 	var got []string
 	for _, s := range d.read().Sequences {
 		for _, b := range blockers[s.OID] {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/seqd/tools/pginspect"
 )
@@ -54,7 +55,7 @@ func TestInspectText(t *testing.T) {
 // inspectKeywords checks that Identifier quotes every keyword that the server quotes.
 func inspectKeywords(d inspected) {
 	var words []string
-	d.check(d.admin.QueryRow(d.Context(), "SELECT array_agg(word) FROM pg_get_keywords() WHERE quote_ident(word) <> word").Scan(&words))
+	must.OK(d, d.admin.QueryRow(d.Context(), "SELECT array_agg(word) FROM pg_get_keywords() WHERE quote_ident(word) <> word").Scan(&words))
 	for _, word := range words {
 		if pginspect.Identifier(word) == word {
 			d.Errorf("the keyword %s is not quoted", word)
@@ -64,7 +65,7 @@ func inspectKeywords(d inspected) {
 
 // newEncoded creates a database in which the test's own connection uses the database's encoding.
 func newEncoded(t *testing.T, pg *pgserver.Server, encoding string) inspected {
-	must(t, pgserver.Connect(t, pg.DSN("postgres")), fmt.Sprintf(`CREATE DATABASE "%s" ENCODING '%[1]s' TEMPLATE template0`, encoding))
+	execute(t, pgserver.Connect(t, pg.DSN("postgres")), fmt.Sprintf(`CREATE DATABASE "%s" ENCODING '%[1]s' TEMPLATE template0`, encoding))
 	d := inspect(t, pg.DSN(encoding))
 	d.exec("SET client_encoding = '" + encoding + "'")
 	return d
@@ -82,12 +83,12 @@ CREATE SEQUENCE %[2]s OWNED BY %[1]s.%[1]s; COMMENT ON SEQUENCE %[2]s IS %[3]s`,
 		d.Fatalf("got %q, want one collision at 5..5, in printable characters", found)
 	}
 	s := db.Sequences[0]
-	d.check(d.conn.Transact(d.Context(), time.Second, func(tx pginspect.Tx) error {
-		d.check(tx.QueryRow(d.Context(), "SELECT setval("+s.Literal()+", 5)").Scan(new(int64)))
+	must.OK(d, d.conn.Transact(d.Context(), time.Second, func(tx pginspect.Tx) error {
+		must.OK(d, tx.QueryRow(d.Context(), "SELECT setval("+s.Literal()+", 5)").Scan(new(int64)))
 		return tx.DDL(d.Context(), pginspect.CommentSQL(s, s.Comment+"!", nil))
 	}))
 	result, err := d.admin.PgConn().Exec(d.Context(), fmt.Sprintf("SELECT obj_description(%d, 'pg_class')", s.OID)).ReadAll()
-	d.check(err)
+	must.OK(d, err)
 	if got := string(result[0].Rows[0][0]); got != name+"!" {
 		d.Errorf("the comment is %q, want %q", got, name+"!")
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/bouncer"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -127,9 +128,7 @@ func throughBouncer(t *testing.T, b base) string {
 	_, port, _ := strings.Cut(b.Addr(), ":")
 	number, _ := strconv.Atoi(port)
 	pool, err := bouncer.Start(number, "transaction", 2)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { _ = pool.Close() })
 	return fmt.Sprintf("host=127.0.0.1 port=%d user=postgres dbname=%s", pool.Port, b.name)
 }
@@ -176,9 +175,7 @@ func (p *pair) sequence(i int) string {
 // fed and has about a fifth of a block left. A batch is smaller than that, as the documentation requires.
 func (p *pair) insertBatches(i, batches int) {
 	conn, err := pgconn.Connect(p.t.Context(), p.bases[i].dsn())
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	must.OK(p.t, err)
 	defer conn.Close(context.Background())
 	query := fmt.Sprintf(`SELECT FROM pg_sequence, %[1]s WHERE seqrelid = '%[1]s'::regclass
 		AND obj_description(seqrelid) LIKE '%%seqd feed%%' AND (seqmax - last_value) / seqincrement >= 590`, p.sequence(i))
@@ -223,17 +220,13 @@ func (p *pair) migrate(number int, m migration, first int) {
 
 // loseSeqd resets seqd to an empty state, which is the worst case of a restore from an old backup.
 func (p *pair) loseSeqd() {
-	if err := p.feeder.kill9(); err != nil {
-		p.t.Fatal(err)
-	}
+	must.OK(p.t, p.feeder.kill9())
 	run(p.t, p.source.DSN(), "DROP SCHEMA seqd_feed, public CASCADE; CREATE SCHEMA public")
 	// The running feeder does not know the copies that dump has made, so nothing remembers their blocks.
 	p.mark.Lock()
 	maps.DeleteFunc(p.owner, func(_ string, database int) bool { return database == len(p.bases) })
 	p.mark.Unlock()
-	if err := p.feeder.start(); err != nil {
-		p.t.Fatal(err)
-	}
+	must.OK(p.t, p.feeder.start())
 }
 
 // dump takes a dump of the first database, restores it into a new database, and feeds that copy once. The copy's
@@ -257,9 +250,7 @@ func (p *pair) dump() {
 // finish detaches both databases, and checks that their sequences have the default bounds of their type again.
 func (p *pair) finish() {
 	p.stop()
-	if err := p.feeder.kill9(); err != nil {
-		p.t.Fatal(err)
-	}
+	must.OK(p.t, p.feeder.kill9())
 	for i, b := range p.bases {
 		awaitNoFeeder(p.t, b)
 		if _, err := seqdserver.Run("return", "--to", b.dsn()); err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -87,9 +88,7 @@ type shell struct {
 func newShell(t *testing.T, before, after base) *shell {
 	t.Helper()
 	ids, err := seqdserver.Start(seqdserver.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { _ = ids.Close() })
 	sh := &shell{t: t, dir: t.TempDir()}
 	t.Cleanup(sh.endFeed)
@@ -100,9 +99,7 @@ func newShell(t *testing.T, before, after base) *shell {
 	if err == nil {
 		err = os.Symlink(bin, filepath.Join(sh.dir, "seqd"))
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	_, port := ids.HostPort()
 	sh.here = strings.NewReplacer(
 		"host=old", fmt.Sprint("host=127.0.0.1 port=", before.Port), "host=new", fmt.Sprint("host=127.0.0.1 port=", after.Port),

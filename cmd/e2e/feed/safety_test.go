@@ -11,15 +11,14 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
 func startSource(t *testing.T) *seqdserver.Server {
 	t.Helper()
 	source, err := seqdserver.Start(seqdserver.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { _ = source.Close() })
 	return source
 }
@@ -34,9 +33,7 @@ func emptyBase(t *testing.T, s *server, name string) base {
 func startFeeder(t *testing.T, args []string) *feeder {
 	t.Helper()
 	f := &feeder{args: args}
-	if err := f.start(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, f.start())
 	t.Cleanup(func() { _ = f.kill9() })
 	return f
 }
@@ -138,17 +135,13 @@ func TestBlockedSequence(t *testing.T) {
 	a, b, args := twoBases(t, "blocked", "CREATE SEQUENCE held; CREATE SEQUENCE free")
 	once(t, args)
 	forgotten, err := pgconn.Connect(t.Context(), a.dsn()+"&application_name=importer")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer forgotten.Close(context.Background())
 	if _, err := forgotten.Exec(t.Context(), "BEGIN; SELECT setval('held', 280)").ReadAll(); err != nil {
 		t.Fatal(err)
 	}
 	address, err := seqdserver.FreePort()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	f := startFeeder(t, append(args, "--metrics", address))
 	awaitMetric(t, address, fmt.Sprintf(`seqd_feed_sequence_failing{database="blocked on %s",sequence="public.held"} 1`, a.Addr()))
 	awaitMetric(t, address, "seqd_feed_healthy 0")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -27,13 +28,6 @@ func TestMain(m *testing.M) {
 
 const password = "it's a Secret"
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // files creates a directory with the given files, and returns its path. It compresses files whose names end in .gz.
 func files(t *testing.T, contents map[string]string) string {
 	t.Helper()
@@ -44,9 +38,9 @@ func files(t *testing.T, contents map[string]string) string {
 			content.Reset()
 			z := gzip.NewWriter(content)
 			_, err := z.Write([]byte(text))
-			must(t, errors.Join(err, z.Close()))
+			must.OK(t, errors.Join(err, z.Close()))
 		}
-		must(t, os.WriteFile(filepath.Join(dir, name), content.Bytes(), 0o600))
+		must.OK(t, os.WriteFile(filepath.Join(dir, name), content.Bytes(), 0o600))
 	}
 	return dir
 }
@@ -62,7 +56,7 @@ type server struct {
 
 func freeAddress(t *testing.T) string {
 	port, err := proc.FreePort()
-	must(t, err)
+	must.OK(t, err)
 	return fmt.Sprint("127.0.0.1:", port)
 }
 
@@ -70,7 +64,7 @@ func freeAddress(t *testing.T) string {
 func start(t *testing.T, secret string, args ...string) *server {
 	t.Helper()
 	bin, err := seqdserver.Binary()
-	must(t, err)
+	must.OK(t, err)
 	s := &server{t: t, addr: freeAddress(t)}
 	cmd := exec.Command(bin, args...)
 	cmd.Env = append(proc.Environment(), "SEQD_PASSWORD="+secret, "SEQD_LISTEN="+s.addr, "SEQD_SOCKET_DIR=off", "SEQD_CLUSTER_LISTEN=127.0.0.1:0")
@@ -79,7 +73,7 @@ func start(t *testing.T, secret string, args ...string) *server {
 		defer s.mu.Unlock()
 		s.log.WriteString(line + "\n")
 	})
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = s.Stop(syscall.SIGKILL, seqdserver.StopTimeout) })
 	return s
 }
@@ -107,7 +101,7 @@ func (s *server) query(options, secret, sql string) string {
 	s.t.Helper()
 	host, port, _ := strings.Cut(s.addr, ":")
 	cfg, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%s user=postgres dbname=postgres sslmode=disable %s", host, port, options))
-	must(s.t, err)
+	must.OK(s.t, err)
 	cfg.Password = secret
 	var results []*pgconn.Result
 	conn, err := pgconn.ConnectConfig(s.t.Context(), cfg)
@@ -118,7 +112,7 @@ func (s *server) query(options, secret, sql string) string {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return e.Code
 	}
-	must(s.t, err)
+	must.OK(s.t, err)
 	return string(results[len(results)-1].Rows[0][0])
 }
 
@@ -153,7 +147,7 @@ func TestInitializesOnce(t *testing.T) {
 	if s.logged("Secret") || s.logged("SCRAM-SHA-256$") {
 		t.Errorf("the log contains the password or its verifier:\n%s", s.Tail())
 	}
-	must(t, s.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
+	must.OK(t, s.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
 	s = start(t, "", args...).await("ready:").await("skipping initialization")
 	s.expect(app, password, "select string_agg(v, ' ' order by id) from t", "a;b c")
 	s.expect(app, password, "select nextval('t_id_seq') > 3", "t")
@@ -174,7 +168,7 @@ func TestFailureKeepsNothing(t *testing.T) {
 		{"2.sh", "true", "2.sh: this type of initialization script is not supported"},
 	} {
 		s := start(t, "old", "--data-dir", data, "--init", files(t, map[string]string{"1.sql": first, c.name: c.text}))
-		must(t, s.Wait(seqdserver.StopTimeout))
+		must.OK(t, s.Wait(seqdserver.StopTimeout))
 		if s.ExitCode() != 1 || !s.logged(c.message) || s.logged("ready:") || s.logged("level=ERROR") {
 			t.Errorf("%q: exit status %d, want 1 and %q:\n%s", c.text, s.ExitCode(), c.message, s.Tail())
 		}
@@ -183,7 +177,7 @@ func TestFailureKeepsNothing(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		s := start(t, "old", "--data-dir", data, "--init", slow).await("2.sql")
 		s.expect("", "old", "select 1", "57P03")
-		must(t, s.Stop(sig, seqdserver.StopTimeout))
+		must.OK(t, s.Stop(sig, seqdserver.StopTimeout))
 	}
 	s := start(t, password, "--data-dir", data, "--init", filepath.Join(slow, "1.sql")).await("ready:")
 	s.expect("", password, "select nextval('s')", "2")
@@ -194,25 +188,25 @@ func TestFailureKeepsNothing(t *testing.T) {
 func TestPasswordOnExistingCluster(t *testing.T) {
 	t.Parallel()
 	data, err := os.MkdirTemp("", "s") // The path of a Unix socket must be short.
-	must(t, err)
+	must.OK(t, err)
 	defer os.RemoveAll(data)
-	must(t, start(t, "", "--data-dir", data).await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))
+	must.OK(t, start(t, "", "--data-dir", data).await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 	dir := files(t, map[string]string{"1.sql": "create sequence s", "hba": "host all all all trust"})
 	s := start(t, password, "--data-dir", data, "--socket-dir", data, "--init", dir).await("ready:")
 	s.await("the configured password is not the superuser's password")
 	s.expect("", password, "select 1", "28P01")
 	s.expect("host="+data, "", "alter role postgres password 'new'; select 1", "1")
 	s.expect("", "new", "select nextval('s')", "42P01")
-	must(t, s.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
+	must.OK(t, s.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 
 	s = start(t, "new", "--data-dir", data, "--hba-file", filepath.Join(dir, "hba")).await("ready:")
 	s.expect("", "", "select 1", "28P01")
 	s.expect("", "new", "select 1", "1")
-	must(t, s.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
+	must.OK(t, s.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 
 	s = start(t, "new", "--data-dir", data, "--allow-unauthenticated").await("has no effect, because a password").await("ready:")
 	s.expect("", "wrong", "select 1", "28P01")
-	must(t, s.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
+	must.OK(t, s.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 
 	start(t, "", "--data-dir", data).await("clients can log in without it")
 }
@@ -242,7 +236,7 @@ func TestClusterInitializesOnce(t *testing.T) {
 			break
 		}
 	}
-	must(t, nodes[0].Stop(syscall.SIGKILL, seqdserver.StopTimeout))
+	must.OK(t, nodes[0].Stop(syscall.SIGKILL, seqdserver.StopTimeout))
 	nodes[1].expect("", password, "insert into t default values; select count(*) = 2 and max(id) > 4 from t", "t")
 }
 
@@ -261,7 +255,7 @@ func TestInvalidFlags(t *testing.T) {
 		{"", "--set=work_mem=much", "invalid value"},
 	} {
 		s := start(t, c.secret, "--ephemeral", c.flag)
-		must(t, s.Wait(seqdserver.StopTimeout))
+		must.OK(t, s.Wait(seqdserver.StopTimeout))
 		if s.ExitCode() != 2 || !s.logged(c.message) {
 			t.Errorf("%s: exit status %d, want 2 and %q:\n%s", c.flag, s.ExitCode(), c.message, s.Tail())
 		}
@@ -288,7 +282,7 @@ func TestHealthOfNodesThatCannotServe(t *testing.T) {
 		t.Fatalf("%s: got %q, want %q", args, out, want)
 	}
 	unused := t.TempDir()
-	must(t, start(t, "", "--data-dir", unused, "--node-id", "n0").await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))
+	must.OK(t, start(t, "", "--data-dir", unused, "--node-id", "n0").await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 	node(0, unused).await("not ready yet")
 	await("unavailable: the node is waiting", "health")
 
@@ -298,7 +292,7 @@ func TestHealthOfNodesThatCannotServe(t *testing.T) {
 	// A transfer succeeds only to a voter. A node that is not a voter yet would be allowed to join again.
 	await("leadership transferred", "cluster", "transfer", peers[2])
 	await("leadership transferred", "cluster", "transfer", peers[1])
-	must(t, last.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
+	must.OK(t, last.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
 	node(2, t.TempDir()).await("not ready yet")
 	await(`degraded: node "n2"`, "health")
 }

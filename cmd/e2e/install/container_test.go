@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -33,32 +34,32 @@ type image struct {
 func unpackImage(t *testing.T) *image {
 	t.Helper()
 	content, err := os.ReadFile(pack(t, "image", t.TempDir()))
-	must(t, err)
+	must.OK(t, err)
 	files := map[string][]byte{}
 	for archive := tar.NewReader(bytes.NewReader(content)); ; {
 		h, err := archive.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		must(t, err)
+		must.OK(t, err)
 		files[h.Name], err = io.ReadAll(archive)
-		must(t, err)
+		must.OK(t, err)
 	}
 	var manifest []struct {
 		Config string
 		Layers []string
 	}
-	must(t, json.Unmarshal(files["manifest.json"], &manifest))
+	must.OK(t, json.Unmarshal(files["manifest.json"], &manifest))
 	i := &image{root: t.TempDir()}
-	must(t, json.Unmarshal(files[manifest[0].Config], &struct{ Config *image }{i}))
+	must.OK(t, json.Unmarshal(files[manifest[0].Config], &struct{ Config *image }{i}))
 	unpack := exec.Command("tar", "--extract", "--gzip", "--same-owner", "--same-permissions", "--directory", i.root)
 	unpack.Stdin = bytes.NewReader(files[manifest[0].Layers[0]])
 	if output, err := unpack.CombinedOutput(); err != nil {
 		t.Fatalf("tar: %v\n%s", err, output)
 	}
-	must(t, os.Chmod(i.root, 0o755))
+	must.OK(t, os.Chmod(i.root, 0o755))
 	// A container engine provides this file.
-	must(t, os.WriteFile(filepath.Join(i.root, "etc/hosts"), []byte("127.0.0.1 localhost\n"), 0o644))
+	must.OK(t, os.WriteFile(filepath.Join(i.root, "etc/hosts"), []byte("127.0.0.1 localhost\n"), 0o644))
 	return i
 }
 
@@ -99,7 +100,7 @@ func (c *container) command(user int, args ...string) *exec.Cmd {
 func (c *container) start(args ...string) *container {
 	c.t.Helper()
 	process, err := proc.Start(c.command(imageUser, slices.Concat(c.image.Entrypoint, args)...), syscall.SIGKILL, nil)
-	must(c.t, err)
+	must.OK(c.t, err)
 	c.t.Cleanup(func() { _ = end(process, syscall.SIGKILL) })
 	c.process = process
 	return c

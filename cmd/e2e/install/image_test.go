@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.yaml.in/yaml/v3"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/netlab"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
@@ -23,7 +24,7 @@ func TestImage(t *testing.T) {
 	if err != nil {
 		testskip.Missing(t, testskip.Root, err)
 	}
-	t.Cleanup(func() { must(t, lab.Close()) })
+	t.Cleanup(func() { must.OK(t, lab.Close()) })
 	i := unpackImage(t)
 	t.Run("postgres", func(t *testing.T) { testAsPostgres(t, i, lab) })
 	t.Run("initialization", func(t *testing.T) { testSlowInitialization(t, i) })
@@ -31,7 +32,7 @@ func TestImage(t *testing.T) {
 	t.Run("compose", func(t *testing.T) { testCompose(t, i, lab) })
 	t.Run("licenses", func(t *testing.T) {
 		text, err := os.ReadFile(filepath.Join(i.root, "usr/share/doc/seqd/THIRD-PARTY-LICENSES"))
-		must(t, err)
+		must.OK(t, err)
 		for part, want := range map[string]bool{
 			"The Go standard library": true, "github.com/hashicorp/raft v": true, "Mozilla Public License": true,
 			"mvdan.cc/sh/v3 v": true, "chromedp": false,
@@ -64,7 +65,7 @@ func expectQuery(t *testing.T, url, sql, want string) {
 func initScript(t *testing.T, sql string) mount {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "1.sql")
-	must(t, os.WriteFile(file, []byte(sql), 0o644))
+	must.OK(t, os.WriteFile(file, []byte(sql), 0o644))
 	return mount{file, "/docker-entrypoint-initdb.d/1.sql"}
 }
 
@@ -101,10 +102,10 @@ func testAsPostgres(t *testing.T, i *image, lab *netlab.Lab) {
 
 	// The same container starts again after a crash, also if a shell runs the entry point.
 	c.start().awaitLog(postgresReady, 2)
-	must(t, end(c.process, syscall.SIGKILL))
+	must.OK(t, end(c.process, syscall.SIGKILL))
 	c.start("sh", "-c", "exec docker-entrypoint.sh postgres").awaitLog(postgresReady, 2)
 	c.expect(0, "/var/run/postgresql:5432 - accepting connections", "pg_isready")
-	must(t, end(c.process, syscall.SIGTERM))
+	must.OK(t, end(c.process, syscall.SIGTERM))
 	c.expect(2, "no response", "pg_isready")
 
 	// A new container with the same volume continues the sequence.
@@ -143,7 +144,7 @@ func testAsSeqd(t *testing.T, i *image, lab *netlab.Lab) {
 // testCompose runs the services of the Compose file, with the addresses of namespaces in place of their names.
 func testCompose(t *testing.T, i *image, lab *netlab.Lab) {
 	text, err := os.ReadFile(filepath.Join(repository(t), "cmd/packaging/compose/compose.yaml"))
-	must(t, err)
+	must.OK(t, err)
 	var file struct {
 		Services map[string]struct {
 			Command, Volumes []string
@@ -151,7 +152,7 @@ func testCompose(t *testing.T, i *image, lab *netlab.Lab) {
 		}
 	}
 	addresses := strings.NewReplacer("seqd1", lab.Addr(0), "seqd2", lab.Addr(1), "seqd3", lab.Addr(2))
-	must(t, yaml.Unmarshal([]byte(addresses.Replace(string(text))), &file))
+	must.OK(t, yaml.Unmarshal([]byte(addresses.Replace(string(text))), &file))
 	volumes := map[string]string{}
 	start := func(name string, network []string) *container {
 		service := file.Services[name]
@@ -185,6 +186,6 @@ func testCompose(t *testing.T, i *image, lab *netlab.Lab) {
 		status, _ := nodes[0].command(imageUser, "seqd", "cluster", "status").Output()
 		return strings.Count(string(status), " voter") == 2
 	})
-	must(t, end(nodes[0].process, syscall.SIGKILL))
+	must.OK(t, end(nodes[0].process, syscall.SIGKILL))
 	expectQuery(t, url, "select nextval('orders') > 1", "value t")
 }

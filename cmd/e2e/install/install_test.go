@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -30,16 +31,16 @@ func TestMakeInstall(t *testing.T) {
 	build(t, "git", "clone", "--quiet", "file://"+repository(t), clone)
 	if os.Getenv(freshEnv) == "" {
 		bin, err := seqdserver.Binary()
-		must(t, err)
+		must.OK(t, err)
 		program, err := os.ReadFile(bin)
-		must(t, err)
-		must(t, os.Mkdir(filepath.Join(clone, "bin"), 0o755))
-		must(t, os.WriteFile(filepath.Join(clone, "bin", "seqd"), program, 0o755))
+		must.OK(t, err)
+		must.OK(t, os.Mkdir(filepath.Join(clone, "bin"), 0o755))
+		must.OK(t, os.WriteFile(filepath.Join(clone, "bin", "seqd"), program, 0o755))
 	}
 	build(t, "make", "-C", clone, "install", "DESTDIR="+filepath.Join(shared, "installed"))
 	m.run(t, "cp", "-r", "/mnt/installed/usr/local/.", "/usr/local")
 	p, ready, err := proc.StartSeqd(m.command(0, "seqd", "--data-dir", "/var/tmp/seqd"))
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = end(p, syscall.SIGKILL) })
 	select {
 	case <-ready:

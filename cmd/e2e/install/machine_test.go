@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
@@ -66,10 +67,10 @@ func newMachine(t *testing.T, like string, network []string, mounts ...mount) *m
 	var said strings.Builder
 	m.holder.Stderr = &said
 	in, err := m.holder.StdinPipe()
-	must(t, err)
+	must.OK(t, err)
 	out, err := m.holder.StdoutPipe()
-	must(t, err)
-	must(t, m.holder.Start())
+	must.OK(t, err)
+	must.OK(t, m.holder.Start())
 	t.Cleanup(func() {
 		_ = in.Close()
 		_ = m.holder.Wait()
@@ -133,18 +134,11 @@ func (m *machine) draw(t *testing.T, host string) string {
 	return strings.TrimSpace(out)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // repository returns the root directory of the repository.
 func repository(t *testing.T) string {
 	t.Helper()
 	out, err := exec.Command("go", "env", "GOMOD").Output()
-	must(t, err)
+	must.OK(t, err)
 	return filepath.Dir(strings.TrimSpace(string(out)))
 }
 
@@ -164,7 +158,7 @@ func pack(t *testing.T, kind, folder string) string {
 	args := []string{"go", "run", "./cmd/packaging", "-only", kind, "-platforms", "linux/" + runtime.GOARCH, "-out", folder}
 	if bin := os.Getenv(seqdserver.BinEnv); bin != "" { // Otherwise cmd/packaging builds a static binary.
 		bin, err := filepath.Abs(bin)
-		must(t, err)
+		must.OK(t, err)
 		args = append(args, "-binary", bin)
 	}
 	build(t, args...)

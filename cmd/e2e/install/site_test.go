@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/seqd/tools/proc"
 )
 
@@ -70,7 +71,7 @@ func (s *site) newHost(name string, wantSystemd bool) *host {
 	}
 	if h.machine == nil {
 		h.shared = t.TempDir()
-		must(t, os.Chmod(h.shared, 0o755))
+		must.OK(t, os.Chmod(h.shared, 0o755))
 		h.machine = newMachine(t, like, ownNetwork, mount{h.shared, "/mnt"})
 		if wantSystemd && (s.made == 1 || like != "/") {
 			fmt.Fprintf(os.Stderr, "\n*** %s NOTE: not using systemd-nspawn, so the test stands in for systemd, sudo and apt: %v ***\n\n", t.Name(), why)
@@ -91,7 +92,7 @@ func (s *site) provide(n int) {
 	// A replacement machine has the same hardware address, so that no ARP entry becomes stale.
 	s.ip(h, fmt.Sprintf("link set eth0 address 02:00:00:00:00:%02d up", n), fmt.Sprintf("address add 192.0.2.%d/24 dev eth0", n))
 	content, err := os.ReadFile(s.deb)
-	must(s.t, err)
+	must.OK(s.t, err)
 	s.put(h, "dist/"+filepath.Base(s.deb), content)
 	if n > len(s.nodes) {
 		s.nodes = append(s.nodes, nil)
@@ -112,7 +113,7 @@ func (s *site) ip(h *host, commands ...string) {
 func (s *site) put(h *host, name string, content []byte) {
 	cmd := h.shell(operator, "cat >"+name)
 	cmd.Stdin = bytes.NewReader(content)
-	must(s.t, cmd.Run())
+	must.OK(s.t, cmd.Run())
 }
 
 // shell returns a command that runs a line in the operator's directory.
@@ -224,7 +225,7 @@ func (s *site) copy(h *host, args []string) {
 // foreground starts a server, calls whileChecking, and stops the server.
 func (s *site) foreground(h *host, line string) {
 	p, ready, err := proc.StartSeqd(h.typed("exec ", line))
-	must(s.t, err)
+	must.OK(s.t, err)
 	s.t.Cleanup(func() { _ = end(p, syscall.SIGKILL) })
 	select {
 	case <-ready:
@@ -232,7 +233,7 @@ func (s *site) foreground(h *host, line string) {
 		s.t.Fatalf("%s exited:\n%s", line, p.Tail())
 	}
 	s.whileChecking()
-	must(s.t, end(p, syscall.SIGTERM))
+	must.OK(s.t, end(p, syscall.SIGTERM))
 }
 
 // voter matches the line of "seqd cluster status" for a voter that has no lag.
@@ -282,7 +283,7 @@ func (s *site) eventually(try func() error) {
 
 func eventually(t *testing.T, try func() error) {
 	t.Helper()
-	must(t, retry(try))
+	must.OK(t, retry(try))
 }
 
 // retry calls try until it succeeds or the time is up, and returns its last error.

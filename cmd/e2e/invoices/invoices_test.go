@@ -17,6 +17,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
@@ -47,13 +48,6 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // run supervises the workers and records what they report.
 type run struct {
 	t       *testing.T
@@ -78,13 +72,13 @@ func TestInvoices(t *testing.T) {
 	// The table has no unique constraint on the numbers, so that the test sees a duplicate.
 	_, err = postgres.Exec(t.Context(), "CREATE TABLE documents (id bigint PRIMARY KEY, number_key text NOT NULL, number bigint);"+
 		"CREATE INDEX ON documents (id) WHERE number IS NULL")
-	must(t, err)
+	must.OK(t, err)
 	cluster, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir()})
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = cluster.Close() })
-	must(t, cluster.AwaitVoters())
+	must.OK(t, cluster.AwaitVoters())
 	_, err = pgserver.Connect(t, cluster.DSN(0)).Exec(t.Context(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices")
-	must(t, err)
+	must.OK(t, err)
 
 	r := &run{t: t, cluster: cluster, common: order{Postgres: dsn}, received: map[int64][]int64{}, kills: map[string]int{}}
 	r.maxLife = min(total/40, 64) // Starting a process costs more than numbering many invoices.
@@ -99,11 +93,11 @@ func TestInvoices(t *testing.T) {
 
 	rows, _ := postgres.Query(t.Context(), "SELECT id, number_key, coalesce(number, 0) FROM documents")
 	invoices, err := pgx.CollectRows(rows, pgx.RowToStructByPos[invoice])
-	must(t, err)
+	must.OK(t, err)
 	rows, _ = pgserver.Connect(t, cluster.DSN(0)).Query(t.Context(), "SELECT key, last_value FROM sequence_keys")
 	counters, key, last := map[string]int64{}, "", int64(0)
 	_, err = pgx.ForEachRow(rows, []any{&key, &last}, func() error { counters[key] = last; return nil })
-	must(t, err)
+	must.OK(t, err)
 	if problems := check(invoices, r.received, counters); len(problems) > 0 || len(invoices) != total {
 		t.Errorf("%d of %d invoices exist, with %d problems:\n%s", len(invoices), total, len(problems), strings.Join(problems[:min(20, len(problems))], "\n"))
 	}
@@ -117,9 +111,9 @@ func TestInvoices(t *testing.T) {
 func (r *run) batch(first, end int) {
 	t := r.t
 	leader, err := r.cluster.Leader()
-	must(t, err)
+	must.OK(t, err)
 	term, err := r.cluster.Term(leader)
-	must(t, err)
+	must.OK(t, err)
 	r.goal = first + (end-first)/3
 	r.interrupt = func() {
 		if err := r.cluster.Kill9(leader); err != nil {
@@ -139,8 +133,8 @@ func (r *run) batch(first, end int) {
 	if next, err := r.cluster.Term((leader + 1) % nodes); err != nil || next <= term {
 		t.Fatalf("no election followed the kill: the term went from %d to %d (%v)", term, next, err)
 	}
-	must(t, r.cluster.Restart(leader))
-	must(t, r.cluster.AwaitVoters())
+	must.OK(t, r.cluster.Restart(leader))
+	must.OK(t, r.cluster.AwaitVoters())
 }
 
 // supervise starts workers one after another, with each crash point in turn, until one of them finishes the order.

@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+
+	"seqd/cmd/e2e/harness/must"
 )
 
 // dropEvery is the interval, in numbers, at which the proxies drop a response.
@@ -19,7 +21,7 @@ type proxies struct{ rows, dropped atomic.Int64 }
 // listen returns the address of a new proxy for a node.
 func (p *proxies) listen(t *testing.T, node string) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = listener.Close() })
 	go func() {
 		for {

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"seqd/cmd/e2e/harness/memorylimit"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -17,9 +18,7 @@ import (
 // than the server has.
 func TestSessionsShareLargeRow(t *testing.T) {
 	server, err := memorylimit.Start(256<<20, seqdserver.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer server.Close()
 	owner := connect(t, server.Server)
 	if err := query(`CREATE TABLE t (n int CHECK (n >= 0), v text PRIMARY KEY); INSERT INTO t VALUES (0, repeat('x', 4000000));
@@ -41,15 +40,11 @@ func TestSessionsShareLargeRow(t *testing.T) {
 		for i := range sessions {
 			sessions[i] = connect(t, server.Server)
 		}
-		if err := query("BEGIN; SELECT FROM t, arrays FOR UPDATE")(t, owner); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, query("BEGIN; SELECT FROM t, arrays FOR UPDATE")(t, owner))
 		for _, c := range sessions {
 			c.Frontend().Send(&pgproto3.Query{String: x.sql + "; ROLLBACK"})
 			c.Frontend().Send(&pgproto3.Query{String: "ROLLBACK"})
-			if err := c.Frontend().Flush(); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, c.Frontend().Flush())
 		}
 		// The sleep only gives the sessions time to queue. The test also passes if they have not.
 		if err := query("SELECT pg_sleep(0.2); ROLLBACK")(t, owner); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"seqd/cmd/e2e/harness/memorylimit"
 	"seqd/cmd/e2e/harness/memoryload"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -34,23 +35,17 @@ func TestLoginsCannotExhaustMemory(t *testing.T) {
 		Seed:     uint64(variable(t, "SEQD_MEMORY_SEED", "1", strconv.Atoi)),
 	}
 	log, err := os.Create(filepath.Join(t.TempDir(), "server.log"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer log.Close()
 	server, err := memorylimit.Start(limit, seqdserver.Options{Log: log, Args: []string{"--table-memory", fmt.Sprint(limit / 16)}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer server.Close()
 	if server.NoCgroup != nil {
 		fmt.Fprintf(os.Stderr, "\n*** NOTE: %s uses a watchdog instead of a cgroup: %v ***\n\n", t.Name(), server.NoCgroup)
 	}
 	opts.Addr = server.Addr()
 	r, err := memoryload.Run(t.Context(), opts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Logf("peak %d of %d MiB; %d rejected, %d terminated; %d nextval calls, p99 %v, max %v",
 		server.Peak()>>20, limit>>20, r.Rejected, r.Terminated, r.Calls, r.P99, r.Max)
 	for _, kind := range slices.Sorted(maps.Keys(r.Steps)) {
@@ -68,9 +63,7 @@ func TestLoginsCannotExhaustMemory(t *testing.T) {
 		t.Error(e)
 	}
 	text, err := os.ReadFile(log.Name())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Logf("%d sessions shed, %d of them because the heap was full",
 		bytes.Count(text, []byte("to free memory")), bytes.Count(text, []byte("heap_full=true")))
 	if _, after, found := bytes.Cut(text, []byte("panic in a")); found {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/memorylimit"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -16,18 +17,12 @@ func TestFullNodeRestarts(t *testing.T) {
 	opts := seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--table-memory", "100MiB"}}
 	// Fill the node without a memory limit, which is faster.
 	first, err := seqdserver.Start(opts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer first.Close()
 	insert := fmt.Sprintf("BEGIN; INSERT INTO t SELECT #, repeat('x', 64000) FROM generate_series(1, %d); COMMIT;", rows/40)
 	update := "BEGIN; UPDATE t SET v = v WHERE part = #; COMMIT;"
-	if err := query("CREATE TABLE t (part int, v text);"+numbered(insert, 40)+numbered(update, 10))(t, connect(t, first)); err != nil {
-		t.Fatal(err)
-	}
-	if err := first.Kill9(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, query("CREATE TABLE t (part int, v text);"+numbered(insert, 40)+numbered(update, 10))(t, connect(t, first)))
+	must.OK(t, first.Kill9())
 
 	server, err := memorylimit.Start(limit, opts)
 	if err != nil {

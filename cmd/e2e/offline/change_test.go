@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -33,7 +34,7 @@ func (c client) startWaiting(sql string, node int) <-chan error {
 func (c client) cancelWaiting(sql string, node int) {
 	c.t.Helper()
 	done := c.startWaiting(sql, node)
-	must(c.t, c.PgConn().CancelRequest(c.t.Context()))
+	must.OK(c.t, c.PgConn().CancelRequest(c.t.Context()))
 	if e := wantError(c.t, sql, <-done, "40003"); !strings.Contains(e.Detail, seqdserver.NodeID(node)) {
 		c.t.Errorf("%s: the detail does not name the node: %s", sql, e.Detail)
 	}
@@ -48,12 +49,12 @@ func TestChangesWaitForASilentNode(t *testing.T) {
 	admin.exec("CREATE SEQUENCE strict")
 	admin.exec("CREATE DATABASE shop")
 	shop, err := dial(t, c.DSN(leader), func(config *pgx.ConnConfig) { config.Database = "shop" })
-	must(t, err)
+	must.OK(t, err)
 	shop.exec(create("orders", "1h"))
-	must(t, shop.Close(t.Context()))
+	must.OK(t, shop.Close(t.Context()))
 	c.awaitLeases(silent)
 	stale.values("SELECT nextval('short')")
-	must(t, c.Pause(silent))
+	must.OK(t, c.Pause(silent))
 
 	// A wait that ends with the lease. The other sequences do not prolong it.
 	remote.exec("SELECT setval('short', 1000000), setval('short', 2000000), setval('strict', 5)")
@@ -76,13 +77,13 @@ func TestChangesWaitForASilentNode(t *testing.T) {
 		t.Errorf("pg_stat_activity shows %d OfflineLease waits, want 1", n)
 	}
 	result := stale.PgConn().Exec(t.Context(), "SELECT nextval('short') > 2000000")
-	must(t, c.Resume(silent))
+	must.OK(t, c.Resume(silent))
 	rows, err := result.ReadAll()
-	must(t, err)
+	must.OK(t, err)
 	if string(rows[0].Rows[0][0]) != "t" {
 		t.Error("the node returned an old value after setval had returned")
 	}
-	must(t, <-done)
+	must.OK(t, <-done)
 	wantError(t, "nextval after DROP", stale.try("SELECT nextval('dropped')"), "42P01")
 
 	// A node that shuts down releases its lease, whether it is a follower or the leader.
@@ -92,8 +93,8 @@ func TestChangesWaitForASilentNode(t *testing.T) {
 			stopped = node
 		}
 		c.awaitLeases(stopped)
-		must(t, c.Stop(stopped))
+		must.OK(t, c.Stop(stopped))
 		connect(t, c.DSN(other)).exec("SELECT setval('long', 1)")
-		must(t, c.Restart(stopped))
+		must.OK(t, c.Restart(stopped))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -21,13 +22,6 @@ func TestMain(m *testing.M) {
 	code := m.Run()
 	seqdserver.CleanUp()
 	os.Exit(code)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // eventually polls until the condition holds.
@@ -59,19 +53,19 @@ type cluster struct {
 func startCluster(t *testing.T) cluster {
 	t.Helper()
 	rules := filepath.Join(t.TempDir(), "pg_hba.conf")
-	must(t, os.WriteFile(rules, []byte("host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n"), 0o600))
+	must.OK(t, os.WriteFile(rules, []byte("host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n"), 0o600))
 	c := cluster{t: t}
 	o := seqdserver.ClusterOptions{Nodes: 3, DataDir: t.TempDir(), Args: []string{"--hba-file", rules, "--admin-listen", "127.0.0.1:0"}}
 	var err error
 	c.Cluster, err = seqdserver.StartCluster(o)
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(c.Tail())
 		}
 		_ = c.Close()
 	})
-	must(t, c.AwaitVoters())
+	must.OK(t, c.AwaitVoters())
 	return c
 }
 
@@ -79,7 +73,7 @@ func startCluster(t *testing.T) cluster {
 func (c cluster) roles() (leader, follower, other int) {
 	c.t.Helper()
 	leader, err := c.Leader()
-	must(c.t, err)
+	must.OK(c.t, err)
 	return leader, (leader + 1) % 3, (leader + 2) % 3
 }
 
@@ -92,14 +86,14 @@ var canServeOffline = regexp.MustCompile(`(?m)^seqd_offline_remaining_seconds [1
 // awaitLeases waits until a node has a lease and cached values for every offline sequence. It does not log in.
 func (c cluster) awaitLeases(node int) {
 	c.t.Helper()
-	must(c.t, c.AwaitApplied())
+	must.OK(c.t, c.AwaitApplied())
 	urls := adminURL.FindAllStringSubmatch(c.Nodes[node].Tail(), -1) // Each restart adds one.
 	eventually(c.t, "the node can serve offline", func() bool {
 		r, err := http.Get(urls[len(urls)-1][1] + "/metrics")
-		must(c.t, err)
+		must.OK(c.t, err)
 		defer r.Body.Close()
 		metrics, err := io.ReadAll(r.Body)
-		must(c.t, err)
+		must.OK(c.t, err)
 		return canServeOffline.Match(metrics)
 	})
 }
@@ -114,7 +108,7 @@ type client struct {
 func dial(t *testing.T, dsn string, edit func(*pgx.ConnConfig)) (client, error) {
 	t.Helper()
 	config, err := pgx.ParseConfig(dsn)
-	must(t, err)
+	must.OK(t, err)
 	c := client{t: t, notices: make(chan *pgconn.Notice, 100)}
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { c.notices <- n }
 	if edit != nil {
@@ -129,7 +123,7 @@ func dial(t *testing.T, dsn string, edit func(*pgx.ConnConfig)) (client, error) 
 func connect(t *testing.T, dsn string) client {
 	t.Helper()
 	c, err := dial(t, dsn, nil)
-	must(t, err)
+	must.OK(t, err)
 	return c
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -49,7 +50,7 @@ func (l ledger) allocate(c client) {
 				return err
 			})
 		}
-		must(c.t, c.SendBatch(c.t.Context(), batch).Close())
+		must.OK(c.t, c.SendBatch(c.t.Context(), batch).Close())
 	}
 	if len(c.notices) > 0 {
 		c.t.Fatalf("unexpected notice: %+v", <-c.notices)
@@ -67,12 +68,12 @@ func checkOutage(t *testing.T, dsn string, seen ledger) {
 		return len(probe.notices) > 0
 	})
 	app, err := dial(t, dsn, asApplication)
-	must(t, err)
+	must.OK(t, err)
 	seen.allocate(app)
 	app.exec("DISCARD ALL")
 	_, err = dial(t, dsn, asApplication)
 	wantError(t, "login above the connection limit", err, "53300")
-	must(t, app.Close(t.Context()))
+	must.OK(t, app.Close(t.Context()))
 	eventually(t, "the closed session has left", func() bool {
 		return probe.values("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'")[0] == 0
 	})
@@ -100,11 +101,11 @@ func TestValuesWithoutAQuorum(t *testing.T) {
 
 	// All clients move to a follower that has never had a session.
 	c.awaitLeases(idle)
-	must(t, c.Pause(leader))
-	must(t, c.Pause(other))
+	must.OK(t, c.Pause(leader))
+	must.OK(t, c.Pause(other))
 	checkOutage(t, c.DSN(idle), seen)
-	must(t, c.Resume(leader))
-	must(t, c.Resume(other))
+	must.OK(t, c.Resume(leader))
+	must.OK(t, c.Resume(other))
 	eventually(t, "the cluster has recovered", func() bool { return admin.try("SELECT nextval('strict')") == nil })
 
 	// The leader loses both followers, and keeps its sessions.
@@ -113,8 +114,8 @@ func TestValuesWithoutAQuorum(t *testing.T) {
 	seen.allocate(old)
 	old.exec("SELECT nextval('strict')")
 	c.awaitLeases(leader)
-	must(t, c.Kill9(follower))
-	must(t, c.Kill9(other))
+	must.OK(t, c.Kill9(follower))
+	must.OK(t, c.Kill9(other))
 	seen.allocate(old)
 	checkOutage(t, c.DSN(leader), seen)
 	seen.allocate(old)
@@ -126,7 +127,7 @@ func TestValuesWithoutAQuorum(t *testing.T) {
 // needs no offline cache.
 func TestSingleNode(t *testing.T) {
 	s, err := seqdserver.Start(seqdserver.Options{})
-	must(t, err)
+	must.OK(t, err)
 	defer s.Close()
 	c := connect(t, s.DSN())
 	c.exec(create("ids", "1h"))

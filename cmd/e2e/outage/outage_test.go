@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/audit"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -84,21 +85,14 @@ func TestOfflineFaults(t *testing.T) {
 	}
 	fmt.Printf("\n%s, %d values and %d logins per second; rounds: %d\n", offline, rate, time.Second/loginInterval, rounds)
 	fmt.Printf("Target: no duplicate, no error, and no call or login over %v on the surviving nodes during the outage.\n", slowCall)
-	must(t, printTable(os.Stdout, summaries))
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, printTable(os.Stdout, summaries))
 }
 
 // run runs one round on a new cluster, and adds the result to s.
 func (f fault) run(t *testing.T, s *summary) {
 	c := f.startCluster(t)
 	leader, err := c.Leader()
-	must(t, err)
+	must.OK(t, err)
 	var killed, survivors []int
 	for i := range nodes {
 		if slices.Contains(f.killed, i) {
@@ -117,14 +111,14 @@ func (f fault) run(t *testing.T, s *summary) {
 	at.noFault = l.now()
 	time.Sleep(f.duration)
 	at.outage = l.now()
-	must(t, concurrently(killed, c.Kill9))
+	must.OK(t, concurrently(killed, c.Kill9))
 	if f.idle {
 		l.startLogins(survivors)
 	}
 	time.Sleep(f.duration)
 	at.recovery = l.now()
-	must(t, concurrently(killed, c.Restart))
-	must(t, awaitLeader(l, survivors))
+	must.OK(t, concurrently(killed, c.Restart))
+	must.OK(t, awaitLeader(l, survivors))
 	time.Sleep(afterOutage)
 	observed := l.stop()
 
@@ -184,9 +178,9 @@ func awaitLeader(l *load, nodes []int) error {
 
 func (f fault) startCluster(t *testing.T) *seqdserver.Cluster {
 	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir()})
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = c.Close() })
-	must(t, c.AwaitVoters())
+	must.OK(t, c.AwaitVoters())
 	label := offline
 	if f.shuffled {
 		label += " values=shuffled"
@@ -194,11 +188,11 @@ func (f fault) startCluster(t *testing.T) *seqdserver.Cluster {
 	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
 	defer cancel()
 	conn, err := pgconn.Connect(ctx, c.DSN(0))
-	must(t, err)
+	must.OK(t, err)
 	defer conn.Close(ctx)
 	_, err = conn.Exec(ctx, fmt.Sprintf("CREATE SEQUENCE strict_order; CREATE SEQUENCE %s MAXVALUE %d; "+
 		"SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS '%[3]s'", sequenceName, sequence.Max, label)).ReadAll()
-	must(t, err)
+	must.OK(t, err)
 	return c
 }
 
@@ -221,14 +215,14 @@ func (f fault) startLoad(c *seqdserver.Cluster, leader int) *load {
 // checkValues checks the values for duplicates and order, and counts the skipped ones. It first empties the node
 // caches, so that their values are checked too and do not count as skipped.
 func (f fault) checkValues(t *testing.T, l *load, draws []audit.Draw, s *summary) {
-	must(t, awaitLeader(l, []int{0, 1, 2}))
+	must.OK(t, awaitLeader(l, []int{0, 1, 2}))
 	last, err := l.query(0, "SELECT last_value FROM "+sequenceName)
-	must(t, err)
-	must(t, f.toPositions(l, draws))
+	must.OK(t, err)
+	must.OK(t, f.toPositions(l, draws))
 	_, problems := audit.Lost(sequence, sequence.Start, last[0]+1, draws)
 	for node := range nodes {
 		cached, err := f.drain(l, node, last[0])
-		must(t, err)
+		must.OK(t, err)
 		draws = append(draws, cached...)
 	}
 	wrong, duplicates := audit.Judge(sequence, draws)

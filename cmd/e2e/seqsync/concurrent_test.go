@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
@@ -83,9 +84,7 @@ func TestCachedValuesAreDiscarded(t *testing.T) {
 func TestNodeCacheIsDiscarded(t *testing.T) {
 	t.Parallel()
 	cluster, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 2})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer cluster.Close()
 	_, port := cluster.Nodes[1].HostPort()
 	from := inSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 20)")
@@ -122,9 +121,7 @@ CREATE TABLE "Order Items" (id int GENERATED ALWAYS AS IDENTITY (CACHE 5 INCREME
 	if err == nil {
 		bin, err = filepath.Abs(bin)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	here := strings.NewReplacer("host=old dbname=shop user=postgres", before.dsn(), "host=new dbname=shop user=postgres", after.dsn(), "seqd sync", bin+" sync")
 	stop := before.write(insert)
 	section := manual.Section(t, "docs/sync.md", "Cutover with logical replication")

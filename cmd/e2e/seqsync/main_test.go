@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
@@ -122,9 +123,7 @@ func (db *database) wantNext(want map[string]int64) {
 func seqd(t testing.TB, wantExit int, args ...string) string {
 	t.Helper()
 	bin, err := seqdserver.Binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	cmd := exec.Command(bin, args...)
 	cmd.Env = proc.Environment()
 	out, err := cmd.CombinedOutput()

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/bouncer"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -70,9 +71,7 @@ func TestThroughPgBouncer(t *testing.T) {
 	}
 	from, to := inPostgres(t, onSource), inPostgres(t, onTarget)
 	b, err := bouncer.Start(shared.postgres.Port, "transaction", 1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer b.Close()
 	from.port, to.port = fmt.Sprint(b.Port), fmt.Sprint(b.Port)
 	copyPositions(t, from, to)

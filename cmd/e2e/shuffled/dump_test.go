@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
@@ -21,7 +22,7 @@ func TestDumpAndRestore(t *testing.T) {
 		SELECT nextval('s'); INSERT INTO t DEFAULT VALUES; ALTER TABLE t ALTER id TYPE bigint`)
 	archive := filepath.Join(t.TempDir(), "dump")
 	_, err := client(t, "", "pg_dump", "-Fc", "-f", archive, db.dsn(1))
-	must(t, err)
+	must.OK(t, err)
 	const next = `SELECT nextval('s'), nextval('unused'); INSERT INTO t DEFAULT VALUES RETURNING id, n;
 		SELECT label FROM pg_seclabels ORDER BY objname`
 	want := db.exec(next)
@@ -29,7 +30,7 @@ func TestDumpAndRestore(t *testing.T) {
 		copied := newDatabase(t, "")
 		for _, flags := range steps {
 			_, err := client(t, "", "pg_restore", append(strings.Fields(flags), "--exit-on-error", "-d", copied.dsn(1), archive)...)
-			must(t, err)
+			must.OK(t, err)
 		}
 		if got := copied.exec(next); got != want {
 			t.Errorf("pg_restore %q:\ngot  %s\nwant %s", steps, got, want)
@@ -45,22 +46,22 @@ func TestCrashesAndRestore(t *testing.T) {
 	dump := "CREATE SEQUENCE s MAXVALUE 1000000 CACHE 3; SECURITY LABEL ON SEQUENCE s IS 'values=shuffled'"
 	for range 2 {
 		server, err := seqdserver.Start(seqdserver.Options{DataDir: filepath.Join(t.TempDir(), "data")})
-		must(t, err)
+		must.OK(t, err)
 		defer server.Close()
 		_, err = client(t, dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", dsn(server, "postgres"))
-		must(t, err)
+		must.OK(t, err)
 		address.Store(dsn(server, "postgres"))
 		count, stop := load(t, 4, func(int) string { return address.Load().(string) })
 		for range 2 {
 			awaitMore(t, count, 1000)
-			must(t, server.Kill9())
-			must(t, server.Restart())
+			must.OK(t, server.Kill9())
+			must.OK(t, server.Restart())
 			address.Store(dsn(server, "postgres"))
 		}
 		awaitMore(t, count, 1000)
 		all = append(all, stop()...)
 		dump, err = client(t, "", "pg_dump", dsn(server, "postgres"))
-		must(t, err)
+		must.OK(t, err)
 	}
 	if n := duplicates(all); n > 0 {
 		t.Errorf("%d duplicates among %d values", n, len(all))
@@ -86,7 +87,7 @@ func TestSecretIsHidden(t *testing.T) {
 	}
 	seen.WriteString(watcher.exec("SELECT * FROM pg_seclabel; SELECT * FROM pg_seclabels; SELECT * FROM seqd.stat_sequences()"))
 	dump, err := client(t, "", "pg_dump", "--no-owner", "--no-subscriptions", db.dsn(0)+" user=watcher")
-	must(t, err)
+	must.OK(t, err)
 	db.exec("SELECT 'end of the secret test'")
 	await(t, "the server log", func() bool { return strings.Contains(shared.log.String(), "end of the secret test") })
 	for source, text := range map[string]string{"SQL": seen.String(), "dump": dump, "server log": shared.log.String()} {
@@ -118,7 +119,7 @@ func TestToolsRejectLabeledSequences(t *testing.T) {
 			{"doctor", db.dsn(0)},
 		} {
 			binary, err := seqdserver.Binary()
-			must(t, err)
+			must.OK(t, err)
 			if out, err := client(t, "", binary, args...); err == nil || !strings.Contains(out, values) {
 				t.Errorf("seqd %s does not reject %s: %v\n%s", args[0], values, err, out)
 			}

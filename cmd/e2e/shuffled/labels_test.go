@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/must"
 )
 
 func TestLabelSyntax(t *testing.T) {
@@ -241,7 +242,7 @@ func TestPages(t *testing.T) {
 		}
 	}
 	got, err := client(t, input.String(), "psql", "-X", "-v", "ON_ERROR_STOP=1", newDatabase(t, "").dsn(1))
-	must(t, err)
+	must.OK(t, err)
 	if got = regexp.MustCompile(` *\n+`).ReplaceAllString(got, "\n"); got != want.String() || got == "" {
 		t.Errorf("psql shows:\n%s\nthe pages show:\n%s", got, &want)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
@@ -63,13 +64,6 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // database is a test's database, with a superuser's session on the first node.
 type database struct {
 	*session
@@ -84,7 +78,7 @@ func newDatabase(t *testing.T, setup string) *database {
 			shared.err = shared.cluster.AwaitVoters()
 		}
 	})
-	must(t, shared.err)
+	must.OK(t, shared.err)
 	db := &database{name: fmt.Sprint("db", shared.databases.Add(1))}
 	connect(t, dsn(shared.cluster.Nodes[0], "postgres")).exec("CREATE DATABASE " + db.name)
 	db.session = connect(t, db.dsn(0))
@@ -140,7 +134,7 @@ func (s *session) values(sql string, args ...any) []int64 {
 	s.t.Helper()
 	rows, _ := s.conn.Query(s.t.Context(), sql, args...)
 	values, err := pgx.CollectRows(rows, pgx.RowTo[int64])
-	must(s.t, err)
+	must.OK(s.t, err)
 	return values
 }
 

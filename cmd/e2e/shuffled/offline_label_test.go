@@ -1,6 +1,10 @@
 package shuffled
 
-import "testing"
+import (
+	"testing"
+
+	"seqd/cmd/e2e/harness/must"
+)
 
 func TestOfflineLabelSyntax(t *testing.T) {
 	newDatabase(t, "CREATE SEQUENCE s").script(`
@@ -62,10 +66,10 @@ func TestOfflineLabelIsDumped(t *testing.T) {
 	db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order=node offline=90s audit=blocks'; SELECT nextval('s')")
 	last := db.exec("SELECT nextval('s')")
 	dump, err := client(t, "", "pg_dump", db.dsn(1))
-	must(t, err)
+	must.OK(t, err)
 	restored := newDatabase(t, "")
 	_, err = client(t, dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", restored.dsn(2))
-	must(t, err)
+	must.OK(t, err)
 	restored.script(check + "\nSELECT nextval('s') > " + last + " => t")
 }
 

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/must"
 )
 
 // positionLimit distinguishes positions from shuffled values. A sequence with the default range returns a value below
@@ -17,7 +19,7 @@ func parse(t *testing.T, text string) (values []int64) {
 	t.Helper()
 	for field := range strings.FieldsSeq(text) {
 		v, err := strconv.ParseInt(field, 10, 64)
-		must(t, err)
+		must.OK(t, err)
 		values = append(values, v)
 	}
 	return values
@@ -32,7 +34,7 @@ func (s *session) pipeline(sql string, args ...any) (values []int64) {
 			return row.Scan(&values[len(values)-1])
 		})
 	}
-	must(s.t, s.conn.SendBatch(s.t.Context(), &batch).Close())
+	must.OK(s.t, s.conn.SendBatch(s.t.Context(), &batch).Close())
 	return values
 }
 
@@ -57,7 +59,7 @@ var paths = map[string]func(s *session) []int64{
 	},
 	"COPY": func(s *session) []int64 {
 		_, err := s.conn.PgConn().CopyFrom(s.t.Context(), strings.NewReader("2\n2\n"), "COPY t (n) FROM STDIN")
-		must(s.t, err)
+		must.OK(s.t, err)
 		return s.values("DELETE FROM t WHERE n = 2 RETURNING id")
 	},
 }
@@ -99,7 +101,7 @@ func TestNoPathReturnsAPosition(t *testing.T) {
 func TestStatementsThatWaitForTheLabel(t *testing.T) {
 	db := newDatabase(t, "")
 	leader, err := shared.cluster.Leader()
-	must(t, err)
+	must.OK(t, err)
 	observer, labeler := db.on(leader), db.on((leader+2)%nodes)
 	for _, node := range []int{leader, (leader + 1) % nodes} {
 		for sql, want := range map[string]string{

@@ -6,13 +6,15 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/must"
 )
 
 // warnings runs a script in a new session on the second node, and returns the messages of its warnings.
 func (db *database) warnings(script string) (messages []string) {
 	db.t.Helper()
 	config, err := pgx.ParseConfig(db.dsn(1))
-	must(db.t, err)
+	must.OK(db.t, err)
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
 		if n.Severity != "WARNING" || n.Hint == "" {
 			db.t.Errorf("not a warning with a hint: %+v", n)
@@ -20,7 +22,7 @@ func (db *database) warnings(script string) (messages []string) {
 		messages = append(messages, n.Message)
 	}
 	conn, err := pgx.ConnectConfig(db.t.Context(), config)
-	must(db.t, err)
+	must.OK(db.t, err)
 	defer conn.Close(db.t.Context())
 	(&session{db.t, conn}).script(script)
 	return messages

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
@@ -17,15 +18,15 @@ const skipped = "SELECT skipped FROM seqd.stat_sequences() WHERE sequencename = 
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	cluster, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 3, DataDir: t.TempDir()})
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = cluster.Close() })
-	must(t, cluster.AwaitVoters())
+	must.OK(t, cluster.AwaitVoters())
 	leader, err := cluster.Leader()
-	must(t, err)
+	must.OK(t, err)
 	follower := connect(t, cluster.DSN((leader+1)%3))
 	follower.exec(createEvents)
 	term, err := cluster.Term(leader)
-	must(t, err)
+	must.OK(t, err)
 	// A busy machine can cause an election, after which the values are up to a second ahead.
 	o, worst := &observer{ahead: time.Second}, time.Duration(0)
 	for i := range 3 {
@@ -36,7 +37,7 @@ func TestCluster(t *testing.T) {
 		t.Errorf("a value was %v ahead of the clock without a failover", worst)
 	}
 
-	must(t, cluster.Kill9(leader))
+	must.OK(t, cluster.Kill9(leader))
 	o.everyWay(follower)
 	if n := get[int64](follower, skipped); n != 0 {
 		t.Errorf("%d values count as skipped after a failover", n)
@@ -46,7 +47,7 @@ func TestCluster(t *testing.T) {
 	follower.exec("CREATE SEQUENCE plain")
 	follower.exec("SELECT nextval('plain')")
 	out, err := cluster.Command((leader+1)%3, "skip")
-	must(t, err)
+	must.OK(t, err)
 	if n := get[int64](follower, "SELECT nextval('plain')"); n > 5000 {
 		t.Errorf("the reservations of the time-ordered sequence raised the default skip to %d:\n%s", n, out)
 	}
@@ -58,7 +59,7 @@ func TestCrashAndRestore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	port, err := seqdserver.FreePort()
-	must(t, err)
+	must.OK(t, err)
 	s, c := start(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", port}})
 	c.exec(createEvents)
 	o := &observer{}
@@ -66,23 +67,23 @@ func TestCrashAndRestore(t *testing.T) {
 
 	o.ahead = time.Second // The limit holds however often the server crashes.
 	for range 3 {
-		must(t, s.Kill9())
-		must(t, s.Restart())
+		must.OK(t, s.Kill9())
+		must.OK(t, s.Restart())
 		c = connect(t, s.DSN())
 		o.next(c, nextval)
 	}
 
 	backup := filepath.Join(dir, "backup")
 	_, err = seqdserver.Run("backup", backup, "--node", port)
-	must(t, err)
+	must.OK(t, err)
 	time.Sleep(1100 * time.Millisecond) // Allocate values beyond the reservation that the backup contains.
 	o.ahead = 0
 	o.everyWay(c)
-	must(t, s.Kill9())
+	must.OK(t, s.Kill9())
 	for i, args := range [][]string{{"--skip", "0"}, nil} {
 		restored := filepath.Join(dir, "new"+string(rune('0'+i)))
 		out, err := seqdserver.Run(append([]string{"restore", backup, "--data-dir", restored}, args...)...)
-		if must(t, err); strings.Contains(out, "CHECK MANUALLY:") {
+		if must.OK(t, err); strings.Contains(out, "CHECK MANUALLY:") {
 			t.Errorf("restore %v:\n%s", args, out)
 		}
 		_, c = start(t, seqdserver.Options{DataDir: restored})

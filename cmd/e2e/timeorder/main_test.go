@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
@@ -31,17 +32,10 @@ func decodeSnowflake(id int64) time.Time {
 	return time.UnixMilli(id>>(10+12)&(1<<41-1) + twitterEpoch)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func start(t *testing.T, o seqdserver.Options) (*seqdserver.Server, client) {
 	t.Helper()
 	s, err := seqdserver.Start(o)
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = s.Close() })
 	return s, connect(t, s.DSN())
 }
@@ -115,7 +109,7 @@ func (o *observer) everyWay(c client) {
 			for i := range values {
 				batch.Queue(nextval).QueryRow(func(r pgx.Row) error { return r.Scan(&values[i]) })
 			}
-			must(c.t, c.SendBatch(c.t.Context(), batch).Close())
+			must.OK(c.t, c.SendBatch(c.t.Context(), batch).Close())
 			return values
 		})
 		o.check(c.t, func() []int64 {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -116,16 +117,16 @@ func TestAudit(t *testing.T) {
 func TestAheadOfClockMetric(t *testing.T) {
 	t.Parallel()
 	port, err := seqdserver.FreePort()
-	must(t, err)
+	must.OK(t, err)
 	_, c := start(t, seqdserver.Options{Args: []string{"--admin-listen", port}})
 	c.exec(createEvents)
 	c.exec("SELECT setval('events', seqd.value_at('events', now() + interval '1 hour')), nextval('events')")
 	c.exec("SELECT * FROM seqd.stat_sequences()") // Bring the statistics up to date.
 	response, err := http.Get(fmt.Sprintf("http://%s/metrics", port))
-	must(t, err)
+	must.OK(t, err)
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
-	must(t, err)
+	must.OK(t, err)
 	if !regexp.MustCompile(`(?m)^seqd_sequence_ahead_of_clock_seconds\{.*sequence="events"\} 3[3-6]\d\d`).Match(text) {
 		t.Errorf("no sequence is an hour ahead of the clock: %s", regexp.MustCompile(`(?m)^seqd_sequence_.*`).FindAll(text, -1))
 	}

@@ -16,14 +16,10 @@ func TestStartCrashRestartStop(t *testing.T) {
 	one := func(sql string) string {
 		t.Helper()
 		conn, err := pgconn.Connect(ctx, s.DSN("postgres"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		defer conn.Close(context.Background())
 		res, err := conn.Exec(ctx, sql).ReadAll()
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		last := res[len(res)-1]
 		if len(last.Rows) == 0 {
 			return last.CommandTag.String()
@@ -39,28 +35,18 @@ func TestStartCrashRestartStop(t *testing.T) {
 	if got := one("CREATE SEQUENCE s; SELECT nextval('s')"); got != "1" {
 		t.Errorf("nextval = %s", got)
 	}
-	if err := s.Crash(); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Restart(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, s.Crash())
+	must.OK(t, s.Restart())
 	// PostgreSQL skips the values that it had reserved in its WAL, which proves that the stop was not clean.
 	if got := one("SELECT nextval('s')"); got != "34" {
 		t.Errorf("nextval after a crash = %s, want 34", got)
 	}
-	if err := s.Shutdown(); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Restart(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, s.Shutdown())
+	must.OK(t, s.Restart())
 	if got := one("SELECT nextval('s')"); got != "35" {
 		t.Errorf("nextval after a clean stop = %s, want 35", got)
 	}
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, s.Close())
 	if _, err := os.Stat(s.dir); !os.IsNotExist(err) {
 		t.Errorf("folder left behind: %v", err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
@@ -31,28 +32,21 @@ func TestFreshServerHasNoSessions(t *testing.T) {
 			if errors.Is(err, pgserver.ErrNotFound) {
 				pgserver.Missing(t)
 			}
-			check(t, err)
-			defer func() { check(t, servers.Close()) }()
+			must.OK(t, err)
+			defer func() { must.OK(t, servers.Close()) }()
 			for i := range 20 {
 				env, err := servers.Fresh(false)
-				check(t, err)
+				must.OK(t, err)
 				conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+env.Addr()+"/postgres?sslmode=disable")
-				check(t, err)
+				must.OK(t, err)
 				defer conn.Close(context.Background())
 				backends, err := column(t.Context(), conn,
 					"CREATE SEQUENCE s; SELECT numbackends FROM pg_stat_database WHERE datname = current_database()")
-				check(t, errors.Join(err, env.Close()))
+				must.OK(t, errors.Join(err, env.Close()))
 				if backends[0] != "1" {
 					t.Fatalf("case %d sees %s sessions, want only its own", i+1, backends[0])
 				}
 			}
 		})
-	}
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }
