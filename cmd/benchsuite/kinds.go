@@ -227,16 +227,13 @@ func checkCounters(v *server, table string, want int64) (err error) {
 type keyCluster struct{ *seqdserver.Cluster }
 
 func (s *suite) startKeyCluster(name string) (keyCluster, error) {
-	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{
+	c, err := seqdserver.StartVoters(seqdserver.ClusterOptions{
 		Nodes: 3, DataDir: filepath.Join(s.folder, name), Args: []string{"--key-memory", "1GiB"},
 	})
 	if err != nil {
 		return keyCluster{}, err
 	}
-	if err = c.AwaitVoters(); err == nil {
-		err = execute(c.DSN(0), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s; CREATE SEQUENCE keyed")
-	}
-	if err != nil {
+	if err := execute(c.DSN(0), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s; CREATE SEQUENCE keyed"); err != nil {
 		return keyCluster{}, errors.Join(err, c.Close())
 	}
 	return keyCluster{c}, nil

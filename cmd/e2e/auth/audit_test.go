@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -50,22 +51,19 @@ func auditLines(t *testing.T, log string) (list []auditLine) {
 
 func startLogged(t *testing.T, args ...string) *seqdserver.Server {
 	t.Helper()
-	s, err := seqdserver.Start(seqdserver.Options{DataDir: filepath.Join(t.TempDir(), "data"),
+	return seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(t.TempDir(), "data"),
 		Args: append([]string{"--cluster-listen", "off", "--log-format", "json"}, args...)})
-	must.OK(t, err)
-	t.Cleanup(func() { _ = s.Close() })
-	return s
 }
 
-var marks int
+var marks atomic.Int64
 
 // settled returns all audit events so far. The log arrives through a pipe and may lag, so settled causes a marker event
 // and waits for it to appear. The result does not include that marker.
 func settled(t *testing.T, s *seqdserver.Server) []auditLine {
 	t.Helper()
-	marks++
-	mark := fmt.Sprintf("text=\"mark %d\"", marks)
-	query(t, s.DSN(), fmt.Sprintf("COMMENT ON DATABASE postgres IS 'mark %d'", marks))
+	number := marks.Add(1)
+	mark := fmt.Sprintf("text=\"mark %d\"", number)
+	query(t, s.DSN(), fmt.Sprintf("COMMENT ON DATABASE postgres IS 'mark %d'", number))
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
 		lines := auditLines(t, s.Tail())
 		if n := len(lines); n > 0 && lines[n-1].New == mark {
@@ -219,9 +217,7 @@ func TestPasswordsStaySecret(t *testing.T) {
 	rules := filepath.Join(t.TempDir(), "hba.conf")
 	must.OK(t, os.WriteFile(rules, []byte("host all joe all scram-sha-256\nhost all all all trust\n"), 0o600))
 	dir := filepath.Join(t.TempDir(), "data")
-	s, err := seqdserver.Start(seqdserver.Options{DataDir: dir, Args: []string{"--cluster-listen", "127.0.0.1:0", "--log-level", "debug", "--hba-file", rules}})
-	must.OK(t, err)
-	defer s.Close()
+	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: dir, Args: []string{"--cluster-listen", "127.0.0.1:0", "--log-level", "debug", "--hba-file", rules}})
 	conn := open(t, s.DSN())
 	const secret = "hunter2-very-secret"
 	var said []string
@@ -265,7 +261,7 @@ func TestPasswordsStaySecret(t *testing.T) {
 	}
 	must.OK(t, s.Stop())
 	files := 0
-	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}

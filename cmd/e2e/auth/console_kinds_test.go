@@ -26,16 +26,8 @@ const shuffleSecret = "5ec2e75ec2e75ec2e75ec2e75ec2e700"
 
 func startConsole(t *testing.T, dataDir string) *consoleServer {
 	t.Helper()
-	s := &consoleServer{t: t}
-	var err error
-	for _, port := range []*string{&s.admin, &s.peer} {
-		if *port, err = seqdserver.FreePort(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	s.Server, err = seqdserver.Start(seqdserver.Options{DataDir: dataDir, Args: []string{"--cluster-listen", s.peer, "--admin-listen", s.admin}})
-	must.OK(t, err)
-	t.Cleanup(func() { _ = s.Close() })
+	s := &consoleServer{t: t, admin: seqdserver.AddrForTest(t), peer: seqdserver.AddrForTest(t)}
+	s.Server = seqdserver.ForTest(t, seqdserver.Options{DataDir: dataDir, Args: []string{"--cluster-listen", s.peer, "--admin-listen", s.admin}})
 	return s
 }
 
@@ -96,11 +88,8 @@ func TestConsoleShowsKinds(t *testing.T) {
 	must.OK(t, blocked.Close())
 
 	backup, restored := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
-	for _, args := range [][]string{{"backup", "--node", s.peer, backup}, {"restore", "--data-dir", restored, backup}} {
-		if out, err := seqdserver.Run(args...); err != nil {
-			t.Fatalf("%v: %v\n%s", args, err, out)
-		}
-	}
+	seqdserver.RunForTest(t, "backup", "--node", s.peer, backup)
+	seqdserver.RunForTest(t, "restore", "--data-dir", restored, backup)
 	s = startConsole(t, restored)
 	s.await("Sequence &lt;i&gt; is suspended Calls", keyed+"Suspended", "Sequence users is suspended without keys")
 	query(t, s.DSN(), "SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys()")

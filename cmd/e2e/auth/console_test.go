@@ -14,6 +14,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/protocol/loopback/otheruser"
 )
 
@@ -21,20 +22,16 @@ import (
 // roles that have permission to see other sessions' activity, if they send their password over TLS. Other users get no
 // information.
 func TestConsole(t *testing.T) {
+	testskip.Slow(t, testskip.NeedsRoot)
 	dir := filepath.Join(t.TempDir(), "tls")
-	if _, err := seqdserver.Run("cert", "--dir", dir); err != nil {
-		t.Fatal(err)
-	}
+	seqdserver.RunForTest(t, "cert", "--dir", dir)
 	rules := filepath.Join(dir, "pg_hba.conf")
 	text := "host all postgres,believed samehost trust\nhostssl all all all scram-sha-256\n"
 	must.OK(t, os.WriteFile(rules, []byte(text), 0o600))
-	port, err := seqdserver.FreePort()
-	must.OK(t, err)
-	s, err := seqdserver.Start(seqdserver.Options{Args: []string{"--cluster-listen", "off", "--admin-listen", port,
+	port := seqdserver.AddrForTest(t)
+	s := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", "off", "--admin-listen", port,
 		"--hba-file", rules,
 		"--tls-cert", filepath.Join(dir, "server.pem"), "--tls-key", filepath.Join(dir, "server.key")}})
-	must.OK(t, err)
-	t.Cleanup(func() { _ = s.Close() })
 	query(t, s.DSN(), `CREATE ROLE watcher LOGIN PASSWORD 'sesame'; GRANT pg_monitor TO watcher;
 CREATE ROLE joe LOGIN PASSWORD 'sesame'; CREATE ROLE believed LOGIN PASSWORD 'sesame'; GRANT pg_monitor TO believed;
 CREATE SEQUENCE "<b>bold</b>"`)
@@ -43,6 +40,7 @@ CREATE SEQUENCE "<b>bold</b>"`)
 	ask := func(url, host, user, password string, other bool) (int, http.Header, string) {
 		t.Helper()
 		var conn net.Conn
+		var err error
 		dial := func() { conn, err = net.Dial("tcp", port) }
 		if other {
 			otheruser.Do(t, dial)

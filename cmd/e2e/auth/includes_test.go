@@ -12,7 +12,6 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestPatternsAndIncludes checks that seqd and PostgreSQL 18 accept the same logins under rules that use regular
@@ -41,25 +40,18 @@ func TestPatternsAndIncludes(t *testing.T) {
 	}
 	rules := filepath.Join(dir, "rules.conf")
 	t.Run("seqd", func(t *testing.T) {
-		s, err := seqdserver.Start(seqdserver.Options{Args: []string{"--cluster-listen", "off", "--hba-file", rules}})
-		must.OK(t, err)
-		t.Cleanup(func() { _ = s.Close() })
-		_, port := s.HostPort()
-		checkLogins(t, port)
+		s := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", "off", "--hba-file", rules}})
+		checkLogins(t, s.Port())
 	})
 	t.Run("PostgreSQL 18", func(t *testing.T) {
-		bin, err := pgserver.Find18("../../..")
-		if err != nil {
-			testskip.Missing(t, testskip.Clients, err)
-		}
-		s := pgserver.ForTest(t, pgserver.Options{Bin: bin, Settings: map[string]string{"hba_file": rules}})
-		checkLogins(t, fmt.Sprint(s.Port))
+		s := pgserver.ForTest(t, pgserver.Options{Bin: pgserver.Require18(t), Settings: map[string]string{"hba_file": rules}})
+		checkLogins(t, s.Port)
 	})
 }
 
-func checkLogins(t *testing.T, port string) {
+func checkLogins(t *testing.T, port int) {
 	dsn := func(user, database string) string {
-		return fmt.Sprintf("host=127.0.0.1 port=%s user=%s dbname=%s sslmode=disable", port, user, database)
+		return fmt.Sprintf("host=127.0.0.1 port=%d user=%s dbname=%s sslmode=disable", port, user, database)
 	}
 	for _, user := range []string{"app_1", "app_12", "bob", "ann", "early", "late", "nested"} {
 		query(t, dsn("postgres", "postgres"), "CREATE USER "+user)

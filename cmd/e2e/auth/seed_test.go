@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -45,6 +46,7 @@ SELECT current_database(), session_user;
 // output must match at every step. The program must get 42501 (insufficient_privilege) before the GRANT, and a value
 // after it.
 func TestSeedPermissionDenied(t *testing.T) {
+	testskip.Slow(t, testskip.NeedsProgram)
 	if err := runs("node", "-e", "require('pg')")(); err != nil {
 		testskip.Missing(t, testskip.Clients, err)
 	}
@@ -57,7 +59,7 @@ func TestSeedPermissionDenied(t *testing.T) {
 		psql := func(script string) string {
 			file := filepath.Join(t.TempDir(), "script.sql")
 			must.OK(t, os.WriteFile(file, []byte(script), 0o600))
-			cmd := exec.Command("psql", "-X", "-a", "-w", "-h", host, "-p", port, "-U", "postgres", "-f", file)
+			cmd := exec.Command(pgserver.Program(t, "psql"), "-X", "-a", "-w", "-h", host, "-p", port, "-U", "postgres", "-f", file)
 			cmd.Env = clientEnv()
 			out, err := cmd.CombinedOutput()
 			if err != nil {

@@ -7,13 +7,15 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
 // TestBenchRecommends runs the benchmark without a fixed number of rounds. The verdict depends on the machine, so
 // the test checks only that there is one, and that the saved run gives the same report.
 func TestBenchRecommends(t *testing.T) {
-	seqd := startSeqd(t, seqdserver.Options{})
+	testskip.Slow(t, testskip.TakesLong)
+	seqd := seqdserver.ForTest(t, seqdserver.Options{})
 	file := filepath.Join(t.TempDir(), "run.json")
 	c := newCommand(t, "mine="+seqd.DSN(), "--cache", "1,10", "--clients", "2", "--session", "long", "--duration", "10ms", "--time-limit", "2s", "--json", file)
 	if code := c.code(t); code != 0 || !regexp.MustCompile(`\nmine: (Use CACHE 10?|Inconclusive)\n(  .*\n)+$`).Match(c.out.Bytes()) {

@@ -2,6 +2,7 @@ package catalogbench
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // target is the highest acceptable ratio of seqd's CPU time to PostgreSQL's.
@@ -24,10 +26,7 @@ const target = 5
 
 const queriesFile = "../../../engine/sql/query/testdata/catalog_queries.txt"
 
-func TestMain(m *testing.M) {
-	defer seqdserver.CleanUp()
-	m.Run()
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 // server is a connection, and the process that runs its statements.
 type server struct {
@@ -56,7 +55,7 @@ func (s *server) exec(sql string) [][][]byte {
 func (s *server) cpu() (total time.Duration) {
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", s.pid))
 	if len(files) == 0 {
-		s.Skip("SKIPPED: measuring CPU time requires Linux with /proc/PID/schedstat")
+		testskip.Missing(s, testskip.Clients, errors.New("measuring CPU time requires Linux with /proc/PID/schedstat"))
 	}
 	for _, name := range files {
 		var used time.Duration
@@ -126,9 +125,7 @@ func TestBenchCatalogs(t *testing.T) {
 		"jit": "off", "max_parallel_workers_per_gather": "0", "autovacuum": "off", "max_locks_per_transaction": "1024",
 		"shared_buffers": "256MB",
 	}}).DSN("postgres"))
-	process, err := seqdserver.Start(seqdserver.Options{})
-	must.OK(t, err)
-	t.Cleanup(func() { _ = process.Close() })
+	process := seqdserver.ForTest(t, seqdserver.Options{})
 	seqd := connect(t, process.DSN())
 	seqd.pid = process.PID()
 	queries, created := readQueries(t), 0

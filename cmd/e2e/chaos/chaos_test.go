@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"iter"
 	"math/rand/v2"
@@ -18,11 +19,7 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	seqdserver.CleanUp()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 // shortRun selects the faults that run once each if no duration is given.
 const shortRun = "^(pause-followers|pause-follower-long|kill-leader)$"
@@ -64,7 +61,8 @@ func available(t *testing.T, b *testbed, selected *regexp.Regexp) (usable []faul
 		case f.disk && b.noDisks != nil:
 			t.Run(f.name, func(t *testing.T) { testskip.Missing(t, testskip.Root, b.noDisks) })
 		case f.clockLag > 0 && !b.hasClocks():
-			t.Run(f.name, func(t *testing.T) { t.Skip("this fault needs a seqd that was built with -tags chaos") })
+			why := errors.New("this fault needs a seqd that was built with -tags chaos")
+			t.Run(f.name, func(t *testing.T) { testskip.Missing(t, testskip.Clients, why) })
 		default:
 			usable = append(usable, f)
 		}
@@ -92,6 +90,7 @@ func schedule(o options, deck []fault) iter.Seq[fault] {
 
 // TestChaos runs rounds until the duration has passed. It continues after a finding if the cluster still serves.
 func TestChaos(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	o := readOptions(t)
 	// An interrupt ends the run after the current round, so that the namespaces and mounts are removed.
 	interrupted, restoreSignals := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)

@@ -46,36 +46,17 @@ func startTestbed(dir string) (*testbed, error) {
 		b.logs, o.Logs = append(b.logs, log), append(o.Logs, log)
 	}
 	if b.lab != nil {
-		if err := b.placeInLab(&o); err != nil {
+		if err := o.PlaceIn(b.lab, dir); err != nil {
 			return b, err
 		}
 	}
 	var err error
-	if b.Cluster, err = seqdserver.StartCluster(o); err != nil {
-		return b, err
-	}
-	return b, b.AwaitVoters()
+	b.Cluster, err = seqdserver.StartVoters(o)
+	return b, err
 }
 
 func (b *testbed) logFile(node int) string {
 	return filepath.Join(b.dir, seqdserver.NodeID(node)+".log")
-}
-
-func (b *testbed) placeInLab(o *seqdserver.ClusterOptions) error {
-	ca, err := netlab.NewAuthority(b.dir)
-	if err != nil {
-		return err
-	}
-	o.Args = []string{"--allow-unauthenticated"}
-	for i := range nodes {
-		flags, err := ca.Flags(seqdserver.NodeID(i), b.lab.Addr(i))
-		if err != nil {
-			return err
-		}
-		o.Hosts = append(o.Hosts, seqdserver.Host{Addr: b.lab.Addr(i), Prefix: b.lab.Prefix(i), Args: flags})
-	}
-	o.CommandArgs, err = ca.Flags("admin", "127.0.0.1")
-	return err
 }
 
 const diskSize = "size=512m"
@@ -115,14 +96,7 @@ func (b *testbed) resizeDisk(node int, size string) error {
 }
 
 // exited reports whether the node's process has ended.
-func (b *testbed) exited(node int) bool {
-	select {
-	case <-b.Nodes[node].Done():
-		return true
-	default:
-		return false
-	}
-}
+func (b *testbed) exited(node int) bool { return b.Nodes[node].CheckRunning() != nil }
 
 func (b *testbed) close() (err error) {
 	if b.Cluster != nil {

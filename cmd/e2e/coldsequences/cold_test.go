@@ -3,8 +3,6 @@ package coldsequences
 
 import (
 	"fmt"
-	"os"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -21,11 +19,7 @@ const (
 	fewEntries = sequences / 4
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	seqdserver.CleanUp()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 func connect(t *testing.T, dsn string) *pgconn.PgConn {
 	t.Helper()
@@ -65,26 +59,15 @@ func repeat(text, separator string) string {
 	return strings.Join(list, separator)
 }
 
-var committedLine = regexp.MustCompile(`(?m)^committed: +([0-9]+)`)
-
-func committed(t *testing.T, c *seqdserver.Cluster, node int) int {
+func committed(t *testing.T, c *seqdserver.Cluster, node int) int64 {
 	t.Helper()
-	out, err := c.Command(node, "status")
-	must.OK(t, err)
-	m := committedLine.FindStringSubmatch(out)
-	if m == nil {
-		t.Fatalf("the status has no commit index:\n%s", out)
-	}
-	n, err := strconv.Atoi(m[1])
+	n, err := c.Committed(node)
 	must.OK(t, err)
 	return n
 }
 
 func TestFewCommits(t *testing.T) {
-	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 2})
-	must.OK(t, err)
-	defer func() { _ = c.Close() }()
-	must.OK(t, c.AwaitVoters())
+	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 2})
 	leader, err := c.Leader()
 	must.OK(t, err)
 	create, ones := repeat("CREATE SEQUENCE s#", ";"), repeat("1", " ")
@@ -137,9 +120,7 @@ func TestFewCommits(t *testing.T) {
 
 // TestAnnouncementsAreInvisible checks that a sequence is unchanged if a statement fails before it reaches the sequence.
 func TestAnnouncementsAreInvisible(t *testing.T) {
-	server, err := seqdserver.Start(seqdserver.Options{})
-	must.OK(t, err)
-	defer func() { _ = server.Close() }()
+	server := seqdserver.ForTest(t, seqdserver.Options{})
 	conn := connect(t, server.DSN())
 	exec(t, conn, "CREATE SEQUENCE a; CREATE SEQUENCE denied; CREATE SEQUENCE b; CREATE SEQUENCE c; CREATE ROLE app; GRANT USAGE ON a, b, c TO app")
 	exec(t, conn, "SET ROLE app")
@@ -159,9 +140,7 @@ func TestAnnouncementsAreInvisible(t *testing.T) {
 
 // TestSharedNames checks the name cache that sessions share once they use more than a few sequences.
 func TestSharedNames(t *testing.T) {
-	server, err := seqdserver.Start(seqdserver.Options{})
-	must.OK(t, err)
-	defer func() { _ = server.Close() }()
+	server := seqdserver.ForTest(t, seqdserver.Options{})
 	a, b := connect(t, server.DSN()), connect(t, server.DSN())
 	exec(t, a, "CREATE SCHEMA a; CREATE SCHEMA b; SET search_path = a;"+repeat("CREATE SEQUENCE a.s#; CREATE SEQUENCE b.s# START 1001", ";"))
 	exec(t, b, "SET search_path = b")

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"seqd/cmd/e2e/harness/seqdserver"
 )
 
 // client is a program that uses a server and prints the results.
@@ -21,7 +23,6 @@ type client struct {
 	through func(t *testing.T, on server) server
 	env     []string
 	local   string // Name prefix of a PostgreSQL database from which the client accesses the server.
-	fast    bool   // Whether the client also runs with go test -short.
 	notes   string // Remarks for the table in docs/compatibility.md.
 }
 
@@ -82,6 +83,7 @@ func goProgram(name string) func(*testing.T) []string {
 			if goPrograms.dir, goPrograms.err = os.MkdirTemp("", "seqd-clients-"); goPrograms.err != nil {
 				return
 			}
+			seqdserver.AtExit(func() { _ = os.RemoveAll(goPrograms.dir) })
 			goPrograms.err = goBuild(goPrograms.dir, "./...")
 		})
 		if goPrograms.err != nil {
@@ -144,34 +146,34 @@ var clients = []client{
 	{name: "GORM", version: goModule("gorm.io/gorm"), command: goProgram("gorm")},
 	{name: "bun", version: goModule("github.com/uptrace/bun"), command: goProgram("bun")},
 	{name: "goose, golang-migrate", version: goModule("github.com/pressly/goose/v3"), command: goProgram("migrate"), notes: "The version shown is that of goose."},
-	{name: "psycopg2", version: python3("psycopg2"), command: script(python, "psycopg2_client.py"), fast: true},
-	{name: "psycopg 3", version: python3("psycopg"), command: script(python, "psycopg3_client.py"), fast: true},
-	{name: "asyncpg", version: python3("asyncpg"), command: script(python, "asyncpg_client.py"), fast: true, notes: otherTypes},
-	{name: "pg8000", version: python3("pg8000"), command: script(python, "pg8000_client.py"), fast: true, notes: "The test ignores the error fields that name the server's source file, line and routine."},
+	{name: "psycopg2", version: python3("psycopg2"), command: script(python, "psycopg2_client.py")},
+	{name: "psycopg 3", version: python3("psycopg"), command: script(python, "psycopg3_client.py")},
+	{name: "asyncpg", version: python3("asyncpg"), command: script(python, "asyncpg_client.py"), notes: otherTypes},
+	{name: "pg8000", version: python3("pg8000"), command: script(python, "pg8000_client.py"), notes: "The test ignores the error fields that name the server's source file, line and routine."},
 	{name: "SQLAlchemy", version: python3("SQLAlchemy"), command: script(python, "sqlalchemy_client.py")},
 	{name: "Alembic", version: python3("alembic"), command: script(python, "alembic_client.py")},
 	{name: "Django", version: python3("Django"), command: script(python, "django_client.py")},
 	{name: "Django migrate", version: python3("Django"), command: script(python, "django_migrate.py")},
 	{name: "JDBC", version: debian("libpostgresql-jdbc-java"), command: javaProgram("Jdbc", jdbc), notes: "Six combinations of options are tested, as are the queries that Hibernate 5 and 6 send."},
 	{name: "Hibernate", version: debian("libhibernate3-java"), command: javaProgram("Hibernate", hibernateJars(), hibernateOpens)},
-	{name: "node-postgres", version: npm("pg"), command: script("node", "pg_client.js"), fast: true, notes: otherTypes},
-	{name: "postgres.js", version: npm("postgres"), command: script("node", "postgresjs_client.js"), fast: true},
+	{name: "node-postgres", version: npm("pg"), command: script("node", "pg_client.js"), notes: otherTypes},
+	{name: "postgres.js", version: npm("postgres"), command: script("node", "postgresjs_client.js")},
 	{name: "knex", version: npm("knex"), command: script("node", "knex_client.js")},
 	{name: "node-pg-migrate", version: npm("node-pg-migrate"), command: script("node", "pg_migrate.js")},
 	{name: "Sequelize", version: npm("sequelize"), command: script("node", "sequelize_client.js")},
 	{name: "TypeORM", version: npm("typeorm"), command: script("node", "typeorm_client.js")},
-	{name: "DBD::Pg", version: []string{"perl", "-MDBD::Pg", "-e", "print $DBD::Pg::VERSION"}, command: script("perl", "dbd_pg.pl"), fast: true},
+	{name: "DBD::Pg", version: []string{"perl", "-MDBD::Pg", "-e", "print $DBD::Pg::VERSION"}, command: script("perl", "dbd_pg.pl")},
 	{name: "ruby-pg", version: debian("ruby-pg"), command: script("ruby", "ruby_pg.rb")},
 	{name: "ActiveRecord", version: debian("ruby-activerecord"), command: script("ruby", "activerecord.rb")},
 	{name: "ActiveRecord migrations", version: debian("ruby-activerecord"), command: script("ruby", "activerecord_migrate.rb")},
 	{name: "Sequel", version: debian("ruby-sequel"), command: script("ruby", "sequel.rb")},
-	{name: "PHP PDO and pgsql", version: []string{"php", "-r", "echo phpversion('pdo_pgsql');"}, command: script("php", "pdo.php"), fast: true},
+	{name: "PHP PDO and pgsql", version: []string{"php", "-r", "echo phpversion('pdo_pgsql');"}, command: script("php", "pdo.php")},
 	{name: "pgcli", version: python3("pgcli"), command: script(python, "pgcli_client.py"), notes: "pgcli's casing_file option, which capitalizes completions, is not tested."},
 	{name: "PgBouncer, pool_mode=session", version: []string{"pgbouncer", "--version"}, command: goProgram("proxy"), through: pgbouncer("session"), env: []string{"PROXY=session"}},
 	{name: "PgBouncer, pool_mode=transaction", version: []string{"pgbouncer", "--version"}, command: goProgram("proxy"), through: pgbouncer("transaction"), env: []string{"PROXY=transaction"}},
 	{name: "HAProxy, option pgsql-check", version: []string{"haproxy", "-v"}, command: goProgram("proxy"), through: haproxy, env: []string{"PROXY=tcp"}},
-	{name: "pg_isready", version: []string{"pg_isready", "--version"}, command: func(*testing.T) []string { return []string{"sh", "-c", "echo '# ready'; pg_isready; echo $?"} }, fast: true},
-	{name: "postgres_exporter", version: debian("prometheus-postgres-exporter"), command: script("sh", "exporter.sh"), fast: true, notes: "This is the Prometheus exporter."},
+	{name: "pg_isready", version: []string{"pg_isready", "--version"}, command: func(*testing.T) []string { return []string{"sh", "-c", "echo '# ready'; pg_isready; echo $?"} }},
+	{name: "postgres_exporter", version: debian("prometheus-postgres-exporter"), command: script("sh", "exporter.sh"), notes: "This is the Prometheus exporter."},
 	{name: "check_postgres", version: debian("check-postgres"), command: script("sh", "check_postgres.sh")},
 	{name: "postgres_fdw and dblink", version: []string{"psql", "--version"}, command: foreign, local: "foreign_", notes: "The extensions run in PostgreSQL 15 and connect to seqd."},
 }

@@ -21,8 +21,7 @@ type failingNodes struct {
 }
 
 func startFailingNodes(t *testing.T, server string) *failingNodes {
-	address, err := seqdserver.FreePort()
-	must.OK(t, err)
+	address := seqdserver.AddrForTest(t)
 	n := &failingNodes{}
 	_, n.port, _ = net.SplitHostPort(address)
 	startProxy(t, "127.0.0.2:"+n.port, server, func(bool) bool { return n.requests.Add(1) < 2 })

@@ -14,15 +14,10 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/e2e/harness/wireclient"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	seqdserver.CleanUp()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 const schema = `
 CREATE TYPE mood AS ENUM ('a', 'é');
@@ -41,17 +36,11 @@ func TestPostgres15(t *testing.T) {
 // TestPostgres18 compares the options that PostgreSQL 16 to 18 added.
 func TestPostgres18(t *testing.T) {
 	t.Parallel()
-	bin, err := pgserver.Find18("../../..")
-	if err != nil {
-		testskip.Missing(t, testskip.Clients, err)
-	}
-	compare(t, pgserver.ForTest(t, pgserver.Options{Bin: bin}), 150, true)
+	compare(t, pgserver.ForTest(t, pgserver.Options{Bin: pgserver.Require18(t)}), 150, true)
 }
 
 func compare(t *testing.T, pg *pgserver.Server, files int, newer bool) {
-	server, err := seqdserver.Start(seqdserver.Options{})
-	must.OK(t, err)
-	defer server.Close()
+	server := seqdserver.ForTest(t, seqdserver.Options{})
 	postgres, seqd := connect(t, pg.Addr()), connect(t, server.Addr())
 	first, files := number(t, "SEQD_COPY_SEED", 0), number(t, "SEQD_COPY_FILES", files)
 	var differences []string

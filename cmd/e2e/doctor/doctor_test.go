@@ -17,6 +17,8 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
+func TestMain(m *testing.M) { seqdserver.Main(m) }
+
 // planted creates one fault of each kind, in unusual places. An SQL comment marks each fault with the expected finding.
 const planted = `
 CREATE SCHEMA "My App";

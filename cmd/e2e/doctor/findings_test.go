@@ -155,9 +155,7 @@ CREATE EVENT TRIGGER attempt ON ddl_command_start EXECUTE FUNCTION attempt()`)
 // testConcurrentChange alters the sequence while seqd doctor waits for confirmation.
 func testConcurrentChange(p patient) {
 	execute(p.T, p.conn, "CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (1)")
-	binary, err := seqdserver.Binary()
-	must.OK(p, err)
-	cmd := exec.CommandContext(p.Context(), binary, "doctor", "--fix", p.dsn)
+	cmd := seqdserver.Cmd(p.Context(), "doctor", "--fix", p.dsn)
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
 	must.OK(p, errors.Join(inErr, outErr, cmd.Start()))
@@ -202,12 +200,7 @@ CREATE TABLE two (label text DEFAULT E'a\n; DROP TABLE one; --\n\x1b[31m' || nex
 }
 
 func (p patient) psql(script string) (string, error) {
-	bin, _, err := pgserver.Find()
-	must.OK(p, err)
-	cmd := exec.CommandContext(p.Context(), filepath.Join(bin, "psql"), "-Xq", p.dsn)
-	cmd.Stdin = strings.NewReader(script)
-	out, err := cmd.CombinedOutput()
-	return string(out), err
+	return pgserver.Run(p, script, "psql", "-Xq", p.dsn)
 }
 
 // definitions lists everything that the change to bigint must preserve.

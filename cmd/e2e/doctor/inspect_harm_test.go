@@ -3,7 +3,6 @@ package doctor
 import (
 	"errors"
 	"fmt"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -11,19 +10,13 @@ import (
 	"seqd/cmd/e2e/harness/bouncer"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
-	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
 // inspectThroughPooler checks that nothing remains in the only server connection of a PgBouncer in transaction mode,
 // whether a statement succeeds or fails.
 func inspectThroughPooler(direct inspected, port int) {
-	if _, err := exec.LookPath("pgbouncer"); err != nil {
-		testskip.Missing(direct.T, testskip.Clients, err)
-	}
-	pooler, err := bouncer.Start(port, "transaction", 1)
-	must.OK(direct, err)
-	defer pooler.Close()
+	pooler := bouncer.ForTest(direct, port, "transaction", 1)
 	direct.exec("CREATE TABLE orders (id serial PRIMARY KEY); INSERT INTO orders VALUES (5); CREATE VIEW v AS SELECT * FROM orders")
 	dsn := strings.Replace(direct.dsn, fmt.Sprint(":", port), fmt.Sprint(":", pooler.Port), 1)
 	d := inspect(direct.T, dsn)

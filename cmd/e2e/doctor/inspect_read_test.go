@@ -100,9 +100,7 @@ func TestInspect(t *testing.T) {
 		})
 	})
 	t.Run("seqd", func(t *testing.T) {
-		server, err := seqdserver.Start(seqdserver.Options{DataDir: t.TempDir()})
-		must.OK(t, err)
-		defer server.Close()
+		server := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir()})
 		host, port := server.HostPort()
 		inspectEach(t, func(database string) string {
 			return fmt.Sprintf("host=%s port=%s user=postgres dbname=%s", host, port, database)

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +15,7 @@ import (
 // installed, TestVersions reports that, so this test does not.
 func TestInspectText(t *testing.T) {
 	t.Parallel()
-	versions := pgserver.Others(filepath.Join("..", "..", ".."))
+	versions := pgserver.OthersForTest(t)
 	if len(versions) == 0 {
 		versions["15"] = ""
 	}

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,8 +16,8 @@ import (
 
 	"seqd/cmd/e2e/harness/bouncer"
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/e2e/harness/testskip"
 )
 
 // migrationsEnv sets the number of migrations in TestMigrations.
@@ -122,14 +121,7 @@ func newPair(t *testing.T, all []*server, route string) *pair {
 }
 
 func throughBouncer(t *testing.T, b base) string {
-	if _, err := exec.LookPath("pgbouncer"); err != nil {
-		testskip.Missing(t, testskip.Clients, err)
-	}
-	_, port, _ := strings.Cut(b.Addr(), ":")
-	number, _ := strconv.Atoi(port)
-	pool, err := bouncer.Start(number, "transaction", 2)
-	must.OK(t, err)
-	t.Cleanup(func() { _ = pool.Close() })
+	pool := bouncer.ForTest(t, b.Port, "transaction", 2)
 	return fmt.Sprintf("host=127.0.0.1 port=%d user=postgres dbname=%s", pool.Port, b.name)
 }
 
@@ -233,10 +225,10 @@ func (p *pair) loseSeqd() {
 // IDs must differ from those of both databases.
 func (p *pair) dump() {
 	clone := emptyBase(p.t, p.bases[0].server, fmt.Sprint("copy", rand.Uint32()))
-	script := `pg_dump -t "$1" "$2" | psql -Xq -v ON_ERROR_STOP=1 "$3"`
-	if out, err := exec.Command("bash", "-o", "pipefail", "-c", script, "-", p.tables[0], p.bases[0].dsn(), clone.dsn()).CombinedOutput(); err != nil {
-		p.t.Fatalf("%v\n%s", err, out)
-	}
+	dump, err := pgserver.Run(p.t, "", "pg_dump", "-t", p.tables[0], p.bases[0].dsn())
+	must.OK(p.t, err)
+	_, err = pgserver.Run(p.t, dump, "psql", "-Xq", "-v", "ON_ERROR_STOP=1", clone.dsn())
+	must.OK(p.t, err)
 	once(p.t, []string{"feed", "--every", "20ms", "--block", "3000", "--from", p.source.DSN(), "--to", clone.dsn()})
 	id := run(p.t, clone.dsn(), "INSERT INTO "+p.tables[0]+" DEFAULT VALUES RETURNING id")
 	p.mark.Lock()
@@ -253,9 +245,7 @@ func (p *pair) finish() {
 	must.OK(p.t, p.feeder.kill9())
 	for i, b := range p.bases {
 		awaitNoFeeder(p.t, b)
-		if _, err := seqdserver.Run("return", "--to", b.dsn()); err != nil {
-			p.t.Fatal(err)
-		}
+		seqdserver.RunForTest(p.t, "return", "--to", b.dsn())
 		if got := run(p.t, b.dsn(), "SELECT seqmin || ' ' || seqmax FROM pg_sequence WHERE seqrelid = '"+p.sequence(i)+"'::regclass"); got != "1 9223372036854775807" {
 			p.t.Errorf("database %d: the bounds after seqd return are %s, want the defaults", i, got)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -87,19 +88,10 @@ type shell struct {
 // newShell starts a seqd server in the role of the host ids1, and maps the page's three host names to local servers.
 func newShell(t *testing.T, before, after base) *shell {
 	t.Helper()
-	ids, err := seqdserver.Start(seqdserver.Options{})
-	must.OK(t, err)
-	t.Cleanup(func() { _ = ids.Close() })
+	ids := seqdserver.ForTest(t, seqdserver.Options{})
 	sh := &shell{t: t, dir: t.TempDir()}
 	t.Cleanup(sh.endFeed)
-	bin, err := seqdserver.Binary()
-	if err == nil {
-		bin, err = filepath.Abs(bin)
-	}
-	if err == nil {
-		err = os.Symlink(bin, filepath.Join(sh.dir, "seqd"))
-	}
-	must.OK(t, err)
+	must.OK(t, os.Symlink(seqdserver.BinaryForTest(t), filepath.Join(sh.dir, "seqd")))
 	_, port := ids.HostPort()
 	sh.here = strings.NewReplacer(
 		"host=old", fmt.Sprint("host=127.0.0.1 port=", before.Port), "host=new", fmt.Sprint("host=127.0.0.1 port=", after.Port),
@@ -110,7 +102,7 @@ func newShell(t *testing.T, before, after base) *shell {
 
 func (sh *shell) command(line string) *exec.Cmd {
 	cmd := exec.Command("bash", "-o", "pipefail", "-c", sh.here.Replace(line))
-	cmd.Env = append(proc.Environment(), "PATH="+sh.dir+":"+os.Getenv("PATH"))
+	cmd.Env = append(proc.Environment(), "PATH="+sh.dir+":"+pgserver.Require(sh.t)+":"+os.Getenv("PATH"))
 	return cmd
 }
 

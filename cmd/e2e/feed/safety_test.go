@@ -17,10 +17,7 @@ import (
 
 func startSource(t *testing.T) *seqdserver.Server {
 	t.Helper()
-	source, err := seqdserver.Start(seqdserver.Options{})
-	must.OK(t, err)
-	t.Cleanup(func() { _ = source.Close() })
-	return source
+	return seqdserver.ForTest(t, seqdserver.Options{})
 }
 
 func emptyBase(t *testing.T, s *server, name string) base {
@@ -41,12 +38,7 @@ func startFeeder(t *testing.T, args []string) *feeder {
 // await polls until a query returns true.
 func await(t *testing.T, b base, query string) {
 	t.Helper()
-	for range seqdserver.Attempts() {
-		if run(t, b.dsn(), query) == "t" {
-			return
-		}
-	}
-	t.Fatalf("%s: timed out waiting for this query to return true: %s", b.name, query)
+	seqdserver.Eventually(t, "this query returns true in "+b.name+": "+query, func() bool { return run(t, b.dsn(), query) == "t" })
 }
 
 // awaitNoFeeder waits until the server has noticed that a killed feeder is gone.
@@ -140,8 +132,7 @@ func TestBlockedSequence(t *testing.T) {
 	if _, err := forgotten.Exec(t.Context(), "BEGIN; SELECT setval('held', 280)").ReadAll(); err != nil {
 		t.Fatal(err)
 	}
-	address, err := seqdserver.FreePort()
-	must.OK(t, err)
+	address := seqdserver.AddrForTest(t)
 	f := startFeeder(t, append(args, "--metrics", address))
 	awaitMetric(t, address, fmt.Sprintf(`seqd_feed_sequence_failing{database="blocked on %s",sequence="public.held"} 1`, a.Addr()))
 	awaitMetric(t, address, "seqd_feed_healthy 0")
@@ -200,9 +191,7 @@ func TestTableRebuiltBetweenPolls(t *testing.T) {
 	if got := run(t, b.dsn(), "COMMENT ON SEQUENCE u_id_seq IS NULL; SELECT nextval('u_id_seq')"); got != "601" {
 		t.Errorf("the copy continues at %s, want 601", got)
 	}
-	if _, err := seqdserver.Run("return", "--from", args[slices.Index(args, "--from")+1], "--to", b.dsn()); err != nil {
-		t.Fatal(err)
-	}
+	seqdserver.RunForTest(t, "return", "--from", args[slices.Index(args, "--from")+1], "--to", b.dsn())
 	if got := definitions(t, b); got != "u_id_seq 1 9223372036854775807\n" {
 		t.Errorf("wrong sequence definition after seqd return: %s", got)
 	}
@@ -281,9 +270,7 @@ func TestFormatVersion1(t *testing.T) {
 	}
 	run(t, a.dsn(), "SELECT setval('u', 300)")
 	once(t, args)
-	if _, err := seqdserver.Run("return", "--to", a.dsn()); err != nil {
-		t.Fatal(err)
-	}
+	seqdserver.RunForTest(t, "return", "--to", a.dsn())
 	if got := definitions(t, a) + run(t, a.dsn(), "SELECT nextval('u')"); got != "u 1 9223372036854775807 mine\n5001" {
 		t.Errorf("wrong sequence definition or next value after seqd return: %s", got)
 	}

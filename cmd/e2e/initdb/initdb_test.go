@@ -3,10 +3,10 @@ package initdb
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -17,14 +17,11 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	seqdserver.CleanUp()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 const password = "it's a Secret"
 
@@ -54,20 +51,13 @@ type server struct {
 	log  strings.Builder
 }
 
-func freeAddress(t *testing.T) string {
-	port, err := proc.FreePort()
-	must.OK(t, err)
-	return fmt.Sprint("127.0.0.1:", port)
-}
-
 // start starts a server. If secret is not empty, it is the value of SEQD_PASSWORD.
 func start(t *testing.T, secret string, args ...string) *server {
 	t.Helper()
-	bin, err := seqdserver.Binary()
-	must.OK(t, err)
-	s := &server{t: t, addr: freeAddress(t)}
-	cmd := exec.Command(bin, args...)
-	cmd.Env = append(proc.Environment(), "SEQD_PASSWORD="+secret, "SEQD_LISTEN="+s.addr, "SEQD_SOCKET_DIR=off", "SEQD_CLUSTER_LISTEN=127.0.0.1:0")
+	s := &server{t: t, addr: seqdserver.AddrForTest(t)}
+	cmd := seqdserver.Cmd(context.Background(), args...)
+	cmd.Env = append(cmd.Env, "SEQD_PASSWORD="+secret, "SEQD_LISTEN="+s.addr, "SEQD_SOCKET_DIR=off", "SEQD_CLUSTER_LISTEN=127.0.0.1:0")
+	var err error
 	s.Process, err = proc.Start(cmd, syscall.SIGKILL, func(line string) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -154,6 +144,7 @@ func TestInitializesOnce(t *testing.T) {
 }
 
 func TestFailureKeepsNothing(t *testing.T) {
+	testskip.Slow(t, testskip.MoreCases)
 	t.Parallel()
 	data := t.TempDir()
 	const first = "create sequence s; select nextval('s');"
@@ -212,9 +203,10 @@ func TestPasswordOnExistingCluster(t *testing.T) {
 }
 
 func TestClusterInitializesOnce(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 	scripts := files(t, map[string]string{"1.sql": "create table t (id serial); insert into t default values; select pg_sleep(1.2)"})
-	peers := []string{freeAddress(t), freeAddress(t), freeAddress(t)}
+	peers := []string{seqdserver.AddrForTest(t), seqdserver.AddrForTest(t), seqdserver.AddrForTest(t)}
 	var nodes []*server
 	for i, addr := range peers {
 		storage := "--data-dir=" + t.TempDir()
@@ -241,6 +233,7 @@ func TestClusterInitializesOnce(t *testing.T) {
 }
 
 func TestInvalidFlags(t *testing.T) {
+	testskip.Slow(t, testskip.MoreCases)
 	t.Parallel()
 	dir := files(t, map[string]string{"empty": "\n", "two": "a\nb\n"})
 	for _, c := range []struct{ secret, flag, message string }{
@@ -265,8 +258,9 @@ func TestInvalidFlags(t *testing.T) {
 // TestHealthOfNodesThatCannotServe checks two nodes that answer on the cluster port but reject all clients: an unused
 // node that waits for the others, and a member that has lost its data directory.
 func TestHealthOfNodesThatCannotServe(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
-	peers := []string{freeAddress(t), freeAddress(t), freeAddress(t)}
+	peers := []string{seqdserver.AddrForTest(t), seqdserver.AddrForTest(t), seqdserver.AddrForTest(t)}
 	node := func(i int, dir string) *server {
 		return start(t, "", "--data-dir", dir, "--node-id", fmt.Sprint("n", i), "--cluster-listen", peers[i],
 			"--join", strings.Join(peers, ","), "--bootstrap-expect", "3")

@@ -14,17 +14,12 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/netlab"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestImage runs the image's entry point in namespaces, and connects to it from outside.
 func TestImage(t *testing.T) {
 	t.Parallel()
-	lab, err := netlab.New(3)
-	if err != nil {
-		testskip.Missing(t, testskip.Root, err)
-	}
-	t.Cleanup(func() { must.OK(t, lab.Close()) })
+	lab := netlab.ForTest(t, 3)
 	i := unpackImage(t)
 	t.Run("postgres", func(t *testing.T) { testAsPostgres(t, i, lab) })
 	t.Run("initialization", func(t *testing.T) { testSlowInitialization(t, i) })

@@ -11,11 +11,7 @@ import (
 	"seqd/cmd/seqd/tools/proc"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	seqdserver.CleanUp()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 // freshEnv is the environment variable that names a Debian root file system. If it is set, the .deb is installed there
 // instead of on a copy of this machine's. make packages-check creates such a file system.
@@ -30,8 +26,7 @@ func TestMakeInstall(t *testing.T) {
 	clone := filepath.Join(shared, "seqd")
 	build(t, "git", "clone", "--quiet", "file://"+repository(t), clone)
 	if os.Getenv(freshEnv) == "" {
-		bin, err := seqdserver.Binary()
-		must.OK(t, err)
+		bin := seqdserver.BinaryForTest(t)
 		program, err := os.ReadFile(bin)
 		must.OK(t, err)
 		must.OK(t, os.Mkdir(filepath.Join(clone, "bin"), 0o755))

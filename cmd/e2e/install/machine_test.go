@@ -55,6 +55,7 @@ exec cat`
 // prefix that runs a command in the machine's network.
 func newMachine(t *testing.T, like string, network []string, mounts ...mount) *machine {
 	t.Helper()
+	testskip.Slow(t, testskip.NeedsRoot)
 	if os.Getuid() != 0 {
 		testskip.Missing(t, testskip.Root, errors.New("only root can make a system to install on"))
 	}
@@ -156,10 +157,8 @@ func build(t *testing.T, args ...string) {
 func pack(t *testing.T, kind, folder string) string {
 	t.Helper()
 	args := []string{"go", "run", "./cmd/packaging", "-only", kind, "-platforms", "linux/" + runtime.GOARCH, "-out", folder}
-	if bin := os.Getenv(seqdserver.BinEnv); bin != "" { // Otherwise cmd/packaging builds a static binary.
-		bin, err := filepath.Abs(bin)
-		must.OK(t, err)
-		args = append(args, "-binary", bin)
+	if os.Getenv(seqdserver.BinEnv) != "" { // Otherwise cmd/packaging builds a static binary.
+		args = append(args, "-binary", seqdserver.BinaryForTest(t))
 	}
 	build(t, args...)
 	found, err := filepath.Glob(filepath.Join(folder, "seqd*"))

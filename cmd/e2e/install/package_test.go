@@ -16,6 +16,7 @@ import (
 
 // TestDebianPackage runs the commands of docs/installing.md for a service and for a cluster of services.
 func TestDebianPackage(t *testing.T) {
+	testskip.Slow(t, testskip.NeedsRoot)
 	t.Parallel()
 	if os.Getuid() != 0 {
 		testskip.Missing(t, testskip.Root, errors.New("only root can create the machines"))

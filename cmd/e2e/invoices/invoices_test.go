@@ -43,9 +43,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	code := m.Run()
-	seqdserver.CleanUp()
-	os.Exit(code)
+	seqdserver.Main(m)
 }
 
 // run supervises the workers and records what they report.
@@ -73,10 +71,7 @@ func TestInvoices(t *testing.T) {
 	_, err = postgres.Exec(t.Context(), "CREATE TABLE documents (id bigint PRIMARY KEY, number_key text NOT NULL, number bigint);"+
 		"CREATE INDEX ON documents (id) WHERE number IS NULL")
 	must.OK(t, err)
-	cluster, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir()})
-	must.OK(t, err)
-	t.Cleanup(func() { _ = cluster.Close() })
-	must.OK(t, cluster.AwaitVoters())
+	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir()})
 	_, err = pgserver.Connect(t, cluster.DSN(0)).Exec(t.Context(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices")
 	must.OK(t, err)
 

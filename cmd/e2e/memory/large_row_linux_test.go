@@ -12,11 +12,13 @@ import (
 	"seqd/cmd/e2e/harness/memorylimit"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestSessionsShareLargeRow checks that sessions do not copy a large row. One copy per session would need more memory
 // than the server has.
 func TestSessionsShareLargeRow(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	server, err := memorylimit.Start(256<<20, seqdserver.Options{})
 	must.OK(t, err)
 	defer server.Close()

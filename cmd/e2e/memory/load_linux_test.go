@@ -16,6 +16,7 @@ import (
 	"seqd/cmd/e2e/harness/memoryload"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // variable returns the parsed value of an environment variable, or of its default.
@@ -28,6 +29,7 @@ func variable[T any](t *testing.T, name, byDefault string, parse func(string) (T
 }
 
 func TestLoginsCannotExhaustMemory(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	limit := int64(variable(t, "SEQD_MEMORY_MIB", "384", strconv.Atoi)) << 20
 	opts := memoryload.Options{
 		Connections: 50, MinShortages: 20,
@@ -51,11 +53,7 @@ func TestLoginsCannotExhaustMemory(t *testing.T) {
 	for _, kind := range slices.Sorted(maps.Keys(r.Steps)) {
 		t.Logf("%s: %v", kind, r.Steps[kind])
 	}
-	select {
-	case <-server.Done():
-		t.Fatalf("the server has exited or was killed:\n%s", server.Tail())
-	default:
-	}
+	must.OK(t, server.CheckRunning())
 	if r.BystanderErr != nil {
 		t.Errorf("the bystander session failed: %v\n%s", r.BystanderErr, server.Tail())
 	}

@@ -8,6 +8,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // startWaiting starts a statement, and returns when its NOTICE has named the node that it waits for. The channel
@@ -41,6 +42,7 @@ func (c client) cancelWaiting(sql string, node int) {
 }
 
 func TestChangesWaitForASilentNode(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 	c := startCluster(t)
 	leader, silent, follower := c.roles()

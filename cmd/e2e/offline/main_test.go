@@ -18,22 +18,7 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	seqdserver.CleanUp()
-	os.Exit(code)
-}
-
-// eventually polls until the condition holds.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for range seqdserver.Attempts() {
-		if holds() {
-			return
-		}
-	}
-	t.Fatalf("timed out waiting until %s", what)
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 // create returns the SQL that creates an offline sequence. The options follow "offline=".
 func create(name, options string) string {
@@ -54,19 +39,8 @@ func startCluster(t *testing.T) cluster {
 	t.Helper()
 	rules := filepath.Join(t.TempDir(), "pg_hba.conf")
 	must.OK(t, os.WriteFile(rules, []byte("host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n"), 0o600))
-	c := cluster{t: t}
-	o := seqdserver.ClusterOptions{Nodes: 3, DataDir: t.TempDir(), Args: []string{"--hba-file", rules, "--admin-listen", "127.0.0.1:0"}}
-	var err error
-	c.Cluster, err = seqdserver.StartCluster(o)
-	must.OK(t, err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(c.Tail())
-		}
-		_ = c.Close()
-	})
-	must.OK(t, c.AwaitVoters())
-	return c
+	o := seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--hba-file", rules, "--admin-listen", "127.0.0.1:0"}}
+	return cluster{seqdserver.ClusterForTest(t, o), t}
 }
 
 // roles returns the leader and the two followers.
@@ -77,9 +51,6 @@ func (c cluster) roles() (leader, follower, other int) {
 	return leader, (leader + 1) % 3, (leader + 2) % 3
 }
 
-// adminURL finds the URL of the admin port in a node's output.
-var adminURL = regexp.MustCompile(`address=(http://\S+)`)
-
 // canServeOffline matches the metrics of a node that can serve all offline sequences for at least a second.
 var canServeOffline = regexp.MustCompile(`(?m)^seqd_offline_remaining_seconds [1-9][0-9.]*$`)
 
@@ -87,9 +58,8 @@ var canServeOffline = regexp.MustCompile(`(?m)^seqd_offline_remaining_seconds [1
 func (c cluster) awaitLeases(node int) {
 	c.t.Helper()
 	must.OK(c.t, c.AwaitApplied())
-	urls := adminURL.FindAllStringSubmatch(c.Nodes[node].Tail(), -1) // Each restart adds one.
-	eventually(c.t, "the node can serve offline", func() bool {
-		r, err := http.Get(urls[len(urls)-1][1] + "/metrics")
+	seqdserver.Eventually(c.t, "the node can serve offline", func() bool {
+		r, err := http.Get("http://" + c.Nodes[node].AdminAddr() + "/metrics")
 		must.OK(c.t, err)
 		defer r.Body.Close()
 		metrics, err := io.ReadAll(r.Body)

@@ -63,7 +63,7 @@ func asApplication(config *pgx.ConnConfig) { config.User, config.Password = "app
 func checkOutage(t *testing.T, dsn string, seen ledger) {
 	t.Helper()
 	probe := connect(t, dsn)
-	eventually(t, "the node warns that it is not current", func() bool {
+	seqdserver.Eventually(t, "the node warns that it is not current", func() bool {
 		probe.exec("SELECT 'plain'::regclass")
 		return len(probe.notices) > 0
 	})
@@ -74,7 +74,7 @@ func checkOutage(t *testing.T, dsn string, seen ledger) {
 	_, err = dial(t, dsn, asApplication)
 	wantError(t, "login above the connection limit", err, "53300")
 	must.OK(t, app.Close(t.Context()))
-	eventually(t, "the closed session has left", func() bool {
+	seqdserver.Eventually(t, "the closed session has left", func() bool {
 		return probe.values("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'")[0] == 0
 	})
 
@@ -82,7 +82,7 @@ func checkOutage(t *testing.T, dsn string, seen ledger) {
 	for _, sql := range []string{"SELECT nextval('strict')", "SELECT setval('plain', 1)"} {
 		wantError(t, sql, probe.try(sql), "57014")
 	}
-	eventually(t, "the short lease expires", func() bool { return probe.try("SELECT nextval('short')") != nil })
+	seqdserver.Eventually(t, "the short lease expires", func() bool { return probe.try("SELECT nextval('short')") != nil })
 	wantError(t, "nextval after the period", probe.try("SELECT nextval('short')"), "57014")
 }
 
@@ -106,7 +106,7 @@ func TestValuesWithoutAQuorum(t *testing.T) {
 	checkOutage(t, c.DSN(idle), seen)
 	must.OK(t, c.Resume(leader))
 	must.OK(t, c.Resume(other))
-	eventually(t, "the cluster has recovered", func() bool { return admin.try("SELECT nextval('strict')") == nil })
+	seqdserver.Eventually(t, "the cluster has recovered", func() bool { return admin.try("SELECT nextval('strict')") == nil })
 
 	// The leader loses both followers, and keeps its sessions.
 	leader, follower, other := c.roles()
@@ -126,9 +126,8 @@ func TestValuesWithoutAQuorum(t *testing.T) {
 // TestSingleNode checks that on a single node, the option offline skips no values and delays no change. A single node
 // needs no offline cache.
 func TestSingleNode(t *testing.T) {
-	s, err := seqdserver.Start(seqdserver.Options{})
-	must.OK(t, err)
-	defer s.Close()
+	t.Parallel()
+	s := seqdserver.ForTest(t, seqdserver.Options{})
 	c := connect(t, s.DSN())
 	c.exec(create("ids", "1h"))
 	got := c.values("SELECT nextval('ids') UNION ALL SELECT last_value FROM ids")

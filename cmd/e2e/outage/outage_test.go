@@ -19,11 +19,7 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	seqdserver.CleanUp()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 const (
 	nodes       = 3
@@ -177,10 +173,7 @@ func awaitLeader(l *load, nodes []int) error {
 }
 
 func (f fault) startCluster(t *testing.T) *seqdserver.Cluster {
-	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir()})
-	must.OK(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	must.OK(t, c.AwaitVoters())
+	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir()})
 	label := offline
 	if f.shuffled {
 		label += " values=shuffled"

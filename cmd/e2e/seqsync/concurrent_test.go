@@ -4,15 +4,14 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"seqd/cmd/e2e/harness/manual"
-	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
 )
 
@@ -21,6 +20,7 @@ var targetKinds = map[string]func(testing.TB, string) *database{"PostgreSQL": in
 // TestConcurrentWriters keeps the source slightly ahead of a target that is being written to, so that the writers
 // often pass the goal while the command runs. Moving the target backward would violate the primary key.
 func TestConcurrentWriters(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	for name, create := range targetKinds {
 		t.Run(name, func(t *testing.T) {
 			from, to := inSeqd(t, "CREATE SEQUENCE t_id_seq"), create(t, "CREATE TABLE t (id bigserial PRIMARY KEY)")
@@ -82,13 +82,11 @@ func TestCachedValuesAreDiscarded(t *testing.T) {
 
 // TestNodeCacheIsDiscarded uses a follower of a seqd cluster as the target. It caches values although CACHE is 1.
 func TestNodeCacheIsDiscarded(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
-	cluster, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 2})
-	must.OK(t, err)
-	defer cluster.Close()
-	_, port := cluster.Nodes[1].HostPort()
+	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 2})
 	from := inSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 20)")
-	to := newDatabase(t, port, "CREATE SEQUENCE s; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'")
+	to := newDatabase(t, cluster.Nodes[1].Port(), "CREATE SEQUENCE s; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'")
 	to.number("SELECT nextval('s')")
 	runSync(from, to, 0)
 	if next := to.number("SELECT nextval('s')"); next <= 20 {
@@ -117,11 +115,7 @@ CREATE TABLE "Order Items" (id int GENERATED ALWAYS AS IDENTITY (CACHE 5 INCREME
 	after := newDatabase(t, pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{
 		"wal_retrieve_retry_interval": "50ms", "wal_receiver_status_interval": "1s", "wal_writer_delay": "10ms",
 	}}).Port, "SELECT")
-	bin, err := seqdserver.Binary()
-	if err == nil {
-		bin, err = filepath.Abs(bin)
-	}
-	must.OK(t, err)
+	bin := seqdserver.BinaryForTest(t)
 	here := strings.NewReplacer("host=old dbname=shop user=postgres", before.dsn(), "host=new dbname=shop user=postgres", after.dsn(), "seqd sync", bin+" sync")
 	stop := before.write(insert)
 	section := manual.Section(t, "docs/sync.md", "Cutover with logical replication")
@@ -144,7 +138,7 @@ func enter(t *testing.T, line string) {
 	var out []byte
 	for range seqdserver.Attempts() {
 		cmd := exec.Command("bash", "-o", "pipefail", "-c", line)
-		cmd.Env = append(proc.Environment(), "PATH="+os.Getenv("PATH"))
+		cmd.Env = append(proc.Environment(), "PATH="+pgserver.Require(t)+":"+os.Getenv("PATH"))
 		var err error
 		if out, err = cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s\n%v\n%s", line, err, out)

@@ -3,10 +3,7 @@ package seqsync
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,62 +11,33 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/seqd/tools/proc"
 )
 
-// shared holds the servers that the tests share. Each test has its own databases.
-var shared struct {
-	sync.Once
-	postgres  *pgserver.Server
-	seqd      *seqdserver.Server
-	err       error
-	databases atomic.Int64
-}
+// The tests share these servers. Each test has its own databases.
+var (
+	sharedPostgres = pgserver.Shared(pgserver.Options{Settings: map[string]string{"wal_level": "logical", "wal_writer_delay": "10ms"}})
+	sharedSeqd     = seqdserver.Shared(func() (*seqdserver.Server, error) { return seqdserver.Start(seqdserver.Options{}) })
+	databases      atomic.Int64
+)
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if shared.postgres != nil {
-		_ = shared.postgres.Close()
-	}
-	if shared.seqd != nil {
-		_ = shared.seqd.Close()
-	}
-	seqdserver.CleanUp()
-	os.Exit(code)
-}
-
-func startShared(t testing.TB) {
-	t.Helper()
-	shared.Do(func() {
-		settings := map[string]string{"wal_level": "logical", "wal_writer_delay": "10ms"}
-		if shared.postgres, shared.err = pgserver.Start(pgserver.Options{Settings: settings}); shared.err == nil {
-			shared.seqd, shared.err = seqdserver.Start(seqdserver.Options{})
-		}
-	})
-	if errors.Is(shared.err, pgserver.ErrNotFound) {
-		pgserver.Missing(t)
-	} else if shared.err != nil {
-		t.Fatal(shared.err)
-	}
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 // database is a test's database, with a superuser's connection to it.
 type database struct {
 	t    testing.TB
-	port string
+	port int
 	name string
 	conn *pgx.Conn
 }
 
 // newDatabase creates a database on the server at port, and runs setup in it.
-func newDatabase(t testing.TB, port any, setup string) *database {
+func newDatabase(t testing.TB, port int, setup string) *database {
 	t.Helper()
-	db := &database{t: t, port: fmt.Sprint(port), name: "postgres"}
+	db := &database{t: t, port: port, name: "postgres"}
 	db.conn = pgserver.Connect(t, db.dsn())
-	db.name = fmt.Sprint("db", shared.databases.Add(1))
+	db.name = fmt.Sprint("db", databases.Add(1))
 	db.exec("CREATE DATABASE " + db.name)
 	_ = db.conn.Close(t.Context())
 	db.conn = pgserver.Connect(t, db.dsn())
@@ -79,19 +47,16 @@ func newDatabase(t testing.TB, port any, setup string) *database {
 
 func inPostgres(t testing.TB, setup string) *database {
 	t.Helper()
-	startShared(t)
-	return newDatabase(t, shared.postgres.Port, setup)
+	return newDatabase(t, sharedPostgres(t).Port, setup)
 }
 
 func inSeqd(t testing.TB, setup string) *database {
 	t.Helper()
-	startShared(t)
-	_, port := shared.seqd.HostPort()
-	return newDatabase(t, port, setup)
+	return newDatabase(t, sharedSeqd(t).Port(), setup)
 }
 
 func (db *database) dsn() string {
-	return fmt.Sprintf("host=127.0.0.1 port=%s dbname=%s user=postgres", db.port, db.name)
+	return fmt.Sprintf("host=127.0.0.1 port=%d dbname=%s user=postgres", db.port, db.name)
 }
 
 func (db *database) exec(sql string) {
@@ -122,10 +87,7 @@ func (db *database) wantNext(want map[string]int64) {
 // seqd runs the binary, checks its exit status, and returns what it printed.
 func seqd(t testing.TB, wantExit int, args ...string) string {
 	t.Helper()
-	bin, err := seqdserver.Binary()
-	must.OK(t, err)
-	cmd := exec.Command(bin, args...)
-	cmd.Env = proc.Environment()
+	cmd := seqdserver.Cmd(context.Background(), args...)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != wantExit {
 		t.Fatalf("seqd %q: %v, want exit status %d:\n%s", args, err, wantExit, out)

@@ -4,14 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"seqd/cmd/e2e/harness/bouncer"
-	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -66,14 +63,9 @@ func TestPositions(t *testing.T) {
 
 func TestThroughPgBouncer(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("pgbouncer"); err != nil {
-		testskip.Missing(t, testskip.Clients, err)
-	}
 	from, to := inPostgres(t, onSource), inPostgres(t, onTarget)
-	b, err := bouncer.Start(shared.postgres.Port, "transaction", 1)
-	must.OK(t, err)
-	defer b.Close()
-	from.port, to.port = fmt.Sprint(b.Port), fmt.Sprint(b.Port)
+	b := bouncer.ForTest(t, from.port, "transaction", 1)
+	from.port, to.port = b.Port, b.Port
 	copyPositions(t, from, to)
 	to.conn = pgserver.Connect(t, to.dsn()+" default_query_exec_mode=simple_protocol")
 	if n := to.number("SELECT count(*) FROM pg_settings WHERE source = 'session' AND name NOT IN ('application_name', 'client_encoding')"); n != 0 {
@@ -83,7 +75,7 @@ func TestThroughPgBouncer(t *testing.T) {
 
 // TestOtherVersions copies in both directions between the oldest and the newest PostgreSQL.
 func TestOtherVersions(t *testing.T) {
-	others := pgserver.Others(filepath.Join("..", "..", ".."))
+	others := pgserver.OthersForTest(t)
 	if len(others) == 0 {
 		testskip.Missing(t, testskip.Clients, errors.New("PostgreSQL 15 is the only version; to install others, run: "+pgserver.Install))
 	}

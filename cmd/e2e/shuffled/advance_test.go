@@ -1,6 +1,10 @@
 package shuffled
 
-import "testing"
+import (
+	"testing"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+)
 
 func TestAdvance(t *testing.T) {
 	db := newDatabase(t, `CREATE SEQUENCE s START 10 MAXVALUE 1000; CREATE SEQUENCE down INCREMENT -1; CREATE TABLE t (id int);
@@ -83,5 +87,5 @@ func TestAdvanceUnderLoad(t *testing.T) {
 	if n := run("SELECT seqd.advance('s', $1)"); n > 0 {
 		t.Errorf("seqd.advance caused %d duplicates", n)
 	}
-	await(t, "a duplicate caused by setval", func() bool { return run("SELECT setval('s', greatest($1, last_value)) FROM s") > 0 })
+	seqdserver.Eventually(t, "setval causes a duplicate", func() bool { return run("SELECT setval('s', greatest($1, last_value)) FROM s") > 0 })
 }

@@ -12,6 +12,7 @@ import (
 )
 
 func TestDumpAndRestore(t *testing.T) {
+	pgserver.Require(t)
 	db := newDatabase(t, `CREATE SEQUENCE s; CREATE SEQUENCE unused; CREATE SEQUENCE events;
 		CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, n bigserial)`)
 	db.script(`LABEL s 'values=shuffled audit=blocks'
@@ -21,7 +22,7 @@ func TestDumpAndRestore(t *testing.T) {
 		LABEL events 'values=time epoch=1288834974657'
 		SELECT nextval('s'); INSERT INTO t DEFAULT VALUES; ALTER TABLE t ALTER id TYPE bigint`)
 	archive := filepath.Join(t.TempDir(), "dump")
-	_, err := client(t, "", "pg_dump", "-Fc", "-f", archive, db.dsn(1))
+	_, err := pgserver.Run(t, "", "pg_dump", "-Fc", "-f", archive, db.dsn(1))
 	must.OK(t, err)
 	const next = `SELECT nextval('s'), nextval('unused'); INSERT INTO t DEFAULT VALUES RETURNING id, n;
 		SELECT label FROM pg_seclabels ORDER BY objname`
@@ -29,7 +30,7 @@ func TestDumpAndRestore(t *testing.T) {
 	for _, steps := range [][]string{{"-j3"}, {"-1"}, {"--schema-only", "--data-only -1"}} {
 		copied := newDatabase(t, "")
 		for _, flags := range steps {
-			_, err := client(t, "", "pg_restore", append(strings.Fields(flags), "--exit-on-error", "-d", copied.dsn(1), archive)...)
+			_, err := pgserver.Run(t, "", "pg_restore", append(strings.Fields(flags), "--exit-on-error", "-d", copied.dsn(1), archive)...)
 			must.OK(t, err)
 		}
 		if got := copied.exec(next); got != want {
@@ -41,14 +42,13 @@ func TestDumpAndRestore(t *testing.T) {
 // TestCrashesAndRestore counts duplicates among the values of a small range, in which a wrong permutation or position
 // would soon repeat a value. The load moves to a restored dump in the middle of the run.
 func TestCrashesAndRestore(t *testing.T) {
+	pgserver.Require(t)
 	var address atomic.Value
 	var all []int64
 	dump := "CREATE SEQUENCE s MAXVALUE 1000000 CACHE 3; SECURITY LABEL ON SEQUENCE s IS 'values=shuffled'"
 	for range 2 {
-		server, err := seqdserver.Start(seqdserver.Options{DataDir: filepath.Join(t.TempDir(), "data")})
-		must.OK(t, err)
-		defer server.Close()
-		_, err = client(t, dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", dsn(server, "postgres"))
+		server := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(t.TempDir(), "data")})
+		_, err := pgserver.Run(t, dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", dsn(server, "postgres"))
 		must.OK(t, err)
 		address.Store(dsn(server, "postgres"))
 		count, stop := load(t, 4, func(int) string { return address.Load().(string) })
@@ -60,7 +60,7 @@ func TestCrashesAndRestore(t *testing.T) {
 		}
 		awaitMore(t, count, 1000)
 		all = append(all, stop()...)
-		dump, err = client(t, "", "pg_dump", dsn(server, "postgres"))
+		dump, err = pgserver.Run(t, "", "pg_dump", dsn(server, "postgres"))
 		must.OK(t, err)
 	}
 	if n := duplicates(all); n > 0 {
@@ -69,6 +69,7 @@ func TestCrashesAndRestore(t *testing.T) {
 }
 
 func TestSecretIsHidden(t *testing.T) {
+	pgserver.Require(t)
 	const secret = "5ec4e75ec4e75ec4e75ec4e75ec4e7aa"
 	db := newDatabase(t, `CREATE SEQUENCE s; CREATE ROLE keeper; CREATE ROLE reader IN ROLE pg_read_all_data;
 		CREATE ROLE watcher LOGIN IN ROLE pg_monitor; ALTER SEQUENCE s OWNER TO keeper; GRANT ALL ON s TO watcher`)
@@ -86,18 +87,18 @@ func TestSecretIsHidden(t *testing.T) {
 		seen.WriteString(watcher.exec("SELECT * FROM pg_stat_activity"))
 	}
 	seen.WriteString(watcher.exec("SELECT * FROM pg_seclabel; SELECT * FROM pg_seclabels; SELECT * FROM seqd.stat_sequences()"))
-	dump, err := client(t, "", "pg_dump", "--no-owner", "--no-subscriptions", db.dsn(0)+" user=watcher")
+	dump, err := pgserver.Run(t, "", "pg_dump", "--no-owner", "--no-subscriptions", db.dsn(0)+" user=watcher")
 	must.OK(t, err)
 	db.exec("SELECT 'end of the secret test'")
-	await(t, "the server log", func() bool { return strings.Contains(shared.log.String(), "end of the secret test") })
-	for source, text := range map[string]string{"SQL": seen.String(), "dump": dump, "server log": shared.log.String()} {
+	seqdserver.Eventually(t, "the last statement is logged", func() bool { return strings.Contains(sharedLog.String(), "end of the secret test") })
+	for source, text := range map[string]string{"SQL": seen.String(), "dump": dump, "server log": sharedLog.String()} {
 		if at := strings.Index(text, secret[:12]); at >= 0 {
 			t.Errorf("%s contains the secret: %s", source, text[max(at-200, 0):at+12])
 		} else if !strings.Contains(text, "SECURITY LABEL") {
 			t.Errorf("%s does not contain the statement", source)
 		}
 	}
-	if out, _ := client(t, dump, "psql", "-X", newDatabase(t, "").dsn(0)); !strings.Contains(out, `ERROR:  label option "secret" is hidden`) {
+	if out, _ := pgserver.Run(t, dump, "psql", "-X", newDatabase(t, "").dsn(0)); !strings.Contains(out, `ERROR:  label option "secret" is hidden`) {
 		t.Errorf("a dump without the secret was loaded:\n%s", out)
 	}
 	watcher.script(`LABELOF s => values=shuffled secret=hidden
@@ -118,9 +119,7 @@ func TestToolsRejectLabeledSequences(t *testing.T) {
 			{"feed", "--once", "--from", db.dsn(0), "--to", postgres},
 			{"doctor", db.dsn(0)},
 		} {
-			binary, err := seqdserver.Binary()
-			must.OK(t, err)
-			if out, err := client(t, "", binary, args...); err == nil || !strings.Contains(out, values) {
+			if out, err := seqdserver.Cmd(t.Context(), args...).CombinedOutput(); err == nil || !strings.Contains(string(out), values) {
 				t.Errorf("seqd %s does not reject %s: %v\n%s", args[0], values, err, out)
 			}
 		}

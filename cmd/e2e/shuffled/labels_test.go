@@ -10,6 +10,7 @@ import (
 
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
 )
 
 func TestLabelSyntax(t *testing.T) {
@@ -223,6 +224,7 @@ func TestHintsKeepOtherOptions(t *testing.T) {
 
 // TestPages types the examples of the manual into psql, and compares the output with the page.
 func TestPages(t *testing.T) {
+	pgserver.Require(t)
 	text := manual.Section(t, "docs/advance.md", "Usage")
 	increments, _, _ := strings.Cut(manual.Section(t, "docs/advance.md", "Increments other than 1"), "```sql")
 	text += increments
@@ -241,7 +243,7 @@ func TestPages(t *testing.T) {
 			want.WriteString(line)
 		}
 	}
-	got, err := client(t, input.String(), "psql", "-X", "-v", "ON_ERROR_STOP=1", newDatabase(t, "").dsn(1))
+	got, err := pgserver.Run(t, input.String(), "psql", "-X", "-v", "ON_ERROR_STOP=1", newDatabase(t, "").dsn(1))
 	must.OK(t, err)
 	if got = regexp.MustCompile(` *\n+`).ReplaceAllString(got, "\n"); got != want.String() || got == "" {
 		t.Errorf("psql shows:\n%s\nthe pages show:\n%s", got, &want)

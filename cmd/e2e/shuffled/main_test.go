@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,8 +17,6 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/e2e/harness/testskip"
-	"seqd/cmd/seqd/tools/proc"
 )
 
 const (
@@ -29,14 +25,15 @@ const (
 	vectorSecret = "000102030405060708090a0b0c0d0e0f"
 )
 
-// shared holds the cluster that the tests share. Each test has its own database.
-var shared struct {
-	sync.Once
-	cluster   *seqdserver.Cluster
-	log       lockedBuffer // output of all nodes
-	err       error
+// sharedCluster returns the cluster that the tests share. Each test has its own database.
+var sharedCluster = seqdserver.Shared(func() (*seqdserver.Cluster, error) {
+	return seqdserver.StartVoters(seqdserver.ClusterOptions{Nodes: nodes, Logs: []io.Writer{&sharedLog, &sharedLog, &sharedLog}})
+})
+
+var (
+	sharedLog lockedBuffer // output of all nodes
 	databases atomic.Int64
-}
+)
 
 type lockedBuffer struct {
 	mu sync.Mutex
@@ -55,14 +52,7 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if shared.cluster != nil {
-		_ = shared.cluster.Close()
-	}
-	seqdserver.CleanUp()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 // database is a test's database, with a superuser's session on the first node.
 type database struct {
@@ -72,16 +62,9 @@ type database struct {
 
 func newDatabase(t *testing.T, setup string) *database {
 	t.Helper()
-	shared.Do(func() {
-		logs := []io.Writer{&shared.log, &shared.log, &shared.log}
-		if shared.cluster, shared.err = seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: nodes, Logs: logs}); shared.err == nil {
-			shared.err = shared.cluster.AwaitVoters()
-		}
-	})
-	must.OK(t, shared.err)
-	db := &database{name: fmt.Sprint("db", shared.databases.Add(1))}
-	connect(t, dsn(shared.cluster.Nodes[0], "postgres")).exec("CREATE DATABASE " + db.name)
-	db.session = connect(t, db.dsn(0))
+	db := &database{name: fmt.Sprint("db", databases.Add(1))}
+	connect(t, dsn(sharedCluster(t).Nodes[0], "postgres")).exec("CREATE DATABASE " + db.name)
+	db.session = connect(t, dsn(sharedCluster(t).Nodes[0], db.name))
 	db.exec(setup)
 	return db
 }
@@ -91,7 +74,7 @@ func dsn(server *seqdserver.Server, database string) string {
 	return fmt.Sprintf("host=%s port=%s user=postgres dbname=%s sslmode=disable", host, port, database)
 }
 
-func (db *database) dsn(node int) string { return dsn(shared.cluster.Nodes[node], db.name) }
+func (db *database) dsn(node int) string { return dsn(sharedCluster(db.t).Nodes[node], db.name) }
 
 // on opens another session on the given node.
 func (db *database) on(node int) *session { return connect(db.t, db.dsn(node)) }
@@ -170,21 +153,6 @@ func (s *session) script(text string) {
 	}
 }
 
-// client runs one of PostgreSQL's client programs, and returns its output.
-func client(t *testing.T, input, program string, args ...string) (string, error) {
-	t.Helper()
-	if _, err := exec.LookPath(program); err != nil {
-		testskip.Missing(t, testskip.Postgres, err)
-	}
-	cmd := exec.CommandContext(t.Context(), program, args...)
-	cmd.Stdin, cmd.Env = strings.NewReader(input), proc.Environment()
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		err = fmt.Errorf("%s: %w\n%s", program, err, out)
-	}
-	return string(out), err
-}
-
 // duplicates returns the number of elements that repeat an earlier one.
 func duplicates(values []int64) int {
 	seen := map[int64]bool{}
@@ -235,20 +203,9 @@ func load(t *testing.T, sessions int, address func(session int) string) (count *
 	return count, stop
 }
 
-// await waits until a condition holds.
-func await(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for range seqdserver.Attempts() {
-		if holds() {
-			return
-		}
-	}
-	t.Fatalf("timed out waiting for %s", what)
-}
-
 // awaitMore waits until a counter has grown by n.
 func awaitMore(t *testing.T, count *atomic.Int64, n int64) {
 	t.Helper()
 	goal := count.Load() + n
-	await(t, "more values", func() bool { return count.Load() >= goal })
+	seqdserver.Eventually(t, "more values are allocated", func() bool { return count.Load() >= goal })
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
 )
 
 func TestOfflineLabelSyntax(t *testing.T) {
@@ -62,20 +63,21 @@ func TestRulesOfOfflineLabels(t *testing.T) {
 }
 
 func TestOfflineLabelIsDumped(t *testing.T) {
+	pgserver.Require(t)
 	const check = "LABELOF s => order=node offline=90s audit=blocks"
 	db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order=node offline=90s audit=blocks'; SELECT nextval('s')")
 	last := db.exec("SELECT nextval('s')")
-	dump, err := client(t, "", "pg_dump", db.dsn(1))
+	dump, err := pgserver.Run(t, "", "pg_dump", db.dsn(1))
 	must.OK(t, err)
 	restored := newDatabase(t, "")
-	_, err = client(t, dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", restored.dsn(2))
+	_, err = pgserver.Run(t, dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", restored.dsn(2))
 	must.OK(t, err)
 	restored.script(check + "\nSELECT nextval('s') > " + last + " => t")
 }
 
 func TestOfflineLabelIsCopiedFromTemplate(t *testing.T) {
 	db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order=node offline=30s'")
-	branch := &database{name: db.name + "_branch"}
+	branch := &database{db.session, db.name + "_branch"}
 	db.exec("CREATE DATABASE " + branch.name + " TEMPLATE " + db.name)
 	connect(t, branch.dsn(1)).script(`
 		LABELOF s => order=node offline=30s

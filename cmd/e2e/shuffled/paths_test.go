@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
 )
 
 // positionLimit distinguishes positions from shuffled values. A sequence with the default range returns a value below
@@ -100,7 +101,7 @@ func TestNoPathReturnsAPosition(t *testing.T) {
 // the lock of the transaction that adds the label.
 func TestStatementsThatWaitForTheLabel(t *testing.T) {
 	db := newDatabase(t, "")
-	leader, err := shared.cluster.Leader()
+	leader, err := sharedCluster(t).Leader()
 	must.OK(t, err)
 	observer, labeler := db.on(leader), db.on((leader+2)%nodes)
 	for _, node := range []int{leader, (leader + 1) % nodes} {
@@ -118,7 +119,7 @@ func TestStatementsThatWaitForTheLabel(t *testing.T) {
 				LABEL s 'values=shuffled secret=$SECRET'`)
 			result := make(chan string, 1)
 			go func() { result <- outcome(s.try(sql)) }()
-			await(t, "a lock wait", func() bool { return observer.exec("SELECT count(*) FROM pg_locks WHERE NOT granted") != "0" })
+			seqdserver.Eventually(t, "the statement waits for the lock", func() bool { return observer.exec("SELECT count(*) FROM pg_locks WHERE NOT granted") != "0" })
 			labeler.exec("COMMIT")
 			if got := <-result; got != want {
 				t.Errorf("node %d: %s returns %s, want %s", node, sql, got, want)

@@ -75,15 +75,7 @@ func startSeqd(opts seqdserver.Options, socketDir string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	checkRunning := func() error {
-		select {
-		case <-seqd.Done():
-			return fmt.Errorf("seqd exited during the tests:\n%s", seqd.Tail())
-		default:
-			return nil
-		}
-	}
-	return &server{socketDir: socketDir, stop: seqd.Close, checkRunning: checkRunning}, nil
+	return &server{socketDir: socketDir, stop: seqd.Close, checkRunning: seqd.CheckRunning}, nil
 }
 
 // runSetup runs the suite's setup. It continues after a failed statement, so that only the tests that depend on

@@ -1,7 +1,6 @@
 package timeorder
 
 import (
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,17 +9,13 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/e2e/harness/testskip"
 )
 
 const skipped = "SELECT skipped FROM seqd.stat_sequences() WHERE sequencename = 'events'"
 
 func TestCluster(t *testing.T) {
 	t.Parallel()
-	cluster, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 3, DataDir: t.TempDir()})
-	must.OK(t, err)
-	t.Cleanup(func() { _ = cluster.Close() })
-	must.OK(t, cluster.AwaitVoters())
+	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir()})
 	leader, err := cluster.Leader()
 	must.OK(t, err)
 	follower := connect(t, cluster.DSN((leader+1)%3))
@@ -58,8 +53,7 @@ func TestCluster(t *testing.T) {
 func TestCrashAndRestore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	port, err := seqdserver.FreePort()
-	must.OK(t, err)
+	port := seqdserver.AddrForTest(t)
 	s, c := start(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", port}})
 	c.exec(createEvents)
 	o := &observer{}
@@ -74,16 +68,15 @@ func TestCrashAndRestore(t *testing.T) {
 	}
 
 	backup := filepath.Join(dir, "backup")
-	_, err = seqdserver.Run("backup", backup, "--node", port)
-	must.OK(t, err)
+	seqdserver.RunForTest(t, "backup", backup, "--node", port)
 	time.Sleep(1100 * time.Millisecond) // Allocate values beyond the reservation that the backup contains.
 	o.ahead = 0
 	o.everyWay(c)
 	must.OK(t, s.Kill9())
 	for i, args := range [][]string{{"--skip", "0"}, nil} {
 		restored := filepath.Join(dir, "new"+string(rune('0'+i)))
-		out, err := seqdserver.Run(append([]string{"restore", backup, "--data-dir", restored}, args...)...)
-		if must.OK(t, err); strings.Contains(out, "CHECK MANUALLY:") {
+		out := seqdserver.RunForTest(t, append([]string{"restore", backup, "--data-dir", restored}, args...)...)
+		if strings.Contains(out, "CHECK MANUALLY:") {
 			t.Errorf("restore %v:\n%s", args, out)
 		}
 		_, c = start(t, seqdserver.Options{DataDir: restored})
@@ -94,17 +87,11 @@ func TestCrashAndRestore(t *testing.T) {
 
 func TestDump(t *testing.T) {
 	t.Parallel()
+	pg := pgserver.ForTest(t, pgserver.Options{})
 	run := func(input, program string, args ...string) string {
-		if _, err := exec.LookPath(program); err != nil {
-			testskip.Missing(t, testskip.Postgres, err)
-		}
-		cmd := exec.CommandContext(t.Context(), program, args...)
-		cmd.Stdin = strings.NewReader(input)
-		out, err := cmd.CombinedOutput()
-		if err != nil {
-			t.Fatalf("%s: %v\n%s", program, err, out)
-		}
-		return string(out)
+		out, err := pgserver.Run(t, input, program, args...)
+		must.OK(t, err)
+		return out
 	}
 	source, c := start(t, seqdserver.Options{})
 	c.exec(createEvents)
@@ -120,7 +107,6 @@ func TestDump(t *testing.T) {
 	}
 	o.next(c, nextval)
 
-	pg := pgserver.ForTest(t, pgserver.Options{})
 	run(dump, "psql", "-X", pg.DSN("postgres"))
 	if v := get[int64](connect(t, pg.DSN("postgres")), nextval); v != dumped+1 {
 		t.Errorf("PostgreSQL continues at %d, want %d", v, dumped+1)

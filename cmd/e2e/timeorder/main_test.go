@@ -2,7 +2,6 @@ package timeorder
 
 import (
 	"errors"
-	"os"
 	"testing"
 	"time"
 
@@ -14,11 +13,7 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	seqdserver.CleanUp()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 // twitterEpoch is the epoch of the original Snowflake IDs, in milliseconds since 1970.
 const twitterEpoch = 1288834974657
@@ -34,9 +29,7 @@ func decodeSnowflake(id int64) time.Time {
 
 func start(t *testing.T, o seqdserver.Options) (*seqdserver.Server, client) {
 	t.Helper()
-	s, err := seqdserver.Start(o)
-	must.OK(t, err)
-	t.Cleanup(func() { _ = s.Close() })
+	s := seqdserver.ForTest(t, o)
 	return s, connect(t, s.DSN())
 }
 

@@ -116,8 +116,7 @@ func TestAudit(t *testing.T) {
 
 func TestAheadOfClockMetric(t *testing.T) {
 	t.Parallel()
-	port, err := seqdserver.FreePort()
-	must.OK(t, err)
+	port := seqdserver.AddrForTest(t)
 	_, c := start(t, seqdserver.Options{Args: []string{"--admin-listen", port}})
 	c.exec(createEvents)
 	c.exec("SELECT setval('events', seqd.value_at('events', now() + interval '1 hour')), nextval('events')")

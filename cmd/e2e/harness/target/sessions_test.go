@@ -3,7 +3,6 @@ package target
 import (
 	"context"
 	"errors"
-	"os"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -11,13 +10,10 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	seqdserver.CleanUp()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 // A case must not see the sessions of the previous case, however long they take to close. Here they
 // never close by themselves.
@@ -28,13 +24,13 @@ func TestFreshServerHasNoSessions(t *testing.T) {
 		"cluster":  func() (Target, error) { return NewCluster(false, 1) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			servers, err := start()
-			if errors.Is(err, pgserver.ErrNotFound) {
-				pgserver.Missing(t)
+			if name == "postgres" {
+				pgserver.Require(t)
 			}
+			servers, err := start()
 			must.OK(t, err)
 			defer func() { must.OK(t, servers.Close()) }()
-			for i := range 20 {
+			for i := range testskip.Size(t, 3, 20) {
 				env, err := servers.Fresh(false)
 				must.OK(t, err)
 				conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+env.Addr()+"/postgres?sslmode=disable")
