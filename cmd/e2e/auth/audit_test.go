@@ -49,10 +49,10 @@ func auditLines(t *testing.T, log string) (list []auditLine) {
 	return list
 }
 
-func startLogged(t *testing.T, args ...string) *seqdserver.Server {
+func startLogged(t *testing.T) *seqdserver.Server {
 	t.Helper()
 	return seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(t.TempDir(), "data"),
-		Args: append([]string{"--cluster-listen", "off", "--log-format", "json"}, args...)})
+		Args: []string{"--cluster-listen", "off", "--log-format", "json"}})
 }
 
 var marks atomic.Int64
@@ -144,6 +144,7 @@ var auditedStatements = []struct {
 
 // TestAudit checks that each statement logs exactly the expected audit events.
 func TestAudit(t *testing.T) {
+	t.Parallel()
 	s := startLogged(t)
 	conn := open(t, s.DSN())
 	seen := 0
@@ -169,6 +170,7 @@ func TestAudit(t *testing.T) {
 // TestAuditOfSessions checks that an event distinguishes the role that logged in from the session user. It also checks
 // that a refused login is logged when the cause is not an authentication rule.
 func TestAuditOfSessions(t *testing.T) {
+	t.Parallel()
 	s := startLogged(t)
 	admin := open(t, s.DSN())
 	for _, sql := range []string{"CREATE ROLE joe LOGIN", "CREATE ROLE ann", "CREATE ROLE \"full\" LOGIN CONNECTION LIMIT 0",
@@ -214,6 +216,7 @@ func TestAuditOfSessions(t *testing.T) {
 // TestPasswordsStaySecret checks that a password does not appear in the server log, in errors, in what other users can
 // see of a session, in the Raft log or in a snapshot.
 func TestPasswordsStaySecret(t *testing.T) {
+	t.Parallel()
 	rules := filepath.Join(t.TempDir(), "hba.conf")
 	must.OK(t, os.WriteFile(rules, []byte("host all joe all scram-sha-256\nhost all all all trust\n"), 0o600))
 	dir := filepath.Join(t.TempDir(), "data")

@@ -13,6 +13,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // consoleServer is a seqd process with an admin port.
@@ -61,6 +62,7 @@ func (s *consoleServer) await(patterns ...string) {
 
 // TestConsoleShowsKinds follows a sequence of each kind through use, a lock wait, a restore and seqd.resume_keys.
 func TestConsoleShowsKinds(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 	s := startConsole(t, "")
 	const label = "SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'values=shuffled secret=" + shuffleSecret + "'"

@@ -23,6 +23,7 @@ import (
 // information.
 func TestConsole(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRoot)
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "tls")
 	seqdserver.RunForTest(t, "cert", "--dir", dir)
 	rules := filepath.Join(dir, "pg_hba.conf")

@@ -17,6 +17,7 @@ import (
 // TestPatternsAndIncludes checks that seqd and PostgreSQL 18 accept the same logins under rules that use regular
 // expressions and include directives.
 func TestPatternsAndIncludes(t *testing.T) {
+	t.Parallel()
 	files := map[string]string{
 		"rules.conf": "include_if_exists missing.conf\ninclude first.conf\ninclude_dir rules.d\nhost all all all trust\n",
 		"first.conf": `host all "/^app_\d{2,3}$" all reject` + "\nhost /^temp /^bo,@names all reject\n",

@@ -16,6 +16,7 @@ import (
 // TestSASLDialogue sends SCRAM messages that each have one defect to both servers, and compares the responses. The user
 // does not exist, which the server must not reveal during the exchange.
 func TestSASLDialogue(t *testing.T) {
+	t.Parallel()
 	pg, seqd, _ := both(t)
 	const rules = "host all all all scram-sha-256"
 	pg.rules(t, rules)

@@ -47,6 +47,7 @@ SELECT current_database(), session_user;
 // after it.
 func TestSeedPermissionDenied(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
+	t.Parallel()
 	if err := runs("node", "-e", "require('pg')")(); err != nil {
 		testskip.Missing(t, testskip.Clients, err)
 	}

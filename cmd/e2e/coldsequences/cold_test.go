@@ -11,6 +11,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 const (
@@ -67,6 +68,7 @@ func committed(t *testing.T, c *seqdserver.Cluster, node int) int64 {
 }
 
 func TestFewCommits(t *testing.T) {
+	t.Parallel()
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 2})
 	leader, err := c.Leader()
 	must.OK(t, err)
@@ -92,7 +94,7 @@ func TestFewCommits(t *testing.T) {
 		}},
 	}
 	for role, node := range map[string]int{"leader": leader, "follower": 1 - leader} {
-		for _, x := range cases {
+		for _, x := range testskip.Size(t, cases[:2], cases) {
 			t.Run(role+"/"+x.name, func(t *testing.T) {
 				conn := connect(t, c.DSN(node))
 				exec(t, conn, fmt.Sprintf("CREATE SCHEMA %[1]s_%[2]s; SET search_path = %[1]s_%[2]s; %s", role, x.name, x.setup))
@@ -120,6 +122,7 @@ func TestFewCommits(t *testing.T) {
 
 // TestAnnouncementsAreInvisible checks that a sequence is unchanged if a statement fails before it reaches the sequence.
 func TestAnnouncementsAreInvisible(t *testing.T) {
+	t.Parallel()
 	server := seqdserver.ForTest(t, seqdserver.Options{})
 	conn := connect(t, server.DSN())
 	exec(t, conn, "CREATE SEQUENCE a; CREATE SEQUENCE denied; CREATE SEQUENCE b; CREATE SEQUENCE c; CREATE ROLE app; GRANT USAGE ON a, b, c TO app")
@@ -140,6 +143,7 @@ func TestAnnouncementsAreInvisible(t *testing.T) {
 
 // TestSharedNames checks the name cache that sessions share once they use more than a few sequences.
 func TestSharedNames(t *testing.T) {
+	t.Parallel()
 	server := seqdserver.ForTest(t, seqdserver.Options{})
 	a, b := connect(t, server.DSN()), connect(t, server.DSN())
 	exec(t, a, "CREATE SCHEMA a; CREATE SCHEMA b; SET search_path = a;"+repeat("CREATE SEQUENCE a.s#; CREATE SEQUENCE b.s# START 1001", ";"))

@@ -106,6 +106,7 @@ CREATE TABLE busy (id bigserial PRIMARY KEY, n int);
 // TestPlantedFaults checks that seqd doctor finds exactly the planted faults while other sessions insert rows. A fixed
 // fault must not return, and no insert may fail during the test.
 func TestPlantedFaults(t *testing.T) {
+	t.Parallel()
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	conn := pgserver.Connect(t, pg.DSN("postgres"))
 	if _, err := conn.Exec(t.Context(), planted+healthy); err != nil {
@@ -159,6 +160,7 @@ func TestPlantedFaults(t *testing.T) {
 // with findings. An object that is locked, or that the role has no permission to read, is named but produces no
 // finding. A GRANT that grants no privileges does not count as a fix.
 func TestObstacles(t *testing.T) {
+	t.Parallel()
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	for dsn, want := range map[string]string{
 		pg.DSN("nosuch"): `FATAL: database "nosuch" does not exist (SQLSTATE 3D000)`,

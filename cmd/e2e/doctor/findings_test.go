@@ -65,6 +65,7 @@ func (p patient) contains(out string, wanted ...string) {
 
 // TestDoctor runs each case in a database of its own, on one server.
 func TestDoctor(t *testing.T) {
+	t.Parallel()
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	admin := pgserver.Connect(t, pg.DSN("postgres"))
 	for name, test := range map[string]func(patient){

@@ -27,6 +27,7 @@ const migrationsEnv = "SEQD_FEED_MIGRATIONS"
 // reaches the second database only after the first has used up some blocks. No insert may fail, and no ID may appear
 // in both databases.
 func TestMigrations(t *testing.T) {
+	t.Parallel()
 	seed, err := strconv.ParseUint(os.Getenv(seedEnv), 10, 64)
 	if err != nil {
 		seed = rand.Uint64()

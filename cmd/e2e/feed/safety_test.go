@@ -77,6 +77,7 @@ func twoBases(t *testing.T, name, schema string) (a, b base, args []string) {
 }
 
 func TestFailedFirstRunChangesNothing(t *testing.T) {
+	t.Parallel()
 	a, b, args := twoBases(t, "unchanged", "CREATE TABLE one (id serial PRIMARY KEY); CREATE TABLE two (id serial PRIMARY KEY)")
 	before := definitions(t, a, b)
 	fails(t, slices.Concat(args, []string{"--except", "misspelled"}), `"misspelled"`)
@@ -95,6 +96,7 @@ func TestFailedFirstRunChangesNothing(t *testing.T) {
 }
 
 func TestSelection(t *testing.T) {
+	t.Parallel()
 	a, b, args := twoBases(t, "selection", `CREATE TABLE plain (id serial PRIMARY KEY); CREATE TABLE invoices (id serial PRIMARY KEY);
 		CREATE TABLE kinds (id smallserial PRIMARY KEY); CREATE SEQUENCE short MAXVALUE 400;
 		CREATE TABLE customers (id serial PRIMARY KEY); CREATE TABLE rentals (customer smallint REFERENCES customers);
@@ -124,6 +126,7 @@ func TestSelection(t *testing.T) {
 
 // TestBlockedSequence checks that a forgotten transaction delays only its own sequence, and that the failure shows.
 func TestBlockedSequence(t *testing.T) {
+	t.Parallel()
 	a, b, args := twoBases(t, "blocked", "CREATE SEQUENCE held; CREATE SEQUENCE free")
 	once(t, args)
 	forgotten, err := pgconn.Connect(t.Context(), a.dsn()+"&application_name=importer")
@@ -167,6 +170,7 @@ func awaitMetric(t *testing.T, address, line string) {
 }
 
 func TestTableWrittenBeforeItIsFed(t *testing.T) {
+	t.Parallel()
 	a, b, args := twoBases(t, "early", "CREATE SEQUENCE old")
 	once(t, args)
 	run(t, a.dsn(), "CREATE TABLE new (id serial PRIMARY KEY); INSERT INTO new SELECT FROM generate_series(1, 500)")
@@ -184,6 +188,7 @@ func TestTableWrittenBeforeItIsFed(t *testing.T) {
 // TestTableRebuiltBetweenPolls replaces a table with a copy, so that no sequence has the comment in which seqd feed
 // recorded the copy's block. The names contain a line break.
 func TestTableRebuiltBetweenPolls(t *testing.T) {
+	t.Parallel()
 	_, b, args := twoBases(t, "rebuilt", "CREATE TABLE \"t\n\" (id bigint GENERATED ALWAYS AS IDENTITY)")
 	once(t, args)
 	run(t, b.dsn(), "CREATE TABLE u (LIKE \"t\n\" INCLUDING ALL); DROP TABLE \"t\n\"")
@@ -198,6 +203,7 @@ func TestTableRebuiltBetweenPolls(t *testing.T) {
 }
 
 func TestOverlappingShardsAreRejected(t *testing.T) {
+	t.Parallel()
 	a, b, args := twoBases(t, "shards", "CREATE SEQUENCE s")
 	once(t, args)
 	from := args[slices.Index(args, "--from")+1]
@@ -221,6 +227,7 @@ func TestOverlappingShardsAreRejected(t *testing.T) {
 // TestOutliersDoNotStarveAFedSequence checks two sources of very large values: a placeholder row that a copy of the
 // database contains, and a wider sequence in a database that joins later.
 func TestOutliersDoNotStarveAFedSequence(t *testing.T) {
+	t.Parallel()
 	a, source := emptyBase(t, servers(t)[0], "narrow"), startSource(t)
 	run(t, a.dsn(), "CREATE TABLE t (id serial PRIMARY KEY)")
 	once(t, feedArgs(source.DSN(), a))
@@ -239,6 +246,7 @@ func TestOutliersDoNotStarveAFedSequence(t *testing.T) {
 // TestOverlapIsRepaired feeds two databases from different seqd servers, which has the same effect as a restore of
 // seqd between their first blocks.
 func TestOverlapIsRepaired(t *testing.T) {
+	t.Parallel()
 	a, b, args := twoBases(t, "overlap", "CREATE SEQUENCE s")
 	for _, each := range []base{a, b} {
 		once(t, feedArgs(startSource(t).DSN(), each))
@@ -253,6 +261,7 @@ func TestOverlapIsRepaired(t *testing.T) {
 // TestFormatVersion1 takes over and detaches a sequence that release 0.3.0 has fed, and that was renamed and widened
 // since. The statements are those that the release runs.
 func TestFormatVersion1(t *testing.T) {
+	t.Parallel()
 	a, source := emptyBase(t, servers(t)[0], "released"), startSource(t)
 	server := run(t, a.dsn(), `SELECT concat_ws('/', extract(epoch FROM pg_postmaster_start_time()),
 		(SELECT oid FROM pg_database WHERE datname = current_database()), system_identifier) FROM pg_control_system()`)

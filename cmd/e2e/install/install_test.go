@@ -24,7 +24,7 @@ func TestMakeInstall(t *testing.T) {
 	shared := t.TempDir()
 	m := newMachine(t, "/", ownNetwork, mount{shared, "/mnt"})
 	clone := filepath.Join(shared, "seqd")
-	build(t, "git", "clone", "--quiet", "file://"+repository(t), clone)
+	build(t, "git", "clone", "--quiet", "--shared", repository(t), clone)
 	if os.Getenv(freshEnv) == "" {
 		bin := seqdserver.BinaryForTest(t)
 		program, err := os.ReadFile(bin)

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // expect runs SQL, and compares the SQLSTATE or else the first value of the last result with want.
@@ -25,6 +27,7 @@ func expect(t *testing.T, c *pgconn.PgConn, sql, want string) {
 
 // TestLargeValuesFit uses limits and values that are one sixteenth of those on a server with 1 GiB of memory.
 func TestLargeValuesFit(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	c := connect(t, start(t, "--statement-memory", "8MiB", "--query-memory", "16MiB"))
 	array := []byte("{" + strings.Repeat("1234567,", 249_999) + "1}")
 	if r := c.ExecParams(t.Context(), "SELECT cardinality($1::int[])", [][]byte{array}, nil, nil, nil).Read(); r.Err != nil {
@@ -38,6 +41,7 @@ func TestLargeValuesFit(t *testing.T) {
 }
 
 func TestLargeArguments(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	c := connect(t, start(t))
 	expect(t, c, "CREATE EXTENSION pg_trgm; CREATE TABLE "+strings.Repeat("x", 63)+" (id serial)", "")
 	for expression, want := range map[string]string{
@@ -94,6 +98,7 @@ func TestFullCatalogHasRoomForSmallOwners(t *testing.T) {
 }
 
 func TestFullTablesHaveRoomForSmallConsumers(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	c := connect(t, start(t, "--table-memory", "1MiB"))
 	expect(t, c, twoRoles+"; CREATE TABLE big (v text)", "")
 	fill(t, c, "INSERT INTO big SELECT repeat('x', 100) FROM generate_series(1, 100)")

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 func TestAdvance(t *testing.T) {
@@ -73,6 +74,7 @@ func TestAdvanceDiscardsCachedValues(t *testing.T) {
 
 // TestAdvanceUnderLoad also runs the statement that seqd.advance replaces, to show that the test detects the race.
 func TestAdvanceUnderLoad(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	run := func(sql string) int {
 		db := newDatabase(t, "CREATE SEQUENCE s")
 		count, stop := load(t, 4, func(i int) string { return db.dsn(i % nodes) })

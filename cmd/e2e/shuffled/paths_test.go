@@ -10,6 +10,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // positionLimit distinguishes positions from shuffled values. A sequence with the default range returns a value below
@@ -66,7 +67,8 @@ var paths = map[string]func(s *session) []int64{
 }
 
 func TestNoPathReturnsAPosition(t *testing.T) {
-	for _, c := range []struct{ cache, order string }{{"1", "strict"}, {"7", "strict"}, {"1", "node"}, {"7", "node"}} {
+	cases := []struct{ cache, order string }{{"1", "strict"}, {"7", "strict"}, {"1", "node"}, {"7", "node"}}
+	for _, c := range testskip.Size(t, cases[:1], cases) {
 		db := newDatabase(t, fmt.Sprintf(`CREATE TABLE t (id bigint GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME s CACHE %s), n int);
 			CREATE TABLE u (id bigint DEFAULT nextval('s'), n int);
 			SECURITY LABEL ON SEQUENCE s IS 'values=shuffled order=%s secret=%s'`, c.cache, c.order, vectorSecret))
@@ -131,6 +133,7 @@ func TestStatementsThatWaitForTheLabel(t *testing.T) {
 // TestRangeChangesUnderLoad moves the sequence to a new range again and again, while all nodes allocate values. Each
 // range has its own permutation.
 func TestRangeChangesUnderLoad(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	const width = 1 << 56
 	for _, order := range []string{"strict", "node"} {
 		db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order="+order+"'")

@@ -9,6 +9,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 const skipped = "SELECT skipped FROM seqd.stat_sequences() WHERE sequencename = 'events'"
@@ -51,6 +52,7 @@ func TestCluster(t *testing.T) {
 }
 
 func TestCrashAndRestore(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 	dir := t.TempDir()
 	port := seqdserver.AddrForTest(t)
