@@ -1,14 +1,17 @@
 package compat
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -63,33 +66,31 @@ func goModule(module string) []string {
 	return []string{"go", "list", "-m", "-f", "{{.Version}}", module}
 }
 
-var goPrograms struct {
-	once sync.Once
-	dir  string
-	err  error
+// goPrograms builds the programs in testdata/go. That directory is a separate module, so that the dependencies of these
+// clients do not become dependencies of seqd.
+var goPrograms = sync.OnceValues(func() (string, error) {
+	files, _ := filepath.Glob(filepath.Join(goModules, "*", "*.go"))
+	sources, err := contents(append(files, filepath.Join(goModules, "go.mod"))...)
+	if err != nil {
+		return "", err
+	}
+	return seqdserver.Cached("go-clients", runtime.Version()+sources, func(dir string) error { return goBuild(dir, "./...") })
+})
+
+// contents concatenates files. Reading them also makes go test's cache depend on them.
+func contents(files ...string) (all string, err error) {
+	for _, file := range files {
+		text, failed := os.ReadFile(file)
+		all, err = all+string(text), errors.Join(err, failed)
+	}
+	return all, err
 }
 
-// goProgram builds the programs in testdata/go. That directory is a separate module, so that the dependencies of these
-// clients do not become dependencies of seqd.
 func goProgram(name string) func(*testing.T) []string {
 	return func(t *testing.T) []string {
-		goPrograms.once.Do(func() {
-			files, _ := filepath.Glob(filepath.Join(goModules, "*", "*.go"))
-			for _, f := range append(files, filepath.Join(goModules, "go.sum")) {
-				if _, goPrograms.err = os.ReadFile(f); goPrograms.err != nil {
-					return
-				}
-			}
-			if goPrograms.dir, goPrograms.err = os.MkdirTemp("", "seqd-clients-"); goPrograms.err != nil {
-				return
-			}
-			seqdserver.AtExit(func() { _ = os.RemoveAll(goPrograms.dir) })
-			goPrograms.err = goBuild(goPrograms.dir, "./...")
-		})
-		if goPrograms.err != nil {
-			t.Fatal(goPrograms.err)
-		}
-		return []string{filepath.Join(goPrograms.dir, name)}
+		dir, err := goPrograms()
+		must.OK(t, err)
+		return []string{filepath.Join(dir, name)}
 	}
 }
 
@@ -106,20 +107,27 @@ func goBuild(output string, packages ...string) error {
 // javaProgram compiles a Java program.
 func javaProgram(name, classPath string, options ...string) func(*testing.T) []string {
 	return func(t *testing.T) []string {
-		dir := t.TempDir()
-		compileJava(t, dir, classPath, script(name+".java")(t)...)
+		source := script(name + ".java")(t)[0]
+		text, err := contents(source)
+		must.OK(t, err)
+		compiler, err := exec.LookPath("javac")
+		must.OK(t, err)
+		compiler, err = filepath.EvalSymlinks(compiler) // The path names the version of the JDK.
+		must.OK(t, err)
+		dir, err := seqdserver.Cached(name, compiler+classPath+text, func(dir string) error { return compileJava(dir, classPath, source) })
+		must.OK(t, err)
 		return java(name, classPath+":"+dir, options...)
 	}
 }
 
 // compileJava compiles Java sources. Like the function java, it disables the JVM's optimizing compiler and its garbage
 // collector threads, which only slow down a short-lived program.
-func compileJava(t *testing.T, dir, classPath string, sources ...string) {
-	t.Helper()
+func compileJava(dir, classPath string, sources ...string) error {
 	line := append([]string{"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-nowarn", "-proc:none", "-cp", classPath, "-d", dir}, sources...)
 	if out, err := exec.Command("javac", line...).CombinedOutput(); err != nil {
-		t.Fatalf("javac: %v\n%s", err, out)
+		return fmt.Errorf("javac: %w\n%s", err, out)
 	}
+	return nil
 }
 
 func java(name, classPath string, options ...string) []string {

@@ -1,12 +1,13 @@
 package pgserver
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"seqd/cmd/e2e/harness/seqdserver"
 )
 
 var initdbFlags = []string{"-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync"}
@@ -16,52 +17,29 @@ var initdbFlags = []string{"-U", "postgres", "-A", "trust", "-E", "UTF8", "--loc
 const localeScript = "#!/bin/sh\nprintf 'C\\nC.utf8\\nPOSIX\\n'\n"
 
 // createData creates the data directory. Running initdb takes several times as long as copying its result, so the
-// result is kept in the user's cache directory.
+// result is cached.
 func (s *Server) createData() error {
-	if err := giveToServer(s.dir); err != nil {
+	program, err := os.Stat(filepath.Join(s.bin, "postgres"))
+	if err = errors.Join(err, giveToServer(s.dir)); err != nil {
 		return err
 	}
-	template, err := s.template()
-	if err != nil || s.opts.RunInitdb {
+	if s.opts.RunInitdb {
 		return s.initdb()
 	}
-	if _, err := os.Stat(template); err == nil {
-		return copyData(s.dataDir(), template, giveToServer)
-	}
-	if err := s.initdb(); err != nil {
-		return err
-	}
-	// The rename publishes only a complete copy. If it fails, another test was faster.
-	if part, err := os.MkdirTemp(filepath.Dir(template), "part-"); err == nil {
-		if copyData(part, s.dataDir(), func(string) error { return nil }) == nil {
-			_ = os.Rename(part, template)
+	key := fmt.Sprint(s.bin, s.Build, program.ModTime().Unix(), initdbFlags, localeScript)
+	template, err := seqdserver.Cached("initdb-"+s.Version, key, func(dir string) error {
+		if err := s.initdb(); err != nil {
+			return err
 		}
-		_ = os.RemoveAll(part)
-	}
-	return nil
-}
-
-// template returns the path at which the result of initdb is cached for this installation of PostgreSQL.
-func (s *Server) template() (string, error) {
-	cache, err := os.UserCacheDir()
+		return errors.Join(os.CopyFS(dir, os.DirFS(s.dataDir())), os.RemoveAll(s.dataDir()))
+	})
 	if err != nil {
-		return "", err
-	}
-	program, err := os.Stat(filepath.Join(s.bin, "postgres"))
-	if err != nil {
-		return "", err
-	}
-	key := sha256.Sum256(fmt.Appendln(nil, localeScript, initdbFlags, s.bin, s.Build, program.ModTime().Unix()))
-	dir := filepath.Join(cache, "seqd-tests")
-	return filepath.Join(dir, fmt.Sprintf("initdb-%s-%x", s.Version, key[:8])), os.MkdirAll(dir, 0o700)
-}
-
-// copyData copies a data directory, and calls visit with each file and directory of the copy.
-func copyData(to, from string, visit func(path string) error) error {
-	if err := errors.Join(os.CopyFS(to, os.DirFS(from)), os.Chmod(to, 0o700)); err != nil {
 		return err
 	}
-	return filepath.WalkDir(to, func(path string, _ fs.DirEntry, err error) error { return errors.Join(err, visit(path)) })
+	if err := errors.Join(os.CopyFS(s.dataDir(), os.DirFS(template)), os.Chmod(s.dataDir(), 0o700)); err != nil {
+		return err
+	}
+	return filepath.WalkDir(s.dataDir(), func(path string, _ fs.DirEntry, err error) error { return errors.Join(err, giveToServer(path)) })
 }
 
 func (s *Server) initdb() error {

@@ -1,8 +1,11 @@
 package seqdserver
 
 import (
+	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -52,4 +55,23 @@ func TestStatusMatchesCommand(t *testing.T) {
 		out = strings.Join(strings.Fields(out), " ")
 		return strings.Contains(out, fmt.Sprintf("leader: %s term: %d ", NodeID(leader), term)) && strings.Contains(out, " voter ")
 	})
+}
+
+func TestOnlyCompleteResultsAreCached(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("HOME", t.TempDir())
+	for _, c := range []struct {
+		key, writes string
+		err         error
+		want        string
+	}{
+		{"a", "partial", os.ErrInvalid, ""}, {"a", "first", nil, "first"}, {"a", "second", nil, "first"}, {"b", "other", nil, "other"},
+	} {
+		dir, err := Cached("test", c.key, func(dir string) error {
+			return errors.Join(os.WriteFile(filepath.Join(dir, "file"), []byte(c.writes), 0o600), c.err)
+		})
+		if got, _ := os.ReadFile(filepath.Join(dir, "file")); string(got) != c.want || !errors.Is(err, c.err) {
+			t.Errorf("%+v: got %q, %v", c, got, err)
+		}
+	}
 }
