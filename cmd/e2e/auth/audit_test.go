@@ -9,11 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -47,26 +49,21 @@ func auditLines(t *testing.T, log string) (list []auditLine) {
 	return list
 }
 
-func startLogged(t *testing.T, args ...string) *seqdserver.Server {
+func startLogged(t *testing.T) *seqdserver.Server {
 	t.Helper()
-	s, err := seqdserver.Start(seqdserver.Options{DataDir: filepath.Join(t.TempDir(), "data"),
-		Args: append([]string{"--cluster-listen", "off", "--log-format", "json"}, args...)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = s.Close() })
-	return s
+	return seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(t.TempDir(), "data"),
+		Args: []string{"--cluster-listen", "off", "--log-format", "json"}})
 }
 
-var marks int
+var marks atomic.Int64
 
 // settled returns all audit events so far. The log arrives through a pipe and may lag, so settled causes a marker event
 // and waits for it to appear. The result does not include that marker.
 func settled(t *testing.T, s *seqdserver.Server) []auditLine {
 	t.Helper()
-	marks++
-	mark := fmt.Sprintf("text=\"mark %d\"", marks)
-	query(t, s.DSN(), fmt.Sprintf("COMMENT ON DATABASE postgres IS 'mark %d'", marks))
+	number := marks.Add(1)
+	mark := fmt.Sprintf("text=\"mark %d\"", number)
+	query(t, s.DSN(), fmt.Sprintf("COMMENT ON DATABASE postgres IS 'mark %d'", number))
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
 		lines := auditLines(t, s.Tail())
 		if n := len(lines); n > 0 && lines[n-1].New == mark {
@@ -81,9 +78,7 @@ func settled(t *testing.T, s *seqdserver.Server) []auditLine {
 func open(t *testing.T, dsn string) *pgconn.PgConn {
 	t.Helper()
 	conn, err := pgconn.Connect(t.Context(), dsn)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { _ = conn.Close(context.Background()) })
 	return conn
 }
@@ -149,6 +144,7 @@ var auditedStatements = []struct {
 
 // TestAudit checks that each statement logs exactly the expected audit events.
 func TestAudit(t *testing.T) {
+	t.Parallel()
 	s := startLogged(t)
 	conn := open(t, s.DSN())
 	seen := 0
@@ -174,6 +170,7 @@ func TestAudit(t *testing.T) {
 // TestAuditOfSessions checks that an event distinguishes the role that logged in from the session user. It also checks
 // that a refused login is logged when the cause is not an authentication rule.
 func TestAuditOfSessions(t *testing.T) {
+	t.Parallel()
 	s := startLogged(t)
 	admin := open(t, s.DSN())
 	for _, sql := range []string{"CREATE ROLE joe LOGIN", "CREATE ROLE ann", "CREATE ROLE \"full\" LOGIN CONNECTION LIMIT 0",
@@ -202,9 +199,7 @@ func TestAuditOfSessions(t *testing.T) {
 	} {
 		before := len(settled(t, s)) + 1
 		config, err := pgconn.ParseConfig(s.DSN())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		config.User, config.Database = refused.user, refused.database
 		if conn, err := pgconn.ConnectConfig(t.Context(), config); err == nil {
 			_ = conn.Close(t.Context())
@@ -221,16 +216,11 @@ func TestAuditOfSessions(t *testing.T) {
 // TestPasswordsStaySecret checks that a password does not appear in the server log, in errors, in what other users can
 // see of a session, in the Raft log or in a snapshot.
 func TestPasswordsStaySecret(t *testing.T) {
+	t.Parallel()
 	rules := filepath.Join(t.TempDir(), "hba.conf")
-	if err := os.WriteFile(rules, []byte("host all joe all scram-sha-256\nhost all all all trust\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.WriteFile(rules, []byte("host all joe all scram-sha-256\nhost all all all trust\n"), 0o600))
 	dir := filepath.Join(t.TempDir(), "data")
-	s, err := seqdserver.Start(seqdserver.Options{DataDir: dir, Args: []string{"--cluster-listen", "127.0.0.1:0", "--log-level", "debug", "--hba-file", rules}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
+	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: dir, Args: []string{"--cluster-listen", "127.0.0.1:0", "--log-level", "debug", "--hba-file", rules}})
 	conn := open(t, s.DSN())
 	const secret = "hunter2-very-secret"
 	var said []string
@@ -251,9 +241,7 @@ func TestPasswordsStaySecret(t *testing.T) {
 	said = append(said, fmt.Sprint(prepared.Err))
 	login := func(password string) {
 		config, err := pgconn.ParseConfig(s.DSN())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		config.User, config.Password = "joe", password
 		c, err := pgconn.ConnectConfig(t.Context(), config)
 		if err == nil {
@@ -274,11 +262,9 @@ func TestPasswordsStaySecret(t *testing.T) {
 			t.Errorf("the password is in %q", text)
 		}
 	}
-	if err := s.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, s.Stop())
 	files := 0
-	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}

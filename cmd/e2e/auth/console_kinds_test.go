@@ -11,7 +11,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // consoleServer is a seqd process with an admin port.
@@ -25,18 +27,8 @@ const shuffleSecret = "5ec2e75ec2e75ec2e75ec2e75ec2e700"
 
 func startConsole(t *testing.T, dataDir string) *consoleServer {
 	t.Helper()
-	s := &consoleServer{t: t}
-	var err error
-	for _, port := range []*string{&s.admin, &s.peer} {
-		if *port, err = seqdserver.FreePort(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	s.Server, err = seqdserver.Start(seqdserver.Options{DataDir: dataDir, Args: []string{"--cluster-listen", s.peer, "--admin-listen", s.admin}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = s.Close() })
+	s := &consoleServer{t: t, admin: seqdserver.AddrForTest(t), peer: seqdserver.AddrForTest(t)}
+	s.Server = seqdserver.ForTest(t, seqdserver.Options{DataDir: dataDir, Args: []string{"--cluster-listen", s.peer, "--admin-listen", s.admin}})
 	return s
 }
 
@@ -47,9 +39,7 @@ func (s *consoleServer) await(patterns ...string) {
 	s.t.Helper()
 	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		r, err := http.Get("http://" + s.admin + "/console")
-		if err != nil {
-			s.t.Fatal(err)
-		}
+		must.OK(s.t, err)
 		body, err := io.ReadAll(r.Body)
 		_ = r.Body.Close()
 		if err != nil || strings.Contains(string(body), shuffleSecret[:8]) {
@@ -72,6 +62,7 @@ func (s *consoleServer) await(patterns ...string) {
 
 // TestConsoleShowsKinds follows a sequence of each kind through use, a lock wait, a restore and seqd.resume_keys.
 func TestConsoleShowsKinds(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 	s := startConsole(t, "")
 	const label = "SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'values=shuffled secret=" + shuffleSecret + "'"
@@ -88,28 +79,19 @@ func TestConsoleShowsKinds(t *testing.T) {
 	var sessions [2]*pgconn.PgConn
 	for i := range sessions {
 		conn, err := pgconn.Connect(t.Context(), s.DSN())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		defer conn.Close(t.Context())
 		sessions[i] = conn
 	}
-	if err := sessions[0].Exec(t.Context(), "BEGIN; ALTER SEQUENCE orders CACHE 2;"+label).Close(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, sessions[0].Exec(t.Context(), "BEGIN; ALTER SEQUENCE orders CACHE 2;"+label).Close())
 	blocked := sessions[1].Exec(t.Context(), label)
 	s.await("has waited .* SECURITY LABEL .* is blocking it.*SECURITY LABEL")
 	_ = sessions[0].Close(t.Context())
-	if err := blocked.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, blocked.Close())
 
 	backup, restored := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
-	for _, args := range [][]string{{"backup", "--node", s.peer, backup}, {"restore", "--data-dir", restored, backup}} {
-		if out, err := seqdserver.Run(args...); err != nil {
-			t.Fatalf("%v: %v\n%s", args, err, out)
-		}
-	}
+	seqdserver.RunForTest(t, "backup", "--node", s.peer, backup)
+	seqdserver.RunForTest(t, "restore", "--data-dir", restored, backup)
 	s = startConsole(t, restored)
 	s.await("Sequence &lt;i&gt; is suspended Calls", keyed+"Suspended", "Sequence users is suspended without keys")
 	query(t, s.DSN(), "SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys()")

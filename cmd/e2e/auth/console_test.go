@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/protocol/loopback/otheruser"
 )
 
@@ -20,26 +22,17 @@ import (
 // roles that have permission to see other sessions' activity, if they send their password over TLS. Other users get no
 // information.
 func TestConsole(t *testing.T) {
+	testskip.Slow(t, testskip.NeedsRoot)
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "tls")
-	if _, err := seqdserver.Run("cert", "--dir", dir); err != nil {
-		t.Fatal(err)
-	}
+	seqdserver.RunForTest(t, "cert", "--dir", dir)
 	rules := filepath.Join(dir, "pg_hba.conf")
 	text := "host all postgres,believed samehost trust\nhostssl all all all scram-sha-256\n"
-	if err := os.WriteFile(rules, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	port, err := seqdserver.FreePort()
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := seqdserver.Start(seqdserver.Options{Args: []string{"--cluster-listen", "off", "--admin-listen", port,
+	must.OK(t, os.WriteFile(rules, []byte(text), 0o600))
+	port := seqdserver.AddrForTest(t)
+	s := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", "off", "--admin-listen", port,
 		"--hba-file", rules,
 		"--tls-cert", filepath.Join(dir, "server.pem"), "--tls-key", filepath.Join(dir, "server.key")}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = s.Close() })
 	query(t, s.DSN(), `CREATE ROLE watcher LOGIN PASSWORD 'sesame'; GRANT pg_monitor TO watcher;
 CREATE ROLE joe LOGIN PASSWORD 'sesame'; CREATE ROLE believed LOGIN PASSWORD 'sesame'; GRANT pg_monitor TO believed;
 CREATE SEQUENCE "<b>bold</b>"`)
@@ -48,19 +41,16 @@ CREATE SEQUENCE "<b>bold</b>"`)
 	ask := func(url, host, user, password string, other bool) (int, http.Header, string) {
 		t.Helper()
 		var conn net.Conn
+		var err error
 		dial := func() { conn, err = net.Dial("tcp", port) }
 		if other {
 			otheruser.Do(t, dial)
 		} else {
 			dial()
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		r, err := http.NewRequest("GET", url, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		r.Host = host
 		if user != "" {
 			r.SetBasicAuth(user, password)
@@ -68,14 +58,10 @@ CREATE SEQUENCE "<b>bold</b>"`)
 		transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 			DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }}
 		answer, err := transport.RoundTrip(r)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		defer answer.Body.Close()
 		body, err := io.ReadAll(answer.Body)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		return answer.StatusCode, answer.Header, string(body)
 	}
 	const shown = "&lt;b&gt;bold&lt;/b&gt;"

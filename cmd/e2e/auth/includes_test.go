@@ -9,14 +9,15 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestPatternsAndIncludes checks that seqd and PostgreSQL 18 accept the same logins under rules that use regular
 // expressions and include directives.
 func TestPatternsAndIncludes(t *testing.T) {
+	t.Parallel()
 	files := map[string]string{
 		"rules.conf": "include_if_exists missing.conf\ninclude first.conf\ninclude_dir rules.d\nhost all all all trust\n",
 		"first.conf": `host all "/^app_\d{2,3}$" all reject` + "\nhost /^temp /^bo,@names all reject\n",
@@ -30,35 +31,28 @@ func TestPatternsAndIncludes(t *testing.T) {
 		"nested":                  "host all /(?i)^NESTED all reject\n",
 	}
 	dir, err := os.MkdirTemp("", "seqd-rules-") // PostgreSQL may run as another user, who cannot read t.TempDir.
-	check(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	check(t, os.Chmod(dir, 0o755))
+	must.OK(t, os.Chmod(dir, 0o755))
 	for name, content := range files {
 		path := filepath.Join(dir, name)
-		check(t, os.MkdirAll(filepath.Dir(path), 0o755))
-		check(t, os.WriteFile(path, []byte(content), 0o644))
+		must.OK(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		must.OK(t, os.WriteFile(path, []byte(content), 0o644))
 	}
 	rules := filepath.Join(dir, "rules.conf")
 	t.Run("seqd", func(t *testing.T) {
-		s, err := seqdserver.Start(seqdserver.Options{Args: []string{"--cluster-listen", "off", "--hba-file", rules}})
-		check(t, err)
-		t.Cleanup(func() { _ = s.Close() })
-		_, port := s.HostPort()
-		checkLogins(t, port)
+		s := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", "off", "--hba-file", rules}})
+		checkLogins(t, s.Port())
 	})
 	t.Run("PostgreSQL 18", func(t *testing.T) {
-		bin, err := pgserver.Find18("../../..")
-		if err != nil {
-			testskip.Missing(t, testskip.Clients, err)
-		}
-		s := pgserver.ForTest(t, pgserver.Options{Bin: bin, Settings: map[string]string{"hba_file": rules}})
-		checkLogins(t, fmt.Sprint(s.Port))
+		s := pgserver.ForTest(t, pgserver.Options{Bin: pgserver.Require18(t), Settings: map[string]string{"hba_file": rules}})
+		checkLogins(t, s.Port)
 	})
 }
 
-func checkLogins(t *testing.T, port string) {
+func checkLogins(t *testing.T, port int) {
 	dsn := func(user, database string) string {
-		return fmt.Sprintf("host=127.0.0.1 port=%s user=%s dbname=%s sslmode=disable", port, user, database)
+		return fmt.Sprintf("host=127.0.0.1 port=%d user=%s dbname=%s sslmode=disable", port, user, database)
 	}
 	for _, user := range []string{"app_1", "app_12", "bob", "ann", "early", "late", "nested"} {
 		query(t, dsn("postgres", "postgres"), "CREATE USER "+user)
@@ -79,12 +73,5 @@ func checkLogins(t *testing.T, port string) {
 		if c.accepted && err != nil || !c.accepted && !rejected {
 			t.Errorf("%+v: unexpected login result: %v", c, err)
 		}
-	}
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

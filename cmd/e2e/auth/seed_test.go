@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -44,6 +46,8 @@ SELECT current_database(), session_user;
 // output must match at every step. The program must get 42501 (insufficient_privilege) before the GRANT, and a value
 // after it.
 func TestSeedPermissionDenied(t *testing.T) {
+	testskip.Slow(t, testskip.NeedsProgram)
+	t.Parallel()
 	if err := runs("node", "-e", "require('pg')")(); err != nil {
 		testskip.Missing(t, testskip.Clients, err)
 	}
@@ -52,15 +56,11 @@ func TestSeedPermissionDenied(t *testing.T) {
 	for _, j := range []*judged{pg, seqd} {
 		j.rules(t, "host all postgres all trust\nhost all all all scram-sha-256")
 		host, port, err := net.SplitHostPort(j.addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		psql := func(script string) string {
 			file := filepath.Join(t.TempDir(), "script.sql")
-			if err := os.WriteFile(file, []byte(script), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			cmd := exec.Command("psql", "-X", "-a", "-w", "-h", host, "-p", port, "-U", "postgres", "-f", file)
+			must.OK(t, os.WriteFile(file, []byte(script), 0o600))
+			cmd := exec.Command(pgserver.Program(t, "psql"), "-X", "-a", "-w", "-h", host, "-p", port, "-U", "postgres", "-f", file)
 			cmd.Env = clientEnv()
 			out, err := cmd.CombinedOutput()
 			if err != nil {

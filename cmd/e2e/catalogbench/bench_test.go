@@ -2,6 +2,7 @@ package catalogbench
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,8 +15,10 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // target is the highest acceptable ratio of seqd's CPU time to PostgreSQL's.
@@ -23,10 +26,7 @@ const target = 5
 
 const queriesFile = "../../../engine/sql/query/testdata/catalog_queries.txt"
 
-func TestMain(m *testing.M) {
-	defer seqdserver.CleanUp()
-	m.Run()
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 // server is a connection, and the process that runs its statements.
 type server struct {
@@ -37,9 +37,7 @@ type server struct {
 
 func connect(t *testing.T, dsn string) *server {
 	conn, err := pgconn.Connect(t.Context(), dsn)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { _ = conn.Conn().Close() })
 	return &server{T: t, conn: conn, pid: int(conn.PID())}
 }
@@ -57,7 +55,7 @@ func (s *server) exec(sql string) [][][]byte {
 func (s *server) cpu() (total time.Duration) {
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", s.pid))
 	if len(files) == 0 {
-		s.Skip("SKIPPED: measuring CPU time requires Linux with /proc/PID/schedstat")
+		testskip.Missing(s, testskip.Clients, errors.New("measuring CPU time requires Linux with /proc/PID/schedstat"))
 	}
 	for _, name := range files {
 		var used time.Duration
@@ -107,9 +105,7 @@ func (s *server) measure(sql string) (ms float64, rows int) {
 // readQueries returns the client, name, growth and SQL of each selected query.
 func readQueries(t *testing.T) (queries [][]string) {
 	data, err := os.ReadFile(queriesFile)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	selected := regexp.MustCompile(os.Getenv("BENCH_QUERIES"))
 	for line := range strings.Lines(string(data)) {
 		if q := strings.SplitN(line, " | ", 4); !strings.HasPrefix(line, "#") && selected.MatchString(q[0]+" "+q[1]) {
@@ -129,11 +125,7 @@ func TestBenchCatalogs(t *testing.T) {
 		"jit": "off", "max_parallel_workers_per_gather": "0", "autovacuum": "off", "max_locks_per_transaction": "1024",
 		"shared_buffers": "256MB",
 	}}).DSN("postgres"))
-	process, err := seqdserver.Start(seqdserver.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = process.Close() })
+	process := seqdserver.ForTest(t, seqdserver.Options{})
 	seqd := connect(t, process.DSN())
 	seqd.pid = process.PID()
 	queries, created := readQueries(t), 0

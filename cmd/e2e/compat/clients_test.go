@@ -1,13 +1,18 @@
 package compat
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
 )
 
 // client is a program that uses a server and prints the results.
@@ -21,7 +26,6 @@ type client struct {
 	through func(t *testing.T, on server) server
 	env     []string
 	local   string // Name prefix of a PostgreSQL database from which the client accesses the server.
-	fast    bool   // Whether the client also runs with go test -short.
 	notes   string // Remarks for the table in docs/compatibility.md.
 }
 
@@ -62,32 +66,31 @@ func goModule(module string) []string {
 	return []string{"go", "list", "-m", "-f", "{{.Version}}", module}
 }
 
-var goPrograms struct {
-	once sync.Once
-	dir  string
-	err  error
+// goPrograms builds the programs in testdata/go. That directory is a separate module, so that the dependencies of these
+// clients do not become dependencies of seqd.
+var goPrograms = sync.OnceValues(func() (string, error) {
+	files, _ := filepath.Glob(filepath.Join(goModules, "*", "*.go"))
+	sources, err := contents(append(files, filepath.Join(goModules, "go.mod"))...)
+	if err != nil {
+		return "", err
+	}
+	return seqdserver.Cached("go-clients", runtime.Version()+sources, func(dir string) error { return goBuild(dir, "./...") })
+})
+
+// contents concatenates files. Reading them also makes go test's cache depend on them.
+func contents(files ...string) (all string, err error) {
+	for _, file := range files {
+		text, failed := os.ReadFile(file)
+		all, err = all+string(text), errors.Join(err, failed)
+	}
+	return all, err
 }
 
-// goProgram builds the programs in testdata/go. That directory is a separate module, so that the dependencies of these
-// clients do not become dependencies of seqd.
 func goProgram(name string) func(*testing.T) []string {
 	return func(t *testing.T) []string {
-		goPrograms.once.Do(func() {
-			files, _ := filepath.Glob(filepath.Join(goModules, "*", "*.go"))
-			for _, f := range append(files, filepath.Join(goModules, "go.sum")) {
-				if _, goPrograms.err = os.ReadFile(f); goPrograms.err != nil {
-					return
-				}
-			}
-			if goPrograms.dir, goPrograms.err = os.MkdirTemp("", "seqd-clients-"); goPrograms.err != nil {
-				return
-			}
-			goPrograms.err = goBuild(goPrograms.dir, "./...")
-		})
-		if goPrograms.err != nil {
-			t.Fatal(goPrograms.err)
-		}
-		return []string{filepath.Join(goPrograms.dir, name)}
+		dir, err := goPrograms()
+		must.OK(t, err)
+		return []string{filepath.Join(dir, name)}
 	}
 }
 
@@ -104,20 +107,27 @@ func goBuild(output string, packages ...string) error {
 // javaProgram compiles a Java program.
 func javaProgram(name, classPath string, options ...string) func(*testing.T) []string {
 	return func(t *testing.T) []string {
-		dir := t.TempDir()
-		compileJava(t, dir, classPath, script(name+".java")(t)...)
+		source := script(name + ".java")(t)[0]
+		text, err := contents(source)
+		must.OK(t, err)
+		compiler, err := exec.LookPath("javac")
+		must.OK(t, err)
+		compiler, err = filepath.EvalSymlinks(compiler) // The path names the version of the JDK.
+		must.OK(t, err)
+		dir, err := seqdserver.Cached(name, compiler+classPath+text, func(dir string) error { return compileJava(dir, classPath, source) })
+		must.OK(t, err)
 		return java(name, classPath+":"+dir, options...)
 	}
 }
 
 // compileJava compiles Java sources. Like the function java, it disables the JVM's optimizing compiler and its garbage
 // collector threads, which only slow down a short-lived program.
-func compileJava(t *testing.T, dir, classPath string, sources ...string) {
-	t.Helper()
+func compileJava(dir, classPath string, sources ...string) error {
 	line := append([]string{"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-nowarn", "-proc:none", "-cp", classPath, "-d", dir}, sources...)
 	if out, err := exec.Command("javac", line...).CombinedOutput(); err != nil {
-		t.Fatalf("javac: %v\n%s", err, out)
+		return fmt.Errorf("javac: %w\n%s", err, out)
 	}
+	return nil
 }
 
 func java(name, classPath string, options ...string) []string {
@@ -144,34 +154,34 @@ var clients = []client{
 	{name: "GORM", version: goModule("gorm.io/gorm"), command: goProgram("gorm")},
 	{name: "bun", version: goModule("github.com/uptrace/bun"), command: goProgram("bun")},
 	{name: "goose, golang-migrate", version: goModule("github.com/pressly/goose/v3"), command: goProgram("migrate"), notes: "The version shown is that of goose."},
-	{name: "psycopg2", version: python3("psycopg2"), command: script(python, "psycopg2_client.py"), fast: true},
-	{name: "psycopg 3", version: python3("psycopg"), command: script(python, "psycopg3_client.py"), fast: true},
-	{name: "asyncpg", version: python3("asyncpg"), command: script(python, "asyncpg_client.py"), fast: true, notes: otherTypes},
-	{name: "pg8000", version: python3("pg8000"), command: script(python, "pg8000_client.py"), fast: true, notes: "The test ignores the error fields that name the server's source file, line and routine."},
+	{name: "psycopg2", version: python3("psycopg2"), command: script(python, "psycopg2_client.py")},
+	{name: "psycopg 3", version: python3("psycopg"), command: script(python, "psycopg3_client.py")},
+	{name: "asyncpg", version: python3("asyncpg"), command: script(python, "asyncpg_client.py"), notes: otherTypes},
+	{name: "pg8000", version: python3("pg8000"), command: script(python, "pg8000_client.py"), notes: "The test ignores the error fields that name the server's source file, line and routine."},
 	{name: "SQLAlchemy", version: python3("SQLAlchemy"), command: script(python, "sqlalchemy_client.py")},
 	{name: "Alembic", version: python3("alembic"), command: script(python, "alembic_client.py")},
 	{name: "Django", version: python3("Django"), command: script(python, "django_client.py")},
 	{name: "Django migrate", version: python3("Django"), command: script(python, "django_migrate.py")},
 	{name: "JDBC", version: debian("libpostgresql-jdbc-java"), command: javaProgram("Jdbc", jdbc), notes: "Six combinations of options are tested, as are the queries that Hibernate 5 and 6 send."},
 	{name: "Hibernate", version: debian("libhibernate3-java"), command: javaProgram("Hibernate", hibernateJars(), hibernateOpens)},
-	{name: "node-postgres", version: npm("pg"), command: script("node", "pg_client.js"), fast: true, notes: otherTypes},
-	{name: "postgres.js", version: npm("postgres"), command: script("node", "postgresjs_client.js"), fast: true},
+	{name: "node-postgres", version: npm("pg"), command: script("node", "pg_client.js"), notes: otherTypes},
+	{name: "postgres.js", version: npm("postgres"), command: script("node", "postgresjs_client.js")},
 	{name: "knex", version: npm("knex"), command: script("node", "knex_client.js")},
 	{name: "node-pg-migrate", version: npm("node-pg-migrate"), command: script("node", "pg_migrate.js")},
 	{name: "Sequelize", version: npm("sequelize"), command: script("node", "sequelize_client.js")},
 	{name: "TypeORM", version: npm("typeorm"), command: script("node", "typeorm_client.js")},
-	{name: "DBD::Pg", version: []string{"perl", "-MDBD::Pg", "-e", "print $DBD::Pg::VERSION"}, command: script("perl", "dbd_pg.pl"), fast: true},
+	{name: "DBD::Pg", version: []string{"perl", "-MDBD::Pg", "-e", "print $DBD::Pg::VERSION"}, command: script("perl", "dbd_pg.pl")},
 	{name: "ruby-pg", version: debian("ruby-pg"), command: script("ruby", "ruby_pg.rb")},
 	{name: "ActiveRecord", version: debian("ruby-activerecord"), command: script("ruby", "activerecord.rb")},
 	{name: "ActiveRecord migrations", version: debian("ruby-activerecord"), command: script("ruby", "activerecord_migrate.rb")},
 	{name: "Sequel", version: debian("ruby-sequel"), command: script("ruby", "sequel.rb")},
-	{name: "PHP PDO and pgsql", version: []string{"php", "-r", "echo phpversion('pdo_pgsql');"}, command: script("php", "pdo.php"), fast: true},
+	{name: "PHP PDO and pgsql", version: []string{"php", "-r", "echo phpversion('pdo_pgsql');"}, command: script("php", "pdo.php")},
 	{name: "pgcli", version: python3("pgcli"), command: script(python, "pgcli_client.py"), notes: "pgcli's casing_file option, which capitalizes completions, is not tested."},
 	{name: "PgBouncer, pool_mode=session", version: []string{"pgbouncer", "--version"}, command: goProgram("proxy"), through: pgbouncer("session"), env: []string{"PROXY=session"}},
 	{name: "PgBouncer, pool_mode=transaction", version: []string{"pgbouncer", "--version"}, command: goProgram("proxy"), through: pgbouncer("transaction"), env: []string{"PROXY=transaction"}},
 	{name: "HAProxy, option pgsql-check", version: []string{"haproxy", "-v"}, command: goProgram("proxy"), through: haproxy, env: []string{"PROXY=tcp"}},
-	{name: "pg_isready", version: []string{"pg_isready", "--version"}, command: func(*testing.T) []string { return []string{"sh", "-c", "echo '# ready'; pg_isready; echo $?"} }, fast: true},
-	{name: "postgres_exporter", version: debian("prometheus-postgres-exporter"), command: script("sh", "exporter.sh"), fast: true, notes: "This is the Prometheus exporter."},
+	{name: "pg_isready", version: []string{"pg_isready", "--version"}, command: func(*testing.T) []string { return []string{"sh", "-c", "echo '# ready'; pg_isready; echo $?"} }},
+	{name: "postgres_exporter", version: debian("prometheus-postgres-exporter"), command: script("sh", "exporter.sh"), notes: "This is the Prometheus exporter."},
 	{name: "check_postgres", version: debian("check-postgres"), command: script("sh", "check_postgres.sh")},
 	{name: "postgres_fdw and dblink", version: []string{"psql", "--version"}, command: foreign, local: "foreign_", notes: "The extensions run in PostgreSQL 15 and connect to seqd."},
 }

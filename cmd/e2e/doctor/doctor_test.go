@@ -17,6 +17,8 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
+func TestMain(m *testing.M) { seqdserver.Main(m) }
+
 // planted creates one fault of each kind, in unusual places. An SQL comment marks each fault with the expected finding.
 const planted = `
 CREATE SCHEMA "My App";
@@ -104,6 +106,7 @@ CREATE TABLE busy (id bigserial PRIMARY KEY, n int);
 // TestPlantedFaults checks that seqd doctor finds exactly the planted faults while other sessions insert rows. A fixed
 // fault must not return, and no insert may fail during the test.
 func TestPlantedFaults(t *testing.T) {
+	t.Parallel()
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	conn := pgserver.Connect(t, pg.DSN("postgres"))
 	if _, err := conn.Exec(t.Context(), planted+healthy); err != nil {
@@ -157,6 +160,7 @@ func TestPlantedFaults(t *testing.T) {
 // with findings. An object that is locked, or that the role has no permission to read, is named but produces no
 // finding. A GRANT that grants no privileges does not count as a fix.
 func TestObstacles(t *testing.T) {
+	t.Parallel()
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	for dsn, want := range map[string]string{
 		pg.DSN("nosuch"): `FATAL: database "nosuch" does not exist (SQLSTATE 3D000)`,
@@ -167,14 +171,14 @@ func TestObstacles(t *testing.T) {
 		}
 	}
 	conn := pgserver.Connect(t, pg.DSN("postgres"))
-	must(t, conn, `CREATE TABLE a (id serial PRIMARY KEY); CREATE TABLE b (id serial PRIMARY KEY); CREATE VIEW v AS SELECT * FROM a;
+	execute(t, conn, `CREATE TABLE a (id serial PRIMARY KEY); CREATE TABLE b (id serial PRIMARY KEY); CREATE VIEW v AS SELECT * FROM a;
 CREATE ROLE clerk LOGIN; CREATE ROLE reader LOGIN IN ROLE pg_read_all_data; GRANT INSERT ON b TO clerk`)
-	must(t, conn, "BEGIN; LOCK a")
+	execute(t, conn, "BEGIN; LOCK a")
 	out, exit := run(t, "doctor", "--skip", "denied", pg.DSN("postgres"))
 	if exit != 2 || !strings.Contains(out, "no findings") || !strings.Contains(out, "public.a.id: the table is locked by another session") {
 		t.Errorf("exit code %d:\n%s", exit, out)
 	}
-	must(t, conn, "ROLLBACK")
+	execute(t, conn, "ROLLBACK")
 	for user, want := range map[string]string{
 		"clerk":  "public.a_id_seq: permission denied for sequence a_id_seq (SQLSTATE 42501)",
 		"reader": `no privileges were granted for "b_id_seq"`,

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,8 +15,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/bouncer"
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/e2e/harness/testskip"
 )
 
 // migrationsEnv sets the number of migrations in TestMigrations.
@@ -27,6 +27,7 @@ const migrationsEnv = "SEQD_FEED_MIGRATIONS"
 // reaches the second database only after the first has used up some blocks. No insert may fail, and no ID may appear
 // in both databases.
 func TestMigrations(t *testing.T) {
+	t.Parallel()
 	seed, err := strconv.ParseUint(os.Getenv(seedEnv), 10, 64)
 	if err != nil {
 		seed = rand.Uint64()
@@ -121,16 +122,7 @@ func newPair(t *testing.T, all []*server, route string) *pair {
 }
 
 func throughBouncer(t *testing.T, b base) string {
-	if _, err := exec.LookPath("pgbouncer"); err != nil {
-		testskip.Missing(t, testskip.Clients, err)
-	}
-	_, port, _ := strings.Cut(b.Addr(), ":")
-	number, _ := strconv.Atoi(port)
-	pool, err := bouncer.Start(number, "transaction", 2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = pool.Close() })
+	pool := bouncer.ForTest(t, b.Port, "transaction", 2)
 	return fmt.Sprintf("host=127.0.0.1 port=%d user=postgres dbname=%s", pool.Port, b.name)
 }
 
@@ -176,9 +168,7 @@ func (p *pair) sequence(i int) string {
 // fed and has about a fifth of a block left. A batch is smaller than that, as the documentation requires.
 func (p *pair) insertBatches(i, batches int) {
 	conn, err := pgconn.Connect(p.t.Context(), p.bases[i].dsn())
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	must.OK(p.t, err)
 	defer conn.Close(context.Background())
 	query := fmt.Sprintf(`SELECT FROM pg_sequence, %[1]s WHERE seqrelid = '%[1]s'::regclass
 		AND obj_description(seqrelid) LIKE '%%seqd feed%%' AND (seqmax - last_value) / seqincrement >= 590`, p.sequence(i))
@@ -223,27 +213,23 @@ func (p *pair) migrate(number int, m migration, first int) {
 
 // loseSeqd resets seqd to an empty state, which is the worst case of a restore from an old backup.
 func (p *pair) loseSeqd() {
-	if err := p.feeder.kill9(); err != nil {
-		p.t.Fatal(err)
-	}
+	must.OK(p.t, p.feeder.kill9())
 	run(p.t, p.source.DSN(), "DROP SCHEMA seqd_feed, public CASCADE; CREATE SCHEMA public")
 	// The running feeder does not know the copies that dump has made, so nothing remembers their blocks.
 	p.mark.Lock()
 	maps.DeleteFunc(p.owner, func(_ string, database int) bool { return database == len(p.bases) })
 	p.mark.Unlock()
-	if err := p.feeder.start(); err != nil {
-		p.t.Fatal(err)
-	}
+	must.OK(p.t, p.feeder.start())
 }
 
 // dump takes a dump of the first database, restores it into a new database, and feeds that copy once. The copy's
 // IDs must differ from those of both databases.
 func (p *pair) dump() {
 	clone := emptyBase(p.t, p.bases[0].server, fmt.Sprint("copy", rand.Uint32()))
-	script := `pg_dump -t "$1" "$2" | psql -Xq -v ON_ERROR_STOP=1 "$3"`
-	if out, err := exec.Command("bash", "-o", "pipefail", "-c", script, "-", p.tables[0], p.bases[0].dsn(), clone.dsn()).CombinedOutput(); err != nil {
-		p.t.Fatalf("%v\n%s", err, out)
-	}
+	dump, err := pgserver.Run(p.t, "", "pg_dump", "-t", p.tables[0], p.bases[0].dsn())
+	must.OK(p.t, err)
+	_, err = pgserver.Run(p.t, dump, "psql", "-Xq", "-v", "ON_ERROR_STOP=1", clone.dsn())
+	must.OK(p.t, err)
 	once(p.t, []string{"feed", "--every", "20ms", "--block", "3000", "--from", p.source.DSN(), "--to", clone.dsn()})
 	id := run(p.t, clone.dsn(), "INSERT INTO "+p.tables[0]+" DEFAULT VALUES RETURNING id")
 	p.mark.Lock()
@@ -257,14 +243,10 @@ func (p *pair) dump() {
 // finish detaches both databases, and checks that their sequences have the default bounds of their type again.
 func (p *pair) finish() {
 	p.stop()
-	if err := p.feeder.kill9(); err != nil {
-		p.t.Fatal(err)
-	}
+	must.OK(p.t, p.feeder.kill9())
 	for i, b := range p.bases {
 		awaitNoFeeder(p.t, b)
-		if _, err := seqdserver.Run("return", "--to", b.dsn()); err != nil {
-			p.t.Fatal(err)
-		}
+		seqdserver.RunForTest(p.t, "return", "--to", b.dsn())
 		if got := run(p.t, b.dsn(), "SELECT seqmin || ' ' || seqmax FROM pg_sequence WHERE seqrelid = '"+p.sequence(i)+"'::regclass"); got != "1 9223372036854775807" {
 			p.t.Errorf("database %d: the bounds after seqd return are %s, want the defaults", i, got)
 		}

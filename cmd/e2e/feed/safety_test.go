@@ -11,17 +11,13 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
 func startSource(t *testing.T) *seqdserver.Server {
 	t.Helper()
-	source, err := seqdserver.Start(seqdserver.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = source.Close() })
-	return source
+	return seqdserver.ForTest(t, seqdserver.Options{})
 }
 
 func emptyBase(t *testing.T, s *server, name string) base {
@@ -34,9 +30,7 @@ func emptyBase(t *testing.T, s *server, name string) base {
 func startFeeder(t *testing.T, args []string) *feeder {
 	t.Helper()
 	f := &feeder{args: args}
-	if err := f.start(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, f.start())
 	t.Cleanup(func() { _ = f.kill9() })
 	return f
 }
@@ -44,12 +38,7 @@ func startFeeder(t *testing.T, args []string) *feeder {
 // await polls until a query returns true.
 func await(t *testing.T, b base, query string) {
 	t.Helper()
-	for range seqdserver.Attempts() {
-		if run(t, b.dsn(), query) == "t" {
-			return
-		}
-	}
-	t.Fatalf("%s: timed out waiting for this query to return true: %s", b.name, query)
+	seqdserver.Eventually(t, "this query returns true in "+b.name+": "+query, func() bool { return run(t, b.dsn(), query) == "t" })
 }
 
 // awaitNoFeeder waits until the server has noticed that a killed feeder is gone.
@@ -88,6 +77,7 @@ func twoBases(t *testing.T, name, schema string) (a, b base, args []string) {
 }
 
 func TestFailedFirstRunChangesNothing(t *testing.T) {
+	t.Parallel()
 	a, b, args := twoBases(t, "unchanged", "CREATE TABLE one (id serial PRIMARY KEY); CREATE TABLE two (id serial PRIMARY KEY)")
 	before := definitions(t, a, b)
 	fails(t, slices.Concat(args, []string{"--except", "misspelled"}), `"misspelled"`)
@@ -106,6 +96,7 @@ func TestFailedFirstRunChangesNothing(t *testing.T) {
 }
 
 func TestSelection(t *testing.T) {
+	t.Parallel()
 	a, b, args := twoBases(t, "selection", `CREATE TABLE plain (id serial PRIMARY KEY); CREATE TABLE invoices (id serial PRIMARY KEY);
 		CREATE TABLE kinds (id smallserial PRIMARY KEY); CREATE SEQUENCE short MAXVALUE 400;
 		CREATE TABLE customers (id serial PRIMARY KEY); CREATE TABLE rentals (customer smallint REFERENCES customers);
@@ -135,20 +126,16 @@ func TestSelection(t *testing.T) {
 
 // TestBlockedSequence checks that a forgotten transaction delays only its own sequence, and that the failure shows.
 func TestBlockedSequence(t *testing.T) {
+	t.Parallel()
 	a, b, args := twoBases(t, "blocked", "CREATE SEQUENCE held; CREATE SEQUENCE free")
 	once(t, args)
 	forgotten, err := pgconn.Connect(t.Context(), a.dsn()+"&application_name=importer")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer forgotten.Close(context.Background())
 	if _, err := forgotten.Exec(t.Context(), "BEGIN; SELECT setval('held', 280)").ReadAll(); err != nil {
 		t.Fatal(err)
 	}
-	address, err := seqdserver.FreePort()
-	if err != nil {
-		t.Fatal(err)
-	}
+	address := seqdserver.AddrForTest(t)
 	f := startFeeder(t, append(args, "--metrics", address))
 	awaitMetric(t, address, fmt.Sprintf(`seqd_feed_sequence_failing{database="blocked on %s",sequence="public.held"} 1`, a.Addr()))
 	awaitMetric(t, address, "seqd_feed_healthy 0")
@@ -183,6 +170,7 @@ func awaitMetric(t *testing.T, address, line string) {
 }
 
 func TestTableWrittenBeforeItIsFed(t *testing.T) {
+	t.Parallel()
 	a, b, args := twoBases(t, "early", "CREATE SEQUENCE old")
 	once(t, args)
 	run(t, a.dsn(), "CREATE TABLE new (id serial PRIMARY KEY); INSERT INTO new SELECT FROM generate_series(1, 500)")
@@ -200,6 +188,7 @@ func TestTableWrittenBeforeItIsFed(t *testing.T) {
 // TestTableRebuiltBetweenPolls replaces a table with a copy, so that no sequence has the comment in which seqd feed
 // recorded the copy's block. The names contain a line break.
 func TestTableRebuiltBetweenPolls(t *testing.T) {
+	t.Parallel()
 	_, b, args := twoBases(t, "rebuilt", "CREATE TABLE \"t\n\" (id bigint GENERATED ALWAYS AS IDENTITY)")
 	once(t, args)
 	run(t, b.dsn(), "CREATE TABLE u (LIKE \"t\n\" INCLUDING ALL); DROP TABLE \"t\n\"")
@@ -207,15 +196,14 @@ func TestTableRebuiltBetweenPolls(t *testing.T) {
 	if got := run(t, b.dsn(), "COMMENT ON SEQUENCE u_id_seq IS NULL; SELECT nextval('u_id_seq')"); got != "601" {
 		t.Errorf("the copy continues at %s, want 601", got)
 	}
-	if _, err := seqdserver.Run("return", "--from", args[slices.Index(args, "--from")+1], "--to", b.dsn()); err != nil {
-		t.Fatal(err)
-	}
+	seqdserver.RunForTest(t, "return", "--from", args[slices.Index(args, "--from")+1], "--to", b.dsn())
 	if got := definitions(t, b); got != "u_id_seq 1 9223372036854775807\n" {
 		t.Errorf("wrong sequence definition after seqd return: %s", got)
 	}
 }
 
 func TestOverlappingShardsAreRejected(t *testing.T) {
+	t.Parallel()
 	a, b, args := twoBases(t, "shards", "CREATE SEQUENCE s")
 	once(t, args)
 	from := args[slices.Index(args, "--from")+1]
@@ -239,6 +227,7 @@ func TestOverlappingShardsAreRejected(t *testing.T) {
 // TestOutliersDoNotStarveAFedSequence checks two sources of very large values: a placeholder row that a copy of the
 // database contains, and a wider sequence in a database that joins later.
 func TestOutliersDoNotStarveAFedSequence(t *testing.T) {
+	t.Parallel()
 	a, source := emptyBase(t, servers(t)[0], "narrow"), startSource(t)
 	run(t, a.dsn(), "CREATE TABLE t (id serial PRIMARY KEY)")
 	once(t, feedArgs(source.DSN(), a))
@@ -257,6 +246,7 @@ func TestOutliersDoNotStarveAFedSequence(t *testing.T) {
 // TestOverlapIsRepaired feeds two databases from different seqd servers, which has the same effect as a restore of
 // seqd between their first blocks.
 func TestOverlapIsRepaired(t *testing.T) {
+	t.Parallel()
 	a, b, args := twoBases(t, "overlap", "CREATE SEQUENCE s")
 	for _, each := range []base{a, b} {
 		once(t, feedArgs(startSource(t).DSN(), each))
@@ -271,6 +261,7 @@ func TestOverlapIsRepaired(t *testing.T) {
 // TestFormatVersion1 takes over and detaches a sequence that release 0.3.0 has fed, and that was renamed and widened
 // since. The statements are those that the release runs.
 func TestFormatVersion1(t *testing.T) {
+	t.Parallel()
 	a, source := emptyBase(t, servers(t)[0], "released"), startSource(t)
 	server := run(t, a.dsn(), `SELECT concat_ws('/', extract(epoch FROM pg_postmaster_start_time()),
 		(SELECT oid FROM pg_database WHERE datname = current_database()), system_identifier) FROM pg_control_system()`)
@@ -288,9 +279,7 @@ func TestFormatVersion1(t *testing.T) {
 	}
 	run(t, a.dsn(), "SELECT setval('u', 300)")
 	once(t, args)
-	if _, err := seqdserver.Run("return", "--to", a.dsn()); err != nil {
-		t.Fatal(err)
-	}
+	seqdserver.RunForTest(t, "return", "--to", a.dsn())
 	if got := definitions(t, a) + run(t, a.dsn(), "SELECT nextval('u')"); got != "u 1 9223372036854775807 mine\n5001" {
 		t.Errorf("wrong sequence definition or next value after seqd return: %s", got)
 	}

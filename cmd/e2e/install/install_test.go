@@ -6,15 +6,12 @@ import (
 	"syscall"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	seqdserver.CleanUp()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 // freshEnv is the environment variable that names a Debian root file system. If it is set, the .deb is installed there
 // instead of on a copy of this machine's. make packages-check creates such a file system.
@@ -27,19 +24,18 @@ func TestMakeInstall(t *testing.T) {
 	shared := t.TempDir()
 	m := newMachine(t, "/", ownNetwork, mount{shared, "/mnt"})
 	clone := filepath.Join(shared, "seqd")
-	build(t, "git", "clone", "--quiet", "file://"+repository(t), clone)
+	build(t, "git", "clone", "--quiet", "--shared", repository(t), clone)
 	if os.Getenv(freshEnv) == "" {
-		bin, err := seqdserver.Binary()
-		must(t, err)
+		bin := seqdserver.BinaryForTest(t)
 		program, err := os.ReadFile(bin)
-		must(t, err)
-		must(t, os.Mkdir(filepath.Join(clone, "bin"), 0o755))
-		must(t, os.WriteFile(filepath.Join(clone, "bin", "seqd"), program, 0o755))
+		must.OK(t, err)
+		must.OK(t, os.Mkdir(filepath.Join(clone, "bin"), 0o755))
+		must.OK(t, os.WriteFile(filepath.Join(clone, "bin", "seqd"), program, 0o755))
 	}
 	build(t, "make", "-C", clone, "install", "DESTDIR="+filepath.Join(shared, "installed"))
 	m.run(t, "cp", "-r", "/mnt/installed/usr/local/.", "/usr/local")
 	p, ready, err := proc.StartSeqd(m.command(0, "seqd", "--data-dir", "/var/tmp/seqd"))
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = end(p, syscall.SIGKILL) })
 	select {
 	case <-ready:

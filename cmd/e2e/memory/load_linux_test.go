@@ -14,7 +14,9 @@ import (
 
 	"seqd/cmd/e2e/harness/memorylimit"
 	"seqd/cmd/e2e/harness/memoryload"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // variable returns the parsed value of an environment variable, or of its default.
@@ -27,6 +29,7 @@ func variable[T any](t *testing.T, name, byDefault string, parse func(string) (T
 }
 
 func TestLoginsCannotExhaustMemory(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	limit := int64(variable(t, "SEQD_MEMORY_MIB", "384", strconv.Atoi)) << 20
 	opts := memoryload.Options{
 		Connections: 50, MinShortages: 20,
@@ -34,33 +37,23 @@ func TestLoginsCannotExhaustMemory(t *testing.T) {
 		Seed:     uint64(variable(t, "SEQD_MEMORY_SEED", "1", strconv.Atoi)),
 	}
 	log, err := os.Create(filepath.Join(t.TempDir(), "server.log"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer log.Close()
 	server, err := memorylimit.Start(limit, seqdserver.Options{Log: log, Args: []string{"--table-memory", fmt.Sprint(limit / 16)}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer server.Close()
 	if server.NoCgroup != nil {
 		fmt.Fprintf(os.Stderr, "\n*** NOTE: %s uses a watchdog instead of a cgroup: %v ***\n\n", t.Name(), server.NoCgroup)
 	}
 	opts.Addr = server.Addr()
 	r, err := memoryload.Run(t.Context(), opts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Logf("peak %d of %d MiB; %d rejected, %d terminated; %d nextval calls, p99 %v, max %v",
 		server.Peak()>>20, limit>>20, r.Rejected, r.Terminated, r.Calls, r.P99, r.Max)
 	for _, kind := range slices.Sorted(maps.Keys(r.Steps)) {
 		t.Logf("%s: %v", kind, r.Steps[kind])
 	}
-	select {
-	case <-server.Done():
-		t.Fatalf("the server has exited or was killed:\n%s", server.Tail())
-	default:
-	}
+	must.OK(t, server.CheckRunning())
 	if r.BystanderErr != nil {
 		t.Errorf("the bystander session failed: %v\n%s", r.BystanderErr, server.Tail())
 	}
@@ -68,9 +61,7 @@ func TestLoginsCannotExhaustMemory(t *testing.T) {
 		t.Error(e)
 	}
 	text, err := os.ReadFile(log.Name())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Logf("%d sessions shed, %d of them because the heap was full",
 		bytes.Count(text, []byte("to free memory")), bytes.Count(text, []byte("heap_full=true")))
 	if _, after, found := bytes.Cut(text, []byte("panic in a")); found {

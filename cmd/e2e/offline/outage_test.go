@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -49,7 +50,7 @@ func (l ledger) allocate(c client) {
 				return err
 			})
 		}
-		must(c.t, c.SendBatch(c.t.Context(), batch).Close())
+		must.OK(c.t, c.SendBatch(c.t.Context(), batch).Close())
 	}
 	if len(c.notices) > 0 {
 		c.t.Fatalf("unexpected notice: %+v", <-c.notices)
@@ -62,18 +63,18 @@ func asApplication(config *pgx.ConnConfig) { config.User, config.Password = "app
 func checkOutage(t *testing.T, dsn string, seen ledger) {
 	t.Helper()
 	probe := connect(t, dsn)
-	eventually(t, "the node warns that it is not current", func() bool {
+	seqdserver.Eventually(t, "the node warns that it is not current", func() bool {
 		probe.exec("SELECT 'plain'::regclass")
 		return len(probe.notices) > 0
 	})
 	app, err := dial(t, dsn, asApplication)
-	must(t, err)
+	must.OK(t, err)
 	seen.allocate(app)
 	app.exec("DISCARD ALL")
 	_, err = dial(t, dsn, asApplication)
 	wantError(t, "login above the connection limit", err, "53300")
-	must(t, app.Close(t.Context()))
-	eventually(t, "the closed session has left", func() bool {
+	must.OK(t, app.Close(t.Context()))
+	seqdserver.Eventually(t, "the closed session has left", func() bool {
 		return probe.values("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'")[0] == 0
 	})
 
@@ -81,7 +82,7 @@ func checkOutage(t *testing.T, dsn string, seen ledger) {
 	for _, sql := range []string{"SELECT nextval('strict')", "SELECT setval('plain', 1)"} {
 		wantError(t, sql, probe.try(sql), "57014")
 	}
-	eventually(t, "the short lease expires", func() bool { return probe.try("SELECT nextval('short')") != nil })
+	seqdserver.Eventually(t, "the short lease expires", func() bool { return probe.try("SELECT nextval('short')") != nil })
 	wantError(t, "nextval after the period", probe.try("SELECT nextval('short')"), "57014")
 }
 
@@ -100,12 +101,12 @@ func TestValuesWithoutAQuorum(t *testing.T) {
 
 	// All clients move to a follower that has never had a session.
 	c.awaitLeases(idle)
-	must(t, c.Pause(leader))
-	must(t, c.Pause(other))
+	must.OK(t, c.Pause(leader))
+	must.OK(t, c.Pause(other))
 	checkOutage(t, c.DSN(idle), seen)
-	must(t, c.Resume(leader))
-	must(t, c.Resume(other))
-	eventually(t, "the cluster has recovered", func() bool { return admin.try("SELECT nextval('strict')") == nil })
+	must.OK(t, c.Resume(leader))
+	must.OK(t, c.Resume(other))
+	seqdserver.Eventually(t, "the cluster has recovered", func() bool { return admin.try("SELECT nextval('strict')") == nil })
 
 	// The leader loses both followers, and keeps its sessions.
 	leader, follower, other := c.roles()
@@ -113,8 +114,8 @@ func TestValuesWithoutAQuorum(t *testing.T) {
 	seen.allocate(old)
 	old.exec("SELECT nextval('strict')")
 	c.awaitLeases(leader)
-	must(t, c.Kill9(follower))
-	must(t, c.Kill9(other))
+	must.OK(t, c.Kill9(follower))
+	must.OK(t, c.Kill9(other))
 	seen.allocate(old)
 	checkOutage(t, c.DSN(leader), seen)
 	seen.allocate(old)
@@ -125,9 +126,8 @@ func TestValuesWithoutAQuorum(t *testing.T) {
 // TestSingleNode checks that on a single node, the option offline skips no values and delays no change. A single node
 // needs no offline cache.
 func TestSingleNode(t *testing.T) {
-	s, err := seqdserver.Start(seqdserver.Options{})
-	must(t, err)
-	defer s.Close()
+	t.Parallel()
+	s := seqdserver.ForTest(t, seqdserver.Options{})
 	c := connect(t, s.DSN())
 	c.exec(create("ids", "1h"))
 	got := c.values("SELECT nextval('ids') UNION ALL SELECT last_value FROM ids")

@@ -1,6 +1,11 @@
 package shuffled
 
-import "testing"
+import (
+	"testing"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
+)
 
 func TestAdvance(t *testing.T) {
 	db := newDatabase(t, `CREATE SEQUENCE s START 10 MAXVALUE 1000; CREATE SEQUENCE down INCREMENT -1; CREATE TABLE t (id int);
@@ -69,6 +74,7 @@ func TestAdvanceDiscardsCachedValues(t *testing.T) {
 
 // TestAdvanceUnderLoad also runs the statement that seqd.advance replaces, to show that the test detects the race.
 func TestAdvanceUnderLoad(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	run := func(sql string) int {
 		db := newDatabase(t, "CREATE SEQUENCE s")
 		count, stop := load(t, 4, func(i int) string { return db.dsn(i % nodes) })
@@ -83,5 +89,5 @@ func TestAdvanceUnderLoad(t *testing.T) {
 	if n := run("SELECT seqd.advance('s', $1)"); n > 0 {
 		t.Errorf("seqd.advance caused %d duplicates", n)
 	}
-	await(t, "a duplicate caused by setval", func() bool { return run("SELECT setval('s', greatest($1, last_value)) FROM s") > 0 })
+	seqdserver.Eventually(t, "setval causes a duplicate", func() bool { return run("SELECT setval('s', greatest($1, last_value)) FROM s") > 0 })
 }

@@ -7,6 +7,10 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // positionLimit distinguishes positions from shuffled values. A sequence with the default range returns a value below
@@ -17,7 +21,7 @@ func parse(t *testing.T, text string) (values []int64) {
 	t.Helper()
 	for field := range strings.FieldsSeq(text) {
 		v, err := strconv.ParseInt(field, 10, 64)
-		must(t, err)
+		must.OK(t, err)
 		values = append(values, v)
 	}
 	return values
@@ -32,7 +36,7 @@ func (s *session) pipeline(sql string, args ...any) (values []int64) {
 			return row.Scan(&values[len(values)-1])
 		})
 	}
-	must(s.t, s.conn.SendBatch(s.t.Context(), &batch).Close())
+	must.OK(s.t, s.conn.SendBatch(s.t.Context(), &batch).Close())
 	return values
 }
 
@@ -57,13 +61,14 @@ var paths = map[string]func(s *session) []int64{
 	},
 	"COPY": func(s *session) []int64 {
 		_, err := s.conn.PgConn().CopyFrom(s.t.Context(), strings.NewReader("2\n2\n"), "COPY t (n) FROM STDIN")
-		must(s.t, err)
+		must.OK(s.t, err)
 		return s.values("DELETE FROM t WHERE n = 2 RETURNING id")
 	},
 }
 
 func TestNoPathReturnsAPosition(t *testing.T) {
-	for _, c := range []struct{ cache, order string }{{"1", "strict"}, {"7", "strict"}, {"1", "node"}, {"7", "node"}} {
+	cases := []struct{ cache, order string }{{"1", "strict"}, {"7", "strict"}, {"1", "node"}, {"7", "node"}}
+	for _, c := range testskip.Size(t, cases[:1], cases) {
 		db := newDatabase(t, fmt.Sprintf(`CREATE TABLE t (id bigint GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME s CACHE %s), n int);
 			CREATE TABLE u (id bigint DEFAULT nextval('s'), n int);
 			SECURITY LABEL ON SEQUENCE s IS 'values=shuffled order=%s secret=%s'`, c.cache, c.order, vectorSecret))
@@ -98,8 +103,8 @@ func TestNoPathReturnsAPosition(t *testing.T) {
 // the lock of the transaction that adds the label.
 func TestStatementsThatWaitForTheLabel(t *testing.T) {
 	db := newDatabase(t, "")
-	leader, err := shared.cluster.Leader()
-	must(t, err)
+	leader, err := sharedCluster(t).Leader()
+	must.OK(t, err)
 	observer, labeler := db.on(leader), db.on((leader+2)%nodes)
 	for _, node := range []int{leader, (leader + 1) % nodes} {
 		for sql, want := range map[string]string{
@@ -116,7 +121,7 @@ func TestStatementsThatWaitForTheLabel(t *testing.T) {
 				LABEL s 'values=shuffled secret=$SECRET'`)
 			result := make(chan string, 1)
 			go func() { result <- outcome(s.try(sql)) }()
-			await(t, "a lock wait", func() bool { return observer.exec("SELECT count(*) FROM pg_locks WHERE NOT granted") != "0" })
+			seqdserver.Eventually(t, "the statement waits for the lock", func() bool { return observer.exec("SELECT count(*) FROM pg_locks WHERE NOT granted") != "0" })
 			labeler.exec("COMMIT")
 			if got := <-result; got != want {
 				t.Errorf("node %d: %s returns %s, want %s", node, sql, got, want)
@@ -128,6 +133,7 @@ func TestStatementsThatWaitForTheLabel(t *testing.T) {
 // TestRangeChangesUnderLoad moves the sequence to a new range again and again, while all nodes allocate values. Each
 // range has its own permutation.
 func TestRangeChangesUnderLoad(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	const width = 1 << 56
 	for _, order := range []string{"strict", "node"} {
 		db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order="+order+"'")

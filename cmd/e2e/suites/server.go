@@ -66,7 +66,7 @@ func startServer(s *suite, w *workspace, seqd string) (*server, error) {
 		return nil, err
 	}
 	// If PostgreSQL exits, the comparison reports the tests that failed on it.
-	return &server{socketDir: pg.Path(""), stop: pg.Stop, checkRunning: func() error { return nil }}, nil
+	return &server{socketDir: pg.Path(""), stop: pg.Close, checkRunning: func() error { return nil }}, nil
 }
 
 func startSeqd(opts seqdserver.Options, socketDir string) (*server, error) {
@@ -75,15 +75,7 @@ func startSeqd(opts seqdserver.Options, socketDir string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	checkRunning := func() error {
-		select {
-		case <-seqd.Done():
-			return fmt.Errorf("seqd exited during the tests:\n%s", seqd.Tail())
-		default:
-			return nil
-		}
-	}
-	return &server{socketDir: socketDir, stop: seqd.Close, checkRunning: checkRunning}, nil
+	return &server{socketDir: socketDir, stop: seqd.Close, checkRunning: seqd.CheckRunning}, nil
 }
 
 // runSetup runs the suite's setup. It continues after a failed statement, so that only the tests that depend on

@@ -3,20 +3,17 @@ package target
 import (
 	"context"
 	"errors"
-	"os"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	seqdserver.CleanUp()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 // A case must not see the sessions of the previous case, however long they take to close. Here they
 // never close by themselves.
@@ -27,32 +24,25 @@ func TestFreshServerHasNoSessions(t *testing.T) {
 		"cluster":  func() (Target, error) { return NewCluster(false, 1) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			servers, err := start()
-			if errors.Is(err, pgserver.ErrNotFound) {
-				pgserver.Missing(t)
+			if name == "postgres" {
+				pgserver.Require(t)
 			}
-			check(t, err)
-			defer func() { check(t, servers.Close()) }()
-			for i := range 20 {
+			servers, err := start()
+			must.OK(t, err)
+			defer func() { must.OK(t, servers.Close()) }()
+			for i := range testskip.Size(t, 3, 20) {
 				env, err := servers.Fresh(false)
-				check(t, err)
+				must.OK(t, err)
 				conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+env.Addr()+"/postgres?sslmode=disable")
-				check(t, err)
+				must.OK(t, err)
 				defer conn.Close(context.Background())
 				backends, err := column(t.Context(), conn,
 					"CREATE SEQUENCE s; SELECT numbackends FROM pg_stat_database WHERE datname = current_database()")
-				check(t, errors.Join(err, env.Close()))
+				must.OK(t, errors.Join(err, env.Close()))
 				if backends[0] != "1" {
 					t.Fatalf("case %d sees %s sessions, want only its own", i+1, backends[0])
 				}
 			}
 		})
-	}
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }
