@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/netlab"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
@@ -36,7 +37,7 @@ func TestBenchDistance(t *testing.T) {
 func benchStatements(t *testing.T, c *seqdserver.Cluster) {
 	t.Helper()
 	leader, err := c.Leader()
-	must(t, err)
+	must.OK(t, err)
 	follower := (leader + 1) % clusterNodes
 	for _, x := range []struct {
 		name, sql string
@@ -50,15 +51,15 @@ func benchStatements(t *testing.T, c *seqdserver.Cluster) {
 	} {
 		for who, node := range map[string]int{"leader": leader, "follower": follower} {
 			conn, err := pgx.Connect(t.Context(), c.DSN(node))
-			must(t, err)
+			must.OK(t, err)
 			_, err = conn.Exec(t.Context(), `CREATE SEQUENCE IF NOT EXISTS far; CREATE SEQUENCE IF NOT EXISTS cached CACHE 100;
 				CREATE SEQUENCE IF NOT EXISTS pernodes; SECURITY LABEL FOR seqd ON SEQUENCE pernodes IS 'order=node'`, pgx.QueryExecModeSimpleProtocol)
-			must(t, err)
+			must.OK(t, err)
 			var took []time.Duration
 			for range x.times {
 				began := time.Now()
 				_, err := conn.Exec(t.Context(), x.sql, pgx.QueryExecModeSimpleProtocol)
-				must(t, err)
+				must.OK(t, err)
 				took = append(took, time.Since(began))
 			}
 			median, longest := middle(took)

@@ -23,9 +23,6 @@ import (
 func onBoth(t *testing.T, client func(t *testing.T, addr string) string) {
 	t.Helper()
 	pg, seqd := thePostgres(t), theSeqd(t)
-	if pg == nil {
-		pgserver.Missing(t)
-	}
 	run := func(on target.Target) string {
 		env, err := on.Fresh(false)
 		if err != nil {
@@ -41,9 +38,6 @@ func onBoth(t *testing.T, client func(t *testing.T, addr string) string) {
 	want := run(pg)
 	if strings.TrimSpace(want) == "" {
 		t.Fatal("the client produced no output on PostgreSQL, so there is nothing to compare")
-	}
-	if seqd == nil {
-		return
 	}
 	pgserver.ReportLines(t, want, run(seqd))
 }
@@ -117,7 +111,8 @@ SELECT 'ünï😀' AS "Größe";
 `
 
 func TestPsql(t *testing.T) {
-	psql := program(t, "psql")
+	t.Parallel()
+	psql := pgserver.Program(t, "psql")
 	run := func(t *testing.T, addr, stdin string, args ...string) string {
 		t.Helper()
 		host, port, _ := strings.Cut(addr, ":")
@@ -173,6 +168,7 @@ func (tr *transcript) failure(what string, err error) {
 }
 
 func TestPgx(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []pgx.QueryExecMode{
 		pgx.QueryExecModeCacheStatement, pgx.QueryExecModeCacheDescribe, pgx.QueryExecModeDescribeExec,
 		pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol,
@@ -310,6 +306,7 @@ func pgxTransactions(ctx context.Context, tr *transcript, conn *pgx.Conn) {
 }
 
 func TestLibpq(t *testing.T) {
+	t.Parallel()
 	for _, binary := range []string{"no", "yes"} {
 		t.Run("binary_parameters="+binary, func(t *testing.T) {
 			onBoth(t, func(t *testing.T, addr string) string { return pqSession(t, addr, binary) })

@@ -7,12 +7,15 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestRestartAppliesLogBeforeLogins checks that the changes that a node applied before a restart are in effect for its
 // very first client after the restart. No client may log in before the node has applied them again.
 func TestRestartAppliesLogBeforeLogins(t *testing.T) {
 	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	c := startVoters(t)
 	const node = 2
 	run := func(i int, sql string) {

@@ -13,7 +13,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // auditedSequences maps each sequence of TestAuditMatchesClients to its options and its order.
@@ -38,17 +40,15 @@ type auditRun struct {
 // run another workload.
 func TestAuditMatchesClients(t *testing.T) {
 	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	seed, _ := strconv.ParseUint(os.Getenv("SEQD_AUDIT_SEED"), 10, 64)
-	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: clusterNodes, DataDir: t.TempDir()})
-	must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	must(t, c.AwaitVoters())
+	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: clusterNodes, DataDir: t.TempDir()})
 	r := &auditRun{t: t, c: c, random: rand.New(rand.NewPCG(seed, 0)), received: map[string]map[int64][]string{}, highest: map[string]int64{}}
 	for _, s := range auditedSequences {
 		r.received[s.name] = map[int64][]string{}
 		r.exec(r.leader(), fmt.Sprintf("CREATE SEQUENCE %s %s; SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS 'order=%[3]s audit=blocks'", s.name, s.options, s.order))
 	}
-	must(t, c.AwaitApplied())
+	must.OK(t, c.AwaitApplied())
 	first := r.leader()
 	for _, event := range []func(){
 		func() { r.transfer((first + 1) % clusterNodes) },
@@ -66,9 +66,9 @@ func TestAuditMatchesClients(t *testing.T) {
 	r.work()
 	for _, node := range r.random.Perm(clusterNodes) {
 		r.disconnect(node)
-		must(t, c.Stop(node))
+		must.OK(t, c.Stop(node))
 	}
-	must(t, c.RestartAll())
+	must.OK(t, c.RestartAll())
 	r.check(true)
 
 	r.work()
@@ -79,32 +79,32 @@ func TestAuditMatchesClients(t *testing.T) {
 
 func (r *auditRun) leader() int {
 	leader, err := r.c.Leader()
-	must(r.t, err)
+	must.OK(r.t, err)
 	return leader
 }
 
 func (r *auditRun) transfer(to int) {
 	_, err := r.c.Command(to, "transfer", seqdserver.NodeID(to))
-	must(r.t, err)
+	must.OK(r.t, err)
 }
 
 func (r *auditRun) restart(node int, stop func(int) error) {
 	r.disconnect(node)
-	must(r.t, stop(node))
-	must(r.t, r.c.Restart(node))
-	must(r.t, r.c.AwaitApplied())
+	must.OK(r.t, stop(node))
+	must.OK(r.t, r.c.Restart(node))
+	must.OK(r.t, r.c.AwaitApplied())
 }
 
 // conn returns the open session on a node. Every session has its own application name.
 func (r *auditRun) conn(node int) *pgx.Conn {
 	if r.conns[node] == nil {
 		config, err := pgx.ParseConfig(r.c.DSN(node))
-		must(r.t, err)
+		must.OK(r.t, err)
 		r.sessions++
 		config.RuntimeParams["application_name"] = fmt.Sprint("session", r.sessions)
 		config.DefaultQueryExecMode = pgx.QueryExecModeSimpleProtocol
 		r.conns[node], err = pgx.ConnectConfig(r.t.Context(), config)
-		must(r.t, err)
+		must.OK(r.t, err)
 	}
 	return r.conns[node]
 }
@@ -112,14 +112,14 @@ func (r *auditRun) conn(node int) *pgx.Conn {
 func (r *auditRun) disconnect(node int) {
 	if conn := r.conns[node]; conn != nil {
 		r.exec(node, "DISCARD SEQUENCES") // unlike Close, this returns after the cache is discarded
-		must(r.t, conn.Close(context.Background()))
+		must.OK(r.t, conn.Close(context.Background()))
 		r.conns[node] = nil
 	}
 }
 
 func (r *auditRun) exec(node int, sql string) {
 	_, err := r.conn(node).Exec(r.t.Context(), sql)
-	must(r.t, err)
+	must.OK(r.t, err)
 }
 
 // work runs random statements on random nodes.
@@ -137,7 +137,7 @@ func (r *auditRun) work() {
 		default:
 			var value int64
 			conn := r.conn(node)
-			must(r.t, conn.QueryRow(r.t.Context(), "SELECT nextval($1)", name).Scan(&value))
+			must.OK(r.t, conn.QueryRow(r.t.Context(), "SELECT nextval($1)", name).Scan(&value))
 			r.received[name][value] = append(r.received[name][value], conn.Config().RuntimeParams["application_name"])
 			r.highest[name] = max(r.highest[name], value)
 		}
@@ -168,7 +168,7 @@ func (r *auditRun) check(complete bool) {
 func (r *auditRun) compareRecords(name string, complete bool) (wrong []string) {
 	rows, err := r.conn(0).Query(r.t.Context(), `SELECT v, array_agg(outcome), array_agg(application) FILTER (WHERE outcome = 'given')
 		FROM unnest($2::int8[]) v, seqd.who($1, v) GROUP BY v`, name, r.valuesToCheck(name))
-	must(r.t, err)
+	must.OK(r.t, err)
 	var value int64
 	var outcomes, given []string
 	_, err = pgx.ForEachRow(rows, []any{&value, &outcomes, &given}, func() error {
@@ -183,7 +183,7 @@ func (r *auditRun) compareRecords(name string, complete bool) (wrong []string) {
 		}
 		return nil
 	})
-	must(r.t, err)
+	must.OK(r.t, err)
 	return wrong
 }
 
@@ -199,7 +199,7 @@ func (r *auditRun) valuesToCheck(name string) (values []int64) {
 func (r *auditRun) compareCounts(name string) (wrong []string) {
 	var given, received int
 	var exact bool
-	must(r.t, r.conn(0).QueryRow(r.t.Context(), "SELECT values_given, exact FROM seqd.stat_sequences() WHERE sequencename = $1", name).Scan(&given, &exact))
+	must.OK(r.t, r.conn(0).QueryRow(r.t.Context(), "SELECT values_given, exact FROM seqd.stat_sequences() WHERE sequencename = $1", name).Scan(&given, &exact))
 	for _, sessions := range r.received[name] {
 		received += len(sessions)
 	}

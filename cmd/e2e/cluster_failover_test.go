@@ -3,14 +3,15 @@ package e2e
 import (
 	"fmt"
 	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestFailoverTime measures how long the surviving nodes are unavailable after the leader is killed under light load.
 func TestFailoverTime(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	kills := clusterRounds(3)
-	if testing.Short() {
-		kills = 2
-	}
 	x := newFaultTest(t)
 	kill := &fault{name: "kill -9 leader", loses: true, happen: func(r *round) error { return r.killOne(r.leader) }}
 	for range kills {

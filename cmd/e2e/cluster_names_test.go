@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestClusterNames checks that a sequence created or altered on one node is immediately visible on every other node.
@@ -27,10 +28,7 @@ func TestClusterNames(t *testing.T) {
 		defer conn.Close(context.Background())
 		conns = append(conns, conn)
 	}
-	rounds := 24 // every pair of nodes four times
-	if testing.Short() {
-		rounds = 12
-	}
+	rounds := testskip.Size(t, 6, 24) // Six rounds cover every pair of nodes.
 	wrong := map[string]int{}
 	for n := range rounds {
 		maker, user := n%clusterNodes, (n+1+n/clusterNodes%(clusterNodes-1))%clusterNodes

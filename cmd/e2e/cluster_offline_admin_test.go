@@ -8,7 +8,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // awaitAdminPage polls a path of the node's admin port until it has the given status and matches the pattern.
@@ -18,10 +20,10 @@ func awaitAdminPage(t *testing.T, s *seqdserver.Server, path string, status int,
 	var body []byte
 	for range seqdserver.Attempts() {
 		r, err := http.Get(adminPort.FindStringSubmatch(s.Tail())[1] + path)
-		must(t, err)
+		must.OK(t, err)
 		body, err = io.ReadAll(r.Body)
 		_ = r.Body.Close()
-		must(t, err)
+		must.OK(t, err)
 		if code = r.StatusCode; code == status && regexp.MustCompile(pattern).Match(body) {
 			return
 		}
@@ -33,21 +35,22 @@ func awaitAdminPage(t *testing.T, s *seqdserver.Server, path string, status int,
 // nodes fail.
 func TestOfflineAdminPort(t *testing.T) {
 	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	c := startVotersWith(t, seqdserver.ClusterOptions{Args: []string{"--admin-listen", "127.0.0.1:0"}})
 	conn, err := pgx.Connect(t.Context(), c.DSN(0))
-	must(t, err)
+	must.OK(t, err)
 	defer conn.Close(t.Context())
 	_, err = conn.Exec(t.Context(), "CREATE SEQUENCE s; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node offline=1h'")
-	must(t, err)
+	must.OK(t, err)
 	const anHour = `(?m)^seqd_sequence_offline_remaining_seconds\{database="postgres",schema="public",sequence="s"\} 3\d\d\d\b`
 	for _, node := range c.Nodes {
 		awaitAdminPage(t, node, "/metrics", 200, anHour)
 	}
 	idle := c.Nodes[2]
 
-	must(t, c.Kill9(1))
+	must.OK(t, c.Kill9(1))
 	_, err = conn.Exec(t.Context(), "CREATE SEQUENCE dropped; SECURITY LABEL FOR seqd ON SEQUENCE dropped IS 'order=node offline=1h'")
-	must(t, err)
+	must.OK(t, err)
 	dropped := make(chan error, 1)
 	go func() {
 		_, err := conn.Exec(t.Context(), "DROP SEQUENCE dropped") // Waits for the killed node.
@@ -55,7 +58,7 @@ func TestOfflineAdminPort(t *testing.T) {
 	}()
 	awaitAdminPage(t, idle, "/metrics", 200, `(?m)^seqd_offline_unconfirmed_changes 1$`)
 
-	must(t, c.Kill9(0))
+	must.OK(t, c.Kill9(0))
 	<-dropped
 	awaitAdminPage(t, idle, "/readyz", 503, `^no quorum`)
 	awaitAdminPage(t, idle, "/readyz?offline", 200, `^ok: can serve offline sequences for 5\dm\S+; no quorum`)

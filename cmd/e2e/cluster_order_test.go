@@ -7,12 +7,15 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestOrderNode checks that a sequence with order=node returns unique values across all nodes. A statement that
 // invalidates cached values must invalidate them on every node before it returns.
 func TestOrderNode(t *testing.T) {
 	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	c := startVoters(t)
 	var conns []*pgx.Conn
 	for i := range c.Nodes {

@@ -11,7 +11,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // connectAll returns a connection to each node.
@@ -19,7 +21,7 @@ func connectAll(t *testing.T, c *seqdserver.Cluster) (conns []*pgx.Conn) {
 	t.Helper()
 	for i := range c.Nodes {
 		conn, err := pgx.Connect(t.Context(), c.DSN(i))
-		must(t, err)
+		must.OK(t, err)
 		t.Cleanup(func() { _ = conn.Close(context.Background()) })
 		conns = append(conns, conn)
 	}
@@ -75,9 +77,9 @@ func TestClusterRows(t *testing.T) {
 		config := on[i].Config().Copy()
 		config.Database = "branch"
 		branch, err := pgx.ConnectConfig(t.Context(), config)
-		must(t, err)
+		must.OK(t, err)
 		answers(t, branch, "SELECT count(*) FROM t", 30)
-		must(t, branch.Close(t.Context()))
+		must.OK(t, branch.Close(t.Context()))
 	}
 	// Writers of one row wait for each other.
 	expect(t, on[1], "BEGIN; UPDATE t SET node = 9 WHERE id = 1", "")
@@ -124,7 +126,7 @@ func TestClusterRows(t *testing.T) {
 		}
 		if x.left != "" {
 			var n string
-			must(t, on[0].QueryRow(t.Context(), "SELECT count(*)::text FROM x").Scan(&n))
+			must.OK(t, on[0].QueryRow(t.Context(), "SELECT count(*)::text FROM x").Scan(&n))
 			if n != x.left {
 				t.Errorf("%s, concurrently with %s: %s rows are left, want %s", x.first, x.second, n, x.left)
 			}
@@ -137,9 +139,10 @@ func TestClusterRows(t *testing.T) {
 // an unreachable node loses its locks, and its commit then fails if other transactions have made conflicting changes.
 func TestClusterRowLocks(t *testing.T) {
 	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	c := startVoters(t)
 	leader, err := c.Leader()
-	must(t, err)
+	must.OK(t, err)
 	on := connectAll(t, c)
 	far, next := (leader+1)%3, (leader+2)%3
 	expect(t, on[leader], `CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int REFERENCES p); CREATE TABLE t (id int PRIMARY KEY);
@@ -148,14 +151,14 @@ func TestClusterRowLocks(t *testing.T) {
 	// Pause a node with two open transactions. One has deleted a row that another session is about to reference, and
 	// the other has inserted a primary key that the same session is about to insert.
 	second, err := pgx.Connect(t.Context(), c.DSN(far))
-	must(t, err)
+	must.OK(t, err)
 	defer second.Close(context.Background())
 	expect(t, on[far], "BEGIN; DELETE FROM p WHERE id = 1", "")
 	expect(t, second, "BEGIN; INSERT INTO t VALUES (1)", "")
-	must(t, c.Pause(far))
+	must.OK(t, c.Pause(far))
 	expect(t, on[next], "INSERT INTO c VALUES (1)", "")
 	expect(t, on[next], "INSERT INTO t VALUES (1)", "")
-	must(t, c.Resume(far))
+	must.OK(t, c.Resume(far))
 	expect(t, on[far], "COMMIT", "40001")
 	expect(t, second, "COMMIT", "40001")
 	answers(t, on[leader], "SELECT count(*) FROM p JOIN c USING (id) JOIN t USING (id)", 1)
@@ -170,7 +173,7 @@ func TestClusterRowLocks(t *testing.T) {
 	expect(t, on[next], "INSERT INTO c VALUES (2)", "55P03")
 	// Transfer the leadership. The new leader soon has the same locks.
 	_, err = c.Command(leader, "transfer", seqdserver.NodeID(next))
-	must(t, err)
+	must.OK(t, err)
 	time.Sleep(time.Second)
 	expect(t, on[next], "INSERT INTO c VALUES (2)", "55P03")
 	expect(t, on[far], "COMMIT", "")
@@ -180,6 +183,7 @@ func TestClusterRowLocks(t *testing.T) {
 // TestClusterRowFaults runs a rowGame while nodes crash, hang and transfer the leadership.
 func TestClusterRowFaults(t *testing.T) {
 	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	c := startVotersWith(t, seqdserver.ClusterOptions{Nodes: clusterNodes, DataDir: t.TempDir()})
 	g := newRowGame(t, c.DSN(0), c.DSN(1), c.DSN(2))
 	for life, fault := range []func(leader int) error{
@@ -196,7 +200,7 @@ func TestClusterRowFaults(t *testing.T) {
 		func(int) error { return errors.Join(c.KillAll(), c.RestartAll()) },
 	} {
 		leader, err := c.Leader()
-		must(t, err)
+		must.OK(t, err)
 		ctx, cancel := context.WithCancel(context.Background())
 		var all sync.WaitGroup
 		all.Go(func() { g.play(ctx, life) })
@@ -205,8 +209,8 @@ func TestClusterRowFaults(t *testing.T) {
 		g.await(t, 5)
 		cancel()
 		all.Wait()
-		must(t, err)
-		must(t, c.AwaitVoters())
+		must.OK(t, err)
+		must.OK(t, c.AwaitVoters())
 	}
 	g.judge(t)
 }

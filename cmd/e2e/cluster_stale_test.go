@@ -10,12 +10,14 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestCutOffNode checks how a node responds after it loses contact with the other nodes. nextval fails, because it
 // needs the leader. Catalog lookups succeed with a warning, or fail if seqd.max_staleness is 0.
 func TestCutOffNode(t *testing.T) {
 	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	c := startVoters(t)
 	var notices []*pgconn.Notice
 	config, err := pgx.ParseConfig(c.DSN(1))

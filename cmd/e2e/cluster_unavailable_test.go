@@ -10,7 +10,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 var adminPort = regexp.MustCompile(`address=(http://\S+)`)
@@ -23,10 +25,10 @@ func ready(t *testing.T, s *seqdserver.Server) (code int, text string) {
 		t.Fatalf("the server log does not show the admin port:\n%s", s.Tail())
 	}
 	r, err := http.Get(all[len(all)-1][1] + "/readyz")
-	must(t, err)
+	must.OK(t, err)
 	defer r.Body.Close()
 	b, err := io.ReadAll(r.Body)
-	must(t, err)
+	must.OK(t, err)
 	return r.StatusCode, string(b)
 }
 
@@ -34,17 +36,18 @@ func ready(t *testing.T, s *seqdserver.Server) (code int, text string) {
 // log, in /readyz and in errors to clients, and must serve again when one node is back.
 func TestLastNodeReportsLostQuorum(t *testing.T) {
 	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	c := startVotersWith(t, seqdserver.ClusterOptions{Args: []string{"--admin-listen", "127.0.0.1:0"}})
 	conn, err := pgx.Connect(t.Context(), c.DSN(0))
-	must(t, err)
+	must.OK(t, err)
 	defer conn.Close(t.Context())
 	_, err = conn.Exec(t.Context(), "CREATE SEQUENCE s")
-	must(t, err)
+	must.OK(t, err)
 	if code, text := ready(t, c.Nodes[0]); code != 200 {
 		t.Errorf("/readyz with all nodes up: got %d %s, want 200", code, text)
 	}
-	must(t, c.Kill9(1))
-	must(t, c.Kill9(2))
+	must.OK(t, c.Kill9(1))
+	must.OK(t, c.Kill9(2))
 	why := regexp.MustCompile(`no quorum: 2 of 3 voters unreachable \(node[23] at \S+, node[23] at \S+\)`)
 	var code int
 	var text string
@@ -63,9 +66,9 @@ func TestLastNodeReportsLostQuorum(t *testing.T) {
 	if _, err = conn.Exec(t.Context(), "SELECT nextval('s')"); !errors.As(err, &told) || told.Code != "57P03" || !why.MatchString(told.Detail) {
 		t.Errorf("nextval without a quorum: got %v (%+v), want 57P03 (cannot_connect_now) and the reason", err, told)
 	}
-	must(t, c.Restart(1))
+	must.OK(t, c.Restart(1))
 	_, err = conn.Exec(t.Context(), "SELECT nextval('s')")
-	must(t, err)
+	must.OK(t, err)
 	for range seqdserver.Attempts() {
 		if code, text = ready(t, c.Nodes[0]); code == 200 {
 			break

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"seqd/cmd/e2e/harness/pgserver"
 )
 
 // windowsLines are lines that a user might type into psql on Windows. They are stored here in UTF-8.
@@ -18,7 +20,8 @@ var windowsLines = []string{
 // TestEncodings checks that psql prints the same bytes for both servers in various client encodings, and that seqd can
 // load a dump in LATIN1 and reproduce it.
 func TestEncodings(t *testing.T) {
-	psql, dump := program(t, "psql"), program(t, "pg_dump")
+	t.Parallel()
+	psql, dump := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump")
 	pg, seqd := ownServers(t)
 	latin1 := func(text string) string {
 		var b strings.Builder

@@ -19,7 +19,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // hotEvents lists events that can happen to sessions that have been calling nextval repeatedly. Each client's responses
@@ -56,7 +58,7 @@ var hotEvents = []struct {
 	{"cancel", "C57014", func(c *crowd) {
 		c.block()
 		for _, m := range c.members {
-			must(c.t, m.CancelRequest(c.t.Context()))
+			must.OK(c.t, m.CancelRequest(c.t.Context()))
 		}
 		c.hear()
 		c.renew()
@@ -65,13 +67,13 @@ var hotEvents = []struct {
 	{"input while waiting", "SELECT 1", func(c *crowd) {
 		c.block()
 		c.send(c.around(&pgproto3.Query{String: "SELECT lastval()"}))
-		must(c.t, c.other.PgConn().Exec(c.t.Context(), "COMMIT").Close())
+		must.OK(c.t, c.other.PgConn().Exec(c.t.Context(), "COMMIT").Close())
 		c.hear()
 	}},
 	{"half-closed while waiting", "EOF", func(c *crowd) {
 		c.block()
 		c.closeWrite()
-		must(c.t, c.other.PgConn().Exec(c.t.Context(), "COMMIT").Close())
+		must.OK(c.t, c.other.PgConn().Exec(c.t.Context(), "COMMIT").Close())
 		c.hear()
 		c.hearTheEnd()
 	}},
@@ -86,18 +88,20 @@ var hotEvents = []struct {
 	}},
 	{"terminated while idle", "C57P01", (*crowd).terminate},
 	{"terminated while waiting", "C57P01", func(c *crowd) { c.block(); c.terminate() }},
-	{"shutdown", "C57P01", func(c *crowd) { must(c.t, c.server.Stop()); c.hearTheEnd() }},
+	{"shutdown", "C57P01", func(c *crowd) { must.OK(c.t, c.server.Stop()); c.hearTheEnd() }},
 }
 
 // TestFastPathEvents is like TestFastPath, for events that a stream of messages alone cannot cause. It runs on each
 // kind of node, with and without TLS.
 func TestFastPathEvents(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	args := tlsFlags(t)
-	general := freshSeqd(t, seqdserver.Options{Args: args})
+	general := seqdserver.ForTest(t, seqdserver.Options{Args: args})
 	nodes := map[string]*seqdserver.Server{
-		"durable":     freshSeqd(t, seqdserver.Options{Args: args, DataDir: t.TempDir()}),
-		"no io_uring": freshSeqd(t, seqdserver.Options{Args: append(args, "--io-uring=false")}),
-		"parked":      freshSeqd(t, seqdserver.Options{Args: append(slices.Clip(args), "--prelog-max", "0")}),
+		"durable":     seqdserver.ForTest(t, seqdserver.Options{Args: args, DataDir: t.TempDir()}),
+		"no io_uring": seqdserver.ForTest(t, seqdserver.Options{Args: append(args, "--io-uring=false")}),
+		"parked":      seqdserver.ForTest(t, seqdserver.Options{Args: append(slices.Clip(args), "--prelog-max", "0")}),
 		"follower":    freshFollower(t, args...),
 	}
 	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", nodes["no io_uring"].PID()))
@@ -128,7 +132,7 @@ func TestFastPathEvents(t *testing.T) {
 func tlsFlags(t *testing.T) []string {
 	dir := filepath.Join(t.TempDir(), "tls")
 	_, err := seqdserver.Run("cert", "--dir", dir)
-	must(t, err)
+	must.OK(t, err)
 	return []string{"--tls-cert", filepath.Join(dir, "server.pem"), "--tls-key", filepath.Join(dir, "server.key")}
 }
 
@@ -162,9 +166,9 @@ func gather(t *testing.T, server *seqdserver.Server, timeout string) *crowd {
 	for _, mode := range []string{"disable", "require"} {
 		for _, way := range []string{"simple", "prepared", "pipeline", "block"} {
 			conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+server.Addr()+"/postgres?sslmode="+mode+"&transaction_timeout="+timeout)
-			must(t, err)
+			must.OK(t, err)
 			t.Cleanup(func() { _ = conn.Close(context.Background()) })
-			must(t, conn.SyncConn(t.Context())) // Otherwise a pgconn goroutine may still be reading.
+			must.OK(t, conn.SyncConn(t.Context())) // Otherwise a pgconn goroutine may still be reading.
 			m := &member{PgConn: conn, sequence: way + "_ssl_" + mode, answers: bufio.NewReader(conn.Conn()), inBlock: way == "block"}
 			m.draw = "SELECT nextval('" + m.sequence + "')"
 			m.habit = roundTrip{&pgproto3.Query{String: m.draw}}
@@ -206,15 +210,15 @@ func (c *crowd) send(trip func(*member) roundTrip) {
 		for _, message := range trip(m) {
 			var err error
 			out, err = message.Encode(out)
-			must(c.t, err)
+			must.OK(c.t, err)
 			switch message.(type) {
 			case *pgproto3.Sync, *pgproto3.Query:
 				m.owed++
 			}
 		}
-		must(c.t, m.Conn().SetDeadline(time.Now().Add(2*time.Minute)))
+		must.OK(c.t, m.Conn().SetDeadline(time.Now().Add(2*time.Minute)))
 		_, err := m.Conn().Write(out)
-		must(c.t, err)
+		must.OK(c.t, err)
 	}
 }
 
@@ -242,13 +246,13 @@ func (c *crowd) hear() {
 func (c *crowd) hearTheEnd() {
 	for _, m := range c.members {
 		rest, err := io.ReadAll(m.answers)
-		must(c.t, err)
+		must.OK(c.t, err)
 		m.heard = append(append(m.heard, rest...), "EOF"...)
 	}
 }
 
 func (c *crowd) ask(sql string, args ...any) (answer string) {
-	must(c.t, c.other.QueryRow(c.t.Context(), sql, args...).Scan(&answer))
+	must.OK(c.t, c.other.QueryRow(c.t.Context(), sql, args...).Scan(&answer))
 	return answer
 }
 
@@ -257,7 +261,7 @@ func (c *crowd) each(first, format, last string) {
 	for _, m := range c.members {
 		first += fmt.Sprintf(";"+format, m.sequence)
 	}
-	must(c.t, c.other.PgConn().Exec(c.t.Context(), first+";"+last).Close())
+	must.OK(c.t, c.other.PgConn().Exec(c.t.Context(), first+";"+last).Close())
 }
 
 // renew recreates the sequences, and commits the transaction that lock started, if there is one.
@@ -300,6 +304,6 @@ func (c *crowd) closeWrite() {
 		if encrypted, ok := socket.(*tls.Conn); ok {
 			socket = encrypted.NetConn()
 		}
-		must(c.t, socket.(*net.TCPConn).CloseWrite())
+		must.OK(c.t, socket.(*net.TCPConn).CloseWrite())
 	}
 }

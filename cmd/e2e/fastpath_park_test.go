@@ -14,14 +14,16 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
 // TestParkedMatchesSlowPath is TestFastPath and TestFastPathReplay for a server that commits every value, so that it
 // parks every fast-path statement.
 func TestParkedMatchesSlowPath(t *testing.T) {
+	t.Parallel()
 	options := seqdserver.Options{Args: []string{"--prelog-max", "0"}}
-	parked, slow := freshSeqd(t, options), freshSeqd(t, options)
+	parked, slow := seqdserver.ForTest(t, options), seqdserver.ForTest(t, options)
 	keepOneWaiting(t, parked)
 	keepOneWaiting(t, slow)
 	own := ownSettings(t, slow)
@@ -34,7 +36,7 @@ func TestParkedMatchesSlowPath(t *testing.T) {
 // keepOneWaiting makes a fast-path statement wait for a lock until the test ends. A session is not parked if it is the
 // only one waiting, so a test with a single client needs this second session.
 func keepOneWaiting(t *testing.T, server *seqdserver.Server) {
-	exec := func(conn *pgx.Conn, sql string) { must(t, conn.PgConn().Exec(t.Context(), sql).Close()) }
+	exec := func(conn *pgx.Conn, sql string) { must.OK(t, conn.PgConn().Exec(t.Context(), sql).Close()) }
 	observer := connectTo(t, server, "postgres")
 	exec(observer, "CREATE DATABASE waiting")
 	waiter, holder := connectTo(t, server, "waiting"), connectTo(t, server, "waiting")
@@ -46,10 +48,10 @@ func keepOneWaiting(t *testing.T, server *seqdserver.Server) {
 	exec(holder, "BEGIN; ALTER SEQUENCE s INCREMENT 2")
 	frontend := waiter.PgConn().Frontend()
 	frontend.SendQuery(&pgproto3.Query{String: call})
-	must(t, frontend.Flush())
+	must.OK(t, frontend.Flush())
 	for range seqdserver.Attempts() {
 		var waits bool
-		must(t, observer.QueryRow(t.Context(), "SELECT count(*) > 0 FROM pg_locks WHERE NOT granted").Scan(&waits))
+		must.OK(t, observer.QueryRow(t.Context(), "SELECT count(*) > 0 FROM pg_locks WHERE NOT granted").Scan(&waits))
 		if waits {
 			return
 		}
@@ -60,12 +62,10 @@ func keepOneWaiting(t *testing.T, server *seqdserver.Server) {
 // TestParkedAcrossLeaderChanges transfers the leadership and cancels statements while clients on all nodes are parked.
 // A canceled call with a key must have had no effect, so the key has no gaps.
 func TestParkedAcrossLeaderChanges(t *testing.T) {
-	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: clusterNodes, Args: []string{"--prelog-max", "0"}})
-	must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	must(t, c.AwaitVoters())
-	_, err = connectTo(t, c.Nodes[0], "postgres").Exec(t.Context(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s")
-	must(t, err)
+	t.Parallel()
+	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: clusterNodes, Args: []string{"--prelog-max", "0"}})
+	_, err := connectTo(t, c.Nodes[0], "postgres").Exec(t.Context(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s")
+	must.OK(t, err)
 
 	var stop atomic.Bool
 	var running sync.WaitGroup
@@ -83,13 +83,13 @@ func TestParkedAcrossLeaderChanges(t *testing.T) {
 			for until := client.calls.Load() + 3; client.calls.Load() < until && !t.Failed(); {
 				time.Sleep(time.Millisecond)
 			}
-			must(t, client.conn.CancelRequest(t.Context()))
+			must.OK(t, client.conn.CancelRequest(t.Context()))
 		}
 	}
 	for range 2 {
 		progress()
 		_, err := c.Command(0, "transfer")
-		must(t, err)
+		must.OK(t, err)
 	}
 	progress()
 	stop.Store(true)

@@ -13,7 +13,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // roundTrip holds the messages that a client sends before it waits for a response. It ends with Sync or Query.
@@ -22,8 +24,9 @@ type roundTrip []pgproto3.FrontendMessage
 // TestFastPathReplay is like TestFastPath, for clients that repeat the same requests and wait for each response.
 // Occasionally, another statement from the same or a different session runs between two round trips.
 func TestFastPathReplay(t *testing.T) {
-	short, general := freshSeqd(t, seqdserver.Options{}), freshSeqd(t, seqdserver.Options{})
-	compareQuick(t, 20, short, general)
+	t.Parallel()
+	short, general := seqdserver.ForTest(t, seqdserver.Options{}), seqdserver.ForTest(t, seqdserver.Options{})
+	compareQuick(t, testskip.Size[uint64](t, 2, 20), short, general)
 }
 
 func compareQuick(t *testing.T, seeds uint64, short, general *seqdserver.Server) {
@@ -82,14 +85,14 @@ func quickTrips() (habits [][]roundTrip, odd []roundTrip) {
 func quickAnswers(t *testing.T, seed uint64, server *seqdserver.Server, timeout string) (answers []string) {
 	t.Helper()
 	conn, other := connectTo(t, server, "postgres").PgConn(), connectTo(t, server, "postgres").PgConn()
-	must(t, conn.Exec(t.Context(), `DROP SEQUENCE IF EXISTS a, ring, small; DROP TABLE IF EXISTS t; CREATE TABLE t (i int);
+	must.OK(t, conn.Exec(t.Context(), `DROP SEQUENCE IF EXISTS a, ring, small; DROP TABLE IF EXISTS t; CREATE TABLE t (i int);
 		CREATE SEQUENCE a START 990 CACHE 5; CREATE SEQUENCE ring MAXVALUE 23 CYCLE; CREATE SEQUENCE small MAXVALUE 40;
 		DROP SCHEMA IF EXISTS x CASCADE; CREATE SCHEMA x CREATE SEQUENCE a; LISTEN heard;
 		SET transaction_timeout = `+timeout).Close())
 	for name, sql := range map[string]string{"begin": "BEGIN", "commit": "COMMIT", "rollback": "ROLLBACK",
 		"a": "SELECT nextval('a')", "ring": "SELECT nextval('ring')", "small": "SELECT nextval('small')"} {
 		_, err := conn.Prepare(t.Context(), name, sql, nil)
-		must(t, err)
+		must.OK(t, err)
 	}
 	habits, odd := quickTrips()
 	others := []string{"SELECT setval('small', 1)", "SELECT setval('a', 9995)", "INSERT INTO t VALUES (2)", "ALTER SEQUENCE small RESTART"}
@@ -101,7 +104,7 @@ func quickAnswers(t *testing.T, seed uint64, server *seqdserver.Server, timeout 
 			case 0, 1:
 				answers = append(answers, odd[r.IntN(len(odd))].play(t, conn))
 			case 2:
-				must(t, other.Exec(t.Context(), others[r.IntN(len(others))]).Close())
+				must.OK(t, other.Exec(t.Context(), others[r.IntN(len(others))]).Close())
 			}
 		}
 	}
@@ -113,21 +116,21 @@ func (trip roundTrip) play(t *testing.T, conn *pgconn.PgConn) string {
 	var said strings.Builder
 	note, f, ends := json.NewEncoder(&said), conn.Frontend(), 0
 	for _, m := range trip {
-		must(t, note.Encode(m))
+		must.OK(t, note.Encode(m))
 		switch f.Send(m); m.(type) {
 		case *pgproto3.Sync, *pgproto3.Query:
 			ends++
 		}
 	}
-	must(t, conn.Conn().SetDeadline(time.Now().Add(time.Minute)))
-	must(t, f.Flush())
+	must.OK(t, conn.Conn().SetDeadline(time.Now().Add(time.Minute)))
+	must.OK(t, f.Flush())
 	for ends > 0 {
 		m, err := f.Receive()
-		must(t, err)
+		must.OK(t, err)
 		if n, ok := m.(*pgproto3.NotificationResponse); ok {
 			n.PID = 0
 		}
-		must(t, note.Encode(m))
+		must.OK(t, note.Encode(m))
 		if _, ready := m.(*pgproto3.ReadyForQuery); ready {
 			ends--
 		}
@@ -138,14 +141,15 @@ func (trip roundTrip) play(t *testing.T, conn *pgconn.PgConn) string {
 // TestResponsesBeforeLockWait checks that the responses to the first queries of a pipeline arrive while a later query
 // waits for a lock, even if the client has sent the same pipeline many times before.
 func TestResponsesBeforeLockWait(t *testing.T) {
-	server := freshSeqd(t, seqdserver.Options{})
+	t.Parallel()
+	server := seqdserver.ForTest(t, seqdserver.Options{})
 	conn, other := connectTo(t, server, "postgres").PgConn(), connectTo(t, server, "postgres").PgConn()
-	must(t, conn.Exec(t.Context(), "CREATE SEQUENCE free; CREATE SEQUENCE locked").Close())
+	must.OK(t, conn.Exec(t.Context(), "CREATE SEQUENCE free; CREATE SEQUENCE locked").Close())
 	both := roundTrip{&pgproto3.Query{String: "SELECT nextval('free')"}, &pgproto3.Query{String: "SELECT nextval('locked')"}}
 	for range 5 {
 		both.play(t, conn)
 	}
-	must(t, other.Exec(t.Context(), "BEGIN; ALTER SEQUENCE locked INCREMENT 2").Close())
+	must.OK(t, other.Exec(t.Context(), "BEGIN; ALTER SEQUENCE locked INCREMENT 2").Close())
 	conn.Frontend().Send(both[0])
 	// play reads only one response, which is the first query's.
 	if first := both[1:].play(t, conn); !strings.Contains(first, `{"text":"6"}`) {
@@ -156,7 +160,8 @@ func TestResponsesBeforeLockWait(t *testing.T) {
 // TestResponseBeforePartialRequest checks that a request is answered even if it arrives together with the beginning
 // of the next request, as happens with libpq's pipelines.
 func TestResponseBeforePartialRequest(t *testing.T) {
-	server := freshSeqd(t, seqdserver.Options{Args: tlsFlags(t)})
+	t.Parallel()
+	server := seqdserver.ForTest(t, seqdserver.Options{Args: tlsFlags(t)})
 	for _, timeout := range []string{"0", "1h"} {
 		c := gather(t, server, timeout)
 		next, _ := (&pgproto3.Bind{PreparedStatement: "draw"}).Encode(nil)
@@ -179,16 +184,17 @@ func (p piece) Encode(to []byte) ([]byte, error) { return append(to, p.bytes...)
 
 // TestResponseBeforeCorruptTLSRecord checks that a request is answered even if a corrupt TLS record follows it.
 func TestResponseBeforeCorruptTLSRecord(t *testing.T) {
-	server := freshSeqd(t, seqdserver.Options{Args: tlsFlags(t)})
+	t.Parallel()
+	server := seqdserver.ForTest(t, seqdserver.Options{Args: tlsFlags(t)})
 	config, err := pgconn.ParseConfig("postgres://postgres@" + server.Addr() + "/postgres?sslmode=require")
-	must(t, err)
+	must.OK(t, err)
 	var socket trailing
 	socket.Conn, err = net.Dial("tcp", server.Addr())
-	must(t, err)
+	must.OK(t, err)
 	defer socket.Close()
 	config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return &socket, nil }
 	conn, err := pgconn.ConnectConfig(t.Context(), config)
-	must(t, err)
+	must.OK(t, err)
 	socket.trailer = append([]byte{23, 3, 3, 0, 32}, make([]byte, 32)...)
 	if said := (roundTrip{&pgproto3.Query{String: "SELECT 6 * 7"}}).play(t, conn); !strings.Contains(said, `{"text":"42"}`) {
 		t.Error(said)

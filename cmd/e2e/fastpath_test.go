@@ -12,7 +12,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestFastPath sends the same bytes to two sessions. One has a transaction_timeout, which disables the fast path.
@@ -21,9 +23,10 @@ import (
 //
 // If a new setting makes this test fail, add that setting to fastPathAllowed in server/session.
 func TestFastPath(t *testing.T) {
-	short, general := freshSeqd(t, seqdserver.Options{}), freshSeqd(t, seqdserver.Options{})
+	t.Parallel()
+	short, general := seqdserver.ForTest(t, seqdserver.Options{}), seqdserver.ForTest(t, seqdserver.Options{})
 	own := ownSettings(t, short)
-	for seed := range uint64(50) {
+	for seed := range testskip.Size[uint64](t, 5, 50) {
 		compareHot(t, seed, own, short.Addr(), general.Addr())
 	}
 }
@@ -42,11 +45,11 @@ func ownSettings(t *testing.T, server *seqdserver.Server) (list []ownSetting) {
 			WHEN 'bool' THEN '{on,off}' WHEN 'enum' THEN enumvals
 			WHEN 'integer' THEN ARRAY[min_val, max_val, '0', '1'] WHEN 'real' THEN ARRAY[min_val, max_val, '0', '1'] END
 		FROM pg_settings WHERE name LIKE 'seqd.%' AND context IN ('user', 'superuser') ORDER BY name`)
-	must(t, err)
+	must.OK(t, err)
 	list, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (s ownSetting, err error) {
 		return s, row.Scan(&s.name, &s.values)
 	})
-	must(t, err)
+	must.OK(t, err)
 	if len(list) == 0 {
 		t.Fatal("pg_settings shows no seqd-specific settings")
 	}
@@ -73,8 +76,10 @@ func setAll(r *rand.Rand, own []ownSetting) string {
 // TestFastPathFollower tests the fast path on a follower, which fetches the values for a whole pipeline at once. Each
 // call must return the value that it would have returned on its own, and no value may be skipped.
 func TestFastPathFollower(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	follower := freshFollower(t)
-	general := freshSeqd(t, seqdserver.Options{})
+	general := seqdserver.ForTest(t, seqdserver.Options{})
 	own := ownSettings(t, general)
 	for seed := range uint64(12) {
 		compareHot(t, seed, own, follower.Addr(), general.Addr())
@@ -86,10 +91,10 @@ func TestFastPathFollower(t *testing.T) {
 func freshFollower(t *testing.T, args ...string) *seqdserver.Server {
 	t.Helper()
 	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: clusterNodes, Args: args})
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	leader, err := c.Leader()
-	must(t, err)
+	must.OK(t, err)
 	return c.Nodes[(leader+1)%clusterNodes]
 }
 

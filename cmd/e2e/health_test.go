@@ -8,7 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // awaitHealth runs "seqd health" until it exits with the given status and prints one line that contains the text.
@@ -29,17 +31,15 @@ func awaitHealth(t *testing.T, addr string, status int, text string) {
 
 func TestHealth(t *testing.T) {
 	t.Parallel()
-	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 3})
-	must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	must(t, c.AwaitVoters())
+	testskip.Slow(t, testskip.TakesLong)
+	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 3})
 	awaitHealth(t, c.Peer(1), 0, "healthy: all 3 nodes are up")
 
-	must(t, c.Pause(0))
+	must.OK(t, c.Pause(0))
 	awaitHealth(t, c.Peer(1), 1, `degraded: node "node1" at `+c.Peer(0)+" is down")
 	awaitHealth(t, c.Peer(0), 2, "did not respond in time")
 
-	must(t, errors.Join(c.Kill9(0), c.Kill9(2)))
+	must.OK(t, errors.Join(c.Kill9(0), c.Kill9(2)))
 	awaitHealth(t, c.Peer(1), 2, "unavailable: no quorum: 1 of 3 voters are up")
 	awaitHealth(t, c.Peer(2), 2, "--cluster-listen off")
 
@@ -51,12 +51,12 @@ func TestHealth(t *testing.T) {
 		}
 	}
 	out, err = c.Command(1, "status", "--json")
-	must(t, err)
+	must.OK(t, err)
 	var status struct {
 		Health string
 		Nodes  []struct{ Address, State, Release string }
 	}
-	must(t, json.Unmarshal([]byte(out), &status))
+	must.OK(t, json.Unmarshal([]byte(out), &status))
 	if n := status.Nodes; status.Health != "unavailable" || len(n) != 3 || n[0].Address != c.Peer(0) || n[0].State != "down" || n[1].Release+n[2].Release == "" {
 		t.Errorf("cluster status --json does not describe the unavailable cluster as expected:\n%s", out)
 	}

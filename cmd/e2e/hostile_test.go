@@ -9,8 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"seqd/cmd/e2e/harness/pgserver"
-	"seqd/cmd/e2e/harness/target"
+	"seqd/cmd/e2e/harness/must"
 )
 
 const (
@@ -77,26 +76,14 @@ var hostile = []struct {
 
 // TestHostileInput sends the hostile statements to both servers and compares the SQLSTATEs.
 func TestHostileInput(t *testing.T) {
+	t.Parallel()
 	pg, seqd := thePostgres(t), theSeqd(t)
-	if pg == nil {
-		pgserver.Missing(t)
-	}
 	pgEnv, err := pg.Fresh(false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer pgEnv.Close()
-	var seqdEnv target.Env
-	if seqd != nil {
-		if seqdEnv, err = seqd.Fresh(false); err != nil {
-			t.Fatal(err)
-		}
-		defer func() {
-			if err := seqdEnv.Close(); err != nil {
-				t.Error(err)
-			}
-		}()
-	}
+	seqdEnv, err := seqd.Fresh(false)
+	must.OK(t, err)
+	defer func() { must.OK(t, seqdEnv.Close()) }()
 	for _, tt := range hostile {
 		t.Run(strings.ReplaceAll(tt.name, " ", "-"), func(t *testing.T) {
 			sql := tt.sql()
@@ -106,9 +93,6 @@ func TestHostileInput(t *testing.T) {
 				want = outcome(t, pgEnv.Addr(), sql)
 			case strings.Contains(tt.name, "open"):
 				want = "42601"
-			}
-			if seqdEnv == nil {
-				return
 			}
 			began := time.Now()
 			got := outcome(t, seqdEnv.Addr(), sql)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/isolation"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/target"
 )
 
@@ -23,15 +24,15 @@ func TestIsolation(t *testing.T) {
 		return
 	}
 	tester, err := isolation.FindTester()
-	must(t, err)
+	must.OK(t, err)
 	player := isolation.Player{Tester: tester, Fresh: isolationServers(t, on)}
 	equal, all := 0, 0
 	for _, name := range isolationSpecs(t, dir) {
 		t.Run(name, func(t *testing.T) {
 			spec, err := isolation.Read(dir, name)
-			must(t, err)
+			must.OK(t, err)
 			r, err := player.Play(spec)
-			must(t, err)
+			must.OK(t, err)
 			for _, sql := range r.Refused {
 				t.Log("skipped in the setup: " + sql)
 			}
@@ -68,8 +69,8 @@ func isolationServers(t *testing.T, kind string) func() (target.Env, error) {
 	default:
 		err = fmt.Errorf("specs are played on seqd, follower or postgres, not on %q", kind)
 	}
-	must(t, err)
-	t.Cleanup(func() { must(t, servers.Close()) })
+	must.OK(t, err)
+	t.Cleanup(func() { must.OK(t, servers.Close()) })
 	return func() (target.Env, error) { return servers.Fresh(onDisk) }
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -21,16 +22,14 @@ type keyClient struct {
 func connectKeys(t *testing.T, s *seqdserver.Server) keyClient {
 	t.Helper()
 	conn, err := pgconn.Connect(t.Context(), s.DSN())
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = conn.Conn().Close() })
 	return keyClient{conn, t}
 }
 
 func startKeys(t *testing.T, args ...string) (*seqdserver.Server, keyClient) {
 	t.Helper()
-	s, err := seqdserver.Start(seqdserver.Options{DataDir: t.TempDir(), Args: args})
-	must(t, err)
-	t.Cleanup(func() { _ = s.Close() })
+	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: args})
 	c := connectKeys(t, s)
 	c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s; CREATE SEQUENCE later; CREATE SEQUENCE live", "[]")
 	return s, c
@@ -131,17 +130,17 @@ func TestCrashDuringLoadSuspendsKeys(t *testing.T) {
 	loaded := make(chan string, 1)
 	go func() { loaded <- loader.load(rows) }()
 	_, err := io.WriteString(w, keyRows(2000))
-	must(t, err)
+	must.OK(t, err)
 	c.await(suspendedKeys, "[[later,s]]")
 	c.expect("SELECT nextval('live', 'a')", "[[2]]")
 	resumed := owner.start("SELECT seqd.resume_keys('s')")
 	c.await(waitingLocks, "[[1]]")
 
-	must(t, s.Kill9())
-	must(t, w.Close())
+	must.OK(t, s.Kill9())
+	must.OK(t, w.Close())
 	<-loaded
 	<-resumed
-	must(t, s.Restart())
+	must.OK(t, s.Restart())
 	c = connectKeys(t, s)
 	c.await(suspendedKeys, "[[later,s]]")
 	c.expect("SELECT nextval('s', 'not loaded')", "55000")
@@ -199,10 +198,10 @@ func TestLoadKeepsSuspensionOfFailedLoad(t *testing.T) {
 	loaded := make(chan string, 1)
 	go func() { loaded <- loader.load(rows) }()
 	_, err := io.WriteString(w, keyRows(1000))
-	must(t, err)
+	must.OK(t, err)
 	c.await(suspendedKeys, "[[later,live,s]]")
 	c.suspend()
-	must(t, w.Close())
+	must.OK(t, w.Close())
 	if got := <-loaded; got != "<nil>" {
 		t.Fatal(got)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 )
 
@@ -25,14 +26,14 @@ func queryColumn[T any](t *testing.T, conn *pgx.Conn, sql string, args ...any) [
 	t.Helper()
 	rows, _ := conn.Query(t.Context(), sql, args...)
 	values, err := pgx.CollectRows(rows, pgx.RowTo[T])
-	must(t, err)
+	must.OK(t, err)
 	return values
 }
 
 // TestGaplessNumbersAfterRestore follows the procedure in docs/keys.md, and then retries every request.
 func TestGaplessNumbersAfterRestore(t *testing.T) {
 	t.Parallel()
-	program(t, "psql")
+	pgserver.Program(t, "psql")
 	normal, steps := keysStatements(t, "Gapless numbers"), keysStatements(t, "Gapless numbers after a restore")
 	create, allocate, store := normal[0], normal[1], normal[2]
 	findRequest, findKey, findGaps, loadRequest, resume := steps[0], steps[1], steps[2], steps[3], steps[4]
@@ -46,7 +47,7 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 	exec := func(conn *pgx.Conn, sql string, args ...any) {
 		t.Helper()
 		_, err := conn.Exec(t.Context(), sql, args...)
-		must(t, err)
+		must.OK(t, err)
 	}
 	number := func(id string) int64 { return queryColumn[int64](t, seqd, allocate, "k", id)[0] }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
@@ -22,15 +23,12 @@ import (
 func postgresWithKeys(t *testing.T) *pgserver.Server {
 	t.Helper()
 	pg := thePostgres(t)
-	if pg == nil {
-		pgserver.Missing(t)
-	}
 	if !pg.Server.HasKeysExtension() {
 		testskip.Missing(t, testskip.Postgres, pgserver.ErrNoExtensionDir)
 	}
 	env, err := pg.Fresh(false)
-	must(t, err)
-	t.Cleanup(func() { must(t, env.Close()) })
+	must.OK(t, err)
+	t.Cleanup(func() { must.OK(t, env.Close()) })
 	return pg.Server
 }
 
@@ -52,13 +50,12 @@ SELECT pg_get_expr(adbin, adrelid), pg_get_viewdef('next_note') FROM pg_attrdef`
 // TestDumpKeys restores keys and requests from each server into the other one, in every way that pg_dump offers.
 // SEQD_DUMP_KEYS sets the number of keys, and adds the restores into the server that was dumped.
 func TestDumpKeys(t *testing.T) {
+	t.Parallel()
 	pg := postgresWithKeys(t)
-	bin, _, err := pgserver.Find() // The programs on Debian's PATH are wrappers that are slow to start.
-	must(t, err)
-	psql, dump, restore := filepath.Join(bin, "psql"), filepath.Join(bin, "pg_dump"), filepath.Join(bin, "pg_restore")
+	psql, dump, restore := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_restore")
 	env, err := theSeqd(t).Fresh(false)
-	must(t, err)
-	t.Cleanup(func() { must(t, env.Close()) })
+	must.OK(t, err)
+	t.Cleanup(func() { must.OK(t, env.Close()) })
 	servers := map[string]string{"postgres": pg.Addr(), "seqd": env.Addr()}
 	sql := func(addr, database string, args ...string) string {
 		return clientRun(t, addr, psql, append([]string{"-XqAt", "-v", "ON_ERROR_STOP=1", "-d", database}, args...)...)
@@ -71,7 +68,7 @@ func TestDumpKeys(t *testing.T) {
 	}
 	count, large := 0, os.Getenv("SEQD_DUMP_KEYS") != ""
 	_, err = fmt.Sscan(cmp.Or(os.Getenv("SEQD_DUMP_KEYS"), "300"), &count)
-	must(t, err)
+	must.OK(t, err)
 	for _, addr := range servers {
 		silent(sql(addr, "postgres", "-c", fmt.Sprintf(keysFixture, count)))
 	}
@@ -122,7 +119,7 @@ func TestDumpKeys(t *testing.T) {
 // TestKeysPage runs the examples of docs/keys.md on seqd, including a restore, and then moves the result to PostgreSQL.
 func TestKeysPage(t *testing.T) {
 	t.Parallel()
-	program(t, "psql")
+	pgserver.Program(t, "psql")
 	r := newReader(t)
 	play := func(replace *strings.Replacer, headings ...string) {
 		for _, heading := range headings {
@@ -160,7 +157,7 @@ func TestKeysPage(t *testing.T) {
 	_, port, _ := net.SplitHostPort(pg.Addr())
 	play(strings.NewReplacer("-p 5432", "-p "+port, "sudo make", "true"), "Moving to PostgreSQL")
 	var next, repeated int64
-	must(t, application.QueryRow(t.Context(), "SELECT nextval('invoices', 'acme/2026'), nextval('invoices', 'bolt/2026', 'doc-7')").Scan(&next, &repeated))
+	must.OK(t, application.QueryRow(t.Context(), "SELECT nextval('invoices', 'acme/2026'), nextval('invoices', 'bolt/2026', 'doc-7')").Scan(&next, &repeated))
 	if next != 1252 || repeated != 1001 {
 		t.Errorf("PostgreSQL continues with %d and repeats %d, want 1252 and 1001", next, repeated)
 	}
@@ -174,11 +171,11 @@ func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
 	}
 	exec := func(sql string, args ...any) {
 		_, err := application.Exec(t.Context(), sql, args...)
-		must(t, err)
+		must.OK(t, err)
 	}
 	number := func(id, key string, store bool) {
 		var n int64
-		must(t, seqd.QueryRow(t.Context(), steps[1], key, id).Scan(&n))
+		must.OK(t, seqd.QueryRow(t.Context(), steps[1], key, id).Scan(&n))
 		if store {
 			exec(steps[2], n, id)
 		}
@@ -192,12 +189,12 @@ func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
 	}
 	rows, _ := application.Query(t.Context(), steps[3])
 	pending, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct{ ID, Key string }])
-	must(t, err)
+	must.OK(t, err)
 	for _, d := range pending {
 		number(d.ID, d.Key, true)
 	}
 	var numbers string
-	must(t, application.QueryRow(t.Context(), "SELECT string_agg((number - 1000)::text, '' ORDER BY number_key, number) FROM documents").Scan(&numbers))
+	must.OK(t, application.QueryRow(t.Context(), "SELECT string_agg((number - 1000)::text, '' ORDER BY number_key, number) FROM documents").Scan(&numbers))
 	if numbers != "012345012345" {
 		t.Errorf("the document numbers, as offsets from START, are %s, want 012345012345", numbers)
 	}
@@ -206,9 +203,7 @@ func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
 // TestKeyChangesAreBounded checks that uncommitted keys cannot fill the server's memory, and that a scan streams.
 func TestKeyChangesAreBounded(t *testing.T) {
 	t.Parallel()
-	server, err := seqdserver.Start(seqdserver.Options{Args: []string{"--table-memory", "1MiB", "--statement-memory", "1MiB"}})
-	must(t, err)
-	t.Cleanup(func() { _ = server.Close() })
+	server := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--table-memory", "1MiB", "--statement-memory", "1MiB"}})
 	conn := pgserver.Connect(t, server.DSN())
 	run := func(sql, want string) {
 		t.Helper()

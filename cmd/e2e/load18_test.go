@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/pgserver"
-	"seqd/cmd/e2e/harness/testskip"
 )
 
 // rowsAndPositions is a psql script that prints the rows of all tables and the positions of all sequences.
@@ -19,10 +18,8 @@ SELECT format(CASE relkind WHEN 'S' THEN 'SELECT %L, last_value, is_called FROM 
 // TestLoadFromPostgres18 loads a dump made by PostgreSQL 18 with that version's psql, and compares the rows and the
 // positions of the sequences.
 func TestLoadFromPostgres18(t *testing.T) {
-	bin, err := pgserver.Find18(filepath.Join("..", ".."))
-	if err != nil {
-		testskip.Missing(t, testskip.Clients, err)
-	}
+	t.Parallel()
+	bin := pgserver.Require18(t)
 	psql, dump := filepath.Join(bin, "psql"), filepath.Join(bin, "pg_dump")
 	pg := pgserver.ForTest(t, pgserver.Options{Bin: bin}).Addr()
 	env, err := theSeqd(t).Fresh(false)

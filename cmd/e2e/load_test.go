@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"seqd/cmd/e2e/harness/pgserver"
 )
 
 // sequencesOf is a psql script that prints everything about the sequences of a database.
@@ -24,22 +26,23 @@ SELECT attrelid::regclass::text, attname, attidentity, pg_get_expr(adbin, adreli
 // TestLoad loads the dump of an application's database in various formats and with various tools. All sequences must
 // arrive without an error, and a few warnings must summarize the skipped objects.
 func TestLoad(t *testing.T) {
-	psql, dump, restore, all := program(t, "psql"), program(t, "pg_dump"), program(t, "pg_restore"), program(t, "pg_dumpall")
+	t.Parallel()
+	psql, dump, restore, all := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_restore"), pgserver.Program(t, "pg_dumpall")
 	pg, seqd := ownServers(t)
-	must := func(out string) {
+	silent := func(out string) {
 		t.Helper()
 		if out != "" {
 			t.Fatal(out)
 		}
 	}
-	must(clientRun(t, pg, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres", "-c", "CREATE DATABASE shop"))
-	must(clientRun(t, pg, psql, "-X", "-q", "-o", os.DevNull, "-v", "ON_ERROR_STOP=1", "-d", "shop", "-f", "testdata/psql/application.sql"))
+	silent(clientRun(t, pg, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres", "-c", "CREATE DATABASE shop"))
+	silent(clientRun(t, pg, psql, "-X", "-q", "-o", os.DevNull, "-v", "ON_ERROR_STOP=1", "-d", "shop", "-f", "testdata/psql/application.sql"))
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
 	for name, args := range map[string][]string{
 		"plain": nil, "inserts": {"--inserts"}, "clean": {"-C", "--clean", "--if-exists"}, "custom": {"-Fc"}, "tar": {"-Ft"}, "folder": {"-Fd"},
 	} {
-		must(clientRun(t, pg, dump, append(args, "-f", file(name), "shop")...))
+		silent(clientRun(t, pg, dump, append(args, "-f", file(name), "shop")...))
 	}
 	sequences := func(addr string) string {
 		return clientRunAs(t, addr, "postgres", sequencesOf, psql, "-X", "-At", "-d", "shop")
@@ -91,7 +94,8 @@ func TestLoad(t *testing.T) {
 
 // TestSkipOnlyInDumpMode checks that an unsupported statement is skipped only in dump mode.
 func TestSkipOnlyInDumpMode(t *testing.T) {
-	psql := program(t, "psql")
+	t.Parallel()
+	psql := pgserver.Program(t, "psql")
 	_, seqd := ownServers(t)
 	const create = "CREATE AGGREGATE a(int) (sfunc = int4pl, stype = int);\n"
 	out := clientRunAs(t, seqd, "postgres", create+"SET check_function_bodies = off;\n"+create+create, psql, "-X", "-d", "postgres")

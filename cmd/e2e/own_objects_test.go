@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -11,13 +13,11 @@ import (
 // the catalogs that other tools read.
 func TestOwnObjectsInPsql(t *testing.T) {
 	t.Parallel()
-	psql := program(t, "psql")
-	s, err := seqdserver.Start(seqdserver.Options{})
-	must(t, err)
-	t.Cleanup(func() { _ = s.Close() })
+	psql := pgserver.Program(t, "psql")
+	s := seqdserver.ForTest(t, seqdserver.Options{})
 	run := func(command string) string { return clientRun(t, s.Addr(), psql, "-XAt", "-c", command) }
 	version, err := seqdserver.Run("version")
-	must(t, err)
+	must.OK(t, err)
 	for command, want := range map[string]string{
 		`SHOW seqd.version`: strings.TrimPrefix(version, "seqd "),
 		`\df seqd.ren*`:     "seqd|renew|boolean|pool text, number bigint, token bigint, OUT renewed boolean|func\n",

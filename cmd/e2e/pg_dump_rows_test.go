@@ -4,12 +4,15 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"seqd/cmd/e2e/harness/pgserver"
 )
 
 // TestDumpRows copies a database from PostgreSQL to seqd and from seqd to PostgreSQL with each kind of dump, and checks
 // that every row arrives.
 func TestDumpRows(t *testing.T) {
-	psql, dump, restore := program(t, "psql"), program(t, "pg_dump"), program(t, "pg_restore")
+	t.Parallel()
+	psql, dump, restore := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_restore")
 	pg, seqd := ownServers(t)
 	must := func(out string) {
 		t.Helper()

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"seqd/cmd/e2e/harness/pgserver"
 )
 
 // whoDumped matches the lines that differ between equivalent dumps: the version comments, and pg_dump's random key.
@@ -35,7 +37,8 @@ CREATE INDEX ON named USING gin (name gin_trgm_ops)`
 
 // TestPgDump checks that dumps of seqd and PostgreSQL are identical, byte for byte.
 func TestPgDump(t *testing.T) {
-	psql, dump, dumpall := program(t, "psql"), program(t, "pg_dump"), program(t, "pg_dumpall")
+	t.Parallel()
+	psql, dump, dumpall := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_dumpall")
 	pg, seqd := ownServers(t)
 	makeObjects(t, psql, pg, seqd)
 	for _, addr := range []string{pg, seqd} {
@@ -58,7 +61,8 @@ func TestPgDump(t *testing.T) {
 // TestPgRestore restores each kind of dump of a seqd into another seqd and into PostgreSQL. Dumping either of them must
 // reproduce the original dump.
 func TestPgRestore(t *testing.T) {
-	psql, dump, dumpall, restore := program(t, "psql"), program(t, "pg_dump"), program(t, "pg_dumpall"), program(t, "pg_restore")
+	t.Parallel()
+	psql, dump, dumpall, restore := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_dumpall"), pgserver.Program(t, "pg_restore")
 	_, from := ownServers(t)
 	pg, seqd := ownServers(t)
 	makeObjects(t, psql, from)
@@ -143,13 +147,14 @@ func entries(dump string) map[string]string {
 // TestForeignDump loads a PostgreSQL dump that contains objects that seqd does not support. seqd must skip those
 // objects and load all others unchanged.
 func TestForeignDump(t *testing.T) {
-	psql, dump := program(t, "psql"), program(t, "pg_dump")
+	t.Parallel()
+	psql, dump := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump")
 	pg, seqd := ownServers(t)
 	makeObjects(t, psql, pg)
 	if out := clientRun(t, pg, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres", "-f", "testdata/psql/foreign.sql"); out != "" {
 		t.Fatal(out)
 	}
-	roles := clientRun(t, pg, program(t, "pg_dumpall"), "-g")
+	roles := clientRun(t, pg, pgserver.Program(t, "pg_dumpall"), "-g")
 	if out := clientRunAs(t, seqd, "postgres", roles, psql, "-X", "-q", "-d", "postgres"); strings.Count(out, "ERROR") != 1 {
 		t.Errorf("loading the roles and settings: want exactly one error, got: %s", out)
 	}

@@ -26,9 +26,6 @@ func TestRegress(t *testing.T) {
 		return
 	}
 	pg, seqd := thePostgres(t), theSeqd(t)
-	if pg == nil || seqd == nil {
-		t.Fatal("this test needs both PostgreSQL and seqd")
-	}
 	files := strings.Fields(os.Getenv("SEQD_REGRESS_FILES"))
 	if len(files) == 0 {
 		files = slices.Sorted(maps.Keys(regressFloor))

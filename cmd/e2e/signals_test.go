@@ -14,10 +14,7 @@ import (
 // survive until SIGTERM, which it logs to the closed pipe, and then exit with code 0.
 func TestHarmlessSignals(t *testing.T) {
 	t.Parallel()
-	binary, err := seqdserver.Binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := seqdserver.BinaryForTest(t)
 	peers, err := seqdserver.FreePort()
 	if err != nil {
 		t.Fatal(err)

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -10,23 +9,16 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/netlab"
+	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
 // TestVanishedClient cuts off a client's network while the client is due a response. Its locks must be released after
 // tcp_user_timeout, rather than about 15 minutes later, when the kernel would stop retransmitting.
 func TestVanishedClient(t *testing.T) {
-	psql := program(t, "psql")
-	lab, err := netlab.New(2)
-	if err != nil {
-		fmt.Printf("NOT RUN: a client that vanishes: %v\n", err)
-		t.Skip(err)
-	}
-	t.Cleanup(func() {
-		if err := lab.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	t.Parallel()
+	psql := pgserver.Program(t, "psql")
+	lab := netlab.ForTest(t, 2)
 	server, err := seqdserver.Start(seqdserver.Options{
 		Prefix: lab.Prefix(0), Listen: lab.Addr(0) + ":5433", Args: []string{"--allow-unauthenticated"},
 	})

@@ -5,13 +5,15 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
 // TestViewsInDumps checks that psql and pg_dump describe the views of both servers identically, and that each server
 // can load the other's dump.
 func TestViewsInDumps(t *testing.T) {
-	psql, dump := program(t, "psql"), program(t, "pg_dump")
+	t.Parallel()
+	psql, dump := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump")
 	pg, seqd := ownServers(t)
 	run := func(addr, database, script string) string {
 		return clientRunAs(t, addr, "postgres", script, psql, "-X", "-q", "-d", database)
@@ -36,7 +38,8 @@ func TestViewsInDumps(t *testing.T) {
 // TestUnsupportedViewsAreSkipped checks that loading a dump skips the views that need unsupported features, and creates
 // all others.
 func TestUnsupportedViewsAreSkipped(t *testing.T) {
-	psql := program(t, "psql")
+	t.Parallel()
+	psql := pgserver.Program(t, "psql")
 	pg, seqd := ownServers(t)
 	if out := clientRun(t, pg, psql, "-Xq", "-c", `CREATE TABLE t (id int PRIMARY KEY, a int);
 		CREATE TYPE pair AS (x int); CREATE FUNCTION f(int, pair = NULL) RETURNS int LANGUAGE sql AS 'SELECT 1';
@@ -45,7 +48,7 @@ func TestUnsupportedViewsAreSkipped(t *testing.T) {
 		CREATE VIEW whole AS SELECT t FROM t; CREATE VIEW good AS TABLE t`); out != "" {
 		t.Fatal(out)
 	}
-	text := clientRun(t, pg, program(t, "pg_dump"), "postgres") + "CREATE VIEW public.newer AS SELECT JSON_OBJECT('a' : 1 RETURNING json);\n"
+	text := clientRun(t, pg, pgserver.Program(t, "pg_dump"), "postgres") + "CREATE VIEW public.newer AS SELECT JSON_OBJECT('a' : 1 RETURNING json);\n"
 	out := clientRunAs(t, seqd, "postgres", text, psql, "-Xq")
 	if strings.Contains(out, "ERROR") || !strings.Contains(out, "views that depend on missing objects or features are skipped") {
 		t.Error(out)
@@ -58,10 +61,9 @@ func TestUnsupportedViewsAreSkipped(t *testing.T) {
 // TestViewsAreBounded checks the limits on views that are nested very deeply, or that double in size at each level. A
 // short script is enough to create such views.
 func TestViewsAreBounded(t *testing.T) {
-	psql := program(t, "psql")
-	server, err := seqdserver.Start(seqdserver.Options{Args: []string{"--statement-memory", "4MiB"}})
-	must(t, err)
-	defer server.Close()
+	t.Parallel()
+	psql := pgserver.Program(t, "psql")
+	server := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--statement-memory", "4MiB"}})
 	seqd := server.Addr()
 	for _, c := range []struct{ query, statement, want string }{
 		{"SELECT a, b + 1 AS b FROM %s", "INSERT INTO v100 VALUES (1) RETURNING b", "100"},

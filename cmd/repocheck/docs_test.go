@@ -260,7 +260,7 @@ func declared(sources map[string]string, file, name string) bool {
 		if n := strings.Count(file, "/") + 1; file != "" && n <= len(parts) {
 			at = strings.Join(parts[len(parts)-n:], "/")
 		}
-		if ok, _ := path.Match(file, at); (ok || file == "") && (name == "" || declaration.MatchString(source)) {
+		if ok, _ := path.Match(file, at); (ok || file == "") && (name == "" || strings.Contains(source, name) && declaration.MatchString(source)) {
 			return true
 		}
 	}

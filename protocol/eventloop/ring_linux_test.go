@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"slices"
 	"testing"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // ringOrSkip returns a ring, or skips the test if the kernel does not allow io_uring.
@@ -20,8 +21,7 @@ func ringOrSkip(t *testing.T) *ring {
 	p := ringParameters{flags: setupSubmitAll}
 	fd, _, errno := unix.Syscall(unix.SYS_IO_URING_SETUP, 1, uintptr(unsafe.Pointer(&p)), 0)
 	if errno != 0 {
-		fmt.Fprintf(os.Stderr, "\n*** %s SKIPPED: no io_uring here: %v ***\n\n", t.Name(), errno)
-		t.Skip(errno)
+		testskip.Missing(t, testskip.IOURing, fmt.Errorf("io_uring is not available: %w", errno))
 	}
 	_ = unix.Close(int(fd))
 	r := newRing()

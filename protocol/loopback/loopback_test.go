@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/protocol/loopback"
-	"seqd/protocol/loopback/otheruser"
 )
 
 // pair returns both ends of a TCP connection. The dial runs inside the function as, which may switch users.

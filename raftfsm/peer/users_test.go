@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/protocol/loopback"
-	"seqd/protocol/loopback/otheruser"
 )
 
 // TestOtherUsers checks that another OS user is refused on every stream, regardless of the identity in the preface,

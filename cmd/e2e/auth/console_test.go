@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
-	"seqd/protocol/loopback/otheruser"
 )
 
 // TestConsole checks who can open the web console. The operating system user who runs the server has access. So do

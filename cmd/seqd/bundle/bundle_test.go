@@ -8,27 +8,21 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/seqd/config"
 	"seqd/server/certs"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func useService(t *testing.T, settings string) {
 	me, err := user.Current()
-	must(t, err)
+	must.OK(t, err)
 	config.ServiceFile, config.ServiceUser = filepath.Join(t.TempDir(), "seqd.yaml"), me.Username
-	must(t, os.WriteFile(config.ServiceFile, []byte(settings), 0o644))
+	must.OK(t, os.WriteFile(config.ServiceFile, []byte(settings), 0o644))
 }
 
 // create makes the bundles for the machines, and returns the path of the first one.
 func create(t *testing.T, dir string, days int, machines ...string) string {
-	must(t, Create(&config.Cert{Dir: dir, Days: days, BundleFlags: config.BundleFlags{Bundle: machines}}, io.Discard))
+	must.OK(t, Create(&config.Cert{Dir: dir, Days: days, BundleFlags: config.BundleFlags{Bundle: machines}}, io.Discard))
 	first, _, _ := strings.Cut(machines[0], ",")
 	return filepath.Join(dir, certs.FileName(first)+".tar")
 }
@@ -41,11 +35,11 @@ func content(path string) string {
 func TestRenewalKeepsSettingsAndRules(t *testing.T) {
 	useService(t, "listen: 127.0.0.1:6433") // The last line has no newline.
 	dir := t.TempDir()
-	must(t, Install(create(t, dir, 1, "2001:db8::1,192.0.2.9", "2001:db8::2"), io.Discard, io.Discard))
-	must(t, os.WriteFile(installed(certs.RulesFile), []byte("edited"), 0o644))
+	must.OK(t, Install(create(t, dir, 1, "2001:db8::1,192.0.2.9", "2001:db8::2"), io.Discard, io.Discard))
+	must.OK(t, os.WriteFile(installed(certs.RulesFile), []byte("edited"), 0o644))
 	settings, key := content(config.ServiceFile), content(installed(certs.ServerKey))
 	var warnings strings.Builder
-	must(t, Install(create(t, dir, 1, "2001:db8::1", "2001:db8::2"), io.Discard, &warnings))
+	must.OK(t, Install(create(t, dir, 1, "2001:db8::1", "2001:db8::2"), io.Discard, &warnings))
 	if content(config.ServiceFile) != settings || content(installed(certs.RulesFile)) != "edited" || content(installed(certs.ServerKey)) == key {
 		t.Errorf("a renewal must replace only the certificates:\n%s", content(config.ServiceFile))
 	}
@@ -60,7 +54,7 @@ func TestRejectedBundlesChangeNothing(t *testing.T) {
 	dir := t.TempDir()
 	good := content(create(t, dir, 1, "192.0.2.1", "192.0.2.2"))
 	outside, err := pack([]member{{"cluster/../../a.pem", []byte("x")}})
-	must(t, err)
+	must.OK(t, err)
 	for _, c := range []struct{ want, bundle, edit string }{
 		{want: "not a complete bundle", bundle: "some text"},
 		{want: "not a complete bundle", bundle: good[:len(good)/2]},
@@ -72,11 +66,11 @@ func TestRejectedBundlesChangeNothing(t *testing.T) {
 		{want: "would not start", bundle: good, edit: "allow-unauthenticated: on\n"},
 	} {
 		useService(t, "")
-		must(t, Install(create(t, dir, 1, "192.0.2.1", "192.0.2.2"), io.Discard, io.Discard))
-		must(t, os.WriteFile(config.ServiceFile, []byte(content(config.ServiceFile)+c.edit), 0o644))
+		must.OK(t, Install(create(t, dir, 1, "192.0.2.1", "192.0.2.2"), io.Discard, io.Discard))
+		must.OK(t, os.WriteFile(config.ServiceFile, []byte(content(config.ServiceFile)+c.edit), 0o644))
 		state := func() string { return content(config.ServiceFile) + content(installed(certs.ServerKey)) }
 		before, file := state(), filepath.Join(t.TempDir(), "bundle.tar")
-		must(t, os.WriteFile(file, []byte(c.bundle), 0o600))
+		must.OK(t, os.WriteFile(file, []byte(c.bundle), 0o600))
 		if err := Install(file, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), c.want) || state() != before {
 			t.Errorf("%s: %v", c.want, err)
 		}

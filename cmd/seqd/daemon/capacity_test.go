@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // PostgreSQL has no limits on stored data, so these tests are not scenarios.
@@ -15,6 +17,7 @@ func fill(table string, rows int) string {
 }
 
 func TestTableMemoryCountsLiveRows(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	s := startSQL(t, "--table-memory", "1MiB")
 	const create, ok = "CREATE TABLE t (n int, filler text); ", "; SELECT 'ok'"
 	answers(t, s.connect("postgres"), []answer{

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -23,15 +24,8 @@ func directories(t *testing.T) (roots, others string) {
 	}
 	roots = t.TempDir()
 	others = filepath.Join(roots, "other")
-	must(t, errors.Join(os.Chmod(filepath.Dir(roots), 0o755), os.Chmod(roots, 0o755), os.Mkdir(others, 0o700), os.Chown(others, other, 0)))
+	must.OK(t, errors.Join(os.Chmod(filepath.Dir(roots), 0o755), os.Chmod(roots, 0o755), os.Mkdir(others, 0o700), os.Chown(others, other, 0)))
 	return roots, others
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func write(path string) error {
@@ -46,11 +40,11 @@ func write(path string) error {
 
 func TestNewFilesBelongToTheOwner(t *testing.T) {
 	roots, others := directories(t)
-	must(t, os.Symlink("other", filepath.Join(roots, "link")))
+	must.OK(t, os.Symlink("other", filepath.Join(roots, "link")))
 	for path, want := range map[string]int{others + "/a": other, others + "/missing/b": other, roots + "/link/c": other, roots + "/d": 0} {
-		must(t, write(path))
+		must.OK(t, write(path))
 		info, err := os.Stat(path)
-		must(t, err)
+		must.OK(t, err)
 		if uid, gid := ids(info); uid != want || want != 0 && gid == 0 {
 			t.Errorf("%s belongs to %d:%d, want user %d", path, uid, gid, want)
 		}
@@ -63,9 +57,9 @@ func TestNewFilesBelongToTheOwner(t *testing.T) {
 func TestSymlinksCannotEscapeDirectory(t *testing.T) {
 	roots, others := directories(t)
 	secret := filepath.Join(roots, "secret")
-	must(t, os.WriteFile(secret, []byte("old"), 0o660))
+	must.OK(t, os.WriteFile(secret, []byte("old"), 0o660))
 	for name, to := range map[string]string{"file": secret, "dir": "..", "dangling": roots + "/new"} {
-		must(t, errors.Join(os.Symlink(to, filepath.Join(others, name)), os.Lchown(filepath.Join(others, name), other, other)))
+		must.OK(t, errors.Join(os.Symlink(to, filepath.Join(others, name)), os.Lchown(filepath.Join(others, name), other, other)))
 	}
 	for _, name := range []string{"file", "dir/secret", "dangling"} {
 		if err := write(filepath.Join(others, name)); err == nil || !strings.Contains(err.Error(), "was not followed") {
@@ -73,7 +67,7 @@ func TestSymlinksCannotEscapeDirectory(t *testing.T) {
 		}
 	}
 	target, err := Of(others, io.Discard)
-	must(t, err)
+	must.OK(t, err)
 	err = target.Do(func() error { return os.WriteFile(filepath.Join(others, "file"), nil, 0o600) })
 	if !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), "chown -R") {
 		t.Errorf("a link inside the directory: %v", err)
@@ -87,7 +81,7 @@ func TestPrepareCreatesOnlyMissingDirectories(t *testing.T) {
 	roots, _ := directories(t)
 	for dir, want := range map[string]string{roots + "/new": "nobody", roots: "root"} {
 		_, err := Prepare(dir, "nobody", 0o700, io.Discard)
-		must(t, err)
+		must.OK(t, err)
 		if target, err := Of(dir, io.Discard); err != nil || target.User() != want {
 			t.Errorf("%s: %+v, %v", dir, target, err)
 		}
@@ -96,7 +90,7 @@ func TestPrepareCreatesOnlyMissingDirectories(t *testing.T) {
 
 func TestLinkLoop(t *testing.T) {
 	loop := filepath.Join(t.TempDir(), "loop")
-	must(t, os.Symlink("loop", loop))
+	must.OK(t, os.Symlink("loop", loop))
 	if _, err := Of(loop, io.Discard); err == nil {
 		t.Error("no error")
 	}

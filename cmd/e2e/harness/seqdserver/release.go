@@ -14,31 +14,36 @@ import (
 // history.
 var ErrNoHistory = errors.New("the sources of the release are not in the history of this clone")
 
-// BuildRelease builds seqd from an earlier commit into a directory.
-func BuildRelease(commit, folder string) (string, error) {
+// Release returns the seqd binary of an earlier commit. It is built from the Git history once, and then cached.
+func Release(commit string) (string, error) {
+	dir, err := Cached("release-"+commit, commit, func(dir string) error { return buildRelease(commit, filepath.Join(dir, "seqd")) })
+	return filepath.Join(dir, "seqd"), err
+}
+
+func buildRelease(commit, bin string) error {
 	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	if err != nil {
-		return "", fmt.Errorf("%w: git: %w", ErrNoHistory, err)
+		return fmt.Errorf("%w: git: %w", ErrNoHistory, err)
 	}
-	root := strings.TrimSpace(string(top))
-	if err := exec.Command("git", "-C", root, "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		return "", fmt.Errorf("%w: commit %s: %w", ErrNoHistory, commit, err)
-	}
-	sources, err := exec.Command("git", "-C", root, "archive", commit).Output()
+	sources, err := exec.Command("git", "-C", strings.TrimSpace(string(top)), "archive", commit).Output()
 	if err != nil {
-		return "", err
+		return fmt.Errorf("%w: commit %s: %w", ErrNoHistory, commit, err)
 	}
-	unpack := exec.Command("tar", "-x", "-C", folder)
+	dir, err := os.MkdirTemp("", "seqd-release-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	unpack := exec.Command("tar", "-x", "-C", dir)
 	unpack.Stdin = bytes.NewReader(sources)
 	if out, err := unpack.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("tar: %w\n%s", err, out)
+		return fmt.Errorf("tar: %w\n%s", err, out)
 	}
-	bin := filepath.Join(folder, "seqd-"+commit)
-	build := exec.Command("go", "build", "-trimpath", "-o", bin, "./cmd/seqd")
-	build.Dir = folder
+	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", bin, "./cmd/seqd")
+	build.Dir = dir
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
 	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build of %s: %w\n%s", commit, err, out)
+		return fmt.Errorf("go build of %s: %w\n%s", commit, err, out)
 	}
-	return bin, nil
+	return nil
 }

@@ -23,6 +23,8 @@ const (
 	NeedsRelease  Reason = "build an earlier release"
 	MoreCases     Reason = "repeat with more seeds, more cases or larger data"
 	TakesLong     Reason = "wait for real timeouts or generate heavy load"
+
+	unavailable Reason = "cannot run on this machine; make check says why"
 )
 
 // deferredEnv is the environment variable that names the list of deferred tests. Each line of the list has a package
@@ -78,11 +80,14 @@ func appendLine(path, line string) error {
 	return f.Close()
 }
 
-// Setting one of these environment variables to 1 makes a missing dependency a failure. CI sets them.
+// Setting one of these environment variables to 1 makes a missing dependency a failure. CI sets all but IOURing,
+// because container engines forbid io_uring by default.
 const (
 	Postgres = "SEQD_REQUIRE_POSTGRES" // PostgreSQL 15
 	Clients  = "SEQD_REQUIRE_CLIENTS"  // drivers, tools, a browser
 	Root     = "SEQD_REQUIRE_ROOT"     // setpriv, and permission to run programs as other users
+	History  = "SEQD_REQUIRE_HISTORY"  // the Git history, from which earlier releases are built
+	IOURing  = "SEQD_REQUIRE_IO_URING" // a kernel that allows io_uring
 )
 
 // Missing skips a test that cannot run, or fails it if the environment variable is set to 1. why describes the missing
@@ -92,6 +97,7 @@ func Missing(tb testing.TB, variable string, why error) {
 	if os.Getenv(variable) == "1" {
 		tb.Fatal(why)
 	}
+	Shortened(tb, unavailable) // make test hides the output of packages that pass.
 	fmt.Fprintf(os.Stderr, "\n*** %s SKIPPED: %v; set %s=1 to make this a failure ***\n\n", tb.Name(), why, variable)
 	tb.Skip(why)
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"seqd/protocol/loopback/otheruser"
+	"seqd/cmd/e2e/harness/otheruser"
 )
 
 func TestServer(t *testing.T) {

@@ -68,9 +68,6 @@ func TestPageInBrowser(t *testing.T) {
 	views := 0
 	for _, theme := range []string{"light", "dark"} {
 		for _, width := range []int64{1280, 360} {
-			if testing.Short() && (theme == "light") != (width == 1280) {
-				continue // two of the four combinations catch most problems
-			}
 			views++
 			name := fmt.Sprintf("%s-%d", theme, width)
 			b.Open("file://"+file, theme, width)

@@ -2,11 +2,12 @@
 package otheruser
 
 import (
-	"fmt"
+	"errors"
 	"os"
 	"runtime"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/protocol/loopback"
 )
 
@@ -18,9 +19,7 @@ const Nobody loopback.User = 65534
 func Do(tb testing.TB, f func()) {
 	tb.Helper()
 	if os.Getuid() != 0 || !supported {
-		why := "switching to another user requires root on Linux"
-		fmt.Fprintf(os.Stderr, "\n*** %s SKIPPED: %s ***\n\n", tb.Name(), why)
-		tb.Skip(why)
+		testskip.Missing(tb, testskip.Root, errors.New("switching to another user requires root on Linux"))
 	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
