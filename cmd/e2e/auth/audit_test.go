@@ -220,7 +220,8 @@ func TestPasswordsStaySecret(t *testing.T) {
 	rules := filepath.Join(t.TempDir(), "hba.conf")
 	must.OK(t, os.WriteFile(rules, []byte("host all joe all scram-sha-256\nhost all all all trust\n"), 0o600))
 	dir := filepath.Join(t.TempDir(), "data")
-	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: dir, Args: []string{"--cluster-listen", "127.0.0.1:0", "--log-level", "debug", "--hba-file", rules}})
+	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: dir,
+		Args: []string{"--cluster-listen", "127.0.0.1:0", "--log-level", "debug", "--hba-file", rules}})
 	conn := open(t, s.DSN())
 	const secret = "hunter2-very-secret"
 	var said []string

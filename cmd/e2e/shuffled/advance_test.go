@@ -89,5 +89,7 @@ func TestAdvanceUnderLoad(t *testing.T) {
 	if n := run("SELECT seqd.advance('s', $1)"); n > 0 {
 		t.Errorf("seqd.advance caused %d duplicates", n)
 	}
-	seqdserver.Eventually(t, "setval causes a duplicate", func() bool { return run("SELECT setval('s', greatest($1, last_value)) FROM s") > 0 })
+	seqdserver.Eventually(t, "setval causes a duplicate", func() bool {
+		return run("SELECT setval('s', greatest($1, last_value)) FROM s") > 0
+	})
 }

@@ -90,7 +90,9 @@ func TestSecretIsHidden(t *testing.T) {
 	dump, err := pgserver.Run(t, "", "pg_dump", "--no-owner", "--no-subscriptions", db.dsn(0)+" user=watcher")
 	must.OK(t, err)
 	db.exec("SELECT 'end of the secret test'")
-	seqdserver.Eventually(t, "the last statement is logged", func() bool { return strings.Contains(sharedLog.String(), "end of the secret test") })
+	seqdserver.Eventually(t, "the last statement is logged", func() bool {
+		return strings.Contains(sharedLog.String(), "end of the secret test")
+	})
 	for source, text := range map[string]string{"SQL": seen.String(), "dump": dump, "server log": sharedLog.String()} {
 		if at := strings.Index(text, secret[:12]); at >= 0 {
 			t.Errorf("%s contains the secret: %s", source, text[max(at-200, 0):at+12])

@@ -121,7 +121,9 @@ func TestStatementsThatWaitForTheLabel(t *testing.T) {
 				LABEL s 'values=shuffled secret=$SECRET'`)
 			result := make(chan string, 1)
 			go func() { result <- outcome(s.try(sql)) }()
-			seqdserver.Eventually(t, "the statement waits for the lock", func() bool { return observer.exec("SELECT count(*) FROM pg_locks WHERE NOT granted") != "0" })
+			seqdserver.Eventually(t, "the statement waits for the lock", func() bool {
+				return observer.exec("SELECT count(*) FROM pg_locks WHERE NOT granted") != "0"
+			})
 			labeler.exec("COMMIT")
 			if got := <-result; got != want {
 				t.Errorf("node %d: %s returns %s, want %s", node, sql, got, want)

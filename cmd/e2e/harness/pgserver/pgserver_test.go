@@ -65,7 +65,8 @@ func TestDataIsCopied(t *testing.T) {
 	cache := t.TempDir()
 	t.Setenv("XDG_CACHE_HOME", cache)
 	t.Setenv("HOME", cache)
-	if first, copied, own := identifier(Options{}), identifier(Options{}), identifier(Options{RunInitdb: true}); copied != first || own == first {
+	first, copied, own := identifier(Options{}), identifier(Options{}), identifier(Options{RunInitdb: true})
+	if copied != first || own == first {
 		t.Errorf("the system identifiers are %d, %d and %d, want only the first two to be equal", first, copied, own)
 	}
 }
