@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -18,6 +19,9 @@ const (
 	sequences = 200
 	// fewEntries is far below one Raft log entry per sequence. It leaves room for lease renewals on a busy machine.
 	fewEntries = sequences / 4
+	// stalled is the duration above which a statement can need more entries, because the leader releases unused
+	// reservations within a second. Such a run is repeated with new sequences.
+	stalled = 300 * time.Millisecond
 )
 
 func TestMain(m *testing.M) { seqdserver.Main(m) }
@@ -97,24 +101,29 @@ func TestFewCommits(t *testing.T) {
 		for _, x := range testskip.Size(t, cases[:2], cases) {
 			t.Run(role+"/"+x.name, func(t *testing.T) {
 				conn := connect(t, c.DSN(node))
-				exec(t, conn, fmt.Sprintf("CREATE SCHEMA %[1]s_%[2]s; SET search_path = %[1]s_%[2]s; %s", role, x.name, x.setup))
 				_, err := conn.Prepare(t.Context(), "next", "SELECT nextval($1)", nil)
 				must.OK(t, err)
-				before, got := committed(t, c, leader), ""
-				if x.pipeline == nil {
-					got = exec(t, conn, x.sql)
-				} else {
-					batch := &pgconn.Batch{}
-					for i := range sequences {
-						x.pipeline(batch, fmt.Sprint("s", i))
+				run := 0
+				seqdserver.Eventually(t, "a run does not stall", func() bool {
+					run++
+					exec(t, conn, fmt.Sprintf("CREATE SCHEMA %[1]s; SET search_path = %[1]s; %s", fmt.Sprint(role, "_", x.name, run), x.setup))
+					before, began, got := committed(t, c, leader), time.Now(), ""
+					if x.pipeline == nil {
+						got = exec(t, conn, x.sql)
+					} else {
+						batch := &pgconn.Batch{}
+						for i := range sequences {
+							x.pipeline(batch, fmt.Sprint("s", i))
+						}
+						got = fields(t, conn.ExecBatch(t.Context(), batch))
 					}
-					got = fields(t, conn.ExecBatch(t.Context(), batch))
-				}
-				entries := committed(t, c, leader) - before
-				t.Logf("%d log entries", entries)
-				if got != x.want || entries > fewEntries {
-					t.Errorf("%d log entries, want at most %d; result: %s", entries, fewEntries, got)
-				}
+					took, entries := time.Since(began), committed(t, c, leader)-before
+					t.Logf("%d log entries in %v", entries, took)
+					if got != x.want || entries > fewEntries && took < stalled {
+						t.Fatalf("%d log entries, want at most %d; result: %s", entries, fewEntries, got)
+					}
+					return entries <= fewEntries
+				})
 			})
 		}
 	}
