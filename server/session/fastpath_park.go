@@ -98,6 +98,7 @@ func (s *Session) resumeParked() error {
 	p.units = units[:0]
 	defer func() { clear(units[len(p.units):]) }() // A later statement of the batch may have been parked.
 	if err := s.awaitParked(p); err != nil {
+		s.uncountAfter(units)
 		return s.failBeforeAnswer(&units[0], s.clientError(err))
 	}
 	return s.continueFast(nil, units, nil)

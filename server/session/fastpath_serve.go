@@ -64,6 +64,7 @@ func (s *Session) continueFast(known *replayEntries, units []fastUnit, in []byte
 	}
 	s.endFast()
 	if err != nil {
+		s.uncountAfter(units[answered:])
 		return s.failFast(&units[answered], err)
 	}
 	last := &units[len(units)-1]
@@ -77,6 +78,9 @@ func (s *Session) continueFast(known *replayEntries, units []fastUnit, in []byte
 	s.unflushed = max(s.unflushed, someAnswers)
 	return nil
 }
+
+// uncountAfter corrects the count of beginFast if the first of the given statements fails. The others have not started.
+func (s *Session) uncountAfter(units []fastUnit) { s.counters.statements -= uint64(len(units) - 1) }
 
 // endFast records that no statement of the batch is running anymore.
 func (s *Session) endFast() {
@@ -104,6 +108,9 @@ func (s *Session) failFast(u *fastUnit, err error) error {
 	s.resetFastPath()
 	s.activity.begin(u.text)
 	s.fast.left = 0
+	if u.control == noControl {
+		s.start() // startUnit may have omitted the transaction that the error rolls back.
+	}
 	fail := func() error { return err }
 	switch {
 	case u.query:
