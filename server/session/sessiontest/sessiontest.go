@@ -26,10 +26,13 @@ import (
 const memoryLimit = 128 << 20
 
 // shutdownTimeout bounds how long Close waits for a session to end.
-const shutdownTimeout = time.Minute
+const shutdownTimeout = 20 * time.Second
 
 // Server is an empty seqd that listens on a loopback port and requires no password.
 type Server struct {
+	// Directory is the registry of the server's sessions, which also has their statistics.
+	Directory *session.Directory
+
 	listener net.Listener
 	server   *server.Server
 	served   chan error // Receives the result of Serve.
@@ -37,6 +40,12 @@ type Server struct {
 
 // Start starts a Server, which writes its server log to logger. The caller must close it.
 func Start(logger *slog.Logger) (*Server, error) {
+	return StartWrapped(logger, func(b session.Backend) session.Backend { return b })
+}
+
+// StartWrapped starts a Server whose sessions use the backend that wrap returns. A test can thus observe or delay the
+// calls of the server's own backend, which wrap receives.
+func StartWrapped(logger *slog.Logger, wrap func(session.Backend) session.Backend) (*Server, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
@@ -45,16 +54,27 @@ func Start(logger *slog.Logger) (*Server, error) {
 	directory.Notifications = notify.New()
 	store.Notify = directory.Notifications.Add
 	sessions := handler{
-		Backend: backend{store}, Directory: directory, Statements: session.NewStatementCache(), Logger: logger,
+		Backend: wrap(backend{store}), Directory: directory, Statements: session.NewStatementCache(), Logger: logger,
 		Budget: budget.NewNode(memoryLimit, memoryLimit, 1),
 	}
-	s := &Server{listener: listener, server: server.New(server.Config{Handler: sessions, Logger: logger}), served: make(chan error, 1)}
+	s := &Server{
+		Directory: directory, listener: listener, served: make(chan error, 1),
+		server: server.New(server.Config{Handler: sessions, Logger: logger}),
+	}
 	go func() { s.served <- s.server.Serve(listener) }()
 	return s, nil
 }
 
 // Addr returns the server's address as host:port.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
+
+// Pipe returns an in-memory connection to the server. It costs much less CPU time than a socket, but it does not use
+// the event loop, so its session never parks a statement.
+func (s *Server) Pipe() net.Conn {
+	client, conn := net.Pipe()
+	go s.server.ServeConn(conn)
+	return client
+}
 
 // Close terminates all sessions and stops the server.
 func (s *Server) Close() error {
