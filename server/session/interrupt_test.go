@@ -46,11 +46,11 @@ func TestInterrupt(t *testing.T) {
 	expect("the next", nil)
 	waiting := i.Done()
 	i.cancel(errStop)
-	<-waiting
+	await(t, "the cancellation", waiting)
 	i.begin() // Start the next statement without calling end.
 	expect("the one after that", nil)
 	stop := i.cancelAfter(0, errStop)
-	<-i.Done()
+	await(t, "the timer", i.Done())
 	stop()
 	expect("taken back", nil)
 	last := sqlstate.Fatalf(sqlstate.AdminShutdown, "the end")
@@ -85,7 +85,7 @@ func TestInterruptRace(t *testing.T) {
 	for n := range 3000 {
 		i.begin()
 		if n%3 == 0 {
-			<-i.Done() // The goroutine above cancels it.
+			await(t, "the goroutine above to cancel the statement", i.Done())
 			if i.pending() == nil {
 				t.Fatal("Done is closed, but no cause is pending")
 			}

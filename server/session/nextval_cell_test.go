@@ -323,15 +323,32 @@ func (c *cell) hold() *request {
 		c.begin()
 	}
 	r := c.server.hold(c.client, c.form.request(&c.serial))
-	if c.form.has(parks) && canPark && !r.parks {
+	if c.mustPark() && !r.parks {
 		c.t.Fatal("the session blocks although another session is waiting too, want it to park")
 	}
 	return r
 }
 
-// receives checks the response to the request that hold has sent.
+// callBehindLock runs SQL that locks the sequence in another session, and sends the form's request. Once that request
+// waits, it commits the other session's transaction.
+func (c *cell) callBehindLock(sql string) {
+	c.t.Helper()
+	c.admin.exec("BEGIN; " + sql)
+	if c.server != nil {
+		defer c.hold().answer()
+	} else {
+		c.start(c.form.request(&c.serial))
+		eventually(c.t, "the call waits for the lock", func() bool { return len(c.admin.exec("SELECT 1 FROM pg_locks WHERE NOT granted")) > 0 })
+	}
+	c.admin.exec("COMMIT")
+}
+
+// receives checks the response to the request that hold or callBehindLock has sent.
 func (c *cell) receives(want outcome) {
 	c.t.Helper()
+	if want == restarts {
+		c.next = c.first()
+	}
 	c.check("the request that waited", c.finish(), want, string(want))
 	c.commit()
 }

@@ -269,6 +269,13 @@ var rules = []rule{
 		c.owner("ALTER SEQUENCE s RESTART")
 		c.call(restarts, keysAreIndependent)
 	}},
+	// Even cached values must wait for the lock. A keyed call takes no lock, according to keys.md.
+	{name: "RESTART under a lock", everywhere: true, only: plain | cached, except: uncommitted, notFor: keyed, run: func(c *cell) {
+		c.call(continues)
+		c.callBehindLock("ALTER SEQUENCE s RESTART")
+		c.receives(restarts)
+		c.call(continues)
+	}},
 	{name: "RESTART rolled back", only: plain, run: func(c *cell) {
 		c.call(continues)
 		before := c.next
@@ -375,6 +382,7 @@ func TestNextvalRulesOnPostgres(t *testing.T) {
 	addr := pgserver.ForTest(t, pgserver.Options{}).Addr()
 	caller, admin := connect(t, addr), connect(t, addr)
 	admin.exec(createRoles)
+	checkStateCasesOnPostgres(t, addr)
 	seen := map[string]bool{}
 	for _, f := range forms {
 		// Forms with the same SQL have the same expectations. They differ only in the path that they take in seqd.

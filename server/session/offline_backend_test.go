@@ -173,7 +173,7 @@ func (b *offlineMemory) connect(t *testing.T) offlineClient {
 func (c offlineClient) ask(in ...pgproto3.FrontendMessage) string {
 	c.t.Helper()
 	c.in, c.answers, c.decoded = in, nil, 0
-	if _, err := c.session.Run(); err != nil {
+	if _, err := runSession(c.t, c.session); err != nil {
 		c.t.Fatal(err)
 	}
 	var got []string

@@ -73,7 +73,7 @@ func TestInterruptDuringCommit(t *testing.T) {
 			b := &interrupted{memory: m, unknown: c.unknown}
 			s := open(t, b, conn)
 			conn.in, b.interrupt = append(conn.in, simple(sql)), func() { c.interrupt(s) }
-			_, _ = s.Run() // The answers show how the session ended.
+			_, _ = runSession(t, s) // The answers show how the session ended.
 			got := ""
 			if i := slices.IndexFunc(conn.answers, isError); i >= 0 {
 				got = conn.answers[i][:len("ERROR 40003")]
@@ -94,7 +94,7 @@ func TestStatusOfATransactionWithUnknownOutcome(t *testing.T) {
 	s := open(t, &interrupted{memory: newMemory(), interrupt: func() {}, unknown: true}, conn)
 	id := s.directory.xids.next
 	conn.in = append(conn.in, simple("create sequence s"))
-	if _, err := s.Run(); err != io.EOF {
+	if _, err := runSession(t, s); err != io.EOF {
 		t.Fatal(err)
 	}
 	if status, err := s.directory.TransactionStatus(id); status != "" || err != nil {

@@ -31,7 +31,7 @@ func TestPartialImportCannotSetSequence(t *testing.T) {
 			s := open(t, m, c)
 			s.capacity = bound
 			c.in = append(c.in, simple(step[0]))
-			if _, err := s.Run(); err != io.EOF {
+			if _, err := runSession(t, s); err != io.EOF {
 				t.Fatal(err)
 			}
 			if got := strings.TrimPrefix(c.answers[len(c.answers)-2], "CommandComplete "); !strings.HasPrefix(got, step[1]) {

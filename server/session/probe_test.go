@@ -26,6 +26,7 @@ type probe struct {
 	stingy    atomic.Bool // An allocation returns only CACHE values, however many the session requests.
 	holdsNext atomic.Bool // The next allocation waits until the test answers it.
 	arrived   chan *request
+	lockedBy  atomic.Uint64        // The session that has locked a sequence, or 0. Its lock covers all sequences.
 	lagging   atomic.Pointer[view] // What the node has applied, if that is not everything.
 
 	mu      sync.Mutex
@@ -159,7 +160,7 @@ func (p *probe) hold(c *client, in messages) *request {
 	case r := <-p.arrived:
 		return r
 	case <-time.After(wireclient.Timeout):
-		p.t.Fatalf("%+v did not ask the backend for values", in[0])
+		p.t.Fatalf("%+v did not wait for the backend", in[0])
 		return nil
 	}
 }
@@ -204,6 +205,13 @@ func (p *probe) CatchUp(context.Context) error {
 	p.lagging.Store(nil)
 	return nil
 }
+
+func (p *probe) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error) {
+	p.lockedBy.Store(owner)
+	return p.Backend.Lock(ctx, owner, id)
+}
+
+func (p *probe) Unlock(owner uint64) { p.lockedBy.CompareAndSwap(owner, 0) }
 
 func (p *probe) LockRows(ctx context.Context, owner uint64, key engine.LockKey, modes engine.LockModes, try bool) (bool, error) {
 	p.lagging.Store(nil) // Locking a table brings the node up to date.
@@ -301,6 +309,19 @@ func (b *pendingBlock) Wait(ctx context.Context) (sequence.Block, uint64, error)
 		return sequence.Block{}, 0, err
 	}
 	return b.block, b.epoch, b.err
+}
+
+func (s probedSequence) Free(owner uint64) bool {
+	holder := s.p.lockedBy.Load()
+	return holder == 0 || holder == owner
+}
+
+// AwaitFree is a request like an allocation. A test that keeps a sequence locked must hold the request.
+func (s probedSequence) AwaitFree(ctx context.Context, _ uint64) error {
+	if r, pending := s.p.submit(func() {}, nil); pending {
+		return r.wait(ctx)
+	}
+	return nil
 }
 
 func (s probedSequence) Epoch() uint64 {

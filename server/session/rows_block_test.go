@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine/sequence"
 )
 
@@ -38,9 +39,10 @@ func TestRowsFromTemplate(t *testing.T) {
 			}
 		}
 	}
+	rows := testskip.Size(t, 250, 2500)
 	for _, increment := range []int64{1, -1, 7, -7, 999, 1000, -1000, 1001, 123456789} {
 		for _, first := range []int64{-2100, -1000, -999, -1, 0, 1, 9, 998, 999999990, -10000000005, 7654321} {
-			check(first, increment, 2500)
+			check(first, increment, rows)
 		}
 		end := int64(math.MaxInt64)
 		if increment < 0 {
@@ -50,7 +52,7 @@ func TestRowsFromTemplate(t *testing.T) {
 	}
 	check(math.MinInt64, math.MaxInt64, 3)
 	r := rand.New(rand.NewPCG(1, 2))
-	for range 2000 {
+	for range testskip.Size(t, 200, 2000) {
 		increment := 1 + r.Int64N(1<<r.IntN(40))
 		if r.IntN(2) == 0 {
 			increment = -increment

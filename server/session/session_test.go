@@ -90,7 +90,7 @@ func open(t *testing.T, m Backend, c *script) *Session {
 func play(t *testing.T, m *memory, in ...pgproto3.FrontendMessage) []string {
 	t.Helper()
 	c := &script{in: in}
-	if _, err := open(t, m, c).Run(); err != io.EOF {
+	if _, err := runSession(t, open(t, m, c)); err != io.EOF {
 		t.Fatalf("the session ended with %v", err)
 	}
 	for i, a := range c.answers {
@@ -113,7 +113,7 @@ func expect(t *testing.T, got []string, want ...string) {
 
 func TestGreeting(t *testing.T) {
 	c := &script{}
-	if _, err := open(t, newMemory(), c).Run(); err != io.EOF {
+	if _, err := runSession(t, open(t, newMemory(), c)); err != io.EOF {
 		t.Fatal(err)
 	}
 	if n := len(c.answers); n != 15 || c.answers[n-2] != "BackendKeyData" || c.answers[n-1] != "ReadyForQuery I" || c.flushes != 1 {
@@ -139,7 +139,7 @@ func TestInvalidStartupIsRefused(t *testing.T) {
 
 func TestPipelineIsAnsweredInOneWrite(t *testing.T) {
 	c := &script{in: []pgproto3.FrontendMessage{simple("select 1"), simple("select 2"), simple("select 3")}}
-	if _, err := open(t, newMemory(), c).Run(); err != io.EOF {
+	if _, err := runSession(t, open(t, newMemory(), c)); err != io.EOF {
 		t.Fatal(err)
 	}
 	// The startup messages are flushed separately even though input is waiting, so there are two flushes.
@@ -270,7 +270,7 @@ func TestRoleOfTheNode(t *testing.T) {
 		c.in = append(c.in, simple("begin; set local work_mem = '1MB'"), simple("rollback"), simple("select pg_is_in_recovery()"))
 		return nil
 	}
-	if _, err := open(t, m, c).Run(); err != io.EOF {
+	if _, err := runSession(t, open(t, m, c)); err != io.EOF {
 		t.Fatal(err)
 	}
 	var reported []string
@@ -337,7 +337,7 @@ func TestStatementTimeoutAndCancel(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 	}()
-	if _, err := s.Run(); err != io.EOF {
+	if _, err := runSession(t, s); err != io.EOF {
 		t.Fatal(err)
 	}
 	if got := c.answers[len(c.answers)-2]; got != "ERROR 57014 canceling statement due to user request" {
@@ -360,7 +360,7 @@ func TestTerminate(t *testing.T) {
 		c := &script{}
 		s := open(t, newMemory(), c)
 		c.onEnd = func() error { s.Terminate(cause); return io.ErrNoProgress }
-		if _, err := s.Run(); err != cause {
+		if _, err := runSession(t, s); err != cause {
 			t.Error(err)
 		}
 		if got := c.answers[len(c.answers)-1]; got != "FATAL 57P01 terminating connection due to administrator command" {
@@ -371,7 +371,7 @@ func TestTerminate(t *testing.T) {
 		c := &script{in: []pgproto3.FrontendMessage{simple("select pg_sleep(60)")}}
 		s := open(t, newMemory(), c)
 		go s.Terminate(cause)
-		if _, err := s.Run(); err != cause {
+		if _, err := runSession(t, s); err != cause {
 			t.Error(err)
 		}
 		if got := c.answers[len(c.answers)-1]; got != "FATAL 57P01 terminating connection due to administrator command" {
@@ -393,7 +393,7 @@ func TestPreparedStatementsAreBounded(t *testing.T) {
 
 func TestUnexpectedMessageEndsTheSession(t *testing.T) {
 	c := &script{in: []pgproto3.FrontendMessage{&pgproto3.PasswordMessage{}}}
-	if _, err := open(t, newMemory(), c).Run(); sqlstate.CodeOf(err) != sqlstate.ProtocolViolation {
+	if _, err := runSession(t, open(t, newMemory(), c)); sqlstate.CodeOf(err) != sqlstate.ProtocolViolation {
 		t.Error(err)
 	}
 }
@@ -441,7 +441,7 @@ func TestCachedValuesAreConfirmed(t *testing.T) {
 		{simple("create sequence s cache 100")}, {simple(draw)}, {simple(draw)}, {simple(draw)}, {simple(draw), simple(draw), simple(draw)},
 	} {
 		c.in, m.confirms = arrive, 0
-		if waits, err := s.Run(); !waits || err != nil {
+		if waits, err := runSession(t, s); !waits || err != nil {
 			t.Fatal(err)
 		}
 		if i > 1 && m.confirms != len(arrive) {

@@ -20,7 +20,7 @@ func sharingSession(t *testing.T, m *memory, cache *StatementCache, pid uint32) 
 	return s, func(sql string) []string {
 		t.Helper()
 		c.in, c.answers = []pgproto3.FrontendMessage{simple(sql)}, nil
-		if _, err := s.Run(); err != nil {
+		if _, err := runSession(t, s); err != nil {
 			t.Fatal(err)
 		}
 		return c.answers

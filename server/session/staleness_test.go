@@ -19,7 +19,7 @@ func afterMissedDDL(t *testing.T, m *memory, setup, ddl string, warmUp bool, in 
 	s := open(t, m, c)
 	run := func() {
 		c.in = in
-		if _, err := s.Run(); err != nil {
+		if _, err := runSession(t, s); err != nil {
 			t.Fatal(err)
 		}
 	}

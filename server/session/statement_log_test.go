@@ -20,7 +20,7 @@ func TestLargeStatementIsLoggedInParts(t *testing.T) {
 	}}
 	s := open(t, newMemory(), c)
 	s.log = slog.New(slog.NewJSONHandler(&log, nil))
-	if _, err := s.Run(); err != io.EOF {
+	if _, err := runSession(t, s); err != io.EOF {
 		t.Fatal(err)
 	}
 	got := map[string]string{}

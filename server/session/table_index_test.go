@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sql/budget"
 	"seqd/protocol/sqlstate"
@@ -19,7 +20,7 @@ import (
 func (s budgeted) try(sql string) string {
 	s.t.Helper()
 	s.c.in = []pgproto3.FrontendMessage{simple(sql)}
-	if _, err := s.Run(); err != nil {
+	if _, err := runSession(s.t, s.Session); err != nil {
 		s.t.Fatal(err)
 	}
 	answers := strings.Join(s.c.answers, "\n")
@@ -176,6 +177,7 @@ var errTestCancel = sqlstate.New(sqlstate.QueryCanceled, "canceled")
 
 // TestLongChangesCheckForCancellation cancels each statement at several points, and counts the work that follows.
 func TestLongChangesCheckForCancellation(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	s := openBudgeted(t, newMemory(), nil, budget.NewNode(1<<30, 1<<30, 2), 1)
 	s.send(simple(`CREATE TABLE a AS SELECT id, lpad(id::text, 200) AS v FROM generate_series(1, 12000) id;
 		CREATE INDEX ON a (lower(v)); CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1);

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/server/session/capacity"
 )
@@ -25,7 +26,7 @@ func TestTableMemoryWarnsOnce(t *testing.T) {
 		s := open(t, m, c)
 		s.capacity = bound
 		c.in = append(c.in, simple(sql))
-		if _, err := s.Run(); err != io.EOF {
+		if _, err := runSession(t, s); err != io.EOF {
 			t.Fatal(err)
 		}
 		return c.answers[len(c.answers)-2]
@@ -60,6 +61,7 @@ func TestTableMemoryWarnsOnce(t *testing.T) {
 
 // TestFootprintIsRealistic compares the size of a catalog, as --catalog-memory counts it, with the heap that it uses.
 func TestFootprintIsRealistic(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	heap := func() float64 {
 		var m runtime.MemStats
 		runtime.GC()
@@ -80,7 +82,7 @@ func TestFootprintIsRealistic(t *testing.T) {
 			m, c := newMemory(), &script{}
 			s := open(t, m, c)
 			c.in = append(c.in, simple(sql.String()))
-			if _, err := s.Run(); err != io.EOF {
+			if _, err := runSession(t, s); err != io.EOF {
 				t.Fatal(err)
 			}
 			return m.Catalog()

@@ -17,7 +17,7 @@ func pausable(t *testing.T) (*Session, func(...pgproto3.FrontendMessage) []strin
 	return s, func(in ...pgproto3.FrontendMessage) []string {
 		t.Helper()
 		c.in, c.answers = in, nil
-		if _, err := s.Run(); err != nil {
+		if _, err := runSession(t, s); err != nil {
 			t.Fatal(err)
 		}
 		return c.answers

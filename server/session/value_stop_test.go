@@ -13,7 +13,7 @@ import (
 func (s budgeted) attempt(messages ...pgproto3.FrontendMessage) string {
 	s.t.Helper()
 	s.c.in, s.c.answers = messages, nil
-	if _, err := s.Run(); err != nil {
+	if _, err := runSession(s.t, s.Session); err != nil {
 		s.t.Fatal(err)
 	}
 	return strings.Join(s.c.answers, "\n")

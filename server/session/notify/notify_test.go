@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 )
@@ -188,11 +189,12 @@ func TestConcurrentListeners(t *testing.T) {
 // TestWaitingWhileDistributed checks that Waiting reports an unread notification at every stage of its
 // distribution. A session relies on this to receive its own notifications before ReadyForQuery.
 func TestWaitingWhileDistributed(t *testing.T) {
+	duration := testskip.Size(t, 200*time.Millisecond, 2*time.Second)
 	q := New()
 	l := q.Listener(database, func() {}, nil)
 	l.Listen([]string{"a"})
 	defer l.Close()
-	for round, end := 0, time.Now().Add(2*time.Second); time.Now().Before(end); round++ {
+	for round, end := 0, time.Now().Add(duration); time.Now().Before(end); round++ {
 		send(q, database, "a=1")
 		for looks := 0; looks < 100_000 && q.position.Load() != q.newest.end; looks++ {
 			for range 1000 {
