@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine/sql/budget"
 )
 
@@ -22,6 +23,7 @@ func TestTransactionResumesKeysOnce(t *testing.T) {
 }
 
 func TestOldKeysAreChargedToTheirCursor(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	m, node := newMemory(), budget.NewNode(1<<30, 1<<30, 2)
 	reader, writer := openBudgeted(t, m, nil, node, 1), openBudgeted(t, m, nil, budget.NewNode(1<<30, 1<<30, 2), 2)
 	const load = "INSERT INTO sequence_keys SELECT 's', repeat('k', 250) || g, nextval('s') FROM generate_series(1, 4500) g"

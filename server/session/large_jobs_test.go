@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine/sql/budget"
 )
 
@@ -16,6 +17,7 @@ func TestLongLiteralIsChargedOnce(t *testing.T) {
 
 // The sequences fit into the limit, and so does the script, but not both together.
 func TestScriptReleasesFinishedStatements(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	var script strings.Builder
 	for i := range 4000 {
 		fmt.Fprintf(&script, "CREATE SEQUENCE s%d START 1 INCREMENT 1;", i)

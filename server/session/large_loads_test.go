@@ -4,10 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine/sql/budget"
 )
 
 func TestDeferredChecksAreSmall(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	s := openBudgeted(t, newMemory(), nil, budget.NewNode(2<<20, 2<<20, 2), 1)
 	s.send(simple(deferredKey+"INSERT INTO t VALUES (1)"), simple("BEGIN"), simple("INSERT INTO u SELECT 1 FROM generate_series(1, 10000)"))
 	const count = 2000

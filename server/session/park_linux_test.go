@@ -67,18 +67,17 @@ func TestTerminateWakesParkedStatement(t *testing.T) {
 }
 
 func TestTimeoutWakesParkedStatement(t *testing.T) {
-	for setting, want := range map[string]outcome{"statement_timeout": canceled, "lock_timeout": "55P03"} {
-		t.Run(setting, func(t *testing.T) {
-			forEachParkedForm(t, func(c *cell) {
-				if setting == "lock_timeout" && c.form.has(keyed) {
-					return // A keyed call takes no lock.
-				}
-				c.exec("SET " + setting + " = '20ms'")
-				c.hold()
-				c.receives(want)
-			})
-		})
-	}
+	forEachParkedForm(t, func(c *cell) {
+		if !c.form.has(keyed) { // A keyed call takes no lock.
+			c.exec("SET lock_timeout = '20ms'")
+			c.hold()
+			c.receives("55P03") // lock_not_available
+		}
+		c.exec("RESET lock_timeout")
+		c.exec("SET statement_timeout = '20ms'")
+		c.hold()
+		c.receives(canceled)
+	})
 }
 
 // TestInputWaitsForParkedStatement checks that messages that arrive while a statement is parked run after it.

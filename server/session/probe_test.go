@@ -262,7 +262,9 @@ func (s probedSequence) NextBlock(ctx context.Context, owner, n uint64) (sequenc
 	return s.NextRange(ctx, owner, s.blockSize(n))
 }
 
-func (s probedSequence) StartBlock(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, session.PendingBlock, error) {
+func (s probedSequence) StartBlock(
+	ctx context.Context, owner, n uint64, wake func(),
+) (sequence.Block, uint64, session.PendingBlock, error) {
 	return s.start(ctx, owner, s.blockSize(n), wake)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sql/budget"
 	"seqd/protocol/sqlstate"
@@ -98,6 +99,7 @@ func TestDroppedSequencesAreForgotten(t *testing.T) {
 }
 
 func TestStateOfSequencesCountsOnlyWhenHeapIsFull(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	const count = 10 * sequenceStep
 	backend, d, node := newMemory(), NewDirectory(), budget.NewNode(1<<30, 1<<30, 2)
 	many, few := openBudgeted(t, backend, d, node, 1), openBudgeted(t, backend, d, node, 2)

@@ -54,6 +54,7 @@ func (s budgeted) useIndex(i int) string {
 }
 
 func TestSharedIndexesAreEvicted(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	s, _ := openIndexed(t, 1<<30, "CREATE TABLE")
 	before := liveHeap()
 	for i := range 12 {
@@ -66,6 +67,7 @@ func TestSharedIndexesAreEvicted(t *testing.T) {
 }
 
 func TestIndexThatDoesNotFit(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	s, _ := openIndexed(t, 1<<30, "CREATE TABLE")
 	s.rejects("CREATE UNIQUE INDEX ON t (lpad(v, 20000))", "53200 out of index memory")
 
@@ -104,6 +106,7 @@ func TestPrivateIndexesAreCharged(t *testing.T) {
 }
 
 func TestEvictedIndexIsChargedToItsCursor(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	s, node := openIndexed(t, 1<<30, "CREATE TABLE")
 	s.send(simple(s.useIndex(0) + " LIMIT 0"))
 	s.send(simple("BEGIN; DECLARE c CURSOR FOR SELECT id FROM t WHERE lpad(v, 2000) >= ''; FETCH c"))
@@ -122,6 +125,7 @@ func TestEvictedIndexIsChargedToItsCursor(t *testing.T) {
 }
 
 func TestIndexesReleaseDeletedRows(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	for _, create := range []string{"CREATE TABLE", "CREATE TEMP TABLE", "BEGIN; CREATE TABLE"} {
 		for _, remove := range []string{"DROP TABLE t", "TRUNCATE t", "UPDATE t SET v = ''"} {
 			s, _ := openIndexed(t, 1<<30, create)

@@ -8,12 +8,14 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/server/session/sessiontest"
 )
 
 // The session must pass its Meter to functions, and to the input and output of values. Without it, each of these
 // statements runs for minutes or allocates gigabytes.
 func TestValuesAreMetered(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	server, err := sessiontest.Start(slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
