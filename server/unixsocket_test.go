@@ -48,11 +48,11 @@ func TestListenUnix(t *testing.T) {
 // TestListenUnixStaleFiles checks that the files of a dead server are replaced, and that those of a running server
 // are not.
 func TestListenUnixStaleFiles(t *testing.T) {
-	over := exec.Command("true")
+	// Both processes are this program, and exit at once. The PID of the second stays in use until the call of Wait.
+	over, live := exec.Command(os.Args[0], "-test.run=^$"), exec.Command(os.Args[0], "-test.run=^$")
 	if err := over.Run(); err != nil {
 		t.Fatal(err)
 	}
-	live := exec.Command("sleep", "60")
 	if err := live.Start(); err != nil {
 		t.Fatal(err)
 	}

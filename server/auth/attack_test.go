@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	xdg "github.com/xdg-go/scram"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/protocol/scram"
 	"seqd/server"
 )
@@ -177,10 +178,7 @@ func (r *running) raw(user string, answer []byte) string {
 // TestManyIdleConnections checks that 10,000 connections that send nothing, or stall during startup, do not lock out
 // other clients, and that MaxPending is enforced.
 func TestManyIdleConnections(t *testing.T) {
-	crowd := 10000
-	if testing.Short() {
-		crowd = 2000
-	}
+	crowd := testskip.Size(t, 1000, 10000)
 	s := start(t, "host all all all scram-sha-256", "", func(c *server.Config) { c.MaxPending = 500 })
 	stays, err := s.connect(attempt{user: "joe", password: "secret"})
 	if err != nil {
