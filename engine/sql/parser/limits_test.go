@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/protocol/sqlstate"
 )
 
@@ -53,6 +54,7 @@ var deep = []struct{ name, before, open, inner, close, after string }{
 // TestDepth checks that a tree of a few hundred levels is accepted, that a tree of 100,000 levels is rejected, and that
 // the deepest accepted tree can be walked recursively.
 func TestDepth(t *testing.T) {
+	short := testskip.Shortened(t, testskip.MoreCases)
 	for _, d := range deep {
 		t.Run(d.name, func(t *testing.T) {
 			sql := func(n int) string {
@@ -63,6 +65,12 @@ func TestDepth(t *testing.T) {
 				t.Fatalf("500 levels: %v", err)
 			}
 			dump(r.Stmts[0].Stmt)
+			if isDepthOK(t, sql(MaxDepth+1)) {
+				t.Fatal("more than MaxDepth levels are accepted")
+			}
+			if short {
+				return
+			}
 			_, err = Parse(sql(100_000))
 			if sqlstate.CodeOf(err) != sqlstate.StatementTooComplex {
 				t.Fatalf("100,000 levels: %v", err)
@@ -127,6 +135,7 @@ func TestDepthAddsUp(t *testing.T) {
 // TestLongInput checks that megabytes of any construct are parsed or rejected with bounded memory. At this size, an
 // algorithm that takes quadratic time would exceed the timeout of go test.
 func TestLongInput(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	const size = 3 << 20
 	repeat := func(before, part, after string) string {
 		return before + strings.Repeat(part, size/len(part)) + after

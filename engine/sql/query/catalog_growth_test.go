@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sql/pgtypes"
 )
@@ -76,6 +77,7 @@ func visitedBy(t *testing.T, f *fakeSession, p *Plan) int {
 // TestCatalogQueryGrowth runs the queries of ORMs and migration tools on two schemas. A query about all tables may do
 // work in proportion to their number. A query about one table must do about the same work in both schemas.
 func TestCatalogQueryGrowth(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	const small, factor = 60, 5
 	data, err := os.ReadFile("testdata/catalog_queries.txt")
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine/sql/builtin"
 	"seqd/engine/sql/function"
 	"seqd/engine/sql/meter"
@@ -145,9 +146,13 @@ func bindProbe(p *probe, c function.Call) *callExpr {
 	return nil
 }
 
+// functionStep is the distance between the functions that the short form of a test checks.
+const functionStep = 23
+
 func TestEveryFunctionIsBounded(t *testing.T) {
 	sc := testScale()
 	functions := slices.DeleteFunc(allFunctions(), func(fn *builtin.Function) bool { return internal(fn) && fn.Kind != 'a' })
+	functions = sample(t, functionStep, functions)
 	large, medium := newShapes(sc.argument, sc.digits), newShapes(sc.unmetered/2-1024, sc.digits)
 	for _, fn := range functions {
 		for _, c := range callsOf(fn) {
@@ -175,7 +180,7 @@ func TestEveryFunctionIsBounded(t *testing.T) {
 			}
 		}
 	}
-	if tested < 1500 {
+	if tested < testskip.Size(t, 1000/functionStep, 1500) {
 		t.Errorf("only %d functions were found", tested)
 	}
 }
@@ -187,7 +192,7 @@ func TestEveryFunctionChargesBeforeItAllocates(t *testing.T) {
 	sc.memory = 64 << 10
 	large := newShapes(sc.argument, 100)
 	p := newProbe(t, sc)
-	for _, fn := range allFunctions() {
+	for _, fn := range sample(t, functionStep, allFunctions()) {
 		for _, c := range callsOf(fn) {
 			e := bindProbe(p, c)
 			if e == nil || e.impl == nil || !e.impl.AnySize || internal(fn) {
@@ -212,7 +217,7 @@ func TestLinearFunctionsAcceptLargeArguments(t *testing.T) {
 	names := strings.Fields(`aclcontains aclexplode bitand bitnot bitor bitshiftleft bitshiftright bitxor bpcharcmp byteacmp crc32
 		crc32c pg_get_expr position reverse set_bit text_larger text_smaller uuid_generate_v3 uuid_generate_v5 xml
 		like_escape parse_ident pg_collation_for pg_options_to_table show_trgm similarity to_char to_date to_number`)
-	for _, fn := range allFunctions() {
+	for _, fn := range sample(t, functionStep, allFunctions()) {
 		if impl := function.Find(fn); impl != nil && !impl.AnySize && slices.Contains(names, fn.Name) {
 			t.Errorf("%s rejects large arguments", signature([]string{fn.Name}, nil, fn.Args))
 		}
@@ -261,7 +266,7 @@ func TestLargeRowsAndKeysAreMetered(t *testing.T) {
 func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
 	p, long := newProbe(t, testScale()), pgtypes.NewText(strings.Repeat("x.", meter.MaxUnmetered/2+1))
 	p.pauses = 1 << 30 // Shortening a name is metered.
-	for _, fn := range allFunctions() {
+	for _, fn := range sample(t, functionStep, allFunctions()) {
 		if impl := function.Find(fn); impl != nil && !impl.AnySize && fn.Kind == 'f' && slices.Contains(fn.Args, pgtypes.Text) {
 			err := p.call(&callExpr{Call: function.Call{Fn: fn}, impl: impl}, slices.Repeat([]value{long}, len(fn.Args)))
 			if sqlstate.CodeOf(err) != sqlstate.ProgramLimitExceeded {
@@ -273,6 +278,7 @@ func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
 
 // TestEveryTypeIsBounded checks the input of every type, and the output, comparison and hashing of large values.
 func TestEveryTypeIsBounded(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	sc := testScale()
 	types := []pgtypes.OID{pgtypes.Citext, pgtypes.CitextUnicode, pgtypes.Hstore}
 	for typ := range pgtypes.OID(10000) {
@@ -325,7 +331,7 @@ func doubling(next string) string {
 func TestExpensiveStatementsAreStopped(t *testing.T) {
 	p := newProbe(t, testScale())
 	wide := strings.Repeat("x, ", 300) + "x"
-	for _, sql := range []string{
+	for _, sql := range sample(t, 4, []string{
 		"SELECT length(array_fill(repeat('x', 100000), ARRAY[20000])::text)",
 		"SELECT array_fill('x'::text, ARRAY[2000])::char(16000)[]",
 		"SELECT ARRAY[" + strings.Repeat("repeat('x', 16000), ", p.memory/4000) + "'']",
@@ -349,7 +355,7 @@ func TestExpensiveStatementsAreStopped(t *testing.T) {
 		doubling("ROW(ARRAY[r])") + "SELECT to_json(r::text) FROM t WHERE n = 60",
 		doubling("ROW(r, r)") + "SELECT r = r FROM t WHERE n = 60",
 		doubling("ROW(r)") + "SELECT count(*) FROM t",
-	} {
+	}) {
 		err := p.check(t, sql[:min(len(sql), 200)], func() error {
 			stmt, err := parseSelect(sql)
 			if err != nil {

@@ -90,7 +90,7 @@ func runAll(s *fakeSession, sql string) error {
 func TestMemoryIsBounded(t *testing.T) {
 	const limit = 4 << 20
 	node := budget.NewNode(limit, 1<<30, 2)
-	for _, sql := range greedy {
+	for _, sql := range sample(t, 6, greedy) {
 		s := newFakeSession()
 		s.budget = node
 		var before, after runtime.MemStats
@@ -115,7 +115,7 @@ func TestMemoryIsBounded(t *testing.T) {
 
 func TestStreamingIsNotRejected(t *testing.T) {
 	node := budget.NewNode(4<<20, 1<<30, 2)
-	for _, sql := range streaming {
+	for _, sql := range sample(t, 3, streaming) {
 		s := newFakeSession()
 		s.budget = node
 		if err := runAll(s, sql); err != nil {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine/sql/budget"
 	"seqd/protocol/sqlstate"
 )
@@ -78,6 +79,7 @@ func TestPlanningCanBeCanceled(t *testing.T) {
 
 // TestAnalysisIsBounded checks that short statements which expand to huge trees are rejected.
 func TestAnalysisIsBounded(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	cube := "CUBE (x, x, x, x, x, x, x, x, x, x, x, x)"
 	for _, c := range []struct {
 		sql  string

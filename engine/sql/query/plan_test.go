@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -190,7 +191,7 @@ func TestPlanIsReusable(t *testing.T) {
 
 func TestDeepExpressions(t *testing.T) {
 	f := newFakeSession()
-	depth := parser.MaxDepth - 100
+	depth := testskip.Size(t, 300, parser.MaxDepth-100)
 	for _, sql := range []string{
 		"SELECT 1" + strings.Repeat("+1", depth),
 		"SELECT " + strings.Repeat("(", depth) + "1" + strings.Repeat(")", depth),

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // indexedColumns lists the columns of the random table, with values for rows and further values for comparisons.
@@ -171,7 +173,7 @@ func (g *indexGenerator) schema() string {
 // TestIndexesDoNotChangeResults runs random statements on a table with indexes and on a copy without. To run more
 // rounds, set SEQD_INDEX_ROUNDS.
 func TestIndexesDoNotChangeResults(t *testing.T) {
-	rounds := 25
+	rounds := testskip.Size(t, 1, 25)
 	if n, err := strconv.Atoi(os.Getenv("SEQD_INDEX_ROUNDS")); err == nil {
 		rounds = n
 	}

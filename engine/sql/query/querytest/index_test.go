@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/server/session/sessiontest"
 )
 
@@ -110,6 +111,7 @@ var linearWork = []string{
 }
 
 func TestIndexedWorkGrowsWithTheResult(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	const small, factor = 200, 4
 	var conns []*pgconn.PgConn
 	for _, rows := range []int{small, factor * small} {
