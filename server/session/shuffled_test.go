@@ -1,6 +1,7 @@
 package session_test
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"testing"
@@ -24,52 +25,62 @@ func TestShuffledValuesMatchTheManual(t *testing.T) {
 // TestPermutationChangesDuringCall changes the permutation while a call waits for the backend. A position must be
 // converted with the permutation of the epoch in which it was allocated. Any other one can repeat a value.
 func TestPermutationChangesDuringCall(t *testing.T) {
-	var (
-		createPlain    = "CREATE SEQUENCE s; ALTER SEQUENCE s " + nineDigits.options()
-		createShuffled = createPlain + "; " + labelShuffled
-		addLabel       = "ALTER SEQUENCE s " + tenDigits.options() + "; " + labelShuffled
-		extendRange    = "ALTER SEQUENCE s " + tenDigits.options()
-	)
-	for _, test := range []struct {
-		name           string
-		create, change string
-		used           bool // The session has allocated the first value before.
-		allocatedFirst bool // The leader allocates before the change, so a value of the old definition is correct too.
-	}{
-		{"label before the allocation", createPlain, addLabel, false, false},
-		{"label before the second allocation", createPlain, addLabel, true, false},
-		{"label after the allocation", createPlain, addLabel, false, true},
-		{"label after the second allocation", createPlain, addLabel, true, true},
-		{"new range before the allocation", createShuffled, extendRange, false, false},
-		{"new range before the second allocation", createShuffled, extendRange, true, false},
-		{"new range after the allocation", createShuffled, extendRange, false, true},
-		{"new range after the second allocation", createShuffled, extendRange, true, true},
-	} {
-		for node, lags := range map[string]bool{"current node": false, "lagging node": true} {
-			t.Run(test.name+"/"+node, func(t *testing.T) {
-				server := startServer(t)
-				c, admin, next := logIn(t, server.Pipe()), logIn(t, server.Pipe()), query("SELECT nextval('s')")
-				admin.exec(test.create)
-				oldPosition := nineDigits.min
-				if test.used {
-					c.must(next)
-					oldPosition++
-				}
-				r, before := server.hold(c, next), server.view("s")
-				if test.allocatedFirst {
-					r.execute()
-				}
-				if admin.exec(test.change); lags {
-					server.lagging.Store(before)
-				}
-				r.answer()
-				v := onlyValue(t, c.finish())
-				old := test.create == createPlain && v == oldPosition || test.create == createShuffled && nineDigits.position(v) == oldPosition
-				if tenDigits.position(v) != tenDigits.min && !(old && test.allocatedFirst) {
-					t.Errorf("got %d, which is neither the first value of the new definition nor a valid one of the old", v)
-				}
-			})
+	const start = 100_000_007 // Differs from the first position after the change.
+	create := fmt.Sprint("CREATE SEQUENCE s; ALTER SEQUENCE s ", nineDigits.options(), " ", start)
+	addLabel := permutationChange{
+		create: create, change: "ALTER SEQUENCE s RESTART; " + labelShuffled,
+		oldPosition: func(v int64) int64 { return v }, start: start, newRange: nineDigits,
+	}
+	extendRange := permutationChange{
+		create: create + "; " + labelShuffled, change: "ALTER SEQUENCE s " + tenDigits.options(),
+		oldPosition: nineDigits.position, start: start, newRange: tenDigits,
+	}
+	for i, change := range []permutationChange{addLabel, extendRange} {
+		for _, timing := range []callTiming{
+			{}, {used: true}, {lags: true}, {used: true, lags: true},
+			{allocatedFirst: true}, {allocatedFirst: true, used: true},
+			{allocatedFirst: true, lags: true}, {allocatedFirst: true, used: true, lags: true},
+		} {
+			t.Run(fmt.Sprintf("%s %+v", []string{"label", "range"}[i], timing), func(t *testing.T) { change.test(t, timing) })
 		}
+	}
+}
+
+// permutationChange is DDL that restarts a sequence with a new permutation.
+type permutationChange struct {
+	create, change string
+	oldPosition    func(value int64) int64 // Converts a value from before the change.
+	start          int64                   // The first position before the change.
+	newRange       shuffledRange
+}
+
+// callTiming says when a call happens, relative to a change.
+type callTiming struct {
+	used           bool // The session has allocated a value before.
+	allocatedFirst bool // The leader allocates before the change, so a value of the old definition is correct too.
+	lags           bool // The node has not applied the change when the leader's answer arrives.
+}
+
+func (p permutationChange) test(t *testing.T, timing callTiming) {
+	server := startServer(t)
+	c, admin, next := logIn(t, server.Pipe()), logIn(t, server.Pipe()), query(nextval)
+	admin.exec(p.create)
+	position := p.start
+	if timing.used {
+		c.must(next)
+		position++
+	}
+	r, before := server.hold(c, next), server.view("s")
+	if timing.allocatedFirst {
+		r.execute()
+	}
+	if admin.exec(p.change); timing.lags {
+		server.lagging.Store(before)
+	}
+	r.answer()
+	v := onlyValue(t, c.finish())
+	if p.newRange.position(v) != p.newRange.min && !(timing.allocatedFirst && p.oldPosition(v) == position) {
+		t.Errorf("got %d, which is neither the first value of the new definition nor the next one of the old", v)
 	}
 }
 
