@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sql/budget"
 	"seqd/protocol/sqlstate"
@@ -19,7 +20,7 @@ import (
 func (s budgeted) try(sql string) string {
 	s.t.Helper()
 	s.c.in = []pgproto3.FrontendMessage{simple(sql)}
-	if _, err := s.Run(); err != nil {
+	if _, err := runSession(s.t, s.Session); err != nil {
 		s.t.Fatal(err)
 	}
 	answers := strings.Join(s.c.answers, "\n")
@@ -53,6 +54,7 @@ func (s budgeted) useIndex(i int) string {
 }
 
 func TestSharedIndexesAreEvicted(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	s, _ := openIndexed(t, 1<<30, "CREATE TABLE")
 	before := liveHeap()
 	for i := range 12 {
@@ -65,6 +67,7 @@ func TestSharedIndexesAreEvicted(t *testing.T) {
 }
 
 func TestIndexThatDoesNotFit(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	s, _ := openIndexed(t, 1<<30, "CREATE TABLE")
 	s.rejects("CREATE UNIQUE INDEX ON t (lpad(v, 20000))", "53200 out of index memory")
 
@@ -103,6 +106,7 @@ func TestPrivateIndexesAreCharged(t *testing.T) {
 }
 
 func TestEvictedIndexIsChargedToItsCursor(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	s, node := openIndexed(t, 1<<30, "CREATE TABLE")
 	s.send(simple(s.useIndex(0) + " LIMIT 0"))
 	s.send(simple("BEGIN; DECLARE c CURSOR FOR SELECT id FROM t WHERE lpad(v, 2000) >= ''; FETCH c"))
@@ -121,6 +125,7 @@ func TestEvictedIndexIsChargedToItsCursor(t *testing.T) {
 }
 
 func TestIndexesReleaseDeletedRows(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	for _, create := range []string{"CREATE TABLE", "CREATE TEMP TABLE", "BEGIN; CREATE TABLE"} {
 		for _, remove := range []string{"DROP TABLE t", "TRUNCATE t", "UPDATE t SET v = ''"} {
 			s, _ := openIndexed(t, 1<<30, create)
@@ -176,6 +181,7 @@ var errTestCancel = sqlstate.New(sqlstate.QueryCanceled, "canceled")
 
 // TestLongChangesCheckForCancellation cancels each statement at several points, and counts the work that follows.
 func TestLongChangesCheckForCancellation(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	s := openBudgeted(t, newMemory(), nil, budget.NewNode(1<<30, 1<<30, 2), 1)
 	s.send(simple(`CREATE TABLE a AS SELECT id, lpad(id::text, 200) AS v FROM generate_series(1, 12000) id;
 		CREATE INDEX ON a (lower(v)); CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1);
