@@ -2,7 +2,6 @@ package lease
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 )
 
@@ -70,6 +69,7 @@ type grantMistakes struct {
 }
 
 type grantModel struct {
+	tracer
 	grantMistakes
 	ticks, sets, asks, requests int8
 	onlyF                       bool // Only F has sessions.
@@ -96,7 +96,7 @@ func (m *grantModel) add(s grantState, what string, args ...any) {
 			s.waits[n] = 0
 		}
 	}
-	m.out = append(m.out, grantStep{state: s, what: what, args: args})
+	m.out = append(m.out, grantStep{state: s, what: m.describe(what, args...)})
 }
 
 func (m *grantModel) next(s grantState) []grantStep {
@@ -300,11 +300,10 @@ func TestCacheLeasesPreventStaleValues(t *testing.T) {
 		"several grants": {ticks: 3, sets: 1, asks: 2, requests: 1, onlyF: true},
 		"two changes":    {ticks: 4, sets: 2, asks: 1, requests: 1, onlyF: true},
 	} {
-		states, trace := exploreStates(t, grantState{}, m.next, 4_000_000)
-		t.Logf("%s: %d states", name, states)
-		if trace != nil {
-			t.Errorf("%s:\n%s", name, strings.Join(trace, "\n"))
-		}
+		t.Run(name, func(t *testing.T) {
+			deferUnless(t, name, "two changes")
+			wantNoViolation(t, exploreStates(t, grantState{}, m, 4_000_000))
+		})
 	}
 }
 
@@ -320,13 +319,10 @@ func TestCacheLeaseMistakesAreFound(t *testing.T) {
 		"index read before it is noted":       {indexFirst: true},
 		"own sessions without a lease":        {ownUnchecked: true},
 	} {
-		m := &grantModel{grantMistakes: mistakes, ticks: 4, sets: 1, asks: 1, requests: 1}
-		states, trace := exploreStates(t, grantState{}, m.next, 4_000_000)
-		t.Logf("%s: %d states, %d steps", name, states, len(trace))
-		if trace == nil {
-			t.Errorf("%s: no violation found", name)
-		} else if testing.Verbose() {
-			t.Log("\n" + strings.Join(trace, "\n"))
-		}
+		t.Run(name, func(t *testing.T) {
+			deferUnless(t, name, "no wait", "looked before the request came")
+			m := &grantModel{grantMistakes: mistakes, ticks: 4, sets: 1, asks: 1, requests: 1}
+			wantViolation(t, exploreStates(t, grantState{}, m, 4_000_000))
+		})
 	}
 }

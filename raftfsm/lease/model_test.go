@@ -1,67 +1,37 @@
 package lease
 
 import (
-	"hash/maphash"
 	"strings"
 	"testing"
 )
 
 // This file explores the state space of the model in protocol_test.go.
 
-// explore visits all reachable states, breadth first. It returns the number of states, and the shortest trace that
-// leads to a violation, if any.
-func (m *model) explore(t *testing.T, limit int) (states int, trace []string) {
-	seed := maphash.MakeSeed()
+// explore returns the shortest trace that leads to a violation, if any.
+func (m *model) explore(t *testing.T, limit int) []string {
 	begin := state{leader: -1}
 	for n := range begin.sessions {
 		begin.sessions[n].next, begin.seen[n] = 1, -m.duration
 	}
 	m.normalize(&begin)
-	from := map[uint64]uint64{maphash.Comparable(seed, begin): 0}
-	for level := []state{begin}; len(level) > 0; {
-		var nextLevel []state
-		for _, s := range level {
-			own := maphash.Comparable(seed, s)
-			for _, x := range m.next(s) {
-				if x.violation != "" {
-					return len(from), m.path(seed, begin, from, s, x)
-				}
-				h := maphash.Comparable(seed, x.state)
-				if _, known := from[h]; known {
-					continue
-				}
-				from[h] = own
-				nextLevel = append(nextLevel, x.state)
-			}
-		}
-		if len(from) > limit {
-			t.Fatalf("more than %d states: the model was not fully explored", limit)
-		}
-		level = nextLevel
-	}
-	return len(from), nil
+	return exploreStates(t, begin, m, limit)
 }
 
-// path returns the steps from the initial state to a violation.
-func (m *model) path(seed maphash.Seed, begin state, from map[uint64]uint64, last state, end step) []string {
-	var way []uint64
-	first := maphash.Comparable(seed, begin)
-	for h := maphash.Comparable(seed, last); h != first; h = from[h] {
-		way = append(way, h)
+// wantNoViolation fails the test if a model has found a trace.
+func wantNoViolation(t *testing.T, trace []string) {
+	t.Helper()
+	if trace != nil {
+		t.Error("\n" + strings.Join(trace, "\n"))
 	}
-	d := *m
-	d.trace = true
-	var trace []string
-	at := begin
-	for i := len(way) - 1; i >= 0; i-- {
-		for _, x := range d.next(at) {
-			if maphash.Comparable(seed, x.state) == way[i] {
-				trace, at = append(trace, x.what), x.state
-				break
-			}
-		}
+}
+
+// wantViolation fails the test if a model with a mistake has found no trace.
+func wantViolation(t *testing.T, trace []string) {
+	t.Helper()
+	if trace == nil {
+		t.Fatal("no violation found")
 	}
-	return append(trace, end.violation)
+	t.Log("\n" + strings.Join(trace, "\n"))
 }
 
 func TestProtocolIsLinearizable(t *testing.T) {
@@ -74,11 +44,10 @@ func TestProtocolIsLinearizable(t *testing.T) {
 		"crash":               {duration: 2, ticks: 2, terms: 2, requests: 3, crashes: 1},
 		"shorter lease":       {duration: 2, ticks: 1, terms: 2, requests: 3, crashes: 1, renewals: 1},
 	} {
-		states, trace := m.explore(t, 3_000_000)
-		t.Logf("%s: %d states", name, states)
-		if trace != nil {
-			t.Errorf("%s:\n%s", name, strings.Join(trace, "\n"))
-		}
+		t.Run(name, func(t *testing.T) {
+			deferUnless(t, name, "nextvals", "three terms, setval")
+			wantNoViolation(t, m.explore(t, 3_000_000))
+		})
 	}
 }
 
@@ -98,13 +67,11 @@ func TestMistakesAreFound(t *testing.T) {
 		"only the last lease counts":     {ticks: 1, terms: 2, requests: 3, renewals: 1, mistakes: mistakes{lastLeaseOnly: true}},
 		"short lease of a snapshot":      {ticks: 1, terms: 2, requests: 3, crashes: 1, renewals: 1, mistakes: mistakes{trustSnapshot: true}},
 	} {
-		m.duration = 2
-		states, trace := m.explore(t, 4_000_000)
-		t.Logf("%s: %d states, %d steps", name, states, len(trace))
-		if trace == nil {
-			t.Errorf("%s: no violation found", name)
-		} else if testing.Verbose() {
-			t.Log("\n" + strings.Join(trace, "\n"))
-		}
+		t.Run(name, func(t *testing.T) {
+			deferUnless(t, name, "no lease", "no wait for the old lease", "the wait is too short", "setval during the wait",
+				"prefetch", "range kept over setval")
+			m.duration = 2
+			wantViolation(t, m.explore(t, 4_000_000))
+		})
 	}
 }

@@ -3,15 +3,16 @@ package lease
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // check explores the model, and returns the shortest trace that ends in a violation.
 func (m offlineModel) check(t *testing.T) []string {
-	states, trace := exploreStates(t, m.begin(), m.next, 100_000_000)
-	t.Logf("%d states", states)
-	return trace
+	return exploreStates(t, m.begin(), &m, 100_000_000)
 }
 
 // The logs of the model. Each ends in a setval, which exposes a mistake in the entries before it.
@@ -27,9 +28,6 @@ var (
 
 // TestOfflineLeasesPreventStaleValues checks larger configurations too if SEQD_MODEL_FULL is set.
 func TestOfflineLeasesPreventStaleValues(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the model uses one goroutine, so the race detector would only slow it down; it runs without -short")
-	}
 	models := map[string]offlineModel{
 		"restarts":                  {period: shortPeriod, log: setvalLog, restarts: true, timed: true},
 		"deposed leader":            {period: longPeriod, log: setvalLog, failovers: 1, zombies: true},
@@ -53,9 +51,8 @@ func TestOfflineLeasesPreventStaleValues(t *testing.T) {
 	}
 	for name, m := range models {
 		t.Run(name, func(t *testing.T) {
-			if trace := m.check(t); trace != nil {
-				t.Error("\n" + strings.Join(trace, "\n"))
-			}
+			deferUnless(t, name, "two changes", "option added", "period raised", "period reduced", "option removed", "member removed")
+			wantNoViolation(t, m.check(t))
 		})
 	}
 }
@@ -108,6 +105,9 @@ func TestOfflineMistakesAreFound(t *testing.T) {
 		{"clocks drift by more than 10 percent", bug{excessiveDrift: true}, offlineModel{log: setvalLog}, stale},
 	} {
 		t.Run(x.name, func(t *testing.T) {
+			if slices.Equal(x.model.log, rejoinLog) { // This log has far more states than the others.
+				testskip.Slow(t, testskip.MoreCases)
+			}
 			x.model.offlineMistakes, x.model.period = x.bug, longPeriod
 			trace := x.model.check(t)
 			if len(trace) == 0 || trace[len(trace)-1] != x.want {

@@ -139,6 +139,7 @@ type offlineMistakes struct {
 
 // offlineModel is one configuration of the model.
 type offlineModel struct {
+	tracer
 	offlineMistakes
 	period     modelPeriod // The initial period.
 	log        []offlineEntry
@@ -263,7 +264,7 @@ func (m *offlineModel) lags(s *offlineState, leader int8, index uint64, period m
 
 // add appends a step, and checks the state that it leads to.
 func (m *offlineModel) add(s offlineState, what string, args ...any) {
-	x := modelStep[offlineState]{state: s, what: what, args: args}
+	x := modelStep[offlineState]{state: s, what: m.describe(what, args...)}
 	for _, p := range s.processes {
 		if p.applied < s.acked && time.Duration(p.age)*modelTick*9/10 < m.at[p.applied].period.duration() {
 			x.violation = "a stale value is returned"

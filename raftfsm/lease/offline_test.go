@@ -92,6 +92,20 @@ func TestOfflineRelease(t *testing.T) {
 	f.expect(9, 10*time.Second, "a")
 }
 
+// TestDelayedReleaseKeepsALaterLease checks that a release cancels only the lease that its ticket came with.
+func TestDelayedReleaseKeepsALaterLease(t *testing.T) {
+	f := newOfflineFixture(t)
+	f.acquire("b", 9)
+	old := f.acquire("a", 4)
+	ticket := f.acquire("a", 4) // The node has restarted, and the release of its previous process is still in transit.
+	for _, ignored := range []uint64{0, old, ticket + 1} {
+		f.Release("a", ignored)
+		f.expect(9, 10*time.Second, "a")
+	}
+	f.Release("a", ticket)
+	f.expect(9, 0)
+}
+
 func TestOfflineTermForgetsReportsButNotLeases(t *testing.T) {
 	f := newOfflineFixture(t)
 	f.clock += time.Minute

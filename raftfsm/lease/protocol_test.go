@@ -101,26 +101,18 @@ type mistakes struct {
 }
 
 type model struct {
+	tracer
 	mistakes
 	duration, ticks, terms, requests, sets, releases, crashes int8
 	renewals                                                  int8 // Maximum number of renewals with a shorter duration.
-	trace                                                     bool // Record a description of each step.
 	out                                                       []step
 }
 
-type step struct {
-	state     state
-	what      string
-	violation string
-}
+type step = modelStep[state]
 
 func (m *model) add(s state, what string, args ...any) {
 	m.normalize(&s)
-	x := step{state: s}
-	if m.trace {
-		x.what = fmt.Sprintf(what, args...)
-	}
-	m.out = append(m.out, x)
+	m.out = append(m.out, step{state: s, what: m.describe(what, args...)})
 }
 
 // apply is the state machine's transition function.
