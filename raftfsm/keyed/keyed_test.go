@@ -49,6 +49,27 @@ func TestBatches(t *testing.T) {
 	}
 }
 
+// TestEachTicketGetsItsOwnResults checks that the results of a batch are divided as its calls were combined.
+func TestEachTicketGetsItsOwnResults(t *testing.T) {
+	var q Queue
+	want := [][]int64{{0, 1, 2}, {3}, {4, 5}, {6}}
+	var tickets []*Ticket
+	for _, values := range want {
+		x, _ := q.Add(calls(slices.Repeat([]int{2}, len(values))...), nil)
+		tickets = append(tickets, x)
+	}
+	succeed(&q, q.Take())
+	for i, x := range tickets {
+		var got []int64
+		for _, r := range x.Results {
+			got = append(got, r.Values...)
+		}
+		if len(x.Done()) != 1 || x.Err != nil || !slices.Equal(got, want[i]) {
+			t.Errorf("ticket %d has the values %v and the error %v, want it completed with %v", i, got, x.Err, want[i])
+		}
+	}
+}
+
 func TestCancelAndRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var q Queue
