@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 )
 
@@ -65,10 +66,7 @@ func TestBackupRoundTrip(t *testing.T) {
 
 // TestDamagedBackups checks that flipped bits, truncation and trailing data are all detected.
 func TestDamagedBackups(t *testing.T) {
-	every := 1
-	if testing.Short() {
-		every = 50 // short mode is used with the race detector, which gains little from this test
-	}
+	every := testskip.Size(t, 50, 1)
 	_, _, b := backup(t)
 	refused := func(what string, i int, b []byte) {
 		t.Helper()

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sequence"
@@ -126,7 +127,7 @@ func TestGoldenEntries(t *testing.T) {
 }
 
 func TestEntriesRoundTrip(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testskip.Size[uint64](t, 4, 20) {
 		g := logtest.New(seed)
 		g.Objects, g.Rows, g.Keys, g.Offline = true, true, seed%4 == 0, seed%4 == 1
 		for range 200 {
@@ -358,7 +359,13 @@ func describeCluster(c *Cluster) string {
 func describe(h Header, s *engine.Store) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%+v next OID %d\n", h, s.Catalog().NextOID())
+	described := map[*engine.Sequence][]byte{} // Branches share most of their sequences.
 	say := func(o engine.Object) bool {
+		seq, isSequence := o.(*engine.Sequence)
+		if text, known := described[seq]; known {
+			fmt.Fprintf(&b, "%T %s\n", o, text)
+			return true
+		}
 		text, err := json.Marshal(o)
 		// Omit the fields that were added after the oldest golden files were written.
 		for _, added := range []string{`,"Domain":0,"Generated":false,"From":null`, `,"View":null`, `,"DisabledTriggers":null`, `,"DeleteColumns":null`,
@@ -366,8 +373,9 @@ func describe(h Header, s *engine.Store) string {
 			`,"Triggers":null`, `,"Offline":0`} {
 			text = bytes.ReplaceAll(text, []byte(added), nil)
 		}
-		if _, ok := o.(*engine.Sequence); ok {
+		if isSequence {
 			text = bytes.ReplaceAll(text, []byte(`,"Options":null`), nil)
+			described[seq] = text
 		}
 		fmt.Fprintf(&b, "%T %s\n", o, text)
 		return err == nil
@@ -394,7 +402,7 @@ func describe(h Header, s *engine.Store) string {
 func TestDamagedSnapshots(t *testing.T) {
 	s, h := someStore(3, 30)
 	b := write(t, h, s, someCluster())
-	for i := range b {
+	for i, every := 0, testskip.Size(t, 11, 1); i < len(b); i += every {
 		c := bytes.Clone(b)
 		c[i] ^= 1 << (i % 8)
 		if _, _, _, err := ReadSnapshot(bytes.NewReader(c)); err == nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 )
 
@@ -67,6 +68,7 @@ func TestLargeNodesAreSplit(t *testing.T) {
 // TestLongRecord checks that a row above the record limit of older releases is written as soon as all
 // members can read it, and not before.
 func TestLongRecord(t *testing.T) {
+	testskip.Slow(t, testskip.MoreCases)
 	w := newWorld(t)
 	table := &engine.Table{OID: w.next(), Schema: engine.PublicNamespace, Name: "t", Owner: engine.BootstrapSuperuser,
 		Persistence: engine.Permanent, Columns: []engine.Column{{Name: "a", Type: 25, Typmod: -1}}}

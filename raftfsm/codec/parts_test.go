@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sequence"
@@ -155,11 +156,7 @@ func restored(t testing.TB, b []byte) *engine.Store {
 // A restored snapshot must equal the original state and behave the same afterward. The snapshot bytes must not
 // depend on whether the state was restored before, or from which snapshot version.
 func TestBranchesRoundTrip(t *testing.T) {
-	seeds := uint64(15)
-	if testing.Short() {
-		seeds = 1 // short mode is used with the race detector, which gains little from this test
-	}
-	for seed := range seeds {
+	for seed := range testskip.Size[uint64](t, 1, 15) {
 		w := randomWorld(t, seed, 40)
 		b := write(t, Header{}, w.store, newest)
 		want := describe(Header{}, w.store)
