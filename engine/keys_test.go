@@ -115,6 +115,70 @@ func TestAllocateCallsAreIndependent(t *testing.T) {
 	}
 }
 
+// TestChainedCallsStopAtTheFirstError checks that the rest of a pipeline allocates nothing, wherever the error occurs,
+// and that the next session's pipeline runs.
+func TestChainedCallsStopAtTheFirstError(t *testing.T) {
+	for failing, want := range []string{"42P01 25P02 25P02 [1] [2]", "[1] 42P01 25P02 [2] [3]", "[1] [2] 42P01 [3] [4]"} {
+		calls := slices.Repeat([]KeyCall{keyCall(keyedA, "a")}, 5)
+		calls[failing] = keyCall(keyedNew, "a")
+		calls[1].Chained, calls[2].Chained, calls[4].Chained = true, true, true
+		newKeyStore(t).expect(want, calls...)
+	}
+}
+
+// TestDeleteConflictsWithAnAllocation checks that a transaction cannot delete a key that has moved in either direction.
+func TestDeleteConflictsWithAnAllocation(t *testing.T) {
+	for _, increment := range []int64{1, -1} {
+		s := newKeyStore(t)
+		tx, altered := s.begin(), *s.seq(keyedA)
+		altered.Params.Increment = increment
+		s.ok(tx.Put(&altered))
+		s.ok(tx.LoadKey(&altered, "a", 50))
+		s.commit(tx, "")
+
+		tx = s.begin()
+		s.ok(tx.DeleteKey(s.seq(keyedA), "a", 50))
+		s.expect(fmt.Sprint([]int64{50 + increment}), keyCall(keyedA, "a"))
+		s.commit(tx, sqlstate.SerializationFailure)
+		s.expect(fmt.Sprint([]int64{50 + 2*increment}), keyCall(keyedA, "a"))
+	}
+}
+
+// TestKeyScopes checks which keyed calls must not overtake a command that is being applied in the background.
+func TestKeyScopes(t *testing.T) {
+	const template, branch, other OID = 30000, 30001, 30002
+	// The calls are on sequences A and B of the template (a, b), and on sequence A of the branch (c) and of another database (d).
+	ids := []SequenceID{{template, keyedA}, {template, keyedB}, {branch, keyedA}, {other, keyedA}}
+	drop := &DropSequence{OID: keyedB}
+	for _, x := range []struct {
+		name    string
+		command Command
+		writes  map[OID]Write
+		want    string
+	}{
+		{"empty commit", &Commit{Database: template}, nil, ""},
+		{"changed keys", &Commit{Database: template, Keys: []ChangeKeys{{Sequence: keyedA}}}, nil, "a"},
+		{"dropped sequence", &Commit{Database: template, Writes: []Write{drop}}, map[OID]Write{keyedB: drop}, "b"},
+		{"changed extension", &Commit{Database: template, Writes: []Write{&Put{Object: keysLabel}}}, nil, "ab"},
+		{"cleared keys", &Commit{Database: template, ClearKeys: true}, nil, "ab"},
+		{"keyed call", &Allocate{Calls: []KeyCall{{ID: ids[1]}, {ID: ids[3]}}}, nil, "bd"},
+		{"CREATE DATABASE", &CreateDatabase{Template: template, Database: DatabaseInfo{OID: branch}}, nil, "abc"},
+		{"DROP DATABASE", &DropDatabase{OID: branch}, nil, "c"},
+		{"tick", &Tick{}, nil, "abcd"},
+		{"skip", &SkipAll{}, nil, "abcd"},
+	} {
+		scope, got := KeyScopeOf(x.command, x.writes), ""
+		for i, id := range ids {
+			if scope.Overlaps(&Allocate{Calls: []KeyCall{{ID: id}}}) {
+				got += "abcd"[i : i+1]
+			}
+		}
+		if got != x.want {
+			t.Errorf("%s: the calls %q must wait, want %q", x.name, got, x.want)
+		}
+	}
+}
+
 func TestKeyChangesAreAtomic(t *testing.T) {
 	s := newKeyStore(t)
 	s.expect("[1] [1]", requestCall(keyedA, "a", "r"), keyCall(keyedA, "b"))

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine/sequence"
 )
 
@@ -63,7 +64,7 @@ func commitOf(tx *Tx) string {
 // TestRollbackTo verifies that after a rollback to a savepoint, a transaction equals one that never made the later
 // changes. It uses random changes to both existing and new objects.
 func TestRollbackTo(t *testing.T) {
-	for seed := range int64(300) {
+	for seed := range testskip.Size[int64](t, 30, 300) {
 		random := rand.New(rand.NewSource(seed))
 		s := newScript(t)
 		first := s.begin()

@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"math/rand"
+	"strings"
 	"testing"
 
 	"seqd/engine/sequence"
@@ -322,14 +323,14 @@ func TestSnapshotIsImmutable(t *testing.T) {
 	r := rand.New(rand.NewSource(5))
 	s := newScript(t)
 	dump := func(store *Store) string {
-		out := ""
+		var out strings.Builder
 		db, _ := store.Catalog().DatabaseByOID(PostgresDatabase)
 		db.Sequences(func(seq *Sequence) bool {
 			p, _ := store.Position(SequenceID{PostgresDatabase, seq.OID})
-			out += fmt.Sprintf("%+v %+v\n", *seq, p)
+			fmt.Fprintf(&out, "%+v %+v\n", *seq, p)
 			return true
 		})
-		return out
+		return out.String()
 	}
 	type kept struct {
 		store *Store

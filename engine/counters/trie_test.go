@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestSearch compares search with a linear scan, in leaves with long and short runs of names of equal length.
@@ -43,7 +45,7 @@ func TestSearch(t *testing.T) {
 // TestMemoryPerKey measures the live heap of 8-byte keys. The larger size has the smallest leaves, as ten million keys
 // do.
 func TestMemoryPerKey(t *testing.T) {
-	for _, n := range []int{100_000, 156_250} {
+	for _, n := range testskip.Size(t, []int{100_000}, []int{100_000, 156_250}) {
 		keys := make([]string, n)
 		for i := range keys {
 			keys[i] = key(i)

@@ -5,6 +5,8 @@ import (
 	"math/big"
 	"math/rand"
 	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // twinNext is a slow reference implementation of Next. It follows PostgreSQL's loop one value at a time, and uses
@@ -24,8 +26,8 @@ func twinNext(p Params, s State, logVals int64, force bool) (Fetch, bool) {
 		log = fetch
 	}
 	covered := uint64(taken)
-	for fetch > 0 {
-		sum := new(big.Int).Add(next, inc)
+	for sum := new(big.Int); fetch > 0; {
+		sum.Add(next, inc)
 		if sum.Cmp(hi) > 0 || sum.Cmp(lo) < 0 {
 			if taken > 0 {
 				break
@@ -38,7 +40,7 @@ func twinNext(p Params, s State, logVals int64, force bool) (Fetch, bool) {
 				sum.Set(hi)
 			}
 		}
-		next = sum
+		next.Set(sum)
 		fetch--
 		covered++
 		if taken < p.Cache {
@@ -77,12 +79,12 @@ func twinReserve(p Params, s State, n uint64) (Block, bool) {
 		}
 	}
 	first := v.Int64()
-	for ; n > 1; n-- {
-		sum := new(big.Int).Add(v, inc)
+	for sum := new(big.Int); n > 1; n-- {
+		sum.Add(v, inc)
 		if sum.Cmp(hi) > 0 || sum.Cmp(lo) < 0 {
 			break
 		}
-		v = sum
+		v.Set(sum)
 	}
 	return Block{First: first, Last: v.Int64(), Increment: p.Increment}, true
 }
@@ -132,7 +134,7 @@ func randomParams(r *rand.Rand) (Params, State) {
 
 func TestNextAgainstTwin(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
-	for i := range 200_000 {
+	for i := range testskip.Size(t, 20_000, 200_000) {
 		p, s := randomParams(r)
 		logVals, force := []uint64{LogVals, 0, 5}[r.Intn(3)], r.Intn(8) == 0
 		want, ok := twinNext(p, s, int64(logVals), force)
@@ -183,7 +185,7 @@ func TestRepeatMatchesNext(t *testing.T) {
 
 func TestReserveAgainstTwin(t *testing.T) {
 	r := rand.New(rand.NewSource(2))
-	for i := range 200_000 {
+	for i := range testskip.Size(t, 20_000, 200_000) {
 		p, s := randomParams(r)
 		n := 1 + uint64(r.Intn(100))
 		want, ok := twinReserve(p, s, n)
@@ -239,7 +241,7 @@ func TestCutAndFollows(t *testing.T) {
 // TestSkipAgainstTwin compares Skip with advancing one value at a time, including across whole cycles.
 func TestSkipAgainstTwin(t *testing.T) {
 	r := rand.New(rand.NewSource(7))
-	for i := range 100_000 {
+	for i := range testskip.Size(t, 10_000, 100_000) {
 		p, s := randomParams(r)
 		n := uint64(r.Intn(200))
 		want := State{LastValue: s.LastValue, IsCalled: s.IsCalled}

@@ -5,6 +5,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 var secret = [16]byte{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}
@@ -33,7 +35,7 @@ func TestVectors(t *testing.T) {
 }
 
 func TestEveryValueOccursOnce(t *testing.T) {
-	for _, size := range []int64{MinSize, 1 << 20, 1<<20 + 1} {
+	for _, size := range testskip.Size(t, []int64{MinSize}, []int64{MinSize, 1 << 20, 1<<20 + 1}) {
 		const low = -1000
 		p, seen := For(Key{secret, low, low + size - 1}), make([]bool, size)
 		var c Cursor
