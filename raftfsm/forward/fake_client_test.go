@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"seqd/raftfsm/peer"
@@ -16,6 +17,10 @@ func (c *fakeCluster) dial(from *fakeNode, addr string) Client {
 	if c.connect != nil {
 		return c.connect(from, addr)
 	}
+	return c.dialDirect(from, addr)
+}
+
+func (c *fakeCluster) dialDirect(from *fakeNode, addr string) Client {
 	i := slices.IndexFunc(c.nodes, func(n *fakeNode) bool { return fmt.Sprint(n.i) == addr })
 	return &fakeClient{from, c.nodes[i]}
 }
@@ -57,4 +62,30 @@ func (x *fakeClient) Call(ctx context.Context, kind byte, body []byte) ([]byte, 
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: %w", peer.ErrLost, ctx.Err())
 	}
+}
+
+// intercept passes the calls of one kind through f, which calls send to deliver the request and to get the reply. The
+// argument n counts these calls from 0. Call intercept before the cluster has a leader.
+func (c *fakeCluster) intercept(kind byte, f func(n int, send func() ([]byte, error)) ([]byte, error)) {
+	var calls atomic.Int64
+	c.connect = func(from *fakeNode, addr string) Client {
+		direct := c.dialDirect(from, addr)
+		return clientFunc(func(ctx context.Context, k byte, body []byte) ([]byte, error) {
+			send := func() ([]byte, error) { return direct.Call(ctx, k, body) }
+			if k != kind {
+				return send()
+			}
+			return f(int(calls.Add(1)-1), send)
+		})
+	}
+}
+
+// delayFirstReply delays the reply to the first call of one kind. The leader handles the request at once.
+func (c *fakeCluster) delayFirstReply(kind byte, d time.Duration) {
+	c.intercept(kind, func(n int, send func() ([]byte, error)) ([]byte, error) {
+		if n == 0 {
+			defer time.Sleep(d)
+		}
+		return send()
+	})
 }

@@ -462,9 +462,15 @@ func (s *Sequence) at(t testing.TB, n *fakeNode) *Sequence {
 	return other
 }
 
+// waitLimit is how long value waits. The tickers of a Backend keep virtual time running, so synctest cannot detect a
+// deadlock.
+const waitLimit = 45 * time.Second
+
 func value(t testing.TB, s *Sequence, owner uint64) int64 {
 	t.Helper()
-	b, _, err := s.Next(context.Background(), owner)
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
+	defer cancel()
+	b, _, err := s.Next(ctx, owner)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/raftfsm/allocator"
 )
 
 func advisory(n uint64) engine.LockKey {
@@ -93,4 +94,26 @@ func TestKeysLost(t *testing.T) {
 			t.Errorf("another session acquired the lock at %d, want the holder to be notified first (notified at %d)", given, at)
 		}
 	})
+}
+
+// TestKeysOfUnreachableNodeExpire checks that the leader releases a lock in either mode when its lease expires, and not
+// earlier.
+func TestKeysOfUnreachableNodeExpire(t *testing.T) {
+	for _, exclusive := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 2, nil)
+			c.lead(0)
+			leader, holder := c.nodes[0], c.nodes[1]
+			if got, err := holder.backend.LockKey(t.Context(), 1, advisory(7), exclusive, true, func() {}); !got || err != nil {
+				t.Fatalf("could not lock a key that should be free: %v", err)
+			}
+			holder.isolated.Store(true)
+			if time.Sleep(allocator.LockLease - time.Millisecond); leader.tryKey(t, 1, 7, nil) {
+				t.Fatalf("exclusive=%t: the lock was released before its lease expired", exclusive)
+			}
+			if time.Sleep(2 * time.Millisecond); !leader.tryKey(t, 1, 7, nil) {
+				t.Errorf("exclusive=%t: the lock is still held after its lease has expired", exclusive)
+			}
+		})
+	}
 }

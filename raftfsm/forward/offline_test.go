@@ -182,6 +182,27 @@ func TestOfflineRemovedDuringRefill(t *testing.T) {
 	})
 }
 
+// TestSetvalInvalidatesOfflineCache checks that a call rejects the values of an old epoch by itself, without relying on
+// the background refill to discard them first.
+func TestSetvalInvalidatesOfflineCache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, handles := offlineCluster(t, 2, nil)
+		for _, s := range handles {
+			s.b.offline.stop()
+			s.b.offline.tasks.Wait()
+			value(t, s, 1) // The cache is filled, and the offline lease is valid.
+		}
+		if _, err := handles[1].SetVal(t.Context(), 1, sequence.State{LastValue: 1_000_000}); err != nil {
+			t.Fatal(err)
+		}
+		for i, s := range handles {
+			if b, _, err := s.Next(t.Context(), 1); sqlstate.CodeOf(err) != sqlstate.CannotConnectNow {
+				t.Errorf("node %d returned %+v, %v after a setval; want it to wait for a refill until the timeout", i, b, err)
+			}
+		}
+	})
+}
+
 func TestOfflineBlocksAreMultiplesOfCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, handles := offlineCluster(t, 2, func(p *sequence.Params) { p.Cache = 10 })
