@@ -192,10 +192,25 @@ func (l *fakeLog) drop(s *Sequence) {
 	}
 }
 
+// waitLimit is how long a helper waits for the allocator, in real or virtual time.
+const waitLimit = 20 * time.Second
+
+var errWaitLimit = sqlstate.Errorf(sqlstate.QueryCanceled, "the allocator has not answered the test within %v", waitLimit)
+
+// bounded returns the context for one request, which fails with errWaitLimit if it has to wait too long.
+func bounded(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeoutCause(context.Background(), waitLimit, errWaitLimit)
+	t.Cleanup(cancel)
+	return ctx
+}
+
 // value performs one fetch and returns its first value.
 func value(t testing.TB, s *Sequence, owner uint64) int64 {
 	t.Helper()
-	b, _, err := s.Next(context.Background(), owner)
+	b, _, pending, err := s.StartBlock(context.Background(), owner, 1, nil)
+	if pending != nil { // Some tests make millions of calls, so only a call that waits gets a timer.
+		b, _, err = pending.Wait(bounded(t))
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +219,7 @@ func value(t testing.TB, s *Sequence, owner uint64) int64 {
 
 func exact(t testing.TB, s *Sequence) sequence.State {
 	t.Helper()
-	p, err := s.Position(context.Background())
+	p, err := s.Position(bounded(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,31 +37,22 @@ func newLeased(t *testing.T) (*leased, *Sequence) {
 	return l, l.create("s", nil)
 }
 
-func nextOf(t *testing.T, s *Sequence) int64 {
-	t.Helper()
-	b, _, err := s.Next(t.Context(), 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b.First
-}
-
 // TestLapsedLease checks that without the leader lease every request needs a log entry, and that no values are
 // skipped.
 func TestLapsedLease(t *testing.T) {
 	l, s := newLeased(t)
-	if got := nextOf(t, s); got != 1 {
+	if got := value(t, s, 1); got != 1 {
 		t.Fatal("value", got)
 	}
 	entries := l.entries.Load()
-	nextOf(t, s)
+	value(t, s, 1)
 	if l.entries.Load() != entries {
 		t.Error("returning a value from memory wrote a log entry")
 	}
 	l.holds.Store(false)
 	for want := int64(3); want < 50; want++ {
 		before := l.entries.Load()
-		if got := nextOf(t, s); got != want {
+		if got := value(t, s, 1); got != want {
 			t.Fatalf("value %d, want %d", got, want)
 		}
 		if l.entries.Load() == before {
@@ -69,32 +60,32 @@ func TestLapsedLease(t *testing.T) {
 		}
 	}
 	before := l.entries.Load()
-	p, err := s.Position(t.Context())
+	p, err := s.Position(bounded(t))
 	if err != nil || p.State.LastValue != 49 || l.entries.Load() == before {
 		t.Errorf("position %+v, %v", p, err)
 	}
-	if err := l.a.Confirm(t.Context()); err != nil {
+	if err := l.a.Confirm(bounded(t)); err != nil {
 		t.Error(err)
 	}
 	before = l.entries.Load()
-	if p, err := l.a.Lock(t.Context(), 2, s.ID()); err != nil || p.State.LastValue != 49 || l.entries.Load() == before {
+	if p, err := l.a.Lock(bounded(t), 2, s.ID()); err != nil || p.State.LastValue != 49 || l.entries.Load() == before {
 		t.Errorf("lock: %+v, %v", p, err)
 	}
-	if b, _, err := s.Next(t.Context(), 2); err != nil || b.First != 50 {
+	if b, _, err := s.Next(bounded(t), 2); err != nil || b.First != 50 {
 		t.Errorf("the holder's nextval: %+v, %v", b, err)
 	}
 	l.a.Unlock(2)
 	l.holds.Store(true)
-	if got := nextOf(t, s); got != 51 {
+	if got := value(t, s, 1); got != 51 {
 		t.Errorf("value %d after the lease came back", got)
 	}
-	if _, err := s.SetVal(t.Context(), 1, sequence.State{LastValue: 9223372036854775806, IsCalled: true}); err != nil {
+	if _, err := s.SetVal(bounded(t), 1, sequence.State{LastValue: 9223372036854775806, IsCalled: true}); err != nil {
 		t.Fatal(err)
 	}
-	nextOf(t, s)
+	value(t, s, 1)
 	l.holds.Store(false)
 	before = l.entries.Load()
-	if _, _, err := s.Next(t.Context(), 1); err == nil || l.entries.Load() == before {
+	if _, _, err := s.Next(bounded(t), 1); err == nil || l.entries.Load() == before {
 		t.Errorf("Next at the sequence's limit returned %v, want an error after a lease renewal", err)
 	}
 }
@@ -103,27 +94,23 @@ func TestLapsedLease(t *testing.T) {
 // was proposed.
 func TestLateWaiters(t *testing.T) {
 	l, s := newLeased(t)
-	nextOf(t, s)
+	value(t, s, 1)
 	l.holds.Store(false)
 	gate := make(chan struct{})
-	l.onCommit = func(engine.Command) { <-gate }
+	var proposed atomic.Bool
+	l.onCommit = func(engine.Command) { proposed.Store(true); <-gate }
 	done := make(chan int64, 2)
 	next := func() {
-		b, _, err := s.Next(context.Background(), 1)
+		b, _, err := s.Next(bounded(t), 1)
 		if err != nil {
 			t.Error(err)
 		}
 		done <- b.First
 	}
 	go next()
-	for l.a.work.wakeable() || len(l.proposals) > 0 || !l.waiting(s, 1) {
-		time.Sleep(time.Millisecond)
-	}
-	time.Sleep(20 * time.Millisecond) // Wait until the entry has been proposed.
+	awaitCondition(t, "the first caller's entry is proposed", proposed.Load)
 	go next()
-	for !l.waiting(s, 2) {
-		time.Sleep(time.Millisecond)
-	}
+	awaitCondition(t, "both callers wait", func() bool { return l.waiting(s, 2) })
 	before := l.entries.Load()
 	gate <- struct{}{}
 	if got := <-done; got != 2 {
@@ -146,29 +133,27 @@ func (l *leased) waiting(s *Sequence, n int) bool {
 	return len(s.queue) == n
 }
 
-func (d *workQueue) wakeable() bool { return len(d.wake) > 0 }
-
 // TestLeaseRenewalFails checks that requests fail, instead of hanging or succeeding, if the lease has expired and the
 // log rejects proposals.
 func TestLeaseRenewalFails(t *testing.T) {
 	l, s := newLeased(t)
-	nextOf(t, s)
+	value(t, s, 1)
 	l.holds.Store(false)
 	l.fail.Store(ErrNotServing)
-	if b, _, err := s.Next(t.Context(), 1); err == nil {
+	if b, _, err := s.Next(bounded(t), 1); err == nil {
 		t.Errorf("Next returned %+v without a lease, want an error", b)
 	}
-	if _, err := s.Position(t.Context()); err == nil {
+	if _, err := s.Position(bounded(t)); err == nil {
 		t.Error("Position succeeded without a lease, want an error")
 	}
-	if _, err := l.a.Lock(t.Context(), 2, s.ID()); err == nil {
+	if _, err := l.a.Lock(bounded(t), 2, s.ID()); err == nil {
 		t.Error("Lock succeeded without a lease, want an error")
 	}
-	if err := l.a.Confirm(t.Context()); err == nil {
+	if err := l.a.Confirm(bounded(t)); err == nil {
 		t.Error("Confirm succeeded without a lease, want an error")
 	}
 	l.fail.Store(nil)
-	if got := nextOf(t, s); got != 2 {
+	if got := value(t, s, 1); got != 2 {
 		t.Errorf("value %d, want 2", got)
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 func lock(t testing.TB, l *fakeLog, owner uint64, s *Sequence) engine.Position {
 	t.Helper()
-	pos, err := l.a.Lock(context.Background(), owner, s.id)
+	pos, err := l.a.Lock(bounded(t), owner, s.id)
 	if err != nil {
 		t.Fatal(err)
 	}

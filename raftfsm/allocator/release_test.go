@@ -1,6 +1,7 @@
 package allocator
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -84,4 +85,43 @@ func TestRejectedRelease(t *testing.T) {
 			t.Errorf("the position after a clean shutdown is %d, want %d", at, last+50_500)
 		}
 	})
+}
+
+// TestReleaseWithUnknownOutcome checks that values stay discarded if their release may have been committed. Values
+// must be unique after a crash, whether or not it was.
+func TestReleaseWithUnknownOutcome(t *testing.T) {
+	for _, committed := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newFakeLog(t, DefaultPrelogMax, oneMillisecond)
+			releases := 0
+			l.a.propose = func(ctx context.Context, c engine.Command) (engine.Result, error) {
+				if _, release := c.(*engine.Release); !release {
+					return l.propose(ctx, c)
+				}
+				if releases++; committed {
+					_, _ = l.propose(ctx, c)
+				}
+				return engine.Result{}, sqlstate.UnknownOutcome(nil)
+			}
+			s := l.create("s", nil)
+			last := burst(t, s, 10_000)
+			time.Sleep(3 * idleAfter)
+			synctest.Wait()
+			if releases != 1 {
+				t.Fatalf("got %d release entries, want 1", releases)
+			}
+			for i := range 200 {
+				if i == 100 {
+					l.crash()
+					l.lead(DefaultPrelogMax)
+					s = l.a.Sequence(s.id)
+				}
+				v := value(t, s, 1)
+				if stored := l.position(s.id).State.LastValue; v <= last || v > stored {
+					t.Fatalf("committed=%t: got %d after %d, with values reserved up to %d", committed, v, last, stored)
+				}
+				last = v
+			}
+		})
+	}
 }

@@ -20,10 +20,25 @@ var testLayout = timeorder.Layout{Epoch: 900_000_000_000, Shift: 22}
 type fakeWall struct {
 	skew, reads atomic.Int64
 	unknown     atomic.Bool
+
+	t               testing.TB
+	instant, repeat atomic.Int64 // The virtual time of the last reading, and the number of readings at that time.
 }
 
+// maxRepeat is the number of readings at one instant from which the allocator counts as spinning.
+const maxRepeat = 10_000
+
+// Now implements WallClock. A goroutine that spins stops virtual time, so no deadline would expire. In that case Now
+// fails the test and makes the time unknown, which parks the allocator's requests until their deadlines.
 func (w *fakeWall) Now() (int64, bool) {
 	w.reads.Add(1)
+	if now := time.Now().UnixNano(); w.instant.Swap(now) != now {
+		w.repeat.Store(0)
+	}
+	if w.repeat.Add(1) == maxRepeat {
+		w.t.Errorf("the allocator spins: it has read the wall clock %d times without waiting", maxRepeat)
+		w.unknown.Store(true)
+	}
 	return time.Now().Add(time.Duration(w.skew.Load())).UnixMilli(), !w.unknown.Load()
 }
 
@@ -41,7 +56,7 @@ func (w *fakeWall) Run(ctx context.Context, checked func()) {
 // withTimeOrder runs a test in virtual time, with a time-ordered sequence and the given commit latency.
 func withTimeOrder(t *testing.T, latency time.Duration, test func(*testing.T, *fakeLog, *Sequence, *fakeWall)) {
 	synctest.Test(t, func(t *testing.T) {
-		wall := &fakeWall{}
+		wall := &fakeWall{t: t}
 		l := &fakeLog{t: t, store: engine.NewStore(), index: 10, wall: wall, delay: func() time.Duration { return latency }}
 		l.lead(DefaultPrelogMax)
 		defer l.crash()
@@ -71,7 +86,7 @@ func onTime(t *testing.T, allocate func() int64) int64 {
 func TestEveryKindOfRequestFollowsTheClock(t *testing.T) {
 	for _, latency := range []time.Duration{time.Millisecond, 3 * reservedTime} {
 		withTimeOrder(t, latency, func(t *testing.T, l *fakeLog, s *Sequence, _ *fakeWall) {
-			ctx, last, count := context.Background(), int64(0), int64(0)
+			last, count := int64(0), int64(0)
 			took := func(b sequence.Block, _ uint64, err error) int64 {
 				if err != nil || b.First <= last {
 					t.Fatalf("after %d: %v, %v", last, b, err)
@@ -82,21 +97,21 @@ func TestEveryKindOfRequestFollowsTheClock(t *testing.T) {
 			batch := func() int64 {
 				out := make([]Fetch, 3)
 				if !s.TryNextBatch(1, out) {
-					s.NextBatch(ctx, []uint64{1, 1, 1}, out)
+					s.NextBatch(bounded(t), []uint64{1, 1, 1}, out)
 				}
 				return took(sequence.Block{First: out[0].Block.First, Last: out[2].Block.Last, Increment: 1}, 0, out[2].Err)
 			}
 			for _, pause := range []time.Duration{0, 7 * time.Millisecond, 2 * time.Second, 2 * renewFor} {
 				for _, allocate := range []func() int64{
-					func() int64 { return took(s.Next(ctx, 1)) }, func() int64 { return took(s.NextBlock(ctx, 1, 100)) },
-					func() int64 { return took(s.NextRange(ctx, 1, 1000)) }, batch,
+					func() int64 { return took(s.Next(bounded(t), 1)) }, func() int64 { return took(s.NextBlock(bounded(t), 1, 100)) },
+					func() int64 { return took(s.NextRange(bounded(t), 1, 1000)) }, batch,
 				} {
 					time.Sleep(pause)
 					onTime(t, allocate)
 				}
 			}
 			time.Sleep(time.Millisecond)
-			onTime(t, func() int64 { return took(s.NextRange(ctx, 1, 1<<34)) }) // more than the reserved second
+			onTime(t, func() int64 { return took(s.NextRange(bounded(t), 1, 1<<34)) }) // more than the reserved second
 			_, reserved := l.a.Refilled()
 			if uses := l.a.Uses(); len(uses) != 1 || uses[0].Allocated != count || reserved != 0 || s.pace.batch > 1000 {
 				t.Errorf("%d values: statistics %+v, %d reserved, refill size %d", count, uses, reserved, s.pace.batch)
@@ -156,7 +171,7 @@ func TestWrongClock(t *testing.T) {
 			}
 		}
 		wall.skew.Store(int64(100 * 365 * 24 * time.Hour))
-		_, _, err := s.Next(context.Background(), 1)
+		_, _, err := s.Next(bounded(t), 1)
 		wantCode(t, err, sqlstate.SequenceGeneratorLimitExceeded, "")
 		time.Sleep(3 * renewEvery)
 		if at := testLayout.Time(s.a.source.(*fakeLog).position(s.id).State.LastValue); at > time.Now().UnixMilli() {
@@ -181,7 +196,7 @@ func TestRequestsWaitForTheTime(t *testing.T) {
 		defer cancel()
 		_, _, err := s.Next(ctx, 1)
 		wantCode(t, err, sqlstate.QueryCanceled, "")
-		if _, err := l.a.Lock(context.Background(), 2, s.id); err != nil {
+		if _, err := l.a.Lock(bounded(t), 2, s.id); err != nil {
 			t.Fatalf("locking the sequence while the time is unknown: %v", err)
 		}
 		l.a.Unlock(2)
@@ -194,7 +209,7 @@ func TestBranchAndShutdownReleaseReservedTime(t *testing.T) {
 	withTimeOrder(t, time.Millisecond, func(t *testing.T, l *fakeLog, s *Sequence, _ *fakeWall) {
 		v := value(t, s, 1)
 		c := &engine.CreateDatabase{Template: engine.PostgresDatabase}
-		_, _ = l.a.Branch(context.Background(), c, func(c *engine.CreateDatabase) (engine.Result, error) {
+		_, _ = l.a.Branch(bounded(t), c, func(c *engine.CreateDatabase) (engine.Result, error) {
 			if len(c.Exact) != 1 || c.Exact[0].State.LastValue != v {
 				t.Errorf("a branch starts at %+v, want %d", c.Exact, v)
 			}

@@ -1,0 +1,48 @@
+package allocator
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"seqd/engine"
+)
+
+// TestReclaimAfterAnotherHolder checks that a session gets its lock back from a new leader only if no other session
+// has held the lock in a conflicting mode, even if that session has released it again.
+func TestReclaimAfterAnotherHolder(t *testing.T) {
+	const shared, exclusive = false, true
+	for _, x := range []struct {
+		name              string
+		between, reclaims bool
+		want              bool
+	}{
+		{"shared after shared", shared, shared, true},
+		{"shared after exclusive", exclusive, shared, false},
+		{"exclusive after shared", shared, exclusive, false},
+		{"exclusive after exclusive", exclusive, exclusive, false},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a := startedForKeys()
+				defer a.Stop()
+				reclaim := func(k engine.LockKey) bool {
+					got, err := a.LockKey(bounded(t), 1, k, KeyRequest{Exclusive: x.reclaims, Again: true})
+					if err != nil {
+						t.Fatal(err)
+					}
+					return got
+				}
+				if err := ended(t, lockAsync(t.Context(), a, 2, 7, x.between), "the other session"); err != nil {
+					t.Fatal(err)
+				}
+				a.UnlockKey(2, key(7), x.between)
+				if got := reclaim(key(7)); got != x.want {
+					t.Errorf("the reclaim returned %t, want %t", got, x.want)
+				}
+				if !reclaim(key(8)) {
+					t.Error("a lock that no other session has held could not be reclaimed")
+				}
+			})
+		})
+	}
+}
