@@ -47,6 +47,7 @@ func TestStartBlock(t *testing.T) {
 		if b, _, err := served.Wait(neverBlocks{t.Context(), t}); err != nil || b.First != 1 {
 			t.Errorf("got %+v, %v", b, err)
 		}
+		s = l.create("unused", nil) // A value may have been reserved for the withdrawn request, and would be served at once.
 		deposed := start(t.Context())
 		l.a.Stop()
 		<-woken
