@@ -359,13 +359,7 @@ func describeCluster(c *Cluster) string {
 func describe(h Header, s *engine.Store) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%+v next OID %d\n", h, s.Catalog().NextOID())
-	described := map[*engine.Sequence][]byte{} // Branches share most of their sequences.
 	say := func(o engine.Object) bool {
-		seq, isSequence := o.(*engine.Sequence)
-		if text, known := described[seq]; known {
-			fmt.Fprintf(&b, "%T %s\n", o, text)
-			return true
-		}
 		text, err := json.Marshal(o)
 		// Omit the fields that were added after the oldest golden files were written.
 		for _, added := range []string{`,"Domain":0,"Generated":false,"From":null`, `,"View":null`, `,"DisabledTriggers":null`, `,"DeleteColumns":null`,
@@ -373,9 +367,8 @@ func describe(h Header, s *engine.Store) string {
 			`,"Triggers":null`, `,"Offline":0`} {
 			text = bytes.ReplaceAll(text, []byte(added), nil)
 		}
-		if isSequence {
+		if _, ok := o.(*engine.Sequence); ok {
 			text = bytes.ReplaceAll(text, []byte(`,"Options":null`), nil)
-			described[seq] = text
 		}
 		fmt.Fprintf(&b, "%T %s\n", o, text)
 		return err == nil

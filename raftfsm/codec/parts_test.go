@@ -196,6 +196,7 @@ func heap() int {
 // A branch must take space only for its differences, both in a snapshot and in memory after a restore, whatever has
 // happened to its template.
 func TestBranchesStoreOnlyDifferences(t *testing.T) {
+	testskip.Slow(t, testskip.MoreCases)
 	const sequences, branches = 5000, 300
 	draw := func(w *world, d engine.OID) {
 		db, _ := w.store.Catalog().DatabaseByOID(d)
