@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sequence"
@@ -126,7 +127,7 @@ func TestGoldenEntries(t *testing.T) {
 }
 
 func TestEntriesRoundTrip(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testskip.Size[uint64](t, 4, 20) {
 		g := logtest.New(seed)
 		g.Objects, g.Rows, g.Keys, g.Offline = true, true, seed%4 == 0, seed%4 == 1
 		for range 200 {
@@ -394,7 +395,7 @@ func describe(h Header, s *engine.Store) string {
 func TestDamagedSnapshots(t *testing.T) {
 	s, h := someStore(3, 30)
 	b := write(t, h, s, someCluster())
-	for i := range b {
+	for i, every := 0, testskip.Size(t, 11, 1); i < len(b); i += every {
 		c := bytes.Clone(b)
 		c[i] ^= 1 << (i % 8)
 		if _, _, _, err := ReadSnapshot(bytes.NewReader(c)); err == nil {

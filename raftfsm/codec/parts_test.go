@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sequence"
@@ -155,11 +156,7 @@ func restored(t testing.TB, b []byte) *engine.Store {
 // A restored snapshot must equal the original state and behave the same afterward. The snapshot bytes must not
 // depend on whether the state was restored before, or from which snapshot version.
 func TestBranchesRoundTrip(t *testing.T) {
-	seeds := uint64(15)
-	if testing.Short() {
-		seeds = 1 // short mode is used with the race detector, which gains little from this test
-	}
-	for seed := range seeds {
+	for seed := range testskip.Size[uint64](t, 1, 15) {
 		w := randomWorld(t, seed, 40)
 		b := write(t, Header{}, w.store, newest)
 		want := describe(Header{}, w.store)
@@ -199,6 +196,7 @@ func heap() int {
 // A branch must take space only for its differences, both in a snapshot and in memory after a restore, whatever has
 // happened to its template.
 func TestBranchesStoreOnlyDifferences(t *testing.T) {
+	testskip.Slow(t, testskip.MoreCases)
 	const sequences, branches = 5000, 300
 	draw := func(w *world, d engine.OID) {
 		db, _ := w.store.Catalog().DatabaseByOID(d)
