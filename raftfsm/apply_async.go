@@ -5,7 +5,6 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/codec"
-	"seqd/raftfsm/internal/seams"
 )
 
 // This file implements asynchronous apply.
@@ -379,7 +378,7 @@ func catchUp(store *engine.Store, state *codec.Cluster, pending []*task) {
 		before := store.Catalog()
 		r := store.Apply(t.index, t.command)
 		offline := offlineEffectOf(before, store.Catalog(), state.Offline.Unconfirmed, t.index, t.command, r)
-		wait := offline.record(&state.Offline, seams.Mistakes{})
+		wait := offline.record(&state.Offline)
 		if t.request.Counter != 0 {
 			updateResult(state, t.request, t.trimResult(r), wait)
 		}

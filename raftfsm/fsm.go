@@ -101,7 +101,7 @@ func (f *FSM) Apply(l *raft.Log) any {
 		panic(fmt.Sprintf("raftfsm: log entry %d cannot be applied: %v", l.Index, err))
 	}
 	f.seams.Apply(l)
-	r := Response{Index: l.Index, Fenced: e.Term != l.Term && !f.seams.Mistakes.NoFence}
+	r := Response{Index: l.Index, Fenced: e.Term != l.Term}
 	f.mu.Lock()
 	if p := f.state.Chunks; len(p) > 0 && p[0].Term() != l.Term {
 		f.discardChunks()

@@ -5,7 +5,6 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/codec"
-	"seqd/raftfsm/internal/seams"
 )
 
 // A node may return cached values of an offline sequence for up to an hour without contacting a leader. A command
@@ -133,7 +132,7 @@ func (e *offlineEffect) addEffects(before, after *engine.Catalog, records []code
 }
 
 // record adds or replaces the records of the invalidated sequences, and returns the wait that the command requires.
-func (e *offlineEffect) record(s *codec.OfflineState, mistakes seams.Mistakes) (wait codec.OfflineWait) {
+func (e *offlineEffect) record(s *codec.OfflineState) (wait codec.OfflineWait) {
 	if len(e.invalidated) == 0 {
 		return wait
 	}
@@ -142,7 +141,7 @@ func (e *offlineEffect) record(s *codec.OfflineState, mistakes seams.Mistakes) (
 	for _, c := range s.Unconfirmed {
 		if _, replaced := e.invalidated[c.ID]; !replaced {
 			list = append(list, c)
-		} else if !mistakes.NoOldPeriod {
+		} else {
 			old[c.ID] = c
 		}
 	}
@@ -159,7 +158,7 @@ func (e *offlineEffect) record(s *codec.OfflineState, mistakes seams.Mistakes) (
 // applyOffline records and publishes the effect of a command that has been applied to f.store. The caller must hold
 // f.mu.
 func (f *FSM) applyOffline(e *offlineEffect) codec.OfflineWait {
-	wait := e.record(&f.state.Offline, f.seams.Mistakes)
+	wait := e.record(&f.state.Offline)
 	switch {
 	case e.listChanged:
 		f.publishOffline(listOffline(f.store.Catalog()))

@@ -82,8 +82,7 @@ type Config struct {
 	// PrelogMax is the maximum number of values that a sequence reserves in advance. Zero disables pre-logging.
 	PrelogMax uint64
 	// Wall is the clock that time-ordered sequences follow. If it is nil, they follow the local clock.
-	Wall     WallClock
-	Mistakes Mistakes
+	Wall WallClock
 }
 
 // Allocator manages all sequences on a node. It lives as long as the node, and serves requests only between Start
@@ -96,8 +95,7 @@ type Allocator struct {
 	prelog  uint64 // Config.PrelogMax.
 	logVals uint64 // Number of values that PostgreSQL would log ahead (32), capped at Config.PrelogMax.
 
-	wall     WallClock
-	mistakes Mistakes
+	wall WallClock
 
 	term        atomic.Uint64 // Raft term of the current leadership; 0 if not serving.
 	confirmed   atomic.Int64  // Latest clock reading at which this node is known to have been the leader; see Confirmed.
@@ -132,7 +130,7 @@ func New(c Config) *Allocator {
 		c.Wall = localClock{}
 	}
 	return &Allocator{
-		source: c.Source, propose: c.Propose, now: c.Now, lease: c.Lease, wall: c.Wall, mistakes: c.Mistakes,
+		source: c.Source, propose: c.Propose, now: c.Now, lease: c.Lease, wall: c.Wall,
 		prelog: c.PrelogMax, logVals: min(sequence.LogVals, c.PrelogMax),
 		sequences: map[engine.SequenceID]*Sequence{},
 		locks: locks{held: map[uint64][]*Sequence{}, waits: map[uint64]wait{}, keys: map[engine.LockKey]*keyLock{},

@@ -43,12 +43,6 @@ type localClock struct{}
 func (localClock) Now() (int64, bool)          { return time.Now().UnixMilli(), true }
 func (localClock) Run(context.Context, func()) {}
 
-// Mistakes selects bugs that the simulation injects to verify that its checks detect them.
-type Mistakes struct {
-	StartFromClock      bool // A new leader starts a time-ordered sequence at its clock, not at the replicated position.
-	ReserveFromPosition bool // The reserved second is measured from the position, not from the clock.
-}
-
 // catchUp moves a time-ordered sequence forward to the clock. If it returns true, the caller must call take with
 // the same size before it releases s.mu. If it returns false and no error, the request must wait.
 //
@@ -119,30 +113,15 @@ func (s *Sequence) planTime(now time.Duration) (t timePlan, parked bool) {
 	for _, w := range s.queue {
 		w.planned = millis
 	}
-	if s.a.mistakes.StartFromClock {
-		s.startFromClock(layout, millis)
-	}
 	p := s.def.Params
 	t.from = layout.CatchUp(p, s.state, millis)
 	if _, err := s.next(0, t.from, false); err != nil {
 		t.nothing = true
 		return t, false
 	}
-	if s.a.mistakes.ReserveFromPosition {
-		millis = layout.Time(t.from.LastValue)
-	}
 	t.gap = sequence.Skipped(p, s.state, t.from)
 	t.second = layout.Gap(p, s.replicated, millis+reservedTime.Milliseconds())
 	return t, false
-}
-
-// startFromClock injects the bug Mistakes.StartFromClock, if the sequence is unused under this leader.
-func (s *Sequence) startFromClock(layout timeorder.Layout, millis int64) {
-	floor, _ := layout.Floor(millis)
-	if step := s.def.Params.Increment; s.checkpoint == neverLogged && s.left == 0 && floor < s.state.LastValue {
-		s.install(sequence.Block{First: floor + step, Last: s.state.LastValue, Increment: step})
-		s.state.LastValue = floor
-	}
 }
 
 // renewals tracks the time-ordered sequences that are in use. Only the flush goroutine uses it.

@@ -34,8 +34,6 @@ type Config struct {
 	Retention Retention
 	// Logger receives warnings. Nil discards them.
 	Logger *slog.Logger
-	// NoOfflineExpiry injects a bug for the cluster simulation: the offline lease never expires.
-	NoOfflineExpiry bool
 }
 
 // Default timeouts.
@@ -105,7 +103,7 @@ func New(c Config) *Backend {
 	b.waiters.New = func() any { return &waiter{done: make(chan struct{}, 1)} }
 	b.rows.txs = map[uint64]*txLocks{}
 	b.cacheLease.wake = make(chan struct{}, 1)
-	b.logger, b.offline.noExpiry = cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), c.NoOfflineExpiry
+	b.logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	b.updateRoute()
 	b.startOffline()
 	b.tasks.Go(b.follow)

@@ -46,7 +46,6 @@ type offlineState struct {
 	longest   atomic.Int64 // Longest period of any sequence.
 	// unreachable is set if the leader did not answer whether a sequence is locked. The next lease clears it.
 	unreachable atomic.Bool
-	noExpiry    bool // Config.NoOfflineExpiry.
 
 	stop  context.CancelFunc // Stops the goroutines in tasks.
 	tasks sync.WaitGroup
@@ -89,11 +88,8 @@ func (b *Backend) ServesOffline() bool {
 // offlineLeaseLeft returns how much longer the offline lease covers a sequence with the given period.
 func (b *Backend) offlineLeaseLeft(period time.Duration) time.Duration {
 	since := time.Duration(b.offline.since.Load())
-	switch {
-	case since == 0:
+	if since == 0 {
 		return 0
-	case b.offline.noExpiry:
-		return period
 	}
 	return max(0, since+period-b.node.Now())
 }

@@ -10,7 +10,6 @@ import (
 	"seqd/raftfsm"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
-	"seqd/raftfsm/internal/seams"
 	"seqd/raftfsm/offline"
 )
 
@@ -25,7 +24,7 @@ type fakeOffline struct {
 }
 
 func (n *fakeNode) initOffline() {
-	n.leases, n.invalidation = offline.NewLeader(fmt.Sprint(n.i), n.fsm, n.Now, seams.Mistakes{}), make(chan struct{})
+	n.leases, n.invalidation = offline.NewLeader(fmt.Sprint(n.i), n.fsm, n.Now), make(chan struct{})
 }
 
 // partition cuts the node off from the log and the leader, or reconnects it.

@@ -75,11 +75,6 @@ func (n *Node) Change(ctx context.Context, id codec.Request, h allocator.Held, c
 	}
 	switch c := c.(type) {
 	case *engine.Commit:
-		if n.config.Seams.Mistakes.OldMoves && len(c.Rows) == 0 {
-			h = allocator.Held{}
-			_, err = propose(ctx, c)
-			break
-		}
 		_, err = n.allocator.Commit(ctx, h.Owner, c, func(c *engine.Commit) (engine.Result, error) { return propose(ctx, c) })
 	case *engine.CreateDatabase:
 		_, err = n.allocator.Branch(ctx, c, func(c *engine.CreateDatabase) (engine.Result, error) { return propose(context.Background(), c) })
@@ -161,7 +156,7 @@ func (n *Node) awaitRecheck(ctx context.Context, id engine.SequenceID) error {
 		return nil // There are no other nodes, or the cluster's log format is too old to support engine.Recheck entries.
 	}
 	unheard, kept, index := s.NeedsRecheck()
-	if !kept || n.config.Seams.Mistakes.NoRecheck {
+	if !kept {
 		return nil
 	}
 	if unheard {

@@ -14,7 +14,6 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/raftfsm/forward"
-	"seqd/raftfsm/internal/seams"
 	"seqd/raftfsm/peer"
 )
 
@@ -161,16 +160,6 @@ func TestSetvalInvalidatesCachedValues(t *testing.T) {
 	if s := c.stale.Load(); s != nil {
 		t.Error(*s)
 	}
-}
-
-// TestCachedValuesWithoutCacheLeases verifies that the test above detects stale values when cache leases are
-// disabled.
-func TestCachedValuesWithoutCacheLeases(t *testing.T) {
-	x := newTestCluster(t, Config{PrelogMax: 5000, Seams: seams.Node{Mistakes: seams.Mistakes{NoCacheLeases: true}}}).start(3)
-	c := startCachers(x)
-	defer c.end()
-	eventually(t, "a void value", func() bool { return c.stale.Load() != nil })
-	c.report("without grants")
 }
 
 // TestTransferSkipsNoValuesOnAnyNode checks that sessions on all nodes see no errors and no gaps during repeated

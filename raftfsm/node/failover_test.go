@@ -14,7 +14,6 @@ import (
 	"seqd/engine/sequence"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
-	"seqd/raftfsm/internal/seams"
 	"seqd/raftfsm/peer"
 )
 
@@ -108,9 +107,9 @@ func TestTransferToANamedNode(t *testing.T) {
 
 // pausedLeader blocks a leader's Raft loop and partitions it while it keeps serving sessions, so the other nodes
 // elect a new leader. It returns the allocated values.
-func pausedLeader(t *testing.T, timing Timing, f seams.Mistakes) *allocations {
+func pausedLeader(t *testing.T, timing Timing) *allocations {
 	t.Helper()
-	x := newTestCluster(t, Config{PrelogMax: 1 << 20, Timing: timing, Seams: seams.Node{Mistakes: f}}).start(3)
+	x := newTestCluster(t, Config{PrelogMax: 1 << 20, Timing: timing}).start(3)
 	old := x.leader()
 	n := old.node.Load()
 	id := create(t, n, "s", nil)
@@ -141,7 +140,7 @@ func pausedLeader(t *testing.T, timing Timing, f seams.Mistakes) *allocations {
 		}
 	})
 	successor := x.leader(old).node.Load()
-	if f == (seams.Mistakes{}) && n.holder.Holds() {
+	if n.holder.Holds() {
 		t.Error("two nodes hold a lease")
 	}
 	for range 50 {
@@ -162,25 +161,12 @@ func pausedLeader(t *testing.T, timing Timing, f seams.Mistakes) *allocations {
 func TestPausedLeaderReturnsNoStaleValues(t *testing.T) {
 	long := fastTiming
 	long.Lease = 3 * time.Second // The paused leader must have time to allocate values, even on a busy machine.
-	d := pausedLeader(t, long, seams.Mistakes{})
+	d := pausedLeader(t, long)
 	if v := d.violation(); v != "" {
 		t.Error(v)
 	}
 	if len(d.list) < 60 {
 		t.Errorf("got %d values, want at least 60: the paused leader should serve until its lease expires", len(d.list))
-	}
-}
-
-// TestPausedLeaderIsNoticed validates the scenario of pausedLeader: values must be out of order if there is no
-// leader lease, or if the new leader does not wait for it.
-func TestPausedLeaderIsNoticed(t *testing.T) {
-	if v := pausedLeader(t, fastTiming, seams.Mistakes{NoLease: true}).violation(); v == "" {
-		t.Error("no ordering violation with the lease disabled, so the test cannot detect stale values")
-	}
-	long := fastTiming
-	long.Lease = 5 * time.Second // Make the lease outlast an election.
-	if v := pausedLeader(t, long, seams.Mistakes{NoWait: true}).violation(); v == "" {
-		t.Error("no ordering violation with the wait for the old lease disabled, so the test cannot detect stale values")
 	}
 }
 

@@ -21,12 +21,7 @@ import (
 const formatEvery = 6
 
 // Format returns the cluster's format version, according to the log entries applied on this node.
-func (n *Node) Format() uint64 {
-	if n.config.Seams.Mistakes.OldMoves {
-		return 2
-	}
-	return n.fsm.Format()
-}
+func (n *Node) Format() uint64 { return n.fsm.Format() }
 
 // raiseFormat raises the cluster's log format to the newest version that all members support. If a member prevents
 // an upgrade, the error names that member.

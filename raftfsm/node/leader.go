@@ -167,9 +167,6 @@ func (n *Node) waitForLease(term uint64) bool {
 	const look = 5 * time.Millisecond
 	for n.leads(term) {
 		d := n.waiter.Wait()
-		if n.config.Seams.Mistakes.NoWait {
-			d = 0
-		}
 		if d == 0 {
 			return true
 		}
@@ -186,7 +183,7 @@ func (n *Node) waitForLease(term uint64) bool {
 // entry. The result is false if the node loses leadership or shuts down first.
 func (n *Node) takeLease(term uint64) bool {
 	alone := n.onlyVoter()
-	n.holder.Open(term, alone || n.config.Seams.Mistakes.NoLease)
+	n.holder.Open(term, alone)
 	if alone {
 		return true
 	}

@@ -161,7 +161,7 @@ func (n *Node) promoteNext(l *leadership) {
 // promote makes the node x a voter. If this leader has been the only voter so far, it has no leader lease. It
 // acquires the lease first, because another leader can be elected once x is a voter.
 func (n *Node) promote(l *leadership, x raft.Server) error {
-	if n.holder.Exempted() && !n.config.Seams.Mistakes.NoLease {
+	if n.holder.Exempted() {
 		n.holder.Exempt(false)
 		if err := n.proposeLease(l.term, l.stop); err != nil {
 			n.holder.Exempt(n.onlyVoter())

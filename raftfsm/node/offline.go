@@ -14,10 +14,6 @@ import (
 // This file connects the leader's side of offline leases (offline.Leader) to Raft. See lease.OfflineLeases for the
 // protocol.
 
-func (n *Node) newOfflineLeader() *offline.Leader {
-	return offline.NewLeader(n.identity.Node, n.fsm, n.clock, n.config.Seams.Mistakes)
-}
-
 // Offline returns the unconfirmed changes to offline sequences. The caller must not modify the result.
 func (n *Node) Offline() codec.OfflineState { return n.fsm.Offline() }
 

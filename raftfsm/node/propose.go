@@ -96,7 +96,7 @@ func (n *Node) Propose(ctx context.Context, c engine.Command) (engine.Result, er
 func (n *Node) awaitNodes(r raftfsm.Response) error {
 	// A retry of an already applied change must wait too. The first attempt may have been interrupted before all
 	// nodes had seen the change.
-	if (r.Invalidates || r.Repeated) && !n.config.Seams.Mistakes.NoCacheLeases && !n.awaitApplied(r.Index) {
+	if (r.Invalidates || r.Repeated) && !n.awaitApplied(r.Index) {
 		return sqlstate.UnknownOutcome(raft.ErrRaftShutdown)
 	}
 	return nil
@@ -166,8 +166,6 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 func (n *Node) logPinned(e codec.Entry, h allocator.Held, c engine.Command, stalled <-chan struct{}) (raftfsm.Response, error) {
 	unpin, err := n.allocator.Pin(h, c)
 	switch {
-	case err == allocator.ErrLocksLost && n.config.Seams.Mistakes.NoPin:
-		return n.log(e, stalled)
 	case err == allocator.ErrLocksLost:
 		e.Command = allocator.Rejected(c)
 		r, err := n.log(e, stalled)

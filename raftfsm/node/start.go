@@ -12,6 +12,7 @@ import (
 	"seqd/raftfsm"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/keyed"
+	"seqd/raftfsm/offline"
 	"seqd/raftfsm/workers"
 )
 
@@ -109,12 +110,12 @@ func (n *Node) closeStorage() error {
 // sole voter starts an election immediately.
 func (n *Node) startRaft(ctx context.Context) error {
 	n.fsm = raftfsm.New(n.identity.Cluster)
-	n.keyMemory, n.offline = keyed.NewMemory(n.fsm, n.config.KeyMemory), n.newOfflineLeader()
+	n.keyMemory, n.offline = keyed.NewMemory(n.fsm, n.config.KeyMemory), offline.NewLeader(n.identity.Node, n.fsm, n.clock)
 	n.fsm.Simulate(n.config.Seams)
 	n.wallClock = n.newWallClock()
 	n.allocator = allocator.New(allocator.Config{
 		Source: n.fsm, Propose: n.Propose, PrelogMax: n.config.PrelogMax,
-		Now: n.clock, Lease: n.holder.Holds, Wall: n.wallClock, Mistakes: n.allocatorMistakes(),
+		Now: n.clock, Lease: n.holder.Holds, Wall: n.wallClock,
 	})
 	n.workers = workers.New(workers.Config{
 		Now: n.clock, Date: time.Now, Catalog: n.fsm.Catalog, Confirm: n.Confirm,

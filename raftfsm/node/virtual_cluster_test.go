@@ -48,6 +48,8 @@ type virtualHost struct {
 	name     string
 	incoming chan net.Conn
 	closed   chan struct{}
+	paused   atomic.Int64 // Time that has passed on the lease clock but not for Raft, as after a pause.
+	skew     atomic.Int64 // Error of the wall clock.
 }
 
 func (h *virtualHost) Listen(string) (net.Listener, error) { return h, nil }
@@ -122,7 +124,10 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 			Ephemeral: true, NodeID: name, Peer: port, PrelogMax: DefaultPrelogMax, version: version,
 			Identified: func(id peer.Identity) { identity.Store(&id) },
 			Fatal:      func(err error) { t.Errorf("%s: fatal: %v", name, err) },
-			Seams:      seams.Node{Clock: func() time.Duration { return time.Hour + time.Since(began) }},
+			Seams: seams.Node{
+				Clock: func() time.Duration { return time.Hour + time.Since(began) + time.Duration(host.paused.Load()) },
+				Wall:  func() time.Time { return time.Now().Add(time.Duration(host.skew.Load())) },
+			},
 			wrapTransport: func(t fullTransport) fullTransport {
 				return slowFirewall{&firewall{NetworkTransport: t.(*raft.NetworkTransport), from: name, cuts: &x.cuts}, &x.delay}
 			},

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/wallclock"
 )
 
@@ -30,16 +29,10 @@ func (n *Node) newWallClock() *wallclock.Clock {
 	return wallclock.New(wallclock.Config{Wall: n.wall, Monotonic: n.clock, Voters: n.voterClocks, Logger: n.config.Logger})
 }
 
-// allocatorMistakes returns the bugs that the simulation injects into time-ordered sequences.
-func (n *Node) allocatorMistakes() allocator.Mistakes {
-	m := n.config.Seams.Mistakes
-	return allocator.Mistakes{StartFromClock: m.StartFromClock, ReserveFromPosition: m.ReserveFromPosition}
-}
-
 // voterClocks returns a function for each other voter that reads the voter's wall clock.
 func (n *Node) voterClocks() (voters []wallclock.Voter) {
 	for _, x := range n.servers() {
-		if x.Suffrage != raft.Voter || string(x.ID) == n.identity.Node || n.config.Seams.Mistakes.NoClockLimit {
+		if x.Suffrage != raft.Voter || string(x.ID) == n.identity.Node {
 			continue
 		}
 		voters = append(voters, func(ctx context.Context) (time.Time, error) {

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"seqd/raftfsm/codec"
-	"seqd/raftfsm/internal/seams"
 	"seqd/raftfsm/lease"
 )
 
@@ -47,28 +46,21 @@ type Reply struct {
 // Leader is the leader's side of offline leases. It does not check that this node is the leader. The caller must
 // confirm that after each call, before it acts on the result.
 type Leader struct {
-	self     string
-	state    State
-	now      func() time.Duration
-	mistakes seams.Mistakes
-	leases   *lease.OfflineLeases
-	rates    rates
+	self   string
+	state  State
+	now    func() time.Duration
+	leases *lease.OfflineLeases
+	rates  rates
 }
 
 // NewLeader returns the Leader of the node with the given ID.
-func NewLeader(self string, state State, now func() time.Duration, mistakes seams.Mistakes) *Leader {
-	return &Leader{self: self, state: state, now: now, mistakes: mistakes, leases: lease.NewOfflineLeases(now)}
+func NewLeader(self string, state State, now func() time.Duration) *Leader {
+	return &Leader{self: self, state: state, now: now, leases: lease.NewOfflineLeases(now)}
 }
 
 // Open must be called before this node starts to serve in a term, and after the previous leader's lease has expired.
 // From then on, the leader assumes that every member has just received a lease from an earlier leader.
-func (l *Leader) Open(term uint64) {
-	ended := l.now()
-	if l.mistakes.NoInheritedOffline {
-		ended -= 24 * time.Hour
-	}
-	l.leases.Open(term, ended)
-}
+func (l *Leader) Open(term uint64) { l.leases.Open(term, l.now()) }
 
 // Request grants or releases a lease. It does not set Reply.Index.
 func (l *Leader) Request(q Request) (r Reply) {
@@ -107,7 +99,7 @@ func (l *Leader) holders() (nodes []string, changes []codec.OfflineChange) {
 	}
 	changes = l.state.Offline().Unconfirmed
 	for _, c := range changes {
-		if c.Node != "" && !slices.Contains(nodes, c.Node) && !l.mistakes.NoRemovedHolders {
+		if c.Node != "" && !slices.Contains(nodes, c.Node) {
 			nodes = append(nodes, c.Node)
 		}
 	}
@@ -118,7 +110,7 @@ func (l *Leader) holders() (nodes []string, changes []codec.OfflineChange) {
 // change. The channel is closed when the result may have changed, other than by the expiry of a lease.
 func (l *Leader) Lag(w codec.OfflineWait) (lag Lag, changed <-chan struct{}) {
 	nodes, changes := l.holders()
-	if Settled(changes) || l.mistakes.NoOfflineWait {
+	if Settled(changes) {
 		return lag, nil
 	}
 	lag.Nodes, lag.Left, changed = l.leases.Lagging(nodes, w.Index, Period(w.Seconds))
@@ -139,7 +131,7 @@ func (l *Leader) Confirmable() (indexes []uint64) {
 		if c.Node != "" {
 			holders, index = []string{c.Node}, math.MaxUint64
 		}
-		if lagging, _, _ := l.leases.Lagging(holders, index, Period(c.Seconds)); len(lagging) == 0 || l.mistakes.EarlyOfflineConfirm {
+		if lagging, _, _ := l.leases.Lagging(holders, index, Period(c.Seconds)); len(lagging) == 0 {
 			indexes = append(indexes, c.Index)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/codec"
-	"seqd/raftfsm/internal/seams"
 )
 
 // cluster is the replicated state and the clock of a test. Node "a" is the leader.
@@ -23,7 +22,7 @@ func (c *cluster) Offline() codec.OfflineState { return c.state }
 
 func newCluster() *cluster {
 	c := &cluster{members: []codec.Member{{ID: "a"}, {ID: "b"}}}
-	c.Leader = NewLeader("a", c, func() time.Duration { return c.now }, seams.Mistakes{})
+	c.Leader = NewLeader("a", c, func() time.Duration { return c.now })
 	c.Open(1)
 	return c
 }
@@ -56,6 +55,62 @@ func TestConfirmationUsesLongestPeriod(t *testing.T) {
 			t.Errorf("after %v: %v, want %v", x.now, c.Confirmable(), x.want)
 		}
 	}
+}
+
+// wantLag checks which nodes the change at index 8 waits for, and that the change is confirmed only if there are none.
+func (c *cluster) wantLag(t *testing.T, when string, want ...string) {
+	t.Helper()
+	if lag, _ := c.Lag(codec.OfflineWait{Index: 8, Seconds: 4}); !slices.Equal(lag.Nodes, want) {
+		t.Errorf("%s: the change waits for %v, want %v", when, lag.Nodes, want)
+	}
+	if confirmed := slices.Contains(c.Confirmable(), 8); confirmed != (len(want) == 0) {
+		t.Errorf("%s: the change is confirmable: %v, with the lagging nodes %v", when, confirmed, want)
+	}
+}
+
+// change is the record that wantLag checks. A wait for it lasts at most changeWait.
+var change = codec.OfflineChange{Index: 8, ID: first, Seconds: 4}
+
+const changeWait = 5 * time.Second
+
+func TestChangeWaitsForLeaseHolder(t *testing.T) {
+	for when, end := range map[string]func(*cluster){
+		"after the holder has applied the change": func(c *cluster) { c.renew("b", 8) },
+		"after the lease has expired":             func(c *cluster) { c.now++ },
+	} {
+		c := newCluster()
+		c.now = time.Hour
+		c.renew("b", 7)
+		c.state = codec.OfflineState{Latest: 8, Unconfirmed: []codec.OfflineChange{change}}
+		c.now += changeWait - 1
+		c.wantLag(t, "during the lease", "b")
+		end(c)
+		c.wantLag(t, when)
+	}
+}
+
+// TestNewLeaderAssumesEarlierLeases covers a member that may hold a lease of which the new leader knows nothing.
+func TestNewLeaderAssumesEarlierLeases(t *testing.T) {
+	c := newCluster()
+	c.now = time.Hour
+	c.Open(2)
+	c.state = codec.OfflineState{Latest: 8, Unconfirmed: []codec.OfflineChange{change}}
+	c.now += changeWait - 1
+	c.wantLag(t, "early in the term", "b")
+	c.now++
+	c.wantLag(t, "after all earlier leases have expired")
+}
+
+func TestChangeWaitsForRemovedMember(t *testing.T) {
+	c := newCluster()
+	c.now = time.Hour
+	c.renew("b", 6)
+	c.members = c.members[:1]
+	c.state = codec.OfflineState{Latest: 8, Unconfirmed: []codec.OfflineChange{{Index: 7, Node: "b", Seconds: 4}, change}}
+	c.now += changeWait - 1
+	c.wantLag(t, "during the lease", "b")
+	c.now++
+	c.wantLag(t, "after the lease has expired")
 }
 
 // TestReusedNodeID checks that a new node cannot end the wait for a removed member with the same ID.

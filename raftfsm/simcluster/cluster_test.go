@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"seqd/raftfsm/internal/seams"
 	"seqd/raftfsm/node"
 )
 
@@ -30,12 +29,11 @@ type cluster struct {
 	delay             time.Duration // Maximum delay of a proposal.
 	redefines         int           // Additional redefine requests per 100 requests.
 	workload          []*seq        // The sequences that are created at the start.
-	mistakes          seams.Mistakes
 	verbose           bool
 	locksHold         bool // No fault in this run can cause a lock to be lost.
 	rows              int  // Percentage of requests that operate on rows.
 	lingers           bool // See lingering.
-	careless          bool // See trial.
+	careless          bool // See options.careless.
 	reduces           bool // Sessions set an offline sequence only right after they have reduced its period.
 
 	quiet          atomic.Bool // Tells the sessions to stop.
@@ -122,7 +120,7 @@ func (c *cluster) proposalDelay() time.Duration {
 // newCluster derives the parameters of a run from its seed.
 func newCluster(seed uint64, o options) *cluster {
 	rng := rand.New(rand.NewPCG(seed, 0x5eed))
-	c := &cluster{seed: seed, rng: rng, begun: time.Now(), dropped: map[*seq]bool{}, used: map[int64]bool{}, mistakes: o.mistakes, verbose: o.verbose, careless: o.careless}
+	c := &cluster{seed: seed, rng: rng, begun: time.Now(), dropped: map[*seq]bool{}, used: map[int64]bool{}, verbose: o.verbose, careless: o.careless}
 	c.log.init(c)
 	c.net = newNetwork(c.random())
 	election := time.Duration(150+rng.IntN(600)) * time.Millisecond

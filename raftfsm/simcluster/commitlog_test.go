@@ -12,7 +12,6 @@ import (
 	"seqd/engine/sequence"
 	"seqd/raftfsm"
 	"seqd/raftfsm/codec"
-	"seqd/raftfsm/internal/seams"
 )
 
 // commitLog reconstructs the committed log from the entries that the nodes applied, and collects their snapshots.
@@ -107,7 +106,6 @@ func (g *commitLog) replay() *executed {
 		}
 	}
 	fsm := raftfsm.New(cluster)
-	fsm.Simulate(seams.Node{Mistakes: g.c.mistakes})
 	for i := uint64(1); i <= last; i++ {
 		l := g.entries[i]
 		if l == nil {

@@ -37,15 +37,16 @@
 //   - The number of skipped values stays within the declared budget.
 //   - After the last fault, all requests succeed again within a bounded virtual time.
 //
-// The checks themselves are tested by disabling one safety mechanism at a time, which must cause a violation. The
-// mechanisms are the leader lease, a new leader's wait for the previous lease to expire, the rejection of entries
-// proposed in another term, the cache leases, and row locks.
+// The checks themselves are tested by make mutants. Each mutant with a line "Also: raftfsm/simcluster" disables one
+// safety mechanism, such as the leader lease or the cache leases, and the test that it names must find a violation.
 //
 // Separate runs use time-ordered sequences, and also set the wall clocks forward and backward by hours. They check
-// that no value encodes a future time, and inject three more bugs (see time_order_test.go).
+// that no value encodes a future time (see time_order_test.go).
 //
 // Other runs use sequences with the option "offline". They also move positions backward, change the period and
 // replace members, and check that values are returned without a leader but are never stale (see offline_test.go).
+//
+// The variable SIM sets the number of seeds of a test, and SEED the first one. Under -short, each test runs one seed.
 //
 // A seed cannot be replayed exactly, because synctest schedules goroutines in any order and hashicorp/raft takes
 // its election timeouts from Go's global random source. Most failures recur within a few runs of the same seed. A

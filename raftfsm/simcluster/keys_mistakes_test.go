@@ -4,7 +4,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -140,8 +139,6 @@ func (r *keyRun) tickByWallClock() {
 // TestKeyMistakesAreFound validates the checks of TestKeys: each bug must cause the expected violation within a few
 // seeds.
 func TestKeyMistakesAreFound(t *testing.T) {
-	skipIfShort(t)
-	const seeds = 40
 	partitions := []fault{{"isolate", 1, (*nemesis).isolate}}
 	for _, x := range []struct {
 		name   string
@@ -155,14 +152,10 @@ func TestKeyMistakesAreFound(t *testing.T) {
 		{"ticks by the wall clock", wallClockTicks, calm, "expired early"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			for seed := uint64(1); seed <= seeds; seed++ {
+			findViolation(t, x.want, func(seed uint64) []string {
 				r, _ := simulateKeys(t, seed, x.bug, x.faults)
-				if i := slices.IndexFunc(r.failures, func(f string) bool { return strings.Contains(f, x.want) }); i >= 0 {
-					t.Logf("seed %d: %s", seed, r.failures[i])
-					return
-				}
-			}
-			t.Errorf("%d seeds found no violation, so the simulation cannot detect this bug", seeds)
+				return r.failures
+			})
 		})
 	}
 }

@@ -254,12 +254,11 @@ func (r *keyRun) readFinal() {
 
 // TestKeys runs the keyed workload under all faults. The variables SIM and SEED select other seeds.
 func TestKeys(t *testing.T) {
-	count, first := number(t, "SIM", 4), number(t, "SEED", 1)
+	first, count := seeds(t, 4)
 	outcomes, expired := map[outcome]int{}, 0
 	for seed := first; seed < first+count; seed++ {
 		r, n := simulateKeys(t, seed, noKeyBug, slices.Concat(allFaults(), lostAnswers, transfers))
 		if expired += n; len(r.failures) > 0 {
-			t.Logf("to repeat seed %d, run TestKeys instead of TestSim", seed)
 			(&runResult{cluster: r.cluster}).record(t)
 		}
 		for _, c := range r.calls {

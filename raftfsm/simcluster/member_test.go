@@ -112,7 +112,7 @@ func (m *member) start(join ...string) *process {
 		Identified: func(id peer.Identity) { l.identity.Store(&id) },
 		Fatal:      l.fatal,
 		Seams: seams.Node{Clock: m.clock(), Wall: m.wall, Boot: fmt.Sprint(m.name, "-", m.boot), Disk: l.disk,
-			Proposing: l.proposing, Applying: m.c.log.applying, Mistakes: m.c.mistakes},
+			Proposing: l.proposing, Applying: m.c.log.applying},
 	})
 	return l
 }
@@ -122,7 +122,7 @@ func (l *process) run(c node.Config) {
 	defer close(l.gone)
 	n, err := node.Open(l.ctx, c)
 	if err == nil {
-		s := &served{node: n, backend: forward.New(forward.Config{Node: n, Dial: l.dial, NoOfflineExpiry: c.Seams.Mistakes.NoOfflineExpiry})}
+		s := &served{node: n, backend: forward.New(forward.Config{Node: n, Dial: l.dial})}
 		forward.NewServer(n).Register(l.port)
 		l.server.Store(s)
 		<-l.ctx.Done()

@@ -3,12 +3,10 @@ package simcluster
 import (
 	"context"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"seqd/raftfsm/internal/seams"
 	"seqd/raftfsm/node"
 )
 
@@ -56,37 +54,43 @@ var (
 	}}}
 )
 
-// TestOffline runs offline sequences under all faults, and under the faults that expose the injected bugs. The
-// variables SIM and SEED select other seeds.
+// TestOffline runs offline sequences under all faults, and under the faults that depend most on one rule of offline
+// leases. Mutants name these subtests, as they do those of TestFocused.
 func TestOffline(t *testing.T) {
-	count, first := number(t, "SIM", 1), number(t, "SEED", 1)
-	var total, unaided, waited, abandoned int
-	for seed := first; seed < first+count; seed++ {
-		for i, o := range []options{
-			{adjust: offline, faults: slices.Concat(allFaults(), strandings, replacements)},
-			{adjust: offline, faults: loneStrandings},
-			{adjust: reducing, faults: loneStrandings},
-			{adjust: offlineBrief, faults: slices.Concat(replacements, restarts)},
-			{adjust: hesitant, faults: calm},
-		} {
-			s := simulate(t, seed, o)
-			if len(s.failures) > 0 {
-				s.record(t)
-				t.Logf("To repeat seed %d, select TestOffline instead of TestSim. Its run %d failed.", seed, i)
-			}
-			total, waited = total+s.values, waited+int(s.notices.Load())
-			for _, o := range s.history.list {
-				if o.unaided && o.outcome == done {
-					unaided++
-				}
-				if o.kind == relabel && o.outcome == unknown {
-					abandoned++
-				}
-			}
-		}
+	runs := []struct {
+		name string
+		options
+	}{
+		{"all-faults", options{adjust: offline, faults: slices.Concat(allFaults(), strandings, replacements)}},
+		{"stranded", options{adjust: offline, faults: loneStrandings}},
+		{"fast-failover", options{adjust: offlineBrief, faults: loneStrandings}},
+		{"reduced-period", options{adjust: reducing, faults: loneStrandings}},
+		{"replaced-member", options{adjust: offlineBrief, faults: replacements}},
+		{"restarts", options{adjust: offlineBrief, faults: slices.Concat(replacements, restarts)}},
+		{"delayed-proposals", options{adjust: hesitant, faults: calm}},
 	}
-	t.Logf("%d seeds: %d values, %d of them offline, %d long waits, %d label changes abandoned", count, total, unaided, waited, abandoned)
-	if unaided < int(count)*10 || waited == 0 {
+	var finished, count, unaided, waited, abandoned int
+	for _, x := range runs {
+		t.Run(x.name, func(t *testing.T) {
+			count = runSeeds(t, 2, func(seed uint64) *runResult {
+				s := simulate(t, seed, x.options)
+				waited += int(s.notices.Load())
+				for _, o := range s.history.list {
+					if o.unaided && o.outcome == done {
+						unaided++
+					}
+					if o.kind == relabel && o.outcome == unknown {
+						abandoned++
+					}
+				}
+				return s
+			})
+			finished++
+		})
+	}
+	t.Logf("%d values were returned offline, %d long waits, %d label changes abandoned", unaided, waited, abandoned)
+	// The minimums apply to all subtests together, and -run may have selected only some.
+	if finished == len(runs) && (unaided < count*10 || waited == 0) {
 		t.Error("the runs did too little to prove anything")
 	}
 }
@@ -137,35 +141,5 @@ func (c *cluster) runWithoutLeader() {
 		if allocate(m) {
 			c.fail("%s still returns values after %v without a leader", m.name, time.Since(cut))
 		}
-	}
-}
-
-// TestOfflineMistakesAreFound is like TestMistakesAreFound, for the bugs of offline leases.
-func TestOfflineMistakesAreFound(t *testing.T) {
-	skipIfShort(t)
-	const seeds = 40
-	for _, x := range []struct {
-		name    string
-		mistake seams.Mistakes
-		faults  []fault
-		adjust  func(*cluster)
-	}{
-		{"no wait for offline leases", seams.Mistakes{NoOfflineWait: true}, loneStrandings, offlineBrief},
-		{"a new leader ignores earlier leases", seams.Mistakes{NoInheritedOffline: true}, loneStrandings, offlineBrief},
-		{"a removed member is ignored", seams.Mistakes{NoRemovedHolders: true}, replacements, offlineBrief},
-		{"a change is confirmed early", seams.Mistakes{EarlyOfflineConfirm: true}, loneStrandings, offlineBrief},
-		{"the lease never expires", seams.Mistakes{NoOfflineExpiry: true}, loneStrandings, offlineBrief},
-		{"a reduced period is forgotten", seams.Mistakes{NoOldPeriod: true}, loneStrandings, reducing},
-	} {
-		t.Run(x.name, func(t *testing.T) {
-			for seed := number(t, "SEED", 1); seed < number(t, "SEED", 1)+seeds; seed++ {
-				s := simulate(t, seed, options{mistakes: x.mistake, faults: x.faults, adjust: x.adjust})
-				if i := slices.IndexFunc(s.failures, func(f string) bool { return strings.Contains(f, "a void value") }); i >= 0 {
-					t.Logf("seed %d: %s", seed, s.failures[i])
-					return
-				}
-			}
-			t.Errorf("%d seeds found no violation, so the simulation cannot detect this bug", seeds)
-		})
 	}
 }

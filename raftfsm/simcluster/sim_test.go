@@ -15,13 +15,12 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"seqd/raftfsm/internal/seams"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // options customizes a simulation run.
 type options struct {
-	mistakes seams.Mistakes
-	careless bool // See trial.
+	careless bool // Injects a bug into the sessions: a writer does not lock the row that its foreign key references.
 	verbose  bool
 	faults   []fault        // The faults to inject; nil means all.
 	adjust   func(*cluster) // Overrides the randomly chosen parameters.
@@ -119,15 +118,15 @@ func (c *cluster) check() *runResult {
 	return s
 }
 
-// record writes the history of a run to a file.
+// record fails the test, and writes the history of a run to a file.
 func (s *runResult) record(t *testing.T) {
 	dir := os.Getenv("SIM_OUT")
 	if dir == "" {
 		dir = os.TempDir()
 	}
-	path := filepath.Join(dir, fmt.Sprintf("simcluster-%d.txt", s.seed))
+	path := filepath.Join(dir, fmt.Sprintf("simcluster-%s-%d.txt", strings.ReplaceAll(t.Name(), "/", "-"), s.seed))
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d, %d nodes, timing %+v, prelog %d, mistakes %+v\n", s.seed, len(s.members), s.timing, s.prelogMax, s.mistakes)
+	fmt.Fprintf(&b, "seed %d, %d nodes, timing %+v, prelog %d\n", s.seed, len(s.members), s.timing, s.prelogMax)
 	for _, f := range s.failures {
 		fmt.Fprintln(&b, "FAILURE", f)
 	}
@@ -145,8 +144,8 @@ func (s *runResult) record(t *testing.T) {
 	if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
 		t.Error(err)
 	}
-	t.Errorf("seed %d failed; the history is in %s; again:\n\tSIM=1 SEED=%d go test -count=1 -run 'TestSim$' ./raftfsm/simcluster\n%s",
-		s.seed, path, s.seed, strings.Join(s.failures[:min(5, len(s.failures))], "\n"))
+	t.Errorf("seed %d failed; the history is in %s; again:\n\tSIM=1 SEED=%d go test -count=1 -run '^%s$' ./raftfsm/simcluster\n%s",
+		s.seed, path, s.seed, strings.ReplaceAll(t.Name(), "/", "$/^"), strings.Join(s.failures[:min(5, len(s.failures))], "\n"))
 }
 
 func number(t *testing.T, name string, otherwise uint64) uint64 {
@@ -161,12 +160,33 @@ func number(t *testing.T, name string, otherwise uint64) uint64 {
 	return n
 }
 
-func TestSim(t *testing.T) {
-	few := uint64(20)
-	if testing.Short() {
-		few = 3
+// seeds returns the first seed of a test and the number of seeds. The variables SEED and SIM override them. Under -short,
+// a test runs one seed.
+func seeds(t *testing.T, full uint64) (first, count uint64) {
+	return number(t, "SEED", 1), number(t, "SIM", testskip.Size(t, 1, full))
+}
+
+// runSeeds calls run for each seed, and stops the test at the first one that fails. It returns the number of seeds.
+func runSeeds(t *testing.T, full uint64, run func(seed uint64) *runResult) int {
+	first, count := seeds(t, full)
+	total := 0
+	for seed := first; seed < first+count; seed++ {
+		s := run(seed)
+		if len(s.failures) > 0 {
+			s.record(t)
+			t.FailNow()
+		}
+		total += s.values
 	}
-	count, first := number(t, "SIM", few), number(t, "SEED", 1)
+	if t.Logf("%d seeds: %d values", count, total); total < int(count)*20 {
+		t.Error("too few values were allocated to prove anything")
+	}
+	return int(count)
+}
+
+// TestSim runs the default workload under all faults.
+func TestSim(t *testing.T) {
+	first, count := seeds(t, 20)
 	var ops, vals, changes, states, undecided, reused, failed int
 	var slowest time.Duration
 	begun := time.Now()

@@ -1,13 +1,11 @@
 package simcluster
 
 import (
-	"strings"
 	"testing"
 	"time"
 
 	"seqd/engine"
 	"seqd/engine/sequence/timeorder"
-	"seqd/raftfsm/internal/seams"
 )
 
 // simLayout is the layout of the time-ordered sequences. Virtual time begins in the year 2000.
@@ -83,8 +81,7 @@ var (
 )
 
 // run runs the trial with the usual checks, and also checks the time that each value encodes.
-func (x timeTrial) run(t *testing.T, seed uint64, mistakes seams.Mistakes) *runResult {
-	x.mistakes = mistakes
+func (x timeTrial) run(t *testing.T, seed uint64) *runResult {
 	s := simulate(t, seed, x.options)
 	for _, o := range values(s.history.list) {
 		if !o.seq.timed || o.private {
@@ -101,48 +98,12 @@ func (x timeTrial) run(t *testing.T, seed uint64, mistakes seams.Mistakes) *runR
 	return s
 }
 
-// TestTimeOrder checks time-ordered sequences under all faults and wrong clocks. SIM sets the number of seeds.
+// TestTimeOrder checks time-ordered sequences under all faults and wrong clocks. Mutants name these subtests, as they do
+// those of TestFocused.
 func TestTimeOrder(t *testing.T) {
-	count, first := number(t, "SIM", 1), number(t, "SEED", 1)
-	for _, x := range []timeTrial{wrongClocks, crashLoops} {
-		total := 0
-		for seed := first; seed < first+count; seed++ {
-			s := x.run(t, seed, seams.Mistakes{})
-			if total += s.values; len(s.failures) > 0 {
-				s.record(t)
-				t.Logf("To repeat seed %d, select TestTimeOrder instead of TestSim.", seed)
-			}
-		}
-		if t.Logf("%d seeds: %d values", count, total); total < int(count)*20 {
-			t.Error("too few values were allocated to prove anything")
-		}
-	}
-}
-
-// TestTimeOrderMistakesAreFound is like TestMistakesAreFound, for the bugs of time-ordered sequences.
-func TestTimeOrderMistakesAreFound(t *testing.T) {
-	skipIfShort(t)
-	const seeds = 40
-	for _, x := range []struct {
-		name    string
-		mistake seams.Mistakes
-		trial   timeTrial
-		want    string
-	}{
-		{"a new leader starts from its clock", seams.Mistakes{StartFromClock: true}, wrongClocks, "out of order"},
-		{"the second is measured from the position", seams.Mistakes{ReserveFromPosition: true}, crashLoops, "ahead of the clock"},
-		{"the other clocks do not limit the leader", seams.Mistakes{NoClockLimit: true}, wrongClocks, "ahead of the clock"},
-	} {
-		t.Run(x.name, func(t *testing.T) {
-			for seed := uint64(1); seed <= seeds; seed++ {
-				for _, f := range x.trial.run(t, seed, x.mistake).failures {
-					if strings.Contains(f, x.want) {
-						t.Logf("seed %d: %s", seed, f)
-						return
-					}
-				}
-			}
-			t.Errorf("%d seeds found no violation, so the simulation cannot detect this bug", seeds)
+	for name, x := range map[string]timeTrial{"wrong-clocks": wrongClocks, "crash-loop": crashLoops} {
+		t.Run(name, func(t *testing.T) {
+			runSeeds(t, 2, func(seed uint64) *runResult { return x.run(t, seed) })
 		})
 	}
 }

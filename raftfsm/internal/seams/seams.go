@@ -1,6 +1,6 @@
 // Package seams defines the hooks through which the simulation (raftfsm/simcluster) replaces a node's clock and
-// disk. The simulation can also pause a node at critical points, and inject bugs to verify that its checks detect
-// them. The package is internal to raftfsm, so no configuration of the server can enable the hooks.
+// disk. The simulation can also pause a node at critical points. The package is internal to raftfsm, so no
+// configuration of the server can enable the hooks.
 package seams
 
 import (
@@ -24,7 +24,6 @@ type Node struct {
 	Proposing func()
 	// Applying is called for every entry that the state machine applies.
 	Applying func(*raft.Log)
-	Mistakes Mistakes
 }
 
 // Propose calls the hook n.Proposing if it is set.
@@ -39,42 +38,6 @@ func (n *Node) Apply(l *raft.Log) {
 	if n.Applying != nil {
 		n.Applying(l)
 	}
-}
-
-// Mistakes selects bugs to inject into the protocol. Each field disables one safety mechanism.
-type Mistakes struct {
-	NoLease bool // A leader serves without a lease, for as long as it considers itself the leader.
-	NoWait  bool // A new leader does not wait for the previous leader's lease to expire.
-	NoFence bool // An entry is applied even if it was logged in a different term than it was proposed in.
-	// NoCacheLeases makes the leader acknowledge a change without waiting for the other nodes. They may then still
-	// return cached values that the change has invalidated.
-	NoCacheLeases bool
-	// OldMoves lets a transaction commit an outdated sequence position after it has lost the sequence's lock. Other
-	// sessions may have allocated values in the meantime.
-	OldMoves bool
-	// NoRecheck lets a transaction lock a sequence while other nodes may still return cached values of that
-	// sequence.
-	NoRecheck bool
-	// NoPin lets a transaction commit although it has lost its row locks.
-	NoPin bool
-	// StartFromClock makes a new leader start a time-ordered sequence at its clock, not at the replicated position.
-	StartFromClock bool
-	// ReserveFromPosition measures the reserved second of a time-ordered sequence from its position, not the clock.
-	ReserveFromPosition bool
-	// NoClockLimit makes the leader trust its wall clock without asking the other voters.
-	NoClockLimit bool
-	// NoOfflineWait makes the leader acknowledge a change without waiting for offline leases.
-	NoOfflineWait bool
-	// NoInheritedOffline makes a new leader ignore the offline leases that earlier leaders issued.
-	NoInheritedOffline bool
-	// NoRemovedHolders makes the leader ignore the offline lease of a removed member.
-	NoRemovedHolders bool
-	// EarlyOfflineConfirm makes the leader confirm a change of an offline sequence while a node still lags.
-	EarlyOfflineConfirm bool
-	// NoOfflineExpiry lets a node use its offline lease after the lease has expired.
-	NoOfflineExpiry bool
-	// NoOldPeriod makes a change of an offline sequence ignore the period of the sequence's unconfirmed record.
-	NoOldPeriod bool
 }
 
 // Disk is a node's persistent storage, which survives restarts.

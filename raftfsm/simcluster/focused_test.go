@@ -1,0 +1,106 @@
+package simcluster
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"seqd/cmd/e2e/harness/testskip"
+)
+
+// quick configures fast elections and long leases, so that a leader that does not know it was deposed has plenty of
+// time to cause violations.
+func quick(c *cluster) {
+	c.size, c.prelogMax, c.think = 3, 1000, 10*time.Millisecond
+	c.timing.Election, c.timing.Lease, c.timing.Renew = 200*time.Millisecond, 5*time.Second, time.Second
+}
+
+// brief is like quick with shorter leases. A new leader starts serving sooner, so that a run has time for many
+// leader changes.
+func brief(c *cluster) {
+	quick(c)
+	c.timing.Lease, c.timing.Renew = time.Second, 200*time.Millisecond
+}
+
+// caching is like quick with a single sequence that has a large CACHE and frequent setval calls.
+func caching(c *cluster) {
+	quick(c)
+	c.workload = []*seq{{name: "cached", params: plain(100), sets: true}}
+}
+
+var (
+	zombies  = []fault{{"zombie", 3, (*nemesis).zombie}, {"relay", 1, (*nemesis).relay}}
+	relapses = []fault{{"relapse", 1, (*nemesis).relapse}}
+	resets   = []fault{{"reset", 3, (*nemesis).reset}, {"pause", 1, (*nemesis).pause}}
+	calm     = []fault{{"snapshot", 1, (*nemesis).snapshot}}
+)
+
+// redefining is like brief with sequences that are frequently altered in long-running transactions.
+func redefining(c *cluster) {
+	brief(c)
+	c.redefines, c.think = 30, 50*time.Millisecond
+	c.workload = []*seq{{name: "plain", params: plain(1)}, {name: "cached", params: plain(10)}}
+}
+
+// redefiningAlone is like redefining, for runs in which no fault can cause a lock to be lost.
+func redefiningAlone(c *cluster) {
+	redefining(c)
+	c.locksHold = true
+}
+
+// writing is like quick with many row changes.
+func writing(c *cluster) {
+	quick(c)
+	c.rows = 60
+}
+
+// lingering concentrates row changes on one pair of tables, in transactions that are often open during a leader
+// change.
+func lingering(c *cluster) {
+	brief(c)
+	c.rows, c.lingers = 90, true
+}
+
+// TestFocused runs the combinations of faults and workload that depend most on one safety mechanism. The mutants that
+// disable these mechanisms name their subtest in an "Also" line (see testdata/mutants in the other packages of raftfsm).
+func TestFocused(t *testing.T) {
+	for _, x := range []struct {
+		name string
+		options
+	}{
+		{"leader-lease", options{faults: zombies, adjust: quick}},
+		{"term-fence", options{faults: relapses, adjust: brief}},
+		{"cache-leases", options{faults: zombies, adjust: caching}},
+		{"lost-sequence-locks", options{faults: resets, adjust: redefining}},
+		{"locked-caches", options{faults: calm, adjust: redefiningAlone}},
+		{"foreign-keys", options{faults: resets, adjust: writing}},
+		{"lost-row-locks", options{faults: zombies, adjust: lingering}},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			runSeeds(t, 2, func(seed uint64) *runResult { return simulate(t, seed, x.options) })
+		})
+	}
+}
+
+// TestCarelessWriterIsFound validates the checks of rows: if the sessions do not lock the rows that their foreign keys
+// reference, the workload of TestFocused/foreign-keys must leave an orphan.
+func TestCarelessWriterIsFound(t *testing.T) {
+	findViolation(t, "orphan", func(seed uint64) []string {
+		return simulate(t, seed, options{careless: true, faults: resets, adjust: writing}).failures
+	})
+}
+
+// findViolation runs seeds with a bug in the test code until one of them reports a failure that contains want.
+func findViolation(t *testing.T, want string, run func(seed uint64) (failures []string)) {
+	testskip.Slow(t, testskip.MoreCases)
+	const limit = 40
+	for seed := uint64(1); seed <= limit; seed++ {
+		for _, f := range run(seed) {
+			if strings.Contains(f, want) {
+				t.Logf("seed %d: %s", seed, f)
+				return
+			}
+		}
+	}
+	t.Errorf("%d seeds found no violation, so the simulation cannot detect this bug", limit)
+}
