@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/raftfsm/forward"
@@ -73,6 +74,7 @@ func (c *cachers) allocate(ctx context.Context, m *testNode, owner uint64) {
 	var epoch uint64
 	cached := false
 	for ctx.Err() == nil {
+		time.Sleep(4 * time.Millisecond)
 		s := m.backend.Sequence(c.id)
 		if s == nil {
 			continue
@@ -95,7 +97,6 @@ func (c *cachers) allocate(ctx context.Context, m *testNode, owner uint64) {
 		}
 		block.First += block.Increment
 		c.values.Add(1)
-		time.Sleep(50 * time.Microsecond)
 	}
 }
 
@@ -126,45 +127,48 @@ func (c *cachers) report(what string) {
 }
 
 func TestSetvalInvalidatesCachedValues(t *testing.T) {
-	x := newTestCluster(t, Config{PrelogMax: 5000}).start(3)
-	c := startCachers(x)
-	time.Sleep(300 * time.Millisecond)
-	c.report("quiet")
-	for range 2 {
-		x.handOver()
-		time.Sleep(600 * time.Millisecond)
-	}
-	c.report("two transfers")
-	leader := x.leader()
-	behind := x.nodes[0]
-	if behind == leader {
-		behind = x.nodes[1]
-	}
-	x.cuts.Store("entries "+leader.name+">"+behind.name, true) // The follower receives no entries for a while.
-	time.Sleep(time.Second)
-	x.cuts.Clear()
-	c.report("a follower is behind")
-	leader = x.leader()
-	for _, m := range x.nodes {
-		if m != leader {
-			x.cuts.Store(leader.name+">"+m.name, true)
-			x.cuts.Store(m.name+">"+leader.name, true)
+	inVirtualTime(t, Config{PrelogMax: 5000}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		c := startCachers(x)
+		time.Sleep(300 * time.Millisecond)
+		c.report("quiet")
+		for range 2 {
+			x.handOver()
+			time.Sleep(600 * time.Millisecond)
 		}
-	}
-	time.Sleep(1500 * time.Millisecond)
-	x.cuts.Clear()
-	time.Sleep(500 * time.Millisecond)
-	eventually(t, "10 setvals and 1000 values", func() bool { return c.sets.Load() >= 10 && c.values.Load() >= 1000 })
-	c.end()
-	c.report("the leader is cut off")
-	if s := c.stale.Load(); s != nil {
-		t.Error(*s)
-	}
+		c.report("two transfers")
+		leader := x.leader()
+		behind := x.nodes[0]
+		if behind == leader {
+			behind = x.nodes[1]
+		}
+		x.cuts.Store("entries "+leader.name+">"+behind.name, true) // The follower receives no entries for a while.
+		time.Sleep(time.Second)
+		x.cuts.Clear()
+		c.report("a follower is behind")
+		leader = x.leader()
+		for _, m := range x.nodes {
+			if m != leader {
+				x.cuts.Store(leader.name+">"+m.name, true)
+				x.cuts.Store(m.name+">"+leader.name, true)
+			}
+		}
+		time.Sleep(1500 * time.Millisecond)
+		x.cuts.Clear()
+		time.Sleep(500 * time.Millisecond)
+		eventually(t, "10 setvals and 1000 values", func() bool { return c.sets.Load() >= 10 && c.values.Load() >= 1000 })
+		c.end()
+		c.report("the leader is cut off")
+		if s := c.stale.Load(); s != nil {
+			t.Error(*s)
+		}
+	})
 }
 
 // TestTransferSkipsNoValuesOnAnyNode checks that sessions on all nodes see no errors and no gaps during repeated
 // leadership transfers.
 func TestTransferSkipsNoValuesOnAnyNode(t *testing.T) {
+	t.Parallel()
 	x := newTestCluster(t, Config{PrelogMax: 5000, Timing: stableTiming}).start(3)
 	x.late = 20 * time.Millisecond
 	id := create(t, x.leader().node.Load(), "s", nil)
@@ -189,10 +193,7 @@ func TestTransferSkipsNoValuesOnAnyNode(t *testing.T) {
 			})
 		}
 	}
-	hands := 20
-	if testing.Short() {
-		hands = 5
-	}
+	hands := testskip.Size(t, 5, 20)
 	for range hands {
 		time.Sleep(30 * time.Millisecond)
 		x.handOver()

@@ -44,116 +44,122 @@ func (x *testCluster) ranAlone(objects bool) *testNode {
 
 // A node that was first tried out standalone must not serve independently of the cluster that it is told to join.
 func TestJoinAfterRunningAlone(t *testing.T) {
-	x := newTestCluster(t, Config{}).start(1)
-	create(t, x.nodes[0].node.Load(), "s", nil)
-	to := []string{x.nodes[0].addr}
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(1)
+		create(t, x.nodes[0].node.Load(), "s", nil)
+		to := []string{x.nodes[0].addr}
 
-	full := x.ranAlone(true)
-	full.config.Join = to
-	if err := full.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "empty data directory") {
-		t.Errorf("joining with a node that holds data: got %v, want an error that asks for an empty data directory", err)
-	}
-	full.config.Join = nil
-	full.start() // The node still has its data.
-	if full.node.Load().Blank() {
-		t.Error("the node lost its data in the failed join")
-	}
-	full.stop(true)
+		full := x.ranAlone(true)
+		full.config.Join = to
+		if err := full.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "empty data directory") {
+			t.Errorf("joining with a node that holds data: got %v, want an error that asks for an empty data directory", err)
+		}
+		full.config.Join = nil
+		full.start() // The node still has its data.
+		if full.node.Load().Blank() {
+			t.Error("the node lost its data in the failed join")
+		}
+		full.stop(true)
 
-	blank := x.ranAlone(false)
-	blank.config.Join = to
-	if err := blank.open(10 * time.Second); err != nil {
-		t.Fatal(err)
-	}
-	x.voters(2)
-	if got, want := blank.node.Load().identity, x.nodes[0].node.Load().identity.Cluster; got.Cluster != want || got.Node != blank.name {
-		t.Errorf("the node's identity is %+v, want its own name and cluster %s", got, want)
-	}
+		blank := x.ranAlone(false)
+		blank.config.Join = to
+		if err := blank.open(10 * time.Second); err != nil {
+			t.Fatal(err)
+		}
+		x.voters(2)
+		if got, want := blank.node.Load().identity, x.nodes[0].node.Load().identity.Cluster; got.Cluster != want || got.Node != blank.name {
+			t.Errorf("the node's identity is %+v, want its own name and cluster %s", got, want)
+		}
 
-	// An existing member starts even if the other nodes are down.
-	x.nodes[0].stop(true)
-	blank.stop(true)
-	blank.start()
-	x.nodes[0].start()
-	x.leader()
+		// An existing member starts even if the other nodes are down.
+		x.nodes[0].stop(true)
+		blank.stop(true)
+		blank.start()
+		x.nodes[0].start()
+		x.leader()
+	})
 }
 
 // All nodes start with the same options, and two of them have previously run standalone.
 func TestNodesFindEachOtherAfterRunningAlone(t *testing.T) {
-	x := newTestCluster(t, Config{})
-	var addresses []string
-	for i := range 3 {
-		if i < 2 {
-			x.ranAlone(false)
-		} else {
-			x.add()
-		}
-		addresses = append(addresses, x.nodes[i].addr)
-	}
-	var wg sync.WaitGroup
-	for _, m := range x.nodes {
-		m.config.Join, m.config.BootstrapExpect = addresses, 3
-		wg.Go(func() {
-			if err := m.open(20 * time.Second); err != nil {
-				t.Error(err)
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		var addresses []string
+		for i := range 3 {
+			if i < 2 {
+				x.ranAlone(false)
+			} else {
+				x.add()
 			}
-		})
-	}
-	wg.Wait()
-	x.voters(3)
+			addresses = append(addresses, x.nodes[i].addr)
+		}
+		var wg sync.WaitGroup
+		for _, m := range x.nodes {
+			m.config.Join, m.config.BootstrapExpect = addresses, 3
+			wg.Go(func() {
+				if err := m.open(20 * time.Second); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		wg.Wait()
+		x.voters(3)
+	})
 }
 
 // A node with data waits for the nodes in its join list, because they may have a cluster. If they have none, they
 // join its cluster.
 func TestNodeWithDataWaitsForJoinList(t *testing.T) {
-	x := newTestCluster(t, Config{})
-	full, other := x.ranAlone(true), x.add()
-	full.config.Join, other.config.Join = []string{other.addr}, []string{full.addr}
-	if err := other.port.Close(); err != nil {
-		t.Fatal(err)
-	}
-	other.port = nil
-	if err := full.open(time.Second); err == nil || !strings.Contains(err.Error(), "could not find the nodes") {
-		t.Errorf("Open with the other nodes down returned %v, want an error that they were not found", err)
-	}
-	var wg sync.WaitGroup
-	for _, m := range x.nodes {
-		wg.Go(func() {
-			if err := m.open(20 * time.Second); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	wg.Wait()
-	x.voters(2)
-	if other.node.Load().Blank() {
-		t.Error("the node with objects joined the other one")
-	}
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		full, other := x.ranAlone(true), x.add()
+		full.config.Join, other.config.Join = []string{other.addr}, []string{full.addr}
+		if err := other.port.Close(); err != nil {
+			t.Fatal(err)
+		}
+		other.port = nil
+		if err := full.open(time.Second); err == nil || !strings.Contains(err.Error(), "could not find the nodes") {
+			t.Errorf("Open with the other nodes down returned %v, want an error that they were not found", err)
+		}
+		var wg sync.WaitGroup
+		for _, m := range x.nodes {
+			wg.Go(func() {
+				if err := m.open(20 * time.Second); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		wg.Wait()
+		x.voters(2)
+		if other.node.Load().Blank() {
+			t.Error("the node with objects joined the other one")
+		}
+	})
 }
 
 // The last member of a cluster starts alone, even after a recovery and with its old join list.
 func TestLastMemberStartsAlone(t *testing.T) {
-	x := newTestCluster(t, Config{}).start(2)
-	create(t, x.leader().node.Load(), "s", nil)
-	gone, left := x.nodes[0], x.nodes[1]
-	eventually(t, "the same state", func() bool { return gone.node.Load().Applied() == left.node.Load().Applied() })
-	gone.stop(false)
-	left.stop(false)
-	recoverDataDir(t, left.config.DataDir)
-	left.start()
-	left.stop(true)
-	if err := os.RemoveAll(left.config.DataDir + "/" + beforeRecovery(left.identity.Load().ClusterID)); err != nil {
-		t.Fatal(err)
-	}
-	left.start()
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(2)
+		create(t, x.leader().node.Load(), "s", nil)
+		gone, left := x.nodes[0], x.nodes[1]
+		eventually(t, "the same state", func() bool { return gone.node.Load().Applied() == left.node.Load().Applied() })
+		gone.stop(false)
+		left.stop(false)
+		recoverDataDir(t, left.config.DataDir)
+		left.start()
+		left.stop(true)
+		if err := os.RemoveAll(left.config.DataDir + "/" + beforeRecovery(left.identity.Load().ClusterID)); err != nil {
+			t.Fatal(err)
+		}
+		left.start()
 
-	// The node still has its join list, but the other node has started a new cluster.
-	gone.config.DataDir += "-new"
-	gone.start()
-	left.stop(true)
-	if err := left.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "Do not remove --join") {
-		t.Errorf("Open returned %v, want an error that warns against removing --join", err)
-	}
+		// The node still has its join list, but the other node has started a new cluster.
+		gone.config.DataDir += "-new"
+		gone.start()
+		left.stop(true)
+		if err := left.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "Do not remove --join") {
+			t.Errorf("Open returned %v, want an error that warns against removing --join", err)
+		}
+	})
 }
 
 func recoverDataDir(t *testing.T, path string) {
@@ -170,6 +176,7 @@ func recoverDataDir(t *testing.T, path string) {
 
 // A copied data directory has the original's identity, so it must not start while the original runs.
 func TestCopyDoesNotStartWhileOriginalRuns(t *testing.T) {
+	t.Parallel()
 	x := newTestCluster(t, Config{})
 	original, second := x.ranAlone(true), x.add()
 	if err := os.CopyFS(second.config.DataDir, os.DirFS(original.config.DataDir)); err != nil {

@@ -12,25 +12,30 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
 
 	"seqd/engine"
 	"seqd/raftfsm/forward"
+	"seqd/raftfsm/internal/bubble"
 	"seqd/raftfsm/peer"
 )
 
-// fastTiming uses short timeouts to keep tests short.
-var fastTiming = Timing{Election: 250 * time.Millisecond, Commit: 5 * time.Millisecond, Lease: 600 * time.Millisecond, Renew: 120 * time.Millisecond}
+// fastTiming uses short timeouts to keep tests short. In real time, a busy machine can depose a leader that uses it.
+var fastTiming = Timing{Election: 250 * time.Millisecond, Commit: 25 * time.Millisecond, Lease: 600 * time.Millisecond, Renew: 120 * time.Millisecond}
 
 // stableTiming uses timeouts long enough that the leader survives CPU starvation. Tests that check for gaps need
 // it, because with fastTiming a busy machine can depose the leader, which skips its reserved values.
-var stableTiming = Timing{Election: 2 * time.Second, Commit: 5 * time.Millisecond, Lease: 5 * time.Second, Renew: 500 * time.Millisecond}
+var stableTiming = Timing{Election: 2 * time.Second, Commit: 25 * time.Millisecond, Lease: 5 * time.Second, Renew: 500 * time.Millisecond}
 
-// testCluster is a cluster of nodes in this process, connected over loopback.
+// testCluster is a cluster of nodes in this process, with data directories. See newTestCluster and
+// inVirtualTime.
 type testCluster struct {
-	t     *testing.T
-	cuts  cuts
-	nodes []*testNode
-	late  time.Duration // Maximum random delay of replies to forwarded requests.
+	network   *virtualNetwork // Nil if the cluster runs in real time.
+	addresses int             // Number of addresses assigned on the virtual network.
+	t         *testing.T
+	cuts      cuts
+	nodes     []*testNode
+	late      time.Duration // Maximum random delay of replies to forwarded requests.
 	// config is the default configuration of the nodes.
 	config Config
 }
@@ -61,6 +66,20 @@ func (d *slowDisk) StoreLogs(logs []*raft.Log) error {
 	return d.bolt.StoreLogs(logs)
 }
 
+// inVirtualTime runs a test with an empty cluster in virtual time, on a network in memory. Waiting then takes no real
+// time, and a busy machine causes no elections. The test must not call t.Parallel.
+func inVirtualTime(t *testing.T, c Config, test func(*testing.T, *testCluster)) {
+	bubble.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // Let all goroutines exit.
+		c.Seams.Clock = virtualClock()
+		x := newTestCluster(t, c)
+		x.network = newVirtualNetwork()
+		test(t, x)
+	})
+}
+
+// newTestCluster returns an empty cluster that runs in real time, over loopback. Use it if the test needs TCP, or
+// clients that run during every step of a shutdown or a transfer.
 func newTestCluster(t *testing.T, c Config) *testCluster {
 	if c.Timing == (Timing{}) {
 		c.Timing = fastTiming
@@ -99,12 +118,34 @@ func (x *testCluster) add() *testNode {
 	return m
 }
 
+// newAddress returns an address that refuses connections unless a node listens on it. A real port stays bound until the
+// test ends, so that no other test takes it while its node is stopped.
+func (x *testCluster) newAddress() string {
+	if x.network != nil {
+		x.addresses++
+		return fmt.Sprintf("host%d:5533", x.addresses)
+	}
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
+	must(x.t, err)
+	x.t.Cleanup(func() { _ = unix.Close(fd) })
+	must(x.t, unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1))
+	must(x.t, unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
+	bound, err := unix.Getsockname(fd)
+	must(x.t, err)
+	return fmt.Sprint("127.0.0.1:", bound.(*unix.SockaddrInet4).Port)
+}
+
 func (m *testNode) listen() {
 	m.cluster.t.Helper()
+	x := m.cluster
 	if m.addr == "" {
-		m.addr = "127.0.0.1:0"
+		m.addr = x.newAddress()
 	}
-	port, err := peer.Listen(peer.Config{Listen: m.addr, Identity: func() peer.Identity { return *m.identity.Load() }})
+	c := peer.Config{Listen: m.addr, Identity: func() peer.Identity { return *m.identity.Load() }}
+	if x.network != nil {
+		c.Network = x.network.boot(m.addr)
+	}
+	port, err := peer.Listen(c)
 	if err != nil {
 		m.cluster.t.Fatal(err)
 	}
@@ -296,7 +337,7 @@ func allocateFrom(nodes func() []*Node, count int, id engine.SequenceID, d *allo
 						d.from(ctx, n, id, uint64(owner+1))
 					}
 				}
-				time.Sleep(200 * time.Microsecond)
+				time.Sleep(time.Millisecond)
 			}
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
 )
@@ -103,6 +104,7 @@ func flip(t testing.TB, path string, at int64, mask byte) {
 }
 
 func TestDamagedLogFile(t *testing.T) {
+	t.Parallel()
 	dir, want := usedDataDir(t)
 	rejectedOrIntact(t, copyDataDir(t, dir), want, "undamaged")
 	info, err := os.Stat(filepath.Join(dir, logFile))
@@ -110,10 +112,7 @@ func TestDamagedLogFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
-	refusals, runs := 0, 400
-	if testing.Short() {
-		runs = 60
-	}
+	refusals, runs := 0, testskip.Size(t, 60, 400)
 	for i := range runs {
 		c := copyDataDir(t, dir)
 		at, mask := rng.Int64N(info.Size()), byte(1)<<rng.IntN(8)
@@ -150,18 +149,19 @@ func TestDamagedLogFile(t *testing.T) {
 }
 
 func TestDamagedSnapshot(t *testing.T) {
+	t.Parallel()
 	dir, want := usedDataDir(t)
 	names, err := filepath.Glob(filepath.Join(dir, snapshotsDir, "*"))
 	if err != nil || len(names) != 1 {
 		t.Fatalf("snapshots %v, %v", names, err)
 	}
-	name := filepath.Base(names[0])
+	name, stride := filepath.Base(names[0]), testskip.Size[int64](t, 25, 5)
 	for _, file := range []string{"state.bin", "meta.json"} {
 		info, err := os.Stat(filepath.Join(names[0], file))
 		if err != nil {
 			t.Fatal(err)
 		}
-		for at := int64(0); at < info.Size(); at += 5 {
+		for at := int64(0); at < info.Size(); at += stride {
 			c := copyDataDir(t, dir)
 			flip(t, filepath.Join(c, snapshotsDir, name, file), at, 1<<(at%7))
 			if !rejectedOrIntact(t, c, want, file) && file == "state.bin" {
@@ -205,14 +205,16 @@ func FuzzCheckBolt(f *testing.F) {
 // If the last page has a wrong element count, the newest log entries are lost although the file looks valid. That
 // must be detected.
 func TestPagesThatLostElements(t *testing.T) {
+	t.Parallel()
 	dir, want := usedDataDir(t)
 	file := filepath.Join(dir, logFile)
 	info, err := os.Stat(file)
 	if err != nil {
 		t.Fatal(err)
 	}
+	bits := testskip.Size(t, 1, 8)
 	for page := int64(2); page < info.Size()/4096; page++ {
-		for bit := range 8 {
+		for bit := range bits {
 			at, mask := page*4096+10, byte(1)<<bit
 			flip(t, file, at, mask)
 			if state, _, err := read(t, dir); err == nil && !bytes.Equal(state, want) {

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
@@ -71,6 +72,7 @@ func faultyNode(t *testing.T, c Config) (*Node, *faulty, engine.SequenceID) {
 }
 
 func TestDiskFull(t *testing.T) {
+	t.Parallel()
 	var log logBuffer
 	n, f, id := faultyNode(t, Config{Logger: log.logger(), Fatal: func(err error) { t.Error("fatal:", err) }})
 	s, other := n.Sequence(id), n.Sequence(create(t, n, "other", nil))
@@ -110,6 +112,7 @@ func TestDiskFull(t *testing.T) {
 
 // A full disk is recognized even when bolt formats the system error into a string.
 func TestDiskFullWhileReserving(t *testing.T) {
+	t.Parallel()
 	for _, full := range []error{syscall.ENOSPC, fmt.Errorf("file resize error: %s", &os.PathError{Op: "truncate", Path: "raft.db", Err: syscall.ENOSPC}),
 		fmt.Errorf("file sync error: %s", syscall.EDQUOT)} {
 		t.Run(full.Error(), func(t *testing.T) { diskFullWhileReserving(t, full) })
@@ -170,6 +173,7 @@ func TestOtherDiskErrorsAreFatal(t *testing.T) {
 }
 
 func TestLowDiskSpaceGuard(t *testing.T) {
+	t.Parallel()
 	var free atomic.Uint64
 	free.Store(1 << 40)
 	var log logBuffer
@@ -201,9 +205,10 @@ func TestLowDiskSpaceGuard(t *testing.T) {
 
 // TestSmallDisk fills a real file system.
 func TestSmallDisk(t *testing.T) {
+	testskip.Slow(t, testskip.NeedsRoot)
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=3m"); err != nil {
-		t.Skip("NOT TESTED: a full file system. Mounting one needs root:", err)
+		testskip.Missing(t, testskip.Root, fmt.Errorf("mounting a small file system needs root: %w", err))
 	}
 	defer func() {
 		if err := unix.Unmount(dir, 0); err != nil {

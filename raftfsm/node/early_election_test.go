@@ -3,12 +3,12 @@ package node
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/internal/bubble"
 	"seqd/raftfsm/lease"
 	"seqd/raftfsm/peer"
 )
@@ -74,7 +74,7 @@ func TestEarlyElection(t *testing.T) {
 		}, "B"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				x := newVirtualCluster(t, c.size, 0)
 				c.prepare(x)
 				term := x.nodes[0].raft.CurrentTerm()
@@ -121,7 +121,7 @@ func TestNoEarlyElection(t *testing.T) {
 		"one of three is shutting down":                  {3, func(x *virtualCluster) { x.nodes[2].stopping.Store(true); x.kill(x.nodes[0]) }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				x := newVirtualCluster(t, c.size, 0)
 				term := x.nodes[0].raft.CurrentTerm()
 				c.fault(x)
@@ -155,7 +155,7 @@ func use(n *Node, d time.Duration) (expired int) {
 // TestEarlyElectionWaitsForTheLease makes a quorum wrongly conclude that the leader has exited. The new leader must
 // wait for the whole lease of the old one, which is still serving.
 func TestEarlyElectionWaitsForTheLease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		x := newVirtualCluster(t, 3, 0)
 		old := x.nodes[0]
 		use(old, 2*time.Second)
@@ -187,7 +187,7 @@ func TestLeaseDuration(t *testing.T) {
 		"older release": {codec.OfflineFormat - 1, time.Millisecond, lease.Duration},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				x := newVirtualCluster(t, 3, c.version)
 				n := x.nodes[0]
 				x.delay.Store(int64(c.latency))

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/raftfsm/allocator"
@@ -18,35 +19,35 @@ import (
 )
 
 func TestRepeatedLeaderCrashes(t *testing.T) {
-	x := newTestCluster(t, Config{PrelogMax: 5000}).start(3)
-	id := create(t, x.leader().node.Load(), "s", nil)
-	var d allocations
-	stop := x.clients(6, id, &d)
-	rounds := 4
-	if testing.Short() {
-		rounds = 2
-	}
-	var took []time.Duration
-	for range rounds {
-		time.Sleep(200 * time.Millisecond)
-		dead := x.leader()
-		begin := time.Now()
-		dead.stop(false)
-		x.leader()
-		took = append(took, time.Since(begin))
-		time.Sleep(100 * time.Millisecond)
-		dead.start()
-	}
-	stop()
-	if v := d.violation(); v != "" {
-		t.Error(v)
-	}
-	t.Logf("%d values; without a leader for %v with election timeout %v and lease %v", len(d.list), took, fastTiming.Election, fastTiming.Lease)
+	inVirtualTime(t, Config{PrelogMax: 5000}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		id := create(t, x.leader().node.Load(), "s", nil)
+		var d allocations
+		stop := x.clients(6, id, &d)
+		rounds := testskip.Size(t, 2, 4)
+		var took []time.Duration
+		for range rounds {
+			time.Sleep(200 * time.Millisecond)
+			dead := x.leader()
+			begin := time.Now()
+			dead.stop(false)
+			x.leader()
+			took = append(took, time.Since(begin))
+			time.Sleep(100 * time.Millisecond)
+			dead.start()
+		}
+		stop()
+		if v := d.violation(); v != "" {
+			t.Error(v)
+		}
+		t.Logf("%d values; without a leader for %v with election timeout %v and lease %v", len(d.list), took, fastTiming.Election, fastTiming.Lease)
+	})
 }
 
 // TestTransferSkipsNoValues checks that no values are skipped when leadership moves, either on request or because
 // the leader shuts down.
 func TestTransferSkipsNoValues(t *testing.T) {
+	t.Parallel()
 	x := newTestCluster(t, Config{PrelogMax: 5000, Timing: stableTiming}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
 	var d allocations
@@ -85,31 +86,32 @@ func TestTransferSkipsNoValues(t *testing.T) {
 }
 
 func TestTransferToANamedNode(t *testing.T) {
-	x := newTestCluster(t, Config{}).start(3)
-	old := x.leader()
-	for _, to := range x.nodes {
-		if to == old {
-			continue
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		old := x.leader()
+		for _, to := range x.nodes {
+			if to == old {
+				continue
+			}
+			// An administrator may send the request to a follower.
+			if err := to.port.Admin(to.addr).Transfer(t.Context(), to.name); err != nil {
+				t.Fatal(err)
+			}
+			if got := x.leader(); got != to {
+				t.Errorf("the leader is %s, want %s", got.name, to.name)
+			}
 		}
-		// An administrator may send the request to a follower.
-		if err := to.port.Admin(to.addr).Transfer(t.Context(), to.name); err != nil {
-			t.Fatal(err)
+		if err := old.port.Admin(old.addr).Transfer(t.Context(), "nobody"); err == nil {
+			t.Error("Transfer to an unknown node succeeded, want an error")
 		}
-		if got := x.leader(); got != to {
-			t.Errorf("the leader is %s, want %s", got.name, to.name)
-		}
-	}
-	if err := old.port.Admin(old.addr).Transfer(t.Context(), "nobody"); err == nil {
-		t.Error("Transfer to an unknown node succeeded, want an error")
-	}
-	x.leader()
+		x.leader()
+	})
 }
 
 // pausedLeader blocks a leader's Raft loop and partitions it while it keeps serving sessions, so the other nodes
 // elect a new leader. It returns the allocated values.
-func pausedLeader(t *testing.T, timing Timing) *allocations {
+func pausedLeader(t *testing.T, x *testCluster) *allocations {
 	t.Helper()
-	x := newTestCluster(t, Config{PrelogMax: 1 << 20, Timing: timing}).start(3)
 	old := x.leader()
 	n := old.node.Load()
 	id := create(t, n, "s", nil)
@@ -160,99 +162,107 @@ func pausedLeader(t *testing.T, timing Timing) *allocations {
 
 func TestPausedLeaderReturnsNoStaleValues(t *testing.T) {
 	long := fastTiming
-	long.Lease = 3 * time.Second // The paused leader must have time to allocate values, even on a busy machine.
-	d := pausedLeader(t, long)
-	if v := d.violation(); v != "" {
-		t.Error(v)
-	}
-	if len(d.list) < 60 {
-		t.Errorf("got %d values, want at least 60: the paused leader should serve until its lease expires", len(d.list))
-	}
+	long.Lease = 3 * time.Second // The lease outlasts an election.
+	inVirtualTime(t, Config{PrelogMax: 1 << 20, Timing: long}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		d := pausedLeader(t, x)
+		if v := d.violation(); v != "" {
+			t.Error(v)
+		}
+		if len(d.list) < 60 {
+			t.Errorf("got %d values, want at least 60: the paused leader should serve until its lease expires", len(d.list))
+		}
+	})
 }
 
 func TestFullClusterRestart(t *testing.T) {
-	x := newTestCluster(t, Config{PrelogMax: 1000, Timing: stableTiming}).start(3)
-	id := create(t, x.leader().node.Load(), "s", nil)
-	var d allocations
-	for _, clean := range []bool{true, false, true} {
-		stop := x.clients(4, id, &d)
-		// Every round must allocate values. Otherwise the gap from the crash would count against the next clean stop.
-		d.awaitMore(t, 500)
-		stop()
-		last := x.leader()
-		for _, m := range x.nodes {
-			if m != last {
-				m.stop(clean)
+	inVirtualTime(t, Config{PrelogMax: 1000}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		id := create(t, x.leader().node.Load(), "s", nil)
+		var d allocations
+		for _, clean := range []bool{true, false, true} {
+			stop := x.clients(4, id, &d)
+			// Every round must allocate values. Otherwise the gap from the crash would count against the next clean stop.
+			d.awaitMore(t, 500)
+			stop()
+			last := x.leader()
+			for _, m := range x.nodes {
+				if m != last {
+					m.stop(clean)
+				}
+			}
+			last.stop(clean)
+			for _, m := range x.nodes {
+				m.config.Join = nil // A restart needs no join list.
+				m.start()
+			}
+			at := state(t, x.leader().node.Load().Sequence(id)).LastValue
+			greatest := slices.MaxFunc(d.list, func(a, b allocation) int { return int(a.value - b.value) }).value
+			if lost := at - greatest; lost < 0 || lost > 1000+32 || (clean && lost > 0) {
+				t.Errorf("clean shutdown: %v; %d values were skipped, which is outside the allowed range", clean, lost)
 			}
 		}
-		last.stop(clean)
-		for _, m := range x.nodes {
-			m.config.Join = nil // A restart needs no join list.
-			m.start()
+		slices.SortFunc(d.list, func(a, b allocation) int { return int(a.value - b.value) })
+		for i := 1; i < len(d.list); i++ {
+			if d.list[i].value == d.list[i-1].value {
+				t.Errorf("duplicate value %d", d.list[i].value)
+			}
 		}
-		at := state(t, x.leader().node.Load().Sequence(id)).LastValue
-		greatest := slices.MaxFunc(d.list, func(a, b allocation) int { return int(a.value - b.value) }).value
-		if lost := at - greatest; lost < 0 || lost > 1000+32 || (clean && lost > 0) {
-			t.Errorf("clean shutdown: %v; %d values were skipped, which is outside the allowed range", clean, lost)
-		}
-	}
-	slices.SortFunc(d.list, func(a, b allocation) int { return int(a.value - b.value) })
-	for i := 1; i < len(d.list); i++ {
-		if d.list[i].value == d.list[i-1].value {
-			t.Errorf("duplicate value %d", d.list[i].value)
-		}
-	}
+	})
 }
 
 // TestJoinFromSnapshot checks that a new node can join through a follower and become a voter after the log has been
 // compacted.
 func TestJoinFromSnapshot(t *testing.T) {
-	x := newTestCluster(t, Config{Timing: stableTiming, TrailingLogs: 10, SnapshotThreshold: 20, SnapshotInterval: 20 * time.Millisecond}).start(2)
-	leader := x.leader()
-	n := leader.node.Load()
-	id := create(t, n, "s", nil)
-	request := codec.Request{Gateway: 77, Counter: 1}
-	set := &engine.SetVal{ID: id, State: sequence.State{LastValue: 500, IsCalled: true}}
-	first, err := n.Execute(t.Context(), request, allocator.Held{}, set)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range int64(100) {
-		if _, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 1000 + i, IsCalled: true}); err != nil {
+	inVirtualTime(t, Config{TrailingLogs: 10, SnapshotThreshold: 20, SnapshotInterval: 20 * time.Millisecond}, func(t *testing.T, x *testCluster) {
+		x.start(2)
+		leader := x.leader()
+		n := leader.node.Load()
+		id := create(t, n, "s", nil)
+		request := codec.Request{Gateway: 77, Counter: 1}
+		set := &engine.SetVal{ID: id, State: sequence.State{LastValue: 500, IsCalled: true}}
+		first, err := n.Execute(t.Context(), request, allocator.Held{}, set)
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	eventually(t, "a short log", func() bool { from, err := n.store.FirstIndex(); return err == nil && from > 50 })
-	follower := x.nodes[0]
-	if follower == leader {
-		follower = x.nodes[1]
-	}
-	late := x.add()
-	late.config.Join = []string{follower.addr}
-	late.start()
-	x.voters(3)
-	joined := late.node.Load()
-	eventually(t, "the same state", func() bool {
-		return joined.Applied() == n.Applied() && bytes.Equal(content(t, joined), content(t, n))
+		for i := range int64(100) {
+			if _, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 1000 + i, IsCalled: true}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		eventually(t, "a short log", func() bool { from, err := n.store.FirstIndex(); return err == nil && from > 50 })
+		follower := x.nodes[0]
+		if follower == leader {
+			follower = x.nodes[1]
+		}
+		late := x.add()
+		late.config.Join = []string{follower.addr}
+		late.start()
+		x.voters(3)
+		joined := late.node.Load()
+		eventually(t, "the same state", func() bool {
+			return joined.Applied() == n.Applied() && bytes.Equal(content(t, joined), content(t, n))
+		})
+		if members := joined.fsm.Members(); len(members) != 3 || members[2].Address != late.addr {
+			t.Errorf("members %+v", members)
+		}
+		// As leader, the new node still knows which requests have been executed.
+		if err := n.Admin().Transfer(t.Context(), late.name); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the new node serves", joined.Serving)
+		again, err := joined.Execute(t.Context(), request, allocator.Held{}, set)
+		if err != nil || again.Effects[0] != first.Effects[0] {
+			t.Errorf("the retry returned %+v, %v; want the first result %+v", again, err, first)
+		}
+		if got := next(t, joined.Sequence(id)); got != 1100 {
+			t.Errorf("value %d: the setval was executed again", got)
+		}
 	})
-	if members := joined.fsm.Members(); len(members) != 3 || members[2].Address != late.addr {
-		t.Errorf("members %+v", members)
-	}
-	// As leader, the new node still knows which requests have been executed.
-	if err := n.Admin().Transfer(t.Context(), late.name); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the new node serves", joined.Serving)
-	again, err := joined.Execute(t.Context(), request, allocator.Held{}, set)
-	if err != nil || again.Effects[0] != first.Effects[0] {
-		t.Errorf("the retry returned %+v, %v; want the first result %+v", again, err, first)
-	}
-	if got := next(t, joined.Sequence(id)); got != 1100 {
-		t.Errorf("value %d: the setval was executed again", got)
-	}
 }
 
 func TestNodesFindEachOther(t *testing.T) {
+	t.Parallel()
 	x := newTestCluster(t, Config{BootstrapExpect: 3})
 	var addresses []string
 	for range 3 {
@@ -284,145 +294,154 @@ func TestNodesFindEachOther(t *testing.T) {
 }
 
 func TestRemove(t *testing.T) {
-	x := newTestCluster(t, Config{PrelogMax: 100}).start(3)
-	leader := x.leader()
-	n := leader.node.Load()
-	s := n.Sequence(create(t, n, "s", nil))
-	others := slices.DeleteFunc(slices.Clone(x.nodes), func(m *testNode) bool { return m == leader })
-	others[0].stop(false)
-	if err := others[1].port.Admin(others[1].addr).Remove(t.Context(), others[0].name); err != nil { // Send the request to a follower.
-		t.Fatal(err)
-	}
-	x.voters(2)
-	late := x.add() // A new node replaces the removed one.
-	late.config.Join = []string{others[1].addr}
-	late.start()
-	x.voters(3)
-	for _, m := range []*testNode{late, others[1]} {
-		m.stop(false)
-		if err := n.Admin().Remove(t.Context(), m.name); err != nil {
+	inVirtualTime(t, Config{PrelogMax: 100}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		leader := x.leader()
+		n := leader.node.Load()
+		s := n.Sequence(create(t, n, "s", nil))
+		others := slices.DeleteFunc(slices.Clone(x.nodes), func(m *testNode) bool { return m == leader })
+		others[0].stop(false)
+		if err := others[1].port.Admin(others[1].addr).Remove(t.Context(), others[0].name); err != nil { // Send the request to a follower.
 			t.Fatal(err)
 		}
-	}
-	x.voters(1)
-	if !n.holder.Exempted() {
-		t.Error("the leader still needs a lease although it is the only voter again")
-	}
-	time.Sleep(2 * fastTiming.Lease)
-	next(t, s)
-	if members := n.fsm.Members(); len(members) != 1 || members[0].ID != leader.name {
-		t.Errorf("members %+v", members)
-	}
-	if err := n.Admin().Remove(t.Context(), leader.name); err == nil {
-		t.Error("the only voter was removed")
-	}
-	if err := n.Admin().Remove(t.Context(), "nobody"); err == nil {
-		t.Error("Remove of an unknown node succeeded, want an error")
-	}
-	// With a second voter, the leader must hold a lease again.
-	again := x.add()
-	again.config.Join = []string{leader.addr}
-	again.start()
-	x.voters(2)
-	if n.holder.Exempted() || n.fsm.Lease().Holder != leader.name {
-		t.Errorf("the leader of two nodes is exempt from the lease or does not hold it: %+v", n.fsm.Lease())
-	}
+		x.voters(2)
+		late := x.add() // A new node replaces the removed one.
+		late.config.Join = []string{others[1].addr}
+		late.start()
+		x.voters(3)
+		for _, m := range []*testNode{late, others[1]} {
+			m.stop(false)
+			if err := n.Admin().Remove(t.Context(), m.name); err != nil {
+				t.Fatal(err)
+			}
+		}
+		x.voters(1)
+		if !n.holder.Exempted() {
+			t.Error("the leader still needs a lease although it is the only voter again")
+		}
+		time.Sleep(2 * fastTiming.Lease)
+		next(t, s)
+		if members := n.fsm.Members(); len(members) != 1 || members[0].ID != leader.name {
+			t.Errorf("members %+v", members)
+		}
+		if err := n.Admin().Remove(t.Context(), leader.name); err == nil {
+			t.Error("the only voter was removed")
+		}
+		if err := n.Admin().Remove(t.Context(), "nobody"); err == nil {
+			t.Error("Remove of an unknown node succeeded, want an error")
+		}
+		// With a second voter, the leader must hold a lease again.
+		again := x.add()
+		again.config.Join = []string{leader.addr}
+		again.start()
+		x.voters(2)
+		if n.holder.Exempted() || n.fsm.Lease().Holder != leader.name {
+			t.Errorf("the leader of two nodes is exempt from the lease or does not hold it: %+v", n.fsm.Lease())
+		}
+	})
 }
 
 // TestRemovedNodesExit checks that a running node detects its own removal, whether it is a follower or the leader.
 func TestRemovedNodesExit(t *testing.T) {
-	x := newTestCluster(t, Config{})
-	ended := make(chan string, 6)
-	for i := range 3 {
-		m := x.add()
-		m.config.Fatal = func(err error) {
-			if !errors.Is(err, ErrRemoved) {
-				t.Errorf("%s: %v", m.name, err)
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		ended := make(chan string, 6)
+		for i := range 3 {
+			m := x.add()
+			m.config.Fatal = func(err error) {
+				if !errors.Is(err, ErrRemoved) {
+					t.Errorf("%s: %v", m.name, err)
+				}
+				ended <- m.name
 			}
-			ended <- m.name
-		}
-		if i > 0 {
-			m.config.Join = []string{x.nodes[0].addr}
-		}
-		m.start()
-	}
-	x.voters(3)
-	leader := x.leader()
-	follower := x.nodes[0]
-	if follower == leader {
-		follower = x.nodes[1]
-	}
-	for _, m := range []*testNode{follower, leader} {
-		if err := leader.port.Admin(leader.addr).Remove(t.Context(), m.name); err != nil {
-			t.Fatal(err)
-		}
-		select {
-		case name := <-ended:
-			if name != m.name {
-				t.Errorf("node %s exited, want %s", name, m.name)
+			if i > 0 {
+				m.config.Join = []string{x.nodes[0].addr}
 			}
-		case <-time.After(10 * time.Second):
-			t.Fatalf("%s does not know that it was removed", m.name)
+			m.start()
 		}
-		m.stop(false)
-	}
-	x.voters(1)
+		x.voters(3)
+		leader := x.leader()
+		follower := x.nodes[0]
+		if follower == leader {
+			follower = x.nodes[1]
+		}
+		for _, m := range []*testNode{follower, leader} {
+			if err := leader.port.Admin(leader.addr).Remove(t.Context(), m.name); err != nil {
+				t.Fatal(err)
+			}
+			select {
+			case name := <-ended:
+				if name != m.name {
+					t.Errorf("node %s exited, want %s", name, m.name)
+				}
+			case <-time.After(10 * time.Second):
+				t.Fatalf("%s does not know that it was removed", m.name)
+			}
+			m.stop(false)
+		}
+		x.voters(1)
+	})
 }
 
 // TestStuckDisk checks that a leader whose disk hangs does not prevent the election of a new leader.
 func TestStuckDisk(t *testing.T) {
-	x := newTestCluster(t, Config{}).start(3)
-	old := x.leader()
-	n := old.node.Load()
-	id := create(t, n, "s", nil)
-	held := make(chan struct{})
-	old.disk.hold.Store(&held)
-	release := sync.OnceFunc(func() { old.disk.hold.Store(nil); close(held) })
-	t.Cleanup(release) // Unblock the disk even if the test fails.
-	hung := make(chan error, 1)
-	go func() {
-		_, _, err := n.Sequence(id).Next(context.Background(), me)
-		hung <- err
-	}()
-	successor := x.leader(old).node.Load()
-	next(t, successor.Sequence(id))
-	release()
-	if err := <-hung; err == nil {
-		t.Error("a leader with a stuck disk returned a value, want an error")
-	}
-	eventually(t, "the old leader follows", func() bool { return n.Applied() == successor.Applied() })
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		old := x.leader()
+		n := old.node.Load()
+		id := create(t, n, "s", nil)
+		held := make(chan struct{})
+		old.disk.hold.Store(&held)
+		release := sync.OnceFunc(func() { old.disk.hold.Store(nil); close(held) })
+		t.Cleanup(release) // Unblock the disk even if the test fails.
+		hung := make(chan error, 1)
+		go func() {
+			_, _, err := n.Sequence(id).Next(context.Background(), me)
+			hung <- err
+		}()
+		successor := x.leader(old).node.Load()
+		next(t, successor.Sequence(id))
+		release()
+		if err := <-hung; err == nil {
+			t.Error("a leader with a stuck disk returned a value, want an error")
+		}
+		eventually(t, "the old leader follows", func() bool { return n.Applied() == successor.Applied() })
+	})
 }
 
 func TestJoinIsRejected(t *testing.T) {
-	x := newTestCluster(t, Config{}).start(2)
-	admin := x.nodes[0].port.Admin(x.nodes[0].addr)
-	for name, r := range map[string]peer.JoinRequest{
-		"a voter's ID":              {ID: "B", Addr: "127.0.0.1:1"},
-		"a voter's address":         {ID: "Z", Addr: x.nodes[1].addr},
-		"an address without a node": {ID: "Z", Addr: "127.0.0.1:1"},
-		"no ID":                     {Addr: "127.0.0.1:1"},
-	} {
-		if _, err := admin.Join(t.Context(), r); err == nil {
-			t.Errorf("%s: Join succeeded, want an error", name)
-		} else {
-			t.Log(name+":", err)
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(2)
+		admin := x.nodes[0].port.Admin(x.nodes[0].addr)
+		unused := x.newAddress()
+		for name, r := range map[string]peer.JoinRequest{
+			"a voter's ID":              {ID: "B", Addr: unused},
+			"a voter's address":         {ID: "Z", Addr: x.nodes[1].addr},
+			"an address without a node": {ID: "Z", Addr: unused},
+			"no ID":                     {Addr: unused},
+		} {
+			r.Version = codec.EntryVersion
+			if _, err := admin.Join(t.Context(), r); err == nil {
+				t.Errorf("%s: Join succeeded, want an error", name)
+			} else {
+				t.Log(name+":", err)
+			}
 		}
-	}
-	s, err := admin.Status(t.Context())
-	if err != nil || len(s.Nodes) != 2 || s.Leader == "" || s.Nodes[0].Lag == nil || s.Nodes[1].Lag == nil {
-		t.Errorf("status %+v, %v", s, err)
-	}
-	if _, err := Open(t.Context(), Config{Ephemeral: true, Join: []string{"x"}}); err == nil {
-		t.Error("Open with Join but no cluster port succeeded, want an error")
-	}
-	x.nodes[1].stop(true)
-	c := x.nodes[1].config
-	c.Peer, c.wrapTransport = nil, nil
-	if n, err := Open(t.Context(), c); err == nil {
-		t.Error("a member of a multi-node cluster started on its own, want an error")
-		_ = n.Close(context.Background())
-	}
-	if errors.Is(err, ErrRemoved) {
-		t.Error(err)
-	}
+		s, err := admin.Status(t.Context())
+		if err != nil || len(s.Nodes) != 2 || s.Leader == "" || s.Nodes[0].Lag == nil || s.Nodes[1].Lag == nil {
+			t.Errorf("status %+v, %v", s, err)
+		}
+		if _, err := Open(t.Context(), Config{Ephemeral: true, Join: []string{"x"}}); err == nil {
+			t.Error("Open with Join but no cluster port succeeded, want an error")
+		}
+		x.nodes[1].stop(true)
+		c := x.nodes[1].config
+		c.Peer, c.wrapTransport = nil, nil
+		if n, err := Open(t.Context(), c); err == nil {
+			t.Error("a member of a multi-node cluster started on its own, want an error")
+			_ = n.Close(context.Background())
+		}
+		if errors.Is(err, ErrRemoved) {
+			t.Error(err)
+		}
+	})
 }

@@ -23,51 +23,53 @@ func TestStandaloneNodeFormat(t *testing.T) {
 // rejected until the last node has been upgraded.
 func TestRollingUpgrade(t *testing.T) {
 	const later = 2 // The first format that supports skipping.
-	x := newTestCluster(t, Config{version: 1}).start(3)
-	id := create(t, x.leader().node.Load(), "s", nil)
-	skip := func() error {
+	inVirtualTime(t, Config{version: 1}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		id := create(t, x.leader().node.Load(), "s", nil)
+		skip := func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			steps := uint64(100)
+			_, err := x.nodes[0].port.Admin(x.leader().addr).Skip(ctx, peer.SkipRequest{Steps: &steps})
+			return err
+		}
+		for i := range x.nodes {
+			first := next(t, x.leader().node.Load().Sequence(id))
+			err := skip()
+			if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported {
+				t.Fatalf("with %d nodes upgraded: got %v, want feature_not_supported", i, err)
+			}
+			if e := sqlstate.From(err); x.leader().config.version == later && !strings.Contains(e.Detail, "supports only data formats up to 1") {
+				t.Errorf("with %d nodes upgraded: the error does not identify an outdated node: %+v", i, e)
+			}
+			m := x.nodes[i]
+			m.stop(true)
+			m.config.version = later
+			m.start()
+			if second := next(t, x.leader().node.Load().Sequence(id)); second <= first {
+				t.Errorf("nextval returned %d, want more than %d", second, first)
+			}
+		}
+		eventually(t, "the new format", func() bool { return x.leader().node.Load().fsm.Format() == later })
+		before := next(t, x.leader().node.Load().Sequence(id))
+		if err := skip(); err != nil {
+			t.Fatal(err)
+		}
+		if after := next(t, x.leader().node.Load().Sequence(id)); after < before+100 {
+			t.Errorf("nextval returned %d after %d, want a skip of at least 100", after, before)
+		}
+		// A node that does not support the new format can no longer join.
+		old := x.add()
+		old.config.version = 1
+		old.identity.Store(&peer.Identity{NodeID: old.name})
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		steps := uint64(100)
-		_, err := x.nodes[0].port.Admin(x.leader().addr).Skip(ctx, peer.SkipRequest{Steps: &steps})
-		return err
-	}
-	for i := range x.nodes {
-		first := next(t, x.leader().node.Load().Sequence(id))
-		err := skip()
-		if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported {
-			t.Fatalf("with %d nodes upgraded: got %v, want feature_not_supported", i, err)
+		_, err := old.port.Admin(x.leader().addr).Join(ctx, peer.JoinRequest{ID: old.name, Addr: old.addr, Version: 1})
+		if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported || !strings.Contains(err.Error(), "supports only data formats up to 1") {
+			t.Errorf("joining with an old release: got %v, want an error about its data format", err)
 		}
-		if e := sqlstate.From(err); x.leader().config.version == later && !strings.Contains(e.Detail, "supports only data formats up to 1") {
-			t.Errorf("with %d nodes upgraded: the error does not identify an outdated node: %+v", i, e)
-		}
-		m := x.nodes[i]
-		m.stop(true)
-		m.config.version = later
-		m.start()
-		if second := next(t, x.leader().node.Load().Sequence(id)); second <= first {
-			t.Errorf("nextval returned %d, want more than %d", second, first)
-		}
-	}
-	eventually(t, "the new format", func() bool { return x.leader().node.Load().fsm.Format() == later })
-	before := next(t, x.leader().node.Load().Sequence(id))
-	if err := skip(); err != nil {
-		t.Fatal(err)
-	}
-	if after := next(t, x.leader().node.Load().Sequence(id)); after < before+100 {
-		t.Errorf("nextval returned %d after %d, want a skip of at least 100", after, before)
-	}
-	// A node that does not support the new format can no longer join.
-	old := x.add()
-	old.config.version = 1
-	old.identity.Store(&peer.Identity{NodeID: old.name})
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	_, err := old.port.Admin(x.leader().addr).Join(ctx, peer.JoinRequest{ID: old.name, Addr: old.addr, Version: 1})
-	if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported || !strings.Contains(err.Error(), "supports only data formats up to 1") {
-		t.Errorf("joining with an old release: got %v, want an error about its data format", err)
-	}
-	_ = old.port.Close()
+		_ = old.port.Close()
+	})
 }
 
 func TestDefaultSkipExhaustsNoSequence(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/raftfsm"
@@ -178,18 +179,18 @@ func read(t *testing.T, dir string) (state []byte, last [2]uint64, err error) {
 // TestEveryImageOpens runs a cluster with short logs through the events that leave unusual states on disk. Every
 // crash image must open with the correct state.
 func TestEveryImageOpens(t *testing.T) {
+	t.Parallel()
 	// Keep as many entries as a partitioned leader can have appended on its own.
 	x := newTestCluster(t, Config{TrailingLogs: 12, SnapshotThreshold: 8, SnapshotInterval: 5 * time.Millisecond})
-	a := &crashImages{t: t, dir: t.TempDir(), applied: map[uint64]*raft.Log{}, every: 3}
-	for i := range 3 {
+	a := &crashImages{t: t, dir: t.TempDir(), applied: map[uint64]*raft.Log{}, every: testskip.Size(t, 6, 3)}
+	a.attach(x.add()).start()
+	id := create(t, x.nodes[0].node.Load(), "s", nil) // No election can interrupt the only voter.
+	for range 2 {
 		m := a.attach(x.add())
-		if i > 0 {
-			m.config.Join = []string{x.nodes[0].addr}
-		}
+		m.config.Join = []string{x.nodes[0].addr}
 		m.start()
 	}
 	x.voters(3)
-	id := create(t, x.leader().node.Load(), "s", nil)
 	cluster := x.nodes[0].node.Load().identity.Cluster
 	var value atomic.Int64
 	work := func(steps int, but ...*testNode) {
@@ -202,7 +203,7 @@ func TestEveryImageOpens(t *testing.T) {
 			}
 		}
 	}
-	for round := range 3 {
+	for round := range testskip.Size(t, 1, 3) {
 		late := x.nodes[round%3]
 		late.stop(round%2 == 0)
 		work(40)

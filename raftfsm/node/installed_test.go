@@ -88,26 +88,28 @@ func TestUncommittedLog(t *testing.T) {
 
 // TestPartitionedLeaderRejoins runs the scenario of TestUncommittedLog in a real cluster.
 func TestPartitionedLeaderRejoins(t *testing.T) {
-	x := newTestCluster(t, Config{TrailingLogs: 1, SnapshotThreshold: 1 << 30}).start(3)
-	id := create(t, x.leader().node.Load(), "s", nil)
-	x.cutOff(id, 60, func(old *testNode) {
-		next := x.leader(old).node.Load()
-		for i := range int64(10) {
-			_, err := next.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: i + 1, IsCalled: true})
-			must(t, err)
-		}
-		must(t, next.Checkpoint(t.Context()))
-		if alone, agreed := old.node.Load().raft.LastIndex(), next.raft.LastIndex(); alone <= agreed {
-			t.Fatalf("the partitioned leader's log ends at entry %d, want it longer than the majority's %d", alone, agreed)
+	inVirtualTime(t, Config{TrailingLogs: 1, SnapshotThreshold: 1 << 30}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		id := create(t, x.leader().node.Load(), "s", nil)
+		x.cutOff(id, 60, func(old *testNode) {
+			next := x.leader(old).node.Load()
+			for i := range int64(10) {
+				_, err := next.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: i + 1, IsCalled: true})
+				must(t, err)
+			}
+			must(t, next.Checkpoint(t.Context()))
+			if alone, agreed := old.node.Load().raft.LastIndex(), next.raft.LastIndex(); alone <= agreed {
+				t.Fatalf("the partitioned leader's log ends at entry %d, want it longer than the majority's %d", alone, agreed)
+			}
+		})
+		next := x.leader().node.Load()
+		_, err := next.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 77, IsCalled: true})
+		must(t, err)
+		for _, m := range x.nodes {
+			eventually(t, "the same state", func() bool {
+				_, pos, _ := m.node.Load().fsm.Sequence(id)
+				return pos.State.LastValue == 77
+			})
 		}
 	})
-	next := x.leader().node.Load()
-	_, err := next.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 77, IsCalled: true})
-	must(t, err)
-	for _, m := range x.nodes {
-		eventually(t, "the same state", func() bool {
-			_, pos, _ := m.node.Load().fsm.Sequence(id)
-			return pos.State.LastValue == 77
-		})
-	}
 }

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"seqd/raftfsm/usage"
 )
@@ -46,59 +45,59 @@ func TestLastRunIsLogged(t *testing.T) {
 // TestFailoverIsLogged checks that a leader's crash is logged as a failover, and that a follower's crash and a
 // leadership transfer are not.
 func TestFailoverIsLogged(t *testing.T) {
-	t.Parallel()
 	var log logBuffer
-	timing := stableTiming
-	timing.Lease = time.Second
-	x := newTestCluster(t, Config{Logger: log.logger(), Timing: timing}).start(3)
-	x.nodes[2].stop(false)
-	x.nodes[2].start()
-	x.handOver()
-	leader := x.leader()
-	if text := log.String(); strings.Contains(text, "failover") || !strings.Contains(text, "only if this node was the leader") {
-		t.Errorf("after a follower's crash and a transfer, the log has:\n%s", text)
-	}
-	leader.stop(false)
-	eventually(t, "a failover in the log", func() bool {
-		return strings.Contains(log.String(), `msg="failover completed" previous_leader=`+leader.name+" address="+leader.addr)
+	inVirtualTime(t, Config{Logger: log.logger()}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		x.nodes[2].stop(false)
+		x.nodes[2].start()
+		x.handOver()
+		leader := x.leader()
+		if text := log.String(); strings.Contains(text, "failover") || !strings.Contains(text, "only if this node was the leader") {
+			t.Errorf("after a follower's crash and a transfer, the log has:\n%s", text)
+		}
+		leader.stop(false)
+		eventually(t, "a failover in the log", func() bool {
+			return strings.Contains(log.String(), `msg="failover completed" previous_leader=`+leader.name+" address="+leader.addr)
+		})
 	})
 }
 
 // TestJoinAfterCompactionLogsNoError covers a new node that needs a snapshot, because the log no longer starts at 1.
 func TestJoinAfterCompactionLogsNoError(t *testing.T) {
-	t.Parallel()
 	var log logBuffer
-	x := newTestCluster(t, Config{Logger: log.logger(), TrailingLogs: 1}).start(1)
-	first := x.nodes[0]
-	for _, name := range []string{"a", "b", "c"} {
-		create(t, first.node.Load(), name, nil)
-	}
-	must(t, first.node.Load().snapshot())
-	second := x.add()
-	second.config.Join = []string{first.addr}
-	second.start()
-	if strings.Contains(log.String(), "ERROR") {
-		t.Error(log.String())
-	}
+	inVirtualTime(t, Config{Logger: log.logger(), TrailingLogs: 1}, func(t *testing.T, x *testCluster) {
+		x.start(1)
+		first := x.nodes[0]
+		for _, name := range []string{"a", "b", "c"} {
+			create(t, first.node.Load(), name, nil)
+		}
+		must(t, first.node.Load().snapshot())
+		second := x.add()
+		second.config.Join = []string{first.addr}
+		second.start()
+		if strings.Contains(log.String(), "ERROR") {
+			t.Error(log.String())
+		}
+	})
 }
 
 // TestBootstrapWaitLogsNoError covers nodes that wait for the rest of a new cluster.
 func TestBootstrapWaitLogsNoError(t *testing.T) {
-	t.Parallel()
 	var log logBuffer
-	x := newTestCluster(t, Config{Logger: log.logger(), BootstrapExpect: 3})
-	a, b := x.add(), x.add()
-	for _, m := range x.nodes {
-		m.config.Join = []string{a.addr, b.addr}
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			_, _ = Open(t.Context(), m.config) // It fails when the test ends.
-		}()
-		t.Cleanup(func() { <-done; _ = m.port.Close() })
-	}
-	eventually(t, "a report", func() bool { return strings.Contains(log.String(), "not ready yet") })
-	if text := log.String(); strings.Contains(text, "ERROR") || strings.Contains(text, "WARN") {
-		t.Error(text)
-	}
+	inVirtualTime(t, Config{Logger: log.logger(), BootstrapExpect: 3}, func(t *testing.T, x *testCluster) {
+		a, b := x.add(), x.add()
+		for _, m := range x.nodes {
+			m.config.Join = []string{a.addr, b.addr}
+			done := make(chan struct{})
+			go func() {
+				defer close(done)
+				_, _ = Open(t.Context(), m.config) // It fails when the test ends.
+			}()
+			t.Cleanup(func() { <-done; _ = m.port.Close() })
+		}
+		eventually(t, "a report", func() bool { return strings.Contains(log.String(), "not ready yet") })
+		if text := log.String(); strings.Contains(text, "ERROR") || strings.Contains(text, "WARN") {
+			t.Error(text)
+		}
+	})
 }

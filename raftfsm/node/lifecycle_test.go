@@ -13,10 +13,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
@@ -25,10 +27,8 @@ import (
 
 // TestKills repeatedly allocates from several sequences and crashes the node.
 func TestKills(t *testing.T) {
-	rounds := 15
-	if testing.Short() {
-		rounds = 4
-	}
+	t.Parallel()
+	rounds := testskip.Size(t, 5, 15)
 	c := Config{DataDir: t.TempDir(), PrelogMax: 1000, SnapshotThreshold: 50, SnapshotInterval: 20 * time.Millisecond, TrailingLogs: 20}
 	n := open(t, c)
 	var ids []engine.SequenceID
@@ -89,6 +89,7 @@ func TestKills(t *testing.T) {
 
 // TestCompaction checks that the log is compacted under load, and that the snapshot contains the removed entries.
 func TestCompaction(t *testing.T) {
+	t.Parallel()
 	c := Config{DataDir: t.TempDir(), SnapshotThreshold: 100, SnapshotInterval: 10 * time.Millisecond, TrailingLogs: 50}
 	n := open(t, c)
 	id := create(t, n, "s", nil)
@@ -141,26 +142,30 @@ func TestCheckpoint(t *testing.T) {
 
 // TestGroupCommit checks that sequences that need a reservation at the same time share log entries.
 func TestGroupCommit(t *testing.T) {
-	n := open(t, Config{DataDir: t.TempDir()})
-	var sequences []*allocator.Sequence
-	for i := range 200 {
-		sequences = append(sequences, n.Sequence(create(t, n, fmt.Sprint("s", i), nil)))
-	}
-	before := n.raft.LastIndex()
-	var wg sync.WaitGroup
-	for i, s := range sequences {
-		wg.Go(func() {
-			if _, _, err := s.Next(t.Context(), uint64(i+1)); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	wg.Wait()
-	if entries := n.raft.LastIndex() - before; entries > 20 {
-		t.Errorf("%d log entries for 200 sequences", entries)
-	} else {
-		t.Logf("%d log entries for 200 sequences", entries)
-	}
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		m := x.start(1).leader()
+		n := m.node.Load()
+		var sequences []*allocator.Sequence
+		for i := range 200 {
+			sequences = append(sequences, n.Sequence(create(t, n, fmt.Sprint("s", i), nil)))
+		}
+		before := n.raft.LastIndex()
+		resume := m.hang() // All requests arrive during one write.
+		var wg sync.WaitGroup
+		for i, s := range sequences {
+			wg.Go(func() {
+				if _, _, err := s.Next(t.Context(), uint64(i+1)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		synctest.Wait()
+		resume()
+		wg.Wait()
+		if entries := n.raft.LastIndex() - before; entries > 20 {
+			t.Errorf("%d log entries for 200 sequences", entries)
+		}
+	})
 }
 
 func TestCommitConflict(t *testing.T) {

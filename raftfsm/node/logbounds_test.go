@@ -59,17 +59,19 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 		awaitLogBytes(t, open(t, Config{DataDir: dir, logBudget: budget}), 2*budget)
 	})
 	t.Run("in a cluster that a node joins", func(t *testing.T) {
-		x := newTestCluster(t, Config{Timing: stableTiming, logBudget: budget}).start(2)
-		leader := x.leader()
-		n := leader.node.Load()
-		rewriteComment(t, n, 40, entry)
-		for _, member := range x.running() {
-			awaitLogBytes(t, member, 2*budget)
-		}
-		late := x.add()
-		late.config.Join = []string{leader.addr}
-		late.start()
-		eventually(t, "the same state", func() bool { return bytes.Equal(content(t, late.node.Load()), content(t, n)) })
+		inVirtualTime(t, Config{logBudget: budget}, func(t *testing.T, x *testCluster) {
+			x.start(2)
+			leader := x.leader()
+			n := leader.node.Load()
+			rewriteComment(t, n, 40, entry)
+			for _, member := range x.running() {
+				awaitLogBytes(t, member, 2*budget)
+			}
+			late := x.add()
+			late.config.Join = []string{leader.addr}
+			late.start()
+			eventually(t, "the same state", func() bool { return bytes.Equal(content(t, late.node.Load()), content(t, n)) })
+		})
 	})
 }
 

@@ -24,6 +24,7 @@ func (m *readMeter) GetLog(index uint64, l *raft.Log) error {
 }
 
 func TestRestartReadsLittleAhead(t *testing.T) {
+	t.Parallel()
 	const entries, size = 300, 1 << 10
 	dir := t.TempDir()
 	n := open(t, Config{DataDir: dir})
@@ -43,23 +44,25 @@ func TestRestartReadsLittleAhead(t *testing.T) {
 
 func TestFollowerRaisesCommitIndexInSteps(t *testing.T) {
 	const entries, size = 100, 1 << 10
-	x := newTestCluster(t, Config{Timing: stableTiming}).start(3) // The leader keeps its quorum while a follower restarts.
-	leader, follower := x.leader().node.Load(), x.nodes[1]
-	rewriteComment(t, leader, entries, size)
-	follower.stop(false)
-	var ahead atomic.Uint64
-	follower.config.logBudget = 8 * size
-	follower.config.Seams.Applying = func(l *raft.Log) {
-		if n := follower.node.Load(); n != nil {
-			ahead.Store(max(ahead.Load(), n.raft.CommitIndex()-l.Index))
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		leader, follower := x.leader().node.Load(), x.nodes[1]
+		rewriteComment(t, leader, entries, size)
+		follower.stop(false)
+		var ahead atomic.Uint64
+		follower.config.logBudget = 8 * size
+		follower.config.Seams.Applying = func(l *raft.Log) {
+			if n := follower.node.Load(); n != nil {
+				ahead.Store(max(ahead.Load(), n.raft.CommitIndex()-l.Index))
+			}
+			time.Sleep(time.Millisecond)
 		}
-		time.Sleep(time.Millisecond)
-	}
-	follower.start()
-	eventually(t, "the same state", func() bool { return bytes.Equal(content(t, follower.node.Load()), content(t, leader)) })
-	if ahead.Load() > entries/4 {
-		t.Errorf("the commit index was %d entries ahead of the state machine", ahead.Load())
-	}
+		follower.start()
+		eventually(t, "the same state", func() bool { return bytes.Equal(content(t, follower.node.Load()), content(t, leader)) })
+		if ahead.Load() > entries/4 {
+			t.Errorf("the commit index was %d entries ahead of the state machine", ahead.Load())
+		}
+	})
 }
 
 // appliedUpTo is a state machine with a fixed applied index.

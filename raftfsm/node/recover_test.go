@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
@@ -174,6 +175,8 @@ func backupOf(t *testing.T, n *Node) []byte {
 
 // TestBackupOfALargeCatalog covers a backup of several parts. TestRestore covers a single part.
 func TestBackupOfALargeCatalog(t *testing.T) {
+	testskip.Slow(t, testskip.MoreCases)
+	t.Parallel()
 	n := open(t, Config{Ephemeral: true})
 	for i := range 40 {
 		tx := engine.Begin(n.Catalog(), engine.PostgresDatabase, nil)
@@ -269,20 +272,22 @@ func TestRestore(t *testing.T) {
 
 // TestBackupOfAFollower checks that a backup from any node contains every change acknowledged before it started.
 func TestBackupOfAFollower(t *testing.T) {
-	x := newTestCluster(t, Config{Timing: stableTiming}).start(3)
-	leader := x.leader()
-	for i := range 20 {
-		create(t, leader.node.Load(), fmt.Sprint("s", i), nil)
-		for _, m := range x.nodes {
-			_, _, store, _, err := codec.ReadBackup(bytes.NewReader(backupOf(t, m.node.Load())))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if count, _, _ := AtLimit(store); count != i+1 {
-				t.Errorf("%s: %d sequences after %d were created", m.name, count, i+1)
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		leader := x.leader()
+		for i := range testskip.Size(t, 5, 20) {
+			create(t, leader.node.Load(), fmt.Sprint("s", i), nil)
+			for _, m := range x.nodes {
+				_, _, store, _, err := codec.ReadBackup(bytes.NewReader(backupOf(t, m.node.Load())))
+				if err != nil {
+					t.Fatal(err)
+				}
+				if count, _, _ := AtLimit(store); count != i+1 {
+					t.Errorf("%s: %d sequences after %d were created", m.name, count, i+1)
+				}
 			}
 		}
-	}
+	})
 }
 
 // TestOpenSurvivorErrors checks that an unreadable directory, such as another user's, is not reported as not

@@ -11,6 +11,7 @@ import (
 // TestKeyedAllocationsCauseSnapshot checks that a restart does not have to replay an unlimited number of allocations,
 // even if their log entries are few and small.
 func TestKeyedAllocationsCauseSnapshot(t *testing.T) {
+	t.Parallel()
 	n := open(t, Config{Ephemeral: true})
 	id := create(t, n, "chats", nil)
 	tx := engine.Begin(n.Catalog(), id.Database, nil)

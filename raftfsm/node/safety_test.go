@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"seqd/engine"
@@ -12,9 +11,10 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/internal/bubble"
 )
 
-// This file tests the rules that keep values unique and in order, one at a time and in virtual time. For the rule that
+// This file tests the rules that keep values unique and in order, one at a time. For the rule that
 // a new leader waits for the previous lease, see TestEarlyElectionWaitsForTheLease.
 
 // TestExpiredLeaderLeaseStopsAllocation simulates a leader that wakes from a pause without contact to the other nodes.
@@ -22,7 +22,7 @@ import (
 func TestExpiredLeaderLeaseStopsAllocation(t *testing.T) {
 	for name, leader := range map[string]string{"founder of the cluster": "A", "elected leader": "B"} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				x := newVirtualCluster(t, 3, 0)
 				n := x.nodes[0]
 				if leader != "A" {
@@ -64,7 +64,7 @@ func TestChangesWaitForCacheLeases(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				n := newVirtualCluster(t, 2, 0).nodes[0]
 				cached := func(p *sequence.Params) { p.Cache = 10 }
 				first, second := create(t, n, "first", cached), create(t, n, "second", cached)
@@ -144,7 +144,7 @@ func TestAlterAfterLostLockRepeatsNoValue(t *testing.T) {
 // TestVotersLimitTheWallClock checks that time-ordered sequences follow the leader's clock only if a quorum of the voters
 // has reached that time.
 func TestVotersLimitTheWallClock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		x := newVirtualCluster(t, 3, 0)
 		for _, step := range []struct {
 			host string

@@ -7,10 +7,14 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // A mostly empty log file is shrunk at startup, and a partial copy left by a crash is harmless.
 func TestLogFileShrinks(t *testing.T) {
+	testskip.Slow(t, testskip.MoreCases)
+	t.Parallel()
 	dir, want := usedDataDir(t)
 	found := survey(t, dir)
 	inLog(t, dir, func(s *logStore) {

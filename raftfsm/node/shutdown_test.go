@@ -13,27 +13,30 @@ import (
 // TestCleanShutdownsSkipNoValues stops all nodes of a cluster, in every order and simultaneously, while clients
 // allocate from the current leader. No value may be skipped.
 func TestCleanShutdownsSkipNoValues(t *testing.T) {
-	x := newTestCluster(t, Config{PrelogMax: 1 << 20, Timing: stableTiming}).start(3)
-	id := create(t, x.leader().node.Load(), "s", nil)
-	allocated := int64(0)
+	t.Parallel()
 	for _, order := range []string{"leader first", "leader second", "leader last", "at once"} {
-		var d allocations
-		nodes, leader := x.running(), x.leader()
-		stopClients := x.allocateDuringShutdown(nodes, id, &d)
-		d.awaitMore(t, 500)
-		x.stopAll(order, leader)
-		stopClients()
-		for _, m := range x.nodes {
-			m.config.Join = nil // A restart needs no join list.
-			m.start()
-		}
-		at := state(t, x.leader().node.Load().Sequence(id)).LastValue
-		if allocated += int64(len(d.list)); at != allocated {
-			t.Errorf("%s: %d values were allocated but the position is %d, want no skipped values", order, allocated, at)
-		}
-		if v := d.violation(); v != "" {
-			t.Errorf("%s: %s", order, v)
-		}
+		t.Run(order, func(t *testing.T) {
+			t.Parallel()
+			x := newTestCluster(t, Config{PrelogMax: 1 << 20, Timing: stableTiming}).start(3)
+			id := create(t, x.leader().node.Load(), "s", nil)
+			var d allocations
+			nodes, leader := x.running(), x.leader()
+			stopClients := x.allocateDuringShutdown(nodes, id, &d)
+			d.awaitMore(t, 500)
+			x.stopAll(order, leader)
+			stopClients()
+			for _, m := range x.nodes {
+				m.config.Join = nil // A restart needs no join list.
+				m.start()
+			}
+			at := state(t, x.leader().node.Load().Sequence(id)).LastValue
+			if allocated := int64(len(d.list)); at != allocated {
+				t.Errorf("%d values were allocated but the position is %d, want no skipped values", allocated, at)
+			}
+			if v := d.violation(); v != "" {
+				t.Error(v)
+			}
+		})
 	}
 }
 
@@ -69,45 +72,49 @@ func (x *testCluster) stopAll(order string, leader *testNode) {
 // TestQuorumNodeRestarts stops a node that the quorum depends on, and restarts it soon. The cluster must serve
 // again, whether or not the leader has changed.
 func TestQuorumNodeRestarts(t *testing.T) {
-	x := newTestCluster(t, Config{PrelogMax: 5000}).start(3)
-	leader := x.leader()
-	var others []*testNode
-	for _, m := range x.nodes {
-		if m != leader {
-			others = append(others, m)
+	inVirtualTime(t, Config{PrelogMax: 5000}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		leader := x.leader()
+		var others []*testNode
+		for _, m := range x.nodes {
+			if m != leader {
+				others = append(others, m)
+			}
 		}
-	}
-	others[0].stop(true)
-	for _, pause := range []time.Duration{0, 4 * fastTiming.Election} {
-		others[1].stop(true)
-		if leader.node.Load().Serving() {
-			t.Error("the leader still serves after a shutdown that lost the quorum")
+		others[0].stop(true)
+		for _, pause := range []time.Duration{0, 4 * fastTiming.Election} {
+			others[1].stop(true)
+			if leader.node.Load().Serving() {
+				t.Error("the leader still serves after a shutdown that lost the quorum")
+			}
+			time.Sleep(pause)
+			others[1].start()
+			x.leader()
 		}
-		time.Sleep(pause)
-		others[1].start()
-		x.leader()
-	}
+	})
 }
 
 // TestLeaderThatRejectsShutdowns checks that a node stops even if the leader rejects every admin request.
 func TestLeaderThatRejectsShutdowns(t *testing.T) {
-	x := newTestCluster(t, Config{}).start(3)
-	leader := x.leader()
-	leader.port.Handle(peer.StreamAdmin, func(context.Context, peer.Identity, byte, []byte) ([]byte, error) {
-		return nil, allocator.ErrNotServing
-	})
-	for _, m := range x.nodes {
-		if m != leader {
-			m.stop(false) // Restart the node, because its existing connections still use the old handler.
-			m.start()
-			eventually(t, "it follows", func() bool { id, _, _ := m.node.Load().Leader(); return id == leader.name })
-			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-			m.node.Load().requestShutdown(ctx)
-			if ctx.Err() != nil {
-				t.Error("the shutdown waited until the test's deadline")
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		leader := x.leader()
+		leader.port.Handle(peer.StreamAdmin, func(context.Context, peer.Identity, byte, []byte) ([]byte, error) {
+			return nil, allocator.ErrNotServing
+		})
+		for _, m := range x.nodes {
+			if m != leader {
+				m.stop(false) // Restart the node, because its existing connections still use the old handler.
+				m.start()
+				eventually(t, "it follows", func() bool { id, _, _ := m.node.Load().Leader(); return id == leader.name })
+				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+				m.node.Load().requestShutdown(ctx)
+				if ctx.Err() != nil {
+					t.Error("the shutdown waited until the test's deadline")
+				}
+				cancel()
+				return
 			}
-			cancel()
-			return
 		}
-	}
+	})
 }

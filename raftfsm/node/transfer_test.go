@@ -42,50 +42,54 @@ func (x *testCluster) serves(m *testNode) {
 // TestTransferToANodeThatHangs attempts two leadership transfers to a hung node, and then briefly partitions the
 // leader. The original leader must be able to lead and serve again.
 func TestTransferToANodeThatHangs(t *testing.T) {
-	x := newTestCluster(t, Config{}).start(3)
-	old := x.leader()
-	hangs := x.nodes[0]
-	if hangs == old {
-		hangs = x.nodes[1]
-	}
-	goOn := hangs.hang()
-	for range 2 {
-		if err := old.node.Load().Admin().Transfer(t.Context(), hangs.name); err == nil {
-			t.Error("Transfer to an unresponsive node succeeded, want an error")
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		old := x.leader()
+		hangs := x.nodes[0]
+		if hangs == old {
+			hangs = x.nodes[1]
 		}
-	}
-	x.partFor(old, 2*fastTiming.Election)
-	goOn()
-	x.serves(old)
+		goOn := hangs.hang()
+		for range 2 {
+			if err := old.node.Load().Admin().Transfer(t.Context(), hangs.name); err == nil {
+				t.Error("Transfer to an unresponsive node succeeded, want an error")
+			}
+		}
+		x.partFor(old, 2*fastTiming.Election)
+		goOn()
+		x.serves(old)
+	})
 }
 
 // TestStuckLeaderStepsDown reproduces hashicorp/raft issue 696: raft's own leadership transfer can leave a node
 // rejecting all proposals in every later term that it leads. Such a leader must step down. If the test can no
 // longer reach that state, the bug has been fixed upstream.
 func TestStuckLeaderStepsDown(t *testing.T) {
-	x := newTestCluster(t, Config{}).start(3)
-	old := x.leader()
-	n := old.node.Load()
-	hangs := x.nodes[0]
-	if hangs == old {
-		hangs = x.nodes[1]
-	}
-	for round := 1; n.trans.resigned.Load() == 0; round++ { // About half of the attempts trigger the bug.
-		if round > 20 {
-			t.Fatal("could not reproduce a leader that is rejected after Raft's leadership transfer")
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		old := x.leader()
+		n := old.node.Load()
+		hangs := x.nodes[0]
+		if hangs == old {
+			hangs = x.nodes[1]
 		}
-		x.interruptTransfers(old, hangs)
-		eventually(t, old.name+" leads again", func() bool {
-			if n.Serving() || n.trans.resigned.Load() != 0 {
-				return true
+		for round := 1; n.trans.resigned.Load() == 0; round++ { // About half of the attempts trigger the bug.
+			if round > 20 {
+				t.Fatal("could not reproduce a leader that is rejected after Raft's leadership transfer")
 			}
-			if leader := x.leader().node.Load(); leader != n {
-				_ = leader.Admin().Transfer(t.Context(), old.name) // On failure, the next attempt retries.
-			}
-			return false
-		})
-	}
-	x.leader(old)
+			x.interruptTransfers(old, hangs)
+			eventually(t, old.name+" leads again", func() bool {
+				if n.Serving() || n.trans.resigned.Load() != 0 {
+					return true
+				}
+				if leader := x.leader().node.Load(); leader != n {
+					_ = leader.Admin().Transfer(t.Context(), old.name) // On failure, the next attempt retries.
+				}
+				return false
+			})
+		}
+		x.leader(old)
+	})
 }
 
 // interruptTransfers starts raft's own leadership transfer to a hung node, and partitions the leader before the

@@ -195,6 +195,7 @@ func (c *trio) diverges() bool {
 }
 
 func TestHeartbeatsDoNotOvertake(t *testing.T) {
+	t.Parallel()
 	if c := newTrio(t, func(f fullTransport) raft.Transport { return wrapTransport(f, nil, nil, nil) }); c.diverges() {
 		t.Error("an entry was logged under another leader's term")
 	}
@@ -203,6 +204,7 @@ func TestHeartbeatsDoNotOvertake(t *testing.T) {
 // TestFastPathStillDiverges is the control test. If it fails, hashicorp/raft has fixed the fast path, and the
 // workaround can be removed.
 func TestFastPathStillDiverges(t *testing.T) {
+	t.Parallel()
 	for range 5 {
 		if newTrio(t, func(f fullTransport) raft.Transport { return f }).diverges() {
 			return

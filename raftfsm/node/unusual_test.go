@@ -45,6 +45,7 @@ func noops(from, to, term uint64) (list []*raft.Log) {
 // Unusual but valid data directories, including those of older releases, open with the complete state, and their
 // obsolete data is removed.
 func TestUnusualDataDirs(t *testing.T) {
+	t.Parallel()
 	dir, want := usedDataDir(t)
 	found := survey(t, dir)
 	base, term := found.base()

@@ -23,11 +23,34 @@ type virtualCluster struct {
 	nodes []*Node // The first node is the initial leader.
 	cuts  cuts    // Raft messages that are dropped; see firewall.
 	delay atomic.Int64
+	*virtualNetwork
+}
 
+// virtualNetwork connects nodes in memory, so that they can run in virtual time.
+type virtualNetwork struct {
 	mu    sync.Mutex
 	hosts map[string]*virtualHost
 	rules map[route]dialRule
 	conns map[route][]net.Conn
+}
+
+func newVirtualNetwork() *virtualNetwork {
+	return &virtualNetwork{hosts: map[string]*virtualHost{}, rules: map[route]dialRule{}, conns: map[route][]net.Conn{}}
+}
+
+// boot returns a new host, which replaces any earlier one with the same address.
+func (x *virtualNetwork) boot(addr string) *virtualHost {
+	host := &virtualHost{x: x, name: addr, incoming: make(chan net.Conn), closed: make(chan struct{})}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.hosts[addr] = host
+	return host
+}
+
+// virtualClock returns a lease clock that follows virtual time.
+func virtualClock() func() time.Duration {
+	began := time.Now()
+	return func() time.Duration { return time.Hour + time.Since(began) }
 }
 
 // route is one direction between two nodes.
@@ -44,7 +67,7 @@ const (
 
 // virtualHost implements peer.Network and net.Listener for one node.
 type virtualHost struct {
-	x        *virtualCluster
+	x        *virtualNetwork
 	name     string
 	incoming chan net.Conn
 	closed   chan struct{}
@@ -72,11 +95,11 @@ func (h *virtualHost) DialContext(ctx context.Context, to string) (net.Conn, err
 	rule, other := h.x.rules[r], h.x.hosts[to]
 	h.x.conns[r] = append(h.x.conns[r], near)
 	h.x.mu.Unlock()
-	switch rule {
-	case dialHangs:
+	switch {
+	case rule == dialHangs:
 		<-ctx.Done()
 		return nil, ctx.Err()
-	case dialConnects:
+	case rule == dialConnects && other != nil:
 		select {
 		case other.incoming <- far:
 			return near, nil
@@ -102,20 +125,17 @@ func (f slowFirewall) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *
 // newVirtualCluster starts nodes named A, B and so on, and waits until all are voters. A is the leader. If version
 // is not 0, it is the newest format that the nodes support.
 func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
-	x := &virtualCluster{t: t, hosts: map[string]*virtualHost{}, rules: map[route]dialRule{}, conns: map[route][]net.Conn{}}
+	x := &virtualCluster{t: t, virtualNetwork: newVirtualNetwork()}
 	t.Cleanup(func() {
 		for _, n := range x.nodes {
 			x.kill(n)
 		}
 		time.Sleep(time.Minute) // Let all goroutines exit.
 	})
-	began := time.Now()
+	clock := virtualClock()
 	for i := range size {
 		name := string(rune('A' + i))
-		host := &virtualHost{x: x, name: name, incoming: make(chan net.Conn), closed: make(chan struct{})}
-		x.mu.Lock()
-		x.hosts[name] = host
-		x.mu.Unlock()
+		host := x.boot(name)
 		var identity atomic.Pointer[peer.Identity]
 		identity.Store(&peer.Identity{NodeID: name})
 		port, err := peer.Listen(peer.Config{Listen: name, Network: host, Identity: func() peer.Identity { return *identity.Load() }})
@@ -125,7 +145,7 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 			Identified: func(id peer.Identity) { identity.Store(&id) },
 			Fatal:      func(err error) { t.Errorf("%s: fatal: %v", name, err) },
 			Seams: seams.Node{
-				Clock: func() time.Duration { return time.Hour + time.Since(began) + time.Duration(host.paused.Load()) },
+				Clock: func() time.Duration { return clock() + time.Duration(host.paused.Load()) },
 				Wall:  func() time.Time { return time.Now().Add(time.Duration(host.skew.Load())) },
 			},
 			wrapTransport: func(t fullTransport) fullTransport {

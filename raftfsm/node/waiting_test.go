@@ -12,31 +12,33 @@ import (
 // A node that finds no cluster reports the addresses that it tries and why they fail.
 func TestJoinFindsNoCluster(t *testing.T) {
 	var log logBuffer
-	x := newTestCluster(t, Config{Logger: log.logger()})
-	const nobody = "127.0.0.1:1"
-	m := x.add()
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	reported := make(chan string, 1)
-	m.config.Join = []string{m.addr, nobody}
-	m.config.Waiting = func(what string) { reported <- what; cancel() }
-	if _, err := Open(ctx, m.config); err == nil || !strings.Contains(err.Error(), nobody) {
-		t.Errorf("Open returned %v, want an error that names the unreachable address", err)
-	}
-	if what := <-reported; !strings.Contains(what, "looking for a cluster to join at "+m.addr+", "+nobody) {
-		t.Errorf("the reported wait is %q, want it to list the join addresses", what)
-	}
-	if text := log.String(); strings.Count(text, "not ready yet") != 1 || !strings.Contains(text, "connection refused") {
-		t.Errorf("want one \"not ready yet\" line and the connection error in the server log, got:\n%s", text)
-	}
-	if err := m.port.Close(); err != nil {
-		t.Error(err)
-	}
+	inVirtualTime(t, Config{Logger: log.logger()}, func(t *testing.T, x *testCluster) {
+		nobody := x.newAddress()
+		m := x.add()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		reported := make(chan string, 1)
+		m.config.Join = []string{m.addr, nobody}
+		m.config.Waiting = func(what string) { reported <- what; cancel() }
+		if _, err := Open(ctx, m.config); err == nil || !strings.Contains(err.Error(), nobody) {
+			t.Errorf("Open returned %v, want an error that names the unreachable address", err)
+		}
+		if what := <-reported; !strings.Contains(what, "looking for a cluster to join at "+m.addr+", "+nobody) {
+			t.Errorf("the reported wait is %q, want it to list the join addresses", what)
+		}
+		if text := log.String(); strings.Count(text, "not ready yet") != 1 || !strings.Contains(text, "connection refused") {
+			t.Errorf("want one \"not ready yet\" line and the connection error in the server log, got:\n%s", text)
+		}
+		if err := m.port.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // TestRejectedJoinReportsHint checks that the hint in another node's rejection reaches the server log and the
 // clients.
 func TestRejectedJoinReportsHint(t *testing.T) {
+	t.Parallel()
 	var log logBuffer
 	reported := make(chan string, 1)
 	n := &Node{config: Config{Logger: log.logger(), Waiting: func(what string) { reported <- what }}}

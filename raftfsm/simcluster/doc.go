@@ -46,7 +46,8 @@
 // Other runs use sequences with the option "offline". They also move positions backward, change the period and
 // replace members, and check that values are returned without a leader but are never stale (see offline_test.go).
 //
-// The variable SIM sets the number of seeds of a test, and SEED the first one. Under -short, each test runs one seed.
+// The variable SIM sets the number of seeds of a test, and SEED the first one. Under -short, each test runs one seed
+// with 5 s of faults.
 //
 // A seed cannot be replayed exactly, because synctest schedules goroutines in any order and hashicorp/raft takes
 // its election timeouts from Go's global random source. Most failures recur within a few runs of the same seed. A

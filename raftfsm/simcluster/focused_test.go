@@ -64,7 +64,7 @@ func lingering(c *cluster) {
 // TestFocused runs the combinations of faults and workload that depend most on one safety mechanism. The mutants that
 // disable these mechanisms name their subtest in an "Also" line (see testdata/mutants in the other packages of raftfsm).
 func TestFocused(t *testing.T) {
-	for _, x := range []struct {
+	for i, x := range []struct {
 		name string
 		options
 	}{
@@ -77,7 +77,7 @@ func TestFocused(t *testing.T) {
 		{"lost-row-locks", options{faults: zombies, adjust: lingering}},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			runSeeds(t, 2, func(seed uint64) *runResult { return simulate(t, seed, x.options) })
+			runSeeds(t, uint64(2*i+1), 2, func(seed uint64) *runResult { return simulate(t, seed, x.options) })
 		})
 	}
 }

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/forward"
+	"seqd/raftfsm/internal/bubble"
 )
 
 // This file simulates counters per key and idempotent requests, under the same faults as the other workloads.
@@ -53,27 +53,24 @@ type keyRun struct {
 
 // simulateKeys runs one seed and checks it. The second result is the number of requests that expired.
 func simulateKeys(t *testing.T, seed uint64, bug keyBug, faults []fault) (r *keyRun, expired int) {
-	func() {
-		defer leftovers()
-		synctest.Test(t, func(*testing.T) {
-			r = &keyRun{bug: bug, backends: map[*process]*forward.Backend{}, final: map[*seq]map[string]int64{},
-				counters: &seq{name: "counters", params: plain(1)}, invoices: &seq{name: "invoices", params: plain(1)},
-				short: &seq{name: "short", params: plain(1)}}
-			r.cluster = newCluster(seed, options{adjust: func(c *cluster) {
-				if bug != noKeyBug {
-					brief(c)
-					c.think, c.delays = 30*time.Millisecond, 0
-				}
-				c.workload, c.timing.Tick = []*seq{r.counters, r.invoices, r.short}, tickInterval
-			}})
-			r.run(faults)
-		})
-	}()
+	bubble.Test(t, func(*testing.T) {
+		r = &keyRun{bug: bug, backends: map[*process]*forward.Backend{}, final: map[*seq]map[string]int64{},
+			counters: &seq{name: "counters", params: plain(1)}, invoices: &seq{name: "invoices", params: plain(1)},
+			short: &seq{name: "short", params: plain(1)}}
+		r.cluster = newCluster(seed, options{adjust: func(c *cluster) {
+			if bug != noKeyBug {
+				brief(c)
+				c.think, c.delays = 30*time.Millisecond, 0
+			}
+			c.workload, c.timing.Tick = []*seq{r.counters, r.invoices, r.short}, tickInterval
+		}})
+		r.run(faults, faultLimit(t))
+	})
 	r.log.replay() // Compares the snapshots of all nodes with the log.
 	return r, r.checkKeys()
 }
 
-func (r *keyRun) run(faults []fault) {
+func (r *keyRun) run(faults []fault, limit time.Duration) {
 	defer r.close()
 	if !r.assemble() {
 		return
@@ -95,7 +92,7 @@ func (r *keyRun) run(faults []fault) {
 	if r.bug == wallClockTicks {
 		clients.Go(r.tickByWallClock)
 	}
-	duration := time.Duration(5+r.random().IntN(10)) * time.Second
+	duration := r.faultDuration(limit)
 	if r.bug != noKeyBug {
 		duration = 4 * time.Second
 	}
@@ -254,7 +251,7 @@ func (r *keyRun) readFinal() {
 
 // TestKeys runs the keyed workload under all faults. The variables SIM and SEED select other seeds.
 func TestKeys(t *testing.T) {
-	first, count := seeds(t, 4)
+	first, count := seeds(t, 1, 4)
 	outcomes, expired := map[outcome]int{}, 0
 	for seed := first; seed < first+count; seed++ {
 		r, n := simulateKeys(t, seed, noKeyBug, slices.Concat(allFaults(), lostAnswers, transfers))

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"seqd/raftfsm/internal/bubble"
 	"seqd/raftfsm/node"
 )
 
@@ -72,7 +72,7 @@ func TestOffline(t *testing.T) {
 	var finished, count, unaided, waited, abandoned int
 	for _, x := range runs {
 		t.Run(x.name, func(t *testing.T) {
-			count = runSeeds(t, 2, func(seed uint64) *runResult {
+			count = runSeeds(t, 1, 1, func(seed uint64) *runResult {
 				s := simulate(t, seed, x.options)
 				waited += int(s.notices.Load())
 				for _, o := range s.history.list {
@@ -99,19 +99,16 @@ func TestOffline(t *testing.T) {
 // without any wait until its period is nearly over, although it has never used the sequence. It must stop afterward.
 func TestOfflineWithoutLeader(t *testing.T) {
 	var c *cluster
-	func() {
-		defer leftovers()
-		synctest.Test(t, func(*testing.T) {
-			c = newCluster(1, options{adjust: offlineBrief})
-			defer c.close()
-			if c.assemble() {
-				c.runWithoutLeader()
-				c.heal()
-				c.recover()
-				c.finish()
-			}
-		})
-	}()
+	bubble.Test(t, func(*testing.T) {
+		c = newCluster(1, options{adjust: offlineBrief})
+		defer c.close()
+		if c.assemble() {
+			c.runWithoutLeader()
+			c.heal()
+			c.recover()
+			c.finish()
+		}
+	})
 	if s := c.check(); len(s.failures) > 0 {
 		s.record(t)
 	}

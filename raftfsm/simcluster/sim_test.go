@@ -4,18 +4,17 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/anishathalye/porcupine"
 
 	"seqd/cmd/e2e/harness/testskip"
+	"seqd/raftfsm/internal/bubble"
 )
 
 // options customizes a simulation run.
@@ -44,34 +43,23 @@ type runResult struct {
 // simulate runs one seed and checks it.
 func simulate(t *testing.T, seed uint64, o options) *runResult {
 	var c *cluster
-	func() {
-		defer leftovers()
-		synctest.Test(t, func(*testing.T) {
-			c = newCluster(seed, o)
-			c.run(o)
-		})
-	}()
+	bubble.Test(t, func(*testing.T) {
+		c = newCluster(seed, o)
+		c.run(o, faultLimit(t))
+	})
 	return c.check()
 }
 
-// leftovers suppresses the synctest panic about blocked goroutines if all of them are waiting for raft futures.
-// raft never completes the futures that are queued at shutdown.
-func leftovers() {
-	p := recover()
-	if p == nil {
-		return
-	}
-	stacks := make([]byte, 16<<20)
-	stacks = stacks[:runtime.Stack(stacks, true)]
-	for _, s := range strings.Split(string(stacks), "\n\n") {
-		if head, _, _ := strings.Cut(s, "\n"); strings.Contains(head, "synctest bubble") && !strings.Contains(s, "raft.(*deferError).Error") {
-			panic(fmt.Sprintf("%v\n%s", p, s))
-		}
-	}
+// faultLimit returns the longest time for which a run injects faults.
+func faultLimit(t *testing.T) time.Duration { return testskip.Size(t, 5*time.Second, 15*time.Second) }
+
+// faultDuration returns how long this run injects faults.
+func (c *cluster) faultDuration(limit time.Duration) time.Duration {
+	return min(time.Duration(5+c.random().IntN(10))*time.Second, limit)
 }
 
 // run starts the cluster and its clients, injects faults, and waits for recovery.
-func (c *cluster) run(o options) {
+func (c *cluster) run(o options, limit time.Duration) {
 	defer c.close()
 	if !c.assemble() {
 		return
@@ -86,7 +74,7 @@ func (c *cluster) run(o options) {
 	if faults == nil {
 		faults = allFaults()
 	}
-	c.injectFaults(time.Duration(5+c.random().IntN(10))*time.Second, faults)
+	c.injectFaults(c.faultDuration(limit), faults)
 	c.heal()
 	c.recover()
 	c.quiet.Store(true)
@@ -160,15 +148,16 @@ func number(t *testing.T, name string, otherwise uint64) uint64 {
 	return n
 }
 
-// seeds returns the first seed of a test and the number of seeds. The variables SEED and SIM override them. Under -short,
-// a test runs one seed.
-func seeds(t *testing.T, full uint64) (first, count uint64) {
-	return number(t, "SEED", 1), number(t, "SIM", testskip.Size(t, 1, full))
+// seeds returns the first seed of a test and the number of seeds. They are start and full, unless the variables SEED and
+// SIM override them. Under -short, a test runs one seed.
+func seeds(t *testing.T, start, full uint64) (first, count uint64) {
+	return number(t, "SEED", start), number(t, "SIM", testskip.Size(t, 1, full))
 }
 
 // runSeeds calls run for each seed, and stops the test at the first one that fails. It returns the number of seeds.
-func runSeeds(t *testing.T, full uint64, run func(seed uint64) *runResult) int {
-	first, count := seeds(t, full)
+func runSeeds(t *testing.T, start, full uint64, run func(seed uint64) *runResult) int {
+	t.Helper()
+	first, count := seeds(t, start, full)
 	total := 0
 	for seed := first; seed < first+count; seed++ {
 		s := run(seed)
@@ -186,7 +175,7 @@ func runSeeds(t *testing.T, full uint64, run func(seed uint64) *runResult) int {
 
 // TestSim runs the default workload under all faults.
 func TestSim(t *testing.T) {
-	first, count := seeds(t, 20)
+	first, count := seeds(t, 1, 20)
 	var ops, vals, changes, states, undecided, reused, failed int
 	var slowest time.Duration
 	begun := time.Now()

@@ -1,0 +1,39 @@
+// Package bubble runs tests of Raft nodes in the virtual time of testing/synctest. Only tests import it.
+package bubble
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+)
+
+// Test is like synctest.Test, but lets the goroutines that hashicorp/raft leaks outlive the test. Any other blocked
+// goroutine still causes a panic. Test inspects the goroutines of all bubbles, so it must not run in parallel with
+// another one.
+func Test(t *testing.T, test func(*testing.T)) {
+	defer ignoreRaftLeaks()
+	synctest.Test(t, test)
+}
+
+func ignoreRaftLeaks() {
+	p := recover()
+	if p == nil {
+		return
+	}
+	stacks := make([]byte, 16<<20)
+	stacks = stacks[:runtime.Stack(stacks, true)]
+	for _, s := range strings.Split(string(stacks), "\n\n") {
+		if head, _, _ := strings.Cut(s, "\n"); strings.Contains(head, "synctest bubble") && !leakedByRaft(s) {
+			panic(fmt.Sprintf("%v\n%s", p, s))
+		}
+	}
+}
+
+// leakedByRaft reports whether a stack waits for a future that was queued at shutdown, or belongs to an interrupted
+// leadership transfer (hashicorp/raft issue 696).
+func leakedByRaft(stack string) bool {
+	return strings.Contains(stack, "raft.(*deferError).Error") ||
+		strings.Contains(stack, "created by github.com/hashicorp/raft.(*Raft).leaderLoop")
+}
