@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/raftfsm/codec"
@@ -96,7 +97,7 @@ func replay(f *FSM, logs []*raft.Log) {
 }
 
 func TestSameLogTwiceGivesEqualBytes(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range testskip.Size[uint64](t, 3, 10) {
 		logs := randomLog(t, seed, 300)
 		a, b := New("c"), New("c")
 		for i, l := range logs {

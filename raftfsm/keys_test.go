@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/counters"
 	"seqd/engine/sequence"
@@ -98,8 +99,8 @@ func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Resp
 // TestKeysFollowLogOrder checks that results and snapshots do not depend on which commands are applied in the
 // background, or on the snapshot from which a node starts.
 func TestKeysFollowLogOrder(t *testing.T) {
-	values := 0
-	for seed := range uint64(10) {
+	values, seeds := 0, testskip.Size(t, 2, 10)
+	for seed := range uint64(seeds) {
 		whole, chunked := keyLogs(t, seed, 250)
 		inOrder, reordered := New("c"), New("c")
 		results, snapshots := overtake(t, reordered, chunked)
@@ -127,7 +128,7 @@ func TestKeysFollowLogOrder(t *testing.T) {
 			}
 		}
 	}
-	if values < 1000 {
+	if values < 100*seeds {
 		t.Errorf("the logs allocated only %d values", values)
 	}
 }

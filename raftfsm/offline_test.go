@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/logtest"
@@ -250,8 +251,8 @@ func offlineLogs(t *testing.T, seed uint64, n int) (chunked []*raft.Log, inOrder
 // TestOfflineChangesFollowLogOrder checks that the records and the waits do not depend on which commands are applied
 // in the background, or on the snapshot from which a node starts.
 func TestOfflineChangesFollowLogOrder(t *testing.T) {
-	waited := 0
-	for seed := range uint64(12) {
+	waited, seeds := 0, testskip.Size(t, 3, 12)
+	for seed := range uint64(seeds) {
 		logs, inOrder, waits := offlineLogs(t, seed, 200)
 		reordered := New("c")
 		responses, snapshots := overtake(t, reordered, logs)
@@ -287,7 +288,7 @@ func TestOfflineChangesFollowLogOrder(t *testing.T) {
 			}
 		}
 	}
-	if waited < 200 {
+	if waited < 17*seeds {
 		t.Errorf("only %d commands invalidated an offline sequence", waited)
 	}
 }

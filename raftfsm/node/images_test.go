@@ -180,8 +180,10 @@ func read(t *testing.T, dir string) (state []byte, last [2]uint64, err error) {
 // crash image must open with the correct state.
 func TestEveryImageOpens(t *testing.T) {
 	t.Parallel()
+	timing := fastTiming
+	timing.Election = time.Second // A busy machine must still be able to elect a leader.
 	// Keep as many entries as a partitioned leader can have appended on its own.
-	x := newTestCluster(t, Config{TrailingLogs: 12, SnapshotThreshold: 8, SnapshotInterval: 5 * time.Millisecond})
+	x := newTestCluster(t, Config{Timing: timing, TrailingLogs: 12, SnapshotThreshold: 8, SnapshotInterval: 5 * time.Millisecond})
 	a := &crashImages{t: t, dir: t.TempDir(), applied: map[uint64]*raft.Log{}, every: testskip.Size(t, 6, 3)}
 	a.attach(x.add()).start()
 	id := create(t, x.nodes[0].node.Load(), "s", nil) // No election can interrupt the only voter.

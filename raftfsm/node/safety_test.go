@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
 
@@ -109,7 +108,7 @@ func TestChangeNeedsItsLocks(t *testing.T) {
 		def, _, _ := n.fsm.Sequence(id)
 		drop := &engine.Commit{Database: id.Database, Writes: []engine.Write{&engine.DropSequence{OID: id.Sequence, Expect: def.Version}}}
 		r, err := n.Execute(t.Context(), codec.Request{}, held, drop)
-		if _, exists := n.Replicated(id); err != nil || !errors.Is(r.Err, allocator.ErrLocksLost) || !exists {
+		if _, exists := n.Replicated(id); err != nil || r.Err != allocator.ErrLocksLost || !exists {
 			t.Fatalf("DROP without its %s lock: result %v, error %v, sequence exists: %v; want ErrLocksLost", name, r.Err, err, exists)
 		}
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,9 +13,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"seqd/raftfsm/internal/bubble"
 )
 
-// This is the regression test for hashicorp/raft issue 695, over TCP. Leader A is partitioned and has long
+// This is the regression test for hashicorp/raft issue 695, in virtual time. Leader A is partitioned and has long
 // timeouts, as if it were paused. B and C elect a new leader, and then only its heartbeats are allowed to reach A.
 // With the heartbeat fast path, A's connection goroutine advances the term while its main loop still acts as
 // leader, so the next Apply is logged under the new leader's term.
@@ -88,13 +91,14 @@ func (f *firewall) RequestPreVote(id raft.ServerID, to raft.ServerAddress, a *ra
 	return f.NetworkTransport.RequestPreVote(id, to, a, r)
 }
 
-type stream struct{ net.Listener }
+// stream implements raft.StreamLayer on a virtual network.
+type stream struct{ *virtualHost }
 
-func (stream) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return net.DialTimeout("tcp", string(a), timeout)
+func (s stream) Dial(a raft.ServerAddress, _ time.Duration) (net.Conn, error) {
+	return s.DialContext(context.Background(), string(a))
 }
 
-// trio is a cluster of three plain Raft nodes connected over TCP.
+// trio is a cluster of three plain Raft nodes that use raft's network transport.
 type trio struct {
 	t        *testing.T
 	cuts     cuts
@@ -105,14 +109,17 @@ type trio struct {
 func newTrio(t *testing.T, wrap func(fullTransport) raft.Transport) *trio {
 	c := &trio{t: t, rafts: map[string]*raft.Raft{}, machines: map[string]*recording{}}
 	transports := map[string]*firewall{}
+	network := newVirtualNetwork()
+	t.Cleanup(func() {
+		for _, id := range []string{"A", "B", "C"} {
+			network.cut(dialIsRefused, id, "A", "B", "C")
+		}
+		time.Sleep(time.Minute) // Let all goroutines exit.
+	})
 	var servers []raft.Server
 	for _, id := range []string{"A", "B", "C"} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
 		transports[id] = &firewall{from: id, cuts: &c.cuts, NetworkTransport: raft.NewNetworkTransportWithConfig(
-			&raft.NetworkTransportConfig{Stream: stream{l}, MaxPool: 3, Timeout: time.Second, Logger: hclog.NewNullLogger()})}
+			&raft.NetworkTransportConfig{Stream: stream{network.boot(id)}, MaxPool: 3, Timeout: time.Second, Logger: hclog.NewNullLogger()})}
 		servers = append(servers, raft.Server{ID: raft.ServerID(id), Address: transports[id].LocalAddr()})
 	}
 	for _, s := range servers {
@@ -195,20 +202,22 @@ func (c *trio) diverges() bool {
 }
 
 func TestHeartbeatsDoNotOvertake(t *testing.T) {
-	t.Parallel()
-	if c := newTrio(t, func(f fullTransport) raft.Transport { return wrapTransport(f, nil, nil, nil) }); c.diverges() {
-		t.Error("an entry was logged under another leader's term")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		if c := newTrio(t, func(f fullTransport) raft.Transport { return wrapTransport(f, nil, nil, nil) }); c.diverges() {
+			t.Error("an entry was logged under another leader's term")
+		}
+	})
 }
 
 // TestFastPathStillDiverges is the control test. If it fails, hashicorp/raft has fixed the fast path, and the
 // workaround can be removed.
 func TestFastPathStillDiverges(t *testing.T) {
-	t.Parallel()
-	for range 5 {
-		if newTrio(t, func(f fullTransport) raft.Transport { return f }).diverges() {
-			return
+	bubble.Test(t, func(t *testing.T) {
+		for range 5 {
+			if newTrio(t, func(f fullTransport) raft.Transport { return f }).diverges() {
+				return
+			}
 		}
-	}
-	t.Error("Raft did not diverge with its heartbeat fast path, so this test may no longer reproduce the bug")
+		t.Error("Raft did not diverge with its heartbeat fast path, so this test may no longer reproduce the bug")
+	})
 }

@@ -172,7 +172,7 @@ func (x *virtualCluster) kill(n *Node) {
 
 // cut closes the connections that the node "from" has dialed to each of the other nodes, and sets the rule for new
 // connections.
-func (x *virtualCluster) cut(rule dialRule, from string, to ...string) {
+func (x *virtualNetwork) cut(rule dialRule, from string, to ...string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, name := range to {

@@ -93,7 +93,7 @@ func TestCarelessWriterIsFound(t *testing.T) {
 // findViolation runs seeds with a bug in the test code until one of them reports a failure that contains want.
 func findViolation(t *testing.T, want string, run func(seed uint64) (failures []string)) {
 	testskip.Slow(t, testskip.MoreCases)
-	const limit = 40
+	const limit = 100
 	for seed := uint64(1); seed <= limit; seed++ {
 		for _, f := range run(seed) {
 			if strings.Contains(f, want) {
