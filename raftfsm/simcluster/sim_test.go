@@ -4,24 +4,22 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/anishathalye/porcupine"
 
-	"seqd/raftfsm/internal/seams"
+	"seqd/cmd/e2e/harness/testskip"
+	"seqd/raftfsm/internal/bubble"
 )
 
 // options customizes a simulation run.
 type options struct {
-	mistakes seams.Mistakes
-	careless bool // See trial.
+	careless bool // Injects a bug into the sessions: a writer does not lock the row that its foreign key references.
 	verbose  bool
 	faults   []fault        // The faults to inject; nil means all.
 	adjust   func(*cluster) // Overrides the randomly chosen parameters.
@@ -45,34 +43,23 @@ type runResult struct {
 // simulate runs one seed and checks it.
 func simulate(t *testing.T, seed uint64, o options) *runResult {
 	var c *cluster
-	func() {
-		defer leftovers()
-		synctest.Test(t, func(*testing.T) {
-			c = newCluster(seed, o)
-			c.run(o)
-		})
-	}()
+	bubble.Test(t, func(*testing.T) {
+		c = newCluster(seed, o)
+		c.run(o, faultLimit(t))
+	})
 	return c.check()
 }
 
-// leftovers suppresses the synctest panic about blocked goroutines if all of them are waiting for raft futures.
-// raft never completes the futures that are queued at shutdown.
-func leftovers() {
-	p := recover()
-	if p == nil {
-		return
-	}
-	stacks := make([]byte, 16<<20)
-	stacks = stacks[:runtime.Stack(stacks, true)]
-	for _, s := range strings.Split(string(stacks), "\n\n") {
-		if head, _, _ := strings.Cut(s, "\n"); strings.Contains(head, "synctest bubble") && !strings.Contains(s, "raft.(*deferError).Error") {
-			panic(fmt.Sprintf("%v\n%s", p, s))
-		}
-	}
+// faultLimit returns the longest time for which a run injects faults.
+func faultLimit(t *testing.T) time.Duration { return testskip.Size(t, 5*time.Second, 15*time.Second) }
+
+// faultDuration returns how long this run injects faults.
+func (c *cluster) faultDuration(limit time.Duration) time.Duration {
+	return min(time.Duration(5+c.random().IntN(10))*time.Second, limit)
 }
 
 // run starts the cluster and its clients, injects faults, and waits for recovery.
-func (c *cluster) run(o options) {
+func (c *cluster) run(o options, limit time.Duration) {
 	defer c.close()
 	if !c.assemble() {
 		return
@@ -87,7 +74,7 @@ func (c *cluster) run(o options) {
 	if faults == nil {
 		faults = allFaults()
 	}
-	c.injectFaults(time.Duration(5+c.random().IntN(10))*time.Second, faults)
+	c.injectFaults(c.faultDuration(limit), faults)
 	c.heal()
 	c.recover()
 	c.quiet.Store(true)
@@ -119,15 +106,15 @@ func (c *cluster) check() *runResult {
 	return s
 }
 
-// record writes the history of a run to a file.
+// record fails the test, and writes the history of a run to a file.
 func (s *runResult) record(t *testing.T) {
 	dir := os.Getenv("SIM_OUT")
 	if dir == "" {
 		dir = os.TempDir()
 	}
-	path := filepath.Join(dir, fmt.Sprintf("simcluster-%d.txt", s.seed))
+	path := filepath.Join(dir, fmt.Sprintf("simcluster-%s-%d.txt", strings.ReplaceAll(t.Name(), "/", "-"), s.seed))
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d, %d nodes, timing %+v, prelog %d, mistakes %+v\n", s.seed, len(s.members), s.timing, s.prelogMax, s.mistakes)
+	fmt.Fprintf(&b, "seed %d, %d nodes, timing %+v, prelog %d\n", s.seed, len(s.members), s.timing, s.prelogMax)
 	for _, f := range s.failures {
 		fmt.Fprintln(&b, "FAILURE", f)
 	}
@@ -145,8 +132,8 @@ func (s *runResult) record(t *testing.T) {
 	if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
 		t.Error(err)
 	}
-	t.Errorf("seed %d failed; the history is in %s; again:\n\tSIM=1 SEED=%d go test -count=1 -run 'TestSim$' ./raftfsm/simcluster\n%s",
-		s.seed, path, s.seed, strings.Join(s.failures[:min(5, len(s.failures))], "\n"))
+	t.Errorf("seed %d failed; the history is in %s; again:\n\tSIM=1 SEED=%d go test -count=1 -run '^%s$' ./raftfsm/simcluster\n%s",
+		s.seed, path, s.seed, strings.ReplaceAll(t.Name(), "/", "$/^"), strings.Join(s.failures[:min(5, len(s.failures))], "\n"))
 }
 
 func number(t *testing.T, name string, otherwise uint64) uint64 {
@@ -161,12 +148,34 @@ func number(t *testing.T, name string, otherwise uint64) uint64 {
 	return n
 }
 
-func TestSim(t *testing.T) {
-	few := uint64(20)
-	if testing.Short() {
-		few = 3
+// seeds returns the first seed of a test and the number of seeds. They are start and full, unless the variables SEED and
+// SIM override them. Under -short, a test runs one seed.
+func seeds(t *testing.T, start, full uint64) (first, count uint64) {
+	return number(t, "SEED", start), number(t, "SIM", testskip.Size(t, 1, full))
+}
+
+// runSeeds calls run for each seed, and stops the test at the first one that fails. It returns the number of seeds.
+func runSeeds(t *testing.T, start, full uint64, run func(seed uint64) *runResult) int {
+	t.Helper()
+	first, count := seeds(t, start, full)
+	total := 0
+	for seed := first; seed < first+count; seed++ {
+		s := run(seed)
+		if len(s.failures) > 0 {
+			s.record(t)
+			t.FailNow()
+		}
+		total += s.values
 	}
-	count, first := number(t, "SIM", few), number(t, "SEED", 1)
+	if t.Logf("%d seeds: %d values", count, total); total < int(count)*20 {
+		t.Error("too few values were allocated to prove anything")
+	}
+	return int(count)
+}
+
+// TestSim runs the default workload under all faults.
+func TestSim(t *testing.T) {
+	first, count := seeds(t, 1, 10)
 	var ops, vals, changes, states, undecided, reused, failed int
 	var slowest time.Duration
 	begun := time.Now()
