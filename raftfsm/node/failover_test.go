@@ -161,18 +161,17 @@ func pausedLeader(t *testing.T, x *testCluster) *allocations {
 }
 
 func TestPausedLeaderReturnsNoStaleValues(t *testing.T) {
+	t.Parallel()
 	long := fastTiming
-	long.Lease = 3 * time.Second // The lease outlasts an election.
-	inVirtualTime(t, Config{PrelogMax: 1 << 20, Timing: long}, func(t *testing.T, x *testCluster) {
-		x.start(3)
-		d := pausedLeader(t, x)
-		if v := d.violation(); v != "" {
-			t.Error(v)
-		}
-		if len(d.list) < 60 {
-			t.Errorf("got %d values, want at least 60: the paused leader should serve until its lease expires", len(d.list))
-		}
-	})
+	long.Election = time.Second  // A busy machine must not depose the leader before the pause.
+	long.Lease = 5 * time.Second // The lease outlasts an election.
+	d := pausedLeader(t, newTestCluster(t, Config{PrelogMax: 1 << 20, Timing: long}).start(3))
+	if v := d.violation(); v != "" {
+		t.Error(v)
+	}
+	if len(d.list) < 60 {
+		t.Errorf("got %d values, want at least 60: the paused leader should serve until its lease expires", len(d.list))
+	}
 }
 
 func TestFullClusterRestart(t *testing.T) {
