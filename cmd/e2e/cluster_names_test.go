@@ -14,6 +14,7 @@ import (
 // TestClusterNames checks that a sequence created or altered on one node is immediately visible on every other node.
 func TestClusterNames(t *testing.T) {
 	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: clusterNodes})
 	if err != nil {
 		t.Fatal(err)
@@ -28,7 +29,7 @@ func TestClusterNames(t *testing.T) {
 		defer conn.Close(context.Background())
 		conns = append(conns, conn)
 	}
-	rounds := testskip.Size(t, 6, 24) // Six rounds cover every pair of nodes.
+	const rounds = 24 // Every pair of nodes four times.
 	wrong := map[string]int{}
 	for n := range rounds {
 		maker, user := n%clusterNodes, (n+1+n/clusterNodes%(clusterNodes-1))%clusterNodes

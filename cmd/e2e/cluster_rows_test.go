@@ -60,6 +60,7 @@ func answers(t *testing.T, conn *pgx.Conn, sql string, want int) {
 // TestClusterRows has sessions on different nodes change the same tables.
 func TestClusterRows(t *testing.T) {
 	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	c := startVoters(t)
 	on := connectAll(t, c)
 	expect(t, on[0], "CREATE TABLE t (id int PRIMARY KEY, node int)", "")

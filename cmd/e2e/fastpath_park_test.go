@@ -16,6 +16,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestParkedMatchesSlowPath is TestFastPath and TestFastPathReplay for a server that commits every value, so that it
@@ -63,6 +64,7 @@ func keepOneWaiting(t *testing.T, server *seqdserver.Server) {
 // A canceled call with a key must have had no effect, so the key has no gaps.
 func TestParkedAcrossLeaderChanges(t *testing.T) {
 	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: clusterNodes, Args: []string{"--prelog-max", "0"}})
 	_, err := connectTo(t, c.Nodes[0], "postgres").Exec(t.Context(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s")
 	must.OK(t, err)

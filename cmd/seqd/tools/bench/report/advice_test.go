@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
@@ -20,6 +21,7 @@ func TestSummary(t *testing.T) {
 
 // TestAdvice checks the recommendation for the second target, in the terminal and on the page.
 func TestAdvice(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	scale := func(by func(p result.Point, round int) float64) func(*result.Run) {
 		return func(r *result.Run) {
 			for i := range r.Samples {
