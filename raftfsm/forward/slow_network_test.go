@@ -80,7 +80,7 @@ func TestCacheLeaseExpiry(t *testing.T) {
 		if time.Sleep(time.Until(expiry) - 1); !b.Current() {
 			t.Error("the cache lease has expired early")
 		}
-		if time.Sleep(1); b.Current() {
+		if time.Sleep(time.Nanosecond); b.Current() {
 			t.Error("the follower uses its cache lease for more than 80% of the duration")
 		}
 	})
