@@ -3,7 +3,6 @@ package session
 import (
 	"testing"
 	"time"
-	"weak"
 
 	"seqd/protocol/sqlstate"
 )
@@ -14,12 +13,8 @@ const testTimeout = 20 * time.Second
 // runSession calls s.Run. If that takes too long, it fails the test and terminates the session, which ends any wait.
 func runSession(t testing.TB, s *Session) (waits bool, err error) {
 	t.Helper()
-	// The runtime keeps a stopped timer for a while. It must not keep the session, because some tests measure the heap.
-	running := weak.Make(s)
 	timer := time.AfterFunc(testTimeout, func() {
-		if s := running.Value(); s != nil {
-			s.Terminate(sqlstate.Fatalf(sqlstate.AdminShutdown, "the test has timed out"))
-		}
+		s.Terminate(sqlstate.Fatalf(sqlstate.AdminShutdown, "the test has timed out"))
 	})
 	defer func() {
 		if !timer.Stop() {
