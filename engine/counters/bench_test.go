@@ -10,6 +10,7 @@ import (
 
 func liveHeap() float64 {
 	runtime.GC()
+	runtime.GC() // The contents of a sync.Pool survive one collection.
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return float64(m.HeapAlloc)

@@ -188,6 +188,7 @@ func TestBranchesRoundTrip(t *testing.T) {
 
 func heap() int {
 	runtime.GC()
+	runtime.GC() // The contents of a sync.Pool survive one collection.
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
