@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -38,6 +39,8 @@ type Mode struct {
 	// Waits, if not nil, is called when a statement that is expected to wait has had no response for waitingTime. It
 	// must return only when the statement has reached the point where it waits.
 	Waits func() error
+	// Timeout limits the wait for a statement's response; 0 means wireclient.Timeout.
+	Timeout time.Duration
 }
 
 func (m *Mode) arrived() error {
@@ -128,7 +131,7 @@ func (p *player) step(s *Step) ([]string, error) {
 			return nil, err
 		}
 		if want := s.Want(p.mode.Seqd); !p.mode.Record && !slices.Equal(want, []string{waiting}) {
-			return p.collect(s.Session, sess, wireclient.Timeout)
+			return p.collect(s.Session, sess, cmp.Or(p.mode.Timeout, wireclient.Timeout))
 		}
 		return p.collect(s.Session, sess, waitingTime)
 	case Extended:
@@ -139,7 +142,7 @@ func (p *player) step(s *Step) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p.collect(s.Session, sess, wireclient.Timeout)
+	return p.collect(s.Session, sess, cmp.Or(p.mode.Timeout, wireclient.Timeout))
 }
 
 // session returns the named session, and opens it on first use. If the server refuses the connection, the session is
