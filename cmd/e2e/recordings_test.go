@@ -1,15 +1,11 @@
 package e2e
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 
-	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/scenario"
 	"seqd/cmd/e2e/harness/seqdserver"
@@ -23,7 +19,10 @@ var rewrite = flag.Bool("rewrite", false, "make TestRecordings write PostgreSQL'
 func TestRecordings(t *testing.T) {
 	t.Parallel()
 	thePostgres(t) // Skip once rather than for each file.
-	shared, checked := recordingInputs(t), 0
+	// These files can change what PostgreSQL returns for any scenario.
+	shared := seqdserver.Sources(t, "harness/pgserver/*.go", "harness/scenario/*.go", "harness/target/*.go",
+		"harness/wireclient/*.go", "../packaging/postgresql/seqd_keys/*")
+	checked := 0
 	for _, file := range scenarioFiles(t) {
 		t.Run(title(file), func(t *testing.T) {
 			reference := thePostgres
@@ -35,14 +34,10 @@ func TestRecordings(t *testing.T) {
 				record(t, file, pg)
 				return
 			}
-			// The cache is used only as a record of the files that have passed.
-			_, err := seqdserver.Cached("recording-"+title(file), pg.Server.Build+shared+file.String(), func(string) error {
+			seqdserver.UnlessPassed(t, "recording-"+title(file), pg.Server.Build+shared+file.String(), func() bool {
 				checked++
 				return recheck(t, file, pg)
 			})
-			if !errors.Is(err, errDiffers) {
-				must.OK(t, err)
-			}
 		})
 	}
 	if !*rewrite {
@@ -50,37 +45,16 @@ func TestRecordings(t *testing.T) {
 	}
 }
 
-// recordingInputs returns the text of the files that can change what PostgreSQL returns for any scenario.
-func recordingInputs(t *testing.T) string {
-	var all strings.Builder
-	for _, pattern := range []string{
-		"harness/pgserver/*.go", "harness/scenario/*.go", "harness/target/*.go", "harness/wireclient/*.go",
-		"../packaging/postgresql/seqd_keys/*",
-	} {
-		paths, err := filepath.Glob(pattern)
-		if err != nil || len(paths) == 0 {
-			t.Fatalf("no file matches %s: %v", pattern, err)
-		}
-		for _, path := range paths {
-			text, err := os.ReadFile(path)
-			must.OK(t, err)
-			all.Write(text)
-		}
-	}
-	return all.String()
-}
-
-var errDiffers = errors.New("PostgreSQL differs from the recording")
-
-// recheck runs every case of a file on PostgreSQL. It reports each difference, and then returns errDiffers.
-func recheck(t *testing.T, f *scenario.File, pg *target.Postgres) (err error) {
+// recheck runs every case of a file on PostgreSQL. It reports each difference, and whether there was none.
+func recheck(t *testing.T, f *scenario.File, pg *target.Postgres) bool {
+	same := true
 	for _, c := range f.Cases {
 		if report := play(c, pg, false); report != "" {
 			pgserver.ReportRecording(t, pg.Server.Build, "PostgreSQL differs from "+place(f, c)+"\n"+report)
-			err = errDiffers
+			same = false
 		}
 	}
-	return err
+	return same
 }
 
 // record writes PostgreSQL's answers into the file.

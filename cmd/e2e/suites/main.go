@@ -14,6 +14,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -35,7 +36,7 @@ const (
 var (
 	names   = flag.String("suites", "", "the suites to run, separated by commas (default: all)")
 	only    = flag.String("run", "", "run only the tests whose names match this regular expression, and print their failures")
-	reuse   = flag.Bool("reuse", false, "reuse PostgreSQL's results from the last complete run, if there is one")
+	reuse   = flag.Bool("reuse", false, "reuse PostgreSQL's results from an earlier run of the same release, suite and harness")
 	rewrite = flag.Bool("rewrite", false, "write the counts to "+pagePath)
 )
 
@@ -149,16 +150,34 @@ func runSuite(ctx context.Context, s *suite, seqd string) (*report, error) {
 	return r, nil
 }
 
-// postgresResults runs a job on PostgreSQL, or with -reuse returns the stored results of a complete run.
-func postgresResults(ctx context.Context, j *job) (results, error) {
-	path := filepath.Join(j.Dir, "postgres-"+j.Program.Version+".json")
-	var stored results
-	if *reuse && readJSON(path, &stored) == nil {
-		return stored, nil
+// postgresResults runs a job on PostgreSQL. With -reuse, it returns the results of an earlier complete run that had
+// the same inputs and no failure.
+func postgresResults(ctx context.Context, j *job) (found results, err error) {
+	if !*reuse {
+		return j.start(ctx)
 	}
-	found, err := j.start(ctx)
-	if err != nil || *only != "" {
-		return found, err
+	_, key, err := pgserver.Find()
+	if err != nil {
+		return nil, err
 	}
-	return found, writeJSON(path, found)
+	sources, err := seqdserver.ReadSources("cmd/e2e/suites/*.go", "cmd/e2e/harness/pgserver/*.go", filepath.Join(testdata, j.Suite+".txt"))
+	if err != nil {
+		return nil, err
+	}
+	notReusable := errors.New("the results are incomplete, or a test failed")
+	dir, err := seqdserver.Cached("suite-"+j.Suite, key+j.Program.Version+sources, func(dir string) (err error) {
+		if found, err = j.start(ctx); err != nil {
+			return err
+		}
+		if j.Run != "" || slices.ContainsFunc(slices.Collect(maps.Values(found)), func(r *result) bool { return r.Status == failed }) {
+			return notReusable
+		}
+		return writeJSON(filepath.Join(dir, "results.json"), found)
+	})
+	if err == notReusable {
+		return found, nil
+	} else if err == nil {
+		err = readJSON(filepath.Join(dir, "results.json"), &found)
+	}
+	return found, err
 }

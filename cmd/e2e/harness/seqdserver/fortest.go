@@ -2,6 +2,7 @@ package seqdserver
 
 import (
 	"io"
+	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -12,7 +13,8 @@ import (
 // Main is the body of TestMain in a package that uses this harness. It starts nothing, and calls CleanUp at the end.
 func Main(m *testing.M) {
 	defer CleanUp()
-	m.Run() // When TestMain returns, the process exits with the result.
+	_ = os.Unsetenv("GOGC") // make sets it to speed up the tests, but it would turn off a server's own tuning.
+	m.Run()                 // When TestMain returns, the process exits with the result.
 }
 
 var atExit struct {
