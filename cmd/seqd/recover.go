@@ -22,7 +22,7 @@ import (
 var probeTimeout = 3 * time.Second
 
 // recoverCluster implements the command "seqd cluster recover", which creates a new cluster from one node's data.
-// Without --yes, it only shows what it would do.
+// With --dry-run, or without --yes, it only shows what it would do.
 func recoverCluster(c *config.Cluster, out io.Writer) error {
 	t, _, err := dialer(c.TLS()) // Load the key first, because the owner of the data directory may be unable to read it.
 	if err != nil {
@@ -38,6 +38,9 @@ func recoverCluster(c *config.Cluster, out io.Writer) error {
 }
 
 func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
+	if c.Recover.DryRun && node.RecoveryInterrupted(c.Recover.DataDir) {
+		return fmt.Errorf("a recovery of %s was interrupted; to complete it, run the command with --yes instead of --dry-run", c.Recover.DataDir)
+	}
 	s, err := node.OpenSurvivor(c.Recover.DataDir)
 	if err != nil {
 		return err
@@ -50,7 +53,7 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	if err := requireDown(t, s.Cluster, others, c.Recover.AssumeDown, out); err != nil {
 		return err
 	}
-	if !c.Recover.Yes {
+	if !c.Recover.Confirmed() {
 		fmt.Fprintf(out, `
 With --yes, node %s becomes the only node of a new cluster. The other nodes can never rejoin it with
 their data, and changes that did not reach this node are lost. If several nodes survived, recover
@@ -59,7 +62,11 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 
 %s
 `, self, s.Preview(c.Recover.Skip).Summary())
-		return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --data-dir %s", shellWord(s.DataDir))
+		if c.Recover.DryRun {
+			_, err := fmt.Fprintf(out, "Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --data-dir %s.\n", shellWord(s.DataDir))
+			return err
+		}
+		return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --data-dir %s, or --dry-run for a preview", shellWord(s.DataDir))
 	}
 	founded, err := s.Recover(c.Recover.Skip)
 	if err != nil {

@@ -216,14 +216,22 @@ func (s *Survivor) Recover(steps *uint64) (Founded, error) {
 // swap. A node refuses to start without that file, and thus never runs on a mix of old and new files.
 var dataFiles = []string{identityFile, logFile, snapshotsDir, joiningFile}
 
-// finishRecovery completes a recovery that was interrupted after it had moved the old identity file away.
+// RecoveryInterrupted reports whether a recovery was interrupted after it had moved the old identity file away.
+// OpenSurvivor completes such a recovery.
+func RecoveryInterrupted(path string) bool {
+	_, oldErr := os.Stat(filepath.Join(path, identityFile))
+	_, newErr := os.Stat(filepath.Join(path, recoveredDir, identityFile))
+	return oldErr != nil && newErr == nil
+}
+
+// finishRecovery completes an interrupted recovery, if there is one.
 func finishRecovery(path string) error {
-	if _, err := os.Stat(filepath.Join(path, identityFile)); err == nil {
+	if !RecoveryInterrupted(path) {
 		return nil
 	}
 	b, err := os.ReadFile(filepath.Join(path, recoveredDir, identityFile))
 	if err != nil {
-		return nil // No recovery was interrupted.
+		return err
 	}
 	var id identity
 	if err := json.Unmarshal(b, &id); err != nil {

@@ -29,7 +29,7 @@ type Bench struct {
 	Yes       bool           `group:"Measurement:" help:"Allow benchmarking servers on other machines."`
 
 	Details   bool   `group:"Output:" help:"Print all results, including latency and CPU time, before the recommendation. Presets other than \"default\" always print them."`
-	JSON      string `name:"json" placeholder:"FILE" group:"Output:" help:"Save the run as JSON, for --show and --compare."`
+	JSON      string `env:"SEQD_BENCH_JSON" name:"json" placeholder:"FILE" group:"Output:" help:"Save the run as JSON, for --show and --compare."`
 	CSV       string `name:"csv" placeholder:"FILE" group:"Output:" help:"Write every individual measurement as CSV."`
 	Benchstat string `placeholder:"FILE" group:"Output:" help:"Write every individual measurement in the Go benchmark format, for benchstat."`
 	HTML      string `name:"html" placeholder:"FILE" group:"Output:" help:"Write a self-contained HTML report with the recommendation and plots."`

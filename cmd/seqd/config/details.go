@@ -17,12 +17,12 @@ func (*Cluster) Help() string {
 
 // Help returns the detailed description of the command.
 func (*Restore) Help() string {
-	return `Stop all nodes of the old cluster first. The restore advances every sequence, because the old cluster kept returning values after the backup. Before you let clients connect, check the sequences and tables that the command lists.`
+	return `This command is one step of "Restore procedure" in docs/backup.md. Stop all nodes of the old cluster first. The restore advances every sequence by an estimate, because the old cluster kept returning values after the backup. Before you let clients connect, follow the remaining steps, which the command prints.`
 }
 
 // Help returns the detailed description of the command.
 func (*Recover) Help() string {
-	return `Stop all remaining nodes first, and make sure that the lost nodes cannot come back. The recovery advances every sequence, to skip values that the lost nodes may have returned. Changes that had not reached this node are lost.`
+	return `This command is one step of "Restore procedure" in docs/backup.md. Stop all remaining nodes first, and make sure that the lost nodes cannot come back. The recovery advances every sequence, to skip values that the lost nodes may have returned. Changes that had not reached this node are lost.`
 }
 
 // Help returns the detailed description of the command.

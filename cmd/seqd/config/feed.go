@@ -44,7 +44,7 @@ func (f *Feed) validate() error {
 type Return struct {
 	From  string   `placeholder:"DSN" help:"Connection string of the seqd server. It is required with --shard. Also pass it if you have replaced the comment on a sequence. Without this flag, the command relies on those comments to tell which sequences seqd feed manages; with it, the command asks the server."`
 	To    string   `placeholder:"DSN" help:"Connection string of the PostgreSQL database to detach from seqd feed."`
-	Only  []string `placeholder:"PATTERN" help:"Detach only the sequences that match one of these patterns. A pattern is a sequence name with an optional schema, such as \"sales.orders_id_seq\". In a pattern, * matches any text."`
+	Only  []string `env:"SEQD_RETURN_ONLY" placeholder:"PATTERN" help:"Detach only the sequences that match one of these patterns. A pattern is a sequence name with an optional schema, such as \"sales.orders_id_seq\". In a pattern, * matches any text."`
 	Scan  Bytes    `default:"64MiB" placeholder:"SIZE" help:"Size limit for tables that are scanned in full to find the largest value of a column without a suitable index (default: ${default})."`
 	Shard string   `placeholder:"K/N" help:"Keep IDs unique across N databases after they are detached from seqd feed. Give each database a different number K, from 1 to N. Each database then uses every Nth value, starting after the last value that seqd allocated. After you detach the first database with --shard, the other databases get no new blocks of values for the same sequences. Detach them too before their current blocks run out."`
 

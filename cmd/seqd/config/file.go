@@ -171,7 +171,7 @@ func (f *file) Validate(app *kong.Application) error {
 // Resolve implements kong.Resolver.
 func (f *file) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
 	node, ok := f.values[flag.Name]
-	if !ok || environmentSet(flag) {
+	if !ok || environmentSet(flag) || f.isForeign(flag) {
 		return nil, nil
 	}
 	f.used[flag.Name] = true
@@ -199,6 +199,17 @@ func (f *file) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 		return fmt.Sprint(value), err
 	}
 	return node.Value, nil
+}
+
+// isForeign reports whether the file sets the flag's key to a value that is meant for another command.
+func (f *file) isForeign(flag *kong.Flag) bool {
+	node, ok := f.values[flag.Name]
+	var list []string
+	if node.Decode(&list) != nil {
+		list = make([]string, 1)
+		ok = ok && node.Decode(&list[0]) == nil
+	}
+	return ok && len(list) > 0 && isForeign(flag, strings.Join(list, ","))
 }
 
 // flagAtFront matches the flag name at the start of an error message, after an optional command name.

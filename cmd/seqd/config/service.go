@@ -191,7 +191,7 @@ func (d serviceDefaults) forRecover(c *Cluster) error {
 			return err
 		case !administersService():
 			return fmt.Errorf("data directory %s does not exist; to recover the packaged seqd service instead, use sudo", c.Recover.DataDir)
-		case c.Recover.Yes:
+		case c.Recover.Confirmed():
 			return fmt.Errorf("data directory %s does not exist; to recover the packaged seqd service instead, pass --data-dir %s", c.Recover.DataDir, s.DataDir)
 		}
 		c.Recover.DataDir = s.DataDir

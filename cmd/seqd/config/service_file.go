@@ -54,7 +54,7 @@ func (f file) settings() map[string]string {
 	settings := map[string]string{}
 	for name := range f.values {
 		// The flag has no environment variables, because those of this process do not apply to the service.
-		value, _ := f.Resolve(nil, nil, &kong.Flag{Value: &kong.Value{Name: name}})
+		value, _ := f.Resolve(nil, nil, &kong.Flag{Value: &kong.Value{Name: name, Tag: &kong.Tag{}}})
 		switch value := value.(type) {
 		case string:
 			settings[name] = unquote(value)

@@ -246,15 +246,22 @@ func (boolMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
-	switch strings.ToLower(unquote(text)) {
-	case "on", "true", "yes", "1", "t", "y":
-		target.SetBool(true)
-	case "off", "false", "no", "0", "f", "n":
-		target.SetBool(false)
-	default:
+	value, ok := parseBool(unquote(text))
+	if !ok {
 		return fmt.Errorf("expected \"on\" or \"off\", not %q", text)
 	}
+	target.SetBool(value)
 	return nil
+}
+
+func parseBool(text string) (value, ok bool) {
+	switch strings.ToLower(text) {
+	case "on", "true", "yes", "1", "t", "y":
+		return true, true
+	case "off", "false", "no", "0", "f", "n":
+		return false, true
+	}
+	return false, false
 }
 
 // listMapper parses a YAML list or a comma-separated list.

@@ -46,7 +46,7 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 	if serving {
 		settable = append(slices.Clone(settable), "password") // PasswordVariable has no flag.
 	}
-	var list []Warning
+	list := sharedSettingWarnings(ctx, f)
 	for _, variable := range seqdVariables() {
 		name := flagName(strings.TrimPrefix(variable, "SEQD_"))
 		meant := variableOf(nearest(name, settable))

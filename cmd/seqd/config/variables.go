@@ -1,0 +1,108 @@
+package config
+
+import (
+	"cmp"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+)
+
+// A flag's variable is normally named after the flag alone, so all commands that have the flag share the variable.
+// That is correct only if the flag means the same in all of them. Otherwise the "env" struct tag gives the flag a
+// variable of its own, such as SEQD_DOCTOR_SKIP. Released scripts use the shared variable, so it remains a fallback.
+
+// foreignValues recognizes the values of a shared variable or configuration key that are meant for another command.
+// The map's key is the variable of the flag that must ignore them.
+var foreignValues = map[string]func(value string) bool{
+	// A confirmation that is meant for a benchmark or a fix must not replace a cluster.
+	"SEQD_RECOVER_YES": func(string) bool { return true },
+	"SEQD_SKIP":        areFindingKinds,
+	"SEQD_DOCTOR_SKIP": func(value string) bool { return strings.IndexAny(value, "0123456789") == 0 },
+	"SEQD_JSON":        func(value string) bool { return !isBoolean(value) },
+	"SEQD_BENCH_JSON":  isBoolean,
+}
+
+// ownVariable returns the flag's documented variable. Flag.Envs is not reliable for this, because it omits variables
+// that are ignored.
+func ownVariable(flag *kong.Flag) string { return cmp.Or(flag.Tag.Get("env"), variableOf(flag.Name)) }
+
+// isForeign reports whether the flag must ignore a value of its shared variable or configuration key.
+func isForeign(flag *kong.Flag, value string) bool {
+	foreign := foreignValues[ownVariable(flag)]
+	return foreign != nil && foreign(unquote(value))
+}
+
+func isBoolean(text string) bool {
+	_, ok := parseBool(text)
+	return ok
+}
+
+// areFindingKinds reports whether text is a value of "seqd doctor --skip".
+func areFindingKinds(text string) bool {
+	field, _ := reflect.TypeFor[Doctor]().FieldByName("Skip")
+	kinds := strings.Split(field.Tag.Get("enum"), ",")
+	return !slices.ContainsFunc(strings.Split(text, ","), func(kind string) bool { return !slices.Contains(kinds, unquote(kind)) })
+}
+
+// assignSharedVariables decides which flags read each shared variable that is set.
+func assignSharedVariables(k *kong.Kong) error {
+	return kong.Visit(k.Model.Node, func(node kong.Visitable, next kong.Next) error {
+		if flag, ok := node.(*kong.Flag); ok && flag.Name != "help" {
+			switch shared := variableOf(flag.Name); {
+			case !variableSet(shared):
+			case isForeign(flag, os.Getenv(shared)):
+				flag.Tag.Envs = slices.DeleteFunc(slices.Clone(flag.Tag.Envs), func(name string) bool { return name == shared })
+			case !slices.Contains(flag.Tag.Envs, shared):
+				flag.Tag.Envs = append(slices.Clone(flag.Tag.Envs), shared)
+			}
+		}
+		return next(nil)
+	})
+}
+
+// onCommandLine reports whether the command line itself sets the named flag.
+func onCommandLine(ctx *kong.Context, name string) bool {
+	return slices.ContainsFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag != nil && !p.Resolved && p.Flag.Name == name })
+}
+
+// overridden reports whether the command line, or a variable that is not shared, sets the flag.
+func overridden(ctx *kong.Context, flag *kong.Flag) bool {
+	return onCommandLine(ctx, flag.Name) || ownVariable(flag) != variableOf(flag.Name) && variableSet(ownVariable(flag))
+}
+
+// fallbacks returns the shared variables from which the named flags take their values.
+func fallbacks(ctx *kong.Context, names ...string) (variables []string) {
+	for _, flag := range ctx.Flags() {
+		if shared := variableOf(flag.Name); slices.Contains(names, flag.Name) && variableSet(shared) && !overridden(ctx, flag) {
+			variables = append(variables, shared)
+		}
+	}
+	return variables
+}
+
+// sharedSettingWarnings returns a warning for each shared variable or configuration key that the selected command
+// ignores, and for each shared variable that it uses only as a fallback.
+func sharedSettingWarnings(ctx *kong.Context, f *file) (list []Warning) {
+	for _, flag := range ctx.Flags() {
+		if overridden(ctx, flag) {
+			continue
+		}
+		own, shared := ownVariable(flag), variableOf(flag.Name)
+		hint := "to set it for this command, pass --" + flag.Name
+		if own != shared {
+			hint += " or set " + own
+		}
+		switch {
+		case variableSet(shared) && isForeign(flag, os.Getenv(shared)):
+			list = append(list, Warning{"ignoring an environment variable that belongs to another command", shared, hint})
+		case variableSet(shared) && own != shared:
+			list = append(list, Warning{"using an environment variable that also controls another command", shared, hint})
+		case !variableSet(shared) && f.isForeign(flag):
+			list = append(list, Warning{"ignoring a configuration key that belongs to another command", flag.Name, hint})
+		}
+	}
+	return list
+}

@@ -1,0 +1,128 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestVariablesHaveOneMeaning fails if a new flag shares its variable with another command. If the flag means the same
+// there, add it below. Otherwise give it a variable of its own with the "env" struct tag.
+func TestVariablesHaveOneMeaning(t *testing.T) {
+	const nodeCommands = "backup, cluster, health"
+	sameMeaning := map[string]string{
+		"SEQD_CLUSTER_CA": nodeCommands + ", serve", "SEQD_CLUSTER_CERT": nodeCommands + ", serve", "SEQD_CLUSTER_KEY": nodeCommands + ", serve",
+		"SEQD_NODE": nodeCommands, "SEQD_TIMEOUT": nodeCommands,
+		"SEQD_DATA_DIR": "cluster recover, restore, serve", "SEQD_NODE_ID": "restore, serve", "SEQD_NON_VOTER": "cluster join, serve",
+		"SEQD_DRY_RUN": "cluster recover, feed", "SEQD_JSON": "cluster status, doctor", "SEQD_SKIP": "cluster recover, restore",
+		"SEQD_FROM": "feed, return", "SEQD_TO": "feed, return",
+		"SEQD_PRINT_GRANTS": "doctor, feed, return, sync", "SEQD_SCAN": "doctor, feed, return, sync",
+	}
+	root, err := Describe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	users := map[string][]string{}
+	for todo := []Command{root}; len(todo) > 0; todo = append(todo[1:], todo[0].Commands...) {
+		for _, flag := range todo[0].Flags {
+			users[flag.Variable] = append(users[flag.Variable], todo[0].Name)
+		}
+	}
+	for variable, commands := range users {
+		slices.Sort(commands)
+		if got := strings.Join(commands, ", "); len(commands) > 1 && got != sameMeaning[variable] {
+			t.Errorf("%s is read by %s, want %q", variable, got, sameMeaning[variable])
+		}
+	}
+	for variable := range foreignValues {
+		if users[variable] == nil {
+			t.Errorf("foreignValues has %s, which no flag reads", variable)
+		}
+	}
+}
+
+func TestSharedSettings(t *testing.T) {
+	confirmed := func(c *CLI) any { return c.Cluster.Recover.Confirmed() }
+	doctorYes := func(c *CLI) any { return c.Doctor.Yes }
+	doctorSkip := func(c *CLI) any { return c.Doctor.Skip }
+	benchJSON := func(c *CLI) any { return c.Bench.JSON }
+	statusJSON := func(c *CLI) any { return c.Cluster.Status.JSON }
+	only := func(c *CLI) any { return [][]string{c.Sync.Only, c.Sync.SharedLimits} }
+	skip := func(c *CLI) any {
+		if c.Restore.Skip == nil {
+			return "estimate"
+		}
+		return *c.Restore.Skip
+	}
+	for _, c := range []struct {
+		setting, line string // The setting is a variable (NAME=VALUE) or a line of the configuration file.
+		get           func(*CLI) any
+		want, warning string
+	}{
+		{"", "cluster recover --yes", confirmed, "true", ""},
+		{"SEQD_RECOVER_YES=on", "cluster recover", confirmed, "true", ""},
+		{"SEQD_YES=on", "cluster recover", confirmed, "false", "ignoring"},
+		{"yes: true", "cluster recover", confirmed, "false", "ignoring"},
+		{"SEQD_YES=on", "cluster recover --yes", confirmed, "true", ""},
+		{"", "cluster recover --dry-run --yes", confirmed, "false", ""},
+		{"SEQD_RECOVER_YES=on", "cluster recover --dry-run", confirmed, "false", ""},
+		{"SEQD_DRY_RUN=on", "cluster recover --yes", confirmed, "false", ""},
+		{"dry-run: true", "cluster recover --yes", confirmed, "false", ""},
+		{"SEQD_YES=on", "bench", func(c *CLI) any { return c.Bench.Yes }, "true", ""},
+		{"SEQD_YES=on", "doctor --fix", doctorYes, "true", "using"},
+		{"SEQD_DOCTOR_YES=on", "doctor", doctorYes, "false", ""},
+		{"SEQD_SKIP=5000", "restore f", skip, "5000", ""},
+		{"SEQD_SKIP=pooled,wider", "restore f", skip, "estimate", "ignoring"},
+		{"skip: [pooled, wider]", "restore f", skip, "estimate", "ignoring"},
+		{"skip: 5000", "restore f", skip, "5000", ""},
+		{"SEQD_SKIP=5000", "doctor", doctorSkip, "[]", "ignoring"},
+		{"SEQD_SKIP=pooled,wider", "doctor", doctorSkip, "[pooled wider]", "using"},
+		{"skip: pooled", "doctor", doctorSkip, "[pooled]", ""},
+		{"SEQD_JSON=true", "bench", benchJSON, "", "ignoring"},
+		{"SEQD_JSON=run.json", "bench", benchJSON, "run.json", "using"},
+		{"SEQD_BENCH_JSON=1", "bench", benchJSON, "1", ""},
+		{"SEQD_JSON=run.json", "cluster status", statusJSON, "false", "ignoring"},
+		{"SEQD_JSON=true", "cluster status", statusJSON, "true", ""},
+		{"SEQD_ONLY=a", "sync --from a --to b", only, "[[a] [SEQD_ONLY]]", "using"},
+		{"SEQD_ONLY=a", "sync --from a --to b --only b", only, "[[b] []]", ""},
+		{"SEQD_SYNC_ONLY=a", "sync --from a --to b", only, "[[a] []]", ""},
+	} {
+		t.Run(c.setting+" "+c.line, func(t *testing.T) {
+			t.Setenv("SEQD_RECOVER_YES", "") // An empty variable counts as unset.
+			args := strings.Fields(c.line)
+			if name, value, ok := strings.Cut(c.setting, "="); ok {
+				t.Setenv(name, value)
+			} else if c.setting != "" {
+				file := filepath.Join(t.TempDir(), "seqd.yaml")
+				if err := os.WriteFile(file, []byte(c.setting), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				args = append(args, "--config", file)
+			}
+			cli, _, err := parse(t, args...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			warning := ""
+			for _, w := range cli.Warnings {
+				warning += strings.Fields(w.Message)[0]
+			}
+			if got := fmt.Sprint(c.get(cli)); got != c.want || warning != c.warning {
+				t.Errorf("got %q and the warnings %v, want %q and %q", got, cli.Warnings, c.want, c.warning)
+			}
+		})
+	}
+}
+
+// A mistyped number must not be mistaken for a setting of seqd doctor, because the restore would then skip too little.
+func TestInvalidSkipIsRejected(t *testing.T) {
+	for _, value := range []string{"5O00", "lots"} {
+		t.Setenv("SEQD_SKIP", value)
+		if _, _, err := parse(t, "restore", "f"); err == nil {
+			t.Errorf("SEQD_SKIP=%s was accepted", value)
+		}
+	}
+}
