@@ -157,6 +157,8 @@ var seqdParameters = []parameter{
 	{Name: "seqd.max_values_per_second", Default: "0", kind: integer, minText: "0", maxText: "2147483647", context: superuser,
 		Description: "Sets the maximum number of sequence values per second that a role can allocate on this node.",
 		extra:       "The limit is shared by all sessions of the role. Requests that exceed the limit are delayed. 0 disables the limit."},
+	{Name: "seqd.restored", Default: "off", kind: boolean, context: internal,
+		Description: "Shows whether this node's data directory comes from a restore or a recovery."},
 	{Name: "seqd.version", Default: "unknown", context: internal, Description: "Shows the seqd version and the commit that it was built from."},
 }
 
@@ -165,6 +167,12 @@ var seqdParameters = []parameter{
 func SetSeqdVersion(version string) {
 	p := parameters["seqd.version"]
 	p.Default, p.bootValue = version, version
+}
+
+// SetRestored turns the parameter seqd.restored on for all sessions. Call it before the first session starts.
+func SetRestored() {
+	p := parameters["seqd.restored"]
+	p.Default, p.bootValue = "on", "on"
 }
 
 // reported lists the parameters that PostgreSQL reports to clients in ParameterStatus (GUC_REPORT).

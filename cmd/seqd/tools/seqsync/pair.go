@@ -60,22 +60,30 @@ func match(source, target *database, o Options, r *Report) (pairs []*pair, err e
 		if !o.selects(s, t) {
 			continue
 		}
-		if selected++; t == nil {
+		selected++
+		switch {
+		case t == nil && target.restored && s.Note != nil:
+			r.add(Failed, s.SQL(), "the target has no sequence "+name+"; to create it again, run seqd feed --once for all databases together")
+		case t == nil:
 			r.add(Failed, s.SQL(), "the target has no sequence "+name+"; create it, or use --map or --except")
-			continue
+		case t.Values != "" && target.restored:
+			r.add(Failed, s.SQL(), unsupportedValues+t.Values+"; "+checkLabeled(t.Values))
+		case t.Values != "" || s.Values != "":
+			r.add(Failed, s.SQL(), unsupportedValues+cmp.Or(s.Values, t.Values)+"; use --except")
+		default:
+			pairs = append(pairs, &pair{source: s, target: t, margin: o.Margin, nodeCache: slices.Contains(target.nodeCached, t.OID)})
 		}
-		if values := cmp.Or(s.Values, t.Values); values != "" {
-			r.add(Failed, s.SQL(), "seqd sync does not support sequences with the label option values="+values+"; use --except")
-			continue
-		}
-		pairs = append(pairs, &pair{source: s, target: t, margin: o.Margin, nodeCache: slices.Contains(target.nodeCached, t.OID)})
 	}
+	noted := false // whether a sequence has no partner, but does not affect the exit status
 	for _, t := range target.Sequences {
 		if matched[t] || !o.selects(t, nil) {
 			continue
 		}
 		if t.Values != "" {
-			r.add(Note, t.SQL(), "seqd sync does not check sequences with the label option values="+t.Values)
+			r.describeLabeled(source, target, t)
+			continue
+		}
+		if pairs = append(pairs, &pair{target: t}); needsEvidence(source, target, t) {
 			continue
 		}
 		reason := "the source has no such sequence"
@@ -83,13 +91,15 @@ func match(source, target *database, o Options, r *Report) (pairs []*pair, err e
 			reason = "--map pairs the source's sequence of the same name with " + other
 		}
 		r.add(Note, t.SQL(), reason+", so this sequence is checked only against the target's tables")
-		pairs = append(pairs, &pair{target: t})
+		noted = true
 	}
-	if selected == 0 && len(pairs) > 0 {
+	if selected == 0 && noted {
 		return nil, fmt.Errorf("%s has none of the target's sequences; check the database name in --from", r.Source)
 	}
 	return pairs, nil
 }
+
+const unsupportedValues = "seqd sync does not support sequences with the label option values="
 
 // selects reports whether --only and --except select the pair of s and other. A pattern can match the name of either
 // sequence. other can be nil.

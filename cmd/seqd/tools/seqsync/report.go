@@ -18,7 +18,7 @@ const (
 	Moved     Kind = iota // The sequence was moved.
 	Behind                // The sequence must be moved, but was not.
 	Note                  // The user should know something that does not affect the exit status.
-	Unchecked             // A sequence or column could not be read.
+	Unchecked             // A sequence or column could not be read, or was not compared with the IDs in use.
 	Failed                // The sequence cannot be synchronized.
 )
 
@@ -118,7 +118,13 @@ func (r *Report) describe(source, target *database, pairs []*pair) {
 	}
 	for t, group := range byTarget {
 		before := len(r.lines)
-		if r.describeMove(t, group); len(r.lines) == before {
+		r.describeMove(t, group)
+		for _, p := range group {
+			if why := p.whyUnchecked(source, target); why != "" && p.failure == "" {
+				r.add(Unchecked, t.SQL(), why)
+			}
+		}
+		if len(r.lines) == before {
 			r.upToDate++
 		}
 	}

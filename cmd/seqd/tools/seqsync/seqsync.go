@@ -28,6 +28,8 @@ type Options struct {
 	Wait         time.Duration // how long to retry sequences that are locked
 	DryRun       bool          // whether to stop before the first change
 	Check        bool          // like DryRun, but the role need not be able to change the target
+	// SharedLimits names the environment variables that have set Only, Except or DryRun, but may be meant for seqd feed.
+	SharedLimits []string
 }
 
 // maxMoves is the maximum number of moves per sequence. A sequence is moved again if new rows have overtaken it.
@@ -39,6 +41,8 @@ type database struct {
 	conn     *pginspect.Conn
 	isSeqd   bool
 	readOnly bool
+	restored bool                // whether the server is a seqd node whose data comes from a restore or a recovery
+	keys     map[uint32]keyState // by the OID of the sequence; read only for the target
 	// nodeCached holds the OIDs of the sequences that have seqd's label order=node.
 	nodeCached []uint32
 }
@@ -82,8 +86,9 @@ func open(ctx context.Context, dsn string) (*database, error) {
 	db := &database{conn: conn}
 	err = conn.QueryRow(ctx, `
 SELECT EXISTS (SELECT FROM pg_settings WHERE name = 'seqd.max_staleness'), current_setting('transaction_read_only') = 'on',
+  EXISTS (SELECT FROM pg_settings WHERE name = 'seqd.restored' AND setting = 'on'),
   ARRAY(SELECT objoid::int8 FROM pg_seclabel WHERE provider = 'seqd' AND label LIKE '%order=node%')`).
-		Scan(&db.isSeqd, &db.readOnly, &db.nodeCached)
+		Scan(&db.isSeqd, &db.readOnly, &db.restored, &db.nodeCached)
 	if err == nil {
 		db.Database, err = pginspect.Read(ctx, conn)
 	}
@@ -124,6 +129,9 @@ func (db *database) matching(pattern string) []*pginspect.Sequence {
 
 // plan pairs the sequences and reads everything that determines their goals. It changes nothing.
 func plan(ctx context.Context, source, target *database, o Options, r *Report) ([]*pair, error) {
+	if err := target.prepareChecks(ctx, o); err != nil {
+		return nil, err
+	}
 	pairs, err := match(source, target, o, r)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,120 @@
+package seqsync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+// In a migration, the source has generated the IDs, so its positions show what is in use. After a restore, the target
+// itself has generated IDs that it has forgotten. The only evidence is then what the source has stored. A sequence
+// without such evidence is reported as unchecked, never as up to date.
+
+// prepareChecks reads what whyUnchecked needs to know about the target db. It returns an error if a run on a restored
+// target could succeed without checking the sequences that the user means.
+func (db *database) prepareChecks(ctx context.Context, o Options) error {
+	switch {
+	case !db.isSeqd:
+		return nil
+	case db.restored && len(db.Sequences) == 0:
+		return fmt.Errorf("%s has no sequences; check the database name in --to", pginspect.Where(db.conn))
+	case db.restored && len(o.SharedLimits) > 0:
+		return fmt.Errorf("%s may be meant for seqd feed, and could leave sequences of the restored target unchecked; unset the variable, or pass the flag", o.SharedLimits[0])
+	}
+	return db.wrap(db.readKeys(ctx))
+}
+
+// readKeys sets db.keys. db must be a seqd server.
+func (db *database) readKeys(ctx context.Context) error {
+	db.keys = map[uint32]keyState{}
+	rows, err := db.conn.Query(ctx, "SELECT sequence::oid, suspended FROM seqd.stat_keys()")
+	if err == nil {
+		var oid uint32
+		var suspended bool
+		_, err = pgx.ForEachRow(rows, []any{&oid, &suspended}, func() error {
+			if db.keys[oid] = hasKeys; suspended {
+				db.keys[oid] = keysSuspended
+			}
+			return nil
+		})
+	}
+	// A release without keys reports 3F000 (invalid_schema_name) or 42883 (undefined_function).
+	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) && (pg.Code == "3F000" || pg.Code == "42883") {
+		return nil
+	}
+	return err
+}
+
+// keyState describes the counters per key of a sequence in seqd. The zero value means that there are none.
+type keyState int
+
+const (
+	hasKeys keyState = iota + 1
+	keysSuspended
+)
+
+// needsEvidence reports whether the target may have generated IDs with t, a sequence that the source does not have.
+// Only the restored node knows of a restore. On other nodes, the result is therefore true for any sequence that seems
+// to supply IDs to PostgreSQL.
+func needsEvidence(source, target *database, t *pginspect.Sequence) bool {
+	return target.restored || target.isSeqd && !source.isSeqd && !hasIDColumn(t)
+}
+
+func hasIDColumn(s *pginspect.Sequence) bool {
+	return slices.ContainsFunc(s.Columns, (*pginspect.Column).HoldsValues)
+}
+
+// whyUnchecked returns why the pair's target is not known to be safe even if it has reached its goal, and what to do.
+// It returns "" if the target is safe.
+func (p *pair) whyUnchecked(source, target *database) string {
+	s, t := p.source, p.target
+	switch keys := target.keys[t.OID]; {
+	case keys == keysSuspended:
+		return "the sequence is suspended, and seqd sync does not check counters per key. Load its keys if it has any, resume it, and run the command again"
+	case keys == hasKeys && target.restored:
+		return "seqd sync does not check counters per key. Insert the last value of each key into sequence_keys, and then use --except"
+	case s == nil && needsEvidence(source, target, t):
+		return fmt.Sprintf("no sequence of the source is paired with it, so it was compared with no ID of the source. To check it, run "+
+			"CREATE SEQUENCE NAME OWNED BY TABLE.COLUMN on the source, and pass --map NAME=%s. If the source does not store its IDs, %s", t.SQL(), advanceManually)
+	case s == nil || !target.restored:
+		return ""
+	case source.restored:
+		return "the source was restored too, so it may lack the same IDs; pass the database that stores the IDs as --from"
+	case s.Note != nil, source.isSeqd: // The source's block or position is the evidence.
+		return ""
+	case p.cycles():
+		return "the sequence has CYCLE, so the IDs in tables do not show its position. Set it with setval, and then use --except"
+	case !hasIDColumn(s):
+		return fmt.Sprintf("no column of the source is known to hold its IDs. To check it, run "+
+			"ALTER SEQUENCE %s OWNED BY TABLE.COLUMN on the source. If the source does not store its IDs, %s", s.SQL(), advanceManually)
+	case hasExplicitLimit(s) && pointOf(s, s.Limit(nil)) < next(t):
+		return fmt.Sprintf("IDs beyond %d were not read, because the source's sequence ends there. Extend that sequence's range, or %s", s.Limit(nil), advanceManually)
+	}
+	return ""
+}
+
+const advanceManually = "pass the last ID in use to seqd.advance, and then use --except"
+
+// describeLabeled adds the line for a sequence that exists only on the target and has the label option "values".
+func (r *Report) describeLabeled(source, target *database, t *pginspect.Sequence) {
+	text := "seqd sync does not check sequences with the label option values=" + t.Values
+	if needsEvidence(source, target, t) {
+		r.add(Unchecked, t.SQL(), text+"; "+checkLabeled(t.Values))
+	} else {
+		r.add(Note, t.SQL(), text)
+	}
+}
+
+// checkLabeled tells the user how to check a sequence with the given label option "values".
+func checkLabeled(values string) string {
+	if values == "shuffled" {
+		return "call nextval until last_value is past the seqd.position_of of every ID in use, and then use --except"
+	}
+	return advanceManually
+}
