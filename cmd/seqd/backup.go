@@ -205,24 +205,6 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 	})
 }
 
-// printFounded reports what a restore or a recovery did, and what the operator must check.
-func printFounded(out io.Writer, f node.Founded) error {
-	text := fmt.Sprintf("%s now holds node %s, the only member of the new cluster %s\n%s\n", f.DataDir, f.Node, f.Cluster, f.Summary())
-	if path, err := f.WriteChecklist(); err != nil { // Only warn, because the new data directory is usable without the checklist.
-		text += fmt.Sprintf("WARNING: could not write the checklist: %v\n", err)
-	} else {
-		text += fmt.Sprintf("The full checklist of sequences and tables is in %s.\n", path)
-	}
-	start := "seqd --data-dir " + shellWord(f.DataDir) + " (and its usual options)"
-	if config.ServiceUserFor(f.DataDir) != "" {
-		start = "sudo systemctl start seqd"
-	}
-	_, err := fmt.Fprintf(out, `%sMake sure that no node of the old cluster is running. Do not let clients connect until you have checked the items above.
-Start the new node with: %s. To add nodes, start them with --join and empty data directories.
-`, text, start)
-	return err
-}
-
 // shellWord quotes a path, if necessary, so that it can be pasted into a shell.
 func shellWord(path string) string {
 	plain := func(r rune) bool {

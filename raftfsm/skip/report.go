@@ -21,13 +21,12 @@ type Report struct {
 	Sequences   int
 	Least, Most uint64 // smallest and largest number of values skipped in any sequence
 
-	timed    int  // number of sequences that were advanced to the clock; Least and Most exclude them
-	shuffled bool // whether the operator must check a shuffled sequence
-	offline  longestOffline
-	plan     Plan
-	before   *engine.Store
-	rates    map[engine.SequenceID]engine.SequenceRate
-	lists    [noConcern + 1]list
+	timed   int // number of sequences that were advanced to the clock; Least and Most exclude them
+	offline longestOffline
+	plan    Plan
+	before  *engine.Store
+	rates   map[engine.SequenceID]engine.SequenceRate
+	lists   [noConcern + 1]list
 }
 
 // list counts the sequences that the operator must check for one particular reason. It also keeps a few of them for
@@ -60,7 +59,6 @@ func (r *Report) add(c choice) {
 		}
 		r.Least, r.Most = min(r.Least, c.steps), max(r.Most, c.steps)
 	}
-	r.shuffled = r.shuffled || c.concern != noConcern && c.seq.Values() == engine.ShuffledValues
 	l := &r.lists[c.concern]
 	l.count++
 	i := len(l.top)
@@ -98,25 +96,15 @@ func (r *Report) String() string {
 			lines = append(lines, Name(db, t.Schema, t.Name))
 		}
 	}
-	printList(b, "CHECK MANUALLY: these tables may be out of date. If an application uses a row in one of them as a counter, increase the counter with UPDATE to avoid duplicates", tables, lines)
+	printList(b, "CHECK MANUALLY: these tables may be out of date. A counter in one of their rows would return duplicates", tables, lines)
 	r.offline.print(b)
 	if r.hasWorkerIDs() {
 		b.WriteString("\nCHECK MANUALLY: this node's data may lack the most recent worker ID leases, so the node could lease worker IDs that are still in use.\n" +
 			"Stop all processes that hold a worker ID before you start this node.\n")
 	}
-	b.WriteString("\nAll changes made after this node's data was written are lost, including setval calls and new sequences.\nCompare each sequence marked CHECK MANUALLY with the last value that your applications have stored,\nand correct the sequence with seqd.advance.\n")
-	if r.shuffled {
-		b.WriteString(shuffledInstructions)
-	}
+	b.WriteString("\nAll changes made after this node's data was written are lost, including setval calls and new sequences.\n")
 	return b.String()
 }
-
-const shuffledInstructions = `
-A shuffled sequence rejects seqd.advance and setval, and its last_value is a position in the shuffled order.
-Convert the values that your applications have stored to positions with seqd.position_of('NAME', value). If any of
-these positions is above last_value, choose a number P above all of them and run:
-  ALTER SEQUENCE NAME RESTART WITH P;
-`
 
 func (r *Report) printSummary(b *strings.Builder) {
 	written := r.plan.Written.Format(time.RFC3339)

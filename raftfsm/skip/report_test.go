@@ -21,7 +21,7 @@ func TestReportOmitsTablesOfKeys(t *testing.T) {
 	}
 }
 
-func TestReportExplainsShuffledSequences(t *testing.T) {
+func TestReportMarksShuffledSequences(t *testing.T) {
 	p := ascending
 	p.Max = 999_999_999
 	s := newStore(t, p, 5, []string{"s"})
@@ -36,7 +36,7 @@ func TestReportExplainsShuffledSequences(t *testing.T) {
 		t.Fatal(r.Err)
 	}
 	text := Plan{Now: now}.Apply(s, 1<<22).String()
-	if strings.Count(text, "(shuffled)") != 1 || !strings.Contains(text, "RESTART WITH") || strings.Contains(text, "with setval") {
+	if strings.Count(text, "(shuffled)") != 1 {
 		t.Errorf("unexpected report:\n%s", text)
 	}
 }

@@ -1,0 +1,272 @@
+package seqsync
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/seqd/tools/proc"
+)
+
+const idsSchema = `
+CREATE EXTENSION seqd_keys;
+CREATE SEQUENCE orders_id_seq; CREATE SEQUENCE moved_id_seq; CREATE SEQUENCE imported_id_seq; CREATE SEQUENCE invoices;
+CREATE SEQUENCE scans_id_seq; SECURITY LABEL FOR seqd ON SEQUENCE scans_id_seq IS 'order=node offline=10s';
+CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';
+CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE tickets IS 'values=shuffled';
+CREATE TABLE counters (name text PRIMARY KEY, last bigint); INSERT INTO counters VALUES ('receipts', 0);
+CREATE TABLE snowflake_time (number bigint PRIMARY KEY, reserved bigint NOT NULL)`
+
+// shopSchema has a unique constraint for every kind of ID, so that PostgreSQL rejects any repetition.
+const shopSchema = `
+CREATE TABLE orders (id bigserial PRIMARY KEY); CREATE TABLE moved (id bigserial PRIMARY KEY); CREATE TABLE imported (id bigserial PRIMARY KEY);
+CREATE TABLE scans (id bigserial PRIMARY KEY); CREATE TABLE refunds (id bigserial PRIMARY KEY);
+CREATE TABLE events (id bigint PRIMARY KEY); CREATE TABLE tickets (id bigint PRIMARY KEY); CREATE TABLE receipts (number bigint PRIMARY KEY);
+CREATE TABLE documents (id text PRIMARY KEY, number_key text, number bigint, UNIQUE (number_key, number));
+CREATE TABLE reserved_seconds (second bigint PRIMARY KEY)`
+
+const lostChanges = `
+ALTER SEQUENCE moved_id_seq RESTART 50000000; SELECT setval('imported_id_seq', 70000000); CREATE SEQUENCE refunds_id_seq;`
+
+// store runs a query in seqd, and inserts its results into a table of the application.
+func store(ids, shop *database, table, query string) {
+	ids.t.Helper()
+	rows, _ := ids.conn.Query(ids.t.Context(), query)
+	values, err := pgx.CollectRows(rows, pgx.RowTo[int64])
+	if err == nil {
+		_, err = shop.conn.Exec(ids.t.Context(), "INSERT INTO "+table+" SELECT unnest($1::bigint[])", values)
+	}
+	if err != nil || len(values) == 0 {
+		ids.t.Errorf("%s: %d IDs: %v", table, len(values), err)
+	}
+}
+
+// useIDs allocates IDs of every kind, and stores them. The argument n is the number of IDs per sequence.
+func useIDs(ids, shop *database, n int, round string, sequences ...string) {
+	ids.t.Helper()
+	for _, name := range append(sequences, "orders_id_seq", "moved_id_seq", "imported_id_seq", "scans_id_seq", "events", "tickets") {
+		store(ids, shop, strings.TrimSuffix(name, "_id_seq"), fmt.Sprintf("SELECT nextval('%s') FROM generate_series(1, %d)", name, n))
+	}
+	store(ids, shop, "receipts", "UPDATE counters SET last = last + 1 RETURNING last")
+	store(ids, shop, "reserved_seconds", `
+INSERT INTO snowflake_time AS t VALUES (7, 1000) ON CONFLICT (number) DO UPDATE SET reserved = t.reserved + 1000 RETURNING reserved / 1000`)
+	for _, key := range []string{"before", "lost", "after"} {
+		if key == "before" || round != "before" {
+			id := key + round
+			shop.exec(fmt.Sprintf("INSERT INTO documents VALUES ('%s', '%s', %d)", id, key, ids.number("SELECT nextval('invoices', $1, $2)", key, id)))
+		}
+	}
+}
+
+// on returns the database of the given name on a seqd server.
+func on(t *testing.T, s *seqdserver.Server, name string) *database {
+	db := &database{t: t, port: s.Port(), name: name}
+	db.conn = pgserver.Connect(t, db.dsn())
+	return db
+}
+
+// shell runs commands of the manual in dir, and returns their output. All of them must succeed.
+func shell(t *testing.T, dir string, commands []string) string {
+	t.Helper()
+	bin, err := filepath.Abs(seqdserver.BinaryForTest(t))
+	must.OK(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
+	defer cancel()
+	script := `seqd() { "$BIN" "$@"; }; psql() { "$PSQL" -X "$@"; }` + "\n" + strings.Join(commands, "\n")
+	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
+	cmd.Dir, cmd.Env = dir, append(proc.Environment(), "BIN="+bin, "PSQL="+pgserver.Program(t, "psql"))
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s\n%v\n%s", script, err, out)
+	}
+	return string(out)
+}
+
+// TestRestoreProcedure follows docs/backup.md. After the data was saved, the old server executed DDL and setval, and
+// returned more IDs than seqd estimates.
+func TestRestoreProcedure(t *testing.T) {
+	t.Parallel()
+	for command, other := range map[string]string{"seqd restore": "seqd cluster recover", "seqd cluster recover": "seqd restore"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			const parcels = "CREATE TABLE parcels (id bigserial PRIMARY KEY)"
+			shop, eu, us, asia := inPostgres(t, shopSchema), inPostgres(t, parcels), inPostgres(t, parcels), inPostgres(t, parcels)
+			dir, clusterPort := t.TempDir(), seqdserver.AddrForTest(t)
+			data := filepath.Join(dir, "data")
+			old := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--database", "ids", "--cluster-listen", clusterPort}})
+			ids := on(t, old, "ids")
+			ids.exec(idsSchema)
+			useIDs(ids, shop, 10, "before")
+			seqd(t, 0, "feed", "--once", "--from", ids.dsn(), "--to", eu.dsn(), "--block", "100")
+			if command == "seqd restore" {
+				backup := manual.Blocks(manual.Section(t, "docs/backup.md", "Backup and restore"))[0].Commands[0]
+				shell(t, dir, []string{strings.NewReplacer("/backups/", "", "$(date +%F)", "2026-11-26").Replace(backup) + " --node " + clusterPort})
+			} else { // A copy of the data directory stands for a node that lags behind.
+				must.OK(t, old.Stop())
+				must.OK(t, os.CopyFS(data, os.DirFS(filepath.Join(dir, "old"))))
+				must.OK(t, old.Restart())
+				ids = on(t, old, "ids")
+			}
+			ids.exec(lostChanges + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
+			useIDs(ids, shop, 6000, "lost", "refunds_id_seq")
+			seqd(t, 0, "feed", "--once", "--from", ids.dsn(), "--to", eu.dsn(), "--to", us.dsn(), "--block", "100000000")
+			must.OK(t, old.Kill9())
+
+			must.OK(t, os.WriteFile(filepath.Join(dir, "lost-changes.sql"), []byte(lostChanges), 0o600))
+			followProcedure(t, dir, other, "/backups/", "", "/srv/seqd", data, "host=a dbname=shop", shop.dsn(), "host=b dbname=eu", eu.dsn(), "host=c dbname=us", us.dsn())
+
+			ids = on(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: data}), "ids")
+			if got, want := ids.number("SELECT nextval('invoices', 'lost', 'lostlost')"), shop.number("SELECT number FROM documents WHERE id = 'lostlost'"); got != want {
+				t.Errorf("a retried request received %d, want %d", got, want)
+			}
+			lastEvent := shop.number("SELECT max(id) FROM events")
+			useIDs(ids, shop, 500, "after", "refunds_id_seq")
+			if n := shop.number("SELECT count(*) FROM events WHERE id > $1", lastEvent); n != 500 {
+				t.Errorf("only %d of 500 time-ordered IDs follow the old ones", n)
+			}
+			seqd(t, 0, "feed", "--once", "--from", ids.dsn(), "--to", asia.dsn())
+			if next, end := asia.number("SELECT nextval('parcels_id_seq')"), us.number("SELECT max_value FROM pg_sequences"); next <= end {
+				t.Errorf("a new database got the ID %d, but IDs up to %d were assigned", next, end)
+			}
+		})
+	}
+}
+
+// followProcedure runs the commands of the restore procedure, except for the block that starts with omit. The remaining
+// arguments are pairs of old and new text.
+func followProcedure(t *testing.T, dir, omit string, replace ...string) {
+	t.Helper()
+	addr := seqdserver.AddrForTest(t)
+	replace = append(replace, "127.0.0.1:6433", addr, "port=6433", "port="+strings.TrimPrefix(addr, "127.0.0.1:"))
+	here := strings.NewReplacer(replace...)
+	page := here.Replace(manual.Section(t, "docs/backup.md", "Restore procedure"))
+	var commands []string
+	var server *seqdserver.Server
+	for _, block := range manual.Blocks(page) {
+		switch first := strings.TrimSpace(block.Commands[0]); {
+		case strings.HasPrefix(first, omit):
+		case strings.HasPrefix(first, "seqd --"):
+			out := here.Replace(shell(t, dir, commands))
+			wantLine(t, out, first)
+			wantSameSteps(t, page, out)
+			words := strings.Fields(first)
+			server, commands = seqdserver.ForTest(t, seqdserver.Options{DataDir: words[2], Listen: words[4], Args: words[5:]}), nil
+		default:
+			commands = append(commands, block.Commands...)
+		}
+	}
+	shell(t, dir, commands)
+	must.OK(t, server.Stop())
+}
+
+// wantSameSteps checks that a restore or a recovery prints the steps of the page that follow its own.
+func wantSameSteps(t *testing.T, page, out string) {
+	t.Helper()
+	step := regexp.MustCompile(`(?m)^ *\d\. [^.]*\.`)
+	titles := func(text string) []string {
+		return step.FindAllString(strings.NewReplacer("**", "", "\n  ", "\n").Replace(text), -1)
+	}
+	if got, want := titles(out), titles(page)[2:]; !slices.Equal(got, want) {
+		t.Errorf("the command prints the steps %q, but the page has %q", got, want)
+	}
+}
+
+// restoredSeqd returns a database of a restored seqd server, whose backup was taken after setup.
+func restoredSeqd(t *testing.T, setup string) *database {
+	dir, clusterPort := t.TempDir(), seqdserver.AddrForTest(t)
+	old := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", clusterPort}})
+	name := newDatabase(t, old.Port(), setup).name
+	seqd(t, 0, "backup", filepath.Join(dir, "backup"), "--node", clusterPort)
+	must.OK(t, old.Kill9())
+	seqd(t, 0, "restore", filepath.Join(dir, "backup"), "--data-dir", filepath.Join(dir, "new"), "--skip", "100")
+	return on(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "new")}), name)
+}
+
+func TestUncheckedAfterRestore(t *testing.T) {
+	t.Parallel()
+	shop := inPostgres(t, `
+CREATE TABLE fine (id bigserial PRIMARY KEY); CREATE TABLE keyed (id bigserial PRIMARY KEY);
+CREATE TABLE orders (id bigint PRIMARY KEY); INSERT INTO orders VALUES (5000);
+CREATE SEQUENCE stale; SELECT nextval('stale'); CREATE TABLE old (id bigint PRIMARY KEY); INSERT INTO old VALUES (6000);
+CREATE TABLE bounded (id bigint GENERATED BY DEFAULT AS IDENTITY (MAXVALUE 50) PRIMARY KEY);
+CREATE TABLE ring (id bigint GENERATED BY DEFAULT AS IDENTITY (CYCLE) PRIMARY KEY)`)
+	ids := restoredSeqd(t, `
+CREATE EXTENSION seqd_keys; CREATE SEQUENCE fine_id_seq; CREATE SEQUENCE keyed_id_seq; INSERT INTO sequence_keys VALUES ('keyed_id_seq', 'k', 1);
+CREATE SEQUENCE orders; CREATE SEQUENCE stale; CREATE SEQUENCE bounded_id_seq; CREATE SEQUENCE ring_id_seq CYCLE; CREATE TABLE own (id serial);
+CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';
+CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE tickets IS 'values=shuffled'`)
+	wantLine(t, runSync(shop, ids, 2, "--only", "fine_id_seq"), "unchecked", "public.fine_id_seq", "suspended")
+	ids.exec("SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys() WHERE suspended")
+
+	out := runSync(shop, ids, 2)
+	for name, advice := range map[string]string{
+		"orders": "--map NAME=public.orders", "own_id_seq": "--map", "stale": "ALTER SEQUENCE public.stale OWNED BY", "bounded_id_seq": "beyond 50",
+		"ring_id_seq": "CYCLE", "keyed_id_seq": "sequence_keys", "events": "seqd.advance", "tickets": "seqd.position_of",
+	} {
+		wantLine(t, out, "unchecked public."+name+":", advice, "--except")
+	}
+	wantLine(t, out, "1 up to date, 8 unchecked")
+	wantLine(t, runSync(shop, ids, 2, "--only", "orders"), "unchecked public.orders")
+	wantLine(t, runSync(ids, ids, 2, "--only", "fine_id_seq"), "unchecked", "restored too")
+	wantLine(t, runSync(inPostgres(t, "SELECT"), &database{port: ids.port, name: "postgres"}, 2), "has no sequences")
+
+	cmd := seqdserver.Cmd(t.Context(), "sync", "--from", shop.dsn(), "--to", ids.dsn())
+	cmd.Env = append(cmd.Env, "SEQD_ONLY=fine_id_seq")
+	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "SEQD_ONLY may be meant for seqd feed") {
+		t.Errorf("with a variable of seqd feed: %v\n%s", err, out)
+	}
+
+	shop.exec("CREATE SEQUENCE named OWNED BY orders.id; ALTER SEQUENCE stale OWNED BY old.id")
+	runSync(shop, ids, 0, "--map", "named=public.orders", "--except", "own_id_seq,bounded_id_seq,ring_id_seq,keyed_id_seq,events,tickets")
+	ids.wantNext(map[string]int64{"orders": 5001, "stale": 6001})
+
+	// A node that has joined the restored one does not know of the restore.
+	wantLine(t, runSync(shop, inSeqd(t, "CREATE SEQUENCE orders"), 2, "--only", "orders"), "unchecked public.orders")
+}
+
+func TestRecoverDryRun(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "data")
+	must.OK(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: dir}).Stop())
+	files := func() map[string]string {
+		contents := map[string]string{}
+		must.OK(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+			if err == nil && !d.IsDir() && d.Name() != "lock" {
+				var content []byte
+				content, err = os.ReadFile(path)
+				contents[path] = string(content)
+			}
+			return err
+		}))
+		return contents
+	}
+	wantNoChange := func(exit int, text string, flags ...string) {
+		t.Helper()
+		before := files()
+		wantLine(t, seqd(t, exit, append([]string{"cluster", "recover", "--data-dir", dir}, flags...)...), text)
+		if !maps.Equal(before, files()) {
+			t.Errorf("recover %v changed the data directory", flags)
+		}
+	}
+	wantNoChange(0, "Nothing was changed", "--dry-run", "--yes")
+	wantNoChange(1, "nothing was changed; pass --yes")
+
+	// An interrupted recovery leaves the identity file in a subdirectory.
+	must.OK(t, os.Mkdir(filepath.Join(dir, "recovered"), 0o700))
+	must.OK(t, os.Rename(filepath.Join(dir, "identity.json"), filepath.Join(dir, "recovered", "identity.json")))
+	wantNoChange(1, "was interrupted", "--dry-run")
+}
