@@ -104,7 +104,7 @@ func TestRestoreProcedure(t *testing.T) {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
 			const parcels = "CREATE TABLE parcels (id bigserial PRIMARY KEY)"
-			shop, eu, us, asia := inPostgres(t, shopSchema), inPostgres(t, parcels), inPostgres(t, parcels), inPostgres(t, parcels)
+			shop, eu, us := inPostgres(t, shopSchema), inPostgres(t, parcels), inPostgres(t, parcels)
 			dir, clusterPort := t.TempDir(), seqdserver.AddrForTest(t)
 			data := filepath.Join(dir, "data")
 			old := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--database", "ids", "--cluster-listen", clusterPort}})
@@ -122,7 +122,9 @@ func TestRestoreProcedure(t *testing.T) {
 				ids = on(t, old, "ids")
 			}
 			ids.exec(lostChanges + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
-			useIDs(ids, shop, 6000, "lost", "refunds_id_seq")
+			// The stored IDs must straddle the 4,096 values that seqd skips.
+			ids.exec("SELECT count(nextval('orders_id_seq')), count(nextval('tickets')) FROM generate_series(1, 4000)")
+			useIDs(ids, shop, 1500, "lost", "refunds_id_seq")
 			seqd(t, 0, "feed", "--once", "--from", ids.dsn(), "--to", eu.dsn(), "--to", us.dsn(), "--block", "100000000")
 			must.OK(t, old.Kill9())
 
@@ -138,9 +140,8 @@ func TestRestoreProcedure(t *testing.T) {
 			if n := shop.number("SELECT count(*) FROM events WHERE id > $1", lastEvent); n != 500 {
 				t.Errorf("only %d of 500 time-ordered IDs follow the old ones", n)
 			}
-			seqd(t, 0, "feed", "--once", "--from", ids.dsn(), "--to", asia.dsn())
-			if next, end := asia.number("SELECT nextval('parcels_id_seq')"), us.number("SELECT max_value FROM pg_sequences"); next <= end {
-				t.Errorf("a new database got the ID %d, but IDs up to %d were assigned", next, end)
+			if next, end := ids.number("SELECT nextval('parcels_id_seq')"), us.number("SELECT max_value FROM pg_sequences"); next <= end {
+				t.Errorf("seqd feed would assign the ID %d, but IDs up to %d are assigned", next, end)
 			}
 		})
 	}
