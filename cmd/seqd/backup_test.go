@@ -30,7 +30,7 @@ func TestCommandToCopy(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, command, _ := strings.Cut(out.String(), "--data-dir ")
-		command, _, _ = strings.Cut(command, " (and")
+		command, _, _ = strings.Cut(command, " --listen")
 		got, err := exec.Command("sh", "-c", "printf %s "+command).Output()
 		if err != nil || string(got) != dir {
 			t.Errorf("%s: the shell printed %q for the command %s, error %v", dir, got, command, err)
