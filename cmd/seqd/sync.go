@@ -33,7 +33,7 @@ func syncSequences(c *config.Sync, out io.Writer) (exit int, err error) {
 	ctx, stop := untilSignal()
 	defer stop()
 	r, err := seqsync.Run(ctx, seqsync.Options{
-		From: c.From, To: c.To, Only: c.Only, Except: c.Except, Map: c.Map, SharedLimits: c.SharedLimits,
+		From: c.From, To: c.To, Only: c.Only, Except: c.Except, Map: c.Map,
 		Margin: c.Margin, MaxGap: c.MaxGap, Scan: int64(c.Scan), Wait: c.Wait, DryRun: c.DryRun, Check: c.Check,
 	})
 	if r == nil {

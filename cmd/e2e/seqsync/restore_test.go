@@ -225,12 +225,6 @@ CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE ti
 	wantLine(t, runSync(ids, ids, 2, "--only", "fine_id_seq"), "unchecked", "restored too")
 	wantLine(t, runSync(inPostgres(t, "SELECT"), &database{port: ids.port, name: "postgres"}, 2), "has no sequences")
 
-	cmd := seqdserver.Cmd(t.Context(), "sync", "--from", shop.dsn(), "--to", ids.dsn())
-	cmd.Env = append(cmd.Env, "SEQD_ONLY=fine_id_seq")
-	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "SEQD_ONLY may be meant for seqd feed") {
-		t.Errorf("with a variable of seqd feed: %v\n%s", err, out)
-	}
-
 	shop.exec("CREATE SEQUENCE named OWNED BY orders.id; ALTER SEQUENCE stale OWNED BY old.id")
 	runSync(shop, ids, 0, "--map", "named=public.orders", "--except", "own_id_seq,bounded_id_seq,ring_id_seq,keyed_id_seq,events,tickets")
 	ids.wantNext(map[string]int64{"orders": 5001, "stale": 6001})

@@ -76,7 +76,7 @@ type Recover struct {
 	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Data directory of the surviving node, which must be stopped (default: ${default})."`
 	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it. By default, seqd uses each sequence's allocation rate and the age of the data to estimate how far to advance it."`
 	DryRun  bool    `help:"Show what a recovery would do, and change nothing. This flag overrides --yes."`
-	Yes     bool    `env:"SEQD_RECOVER_YES" help:"Perform the recovery. With neither this flag nor --dry-run, the command changes nothing and fails. The configuration file cannot set this flag."`
+	Yes     bool    `env:"SEQD_RECOVER_YES" help:"Perform the recovery. With neither this flag nor --dry-run, the command changes nothing and fails."`
 
 	AssumeDown []string `placeholder:"NODE" help:"Treat this member as down although its address accepts connections. Use this flag only if a proxy or another program now listens on the address. If the member is still running, the old cluster and the recovered cluster will return duplicate values."`
 }

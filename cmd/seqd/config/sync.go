@@ -25,9 +25,6 @@ type Sync struct {
 	Wait   time.Duration `default:"10s" placeholder:"TIME" help:"How long to keep trying if an open transaction has locked a sequence in the target database (default: ${default})."`
 
 	PrintGrants string `name:"print-grants" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in the --from and --to databases, and exit. A superuser must run the SQL. With --check, the SQL grants only the privileges to read."`
-
-	// SharedLimits lists the variables that limit what the command does, but may be meant for seqd feed.
-	SharedLimits []string `kong:"-"`
 }
 
 // Help returns the detailed description of the command.

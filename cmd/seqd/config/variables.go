@@ -17,8 +17,6 @@ import (
 // foreignValues recognizes the values of a shared variable or configuration key that are meant for another command.
 // The map's key is the variable of the flag that must ignore them.
 var foreignValues = map[string]func(value string) bool{
-	// A confirmation that is meant for a benchmark or a fix must not replace a cluster.
-	"SEQD_RECOVER_YES": func(string) bool { return true },
 	"SEQD_SKIP":        areFindingKinds,
 	"SEQD_DOCTOR_SKIP": func(value string) bool { return strings.IndexAny(value, "0123456789") == 0 },
 	"SEQD_JSON":        func(value string) bool { return !isBoolean(value) },
@@ -71,16 +69,6 @@ func onCommandLine(ctx *kong.Context, name string) bool {
 // overridden reports whether the command line, or a variable that is not shared, sets the flag.
 func overridden(ctx *kong.Context, flag *kong.Flag) bool {
 	return onCommandLine(ctx, flag.Name) || ownVariable(flag) != variableOf(flag.Name) && variableSet(ownVariable(flag))
-}
-
-// fallbacks returns the shared variables from which the named flags take their values.
-func fallbacks(ctx *kong.Context, names ...string) (variables []string) {
-	for _, flag := range ctx.Flags() {
-		if shared := variableOf(flag.Name); slices.Contains(names, flag.Name) && variableSet(shared) && !overridden(ctx, flag) {
-			variables = append(variables, shared)
-		}
-	}
-	return variables
 }
 
 // sharedSettingWarnings returns a warning for each shared variable or configuration key that the selected command

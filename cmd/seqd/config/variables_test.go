@@ -50,7 +50,7 @@ func TestSharedSettings(t *testing.T) {
 	doctorSkip := func(c *CLI) any { return c.Doctor.Skip }
 	benchJSON := func(c *CLI) any { return c.Bench.JSON }
 	statusJSON := func(c *CLI) any { return c.Cluster.Status.JSON }
-	only := func(c *CLI) any { return [][]string{c.Sync.Only, c.Sync.SharedLimits} }
+	only := func(c *CLI) any { return c.Sync.Only }
 	skip := func(c *CLI) any {
 		if c.Restore.Skip == nil {
 			return "estimate"
@@ -64,8 +64,10 @@ func TestSharedSettings(t *testing.T) {
 	}{
 		{"", "cluster recover --yes", confirmed, "true", ""},
 		{"SEQD_RECOVER_YES=on", "cluster recover", confirmed, "true", ""},
-		{"SEQD_YES=on", "cluster recover", confirmed, "false", "ignoring"},
-		{"yes: true", "cluster recover", confirmed, "false", "ignoring"},
+		{"SEQD_YES=on", "cluster recover", confirmed, "true", "using"},
+		{"SEQD_YES=on", "cluster recover --dry-run", confirmed, "false", "using"},
+		{"yes: true", "cluster recover", confirmed, "true", ""},
+		{"yes: true", "cluster recover --dry-run", confirmed, "false", ""},
 		{"SEQD_YES=on", "cluster recover --yes", confirmed, "true", ""},
 		{"", "cluster recover --dry-run --yes", confirmed, "false", ""},
 		{"SEQD_RECOVER_YES=on", "cluster recover --dry-run", confirmed, "false", ""},
@@ -86,9 +88,9 @@ func TestSharedSettings(t *testing.T) {
 		{"SEQD_BENCH_JSON=1", "bench", benchJSON, "1", ""},
 		{"SEQD_JSON=run.json", "cluster status", statusJSON, "false", "ignoring"},
 		{"SEQD_JSON=true", "cluster status", statusJSON, "true", ""},
-		{"SEQD_ONLY=a", "sync --from a --to b", only, "[[a] [SEQD_ONLY]]", "using"},
-		{"SEQD_ONLY=a", "sync --from a --to b --only b", only, "[[b] []]", ""},
-		{"SEQD_SYNC_ONLY=a", "sync --from a --to b", only, "[[a] []]", ""},
+		{"SEQD_ONLY=a", "sync --from a --to b", only, "[a]", "using"},
+		{"SEQD_ONLY=a", "sync --from a --to b --only b", only, "[b]", ""},
+		{"SEQD_SYNC_ONLY=a", "sync --from a --to b", only, "[a]", ""},
 	} {
 		t.Run(c.setting+" "+c.line, func(t *testing.T) {
 			t.Setenv("SEQD_RECOVER_YES", "") // An empty variable counts as unset.

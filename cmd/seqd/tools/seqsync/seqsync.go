@@ -28,8 +28,6 @@ type Options struct {
 	Wait         time.Duration // how long to retry sequences that are locked
 	DryRun       bool          // whether to stop before the first change
 	Check        bool          // like DryRun, but the role need not be able to change the target
-	// SharedLimits names the environment variables that have set Only, Except or DryRun, but may be meant for seqd feed.
-	SharedLimits []string
 }
 
 // maxMoves is the maximum number of moves per sequence. A sequence is moved again if new rows have overtaken it.
@@ -129,7 +127,7 @@ func (db *database) matching(pattern string) []*pginspect.Sequence {
 
 // plan pairs the sequences and reads everything that determines their goals. It changes nothing.
 func plan(ctx context.Context, source, target *database, o Options, r *Report) ([]*pair, error) {
-	if err := target.prepareChecks(ctx, o); err != nil {
+	if err := target.prepareChecks(ctx); err != nil {
 		return nil, err
 	}
 	pairs, err := match(source, target, o, r)

@@ -18,14 +18,12 @@ import (
 
 // prepareChecks reads what whyUnchecked needs to know about the target db. It returns an error if a run on a restored
 // target could succeed without checking the sequences that the user means.
-func (db *database) prepareChecks(ctx context.Context, o Options) error {
+func (db *database) prepareChecks(ctx context.Context) error {
 	switch {
 	case !db.isSeqd:
 		return nil
 	case db.restored && len(db.Sequences) == 0:
 		return fmt.Errorf("%s has no sequences; check the database name in --to", pginspect.Where(db.conn))
-	case db.restored && len(o.SharedLimits) > 0:
-		return fmt.Errorf("%s may be meant for seqd feed, and could leave sequences of the restored target unchecked; unset the variable, or pass the flag", o.SharedLimits[0])
 	}
 	return db.wrap(db.readKeys(ctx))
 }
