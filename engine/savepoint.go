@@ -8,8 +8,9 @@ import "seqd/engine/bigslice"
 type Savepoint struct {
 	base   *Catalog
 	view   *Catalog
-	writes int // length of Tx.writes
-	undone int // length of undo.steps
+	writes int    // length of Tx.writes
+	undone int    // length of undo.steps
+	epoch  uint64 // value of Tx.epochCounter
 	rows   dense[*txRows]
 	keys   txKeys
 	usage  RowUsage
@@ -37,6 +38,7 @@ func (t *Tx) Savepoint() *Savepoint {
 	t.undo.on, t.openKeys, t.keys.resumed = true, nil, denseFork(t.keys.resumed)
 	return &Savepoint{
 		base: t.base, view: t.view, writes: len(t.writes), undone: len(t.undo.steps), rows: t.savedRows(), keys: t.keys, usage: t.usage,
+		epoch: *t.epochCounter(),
 	}
 }
 

@@ -57,6 +57,10 @@ type PrivatePosition struct {
 	// taken holds the values that the transaction has allocated. It is filled only if the allocation audit is
 	// enabled for the sequence (see AllocationRecord).
 	taken []sequence.Block
+	// Before is the committed position at the time when the transaction first altered the sequence.
+	Before sequence.State
+	// shared marks a placeholder from SetOptions. It only makes the commit start a new epoch; Private ignores it.
+	shared bool
 }
 
 // maxTaken is the maximum number of blocks that a PrivatePosition records.
@@ -165,7 +169,7 @@ func (t *Tx) pending() []Write {
 
 // Private returns the private position of a sequence, if it has one. The caller may modify it in place.
 func (t *Tx) Private(oid OID) (*PrivatePosition, bool) {
-	if p, ok := t.private[oid]; ok {
+	if p, ok := t.private[oid]; ok && !p.shared {
 		return p, true
 	}
 	return t.temp.Position(oid)
@@ -252,9 +256,9 @@ func (t *Tx) AlterSequence(seq *Sequence, d Definition, at Position) error {
 	if err := t.put(put); err != nil {
 		return err
 	}
-	p := &PrivatePosition{State: d.State, move: MoveNone, from: at.State}
-	if before, own := t.private[seq.OID]; own {
-		p.move, p.from, p.taken = before.move, before.from, slices.Clone(before.taken)
+	p := &PrivatePosition{State: d.State, move: MoveNone, from: at.State, Before: at.State}
+	if before, own := t.private[seq.OID]; own && !before.shared {
+		p.move, p.from, p.Before, p.taken = before.move, before.from, before.Before, slices.Clone(before.taken)
 	}
 	if d.Restarted {
 		p.move, p.from = MoveTo, d.State
@@ -338,13 +342,18 @@ func (t *Tx) Get(k Key) Object {
 
 // rewrite makes p the position that this transaction sees for a sequence, and gives p a new epoch.
 func (t *Tx) rewrite(oid OID, p *PrivatePosition) {
-	epoch := &t.epoch
-	if t.temp != nil {
-		epoch = &t.temp.epoch // this counter outlives the transaction, so the session never reuses an epoch
-	}
+	epoch := t.epochCounter()
 	*epoch++
 	p.Epoch = privateEpoch | *epoch
 	t.setPrivate(oid, p)
+}
+
+// epochCounter returns the counter that generates PrivatePosition.Epoch.
+func (t *Tx) epochCounter() *uint64 {
+	if t.temp != nil {
+		return &t.temp.epoch // this counter outlives the transaction, so the session never reuses an epoch
+	}
+	return &t.epoch
 }
 
 // put applies writes to the transaction's view of the catalog and adds them to the pending writes. Each write must

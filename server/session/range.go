@@ -59,6 +59,9 @@ func (s *state) rangeShared(m *sequenceEntry, n int64) (sequence.Block, error) {
 	if err := s.requireCurrent(); err != nil {
 		return sequence.Block{}, err
 	}
+	if err := s.applyPendingOptions(m); err != nil {
+		return sequence.Block{}, err
+	}
 	rate := s.cachedSettings().valuesPerSecond
 	if rate != 0 {
 		if err := s.chargeQuota(uint64(n), rate); err != nil {

@@ -26,7 +26,11 @@ func (s *state) lockSequence(name parser.RangeVar, seq *engine.Sequence, mode en
 	if now, ok := s.db().SequenceByOID(seq.OID); ok {
 		// A transaction that conflicts with a newer catalog keeps its old one. Its commit will fail, but until then
 		// it must not allocate values with an outdated permutation.
-		if committed, ok := s.committedSequence(seq.OID); ok && shuffleKeyOf(committed) != shuffleKeyOf(now) {
+		seen := now
+		if tx := s.tx.overlay; tx != nil && tx.OptionsPending(seq.OID) {
+			seen, _ = tx.BaseSequence(seq.OID)
+		}
+		if committed, ok := s.committedSequence(seq.OID); ok && shuffleKeyOf(committed) != shuffleKeyOf(seen) {
 			return nil, pos, sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent update")
 		}
 		return now, pos, nil

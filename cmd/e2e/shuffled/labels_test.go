@@ -172,7 +172,7 @@ func TestPrivateSequences(t *testing.T) {
 		SELECT setval('tmp', 100000000) => 55000
 		BEGIN; SAVEPOINT a
 		LABEL s 'values=shuffled secret=$SECRET'
-		SELECT nextval('s') => 397184439
+		SELECT nextval('s') => 55000
 		ROLLBACK TO a; SELECT nextval('s'); ROLLBACK => 100000000
 		BEGIN; ALTER SEQUENCE s RESTART
 		LABEL s 'values=shuffled secret=$SECRET'
@@ -202,7 +202,7 @@ func TestAuditUsesValues(t *testing.T) {
 		SELECT outcome FROM seqd.who('s', 100000001) => not a value of the sequence`)
 }
 
-// TestHintsKeepOtherOptions runs the SECURITY LABEL statements that hints suggest.
+// TestHintsKeepOtherOptions runs the statements that hints suggest.
 func TestHintsKeepOtherOptions(t *testing.T) {
 	db := newDatabase(t, "")
 	for _, c := range []struct{ label, call, want string }{

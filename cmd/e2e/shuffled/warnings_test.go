@@ -30,16 +30,22 @@ func (db *database) warnings(script string) (messages []string) {
 
 func TestLabelWarnings(t *testing.T) {
 	const (
-		shuffle = "\nLABEL t_id_seq 'values=shuffled'"
-		serial  = "CREATE TABLE t (id serial); INSERT INTO t SELECT FROM generate_series(1, 50);"
-		foreign = "CREATE SEQUENCE s AS int; CREATE TABLE t (a int, id int DEFAULT nextval('s')); ALTER TABLE t DROP a;"
-		inRange = `column "id" of table "t" already contains values in the range`
+		shuffle   = "\nLABEL t_id_seq 'values=shuffled'"
+		serial    = "CREATE TABLE t (id serial); INSERT INTO t SELECT FROM generate_series(1, 50);"
+		foreign   = "CREATE SEQUENCE s AS int; CREATE TABLE t (a int, id int DEFAULT nextval('s')); ALTER TABLE t DROP a;"
+		inRange   = `column "id" of table "t" already contains values in the range`
+		restarted = "can repeat values that it returned before it was restarted"
 		// The position encodes 2^41 - 1 milliseconds after the epoch.
 		last = "CREATE SEQUENCE s; SELECT setval('s', 9223372036854775807)\n"
 	)
 	db := newDatabase(t, "CREATE ROLE labeler")
 	for _, c := range []struct{ script, want string }{
 		{"CREATE SEQUENCE s START 5000\nLABEL s 'values=shuffled'", "can return values below 5000"},
+		{"CREATE SEQUENCE s; SELECT nextval('s')\nBEGIN; ALTER SEQUENCE s RESTART\nLABEL s 'values=shuffled'\nCOMMIT", restarted},
+		{"CREATE SEQUENCE s\nSELECT nextval('s')\nALTER SEQUENCE s RESTART\nLABEL s 'values=shuffled'", restarted},
+		{"CREATE SEQUENCE s; SELECT nextval('s')\nBEGIN; ALTER SEQUENCE s MINVALUE 2 START 2 RESTART\nLABEL s 'values=shuffled'\nCOMMIT", ""},
+		{"CREATE SEQUENCE s WITH (values = shuffled)\nALTER SEQUENCE s RESTART", ""},
+		{"CREATE SEQUENCE s WITH (order = node, audit = blocks)\nLABEL s 'order=strict audit=blocks'\nALTER SEQUENCE s RESET (audit)", ""},
 		{serial + "ALTER SEQUENCE t_id_seq MAXVALUE 1000000 RESTART" + shuffle, inRange},
 		{"BEGIN;" + serial + "ALTER SEQUENCE t_id_seq MINVALUE 50 START 50 RESTART" + shuffle + "\nCOMMIT", inRange},
 		{serial + "ALTER SEQUENCE t_id_seq MINVALUE 51 START 51 RESTART" + shuffle, ""},
@@ -52,7 +58,7 @@ func TestLabelWarnings(t *testing.T) {
 		{last + "LABEL s 'values=time'\nLABEL s 'values=time audit=blocks'", "encodes 2094-09-07 15:47:35 UTC"},
 		{"CREATE SEQUENCE s\nLABEL s 'values=time epoch=1288834974657'\nSELECT nextval('s')\nLABEL s 'values=time epoch=2025-01-01'", "ahead of the clock"},
 		{"CREATE SEQUENCE s\nLABEL s 'values=time'\nSELECT nextval('s')\nLABEL s 'values=time shift=20'", "ahead of the clock"},
-		{"CREATE SEQUENCE s START 1000000\nLABEL s 'values=time'\nSELECT nextval('s')\nLABEL s NULL\nLABEL s 'values=time'", ""},
+		{"CREATE SEQUENCE s START 1000000\nLABEL s 'values=time'\nSELECT nextval('s')\nLABEL s NULL\nLABEL s 'values=time'", "were removed"},
 	} {
 		got := db.warnings(c.script)
 		if len(got) != min(len(c.want), 1) || !strings.Contains(strings.Join(got, ""), c.want) {

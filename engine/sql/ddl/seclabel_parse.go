@@ -9,19 +9,25 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sequence/timeorder"
+	"seqd/engine/sql/parser"
 	"seqd/protocol/sqlstate"
 )
 
-// sequenceLabel is the parsed text of a security label. Options that the label does not specify are zero.
+// sequenceLabel is the set of options that a statement requests. Method resolve completes it.
 type sequenceLabel struct {
 	order     engine.Order
 	audited   bool
 	options   engine.LabelOptions
-	specified map[string]bool // the names of the options that the label specifies
+	specified map[string]bool // the names of the options to which the statement gives a value
+	reset     map[string]bool // the names of the options in RESET (…)
 }
 
+// names reports whether the statement mentions an option.
+func (l sequenceLabel) names(option string) bool { return l.specified[option] || l.reset[option] }
+
 // labelOptions maps the name of each label option to the function that parses its value. Such a function returns
-// false if the value is invalid. The hint describes the valid values.
+// false if the value is invalid. The hint describes the valid values. RESET passes the empty value, for which the
+// function must store zero.
 var labelOptions = map[string]struct {
 	parse func(l *sequenceLabel, value string) bool
 	hint  string
@@ -33,7 +39,45 @@ var labelOptions = map[string]struct {
 	"shift":   {parseShift, "Specify a number of bits from 8 to 32."},
 	"secret":  {parseSecret, "Specify 32 hexadecimal digits, or omit the option to let seqd generate a secret."},
 	"retain":  {parseRetain, "Specify a whole number of minutes, hours or days, as in retain=90min, retain=12h or retain=30d, or use retain=forever."},
-	"offline": {parseOffline, "Specify a whole number of seconds, minutes or hours from 2s to 1h, as in offline=30s or offline=5min. To disable the option, omit it from the label."},
+	"offline": {parseOffline, "Specify a whole number of seconds, minutes or hours from 2s to 1h, as in offline=30s or offline=5min. To disable the option, use ALTER SEQUENCE ... RESET (offline)."},
+}
+
+const optionsHint = "The options are order, offline, audit, values, epoch, shift, secret and retain."
+
+// parseParameters applies the list of WITH, SET or RESET to l.
+func (l *sequenceLabel) parseParameters(list []parser.SeqParameter) error {
+	l.specified, l.reset = map[string]bool{}, map[string]bool{}
+	for _, p := range list {
+		option, known := labelOptions[p.Name]
+		switch {
+		case !known:
+			return sqlstate.Errorf(sqlstate.InvalidParameterValue, "unrecognized parameter \"%s\"", maskSecrets(p.Name)).WithHint(optionsHint)
+		case l.names(p.Name):
+			return sqlstate.Errorf(sqlstate.InvalidParameterValue, "parameter \"%s\" specified more than once", p.Name)
+		case p.Reset:
+			option.parse(l, "")
+			l.reset[p.Name] = true
+		default:
+			if err := l.set(p.Name, p.Value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// set gives a value to a known option.
+func (l *sequenceLabel) set(name, value string) *sqlstate.Error {
+	l.specified[name] = true
+	switch option := labelOptions[name]; {
+	case name == "secret" && value == engine.HiddenSecret:
+		return sqlstate.New(sqlstate.InvalidParameterValue, "label option \"secret\" is hidden").
+			WithDetail("The label contains a placeholder instead of the secret, because it was read or dumped by a role that does not have permission to see the secret.").
+			WithHint("Dump the sequence as its owner, a superuser or a member of pg_read_all_data.")
+	case !option.parse(l, value):
+		return errOptionValue(name, value).WithHint("%s", option.hint)
+	}
+	return nil
 }
 
 // spacedEquals matches an equals sign together with the white space around it.
@@ -53,14 +97,13 @@ func parseLabel(text *string) (sequenceLabel, error) {
 			return l, errInvalidLabel(*text).WithDetail("Option \"%s\" does not exist.", maskSecrets(name))
 		case l.specified[name]:
 			return l, errInvalidLabel(*text).WithDetail("Option \"%s\" is specified more than once.", name)
-		case !option.parse(&l, value):
-			return l, errLabelValue(*text, name, value).WithHint("%s", option.hint)
-		case name == "secret" && value == engine.HiddenSecret:
-			return l, sqlstate.New(sqlstate.InvalidParameterValue, "label option \"secret\" is hidden").
-				WithDetail("The label contains a placeholder instead of the secret, because it was read or dumped by a role that does not have permission to see the secret.").
-				WithHint("Dump the sequence as its owner, a superuser or a member of pg_read_all_data.")
 		}
-		l.specified[name] = true
+		if err := l.set(name, value); err != nil {
+			if name == "order" || name == "audit" { // Earlier releases report these options with 42602 (invalid_name).
+				err = errInvalidLabel(*text).WithDetail("Option \"%s\" has an invalid value.", name).WithHint("%s", option.hint)
+			}
+			return l, err
+		}
 	}
 	if len(l.specified) == 0 {
 		return l, errInvalidLabel(*text).WithDetail("The label is empty. To remove a label, use IS NULL.")
@@ -106,7 +149,7 @@ func parseShift(l *sequenceLabel, value string) bool {
 func parseSecret(l *sequenceLabel, value string) bool {
 	secret, err := hex.DecodeString(value)
 	copy(l.options.Secret[:], secret)
-	return err == nil && len(secret) == len(l.options.Secret) || value == engine.HiddenSecret
+	return err == nil && len(secret) == len(l.options.Secret)
 }
 
 // durationUnits maps the units of the options "retain" and "offline" to seconds.
@@ -137,8 +180,8 @@ func parseRetain(l *sequenceLabel, value string) bool {
 	}
 	n, unit := parseDuration(value)
 	minutes := n * (unit / 60) // The unit "s" is invalid here.
-	if minutes != uint64(engine.DefaultRetain) {
-		l.options.Retain = uint32(minutes)
+	if l.options.Retain = uint32(minutes); l.options.Retain == engine.DefaultRetain {
+		l.options.Retain = 0
 	}
 	return minutes > 0 && minutes < uint64(engine.RetainForever)
 }
@@ -161,15 +204,12 @@ func maskSecrets(text string) string {
 
 func errInvalidLabel(text string) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.InvalidName, "\"%s\" is not a valid security label", maskSecrets(text)).
-		WithHint("A label is a list of name=value pairs, separated by spaces. The options are order, offline, audit, values, epoch, shift, secret and retain.")
+		WithHint("A label is a list of name=value pairs, separated by spaces. " + optionsHint)
 }
 
-// errLabelValue reports that an option has an invalid value.
-func errLabelValue(text, name, value string) *sqlstate.Error {
-	switch name {
-	case "order", "audit": // Earlier releases report these options with 42602 (invalid_name).
-		return errInvalidLabel(text).WithDetail("Option \"%s\" has an invalid value.", name)
-	case "secret":
+// errOptionValue reports that an option has an invalid value.
+func errOptionValue(name, value string) *sqlstate.Error {
+	if name == "secret" {
 		return sqlstate.New(sqlstate.InvalidParameterValue, "invalid value for label option \"secret\"")
 	}
 	value = strings.TrimPrefix(maskSecrets(name+"="+value), name+"=")

@@ -15,13 +15,14 @@ import (
 )
 
 // redefine replaces the definition of a locked sequence and starts a new epoch, which invalidates all cached values.
-// Every statement that changes the options or the label of a sequence calls it. The position pos is the one that
-// LockSequence returned.
+// A rollback also undoes the allocations that follow, as for PostgreSQL's ALTER SEQUENCE. The position pos is the one
+// that LockSequence returned.
 func (s *executor) redefine(old *engine.Sequence, next engine.Sequence, d engine.Definition, pos engine.Position) error {
 	next.Params = d.Params
 	if err := s.checkLabeled(old, &next, d); err != nil {
 		return err
 	}
+	s.warnShuffledRestart(old, d, pos.State)
 	s.DiscardCachedValues(old.OID)
 	return s.Changes().AlterSequence(&next, d, pos)
 }
@@ -58,16 +59,15 @@ func (s *executor) checkOffline(seq *engine.Sequence, order engine.Order, o engi
 	case seq.Persistence == engine.Temporary:
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue, "label option \"offline\" cannot be used with temporary sequence \"%s\"", seq.Name).
 			WithDetail("The option relies on values that each node caches in advance. A temporary sequence belongs to one session and has no such cache.").
-			WithHint("Remove the option \"offline\" from the label, or use a permanent sequence.")
+			WithHint("Omit the option \"offline\", or use a permanent sequence.")
 	case o.Values == engine.TimeValues:
 		return sqlstate.New(sqlstate.InvalidParameterValue, "label option \"offline\" cannot be used with values=time").
 			WithDetail("The option makes each node cache values in advance, and a cached value would encode an outdated time.").
-			WithHint("Remove the option \"offline\" from the label. To generate time-ordered IDs without a leader, lease a worker ID and generate them in the application.")
+			WithHint("Omit or RESET the option \"offline\". To generate time-ordered IDs without a leader, lease a worker ID and generate them in the application.")
 	case order != engine.OrderNode:
 		return sqlstate.New(sqlstate.InvalidParameterValue, "label option \"offline\" requires order=node").
-			WithDetail("With order=strict (the default), values cannot be allocated without a leader. "+
-				"SECURITY LABEL replaces all options, so the new label must include order=node even if the old one did.").
-			WithHint("Use the label 'order=node offline=%s', or remove the option \"offline\".", engine.FormatOffline(o.Offline))
+			WithDetail("With order=strict (the default), values cannot be allocated without a leader.").
+			WithHint("Specify both options, as in SET (order = node, offline = '%s'), or remove both with RESET (order, offline).", engine.FormatOffline(o.Offline))
 	}
 	return s.Evaluator().RequireFormat(offlineFormat)
 }
@@ -80,7 +80,7 @@ func (s *executor) checkTimeOrdered(old, next *engine.Sequence) error {
 	if next.Order == engine.OrderNode {
 		return sqlstate.New(sqlstate.InvalidParameterValue, "label option order=node cannot be used with values=time").
 			WithDetail("The option makes each node cache values in advance, and a cached value would encode an outdated time.").
-			WithHint("Remove order=node from the label.")
+			WithHint("Omit or RESET the option \"order\".")
 	}
 	layout, _ := next.TimeOrder()
 	if s.RestoringDump() || sameValues(old, next) && next.Params.Max >= old.Params.Max {
@@ -119,6 +119,36 @@ func (s *executor) checkShuffled(old, next *engine.Sequence, d engine.Definition
 			WithHint("If any values in that range are already in use, recreate the sequence with a MINVALUE above them."))
 	}
 	return nil
+}
+
+// excludeNodeCaches prepares an offline sequence that nobody has called for values=shuffled, and returns its new
+// position. The nodes have cached its first values. The statistics cannot prove that none of them was returned, so the
+// function raises MINVALUE above them.
+func (s *executor) excludeNodeCaches(old, next *engine.Sequence, at sequence.State) (sequence.State, error) {
+	if old.Offline() == 0 || !at.IsCalled || at.LastValue == next.Params.Max {
+		return at, nil
+	}
+	if used, err := s.hasReturnedValues(old); used || err != nil {
+		return at, err
+	}
+	first := sequence.State{LastValue: at.LastValue + 1}
+	next.Params.Min, next.Params.Start = first.LastValue, max(next.Params.Start, first.LastValue)
+	if err := s.checkLabeled(old, next, engine.Definition{Params: next.Params, State: first}); err != nil {
+		return at, err
+	}
+	if _, err := s.Evaluator().SetVal(old.OID, first.LastValue, false); err != nil {
+		return at, err
+	}
+	s.Notice(sqlstate.Warningf(sqlstate.Warning, "MINVALUE of sequence \"%s\" was raised to %d", old.Name, first.LastValue).
+		WithDetail("The nodes have already cached the lower values, because the sequence has the option \"offline\".").
+		WithHint("To use the whole range, create the sequence with both options."))
+	return first, nil
+}
+
+// hasReturnedValues reports whether the usage statistics show that a sequence has returned a value.
+func (s *executor) hasReturnedValues(seq *engine.Sequence) (bool, error) {
+	uses, err := s.Evaluator().SequenceUses()
+	return slices.ContainsFunc(uses, func(u engine.SequenceUse) bool { return u.ID.Sequence == seq.OID && u.Values > 0 }), err
 }
 
 func errShuffleFixed(old, next *engine.Sequence) error {

@@ -2,11 +2,14 @@ package ddl
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"seqd/engine"
+	"seqd/engine/sequence"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/query"
+	"seqd/engine/sql/syscat"
 	"seqd/protocol/sqlstate"
 )
 
@@ -20,10 +23,75 @@ func (s *executor) warnAboutLabel(old, next *engine.Sequence, lastValue int64) e
 	case next.Values() == engine.TimeValues:
 		s.warnAheadOfClock(next, lastValue)
 	case next.Values() == engine.ShuffledValues:
+		if err := s.warnUsedBeforeRestart(next); err != nil {
+			return err
+		}
 		return s.warnRowsInRange(next)
 	}
 	return nil
 }
+
+// warnDroppedOptions warns about the options that a statement removes without naming them.
+func (s *executor) warnDroppedOptions(old, next *engine.Sequence, label sequenceLabel) {
+	kept := " " + syscat.SequenceLabel(next, label.audited, false)
+	var dropped, restore []string
+	for word := range strings.FieldsSeq(syscat.SequenceLabel(old, s.Database().Audited(old.OID), false)) {
+		name, value, _ := strings.Cut(word, "=")
+		if !strings.Contains(kept, " "+name+"=") && !label.names(name) {
+			dropped = append(dropped, word)
+		} else if name != "values" || old.Values() == next.Values() { // "epoch" and "shift" require values=time.
+			continue
+		}
+		restore = append(restore, name+" = '"+value+"'")
+	}
+	if len(dropped) > 0 {
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "options of sequence \"%s\" were removed: %s", old.Name, strings.Join(dropped, " ")).
+			WithHint("To restore them, run: ALTER SEQUENCE %s SET (%s)", s.DisplayName(old), strings.Join(restore, ", ")))
+	}
+}
+
+// warnShuffledRestart warns if RESTART WITH sets the position of a shuffled sequence, because the argument is easily
+// mistaken for an ID. The sequence was at the position "from".
+func (s *executor) warnShuffledRestart(old *engine.Sequence, d engine.Definition, from sequence.State) {
+	to, p := d.State.LastValue, d.Params
+	if old.Values() != engine.ShuffledValues || !d.Restarted || to == p.Min || to == old.Params.Start || s.RestoringDump() {
+		return
+	}
+	w := sqlstate.Warningf(sqlstate.Warning, "RESTART sets the position of shuffled sequence \"%s\", not its next value", old.Name).
+		WithDetail("Position %d leaves %d of %d values. A position is unrelated to the IDs that the sequence has returned, such as max(id).",
+			to, uint64(p.Max)-uint64(to)+1, uint64(p.Max)-uint64(p.Min)+1)
+	if sameRange(old.Params, p) && from.LastValue < p.Max {
+		if from.IsCalled {
+			from.LastValue++
+		}
+		w = w.WithHint("To undo the change before the next call of nextval, run: ALTER SEQUENCE %s RESTART WITH %d", s.DisplayName(old), from.LastValue)
+	}
+	s.Notice(w)
+}
+
+// warnUsedBeforeRestart warns if a newly shuffled sequence was used and then restarted, unless this transaction has
+// moved it to a range above the used values.
+func (s *executor) warnUsedBeforeRestart(seq *engine.Sequence) (err error) {
+	committed, ok := s.Changes().BaseSequence(seq.OID)
+	if !ok {
+		return nil
+	}
+	var overlaps bool
+	if p, own := s.Changes().Private(seq.OID); own && p.Before.IsCalled {
+		overlaps = seq.Params.Min <= p.Before.LastValue || committed.Params.Increment < 0 && seq.Params.Min <= committed.Params.Max
+	} else if seq.Persistence != engine.Temporary {
+		overlaps, err = s.hasReturnedValues(seq)
+	}
+	if overlaps {
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "shuffled sequence \"%s\" can repeat values that it returned before it was restarted", seq.Name).
+			WithDetail("The sequence can return any value from %d to %d.", seq.Params.Min, seq.Params.Max).
+			WithHint("Unless MINVALUE is above all existing IDs, " + newRangeHint))
+	}
+	return err
+}
+
+const newRangeHint = "roll back, or give the sequence a new range with ALTER SEQUENCE ... MINVALUE n MAXVALUE m START n RESTART, " +
+	"where n is above the current MAXVALUE and all existing IDs."
 
 // warnAheadOfClock warns if the position of a time-ordered sequence encodes a future time.
 func (s *executor) warnAheadOfClock(seq *engine.Sequence, lastValue int64) {
@@ -32,7 +100,7 @@ func (s *executor) warnAheadOfClock(seq *engine.Sequence, lastValue int64) {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "time-ordered sequence \"%s\" is ahead of the clock: its position encodes %s UTC",
 			seq.Name, time.UnixMilli(at).UTC().Format(time.DateTime)).
 			WithDetail("The sequence never moves backward. Until the clock catches up, its values are unique but do not encode the time of their allocation.").
-			WithHint("Run SECURITY LABEL again with an earlier \"epoch\" or a larger \"shift\". If another generator created the existing IDs, use the same epoch and shift as that generator."))
+			WithHint("Set an earlier \"epoch\" or a larger \"shift\" with ALTER SEQUENCE ... SET. If another generator created the existing IDs, use the same epoch and shift as that generator."))
 	}
 }
 
@@ -61,8 +129,7 @@ func (s *executor) warnRowsInRange(seq *engine.Sequence) error {
 			if found {
 				s.Notice(sqlstate.Warningf(sqlstate.Warning, "column \"%s\" of table \"%s\" already contains values in the range of shuffled sequence \"%s\"", c.Name, t.Name, seq.Name).
 					WithDetail("The sequence can return any value from %d to %d, so inserts can fail with duplicate keys.", seq.Params.Min, seq.Params.Max).
-					WithHint("Roll back, or give the sequence a new range with ALTER SEQUENCE ... MINVALUE n MAXVALUE m START n RESTART, " +
-						"where n is above the current MAXVALUE and all existing IDs."))
+					WithHint("To prevent that, " + newRangeHint))
 				return nil
 			}
 		}

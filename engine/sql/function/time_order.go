@@ -8,7 +8,6 @@ import (
 	"seqd/engine/sequence/timeorder"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/syscat"
 	"seqd/protocol/sqlstate"
 )
 
@@ -73,6 +72,6 @@ func layoutOf(s Session, oid engine.OID) (timeorder.Layout, error) {
 	if seq.Values() == engine.ShuffledValues {
 		return layout, err.WithHint("The values of a shuffled sequence do not encode a time.")
 	}
-	return layout, err.WithHint("To make future values encode their time, run: %s",
-		labelStatement(seq, syscat.SequenceLabel(seq, db.Audited(oid), false)+" values=time"))
+	return layout, err.WithHint("If the sequence was time-ordered before, set values=time together with its former \"epoch\" and \"shift\". "+
+		"Otherwise, to make future values encode their time, run: %s", setStatement(db, seq, "values = time"))
 }

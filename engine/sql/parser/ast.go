@@ -124,18 +124,20 @@ type CreateSequenceStmt struct {
 	IfNotExists bool
 	Name        RangeVar
 	Options     []SeqOption
+	Parameters  []SeqParameter // WITH (…)
 }
 
-// AlterSequenceStmt is ALTER SEQUENCE with an option list.
+// AlterSequenceStmt is ALTER SEQUENCE with either an option list, or SET (…) and RESET (…).
 type AlterSequenceStmt struct {
-	IfExists bool
-	Name     RangeVar
-	Options  []SeqOption
+	IfExists   bool
+	Name       RangeVar
+	Options    []SeqOption
+	Parameters []SeqParameter
 }
 
 // OnlyOwnedBy reports whether the statement has no option other than OWNED BY.
 func (a *AlterSequenceStmt) OnlyOwnedBy() bool {
-	return !slices.ContainsFunc(a.Options, func(o SeqOption) bool { return o.Kind != SeqOwnedBy })
+	return a.Parameters == nil && !slices.ContainsFunc(a.Options, func(o SeqOption) bool { return o.Kind != SeqOwnedBy })
 }
 
 // RenameStmt is ALTER object RENAME TO.

@@ -12,37 +12,47 @@ const hidden = "'***'"
 
 // HidePasswords redacts the literals that follow the word PASSWORD in a query message, so that the message can be
 // shown to other users. Any text after that word that cannot be tokenized is removed entirely, and so is a
-// function body that sets a password. In a message that contains SECURITY LABEL, it also redacts the literals that may
-// contain the secret of a shuffled sequence.
+// function body that sets a password. In a message that may set the secret of a shuffled sequence, it also redacts the
+// tokens that may contain that secret.
 //
 // Whether a backslash escapes a following quote depends on the sender's settings. If that affects the result, all
-// text after the first PASSWORD or SECURITY is removed.
+// text after the first of the secretWords is removed.
 func HidePasswords(src string) string { return HidePasswordsMetered(nil, src) }
 
 // HidePasswordsMetered is HidePasswords for a message that may be large.
 func HidePasswordsMetered(m *meter.Meter, src string) string {
-	labels := indexFold(m, src, "security") >= 0 && indexFold(m, src, "label") >= 0
-	if !labels && indexFold(m, src, "password") < 0 {
+	has := func(word string) bool { return indexFold(m, src, word) >= 0 }
+	labels := has("security") && has("label") || has("sequence") && (has("secret") || has("shuffled"))
+	if !labels && !has("password") {
 		return src
 	}
 	shown := hidePasswords(m, src, Strings{}, labels)
 	if strings.Contains(src, `\'`) && hidePasswords(m, src, Strings{Escapes: true}, labels) != shown {
-		return m.Join(src[:len(beforeSecrets(m, src))+len("password")], " ", hidden) // Both words have the same length.
+		_, end := firstSecretWord(m, src)
+		return m.Join(src[:end], " ", hidden)
 	}
 	return shown
 }
 
-// BeforeSecrets returns the text before the first occurrence of the word PASSWORD or SECURITY. The result is safe to
-// show even if src is only the beginning of a query message.
-func BeforeSecrets(src string) string { return beforeSecrets(nil, src) }
+// secretWords are the words that precede a password or a secret.
+var secretWords = []string{"password", "security", "shuffled", "secret"}
 
-func beforeSecrets(m *meter.Meter, src string) string {
-	for _, word := range []string{"password", "security"} {
-		if at := indexFold(m, src, word); at >= 0 {
-			src = src[:at]
+// BeforeSecrets returns the text before the first of the secretWords. The result is safe to show even if src is only
+// the beginning of a query message.
+func BeforeSecrets(src string) string {
+	start, _ := firstSecretWord(nil, src)
+	return src[:start]
+}
+
+// firstSecretWord returns the offsets of the first of the secretWords. Both are len(src) if there is none.
+func firstSecretWord(m *meter.Meter, src string) (start, end int) {
+	start, end = len(src), len(src)
+	for _, word := range secretWords {
+		if at := indexFold(m, src[:start], word); at >= 0 {
+			start, end = at, at+len(word)
 		}
 	}
-	return src
+	return start, end
 }
 
 // labelSecret matches the option "secret" of a security label. It also matches long hexadecimal numbers, in case the
@@ -53,6 +63,14 @@ var labelSecret = regexp.MustCompile(`(?i)secret\s*=|[0-9a-f]{16}`)
 // Longer tokens are always redacted.
 const maxLabel = 64 << 10
 
+// mayHoldSecret reports whether a token may contain a secret. A number that fits a bigint is too short for one.
+func mayHoldSecret(t token) bool {
+	if t.kind == tokFloat && len(t.text) <= len("9223372036854775807") {
+		return false
+	}
+	return len(t.text) > maxLabel || labelSecret.MatchString(t.text)
+}
+
 func hidePasswords(m *meter.Meter, src string, literals Strings, labels bool) string {
 	l, err := newLexer(m, src)
 	if err != nil {
@@ -60,8 +78,9 @@ func hidePasswords(m *meter.Meter, src string, literals Strings, labels bool) st
 	}
 	l.strings = literals
 	var b []byte
-	kept := 0 // src[:kept] has been handled in b.
-	after := false
+	kept := 0                 // src[:kept] has been handled in b.
+	after := false            // The previous token is PASSWORD.
+	secret, name := false, "" // Whether the previous tokens are "secret =", and the text of the last one.
 	for {
 		t, err := l.next()
 		switch {
@@ -71,11 +90,12 @@ func hidePasswords(m *meter.Meter, src string, literals Strings, labels bool) st
 			return src
 		case err != nil || t.kind == tokEOF:
 			return meter.String(m.Write(b, src[kept:]))
-		case t.kind == tokString && (after || embedsPassword(m, t.text)), labels && (len(t.text) > maxLabel || labelSecret.MatchString(t.text)):
+		case t.kind == tokString && (after || embedsPassword(m, t.text)), labels && (secret || mayHoldSecret(t)):
 			b = m.Write(m.Write(b, src[kept:t.start]), hidden)
 			kept = t.end
 		}
 		after = t.text == "password" && t.kind != tokString
+		secret, name = name == "secret" && t.kind == '=', t.text
 	}
 }
 

@@ -60,6 +60,15 @@ func (p *parser) alterStmt() Statement {
 // alterSequence parses the options of ALTER SEQUENCE. It returns nil if no option follows.
 func (p *parser) alterSequence(ifExists bool, name RangeVar) Statement {
 	s := &AlterSequenceStmt{IfExists: ifExists, Name: name}
+	if p.startsSeqParameters() {
+		p.list(func() {
+			if !p.startsSeqParameters() {
+				p.unexpected()
+			}
+			s.Parameters = append(s.Parameters, p.seqParameters()...)
+		})
+		return s
+	}
 	for {
 		opt, ok := p.seqOption()
 		if !ok {

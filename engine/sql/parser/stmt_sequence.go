@@ -10,6 +10,9 @@ func (p *parser) createSequence(s *CreateSequenceStmt) Statement {
 	}
 	s.Name = p.qualifiedName()
 	for {
+		if p.tok.kind == kwWith && s.Parameters == nil && p.peek() == '(' {
+			s.Parameters = p.seqParameters()
+		}
 		opt, ok := p.seqOption()
 		if !ok {
 			return s

@@ -1,0 +1,140 @@
+package shuffled
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+func TestOptionsAreSetOneAtATime(t *testing.T) {
+	newDatabase(t, "CREATE TABLE t (id bigint GENERATED ALWAYS AS IDENTITY); CREATE ROLE optionless").script(`
+		CREATE SEQUENCE s WITH (values = time, epoch = 2020-01-01, shift = 20) START 5
+		ALTER SEQUENCE s SET (audit = blocks)
+		LABELOF s => audit=blocks values=time epoch=2020-01-01 shift=20
+		ALTER SEQUENCE s RESET (shift), SET (epoch = '1288834974657')
+		LABELOF s => audit=blocks values=time epoch=1288834974657 shift=22
+		ALTER SEQUENCE s SET (order = node) => 22023
+		ALTER SEQUENCE s RESET (values, secret)
+		ALTER SEQUENCE s SET (ORDER = NODE, offline = 10min, retain = '2d')
+		LABELOF s => order=node offline=10min audit=blocks retain=2d
+		ALTER SEQUENCE s RESET (order) => 22023
+		ALTER SEQUENCE s SET (values = shuffled) => 22023
+		ALTER SEQUENCE s SET (retain = 1d)
+		ALTER SEQUENCE s RESET (order, offline, audit)
+		LABELOF s => none
+		ALTER SEQUENCE s SET (audit) => 22023
+		ALTER SEQUENCE s SET (audit = all) => 22023
+		ALTER SEQUENCE s SET (shift = -8) => 22023
+		ALTER SEQUENCE s SET (audit = 'blocks order=node') => 22023
+		ALTER SEQUENCE s SET (audit = blocks), RESET (audit) => 22023
+		ALTER SEQUENCE s RESET (audit = blocks) => 42601
+		ALTER SEQUENCE s SET () => 42601
+		ALTER SEQUENCE t SET (audit = blocks) => 42809
+		ALTER SEQUENCE IF EXISTS missing SET (audit = blocks)
+		CREATE SEQUENCE IF NOT EXISTS s WITH (audit = blocks)
+		SET ROLE optionless; ALTER SEQUENCE s SET (audit = blocks) => 42501
+		BEGIN READ ONLY; ALTER SEQUENCE s SET (audit = blocks) => 25006
+		ROLLBACK
+		LABELOF s => none
+		CREATE SEQUENCE failed CYCLE WITH (values = time) => 22023
+		SELECT to_regclass('failed') IS NULL => t
+		CREATE TEMP SEQUENCE tmp WITH (order = node, offline = '30s') => 22023
+		CREATE TEMP SEQUENCE tmp MINVALUE 100000000 MAXVALUE 999999999 WITH (values = shuffled, secret = $SECRET); SELECT nextval('tmp') => 397184439
+		DO $$ BEGIN ALTER SEQUENCE t_id_seq SET (values = shuffled, secret = '$SECRET'); END $$
+		ALTER SEQUENCE t_id_seq SET (order = node)
+		ALTER SEQUENCE t_id_seq RESET (values) => 55000
+		ALTER SEQUENCE t_id_seq RESET (secret) => 55000
+		LABELOF t_id_seq => order=node values=shuffled secret=$SECRET`)
+}
+
+func TestRollbackOfOptionsRepeatsNoValue(t *testing.T) {
+	db := newDatabase(t, "")
+	for node := range nodes {
+		db.on(node).script(`
+			CREATE SEQUENCE s; CREATE SEQUENCE unused; CREATE TEMP SEQUENCE tmp
+			BEGIN; SECURITY LABEL ON SEQUENCE s IS 'retain=7d'; SELECT nextval('s'); ROLLBACK => 1
+			BEGIN; ALTER SEQUENCE s SET (order = node); SELECT nextval('s'); ROLLBACK => 2
+			BEGIN; SAVEPOINT a; ALTER SEQUENCE s SET (retain = '7d'); SELECT last FROM seqd.nextval_range('s', 2); ROLLBACK TO a; COMMIT => 4
+			DO $$ BEGIN ALTER SEQUENCE s SET (retain = '7d'); PERFORM nextval('s'); RAISE 'undo'; EXCEPTION WHEN raise_exception THEN END $$
+			BEGIN; ALTER SEQUENCE s CACHE 1; SAVEPOINT a; ALTER SEQUENCE s SET (retain = '7d'); SELECT nextval('s'); ROLLBACK TO a; COMMIT => 6
+			BEGIN; ALTER SEQUENCE s SET (retain = '7d'); SELECT nextval('s'); COMMIT => 7
+			BEGIN; ALTER SEQUENCE s RESET (retain); SELECT nextval('s'); ALTER SEQUENCE s INCREMENT 2; SELECT nextval('s'); COMMIT => 8 10
+			SELECT nextval('s') => 12
+			BEGIN; ALTER SEQUENCE s SET (values = time); SELECT seqd.time_of('s', nextval('s')) > now() - interval '1 minute'; ROLLBACK => t
+			SELECT currval('s') < nextval('s') => t
+			BEGIN; ALTER SEQUENCE tmp SET (retain = '7d'); SELECT nextval('tmp'); ROLLBACK; SELECT nextval('tmp') => 1 2
+			ALTER SEQUENCE tmp RESTART
+			ALTER SEQUENCE tmp SET (values = shuffled); SELECT nextval('tmp') => 55000
+			ALTER SEQUENCE unused SET (values = shuffled); SELECT nextval('unused') => 55000
+			BEGIN; CREATE SEQUENCE new; SAVEPOINT a; ALTER SEQUENCE new SET (values = shuffled); SELECT nextval('new') => 55000
+			ROLLBACK TO a; ALTER SEQUENCE new SET (values = shuffled); RELEASE a; SELECT nextval('new'); ROLLBACK
+			ALTER SEQUENCE unused SET (values = shuffled); ALTER SEQUENCE unused CACHE 2; SELECT nextval('unused')
+			DROP SEQUENCE s, unused`)
+	}
+	db.exec("CREATE SEQUENCE s")
+	lost := db.on(1)
+	lost.script("BEGIN; ALTER SEQUENCE s SET (retain = '7d'); SELECT nextval('s') => 1")
+	must.OK(t, lost.conn.PgConn().Conn().Close())
+	db.script("SELECT nextval('s') => 2")
+}
+
+// TestHintsOfWarningsUndoTheChange runs the statement that a warning suggests.
+func TestHintsOfWarningsUndoTheChange(t *testing.T) {
+	config, err := pgx.ParseConfig(newDatabase(t, "").dsn(0))
+	must.OK(t, err)
+	var last pgconn.Notice
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { last = *n }
+	conn, err := pgx.ConnectConfig(t.Context(), config)
+	must.OK(t, err)
+	defer conn.Close(t.Context())
+	s := &session{t, conn}
+	// The nodes move the position of an offline sequence at any time.
+	const state = `SELECT label, CASE WHEN label NOT LIKE '%offline%' THEN last_value + is_called::int END FROM pg_seclabel, "S"`
+	for _, c := range []struct{ options, change, message string }{
+		{"values = time, epoch = 1288834974657", `LABEL "S" 'audit=none'`, "removed: values=time epoch=1288834974657 shift=22"},
+		{"values = time, shift = 20", `ALTER SEQUENCE "S" RESET (values)`, "removed: epoch=2025-01-01 shift=20"},
+		{"order = node, offline = 30s, audit = blocks, retain = forever", `LABEL "S" NULL`, "removed: order=node offline=30s audit=blocks retain=forever"},
+		{"values = shuffled", `ALTER SEQUENCE "S" RESTART WITH 9000000000`, "not its next value"},
+	} {
+		s.exec(`CREATE SEQUENCE "S" WITH (` + c.options + `); SELECT nextval('"S"')`)
+		before := s.exec(state)
+		s.script(c.change)
+		_, statement, _ := strings.Cut(last.Hint, "run: ")
+		if last.Severity != "WARNING" || !strings.HasSuffix(last.Message, c.message) {
+			t.Errorf("%s: the last notice is %+v", c.change, last)
+		}
+		s.exec(statement)
+		if after := s.exec(state); after != before {
+			t.Errorf("%s: %q after the hint, want %q", c.change, after, before)
+		}
+		s.exec(`DROP SEQUENCE "S"`)
+	}
+}
+
+func TestUncalledOfflineSequenceCanBeShuffled(t *testing.T) {
+	db := newDatabase(t, "CREATE SEQUENCE s WITH (order = node, offline = '30s'); CREATE SEQUENCE used WITH (order = node, offline = '30s')")
+	seqdserver.Eventually(t, "a node has cached values", func() bool { return db.exec("SELECT is_called FROM s") == "t" })
+	cached := db.exec("SELECT last_value FROM s")
+	db.on(2).exec("SELECT nextval('used')")
+	db.on(1).script(`
+		ALTER SEQUENCE used SET (values = shuffled) => 55000
+		ALTER SEQUENCE s SET (values = shuffled)
+		SELECT min_value > ` + cached + `, seqd.position_of('s', nextval('s')) >= min_value FROM pg_sequences WHERE sequencename = 's' => t t`)
+}
+
+func TestErrorsOfOptionsHideTheSecret(t *testing.T) {
+	db := newDatabase(t, "CREATE SEQUENCE s")
+	for _, list := range []string{"secret '#'", "secret #", "secret = '#0'", "secert = '#'", `"#" = 1`, "values = '#'", "secret = '#"} {
+		_, err := db.try("ALTER SEQUENCE s SET (" + strings.ReplaceAll(list, "#", vectorSecret) + ")")
+		var pg *pgconn.PgError
+		if !errors.As(err, &pg) || strings.Contains(pg.Message+pg.Detail+pg.Hint, vectorSecret) {
+			t.Errorf("%s: %v", list, err)
+		}
+	}
+}
