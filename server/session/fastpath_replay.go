@@ -164,7 +164,8 @@ func (s *Session) replayControl(c txControl) {
 }
 
 // replayValues allocates the values for a request and appends the response to the output. If the allocation fails,
-// is parked or returns too few values, it lets the ordinary fast path finish the request, and returns done=false.
+// is parked, returns too few values or overlaps a change of the catalog, it lets the ordinary fast path finish the
+// request, and returns done=false.
 func (s *Session) replayValues(q *replayEntry) (done bool, err error) {
 	first, n := &q.units[0], len(q.units)
 	s.interrupt.begin()
@@ -181,7 +182,7 @@ func (s *Session) replayValues(q *replayEntry) (done bool, err error) {
 		return false, s.failBeforeAnswer(first, s.clientError(err))
 	}
 	shuffled := n > 1 && q.sequence.hasPositions(uint64(n-1)) && s.lastUsed == q.sequence
-	if n > 1 && !shuffled && values.Count() < uint64(n) {
+	if n > 1 && (!shuffled && values.Count() < uint64(n) || s.backend.Catalog() != q.catalog) {
 		s.fast.taken, s.fast.left = values, values.Count()
 		return false, s.answerFast(q.units, s.conn.Ahead())
 	}

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"seqd/engine"
 )
 
 // serveFast answers buffered messages up to the first one that the fast path cannot handle. It reports whether it
@@ -67,6 +69,8 @@ func (s *Session) continueFast(known *replayEntries, units []fastUnit, in []byte
 		s.uncountAfter(units[answered:])
 		return s.failFast(&units[answered], err)
 	}
+	s.counters.statements -= uint64(len(units) - answered)
+	units = units[:answered]
 	last := &units[len(units)-1]
 	s.learnReplay(known, units, in)
 	s.conn.Skip(last.end)
@@ -137,13 +141,19 @@ const fastAnswerSize = 80
 
 // writeFastAnswers appends the responses to the output, and returns the number of statements that it answered
 // completely. If it returns an error, units[answered] is the statement that failed. The output then already holds
-// the messages that precede that statement's first row, unless the error is errParked.
+// the messages that precede that statement's first row, unless the error is errParked. Without an error, it stops early
+// at a statement that is outdated.
 func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
-	reported := false
+	reported, verified := false, false
 	var pattern int8Pattern
 	out := s.conn.Output(len(units) * fastAnswerSize)
 	for i := range units {
 		u := &units[i]
+		if i > 0 && !(verified && s.fast.left > 0) && s.outdated(u) {
+			units = units[:i]
+			break
+		}
+		verified = i > 0 && s.fast.left > 0 // Otherwise the statement allocates, and may wait.
 		s.startUnit(u)
 		var err error
 		switch {
@@ -194,7 +204,12 @@ func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
 		out, s.unflushed = s.appendReady(s.conn.Output(0)), awaitedAnswers
 	}
 	s.conn.SetOutput(out)
-	last := &units[len(units)-1]
+	s.publishLast(&units[len(units)-1])
+	return len(units), nil
+}
+
+// publishLast updates the session's visible state after the last statement of a batch.
+func (s *Session) publishLast(last *fastUnit) {
 	s.ready = last.synced
 	s.unpublished = ""
 	if last.synced {
@@ -202,7 +217,30 @@ func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
 	} else {
 		s.activity.begin(last.text)
 	}
-	return len(units), nil
+}
+
+// outdated reports whether the statement u must be scanned again, because the catalog has changed while an earlier
+// statement of its batch ran or waited for a lock.
+//
+// A statement whose value is already allocated keeps it, so that unrelated DDL causes no gap. The exception is a
+// sequence that has lost its name: its successor may return the same values, so they are discarded.
+func (s *Session) outdated(u *fastUnit) bool {
+	f := s.fast
+	switch {
+	case s.catalog() == u.catalog, u.keyed != nil && len(f.keyed.results) > 0:
+		return false
+	case f.left == 0:
+		return true
+	case s.nowNamedLike(u.catalog, u.single) == u.single:
+		return false
+	}
+	if m := s.sequences[u.single]; m != nil && m.handle != nil {
+		m.handle.Unused(s.pid, f.taken, engine.SkippedBySession, true)
+		m.last = f.taken.First - f.taken.Increment
+	}
+	s.counters.values -= f.left
+	f.left = 0
+	return true
 }
 
 // appendReady appends a ReadyForQuery message.

@@ -10,6 +10,9 @@ import (
 // there must be one key, and every call with that request ID returns the same value. The caller must not modify the
 // keys afterward, and must not modify the result.
 func (s *state) nextKeyed(oid engine.OID, keys []string, request *string) ([]int64, error) {
+	if m, err := s.entryOrSuccessor(oid); err == nil {
+		oid = m.oid
+	}
 	calls := []engine.KeyCall{{ID: engine.SequenceID{Database: s.database, Sequence: oid}, Keys: keys}}
 	if request != nil {
 		calls[0].Request, calls[0].Idempotent = *request, true

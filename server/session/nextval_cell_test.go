@@ -174,14 +174,6 @@ func (c *cell) expectation(want outcome, differences []difference) (outcome, str
 	return want, string(want)
 }
 
-// fault returns a difference that applies only on seqd.
-func (c *cell) fault(d difference) difference {
-	if c.server == nil {
-		d.forms = plain // No form has this trait.
-	}
-	return d
-}
-
 // warmUp is the number of requests after which a form is on its path: slow, then fast, then replayed.
 const warmUp = 3
 

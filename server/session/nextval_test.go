@@ -2,6 +2,7 @@ package session_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"seqd/cmd/e2e/harness/pgserver"
@@ -37,21 +38,21 @@ var forms = []form{
 	{name: "replay", path: replay, sql: nextval},
 	{name: "replay of a pipeline", path: replay, sql: nextval, pipeline: 3},
 	{name: "fast pipeline", path: fastSingle, sql: nextval, pipeline: 3, traits: noReplay},
-	{name: "fast parked", path: fastSingle, sql: nextval, pipeline: 3, traits: noReplay | shortBlocks | stepwise | parks},
+	{name: "fast parked", path: fastSingle, sql: nextval, pipeline: 3, traits: noReplay | shortBlocks | parks},
 	{name: "fast by name", path: fastByName, sql: "SELECT nextval($1)", args: "s", traits: noReplay},
-	{name: "fast row", path: fastRow, sql: "SELECT nextval('s'), nextval('s')", each: 2, traits: stepwise},
+	{name: "fast row", path: fastRow, sql: "SELECT nextval('s'), nextval('s')", each: 2},
 	{name: "fast series", path: fastSeries, sql: series, each: 3},
 	{name: "shortcut", path: shortcut, sql: nextval, traits: namedPortal},
 	{name: "executor", path: executor, sql: "SELECT nextval('s') + 0"},
 	{name: "identity", path: inIdentity, sql: insert, create: tableWithIdentity, traits: inserts},
 	{name: "range", path: inRange, sql: "SELECT first, last FROM seqd.nextval_range('s', 3)", each: 3},
-	{name: "keyed fast pipeline", path: keyedFast, sql: "SELECT nextval('s', $1)", args: "k", pipeline: 3, traits: stepwise},
+	{name: "keyed fast pipeline", path: keyedFast, sql: "SELECT nextval('s', $1)", args: "k", pipeline: 3},
 	{name: "keyed SQL with ID", path: keyedSQL, sql: "SELECT nextval('s', $1, $2) + 0", args: "k #", traits: requestID},
 
 	{name: "replay of Query", path: replay, sql: nextval, traits: variant | simple},
 	{name: "replay in a block", path: replay, sql: nextval, traits: variant | inBlock},
 	{name: "replay in binary", path: replay, sql: nextval, pipeline: 3, traits: variant | inBinary},
-	{name: "replay with short blocks", path: replay, sql: nextval, pipeline: 3, traits: variant | shortBlocks | stepwise},
+	{name: "replay with short blocks", path: replay, sql: nextval, pipeline: 3, traits: variant | shortBlocks},
 	{name: "replay parked", path: replay, sql: nextval, pipeline: 3, traits: variant | parks},
 	{name: "fast", path: fastSingle, sql: nextval, traits: variant | noReplay},
 	{name: "slow series", path: slowSeries, sql: series, each: 3, traits: variant | namedPortal},
@@ -61,7 +62,7 @@ var forms = []form{
 	{name: "keyed fast", path: keyedFast, sql: "SELECT nextval('s', $1)", args: "k", traits: variant},
 	{name: "keyed fast with ID", path: keyedFast, sql: "SELECT nextval('s', $1, $2)", args: "k #", traits: variant | requestID},
 	{name: "keyed fast Query", path: keyedFast, sql: "SELECT nextval('s', 'k', '#')", traits: variant | requestID | simple | byName},
-	{name: "keyed fast parked", path: keyedFast, sql: "SELECT nextval('s', $1)", args: "k", pipeline: 3, traits: variant | stepwise | parks},
+	{name: "keyed fast parked", path: keyedFast, sql: "SELECT nextval('s', $1)", args: "k", pipeline: 3, traits: variant | parks},
 	{name: "keyed SQL", path: keyedSQL, sql: "SELECT nextval('s', $1) + 0", args: "k", traits: variant},
 	{name: "keyed SQL array", path: keyedSQL, sql: "SELECT unnest(nextvals('s', '{k,k,k}'))", each: 3, traits: variant},
 }
@@ -113,9 +114,6 @@ var (
 	keysNeedCommit           = difference{keyed, all, "55000", "keys.md: the transaction that altered the sequence must commit first"}
 	requestIDRepeats         = difference{requestID, all, restarts, "keys.md: calls with the same request ID return the same value"}
 )
-
-// This difference is a fault of seqd. Delete it when the fault is fixed, which makes its cells fail.
-var temporaryTableIsReadOnly = difference{inserts, temporary, readOnly, "unlike PostgreSQL, seqd rejects the INSERT itself"}
 
 // Each rule starts with a new sequence s. The caller is the role joe, who has USAGE on s and is a member of the role
 // guests. c.call sends the form's request often enough to warm its path. It checks the outcome of each request, and
@@ -172,7 +170,7 @@ var rules = []rule{
 	{name: "read-only session", except: uncommitted, run: func(c *cell) {
 		c.call(continues)
 		c.exec("SET default_transaction_read_only = on")
-		c.call(readOnly, c.fault(temporaryTableIsReadOnly), temporaryIsWritable)
+		c.call(readOnly, temporaryIsWritable)
 		c.exec("RESET default_transaction_read_only")
 		c.call(continues)
 	}},
@@ -180,7 +178,7 @@ var rules = []rule{
 		c.call(continues)
 		c.begin()
 		c.exec("SAVEPOINT writable; SET TRANSACTION READ ONLY")
-		c.callOnAnyPath(readOnly, c.fault(temporaryTableIsReadOnly), temporaryIsWritable)
+		c.callOnAnyPath(readOnly, temporaryIsWritable)
 		c.exec("ROLLBACK TO writable; COMMIT")
 		c.call(continues)
 	}},
@@ -300,6 +298,22 @@ var rules = []rule{
 		c.owner("ALTER SEQUENCE s RENAME TO renamed; CREATE SEQUENCE s; GRANT USAGE ON s TO joe")
 		c.call(restarts, columnKeepsSequence)
 	}},
+	// Only the statement that waits keeps the old sequence. The rest of its pipeline looks the name up again.
+	{name: "rename and replace under a lock", everywhere: true, only: plain | cached, except: uncommitted | shuffled, notFor: keyed, run: func(c *cell) {
+		c.call(continues)
+		c.callBehindLock("ALTER SEQUENCE s RENAME TO renamed; CREATE SEQUENCE s; GRANT USAGE ON s TO joe")
+		got, err := c.form.values(c.finish().fields)
+		want := make([]int64, len(got))
+		for i := range want {
+			if want[i] = c.next + int64(i); i > 0 && c.form.pipeline > 1 {
+				want[i] = int64(i)
+			}
+		}
+		if err != nil || !slices.Equal(got, want) {
+			c.t.Fatalf("got %v (%v), want %v", got, err, want)
+		}
+		c.commit()
+	}},
 	{name: "search_path", only: plain, run: func(c *cell) {
 		c.owner("CREATE SCHEMA front; CREATE SEQUENCE front.s; GRANT USAGE ON SCHEMA front TO joe; GRANT USAGE ON front.s TO joe")
 		c.call(continues)
@@ -328,8 +342,8 @@ var rules = []rule{
 		c.call(denied, identityNeedsNoPrivilege)
 	}},
 	// In these two rules, the node learns of the change only from the leader's answer, and must then repeat the call on
-	// the new sequence. PostgreSQL has no such state. Nothing is promised for the later steps of the same request.
-	{name: "drop and create on another node", only: plain, notFor: stepwise, seqdOnly: true, run: func(c *cell) {
+	// the new sequence. PostgreSQL has no such state.
+	{name: "drop and create on another node", only: plain, seqdOnly: true, run: func(c *cell) {
 		c.call(continues)
 		c.onAnotherNode(c.drop() + "; " + c.create())
 		c.callOnce(restarts)

@@ -32,7 +32,6 @@ const (
 	fast      // It uses a cached response.
 	replayed  // It uses the cached response to a whole request.
 	byName    // It looks up the name of the sequence without planning the statement.
-	stepwise  // A request resolves the name of the sequence once, but receives its values in several steps.
 	inserts   // It inserts into the table t.
 	column    // It is the default of a column.
 	identity  // It fills an identity column.

@@ -23,7 +23,7 @@ func (s *state) allocateShared(m *sequenceEntry, n uint64, p *parking) (sequence
 		err = s.fetchTimed(m, n, p, weight)
 	}
 	if err != nil {
-		return s.fetchFailed(m, n, err)
+		return s.fetchFailed(m, err)
 	}
 	return s.take(m, n), nil
 }
@@ -38,14 +38,14 @@ func (s *state) resumeFetch(p *parking) (sequence.Block, error) {
 		latency.Nextval.Observe(time.Since(f.started), f.weight)
 	}
 	if err != nil {
-		return s.fetchFailed(f.entry, f.n, err)
+		return s.fetchFailed(f.entry, err)
 	}
 	return s.take(f.entry, f.n), nil
 }
 
 // fetchFailed handles an error from fetchShared. If the sequence has been dropped and created again, it allocates
 // from the new sequence.
-func (s *state) fetchFailed(m *sequenceEntry, n uint64, err error) (sequence.Block, error) {
+func (s *state) fetchFailed(m *sequenceEntry, err error) (sequence.Block, error) {
 	if err == errParked {
 		return sequence.Block{}, err
 	}
@@ -53,7 +53,7 @@ func (s *state) fetchFailed(m *sequenceEntry, n uint64, err error) (sequence.Blo
 	if err != nil {
 		return sequence.Block{}, err
 	}
-	return s.nextvals(next, n)
+	return s.nextvals(next, 1) // The other values may be for later statements, which look the name up again.
 }
 
 // fetchTimed is like fetchShared, but it adds the duration to the latency histogram.
