@@ -91,16 +91,16 @@ func (n *Node) join(ctx context.Context) (bool, error) {
 func (n *Node) shouldBootstrap(ctx context.Context) bool {
 	there := map[string]bool{n.identity.Node: true}
 	for _, addr := range n.config.Join {
-		ask, cancel := context.WithTimeout(ctx, askTimeout)
-		status, err := n.config.Peer.Admin(addr).StatusHere(ask)
-		cancel()
-		if err != nil {
+		other, err := n.config.Peer.Identify(addr)
+		switch opening := new(peer.Refused); {
+		case ctx.Err() != nil || errors.As(err, &opening):
+			return false // The node is still opening its data directory, which may belong to a cluster.
+		case err != nil:
 			continue
-		}
-		if status.ClusterID != "" || status.Node == "" || (status.Node < n.identity.Node) {
+		case other.ClusterID != "" || other.NodeID < n.identity.Node:
 			return false
 		}
-		there[status.Node] = true
+		there[other.NodeID] = true
 	}
 	return len(there) >= n.config.BootstrapExpect
 }
@@ -111,8 +111,10 @@ func (n *Node) publishIdentity() {
 	if n.storage != nil {
 		n.storage.setIdentity(n.identity)
 	}
+	id := peer.Identity{ClusterID: n.identity.Cluster, NodeID: n.identity.Node}
+	n.published.Store(&id)
 	if n.config.Identified != nil {
-		n.config.Identified(peer.Identity{ClusterID: n.identity.Cluster, NodeID: n.identity.Node})
+		n.config.Identified(id)
 	}
 }
 

@@ -357,8 +357,9 @@ func (a admin) Snapshot(context.Context) error {
 func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	n := a.n
 	if !n.started.Load() {
-		// The node is still looking for a cluster.
-		return peer.Status{Node: n.identity.Node, Instance: n.instance, Version: n.config.maxFormat()}, nil
+		// Report the cluster ID even now. Other nodes take a node without one for a new node, and may bootstrap.
+		id := n.published.Load()
+		return peer.Status{ClusterID: id.ClusterID, Node: id.NodeID, Instance: n.instance, Version: n.config.maxFormat()}, nil
 	}
 	id, addr, self := n.Leader()
 	if self && n.trans.isStuck() {
@@ -415,7 +416,7 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 				var err error
 				other, err = n.config.Peer.Admin(x.Addr).StatusHere(ctx)
 				// A node that has lost its data responds with the same ID, but belongs to no cluster.
-				if err != nil || other.Node != x.ID || other.ClusterID != s.ClusterID {
+				if err != nil || other.Node != x.ID || other.ClusterID != s.ClusterID || other.Starting() {
 					x.Heard = n.trans.progress.progressOf(s.Term, raft.ServerID(x.ID)).heard
 					return
 				}

@@ -163,6 +163,9 @@ type Node struct {
 	trans      *transport
 	announced  atomic.Uint64 // Highest commit index that Node.Announce has pushed to the followers.
 
+	// published is a copy of identity that is safe to read while the node is still looking for its cluster.
+	published atomic.Pointer[peer.Identity]
+
 	timing Timing
 	clock  func() time.Duration
 	boot   string // The machine's boot ID, or a random ID if there is none or the node is ephemeral.

@@ -15,6 +15,9 @@ func Name(id, addr string) string {
 	return fmt.Sprintf("%q at %s", id, addr)
 }
 
+// Starting reports whether the responding node has not started Raft yet. Such a node reports only its identity.
+func (s *Status) Starting() bool { return s.Started.IsZero() && len(s.Nodes) == 0 }
+
 // AddressOf returns the cluster address of the member with the given ID, or "" if there is none.
 func (s *Status) AddressOf(id string) string {
 	for _, n := range s.Nodes {
@@ -52,7 +55,7 @@ func (t *Transport) PollNodes(ctx context.Context, s *Status) {
 			n, here := &s.Nodes[i], *s
 			if n.ID != s.Node {
 				var err error
-				if here, err = t.Admin(n.Addr).StatusHere(ctx); err != nil || here.Node != n.ID || here.ClusterID != s.ClusterID {
+				if here, err = t.Admin(n.Addr).StatusHere(ctx); err != nil || here.Node != n.ID || here.ClusterID != s.ClusterID || here.Starting() {
 					return
 				}
 			}

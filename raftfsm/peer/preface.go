@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"syscall"
+	"time"
 )
 
 // The preface is the first data that the dialing side sends, after the TLS handshake. Field sizes are in bytes:
@@ -165,4 +168,77 @@ func admit(s StreamType, own, other Identity) error {
 		return refusef("both ends of the connection have the node ID %q; check whether a data directory was copied", own.NodeID)
 	}
 	return nil
+}
+
+// sendPreface sends this node's handshake message, validates the response, and returns the peer's identity.
+func (t *Transport) sendPreface(conn net.Conn, addr string, s StreamType) (other Identity, err error) {
+	own := t.config.Identity()
+	b, err := appendPreface(nil, s, own)
+	if err != nil {
+		return other, err
+	}
+	if _, err := conn.Write(b); err != nil {
+		return other, err
+	}
+	other, err = readAnswer(conn)
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		return other, fmt.Errorf("handshake with %s failed: %w (%w). If the cluster uses TLS, pass --config or --cluster-cert. "+
+			"Otherwise check that this is the cluster port (default: 5533), not the client port", addr, ErrNoNode, err)
+	}
+	if err != nil {
+		return other, err
+	}
+	if want := t.config.NodeAt(addr); s == StreamRaft && want != "" && want != other.NodeID {
+		return other, refusef("address %s belongs to node %q, not %q", addr, other.NodeID, want)
+	}
+	return other, admit(s, own, other)
+}
+
+// Identify returns the identity that the node at addr presents in a new handshake. It is the reliable way to find
+// out whether a node belongs to a cluster: releases up to ff52352 omit the cluster ID from Status while they start.
+func (t *Transport) Identify(addr string) (Identity, error) {
+	conn, other, err := t.handshake(addr, StreamAdmin, handshakeTimeout)
+	if conn != nil {
+		_ = conn.Close()
+	}
+	return other, err
+}
+
+// receive reads the handshake message of an incoming connection and responds to it.
+func (t *Transport) receive(conn net.Conn) (s StreamType, from Identity, h handlers, err error) {
+	own := t.config.Identity()
+	s, from, err = readPreface(conn)
+	if err == nil {
+		h, err = t.admitted(s, own, from)
+	}
+	var no *Refused
+	switch {
+	case errors.As(err, &no):
+		_, _ = conn.Write(appendRefusal(nil, no.Reason)) // Best effort.
+		return s, from, handlers{}, err
+	case err != nil:
+		return s, from, handlers{}, err
+	}
+	b, err := appendOK(nil, own)
+	if err != nil {
+		return s, from, handlers{}, err
+	}
+	if _, err = conn.Write(b); err == nil {
+		err = conn.SetDeadline(time.Time{})
+	}
+	return s, from, h, err
+}
+
+// admitted returns the handlers for a connection, or an error if it must be refused.
+func (t *Transport) admitted(s StreamType, own, from Identity) (handlers, error) {
+	if err := admit(s, own, from); err != nil {
+		return handlers{}, err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h := t.handlers[s]
+	if (s == StreamRaft && t.raft == nil) || (s != StreamRaft && h.full == nil) {
+		return handlers{}, tooEarly("node %s does not accept %s connections yet", Name(own.NodeID, t.addr), s)
+	}
+	return h, nil
 }

@@ -6,11 +6,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"sync"
-	"syscall"
 	"time"
 
 	"seqd/protocol/logthrottle"
@@ -266,29 +264,34 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interva
 // dial connects to a peer and performs the handshake. If it returns an error, nothing except the handshake has been
 // sent.
 func (t *Transport) dial(addr string, s StreamType, timeout time.Duration) (net.Conn, error) {
+	conn, _, err := t.handshake(addr, s, timeout)
+	return conn, err
+}
+
+// handshake is like dial, and also returns the peer's identity.
+func (t *Transport) handshake(addr string, s StreamType, timeout time.Duration) (_ net.Conn, other Identity, err error) {
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
-	raw, err := t.connect(ctx, addr)
+	conn, err := t.connect(ctx, addr)
 	if err != nil {
-		return nil, err
+		return nil, other, err
 	}
-	conn := raw
 	if t.tls != nil {
-		conn = tls.Client(raw, t.clientTLS(addr))
+		conn = tls.Client(conn, t.clientTLS(addr))
 	}
 	if conn, err = t.track(conn); err != nil {
-		return nil, err
+		return nil, other, err
 	}
 	deadline, _ := ctx.Deadline()
 	_ = conn.SetDeadline(deadline)
-	if err := t.sendPreface(conn, addr, s); err != nil {
+	if other, err = t.sendPreface(conn, addr, s); err != nil {
 		_ = conn.Close()
 		if errors.Is(err, ErrNoNode) {
-			return nil, err // The message already contains the address.
+			return nil, other, err // The message already contains the address.
 		}
-		return nil, fmt.Errorf("%s: %w", addr, err)
+		return nil, other, fmt.Errorf("%s: %w", addr, err)
 	}
-	return conn, conn.SetDeadline(time.Time{})
+	return conn, other, conn.SetDeadline(time.Time{})
 }
 
 // connect opens a plain connection, before any TLS handshake.
@@ -319,30 +322,6 @@ func (t *Transport) clientTLS(addr string) *tls.Config {
 	c := t.tls.Clone()
 	c.ServerName, _, _ = net.SplitHostPort(addr) // Cannot fail, because the address has been dialed.
 	return c
-}
-
-// sendPreface sends this node's handshake message and validates the response.
-func (t *Transport) sendPreface(conn net.Conn, addr string, s StreamType) error {
-	own := t.config.Identity()
-	b, err := appendPreface(nil, s, own)
-	if err != nil {
-		return err
-	}
-	if _, err := conn.Write(b); err != nil {
-		return err
-	}
-	other, err := readAnswer(conn)
-	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-		return fmt.Errorf("handshake with %s failed: %w (%w). If the cluster uses TLS, pass --config or --cluster-cert. "+
-			"Otherwise check that this is the cluster port (default: 5533), not the client port", addr, ErrNoNode, err)
-	}
-	if err != nil {
-		return err
-	}
-	if want := t.config.NodeAt(addr); s == StreamRaft && want != "" && want != other.NodeID {
-		return refusef("address %s belongs to node %q, not %q", addr, other.NodeID, want)
-	}
-	return admit(s, own, other)
 }
 
 // accept accepts connections until the listener is closed.
@@ -448,43 +427,4 @@ func (t *Transport) logRefusal(from string, why error) {
 	if times := t.refusals.Due([2]string{host, reason}, time.Now()); times > 0 {
 		t.config.Logger.Warn("cluster connection refused", "from", from, "error", why, "times", times)
 	}
-}
-
-// receive reads the handshake message of an incoming connection and responds to it.
-func (t *Transport) receive(conn net.Conn) (s StreamType, from Identity, h handlers, err error) {
-	own := t.config.Identity()
-	s, from, err = readPreface(conn)
-	if err == nil {
-		h, err = t.admitted(s, own, from)
-	}
-	var no *Refused
-	switch {
-	case errors.As(err, &no):
-		_, _ = conn.Write(appendRefusal(nil, no.Reason)) // Best effort.
-		return s, from, handlers{}, err
-	case err != nil:
-		return s, from, handlers{}, err
-	}
-	b, err := appendOK(nil, own)
-	if err != nil {
-		return s, from, handlers{}, err
-	}
-	if _, err = conn.Write(b); err == nil {
-		err = conn.SetDeadline(time.Time{})
-	}
-	return s, from, h, err
-}
-
-// admitted returns the handlers for a connection, or an error if it must be refused.
-func (t *Transport) admitted(s StreamType, own, from Identity) (handlers, error) {
-	if err := admit(s, own, from); err != nil {
-		return handlers{}, err
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	h := t.handlers[s]
-	if (s == StreamRaft && t.raft == nil) || (s != StreamRaft && h.full == nil) {
-		return handlers{}, tooEarly("node %s does not accept %s connections yet", Name(own.NodeID, t.addr), s)
-	}
-	return h, nil
 }

@@ -1,0 +1,78 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"seqd/raftfsm/peer"
+)
+
+// sameFlags gives every node the addresses of all nodes, as the manual does.
+func (x *testCluster) sameFlags() {
+	var addresses []string
+	for _, m := range x.nodes {
+		addresses = append(addresses, m.addr)
+	}
+	for _, m := range x.nodes {
+		m.config.Join, m.config.BootstrapExpect = addresses, len(addresses)
+	}
+}
+
+// openAll opens nodes concurrently. The returned function waits until all of them are open.
+func (x *testCluster) openAll(nodes ...*testNode) (wait func()) {
+	var wg sync.WaitGroup
+	for _, m := range nodes {
+		wg.Go(func() {
+			if err := m.open(time.Minute); err != nil {
+				x.t.Errorf("%s: %v", m.name, err)
+			}
+		})
+	}
+	return wg.Wait
+}
+
+// oldStatus answers like a node of release ff52352 that is starting, and therefore omits its cluster ID.
+type oldStatus struct{ admin }
+
+func (a oldStatus) Status(ctx context.Context) (peer.Status, error) {
+	s, err := a.admin.Status(ctx)
+	s.ClusterID = ""
+	return s, err
+}
+
+// A node with data answers on its cluster port before Raft has started. The empty nodes that wait for it must not
+// take it for a third empty node, and form a cluster of their own.
+func TestStartingNodeIsNotNew(t *testing.T) {
+	for _, old := range []bool{false, true} {
+		inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+			empty := []*testNode{x.add(), x.add()} // These nodes have the lowest IDs.
+			full := x.ranAlone(true)
+			x.sameFlags()
+			full.listen()
+			starting := newNode(full.config)
+			must(t, starting.openStorage())
+			must(t, starting.findCluster(t.Context()))
+			if s, _ := starting.Admin().Status(t.Context()); s.ClusterID != starting.identity.Cluster || !s.Starting() {
+				t.Errorf("a starting node reports %+v, want its cluster ID", s)
+			}
+			if old {
+				full.port.Handle(peer.StreamAdmin, peer.AdminHandler(oldStatus{admin{starting}}))
+			}
+			wait := x.openAll(empty...)
+			time.Sleep(10 * time.Second)
+			if len(x.running()) > 0 {
+				t.Error("the empty nodes formed a cluster while a node with data was starting")
+			}
+			must(t, errors.Join(starting.closeStorage(), full.port.Close()))
+			full.port = nil
+			x.openAll(full)()
+			wait()
+			if !t.Failed() {
+				x.voters(3)
+			}
+		})
+	}
+}
