@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"time"
 
 	"seqd/cmd/image/entrypoint"
@@ -81,6 +82,8 @@ func imageFiles(program, tools []byte) ([]archive.File, error) {
 		// A new volume or tmpfs takes its mode from these directories, so any --user can write to it.
 		{Path: "var/lib/postgresql", Mode: shared, Owner: imageUser},
 		{Path: entrypoint.PostgresDataDir[1:], Mode: shared, Owner: imageUser},
+		{Path: path.Dir(entrypoint.Postgres18DataDir)[1:], Mode: shared, Owner: imageUser},
+		{Path: entrypoint.Postgres18DataDir[1:], Mode: shared, Owner: imageUser},
 		{Path: "run", Mode: shared},
 		{Path: "var/run", Link: "../run"},
 		{Path: "tmp", Mode: shared},

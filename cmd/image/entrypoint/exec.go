@@ -17,7 +17,8 @@ import (
 // Exec replaces this process with the command that the arguments and the environment select. It returns only if it
 // fails, with an exit status and the reason.
 func Exec(args []string, log io.Writer) (int, error) {
-	c := Container{Args: args, Env: map[string]string{}, Files: os.DirFS("/"), Mounts: mountPoints()}
+	c := Container{Args: args, Env: map[string]string{}, Files: os.DirFS("/")}
+	c.Mounts, c.ReadOnly = mountPoints()
 	for _, assignment := range os.Environ() {
 		name, value, _ := strings.Cut(assignment, "=")
 		c.Env[name] = value
@@ -32,6 +33,12 @@ func Exec(args []string, log io.Writer) (int, error) {
 	if dir := plan.Env["SEQD_DATA_DIR"]; dir != "" {
 		if err := prepareDataDir(dir); err != nil {
 			return 1, err
+		}
+	}
+	for _, volume := range plan.Pointers {
+		const text = "seqd keeps its data outside this volume. While this file exists, the container does not start without that data.\n"
+		if err := os.WriteFile(filepath.Join(volume, pointerFile), []byte(text), 0o644); err != nil {
+			fmt.Fprintf(log, "seqd: warning: the data is not on the volume at %s, and may be lost when the container is replaced (%v)\n", volume, err)
 		}
 	}
 	if plan.DropIn {
@@ -50,15 +57,19 @@ func Exec(args []string, log io.Writer) (int, error) {
 	return 126, syscall.Exec(program, plan.Args, os.Environ())
 }
 
-// mountPoints returns the mount points of this process, or nil if /proc is not mounted.
-func mountPoints() (points []string) {
+// mountPoints returns all mount points of this process and the read-only ones, or nil if /proc is not mounted.
+func mountPoints() (all, readOnly []string) {
 	table, _ := os.ReadFile("/proc/self/mounts")
 	for line := range strings.Lines(string(table)) {
-		if fields := strings.Fields(line); len(fields) > 1 {
-			points = append(points, fields[1])
+		if fields := strings.Fields(line); len(fields) > 3 {
+			point := strings.ReplaceAll(fields[1], `\040`, " ")
+			all = append(all, point)
+			if strings.HasPrefix(fields[3]+",", "ro,") {
+				readOnly = append(readOnly, point)
+			}
 		}
 	}
-	return points
+	return all, readOnly
 }
 
 // prepareDataDir creates a data directory that was meant for the postgres image. That image starts as root and

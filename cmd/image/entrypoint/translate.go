@@ -16,26 +16,31 @@ import (
 
 // Directories of the image.
 const (
-	DataDir         = "/var/lib/seqd"
-	PostgresDataDir = "/var/lib/postgresql/data"
-	InitDir         = "/docker-entrypoint-initdb.d"
-	SocketDir       = "/var/run/postgresql"
+	DataDir           = "/var/lib/seqd"
+	postgresHome      = "/var/lib/postgresql"
+	PostgresDataDir   = postgresHome + "/data"
+	Postgres18DataDir = postgresHome + "/18/docker"
+	InitDir           = "/docker-entrypoint-initdb.d"
+	SocketDir         = "/var/run/postgresql"
 )
 
 // Container describes how a container was started.
 type Container struct {
-	Args   []string
-	Env    map[string]string
-	Files  fs.FS    // The container's root directory.
-	Mounts []string // Mount points.
+	Args     []string
+	Env      map[string]string
+	Files    fs.FS    // The container's root directory.
+	Mounts   []string // Mount points.
+	ReadOnly []string // The mount points that are read-only.
 }
 
 // Plan is the command that the entry point runs.
 type Plan struct {
-	Args   []string          // The program's name and its arguments.
-	Env    map[string]string // Environment variables to add or replace. An empty value counts as unset in seqd.
-	Notes  []string          // Messages for the container's log.
-	DropIn bool              // The container replaces a postgres container.
+	Args  []string          // The program's name and its arguments.
+	Env   map[string]string // Environment variables to add or replace. An empty value counts as unset in seqd.
+	Notes []string          // Messages for the container's log.
+	// Pointers lists the volumes to mark with pointerFile.
+	Pointers []string
+	DropIn   bool // The container replaces a postgres container.
 }
 
 // postgresVariables lists the variables of the postgres image. Other names that start with POSTGRES_ do not count,
@@ -65,7 +70,7 @@ type translator struct {
 // Translate returns the command to run in a container. It has no side effects.
 func Translate(c Container) (Plan, error) {
 	args := c.Args
-	if len(args) > 0 && (slices.Contains(programs, args[0]) || strings.Contains(args[0], "/")) {
+	if len(args) > 0 && (slices.Contains(programs, args[0]) || strings.Contains(args[0], "/") && args[0][0] != '-') {
 		return Plan{Args: args}, nil
 	}
 	t := &translator{Container: c, Plan: Plan{Env: map[string]string{}}, tls: map[string]string{}}
@@ -73,12 +78,13 @@ func Translate(c Container) (Plan, error) {
 	if len(args) > 0 && (args[0] == "seqd" || args[0] == "postgres") {
 		args = args[1:]
 	}
-	if serves(args) || slices.Contains(args, "restore") || slices.Contains(args, "recover") {
-		t.chooseDataDir()
-	}
 	var err error
 	if serves(args) {
-		args, err = t.translateServer(args)
+		if args, err = t.translateServer(args); err == nil {
+			err = t.chooseDataDir(true)
+		}
+	} else if slices.Contains(args, "restore") || slices.Contains(args, "recover") {
+		err = t.chooseDataDir(false)
 	}
 	t.Plan.Args = append([]string{"seqd"}, args...)
 	return t.Plan, err
@@ -134,38 +140,6 @@ func relative(file string) string {
 		file = path.Join(DataDir, file)
 	}
 	return cmp.Or(path.Clean(file)[1:], ".")
-}
-
-// chooseDataDir moves the data directory to where the user keeps a volume for the postgres image. It never abandons
-// existing data, because a new cluster would return the same values again.
-func (t *translator) chooseDataDir() {
-	if cmp.Or(t.get("SEQD_DATA_DIR"), DataDir) != DataDir || t.hasArgument("data-dir") {
-		return
-	}
-	dir := DataDir
-	switch {
-	case t.DropIn && t.get("PGDATA") != "":
-		dir = "/" + relative(t.get("PGDATA"))
-	case slices.Contains(t.Mounts, PostgresDataDir), slices.Contains(t.Mounts, path.Dir(PostgresDataDir)):
-		dir = PostgresDataDir
-	}
-	for _, used := range []string{dir, DataDir, PostgresDataDir} {
-		if t.exists(path.Join(used, "identity.json")) {
-			if used != dir {
-				t.note("keeping the data in %s, which already holds a cluster; %s is not used", used, dir)
-			}
-			dir = used
-			break
-		}
-	}
-	if dir == DataDir {
-		return
-	}
-	t.set("SEQD_DATA_DIR", dir)
-	// Unlike the postgres image, this image declares no volume at PostgresDataDir.
-	if len(t.Mounts) > 0 && !slices.ContainsFunc(t.Mounts, func(m string) bool { return path.IsAbs(m) && strings.HasPrefix(dir+"/", m+"/") }) {
-		t.note("warning: the data directory %s is not on a volume, so its data is lost when the container is replaced", dir)
-	}
 }
 
 // translateServer returns the arguments of seqd for the arguments that start a server.

@@ -14,7 +14,7 @@ const dropIn = "CLUSTER_LISTEN=127.0.0.1:5533 LISTEN=*:5432 PASSWORD=p POSTGRES_
 type testCase struct {
 	env, args string
 	files     map[string]string
-	mount     string
+	mount     string // Mount points, separated by spaces. Those that end with "certs" are read-only.
 	want      string // The summary of the plan, or a part of the error.
 	note      string // A part of the notes; empty if there must be none.
 }
@@ -29,7 +29,9 @@ func (c testCase) translate() (Plan, error) {
 		name, value, _ := strings.Cut(assignment, "=")
 		env[name] = value
 	}
-	return Translate(Container{Args: strings.Fields(c.args), Env: env, Files: files, Mounts: []string{"/", DataDir, c.mount}})
+	mounts := strings.Fields("/ " + DataDir + " " + c.mount)
+	readOnly := slices.DeleteFunc(slices.Clone(mounts), func(m string) bool { return !strings.HasSuffix(m, "certs") })
+	return Translate(Container{Args: strings.Fields(c.args), Env: env, Files: files, Mounts: mounts, ReadOnly: readOnly})
 }
 
 // summary returns a plan's variables without their prefix, followed by its command.

@@ -1,0 +1,191 @@
+package entrypoint
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+)
+
+// A container that keeps its data outside the user's volume returns the same values again when it is replaced. The
+// entry point therefore uses the user's volume or fails.
+//
+// The image declares a volume at DataDir, so a mount there may be anonymous and disappear with the container. Earlier
+// releases kept their data there if they did not recognize the user's volume. That data stays in use, and the entry
+// point leaves pointerFile in the user's volume. A later container that finds the file but not the data fails.
+
+// pointerFile marks a volume that is unused because the data is in another directory.
+const pointerFile = "seqd-data-is-elsewhere"
+
+// within reports whether file is dir or is below it.
+func within(file, dir string) bool { return strings.HasPrefix(file+"/", dir+"/") }
+
+func onAny(dir string, mounts []string) bool {
+	return slices.ContainsFunc(mounts, func(m string) bool { return path.IsAbs(m) && within(dir, m) })
+}
+
+func (t *translator) holdsData(dir string) bool { return t.exists(path.Join(dir, "identity.json")) }
+
+// pgdata returns PGDATA as an absolute path, or "" if it is not set.
+func (t *translator) pgdata() string {
+	if t.get("PGDATA") == "" {
+		return ""
+	}
+	return "/" + relative(t.get("PGDATA"))
+}
+
+// volumes returns the mount points that the user may have meant for the data. It omits DataDir, and mounts that
+// evidently hold certificates or settings.
+func (t *translator) volumes() (list []string) {
+	pgdata := t.pgdata()
+	for _, m := range t.Mounts {
+		if !path.IsAbs(m) || m == "/" || m == DataDir || slices.Contains(list, m) {
+			continue
+		}
+		if info, err := fs.Stat(t.Files, relative(m)); err == nil && !info.IsDir() {
+			continue
+		}
+		usual := within(m, postgresHome) && (within(PostgresDataDir, m) || within(Postgres18DataDir, m)) || pgdata != "" && within(pgdata, m)
+		nearby := within(m, postgresHome) || within(m, DataDir) || pgdata != "" && within(m, pgdata)
+		if usual || nearby && !slices.Contains(t.ReadOnly, m) && !within(m, DataDir+"/seqd-tls") {
+			list = append(list, m)
+		}
+	}
+	return list
+}
+
+// givenDataDir returns the data directory that the user has set explicitly, or "".
+func (t *translator) givenDataDir() string {
+	dir, set := t.Plan.Env["SEQD_DATA_DIR"] // The option -D of the postgres command sets it.
+	if !set && t.get("SEQD_DATA_DIR") != DataDir {
+		dir = t.get("SEQD_DATA_DIR")
+	}
+	for i, arg := range t.Container.Args {
+		if value, ok := strings.CutPrefix(arg, "--data-dir="); ok {
+			dir = value
+		} else if arg == "--data-dir" && i+1 < len(t.Container.Args) {
+			dir = t.Container.Args[i+1]
+		}
+	}
+	if dir == "" {
+		return ""
+	}
+	return "/" + relative(dir)
+}
+
+func (t *translator) ephemeral() bool {
+	return slices.Contains(t.Container.Args, "--ephemeral") ||
+		slices.Contains([]string{"true", "on", "yes", "1"}, strings.ToLower(t.get("SEQD_EPHEMERAL")))
+}
+
+// chooseDataDir selects the data directory. The parameter "server" is false for a restore or a recovery.
+func (t *translator) chooseDataDir(server bool) (err error) {
+	if server && t.ephemeral() {
+		return nil
+	}
+	volumes, dir := t.volumes(), t.givenDataDir()
+	if dir == "" {
+		if dir, err = t.findDataDir(volumes, server); err != nil {
+			return err
+		}
+		if dir != DataDir {
+			t.set("SEQD_DATA_DIR", dir)
+		}
+		if dir != DataDir && len(t.Mounts) > 0 && !onAny(dir, t.Mounts) {
+			t.note("warning: the data directory %s is not on a volume, so its data is lost when the container is replaced", dir)
+		}
+	}
+	if !server {
+		return nil
+	}
+	if !t.holdsData(dir) {
+		for _, v := range volumes {
+			if pointer := path.Join(v, pointerFile); t.exists(pointer) {
+				return fmt.Errorf("an earlier container kept its data outside the volume at %s, and that data is missing, so sequences would return the same values again. "+
+					"Mount that container's volume at %s, or restore a backup into a new volume. To start without the data, delete %s", v, DataDir, pointer)
+			}
+		}
+	}
+	switch {
+	case len(volumes) == 0 || onAny(dir, volumes) || onAny(dir, t.Mounts) && !within(dir, DataDir):
+	case t.holdsData(dir) || within(dir, DataDir):
+		t.Pointers = volumes
+	default:
+		return fmt.Errorf("the data directory %s is not on the volume at %s, so its data would be lost when the container is replaced. "+
+			"Mount the volume at %[1]s, or choose a directory on the volume", dir, volumes[0])
+	}
+	return nil
+}
+
+// findDataDir returns the directory that holds the data, or else the directory in which to create it.
+func (t *translator) findDataDir(volumes []string, server bool) (string, error) {
+	// The places in which earlier releases looked, in their order.
+	known := []string{DataDir, PostgresDataDir}
+	if t.DropIn && t.pgdata() != "" {
+		known = slices.Insert(known, 0, t.pgdata())
+	} else if onAny(PostgresDataDir, volumes) {
+		known = slices.Insert(known, 0, PostgresDataDir)
+	}
+	wanted := t.wantedDataDir(volumes)
+	var found []string
+	if i := slices.IndexFunc(known, t.holdsData); i >= 0 {
+		found = append(found, known[i])
+	}
+	if len(found) == 0 || !onAny(found[0], volumes) {
+		for _, dir := range append([]string{wanted}, volumes...) {
+			if dir != "" && t.holdsData(dir) && !slices.Contains(found, dir) {
+				found = append(found, dir)
+			}
+		}
+	}
+	switch {
+	case len(found) > 1:
+		return "", fmt.Errorf("both %s and %s hold seqd's data; pass --data-dir with the directory that was used last", found[0], found[1])
+	case len(found) == 1:
+		if wanted != "" && wanted != found[0] {
+			t.note("keeping the data in %s, which already holds a cluster; %s is not used", found[0], wanted)
+		}
+		return found[0], nil
+	case wanted == "":
+		return "", fmt.Errorf("volumes are mounted at both %s and %s; pass --data-dir with the one that is meant for the data", volumes[0], volumes[1])
+	}
+	if other := t.dataBelow(volumes); other != "" && server {
+		return "", fmt.Errorf("%s holds seqd's data, but the data directory is %s, so sequences would return the same values again; "+
+			"pass --data-dir with the directory to use", other, wanted)
+	}
+	return wanted, nil
+}
+
+// wantedDataDir returns the directory for a new cluster, or "" if several volumes are equally likely.
+func (t *translator) wantedDataDir(volumes []string) string {
+	switch pgdata := t.pgdata(); {
+	case pgdata != "" && (t.DropIn || onAny(pgdata, volumes)):
+		return pgdata
+	case onAny(PostgresDataDir, volumes):
+		return PostgresDataDir
+	case onAny(Postgres18DataDir, volumes):
+		return Postgres18DataDir
+	case len(volumes) > 1:
+		return ""
+	}
+	return cmp.Or(append(volumes, DataDir)...)
+}
+
+// dataBelow returns a subdirectory of a volume that holds data, or "". It finds data that an earlier PGDATA or mount
+// point has put there. Such a directory is never used without asking, because it could also be an outdated copy.
+func (t *translator) dataBelow(volumes []string) string {
+	for _, v := range volumes {
+		volume, err := fs.Sub(t.Files, relative(v))
+		if err != nil {
+			continue
+		}
+		for _, pattern := range []string{"*/identity.json", "*/*/identity.json"} {
+			if matches, _ := fs.Glob(volume, pattern); len(matches) > 0 { // The patterns are valid.
+				return path.Join(v, path.Dir(matches[0]))
+			}
+		}
+	}
+	return ""
+}
