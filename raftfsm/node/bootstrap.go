@@ -121,7 +121,7 @@ func Restore(path, node string, info codec.BackupInfo, h codec.Header, s *engine
 	f := newBootstrapState(h, s, d.identity.Cluster, skip.Plan{
 		Steps: steps, Rates: info.Rates, Largest: c.Largest, Written: time.Unix(int64(info.Created), 0), Now: time.Now()})
 	f.address = d.identity.Node
-	if err := d.bootstrap(f); err != nil {
+	if err := errors.Join(d.bootstrap(f), removeClaimFile(d.file(claimFile))); err != nil {
 		return Founded{}, fmt.Errorf("data directory %s: %w", path, err)
 	}
 	if err := d.finish(false); err != nil {

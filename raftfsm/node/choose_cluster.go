@@ -143,7 +143,7 @@ func (n *Node) probeJoinAddrs(ctx context.Context, by *peer.Transport) (s probeR
 			continue
 		}
 		asking.Go(func() {
-			status, err := by.Admin(addr).StatusHere(ctx)
+			status, err := by.Admin(addr).StatusBrief(ctx)
 			mu.Lock()
 			defer mu.Unlock()
 			own := status.ClusterID == n.identity.Cluster && status.Node == n.identity.Node

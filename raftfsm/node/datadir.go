@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -33,6 +34,9 @@ type identity struct {
 	Format  int    `json:"format"`
 	Cluster string `json:"cluster"`
 	Node    string `json:"node"`
+	// Founded is when this node created the cluster from nothing. It is zero if the node joined the cluster, if the
+	// data comes from a restore or a recovery, and in the directories of releases up to ff52352.
+	Founded time.Time `json:"founded,omitzero"`
 }
 
 func newIdentity(node string) identity {

@@ -158,7 +158,7 @@ func (n *Node) askLeaderHealth(addr string) string {
 // UnavailableReason tells another node why the cluster is unavailable. It returns "" if this node knows of no
 // reason.
 func (a admin) UnavailableReason(context.Context) (string, error) {
-	if !a.n.started.Load() {
+	if !a.n.started.Load() && a.n.UnavailableReason() == "" {
 		return "", errors.New("the node has not joined a cluster yet")
 	}
 	if a.n.choosing.Load() {
@@ -195,8 +195,8 @@ func (n *Node) unreachableVoters() (missing []string, voters int) {
 		}
 		answered := make(chan bool, 1)
 		go func() {
-			_, err := n.config.Peer.Admin(string(x.Address)).StatusHere(ctx)
-			answered <- err == nil
+			s, err := n.config.Peer.Admin(string(x.Address)).StatusBrief(ctx)
+			answered <- err == nil && s.ClusterID == n.identity.Cluster // A node that has lost its data cannot vote.
 		}()
 		answers = append(answers, func() {
 			if !<-answered {

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/lease"
 	"seqd/raftfsm/peer"
 )
 
@@ -27,6 +29,41 @@ func retryDelay(err error, last time.Duration) time.Duration {
 	return joinRetryMin
 }
 
+// findCluster publishes this node's identity and installs the handlers of the cluster port. A new node with
+// Config.Join also joins or bootstraps its cluster here. For a node that has yielded to another cluster, findCluster
+// blocks until ctx is done.
+func (n *Node) findCluster(ctx context.Context) error {
+	n.waiter = lease.NewWaiter(n.identity.Node, n.boot, n.clock)
+	n.loadClaim()
+	fresh := n.storage == nil || n.storage.isFresh()
+	joins := fresh && len(n.config.Join) > 0
+	if joins {
+		n.identity.Cluster = ""
+	} else if fresh {
+		n.identity.Founded = time.Now().UTC().Truncate(time.Second)
+	}
+	n.publishIdentity()
+	if n.config.Peer != nil {
+		n.config.Peer.HandleForeign(n.called)
+		n.config.Peer.Handle(peer.StreamAdmin, n.adminHandler())
+	}
+	if joins {
+		return n.joinOrBootstrap(ctx)
+	}
+	if fresh && n.config.ListenFirst && n.config.Claim.caller() == "" {
+		select {
+		case <-time.After(n.listenPeriod()):
+		case <-n.Yielded():
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	if n.config.Claim.caller() != "" {
+		return n.stayStopped(ctx)
+	}
+	return nil
+}
+
 // joinOrBootstrap makes a new node join the cluster at one of the addresses in Config.Join, or bootstrap a new
 // cluster. If Config.BootstrapExpect is set and no cluster exists, the nodes wait until that many of them are
 // running. The node with the lowest ID then bootstraps the cluster, and the others join it.
@@ -38,13 +75,18 @@ func (n *Node) joinOrBootstrap(ctx context.Context) error {
 	}
 	search := n.beginWait(what)
 	defer search.end()
+	listened := time.Now().Add(n.listenPeriod())
 	for pause := joinRetryMin; ; {
 		joined, err := n.join(ctx)
 		if joined {
-			return nil
+			return n.dropClaim()
 		}
-		if n.config.BootstrapExpect > 0 && n.shouldBootstrap(ctx) {
-			n.identity.Cluster = newIdentity("").Cluster
+		if by := n.config.Claim.caller(); by != "" {
+			err = errors.Join(err, sqlstate.Errorf(sqlstate.CannotConnectNow, "this node has lost the data of a cluster that it cannot rejoin yet: it was called by %s", by).
+				WithHint("Start that cluster's other nodes, so that it has a quorum. If most of them have lost their data, see seqd cluster recover --help. "+
+					"To create a new cluster instead, stop all nodes of the old one. Then %s.", n.releaseAdvice()))
+		} else if n.config.BootstrapExpect > 0 && time.Now().After(listened) && n.shouldBootstrap(ctx) {
+			n.identity.Cluster, n.identity.Founded = newIdentity("").Cluster, time.Now().UTC().Truncate(time.Second)
 			n.publishIdentity()
 			return nil
 		}
@@ -90,19 +132,31 @@ func (n *Node) join(ctx context.Context) (bool, error) {
 // them belongs to a cluster, and this node has the lowest ID.
 func (n *Node) shouldBootstrap(ctx context.Context) bool {
 	there := map[string]bool{n.identity.Node: true}
+	var silent []string
 	for _, addr := range n.config.Join {
 		other, err := n.config.Peer.Identify(addr)
 		switch opening := new(peer.Refused); {
 		case ctx.Err() != nil || errors.As(err, &opening):
 			return false // The node is still opening its data directory, which may belong to a cluster.
 		case err != nil:
+			if addr != n.config.Peer.Addr() {
+				silent = append(silent, addr)
+			}
 			continue
 		case other.ClusterID != "" || other.NodeID < n.identity.Node:
 			return false
 		}
 		there[other.NodeID] = true
 	}
-	return len(there) >= n.config.BootstrapExpect
+	if len(there) < n.config.BootstrapExpect || n.config.Claim.caller() != "" {
+		return false
+	}
+	if len(silent) > 0 {
+		n.config.Logger.Warn("creating a new cluster although some nodes in --join do not respond", "addresses", strings.Join(silent, ","),
+			"effect", "if those nodes hold the data of an earlier cluster, values will be returned again",
+			"remedy", "set --bootstrap-expect to the number of nodes in --join")
+	}
+	return true
 }
 
 // publishIdentity passes the cluster ID and node ID to this node's storage and transport. The transport sends both
@@ -112,7 +166,10 @@ func (n *Node) publishIdentity() {
 		n.storage.setIdentity(n.identity)
 	}
 	id := peer.Identity{ClusterID: n.identity.Cluster, NodeID: n.identity.Node}
+	n.config.Claim.mu.Lock()
 	n.published.Store(&id)
+	n.callers.founded = n.identity.Founded
+	n.config.Claim.mu.Unlock()
 	if n.config.Identified != nil {
 		n.config.Identified(id)
 	}

@@ -57,6 +57,9 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	return reply, nil
 }
 
+// Unused reports whether the node is standalone and holds no data, so that Forget would lose nothing.
+func (n *Node) Unused() bool { return len(n.servers()) == 1 && n.Blank() }
+
 // Blank reports whether the node's state is identical to that of a newly created cluster.
 func (n *Node) Blank() bool {
 	_, store, _ := n.fsm.State()

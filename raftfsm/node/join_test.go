@@ -59,7 +59,7 @@ func TestStartingNodeIsNotNew(t *testing.T) {
 				t.Errorf("a starting node reports %+v, want its cluster ID", s)
 			}
 			if old {
-				full.port.Handle(peer.StreamAdmin, peer.AdminHandler(oldStatus{admin{starting}}))
+				full.port.Handle(peer.StreamAdmin, peer.AdminHandler(oldStatus{admin{n: starting}}))
 			}
 			wait := x.openAll(empty...)
 			time.Sleep(10 * time.Second)

@@ -27,10 +27,24 @@ const (
 )
 
 // admin implements peer.Admin for the local node.
-type admin struct{ n *Node }
+type admin struct {
+	n     *Node
+	brief bool // Status omits the lag of the members.
+}
 
 // Admin returns the node's administrative interface.
-func (n *Node) Admin() peer.Admin { return admin{n} }
+func (n *Node) Admin() peer.Admin { return admin{n: n} }
+
+// adminHandler returns the handler for administrative requests on the cluster port.
+func (n *Node) adminHandler() peer.Handler {
+	full, brief := peer.AdminHandler(admin{n: n}), peer.AdminHandler(admin{n: n, brief: true})
+	return func(ctx context.Context, from peer.Identity, kind byte, body []byte) ([]byte, error) {
+		if peer.IsStatusBrief(kind, body) {
+			return brief(ctx, from, kind, body)
+		}
+		return full(ctx, from, kind, body)
+	}
+}
 
 func (n *Node) servers() []raft.Server { return n.raft.GetConfiguration().Configuration().Servers }
 
@@ -211,26 +225,36 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes()}, nil
 }
 
-// prepareJoin returns an error if a node cannot be added to the cluster. It also removes any non-voter that has the
-// new node's address, because an interrupted join may have left one behind.
+// prepareJoin returns an error if a node cannot be added to the cluster. It also removes the member that the new node
+// replaces: a voter that has lost its data, or a non-voter that an interrupted join has left behind.
+//
+// A voter that has lost its data has also lost the record of its votes, and could vote twice in one term. It starts
+// Raft only after its removal is committed, and it votes again only after it has caught up.
 func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
+	var replaced *raft.Server
 	for _, x := range n.servers() {
+		sameID, sameAddr := string(x.ID) == r.ID, string(x.Address) == r.Addr
 		switch {
-		case string(x.ID) == r.ID && x.Suffrage == raft.Voter:
-			// Only a node with an empty data directory asks to join, so this voter has lost its data, including the
-			// record of its votes. If it were accepted, it could vote twice in one term.
+		case sameID && !sameAddr && x.Suffrage == raft.Voter:
 			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %s is already a member", n.name(r.ID)).
-				WithHint("If the node has lost its data directory, remove it from the cluster first: seqd cluster remove %s", r.ID)
-		case string(x.Address) == r.Addr && string(x.ID) != r.ID && x.Suffrage == raft.Voter:
-			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already has the address %s", x.ID, r.Addr).
-				WithHint("If that node no longer exists, remove it from the cluster first.")
-		case string(x.Address) == r.Addr && string(x.ID) != r.ID:
-			if err := n.remove(ctx, string(x.ID)); err != nil {
-				return err
-			}
+				WithHint("If the node has lost its data directory and has a new address, remove it from the cluster first: seqd cluster remove %s", r.ID)
+		case sameAddr && (!sameID || x.Suffrage == raft.Voter):
+			replaced = &x
 		}
 	}
-	return n.checkNodeAt(ctx, r.ID, r.Addr, "")
+	if err := n.checkNodeAt(ctx, r.ID, r.Addr, ""); err != nil || replaced == nil {
+		return err
+	}
+	// The request may be a delayed copy. Only the process at the member's address can show that the member is gone.
+	there, err := n.config.Peer.Identify(r.Addr)
+	if err != nil {
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q is unreachable at %s: %w", r.ID, r.Addr, err)
+	}
+	if there.ClusterID != "" {
+		return sqlstate.Errorf(sqlstate.ObjectInUse, "node %s is already a member", n.name(string(replaced.ID)))
+	}
+	n.config.Logger.Warn("replacing a member that has lost its data", "node", replaced.ID, "address", r.Addr, "new_node", r.ID)
+	return n.remove(ctx, string(replaced.ID))
 }
 
 func (n *Node) notServing() error {
@@ -375,7 +399,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	if left := n.waiter.Left(); left > 0 {
 		s.LeaseHolder, s.LeaseLeft = r.Holder, left
 	}
-	if self {
+	if self && !a.brief {
 		n.fillLag(ctx, &s)
 	}
 	return s, nil
@@ -414,7 +438,8 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 					return
 				}
 				var err error
-				other, err = n.config.Peer.Admin(x.Addr).StatusHere(ctx)
+				// If that node also believes that it leads, it would answer StatusHere by asking this node again.
+				other, err = n.config.Peer.Admin(x.Addr).StatusBrief(ctx)
 				// A node that has lost its data responds with the same ID, but belongs to no cluster.
 				if err != nil || other.Node != x.ID || other.ClusterID != s.ClusterID || other.Starting() {
 					x.Heard = n.trans.progress.progressOf(s.Term, raft.ServerID(x.ID)).heard

@@ -68,6 +68,11 @@ type Config struct {
 	Join            []string
 	BootstrapExpect int
 	NonVoter        bool // Join as a read replica that never votes or becomes leader.
+	// ListenFirst makes a new node without Join wait briefly before it creates a cluster, in case the members of an
+	// existing cluster call it.
+	ListenFirst bool
+	// Claim, if set, outlives the node. See Node.Yielded.
+	Claim *Claim
 	// InitialState, if set, is called when this node creates a new cluster, and returns the state that the cluster
 	// starts with. It is not called if the node joins a cluster or already has data.
 	InitialState func(context.Context) (*State, error)
@@ -165,6 +170,7 @@ type Node struct {
 
 	// published is a copy of identity that is safe to read while the node is still looking for its cluster.
 	published atomic.Pointer[peer.Identity]
+	callers   callers
 
 	timing Timing
 	clock  func() time.Duration
@@ -275,6 +281,9 @@ func newNode(c Config) *Node {
 			os.Exit(1)
 		}
 	}
+	if c.Claim == nil {
+		c.Claim = &Claim{}
+	}
 	if c.FreeSpace == nil {
 		c.FreeSpace = func() (uint64, uint64, error) { return freeSpace(c.DataDir) }
 	}
@@ -283,6 +292,7 @@ func newNode(c Config) *Node {
 		closed: make(chan struct{}), leave: make(chan struct{}), left: make(chan struct{}),
 		down: make(chan struct{}), ready: make(chan struct{}), chunks: make(chan struct{}, 1),
 		departures: departures{since: map[raft.ServerID]time.Time{}, over: make(chan struct{})},
+		callers:    callers{seen: map[peer.Identity]*caller{}, yielded: make(chan struct{})},
 	}
 	if n.timing == (Timing{}) {
 		n.timing = defaultTiming
@@ -308,26 +318,6 @@ func (c *Config) check() error {
 		return errors.New("--bootstrap-expect requires --join")
 	}
 	return nil
-}
-
-// findCluster publishes this node's identity and installs the admin handler. A new node with Config.Join also joins
-// or bootstraps its cluster here.
-func (n *Node) findCluster(ctx context.Context) error {
-	n.waiter = lease.NewWaiter(n.identity.Node, n.boot, n.clock)
-	fresh := n.storage == nil || n.storage.isFresh()
-	if n.config.Peer == nil {
-		n.publishIdentity()
-		return nil
-	}
-	if !fresh || len(n.config.Join) == 0 {
-		n.publishIdentity()
-		n.config.Peer.Handle(peer.StreamAdmin, peer.AdminHandler(n.Admin()))
-		return nil
-	}
-	n.identity.Cluster = ""
-	n.publishIdentity()
-	n.config.Peer.Handle(peer.StreamAdmin, peer.AdminHandler(n.Admin()))
-	return n.joinOrBootstrap(ctx)
 }
 
 // The method stalled is a callback for the log store. The store passes an error when it starts waiting for disk

@@ -96,6 +96,9 @@ func (n *Node) openStorage() (err error) {
 }
 
 func (n *Node) closeStorage() error {
+	n.config.Claim.mu.Lock() // Node.called must not write to a data directory that is no longer locked.
+	n.callers.closed = true
+	n.config.Claim.mu.Unlock()
 	var err error
 	if n.store != nil {
 		err = n.store.Close()

@@ -46,6 +46,17 @@ func (s *Status) IDOf(name string) string {
 	return name
 }
 
+// StatusBrief is like StatusHere, but asks a leader not to query the other nodes for their lag. The request differs
+// only in having a body, which earlier releases ignore.
+func (c *AdminClient) StatusBrief(ctx context.Context) (Status, error) {
+	var own Status
+	err := c.call(ctx, AdminStatus, struct{}{}, &own)
+	return own, err
+}
+
+// IsStatusBrief reports whether an administrative request comes from AdminClient.StatusBrief.
+func IsStatusBrief(kind byte, body []byte) bool { return kind == AdminStatus && len(body) > 0 }
+
 // PollNodes completes a Status that did not come from the leader, by asking each member for its own status. Only
 // the leader knows the replication lag, so Lag is set to 0 for every member that responds before ctx is done.
 func (t *Transport) PollNodes(ctx context.Context, s *Status) {

@@ -210,6 +210,9 @@ func (t *Transport) receive(conn net.Conn) (s StreamType, from Identity, h handl
 	s, from, err = readPreface(conn)
 	if err == nil {
 		h, err = t.admitted(s, own, from)
+		if t.reportForeign(conn, s, own, from) {
+			return s, from, handlers{}, err // Raft connections from another cluster are never admitted.
+		}
 	}
 	var no *Refused
 	switch {

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"seqd/protocol/logthrottle"
@@ -25,6 +26,7 @@ type Transport struct {
 	running  sync.WaitGroup
 	serving  sync.WaitGroup // Counts the accepted connections that are serving calls.
 	raft     *raftLayer
+	foreign  atomic.Pointer[func(ForeignCall)]
 
 	// Semaphore that limits the number of concurrent refusal messages to processes of other OS users.
 	refusing chan struct{}

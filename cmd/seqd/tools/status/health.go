@@ -106,6 +106,8 @@ func (v *View) hasQuorum() bool {
 func (v *View) evaluate(reason string, confirmation error) (h Health) {
 	up, all := v.voters()
 	switch {
+	case len(v.Nodes) == 0 && reason != "":
+		h.add(Unavailable, "%s", reason)
 	case v.ClusterID == "" || len(v.Nodes) == 0:
 		h.add(Unavailable, "node %s is starting, or is waiting to join a cluster", v.name(v.Contacted))
 	// Without the leader's view, the other nodes may be unreachable only from this machine. A node that has a leader

@@ -1,0 +1,237 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/peer"
+)
+
+// Members present their cluster ID only to the addresses of other members. A call with another cluster's ID therefore
+// means that this node runs where that cluster has a member. Either this node has lost that member's data, or the
+// caller is left over from a cluster that was replaced. The node yields to the caller in three cases:
+//
+//   - The node has no cluster yet. It may then join a cluster, but it must not create one.
+//   - The node has recently created its cluster from nothing, and fewer than three nodes vote in it. That is what a
+//     node does after it has lost its data. The caller may have no quorum, because other nodes lost their data too.
+//   - The caller is a leader with a quorum, so the other cluster is serving clients.
+//
+// In all other cases the caller cannot serve, and this node's data is as deliberate as a restore, a recovery or a
+// complete cluster. The connection is only refused, so that a leftover node cannot stop the cluster that replaced it.
+
+// claimFile names the caller to which the node has yielded. The node does not serve while the file exists.
+const claimFile = "other-cluster"
+
+const (
+	// newClusterAge is how long a cluster that was created from nothing yields to a caller without a quorum.
+	newClusterAge = 24 * time.Hour
+	// establishedVoters is the number of voters from which a cluster no longer yields to such a caller.
+	establishedVoters = 3
+	// callersMax limits the number of callers that a node remembers.
+	callersMax = 64
+)
+
+// Claim records that another cluster counts this node's address as one of its members. The zero value records nothing.
+type Claim struct {
+	mu sync.Mutex
+	by string // Description of the first caller; empty if there was none.
+}
+
+func (c *Claim) caller() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.by
+}
+
+// callers holds what a node knows about the members of other clusters that call it. Claim.mu guards it.
+type callers struct {
+	founded time.Time // A copy of identity.Founded.
+	closed  bool      // The node has released its data directory.
+	seen    map[peer.Identity]*caller
+	yielded chan struct{} // See Node.Yielded.
+}
+
+type caller struct {
+	next time.Time // Earliest time of the next check whether the caller is a leader.
+	led  bool      // An earlier check found that it was.
+}
+
+// Yielded returns a channel that is closed when the node must stop serving, because it runs at the address of another
+// cluster's member. The caller must then end all sessions with YieldError, close the node, and open it again with the
+// same Config.Claim. Open then reports the reason and does not serve.
+func (n *Node) Yielded() <-chan struct{} { return n.callers.yielded }
+
+func (n *Node) hasYielded() bool {
+	select {
+	case <-n.callers.yielded:
+		return true
+	default:
+		return false
+	}
+}
+
+// called handles a connection from a member of another cluster.
+func (n *Node) called(call peer.ForeignCall) {
+	if !n.isNew() && !n.hasQuorum(call) {
+		return
+	}
+	claim := n.config.Claim
+	claim.mu.Lock()
+	defer claim.mu.Unlock()
+	own := n.published.Load().ClusterID
+	if own == call.From.ClusterID || n.callers.closed {
+		return // The node has joined the caller's cluster meanwhile, or is closed.
+	}
+	if claim.by == "" {
+		claim.by = fmt.Sprintf("node %q (%s) of cluster %s", call.From.NodeID, call.Host, call.From.ClusterID)
+		if err := n.saveClaim(claim.by); err != nil {
+			n.config.Logger.Error("could not record that another cluster has a member at this address", "error", err)
+		}
+	}
+	if own != "" && !n.hasYielded() {
+		close(n.callers.yielded)
+	}
+}
+
+// isNew reports whether this node has no cluster yet, or has a cluster that it may have created by accident.
+func (n *Node) isNew() bool {
+	n.config.Claim.mu.Lock()
+	founded, own := n.callers.founded, n.published.Load().ClusterID
+	n.config.Claim.mu.Unlock()
+	if own == "" {
+		return true
+	}
+	voters := 0
+	if n.started.Load() {
+		for _, s := range n.servers() {
+			if s.Suffrage == raft.Voter {
+				voters++
+			}
+		}
+	} else if n.contents != nil { // The data directory is not new.
+		return false // The voters are not known until Raft has read the data directory. The caller will call again.
+	}
+	return time.Since(founded) < newClusterAge && voters < establishedVoters
+}
+
+// hasQuorum reports whether a caller has been seen to lead twice, two election timeouts apart. Once is not enough: a
+// leader that was paused keeps sending heartbeats for one election timeout before it notices that it has no quorum.
+func (n *Node) hasQuorum(call peer.ForeignCall) bool {
+	mu, pause := &n.config.Claim.mu, 2*n.timing.Election
+	mu.Lock()
+	c := n.callers.seen[call.From]
+	if c == nil {
+		if len(n.callers.seen) >= callersMax {
+			clear(n.callers.seen)
+		}
+		c = &caller{}
+		n.callers.seen[call.From] = c
+	}
+	due := call.Leads != nil && !time.Now().Before(c.next)
+	if due {
+		c.next = time.Now().Add(pause)
+	}
+	before := c.led
+	mu.Unlock()
+	if !due || !call.Leads() {
+		return false
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	c.led, c.next = true, time.Now().Add(pause)
+	return before
+}
+
+// claimPath returns the path of claimFile, or "" if the node has no data directory.
+func (n *Node) claimPath() string {
+	if d, ok := n.storage.(*dataDir); ok {
+		return d.file(claimFile)
+	}
+	return ""
+}
+
+func (n *Node) saveClaim(by string) error {
+	path := n.claimPath()
+	if path == "" {
+		return nil
+	}
+	// Only the existence of the file must survive a power failure.
+	return errors.Join(os.WriteFile(path, []byte(by+"\n"), 0o600), syncDir(filepath.Dir(path)))
+}
+
+// loadClaim reads the claim that an earlier process has recorded. An unreadable file counts as a claim.
+func (n *Node) loadClaim() {
+	b, err := os.ReadFile(n.claimPath())
+	if errors.Is(err, os.ErrNotExist) {
+		return
+	}
+	claim := n.config.Claim
+	claim.mu.Lock()
+	defer claim.mu.Unlock()
+	if by := strings.TrimSpace(string(b)); by != "" {
+		claim.by = by
+	} else if claim.by == "" {
+		claim.by = "a node of another cluster"
+	}
+}
+
+// dropClaim forgets the claim of a node that has joined a cluster. The node must have published its new identity.
+func (n *Node) dropClaim() error {
+	claim := n.config.Claim
+	claim.mu.Lock()
+	defer claim.mu.Unlock()
+	claim.by = ""
+	return removeClaimFile(n.claimPath())
+}
+
+func removeClaimFile(path string) error {
+	if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// listenPeriod is how long a new node listens for the members of an existing cluster before it creates a cluster.
+// Every member calls all others once per election timeout (see keepReady).
+func (n *Node) listenPeriod() time.Duration { return n.timing.Election * 3 / 2 }
+
+// YieldError returns the error that tells clients and operators why a node that has yielded does not serve.
+func (n *Node) YieldError() *sqlstate.Error {
+	rejoin := "If this node has lost its data, restart it with an empty data directory, and with --join and the addresses of that cluster's nodes."
+	if n.storage == nil || n.storage.isFresh() {
+		rejoin = "To rejoin that cluster, restart this node with --join and the addresses of that cluster's nodes."
+	}
+	return sqlstate.Errorf(sqlstate.CannotConnectNow, "this node does not serve clients, because it runs at the address of a member of another cluster, "+
+		"and both could return the same values: it was called by %s", n.config.Claim.caller()).
+		WithHint("%s To keep this node separate instead, stop that cluster or remove this address from it (seqd cluster remove). Then %s.", rejoin, n.releaseAdvice())
+}
+
+// releaseAdvice tells the operator how to make the node forget its claim.
+func (n *Node) releaseAdvice() string {
+	if path := n.claimPath(); path != "" {
+		return fmt.Sprintf("delete the file %s and restart this node", path)
+	}
+	return "restart this node"
+}
+
+// stayStopped reports why a node that has yielded does not serve, and blocks until ctx is done.
+func (n *Node) stayStopped(ctx context.Context) error {
+	e := n.YieldError()
+	why := e.Message + ". " + e.Hint
+	n.health.why.Store(&why)
+	n.config.Logger.Error("not serving: another cluster has a member at this address", "caller", n.config.Claim.caller(), "remedy", e.Hint)
+	if n.config.Waiting != nil {
+		n.config.Waiting(why)
+	}
+	<-ctx.Done()
+	return fmt.Errorf("%s: %w", why, context.Cause(ctx))
+}

@@ -1,0 +1,215 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/raftfsm/peer"
+)
+
+// empty kills a node and deletes its data.
+func (m *testNode) empty() {
+	m.stop(false)
+	must(m.cluster.t, os.RemoveAll(m.config.DataDir))
+}
+
+// yields reports whether a running node yields to another cluster within ten seconds.
+func (m *testNode) yields() bool {
+	select {
+	case <-m.node.Load().Yielded():
+		return true
+	case <-time.After(10 * time.Second):
+		return false
+	}
+}
+
+// staysStopped checks that a node does not open, and that the error has the given text.
+func (m *testNode) staysStopped(want string) {
+	m.cluster.t.Helper()
+	if err := m.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), want) {
+		m.cluster.t.Fatalf("%s: Open returned %v, want an error with %q", m.name, err, want)
+	}
+}
+
+// startWithSameFlags starts three nodes as the manual does, and creates a sequence.
+func (x *testCluster) startWithSameFlags() (a, b, c *testNode) {
+	a, b, c = x.add(), x.add(), x.add()
+	x.sameFlags()
+	x.openAll(a, b, c)()
+	x.voters(3)
+	create(x.t, x.leader().node.Load(), "s", nil)
+	return a, b, c
+}
+
+func TestEmptiedNodeRejoins(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.startWithSameFlags()
+		for _, newID := range []string{"", "new"} {
+			m := x.leader()
+			m.empty()
+			m.config.NodeID += newID
+			x.openAll(m)()
+			x.voters(3)
+			n := m.node.Load()
+			if n.Blank() || len(n.servers()) != 3 || m.yields() {
+				t.Fatalf("%s has not rejoined: the members are %v", m.config.NodeID, n.servers())
+			}
+			// A late copy of the request must not remove the node again.
+			_, err := x.handOverFrom(m).Admin().Join(t.Context(), peer.JoinRequest{ID: m.config.NodeID, Addr: m.addr, Version: m.config.maxFormat()})
+			if err == nil || !strings.Contains(err.Error(), "already a member") {
+				t.Errorf("a repeated join request returned %v, want an error that the node is a member", err)
+			}
+			m.stop(true)
+			m.start()
+		}
+	})
+}
+
+// handOverFrom returns a leader other than m.
+func (x *testCluster) handOverFrom(m *testNode) *Node {
+	if x.leader() == m {
+		x.handOver()
+	}
+	return x.leader(m).node.Load()
+}
+
+// Two emptied nodes wait for the third, and do not form a cluster even if two nodes would be enough for one.
+func TestEmptiedMajorityWaits(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		a, b, c := x.startWithSameFlags()
+		a.empty()
+		b.empty()
+		a.staysStopped("has lost the data of a cluster")
+		c.stop(false)
+		a.config.BootstrapExpect = 2
+		wait := x.openAll(a, b)
+		time.Sleep(10 * time.Second)
+		if len(x.running()) > 0 {
+			t.Error("the emptied nodes formed a cluster")
+		}
+		recoverDataDir(t, c.config.DataDir)
+		c.start()
+		wait()
+		x.voters(3)
+	})
+}
+
+func TestEmptiedFirstNodeYields(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		a, b, c := x.nodes[0], x.nodes[1], x.nodes[2]
+		a.empty()
+		a.config.ListenFirst = true
+		a.staysStopped("To rejoin that cluster, restart this node with --join")
+
+		// Two emptied nodes form a cluster while the third is down. It has no quorum when it returns.
+		a.empty()
+		b.empty()
+		c.stop(false)
+		a.start()
+		b.start()
+		x.voters(2)
+		c.start()
+		if !a.yields() {
+			t.Fatal("the second cluster keeps serving")
+		}
+		a.stop(true)
+		c.stop(true)
+		a.staysStopped(`called by node "C"`)
+		must(t, os.Remove(filepath.Join(a.config.DataDir, claimFile)))
+		a.start()
+		x.leader()
+	})
+}
+
+// A cluster that has replaced another one keeps serving when a node of the old one returns.
+func TestLeftoverNodeStopsNoCluster(t *testing.T) {
+	for name, replace := range map[string]func(x *testCluster, a, b *testNode){
+		"recovered": func(x *testCluster, a, b *testNode) {
+			recoverDataDir(x.t, a.config.DataDir)
+			a.start()
+			b.start()
+		},
+		"three voters": func(x *testCluster, a, b *testNode) {
+			a.empty()
+			a.start()
+			b.start()
+			d := x.add()
+			d.config.Join = b.config.Join
+			d.start()
+			x.voters(3)
+		},
+		"a day old": func(x *testCluster, a, _ *testNode) {
+			a.empty()
+			a.start()
+			a.stop(true)
+			time.Sleep(newClusterAge)
+			a.start()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+				x.start(3)
+				a, b, c := x.nodes[0], x.nodes[1], x.nodes[2]
+				a.stop(false)
+				b.empty()
+				c.stop(false)
+				replace(x, a, b)
+				c.start()
+				// A leader that was paused sends heartbeats until it notices that it has no quorum.
+				for range 5 {
+					_ = c.node.Load().trans.fullTransport.AppendEntries("A", raft.ServerAddress(a.addr), &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
+					time.Sleep(fastTiming.Election / 5)
+				}
+				if a.yields() || b.node.Load() != nil && b.node.Load().hasYielded() {
+					t.Error("a node without a quorum stopped the new cluster")
+				}
+			})
+		})
+	}
+}
+
+// A recovered node yields if the old cluster turns out to be serving.
+func TestRecoveredNodeYieldsToQuorum(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		a := x.start(3).nodes[0]
+		a.stop(false)
+		recoverDataDir(t, a.config.DataDir)
+		a.start()
+		if !a.yields() {
+			t.Error("two clusters serve the same sequences")
+		}
+	})
+}
+
+// Two nodes that both believe that they lead must not ask each other for their status without end.
+func TestBriefStatusAsksNoOtherNode(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		a, b := x.start(3).nodes[0], x.nodes[1]
+		b.stop(true)
+		b.listen()
+		defer b.port.Close()
+		asked := make(chan bool, 100)
+		b.port.Handle(peer.StreamAdmin, func(_ context.Context, _ peer.Identity, kind byte, body []byte) ([]byte, error) {
+			if peer.IsStatusBrief(kind, body) {
+				asked <- true
+			}
+			return nil, errors.New("no status")
+		})
+		_, err := b.port.Admin(a.addr).StatusBrief(t.Context())
+		if err != nil || len(asked) != 0 {
+			t.Errorf("StatusBrief: error %v and %d further requests, want none", err, len(asked))
+		}
+		_, err = b.port.Admin(a.addr).StatusHere(t.Context())
+		if err != nil || len(asked) != 1 {
+			t.Errorf("StatusHere: error %v and %d brief requests, want one", err, len(asked))
+		}
+	})
+}

@@ -1,0 +1,48 @@
+package peer
+
+import "net"
+
+// ForeignCall describes an authenticated connection from a member of a cluster to which this node does not belong.
+type ForeignCall struct {
+	From Identity
+	Host string // The caller's IP address.
+	// Leads waits for the caller's first Raft message, and reports whether only a leader sends such a message. It is nil
+	// unless the connection is for Raft. If it is called, the caller sees a broken connection instead of a refusal.
+	Leads func() bool
+}
+
+// The first byte of a message of hashicorp/raft's network transport is its type.
+const (
+	raftAppendEntries   = 0
+	raftInstallSnapshot = 2
+)
+
+// HandleForeign sets the function that is called during the handshake of each ForeignCall. The function cannot
+// change whether the connection is admitted.
+func (t *Transport) HandleForeign(f func(ForeignCall)) { t.foreign.Store(&f) }
+
+// reportForeign passes a connection to the function of HandleForeign if it comes from a member of another cluster.
+// It reports whether the handshake has been answered as a result.
+func (t *Transport) reportForeign(conn net.Conn, s StreamType, own, from Identity) (answered bool) {
+	report := t.foreign.Load()
+	if report == nil || from.ClusterID == "" || from.ClusterID == own.ClusterID {
+		return false
+	}
+	call := ForeignCall{From: from}
+	call.Host, _, _ = net.SplitHostPort(conn.RemoteAddr().String()) // The host is only for messages.
+	if s == StreamRaft {
+		// The handshake of released nodes does not say whether the caller leads, and they send nothing more unless the
+		// answer has their own cluster ID. The message never reaches Raft and gets no response, so it has no effect.
+		call.Leads = func() bool {
+			answered = true
+			b, err := appendOK(nil, Identity{ClusterID: from.ClusterID, NodeID: own.NodeID})
+			if err == nil {
+				_, err = conn.Write(b)
+			}
+			var first [1]byte
+			return err == nil && fill(conn, first[:]) == nil && (first[0] == raftAppendEntries || first[0] == raftInstallSnapshot)
+		}
+	}
+	(*report)(call)
+	return answered
+}
