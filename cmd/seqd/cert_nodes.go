@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"net"
 	"path/filepath"
 	"strings"
 	"text/tabwriter"
@@ -27,8 +28,16 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 	fmt.Fprintf(w, "Files in %s:\n  %s\t%s\n", set.Dir, certs.CACert, authority)
 	fmt.Fprintf(w, "  %s\tCA private key, used only by seqd cert; do not copy it to the nodes\n", certs.CAKey)
 	var commands strings.Builder
-	first := ""
+	var peers []string
 	for _, node := range cfg.ClusterNode {
+		host, _, _ := strings.Cut(node, ",")
+		peers = append(peers, net.JoinHostPort(host, "5533"))
+	}
+	join := fmt.Sprintf("--join %s --bootstrap-expect %d", shellWord(strings.Join(peers, ",")), len(peers))
+	if len(peers) == 1 { // The certificate is for an additional node, or for all nodes.
+		join = "--join ADDRESSES_OF_ALL_NODES --bootstrap-expect NUMBER_OF_NODES"
+	}
+	for i, node := range cfg.ClusterNode {
 		hosts := strings.Split(node, ",")
 		cert, certFile, keyFile, err := set.Node(certs.WithLoopback(hosts))
 		if err != nil {
@@ -36,16 +45,9 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 		}
 		fmt.Fprintf(w, "  %s\tnode certificate for %s, %s\n", certFile, names(cert), until(cert))
 		fmt.Fprintf(w, "  %s\tnode private key\n", keyFile)
-		host := hosts[0]
-		if strings.Contains(host, ":") {
-			host = "[" + host + "]"
-		}
-		fmt.Fprintf(&commands, "  seqd --cluster-listen 0.0.0.0:5533 --cluster-advertise %s:5533"+
-			" --cluster-cert %s --cluster-key %s --cluster-ca %s%s\n", host,
-			shellWord(set.Path(certFile)), shellWord(set.Path(keyFile)), shellWord(set.Path(certs.CACert)), first)
-		if first == "" {
-			first = " --join " + host + ":5533"
-		}
+		fmt.Fprintf(&commands, "  seqd --cluster-listen 0.0.0.0:5533 --cluster-advertise %s"+
+			" --cluster-cert %s --cluster-key %s --cluster-ca %s %s\n", peers[i],
+			shellWord(set.Path(certFile)), shellWord(set.Path(keyFile)), shellWord(set.Path(certs.CACert)), join)
 	}
 	fmt.Fprintf(w, "\nGive each node a copy of %s, and its own certificate and key. Then start the nodes:\n%s", certs.CACert, commands.String())
 	if err := w.Flush(); err != nil {

@@ -44,15 +44,19 @@ func trial(c *config.Trial, out io.Writer) error {
 			<-n.exited
 		}
 	}()
+	exited := make(chan int, trialNodes)
 	for i := range trialNodes {
 		n, err := startTrialNode(self, dir, c.Port, i, out)
 		if err != nil {
 			return err
 		}
 		nodes = append(nodes, n)
+		go func() { <-n.exited; exited <- i }()
+	}
+	for _, n := range nodes { // No node is ready until all are running, so the exit of any node ends the wait.
 		select {
 		case <-n.ready:
-		case <-n.exited:
+		case i := <-exited:
 			return fmt.Errorf("node %d exited during startup; if a port is in use, change --port (currently %d). The nodes use that port and the next %d ports for clients. Each node's cluster port is its client port plus %d",
 				i+1, c.Port, trialNodes-1, trialPeerPort(0, 0))
 		case <-ctx.Done():
@@ -90,14 +94,15 @@ var consoleIn = regexp.MustCompile(`\bconsole"?[=:]"?(http://[^\s"]+)`)
 
 func startTrialNode(self, dir string, port, i int, out io.Writer) (*trialNode, error) {
 	name := fmt.Sprintf("node%d", i+1)
+	var peers []string
+	for j := range trialNodes {
+		peers = append(peers, fmt.Sprintf("127.0.0.1:%d", trialPeerPort(port, j)))
+	}
 	args := []string{
 		"serve", "--node-id", name, "--data-dir", filepath.Join(dir, name),
 		"--listen", fmt.Sprintf("127.0.0.1:%d", port+i),
-		"--cluster-listen", fmt.Sprintf("127.0.0.1:%d", trialPeerPort(port, i)),
+		"--cluster-listen", peers[i], "--join", strings.Join(peers, ","), "--bootstrap-expect", fmt.Sprint(trialNodes),
 		"--admin-listen", "127.0.0.1:0", // Port 0 selects any free port, which avoids port conflicts.
-	}
-	if i > 0 {
-		args = append(args, "--join", fmt.Sprintf("127.0.0.1:%d", trialPeerPort(port, 0)))
 	}
 	n := &trialNode{Cmd: exec.Command(self, args...), ready: make(chan struct{}), exited: make(chan struct{})}
 	// Put the node in its own process group, so that Ctrl-C reaches only the parent ("seqd trial"). The parent then
