@@ -283,10 +283,14 @@ func TestHealthOfNodesThatCannotServe(t *testing.T) {
 	node(1, t.TempDir())
 	last := node(2, t.TempDir()).await("ready:")
 	await("healthy: all 3", "health")
-	// A transfer succeeds only to a voter. A node that is not a voter yet would be allowed to join again.
+	// A transfer succeeds only to a voter.
 	await("leadership transferred", "cluster", "transfer", peers[2])
 	await("leadership transferred", "cluster", "transfer", peers[1])
 	must.OK(t, last.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
-	node(2, t.TempDir()).await("not ready yet")
+	emptied := t.TempDir()
+	lost := start(t, "", "--data-dir", emptied, "--node-id", "n2", "--cluster-listen", peers[2], "--join", seqdserver.AddrForTest(t)).await("not ready yet")
 	await(`degraded: node "n2"`, "health")
+	must.OK(t, lost.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
+	node(2, emptied).await("ready:") // With its usual flags, the node rejoins.
+	await("healthy: all 3", "health")
 }

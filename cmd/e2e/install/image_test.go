@@ -68,7 +68,7 @@ const postgresReady = "database system is ready to accept connections"
 
 func testAsPostgres(t *testing.T, i *image, lab *netlab.Lab) {
 	env := []string{"POSTGRES_USER=test", "POSTGRES_PASSWORD=secret", "POSTGRES_DB=ids"}
-	mounts := []mount{i.volume(t, "/var/lib/postgresql/data"), initScript(t, "create sequence orders start 1000")}
+	mounts := []mount{i.volume(t, "/var/lib/postgresql/18/docker"), initScript(t, "create sequence orders start 1000")}
 	c := i.create(t, lab.Prefix(0), env, mounts...).start("postgres", "-c", "fsync=off", "-c", "max_connections=77")
 	c.awaitLog(postgresReady, 2).await(c.healthy)
 	url := "postgresql://test:secret@" + lab.Addr(0) + ":5432/ids"
