@@ -10,6 +10,8 @@
 //   - While a quorum confirms this node's clock, Now returns that clock. A minority of clocks that are behind
 //     therefore has no effect.
 //   - Until a quorum has answered once, Now reports that the time is unknown.
+//   - A check confirms no later time than this node's own clock showed during that check. Otherwise a voter's clock that
+//     was ahead could confirm this node's clock when it jumps ahead later, although the two were never wrong together.
 //
 // A reading of another node's clock is stored as an offset from this node's monotonic clock. It therefore stays
 // accurate as it ages, and setting this node's wall clock does not change it.
@@ -58,6 +60,7 @@ type Clock struct {
 type check struct {
 	at    time.Duration // monotonic time at which the check ended
 	alone bool          // this node is the only voter
+	own   int64         // this node's wall clock minus its monotonic clock during the check, in milliseconds
 	reading
 }
 
@@ -75,19 +78,26 @@ func New(c Config) *Clock {
 func (c *Clock) Now() (millis int64, known bool) {
 	millis = c.config.Wall().UnixMilli()
 	now, last := c.config.Monotonic(), c.last.Load()
-	if last == nil || now-last.at >= checkEvery {
+	offset := millis - now.Milliseconds()
+	if !last.covers(now, offset, checkEvery) {
 		select {
 		case c.wake <- struct{}{}:
 		default:
 		}
-		if last == nil || now-last.at >= validFor {
+		if !last.covers(now, offset, validFor) {
 			return 0, false
 		}
 	}
-	if !last.alone && !last.confirms(millis-now.Milliseconds()) {
+	if !last.alone && !last.confirms(offset) {
 		millis = last.low + now.Milliseconds()
 	}
 	return millis, true
+}
+
+// covers reports whether the check is younger than maxAge, and this node's clock, which now has the given offset, has
+// not jumped ahead since. k may be nil.
+func (k *check) covers(now time.Duration, offset int64, maxAge time.Duration) bool {
+	return k != nil && now-k.at < maxAge && (k.alone || offset <= k.own+MaxSkew.Milliseconds())
 }
 
 // Await is like Now, but if the time is unknown, it waits for one check or until ctx is done. It does not need Run.
@@ -118,9 +128,9 @@ func (c *Clock) acquire(ctx context.Context) bool {
 	}
 }
 
-// checkAndRelease checks the clock unless the last check is recent, and then releases c.busy.
+// checkAndRelease checks the clock unless the last check still covers it, and then releases c.busy.
 func (c *Clock) checkAndRelease(ctx context.Context) {
-	if last := c.last.Load(); last == nil || c.config.Monotonic()-last.at >= checkEvery {
+	if !c.last.Load().covers(c.config.Monotonic(), c.offset(), checkEvery) {
 		c.check(ctx)
 	}
 	<-c.busy
@@ -157,11 +167,10 @@ func (c *Clock) Run(ctx context.Context, checked func()) {
 
 // check asks the voters and stores the result. If too few of them answer, the previous reading remains in effect.
 func (c *Clock) check(ctx context.Context) {
-	next := &check{}
+	next := &check{own: c.offset()}
 	voters := c.config.Voters()
 	if len(voters) == 0 {
-		own := c.offset()
-		next.alone, next.reading = true, reading{own, own}
+		next.alone, next.reading = true, reading{next.own, next.own}
 	} else if r, ok := c.ask(ctx, voters); ok {
 		next.reading = r
 		c.report(r)
@@ -170,6 +179,8 @@ func (c *Clock) check(ctx context.Context) {
 	} else {
 		return
 	}
+	next.own = min(next.own, c.offset()) // The clock may have been set during the check.
+	next.low, next.high = min(next.low, next.own), min(next.high, next.own)
 	next.at = c.config.Monotonic()
 	c.last.Store(next)
 }

@@ -103,7 +103,7 @@ func TestReadingsAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, 0, 0, 0)
 		c.want(t, 0)
-		c.set(time.Hour) // The limit applies at once, without another check.
+		c.set(time.Hour) // The limit applies at once, although the last check is recent.
 		c.want(t, 0)
 
 		synctest.Wait()
@@ -123,6 +123,31 @@ func TestReadingsAge(t *testing.T) {
 			t.Errorf("server log:\n%s", log)
 		}
 	})
+}
+
+// TestWrongClockMoves checks that a voter's clock that was ahead does not confirm this node's clock when the error
+// moves to this node.
+func TestWrongClockMoves(t *testing.T) {
+	const h = time.Hour
+	for name, x := range map[string]struct {
+		before, after []time.Duration
+	}{
+		"same error":           {[]time.Duration{0, h, down}, []time.Duration{h, 0, 0}},
+		"larger error":         {[]time.Duration{0, h, down}, []time.Duration{2 * h, 0, 0}},
+		"no answer afterward":  {[]time.Duration{0, h, down}, []time.Duration{h, down, down}},
+		"a slow clock is set":  {[]time.Duration{-h, 0, 0}, []time.Duration{0, 0, 0}},
+		"five nodes, two move": {[]time.Duration{0, h, h, down, down}, []time.Duration{h, 0, 0, 0, h}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := start(t, x.before...)
+				c.want(t, x.before[0])
+				time.Sleep(checkEvery / 2)
+				c.set(x.after...)
+				c.want(t, 0)
+			})
+		})
+	}
 }
 
 func TestAwaitCanBeCanceled(t *testing.T) {
