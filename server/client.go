@@ -27,6 +27,7 @@ type Client struct {
 
 	mu          sync.Mutex
 	onCancel    func()
+	drainer     Drainer // nil unless the session is a Drainer
 	onTerminate func(cause *sqlstate.Error)
 	cause       *sqlstate.Error // reason for termination; nil if the client has not been terminated
 }
@@ -65,6 +66,24 @@ func (c *Client) OnTerminate(f func(cause *sqlstate.Error)) {
 	if cause != nil {
 		f(cause)
 	}
+}
+
+func (c *Client) setDrainer(d Drainer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.drainer = d
+}
+
+// drain asks the session to end after its current requests. A session that cannot do so is terminated.
+func (c *Client) drain(cause *sqlstate.Error) {
+	c.mu.Lock()
+	d := c.drainer
+	c.mu.Unlock()
+	if d == nil {
+		c.terminate(cause)
+		return
+	}
+	d.Drain(cause)
 }
 
 func (c *Client) cancel() {

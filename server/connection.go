@@ -73,6 +73,9 @@ func (c *connection) begin(l *login) (err error) {
 	session, err := c.cfg.Handler.Begin(c.client)
 	if err == nil {
 		c.session = session
+		if d, ok := session.(Drainer); ok {
+			c.client.setDrainer(d)
+		}
 		c.client.Startup = nil // free the packet; the session has copied the values that it needs
 	}
 	return err

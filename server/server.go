@@ -48,6 +48,13 @@ type Parker interface {
 	Parked() bool
 }
 
+// Drainer is a Session that can finish its running statement when the server shuts down.
+type Drainer interface {
+	// Drain makes the session answer the requests that it has already read, and then end with the given error. It is
+	// called from another goroutine, and must not block.
+	Drain(cause *sqlstate.Error)
+}
+
 // Authenticator verifies the identity of clients.
 type Authenticator interface {
 	// Authenticate returns nil if the client proves its identity, and the server then sends AuthenticationOk. After
@@ -187,20 +194,42 @@ func adminShutdown() *sqlstate.Error {
 	return sqlstate.Fatalf(sqlstate.AdminShutdown, "terminating connection due to administrator command")
 }
 
-// Shutdown stops accepting connections, terminates every session with SQLSTATE 57P01 (admin_shutdown), and waits
-// for the sessions to end. If ctx is done first, it closes the remaining connections and returns ctx.Err(). The
-// sessions of those connections may still run briefly after that.
-func (s *Server) Shutdown(ctx context.Context) error {
+// drainTimeout is how long a shutdown lets running statements continue. An interrupted nextval call would skip the
+// value that is on its way from the leader.
+const drainTimeout = time.Second
+
+// Drain stops accepting connections, and makes every session end with SQLSTATE 57P01 (admin_shutdown) after its running
+// statement. It does not wait.
+func (s *Server) Drain() {
 	s.stopAccepting()
 	s.pending.closeAll()
 	for _, c := range s.registry.close() {
-		c.terminate(adminShutdown())
+		c.drain(adminShutdown())
 	}
+}
+
+// Shutdown calls Drain and waits for the sessions to end. It interrupts their statements after drainTimeout, or after
+// half of the time until the deadline of ctx if that is shorter. If ctx is done first, Shutdown closes the remaining
+// connections and returns ctx.Err(). The sessions of those connections may still run briefly after that.
+func (s *Server) Shutdown(ctx context.Context) error {
+	s.Drain()
 	ended := make(chan struct{})
 	go func() {
 		s.conns.Wait()
 		close(ended)
 	}()
+	limit := drainTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	select {
+	case <-ended:
+	case <-time.After(limit):
+	case <-ctx.Done():
+	}
+	for _, c := range s.registry.close() {
+		c.terminate(adminShutdown())
+	}
 	select {
 	case <-ended:
 		return nil

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -222,6 +223,45 @@ func TestShutdown(t *testing.T) {
 	if err := s.Serve(ln); !errors.Is(err, ErrServerClosed) {
 		t.Errorf("Serve after Shutdown: %v", err)
 	}
+}
+
+// stuckSession is a Drainer whose statement runs until the session is terminated.
+type stuckSession struct {
+	c          *Client
+	drained    atomic.Bool
+	terminated chan *sqlstate.Error
+}
+
+func (s *stuckSession) Begin(c *Client) (Session, error) {
+	s.c = c
+	c.OnTerminate(func(cause *sqlstate.Error) { s.terminated <- cause })
+	return s, nil
+}
+
+func (s *stuckSession) Drain(*sqlstate.Error) { s.drained.Store(true) }
+
+func (s *stuckSession) Run() (bool, error) {
+	greet(s.c)
+	if err := s.c.Conn.Flush(); err != nil {
+		return false, err
+	}
+	s.c.Conn.HandOff()
+	return false, <-s.terminated
+}
+
+// TestShutdownDrainsFirst checks that Shutdown interrupts a statement, but only after drainTimeout.
+func TestShutdownDrainsFirst(t *testing.T) {
+	t.Parallel()
+	session := &stuckSession{terminated: make(chan *sqlstate.Error, 1)}
+	s := start(t, Config{Handler: session})
+	p, _ := s.login(v30)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	began := time.Now()
+	if err := s.Shutdown(ctx); err != nil || !session.drained.Load() || time.Since(began) < drainTimeout {
+		t.Errorf("Shutdown returned %v after %v; the session was drained: %v", err, time.Since(began), session.drained.Load())
+	}
+	p.expectFatal("57P01", "terminating connection due to administrator command")
 }
 
 // TestShutdownForces checks that Shutdown closes the connection of a session that ignores termination.

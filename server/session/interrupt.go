@@ -21,6 +21,9 @@ type interrupt struct {
 	// again when it ends, so it is odd while a statement is running. Only the session's own goroutine changes it.
 	generation atomic.Uint64
 
+	// draining is the error with which the session must close once it has answered its buffered input, or nil.
+	draining atomic.Pointer[sqlstate.Error]
+
 	mu              sync.Mutex
 	cause           *sqlstate.Error // Reason that the statement must stop, or nil.
 	causeGeneration uint64          // Identifies the statement that must stop; see the generation field.

@@ -116,3 +116,35 @@ func TestParkedSessionClosesAfterDisconnect(t *testing.T) {
 		c.awaitActivity()
 	})
 }
+
+// TestShutdownAnswersRunningStatement checks that a shutdown delivers the values that a statement is waiting for, on
+// every path.
+func TestShutdownAnswersRunningStatement(t *testing.T) {
+	for _, f := range forms {
+		if !f.has(parks) && f.has(variant) {
+			continue
+		}
+		t.Run(f.name, func(t *testing.T) {
+			t.Parallel()
+			c := newSeqdCell(t, f, kind{traits: plain})
+			c.call(continues)
+			idle, r := connect(t, c.server.Addr()), c.hold()
+			c.server.Drain()
+			if got := idle.finalError(); got != "57P01" {
+				t.Errorf("an idle session got %q, want 57P01 (admin_shutdown)", got)
+			}
+			r.answer()
+			c.receives(continues)
+			if got := c.finalError(); got != "57P01" {
+				t.Errorf("after its statement, the session got %q, want 57P01 (admin_shutdown)", got)
+			}
+		})
+	}
+}
+
+// finalError returns the SQLSTATE of the error that the server sends without a request.
+func (c *client) finalError() string {
+	c.t.Helper()
+	c.awaited++
+	return c.finish().code
+}

@@ -76,6 +76,9 @@ func (s *Server) Pipe() net.Conn {
 	return client
 }
 
+// Drain starts a shutdown that interrupts no statement. The caller must still call Close.
+func (s *Server) Drain() { s.server.Drain() }
+
 // Close terminates all sessions and stops the server.
 func (s *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
