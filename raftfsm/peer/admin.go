@@ -11,7 +11,7 @@ import (
 )
 
 // Kinds of calls on StreamAdmin. The numbers are part of the wire protocol. Bodies are JSON, because these calls
-// are rare and may come from tools of other releases.
+// are rare and may come from tools of other releases. Each kind needs a row in forward.Requests.
 const (
 	AdminStatus            byte = 1  // No request body; returns Status.
 	AdminRemove            byte = 2  // Takes RemoveRequest.
@@ -289,7 +289,7 @@ func decode(body []byte, into any) error {
 }
 
 // AdminClient sends administrative requests to a cluster through any of its nodes. It follows redirects to the
-// leader.
+// leader, but never resends a request that may have been executed.
 type AdminClient struct {
 	t    *Transport
 	addr string

@@ -37,7 +37,7 @@ type worker struct {
 const idleWorkers = 64
 
 func serveConn(ctx context.Context, conn net.Conn, h handlers, from Identity) error {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := newConnContext(ctx)
 	defer cancel()
 	s := &serverConn{
 		link: newLink(conn), handlers: h, from: from, ctx: ctx,
