@@ -22,19 +22,15 @@ const maxReturned = 64
 // Return takes back unused values from a node cache. They can be allocated again only if no later value is in use.
 // Nodes may shut down in any order, so a block is kept until all later blocks have been returned too. If that never
 // happens, its values are skipped.
+//
+// The caller must be sure that no leader has taken the block back before. Otherwise it must call Discard.
 func (s *Sequence) Return(r Returned) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.serving() != nil {
 		return
 	}
-	// No session received these values, so remove them from the count of allocated values. They count as skipped
-	// unless Sequence.rewind makes them available again.
-	s.use.returned += int64(r.Block.Count())
-	s.count(-int64(r.Block.Count()))
-	if s.def.Offline() != 0 {
-		s.use.cached -= int64(r.Block.Count())
-	}
+	s.countUnused(r.Block)
 	if r.Epoch != s.epoch.Load() || s.locker != 0 || s.setvals > 0 || s.def.Params.Cycle ||
 		s.def.Order != engine.OrderNode || len(s.returned) == maxReturned {
 		return
@@ -49,6 +45,25 @@ func (s *Sequence) Return(r Returned) {
 		}
 		s.rewind(s.returned[i])
 		s.returned = slices.Delete(s.returned, i, i+1)
+	}
+}
+
+// Discard is like Return, but only updates the statistics. The values are skipped.
+func (s *Sequence) Discard(r Returned) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.serving() == nil {
+		s.countUnused(r.Block)
+	}
+}
+
+// countUnused removes values that no session received from the count of allocated values. They count as skipped unless
+// rewind makes them available again.
+func (s *Sequence) countUnused(b sequence.Block) {
+	s.use.returned += int64(b.Count())
+	s.count(-int64(b.Count()))
+	if s.def.Offline() != 0 {
+		s.use.cached -= int64(b.Count())
 	}
 }
 

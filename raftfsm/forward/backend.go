@@ -118,6 +118,7 @@ func New(c Config) *Backend {
 // Close gives this node's unused cached values back to the leader, releases its offline lease and all locks, and
 // waits until the background goroutines have stopped. All sessions must already be closed.
 func (b *Backend) Close() {
+	b.awaitRefills()
 	b.stopOffline()
 	b.returnCaches()
 	b.reportLast()

@@ -1,8 +1,9 @@
 // Package forward lets a session on any node work as if that node were the leader.
 //
 // A Backend executes each request locally if this node is the serving leader, and forwards it to the leader
-// otherwise. A request that finds no leader or gets lost is retried. The retries stop when the request is answered,
-// the session cancels it, or Config.MaxWait expires. A Server answers forwarded requests on the leader.
+// otherwise. A request that finds no leader is retried, and so is a lost one if the table Requests allows it. The
+// retries stop when the request is answered, the session cancels it, or Config.MaxWait expires. A Server answers
+// forwarded requests on the leader.
 //
 // # Terms
 //
@@ -72,6 +73,8 @@ type Node interface {
 	// LeaderChanged returns a channel that is closed the next time the result of Leader changes.
 	Leader() (nodeID, clusterAddr string, isSelf bool)
 	LeaderChanged() <-chan struct{}
+	// Term returns the latest Raft term that this node knows of.
+	Term() uint64
 	// Silence returns the time since this node last heard from a leader or was the leader itself.
 	Silence() time.Duration
 	// UnavailableReason returns why the cluster is unavailable, or "" if this node knows of no reason.

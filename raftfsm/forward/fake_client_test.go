@@ -10,6 +10,12 @@ import (
 	"seqd/raftfsm/peer"
 )
 
+func (n *fakeNode) Term() uint64 {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	return n.c.term
+}
+
 // fakeClient is a simulated connection from one node to another.
 type fakeClient struct{ from, to *fakeNode }
 

@@ -2,6 +2,7 @@ package forward
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -40,8 +41,9 @@ type gateway struct {
 	// The sessions of this process that hold sequence locks. The map's value is the serial number of the keep-alive
 	// call (kindAttach) under which the session last acquired a lock. The session loses its locks when that call
 	// ends.
-	owners map[uint64]uint64
-	grace  *time.Timer
+	owners  map[uint64]uint64
+	grace   *time.Timer
+	returns []allocator.Returned // The first block of each kindReturn request.
 }
 
 func (g *gateways) init(n Node) {
@@ -167,11 +169,30 @@ func (g *gateways) free(owners []uint64) {
 	}
 }
 
-func (g *gateways) unlock(id, owner uint64) {
+// unlock releases a session's sequence locks, unless the request has been abandoned. It holds g.mu from the check to the
+// release, so that the session's next lock request cannot come in between.
+func (g *gateways) unlock(ctx context.Context, id, owner uint64) error {
 	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err := abandoned(ctx); err != nil {
+		return err
+	}
 	delete(g.get(id).owners, owner)
-	g.mu.Unlock()
 	g.node.Unlock(owner)
+	return nil
+}
+
+// firstReturn records a kindReturn request, and reports whether it is new. A process returns each block only once, so
+// the first block identifies the request.
+func (g *gateways) firstReturn(id uint64, first allocator.Returned) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	w := g.get(id)
+	if slices.Contains(w.returns, first) {
+		return false
+	}
+	w.returns = append(w.returns, first)
+	return true
 }
 
 // attach records that another node has opened a keep-alive call (kindAttach), and returns the serial number of that

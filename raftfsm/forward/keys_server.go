@@ -26,7 +26,8 @@ func (s *Server) lockKey(ctx context.Context, q *request) ([]byte, error) {
 		return nil, err
 	}
 	if got && ctx.Err() != nil {
-		s.gateways.freeKey(leasedKey{owner, k.key, k.exclusive}) // The caller has canceled and does not know that it got the lock.
+		// The caller has canceled and does not know that it got the lock.
+		_ = s.gateways.freeKey(context.Background(), leasedKey{owner, k.key, k.exclusive}) // It fails only if canceled.
 		return nil, allocator.Canceled(ctx)
 	}
 	return appendBool(nil, got), nil
@@ -61,10 +62,9 @@ func (s *Server) grantKey(ctx context.Context, gateway uint64, k ownedKey, r all
 }
 
 // unlockKey releases a lock that a session on another node took with Server.lockKey (request kindUnlockKey).
-func (s *Server) unlockKey(_ context.Context, q *request) ([]byte, error) {
+func (s *Server) unlockKey(ctx context.Context, q *request) ([]byte, error) {
 	k := q.keys[0]
-	s.gateways.freeKey(leasedKey{s.gateways.owner(q.gateway, k.owner), k.key, k.exclusive})
-	return nil, nil
+	return nil, s.gateways.freeKey(ctx, leasedKey{s.gateways.owner(q.gateway, k.owner), k.key, k.exclusive})
 }
 
 // reclaimed records that another node has reacquired all of its advisory locks after a leader change (request
@@ -104,15 +104,19 @@ func (g *gateways) extendKey(gateway uint64, k leasedKey, create bool) {
 	g.keys[k] = lease
 }
 
-// freeKey releases a lock and stops its lease timer.
-func (g *gateways) freeKey(k leasedKey) {
+// freeKey releases a lock and stops its lease timer, unless the request has been abandoned. See also gateways.unlock.
+func (g *gateways) freeKey(ctx context.Context, k leasedKey) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if err := abandoned(ctx); err != nil {
+		return err
+	}
 	if lease := g.keys[k]; lease != nil {
 		lease.Stop()
 		delete(g.keys, k)
 	}
 	g.node.UnlockKey(k.owner, k.key, k.exclusive)
+	return nil
 }
 
 // maxKeys is the maximum number of advisory locks that one request can renew.

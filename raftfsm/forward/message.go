@@ -11,7 +11,7 @@ import (
 )
 
 // Kinds of request. For compatibility between releases, numbers are never reused and message formats never change.
-// A new format needs a new kind.
+// A new format needs a new kind. Each kind needs a row in Requests.
 const (
 	kindNext        byte = 1  // Allocate values for a batch of nextval calls from many sessions; never waits for a lock.
 	kindNextAlone   byte = 2  // Allocate values for one nextval call; waits for locks.
@@ -59,7 +59,7 @@ type request struct {
 	// applied is the log index that the sending node has applied. The request refers to objects in the sender's
 	// catalog, so the leader must apply the log up to this index before it handles the request.
 	applied uint64
-	owner   uint32 // Process ID of the session.
+	owner   uint32 // Process ID of the session. For kindReturn, it is the Raft term instead; see Server.returned.
 	id      engine.SequenceID
 
 	owners []uint64   // For kindNext, the session that made each nextval call. Only the low 32 bits are sent.

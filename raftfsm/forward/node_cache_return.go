@@ -13,6 +13,9 @@ import (
 // A node that shuts down gives its unused cached values back to the leader. This avoids a gap in sequences with
 // order=node. The leader can reuse a returned block only after all later blocks have been returned too (see
 // allocator.Return).
+//
+// Invariant: a block is taken back at most once in the whole cluster. After that, its values may be in use again, and a
+// second copy would move the sequence back over them.
 
 const (
 	// returnTimeout limits the time that a shutdown spends giving unused cached values back to the leader.
@@ -20,6 +23,30 @@ const (
 	// maxReturnedBlocks is the maximum number of blocks in one kindReturn request.
 	maxReturnedBlocks = 1 << 12
 )
+
+// awaitRefills waits for the refills in flight, so that their values can be given back too. Otherwise they would be
+// skipped, and so would all earlier cached values.
+func (b *Backend) awaitRefills() {
+	var refills []chan struct{}
+	b.mu.RLock()
+	for _, s := range b.sequences {
+		s.cache.mu.Lock()
+		if s.cache.refill != nil {
+			refills = append(refills, s.cache.refill)
+		}
+		s.cache.mu.Unlock()
+	}
+	b.mu.RUnlock()
+	r := b.route.Load()
+	if !r.self && r.client == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, returnTimeout)
+	defer cancel()
+	for _, done := range refills {
+		received(ctx, done)
+	}
+}
 
 // returnCaches gives the unused values in this node's caches back to the leader, for all sequences.
 func (b *Backend) returnCaches() {
@@ -32,12 +59,19 @@ func (b *Backend) returnCaches() {
 	for len(list) > 0 && ctx.Err() == nil {
 		n := min(len(list), maxReturnedBlocks)
 		err := b.run(ctx, &operation{
-			kind: kindReturn, request: func() *request { return &request{returned: list[:n]} },
-			local:  func(context.Context) error { returnValues(b.node, list[:n]); return b.serving() },
+			kind:    kindReturn,
+			request: func() *request { return &request{owner: uint32(b.node.Term()), returned: list[:n]} },
+			local: func(context.Context) error {
+				err := b.serving() // An error causes a retry, so it must not follow the return.
+				if err == nil {
+					forEachBlock(b.node, list[:n], (*allocator.Sequence).Return)
+				}
+				return err
+			},
 			answer: func(*reply) {},
 		})
 		if err != nil {
-			return // There is no leader, or it runs an older release. The remaining values are skipped.
+			return // The leader is unreachable or runs an older release. The remaining values are skipped.
 		}
 		list = list[n:]
 	}
@@ -60,18 +94,33 @@ func (b *Backend) drainCaches() (list []allocator.Returned) {
 	return list
 }
 
-// returnValues passes blocks of unused cached values to the leader's allocator, which may allocate them again.
-func returnValues(n Node, list []allocator.Returned) {
+// forEachBlock calls f for each block whose sequence still exists.
+func forEachBlock(n Node, list []allocator.Returned, f func(*allocator.Sequence, allocator.Returned)) {
 	for _, r := range list {
 		if s := n.Sequence(r.ID); s != nil {
-			s.Return(r)
+			f(s, r)
 		}
 	}
 }
 
 // returned takes back the unused cached values of a node that is shutting down (request kindReturn).
+//
+// It does not rely on the sender to send the request only once. The request names a Raft term, so only one leader
+// accepts it, and that leader remembers it. The term is in the header's field for the session, which older leaders
+// ignore. Older senders name no term, and may have sent the same request to an earlier leader, so their values are
+// skipped.
 func (s *Server) returned(_ context.Context, q *request) ([]byte, error) {
-	returnValues(s.node, q.returned)
+	take := (*allocator.Sequence).Return
+	switch q.owner {
+	case 0:
+		take = (*allocator.Sequence).Discard
+	case uint32(s.node.Term()):
+	default:
+		return nil, allocator.ErrNotServing
+	}
+	if len(q.returned) > 0 && s.gateways.firstReturn(q.gateway, q.returned[0]) {
+		forEachBlock(s.node, q.returned, take)
+	}
 	return nil, nil
 }
 

@@ -183,3 +183,26 @@ func TestNodeCachesAreReturned(t *testing.T) {
 		}
 	})
 }
+
+// TestRefillInFlightIsReturned checks that a node also gives back the values that are on their way to it at shutdown.
+func TestRefillInFlightIsReturned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, nil)
+		c.intercept(kindAhead, func(_ int, send func() ([]byte, error)) ([]byte, error) {
+			defer time.Sleep(50 * time.Millisecond)
+			return send()
+		})
+		c.lead(0)
+		first := c.nodes[0].create(t, "s", nil)
+		first.order(t, engine.OrderNode)
+		s := first.at(t, c.nodes[1])
+		last := value(t, s, 1)
+		for synctest.Wait(); s.cache.refill == nil && last < 1000; synctest.Wait() {
+			last = value(t, s, 1)
+		}
+		s.b.Close()
+		if v := value(t, first, 1); v != last+1 {
+			t.Errorf("the next value is %d, want %d", v, last+1)
+		}
+	})
+}

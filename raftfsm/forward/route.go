@@ -126,7 +126,7 @@ func kindOf(err error) failure {
 var errLeaderUnknown = errors.New("no leader is known")
 
 // ask sends a request to the route's leader and decodes the reply header. Any status other than statusDone is
-// returned as an error.
+// returned as an error. The error is failedLost only if the table Requests allows the request to be resent.
 func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*reply, error) {
 	q.gateway, q.applied = b.gateway, b.node.Applied()
 	body := q.encode(kind)
@@ -142,7 +142,7 @@ func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*re
 		return nil, peer.ErrNotSent // The retry will use a kind of request that this leader supports.
 	}
 	if err != nil {
-		return nil, err
+		return nil, limitRetries(kind, err)
 	}
 	p := &reply{from: r}
 	if err := p.decode(answer); err != nil {
@@ -157,7 +157,7 @@ func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*re
 	case statusBlocked:
 		return nil, allocator.ErrBlocked
 	case statusUnknown:
-		return nil, sqlstate.UnknownOutcome(nil)
+		return nil, limitRetries(kind, sqlstate.UnknownOutcome(nil))
 	case statusRejected:
 		if p.err.Code == sqlstate.UndefinedTable {
 			b.await(b.ctx, p.applied, lagMax) // The sequence was dropped on the leader. Wait until this node has applied the DROP too.
@@ -269,10 +269,10 @@ func (b *Backend) run(ctx context.Context, o *operation) error {
 }
 
 // outcome returns the error to report for an operation whose last attempt ended with err. For an operation that
-// changes state, it reports an unknown outcome in two cases: an earlier attempt may have taken effect, or the
+// changes state, it reports an unknown outcome in two cases: an attempt may have taken effect, or the
 // leader's reply could not be decoded.
 func (o *operation) outcome(t *retryState, err error) error {
-	if err != nil && o.changes && (t.lost || errors.Is(err, errMalformed)) {
+	if err != nil && o.changes && (t.lost || err == errNotResent || errors.Is(err, errMalformed)) {
 		return sqlstate.UnknownOutcome(err)
 	}
 	return err

@@ -43,9 +43,9 @@ func (s *Server) SetBackend(b *Backend) {
 
 // Register installs the server's handlers on the node's cluster port.
 func (s *Server) Register(t *peer.Transport) {
-	t.Handle(peer.StreamRPC, func(ctx context.Context, _ peer.Identity, kind byte, body []byte) ([]byte, error) {
+	t.Handle(peer.StreamRPC, peer.Ordered(func(ctx context.Context, _ peer.Identity, kind byte, body []byte) ([]byte, error) {
 		return s.Handle(ctx, kind, body)
-	})
+	}))
 	t.HandleFast(peer.StreamRPC, func(_ peer.Identity, kind byte, body, b []byte) ([]byte, bool) {
 		return s.HandleFast(kind, body, b)
 	})
@@ -101,6 +101,9 @@ func (s *Server) Handle(ctx context.Context, kind byte, body []byte) ([]byte, er
 	if err == nil {
 		err = s.awaitApplied(ctx, q.applied)
 	}
+	if err == nil {
+		err = abandoned(ctx)
+	}
 	var answer []byte
 	if err == nil {
 		answer, err = handle(s, ctx, &q)
@@ -110,6 +113,15 @@ func (s *Server) Handle(ctx context.Context, kind byte, body []byte) ([]byte, er
 	}
 	p := reply{applied: s.node.Visible()}
 	return append(p.encode(), answer...), nil
+}
+
+// abandoned returns an error if the sender has given up on a request. The request must then have no effect, because it
+// could undo the sender's later requests. The error permits a retry, in case the sender is still waiting.
+func abandoned(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return allocator.ErrNotServing
+	}
+	return nil
 }
 
 // serving returns nil if this node is the serving leader, and allocator.ErrNotServing otherwise. If the node has
@@ -315,9 +327,8 @@ func (s *Server) awaitUnlock(ctx context.Context, q *request) ([]byte, error) {
 	return nil, s.node.AwaitUnlock(ctx, s.gateways.owner(q.gateway, q.owner), q.id)
 }
 
-func (s *Server) unlock(_ context.Context, q *request) ([]byte, error) {
-	s.gateways.unlock(q.gateway, s.gateways.owner(q.gateway, q.owner))
-	return nil, nil
+func (s *Server) unlock(ctx context.Context, q *request) ([]byte, error) {
+	return nil, s.gateways.unlock(ctx, q.gateway, s.gateways.owner(q.gateway, q.owner))
 }
 
 // attach handles a kindAttach call, which another node keeps open to show that it is alive. It blocks until that

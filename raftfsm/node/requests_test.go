@@ -1,0 +1,260 @@
+package node
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/codec"
+	"seqd/raftfsm/forward"
+	"seqd/raftfsm/internal/bubble"
+	"seqd/raftfsm/peer"
+)
+
+// adminTrial is a cluster with the nodes A, B and C, and a sequence whose values must keep increasing.
+type adminTrial struct {
+	*virtualCluster
+	ctx  context.Context // Has a deadline.
+	id   engine.SequenceID
+	last int64
+}
+
+func withAdminTrial(t *testing.T, test func(*adminTrial)) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		x := &adminTrial{virtualCluster: newVirtualCluster(t, 3, 0), ctx: ctx}
+		x.id = create(t, x.nodes[0], "s", nil)
+		x.take()
+		test(x)
+	})
+}
+
+func (x *adminTrial) leader() *Node {
+	x.t.Helper()
+	var i int
+	eventually(x.t, "a leader", func() bool { i = slices.IndexFunc(x.nodes, (*Node).Serving); return i >= 0 })
+	return x.nodes[i]
+}
+
+// take calls nextval, and returns the number of values that were skipped.
+func (x *adminTrial) take() (skipped int64) {
+	x.t.Helper()
+	v := next(x.t, x.leader().Sequence(x.id))
+	if skipped = v - x.last - 1; skipped < 0 {
+		x.t.Errorf("nextval returned %d after %d", v, x.last)
+	}
+	x.last = v
+	return skipped
+}
+
+// handOver transfers the leadership between A and B.
+func (x *adminTrial) handOver() {
+	x.t.Helper()
+	from, to := x.leader(), "A"
+	if from == x.nodes[0] {
+		to = "B"
+	}
+	must(x.t, from.Admin().Transfer(x.ctx, to))
+	eventually(x.t, "the new leader hears from the old one", func() bool { n := x.leader(); return n.stays(n.Term(), raft.ServerID(from.identity.Node)) })
+}
+
+// adminCase sends one kind of request and checks the reply.
+type adminCase struct {
+	send func(*adminTrial, *peer.AdminClient) error
+	// fails is the error of every delivery, and failsAgain that of all but the first; "" means success.
+	fails, failsAgain sqlstate.Code
+	skips             int64 // Number of values that each delivery skips.
+	removes           bool  // C is no longer a member afterward.
+}
+
+var errWrongReply = errors.New("wrong reply")
+
+func wantReply(ok bool, err error) error {
+	if err == nil && !ok {
+		return errWrongReply
+	}
+	return err
+}
+
+var adminCases = map[byte]adminCase{
+	peer.AdminStatus: {send: func(x *adminTrial, c *peer.AdminClient) error {
+		s, err := c.StatusHere(x.ctx)
+		return wantReply(s.Leader == x.leader().identity.Node, err)
+	}},
+	peer.AdminIndex: {send: func(x *adminTrial, c *peer.AdminClient) error {
+		applied := x.leader().Applied()
+		index, err := c.Index(x.ctx)
+		return wantReply(index >= applied, err)
+	}},
+	peer.AdminUnavailableReason: {send: func(x *adminTrial, c *peer.AdminClient) error {
+		why, err := c.UnavailableReason(x.ctx)
+		return wantReply(why == "", err)
+	}},
+	peer.AdminLeaderExit: {send: func(x *adminTrial, c *peer.AdminClient) error {
+		exit, err := c.LeaderExit(x.ctx)
+		return wantReply(exit.Term == 0, err)
+	}},
+	peer.AdminSnapshot: {send: func(x *adminTrial, c *peer.AdminClient) error { return c.Snapshot(x.ctx) }},
+	// C has joined and is a voter, so these are late copies of its request.
+	peer.AdminJoin: {fails: sqlstate.ObjectInUse, send: func(x *adminTrial, c *peer.AdminClient) error {
+		_, err := c.Join(x.ctx, peer.JoinRequest{ID: "C", Addr: "C", Version: codec.EntryVersion})
+		return err
+	}},
+	peer.AdminAnnounce: {send: func(x *adminTrial, c *peer.AdminClient) error { return c.Announce(x.ctx, x.nodes[2].self()) }},
+	peer.AdminLeave:    {send: func(x *adminTrial, c *peer.AdminClient) error { return c.Leave(x.ctx, "C") }},
+	peer.AdminRemove: {removes: true, failsAgain: sqlstate.UndefinedObject, send: func(x *adminTrial, c *peer.AdminClient) error {
+		x.cut(dialIsRefused, "C", "A", "B") // C would exit if it learned of its removal.
+		x.cut(dialIsRefused, "A", "C")
+		x.cut(dialIsRefused, "B", "C")
+		return c.Remove(x.ctx, "C")
+	}},
+	peer.AdminTransfer: {send: func(x *adminTrial, c *peer.AdminClient) error {
+		err := c.Transfer(x.ctx, "B")
+		return wantReply(x.leader() == x.nodes[1], err)
+	}},
+	peer.AdminSkip: {skips: 1000, send: func(x *adminTrial, c *peer.AdminClient) error {
+		_, err := c.Skip(x.ctx, peer.SkipRequest{Steps: new(uint64(1000))})
+		return err
+	}},
+	peer.AdminBackup: {send: func(x *adminTrial, c *peer.AdminClient) error {
+		part, err := c.Backup(x.ctx, peer.BackupRequest{})
+		if err != nil {
+			return err
+		}
+		_, _, store, _, err := codec.ReadBackup(bytes.NewReader(part.Data))
+		if err != nil {
+			return err
+		}
+		p, _ := store.Position(x.id)
+		return wantReply(p.State.LastValue >= x.last, nil)
+	}},
+	// A has joined a cluster and holds data, so these are late copies.
+	peer.AdminEnter: {fails: sqlstate.ObjectInUse, send: func(x *adminTrial, c *peer.AdminClient) error {
+		_, err := c.Enter(x.ctx, peer.EnterRequest{Addr: "C"})
+		return err
+	}},
+}
+
+// TestEveryAdminRequestIsSafe delivers each kind of administrative request three times: with a lost reply, again, and
+// after a change of leader. It fails if a kind has no row in forward.Requests, or no case.
+func TestEveryAdminRequestIsSafe(t *testing.T) {
+	var kinds []byte
+	for number := range 256 {
+		kind := byte(number)
+		rule, listed := forward.Requests[forward.Kind{Stream: peer.StreamAdmin, Number: kind}]
+		_, tested := adminCases[kind]
+		if handled := isAdminKind(kind); listed != handled || listed != tested || listed && rule.Why == "" {
+			t.Errorf("kind %d: handler: %v, row in forward.Requests: %v, test case: %v; want all or none", kind, handled, listed, tested)
+		} else if listed && kind != peer.AdminRemove {
+			kinds = append(kinds, kind)
+		}
+	}
+	withAdminTrial(t, func(x *adminTrial) {
+		for _, n := range x.nodes {
+			n.config.Enter = func(peer.EnterRequest) { x.t.Error("a member was told to join another cluster") }
+		}
+		for _, kind := range append(kinds, peer.AdminRemove) { // The other cases need all three nodes.
+			if x.run(kind, adminCases[kind]); x.leader() != x.nodes[0] {
+				x.handOver()
+			}
+		}
+	})
+}
+
+// isAdminKind reports whether the handler knows a kind. A known kind rejects the empty body or calls the nil Admin.
+func isAdminKind(kind byte) (known bool) {
+	defer func() { known = recover() != nil || known }()
+	_, err := peer.AdminHandler(nil)(context.Background(), peer.Identity{}, kind, nil)
+	return sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported
+}
+
+func (x *adminTrial) run(kind byte, c adminCase) {
+	t, a := x.t, x.nodes[0]
+	name := forward.Requests[forward.Kind{Stream: peer.StreamAdmin, Number: kind}].Name
+	tool, err := peer.Listen(peer.Config{Listen: "tool", Network: x.boot("tool"), Identity: func() peer.Identity { return peer.Identity{} }})
+	must(t, err)
+	defer tool.Close()
+	var delivered atomic.Int64
+	a.config.Peer.Handle(peer.StreamAdmin, func(ctx context.Context, from peer.Identity, k byte, body []byte) ([]byte, error) {
+		reply, err := peer.AdminHandler(a.Admin())(ctx, from, k, body)
+		if from.NodeID == "" && k == kind && delivered.Add(1) == 1 {
+			x.cut(dialConnects, "tool", "A")
+		}
+		return reply, err
+	})
+	check := func(when string) {
+		t.Helper()
+		if skipped := x.take(); skipped < c.skips || c.skips == 0 && skipped > 0 {
+			t.Errorf("%s, %s: %d values were skipped, want %d", name, when, skipped, c.skips)
+		}
+		want := []peer.NodeStatus{{ID: "A"}, {ID: "B"}, {ID: "C"}}
+		if c.removes {
+			want = want[:2]
+		}
+		if got := x.leader().nodes(); !slices.EqualFunc(got, want, func(g, w peer.NodeStatus) bool { return g.ID == w.ID && g.Addr == w.ID && g.Voter }) {
+			t.Errorf("%s, %s: the members are %+v", name, when, got)
+		}
+	}
+	if err := c.send(x, tool.Admin("A")); !errors.Is(err, peer.ErrLost) || delivered.Load() != 1 {
+		t.Errorf("%s, lost reply: got %v after %d deliveries, want ErrLost after one", name, err, delivered.Load())
+	}
+	check("lost reply")
+	for _, when := range []string{"second delivery", "new leader"} {
+		if when == "new leader" {
+			x.handOver()
+		}
+		want := cmp.Or(c.fails, c.failsAgain, sqlstate.CodeOf(nil))
+		if err := c.send(x, tool.Admin("A")); sqlstate.CodeOf(err) != want {
+			t.Errorf("%s, %s: got %v, want SQLSTATE %s", name, when, err, want)
+		}
+		check(when)
+	}
+}
+
+// TestRaftRequestsAreSafe delivers copies of Raft's requests to a follower, in the same term and in a later one, and
+// breaks the connections in between.
+func TestRaftRequestsAreSafe(t *testing.T) {
+	if _, listed := forward.Requests[forward.Kind{Stream: peer.StreamRaft}]; !listed {
+		t.Error("Raft's requests have no row in forward.Requests")
+	}
+	withAdminTrial(t, func(x *adminTrial) {
+		a, c := x.nodes[0], x.nodes[2]
+		header, term, index := a.trans.header("A", "A"), a.Term(), a.raft.LastIndex()
+		// The follower's log has moved on since this request, and must not be truncated.
+		entries := &raft.AppendEntriesRequest{RPCHeader: header, Term: term, PrevLogEntry: index - 1, PrevLogTerm: term,
+			LeaderCommitIndex: index, Entries: []*raft.Log{{Index: index, Term: term, Type: raft.LogNoop}}}
+		vote := &raft.RequestVoteRequest{RPCHeader: header, Term: term, LastLogIndex: index, LastLogTerm: term}
+		for round := range 3 {
+			if round == 2 {
+				x.handOver()
+			}
+			create(x.t, x.leader(), string(rune('a'+round)), nil)
+			x.take()
+			must(x.t, c.WaitApplied(x.ctx, x.leader().Applied()))
+			before, wire := c.raft.LastIndex(), a.trans.fullTransport
+			var appended raft.AppendEntriesResponse
+			var voted raft.RequestVoteResponse
+			must(x.t, retryStale(func() error { return wire.AppendEntries("C", "C", entries, &appended) }))
+			must(x.t, retryStale(func() error { return wire.RequestVote("C", "C", vote, &voted) }))
+			if appended.Success != (round < 2) || voted.Granted || c.raft.LastIndex() < before {
+				x.t.Errorf("round %d: appended: %v, voted: %v, last index %d after %d", round, appended.Success, voted.Granted, c.raft.LastIndex(), before)
+			}
+			x.cut(dialConnects, "A", "C")
+		}
+		must(x.t, retryStale(func() error {
+			return a.trans.fullTransport.TimeoutNow("C", "C", &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
+		}))
+		time.Sleep(5 * time.Second)
+		x.take()
+	})
+}
