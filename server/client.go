@@ -75,15 +75,15 @@ func (c *Client) setDrainer(d Drainer) {
 }
 
 // drain asks the session to end after its current requests. A session that cannot do so is terminated.
-func (c *Client) drain(cause *sqlstate.Error) {
+func (c *Client) drain() {
 	c.mu.Lock()
 	d := c.drainer
 	c.mu.Unlock()
 	if d == nil {
-		c.terminate(cause)
+		c.terminate(adminShutdown())
 		return
 	}
-	d.Drain(cause)
+	d.Drain()
 }
 
 func (c *Client) cancel() {

@@ -50,9 +50,9 @@ type Parker interface {
 
 // Drainer is a Session that can finish its running statement when the server shuts down.
 type Drainer interface {
-	// Drain makes the session answer the requests that it has already read, and then end with the given error. It is
-	// called from another goroutine, and must not block.
-	Drain(cause *sqlstate.Error)
+	// Drain makes the session answer the requests that it has already read, and then end with 57P01
+	// (admin_shutdown). It is called from another goroutine, and must not block.
+	Drain()
 }
 
 // Authenticator verifies the identity of clients.
@@ -204,7 +204,7 @@ func (s *Server) Drain() {
 	s.stopAccepting()
 	s.pending.closeAll()
 	for _, c := range s.registry.close() {
-		c.drain(adminShutdown())
+		c.drain()
 	}
 }
 

@@ -238,7 +238,7 @@ func (s *stuckSession) Begin(c *Client) (Session, error) {
 	return s, nil
 }
 
-func (s *stuckSession) Drain(*sqlstate.Error) { s.drained.Store(true) }
+func (s *stuckSession) Drain() { s.drained.Store(true) }
 
 func (s *stuckSession) Run() (bool, error) {
 	greet(s.c)

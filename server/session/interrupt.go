@@ -21,15 +21,13 @@ type interrupt struct {
 	// again when it ends, so it is odd while a statement is running. Only the session's own goroutine changes it.
 	generation atomic.Uint64
 
-	// draining is the error with which the session must close once it has answered its buffered input, or nil.
-	draining atomic.Pointer[sqlstate.Error]
-
 	mu              sync.Mutex
 	cause           *sqlstate.Error // Reason that the statement must stop, or nil.
 	causeGeneration uint64          // Identifies the statement that must stop; see the generation field.
 	fatal           bool            // The whole session must close, so the cause field is never cleared.
 	committing      bool            // A commit is in progress, so the shed method must not interrupt the statement.
-	raised          atomic.Bool     // Whether the cause field is set; can be read without holding mu.
+	draining        bool            // The session must close once it has answered its buffered input.
+	raised          atomic.Bool     // Whether cause or draining is set; can be read without holding mu.
 	wake            func()          // Resumes the running statement if it is parked; otherwise nil.
 	done            chan struct{}   // Channel returned by Done, created on demand. It is closed when the statement must stop.
 }
@@ -63,7 +61,7 @@ func (i *interrupt) forgetOld() {
 
 func (i *interrupt) forget() {
 	i.cause, i.done = nil, nil
-	i.raised.Store(false)
+	i.raised.Store(i.draining)
 }
 
 func (i *interrupt) raise(cause *sqlstate.Error, of uint64) {
@@ -111,6 +109,24 @@ func (i *interrupt) terminate(cause *sqlstate.Error) {
 		i.fatal = true
 		i.raise(cause, i.generation.Load())
 	}
+}
+
+// drain makes isDraining return true. It stops no statement.
+func (i *interrupt) drain() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.draining = true
+	i.raised.Store(true)
+}
+
+// isDraining reports whether the session must close once it has answered its buffered input.
+func (i *interrupt) isDraining() bool {
+	if !i.raised.Load() {
+		return false
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.draining
 }
 
 // running reports whether a statement is running.
