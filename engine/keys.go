@@ -196,7 +196,7 @@ func keyedSequence(db *Database, oid OID) (*Sequence, *sqlstate.Error) {
 	case seq == nil:
 		return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "could not open relation with OID %d", oid)
 	case !db.HasKeysExtension():
-		return nil, errNoKeysExtension()
+		return nil, ErrNoKeysExtension()
 	}
 	return seq, CheckKeyed(seq)
 }

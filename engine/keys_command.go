@@ -73,6 +73,9 @@ type ChangeKeys struct {
 	// Requests lists requests to store. The commit fails with 23505 (unique_violation) if a request is already stored
 	// with another value.
 	Requests []counters.Request
+	// ClearOffset makes future keys start at START again. MinOffset then makes them skip at least that many values.
+	ClearOffset bool
+	MinOffset   uint64
 	// Resume ends a suspension, and advances all existing and future keys by Skip values.
 	Resume bool
 	Skip   uint64
@@ -89,11 +92,14 @@ type KeyValue struct {
 // Len returns the number of changes.
 func (c *ChangeKeys) Len() int {
 	n := len(c.Delete) + len(c.Load) + len(c.Requests)
-	if c.Resume || c.Suspend {
+	if c.Resume || c.Suspend || c.ChangesOffset() {
 		n++
 	}
 	return n
 }
+
+// ChangesOffset reports whether c has a field that requires SuspensionFormat.
+func (c *ChangeKeys) ChangesOffset() bool { return c.ClearOffset || c.MinOffset != 0 }
 
 // Size returns the approximate size of c in a log entry, in bytes.
 func (c *ChangeKeys) Size() int {
@@ -194,7 +200,8 @@ func errKeyMemory() *sqlstate.Error {
 		WithHint("Delete unused keys from sequence_keys, shorten the \"retain\" option, or raise --key-memory on every node.")
 }
 
-func errNoKeysExtension() *sqlstate.Error {
+// ErrNoKeysExtension returns the error for using keys in a database that lacks the extension.
+func ErrNoKeysExtension() *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "extension \"%s\" is not installed in this database", KeysExtension).
 		WithHint("Run CREATE EXTENSION %s, and commit the transaction.", KeysExtension)
 }

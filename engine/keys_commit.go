@@ -106,6 +106,10 @@ func (d *keyDraft) load(change *ChangeKeys) *sqlstate.Error {
 				q.ID, q.Key, seq.Name, stored).WithHint("To replace the requests of a key, delete the key from sequence_keys first.")
 		}
 	}
+	if change.ClearOffset {
+		set.SetOffset(0)
+	}
+	set.SetOffset(max(set.Offset(), change.MinOffset))
 	if change.Resume {
 		set.Resume(seq.Params, change.Skip)
 	}

@@ -2,10 +2,10 @@ package engine
 
 import "seqd/engine/counters"
 
-// KeyState describes the keys of one sequence, without their contents.
+// KeyState describes the keys of one sequence, without their contents, and says why it is suspended.
 type KeyState struct {
 	counters.Usage
-	Suspended bool
+	Suspension Cause
 }
 
 // KeyOverview is a copy of the KeyState of all sequences. Unlike Store.Counters, it shares no memory with the Store,
@@ -22,7 +22,11 @@ func (s *Store) KeyOverview() *KeyOverview {
 	denseAll(s.keys, func(database OID, d databaseKeys) bool {
 		o.suspendedBelow[database] = d.suspendedBelow
 		denseAll(d.sets, func(oid OID, x *ownedSet) bool {
-			o.states[SequenceID{database, oid}] = KeyState{x.set.Usage(), x.set.Suspended()}
+			state := KeyState{Usage: x.set.Usage()}
+			if x.set.Suspended() {
+				state.Suspension = LostAllocations
+			}
+			o.states[SequenceID{database, oid}] = state
 			return true
 		})
 		return true
@@ -32,9 +36,15 @@ func (s *Store) KeyOverview() *KeyOverview {
 
 // Each calls visit for every sequence that has keys or is suspended, in no particular order.
 func (o *KeyOverview) Each(visit func(*Database, *Sequence, KeyState)) {
+	marked := map[SequenceID]bool{}
+	o.catalog.EachSuspension(func(db *Database, seq *Sequence, cause Cause) {
+		id := SequenceID{db.OID, seq.OID}
+		marked[id] = true
+		visit(db, seq, KeyState{o.states[id].Usage, cause})
+	})
 	for id, state := range o.states {
 		db, _ := o.catalog.DatabaseByOID(id.Database)
-		if seq, err := keyedSequence(db, id.Sequence); err == nil && state != (KeyState{}) {
+		if seq, err := keyedSequence(db, id.Sequence); err == nil && state != (KeyState{}) && !marked[id] {
 			visit(db, seq, state)
 		}
 	}
@@ -44,8 +54,9 @@ func (o *KeyOverview) Each(visit func(*Database, *Sequence, KeyState)) {
 			continue
 		}
 		for seq := range db.Sequences {
-			if _, listed := o.states[SequenceID{database, seq.OID}]; !listed && seq.OID < below && CheckKeyed(seq) == nil {
-				visit(db, seq, KeyState{Suspended: true})
+			id := SequenceID{database, seq.OID}
+			if _, listed := o.states[id]; !listed && !marked[id] && seq.OID < below && CheckKeyed(seq) == nil {
+				visit(db, seq, KeyState{Suspension: LostAllocations})
 			}
 		}
 	}

@@ -97,12 +97,35 @@ func (t *Tx) SuspendKeys(seq *Sequence) error {
 	return err
 }
 
+// RaiseKeyOffset makes the future keys of a sequence skip at least the given number of values, when the transaction
+// commits. It requires SuspensionFormat.
+func (t *Tx) RaiseKeyOffset(seq *Sequence, offset uint64) error {
+	c, err := t.changeKeys(seq, "", "")
+	if err == nil {
+		c.MinOffset = offset
+		delete(t.openKeys, seq.OID) // later changes must be executed after this one
+	}
+	return err
+}
+
+// ClearKeyOffset makes the future keys of a sequence start at START, when the transaction commits. It requires
+// SuspensionFormat.
+func (t *Tx) ClearKeyOffset(seq *Sequence) error {
+	c, err := t.changeKeys(seq, "", "")
+	if err == nil {
+		c.ClearOffset = true
+		densePut(&t.keys.resumed, seq.OID, keyResume{known: true, own: t.ResumesKeys(seq.OID)})
+		delete(t.openKeys, seq.OID) // later changes must be executed after this one
+	}
+	return err
+}
+
 // TouchKeys makes the commit change Database.KeysVersion. The commit fails with 40001 (serialization_failure) if
 // another transaction changes that version first.
 func (t *Tx) TouchKeys() error {
 	x := t.Get(keysExtensionKey)
 	if x == nil {
-		return errNoKeysExtension()
+		return ErrNoKeysExtension()
 	}
 	return t.Put(x)
 }

@@ -74,7 +74,8 @@ func TestDumpKeys(t *testing.T) {
 	}
 	want := sql(servers["postgres"], "postgres", "-c", keysDigest)
 	schema := func(server string) string {
-		return whoDumped.ReplaceAllString(clientRun(t, servers[server], dump, "--schema-only", "postgres"), "")
+		// seqd announces keys in a comment, or else in a label.
+		return whoDumped.ReplaceAllString(clientRun(t, servers[server], dump, "--schema-only", "--no-comments", "--no-security-labels", "postgres"), "")
 	}
 	if want, got := schema("postgres"), schema("seqd"); want != got {
 		t.Errorf("pg_dump --schema-only differs between PostgreSQL and seqd: %s", firstDifference(want, got))
@@ -150,6 +151,8 @@ func TestKeysPage(t *testing.T) {
 	if out := r.enter(typed{line: "select nextvals('messages', '{old,new}')", statement: true}); !strings.Contains(out, "{10002,10001}") {
 		t.Errorf("after skipping 10000 values, want {10002,10001}, got:\n%s", out)
 	}
+
+	play(unchanged, "The key offset")
 
 	pg := postgresWithKeys(t)
 	application := pgserver.Connect(t, pg.DSN("postgres"))

@@ -109,7 +109,7 @@ func (s *Set) Bytes() int64 { return s.Usage().Bytes }
 // Suspended reports whether allocations must be rejected, because recent log entries may have been lost.
 func (s *Set) Suspended() bool { return s != nil && s.suspended }
 
-// Offset returns the number of values after START that a new key skips. Only Resume raises it.
+// Offset returns the number of values after START that a new key skips. See Resume.
 func (s *Set) Offset() uint64 {
 	if s == nil {
 		return 0

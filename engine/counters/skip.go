@@ -57,6 +57,9 @@ func (k *Skipper) Skip(s *Set, p sequence.Params, steps uint64) {
 // Suspend marks the set as suspended. The caller must then reject allocations.
 func (s *Set) Suspend() { s.suspended = true }
 
+// SetOffset sets the result of Offset. Existing keys stay unchanged.
+func (s *Set) SetOffset(steps uint64) { s.offset = steps }
+
 // Resume ends a suspension, and advances every key by the given number of values. That includes the keys that do not
 // exist yet, because lost log entries may have created them.
 func (s *Set) Resume(p sequence.Params, steps uint64) {

@@ -17,7 +17,7 @@ import (
 const BackupVersion = 1
 
 // This declaration stops compiling when a format is added. WriteBackup must then detect the data that needs it.
-const _ uint = OfflineFormat - EntryVersion
+const _ uint = engine.SuspensionFormat - EntryVersion
 
 const backupMagic = "seqdback"
 
@@ -66,6 +66,8 @@ func WriteBackup(out io.Writer, info BackupInfo, h Header, s *engine.Store, clus
 	// out whether format 5 is sufficient, first write the snapshot in that format and discard the output.
 	// The later formats are needed only if the catalog uses their features.
 	switch {
+	case usesSuspensions(s):
+		c.Format = engine.SuspensionFormat
 	case usesOffline(s):
 		c.Format = OfflineFormat
 	case usesFunctions(s):
@@ -76,6 +78,12 @@ func WriteBackup(out io.Writer, info BackupInfo, h Header, s *engine.Store, clus
 		c.Format = LargeFormat
 	}
 	return WriteSnapshot(out, h, s, c)
+}
+
+// usesSuspensions reports whether a store has a suspension that an older release would ignore.
+func usesSuspensions(s *engine.Store) (found bool) {
+	s.Catalog().EachSuspension(func(*engine.Database, *engine.Sequence, engine.Cause) { found = true })
+	return found
 }
 
 // maxTrial is the maximum size of a backup's dry run, in bytes. The dry run determines which format the backup

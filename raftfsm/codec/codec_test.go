@@ -294,7 +294,7 @@ func TestGoldenSnapshots(t *testing.T) {
 		name := filepath.Join("testdata", fmt.Sprintf("snapshot-v%d", version))
 		if *rewrite && version == SnapshotVersion {
 			h := Header{Index: 9, Term: 2, Cluster: "golden"}
-			if err := os.WriteFile(name+".bin", write(t, h, offlineStore(t), offlineCluster()), 0o644); err != nil {
+			if err := os.WriteFile(name+".bin", write(t, h, suspensionStore(t), suspensionCluster()), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}

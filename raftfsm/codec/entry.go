@@ -16,7 +16,7 @@ import (
 
 // EntryVersion is the newest log entry format that this release supports. All earlier formats can be read too. Each
 // entry is written in the oldest format that can represent it (see FormatOf).
-const EntryVersion = 9
+const EntryVersion = 10
 
 // LargeFormat is the first format without two older size limits. Snapshot records may have any length, and requests
 // between nodes may exceed 16 MiB.
@@ -28,6 +28,9 @@ const LargeFormat = 6
 // When you add something to entries or snapshots, increment EntryVersion (at most once per release) and return the
 // new format here for the entries that need it.
 func FormatOf(e Entry) uint64 {
+	if changesKeyOffset(e) {
+		return engine.SuspensionFormat
+	}
 	if writesOffline(e) {
 		return OfflineFormat
 	}

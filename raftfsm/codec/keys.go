@@ -19,7 +19,8 @@ import (
 //	                     bool idempotent = 5; bool chained = 6; bool exempt = 7; }
 //	message KeyResult  { repeated sint64 values = 1 /* packed */; Error error = 2; }
 //	message ChangeKeys { uint32 sequence = 1; repeated KeyValue delete = 2; repeated KeyValue load = 3;
-//	                     repeated KeyValue requests = 4; bool resume = 5; uint64 skip = 6; }
+//	                     repeated KeyValue requests = 4; bool resume = 5; uint64 skip = 6; bool suspend = 7;
+//	                     bool clear_offset = 8; uint64 min_offset = 9 /* since format 10 */; }
 //	message KeyValue   { bytes key = 1; sint64 value = 2; bytes request = 3 /* only in requests */; }
 
 // hasKeys reports whether an entry allocates from keys or changes them.
@@ -33,22 +34,32 @@ func hasKeys(e Entry) bool {
 	return e.Chunk != nil && len(e.Chunk.Keys) > 0
 }
 
+// changesKeyOffset reports whether an entry requires engine.SuspensionFormat.
+func changesKeyOffset(e Entry) bool {
+	return slices.ContainsFunc(keyChangesOf(e), func(c engine.ChangeKeys) bool { return c.ChangesOffset() })
+}
+
+// keyChangesOf returns the changes to keys in a commit or a chunk.
+func keyChangesOf(e Entry) []engine.ChangeKeys {
+	if e.Chunk != nil {
+		return e.Chunk.Keys
+	}
+	if c, ok := e.Command.(*engine.Commit); ok {
+		return c.Keys
+	}
+	return nil
+}
+
 // checkKeys rejects the keys that a decoder would reject, so that they never reach the Raft log.
 func checkKeys(e Entry) error {
-	var changes []engine.ChangeKeys
-	switch c := e.Command.(type) {
-	case *engine.Allocate:
+	if c, ok := e.Command.(*engine.Allocate); ok {
 		for i := range c.Calls {
 			if err := c.Calls[i].Check(); err != nil {
 				return err
 			}
 		}
-	case *engine.Commit:
-		changes = c.Keys
 	}
-	if e.Chunk != nil {
-		changes = e.Chunk.Keys
-	}
+	changes := keyChangesOf(e)
 	for i := range changes {
 		if err := checkChangeKeys(&changes[i]); err != nil {
 			return err
@@ -200,7 +211,8 @@ func appendChangeKeys(b []byte, c *engine.ChangeKeys) []byte {
 	b = appendAll(b, 4, c.Requests, func(b []byte, q *counters.Request) []byte {
 		return appendString(appendSint(appendString(b, 1, q.Key), 2, q.Value), 3, q.ID)
 	})
-	return appendBool(appendUint(appendBool(b, 5, c.Resume), 6, c.Skip), 7, c.Suspend)
+	b = appendBool(appendUint(appendBool(b, 5, c.Resume), 6, c.Skip), 7, c.Suspend)
+	return appendUint(appendBool(b, 8, c.ClearOffset), 9, c.MinOffset)
 }
 
 func decodeChangeKeys(b []byte, c *engine.ChangeKeys) error {
@@ -220,6 +232,10 @@ func decodeChangeKeys(b []byte, c *engine.ChangeKeys) error {
 			return x.uint(&c.Skip)
 		case 7:
 			return x.bool(&c.Suspend)
+		case 8:
+			return x.bool(&c.ClearOffset)
+		case 9:
+			return x.uint(&c.MinOffset)
 		}
 		return errUnknownField
 	})

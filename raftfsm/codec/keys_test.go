@@ -34,7 +34,7 @@ func everyKind() []engine.Write {
 	}
 }
 
-// withKindEntries adds the golden entries of KindsFormat.
+// withKindEntries adds the golden entries of KindsFormat, and the later ones that involve keys.
 func withKindEntries(entries map[string]Entry) map[string]Entry {
 	id, seed := engine.SequenceID{Database: 5, Sequence: 16384}, counters.Seed{0: 7, 15: 9}
 	changes := []engine.ChangeKeys{{Sequence: 16384, Delete: []engine.KeyValue{{Key: "a", Value: -1 << 63}}, Load: []engine.KeyValue{{}, {Key: "ü", Value: 5}},
@@ -43,6 +43,7 @@ func withKindEntries(entries map[string]Entry) map[string]Entry {
 		"kinds": {Term: 3, Command: &engine.Commit{Database: 5, Writes: everyKind()}},
 		"allocate": {Term: 3, Request: Request{Gateway: 4, Counter: 5}, Command: &engine.Allocate{Seed: seed, Room: -7, Calls: []engine.KeyCall{
 			{ID: id, Keys: []string{"a", "", "a"}}, {ID: id, Keys: []string{""}, Request: "doc-7", Idempotent: true, Chained: true}, {ID: id, Exempt: true}}}},
+		"key-offset": {Term: 3, Command: &engine.Commit{Database: 5, Keys: []engine.ChangeKeys{{Sequence: 16384, ClearOffset: true}, {Sequence: 16385, MinOffset: 1<<64 - 1}}}},
 		"tick":       {Term: 3, Command: &engine.Tick{}},
 		"keys":       {Term: 3, Command: &engine.Commit{Database: 5, Keys: changes, ClearKeys: true, KeySeed: seed, KeyRoom: engine.UnlimitedRoom}},
 		"chunk-keys": {Term: 3, Chunk: &Chunk{ID: ChunkID(3, 1), Keys: changes}},

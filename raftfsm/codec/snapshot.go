@@ -26,7 +26,8 @@ import (
 //   - Version 8 adds the label options, counters per key and idempotent requests of KindsFormat.
 //   - Version 9 adds the functions and triggers of FunctionsFormat.
 //   - Version 10 adds the label option and the unconfirmed changes of OfflineFormat.
-const SnapshotVersion = 10
+//   - Version 11 allows chunks that change key offsets. Its reader must enforce engine.SuspensionMarker.
+const SnapshotVersion = 11
 
 // oldestSnapshot is the oldest snapshot version that any release has written. Release 0.1.0 writes it until the
 // cluster's first leader has switched to a newer log format.
@@ -57,8 +58,10 @@ func snapshotVersion(c *Cluster) byte {
 		return 8
 	case f < OfflineFormat:
 		return 9
+	case f < engine.SuspensionFormat:
+		return 10
 	}
-	return 10
+	return 11
 }
 
 const snapshotMagic = "seqdsnap"

@@ -37,15 +37,7 @@ const resumeInstructions = `
 The counters of nextval(sequence, key) may be out of date and were not advanced, so they could return duplicates.
 In the databases listed above, nextval calls that pass a key therefore fail with 55000
 (object_not_in_prerequisite_state) until you resume the sequence, even if it has no keys yet.
-For gapless numbers, follow "Gapless numbers after a restore" in docs/keys.md instead of these steps.
-Recent request IDs may be lost too, so a retried request would receive a new value. To prevent that, insert the
-requests that your application has recorded into sequence_requests before you resume the sequence.
-To resume a sequence, insert the highest value in use of each key into sequence_keys, and then run:
-  SELECT seqd.resume_keys('NAME');
-To leave a gap of N values in every key instead, run:
-  SELECT seqd.resume_keys('NAME', skip => N);
-If you recreate a sequence that was lost, the new sequence is not suspended, so its keys would start again at START.
-To avoid duplicates, create the sequence and insert its keys into sequence_keys in the same transaction.
+Follow "Restore procedure" in docs/backup.md. The view seqd.suspended_sequences lists the sequences to resume.
 `
 
 // String returns the instructions for the operator, or "" if nothing is suspended.

@@ -9,7 +9,6 @@ import (
 	"seqd/engine/acl"
 	"seqd/engine/sql/keyext"
 	"seqd/engine/sql/restore"
-	"seqd/protocol/sqlstate"
 )
 
 // A dump can have more keys than one transaction can hold. Loading only moves keys forward, so a dump's COPY into a
@@ -46,13 +45,11 @@ func (s *Session) beginKeyLoad(t *engine.Table) (*keyBatches, error) {
 		return nil, nil
 	}
 	// Loads take turns. Otherwise one load could resume a sequence whose suspension another one relies on.
-	extension, _ := s.db().Extension(keyext.Name)
-	_, err := s.takeLock(engine.TableKey(s.database, keyext.Tables(s.db(), extension)[0].OID), engine.ShareUpdateExclusive, false)
-	b := &keyBatches{s: s}
-	if db := s.db(); db != nil {
-		b.version = db.KeysVersion()
+	db, err := s.lockKeyLoads()
+	if err != nil {
+		return nil, err
 	}
-	return b, err
+	return &keyBatches{s: s, version: db.KeysVersion()}, nil
 }
 
 // rowAdded commits the current batch if it is full.
@@ -94,7 +91,7 @@ func (b *keyBatches) finish() error {
 func (b *keyBatches) commit() error {
 	s, db := b.s, b.s.db()
 	if db == nil {
-		return sqlstate.Errorf(sqlstate.InvalidCatalogName, "database \"%s\" does not exist", s.dbName)
+		return s.errNoDatabase()
 	}
 	first := b.suspended == nil
 	if first {

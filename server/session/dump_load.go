@@ -5,6 +5,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sql/ddl"
+	"seqd/engine/sql/keyext"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/query"
 	"seqd/engine/sql/restore"
@@ -16,6 +17,7 @@ type dumpLoad struct {
 	s       *Session
 	table   engine.OID
 	omitted []query.Part
+	keys    bool // The table is sequence_keys.
 }
 
 // partOmissions maps each kind of part to the warning for it.
@@ -26,13 +28,17 @@ var partOmissions = map[query.PartKind]ddl.Omission{
 
 // beginLoad lets a statement keep its rows if a function in a constraint fails. It returns nil unless the statement
 // loads the rows of a dump. Any role can enter restore mode, so the role must also own the table, which allows it to
-// drop the constraint anyway. The caller must call close.
+// drop the constraint anyway. A load of sequence_keys only needs finish. The caller must call close.
 func (s *Session) beginLoad(stmt parser.Statement) *dumpLoad {
-	if !s.restoringDump() || s.db().FunctionCount() == 0 {
+	if !s.restoringDump() || s.db().FunctionCount() == 0 && !s.db().HasKeysExtension() {
 		return nil
 	}
 	t := s.targetOf(stmt)
-	if t == nil || !s.authority().Owns(s.currentRole().OID, t.Owner) || !restore.CanSkipChange(s.db(), stmt, t, true) {
+	if keyext.TableOf(s.db(), t) == keyext.Keys {
+		s.dumpState().keyed = nil
+		return &dumpLoad{s: s, keys: true}
+	}
+	if t == nil || s.db().FunctionCount() == 0 || !s.authority().Owns(s.currentRole().OID, t.Owner) || !restore.CanSkipChange(s.db(), stmt, t, true) {
 		return nil
 	}
 	l := &dumpLoad{s: s, table: t.OID}
@@ -81,6 +87,9 @@ func (l *dumpLoad) covers(p query.Part) bool {
 func (l *dumpLoad) finish() error {
 	if l.close(); l == nil {
 		return nil
+	}
+	if l.keys {
+		return l.s.keysLoaded()
 	}
 	for _, p := range l.omitted {
 		if p.Kind != query.PartIndex && p.Kind != query.PartGenerated {

@@ -89,10 +89,8 @@ func (s *state) omit(what ddl.Omission, err error) error {
 
 // warnOmitted counts an omission, and warns the client if it is the first of its kind.
 func (s *state) warnOmitted(what ddl.Omission, err error) {
-	if s.omitted == nil {
-		s.omitted = map[ddl.Omission]int{}
-	}
-	if s.omitted[what]++; s.omitted[what] == 1 {
+	omitted := s.dumpState().omitted
+	if omitted[what]++; omitted[what] == 1 {
 		o := omissions[what]
 		w := sqlstate.Warningf(sqlstate.FeatureNotSupported, "%s", strings.Replace(o.message, "%s", sqlstate.From(err).Message, 1))
 		w.Hint = o.hint
@@ -194,7 +192,7 @@ func (s *state) omitStatement(u *parser.UnsupportedStmt) (string, error) {
 
 // logOmissions writes the number of omissions of each kind to the server log.
 func (s *Session) logOmissions() {
-	if len(s.omitted) == 0 {
+	if s.dump == nil || len(s.dump.omitted) == 0 {
 		return
 	}
 	names := map[ddl.Omission]string{ddl.OmitRows: "rows", ddl.OmitStatement: "statements", ddl.OmitMissing: "on_missing_objects", ddl.OmitRole: "on_missing_roles",
@@ -202,8 +200,8 @@ func (s *Session) logOmissions() {
 		ddl.OmitDefault: "defaults", ddl.OmitGenerated: "generated_columns", ddl.OmitTrigger: "triggers_and_rules",
 		ddl.OmitCheck: "row_checks", ddl.OmitValue: "generated_values"}
 	attrs := []any{"pid", s.pid, "database", s.dbName}
-	for _, what := range slices.Sorted(maps.Keys(s.omitted)) {
-		attrs = append(attrs, names[what], s.omitted[what])
+	for _, what := range slices.Sorted(maps.Keys(s.dump.omitted)) {
+		attrs = append(attrs, names[what], s.dump.omitted[what])
 	}
 	s.log.Info("skipped parts of a restored dump", attrs...)
 }

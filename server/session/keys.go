@@ -54,13 +54,20 @@ func (s *state) checkKeyCall(call *engine.KeyCall) error {
 	if err := call.Check(); err != nil {
 		return err
 	}
-	return nil
+	if call.Idempotent && call.Request == "" { // KeyCall.Check must accept it, because older log entries can contain it.
+		return sqlstate.New(sqlstate.InvalidParameterValue, "request ID must not be empty").
+			WithHint("Pass a different request ID for each value that you need, or omit the argument.")
+	}
+	return s.checkKeysUsable(seq)
 }
 
 // allocateKeys executes one or more calls from the start of the list in one command, and returns their results. The
 // caller must pass each result to takeKeyed, and stop at the first error. If p is not nil, allocateKeys only
 // starts the command and returns errParked.
 func (s *state) allocateKeys(calls []engine.KeyCall, p *parking) ([]engine.KeyResult, error) {
+	if err := s.requireCurrent(); err != nil {
+		return nil, err
+	}
 	if err := s.checkKeyCall(&calls[0]); err != nil {
 		return nil, err
 	}
@@ -69,10 +76,7 @@ func (s *state) allocateKeys(calls []engine.KeyCall, p *parking) ([]engine.KeyRe
 		calls[n].Chained = true
 	}
 	calls = calls[:n]
-	calls[0].Chained = false // The previous call of the command belongs to another session.
-	if err := s.requireCurrent(); err != nil {
-		return nil, err
-	}
+	calls[0].Chained = false                                                        // The previous call of the command belongs to another session.
 	charged, rate := uint64(len(calls[0].Keys)), s.cachedSettings().valuesPerSecond // A quota disables the fast path, so there is one call.
 	if rate != 0 {
 		if err := s.chargeQuota(charged, rate); err != nil {

@@ -1,11 +1,14 @@
 package session
 
 import (
+	"slices"
+
 	"seqd/engine"
 	keyset "seqd/engine/counters"
 	"seqd/engine/sql/keyext"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/pgtypes"
+	"seqd/protocol/sqlstate"
 	"seqd/server/session/pinned"
 )
 
@@ -49,23 +52,84 @@ func (e evaluator) Counters(seq engine.OID) (*keyset.Set, error) {
 
 // ResumeKeys implements keyext.Session.
 func (e evaluator) ResumeKeys(seq *engine.Sequence, skip uint64) (bool, error) {
-	if err := e.s.checkWritable("resume_keys()"); err != nil || e.s.changes().ResumesKeys(seq.OID) {
+	if err := e.s.checkWritable("resume()"); err != nil || e.s.changes().ResumesKeys(seq.OID) {
 		return false, err
 	}
 	if err := e.LockKeys(seq.OID, keyext.ResumeLock); err != nil {
 		return false, err
 	}
-	if set, err := e.Counters(seq.OID); err != nil || !set.Suspended() {
+	set, err := e.Counters(seq.OID)
+	if err != nil {
 		return false, err
 	}
-	if err := e.s.changes().ResumeKeys(seq, skip); err != nil {
+	db := e.s.db()
+	if db == nil {
+		return false, e.s.errNoDatabase()
+	}
+	cause := db.Suspension(seq)
+	if cause == "" && !set.Suspended() {
+		return false, nil
+	}
+	tx := e.s.changes()
+	loads := func(c engine.ChangeKeys) bool { return c.Sequence == seq.OID }
+	if cause == engine.KeysNotLoaded && skip == 0 && set.Len() == 0 && !slices.ContainsFunc(tx.KeyChanges(), loads) {
+		e.s.notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" is resumed without the keys that it had when it was dumped", seq.Name).
+			WithDetail("Every key starts again at START, and repeats the values that the source has returned.").
+			WithHint("To prevent that, insert the keys into sequence_keys before clients use them."))
+	}
+	if cause != "" {
+		if err := e.removeSuspension(seq, skip); err != nil || !db.HasKeysExtension() {
+			return err == nil, err
+		}
+	}
+	if err := tx.ResumeKeys(seq, skip); err != nil {
 		return false, err
 	}
 	return true, e.Grow(&engine.Table{OID: seq.OID, Owner: seq.Owner}, 0)
+}
+
+// removeSuspension removes the marker that suspends the keys of a sequence. It fails if the offset from the dump or
+// the skip cannot be stored.
+func (e evaluator) removeSuspension(seq *engine.Sequence, skip uint64) error {
+	db := e.s.changes().Database()
+	offset := db.DumpedKeys(seq.OID).Offset
+	if (offset != 0 || skip != 0) && !db.HasKeysExtension() {
+		return engine.ErrNoKeysExtension()
+	}
+	if offset != 0 {
+		if err := e.RequireFormat(engine.SuspensionFormat); err != nil {
+			return err
+		}
+	}
+	return e.s.settleKeys(seq, "")
+}
+
+// ClearKeyOffset implements keyext.Session.
+func (e evaluator) ClearKeyOffset(seq *engine.Sequence) error {
+	if err := e.s.checkWritable("remove_key_offset()"); err != nil {
+		return err
+	}
+	if err := e.RequireFormat(engine.SuspensionFormat); err != nil {
+		return err
+	}
+	return e.s.changes().ClearKeyOffset(seq)
 }
 
 // LockKeys implements keyext.Session. It takes a table lock with the sequence's OID, which does not block nextval.
 func (e evaluator) LockKeys(seq engine.OID, mode engine.LockModes) error {
 	_, err := e.s.takeLock(engine.TableKey(e.s.database, seq), mode, false)
 	return err
+}
+
+// warnOffStep warns if a key is loaded with a value that is not a multiple of INCREMENT away from START. The key then
+// returns the values of another sequence that is interleaved with this one. It warns once for a run of such rows.
+func (s *state) warnOffStep(seq *engine.Sequence, value int64) {
+	p := &seq.Params
+	if p.Cycle || (value%p.Increment-p.Start%p.Increment)%p.Increment == 0 || s.dumpState().offStep == seq.OID {
+		return
+	}
+	s.dump.offStep = seq.OID
+	s.notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" with START %d and INCREMENT %d does not return %d", seq.Name, p.Start, p.Increment, value).
+		WithDetail("A key that continues from this value can return the same values as an interleaved sequence.").
+		WithHint("Add ((START - value) %% INCREMENT + INCREMENT) %% INCREMENT to each value that you load."))
 }

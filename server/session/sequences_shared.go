@@ -91,6 +91,11 @@ func (s *state) fetchShared(m *sequenceEntry, n uint64, p *parking) (err error) 
 		}
 		m.discardCache(s.pid, engine.SkippedBySetval)
 	}
+	if m.mappedEpoch == noEpoch {
+		if err := s.checkCommittedSecret(m); err != nil {
+			return err
+		}
+	}
 	f := fetch{entry: m, n: n}
 	if s.cachedSettings().bounded || !s.backend.Leads() {
 		if f.charged, f.n, err = s.chargeFetch(m.oid, n); err != nil {

@@ -59,6 +59,9 @@ func (s *state) definitionIn(m *sequenceEntry, epoch uint64) (*engine.Sequence, 
 			return nil, nil
 		}
 	}
+	if err := s.checkCommittedSecret(m); err != nil {
+		return nil, err
+	}
 	// The catalog is now at least as new as the epoch. A shuffled sequence never becomes plain again, so a sequence
 	// that is not shuffled now was not shuffled in that epoch either.
 	seq, ok := s.committedSequence(m.oid)
@@ -112,6 +115,9 @@ func (s *state) restorePosition(seq *engine.Sequence, to sequence.State) error {
 		return err
 	}
 	if err := engine.CheckSetVal(seq, to.LastValue); err != nil {
+		return err
+	}
+	if to, err = s.suspendWithoutSecret(seq, pos.State, to); err != nil {
 		return err
 	}
 	s.discardCached(seq.OID)

@@ -6,7 +6,6 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence/shuffle"
 	"seqd/engine/sql/budget"
-	"seqd/engine/sql/ddl"
 	"seqd/engine/sql/query"
 	"seqd/engine/sql/routine"
 	"seqd/protocol/charset"
@@ -62,7 +61,7 @@ type state struct {
 
 	// partial holds the tables that rejected imported rows in this transaction, with the reasons. See markPartial.
 	partial map[engine.OID]string
-	omitted map[ddl.Omission]int // Number of objects of each kind that were skipped while restoring a dump; nil if there are none.
+	dump    *dumpState // Nil unless the session has loaded or written a dump.
 
 	budget   *budget.Node
 	capacity *capacity.Limits

@@ -100,8 +100,8 @@ func TestSecretIsHidden(t *testing.T) {
 			t.Errorf("%s does not contain the statement", source)
 		}
 	}
-	if out, _ := pgserver.Run(t, dump, "psql", "-X", newDatabase(t, "").dsn(0)); !strings.Contains(out, `ERROR:  label option "secret" is hidden`) {
-		t.Errorf("a dump without the secret was loaded:\n%s", out)
+	if out, _ := pgserver.Run(t, dump, "psql", "-X", newDatabase(t, "").dsn(0)); strings.Contains(out, "ERROR") {
+		t.Errorf("the dump of an unused sequence needs no secret, but failed to load:\n%s", out)
 	}
 	watcher.script(`LABELOF s => values=shuffled secret=hidden
 		SELECT seqd.position_of('s', 1) => 42501`)

@@ -196,6 +196,9 @@ tests:
       - {series: 'seqd_sequences_suspended{job="seqd", instance="a"}', values: '2x80'}
       - {series: 'seqd_sequences_suspended{job="seqd", instance="b"}', values: '2x80'}
       - {series: 'seqd_sequences_suspended{job="other", instance="c"}', values: '0x80'}
+      - {series: 'seqd_suspensions{job="seqd", instance="a", missing="secret", cause="secret_not_loaded"}', values: '3x80'}
+      - {series: 'seqd_suspensions{job="seqd", instance="b", missing="secret", cause="secret_not_loaded"}', values: '3x80'}
+      - {series: 'seqd_suspensions{job="seqd", instance="a", missing="keys", cause="keys_unknown"}', values: '0x80'}
       - {series: 'seqd_sequence_key_values_left{job="seqd", instance="a", database="shop", schema="public", sequence="s"}', values: '0x80'}
       - {series: 'seqd_sequence_key_nearly_exhausted{job="seqd", instance="a", database="shop", schema="public", sequence="s"}', values: '1x80'}
       - {series: 'seqd_sequence_key_values_left{job="seqd", instance="a", database="shop", schema="public", sequence="t"}', values: '900x80'}
@@ -209,6 +212,14 @@ tests:
               summary: 'seqd: the keys of 2 sequences are suspended'
               description: On these sequences, nextval calls that pass a key fail, usually because of a restore or recovery. Load the last value of each key, and then call seqd.resume_keys.
               runbook: docs/operations.md#suspended-keys
+      - eval_time: 15m
+        alertname: SeqdSequenceSuspended
+        exp_alerts:
+          - exp_labels: {severity: critical, job: seqd, missing: secret, cause: secret_not_loaded}
+            exp_annotations:
+              summary: 'seqd: 3 sequences are suspended without their secret (secret_not_loaded)'
+              description: nextval calls that need the missing part fail. The view seqd.suspended_sequences shows what to do.
+              runbook: docs/operations.md#suspended-sequences
       - eval_time: 15m
         alertname: SeqdKeyNearlyExhausted
         exp_alerts:

@@ -104,6 +104,15 @@ groups:
           description: On these sequences, nextval calls that pass a key fail, usually because of a restore or recovery. Load the last value of each key, and then call seqd.resume_keys.
           runbook: docs/operations.md#suspended-keys
 
+      - alert: SeqdSequenceSuspended
+        expr: max by (job, missing, cause) (seqd_suspensions) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value }} sequences are suspended without their {{ $labels.missing }} ({{ $labels.cause }})"
+          description: nextval calls that need the missing part fail. The view seqd.suspended_sequences shows what to do.
+          runbook: docs/operations.md#suspended-sequences
+
       - alert: SeqdKeyNearlyExhausted
         expr: seqd_sequence_key_values_left and seqd_sequence_key_nearly_exhausted == 1
         for: 5m

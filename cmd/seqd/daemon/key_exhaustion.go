@@ -123,14 +123,16 @@ func (k *keyMonitor) warn(levels []keyLevel) {
 	k.warned = warned
 }
 
-// metrics returns the result of the last scan, which is empty on a follower, and the current number of sequences whose
-// keys are suspended.
-func (k *keyMonitor) metrics() (furthest []admin.Sequence, suspended int) {
+// metrics returns the result of the last scan, which is empty on a follower, and the current number of suspended
+// sequences for each cause.
+func (k *keyMonitor) metrics() (furthest []admin.Sequence, suspended []admin.Suspended) {
+	counts := map[engine.Cause]int{}
 	k.source.KeyOverview().Each(func(_ *engine.Database, _ *engine.Sequence, state engine.KeyState) {
-		if state.Suspended {
-			suspended++
-		}
+		counts[state.Suspension]++
 	})
+	for _, c := range engine.Causes {
+		suspended = append(suspended, admin.Suspended{Missing: c.Missing(), Cause: string(c), Count: counts[c]})
+	}
 	if shown := k.shown.Load(); shown != nil && k.source.Serving() {
 		furthest = *shown
 	}

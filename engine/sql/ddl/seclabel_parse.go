@@ -20,6 +20,8 @@ type sequenceLabel struct {
 	options   engine.LabelOptions
 	specified map[string]bool // the names of the options to which the statement gives a value
 	reset     map[string]bool // the names of the options in RESET (…)
+	// hiddenSecret is set if the statement has a placeholder for the secret.
+	hiddenSecret bool
 }
 
 // names reports whether the statement mentions an option.
@@ -71,9 +73,7 @@ func (l *sequenceLabel) set(name, value string) *sqlstate.Error {
 	l.specified[name] = true
 	switch option := labelOptions[name]; {
 	case name == "secret" && value == engine.HiddenSecret:
-		return sqlstate.New(sqlstate.InvalidParameterValue, "label option \"secret\" is hidden").
-			WithDetail("The label contains a placeholder instead of the secret, because it was read or dumped by a role that does not have permission to see the secret.").
-			WithHint("Dump the sequence as its owner, a superuser or a member of pg_read_all_data.")
+		l.hiddenSecret = true
 	case !option.parse(l, value):
 		return errOptionValue(name, value).WithHint("%s", option.hint)
 	}

@@ -22,6 +22,9 @@ func (s *executor) redefine(old *engine.Sequence, next engine.Sequence, d engine
 	if err := s.checkLabeled(old, &next, d); err != nil {
 		return err
 	}
+	if err := s.resumeInNewRange(old, &next); err != nil {
+		return err
+	}
 	s.warnShuffledRestart(old, d, pos.State)
 	s.DiscardCachedValues(old.OID)
 	return s.Changes().AlterSequence(&next, d, pos)
@@ -30,8 +33,9 @@ func (s *executor) redefine(old *engine.Sequence, next engine.Sequence, d engine
 // checkLabeled validates the new definition of a sequence against the rules of the label option "values". The
 // argument d holds the position that the sequence will have.
 func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition) (err error) {
+	awaitsSecret := next.Values() == engine.ShuffledValues && s.Database().Suspension(old) == engine.SecretNotLoaded
 	switch {
-	case old.Values() == engine.ShuffledValues && !sameValues(old, next):
+	case old.Values() == engine.ShuffledValues && !sameValues(old, next) && !awaitsSecret:
 		return errShuffleFixed(old, next)
 	case next.Values() == engine.ShuffledValues:
 		err = s.checkShuffled(old, next, d)

@@ -1,10 +1,11 @@
 package function
 
 import (
+	"math"
+
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sql/keyext"
-	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
@@ -13,7 +14,7 @@ import (
 
 func init() {
 	registerAnySize(map[string]Func{"seqd_keys.nextval": nextKeyed, "seqd_keys.nextval_request": nextKeyed, "seqd_keys.nextvals": nextKeyedArray})
-	register(map[string]Func{"seqd.resume_keys": resumeKeys})
+	register(map[string]Func{"seqd.remove_key_offset": removeKeyOffset})
 	registerSets(map[string]SetFunc{"seqd.stat_keys": statKeys})
 }
 
@@ -56,38 +57,21 @@ func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.List(pgtypes.Int8, result), nil
 }
 
-// resumeKeys implements seqd.resume_keys. It returns false and changes nothing if the sequence is not suspended or
-// the transaction has already resumed it, so a client that repeats the call does not skip values twice.
-func resumeKeys(s Session, _ *Call, a []Value) (Value, error) {
-	seq, err := s.Sequence(engine.OID(a[0].OID()))
+// removeKeyOffset implements seqd.remove_key_offset. It returns false if the sequence has no offset.
+func removeKeyOffset(s Session, _ *Call, a []Value) (Value, error) {
+	seq, err := ownedSequence(s, a[0])
 	if err != nil {
 		return Value{}, err
 	}
-	if !(engine.Access{Catalog: s.Catalog(), Database: s.Database()}).Owns(CurrentRole(s), seq.Owner) {
-		return Value{}, namespace.Denied("must be owner of sequence %s", seq.Name)
+	set, err := new(keyext.Reader).Counters(s, seq.OID)
+	if err != nil || set.Offset() == 0 {
+		return pgtypes.NewBool(false), err
 	}
-	skip := a[1].Int()
-	if skip < 0 {
-		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "skip must not be negative: %d", skip)
-	}
-	if engine.CheckKeyed(seq) == nil {
-		set, err := new(keyext.Reader).Counters(s, seq.OID)
-		if err != nil {
-			return Value{}, err
-		}
-		if set.Suspended() {
-			resumed, err := s.ResumeKeys(seq, uint64(skip))
-			return pgtypes.NewBool(resumed), err
-		}
-	}
-	if skip > 0 {
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "the keys of sequence \"%s\" are not suspended, so the \"skip\" argument is ignored", seq.Name))
-	}
-	return pgtypes.NewBool(false), nil
+	return pgtypes.NewBool(true), s.ClearKeyOffset(seq)
 }
 
-// statKeys implements seqd.stat_keys. It returns a row for each sequence of the database that has keys or is
-// suspended. The sizes depend on the same privileges as the columns of seqd.stat_sequences.
+// statKeys implements seqd.stat_keys. It returns a row for each sequence of the database that has keys or an
+// offset, or is suspended. The sizes depend on the same privileges as the columns of seqd.stat_sequences.
 func statKeys(s Session, c *Call, _ []Value) (Set, error) {
 	var reader keyext.Reader
 	db, all := s.Database(), sees(s, engine.PgReadAllStats)
@@ -105,12 +89,14 @@ func statKeys(s Session, c *Call, _ []Value) (Set, error) {
 		if err != nil {
 			return Value{}, false, err
 		}
-		row := []Value{s.Regclass(seq.OID), {}, pgtypes.NewText(seq.Name), {}, {}, {}, pgtypes.NewBool(set.Suspended())}
+		row := []Value{s.Regclass(seq.OID), {}, pgtypes.NewText(seq.Name), {}, {}, {},
+			pgtypes.NewBool(set.Suspended() || db.Suspension(seq) != ""), {}}
 		if schema, ok := db.SchemaByOID(seq.Schema); ok {
 			row[1] = pgtypes.NewText(schema.Name)
 		}
 		if u := set.Usage(); all || s.Allow(seq.OID, acl.Usage|acl.Select) == nil {
 			row[3], row[4], row[5] = pgtypes.NewInt(u.Keys), pgtypes.NewInt(u.Requests), pgtypes.NewInt(u.Bytes)
+			row[7] = pgtypes.NewInt(int64(min(set.Offset(), math.MaxInt64)))
 		}
 		return RecordOf(c.Out, row), true, nil
 	}, nil

@@ -30,6 +30,7 @@ func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 		if err := applySkip(s, seq, key, value); err != nil {
 			return err
 		}
+		s.KeyLoaded(t, seq, value)
 		if t == Requests {
 			return s.Changes().LoadRequest(seq, key, row[RequestColumn].Text(), value)
 		}
@@ -40,7 +41,7 @@ func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 // applySkip keeps a row from moving an absent key backward. After seqd.resume_keys has skipped values, an absent key
 // starts after those values, because lost log entries may have allocated them.
 func applySkip(s Transaction, seq *engine.Sequence, key string, value int64) error {
-	offset, err := offsetOf(s, seq.OID)
+	offset, err := offsetOf(s, seq)
 	if err != nil || offset == 0 || seq.Params.Cycle {
 		return err
 	}
@@ -55,14 +56,15 @@ func applySkip(s Transaction, seq *engine.Sequence, key string, value int64) err
 	return s.Changes().LoadKey(seq, key, skipped)
 }
 
-// offsetOf returns the number of values that an absent key skips. Only resuming a suspended sequence changes that
+// offsetOf returns the number of values that an absent key skips. Only resuming a suspended sequence adds to that
 // number, so only a suspended sequence is locked. The statement's lock on the table has brought this node up to date.
-func offsetOf(s Transaction, seq engine.OID) (uint64, error) {
+func offsetOf(s Transaction, definition *engine.Sequence) (uint64, error) {
+	seq := definition.OID
 	if offset, known := s.Changes().KeyOffset(seq); known {
 		return offset, nil
 	}
 	set, err := s.Counters(seq)
-	if err == nil && set.Suspended() {
+	if err == nil && (set.Suspended() || s.Database().Suspension(definition) != "") {
 		if err = s.LockKeys(seq, LoadLock); err == nil {
 			set, err = s.Counters(seq)
 		}

@@ -29,6 +29,11 @@ type Session interface {
 	// loads and calls. It returns false and changes nothing if the sequence is no longer suspended by then, or if the
 	// transaction has already resumed it. It does not check privileges.
 	ResumeKeys(seq *engine.Sequence, skip uint64) (bool, error)
+	// ClearKeyOffset makes the future keys of a sequence start at START when the transaction commits. It does not check
+	// privileges.
+	ClearKeyOffset(seq *engine.Sequence) error
+	// KeyLoaded records that the running statement has inserted a row with the given value into one of the tables.
+	KeyLoaded(t Table, seq *engine.Sequence, value int64)
 }
 
 // Reader reads keys and requests for one statement. It catches up with the leader once, and then keeps one immutable
@@ -61,7 +66,32 @@ func (r *Reader) Counters(s Session, seq engine.OID) (*counters.Set, error) {
 	return set, err
 }
 
-// Sequences returns the sequences that have keys or are suspended, regardless of privileges.
+// Suspension returns why a sequence of any kind is suspended, or "".
+func (r *Reader) Suspension(s Session, seq *engine.Sequence) (engine.Cause, error) {
+	db := s.Database()
+	if cause := db.Suspension(seq); cause != "" || !db.HasKeysExtension() || engine.CheckKeyed(seq) != nil {
+		return cause, nil
+	}
+	if set, err := r.Counters(s, seq.OID); err != nil || !set.Suspended() {
+		return "", err
+	}
+	return engine.LostAllocations, nil
+}
+
+// DumpedKeys returns what a dump must say about the keys of a sequence.
+func (r *Reader) DumpedKeys(s Session, seq *engine.Sequence) (k engine.DumpedKeys, err error) {
+	db := s.Database()
+	if db.Suspension(seq).OfKeys() {
+		k = engine.DumpedKeys{Suspended: true, Offset: db.DumpedKeys(seq.OID).Offset}
+	}
+	if !db.HasKeysExtension() || engine.CheckKeyed(seq) != nil {
+		return k, nil
+	}
+	set, err := r.Counters(s, seq.OID)
+	return engine.DumpedKeys{Present: set.Len() > 0, Suspended: k.Suspended || set.Suspended(), Offset: max(k.Offset, set.Offset())}, err
+}
+
+// Sequences returns the sequences that have keys or an offset, or whose keys are suspended, regardless of privileges.
 func (r *Reader) Sequences(s Session) ([]*engine.Sequence, error) {
 	db := s.Database()
 	if r.inUse != nil || !db.HasKeysExtension() {
@@ -76,7 +106,7 @@ func (r *Reader) Sequences(s Session) ([]*engine.Sequence, error) {
 		if err != nil {
 			return nil, err
 		}
-		if set.Len() > 0 || set.Suspended() {
+		if !set.IsZero() || db.Suspension(seq) != "" {
 			list = append(list, seq)
 		}
 	}

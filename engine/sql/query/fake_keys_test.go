@@ -3,6 +3,7 @@ package query
 import (
 	"seqd/engine"
 	"seqd/engine/counters"
+	"seqd/engine/sql/keyext"
 	"seqd/engine/sql/pgtypes"
 )
 
@@ -20,3 +21,6 @@ func (*fakeSession) CatchUp() error                                    { return 
 func (*fakeSession) Counters(engine.OID) (*counters.Set, error)        { return nil, nil }
 func (*fakeSession) ResumeKeys(*engine.Sequence, uint64) (bool, error) { return false, nil }
 func (*fakeSession) LockKeys(engine.OID, engine.LockModes) error       { return nil }
+func (*fakeSession) ClearKeyOffset(*engine.Sequence) error             { return nil }
+func (*fakeSession) KeyLoaded(keyext.Table, *engine.Sequence, int64)   {}
+func (*fakeSession) DumpProgress() *DumpProgress                       { return nil }

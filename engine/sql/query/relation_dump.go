@@ -5,8 +5,60 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
+	"seqd/engine/sql/keyext"
+	"seqd/engine/sql/syscat"
 	"seqd/protocol/sqlstate"
 )
+
+// DumpProgress records what a session that writes a dump has read.
+type DumpProgress struct{ comments, labels bool }
+
+// scanForDump scans pg_description or pg_seclabel for a dump, and returns nil for any other scan. The dump announces
+// the keys of each sequence, so that the server that loads it can tell whether they are missing. The announcement is
+// part of the sequence's comment. pg_dump reads the comments before the labels, so if it has not read them, it will not
+// write them, and the announcement becomes a label.
+func (r catalogRelation) scanForDump(s Session) (Scan, error) {
+	name := r.t.Relation().Name
+	if name != "pg_description" && name != "pg_seclabel" || s.DumpProgress() == nil {
+		return nil, nil
+	}
+	progress, announced := s.DumpProgress(), map[engine.OID]engine.DumpedKeys{}
+	if name == "pg_description" || !progress.comments {
+		var reader keyext.Reader
+		for seq := range s.Database().Sequences {
+			keys, err := reader.DumpedKeys(s, seq)
+			if err != nil {
+				return nil, err
+			}
+			if keys != (engine.DumpedKeys{}) {
+				announced[seq.OID] = keys
+			}
+		}
+	}
+	if name == "pg_description" {
+		progress.comments = true
+		return rowsScan(r.t.ScanCommentsForDump(s, announced)), nil
+	}
+	progress.labels = true
+	return rowsScan(syscat.ScanLabelsForDump(s, announced)), nil
+}
+
+// checkDumpHasLabel keeps pg_dump --no-security-labels from reading the position of a used shuffled sequence. The copy
+// would be a plain sequence, and nothing in the dump would show that. The result is an error because pg_dump does not
+// print warnings. It reads all labels before the first position, in the same session.
+func checkDumpHasLabel(s Session, oid engine.OID, position int64, called bool) error {
+	seq, ok := s.Database().SequenceByOID(oid)
+	if !ok || seq.Values() != engine.ShuffledValues || !called && position == seq.Params.Start {
+		return nil
+	}
+	program, _ := s.Setting("application_name")
+	if dump := s.DumpProgress(); dump == nil || dump.labels || program != "pg_dump" {
+		return nil
+	}
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot dump shuffled sequence \"%s\" without its security label", seq.Name).
+		WithDetail("The copy would count through values that are already in use.").
+		WithHint("Omit --no-security-labels. To move the sequence to PostgreSQL, first give it a new range above its MAXVALUE, with MINVALUE, MAXVALUE, START and RESTART.")
+}
 
 // warnOfIncompleteDump warns pg_dump and pg_dumpall about privileges that they omit, because they treat seqd as
 // PostgreSQL 15. It is called when a system catalog is scanned. pg_dumpall scans pg_auth_members once, and pg_dump

@@ -30,7 +30,7 @@ func CanSkipDDL(stmt parser.Statement) bool {
 	case *parser.AlterSequenceStmt:
 		return stmt.OnlyOwnedBy() // The owner can be a table that was skipped.
 	case *parser.SecLabelStmt:
-		return stmt.Provider != "" && stmt.Provider != "seqd" // Without its label, a shuffled sequence would return duplicates.
+		return stmt.Provider != "" && stmt.Provider != "seqd" && stmt.Provider != keyext.Name // Without its labels, a sequence could return duplicates.
 	case *parser.RenameStmt:
 		return !isSequenceOrTable(stmt.Object)
 	case *parser.AlterObjectSchemaStmt:

@@ -93,6 +93,10 @@ DECLARE
     exhausted text;
 BEGIN
     PERFORM @extschema@.seqd_keys_check_length('key'::text, k), @extschema@.seqd_keys_check_length('request ID'::text, r);
+    IF r = '' THEN
+        RAISE invalid_parameter_value USING MESSAGE = 'request ID must not be empty',
+            HINT = 'Pass a different request ID for each value that you need, or omit the argument.';
+    END IF;
     LOOP
         SELECT last_value INTO last FROM @extschema@.sequence_keys WHERE sequence = s.seqrelid AND key = k FOR NO KEY UPDATE;
         EXIT WHEN FOUND;

@@ -65,10 +65,10 @@ type State struct {
 	Sequences   func() (list []Sequence, ending int)
 	ending      int   // Number of nearly exhausted sequences; set during a metrics scrape.
 	MemoryLimit int64 // Memory available to the process, in bytes.
-	// KeyStates describes the key that is closest to exhaustion for some sequences, and returns the number of sequences
-	// whose keys are suspended. The field is nil during startup.
-	KeyStates func() (furthest []Sequence, suspended int)
-	suspended int // Set during a metrics scrape.
+	// KeyStates describes the key that is closest to exhaustion for some sequences, and counts the suspended
+	// sequences. The field is nil during startup.
+	KeyStates func() (furthest []Sequence, suspended []Suspended)
+	suspended int // Number of sequences whose keys are suspended; set during a metrics scrape.
 	// Offline describes the sequences with the label option offline. The field is nil during startup.
 	Offline func() Offline
 	// DiskFree and DiskSize describe the file system of the data directory, in bytes. DiskSize is 0 if there is no

@@ -111,7 +111,7 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 	for _, m := range metrics {
 		to <- m.desc
 	}
-	for _, d := range []*prometheus.Desc{errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, aheadDesc, keyUsedDesc, keyLeftDesc, keyNearDesc, latencyDesc, addressDesc, infoDesc} {
+	for _, d := range []*prometheus.Desc{errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, aheadDesc, keyUsedDesc, keyLeftDesc, keyNearDesc, suspendedDesc, latencyDesc, addressDesc, infoDesc} {
 		to <- d
 	}
 	for _, d := range offlineDescs {
@@ -124,7 +124,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	s := c.State()
 	var sequences, keys []Sequence
 	if s.KeyStates != nil {
-		keys, s.suspended = s.KeyStates()
+		var suspended []Suspended
+		keys, suspended = s.KeyStates()
+		s.suspended = collectSuspended(to, suspended)
 	}
 	if s.Sequences != nil {
 		sequences, s.ending = s.Sequences()

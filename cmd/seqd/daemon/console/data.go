@@ -80,7 +80,10 @@ type Sequence struct {
 	Ahead          float64   // Seconds by which the sequence is ahead of this node's clock; 0 if that is too little for a warning.
 
 	Keys, Requests, KeyBytes int64
-	Suspended                bool // Calls with a key fail until seqd.resume_keys is called.
+
+	Suspended   string // Why the sequence is suspended, as a sentence; "" if it is not.
+	LacksSecret bool   // All calls of nextval fail. Otherwise a suspension affects only calls with a key.
+	KeysInUse   bool   // The sequence is known to have had keys, even if it has none now.
 
 	Offline Offline
 }

@@ -2,6 +2,8 @@ package console
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -31,6 +33,19 @@ func (s *Sequence) kindName() string {
 // keysOnly reports whether the sequence has keys and does not use its own position.
 func (s *Sequence) keysOnly() bool { return s.Keys > 0 && s.Last == "" && !s.Ending }
 
+// stopsClients reports whether the sequence is suspended for a kind of call that clients are known to make.
+func (s *Sequence) stopsClients() bool {
+	return s.Suspended != "" && (s.Keys > 0 || s.KeysInUse || s.LacksSecret)
+}
+
+// failingCalls returns the words that restrict "calls" to those that the suspension of the sequence affects.
+func (s *Sequence) failingCalls() string {
+	if s.LacksSecret {
+		return ""
+	}
+	return "that pass a key "
+}
+
 // describeKind fills in the parts of a row that depend on the sequence's kind.
 func (v *sequenceRow) describeKind(s *Sequence) {
 	v.Kind, v.KeysOnly = s.kindName(), s.keysOnly()
@@ -51,9 +66,9 @@ func (v *sequenceRow) describeKind(s *Sequence) {
 		v.Keys = strings.Join(append(parts, size(float64(s.KeyBytes))), " · ")
 	}
 	switch {
-	case s.Suspended:
-		v.Notice, v.NoticeState = "Suspended: nextval calls that pass a key fail", warn
-		if s.Keys > 0 {
+	case s.Suspended != "":
+		v.Notice, v.NoticeState = "Suspended: nextval calls "+s.failingCalls()+"fail. "+s.Suspended, warn
+		if s.stopsClients() {
 			v.NoticeState = bad
 		}
 	case s.Ahead > 0:
@@ -91,26 +106,34 @@ func (g *group) are() string {
 
 // kindProblems returns the summary's entries for sequences that are suspended or ahead of the clock.
 func kindProblems(d *Data) (all []problem) {
-	var withKeys, withoutKeys, ahead group
+	type suspension struct {
+		stopsClients bool
+		reason       string
+	}
+	var ahead group
+	suspended := map[suspension]*group{}
 	for i := range d.Sequences {
 		switch s := &d.Sequences[i]; {
-		case s.Suspended && s.Keys > 0:
-			withKeys.add(s)
-		case s.Suspended:
-			withoutKeys.add(s)
+		case s.Suspended != "":
+			k := suspension{s.stopsClients(), s.Suspended}
+			if suspended[k] == nil {
+				suspended[k] = &group{}
+			}
+			suspended[k].add(s)
 		case s.Ahead > 0:
 			ahead.add(s)
 		}
 	}
-	if withKeys.size > 0 {
-		all = append(all, problem{bad, withKeys.are() + " suspended",
-			"Calls of nextval that pass a key fail, because a restore or recovery may have lost allocations. Insert into sequence_keys the highest value in use for each key, " +
-				"and then call seqd.resume_keys. Query seqd.stat_keys() in database " + visible(withKeys.first.Database) + " for details."})
-	}
-	if withoutKeys.size > 0 {
-		all = append(all, problem{warn, withoutKeys.are() + " suspended without keys",
-			"Calls of nextval without a key work. No per-key counters exist, but a restore or recovery may have lost some. To allow keys again, " +
-				"call seqd.resume_keys in database " + visible(withoutKeys.first.Database) + "."})
+	groups := slices.SortedFunc(maps.Values(suspended), func(a, b *group) int {
+		return cmp.Or(cmp.Compare(b.first.concern(), a.first.concern()), byName(a.first, b.first))
+	})
+	for _, g := range groups {
+		why := g.first.Suspended + " Query seqd.suspended_sequences in database " + visible(g.first.Database) + " for what to do."
+		if g.first.stopsClients() {
+			all = append(all, problem{bad, g.are() + " suspended", "Calls of nextval " + g.first.failingCalls() + "fail. " + why})
+		} else {
+			all = append(all, problem{warn, g.are() + " suspended without keys", "Calls of nextval without a key work. " + why})
+		}
 	}
 	if ahead.size > 0 {
 		all = append(all, problem{warn, ahead.are() + " ahead of the clock",

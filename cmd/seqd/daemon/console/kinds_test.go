@@ -22,7 +22,7 @@ func kinds() *Data {
 			Offline: Offline{Period: time.Hour, Remaining: 9 * time.Minute, Lasts: 9 * time.Minute, TooSmall: true}},
 		{Database: "chat", Name: "messages", Left: 9e18, PerSecond: 4100, Keys: 10_000_000, KeyBytes: 300 << 20},
 		{Database: "shop", Name: "mixed", Last: "7", Left: 1000, PerSecond: 500, Ends: now.Add(400 * day), Keys: 1, KeyBytes: 200},
-		{Database: evil, Name: evil, Left: 9e18, Keys: 1200, Requests: 98_765, KeyBytes: 10 << 20, Suspended: true},
+		{Database: evil, Name: evil, Left: 9e18, Keys: 1200, Requests: 98_765, KeyBytes: 10 << 20, Suspended: "Why."},
 	}
 	return d
 }
@@ -37,7 +37,7 @@ func TestRowsOfEachKind(t *testing.T) {
 		"messages per key chat 10 million keys · 300 MiB 4,100 separate for each key",
 		// The rate of the keys must not shorten the prediction for the sequence's own position.
 		"mixed per key shop · last value of nextval without a key: 7 1 key · 200 B 500 1,000 400 days",
-		evil + " per key " + evil + " 1,200 keys · 98,765 requests · 10 MiB Suspended: nextval calls that pass a key fail",
+		evil + " per key " + evil + " 1,200 keys · 98,765 requests · 10 MiB Suspended: nextval calls that pass a key fail. Why.",
 		"Sequence " + evil + " is suspended",
 		"Key memory 310 MiB of 1 GiB",
 		"Offline time 9 min on this node",
@@ -58,10 +58,12 @@ func TestKindsAmongManySequences(t *testing.T) {
 		state, headline string
 	}{
 		{Sequence{}, Sequence{Keys: 1}, good, "Healthy"},
-		{Sequence{Keys: 9, KeyBytes: 900}, Sequence{Keys: 1, Suspended: true, Cycle: true}, bad, "Sequence z is suspended"},
-		{Sequence{Keys: 1, Suspended: true}, Sequence{Keys: 2, KeyBytes: 1, Suspended: true}, bad, "Sequence z and 99 others are suspended"},
-		{Sequence{Keys: 1, Suspended: true}, Sequence{Last: "9", Ending: true}, bad, "Sequence z is exhausted"},
-		{Sequence{}, Sequence{Suspended: true, PerSecond: 9}, warn, "Sequence z is suspended without keys"},
+		{Sequence{Keys: 9, KeyBytes: 900}, Sequence{Keys: 1, Suspended: "Why.", Cycle: true}, bad, "Sequence z is suspended"},
+		{Sequence{Keys: 1, Suspended: "Why."}, Sequence{Keys: 2, KeyBytes: 1, Suspended: "Why."}, bad, "Sequence z and 99 others are suspended"},
+		{Sequence{Keys: 1, Suspended: "Why."}, Sequence{Last: "9", Ending: true}, bad, "Sequence z is exhausted"},
+		{Sequence{PerSecond: 9}, Sequence{Suspended: "Why.", LacksSecret: true}, bad, "Sequence z is suspended"},
+		{Sequence{PerSecond: 9}, Sequence{Suspended: "Why.", KeysInUse: true}, bad, "Sequence z is suspended"},
+		{Sequence{}, Sequence{Suspended: "Why.", PerSecond: 9}, warn, "Sequence z is suspended without keys"},
 		{Sequence{}, Sequence{Kind: TimeOrdered, Ahead: 60}, warn, "Sequence z is ahead of the clock"},
 	} {
 		c.other.Name, c.other.Left, c.other.PerSecond, c.s.Name = "a", 1e9, 1, "z"

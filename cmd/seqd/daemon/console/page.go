@@ -196,7 +196,7 @@ func (s *Sequence) concern() int {
 	switch {
 	case !s.Cycle && (s.Ending || s.exhausted()):
 		return 3
-	case s.Suspended && s.Keys > 0:
+	case s.stopsClients():
 		return 2
 	case s.Ahead > 0 || s.Offline.TooSmall:
 		return 1

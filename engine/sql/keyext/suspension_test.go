@@ -1,0 +1,117 @@
+package keyext_test
+
+import "testing"
+
+const (
+	// dumpHeader has the settings with which the output of pg_dump begins.
+	dumpHeader = "SET check_function_bodies = off; SELECT set_config('search_path', '', false)"
+	setval     = "SELECT setval('public.s', 1, false)"
+	loadKey    = "INSERT INTO public.sequence_keys VALUES ('public.s', 'k', 7)"
+	nextKey    = "SELECT public.nextval('public.s', 'k')"
+	cause      = "SELECT coalesce(min(cause), 'none') FROM seqd.suspended_sequences s WHERE s.sequencename = 's'"
+)
+
+// TestJobsInAnyOrder runs the two statements of a restore in different sessions, as pg_restore --jobs does.
+func TestJobsInAnyOrder(t *testing.T) {
+	for announcement, want := range map[string]struct{ between, after, next string }{
+		"":                      {"keys_unknown", "none", "[[8]]"},
+		"keys=present":          {"keys_not_loaded", "none", "[[8]]"},
+		"keys=present offset=3": {"keys_not_loaded", "none", "[[8]]"},
+		"keys=suspended":        {"source_suspended", "source_suspended", "55000"},
+	} {
+		for _, keysFirst := range []bool{false, true} {
+			a, b := start(t)
+			a.expect(setUp+"; CREATE SEQUENCE keyless; COMMENT ON SEQUENCE s IS 'seqd_keys: "+announcement+"'", "")
+			a.expect(cause, "none")
+			a.expect(dumpHeader, "")
+			b.expect(dumpHeader, "")
+			if keysFirst {
+				b.expect(loadKey, "")
+			}
+			a.expect(setval+", setval('public.keyless', 5)", "")
+			if !keysFirst {
+				a.expect(cause, want.between)
+				a.expect(nextKey, "55000")
+				b.expect(loadKey, "")
+			}
+			a.expect(cause, want.after)
+			a.expect(nextKey, want.next)
+			a.expect("SELECT public.nextval('public.keyless', 'k')", "[[1]]")
+			if keysFirst {
+				a.expect(setval, "") // The next dump has no keys.
+				a.expect(nextKey, "55000")
+			}
+		}
+	}
+}
+
+func TestMigrationInRestoreModeSuspendsNothing(t *testing.T) {
+	c, _ := start(t)
+	c.expect(setUp, "")
+	c.expect("SET check_function_bodies = off", "")
+	c.expect(setval+"; "+nextKey, "[[1]]")
+}
+
+func TestResumeTakesEffectAtCommit(t *testing.T) {
+	c, loader := start(t)
+	c.expect("CREATE SEQUENCE s; SECURITY LABEL FOR seqd_keys ON SEQUENCE s IS 'keys=present offset=100'", "")
+	loader.expect(dumpHeader, "")
+	loader.expect(setval, "")
+	c.expect("SELECT seqd.resume('s')", "CREATE EXTENSION") // The offset would be lost.
+	c.expect("CREATE EXTENSION seqd_keys", "")
+	c.expect("SELECT suspended FROM seqd.stat_keys()", "[[t]]")
+	c.expect(loadKey+"; SELECT seqd.resume('s'); "+nextKey, "55000 the keys of sequence \"s\" are suspended HINT Copy")
+	c.expect(loadKey+"; SELECT seqd.resume('s'), seqd.resume('s')", "[[t f]]")
+	c.expect("SELECT nextvals('s', '{k,new}'), nextval('s')", "[[{8,101} 1]]")
+}
+
+func TestKeyOffset(t *testing.T) {
+	c, dump := start(t)
+	c.expect(setUp+"; CREATE ROLE app", "")
+	dump.expect(dumpHeader, "")
+	dump.expect(setval, "")
+	c.expect("SELECT seqd.resume('s', skip => 100)", "[[t]]")
+	c.expect("SELECT key_offset FROM seqd.stat_keys()", "[[100]]")
+	const comments = "SELECT array_agg(description) FROM pg_description WHERE description LIKE 'seqd%'"
+	c.expect(comments, "[[]]")
+	dump.expect("SET synchronize_seqscans = off; "+comments, "seqd_keys: offset=100")
+	c.expect("SET ROLE app; SELECT seqd.remove_key_offset('s')", "42501")
+	c.expect(nextKey, "[[101]]")
+	c.expect("SELECT seqd.remove_key_offset('s')", "[[t]]")
+	c.expect("SELECT seqd.remove_key_offset('s'), nextvals('s', '{k,new}')", "[[f {102,1}]]")
+}
+
+func TestMissingSecret(t *testing.T) {
+	const secret = "'000102030405060708090a0b0c0d0e0f'"
+	const create = "DROP SEQUENCE IF EXISTS s; CREATE SEQUENCE s MINVALUE 100000000 MAXVALUE 999999999 WITH (values = shuffled)"
+	const position, third = "SELECT setval('public.s', 100000001)", "[[867690552]]" // See docs/shuffled.md.
+	c, loader := start(t)
+	loader.expect(dumpHeader, "")
+	c.expect(create, "")
+	loader.expect("SELECT setval('public.s', 100000000, false)", "")
+	c.expect(cause, "none") // The source has returned nothing.
+	loader.expect(position+"; SELECT nextval('public.s')", "55000")
+	loader.expect(position, "")
+	for _, sql := range []string{"SELECT nextval('s')", "SELECT nextval('s')", "SELECT seqd.resume('s', 1000)", "ALTER SEQUENCE s CACHE 2; SELECT nextval('s')"} {
+		c.expect(sql, "55000 sequence \"s\" is suspended because its secret is missing")
+	}
+	c.expect("ALTER SEQUENCE s RESET (secret)", "55000")
+	c.expect("ALTER SEQUENCE s SET (audit = blocks)", "")
+	c.expect("ALTER SEQUENCE s SET (secret = "+secret+")", "")
+	c.expect("SELECT nextval('s')", third) // The failed calls have used no positions.
+	loader.expect(position, "")
+	c.expect("SELECT nextval('s')", third)
+
+	// A dump with another secret shows that the sequence's own one is not the source's.
+	loader.expect("SECURITY LABEL FOR seqd ON SEQUENCE public.s IS 'values=shuffled secret=100102030405060708090a0b0c0d0e0f'; "+position, "")
+	c.expect(cause, "secret_in_use")
+	c.expect("ALTER SEQUENCE s SET (secret = '100102030405060708090a0b0c0d0e0f')", "55000")
+	c.expect("ALTER SEQUENCE s SET (secret = "+secret+")", "")
+	c.expect("SELECT nextval('s')", third)
+
+	c.expect(create, "")
+	loader.expect(position, "")
+	c.expect("ALTER SEQUENCE s RESTART; SELECT nextval('s')", "55000")
+	c.expect("ALTER SEQUENCE s MINVALUE 1000000000 MAXVALUE 9999999999 START 1000000000 RESTART", "")
+	c.expect("SELECT nextval('s') >= 1000000000", "[[t]]")
+}

@@ -1,0 +1,211 @@
+package engine
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"seqd/protocol/sqlstate"
+)
+
+// A sequence is suspended while a part of its state is missing, without which it could repeat values. The calls that
+// depend on that part fail.
+//
+// LostAllocations is stored with the keys (see counters.Set.Suspended), and Store.Apply enforces it. The other causes
+// come from dumps, and can arise in a database that cannot have keys yet. They are stored as markers, like those of
+// tables (see table_marker.go), and sessions enforce them.
+
+// SuspensionFormat is the first log format in which every node enforces SuspensionMarker. Older releases only preserve it.
+const SuspensionFormat = 10
+
+// Cause says why a sequence is suspended. The empty string means that it is not. The words are stored, and appear in
+// SQL and in metrics, so they must never change.
+type Cause string
+
+// Values of Cause.
+const (
+	LostAllocations Cause = "lost_allocations"
+	KeysNotLoaded   Cause = "keys_not_loaded"
+	KeysUnknown     Cause = "keys_unknown"
+	SourceSuspended Cause = "source_suspended"
+	SecretNotLoaded Cause = "secret_not_loaded"
+	SecretInUse     Cause = "secret_in_use"
+)
+
+// Causes lists all values of Cause.
+var Causes = []Cause{LostAllocations, KeysNotLoaded, KeysUnknown, SourceSuspended, SecretNotLoaded, SecretInUse}
+
+// OfSecret reports whether the sequence lacks its secret, so that every call of nextval fails.
+func (c Cause) OfSecret() bool { return c == SecretNotLoaded || c == SecretInUse }
+
+// OfKeys reports whether the sequence lacks keys, so that calls with a key fail.
+func (c Cause) OfKeys() bool { return c != "" && !c.OfSecret() }
+
+// Missing returns the name of the missing part.
+func (c Cause) Missing() string {
+	if c.OfSecret() {
+		return "secret"
+	}
+	return "keys"
+}
+
+// Reason explains the cause in one sentence.
+func (c Cause) Reason() string {
+	switch c {
+	case KeysNotLoaded:
+		return "A dump set the position of a sequence that has keys, but did not load them."
+	case KeysUnknown:
+		return "A dump set the sequence's position without loading sequence_keys, so any keys of the source are missing."
+	case SourceSuspended:
+		return "The sequence was loaded from a dump that was taken while its keys were suspended."
+	case SecretNotLoaded:
+		return "A dump set the position of the shuffled sequence, but did not supply its secret."
+	case SecretInUse:
+		return "A dump set the position of the shuffled sequence without supplying its secret, after the sequence had been used here."
+	}
+	return "Allocations may have been lost, because the cluster was restored or recovered, or a dump has not loaded all keys and requests."
+}
+
+// Hint says how to end the suspension of a sequence. The name must be quoted for use in SQL.
+func (c Cause) Hint(name string) string {
+	literal := "'" + strings.ReplaceAll(name, "'", "''") + "'"
+	const newRange = "give the sequence a new range above its MAXVALUE, with MINVALUE, MAXVALUE, START and RESTART."
+	switch c {
+	case KeysNotLoaded:
+		return fmt.Sprintf("Copy the sequence's rows of sequence_keys and sequence_requests from the source database. Then run: SELECT seqd.resume(%s);", literal)
+	case KeysUnknown:
+		return fmt.Sprintf("Copy the sequence's rows of sequence_keys and sequence_requests from the source database, if it has any. Then run: SELECT seqd.resume(%s);", literal)
+	case SecretNotLoaded:
+		return fmt.Sprintf("Check that MINVALUE and MAXVALUE match the source database, read the secret from pg_seclabels there, and run ALTER SEQUENCE %s SET (secret = '...'). If the secret is lost, %s", name, newRange)
+	case SecretInUse:
+		return fmt.Sprintf("If pg_seclabels shows the same secret here and in the source database, confirm it with ALTER SEQUENCE %s SET (secret = '...'). Otherwise, %s", name, newRange)
+	}
+	return fmt.Sprintf("Insert the highest value in use of each key into sequence_keys, or pass a skip that exceeds the values that any key may have lost. Then run: SELECT seqd.resume(%s);", literal)
+}
+
+// Err returns the error for a call on a suspended sequence. See Hint for the name.
+func (c Cause) Err(seq *Sequence, name string) *sqlstate.Error {
+	format := "the keys of sequence \"%s\" are suspended"
+	if c.OfSecret() {
+		format = "sequence \"%s\" is suspended because its secret is missing"
+	}
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, format, seq.Name).WithDetail("%s", c.Reason()).WithHint("%s", c.Hint(name))
+}
+
+// The column numbers of the markers of a sequence. They continue those in table_marker.go.
+const (
+	columnSuspension     = -6
+	columnDumpedKeys     = -7
+	columnSecretSupplied = -8
+)
+
+// SuspensionMarker returns the marker of a sequence that a dump has left incomplete.
+func SuspensionMarker(seq OID, c Cause) *Comment {
+	return &Comment{Class: ClassRelation, OID: seq, Column: columnSuspension, Text: string(c)}
+}
+
+// SecretSuppliedMarker returns the marker of a shuffled sequence whose secret a statement has specified. A secret that
+// seqd has generated is unknown to any other database, so a position from a dump probably belongs to another secret.
+func SecretSuppliedMarker(seq OID) *Comment {
+	return &Comment{Class: ClassRelation, OID: seq, Column: columnSecretSupplied, Text: "secret supplied"}
+}
+
+// Suspension returns the cause in the SuspensionMarker of a sequence, if it applies to the sequence's kind of values.
+func (d *Database) Suspension(seq *Sequence) Cause {
+	text, _ := d.notes.comment(ClassRelation, seq.OID, columnSuspension)
+	if c := Cause(text); c.OfSecret() && seq.Values() == ShuffledValues || c.OfKeys() && seq.Values() == PlainValues {
+		return c
+	}
+	return ""
+}
+
+// EachSuspension calls visit for every sequence for which Database.Suspension returns a cause. It reads the comments
+// that a database shares with its template only once.
+func (c *Catalog) EachSuspension(visit func(*Database, *Sequence, Cause)) {
+	marked := map[*node[[]Object]][]OID{}
+	for db := range c.Databases {
+		oids, known := marked[db.notes.root]
+		if !known {
+			denseAll(db.notes.dense, func(oid OID, list []Object) bool {
+				for _, o := range list {
+					if m, ok := o.(*Comment); ok && m.Column == columnSuspension {
+						oids = append(oids, oid)
+					}
+				}
+				return true
+			})
+			marked[db.notes.root] = oids
+		}
+		for _, oid := range oids {
+			if seq, ok := db.SequenceByOID(oid); ok && db.Suspension(seq) != "" {
+				visit(db, seq, db.Suspension(seq))
+			}
+		}
+	}
+}
+
+// DumpedKeys is what the schema part of a dump says about the keys of a sequence, which are in another part. It has no
+// effect until the sequence's data arrives, so a schema without data starts again at START.
+type DumpedKeys struct {
+	Present   bool   // the sequence has keys
+	Suspended bool   // its keys are suspended, whether or not there are any
+	Offset    uint64 // see counters.Set.Offset
+}
+
+// String returns the text that carries k in a dump, or "" for the zero value.
+func (k DumpedKeys) String() string {
+	var words []string
+	if k.Suspended {
+		words = append(words, "keys=suspended")
+	} else if k.Present {
+		words = append(words, "keys=present")
+	}
+	if k.Offset != 0 {
+		words = append(words, "offset="+strconv.FormatUint(k.Offset, 10))
+	}
+	return strings.Join(words, " ")
+}
+
+// ParseDumpedKeys is the inverse of DumpedKeys.String.
+func ParseDumpedKeys(text string) (k DumpedKeys, ok bool) {
+	for word := range strings.FieldsSeq(text) {
+		number, isOffset := strings.CutPrefix(word, "offset=")
+		switch offset, err := strconv.ParseUint(number, 10, 64); {
+		case word == "keys=present":
+			k.Present = true
+		case word == "keys=suspended":
+			k.Suspended = true
+		case isOffset && err == nil:
+			k.Offset = offset
+		default:
+			return k, false
+		}
+	}
+	return k, true
+}
+
+// DumpedKeys returns what a dump has announced for a sequence and has not delivered yet.
+func (d *Database) DumpedKeys(seq OID) DumpedKeys {
+	text, _ := d.notes.comment(ClassRelation, seq, columnDumpedKeys)
+	k, _ := ParseDumpedKeys(text)
+	return k
+}
+
+// SetDumpedKeys sets the result of Database.DumpedKeys.
+func (t *Tx) SetDumpedKeys(seq OID, k DumpedKeys) error {
+	return t.setMarker(&Comment{Class: ClassRelation, OID: seq, Column: columnDumpedKeys, Text: k.String()})
+}
+
+// SetSuspension stores the SuspensionMarker of a sequence, or removes it if the cause is empty.
+func (t *Tx) SetSuspension(seq OID, c Cause) error { return t.setMarker(SuspensionMarker(seq, c)) }
+
+// setMarker stores a marker, or removes it if its text is empty. It writes nothing if that would change nothing.
+func (t *Tx) setMarker(m *Comment) error {
+	if m.Text == "" {
+		return t.Drop(m.Key())
+	}
+	if old, ok := t.Get(m.Key()).(*Comment); ok && old.Text == m.Text {
+		return nil
+	}
+	return t.Put(m)
+}
