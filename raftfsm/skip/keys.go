@@ -34,10 +34,8 @@ func (k Suspended) withKeys(visit func(db *engine.Database, seq *engine.Sequence
 }
 
 const resumeInstructions = `
-The counters of nextval(sequence, key) may be out of date and were not advanced, so they could return duplicates.
-In the databases listed above, nextval calls that pass a key therefore fail with 55000
-(object_not_in_prerequisite_state) until you resume the sequence, even if it has no keys yet.
-Follow "Restore procedure" in docs/backup.md. The view seqd.suspended_sequences lists the sequences to resume.
+In these databases, nextval calls that pass a key fail with 55000 (object_not_in_prerequisite_state) until you resume
+the sequence with seqd.resume (step 5 of the restore procedure), even if it has no keys yet.
 `
 
 // String returns the instructions for the operator, or "" if nothing is suspended.

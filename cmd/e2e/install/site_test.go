@@ -172,9 +172,9 @@ func (s *site) enter(h *host, line string) {
 		}
 	case line == "sudo seqd cluster status": // The page says to repeat this command.
 		s.awaitCluster(h)
-	case line == "sudo seqd cluster recover":
-		if out, err := h.typed("", line).CombinedOutput(); err == nil || !strings.Contains(string(out), "nothing was changed; pass --yes") {
-			t.Fatalf("%s on %s: %v\n%s", line, h.name, err, out)
+	case strings.HasSuffix(line, " --dry-run"):
+		if out := s.output(h, line); !strings.Contains(out, "Nothing was changed") {
+			t.Fatalf("%s on %s:\n%s", line, h.name, out)
 		}
 	case strings.HasPrefix(line, "sudo seqd --"):
 		s.foreground(h, line)

@@ -211,7 +211,7 @@ CREATE SEQUENCE orders; CREATE SEQUENCE stale; CREATE SEQUENCE bounded_id_seq; C
 CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';
 CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE tickets IS 'values=shuffled'`)
 	wantLine(t, runSync(shop, ids, 2, "--only", "fine_id_seq"), "unchecked", "public.fine_id_seq", "suspended")
-	ids.exec("SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys() WHERE suspended")
+	ids.exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences WHERE missing = 'keys'")
 
 	out := runSync(shop, ids, 2)
 	for name, advice := range map[string]string{

@@ -25,7 +25,7 @@ func (l Layout) Check(p sequence.Params, nowMillis int64) error {
 	case l.Ends(p)-minLifetime < nowMillis:
 		return invalid("the time-ordered sequence would be exhausted in less than one year").
 			WithDetail("MAXVALUE is %d, and each millisecond since the epoch uses %d values.", p.Max, int64(1)<<l.Shift).
-			WithHint("Increase MAXVALUE (which may require the type bigint), or set a smaller \"shift\" or a later \"epoch\" in the sequence's label.")
+			WithHint("Increase MAXVALUE (which may require the type bigint), or set a smaller \"shift\" or a later \"epoch\" with ALTER SEQUENCE ... SET.")
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func positionOf(s Session, _ *Call, a []Value) (Value, error) {
 		return Value{}, sqlstate.Errorf(sqlstate.InsufficientPrivilege, "must be owner of sequence %s", seq.Name)
 	case seq.Values() != engine.ShuffledValues:
 		return Value{}, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "sequence \"%s\" is not shuffled", seq.Name).
-			WithHint("seqd.position_of requires a sequence with the label option values=shuffled.")
+			WithHint("seqd.position_of requires a sequence with the option values=shuffled.")
 	case !seq.Params.InBounds(value):
 		return Value{}, sqlstate.Errorf(sqlstate.NumericValueOutOfRange, "value %d is out of bounds for sequence \"%s\" (%d..%d)",
 			value, seq.Name, seq.Params.Min, seq.Params.Max).
