@@ -1,0 +1,51 @@
+// Package operator checks that no ordinary step of an operator makes seqd return a duplicate. Package chaos checks the
+// allocator under faults. This test checks what surrounds it: dumps, restores, recovery, seqd sync, templates, changes
+// of options, and nodes that restart or lose their data.
+//
+// # Worlds and steps
+//
+// A world is a three-node cluster with up to three databases. A database has one sequence of each kind. The operator
+// takes every step once, in an order and with details that the world's seed decides. After each step, and often in
+// the middle of one, the application gets IDs from random nodes. The application does not run while a command does.
+//
+// A world ends after its last step, or when its state is no longer known. The next one has the next seed and starts
+// from nothing, so memory and disk use do not grow with the length of the run.
+//
+// # The rule
+//
+// Each sequence has a lineage: the IDs that it must never return again. A copy inherits the lineage as it was when the
+// data was read, and a schema without data starts with an empty one. A restored or recovered cluster keeps all
+// lineages. A repeated request ID and a rolled-back ALTER SEQUENCE ask for repetition, and get it. Package history
+// does not fit here, because it checks one sequence that is never copied.
+//
+// Instead of an ID, the application may get the error 55000 with a hint, but only from a sequence that may lack a part
+// of its data. A sequence that is undisturbed, completely restored or resumed must serve. The test also fails if a
+// step never ran or a kind of sequence never served.
+//
+// # Running the test
+//
+//	SEQD_BIN           the binary to test, which can be an earlier release
+//	OPERATOR_SEED      the seed of the first world (default: 1)
+//	OPERATOR_DURATION  how long to start new worlds (default: 0, one world)
+//	OPERATOR_STEPS     a regular expression that selects steps (default: all)
+//	OPERATOR_PORT      the first of seven ports to use (default: any free ones)
+//
+// For a violation, the test prints the seed and a shell script with the commands that led to it, and continues. The
+// script opens a new session for each statement, whereas the test keeps its sessions. If the script runs seqd sync, it
+// needs an empty PostgreSQL server at the address that it names.
+//
+// # Files
+//
+//	operator_test.go     settings, and the loop over worlds
+//	kinds_test.go        the kinds of sequences, and the application's schema
+//	lineage_test.go      the IDs that a sequence must not repeat
+//	exceptions_test.go   the loads after which seqd cannot prevent a repeat
+//	application_test.go  getting IDs, and judging the answers
+//	steps_*test.go       the list of steps, and the steps by subject
+//	repair_test.go       seqd sync and seqd.resume
+//	world_test.go        databases and their lineages
+//	nodes_test.go        starting and stopping nodes
+//	commands_test.go     running programs and statements
+//	script_test.go       the record of commands
+//	report_test.go       violations and counts
+package operator

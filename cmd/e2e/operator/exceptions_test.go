@@ -1,0 +1,20 @@
+package operator
+
+// isException reports whether a load leaves seqd without any evidence that a sequence lacks a part of its data. The
+// operator must then move the sequence past its IDs before the application starts. own is the lineage that the target
+// had before the load, or nil.
+//
+// These are the only repeats that the test excuses. Each of them must be in the README's list of exceptions.
+func (c copying) isException(k *kind, source, own *lineage) bool {
+	switch {
+	case c.schemaOnly:
+		return false
+	case k.shuffled() && c.noLabels && !c.dataOnly: // Only the label says that a sequence is shuffled.
+		return true
+	case k.shuffled(): // The data has only a position, and seqd trusts a secret that it was given.
+		return c.dataOnly && c.target == overExisting && own.fromDump
+	case k.keyed: // Only a label says that the keys are elsewhere, or were suspended.
+		return c.noLabels && (!c.whole() || !source.mustServe)
+	}
+	return false
+}

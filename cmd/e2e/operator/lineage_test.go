@@ -1,0 +1,84 @@
+package operator
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+)
+
+// id is a value that the application received. Keys are years, and the key 0 stands for a call without a key.
+type id struct {
+	key   int32
+	value int64
+}
+
+func (i id) String() string {
+	if i.key == 0 {
+		return fmt.Sprint(i.value)
+	}
+	return fmt.Sprintf("%d for key %d", i.value, i.key)
+}
+
+// lineage holds the IDs that one sequence must never return again: its own, and those that the sequences it was copied
+// from had returned when their data was copied.
+type lineage struct {
+	file     string       // The file in which the printed script collects the same IDs.
+	received map[id]int32 // The number of the step in which each ID was received.
+
+	// mustServe is false while the sequence may lack a part of its data, so that an error is the right answer.
+	mustServe bool
+	// spoiled is true after a violation. The lineage and its copies are then no longer checked, because every later
+	// step would report the same fault again.
+	spoiled bool
+	// fromDump is true if a dump created the sequence, and so gave it its secret, if it has one.
+	fromDump bool
+
+	lastRequest string // The last statement that passed a request ID, or "".
+	lastAnswer  []id
+}
+
+// receive records IDs, and returns those that the lineage already had.
+func (l *lineage) receive(ids []id, step int) (repeated []id) {
+	for _, i := range ids {
+		if _, ok := l.received[i]; ok {
+			repeated = append(repeated, i)
+		} else {
+			l.received[i] = int32(step)
+		}
+	}
+	return repeated
+}
+
+// clone returns a lineage that has the same past and its own future.
+func (l *lineage) clone(file string) *lineage {
+	c := *l
+	c.file, c.received = file, maps.Clone(l.received)
+	return &c
+}
+
+// highest returns the highest value of each key.
+func (l *lineage) highest() map[int32]int64 {
+	highest := map[int32]int64{}
+	for i := range l.received {
+		highest[i.key] = max(highest[i.key], i.value)
+	}
+	return highest
+}
+
+func TestLineage(t *testing.T) {
+	source := &lineage{received: map[id]int32{}}
+	expect := func(what string, l *lineage, ids []id, want ...id) {
+		t.Helper()
+		if got := l.receive(ids, 1); !slices.Equal(got, want) {
+			t.Errorf("%s: the repeated IDs are %v, want %v", what, got, want)
+		}
+	}
+	expect("one value for two keys", source, []id{{2025, 1}, {2026, 1}})
+	expect("a repeat within one answer", source, []id{{0, 1}, {0, 1}}, id{0, 1})
+	copied := source.clone("")
+	expect("the source after the copy", source, []id{{0, 2}})
+	expect("the copy", copied, []id{{0, 1}, {0, 2}, {2026, 1}}, id{0, 1}, id{2026, 1})
+	expect("the copy again", copied, []id{{0, 3}})
+	expect("the source again", source, []id{{0, 2}, {0, 3}}, id{0, 2})
+}

@@ -1,0 +1,162 @@
+package operator
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/seqd/tools/proc"
+)
+
+// node is a member of the cluster. Its name is also its data directory. The test does not use seqdserver.Cluster,
+// because the operator chooses the flags, and because some nodes are right not to start.
+type node struct {
+	name, port, peer string
+
+	process *proc.Process // Nil while the node is down.
+	ready   <-chan string
+}
+
+const clusterSize = 3
+
+// newNodes takes two ports for each node.
+func newNodes(ports []int) (nodes []*node) {
+	for i := range clusterSize {
+		nodes = append(nodes, &node{
+			name: seqdserver.NodeID(i), port: strconv.Itoa(ports[2*i]), peer: fmt.Sprint("127.0.0.1:", ports[2*i+1]),
+		})
+	}
+	return nodes
+}
+
+func (n *node) dsn(database string) string {
+	return fmt.Sprintf("host=127.0.0.1 port=%s dbname=%s user=postgres sslmode=disable", n.port, database)
+}
+
+func (w *world) running() []*node {
+	return slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.process == nil })
+}
+
+func (w *world) runningNode() *node { return pick(w, w.running()) }
+
+func (w *world) others(n *node) []*node {
+	return slices.DeleteFunc(slices.Clone(w.nodes), func(other *node) bool { return other == n })
+}
+
+// joinFlags returns the flags with which every node finds the cluster.
+func (w *world) joinFlags() []string {
+	var peers []string
+	for _, n := range w.nodes {
+		peers = append(peers, n.peer)
+	}
+	return []string{"--join", strings.Join(peers, ","), "--bootstrap-expect", strconv.Itoa(clusterSize)}
+}
+
+// launch starts the process of a node, and does not wait for it.
+func (w *world) launch(n *node, flags ...string) {
+	words := append([]string{
+		"seqd", "--data-dir", n.name, "--node-id", n.name, "--listen", "127.0.0.1:" + n.port, "--cluster-listen", n.peer,
+		"--database", homeDatabase, "--init", "roles.sql", "--init", "migration.sql",
+	}, flags...)
+	w.script.add(subject{}, "%s >>%s.log 2>&1 & %[2]s=$!", shellWords(words...), n.name)
+	var err error
+	n.process, n.ready, err = proc.StartSeqd(w.prepare(context.Background(), words...))
+	must.OK(w.t, err)
+}
+
+// awaitReady reports whether a node has become ready within a time limit.
+func (w *world) awaitReady(n *node, limit time.Duration) bool {
+	w.script.add(subject{}, "for i in $(seq %d); do pg_isready -qp %s && break; sleep 0.1; done",
+		limit.Milliseconds()/100, n.port)
+	select {
+	case <-n.ready:
+		return true
+	case <-n.process.Done():
+	case <-time.After(limit):
+	}
+	return false
+}
+
+// start starts nodes with their usual flags, and waits until they are ready.
+func (w *world) start(nodes ...*node) {
+	for _, n := range nodes {
+		w.launch(n, w.joinFlags()...)
+	}
+	for _, n := range nodes {
+		if !w.awaitReady(n, timeout) {
+			w.giveUp(subject{}, "%s did not start", n.name)
+		}
+	}
+}
+
+func (w *world) stop(nodes ...*node) { w.signal(syscall.SIGTERM, nodes) }
+func (w *world) kill(nodes ...*node) { w.signal(syscall.SIGKILL, nodes) }
+
+// signal sends a signal to those of the nodes that are running, and waits until they have exited.
+func (w *world) signal(sig syscall.Signal, nodes []*node) {
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n.process == nil })
+	var pids []string
+	for _, n := range nodes {
+		pids = append(pids, "$"+n.name)
+		_ = n.process.Signal(sig) // The process may have exited.
+	}
+	if len(pids) > 0 {
+		w.script.add(subject{}, "kill -%d %s; wait %[2]s", int(sig), strings.Join(pids, " "))
+	}
+	for _, n := range nodes {
+		if err := n.process.Wait(timeout); err != nil {
+			w.giveUp(subject{}, "%s: %v", n.name, err)
+		}
+		n.process = nil
+	}
+	for key := range w.sessions {
+		if key.node.process == nil {
+			w.disconnect(key)
+		}
+	}
+}
+
+// leader returns the node that is not in recovery.
+func (w *world) leader() *node {
+	for range seqdserver.Attempts() {
+		for _, n := range w.running() {
+			if rows, err := w.query(n, "postgres", "SELECT pg_is_in_recovery()"); err == nil && string(rows[0][0]) == "f" {
+				return n
+			}
+		}
+	}
+	w.giveUp(subject{}, "the cluster has no leader")
+	return nil
+}
+
+// awaitVoters waits until all nodes are voters, so that the cluster survives the loss of any one of them.
+func (w *world) awaitVoters() {
+	words := []string{"seqd", "cluster", "status", "--node", w.nodes[0].peer}
+	w.script.add(subject{}, "until [ $(%s | grep -cE ' (leader|voter) .* up$') = %d ]; do sleep 0.1; done",
+		shellWords(words...), clusterSize)
+	var out string
+	for range seqdserver.Attempts() {
+		var status struct {
+			Nodes []struct{ Role, State string }
+		}
+		out, _ = w.inspect(append(words, "--json")...)
+		_ = json.Unmarshal([]byte(out), &status) // After a failure, there are no nodes to count.
+		voters := 0
+		for _, n := range status.Nodes {
+			if (n.Role == "leader" || n.Role == "voter") && n.State == "up" {
+				voters++
+			}
+		}
+		if voters == clusterSize {
+			return
+		}
+	}
+	w.giveUp(subject{}, "not all nodes have become voters:\n%s", out)
+}

@@ -1,0 +1,121 @@
+package operator
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"seqd/cmd/e2e/harness/must"
+)
+
+// repair resumes the sequences that do not serve, after moving them past the IDs that the application has stored.
+// They must serve afterward.
+func (w *world) repair(databases ...*database) {
+	for _, db := range databases {
+		for _, k := range db.kinds() {
+			if l := db.lineages[k]; !l.mustServe && !l.spoiled {
+				w.resume(subject{db, k}, w.oneIn(4))
+				w.tally.of(k).resumed++
+				w.useSequence(subject{db, k}, shuffledBatch)
+			}
+		}
+	}
+}
+
+// resume moves a sequence past its lineage, and resumes it if it is suspended. With bySkip, it passes a number of
+// values to skip instead of loading each key, which works only on a suspended sequence.
+func (w *world) resume(about subject, bySkip bool) {
+	l := about.db.lineages[about.kind]
+	sequence, highest := about.kind.sequence(), l.highest()
+	function, skip := "seqd.resume", ""
+	if !w.has.suspension || about.kind.keyed && w.oneIn(4) {
+		function = "seqd.resume_keys"
+	}
+	switch {
+	case about.kind.shuffled():
+		w.moveToNewRange(about)
+	case len(highest) == 0:
+	case !about.kind.keyed:
+		w.exec(about, fmt.Sprintf("SELECT seqd.advance('%s', %d)", sequence, highest[0]))
+	case bySkip: // A key has not used more values than its highest one.
+		skip = fmt.Sprint(", skip => ", slices.Max(slices.Collect(maps.Values(highest))))
+	default:
+		var rows []string
+		for _, key := range slices.Sorted(maps.Keys(highest)) {
+			rows = append(rows, fmt.Sprintf("('%s', '%d', %d)", sequence, key, highest[key]))
+		}
+		w.exec(about, "INSERT INTO sequence_keys VALUES "+strings.Join(rows, ", "))
+	}
+	w.exec(about, fmt.Sprintf("SELECT %s('%s'%s)", function, sequence, skip))
+	l.mustServe = true
+}
+
+// advanceShuffled moves a restored shuffled sequence past the IDs that the application has stored.
+func (w *world) advanceShuffled(about subject) { w.moveToNewRange(about) }
+
+// sync stores the application's IDs in PostgreSQL, and runs seqd sync. The operator trusts the exit status 0.
+//
+// Sometimes a column has lost the sequence by which seqd sync finds it, as happens when an application moves to seqd.
+// If the command then fails, the operator creates that sequence and runs the command again.
+func (w *world) sync(db *database) {
+	var simple []*kind
+	var except []string
+	for _, k := range db.kinds() {
+		if k.simple() {
+			simple = append(simple, k)
+		} else {
+			except = append(except, "--except", k.sequence())
+		}
+	}
+	if len(simple) == 0 {
+		return
+	}
+	w.inPostgres(subject{db: db}, "DROP SCHEMA IF EXISTS app CASCADE; CREATE SCHEMA app")
+	link := func(k *kind) {
+		w.inPostgres(subject{db: db}, fmt.Sprintf("CREATE SEQUENCE %s OWNED BY %s_rows.id", k.sequence(), k.relation()))
+	}
+	var unlinked *kind
+	if w.oneIn(2) {
+		unlinked = pick(w, simple)
+	}
+	for _, k := range simple {
+		w.store(subject{db, k})
+		if k != unlinked {
+			link(k)
+		}
+	}
+	// Time-ordered and offline sequences leave gaps of any size.
+	words := append([]string{
+		"seqd", "sync", "--from", w.postgres.DSN("postgres"), "--to", w.runningNode().dsn(db.name),
+		"--max-gap", "4000000000000000000",
+	}, except...)
+	_, err := w.command(subject{db: db}, words...)
+	if err != nil && unlinked != nil {
+		link(unlinked)
+		_, err = w.command(subject{db: db}, words...)
+	}
+	if err != nil {
+		w.giveUp(subject{db: db}, "%v", err)
+	}
+}
+
+// store creates a table in PostgreSQL that holds the IDs of a lineage.
+func (w *world) store(about subject) {
+	table, l := about.kind.relation()+"_rows", about.db.lineages[about.kind]
+	w.inPostgres(subject{db: about.db}, fmt.Sprintf("CREATE TABLE %s (id bigint)", table))
+	var text strings.Builder
+	for i := range l.received {
+		fmt.Fprintln(&text, i.value)
+	}
+	sql := fmt.Sprintf("COPY %s FROM STDIN", table)
+	w.script.add(about, "%s <%s", shellWords("psql", "-Xq", w.postgres.DSN("postgres"), "-c", sql), l.file)
+	_, err := w.storage.PgConn().CopyFrom(w.t.Context(), strings.NewReader(text.String()), sql)
+	must.OK(w.t, err)
+}
+
+func (w *world) inPostgres(about subject, sql string) {
+	w.script.add(about, "%s", shellWords("psql", "-Xq", w.postgres.DSN("postgres"), "-c", sql))
+	_, err := w.storage.Exec(w.t.Context(), sql)
+	must.OK(w.t, err)
+}

@@ -1,0 +1,72 @@
+package operator
+
+import "time"
+
+func (w *world) transferLeader() {
+	w.awaitVoters()
+	// A transfer can time out on a busy machine, which is one more change of leader.
+	_, _ = w.command(subject{}, "seqd", "cluster", "transfer", "--node", w.runningNode().peer)
+	w.use(w.databases...)
+}
+
+// interruptNode ends one node, and starts it again after the others have served without it.
+func (w *world) interruptNode(end func(...*node)) {
+	w.awaitVoters()
+	n := w.runningNode()
+	end(n)
+	w.use(w.home())
+	w.start(n)
+	w.use(w.databases...)
+}
+
+func (w *world) interruptAll(end func(...*node)) {
+	w.awaitVoters()
+	end(w.nodes...)
+	w.start(w.nodes...)
+	w.use(w.databases...)
+}
+
+// loseDisk kills a node and deletes its data.
+func (w *world) loseDisk(n *node) {
+	w.kill(n)
+	w.remove(subject{}, n.name)
+}
+
+// emptyNode starts a node with its usual flags on an empty directory.
+func (w *world) emptyNode() {
+	w.awaitVoters()
+	n := w.runningNode()
+	w.loseDisk(n)
+	if w.oneIn(2) {
+		w.use(w.home()) // This also waits for a leader.
+		w.mustCommand(subject{}, "seqd", "cluster", "remove", n.name, "--node", w.runningNode().peer)
+	}
+	w.start(n)
+	w.use(w.databases...)
+}
+
+// strayWait is how long the application waits for a node that is right never to become ready.
+const strayWait = 3 * time.Second
+
+// emptyNodeWithoutJoin starts a node on an empty directory without --join, as the first node of a cluster is often
+// started. The application calls it as soon as it can. The operator then notices the mistake and corrects it.
+func (w *world) emptyNodeWithoutJoin() {
+	w.awaitVoters()
+	n := w.runningNode()
+	w.loseDisk(n)
+	w.use(w.home())
+	w.launch(n)
+	w.awaitReady(n, strayWait)
+	// The lineages are forked, so that a violation does not spoil the rest of the world.
+	stray := &database{name: homeDatabase, lineages: map[*kind]*lineage{}, sources: []*database{w.home()}}
+	for _, k := range kinds {
+		about, sql := subject{stray, k}, w.statement(k, shuffledBatch)
+		stray.lineages[k] = w.fork(about, w.home().lineages[k])
+		rows, _ := w.query(n, homeDatabase, sql) // Any error will do.
+		w.record(about, n, sql, w.parse(rows))
+	}
+	stray.lineages = nil
+	w.loseDisk(n)
+	w.start(n)
+	w.use(w.databases...)
+}

@@ -1,0 +1,82 @@
+package operator
+
+const backupFile = "backup"
+
+// restore restores a backup without comparing positions with the application's IDs. The application has received
+// fewer IDs since the backup than seqd ever skips, so none of them may be repeated.
+func (w *world) restore() {
+	w.restoreBackup()
+	w.start(w.nodes...)
+	w.use(w.databases...) // Keys are suspended, and everything else serves.
+	if w.oneIn(2) {
+		w.interruptAll(w.kill)
+	}
+	w.repair(w.databases...)
+}
+
+// restoreAndSync restores a backup with a skip that is too small, so that only the checks prevent duplicates.
+func (w *world) restoreAndSync() { w.checkAndReopen(w.restoreBackup("--skip", "1")) }
+
+// restoreBackup takes a backup, lets the application continue, and loses the cluster. It returns the node into whose
+// directory it has restored the backup.
+func (w *world) restoreBackup(flags ...string) *node {
+	w.mustCommand(subject{}, "seqd", "backup", backupFile, "--node", w.runningNode().peer)
+	w.useWith(smallBatch, w.databases...)
+	for _, n := range w.nodes {
+		w.loseDisk(n)
+	}
+	n := pick(w, w.nodes)
+	w.mustCommand(subject{}, append([]string{"seqd", "restore", backupFile, "--data-dir", n.name, "--node-id", n.name}, flags...)...)
+	w.expectSuspendedKeys()
+	return n
+}
+
+// recoverFromOneNode creates a new cluster from a node that has missed the latest allocations.
+func (w *world) recoverFromOneNode() {
+	w.awaitVoters()
+	n := w.runningNode()
+	// A node catches up before it reports that a name does not exist. It then has all databases and options.
+	_, _ = w.retry(n, "postgres", "DROP SEQUENCE IF EXISTS there_is_none")
+	w.kill(n)
+	w.use(w.databases...)
+	for _, lost := range w.others(n) {
+		w.loseDisk(lost)
+	}
+	words := []string{"seqd", "cluster", "recover", "--data-dir", n.name, "--yes"}
+	if w.has.recoverDryRun {
+		w.mustCommand(subject{}, append(words, "--dry-run")...)
+	}
+	w.mustCommand(subject{}, append(words, flagsIf(w.oneIn(2), "--skip", "1")...)...)
+	w.expectSuspendedKeys()
+	w.checkAndReopen(n)
+}
+
+func (w *world) expectSuspendedKeys() {
+	for _, db := range w.databases {
+		for k, l := range db.lineages {
+			l.mustServe = l.mustServe && !k.keyed
+		}
+	}
+}
+
+// checkAndReopen follows docs/backup.md from the first start of a restored or recovered node.
+func (w *world) checkAndReopen(n *node) {
+	w.start(n)
+	for _, db := range w.databases {
+		w.sync(db)
+		for _, k := range db.kinds() {
+			if k.shuffled() && db.lineages[k].mustServe {
+				w.advanceShuffled(subject{db, k})
+			}
+		}
+	}
+	w.start(w.others(n)...)
+	w.use(w.databases...) // An operator can forget the keys, which must then fail.
+	w.repair(w.databases...)
+}
+
+// syncRunningCluster runs seqd sync while sessions and nodes hold cached values.
+func (w *world) syncRunningCluster() {
+	w.sync(w.home())
+	w.use(w.home())
+}

@@ -1,0 +1,165 @@
+package operator
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"seqd/cmd/e2e/harness/must"
+)
+
+// world is a cluster with its databases, and everything that the application has received from it.
+type world struct {
+	*run
+	t    *testing.T
+	seed uint64
+	dir  string // Working directory of all commands.
+
+	step   string     // Name of the current step.
+	number int        // Number of the current step.
+	rand   *rand.Rand // Each step has its own, so that timing in one step does not change the choices of the next.
+	script script
+
+	nodes    []*node
+	sessions map[sessionKey]*session
+	// databases begins with the home database. No step loads a dump into it or drops it, so every kind keeps serving.
+	databases []*database
+	names     int // Number of names that newName has returned.
+	ranges    int // Number of ranges that shuffled sequences have used.
+}
+
+// maxDatabases limits the memory of a world, and the time that a restore takes.
+const maxDatabases = 3
+
+type database struct {
+	name     string
+	lineages map[*kind]*lineage // A kind is missing if the database has no such sequence.
+	sources  []*database        // The databases whose data or schema was copied into this one.
+}
+
+func (d *database) descendsFrom(other *database) bool {
+	seen, queue := map[*database]bool{}, []*database{d}
+	for ; len(queue) > 0; queue = queue[1:] {
+		if next := queue[0]; !seen[next] {
+			seen[next], queue = true, append(queue, next.sources...)
+		}
+	}
+	return seen[other]
+}
+
+// kinds returns the kinds that the database has, in a fixed order.
+func (d *database) kinds() []*kind {
+	return slices.DeleteFunc(slices.Clone(kinds), func(k *kind) bool { return d.lineages[k] == nil })
+}
+
+// newWorld starts a cluster, whose --init scripts create the home database.
+func newWorld(t *testing.T, r *run, seed uint64) *world {
+	w := &world{run: r, t: t, seed: seed, dir: t.TempDir(), sessions: map[sessionKey]*session{}, ranges: 1}
+	t.Cleanup(w.close)
+	w.begin("start")
+	w.script.add(subject{}, "export PGHOST=127.0.0.1 PGUSER=postgres SEQD_SOCKET_DIR=off")
+	w.writeFile("roles.sql", "CREATE ROLE backup LOGIN;\n")
+	w.writeFile("migration.sql", migration(w.has))
+	home := &database{name: homeDatabase, lineages: map[*kind]*lineage{}}
+	w.databases = []*database{home}
+	w.startAnew(home)
+	w.nodes = newNodes(r.ports)
+	w.start(w.nodes...)
+	w.use(home)
+	return w
+}
+
+const homeDatabase = "shop"
+
+func (w *world) home() *database { return w.databases[0] }
+
+// begin starts the next step.
+func (w *world) begin(step string) {
+	w.step, w.rand = step, rand.New(rand.NewPCG(w.seed, uint64(w.number+1)))
+	w.number++
+	w.script.heading = fmt.Sprintf("Step %d: %s", w.number, step)
+}
+
+// spoiled reports whether a sequence of the home database has had a violation. Most later steps would copy it, and
+// so check less than they do in a new world.
+func (w *world) spoiled() bool {
+	return slices.ContainsFunc(kinds, func(k *kind) bool { return w.home().lineages[k].spoiled })
+}
+
+func (w *world) close() {
+	for key := range w.sessions {
+		w.disconnect(key)
+	}
+	w.kill(w.nodes...)
+}
+
+func (w *world) writeFile(name, content string) {
+	w.script.add(subject{}, "cat >%s <<'END'\n%sEND", name, content)
+	must.OK(w.t, os.WriteFile(filepath.Join(w.dir, name), []byte(content), 0o600))
+}
+
+func (w *world) remove(about subject, name string) {
+	w.script.add(about, "rm -rf %s", name)
+	must.OK(w.t, os.RemoveAll(filepath.Join(w.dir, name)))
+}
+
+func (w *world) newName(prefix string) string {
+	w.names++
+	return fmt.Sprint(prefix, w.names)
+}
+
+func (w *world) oneIn(n int) bool { return w.rand.IntN(n) == 0 }
+
+func pick[T any](w *world, list []T) T { return list[w.rand.IntN(len(list))] }
+
+// newLineage returns the lineage of a sequence that starts anew.
+func (w *world) newLineage() *lineage {
+	return &lineage{file: w.newName("ids"), received: map[id]int32{}, mustServe: true}
+}
+
+// fork returns the lineage of a copy whose data is being read now. about names the copy.
+func (w *world) fork(about subject, l *lineage) *lineage {
+	c := l.clone(w.newName("ids"))
+	w.script.add(about, "touch %s; cp %[1]s %s", l.file, c.file)
+	return c
+}
+
+// startAnew records that the migration has run in a database.
+func (w *world) startAnew(db *database) {
+	for _, k := range kinds {
+		db.lineages[k] = w.newLineage()
+	}
+}
+
+// createDatabase creates a database, as a copy of the template if that is not nil.
+func (w *world) createDatabase(template *database) *database {
+	db := &database{name: w.newName("db"), lineages: map[*kind]*lineage{}}
+	sql := "CREATE DATABASE " + db.name
+	if template != nil {
+		w.stopApplication(template)
+		sql, db.sources = sql+" TEMPLATE "+template.name, []*database{template}
+		for _, k := range template.kinds() {
+			db.lineages[k] = w.fork(subject{db, k}, template.lineages[k])
+		}
+	}
+	w.administer(db, sql)
+	w.databases = append(w.databases, db)
+	return db
+}
+
+func (w *world) dropDatabase(db *database) {
+	w.stopApplication(db)
+	w.administer(db, "DROP DATABASE "+db.name)
+	w.databases = slices.DeleteFunc(w.databases, func(d *database) bool { return d == db })
+	db.lineages = nil // The script still refers to the database.
+}
+
+// dropSurplus drops random copies until at most maxDatabases are left.
+func (w *world) dropSurplus() {
+	for len(w.databases) > maxDatabases {
+		w.dropDatabase(pick(w, w.databases[1:]))
+	}
+}
