@@ -16,9 +16,12 @@ import (
 const smallBatch = 30
 
 // statement returns SQL with which the application gets IDs. Each row has a value, and then its key if it has one.
-// shuffled is the number of IDs to take from a shuffled sequence.
-func (w *world) statement(k *kind, shuffled int) string {
-	n := 2 + w.rand.IntN(smallBatch-1)
+func (w *world) statement(about subject) string {
+	k, n := about.kind, 2+w.rand.IntN(smallBatch-1)
+	shuffled := n
+	if !about.db.lineages[k].sampled {
+		shuffled = shuffledBatch
+	}
 	nextval := func(n int) string {
 		return fmt.Sprintf("SELECT nextval('%s') FROM generate_series(1, %d)", k.sequence(), n)
 	}
@@ -46,29 +49,27 @@ func (w *world) statement(k *kind, shuffled int) string {
 }
 
 // use lets the application get IDs from every sequence of the databases.
-func (w *world) use(databases ...*database) { w.useWith(shuffledBatch, databases...) }
-
-func (w *world) useWith(shuffled int, databases ...*database) {
+func (w *world) use(databases ...*database) {
 	for _, db := range databases {
 		for _, k := range db.kinds() {
-			w.useSequence(subject{db, k}, shuffled)
+			w.useSequence(subject{db, k})
 		}
 	}
 }
 
 // useSequence gets IDs from one sequence, and judges an error.
-func (w *world) useSequence(about subject, shuffled int) {
+func (w *world) useSequence(about subject) {
 	k, l := about.kind, about.db.lineages[about.kind]
 	w.repeatRequest(about)
-	sql := w.statement(k, shuffled)
+	sql := w.statement(about)
 	ids, err := w.call(about, sql)
 	if sqlState(err) == "2200H" && k.shuffled() { // Restores and lost caches use up the small range.
 		w.moveToNewRange(about)
-		ids, err = w.call(about, sql)
+		ids, err = w.call(about, w.statement(about))
 	}
 	switch {
 	case err == nil:
-		l.mustServe = true
+		l.mustServe, l.sampled = true, true
 		if k.requests {
 			l.lastRequest, l.lastAnswer = sql, ids
 		}

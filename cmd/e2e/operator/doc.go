@@ -26,7 +26,7 @@
 //
 //	SEQD_BIN           the binary to test, which can be an earlier release
 //	OPERATOR_SEED      the seed of the first world (default: 1)
-//	OPERATOR_DURATION  how long to start new worlds (default: 0, one world)
+//	OPERATOR_DURATION  how long to start new worlds (default: 0, one short world)
 //	OPERATOR_STEPS     a regular expression that selects steps (default: all)
 //	OPERATOR_PORT      the first of seven ports to use (default: any free ones)
 //

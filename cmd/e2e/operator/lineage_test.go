@@ -31,6 +31,9 @@ type lineage struct {
 	// spoiled is true after a violation. The lineage and its copies are then no longer checked, because every later
 	// step would report the same fault again.
 	spoiled bool
+	// sampled is true if the application has taken a large batch since a shuffled sequence was created, copied or
+	// changed. Such batches take most of a step's time, and only they show that a secret has changed.
+	sampled bool
 	// fromDump is true if a dump created the sequence, and so gave it its secret, if it has one.
 	fromDump bool
 
@@ -53,7 +56,7 @@ func (l *lineage) receive(ids []id, step int) (repeated []id) {
 // clone returns a lineage that has the same past and its own future.
 func (l *lineage) clone(file string) *lineage {
 	c := *l
-	c.file, c.received = file, maps.Clone(l.received)
+	c.file, c.received, c.sampled = file, maps.Clone(l.received), false
 	return &c
 }
 

@@ -50,19 +50,19 @@ func (w *world) others(n *node) []*node {
 	return slices.DeleteFunc(slices.Clone(w.nodes), func(other *node) bool { return other == n })
 }
 
-// joinFlags returns the flags with which every node finds the cluster.
-func (w *world) joinFlags() []string {
+// clusterFlags returns the flags with which a node finds the cluster.
+func (w *world) clusterFlags(n *node) []string {
 	var peers []string
-	for _, n := range w.nodes {
-		peers = append(peers, n.peer)
+	for _, member := range w.nodes {
+		peers = append(peers, member.peer)
 	}
-	return []string{"--join", strings.Join(peers, ","), "--bootstrap-expect", strconv.Itoa(clusterSize)}
+	return []string{"--cluster-listen", n.peer, "--join", strings.Join(peers, ","), "--bootstrap-expect", strconv.Itoa(clusterSize)}
 }
 
 // launch starts the process of a node, and does not wait for it.
 func (w *world) launch(n *node, flags ...string) {
 	words := append([]string{
-		"seqd", "--data-dir", n.name, "--node-id", n.name, "--listen", "127.0.0.1:" + n.port, "--cluster-listen", n.peer,
+		"seqd", "--data-dir", n.name, "--node-id", n.name, "--listen", "127.0.0.1:" + n.port,
 		"--database", homeDatabase, "--init", "roles.sql", "--init", "migration.sql",
 	}, flags...)
 	w.script.add(subject{}, "%s >>%s.log 2>&1 & %[2]s=$!", shellWords(words...), n.name)
@@ -73,8 +73,8 @@ func (w *world) launch(n *node, flags ...string) {
 
 // awaitReady reports whether a node has become ready within a time limit.
 func (w *world) awaitReady(n *node, limit time.Duration) bool {
-	w.script.add(subject{}, "for i in $(seq %d); do pg_isready -qp %s && break; sleep 0.1; done",
-		limit.Milliseconds()/100, n.port)
+	w.script.add(subject{}, "for i in $(seq %d); do pg_isready -qp %s || ! kill -0 $%s && break; sleep 0.1; done",
+		limit.Milliseconds()/100, n.port, n.name)
 	select {
 	case <-n.ready:
 		return true
@@ -87,12 +87,16 @@ func (w *world) awaitReady(n *node, limit time.Duration) bool {
 // start starts nodes with their usual flags, and waits until they are ready.
 func (w *world) start(nodes ...*node) {
 	for _, n := range nodes {
-		w.launch(n, w.joinFlags()...)
+		w.launch(n, w.clusterFlags(n)...)
 	}
 	for _, n := range nodes {
-		if !w.awaitReady(n, timeout) {
-			w.giveUp(subject{}, "%s did not start", n.name)
-		}
+		w.mustBecomeReady(n)
+	}
+}
+
+func (w *world) mustBecomeReady(n *node) {
+	if !w.awaitReady(n, timeout) {
+		w.giveUp(subject{}, "%s did not start", n.name)
 	}
 }
 

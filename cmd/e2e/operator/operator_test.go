@@ -3,7 +3,6 @@ package operator
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"regexp"
 	"slices"
@@ -24,9 +23,10 @@ func TestMain(m *testing.M) { seqdserver.Main(m) }
 // run holds the settings and the servers that all worlds share.
 type run struct {
 	firstSeed uint64
-	duration  time.Duration // 0 means one world.
+	duration  time.Duration // 0 means a short run.
 	selected  *regexp.Regexp
-	ports     []int // Two for each node, and one for PostgreSQL and the feature probe.
+	deck      []step // The selected steps.
+	ports     []int  // Two for each node, and one for PostgreSQL and the feature probe.
 
 	seqdBin, postgresBin string
 	has                  features
@@ -34,6 +34,9 @@ type run struct {
 	storage              *pgx.Conn // The application's connection to PostgreSQL.
 	tally                *tally
 }
+
+// short reports whether the run has only one world, with as few steps and databases as cover every kind of step.
+func (r *run) short() bool { return r.duration == 0 }
 
 // features lists what the binary under test supports, so that the test also runs against earlier releases.
 type features struct {
@@ -45,34 +48,12 @@ type features struct {
 // TestOperator runs worlds until the duration has passed.
 func TestOperator(t *testing.T) {
 	r := newRun(t)
-	deck := slices.DeleteFunc(slices.Clone(steps), func(s step) bool { return !r.selected.MatchString(s.name) })
-	if len(deck) == 0 {
-		t.Fatalf("no step matches %q; steps_test.go lists the names", r.selected)
-	}
 	began := time.Now()
 	for seed := r.firstSeed; seed == r.firstSeed || time.Since(began) < r.duration; seed++ {
 		r.tally.worlds++
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { newWorld(t, r, seed).live(deck) })
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { newWorld(t, r, seed).live() })
 	}
-	r.tally.summarize(t, deck)
-}
-
-// minSteps is the least number of steps in a world. If fewer are selected, they are repeated.
-const minSteps = 8
-
-// live takes every step of the deck, in random order.
-func (w *world) live(deck []step) {
-	deck = slices.Repeat(deck, (minSteps+len(deck)-1)/len(deck))
-	rand.New(rand.NewPCG(w.seed, 0)).Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
-	for _, s := range deck {
-		w.begin(s.name)
-		s.take(w)
-		w.dropSurplus()
-		w.tally.steps[s.name]++
-		if w.spoiled() {
-			return
-		}
-	}
+	r.tally.summarize(t, r.deck)
 }
 
 func newRun(t *testing.T) *run {
@@ -84,6 +65,10 @@ func newRun(t *testing.T) *run {
 	must.OK(t, err)
 	r.selected, err = regexp.Compile(os.Getenv("OPERATOR_STEPS"))
 	must.OK(t, err)
+	r.deck = slices.DeleteFunc(slices.Clone(steps), func(s step) bool { return !r.selected.MatchString(s.name) })
+	if len(r.deck) == 0 {
+		t.Fatalf("no step matches %q; steps_test.go lists the names", r.selected)
+	}
 	r.ports = choosePorts(t, 2*clusterSize+1)
 	r.has = detectFeatures(t, r.ports[0])
 	fmt.Printf("Features of %s: %+v\n", r.seqdBin, r.has)

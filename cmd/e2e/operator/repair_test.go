@@ -17,7 +17,7 @@ func (w *world) repair(databases ...*database) {
 			if l := db.lineages[k]; !l.mustServe && !l.spoiled {
 				w.resume(subject{db, k}, w.oneIn(4))
 				w.tally.of(k).resumed++
-				w.useSequence(subject{db, k}, shuffledBatch)
+				w.useSequence(subject{db, k})
 			}
 		}
 	}
@@ -35,9 +35,9 @@ func (w *world) resume(about subject, bySkip bool) {
 	switch {
 	case about.kind.shuffled():
 		w.moveToNewRange(about)
-	case len(highest) == 0:
 	case !about.kind.keyed:
-		w.exec(about, fmt.Sprintf("SELECT seqd.advance('%s', %d)", sequence, highest[0]))
+		w.advance(about)
+	case len(highest) == 0:
 	case bySkip: // A key has not used more values than its highest one.
 		skip = fmt.Sprint(", skip => ", slices.Max(slices.Collect(maps.Values(highest))))
 	default:
@@ -51,25 +51,68 @@ func (w *world) resume(about subject, bySkip bool) {
 	l.mustServe = true
 }
 
-// advanceShuffled moves a restored shuffled sequence past the IDs that the application has stored.
-func (w *world) advanceShuffled(about subject) { w.moveToNewRange(about) }
+// advanceShuffled calls nextval until a restored shuffled sequence is past the IDs of the current step.
+func (w *world) advanceShuffled(about subject) {
+	var recent []string
+	for i, step := range about.db.lineages[about.kind].received {
+		if int(step) == w.number {
+			recent = append(recent, fmt.Sprint(i.value))
+		}
+	}
+	if len(recent) == 0 {
+		return
+	}
+	sequence := about.kind.sequence()
+	rows, err := w.retry(w.runningNode(), about.db.name, fmt.Sprintf(
+		"SELECT max(seqd.position_of('%s', v)) FROM unnest('{%s}'::bigint[]) v", sequence, strings.Join(recent, ",")))
+	if err == nil {
+		err = w.try(about, fmt.Sprintf(
+			"SELECT count(nextval('%s')) FROM generate_series((SELECT last_value FROM %[1]s), %s)", sequence, rows[0][0]))
+	}
+	if err != nil { // The sequence is exhausted, has lost its label, or had moved to a range that the backup lacks.
+		w.moveToNewRange(about)
+	}
+}
+
+// advance moves a sequence past the highest ID of its lineage.
+func (w *world) advance(about subject) {
+	if highest, ok := about.db.lineages[about.kind].highest()[0]; ok {
+		w.exec(about, fmt.Sprintf("SELECT seqd.advance('%s', %d)", about.kind.sequence(), highest))
+	}
+}
+
+// advanceOthers does what the manual asks for the sequences that seqd sync does not support, except for keys. It
+// returns the kinds that are left to the command.
+func (w *world) advanceOthers(db *database) (left []*kind) {
+	rows, err := w.retry(w.runningNode(), db.name, "SELECT objname FROM pg_seclabels WHERE label LIKE '%values=time%'")
+	must.OK(w.t, err)
+	for _, k := range db.kinds() {
+		isListed := func(row [][]byte) bool { return string(row[0]) == k.sequence() }
+		switch {
+		case k.shuffled() && db.lineages[k].mustServe:
+			w.advanceShuffled(subject{db, k})
+		case !k.simple():
+		case slices.ContainsFunc(rows, isListed): // Other steps change which sequences are time-ordered.
+			w.advance(subject{db, k})
+		default:
+			left = append(left, k)
+		}
+	}
+	return left
+}
 
 // sync stores the application's IDs in PostgreSQL, and runs seqd sync. The operator trusts the exit status 0.
 //
 // Sometimes a column has lost the sequence by which seqd sync finds it, as happens when an application moves to seqd.
 // If the command then fails, the operator creates that sequence and runs the command again.
 func (w *world) sync(db *database) {
-	var simple []*kind
-	var except []string
-	for _, k := range db.kinds() {
-		if k.simple() {
-			simple = append(simple, k)
-		} else {
-			except = append(except, "--except", k.sequence())
-		}
-	}
+	simple := w.advanceOthers(db)
 	if len(simple) == 0 {
 		return
+	}
+	var except []string
+	for _, k := range db.kinds() {
+		except = append(except, flagsIf(!slices.Contains(simple, k), "--except", k.sequence())...)
 	}
 	w.inPostgres(subject{db: db}, "DROP SCHEMA IF EXISTS app CASCADE; CREATE SCHEMA app")
 	link := func(k *kind) {

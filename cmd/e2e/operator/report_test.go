@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"text/tabwriter"
+	"time"
 )
 
 // tally counts what a run has done, over all worlds.
@@ -77,7 +78,8 @@ func (w *world) giveUp(about subject, format string, args ...any) {
 }
 
 func (w *world) explain(about subject) {
-	fmt.Printf("To repeat this world, run: make operator DURATION=0 SEED=%d STEPS='%s'\n", w.seed, w.selected)
+	fmt.Printf("To repeat this world, run: make operator DURATION=%v SEED=%d STEPS='%s'\n",
+		min(w.duration, time.Second), w.seed, w.selected)
 	fmt.Printf("Or run these commands in an empty directory:\n\n%skill $node1 $node2 $node3\n\n", w.script.excerpt(about))
 }
 

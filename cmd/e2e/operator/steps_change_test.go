@@ -16,7 +16,7 @@ func (w *world) changeAll(change func(about subject) error) {
 			if last = change(subject{db, k}); last == nil {
 				accepted++
 			}
-			w.useSequence(subject{db, k}, shuffledBatch)
+			w.useSequence(subject{db, k})
 		}
 	}
 	if accepted == 0 {
@@ -44,8 +44,9 @@ func (w *world) optionChange(k *kind) string {
 func (w *world) changeOptions() {
 	w.changeAll(func(about subject) error {
 		err := w.try(about, w.optionChange(about.kind))
+		about.db.lineages[about.kind].sampled = false
 		if k := about.kind; k.label != "" {
-			w.useSequence(about, smallBatch)
+			w.useSequence(about)
 			if err := w.try(about, k.setLabel(k.label)); err != nil && about.db == w.home() && k.simple() {
 				w.giveUp(about, "the label cannot be set again: %v", err)
 			}
@@ -57,7 +58,7 @@ func (w *world) changeOptions() {
 // rollBackOptions gets IDs in a transaction that changes an option and rolls back. These IDs must not be repeated.
 func (w *world) rollBackOptions() {
 	w.changeAll(func(about subject) error {
-		_, err := w.call(about, rolledBack(w.optionChange(about.kind), w.statement(about.kind, smallBatch)))
+		_, err := w.call(about, rolledBack(w.optionChange(about.kind), w.statement(about)))
 		return err
 	})
 }
@@ -97,12 +98,13 @@ func (w *world) rollBackAlter() {
 		if w.oneIn(3) {
 			sql = fmt.Sprintf("ALTER SEQUENCE %s RESTART", about.kind.sequence())
 		}
-		return w.try(about, rolledBack(sql, w.statement(about.kind, smallBatch)))
+		return w.try(about, rolledBack(sql, w.statement(about)))
 	})
 }
 
 // moveToNewRange restarts a shuffled sequence in a range that no sequence has used.
 func (w *world) moveToNewRange(about subject) {
 	w.ranges++
+	about.db.lineages[about.kind].sampled = false
 	w.exec(about, fmt.Sprintf("ALTER SEQUENCE %s %s RESTART", about.kind.sequence(), rangeClauses(w.ranges)))
 }

@@ -99,17 +99,6 @@ func (c copying) complete() bool {
 	return c.whole() && !slices.ContainsFunc(kinds, func(k *kind) bool { return !c.completeFor(k) })
 }
 
-// copyWhere returns a step that copies a database in a random way that satisfies a condition.
-func copyWhere(wanted func(copying) bool) func(*world) {
-	return func(w *world) {
-		c := w.randomCopying()
-		for !c.makesSense() || !wanted(c) {
-			c = w.randomCopying()
-		}
-		w.copyByDump(c, w.source())
-	}
-}
-
 // source returns a database to copy. Copies of copies matter, because their sequences may be suspended.
 func (w *world) source() *database {
 	if db := pick(w, w.databases); len(db.lineages) == len(kinds) {
@@ -132,7 +121,7 @@ func (w *world) copyByDump(c copying, source *database) {
 			arriving[k] = w.lineageOfCopy(c, source.lineages[k], subject{db, k})
 		}
 	}
-	w.useWith(smallBatch, source) // The copy is allowed to repeat these IDs.
+	w.use(source) // The copy is allowed to repeat these IDs.
 	if err := w.load(c, db); err != nil {
 		if c.complete() && source.serves() && c.target != afterMigration {
 			w.giveUp(subject{db: db}, "a complete dump does not load: %v", err)

@@ -37,12 +37,22 @@ func (w *world) emptyNode() {
 	w.awaitVoters()
 	n := w.runningNode()
 	w.loseDisk(n)
-	if w.oneIn(2) {
-		w.use(w.home()) // This also waits for a leader.
-		w.mustCommand(subject{}, "seqd", "cluster", "remove", n.name, "--node", w.runningNode().peer)
+	if w.oneIn(2) { // Otherwise the node is back while the others may still be electing a leader.
+		w.use(w.home())
 	}
-	w.start(n)
+	w.rejoin(n)
 	w.use(w.databases...)
+}
+
+// rejoin starts a node that has lost its data. If the node exits, as it does in earlier releases, the operator removes
+// it from the cluster and starts it again.
+func (w *world) rejoin(n *node) {
+	w.launch(n, w.clusterFlags(n)...)
+	if !w.awaitReady(n, timeout) {
+		w.loseDisk(n)
+		w.mustCommand(subject{}, "seqd", "cluster", "remove", n.name, "--node", w.leader().peer)
+		w.start(n)
+	}
 }
 
 // strayWait is how long the application waits for a node that is right never to become ready.
@@ -55,18 +65,19 @@ func (w *world) emptyNodeWithoutJoin() {
 	n := w.runningNode()
 	w.loseDisk(n)
 	w.use(w.home())
-	w.launch(n)
+	w.launch(n, "--cluster-listen", n.peer)
 	w.awaitReady(n, strayWait)
 	// The lineages are forked, so that a violation does not spoil the rest of the world.
 	stray := &database{name: homeDatabase, lineages: map[*kind]*lineage{}, sources: []*database{w.home()}}
 	for _, k := range kinds {
-		about, sql := subject{stray, k}, w.statement(k, shuffledBatch)
+		about := subject{stray, k}
 		stray.lineages[k] = w.fork(about, w.home().lineages[k])
+		sql := w.statement(about)
 		rows, _ := w.query(n, homeDatabase, sql) // Any error will do.
 		w.record(about, n, sql, w.parse(rows))
 	}
 	stray.lineages = nil
 	w.loseDisk(n)
-	w.start(n)
+	w.rejoin(n)
 	w.use(w.databases...)
 }

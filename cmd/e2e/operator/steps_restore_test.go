@@ -21,7 +21,7 @@ func (w *world) restoreAndSync() { w.checkAndReopen(w.restoreBackup("--skip", "1
 // directory it has restored the backup.
 func (w *world) restoreBackup(flags ...string) *node {
 	w.mustCommand(subject{}, "seqd", "backup", backupFile, "--node", w.runningNode().peer)
-	w.useWith(smallBatch, w.databases...)
+	w.use(w.databases...)
 	for _, n := range w.nodes {
 		w.loseDisk(n)
 	}
@@ -61,17 +61,20 @@ func (w *world) expectSuspendedKeys() {
 
 // checkAndReopen follows docs/backup.md from the first start of a restored or recovered node.
 func (w *world) checkAndReopen(n *node) {
-	w.start(n)
+	w.launch(n, "--cluster-listen", "off")
+	w.mustBecomeReady(n)
+	keysFirst := w.oneIn(2) // An operator can forget the keys, which must then fail.
 	for _, db := range w.databases {
-		w.sync(db)
 		for _, k := range db.kinds() {
-			if k.shuffled() && db.lineages[k].mustServe {
-				w.advanceShuffled(subject{db, k})
+			if k.keyed && keysFirst {
+				w.resume(subject{db, k}, w.oneIn(4))
 			}
 		}
+		w.sync(db)
 	}
-	w.start(w.others(n)...)
-	w.use(w.databases...) // An operator can forget the keys, which must then fail.
+	w.stop(n)
+	w.start(w.nodes...)
+	w.use(w.databases...)
 	w.repair(w.databases...)
 }
 

@@ -1,46 +1,106 @@
 package operator
 
+import (
+	"math/rand/v2"
+	"slices"
+)
+
 // step is one action of the operator. The application runs after it, and often in the middle of it.
 type step struct {
 	name string
 	take func(*world)
+	// copies replaces take in a step that dumps and loads a database. It fixes one aspect, and the others are random.
+	copies func(copying) bool
 }
 
-// steps lists every kind of step. A step that copies a database fixes only the aspect in its name, and chooses the
-// others at random.
 var steps = []step{
-	{"dump-full", copyWhere(func(c copying) bool { return c.complete() && !c.schemaOnly && c.target == intoNew })},
-	{"dump-n", copyWhere(func(c copying) bool { return c.oneSchema && !c.selectAtLoad })},
-	{"dump-t", copyWhere(func(c copying) bool { return c.relations != nil })},
-	{"dump-a", copyWhere(func(c copying) bool { return c.dataOnly && !c.selectAtLoad })},
-	{"dump-s", copyWhere(func(c copying) bool { return c.schemaOnly })},
-	{"dump-j", copyWhere(func(c copying) bool { return c.format == directory })},
-	{"dump-inserts", copyWhere(func(c copying) bool { return c.inserts })},
-	{"dump-no-labels", copyWhere(func(c copying) bool { return c.noLabels })},
-	{"dump-restricted", copyWhere(func(c copying) bool { return c.restricted })},
-	{"dump-follower", copyWhere(func(c copying) bool { return c.follower })},
-	{"load-selection", copyWhere(func(c copying) bool { return c.selectAtLoad })},
-	{"load-after-migration", copyWhere(func(c copying) bool { return c.target == afterMigration })},
-	{"load-after-schema", copyWhere(func(c copying) bool { return c.target == afterSchema })},
-	{"load-over-existing", copyWhere(func(c copying) bool { return c.target == overExisting })},
-	{"load-clean", copyWhere(func(c copying) bool { return c.target == replaceExisting })},
-	{"template", (*world).copyByTemplate},
+	{name: "dump-full", copies: func(c copying) bool { return c.complete() && !c.schemaOnly && !c.dataOnly }},
+	{name: "dump-n", copies: func(c copying) bool { return c.oneSchema && !c.selectAtLoad }},
+	{name: "dump-t", copies: func(c copying) bool { return c.relations != nil }},
+	{name: "dump-a", copies: func(c copying) bool { return c.dataOnly && !c.selectAtLoad }},
+	{name: "dump-s", copies: func(c copying) bool { return c.schemaOnly }},
+	{name: "dump-j", copies: func(c copying) bool { return c.format == directory }},
+	{name: "dump-inserts", copies: func(c copying) bool { return c.inserts }},
+	{name: "dump-no-labels", copies: func(c copying) bool { return c.noLabels }},
+	{name: "dump-restricted", copies: func(c copying) bool { return c.restricted }},
+	{name: "dump-follower", copies: func(c copying) bool { return c.follower }},
+	{name: "load-selection", copies: func(c copying) bool { return c.selectAtLoad }},
+	{name: "load-after-migration", copies: func(c copying) bool { return c.target == afterMigration }},
+	{name: "load-after-schema", copies: func(c copying) bool { return c.target == afterSchema }},
+	{name: "load-over-existing", copies: func(c copying) bool { return c.target == overExisting }},
+	{name: "load-clean", copies: func(c copying) bool { return c.target == replaceExisting }},
+	{name: "template", take: (*world).copyByTemplate},
 
-	{"options", (*world).changeOptions},
-	{"options-rollback", (*world).rollBackOptions},
-	{"alter", (*world).alter},
-	{"alter-rollback", (*world).rollBackAlter},
+	{name: "options", take: (*world).changeOptions},
+	{name: "options-rollback", take: (*world).rollBackOptions},
+	{name: "alter", take: (*world).alter},
+	{name: "alter-rollback", take: (*world).rollBackAlter},
 
-	{"sync", (*world).syncRunningCluster},
-	{"restore", (*world).restore},
-	{"restore-sync", (*world).restoreAndSync},
-	{"recover", (*world).recoverFromOneNode},
+	{name: "sync", take: (*world).syncRunningCluster},
+	{name: "restore", take: (*world).restore},
+	{name: "restore-sync", take: (*world).restoreAndSync},
+	{name: "recover", take: (*world).recoverFromOneNode},
 
-	{"transfer-leader", (*world).transferLeader},
-	{"restart-node", func(w *world) { w.interruptNode(w.stop) }},
-	{"kill-node", func(w *world) { w.interruptNode(w.kill) }},
-	{"restart-all", func(w *world) { w.interruptAll(w.stop) }},
-	{"kill-all", func(w *world) { w.interruptAll(w.kill) }},
-	{"empty-node", (*world).emptyNode},
-	{"empty-node-without-join", (*world).emptyNodeWithoutJoin},
+	{name: "transfer-leader", take: (*world).transferLeader},
+	{name: "restart-node", take: func(w *world) { w.interruptNode(w.stop) }},
+	{name: "kill-node", take: func(w *world) { w.interruptNode(w.kill) }},
+	{name: "restart-all", take: func(w *world) { w.interruptAll(w.stop) }},
+	{name: "kill-all", take: func(w *world) { w.interruptAll(w.kill) }},
+	{name: "empty-node", take: (*world).emptyNode},
+	{name: "empty-node-without-join", take: (*world).emptyNodeWithoutJoin},
+}
+
+// minSteps is the least number of steps in a world. If fewer are selected, they are repeated.
+const minSteps = 8
+
+// live takes the selected steps in random order. A short run omits a copy if an earlier one had the same aspect.
+func (w *world) live() {
+	deck := slices.Repeat(w.deck, (minSteps+len(w.deck)-1)/len(w.deck))
+	rand.New(rand.NewPCG(w.seed, 0)).Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+	for _, s := range deck {
+		if w.short() && w.tally.steps[s.name] > 0 {
+			continue
+		}
+		w.begin(s.name)
+		if s.copies == nil {
+			s.take(w)
+			w.tally.steps[s.name]++
+		} else {
+			c := w.chooseCopying(s.copies)
+			w.copyByDump(c, w.source())
+			for _, name := range w.stepsOf(c) {
+				w.tally.steps[name]++
+			}
+		}
+		w.dropSurplus()
+	}
+}
+
+// stepsOf returns the names of the steps whose aspect a copy has.
+func (w *world) stepsOf(c copying) (names []string) {
+	for _, s := range w.deck {
+		if s.copies != nil && s.copies(c) {
+			names = append(names, s.name)
+		}
+	}
+	return names
+}
+
+// chooseCopying returns a random way to copy that satisfies a condition. A short run compares several, and prefers the
+// one that saves it the most steps.
+func (w *world) chooseCopying(wanted func(copying) bool) (best copying) {
+	candidates, most := 1, -1
+	if w.short() {
+		candidates = 20
+	}
+	for candidates > 0 {
+		if c := w.randomCopying(); c.makesSense() && wanted(c) {
+			candidates--
+			saved := slices.DeleteFunc(w.stepsOf(c), func(name string) bool { return w.tally.steps[name] > 0 })
+			if len(saved) > most {
+				best, most = c, len(saved)
+			}
+		}
+	}
+	return best
 }

@@ -83,12 +83,6 @@ func (w *world) begin(step string) {
 	w.script.heading = fmt.Sprintf("Step %d: %s", w.number, step)
 }
 
-// spoiled reports whether a sequence of the home database has had a violation. Most later steps would copy it, and
-// so check less than they do in a new world.
-func (w *world) spoiled() bool {
-	return slices.ContainsFunc(kinds, func(k *kind) bool { return w.home().lineages[k].spoiled })
-}
-
 func (w *world) close() {
 	for key := range w.sessions {
 		w.disconnect(key)
@@ -159,7 +153,7 @@ func (w *world) dropDatabase(db *database) {
 
 // dropSurplus drops random copies until at most maxDatabases are left.
 func (w *world) dropSurplus() {
-	for len(w.databases) > maxDatabases {
+	for len(w.databases) > maxDatabases || w.short() && len(w.databases) > 2 {
 		w.dropDatabase(pick(w, w.databases[1:]))
 	}
 }
