@@ -9,12 +9,12 @@ func (c copying) isException(k *kind, source, own *lineage) bool {
 	switch {
 	case c.schemaOnly:
 		return false
-	case k.shuffled() && c.noLabels && !c.dataOnly: // Only the label says that a sequence is shuffled.
-		return true
+	case k.shuffled() && !c.dataOnly: // Only the label says that a sequence is shuffled.
+		return c.selectAtLoad && c.noLabels
 	case k.shuffled(): // The data has only a position, and seqd trusts a secret that it was given.
-		return c.dataOnly && c.target == overExisting && own.fromDump
-	case k.keyed: // Only a label says that the keys are elsewhere, or were suspended.
-		return c.noLabels && (!c.whole() || !source.mustServe)
+		return c.target == overExisting && own.fromDump
+	case k.keyed && (!c.whole() || !source.mustServe): // A comment, or else a label, says that keys are missing.
+		return !c.dataOnly && c.noComments && (c.selectAtLoad || c.noLabels)
 	}
 	return false
 }

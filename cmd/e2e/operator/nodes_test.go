@@ -71,15 +71,21 @@ func (w *world) launch(n *node, flags ...string) {
 	must.OK(w.t, err)
 }
 
-// awaitReady reports whether a node has become ready within a time limit.
+// awaitReady reports whether a node has become ready within a time limit. It does not wait for a node that the cluster
+// refuses to add.
 func (w *world) awaitReady(n *node, limit time.Duration) bool {
-	w.script.add(subject{}, "for i in $(seq %d); do pg_isready -qp %s || ! kill -0 $%s && break; sleep 0.1; done",
-		limit.Milliseconds()/100, n.port, n.name)
-	select {
-	case <-n.ready:
-		return true
-	case <-n.process.Done():
-	case <-time.After(limit):
+	w.script.add(subject{}, "for i in $(seq 20); do pg_isready -qp %s && break; sleep 0.5; done", n.port)
+	for deadline := time.Now().Add(limit); time.Now().Before(deadline); {
+		select {
+		case <-n.ready:
+			return true
+		case <-n.process.Done():
+			return false
+		case <-time.After(100 * time.Millisecond):
+		}
+		if strings.Contains(n.process.Tail(), "is already a member") {
+			return false
+		}
 	}
 	return false
 }

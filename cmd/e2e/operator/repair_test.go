@@ -110,10 +110,16 @@ func (w *world) sync(db *database) {
 	if len(simple) == 0 {
 		return
 	}
-	var except []string
+	var except, resume []string
 	for _, k := range db.kinds() {
-		except = append(except, flagsIf(!slices.Contains(simple, k), "--except", k.sequence())...)
+		if slices.Contains(simple, k) {
+			resume = append(resume, fmt.Sprintf("seqd.resume_keys('%s')", k.sequence()))
+		} else {
+			except = append(except, "--except", k.sequence())
+		}
 	}
+	// A restore suspends the keys of every sequence, even if it has none, and seqd sync reports that.
+	w.exec(subject{db: db}, "SELECT "+strings.Join(resume, ", "))
 	w.inPostgres(subject{db: db}, "DROP SCHEMA IF EXISTS app CASCADE; CREATE SCHEMA app")
 	link := func(k *kind) {
 		w.inPostgres(subject{db: db}, fmt.Sprintf("CREATE SEQUENCE %s OWNED BY %s_rows.id", k.sequence(), k.relation()))

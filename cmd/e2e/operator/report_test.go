@@ -13,11 +13,11 @@ import (
 
 // tally counts what a run has done, over all worlds.
 type tally struct {
-	worlds, failedLoads, exceptions int
-	steps                           map[string]int
-	kinds                           map[*kind]*kindTally
-	findings                        map[string]*finding // By step, kind and problem.
-	explained                       map[string]bool     // The steps for which a script has been printed.
+	worlds, failedCopies, exceptions int
+	steps                            map[string]int
+	kinds                            map[*kind]*kindTally
+	findings                         map[string]*finding // By step, kind and problem.
+	explained                        map[string]bool     // The steps for which a script has been printed.
 }
 
 type kindTally struct{ ids, refused, resumed int }
@@ -93,8 +93,8 @@ func (t *tally) summarize(tb testing.TB, deck []step) {
 			tb.Errorf("the step %s never ran to its end", s.name)
 		}
 	}
-	fmt.Fprintf(out, "Worlds: %d. Loads that stopped at an error: %d. Copies of a sequence that needed the operator's care: %d.\n",
-		t.worlds, t.failedLoads, t.exceptions)
+	fmt.Fprintf(out, "Worlds: %d. Copies that stopped at an error: %d. Sequences excused as exceptions: %d.\n",
+		t.worlds, t.failedCopies, t.exceptions)
 	fmt.Fprintf(out, "Steps: %s\n\n", strings.Join(counts, ", "))
 	fmt.Fprintln(out, "kind\tIDs checked\tcalls refused\tresumed")
 	for _, k := range kinds {

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"errors"
 	"slices"
 	"strings"
 )
@@ -10,11 +11,11 @@ type copying struct {
 	oneSchema            bool    // -n
 	relations            []*kind // -t
 	dataOnly, schemaOnly bool    // -a, -s
-	selectAtLoad         bool    // pg_restore gets these four options, instead of pg_dump.
+	noLabels, noComments bool    // --no-security-labels, --no-comments
+	selectAtLoad         bool    // pg_restore gets the options above, instead of pg_dump.
 
 	format      format
 	inserts     bool // --inserts
-	noLabels    bool // --no-security-labels
 	restricted  bool // The role backup runs pg_dump.
 	follower    bool // pg_dump connects to a follower.
 	stopOnError bool
@@ -45,8 +46,8 @@ const (
 func (w *world) randomCopying() copying {
 	c := copying{
 		dataOnly: w.oneIn(3), schemaOnly: w.oneIn(8), selectAtLoad: w.oneIn(8), format: format(w.rand.IntN(int(formats))),
-		inserts: w.oneIn(8), noLabels: w.oneIn(12), restricted: w.oneIn(8), follower: w.oneIn(8), stopOnError: w.oneIn(4),
-		target: target(w.rand.IntN(int(targets))),
+		noLabels: w.oneIn(16), noComments: w.oneIn(8), inserts: w.oneIn(8), restricted: w.oneIn(8), follower: w.oneIn(8),
+		stopOnError: w.oneIn(4), target: target(w.rand.IntN(int(targets))),
 	}
 	switch w.rand.IntN(6) {
 	case 0:
@@ -62,10 +63,10 @@ func (c copying) makesSense() bool {
 	switch {
 	case c.dataOnly && c.schemaOnly, c.relations != nil && len(c.relations) == 0:
 		return false
-	case c.selectAtLoad: // pg_restore -t would omit the sequences of identity columns.
-		if c.format == plainText || c.relations != nil || !c.oneSchema && !c.dataOnly && !c.schemaOnly {
-			return false
-		}
+	case c.selectAtLoad && (c.format == plainText || len(c.selectionFlags()) == 0):
+		return false
+	case c.selectAtLoad && c.relations != nil: // The flags for pg_dump -t do not suit pg_restore.
+		return false
 	}
 	switch c.target {
 	case intoNew:
@@ -87,12 +88,10 @@ func (c copying) completeFor(k *kind) bool {
 	switch {
 	case k.shuffled():
 		return !c.restricted && !c.noLabels && c.target != afterMigration && c.target != overExisting
-	case c.schemaOnly:
-		return true
 	case k.keyed:
-		return c.whole() && c.target != overExisting
+		return c.schemaOnly || c.whole() && c.target != overExisting
 	}
-	return !k.unlogged || !c.follower // pg_dump omits unlogged data on a standby.
+	return true
 }
 
 func (c copying) complete() bool {
@@ -112,9 +111,12 @@ func (w *world) copyByTemplate() {
 	w.use(w.createDatabase(source), source)
 }
 
-func (w *world) copyByDump(c copying, source *database) {
+// copyByDump dumps and loads a database. If a program stops at an error, the operator drops the target, and
+// copyByDump returns false.
+func (w *world) copyByDump(c copying, source *database) bool {
 	db := w.prepareTarget(c, source)
-	w.dump(c, source, db)
+	mustSucceed := c.complete() && source.serves()
+	err := w.dump(c, source, db)
 	arriving := map[*kind]*lineage{}
 	for _, k := range source.kinds() {
 		if c.includes(k) && (!c.dataOnly || db.lineages[k] != nil) {
@@ -122,13 +124,16 @@ func (w *world) copyByDump(c copying, source *database) {
 		}
 	}
 	w.use(source) // The copy is allowed to repeat these IDs.
-	if err := w.load(c, db); err != nil {
-		if c.complete() && source.serves() && c.target != afterMigration {
-			w.giveUp(subject{db: db}, "a complete dump does not load: %v", err)
+	if err == nil {
+		err = w.load(c, db)
+	}
+	if err != nil {
+		if mustSucceed {
+			w.giveUp(subject{db: db}, "a complete copy has failed: %v", err)
 		}
-		w.tally.failedLoads++
+		w.tally.failedCopies++
 		w.dropDatabase(db)
-		return
+		return false
 	}
 	for k, l := range db.lineages { // A statement that fails in a dump can suspend sequences that the dump lacks.
 		l.mustServe = l.mustServe && k.simple()
@@ -146,6 +151,7 @@ func (w *world) copyByDump(c copying, source *database) {
 	if w.oneIn(2) {
 		w.repair(db)
 	}
+	return true
 }
 
 func (d *database) serves() bool {
@@ -180,9 +186,8 @@ func (w *world) prepareTarget(c copying, source *database) (db *database) {
 	case afterSchema:
 		db = w.createDatabase(nil)
 		schema := copying{schemaOnly: true, stopOnError: true}
-		w.dump(schema, source, db)
-		if err := w.load(schema, db); err != nil {
-			w.giveUp(subject{db: db}, "a schema does not load: %v", err)
+		if err := errors.Join(w.dump(schema, source, db), w.load(schema, db)); err != nil {
+			w.giveUp(subject{db: db}, "a copy of the schema has failed: %v", err)
 		}
 		w.startAnew(db)
 	default:
@@ -218,7 +223,10 @@ func flagsIf(condition bool, flags ...string) []string {
 }
 
 func (c copying) selectionFlags() []string {
-	flags := slices.Concat(flagsIf(c.oneSchema, "-n", "app"), flagsIf(c.dataOnly, "-a"), flagsIf(c.schemaOnly, "-s"))
+	flags := slices.Concat(
+		flagsIf(c.oneSchema, "-n", "app"), flagsIf(c.dataOnly, "-a"), flagsIf(c.schemaOnly, "-s"),
+		flagsIf(c.noLabels, "--no-security-labels"), flagsIf(c.noComments, "--no-comments"),
+	)
 	for _, k := range c.relations {
 		flags = append(flags, "-t", k.sequence())
 		flags = append(flags, flagsIf(k.identity, "-t", k.relation())...)
@@ -229,23 +237,23 @@ func (c copying) selectionFlags() []string {
 const dumpFile = "dump"
 
 // dump writes dumpFile, for loading into the given target.
-func (w *world) dump(c copying, source, target *database) {
+func (w *world) dump(c copying, source, target *database) error {
 	n := w.leader()
 	if c.follower {
 		n = pick(w, w.others(n))
 	}
 	w.remove(subject{db: target}, dumpFile)
-	w.mustCommand(subject{db: target}, slices.Concat(
+	_, err := w.command(subject{db: target}, slices.Concat(
 		[]string{"pg_dump", "--no-sync", "-p", n.port, "-f", dumpFile},
 		flagsIf(!c.selectAtLoad, c.selectionFlags()...),
 		flagsIf(c.format == custom, "-Fc"),
 		flagsIf(c.format == directory, "-Fd", "-j", "2"),
 		flagsIf(c.format == plainText && c.target == replaceExisting, "--clean", "--if-exists"),
 		flagsIf(c.inserts, "--inserts"),
-		flagsIf(c.noLabels, "--no-security-labels"),
 		flagsIf(c.restricted, "-U", "backup"),
 		[]string{source.name},
 	)...)
+	return err
 }
 
 // load loads dumpFile. It returns an error only if the program stopped early. Like most operators, it ignores the

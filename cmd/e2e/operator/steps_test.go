@@ -22,6 +22,7 @@ var steps = []step{
 	{name: "dump-j", copies: func(c copying) bool { return c.format == directory }},
 	{name: "dump-inserts", copies: func(c copying) bool { return c.inserts }},
 	{name: "dump-no-labels", copies: func(c copying) bool { return c.noLabels }},
+	{name: "dump-no-comments", copies: func(c copying) bool { return c.noComments }},
 	{name: "dump-restricted", copies: func(c copying) bool { return c.restricted }},
 	{name: "dump-follower", copies: func(c copying) bool { return c.follower }},
 	{name: "load-selection", copies: func(c copying) bool { return c.selectAtLoad }},
@@ -62,15 +63,14 @@ func (w *world) live() {
 			continue
 		}
 		w.begin(s.name)
+		done := []string{s.name}
 		if s.copies == nil {
 			s.take(w)
-			w.tally.steps[s.name]++
-		} else {
-			c := w.chooseCopying(s.copies)
-			w.copyByDump(c, w.source())
-			for _, name := range w.stepsOf(c) {
-				w.tally.steps[name]++
-			}
+		} else if c := w.chooseCopying(s.copies); w.copyByDump(c, w.source()) {
+			done = w.stepsOf(c)
+		}
+		for _, name := range done {
+			w.tally.steps[name]++
 		}
 		w.dropSurplus()
 	}
