@@ -62,8 +62,6 @@ type sessionKey struct {
 	database string
 }
 
-type session = pgconn.PgConn
-
 func (w *world) disconnect(key sessionKey) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

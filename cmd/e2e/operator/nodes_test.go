@@ -56,7 +56,9 @@ func (w *world) clusterFlags(n *node) []string {
 	for _, member := range w.nodes {
 		peers = append(peers, member.peer)
 	}
-	return []string{"--cluster-listen", n.peer, "--join", strings.Join(peers, ","), "--bootstrap-expect", strconv.Itoa(clusterSize)}
+	return []string{
+		"--cluster-listen", n.peer, "--join", strings.Join(peers, ","), "--bootstrap-expect", strconv.Itoa(clusterSize),
+	}
 }
 
 // launch starts the process of a node, and does not wait for it.

@@ -26,7 +26,7 @@ type run struct {
 	duration  time.Duration // 0 means a short run.
 	selected  *regexp.Regexp
 	deck      []step // The selected steps.
-	ports     []int  // Two for each node, and one for PostgreSQL and the feature probe.
+	ports     []int  // Two for each node, and one for PostgreSQL.
 
 	seqdBin, postgresBin string
 	has                  features
@@ -94,7 +94,9 @@ func choosePorts(t *testing.T, n int) (ports []int) {
 }
 
 func detectFeatures(t *testing.T, port int) features {
-	s, err := seqdserver.Start(seqdserver.Options{Listen: fmt.Sprint("127.0.0.1:", port), Args: []string{"--cluster-listen", "off"}})
+	s, err := seqdserver.Start(seqdserver.Options{
+		Listen: fmt.Sprint("127.0.0.1:", port), Args: []string{"--cluster-listen", "off"},
+	})
 	must.OK(t, err)
 	defer s.Close()
 	conn := pgserver.Connect(t, s.DSN())

@@ -35,7 +35,8 @@ func (w *world) optionChange(k *kind) string {
 	case !w.has.optionSyntax || w.oneIn(3):
 		return k.setLabel(label)
 	case label == "":
-		return fmt.Sprintf("ALTER SEQUENCE %s RESET (%s)", k.sequence(), pick(w, []string{"order, offline", "values", "audit"}))
+		names := pick(w, []string{"order, offline", "values", "audit"})
+		return fmt.Sprintf("ALTER SEQUENCE %s RESET (%s)", k.sequence(), names)
 	}
 	return fmt.Sprintf("ALTER SEQUENCE %s SET %s", k.sequence(), optionList(label))
 }
@@ -69,11 +70,12 @@ func rolledBack(statements ...string) string {
 
 // alteration returns statements that change a sequence and do not ask for repetition.
 func (w *world) alteration(k *kind) string {
+	name := strings.TrimPrefix(k.sequence(), "app.")
 	return fmt.Sprintf(pick(w, []string{
 		"ALTER SEQUENCE %s INCREMENT 1",
 		"ALTER SEQUENCE %s INCREMENT 3",
 		"ALTER SEQUENCE %s AS bigint NO CYCLE",
-		"ALTER SEQUENCE %s RENAME TO renamed; ALTER SEQUENCE app.renamed RENAME TO " + strings.TrimPrefix(k.sequence(), "app."),
+		"ALTER SEQUENCE %s RENAME TO renamed; ALTER SEQUENCE app.renamed RENAME TO " + name,
 		"ALTER SEQUENCE %s CACHE 7",
 		"ALTER SEQUENCE %s MAXVALUE 9000000000000000000",
 		"SELECT seqd.advance('%s', 100)",

@@ -260,7 +260,8 @@ func (w *world) dump(c copying, source, target *database) error {
 // errors that psql and pg_restore print and ignore.
 func (w *world) load(c copying, db *database) error {
 	n := w.runningNode()
-	words := slices.Concat(psql(n, db.name, "-o", "/dev/null", "-f", dumpFile), flagsIf(c.stopOnError, "-v", "ON_ERROR_STOP=1"))
+	words := psql(n, db.name, "-o", "/dev/null", "-f", dumpFile)
+	words = append(words, flagsIf(c.stopOnError, "-v", "ON_ERROR_STOP=1")...)
 	if c.format != plainText {
 		words = slices.Concat(
 			[]string{"pg_restore", "-p", n.port, "-d", db.name},

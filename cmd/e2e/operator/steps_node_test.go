@@ -26,17 +26,19 @@ func (w *world) interruptAll(end func(...*node)) {
 	w.use(w.databases...)
 }
 
-// loseDisk kills a node and deletes its data.
-func (w *world) loseDisk(n *node) {
-	w.kill(n)
-	w.remove(subject{}, n.name)
+// loseDisks kills nodes and deletes their data.
+func (w *world) loseDisks(nodes ...*node) {
+	w.kill(nodes...)
+	for _, n := range nodes {
+		w.remove(subject{}, n.name)
+	}
 }
 
 // emptyNode starts a node with its usual flags on an empty directory.
 func (w *world) emptyNode() {
 	w.awaitVoters()
 	n := w.runningNode()
-	w.loseDisk(n)
+	w.loseDisks(n)
 	if w.oneIn(2) { // Otherwise the node is back while the others may still be electing a leader.
 		w.use(w.home())
 	}
@@ -49,7 +51,7 @@ func (w *world) emptyNode() {
 func (w *world) rejoin(n *node) {
 	w.launch(n, w.clusterFlags(n)...)
 	if !w.awaitReady(n, timeout) {
-		w.loseDisk(n)
+		w.loseDisks(n)
 		w.mustCommand(subject{}, "seqd", "cluster", "remove", n.name, "--node", w.leader().peer)
 		w.start(n)
 	}
@@ -63,7 +65,7 @@ const strayWait = 3 * time.Second
 func (w *world) emptyNodeWithoutJoin() {
 	w.awaitVoters()
 	n := w.runningNode()
-	w.loseDisk(n)
+	w.loseDisks(n)
 	w.use(w.home())
 	w.launch(n, "--cluster-listen", n.peer)
 	w.awaitReady(n, strayWait)
@@ -77,7 +79,7 @@ func (w *world) emptyNodeWithoutJoin() {
 		w.record(about, n, sql, w.parse(rows))
 	}
 	stray.lineages = nil
-	w.loseDisk(n)
+	w.loseDisks(n)
 	w.rejoin(n)
 	w.use(w.databases...)
 }

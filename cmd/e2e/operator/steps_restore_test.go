@@ -8,7 +8,7 @@ func (w *world) restore() {
 	w.restoreBackup()
 	w.start(w.nodes...)
 	w.use(w.databases...) // Keys are suspended, and everything else serves.
-	if w.oneIn(2) {
+	if w.oneIn(2) && !w.short() { // The suspension must survive a crash.
 		w.interruptAll(w.kill)
 	}
 	w.repair(w.databases...)
@@ -22,11 +22,10 @@ func (w *world) restoreAndSync() { w.checkAndReopen(w.restoreBackup("--skip", "1
 func (w *world) restoreBackup(flags ...string) *node {
 	w.mustCommand(subject{}, "seqd", "backup", backupFile, "--node", w.runningNode().peer)
 	w.use(w.databases...)
-	for _, n := range w.nodes {
-		w.loseDisk(n)
-	}
+	w.loseDisks(w.nodes...)
 	n := pick(w, w.nodes)
-	w.mustCommand(subject{}, append([]string{"seqd", "restore", backupFile, "--data-dir", n.name, "--node-id", n.name}, flags...)...)
+	words := []string{"seqd", "restore", backupFile, "--data-dir", n.name, "--node-id", n.name}
+	w.mustCommand(subject{}, append(words, flags...)...)
 	w.expectSuspendedKeys()
 	return n
 }
@@ -39,9 +38,7 @@ func (w *world) recoverFromOneNode() {
 	_, _ = w.retry(n, "postgres", "DROP SEQUENCE IF EXISTS there_is_none")
 	w.kill(n)
 	w.use(w.databases...)
-	for _, lost := range w.others(n) {
-		w.loseDisk(lost)
-	}
+	w.loseDisks(w.others(n)...)
 	words := []string{"seqd", "cluster", "recover", "--data-dir", n.name, "--yes"}
 	if w.has.recoverDryRun {
 		w.mustCommand(subject{}, append(words, "--dry-run")...)

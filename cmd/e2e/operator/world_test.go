@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"seqd/cmd/e2e/harness/must"
 )
 
@@ -24,7 +26,7 @@ type world struct {
 	script script
 
 	nodes    []*node
-	sessions map[sessionKey]*session
+	sessions map[sessionKey]*pgconn.PgConn
 	// databases begins with the home database. No step loads a dump into it or drops it, so every kind keeps serving.
 	databases []*database
 	names     int // Number of names that newName has returned.
@@ -57,7 +59,8 @@ func (d *database) kinds() []*kind {
 
 // newWorld starts a cluster, whose --init scripts create the home database.
 func newWorld(t *testing.T, r *run, seed uint64) *world {
-	w := &world{run: r, t: t, seed: seed, dir: t.TempDir(), sessions: map[sessionKey]*session{}, ranges: 1}
+	w := &world{run: r, t: t, seed: seed, dir: t.TempDir(), ranges: 1}
+	w.sessions = map[sessionKey]*pgconn.PgConn{}
 	t.Cleanup(w.close)
 	w.begin("start")
 	w.script.add(subject{}, "export PGHOST=127.0.0.1 PGUSER=postgres SEQD_SOCKET_DIR=off")
