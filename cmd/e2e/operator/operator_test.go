@@ -1,0 +1,112 @@
+package operator
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+func TestMain(m *testing.M) { seqdserver.Main(m) }
+
+// run holds the settings and the servers that all worlds share.
+type run struct {
+	firstSeed uint64
+	duration  time.Duration // 0 means a short run.
+	selected  *regexp.Regexp
+	deck      []step // The selected steps.
+	ports     []int  // Two for each node, and one for PostgreSQL.
+
+	seqdBin, postgresBin string
+	has                  features
+	postgres             *pgserver.Server
+	storage              *pgx.Conn // The application's connection to PostgreSQL.
+	tally                *tally
+}
+
+// short reports whether the run has only one world, with as few steps and databases as cover every kind of step.
+func (r *run) short() bool { return r.duration == 0 }
+
+// features lists what the binary under test supports, so that the test also runs against earlier releases.
+type features struct {
+	optionSyntax  bool // CREATE SEQUENCE … WITH, and ALTER SEQUENCE … SET and RESET.
+	suspension    bool // seqd.suspended_sequences and seqd.resume.
+	recoverDryRun bool
+}
+
+// TestOperator runs worlds until the duration has passed.
+func TestOperator(t *testing.T) {
+	r := newRun(t)
+	began := time.Now()
+	for seed := r.firstSeed; seed == r.firstSeed || time.Since(began) < r.duration; seed++ {
+		r.tally.worlds++
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { newWorld(t, r, seed).live() })
+	}
+	r.tally.summarize(t, r.deck)
+}
+
+func newRun(t *testing.T) *run {
+	r := &run{postgresBin: pgserver.Require(t), seqdBin: seqdserver.BinaryForTest(t), tally: newTally()}
+	var err error
+	r.firstSeed, err = strconv.ParseUint(cmp.Or(os.Getenv("OPERATOR_SEED"), "1"), 10, 64)
+	must.OK(t, err)
+	r.duration, err = time.ParseDuration(cmp.Or(os.Getenv("OPERATOR_DURATION"), "0"))
+	must.OK(t, err)
+	r.selected, err = regexp.Compile(os.Getenv("OPERATOR_STEPS"))
+	must.OK(t, err)
+	r.deck = slices.DeleteFunc(slices.Clone(steps), func(s step) bool { return !r.selected.MatchString(s.name) })
+	if len(r.deck) == 0 {
+		t.Fatalf("no step matches %q; steps_test.go lists the names", r.selected)
+	}
+	r.ports = choosePorts(t, 2*clusterSize+1)
+	r.has = detectFeatures(t, r.ports[0])
+	fmt.Printf("Features of %s: %+v\n", r.seqdBin, r.has)
+	r.postgres = pgserver.ForTest(t, pgserver.Options{Port: r.ports[2*clusterSize]})
+	r.storage = pgserver.Connect(t, r.postgres.DSN("postgres"))
+	return r
+}
+
+// choosePorts reserves ports, or counts from OPERATOR_PORT if that is set.
+func choosePorts(t *testing.T, n int) (ports []int) {
+	for i := range n {
+		var port int
+		var err error
+		if first := os.Getenv("OPERATOR_PORT"); first == "" {
+			port, err = seqdserver.ReservePort()
+		} else if port, err = strconv.Atoi(first); err == nil {
+			port += i
+		}
+		must.OK(t, err)
+		ports = append(ports, port)
+	}
+	return ports
+}
+
+func detectFeatures(t *testing.T, port int) features {
+	s, err := seqdserver.Start(seqdserver.Options{
+		Listen: fmt.Sprint("127.0.0.1:", port), Args: []string{"--cluster-listen", "off"},
+	})
+	must.OK(t, err)
+	defer s.Close()
+	conn := pgserver.Connect(t, s.DSN())
+	accepts := func(sql string) bool {
+		_, err := conn.Exec(t.Context(), sql)
+		return err == nil
+	}
+	return features{
+		optionSyntax:  accepts("CREATE SEQUENCE probe WITH (audit = blocks)"),
+		suspension:    accepts("SELECT * FROM seqd.suspended_sequences"),
+		recoverDryRun: strings.Contains(seqdserver.RunForTest(t, "cluster", "recover", "--help"), "--dry-run"),
+	}
+}

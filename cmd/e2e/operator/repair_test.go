@@ -1,0 +1,170 @@
+package operator
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"seqd/cmd/e2e/harness/must"
+)
+
+// repair resumes the sequences that do not serve, after moving them past the IDs that the application has stored.
+// They must serve afterward.
+func (w *world) repair(databases ...*database) {
+	for _, db := range databases {
+		for _, k := range db.kinds() {
+			if l := db.lineages[k]; !l.mustServe && !l.spoiled {
+				w.resume(subject{db, k}, w.oneIn(4))
+				w.tally.of(k).resumed++
+				w.useSequence(subject{db, k})
+			}
+		}
+	}
+}
+
+// resume moves a sequence past its lineage, and resumes it if it is suspended. With bySkip, it passes a number of
+// values to skip instead of loading each key, which works only on a suspended sequence.
+func (w *world) resume(about subject, bySkip bool) {
+	l := about.db.lineages[about.kind]
+	sequence, highest := about.kind.sequence(), l.highest()
+	function, skip := "seqd.resume", ""
+	if !w.has.suspension || about.kind.keyed && w.oneIn(4) {
+		function = "seqd.resume_keys"
+	}
+	switch {
+	case about.kind.shuffled():
+		w.moveToNewRange(about)
+	case !about.kind.keyed:
+		w.advance(about)
+	case len(highest) == 0:
+	case bySkip: // A key has not used more values than its highest one.
+		skip = fmt.Sprint(", skip => ", slices.Max(slices.Collect(maps.Values(highest))))
+	default:
+		var rows []string
+		for _, key := range slices.Sorted(maps.Keys(highest)) {
+			rows = append(rows, fmt.Sprintf("('%s', '%d', %d)", sequence, key, highest[key]))
+		}
+		w.exec(about, "INSERT INTO sequence_keys VALUES "+strings.Join(rows, ", "))
+	}
+	w.exec(about, fmt.Sprintf("SELECT %s('%s'%s)", function, sequence, skip))
+	l.mustServe = true
+}
+
+// advanceShuffled calls nextval until a restored shuffled sequence is past the IDs of the current step.
+func (w *world) advanceShuffled(about subject) {
+	var recent []string
+	for i, step := range about.db.lineages[about.kind].received {
+		if int(step) == w.number {
+			recent = append(recent, fmt.Sprint(i.value))
+		}
+	}
+	if len(recent) == 0 {
+		return
+	}
+	sequence := about.kind.sequence()
+	rows, err := w.retry(w.runningNode(), about.db.name, fmt.Sprintf(
+		"SELECT max(seqd.position_of('%s', v)) FROM unnest('{%s}'::bigint[]) v", sequence, strings.Join(recent, ",")))
+	if err == nil {
+		err = w.try(about, fmt.Sprintf(
+			"SELECT count(nextval('%s')) FROM generate_series((SELECT last_value FROM %[1]s), %s)", sequence, rows[0][0]))
+	}
+	if err != nil { // The sequence is exhausted, has lost its label, or had moved to a range that the backup lacks.
+		w.moveToNewRange(about)
+	}
+}
+
+// advance moves a sequence past the highest ID of its lineage.
+func (w *world) advance(about subject) {
+	if highest, ok := about.db.lineages[about.kind].highest()[0]; ok {
+		w.exec(about, fmt.Sprintf("SELECT seqd.advance('%s', %d)", about.kind.sequence(), highest))
+	}
+}
+
+// advanceOthers does what the manual asks for the sequences that seqd sync does not support, except for keys. It
+// returns the kinds that are left to the command.
+func (w *world) advanceOthers(db *database) (left []*kind) {
+	rows, err := w.retry(w.runningNode(), db.name, "SELECT objname FROM pg_seclabels WHERE label LIKE '%values=time%'")
+	must.OK(w.t, err)
+	for _, k := range db.kinds() {
+		isListed := func(row [][]byte) bool { return string(row[0]) == k.sequence() }
+		switch {
+		case k.shuffled() && db.lineages[k].mustServe:
+			w.advanceShuffled(subject{db, k})
+		case !k.simple():
+		case slices.ContainsFunc(rows, isListed): // Other steps change which sequences are time-ordered.
+			w.advance(subject{db, k})
+		default:
+			left = append(left, k)
+		}
+	}
+	return left
+}
+
+// sync stores the application's IDs in PostgreSQL, and runs seqd sync. The operator trusts the exit status 0.
+//
+// Sometimes a column has lost the sequence by which seqd sync finds it, as happens when an application moves to seqd.
+// If the command then fails, the operator creates that sequence and runs the command again.
+func (w *world) sync(db *database) {
+	simple := w.advanceOthers(db)
+	if len(simple) == 0 {
+		return
+	}
+	var except, resume []string
+	for _, k := range db.kinds() {
+		if slices.Contains(simple, k) {
+			resume = append(resume, fmt.Sprintf("seqd.resume_keys('%s')", k.sequence()))
+		} else {
+			except = append(except, "--except", k.sequence())
+		}
+	}
+	// A restore suspends the keys of every sequence, even if it has none, and seqd sync reports that.
+	w.exec(subject{db: db}, "SELECT "+strings.Join(resume, ", "))
+	w.inPostgres(subject{db: db}, "DROP SCHEMA IF EXISTS app CASCADE; CREATE SCHEMA app")
+	link := func(k *kind) {
+		w.inPostgres(subject{db: db}, fmt.Sprintf("CREATE SEQUENCE %s OWNED BY %s_rows.id", k.sequence(), k.relation()))
+	}
+	var unlinked *kind
+	if w.oneIn(2) {
+		unlinked = pick(w, simple)
+	}
+	for _, k := range simple {
+		w.store(subject{db, k})
+		if k != unlinked {
+			link(k)
+		}
+	}
+	// Time-ordered and offline sequences leave gaps of any size.
+	words := append([]string{
+		"seqd", "sync", "--from", w.postgres.DSN("postgres"), "--to", w.runningNode().dsn(db.name),
+		"--max-gap", "4000000000000000000",
+	}, except...)
+	_, err := w.command(subject{db: db}, words...)
+	if err != nil && unlinked != nil {
+		link(unlinked)
+		_, err = w.command(subject{db: db}, words...)
+	}
+	if err != nil {
+		w.giveUp(subject{db: db}, "%v", err)
+	}
+}
+
+// store creates a table in PostgreSQL that holds the IDs of a lineage.
+func (w *world) store(about subject) {
+	table, l := about.kind.relation()+"_rows", about.db.lineages[about.kind]
+	w.inPostgres(subject{db: about.db}, fmt.Sprintf("CREATE TABLE %s (id bigint)", table))
+	var text strings.Builder
+	for i := range l.received {
+		fmt.Fprintln(&text, i.value)
+	}
+	sql := fmt.Sprintf("COPY %s FROM STDIN", table)
+	w.script.add(about, "%s <%s", shellWords("psql", "-Xq", w.postgres.DSN("postgres"), "-c", sql), l.file)
+	_, err := w.storage.PgConn().CopyFrom(w.t.Context(), strings.NewReader(text.String()), sql)
+	must.OK(w.t, err)
+}
+
+func (w *world) inPostgres(about subject, sql string) {
+	w.script.add(about, "%s", shellWords("psql", "-Xq", w.postgres.DSN("postgres"), "-c", sql))
+	_, err := w.storage.Exec(w.t.Context(), sql)
+	must.OK(w.t, err)
+}

@@ -1,0 +1,85 @@
+package operator
+
+import "time"
+
+func (w *world) transferLeader() {
+	w.awaitVoters()
+	// A transfer can time out on a busy machine, which is one more change of leader.
+	_, _ = w.command(subject{}, "seqd", "cluster", "transfer", "--node", w.runningNode().peer)
+	w.use(w.databases...)
+}
+
+// interruptNode ends one node, and starts it again after the others have served without it.
+func (w *world) interruptNode(end func(...*node)) {
+	w.awaitVoters()
+	n := w.runningNode()
+	end(n)
+	w.use(w.home())
+	w.start(n)
+	w.use(w.databases...)
+}
+
+func (w *world) interruptAll(end func(...*node)) {
+	w.awaitVoters()
+	end(w.nodes...)
+	w.start(w.nodes...)
+	w.use(w.databases...)
+}
+
+// loseDisks kills nodes and deletes their data.
+func (w *world) loseDisks(nodes ...*node) {
+	w.kill(nodes...)
+	for _, n := range nodes {
+		w.remove(subject{}, n.name)
+	}
+}
+
+// emptyNode starts a node with its usual flags on an empty directory.
+func (w *world) emptyNode() {
+	w.awaitVoters()
+	n := w.runningNode()
+	w.loseDisks(n)
+	if w.oneIn(2) { // Otherwise the node is back while the others may still be electing a leader.
+		w.use(w.home())
+	}
+	w.rejoin(n)
+	w.use(w.databases...)
+}
+
+// rejoin starts a node that has lost its data. If the cluster refuses it, as earlier releases do, the operator removes
+// it and starts it again.
+func (w *world) rejoin(n *node) {
+	w.launch(n, w.clusterFlags(n)...)
+	if !w.awaitReady(n, timeout) {
+		w.loseDisks(n)
+		w.mustCommand(subject{}, "seqd", "cluster", "remove", n.name, "--node", w.leader().peer)
+		w.start(n)
+	}
+}
+
+// strayWait is how long the application waits for a node that is right never to become ready.
+const strayWait = 3 * time.Second
+
+// emptyNodeWithoutJoin starts a node on an empty directory without --join, as the first node of a cluster is often
+// started. The application calls it as soon as it can. The operator then notices the mistake and corrects it.
+func (w *world) emptyNodeWithoutJoin() {
+	w.awaitVoters()
+	n := w.runningNode()
+	w.loseDisks(n)
+	w.use(w.home())
+	w.launch(n, "--cluster-listen", n.peer)
+	w.awaitReady(n, strayWait)
+	// The lineages are forked, so that a violation does not spoil the rest of the world.
+	stray := &database{name: homeDatabase, lineages: map[*kind]*lineage{}, sources: []*database{w.home()}}
+	for _, k := range kinds {
+		about := subject{stray, k}
+		stray.lineages[k] = w.fork(about, w.home().lineages[k])
+		sql := w.statement(about)
+		rows, _ := w.query(n, homeDatabase, sql) // Any error will do.
+		w.record(about, n, sql, w.parse(rows))
+	}
+	stray.lineages = nil
+	w.loseDisks(n)
+	w.rejoin(n)
+	w.use(w.databases...)
+}
