@@ -211,7 +211,7 @@ var (
 // foreignFlags are flags of other programs.
 var foreignFlags = map[string]bool{"no-security-labels": true, "inserts": true, "roles-only": true, "schema-only": true,
 	"clean": true, "create": true, "disable-triggers": true, "statistics": true, "user": true, "name": true,
-	"data-only": true, "table": true, "sharedir": true, "enable-row-security": true}
+	"data-only": true, "table": true, "sharedir": true, "enable-row-security": true, "no-comments": true}
 
 // TestDocumentedFlagsAndTargetsExist checks the flags and make targets that the pages mention.
 func TestDocumentedFlagsAndTargetsExist(t *testing.T) {

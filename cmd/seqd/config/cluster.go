@@ -17,8 +17,8 @@ type ClusterFlags struct {
 	NodeID           string   `name:"node-id" placeholder:"NAME" help:"Name of this node in the cluster (default: generated). It is stored in the data directory."`
 	ClusterListen    string   `placeholder:"HOST:PORT" help:"Address of the cluster port, which other nodes and the cluster commands connect to (default: 127.0.0.1, with the port of --listen plus 100). The value \"off\" disables the port, so the node runs alone. A non-loopback address requires --cluster-cert, --cluster-key and --cluster-ca."`
 	ClusterAdvertise string   `placeholder:"HOST:PORT" help:"Address that other nodes use to reach this node (default: the address of --cluster-listen)."`
-	Join             []string `placeholder:"HOST:PORT" help:"Join an existing or new cluster by contacting the nodes at these cluster ports. A node that is already a member of a cluster ignores this flag."`
-	BootstrapExpect  int      `placeholder:"N" help:"Form a new cluster as soon as N new nodes have found each other. Requires --join."`
+	Join             []string `placeholder:"HOST:PORT" help:"Cluster ports of all nodes. Give every node the same list, so that a node that has lost its data rejoins the cluster."`
+	BootstrapExpect  int      `placeholder:"N" help:"Form a new cluster as soon as N new nodes have found each other. Set it to the number of nodes in --join."`
 	NonVoter         bool     `help:"Join as a non-voter, which serves clients but never votes or becomes the leader. Requires --join."`
 	Certificates     `embed:""`
 }
