@@ -7,7 +7,7 @@ const backupFile = "backup"
 func (w *world) restore() {
 	w.restoreBackup()
 	w.start(w.nodes...)
-	w.use(w.databases...) // Keys are suspended, and everything else serves.
+	w.use(w.databases...)         // Keys are suspended, and everything else serves.
 	if w.oneIn(2) && !w.short() { // The suspension must survive a crash.
 		w.interruptAll(w.kill)
 	}
