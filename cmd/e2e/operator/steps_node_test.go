@@ -9,8 +9,12 @@ func (w *world) transferLeader() {
 	w.use(w.databases...)
 }
 
-// interruptNode ends one node, and starts it again after the others have served without it.
-func (w *world) interruptNode(end func(...*node)) {
+// interrupt ends one node, and starts it again after the others have served without it. Sometimes it ends all nodes.
+func (w *world) interrupt(end func(...*node)) {
+	if w.oneIn(3) {
+		w.interruptAll(end)
+		return
+	}
 	w.awaitVoters()
 	n := w.runningNode()
 	end(n)

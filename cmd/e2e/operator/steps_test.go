@@ -43,10 +43,8 @@ var steps = []step{
 	{name: "recover", take: (*world).recoverFromOneNode},
 
 	{name: "transfer-leader", take: (*world).transferLeader},
-	{name: "restart-node", take: func(w *world) { w.interruptNode(w.stop) }},
-	{name: "kill-node", take: func(w *world) { w.interruptNode(w.kill) }},
-	{name: "restart-all", take: func(w *world) { w.interruptAll(w.stop) }},
-	{name: "kill-all", take: func(w *world) { w.interruptAll(w.kill) }},
+	{name: "restart", take: func(w *world) { w.interrupt(w.stop) }},
+	{name: "kill", take: func(w *world) { w.interrupt(w.kill) }},
 	{name: "empty-node", take: (*world).emptyNode},
 	{name: "empty-node-without-join", take: (*world).emptyNodeWithoutJoin},
 }

@@ -154,9 +154,9 @@ func (w *world) dropDatabase(db *database) {
 	db.lineages = nil // The script still refers to the database.
 }
 
-// dropSurplus drops random copies until at most maxDatabases are left.
+// dropSurplus drops random copies until at most maxDatabases are left. A short run keeps no copy.
 func (w *world) dropSurplus() {
-	for len(w.databases) > maxDatabases || w.short() && len(w.databases) > 2 {
+	for len(w.databases) > maxDatabases || w.short() && len(w.databases) > 1 {
 		w.dropDatabase(pick(w, w.databases[1:]))
 	}
 }
