@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 )
 
@@ -24,19 +25,22 @@ type Cause string
 
 // Values of Cause.
 const (
-	LostAllocations Cause = "lost_allocations"
-	KeysNotLoaded   Cause = "keys_not_loaded"
-	KeysUnknown     Cause = "keys_unknown"
-	SourceSuspended Cause = "source_suspended"
-	SecretNotLoaded Cause = "secret_not_loaded"
-	SecretInUse     Cause = "secret_in_use"
+	LostAllocations   Cause = "lost_allocations"
+	KeysNotLoaded     Cause = "keys_not_loaded"
+	KeysUnknown       Cause = "keys_unknown"
+	SourceSuspended   Cause = "source_suspended"
+	SecretNotLoaded   Cause = "secret_not_loaded"
+	SecretInUse       Cause = "secret_in_use"
+	DefinitionDiffers Cause = "definition_differs"
 )
 
 // Causes lists all values of Cause.
-var Causes = []Cause{LostAllocations, KeysNotLoaded, KeysUnknown, SourceSuspended, SecretNotLoaded, SecretInUse}
+var Causes = []Cause{LostAllocations, KeysNotLoaded, KeysUnknown, SourceSuspended, SecretNotLoaded, SecretInUse, DefinitionDiffers}
 
 // OfSecret reports whether the sequence lacks its secret, so that every call of nextval fails.
-func (c Cause) OfSecret() bool { return c == SecretNotLoaded || c == SecretInUse }
+func (c Cause) OfSecret() bool {
+	return c == SecretNotLoaded || c == SecretInUse || c == DefinitionDiffers
+}
 
 // OfKeys reports whether the sequence lacks keys, so that calls with a key fail.
 func (c Cause) OfKeys() bool { return c != "" && !c.OfSecret() }
@@ -62,6 +66,8 @@ func (c Cause) Reason() string {
 		return "A dump set the position of the shuffled sequence, but did not supply its secret."
 	case SecretInUse:
 		return "A dump set the position of the shuffled sequence without supplying its secret, after the sequence had been used here."
+	case DefinitionDiffers:
+		return "A dump of a shuffled sequence was loaded into a sequence that has another range or cannot be shuffled."
 	}
 	return "Allocations may have been lost, because the cluster was restored or recovered, or a dump has not loaded all keys and requests."
 }
@@ -78,7 +84,9 @@ func (c Cause) Hint(name string) string {
 	case SecretNotLoaded:
 		return fmt.Sprintf("Check that MINVALUE and MAXVALUE match the source database, read the secret from pg_seclabels there, and run ALTER SEQUENCE %s SET (secret = '...'). If the secret is lost, %s", name, newRange)
 	case SecretInUse:
-		return fmt.Sprintf("If pg_seclabels shows the same secret here and in the source database, confirm it with ALTER SEQUENCE %s SET (secret = '...'). Otherwise, %s", name, newRange)
+		return fmt.Sprintf("Read the secret from pg_seclabels in the source database, and run ALTER SEQUENCE %s SET (secret = '...'). If that fails because the secrets differ, %s", name, newRange)
+	case DefinitionDiffers:
+		return fmt.Sprintf("Drop sequence %s and load a complete dump, or give it a new range above its MAXVALUE both here and in the source database, with MINVALUE, MAXVALUE, START and RESTART.", name)
 	}
 	return fmt.Sprintf("Insert the highest value in use of each key into sequence_keys, or pass a skip that exceeds the values that any key may have lost. Then run: SELECT seqd.resume(%s);", literal)
 }
@@ -97,6 +105,8 @@ const (
 	columnSuspension     = -6
 	columnDumpedKeys     = -7
 	columnSecretSupplied = -8
+	columnLabelSkipped   = -9
+	columnSecretUntried  = -10
 )
 
 // SuspensionMarker returns the marker of a sequence that a dump has left incomplete.
@@ -110,10 +120,29 @@ func SecretSuppliedMarker(seq OID) *Comment {
 	return &Comment{Class: ClassRelation, OID: seq, Column: columnSecretSupplied, Text: "secret supplied"}
 }
 
+// LabelSkippedMarker returns the marker of a sequence that could not take the label of a shuffled sequence in a dump.
+// It has no effect until the position arrives, so a schema without data never stops a sequence.
+func LabelSkippedMarker(seq OID) *Comment {
+	return &Comment{Class: ClassRelation, OID: seq, Column: columnLabelSkipped, Text: "label skipped"}
+}
+
+// SecretUntriedMarker returns the marker of a sequence that has received its missing secret at the given position.
+func SecretUntriedMarker(seq OID, at sequence.State) *Comment {
+	return &Comment{Class: ClassRelation, OID: seq, Column: columnSecretUntried, Text: fmt.Sprint(at.LastValue, at.IsCalled)}
+}
+
+// SecretReplaceable reports whether a shuffled sequence at the given position accepts another secret. It does while it
+// waits for the secret of a dump, and afterward until it allocates a value, so that a typing error can be corrected.
+func (d *Database) SecretReplaceable(seq *Sequence, at sequence.State) bool {
+	cause := d.Suspension(seq)
+	text, _ := d.notes.comment(ClassRelation, seq.OID, columnSecretUntried)
+	return cause == SecretNotLoaded || cause == "" && text == SecretUntriedMarker(seq.OID, at).Text
+}
+
 // Suspension returns the cause in the SuspensionMarker of a sequence, if it applies to the sequence's kind of values.
 func (d *Database) Suspension(seq *Sequence) Cause {
 	text, _ := d.notes.comment(ClassRelation, seq.OID, columnSuspension)
-	if c := Cause(text); c.OfSecret() && seq.Values() == ShuffledValues || c.OfKeys() && seq.Values() == PlainValues {
+	if c := Cause(text); c == DefinitionDiffers || c.OfSecret() && seq.Values() == ShuffledValues || c.OfKeys() && seq.Values() == PlainValues {
 		return c
 	}
 	return ""
@@ -164,6 +193,11 @@ func (k DumpedKeys) String() string {
 		words = append(words, "offset="+strconv.FormatUint(k.Offset, 10))
 	}
 	return strings.Join(words, " ")
+}
+
+// Merge combines two announcements for one sequence.
+func (k DumpedKeys) Merge(other DumpedKeys) DumpedKeys {
+	return DumpedKeys{Present: k.Present || other.Present, Suspended: k.Suspended || other.Suspended, Offset: max(k.Offset, other.Offset)}
 }
 
 // ParseDumpedKeys is the inverse of DumpedKeys.String.

@@ -41,6 +41,8 @@ func (s *Session) positionLoaded(oid engine.OID) error {
 	covered = covered || needsTable && s.joinLoad().Covers(oid)
 	dumped, cause := db.DumpedKeys(oid), db.Suspension(seq)
 	switch {
+	case cause.OfSecret():
+		return nil
 	case dumped.Suspended || cause == engine.SourceSuspended:
 		cause = engine.SourceSuspended
 	case dumped.Present:
@@ -54,13 +56,13 @@ func (s *Session) positionLoaded(oid engine.OID) error {
 }
 
 // needsKeysTable reports whether a position from a dump is incomplete without the table sequence_keys, regardless of
-// announcements. pg_dump empties search_path, which distinguishes it from a migration that happens to be in restore mode.
+// announcements.
 func (s *Session) needsKeysTable(seq *engine.Sequence) (bool, error) {
-	db, path := s.db(), s.cachedSettings().searchPath
-	if db == nil || !db.HasKeysExtension() || path != "" || s.dumpState().created(seq.OID) {
+	db := s.db()
+	if db == nil || !db.HasKeysExtension() || !s.loadsPgDump() || s.dumpState().created(seq.OID) {
 		return false, nil
 	}
-	if seq.OwnedBy.Table == engine.InvalidOID {
+	if seq.OwnedBy.Table == engine.InvalidOID || db.Suspension(seq) == engine.KeysUnknown {
 		return true, nil
 	}
 	set, err := new(keyext.Reader).Counters(evaluator{s}, seq.OID)
@@ -73,12 +75,21 @@ func (e evaluator) KeyLoaded(t keyext.Table, seq *engine.Sequence, value int64) 
 	case !e.s.restoringDump():
 		e.s.warnOffStep(seq, value)
 	case t == keyext.Keys:
-		d := e.s.dumpState()
-		if d.keyed == nil {
-			d.keyed = map[engine.OID]bool{}
-		}
-		d.keyed[seq.OID] = true
+		e.AnnouncementLoaded(seq, engine.DumpedKeys{})
 	}
+}
+
+// AnnouncementLoaded implements keyext.Session. The row follows the sequence's keys, so it counts as one of them.
+func (e evaluator) AnnouncementLoaded(seq *engine.Sequence, keys engine.DumpedKeys) bool {
+	if !e.s.restoringDump() {
+		return false
+	}
+	d := e.s.dumpState()
+	if d.keyed == nil {
+		d.keyed = map[engine.OID]engine.DumpedKeys{}
+	}
+	d.keyed[seq.OID] = d.keyed[seq.OID].Merge(keys)
+	return true
 }
 
 // keysLoaded is called after an INSERT or a COPY has loaded rows of a dump into sequence_keys. It makes the transaction
@@ -88,7 +99,7 @@ func (s *Session) keysLoaded() error {
 	s.dump.keyed = nil
 	oids := slices.Sorted(maps.Keys(keyed))
 	marked := func(oid engine.OID) bool {
-		return db.DumpedKeys(oid) != (engine.DumpedKeys{}) || db.HasMarker(engine.SuspensionMarker(oid, ""))
+		return db.DumpedKeys(oid).Merge(keyed[oid]) != (engine.DumpedKeys{}) || db.HasMarker(engine.SuspensionMarker(oid, ""))
 	}
 	if load.Settled() && db != nil && !slices.ContainsFunc(oids, marked) {
 		load.KeysLoaded()
@@ -98,15 +109,23 @@ func (s *Session) keysLoaded() error {
 	if err != nil {
 		return err
 	}
-	for _, oid := range append(oids, load.KeysLoaded()...) {
+	affected := append(load.KeysLoaded(), oids...)
+	slices.Sort(affected)
+	for _, oid := range slices.Compact(affected) {
 		seq, ok := db.SequenceByOID(oid)
 		if !ok || !marked(oid) {
 			continue
 		}
+		announced, arrived := keyed[oid]
+		dumped := db.DumpedKeys(oid).Merge(announced)
+		if err := s.changes().SetDumpedKeys(oid, dumped); err != nil {
+			return err
+		}
 		switch cause := db.Suspension(seq); {
-		case keyed[oid] && (db.DumpedKeys(oid).Suspended || cause == engine.SourceSuspended):
+		case cause.OfSecret():
+		case arrived && (dumped.Suspended || cause == engine.SourceSuspended):
 			err = s.settleKeys(seq, engine.SourceSuspended)
-		case keyed[oid] || cause == engine.KeysUnknown:
+		case arrived || cause == engine.KeysUnknown:
 			err = s.settleKeys(seq, "")
 		}
 		if err != nil {

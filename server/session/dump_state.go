@@ -14,9 +14,11 @@ type dumpState struct {
 	// firstOID and lastOID bound the OIDs of the objects that the session has created in restore mode.
 	firstOID, lastOID engine.OID
 	load              *restore.Load       // Nil until joinLoad is called.
-	keyed             map[engine.OID]bool // The sequences for which the running statement has loaded keys.
-	offStep           engine.OID          // The last sequence for which warnOffStep has warned.
-	progress          query.DumpProgress
+	ranges            map[engine.OID]bool // See ddl.Session.DumpedRanges.
+	// keyed has the sequences for which the running statement has loaded rows of sequence_keys, with any announcement.
+	keyed    map[engine.OID]engine.DumpedKeys
+	offStep  engine.OID // The last sequence for which warnOffStep has warned.
+	progress query.DumpProgress
 }
 
 // dumpState returns s.dump, which it creates on first use.
@@ -25,6 +27,22 @@ func (s *state) dumpState() *dumpState {
 		s.dump = &dumpState{omitted: map[ddl.Omission]int{}}
 	}
 	return s.dump
+}
+
+// loadsPgDump reports whether the session runs the output of pg_dump. That output empties search_path, which
+// distinguishes it from a migration that happens to be in restore mode.
+func (s *state) loadsPgDump() bool { return s.restoringDump() && s.cachedSettings().searchPath == "" }
+
+// beginDump is called for the setting with which every dump begins. What an earlier dump has created or loaded in this
+// session says nothing about the next one. d may be nil.
+func (d *dumpState) beginDump() {
+	if d == nil {
+		return
+	}
+	if d.load != nil {
+		d.load.Leave()
+	}
+	d.load, d.ranges, d.firstOID, d.lastOID = nil, nil, engine.InvalidOID, engine.InvalidOID
 }
 
 // noteCreated records the OID of an object that a dump creates.
@@ -38,11 +56,15 @@ func (d *dumpState) noteCreated(oid engine.OID) {
 // created reports whether an object was created while this session was loading a schema.
 func (d *dumpState) created(oid engine.OID) bool { return d.firstOID <= oid && oid <= d.lastOID }
 
-// joinLoad returns the state that the session shares with the other jobs of its restore.
+// joinLoad returns the state that the session shares with the other jobs of its restore. psql has no other jobs.
 func (s *Session) joinLoad() *restore.Load {
 	d := s.dumpState()
 	if d.load == nil {
-		d.load = s.directory.loads.Join(s.database)
+		loads := &s.directory.loads
+		if program, _ := s.settings.Get("application_name"); program == "psql" {
+			loads = new(restore.Loads)
+		}
+		d.load = loads.Join(s.database)
 	}
 	return d.load
 }
@@ -59,7 +81,9 @@ func (e evaluator) DumpProgress() *query.DumpProgress {
 	if value, _ := e.s.settings.Get("synchronize_seqscans"); value != "off" {
 		return nil
 	}
-	return &e.s.dumpState().progress
+	progress := &e.s.dumpState().progress
+	progress.Statement = e.StatementText()
+	return progress
 }
 
 func (s *state) errNoDatabase() error {

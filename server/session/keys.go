@@ -3,6 +3,7 @@ package session
 import (
 	"seqd/engine"
 	"seqd/engine/acl"
+	"seqd/engine/sql/keyext"
 	"seqd/protocol/sqlstate"
 )
 
@@ -57,6 +58,11 @@ func (s *state) checkKeyCall(call *engine.KeyCall) error {
 	if call.Idempotent && call.Request == "" { // KeyCall.Check must accept it, because older log entries can contain it.
 		return sqlstate.New(sqlstate.InvalidParameterValue, "request ID must not be empty").
 			WithHint("Pass a different request ID for each value that you need, or omit the argument.")
+	}
+	for _, key := range call.Keys {
+		if err := keyext.CheckNotReserved(key); err != nil {
+			return err
+		}
 	}
 	return s.checkKeysUsable(seq)
 }

@@ -15,10 +15,17 @@ func (s *state) notePartialKeys(table engine.OID, reason string) {
 	if db == nil {
 		return
 	}
-	if t, _ := db.TableByOID(table); keyext.TableOf(db, t) == "" {
-		return
+	if t, _ := db.TableByOID(table); keyext.TableOf(db, t) != "" {
+		s.noteLostKeys(reason)
 	}
-	for seq := range db.Sequences {
+}
+
+// noteLostKeys adds the sequences for notePartialKeys. It also serves if the database lacks the extension.
+func (s *state) noteLostKeys(reason string) {
+	if s.partial == nil {
+		s.partial = map[engine.OID]string{}
+	}
+	for seq := range s.db().Sequences {
 		if engine.CheckKeyed(seq) == nil && s.checkRelationPrivilege(seq.OID, acl.Update) == nil {
 			s.partial[seq.OID] = reason
 		}
@@ -29,6 +36,14 @@ func (s *state) notePartialKeys(table engine.OID, reason string) {
 //
 // A sequence may already be suspended by a running COPY, so the transaction always touches the keys (see keyBatches).
 func (s *state) suspendKeys(ctx context.Context, tx *engine.Tx, sequences []*engine.Sequence) bool {
+	if db := tx.Database(); !db.HasKeysExtension() { // The markers keep the keys from restarting after CREATE EXTENSION.
+		for _, seq := range sequences {
+			if db.Suspension(seq) == "" {
+				_ = tx.SetSuspension(seq.OID, engine.KeysUnknown) // Cannot fail: the sequence exists.
+			}
+		}
+		return len(sequences) > 0
+	}
 	if len(sequences) == 0 || tx.TouchKeys() != nil {
 		return false
 	}

@@ -122,6 +122,9 @@ func (s *state) noteFailedLoad(stmt parser.Statement, err error) {
 		return
 	}
 	t := s.targetOf(stmt)
+	if name := restore.Target(stmt); t == nil && name != nil && name.Name == engine.KeysTable && !s.readOnly() {
+		s.noteLostKeys("the table does not exist")
+	}
 	if t != nil && s.checkRelationPrivilege(t.OID, acl.Insert) == nil && restore.MustNotBeLost(s.db(), stmt, t) {
 		// The reason omits the error's message, which can contain values that other roles must not see.
 		s.notePartial(t.OID, fmt.Sprintf("rows of a dump were rejected with SQLSTATE %s", sqlstate.CodeOf(err)))

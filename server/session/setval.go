@@ -42,7 +42,7 @@ func (s *state) setPosition(oid engine.OID, value int64, isCalled bool) (int64, 
 		return 0, err
 	}
 	state := sequence.State{LastValue: value, IsCalled: isCalled}
-	if seq.Values() == engine.ShuffledValues {
+	if seq.Values() == engine.ShuffledValues || s.isForeignPosition(seq, state) {
 		return value, s.restorePosition(seq, state)
 	}
 	if err := engine.CheckSetVal(seq, value); err != nil {

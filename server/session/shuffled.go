@@ -98,7 +98,8 @@ func rejectShuffledRange(seq *engine.Sequence) error {
 		WithHint("To allocate many values in one call, use SELECT nextval(...) FROM generate_series(1, n).")
 }
 
-// restorePosition implements setval for a shuffled sequence, which is allowed only while a dump is being loaded.
+// restorePosition implements setval for a shuffled sequence, which is allowed only while a dump is being loaded. It
+// also handles a position for which isForeignPosition is true.
 //
 // The state machine rejects the SetVal command for a shuffled sequence, because the label may have been committed
 // after the caller checked the catalog. The position is therefore set as ALTER SEQUENCE … RESTART sets it, as part
@@ -114,11 +115,18 @@ func (s *state) restorePosition(seq *engine.Sequence, to sequence.State) error {
 	if err != nil {
 		return err
 	}
-	if err := engine.CheckSetVal(seq, to.LastValue); err != nil {
+	if s.isForeignPosition(seq, to) {
+		to, err = s.suspendAt(seq, pos.State, engine.DefinitionDiffers)
+	} else if err = engine.CheckSetVal(seq, to.LastValue); err == nil {
+		to, err = s.suspendWithoutSecret(seq, pos.State, to)
+	}
+	if err != nil {
 		return err
 	}
-	if to, err = s.suspendWithoutSecret(seq, pos.State, to); err != nil {
-		return err
+	for _, marker := range []*engine.Comment{engine.LabelSkippedMarker(seq.OID), engine.SecretUntriedMarker(seq.OID, to)} {
+		if err := s.changes().Drop(marker.Key()); err != nil {
+			return err
+		}
 	}
 	s.discardCached(seq.OID)
 	return s.changes().AlterSequence(seq, engine.Definition{Params: seq.Params, State: to, Restarted: true}, pos)

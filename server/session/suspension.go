@@ -10,7 +10,7 @@ import (
 
 // This file enforces the suspensions that are stored as markers (see engine.Cause).
 //
-// Invariant: the commit that suspends a shuffled sequence starts a new epoch, which invalidates every cached value.
+// Invariant: the commit that suspends all calls of a sequence starts a new epoch, which invalidates every cached value.
 // A session looks for the marker whenever it receives values of another epoch, so other calls pay nothing.
 
 // suspensionsEnforced reports whether every node enforces engine.SuspensionMarker. Until then, the caller must also
@@ -52,8 +52,8 @@ func (s *state) checkSecret(db *engine.Database, oid engine.OID) error {
 	if db == nil {
 		return nil
 	}
-	if seq, ok := db.SequenceByOID(oid); ok && seq.Values() == engine.ShuffledValues {
-		if cause := db.Suspension(seq); cause != "" {
+	if seq, ok := db.SequenceByOID(oid); ok {
+		if cause := db.Suspension(seq); cause.OfSecret() {
 			return cause.Err(seq, s.displayName(seq))
 		}
 	}
@@ -69,6 +69,16 @@ func (s *state) checkCommittedSecret(m *sequenceEntry) error {
 		m.mappedEpoch = noEpoch
 	}
 	return err
+}
+
+// isForeignPosition reports whether a dump sets a position of a shuffled sequence that is defined differently from seq.
+// An error would not do, because psql would continue and leave the sequence in service.
+func (s *state) isForeignPosition(seq *engine.Sequence, to sequence.State) bool {
+	if !s.loadsPgDump() || s.db() == nil || engine.IsTemporary(seq.OID) || to == (sequence.State{LastValue: seq.Params.Start}) {
+		return false
+	}
+	return s.db().HasMarker(engine.LabelSkippedMarker(seq.OID)) ||
+		seq.Values() == engine.ShuffledValues && engine.CheckSetVal(seq, to.LastValue) != nil
 }
 
 // suspendWithoutSecret suspends a locked shuffled sequence that a dump moves between two positions, unless its secret
@@ -88,6 +98,11 @@ func (s *state) suspendWithoutSecret(seq *engine.Sequence, from, to sequence.Sta
 			cause = engine.SecretInUse
 		}
 	}
+	return s.suspendAt(seq, to, cause)
+}
+
+// suspendAt suspends all calls of a locked sequence that is about to get a position. It returns the position to store.
+func (s *state) suspendAt(seq *engine.Sequence, to sequence.State, cause engine.Cause) (sequence.State, error) {
 	enforced, err := s.suspensionsEnforced()
 	if err != nil {
 		return to, err

@@ -5,7 +5,7 @@ package operator
 // had before the load, or nil.
 //
 // These are the only repeats that the test excuses. Each of them must be in the README's list of exceptions.
-func (c copying) isException(k *kind, source, own *lineage) bool {
+func (c copying) isException(k *kind, own *lineage) bool {
 	switch {
 	case c.schemaOnly:
 		return false
@@ -13,8 +13,8 @@ func (c copying) isException(k *kind, source, own *lineage) bool {
 		return c.selectAtLoad && c.noLabels
 	case k.shuffled(): // The data has only a position, and seqd trusts a secret that it was given.
 		return c.target == overExisting && own.fromDump
-	case k.keyed && (!c.whole() || !source.mustServe): // A comment, or else a label, says that keys are missing.
-		return !c.dataOnly && c.noComments && (c.selectAtLoad || c.noLabels)
+	case k.keyed && !c.whole(): // A comment, or else a label, says that keys are missing.
+		return !c.dataOnly && c.noComments && c.selectAtLoad
 	}
 	return false
 }

@@ -141,7 +141,7 @@ func (w *world) copyByDump(c copying, source *database) bool {
 	w.exec(subject{db: db}, "CREATE EXTENSION IF NOT EXISTS seqd_keys")
 	for _, k := range kinds {
 		if l, own := arriving[k], db.lineages[k]; l != nil {
-			if db.lineages[k] = l; c.isException(k, source.lineages[k], own) {
+			if db.lineages[k] = l; c.isException(k, own) {
 				w.tally.exceptions++
 				w.resume(subject{db, k}, false)
 			}

@@ -72,6 +72,10 @@ func TestCopiesNeverRepeat(t *testing.T) {
 	if out, err := pgserver.Run(t, "", "pg_dump", "--no-security-labels", source.dsn(0)); err == nil || !strings.Contains(out+err.Error(), "without its security label") {
 		t.Errorf("a shuffled sequence was dumped without its label: %v", err)
 	}
+	if out, err := pgserver.Run(t, "", "pg_dump", "-t", "acme.keyed", "--no-comments", "--no-security-labels", source.dsn(0)); err == nil ||
+		!strings.Contains(out+err.Error(), "without comments and security labels") {
+		t.Errorf("a sequence was dumped without any evidence of its keys: %v", err)
+	}
 }
 
 // TestCopyOfSuspendedSequences dumps a copy that is still suspended, with and without its data.
@@ -86,6 +90,49 @@ func TestCopyOfSuspendedSequences(t *testing.T) {
 	second.script(causes + " => keyed:source_suspended mixed:secret_not_loaded")
 	transfer(t, first, empty, "-s", "")
 	empty.script(nextOfEach + "\nSELECT count(*) FROM seqd.suspended_sequences => 0\nSELECT nextval('acme.keyed', 'k') => 2")
+}
+
+// TestDataCarriesStateOfKeys checks that a dump without comments or labels preserves a suspension and an offset.
+func TestDataCarriesStateOfKeys(t *testing.T) {
+	pgserver.Require(t)
+	const schema = "CREATE EXTENSION seqd_keys; CREATE SEQUENCE suspended; CREATE SEQUENCE skipped"
+	source := newDatabase(t, schema)
+	source.script(`SELECT nextval('skipped', 'old')
+		SET check_function_bodies = off; SET search_path = ''; SELECT setval('public.suspended', 1), setval('public.skipped', 1)
+		SELECT seqd.resume('public.skipped', skip => 100)
+		SELECT count(*) FROM public.sequence_keys => 1`)
+	for _, flags := range []string{"-a", "-a --inserts --no-comments --no-security-labels"}[:testskip.Size(t, 1, 2)] {
+		copied := newDatabase(t, schema)
+		transfer(t, source, copied, flags, "-j2")
+		copied.script(causes + ` => suspended:source_suspended
+			SELECT key FROM sequence_keys => old
+			SELECT nextval('skipped', 'old'), nextval('skipped', 'new') => 102 101`)
+	}
+}
+
+// TestDumpOverOtherDefinition loads a shuffled sequence into existing ones, and ignores errors as psql does.
+func TestDumpOverOtherDefinition(t *testing.T) {
+	const create = "CREATE SEQUENCE public.s MINVALUE 1000000 MAXVALUE 1999999"
+	for _, c := range []struct{ target, want string }{
+		{create, "none"},
+		{create + "; SELECT nextval('s')", "definition_differs"},
+		{"CREATE SEQUENCE s MINVALUE 1000000 MAXVALUE 2999999", "definition_differs"},
+		{"CREATE SEQUENCE s MINVALUE 1500000 MAXVALUE 2999999 WITH (values = shuffled)", "definition_differs"},
+	} {
+		const cause = "SELECT coalesce(min(cause), 'none') FROM seqd.suspended_sequences => "
+		db := newDatabase(t, c.target)
+		db.script("SET check_function_bodies = off; SET search_path = ''\n" + create + ` => 42P07
+			LABEL public.s 'values=shuffled secret=$SECRET'
+			` + cause + `none
+			SELECT setval('public.s', 1000100)
+			` + cause + c.want)
+		if c.want != "none" {
+			db.on(1).script(`SELECT nextval('s') => 55000
+				SELECT seqd.resume('s') => 55000
+				ALTER SEQUENCE s MINVALUE 3000000 MAXVALUE 3999999 START 3000000 RESTART
+				SELECT nextval('s') >= 3000000 => t`)
+		}
+	}
 }
 
 // TestSuspensionStopsCachedValues suspends a sequence whose values are cached in a session on another node.

@@ -33,7 +33,7 @@ func (s *executor) redefine(old *engine.Sequence, next engine.Sequence, d engine
 // checkLabeled validates the new definition of a sequence against the rules of the label option "values". The
 // argument d holds the position that the sequence will have.
 func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition) (err error) {
-	awaitsSecret := next.Values() == engine.ShuffledValues && s.Database().Suspension(old) == engine.SecretNotLoaded
+	awaitsSecret := next.Values() == engine.ShuffledValues && s.Database().SecretReplaceable(old, d.State)
 	switch {
 	case old.Values() == engine.ShuffledValues && !sameValues(old, next) && !awaitsSecret:
 		return errShuffleFixed(old, next)

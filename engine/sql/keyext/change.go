@@ -27,6 +27,15 @@ const (
 // Insert loads a row of the table, which must not contain NULL. It creates the row's key or moves it forward.
 func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 	return change(s, row, func(seq *engine.Sequence, key string, value int64) error {
+		if keys := AnnouncedByKey(key); keys != (engine.DumpedKeys{}) {
+			if err := engine.CheckKeyed(seq); err != nil {
+				return err
+			}
+			if t == Keys && s.AnnouncementLoaded(seq, keys) {
+				return nil
+			}
+			return CheckNotReserved(key)
+		}
 		if err := applySkip(s, seq, key, value); err != nil {
 			return err
 		}

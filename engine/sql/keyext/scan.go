@@ -34,6 +34,9 @@ type Session interface {
 	ClearKeyOffset(seq *engine.Sequence) error
 	// KeyLoaded records that the running statement has inserted a row with the given value into one of the tables.
 	KeyLoaded(t Table, seq *engine.Sequence, value int64)
+	// AnnouncementLoaded records that the running statement has inserted a row for which AnnouncedByKey returns keys. It
+	// returns false unless the session is loading a dump.
+	AnnouncementLoaded(seq *engine.Sequence, keys engine.DumpedKeys) bool
 }
 
 // Reader reads keys and requests for one statement. It catches up with the leader once, and then keeps one immutable
@@ -88,7 +91,7 @@ func (r *Reader) DumpedKeys(s Session, seq *engine.Sequence) (k engine.DumpedKey
 		return k, nil
 	}
 	set, err := r.Counters(s, seq.OID)
-	return engine.DumpedKeys{Present: set.Len() > 0, Suspended: k.Suspended || set.Suspended(), Offset: max(k.Offset, set.Offset())}, err
+	return k.Merge(engine.DumpedKeys{Present: set.Len() > 0, Suspended: set.Suspended(), Offset: set.Offset()}), err
 }
 
 // Sequences returns the sequences that have keys or an offset, or whose keys are suspended, regardless of privileges.
@@ -132,7 +135,13 @@ type Scan struct {
 	set      *counters.Set   // Its keys and requests.
 	keys     []pgtypes.Value // The keys of the filter that have not been looked up in set.
 	next     func() (counters.Request, bool)
+
+	forDump      bool
+	announcement *counters.Request // The row that follows the keys of the current sequence, or nil.
 }
+
+// ForDump makes a new scan of all keys include the announcements.
+func (sc *Scan) ForDump() { sc.forDump = sc.table == Keys && sc.filter[KeyColumn] == nil }
 
 // Scan starts a scan of the rows of those sequences on which the current role has the SELECT privilege. The scan
 // calls tick for each step that returns no row, so that it can be canceled.
@@ -157,6 +166,9 @@ func exhausted() (counters.Request, bool) { return counters.Request{}, false }
 func (sc *Scan) Next(row []pgtypes.Value) (bool, error) {
 	for {
 		entry, ok := sc.next()
+		if !ok && sc.announcement != nil {
+			entry, ok, sc.announcement, sc.next = *sc.announcement, true, nil, exhausted
+		}
 		switch {
 		case ok && sc.accepts(entry.ID):
 			row[SequenceColumn], row[KeyColumn] = sc.sequence, pgtypes.NewText(entry.Key)
@@ -196,17 +208,27 @@ func (sc *Scan) accepts(request string) bool {
 
 // startSequence continues the scan with the next sequence.
 func (sc *Scan) startSequence() (err error) {
-	oid := sc.sequences[0].OID
+	seq := sc.sequences[0]
+	oid := seq.OID
 	sc.sequences, sc.next = sc.sequences[1:], exhausted
 	if sc.s.Allow(oid, acl.Select) != nil {
 		return nil
 	}
-	if sc.set, err = sc.r.Counters(sc.s, oid); err != nil || sc.set.Len() == 0 {
+	if sc.forDump {
+		keys, err := sc.r.DumpedKeys(sc.s, seq)
+		if err != nil {
+			return err
+		}
+		if keys.Suspended || keys.Offset != 0 {
+			sc.announcement = &counters.Request{Key: Announce("", keys), Value: seq.Params.Start}
+		}
+	}
+	if sc.set, err = sc.r.Counters(sc.s, oid); err != nil || sc.set.Len() == 0 && sc.announcement == nil {
 		return err
 	}
 	sc.sequence = sc.s.Regclass(oid)
 	switch sc.keys = sc.filter[KeyColumn]; {
-	case sc.keys != nil:
+	case sc.keys != nil, sc.set.Len() == 0:
 	case sc.table == Keys:
 		sc.next = sc.set.KeyCursor().Next
 	default:

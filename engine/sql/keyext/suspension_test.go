@@ -97,8 +97,11 @@ func TestMissingSecret(t *testing.T) {
 	}
 	c.expect("ALTER SEQUENCE s RESET (secret)", "55000")
 	c.expect("ALTER SEQUENCE s SET (audit = blocks)", "")
+	c.expect("SELECT label FROM pg_seclabels", "secret=hidden")
+	c.expect("ALTER SEQUENCE s SET (secret = '100102030405060708090a0b0c0d0e0f')", "") // A typing error.
 	c.expect("ALTER SEQUENCE s SET (secret = "+secret+")", "")
 	c.expect("SELECT nextval('s')", third) // The failed calls have used no positions.
+	c.expect("ALTER SEQUENCE s SET (secret = '100102030405060708090a0b0c0d0e0f')", "55000")
 	loader.expect(position, "")
 	c.expect("SELECT nextval('s')", third)
 
@@ -114,4 +117,36 @@ func TestMissingSecret(t *testing.T) {
 	c.expect("ALTER SEQUENCE s RESTART; SELECT nextval('s')", "55000")
 	c.expect("ALTER SEQUENCE s MINVALUE 1000000000 MAXVALUE 9999999999 START 1000000000 RESTART", "")
 	c.expect("SELECT nextval('s') >= 1000000000", "[[t]]")
+}
+
+func TestSecondDumpInOneSession(t *testing.T) {
+	c, _ := start(t)
+	c.expect(setUp+"; CREATE SEQUENCE other", "")
+	c.expect(dumpHeader, "")
+	c.expect("INSERT INTO public.sequence_keys VALUES ('public.other', 'k', 7)", "")
+	c.expect(dumpHeader, "")
+	c.expect(setval, "")
+	c.expect(cause, "keys_unknown")
+}
+
+func TestKeysWithoutExtension(t *testing.T) {
+	c, loader := start(t)
+	c.expect("CREATE SEQUENCE s", "")
+	loader.expect(dumpHeader, "")
+	loader.expect(loadKey, "42P01")
+	loader.expect(setval, "")
+	c.expect("CREATE EXTENSION seqd_keys", "")
+	c.expect(nextKey, "55000")
+	for _, sql := range []string{dumpHeader, loadKey, setval} {
+		loader.expect(sql, "")
+	}
+	c.expect(nextKey, "[[8]]")
+}
+
+func TestAnnouncementIsNotAKey(t *testing.T) {
+	c, _ := start(t)
+	c.expect(setUp, "")
+	c.expect("SELECT nextval('s', 'seqd_keys: offset=5')", "22023")
+	c.expect("INSERT INTO sequence_keys VALUES ('s', 'seqd_keys: keys=suspended', 1)", "22023")
+	c.expect("SELECT nextval('s', 'seqd_keys: other')", "[[1]]")
 }

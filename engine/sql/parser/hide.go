@@ -22,7 +22,7 @@ func HidePasswords(src string) string { return HidePasswordsMetered(nil, src) }
 // HidePasswordsMetered is HidePasswords for a message that may be large.
 func HidePasswordsMetered(m *meter.Meter, src string) string {
 	has := func(word string) bool { return indexFold(m, src, word) >= 0 }
-	labels := has("security") && has("label") || has("sequence") && (has("secret") || has("shuffled"))
+	labels := has("security") && has("label") || has("sequence") && (has("secret") || has("shuffled") || len(src) <= maxLabel && optionList.MatchString(src))
 	if !labels && !has("password") {
 		return src
 	}
@@ -33,6 +33,9 @@ func HidePasswordsMetered(m *meter.Meter, src string) string {
 	}
 	return shown
 }
+
+// optionList matches the start of a sequence's options, among which a secret can have a misspelled name.
+var optionList = regexp.MustCompile(`(?i)\b(set|with)\s*\(`)
 
 // secretWords are the words that precede a password or a secret.
 var secretWords = []string{"password", "security", "shuffled", "secret"}

@@ -27,6 +27,7 @@ func TestHidePasswords(t *testing.T) {
 		{"SECURITY LABEL ON SEQUENCE s IS 'secret=00", "SECURITY LABEL ON SEQUENCE s IS '***'"},
 		{"SECURITY LABEL ON SEQUENCE s IS 'order=node'", "SECURITY LABEL ON SEQUENCE s IS 'order=node'"},
 		{"CREATE SEQUENCE s MAXVALUE 9007199254740991 WITH (values = shuffled, secret = '00')", "CREATE SEQUENCE s MAXVALUE 9007199254740991 WITH (values = shuffled, secret = '***')"},
+		{"alter sequence s set (secrte='000102030405060708090a0b0c0d0e0f')", "alter sequence s set (secrte='***')"},
 		{"ALTER SEQUENCE s SET (SECRET=ab, audit = 'none')", "ALTER SEQUENCE s SET (SECRET='***', audit = 'none')"},
 		{"ALTER SEQUENCE s SET (secret = 00ab)", "ALTER SEQUENCE s SET (secret = '***'"},
 		{"ALTER SEQUENCE s SET (values = shuffled, secert = '0123456789abcdef')", "ALTER SEQUENCE s SET (values = shuffled, secert = '***')"},

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"regexp"
 	"slices"
 
 	"seqd/engine"
@@ -11,18 +12,32 @@ import (
 )
 
 // DumpProgress records what a session that writes a dump has read.
-type DumpProgress struct{ comments, labels bool }
+type DumpProgress struct {
+	Statement string // The text of the running statement.
+
+	comments, labels bool
+	schema           bool // The session has read pg_default_acl, as pg_dump does with any options.
+	selective        bool // pg_dump has an option that includes or excludes schemas, tables or extensions.
+}
+
+// patternQuery matches the queries with which pg_dump expands the patterns of options such as -n, -T and -e.
+var patternQuery = regexp.MustCompile(`^SELECT (c\.)?oid\s+FROM pg_catalog\.pg_(namespace n|class c|extension e)\s`)
 
 // scanForDump scans pg_description or pg_seclabel for a dump, and returns nil for any other scan. The dump announces
 // the keys of each sequence, so that the server that loads it can tell whether they are missing. The announcement is
 // part of the sequence's comment. pg_dump reads the comments before the labels, so if it has not read them, it will not
 // write them, and the announcement becomes a label.
 func (r catalogRelation) scanForDump(s Session) (Scan, error) {
-	name := r.t.Relation().Name
-	if name != "pg_description" && name != "pg_seclabel" || s.DumpProgress() == nil {
+	name, progress := r.t.Relation().Name, s.DumpProgress()
+	if progress == nil {
 		return nil, nil
 	}
-	progress, announced := s.DumpProgress(), map[engine.OID]engine.DumpedKeys{}
+	progress.schema = progress.schema || name == "pg_default_acl"
+	progress.selective = progress.selective || !progress.schema && patternQuery.MatchString(progress.Statement)
+	if name != "pg_description" && name != "pg_seclabel" {
+		return nil, nil
+	}
+	announced := map[engine.OID]engine.DumpedKeys{}
 	if name == "pg_description" || !progress.comments {
 		var reader keyext.Reader
 		for seq := range s.Database().Sequences {
@@ -43,18 +58,35 @@ func (r catalogRelation) scanForDump(s Session) (Scan, error) {
 	return rowsScan(syscat.ScanLabelsForDump(s, announced)), nil
 }
 
-// checkDumpHasLabel keeps pg_dump --no-security-labels from reading the position of a used shuffled sequence. The copy
-// would be a plain sequence, and nothing in the dump would show that. The result is an error because pg_dump does not
-// print warnings. It reads all labels before the first position, in the same session.
-func checkDumpHasLabel(s Session, oid engine.OID, position int64, called bool) error {
+// checkDumpable keeps pg_dump from reading the position of a sequence if the copy could repeat values, and nothing in
+// the dump would show that. The result is an error because pg_dump does not print warnings. It reads all comments and
+// labels before the first position, in the same session.
+func checkDumpable(s Session, oid engine.OID, position int64, called bool) error {
+	dump := s.DumpProgress()
+	if dump == nil || !dump.schema {
+		return nil
+	}
 	seq, ok := s.Database().SequenceByOID(oid)
-	if !ok || seq.Values() != engine.ShuffledValues || !called && position == seq.Params.Start {
-		return nil
+	switch {
+	case !ok:
+	case s.Database().Suspension(seq) == engine.DefinitionDiffers:
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot dump suspended sequence \"%s\"", seq.Name).
+			WithDetail("%s", engine.DefinitionDiffers.Reason()).WithHint("Follow the hint in seqd.suspended_sequences, or exclude the sequence.")
+	case dump.labels:
+	case seq.Values() == engine.ShuffledValues && (called || position != seq.Params.Start):
+		return errDumpWithoutLabel(seq)
+	case dump.selective && !dump.comments:
+		if keys, err := new(keyext.Reader).DumpedKeys(s, seq); err != nil || keys == (engine.DumpedKeys{}) {
+			return err
+		}
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot dump sequence \"%s\" without comments and security labels", seq.Name).
+			WithDetail("The sequence has keys, which a dump of selected objects may omit. Only a comment or a label can show that they are missing.").
+			WithHint("Omit --no-comments or --no-security-labels, or dump the whole database.")
 	}
-	program, _ := s.Setting("application_name")
-	if dump := s.DumpProgress(); dump == nil || dump.labels || program != "pg_dump" {
-		return nil
-	}
+	return nil
+}
+
+func errDumpWithoutLabel(seq *engine.Sequence) error {
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot dump shuffled sequence \"%s\" without its security label", seq.Name).
 		WithDetail("The copy would count through values that are already in use.").
 		WithHint("Omit --no-security-labels. To move the sequence to PostgreSQL, first give it a new range above its MAXVALUE, with MINVALUE, MAXVALUE, START and RESTART.")

@@ -53,7 +53,11 @@ func (r *keysRelation) scan(s Session, filter keyext.Filter, tick func() error) 
 	if statement, ok := s.(*snapshot); ok {
 		reader = &statement.keys
 	}
-	return reader.Scan(s, r.table, filter, tick)
+	scan, err := reader.Scan(s, r.table, filter, tick)
+	if err == nil && s.DumpProgress() != nil {
+		scan.ForDump()
+	}
+	return scan, err
 }
 
 // lookUpAll is like Lookup, but also uses the conditions of src on the other columns of the primary key. The

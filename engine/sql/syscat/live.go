@@ -82,7 +82,7 @@ var lives = map[string]live{
 	"pg_description": {rows: func(env Env) Rows { return each(collect(env.Database().Comments), commentRow) }, size: perTable(1), by: finder{
 		"objoid": commentsOf,
 	}},
-	"pg_seclabel": {rows: func(env Env) Rows { return each(securityLabels(env, false), labelRow) }},
+	"pg_seclabel": {rows: func(env Env) Rows { return each(securityLabels(env), labelRow) }},
 
 	"pg_authid": {rows: func(env Env) Rows { return each(inInitdbOrder(collect(env.Catalog().Roles), roleOID), roleRow) }, by: finder{
 		"oid":     func(env Env, key value) Rows { return each(found(env.Catalog().RoleByOID(keyOID(key))), roleRow) },

@@ -10,7 +10,7 @@ import (
 
 // ScanLabelsForDump returns the rows of pg_seclabel for a dump, with an additional label for each sequence in keys.
 func ScanLabelsForDump(env Env, keys map[engine.OID]engine.DumpedKeys) Rows {
-	list := securityLabels(env, true)
+	list := securityLabels(env)
 	for _, seq := range slices.Sorted(maps.Keys(keys)) {
 		list = append(list, &engine.SecurityLabel{Class: engine.ClassRelation, OID: seq, Provider: keyext.Name, Label: keys[seq].String()})
 	}
