@@ -117,7 +117,9 @@ func (s *state) restorePosition(seq *engine.Sequence, to sequence.State) error {
 	}
 	if s.isForeignPosition(seq, to) {
 		to, err = s.suspendAt(seq, pos.State, engine.DefinitionDiffers)
-	} else if err = engine.CheckSetVal(seq, to.LastValue); err == nil {
+	} else if invalid := engine.CheckSetVal(seq, to.LastValue); invalid != nil {
+		return invalid
+	} else {
 		to, err = s.suspendWithoutSecret(seq, pos.State, to)
 	}
 	if err != nil {

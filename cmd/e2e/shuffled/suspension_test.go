@@ -98,8 +98,8 @@ func TestDataCarriesStateOfKeys(t *testing.T) {
 	const schema = "CREATE EXTENSION seqd_keys; CREATE SEQUENCE suspended; CREATE SEQUENCE skipped"
 	source := newDatabase(t, schema)
 	source.script(`SELECT nextval('skipped', 'old')
-		SET check_function_bodies = off; SET search_path = ''; SELECT setval('public.suspended', 1), setval('public.skipped', 1)
-		SELECT seqd.resume('public.skipped', skip => 100)
+		SET check_function_bodies = off; SELECT set_config('search_path', '', false); SELECT setval('public.suspended', 1), setval('public.skipped', 1)
+		SELECT seqd.resume('public.skipped', 100)
 		SELECT count(*) FROM public.sequence_keys => 1`)
 	for _, flags := range []string{"-a", "-a --inserts --no-comments --no-security-labels"}[:testskip.Size(t, 1, 2)] {
 		copied := newDatabase(t, schema)
@@ -121,7 +121,7 @@ func TestDumpOverOtherDefinition(t *testing.T) {
 	} {
 		const cause = "SELECT coalesce(min(cause), 'none') FROM seqd.suspended_sequences => "
 		db := newDatabase(t, c.target)
-		db.script("SET check_function_bodies = off; SET search_path = ''\n" + create + ` => 42P07
+		db.script("SET check_function_bodies = off; SELECT set_config('search_path', '', false)\n" + create + ` => 42P07
 			LABEL public.s 'values=shuffled secret=$SECRET'
 			` + cause + `none
 			SELECT setval('public.s', 1000100)

@@ -23,6 +23,13 @@ type DumpProgress struct {
 // patternQuery matches the queries with which pg_dump expands the patterns of options such as -n, -T and -e.
 var patternQuery = regexp.MustCompile(`^SELECT (c\.)?oid\s+FROM pg_catalog\.pg_(namespace n|class c|extension e)\s`)
 
+// noteSelection is called when the running statement reads a catalog. p may be nil.
+func (p *DumpProgress) noteSelection() {
+	if p != nil && !p.schema && patternQuery.MatchString(p.Statement) {
+		p.selective = true
+	}
+}
+
 // scanForDump scans pg_description or pg_seclabel for a dump, and returns nil for any other scan. The dump announces
 // the keys of each sequence, so that the server that loads it can tell whether they are missing. The announcement is
 // part of the sequence's comment. pg_dump reads the comments before the labels, so if it has not read them, it will not
@@ -33,7 +40,7 @@ func (r catalogRelation) scanForDump(s Session) (Scan, error) {
 		return nil, nil
 	}
 	progress.schema = progress.schema || name == "pg_default_acl"
-	progress.selective = progress.selective || !progress.schema && patternQuery.MatchString(progress.Statement)
+	progress.noteSelection()
 	if name != "pg_description" && name != "pg_seclabel" {
 		return nil, nil
 	}
