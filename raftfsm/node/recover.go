@@ -179,6 +179,7 @@ func (s *Survivor) plan(steps *uint64) (*bootstrapState, identity) {
 // Preview returns the result that the Recover method would have, without changing the data directory.
 func (s *Survivor) Preview(steps *uint64) Founded {
 	f, id := s.plan(steps)
+	f.skipped.Preview = true
 	return f.report(id, s.DataDir)
 }
 

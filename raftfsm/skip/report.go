@@ -20,6 +20,7 @@ const shown = 20
 type Report struct {
 	Sequences   int
 	Least, Most uint64 // smallest and largest number of values skipped in any sequence
+	Preview     bool   // whether the result is discarded, so that no sequence is really advanced
 
 	timed   int // number of sequences that were advanced to the clock; Least and Most exclude them
 	offline longestOffline
@@ -117,17 +118,21 @@ func (r *Report) printSummary(b *strings.Builder) {
 		fmt.Fprintf(b, "WARNING: the data was written at %s, but this machine's clock shows %s. To estimate how many values to skip, seqd assumes an age of one day.\n",
 			written, r.plan.Now.Format(time.RFC3339))
 	}
+	verb := "Advanced"
+	if r.Preview {
+		verb = "Would advance"
+	}
 	if r.timed > 0 {
-		fmt.Fprintf(b, "Advanced %d time-ordered sequences to the current time\n", r.timed)
+		fmt.Fprintf(b, "%s %d time-ordered sequences to the current time\n", verb, r.timed)
 	}
 	switch {
 	case r.timed > 0 && r.timed == r.Sequences:
 	case r.plan.Steps != nil:
-		fmt.Fprintf(b, "Advanced %d sequences by %d values (--skip)\n", r.Sequences, *r.plan.Steps)
+		fmt.Fprintf(b, "%s %d sequences by %d values (--skip)\n", verb, r.Sequences, *r.plan.Steps)
 	case r.Least == r.Most:
-		fmt.Fprintf(b, "Advanced %d sequences by %d values\n", r.Sequences-r.timed, r.Most)
+		fmt.Fprintf(b, "%s %d sequences by %d values\n", verb, r.Sequences-r.timed, r.Most)
 	default:
-		fmt.Fprintf(b, "Advanced %d sequences (smallest advance: %d values, largest: %d values)\n", r.Sequences-r.timed, r.Least, r.Most)
+		fmt.Fprintf(b, "%s %d sequences (smallest advance: %d values, largest: %d values)\n", verb, r.Sequences-r.timed, r.Least, r.Most)
 	}
 }
 

@@ -18,7 +18,7 @@ type ClusterFlags struct {
 	ClusterListen    string   `placeholder:"HOST:PORT" help:"Address of the cluster port, which other nodes and the cluster commands connect to (default: 127.0.0.1, with the port of --listen plus 100). The value \"off\" disables the port, so the node runs alone. A non-loopback address requires --cluster-cert, --cluster-key and --cluster-ca."`
 	ClusterAdvertise string   `placeholder:"HOST:PORT" help:"Address that other nodes use to reach this node (default: the address of --cluster-listen)."`
 	Join             []string `placeholder:"HOST:PORT" help:"Cluster ports of all nodes. Give every node the same list, so that a node that has lost its data rejoins the cluster."`
-	BootstrapExpect  int      `placeholder:"N" help:"Form a new cluster as soon as N new nodes have found each other. Set it to the number of nodes in --join."`
+	BootstrapExpect  int      `placeholder:"N" help:"Form a new cluster as soon as N new nodes have found each other. Set it to the number of nodes in --join. If it is lower, the nodes first wait 30 seconds for the others."`
 	NonVoter         bool     `help:"Join as a non-voter, which serves clients but never votes or becomes the leader. Requires --join."`
 	Certificates     `embed:""`
 }
@@ -75,7 +75,7 @@ type Transfer struct {
 type Recover struct {
 	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Data directory of the surviving node, which must be stopped (default: ${default})."`
 	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it. By default, seqd uses each sequence's allocation rate and the age of the data to estimate how far to advance it."`
-	DryRun  bool    `help:"Show what a recovery would do, and change nothing. This flag overrides --yes."`
+	DryRun  bool    `env:"SEQD_RECOVER_DRY_RUN" help:"Show what a recovery would do, and change nothing. This flag overrides --yes."`
 	Yes     bool    `env:"SEQD_RECOVER_YES" help:"Perform the recovery. With neither this flag nor --dry-run, the command changes nothing and fails."`
 
 	AssumeDown []string `placeholder:"NODE" help:"Treat this member as down although its address accepts connections. Use this flag only if a proxy or another program now listens on the address. If the member is still running, the old cluster and the recovered cluster will return duplicate values."`

@@ -21,6 +21,8 @@ var foreignValues = map[string]func(value string) bool{
 	"SEQD_DOCTOR_SKIP": func(value string) bool { return strings.IndexAny(value, "0123456789") == 0 },
 	"SEQD_JSON":        func(value string) bool { return !isBoolean(value) },
 	"SEQD_BENCH_JSON":  isBoolean,
+	// A setting for seqd feed must not turn a recovery into a preview that exits with status 0.
+	"SEQD_RECOVER_DRY_RUN": func(string) bool { return true },
 }
 
 // ownVariable returns the flag's documented variable. Flag.Envs is not reliable for this, because it omits variables
