@@ -233,6 +233,34 @@ CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE ti
 	wantLine(t, runSync(shop, inSeqd(t, "CREATE SEQUENCE orders"), 2, "--only", "orders"), "unchecked public.orders")
 }
 
+// After a restore, every column that uses a sequence is either read or reported.
+func TestColumnsAfterRestore(t *testing.T) {
+	t.Parallel()
+	shop := inPostgres(t, `
+CREATE SEQUENCE label; CREATE TABLE labels (id text DEFAULT 'INV-' || nextval('label')); INSERT INTO labels VALUES ('INV-5000');
+CREATE SEQUENCE scaled; CREATE TABLE scaled_rows (id bigint DEFAULT nextval('scaled') * 10); INSERT INTO scaled_rows VALUES (60000);
+CREATE SEQUENCE hashed; CREATE TABLE hashes (id bigint DEFAULT nextval('hashed'), hash text DEFAULT md5(nextval('hashed')::text));
+CREATE SEQUENCE dated; CREATE TABLE dates (id text PRIMARY KEY DEFAULT to_char(now(), 'DD-') || nextval('dated'));
+CREATE FOREIGN DATA WRAPPER nothing; CREATE SERVER elsewhere FOREIGN DATA WRAPPER nothing;
+CREATE SEQUENCE remote; CREATE FOREIGN TABLE remote_rows (id bigint DEFAULT nextval('remote')) SERVER elsewhere`)
+	const schema = "CREATE SEQUENCE label; CREATE SEQUENCE scaled; CREATE SEQUENCE hashed; CREATE SEQUENCE dated; CREATE SEQUENCE remote"
+	ids := restoredSeqd(t, schema)
+
+	wantLine(t, runSync(ids, shop, 2, "--margin", "100000"), "public.labels.id on the target contains 5000", "swap --from and --to", "nothing was changed")
+	wantLine(t, runSync(shop, ids, 2, "--except", "*"), "leaves no sequence")
+	runSync(shop, ids, 0, "--except", "label,scaled,hashed,dated,remote")
+
+	out := runSync(shop, ids, 2)
+	wantLine(t, out, "unchecked public.hashed:", "public.hashes.hash")
+	wantLine(t, out, "unchecked public.dated:", "public.dates.id")
+	wantLine(t, out, "unchecked public.remote:")
+	ids.wantNext(map[string]int64{"label": 5001, "scaled": 6001})
+
+	// Now that the restore is complete, the node can be the source of a migration.
+	wantLine(t, runSync(ids, shop, 0), "note", "the source is a restored seqd node")
+	shop.wantNext(map[string]int64{"label": 5002})
+}
+
 func TestRecoverDryRun(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
@@ -258,6 +286,7 @@ func TestRecoverDryRun(t *testing.T) {
 		}
 	}
 	wantNoChange(0, "Nothing was changed", "--dry-run", "--yes")
+	wantNoChange(0, "Would advance 0 sequences", "--dry-run")
 	wantNoChange(1, "nothing was changed; pass --yes")
 
 	// An interrupted recovery leaves the identity file in a subdirectory.

@@ -43,7 +43,7 @@ type GapSearch struct {
 func (db *Database) ReadGap(ctx context.Context, conn *Conn, q GapSearch) (Gap, error) {
 	s := q.Sequence
 	var walks []*walk
-	checks := (&Database{Sequences: []*Sequence{s}}).planChecks(q.Unindexed)
+	checks := (&Database{Sequences: []*Sequence{s}, SearchNonUnique: db.SearchNonUnique}).planChecks(q.Unindexed)
 	for _, c := range checks {
 		for _, p := range c.parts {
 			walks = append(walks, &walk{check: c, part: p})

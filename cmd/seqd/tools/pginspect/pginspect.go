@@ -15,6 +15,9 @@ type Database struct {
 	Standby   bool
 	Sequences []*Sequence
 	Unread    []Unread
+	// SearchNonUnique makes the searches for IDs include the columns that store a computed form of the values, such as
+	// INV-42, and have no unique index.
+	SearchNonUnique bool
 }
 
 // Unread describes an object that could not be read, and why.
@@ -183,6 +186,20 @@ func (c *Column) UsesSequence() bool { return c.Identity || c.Default != "" }
 // describes. A column can own a sequence without using it in a default. Such a column is assumed to hold the values
 // if it has a numeric type and no other default.
 func (c *Column) HoldsValues() bool { return c.Formula != nil }
+
+// WhyNotSearchable returns why a search can miss sequence values that the column holds, even if it reads all of the
+// table's rows in this database. It returns "" if a search finds them all.
+func (c *Column) WhyNotSearchable() string {
+	switch {
+	case !c.HoldsValues():
+		return "seqd cannot derive the sequence's values from the column's type and default"
+	case c.Formula.Text && c.Formula.Length < 0:
+		return "the column's default adds text that can change, such as the date"
+	case slices.ContainsFunc(c.Table.relation.family(), func(r *relation) bool { return r.foreign }):
+		return "a foreign table stores its rows on another server"
+	}
+	return ""
+}
 
 // Ascending reports whether the sequence counts up.
 func (s *Sequence) Ascending() bool { return s.Increment > 0 }

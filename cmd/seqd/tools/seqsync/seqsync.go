@@ -138,6 +138,10 @@ func plan(ctx context.Context, source, target *database, o Options, r *Report) (
 	for _, p := range pairs {
 		p.checkDefinitions()
 	}
+	if err := checkDirection(ctx, source, target, pairs, o, r); err != nil {
+		return nil, err
+	}
+	source.SearchNonUnique = target.restored // The rows are the only evidence, so none may be ignored.
 	if err := readSourceRows(ctx, source, pairs, o); err != nil {
 		return nil, err
 	}

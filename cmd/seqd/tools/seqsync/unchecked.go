@@ -28,6 +28,49 @@ func (db *database) prepareChecks(ctx context.Context) error {
 	return db.wrap(db.readKeys(ctx))
 }
 
+// checkDirection returns an error if a restored source has yet to return IDs that the target already uses, and that the
+// target's own sequences have not generated. The user has then probably swapped the two databases. A migration from a
+// node whose restore is complete passes this check.
+func checkDirection(ctx context.Context, source, target *database, pairs []*pair, o Options, r *Report) error {
+	if !source.restored || target.restored {
+		return nil
+	}
+	const swap = "To advance the restored node's sequences, swap --from and --to"
+	r.add(Note, r.Source, "the source is a restored seqd node, and this command changes only the target. "+swap)
+	var searches []*search
+	var sources []*pginspect.Sequence
+	for _, p := range pairs {
+		if p.source != nil && p.failure == "" && !p.cycles() {
+			searches, sources = append(searches, &search{pair: p, sequence: p.target}), append(sources, p.source)
+		}
+	}
+	target.SearchNonUnique = true
+	furthest, err := target.probe(ctx, searches, o.Scan, func(*search) point { return end })
+	target.SearchNonUnique = false
+	if err != nil {
+		return err
+	}
+	// The source may have generated the newest rows after its positions were read.
+	if err := source.ReadPositions(ctx, source.conn, sources); err != nil {
+		return source.wrap(err)
+	}
+	for i, s := range searches {
+		var evidence string
+		switch t := s.target; {
+		case furthest[i] != nil && furthest[i].at >= next(s.source):
+			evidence = furthest[i].describe(t, "target")
+		case t.Note != nil && pointOf(t, t.Limit(nil)) >= next(s.source):
+			evidence = fmt.Sprintf("seqd feed has assigned the target a range of IDs that ends at %d", t.Limit(nil))
+		default:
+			continue
+		}
+		return fmt.Errorf("the source is a restored seqd node whose sequence %s returns %s next, but %s. %s. "+
+			"If the direction is correct, delete checklist.tsv in the node's data directory, and restart the node",
+			s.source.SQL(), nextValue(s.source, next(s.source)), evidence, swap)
+	}
+	return nil
+}
+
 // readKeys sets db.keys. db must be a seqd server.
 func (db *database) readKeys(ctx context.Context) error {
 	db.keys = map[uint32]keyState{}
@@ -88,11 +131,16 @@ func (p *pair) whyUnchecked(source, target *database) string {
 		return ""
 	case p.cycles():
 		return "the sequence has CYCLE, so the IDs in tables do not show its position. Set it with setval, and then use --except"
-	case !hasIDColumn(s):
+	case len(s.Columns) == 0:
 		return fmt.Sprintf("no column of the source is known to hold its IDs. To check it, run "+
 			"ALTER SEQUENCE %s OWNED BY TABLE.COLUMN on the source. If the source does not store its IDs, %s", s.SQL(), advanceManually)
 	case hasExplicitLimit(s) && pointOf(s, s.Limit(nil)) < next(t):
 		return fmt.Sprintf("IDs beyond %d were not read, because the source's sequence ends there. Extend that sequence's range, or %s", s.Limit(nil), advanceManually)
+	}
+	for _, c := range s.Columns {
+		if why := c.WhyNotSearchable(); why != "" {
+			return fmt.Sprintf("column %s on the source was not checked, because %s. Instead, %s", c.SQL(), why, advanceManually)
+		}
 	}
 	return ""
 }
