@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -25,6 +26,7 @@ import (
 //     nodes will join it.
 //   - If the node's cluster once had other members, it already is the intended cluster, and the node continues
 //     alone.
+//   - A restored node also keeps its cluster if the remaining nodes of the old one cannot have a quorum.
 //   - Otherwise the node waits.
 //
 // The node rejects join requests until it has decided, so that no other node joins a cluster that may be discarded.
@@ -71,6 +73,15 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 			return "", otherCluster(seen.at, hadOthers || n.restored())
 		case hadOthers || seen.newcomers+1 >= n.expected(seen):
 			return "", nil
+		case n.restored():
+			blocking := seen.blocking()
+			if seen.newcomers+len(seen.unknown)-len(blocking)+1 >= n.expected(seen) {
+				return "", nil
+			}
+			if len(blocking) > 0 {
+				seen.err = errors.Join(sqlstate.Errorf(sqlstate.CannotConnectNow, "the old cluster may still be running at %s", strings.Join(blocking, ", ")).
+					WithHint("Start a node with an empty data directory at each of these addresses, or remove them from --join and lower --bootstrap-expect."), seen.err)
+			}
 		}
 		search.failed(seen.err)
 		pause = retryDelay(seen.err, pause)
@@ -130,6 +141,29 @@ type probeResult struct {
 	cluster, at string // ID and address of another running cluster, if one was found.
 	copy        string // Address of another process that has this node's identity, if any.
 	err         error  // Errors from the addresses that did not respond.
+
+	taken   map[string]bool              // Addresses of this node and of the nodes without a cluster.
+	unknown map[string][]peer.NodeStatus // The other addresses, each with the members that its node reports, if any.
+}
+
+// blocking returns the addresses at which another cluster may be able to serve. It omits a node whose cluster cannot
+// have a quorum, because nodes without that cluster's data run at the addresses of at least half of its voters.
+func (s probeResult) blocking() (addrs []string) {
+	for addr, members := range s.unknown {
+		voters, lost := 0, 0
+		for _, m := range members {
+			if m.Voter {
+				if voters++; s.taken[m.Addr] {
+					lost++
+				}
+			}
+		}
+		if voters == 0 || 2*lost < voters {
+			addrs = append(addrs, addr)
+		}
+	}
+	slices.Sort(addrs)
+	return addrs
 }
 
 func (n *Node) probeJoinAddrs(ctx context.Context, by *peer.Transport) (s probeResult) {
@@ -138,6 +172,7 @@ func (n *Node) probeJoinAddrs(ctx context.Context, by *peer.Transport) (s probeR
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	there := map[string]bool{}
+	s.taken, s.unknown = map[string]bool{n.config.Peer.Addr(): true}, map[string][]peer.NodeStatus{}
 	for _, addr := range n.config.Join {
 		if addr == n.config.Peer.Addr() {
 			continue
@@ -155,11 +190,13 @@ func (n *Node) probeJoinAddrs(ctx context.Context, by *peer.Transport) (s probeR
 			case own:
 				return // The address is an alias of this node.
 			case status.ClusterID == "" && status.Node != "":
-				there[status.Node] = true
+				there[status.Node], s.taken[addr] = true, true
 			case status.ClusterID != n.identity.Cluster && status.Leader != "":
 				s.cluster, s.at = status.ClusterID, addr
 			}
-			s.others++
+			if s.others++; !s.taken[addr] {
+				s.unknown[addr] = status.Nodes
+			}
 		})
 	}
 	asking.Wait()

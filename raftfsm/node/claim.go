@@ -21,7 +21,7 @@ import (
 // caller is left over from a cluster that was replaced. The node yields to the caller in three cases:
 //
 //   - The node has no cluster yet. It may then join a cluster, but it must not create one.
-//   - The node has recently created its cluster from nothing, and fewer than three nodes vote in it. That is what a
+//   - The node's cluster was recently created from nothing, and fewer than three nodes vote in it. That is what a
 //     node does after it has lost its data. The caller may have no quorum, because other nodes lost their data too.
 //   - The caller is a leader with a quorum, so the other cluster is serving clients.
 //
@@ -102,7 +102,7 @@ func (n *Node) called(call peer.ForeignCall) {
 	}
 }
 
-// isNew reports whether this node has no cluster yet, or has a cluster that it may have created by accident.
+// isNew reports whether this node has no cluster yet, or has a cluster that may have been created by accident.
 func (n *Node) isNew() bool {
 	n.config.Claim.mu.Lock()
 	founded, own := n.callers.founded, n.published.Load().ClusterID
@@ -204,6 +204,26 @@ func removeClaimFile(path string) error {
 // Every member calls all others once per election timeout (see keepReady).
 func (n *Node) listenPeriod() time.Duration { return n.timing.Election * 3 / 2 }
 
+// listen waits for the calls of another cluster's members, or until the node yields to one of them.
+func (n *Node) listen(ctx context.Context) error {
+	// A node with data yields only to a quorum, which takes longer to confirm (see hasQuorum).
+	for _, period := range []time.Duration{n.listenPeriod(), 6 * n.timing.Election} {
+		select {
+		case <-time.After(period):
+		case <-n.Yielded():
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		n.config.Claim.mu.Lock()
+		called := len(n.callers.seen) > 0
+		n.config.Claim.mu.Unlock()
+		if !called {
+			break
+		}
+	}
+	return nil
+}
+
 // YieldError returns the error that tells clients and operators why a node that has yielded does not serve.
 func (n *Node) YieldError() *sqlstate.Error {
 	rejoin := "If this node has lost its data, restart it with an empty data directory, and with --join and the addresses of that cluster's nodes."
@@ -218,7 +238,7 @@ func (n *Node) YieldError() *sqlstate.Error {
 // releaseAdvice tells the operator how to make the node forget its claim.
 func (n *Node) releaseAdvice() string {
 	if path := n.claimPath(); path != "" {
-		return fmt.Sprintf("delete the file %s and restart this node", path)
+		return fmt.Sprintf("stop this node, delete the file %s, and start the node again", path)
 	}
 	return "restart this node"
 }

@@ -117,7 +117,7 @@ func TestEmptiedFirstNodeYields(t *testing.T) {
 		b.start()
 		x.voters(2)
 		c.start()
-		if !a.yields() {
+		if !a.yields() || !b.yields() {
 			t.Fatal("the second cluster keeps serving")
 		}
 		a.stop(true)
@@ -186,6 +186,83 @@ func TestRecoveredNodeYieldsToQuorum(t *testing.T) {
 		if !a.yields() {
 			t.Error("two clusters serve the same sequences")
 		}
+	})
+}
+
+// markRestored makes a stopped node's data directory look like the result of a restore.
+func (m *testNode) markRestored() {
+	must(m.cluster.t, os.WriteFile(filepath.Join(m.config.DataDir, ChecklistFile), nil, 0o600))
+}
+
+func TestRestoredNodeListensFirst(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		a := x.start(3).nodes[0]
+		a.stop(false)
+		recoverDataDir(t, a.config.DataDir)
+		a.markRestored()
+		x.leader()
+		a.staysStopped("runs at the address of a member of another cluster")
+	})
+}
+
+// A restored node waits for a node that is down, but not for a leftover node that cannot have a quorum.
+func TestRestoredNodeWaitsOnlyForUnknownNodes(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		a, b, c := x.startWithSameFlags()
+		a.empty()
+		b.empty()
+		c.stop(false)
+		a.config.Join, a.config.BootstrapExpect = nil, 0
+		a.start()
+		create(t, a.node.Load(), "s", nil)
+		a.stop(true)
+		a.markRestored()
+		time.Sleep(newClusterAge) // A restored cluster does not count as new.
+		x.sameFlags()
+		wait := x.openAll(b)
+		reasons := make(chan string, 10)
+		a.config.Waiting = func(why string) { reasons <- why }
+		a.staysStopped("could not find the nodes")
+		if why := <-reasons; !strings.Contains(why, "the old cluster may still be running at "+c.addr+". Start") {
+			t.Errorf("the node reports %q, want the address of the node that is down", why)
+		}
+		c.start()
+		a.start()
+		wait()
+		if a.yields() || b.node.Load().Blank() {
+			t.Error("the leftover node stopped the restored cluster")
+		}
+	})
+}
+
+// Once a cluster has removed an address, a node can serve there at once.
+func TestRemovedAddressIsNotCalled(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		a := x.start(3).nodes[0]
+		a.empty()
+		time.Sleep(30 * time.Second) // Let the leader's retry interval reach its maximum.
+		must(t, x.leader().node.Load().Admin().Remove(t.Context(), a.name))
+		time.Sleep(fastTiming.Election)
+		a.start()
+		if a.yields() {
+			t.Error("the cluster called an address that it has removed")
+		}
+	})
+}
+
+// Nodes that expect fewer nodes than they list give the others time to start.
+func TestBootstrapWaitsForSilentNodes(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		a, b := x.add(), x.add()
+		x.sameFlags()
+		a.config.Join = append(a.config.Join, x.newAddress())
+		wait := x.openAll(a, b)
+		time.Sleep(silentNodeWait)
+		if len(x.running()) > 0 {
+			t.Error("the nodes formed a cluster without waiting")
+		}
+		wait()
+		x.voters(2)
 	})
 }
 

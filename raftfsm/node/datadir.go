@@ -34,7 +34,7 @@ type identity struct {
 	Format  int    `json:"format"`
 	Cluster string `json:"cluster"`
 	Node    string `json:"node"`
-	// Founded is when this node created the cluster from nothing. It is zero if the node joined the cluster, if the
+	// Founded is when the cluster was created from nothing. It is zero if the node joined an established cluster, if the
 	// data comes from a restore or a recovery, and in the directories of releases up to ff52352.
 	Founded time.Time `json:"founded,omitzero"`
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,11 @@ const (
 	joinRetryMin = 200 * time.Millisecond
 	joinRetryMax = 30 * time.Second
 )
+
+// silentNodeWait is how long the expected nodes wait for the other addresses in Config.Join before they create a
+// cluster. A node there may be restarting with the data of an earlier cluster. The wait must end, because the list may
+// name nodes that are added later.
+const silentNodeWait = 30 * time.Second
 
 // retryDelay returns the delay before the next attempt to join, given the last attempt's error and the previous
 // delay.
@@ -50,12 +56,11 @@ func (n *Node) findCluster(ctx context.Context) error {
 	if joins {
 		return n.joinOrBootstrap(ctx)
 	}
-	if fresh && n.config.ListenFirst && n.config.Claim.caller() == "" {
-		select {
-		case <-time.After(n.listenPeriod()):
-		case <-n.Yielded():
-		case <-ctx.Done():
-			return context.Cause(ctx)
+	// A restored node with Config.Join asks those addresses instead (see chooseCluster).
+	restoredAlone := !fresh && n.config.Peer != nil && len(n.config.Join) == 0 && n.restored()
+	if (fresh && n.config.ListenFirst || restoredAlone) && n.config.Claim.caller() == "" {
+		if err := n.listen(ctx); err != nil {
+			return err
 		}
 	}
 	if n.config.Claim.caller() != "" {
@@ -76,6 +81,7 @@ func (n *Node) joinOrBootstrap(ctx context.Context) error {
 	search := n.beginWait(what)
 	defer search.end()
 	listened := time.Now().Add(n.listenPeriod())
+	var complete time.Time // When the expected nodes were first seen running.
 	for pause := joinRetryMin; ; {
 		joined, err := n.join(ctx)
 		if joined {
@@ -85,10 +91,17 @@ func (n *Node) joinOrBootstrap(ctx context.Context) error {
 			err = errors.Join(err, sqlstate.Errorf(sqlstate.CannotConnectNow, "this node has lost the data of a cluster that it cannot rejoin yet: it was called by %s", by).
 				WithHint("Start that cluster's other nodes, so that it has a quorum. If most of them have lost their data, see seqd cluster recover --help. "+
 					"To create a new cluster instead, stop all nodes of the old one. Then %s.", n.releaseAdvice()))
-		} else if n.config.BootstrapExpect > 0 && time.Now().After(listened) && n.shouldBootstrap(ctx) {
-			n.identity.Cluster, n.identity.Founded = newIdentity("").Cluster, time.Now().UTC().Truncate(time.Second)
-			n.publishIdentity()
-			return nil
+		} else if n.config.BootstrapExpect > 0 && time.Now().After(listened) {
+			switch ok, silent := n.shouldBootstrap(ctx); {
+			case !ok:
+			case len(silent) == 0 || !complete.IsZero() && time.Since(complete) >= silentNodeWait:
+				n.foundCluster(silent)
+				return nil
+			default:
+				complete = cmp.Or(complete, time.Now())
+				err = sqlstate.Errorf(sqlstate.CannotConnectNow, "the nodes at %s do not respond, and a new cluster is created without them after %v", strings.Join(silent, ", "), silentNodeWait).
+					WithHint("If they hold the data of an earlier cluster, stop this node now, and set --bootstrap-expect to the number of nodes in --join.")
+			}
 		}
 		search.failed(err)
 		pause = retryDelay(err, pause)
@@ -112,7 +125,7 @@ func (n *Node) join(ctx context.Context) (bool, error) {
 			ID: n.identity.Node, Addr: n.config.Peer.Addr(), Version: n.config.maxFormat(), NonVoter: n.config.NonVoter})
 		cancel()
 		if err == nil && reply.ClusterID != "" {
-			n.identity.Cluster = reply.ClusterID
+			n.identity.Cluster, n.identity.Founded = reply.ClusterID, reply.Founded
 			n.joining = true
 			n.publishIdentity()
 			return true, nil
@@ -129,34 +142,36 @@ func (n *Node) join(ctx context.Context) (bool, error) {
 }
 
 // shouldBootstrap reports whether this node must bootstrap the cluster: all expected nodes are running, none of
-// them belongs to a cluster, and this node has the lowest ID.
-func (n *Node) shouldBootstrap(ctx context.Context) bool {
+// them belongs to a cluster, and this node has the lowest ID. It also returns the addresses that did not respond.
+func (n *Node) shouldBootstrap(ctx context.Context) (ok bool, silent []string) {
 	there := map[string]bool{n.identity.Node: true}
-	var silent []string
 	for _, addr := range n.config.Join {
 		other, err := n.config.Peer.Identify(addr)
 		switch opening := new(peer.Refused); {
 		case ctx.Err() != nil || errors.As(err, &opening):
-			return false // The node is still opening its data directory, which may belong to a cluster.
+			return false, nil // The node is still opening its data directory, which may belong to a cluster.
 		case err != nil:
 			if addr != n.config.Peer.Addr() {
 				silent = append(silent, addr)
 			}
 			continue
 		case other.ClusterID != "" || other.NodeID < n.identity.Node:
-			return false
+			return false, nil
 		}
 		there[other.NodeID] = true
 	}
-	if len(there) < n.config.BootstrapExpect || n.config.Claim.caller() != "" {
-		return false
-	}
+	return len(there) >= n.config.BootstrapExpect && n.config.Claim.caller() == "", silent
+}
+
+// foundCluster gives this node the identity of a new cluster. silent lists the addresses that did not respond.
+func (n *Node) foundCluster(silent []string) {
 	if len(silent) > 0 {
 		n.config.Logger.Warn("creating a new cluster although some nodes in --join do not respond", "addresses", strings.Join(silent, ","),
 			"effect", "if those nodes hold the data of an earlier cluster, values will be returned again",
 			"remedy", "set --bootstrap-expect to the number of nodes in --join")
 	}
-	return true
+	n.identity.Cluster, n.identity.Founded = newIdentity("").Cluster, time.Now().UTC().Truncate(time.Second)
+	n.publishIdentity()
 }
 
 // publishIdentity passes the cluster ID and node ID to this node's storage and transport. The transport sends both

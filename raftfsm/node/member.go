@@ -204,6 +204,10 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 			"node %s supports only data formats up to %d, but the cluster uses format %d", peer.Name(r.ID, r.Addr), r.Version, f).
 			WithHint("Upgrade the node to the release that the other nodes run.")
 	}
+	var founded time.Time
+	if n.isNew() { // Check this first, because prepareJoin may remove a voter.
+		founded = n.identity.Founded
+	}
 	if err := n.prepareJoin(ctx, r); err != nil {
 		return peer.JoinReply{}, err
 	}
@@ -222,7 +226,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	}
 	// A single-node cluster issues no cache leases. Enable them, because the cluster now has another member.
 	n.grants.SetDisabled(false)
-	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes()}, nil
+	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes(), Founded: founded}, nil
 }
 
 // prepareJoin returns an error if a node cannot be added to the cluster. It also removes the member that the new node

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,7 +37,7 @@ type transport struct {
 	// Latest term in which this node has stepped down as leader. No AppendEntries request is sent for that term or
 	// an earlier one.
 	resigned  atomic.Uint64
-	raft      atomic.Pointer[raft.Raft] // Used by demoteStuckCandidate; nil until Raft has started.
+	raft      atomic.Pointer[raft.Raft] // Nil until Raft has started.
 	readAhead *readAhead                // Limits the commit index of incoming requests; may be nil.
 	progress  followerProgress
 	// skipWindow controls when a redundant AppendEntries request to a distant follower is skipped. The request is
@@ -56,6 +57,15 @@ var errStuck = errors.New("a write to this node's Raft log is blocked")
 // Without heartbeats, the other nodes elect a new leader.
 var errResigned = errors.New("this node has stepped down as leader")
 
+// errNotMember is returned instead of sending AppendEntries to a removed node that has stopped responding. The raft
+// library keeps trying for up to 20 seconds, and a new node at that address would yield to the calls (see claim.go).
+var errNotMember = errors.New("the node was removed from the cluster")
+
+func (t *transport) isRemoved(id raft.ServerID) bool {
+	r := t.raft.Load()
+	return r != nil && !slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id })
+}
+
 // AppendEntries implements raft.Transport.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	switch {
@@ -63,6 +73,8 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *ra
 		return errStuck
 	case a.Term <= t.resigned.Load():
 		return errResigned
+	case t.progress.progressOf(a.Term, id).since.IsZero() && t.isRemoved(id):
+		return errNotMember
 	}
 	if t.progress.isRedundant(id, a, t.skipWindow) {
 		*r = raft.AppendEntriesResponse{RPCHeader: a.RPCHeader, Term: a.Term, LastLog: a.PrevLogEntry, Success: true}

@@ -155,6 +155,8 @@ type JoinRequest struct {
 type JoinReply struct {
 	ClusterID string       `json:"cluster"`
 	Nodes     []NodeStatus `json:"nodes"`
+	// Founded is when the cluster was created from nothing. It is zero unless that may have been an accident.
+	Founded time.Time `json:"founded,omitzero"`
 }
 
 // Admin is the administrative interface of a node. If an operation requires the leader, other nodes return
