@@ -96,12 +96,7 @@ func match(source, target *database, o Options, r *Report) (pairs []*pair, err e
 	if selected == 0 && noted {
 		return nil, fmt.Errorf("%s has none of the target's sequences; check the database name in --from", r.Source)
 	}
-	// Another step may cover every sequence of a restored target, but a wildcard does not show that the user has checked.
-	wildcard := slices.IndexFunc(o.Except, func(pattern string) bool { return strings.Contains(pattern, "*") && len(target.matching(pattern)) > 0 })
-	if target.restored && wildcard >= 0 && len(pairs)+r.Count(Failed)+r.Count(Unchecked) == 0 {
-		return nil, fmt.Errorf("--except %q leaves no sequence of the restored target to check; if other steps cover them all, list their names without *", o.Except[wildcard])
-	}
-	return pairs, nil
+	return pairs, checkExcept(target, len(pairs)+r.Count(Failed)+r.Count(Unchecked), o.Except)
 }
 
 const unsupportedValues = "seqd sync does not support sequences with the label option values="

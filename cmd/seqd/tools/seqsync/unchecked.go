@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -67,6 +68,20 @@ func checkDirection(ctx context.Context, source, target *database, pairs []*pair
 		return fmt.Errorf("the source is a restored seqd node whose sequence %s returns %s next, but %s. %s. "+
 			"If the direction is correct, delete checklist.tsv in the node's data directory, and restart the node",
 			s.source.SQL(), nextValue(s.source, next(s.source)), evidence, swap)
+	}
+	return nil
+}
+
+// checkExcept returns an error if a wildcard leaves no sequence of a restored target selected. Other steps may cover
+// every sequence, but only a list of names shows that the user has considered each one.
+func checkExcept(target *database, selected int, except pginspect.Patterns) error {
+	if !target.restored || selected > 0 {
+		return nil
+	}
+	for _, pattern := range except {
+		if strings.Contains(pattern, "*") && len(target.matching(pattern)) > 0 {
+			return fmt.Errorf("--except %q leaves no sequence of the restored target to check; if other steps cover them all, list their names without *", pattern)
+		}
 	}
 	return nil
 }
