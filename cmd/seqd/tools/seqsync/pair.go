@@ -96,7 +96,7 @@ func match(source, target *database, o Options, r *Report) (pairs []*pair, err e
 	if selected == 0 && noted {
 		return nil, fmt.Errorf("%s has none of the target's sequences; check the database name in --from", r.Source)
 	}
-	return pairs, nil
+	return pairs, checkExcept(target, len(pairs)+r.Count(Failed)+r.Count(Unchecked), o.Except)
 }
 
 const unsupportedValues = "seqd sync does not support sequences with the label option values="
