@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"seqd/cmd/e2e/harness/pgserver"
@@ -21,7 +22,8 @@ func TestRecordings(t *testing.T) {
 	thePostgres(t) // Skip once rather than for each file.
 	// These files can change what PostgreSQL returns for any scenario.
 	shared := seqdserver.Sources(t, "harness/pgserver/*.go", "harness/scenario/*.go", "harness/target/*.go",
-		"harness/wireclient/*.go", "../packaging/postgresql/seqd_keys/*")
+		"harness/wireclient/*.go")
+	extension := seqdserver.Sources(t, "../packaging/postgresql/seqd_keys/*")
 	checked := 0
 	for _, file := range scenarioFiles(t) {
 		t.Run(title(file), func(t *testing.T) {
@@ -34,7 +36,11 @@ func TestRecordings(t *testing.T) {
 				record(t, file, pg)
 				return
 			}
-			seqdserver.UnlessPassed(t, "recording-"+title(file), pg.Server.Build+shared+file.String(), func() bool {
+			inputs := pg.Server.Build + shared + file.String()
+			if strings.Contains(file.String(), "seqd_keys") {
+				inputs += extension
+			}
+			seqdserver.UnlessPassed(t, "recording-"+title(file), inputs, func() bool {
 				checked++
 				return recheck(t, file, pg)
 			})
