@@ -80,7 +80,9 @@ func (c Cause) Hint(name string) string {
 	case KeysNotLoaded:
 		return fmt.Sprintf("Copy the sequence's rows of sequence_keys and sequence_requests from the source database. Then run: SELECT seqd.resume(%s);", literal)
 	case KeysUnknown:
-		return fmt.Sprintf("Copy the sequence's rows of sequence_keys and sequence_requests from the source database, if it has any. Then run: SELECT seqd.resume(%s);", literal)
+		return fmt.Sprintf("Copy the sequence's rows of sequence_keys and sequence_requests from the source database, if it has any. "+
+			"If seqd.stat_keys() there shows that the sequence is suspended, resume it there first. "+
+			"Then run the following, with the source's key_offset instead of 0: SELECT seqd.resume(%s, skip => 0);", literal)
 	case SecretNotLoaded:
 		return fmt.Sprintf("Check that MINVALUE and MAXVALUE match the source database, read the secret from pg_seclabels there, and run ALTER SEQUENCE %s SET (secret = '...'). If the secret is lost, %s", name, newRange)
 	case SecretInUse:

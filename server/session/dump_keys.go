@@ -163,7 +163,7 @@ func (s *Session) settleKeys(seq *engine.Sequence, cause engine.Cause) error {
 	switch {
 	case pending.Offset == 0:
 	case enforced && db.HasKeysExtension():
-		err, pending.Offset = tx.RaiseKeyOffset(seq, pending.Offset), 0
+		err, pending.Offset = keyext.RaiseOffset(evaluator{s}, seq, pending.Offset), 0
 	case cause == "":
 		cause = engine.KeysNotLoaded // seqd.resume applies the offset.
 	}

@@ -54,8 +54,8 @@ func applySkip(s Transaction, seq *engine.Sequence, key string, value int64) err
 	if err != nil || offset == 0 || seq.Params.Cycle {
 		return err
 	}
-	skipped := sequence.Skip(seq.Params, sequence.State{LastValue: seq.Params.Start}, offset).LastValue
-	if skipped == value || (value > skipped) == (seq.Params.Increment > 0) {
+	skipped, within := withinOffset(seq.Params, offset, value)
+	if !within {
 		return nil
 	}
 	set, err := s.Counters(seq.OID)
@@ -63,6 +63,31 @@ func applySkip(s Transaction, seq *engine.Sequence, key string, value int64) err
 		return err
 	}
 	return s.Changes().LoadKey(seq, key, skipped)
+}
+
+// withinOffset returns the last value that an offset skips, and reports whether a key's value comes before it.
+func withinOffset(p sequence.Params, offset uint64, value int64) (skipped int64, within bool) {
+	skipped = sequence.Skip(p, sequence.State{LastValue: p.Start}, offset).LastValue
+	return skipped, value != skipped && (value < skipped) == (p.Increment > 0)
+}
+
+// RaiseOffset applies the offset from a dump. It also moves the existing keys past the offset, because they may be
+// older copies of keys that the source has lost.
+func RaiseOffset(s Transaction, seq *engine.Sequence, offset uint64) error {
+	set, err := new(Reader).Counters(s, seq.OID)
+	if err != nil {
+		return err
+	}
+	if set.Len() > 0 && set.Offset() < offset && !seq.Params.Cycle {
+		for key, value := range set.All {
+			if skipped, within := withinOffset(seq.Params, offset, value); within {
+				if err := s.Changes().LoadKey(seq, key, skipped); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return s.Changes().RaiseKeyOffset(seq, offset)
 }
 
 // offsetOf returns the number of values that an absent key skips. Only resuming a suspended sequence adds to that

@@ -119,6 +119,16 @@ func TestMissingSecret(t *testing.T) {
 	c.expect("SELECT nextval('s') >= 1000000000", "[[t]]")
 }
 
+func TestOffsetFromDumpMovesExistingKeys(t *testing.T) {
+	c, dump := start(t)
+	c.expect(setUp, "")
+	c.expect("INSERT INTO sequence_keys VALUES ('s', 'lost', 1), ('s', 'ahead', 500)", "")
+	dump.expect(dumpHeader, "")
+	dump.expect("INSERT INTO public.sequence_keys VALUES ('public.s', 'seqd_keys: offset=100', 1)", "")
+	dump.expect(setval, "")
+	c.expect("SELECT nextvals('s', '{lost,ahead,new}')", "[[{101,501,101}]]")
+}
+
 func TestSecondDumpInOneSession(t *testing.T) {
 	c, _ := start(t)
 	c.expect(setUp+"; CREATE SEQUENCE other", "")

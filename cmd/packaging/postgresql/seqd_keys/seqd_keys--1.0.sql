@@ -189,6 +189,11 @@ END $$;
 CREATE FUNCTION @extschema@.seqd_keys_load_key() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET seqd_keys.internal = on AS $$
 BEGIN
+    -- A dump of seqd uses such a key to announce a state that this extension does not have.
+    IF NEW.key ~ '^seqd_keys: (.* )?(keys=suspended|offset=)' THEN
+        RAISE WARNING 'the keys of sequence % can repeat values, because they are suspended or have an offset in seqd', NEW.sequence
+            USING HINT = 'Insert the highest value in use of each key into sequence_keys.';
+    END IF;
     IF @extschema@.seqd_keys_move(@extschema@.seqd_keys_open(NEW.sequence, false), NEW.key, NEW.last_value) THEN
         RETURN NULL;
     END IF;
