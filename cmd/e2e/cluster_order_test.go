@@ -42,7 +42,7 @@ func TestOrderNode(t *testing.T) {
 	run(1, "CREATE SEQUENCE s")
 	run(1, "SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'")
 	far := false
-	for round := range int64(9) { // Each of three changes runs on each node.
+	for round := range int64(20) {
 		base := (round + 1) * 1_000_000
 		for range 40 { // Fill the caches of all nodes.
 			for node := range conns {
