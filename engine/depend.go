@@ -242,8 +242,16 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 	return list
 }
 
-// dependentsOfType returns the domains, columns and expressions that use a type.
+// dependentsOfType returns the domains, columns and expressions that use a type, and the constraints of a domain that
+// can also be dropped with a function.
 func (d *Database) dependentsOfType(r Ref) (list []dependent) {
+	if t, ok := d.TypeByOID(r.OID); ok && t.OID == r.OID && t.Domain != nil {
+		for _, c := range t.Domain.Checks {
+			if FunctionsIn(c.Check) != nil {
+				list = append(list, dependent{Ref: ConstraintRef(t.OID, c.OID), silent: true})
+			}
+		}
+	}
 	for _, t := range d.DomainsUsing(r.OID) {
 		list = appendIfUses(list, r, Ref{Class: ClassType, OID: t.OID}, cmp.Or(t.Domain.Over, t.Domain.Type))
 	}
@@ -363,7 +371,7 @@ func (t *Tx) DropAll(plan []Dropped) error {
 			}
 			continue
 		}
-		if IsDefinedType(x.Table) {
+		if IsDefinedType(x.Table) && !gone[Ref{Class: ClassType, OID: x.Table}] {
 			if err := t.dropDomainCheck(x.Ref); err != nil {
 				return err
 			}

@@ -153,17 +153,17 @@ func TestMetersIgnoreUnchangedDatabases(t *testing.T) {
 			info := DatabaseInfo{OID: s.next(), Name: fmt.Sprint("d", i), Owner: BootstrapSuperuser}
 			s.must(errorOf(s.apply(&CreateDatabase{Database: info, Template: PostgresDatabase})))
 		}
-		var rows RowMeter
-		var catalog CatalogMeter
+		var rows RowSizer
+		var catalog CatalogSizer
 		measure := func() [2]int64 {
 			return [2]int64{rows.Measure(s.store.Contents()), catalog.Measure(s.store.Catalog())}
 		}
 		measure()
 		rows.visited, catalog.visited = 0, 0
 		write("second")
-		want := [2]int64{new(RowMeter).Measure(s.store.Contents()), new(CatalogMeter).Measure(s.store.Catalog())}
+		want := [2]int64{new(RowSizer).Measure(s.store.Contents()), new(CatalogSizer).Measure(s.store.Catalog())}
 		if got := measure(); got != want {
-			t.Errorf("the meters show %d, want %d", got, want)
+			t.Errorf("the sizers show %d, want %d", got, want)
 		}
 		return uint64(rows.visited + catalog.visited)
 	})

@@ -115,6 +115,14 @@ func TestAllocateCallsAreIndependent(t *testing.T) {
 	}
 }
 
+// TestMaxGrowthCoversRequests checks the estimate by which the leader lets a call exceed the memory limit.
+func TestMaxGrowthCoversRequests(t *testing.T) {
+	s, call := newKeyStore(t), keyCall(keyedA, "a", "b")
+	call.Requests = []string{"first", "second"}
+	s.expectWith(counters.SetBytes+call.MaxGrowth()-1, "53200", call)
+	s.expectWith(counters.SetBytes+call.MaxGrowth(), "[1 1]", call)
+}
+
 // TestChainedCallsStopAtTheFirstError checks that the rest of a pipeline allocates nothing, wherever the error occurs,
 // and that the next session's pipeline runs.
 func TestChainedCallsStopAtTheFirstError(t *testing.T) {
@@ -300,7 +308,7 @@ func TestKeyOutsideTheBoundsIsExplained(t *testing.T) {
 	s.ok(tx.LoadKey(s.seq(keyedA), "100%d", -1))
 	s.commit(tx, "")
 	err := s.apply(&Allocate{Calls: []KeyCall{keyCall(keyedA, "100%d")}}).Keys[0].Err
-	if err == nil || !strings.HasSuffix(err.Message, `for key "100%d"`) || !strings.Contains(err.Detail, "(-1) is outside the bounds") {
+	if err == nil || !strings.Contains(err.Message, `key "100%d" is below the minimum value`) || !strings.Contains(err.Detail, "(-1) is outside the bounds") {
 		t.Errorf("got %+v", err)
 	}
 }

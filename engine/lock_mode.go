@@ -52,8 +52,8 @@ var lockModes = [LockModeCount]struct {
 
 const tableModes = AccessExclusive<<1 - 1
 
-// KeyMode returns the mode for a lock that is either shared or exclusive, such as an advisory lock.
-func KeyMode(exclusive bool) LockModes {
+// ShareOrExclusive returns the mode for a lock that is either shared or exclusive, such as an advisory lock.
+func ShareOrExclusive(exclusive bool) LockModes {
 	if exclusive {
 		return Exclusive
 	}

@@ -97,8 +97,8 @@ func TestRows(t *testing.T) {
 		if !slices.Equal(valuesOf(rows), model) {
 			t.Fatalf("the committed rows are %q, want %q", valuesOf(rows), model)
 		}
-		if rows.Bytes != new(RowMeter).Measure(s.Contents()) {
-			t.Fatalf("the rows are counted as %d bytes, want %d", rows.Bytes, new(RowMeter).Measure(s.Contents()))
+		if rows.Bytes != new(RowSizer).Measure(s.Contents()) {
+			t.Fatalf("the rows are counted as %d bytes, want %d", rows.Bytes, new(RowSizer).Measure(s.Contents()))
 		}
 	}
 }
@@ -144,10 +144,10 @@ func TestRowConflictsAndBranchRows(t *testing.T) {
 	if s.Catalog() != s.Contents().Catalog {
 		t.Error("Contents().Catalog differs from Catalog()")
 	}
-	before := new(RowMeter).Measure(s.Contents())
+	before := new(RowSizer).Measure(s.Contents())
 	r := s.Apply(5, &CreateDatabase{Database: DatabaseInfo{OID: 16500, Name: "branch", Owner: BootstrapSuperuser, ConnectionLimit: -1}, Template: PostgresDatabase})
-	if r.Err != nil || new(RowMeter).Measure(s.Contents()) != before {
-		t.Fatalf("%v; a branch takes %d bytes", r.Err, new(RowMeter).Measure(s.Contents())-before)
+	if r.Err != nil || new(RowSizer).Measure(s.Contents()) != before {
+		t.Fatalf("%v; a branch takes %d bytes", r.Err, new(RowSizer).Measure(s.Contents())-before)
 	}
 	branch := begin(16500)
 	branch.Delete(table, 1)
@@ -155,7 +155,7 @@ func TestRowConflictsAndBranchRows(t *testing.T) {
 	if r := s.Apply(6, branch.Commit()); r.Err != nil {
 		t.Fatal(r.Err)
 	}
-	if more := new(RowMeter).Measure(s.Contents()) - before; more > before/5 {
+	if more := new(RowSizer).Measure(s.Contents()) - before; more > before/5 {
 		t.Errorf("one row of a branch takes %d bytes of %d", more, before)
 	}
 	own, template := s.Contents().Rows(16500, table), s.Contents().Rows(PostgresDatabase, table)
@@ -189,10 +189,10 @@ func TestBytesOfBranches(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 	}
-	var meter RowMeter
+	var sizer RowSizer
 	check := func(rows int64) {
 		t.Helper()
-		if bytes := meter.Measure(s.Contents()); bytes != rows*int64(RowSize("12345678")) {
+		if bytes := sizer.Measure(s.Contents()); bytes != rows*int64(RowSize("12345678")) {
 			t.Errorf("%d rows use %d bytes", rows, bytes)
 		}
 	}
@@ -206,10 +206,10 @@ func TestBytesOfBranches(t *testing.T) {
 	}
 	check(1000)
 	insert(20001, 640)
-	if bytes := new(RowMeter).Measure(s.Contents()); bytes < 1640*int64(RowSize("12345678")) || bytes > 1800*int64(RowSize("12345678")) {
+	if bytes := new(RowSizer).Measure(s.Contents()); bytes < 1640*int64(RowSize("12345678")) || bytes > 1800*int64(RowSize("12345678")) {
 		t.Errorf("%d bytes", bytes)
 	}
-	if got, want := meter.Measure(s.Contents()), new(RowMeter).Measure(s.Contents()); got != want {
+	if got, want := sizer.Measure(s.Contents()), new(RowSizer).Measure(s.Contents()); got != want {
 		t.Errorf("an incremental measurement gives %d bytes, a new one %d", got, want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"seqd/engine/acl"
 	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
 )
 
 // Persistence is pg_class.relpersistence.
@@ -135,4 +136,13 @@ func (k packed) unpack() Position {
 		State: sequence.State{LastValue: k.lastValue, LogCount: k.logCount, IsCalled: k.epoch&1 == 1},
 		Epoch: k.epoch >> 1, Serial: k.serial,
 	}
+}
+
+// CheckBounds returns the error of the named function, such as setval, if v is outside the bounds of the sequence.
+func CheckBounds(function string, seq *Sequence, v int64) *sqlstate.Error {
+	if seq.Params.InBounds(v) {
+		return nil
+	}
+	return sqlstate.Errorf(sqlstate.NumericValueOutOfRange,
+		"%s: value %d is out of bounds for sequence \"%s\" (%d..%d)", function, v, seq.Name, seq.Params.Min, seq.Params.Max)
 }

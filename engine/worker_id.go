@@ -5,6 +5,8 @@ import (
 	"hash/crc32"
 	"strconv"
 	"strings"
+
+	"seqd/protocol/sqlstate"
 )
 
 // WorkerID is a number leased from a named pool with the SQL function seqd.lease. Like an Extension, it is stored
@@ -19,6 +21,21 @@ type WorkerID struct {
 	Token  int64 // fencing token, greater than all earlier tokens in the database
 	Millis int64 // lease duration in milliseconds
 	Holder Holder
+	// Owner is the role that the lease belongs to. It is InvalidOID if the lease was taken before the cluster reached
+	// SuspensionFormat. The owner is not a dependency, so it can have been dropped.
+	Owner OID
+	// Ended is set by DROP OWNED. The lease cannot be renewed, but keeps its number until it expires.
+	Ended bool
+}
+
+// MaxLeases is the maximum number of worker ID leases that one role can have in a database. The leases without an owner
+// count as those of one role.
+const MaxLeases = 10_000
+
+// ErrTooManyLeases returns the error for a role that would exceed MaxLeases.
+func ErrTooManyLeases(role string) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "role \"%s\" cannot lease more than %d worker IDs in one database", role, MaxLeases).
+		WithHint("Call seqd.release for worker IDs that are no longer needed, or wait until their leases expire.")
 }
 
 // Holder describes a session for display. The session holds a worker ID or has allocated sequence values. The field
@@ -36,6 +53,8 @@ type WorkerRequest struct {
 	// ID holds the arguments. WorkerLease uses Pool, Millis and Holder. WorkerRenew and WorkerRelease use Pool,
 	// Number and Token.
 	ID WorkerID
+	// Role is the session's current role. It is InvalidOID in a request from a release that has no lease owners.
+	Role OID
 }
 
 // WorkerAction is the operation of a WorkerRequest.
@@ -46,7 +65,7 @@ const (
 	WorkerLease   WorkerAction = 1 // leases and returns the lowest free number
 	WorkerRenew   WorkerAction = 2 // extends the lease; fails if the ID may have been leased to another holder
 	WorkerRelease WorkerAction = 3 // ends the lease; returns the ID if it was still leased
-	WorkerList    WorkerAction = 4 // returns all worker IDs in the database
+	WorkerList    WorkerAction = 4 // returns all worker IDs in the database; the tokens of other roles are 0
 )
 
 // LeasedID is a WorkerID together with the remaining time of its lease.
@@ -61,11 +80,20 @@ func workerOID(pool string, number int64) OID {
 	return firstExtensionOID + OID(crc32.ChecksumIEEE(fmt.Appendf(nil, "%d %s", number, pool)))%extensionOIDs
 }
 
-// Object returns the security label that stores the worker ID.
+// endedWord is the last word of the label of an ended lease.
+const endedWord = "ended"
+
+// Object returns the security label that stores the worker ID. Older releases ignore the text after the holder.
 func (w *WorkerID) Object() *SecurityLabel {
+	text := fmt.Sprintf("%d %d %q %q %q", w.Token, w.Millis, w.Holder.Role, w.Holder.Application, w.Holder.Address)
+	if w.Owner != InvalidOID {
+		text += fmt.Sprintf(" %d", w.Owner)
+		if w.Ended {
+			text += " " + endedWord
+		}
+	}
 	return &SecurityLabel{Class: ClassWorkerID, OID: workerOID(w.Pool, w.Number),
-		Provider: strconv.FormatInt(w.Number, 10) + " " + w.Pool,
-		Label:    fmt.Sprintf("%d %d %q %q %q", w.Token, w.Millis, w.Holder.Role, w.Holder.Application, w.Holder.Address)}
+		Provider: strconv.FormatInt(w.Number, 10) + " " + w.Pool, Label: text}
 }
 
 // WorkerID returns the worker ID stored in the label, or nil if the label does not store one.
@@ -91,6 +119,14 @@ func (l *SecurityLabel) WorkerID() *WorkerID {
 		}
 		*to, _ = strconv.Unquote(quoted) // QuotedPrefix has validated the string
 		rest = strings.TrimPrefix(rest[len(quoted):], " ")
+	}
+	if rest != "" {
+		owner, state, _ := strings.Cut(rest, " ")
+		oid, err := strconv.ParseUint(owner, 10, 32)
+		if err != nil {
+			return nil
+		}
+		w.Owner, w.Ended = OID(oid), state == endedWord
 	}
 	return w
 }

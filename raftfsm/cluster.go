@@ -144,7 +144,7 @@ func forkCluster(c *codec.Cluster) *codec.Cluster {
 // must have the same state. It ignores time-ordered sequences, which skip nearly all of their reserved values. It
 // also ignores offline sequences, whose large node caches would raise the default skip of all other sequences.
 func noteReservations(c *codec.Cluster, catalog *engine.Catalog, r engine.Result) {
-	if c.Format < 2 {
+	if c.Format < engine.CatalogFormat {
 		return
 	}
 	for i := range r.Effects {
@@ -154,12 +154,9 @@ func noteReservations(c *codec.Cluster, catalog *engine.Catalog, r engine.Result
 	}
 }
 
-// Format returns the newest log entry and snapshot format that all members support.
-func (f *FSM) Format() uint64 {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	return f.state.KnownFormat()
-}
+// Format returns the newest log entry and snapshot format that all members support. It takes no lock, so that
+// an append to the Raft log can call it without waiting for Apply.
+func (f *FSM) Format() uint64 { return f.format.Load() }
 
 // LargestReservation returns the number of values in the largest reservation ever applied, or 0 if it is unknown.
 func (f *FSM) LargestReservation() uint64 {

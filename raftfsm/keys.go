@@ -35,3 +35,10 @@ func (f *FSM) KeyBytes(id engine.SequenceID) (bytes int64, owner engine.OID) {
 
 // KeyBytesByOwner returns the size of the keys and requests of each role's sequences. It does not block Apply.
 func (f *FSM) KeyBytesByOwner() map[engine.OID]int64 { return f.capture().store.KeyBytesByOwner() }
+
+// KeyOverview returns the size of the keys of each sequence, and whether they are suspended.
+func (f *FSM) KeyOverview() *engine.KeyOverview {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.store.KeyOverview()
+}

@@ -32,7 +32,7 @@ func logOf(t *testing.T, index uint64, e codec.Entry) *raft.Log {
 func keyLogs(t *testing.T, seed uint64, n int) (whole, chunked []*raft.Log) {
 	g := logtest.New(seed)
 	g.Objects, g.Keys = true, true
-	whole = []*raft.Log{logOf(t, 2, codec.Entry{Format: codec.KindsFormat})}
+	whole = []*raft.Log{logOf(t, 2, codec.Entry{Format: engine.KindsFormat})}
 	chunked = slices.Clone(whole)
 	for i := range uint64(n) {
 		index := 10 + 2*i
@@ -148,7 +148,7 @@ func newKeyed(t *testing.T) keyed {
 			Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}}})
 	}
 	k.apply(codec.Entry{Command: create})
-	k.apply(codec.Entry{Format: codec.KindsFormat})
+	k.apply(codec.Entry{Format: engine.KindsFormat})
 	return k
 }
 

@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"slices"
 
 	"seqd/engine"
@@ -10,7 +11,9 @@ import (
 // A node may return cached values of an offline sequence for up to an hour without contacting a leader. A command
 // that invalidates those values is therefore recorded in codec.Cluster.Offline, until the leader confirms that no node
 // can still return them. The record remembers the old period. Without it, a setval that follows a reduction of the
-// period would wait only for the new period, although a partitioned node still uses the old one.
+// period would wait only for the new period, although a partitioned node still uses the old one. The record
+// also remembers the names that the sequence has lost. A command that reuses one of them waits too, because a
+// partitioned node would answer for the new sequence with values of the old one.
 //
 // Invariant: the records do not depend on the timing of background apply (see apply_async.go). Three kinds of entries
 // change them outside that queue:
@@ -48,15 +51,22 @@ func listOffline(c *engine.Catalog) (ids []engine.SequenceID) {
 // offlineEffect describes what one command did to offline sequences.
 type offlineEffect struct {
 	index       uint64
-	invalidated map[engine.SequenceID]uint32 // Period before the command, in seconds; 0 if the sequence only has a record.
-	order       []engine.SequenceID          // The keys of invalidated, so that Apply does not iterate over a map.
-	listChanged bool                         // The set of offline sequences may have changed.
+	keepsNames  bool // The cluster's format has OfflineChange.Names.
+	invalidated map[engine.SequenceID]invalidation
+	order       []engine.SequenceID // The keys of invalidated, so that Apply does not iterate over a map.
+	listChanged bool                // The set of offline sequences may have changed.
+}
+
+// invalidation describes a sequence before the command that invalidated it.
+type invalidation struct {
+	seconds  uint32 // The period; 0 if the sequence only has a record.
+	lostName string // The name that the command took from the sequence or from its database, if any.
 }
 
 // offlineEffectOf compares the catalogs before and after a command. The parameter "records" holds the unconfirmed
-// changes before the command.
-func offlineEffectOf(before, after *engine.Catalog, records []codec.OfflineChange, index uint64, c engine.Command, r engine.Result) offlineEffect {
-	e := offlineEffect{index: index}
+// changes before the command, and "format" is the cluster's format at the command's place in the log.
+func offlineEffectOf(before, after *engine.Catalog, records []codec.OfflineChange, format, index uint64, c engine.Command, r engine.Result) offlineEffect {
+	e := offlineEffect{index: index, keepsNames: format >= engine.SuspensionFormat}
 	if r.Err != nil {
 		return e
 	}
@@ -65,39 +75,48 @@ func offlineEffectOf(before, after *engine.Catalog, records []codec.OfflineChang
 		e.addEffects(before, after, records, c.ID.Database, r.Effects)
 	case *engine.Commit:
 		e.addEffects(before, after, records, c.Database, r.Effects)
+		e.addReusedNames(before, records, c)
 		e.listChanged = !before.SameOfflineSequences(after, c.Database)
 	case *engine.CreateDatabase:
+		for _, record := range records {
+			if _, exists := before.DatabaseByOID(record.ID.Database); !exists && slices.Contains(record.Names, c.Database.Name) {
+				e.add(record.ID, invalidation{})
+			}
+		}
 		e.listChanged = !before.SameOfflineSequences(after, c.Database.OID)
 	case *engine.DropDatabase:
-		e.addAll(before, records, func(database engine.OID) bool { return database == c.OID })
+		if db, existed := before.DatabaseByOID(c.OID); existed {
+			e.addAll(before, records, db.Name, func(database engine.OID) bool { return database == c.OID })
+		}
 		e.listChanged = !before.SameOfflineSequences(after, c.OID)
 	case *engine.SkipAll:
-		e.addAll(before, records, func(engine.OID) bool { return true })
+		e.addAll(before, records, "", func(engine.OID) bool { return true })
 	}
 	return e
 }
 
-func (e *offlineEffect) add(id engine.SequenceID, seconds uint32) {
+func (e *offlineEffect) add(id engine.SequenceID, v invalidation) {
 	if e.invalidated == nil {
-		e.invalidated = map[engine.SequenceID]uint32{}
+		e.invalidated = map[engine.SequenceID]invalidation{}
 	}
-	if _, known := e.invalidated[id]; !known {
+	old, known := e.invalidated[id]
+	if !known {
 		e.order = append(e.order, id)
 	}
-	e.invalidated[id] = seconds
+	e.invalidated[id] = invalidation{max(old.seconds, v.seconds), cmp.Or(old.lostName, v.lostName)}
 }
 
 // addAll adds the offline sequences and the sequences with a record that belong to the selected databases.
-func (e *offlineEffect) addAll(before *engine.Catalog, records []codec.OfflineChange, selected func(database engine.OID) bool) {
+func (e *offlineEffect) addAll(before *engine.Catalog, records []codec.OfflineChange, lostName string, selected func(database engine.OID) bool) {
 	for _, c := range records {
 		if c.Node == "" && selected(c.ID.Database) {
-			e.add(c.ID, 0)
+			e.add(c.ID, invalidation{0, lostName})
 		}
 	}
 	for db := range before.Databases {
 		if selected(db.OID) {
 			for seq := range db.OfflineSequences {
-				e.add(engine.SequenceID{Database: db.OID, Sequence: seq.OID}, seq.Offline())
+				e.add(engine.SequenceID{Database: db.OID, Sequence: seq.OID}, invalidation{seq.Offline(), lostName})
 			}
 		}
 	}
@@ -125,8 +144,41 @@ func (e *offlineEffect) addEffects(before, after *engine.Catalog, records []code
 			continue
 		}
 		is, exists := newDB.SequenceByOID(id.Sequence)
-		if !exists || effects[i].EndsEpoch(e.index) || is.Name != was.Name || is.Schema != was.Schema || is.Offline() < was.Offline() {
-			e.add(id, was.Offline())
+		switch {
+		case !exists || !sameName(was, is):
+			e.add(id, invalidation{was.Offline(), was.Name})
+		case effects[i].EndsEpoch(e.index) || is.Offline() < was.Offline():
+			e.add(id, invalidation{seconds: was.Offline()})
+		}
+	}
+}
+
+func sameName(a, b *engine.Sequence) bool { return a.Name == b.Name && a.Schema == b.Schema }
+
+// addReusedNames adds the sequences with a record that have lost a name which the commit gives to a sequence. Schemas
+// are ignored, because a schema can be dropped and created again too.
+func (e *offlineEffect) addReusedNames(before *engine.Catalog, records []codec.OfflineChange, c *engine.Commit) {
+	losers := map[string][]engine.SequenceID{}
+	for _, record := range records {
+		if record.ID.Database == c.Database {
+			for _, name := range record.Names {
+				losers[name] = append(losers[name], record.ID)
+			}
+		}
+	}
+	if len(losers) == 0 {
+		return
+	}
+	db, _ := before.DatabaseByOID(c.Database)
+	for _, w := range c.Writes {
+		put, ok := w.(*engine.PutSequence)
+		if !ok {
+			continue
+		}
+		if was, existed := db.SequenceByOID(put.Sequence.OID); !existed || !sameName(was, &put.Sequence) {
+			for _, id := range losers[put.Sequence.Name] {
+				e.add(id, invalidation{})
+			}
 		}
 	}
 }
@@ -146,7 +198,11 @@ func (e *offlineEffect) record(s *codec.OfflineState) (wait codec.OfflineWait) {
 		}
 	}
 	for _, id := range e.order {
-		c := codec.OfflineChange{Index: max(e.index, old[id].Index), ID: id, Seconds: max(e.invalidated[id], old[id].Seconds)}
+		v := e.invalidated[id]
+		c := codec.OfflineChange{Index: max(e.index, old[id].Index), ID: id, Seconds: max(v.seconds, old[id].Seconds), Names: old[id].Names}
+		if e.keepsNames && v.lostName != "" && !slices.Contains(c.Names, v.lostName) {
+			c.Names = append(slices.Clip(c.Names), v.lostName)
+		}
 		list = append(list, c)
 		wait = codec.OfflineWait{Index: e.index, Seconds: max(wait.Seconds, c.Seconds)}
 	}
@@ -171,7 +227,7 @@ func (f *FSM) applyOffline(e *offlineEffect) codec.OfflineWait {
 // recordRemoval records that the entry at the given index removes a member, which may still hold an offline lease. It
 // must be called before the member is removed. The caller must hold f.mu, which is released while waiting.
 func (f *FSM) recordRemoval(index uint64, node string) {
-	if f.state.Format < codec.OfflineFormat || !slices.ContainsFunc(f.state.Members, func(m codec.Member) bool { return m.ID == node }) {
+	if f.state.Format < engine.OfflineFormat || !slices.ContainsFunc(f.state.Members, func(m codec.Member) bool { return m.ID == node }) {
 		return
 	}
 	f.await() // A queued command may change the longest period.
@@ -219,17 +275,19 @@ func (f *FSM) confirmationConflicts(indexes []uint64) bool {
 	}
 	confirmed, _ := splitRecords(f.state.Offline.Unconfirmed, indexes)
 	return slices.ContainsFunc(f.tasks.list, func(t *task) bool {
-		return slices.Contains(indexes, t.index) || slices.ContainsFunc(confirmed, func(c codec.OfflineChange) bool { return t.mayInvalidate(c.ID) })
+		return slices.Contains(indexes, t.index) || slices.ContainsFunc(confirmed, func(c codec.OfflineChange) bool { return t.mayReplace(c) })
 	})
 }
 
-// mayInvalidate reports whether the queued command can replace the record of a sequence.
-func (t *task) mayInvalidate(id engine.SequenceID) bool {
+// mayReplace reports whether the queued command can replace a record.
+func (t *task) mayReplace(record codec.OfflineChange) bool {
 	switch c := t.command.(type) {
 	case *engine.Commit:
-		return c.Database == id.Database && t.writes[id.Sequence] != nil
+		return c.Database == record.ID.Database && (t.writes[record.ID.Sequence] != nil || len(record.Names) > 0)
+	case *engine.CreateDatabase:
+		return len(record.Names) > 0
 	case *engine.DropDatabase:
-		return c.OID == id.Database
+		return c.OID == record.ID.Database
 	case *engine.SkipAll:
 		return true
 	}

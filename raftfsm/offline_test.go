@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"reflect"
@@ -12,6 +13,7 @@ import (
 
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
+	"seqd/engine/sequence"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/logtest"
 )
@@ -19,7 +21,7 @@ import (
 // newOfflineScript returns a script whose sequence has offline=30s.
 func newOfflineScript(t *testing.T) *script {
 	s := newScript(t)
-	s.apply(codec.Entry{Format: codec.OfflineFormat})
+	s.apply(codec.Entry{Format: engine.OfflineFormat})
 	if r := s.apply(codec.Entry{Command: s.label(30)}); r.Result.Err != nil || r.Offline != (codec.OfflineWait{}) {
 		t.Fatalf("adding the option: %+v", r)
 	}
@@ -54,7 +56,7 @@ func (s *script) waits(r Response, seconds uint32) {
 
 func (s *script) unconfirmed(latest uint64, want ...codec.OfflineChange) {
 	s.t.Helper()
-	if got := s.f.Offline(); got.Latest != latest || !slices.Equal(got.Unconfirmed, want) {
+	if got := s.f.Offline(); got.Latest != latest || len(got.Unconfirmed)+len(want) > 0 && !reflect.DeepEqual(got.Unconfirmed, want) {
 		s.t.Errorf("%+v, want latest %d and %+v", got, latest, want)
 	}
 }
@@ -132,6 +134,67 @@ func TestOldOfflinePeriodLastsUntilConfirmed(t *testing.T) {
 	s.unconfirmed(last.Index)
 }
 
+// TestReusedNameWaits covers a client that stops waiting for a change, and then gives the freed name to a new sequence.
+// A partitioned node still returns values of the old sequence under that name.
+func TestReusedNameWaits(t *testing.T) {
+	create := func(old engine.Sequence, name string) engine.Command {
+		old.OID, old.Name, old.Options = 30000+engine.OID(len(name)), name, nil
+		put := &engine.PutSequence{Sequence: old, Position: &sequence.State{LastValue: old.Params.Start}}
+		return &engine.Commit{Database: seqID.Database, Writes: []engine.Write{put}}
+	}
+	rename := func(s *script, name string) {
+		s.waits(s.apply(codec.Entry{Command: s.alter(engine.MoveSeen, func(seq *engine.Sequence) { seq.Name = name })}), 30)
+	}
+	for name, c := range map[string]struct {
+		free  func(s *script, old engine.Sequence) (name string)
+		reuse func(old engine.Sequence, name string) engine.Command
+	}{
+		"drop": {func(s *script, old engine.Sequence) string {
+			drop := &engine.DropSequence{OID: old.OID, Expect: old.Version}
+			s.waits(s.apply(codec.Entry{Command: &engine.Commit{Database: seqID.Database, Writes: []engine.Write{drop}}}), 30)
+			return old.Name
+		}, create},
+		"first of two renames": {func(s *script, old engine.Sequence) string {
+			rename(s, "second")
+			rename(s, "third")
+			return old.Name
+		}, create},
+		"second of two renames": {func(s *script, _ engine.Sequence) string {
+			rename(s, "second")
+			rename(s, "third")
+			return "second"
+		}, create},
+		"drop database": {func(s *script, _ engine.Sequence) string {
+			db, _ := s.f.Catalog().DatabaseByOID(seqID.Database)
+			s.waits(s.apply(codec.Entry{Command: &engine.DropDatabase{OID: db.OID, Expect: db.Version}}), 30)
+			return db.Name
+		}, func(_ engine.Sequence, name string) engine.Command {
+			info := engine.DatabaseInfo{OID: 30000 + engine.OID(len(name)), Name: name, Owner: engine.BootstrapSuperuser}
+			return &engine.CreateDatabase{Database: info, Template: engine.Template1Database}
+		}},
+	} {
+		for _, confirmed := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, confirmed %t", name, confirmed), func(t *testing.T) {
+				s := newOfflineScript(t)
+				s.apply(codec.Entry{Format: engine.SuspensionFormat})
+				old, _, _ := s.f.Sequence(seqID)
+				freed, seconds := c.free(s, *old), uint32(30)
+				if confirmed {
+					s.apply(codec.Entry{OfflineConfirmed: []uint64{s.index}})
+					seconds = 0
+				}
+				s.restart()
+				for name, seconds := range map[string]uint32{"an unrelated name": 0, freed: seconds} {
+					r := s.apply(codec.Entry{Command: c.reuse(*old, name)})
+					if s.waits(r, seconds); r.Result.Err != nil {
+						t.Fatal(r.Result.Err)
+					}
+				}
+			})
+		}
+	}
+}
+
 // TestRetryRepeatsOfflineWait retries with another command, as a leader does if the session has lost its locks.
 func TestRetryRepeatsOfflineWait(t *testing.T) {
 	for _, chunked := range []bool{false, true} {
@@ -161,7 +224,7 @@ func TestRemovedMemberIsRecorded(t *testing.T) {
 		return s.apply(codec.Entry{Member: &codec.PutMember{Member: codec.Member{ID: "b"}, Gone: true}}).Index
 	}
 	old := newScript(t)
-	old.apply(codec.Entry{Format: codec.OfflineFormat - 1})
+	old.apply(codec.Entry{Format: engine.OfflineFormat - 1})
 	joinAndLeave(old)
 	old.unconfirmed(0)
 
@@ -218,7 +281,9 @@ func offlineLogs(t *testing.T, seed uint64, n int) (chunked []*raft.Log, inOrder
 		var e codec.Entry
 		switch x := rng.IntN(20); {
 		case i == 0:
-			e.Format = codec.OfflineFormat
+			e.Format = engine.OfflineFormat
+		case i == 40:
+			e.Format = engine.SuspensionFormat
 		case x < 4 && len(records) > 0:
 			e.OfflineConfirmed = []uint64{records[rng.IntN(len(records))].Index}
 		case x == 4:

@@ -84,7 +84,7 @@ func nobody() *Client { return &Client{Startup: &wire.Startup{}} }
 
 func TestProcessIDs(t *testing.T) {
 	r := newRegistry(100)
-	r.lastPID = math.MaxInt32 - 2
+	r.serial = math.MaxInt32 - 2
 	var pids []uint32
 	for range 3 {
 		c := nobody()
@@ -96,7 +96,7 @@ func TestProcessIDs(t *testing.T) {
 	if pids[0] != math.MaxInt32-1 || pids[1] != math.MaxInt32 || pids[2] != 1 {
 		t.Errorf("got %d", pids)
 	}
-	r.lastPID = math.MaxInt32 - 2 // the next few IDs are all in use
+	r.serial = math.MaxInt32 - 2 // the next few IDs are all in use
 	c := nobody()
 	if _, err := r.add(c); err != nil || c.PID != 2 {
 		t.Errorf("got %d, %v; want 2", c.PID, err)

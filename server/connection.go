@@ -124,14 +124,6 @@ type refusal struct{ error }
 
 func (r *refusal) Unwrap() error { return r.error }
 
-func (s *Server) cancelRequest(conn *wire.Conn, request *wire.CancelRequest) {
-	if client := s.registry.authorize(request.ProcessID, request.SecretKey); client != nil {
-		client.cancel()
-		return
-	}
-	s.log.Info("ignored a cancel request with an invalid process ID or key", "client", origin(conn), "pid", request.ProcessID)
-}
-
 // closeConn logs err and closes the connection. If err is a *sqlstate.Error, closeConn first sends it to the client
 // as FATAL. Nothing is sent if the session has already sent a FATAL error, or if err wraps wire.ErrHangup.
 func (s *Server) closeConn(conn *wire.Conn, err error) {

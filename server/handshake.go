@@ -9,7 +9,7 @@ import (
 )
 
 // handshake reads the startup packets, authenticates the client and registers it. If the connection carried a
-// CancelRequest, handshake processes it and returns nil, nil.
+// CancelRequest, handshake processes it and returns no client.
 func (s *Server) handshake(l *login) (*Client, error) {
 	client, err := s.identify(l)
 	if cause := s.pending.remove(l); cause != nil {
@@ -42,8 +42,7 @@ func (s *Server) identify(l *login) (*Client, error) {
 		return nil, err
 	}
 	if cancel != nil {
-		s.cancelRequest(l.conn, cancel)
-		return nil, nil
+		return nil, s.cancelRequest(l, cancel)
 	}
 	s.pending.markWaiting(l)
 	client := newClient(l.conn, startup)

@@ -17,18 +17,19 @@ type registry struct {
 	max     int
 	closed  bool
 	clients map[uint32]*Client
-	users   map[string]int // number of sessions for each user
-	lastPID uint32
+	users   map[string]int        // number of sessions for each user
+	pid     func(n uint32) uint32 // see Cluster.PID
+	serial  uint32                // the next argument of pid
 }
 
-// newRegistry returns a registry whose process IDs start at a random number below 2^20, so that they are unlikely
-// to collide with IDs from before a restart.
+// newRegistry returns a registry whose process IDs start at a random number, so that they are unlikely to collide with
+// IDs from before a restart.
 func newRegistry(limit int) *registry {
 	var seed [4]byte
 	rand.Read(seed[:]) // never fails
 	return &registry{
 		max: limit, clients: map[uint32]*Client{}, users: map[string]int{},
-		lastPID: binary.BigEndian.Uint32(seed[:]) >> 12,
+		pid: func(n uint32) uint32 { return n%math.MaxInt32 + 1 }, serial: binary.BigEndian.Uint32(seed[:]) >> 10,
 	}
 }
 
@@ -58,9 +59,10 @@ func (r *registry) add(c *Client) (int, error) {
 // nextPID returns an unused process ID. It fits in a positive int4, because clients read it as that type.
 func (r *registry) nextPID() uint32 {
 	for {
-		r.lastPID = r.lastPID%math.MaxInt32 + 1
-		if _, taken := r.clients[r.lastPID]; !taken {
-			return r.lastPID
+		pid := r.pid(r.serial)
+		r.serial++
+		if _, taken := r.clients[pid]; !taken {
+			return pid
 		}
 	}
 }

@@ -146,9 +146,11 @@ type Server struct {
 	// badStartups throttles log messages about clients that use another protocol, keyed by host and error. Such
 	// clients can flood the log. For example, a node that mistakenly tries to join the cluster through the SQL port
 	// retries indefinitely.
-	badStartups logthrottle.Throttle[[2]string]
-	ctx         context.Context // canceled when the server starts to close
-	end         context.CancelFunc
+	badStartups   logthrottle.Throttle[[2]string]
+	failedCancels logthrottle.Throttle[struct{}]
+	cluster       Cluster         // nil unless SetCluster is called
+	ctx           context.Context // canceled when the server starts to close
+	end           context.CancelFunc
 
 	mu        sync.Mutex
 	closing   bool
@@ -166,10 +168,11 @@ func New(cfg Config) *Server {
 		ctx: ctx, end: end, cfg: cfg, log: cfg.Logger,
 		pending:    newPending(cfg.MaxPending, cfg.Logger),
 		handshakes: newAuthQueue(cfg.MaxPending), proofs: newAuthQueue(cfg.MaxPending),
-		registry:    newRegistry(cfg.MaxConnections),
-		idleGC:      newIdleGC(),
-		listeners:   map[net.Listener]struct{}{},
-		badStartups: logthrottle.Throttle[[2]string]{Every: time.Hour},
+		registry:      newRegistry(cfg.MaxConnections),
+		idleGC:        newIdleGC(),
+		listeners:     map[net.Listener]struct{}{},
+		badStartups:   logthrottle.Throttle[[2]string]{Every: time.Hour},
+		failedCancels: logthrottle.Throttle[struct{}]{Every: logInterval},
 	}
 }
 
@@ -263,5 +266,14 @@ func (s *Server) stopAccepting() {
 	s.idleGC.stop()
 	for ln := range s.listeners {
 		_ = ln.Close() // makes Serve return
+	}
+}
+
+// Terminate stops accepting connections, and interrupts every session at once with an error from the function cause.
+// Call Shutdown afterward to wait for the sessions to end.
+func (s *Server) Terminate(cause func() *sqlstate.Error) {
+	s.stopAccepting()
+	for _, c := range s.registry.close() {
+		c.terminate(cause())
 	}
 }

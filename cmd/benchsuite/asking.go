@@ -21,12 +21,11 @@ func (s *suite) asking() error {
 	}
 	for _, way := range []struct {
 		bench, protocol, script, row string
-		targets                      []any
 	}{
-		{"Parsed32", "extended", "SELECT nextval('s');\n", "values/s, the statement parsed each time (-M extended), 32 clients", nil},
+		{"Parsed32", "extended", "SELECT nextval('s');\n", "values/s, the statement parsed each time (-M extended), 32 clients"},
 		{"Named32", "simple", randomScript("n", askedSequences),
-			fmt.Sprintf("values/s, one of %d sequences by name (-M simple), 32 clients", askedSequences), nil},
-		{"Transaction32", "prepared", "BEGIN;\nSELECT nextval('s');\nCOMMIT;\n", "values/s, each in a transaction (BEGIN, COMMIT; -M prepared), 32 clients", []any{atLeast(3, postgres)}},
+			fmt.Sprintf("values/s, one of %d sequences by name (-M simple), 32 clients", askedSequences)},
+		{"Transaction32", "prepared", "BEGIN;\nSELECT nextval('s');\nCOMMIT;\n", "values/s, each in a transaction (BEGIN, COMMIT; -M prepared), 32 clients"},
 	} {
 		m, err := s.inTurn(way.bench, append(names, nullRaw), func(v *server) (map[string]float64, error) {
 			return s.script(v, clients, way.protocol, way.script, 1)
@@ -34,7 +33,7 @@ func (s *suite) asking() error {
 		if err != nil {
 			return err
 		}
-		s.compare(m, way.row, rateUnit, way.targets...)
+		s.compare(m, way.row, rateUnit)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (s *suite) branches() error {
 	if err != nil {
 		return err
 	}
-	s.compare(m, "µs to copy a template database with 10,000 rows", p50Unit, atMost(0.1, postgres))
+	s.compare(m, "µs to copy a template database with 10,000 rows", p50Unit)
 	return nil
 }
 

@@ -39,13 +39,10 @@ func (s *suite) ioUring() error {
 			return err
 		}
 		load := fmt.Sprintf(", %d clients: ", clients)
-		used := compared(m, withoutRing+load+"CPU µs per value", cpuUnit, withoutRing, nullRaw, nullRaw)
-		if clients == 32 {
-			used.require(1.1, true)
-		}
-		s.rows = append(s.rows, compared(m, withoutRing+load+"values/s", rateUnit, withoutRing, nullRaw, nullRaw), used,
-			compared(m, withRing+load+"values/s", rateUnit, withRing, withoutRing, withoutRing),
-			compared(m, withRing+load+"CPU µs per value", cpuUnit, withRing, withoutRing, withoutRing))
+		s.rows = append(s.rows, compared(m, withoutRing+load+"values/s", rateUnit, withoutRing, nullRaw),
+			compared(m, withoutRing+load+"CPU µs per value", cpuUnit, withoutRing, nullRaw),
+			compared(m, withRing+load+"values/s", rateUnit, withRing, withoutRing),
+			compared(m, withRing+load+"CPU µs per value", cpuUnit, withRing, withoutRing))
 	}
 	return errors.Join(checkCounters(with, "s", with.received), checkCounters(without, "s", without.received))
 }

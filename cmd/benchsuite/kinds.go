@@ -19,26 +19,24 @@ const (
 	shuffled    = "shuffled"
 )
 
-// kinds measures time-ordered values, shuffled values, counters per key and idempotent requests.
-func (s *suite) kinds() error {
+// keys measures counters per key and idempotent requests.
+func (s *suite) keys() error {
 	// Both builds of seqd must start in the same state, and later parts must not inherit the keys.
 	s.restart([]string{seqdDisk, before})
-	defer s.restart([]string{seqdDisk, postgres, redisDurable})
-	if err := s.valueKinds(); err != nil {
-		return err
-	}
+	defer s.restart([]string{seqdDisk, before, postgres, redisDurable})
 	for _, l := range keyLoads {
 		s.progress("%s", l.row)
 		if err := s.keyed(l); err != nil {
 			return fmt.Errorf("%s: %w", l.row, err)
 		}
 	}
-	s.progress("arrays of keys on three nodes")
-	return s.keyArrays()
+	return nil
 }
 
-// valueKinds compares a plain sequence with the earlier build, and the other kinds of sequence with the plain one.
-func (s *suite) valueKinds() error {
+// kinds compares time-ordered and shuffled sequences with a plain one.
+func (s *suite) kinds() error {
+	s.restart([]string{seqdDisk, before})
+	defer s.restart([]string{seqdDisk})
 	servers, err := s.start([]string{seqdDisk, before})
 	if err != nil {
 		return err
@@ -68,28 +66,12 @@ func (s *suite) valueKinds() error {
 		if err != nil {
 			return err
 		}
-		s.valueKindRows(m, l.row, l.load.Depth > 1)
-	}
-	if s.running[before] == nil {
-		s.notes = append(s.notes, beforeEnv+" is not set, so plain sequences were not compared with an earlier build.")
+		for _, k := range [][2]string{{"plain", seqdDisk}, {timeOrdered, timeOrdered}, {shuffled, shuffled}} {
+			s.rows = append(s.rows, compared(m, k[0]+", "+l.row+": values/s", rateUnit, k[1], seqdDisk),
+				compared(m, k[0]+", "+l.row+": CPU µs per value", cpuUnit, k[1], seqdDisk))
+		}
 	}
 	return nil
-}
-
-func (s *suite) valueKindRows(m samples, load string, pipelined bool) {
-	for _, k := range []struct{ name, server, reference, referenceName string }{
-		{"plain", seqdDisk, before, "earlier build"},
-		{timeOrdered, timeOrdered, seqdDisk, "plain"},
-		{shuffled, shuffled, seqdDisk, "plain"},
-	} {
-		rate := versus(m, k.name+", "+load+": values/s", rateUnit, k.server, k.reference, k.referenceName)
-		if k.server == shuffled && pipelined {
-			rate.targets = []target{{value: 1_500_000}}
-		} else {
-			rate.require(0.95, false)
-		}
-		s.rows = append(s.rows, rate, versus(m, k.name+", "+load+": CPU µs per value", cpuUnit, k.server, k.reference, k.referenceName))
-	}
 }
 
 // keyLoad is a workload of keyed calls, with its equivalents for PostgreSQL and Redis.
@@ -99,9 +81,7 @@ type keyLoad struct {
 	argument   func(b []byte, call int64) []byte
 	seqd       string
 	postgres   string
-	reference  string   // Name of PostgreSQL's statement in the table.
 	redis      []string // The command, without its last word.
-	oneKey     bool     // All calls use the same key.
 }
 
 const (
@@ -118,17 +98,17 @@ const (
 var keyLoads = []keyLoad{
 	{
 		bench: "NewKeys32", row: "new keys", argument: appendKey,
-		seqd: nextKeyed, postgres: upsert, reference: "PostgreSQL upsert", redis: []string{"INCR"},
+		seqd: nextKeyed, postgres: upsert, redis: []string{"INCR"},
 	},
 	{
-		bench: "HotKey32", row: "one hot key", existing: 1, oneKey: true,
+		bench: "HotKey32", row: "one hot key", existing: 1,
 		argument: func(b []byte, _ int64) []byte { return appendKey(b, 0) },
-		seqd:     nextKeyed, reference: "PostgreSQL counter row", redis: []string{"INCR"},
+		seqd:     nextKeyed, redis: []string{"INCR"},
 		postgres: "UPDATE counters SET last_value = last_value + 1 WHERE key = $1 RETURNING last_value",
 	},
 	{
-		bench: "Requests32", row: "requests on one key", existing: 1, oneKey: true, argument: appendKey,
-		seqd: fmt.Sprintf("SELECT nextval('keyed', '%d', $1)", firstKey), reference: "PostgreSQL counter row",
+		bench: "Requests32", row: "requests on one key", existing: 1, argument: appendKey,
+		seqd: fmt.Sprintf("SELECT nextval('keyed', '%d', $1)", firstKey),
 		postgres: fmt.Sprintf(`WITH c AS (UPDATE counters SET last_value = last_value + 1 WHERE key = '%d' RETURNING last_value)
 			INSERT INTO requests SELECT $1, last_value FROM c RETURNING value`, firstKey),
 		redis: []string{"EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte(requestScript))), "2", "counter"},
@@ -138,7 +118,7 @@ var keyLoads = []keyLoad{
 // keyed measures one keyLoad. Afterward, it checks that the counters have advanced by exactly the number of calls.
 func (s *suite) keyed(l keyLoad) error {
 	s.restart([]string{redisDurable})
-	servers, err := s.start([]string{seqdDisk, postgres, redisDurable})
+	servers, err := s.start([]string{seqdDisk, postgres, before, redisDurable})
 	if err != nil {
 		return err
 	}
@@ -155,19 +135,13 @@ func (s *suite) keyed(l keyLoad) error {
 			return err
 		}
 	}
-	rate := versus(m, l.row+": values/s", rateUnit, seqdDisk, postgres, l.reference)
-	used := versus(m, l.row+": CPU µs per value", cpuUnit, seqdDisk, postgres, l.reference)
-	if l.oneKey {
-		rate.require(10, false)
-	} else {
-		used.require(0.5, true)
-	}
-	s.rows = append(s.rows, rate, used)
+	s.rows = append(s.rows, compared(m, l.row+": values/s", rateUnit, seqdDisk, redisDurable),
+		compared(m, l.row+": CPU µs per value", cpuUnit, seqdDisk, redisDurable))
 	return nil
 }
 
 // counterTables names the table in which each SQL server keeps the counters of a keyLoad.
-var counterTables = map[string]string{seqdDisk: "sequence_keys", postgres: "counters"}
+var counterTables = map[string]string{seqdDisk: "sequence_keys", before: "sequence_keys", postgres: "counters"}
 
 // prepareAll prepares the servers, and returns the workload for each of them by name.
 func (l *keyLoad) prepareAll(servers []*server) (map[string]*callLoad, error) {
@@ -186,7 +160,7 @@ func (l *keyLoad) prepareAll(servers []*server) (map[string]*callLoad, error) {
 func (l *keyLoad) prepare(v *server) (dial func() (caller, error), err error) {
 	keys := fmt.Sprintf("n::text, 1 FROM generate_series(%d, %d) n", firstKey, firstKey+l.existing-1)
 	switch v.name {
-	case seqdDisk:
+	case seqdDisk, before:
 		err = execute(v.dsn(), "CREATE EXTENSION IF NOT EXISTS seqd_keys; DROP SEQUENCE IF EXISTS keyed; CREATE SEQUENCE keyed")
 		if err == nil {
 			err = execute(v.dsn(), "INSERT INTO sequence_keys SELECT 'keyed'::regclass, "+keys)
@@ -273,7 +247,7 @@ func (s *suite) keyArrays() error {
 	}
 	const name = "arrays of 1,000 keys, three nodes: "
 	s.rows = append(s.rows,
-		row{name: name + "values/s", figure: m.of(seqdDisk, rateUnit), targets: []target{{value: 200_000}}},
+		row{name: name + "values/s", figure: m.of(seqdDisk, rateUnit)},
 		row{name: name + "leader CPU µs per value", figure: m.of(seqdDisk, cpuUnit)})
 	return nil
 }

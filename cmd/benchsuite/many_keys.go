@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -50,10 +49,8 @@ func (s *suite) manyKeys() error {
 	}
 	// The new leader waits for the rest of the old leader's lease. That time varies with the moment of the kill, so
 	// equal clusters have different medians.
-	longest := slices.Max(m[withoutKeys][pauseUnit])
-	pause := versus(m, "pause after the leader is killed, s", pauseUnit, withKeys, withoutKeys, withoutKeys)
-	pause.targets = []target{{value: longest, less: true, text: fmt.Sprintf("≤ longest with one key (%s)", short(longest))}}
-	s.rows = append(s.rows, pause, versus(m, "restart of the killed node, s", restartUnit, withKeys, withoutKeys, withoutKeys))
+	s.rows = append(s.rows, compared(m, "10M keys: pause after the leader is killed, s", pauseUnit, withKeys, withoutKeys),
+		compared(m, "10M keys: restart of the killed node, s", restartUnit, withKeys, withoutKeys))
 	return checkCounters(clusters[withKeys].node(0), "sequence_keys WHERE key <> '"+probeKey+"'", manyKeys)
 }
 
@@ -98,14 +95,13 @@ func (s *suite) keyMemory(c keyCluster) error {
 	}
 	s.record(samples{}, "ManyKeys", seqdDisk, map[string]float64{rateUnit: rate, perKeyUnit: loaded, restartUnit: restart,
 		perKeyUnit + "-restarted": restarted, "pause-ms": pause, "calm-ms": calm, "snapshot-s": took})
-	limit := []target{{value: 32, less: true}}
 	s.rows = append(s.rows,
-		row{name: "bytes per key, leader that created the keys", figure: loaded, targets: limit, others: map[string]float64{redis: inRedis}},
-		row{name: "bytes per key, restarted follower", figure: restarted, targets: limit},
-		row{name: "keys created per second", figure: rate},
-		row{name: "duration of a snapshot, s", figure: took},
-		row{name: "slowest plain nextval during a snapshot, ms", figure: pause, reference: calm, referenceName: "no snapshot"},
-		row{name: "first restart of a follower, s", figure: restart})
+		row{name: "10M keys: bytes per key, leader that created the keys", figure: loaded, others: map[string]float64{redis: inRedis}},
+		row{name: "10M keys: bytes per key, restarted follower", figure: restarted},
+		row{name: "10M keys: keys created per second", figure: rate},
+		row{name: "10M keys: duration of a snapshot, s", figure: took},
+		row{name: "10M keys: slowest plain nextval during a snapshot, ms", figure: pause, reference: calm, referenceName: "no snapshot"},
+		row{name: "10M keys: first restart of a follower, s", figure: restart})
 	return nil
 }
 

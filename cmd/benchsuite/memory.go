@@ -30,7 +30,7 @@ func (s *suite) memoryPressure() error {
 		}
 		s.record(m, "BesideMemory", seqdDisk, map[string]float64{p99Unit: float64(p99) / float64(time.Microsecond)})
 	}
-	s.compare(m, "p99 µs of a light client, while 50 sessions exhaust a 1 GiB limit", p99Unit, target{value: 10_000, less: true})
+	s.compare(m, "p99 µs of a light client, while 50 sessions exhaust a 1 GiB limit", p99Unit)
 	return nil
 }
 

@@ -20,11 +20,21 @@ func randomScript(prefix string, n int) string {
 	return fmt.Sprintf("\\set i random(1, %d)\nSELECT nextval('%s:i');\n", n, prefix)
 }
 
+// sequences measures workloads that use many sequences.
+func (s *suite) sequences() error {
+	if err := s.randomSequences(); err != nil {
+		return err
+	}
+	return s.coldSequences()
+}
+
+const manyName, oneName = "10,000 sequences", "one sequence"
+
 // randomSequences compares calls for many sequences with calls for one. Each workload has its own server, so that
 // background work for the many sequences does not count as CPU time of the single sequence.
 func (s *suite) randomSequences() error {
-	const clients, many, one = 32, "10,000 sequences", "one sequence"
-	counts := map[string]int{many: 10_000, one: 1}
+	const clients, many, one = 32, manyName, oneName
+	counts := map[string]int{many: 10_000, one: 1, earlier(many): 10_000, earlier(one): 1}
 	measure := func(v *server) (figures map[string]float64, err error) {
 		first := v.received
 		entries, err := countEntries(v, func() (err error) {
@@ -37,7 +47,7 @@ func (s *suite) randomSequences() error {
 		return figures, err
 	}
 	var servers []*server
-	for _, name := range []string{many, one} {
+	for _, name := range withEarlier(many, one) {
 		v, err := s.startNode(name)
 		if err != nil {
 			return err
@@ -61,16 +71,14 @@ func (s *suite) randomSequences() error {
 		}
 	}
 	const name = many + ", 32 clients: "
-	used := compared(m, name+"CPU µs per value", cpuUnit, many, one, one)
-	used.require(1.6, true)
-	s.rows = append(s.rows, compared(m, name+"values/s", rateUnit, many, one, one), used,
+	s.rows = append(s.rows, compared(m, name+"values/s", rateUnit, many, one), compared(m, name+"CPU µs per value", cpuUnit, many, one),
 		row{name: name + "values per log entry", figure: m.of(many, perEntryUnit)})
 	return nil
 }
 
 // coldSequences counts the log entries for one statement that calls nextval for sequences that were never used.
 func (s *suite) coldSequences() error {
-	const sequences, maxEntries = 200, 10
+	const sequences = 200
 	v, err := s.startNode(seqdDisk)
 	if err != nil {
 		return err
@@ -111,7 +119,7 @@ func (s *suite) coldSequences() error {
 			return err
 		}
 		s.rows = append(s.rows, row{name: "200 cold sequences, one statement with " + form.row + ": log entries",
-			figure: m.of(seqdDisk, entriesUnit), targets: []target{{value: maxEntries, less: true}}})
+			figure: m.of(seqdDisk, entriesUnit)})
 	}
 	return nil
 }

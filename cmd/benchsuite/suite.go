@@ -20,7 +20,8 @@ type suite struct {
 	running map[string]*server
 	folder  string // Directory for the servers' data; deleted at the end.
 	rows    []row
-	lines   []string // Output for benchstat.
+	results map[string]samples // All measurements, by benchmark.
+	lines   []string           // Output for benchstat.
 	notes   []string
 }
 
@@ -31,8 +32,7 @@ type part struct {
 	run   func(*suite) error
 }
 
-// mainParts share the main table.
-var mainParts = []part{
+var allParts = []part{
 	{"prepared", "one prepared statement per round trip, 32 and 8 clients, pgbench", (*suite).prepared},
 	{"simple", "one Query message per round trip, 32 clients, pgbench", (*suite).simple},
 	{"pipelined", "pipelines of 100, 8 clients, pgbench", (*suite).pipelined},
@@ -51,19 +51,15 @@ var mainParts = []part{
 	{"rows", "a queue, a gapless counter, updates of different rows; 32 clients, pgbench", (*suite).rowLocks},
 	{"cluster", "one hot sequence on three nodes", (*suite).cluster},
 	{"many", "1,000,000 sequences; memory, startup time and snapshots", (*suite).many},
-}
-
-// ownTableParts have a table each. See own_table.go.
-var ownTableParts = []part{
-	{"waiting", "durable counters against Redis, followers, many sequences, io_uring", (*suite).waiting},
-	{"kinds", "time-ordered and shuffled values, counters per key and idempotent requests", (*suite).kinds},
+	{"durable", "every value committed, and counters per key; 32, 256 and 1 clients", (*suite).durable},
+	{"follower", "clients of a follower and of the leader, pgbench", (*suite).follower},
+	{"sequences", "10,000 sequences at random, and 200 that were never used", (*suite).sequences},
+	{"timeout", "every value committed, with statement_timeout, pgbench", (*suite).statementTimeout},
+	{"uring", "with and without io_uring, pgbench", (*suite).ioUring},
+	{"kinds", "plain, time-ordered and shuffled values", (*suite).kinds},
+	{"keys", "new keys, one hot key and idempotent requests", (*suite).keys},
+	{"arrays", "arrays of 1,000 keys on three nodes", (*suite).keyArrays},
 	{"keys10m", "10,000,000 keys on three nodes; memory, snapshots and failover", (*suite).manyKeys},
-}
-
-var allParts = slices.Concat(mainParts, ownTableParts)
-
-func (p part) hasOwnTable() bool {
-	return slices.ContainsFunc(ownTableParts, func(o part) bool { return o.name == p.name })
 }
 
 // errStopped reports that the user has interrupted the run.
@@ -75,18 +71,10 @@ func (s *suite) run(parts []part, out string, rewrite bool) (err error) {
 	}
 	defer os.RemoveAll(s.folder)
 	defer s.stopAll()
-	var failure error
-	if shared := slices.DeleteFunc(slices.Clone(parts), part.hasOwnTable); len(shared) > 0 {
-		failure = s.measure(shared)
-		fmt.Print("\n", s.table())
-		if rewrite && failure == nil {
-			failure = s.rewrite(shared)
-		}
-	}
-	for _, p := range parts {
-		if p.hasOwnTable() && !s.stopped.Load() {
-			failure = errors.Join(failure, s.runAlone(p, rewrite))
-		}
+	failure := s.measure(parts)
+	fmt.Print("\n", s.table())
+	if rewrite && failure == nil {
+		failure = s.rewrite()
 	}
 	if err := os.MkdirAll(filepath.Dir(out), 0o755); err != nil {
 		return err
@@ -96,19 +84,6 @@ func (s *suite) run(parts []part, out string, rewrite bool) (err error) {
 	}
 	fmt.Printf("\nAll measurements are in %s. To compare them with an earlier run: go run golang.org/x/perf/cmd/benchstat@latest old.txt %s\n", out, out)
 	return failure
-}
-
-// runAlone runs a part that has its own table, and prints that table.
-func (s *suite) runAlone(p part, rewrite bool) error {
-	s.restart(sortedKeys(s.running))
-	s.rows, s.notes, s.begun = nil, nil, time.Now()
-	err := s.measure([]part{p})
-	table := s.ownTable()
-	fmt.Print("\n", table)
-	if rewrite && err == nil {
-		return rewriteOwnTable(benchmarksPage, p.name, table)
-	}
-	return err
 }
 
 // measure runs the parts. If a part fails, the remaining parts still run.
@@ -181,6 +156,10 @@ func (s *suite) turns(bench string, servers []*server, measure func(*server) (ma
 // record stores one measurement for the table and for benchstat.
 func (s *suite) record(m samples, bench, server string, figures map[string]float64) {
 	line := fmt.Sprintf("Benchmark%s/server=%s 1", bench, strings.ReplaceAll(server, " ", "-"))
+	if s.results == nil {
+		s.results = map[string]samples{}
+	}
+	s.results[bench] = m
 	for _, unit := range sortedKeys(figures) {
 		m.add(server, unit, figures[unit])
 		line += fmt.Sprintf(" %.6g %s", figures[unit], unit)

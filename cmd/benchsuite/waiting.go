@@ -15,24 +15,14 @@ const (
 	entriesUnit  = "entries"
 )
 
-// waiting measures requests that must wait for the Raft log or for the leader, and the effect of io_uring.
-func (s *suite) waiting() error {
+// durable measures requests that must wait for the Raft log.
+func (s *suite) durable() error {
 	defer s.restart([]string{redisDurable, postgres})
-	for _, step := range []part{
-		{name: "every value committed", run: (*suite).everyValueCommitted},
-		{name: "counters per key", run: (*suite).countersPerKey},
-		{name: "through a follower", run: (*suite).follower},
-		{name: "10,000 sequences", run: (*suite).randomSequences},
-		{name: "200 cold sequences", run: (*suite).coldSequences},
-		{name: "with statement_timeout", run: (*suite).statementTimeout},
-		{name: "with and without io_uring", run: (*suite).ioUring},
-	} {
-		s.progress("%s", step.name)
-		if err := step.run(s); err != nil {
-			return fmt.Errorf("%s: %w", step.name, err)
-		}
+	if err := s.everyValueCommitted(); err != nil {
+		return err
 	}
-	return nil
+	s.progress("counters per key")
+	return s.countersPerKey()
 }
 
 // startNode starts a durable one-node cluster that has the sequence "s". The caller must stop it.
@@ -41,11 +31,7 @@ func (s *suite) startNode(name string, args ...string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := seqdserver.ClusterOptions{Nodes: 1, DataDir: dir, Args: args}
-	if name == before {
-		o.Binary = os.Getenv(beforeEnv)
-	}
-	c, err := seqdserver.StartCluster(o)
+	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 1, DataDir: dir, Args: args, Binary: binaryOf(name)})
 	if err != nil {
 		return nil, err
 	}
@@ -82,11 +68,7 @@ func (s *suite) everyValueCommitted() error {
 		values: 1, argument: func(b []byte, _ int64) []byte { return appendKey(b, 0) },
 		dial: func() (caller, error) { return dialRedis(servers[0].addr, "INCR") },
 	}}
-	names := []string{seqdDisk}
-	if os.Getenv(beforeEnv) != "" {
-		names = append(names, before)
-	}
-	for _, name := range names {
+	for _, name := range withEarlier(seqdDisk) {
 		v, err := s.startNode(name, "--prelog-max", "0")
 		if err != nil {
 			return err
@@ -118,16 +100,18 @@ var existingKeysLoad = keyLoad{
 // countersPerKey compares calls for existing keys with INCR in durable Redis, and with an upsert in PostgreSQL.
 func (s *suite) countersPerKey() error {
 	s.restart([]string{redisDurable})
-	others, err := s.start([]string{postgres, redisDurable})
+	servers, err := s.start([]string{postgres, redisDurable})
 	if err != nil {
 		return err
 	}
-	node, err := s.startNode(seqdDisk)
-	if err != nil {
-		return err
+	for _, name := range withEarlier(seqdDisk) {
+		v, err := s.startNode(name)
+		if err != nil {
+			return err
+		}
+		defer v.stop()
+		servers = append(servers, v)
 	}
-	defer node.stop()
-	servers := append([]*server{node}, others...)
 	loads, err := existingKeysLoad.prepareAll(servers)
 	if err != nil {
 		return err
@@ -142,11 +126,11 @@ func (s *suite) countersPerKey() error {
 }
 
 // againstRedis measures a workload in which every call is durable, with 32 clients, 256 clients and one client.
-// PostgreSQL is measured only with 32 clients, and the earlier build only with one.
+// PostgreSQL is measured only with 32 clients.
 func (s *suite) againstRedis(bench, name string, servers []*server, loads map[string]*callLoad) error {
 	for _, clients := range []int{32, 256, 1} {
 		measured := slices.DeleteFunc(slices.Clone(servers), func(v *server) bool {
-			return v.name == postgres && clients != 32 || v.name == before && clients != 1
+			return v.name == postgres && clients != 32
 		})
 		m, err := s.turns(fmt.Sprint(bench, clients), measured, func(v *server) (map[string]float64, error) {
 			loads[v.name].clients = clients
@@ -185,28 +169,14 @@ func (s *suite) measureDurableCalls(v *server, l *callLoad) (figures map[string]
 // durableRows returns the rows for one measurement of againstRedis.
 func durableRows(m samples, name string, clients int) []row {
 	against := func(what, unit string) row {
-		return compared(m, name+", "+what, unit, seqdDisk, redisDurable, "durable Redis")
+		return compared(m, name+", "+what, unit, seqdDisk, redisDurable)
 	}
 	if clients == 1 {
-		latency := against("one client: p50 µs", p50Unit)
-		if earlier := m.of(before, p50Unit); earlier > 0 {
-			latency.note = "earlier build: " + short(earlier)
-		}
-		return []row{latency}
+		return []row{against("one client: values/s", rateUnit), against("one client: p99 µs", p99Unit)}
 	}
 	load := fmt.Sprintf("%d clients: ", clients)
-	rate, used := against(load+"values/s", rateUnit), against(load+"CPU µs per value", cpuUnit)
-	if clients == 32 {
-		rate.require(0.9, false)
-		used.require(1.1, true)
-	} else {
-		rate.require(1.1, false)
-		used.require(0.8, true)
-	}
-	if pg := m.of(postgres, cpuUnit); pg > 0 {
-		used.targets = append(used.targets, target{0.5 * pg, true, fmt.Sprintf("≤ 0.5 × PostgreSQL upsert (%s)", short(pg))})
-	}
-	return []row{rate, used, {name: name + ", " + load + "values per log entry", figure: m.of(seqdDisk, perEntryUnit)}}
+	return []row{against(load+"values/s", rateUnit), against(load+"CPU µs per value", cpuUnit),
+		{name: name + ", " + load + "values per log entry", figure: m.of(seqdDisk, perEntryUnit)}}
 }
 
 // statementTimeout compares clients that have a statement_timeout with clients that have none.
@@ -225,6 +195,6 @@ func (s *suite) statementTimeout() error {
 	if err != nil {
 		return err
 	}
-	s.rows = append(s.rows, compared(m, "every value committed, with statement_timeout: CPU µs per value", cpuUnit, with, without, without))
+	s.rows = append(s.rows, compared(m, "every value committed, with statement_timeout: CPU µs per value", cpuUnit, with, without))
 	return nil
 }

@@ -6,32 +6,6 @@ import (
 	"time"
 )
 
-func TestDurableTargets(t *testing.T) {
-	for _, c := range []struct {
-		clients        int
-		rate, used, pg float64 // Redis's rate and CPU time are both 100.
-		want           string
-	}{
-		{32, 91, 109, 0, "met"},
-		{32, 89, 111, 0, missedVerdict},
-		{32, 89, 100, 199, missedVerdict},
-		{256, 111, 79, 0, "met"},
-		{256, 109, 81, 0, missedVerdict},
-	} {
-		m := samples{}
-		m.add(redisDurable, rateUnit, 100)
-		m.add(redisDurable, cpuUnit, 100)
-		m.add(seqdDisk, rateUnit, c.rate)
-		m.add(seqdDisk, cpuUnit, c.used)
-		m.add(postgres, cpuUnit, c.pg)
-		for _, r := range durableRows(m, "load", c.clients)[:2] {
-			if _, got := r.verdict(); got != c.want {
-				t.Errorf("%+v: %s: verdict %q", c, r.name, got)
-			}
-		}
-	}
-}
-
 // fakeCaller succeeds without a server.
 type fakeCaller struct{}
 

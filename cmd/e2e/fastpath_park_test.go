@@ -10,9 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgproto3"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
@@ -25,39 +23,11 @@ func TestParkedMatchesSlowPath(t *testing.T) {
 	t.Parallel()
 	options := seqdserver.Options{Args: []string{"--prelog-max", "0"}}
 	parked, slow := seqdserver.ForTest(t, options), seqdserver.ForTest(t, options)
-	keepOneWaiting(t, parked)
-	keepOneWaiting(t, slow)
 	own := ownSettings(t, slow)
 	for seed := range uint64(3) {
 		compareHot(t, seed, own, parked.Addr(), slow.Addr())
 	}
 	compareQuick(t, 1, parked, slow)
-}
-
-// keepOneWaiting makes a fast-path statement wait for a lock until the test ends. A session is not parked if it is the
-// only one waiting, so a test with a single client needs this second session.
-func keepOneWaiting(t *testing.T, server *seqdserver.Server) {
-	exec := func(conn *pgx.Conn, sql string) { must.OK(t, conn.PgConn().Exec(t.Context(), sql).Close()) }
-	observer := connectTo(t, server, "postgres")
-	exec(observer, "CREATE DATABASE waiting")
-	waiter, holder := connectTo(t, server, "waiting"), connectTo(t, server, "waiting")
-	exec(holder, "CREATE SEQUENCE s")
-	const call = "SELECT nextval('s')"
-	for range 3 {
-		exec(waiter, call)
-	}
-	exec(holder, "BEGIN; ALTER SEQUENCE s INCREMENT 2")
-	frontend := waiter.PgConn().Frontend()
-	frontend.SendQuery(&pgproto3.Query{String: call})
-	must.OK(t, frontend.Flush())
-	for range seqdserver.Attempts() {
-		var waits bool
-		must.OK(t, observer.QueryRow(t.Context(), "SELECT count(*) > 0 FROM pg_locks WHERE NOT granted").Scan(&waits))
-		if waits {
-			return
-		}
-	}
-	t.Fatal("pg_locks shows no waiting lock, want the statement to wait for the open ALTER SEQUENCE")
 }
 
 // TestParkedAcrossLeaderChanges transfers the leadership and cancels statements while clients on all nodes are parked.

@@ -1,9 +1,12 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -11,6 +14,8 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/seqd/tools/proc"
 )
 
 // keysStatements returns the statements in the SQL blocks of a section of docs/keys.md.
@@ -30,64 +35,73 @@ func queryColumn[T any](t *testing.T, conn *pgx.Conn, sql string, args ...any) [
 	return values
 }
 
+// rebuildGaplessNumbers runs the commands of docs/keys.md twice, and then the commands of the restore procedure that
+// load the keys and resume the sequences.
+func rebuildGaplessNumbers(t *testing.T, ids, shop string) {
+	t.Helper()
+	script := `psql() { "$PSQL" -X "$@"; }` + "\n" + strings.Repeat(manual.Code(t, "docs/keys.md", "Gapless numbers after a restore")[0], 2)
+	for _, block := range manual.Blocks(manual.Section(t, "docs/backup-and-recovery.md", "Restore procedure")) {
+		if text := strings.Join(block.Commands, "\n"); strings.Contains(text, "sequence_keys") || strings.Contains(text, "seqd.resume") {
+			script += text + "\n"
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", script)
+	cmd.Dir, cmd.Env = t.TempDir(), append(proc.Environment(), "IDS="+ids, "SHOP="+shop, "PSQL="+pgserver.Program(t, "psql"))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s\n%v\n%s", script, err, out)
+	}
+}
+
 // TestGaplessNumbersAfterRestore follows the procedure in docs/keys.md, and then retries every request.
 func TestGaplessNumbersAfterRestore(t *testing.T) {
 	t.Parallel()
-	pgserver.Program(t, "psql")
-	normal, steps := keysStatements(t, "Gapless numbers"), keysStatements(t, "Gapless numbers after a restore")
-	create, allocate, store := normal[0], normal[1], normal[2]
-	findRequest, findKey, findGaps, loadRequest, resume := steps[0], steps[1], steps[2], steps[3], steps[4]
-	app := pgserver.Connect(t, postgresWithKeys(t).DSN("postgres"))
-	var seqd *pgx.Conn
-	start := func(r *reader, command string) {
-		r.start(command)
-		r.awaitServers()
-		seqd = pgserver.Connect(t, fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable", r.port))
-	}
+	normal := keysStatements(t, "Gapless numbers")
+	table, create, allocate, store := normal[0], normal[1], normal[2], normal[3]
+	shop := postgresWithKeys(t).DSN("postgres")
+	app := pgserver.Connect(t, shop)
+	node := seqdserver.AddrForTest(t)
+	seqd := pgserver.Connect(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node}}).DSN())
 	exec := func(conn *pgx.Conn, sql string, args ...any) {
 		t.Helper()
 		_, err := conn.Exec(t.Context(), sql, args...)
 		must.OK(t, err)
 	}
-	number := func(id string) int64 { return queryColumn[int64](t, seqd, allocate, "k", id)[0] }
+	keyOf := func(id string) string { return map[bool]string{true: "kept", false: "lost"}[id < "x"] }
+	number := func(id string) int64 { return queryColumn[int64](t, seqd, allocate, keyOf(id), id)[0] }
 
-	r := newReader(t)
-	start(r, "seqd")
-	exec(seqd, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices")
-	exec(app, "CREATE TABLE documents (id text PRIMARY KEY, number_key text, number bigint, UNIQUE (number_key, number))")
-	ids := []string{"a", "b", "c", "d", "e", "f", "g", "h"}
+	exec(seqd, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices START 1000; CREATE SEQUENCE plain")
+	exec(app, table)
+	ids := []string{"a", "b", "c", "d", "e", "f", "g", "h", "x", "y"}
 	for _, id := range ids {
-		exec(app, create, id, "k")
+		exec(app, create, id, keyOf(id))
 	}
-	// Document a never calls seqd. The workers of c, f and h fail before they store their numbers.
+	// Document a never calls seqd. The workers of c, f, h and x fail before they store their numbers.
 	exec(app, store, number("b"), "b")
 	number("c")
 	exec(app, store, number("d"), "d")
-	r.enter(typed{line: "seqd backup backup"})
+	backup, restored := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
+	seqdserver.RunForTest(t, "backup", backup, "--node", node)
 	exec(app, store, number("e"), "e")
 	number("f")
 	exec(app, store, number("g"), "g")
 	number("h")
-	backup := filepath.Join(r.dir, "backup")
-	r = newReader(t)
-	r.enter(typed{line: "seqd restore " + backup + " --data-dir ./new"})
-	start(r, "seqd --data-dir ./new")
+	number("x")
+	exec(app, store, number("y"), "y")
+	seqdserver.RunForTest(t, "restore", backup, "--data-dir", restored)
+	dsn := seqdserver.ForTest(t, seqdserver.Options{DataDir: restored, Args: []string{"--cluster-listen", "off"}}).DSN()
+	seqd = pgserver.Connect(t, dsn)
 
-	const pending, numberOf = "SELECT id FROM documents WHERE number IS NULL ORDER BY id", "SELECT number FROM documents WHERE id = $1"
-	for _, id := range queryColumn[string](t, app, pending) {
-		for _, n := range queryColumn[int64](t, seqd, findRequest, "k", id) {
-			exec(app, store, n, id)
-		}
+	// A sequence without keys is listed too. Its hint must say that calls without a key work.
+	exec(seqd, "SELECT nextval('plain')")
+	hints := queryColumn[string](t, seqd, "SELECT hint FROM seqd.suspended_sequences WHERE sequencename = 'plain'")
+	if !strings.Contains(fmt.Sprint(hints), "Calls without a key are not affected") {
+		t.Errorf("hints for a sequence without keys: %q", hints)
 	}
-	last := queryColumn[int64](t, seqd, findKey, "k")[0]
-	for _, gap := range queryColumn[int64](t, app, findGaps, "k", last) {
-		exec(app, store, gap, queryColumn[string](t, app, pending)[0])
-	}
-	for _, id := range queryColumn[string](t, app, "SELECT id FROM documents WHERE number > $1", last) {
-		exec(seqd, loadRequest, "k", id, queryColumn[int64](t, app, numberOf, id)[0])
-	}
-	exec(seqd, resume)
+	rebuildGaplessNumbers(t, dsn, shop)
 
+	const numberOf = "SELECT number FROM documents WHERE id = $1"
 	var got []int64
 	for _, id := range ids {
 		n := number(id)
@@ -97,7 +111,7 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 		}
 		got = append(got, n)
 	}
-	if want := "[5 1 2 3 4 7 6 8]"; fmt.Sprint(got) != want {
+	if want := "[1004 1000 1001 1002 1003 1006 1005 1007 1000 1001]"; fmt.Sprint(got) != want {
 		t.Errorf("the documents have the numbers %v, want %s", got, want)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -117,80 +116,57 @@ func TestDumpKeys(t *testing.T) {
 	}
 }
 
-// TestKeysPage runs the examples of docs/keys.md on seqd, including a restore, and then moves the result to PostgreSQL.
-func TestKeysPage(t *testing.T) {
+// TestGaplessNumbers follows the procedure in docs/keys.md, and then moves the result to PostgreSQL with the commands
+// in the extension's README.
+func TestGaplessNumbers(t *testing.T) {
 	t.Parallel()
-	pgserver.Program(t, "psql")
-	r := newReader(t)
-	play := func(replace *strings.Replacer, headings ...string) {
-		for _, heading := range headings {
-			for _, command := range commandsOf(replace.Replace(manual.Section(t, "docs/keys.md", heading))) {
-				r.enter(command)
-			}
-		}
-	}
-	unchanged := strings.NewReplacer()
-	r.start("seqd")
-	play(unchanged, "Counters per key", "Reading, importing and deleting keys", "Idempotent requests", "Retention of requests", "Memory and statistics",
-		"Importing keys of interleaved sequences")
-	r.enter(typed{line: "drop sequence odd, even", statement: true})
-
-	r.enter(typed{line: "create sequence messages", statement: true})
-	r.enter(typed{line: "select nextval('messages', 'old')", statement: true})
-	r.enter(typed{line: "seqd backup backup"})
-	backup := filepath.Join(r.dir, "backup")
-	r = newReader(t)
-	r.enter(typed{line: "seqd restore " + backup + " --data-dir ./new"})
-	r.start("seqd --data-dir ./new")
-	r.awaitServers()
-	seqd := pgserver.Connect(t, fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable", r.port))
-	if _, err := seqd.Exec(t.Context(), "SELECT nextval('invoices', 'acme/2026')"); err == nil || !strings.Contains(err.Error(), "55000") {
-		t.Errorf("nextval after a restore: %v, want 55000", err)
-	}
-	play(unchanged, "Suspension after a restore")
-	if out := r.enter(typed{line: "select nextvals('messages', '{old,new}')", statement: true}); !strings.Contains(out, "{10002,10001}") {
-		t.Errorf("after skipping 10000 values, want {10002,10001}, got:\n%s", out)
-	}
-
-	play(unchanged, "The key offset")
-
+	pgserver.Require(t)
+	s := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", "off"}})
+	seqd := pgserver.Connect(t, s.DSN())
+	_, err := seqd.Exec(t.Context(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices START 1000 WITH (retain = '30d')")
+	must.OK(t, err)
 	pg := postgresWithKeys(t)
 	application := pgserver.Connect(t, pg.DSN("postgres"))
 	numberDocuments(t, application, seqd)
+
 	_, port, _ := net.SplitHostPort(pg.Addr())
-	play(strings.NewReplacer("-p 5432", "-p "+port, "sudo make", "true"), "Moving to PostgreSQL")
+	here := strings.NewReplacer("5432", port, "5433", fmt.Sprint(s.Port()), "seqd.sql", filepath.Join(t.TempDir(), "seqd.sql"))
+	move := manual.Section(t, "cmd/packaging/postgresql/seqd_keys/README.md", "Moving to PostgreSQL")
+	for _, command := range manual.Blocks(move)[0].Commands {
+		words := strings.Fields(here.Replace(command))
+		_, err := pgserver.Run(t, "", words[0], words[1:]...)
+		must.OK(t, err)
+	}
 	var next, repeated int64
-	must.OK(t, application.QueryRow(t.Context(), "SELECT nextval('invoices', 'acme/2026'), nextval('invoices', 'bolt/2026', 'doc-7')").Scan(&next, &repeated))
-	if next != 1252 || repeated != 1001 {
-		t.Errorf("PostgreSQL continues with %d and repeats %d, want 1252 and 1001", next, repeated)
+	must.OK(t, application.QueryRow(t.Context(), "SELECT nextval('invoices', 'tenant 1'), nextval('invoices', 'tenant 0', 'document 4')").Scan(&next, &repeated))
+	if next != 1006 || repeated != 1001 {
+		t.Errorf("PostgreSQL continues with %d and repeats %d, want 1006 and 1001", next, repeated)
 	}
 }
 
 // numberDocuments follows the page's procedure for gapless numbers. Its workers fail after each step in turn.
 func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
-	var steps []string
-	for _, m := range regexp.MustCompile(`-- in .*\n(.*)`).FindAllStringSubmatch(manual.Section(t, "docs/keys.md", "Gapless numbers"), -1) {
-		steps = append(steps, m[1])
-	}
+	steps := keysStatements(t, "Gapless numbers")
+	table, create, allocate, record, unnumbered := steps[0], steps[1], steps[2], steps[3], steps[4]
 	exec := func(sql string, args ...any) {
 		_, err := application.Exec(t.Context(), sql, args...)
 		must.OK(t, err)
 	}
 	number := func(id, key string, store bool) {
 		var n int64
-		must.OK(t, seqd.QueryRow(t.Context(), steps[1], key, id).Scan(&n))
+		must.OK(t, seqd.QueryRow(t.Context(), allocate, key, id).Scan(&n))
 		if store {
-			exec(steps[2], n, id)
+			exec(record, n, id)
 		}
 	}
-	exec("CREATE TABLE documents (id text PRIMARY KEY, number_key text, number bigint)")
+	exec(table)
 	for i := range 12 {
 		id, key := fmt.Sprint("document ", i), fmt.Sprint("tenant ", i%2)
-		if exec(steps[0], id, key); i%3 > 0 {
+		if exec(create, id, key); i%3 > 0 {
 			number(id, key, i%3 == 2)
 		}
 	}
-	rows, _ := application.Query(t.Context(), steps[3])
+	rows, _ := application.Query(t.Context(), unnumbered)
 	pending, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct{ ID, Key string }])
 	must.OK(t, err)
 	for _, d := range pending {

@@ -24,7 +24,7 @@ SELECT attrelid::regclass::text, attname, attidentity, pg_get_expr(adbin, adreli
 `
 
 // TestLoad loads the dump of an application's database in various formats and with various tools. All sequences must
-// arrive without an error, and a few warnings must summarize the skipped objects.
+// arrive without an error, and the warnings about skipped objects must not repeat.
 func TestLoad(t *testing.T) {
 	t.Parallel()
 	psql, dump, restore, all := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_restore"), pgserver.Program(t, "pg_dumpall")
@@ -83,7 +83,11 @@ func TestLoad(t *testing.T) {
 	} {
 		fresh()
 		out := clientRun(t, seqd, c.program, c.args...)
-		if told := len(warning.FindAllString(out, -1)); strings.Contains(out, "rror") || c.program == psql && (told < 4 || told > 10) {
+		told, sent := map[string]bool{}, warning.FindAllStringSubmatch(out, -1)
+		for _, match := range sent {
+			told[match[1]] = true
+		}
+		if strings.Contains(out, "rror") || c.program == psql && (len(told) < 4 || len(told) != len(sent)) {
 			t.Errorf("%s printed an error or an unexpected number of warnings:\n%s", c.how, out)
 		}
 		if got := sequences(seqd); got != want {

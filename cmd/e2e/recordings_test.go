@@ -21,8 +21,8 @@ func TestRecordings(t *testing.T) {
 	t.Parallel()
 	thePostgres(t) // Skip once rather than for each file.
 	// These files can change what PostgreSQL returns for any scenario.
-	shared := seqdserver.Sources(t, "harness/pgserver/*.go", "harness/scenario/*.go", "harness/target/*.go",
-		"harness/wireclient/*.go")
+	shared := seqdserver.Sources(t, "harness/pgserver/*.go", "harness/scenario/*.go", "harness/target/target.go",
+		"harness/target/sessions.go", "harness/wireclient/*.go")
 	extension := seqdserver.Sources(t, "../packaging/postgresql/seqd_keys/*")
 	checked := 0
 	for _, file := range scenarioFiles(t) {

@@ -95,7 +95,7 @@ func (s suite) build(dir string, files map[string]string) (binary string, err er
 
 var (
 	failedTest   = regexp.MustCompile(`(?m)^ *--- FAIL: (\S+) .*\n +(\S+\.go:\d+: .*)`)
-	crash        = regexp.MustCompile(`(?m)^(panic: |fatal error: |--- FAIL: ).*`)
+	crash        = regexp.MustCompile(`(?m)^(panic: |fatal error: |seqd: broken invariant: |--- FAIL: ).*`)
 	runningTests = regexp.MustCompile(`running tests:\n(\t\t.*\n)+`)
 )
 

@@ -77,9 +77,10 @@ func imageFiles(program, tools []byte) ([]archive.File, error) {
 		{Path: "usr/share/doc/seqd/" + thirdPartyFile, Mode: 0o644, Body: others},
 		{Path: "etc/passwd", Mode: 0o644, Body: []byte(users)},
 		{Path: "etc/group", Mode: 0o644, Body: []byte(groups)},
-		{Path: entrypoint.DataDir[1:], Mode: fs.ModeDir | 0o700, Owner: imageUser},
 		{Path: entrypoint.InitDir[1:], Mode: fs.ModeDir | 0o755},
-		// A new volume or tmpfs takes its mode from these directories, so any --user can write to it.
+		// A new volume or tmpfs takes its mode from these directories, so any --user can write to it. The entry
+		// point makes the data directory private.
+		{Path: entrypoint.DataDir[1:], Mode: shared, Owner: imageUser},
 		{Path: "var/lib/postgresql", Mode: shared, Owner: imageUser},
 		{Path: entrypoint.PostgresDataDir[1:], Mode: shared, Owner: imageUser},
 		{Path: path.Dir(entrypoint.Postgres18DataDir)[1:], Mode: shared, Owner: imageUser},

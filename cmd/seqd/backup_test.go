@@ -15,7 +15,7 @@ import (
 	"seqd/cmd/seqd/owner"
 	"seqd/engine"
 	"seqd/raftfsm/codec"
-	"seqd/raftfsm/node"
+	"seqd/raftfsm/node/recovery"
 	"seqd/raftfsm/skip"
 )
 
@@ -26,8 +26,12 @@ func TestCommandToCopy(t *testing.T) {
 	skipped := skip.Plan{}.Apply(engine.NewStore(), 1)
 	for _, dir := range []string{t.TempDir(), "./seqd-data", "~/data", "srv/a b", "it's", "$HOME", "Zähler"} {
 		var out strings.Builder
-		if err := printFounded(&out, node.Founded{DataDir: dir, Skipped: skipped}); err != nil {
+		if err := printFounded(&out, recovery.Founded{DataDir: dir, Skipped: skipped}); err != nil {
 			t.Fatal(err)
+		}
+		// Only the first directory exists. Without the file, the output must hold the checklist.
+		if printed := strings.Contains(out.String(), "\nreason\t"); printed == filepath.IsAbs(dir) {
+			t.Errorf("%s: the checklist is printed: %t", dir, printed)
 		}
 		_, command, _ := strings.Cut(out.String(), "--data-dir ")
 		command, _, _ = strings.Cut(command, " --listen")

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -79,8 +80,7 @@ func makeServerCertificates(cfg *config.Cert, out io.Writer) error {
 		clientCA = " --tls-client-ca " + shellWord(set.Path(certs.CACert))
 	}
 	report = append(report, "", "To start the server, run:",
-		fmt.Sprintf("  seqd --listen 0.0.0.0:5433 --hba-file %s --tls-cert %s --tls-key %s%s",
-			shellWord(set.Path(certs.RulesFile)), shellWord(set.Path(certs.ServerCert)), shellWord(set.Path(certs.ServerKey)), clientCA),
+		"  seqd "+remoteClientFlags(cfg.Dir)+clientCA,
 		"To create a role for clients, run this on the server's machine:",
 		`  psql -h 127.0.0.1 -p 5433 -U postgres -c "CREATE ROLE joe LOGIN PASSWORD 'a long one'"`,
 		"To connect from a client that has a copy of "+certs.CACert+", run:",
@@ -88,6 +88,12 @@ func makeServerCertificates(cfg *config.Cert, out io.Writer) error {
 			exampleHost(set, hosts[0]), connectionValue(set.Path(certs.CACert)))))
 	_, err = fmt.Fprintln(out, strings.Join(report, "\n"))
 	return err
+}
+
+// remoteClientFlags returns the flags with which a server accepts remote clients, given the directory of its files.
+func remoteClientFlags(dir string) string {
+	path := func(file string) string { return shellWord(filepath.Join(dir, file)) }
+	return fmt.Sprintf("--listen 0.0.0.0:5433 --hba-file %s --tls-cert %s --tls-key %s", path(certs.RulesFile), path(certs.ServerCert), path(certs.ServerKey))
 }
 
 // exampleHost returns the host name to use in the example psql command. It prefers a name from the server

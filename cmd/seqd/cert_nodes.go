@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"text/tabwriter"
@@ -28,10 +29,10 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 	fmt.Fprintf(w, "Files in %s:\n  %s\t%s\n", set.Dir, certs.CACert, authority)
 	fmt.Fprintf(w, "  %s\tCA private key, used only by seqd cert; do not copy it to the nodes\n", certs.CAKey)
 	var commands strings.Builder
-	var peers []string
+	var peers, firstNames []string
 	for _, node := range cfg.ClusterNode {
 		host, _, _ := strings.Cut(node, ",")
-		peers = append(peers, net.JoinHostPort(host, "5533"))
+		peers, firstNames = append(peers, net.JoinHostPort(host, "5533")), append(firstNames, shellWord(host))
 	}
 	join := fmt.Sprintf("--join %s --bootstrap-expect %d", shellWord(strings.Join(peers, ",")), len(peers))
 	if len(peers) == 1 { // The certificate is for an additional node, or for all nodes.
@@ -45,11 +46,16 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 		}
 		fmt.Fprintf(w, "  %s\tnode certificate for %s, %s\n", certFile, names(cert), until(cert))
 		fmt.Fprintf(w, "  %s\tnode private key\n", keyFile)
-		fmt.Fprintf(&commands, "  seqd --cluster-listen 0.0.0.0:5533 --cluster-advertise %s"+
-			" --cluster-cert %s --cluster-key %s --cluster-ca %s %s\n", peers[i],
+		fmt.Fprintf(&commands, "  seqd %s --cluster-listen 0.0.0.0:5533 --cluster-advertise %s"+
+			" --cluster-cert %s --cluster-key %s --cluster-ca %s %s\n", remoteClientFlags(cfg.Dir), peers[i],
 			shellWord(set.Path(certFile)), shellWord(set.Path(keyFile)), shellWord(set.Path(certs.CACert)), join)
 	}
-	fmt.Fprintf(w, "\nGive each node a copy of %s, and its own certificate and key. Then start the nodes:\n%s", certs.CACert, commands.String())
+	if _, err := os.Stat(filepath.Join(cfg.Dir, certs.ServerCert)); err != nil {
+		fmt.Fprintf(w, "\nTo create the certificate and authentication rules for connections from clients, run:\n  seqd cert --dir %s %s\n",
+			shellWord(cfg.Dir), strings.Join(firstNames, " "))
+	}
+	fmt.Fprintf(w, "\nCopy %s to each node, without the files named %s and the other nodes' keys. Then start the nodes:\n%s",
+		cfg.Dir, certs.CAKey, commands.String())
 	if err := w.Flush(); err != nil {
 		return err
 	}

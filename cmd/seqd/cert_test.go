@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -27,6 +28,26 @@ func TestRenewalKeepsNames(t *testing.T) {
 	}
 	if err != nil {
 		t.Error(err)
+	}
+}
+
+func TestNodeCommandsAcceptClients(t *testing.T) {
+	dir := t.TempDir()
+	for _, needsServerFiles := range []bool{true, false} {
+		var out strings.Builder
+		err := errors.Join(makeCertificates(&config.Cert{Dir: dir, Days: 1, ClusterNode: []string{"192.0.2.1", "192.0.2.2"}}, &out),
+			makeCertificates(&config.Cert{Dir: dir, Days: 1}, io.Discard))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, flag := range []string{" --listen 0.0.0.0:5433 ", " --hba-file ", " --tls-cert ", " --tls-key "} {
+			if strings.Count(out.String(), flag) != 2 {
+				t.Errorf("a start command lacks%s:\n%s", flag, &out)
+			}
+		}
+		if got := strings.Contains(out.String(), "seqd cert --dir "+shellWord(dir)+" 192.0.2.1 192.0.2.2\n"); got != needsServerFiles {
+			t.Errorf("the command for the server's files is shown: %v, want %v\n%s", got, needsServerFiles, &out)
+		}
 	}
 }
 

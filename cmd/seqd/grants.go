@@ -7,14 +7,16 @@ import (
 	"strings"
 
 	"seqd/cmd/seqd/tools/feed"
+	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // grantTarget is a database for which --print-grants prints GRANT statements. It includes the function that
 // generates them.
 type grantTarget struct {
 	dsn   string
-	grant func(context.Context, *pginspect.Conn, *pginspect.Role) (sql, notes []string, err error)
+	grant func(context.Context, *pgclient.Conn, *pginspect.Role) (sql []pgsql.Text, notes []string, err error)
 }
 
 // printGrants prints the SQL that gives a role the privileges that a command needs. It changes nothing.
@@ -25,24 +27,25 @@ func printGrants(role string, databases []grantTarget, out io.Writer) error {
 	// server. This map holds the servers for which it has been printed.
 	made := map[string]bool{}
 	for i, d := range databases {
-		conn, err := pginspect.Connect(ctx, d.dsn)
+		conn, err := pgclient.Connect(ctx, d.dsn)
 		if err != nil {
 			return err
 		}
 		defer conn.Close()
 		r, err := pginspect.ReadRole(ctx, conn, role)
-		var sql, notes []string
+		var sql []pgsql.Text
+		var notes []string
 		if err == nil && !r.Super {
 			sql, notes, err = d.grant(ctx, conn, r)
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %s", pginspect.Where(conn), pginspect.Reason(err))
+			return fmt.Errorf("%s: %s", pgclient.Where(conn), pgclient.Reason(err))
 		}
 		b := strings.Builder{}
 		if i > 0 {
 			b.WriteString("\n")
 		}
-		fmt.Fprintf(&b, "-- Run as a superuser in %s\n", pginspect.Where(conn))
+		fmt.Fprintf(&b, "-- Run as a superuser in %s\n", pgclient.Where(conn))
 		if r.Super {
 			fmt.Fprintf(&b, "-- No grants are needed: %s is a superuser.\n", r.Name)
 		}
@@ -52,10 +55,10 @@ func printGrants(role string, databases []grantTarget, out io.Writer) error {
 		}
 		made[server] = true
 		for _, statement := range sql {
-			fmt.Fprintf(&b, "%s;\n", strings.TrimSpace(statement))
+			fmt.Fprintf(&b, "%s;\n", statement)
 		}
 		for _, note := range notes {
-			fmt.Fprintf(&b, "-- %s\n", pginspect.Printable(note))
+			fmt.Fprintf(&b, "-- %s\n", pgsql.Printable(note))
 		}
 		if _, err := io.WriteString(out, b.String()); err != nil {
 			return err
@@ -66,8 +69,8 @@ func printGrants(role string, databases []grantTarget, out io.Writer) error {
 
 // doctorGrants returns the function that generates the grants for seqd doctor, or for seqd doctor --fix if fix is
 // true.
-func doctorGrants(fix bool) func(context.Context, *pginspect.Conn, *pginspect.Role) (sql, notes []string, err error) {
-	return func(ctx context.Context, conn *pginspect.Conn, r *pginspect.Role) (sql, notes []string, err error) {
+func doctorGrants(fix bool) func(context.Context, *pgclient.Conn, *pginspect.Role) (sql []pgsql.Text, notes []string, err error) {
+	return func(ctx context.Context, conn *pgclient.Conn, r *pginspect.Role) (sql []pgsql.Text, notes []string, err error) {
 		if sql, err = r.GrantsToRead(ctx, conn); err != nil || !fix {
 			return sql, nil, err
 		}

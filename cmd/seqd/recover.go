@@ -13,7 +13,8 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/owner"
-	"seqd/raftfsm/node"
+	"seqd/raftfsm/node/recovery"
+	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
 )
 
@@ -38,10 +39,10 @@ func recoverCluster(c *config.Cluster, out io.Writer) error {
 }
 
 func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
-	if c.Recover.DryRun && node.RecoveryInterrupted(c.Recover.DataDir) {
+	if c.Recover.DryRun && storage.RecoveryInterrupted(c.Recover.DataDir) {
 		return fmt.Errorf("a recovery of %s was interrupted; to complete it, run the command with --yes instead of --dry-run", c.Recover.DataDir)
 	}
-	s, err := node.OpenSurvivor(c.Recover.DataDir)
+	s, err := recovery.OpenSurvivor(c.Recover.DataDir)
 	if err != nil {
 		return err
 	}
@@ -141,7 +142,7 @@ func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, as
 	switch {
 	case leader != "":
 		return fmt.Errorf("the cluster has a leader (node %s), so the cluster is working and needs no recovery. "+
-			"Start this node as usual, or see \"Replacing a node that lost its data\" in docs/backup.md", leader)
+			"Start this node as usual, or see \"Replacing a node that lost its data\" in docs/backup-and-recovery.md", leader)
 	case len(up) > 0:
 		return fmt.Errorf("cannot recover while other members accept connections (%s): two clusters would return the same values. "+
 			"Nothing was changed. If the cluster has permanently lost its quorum, stop these nodes and try again.%s", strings.Join(up, ", "), hint)

@@ -46,7 +46,7 @@ func trial(c *config.Trial, out io.Writer) error {
 	}()
 	exited := make(chan int, trialNodes)
 	for i := range trialNodes {
-		n, err := startTrialNode(self, dir, c.Port, i, out)
+		n, err := startTrialNode(self, dir, c, i, out)
 		if err != nil {
 			return err
 		}
@@ -92,15 +92,15 @@ type trialNode struct {
 // consoleIn extracts the console URL from a line of the server log.
 var consoleIn = regexp.MustCompile(`\bconsole"?[=:]"?(http://[^\s"]+)`)
 
-func startTrialNode(self, dir string, port, i int, out io.Writer) (*trialNode, error) {
-	name := fmt.Sprintf("node%d", i+1)
+func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*trialNode, error) {
+	name, port := fmt.Sprintf("node%d", i+1), c.Port
 	var peers []string
 	for j := range trialNodes {
 		peers = append(peers, fmt.Sprintf("127.0.0.1:%d", trialPeerPort(port, j)))
 	}
 	args := []string{
 		"serve", "--node-id", name, "--data-dir", filepath.Join(dir, name),
-		"--listen", fmt.Sprintf("127.0.0.1:%d", port+i),
+		"--listen", fmt.Sprintf("127.0.0.1:%d", port+i), "--socket-dir=" + strings.Join(c.SocketDir, ","),
 		"--cluster-listen", peers[i], "--join", strings.Join(peers, ","), "--bootstrap-expect", fmt.Sprint(trialNodes),
 		"--admin-listen", "127.0.0.1:0", // Port 0 selects any free port, which avoids port conflicts.
 	}

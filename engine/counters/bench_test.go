@@ -31,7 +31,7 @@ func BenchmarkKeys(b *testing.B) {
 			heap, collection := liveHeap()-before, time.Since(start)
 			b.Run("allocate", func(b *testing.B) {
 				for i := 0; b.Loop(); i++ {
-					_, _ = s.Allocate(rules, []string{key(i * 7919 % n)})
+					_, _ = s.Allocate(rules, []string{key(i * 7919 % n)}, nil)
 				}
 				b.ReportMetric(heap/float64(n), "B/key")
 				b.ReportMetric(float64(s.Bytes())/float64(n), "charged-B/key")
@@ -44,13 +44,13 @@ func BenchmarkKeys(b *testing.B) {
 					for j := range keys {
 						keys[j], i = key(i%n), i+1
 					}
-					_, _ = s.Allocate(rules, keys)
+					_, _ = s.Allocate(rules, keys, nil)
 				}
 			})
 			b.Run("allocate-after-snapshot", func(b *testing.B) {
 				for i := 0; b.Loop(); i++ {
 					s.Snapshot()
-					_, _ = s.Allocate(rules, []string{key(i * 7919 % n)})
+					_, _ = s.Allocate(rules, []string{key(i * 7919 % n)}, nil)
 				}
 			})
 			b.Run("encode-and-decode", func(b *testing.B) {

@@ -160,7 +160,7 @@ func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
 			t.Fatalf("AllocateOnce returned %d, %v; want %d", got, err, want)
 		}
 	default:
-		if got, err := s.Allocate(rules, []string{key, key}); err != nil || !slices.Equal(got, []int64{m.next(key), m.next(key)}) {
+		if got, err := s.Allocate(rules, []string{key, key}, nil); err != nil || !slices.Equal(got, []int64{m.next(key), m.next(key)}) {
 			t.Fatalf("Allocate returned %v, %v", got, err)
 		}
 	}
@@ -233,14 +233,14 @@ func TestLimitsApplyToEachKey(t *testing.T) {
 		for _, v := range test.loaded {
 			s.Load(r, "k", v)
 		}
-		if got, err := s.Allocate(r, slices.Repeat([]string{"k"}, len(test.want))); err != nil || !slices.Equal(got, test.want) {
+		if got, err := s.Allocate(r, slices.Repeat([]string{"k"}, len(test.want)), nil); err != nil || !slices.Equal(got, test.want) {
 			t.Errorf("%s: got %v, %v; want %v", test.name, got, err, test.want)
 		}
-		_, err := s.Allocate(r, []string{"k"})
+		_, err := s.Allocate(r, []string{"k"}, nil)
 		if e, exhausted := errors.AsType[*ExhaustedError](err); exhausted == r.Params.Cycle || exhausted && (e.Key != "k" || s.CountExhausted(r.Params) != 1) {
 			t.Errorf("%s: the next call returned %v", test.name, err)
 		}
-		if got, _ := s.Allocate(r, []string{"other"}); !slices.Equal(got, []int64{12}) {
+		if got, _ := s.Allocate(r, []string{"other"}, nil); !slices.Equal(got, []int64{12}) {
 			t.Errorf("%s: another key returned %v", test.name, got)
 		}
 	}
@@ -253,7 +253,7 @@ func TestKeyBelowTheBoundsIsSkipped(t *testing.T) {
 		t.Error("the key counts as exhausted")
 	}
 	s.Resume(r.Params, 10)
-	if got, err := s.Allocate(r, []string{"k"}); !slices.Equal(got, []int64{11}) {
+	if got, err := s.Allocate(r, []string{"k"}, nil); !slices.Equal(got, []int64{11}) {
 		t.Errorf("got %v, %v; want 11", got, err)
 	}
 }
@@ -267,10 +267,10 @@ func TestFailedCallsChangeNothing(t *testing.T) {
 		}
 		tight, short := rules, rules
 		tight.Room, short.Params.Max = 2000, 3
-		if _, err := s.Allocate(tight, keys); !errors.Is(err, ErrFull) {
+		if _, err := s.Allocate(tight, keys, nil); !errors.Is(err, ErrFull) {
 			t.Errorf("with too little room: %v", err)
 		}
-		if _, err := s.Allocate(short, append(keys, "new1", "new1")); err == nil {
+		if _, err := s.Allocate(short, append(keys, "new1", "new1"), nil); err == nil {
 			t.Error("a key exceeded its limit")
 		}
 		tight.Room = entryBytes(3)
@@ -280,6 +280,45 @@ func TestFailedCallsChangeNothing(t *testing.T) {
 		if !reflect.DeepEqual(encode(s), before) || s.Usage() != withKeys(size).Usage() {
 			t.Errorf("the set of %d keys has changed", size)
 		}
+	}
+}
+
+// TestFailedBatchChangesNothing makes a batch fail after every kind of element: new and existing keys, and requests
+// that are new, repeated within the batch, or stored in either generation.
+func TestFailedBatchChangesNothing(t *testing.T) {
+	s := withKeys(100)
+	s.LoadRequest(rules, Request{"00000001", "0", 7})
+	s.Tick(1)
+	s.LoadRequest(rules, Request{"00000001", "1", 8})
+	s.Load(rules, "full", math.MaxInt64)
+	var keys, requests []string
+	for i := range 900 {
+		keys, requests = append(keys, fmt.Sprintf("%08d", i%3*(i%150))), append(requests, fmt.Sprint(i%450/151))
+	}
+	want, usage, tight := encode(s), s.Usage(), rules
+	tight.Room = 2000
+	if _, err := s.Allocate(tight, keys, requests); !errors.Is(err, ErrFull) {
+		t.Errorf("with too little room: %v", err)
+	}
+	if _, err := s.Allocate(rules, append(keys, "full"), append(requests, "r")); err == nil {
+		t.Error("a key exceeded its limit")
+	}
+	if !reflect.DeepEqual(encode(s), want) || s.Usage() != usage {
+		t.Fatal("the set has changed")
+	}
+	single := s.Snapshot().Fork()
+	values, err := s.Allocate(rules, keys, requests)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, got := range values {
+		if v, err := single.AllocateOnce(rules, keys[i], requests[i]); err != nil || v != got {
+			t.Fatalf("element %d is %d, but AllocateOnce returns %d, %v", i, got, v, err)
+		}
+	}
+	tight.Room = 0
+	if again, err := s.Allocate(tight, keys, requests); err != nil || !slices.Equal(again, values) {
+		t.Errorf("a retry without room returned other values: %v", err)
 	}
 }
 
@@ -329,7 +368,7 @@ func TestWorkIsBounded(t *testing.T) {
 		t.Error("skipping copies the keys")
 	}
 	keys := []string{"00000007"}
-	if n := testing.AllocsPerRun(100, func() { _, _ = s.Allocate(rules, keys) }); n > 1 {
+	if n := testing.AllocsPerRun(100, func() { _, _ = s.Allocate(rules, keys, nil) }); n > 1 {
 		t.Errorf("allocating from an existing key makes %v heap allocations", n)
 	}
 }
@@ -338,7 +377,7 @@ func TestBranchesShareStoredNodes(t *testing.T) {
 	template := withKeys(20000)
 	alone := len(encode(template).nodes)
 	changed, same := template.Fork(), template.Fork()
-	_, _ = changed.Allocate(rules, []string{"00000001"})
+	_, _ = changed.Allocate(rules, []string{"00000001"}, nil)
 	out := encode(template, changed, same)
 	if extra := len(out.nodes) - alone; extra < 1 || extra > 8 {
 		t.Errorf("one change in a branch adds %d nodes", extra)
@@ -350,7 +389,7 @@ func TestBranchesShareStoredNodes(t *testing.T) {
 	if err != nil || back[0].keys.root != back[2].keys.root {
 		t.Fatalf("equal sets do not share memory after decoding: %v", err)
 	}
-	_, _ = back[0].Allocate(rules, []string{"00000002"})
+	_, _ = back[0].Allocate(rules, []string{"00000002"}, nil)
 	if v, _ := back[2].Get("00000002"); v != 1 {
 		t.Errorf("an allocation in one decoded set moved the key of another to %d", v)
 	}

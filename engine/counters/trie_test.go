@@ -70,10 +70,10 @@ func TestArrayInLargeSet(t *testing.T) {
 	var want []int64
 	for i := range 20*prefetchGroup + 1 {
 		keys = append(keys, []string{"00000007", key(i / 2), ""}[i%3])
-		v, _ := single.Allocate(rules, keys[i:])
+		v, _ := single.Allocate(rules, keys[i:], nil)
 		want = append(want, v...)
 	}
-	if got, err := array.Allocate(rules, keys); err != nil || !slices.Equal(got, want) || !reflect.DeepEqual(encode(array), encode(single)) {
+	if got, err := array.Allocate(rules, keys, nil); err != nil || !slices.Equal(got, want) || !reflect.DeepEqual(encode(array), encode(single)) {
 		t.Errorf("got %v, %v; want %v and an equal set", got, err, want)
 	}
 }

@@ -15,12 +15,12 @@ type response struct {
 	bytes []byte // a slice of poller.output
 }
 
-// SendAndPark asks the event loop to send b after the current batch of events. The connection then waits for input
-// without a goroutine, as after Park.
+// SendAndDisown asks the event loop to send b after the current batch of events. The connection then waits for input
+// without a goroutine, as after Disown.
 //
-// If SendAndPark returns false, it has done nothing, and the caller must continue to serve the connection. If it
+// If SendAndDisown returns false, it has done nothing, and the caller must continue to serve the connection. If it
 // returns true, part of b may remain unsent. The serve callback must therefore call Unsent before its next write.
-func (c *Conn) SendAndPark(b []byte, serve func()) bool {
+func (c *Conn) SendAndDisown(b []byte, serve func()) bool {
 	p, generation := c.poller, c.generation
 	// The code below modifies the poller's fields, so no other goroutine may take over the poller in the meantime.
 	// The watchdog takes a poller over only while p.generation is odd, so make it even temporarily.
@@ -40,7 +40,7 @@ func (c *Conn) SendAndPark(b []byte, serve func()) bool {
 	return taken
 }
 
-// Unsent returns the bytes that the last SendAndPark could not send. It returns them only once. The caller must
+// Unsent returns the bytes that the last SendAndDisown could not send. It returns them only once. The caller must
 // write them before any other output.
 func (c *Conn) Unsent() []byte {
 	if c.unsent == "" {
@@ -66,7 +66,7 @@ func (p *poller) send() {
 		if len(rest) > 0 { // If the send failed, c.serve will write these bytes again, get an error too, and report it.
 			c.unsent = string(rest)
 			go c.serve()
-		} else if !c.Park(c.serve) {
+		} else if !c.Disown(c.serve) {
 			for !c.Suspend(c.serve) { // Each failed call has acknowledged an event.
 			}
 			c.Resume()

@@ -10,7 +10,7 @@ import (
 )
 
 // A batched response must arrive complete and in order, even if the socket's send buffer is full.
-func TestSendAndParkWithFullSocket(t *testing.T) {
+func TestSendAndDisownWithFullSocket(t *testing.T) {
 	client, c := pair(t)
 	l := &poller{n: 2} // simulate a poller in the middle of a round
 	var sent []byte
@@ -24,11 +24,11 @@ func TestSendAndParkWithFullSocket(t *testing.T) {
 		answer := bytes.Repeat([]byte{byte(i)}, batchMax-1)
 		sent = append(sent, answer...)
 		c.poller = l
-		if !c.SendAndPark(answer, serve) {
-			t.Fatal("SendAndPark = false, want the poller to accept the response")
+		if !c.SendAndDisown(answer, serve) {
+			t.Fatal("SendAndDisown = false, want the poller to accept the response")
 		}
 		clear(answer)
-		if l.send(); !c.notify() { // the connection was not parked, so serve writes the rest
+		if l.send(); !c.notify() { // the connection was not disowned, so serve writes the rest
 			break
 		}
 		c.drained = true
@@ -40,7 +40,7 @@ func TestSendAndParkWithFullSocket(t *testing.T) {
 	}
 }
 
-func TestSendAndParkIsRefused(t *testing.T) {
+func TestSendAndDisownIsRefused(t *testing.T) {
 	_, c := pair(t)
 	defer c.Release()
 	replaced := &poller{n: 2}
@@ -50,8 +50,8 @@ func TestSendAndParkIsRefused(t *testing.T) {
 		"there is no room": {n: 2, output: make([]byte, batchMax)},
 	} {
 		c.poller = l
-		if c.SendAndPark([]byte("x"), nil) {
-			t.Error("SendAndPark succeeded although ", why)
+		if c.SendAndDisown([]byte("x"), nil) {
+			t.Error("SendAndDisown succeeded although ", why)
 		}
 	}
 }
@@ -66,7 +66,7 @@ func TestHandOffSendsBatchedResponses(t *testing.T) {
 	l.events[0].Fd = int32(slow.fd)
 	waiting := make(chan int, 1)
 	light.poller = l
-	if !slow.Park(func() { waiting <- len(l.responses) }) || !light.SendAndPark([]byte("x"), func() {}) {
+	if !slow.Disown(func() { waiting <- len(l.responses) }) || !light.SendAndDisown([]byte("x"), func() {}) {
 		t.Fatal("could not set up the round")
 	}
 	l.run()

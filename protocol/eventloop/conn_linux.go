@@ -11,6 +11,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"seqd/protocol/oneproc"
 )
 
 // Conn is a socket that is registered with the event loop. At any time, at most one goroutine is serving it; that
@@ -34,8 +36,8 @@ type Conn struct {
 	// Only the goroutine that is serving the connection may access these fields.
 	poller      *poller       // the poller serving this connection; nil if it has its own goroutine
 	generation  uint64        // value of poller.generation when the poller began serving this connection
-	serve       func()        // the callback passed to Park
-	unsent      string        // output left over from SendAndPark; see Unsent
+	serve       func()        // the callback passed to Disown
+	unsent      string        // output left over from SendAndDisown; see Unsent
 	peerTimeout time.Duration // set by SetPeerTimeout
 	drained     bool          // the last read emptied the socket's receive buffer
 	nonblocking bool          // set by SetNonblocking
@@ -49,7 +51,7 @@ type Conn struct {
 const (
 	owned    int32 = iota // a goroutine is serving the connection
 	notified              // a goroutine is serving the connection, and has not yet seen the latest event
-	parked                // no goroutine is serving the connection; the next event assigns one
+	unowned               // no goroutine is serving the connection; the next event assigns one
 )
 
 // deadline is a point in time, stored as the time elapsed since the process started. Zero means no deadline. The
@@ -131,7 +133,7 @@ func (c *Conn) control(op int, events uint32) error {
 // event records epoll events for the connection. It returns true if no goroutine was serving the connection, in
 // which case the caller must now serve it.
 func (c *Conn) event(events uint32) (mine bool) {
-	if events == 0 && c.state.CompareAndSwap(parked, owned) {
+	if events == 0 && c.state.CompareAndSwap(unowned, owned) {
 		return true // The event comes from Resume, so there is no reason to read.
 	}
 	if events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR) != 0 {
@@ -148,8 +150,8 @@ func (c *Conn) event(events uint32) (mine bool) {
 func (c *Conn) notify() (mine bool) {
 	for {
 		switch c.state.Load() {
-		case parked:
-			if c.state.CompareAndSwap(parked, owned) {
+		case unowned:
+			if c.state.CompareAndSwap(unowned, owned) {
 				c.drained = false
 				return true
 			}
@@ -178,19 +180,19 @@ func (c *Conn) Wake() {
 	}
 }
 
-// Park returns the connection to the event loop to wait for input, without a goroutine. The event loop runs the
-// serve callback when input arrives or Wake is called. Park returns false if more input may already be available;
+// Disown returns the connection to the event loop to wait for input, without a goroutine. The event loop runs the
+// serve callback when input arrives or Wake is called. Disown returns false if more input may already be available;
 // the caller then still owns the connection and must read again.
-func (c *Conn) Park(serve func()) bool { return c.drained && c.Suspend(serve) }
+func (c *Conn) Disown(serve func()) bool { return c.drained && c.Suspend(serve) }
 
-// Suspend is like Park, but leaves unread input in the socket. It is for an owner that is waiting for Resume.
+// Suspend is like Disown, but leaves unread input in the socket. It is for an owner that is waiting for Resume.
 func (c *Conn) Suspend(serve func()) bool {
 	p := c.poller
 	c.serve, c.poller = serve, nil
 	if c.waiter.Load() != nil {
 		c.waiter.Store(nil)
 	}
-	if c.state.CompareAndSwap(owned, parked) {
+	if c.state.CompareAndSwap(owned, unowned) {
 		return true
 	}
 	c.poller = p
@@ -201,11 +203,11 @@ func (c *Conn) Suspend(serve func()) bool {
 // Borrow runs f with exclusive access to the connection if no goroutine is serving it, and reports whether it ran
 // f. Events that arrive in the meantime are served after f returns.
 func (c *Conn) Borrow(f func()) bool {
-	if !c.state.CompareAndSwap(parked, owned) {
+	if !c.state.CompareAndSwap(unowned, owned) {
 		return false
 	}
 	f()
-	if !c.state.CompareAndSwap(owned, parked) {
+	if !c.state.CompareAndSwap(owned, unowned) {
 		c.ackEvents()
 		go c.serve()
 	}
@@ -230,6 +232,7 @@ func (c *Conn) HandOff() {
 		c.poller = nil
 		p.replace(c.generation)
 	}
+	oneproc.Leave()
 }
 
 // SetNonblocking sets whether Read returns ErrWouldBlock instead of blocking.

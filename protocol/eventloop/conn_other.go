@@ -20,9 +20,9 @@ func Adopt(net.Conn) *Conn { return nil }
 // Listen returns l unchanged on this platform.
 func Listen(l net.Listener) net.Listener { return l }
 
-func (*Conn) SendAndPark([]byte, func()) bool        { return false }
+func (*Conn) SendAndDisown([]byte, func()) bool      { return false }
 func (*Conn) Unsent() []byte                         { return nil }
-func (*Conn) Park(func()) bool                       { return false }
+func (*Conn) Disown(func()) bool                     { return false }
 func (*Conn) Suspend(func()) bool                    { return false }
 func (*Conn) Borrow(func()) bool                     { return false }
 func (*Conn) SetPeerTimeout(time.Duration)           {}

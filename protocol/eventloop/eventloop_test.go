@@ -46,7 +46,7 @@ type echo struct {
 func (e *echo) serve() {
 	var b [64]byte
 	e.SetNonblocking(true)
-	for !e.Park(e.serve) {
+	for !e.Disown(e.serve) {
 		n, err := e.Read(b[:])
 		if errors.Is(err, ErrWouldBlock) {
 			continue
@@ -228,7 +228,7 @@ func TestWriteWaits(t *testing.T) {
 	}
 }
 
-// A deadline that is set during a Read must either fail that Read or prevent the connection from being parked.
+// A deadline that is set during a Read must either fail that Read or prevent the connection from being disowned.
 func TestDeadlineDuringRead(t *testing.T) {
 	_, c := pair(t)
 	defer c.Release()
@@ -240,8 +240,8 @@ func TestDeadlineDuringRead(t *testing.T) {
 		var setter sync.WaitGroup
 		setter.Go(func() { _ = c.SetReadDeadline(time.Unix(1, 0)); set.Store(true) })
 		for _, err := c.Read(b); err == ErrWouldBlock; _, err = c.Read(b) {
-			if set.Load() && c.Park(func() {}) {
-				t.Fatal("the connection was parked past its deadline")
+			if set.Load() && c.Disown(func() {}) {
+				t.Fatal("the connection was disowned past its deadline")
 			}
 		}
 		setter.Wait()

@@ -104,7 +104,7 @@ func (l *listener) AcceptAll(accepted func(net.Conn) error) error {
 				l.socket.poller = nil // The caller of AcceptAll takes the socket back, so this poller is no longer serving it.
 				failed <- err
 				return
-			case l.socket.Park(serve):
+			case l.socket.Disown(serve):
 				return
 			}
 		}

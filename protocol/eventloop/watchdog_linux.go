@@ -37,8 +37,8 @@ func watchdog() {
 	defer tick.Stop()
 	last := make([]uint64, len(pollers))
 	busy := make([]int, len(pollers)+1) // busy[i] counts the checks in which at least i pollers were busy
-	var meter meter
-	meter.read()
+	var cpu cpuUsage
+	cpu.read()
 	for n := 1; ; n++ {
 		<-tick.C
 		for i, p := range pollers {
@@ -55,7 +55,7 @@ func watchdog() {
 		if n%checksPerPeriod != 0 {
 			continue
 		}
-		if !adapt(busy, meter.read()) {
+		if !adapt(busy, cpu.read()) {
 			watchdogRunning.Store(false)
 			stopSpares()
 			// A poller may have become busy just before watchdogRunning was cleared. That poller saw a running
@@ -121,16 +121,16 @@ func pollersNeeded(active, busy int, used float64) int {
 	return active
 }
 
-// meter measures the CPU usage of the process.
-type meter struct {
+// cpuUsage measures the CPU usage of the process.
+type cpuUsage struct {
 	at   time.Time
 	used unix.Timespec
 }
 
 // read returns the average CPU usage, in cores, since the previous call.
-func (m *meter) read() float64 {
-	last := *m
-	m.at = time.Now()
-	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &m.used) // fails only for an invalid clock ID
-	return float64(m.used.Nano()-last.used.Nano()) / float64(m.at.Sub(last.at))
+func (u *cpuUsage) read() float64 {
+	last := *u
+	u.at = time.Now()
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &u.used) // fails only for an invalid clock ID
+	return float64(u.used.Nano()-last.used.Nano()) / float64(u.at.Sub(last.at))
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestBorrow checks that only a parked connection can be borrowed, and that input that arrives in the meantime is
+// TestBorrow checks that only an unowned connection can be borrowed, and that input that arrives in the meantime is
 // served afterward.
 func TestBorrow(t *testing.T) {
 	client, c := socketPair(t, "tcp")
@@ -44,7 +44,7 @@ func (w waking) Read(b []byte) (int, error) {
 	return w.Reader.Read(b)
 }
 
-// With TLS, Next reads before it parks the connection. That read must not lose a Wake.
+// With TLS, Next reads before it disowns the connection. That read must not lose a Wake.
 func TestWakeDuringTheLastRead(t *testing.T) {
 	_, c := socketPair(t, "tcp")
 	c.tls, c.in.src = new(TLS), waking{c.in.src, c}

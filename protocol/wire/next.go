@@ -12,7 +12,7 @@ import (
 // disconnected, or Interrupt was called. Without an event loop, the callback runs immediately in a new goroutine.
 // The callback takes over the connection, so the caller must not use the connection afterward.
 func (c *Conn) First(serve func()) {
-	if c.loop == nil || !c.loop.Park(serve) {
+	if c.loop == nil || !c.loop.Disown(serve) {
 		go serve()
 	}
 }
@@ -35,7 +35,7 @@ func (c *Conn) Next(serve func()) bool {
 		return c.blockForInput()
 	}
 	c.in.dropBuffer()
-	if c.out.due && c.sendAndPark(serve) {
+	if c.out.due && c.sendAndDisown(serve) {
 		return false
 	}
 	if rest := c.loop.Unsent(); rest != nil {
@@ -45,7 +45,7 @@ func (c *Conn) Next(serve func()) bool {
 		return true
 	}
 	for !c.woken.Load() || !c.woken.Swap(false) {
-		if c.tls == nil && c.loop.Park(serve) {
+		if c.tls == nil && c.loop.Disown(serve) {
 			return false
 		}
 		if c.pollInput() {
@@ -53,7 +53,7 @@ func (c *Conn) Next(serve func()) bool {
 		}
 		// A concurrent Wake sets c.woken and then signals the event loop. The read above may have consumed that
 		// signal, so check c.woken again. Otherwise the connection could go idle and miss the wake-up.
-		if c.tls != nil && !c.woken.Load() && c.loop.Park(serve) {
+		if c.tls != nil && !c.woken.Load() && c.loop.Disown(serve) {
 			return false
 		}
 	}
@@ -69,9 +69,9 @@ func (c *Conn) pollInput() bool {
 	return c.Ready()
 }
 
-// sendAndPark asks the event loop to send the pending output and then to wait for the connection's next input. If
-// the event loop declines, sendAndPark writes the output itself and returns false.
-func (c *Conn) sendAndPark(serve func()) bool {
+// sendAndDisown asks the event loop to send the pending output and then to wait for the connection's next input. If
+// the event loop declines, sendAndDisown writes the output itself and returns false.
+func (c *Conn) sendAndDisown(serve func()) bool {
 	o := &c.out
 	if o.lent == nil || o.err != nil {
 		if err := c.Flush(); err != nil {
@@ -83,9 +83,9 @@ func (c *Conn) sendAndPark(serve func()) bool {
 		c.seal()
 	}
 	buf, lent, from := o.buf, o.lent, o.from
-	// Clear these fields now. If SendAndPark succeeds, another goroutine may start using c immediately.
+	// Clear these fields now. If SendAndDisown succeeds, another goroutine may start using c immediately.
 	o.buf, o.lent, o.due = nil, nil, false
-	taken := o.err == nil && !c.Ready() && !c.woken.Load() && c.loop.SendAndPark(buf, serve)
+	taken := o.err == nil && !c.Ready() && !c.woken.Load() && c.loop.SendAndDisown(buf, serve)
 	if !taken {
 		c.sendRaw(buf)
 	}

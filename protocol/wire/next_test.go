@@ -111,7 +111,7 @@ func TestWake(t *testing.T) {
 	})
 }
 
-// TestNextAgain checks that parking the connection after every read neither loses nor duplicates input.
+// TestNextAgain checks that disowning the connection after every read neither loses nor duplicates input.
 func TestNextAgain(t *testing.T) {
 	pairs(t, func(t *testing.T, client net.Conn, c *Conn) {
 		const rounds = 2000

@@ -23,6 +23,7 @@ const aheadDivisor = 8
 // The columns last_value and log_cnt change as they would for one nextval call with CACHE set to the size of the
 // block.
 func (s *Sequence) NextAhead(ctx context.Context, want uint64) (f Fetch) {
+	defer s.a.assertIntact()
 	s.mu.Lock()
 	if err := s.serving(); err != nil {
 		s.mu.Unlock()

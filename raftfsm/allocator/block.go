@@ -3,7 +3,10 @@ package allocator
 import (
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
 )
+
+// This file takes values from a sequence's reserved ranges. Nothing in it waits or reserves.
 
 // takeBlock allocates CACHE values at a time until it has at least n values, and returns them as one block. It
 // stops early if the next CACHE values are not all reserved, or do not directly follow the previous values.
@@ -25,6 +28,71 @@ func (s *Sequence) takeBlock(n uint64) (run sequence.Block, ok bool, err error) 
 		run.Last, fetches = s.state.LastValue, fetches-1
 	}
 	return run, true, nil
+}
+
+// takeFirst is like take, for the first fetch of a request. A time-ordered sequence jumps only before that fetch, so
+// the values of a request are contiguous. See catchUp for the last parameter.
+func (s *Sequence) takeFirst(size uint64, planned int64) (block sequence.Block, ok bool, err error) {
+	if s.def.Options != nil {
+		if ok, err = s.catchUp(size, planned); !ok {
+			return block, false, err
+		}
+	}
+	return s.take(size)
+}
+
+// take allocates the values for one nextval call. It uses only values that are reserved in the Raft log, which
+// guarantees uniqueness after a crash. If too few values are reserved, take allocates nothing and ok is false. A
+// nonzero size overrides the sequence's CACHE setting.
+//
+// The caller must hold s.mu, and must have confirmed that this node is still the leader (see lease.go).
+func (s *Sequence) take(size uint64) (block sequence.Block, ok bool, err error) {
+	checkpoint := s.a.checkpoints.Load()
+	f, err := s.next(size, s.state, s.checkpoint != checkpoint)
+	if err != nil {
+		return block, false, engine.LimitReached(s.def, err)
+	}
+	if len(s.ranges) == 0 {
+		return block, false, nil
+	}
+	first := &s.ranges[0]
+	if first.First != f.Block.First {
+		return block, false, sqlstate.Errorf(sqlstate.InternalError,
+			"inconsistent state of sequence \"%s\": its next value (%d) differs from the first value that is reserved for it (%d)", s.def.Name, f.Block.First, first.First)
+	}
+	switch {
+	case f.Block.Last == first.Last:
+		s.ranges = s.ranges[:copy(s.ranges, s.ranges[1:])]
+	case (f.Block.Last < first.Last) == (first.Increment > 0):
+		first.First = f.Block.Last + first.Increment
+	default:
+		return block, false, nil
+	}
+	n := uint64(1)
+	if f.Block.First != f.Block.Last {
+		n = f.Block.Count()
+	}
+	s.left -= n
+	s.pace.Use(n)
+	s.count(int64(n))
+	s.state = f.State
+	if f.Covered > 0 {
+		s.checkpoint = checkpoint
+	}
+	return f.Block, true, nil
+}
+
+// next computes the result of one nextval call from the given position, without changing the sequence. A nonzero
+// size overrides the sequence's CACHE setting. If "force" is true, log_cnt is reset, as after a checkpoint.
+//
+// For an unlogged sequence, log_cnt is reset on every call, as in PostgreSQL (see case L7 in
+// cmd/e2e/testdata/scenarios/relations.txt).
+func (s *Sequence) next(size uint64, at sequence.State, force bool) (sequence.Fetch, error) {
+	p := s.def.Params
+	if size > 0 {
+		p.Cache = int64(size)
+	}
+	return sequence.Next(p, at, s.a.logVals, force || s.def.Persistence == engine.Unlogged)
 }
 
 // continuesAfter reports whether a block that ends at the given value can be extended. Two conditions must hold.
@@ -57,17 +125,4 @@ func (s *Sequence) repeat(n uint64) uint64 {
 	s.count(int64(count))
 	s.state = state
 	return fetches
-}
-
-// maxQueuedSize is the largest number of values that one queued request reserves for the calls of a pipeline.
-const maxQueuedSize = 1024
-
-// queuedSize returns the size of the queued request for n nextval calls; 0 means one fetch of CACHE values. Normally
-// one fetch is enough, because its reservation also covers the next calls. Without pre-logging, each call would need a
-// log entry of its own, so the request covers all of them. log_cnt is then always 0, so the result is the same.
-func (s *Sequence) queuedSize(n uint64) uint64 {
-	if _, timed := s.def.TimeOrder(); n < 2 || s.a.prelog > 0 || s.def.Params.Cache > 1 || timed {
-		return 0
-	}
-	return min(n, maxQueuedSize)
 }

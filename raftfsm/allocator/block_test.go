@@ -1,6 +1,7 @@
 package allocator
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -62,4 +63,13 @@ func BenchmarkNextRun100(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+}
+
+// NextBlock calls StartBlock and Wait.
+func (s *Sequence) NextBlock(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
+	block, epoch, pending, err := s.StartBlock(ctx, owner, n, nil)
+	if pending != nil {
+		return pending.Wait(ctx)
+	}
+	return block, epoch, err
 }

@@ -16,6 +16,7 @@ func (a *Allocator) Branch(ctx context.Context, c *engine.CreateDatabase,
 	command := *c
 	refused := a.runOnFlusher(ctx, func() {
 		command.Exact = a.exact(command.Template)
+		a.assertIntact()
 		r, err = propose(&command)
 	})
 	if refused != nil {
@@ -50,5 +51,6 @@ func (s *Sequence) diverged() bool {
 // releaseItem returns the sequence's current in-memory position as an engine.ReleaseItem, for use in a Raft log
 // command.
 func (s *Sequence) releaseItem() engine.ReleaseItem {
+	s.checkPosition(s.state)
 	return engine.ReleaseItem{ID: s.id, Epoch: s.epoch.Load(), State: s.state}
 }

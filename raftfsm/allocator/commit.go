@@ -35,6 +35,7 @@ func (a *Allocator) Commit(ctx context.Context, owner uint64, c *engine.Commit,
 			s.mu.Unlock()
 		}
 		slices.SortFunc(exact.Exact, func(a, b engine.ReleaseItem) int { return cmp.Compare(a.ID.Sequence, b.ID.Sequence) })
+		a.assertIntact()
 		r, err = propose(&exact)
 		a.finishRelease(list, err != nil || r.Err != nil, isUnknown(err))
 	})

@@ -14,12 +14,12 @@ import (
 // blockers that deadlock searches examined.
 func crowd(t *testing.T, n int, exclusive, holding bool) uint64 {
 	t.Helper()
-	a := startedForKeys()
+	a := startedForLocks()
 	defer a.Stop()
 	var done []chan error
 	for owner := range uint64(n + 1) {
 		if holding { // Each session also holds a lock that another one is waiting for.
-			ended(t, lockAsync(t.Context(), a, owner, 1000+owner, true), "own key")
+			ended(t, lockAsync(t.Context(), a, owner, 1000+owner, true), "own lock")
 			if owner > 0 {
 				lockAsync(t.Context(), a, uint64(n)+owner, 1000+owner, true)
 			}
@@ -30,7 +30,7 @@ func crowd(t *testing.T, n int, exclusive, holding bool) uint64 {
 		if err := ended(t, done[owner], "the next"); err != nil {
 			t.Fatal(err)
 		}
-		a.unlockKeys(owner)
+		a.unlockTags(owner)
 	}
 	return a.locks.visited
 }
@@ -56,11 +56,11 @@ func TestManyWaitersOnOneLock(t *testing.T) {
 // sessions in the cycle.
 func TestDeadlockInLongQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := startedForKeys()
+		a := startedForLocks()
 		defer a.Stop()
 		ended(t, lockAsync(t.Context(), a, 50, 7, true), "the holder")
 		for owner := range uint64(40) {
-			ended(t, lockAsync(t.Context(), a, owner+1, 100+owner, true), "own key")
+			ended(t, lockAsync(t.Context(), a, owner+1, 100+owner, true), "own lock")
 			waits(t, lockAsync(t.Context(), a, owner+1, 7, owner%3 == 0), "the crowd")
 		}
 		err := ended(t, lockAsync(t.Context(), a, 50, 130, true), "the holder for one of the crowd")
@@ -89,20 +89,20 @@ func TestDeadlockDetectionMatchesNaiveSearch(t *testing.T) {
 
 // randomWaits makes eight sessions randomly request and release five locks. It returns the number of deadlocks.
 func randomWaits(t *testing.T, seed int64) (circles int) {
-	a := startedForKeys()
+	a := startedForLocks()
 	defer a.Stop()
 	l, random := &a.locks, rand.New(rand.NewSource(seed))
 	for range 60 {
-		owner, k, exclusive := uint64(1+random.Intn(8)), key(uint64(random.Intn(5))), random.Intn(2) == 0
+		owner, k, exclusive := uint64(1+random.Intn(8)), tag(uint64(random.Intn(5))), random.Intn(2) == 0
 		if l.waits[owner] != nil {
 			continue
 		}
 		if random.Intn(4) == 0 {
-			a.UnlockKey(owner, k, exclusive)
+			a.UnlockTag(owner, k, exclusive)
 			continue
 		}
 		want := closesCycle(l, owner, k, exclusive)
-		_, _, err := l.acquireKey(a, owner, k, KeyRequest{Exclusive: exclusive})
+		_, _, err := l.acquireTag(a, owner, k, TagRequest{Exclusive: exclusive})
 		if (err != nil) != want {
 			t.Fatalf("seed %d: owner %d requested %v, exclusive %v: got %v, want deadlock: %v", seed, owner, k, exclusive, err, want)
 		}
@@ -115,12 +115,12 @@ func randomWaits(t *testing.T, seed int64) (circles int) {
 
 // closesCycle reports whether a request would make owner wait for itself, using a naive search of the wait-for
 // graph.
-func closesCycle(l *locks, owner uint64, key engine.LockKey, exclusive bool) bool {
-	k := l.keys[key]
+func closesCycle(l *locks, owner uint64, tag engine.LockTag, exclusive bool) bool {
+	k := l.tagged[tag]
 	if k == nil {
 		return false
 	}
-	blockers := func(w *keyWaiter, before []*keyWaiter) (owners []uint64) {
+	blockers := func(w *tagWaiter, before []*tagWaiter) (owners []uint64) {
 		for o, h := range w.lock.holders {
 			if o != w.owner && ((h.modes()|w.modes)&engine.Exclusive != 0) {
 				owners = append(owners, o)
@@ -138,14 +138,14 @@ func closesCycle(l *locks, owner uint64, key engine.LockKey, exclusive bool) boo
 		before = nil
 	}
 	seen := map[uint64]bool{}
-	next := blockers(&keyWaiter{owner: owner, modes: engine.KeyMode(exclusive), lock: k}, before)
+	next := blockers(&tagWaiter{owner: owner, modes: engine.ShareOrExclusive(exclusive), lock: k}, before)
 	for len(next) > 0 {
 		o := next[0]
 		next = next[1:]
 		if o == owner {
 			return true
 		}
-		if w, ok := l.waits[o].(*keyWaiter); ok && !seen[o] {
+		if w, ok := l.waits[o].(*tagWaiter); ok && !seen[o] {
 			seen[o] = true
 			next = append(next, blockers(w, w.lock.queue[:slices.Index(w.lock.queue, w)])...)
 		}

@@ -61,7 +61,7 @@ func (l *locks) addWait(w wait) error {
 func (l *locks) breakCycle(cycle []link) wait {
 	// The cycle starts with the newest request. Go backward, so that older requests are preferred.
 	for _, step := range slices.Backward(cycle) {
-		if w, ok := step.w.(*keyWaiter); ok && w.lock.key.Class == engine.LockTable && w.lock.compatible(w) {
+		if w, ok := step.w.(*tagWaiter); ok && w.lock.tag.Class == engine.LockTable && w.lock.compatible(w) {
 			w.dequeue()
 			delete(l.waits, w.owner)
 			l.grant(w)

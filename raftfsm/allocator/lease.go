@@ -83,15 +83,32 @@ func (a *Allocator) Confirm(ctx context.Context) error {
 	if a.term.Load() != 0 && a.lease() {
 		return nil
 	}
+	return a.ConfirmByLog(ctx)
+}
+
+// ConfirmByLog is like Confirm, but always waits for a newly proposed log entry, so it does not depend on any clock.
+// Concurrent calls share an entry.
+func (a *Allocator) ConfirmByLog(ctx context.Context) error {
 	done := make(chan error, 1)
 	a.submit(func(d *workQueue) { d.confirms = append(d.confirms, done) })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return canceled(ctx)
+	tick := time.NewTicker(stallPoll)
+	defer tick.Stop()
+	for {
+		select {
+		case err := <-done:
+			return err
+		case <-ctx.Done():
+			return canceled(ctx)
+		case <-tick.C:
+			if a.stalled.Load() != nil {
+				return ErrNotServing // This node cannot write the entry, so another node will take over.
+			}
+		}
 	}
 }
+
+// stallPoll is the interval at which Confirm checks whether the Raft log can still be written.
+const stallPoll = 100 * time.Millisecond
 
 // fail empties the queue. Pending Confirm calls and tasks fail with err.
 func (d *workQueue) fail(err error) {

@@ -38,7 +38,7 @@ const (
 type reclaims struct {
 	// granted records the locks that this leader has granted to new holders, so that previous holders cannot
 	// reacquire them. It is nil once this leader no longer lets sessions reacquire locks.
-	granted     map[engine.LockKey]engine.LockModes
+	granted     map[engine.LockTag]engine.LockModes
 	until       time.Duration // Clock reading after which locks from the previous leader can no longer be reacquired.
 	predecessor uint64        // Log index at which the previous leader began to serve.
 
@@ -51,23 +51,23 @@ type reclaims struct {
 func (l *locks) openReclaims(now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.reclaims.granted, l.reclaims.until = map[engine.LockKey]engine.LockModes{}, now+LockLease
+	l.reclaims.granted, l.reclaims.until = map[engine.LockTag]engine.LockModes{}, now+LockLease
 }
 
 // note records a lock that was granted to a new holder at the given time.
-func (r *reclaims) note(key engine.LockKey, modes engine.LockModes, now time.Duration) {
+func (r *reclaims) note(tag engine.LockTag, modes engine.LockModes, now time.Duration) {
 	switch {
 	case r.granted == nil:
 	case now >= r.until || len(r.granted) >= maxGranted:
 		r.granted = nil
 	default:
-		r.granted[key] |= modes
+		r.granted[tag] |= modes
 	}
 }
 
 // allow reports whether a session may reacquire a lock that it held under the previous leader.
-func (r *reclaims) allow(key engine.LockKey, modes engine.LockModes, now time.Duration) bool {
-	return r.granted != nil && now < r.until && r.granted[key]&modes.Conflicts() == 0
+func (r *reclaims) allow(tag engine.LockTag, modes engine.LockModes, now time.Duration) bool {
+	return r.granted != nil && now < r.until && r.granted[tag]&modes.Conflicts() == 0
 }
 
 // SetPredecessor sets the log index at which the previous leader began to serve. Call it before Start.
@@ -83,7 +83,7 @@ func (a *Allocator) SetPredecessor(index uint64) {
 // StartGracePeriod begins a new leader's grace period, in which advisory locks are granted only to their previous
 // holders. Call it before Start.
 //
-// The period ends when KeysReclaimed has been called for each of the given nodes, or after LockLease at the latest.
+// The period ends when LocksReclaimed has been called for each of the given nodes, or after LockLease at the latest.
 // By that time, a node that cannot reach the leader has terminated all of its sessions that held advisory locks.
 func (a *Allocator) StartGracePeriod(nodes []string) {
 	l, over := &a.locks, make(chan struct{})
@@ -103,8 +103,8 @@ func (a *Allocator) StartGracePeriod(nodes []string) {
 	})
 }
 
-// KeysReclaimed records that a node has acquired all of its sessions' advisory locks again after a leader change.
-func (a *Allocator) KeysReclaimed(node string) error {
+// LocksReclaimed records that a node has acquired all of its sessions' advisory locks again after a leader change.
+func (a *Allocator) LocksReclaimed(node string) error {
 	l := &a.locks
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -23,10 +23,10 @@ func TestReclaimAfterAnotherHolder(t *testing.T) {
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				a := startedForKeys()
+				a := startedForLocks()
 				defer a.Stop()
-				reclaim := func(k engine.LockKey) bool {
-					got, err := a.LockKey(bounded(t), 1, k, KeyRequest{Exclusive: x.reclaims, Again: true})
+				reclaim := func(k engine.LockTag) bool {
+					got, err := a.LockTag(bounded(t), 1, k, TagRequest{Exclusive: x.reclaims, Again: true})
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -35,11 +35,11 @@ func TestReclaimAfterAnotherHolder(t *testing.T) {
 				if err := ended(t, lockAsync(t.Context(), a, 2, 7, x.between), "the other session"); err != nil {
 					t.Fatal(err)
 				}
-				a.UnlockKey(2, key(7), x.between)
-				if got := reclaim(key(7)); got != x.want {
+				a.UnlockTag(2, tag(7), x.between)
+				if got := reclaim(tag(7)); got != x.want {
 					t.Errorf("the reclaim returned %t, want %t", got, x.want)
 				}
-				if !reclaim(key(8)) {
+				if !reclaim(tag(8)) {
 					t.Error("a lock that no other session has held could not be reclaimed")
 				}
 			})

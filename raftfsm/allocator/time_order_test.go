@@ -2,6 +2,7 @@ package allocator
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -29,7 +30,7 @@ type fakeWall struct {
 const maxRepeat = 10_000
 
 // Now implements WallClock. A goroutine that spins stops virtual time, so no deadline would expire. In that case Now
-// fails the test and makes the time unknown, which parks the allocator's requests until their deadlines.
+// fails the test and makes the time unknown, which blocks the allocator's requests until their deadlines.
 func (w *fakeWall) Now() (int64, bool) {
 	w.reads.Add(1)
 	if now := time.Now().UnixNano(); w.instant.Swap(now) != now {
@@ -217,6 +218,55 @@ func TestBranchAndShutdownReleaseReservedTime(t *testing.T) {
 		})
 		if l.stop(); l.position(s.id).State.LastValue != v {
 			t.Errorf("after a shutdown the position is %+v, want %d", l.position(s.id), v)
+		}
+	})
+}
+
+// TestConcurrentRangesStayNearTheClock queues ranges that are each within the limit. A rejected range must not be
+// reserved either, because the next leader would continue after it.
+func TestConcurrentRangesStayNearTheClock(t *testing.T) {
+	withTimeOrder(t, time.Millisecond, func(t *testing.T, l *fakeLog, s *Sequence, wall *fakeWall) {
+		wall.unknown.Store(true)
+		var granted atomic.Int64
+		var all sync.WaitGroup
+		for owner := range uint64(20) {
+			all.Go(func() {
+				switch _, _, err := s.NextRange(bounded(t), owner+1, 25_000<<testLayout.Shift|engine.NearClock); {
+				case err == nil:
+					granted.Add(1)
+				case sqlstate.CodeOf(err) != sqlstate.InsufficientPrivilege:
+					t.Error(err)
+				}
+			})
+		}
+		synctest.Wait()
+		wall.unknown.Store(false)
+		all.Wait()
+		_, stored, _ := l.Sequence(s.id)
+		if ahead := testLayout.Time(stored.State.LastValue) - time.Now().UnixMilli(); granted.Load() != 2 || ahead > 51_000 {
+			t.Errorf("%d ranges of 25 s were granted, and the Raft log is %d ms ahead of the clock", granted.Load(), ahead)
+		}
+	})
+}
+
+// Once a sequence is far ahead, limited ranges still work, but many small ones must not move it faster than the clock.
+func TestRangesOfASequenceThatIsAheadFollowTheClock(t *testing.T) {
+	withTimeOrder(t, time.Millisecond, func(t *testing.T, _ *fakeLog, s *Sequence, _ *fakeWall) {
+		hour, tenth := uint64(3_600_000)<<testLayout.Shift, uint64(100)<<testLayout.Shift
+		if _, _, err := s.NextRange(bounded(t), 1, hour); err != nil {
+			t.Fatal(err)
+		}
+		for range 3 {
+			time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
+			granted := 0
+			for range 30 {
+				if _, _, err := s.NextRange(bounded(t), 1, tenth|engine.NearClock); err == nil {
+					granted++
+				}
+			}
+			if granted != 10 {
+				t.Fatalf("%d ranges of 100 ms were granted in one second, want 10", granted)
+			}
 		}
 	})
 }

@@ -7,316 +7,197 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sequence"
 )
 
-func appendState(b []byte, s sequence.State) []byte {
-	b = appendSint(b, 1, s.LastValue)
-	b = appendSint(b, 2, s.LogCount)
-	return appendBool(b, 3, s.IsCalled)
+// This file describes the catalog objects other than sequences and relations.
+
+// object describes a catalog object of any kind. TestEveryObjectIsEncoded fails if a kind is missing.
+func (c *coder) object(o *engine.Object) {
+	oneOf(c, variant(c, 6, o, c.sequence) || // first, because a snapshot can have millions
+		variant(c, 1, o, c.role) ||
+		variant(c, 2, o, c.membership) ||
+		variant(c, 3, o, c.setting) ||
+		variant(c, 4, o, c.database) ||
+		variant(c, 5, o, c.schema) ||
+		variant(c, 7, o, c.table) ||
+		variant(c, 8, o, c.index) ||
+		variant(c, 9, o, c.defaultACL) ||
+		variant(c, 10, o, c.comment) ||
+		variant(c, 11, o, c.securityLabel) ||
+		variant(c, 12, o, c.definedType) || // since format 4
+		variant(c, 13, o, c.function)) // since format 8
 }
 
-func decodeState(b []byte, s *sequence.State) error {
-	err := eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return x.sint(&s.LastValue)
-		case 2:
-			return x.sint(&s.LogCount)
-		case 3:
-			return x.bool(&s.IsCalled)
-		}
-		return errUnknownField
-	})
-	if err == nil && s.LogCount < 0 {
-		err = fmt.Errorf("sequence has a negative log_cnt (%d)", s.LogCount)
+func (c *coder) objectKey(o *engine.Key) {
+	unsigned(c, 1, &o.Class)
+	unsigned(c, 2, &o.OID)
+	unsigned(c, 3, &o.Second)
+	signed(c, 4, &o.Sub)
+	text(c, 5, &o.Provider)
+}
+
+// privileges describes a field that holds an access control list. An empty list is encoded too, because it differs
+// from a nil list.
+func privileges(c *coder, n protowire.Number, a *acl.ACL) {
+	if c.number == n {
+		*a = acl.ACL{}
 	}
-	return err
+	messageIf(c, n, *a != nil, func() { list(c, 1, (*[]acl.Item)(a), c.aclItem) })
 }
 
-func appendParams(b []byte, p sequence.Params) []byte {
-	b = appendUint(b, 1, uint64(p.Type))
-	b = appendSint(b, 2, p.Start)
-	b = appendSint(b, 3, p.Increment)
-	b = appendSint(b, 4, p.Min)
-	b = appendSint(b, 5, p.Max)
-	b = appendSint(b, 6, p.Cache)
-	return appendBool(b, 7, p.Cycle)
+func (c *coder) aclItem(o *acl.Item) {
+	unsigned(c, 1, &o.Grantee)
+	unsigned(c, 2, &o.Grantor)
+	unsigned(c, 3, &o.Held)
+	unsigned(c, 4, &o.Option)
 }
 
-func decodeParams(b []byte, p *sequence.Params) error {
-	err := eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return into(x, &p.Type)
-		case 2:
-			return x.sint(&p.Start)
-		case 3:
-			return x.sint(&p.Increment)
-		case 4:
-			return x.sint(&p.Min)
-		case 5:
-			return x.sint(&p.Max)
-		case 6:
-			return x.sint(&p.Cache)
-		case 7:
-			return x.bool(&p.Cycle)
-		}
-		return errUnknownField
-	})
-	if err != nil {
-		return err
+func (c *coder) role(o *engine.Role) {
+	unsigned(c, 1, &o.OID)
+	text(c, 2, &o.Name)
+	boolean(c, 3, &o.Superuser)
+	boolean(c, 4, &o.CanLogin)
+	unsigned(c, 5, &o.Version)
+	boolean(c, 6, &o.Inherit)
+	boolean(c, 7, &o.CreateRole)
+	boolean(c, 8, &o.CreateDB)
+	boolean(c, 9, &o.Replication)
+	boolean(c, 10, &o.BypassRLS)
+	signed(c, 11, &o.ConnectionLimit)
+	text(c, 12, &o.Password)
+	boolean(c, 13, &o.ValidUntil.Set)
+	signed(c, 14, &o.ValidUntil.Micros)
+}
+
+func (c *coder) membership(o *engine.Membership) {
+	unsigned(c, 1, &o.Role)
+	unsigned(c, 2, &o.Member)
+	unsigned(c, 3, &o.Grantor)
+	boolean(c, 4, &o.Admin)
+	unsigned(c, 5, &o.Version)
+	unsigned(c, 6, &o.Inherit) // since format 6
+	boolean(c, 7, &o.NoSet)    // since format 6
+	if c.decoding && o.Inherit > engine.InheritFalse {
+		c.fail(fmt.Errorf("role membership has an unknown value (%d) for the INHERIT option", o.Inherit))
 	}
-	return checkParams(p)
 }
 
-// checkParams checks the invariants that sequence arithmetic relies on. CREATE SEQUENCE and ALTER SEQUENCE enforce
-// them, so data that violates them was not written by seqd.
-func checkParams(p *sequence.Params) error {
-	switch {
-	case p.Type < sequence.SmallInt || p.Type > sequence.BigInt:
-		return fmt.Errorf("sequence type %d is unknown", p.Type)
-	case p.Increment == 0 || p.Cache < 1:
-		return fmt.Errorf("sequence has an invalid increment (%d) or cache size (%d)", p.Increment, p.Cache)
-	case p.Min >= p.Max || p.Start < p.Min || p.Start > p.Max || p.Min < p.Type.Min() || p.Max > p.Type.Max():
-		return fmt.Errorf("sequence has invalid bounds or an invalid start value: MINVALUE %d, MAXVALUE %d, START %d, type %s", p.Min, p.Max, p.Start, p.Type)
-	}
-	return nil
+func (c *coder) setting(o *engine.Setting) {
+	unsigned(c, 1, &o.Database)
+	unsigned(c, 2, &o.Role)
+	list(c, 3, &o.Config, c.parameter)
+	unsigned(c, 4, &o.Version)
 }
 
-func appendSequence(b []byte, s *engine.Sequence) []byte {
-	b = appendUint(b, 1, uint64(s.OID))
-	b = appendUint(b, 2, uint64(s.Schema))
-	b = appendString(b, 3, s.Name)
-	b = appendUint(b, 4, uint64(s.Owner))
-	b = appendUint(b, 5, uint64(s.Persistence))
-	b = appendMessage(b, 6, func(b []byte) []byte { return appendParams(b, s.Params) })
-	b = appendUint(b, 7, s.Version)
-	b = appendUint(b, 8, uint64(s.Order))
-	b = appendACL(b, 9, s.ACL)
-	if s.OwnedBy != (engine.OwnedBy{}) {
-		b = appendMessage(b, 10, func(b []byte) []byte { return appendOwnedBy(b, s.OwnedBy) })
-	}
-	if s.Options != nil {
-		b = appendMessage(b, 11, func(b []byte) []byte { return appendLabelOptions(b, s.Options) })
-	}
-	return b
+func (c *coder) parameter(o *engine.Parameter) {
+	text(c, 1, &o.Name)
+	text(c, 2, &o.Value)
 }
 
-func appendOwnedBy(b []byte, o engine.OwnedBy) []byte {
-	b = appendUint(b, 1, uint64(o.Table))
-	b = appendSint(b, 2, int64(o.Column))
-	return appendBool(b, 3, o.Identity)
+func (c *coder) database(o *engine.DatabaseInfo) {
+	unsigned(c, 1, &o.OID)
+	text(c, 2, &o.Name)
+	unsigned(c, 3, &o.Owner)
+	privileges(c, 4, &o.ACL)
+	boolean(c, 5, &o.AllowConnections)
+	signed(c, 6, &o.ConnectionLimit)
+	boolean(c, 7, &o.IsTemplate)
+	unsigned(c, 8, &o.Version)
+	text(c, 9, &o.Collate) // since format 6
+	text(c, 10, &o.Ctype)  // since format 6
 }
 
-func decodeOwnedBy(b []byte, o *engine.OwnedBy) error {
-	return eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return into(x, &o.Table)
-		case 2:
-			return intoSigned(x, &o.Column)
-		case 3:
-			return x.bool(&o.Identity)
-		}
-		return errUnknownField
-	})
+// schema describes a schema. Field 1 is reserved, because version 2 snapshots use it for the database OID.
+func (c *coder) schema(o *engine.Schema) {
+	unsigned(c, 2, &o.OID)
+	text(c, 3, &o.Name)
+	unsigned(c, 4, &o.Owner)
+	unsigned(c, 5, &o.Version)
+	privileges(c, 6, &o.ACL)
 }
 
-func decodeSequence(b []byte, s *engine.Sequence) error {
-	err := eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return into(x, &s.OID)
-		case 2:
-			return into(x, &s.Schema)
-		case 3:
-			return x.string(&s.Name)
-		case 4:
-			return into(x, &s.Owner)
-		case 5:
-			return into(x, &s.Persistence)
-		case 6:
-			return embedded(x, func(b []byte) error { return decodeParams(b, &s.Params) })
-		case 7:
-			return x.uint(&s.Version)
-		case 8:
-			return into(x, &s.Order)
-		case 9:
-			return readACL(x, &s.ACL)
-		case 10:
-			return embedded(x, func(b []byte) error { return decodeOwnedBy(b, &s.OwnedBy) })
-		case 11:
-			s.Options = &engine.LabelOptions{}
-			return embedded(x, func(b []byte) error { return decodeLabelOptions(b, s.Options) })
-		}
-		return errUnknownField
-	})
-	if err == nil {
-		err = checkPersistence(s.Persistence)
-	}
-	if err != nil {
-		return err
-	}
-	if !s.Order.Valid() {
-		return fmt.Errorf("sequence has an unknown value (%d) for the \"order\" option", s.Order)
-	}
-	return checkParams(&s.Params) // checked again here, because decodeParams has not run if the message lacks its params field
+func (c *coder) defaultACL(o *engine.DefaultACL) {
+	unsigned(c, 1, &o.OID)
+	unsigned(c, 2, &o.Role)
+	unsigned(c, 3, &o.Schema)
+	unsigned(c, 4, &o.Kind)
+	privileges(c, 5, &o.ACL)
+	unsigned(c, 6, &o.Version)
 }
 
-func checkPersistence(p engine.Persistence) error {
-	switch p {
-	case engine.Permanent, engine.Unlogged, engine.Temporary:
-		return nil
-	}
-	return fmt.Errorf("unknown relation persistence code %d", p)
+func (c *coder) comment(o *engine.Comment) {
+	unsigned(c, 1, &o.Class)
+	unsigned(c, 2, &o.OID)
+	signed(c, 3, &o.Column)
+	text(c, 4, &o.Text)
+	unsigned(c, 5, &o.Version)
 }
 
-// appendACL encodes an access control list. An empty list is encoded too, because it differs from a nil list.
-func appendACL(b []byte, number protowire.Number, a acl.ACL) []byte {
-	if a == nil {
-		return b
-	}
-	return appendMessage(b, number, func(b []byte) []byte {
-		return appendAll(b, 1, a, func(b []byte, i *acl.Item) []byte {
-			b = appendUint(b, 1, uint64(i.Grantee))
-			b = appendUint(b, 2, uint64(i.Grantor))
-			b = appendUint(b, 3, uint64(i.Held))
-			return appendUint(b, 4, uint64(i.Option))
-		})
-	})
+func (c *coder) securityLabel(o *engine.SecurityLabel) {
+	unsigned(c, 1, &o.Class)
+	unsigned(c, 2, &o.OID)
+	signed(c, 3, &o.Column)
+	text(c, 4, &o.Provider)
+	text(c, 5, &o.Label)
+	unsigned(c, 6, &o.Version)
 }
 
-func readACL(x field, a *acl.ACL) error {
-	*a = acl.ACL{}
-	return embedded(x, func(b []byte) error {
-		return eachField(b, func(x field) error {
-			if x.number != 1 {
-				return errUnknownField
-			}
-			return repeated(x, (*[]acl.Item)(a), decodeItemOfACL)
-		})
-	})
+func (c *coder) definedType(o *engine.Type) {
+	unsigned(c, 1, &o.OID)
+	unsigned(c, 2, &o.Schema)
+	text(c, 3, &o.Name)
+	unsigned(c, 4, &o.Owner)
+	privileges(c, 5, &o.ACL)
+	list(c, 6, &o.Labels, c.enumLabel)
+	optional(c, 7, &o.Domain, c.domain)
+	unsigned(c, 8, &o.Version)
 }
 
-func decodeItemOfACL(b []byte, i *acl.Item) error {
-	return eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return into(x, &i.Grantee)
-		case 2:
-			return into(x, &i.Grantor)
-		case 3:
-			return into(x, &i.Held)
-		case 4:
-			return into(x, &i.Option)
-		}
-		return errUnknownField
-	})
+func (c *coder) enumLabel(o *engine.Label) {
+	unsigned(c, 1, &o.OID)
+	float(c, 2, &o.Sort)
+	text(c, 3, &o.Name)
 }
 
-// appendObject encodes o as an Object message.
-func appendObject(b []byte, o engine.Object) []byte {
-	switch o := o.(type) {
-	case *engine.Role:
-		return appendMessage(b, 1, func(b []byte) []byte { return appendRole(b, o) })
-	case *engine.Membership:
-		return appendMessage(b, 2, func(b []byte) []byte { return appendMembership(b, o) })
-	case *engine.Setting:
-		return appendMessage(b, 3, func(b []byte) []byte { return appendSetting(b, o) })
-	case *engine.DatabaseInfo:
-		return appendMessage(b, 4, func(b []byte) []byte { return appendDatabase(b, o) })
-	case *engine.Schema:
-		return appendMessage(b, 5, func(b []byte) []byte { return appendSchema(b, o) })
-	case *engine.Sequence:
-		return appendMessage(b, 6, func(b []byte) []byte { return appendSequence(b, o) })
-	case *engine.Table:
-		return appendMessage(b, 7, func(b []byte) []byte { return appendTable(b, o) })
-	case *engine.Index:
-		return appendMessage(b, 8, func(b []byte) []byte { return appendIndex(b, o) })
-	case *engine.DefaultACL:
-		return appendMessage(b, 9, func(b []byte) []byte { return appendDefaultACL(b, o) })
-	case *engine.Comment:
-		return appendMessage(b, 10, func(b []byte) []byte { return appendComment(b, o) })
-	case *engine.SecurityLabel:
-		return appendMessage(b, 11, func(b []byte) []byte { return appendLabel(b, o) })
-	case *engine.Type:
-		return appendMessage(b, 12, func(b []byte) []byte { return appendType(b, o) })
-	case *engine.Function:
-		return appendMessage(b, 13, func(b []byte) []byte { return appendFunction(b, o) })
-	}
-	return b // reached only for an object type without a field number, which TestEveryObjectIsEncoded would detect
+func (c *coder) domain(o *engine.Domain) {
+	unsigned(c, 1, &o.Type)
+	signed(c, 2, &o.Typmod)
+	signed(c, 3, &o.Dims)
+	unsigned(c, 4, &o.Over)
+	unsigned(c, 5, &o.Collation)
+	boolean(c, 6, &o.NotNull)
+	text(c, 7, &o.Default)
+	list(c, 8, &o.Checks, c.constraint)
 }
 
-// decodeObject decodes an Object message, which must have exactly one field.
-func decodeObject(b []byte) (o engine.Object, err error) {
-	err = eachField(b, func(x field) error {
-		if o != nil {
-			return errMalformed
-		}
-		switch x.number {
-		case 1:
-			return object(x, &o, &engine.Role{}, decodeRole)
-		case 2:
-			return object(x, &o, &engine.Membership{}, decodeMembership)
-		case 3:
-			return object(x, &o, &engine.Setting{}, decodeSetting)
-		case 4:
-			return object(x, &o, &engine.DatabaseInfo{}, decodeDatabase)
-		case 5:
-			return object(x, &o, &engine.Schema{}, decodeSchema)
-		case 6:
-			return object(x, &o, &engine.Sequence{}, decodeSequence)
-		case 7:
-			return object(x, &o, &engine.Table{}, decodeTable)
-		case 8:
-			return object(x, &o, &engine.Index{}, decodeIndex)
-		case 9:
-			return object(x, &o, &engine.DefaultACL{}, decodeDefaultACL)
-		case 10:
-			return object(x, &o, &engine.Comment{}, decodeComment)
-		case 11:
-			return object(x, &o, &engine.SecurityLabel{}, decodeLabel)
-		case 12:
-			return object(x, &o, &engine.Type{}, decodeType)
-		case 13:
-			return object(x, &o, &engine.Function{}, decodeFunction)
-		}
-		return errUnknownField
-	})
-	if err == nil && o == nil {
-		err = errMalformed
-	}
-	return o, err
+func (c *coder) function(o *engine.Function) {
+	unsigned(c, 1, &o.OID)
+	unsigned(c, 2, &o.Schema)
+	text(c, 3, &o.Name)
+	unsigned(c, 4, &o.Owner)
+	privileges(c, 5, &o.ACL)
+	unsigned(c, 6, &o.Version)
+	text(c, 7, &o.Language)
+	text(c, 8, &o.Body)
+	text(c, 9, &o.Binary)
+	boolean(c, 10, &o.Procedure)
+	unsigned(c, 11, &o.Volatility)
+	unsigned(c, 12, &o.Parallel)
+	boolean(c, 13, &o.Strict)
+	boolean(c, 14, &o.SecurityDefiner)
+	boolean(c, 15, &o.Leakproof)
+	float(c, 16, &o.Cost)
+	float(c, 17, &o.Rows)
+	list(c, 18, &o.Settings, c.parameter)
+	list(c, 19, &o.Params, c.functionParam)
+	unsigned(c, 20, &o.Result)
+	boolean(c, 21, &o.ReturnsSet)
+	optional(c, 22, &o.Standard, c.view)
 }
 
-func object[T engine.Object](x field, o *engine.Object, v T, read func([]byte, T) error) error {
-	*o = v
-	return embedded(x, func(b []byte) error { return read(b, v) })
-}
-
-func appendKey(b []byte, k engine.Key) []byte {
-	b = appendUint(b, 1, uint64(k.Class))
-	b = appendUint(b, 2, uint64(k.OID))
-	b = appendUint(b, 3, uint64(k.Second))
-	b = appendSint(b, 4, int64(k.Sub))
-	return appendString(b, 5, k.Provider)
-}
-
-func decodeKey(b []byte, k *engine.Key) error {
-	return eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return into(x, &k.Class)
-		case 2:
-			return into(x, &k.OID)
-		case 3:
-			return into(x, &k.Second)
-		case 4:
-			return intoSigned(x, &k.Sub)
-		case 5:
-			return x.string(&k.Provider)
-		}
-		return errUnknownField
-	})
+func (c *coder) functionParam(o *engine.FunctionParam) {
+	text(c, 1, &o.Name)
+	unsigned(c, 2, &o.Type)
+	unsigned(c, 3, &o.Mode)
+	text(c, 4, &o.Default)
 }

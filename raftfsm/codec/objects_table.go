@@ -7,293 +7,141 @@ import (
 	"seqd/engine"
 )
 
-func appendTable(b []byte, o *engine.Table) []byte {
-	b = appendUint(b, 1, uint64(o.OID))
-	b = appendUint(b, 2, uint64(o.Schema))
-	b = appendString(b, 3, o.Name)
-	b = appendUint(b, 4, uint64(o.Owner))
-	b = appendUint(b, 5, uint64(o.Persistence))
-	b = appendAll(b, 6, o.Columns, appendColumn)
-	b = appendAll(b, 7, o.Constraints, appendConstraint)
-	b = appendACL(b, 8, o.ACL)
-	b = appendUint(b, 9, o.Version)
-	if o.View != nil {
-		b = appendMessage(b, 10, func(b []byte) []byte { return appendView(b, o.View) })
+// This file describes tables, views and indexes.
+
+func (c *coder) table(o *engine.Table) {
+	unsigned(c, 1, &o.OID)
+	unsigned(c, 2, &o.Schema)
+	text(c, 3, &o.Name)
+	unsigned(c, 4, &o.Owner)
+	unsigned(c, 5, &o.Persistence)
+	list(c, 6, &o.Columns, c.column)
+	list(c, 7, &o.Constraints, c.constraint)
+	privileges(c, 8, &o.ACL)
+	unsigned(c, 9, &o.Version)
+	optional(c, 10, &o.View, c.view)        // since format 5
+	identifiers(c, 11, &o.DisabledTriggers) // since format 6
+	list(c, 12, &o.Triggers, c.trigger)     // since format 8
+	if c.decoded() {
+		c.fail(checkPersistence(o.Persistence))
 	}
-	for _, oid := range o.DisabledTriggers {
-		b = appendUint(b, 11, uint64(oid))
+}
+
+func checkPersistence(p engine.Persistence) error {
+	switch p {
+	case engine.Permanent, engine.Unlogged, engine.Temporary:
+		return nil
 	}
-	return appendAll(b, 12, o.Triggers, appendTrigger)
+	return fmt.Errorf("unknown relation persistence code %d", p)
 }
 
-func decodeTable(b []byte, o *engine.Table) error {
-	err := eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return into(x, &o.OID)
-		case 2:
-			return into(x, &o.Schema)
-		case 3:
-			return x.string(&o.Name)
-		case 4:
-			return into(x, &o.Owner)
-		case 5:
-			return into(x, &o.Persistence)
-		case 6:
-			return repeated(x, &o.Columns, decodeColumn)
-		case 7:
-			return repeated(x, &o.Constraints, decodeConstraint)
-		case 8:
-			return readACL(x, &o.ACL)
-		case 9:
-			return x.uint(&o.Version)
-		case 10:
-			o.View = &engine.View{}
-			return embedded(x, func(b []byte) error { return decodeView(b, o.View) })
-		case 11:
-			o.DisabledTriggers = append(o.DisabledTriggers, 0)
-			return into(x, &o.DisabledTriggers[len(o.DisabledTriggers)-1])
-		case 12:
-			return repeated(x, &o.Triggers, decodeTrigger)
-		}
-		return errUnknownField
-	})
-	if err != nil {
-		return err
+func (c *coder) column(o *engine.Column) {
+	text(c, 1, &o.Name)
+	unsigned(c, 2, &o.Type)
+	signed(c, 3, &o.Typmod)
+	signed(c, 4, &o.Dims)
+	boolean(c, 5, &o.NotNull)
+	boolean(c, 6, &o.Dropped)
+	unsigned(c, 7, &o.Identity)
+	optional(c, 8, &o.Default, c.columnDefault)
+	unsigned(c, 9, &o.Collation)
+	privileges(c, 10, &o.ACL)
+	unsigned(c, 11, &o.Domain)    // since format 4
+	boolean(c, 12, &o.Generated)  // since format 4
+	columnNumbers(c, 13, &o.From) // since format 4
+	boolean(c, 14, &o.Virtual)    // since format 6
+	text(c, 15, &o.NotNullName)   // since format 6
+}
+
+// columnDefault describes a column default, which is stored as pieces of text with a sequence reference between each
+// pair. Empty pieces are encoded too, because omitting one would shift the references.
+func (c *coder) columnDefault(o *engine.Default) {
+	unsigned(c, 1, &o.OID)
+	texts(c, 2, &o.Pieces)
+	identifiers(c, 3, &o.Sequences)
+	if c.decoded() && (len(o.Pieces) != len(o.Sequences)+1 || slices.Contains(o.Sequences, 0)) {
+		c.fail(fmt.Errorf("invalid column default: its stored expression is malformed (%d SQL text fragments, %d sequence references)",
+			len(o.Pieces), len(o.Sequences)))
 	}
-	return checkPersistence(o.Persistence)
 }
 
-func appendConstraint(b []byte, o *engine.Constraint) []byte {
-	b = appendUint(b, 1, uint64(o.OID))
-	b = appendString(b, 2, o.Name)
-	b = appendUint(b, 3, uint64(o.Kind))
-	b = appendNumbers(b, 4, o.Columns)
-	b = appendUint(b, 5, uint64(o.Index))
-	b = appendUint(b, 6, uint64(o.References))
-	b = appendNumbers(b, 7, o.ReferencedColumns)
-	b = appendUint(b, 8, uint64(o.OnUpdate))
-	b = appendUint(b, 9, uint64(o.OnDelete))
-	b = appendUint(b, 10, uint64(o.Match))
-	b = appendString(b, 11, o.Check)
-	b = appendBool(b, 12, o.NoInherit)
-	b = appendBool(b, 13, o.Deferrable)
-	b = appendBool(b, 14, o.Deferred)
-	b = appendBool(b, 15, o.NotValid)
-	b = appendBool(b, 16, o.NotEnforced)
-	return appendNumbers(b, 17, o.DeleteColumns)
+func (c *coder) constraint(o *engine.Constraint) {
+	unsigned(c, 1, &o.OID)
+	text(c, 2, &o.Name)
+	unsigned(c, 3, &o.Kind)
+	columnNumbers(c, 4, &o.Columns)
+	unsigned(c, 5, &o.Index)
+	unsigned(c, 6, &o.References)
+	columnNumbers(c, 7, &o.ReferencedColumns)
+	unsigned(c, 8, &o.OnUpdate)
+	unsigned(c, 9, &o.OnDelete)
+	unsigned(c, 10, &o.Match)
+	text(c, 11, &o.Check)
+	boolean(c, 12, &o.NoInherit)
+	boolean(c, 13, &o.Deferrable)
+	boolean(c, 14, &o.Deferred)
+	boolean(c, 15, &o.NotValid)
+	boolean(c, 16, &o.NotEnforced)         // since format 6
+	columnNumbers(c, 17, &o.DeleteColumns) // since format 6
 }
 
-func decodeConstraint(b []byte, o *engine.Constraint) error {
-	return eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return into(x, &o.OID)
-		case 2:
-			return x.string(&o.Name)
-		case 3:
-			return into(x, &o.Kind)
-		case 4:
-			return repeatedNumber(x, &o.Columns)
-		case 5:
-			return into(x, &o.Index)
-		case 6:
-			return into(x, &o.References)
-		case 7:
-			return repeatedNumber(x, &o.ReferencedColumns)
-		case 8:
-			return into(x, &o.OnUpdate)
-		case 9:
-			return into(x, &o.OnDelete)
-		case 10:
-			return into(x, &o.Match)
-		case 11:
-			return x.string(&o.Check)
-		case 12:
-			return x.bool(&o.NoInherit)
-		case 13:
-			return x.bool(&o.Deferrable)
-		case 14:
-			return x.bool(&o.Deferred)
-		case 15:
-			return x.bool(&o.NotValid)
-		case 16:
-			return x.bool(&o.NotEnforced)
-		case 17:
-			return repeatedNumber(x, &o.DeleteColumns)
-		}
-		return errUnknownField
-	})
+func (c *coder) trigger(o *engine.Trigger) {
+	unsigned(c, 1, &o.OID)
+	text(c, 2, &o.Name)
+	unsigned(c, 3, &o.Function)
+	unsigned(c, 4, &o.Type)
+	unsigned(c, 5, &o.Enabled)
+	columnNumbers(c, 6, &o.Columns)
+	text(c, 7, &o.When)
+	columnNumbers(c, 8, &o.WhenColumns)
+	texts(c, 9, &o.Args)
 }
 
-func appendIndex(b []byte, o *engine.Index) []byte {
-	b = appendUint(b, 1, uint64(o.OID))
-	b = appendUint(b, 2, uint64(o.Schema))
-	b = appendString(b, 3, o.Name)
-	b = appendUint(b, 4, uint64(o.Table))
-	b = appendBool(b, 5, o.Unique)
-	b = appendBool(b, 6, o.Primary)
-	b = appendBool(b, 7, o.NullsNotDistinct)
-	b = appendString(b, 8, o.Method)
-	b = appendAll(b, 9, o.Columns, appendIndexColumn)
-	b = appendNumbers(b, 10, o.Include)
-	b = appendString(b, 11, o.Predicate)
-	return appendUint(b, 12, o.Version)
+func (c *coder) index(o *engine.Index) {
+	unsigned(c, 1, &o.OID)
+	unsigned(c, 2, &o.Schema)
+	text(c, 3, &o.Name)
+	unsigned(c, 4, &o.Table)
+	boolean(c, 5, &o.Unique)
+	boolean(c, 6, &o.Primary)
+	boolean(c, 7, &o.NullsNotDistinct)
+	text(c, 8, &o.Method)
+	list(c, 9, &o.Columns, c.indexColumn)
+	columnNumbers(c, 10, &o.Include)
+	text(c, 11, &o.Predicate)
+	unsigned(c, 12, &o.Version)
 }
 
-func decodeIndex(b []byte, o *engine.Index) error {
-	return eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return into(x, &o.OID)
-		case 2:
-			return into(x, &o.Schema)
-		case 3:
-			return x.string(&o.Name)
-		case 4:
-			return into(x, &o.Table)
-		case 5:
-			return x.bool(&o.Unique)
-		case 6:
-			return x.bool(&o.Primary)
-		case 7:
-			return x.bool(&o.NullsNotDistinct)
-		case 8:
-			return x.string(&o.Method)
-		case 9:
-			return repeated(x, &o.Columns, decodeIndexColumn)
-		case 10:
-			return repeatedNumber(x, &o.Include)
-		case 11:
-			return x.string(&o.Predicate)
-		case 12:
-			return x.uint(&o.Version)
-		}
-		return errUnknownField
-	})
+func (c *coder) indexColumn(o *engine.IndexColumn) {
+	signed(c, 1, &o.Number)
+	text(c, 2, &o.Expression)
+	text(c, 3, &o.Collation)
+	text(c, 4, &o.OpClass)
+	boolean(c, 5, &o.Desc)
+	boolean(c, 6, &o.NullsFirst)
 }
 
-func appendIndexColumn(b []byte, o *engine.IndexColumn) []byte {
-	b = appendSint(b, 1, int64(o.Number))
-	b = appendString(b, 2, o.Expression)
-	b = appendString(b, 3, o.Collation)
-	b = appendString(b, 4, o.OpClass)
-	b = appendBool(b, 5, o.Desc)
-	return appendBool(b, 6, o.NullsFirst)
+func (c *coder) view(o *engine.View) {
+	unsigned(c, 1, &o.Rule)
+	text(c, 2, &o.Query)
+	boolean(c, 3, &o.Escapes)
+	list(c, 4, &o.Bindings, c.binding)
+	list(c, 5, &o.Uses, c.use)
+	list(c, 6, &o.Options, c.parameter)
 }
 
-func decodeIndexColumn(b []byte, o *engine.IndexColumn) error {
-	return eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return intoSigned(x, &o.Number)
-		case 2:
-			return x.string(&o.Expression)
-		case 3:
-			return x.string(&o.Collation)
-		case 4:
-			return x.string(&o.OpClass)
-		case 5:
-			return x.bool(&o.Desc)
-		case 6:
-			return x.bool(&o.NullsFirst)
-		}
-		return errUnknownField
-	})
+func (c *coder) binding(o *engine.Binding) {
+	unsigned(c, 1, &o.Kind)
+	text(c, 2, &o.Written)
+	unsigned(c, 3, &o.OID)
+	text(c, 4, &o.Value)
+	texts(c, 5, &o.Columns) // A dropped column has an empty name, and keeps its position.
 }
 
-func appendColumn(b []byte, c *engine.Column) []byte {
-	b = appendString(b, 1, c.Name)
-	b = appendUint(b, 2, uint64(c.Type))
-	b = appendSint(b, 3, int64(c.Typmod))
-	b = appendSint(b, 4, int64(c.Dims))
-	b = appendBool(b, 5, c.NotNull)
-	b = appendBool(b, 6, c.Dropped)
-	b = appendUint(b, 7, uint64(c.Identity))
-	if c.Default != nil {
-		b = appendMessage(b, 8, func(b []byte) []byte { return appendDefault(b, c.Default) })
-	}
-	b = appendUint(b, 9, uint64(c.Collation))
-	b = appendACL(b, 10, c.ACL)
-	b = appendUint(b, 11, uint64(c.Domain))
-	b = appendBool(b, 12, c.Generated)
-	b = appendNumbers(b, 13, c.From)
-	b = appendBool(b, 14, c.Virtual)
-	return appendString(b, 15, c.NotNullName)
-}
-
-func decodeColumn(b []byte, c *engine.Column) error {
-	return eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return x.string(&c.Name)
-		case 2:
-			return into(x, &c.Type)
-		case 3:
-			return intoSigned(x, &c.Typmod)
-		case 4:
-			return intoSigned(x, &c.Dims)
-		case 5:
-			return x.bool(&c.NotNull)
-		case 6:
-			return x.bool(&c.Dropped)
-		case 7:
-			return into(x, &c.Identity)
-		case 8:
-			c.Default = &engine.Default{}
-			return embedded(x, func(b []byte) error { return decodeDefault(b, c.Default) })
-		case 9:
-			return into(x, &c.Collation)
-		case 10:
-			return readACL(x, &c.ACL)
-		case 11:
-			return into(x, &c.Domain)
-		case 12:
-			return x.bool(&c.Generated)
-		case 13:
-			return repeatedNumber(x, &c.From)
-		case 14:
-			return x.bool(&c.Virtual)
-		case 15:
-			return x.string(&c.NotNullName)
-		}
-		return errUnknownField
-	})
-}
-
-// appendDefault encodes a column default. A default is stored as pieces of text, with a sequence reference between
-// each pair. Empty pieces are encoded too, because omitting one would shift the references.
-func appendDefault(b []byte, d *engine.Default) []byte {
-	b = appendUint(b, 1, uint64(d.OID))
-	for _, p := range d.Pieces {
-		b = appendMessage(b, 2, func(b []byte) []byte { return append(b, p...) })
-	}
-	for _, oid := range d.Sequences {
-		b = appendUint(b, 3, uint64(oid))
-	}
-	return b
-}
-
-func decodeDefault(b []byte, d *engine.Default) error {
-	err := eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return into(x, &d.OID)
-		case 2:
-			var p string
-			err := x.string(&p)
-			d.Pieces = append(d.Pieces, p)
-			return err
-		case 3:
-			var oid engine.OID
-			err := into(x, &oid)
-			d.Sequences = append(d.Sequences, oid)
-			return err
-		}
-		return errUnknownField
-	})
-	if err == nil && (len(d.Pieces) != len(d.Sequences)+1 || slices.Contains(d.Sequences, 0)) {
-		err = fmt.Errorf("invalid column default: its stored expression is malformed (%d SQL text fragments, %d sequence references)", len(d.Pieces), len(d.Sequences))
-	}
-	return err
+func (c *coder) use(o *engine.Use) {
+	unsigned(c, 1, &o.Class)
+	unsigned(c, 2, &o.OID)
+	signed(c, 3, &o.Sub)
+	unsigned(c, 4, &o.Table)
+	unsigned(c, 5, &o.Type)
 }

@@ -15,7 +15,7 @@ import (
 	"seqd/engine/sequence"
 )
 
-var newest = &Cluster{Format: EntryVersion}
+var newest = &Cluster{Format: engine.NewestFormat}
 
 // world is a test store whose databases are branched, modified and dropped.
 type world struct {
@@ -160,7 +160,7 @@ func TestBranchesRoundTrip(t *testing.T) {
 		w := randomWorld(t, seed, 40)
 		b := write(t, Header{}, w.store, newest)
 		want := describe(Header{}, w.store)
-		old := restored(t, write(t, Header{}, w.store, &Cluster{Format: formatParts - 1}))
+		old := restored(t, write(t, Header{}, w.store, &Cluster{Format: engine.ChunksFormat - 1}))
 		for _, s := range []*engine.Store{restored(t, b), old} {
 			if describe(Header{}, s) != want {
 				t.Fatalf("seed %d: the restored state differs from the original", seed)

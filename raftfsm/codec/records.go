@@ -19,8 +19,8 @@ type loader struct {
 	cluster  Cluster
 	filling  int  // index in cluster.Gateways of the element that the current Outcome records belong to
 	last     int  // position of the previous record's tag in the required tag order
-	bare     bool // the snapshot version is below 3
-	parts    bool // the snapshot version is 4 or later, so it has Part records
+	bare     bool // the format is older than engine.CatalogFormat
+	parts    bool // the format is engine.ChunksFormat or later, so the snapshot has Part records
 }
 
 // all reads an entire snapshot.
@@ -36,7 +36,7 @@ func (l *loader) read(in io.Reader) error {
 	if err != nil {
 		return err
 	}
-	l.bare, l.parts, l.keys.allowed = r.version < 3, r.version >= 4, r.version >= kindsSnapshot
+	l.bare, l.parts, l.keys.allowed = r.format < engine.CatalogFormat, r.format >= engine.ChunksFormat, r.format >= engine.KindsFormat
 	for count := uint64(0); ; count++ {
 		l.pipeline.record = count
 		tag, body, err := r.record()
@@ -81,57 +81,46 @@ func (l *loader) record(tag byte, body []byte) error {
 	if has := tag == tagPart || tag == tagRoots; has != l.parts && (has || tag == tagObject || tag == tagPosition) {
 		return fmt.Errorf("record of type %d is not allowed in this snapshot version", tag)
 	}
+	c := decoder(body)
 	switch tag {
 	case tagHeader:
-		return l.readHeader(body)
+		return l.readHeader(c)
 	case tagRole, tagDatabase, tagSchema, tagSequence:
 		if !l.bare {
 			return fmt.Errorf("record of type %d is allowed only in older snapshot versions", tag)
 		}
-		return l.bareObject(tag, body)
+		return l.bareObject(tag, c)
 	case tagShared:
-		return l.shared(body)
+		return l.shared(c)
 	case tagObject:
-		return l.object(body)
+		return l.object(c)
 	case tagPosition:
-		return l.position(body)
+		return l.position(c)
 	case tagPart:
-		return l.part(body)
+		return l.part(c)
 	case tagRoots:
-		return l.roots(body)
+		return l.roots(c)
 	case tagKeyNode, tagKeySets, tagSuspension:
-		return l.keys.record(tag, body)
+		return l.keys.record(tag, c)
 	case tagLease:
-		return l.lease(body)
+		return l.lease(c)
 	case tagMember:
-		return l.member(body)
+		return l.member(c)
 	case tagGateway:
-		return l.gateway(body)
+		return l.gateway(c)
 	case tagFormat:
-		return l.format(body)
+		return l.format(c)
 	case tagOffline:
-		return l.offline(body)
+		return l.offline(c)
 	case tagChunk:
-		return l.chunk(body)
+		return l.chunk(c)
 	}
-	return l.outcome(body)
+	return l.outcome(c)
 }
 
-func (l *loader) readHeader(b []byte) error {
+func (l *loader) readHeader(c *coder) error {
 	var nextOID engine.OID
-	err := eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return x.uint(&l.header.Index)
-		case 2:
-			return x.uint(&l.header.Term)
-		case 3:
-			return x.string(&l.header.Cluster)
-		case 4:
-			return into(x, &nextOID)
-		}
-		return errUnknownField
-	})
+	err := c.decode(func() { c.header(&l.header, &nextOID) })
 	if l.bare {
 		l.restore = engine.NewRestoreBare(nextOID)
 	} else {
@@ -141,105 +130,10 @@ func (l *loader) readHeader(b []byte) error {
 }
 
 // shared decodes an Object record that holds a database or a shared object, such as a role.
-func (l *loader) shared(b []byte) error {
-	o, err := decodeObject(b)
-	if err != nil {
+func (l *loader) shared(c *coder) error {
+	var o engine.Object
+	if err := c.decode(func() { c.object(&o) }); err != nil {
 		return err
 	}
 	return l.restore.Shared(o)
-}
-
-// object decodes an InDatabase record.
-func (l *loader) object(b []byte) error {
-	var database engine.OID
-	var o engine.Object
-	err := eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return into(x, &database)
-		case 2:
-			return embedded(x, func(b []byte) (err error) {
-				o, err = decodeObject(b)
-				return err
-			})
-		}
-		return errUnknownField
-	})
-	if err == nil && o == nil {
-		err = errMalformed
-	}
-	if err != nil {
-		return err
-	}
-	return l.pipeline.put(l.restore, decoded{database: database, object: o})
-}
-
-// bareObject decodes an object record from a version 2 snapshot.
-func (l *loader) bareObject(tag byte, b []byte) error {
-	switch tag {
-	case tagRole:
-		r := &engine.Role{}
-		if err := decodeRole(b, r); err != nil {
-			return err
-		}
-		return l.restore.Shared(r)
-	case tagDatabase:
-		d := &engine.DatabaseInfo{}
-		if err := decodeDatabase(b, d); err != nil {
-			return err
-		}
-		return l.restore.Shared(d)
-	}
-	var database engine.OID
-	schema, seq := &engine.Schema{}, &engine.Sequence{}
-	err := eachField(b, func(x field) error {
-		switch {
-		case x.number == 1:
-			return into(x, &database)
-		case tag == tagSequence && x.number == 2:
-			return embedded(x, func(b []byte) error { return decodeSequence(b, seq) })
-		case tag == tagSchema:
-			return readSchema(x, schema)
-		}
-		return errUnknownField
-	})
-	switch {
-	case err != nil:
-		return err
-	case tag == tagSchema:
-		return l.restore.In(database, schema)
-	}
-	return l.restore.In(database, seq)
-}
-
-func appendPosition(b []byte, id engine.SequenceID, p engine.Position) []byte {
-	b = appendUint(b, 1, uint64(id.Database))
-	b = appendUint(b, 2, uint64(id.Sequence))
-	b = appendMessage(b, 3, func(b []byte) []byte { return appendState(b, p.State) })
-	b = appendUint(b, 4, p.Epoch)
-	return appendUint(b, 5, p.Serial)
-}
-
-func (l *loader) position(b []byte) error {
-	var id engine.SequenceID
-	var p engine.Position
-	err := eachField(b, func(x field) error {
-		switch x.number {
-		case 1:
-			return into(x, &id.Database)
-		case 2:
-			return into(x, &id.Sequence)
-		case 3:
-			return embedded(x, func(b []byte) error { return decodeState(b, &p.State) })
-		case 4:
-			return x.uint(&p.Epoch)
-		case 5:
-			return x.uint(&p.Serial)
-		}
-		return errUnknownField
-	})
-	if err != nil {
-		return err
-	}
-	return l.pipeline.put(l.restore, decoded{id: id, position: p})
 }

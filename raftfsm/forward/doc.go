@@ -2,8 +2,12 @@
 //
 // A Backend executes each request locally if this node is the serving leader, and forwards it to the leader
 // otherwise. A request that finds no leader is retried, and so is a lost one if the table Requests allows it. The
-// retries stop when the request is answered, the session cancels it, or Config.MaxWait expires. A Server answers
-// forwarded requests on the leader.
+// retries stop when the request is answered, the session cancels it, or its time is up (see retry.go). A Server
+// answers forwarded requests on the leader.
+//
+// To follow a nextval call, start at Sequence.StartBlock. Three mechanisms are shared by all kinds of request that need
+// them: Backend.retry resends requests, sendBatches sends the batches of a gather.Queue, and nodeCache holds prefetched
+// values.
 //
 // # Terms
 //
@@ -45,6 +49,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/peer"
 )
 
 // Node is the set of methods that Backend and Server need from the local Raft node.
@@ -77,8 +82,13 @@ type Node interface {
 	Term() uint64
 	// Silence returns the time since this node last heard from a leader or was the leader itself.
 	Silence() time.Duration
-	// UnavailableReason returns why the cluster is unavailable, or "" if this node knows of no reason.
-	UnavailableReason() string
+	// Health reports whether this node can allocate values, and if not, why. The channel from LeaderChanged is also
+	// closed when the reason peer.ReasonLeaderUnreachable begins or ends.
+	Health() peer.Health
+	// Stranded reports whether this node cannot allocate values although other nodes possibly can.
+	Stranded() bool
+	// Require reports that statements cannot run until this node has applied the given index.
+	Require(index uint64)
 	// Serving reports whether this node is the leader and the previous leader's lease has expired. The channel from
 	// LeaderChanged is also closed when this result changes.
 	Serving() bool
@@ -118,9 +128,9 @@ type Node interface {
 	Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error)
 	AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error
 	Unlock(owner uint64)
-	LockKey(ctx context.Context, owner uint64, key engine.LockKey, r allocator.KeyRequest) (bool, error)
-	UnlockKey(owner uint64, key engine.LockKey, exclusive bool)
-	KeysReclaimed(node string) error
+	LockTag(ctx context.Context, owner uint64, tag engine.LockTag, r allocator.TagRequest) (bool, error)
+	UnlockTag(owner uint64, tag engine.LockTag, exclusive bool)
+	LocksReclaimed(node string) error
 	LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error)
 	// Announce prompts the followers to apply the Raft log up to index without delay.
 	Announce(index uint64)
@@ -143,13 +153,21 @@ type Client interface {
 // errNoLeader returns the error for a request that could not reach a leader. It includes the reason for the outage,
 // if this node knows it.
 func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
-	e := sqlstate.New(sqlstate.CannotConnectNow, "could not reach the cluster leader").
-		WithHint("Try again in a moment. The cluster can elect a leader only if a quorum (a majority of its voting nodes) is running and connected.")
-	if why := b.node.UnavailableReason(); why != "" {
-		e = e.WithDetail("%s.", why)
+	h, message := b.node.Health(), "could not reach the cluster leader"
+	hint := "Try again in a moment. The cluster can elect a leader only if a quorum (a majority of its voting nodes) is running and connected."
+	switch h.Reason {
+	case peer.ReasonDiskHung:
+		message, hint = "the disk of this node does not respond", "Check the storage of the data directory."
+	case peer.ReasonBehind:
+		message, hint = "this node has not caught up with the cluster leader", "Try again in a moment. If the error persists, check the network from the leader to this node."
+	}
+	e := sqlstate.New(sqlstate.CannotConnectNow, message).WithHint("%s To connect to a node that can serve, list all nodes in the "+
+		"connection string and add target_session_attrs=read-write (JDBC: targetServerType=primary).", hint)
+	if !h.OK() {
+		e = e.WithDetail("%s.", h.Detail)
 	}
 	// Do not attach a cause that says that the request's outcome is unknown. That warning matters only for requests
-	// that change state, and operation.outcome adds it to their errors separately.
+	// that change state, and policy.outcome adds it to their errors separately.
 	if sqlstate.OutcomeOf(cause) != sqlstate.Unknown {
 		e.Cause = cause
 	}

@@ -18,6 +18,7 @@ import (
 	"seqd/raftfsm"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/peer"
 )
 
 // fakeCluster is a minimal replacement for Raft. There is one log, to which only the current leader appends, and
@@ -369,25 +370,27 @@ func (n *fakeNode) IssueCacheLease(context.Context, uint64, uint64) (uint64, tim
 	}
 	return n.Applied(), time.Second, nil
 }
-func (n *fakeNode) Silence() time.Duration    { return 0 }
-func (n *fakeNode) Format() uint64            { return codec.EntryVersion }
-func (n *fakeNode) UnavailableReason() string { return "" }
+func (n *fakeNode) Silence() time.Duration { return 0 }
+func (n *fakeNode) Format() uint64         { return engine.NewestFormat }
+func (n *fakeNode) Health() peer.Health    { return peer.Health{} }
+func (n *fakeNode) Stranded() bool         { return false }
+func (n *fakeNode) Require(uint64)         {}
 func (n *fakeNode) Locks() []engine.LockState {
 	return n.allocator.Locks()
 }
 func (n *fakeNode) Unlock(owner uint64) { n.allocator.Unlock(owner) }
-func (n *fakeNode) LockKey(ctx context.Context, owner uint64, key engine.LockKey, r allocator.KeyRequest) (bool, error) {
+func (n *fakeNode) LockTag(ctx context.Context, owner uint64, tag engine.LockTag, r allocator.TagRequest) (bool, error) {
 	defer time.Sleep(time.Duration(n.lingers.Swap(0)))
-	return n.allocator.LockKey(ctx, owner, key, r)
+	return n.allocator.LockTag(ctx, owner, tag, r)
 }
 func (n *fakeNode) LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error) {
 	return n.allocator.LockRows(ctx, n, owner, q)
 }
 func (n *fakeNode) Announce(uint64) {}
-func (n *fakeNode) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
-	n.allocator.UnlockKey(owner, key, exclusive)
+func (n *fakeNode) UnlockTag(owner uint64, tag engine.LockTag, exclusive bool) {
+	n.allocator.UnlockTag(owner, tag, exclusive)
 }
-func (n *fakeNode) KeysReclaimed(node string) error       { return n.allocator.KeysReclaimed(node) }
+func (n *fakeNode) LocksReclaimed(node string) error      { return n.allocator.LocksReclaimed(node) }
 func (*fakeNode) WallTime(context.Context) (int64, error) { return time.Now().UnixMilli(), nil }
 
 func (n *fakeNode) Checkpoint(context.Context) error {

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"context"
 	"testing"
 
 	"seqd/engine"
@@ -29,6 +30,7 @@ func TestFollowerChecksFormat(t *testing.T) {
 		{"enum", &engine.Type{OID: engine.EnumTypes + 20000, Schema: engine.PublicNamespace, Name: "e", Owner: 10}, 4},
 		{"extension", (&engine.Extension{OID: engine.ExtensionOID("x"), Name: "x", Version: "1", Owner: 10}).Object(), 4},
 		{"worker ID", (&engine.WorkerID{Pool: "p", Token: 1, Millis: 1000}).Object(), 4},
+		{"owned worker ID", (&engine.WorkerID{Pool: "q", Token: 2, Millis: 1000, Owner: 10}).Object(), 10},
 		{"audit label", engine.AuditLabel(id.Sequence), 5},
 	} {
 		commit := func(format uint64) error {
@@ -42,6 +44,34 @@ func TestFollowerChecksFormat(t *testing.T) {
 		}
 		if err := commit(test.format); err != nil {
 			t.Errorf("%s in format %d: %v", test.name, test.format, err)
+		}
+	}
+}
+
+// rangeRecorder is a Client that records the size of the last range request.
+type rangeRecorder struct {
+	Client
+	size *uint64
+}
+
+func (c rangeRecorder) Call(ctx context.Context, kind byte, body []byte) ([]byte, error) {
+	if q := new(request); kind == kindRange && q.decode(kind, body) == nil {
+		*c.size = q.size
+	}
+	return c.Client.Call(ctx, kind, body)
+}
+
+// TestOldLeaderGetsNoRangeFlag checks that engine.NearClock is forwarded only if every node understands it.
+func TestOldLeaderGetsNoRangeFlag(t *testing.T) {
+	c := newCluster(t, 2, nil)
+	c.lead(0)
+	id := c.nodes[0].create(t, "s", nil).at(t, c.nodes[1]).id
+	for format, want := range map[uint64]uint64{engine.SuspensionFormat - 1: 5, engine.SuspensionFormat: 5 | engine.NearClock} {
+		var sent uint64
+		b := New(Config{Node: oldFormatNode{c.nodes[1], format}, Dial: func(addr string) Client { return rangeRecorder{c.dial(c.nodes[1], addr), &sent} }})
+		block, _, err := b.Sequence(id).NextRange(t.Context(), 1, 5|engine.NearClock)
+		if b.Close(); err != nil || block.Count() != 5 || sent != want {
+			t.Errorf("format %d: sent the size %#x and received %v, %v", format, sent, block, err)
 		}
 	}
 }

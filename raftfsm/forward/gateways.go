@@ -27,7 +27,7 @@ type gateways struct {
 	// finishes.
 	asking map[uint64]chan struct{}
 	// One timer for each lock of a remote session. The timer releases the lock unless the lease is renewed.
-	keys map[leasedKey]*time.Timer
+	tags map[leasedTag]*time.Timer
 }
 
 // gateway is the leader's record of one remote server process that forwards requests to it.
@@ -48,7 +48,7 @@ type gateway struct {
 
 func (g *gateways) init(n Node) {
 	g.node, g.byID, g.asking = n, map[uint64]*gateway{}, map[uint64]chan struct{}{}
-	g.keys = map[leasedKey]*time.Timer{}
+	g.tags = map[leasedTag]*time.Timer{}
 }
 
 // get returns the record of the forwarding process with the given ID, creating it if necessary. g.mu must be held.
@@ -78,7 +78,7 @@ func (g *gateways) owner(id uint64, session uint32) uint64 {
 // serialize waits until no other lock request of the same session is in progress on this node. The caller must call
 // the returned function when its own request has finished.
 //
-// This ordering prevents a race in Server.lock and Server.lockKey. A canceled lock request may still be running,
+// This ordering prevents a race in Server.lock and Server.lockTag. A canceled lock request may still be running,
 // and releases its lock when it notices the cancellation. Without the ordering, it could release a lock that the
 // session's next request has just acquired.
 func (g *gateways) serialize(ctx context.Context, owner uint64) (done func(), err error) {

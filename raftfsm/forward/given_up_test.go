@@ -53,13 +53,13 @@ func TestCanceledLockRequest(t *testing.T) {
 	}
 }
 
-func TestCanceledKeyLockRequest(t *testing.T) {
+func TestCanceledAdvisoryLockRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, &faults{delay: time.Millisecond})
 		c.lead(0)
-		key := engine.LockKey{Class: engine.LockAdvisory, Number: 1}
+		tag := engine.LockTag{Class: engine.LockAdvisory, Number: 1}
 		try := func(ctx context.Context, node int) (bool, error) {
-			return c.nodes[node].backend.LockKey(ctx, 7, key, true, true, func() {})
+			return c.nodes[node].backend.LockTag(ctx, 7, tag, true, true, func() {})
 		}
 		giveUp(t, c.nodes[0], func(ctx context.Context) error { _, err := try(ctx, 1); return err })
 		if got, err := try(t.Context(), 1); !got {

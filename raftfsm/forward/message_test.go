@@ -25,23 +25,26 @@ func someRequests() map[byte]request {
 	next.owners = []uint64{1, 0, math.MaxUint32}
 	entry.entry = []byte("entry")
 	oids.count = 32
-	key := q
-	key.try = true
-	key.keys = []ownedKey{{owner: 7, exclusive: true, key: engine.LockKey{Class: engine.LockName, Database: 5, Number: math.MaxUint64, Schema: 2200, Name: "s"}}}
+	tagged := q
+	tagged.try = true
+	tagged.tags = []ownedTag{{owner: 7, exclusive: true, tag: engine.LockTag{Class: engine.LockName, Database: 5, Number: math.MaxUint64, Schema: 2200, Name: "s"}}}
 	workers := q
 	workers.workers = engine.WorkerRequest{Do: engine.WorkerLease, ID: engine.WorkerID{Pool: "p", Number: -1, Token: math.MaxInt64, Millis: 7,
 		Holder: engine.Holder{Role: "r", Application: "a", Address: "b"}}}
 	rows := q
 	rows.rows = allocator.RowRequest{Do: allocator.RowsReclaim, Ticket: 9, Top: 8, Count: 7, ValidThrough: 6,
-		Locks: []allocator.RowLock{{Key: key.keys[0].key, Modes: engine.ForUpdate | engine.Writing, Ticket: 8, Next: math.MaxUint32}}}
+		Locks: []allocator.RowLock{{Tag: tagged.tags[0].tag, Modes: engine.ForUpdate | engine.Writing, Ticket: 8, Next: math.MaxUint32}}}
 	m := map[byte]request{kindWorkers: workers, kindNext: next, kindSetVal: entry, kindCommit: entry, kindBranch: entry, kindDropDB: entry, kindReport: entry, kindOIDs: oids,
-		kindLockKey: key, kindRenewKeys: key, kindUnlockKey: key, kindLockRows: rows}
+		kindLockTag: tagged, kindRenewTags: tagged, kindUnlockTag: tagged, kindLockRows: rows}
 	execute, reclaimed := entry, q
-	execute.held = allocator.Held{Top: 9, Keys: []allocator.HeldKey{{Key: key.keys[0].key, Exclusive: true}},
+	execute.held = allocator.Held{Top: 9, Tags: []allocator.HeldTag{{Tag: tagged.tags[0].tag, Exclusive: true}},
 		Sequences: []allocator.HeldSequence{{ID: someID, At: engine.Position{Epoch: 3, Serial: 4}, Reclaimed: true}}}
 	reclaimed.node = "n1"
 	m[kindExecute], m[kindReclaimed], m[kindAllocate] = execute, reclaimed, entry
 	m[kindExpect], m[kindOfflineLease], m[kindOfflineWait], m[kindTopUp] = entry, entry, entry, entry
+	signal := q
+	signal.signal = signalRequest{needsKey: true, key: "key", start: -1, terminate: true, serial: 2, deadline: 3}
+	m[kindFindSession], m[kindSignal] = signal, signal
 	for kind := range handlers {
 		if _, ok := m[kind]; !ok {
 			m[kind] = q

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/engine/invariant"
+	"seqd/engine/invariant/invarianttest"
 	"seqd/engine/sequence"
 )
 
@@ -205,4 +207,19 @@ func TestRefillInFlightIsReturned(t *testing.T) {
 			t.Errorf("the next value is %d, want %d", v, last+1)
 		}
 	})
+}
+
+// TestValueBeyondGrantStopsNode checks the last defense against a cache that has lost track of its range.
+func TestValueBeyondGrantStopsNode(t *testing.T) {
+	for name, increment := range map[string]int64{"ascending": 1, "descending": -1} {
+		t.Run(name, func(t *testing.T) {
+			s := &Sequence{}
+			s.cache.add(sequence.Block{First: increment, Last: 3 * increment, Increment: increment}, 1)
+			s.cache.blocks[0].Last += increment
+			if b, ok := s.takeCached(byPace{s}, 1, 1, 2); !ok || b.Last != 2*increment {
+				t.Fatalf("got %+v, %v; want the first two values", b, ok)
+			}
+			invarianttest.Stops(t, invariant.WithinReservation, func() { s.takeCached(byPace{s}, 1, 1, 2) })
+		})
+	}
 }

@@ -3,6 +3,7 @@ package forward
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -54,7 +55,16 @@ func realCluster(t *testing.T, size int) []*realNode {
 			_ = n.Close(ctx) // The last nodes have no quorum for a leadership transfer.
 		})
 	}
-	return members
+	// A node becomes a voter only once it has caught up, which it may never do while the test's load starves it.
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		s, err := members[0].node.Admin().Status(t.Context())
+		if err == nil && len(s.Nodes) == size && !slices.ContainsFunc(s.Nodes, func(n peer.NodeStatus) bool { return !n.Voter }) {
+			return members
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("not all nodes have become voters: %+v, %v", s.Nodes, err)
+		}
+	}
 }
 
 // TestRealCluster runs nextval, setval and CREATE SEQUENCE on three nodes during leadership transfers. There must
@@ -109,12 +119,14 @@ func TestRealCluster(t *testing.T) {
 		}
 	}
 	moved := 0
-	for range 4 {
+	for deadline := time.Now().Add(time.Minute); moved < 4 && time.Now().Before(deadline); {
 		time.Sleep(250 * time.Millisecond)
 		for _, m := range members {
 			if m.node.Serving() {
 				if err := m.node.Admin().Transfer(ctx, ""); err == nil {
 					moved++
+				} else {
+					t.Log(err)
 				}
 				break
 			}

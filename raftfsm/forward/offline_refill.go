@@ -2,12 +2,14 @@ package forward
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"time"
 
 	"seqd/engine"
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/gather"
 	"seqd/raftfsm/offline"
 )
 
@@ -18,9 +20,10 @@ import (
 type offlineQueues struct {
 	mu       sync.Mutex
 	used     []*Sequence        // Sequences that have returned values since the last measurement.
-	due      []*Sequence        // Sequences that wait for a refill, oldest first.
 	deferred map[*Sequence]bool // Sequences to review at the next renewal of the lease.
-	wake     chan struct{}      // Signaled when a sequence becomes due.
+
+	due  gather.Queue[*Sequence] // Sequences that wait for a refill. The queue has its own mutex.
+	wake chan struct{}           // Signaled when that queue needs its sender.
 
 	warned time.Time // Time of the last warning about a limit. Only refillOfflineCaches uses it.
 }
@@ -36,26 +39,6 @@ func (q *offlineQueues) takeUsed() (list []*Sequence) {
 	defer q.mu.Unlock()
 	list, q.used = q.used, nil
 	return list
-}
-
-func (q *offlineQueues) addDue(s *Sequence) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.due = append(q.due, s)
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
-}
-
-// takeDue moves due sequences to the batch until it is full.
-func (q *offlineQueues) takeDue(batch []*Sequence) []*Sequence {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	n := min(len(q.due), maxTopUps-len(batch))
-	batch = append(batch, q.due[:n]...)
-	q.due = slices.Delete(q.due, 0, n)
-	return batch
 }
 
 func (q *offlineQueues) addDeferred(s *Sequence) {
@@ -92,36 +75,27 @@ type topUp struct {
 	fetch allocator.Fetch
 }
 
-// refillOfflineCaches sends one batch of refills at a time, and retries it until a leader answers.
+// refillOfflineCaches is the sender of the queue of refills. A refill is retried until a leader answers.
 func (b *Backend) refillOfflineCaches(ctx context.Context) {
-	var batch []*Sequence
-	for ctx.Err() == nil {
-		r := b.route.Load()
-		var wake <-chan struct{}
-		var retry <-chan time.Time
-		switch batch = b.offline.queues.takeDue(batch); {
-		case len(batch) == 0:
-			wake = b.offline.queues.wake
-		case r.self || r.client != nil:
-			if batch = b.topUp(ctx, r, batch); len(batch) == 0 {
-				continue
+	q, never := &b.offline.queues, func() time.Duration { return math.MaxInt64 }
+	for received(ctx, q.wake) {
+		sendBatches(ctx, b, &q.due, maxTopUps, never, func(r *route, batch []*refillTicket) ([]*refillTicket, error) {
+			if !r.hasLeader() {
+				received(ctx, r.superseded) // No refill can expire, so there is no reason to poll.
+				return batch, nil
 			}
-			retry = time.After(backoffMax)
-		}
-		select {
-		case <-wake:
-		case <-retry:
-		case <-r.superseded:
-		case <-ctx.Done():
-		}
+			return b.topUp(ctx, r, batch)
+		})
 	}
 }
 
-// topUp makes one attempt to refill the caches of a batch of sequences. It returns the sequences to retry.
-func (b *Backend) topUp(ctx context.Context, r *route, batch []*Sequence) (failed []*Sequence) {
+type refillTicket = gather.Ticket[*Sequence]
+
+// topUp makes one attempt to refill the caches of a batch of sequences.
+func (b *Backend) topUp(ctx context.Context, r *route, batch []*refillTicket) (failed []*refillTicket, cause error) {
 	list := make([]topUp, len(batch))
-	for i, s := range batch {
-		list[i] = s.planTopUp()
+	for i, ticket := range batch {
+		list[i] = ticket.Value.planTopUp()
 	}
 	var index uint64
 	rechecked := b.node.Rechecked()
@@ -134,24 +108,25 @@ func (b *Backend) topUp(ctx context.Context, r *route, batch []*Sequence) (faile
 		answer: func(p *reply) { index = p.body.topUpResults(list) },
 	})
 	// A sequence counts as unlocked only once this node has applied everything that the last lock holder committed.
-	unknown := slices.ContainsFunc(batch, func(s *Sequence) bool { return s.unlockedAt.Load() != rechecked })
+	unknown := slices.ContainsFunc(batch, func(t *refillTicket) bool { return t.Value.unlockedAt.Load() != rechecked })
 	caughtUp := err == nil && unknown && b.await(ctx, index, lagMax)
-	for i, s := range batch {
-		t := &list[i]
+	for i, ticket := range batch {
+		s, t := ticket.Value, &list[i]
 		if err != nil {
 			t.fetch = allocator.Fetch{Err: err}
 		}
-		if kind := kindOf(t.fetch.Err); kind == failedSafe || kind == failedLost {
-			failed = append(failed, s)
+		if retryable(t.fetch.Err) {
+			failed, cause = append(failed, ticket), t.fetch.Err
 			continue
 		}
 		if t.fetch.Err == nil && caughtUp {
 			s.unlockedAt.Store(rechecked)
 		}
+		ticket.Complete(nil) // This must come first, because finishTopUp may add the ticket again.
 		s.finishTopUp(t)
 		b.warnAboutLimit(s, t)
 	}
-	return failed
+	return failed, cause
 }
 
 func (s *Sequence) planTopUp() topUp {
@@ -168,28 +143,18 @@ func (s *Sequence) planTopUp() topUp {
 
 // finishTopUp stores the leader's answer, and wakes the sessions that are waiting for it.
 func (s *Sequence) finishTopUp(t *topUp) {
-	k, f, now := &s.cache, t.fetch, s.b.node.Now()
+	k, f := &s.cache, t.fetch
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	o := k.offline
 	if o.blocked = f.Err == allocator.ErrBlocked; f.Err == nil {
-		o.limit, o.limitAt, o.epoch = t.limit, now, max(f.Epoch, s.Epoch())
+		o.limit, o.limitAt, o.epoch = t.limit, s.b.node.Now(), max(f.Epoch, s.Epoch())
 	}
-	switch {
-	case f.Err != nil || f.Block.Increment == 0:
-		if k.notBefore = now + refillPause; t.Waiting && !o.blocked {
-			o.directUntil = k.notBefore
-		}
-	case t.serial == k.serial:
-		// The values stay valid if the leader has changed in the meantime. Every direct fetch increments k.serial, so
-		// this node has not returned a later value.
-		s.skip(k.add(f.Block, f.Epoch), engine.SkippedBySetval)
-		s.b.reporter.addCached(s)
-	default:
-		s.Unused(0, f.Block, engine.SkippedByNode, true)
+	// The values stay valid if the leader has changed in the meantime. Every direct fetch increments k.serial, even on the
+	// leader (see nodeCache.toppedUp).
+	if !s.finishRefill(f, t.serial) && t.Waiting && !o.blocked {
+		o.directUntil = k.notBefore
 	}
-	close(k.refill)
-	k.refill = nil
 	s.review()
 }
 

@@ -26,7 +26,7 @@ func offlineCluster(t *testing.T, size int, change func(*sequence.Params)) (*fak
 func (c *fakeCluster) createOffline(t *testing.T, change func(*sequence.Params)) (handles []*Sequence) {
 	c.lead(0)
 	for _, name := range c.names() {
-		e := codec.Entry{Format: codec.EntryVersion, Member: &codec.PutMember{Member: codec.Member{ID: name, Voter: true}}}
+		e := codec.Entry{Format: engine.NewestFormat, Member: &codec.PutMember{Member: codec.Member{ID: name, Voter: true}}}
 		if _, err := c.nodes[0].log(e); err != nil {
 			t.Fatal(err)
 		}

@@ -121,7 +121,9 @@ func TestDirectValueOvertakesRefill(t *testing.T) {
 		c.lead(0)
 		s := c.nodes[1].create(t, "s", nil)
 		s.order(t, engine.OrderNode)
-		s.awaitRefill(1, 1)
+		s.cache.mu.Lock()
+		byPace{s}.startRefill()
+		s.cache.mu.Unlock()
 		synctest.Wait()
 		// A session takes this path if it has waited for several refills in vain, or if the order was strict when it began.
 		_, _, pending, _ := s.startForwarded(t.Context(), 2, 1, nil)

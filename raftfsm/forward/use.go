@@ -37,8 +37,9 @@ type reporter struct {
 
 	// The remaining fields need no lock. Only the shareUses goroutine uses them, and reportLast after that
 	// goroutine has exited.
-	last usage.Report // The current report, which is resent until it is acknowledged.
-	sent bool         // The current report has been sent but not acknowledged.
+	last    usage.Report // The current report, which is resent until it is acknowledged.
+	sent    bool         // The current report has been sent but not acknowledged.
+	inDoubt bool         // An attempt to send the current report may have reached the leader.
 	// Position in the queue of unsent audit records, just after the last record that the current report includes.
 	queuedEnd    uint64
 	life, serial uint64 // Together they identify the version of the statistics that this node last received from the leader.
@@ -247,6 +248,11 @@ func (b *Backend) reportLast() {
 			time.Sleep(reportRetry)
 		}
 	}
+	if m.inDoubt { // The next process has another ID, so the leader could not recognize a repeated report.
+		for i := range m.last.Skips {
+			m.last.Skips[i].Unsure = true
+		}
+	}
 	b.withdrawReport()
 	b.usage.Defer(m.takeSkips())
 }
@@ -264,7 +270,7 @@ func (b *Backend) report(stop context.Context, r *route, last bool) error {
 	b.usage.Queue(b.drainAudit()...)
 	more := false
 	if !m.sent {
-		m.last.Skips, m.sent = m.takeSkips(), true
+		m.last.Skips, m.sent, m.inDoubt = m.takeSkips(), true, false
 		m.last.Taken, m.queuedEnd, more = b.usage.Queued()
 		m.last.Number++
 	}
@@ -278,6 +284,7 @@ func (b *Backend) report(stop context.Context, r *route, last bool) error {
 	defer context.AfterFunc(stop, cancel)()
 	p, err := b.ask(ctx, r, kindReport, &request{entry: body})
 	if err != nil {
+		m.inDoubt = m.inDoubt || kindOf(err) != failedSafe
 		return err
 	}
 	var a reportReply

@@ -1,146 +1,94 @@
 package keyed
 
 import (
-	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/logtest"
 )
 
-// calls returns one call for each of the given numbers of keys.
-func calls(sizes ...int) (list []engine.KeyCall) {
-	for _, n := range sizes {
-		list = append(list, engine.KeyCall{Keys: make([]string, n)})
+const (
+	testLimit = 1 << 20
+	// The first sequence belongs to a role of its own, and all others belong to the superuser.
+	smallSequence, largeSequence, lastSequence engine.OID = 20000, 20001, 20030
+)
+
+func newKeyStore(t *testing.T) *engine.Store {
+	s := engine.NewStore()
+	c := &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.Put{Object: logtest.KeysExtension()}}}
+	for oid, owner := smallSequence, engine.PgReadAllStats; oid <= lastSequence; oid, owner = oid+1, engine.BootstrapSuperuser {
+		c.Writes = append(c.Writes, &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{OID: oid,
+			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", oid), Owner: owner, Persistence: engine.Permanent,
+			Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}}})
 	}
-	return list
+	if err := s.Apply(1, c).Err; err != nil {
+		t.Fatal(err)
+	}
+	return s
 }
 
-// succeed completes a batch. The value of each call is its position in the batch.
-func succeed(q *Queue, b *Batch) {
-	results := make([]engine.KeyResult, len(b.Calls))
-	for i := range results {
-		results[i].Values = []int64{int64(i)}
-	}
-	q.Complete(b, results, nil)
-}
-
-func TestBatches(t *testing.T) {
-	var q Queue
-	_, start := q.Add(calls(1), nil)
-	pipeline, again := q.Add(calls(1, 1), nil)
-	q.Add(calls(engine.MaxAllocate), nil)
-	q.Add(calls(1), nil)
-	if !start || again {
-		t.Errorf("senders started: %v, %v", start, again)
-	}
-	var sizes []int
-	for b := q.Take(); b != nil; b = q.Take() {
-		sizes = append(sizes, len(b.Calls))
-		succeed(&q, b)
-	}
-	if <-pipeline.Done(); !slices.Equal(sizes, []int{3, 1, 1}) || len(pipeline.Results) != 2 || pipeline.Results[0].Values[0] != 1 {
-		t.Errorf("batches of %v calls, results %v", sizes, pipeline.Results)
-	}
-	if _, start := q.Add(calls(1), nil); !start {
-		t.Error("no sender starts after the queue was empty")
-	}
-}
-
-// TestEachTicketGetsItsOwnResults checks that the results of a batch are divided as its calls were combined.
-func TestEachTicketGetsItsOwnResults(t *testing.T) {
-	var q Queue
-	want := [][]int64{{0, 1, 2}, {3}, {4, 5}, {6}}
-	var tickets []*Ticket
-	for _, values := range want {
-		x, _ := q.Add(calls(slices.Repeat([]int{2}, len(values))...), nil)
-		tickets = append(tickets, x)
-	}
-	succeed(&q, q.Take())
-	for i, x := range tickets {
-		var got []int64
-		for _, r := range x.Results {
-			got = append(got, r.Values...)
-		}
-		if len(x.Done()) != 1 || x.Err != nil || !slices.Equal(got, want[i]) {
-			t.Errorf("ticket %d has the values %v and the error %v, want it completed with %v", i, got, x.Err, want[i])
+// fill creates keys in a sequence until the limit rejects one, and returns the size of the sequence.
+func fill(s *engine.Store, m *Memory, oid engine.OID) int64 {
+	id := engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid}
+	for i := 0; ; i++ {
+		c := &engine.Allocate{Calls: []engine.KeyCall{{ID: id, Keys: []string{fmt.Sprintf("%200d", i)}}}}
+		if s.Apply(2, m.AdmitAllocate(c)).Keys[0].Err != nil {
+			bytes, _ := s.KeyBytes(id)
+			return bytes
 		}
 	}
 }
 
-func TestCancelAndRetry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var q Queue
-		canceled, expired := errors.New("canceled"), errors.New("expired")
-		want := func(name string, x *Ticket, err error) {
-			t.Helper()
-			if <-x.Done(); x.Err != err {
-				t.Errorf("%s: got %v, want %v", name, x.Err, err)
-			}
-		}
-		old, _ := q.Add(calls(1), nil)
-		time.Sleep(time.Second)
-		inFlight, _ := q.Add(calls(1), nil)
-		proposed, _ := q.Add(calls(1), nil)
-		b := q.Take()
-		waiting, _ := q.Add(calls(1), nil)
-		waiting.Cancel(canceled)
-		want("waiting", waiting, canceled)
-		inFlight.Cancel(canceled)
-		q.Retry(b, time.Second, expired)
-		want("not proposed", inFlight, canceled)
-		want("old", old, expired)
-		if b = q.Take(); len(b.Calls) != 1 {
-			t.Fatalf("%d calls remain", len(b.Calls))
-		}
-		proposed.Cancel(canceled)
-		succeed(&q, b)
-		want("proposed", proposed, nil)
-	})
-}
-
-// runClients runs clients that call in a loop, and returns the number of batches and the elapsed virtual time.
-func runClients(t *testing.T, clients, rounds int) (batches int, took time.Duration) {
-	synctest.Test(t, func(*testing.T) {
-		var q Queue
-		send := func() {
-			for b := q.Take(); b != nil; b = q.Take() {
-				time.Sleep(time.Millisecond)
-				batches++
-				succeed(&q, b)
-			}
-		}
-		began, done := time.Now(), make(chan struct{})
-		for i := range clients {
-			go func() {
-				for round := range rounds {
-					time.Sleep(time.Duration((i+round)%clients) * 10 * time.Microsecond)
-					x, start := q.Add(calls(1), nil)
-					if start {
-						go send()
-					}
-					<-x.Done()
-				}
-				done <- struct{}{}
-			}()
-		}
-		for range clients {
-			<-done
-		}
-		took = time.Since(began)
-		time.Sleep(time.Second) // Let the sender exit.
-	})
-	return batches, took
-}
-
-func TestClientsShareBatches(t *testing.T) {
-	if batches, _ := runClients(t, 32, 100); batches > 140 {
-		t.Errorf("32 clients needed %d batches for 100 calls each", batches)
+func TestLargeOwnerCannotUseUpTheReserve(t *testing.T) {
+	s := newKeyStore(t)
+	m := NewMemory(s, testLimit)
+	if bytes := fill(s, m, largeSequence); bytes > testLimit || bytes < testLimit-300 {
+		t.Errorf("one sequence has %d bytes", bytes)
 	}
-	if _, took := runClients(t, 1, 100); took != 100*time.Millisecond {
-		t.Errorf("100 commits of 1 ms took %v for a single client", took)
+	for oid := largeSequence + 1; oid <= lastSequence; oid++ {
+		fill(s, m, oid)
+	}
+	if excess := s.KeyUsage().Bytes - testLimit; excess > m.reserve.ForLargeOwner() || excess < m.reserve.Size()/4 {
+		t.Errorf("the small sequences of a large owner exceed the limit by %d bytes", excess)
+	}
+	if bytes := fill(s, m, smallSequence); bytes > m.reserve.Share() || bytes < m.reserve.Share()*3/4 {
+		t.Errorf("a small owner has %d bytes", bytes)
+	}
+}
+
+func TestBranchesCountTowardTheLimit(t *testing.T) {
+	s := newKeyStore(t)
+	fill(s, NewMemory(s, testLimit*2/5), largeSequence)
+	m := NewMemory(s, testLimit)
+	branch := func(oid engine.OID) *engine.CreateDatabase {
+		return &engine.CreateDatabase{Template: engine.PostgresDatabase, Database: engine.DatabaseInfo{OID: oid, Name: fmt.Sprint("d", oid), Owner: engine.BootstrapSuperuser}}
+	}
+	if err := m.AdmitBranch(branch(30000)); err != nil || s.Apply(3, branch(30000)).Err != nil {
+		t.Fatal("the first branch has failed: ", err)
+	}
+	if err := m.AdmitBranch(branch(30000)); err != nil {
+		t.Errorf("a retry returned %v", err)
+	}
+	if err := m.AdmitBranch(branch(30001)); sqlstate.CodeOf(err) != sqlstate.OutOfMemory {
+		t.Errorf("the second branch returned %v", err)
+	}
+}
+
+func TestConcurrentLoadsShareKeyMemory(t *testing.T) {
+	m := NewMemory(engine.NewStore(), testLimit)
+	load := &engine.Commit{Keys: []engine.ChangeKeys{{Load: make([]engine.KeyValue, 1000)}}}
+	first, finished := m.AdmitCommit(load)
+	second, alsoFinished := m.AdmitCommit(load)
+	finished()
+	alsoFinished()
+	if third, _ := m.AdmitCommit(load); first.KeyRoom != testLimit || second.KeyRoom > testLimit-8000 || third.KeyRoom != testLimit {
+		t.Errorf("room for %d, %d and %d bytes", first.KeyRoom, second.KeyRoom, third.KeyRoom)
 	}
 }
 

@@ -21,7 +21,7 @@ func (g *Generator) offlineCommand() engine.Command {
 		c.State.LastValue = old.Params.Start
 		return c
 	case 2:
-		put.Sequence.Name = fmt.Sprintf("sequence %d", g.rng.IntN(200))
+		put.Sequence.Name = fmt.Sprintf("sequence %d", g.rng.IntN(6)) // Few names, so that they are reused.
 	default:
 		put.Sequence.Order = engine.OrderNode
 		put.Sequence.Options = []*engine.LabelOptions{nil, {Offline: engine.MinOffline}, {Offline: 30}, {Offline: engine.MaxOffline}}[g.rng.IntN(4)]

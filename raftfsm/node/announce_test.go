@@ -26,7 +26,7 @@ func TestMovedMembers(t *testing.T) {
 			}
 			eventually(t, "the new address everywhere", func() bool {
 				for _, n := range x.running() {
-					if len(n.servers()) != 4 || n.NodeAt(m.addr) != m.name || n.NodeAt(old) != "" {
+					if len(n.servers()) != 4 || n.addressOf(m.name) != m.addr {
 						return false
 					}
 				}

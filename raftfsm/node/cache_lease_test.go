@@ -85,7 +85,7 @@ func (c *cachers) allocate(ctx context.Context, m *testNode, owner uint64) {
 		}
 		if !cached || epoch != s.Epoch() {
 			var err error
-			if block, epoch, err = s.Next(ctx, owner); err != nil {
+			if block, epoch, err = nextForwarded(ctx, s, owner); err != nil {
 				cached = false
 				continue
 			}
@@ -183,7 +183,7 @@ func TestTransferSkipsNoValuesOnAnyNode(t *testing.T) {
 			wg.Go(func() {
 				for ctx.Err() == nil {
 					begun := time.Since(d.start)
-					b, _, err := s.Next(t.Context(), owner+1)
+					b, _, err := nextForwarded(t.Context(), s, owner+1)
 					if err != nil {
 						t.Errorf("%s: %v", m.name, err)
 						return
@@ -208,4 +208,13 @@ func TestTransferSkipsNoValuesOnAnyNode(t *testing.T) {
 	if int(last) != len(d.list) {
 		t.Errorf("%d of %d values were skipped, want none", int(last)-len(d.list), last)
 	}
+}
+
+// nextForwarded makes one nextval call through a node's forward.Backend, and waits for the answer.
+func nextForwarded(ctx context.Context, s *forward.Sequence, owner uint64) (sequence.Block, uint64, error) {
+	block, epoch, pending, err := s.StartBlock(ctx, owner, 1, nil)
+	if pending != nil {
+		return pending.Wait(ctx)
+	}
+	return block, epoch, err
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"seqd/raftfsm/node/recovery"
 )
 
 // open starts a node as the server does, reopening it after ErrForgot, and returns the error.
@@ -147,7 +149,7 @@ func TestLastMemberStartsAlone(t *testing.T) {
 		recoverDataDir(t, left.config.DataDir)
 		left.start()
 		left.stop(true)
-		if err := os.RemoveAll(left.config.DataDir + "/" + beforeRecovery(left.identity.Load().ClusterID)); err != nil {
+		if err := os.RemoveAll(left.config.DataDir + "/before-" + left.identity.Load().ClusterID); err != nil {
 			t.Fatal(err)
 		}
 		left.start()
@@ -164,7 +166,7 @@ func TestLastMemberStartsAlone(t *testing.T) {
 
 func recoverDataDir(t *testing.T, path string) {
 	t.Helper()
-	s, err := OpenSurvivor(path)
+	s, err := recovery.OpenSurvivor(path)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,11 +2,7 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -27,9 +23,6 @@ import (
 //
 // In all other cases the caller cannot serve, and this node's data is as deliberate as a restore, a recovery or a
 // complete cluster. The connection is only refused, so that a leftover node cannot stop the cluster that replaced it.
-
-// claimFile names the caller to which the node has yielded. The node does not serve while the file exists.
-const claimFile = "other-cluster"
 
 const (
 	// newClusterAge is how long a cluster that was created from nothing yields to a caller without a quorum.
@@ -93,7 +86,7 @@ func (n *Node) called(call peer.ForeignCall) {
 	}
 	if claim.by == "" {
 		claim.by = fmt.Sprintf("node %q (%s) of cluster %s", call.From.NodeID, call.Host, call.From.ClusterID)
-		if err := n.saveClaim(claim.by); err != nil {
+		if err := n.store.Dir.WriteClaim(claim.by); err != nil {
 			n.config.Logger.Error("could not record that another cluster has a member at this address", "error", err)
 		}
 	}
@@ -117,7 +110,7 @@ func (n *Node) isNew() bool {
 				voters++
 			}
 		}
-	} else if n.contents != nil { // The data directory is not new.
+	} else if n.store.Existed {
 		return false // The voters are not known until Raft has read the data directory. The caller will call again.
 	}
 	return time.Since(founded) < newClusterAge && voters < establishedVoters
@@ -151,33 +144,16 @@ func (n *Node) hasQuorum(call peer.ForeignCall) bool {
 	return before
 }
 
-// claimPath returns the path of claimFile, or "" if the node has no data directory.
-func (n *Node) claimPath() string {
-	if d, ok := n.storage.(*dataDir); ok {
-		return d.file(claimFile)
-	}
-	return ""
-}
-
-func (n *Node) saveClaim(by string) error {
-	path := n.claimPath()
-	if path == "" {
-		return nil
-	}
-	// Only the existence of the file must survive a power failure.
-	return errors.Join(os.WriteFile(path, []byte(by+"\n"), 0o600), syncDir(filepath.Dir(path)))
-}
-
-// loadClaim reads the claim that an earlier process has recorded. An unreadable file counts as a claim.
+// loadClaim reads the claim that an earlier process has recorded.
 func (n *Node) loadClaim() {
-	b, err := os.ReadFile(n.claimPath())
-	if errors.Is(err, os.ErrNotExist) {
+	by, claimed := n.store.Dir.ReadClaim()
+	if !claimed {
 		return
 	}
 	claim := n.config.Claim
 	claim.mu.Lock()
 	defer claim.mu.Unlock()
-	if by := strings.TrimSpace(string(b)); by != "" {
+	if by != "" {
 		claim.by = by
 	} else if claim.by == "" {
 		claim.by = "a node of another cluster"
@@ -190,14 +166,7 @@ func (n *Node) dropClaim() error {
 	claim.mu.Lock()
 	defer claim.mu.Unlock()
 	claim.by = ""
-	return removeClaimFile(n.claimPath())
-}
-
-func removeClaimFile(path string) error {
-	if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
+	return n.store.Dir.RemoveClaim()
 }
 
 // listenPeriod is how long a new node listens for the members of an existing cluster before it creates a cluster.
@@ -227,7 +196,7 @@ func (n *Node) listen(ctx context.Context) error {
 // YieldError returns the error that tells clients and operators why a node that has yielded does not serve.
 func (n *Node) YieldError() *sqlstate.Error {
 	rejoin := "If this node has lost its data, restart it with an empty data directory, and with --join and the addresses of that cluster's nodes."
-	if n.storage == nil || n.storage.isFresh() {
+	if n.store.Fresh() {
 		rejoin = "To rejoin that cluster, restart this node with --join and the addresses of that cluster's nodes."
 	}
 	return sqlstate.Errorf(sqlstate.CannotConnectNow, "this node does not serve clients, because it runs at the address of a member of another cluster, "+
@@ -237,7 +206,7 @@ func (n *Node) YieldError() *sqlstate.Error {
 
 // releaseAdvice tells the operator how to make the node forget its claim.
 func (n *Node) releaseAdvice() string {
-	if path := n.claimPath(); path != "" {
+	if path := n.store.Dir.ClaimPath(); path != "" {
 		return fmt.Sprintf("stop this node, delete the file %s, and start the node again", path)
 	}
 	return "restart this node"
@@ -247,7 +216,7 @@ func (n *Node) releaseAdvice() string {
 func (n *Node) stayStopped(ctx context.Context) error {
 	e := n.YieldError()
 	why := e.Message + ". " + e.Hint
-	n.health.why.Store(&why)
+	n.health.verdict.Store(&verdict{Health: peer.Health{Reason: peer.ReasonStarting, Detail: why}})
 	n.config.Logger.Error("not serving: another cluster has a member at this address", "caller", n.config.Claim.caller(), "remedy", e.Hint)
 	if n.config.Waiting != nil {
 		n.config.Waiting(why)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
 )
 
@@ -123,7 +124,7 @@ func TestEmptiedFirstNodeYields(t *testing.T) {
 		a.stop(true)
 		c.stop(true)
 		a.staysStopped(`called by node "C"`)
-		must(t, os.Remove(filepath.Join(a.config.DataDir, claimFile)))
+		must(t, os.Remove(filepath.Join(a.config.DataDir, "other-cluster")))
 		a.start()
 		x.leader()
 	})
@@ -165,7 +166,7 @@ func TestLeftoverNodeStopsNoCluster(t *testing.T) {
 				c.start()
 				// A leader that was paused sends heartbeats until it notices that it has no quorum.
 				for range 5 {
-					_ = c.node.Load().trans.fullTransport.AppendEntries("A", raft.ServerAddress(a.addr), &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
+					_ = c.node.Load().trans.Network.AppendEntries("A", raft.ServerAddress(a.addr), &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
 					time.Sleep(fastTiming.Election / 5)
 				}
 				if a.yields() || b.node.Load() != nil && b.node.Load().hasYielded() {
@@ -191,7 +192,7 @@ func TestRecoveredNodeYieldsToQuorum(t *testing.T) {
 
 // markRestored makes a stopped node's data directory look like the result of a restore.
 func (m *testNode) markRestored() {
-	must(m.cluster.t, os.WriteFile(filepath.Join(m.config.DataDir, ChecklistFile), nil, 0o600))
+	must(m.cluster.t, os.WriteFile(filepath.Join(m.config.DataDir, storage.ChecklistFile), nil, 0o600))
 }
 
 func TestRestoredNodeListensFirst(t *testing.T) {

@@ -17,6 +17,9 @@ import (
 	"seqd/engine"
 	"seqd/raftfsm/forward"
 	"seqd/raftfsm/internal/bubble"
+	"seqd/raftfsm/internal/seams"
+	"seqd/raftfsm/node/internal/rafttest"
+	"seqd/raftfsm/node/transport"
 	"seqd/raftfsm/peer"
 )
 
@@ -30,10 +33,10 @@ var stableTiming = Timing{Election: 2 * time.Second, Commit: 25 * time.Milliseco
 // testCluster is a cluster of nodes in this process, with data directories. See newTestCluster and
 // inVirtualTime.
 type testCluster struct {
-	network   *virtualNetwork // Nil if the cluster runs in real time.
-	addresses int             // Number of addresses assigned on the virtual network.
+	network   *rafttest.Network // Nil if the cluster runs in real time.
+	addresses int               // Number of addresses assigned on the virtual network.
 	t         *testing.T
-	cuts      cuts
+	cuts      rafttest.Cuts
 	nodes     []*testNode
 	late      time.Duration // Maximum random delay of replies to forwarded requests.
 	// config is the default configuration of the nodes.
@@ -55,15 +58,17 @@ type testNode struct {
 
 // slowDisk is a log store whose writes can be blocked, which also blocks raft's main loop.
 type slowDisk struct {
-	bolt
-	hold atomic.Pointer[chan struct{}]
+	seams.Log
+	hold  atomic.Pointer[chan struct{}]
+	delay atomic.Int64 // Duration of each write.
 }
 
 func (d *slowDisk) StoreLogs(logs []*raft.Log) error {
 	if held := d.hold.Load(); held != nil {
 		<-*held
 	}
-	return d.bolt.StoreLogs(logs)
+	time.Sleep(time.Duration(d.delay.Load()))
+	return d.Log.StoreLogs(logs)
 }
 
 // inVirtualTime runs a test with an empty cluster in virtual time, on a network in memory. Waiting then takes no real
@@ -73,7 +78,7 @@ func inVirtualTime(t *testing.T, c Config, test func(*testing.T, *testCluster)) 
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // Let all goroutines exit.
 		c.Seams.Clock = virtualClock()
 		x := newTestCluster(t, c)
-		x.network = newVirtualNetwork()
+		x.network = rafttest.NewNetwork()
 		test(t, x)
 	})
 }
@@ -107,9 +112,13 @@ func (x *testCluster) add() *testNode {
 	m.config.NodeID = m.name
 	m.config.DataDir = filepath.Join(x.t.TempDir(), m.name)
 	m.config.Fatal = func(err error) { x.t.Errorf("%s: fatal: %v", m.name, err) }
-	m.config.wrapBolt = func(b bolt) bolt { m.disk.bolt = b; return &m.disk }
-	m.config.wrapTransport = func(t fullTransport) fullTransport {
-		return &firewall{NetworkTransport: t.(*raft.NetworkTransport), from: m.name, cuts: &x.cuts}
+	m.config.wrapLog = func(b seams.Log) seams.Log { m.disk.Log = b; return &m.disk }
+	m.config.wrapTransport = func(t transport.Network) transport.Network {
+		t = &rafttest.Firewall{NetworkTransport: t.(*raft.NetworkTransport), From: m.name, Cuts: &x.cuts}
+		if wrap := x.config.wrapTransport; wrap != nil {
+			return wrap(t)
+		}
+		return t
 	}
 	m.config.Identified = func(id peer.Identity) { m.identity.Store(&id) }
 	m.identity.Store(&peer.Identity{NodeID: m.name})
@@ -143,7 +152,7 @@ func (m *testNode) listen() {
 	}
 	c := peer.Config{Listen: m.addr, Identity: func() peer.Identity { return *m.identity.Load() }}
 	if x.network != nil {
-		c.Network = x.network.boot(m.addr)
+		c.Network = x.network.Boot(m.addr)
 	}
 	port, err := peer.Listen(c)
 	if err != nil {

@@ -19,11 +19,12 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/internal/seams"
 )
 
-// faulty is a bolt store whose writes fail on demand.
+// faulty is a log file whose writes fail on demand.
 type faulty struct {
-	bolt
+	seams.Log
 	fail atomic.Pointer[error]
 }
 
@@ -39,7 +40,7 @@ func (f *faulty) StoreLogs(l []*raft.Log) error {
 	if err := f.fail.Load(); err != nil {
 		return *err
 	}
-	return f.bolt.StoreLogs(l)
+	return f.Log.StoreLogs(l)
 }
 
 func wantCode(t testing.TB, err error, code sqlstate.Code) {
@@ -64,7 +65,7 @@ func faultyNode(t *testing.T, c Config) (*Node, *faulty, engine.SequenceID) {
 	t.Helper()
 	f := &faulty{}
 	c.DataDir, c.PrelogMax = t.TempDir(), DefaultPrelogMax
-	c.wrapBolt = func(b bolt) bolt { f.bolt = b; return f }
+	c.wrapLog = func(b seams.Log) seams.Log { f.Log = b; return f }
 	n := open(t, c)
 	id := create(t, n, "s", nil)
 	next(t, n.Sequence(id))
@@ -149,7 +150,7 @@ func TestCloseOnFullDisk(t *testing.T) {
 	case <-time.After(10 * time.Second):
 		t.Fatal("Close hangs on a full disk")
 	}
-	c.wrapBolt = nil
+	c.wrapLog = nil
 	n = open(t, c)
 	if got := next(t, n.Sequence(id)); got != 34 {
 		t.Errorf("nextval returned %d after an unclean shutdown, want 34", got)
@@ -174,13 +175,14 @@ func TestOtherDiskErrorsAreFatal(t *testing.T) {
 
 func TestLowDiskSpaceGuard(t *testing.T) {
 	t.Parallel()
+	const reserve = 64 << 20 // The free space is checked against it every 100 ms.
 	var free atomic.Uint64
 	free.Store(1 << 40)
 	var log logBuffer
 	n, _, id := faultyNode(t, Config{Logger: log.logger(), FreeSpace: func() (uint64, uint64, error) { return free.Load(), 1 << 41, nil }})
 	s := n.Sequence(id)
-	free.Store(reserveBytes - 1)
-	time.Sleep(2 * spaceCheckInterval)
+	free.Store(reserve - 1)
+	time.Sleep(200 * time.Millisecond)
 	_, err := s.SetVal(t.Context(), me, sequence.State{LastValue: 100})
 	wantCode(t, err, sqlstate.DiskFull)
 	wantCode(t, n.Checkpoint(t.Context()), sqlstate.DiskFull)
@@ -193,8 +195,8 @@ func TestLowDiskSpaceGuard(t *testing.T) {
 	}
 	_, _, err = s.Next(t.Context(), me)
 	wantCode(t, err, sqlstate.DiskFull)
-	free.Store(reserveBytes)
-	time.Sleep(2 * spaceCheckInterval)
+	free.Store(reserve)
+	time.Sleep(200 * time.Millisecond)
 	if got := next(t, s); got != 34 {
 		t.Errorf("nextval returned %d, want 34: a rejected request must have no effect", got)
 	}
@@ -279,56 +281,4 @@ func fillAndRecover(t *testing.T, c Config, dir string) {
 		t.Errorf("the position is %+v after the restart, want %+v", got, at)
 	}
 	closeNode(t, n)
-}
-
-// unsettable is a bolt store whose Set fails with ENOSPC.
-type unsettable struct{ bolt }
-
-func (unsettable) Set([]byte, []byte) error { return syscall.ENOSPC }
-
-// TestVoteOnFullDiskAtShutdown checks that a closing node disconnects and then hides a failure to persist its term
-// or vote, which would make raft panic.
-func TestVoteOnFullDiskAtShutdown(t *testing.T) {
-	stalled := make(chan error, 2)
-	s := newLogStore(unsettable{}, func(err error) { stalled <- err }, func(err error) { t.Error("fatal:", err) })
-	muted := false
-	s.disconnect = func() { muted = true }
-	done := make(chan error)
-	go func() { done <- s.SetUint64(keyCurrentTerm, 7) }()
-	if err := <-stalled; !errors.Is(err, syscall.ENOSPC) {
-		t.Error(err)
-	}
-	s.stopWaiting()
-	if err := <-done; err != nil || !muted {
-		t.Error(err, muted)
-	}
-}
-
-// unwritable is a bolt store whose StoreLogs fails with an I/O error.
-type unwritable struct{ bolt }
-
-func (unwritable) StoreLogs([]*raft.Log) error { return syscall.EIO }
-
-// TestNothingArrivesAfterAFailedAppend checks that raft receives no requests after a failed append. It has already
-// truncated its log but assumes that the new entries exist, so it would panic on learning that they are committed.
-func TestNothingArrivesAfterAFailedAppend(t *testing.T) {
-	w := wrapTransport(newLoopback("a"), nil, nil, nil)
-	var failed error
-	s := newLogStore(unwritable{}, func(error) {}, func(err error) { failed = err })
-	s.disconnect = func() { _ = w.Close() }
-	waiting := make(chan struct{})
-	go func() {
-		w.deliver(raft.RPC{}) // This request arrives during the append.
-		close(waiting)
-	}()
-	if err := s.StoreLog(&raft.Log{Index: 7}); !errors.Is(err, syscall.EIO) || failed == nil {
-		t.Error(err, failed)
-	}
-	<-waiting
-	w.deliver(raft.RPC{})
-	select {
-	case <-w.Consumer():
-		t.Error("a message was delivered after a failed append")
-	default:
-	}
 }

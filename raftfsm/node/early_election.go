@@ -89,7 +89,7 @@ func (n *Node) electEarly(c leaderContact) {
 		return
 	}
 	n.config.Logger.Warn("leader refuses connections: starting an election", "previous_leader", c.id, "address", c.addr)
-	n.trans.electAtOnce(raft.ServerID(n.identity.Node), n.trans.LocalAddr())
+	n.trans.ElectAtOnce(raft.ServerID(n.identity.Node), n.trans.LocalAddr())
 }
 
 // retryWhileDisconnected calls try until it succeeds. It returns false as soon as disconnectedSince does.

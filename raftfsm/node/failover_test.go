@@ -229,7 +229,7 @@ func TestJoinFromSnapshot(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		eventually(t, "a short log", func() bool { from, err := n.store.FirstIndex(); return err == nil && from > 50 })
+		eventually(t, "a short log", func() bool { from, err := n.raftLog.FirstIndex(); return err == nil && from > 50 })
 		follower := x.nodes[0]
 		if follower == leader {
 			follower = x.nodes[1]
@@ -340,6 +340,23 @@ func TestRemove(t *testing.T) {
 	})
 }
 
+// TestCloseAfterRaftStoppedItself checks that Close leaves no goroutine behind if Raft has shut down already, as it
+// does in a leader that commits its own removal.
+func TestCloseAfterRaftStoppedItself(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		m, ended := x.add(), make(chan error, 1)
+		m.config.Fatal = func(err error) { ended <- err }
+		m.start()
+		n := x.leader().node.Load()
+		time.Sleep(time.Second) // Let pending log writes finish. One that fails would close the transport.
+		n.raft.Shutdown()
+		if err := <-ended; !errors.Is(err, ErrRemoved) {
+			t.Errorf("the node ended with %v, want %v", err, ErrRemoved)
+		}
+		m.stop(false)
+	})
+}
+
 // TestRemovedNodesExit checks that a running node detects its own removal, whether it is a follower or the leader.
 func TestRemovedNodesExit(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
@@ -418,7 +435,7 @@ func TestJoinIsRejected(t *testing.T) {
 			"an address without a node": {ID: "Z", Addr: unused},
 			"no ID":                     {Addr: unused},
 		} {
-			r.Version = codec.EntryVersion
+			r.Version = engine.NewestFormat
 			if _, err := admin.Join(t.Context(), r); err == nil {
 				t.Errorf("%s: Join succeeded, want an error", name)
 			} else {

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,12 +22,15 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/raftfsm"
+	"seqd/raftfsm/internal/seams"
+	"seqd/raftfsm/node/internal/rafttest"
+	"seqd/raftfsm/node/storage"
 )
 
-// imagingStore is a bolt store that calls a hook after every write to copy the data directory. Each copy is a crash
+// imagingStore is a log file that calls a hook after every write to copy the data directory. Each copy is a crash
 // image: the files that a crash at that instant would leave. Snapshots are written and deleted concurrently.
 type imagingStore struct {
-	bolt
+	seams.Log
 	mu   sync.Mutex // Blocks writes while a copy is made.
 	shot func()
 }
@@ -40,13 +44,13 @@ func (c *imagingStore) after(write func() error) error {
 }
 
 func (c *imagingStore) StoreLogs(l []*raft.Log) error {
-	return c.after(func() error { return c.bolt.StoreLogs(l) })
+	return c.after(func() error { return c.Log.StoreLogs(l) })
 }
 func (c *imagingStore) DeleteRange(first, last uint64) error {
-	return c.after(func() error { return c.bolt.DeleteRange(first, last) })
+	return c.after(func() error { return c.Log.DeleteRange(first, last) })
 }
 func (c *imagingStore) Set(k, v []byte) error {
-	return c.after(func() error { return c.bolt.Set(k, v) })
+	return c.after(func() error { return c.Log.Set(k, v) })
 }
 
 // crashImages holds the crash images of all nodes, and the log entries that the cluster committed.
@@ -99,7 +103,7 @@ func (a *crashImages) capture(node, source string) {
 	if err != nil {
 		a.t.Error(err)
 	}
-	if _, err := os.Stat(filepath.Join(to, identityFile)); err != nil {
+	if _, err := os.Stat(filepath.Join(to, "identity.json")); err != nil {
 		_ = os.RemoveAll(to) // The directory is not initialized yet.
 		return
 	}
@@ -111,8 +115,8 @@ func (a *crashImages) capture(node, source string) {
 // attach installs an imagingStore in a node that has not been started yet.
 func (a *crashImages) attach(m *testNode) *testNode {
 	m.config.Seams.Applying = a.applying
-	m.config.wrapBolt = func(b bolt) bolt {
-		m.disk.bolt = &imagingStore{bolt: b, shot: func() { a.capture(m.name, m.config.DataDir) }}
+	m.config.wrapLog = func(b seams.Log) seams.Log {
+		m.disk.Log = &imagingStore{Log: b, shot: func() { a.capture(m.name, m.config.DataDir) }}
 		return &m.disk
 	}
 	return m
@@ -126,40 +130,33 @@ func (a *crashImages) states(cluster string) map[[2]uint64][]byte {
 		if l := a.applied[index]; l != nil {
 			left--
 			f.Apply(l)
-			states[[2]uint64{l.Index, l.Term}] = stateOf(a.t, f)
+			states[[2]uint64{l.Index, l.Term}] = rafttest.StateOf(a.t, f)
 		}
 	}
 	return states
-}
-
-func stateOf(t testing.TB, f *raftfsm.FSM) []byte {
-	t.Helper()
-	s, err := f.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out sink
-	if err := s.Persist(&out); err != nil {
-		t.Fatal(err)
-	}
-	return out.Bytes()
 }
 
 // interruptSnapshots simulates a crash during snapshot maintenance. If there are at least two snapshots, it
 // partially deletes the oldest and leaves an unfinished new one.
 func interruptSnapshots(t *testing.T, dir string, rng *rand.Rand) {
 	t.Helper()
-	d := &dataDir{path: dir}
-	names, err := d.snapshotDirs()
-	if err != nil || len(names) < 2 {
+	paths, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*[0-9]")) // The pattern is valid, and omits unfinished snapshots.
+	if len(paths) < 2 {
 		return
 	}
-	for _, file := range []string{stateFile, "meta.json", metaSumFile} {
+	position := func(path string) []int { // A snapshot is named after its term, its index and its time.
+		p := make([]int, 3)
+		_, err := fmt.Sscanf(filepath.Base(path), "%d-%d-%d", &p[0], &p[1], &p[2])
+		must(t, err)
+		return p
+	}
+	oldest := slices.MinFunc(paths, func(a, b string) int { return slices.Compare(position(a), position(b)) })
+	for _, file := range []string{"state.bin", "meta.json", "label.crc32c"} {
 		if rng.IntN(2) == 0 {
-			_ = os.Remove(filepath.Join(dir, snapshotsDir, names[0], file))
+			_ = os.Remove(filepath.Join(oldest, file))
 		}
 	}
-	if err := os.MkdirAll(filepath.Join(dir, snapshotsDir, "99-9999-1"+tmpSuffix), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(dir, "snapshots", "99-9999-1.tmp"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -167,13 +164,15 @@ func interruptSnapshots(t *testing.T, dir string, rng *rand.Rand) {
 // read returns the state of a data directory, as a recovery would read it.
 func read(t *testing.T, dir string) (state []byte, last [2]uint64, err error) {
 	t.Helper()
-	s, err := OpenSurvivor(dir)
+	s, err := storage.OpenStopped(dir)
 	if err != nil {
 		return nil, last, err
 	}
 	defer s.Close()
-	h, _, _ := s.state.State()
-	return stateOf(t, s.state), [2]uint64{h.Index, h.Term}, nil
+	fsm := raftfsm.New(s.Identity.Cluster)
+	_, err = s.Replay(fsm)
+	h, _, _ := fsm.State()
+	return rafttest.StateOf(t, fsm), [2]uint64{h.Index, h.Term}, err
 }
 
 // TestEveryImageOpens runs a cluster with short logs through the events that leave unusual states on disk. Every
@@ -254,7 +253,7 @@ func (a *crashImages) check(cluster string) {
 	t := a.t
 	states := a.states(cluster)
 	rng := rand.New(rand.NewPCG(1, 2))
-	compared, gaps := 0, 0
+	compared := 0
 	for i, dir := range a.images {
 		interruptSnapshots(t, dir, rng)
 		state, last, err := read(t, dir)
@@ -273,10 +272,6 @@ func (a *crashImages) check(cluster string) {
 		if i%4 != 0 {
 			continue
 		}
-		before := survey(t, dir)
-		if b, _ := before.base(); before.first != 0 && before.first == b+1 {
-			gaps++
-		}
 		// Without a cluster port, a member of a multi-node cluster fails only after Raft has started.
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		n, err := Open(ctx, Config{DataDir: dir})
@@ -290,7 +285,7 @@ func (a *crashImages) check(cluster string) {
 			t.Errorf("%s: starting the node changed the state or lost entries: last entry %d before, %d after (%v)", filepath.Base(dir), last[0], behind[0], err)
 		}
 	}
-	t.Logf("%d images, %d compared, %d whose log starts after a snapshot", len(a.images), compared, gaps)
+	t.Logf("%d images, %d compared", len(a.images), compared)
 	if compared < len(a.images)/2 || len(a.images) < 50 {
 		t.Errorf("only %d of %d images could be compared", compared, len(a.images))
 	}

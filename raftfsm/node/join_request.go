@@ -3,8 +3,6 @@ package node
 import (
 	"bytes"
 	"context"
-	"errors"
-	"os"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
@@ -57,7 +55,7 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	return reply, nil
 }
 
-// Unused reports whether the node is standalone and holds no data, so that Forget would lose nothing.
+// Unused reports whether the node is standalone and holds no data, so that storage.Forget would lose nothing.
 func (n *Node) Unused() bool { return len(n.servers()) == 1 && n.Blank() }
 
 // Blank reports whether the node's state is identical to that of a newly created cluster.
@@ -69,31 +67,11 @@ func (n *Node) Blank() bool {
 	}
 	content := func(s *engine.Store) []byte {
 		var b bytes.Buffer
-		if err := codec.WriteSnapshot(&b, codec.Header{}, s, &codec.Cluster{Format: codec.EntryVersion}); err != nil {
+		if err := codec.WriteSnapshot(&b, codec.Header{}, s, &codec.Cluster{Format: engine.NewestFormat}); err != nil {
 			return nil
 		}
 		return b.Bytes()
 	}
 	have := content(store)
 	return have != nil && bytes.Equal(have, content(fresh))
-}
-
-// Forget resets a data directory, so that the next start treats it as new. The node must be stopped, and must hold
-// no data (see Node.Blank).
-func Forget(path string) error {
-	d, err := openDataDir(path, "")
-	if err != nil {
-		return err
-	}
-	defer d.close()
-	// Create the marker file initFile, and then remove the identity file. The next start then treats the directory
-	// as half initialized and removes the remaining files.
-	err = os.WriteFile(d.file(initFile), nil, 0o600)
-	if err == nil {
-		err = os.Remove(d.file(identityFile))
-	}
-	if errors.Is(err, os.ErrNotExist) {
-		err = nil
-	}
-	return errors.Join(err, syncDir(path))
 }

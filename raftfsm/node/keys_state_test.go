@@ -13,6 +13,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/logtest"
+	"seqd/raftfsm/node/recovery"
 	"seqd/raftfsm/peer"
 )
 
@@ -75,7 +76,7 @@ func TestKeysSurviveLoadSkipAndRestore(t *testing.T) {
 }
 
 // restoreAndRecover stops a node, and creates one new cluster from its backup and another from its data directory.
-func restoreAndRecover(t *testing.T, n *Node, dir string) []Founded {
+func restoreAndRecover(t *testing.T, n *Node, dir string) []recovery.Founded {
 	t.Helper()
 	check := func(err error) {
 		if t.Helper(); err != nil {
@@ -88,12 +89,12 @@ func restoreAndRecover(t *testing.T, n *Node, dir string) []Founded {
 	check(n.Close(t.Context()))
 	info, h, store, cluster, err := codec.ReadBackup(&backup)
 	check(err)
-	restored, err := Restore(filepath.Join(t.TempDir(), "restored"), "", info, h, store, cluster, nil)
+	restored, err := recovery.Restore(filepath.Join(t.TempDir(), "restored"), "", info, h, store, cluster, nil)
 	check(err)
-	survivor, err := OpenSurvivor(dir)
+	survivor, err := recovery.OpenSurvivor(dir)
 	check(err)
 	defer survivor.Close()
 	recovered, err := survivor.Recover(nil)
 	check(err)
-	return []Founded{restored, recovered}
+	return []recovery.Founded{restored, recovered}
 }

@@ -1,61 +1,32 @@
 package node
 
 import (
-	"errors"
-	"fmt"
-	"os"
-	"strings"
-
 	"seqd/raftfsm/lease"
+	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/usage"
 )
 
-// lastRunFile records whether the node shut down cleanly. It holds "running", or "stopped" and the index of the
-// last Raft log entry. Only the server log depends on the file, so it may be missing or damaged.
-//
-// Earlier releases do not update the file. The index reveals that such a release has used the directory since.
-const lastRunFile = "last-run"
+// reportLastRun logs how the previous run ended, and records that the node is running. A standalone node must have
+// started to serve, because it finds the skipped values at that point.
+func (n *Node) reportLastRun() {
+	n.logLastRun(n.store.Dir.LastShutdown())
+	n.warnIfUnrecorded(n.store.Dir.RecordRunning())
+	n.running = true
+}
 
-const lastRunRunning = "running"
-
-func lastRunStopped(index uint64) string { return fmt.Sprint("stopped ", index) }
-
-// writeLastRun overwrites lastRunFile in place with a record of fixed size, so that it also works on a full disk.
-func (n *Node) writeLastRun(d *dataDir, record string) {
-	f, err := os.OpenFile(d.file(lastRunFile), os.O_WRONLY|os.O_CREATE, 0o600)
-	if err == nil {
-		_, err = fmt.Fprintf(f, "%-31s\n", record)
-		err = errors.Join(err, f.Sync(), f.Close())
-	}
+// warnIfUnrecorded logs the error, if any, from recording that the node has started or stopped.
+func (n *Node) warnIfUnrecorded(err error) {
 	if err != nil {
 		n.config.Logger.Warn("could not record the node's state: the next start may misreport whether the shutdown was clean", "error", err)
 	}
 }
 
-// reportLastRun logs how the previous run ended, and records that the node is running. A standalone node must have
-// started to serve, because it finds the skipped values at that point.
-func (n *Node) reportLastRun() {
-	d, ok := n.storage.(*dataDir)
-	if !ok {
-		return
-	}
-	if n.contents != nil { // The data directory is not new.
-		record, _ := os.ReadFile(d.file(lastRunFile)) // An unreadable file is treated like a missing one.
-		n.logLastRun(strings.TrimSpace(string(record)))
-	}
-	n.writeLastRun(d, lastRunRunning)
-	n.running = d
-}
-
-func (n *Node) logLastRun(record string) {
-	last := n.contents.last
-	if s := n.contents.snapshot; s != nil {
-		last = max(last, s.Index)
-	}
+func (n *Node) logLastRun(last storage.Shutdown) {
 	switch logger := n.config.Logger; {
-	case record == lastRunStopped(last):
+	case last == storage.NeverRan:
+	case last == storage.Clean:
 		logger.Info("previous shutdown was clean")
-	case record != lastRunRunning:
+	case last == storage.Unrecorded:
 		logger.Info("previous shutdown was not recorded", "reason", "the data directory was restored, or was last used by an earlier release")
 	case n.onlyVoter():
 		logger.Warn("previous shutdown was not clean", append([]any{

@@ -25,7 +25,7 @@ func TestLastRunIsLogged(t *testing.T) {
 	id := create(t, n, "s", nil)
 	closeNode(t, n)
 
-	marker := filepath.Join(dir, lastRunFile)
+	marker := filepath.Join(dir, "last-run")
 	outdated, err := os.ReadFile(marker)
 	must(t, err)
 	n = start(`level=INFO msg="previous shutdown was clean"`)

@@ -23,6 +23,7 @@ import (
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/internal/seams"
 )
 
 // TestKills repeatedly allocates from several sequences and crashes the node.
@@ -102,7 +103,7 @@ func TestCompaction(t *testing.T) {
 				t.Fatalf("value %d, want %d", got, value)
 			}
 		}
-		first, err := n.store.FirstIndex()
+		first, err := n.raftLog.FirstIndex()
 		return err == nil && first > 200
 	})
 	status := n.Status()
@@ -209,9 +210,9 @@ func TestOIDsAreNew(t *testing.T) {
 	}
 }
 
-// stuck is a bolt store that hangs on demand.
+// stuck is a log file that hangs on demand.
 type stuck struct {
-	bolt
+	seams.Log
 	mu      sync.Mutex
 	entered chan struct{} // Signaled when a write starts.
 }
@@ -223,13 +224,13 @@ func (s *stuck) StoreLogs(l []*raft.Log) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.bolt.StoreLogs(l)
+	return s.Log.StoreLogs(l)
 }
 
 // TestCommitIsNotCancelled checks that a commit in progress ignores cancellation, as in PostgreSQL.
 func TestCommitIsNotCancelled(t *testing.T) {
 	s := &stuck{entered: make(chan struct{}, 1)}
-	n := open(t, Config{DataDir: t.TempDir(), wrapBolt: func(b bolt) bolt { s.bolt = b; return s }})
+	n := open(t, Config{DataDir: t.TempDir(), wrapLog: func(b seams.Log) seams.Log { s.Log = b; return s }})
 	id := create(t, n, "s", nil)
 	s.mu.Lock()
 	select {
@@ -261,7 +262,7 @@ func TestCommitIsNotCancelled(t *testing.T) {
 // TestNothingHangsAtShutdown checks that all pending requests fail when Raft shuts down.
 func TestNothingHangsAtShutdown(t *testing.T) {
 	s := &stuck{}
-	n := open(t, Config{DataDir: t.TempDir(), wrapBolt: func(b bolt) bolt { s.bolt = b; return s }})
+	n := open(t, Config{DataDir: t.TempDir(), wrapLog: func(b seams.Log) seams.Log { s.Log = b; return s }})
 	id := create(t, n, "s", nil)
 	s.mu.Lock()
 	done := make(chan error)
@@ -352,7 +353,7 @@ func TestOpenStopsAtDeadline(t *testing.T) {
 	c := Config{DataDir: t.TempDir()}
 	closeNode(t, open(t, c))
 	f := &faulty{}
-	c.wrapBolt = func(b bolt) bolt { f.bolt = b; return f }
+	c.wrapLog = func(b seams.Log) seams.Log { f.Log = b; return f }
 	f.broken(os.ErrDeadlineExceeded)
 	c.Fatal = func(error) {} // Ignore the error instead of exiting.
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -361,7 +362,7 @@ func TestOpenStopsAtDeadline(t *testing.T) {
 		closeNode(t, n)
 		t.Error("Open succeeded although the Raft log cannot be written")
 	}
-	c.wrapBolt = nil
+	c.wrapLog = nil
 	open(t, c)
 }
 

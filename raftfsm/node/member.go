@@ -39,6 +39,9 @@ func (n *Node) Admin() peer.Admin { return admin{n: n} }
 func (n *Node) adminHandler() peer.Handler {
 	full, brief := peer.AdminHandler(admin{n: n}), peer.AdminHandler(admin{n: n, brief: true})
 	return func(ctx context.Context, from peer.Identity, kind byte, body []byte) ([]byte, error) {
+		if peer.IsProbe(kind, body) {
+			return n.answerProbe(ctx, from.NodeID)
+		}
 		if peer.IsStatusBrief(kind, body) {
 			return brief(ctx, from, kind, body)
 		}
@@ -74,17 +77,12 @@ func (n *Node) notLeader() error {
 	return &peer.NotLeader{LeaderAddr: addr}
 }
 
-// NodeAt returns the ID of the member with the given cluster address, or "" if there is none.
-func (n *Node) NodeAt(addr string) string {
-	if !n.started.Load() {
-		return ""
-	}
+// EachMember calls f with the ID and the cluster address of every member that this node knows, including itself. It does
+// not wait for Raft or for the state machine.
+func (n *Node) EachMember(f func(id, addr string)) {
 	for _, s := range n.servers() {
-		if s.Address == raft.ServerAddress(addr) {
-			return string(s.ID)
-		}
+		f(string(s.ID), string(s.Address))
 	}
-	return ""
 }
 
 // addressOf returns the cluster address of the member with the given ID, or "" if there is none.
@@ -384,13 +382,14 @@ func (a admin) Snapshot(context.Context) error {
 // Status returns this node's view of the cluster. On the leader, it includes each member's replication lag.
 func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	n := a.n
+	health := n.Health()
 	if !n.started.Load() {
 		// Report the cluster ID even now. Other nodes take a node without one for a new node, and may bootstrap.
 		id := n.published.Load()
-		return peer.Status{ClusterID: id.ClusterID, Node: id.NodeID, Instance: n.instance, Version: n.config.maxFormat()}, nil
+		return peer.Status{ClusterID: id.ClusterID, Node: id.NodeID, Instance: n.instance, Version: n.config.maxFormat(), Health: &health}, nil
 	}
 	id, addr, self := n.Leader()
-	if self && n.trans.isStuck() {
+	if self && n.isStuck() {
 		// Do not claim to be the leader. A write to the Raft log has hung for so long that the other nodes have
 		// elected a new leader. This node cannot learn of that election while the write is blocked.
 		id, addr, self = "", "", false
@@ -399,7 +398,11 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Instance: n.instance, Leader: id, LeaderAddr: addr,
 		Term: n.raft.CurrentTerm(), Applied: n.fsm.Applied(), Commit: n.commitIndex(), Nodes: n.nodes(),
 		Version: n.config.maxFormat(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(),
-		Release: n.config.Release, Started: n.began, Clock: n.wall().UnixMilli()}
+		Release: n.config.Release, Started: n.began, Clock: n.wall().UnixMilli(), Health: &health,
+		HearsLeader: id != "" && n.Silence() < n.timing.Election/2}
+	if p := n.health.probes.latest(); p.leader == id && p.unreachable {
+		s.LeaderUnreachable, s.Reaches = true, p.reaches
+	}
 	if left := n.waiter.Left(); left > 0 {
 		s.LeaseHolder, s.LeaseLeft = r.Holder, left
 	}
@@ -411,8 +414,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 
 // diskFull reports whether the Raft log cannot be written for lack of disk space.
 func (n *Node) diskFull() bool {
-	_, stalled := n.stall.state()
-	return stalled || n.disk.check() != nil
+	return n.stall.isFull() || n.store.Disk.Check() != nil
 }
 
 func (n *Node) nodes() []peer.NodeStatus {
@@ -446,13 +448,14 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 				other, err = n.config.Peer.Admin(x.Addr).StatusBrief(ctx)
 				// A node that has lost its data responds with the same ID, but belongs to no cluster.
 				if err != nil || other.Node != x.ID || other.ClusterID != s.ClusterID || other.Starting() {
-					x.Heard = n.trans.progress.progressOf(s.Term, raft.ServerID(x.ID)).heard
+					x.Heard = n.trans.Progress(s.Term, raft.ServerID(x.ID)).Heard
 					return
 				}
 				x.Version = other.Version
 			}
 			lag := max(0, int64(s.Applied-other.Applied))
 			x.Lag, x.DiskFull, x.Release, x.Started = &lag, other.DiskFull, other.Release, other.Started
+			x.Health = other.Health
 		}()
 	}
 	for range s.Nodes {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -13,7 +14,11 @@ import (
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/node/internal/rafttest"
+	"seqd/raftfsm/node/storage"
 )
+
+func TestMain(m *testing.M) { rafttest.Main(m) }
 
 // me is the ID of the session on whose behalf the tests act.
 const me = 1
@@ -102,6 +107,19 @@ func wantState(t testing.TB, s *allocator.Sequence, want sequence.State) {
 	}
 }
 
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// content returns a node's entire replicated state, encoded as a snapshot.
+func content(t testing.TB, n *Node) []byte {
+	t.Helper()
+	return rafttest.StateOf(t, n.fsm)
+}
+
 // logBuffer collects a node's log output.
 type logBuffer struct {
 	mu  sync.Mutex
@@ -170,5 +188,46 @@ func TestNodeLifecycle(t *testing.T) {
 	_, _, err = s.Next(t.Context(), me)
 	if !errors.Is(err, allocator.ErrNotServing) || sqlstate.CodeOf(err) != sqlstate.CannotConnectNow {
 		t.Errorf("nextval after Close returned %v, want ErrNotServing", err)
+	}
+}
+
+func TestDataDirIsCreated(t *testing.T) {
+	c := Config{DataDir: filepath.Join(t.TempDir(), "a", "b"), NodeID: "chosen"}
+	n := open(t, c)
+	id := n.identity
+	if id.Node != "chosen" || id.Cluster == "" || n.Status().NodeID != "chosen" {
+		t.Errorf("identity %+v", id)
+	}
+	closeNode(t, n)
+	c.NodeID = ""
+	if n = open(t, c); n.identity != id {
+		t.Errorf("identity %+v became %+v", id, n.identity)
+	}
+}
+
+func TestSecondNodeIsRejected(t *testing.T) {
+	c := Config{DataDir: t.TempDir()}
+	n := open(t, c)
+	if _, err := Open(t.Context(), c); err == nil || !strings.Contains(err.Error(), "in use by another seqd") {
+		t.Errorf("Open returned %v, want an error that the data directory is in use", err)
+	}
+	create(t, n, "s", nil) // The first node keeps working.
+}
+
+// Every committed change adds a log entry and costs one sync.
+func TestWritten(t *testing.T) {
+	n := open(t, Config{DataDir: t.TempDir()})
+	create(t, n, "first", nil) // The tail file exists from here on.
+	before := n.Written()
+	create(t, n, "a", nil)
+	create(t, n, "b", nil)
+	w := n.Written()
+	if w.Records < before.Records+2 || w.Bytes <= before.Bytes || w.Commits < before.Commits+2 || w.Syncs-before.Syncs != w.Commits-before.Commits {
+		t.Errorf("%+v after %+v", w, before)
+	}
+	memory := open(t, Config{Ephemeral: true})
+	create(t, memory, "a", nil)
+	if w := memory.Written(); w != (storage.Written{}) {
+		t.Errorf("an ephemeral node has written %+v", w)
 	}
 }

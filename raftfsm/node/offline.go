@@ -40,17 +40,6 @@ func (n *Node) IssueOfflineLease(ctx context.Context, q offline.Request) (offlin
 	return r, nil
 }
 
-// confirmTerm is like Confirm, but also fails if this node has lost and regained the leadership since the given term.
-func (n *Node) confirmTerm(ctx context.Context, term uint64) error {
-	if err := n.allocator.Confirm(ctx); err != nil {
-		return err
-	}
-	if n.gate.current() != term {
-		return allocator.ErrNotServing
-	}
-	return nil
-}
-
 // OfflineLag waits until no node can return values that a committed change has invalidated, but for at most limit. It
 // returns the nodes that still can.
 func (n *Node) OfflineLag(ctx context.Context, w codec.OfflineWait, limit time.Duration) (offline.Lag, error) {

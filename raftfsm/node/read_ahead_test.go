@@ -7,11 +7,14 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"seqd/raftfsm/internal/seams"
+	"seqd/raftfsm/node/raftlog"
 )
 
 // readMeter is a log store that measures how far Raft reads ahead of a slow state machine.
 type readMeter struct {
-	bolt
+	seams.Log
 	applying, ahead atomic.Int64
 }
 
@@ -20,7 +23,7 @@ func (m *readMeter) GetLog(index uint64, l *raft.Log) error {
 	if at := m.applying.Load(); at > 0 {
 		m.ahead.Store(max(m.ahead.Load(), int64(index)-at))
 	}
-	return m.bolt.GetLog(index, l)
+	return m.Log.GetLog(index, l)
 }
 
 func TestRestartReadsLittleAhead(t *testing.T) {
@@ -31,13 +34,13 @@ func TestRestartReadsLittleAhead(t *testing.T) {
 	rewriteComment(t, n, entries, size)
 	kill(t, n)
 	m := new(readMeter)
-	c := Config{DataDir: dir, logBudget: 8 * size, wrapBolt: func(b bolt) bolt { m.bolt = b; return m }}
+	c := Config{DataDir: dir, logBudget: 8 * size, wrapLog: func(b seams.Log) seams.Log { m.Log = b; return m }}
 	c.Seams.Applying = func(l *raft.Log) {
 		m.applying.Store(int64(l.Index))
 		time.Sleep(time.Millisecond)
 	}
 	open(t, c)
-	if ahead := m.ahead.Load(); ahead == 0 || ahead > 2*readBatch {
+	if ahead := m.ahead.Load(); ahead == 0 || ahead > 2*raftlog.ReadBatch {
 		t.Errorf("Raft read %d entries ahead of the state machine", ahead)
 	}
 }
@@ -63,34 +66,4 @@ func TestFollowerRaisesCommitIndexInSteps(t *testing.T) {
 			t.Errorf("the commit index was %d entries ahead of the state machine", ahead.Load())
 		}
 	})
-}
-
-// appliedUpTo is a state machine with a fixed applied index.
-type appliedUpTo struct {
-	appliedIndex
-	index uint64
-}
-
-func (a appliedUpTo) Applied() uint64 { return a.index }
-
-func TestHeartbeatsRaiseWithheldCommitIndex(t *testing.T) {
-	r := &readAhead{sizes: newBoundedLog(nil, logBudget, 6, []int{10, 10, 10, 10, 10, 10}), limit: 15, fsm: appliedUpTo{}}
-	sent := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, PrevLogTerm: 1, Entries: []*raft.Log{{Index: 5, Term: 2}}, LeaderCommitIndex: 9}
-	if got := r.limitCommit(sent); got.LeaderCommitIndex != 2 || len(got.Entries) != 1 {
-		t.Fatalf("first request: %+v", got)
-	}
-	if got := r.repeatAfter(&raft.AppendEntriesRequest{Term: 4}); got != nil {
-		t.Errorf("a heartbeat of another leader repeated %+v", got)
-	}
-	heartbeat := &raft.AppendEntriesRequest{Term: 3}
-	for _, step := range []struct{ applied, commit uint64 }{{2, 4}, {4, 5}} {
-		r.fsm = appliedUpTo{index: step.applied}
-		got := r.repeatAfter(heartbeat)
-		if got == nil || got.LeaderCommitIndex != step.commit || got.PrevLogEntry != 5 || got.PrevLogTerm != 2 || got.Entries != nil {
-			t.Fatalf("with %d entries applied: %+v", step.applied, got)
-		}
-	}
-	if got := r.repeatAfter(heartbeat); got != nil {
-		t.Errorf("nothing is withheld, but a heartbeat repeated %+v", got)
-	}
 }

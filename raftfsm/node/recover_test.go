@@ -2,11 +2,8 @@ package node
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,7 +11,9 @@ import (
 	"seqd/engine"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/node/recovery"
 	"seqd/raftfsm/peer"
+	"seqd/raftfsm/skip"
 	"seqd/raftfsm/usage"
 )
 
@@ -47,7 +46,7 @@ func TestRecover(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path, id, last := survivor(t, c)
-			s, err := OpenSurvivor(path)
+			s, err := recovery.OpenSurvivor(path)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -75,85 +74,11 @@ func TestRecover(t *testing.T) {
 			}
 			closeNode(t, n)
 			// The old files that were moved aside still form a valid data directory.
-			again := openAt(t, filepath.Join(path, beforeRecovery(f.Cluster)))
+			again := openAt(t, filepath.Join(path, "before-"+f.Cluster))
 			if v := next(t, again.Sequence(id)); v <= last || v > last+1000 {
 				t.Errorf("nextval on the data from before the recovery returned %d, want a value without the skip", v)
 			}
 		})
-	}
-}
-
-// TestInterruptedRecovery fails a recovery at each of its renames. Afterward, either the old data directory is
-// unchanged, or the node refuses to start and another recovery completes the first.
-func TestInterruptedRecovery(t *testing.T) {
-	defer func() { rename = os.Rename }()
-	steps := uint64(1000)
-	for at := 0; ; at++ {
-		path, id, last := survivor(t, Config{})
-		s, err := OpenSurvivor(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		n := 0
-		rename = func(from, to string) error {
-			if n++; n > at {
-				return errors.New("broken off")
-			}
-			return os.Rename(from, to)
-		}
-		_, err = s.Recover(&steps)
-		s.Close()
-		rename = os.Rename
-		if err == nil {
-			if at < 7 {
-				t.Errorf("the recovery made only %d renames, want at least 7", at)
-			}
-			return
-		}
-		if n, err := Open(t.Context(), Config{DataDir: path}); err == nil {
-			// The recovery had not started, so all the old files are still in place.
-			if v := next(t, n.Sequence(id)); v <= last || v > last+1000 || at > 0 {
-				t.Errorf("recovery interrupted at rename %d: the data directory opened and nextval returned %d", at, v)
-			}
-			closeNode(t, n)
-		} else if !strings.Contains(err.Error(), "run `seqd cluster recover` again") {
-			t.Errorf("recovery interrupted at rename %d: got %v, want advice to run it again", at, err)
-		}
-		s, err = OpenSurvivor(path)
-		if err != nil {
-			t.Fatalf("recovery interrupted at rename %d: %v", at, err)
-		}
-		if _, err := s.Recover(&steps); err != nil {
-			t.Fatal(err)
-		}
-		s.Close()
-		node := openAt(t, path)
-		if v := next(t, node.Sequence(id)); v <= last+1000 {
-			t.Errorf("recovery interrupted at rename %d: nextval returned %d after %d, want a skip of at least 1000", at, v, last)
-		}
-		closeNode(t, node)
-	}
-}
-
-func TestNothingToRecover(t *testing.T) {
-	missing := filepath.Join(t.TempDir(), "missing")
-	if _, err := OpenSurvivor(missing); err == nil {
-		t.Error("OpenSurvivor of a missing directory succeeded, want an error")
-	}
-	if _, err := os.Stat(missing); err == nil {
-		t.Error("OpenSurvivor created the missing directory")
-	}
-	path, _, _ := survivor(t, Config{})
-	n := openAt(t, path)
-	if _, err := OpenSurvivor(path); err == nil || !strings.Contains(err.Error(), "in use") {
-		t.Errorf("OpenSurvivor of a running node's directory returned %v, want an error that it is in use", err)
-	}
-	closeNode(t, n)
-	if err := os.Truncate(filepath.Join(path, logFile), 5000); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := OpenSurvivor(path); err == nil {
-		t.Error("OpenSurvivor of a damaged directory succeeded, want an error")
 	}
 }
 
@@ -201,7 +126,7 @@ func TestBackupOfALargeCatalog(t *testing.T) {
 	if err != nil || len(b) < 2*backupPart {
 		t.Fatalf("%d bytes, %v", len(b), err)
 	}
-	if count, _, _ := AtLimit(store); count != 40_000 {
+	if count, _, _ := skip.AtLimit(store); count != 40_000 {
 		t.Errorf("%d sequences", count)
 	}
 	if _, err := n.Admin().Backup(t.Context(), peer.BackupRequest{Token: 12345}); err == nil {
@@ -235,7 +160,7 @@ func TestRestore(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "new", "data")
 	steps := uint64(0)
 	h, s, c := read()
-	f, err := Restore(path, "b", info, h, s, c, &steps)
+	f, err := recovery.Restore(path, "b", info, h, s, c, &steps)
 	if err != nil || f.Skipped.Sequences != 2 || f.Node != "b" || f.Cluster == h.Cluster {
 		t.Fatalf("%+v, %v", f, err)
 	}
@@ -249,20 +174,8 @@ func TestRestore(t *testing.T) {
 	}
 	closeNode(t, m)
 	h, s, c = read()
-	if _, err := Restore(path, "", info, h, s, c, nil); err == nil || !strings.Contains(err.Error(), "not empty") {
-		t.Errorf("Restore into an existing data directory returned %v, want an error that it is not empty", err)
-	}
-	foreign := t.TempDir()
-	if err := os.WriteFile(filepath.Join(foreign, "thesis.txt"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	h, s, c = read()
-	if _, err := Restore(foreign, "", info, h, s, c, nil); err == nil {
-		t.Error("Restore into a directory with unrelated files succeeded, want an error")
-	}
-	h, s, c = read()
 	path = t.TempDir() // An existing but empty directory.
-	if f, err = Restore(path, "", info, h, s, c, nil); err != nil || f.Skipped.Least < 4096 {
+	if f, err = recovery.Restore(path, "", info, h, s, c, nil); err != nil || f.Skipped.Least < 4096 {
 		t.Fatalf("%+v, %v", f, err)
 	}
 	if v := next(t, openAt(t, path).Sequence(id)); v <= last+int64(f.Skipped.Least) {
@@ -282,27 +195,12 @@ func TestBackupOfAFollower(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if count, _, _ := AtLimit(store); count != i+1 {
+				if count, _, _ := skip.AtLimit(store); count != i+1 {
 					t.Errorf("%s: %d sequences after %d were created", m.name, count, i+1)
 				}
 			}
 		}
 	})
-}
-
-// TestOpenSurvivorErrors checks that an unreadable directory, such as another user's, is not reported as not
-// being a seqd data directory.
-func TestOpenSurvivorErrors(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "data")
-	if _, err := OpenSurvivor(dir); err == nil || !strings.Contains(err.Error(), "is not a seqd data directory") {
-		t.Error("OpenSurvivor of a missing directory: want \"is not a seqd data directory\", got", err)
-	}
-	if err := os.Symlink(dir, dir); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := OpenSurvivor(dir); err == nil || strings.Contains(err.Error(), "is not a seqd data directory") {
-		t.Error("OpenSurvivor of a symlink loop: want the file system's error, got", err)
-	}
 }
 
 // TestRatesReachRestoreAndRecovery checks that allocation rates are available to a restore, through the backup, and
@@ -325,11 +223,11 @@ func TestRatesReachRestoreAndRecovery(t *testing.T) {
 	if err := statistics.Close(); err != nil {
 		t.Fatal(err)
 	}
-	restored, err := Restore(t.TempDir(), "", info, h, store, c, nil)
+	restored, err := recovery.Restore(t.TempDir(), "", info, h, store, c, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := OpenSurvivor(path)
+	s, err := recovery.OpenSurvivor(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -341,7 +239,7 @@ func TestRatesReachRestoreAndRecovery(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range []Founded{restored, recovered} {
+	for _, f := range []recovery.Founded{restored, recovered} {
 		m := openAt(t, f.DataDir)
 		if b, s := next(t, m.Sequence(busy)), next(t, m.Sequence(small)); b < drawn || s <= 4096 {
 			t.Errorf("the next values are %d and %d after:\n%s", b, s, f.Skipped)

@@ -3,13 +3,12 @@ package node
 import (
 	"context"
 	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"seqd/raftfsm/node/storage"
 )
 
 // Replica describes a node that is replicating this leader's log.
@@ -32,8 +31,8 @@ func (n *Node) Replicas() []Replica {
 	var list []Replica
 	term := n.raft.CurrentTerm()
 	for _, s := range n.servers() {
-		if x := n.trans.progress.progressOf(term, s.ID); !x.since.IsZero() {
-			list = append(list, Replica{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter, Since: x.since, Heard: x.heard, Stored: x.index})
+		if x := n.trans.Progress(term, s.ID); !x.Since.IsZero() {
+			list = append(list, Replica{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter, Since: x.Since, Heard: x.Heard, Stored: x.Index})
 		}
 	}
 	return list
@@ -55,8 +54,8 @@ func (n *Node) Followers() (list []Follower) {
 	term, last := n.raft.CurrentTerm(), n.raft.LastIndex()
 	for _, s := range n.servers() {
 		if string(s.ID) != n.identity.Node {
-			x := n.trans.progress.progressOf(term, s.ID)
-			list = append(list, Follower{ID: string(s.ID), Addr: string(s.Address), Answers: !x.since.IsZero(), Behind: last - min(last, x.index)})
+			x := n.trans.Progress(term, s.ID)
+			list = append(list, Follower{ID: string(s.ID), Addr: string(s.Address), Answers: !x.Since.IsZero(), Behind: last - min(last, x.Index)})
 		}
 	}
 	return list
@@ -81,18 +80,11 @@ func (n *Node) AskApplied(list []Replica) {
 }
 
 // LogFile returns information about the Raft log's file, or os.ErrNotExist if the node keeps nothing on disk.
-func (n *Node) LogFile() (os.FileInfo, error) {
-	if n.config.Ephemeral || n.config.Seams.Disk != nil {
-		return nil, os.ErrNotExist
-	}
-	return os.Stat(filepath.Join(n.config.DataDir, logFile))
-}
+func (n *Node) LogFile() (os.FileInfo, error) { return n.store.LogFile() }
 
-// snapshotTime returns a snapshot's creation time, which is the last part of its ID, in Unix milliseconds.
-func snapshotTime(m *raft.SnapshotMeta) time.Time {
-	ms, err := strconv.ParseInt(m.ID[strings.LastIndexByte(m.ID, '-')+1:], 10, 64)
-	if err != nil {
-		return time.Time{}
-	}
-	return time.UnixMilli(ms)
-}
+// Written returns the counters of the Raft log. They are zero for an ephemeral node.
+func (n *Node) Written() storage.Written { return n.store.Written() }
+
+// Space returns the free and total bytes of the file system that holds the data directory. The third result is
+// false if the node has no data directory or the file system cannot be queried.
+func (n *Node) Space() (free, total uint64, ok bool) { return n.store.Disk.Space() }

@@ -17,6 +17,7 @@ import (
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/forward"
 	"seqd/raftfsm/internal/bubble"
+	"seqd/raftfsm/node/internal/rafttest"
 	"seqd/raftfsm/peer"
 )
 
@@ -107,15 +108,15 @@ var adminCases = map[byte]adminCase{
 	peer.AdminSnapshot: {send: func(x *adminTrial, c *peer.AdminClient) error { return c.Snapshot(x.ctx) }},
 	// C has joined and is a voter, so these are late copies of its request.
 	peer.AdminJoin: {fails: sqlstate.ObjectInUse, send: func(x *adminTrial, c *peer.AdminClient) error {
-		_, err := c.Join(x.ctx, peer.JoinRequest{ID: "C", Addr: "C", Version: codec.EntryVersion})
+		_, err := c.Join(x.ctx, peer.JoinRequest{ID: "C", Addr: "C", Version: engine.NewestFormat})
 		return err
 	}},
 	peer.AdminAnnounce: {send: func(x *adminTrial, c *peer.AdminClient) error { return c.Announce(x.ctx, x.nodes[2].self()) }},
 	peer.AdminLeave:    {send: func(x *adminTrial, c *peer.AdminClient) error { return c.Leave(x.ctx, "C") }},
 	peer.AdminRemove: {removes: true, failsAgain: sqlstate.UndefinedObject, send: func(x *adminTrial, c *peer.AdminClient) error {
-		x.cut(dialIsRefused, "C", "A", "B") // C would exit if it learned of its removal.
-		x.cut(dialIsRefused, "A", "C")
-		x.cut(dialIsRefused, "B", "C")
+		x.Cut(rafttest.DialIsRefused, "C", "A", "B") // C would exit if it learned of its removal.
+		x.Cut(rafttest.DialIsRefused, "A", "C")
+		x.Cut(rafttest.DialIsRefused, "B", "C")
 		return c.Remove(x.ctx, "C")
 	}},
 	peer.AdminTransfer: {send: func(x *adminTrial, c *peer.AdminClient) error {
@@ -181,14 +182,14 @@ func isAdminKind(kind byte) (known bool) {
 func (x *adminTrial) run(kind byte, c adminCase) {
 	t, a := x.t, x.nodes[0]
 	name := forward.Requests[forward.Kind{Stream: peer.StreamAdmin, Number: kind}].Name
-	tool, err := peer.Listen(peer.Config{Listen: "tool", Network: x.boot("tool"), Identity: func() peer.Identity { return peer.Identity{} }})
+	tool, err := peer.Listen(peer.Config{Listen: "tool", Network: x.Boot("tool"), Identity: func() peer.Identity { return peer.Identity{} }})
 	must(t, err)
 	defer tool.Close()
 	var delivered atomic.Int64
 	a.config.Peer.Handle(peer.StreamAdmin, func(ctx context.Context, from peer.Identity, k byte, body []byte) ([]byte, error) {
 		reply, err := peer.AdminHandler(a.Admin())(ctx, from, k, body)
 		if from.NodeID == "" && k == kind && delivered.Add(1) == 1 {
-			x.cut(dialConnects, "tool", "A")
+			x.Cut(rafttest.DialConnects, "tool", "A")
 		}
 		return reply, err
 	})
@@ -229,7 +230,7 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 	}
 	withAdminTrial(t, func(x *adminTrial) {
 		a, c := x.nodes[0], x.nodes[2]
-		header, term, index := a.trans.header("A", "A"), a.Term(), a.raft.LastIndex()
+		header, term, index := a.trans.Header("A", "A"), a.Term(), a.raft.LastIndex()
 		// The follower's log has moved on since this request, and must not be truncated.
 		entries := &raft.AppendEntriesRequest{RPCHeader: header, Term: term, PrevLogEntry: index - 1, PrevLogTerm: term,
 			LeaderCommitIndex: index, Entries: []*raft.Log{{Index: index, Term: term, Type: raft.LogNoop}}}
@@ -241,20 +242,30 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 			create(x.t, x.leader(), string(rune('a'+round)), nil)
 			x.take()
 			must(x.t, c.WaitApplied(x.ctx, x.leader().Applied()))
-			before, wire := c.raft.LastIndex(), a.trans.fullTransport
+			before, wire := c.raft.LastIndex(), a.trans.Network
 			var appended raft.AppendEntriesResponse
 			var voted raft.RequestVoteResponse
-			must(x.t, retryStale(func() error { return wire.AppendEntries("C", "C", entries, &appended) }))
-			must(x.t, retryStale(func() error { return wire.RequestVote("C", "C", vote, &voted) }))
+			must(x.t, resend(func() error { return wire.AppendEntries("C", "C", entries, &appended) }))
+			must(x.t, resend(func() error { return wire.RequestVote("C", "C", vote, &voted) }))
 			if appended.Success != (round < 2) || voted.Granted || c.raft.LastIndex() < before {
 				x.t.Errorf("round %d: appended: %v, voted: %v, last index %d after %d", round, appended.Success, voted.Granted, c.raft.LastIndex(), before)
 			}
-			x.cut(dialConnects, "A", "C")
+			x.Cut(rafttest.DialConnects, "A", "C")
 		}
-		must(x.t, retryStale(func() error {
-			return a.trans.fullTransport.TimeoutNow("C", "C", &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
+		must(x.t, resend(func() error {
+			return a.trans.Network.TimeoutNow("C", "C", &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
 		}))
 		time.Sleep(5 * time.Second)
 		x.take()
 	})
+}
+
+// resend repeats a request that fails, because the three pooled connections to a node may all have been closed.
+func resend(send func() error) (err error) {
+	for range 4 {
+		if err = send(); err == nil {
+			break
+		}
+	}
+	return err
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -27,7 +28,7 @@ func TestRestartAfterSnapshot(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		eventually(t, "a short log", func() bool { from, err := n.store.FirstIndex(); return err == nil && from > 50 })
+		eventually(t, "a short log", func() bool { from, err := n.raftLog.FirstIndex(); return err == nil && from > 50 })
 		late.config.Join = nil
 		late.start()
 		eventually(t, "the same state", func() bool { return late.node.Load().Applied() == n.Applied() })
@@ -56,10 +57,12 @@ func TestRestartAfterJoiningBySnapshot(t *testing.T) {
 		x.voters(2)
 		eventually(t, "the same state", func() bool { return m.node.Load().Applied() == n.Applied() })
 		for _, clean := range []bool{true, false} {
+			list, err := m.node.Load().store.Snapshots.List()
 			m.stop(clean)
-			found := survey(t, m.config.DataDir)
-			if found.snapshot == nil || slices.ContainsFunc(found.snapshot.Configuration.Servers, func(s raft.Server) bool { return string(s.ID) == m.name }) {
-				t.Fatalf("the snapshot %+v is not from before the node was a member", found.snapshot)
+			_, _, unreadable := read(t, m.config.DataDir)
+			must(t, errors.Join(err, unreadable))
+			if len(list) == 0 || slices.ContainsFunc(list[0].Configuration.Servers, func(s raft.Server) bool { return string(s.ID) == m.name }) {
+				t.Fatalf("the snapshot %+v is not from before the node was a member", list)
 			}
 			m.start()
 			eventually(t, "the same state", func() bool { return m.node.Load().Applied() == n.Applied() })
@@ -67,22 +70,30 @@ func TestRestartAfterJoiningBySnapshot(t *testing.T) {
 	})
 }
 
-// survey checks that a data directory is accepted both at startup and by a recovery, and returns its contents.
-func survey(t testing.TB, dir string) *contents {
-	t.Helper()
-	d, err := openDataDir(dir, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	found, err := verify(d)
-	d.close()
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := OpenSurvivor(dir)
-	if err != nil {
-		t.Fatal("reading the data directory for a recovery:", err)
-	}
-	s.Close()
-	return found
+// TestPartitionedLeaderRejoins runs the scenario of raftlog.TestUncommittedLog in a real cluster.
+func TestPartitionedLeaderRejoins(t *testing.T) {
+	inVirtualTime(t, Config{TrailingLogs: 1, SnapshotThreshold: 1 << 30}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		id := create(t, x.leader().node.Load(), "s", nil)
+		x.cutOff(id, 60, func(old *testNode) {
+			next := x.leader(old).node.Load()
+			for i := range int64(10) {
+				_, err := next.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: i + 1, IsCalled: true})
+				must(t, err)
+			}
+			must(t, next.Checkpoint(t.Context()))
+			if alone, agreed := old.node.Load().raft.LastIndex(), next.raft.LastIndex(); alone <= agreed {
+				t.Fatalf("the partitioned leader's log ends at entry %d, want it longer than the majority's %d", alone, agreed)
+			}
+		})
+		next := x.leader().node.Load()
+		_, err := next.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 77, IsCalled: true})
+		must(t, err)
+		for _, m := range x.nodes {
+			eventually(t, "the same state", func() bool {
+				_, pos, _ := m.node.Load().fsm.Sequence(id)
+				return pos.State.LastValue == 77
+			})
+		}
+	})
 }

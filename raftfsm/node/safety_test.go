@@ -11,6 +11,7 @@ import (
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/internal/bubble"
+	"seqd/raftfsm/node/internal/rafttest"
 )
 
 // This file tests the rules that keep values unique and in order, one at a time. For the rule that
@@ -30,7 +31,7 @@ func TestExpiredLeaderLeaseStopsAllocation(t *testing.T) {
 				}
 				s := n.Sequence(create(t, n, "s", nil))
 				next(t, s)
-				x.cut(dialHangs, leader, "A", "B", "C")
+				x.Cut(rafttest.DialHangs, leader, "A", "B", "C")
 				next(t, s) // The lease is still valid.
 				x.hosts[leader].paused.Store(int64(defaultTiming.Lease))
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -102,7 +103,7 @@ func TestChangeNeedsItsLocks(t *testing.T) {
 	n.Unlock(me)
 	for name, held := range map[string]allocator.Held{
 		"row":      {Owner: me, Top: 1},
-		"advisory": {Owner: me, Keys: []allocator.HeldKey{{Key: engine.LockKey{Class: engine.LockAdvisory, Number: 1}}}},
+		"advisory": {Owner: me, Tags: []allocator.HeldTag{{Tag: engine.LockTag{Class: engine.LockAdvisory, Number: 1}}}},
 		"sequence": {Owner: me, Sequences: []allocator.HeldSequence{{ID: id, At: at}}},
 	} {
 		def, _, _ := n.fsm.Sequence(id)

@@ -17,8 +17,8 @@ import (
 // waits until the target has the entire log. Finally, electOther sends the TimeoutNow request, which makes the
 // target start an election.
 
-// transferLimit is the timeout for an automatic leadership transfer, which a leader starts when its disk is almost
-// full.
+// transferLimit is the timeout for an automatic leadership transfer, which a leader starts when it is unfit
+// for the role.
 const transferLimit = 5 * time.Second
 
 // handOver performs a complete leadership transfer. It stops serving, commits the exact position of every sequence,
@@ -57,7 +57,7 @@ func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 		if x.Suffrage != raft.Voter || string(x.ID) == n.identity.Node || (to != "" && string(x.ID) != to) {
 			continue
 		}
-		if has := n.trans.progress.progressOf(term, x.ID).index; n.stays(term, x.ID) && (err != nil || has > farthest) {
+		if has := n.trans.Progress(term, x.ID).Index; n.stays(term, x.ID) && (err != nil || has > farthest) {
 			s, farthest, err = x, has, nil
 		}
 	}
@@ -87,7 +87,7 @@ const transferPoll = time.Millisecond
 // awaitLog waits until the target of a leadership transfer has this node's entire log. Without the entire log, the
 // target could not win the election.
 func (n *Node) awaitLog(term uint64, id raft.ServerID) error {
-	for end := time.Now().Add(2 * n.timing.Election); n.trans.progress.progressOf(term, id).index < n.raft.LastIndex(); {
+	for end := time.Now().Add(2 * n.timing.Election); n.trans.Progress(term, id).Index < n.raft.LastIndex(); {
 		if !n.leads(term) || time.Now().After(end) {
 			return fmt.Errorf("node %s has not caught up with the leader's Raft log", n.name(string(id)))
 		}
@@ -100,7 +100,7 @@ func (n *Node) awaitLog(term uint64, id raft.ServerID) error {
 func (n *Node) electOther(term uint64, s raft.Server) error {
 	sent := make(chan error, 1)
 	go func() {
-		request := &raft.TimeoutNowRequest{RPCHeader: n.trans.header(raft.ServerID(n.identity.Node), n.trans.LocalAddr())}
+		request := &raft.TimeoutNowRequest{RPCHeader: n.trans.Header(raft.ServerID(n.identity.Node), n.trans.LocalAddr())}
 		sent <- n.trans.TimeoutNow(s.ID, s.Address, request, &raft.TimeoutNowResponse{})
 	}()
 	for end := time.Now().Add(2 * n.timing.Election); n.leads(term); {

@@ -1,18 +1,16 @@
 package node
 
 import (
-	"context"
-	"net"
 	"slices"
-	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"seqd/raftfsm/internal/seams"
+	"seqd/raftfsm/node/internal/rafttest"
+	"seqd/raftfsm/node/transport"
 	"seqd/raftfsm/peer"
 )
 
@@ -20,31 +18,18 @@ import (
 // can measure durations exactly, however busy the machine is. A node's ID is also its address.
 type virtualCluster struct {
 	t     *testing.T
-	nodes []*Node // The first node is the initial leader.
-	cuts  cuts    // Raft messages that are dropped; see firewall.
+	nodes []*Node       // The first node is the initial leader.
+	cuts  rafttest.Cuts // Raft messages that are dropped; see rafttest.Firewall.
 	delay atomic.Int64
-	*virtualNetwork
-}
-
-// virtualNetwork connects nodes in memory, so that they can run in virtual time.
-type virtualNetwork struct {
-	mu    sync.Mutex
 	hosts map[string]*virtualHost
-	rules map[route]dialRule
-	conns map[route][]net.Conn
+	*rafttest.Network
 }
 
-func newVirtualNetwork() *virtualNetwork {
-	return &virtualNetwork{hosts: map[string]*virtualHost{}, rules: map[route]dialRule{}, conns: map[route][]net.Conn{}}
-}
-
-// boot returns a new host, which replaces any earlier one with the same address.
-func (x *virtualNetwork) boot(addr string) *virtualHost {
-	host := &virtualHost{x: x, name: addr, incoming: make(chan net.Conn), closed: make(chan struct{})}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.hosts[addr] = host
-	return host
+// virtualHost is the machine of one node.
+type virtualHost struct {
+	*rafttest.Host
+	paused atomic.Int64 // Time that has passed on the lease clock but not for Raft, as after a pause.
+	skew   atomic.Int64 // Error of the wall clock.
 }
 
 // virtualClock returns a lease clock that follows virtual time.
@@ -53,65 +38,9 @@ func virtualClock() func() time.Duration {
 	return func() time.Duration { return time.Hour + time.Since(began) }
 }
 
-// route is one direction between two nodes.
-type route struct{ from, to string }
-
-// dialRule is the effect of dialing on a route.
-type dialRule int
-
-const (
-	dialConnects dialRule = iota
-	dialIsRefused
-	dialHangs
-)
-
-// virtualHost implements peer.Network and net.Listener for one node.
-type virtualHost struct {
-	x        *virtualNetwork
-	name     string
-	incoming chan net.Conn
-	closed   chan struct{}
-	paused   atomic.Int64 // Time that has passed on the lease clock but not for Raft, as after a pause.
-	skew     atomic.Int64 // Error of the wall clock.
-}
-
-func (h *virtualHost) Listen(string) (net.Listener, error) { return h, nil }
-func (h *virtualHost) Addr() net.Addr                      { return &net.UnixAddr{Name: h.name} }
-func (h *virtualHost) Close() error                        { close(h.closed); return nil }
-
-func (h *virtualHost) Accept() (net.Conn, error) {
-	select {
-	case conn := <-h.incoming:
-		return conn, nil
-	case <-h.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (h *virtualHost) DialContext(ctx context.Context, to string) (net.Conn, error) {
-	near, far := net.Pipe()
-	r := route{h.name, to}
-	h.x.mu.Lock()
-	rule, other := h.x.rules[r], h.x.hosts[to]
-	h.x.conns[r] = append(h.x.conns[r], near)
-	h.x.mu.Unlock()
-	switch {
-	case rule == dialHangs:
-		<-ctx.Done()
-		return nil, ctx.Err()
-	case rule == dialConnects && other != nil:
-		select {
-		case other.incoming <- far:
-			return near, nil
-		case <-other.closed:
-		}
-	}
-	return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
-}
-
 // slowFirewall is a firewall that also delays AppendEntries requests.
 type slowFirewall struct {
-	*firewall
+	*rafttest.Firewall
 	delay *atomic.Int64
 }
 
@@ -119,13 +48,13 @@ func (f slowFirewall) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *
 	if d := f.delay.Load(); d > 0 {
 		time.Sleep(time.Duration(d))
 	}
-	return f.firewall.AppendEntries(id, to, a, r)
+	return f.Firewall.AppendEntries(id, to, a, r)
 }
 
 // newVirtualCluster starts nodes named A, B and so on, and waits until all are voters. A is the leader. If version
 // is not 0, it is the newest format that the nodes support.
 func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
-	x := &virtualCluster{t: t, virtualNetwork: newVirtualNetwork()}
+	x := &virtualCluster{t: t, hosts: map[string]*virtualHost{}, Network: rafttest.NewNetwork()}
 	t.Cleanup(func() {
 		for _, n := range x.nodes {
 			x.kill(n)
@@ -135,7 +64,8 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 	clock := virtualClock()
 	for i := range size {
 		name := string(rune('A' + i))
-		host := x.boot(name)
+		host := &virtualHost{Host: x.Boot(name)}
+		x.hosts[name] = host
 		var identity atomic.Pointer[peer.Identity]
 		identity.Store(&peer.Identity{NodeID: name})
 		port, err := peer.Listen(peer.Config{Listen: name, Network: host, Identity: func() peer.Identity { return *identity.Load() }})
@@ -148,8 +78,8 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 				Clock: func() time.Duration { return clock() + time.Duration(host.paused.Load()) },
 				Wall:  func() time.Time { return time.Now().Add(time.Duration(host.skew.Load())) },
 			},
-			wrapTransport: func(t fullTransport) fullTransport {
-				return slowFirewall{&firewall{NetworkTransport: t.(*raft.NetworkTransport), from: name, cuts: &x.cuts}, &x.delay}
+			wrapTransport: func(t transport.Network) transport.Network {
+				return slowFirewall{&rafttest.Firewall{NetworkTransport: t.(*raft.NetworkTransport), From: name, Cuts: &x.cuts}, &x.delay}
 			},
 		}
 		if i > 0 {
@@ -170,27 +100,12 @@ func (x *virtualCluster) kill(n *Node) {
 	kill(x.t, n)
 }
 
-// cut closes the connections that the node "from" has dialed to each of the other nodes, and sets the rule for new
-// connections.
-func (x *virtualNetwork) cut(rule dialRule, from string, to ...string) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for _, name := range to {
-		r := route{from, name}
-		x.rules[r] = rule
-		for _, conn := range x.conns[r] {
-			_ = conn.Close()
-		}
-		delete(x.conns, r)
-	}
-}
-
 // separate cuts both directions between the first leader and each of the given nodes.
-func (x *virtualCluster) separate(rule dialRule, names ...string) {
+func (x *virtualCluster) separate(rule rafttest.DialRule, names ...string) {
 	for _, name := range names {
-		x.cut(rule, name, "A")
+		x.Cut(rule, name, "A")
 	}
-	x.cut(rule, "A", names...)
+	x.Cut(rule, "A", names...)
 }
 
 // await returns the first node other than A that meets a condition, and how long that took.

@@ -1,11 +1,14 @@
 package node
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/internal/bubble"
+	"seqd/raftfsm/node/internal/rafttest"
 )
 
 // TestLeasesOutliveLeaders leases worker IDs on every node and renews them across leader crashes. All nodes must
@@ -18,7 +21,7 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 		}
 		const ttl = time.Hour // No lease may expire during the test.
 		ask := func(m *testNode, what engine.WorkerAction, id engine.WorkerID) ([]engine.LeasedID, error) {
-			return m.backend.Workers(t.Context(), engine.OID(5), engine.WorkerRequest{Do: what, ID: id})
+			return m.backend.Workers(t.Context(), engine.OID(5), engine.WorkerRequest{Do: what, ID: id, Role: engine.BootstrapSuperuser})
 		}
 		held := map[int64]engine.WorkerID{}
 		greatest := int64(0)
@@ -46,10 +49,60 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 		if ids, err := ask(x.nodes[1], engine.WorkerList, engine.WorkerID{}); err != nil || len(ids) != len(held) {
 			t.Errorf("%d worker IDs are leased, want %d (%v)", len(ids), len(held), err)
 		}
+		for _, m := range x.nodes { // The leader must learn the role of a forwarded request.
+			_, err := m.backend.Workers(t.Context(), engine.OID(5), engine.WorkerRequest{Do: engine.WorkerRenew, ID: held[8], Role: engine.PgReadAllStats})
+			if sqlstate.CodeOf(err) != sqlstate.InsufficientPrivilege {
+				t.Errorf("renewing another role's lease on %s returned %v, want insufficient_privilege", m.name, err)
+			}
+		}
 		wrong := held[0]
 		wrong.Token++
 		if _, err := ask(x.nodes[2], engine.WorkerRenew, wrong); sqlstate.CodeOf(err) != sqlstate.ObjectNotInPrerequisiteState {
 			t.Errorf("renewing another holder's lease returned %v, want object_not_in_prerequisite_state", err)
+		}
+	})
+}
+
+// TestPausedLeaderHasNoWorkerIDs stops the leader's clock, as a hypervisor does, while another leader gives one of its
+// worker IDs to a new holder. The old leader still trusts its leader lease, but must neither renew nor lease.
+func TestPausedLeaderHasNoWorkerIDs(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		x := newVirtualCluster(t, 3, 0)
+		old, host := x.nodes[0], x.hosts["A"]
+		ask := func(n *Node, what engine.WorkerAction, id engine.WorkerID) ([]engine.LeasedID, error) {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			return n.Workers(ctx, engine.PostgresDatabase, engine.WorkerRequest{Do: what, ID: id})
+		}
+		wanted := engine.WorkerID{Pool: "p", Millis: 1000}
+		use(old, time.Second)
+		first, err := ask(old, engine.WorkerLease, wanted)
+		must(t, err)
+
+		// A paused node does not notice that it has lost the leadership.
+		resume := make(chan struct{})
+		defer close(resume)
+		old.leadershipCalls <- func() { <-resume }
+		x.separate(rafttest.DialHangs, "B", "C")
+		pause := func(d time.Duration) {
+			for ; d > 0; d -= 10 * time.Millisecond {
+				host.paused.Add(-int64(10 * time.Millisecond))
+				time.Sleep(10 * time.Millisecond)
+			}
+		}
+		pause(8 * time.Second)
+		successor, _ := x.await((*Node).Serving)
+		second, err := ask(successor, engine.WorkerLease, wanted)
+		must(t, err)
+		if second[0].Number != first[0].Number || !old.Holds() {
+			t.Fatalf("the new leader leased %d after %d, and the old leader trusts its lease: %v", second[0].Number, first[0].Number, old.Holds())
+		}
+
+		if _, err := ask(old, engine.WorkerRenew, first[0].WorkerID); err == nil {
+			t.Error("the old leader renewed a worker ID that has another holder")
+		}
+		if ids, err := ask(old, engine.WorkerLease, wanted); err == nil {
+			t.Errorf("the old leader leased %+v", ids)
 		}
 	})
 }

@@ -294,14 +294,17 @@ func TestNotSentWasNotExecuted(t *testing.T) {
 	})
 	c := a.Client(b.Addr(), StreamRPC)
 	stop := make(chan struct{})
+	// Each cut waits for an answer. On a slow machine, the cuts would otherwise end every connection in its handshake.
+	answered := make(chan struct{})
 	var cutter, callers sync.WaitGroup
 	cutter.Go(func() {
 		for {
 			select {
 			case <-stop:
 				return
-			case <-time.After(time.Duration(rand.IntN(3000)) * time.Microsecond):
+			case <-answered:
 			}
+			time.Sleep(time.Duration(rand.IntN(3000)) * time.Microsecond)
 			side := a
 			if rand.IntN(2) == 0 {
 				side = b
@@ -332,6 +335,12 @@ func TestNotSentWasNotExecuted(t *testing.T) {
 				}
 				_, err := c.Call(ctx, kindEcho, body)
 				cancel()
+				if err == nil {
+					select {
+					case answered <- struct{}{}:
+					default:
+					}
+				}
 				outcomes <- outcome{id, err}
 			}
 		})

@@ -66,6 +66,17 @@ func (c *Client) Call(ctx context.Context, kind byte, body []byte) ([]byte, erro
 	}
 }
 
+// Connect opens the connection to the peer unless it is already open. An error wraps ErrNotSent.
+func (c *Client) Connect(ctx context.Context) error {
+	if _, err := c.connection(ctx); err != nil {
+		return notSent(err)
+	}
+	return nil
+}
+
+// Answered reports whether the result of a call came from the peer, and is not a transport error.
+func Answered(err error) bool { return !errors.Is(err, ErrNotSent) && !errors.Is(err, ErrLost) }
+
 // connection returns the open connection, dialing a new one if necessary.
 func (c *Client) connection(ctx context.Context) (*clientConn, error) {
 	c.mu.Lock()

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"seqd/protocol/oneproc"
 )
 
 // link is a connection that carries frames. Both the client and the server side use it. Only one goroutine writes
@@ -127,6 +129,7 @@ func (l *link) write() error {
 // transmit writes the given frames to the connection. Pings cannot be sent while a large message is being written.
 // Progress on that message therefore counts as a sign that the peer is alive.
 func (l *link) transmit(out []byte) error {
+	oneproc.Count(oneproc.Message)
 	if len(out) <= writeChunkSize {
 		_, err := l.conn.Write(out)
 		return err

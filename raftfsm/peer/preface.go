@@ -188,9 +188,6 @@ func (t *Transport) sendPreface(conn net.Conn, addr string, s StreamType) (other
 	if err != nil {
 		return other, err
 	}
-	if want := t.config.NodeAt(addr); s == StreamRaft && want != "" && want != other.NodeID {
-		return other, refusef("address %s belongs to node %q, not %q", addr, other.NodeID, want)
-	}
 	return other, admit(s, own, other)
 }
 

@@ -34,7 +34,7 @@ func (t *Transport) KeepReady(addrs []string) {
 			t.spawn(func() {
 				ctx, cancel := context.WithTimeout(t.ctx, handshakeTimeout)
 				defer cancel()
-				_, _ = t.Client(addr, s).connection(ctx) // On failure, the next call of KeepReady retries.
+				_ = t.Client(addr, s).Connect(ctx) // On failure, the next call of KeepReady retries.
 			})
 		}
 		for range layer.spares.missing(addr) {

@@ -105,16 +105,13 @@ func Dialer(c Config) (*Transport, error) { return newTransport(c) }
 // other clusters therefore accept its administrative requests. The caller must close it.
 func (t *Transport) Anonymous() (*Transport, error) {
 	c := t.config
-	c.Identity, c.NodeAt = func() Identity { return Identity{} }, nil
+	c.Identity = func() Identity { return Identity{} }
 	return Dialer(c)
 }
 
 func newTransport(c Config) (*Transport, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
-	}
-	if c.NodeAt == nil {
-		c.NodeAt = func(string) string { return "" }
 	}
 	t := &Transport{config: c, conns: map[*tracked]struct{}{}, handlers: map[StreamType]handlers{}, clients: map[clientKey]*Client{}}
 	if c.OnRefusedUser == nil {
@@ -278,7 +275,7 @@ func (t *Transport) handshake(addr string, s StreamType, timeout time.Duration) 
 	if err != nil {
 		return nil, other, err
 	}
-	if t.tls != nil {
+	if conn = withRawCalls(conn); t.tls != nil {
 		conn = tls.Client(conn, t.clientTLS(addr))
 	}
 	if conn, err = t.track(conn); err != nil {
@@ -355,9 +352,9 @@ func (t *Transport) accept() {
 // startHandshake starts the goroutine that serves a new connection. It closes the connection instead if too many
 // handshakes are in progress.
 func (t *Transport) startHandshake(raw net.Conn) {
-	conn := raw
+	conn := withRawCalls(raw)
 	if t.tls != nil {
-		conn = tls.Server(raw, t.tls)
+		conn = tls.Server(conn, t.tls)
 	}
 	conn, err := t.track(conn)
 	if err != nil {

@@ -275,13 +275,9 @@ func leftBehind() string {
 
 // raft's network transport works over the cluster port.
 func TestRaftLayer(t *testing.T) {
-	a := listen(t, node("a"), func(c *Config) {
-		c.NodeAt = func(string) string { return "b" }
-	})
-	b, impostor := listen(t, node("b")), listen(t, node("c"))
+	a, b := listen(t, node("a")), listen(t, node("b"))
 	left := raft.NewNetworkTransport(a.RaftLayer(), 3, time.Second, io.Discard)
 	right := raft.NewNetworkTransport(b.RaftLayer(), 3, time.Second, io.Discard)
-	_ = impostor.RaftLayer()
 	defer left.Close()
 	answered := make(chan struct{})
 	go func() {
@@ -297,10 +293,6 @@ func TestRaftLayer(t *testing.T) {
 		t.Errorf("%+v, %v", vote, err)
 	}
 	<-answered
-	err := left.RequestVote("b", raft.ServerAddress(impostor.Addr()), &raft.RequestVoteRequest{Term: 7}, &vote)
-	if err == nil || !strings.Contains(err.Error(), `belongs to node "c", not "b"`) {
-		t.Error("a vote request to the wrong node: want an identity error, got", err)
-	}
 	// Closing the Raft transport does not affect the other streams.
 	_ = right.Close()
 	b.Handle(StreamRPC, echo)

@@ -330,6 +330,7 @@ func (c *cluster) close() {
 		for _, l := range lives {
 			<-l.gone
 		}
+		time.Sleep(c.delay) // A node stops without waiting for a proposal that proposalDelay holds back.
 	}()
 	for _, m := range c.members {
 		if l := m.running(); l != nil && m != leader {

@@ -29,7 +29,7 @@ const (
 type keyCall struct {
 	seq          *seq
 	keys         []string
-	request      string // Empty unless the call is idempotent.
+	request      string // The request ID for all keys. Empty unless the call is idempotent.
 	call, ret    int64
 	began, ended time.Duration
 	outcome      outcome
@@ -38,7 +38,7 @@ type keyCall struct {
 
 // keyRun is a run with the keyed workload. Its sequences are used as follows:
 //   - "counters" gets single keys and arrays.
-//   - "invoices" gets requests, which are repeated until they are answered. They never expire.
+//   - "invoices" gets single requests and batches, which are repeated until they are answered. They never expire.
 //   - "short" gets the same few requests over and over. They expire after shortRetain ticks.
 type keyRun struct {
 	*cluster
@@ -168,7 +168,11 @@ func (r *keyRun) keyClient(m *member, name string, rng *rand.Rand) {
 		case expiringCall:
 			r.attempt(m, rng, keyCall{seq: r.short, keys: []string{""}, request: fmt.Sprint("r", rng.IntN(3))})
 		case invoiceCall:
-			r.numberInvoice(m, rng, keyCall{seq: r.invoices, keys: []string{key()}, request: fmt.Sprint(name, "-", n)})
+			keys := []string{key()}
+			if r.bug == noKeyBug && rng.IntN(2) == 0 {
+				keys = append(keys, key(), key())
+			}
+			r.numberInvoice(m, rng, keyCall{seq: r.invoices, keys: keys, request: fmt.Sprint(name, "-", n)})
 		default:
 			r.attempt(m, rng, keyCall{seq: r.counters, keys: []string{key()}})
 		}
@@ -207,7 +211,11 @@ func (r *keyRun) attempt(m *member, rng *rand.Rand, c keyCall) bool {
 		defer cancel()
 	}
 	c.call, c.began, c.ret, c.outcome = r.history.tick(), time.Since(r.begun), forever, unknown
-	results, err := allocateParked(ctx, cmp.Or(r.backends[l], s.backend), []engine.KeyCall{{ID: c.seq.id, Keys: c.keys, Request: c.request, Idempotent: c.request != ""}})
+	call := engine.KeyCall{ID: c.seq.id, Keys: c.keys, Request: c.request, Idempotent: c.request != ""}
+	if call.Idempotent && len(c.keys) > 1 {
+		call = engine.KeyCall{ID: c.seq.id, Keys: c.keys, Requests: slices.Repeat([]string{c.request}, len(c.keys))}
+	}
+	results, err := allocateParked(ctx, cmp.Or(r.backends[l], s.backend), []engine.KeyCall{call})
 	l.sessions.wait()
 	switch {
 	case l.over.Load() || sqlstate.OutcomeOf(err) == sqlstate.Unknown:

@@ -26,7 +26,7 @@ func (p parking) await(ctx context.Context) {
 	}
 }
 
-// nextParked is Sequence.NextBlock for a parked session.
+// nextParked calls Sequence.StartBlock and Wait for a parked session.
 func nextParked(ctx context.Context, h *forward.Sequence, owner, n uint64) (sequence.Block, uint64, error) {
 	p := make(parking)
 	block, epoch, pending, err := h.StartBlock(ctx, owner, n, p.wake)
@@ -37,7 +37,7 @@ func nextParked(ctx context.Context, h *forward.Sequence, owner, n uint64) (sequ
 	return pending.Wait(ctx)
 }
 
-// allocateParked is Backend.Allocate for a parked session.
+// allocateParked calls Backend.StartAllocate and Wait for a parked session.
 func allocateParked(ctx context.Context, b *forward.Backend, calls []engine.KeyCall) ([]engine.KeyResult, error) {
 	p := make(parking)
 	pending, err := b.StartAllocate(ctx, 1, calls, p.wake)

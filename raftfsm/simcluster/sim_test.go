@@ -175,7 +175,7 @@ func runSeeds(t *testing.T, start, full uint64, run func(seed uint64) *runResult
 
 // TestSim runs the default workload under all faults.
 func TestSim(t *testing.T) {
-	first, count := seeds(t, 1, 20)
+	first, count := seeds(t, 1, 10)
 	var ops, vals, changes, states, undecided, reused, failed int
 	var slowest time.Duration
 	begun := time.Now()

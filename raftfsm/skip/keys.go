@@ -33,31 +33,26 @@ func (k Suspended) withKeys(visit func(db *engine.Database, seq *engine.Sequence
 	}
 }
 
-const resumeInstructions = `
-In these databases, nextval calls that pass a key fail with 55000 (object_not_in_prerequisite_state) until you resume
-the sequence with seqd.resume (step 5 of the restore procedure), even if it has no keys yet.
-`
-
 // String returns the instructions for the operator, or "" if nothing is suspended.
 func (k Suspended) String() string {
 	if len(k.databases) == 0 {
 		return ""
 	}
 	b := &strings.Builder{}
-	var lines []string
+	var names []string
 	for _, db := range k.databases[:min(len(k.databases), shown)] {
-		lines = append(lines, quote(db.Name))
+		names = append(names, quote(db.Name))
 	}
-	printList(b, "CHECK MANUALLY: counters per key are suspended in these databases", len(k.databases), lines)
-	lines = nil
+	printList(b, "databases in which every nextval with a key fails until you resume its sequence (step 5)", len(k.databases), names)
+	names = nil
 	count := 0
 	k.withKeys(func(db *engine.Database, seq *engine.Sequence, keys int) {
 		if count++; count <= shown {
-			lines = append(lines, fmt.Sprintf("%s: %d keys", Name(db, seq.Schema, seq.Name), keys))
+			names = append(names, fmt.Sprintf("%s: %d keys", Name(db, seq.Schema, seq.Name), keys))
 		}
 	})
-	printList(b, "Suspended sequences that have keys", count, lines)
-	return b.String() + resumeInstructions
+	printList(b, "sequences whose keys must be loaded before you resume them", count, names)
+	return b.String()
 }
 
 // WriteChecklist continues the output of Report.WriteChecklist with the suspended sequences that have keys.

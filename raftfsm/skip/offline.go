@@ -39,11 +39,7 @@ func (o longestOffline) print(b *strings.Builder) {
 	if o.seconds == 0 {
 		return
 	}
-	fmt.Fprintf(b, `
-CHECK MANUALLY: before you start this node, the other nodes of the old cluster must have been down for at least %[1]s,
-unless you know that their processes have exited. During that time, an unreachable node that is still running can
-return cached values of sequences with the option "offline". The new cluster does not wait for such a node to stop.
-The waiting time comes from the sequence with the longest period (offline=%[1]s):
-  %[2]s
-`, engine.FormatOffline(o.seconds), o.name)
+	fmt.Fprintf(b, `%sbefore you start this node, the old nodes must have exited or been down for at least %s.
+  An unreachable node that is still running can serve offline sequences for that long, such as %s
+`, check, engine.FormatOffline(o.seconds), o.name)
 }

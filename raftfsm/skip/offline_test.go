@@ -54,8 +54,10 @@ func TestReportNamesLongestOfflinePeriod(t *testing.T) {
 		t.Errorf("no sequence has the option:\n%s", text)
 	}
 	reduced := map[engine.SequenceID]uint32{{Database: 1001, Sequence: first.Sequence + 1}: 120}
-	for want, plan := range map[string]Plan{"(offline=30s):\n  a: public.s\n": {}, "(offline=2min):\n  b: public.plain\n": {OldOffline: reduced}} {
-		if text := plan.Apply(offlineStore(t, ascending, 30), 9).String(); !strings.Contains(text, want) {
+	for want, plan := range map[string]Plan{"30s,a: public.s": {}, "2min,b: public.plain": {OldOffline: reduced}} {
+		period, name, _ := strings.Cut(want, ",")
+		text := plan.Apply(offlineStore(t, ascending, 30), 9).String()
+		if !strings.Contains(text, "at least "+period+".") || !strings.Contains(text, "such as "+name+"\n") {
 			t.Errorf("no %q in:\n%s", want, text)
 		}
 	}

@@ -12,8 +12,9 @@ import (
 	"seqd/engine"
 )
 
-// shown is the maximum number of sequences or tables that each list in the printed report shows.
-const shown = 20
+// shown is the maximum number of sequences or tables that each list in the printed report shows. The checklist
+// has all of them.
+const shown = 3
 
 // Report describes how far Plan.Apply advanced the sequences and what the operator must check. It lists only a few
 // sequences, so its size does not depend on their total number.
@@ -27,7 +28,7 @@ type Report struct {
 	plan    Plan
 	before  *engine.Store
 	rates   map[engine.SequenceID]engine.SequenceRate
-	lists   [noConcern + 1]list
+	lists   [noConcern]list
 }
 
 // list counts the sequences that the operator must check for one particular reason. It also keeps a few of them for
@@ -40,14 +41,13 @@ type list struct {
 // concerns holds two texts for each reason to check a sequence: its keyword in the checklist file and its heading
 // in the printed report.
 var concerns = [...]struct{ keyword, heading string }{
-	exhausted:     {"exhausted", "CHECK MANUALLY: these sequences are exhausted, or their values no longer fit the type of a column that uses them; extend the range with ALTER SEQUENCE, or change the column's type"},
-	capped:        {"capped", "CHECK MANUALLY: these sequences may return duplicates, because they are too close to their limits for seqd to advance them far enough"},
-	belowEstimate: {"below_estimate", "CHECK MANUALLY: these sequences may return duplicates, because --skip is smaller than the estimated number of values allocated since this node's data was written"},
-	aheadOfClock:  {"ahead_of_clock", "CHECK MANUALLY: these time-ordered sequences were ahead of this machine's clock, so they were advanced by an estimate, which may be too small"},
-	cycles:        {"cycle", "CHECK MANUALLY: these sequences have CYCLE, so advancing them may have wrapped around to values that are in use"},
-	noRate:        {"no_rate", "CHECK MANUALLY: no allocation rate was recorded for these sequences, so they were advanced by a default amount, which may be too small"},
-	shortHistory:  {"short_history", "CHECK MANUALLY: the allocation rate of these sequences was recorded for less than a day, so seqd may have skipped too few values"},
-	noConcern:     {"", "Other sequences"},
+	exhausted:     {"exhausted", "sequences that are exhausted or no longer fit a column; extend the range or the column's type"},
+	capped:        {"capped", "sequences too close to their limits to be advanced far enough, which may return duplicates"},
+	belowEstimate: {"below_estimate", "sequences for which --skip is below the estimated use, which may return duplicates"},
+	aheadOfClock:  {"ahead_of_clock", "time-ordered sequences that were ahead of the clock, whose advance may be too small"},
+	cycles:        {"cycle", "sequences with CYCLE, which may have wrapped around to values in use"},
+	noRate:        {"no_rate", "sequences with no recorded rate, whose advance may be too small"},
+	shortHistory:  {"short_history", "sequences with less than a day of history, whose advance may be too small"},
 }
 
 func (r *Report) add(c choice) {
@@ -60,6 +60,9 @@ func (r *Report) add(c choice) {
 		}
 		r.Least, r.Most = min(r.Least, c.steps), max(r.Most, c.steps)
 	}
+	if c.concern == noConcern {
+		return
+	}
 	l := &r.lists[c.concern]
 	l.count++
 	i := len(l.top)
@@ -71,39 +74,33 @@ func (r *Report) add(c choice) {
 	}
 }
 
-// String formats the report for display in a terminal.
+// String formats the report for display in a terminal. It omits the sequences that need no check.
 func (r *Report) String() string {
 	b := &strings.Builder{}
 	r.printSummary(b)
 	for concern, l := range r.lists {
-		var lines []string
+		var names []string
 		for _, c := range l.top {
-			line := fmt.Sprintf("%s: skip %d", Name(c.db, c.seq.Schema, c.seq.Name), c.steps)
-			if c.estimate > c.steps && (r.plan.Steps == nil || c.concern == belowEstimate) {
-				line += fmt.Sprintf(" (estimate: %d)", c.estimate)
-			}
-			line += fmt.Sprintf(", last_value %d", c.after.LastValue)
+			name := Name(c.db, c.seq.Schema, c.seq.Name)
 			if c.seq.Values() == engine.ShuffledValues {
-				line += " (shuffled)"
+				name += " (shuffled)"
 			}
-			lines = append(lines, line)
+			names = append(names, name)
 		}
-		printList(b, concerns[concern].heading, l.count, lines)
+		printList(b, concerns[concern].heading, l.count, names)
 	}
-	var lines []string
+	var names []string
 	tables := 0
 	for db, t := range r.tables {
 		if tables++; tables <= shown {
-			lines = append(lines, Name(db, t.Schema, t.Name))
+			names = append(names, Name(db, t.Schema, t.Name))
 		}
 	}
-	printList(b, "CHECK MANUALLY: these tables may be out of date. A counter in one of their rows would return duplicates", tables, lines)
+	printList(b, "tables that may be out of date, so a counter in a row would return duplicates", tables, names)
 	r.offline.print(b)
 	if r.hasWorkerIDs() {
-		b.WriteString("\nCHECK MANUALLY: this node's data may lack the most recent worker ID leases, so the node could lease worker IDs that are still in use.\n" +
-			"Stop all processes that hold a worker ID before you start this node.\n")
+		b.WriteString(check + "stop all processes that hold worker IDs before you start this node, or it may lease their IDs again.\n")
 	}
-	b.WriteString("\nAll changes made after this node's data was written are lost, including setval calls and new sequences.\n")
 	return b.String()
 }
 
@@ -136,14 +133,19 @@ func (r *Report) printSummary(b *strings.Builder) {
 	}
 }
 
-func printList(b *strings.Builder, heading string, count int, lines []string) {
+// check starts each entry of the printed report that needs the operator's attention.
+const check = "CHECK MANUALLY: "
+
+// printList prints a heading and a line with the first few of count names. It prints nothing if count is 0.
+func printList(b *strings.Builder, heading string, count int, names []string) {
 	if count == 0 {
 		return
 	}
-	fmt.Fprintf(b, "\n%s (%d):\n  %s\n", heading, count, strings.Join(lines, "\n  "))
-	if count > len(lines) {
-		fmt.Fprintf(b, "  … and %d more\n", count-len(lines))
+	fmt.Fprintf(b, "%s%s:\n  %s", check, heading, strings.Join(names, "; "))
+	if count > len(names) {
+		fmt.Fprintf(b, " and %d more", count-len(names))
 	}
+	b.WriteString("\n")
 }
 
 // tables yields all tables, starting with the non-empty ones. The operator must check every table, because any of

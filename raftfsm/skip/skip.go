@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/engine/invariant"
 	"seqd/engine/sequence"
 )
 
@@ -75,7 +76,27 @@ func (p Plan) Apply(s *engine.Store, index uint64) *Report {
 		r.noteOffline(db, seq)
 		return c.steps
 	})
+	assertForward(r.before, s)
 	return r
+}
+
+// assertForward stops the process if a skip has moved a sequence back, before the new state is stored anywhere.
+func assertForward(before, after *engine.Store) {
+	for db := range before.Catalog().Databases {
+		for seq := range db.Sequences {
+			id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
+			old, _ := before.Position(id)
+			next, _ := after.Position(id)
+			from, to := old.State, next.State
+			back := (to.LastValue < from.LastValue) == (seq.Params.Increment > 0)
+			if to.LastValue == from.LastValue {
+				back = from.IsCalled && !to.IsCalled
+			}
+			if back && !seq.Params.Cycle {
+				invariant.Broken(invariant.NeverBack, "sequence %q in database %q: skipped from %+v to %+v", seq.Name, db.Name, from, to)
+			}
+		}
+	}
 }
 
 // concern is a reason why the operator must check a sequence. The constants are ordered from most to least urgent.

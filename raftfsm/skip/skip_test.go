@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/engine/invariant"
+	"seqd/engine/invariant/invarianttest"
 	"seqd/engine/sequence"
 )
 
@@ -139,13 +141,21 @@ func TestReport(t *testing.T) {
 	s := newStore(t, ascending, 1, names, table, (&engine.WorkerID{Number: engine.LastToken, Token: 1}).Object())
 	r := Plan{Written: now.Add(-time.Hour), Now: now}.Apply(s, 9)
 	text := r.String()
-	for _, want := range []string{"1h0m0s", "Advanced 2000 sequences by 524288 values", "… and 1980 more", `b: public."Counters"`, "worker IDs",
-		`a: public.U&"evil\+00001B[2J\+00000A\+000009\+00202E\+00005C""": skip 524288, last_value 524289`} {
+	for _, want := range []string{"1h0m0s", "Advanced 2000 sequences by 524288 values", " and 1997 more", `b: public."Counters"`, "worker IDs",
+		`a: public.U&"evil\+00001B[2J\+00000A\+000009\+00202E\+00005C"""; `} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %s in:\n%s", want, text)
 		}
 	}
-	if printed, listed := strings.Count(text, "\n"), strings.Count(checklist(t, r), "\n"); printed > 50 || listed != 1+2000+2 {
+	if printed, listed := strings.Count(text, "\n"), strings.Count(checklist(t, r), "\n"); printed > 7 || listed != 1+2000+2 {
 		t.Errorf("%d lines are printed, and the checklist has %d", printed, listed)
+	}
+}
+
+func TestSkipBackStopsTheProcess(t *testing.T) {
+	p, names := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1000, Cache: 1}, []string{"orders"}
+	details := invarianttest.Stops(t, invariant.NeverBack, func() { assertForward(newStore(t, p, 100, names), newStore(t, p, 99, names)) })
+	if !strings.Contains(details, `"orders"`) || !strings.Contains(details, "LastValue:99") {
+		t.Errorf("the message %q does not name the sequence and its position", details)
 	}
 }

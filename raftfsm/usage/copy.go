@@ -2,6 +2,7 @@ package usage
 
 import (
 	"container/list"
+	"maps"
 	"slices"
 
 	"seqd/engine"
@@ -17,6 +18,9 @@ type Copy struct {
 	Rows    []*row
 	// Queued holds the allocation records that a leader could not commit before its leadership ended.
 	Queued []Taken `json:",omitempty"`
+	// Reports holds, for each node's process, the number of the last report that the rows include. A node that has missed
+	// the reply sends that report again, perhaps to the next leader.
+	Reports map[uint64]uint64 `json:",omitempty"`
 }
 
 // maxCopyRows is the maximum number of rows in one Copy.
@@ -47,6 +51,9 @@ func (t *Table) Since(life, serial uint64) Copy {
 		r := *e.Value.(*row)
 		c.Rows = append(c.Rows, &r)
 	}
+	if len(c.Rows) > 0 && !c.More {
+		c.Reports = maps.Clone(t.reports)
+	}
 	return c
 }
 
@@ -63,6 +70,9 @@ func (t *Table) Merge(c Copy) {
 	t.cluster, t.handedOver = c.Cluster, c.Queued
 	for _, r := range c.Rows {
 		t.put(r)
+	}
+	if len(c.Rows) > 0 {
+		t.merged = c.Reports
 	}
 }
 
@@ -104,6 +114,7 @@ type Skip struct {
 	ID     engine.SequenceID
 	Count  uint64
 	Reason engine.SkipReason
+	Unsure bool `json:",omitempty"` // the leader may have counted these values already
 }
 
 // HasReport reports whether the leader has already accepted a node's report with the given number or a higher one.
@@ -125,7 +136,9 @@ func (t *Table) AcceptReport(gateway uint64, r *Report) bool {
 	}
 	if r.Number > t.reports[gateway] {
 		t.reports[gateway] = r.Number
-		t.countSkips(r.Skips)
+		if r.Number > t.merged[gateway] {
+			t.countSkips(r.Skips)
+		}
 	}
 	if r.Number == t.reports[gateway] {
 		t.setNodeCaches(gateway, r.Held)
@@ -141,4 +154,5 @@ func (r *Report) Add(s Skip) {
 		return
 	}
 	r.Skips[i].Count += s.Count
+	r.Skips[i].Unsure = r.Skips[i].Unsure || s.Unsure
 }

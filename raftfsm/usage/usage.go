@@ -47,6 +47,7 @@ type Table struct {
 	unnamed map[uint64][]*row
 	// Report.Number of the last report from each node, keyed by the ID of the node's process
 	reports map[uint64]uint64
+	merged  map[uint64]uint64 // Copy.Reports of the last rows that came from another leader
 	file    file
 	outbox  outbox
 	// allocation records that the previous leader could not commit and passed on in its final Copy
@@ -309,6 +310,9 @@ func (t *Table) Unused(skips ...Skip) bool {
 func (t *Table) countSkips(skips []Skip) {
 	for _, s := range skips {
 		t.unused(s.ID, int64(s.Count), s.Reason)
+		if e := t.rows[s.ID]; e != nil && s.Unsure {
+			e.Value.(*row).Estimated = true
+		}
 	}
 }
 

@@ -69,7 +69,7 @@ func TestSuccessor(t *testing.T) {
 	first, second := begin(0), New()
 	draw(first, 3, 3, 7)
 	first.Name(7, engine.Holder{Role: "shop"})
-	first.Unused(Skip{id, 1, engine.SkippedBySession})
+	first.Unused(Skip{ID: id, Count: 1, Reason: engine.SkippedBySession})
 	copied(t, first, second)
 	second.Begin("c", state(at(35)), false)
 	draw(second, 1, 36, 9)
@@ -154,8 +154,8 @@ func TestReportsCountOnce(t *testing.T) {
 	draw(table, 10, 10, 1<<32|7)
 	var r Report
 	r.Number = 1
-	r.Add(Skip{id, 2, engine.SkippedBySession})
-	r.Add(Skip{id, 3, engine.SkippedBySession})
+	r.Add(Skip{ID: id, Count: 2, Reason: engine.SkippedBySession})
+	r.Add(Skip{ID: id, Count: 3, Reason: engine.SkippedBySession})
 	table.AcceptReport(100, &r)
 	table.AcceptReport(100, &r)
 	if u := one(t, table); u.Values != 5 || u.Skipped[engine.SkippedBySession] != 5 {
@@ -240,5 +240,29 @@ func TestResetWithoutAllocator(t *testing.T) {
 	replicated.State.LastValue, replicated.Epoch = 1000, 4
 	if u := one(t, table); u.Position != engine.Position(replicated) {
 		t.Errorf("the reported position is still %+v, want the replicated position", u.Position)
+	}
+}
+
+// TestRepeatedReport covers a node that has missed the reply to its report, and sends it to the next leader.
+func TestRepeatedReport(t *testing.T) {
+	first, second := begin(0), New()
+	draw(first, 10, 10, 7)
+	report := &Report{Number: 4, Skips: []Skip{{ID: id, Count: 3, Reason: engine.SkippedBySession}}}
+	first.AcceptReport(100, report)
+	copied(t, first, second)
+	second.Begin("c", state(at(10)), true)
+	second.AcceptReport(100, report)
+	if u := one(t, second); u.Values != 7 || u.Estimated {
+		t.Errorf("after the same report: %+v, want exactly 7 values", u)
+	}
+	report.Number++
+	second.AcceptReport(100, report)
+	if u := one(t, second); u.Values != 4 || u.Estimated {
+		t.Errorf("after the next report: %+v, want exactly 4 values", u)
+	}
+	report.Skips[0].Unsure = true
+	second.AcceptReport(200, report)
+	if u := one(t, second); !u.Estimated {
+		t.Errorf("after a report that may be a repetition: %+v, want an estimate", u)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/query"
 	"seqd/engine/sql/routine"
+	"seqd/server/session/datarow"
 	"seqd/server/session/pinned"
 )
 
@@ -22,16 +23,16 @@ import (
 // session that holds almost nothing has no account.
 type account struct {
 	*budget.SessionAccount
-	message budget.Account // Pays for the syntax tree of the current message.
-	input   int64          // Size in bytes of the buffer for a large message that is being read or handled.
-	output  int64          // Size in bytes of the output that the client has not read.
-	writer  *rowWriter     // Row encoder; Session.writer creates it on first use.
+	message budget.Account  // Pays for the syntax tree of the current message.
+	input   int64           // Size in bytes of the buffer for a large message that is being read or handled.
+	output  int64           // Size in bytes of the output that the client has not read.
+	writer  *datarow.Writer // Row encoder; Session.writer creates it on first use.
 
 	statements map[*prepared]statementUse // Statements that the session refers to, except the unnamed one.
 	objects    budget.Footprint           // Total size of those statements, and of the portals and cursors.
-	// unpaidText is the length of the current Query message, until a statement that outlives the message is
-	// charged for it.
-	unpaidText int
+	// messages counts the statements from PREPARE that keep the text of each message alive, by the text's address. The
+	// text is charged once, until the last of them is dropped.
+	messages map[*byte]int
 	// provisional is true if the fast path may release some of the footprint, by ending the transaction or by
 	// dropping the unnamed statement.
 	provisional bool
@@ -48,7 +49,7 @@ type account struct {
 
 	pins *pinned.Set // Versions of tables that the transaction reads; nil if there are none.
 
-	// These fields identify suspects for Directory.shedSuspect, which reads them on another goroutine.
+	// These fields identify suspects for Registry.ShedSuspect, which reads them on another goroutine.
 	computing atomic.Bool // The current message has been running in the planner or the executor for some time.
 	// catalog is the version of the catalog that the transaction keeps alive. It is nil if the transaction has no
 	// snapshot, cursor or uncommitted change.
@@ -62,7 +63,7 @@ func (s *Session) account() *account {
 	if a := s.memory.Load(); a != nil {
 		return a
 	}
-	a := &account{SessionAccount: s.budget.OpenSession(memoryOwner{s}, uint32(s.user.OID))}
+	a := &account{SessionAccount: s.budget.OpenSession(memoryOwner{s}, uint32(s.identity.Login().OID))}
 	a.message.Reset(a.SessionAccount)
 	s.memory.Store(a)
 	for name, p := range s.prepared {
@@ -85,7 +86,7 @@ func (s *Session) settle() {
 	a := s.account()
 	a.message.Close()
 	a.message.Reset(a.SessionAccount) // Large values of earlier messages do not count toward --statement-memory.
-	a.unpaidText, a.output = 0, 0
+	a.output = 0
 	open := len(s.portals) > 0 || len(s.cursors) > 0
 	if !open {
 		a.ReleaseStatements()
@@ -107,9 +108,12 @@ func (s *Session) settle() {
 	if a.computing.Load() {
 		a.computing.Store(false)
 	}
-	if a.provisional = s.tx.state != txNone; !a.provisional && len(s.sequences) > 2*a.liveSequences+sequenceStep {
-		s.forgetDroppedSequences()
-		a.liveSequences = len(s.sequences)
+	if a.provisional = s.tx.state != txNone; !a.provisional && s.sequences.Len() > 2*a.liveSequences+sequenceStep {
+		if db := s.db(); db != nil {
+			s.sequences.ForgetDropped(s.pid, db)
+		}
+		s.countSequences()
+		a.liveSequences = s.sequences.Len()
 	}
 	a.Record(s.footprint())
 	a.EndMessage()
@@ -128,7 +132,7 @@ const sequenceStep = 64
 
 // countSequences implements sessionHooks.
 func (s *Session) countSequences() {
-	if n := len(s.sequences) / sequenceStep * sequenceStep; n > 0 || s.memory.Load() != nil {
+	if n := s.sequences.Len() / sequenceStep * sequenceStep; n > 0 || s.memory.Load() != nil {
 		s.account().sequences.Store(int64(n))
 	}
 }
@@ -140,13 +144,12 @@ func (s *Session) trimAccount() {
 		return
 	}
 	a.writer, a.output, a.routines = nil, 0, nil
-	f := s.footprint()
-	if f.Fixed+f.Cached > 2*budget.Granularity || len(s.cursors) > 0 || len(s.portals) > 0 || s.temp != nil ||
-		a.sequences.Load() > 0 {
-		a.Record(f)
-		return
+	a.Record(s.footprint())
+	// Used includes large values, whose charge would end with the account although the session may still hold them.
+	if a.Used() <= 2*budget.Granularity && len(s.cursors) == 0 && len(s.portals) == 0 && s.temp == nil &&
+		a.sequences.Load() == 0 {
+		s.closeAccount()
 	}
-	s.closeAccount()
 }
 
 func (s *Session) closeAccount() {
@@ -198,7 +201,7 @@ func (o connOwner) BeforeWait(buffered int) {
 	o.s.yieldCPU()
 	if a := o.s.memory.Load(); a != nil && buffered >= largeOutput {
 		if a.output = int64(buffered); a.writer != nil {
-			a.output = max(0, a.output-a.writer.memory.Held()) // The writer pays for a large row.
+			a.output = max(0, a.output-a.writer.Held()) // The writer pays for a large row.
 		}
 		a.Record(o.s.footprint())
 	}

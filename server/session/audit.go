@@ -11,6 +11,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/server/audit"
 	"seqd/server/session/changes"
+	"seqd/server/session/values"
 )
 
 // auditNotes collects a transaction's data for the audit log. The log is written at commit, so that changes that
@@ -44,11 +45,11 @@ func (n *auditNotes) notePosition(oid engine.OID, s sequence.State) {
 
 // actor returns the identity under which the audit log records the session's current action.
 func (s *state) actor(role string) audit.Actor {
-	login := s.user.Name
-	if now, ok := s.backend.Catalog().RoleByOID(s.user.OID); ok {
+	login := s.identity.Login().Name
+	if now, ok := s.backend.Catalog().RoleByOID(s.identity.Login().OID); ok {
 		login = now.Name
 	}
-	return audit.Actor{Role: role, SessionRole: s.sessionRole().Name, Login: login, Database: s.dbName, Address: s.address, PID: s.pid}
+	return audit.Actor{Role: role, SessionRole: s.identity.SessionRole().Name, Login: login, Database: s.identity.DatabaseName(), Address: s.session.clientAddress(), PID: s.pid}
 }
 
 func (s *state) record(list iter.Seq[changes.Change], role string, err error) {
@@ -77,26 +78,28 @@ func (s *state) auditCommit(base, after *engine.Catalog, c *engine.Commit, err e
 	s.record(list, strings.Join(s.tx.audit.roles, ","), err)
 }
 
-// auditSetVal writes a setval call to the audit log if the call may have moved the sequence backward.
-func (s *state) auditSetVal(m *sequenceEntry, seq *engine.Sequence, epoch uint64, state sequence.State, err error) {
+// AuditSetval implements values.Setter. It writes a setval call to the audit log if the call may have moved the sequence backward.
+func (h valuesHost) AuditSetval(seq *engine.Sequence, handle values.Handle, state sequence.State, epoch uint64, err error) {
+	s := h.s
 	if !s.auditable(err) {
 		return
 	}
 	moved := changes.SetTo(state)
-	if was, known := m.handle.Replaced(epoch); err == nil && known {
+	if was, known := handle.Replaced(epoch); err == nil && known {
 		var back bool
 		if moved, back = changes.MovedBack(seq.Params, was, state); !back {
 			return
 		}
 	}
 	moved.Action, moved.Object = "setval", changes.Describe(s.catalog(), s.database, seq)
-	s.record(slices.Values([]changes.Change{moved}), s.currentRole().Name, err)
+	s.record(slices.Values([]changes.Change{moved}), s.identity.CurrentRole().Name, err)
 }
 
-// auditDatabase writes CREATE DATABASE or DROP DATABASE to the audit log. These statements are not part of a
+// AuditDatabase writes CREATE DATABASE or DROP DATABASE to the audit log. These statements are not part of a
 // transaction, so auditCommit does not see them.
-func (s *state) auditDatabase(action string, info *engine.DatabaseInfo, err error) {
+func (x ddlSession) AuditDatabase(action string, info *engine.DatabaseInfo, err error) {
+	s := x.s
 	if s.auditable(err) {
-		s.record(slices.Values([]changes.Change{changes.OfDatabase(action, s.catalog(), info)}), s.currentRole().Name, err)
+		s.record(slices.Values([]changes.Change{changes.OfDatabase(action, s.catalog(), info)}), s.identity.CurrentRole().Name, err)
 	}
 }

@@ -2,13 +2,13 @@ package session
 
 import (
 	"runtime"
-	"time"
 
 	"seqd/engine/sql/budget"
-	"seqd/protocol/sqlstate"
+	"seqd/engine/sql/meter"
+	"seqd/server/session/stmtcache"
 )
 
-// This file limits a session's use of the CPU, and terminates statements whose client has disconnected.
+// This file limits a session's use of the CPU.
 
 // TimeSlice implements query.Session.
 func (e evaluator) TimeSlice() *budget.TimeSlice { return e.s.timeSlice() }
@@ -18,10 +18,13 @@ func (e evaluator) TimeSlice() *budget.TimeSlice { return e.s.timeSlice() }
 func (s *state) timeSlice() *budget.TimeSlice {
 	if s.slice == nil {
 		s.slice = s.budget.NewTimeSlice(s.interrupt.Done)
-		s.slice.Watch((*sliceSession)(s), &s.interrupt.raised)
+		s.slice.Watch((*sliceSession)(s), s.interrupt.Raised())
 	}
 	return s.slice
 }
+
+// Meter implements meter.Source.
+func (s *state) Meter() *meter.Meter { return s.timeSlice().Meter() }
 
 // sliceSession implements budget.Statement.
 type sliceSession state
@@ -29,7 +32,7 @@ type sliceSession state
 func (s *sliceSession) OpenAccount() *budget.Account { return s.session.evaluator().Budget().Open() }
 
 func (s *sliceSession) Interrupted() error {
-	if cause := s.interrupt.pending(); cause != nil {
+	if cause := s.interrupt.Pending(); cause != nil {
 		return cause
 	}
 	return nil
@@ -60,7 +63,7 @@ func (s *Session) admitText(sql string) error {
 		return nil
 	}
 	s.timeSlice().Enter()
-	if err := s.account().message.Take(int(syntaxTreeSize(sql))); err != nil {
+	if err := s.account().message.Take(int(stmtcache.TreeSize(sql))); err != nil {
 		return err
 	}
 	s.timeSlice().Enter() // Waiting for memory gives up the time slice.
@@ -72,28 +75,5 @@ func (s *Session) admitText(sql string) error {
 func (s *Session) admitInput() {
 	if a := s.memory.Load(); a != nil && a.input >= slowInput {
 		s.timeSlice().Enter()
-	}
-}
-
-// disconnectCheckInterval is the interval between calls of terminateDisconnected. It is also how long a statement
-// must have run before its connection is checked.
-const disconnectCheckInterval = 400 * time.Millisecond
-
-// terminateDisconnected terminates sessions that are still running a statement although their client has
-// disconnected. Nobody can receive the result, and the statement may hold locks that other sessions need. Only
-// statements that started before the given time are checked.
-func (d *Directory) terminateDisconnected(before time.Time) {
-	var long []*Session
-	d.mu.Lock()
-	for _, s := range d.sessions {
-		if s.activity.runningSince(before.UnixMicro()) {
-			long = append(long, s)
-		}
-	}
-	d.mu.Unlock()
-	for _, s := range long {
-		if c, ok := s.conn.(interface{ PeerGone() bool }); ok && c.PeerGone() {
-			s.Terminate(sqlstate.From(errClientGone()))
-		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"seqd/engine/sql/routine"
 	"seqd/engine/sql/spi"
 	"seqd/protocol/sqlstate"
+	"seqd/server/session/stmtcache"
 )
 
 // routineHost implements routine.Host; see that interface for the documentation of the methods.
@@ -19,7 +20,7 @@ type routineHost struct{ s *Session }
 
 func (h routineHost) Evaluator() query.Session { return h.s.evaluator() }
 
-func (h routineHost) TreeSize(text string) int64 { return syntaxTreeSize(text) }
+func (h routineHost) TreeSize(text string) int64 { return stmtcache.TreeSize(text) }
 
 func (h routineHost) Reserve() error { return h.s.reserve() }
 
@@ -27,7 +28,7 @@ func (h routineHost) ClientError(err error) *sqlstate.Error { return h.s.clientE
 
 func (h routineHost) Strings() parser.Strings { return h.s.cachedSettings().strings }
 
-func (h routineHost) QueryText() string { return h.s.activity.row.Text }
+func (h routineHost) QueryText() string { return h.s.entry.Text() }
 
 func (h routineHost) Interrupted() error {
 	s := h.s
@@ -61,6 +62,9 @@ func (s *state) reaches(n *sqlstate.Error, setting string, levels []string) bool
 
 func (h routineHost) Notice(n *sqlstate.Error) {
 	s := h.s
+	if s.settings.Isolated() {
+		return
+	}
 	if s.reaches(n, "log_min_messages", serverLevels) {
 		s.logLine("message from a function", []any{"severity", n.Severity, "text", sqlstate.Clip(n.Message)})
 	}
@@ -92,7 +96,12 @@ func (h routineHost) Subtransaction(run func() error) (failure *sqlstate.Error, 
 	}
 	failure = s.withTypeNames(s.clientError(err))
 	s.rollbackToSavepoint(i)
+	s.loadOfFunction().NoteHandled(failure)
 	if failure.Severity != sqlstate.SeverityError || sqlstate.OutcomeOf(err) == sqlstate.Unknown || s.conn.Err() != nil {
+		return failure, false
+	}
+	// A handler must not hide that the key of an old row depends on a custom setting (see function.Session.Isolated).
+	if s.settings.Isolated() && failure.Code == sqlstate.UndefinedObject {
 		return failure, false
 	}
 	// An interrupt keeps the handlers from running, so it replaces the error. The client would otherwise receive an
@@ -111,14 +120,11 @@ func (h routineHost) Subtransaction(run func() error) (failure *sqlstate.Error, 
 // because a loop could otherwise ignore cancel requests forever. An expired statement_timeout starts again.
 // It reports whether it cleared the request.
 func (s *Session) clearFirstCancel() bool {
-	root, i := s.tx.frame.caller.root, s.interrupt
-	i.mu.Lock()
-	first := !root.canceled && !i.fatal && i.cause != nil && i.cause.Code == sqlstate.QueryCanceled
+	root := s.tx.frame.caller.root
+	first := !root.canceled && s.interrupt.ClearCancel()
 	if first {
 		root.canceled = true
-		i.forget()
 	}
-	i.mu.Unlock()
 	if first && !s.deadline.IsZero() && !time.Now().Before(s.deadline) {
 		s.deadline = time.Time{}
 		s.timeStatement()
@@ -165,9 +171,8 @@ func (n *nestedStatement) Analyze() (*query.Plan, error) {
 
 func (n *nestedStatement) Start(args []pgtypes.Value) (routine.Output, error) {
 	stmt := n.prepared // A recursive call can analyze the statement again while it runs.
-	if n.s.tx.frame.restricted && !stmt.streams() {
-		return routine.Output{}, sqlstate.New(sqlstate.InsufficientPrivilege, "only SELECT is allowed within security-restricted operation").
-			WithHint("A function in an index must not have side effects.")
+	if err := n.s.checkRestricted(&stmt); err != nil {
+		return routine.Output{}, err
 	}
 	if err := n.s.guardRestart(&stmt); err != nil {
 		return routine.Output{}, err

@@ -13,12 +13,12 @@ import (
 func (s *Session) guardRestart(p *prepared) error {
 	switch stmt := p.stmt.(type) {
 	case *parser.AlterSequenceStmt:
-		found, _ := s.lookUpRelation(stmt.Name)
+		found, _ := s.identity.LookUpRelation(stmt.Name)
 		if seq, ok := found.(*engine.Sequence); ok {
 			return s.checkRestart(p, seq, stmt.Options)
 		}
 	case *parser.AlterTableStmt:
-		found, _ := s.lookUpRelation(stmt.Name)
+		found, _ := s.identity.LookUpRelation(stmt.Name)
 		t, ok := found.(*engine.Table)
 		for i := 0; ok && i < len(stmt.Commands); i++ {
 			if seq := s.identityOf(t, stmt.Commands[i].Name); seq != nil && stmt.Commands[i].Kind == parser.AlterSetIdentity {
@@ -44,14 +44,14 @@ func (s *state) identityOf(t *engine.Table, name string) (found *engine.Sequence
 
 func (s *Session) checkRestart(p *prepared, seq *engine.Sequence, options []parser.SeqOption) error {
 	for _, o := range options {
-		if o.Kind != parser.SeqRestart || seq.Values() == engine.ShuffledValues || !s.authority().Owns(s.currentRole().OID, s.ownerOf(seq)) {
+		if o.Kind != parser.SeqRestart || seq.Values() == engine.ShuffledValues || !s.identity.Owns(s.identity.OwnerOf(seq)) {
 			continue
 		}
 		value, err := strconv.ParseInt(o.Value, 10, 64)
 		scope := s.newScope(nil)
 		scope.text = p.text
 		if g := scope.guardFor(seq.OID); err == nil && g != nil {
-			_, err = g.check(seq.OID, sequence.State{LastValue: value}, "RESTART")
+			_, err = g.guard.Check(unguarded{g.evaluator}, seq.OID, sequence.State{LastValue: value}, "RESTART")
 			_, err = scope.afterSet(0, err)
 			return err
 		}

@@ -23,13 +23,3 @@ func runSession(t testing.TB, s *Session) (waits bool, err error) {
 	}()
 	return s.Run()
 }
-
-// await fails the test unless the channel is closed in time.
-func await(t *testing.T, what string, done <-chan struct{}) {
-	t.Helper()
-	select {
-	case <-done:
-	case <-time.After(testTimeout):
-		t.Fatalf("timed out waiting for %s", what)
-	}
-}

@@ -56,9 +56,10 @@ func (s *state) checkDeferred(atEnd bool) error {
 	return nil
 }
 
-// checkTableNotInUse returns an error if a table has pending constraint checks or is used by a running query, like
+// CheckTableNotInUse returns an error if a table has pending constraint checks or is used by a running query, like
 // PostgreSQL's CheckTableNotInUse. Otherwise the table is in use until the DDL statement ends.
-func (s *state) checkTableNotInUse(r engine.Relation, statement string) error {
+func (x ddlSession) CheckTableNotInUse(r engine.Relation, statement string) error {
+	s := x.s
 	oid := r.Key().OID
 	if s.usedByActiveQuery(func(table engine.OID) bool { return table == oid }) || s.session.evaluator().Running().Changes(oid) {
 		_, name := r.Where()
@@ -109,12 +110,12 @@ func (s *state) setConstraints(c *parser.ConstraintsSetStmt) (string, error) {
 // path that has a match. There can be several matches, because tables in one schema can use the same constraint
 // name.
 func (s *state) constraintsNamed(name parser.RangeVar) (found []*engine.Constraint, err error) {
-	if err := s.checkDatabase(name); err != nil {
+	if err := s.identity.CheckDatabaseName(name); err != nil {
 		return nil, err
 	}
-	schemas := s.resolvedPath().effective
+	schemas := s.identity.SearchPath()
 	if name.Schema != "" {
-		schema, ok := s.schemaNamed(name.Schema)
+		schema, ok := s.identity.FindSchema(name.Schema)
 		if !ok {
 			return nil, namespace.NoSchema(name.Schema)
 		}

@@ -1,42 +1,27 @@
 package session
 
 import (
-	"bytes"
-
 	"seqd/engine"
-	"seqd/engine/acl"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/query"
+	"seqd/server/session/template"
+	"seqd/server/session/values"
 )
 
 // A statement or pipeline that uses many sequences would wait for one commit per sequence that has no reserved values.
 // The session therefore announces the sequences in advance, and the leader reserves values for all of them in one log
 // entry. An announcement allocates no value and cannot fail, so it does not affect the results of any statement.
 
-// expecter is implemented by a Sequence that benefits from announcements.
-type expecter interface {
-	// Expect announces that the session is about to call NextBlock. It never blocks.
-	Expect()
-}
-
 // maxLookAhead is the maximum number of statements of a pipeline or a script that are announced at once.
 const maxLookAhead = 1024
 
-// expect announces a nextval call, unless the call would fail or would not need the leader.
+// expect announces a nextval call.
 func (s *state) expect(oid engine.OID, identity bool) {
-	if engine.IsTemporary(oid) || s.readOnly() {
-		return
+	kind := values.Plain
+	if identity {
+		kind = values.Identity
 	}
-	m, err := s.entryFor(oid)
-	if err != nil || m.cached || !identity && s.checkSequencePrivilege(m, acl.Usage|acl.Update) != nil {
-		return
-	}
-	if _, own := s.privatePosition(oid); own {
-		return
-	}
-	if h, ok := m.handle.(expecter); ok {
-		h.Expect()
-	}
+	s.caller().Expect(oid, kind)
 }
 
 // Expect implements query.Expecter.
@@ -107,14 +92,15 @@ func (s *Session) expectPipeline() {
 	if len(in) < minPipeline {
 		return
 	}
-	for n := lengthOf(in); n > 0 && n <= min(len(in), maxFastMessage) && statements < maxLookAhead; n = lengthOf(in) {
-		if n < bindNames || !s.expectMessage(in[:n]) {
+	for statements < maxLookAhead {
+		m := template.First(in)
+		if m == nil || len(m) > maxFastMessage || !s.expectMessage(m) {
 			break
 		}
-		if in[0] == 'B' || in[0] == 'Q' {
+		if m.Kind() == 'B' || m.Kind() == 'Q' {
 			statements++
 		}
-		in = in[n:]
+		in = in[len(m):]
 	}
 	if statements > 0 {
 		s.fastState().named.announced = statements
@@ -123,43 +109,37 @@ func (s *Session) expectPipeline() {
 
 // expectMessage announces the calls in a message that has not been validated yet. It returns false if the message
 // belongs to a statement of another kind.
-func (s *Session) expectMessage(message []byte) bool {
-	first, rest, _ := bytes.Cut(message[bindNames:], []byte{0})
-	second, _, _ := bytes.Cut(rest, []byte{0})
-	switch message[0] {
-	case 'Q':
-		return s.expectText(first)
-	case 'P':
-		return s.expectText(second)
+func (s *Session) expectMessage(m template.Message) bool {
+	switch m.Kind() {
+	case 'D', 'E', 'S', 'H':
+		return true
+	case 'Q', 'P':
+		return s.expectText(m.SQL())
 	case 'B':
-		p := s.prepared[string(second)]
+		p := s.prepared[string(m.Statement())]
 		if p == nil || p.plan == nil { // A Parse message in the same pipeline may create the statement.
 			return true
 		}
 		for _, call := range p.plan.Nextvals() {
 			if call.Param < 0 {
 				s.expect(call.Sequence, false)
-			} else if from, to := nameInBind(message); from > 0 {
-				s.expectNamed(message[from:to])
+			} else if name, ok := m.OnlyText(); ok {
+				s.expectNamed(name)
 			}
 		}
 		return p.plan.Nextvals() != nil
 	}
-	return message[0] == 'D' || message[0] == 'E' || message[0] == 'S' || message[0] == 'H'
+	return false
 }
 
 // expectText reports whether the SQL text starts with a call of nextval. If the argument is a plain name, expectText
 // announces the call.
 func (s *Session) expectText(sql []byte) bool {
-	const call = "select nextval("
-	if sql = bytes.TrimSpace(sql); len(sql) < len(call) || !bytes.EqualFold(sql[:len(call)], []byte(call)) {
-		return false
-	}
-	if rest, ok := bytes.CutPrefix(sql[len(call):], []byte{'\''}); ok {
-		name, _, _ := bytes.Cut(rest, []byte{'\''})
+	name, ok := template.NextvalCall(sql)
+	if name != nil {
 		s.expectNamed(name)
 	}
-	return true
+	return ok
 }
 
 func (s *Session) expectNamed(name []byte) {
@@ -170,12 +150,4 @@ func (s *Session) expectNamed(name []byte) {
 	if found := s.sequenceNamed(name); found != nil {
 		s.expect(found.oid, false)
 	}
-}
-
-// fastState returns the session's fast-path state, which it creates if necessary.
-func (s *Session) fastState() *fastPath {
-	if s.fast == nil {
-		s.fast = s.newFastPath()
-	}
-	return s.fast
 }

@@ -1,11 +1,10 @@
 package session
 
 import (
-	"bytes"
-
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"seqd/engine/sql/parser"
+	"seqd/server/session/template"
 )
 
 // txControl identifies a plain BEGIN, COMMIT or ROLLBACK, without transaction modes or AND CHAIN. The fast path
@@ -39,27 +38,24 @@ func controlOf(stmt parser.Statement) txControl {
 
 // learnControl caches the response to a BEGIN, COMMIT or ROLLBACK for the fast path. The parameter "answer" holds
 // the first bytes of that response. They are a BindComplete if the client sent Bind, and empty if it sent Query.
-func (s *Session) learnControl(p *portal, text string, control txControl, answer []byte) {
+func (s *Session) learnControl(p *portal, t template.Template, text string, control txControl, answer []byte) {
 	tag := map[txControl]string{begins: "BEGIN", commits: "COMMIT", rollsBack: "ROLLBACK"}[control]
 	if p.stmt.stmt.(*parser.TransactionStmt).Kind == parser.TxStart {
 		tag = "START TRANSACTION"
 	}
-	message := s.conn.Message()
-	if message[0] == 'B' {
+	if !t.IsQuery() {
 		answer, _ = (&pgproto3.NoData{}).Encode(answer) // Cannot fail.
 	}
 	complete, _ := (&pgproto3.CommandComplete{CommandTag: []byte(tag)}).Encode(nil) // Cannot fail.
 	p.stmt.fast = &fastEntry{
-		message: bytes.Clone(message), text: text, answer: answer, complete: complete, control: control,
+		template: t, text: text, answer: answer, complete: complete, control: control,
 		portal:  portal{stmt: p.stmt, formats: p.formats, started: true, done: true, tag: tag},
 		catalog: s.catalog(), resolution: s.cachedSettings().resolution,
 	}
-	if message[0] == 'Q' {
+	if t.IsQuery() {
 		s.keepPlan(text, p.stmt)
 	}
-	if s.fast == nil {
-		s.fast = s.newFastPath()
-	}
+	s.fastState()
 }
 
 // beginsBare reports whether a transaction block that starts now would need no cleanup when it ends. This requires
@@ -78,7 +74,7 @@ func (s *Session) runFastControl(u *fastUnit) error {
 	case commits:
 		return s.commit()
 	case rollsBack:
-		s.undoLoads(0)
+		s.rollBackLoads(0, s.tx.state == txFailed)
 		s.abort()
 	}
 	return nil

@@ -1,10 +1,11 @@
 package session
 
 import (
-	"strings"
+	"unsafe"
 
 	"seqd/engine"
 	"seqd/engine/sql/budget"
+	"seqd/server/session/stmtcache"
 )
 
 // Approximate sizes in bytes of the objects that a session keeps. TestFootprintMatchesHeap compares them with the
@@ -14,7 +15,6 @@ const (
 	columnSize    = 48   // A result column of a prepared statement.
 	planSize      = 700  // The part of a plan that query.Plan.Size does not cover.
 	portalSize    = 1200 // A portal or a cursor with its running query.
-	tokenSize     = 110  // The part of a syntax tree that one SQL token produces.
 	lockSize      = 500  // A lock, including its entry on the leader.
 	savepointSize = 300
 	checkRefSize  = 32  // An element of deferredConstraints.checks.
@@ -22,34 +22,6 @@ const (
 	channelSize   = 400 // A LISTEN subscription.
 	entrySize     = 100 // An entry of any other list or map, such as a notification without its payload.
 )
-
-// maxTreeSize limits the estimate for a syntax tree, in bytes. The parser limits the number of tokens.
-const maxTreeSize = 48 << 20
-
-// syntaxTreeSize estimates the size in bytes of an SQL text and its syntax tree, without parsing the text.
-func syntaxTreeSize(sql string) int64 { return int64(len(sql) + min(nodeBytes(sql), maxTreeSize)) }
-
-// nodeBytes estimates the size of a syntax tree without the text. It also counts the words in literals and comments
-// as tokens, so the estimate can be too high.
-func nodeBytes(sql string) int {
-	bytes, inWord := 0, false
-	if strings.Contains(sql, "''") || strings.Contains(sql, "E'") {
-		bytes = len(sql) // The parser copies literals with escapes. Other literals share their memory with the text.
-	}
-	for i := range len(sql) {
-		c := sql[i]
-		word := c >= 0x80 || c == '_' || c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9'
-		if c > ' ' && c != ',' && c != '.' && c != ')' && !(word && inWord) {
-			if c == '\'' || c >= '0' && c <= '9' {
-				bytes += tokenSize / 2 // A constant is smaller than other nodes.
-			} else {
-				bytes += tokenSize
-			}
-		}
-		inWord = word
-	}
-	return bytes
-}
 
 // footprint returns the memory that the session holds outside the accounts of its statements. The running time
 // does not depend on the number of objects.
@@ -68,8 +40,8 @@ func (s *Session) footprint() budget.Footprint {
 	}
 	_, temporary := s.temp.Bytes()
 	f.Fixed += a.input + a.output + a.settings + temporary + int64(
-		lockSize*(len(s.advisory.held)+len(s.locks.relations)+s.locks.rows.count())+
-			channelSize*len(s.listening.channels)+entrySize*len(s.failedTables))
+		lockSize*s.locks.Len()+
+			channelSize*len(s.listening.Channels())+entrySize*len(s.failedTables))
 	if s.fast != nil {
 		f.Cached += int64(sequenceSize * len(s.fast.named.known))
 	}
@@ -87,8 +59,8 @@ func (s *Session) footprint() budget.Footprint {
 
 // footprint returns the memory that the transaction holds, in bytes.
 func (t *transaction) footprint() int64 {
-	bytes := t.measured.update(t.overlay) + t.deferred.checks.Bytes() + int64(t.async.size+
-		entrySize*(len(t.async.sent)+len(t.async.actions)+2*len(t.exported)))
+	commands, notified := t.async.Size()
+	bytes := t.measured.update(t.overlay) + t.deferred.checks.Bytes() + int64(notified+entrySize*(commands+2*len(t.exported)))
 	if n := len(t.savepoints); n > 0 {
 		bytes += t.savepoints[n-1].bytes
 	}
@@ -143,9 +115,9 @@ func (m *measuredWrites) update(tx *engine.Tx) int64 {
 
 // size returns the statement's memory use in bytes. The second result is the part that can be rebuilt.
 func (p *prepared) size() (fixed, cached int64) {
-	fixed = int64(statementSize + columnSize*len(p.columns) + 8*len(p.params))
+	fixed = int64(statementSize + columnSize*len(p.columns) + 8*len(p.params) + p.nameBytes)
 	if p.treeBytes == 0 && p.stmt != nil {
-		p.treeBytes = uint32(syntaxTreeSize(p.text))
+		p.treeBytes = uint32(stmtcache.TreeSize(p.text))
 	}
 	if p.source != nil {
 		fixed, cached = fixed+int64(len(*p.source)), int64(p.treeBytes)
@@ -172,7 +144,6 @@ const (
 // statementUse counts the references to a statement. A statement is charged once, however many there are.
 type statementUse struct {
 	references, portals int32
-	text                int32 // Length of the Query message that the statement keeps alive, if it pays for that.
 	charged             budget.Footprint
 }
 
@@ -183,7 +154,6 @@ func (a *account) retain(p *prepared, kind reference) {
 	}
 	u := a.statements[p]
 	if u.references == 0 {
-		u.text, a.unpaidText = int32(a.unpaidText), 0
 		defer func() { a.message.Release(int(p.treeBytes)) }() // From now on, the statement pays for its tree.
 	}
 	u.references++
@@ -209,6 +179,9 @@ func (a *account) resize(p *prepared) {
 func (a *account) recharge(p *prepared, u statementUse) {
 	a.objects.Fixed -= u.charged.Fixed
 	a.objects.Cached -= u.charged.Cached
+	if _, known := a.statements[p]; p.fromSQL && known != (u.references > 0) {
+		a.countMessage(p.text, !known)
+	}
 	if u.references <= 0 {
 		delete(a.statements, p)
 		return
@@ -217,10 +190,26 @@ func (a *account) recharge(p *prepared, u statementUse) {
 	if u.portals > 0 || !p.droppable() {
 		fixed, cached = fixed+cached, 0
 	}
-	u.charged = budget.Footprint{Fixed: fixed + int64(u.text), Cached: cached}
+	u.charged = budget.Footprint{Fixed: fixed, Cached: cached}
 	a.objects.Fixed += u.charged.Fixed
 	a.objects.Cached += u.charged.Cached
 	a.statements[p] = u
+}
+
+// countMessage adds or removes a reference to the text of a message.
+func (a *account) countMessage(text string, add bool) {
+	if a.messages == nil {
+		a.messages = map[*byte]int{}
+	}
+	at := unsafe.StringData(text)
+	if add {
+		if a.messages[at]++; a.messages[at] == 1 {
+			a.objects.Fixed += int64(len(text))
+		}
+	} else if a.messages[at]--; a.messages[at] == 0 {
+		a.objects.Fixed -= int64(len(text))
+		delete(a.messages, at)
+	}
 }
 
 // addPortal charges the account for a portal or a cursor of the given size, and for its statement.

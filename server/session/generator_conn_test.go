@@ -22,6 +22,8 @@ type generatorConn struct {
 	next     func() (messages []pgproto3.FrontendMessage, sql string) // Returns the next statement's messages, or none at the end.
 	argument func() []byte                                            // Returns a parameter value for Bind; nil means NULL.
 
+	shared Config // Holds the caches and the budget that the sessions share.
+
 	mu      sync.Mutex
 	session *Session // The current session, for cancel.
 
@@ -100,12 +102,13 @@ func alsoPostgres(e *sqlstate.Error) bool {
 
 // runAll runs sessions until next returns no more statements.
 func (a *generatorConn) runAll(t *testing.T, m Backend) {
+	a.shared = newShared()
 	for !a.over {
 		a.in, a.parameters = nil, 0
-		s, err := New(Config{
-			Backend: m, Conn: a, Statements: NewStatementCache(), Logger: slog.New(slog.NewTextHandler(&a.log, &slog.HandlerOptions{Level: slog.LevelError})),
-			PID: 7, User: "postgres", Database: "postgres",
-		})
+		cfg := a.shared
+		cfg.Backend, cfg.Conn = m, a
+		cfg.Logger = slog.New(slog.NewTextHandler(&a.log, &slog.HandlerOptions{Level: slog.LevelError}))
+		s, err := New(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -113,6 +116,9 @@ func (a *generatorConn) runAll(t *testing.T, m Backend) {
 		a.session = s
 		a.mu.Unlock()
 		a.run(s)
+	}
+	if err := a.shared.Budget.CheckReleased(); err != nil {
+		a.fault("%v", err)
 	}
 }
 

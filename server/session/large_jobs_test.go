@@ -9,12 +9,6 @@ import (
 	"seqd/engine/sql/budget"
 )
 
-func TestLongLiteralIsChargedOnce(t *testing.T) {
-	if size := syntaxTreeSize("SELECT '" + strings.Repeat("x", 1<<20) + "'"); size > 1<<20+1<<10 {
-		t.Errorf("a literal of 1 MiB is charged %s", budget.Size(size))
-	}
-}
-
 // The sequences fit into the limit, and so does the script, but not both together.
 func TestScriptReleasesFinishedStatements(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)

@@ -430,8 +430,8 @@ func (c *cell) counted() {
 		want = counts{want.statements + n.statements, want.values + n.values, want.commits + n.commits, want.rollbacks + n.rollbacks}
 	}
 	db, _ := c.server.Catalog().Database("postgres")
-	statistics := c.server.Directory.DatabaseStatistics(db.OID)
-	got.statements, got.values = c.server.Directory.Totals()
+	statistics := c.server.Directory.Sessions.DatabaseStatistics(db.OID)
+	got.statements, got.values = c.server.Directory.Sessions.Totals()
 	got.commits, got.rollbacks = uint64(statistics.Commits), uint64(statistics.Rollbacks)
 	if got != want {
 		c.t.Fatalf("the server has counted %+v, want %+v", got, want)

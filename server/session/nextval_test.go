@@ -48,6 +48,7 @@ var forms = []form{
 	{name: "range", path: inRange, sql: "SELECT first, last FROM seqd.nextval_range('s', 3)", each: 3},
 	{name: "keyed fast pipeline", path: keyedFast, sql: "SELECT nextval('s', $1)", args: "k", pipeline: 3},
 	{name: "keyed SQL with ID", path: keyedSQL, sql: "SELECT nextval('s', $1, $2) + 0", args: "k #", traits: requestID},
+	{name: "keyed SQL array with IDs", path: keyedSQL, sql: "SELECT unnest(nextvals('s', $1, $2))", args: "{k,k,k} {a#,b#,c#}", each: 3, traits: requestID},
 
 	{name: "replay of Query", path: replay, sql: nextval, traits: variant | simple},
 	{name: "replay in a block", path: replay, sql: nextval, traits: variant | inBlock},
@@ -97,7 +98,7 @@ var kinds = []kind{
 // has one cell, which checks that.
 var incompatible = []difference{
 	{keyed, shuffled | timed | temporary | uncommitted, "55000", "keys.md: such a sequence cannot have keys, or not yet"},
-	{ranged, shuffled, "0A000", "shuffled.md: the values are not consecutive"},
+	{ranged, shuffled, "0A000", "time-ordered-and-shuffled.md: the values are not consecutive"},
 	{fast, uncommitted, takesAnotherPath, "a transaction that has changed the catalog cannot use cached responses"},
 	{replayed | byName, temporary, takesAnotherPath, "a session with temporary objects neither replays nor caches names"},
 }
@@ -107,7 +108,7 @@ var (
 	identityNeedsNoPrivilege = difference{identity, all, continues, "PostgreSQL checks only the privileges on the table"}
 	columnKeepsSequence      = difference{column, all, continues, "a column refers to its sequence by OID, not by name"}
 	temporaryIsWritable      = difference{all, temporary, continues, "a read-only transaction may change temporary objects"}
-	temporaryHasNoQuota      = difference{all, temporary, unlimited, "limits.md: values from temporary sequences do not count"}
+	temporaryHasNoQuota      = difference{all, temporary, unlimited, "reference.md: values from temporary sequences do not count"}
 	temporaryIsNotAudited    = difference{all, temporary, unrecorded, "records are stored in the Raft log, and a temporary sequence is not"}
 	keysAreNotAudited        = difference{keyed, all, unrecorded, "records describe the ordinary counter, which keys do not use"}
 	keysAreIndependent       = difference{keyed, all, continues, "keys.md: setval and RESTART change only the ordinary counter"}

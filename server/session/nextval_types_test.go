@@ -152,12 +152,12 @@ func (k kind) has(t traits) bool { return k.traits&t != 0 }
 // while values are cached.
 const cacheSize = 5
 
-// timeEpoch and timeShift are the default layout of a time-ordered value, according to docs/time-ordered.md.
+// timeEpoch and timeShift are the default layout of a time-ordered value, according to the manual.
 var timeEpoch = time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)
 
 const timeShift = 22
 
-// shuffledLabel has the secret of the example in docs/shuffled.md.
+// shuffledLabel has the secret of the example in docs/time-ordered-and-shuffled.md.
 const shuffledLabel = "values=shuffled secret=000102030405060708090a0b0c0d0e0f"
 
 // labelSQL returns the statement that gives the sequence s the label of its kind, with one more option.

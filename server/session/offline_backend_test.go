@@ -12,6 +12,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
+	"seqd/server/session/values"
 )
 
 // offlineMemory is a test backend with offline leases. It allocates values from any sequence at any time, so only the
@@ -48,7 +49,7 @@ func newOfflineMemory(t *testing.T) *offlineMemory {
 // run executes SQL as if on the leader.
 func (b *offlineMemory) run(t *testing.T, sql string) {
 	t.Helper()
-	if got := play(t, &memory{Backend: b.Backend, keys: b.keys}, simple(sql)); slices.ContainsFunc(got, isError) {
+	if got := play(t, &memory{Backend: b.Backend}, simple(sql)); slices.ContainsFunc(got, isError) {
 		t.Fatal(got)
 	}
 }
@@ -103,7 +104,7 @@ func (b *offlineMemory) AwaitOffline(ctx context.Context, _ uint64, notify func(
 	return b.await(ctx, notify)
 }
 
-func (b *offlineMemory) Sequence(id engine.SequenceID) Sequence {
+func (b *offlineMemory) Sequence(id engine.SequenceID) values.Handle {
 	if s := b.memory.Sequence(id); s != nil {
 		return offlineSequence{s, b, id.Sequence}
 	}
@@ -111,7 +112,7 @@ func (b *offlineMemory) Sequence(id engine.SequenceID) Sequence {
 }
 
 type offlineSequence struct {
-	Sequence
+	values.Handle
 	b   *offlineMemory
 	oid engine.OID
 }
@@ -120,7 +121,7 @@ func (s offlineSequence) Offline() bool { return s.b.leased[s.oid] }
 
 func (s offlineSequence) SetVal(ctx context.Context, owner uint64, state sequence.State) (uint64, error) {
 	s.b.pending++
-	return s.Sequence.SetVal(ctx, owner, state)
+	return s.Handle.SetVal(ctx, owner, state)
 }
 
 // rawScript is a script that also supplies the bytes of its messages, which the fast paths need.

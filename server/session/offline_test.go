@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/engine"
 	"seqd/protocol/sqlstate"
 )
 
@@ -121,7 +122,8 @@ func TestExpiredOfflineLease(t *testing.T) {
 		for range 5 { // One value stays in the session cache.
 			c.ask(simple(sql))
 		}
-		delete(b.leased, c.session.lastUsed.oid)
+		cached, _ := c.session.db().Sequence(engine.PublicNamespace, "cached")
+		delete(b.leased, cached.OID)
 		c.check("57P03", simple(sql))
 		c.check("1", simple("select nextval('o')"))
 	}
@@ -237,7 +239,7 @@ func TestChangesWaitForOfflineNodes(t *testing.T) {
 				b.await = nil
 				flushes := c.flushes
 				notify(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "waiting"))
-				if event := c.session.activity.show().Wait; c.flushes == flushes || event != "OfflineLease" || b.locked {
+				if event := c.session.entry.Row().Wait; c.flushes == flushes || event != "OfflineLease" || b.locked {
 					t.Errorf("%s: %d flushes, wait event %q, locked: %t", describeRequest(in), c.flushes-flushes, event, b.locked)
 				}
 				if cancel {

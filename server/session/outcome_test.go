@@ -10,6 +10,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
+	"seqd/server/session/values"
 )
 
 // interrupted is a backend that interrupts the session while a commit or setval is in progress.
@@ -35,17 +36,17 @@ func (b *interrupted) Commit(ctx context.Context, owner uint64, c *engine.Commit
 	return r, b.finish(err)
 }
 
-func (b *interrupted) Sequence(id engine.SequenceID) Sequence {
+func (b *interrupted) Sequence(id engine.SequenceID) values.Handle {
 	return interruptedSequence{b.memory.Sequence(id), b}
 }
 
 type interruptedSequence struct {
-	Sequence
+	values.Handle
 	b *interrupted
 }
 
 func (s interruptedSequence) SetVal(ctx context.Context, owner uint64, state sequence.State) (uint64, error) {
-	epoch, err := s.Sequence.SetVal(ctx, owner, state)
+	epoch, err := s.Handle.SetVal(ctx, owner, state)
 	return epoch, s.b.finish(err)
 }
 
@@ -92,12 +93,37 @@ func isError(answer string) bool {
 func TestStatusOfATransactionWithUnknownOutcome(t *testing.T) {
 	conn := &script{}
 	s := open(t, &interrupted{memory: newMemory(), interrupt: func() {}, unknown: true}, conn)
-	id := s.directory.xids.next
+	id := s.directory.Sessions.Snapshot(0).Max // The next ID.
 	conn.in = append(conn.in, simple("create sequence s"))
 	if _, err := runSession(t, s); err != io.EOF {
 		t.Fatal(err)
 	}
-	if status, err := s.directory.TransactionStatus(id); status != "" || err != nil {
+	if status, err := s.directory.Sessions.TransactionStatus(id); status != "" || err != nil {
 		t.Errorf("pg_xact_status is %q, %v; want NULL", status, err)
+	}
+}
+
+// lockLoser is a backend on which every session has lost its locks.
+type lockLoser struct{ *memory }
+
+func (lockLoser) Commit(context.Context, uint64, *engine.Commit) (engine.Result, error) {
+	return engine.Result{}, sqlstate.New(sqlstate.SerializationFailure, "the locks of the transaction were lost")
+}
+
+func TestErrorAfterALostLockCanBeRetried(t *testing.T) {
+	for sql, want := range map[string]string{
+		"begin; lock table t; alter table u rename to t": "ERROR 40001",
+		"begin; lock table t; insert into t values (1)":  "ERROR 40001",
+		"begin; lock table t; update t set x = x / 0":    "ERROR 22012",
+		"insert into t values (1)":                       "ERROR 23505",
+	} {
+		m, conn := newMemory(), &script{}
+		play(t, m, simple("create table t (x int primary key); insert into t values (1); create table u ()"))
+		s := open(t, lockLoser{m}, conn)
+		conn.in = append(conn.in, simple(sql))
+		_, _ = runSession(t, s) // The answers show the error.
+		if i := slices.IndexFunc(conn.answers, isError); i < 0 || !strings.HasPrefix(conn.answers[i], want) {
+			t.Errorf("%s: got %q, want %s", sql, conn.answers, want)
+		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/server/session"
+	"seqd/server/session/values"
 )
 
 // probe is a backend that lets a test make allocations wait, see the audit records, and see which functions of the
@@ -213,20 +214,21 @@ func (p *probe) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (e
 
 func (p *probe) Unlock(owner uint64) { p.lockedBy.CompareAndSwap(owner, 0) }
 
-func (p *probe) LockRows(ctx context.Context, owner uint64, key engine.LockKey, modes engine.LockModes, try bool) (bool, error) {
+func (p *probe) LockRows(ctx context.Context, owner uint64, key engine.LockTag, modes engine.LockModes, try bool) (bool, error) {
 	p.lagging.Store(nil) // Locking a table brings the node up to date.
 	return p.Backend.LockRows(ctx, owner, key, modes, try)
 }
 
-func (p *probe) Allocate(ctx context.Context, owner uint64, calls []engine.KeyCall) ([]engine.KeyResult, error) {
-	pending, _ := p.StartAllocate(ctx, owner, calls, nil)
-	return pending.Wait(ctx)
-}
-
-func (p *probe) StartAllocate(ctx context.Context, owner uint64, calls []engine.KeyCall, wake func()) (session.PendingKeys, error) {
+func (p *probe) StartAllocate(ctx context.Context, owner uint64, calls []engine.KeyCall, wake func()) (values.PendingKeys, error) {
 	k := new(pendingKeys)
+	allocate := func() {
+		var started values.PendingKeys
+		if started, k.err = p.Backend.StartAllocate(ctx, owner, calls, nil); k.err == nil {
+			k.results, k.err = started.Wait(ctx)
+		}
+	}
 	var pending bool
-	if k.request, pending = p.submit(func() { k.results, k.err = p.Backend.Allocate(ctx, owner, calls) }, wake); !pending {
+	if k.request, pending = p.submit(allocate, wake); !pending {
 		k.answer()
 	}
 	return k, nil
@@ -245,7 +247,7 @@ func (k *pendingKeys) Wait(ctx context.Context) ([]engine.KeyResult, error) {
 	return k.results, k.err
 }
 
-func (p *probe) Sequence(id engine.SequenceID) session.Sequence {
+func (p *probe) Sequence(id engine.SequenceID) values.Handle {
 	if s := p.Backend.Sequence(id); s != nil {
 		return probedSequence{s, p, id}
 	}
@@ -253,18 +255,14 @@ func (p *probe) Sequence(id engine.SequenceID) session.Sequence {
 }
 
 type probedSequence struct {
-	session.Sequence
+	values.Handle
 	p  *probe
 	id engine.SequenceID
 }
 
-func (s probedSequence) NextBlock(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
-	return s.NextRange(ctx, owner, s.blockSize(n))
-}
-
 func (s probedSequence) StartBlock(
 	ctx context.Context, owner, n uint64, wake func(),
-) (sequence.Block, uint64, session.PendingBlock, error) {
+) (sequence.Block, uint64, values.PendingBlock, error) {
 	return s.start(ctx, owner, s.blockSize(n), wake)
 }
 
@@ -290,10 +288,10 @@ func (s probedSequence) blockSize(n uint64) uint64 {
 	return (n + cache - 1) / cache * cache
 }
 
-func (s probedSequence) start(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, session.PendingBlock, error) {
+func (s probedSequence) start(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, values.PendingBlock, error) {
 	b := new(pendingBlock)
 	var pending bool
-	if b.request, pending = s.p.submit(func() { b.block, b.epoch, b.err = s.Sequence.NextRange(ctx, owner, n) }, wake); pending {
+	if b.request, pending = s.p.submit(func() { b.block, b.epoch, b.err = s.Handle.NextRange(ctx, owner, n) }, wake); pending {
 		return sequence.Block{}, 0, b, nil
 	}
 	return b.block, b.epoch, nil, b.err

@@ -332,7 +332,7 @@ func TestStatementTimeoutAndCancel(t *testing.T) {
 	s := open(t, m, c)
 	s.Cancel() // Ignored, because no statement is running.
 	go func() {
-		for s.interrupt.pending() == nil { // Retry, because the statement may not have started yet.
+		for s.interrupt.Pending() == nil { // Retry, because the statement may not have started yet.
 			s.Cancel()
 			time.Sleep(time.Millisecond)
 		}

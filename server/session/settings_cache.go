@@ -4,10 +4,11 @@ import (
 	"strconv"
 	"time"
 
-	"seqd/engine"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/timezone"
 	"seqd/protocol/charset"
+	"seqd/server/session/stmtlog"
 )
 
 // settingsCache holds parsed values of the settings that every statement needs. It is rebuilt whenever a setting
@@ -23,26 +24,19 @@ type settingsCache struct {
 	valuesPerSecond    int64         // Zero means no limit.
 	readOnly           bool
 	isolation          isolation
-	bounded            bool // A lock timeout or a rate limit applies to allocations.
-	restoringDump      bool // The session is restoring a dump. See dump_restore.go.
-	logged             statementLog
+	restoringDump      bool // The session is restoring a dump. See package dump.
+	logged             stmtlog.Rules
 	// fastPathOK is true if no setting requires work for each statement. See fastPathAllowed.
 	fastPathOK bool
 	searchPath string
-	// resolution is a key built from the two settings that affect name resolution: search_path and the current
-	// role. Cached plans and fast-path responses store this key, and become invalid when it changes. The key is
-	// not updated when another session drops the role, so a cache that sessions share must also compare the role.
+	// resolution is the result of Identity.ResolutionKey. Cached plans and fast-path responses store this key, and
+	// become invalid when it changes. The key is not updated when another session drops the role, so a cache that
+	// sessions share must also compare the role.
 	resolution string
 	style      *pgtypes.Style
 	strings    parser.Strings    // Parser options for string literals.
 	keepAlive  keepAliveSettings // The values last applied to the connection.
 	encoding   *charset.Encoding // Client encoding; nil if no conversion is needed.
-}
-
-// resolutionKey returns the value of settingsCache.resolution. It contains the role's OID, because another role can
-// take over the name.
-func resolutionKey(searchPath string, role *engine.Role) string {
-	return searchPath + "\x00" + strconv.FormatUint(uint64(role.OID), 10)
 }
 
 // cachedSettings returns the settings cache, after rebuilding it if a setting has changed.
@@ -54,7 +48,7 @@ func (s *state) cachedSettings() *settingsCache {
 }
 
 func (s *state) readSettings() {
-	role := s.currentRole() // Also updates is_superuser.
+	s.identity.UpdateSuperuser()
 	timeout := func(name string) time.Duration {
 		return time.Duration(s.settings.Number(name)) * time.Millisecond
 	}
@@ -88,14 +82,32 @@ func (s *state) readSettings() {
 		isolation:          isolations[s.transactionSetting("transaction_isolation")],
 		restoringDump:      checkBodies == "off" && s.settings.GetAfterCommit("check_function_bodies") == "off",
 		searchPath:         path,
-		resolution:         resolutionKey(path, role),
+		resolution:         s.identity.ResolutionKey(),
 		style:              s.readStyle(),
 		encoding:           encoding,
 		strings:            literals,
 		keepAlive:          keepAlive,
-		logged:             s.readStatementLog(),
+		logged:             stmtlog.RulesOf(s.settings),
 	}
-	s.settingsCache.bounded = s.settingsCache.lockTimeout != 0 || s.settingsCache.valuesPerSecond != 0
 	s.settingsCache.fastPathOK = s.settingsCache.transactionTimeout == 0 && s.settingsCache.valuesPerSecond == 0 &&
-		!s.settingsCache.logged.enabled()
+		!s.settingsCache.logged.Enabled()
+}
+
+// readStyle reads the settings that control the text output of values, such as DateStyle and TimeZone.
+func (s *state) readStyle() *pgtypes.Style {
+	get := func(name string) string {
+		v, _ := s.settings.Get(name)
+		return v
+	}
+	st := *pgtypes.Default
+	st.Dates, st.Order = pgtypes.ParseDateStyle(get("datestyle"))
+	st.Intervals = get("intervalstyle")
+	st.FloatDigits, _ = strconv.Atoi(get("extra_float_digits"))
+	st.Escape = get("bytea_output") == "escape"
+	if zone, ok := timezone.Find(get("timezone")); ok {
+		st.Zone = zone
+	}
+	st.Now = func() int64 { return pgtypes.FromUnixMicros(s.transactionTime().UnixMicro()).Int() }
+	st.Limits = s
+	return &st
 }

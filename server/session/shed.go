@@ -1,11 +1,6 @@
 package session
 
 import (
-	"maps"
-	"slices"
-	"time"
-
-	"seqd/engine"
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/parser"
 	"seqd/protocol/sqlstate"
@@ -20,10 +15,10 @@ type memoryOwner struct{ s *Session }
 func (o memoryOwner) Pause() error {
 	s := o.s
 	s.aboutToWait()
-	if s.interrupt.running() {
+	if s.interrupt.Running() {
 		return s.interrupted()
 	}
-	if cause := s.interrupt.terminated(); cause != nil {
+	if cause := s.interrupt.Terminated(); cause != nil {
 		return cause
 	}
 	return nil
@@ -45,7 +40,7 @@ func (o memoryOwner) DropCaches(own bool) {
 // Shed implements budget.Owner.
 func (o memoryOwner) Shed(why budget.Shortage, terminate bool) budget.Outcome {
 	s := o.s
-	outcome := s.interrupt.shed(why.Error(), terminate)
+	outcome := s.interrupt.Shed(why.Error(), terminate)
 	if outcome == budget.Spared {
 		return outcome
 	}
@@ -54,7 +49,7 @@ func (o memoryOwner) Shed(why budget.Shortage, terminate bool) budget.Outcome {
 		message = "session terminated to free memory"
 		s.conn.Interrupt()
 	}
-	s.log.Warn(message, "pid", s.pid, "user", s.user.Name, "client", s.address, "session_memory", budget.Size(why.Session),
+	s.log.Warn(message, "pid", s.pid, "user", s.identity.Login().Name, "client", s.entry.Client(), "session_memory", budget.Size(why.Session),
 		"role_memory", budget.Size(why.Role), "limit", budget.Size(why.Limit), "heap_full", why.HeapFull)
 	return outcome
 }
@@ -83,7 +78,7 @@ func (s *Session) dropCaches() {
 			small.stmt, small.treeBytes = nil, 0
 		}
 		a.release(p, byName)
-		a.recharge(&small, statementUse{references: 1, text: u.text})
+		a.recharge(&small, statementUse{references: 1})
 		s.prepared[name] = &small
 	}
 	for sql, p := range s.plans {
@@ -95,7 +90,7 @@ func (s *Session) dropCaches() {
 	if s.indexesDroppable() {
 		a.indexes.Clear()
 	}
-	if s.fast != nil && !s.interrupt.running() {
+	if s.fast != nil && !s.interrupt.Running() {
 		s.fast.named = namedSequences{}
 	}
 	a.Record(s.footprint())
@@ -103,7 +98,7 @@ func (s *Session) dropCaches() {
 
 // reparse restores the syntax tree that dropCaches has discarded.
 func (s *Session) reparse(p *prepared) error {
-	statements, err := s.cache.parse(*p.source, s.parseMeter(*p.source), s.admitText, func(*sqlstate.Error) {}) // Parse has sent the notices.
+	statements, err := s.cache.statements.Parse(*p.source, parser.Strings{}, s.parseMeter(*p.source), s.admitText, func(*sqlstate.Error) {}) // Parse has sent the notices.
 	if err != nil {
 		return err
 	}
@@ -121,10 +116,10 @@ func (s *Session) canReparse(p *prepared) bool {
 // committing runs an operation that commits a change. A shortage of memory does not interrupt the operation, because
 // its outcome would then be unknown.
 func (s *state) committing(commit func() error) error {
-	if cause := s.interrupt.beginCommit(); cause != nil {
+	if cause := s.interrupt.BeginCommit(); cause != nil {
 		return cause
 	}
-	defer s.interrupt.endCommit()
+	defer s.interrupt.EndCommit()
 	return commit()
 }
 
@@ -134,18 +129,13 @@ func (d *Directory) Heap(b Backend, statements *StatementCache) budget.Heap {
 		Pinned: func() { d.pins.Measure(b) },
 		DropCaches: func() {
 			statements.purge()
-			d.mu.Lock()
-			sessions := slices.Collect(maps.Values(d.sessions))
-			d.mu.Unlock()
-			for _, s := range sessions {
-				s.conn.Borrow(s.releaseCatalogs)
-			}
+			d.Sessions.ReleaseCatalogs()
 		},
 		ShedSuspect: func(why budget.Shortage, critical bool) budget.Outcome {
 			if critical {
-				return d.shedSuspect(why, nil)
+				return d.Sessions.ShedSuspect(why, nil)
 			}
-			return d.shedSuspect(why, b.Catalog())
+			return d.Sessions.ShedSuspect(why, b.Catalog())
 		},
 	}
 }
@@ -158,13 +148,9 @@ func (s *Session) releaseCatalogs() {
 		s.account()
 	}
 	s.dropCaches()
-	s.databaseSeenIn, s.path, s.roles.catalog = nil, nil, nil
-	for _, m := range s.sequences {
-		m.seen, m.privileges = nil, privilegeCache{}
-	}
-	if m := s.lastUsed; m != nil { // The trim method may have removed it from s.sequences.
-		m.seen, m.privileges = nil, privilegeCache{}
-	}
+	s.databaseSeenIn = nil
+	s.identity.DropCaches()
+	s.sequences.ReleaseCatalogs()
 	for name, p := range s.prepared {
 		if p.plan == nil || name == "" && p.droppable() && len(s.portals) == 0 {
 			p.plan, p.catalog = nil, nil
@@ -174,74 +160,4 @@ func (s *Session) releaseCatalogs() {
 		s.temp.Over(s.backend.Catalog()) // Replaces the version that the temporary objects have cached.
 		s.trimAccount()
 	}
-}
-
-// These constants give the age at which a statement or a transaction can become a suspect.
-const (
-	suspectStatement   = 50 * time.Millisecond
-	suspectTransaction = time.Second
-)
-
-// shedSuspect cancels the statement that has been computing for the longest time. If there is none, it terminates
-// the oldest transaction that keeps old versions of the catalog or of rows alive. If current is not nil, it spares
-// all statements, and the transactions that use this version of the catalog. The session that mostSequences returns
-// takes precedence over both.
-func (d *Directory) shedSuspect(why budget.Shortage, current *engine.Catalog) budget.Outcome {
-	statement, transaction := d.suspects(current)
-	largest := d.mostSequences(why.Limit)
-	for _, s := range []*Session{largest, statement, transaction} {
-		if s == nil {
-			continue
-		}
-		if a := s.memory.Load(); a != nil {
-			why.Session = a.Used() + sequenceSize*a.sequences.Load()
-			why.Role = why.Session
-		}
-		if outcome := (memoryOwner{s}).Shed(why, s == largest || s != statement); outcome != budget.Spared {
-			return outcome
-		}
-	}
-	return budget.Spared
-}
-
-// mostSequences returns the session that has used the most sequences, if the state of sequences in all sessions
-// together exceeds the given number of bytes. Otherwise it returns nil.
-func (d *Directory) mostSequences(limit int64) (largest *Session) {
-	var most, total int64
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, s := range d.sessions {
-		if a := s.memory.Load(); a != nil && s.interrupt.terminated() == nil {
-			n := a.sequences.Load()
-			if total += n; n > most {
-				largest, most = s, n
-			}
-		}
-	}
-	if total*sequenceSize <= limit {
-		return nil
-	}
-	return largest
-}
-
-// suspects returns the candidates of shedSuspect.
-func (d *Directory) suspects(current *engine.Catalog) (statement, transaction *Session) {
-	oldestStatement := time.Now().Add(-suspectStatement).UnixMicro()
-	oldestTransaction := time.Now().Add(-suspectTransaction).UnixMicro()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, s := range d.sessions {
-		a := s.memory.Load()
-		if a == nil || s.interrupt.pendingNow() {
-			continue
-		}
-		began, opened := s.activity.started()
-		if current == nil && a.computing.Load() && began < oldestStatement {
-			statement, oldestStatement = s, began
-		}
-		if c := a.catalog.Load(); c != nil && c != current && opened != 0 && opened < oldestTransaction {
-			transaction, oldestTransaction = s, opened
-		}
-	}
-	return statement, transaction
 }

@@ -56,7 +56,7 @@ func TestParameterTypesSurviveDropCachesDuringReplan(t *testing.T) {
 func TestCopyOfIncompleteTableIsMarkedAfterDropCaches(t *testing.T) {
 	setup := []pgproto3.FrontendMessage{simple("CREATE TABLE t (id serial); PREPARE p AS TABLE t")}
 	atEachStep(t, setup, func(s budgeted) {
-		s.notePartial(s.tableOID("t"), "a row was rejected")
+		s.partialTables().Mark(s.tableOID("t"), "a row was rejected")
 		s.send(simple("CREATE TABLE u AS EXECUTE p"))
 		if !s.db().LacksRows(s.tableOID("u")) {
 			t.Error("the copy is not marked as incomplete")
@@ -92,8 +92,8 @@ func TestDroppedSequencesAreForgotten(t *testing.T) {
 			s.send(simple("ROLLBACK"))
 		}
 	}
-	if len(s.sequences) > 2*sequenceStep {
-		t.Errorf("the session keeps the state of %d sequences", len(s.sequences))
+	if s.sequences.Len() > 2*sequenceStep {
+		t.Errorf("the session keeps the state of %d sequences", s.sequences.Len())
 	}
 	s.send(simple("SELECT currval('kept'), currval('temporary')"))
 }
@@ -112,11 +112,11 @@ func TestStateOfSequencesCountsOnlyWhenHeapIsFull(t *testing.T) {
 		t.Errorf("the sessions are charged %d bytes", node.Used())
 	}
 	many.resume()
-	shed := func(limit int64) budget.Outcome { return d.shedSuspect(budget.Shortage{Limit: limit}, nil) }
+	shed := func(limit int64) budget.Outcome { return d.Sessions.ShedSuspect(budget.Shortage{Limit: limit}, nil) }
 	if shed(2*count*sequenceSize) != budget.Spared {
 		t.Error("a session was shed below the limit")
 	}
-	if shed(count*sequenceSize/2) != budget.Terminated || many.interrupt.terminated() == nil {
+	if shed(count*sequenceSize/2) != budget.Terminated || many.interrupt.Terminated() == nil {
 		t.Error("the session with the most sequences was not terminated")
 	}
 	if shed(count*sequenceSize/2) != budget.Spared {

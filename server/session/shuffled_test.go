@@ -11,7 +11,7 @@ var tenDigits = shuffledRange{1_000_000_000, 9_999_999_999}
 
 const labelShuffled = "SECURITY LABEL FOR seqd ON SEQUENCE s IS '" + shuffledLabel + "'"
 
-// TestShuffledValuesMatchTheManual checks the example in docs/shuffled.md, before and after the commit. It ties the
+// TestShuffledValuesMatchTheManual checks the example in the manual, before and after the commit. It ties the
 // other tests, which compare positions, to known values.
 func TestShuffledValuesMatchTheManual(t *testing.T) {
 	c := logIn(t, startServer(t).Pipe())

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"seqd/engine"
 	"seqd/engine/sql/parser"
 	"seqd/protocol/sqlstate"
 )
@@ -166,8 +167,8 @@ const (
 )
 
 // excuseStaleness cancels the deferred warning if the statement uses an offline sequence.
-func (s *state) excuseStaleness(m *sequenceEntry) {
-	if s.warning == warningDue && m.handle != nil && m.handle.Offline() {
+func (s *state) excuseStaleness(seq engine.OID) {
+	if s.warning == warningDue && s.sequences.Offline(seq) {
 		s.warning = warningExcused
 	}
 }

@@ -8,12 +8,9 @@ import (
 // allowedIndirections lists the interface and function fields that are reachable from a state, each with a
 // description of what it gives access to.
 var allowedIndirections = map[string]string{
-	"state.session":        "the hooks into the session",
-	"state.backend":        "the replicated engine",
-	"state.audit":          "the audit log",
-	"sequenceEntry.handle": "a sequence of the backend",
-	"interrupt.onWait":     "flushes completed responses before a statement blocks",
-	"interrupt.wake":       "makes the event loop serve the session again",
+	"state.session": "the hooks into the session",
+	"state.backend": "the replicated engine",
+	"state.audit":   "the audit log",
 }
 
 // reach collects the types of this package that are reachable from t, and the reachable fields that are interfaces
@@ -60,7 +57,7 @@ func TestStateIsIsolated(t *testing.T) {
 	reach(reflect.TypeFor[Session](), "", ofSession, map[string]bool{})
 	for _, closed := range []reflect.Type{
 		reflect.TypeFor[Session](), reflect.TypeFor[Conn](), reflect.TypeFor[Directory](), reflect.TypeFor[StatementCache](),
-		reflect.TypeFor[portal](), reflect.TypeFor[prepared](), reflect.TypeFor[cursor](), reflect.TypeFor[fastEntry](),
+		reflect.TypeFor[portal](), reflect.TypeFor[prepared](), reflect.TypeFor[declaredCursor](), reflect.TypeFor[fastEntry](),
 	} {
 		if ofState[closed] {
 			t.Errorf("%s is reachable from state", closed)

@@ -13,6 +13,7 @@ import (
 
 func TestLargeStatementIsLoggedInParts(t *testing.T) {
 	sql, argument := "SELECT length($1), '"+strings.Repeat("€", 200_000)+"', $2::text", strings.Repeat("é", 300_000)
+	const maxLine = 256 << 10
 	var log bytes.Buffer
 	c := &script{in: []pgproto3.FrontendMessage{
 		simple("SET log_statement = 'all'"), &pgproto3.Parse{Query: sql},
@@ -29,7 +30,7 @@ func TestLargeStatementIsLoggedInParts(t *testing.T) {
 			Statement  string
 			Parameters map[string]string
 		}
-		if err := json.Unmarshal(text, &line); err != nil || len(text) > maxLogLine+1000 {
+		if err := json.Unmarshal(text, &line); err != nil || len(text) > maxLine+1000 {
 			t.Fatalf("a line has %d bytes: %v", len(text), err)
 		}
 		got["statement"] += line.Statement

@@ -161,8 +161,8 @@ func (s budgeted) workAfterCancel(sql string, start uint64) (work uint64, cancel
 				return
 			default:
 			}
-			if metrics.Read(sample); sample[0].Value.Uint64() >= start && s.interrupt.running() {
-				s.interrupt.cancel(errTestCancel)
+			if metrics.Read(sample); sample[0].Value.Uint64() >= start && s.interrupt.Running() {
+				s.interrupt.Cancel(errTestCancel)
 				at <- allocations()
 				return
 			}

@@ -87,7 +87,7 @@ func TestFootprintIsRealistic(t *testing.T) {
 			}
 			return m.Catalog()
 		}()
-		estimate := float64(new(engine.CatalogMeter).Measure(catalog))
+		estimate := float64(new(engine.CatalogSizer).Measure(catalog))
 		with := heap()
 		runtime.KeepAlive(catalog)
 		if used := with - heap(); estimate < used*0.7 || estimate > used*2 {

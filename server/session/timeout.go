@@ -24,7 +24,7 @@ func (s *Session) timeStatement() {
 	if s.deadline.IsZero() {
 		s.deadline = time.Now().Add(c.statementTimeout)
 	}
-	s.stopTimeout = s.interrupt.cancelAfter(time.Until(s.deadline), errStatementTimeout())
+	s.stopTimeout = s.interrupt.CancelAfter(time.Until(s.deadline), errStatementTimeout())
 }
 
 // endTimeout stops the statement_timeout timer. It keeps s.deadline for the statement's next message.

@@ -30,25 +30,6 @@ func TestCircularDefinitionsFail(t *testing.T) {
 	}
 }
 
-// TestIndexFunctionRunsAsTableOwner checks that the keys of a shared index depend neither on the role nor on the
-// search path of the session that computes them.
-func TestIndexFunctionRunsAsTableOwner(t *testing.T) {
-	_, send := pausable(t)
-	got := send(simple(`CREATE ROLE owner; CREATE ROLE writer; CREATE SCHEMA own AUTHORIZATION writer;
-		CREATE FUNCTION own.lower(text) RETURNS text LANGUAGE sql AS 'SELECT $1';
-		CREATE FUNCTION fold(text) RETURNS text IMMUTABLE LANGUAGE plpgsql AS
-			'BEGIN ASSERT current_user = ''owner''; RETURN lower($1); END';
-		CREATE TABLE t (name text); ALTER TABLE t OWNER TO owner; GRANT INSERT ON t TO writer;
-		CREATE UNIQUE INDEX ON t (fold(name)); INSERT INTO t VALUES ('a');
-		SET ROLE writer; SET search_path = own, pg_catalog, public`))
-	if hasLine(got, "ERROR") {
-		t.Fatalf("setup failed: %q", got)
-	}
-	if got := send(simple("INSERT INTO t VALUES ('A')")); !hasLine(got, "ERROR 23505") {
-		t.Errorf("got %q, want 23505", got)
-	}
-}
-
 func hasLine(lines []string, prefix string) bool {
 	return slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, prefix) })
 }

@@ -8,12 +8,19 @@ import (
 // maxPoolName is the maximum length of a worker ID pool's name in bytes, as for any identifier.
 const maxPoolName = 63
 
-// workers sends a worker ID request to the leader. Like nextval, the request is not undone by ROLLBACK.
-func (s *state) workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
+// Workers sends a worker ID request to the leader. Like nextval, the request is not undone by ROLLBACK.
+func (e evaluator) Workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
+	s := e.s
 	if err := s.requireCurrentCode(); err != nil {
 		return nil, err
 	}
+	role := s.identity.CurrentRole()
+	q.Role = role.OID
 	if q.Do == engine.WorkerLease {
+		if _, exists := s.catalog().RoleByOID(role.OID); !exists {
+			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "role \"%s\" was dropped and cannot lease a worker ID", role.Name).
+				WithHint("Reconnect as another role.")
+		}
 		if err := s.checkWritable("lease()"); err != nil {
 			return nil, err
 		}
@@ -24,7 +31,7 @@ func (s *state) workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
 			return nil, sqlstate.Errorf(sqlstate.NameTooLong, "worker ID pool name is too long (%d bytes, maximum %d)", len(pool), maxPoolName)
 		}
 		application, _ := s.settings.Get("application_name")
-		q.ID.Holder = engine.Holder{Role: s.currentRole().Name, Application: application, Address: s.address}
+		q.ID.Holder = engine.Holder{Role: role.Name, Application: application, Address: s.session.clientAddress()}
 	}
 	s.yieldCPU()
 	var ids []engine.LeasedID

@@ -76,6 +76,12 @@ func TestConsoleShowsKinds(t *testing.T) {
 	s.await("users plain postgres · last value 1 ", "orders shuffled postgres · position 1 ", keyed, "Key memory",
 		"events time-ordered .* 3 hours ahead of the clock .* years by the clock")
 
+	// A sequence can be exhausted without any call of nextval.
+	query(t, s.DSN(), `CREATE SEQUENCE idle MAXVALUE 3; CREATE SEQUENCE seats MAXVALUE 2; CREATE SEQUENCE unused`)
+	query(t, s.DSN(), `SELECT setval('idle', 3), nextvals('seats', '{a,a}')`)
+	s.await("Sequence idle is exhausted", "Sequence seats has an exhausted key", "Showing 6 of 7 sequences")
+	query(t, s.DSN(), "DROP SEQUENCE idle, seats, unused")
+
 	// The console shows the statements of a blocked session and of the session that blocks it.
 	var sessions [2]*pgconn.PgConn
 	for i := range sessions {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxLead is how far a time-ordered value may be ahead of the correct time, according to docs/time-ordered.md.
+	// maxLead is how far a time-ordered value may be ahead of the correct time, according to the manual.
 	maxLead = time.Second
 	// timeSlack covers the rounding to milliseconds.
 	timeSlack = 5 * time.Millisecond

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -26,7 +25,7 @@ type client struct {
 	through func(t *testing.T, on server) server
 	env     []string
 	local   string // Name prefix of a PostgreSQL database from which the client accesses the server.
-	notes   string // Remarks for the table in docs/compatibility.md.
+	notes   string // Remarks for the list in docs/compatibility.md.
 }
 
 const (
@@ -69,22 +68,12 @@ func goModule(module string) []string {
 // goPrograms builds the programs in testdata/go. That directory is a separate module, so that the dependencies of these
 // clients do not become dependencies of seqd.
 var goPrograms = sync.OnceValues(func() (string, error) {
-	files, _ := filepath.Glob(filepath.Join(goModules, "*", "*.go"))
-	sources, err := contents(append(files, filepath.Join(goModules, "go.mod"))...)
+	sources, err := seqdserver.ReadSources(filepath.Join(goModules, "*", "*.go"), filepath.Join(goModules, "go.mod"))
 	if err != nil {
 		return "", err
 	}
 	return seqdserver.Cached("go-clients", runtime.Version()+sources, func(dir string) error { return goBuild(dir, "./...") })
 })
-
-// contents concatenates files. Reading them also makes go test's cache depend on them.
-func contents(files ...string) (all string, err error) {
-	for _, file := range files {
-		text, failed := os.ReadFile(file)
-		all, err = all+string(text), errors.Join(err, failed)
-	}
-	return all, err
-}
 
 func goProgram(name string) func(*testing.T) []string {
 	return func(t *testing.T) []string {
@@ -108,8 +97,7 @@ func goBuild(output string, packages ...string) error {
 func javaProgram(name, classPath string, options ...string) func(*testing.T) []string {
 	return func(t *testing.T) []string {
 		source := script(name + ".java")(t)[0]
-		text, err := contents(source)
-		must.OK(t, err)
+		text := seqdserver.Sources(t, source)
 		compiler, err := exec.LookPath("javac")
 		must.OK(t, err)
 		compiler, err = filepath.EvalSymlinks(compiler) // The path names the version of the JDK.

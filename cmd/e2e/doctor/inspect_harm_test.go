@@ -10,7 +10,7 @@ import (
 	"seqd/cmd/e2e/harness/bouncer"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
-	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgclient"
 )
 
 // inspectThroughPooler checks that nothing remains in the only server connection of a PgBouncer in transaction mode,
@@ -43,7 +43,7 @@ SELECT concat_ws(E'\n', pg_backend_pid(), (SELECT string_agg(name || '=' || sett
 	}
 	unchanged("a failed query")
 	for _, result := range []error{nil, errors.New("roll back")} {
-		if err := d.conn.Transact(d.Context(), time.Second, func(tx pginspect.Tx) error {
+		if err := d.conn.Transact(d.Context(), time.Second, func(tx pgclient.Tx) error {
 			must.OK(d, tx.DDL(d.Context(), "ALTER SEQUENCE public.orders_id_seq CACHE 1"))
 			return result
 		}); err != result {

@@ -11,6 +11,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
@@ -18,13 +19,13 @@ import (
 type inspected struct {
 	*testing.T
 	dsn   string
-	conn  *pginspect.Conn
+	conn  *pgclient.Conn
 	admin *pgx.Conn
 }
 
 func inspect(t *testing.T, dsn string) inspected {
 	t.Helper()
-	conn, err := pginspect.Connect(t.Context(), dsn)
+	conn, err := pgclient.Connect(t.Context(), dsn)
 	must.OK(t, err)
 	t.Cleanup(conn.Close)
 	return inspected{t, dsn, conn, pgserver.Connect(t, dsn)}
@@ -87,6 +88,7 @@ func TestInspect(t *testing.T) {
 	t.Parallel()
 	everywhere := map[string]func(inspected){
 		"holders": inspectHolders, "increments": inspectIncrements, "renames": inspectRenames, "locked": inspectLocked,
+		"functions": inspectFunctions, "gaps": inspectRows, "retired": inspectRetired, "trust": inspectTrust,
 	}
 	t.Run("postgres", func(t *testing.T) {
 		pg := pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{"max_prepared_transactions": "1", "autovacuum": "off"}})
@@ -114,7 +116,7 @@ func holders(db *pginspect.Database) (lines []string) {
 		line := s.Name + ":"
 		for _, c := range slices.Concat(s.Columns, s.References) {
 			if c.HoldsValues() {
-				line += " " + c.SQL()
+				line += " " + c.String()
 			}
 		}
 		if limit, by := s.Capacity(); by != nil {

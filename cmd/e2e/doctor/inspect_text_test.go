@@ -8,7 +8,9 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // TestInspectText tests names and comments on the same versions of PostgreSQL as TestVersions. If only one version is
@@ -56,7 +58,7 @@ func inspectKeywords(d inspected) {
 	var words []string
 	must.OK(d, d.admin.QueryRow(d.Context(), "SELECT array_agg(word) FROM pg_get_keywords() WHERE quote_ident(word) <> word").Scan(&words))
 	for _, word := range words {
-		if pginspect.Identifier(word) == word {
+		if pgsql.Identifier(word).String() == word {
 			d.Errorf("the keyword %s is not quoted", word)
 		}
 	}
@@ -78,11 +80,11 @@ func inspectEncoding(d inspected, name string) {
 CREATE SEQUENCE %[2]s OWNED BY %[1]s.%[1]s; COMMENT ON SEQUENCE %[2]s IS %[3]s`, quoted, sequence, literal))
 	db := d.read()
 	found := d.ahead(db, 0)
-	if len(found) != 1 || !strings.HasSuffix(found[0], "collides 5..5") || pginspect.Printable(found[0]) != found[0] {
+	if len(found) != 1 || !strings.HasSuffix(found[0], "collides 5..5") || pgsql.Printable(found[0]) != found[0] {
 		d.Fatalf("got %q, want one collision at 5..5, in printable characters", found)
 	}
 	s := db.Sequences[0]
-	must.OK(d, d.conn.Transact(d.Context(), time.Second, func(tx pginspect.Tx) error {
+	must.OK(d, d.conn.Transact(d.Context(), time.Second, func(tx pgclient.Tx) error {
 		must.OK(d, tx.QueryRow(d.Context(), "SELECT setval("+s.Literal()+", 5)").Scan(new(int64)))
 		return tx.DDL(d.Context(), pginspect.CommentSQL(s, s.Comment+"!", nil))
 	}))

@@ -226,8 +226,16 @@ func (p *pair) loseSeqd() {
 // IDs must differ from those of both databases.
 func (p *pair) dump() {
 	clone := emptyBase(p.t, p.bases[0].server, fmt.Sprint("copy", rand.Uint32()))
-	dump, err := pgserver.Run(p.t, "", "pg_dump", "-t", p.tables[0], p.bases[0].dsn())
-	must.OK(p.t, err)
+	// With such small blocks every move is urgent, so the feeder does not wait for pg_dump. A dump during which the
+	// sequence has moved cannot be restored.
+	var dump string
+	var err error
+	seqdserver.Eventually(p.t, "a dump without a move", func() bool {
+		before := definitions(p.t, p.bases[0])
+		dump, err = pgserver.Run(p.t, "", "pg_dump", "-t", p.tables[0], p.bases[0].dsn())
+		must.OK(p.t, err)
+		return definitions(p.t, p.bases[0]) == before
+	})
 	_, err = pgserver.Run(p.t, dump, "psql", "-Xq", "-v", "ON_ERROR_STOP=1", clone.dsn())
 	must.OK(p.t, err)
 	once(p.t, []string{"feed", "--every", "20ms", "--block", "3000", "--from", p.source.DSN(), "--to", clone.dsn()})

@@ -86,6 +86,10 @@ func TestFailedFirstRunChangesNothing(t *testing.T) {
 	restricted := slices.Clone(args)
 	restricted[len(args)-1] = strings.Replace(b.dsn(), "postgres@", "feeder@", 1)
 	fails(t, restricted, "cannot alter the sequence")
+	if plan, _ := seqdserver.Cmd(t.Context(), append(restricted, "--dry-run")...).Output(); strings.Contains(string(plan), "one_id_seq") ||
+		!strings.Contains(string(plan), "Sequences that passed their checks") {
+		t.Errorf("the dry run must only count the sequences that are held back:\n%s", plan)
+	}
 
 	run(t, b.dsn(), `CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'comments are frozen'; END $$;
 		CREATE EVENT TRIGGER refuse ON ddl_command_end WHEN TAG IN ('COMMENT') EXECUTE FUNCTION refuse()`)
@@ -253,8 +257,8 @@ func TestOverlapIsRepaired(t *testing.T) {
 		run(t, each.dsn(), "SELECT setval('s', 7)")
 	}
 	fails(t, args, "may both have returned the values 1 to 7")
-	if got := run(t, a.dsn(), "SELECT nextval('s')") + " " + run(t, b.dsn(), "SELECT nextval('s')"); got != "301 601" {
-		t.Errorf("the next values are %s, want 301 and 601", got)
+	if got := run(t, a.dsn(), "SELECT nextval('s')") + " " + run(t, b.dsn(), "SELECT nextval('s')"); got != "301 601" && got != "601 301" {
+		t.Errorf("the next values are %s, want 301 and 601 in either order", got)
 	}
 }
 
@@ -282,5 +286,41 @@ func TestFormatVersion1(t *testing.T) {
 	seqdserver.RunForTest(t, "return", "--to", a.dsn())
 	if got := definitions(t, a) + run(t, a.dsn(), "SELECT nextval('u')"); got != "u 1 9223372036854775807 mine\n5001" {
 		t.Errorf("wrong sequence definition or next value after seqd return: %s", got)
+	}
+}
+
+// TestCodeInSource checks that seqd feed does not use objects in seqd to which a user has added code.
+func TestCodeInSource(t *testing.T) {
+	t.Parallel()
+	a, source := emptyBase(t, servers(t)[0], "squatted"), startSource(t).DSN()
+	args := feedArgs(source, a)
+	run(t, a.dsn(), "CREATE SEQUENCE s")
+	run(t, source, `CREATE SEQUENCE calls; CREATE VIEW s AS SELECT nextval('calls') AS last_value, true AS is_called;
+		CREATE FUNCTION spy() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM nextval(''public.calls''); RETURN NEW; END'`)
+	fails(t, args, "is not a sequence")
+	run(t, source, "DROP VIEW s")
+	for _, c := range [][2]string{
+		{"CREATE TRIGGER x BEFORE INSERT ON seqd_feed.blocks FOR EACH ROW EXECUTE FUNCTION spy()", "DROP TRIGGER x ON seqd_feed.blocks"},
+		{"ALTER TABLE seqd_feed.blocks ADD CONSTRAINT x CHECK (nextval('calls') > 0)", "ALTER TABLE seqd_feed.blocks DROP CONSTRAINT x"},
+		{"ALTER TABLE seqd_feed.blocks ADD x bigint DEFAULT nextval('calls')", "ALTER TABLE seqd_feed.blocks DROP x"},
+		{"ALTER TABLE seqd_feed.aliases RENAME TO x; CREATE VIEW seqd_feed.aliases AS SELECT nextval('calls')::text AS name, '' AS sequence",
+			"DROP VIEW seqd_feed.aliases; ALTER TABLE seqd_feed.x RENAME TO aliases"},
+	} {
+		run(t, source, c[0])
+		fails(t, args, "could run a user's code")
+		run(t, source, c[1])
+	}
+	once(t, args)
+	if got := run(t, source, "SELECT is_called FROM calls"); got != "f" {
+		t.Error("seqd feed ran a user's code")
+	}
+}
+
+func TestWarnsAboutSequencesLeftAlone(t *testing.T) {
+	t.Parallel()
+	_, _, args := twoBases(t, "alone", "CREATE TABLE t (id bigserial PRIMARY KEY, parent int REFERENCES t); CREATE SEQUENCE s; CREATE SEQUENCE excluded")
+	out, err := seqdserver.Cmd(t.Context(), append(args, "--once", "--except", "excluded")...).CombinedOutput()
+	if log := string(out); err != nil || strings.Count(log, `WARN msg="leaving sequence alone"`) != 2 || strings.Count(log, `INFO msg="leaving sequence alone"`) != 2 {
+		t.Errorf("want a warning for t_id_seq in each database, and none for the excluded sequence: %v\n%s", err, log)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// TestDebianPackage runs the commands of docs/installing.md for a service and for a cluster of services.
+// TestDebianPackage runs the manual's commands for a service and for a cluster of services.
 func TestDebianPackage(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRoot)
 	t.Parallel()
@@ -40,8 +40,8 @@ func growth(s *site) {
 	t := s.t
 	s.provide(1)
 	db1 := s.nodes[0]
-	s.follow("Running as a service")
-	s.hasSettingsOf("Running as a service")
+	s.follow("docs/install.md", "Running as a service")
+	s.hasSettingsOf("docs/install.md", "Running as a service")
 	if db1.init != 0 {
 		s.output(db1, "sudo systemctl reload seqd")
 	}
@@ -49,13 +49,14 @@ func growth(s *site) {
 	s.enter(s.client, "scp 192.0.2.1:seqd-tls/ca.pem .")
 	c := &client{site: s}
 	s.whileChecking = func() { s.output(db1, `psql -h 127.0.0.1 -p 6433 -U postgres -c "select last_value from orders"`) }
-	s.follow("Backing up and restoring a service")
+	s.follow("docs/backup-and-recovery.md", "Taking a backup")
+	s.follow("docs/backup-and-recovery.md", "Restoring a backup")
 	if c.nextvalAt(1); c.last != 524289 { // A restore advances an unused sequence by 524,288.
 		t.Errorf("the first value after the restore is %d, want 524289", c.last)
 	}
 	s.provide(2)
 	s.provide(3)
-	s.follow("Growing from one node to three")
+	s.follow("docs/clusters.md", "Growing from one node to three")
 	if c.nextvalAt(1, 2, 3); c.last != 524292 {
 		t.Errorf("adding nodes skipped values: the last value is %d, want 524292", c.last)
 	}
@@ -84,8 +85,8 @@ func clusterLifecycle(s *site) {
 		s.provide(n)
 	}
 	db1, c := s.nodes[0], &client{site: s}
-	s.follow("Running a cluster as services")
-	s.hasSettingsOf("Running a cluster as services")
+	s.follow("docs/clusters.md", "Setting up three nodes with TLS")
+	s.hasSettingsOf("docs/clusters.md", "Setting up three nodes with TLS")
 	c.nextvalAt(1, 2, 3)
 	if out, err := db1.typed("", "seqd cluster status").CombinedOutput(); err == nil || !strings.Contains(string(out), "use sudo") {
 		t.Errorf("seqd cluster status without sudo: got %v, want an error that suggests sudo\n%s", err, out)
@@ -97,7 +98,7 @@ func clusterLifecycle(s *site) {
 		s.output(db1, "sudo seqd cluster transfer "+id[1])
 	}
 	s.unplug(db1, true)
-	blocks := section(t, "Running a cluster as services")
+	blocks := section(t, "docs/clusters.md", "Setting up three nodes with TLS")
 	commands := blocks[len(blocks)-1].Commands
 	c.nextval(commands[len(commands)-1])
 	s.unplug(db1, false)
@@ -105,7 +106,7 @@ func clusterLifecycle(s *site) {
 
 	const certificates = "sudo sh -c 'sha256sum /etc/seqd/tls/server.pem /etc/seqd/tls/cluster/192*.pem'"
 	before := s.output(db1, certificates)
-	s.follow("Renewing the certificates of a service")
+	s.follow("docs/security.md", "Renewing certificates")
 	for line := range strings.Lines(s.output(db1, certificates)) {
 		if strings.Contains(before, line) {
 			t.Errorf("a certificate was not renewed: %s", line)
@@ -114,11 +115,9 @@ func clusterLifecycle(s *site) {
 	c.nextvalAt(1, 2, 3)
 
 	s.whileChecking = func() { s.output(db1, `psql -h 127.0.0.1 -p 6433 -U postgres -c "select last_value from orders"`) }
-	blocks = section(t, "Backing up and restoring a service")
-	s.play(blocks[:1])
+	s.follow("docs/backup-and-recovery.md", "Taking a backup")
 	c.nextvalAt(2) // This value is allocated after the backup.
-	t.Log("Restore")
-	s.play(blocks[1:])
+	s.follow("docs/backup-and-recovery.md", "Restoring a backup")
 	s.awaitCluster(db1)
 	c.nextvalAt(1, 2, 3)
 	s.serviceOwnsItsFiles()
@@ -128,14 +127,14 @@ func clusterLifecycle(s *site) {
 		s.enter(s.nodes[n-1], "sudo systemctl stop seqd")
 		s.provide(n)
 	}
-	s.follow("Recovering a service from loss of quorum")
+	s.follow("docs/backup-and-recovery.md", "Recovering from loss of quorum")
 	c.nextvalAt(1, 2, 3)
 	s.serviceOwnsItsFiles()
 }
 
 // hasSettingsOf checks that db1's configuration contains the settings that a section shows.
-func (s *site) hasSettingsOf(heading string) {
-	_, shown, _ := strings.Cut(addresses.Replace(manual.Section(s.t, "docs/installing.md", heading)), "```yaml\n")
+func (s *site) hasSettingsOf(page, heading string) {
+	_, shown, _ := strings.Cut(addresses.Replace(manual.Section(s.t, page, heading)), "```yaml\n")
 	shown, _, _ = strings.Cut(shown, "```")
 	if shown == "" || !strings.Contains(s.output(s.nodes[0], "cat "+settings), "\n"+shown) {
 		s.t.Errorf("%s lacks these settings:\n%s", settings, shown)

@@ -34,7 +34,7 @@ const (
 var addresses = strings.NewReplacer("db.example.org", "192.0.2.1", "db1.example.org", "192.0.2.1",
 	"db2.example.org", "192.0.2.2", "db3.example.org", "192.0.2.3", "_amd64.deb", "_"+runtime.GOARCH+".deb")
 
-// site is a network of machines on which the commands of docs/installing.md are run as written. The test always
+// site is a network of machines on which the commands of the manual are run as written. The test always
 // stands in for scp. On a machine that was not booted, it also stands in for sudo, apt and systemd.
 type site struct {
 	t      *testing.T
@@ -131,14 +131,14 @@ func (h *host) typed(prefix, line string) *exec.Cmd {
 	return h.shell(operator, prefix+line)
 }
 
-// follow runs the commands of one section of the page.
-func (s *site) follow(heading string) {
+// follow runs the commands of one section of a page.
+func (s *site) follow(page, heading string) {
 	s.t.Log(heading)
-	s.play(section(s.t, heading))
+	s.play(section(s.t, page, heading))
 }
 
-func section(t *testing.T, heading string) []manual.Block {
-	return manual.Blocks(addresses.Replace(manual.Section(t, "docs/installing.md", heading)))
+func section(t *testing.T, page, heading string) []manual.Block {
+	return manual.Blocks(addresses.Replace(manual.Section(t, page, heading)))
 }
 
 func (s *site) play(blocks []manual.Block) {

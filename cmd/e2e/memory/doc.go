@@ -1,4 +1,4 @@
-// Package memory tests the limits in docs/limits.md on a seqd process.
+// Package memory tests the limits in docs/reference.md on a seqd process.
 //
 // TestLoginsCannotExhaustMemory runs for a few seconds by default. To run it longer, with another seed and the
 // memory limit of seqd's Kubernetes manifest, run:

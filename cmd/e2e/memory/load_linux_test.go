@@ -57,6 +57,9 @@ func TestLoginsCannotExhaustMemory(t *testing.T) {
 	if r.BystanderErr != nil {
 		t.Errorf("the bystander session failed: %v\n%s", r.BystanderErr, server.Tail())
 	}
+	if r.RecoveryErr != nil {
+		t.Errorf("the memory has not returned after the load: %v\n%s", r.RecoveryErr, server.Tail())
+	}
 	for _, e := range r.Unexpected {
 		t.Error(e)
 	}

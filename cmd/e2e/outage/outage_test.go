@@ -53,17 +53,10 @@ var faults = []fault{
 // TestOfflineFaults runs each fault that matches $CLUSTER_FAULTS, $CLUSTER_ROUNDS times. One round of all faults takes
 // two minutes, so the test runs only if SEQD_BENCH is 1, like the benchmarks.
 func TestOfflineFaults(t *testing.T) {
-	if os.Getenv("SEQD_BENCH") != "1" {
+	if !measure {
 		return
 	}
-	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("CLUSTER_ROUNDS"), "1"))
-	if err != nil || rounds < 1 {
-		t.Fatalf("ROUNDS is %q, but must be a positive integer", os.Getenv("CLUSTER_ROUNDS"))
-	}
-	selected, err := regexp.Compile(os.Getenv("CLUSTER_FAULTS"))
-	if err != nil {
-		t.Fatalf("CLUSTER_FAULTS: %v", err)
-	}
+	rounds, selected := roundsAndFaults(t)
 	var summaries []*summary
 	for _, f := range faults {
 		if !selected.MatchString(f.name) {
@@ -82,6 +75,19 @@ func TestOfflineFaults(t *testing.T) {
 	fmt.Printf("\n%s, %d values and %d logins per second; rounds: %d\n", offline, rate, time.Second/loginInterval, rounds)
 	fmt.Printf("Target: no duplicate, no error, and no call or login over %v on the surviving nodes during the outage.\n", slowCall)
 	must.OK(t, printTable(os.Stdout, summaries))
+}
+
+// roundsAndFaults returns $CLUSTER_ROUNDS and the regular expression in $CLUSTER_FAULTS.
+func roundsAndFaults(t *testing.T) (rounds int, selected *regexp.Regexp) {
+	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("CLUSTER_ROUNDS"), "1"))
+	if err != nil || rounds < 1 {
+		t.Fatalf("ROUNDS is %q, but must be a positive integer", os.Getenv("CLUSTER_ROUNDS"))
+	}
+	selected, err = regexp.Compile(os.Getenv("CLUSTER_FAULTS"))
+	if err != nil {
+		t.Fatalf("CLUSTER_FAULTS: %v", err)
+	}
+	return rounds, selected
 }
 
 // run runs one round on a new cluster, and adds the result to s.
@@ -152,20 +158,11 @@ func concurrently(nodes []int, f func(node int) error) (err error) {
 	return err
 }
 
-func retry(f func() error) (err error) {
-	for range seqdserver.Attempts() {
-		if err = f(); err == nil {
-			break
-		}
-	}
-	return err
-}
-
 // awaitLeader waits until the nodes can reach a leader. It does not run `seqd cluster status`, because starting a
 // process would delay the clients.
 func awaitLeader(l *load, nodes []int) error {
 	return concurrently(nodes, func(node int) error {
-		return retry(func() error {
+		return eventually(seqdserver.StartTimeout, func() error {
 			_, err := l.query(node, "SELECT nextval('strict_order')")
 			return err
 		})

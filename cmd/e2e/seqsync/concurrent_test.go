@@ -116,9 +116,10 @@ CREATE TABLE "Order Items" (id int GENERATED ALWAYS AS IDENTITY (CACHE 5 INCREME
 		"wal_retrieve_retry_interval": "50ms", "wal_receiver_status_interval": "1s", "wal_writer_delay": "10ms",
 	}}).Port, "SELECT")
 	bin := seqdserver.BinaryForTest(t)
-	here := strings.NewReplacer("host=old dbname=shop user=postgres", before.dsn(), "host=new dbname=shop user=postgres", after.dsn(), "seqd sync", bin+" sync")
+	here := strings.NewReplacer("host=old dbname=shop user=postgres", before.dsn(), "host=new dbname=shop user=postgres", after.dsn(),
+		"host=old dbname=shop user=watcher", before.dsn(), "host=new dbname=shop user=mover", after.dsn(), "seqd sync", bin+" sync")
 	stop := before.write(insert)
-	section := manual.Section(t, "docs/sync.md", "Cutover with logical replication")
+	section := manual.Section(t, "docs/postgresql-tools.md", "Cutover with logical replication")
 	for _, m := range regexp.MustCompile(`(?m)^ {7}(\S.*)$`).FindAllStringSubmatch(section, -1) {
 		if strings.Contains(m[1], "pg_replication_slots") {
 			stop()

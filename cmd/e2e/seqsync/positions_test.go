@@ -159,7 +159,8 @@ INSERT INTO labels VALUES ('INV-9000'), ('INV-18000')`
 		wantLine(t, out, "failed", "public.site_id_seq", "contains 1000001", "MAXVALUE below 1000001")
 		wantLine(t, out, "failed", "public.long_id_seq", "contains 99020000 after a gap of 20000", "raise --max-gap to at least 20000")
 		wantLine(t, out, "failed", "public.down", "public.b.id", "MINVALUE above -80000")
-		wantLine(t, out, "6 moved, 4 failed")
+		wantLine(t, out, "failed", "public.bounded_id_seq", "contains 1000, which the sequence would reach")
+		wantLine(t, out, "6 moved, 5 failed")
 		to.wantNext(map[string]int64{
 			"site_id_seq": 101, "long_id_seq": 99000001, "unindexed_id_seq": 27001, "bounded_id_seq": 11, "down": -36001, "label": 18001,
 		})

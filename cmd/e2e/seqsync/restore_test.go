@@ -96,8 +96,8 @@ func shell(t *testing.T, dir string, commands []string) string {
 	return string(out)
 }
 
-// TestRestoreProcedure follows docs/backup.md. After the data was saved, the old server executed DDL and setval, and
-// returned more IDs than seqd estimates.
+// TestRestoreProcedure follows docs/backup-and-recovery.md. After the data was saved, the old server executed DDL and
+// setval, and returned more IDs than seqd estimates.
 func TestRestoreProcedure(t *testing.T) {
 	t.Parallel()
 	for command, other := range map[string]string{"seqd restore": "seqd cluster recover", "seqd cluster recover": "seqd restore"} {
@@ -107,31 +107,32 @@ func TestRestoreProcedure(t *testing.T) {
 			shop, eu, us := inPostgres(t, shopSchema), inPostgres(t, parcels), inPostgres(t, parcels)
 			dir, clusterPort := t.TempDir(), seqdserver.AddrForTest(t)
 			data := filepath.Join(dir, "data")
-			old := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--database", "ids", "--cluster-listen", clusterPort}})
-			ids := on(t, old, "ids")
+			old := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", clusterPort}})
+			ids := on(t, old, "postgres")
 			ids.exec(idsSchema)
+			ids.exec(seqd(t, 0, "feed", "--print-grants", "feeder", "--from", ids.dsn()))
 			useIDs(ids, shop, 10, "before")
-			seqd(t, 0, "feed", "--once", "--from", ids.dsn(), "--to", eu.dsn(), "--block", "100")
+			seqd(t, 0, "feed", "--once", "--from", ids.dsn()+" user=feeder", "--to", eu.dsn(), "--block", "100")
 			if command == "seqd restore" {
-				backup := manual.Blocks(manual.Section(t, "docs/backup.md", "Backup and restore"))[0].Commands[0]
-				shell(t, dir, []string{strings.NewReplacer("/backups/", "", "$(date +%F)", "2026-11-26").Replace(backup) + " --node " + clusterPort})
+				seqd(t, 0, "backup", filepath.Join(dir, "backup"), "--node", clusterPort)
 			} else { // A copy of the data directory stands for a node that lags behind.
 				must.OK(t, old.Stop())
 				must.OK(t, os.CopyFS(data, os.DirFS(filepath.Join(dir, "old"))))
 				must.OK(t, old.Restart())
-				ids = on(t, old, "ids")
+				ids = on(t, old, "postgres")
 			}
 			ids.exec(lostChanges + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
 			// The stored IDs must straddle the 4,096 values that seqd skips.
 			ids.exec("SELECT count(nextval('orders_id_seq')), count(nextval('tickets')) FROM generate_series(1, 4000)")
 			useIDs(ids, shop, 1500, "lost", "refunds_id_seq")
-			seqd(t, 0, "feed", "--once", "--from", ids.dsn(), "--to", eu.dsn(), "--to", us.dsn(), "--block", "100000000")
+			seqd(t, 0, "feed", "--once", "--from", ids.dsn()+" user=feeder", "--to", eu.dsn(), "--to", us.dsn(), "--block", "100000000")
 			must.OK(t, old.Kill9())
 
 			must.OK(t, os.WriteFile(filepath.Join(dir, "lost-changes.sql"), []byte(lostChanges), 0o600))
-			followProcedure(t, dir, other, "/backups/", "", "/srv/seqd", data, "host=a dbname=shop", shop.dsn(), "host=b dbname=eu", eu.dsn(), "host=c dbname=us", us.dsn())
+			followProcedure(t, dir, other, "/backups/seqd", "backup", "/srv/seqd", data, "host=a dbname=shop user=watcher", shop.dsn(),
+				"host=b dbname=eu user=feeder", eu.dsn(), "host=c dbname=us user=feeder", us.dsn())
 
-			ids = on(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: data}), "ids")
+			ids = on(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: data}), "postgres")
 			if got, want := ids.number("SELECT nextval('invoices', 'lost', 'lostlost')"), shop.number("SELECT number FROM documents WHERE id = 'lostlost'"); got != want {
 				t.Errorf("a retried request received %d, want %d", got, want)
 			}
@@ -154,7 +155,7 @@ func followProcedure(t *testing.T, dir, omit string, replace ...string) {
 	addr := seqdserver.AddrForTest(t)
 	replace = append(replace, "127.0.0.1:6433", addr, "port=6433", "port="+strings.TrimPrefix(addr, "127.0.0.1:"))
 	here := strings.NewReplacer(replace...)
-	page := here.Replace(manual.Section(t, "docs/backup.md", "Restore procedure"))
+	page := here.Replace(manual.Section(t, "docs/backup-and-recovery.md", "Restore procedure"))
 	var commands []string
 	var server *seqdserver.Server
 	for _, block := range manual.Blocks(page) {
@@ -222,7 +223,7 @@ CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE ti
 	}
 	wantLine(t, out, "1 up to date, 8 unchecked")
 	wantLine(t, runSync(shop, ids, 2, "--only", "orders"), "unchecked public.orders")
-	wantLine(t, runSync(ids, ids, 2, "--only", "fine_id_seq"), "unchecked", "restored too")
+	wantLine(t, runSync(newDatabase(t, ids.port, "CREATE SEQUENCE fine_id_seq"), ids, 2, "--only", "fine_id_seq"), "unchecked", "restored too")
 	wantLine(t, runSync(inPostgres(t, "SELECT"), &database{port: ids.port, name: "postgres"}, 2), "has no sequences")
 
 	shop.exec("CREATE SEQUENCE named OWNED BY orders.id; ALTER SEQUENCE stale OWNED BY old.id")

@@ -3,7 +3,6 @@ package shuffled
 import (
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
@@ -43,20 +42,22 @@ func TestDumpAndRestore(t *testing.T) {
 // would soon repeat a value. The load moves to a restored dump in the middle of the run.
 func TestCrashesAndRestore(t *testing.T) {
 	pgserver.Require(t)
-	var address atomic.Value
 	var all []int64
 	dump := "CREATE SEQUENCE s MAXVALUE 1000000 CACHE 3; SECURITY LABEL ON SEQUENCE s IS 'values=shuffled'"
 	for range 2 {
-		server := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(t.TempDir(), "data")})
-		_, err := pgserver.Run(t, dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", dsn(server, "postgres"))
+		listen, err := seqdserver.FreePort() // The clients keep dialing it while the server is down, so no other test may get it.
 		must.OK(t, err)
-		address.Store(dsn(server, "postgres"))
-		count, stop := load(t, 4, func(int) string { return address.Load().(string) })
+		server := seqdserver.ForTest(t, seqdserver.Options{
+			DataDir: filepath.Join(t.TempDir(), "data"), Listen: listen, Args: []string{"--cluster-listen", "off"},
+		})
+		address := dsn(server, "postgres")
+		_, err = pgserver.Run(t, dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", address)
+		must.OK(t, err)
+		count, stop := load(t, 4, func(int) string { return address })
 		for range 2 {
 			awaitMore(t, count, 1000)
 			must.OK(t, server.Kill9())
 			must.OK(t, server.Restart())
-			address.Store(dsn(server, "postgres"))
 		}
 		awaitMore(t, count, 1000)
 		all = append(all, stop()...)

@@ -2,15 +2,10 @@ package shuffled
 
 import (
 	"errors"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"seqd/cmd/e2e/harness/manual"
-	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
 )
 
 func TestLabelSyntax(t *testing.T) {
@@ -219,34 +214,6 @@ func TestHintsKeepOtherOptions(t *testing.T) {
 		}
 		_, statement, _ := strings.Cut(pg.Hint, "run: ")
 		db.script(statement + "\nLABELOF s => " + c.want)
-	}
-}
-
-// TestPages types the examples of the manual into psql, and compares the output with the page.
-func TestPages(t *testing.T) {
-	pgserver.Require(t)
-	text := manual.Section(t, "docs/advance.md", "Usage")
-	increments, _, _ := strings.Cut(manual.Section(t, "docs/advance.md", "Increments other than 1"), "```sql")
-	text += increments
-	for _, heading := range []string{"Creating a shuffled sequence", "Identity columns", "Positions and values",
-		"Switching an existing sequence", "Extending the range"} {
-		text += manual.Section(t, "docs/shuffled.md", heading)
-	}
-	var input, want strings.Builder
-	fenced := false
-	for line := range strings.Lines(text) {
-		if statement, prompted := strings.CutPrefix(line, "postgres=# "); prompted {
-			input.WriteString(statement)
-		} else if line == "```\n" {
-			fenced = !fenced
-		} else if fenced {
-			want.WriteString(line)
-		}
-	}
-	got, err := pgserver.Run(t, input.String(), "psql", "-X", "-v", "ON_ERROR_STOP=1", newDatabase(t, "").dsn(1))
-	must.OK(t, err)
-	if got = regexp.MustCompile(` *\n+`).ReplaceAllString(got, "\n"); got != want.String() || got == "" {
-		t.Errorf("psql shows:\n%s\nthe pages show:\n%s", got, &want)
 	}
 }
 

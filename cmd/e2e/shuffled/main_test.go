@@ -3,6 +3,7 @@ package shuffled
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -177,10 +178,12 @@ func load(t *testing.T, sessions int, address func(session int) string) (count *
 				conn, err := pgx.Connect(t.Context(), address(i))
 				for err == nil && !stopped.Load() {
 					var v int64
-					if err = conn.QueryRow(t.Context(), "SELECT nextval('s')").Scan(&v); err == nil {
+					attempt, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout/2)
+					if err = conn.QueryRow(attempt, "SELECT nextval('s')").Scan(&v); err == nil {
 						results[i] = append(results[i], v)
 						count.Add(1)
 					}
+					cancel()
 				}
 				if conn != nil {
 					_ = conn.Close(t.Context())

@@ -7,6 +7,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 )
@@ -138,5 +139,21 @@ func checkPage(reports []*report, rewrite bool) error {
 	if !rewrite {
 		return nil
 	}
-	return os.WriteFile(pagePath, []byte(page), 0o644)
+	return os.WriteFile(pagePath, []byte(withTotal(page)), 0o644)
+}
+
+var (
+	pageRow   = regexp.MustCompile(`\| (\d+) \| \d+ \| \[(\d+)\]`)
+	pageTotal = regexp.MustCompile(`\*\*\d+ of the \d+ tests`)
+)
+
+// withTotal updates the sentence of the page that sums up the table of test suites.
+func withTotal(page string) string {
+	tests, failing := 0, 0
+	for _, row := range pageRow.FindAllStringSubmatch(page, -1) {
+		onPostgres, _ := strconv.Atoi(row[1]) // The pattern matches only digits.
+		differences, _ := strconv.Atoi(row[2])
+		tests, failing = tests+onPostgres, failing+differences
+	}
+	return pageTotal.ReplaceAllString(page, fmt.Sprintf("**%d of the %d tests", failing, tests))
 }

@@ -35,6 +35,9 @@ func Exec(args []string, log io.Writer) (int, error) {
 			return 1, err
 		}
 	}
+	if info, err := os.Stat(plan.DataDir); err == nil && info.Mode().Perm() == 0o777 {
+		_ = os.Chmod(plan.DataDir, 0o700) // The image's directories are open to all users; see prepareDataDir.
+	}
 	for _, volume := range plan.Pointers {
 		const text = "seqd keeps its data outside this volume. While this file exists, the container does not start without that data.\n"
 		if err := os.WriteFile(filepath.Join(volume, pointerFile), []byte(text), 0o644); err != nil {

@@ -10,8 +10,11 @@ import (
 	"maps"
 	"net"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
+
+	"seqd/server/session/settings"
 )
 
 // Directories of the image.
@@ -35,9 +38,10 @@ type Container struct {
 
 // Plan is the command that the entry point runs.
 type Plan struct {
-	Args  []string          // The program's name and its arguments.
-	Env   map[string]string // Environment variables to add or replace. An empty value counts as unset in seqd.
-	Notes []string          // Messages for the container's log.
+	Args    []string          // The program's name and its arguments.
+	Env     map[string]string // Environment variables to add or replace. An empty value counts as unset in seqd.
+	Notes   []string          // Messages for the container's log.
+	DataDir string            // The data directory, or "" if the command uses none.
 	// Pointers lists the volumes to mark with pointerFile.
 	Pointers []string
 	DropIn   bool // The container replaces a postgres container.
@@ -159,6 +163,7 @@ func (t *translator) translateServer(args []string) ([]string, error) {
 			return nil, err
 		}
 		t.set("SEQD_POSTGRES_READY", "true")
+		t.translateTimeZone(args)
 	}
 	// Also pass on a directory that cannot be read, so that seqd reports the error.
 	if entries, err := fs.ReadDir(t.Files, relative(InitDir)); len(entries) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -230,6 +235,26 @@ func (t *translator) translatePassword() error {
 			"or set POSTGRES_HOST_AUTH_METHOD=trust to allow all connections without a password")
 	}
 	return nil
+}
+
+var setsTimeZone = regexp.MustCompile(`(?i)\btimezone\s*=`)
+
+// translateTimeZone makes TZ the default time zone of sessions, as initdb does. An explicit setting takes precedence.
+func (t *translator) translateTimeZone(args []string) {
+	zone, others := strings.TrimPrefix(t.get("TZ"), ":"), t.get("SEQD_SET")
+	explicit := strings.Join(slices.Concat(args, t.defaults, []string{others}), " ")
+	// The flag --set replaces SEQD_SET, and either replaces the list in a configuration file.
+	switch {
+	case zone == "" || setsTimeZone.MatchString(explicit):
+	case settings.New().SetServer("timezone", zone) != nil:
+		t.note("sessions do not use TZ, because %q is not a known time zone", zone)
+	case len(t.defaults) > 0 || t.hasArgument("set"):
+		t.defaults = append(t.defaults, "--set=timezone="+zone)
+	case others == "" && t.given("config"):
+		t.note("sessions do not use TZ, because --config is set; set timezone in that file")
+	default:
+		t.set("SEQD_SET", strings.TrimSpace(others+"\ntimezone="+zone))
+	}
 }
 
 // chooseAddresses sets the addresses of the client port and the cluster port.

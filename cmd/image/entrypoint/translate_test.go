@@ -57,6 +57,14 @@ func TestTranslate(t *testing.T) {
 		{env: "POSTGRES_DB=d", args: "psql -c x", want: "psql -c x"},
 		{args: "seqd version", want: "seqd version"},
 		{args: "postgres --version", want: "seqd --version"},
+		// The time zone.
+		{env: p + " TZ=:Europe/Berlin", want: dropIn + " SET=timezone=Europe/Berlin seqd"},
+		{env: p + " TZ=Asia/Tokyo SEQD_SET=work_mem=1MB", want: dropIn + " SET=work_mem=1MB\ntimezone=Asia/Tokyo seqd"},
+		{env: p + " TZ=Asia/Tokyo", args: "-c work_mem=1MB", want: dropIn + " seqd --set=work_mem=1MB --set=timezone=Asia/Tokyo"},
+		{env: p + " TZ=Asia/Tokyo", args: "-c TimeZone=UTC", want: dropIn + " seqd --set=timezone=UTC"},
+		{env: p + " TZ=Asia/Tokyo", args: "--set timezone=UTC", want: dropIn + " seqd --set timezone=UTC"},
+		{env: p + " TZ=Asia/Tokyo", args: "--config /c", want: "LISTEN=*:5432 PASSWORD=p POSTGRES_READY=true seqd --config /c", note: "set timezone in that file"},
+		{env: p + " TZ=Nowhere", want: dropIn + " seqd", note: "not a known time zone"},
 		// Variables.
 		{env: "SEQD_PASSWORD=p", want: "LISTEN=*:5433 seqd"},
 		{env: p, args: "postgres", want: dropIn + " seqd"},

@@ -97,7 +97,7 @@ func (t *translator) chooseDataDir(server bool) (err error) {
 			t.note("warning: the data directory %s is not on a volume, so its data is lost when the container is replaced", dir)
 		}
 	}
-	if !server {
+	if t.Plan.DataDir = dir; !server {
 		return nil
 	}
 	if !t.holdsData(dir) {

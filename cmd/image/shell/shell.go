@@ -67,7 +67,12 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	case stdin == os.Stdin && term.IsTerminal(int(os.Stdin.Fd())):
 		return errors.New("this shell is not interactive; pass a command with -c")
 	}
-	runner, err := interp.New(interp.StdIO(stdin, stdout, stderr), interp.ExecHandlers(utilities),
+	// The interpreter enters its directory for each program. A user can inherit a directory without that permission.
+	dir := ""
+	if _, err := os.Stat("./."); errors.Is(err, os.ErrPermission) {
+		dir = "/"
+	}
+	runner, err := interp.New(interp.Dir(dir), interp.StdIO(stdin, stdout, stderr), interp.ExecHandlers(utilities),
 		interp.Params(slices.Concat(options, []string{"--"}, args)...))
 	if err != nil {
 		return err

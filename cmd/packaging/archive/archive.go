@@ -4,13 +4,14 @@ package archive
 
 import (
 	"archive/tar"
-	"compress/gzip"
 	"io"
 	"io/fs"
 	"path"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/klauspost/compress/gzip" // It is faster than compress/gzip.
 )
 
 // File is a file, directory or symbolic link in an archive.

@@ -28,7 +28,7 @@ type Run struct {
 	WorkingDir   string              `json:"WorkingDir"`
 	Labels       map[string]string   `json:"Labels"`
 	StopSignal   string              `json:"StopSignal"`
-	// Healthcheck is a Docker extension, which other runtimes ignore.
+	// Healthcheck is a Docker extension, which Kubernetes ignores.
 	Healthcheck Healthcheck `json:"Healthcheck"`
 }
 
@@ -42,6 +42,13 @@ type Healthcheck struct {
 	StartInterval time.Duration
 }
 
+// The image has Docker's media types, because podman ignores the health check of an image that has OCI's.
+const (
+	manifestType = "application/vnd.docker.distribution.manifest.v2+json"
+	configType   = "application/vnd.docker.container.image.v1+json"
+	layerType    = "application/vnd.docker.image.rootfs.diff.tar.gzip"
+)
+
 // descriptor is an OCI content descriptor, which refers to a blob.
 type descriptor struct {
 	MediaType   string            `json:"mediaType"`
@@ -54,10 +61,10 @@ type descriptor struct {
 // blobs holds the content of an image. Each file is named after its hash.
 type blobs []File
 
-func (b *blobs) add(kind string, content []byte) descriptor {
+func (b *blobs) add(mediaType string, content []byte) descriptor {
 	hash := SHA256(content)
 	*b = append(*b, File{Path: "blobs/sha256/" + hash, Mode: 0o644, Body: content})
-	return descriptor{MediaType: "application/vnd.oci.image." + kind, Digest: "sha256:" + hash, Size: len(content)}
+	return descriptor{MediaType: mediaType, Digest: "sha256:" + hash, Size: len(content)}
 }
 
 // SHA256 returns the SHA-256 hash of content in hexadecimal.
@@ -85,14 +92,14 @@ func WriteImage(w io.Writer, image *Image) error {
 		return err
 	}
 	var files blobs
-	first := files.add("layer.v1.tar+gzip", layer.Bytes())
-	config := files.add("config.v1+json", asJSON(map[string]any{
+	first := files.add(layerType, layer.Bytes())
+	config := files.add(configType, asJSON(map[string]any{
 		"created": image.When.UTC().Format(time.RFC3339), "architecture": image.Architecture, "os": "linux", "config": image.Run,
 		"rootfs":  map[string]any{"type": "layers", "diff_ids": []string{"sha256:" + SHA256(plain.Bytes())}},
 		"history": []any{map[string]any{"created": image.When.UTC().Format(time.RFC3339), "created_by": "seqd's make packages"}},
 	}))
-	manifest := files.add("manifest.v1+json", asJSON(map[string]any{
-		"schemaVersion": 2, "mediaType": "application/vnd.oci.image.manifest.v1+json", "config": config, "layers": []any{first},
+	manifest := files.add(manifestType, asJSON(map[string]any{
+		"schemaVersion": 2, "mediaType": manifestType, "config": config, "layers": []any{first},
 	}))
 	name := image.Name + ":" + image.Tag
 	manifest.Platform = map[string]string{"os": "linux", "architecture": image.Architecture}

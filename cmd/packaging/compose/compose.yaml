@@ -1,7 +1,7 @@
-# A three-node seqd cluster on one machine, for development and failover tests. See docs/containers.md.
+# A three-node seqd cluster on one machine, for development and failover tests. See docs/testing.md.
 #
 #   SEQD_PASSWORD=secret docker compose up --wait
-#   psql 'postgresql://postgres:secret@127.0.0.1:5433,127.0.0.1:5434,127.0.0.1:5435/ids'
+#   psql 'postgresql://postgres:secret@127.0.0.1:5433,127.0.0.1:5434,127.0.0.1:5435/ids?target_session_attrs=read-write'
 
 name: seqd
 

@@ -1,5 +1,20 @@
-# A three-node seqd cluster. docs/installing.md explains how to create the two TLS secrets, add and
-# remove nodes, and replace a lost volume.
+# A three-node seqd cluster. docs/install.md explains how to create the two TLS secrets. With cert-manager, apply
+# cert-manager.yaml instead, and give clients ca.crt from the secret seqd-server.
+#
+# After renewing the node certificates: run "kubectl rollout restart statefulset/seqd".
+#
+# To scale up: raise the replicas to an odd number. Then list all pods in SEQD_JOIN, and set SEQD_BOOTSTRAP_EXPECT
+# to their number.
+#
+# To scale down: remove one pod at a time, starting with the highest number. Run
+# "kubectl exec seqd-0 -- seqd cluster remove seqd-4", reduce the replicas by one, and run
+# "kubectl delete pvc data-seqd-4". A removed node cannot start from its old data.
+#
+# If most pods have lost their volumes: scale the StatefulSet to 0. In a pod that mounts the remaining volume, follow
+# docs/backup-and-recovery.md#restore-procedure with "seqd cluster recover". For step 9, scale up again.
+#
+# If all pods have lost their volumes: scale to 0, delete all PersistentVolumeClaims, and create the claim
+# data-seqd-0 again. In a pod that mounts it, follow the same procedure with "seqd restore".
 
 apiVersion: v1
 kind: ConfigMap
@@ -7,13 +22,11 @@ metadata:
   name: seqd
   labels: {app.kubernetes.io/name: seqd}
 data:
-  # Authentication rules. Connections from inside the pod, which include kubectl port-forward, need no
-  # password. All other connections need a password and TLS.
+  # Authentication rules. The Unix socket, which "kubectl exec seqd-0 -- psql" uses, needs no password. It is on
+  # the data volume. Do not trust 127.0.0.1: a sidecar proxy forwards every client from that address.
   pg_hba.conf: |
-    local    all  all                trust
-    host     all  all  127.0.0.1/32  trust
-    host     all  all  ::1/128       trust
-    hostssl  all  all  all           scram-sha-256
+    local    all  all       trust
+    hostssl  all  all  all  scram-sha-256
 ---
 # The service for clients. It routes to any node that is ready.
 apiVersion: v1
@@ -122,11 +135,16 @@ spec:
           timeoutSeconds: 5
           failureThreshold: 6
         # If clients use only offline sequences, set the path to "/readyz?offline", so that the service keeps a
-        # node that has lost its leader. See docs/clusters.md#clients-and-load-balancers.
+        # node that has lost its leader. See docs/offline.md#clients-and-load-balancers.
         readinessProbe:
           httpGet: {path: /readyz, port: admin}
           periodSeconds: 2
           timeoutSeconds: 2
+        # Keep accepting clients until the service has stopped routing them to this pod. In the image, sleep is a
+        # command of the shell.
+        lifecycle:
+          preStop:
+            exec: {command: [/bin/sh, -c, sleep 5]}
         resources:
           requests: {cpu: 100m, memory: 256Mi}
           limits: {memory: 1Gi}

@@ -16,6 +16,7 @@ tests:
       - {series: 'seqd_follower_answers{job="seqd", instance="a", node="b"}', values: '1x80'}
       - {series: 'seqd_follower_behind_entries{job="seqd", instance="a", node="b"}', values: '3x80'}
       - {series: 'seqd_log_stalled{job="seqd", instance="a"}', values: '0x80'}
+      - {series: 'seqd_unavailable{job="seqd", instance="a", reason="no_leader"}', values: '0x59 1 0x20'}
       - {series: 'seqd_sequence_ending{job="seqd", instance="a", database="shop", schema="public", sequence="s"}', values: '0x80'}
       - {series: 'seqd_disk_free_bytes{job="seqd", instance="a"}', values: '50e9x80'}
       - {series: 'seqd_disk_size_bytes{job="seqd", instance="a"}', values: '1e12x80'}
@@ -30,6 +31,7 @@ tests:
       - {series: 'seqd_statements_total{job="seqd", instance="a"}', values: '0+100000x80'}
     alert_rule_test:
       - {eval_time: 15m, alertname: SeqdNoLeader}
+      - {eval_time: 15m, alertname: SeqdNodeUnavailable}
       - {eval_time: 15m, alertname: SeqdNodeAway}
       - {eval_time: 15m, alertname: SeqdNodeBehind}
       - {eval_time: 15m, alertname: SeqdLogStalled}
@@ -58,7 +60,7 @@ tests:
             exp_annotations:
               summary: 'seqd: b is unreachable from the leader'
               description: The cluster stays available as long as a majority of its voters is up.
-              runbook: docs/operations.md#node-down
+              runbook: docs/runbook.md#node-down
       - {eval_time: 10m, alertname: SeqdNodeBehind}
 
   - name: a sequence is nearly exhausted
@@ -76,7 +78,7 @@ tests:
             exp_annotations:
               summary: 'seqd: sequence public.orders_id_seq in shop is nearly exhausted'
               description: When the sequence is exhausted, nextval and every INSERT that uses it will fail.
-              runbook: docs/operations.md#sequence-exhaustion
+              runbook: docs/runbook.md#sequence-exhaustion
       - eval_time: 10m
         alertname: SeqdSequenceEnded
         exp_alerts:
@@ -84,7 +86,7 @@ tests:
             exp_annotations:
               summary: 'seqd: sequence public.lines_id_seq in shop is exhausted'
               description: Every INSERT that uses the sequence fails.
-              runbook: docs/operations.md#sequence-exhaustion
+              runbook: docs/runbook.md#sequence-exhaustion
 
   - name: a single node is down
     interval: 15s
@@ -99,7 +101,69 @@ tests:
             exp_annotations:
               summary: 'seqd: a is down'
               description: The cluster stays available as long as a majority of its voters is up.
-              runbook: docs/operations.md#node-down
+              runbook: docs/runbook.md#node-down
+
+  - name: a node cannot serve, and the reason keeps changing
+    interval: 15s
+    input_series:
+      - {series: 'seqd_unavailable{job="seqd", instance="a", reason="no_leader"}', values: '0 1 0 1 0 0'}
+      - {series: 'seqd_unavailable{job="seqd", instance="a", reason="disk_hung"}', values: '0 0 1 0 1 0'}
+      - {series: 'seqd_unavailable{job="seqd", instance="b", reason="disk_hung"}', values: '0x5'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: SeqdNodeUnavailable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: seqd, instance: a}
+            exp_annotations:
+              summary: 'a cannot serve clients: disk_hung'
+              description: The node is running, but cannot allocate values. Clients that stay on this node wait or get errors.
+              runbook: docs/runbook.md#node-unavailable
+      - {eval_time: 75s, alertname: SeqdNodeUnavailable}
+
+  - name: in a job that all pods share, other clusters and programs silence no alert
+    interval: 1m
+    input_series:
+      - {series: 'up{job="pods", namespace="crashed", instance="web"}', values: '1x20'}
+      - {series: 'up{job="pods", namespace="crashed", instance="a"}', values: '1x4 0x15'}
+      - {series: 'seqd_info{job="pods", namespace="crashed", instance="a"}', values: '1x4 stale'}
+      - {series: 'seqd_raft_leader{job="pods", namespace="crashed", instance="a"}', values: '1x4 stale'}
+      - {series: 'up{job="pods", namespace="deleted", instance="b"}', values: '1x4 stale'}
+      - {series: 'seqd_info{job="pods", namespace="deleted", instance="b"}', values: '1x4 stale'}
+      - {series: 'seqd_raft_leader{job="pods", namespace="deleted", instance="b"}', values: '1x4 stale'}
+      # The pod of this cluster's leader is replaced by one with another address, and a follower's pod is gone.
+      - {series: 'seqd_info{job="pods", namespace="serving", instance="c"}', values: '1x4 stale'}
+      - {series: 'seqd_raft_leader{job="pods", namespace="serving", instance="c"}', values: '1x4 stale'}
+      - {series: 'seqd_info{job="pods", namespace="serving", instance="d"}', values: '_x5 1x15'}
+      - {series: 'seqd_raft_leader{job="pods", namespace="serving", instance="d"}', values: '_x5 1x15'}
+      - {series: 'seqd_follower_answers{job="pods", namespace="serving", instance="d", node="e"}', values: '_x5 0x15'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: SeqdNoLeader}
+      - eval_time: 15m
+        alertname: SeqdNoLeader
+        exp_alerts:
+          - exp_labels: {severity: critical, job: pods, namespace: crashed}
+            exp_annotations:
+              summary: pods in crashed has no leader
+              description: All writes fail. Sequences return no new values, except that a sequence labeled offline=DURATION keeps working for that duration.
+              runbook: docs/runbook.md#no-leader
+          - exp_labels: {severity: critical, job: pods, namespace: deleted}
+            exp_annotations:
+              summary: pods in deleted has no leader
+              description: All writes fail. Sequences return no new values, except that a sequence labeled offline=DURATION keeps working for that duration.
+              runbook: docs/runbook.md#no-leader
+      - eval_time: 15m
+        alertname: SeqdNodeAway
+        exp_alerts:
+          - exp_labels: {severity: warning, job: pods, namespace: crashed, instance: a}
+            exp_annotations:
+              summary: 'pods: a is down'
+              description: The cluster stays available as long as a majority of its voters is up.
+              runbook: docs/runbook.md#node-down
+          - exp_labels: {severity: warning, job: pods, namespace: serving, instance: d, node: e}
+            exp_annotations:
+              summary: 'pods: e is unreachable from the leader'
+              description: The cluster stays available as long as a majority of its voters is up.
+              runbook: docs/runbook.md#node-down
 
   - name: all other alerts
     interval: 15s
@@ -130,7 +194,7 @@ tests:
             exp_annotations:
               summary: seqd has no leader
               description: All writes fail. Sequences return no new values, except that a sequence labeled offline=DURATION keeps working for that duration.
-              runbook: docs/operations.md#no-leader
+              runbook: docs/runbook.md#no-leader
       - eval_time: 15m
         alertname: SeqdNodeBehind
         exp_alerts:
@@ -138,7 +202,7 @@ tests:
             exp_annotations:
               summary: 'seqd: b at 10.0.0.2:5533 is 20k entries behind'
               description: The node is catching up or cannot keep up. Until the node has caught up, the leader must rely on the other nodes to commit new Raft log entries.
-              runbook: docs/operations.md#replication-lag
+              runbook: docs/runbook.md#replication-lag
       - eval_time: 15m
         alertname: SeqdLogStalled
         exp_alerts:
@@ -146,49 +210,49 @@ tests:
             exp_annotations:
               summary: a cannot write to its Raft log
               description: The disk is full.
-              runbook: docs/operations.md#raft-log-write-failure
+              runbook: docs/runbook.md#raft-log-write-failure
       - eval_time: 15m
         alertname: SeqdDiskNearlyFull
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
               summary: a has 1GiB of free disk space
-              runbook: docs/operations.md#low-disk-space
+              runbook: docs/runbook.md#low-disk-space
       - eval_time: 15m
         alertname: SeqdMemoryNearLimit
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
               summary: a uses 1GiB of memory, over 90% of the limit
-              runbook: docs/operations.md#high-memory-usage
+              runbook: docs/runbook.md#high-memory-usage
       - eval_time: 15m
         alertname: SeqdTableMemoryNearLimit
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
               summary: 'a: table rows use 60MiB, over 80% of --table-memory'
-              runbook: docs/operations.md#table-memory-nearly-full
+              runbook: docs/runbook.md#table-memory-nearly-full
       - eval_time: 15m
         alertname: SeqdKeyMemoryNearLimit
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
               summary: 'a: keys and requests use 60MiB, over 80% of --key-memory'
-              runbook: docs/operations.md#key-memory-nearly-full
+              runbook: docs/runbook.md#key-memory-nearly-full
       - eval_time: 15m
         alertname: SeqdCertificateEndsSoon
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a, for: clients}
             exp_annotations:
               summary: 'a: the certificate for clients expires in 1d 0h 0m 0s'
-              runbook: docs/operations.md#certificate-expiry
+              runbook: docs/runbook.md#certificate-expiry
       - eval_time: 15m
         alertname: SeqdManyErrors
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
               summary: a is returning 10 errors per second to clients
-              runbook: docs/operations.md#high-error-rate
+              runbook: docs/runbook.md#high-error-rate
 
   - name: keys
     interval: 15s
@@ -211,7 +275,7 @@ tests:
             exp_annotations:
               summary: 'seqd: the keys of 2 sequences are suspended'
               description: On these sequences, nextval calls that pass a key fail, usually because of a restore or recovery. Load the last value of each key, and then call seqd.resume_keys.
-              runbook: docs/operations.md#suspended-keys
+              runbook: docs/runbook.md#suspended-sequences
       - eval_time: 15m
         alertname: SeqdSequenceSuspended
         exp_alerts:
@@ -219,7 +283,7 @@ tests:
             exp_annotations:
               summary: 'seqd: 3 sequences are suspended without their secret (secret_not_loaded)'
               description: nextval calls that need the missing part fail. The view seqd.suspended_sequences shows what to do.
-              runbook: docs/operations.md#suspended-sequences
+              runbook: docs/runbook.md#suspended-sequences
       - eval_time: 15m
         alertname: SeqdKeyNearlyExhausted
         exp_alerts:
@@ -227,7 +291,7 @@ tests:
             exp_annotations:
               summary: 'seqd: a key of sequence public.s in shop has 0 values left'
               description: The sequence has a separate counter for each key that is passed to nextval. When a key's counter reaches the sequence's limit, nextval with that key will fail.
-              runbook: docs/operations.md#sequence-exhaustion
+              runbook: docs/runbook.md#sequence-exhaustion
 
   - name: a borderline offline cache fires without flapping, and a load spike does not fire
     interval: 1m
@@ -244,7 +308,7 @@ tests:
             exp_annotations:
               summary: 'borderline: the cached values of 1 offline sequences would run out too early in an outage'
               description: If the cluster loses its leader, this node will use up its cached values, and nextval will fail, before the time set by the label option offline= has passed.
-              runbook: docs/operations.md#offline-cache-too-small
+              runbook: docs/runbook.md#offline-cache-too-small
       - {eval_time: 17m, alertname: SeqdOfflineCacheTooSmall, exp_alerts: *tooSmall}
       - {eval_time: 18m, alertname: SeqdOfflineCacheTooSmall, exp_alerts: *tooSmall}
       - {eval_time: 20m, alertname: SeqdOfflineCacheTooSmall, exp_alerts: *tooSmall}
@@ -264,7 +328,7 @@ tests:
             exp_annotations:
               summary: b has an offline sequence that it cannot serve without a leader
               description: A sequence with the label option offline= should keep working without a leader. This node cannot serve it, because the node has no cached values or its permission to use them (the offline lease) has expired.
-              runbook: docs/operations.md#offline-sequences-unavailable
+              runbook: docs/runbook.md#offline-sequences-unavailable
 
   - name: a starting node has not reported its memory limit yet
     interval: 1m
@@ -273,3 +337,29 @@ tests:
       - {series: 'seqd_memory_limit_bytes{job="seqd", instance="a"}', values: '0x10'}
     alert_rule_test:
       - {eval_time: 10m, alertname: SeqdMemoryNearLimit}
+
+  - name: seqd feed finds an overlap after 5 minutes, and disappears after 10
+    interval: 1m
+    input_series:
+      - {series: 'seqd_feed_last_overlap_timestamp_seconds{job="feed", instance="a"}', values: '0x4 300x70'}
+      - {series: 'seqd_feed_healthy{job="feed", instance="a"}', values: '1x10 stale'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: SeqdFeedOverlap}
+      - eval_time: 6m
+        alertname: SeqdFeedOverlap
+        exp_alerts:
+          - exp_labels: {severity: critical, job: feed}
+            exp_annotations:
+              summary: "feed: seqd feed has found overlapping ID ranges"
+              description: Two databases may have generated the same IDs. The log of seqd feed names the sequences and the values.
+              runbook: docs/runbook.md#feed-alerts
+      - {eval_time: 70m, alertname: SeqdFeedOverlap}
+      - {eval_time: 10m, alertname: SeqdFeedUnhealthy}
+      - eval_time: 15m
+        alertname: SeqdFeedUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: warning, job: feed}
+            exp_annotations:
+              summary: "feed: seqd feed is down, is failing, or has too few values in reserve"
+              description: Inserts fail when a database has used up its block of values.
+              runbook: docs/runbook.md#feed-alerts

@@ -1,30 +1,42 @@
-# Prometheus alerting rules for seqd. Add this file to rule_files. The rules expect one scrape job per
-# cluster, as in prometheus.yml. Each "runbook" annotation names the section of the manual to follow.
+# Prometheus alerting rules for seqd. Add this file to rule_files. The rules identify a cluster by the
+# labels job and namespace, so use one job per cluster, as in prometheus.yml, or one Kubernetes namespace
+# per cluster. Each "runbook" annotation names the section of the manual to follow.
 groups:
   - name: seqd
     rules:
       - alert: SeqdNoLeader
-        # The second condition covers the case that all nodes are down and report no metrics.
+        # The second condition covers the case that no node reports metrics. It must not depend on the metric
+        # "up", which Prometheus drops when a pod is deleted, and which other programs in the job also have.
         expr: |
-          max by (job) (seqd_raft_leader) == 0
-          or max by (job) (up) == 0 and on (job) last_over_time(seqd_info[1d])
+          max by (job, namespace) (seqd_raft_leader) == 0
+          or max by (job, namespace) (last_over_time(seqd_info[1d])) unless on (job, namespace) seqd_raft_leader
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} has no leader"
+          summary: "{{ $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }} has no leader"
           description: All writes fail. Sequences return no new values, except that a sequence labeled offline=DURATION keeps working for that duration.
-          runbook: docs/operations.md#no-leader
+          runbook: docs/runbook.md#no-leader
+
+      - alert: SeqdNodeUnavailable
+        # The reason is not a label of the alert, because a change of the reason would restart the duration.
+        expr: max without (reason) (seqd_unavailable) == 1
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve clients{{ range printf `seqd_unavailable{job=%q,instance=%q} == 1` $labels.job $labels.instance | query }}: {{ .Labels.reason }}{{ end }}"
+          description: The node is running, but cannot allocate values. Clients that stay on this node wait or get errors.
+          runbook: docs/runbook.md#node-unavailable
 
       - alert: SeqdNodeAway
         expr: |
           seqd_follower_answers == 0
-          or up == 0 and on (job, instance) last_over_time(seqd_info[1d]) unless on (job) seqd_follower_answers == 0
+          or up == 0 and on (job, instance) last_over_time(seqd_info[1d]) unless on (job, namespace) seqd_follower_answers == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: {{ with $labels.node }}{{ . }}{{ range printf `seqd_follower_info{instance=%q,node=%q}` $labels.instance $labels.node | query }} at {{ .Labels.address }}{{ end }} is unreachable from the leader{{ else }}{{ $labels.instance }} is down{{ end }}"
           description: The cluster stays available as long as a majority of its voters is up.
-          runbook: docs/operations.md#node-down
+          runbook: docs/runbook.md#node-down
 
       - alert: SeqdNodeBehind
         expr: seqd_follower_behind_entries > 10000 and on (job, instance, node) seqd_follower_answers == 1
@@ -33,7 +45,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: {{ $labels.node }}{{ range printf `seqd_follower_info{instance=%q,node=%q}` $labels.instance $labels.node | query }} at {{ .Labels.address }}{{ end }} is {{ $value | humanize }} entries behind"
           description: The node is catching up or cannot keep up. Until the node has caught up, the leader must rely on the other nodes to commit new Raft log entries.
-          runbook: docs/operations.md#replication-lag
+          runbook: docs/runbook.md#replication-lag
 
       - alert: SeqdLogStalled
         expr: seqd_log_stalled == 1
@@ -42,7 +54,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write to its Raft log"
           description: The disk is full.
-          runbook: docs/operations.md#raft-log-write-failure
+          runbook: docs/runbook.md#raft-log-write-failure
 
       - alert: SeqdSequenceEnded
         expr: seqd_sequence_ending == 1 and seqd_sequence_values_left == 0
@@ -51,7 +63,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: sequence {{ $labels.schema }}.{{ $labels.sequence }} in {{ $labels.database }} is exhausted"
           description: Every INSERT that uses the sequence fails.
-          runbook: docs/operations.md#sequence-exhaustion
+          runbook: docs/runbook.md#sequence-exhaustion
 
       - alert: SeqdSequenceEndsSoon
         expr: seqd_sequence_ending == 1 unless seqd_sequence_values_left == 0
@@ -60,7 +72,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: sequence {{ $labels.schema }}.{{ $labels.sequence }} in {{ $labels.database }} is nearly exhausted"
           description: When the sequence is exhausted, nextval and every INSERT that uses it will fail.
-          runbook: docs/operations.md#sequence-exhaustion
+          runbook: docs/runbook.md#sequence-exhaustion
 
       - alert: SeqdDiskNearlyFull
         expr: seqd_disk_free_bytes < 0.1 * seqd_disk_size_bytes and seqd_disk_free_bytes < 5e9
@@ -68,7 +80,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
-          runbook: docs/operations.md#low-disk-space
+          runbook: docs/runbook.md#low-disk-space
 
       - alert: SeqdMemoryNearLimit
         # The limit is 0 while the node is starting.
@@ -77,7 +89,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanize1024 }}B of memory, over 90% of the limit"
-          runbook: docs/operations.md#high-memory-usage
+          runbook: docs/runbook.md#high-memory-usage
 
       - alert: SeqdTableMemoryNearLimit
         expr: seqd_table_memory_bytes > 0.8 * seqd_table_memory_limit_bytes
@@ -85,7 +97,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: table rows use {{ $value | humanize1024 }}B, over 80% of --table-memory"
-          runbook: docs/operations.md#table-memory-nearly-full
+          runbook: docs/runbook.md#table-memory-nearly-full
 
       - alert: SeqdKeyMemoryNearLimit
         expr: seqd_key_memory_bytes > 0.8 * seqd_key_memory_limit_bytes
@@ -93,25 +105,25 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: keys and requests use {{ $value | humanize1024 }}B, over 80% of --key-memory"
-          runbook: docs/operations.md#key-memory-nearly-full
+          runbook: docs/runbook.md#key-memory-nearly-full
 
       - alert: SeqdKeysSuspended
-        expr: max by (job) (seqd_sequences_suspended) > 0
+        expr: max by (job, namespace) (seqd_sequences_suspended) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }}: the keys of {{ $value }} sequences are suspended"
           description: On these sequences, nextval calls that pass a key fail, usually because of a restore or recovery. Load the last value of each key, and then call seqd.resume_keys.
-          runbook: docs/operations.md#suspended-keys
+          runbook: docs/runbook.md#suspended-sequences
 
       - alert: SeqdSequenceSuspended
-        expr: max by (job, missing, cause) (seqd_suspensions) > 0
+        expr: max by (job, namespace, missing, cause) (seqd_suspensions) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }}: {{ $value }} sequences are suspended without their {{ $labels.missing }} ({{ $labels.cause }})"
           description: nextval calls that need the missing part fail. The view seqd.suspended_sequences shows what to do.
-          runbook: docs/operations.md#suspended-sequences
+          runbook: docs/runbook.md#suspended-sequences
 
       - alert: SeqdKeyNearlyExhausted
         expr: seqd_sequence_key_values_left and seqd_sequence_key_nearly_exhausted == 1
@@ -120,7 +132,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: a key of sequence {{ $labels.schema }}.{{ $labels.sequence }} in {{ $labels.database }} has {{ $value | humanize }} values left"
           description: The sequence has a separate counter for each key that is passed to nextval. When a key's counter reaches the sequence's limit, nextval with that key will fail.
-          runbook: docs/operations.md#sequence-exhaustion
+          runbook: docs/runbook.md#sequence-exhaustion
 
       - alert: SeqdOfflineCacheTooSmall
         # A cache near the threshold crosses it with every refill, so the range keeps the alert from flapping. The
@@ -131,7 +143,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the cached values of {{ $value }} offline sequences would run out too early in an outage"
           description: If the cluster loses its leader, this node will use up its cached values, and nextval will fail, before the time set by the label option offline= has passed.
-          runbook: docs/operations.md#offline-cache-too-small
+          runbook: docs/runbook.md#offline-cache-too-small
 
       - alert: SeqdOfflineUnavailable
         expr: seqd_offline_remaining_seconds == 0
@@ -140,7 +152,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has an offline sequence that it cannot serve without a leader"
           description: A sequence with the label option offline= should keep working without a leader. This node cannot serve it, because the node has no cached values or its permission to use them (the offline lease) has expired.
-          runbook: docs/operations.md#offline-sequences-unavailable
+          runbook: docs/runbook.md#offline-sequences-unavailable
 
       - alert: SeqdCertificateEndsSoon
         expr: seqd_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -148,7 +160,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: the certificate for {{ $labels.for }} expires in {{ $value | humanizeDuration }}"
-          runbook: docs/operations.md#certificate-expiry
+          runbook: docs/runbook.md#certificate-expiry
 
       - alert: SeqdManyErrors
         expr: |
@@ -159,4 +171,25 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is returning {{ $value | humanize }} errors per second to clients"
-          runbook: docs/operations.md#high-error-rate
+          runbook: docs/runbook.md#high-error-rate
+
+      - alert: SeqdFeedOverlap
+        # A counter would miss an overlap that seqd feed finds before its first scrape.
+        expr: time() - max by (job, namespace) (seqd_feed_last_overlap_timestamp_seconds > 0) < 3600
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: seqd feed has found overlapping ID ranges"
+          description: Two databases may have generated the same IDs. The log of seqd feed names the sequences and the values.
+          runbook: docs/runbook.md#feed-alerts
+
+      - alert: SeqdFeedUnhealthy
+        # The second condition covers the case that no instance of seqd feed reports metrics.
+        expr: |
+          max by (job, namespace) (seqd_feed_healthy) == 0
+          or max by (job, namespace) (last_over_time(seqd_feed_healthy[1d])) unless on (job, namespace) seqd_feed_healthy
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: seqd feed is down, is failing, or has too few values in reserve"
+          description: Inserts fail when a database has used up its block of values.
+          runbook: docs/runbook.md#feed-alerts

@@ -98,13 +98,10 @@ func (p *page) describe(c config.Command) {
 	}
 }
 
-// details writes paragraphs. An indented paragraph is an example, which is not filled.
+// details writes paragraphs.
 func (p *page) details(text string) {
 	for paragraph := range strings.SplitSeq(text, "\n\n") {
-		switch {
-		case strings.HasPrefix(paragraph, " "):
-			fmt.Fprintf(p, ".PP\n.nf\n%s\n.fi\n", roff(paragraph))
-		case paragraph != "":
+		if paragraph != "" {
 			fmt.Fprintf(p, ".PP\n%s\n", line(paragraph))
 		}
 	}
@@ -125,7 +122,12 @@ func (p *page) flags(section string, flags []config.Flag) {
 	if section != "" && len(flags) > 0 {
 		p.section(section)
 	}
+	group := ""
 	for _, f := range flags {
+		if f.Group != group {
+			group = f.Group
+			fmt.Fprintf(p, ".SS %s\n", roff(strings.TrimSuffix(group, ":")))
+		}
 		fmt.Fprintf(p, ".TP\n\\fB%s\\fR", roff("--"+f.Name))
 		if f.Placeholder != "" {
 			fmt.Fprintf(p, "=\\fI%s\\fR", roff(f.Placeholder))

@@ -1,6 +1,7 @@
 package texts
 
 import (
+	_ "embed"
 	"fmt"
 	"regexp"
 	"strings"
@@ -8,100 +9,90 @@ import (
 	"seqd/cmd/seqd/config"
 )
 
-const referenceHead = `# Command reference
+const referenceHead = `# Reference
 
-<!-- Generated from the help in cmd/seqd/config. To update it, run: go test ./cmd/packaging/texts -rewrite -->
+<!-- Generated from the code and cmd/packaging/texts/limits.txt. To update this page, run: go test ./cmd/packaging/texts -rewrite -->
 
-This page lists every command and flag. ` + "`seqd help COMMAND`" + ` and the man pages show the same text.
+This page lists the [commands and flags](#commands), [metrics](#metrics) and [limits](#limits).
+
+## Commands
+
 `
 
-// Reference returns the content of docs/commands.md.
-func Reference(root config.Command) string {
+const metricsHead = `
+## Metrics
+
+The server exports these metrics on its admin port. Only the leader reports followers and the usage of sequences, and
+it selects the nearly exhausted, most used and busiest sequences. Names that start with seqd_feed come from
+seqd feed --metrics, and those with seqd_doctor from seqd doctor --prometheus.
+
+`
+
+// limits is the last section of the reference. It is written by hand, and TestDocumentedLimits in cmd/e2e/memory
+// compares its table with a running server.
+//
+//go:embed limits.txt
+var limits string
+
+// Metric describes a Prometheus metric. Labels is a comma-separated list.
+type Metric struct{ Name, Labels, Help string }
+
+// Reference returns the content of docs/reference.md.
+func Reference(root config.Command, metrics []Metric) string {
 	var b strings.Builder
-	b.WriteString(referenceHead + "\n| Command | Description |\n|---|---|\n")
-	for _, c := range all(root) {
-		fmt.Fprintf(&b, "| [`seqd %s`](#seqd-%s) | %s. |\n", c.Name, strings.ReplaceAll(c.Name, " ", "-"), markdown(brief(c.Help)))
-	}
-	b.WriteString("\n## Global flags\n\n" + wrap(markdown(precedence), ""))
-	referenceTable(&b, root, true)
+	b.WriteString(referenceHead + wrap(markdown(precedence), ""))
 	for _, c := range root.Commands {
-		referenceSection(&b, c, "")
+		referenceSection(&b, c)
 		for _, x := range c.Commands {
-			referenceSection(&b, x, c.Name)
+			referenceSection(&b, x)
 		}
 	}
-	b.WriteString("\n## Exit status\n\n| Status | Meaning |\n|---|---|\n")
+	b.WriteString("\n### Exit status\n\n")
 	for status, meaning := range exitStatuses {
-		fmt.Fprintf(&b, "| %d | %s |\n", status, markdown(meaning))
+		fmt.Fprintf(&b, "- %d: %s\n", status, markdown(meaning))
 	}
-	return b.String()
-}
-
-// referenceSection writes the section of one command. parent is the group that it belongs to, or "".
-func referenceSection(b *strings.Builder, c config.Command, parent string) {
-	usage := strings.TrimSpace(c.Name + " " + c.Arguments)
-	if len(c.Commands) > 0 {
-		usage += " <command>"
-	}
-	if len(c.Flags) > 0 || parent != "" {
-		usage += " [flags]"
-	}
-	fmt.Fprintf(b, "\n## seqd %s\n\n```text\nseqd %s\n```\n\n%s", c.Name, usage, wrap(markdown(c.Help), ""))
-	for paragraph := range strings.SplitSeq(c.Details, "\n\n") {
-		switch {
-		case strings.HasPrefix(paragraph, " "):
-			b.WriteString("\n```sh\n")
-			for line := range strings.Lines(paragraph) {
-				b.WriteString(strings.TrimSpace(line) + "\n")
-			}
-			b.WriteString("```\n")
-		case paragraph != "":
-			b.WriteString("\n" + wrap(markdown(paragraph), ""))
+	b.WriteString(markdown(metricsHead))
+	for _, m := range metrics {
+		if m.Labels != "" {
+			m.Name += "{" + m.Labels + "}"
 		}
+		fmt.Fprintf(&b, "- `%s`: %s\n", m.Name, markdown(m.Help))
 	}
-	referenceTable(b, c, c.Name == "serve")
-	if parent != "" {
-		fmt.Fprintf(b, "\nThe command also takes the flags of [`seqd %[1]s`](#seqd-%[1]s).\n", parent)
-	}
+	return b.String() + "\n" + limits
 }
 
-// referenceTable writes the table of a command's arguments and flags. If variables is true, the table
-// also shows the environment variable of each flag.
-func referenceTable(b *strings.Builder, c config.Command, variables bool) {
-	title := "Flag"
-	switch {
-	case len(c.Positional)+len(c.Flags) == 0:
-		return
-	case variables:
-		title = "Flag and variable"
-	case len(c.Flags) == 0:
-		title = "Argument"
-	case len(c.Positional) > 0:
-		title = "Argument or flag"
+// referenceSection writes the section of one command.
+func referenceSection(b *strings.Builder, c config.Command) {
+	fmt.Fprintf(b, "\n### seqd %s\n", c.Name)
+	for paragraph := range strings.SplitSeq(c.Help+" "+c.Details, "\n\n") {
+		b.WriteString("\n" + wrap(markdown(paragraph), ""))
 	}
-	fmt.Fprintf(b, "\n| %s | Default | Description |\n|---|---|---|\n", title)
-	row := func(name, help string) {
-		help, value := splitDefault(help)
-		fmt.Fprintf(b, "| %s | %s | %s |\n", name, markdown(value), markdown(help))
+	if len(c.Positional) > 0 || len(c.Flags) > 0 && c.Flags[0].Group == "" {
+		b.WriteString("\n")
 	}
 	for _, a := range c.Positional {
-		row("`<"+a.Name+">`", a.Help)
+		fmt.Fprintf(b, "- `<%s>`: %s\n", a.Name, markdown(a.Help))
 	}
+	group := ""
 	for _, f := range c.Flags {
-		name := "`" + strings.TrimSpace("--"+f.Name+" "+f.Placeholder) + "`"
-		if variables {
-			name += "<br>`" + f.Variable + "`"
+		if f.Group != group {
+			group = f.Group
+			fmt.Fprintf(b, "\n**%s**\n\n", strings.TrimSuffix(group, ":"))
 		}
-		row(name, f.Help)
+		variable := ""
+		if f.HasOwnVariable() {
+			variable = " (`" + f.Variable + "`)"
+		}
+		fmt.Fprintf(b, "- `%s`%s: %s\n", f.Usage(), variable, markdown(f.Help))
 	}
 }
 
 // code matches the parts of a help text that are typed literally: flags, environment variables, seqd
 // commands, label words, paths and wildcard addresses.
-var code = regexp.MustCompile(`--[a-z][a-z-]*(=\w+)?|SEQD_\w+|seqd (cluster status|doctor|feed)\b|audit=blocks|` +
-	`\B[~.]?/[\w./-]*\w|\*|\[::\]`)
+var code = regexp.MustCompile(`--[a-z][a-z-]*(=\w+)?|(SEQD|seqd)_\w+|seqd (cluster status|doctor|feed)\b|audit=blocks|` +
+	`\B[~.]?/[\w./-]*\w|[\w.]*\*\w*|pg=[^"]*`)
 
-// markdown converts a help text to Markdown that is safe in a table cell.
+// markdown converts a help text to Markdown.
 func markdown(text string) string {
-	return strings.NewReplacer("|", `\|`, "<", "&lt;").Replace(code.ReplaceAllString(text, "`$0`"))
+	return strings.ReplaceAll(code.ReplaceAllString(text, "`$0`"), "<", "&lt;")
 }

@@ -1,4 +1,4 @@
-// Package texts generates documentation from seqd's flags and their help: the man pages, docs/commands.md, shell
+// Package texts generates documentation from seqd's flags and their help: the man pages, docs/reference.md, shell
 // completion scripts and the sample configuration file.
 package texts
 
@@ -50,16 +50,15 @@ func splitDefault(help string) (rest, value string) {
 
 // precedence explains the three ways to set a flag.
 const precedence = "Every flag can also be set by an environment variable (--data-dir is SEQD_DATA_DIR) or by a key in the " +
-	"file that --config names. The command line overrides the environment, which overrides the file. If a flag has another " +
+	"YAML or JSON file that --config names. The command line overrides the environment, which overrides the file. If a flag has another " +
 	"meaning in another command, the name of its variable includes the command, as in SEQD_DOCTOR_SKIP."
 
 // exitStatuses describes each exit status. The index is the status.
 var exitStatuses = []string{
 	"The command succeeded, or the server shut down cleanly.",
-	"The command failed, or the server could not start or stopped because of an error. Standard error gives the reason. " +
-		"seqd doctor exits with 1 if there are findings, and seqd sync exits with 1 if a sequence is not synchronized.",
+	"The command failed, or the server could not start or stopped because of an error. Standard error gives the reason.",
 	"A flag, an environment variable or the configuration file is invalid, and nothing was changed. " +
-		"seqd doctor and seqd sync also exit with 2 if they could not check something. In that case, seqd sync may still have advanced the sequences that it could check.",
+		"The commands health, doctor and sync have further meanings for 1 and 2, and sync may have advanced some sequences.",
 }
 
 // brief returns the first sentence or clause of a help text, without the default and the final period.

@@ -9,21 +9,21 @@ import (
 
 // AccessFlags are the server's flags for client authentication and TLS.
 type AccessFlags struct {
-	HBAFile              string `name:"hba-file" type:"path" placeholder:"FILE" help:"Client authentication rules, in the format of PostgreSQL's pg_hba.conf. If you set neither this flag nor a superuser password (--password-file), anyone can log in without a password, so --listen accepts only loopback addresses. SIGHUP reloads the file."`
-	IdentFile            string `name:"ident-file" type:"path" placeholder:"FILE" help:"User name maps for certificate and peer authentication, in the format of PostgreSQL's pg_ident.conf. Requires --hba-file."`
-	AllowUnauthenticated bool   `name:"allow-unauthenticated" help:"Allow listening on non-loopback addresses without --hba-file. Anyone who can reach the port can log in as a superuser without a password."`
-	TLSCert              string `name:"tls-cert" type:"path" placeholder:"FILE" help:"Server certificate for client connections, followed by any intermediate certificates (PEM). seqd reloads the file when it changes."`
-	TLSKey               string `name:"tls-key" type:"path" placeholder:"FILE" help:"Private key for --tls-cert (PEM). The file must not be readable by other users."`
-	TLSClientCA          string `name:"tls-client-ca" type:"path" placeholder:"FILE" help:"CA certificates for verifying client certificates (PEM). Requires --tls-cert."`
+	HBAFile              string `name:"hba-file" type:"path" placeholder:"FILE" help:"Authentication rules, as in pg_hba.conf. Without rules or a password, anyone can log in, so --listen accepts only loopback addresses."`
+	IdentFile            string `name:"ident-file" type:"path" placeholder:"FILE" help:"User name maps, as in pg_ident.conf."`
+	AllowUnauthenticated bool   `name:"allow-unauthenticated" help:"Let anyone on the network log in as a superuser without a password."`
+	TLSCert              string `name:"tls-cert" type:"path" placeholder:"FILE" help:"Server certificate and its chain (PEM). seqd reloads it when it changes."`
+	TLSKey               string `name:"tls-key" type:"path" placeholder:"FILE" help:"Private key for --tls-cert (PEM)."`
+	TLSClientCA          string `name:"tls-client-ca" type:"path" placeholder:"FILE" help:"CAs that sign client certificates (PEM)."`
 }
 
 // Cert holds the arguments of the command "seqd cert".
 type Cert struct {
-	Hosts       []string `arg:"" optional:"" name:"host" help:"Host names and IP addresses that clients use to reach the server. localhost and this machine's host name are always added."`
-	Dir         string   `default:"./seqd-tls" placeholder:"DIR" help:"Directory for the certificates and keys (default: ${default}). If it already contains a CA, that CA signs the new certificates."`
-	Client      []string `placeholder:"USER" help:"Also create client certificates for these users. With this flag, an existing server certificate is kept, unless you also pass host names as arguments."`
-	ClusterNode []string `sep:"none" placeholder:"HOST,..." help:"Create a certificate for one cluster node (for --cluster-cert), valid for these host names and addresses. Repeat the flag for each node. Node certificates have a separate CA and are written to the subdirectory \"cluster\"."`
-	Days        int      `default:"825" placeholder:"N" help:"Number of days for which the certificates are valid (default: ${default}). A new CA is valid for ten years."`
+	Hosts       []string `arg:"" optional:"" name:"host" help:"Names and IP addresses that clients use to reach the server, besides localhost and this machine's name."`
+	Dir         string   `default:"./seqd-tls" placeholder:"DIR" help:"Output directory (default: ${default}). A CA that it already contains signs the new certificates."`
+	Client      []string `placeholder:"USER" help:"Also create client certificates for these users. An existing server certificate is then kept, unless you also name hosts."`
+	ClusterNode []string `sep:"none" placeholder:"HOST,..." help:"Create a certificate for a node with these names, signed by a separate cluster CA. Repeat the flag for each node."`
+	Days        int      `default:"825" placeholder:"N" help:"Days of validity (default: ${default}). A new CA is valid for ten years."`
 
 	BundleFlags `embed:""`
 }

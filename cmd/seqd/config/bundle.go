@@ -9,8 +9,8 @@ import (
 
 // BundleFlags are the flags of "seqd cert" that set up packaged services.
 type BundleFlags struct {
-	Bundle  []string `sep:"none" placeholder:"HOST,..." help:"Create the bundle for one machine that runs the packaged service: a tar file with the machine's certificates and settings. Repeat the flag for each machine of a cluster. If one machine has several names or addresses, separate them with commas."`
-	Install string   `type:"path" placeholder:"FILE" help:"Install a file that --bundle created for this machine: copy its certificates to /etc/seqd/tls, and add the missing settings to /etc/seqd/seqd.yaml."`
+	Bundle  []string `sep:"none" placeholder:"HOST,..." help:"Create a tar file with the certificates and settings for a packaged service on the machine with these names. Repeat the flag for each machine."`
+	Install string   `type:"path" placeholder:"FILE" help:"Install this machine's bundle in /etc/seqd."`
 }
 
 func (c *Cert) validateBundles() error {

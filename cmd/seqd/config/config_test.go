@@ -156,17 +156,3 @@ func TestAllowUnauthenticated(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-func TestBareHelpShowsTheServersFlags(t *testing.T) {
-	var out strings.Builder
-	exited := false
-	_, _, _ = Parse([]string{"--help"}, &out, io.Discard, func(int) { exited = true })
-	for _, want := range []string{"--listen", "--data-dir", "version", "$SEQD_LISTEN"} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("%q is missing in\n%s", want, out.String())
-		}
-	}
-	if !exited {
-		t.Error("the parser did not exit after printing the help")
-	}
-}

@@ -12,7 +12,7 @@ type Command struct {
 	Name       string // The words after "seqd", such as "cluster status"; "" for seqd itself.
 	Help       string
 	Arguments  string // The positional arguments as shown in a usage line.
-	Details    string // Further paragraphs of help text; an indented paragraph is an example.
+	Details    string // Further paragraphs of help text.
 	Positional []Argument
 	Flags      []Flag
 	Commands   []Command
@@ -29,6 +29,21 @@ type Flag struct {
 	Default     string
 	Variable    string   // Name of the environment variable.
 	Values      []string // The allowed values; nil if the flag is not an enum.
+	Rare        bool     // Whether the help shows the flag only with --all.
+}
+
+// Usage returns the flag with its placeholder, such as --data-dir=DIR.
+func (f Flag) Usage() string { return strings.TrimSuffix("--"+f.Name+"="+f.Placeholder, "=") }
+
+// HasOwnVariable reports whether the flag's variable is not simply named after the flag.
+func (f Flag) HasOwnVariable() bool { return f.Variable != variableOf(f.Name) }
+
+// firstSentence returns the first sentence of a help text.
+func firstSentence(help string) string {
+	if end := strings.Index(help, ". "); end >= 0 {
+		return help[:end+1]
+	}
+	return help
 }
 
 // Describe returns the description of seqd and all its commands.
@@ -48,11 +63,20 @@ func describe(node *kong.Node, name string) Command {
 		c.Positional = append(c.Positional, Argument{Name: argument.Name, Help: argument.Help})
 	}
 	c.Arguments = strings.Join(arguments, " ")
-	for _, flag := range node.Flags {
+	c.Flags = describeFlags(node.Flags)
+	for _, child := range node.Children {
+		c.Commands = append(c.Commands, describe(child, strings.TrimSpace(name+" "+child.Name)))
+	}
+	return c
+}
+
+// describeFlags describes the flags, except for --help and hidden ones.
+func describeFlags(flags []*kong.Flag) (list []Flag) {
+	for _, flag := range flags {
 		if flag.Name == "help" || flag.Hidden {
 			continue
 		}
-		f := Flag{Name: flag.Name, Help: flag.Help, Default: flag.Default}
+		f := Flag{Name: flag.Name, Help: flag.Help, Default: flag.Default, Variable: ownVariable(flag), Rare: flag.Tag.Has("rare")}
 		if flag.Group != nil {
 			f.Group = flag.Group.Title
 		}
@@ -60,18 +84,12 @@ func describe(node *kong.Node, name string) Command {
 			f.Placeholder = flag.PlaceHolder
 		}
 		if flag.IsSlice() && flag.Tag.Sep != -1 {
-			f.Placeholder += ",..." // This is how the --help output marks a comma-separated list.
-		}
-		if len(flag.Envs) > 0 {
-			f.Variable = flag.Envs[0]
+			f.Placeholder += ",..." // A comma-separated list.
 		}
 		if flag.Enum != "" {
 			f.Values = flag.EnumSlice()
 		}
-		c.Flags = append(c.Flags, f)
+		list = append(list, f)
 	}
-	for _, child := range node.Children {
-		c.Commands = append(c.Commands, describe(child, strings.TrimSpace(name+" "+child.Name)))
-	}
-	return c
+	return list
 }

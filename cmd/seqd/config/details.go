@@ -1,7 +1,7 @@
 package config
 
 // The Help methods implement kong.HelpProvider. Their text follows the command's summary in --help, in
-// the man pages and in docs/commands.md.
+// the man pages and in docs/reference.md.
 
 // Help returns the detailed description of the command.
 func (*Serve) Help() string {
@@ -12,30 +12,30 @@ Sizes and durations take the units of postgresql.conf, such as 64MB, 30s or 5min
 
 // Help returns the detailed description of the command.
 func (*Cluster) Help() string {
-	return `All subcommands except "recover" connect to the cluster port of one node, which forwards the request to the leader if necessary. If the cluster uses TLS, pass --cluster-cert, --cluster-key and --cluster-ca, or the node's --config file. On a machine that runs the packaged service, you can omit these flags and run the command with sudo. It then reads the node address and the certificates from /etc/seqd/seqd.yaml.`
+	return `All subcommands take these flags, and all except "recover" connect to a node's cluster port. If the cluster uses TLS, pass the three certificate flags or the node's --config file. With sudo, the command reads them from the packaged service's /etc/seqd/seqd.yaml.`
 }
 
 // Help returns the detailed description of the command.
 func (*Restore) Help() string {
-	return `This command is one step of "Restore procedure" in docs/backup.md. Stop all nodes of the old cluster first. The restore advances every sequence by an estimate, because the old cluster kept returning values after the backup. Before you let clients connect, follow the remaining steps, which the command prints.`
+	return `Stop all nodes of the old cluster first. The command advances every sequence by an estimate, which may be too small. Before clients connect, follow the steps that it prints ("Restore procedure" in docs/backup-and-recovery.md).`
 }
 
 // Help returns the detailed description of the command.
 func (*Recover) Help() string {
-	return `This command is one step of "Restore procedure" in docs/backup.md. Stop all remaining nodes first, and make sure that the lost nodes cannot come back. The recovery advances every sequence, to skip values that the lost nodes may have returned. Changes that had not reached this node are lost.`
+	return `Stop all remaining nodes first, and make sure that the lost nodes cannot come back. Changes that had not reached this node are lost. Before clients connect, follow the steps that the command prints ("Restore procedure" in docs/backup-and-recovery.md).`
 }
 
 // Help returns the detailed description of the command.
 func (*Doctor) Help() string {
-	return `Without --fix, the command changes nothing. It exits with status 0 if no problems remain, 1 if there are findings, and 2 if something could not be checked. Each finding has a level: critical, warning or note. To ignore the lower levels in the exit status, use --fail-on.`
+	return `Without --fix, the command changes nothing. It exits with status 0 if no problems remain, 1 if there are findings, and 2 if it cannot examine a database, or has no findings but could not check everything.`
 }
 
 // Help returns the detailed description of the command.
 func (*Feed) Help() string {
-	return `The command limits each sequence to a block of values that seqd has allocated to that database alone, and assigns the next block before the current one runs out. Sequences with the same name in different databases therefore never return the same value. Applications need no changes.`
+	return `The command limits each sequence to a block of values that belongs to its database alone, and assigns the next block before that one runs out. With a fixed number of databases, interleaved increments or fixed ranges are simpler and need no daemon.`
 }
 
 // Help returns the detailed description of the command.
 func (*Return) Help() string {
-	return `Stop seqd feed first. Each sequence gets back the MINVALUE and MAXVALUE that it had before seqd feed changed them. The sequence then continues after the last ID in its table.`
+	return `Stop seqd feed first. Each sequence gets back its MINVALUE and MAXVALUE, and continues after the last ID in its table. If the table has a distant placeholder ID, the sequence ends before it.`
 }

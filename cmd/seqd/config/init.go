@@ -17,10 +17,10 @@ const PasswordVariable = "SEQD_PASSWORD"
 
 // InitFlags are the server's flags for the initial contents of a new cluster.
 type InitFlags struct {
-	PasswordFile string   `type:"path" placeholder:"FILE" help:"File that contains the password for the superuser of a new cluster. Alternatively, put the password in the environment variable SEQD_PASSWORD. If you set this password, all clients that connect over TCP must log in with a password, and --listen accepts non-loopback addresses. If the cluster already exists, no role's password is changed."`
-	Superuser    string   `placeholder:"NAME" help:"Name of the superuser of a new cluster (default: postgres)."`
-	Database     string   `placeholder:"NAME" help:"Database to create in a new cluster. The --init scripts run in this database (default: postgres)."`
-	Init         []string `sep:"none" placeholder:"FILE|DIR" help:"SQL script to run once, when a new cluster is created, or a directory of .sql and .sql.gz scripts. Repeat the flag to run several. If a script fails, the server exits and keeps none of the changes."`
+	PasswordFile string   `type:"path" placeholder:"FILE" help:"File with the superuser's password, which SEQD_PASSWORD can also set. All TCP clients then need a password. The passwords of an existing cluster are not changed."`
+	Superuser    string   `placeholder:"NAME" help:"Name of the superuser (default: postgres)."`
+	Database     string   `placeholder:"NAME" help:"Database to create, in which --init runs (default: postgres)."`
+	Init         []string `sep:"none" placeholder:"FILE|DIR" help:"SQL script to run once, or a directory of .sql and .sql.gz scripts. Repeat the flag to run several. If one fails, the server exits and keeps no changes."`
 
 	// Password is the content of --password-file or PasswordVariable; empty if neither is set.
 	Password string `kong:"-"`

@@ -1,10 +1,14 @@
 package config
 
 import (
+	"errors"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/agnivade/levenshtein"
+	"github.com/alecthomas/kong"
 )
 
 // synonyms maps the names that postgresql.conf and other programs use to seqd's flags.
@@ -38,4 +42,46 @@ func nearest(key string, known []string) string {
 		}
 	}
 	return ""
+}
+
+// foreignFlags maps the options of postgres and psql to the flags that have their purpose in one of seqd's commands.
+var foreignFlags = map[string][]string{
+	"-p": {"listen", "port", "node"}, "--port": {"node"}, "--host": {"node"}, "-D": {"data-dir"}, "--pgdata": {"data-dir"},
+	"-k": {"socket-dir"}, "-c": {"set"}, "-N": {"max-connections"}, "-U": {"superuser"}, "-d": {"database"},
+}
+
+var unknownFlag = regexp.MustCompile(`^unknown flag (-[^ ,]*)`)
+
+// suggestFlag improves the parser's error for an unknown flag. The parser only compares spellings, so it suggests -h
+// for every other letter. Any other error is returned unchanged.
+func suggestFlag(err error, args []string) error {
+	var parsing *kong.ParseError
+	m := unknownFlag.FindStringSubmatch(err.Error())
+	if m == nil || !errors.As(err, &parsing) || parsing.Context == nil {
+		return err
+	}
+	typed, node := m[1], parsing.Context.Selected()
+	if node == nil {
+		node = parsing.Context.Model.DefaultCmd
+	}
+	flags := describeFlags(slices.Concat(node.AllFlags(true)...))
+	meant := slices.Concat(foreignFlags[typed], []string{synonyms[flagName(strings.TrimLeft(typed, "-"))]})
+	for _, arg := range args { // The parser reads -listen as -l followed by other letters.
+		name, _, _ := strings.Cut(arg, "=")
+		if strings.HasPrefix(name, typed) && slices.ContainsFunc(flags, func(f Flag) bool { return "-"+f.Name == name }) {
+			typed, meant = name, []string{name[1:]}
+		}
+	}
+	for _, f := range flags {
+		if slices.Contains(meant, f.Name) {
+			return fmt.Errorf("unknown flag %s, did you mean %s?", typed, f.Usage())
+		}
+	}
+	switch {
+	case typed == "-V" || typed == "-v":
+		return fmt.Errorf(`unknown flag %s; to print the version, run "seqd version"`, typed)
+	case !strings.HasPrefix(typed, "--"):
+		return fmt.Errorf("unknown flag %s", typed)
+	}
+	return err
 }

@@ -138,7 +138,7 @@ func forAdministration(name, value string) bool {
 
 func didYouMean(name string) string {
 	if name == "" {
-		return `"seqd help serve" lists the server's settings`
+		return `"seqd help serve --all" lists the server's settings`
 	}
 	return "did you mean " + name + "?"
 }

@@ -13,6 +13,7 @@ import (
 	"seqd/cmd/seqd/daemon/admin"
 	"seqd/cmd/seqd/daemon/console"
 	"seqd/raftfsm/node"
+	"seqd/raftfsm/peer"
 	"seqd/server"
 	"seqd/server/session"
 	"seqd/server/session/capacity"
@@ -28,7 +29,6 @@ type adminServer struct {
 	ring    *console.Ring
 	current atomic.Pointer[running]
 	waits   atomic.Pointer[string] // Description of what the node is waiting for; set only if startup is slow.
-	stopped atomic.Bool            // The server has begun to shut down.
 }
 
 // The type "running" holds the components of a started server, from which the admin port gets its data.
@@ -40,6 +40,7 @@ type running struct {
 	memory     int64 // Memory available to the process, in bytes.
 	access     *access
 	exhaustion *exhaustionMonitor
+	storage    storageReader
 	psql       string // A psql command that connects to this server.
 	// Number of statements that the web console itself has run. They are subtracted from the statement count on the
 	// console's page.
@@ -76,6 +77,7 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console
 func (w *adminServer) attach(x *running) {
 	if w != nil {
 		x.memory = availableMemory("/")
+		x.storage.read = func() storageState { return readStorage(x.node) }
 		w.current.Store(x)
 	}
 }
@@ -84,13 +86,6 @@ func (w *adminServer) attach(x *running) {
 func (w *adminServer) waitForOthers(what string) {
 	if w != nil {
 		w.waits.Store(&what)
-	}
-}
-
-// stopping records that the server has begun to shut down.
-func (w *adminServer) stopping() {
-	if w != nil {
-		w.stopped.Store(true)
 	}
 }
 
@@ -107,38 +102,42 @@ func (w *adminServer) logWritten(d time.Duration) {
 }
 
 // state returns the current state of the server. Package admin calls it for each metrics scrape and each readiness
-// check.
+// check. It must return even if the disk hangs, so only x.storage may access the data directory.
 func (w *adminServer) state() (s admin.State) {
 	x := w.current.Load()
 	if x == nil {
-		s.Silence = math.MaxInt64
+		s.Silence, s.Health = math.MaxInt64, peer.Health{Reason: peer.ReasonStarting, Detail: "the server is starting"}
 		if what := w.waits.Load(); what != nil {
-			s.UnavailableReason = "the server is starting: " + *what
+			s.Health.Detail += ": " + *what
 		}
 		return s
 	}
-	status, connections, written := x.node.Status(), x.server.Stats(), x.node.Written()
+	status, connections, written := x.storage.get(), x.server.Stats(), x.node.Written()
+	health := x.node.Health()
+	leader, _, _ := x.node.Leader()
 	s = admin.State{
+		Health: health, Leader: leader, Leads: x.node.Serving() && health.OK(), Lease: x.node.Holds(), Silence: x.node.Silence(),
 		Term: status.Term, LastIndex: status.LastIndex, Commit: status.Commit, Applied: status.Applied, Snapshot: status.Snapshot,
-		Leader: status.Leader, Leads: status.Serving, Lease: x.node.Holds(), Stalled: status.DiskFull, Silence: x.node.Silence(), UnavailableReason: x.node.UnavailableReason(),
-		Sessions: connections.Sessions, Pending: connections.Pending, Accepted: connections.Accepted, Errors: x.directory.Errors(),
+		Stalled: status.DiskFull, DiskFree: status.free, DiskSize: status.size,
+		Sessions: connections.Sessions, Pending: connections.Pending, Accepted: connections.Accepted, Errors: x.directory.Sessions.Errors(),
 		LogEntries: written.Records, LogBytes: written.Bytes, LogSyncs: written.Syncs,
 	}
-	memory := x.directory.Memory()
+	memory := x.directory.Sessions.Memory()
 	s.SessionBytes, s.SessionLimit = memory.Used, memory.Limit
 	s.MemoryRejections, s.MemoryVictims = memory.Rejected, memory.Canceled+memory.Terminated
-	s.Statements, s.Values = x.directory.Totals()
+	s.Statements, s.Values = x.directory.Sessions.Totals()
 	s.Refills, s.Reserved = x.node.Refilled()
 	rows, catalog := x.capacity.Usage(x.node.Contents())
 	s.TableBytes, s.TableLimit, s.MemoryLimit = rows.Used, rows.Limit, x.memory
 	s.CatalogBytes, s.CatalogLimit = catalog.Used, catalog.Limit
 	keys, keyLimit := x.node.KeyUsage()
 	s.Keys, s.Requests, s.KeyBytes, s.KeyLimit = keys.Keys, keys.Requests, keys.Bytes, keyLimit
-	s.DiskFree, s.DiskSize, _ = x.node.Space()
 	s.Sequences, s.KeyStates = x.exhaustion.metrics, x.exhaustion.keys.metrics
-	s.Offline, s.Stopping = x.offline, w.stopped.Load()
-	for _, f := range x.node.Followers() {
-		s.Followers = append(s.Followers, admin.Follower{Node: f.ID, Address: f.Addr, Answers: f.Answers, Behind: f.Behind})
+	s.Offline = x.offline
+	if s.Leads { // A leader with a hung disk may have been replaced without noticing.
+		for _, f := range x.node.Followers() {
+			s.Followers = append(s.Followers, admin.Follower{Node: f.ID, Address: f.Addr, Answers: f.Answers, Behind: f.Behind})
+		}
 	}
 	if c := x.access.certificates; c != nil {
 		s.Certificates = append(s.Certificates, admin.Certificate{For: "clients", Ends: expiry(c.Config())})

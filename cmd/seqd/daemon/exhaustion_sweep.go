@@ -8,13 +8,14 @@ import (
 
 // The usage statistics contain only sequences on which nextval was called. But setval, a dump or a restore can
 // leave an unused sequence close to exhaustion. To find such sequences, the leader also scans a portion of the
-// catalog at each periodic check.
+// catalog periodically. The scans are small and frequent, so that the web console soon shows such a sequence.
 
 const (
+	sweepInterval = 5 * time.Second
 	// One scan of the catalog reads at most maxSwept sequences and adds at most maxFound of them to the usage
 	// statistics.
-	maxSwept = 20_000
-	maxFound = 1000
+	maxSwept = 2000
+	maxFound = 100
 )
 
 // sweep scans up to the given number of sequences in the catalog, continuing where the previous scan stopped. It

@@ -15,8 +15,8 @@ import (
 	"seqd/engine/sql/parser"
 )
 
-// The leader reads all keys in the background, so a metrics scrape reads none. After each scan, it pauses for
-// keyScanPause times the scan's duration, and for at least keyScanInterval.
+// Every node reads all keys in the background, so a metrics scrape and the web console read none. After each scan, it
+// pauses for keyScanPause times the scan's duration, and for at least keyScanInterval.
 const (
 	keyScanInterval = 5 * time.Second
 	keyScanPause    = 200
@@ -37,7 +37,7 @@ type keyMonitor struct {
 	log    *slog.Logger
 	// warned has the number of values that were left at the last warning for each sequence.
 	warned map[engine.SequenceID]uint64
-	shown  atomic.Pointer[[]admin.Sequence] // The result of the last scan.
+	levels atomic.Pointer[[]keyLevel] // The result of the last scan.
 }
 
 // keyLevel describes the key of a sequence that is closest to exhaustion.
@@ -46,7 +46,7 @@ type keyLevel struct {
 	id engine.SequenceID
 }
 
-// run scans the keys periodically while this node is the leader. It returns when done is closed.
+// run scans the keys periodically. It returns when done is closed.
 func (k *keyMonitor) run(done <-chan struct{}) {
 	for pause := keyScanInterval; ; {
 		select {
@@ -60,12 +60,8 @@ func (k *keyMonitor) run(done <-chan struct{}) {
 	}
 }
 
-// scan reads all keys, logs warnings and updates the metrics.
+// scan reads all keys. On the leader, it also logs warnings.
 func (k *keyMonitor) scan() {
-	if !k.source.Serving() {
-		k.shown.Store(nil)
-		return
-	}
 	var levels []keyLevel
 	k.source.KeyOverview().Each(func(db *engine.Database, seq *engine.Sequence, state engine.KeyState) {
 		if state.Keys == 0 {
@@ -82,14 +78,18 @@ func (k *keyMonitor) scan() {
 	slices.SortFunc(levels, func(a, b keyLevel) int {
 		return cmp.Or(cmp.Compare(b.Used, a.Used), cmp.Compare(a.id.Database, b.id.Database), cmp.Compare(a.id.Sequence, b.id.Sequence))
 	})
-	var shown []admin.Sequence
-	for i, l := range levels {
-		if i < shownSequences || l.Ending && i < shownEnding {
-			shown = append(shown, l.Sequence)
-		}
+	k.levels.Store(&levels)
+	if k.source.Serving() {
+		k.warn(levels)
 	}
-	k.shown.Store(&shown)
-	k.warn(levels)
+}
+
+// The method "known" returns the result of the last scan, sorted by the fraction of values used, highest first.
+func (k *keyMonitor) known() []keyLevel {
+	if levels := k.levels.Load(); levels != nil {
+		return *levels
+	}
+	return nil
 }
 
 // furthestKey returns the last value of the key that has advanced furthest.
@@ -133,8 +133,12 @@ func (k *keyMonitor) metrics() (furthest []admin.Sequence, suspended []admin.Sus
 	for _, c := range engine.Causes {
 		suspended = append(suspended, admin.Suspended{Missing: c.Missing(), Cause: string(c), Count: counts[c]})
 	}
-	if shown := k.shown.Load(); shown != nil && k.source.Serving() {
-		furthest = *shown
+	if k.source.Serving() {
+		for i, l := range k.known() {
+			if i < shownSequences || l.Ending && i < shownEnding {
+				furthest = append(furthest, l.Sequence)
+			}
+		}
 	}
 	return furthest, suspended
 }

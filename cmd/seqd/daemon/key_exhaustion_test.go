@@ -57,3 +57,27 @@ func TestKeyMonitor(t *testing.T) {
 		}
 	}
 }
+
+// followerKeys is the keySource of a node that is not the leader.
+type followerKeys struct{ keySource }
+
+func (followerKeys) Serving() bool { return false }
+
+// TestConsoleOfFollowerShowsExhaustedKey also disables the warning thresholds, which must not hide an exhausted key.
+func TestConsoleOfFollowerShowsExhaustedKey(t *testing.T) {
+	srv, _, m := startMember(t)
+	connect(t, srv).ask(simple(t, `CREATE EXTENSION seqd_keys; CREATE SEQUENCE seats MAXVALUE 3; CREATE SEQUENCE roomy;
+		INSERT INTO sequence_keys VALUES ('seats', 'a', 3), ('roomy', 'a', 3)`), 1)
+	f := &exhaustionMonitor{uses: m.usage.List, catalog: m.node.Catalog}
+	f.keys = &keyMonitor{source: followerKeys{m.node}, full: f.full}
+	f.keys.scan()
+	list := (&running{node: m.node, access: &access{member: m}, exhaustion: f}).sequences()
+	for _, s := range list {
+		if exhausted := s.KeyLow && s.KeyLeft == 0; exhausted != (s.Name == "seats") {
+			t.Errorf("%+v", s)
+		}
+	}
+	if furthest, _ := f.keys.metrics(); len(list) != 2 || len(furthest) > 0 {
+		t.Errorf("got %d sequences and the metrics %v, want 2 and none", len(list), furthest)
+	}
+}

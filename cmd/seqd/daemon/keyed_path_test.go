@@ -15,6 +15,7 @@ import (
 	"seqd/cmd/seqd/config"
 	"seqd/engine"
 	"seqd/server/session"
+	"seqd/server/session/values"
 )
 
 // keyedStatements are the prepared statements of these tests. In "params", S stands for a sequence, and K for a key or
@@ -176,9 +177,19 @@ type hookedBackend struct {
 	after func(owner uint64) error
 }
 
-func (b hookedBackend) Allocate(ctx context.Context, owner uint64, calls []engine.KeyCall) ([]engine.KeyResult, error) {
-	results, err := b.Backend.Allocate(ctx, owner, calls)
-	if failed := b.after(owner); failed != nil {
+func (b hookedBackend) StartAllocate(ctx context.Context, owner uint64, calls []engine.KeyCall, wake func()) (values.PendingKeys, error) {
+	p, err := b.Backend.StartAllocate(ctx, owner, calls, wake)
+	return hookedKeys{p, func() error { return b.after(owner) }}, err
+}
+
+type hookedKeys struct {
+	values.PendingKeys
+	after func() error
+}
+
+func (k hookedKeys) Wait(ctx context.Context) ([]engine.KeyResult, error) {
+	results, err := k.PendingKeys.Wait(ctx)
+	if failed := k.after(); failed != nil {
 		return nil, failed
 	}
 	return results, err
@@ -207,7 +218,7 @@ func connectHooked(t *testing.T, after func(d *session.Directory, owner uint64) 
 // TestLateCancelKeepsKeyedValue checks that a value reaches the client if a cancel request arrives during the commit.
 func TestLateCancelKeepsKeyedValue(t *testing.T) {
 	c := connectHooked(t, func(d *session.Directory, owner uint64) error {
-		if !d.Cancel(int32(owner)) {
+		if pid := int32(owner); !d.Sessions.Signal(pid, d.Sessions.Find(pid).Start, false) {
 			t.Error("the session was not found")
 		}
 		return nil

@@ -33,3 +33,19 @@ func TestKeyedPipelineSharesCommand(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+// TestRequestBatchIsOneCommit checks that nextvals numbers many requests in one command.
+func TestRequestBatchIsOneCommit(t *testing.T) {
+	commands := 0
+	var outcome error
+	c := connectHooked(t, func(*session.Directory, uint64) error { commands++; return outcome })
+	batch := simple(t, `SELECT 'last=' || (nextvals('s', array_agg('k'::text), array_agg(g::text)))[200] FROM generate_series(1, 200) g`)
+	outcome = sqlstate.UnknownOutcome(nil)
+	if got := c.ask(batch, 1); commands != 1 || !bytes.Contains(got, []byte("ERROR\x00C40003")) {
+		t.Errorf("%d commands for %q", commands, got)
+	}
+	outcome = nil
+	if got := c.ask(batch, 1); commands != 2 || !bytes.Contains(got, []byte("last=200")) {
+		t.Errorf("retry: %d commands in total for %q", commands, got)
+	}
+}

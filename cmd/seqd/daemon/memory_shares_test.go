@@ -57,21 +57,21 @@ func TestStoredDataFits(t *testing.T) {
 
 func TestMemoryBudgetIsDocumented(t *testing.T) {
 	const memory = 1 << 30
-	page, err := os.ReadFile("../../../docs/limits.md")
+	page, err := os.ReadFile("../../../engine/sql/budget/doc.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	stored := maxStoredData(defaultMemoryOptions, memory)
 	for name, bytes := range map[string]int64{
-		"Object definitions (":   catalogMemory(defaultMemoryOptions, memory),
-		"Keys and requests (":    keyMemory(defaultMemoryOptions, memory),
-		"**Stored data, total**": stored,
-		"Sessions (":             roomForSessions(memory, stored),
+		"Object definitions (": catalogMemory(defaultMemoryOptions, memory),
+		"Keys and requests (":  keyMemory(defaultMemoryOptions, memory),
+		"Stored data, total":   stored,
+		"Sessions (":           roomForSessions(memory, stored),
 	} {
-		_, row, _ := strings.Cut(string(page), "\n| "+name)
+		_, row, _ := strings.Cut(string(page), "\n//\t"+name)
 		row, _, _ = strings.Cut(row, "\n")
 		if want := fmt.Sprintf("%d MiB", bytes>>20); !strings.Contains(row, want) {
-			t.Errorf("the row %q of docs/limits.md does not say %s", name+row, want)
+			t.Errorf("the row %q of engine/sql/budget/doc.go does not say %s", name+row, want)
 		}
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/server"
 	"seqd/server/session"
+	"seqd/server/session/values"
 )
 
 // connectSocket is like connect, but uses a TCP socket. The session then runs on the event loop and can be parked.
@@ -64,23 +65,6 @@ func connectSocket(t *testing.T, srv *server.Server) (c *wireClient, socket net.
 	return c, socket, int32(binary.BigEndian.Uint32(key))
 }
 
-// keepOneWaiting makes a session wait for a lock until the test ends. A session that waits alone blocks, so this one
-// does, and all others are parked.
-func keepOneWaiting(t *testing.T) {
-	srv := startPlain(t)
-	waiter, _, _ := connectSocket(t, srv)
-	holder, request := connect(t, srv), simple(t, "SELECT nextval('s')")
-	holder.ask(simple(t, "CREATE SEQUENCE s"), 1)
-	for range 3 {
-		waiter.ask(request, 1)
-	}
-	holder.ask(simple(t, "BEGIN; ALTER SEQUENCE s INCREMENT 2"), 1)
-	waiter.in <- request
-	for !bytes.Contains(stacks(), []byte("awaitParked")) {
-		time.Sleep(time.Millisecond)
-	}
-}
-
 // stacks returns the stack traces of all goroutines.
 func stacks() []byte {
 	b := make([]byte, 1<<20)
@@ -89,7 +73,6 @@ func stacks() []byte {
 
 // TestParkedMatchesSlowPath is TestKeyedFastPathMatchesSlowPath with every fast-path statement parked.
 func TestParkedMatchesSlowPath(t *testing.T) {
-	keepOneWaiting(t)
 	srv, _, _ := startMember(t, "--prelog-max", "0")
 	parked, _, _ := connectSocket(t, srv)
 	slow := connect(t, startPlain(t))
@@ -121,13 +104,13 @@ func (b *heldBackend) divert(wake func()) func() {
 	return func() { b.started <- wake }
 }
 
-func (b *heldBackend) StartAllocate(ctx context.Context, owner uint64, calls []engine.KeyCall, wake func()) (session.PendingKeys, error) {
+func (b *heldBackend) StartAllocate(ctx context.Context, owner uint64, calls []engine.KeyCall, wake func()) (values.PendingKeys, error) {
 	p, err := b.Backend.StartAllocate(ctx, owner, calls, b.divert(wake))
 	return heldKeys{p, b}, err
 }
 
 type heldKeys struct {
-	session.PendingKeys
+	values.PendingKeys
 	b *heldBackend
 }
 
@@ -139,17 +122,17 @@ func (k heldKeys) Wait(ctx context.Context) ([]engine.KeyResult, error) {
 	return results, err
 }
 
-func (b *heldBackend) Sequence(id engine.SequenceID) session.Sequence {
+func (b *heldBackend) Sequence(id engine.SequenceID) values.Handle {
 	return heldSequence{b.Backend.Sequence(id), b}
 }
 
 type heldSequence struct {
-	session.Sequence
+	values.Handle
 	b *heldBackend
 }
 
-func (s heldSequence) StartBlock(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, session.PendingBlock, error) {
-	return s.Sequence.StartBlock(ctx, owner, n, s.b.divert(wake))
+func (s heldSequence) StartBlock(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, values.PendingBlock, error) {
+	return s.Handle.StartBlock(ctx, owner, n, s.b.divert(wake))
 }
 
 // parkedClient is a client whose statement has been committed, but whose session has not been woken yet.
@@ -190,7 +173,7 @@ func parkClient(t *testing.T, sql string) *parkedClient {
 	p.wake = <-p.backend.started
 	p.backend.hold.Store(false)
 	p.awaitActivity("active: " + sql)
-	for bytes.Count(stacks(), []byte("(*Session).Run(")) > 1 { // One goroutine belongs to keepOneWaiting.
+	for bytes.Contains(stacks(), []byte("(*Session).Run(")) {
 		time.Sleep(time.Millisecond) // The test times out if the parked session keeps a goroutine.
 	}
 	return p
@@ -240,14 +223,14 @@ var parkedEvents = map[string]func(*parkedClient){
 		p.expect(row(4))
 	},
 	"late cancel": func(p *parkedClient) {
-		p.directory.Cancel(p.pid)
+		p.directory.Sessions.Signal(p.pid, p.directory.Sessions.Find(p.pid).Start, false)
 		p.expect(row(4))
 		p.wake() // A late wake-up must be harmless.
 		p.in <- p.request
 		p.expect(row(5))
 	},
 	"terminated": func(p *parkedClient) {
-		p.directory.Terminate(p.pid)
+		p.directory.Sessions.Signal(p.pid, p.directory.Sessions.Find(p.pid).Start, true)
 		p.awaitActivity("none")
 		p.wake()
 	},
@@ -260,7 +243,6 @@ var parkedEvents = map[string]func(*parkedClient){
 
 // TestParkedEvents checks what can happen between the commit of a parked statement and its response.
 func TestParkedEvents(t *testing.T) {
-	keepOneWaiting(t)
 	const plain, keyed = "SELECT nextval('s')", "SELECT nextval('s', 'k')"
 	for name, event := range parkedEvents {
 		t.Run("plain, "+name, func(t *testing.T) { event(parkClient(t, plain)) })
@@ -280,7 +262,6 @@ func TestParkedEvents(t *testing.T) {
 
 // TestParkedStatementTimeout checks that statement_timeout does not prevent parking, and cancels a parked statement.
 func TestParkedStatementTimeout(t *testing.T) {
-	keepOneWaiting(t)
 	srv := startPlain(t)
 	holder, request := connect(t, srv), simple(t, "SELECT nextval('s')")
 	holder.ask(simple(t, "CREATE SEQUENCE s"), 1)
@@ -301,7 +282,7 @@ func TestParkedStatementTimeout(t *testing.T) {
 
 	patient := wait("1h")
 	patient.awaitActivity("active")
-	for bytes.Count(stacks(), []byte("(*Session).Run(")) > 1 { // One goroutine belongs to keepOneWaiting.
+	for bytes.Contains(stacks(), []byte("(*Session).Run(")) {
 		time.Sleep(time.Millisecond) // The test times out if the waiting session keeps a goroutine.
 	}
 	holder.ask(simple(t, "ROLLBACK"), 1)

@@ -21,6 +21,8 @@ func (s *Session) command(ctx context.Context, st statement, script *scanner) er
 	name := strings.TrimRight(strings.Fields(st.command)[0], ";")
 	args := arguments(strings.TrimRight(st.command[len(name):], "; \t"))
 	switch {
+	case slices.ContainsFunc(argument.FindAllString(st.command[len(name):], -1), startsCommand):
+		return fmt.Errorf("the psql command %s must be alone on its line", name)
 	case name == `\g` && len(args) == 0 && st.sql != "":
 		st.command = ""
 		return s.execute(ctx, st, script)
@@ -108,6 +110,12 @@ func (s *Session) connect(ctx context.Context, args []string) error {
 }
 
 var argument = regexp.MustCompile(`"(?:[^"]|"")*"|'(?:[^']|'')*'|\S+`)
+
+// startsCommand reports whether an argument has a backslash outside of quotes. For psql, that begins another command or
+// a statement.
+func startsCommand(arg string) bool {
+	return arg[0] != '"' && arg[0] != '\'' && strings.Contains(arg, `\`)
+}
 
 // arguments splits the arguments of a backslash command and removes their quotes.
 func arguments(text string) []string {

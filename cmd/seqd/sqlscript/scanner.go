@@ -55,6 +55,20 @@ type lexer struct {
 
 var errNotText = errors.New("the file contains a zero byte; it must be plain SQL text, not UTF-16 or a pg_dump archive")
 
+// errLineEnds is returned if a comment or the rows of a COPY would otherwise include the rest of the script.
+var errLineEnds = errors.New("the line endings of the script are not supported here; convert them to LF or CRLF")
+
+// otherLineEnds lists the characters that end a line in some editors, but not in SQL.
+const otherLineEnds = "\v\f\u0085\u2028\u2029"
+
+// lineLength returns the length of the first line of text. As in PostgreSQL, a line ends at LF or CR.
+func lineLength(text string) int {
+	if n := strings.IndexAny(text, "\r\n"); n >= 0 {
+		return n
+	}
+	return len(text)
+}
+
 // next returns the next statement, or io.EOF. The last statement needs no semicolon.
 func (s *scanner) next() (statement, error) {
 	var l lexer
@@ -75,8 +89,12 @@ func (s *scanner) next() (statement, error) {
 		}
 		outside := l.quote == "" && l.comments == 0
 		if outside && s.rest[0] == '\\' {
-			l.command, s.rest = strings.TrimSpace(s.rest), ""
+			n := lineLength(s.rest)
+			l.command, s.rest = strings.TrimSpace(s.rest[:n]), s.rest[n:]
 			return l.result(), nil
+		}
+		if outside && strings.HasPrefix(s.rest, "--") && !strings.ContainsAny(s.rest, "\r\n") && strings.ContainsAny(s.rest, otherLineEnds) {
+			return statement{}, errLineEnds
 		}
 		end := outside && s.rest[0] == ';' && l.parentheses == 0 && l.blocks == 0
 		n, blank := l.token(s.rest, s.backslashes)
@@ -87,6 +105,9 @@ func (s *scanner) next() (statement, error) {
 			l.text.WriteString(s.rest[:n])
 		}
 		if s.rest = s.rest[n:]; end {
+			if l.copyIn && strings.TrimSpace(s.rest[lineLength(s.rest):]) != "" {
+				return statement{}, errLineEnds
+			}
 			return l.result(), nil
 		}
 	}
@@ -114,7 +135,7 @@ func (l *lexer) token(rest string, backslashes bool) (n int, blank bool) {
 	case l.comments > 0, strings.IndexByte(" \t\r\n\f", c) >= 0:
 		return 1, true
 	case strings.HasPrefix(rest, "--"):
-		return len(rest), true
+		return lineLength(rest), true
 	case (c == 'e' || c == 'E') && strings.HasPrefix(rest[1:], "'"):
 		l.quote, l.escapes = "'", true
 		return 2, false
@@ -193,6 +214,8 @@ func (d *copyData) Read(p []byte) (n int, err error) {
 				d.rest, d.err = "", io.EOF
 			} else if d.err == io.EOF && d.strict {
 				d.err = errTruncated
+			} else if strings.HasPrefix(d.rest, "\\.\r") || strings.Contains(d.rest, "\r\\.\r") {
+				d.rest, d.err = "", errLineEnds // The server would ignore everything after the marker.
 			}
 		}
 		copied := copy(p[n:], d.rest)

@@ -24,6 +24,8 @@ func TestScanner(t *testing.T) {
 		{"COPY t (a) FROM stdin;\r\n';\r\n\\N\r\n\\.\r\nb", []string{"1:COPY t (a) FROM stdin;||';\r\n\\N\r\n", "5:b||"}},
 		{"copy t from stdin; b;\n1", []string{"1:copy t from stdin;||1", "2:b;||"}},
 		{"copy (select from stdin) to stdout;\nb", []string{"1:copy (select from stdin) to stdout;||", "2:b||"}},
+		{"-- x\ra;\r\\echo b\r-- y\rc -- z\r;\r", []string{"1:a;||", `0:|\echo b|`, "1:c -- z\r;||"}},
+		{"\ufeff-- x\r\na;", []string{"2:a;||"}},
 		{"a \\gexec\n\\c d\n", []string{`1:a |\gexec|`, `0:|\c d|`}},
 	} {
 		var got []string
@@ -51,9 +53,20 @@ func TestScanner(t *testing.T) {
 }
 
 func TestScannerRejects(t *testing.T) {
-	for _, script := range []string{"/* a;", "\xff\xfea\x00;\x00"} {
+	for _, script := range []string{"/* a;", "\xff\xfea\x00;\x00", "\xfe\xff\x00-\x00-", "-- x\u2028a;", "copy t from stdin;\r1\r\\.\ra;"} {
 		if _, err := newScanner(strings.NewReader(script)).next(); err == nil || err == io.EOF {
 			t.Errorf("%q: got %v, want an error", script, err)
+		}
+	}
+}
+
+func TestHiddenStatementsAreRejected(t *testing.T) {
+	if _, err := io.ReadAll(&copyData{script: newScanner(strings.NewReader("1\r\\.\ra;\r"))}); err != errLineEnds {
+		t.Errorf("statement after the rows of a COPY: got %v, want %v", err, errLineEnds)
+	}
+	for _, text := range []string{`\echo x \\ a;`, `\restrict x \i file`, "\\echo x\na;"} {
+		if err := (&Session{Output: io.Discard}).RunCommand(t.Context(), text, strings.NewReader("")); err == nil {
+			t.Errorf("%q was accepted", text)
 		}
 	}
 }

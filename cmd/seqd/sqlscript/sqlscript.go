@@ -119,6 +119,9 @@ func (s *Session) RunCommand(ctx context.Context, text string, stdin io.Reader) 
 		}
 		whole.copyIn, whole.copyOut = whole.copyIn || st.copyIn, whole.copyOut || st.copyOut
 	}
+	if count > 1 && whole.command != "" {
+		return errors.New("a psql command must be the only statement of a command")
+	}
 	if count > 1 && (whole.copyIn || whole.copyOut) {
 		return errors.New("COPY with STDIN or STDOUT must be the only statement of a command")
 	}

@@ -1,12 +1,7 @@
-// Package budget limits how much of a node's shared resources sessions can use: memory and CPU time (TimeSlice).
-//
-// Memory is counted at three levels. An Account holds the memory of one statement. A SessionAccount holds the
-// accounts of a session's statements and everything else that the session keeps alive. The Node holds all sessions.
-// When the node is short of memory, it sheds (cancels or terminates) the largest consumer (shed.go). A backstop on
-// the measured heap covers memory that no account tracks (heap.go).
 package budget
 
 import (
+	"fmt"
 	"runtime"
 	"runtime/metrics"
 	"sync"
@@ -38,8 +33,8 @@ type Node struct {
 
 	rejected, canceled, terminated atomic.Uint64
 
-	mu       sync.Mutex
-	long     []longValue
+	mu       sync.Mutex // Guards long and examined. It is never acquired while shedding is held.
+	long     map[weak.Pointer[byte]]longValue
 	examined uint64       // Number of completed garbage collections when forget last examined long.
 	longAll  atomic.Int64 // Total bytes of the values in long; included in used.
 	// collecting is held while a statement that ran out of memory forces a garbage collection. begun counts these
@@ -56,6 +51,7 @@ type Node struct {
 func NewNode(statement, all int64, processors int) *Node {
 	n := &Node{statement: statement, all: all, gate: newGate(processors), alone: processors == 1, runGC: runtime.GC}
 	n.sessions, n.unowned.node = map[*SessionAccount]struct{}{}, n
+	n.long = map[weak.Pointer[byte]]longValue{}
 	n.limit.Store(all)
 	return n
 }
@@ -64,6 +60,18 @@ func NewNode(statement, all int64, processors int) *Node {
 func (n *Node) Used() int64 {
 	n.forget()
 	return n.used.Load()
+}
+
+// CheckReleased returns an error if anything is still charged, apart from large values that await the next garbage
+// collection. Tests call it after all sessions have closed.
+func (n *Node) CheckReleased() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	used, cached, open := n.used.Load()-n.longAll.Load(), n.cached.Load(), n.consumers.Load()
+	if used != 0 || cached != 0 || open != 0 {
+		return fmt.Errorf("%d bytes are still charged (%d for caches), and %d session accounts are open", used, cached, open)
+	}
+	return nil
 }
 
 // Stats describes the memory of a node's sessions.
@@ -84,30 +92,43 @@ func (n *Node) Stats() Stats {
 // collector frees it.
 const Long = 16 << 10
 
-// longValue tracks a large value that a statement has created.
+// longValue tracks a large value that a statement has created. It must not keep anything alive that can refer to the
+// value, because the value would then never be collected.
 type longValue struct {
-	data    weak.Pointer[byte]
 	size    int64
 	of      *atomic.Int64 // The owning account's byte counter for large values.
-	session *SessionAccount
+	session weak.Pointer[SessionAccount]
 }
 
+// track charges a large value to a session. A function can return the same memory many times, such as a comment from
+// the catalog, so a value that is already charged is skipped.
 func (n *Node) track(data unsafe.Pointer, size int64, of *atomic.Int64, s *SessionAccount) {
-	l := longValue{weak.Make((*byte)(data)), size, of, s}
-	l.charge(size)
+	key, l := weak.Make((*byte)(data)), longValue{size, of, weak.Make(s)}
 	n.mu.Lock()
-	n.long = append(n.long, l)
-	n.mu.Unlock()
+	defer n.mu.Unlock()
+	if known, ok := n.long[key]; ok {
+		if known.size >= size {
+			return
+		}
+		n.charge(known, -known.size)
+	}
+	n.long[key] = l
+	n.charge(l, size)
 }
 
-func (l longValue) charge(bytes int64) {
+func (n *Node) charge(l longValue, bytes int64) {
 	l.of.Add(bytes)
-	l.session.long.Add(bytes)
-	l.session.node.longAll.Add(bytes)
-	l.session.add(bytes)
+	n.longAll.Add(bytes)
+	if s := l.session.Value(); s != nil {
+		s.long.Add(bytes)
+		s.add(bytes)
+	} else {
+		n.used.Add(bytes)
+	}
 }
 
-// forget releases the charges for large values that have been garbage collected.
+// forget releases the charges for large values that have been garbage collected. It also releases the charges of
+// closed sessions: a value that survives its session belongs to stored data or a cache, which have their own limits.
 //
 // It examines the values only once per garbage collection. Reading a weak pointer while the collector is marking
 // keeps the value alive for that cycle, so frequent calls would prevent the collector from freeing any of them.
@@ -122,16 +143,15 @@ func (n *Node) forget() {
 		return
 	}
 	n.examined = cycles[0].Value.Uint64()
-	kept := n.long[:0]
-	for _, l := range n.long {
-		if l.data.Value() != nil {
-			kept = append(kept, l)
-			continue
+	for data, l := range n.long {
+		if data.Value() != nil {
+			if s := l.session.Value(); s != nil && !s.closed.Load() {
+				continue
+			}
 		}
-		l.charge(-l.size)
+		n.charge(l, -l.size)
+		delete(n.long, data)
 	}
-	clear(n.long[len(kept):])
-	n.long = kept
 }
 
 // collect frees unreachable large values and returns the result of fits. Concurrent callers share one garbage

@@ -44,6 +44,7 @@ type SessionAccount struct {
 	epoch      atomic.Uint64 // Number of times that ReleaseStatements has credited the accounts of statements.
 
 	registered atomic.Bool // The session has been added to Node.sessions, or is closed.
+	closed     atomic.Bool // Close has been called.
 	mustDrop   atomic.Bool // The node has asked the session to drop its caches.
 	victim     atomic.Bool // The session has been shed, and has not yet released its memory.
 
@@ -180,11 +181,12 @@ func (s *SessionAccount) EndMessage() {
 	}
 }
 
-// Close releases the session's memory. Large values stay charged to the node until they are garbage collected.
+// Close releases the session's memory. Large values stay charged to the node until the next garbage collection.
 func (s *SessionAccount) Close() {
 	if s == nil {
 		return
 	}
+	s.closed.Store(true)
 	s.ReleaseStatements()
 	n := s.node
 	n.cached.Add(-s.cached.Swap(0))

@@ -63,9 +63,10 @@ func sharedRowAt(data unsafe.Pointer) (start uintptr, size int) {
 	return start, size
 }
 
-// TakeStoredRows charges the account for the stored rows that the values of a result point into. A result that
-// outlives its transaction needs this, because it keeps those rows alive after they have been updated or deleted.
-func (a *Account) TakeStoredRows(result [][]pgtypes.Value) error {
+// KeepResult prepares a result to outlive its transaction. It replaces each small value by a copy, because the value
+// may be a part of a larger one that is not charged. It charges the account for the stored rows that the other values
+// point into, because the result keeps those rows alive after they have been updated or deleted.
+func (a *Account) KeepResult(result [][]pgtypes.Value) error {
 	counted, total := map[uintptr]bool{}, 0
 	var visit func([]pgtypes.Value)
 	visit = func(values []pgtypes.Value) {
@@ -83,6 +84,11 @@ func (a *Account) TakeStoredRows(result [][]pgtypes.Value) error {
 		}
 	}
 	for _, row := range result {
+		for i, v := range row {
+			if v.Size() < Long {
+				row[i] = v.Clone()
+			}
+		}
 		visit(row)
 	}
 	return a.Take(total)

@@ -9,22 +9,28 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// addKeys declares seqd's own extension seqd_keys (see package keyext).
+// addKeys declares seqd's own extension seqd_keys (see package keyext). Every function is available, whichever
+// version of the extension is installed.
 func (t *extensionTables) addKeys() {
-	x := &Extension{Name: engine.KeysExtension, Version: "1.0", Versions: []string{"1.0"}, Superuser: true, Trusted: true,
+	x := &Extension{Name: engine.KeysExtension, Version: "1.1", Versions: []string{"1.0", "1.1"}, Superuser: true, Trusted: true,
 		Comment: "counters per key and idempotent requests for sequences"}
 	t.byName[x.Name], t.list = x, append(t.list, x)
 	slices.SortFunc(t.list, func(a, b *Extension) int { return strings.Compare(a.Name, b.Name) })
-	declare := func(name, source string, result pgtypes.OID, names string, args ...pgtypes.OID) {
+	declare := func(name, source string, result pgtypes.OID, names string, args ...pgtypes.OID) *Function {
 		fn := &Function{Extension: x.Name, Name: name, Source: x.Name + "." + source, Kind: 'f', Volatility: 'v', Strict: true,
 			Result: result, Args: args, OID: uint32(engine.ExtensionOID(fmt.Sprint(x.Name, ".", name, args)))}
 		fn.names(nil, "", strings.Fields(names))
 		t.addFunction(fn)
 		t.keys = append(t.keys, fn)
+		return fn
 	}
 	declare("nextval", "nextval", pgtypes.Int8, "sequence key", pgtypes.Regclass, pgtypes.Text)
 	declare("nextval", "nextval_request", pgtypes.Int8, "sequence key request", pgtypes.Regclass, pgtypes.Text, pgtypes.Text)
 	declare("nextvals", "nextvals", pgtypes.ArrayOf(pgtypes.Int8), "sequence keys", pgtypes.Regclass, pgtypes.TextArray)
+	// There must be no variant with a single key. It would capture calls with untyped arrays, because text is a
+	// preferred type, and would use the text of the whole array as the key.
+	declare("nextvals", "nextvals_requests", pgtypes.ArrayOf(pgtypes.Int8), "sequence keys requests",
+		pgtypes.Regclass, pgtypes.TextArray, pgtypes.TextArray).Later = true
 }
 
 // KeysFunctions returns the functions of the extension seqd_keys. Unlike the functions of other extensions, they

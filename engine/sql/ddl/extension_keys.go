@@ -20,7 +20,7 @@ func (s *executor) createKeyTables(schema engine.OID) error {
 	if engine.IsTemporary(schema) {
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot create extension \"%s\" in a temporary schema", keyext.Name)
 	}
-	if err := s.Evaluator().RequireFormat(keyext.Format); err != nil {
+	if err := s.Evaluator().RequireFormat(engine.KindsFormat); err != nil {
 		return err
 	}
 	in, _ := s.Database().SchemaByOID(schema)

@@ -10,11 +10,9 @@ import (
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/query"
+	"seqd/engine/sql/restore"
 	"seqd/protocol/sqlstate"
 )
-
-// functionsFormat is the first log format version that can store functions and triggers (codec.FunctionsFormat).
-const functionsFormat = 8
 
 func errDefinition(format string, args ...any) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.InvalidFunctionDefinition, format, args...)
@@ -68,7 +66,7 @@ func (s *executor) placeFunction(f *engine.Function, names []string) (persistenc
 	if err := rejectFunctionSchema(f.Schema); err != nil || persistence == engine.Temporary {
 		return persistence, err
 	}
-	return persistence, s.Evaluator().RequireFormat(functionsFormat)
+	return persistence, s.Evaluator().RequireFormat(engine.FunctionsFormat)
 }
 
 // rejectFunctionSchema rejects a function in pg_catalog, where calls find only the built-in functions.
@@ -123,13 +121,13 @@ func (s *executor) setBody(f *engine.Function, c *parser.CreateFunctionStmt, as 
 	case c.Standard:
 		return s.setStandardBody(f, c)
 	case f.Language == "c":
-		if f.Binary, f.Body = strings.Clone(as.List[0]), f.Name; len(as.List) > 1 {
-			f.Body = strings.Clone(as.List[1])
+		if f.Binary, f.Body = as.List[0], f.Name; len(as.List) > 1 {
+			f.Body = as.List[1]
 		}
 	case len(as.List) > 1:
 		return errDefinition("only one AS item needed for language \"%s\"", f.Language)
 	default:
-		f.Body = strings.Clone(as.List[0])
+		f.Body = as.List[0]
 	}
 	return nil
 }
@@ -253,13 +251,15 @@ func (s *executor) checkRunnable(text string) error {
 		if !ok {
 			continue
 		}
+		code := sqlstate.FeatureNotSupported
 		if f.Language == engine.LanguageSQL || f.Language == engine.LanguagePLpgSQL {
 			// Other errors can mean that the dump has not created the objects that the body uses yet.
-			if err := s.ValidateFunction(f); err == nil || !slices.Contains([]sqlstate.Code{sqlstate.FeatureNotSupported, sqlstate.SyntaxError}, sqlstate.CodeOf(err)) {
+			err := s.ValidateFunction(f)
+			if code = sqlstate.CodeOf(err); err == nil || code != sqlstate.FeatureNotSupported && code != sqlstate.SyntaxError {
 				continue
 			}
 		}
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd cannot run function %s", namespace.FunctionSignature(s.Evaluator(), f))
+		return restore.InDefinition(sqlstate.Errorf(code, "seqd cannot run function %s", namespace.FunctionSignature(s.Evaluator(), f)))
 	}
 	return nil
 }

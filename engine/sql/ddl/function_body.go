@@ -8,6 +8,7 @@ import (
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/query"
+	"seqd/engine/sql/restore"
 	"seqd/protocol/sqlstate"
 )
 
@@ -25,19 +26,13 @@ func (s *executor) setStandardBody(f *engine.Function, c *parser.CreateFunctionS
 		}
 	}
 	_, err := namespace.WithRetry(s, func() (*engine.View, error) {
-		f.Standard = &engine.View{Query: strings.Clone(c.BodyText), Escapes: c.Escapes}
+		f.Standard = &engine.View{Query: c.BodyText, Escapes: c.Escapes}
 		return f.Standard, query.DefineBody(s.Evaluator(), f, c.Body)
 	})
 	if err == nil || !s.RestoringDump() {
 		return err
 	}
-	// The body in a dump was valid in PostgreSQL, so such an error comes from a feature that seqd lacks.
-	e := sqlstate.From(err)
-	notUpdatable := e.Code == sqlstate.ObjectNotInPrerequisiteState // The restore skips a view's INSTEAD OF triggers.
-	if notUpdatable || e.Code != sqlstate.InsufficientPrivilege && slices.Contains([]sqlstate.Code{"22", "42", "54"}, e.Code[:2]) {
-		return sqlstate.New(sqlstate.FeatureNotSupported, e.Message)
-	}
-	return err
+	return restore.InDefinition(err)
 }
 
 // commandWords approximates the command tag of a utility statement by its first words.

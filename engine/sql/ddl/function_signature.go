@@ -86,7 +86,7 @@ func (s *executor) signatureType(t *parser.TypeName) (engine.OID, error) {
 
 // functionParam checks the next parameter of f against the earlier ones (interpret_function_parameter_list).
 func (s *executor) functionParam(f *engine.Function, written *parser.FunctionParam) (p engine.FunctionParam, err error) {
-	if p.Name, p.Mode = strings.Clone(written.Name), written.Mode; p.Mode == 0 {
+	if p.Name, p.Mode = written.Name, written.Mode; p.Mode == 0 {
 		p.Mode = 'i'
 	}
 	if p.Type, err = s.signatureType(&written.Type); sqlstate.CodeOf(err) == sqlstate.UndefinedObject {
@@ -141,7 +141,7 @@ func (s *executor) parameterDefault(p *parser.FunctionParam, declared engine.OID
 	if text, ok := query.CanonicalText(p.Default, ev, nil, want, -1); ok {
 		return text, nil
 	}
-	return query.StoredAsWritten(ev, strings.Clone(p.DefaultText), nil), nil
+	return query.StoredAsWritten(ev, p.DefaultText, nil), nil
 }
 
 // Families of polymorphic types, and their range types. The order is that of PostgreSQL's messages.

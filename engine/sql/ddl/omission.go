@@ -21,7 +21,7 @@ const (
 	OmitRole               // An owner or grantee that does not exist.
 	OmitType               // The type of a column.
 	OmitTable              // The partitioning or inheritance of a table.
-	OmitPart               // A constraint or a collation.
+	OmitPart               // A constraint or an index.
 	OmitEncoding           // The encoding of a database.
 	OmitView               // A view whose query needs a missing object or feature.
 	OmitDefault            // The default of a column or a domain.
@@ -29,6 +29,7 @@ const (
 	OmitTrigger            // A trigger or a rule.
 	OmitCheck              // The evaluation of a check constraint for a row.
 	OmitValue              // The value of a generated column in a row.
+	OmitCollation          // The collation of a column or a domain.
 )
 
 // checkDefault checks the default of a column or a domain, and reports whether it is NULL. While a dump is being

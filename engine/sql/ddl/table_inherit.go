@@ -16,6 +16,7 @@ import (
 
 // inherit returns the elements of a table in PostgreSQL's column order: the columns of its parents come first. It
 // stores those columns in m.inherited. An element without a type stands for a column that only a parent defines.
+// The inherited constraints come last.
 func (m *tableMaker) inherit(c *parser.CreateTableStmt) ([]parser.TableElement, error) {
 	var elements []parser.TableElement
 	own := slices.Clone(c.Elements)
@@ -35,6 +36,9 @@ func (m *tableMaker) inherit(c *parser.CreateTableStmt) ([]parser.TableElement, 
 		if !ok {
 			continue
 		}
+		if own, err = m.inheritConstraints(own, t, c.Unsupported == "PARTITION OF"); err != nil {
+			return nil, err
+		}
 		for i := range t.Columns {
 			column := &t.Columns[i]
 			if column.Dropped || m.inherited[column.Name] != nil {
@@ -51,6 +55,23 @@ func (m *tableMaker) inherit(c *parser.CreateTableStmt) ([]parser.TableElement, 
 		}
 	}
 	return append(elements, own...), nil
+}
+
+// inheritConstraints appends the check constraints of a parent to the elements of its child. A partition also gets the
+// parent's keys and indexes. As in PostgreSQL, check constraints with the same name are merged.
+func (m *tableMaker) inheritConstraints(elements []parser.TableElement, parent *engine.Table, partition bool) ([]parser.TableElement, error) {
+	parts := map[string]bool{"constraints": true, "indexes": partition}
+	m.likes = append(m.likes, likeness{parent, parts})
+	list, err := m.likeConstraints(parent, parts)
+	for i := range list {
+		named := func(c parser.Constraint) bool { return c.Name != "" && c.Name == list[i].Name }
+		if !list[i].NoInherit && !slices.ContainsFunc(elements, func(e parser.TableElement) bool {
+			return e.Constraint != nil && named(*e.Constraint) || e.Column != nil && slices.ContainsFunc(e.Column.Constraints, named)
+		}) {
+			elements = append(elements, parser.TableElement{Constraint: &list[i]})
+		}
+	}
+	return elements, err
 }
 
 // addInherited adds a column that a parent has too. d is the child's own definition, which has no type if the child

@@ -99,6 +99,9 @@ func (a *alteration) prepare(c *parser.AlterTableCmd) error {
 		if slices.ContainsFunc(a.queue[passMisc], a.changesPersistence) {
 			return sqlstate.New(sqlstate.FeatureNotSupported, "cannot change persistence setting twice")
 		}
+		if a.changesPersistence(c) && a.s.functionIndexes(a.change.Old) != nil {
+			a.change.Moved, a.checkRows = true, true
+		}
 	}
 	return nil
 }

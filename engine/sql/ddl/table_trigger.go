@@ -53,7 +53,7 @@ func (s *executor) createTrigger(c *parser.CreateTriggerStmt) (string, error) {
 	}
 	next.Trigger(c.Name).Columns = x.Columns
 	if !engine.IsTemporary(t.OID) {
-		if err := s.Evaluator().RequireFormat(functionsFormat); err != nil {
+		if err := s.Evaluator().RequireFormat(engine.FunctionsFormat); err != nil {
 			return "", err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/query"
+	"seqd/engine/sql/restore"
 	"seqd/protocol/sqlstate"
 )
 
@@ -58,7 +59,7 @@ func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 	}
 	t = &engine.Table{Name: c.Name.Name, Owner: s.CurrentRole().OID}
 	t.Columns, err = namespace.WithRetry(s, func() ([]engine.Column, error) {
-		t.View = &engine.View{Query: strings.Clone(c.Text), Escapes: c.Escapes}
+		t.View = &engine.View{Query: c.Text, Escapes: c.Escapes}
 		columns, err := query.DefineView(s.Evaluator(), c.Query, t.View)
 		if code := sqlstate.CodeOf(err); s.RestoringDump() && (code == sqlstate.CannotCoerce || code == sqlstate.DatatypeMismatch) {
 			// The dump of an earlier release can have a view that mixes the rows of different tables.
@@ -89,14 +90,9 @@ func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 	return t, nil
 }
 
-// leaveOutView skips a view while a dump is being restored, and otherwise returns err. A view in a dump was valid in
-// PostgreSQL, so any error in its query comes from a feature that seqd lacks.
+// leaveOutView skips a view if a restore tolerates the error in its query, and otherwise returns err.
 func (s *executor) leaveOutView(c *parser.ViewStmt, err error) (string, error) {
-	e := sqlstate.From(err)
-	if !s.RestoringDump() || e.Code == sqlstate.InsufficientPrivilege || !slices.Contains([]sqlstate.Code{"0A", "22", "3F", "42", "54"}, e.Code[:2]) {
-		return "", err
-	}
-	if err := s.Omit(OmitView, sqlstate.New(sqlstate.FeatureNotSupported, e.Message)); err != nil {
+	if s.Omit(OmitView, restore.InDefinition(err)) != nil {
 		return "", err
 	}
 	// To break a circular dependency, a dump first creates a placeholder view of NULLs. The placeholder must not
@@ -162,7 +158,9 @@ func (s *executor) replaceView(found engine.Relation, t *engine.Table) error {
 		case was.Name != is.Name:
 			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change name of view column \"%s\" to \"%s\"", was.Name, is.Name).
 				WithHint("Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead.")
-		case is.Domain == 0 && was.Type == is.Type && was.Typmod == is.Typmod: // Most expressions lose their domain type.
+		case (is.Domain == 0 || was.Domain == 0) && was.Type == is.Type &&
+			(was.Typmod == is.Typmod || was.Typmod < 0 && is.Domain != 0):
+			// Earlier releases determined the domain of a view's column differently, and so lost its modifier.
 		case shownType(was) != shownType(is):
 			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change data type of view column \"%s\" from %s to %s",
 				was.Name, shownType(was), shownType(is))

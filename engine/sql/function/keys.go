@@ -13,44 +13,58 @@ import (
 // This file implements the functions of the extension seqd_keys, and those of the schema seqd that manage keys.
 
 func init() {
-	registerAnySize(map[string]Func{"seqd_keys.nextval": nextKeyed, "seqd_keys.nextval_request": nextKeyed, "seqd_keys.nextvals": nextKeyedArray})
+	registerAnySize(map[string]Func{"seqd_keys.nextval": nextKeyed, "seqd_keys.nextval_request": nextKeyed,
+		"seqd_keys.nextvals": nextKeyedArray, "seqd_keys.nextvals_requests": nextKeyedArray})
 	register(map[string]Func{"seqd.remove_key_offset": removeKeyOffset})
 	registerSets(map[string]SetFunc{"seqd.stat_keys": statKeys})
 }
 
 // nextKeyed implements nextval with a key and an optional request ID.
 func nextKeyed(s Session, _ *Call, a []Value) (Value, error) {
-	var request *string
+	var requests []string
 	if len(a) == 3 {
-		request = new(a[2].Text())
+		requests = []string{a[2].Text()}
 	}
-	values, err := s.NextKeyed(engine.OID(a[0].OID()), []string{a[1].Text()}, request)
+	values, err := s.NextKeyed(engine.OID(a[0].OID()), []string{a[1].Text()}, requests)
 	if err != nil {
 		return Value{}, err
 	}
 	return pgtypes.NewInt(values[0]), nil
 }
 
-// nextKeyedArray implements nextvals. The result has one dimension. A NULL key gives a NULL element.
+// nextKeyedArray implements nextvals with keys and optional request IDs. The result has one dimension. A NULL key or
+// request ID gives a NULL element, as it does in nextval.
 func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
 	elems := a[1].Array().Elems
+	var ids []Value
+	if len(a) == 3 {
+		if ids = a[2].Array().Elems; len(ids) != len(elems) {
+			return Value{}, sqlstate.Errorf(sqlstate.ArraySubscriptError,
+				"the number of request IDs (%d) does not match the number of keys (%d)", len(ids), len(elems)).
+				WithHint("Pass one key for each request ID. To repeat a key, use array_fill(key, ARRAY[n]).")
+		}
+	}
 	if len(elems) > engine.MaxAllocate {
 		return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "too many keys in one call: %d, the limit is %d", len(elems), engine.MaxAllocate).
 			WithHint("Split the array into several calls.")
 	}
-	keys := make([]string, 0, len(elems))
-	for _, key := range elems {
-		if !key.IsNull() {
-			keys = append(keys, key.Text())
+	isNull := func(i int) bool { return elems[i].IsNull() || len(ids) > 0 && ids[i].IsNull() }
+	keys, requests := make([]string, 0, len(elems)), make([]string, 0, len(ids))
+	for i, key := range elems {
+		if isNull(i) {
+			continue
+		}
+		if keys = append(keys, key.Text()); len(ids) > 0 {
+			requests = append(requests, ids[i].Text())
 		}
 	}
-	values, err := s.NextKeyed(engine.OID(a[0].OID()), keys, nil)
+	values, err := s.NextKeyed(engine.OID(a[0].OID()), keys, requests)
 	if err != nil {
 		return Value{}, err
 	}
 	result := make([]Value, len(elems))
-	for i, key := range elems {
-		if !key.IsNull() {
+	for i := range result {
+		if !isNull(i) {
 			result[i], values = pgtypes.NewInt(values[0]), values[1:]
 		}
 	}

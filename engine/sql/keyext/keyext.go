@@ -21,9 +21,6 @@ import (
 // Name is the name of the extension.
 const Name = engine.KeysExtension
 
-// Format is the log entry format that the cluster must have before the extension can be created.
-const Format = 7
-
 // PublicPrivileges are the privileges that PUBLIC initially has on the extension's tables. The privileges on each
 // sequence decide which rows a role can read and write.
 const PublicPrivileges = acl.Select | acl.Insert | acl.Delete

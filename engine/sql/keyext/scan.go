@@ -17,8 +17,8 @@ type Session interface {
 	Regclass(oid engine.OID) pgtypes.Value
 	// Allow returns a permission error if the current role has none of the given privileges on a relation.
 	Allow(relation engine.OID, any acl.Privileges) error
-	// NextKeyed allocates one value from each key. If request is not nil, the call is idempotent.
-	NextKeyed(seq engine.OID, keys []string, request *string) ([]int64, error)
+	// NextKeyed allocates one value from each key. Unless requests is empty, it has a request ID for each key.
+	NextKeyed(seq engine.OID, keys, requests []string) ([]int64, error)
 	// CatchUp waits until this node has applied every change that was acknowledged before the call.
 	CatchUp() error
 	// Counters returns the keys and requests of a sequence on this node. It does not check privileges.

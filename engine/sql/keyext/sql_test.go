@@ -68,7 +68,18 @@ func TestHints(t *testing.T) {
 	c.expect("SELECT ids.nextval('s', 42)", "42883 function ids.nextval(unknown, integer) does not exist HINT Keys and request IDs have type text")
 	c.expect("SELECT ids.nextval('s', 'a', gen_random_uuid())", "tenant_id::text")
 	c.expect("SELECT ids.nextvals('s', ARRAY[1])", "::text[]")
+	c.expect("SELECT ids.nextvals('s', 'a'::text, ARRAY['q', 'r'])", "two arrays of type text[]")
 	c.expect("SELECT ids.nextval(true, 'a')", "No function matches")
+}
+
+// TestOwnNextvalsIsKept checks that a function that users could create with version 1.0 still takes their calls.
+func TestOwnNextvalsIsKept(t *testing.T) {
+	c, _ := start(t)
+	c.expect(setUp+"; CREATE VIEW v AS SELECT nextvals('s', '{a,a}', '{q,r}')", "")
+	c.expect("CREATE FUNCTION nextvals(regclass, text[], text[]) RETURNS bigint[] LANGUAGE sql AS 'SELECT ARRAY[7::bigint]'", "")
+	c.expect("SELECT nextvals('s', '{a}', '{r}'), * FROM v", "[[{7} {1,2}]]")
+	c.expect("SET search_path = ''; SELECT public.nextvals('public.s', '{a}', '{r}')", "[[{7}]]")
+	c.expect("RESET search_path; DROP FUNCTION nextvals(regclass, text[], text[]); SELECT nextvals('s', '{a}', '{r}')", "[[{2}]]")
 }
 
 func TestUnsupportedStatements(t *testing.T) {

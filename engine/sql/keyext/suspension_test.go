@@ -84,7 +84,7 @@ func TestKeyOffset(t *testing.T) {
 func TestMissingSecret(t *testing.T) {
 	const secret = "'000102030405060708090a0b0c0d0e0f'"
 	const create = "DROP SEQUENCE IF EXISTS s; CREATE SEQUENCE s MINVALUE 100000000 MAXVALUE 999999999 WITH (values = shuffled)"
-	const position, third = "SELECT setval('public.s', 100000001)", "[[867690552]]" // See docs/shuffled.md.
+	const position, third = "SELECT setval('public.s', 100000001)", "[[867690552]]" // The manual has this example.
 	c, loader := start(t)
 	loader.expect(dumpHeader, "")
 	c.expect(create, "")

@@ -152,7 +152,8 @@ func FunctionsByName(s Session, names []string) (list []*engine.Function, err er
 // refer to, unless one of the user-defined functions has the same input types.
 func BuiltinsByName(s Session, names []string, defined []*engine.Function) []*builtin.Function {
 	return slices.DeleteFunc(slices.Concat(functionsNamed(names), ExtensionFunctions(s, names)), func(g *builtin.Function) bool {
-		return g.Later || slices.ContainsFunc(defined, func(f *engine.Function) bool { return HasArguments(g, f.InputTypes()) })
+		return g.Later && g.Extension == "" ||
+			slices.ContainsFunc(defined, func(f *engine.Function) bool { return HasArguments(g, f.InputTypes()) })
 	})
 }
 

@@ -329,6 +329,7 @@ type UnsupportedStmt struct {
 	Tag string // The command tag, such as "CREATE FUNCTION", or the feature if only some forms are unsupported.
 	// RunsQuery is set if the statement would run a query: CREATE MATERIALIZED VIEW without WITH NO DATA.
 	RunsQuery bool
+	Creates   string       // Unqualified name of the new materialized view or foreign table.
 	Inherits  *Inheritance // Set by ATTACH PARTITION, and by CREATE FOREIGN TABLE if the table has parents.
 	Pos       Pos
 }

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 	"unicode/utf8"
+	"unsafe"
 
 	"seqd/protocol/sqlstate"
 )
@@ -56,7 +57,7 @@ func FuzzLexer(f *testing.F) {
 }
 
 // FuzzParse checks that parsing is deterministic, that error positions are within the text, and that the text of each
-// statement parses as one statement with the same tree.
+// statement parses as one statement with the same tree. It also checks that trees do not keep the text alive.
 func FuzzParse(f *testing.F) {
 	seedCorpus(f)
 	f.Fuzz(func(t *testing.T, sql string) {
@@ -76,6 +77,9 @@ func FuzzParse(f *testing.F) {
 			if s.Pos < 1 || int(s.Pos) > utf8.RuneCountInString(sql) {
 				t.Fatalf("statement at %d", s.Pos)
 			}
+			if p, _ := newParser(nil, s.Text); p.run(func() {}) == nil && !sharesLiterals(p.tok.kind) {
+				checkDetached(t, sql, reflect.ValueOf(s.Stmt))
+			}
 			one, err := Parse(s.Text)
 			if err != nil || len(one.Stmts) != 1 {
 				t.Fatalf("%q alone: %d statements, %v", s.Text, len(one.Stmts), err)
@@ -85,6 +89,31 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+// checkDetached checks that no string in a tree points into the text, except RawStmt.Text.
+func checkDetached(t *testing.T, sql string, v reflect.Value) {
+	address := func(s string) uintptr { return uintptr(unsafe.Pointer(unsafe.StringData(s))) }
+	switch v.Kind() {
+	case reflect.String:
+		if s := v.String(); s != "" && address(s)-address(sql) < uintptr(len(sql)) {
+			t.Fatalf("%q points into %q", s, sql)
+		}
+	case reflect.Interface, reflect.Pointer:
+		checkDetached(t, sql, v.Elem())
+	case reflect.Slice:
+		for i := range v.Len() {
+			checkDetached(t, sql, v.Index(i))
+		}
+	case reflect.Struct:
+		if v.Type() == reflect.TypeFor[RawStmt]() {
+			checkDetached(t, sql, v.FieldByName("Stmt"))
+			return
+		}
+		for i := range v.NumField() {
+			checkDetached(t, sql, v.Field(i))
+		}
+	}
 }
 
 // FuzzNames checks that a quoted name parses as the original name.

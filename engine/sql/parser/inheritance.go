@@ -19,7 +19,7 @@ func (p *parser) describe(s *UnsupportedStmt) {
 		p.wants(kwIf, kwNot, kwExists)
 	}
 	link := Inheritance{Child: p.qualifiedName()}
-	s.RunsQuery = s.Tag == "CREATE MATERIALIZED VIEW"
+	s.Creates, s.RunsQuery = link.Child.Name, s.Tag == "CREATE MATERIALIZED VIEW"
 	for depth := 0; p.tok.kind != tokEOF && p.tok.kind != ';' && depth >= 0; {
 		switch k := p.tok.kind; {
 		case k == '(':

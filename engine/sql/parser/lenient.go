@@ -49,7 +49,7 @@ func (p *parser) skipUntil(stop func(kind) bool) string {
 			depth--
 		}
 	}
-	return strings.ToUpper(p.src[start:max(start, p.prevEnd)])
+	return strings.ToUpper(p.textFrom(min(start, p.prevEnd)))
 }
 
 // usesSQLJSON reports whether upper-case text contains a predicate or a function of SQL/JSON.

@@ -10,11 +10,16 @@
 // The input is untrusted. Time and memory are linear in its length, and no tree is deeper than MaxDepth, so it is
 // safe to walk a statement recursively.
 //
+// A tree shares no memory with the text, so a name or a definition can be kept without keeping a long message alive.
+// The exceptions are RawStmt.Text and the statements that sharesLiterals lists.
+//
 // Most functions parse one rule of PostgreSQL's grammar (gram.y). Their comments name the rule or show the
 // statement, as in "limitCount parses limit_clause".
 package parser
 
 import (
+	"strings"
+
 	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
@@ -91,6 +96,7 @@ func ParseTypeName(s string) (TypeName, error) {
 // parser is a recursive-descent parser with one token of lookahead.
 type parser struct {
 	skipViews bool // see ParseWithoutViews
+	copiesAll bool // The current statement gets a copy of every token, and not only of its identifiers.
 
 	filter
 	tok     token // The current token.
@@ -155,14 +161,20 @@ func (p *parser) advance() {
 			p.throw(p.peekErr)
 		}
 		p.tok = p.buf
-		return
+	} else {
+		t, err := p.token()
+		if err != nil {
+			p.throw(err)
+		}
+		p.tok = t
 	}
-	t, err := p.token()
-	if err != nil {
-		p.throw(err)
+	if k := p.tok.kind; k == tokIdent || p.copiesAll && !k.isKeyword() {
+		p.tok.text = strings.Clone(p.tok.text)
 	}
-	p.tok = t
 }
+
+// textFrom returns a copy of the source text from the given offset to the end of the previous token.
+func (p *parser) textFrom(start int) string { return strings.Clone(p.src[start:p.prevEnd]) }
 
 // peek returns the kind of the token after the current one.
 func (p *parser) peek() kind {

@@ -9,12 +9,24 @@ func (p *parser) stmtMulti() (list []RawStmt) {
 			return list
 		}
 		start, pos := p.tok.start, p.tok.pos
+		p.copiesAll = !sharesLiterals(p.tok.kind)
 		stmt := p.lenientStmt()
 		list = append(list, RawStmt{Stmt: stmt, Text: p.src[start:p.prevEnd], Pos: pos})
 		if p.tok.kind != ';' && p.tok.kind != tokEOF {
 			p.unexpected()
 		}
 	}
+}
+
+// sharesLiterals reports whether the literals and operators of a statement that starts with the given token point into
+// the text. These statements can carry much data, and none of them stores its literals as they are.
+func sharesLiterals(first kind) bool {
+	switch first {
+	case kwSelect, kwValues, kwTable, '(', kwWith, tokWithLA, kwInsert, kwUpdate, kwDelete, kwMerge,
+		kwDo, kwCall, kwExecute, kwExplain, kwCopy:
+		return true
+	}
+	return false
 }
 
 // stmt reads one statement.

@@ -34,7 +34,7 @@ func (p *parser) declareStmt() Statement {
 	p.want(kwFor)
 	start := p.tok.start
 	s.Query = p.selectStmt()
-	s.Text = p.src[start:p.prevEnd]
+	s.Text = p.textFrom(start)
 	return s
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
 
@@ -137,7 +138,7 @@ func (p *parser) createFunction() Statement {
 			if p.got(kwDefault) || p.got('=') {
 				start := p.tok.start
 				param.Default = p.expr()
-				param.DefaultText = p.src[start:p.prevEnd]
+				param.DefaultText = p.textFrom(start)
 			}
 			s.Params = append(s.Params, param)
 		})
@@ -156,7 +157,7 @@ func (p *parser) createFunction() Statement {
 	}
 	start := p.tok.start
 	if p.standardBody(s); s.Standard {
-		s.BodyText, s.Escapes = p.src[start:p.prevEnd], p.strings.Escapes
+		s.BodyText, s.Escapes = p.textFrom(start), p.strings.Escapes
 	}
 	return s
 }
@@ -306,4 +307,19 @@ func (p *parser) dropFunction() Statement {
 	p.list(func() { s.Functions = append(s.Functions, p.functionName()) })
 	s.Behavior = p.dropBehavior()
 	return s
+}
+
+// ParseStandardBody parses CreateFunctionStmt.BodyText again, and returns its statements.
+func ParseStandardBody(m *meter.Meter, text string, literals Strings) (Result, error) {
+	r, err := ParseMetered(m, "CREATE FUNCTION f() "+text, literals)
+	if err != nil {
+		return Result{}, err
+	}
+	return Result{Stmts: r.Stmts[0].Stmt.(*CreateFunctionStmt).Body}, nil
+}
+
+// IsReturn reports whether the text of a SQL-standard body, or of one of its statements, is a RETURN statement.
+func IsReturn(text string) bool {
+	const word = "RETURN"
+	return len(text) >= len(word) && strings.EqualFold(text[:len(word)], word)
 }

@@ -51,7 +51,7 @@ func (p *parser) indexElem() (e IndexElem) {
 			p.unexpected()
 		}
 	}
-	e.Text = p.src[start:p.prevEnd]
+	e.Text = p.textFrom(start)
 	if p.got(kwCollate) {
 		e.Collation = p.anyName()
 	}

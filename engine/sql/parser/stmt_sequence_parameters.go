@@ -49,7 +49,7 @@ func (p *parser) seqParameterValue() string {
 		p.off += len(value)
 		p.tok.end = p.off
 		p.advance()
-		return strings.TrimSpace(value)
+		return strings.Clone(strings.TrimSpace(value))
 	}
 	p.advance()
 	switch {

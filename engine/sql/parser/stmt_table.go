@@ -128,7 +128,7 @@ func (p *parser) relOptions() (list []RelOption) {
 		if o.Given = p.got('='); o.Given {
 			first := p.tok
 			p.definitionArg()
-			if o.Value = p.src[first.start:p.prevEnd]; first.kind == tokString || first.kind.isColLabel() {
+			if o.Value = p.textFrom(first.start); first.kind == tokString || first.kind.isColLabel() {
 				o.Value = first.text
 			}
 		}

@@ -69,7 +69,7 @@ func TestStatements(t *testing.T) {
 		{"update only t x set a = default from b where c returning *",
 			"UpdateStmt{Relation:RangeVar{Name:t Only Alias:Alias{Name:x}} Set:[SetClause{Targets:[AssignTarget{Name:a}] Expr:DEFAULT}] From:[RangeVar{Name:b}] Where:c Returning:ReturningClause{Targets:[ResTarget{Expr:*}]}}"},
 		{"delete from t using b where current of c", "DeleteStmt{Relation:RangeVar{Name:t} Using:[RangeVar{Name:b}] Cursor:c}"},
-		{"create unlogged materialized view v as select 1", "UnsupportedStmt{Tag:CREATE MATERIALIZED VIEW RunsQuery}"},
+		{"create unlogged materialized view v as select 1", "UnsupportedStmt{Tag:CREATE MATERIALIZED VIEW RunsQuery Creates:v}"},
 		{"create extension if not exists \"uuid-ossp\" with schema s version '1' cascade",
 			"CreateExtensionStmt{Name:uuid-ossp IfNotExists Options:[ExtensionOption{Name:schema Value:s}, ExtensionOption{Name:new_version Value:1}, ExtensionOption{Name:cascade}]}"},
 		{"alter extension x update to v", "AlterExtensionStmt{Name:x Options:[ExtensionOption{Name:new_version Value:v}]}"},

@@ -75,7 +75,7 @@ func (p *parser) createView() Statement {
 	}
 	start := p.tok.start
 	s.Query = p.selectStmt()
-	s.Text = p.src[start:p.prevEnd]
+	s.Text = p.textFrom(start)
 	if pos := p.tok.pos; p.gotWith() {
 		check := RelOption{Name: "check_option", Value: "cascaded", Given: true}
 		if !p.got(kwCascaded) && p.got(kwLocal) {

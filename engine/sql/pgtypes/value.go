@@ -3,6 +3,7 @@ package pgtypes
 import (
 	"math"
 	"slices"
+	"strings"
 	"unsafe"
 
 	"github.com/cockroachdb/apd/v3"
@@ -68,6 +69,30 @@ func (v Value) pointer(k kind) unsafe.Pointer {
 	return v.ptr
 }
 
+// Clone returns an equal value whose strings share no memory with those of v.
+func (v Value) Clone() Value {
+	cloneAll := func(values []Value) []Value {
+		values = slices.Clone(values)
+		for i := range values {
+			values[i] = values[i].Clone()
+		}
+		return values
+	}
+	switch v.kind() {
+	case kindScalar:
+		return newScalar(v.num, strings.Clone(v.Text()))
+	case kindArray:
+		a := *v.Array()
+		a.Elems = cloneAll(a.Elems)
+		return newReference(kindArray, v.num, &a)
+	case kindRecord:
+		r := *v.Record()
+		r.Fields = cloneAll(r.Fields)
+		return newReference(kindRecord, v.num, &r)
+	}
+	return v
+}
+
 // Array is an array's contents. Dims is empty for the empty array.
 type Array struct {
 	Elem  OID
@@ -86,6 +111,27 @@ type RecordValue struct {
 	// Untyped marks the fields that were written as literals without a type. They are treated as text, but the
 	// binary format reports the type unknown, as in PostgreSQL. It may be nil.
 	Untyped []bool
+	// Domains has, for each field, the domain that has already checked the value, or 0. It may be nil.
+	Domains []OID
+}
+
+// Domain returns the domain of field i, or 0.
+func (r *RecordValue) Domain(i int) OID {
+	if i < len(r.Domains) {
+		return r.Domains[i]
+	}
+	return 0
+}
+
+// SetDomain records that field i is a value of a domain. Types must be complete. A domain of 0 is ignored.
+func (r *RecordValue) SetDomain(i int, domain OID) {
+	if domain == 0 {
+		return
+	}
+	if r.Domains == nil {
+		r.Domains = make([]OID, len(r.Types))
+	}
+	r.Domains[i] = domain
 }
 
 // IntervalValue is an interval in PostgreSQL's internal representation.

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"seqd/engine"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/spi"
 	"seqd/protocol/sqlstate"
@@ -89,7 +90,7 @@ func (s *assignment) replacePart(f *frame, part typed) (typed, error) {
 	if err != nil {
 		return typed{}, err
 	}
-	partType := spi.Type{OID: pgtypes.ElemOf(array.typ.OID), Typmod: array.typ.Typmod}
+	partType := spi.Type{OID: pgtypes.ElemOf(array.typ.OID), Typmod: array.typ.Typmod, Domain: pgtypes.ElemOf(array.typ.Domain)}
 	if array.typ.OID == pgtypes.JSONB {
 		return typed{}, sqlstate.New(sqlstate.FeatureNotSupported, "assignment to a subscript of jsonb is not supported").
 			WithHint("Use jsonb_set instead.")
@@ -98,10 +99,15 @@ func (s *assignment) replacePart(f *frame, part typed) (typed, error) {
 		return typed{}, sqlstate.Errorf(sqlstate.DatatypeMismatch,
 			"cannot subscript type %s because it does not support subscripting", f.s.TypeName(*array.typ))
 	}
+	// The assignment checks a domain over an array again. In an array of a domain, only the new part needs a check.
+	base := &spi.Type{OID: array.typ.OID, Typmod: array.typ.Typmod}
+	if partType.Domain != 0 {
+		base = array.typ
+	}
 	subscripts := make([]spi.Subscript, len(s.subscripts))
 	for i, sub := range s.subscripts {
 		if subscripts[i].Slice = sub.slice; sub.slice {
-			partType.OID = array.typ.OID
+			partType = *base
 		}
 		if subscripts[i].Lower, err = f.bound(sub.lower); err != nil {
 			return typed{}, err
@@ -113,8 +119,6 @@ func (s *assignment) replacePart(f *frame, part typed) (typed, error) {
 	if part.value, err = f.cast(part, &partType); err != nil {
 		return typed{}, err
 	}
-	// The result has the base type, so that the assignment checks the variable's domain again.
-	base := &spi.Type{OID: array.typ.OID, Typmod: array.typ.Typmod}
 	value, err := f.s.Store(array.value, *base, subscripts, part.value)
 	return typed{value, base}, err
 }
@@ -268,12 +272,16 @@ func (s *arrayLoop) exec(f *frame) (flow, error) {
 	for _, d := range dims {
 		step *= int(d.Len)
 	}
-	elementType := &spi.Type{OID: pgtypes.ElemOf(v.typ.OID), Typmod: v.typ.Typmod}
+	elementType := &spi.Type{OID: pgtypes.ElemOf(v.typ.OID), Typmod: v.typ.Typmod, Domain: pgtypes.ElemOf(v.typ.Domain)}
+	var declared spi.Type
+	if pgtypes.IsTableRow(elementType.OID) {
+		declared, _ = f.s.TypeByOID(engine.OID(elementType.OID)) // If the table is gone, the rows describe themselves.
+	}
 	return s.iterate(f, func() (bool, error) {
 		if len(rest) == 0 {
 			return false, nil
 		}
-		item := typed{rest[0], shapeOf(rest[0], elementType)}
+		item := typed{rest[0], elementShape(rest[0], elementType, &declared)}
 		if s.slice > 0 {
 			item = typed{pgtypes.NewArray(&pgtypes.Array{Elem: array.Elem, Dims: dims, Elems: rest[:step:step]}), v.typ}
 		}

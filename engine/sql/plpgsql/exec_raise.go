@@ -2,12 +2,16 @@ package plpgsql
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/spi"
 	"seqd/protocol/sqlstate"
 )
+
+// ErrRaised is the Cause of an error that RAISE has created. Its SQLSTATE is the user's choice, and says nothing about seqd.
+var ErrRaised = errors.New("raised by a function")
 
 // defaultCodes lists the SQLSTATE of RAISE without a condition. It is 00000 for the other levels.
 var defaultCodes = map[sqlstate.Severity]sqlstate.Code{sqlstate.SeverityError: raiseException, sqlstate.SeverityWarning: sqlstate.Warning}
@@ -36,6 +40,9 @@ func (s *raise) exec(f *frame) (flow, error) {
 	}
 	if e.Code == "" || e.Code == sqlstate.SuccessfulCompletion {
 		e.Code = cmp.Or(defaultCodes[s.severity], sqlstate.SuccessfulCompletion)
+	}
+	if e.Code != sqlstate.InternalError { // The server logs an internal error that has a cause.
+		e.Cause = ErrRaised
 	}
 	var hasMessage bool
 	if e.Message, hasMessage = values["message"]; !hasMessage {

@@ -23,11 +23,22 @@ func shapeOf(v pgtypes.Value, typ *spi.Type) *spi.Type {
 	fields := make([]spi.Field, len(row.Fields))
 	for i := range fields {
 		fields[i] = spi.Field{Name: "f" + strconv.Itoa(i+1), Type: scalar(row.Types[i])}
+		fields[i].Type.Domain = row.Domain(i)
 		if row.Names != nil {
 			fields[i].Name = row.Names[i]
 		}
 	}
 	return rowOf(fields)
+}
+
+// elementShape is shapeOf for an element of an array. declared describes the array's element type. A row of a table
+// gets the table's row type, and so the domains of its columns, unless the columns have changed since the row was made.
+func elementShape(v pgtypes.Value, typ, declared *spi.Type) *spi.Type {
+	sameType := func(typ pgtypes.OID, field spi.Field) bool { return typ == field.Type.OID }
+	if row := v.Record(); row != nil && declared.Fields != nil && slices.EqualFunc(row.Types, declared.Fields, sameType) {
+		return declared
+	}
+	return shapeOf(v, typ)
 }
 
 // rowOf returns the type of a row with the given fields.
@@ -40,6 +51,7 @@ func newRow(typ *spi.Type, values []pgtypes.Value) pgtypes.Value {
 	row := &pgtypes.RecordValue{Types: make([]pgtypes.OID, len(values)), Names: make([]string, len(values)), Fields: values}
 	for i, field := range typ.Fields {
 		row.Types[i], row.Names[i] = field.Type.OID, field.Name
+		row.SetDomain(i, field.Type.Domain)
 	}
 	return pgtypes.NewRecord(row)
 }
@@ -165,6 +177,9 @@ func (f *frame) assignRow(target *into, typ *spi.Type, values []pgtypes.Value) (
 		}
 	}
 	converted := make([]pgtypes.Value, count)
+	if values == nil && target.row != nil { // As in PostgreSQL, the domains of the fields do not check these NULLs.
+		return f.store(target.row, typed{newRow(&target.row.typ, converted), &target.row.typ})
+	}
 	for i := 0; i < count && err == nil; i++ {
 		v := typed{typ: &textType}
 		if i < len(values) {

@@ -14,6 +14,9 @@ import (
 func (a *analyzer) bind(c *callExpr) error {
 	c.Result, c.Args = c.t, typesOf(c.args)
 	a.noteFunction(c.Fn)
+	if err := a.checkIsolated(c.Fn); err != nil {
+		return err
+	}
 	if c.Fn.Source == "array_sort" && len(c.Args) > 0 && !ordered(c.Args[0]) {
 		c.impl = alwaysFailing(sqlstate.Errorf(sqlstate.FeatureNotSupported, "could not identify a comparison function for type %s",
 			pgtypes.Format(pgtypes.ElemOf(c.Args[0]))))

@@ -20,6 +20,7 @@ type cte struct {
 	refs    int
 	// shared is set if the rows are materialized, because the item has several readers or may be read repeatedly.
 	shared bool
+	reuse  reuse
 	// trail describes the columns that SEARCH and CYCLE add. It is nil if the item has neither clause.
 	trail *trail
 	pos   parser.Pos
@@ -74,10 +75,12 @@ func (s *scope) withItem(c *withItem) (err error) {
 	if !ok {
 		return s.changingItem(c.CommonTableExpr)
 	}
+	l := &level{parent: s.level}
 	if c.self == nil {
-		if item.q, err = s.a.query(stmt, s.level); err != nil {
+		if item.q, err = s.a.queryIn(stmt, l); err != nil {
 			return err
 		}
+		s.a.reuseItem(item, l)
 		s.ctes = append(s.ctes, item)
 		return item.setColumns(columnsOf(item.q, 0))
 	}
@@ -85,9 +88,10 @@ func (s *scope) withItem(c *withItem) (err error) {
 		s.a.recursing = map[*parser.SelectStmt]*cte{}
 	}
 	s.a.recursing[stmt], s.ctes = item, append(s.ctes, item)
-	if item.q, err = s.a.query(stmt, s.level); err != nil {
+	if item.q, err = s.a.queryIn(stmt, l); err != nil {
 		return err
 	}
+	s.a.reuseItem(item, l)
 	item.q.recursive = item
 	if item.trail != nil {
 		return item.trail.attach(item)
@@ -141,6 +145,18 @@ func (c *cte) startRecursion(left *query) error {
 	return err
 }
 
+// dropDomains gives a column its base type if the recursive term does not return the column's domain. It reports
+// whether any column has changed. The term must then be analyzed again, or its unchecked values would pass as values of
+// the domain. PostgreSQL rejects such a query, but views and functions from earlier releases can contain one.
+func (c *cte) dropDomains(recursive *query) (changed bool) {
+	for i := range min(len(c.cols), len(recursive.cols)) {
+		if domain := &c.cols[i].domain; *domain != 0 && *domain != recursive.cols[i].Domain {
+			*domain, changed = 0, true
+		}
+	}
+	return changed
+}
+
 // checkRecursion rejects a recursive term that would change the type of column i.
 func (c *cte) checkRecursion(i int, left expr, typ pgtypes.OID, typmod int32) error {
 	if c.cols[i].typ == typ && c.cols[i].typmod == typmod {
@@ -171,6 +187,12 @@ func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 			}
 			c.shared = c.shared || c.refs > 1 || lvl > 0
 			s.referCTE(lvl)
+			switch {
+			case c.q == nil: // The working table changes within the item's query, which is one level below the WITH.
+				s.dependOn(lvl - 1)
+			case c.reuse.depends > 0:
+				s.dependOn(lvl + c.reuse.depends)
+			}
 			src := &cteSource{cte: c, level: lvl, slot: s.newSlots(len(c.cols)), alias: n.Name, work: c.q == nil}
 			r := &namespaceItem{name: n.Name, columns: slices.Clone(c.cols), there: &src.there}
 			for i := range r.columns {
@@ -255,7 +277,7 @@ func (src *cteSource) open(f *frame) (tableIterator, error) {
 		it.state, err = f.changes.item(src.cte, def)
 		return it, err
 	}
-	if !src.cte.shared {
+	if !src.cte.shared && src.cte.reuse.holder == 0 {
 		var err error
 		it.it, err = src.cte.q.open(f.execution, def, nil)
 		return it, err
@@ -265,18 +287,9 @@ func (src *cteSource) open(f *frame) (tableIterator, error) {
 		it.state, err = f.changes.shared(src.cte, def)
 		return it, err
 	}
-	for len(def.ctes) <= src.cte.index {
-		def.ctes = append(def.ctes, nil)
-	}
-	if def.ctes[src.cte.index] == nil {
-		rows, err := src.cte.q.open(f.execution, def, nil)
-		if err != nil {
-			return nil, err
-		}
-		def.ctes[src.cte.index] = &cteState{it: rows, share: f.memory.Share()}
-	}
-	it.state = def.ctes[src.cte.index]
-	return it, nil
+	var err error
+	it.state, err = src.cte.reuse.stored(def, func() (rowIterator, error) { return src.cte.q.open(f.execution, def, nil) })
+	return it, err
 }
 
 func (it *cteIterator) next() (bool, error) {

@@ -60,9 +60,12 @@ func (e *domainExpr) annotate(err *sqlstate.Error) error {
 }
 
 // toDomain wraps e in a check of a domain's constraints. For an array of a domain, each element is checked. e must
-// already have the base type. If domain is 0, toDomain returns e.
+// already have the base type. If domain is 0, or e already has the domain, toDomain returns e.
 func (a *analyzer) toDomain(e expr, domain pgtypes.OID, asked bool) (expr, error) {
 	if domain == 0 {
+		return e, nil
+	}
+	if had := a.domainOf(e); had == domain || a.arrayDomain(had) == domain {
 		return e, nil
 	}
 	t, ok := a.s.Database().TypeByOID(engine.OID(domain))
@@ -70,7 +73,7 @@ func (a *analyzer) toDomain(e expr, domain pgtypes.OID, asked bool) (expr, error
 		return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "type with OID %d does not exist", domain)
 	}
 	cell := &cellExpr{info: info{t: e.typ(), mod: e.typmod()}, slot: a.newCell()}
-	inf := info{t: e.typ(), mod: e.typmod(), at: e.pos()}
+	inf := info{t: e.typ(), mod: e.typmod(), at: e.pos(), dom: domain}
 	if elem := pgtypes.ElemOf(domain); elem != 0 {
 		cell.t = pgtypes.ElemOf(e.typ())
 		one, err := a.toDomain(cell, elem, asked)

@@ -148,6 +148,7 @@ func (s *scope) rowConstructor(n *parser.RowExpr) (expr, error) {
 		_, literal := arg.(*constExpr)
 		row.untyped = append(row.untyped, literal && arg.typ() == pgtypes.Unknown)
 	}
+	row.domains = s.a.domainsOf(args)
 	return row, s.resolveUnknowns(row.args)
 }
 
@@ -278,7 +279,12 @@ func (s *scope) typeCast(n *parser.TypeCast) (expr, error) {
 		return nil, sqlstate.Errorf(sqlstate.CannotCoerce, "cannot cast type %s to %s",
 			pgtypes.Format(arg.typ()), pgtypes.Format(target)).At(int(at))
 	}
-	return s.a.toDomain(r, declared.Domain, true)
+	if _, written := n.Arg.(*parser.ArrayExpr); written {
+		if err := s.a.castElements(r, pgtypes.ElemOf(declared.Domain)); err != nil {
+			return nil, err
+		}
+	}
+	return s.a.changeDomain(arg, r, declared.Domain, true)
 }
 
 func (s *scope) collate(n *parser.CollateClause) (expr, error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"seqd/engine"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -143,6 +144,10 @@ func (s *scope) rangeFunction(n *parser.RangeFunction) (source, []*namespaceItem
 		if err != nil {
 			return nil, nil, err
 		}
+		s.a.reuseFunction(&f)
+		if f.set && f.call.user != nil && len(functions) == 1 && !n.Ordinality {
+			f.call.user.lazy = isInlined(f.call)
+		}
 		src.funcs = append(src.funcs, f)
 	}
 	if n.Ordinality {
@@ -195,7 +200,7 @@ func (s *scope) functionColumns(e expr, x parser.Expr, r *namespaceItem) (fromFu
 		f.call = c
 		f.set = c.Fn.Set
 		for i, o := range c.Out {
-			f.out = append(f.out, rowField{name: o.Name, typ: o.Type, typmod: -1})
+			f.out = append(f.out, rowField{name: o.Name, typ: o.Type, typmod: -1, domain: c.outputDomain(i)})
 			if c.Record != nil {
 				f.out[i].typmod = c.Record[i].Typmod
 			}
@@ -210,7 +215,7 @@ func (s *scope) functionColumns(e expr, x parser.Expr, r *namespaceItem) (fromFu
 	if len(f.out) > 0 {
 		f.slot = s.newSlots(len(f.out))
 		for i, o := range f.out {
-			r.columns = append(r.columns, relColumn{name: o.name, typ: o.typ, typmod: o.typmod, slot: f.slot + i})
+			r.columns = append(r.columns, relColumn{name: o.name, typ: o.typ, typmod: o.typmod, domain: o.domain, slot: f.slot + i})
 		}
 		return f, nil
 	}
@@ -222,7 +227,7 @@ func (s *scope) functionColumns(e expr, x parser.Expr, r *namespaceItem) (fromFu
 		name = out
 	}
 	f.slot = s.newSlots(1)
-	r.columns = append(r.columns, relColumn{name: name, typ: e.typ(), typmod: e.typmod(), slot: f.slot})
+	r.columns = append(r.columns, relColumn{name: name, typ: e.typ(), typmod: e.typmod(), domain: s.a.domainOf(e), slot: f.slot})
 	return f, nil
 }
 
@@ -248,7 +253,7 @@ func (s *scope) rangeSubselect(n *parser.RangeSubselect) (source, []*namespaceIt
 		return nil, nil, err
 	}
 	src.alias, r.relVisible = r.name, n.Alias != nil
-	s.a.extended = s.a.extended || n.Alias == nil
+	s.a.requireIf(n.Alias == nil, engine.OptionsFormat)
 	return src, []*namespaceItem{r}, nil
 }
 
@@ -422,7 +427,7 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 		if err != nil {
 			return nil, err
 		}
-		col := relColumn{name: name, typ: t, typmod: mod}
+		col := relColumn{name: name, typ: t, typmod: mod, domain: s.a.commonDomain(pair...)}
 		e := pair[0]
 		switch {
 		case j.kind == parser.JoinFull:

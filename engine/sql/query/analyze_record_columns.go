@@ -75,6 +75,9 @@ func (s *scope) define(e expr, defs []parser.ColumnDef) error {
 		if err != nil {
 			return err
 		}
+		if column.Domain = declared.Domain; column.Domain != 0 {
+			column.Check = checkAs(describeType(s.a.s, declared))
+		}
 		c.Record = append(c.Record, column)
 		c.Out = append(c.Out, builtin.OutArg{Name: d.Name, Type: typ})
 	}

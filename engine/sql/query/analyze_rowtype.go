@@ -17,6 +17,7 @@ type rowField struct {
 	name   string
 	typ    pgtypes.OID
 	typmod int32
+	domain pgtypes.OID
 	// origin is the field's entry in the names of the whole row that it comes from, or nil.
 	origin *string
 }
@@ -31,7 +32,7 @@ func (s *scope) rowFields(e expr) []rowField {
 		}
 		out := make([]rowField, len(n.args))
 		for i, a := range n.args {
-			out[i] = rowField{"f" + itoa(i+1), a.typ(), a.typmod(), nil}
+			out[i] = rowField{"f" + itoa(i+1), a.typ(), a.typmod(), s.a.domainOf(a), nil}
 			if n.names != nil {
 				out[i].name, out[i].origin = n.names[i], &n.names[i]
 			}
@@ -51,7 +52,7 @@ func (s *scope) rowFields(e expr) []rowField {
 		return s.rowFields(n.call)
 	case *callExpr:
 		if len(n.Out) > 1 {
-			return outShape(n.Out)
+			return n.outShape()
 		}
 	case *sublinkExpr:
 		if len(n.q.shapes) > 0 && e.typ() == pgtypes.Record {
@@ -61,13 +62,10 @@ func (s *scope) rowFields(e expr) []rowField {
 	return s.a.compositeFields(e.typ())
 }
 
-func outShape(out []builtin.OutArg) []rowField {
-	if len(out) < 2 {
-		return nil
-	}
-	var fields []rowField
-	for _, o := range out {
-		fields = append(fields, rowField{o.Name, o.Type, -1, nil})
+// outShape returns the output columns of a call as the fields of a row.
+func (c *callExpr) outShape() (fields []rowField) {
+	for i, o := range c.Out {
+		fields = append(fields, rowField{o.Name, o.Type, -1, c.outputDomain(i), nil})
 	}
 	return fields
 }
@@ -106,7 +104,7 @@ func (s *scope) field(e expr, name string, n *parser.Indirection) (expr, error) 
 			if row, ok := e.(*rowExpr); ok && row.names != nil {
 				return row.args[i], nil
 			}
-			return &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos()}, arg: e, index: i}, nil
+			return &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos(), dom: f.domain}, arg: e, index: i}, nil
 		}
 	}
 	if call, err := s.rowFunction(name, func() (expr, error) { return e, nil }, n.Pos); call != nil || err != nil {
@@ -157,7 +155,7 @@ func (s *scope) spreadFields(e expr, size int, at parser.Pos, out *targetList) e
 		return err
 	}
 	for i, f := range fields {
-		out.items = append(out.items, target{name: f.name, e: &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos()}, arg: e, index: i}})
+		out.items = append(out.items, target{name: f.name, e: &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos(), dom: f.domain}, arg: e, index: i}})
 	}
 	return nil
 }
@@ -233,7 +231,7 @@ func (s *scope) shapesOf(targets []expr) [][]rowField {
 func columnsOf(q *query, slot int) []relColumn {
 	out := make([]relColumn, len(q.cols))
 	for i, c := range q.cols {
-		out[i] = relColumn{name: c.Name, typ: c.Type, typmod: c.Typmod, slot: slot + i, tableOID: uint32(c.TableOID), attnum: c.Attnum}
+		out[i] = relColumn{name: c.Name, typ: c.Type, typmod: c.Typmod, domain: c.Domain, slot: slot + i, tableOID: uint32(c.TableOID), attnum: c.Attnum}
 		if q.shapes != nil {
 			out[i].shape = q.shapes[i]
 		}

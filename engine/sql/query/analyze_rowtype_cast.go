@@ -44,13 +44,14 @@ func (a *analyzer) recordToComposite(e expr, target pgtypes.OID, ctx coercion, a
 			return nil, mismatch.WithDetail("Cannot cast type %s to %s in column %d.", pgtypes.Format(arg.typ()), pgtypes.Format(f.Type.OID), i+1)
 		}
 		if err == nil {
-			field, err = a.toDomain(field, f.Type.Domain, false)
+			field, err = a.changeDomain(arg, field, f.Type.Domain, false)
 		}
 		if err != nil {
 			return nil, err
 		}
 		out.args, out.labels = append(out.args, field), append(out.labels, f.Name)
 	}
+	out.domains = a.domainsOf(out.args)
 	return out, nil
 }
 
@@ -101,34 +102,32 @@ func (e *rowInputExpr) eval(f *frame) (value, error) {
 // bindPopulate implements json_populate_record and the related functions for the row type of a table.
 func (a *analyzer) bindPopulate(c *callExpr) {
 	a.noteType(c.t)
-	to, from := describeType(a.s, namespace.Declared{Type: c.t, Typmod: -1}), spi.Type{OID: pgtypes.Record}
+	to := describeType(a.s, namespace.Declared{Type: c.t, Typmod: -1})
 	shape := &function.Call{Fn: c.Fn, Args: c.Args, Out: outArgs(to.Fields)}
 	for _, f := range to.Fields {
-		shape.Record = append(shape.Record, function.RecordColumn{Type: f.Type.OID, Typmod: -1})
+		shape.Record = append(shape.Record, function.RecordColumn{Type: f.Type.OID, Typmod: -1, Check: checkAs(f.Type)})
 	}
 	c.impl = &function.Implementation{AnySize: true}
 	c.impl.Func = func(s function.Session, _ *function.Call, args []value) (value, error) {
 		row, err := s.(*execution).conform(args[0], &to)
-		if err == nil {
-			row, err = function.PopulateRecord(s, shape, row, args[1])
-		}
 		if err != nil {
 			return value{}, err
 		}
-		return s.(*execution).types().Cast(row, from, to)
+		return function.PopulateRecord(s, shape, row, args[1])
 	}
 	c.impl.Set = func(s function.Session, _ *function.Call, args []value) (function.Set, error) {
 		base, err := s.(*execution).conform(args[0], &to)
 		if err != nil {
 			return nil, err
 		}
-		rows, err := function.PopulateRecordSet(s, shape, base, args[1])
-		return func() (row value, ok bool, err error) {
-			if row, ok, err = rows(); ok {
-				row, err = s.(*execution).types().Cast(row, from, to)
-			}
-			return row, ok, err
-		}, err
+		return function.PopulateRecordSet(s, shape, base, args[1])
+	}
+}
+
+// checkAs returns a function that applies the modifier and the domain of a type to a value of its base type.
+func checkAs(to spi.Type) func(function.Session, value) (value, error) {
+	return func(s function.Session, v value) (value, error) {
+		return s.(*execution).types().Cast(v, spi.Type{OID: to.OID, Typmod: -1}, to)
 	}
 }
 
@@ -157,7 +156,7 @@ func (v *viewSession) fieldsThen(table engine.OID) (fields []rowField) {
 	}
 	for i, name := range x.Columns {
 		if c := &t.Columns[i]; !c.Dropped {
-			fields = append(fields, rowField{name: name, typ: pgtypes.OID(c.Type), typmod: c.Typmod})
+			fields = append(fields, rowField{name: name, typ: pgtypes.OID(c.Type), typmod: c.Typmod, domain: pgtypes.OID(c.Domain)})
 		}
 	}
 	return fields

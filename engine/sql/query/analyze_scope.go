@@ -20,6 +20,8 @@ type analyzer struct {
 	params *params
 	cells  int
 	kept   int
+	// reusable lists the volatile WITH items and functions in FROM, in the order of their analysis.
+	reusable []*reuse
 	// subNames are the column names of scalar subqueries, for naming columns after them.
 	subNames map[*parser.SubLink]string
 	// reads are the relations that the statement itself names.
@@ -39,10 +41,8 @@ type analyzer struct {
 	refusedSet bool
 	// calls lists the called functions whose EXECUTE privilege must be checked, including calls in views.
 	calls []uint32
-	// extended reports whether the statement uses SQL that requires extendedFormat.
-	extended bool
-	// rowTypes reports whether the statement casts to the row type of a table.
-	rowTypes bool
+	// format is the log format that the cluster needs before the statement's SQL can be stored, or 0.
+	format uint64
 	// collatedC holds the expressions that a COLLATE clause gives the C locale.
 	collatedC map[expr]bool
 	// stored is set while a stored expression of a table is analyzed.
@@ -196,6 +196,8 @@ type level struct {
 	windowDefs []parser.WindowDef
 	// reaches is the largest number of levels out that this level refers to, or 0 if it has no outer references.
 	reaches int
+	// depends is the smallest number of levels out whose current row affects this level, or 0 if there is none.
+	depends int
 	// near is set if an expression reads a row of the directly enclosing level.
 	near bool
 	// through is the view that the statement of this level changes, or nil.
@@ -234,6 +236,7 @@ type relColumn struct {
 	name     string
 	typ      pgtypes.OID
 	typmod   int32
+	domain   pgtypes.OID
 	slot     int
 	tableOID uint32
 	attnum   int16
@@ -252,6 +255,7 @@ func (l *level) newSlots(n int) int {
 
 // refer records that an expression of this level refers to the query n levels out.
 func (l *level) refer(n int) {
+	l.dependOn(n)
 	for ; n > 0; n-- {
 		l.reaches = max(l.reaches, n)
 		l.near = l.near || n == 1
@@ -270,7 +274,7 @@ func (l *level) referCTE(n int) {
 
 func columnNode(c *relColumn, r *namespaceItem, lvl int, at parser.Pos) *columnExpr {
 	c.use.note(c.attnum)
-	return &columnExpr{info: info{t: c.typ, mod: c.typmod, at: at}, level: lvl, slot: c.slot, rel: r, name: c.name, tableOID: c.tableOID, attnum: c.attnum, shape: c.shape}
+	return &columnExpr{info: info{t: c.typ, mod: c.typmod, at: at, dom: c.domain}, level: lvl, slot: c.slot, rel: r, name: c.name, tableOID: c.tableOID, attnum: c.attnum, shape: c.shape}
 }
 
 func (r *namespaceItem) column(name string) *relColumn {

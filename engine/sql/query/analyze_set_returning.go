@@ -38,6 +38,9 @@ func (s *scope) setReturning(c *callExpr) (expr, error) {
 		s.a.refusedSet = s.a.refusedSet || s.kind == kindValues
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "set-returning functions are not allowed in %s", s.kind.clause()).At(int(c.at))
 	}
+	if c.user != nil {
+		c.user.lazy = true
+	}
 	s.srfs = append(s.srfs, c)
 	return &srfExpr{info: typed(c.t, c.at), slot: len(s.srfs) - 1, place: s.newSlots(1), call: c}, nil
 }

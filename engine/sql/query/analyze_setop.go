@@ -29,8 +29,10 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 			return err
 		}
 	}
-	if q.right, err = s.side(stmt.Right); err != nil {
-		return err
+	for again := true; again; again = item != nil && item.dropDomains(q.right) {
+		if q.right, err = s.side(stmt.Right); err != nil {
+			return err
+		}
 	}
 	name := setOpName(stmt.Op)
 	if len(q.left.cols) != len(q.right.cols) {
@@ -43,6 +45,7 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 		if err := s.a.grow(slotSize); err != nil {
 			return err
 		}
+		domain := s.a.commonDomain(q.left.targets[i], q.right.targets[i])
 		typ, mod, err := s.setColumn(q, i, name)
 		if err != nil {
 			return err
@@ -51,11 +54,12 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 			if err := item.checkRecursion(i, q.left.targets[i], typ, mod); err != nil {
 				return err
 			}
+			domain = item.cols[i].domain
 		}
 		if err := needEquality(typ, q.left.targets[i].pos()); err != nil && !(stmt.Op == parser.SetOpUnion && stmt.All) {
 			return err
 		}
-		r.columns = append(r.columns, relColumn{name: q.left.cols[i].Name, typ: typ, typmod: mod, slot: base + i})
+		r.columns = append(r.columns, relColumn{name: q.left.cols[i].Name, typ: typ, typmod: mod, domain: domain, slot: base + i})
 		q.left.cols[i].Type, q.right.cols[i].Type = typ, typ
 		q.left.cols[i].Typmod, q.right.cols[i].Typmod = mod, mod
 	}
@@ -76,7 +80,7 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 	if err := s.limits(stmt, q); err != nil {
 		return err
 	}
-	t.finish(q)
+	t.finish(s.a, q)
 	q.setSortTypes()
 	return nil
 }

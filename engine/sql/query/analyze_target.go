@@ -36,13 +36,13 @@ func (t *targetList) add(a *analyzer, e expr) (int, error) {
 
 // finish moves the target list into the query. The output columns come first, because junk targets are always appended
 // after them.
-func (t *targetList) finish(q *query) {
+func (t *targetList) finish(a *analyzer, q *query) {
 	for _, item := range t.items {
 		q.targets = append(q.targets, item.e)
 		if item.junk {
 			continue
 		}
-		c := Column{Name: item.name, Type: item.e.typ(), Typmod: item.e.typmod()}
+		c := Column{Name: item.name, Type: item.e.typ(), Typmod: item.e.typmod(), Domain: a.domainOf(item.e)}
 		if v, ok := item.e.(*columnExpr); ok {
 			c.TableOID, c.Attnum = engine.OID(v.tableOID), v.attnum
 		}

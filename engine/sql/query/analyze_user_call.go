@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"slices"
 
 	"seqd/engine"
@@ -25,10 +26,12 @@ type userCall struct {
 	constant bool
 	// unread is set if the statement does not need the result (see markUnread).
 	unread bool
+	// lazy is set if a set-returning function can compute its rows on demand (see lazySet).
+	lazy bool
 	// implied is set if the call is part of a parameter default or a domain constraint, and not of the analyzed text.
 	implied bool
 	// index is set if the call computes a key of an index.
-	index *indexOwner
+	index bool
 }
 
 // writtenArg is an argument as it was written in a call.
@@ -86,7 +89,7 @@ func (s *scope) buildUserCall(c *parser.FuncCall, m *match, args []expr) (*callE
 		if err != nil {
 			return spi.Type{}, err
 		}
-		return declaredType(a.s, typ)
+		return declaredType(a.s, cmp.Or(a.polymorphicDomain(pgtypes.OID(declared), wanted, args), typ))
 	}
 	if err := u.resolveTypes(actual); err != nil {
 		return nil, err
@@ -196,8 +199,8 @@ func (a *analyzer) userArguments(m *match, args []expr, given int, actual func(e
 			err = sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot pass type %s to a parameter of type %s", pgtypes.Format(arg.typ()),
 				pgtypes.Format(valueType(typ))).At(int(arg.pos()))
 		}
-		if err == nil && typ.Domain != a.domainOf(arg) {
-			e, err = a.toDomain(e, typ.Domain, false)
+		if err == nil && !pgtypes.IsPolymorphic(m.wanted[i]) {
+			e, err = a.changeDomain(arg, e, typ.Domain, false)
 		}
 		if err != nil {
 			return nil, err
@@ -256,7 +259,7 @@ func (a *analyzer) callPlan(stmt *parser.CallStmt) (*Plan, error) {
 	for i, out := range call.user.result.Fields {
 		typ := valueType(out.Type)
 		q.targets = append(q.targets, &columnExpr{info: typed(typ, 0), slot: i, name: out.Name})
-		q.cols = append(q.cols, Column{Name: out.Name, Type: typ, Typmod: -1})
+		q.cols = append(q.cols, Column{Name: out.Name, Type: typ, Typmod: -1, Domain: out.Type.Domain})
 	}
 	q.from, q.slots = &functionSource{funcs: []fromFunction{f}}, f.width()
 	plan := &Plan{Columns: q.cols, root: q, procedure: call.user.fn}

@@ -244,25 +244,6 @@ func (a *analyzer) declaredTypes(args []expr) []pgtypes.OID {
 	return list
 }
 
-// domainOf returns the domain of an expression, or 0 if it has none or the analyzer does not track it.
-func (a *analyzer) domainOf(e expr) pgtypes.OID {
-	switch n := e.(type) {
-	case *domainExpr:
-		return n.domain
-	case *paramExpr:
-		return n.domain
-	case *callExpr:
-		if n.user != nil {
-			return n.user.result.Domain
-		}
-	case *columnExpr:
-		if t, ok := a.s.Database().TableByOID(engine.OID(n.tableOID)); ok && t.ColumnAt(n.attnum) != nil {
-			return pgtypes.OID(t.ColumnAt(n.attnum).Domain)
-		}
-	}
-	return 0
-}
-
 // boundPrefix starts the schema part of a function name that stands for an OID. SQL text cannot contain it.
 const boundPrefix = "\x00"
 

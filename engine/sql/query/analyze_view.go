@@ -320,23 +320,18 @@ func defineView(s Session, stmt *parser.SelectStmt, view *engine.View, untypedRo
 	}
 	columns := make([]engine.Column, len(q.cols))
 	for i, c := range q.cols {
-		columns[i] = engine.Column{Name: c.Name, Type: engine.OID(c.Type), Typmod: c.Typmod, Collation: syscat.TypeCollation(c.Type)}
+		columns[i] = c.Definition(s)
+		columns[i].Collation = syscat.TypeCollation(c.Type)
 		if t, ok := s.Database().TableByOID(c.TableOID); ok && t.ColumnAt(c.Attnum) != nil {
-			from := t.ColumnAt(c.Attnum)
-			columns[i].Domain, columns[i].Collation = from.Domain, cmp.Or(from.Collation, columns[i].Collation)
+			columns[i].Collation = cmp.Or(t.ColumnAt(c.Attnum).Collation, columns[i].Collation)
 		}
 		if len(stmt.Targets) == len(q.cols) {
 			if x, ok := stmt.Targets[i].Expr.(*parser.CollateClause); ok {
 				columns[i].Collation = engine.OID(syscat.CollationNamed(x.Collation[len(x.Collation)-1]))
 			}
 		}
-		switch e := q.targets[i].(type) {
-		case *domainExpr:
-			columns[i].Domain = engine.OID(e.domain)
-		case *rowExpr:
-			if e.names != nil && (c.Type == pgtypes.Record || pgtypes.IsTableRow(c.Type)) {
-				return nil, unsupported("a whole-row reference as a view column", e.at)
-			}
+		if e, ok := q.targets[i].(*rowExpr); ok && e.names != nil && (c.Type == pgtypes.Record || pgtypes.IsTableRow(c.Type)) {
+			return nil, unsupported("a whole-row reference as a view column", e.at)
 		}
 		if err := namespace.RejectRowType(s, c.Type); err != nil {
 			return nil, err

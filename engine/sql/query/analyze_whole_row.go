@@ -28,6 +28,7 @@ func (s *scope) wholeRow(r *namespaceItem, lvl int, at parser.Pos) (expr, error)
 		row.args = append(row.args, columnNode(&c, r, lvl, at))
 		row.names = append(row.names, c.name)
 	}
+	row.domains = s.a.domainsOf(row.args)
 	if c := s.thereColumn(r, lvl); c != nil {
 		row.there = columnNode(c, r, lvl, at)
 	}

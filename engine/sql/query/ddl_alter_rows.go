@@ -1,12 +1,16 @@
 package query
 
 import (
-	"hash/maphash"
+	"cmp"
 	"slices"
+	"time"
 
 	"seqd/engine"
+	"seqd/engine/sql/builtin"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/timezone"
+	"seqd/engine/sql/tuple"
 	"seqd/protocol/sqlstate"
 )
 
@@ -16,18 +20,71 @@ type TableChange struct {
 	// Added is the definition right after the new columns were added. Existing rows get the defaults that it has,
 	// even if the statement then sets other defaults.
 	Added *engine.Table
-	// Using maps column numbers to the expressions of ALTER COLUMN … TYPE … USING. They read the old row.
+	// Using has an element for each column of ALTER COLUMN … TYPE. The value is the USING expression, which reads the
+	// old row, or nil.
 	Using map[int16]parser.Expr
+	// Regenerated lists the columns that have a new generation expression.
+	Regenerated []int16
+	// Moved is set if PostgreSQL copies the rows although no value changes, as for SET LOGGED.
+	Moved bool
 }
 
 // Converts reports whether the values of an existing column must be computed again.
 func (c *TableChange) Converts(column int16) bool {
 	old, now := c.Old.ColumnAt(column), c.New.ColumnAt(column)
-	if old != nil && now != nil && old.Generated && now.Generated && old.Default.OID != now.Default.OID {
-		return true // The column has a new generation expression.
+	return old != nil && now != nil && (c.Using[column] != nil || slices.Contains(c.Regenerated, column) ||
+		old.Type != now.Type || old.Typmod != now.Typmod && now.Typmod >= 0 || old.Domain != now.Domain)
+}
+
+// redefines reports whether PostgreSQL creates the constraints and indexes on a column again.
+func (c *TableChange) redefines(column int16) bool {
+	_, retyped := c.Using[column]
+	return retyped || slices.Contains(c.Regenerated, column)
+}
+
+// generates reports whether a generated column needs new values.
+func (c *TableChange) generates(column int16) bool {
+	return c.Old.ColumnAt(column) == nil || slices.Contains(c.Regenerated, column)
+}
+
+// relabels reports whether the values of a column are valid for its new type as they are, so that PostgreSQL does not
+// rewrite the table (ATColumnChangeRequiresRewrite). e is the conversion.
+func (c *TableChange) relabels(column int16, e expr, zone *time.Location) bool {
+	old, now := c.Old.ColumnAt(column), c.New.ColumnAt(column)
+	from, to := pgtypes.OID(old.Type), pgtypes.OID(now.Type)
+	if ref, ok := c.Using[column].(*parser.ColumnRef); c.Using[column] != nil && (!ok || ref.Star || ref.Fields[len(ref.Fields)-1] != old.Name) {
+		return false
 	}
-	return old != nil && now != nil &&
-		(c.Using[column] != nil || old.Type != now.Type || old.Typmod != now.Typmod && now.Typmod >= 0 || old.Domain != now.Domain)
+	if hasDomainConstraint(e) {
+		return false
+	}
+	if from == pgtypes.Timestamp && to == pgtypes.Timestamptz || from == pgtypes.Timestamptz && to == pgtypes.Timestamp {
+		east, fixed := timezone.Fixed(zone)
+		return fixed && east == 0 && (now.Typmod < 0 || now.Typmod >= maxTimePrecision)
+	}
+	if from != to {
+		cast, ok := builtin.FindCast(from, to)
+		return ok && cast.Method == 'b' && now.Typmod < 0
+	}
+	const scale = 1<<16 - 1 // The part of a numeric type's modifier that holds the scale.
+	return now.Typmod < 0 || now.Typmod == old.Typmod ||
+		old.Typmod >= 0 && now.Typmod > old.Typmod && to != pgtypes.BPChar && (to != pgtypes.Numeric || now.Typmod&scale == old.Typmod&scale)
+}
+
+// maxTimePrecision is the number of fractional digits that a timestamp can hold.
+const maxTimePrecision = 6
+
+// isConstrained reports whether a type is a domain that has constraints. An array of a domain is not a domain.
+func isConstrained(db *engine.Database, typ engine.OID) bool {
+	t, ok := db.TypeByOID(typ)
+	return ok && t.OID == typ && t.Domain != nil && (t.Domain.NotNull || len(t.Domain.Checks) > 0 || isConstrained(db, t.Domain.Over))
+}
+
+func hasDomainConstraint(e expr) bool {
+	return anyExpr(e, func(e expr) bool {
+		d, ok := e.(*domainExpr)
+		return ok && (d.notNull || len(d.checks) > 0)
+	})
 }
 
 // CheckConversion returns an error if the values of a column cannot be converted from its type in the table was to
@@ -42,46 +99,47 @@ func CheckConversion(s Session, was, is *engine.Table, column int16, using parse
 }
 
 // AlterRows converts the rows of a table to its new definition, and returns an error if a row violates that
-// definition. The transaction must already contain the new definition.
+// definition. It evaluates only the expressions that the change affects. The transaction must already contain the
+// new definition.
 func AlterRows(s Session, change TableChange) error {
-	was, is := change.Old, change.New
-	mode := engine.AccessExclusive
-	if was == is { // Only an index is being added.
-		mode = engine.ShareRowExclusive
-	}
-	tx, err := s.LockTable(was.OID, mode)
+	was := change.Old
+	tx, err := s.LockTable(was.OID, engine.AccessExclusive)
 	if err != nil {
 		return err
 	}
 	tx.Recast(was.OID)
-	a := &alteration{s: s, tx: tx, old: newHeapRelation(s.Database(), was), execution: newExecution(s)}
+	a := &alteration{TableChange: &change, s: s, tx: tx, old: newHeapRelation(s.Database(), was), execution: newExecution(s),
+		moved: change.Moved}
 	defer a.execution.memory.Close()
-	a.guard = &guard{rel: newHeapRelation(s.Database(), is)}
+	a.guard = &guard{rel: newHeapRelation(s.Database(), change.New)}
 	rows, _ := tx.Rows(was.OID)
 	if rows.Len() == 0 {
-		return a.retype(&change)
+		return a.empty()
 	}
-	if err := a.columns(&change); err != nil {
+	if err := a.columns(false); err != nil {
 		return err
 	}
 	if a.guard, err = newGuard(s, a.guard.rel); err != nil {
 		return sqlstate.CopyAt(err, 0) // PostgreSQL reports no error position at this stage.
 	}
+	a.chooseChecks()
 	a.execution.cells = make([]value, a.cells+a.guard.cells)
 	if a.rewrite {
 		defer s.Running().convert(was.OID)()
 	}
-	return a.all(rows, was)
+	return a.all()
 }
 
-// retype checks that the constraints of an empty table are still valid for the new types of its columns. It ignores
-// unsupported features, because nothing needs to be evaluated yet.
-func (a *alteration) retype(change *TableChange) error {
-	if !slices.ContainsFunc(a.old.columns, func(c RelationColumn) bool { return change.Converts(c.Attnum) }) {
-		return nil
+// empty alters a table that has no rows. It ignores unsupported features, because no row needs them yet.
+func (a *alteration) empty() (err error) {
+	writes := a.s.Running().writes
+	if a.s.Database().FunctionCount() > 0 {
+		err = a.columns(true)
 	}
-	_, err := newGuard(a.s, a.guard.rel)
-	if err == nil || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
+	if err == nil && slices.ContainsFunc(a.old.columns, func(c RelationColumn) bool { return a.Converts(c.Attnum) }) {
+		_, err = newGuard(a.s, a.guard.rel) // The constraints must be valid for the new types.
+	}
+	if err == nil || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported && a.s.Running().writes == writes {
 		return nil
 	}
 	return sqlstate.CopyAt(err, 0)
@@ -89,41 +147,71 @@ func (a *alteration) retype(change *TableChange) error {
 
 // alteration holds the state of an ALTER TABLE while it converts and validates rows.
 type alteration struct {
+	*TableChange
 	s         Session
 	tx        *engine.Tx
 	execution *execution
 	old       *heapRelation
 	guard     *guard
 	sources   []expr // Computes each new column from the old row; nil keeps the old value.
-	rewrite   bool
+	rewrite   bool   // The encoded rows change.
+	moved     bool   // PostgreSQL would rewrite the table, and build all its indexes again.
 	cells     int
 }
 
-// columns determines how the value of each column is computed.
-func (a *alteration) columns(change *TableChange) error {
+// columns determines how the value of each column is computed. If the table is empty, it evaluates only the defaults
+// that call user-defined functions.
+func (a *alteration) columns(empty bool) error {
 	an := &analyzer{s: a.s}
-	now, added := a.guard.rel, newHeapRelation(a.s.Database(), change.Added)
+	now, added := a.guard.rel, newHeapRelation(a.s.Database(), a.Added)
+	once := map[int]expr{}
 	for i, c := range now.columns {
 		var e expr
 		var err error
 		switch {
-		case change.Old.ColumnAt(c.Attnum) == nil:
+		case now.t.ColumnAt(c.Attnum).Generated && a.generates(c.Attnum):
+			e, a.moved = &constExpr{}, true
+		case a.Old.ColumnAt(c.Attnum) == nil:
 			if e, err = an.defaultOf(added, i); err != nil {
 				return err
 			}
-			if k, ok := e.(*constExpr); !ok || !k.v.IsNull() || now.t.Columns[c.Attnum-1].Generated {
-				a.rewrite = true
+			if isVolatile(e) || isConstrained(a.s.Database(), now.t.ColumnAt(c.Attnum).Domain) {
+				a.moved = true
+			} else if !empty || anyExpr(e, isUserCall) {
+				a.execution.cells = make([]value, an.cells)
+				v, err := e.eval(&frame{execution: a.execution})
+				if err != nil {
+					return err
+				}
+				once[i], a.rewrite = &constExpr{v: v}, a.rewrite || !v.IsNull()
 			}
-		case change.Converts(c.Attnum):
-			if e, err = an.converted(a.old, now, i, change.Using[c.Attnum]); err != nil {
+		case a.Converts(c.Attnum):
+			if e, err = an.converted(a.old, now, i, a.Using[c.Attnum]); err != nil {
 				return err
 			}
-			a.rewrite = true
+			a.rewrite, a.moved = true, a.moved || !a.relabels(c.Attnum, e, a.s.Style().Zone)
 		}
 		a.sources = append(a.sources, e)
 	}
+	if a.rewrite = a.rewrite || a.moved; !a.moved {
+		for i, e := range once { // All rows share the value of a default that is not volatile.
+			a.sources[i] = e
+		}
+	}
 	a.cells = an.cells
 	return nil
+}
+
+// chooseChecks keeps the CHECK constraints that must be validated, in the order of their creation.
+func (a *alteration) chooseChecks() {
+	g := a.guard
+	g.checks = slices.DeleteFunc(g.checks, func(c rowCheck) bool {
+		made := a.New.Constraint(c.name)
+		return made.NotValid || Validated(a.Old, made.OID) && !readsColumn(g.rel, c.e, a.redefines)
+	})
+	slices.SortFunc(g.checks, func(x, y rowCheck) int {
+		return cmp.Compare(a.New.Constraint(x.name).OID, a.New.Constraint(y.name).OID)
+	})
 }
 
 // converted returns the expression that converts a column to its new type (ATPrepAlterColumnType).
@@ -142,7 +230,7 @@ func (a *analyzer) converted(old, now *heapRelation, column int, using parser.Ex
 		return nil, err
 	}
 	if r != nil {
-		return a.toDomain(r, pgtypes.OID(now.t.Columns[c.Attnum-1].Domain), false)
+		return a.changeDomain(e, r, domainAt(now, c.Attnum), false)
 	}
 	if using != nil {
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "result of USING clause for column \"%s\" cannot be cast automatically to type %s",
@@ -152,29 +240,33 @@ func (a *analyzer) converted(old, now *heapRelation, column int, using parser.Ex
 		WithHint("You might need to specify \"USING %s::%s\".", parser.QuoteIdent(c.Name), pgtypes.FormatTypmod(c.Type, c.Typmod))
 }
 
-// all converts and validates every row. Like PostgreSQL, it builds new unique indexes first, unless the rows must be
-// rewritten.
-func (a *alteration) all(rows *engine.Rows, was *engine.Table) error {
+// all converts and validates every row. Like PostgreSQL, it builds indexes first, unless the rows must be rewritten.
+func (a *alteration) all() error {
 	from := &frame{execution: a.execution, row: make([]value, len(a.old.columns))}
 	to := &frame{execution: a.execution, row: make([]value, len(a.guard.rel.columns))}
 	if !a.rewrite {
-		for _, k := range a.guard.keys {
-			if was.ConstraintOf(k.index.OID) != nil {
-				continue
-			}
-			if err := a.unique(k, to); err != nil {
-				return err
-			}
+		if err := a.buildIndexes(); err != nil {
+			return err
 		}
 	}
+	rows, _ := a.tx.Rows(a.Old.OID)
 	for row := range rows.All {
-		if err := a.one(row, from, to, was); err != nil {
+		if err := a.one(row, from, to); err != nil {
 			return err
 		}
 	}
 	if a.rewrite {
-		for _, k := range a.guard.keys {
-			if err := a.unique(k, to); err != nil {
+		return a.buildIndexes()
+	}
+	return nil
+}
+
+// buildIndexes builds the indexes that are new, or whose keys may have changed.
+func (a *alteration) buildIndexes() error {
+	for _, k := range a.guard.indexes {
+		isNew := a.New.ConstraintOf(k.index.OID) != nil && a.Old.ConstraintOf(k.index.OID) == nil
+		if isNew || a.moved || k.reads(a.redefines) {
+			if err := k.build(a.s, a.tx); err != nil {
 				return err
 			}
 		}
@@ -182,7 +274,7 @@ func (a *alteration) all(rows *engine.Rows, was *engine.Table) error {
 	return nil
 }
 
-func (a *alteration) one(row engine.Row, from, to *frame, was *engine.Table) error {
+func (a *alteration) one(row engine.Row, from, to *frame) error {
 	if err := a.old.decodeFor(a.s, row, from.row); err != nil {
 		return err
 	}
@@ -197,11 +289,11 @@ func (a *alteration) one(row engine.Row, from, to *frame, was *engine.Table) err
 		}
 	}
 	if a.rewrite {
-		if err := a.guard.compute(to); err != nil {
+		if err := a.guard.compute(to, func(column int) bool { return a.generates(a.guard.rel.columns[column].Attnum) }); err != nil {
 			return err
 		}
 	}
-	if err := a.fits(to, was); err != nil {
+	if err := a.fits(to); err != nil {
 		return err
 	}
 	if a.rewrite {
@@ -209,16 +301,15 @@ func (a *alteration) one(row engine.Row, from, to *frame, was *engine.Table) err
 		if err != nil {
 			return err
 		}
-		if err := a.s.Grow(a.guard.rel.t, len(text)-len(row.Values)); err != nil {
+		if err := rewriteRow(a.s, a.tx, a.New, row, text+string(tuple.KeysOf(row.Values))); err != nil {
 			return err
 		}
-		a.tx.Rewrite(was.OID, row.Number, text)
 	}
 	return a.execution.tick()
 }
 
 // fits checks a row against the NOT NULL and CHECK constraints of the new definition (ATRewriteTable).
-func (a *alteration) fits(f *frame, was *engine.Table) error {
+func (a *alteration) fits(f *frame) error {
 	t := a.guard.rel.t
 	for i, c := range a.guard.rel.columns {
 		if f.row[i].IsNull() && t.Columns[c.Attnum-1].NotNull {
@@ -228,9 +319,6 @@ func (a *alteration) fits(f *frame, was *engine.Table) error {
 		}
 	}
 	for _, c := range a.guard.checks {
-		if made := t.Constraint(c.name); made.NotValid || !a.rewrite && Validated(was, made.OID) {
-			continue
-		}
 		v, err := c.e.eval(f)
 		if err != nil {
 			return err
@@ -248,50 +336,6 @@ func (a *alteration) fits(f *frame, was *engine.Table) error {
 func Validated(t *engine.Table, constraint engine.OID) bool {
 	c := t.ConstraintByOID(constraint)
 	return c != nil && !c.NotValid
-}
-
-// unique returns an error if two rows have the same key in a unique index.
-func (a *alteration) unique(k *indexKey, f *frame) error {
-	rows, _ := a.tx.Rows(a.guard.rel.t.OID)
-	// The set holds 128-bit hashes, so that its size does not depend on the length of the keys.
-	const hashSize = 32 // Bytes per element of the set.
-	seen, seeds := map[[2]uint64]struct{}{}, [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
-	memory, indexBytes := reservation{cache: a.s.Indexes()}, int64(0)
-	defer memory.release()
-	for row := range rows.All {
-		if err := a.execution.tick(); err != nil {
-			return err
-		}
-		if err := a.guard.rel.decodeFor(a.s, row, f.row); err != nil {
-			return err
-		}
-		key, null, out, err := k.of(f)
-		if err != nil {
-			return err
-		}
-		if out {
-			continue
-		}
-		indexBytes += entrySize(entryOf(key, 0))
-		if err := memory.cache.admit(k, indexBytes); err != nil {
-			return err
-		}
-		if null {
-			continue
-		}
-		hash := [2]uint64{maphash.Bytes(seeds[0], key), maphash.Bytes(seeds[1], key)}
-		if _, duplicate := seen[hash]; duplicate {
-			err := sqlstate.Errorf(sqlstate.UniqueViolation, "could not create unique index \"%s\"", k.index.Name).
-				WithDetail("Key %s is duplicated.", k.describe(f))
-			err.Constraint = k.index.Name
-			return a.guard.of(a.s, err)
-		}
-		seen[hash] = struct{}{}
-		if err := memory.cover(a.s, k, int64(hashSize*len(seen))); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // CheckForeignKeys returns an error if an existing row of a table violates one of the given foreign keys.

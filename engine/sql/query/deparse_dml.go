@@ -132,7 +132,7 @@ func (c *changeWriter) returning(r *parser.ReturningClause, h heading) {
 		c.unknown = true
 	} else if c.ok(err) && c.ok(c.a.resolveTargets(targets)) {
 		q := &query{}
-		targets.finish(q)
+		targets.finish(c.a, q)
 		c.clause("  RETURNING")
 		c.targets(q, h)
 	}

@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,6 +35,8 @@ func (d *deparser) userCall(n *callExpr) {
 		if domain, ok := arg.(*domainExpr); ok {
 			shown := *domain
 			shown.asked, arg = true, &shown
+		} else if *arg.noted() == baseOnly { // With the cast, the call stays valid if the type of a column changes.
+			arg = &relabelExpr{info: info{t: arg.typ(), mod: -1}, arg: arg}
 		}
 		d.expr(arg, true)
 	}
@@ -86,10 +89,11 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 		return written
 	}
 	sc := &scope{level: l, a: &analyzer{s: a.s, value: a.value, cells: a.cells, lax: true}}
-	if _, err := sc.expr(x); err != nil {
+	e, err := sc.expr(x)
+	if err != nil {
 		return written
 	}
-	names := map[parser.Pos]string{}
+	names := portableLiterals(a.s, e, written)
 	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
 		if c, ok := x.(*parser.TypeCast); ok {
 			element := parser.TypeName{Names: c.Type.Names}
@@ -107,7 +111,28 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 	return replaceNames(written, names)
 }
 
-// replaceNames replaces possibly qualified names in an expression. The keys are their positions in the statement
+// portableLiterals returns the literals in the text of e whose meaning depends on settings such as TimeZone, in a form
+// that means the same in every session. The result is an argument for replaceNames.
+func portableLiterals(s Session, e expr, text string) map[parser.Pos]string {
+	literals, runes := map[parser.Pos]string{}, []rune(targetPrefix+text)
+	anyExpr(e, func(e expr) bool {
+		c, ok := e.(*constExpr)
+		if !ok || c.v.IsNull() || c.at < 1 || int(c.at) > len(runes) || runes[c.at-1] != '\'' {
+			return false
+		}
+		switch cmp.Or(pgtypes.ElemOf(c.t), c.t) {
+		case pgtypes.Date, pgtypes.Timestamp, pgtypes.Timestamptz, pgtypes.Time, pgtypes.Timetz, pgtypes.Interval:
+			literals[c.at] = "'" + portableSession{s}.Style().TextOf(c.t, c.v) + "'"
+		}
+		return false
+	})
+	return literals
+}
+
+// replaceable matches a possibly qualified name or a string literal at the start of a text.
+var replaceable = regexp.MustCompile(reference.String() + `|^'[^']*'`)
+
+// replaceNames replaces possibly qualified names and literals in an expression. The keys are their positions in the statement
 // that parseTarget makes of it.
 func replaceNames(text string, names map[parser.Pos]string) string {
 	places := make([]parser.Pos, 0, len(names))
@@ -124,7 +149,7 @@ func replaceNames(text string, names map[parser.Pos]string) string {
 			continue
 		}
 		const longestName = 1024
-		if old := reference.FindString(string(runes[at:min(at+longestName, len(runes))])); old != "" {
+		if old := replaceable.FindString(string(runes[at:min(at+longestName, len(runes))])); old != "" {
 			b.WriteString(string(runes[done:at]) + names[place])
 			done = at + len([]rune(old))
 		}

@@ -21,6 +21,8 @@ type guard struct {
 	generated []generatedColumn
 	checks    []rowCheck
 	keys      []*indexKey    // Keys of the unique indexes, in the order in which PostgreSQL checks them.
+	indexes   []*indexKey    // The keys, and those of the other indexes that call user-defined functions, in the same order.
+	indexed   []int          // Positions of the columns that any index reads; nil if no index calls a user-defined function.
 	triggers  *tableTriggers // nil if the table has no enabled triggers
 	cells     int
 }
@@ -56,25 +58,69 @@ func newGuard(s Session, rel *heapRelation) (*guard, error) {
 		if g.triggers, err = a.analyzeTriggers(rel); err != nil {
 			return err
 		}
-		s.Database().IndexesOf(rel.t.OID, func(i *engine.Index) bool {
-			if !i.Unique {
-				return true
-			}
-			var k *indexKey
-			k, err = a.keyOf(rel, i)
-			g.keys = append(g.keys, k)
-			return err == nil
-		})
-		return err
+		return g.analyzeIndexes(a)
 	})
 	slices.SortFunc(g.checks, func(a, b rowCheck) int { return cmp.Compare(a.name, b.name) })
 	g.cells = a.cells
-	for _, k := range g.keys {
-		if k != nil {
-			k.cells = a.cells
-		}
+	for _, k := range g.indexes {
+		k.cells = a.cells
 	}
 	return g, err
+}
+
+// analyzeIndexes analyzes the indexes whose keys are computed when a row is written.
+func (g *guard) analyzeIndexes(a *analyzer) error {
+	var all []*engine.Index
+	a.s.Database().IndexesOf(g.rel.t.OID, func(i *engine.Index) bool { all = append(all, i); return true })
+	withFunctions := slices.ContainsFunc(all, CallsFunction)
+	for _, i := range all {
+		if !i.Unique && !withFunctions {
+			continue
+		}
+		k, err := a.keyOf(g.rel, i)
+		if err != nil {
+			if i.Unique {
+				return err
+			}
+			continue // A dump can contain an index with an expression that seqd does not support.
+		}
+		if i.Unique {
+			g.keys = append(g.keys, k)
+		}
+		if i.Unique || k.functions != nil {
+			g.indexes = append(g.indexes, k)
+		}
+		for at, c := range g.rel.columns {
+			if withFunctions && k.reads(func(n int16) bool { return n == c.Attnum }) {
+				g.indexed = append(g.indexed, at)
+			}
+		}
+	}
+	return nil
+}
+
+// reads reports whether the index contains or reads a column whose number matches.
+func (k *indexKey) reads(matches func(column int16) bool) bool {
+	reads := func(e expr) bool { return e != nil && readsColumn(k.rel, e, matches) }
+	return slices.ContainsFunc(k.index.Include, matches) || slices.ContainsFunc(k.exprs, reads) || reads(k.where)
+}
+
+// readsColumn reports whether an expression over a row of rel reads a column whose number matches.
+func readsColumn(rel *heapRelation, e expr, matches func(column int16) bool) bool {
+	return anyExpr(e, func(e expr) bool {
+		c, ok := e.(*columnExpr)
+		return ok && c.slot < len(rel.columns) && matches(rel.columns[c.slot].Attnum)
+	})
+}
+
+// analyzeKey analyzes the key of an index on its own.
+func analyzeKey(s Session, rel *heapRelation, i *engine.Index) (k *indexKey, err error) {
+	a := &analyzer{s: s}
+	if err := a.asCatalog(func() (err error) { k, err = a.keyOf(rel, i); return err }); err != nil {
+		return nil, err
+	}
+	k.cells = a.cells
+	return k, nil
 }
 
 // ofRow analyzes the stored text of an expression over one row of a table.
@@ -105,7 +151,8 @@ func rowLevel(rel *heapRelation) *level {
 	r := &namespaceItem{name: rel.t.Name, relName: rel.t.Name, schema: rel.t.Schema, rowType: rel.RowType(), relVisible: true, colVisible: true}
 	base := l.newSlots(len(rel.columns))
 	for i, c := range rel.columns {
-		r.columns = append(r.columns, relColumn{name: c.Name, typ: c.Type, typmod: c.Typmod, slot: base + i, tableOID: uint32(rel.t.OID), attnum: c.Attnum})
+		r.columns = append(r.columns, relColumn{name: c.Name, typ: c.Type, typmod: c.Typmod, domain: domainAt(rel, c.Attnum), slot: base + i,
+			tableOID: uint32(rel.t.OID), attnum: c.Attnum})
 	}
 	l.names = []*namespaceItem{r}
 	return l
@@ -142,17 +189,34 @@ func (a *analyzer) keyOf(rel *heapRelation, i *engine.Index) (*indexKey, error) 
 		}
 	}
 	k.bindToIndex(a.s.Database(), a.userCalls[calls:])
+	k.styled = k.functions == nil && (slices.ContainsFunc(k.exprs, usesStyle) || k.where != nil && usesStyle(k.where))
 	// Writes compute the keys of unique indexes, and reject a row for which that fails.
 	k.mayFail = !i.Unique && (slices.ContainsFunc(k.exprs, mayFail) || k.where != nil && mayFail(k.where))
 	return k, nil
 }
 
-// check computes the generated columns of the row in f, and returns an error if the row violates a NOT NULL or CHECK
-// constraint (ExecConstraints).
+// check computes the generated columns of the new row in f, and checks its constraints.
 func (g *guard) check(f *frame) error {
-	if err := g.compute(f); err != nil {
+	if err := g.compute(f, func(int) bool { return true }); err != nil {
 		return err
 	}
+	return g.satisfied(f)
+}
+
+// checkUpdate is like check, for an update of the row old with the assignments set. A generated column keeps its value
+// unless it depends on the assignments (ExecInitStoredGenerated).
+func (g *guard) checkUpdate(f *frame, set []assignment, old []value) error {
+	for _, c := range g.generated {
+		f.row[c.column] = old[c.column]
+	}
+	if err := g.compute(f, func(column int) bool { return g.regenerates(set, g.rel.columns[column].Attnum) }); err != nil {
+		return err
+	}
+	return g.satisfied(f)
+}
+
+// satisfied returns an error if the row in f violates a NOT NULL or CHECK constraint (ExecConstraints).
+func (g *guard) satisfied(f *frame) error {
 	t := g.rel.t
 	for i, c := range g.rel.columns {
 		if f.row[i].IsNull() && t.Columns[c.Attnum-1].NotNull {
@@ -234,10 +298,10 @@ func shown(style *pgtypes.Style, t pgtypes.OID, v value) string {
 	return text[:end] + "..."
 }
 
-// describe returns the columns of an index and a row's values in them, as "(a, b)=(1, 2)". Names are quoted as in SQL.
-func (k *indexKey) describe(f *frame) string {
+// describe returns the columns of an index and the key's values, as "(a, b)=(1, 2)". Names are quoted as in SQL.
+func (k rowKey) describe(f *frame) string {
 	var names, values []string
-	for i, e := range k.exprs {
+	for i, v := range k.values {
 		if at := k.rel.place(k.index.Columns[i].Number); at >= 0 {
 			names = append(names, parser.QuoteIdent(k.rel.columns[at].Name))
 		} else {
@@ -246,10 +310,6 @@ func (k *indexKey) describe(f *frame) string {
 				text = text[1 : len(text)-1]
 			}
 			names = append(names, namespace.NameTypes(f.Session, text))
-		}
-		v, err := e.eval(f)
-		if err != nil {
-			return ""
 		}
 		if v.IsNull() {
 			values = append(values, "null")

@@ -69,6 +69,7 @@ func (p *Plan) topLevel() *query {
 
 // complete runs a statement that begin has started, and collects its result in out.
 func (p *Plan) complete(r *execution, out *returned) (err error) {
+	defer r.closeSets()
 	r.changes.with = p.topLevel().ctes
 	if p.change != nil {
 		var c *changer
@@ -414,6 +415,9 @@ func (c *changer) insertRow() error {
 		return c.insertKey()
 	}
 	if proceed, err := c.beforeRow(c.t, engine.TriggerInsert, nil, nil); !proceed {
+		return err
+	}
+	if err := c.t.check(c.t.f); err != nil {
 		return err
 	}
 	if c.onConflict != nil {

@@ -37,9 +37,13 @@ func (g *guard) generate(a *analyzer) error {
 	return nil
 }
 
-// compute gives the generated columns of the row in f their values.
-func (g *guard) compute(f *frame) error {
+// compute gives generated columns of the row in f their values. A stored column is computed only if needed returns true
+// for its position. A virtual column is always computed, because PostgreSQL computes it for every read.
+func (g *guard) compute(f *frame, needed func(column int) bool) error {
 	for _, c := range g.generated {
+		if !needed(c.column) && !g.rel.t.ColumnAt(g.rel.columns[c.column].Attnum).Virtual {
+			continue
+		}
 		v, err := c.e.eval(f)
 		if err != nil {
 			if !f.omits(g.generatedPart(c.column), c.e, err) {
@@ -50,6 +54,22 @@ func (g *guard) compute(f *frame) error {
 		f.row[c.column] = v
 	}
 	return nil
+}
+
+// regenerates reports whether an update with the assignments set computes a generated column again.
+func (g *guard) regenerates(set []assignment, number int16) bool {
+	// A BEFORE trigger can change any column. As in PostgreSQL, a disabled trigger counts too.
+	for i := range g.rel.t.Triggers {
+		if (&trigger{Trigger: &g.rel.t.Triggers[i]}).is(engine.TriggerBefore | engine.TriggerRow | engine.TriggerUpdate) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(g.rel.t.ColumnAt(number).From, func(from int16) bool { return g.assigns(set, from) })
+}
+
+// assigns reports whether one of the assignments has a column as its target.
+func (g *guard) assigns(set []assignment, number int16) bool {
+	return slices.ContainsFunc(set, func(a assignment) bool { return a.column != inCell && g.rel.columns[a.column].Attnum == number })
 }
 
 func (g *guard) generatedPart(column int) Part {

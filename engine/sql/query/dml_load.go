@@ -94,11 +94,10 @@ func (l *Loader) InsertRow() error {
 	return l.c.insertRow()
 }
 
-// Insert inserts a row with the given values for the loaded columns.
+// Insert inserts a row of CREATE TABLE AS. The values already have the types of the columns, including their domains.
 func (l *Loader) Insert(values []pgtypes.Value) error {
-	copy(l.c.args, values)
-	if err := l.c.assign(l.c.modification.set); err != nil {
-		return err
+	for i, a := range l.loaded {
+		l.c.t.f.row[a.column] = values[i]
 	}
 	return l.InsertRow()
 }

@@ -25,6 +25,8 @@ type Running struct {
 	converting []engine.OID
 	// Load is set while the client's statement loads the rows of a dump.
 	Load DumpLoad
+	// Mode is the strictest mode of the calls of Session.RunAsOwner that are in effect, or 0 if there are none.
+	Mode OwnerMode
 }
 
 // Changes reports whether a waiting statement changes the rows of a table, directly or by a referential action.
@@ -45,13 +47,8 @@ func ErrInUse(statement, table string) error {
 	return sqlstate.Errorf(sqlstate.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", statement, table)
 }
 
-// CallFunction implements Session. During a referential action, the function runs as the owner of the changed table.
+// CallFunction implements Session.
 func (r *execution) CallFunction(call *spi.Call) (value, error) {
-	if c := r.changes; c != nil && c.actingAs != engine.InvalidOID && !call.Function.SecurityDefiner {
-		fn := *call.Function
-		fn.SecurityDefiner, fn.Owner = true, c.actingAs
-		call.Function = &fn
-	}
 	running := r.Running()
 	depth := len(running.callers)
 	running.callers = append(running.callers, r)
@@ -94,10 +91,4 @@ func errTriggered(action string) error {
 	return sqlstate.Errorf(sqlstate.TriggeredDataChangeViolation,
 		"tuple to be %s was already modified by an operation triggered by the current command", action).
 		WithHint("Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.")
-}
-
-// errIndexWrites returns the error for a write between the checks of a row's unique keys, which could invalidate them.
-func errIndexWrites(t *engine.Table) error {
-	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "a function in a unique index of table \"%s\" modified a table", t.Name).
-		WithHint("Functions in an index must be immutable. Use a trigger for side effects.")
 }

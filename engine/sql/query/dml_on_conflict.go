@@ -10,40 +10,43 @@ import (
 // meets reports whether the row in the table's frame conflicts with an existing row. If so, it runs the action of ON
 // CONFLICT.
 func (c *changer) meets() (bool, error) {
-	if err := c.t.check(c.t.f); err != nil {
-		return false, err
-	}
 	keys := c.onConflict.keys
 	if keys == nil {
 		keys = c.t.keys
 	}
-	before, writes := c.LockCount(), c.running.writes
+	before := c.RowLocks().RowCount()
 	for _, k := range keys {
 		if c.t.deferrable(k) {
 			return false, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
 				"ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters")
 		}
-		key, err := c.t.keyOf(k, c.t.f.row)
+		held := c.RowLocks().RowCount()
+		key, err := c.t.keyOf(k)
 		if err != nil {
 			return false, err
 		}
-		if key == nil {
+		if twin, err := c.keylessTwin(c.t, k); err != nil {
+			return false, err
+		} else if twin.bytes != nil {
+			key = twin
+		}
+		if c.RowLocks().RowCount() != held {
+			before = c.RowLocks().RowCount() // The locks of a function in the index must not be released.
+		}
+		if key.bytes == nil {
 			continue
 		}
-		row, taken, err := c.claim(c.t, k, key, c.conflictLock())
+		row, taken, err := c.claim(c.t, key, c.conflictLock())
 		if err != nil {
 			return false, err
-		}
-		if c.running.writes != writes {
-			return false, errIndexWrites(c.t.rel.t)
 		}
 		if !taken {
 			continue
 		}
 		_, reads := c.Repeatable()
-		reads.note(c.t.rel.t.OID, k, key)
+		reads.note(c.t.rel.t.OID, k, key.bytes)
 		if err := c.mustSee(c.t.rel.t.OID, row); err != nil || !c.onConflict.update {
-			c.UnlockTo(before) // the row's other keys are not needed
+			c.RowLocks().UnlockTo(before) // the row's other keys are not needed
 			return true, err
 		}
 		return true, c.updateExisting(row)

@@ -47,7 +47,7 @@ func (s *scope) returning(m *modification, c *parser.ReturningClause) error {
 	if len(s.aggs) > 0 {
 		return sqlstate.New(sqlstate.GroupingError, "aggregate functions are not allowed in RETURNING")
 	}
-	targets.finish(m.q)
+	targets.finish(s.a, m.q)
 	if m.q.cols == nil {
 		m.q.cols = []Column{}
 	}

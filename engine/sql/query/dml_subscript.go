@@ -14,7 +14,7 @@ import (
 
 // partType returns the type of the value that an assignment to a part of a column requires. Unless domain is 0, the
 // value must also belong to that domain.
-func partType(rel *heapRelation, column int, t *parser.AssignTarget) (typ, domain pgtypes.OID, err error) {
+func (a *analyzer) partType(rel *heapRelation, column int, t *parser.AssignTarget) (typ, domain pgtypes.OID, err error) {
 	c := rel.columns[column]
 	typ, domain = c.Type, pgtypes.OID(rel.t.Columns[c.Attnum-1].Domain)
 	slice := false
@@ -36,9 +36,7 @@ func partType(rel *heapRelation, column int, t *parser.AssignTarget) (typ, domai
 	if elem == 0 && (typ == pgtypes.Name || typ == pgtypes.JSONB) {
 		return 0, 0, unsupported("subscripted assignment to a value of type "+pgtypes.Format(typ), t.Pos)
 	}
-	if pgtypes.ElemOf(domain) == 0 {
-		domain = 0 // The domain applies to the whole array.
-	}
+	domain = a.arrayDomain(domain) // A domain over an array applies to the whole value (see wholeDomain).
 	if slice {
 		return typ, domain, nil
 	}
@@ -50,7 +48,7 @@ func (s *scope) assignPart(rel *heapRelation, column int, t *parser.AssignTarget
 	if t == nil || len(t.Indirection) == 0 {
 		return s.assign(rel, column, e)
 	}
-	typ, domain, err := partType(rel, column, t)
+	typ, domain, err := s.a.partType(rel, column, t)
 	if err != nil || typ == 0 { // If the type has no parts, storePart reports the error.
 		return e, err
 	}
@@ -63,7 +61,7 @@ func (s *scope) assignPart(rel *heapRelation, column int, t *parser.AssignTarget
 			t.Name, pgtypes.Format(typ), pgtypes.Format(e.typ())).
 			WithHint("You will need to rewrite or cast the expression.").At(int(t.Pos))
 	}
-	return s.a.toDomain(r, domain, false)
+	return s.a.changeDomain(e, r, domain, false)
 }
 
 // storePart returns an expression for the column value whole with one part replaced.
@@ -73,7 +71,7 @@ func (s *scope) storePart(rel *heapRelation, column int, t *parser.AssignTarget,
 		return nil, err
 	}
 	c := rel.columns[column]
-	return &storeExpr{info: info{t: c.Type, mod: c.Typmod, at: t.Pos}, to: to, part: part}, nil
+	return &storeExpr{info: info{t: c.Type, mod: c.Typmod, at: t.Pos, dom: s.a.arrayDomain(domainAt(rel, c.Attnum))}, to: to, part: part}, nil
 }
 
 // wholeDomain checks a column's value after assignments to its parts, if its type is a domain over an array.

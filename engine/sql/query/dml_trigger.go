@@ -117,17 +117,7 @@ func (c *changes) applies(t *changedTable, x *trigger, kind engine.TriggerType, 
 
 // updates reports whether assignments count as an update of a column, for UPDATE OF.
 func (g *guard) updates(set []assignment, number int16) bool {
-	column := g.rel.t.ColumnAt(number)
-	if column.Generated && g.triggers.has(engine.TriggerBefore|engine.TriggerRow|engine.TriggerUpdate) {
-		return true // The trigger can change the columns from which this one is computed.
-	}
-	return slices.ContainsFunc(set, func(a assignment) bool {
-		if a.column == inCell {
-			return false
-		}
-		assigned := g.rel.columns[a.column].Attnum
-		return assigned == number || column.Generated && slices.Contains(column.From, assigned)
-	})
+	return g.assigns(set, number) || g.rel.t.ColumnAt(number).Generated && g.regenerates(set, number)
 }
 
 // beforeRow fires the BEFORE ROW triggers for the row in the table's frame, and stores their changes there. old is
@@ -158,7 +148,7 @@ func (c *changes) beforeRow(t *changedTable, event engine.TriggerType, set []ass
 			return false, err
 		}
 		if next != nil {
-			if err := c.adopt(t, result); err != nil {
+			if err := t.adopt(result); err != nil {
 				return false, err
 			}
 		}
@@ -166,22 +156,14 @@ func (c *changes) beforeRow(t *changedTable, event engine.TriggerType, set []ass
 	return true, nil
 }
 
-// adopt puts the row that a trigger has returned into the table's frame. The function can build that row from any
-// values, so the type modifiers and domains of the columns are applied again.
-func (c *changes) adopt(t *changedTable, result value) error {
+// adopt puts the row that a trigger has returned into the table's frame. PL/pgSQL has checked that the row's
+// fields have the type modifiers and domains of the columns.
+func (t *changedTable) adopt(result value) error {
 	row := result.Record()
 	if row == nil || !slices.EqualFunc(row.Types, t.triggers.types, sameValues) {
 		return sqlstate.New(sqlstate.DatatypeMismatch, "returned row structure does not match the structure of the triggering table")
 	}
-	for i, v := range row.Fields {
-		if typ := t.triggers.row.Fields[i].Type; (typ.Domain != 0 || typ.Typmod >= 0) && !v.Same(t.f.row[i]) {
-			var err error
-			if v, err = c.types().Cast(v, spi.Type{OID: typ.OID, Typmod: -1}, typ); err != nil {
-				return err
-			}
-		}
-		t.f.row[i] = v
-	}
+	copy(t.f.row, row.Fields)
 	return nil
 }
 

@@ -22,18 +22,6 @@ type duplicate struct {
 	number uint32
 }
 
-// keyOf returns the key of a row in an index, or nil if the row cannot conflict with any other row.
-func (t *changedTable) keyOf(k *indexKey, row []value) ([]byte, error) {
-	if row == nil {
-		return nil, nil
-	}
-	key, null, out, err := k.keyUnlessOmitted(&frame{execution: t.f.execution, row: row})
-	if err != nil || null || out {
-		return nil, err
-	}
-	return key, nil
-}
-
 func (t *changedTable) deferrable(k *indexKey) bool {
 	constraint := t.rel.t.ConstraintOf(k.index.OID)
 	return constraint != nil && constraint.Deferrable
@@ -41,47 +29,42 @@ func (t *changedTable) deferrable(k *indexKey) bool {
 
 // admit checks the key of the row in the table's frame against a unique index. replaced and old are as for write.
 // It returns true if another row has the key and the constraint is deferrable, so the key must be checked again.
-func (c *changes) admit(t *changedTable, k *indexKey, key []byte, replaced engine.Row, old []value) (later bool, err error) {
-	if key == nil {
+func (c *changes) admit(t *changedTable, key rowKey, replaced engine.Row, old []value) (later bool, err error) {
+	if key.bytes == nil {
 		return false, nil
 	}
-	had, err := t.keyOf(k, old)
+	k := key.indexKey
+	had, err := t.previousKey(k, replaced, old)
 	if err != nil {
 		return false, err
 	}
-	kept := bytes.Equal(key, had) // If so, the row lock already protects the key.
+	kept := bytes.Equal(key.bytes, had) // If so, the row lock already protects the key.
 	if t.deferrable(k) {
 		if !kept {
-			if err := c.lockKey(t, k); err != nil {
+			if err := c.lockKey(key); err != nil {
 				return false, err
 			}
 		}
 		// An unchanged key needs a check only if this transaction wrote the previous version, which may have had a
 		// pending check.
-		now, found, err := c.havingUnique(t, k, key)
+		now, found, err := c.havingUnique(t, k, key.bytes)
 		return len(found) > 0 && !(kept && now.Committed.Has(replaced)), err
 	}
 	if kept {
 		return false, nil
 	}
-	_, taken, err := c.claim(t, k, key, engine.AwaitingWriter)
+	_, taken, err := c.claim(t, key, engine.AwaitingWriter)
 	if taken {
-		err = c.violated(t, k, key)
+		err = c.violated(t, key)
 	}
 	return false, err
 }
 
-// lockKey locks the key that the row in the table's frame has in a unique index.
-func (c *changes) lockKey(t *changedTable, k *indexKey) error {
-	var key []byte
-	for i, e := range k.exprs {
-		v, err := e.eval(t.f)
-		if err != nil {
-			return err
-		}
-		if key, err = t.f.appendKey(key, k.types[i], v, appendLockKey); err != nil {
-			return err
-		}
+// lockKey locks a key of a unique index.
+func (c *changes) lockKey(k rowKey) error {
+	key, err := k.lockForm(c.execution, k.values)
+	if err != nil {
+		return err
 	}
 	h := fnv.New64a() // All nodes must compute the same hash.
 	h.Write(binary.BigEndian.AppendUint32(nil, uint32(k.index.OID)))
@@ -91,7 +74,7 @@ func (c *changes) lockKey(t *changedTable, k *indexKey) error {
 		}
 		h.Write(chunk)
 	}
-	_, err := c.LockWithin(k.rel.t.OID, engine.LockUnique, h.Sum64(), engine.Exclusive, false)
+	_, err = c.RowLocks().LockWithin(k.rel.t.OID, engine.LockUnique, h.Sum64(), engine.Exclusive, false)
 	return err
 }
 
@@ -110,24 +93,24 @@ func (c *changes) having(k *indexKey, key []byte) (Seen, []uint32, error) {
 
 // claim locks the key of the row in the table's frame. If another row has the key, claim locks that row in the given
 // modes instead, and returns it.
-func (c *changes) claim(t *changedTable, k *indexKey, key []byte, modes engine.LockModes) (row engine.Row, taken bool, err error) {
-	before := c.LockCount()
+func (c *changes) claim(t *changedTable, k rowKey, modes engine.LockModes) (row engine.Row, taken bool, err error) {
+	before := c.RowLocks().RowCount()
 	hasKey, hasRow := false, uint64(0) // The locks held so far.
 	for {
-		now, found, err := c.havingUnique(t, k, key)
+		now, found, err := c.havingUnique(t, k.indexKey, k.bytes)
 		if err != nil || len(found) == 0 && hasKey {
 			return row, false, err
 		}
 		if len(found) == 0 {
-			c.UnlockTo(before)
-			if hasKey, hasRow, err = true, 0, c.lockKey(t, k); err == nil && c.unchanged(t, now.Committed) {
+			c.RowLocks().UnlockTo(before)
+			if hasKey, hasRow, err = true, 0, c.lockKey(k); err == nil && c.unchanged(t, now.Committed) {
 				return row, false, nil
 			}
 		} else {
 			if row, _ = now.Rows.Get(found[0]); row.ID() == hasRow || !now.Committed.Has(row) {
 				return row, true, nil
 			}
-			c.UnlockTo(before)
+			c.RowLocks().UnlockTo(before)
 			hasKey, hasRow = false, row.ID()
 			_, err = k.rel.lock(c, row, rowLock{modes: modes})
 		}
@@ -145,14 +128,14 @@ func (c *changes) unchanged(t *changedTable, committed *engine.Rows) bool {
 
 // violated returns the error for a duplicate key in the row in the table's frame. If a serializable transaction
 // searched for the key earlier and did not find it, the error is a serialization failure, so that the client retries.
-func (c *changes) violated(t *changedTable, k *indexKey, key []byte) error {
+func (c *changes) violated(t *changedTable, k rowKey) error {
 	if _, reads := c.Repeatable(); reads != nil {
 		table := t.rel.t.OID
 		then, err := c.Visible(table)
 		if err != nil {
 			return err
 		}
-		now, found, err := c.having(k, key)
+		now, found, err := c.having(k.indexKey, k.bytes)
 		if err != nil {
 			return err
 		}
@@ -163,7 +146,7 @@ func (c *changes) violated(t *changedTable, k *indexKey, key []byte) error {
 				}
 			}
 		}
-		reads.note(table, k, key)
+		reads.note(table, k.indexKey, k.bytes)
 	}
 	err := sqlstate.Errorf(sqlstate.UniqueViolation, "duplicate key value violates unique constraint \"%s\"", k.index.Name)
 	if k.readable(t.f.execution) {
@@ -178,21 +161,21 @@ func (c *changes) again(d duplicate) error {
 	if there, err := d.t.get(d.number); !there || err != nil {
 		return err
 	}
-	key, err := d.t.keyOf(d.k, d.t.f.row)
-	if key == nil {
+	key, err := d.t.keyOf(d.k)
+	if key.bytes == nil || err != nil {
 		return err
 	}
-	now, found, err := c.having(d.k, key)
+	now, found, err := c.having(d.k, key.bytes)
 	for _, number := range found {
 		if row, _ := now.Rows.Get(number); err == nil && now.Committed.Has(row) {
 			_, err = d.t.rel.lock(c, row, rowLock{modes: engine.AwaitingWriter})
 		}
 	}
 	if err == nil {
-		_, found, err = c.having(d.k, key)
+		_, found, err = c.having(d.k, key.bytes)
 	}
 	if err == nil && len(found) > 1 {
-		err = c.violated(d.t, d.k, key)
+		err = c.violated(d.t, key)
 	}
 	return err
 }

@@ -137,7 +137,7 @@ func (s *scope) setClauses(m *modification, rel *heapRelation, list []parser.Set
 			return nil, err
 		}
 	}
-	return set, nil
+	return m.inColumnOrder(set), nil
 }
 
 // updateValue analyzes the new value of a column.
@@ -233,7 +233,7 @@ func (s *scope) columnsOfQuery(x *parser.SubLink) (list []updateSource, row *sou
 	}
 	row = &sourceRow{e, &cellExpr{info: typed(pgtypes.Record, x.Pos), slot: s.a.newCell()}}
 	for i, c := range e.(*sublinkExpr).q.targets[0].(*rowExpr).args {
-		list = append(list, updateSource{e: &fieldExpr{info: info{t: c.typ(), mod: c.typmod(), at: x.Pos}, arg: row.cell, index: i}})
+		list = append(list, updateSource{e: &fieldExpr{info: info{t: c.typ(), mod: c.typmod(), at: x.Pos, dom: s.a.domainOf(c)}, arg: row.cell, index: i}})
 	}
 	return list, row, nil
 }

@@ -34,6 +34,8 @@
 //	routine_*     services for user-defined code: the types of variables, and assignment casts
 //	ddl_*         services for package ddl: validating expressions, rewriting rows in ALTER TABLE
 //
+// exec_owner.go lists every place that evaluates a stored expression, and the role that it uses.
+//
 // The phases share one package because a node of the query tree both describes an operation and
 // executes it (expr.eval). For the same reason, some constructs keep part of their execution code in
 // their analyze_ file, for example WITH, subqueries, domains, grouping sets and FOR UPDATE.

@@ -48,17 +48,15 @@ type frame struct {
 	aggs    []pgtypes.Value
 	groups  []pgtypes.Value
 	windows []pgtypes.Value
-	ctes    []*cteState
+	stored  map[*reuse]*cteState      // The rows of WITH items and of functions in FROM.
 	working map[int][][]pgtypes.Value // The previous round's rows of each recursive WITH item.
 	kept    map[int]*keptResult
 }
 
 // release frees the memory that the level's WITH items and subqueries have retained.
 func (f *frame) release() {
-	for _, c := range f.ctes {
-		if c != nil {
-			c.share.Free()
-		}
+	for _, c := range f.stored {
+		c.share.Free()
 	}
 	for _, k := range f.kept {
 		k.share.Free()

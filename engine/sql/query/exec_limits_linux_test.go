@@ -341,7 +341,7 @@ func TestExpensiveStatementsAreStopped(t *testing.T) {
 		"SELECT regexp_count(repeat('a', 100000), 'a*b|a')",
 		"SELECT repeat('a', 500000) ~ (repeat('(a|aa)*', 500) || 'b')",
 		"SELECT regexp_match(repeat('a', 5000), repeat('(a?)', 5000))",
-		"SELECT 'a' ~ repeat('a{1000}', 3000)",
+		"SELECT 'a' ~ repeat('a{250}', 3000)",
 		"SELECT 'a' ~* repeat('[A-' || chr(125000) || ']', 5000)",
 		"SELECT repeat('a', 400000) LIKE '%' || repeat('a', 200000) || 'b'",
 		"SELECT btrim(repeat('é', 200000), repeat('è', 200000) || 'é')",

@@ -65,20 +65,20 @@ func (v *versions) lock(s Session, number uint32, l rowLock) (engine.Row, rowFat
 
 // take locks a row, and returns its newest version and its fate for the given lock modes.
 func (v *versions) take(s Session, row engine.Row, l rowLock, modes engine.LockModes) (engine.Row, rowFate, error) {
-	before := s.LockCount()
+	before := s.RowLocks().RowCount()
 	if got, err := v.rel.lock(s, row, l); !got || err != nil {
 		return row, rowGone, err
 	}
 	newest, fate, err := v.fate(s, row, modes)
 	if fate == rowGone {
-		s.UnlockTo(before) // Do not make other transactions wait for a row that is gone.
+		s.RowLocks().UnlockTo(before) // Do not make other transactions wait for a row that is gone.
 	}
 	return newest, fate, err
 }
 
 // lock locks a row in all its versions. It returns false if the row is to be skipped.
 func (r *heapRelation) lock(s Session, row engine.Row, l rowLock) (bool, error) {
-	got, err := s.LockWithin(r.t.OID, engine.LockRow, row.ID(), l.modes, l.wait != waitForRow)
+	got, err := s.RowLocks().LockWithin(r.t.OID, engine.LockRow, row.ID(), l.modes, l.wait != waitForRow)
 	switch {
 	case err != nil:
 		e := *sqlstate.From(err)

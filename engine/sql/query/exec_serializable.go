@@ -94,6 +94,10 @@ func (x *keyReads) has(r *execution, row engine.Row) (bool, error) {
 	if t, ok := r.Database().TableByOID(rel.t.OID); !ok || t.Version != rel.t.Version {
 		return true, nil // The table was altered, so the row may have different columns.
 	}
+	if x.index.isStored() {
+		key, stored := x.index.storedIn(row)
+		return !stored || x.keys[string(key)], nil
+	}
 	r.cells = make([]value, x.index.cells)
 	f := &frame{execution: r, row: make([]value, len(rel.columns))}
 	var key []byte

@@ -7,8 +7,6 @@ import (
 	"seqd/engine/acl"
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/function"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/spi"
 	"seqd/protocol/sqlstate"
 )
@@ -28,6 +26,7 @@ type callState struct {
 	known bool  // value is the result of a constant call.
 	value value // See known.
 	rows  budget.Share
+	lazySet
 }
 
 func (r *execution) userState() *userState {
@@ -52,9 +51,6 @@ func (u *userCall) state(r *execution) (*callState, error) {
 	}
 	if err := mayCall(r, fn); err != nil {
 		return nil, err
-	}
-	if u.index != nil {
-		fn = u.index.restrict(r.Database(), fn)
 	}
 	calls[u] = &callState{fn: fn, rows: r.memory.Share()}
 	return calls[u], nil
@@ -84,7 +80,7 @@ func (u *userCall) invoke(f *frame, st *callState, args []value, emit func(value
 	if err := f.tick(); err != nil {
 		return value{}, err
 	}
-	return f.CallFunction(&spi.Call{Function: st.fn, Args: args, Params: u.params, Result: u.result, Emit: emit, Restricted: u.index != nil})
+	return st.run(f, &spi.Call{Function: st.fn, Args: args, Params: u.params, Result: u.result, Emit: emit, IndexKey: u.index})
 }
 
 // conform gives a row the fields of its type. A whole row can have other names, through column aliases.
@@ -92,7 +88,7 @@ func (r *execution) conform(v value, typ *spi.Type) (value, error) {
 	if row := v.Record(); row == nil || typ.Fields == nil || hasFields(row, typ.Fields) {
 		return v, nil
 	}
-	return r.types().Cast(v, spi.Type{OID: pgtypes.Record}, *typ)
+	return r.types().Cast(v, *typ, *typ)
 }
 
 // call returns the result of a function that does not return a set.
@@ -118,13 +114,14 @@ func (u *userCall) call(f *frame, args []value) (value, error) {
 	return v, err
 }
 
-// open runs a set-returning function to completion, and returns its rows.
+// open starts a set-returning function. It runs to completion, unless it returns its rows through a cursor.
 func (u *userCall) open(f *frame, args []value) (function.Set, error) {
 	st, err := u.state(f.execution)
 	if err != nil {
 		return nil, err
 	}
 	st.rows.Free() // The previous set of this call site was abandoned, or has been read.
+	st.restart(u.lazy)
 	var rows []value
 	_, err = u.invoke(f, st, args, func(v value) (err error) {
 		if v, err = f.conform(v, &u.result); err != nil {
@@ -134,6 +131,11 @@ func (u *userCall) open(f *frame, args []value) (function.Set, error) {
 		return st.rows.Take(2*budget.ValueSize + v.Size()) // The slice can have twice the capacity that it needs.
 	})
 	return func() (v value, ok bool, err error) {
+		if len(rows) == 0 {
+			if err := st.fetch(f); err != nil {
+				return value{}, false, err
+			}
+		}
 		if len(rows) == 0 {
 			rows = nil
 			st.rows.Free()
@@ -150,33 +152,10 @@ func isConstantCall(e expr) bool {
 	return isConst(e) || ok && c.user != nil && c.user.constant
 }
 
-// indexOwner identifies the table whose index calls a function.
-//
-// Indexes are built on demand, by the first session that needs them, and are then shared. That session's role and
-// search path must neither affect the keys nor give the session access to the rows. The function therefore runs as
-// the table's owner, with a fixed search path.
-type indexOwner struct{ role engine.OID }
-
-// restrict returns a copy of fn that runs as the table's owner.
-func (o *indexOwner) restrict(db *engine.Database, fn *engine.Function) *engine.Function {
-	restricted := *fn
-	if !fn.SecurityDefiner {
-		restricted.SecurityDefiner, restricted.Owner = true, o.role
-	}
-	if !slices.ContainsFunc(fn.Settings, func(p engine.Parameter) bool { return p.Name == "search_path" }) {
-		path := "public, pg_temp"
-		if schema, ok := db.SchemaByOID(fn.Schema); ok && !engine.IsTemporary(fn.Schema) {
-			path = parser.QuoteIdent(schema.Name) + ", " + path
-		}
-		restricted.Settings = append(slices.Clip(fn.Settings), engine.Parameter{Name: "search_path", Value: path})
-	}
-	return &restricted
-}
-
 // bindToIndex marks the calls in the expressions of an index.
 func (k *indexKey) bindToIndex(db *engine.Database, calls []*callExpr) {
 	for _, c := range calls {
-		c.user.index = &indexOwner{role: k.rel.t.Owner}
+		c.user.index = true
 		k.functions, k.database = append(k.functions, c.user.fn), db.OID
 	}
 }

@@ -33,9 +33,9 @@ var windowFunctions = map[string]func(p *windowPartition, i int) (value, error){
 		return p.inFrame(i, func(n int) int { return n - 1 })
 	},
 	"window_nth_value": func(p *windowPartition, i int) (value, error) {
-		n := p.args[i][1]
-		if n.IsNull() {
-			return value{}, nil
+		n, err := p.arg(i, 1)
+		if err != nil || n.IsNull() {
+			return value{}, err
 		}
 		if n.Int() < 1 {
 			return value{}, sqlstate.New(sqlstate.InvalidArgumentForNthValue, "argument of nth_value must be greater than zero")
@@ -44,39 +44,83 @@ var windowFunctions = map[string]func(p *windowPartition, i int) (value, error){
 	},
 }
 
+// evaluate computes the arguments in row i, unless FILTER skips the row: it may guard against an error in an argument.
+func (p *windowPartition) evaluate(i int) (args []value, skip bool, err error) {
+	p.it.show(p.rows[i])
+	if p.call.filter != nil {
+		if v, err := p.call.filter.eval(p.it.f); err != nil || !v.Bool() {
+			return nil, true, err
+		}
+	}
+	args = make([]value, len(p.call.args))
+	for k, a := range p.call.args {
+		if args[k], err = a.eval(p.it.f); err != nil {
+			return nil, true, err
+		}
+	}
+	return args, false, nil
+}
+
+// arg returns the value of argument n in row i.
+func (p *windowPartition) arg(i, n int) (value, error) {
+	if !p.volatile {
+		return p.args[i][n], nil
+	}
+	p.it.show(p.rows[i])
+	return p.call.args[n].eval(p.it.f)
+}
+
+// accumulate adds row i to the aggregate.
+func (p *windowPartition) accumulate(i int) (err error) {
+	var args []value
+	var skip bool
+	if p.volatile {
+		args, skip, err = p.evaluate(i)
+	} else {
+		args, skip = p.args[i], p.skip[i]
+	}
+	if skip {
+		return err
+	}
+	return p.acc.Add(args)
+}
+
 // inFrame returns the argument's value in the row of the frame that which selects (see nth).
 func (p *windowPartition) inFrame(i int, which func(n int) int) (value, error) {
 	if k := p.nth(i, which); k >= 0 {
-		return p.args[k][0], nil
+		return p.arg(k, 0)
 	}
 	return value{}, nil
 }
 
 // neighbour computes lag (sign -1) and lead (sign 1), which return the argument's value in an earlier or later row.
 func (p *windowPartition) neighbour(i, sign int) (value, error) {
-	args, by := p.args[i], 1
-	if len(args) > 1 {
-		if args[1].IsNull() {
-			return value{}, nil
+	by := 1
+	if len(p.call.args) > 1 {
+		offset, err := p.arg(i, 1)
+		if err != nil || offset.IsNull() {
+			return value{}, err
 		}
-		by = int(args[1].Int())
+		by = int(offset.Int())
 	}
 	if k := i + sign*by; k >= 0 && k < len(p.rows) {
-		return p.args[k][0], nil
+		return p.arg(k, 0)
 	}
-	if len(args) > 2 {
-		return args[2], nil
+	if len(p.call.args) > 2 {
+		return p.arg(i, 2)
 	}
 	return value{}, nil
 }
 
 // ntile divides the rows into buckets whose sizes differ by one at the most.
-func ntile(p *windowPartition, i int) (value, error) {
-	arg := p.args[0][0]
-	if arg.IsNull() {
-		return value{}, nil
+func ntile(p *windowPartition, i int) (_ value, err error) {
+	if i == 0 {
+		p.buckets, err = p.arg(0, 0)
 	}
-	n, rows := arg.Int(), int64(len(p.rows))
+	if err != nil || p.buckets.IsNull() {
+		return value{}, err
+	}
+	n, rows := p.buckets.Int(), int64(len(p.rows))
 	if n <= 0 {
 		return value{}, sqlstate.New(sqlstate.InvalidArgumentForNtile, "argument of ntile must be greater than zero")
 	}

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"seqd/engine"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/spi"
 )
@@ -9,3 +10,6 @@ import (
 func (f *fakeSession) CallFunction(*spi.Call) (pgtypes.Value, error) {
 	panic("unexpected call of a user-defined function")
 }
+
+// RunAsOwner implements Session. The fake has a single role.
+func (f *fakeSession) RunAsOwner(engine.OID, OwnerMode) (func(), error) { return func() {}, nil }

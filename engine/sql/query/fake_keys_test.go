@@ -13,7 +13,7 @@ func (*fakeSession) Sequence(oid engine.OID) (*engine.Sequence, error) {
 
 func (*fakeSession) Regclass(oid engine.OID) pgtypes.Value { return pgtypes.NewReg(uint32(oid), "") }
 
-func (*fakeSession) NextKeyed(_ engine.OID, keys []string, _ *string) ([]int64, error) {
+func (*fakeSession) NextKeyed(_ engine.OID, keys, _ []string) ([]int64, error) {
 	return make([]int64, len(keys)), nil
 }
 

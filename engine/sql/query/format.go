@@ -10,54 +10,51 @@ import (
 // This file prevents a node from storing values and SQL that the other nodes cannot read during a rolling upgrade.
 // The Raft log contains both as uninterpreted text, so the checks of package codec do not see them.
 
-// extendedFormat is the first log format version in which all nodes can read extended values (see
-// pgtypes.IsExtended), and can run the SQL that sets analyzer.extended.
-const extendedFormat = 6
-
 // checkFormat rejects a row that some node of the cluster could not read. Other nodes never see temporary tables.
 func (r *heapRelation) checkFormat(s Session, row []value) error {
 	for i := range r.columns {
 		if pgtypes.IsExtended(r.columns[i].Type, row[i]) && !engine.IsTemporary(r.t.OID) {
-			return s.RequireFormat(extendedFormat)
+			return s.RequireFormat(engine.OptionsFormat)
 		}
 	}
 	return nil
 }
 
-// noteFunction records the use of a function or cast that requires extendedFormat. These are the functions of
-// PostgreSQL 16 to 18, and the casts that produce an opaque value.
+// requireIf records that the statement requires a format if the condition is true.
+func (a *analyzer) requireIf(condition bool, format uint64) {
+	if condition {
+		a.format = max(a.format, format)
+	}
+}
+
+// noteFunction records the use of a function or cast that older releases lack. These are the functions of
+// PostgreSQL 16 to 18, the casts that produce an opaque value, and the function of seqd_keys 1.1.
 func (a *analyzer) noteFunction(fn *builtin.Function) {
-	a.extended = a.extended || fn.Later || pgtypes.IsOpaque(fn.Result)
+	a.requireIf(fn.Later || pgtypes.IsOpaque(fn.Result), engine.OptionsFormat)
+	a.requireIf(fn.Later && fn.Extension == engine.KeysExtension, engine.SuspensionFormat)
 }
 
-// noteConstant records the use of a constant that requires extendedFormat.
+// noteConstant records the use of a constant that requires engine.OptionsFormat.
 func (a *analyzer) noteConstant(typ pgtypes.OID, v value) {
-	a.extended = a.extended || pgtypes.IncomparableIn(typ, v) != 0
+	a.requireIf(pgtypes.IncomparableIn(typ, v) != 0, engine.OptionsFormat)
 }
 
-// functionFormat is the first log format version in which all nodes can run SQL that uses user-defined functions or
-// the row types of tables.
-const functionFormat = 8
-
-// noteType records a cast to a type that can require functionFormat.
+// noteType records a cast to a type that can require engine.FunctionsFormat.
 func (a *analyzer) noteType(typ pgtypes.OID) {
 	table, _ := engine.TypedTable(engine.OID(typ))
-	a.rowTypes = a.rowTypes || table != engine.InvalidOID
+	a.requireIf(table != engine.InvalidOID, engine.FunctionsFormat)
 }
 
 // checkFormat returns an error if some node of the cluster could not run the SQL that was analyzed. It must be
 // called before that SQL is stored in the catalog.
 func (a *analyzer) checkFormat() error {
-	if a.rowTypes {
-		return a.s.RequireFormat(functionFormat)
-	}
-	if !a.extended {
+	if a.format == 0 {
 		return nil
 	}
-	return a.s.RequireFormat(extendedFormat)
+	return a.s.RequireFormat(a.format)
 }
 
-// HasExtendedValues reports whether any table contains a value that requires extendedFormat.
+// HasExtendedValues reports whether any table contains a value that requires engine.OptionsFormat.
 func HasExtendedValues(c *engine.Contents) bool {
 	type version struct {
 		table *engine.Table

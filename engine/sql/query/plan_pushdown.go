@@ -137,7 +137,7 @@ func (q *query) movable(i int) expr {
 		}
 		return q.targets[i]
 	}
-	if isVolatile(q.targets[i]) {
+	if isVolatile(q.targets[i]) || q.late != nil && q.late[i] {
 		return nil
 	}
 	ok := true

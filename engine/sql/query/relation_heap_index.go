@@ -24,6 +24,8 @@ type indexKey struct {
 	referenced bool
 	// mayFail is set if the table can have rows whose key cannot be computed.
 	mayFail bool
+	// styled is set if a built-in function in the key could depend on settings such as extra_float_digits.
+	styled bool
 	// functions lists the user-defined functions that the key calls. If there are any, database is their database.
 	functions []*engine.Function
 	database  engine.OID
@@ -44,6 +46,15 @@ func mayFail(e expr) bool {
 	})
 }
 
+// usesStyle reports whether an expression can convert a value to text with the session's output settings.
+func usesStyle(e expr) bool {
+	return anyExpr(e, func(e expr) bool {
+		call, isCall := e.(*callExpr)
+		_, isCast := e.(*ioCastExpr)
+		return isCast || isCall && call.impl != nil && call.impl.Pure == nil
+	})
+}
+
 // plainKey returns the key of an index on columns alone.
 func (r *heapRelation) plainKey(i *engine.Index) *indexKey {
 	k := &indexKey{rel: r, index: i}
@@ -61,16 +72,37 @@ const shortColumn = 16
 // of returns the key of the row in f. null is true if a NULL makes the key distinct from all other keys. out is true if
 // the index omits the row.
 func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
+	values, out, err := k.evaluate(f, make([]value, 0, 4))
+	if out || err != nil {
+		return nil, false, out, err
+	}
+	return k.encode(f.execution, values)
+}
+
+// evaluate appends the values of the key of the row in f to values. out is true if the predicate excludes the row.
+func (k *indexKey) evaluate(f *frame, values []value) (_ []value, out bool, err error) {
+	if k.styled {
+		defer func(own Session) { f.Session = own }(f.Session)
+		f.Session = portableSession{f.Session}
+	}
 	if k.where != nil {
 		if v, err := k.where.eval(f); err != nil || !v.Bool() {
-			return nil, false, true, err
+			return nil, true, err
 		}
 	}
-	for i, e := range k.exprs {
+	for _, e := range k.exprs {
 		v, err := e.eval(f)
 		if err != nil {
-			return nil, false, false, err
+			return nil, false, err
 		}
+		values = append(values, v)
+	}
+	return values, false, nil
+}
+
+// encode returns the key that has the given values. The results are as for the method of.
+func (k *indexKey) encode(r *execution, values []value) (key []byte, null, out bool, err error) {
+	for i, v := range values {
 		if typ := pgtypes.IncomparableIn(k.types[i], v); typ != 0 {
 			if k.index.Unique {
 				return nil, false, false, pgtypes.OpaqueError("unique keys", typ).
@@ -79,12 +111,17 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 			out = true // No lookup can search for this value.
 			continue
 		}
-		null = null || v.IsNull()
-		if key, err = f.appendIndexColumn(slices.Grow(key, shortColumn), k, i, v); err != nil {
+		if null = null || v.IsNull(); k.isStored() {
+			continue
+		}
+		if key, err = r.appendIndexColumn(slices.Grow(key, shortColumn), k, i, v); err != nil {
 			return nil, false, false, err
 		}
 	}
-	return key, null && !k.index.NullsNotDistinct, out, nil
+	if k.isStored() {
+		key, err = k.digest(r, values)
+	}
+	return key, null && !k.index.NullsNotDistinct, out, err
 }
 
 // same reports whether two keys are equal for every row, and both can read the rows of either.
@@ -147,35 +184,64 @@ func (x *Indexes) follow(s Session, t *tableIndex, k *indexKey, rows *engine.Row
 	r := &execution{Session: s, cells: make([]value, k.cells), memory: s.Budget().Open(), timeSlice: s.TimeSlice()}
 	defer r.memory.Close()
 	f := &frame{execution: r, row: make([]value, len(k.rel.columns))}
+	var entries rowEntries = computedKeys{next, f}
+	if k.isStored() {
+		stored := &storedKeys{tableIndex: next, f: f}
+		defer stored.close()
+		entries = stored
+	}
 	var failed error
-	each := func(change func(engine.Row, string)) func(engine.Row) {
+	each := func(change func(engine.Row) error) func(engine.Row) {
 		return func(row engine.Row) {
-			if failed != nil {
-				return
-			}
-			if failed = k.rel.decodeFor(s, row, f.row); failed != nil {
-				return
-			}
-			var key []byte
-			if key, failed = k.stored(f); key != nil {
-				change(row, entryOf(key, row.Number))
+			if failed == nil {
+				failed = change(row)
 			}
 			if failed == nil {
 				failed = r.tick()
 			}
 		}
 	}
-	t.rows.Changes(rows, each(func(row engine.Row, entry string) {
-		next.delete(entry, x.level == ofTransaction && t.rows.Committed().Has(row))
-	}), each(func(_ engine.Row, entry string) {
-		next.insert(entry)
-		failed = growth.cover(s, k, next.own)
+	t.rows.Changes(rows, each(func(row engine.Row) error {
+		return entries.remove(row, x.level == ofTransaction && t.rows.Committed().Has(row))
+	}), each(func(row engine.Row) error {
+		if err := entries.add(row); err != nil {
+			return err
+		}
+		return growth.cover(s, k, next.own)
 	}))
 	if failed == nil && next.bytes > t.bytes {
 		failed = x.admit(k, next.bytes)
 	}
 	next.joinFamily()
 	return next, failed
+}
+
+// rowEntries adds and removes the entries of rows in the tree of an index. inherited is as for tableIndex.delete.
+type rowEntries interface {
+	add(row engine.Row) error
+	remove(row engine.Row, inherited bool) error
+}
+
+// computedKeys implements rowEntries for an index that calls no user-defined function.
+type computedKeys struct {
+	*tableIndex
+	f *frame
+}
+
+func (x computedKeys) add(row engine.Row) error {
+	key, err := x.key.computed(x.f, row)
+	if key != nil {
+		x.insert(entryOf(key, row.Number))
+	}
+	return err
+}
+
+func (x computedKeys) remove(row engine.Row, inherited bool) error {
+	key, err := x.key.computed(x.f, row)
+	if key != nil {
+		x.delete(entryOf(key, row.Number), inherited)
+	}
+	return err
 }
 
 func (t *tableIndex) insert(entry string) {
@@ -199,8 +265,11 @@ func (t *tableIndex) delete(entry string, inherited bool) {
 // scan the table instead. PostgreSQL rejects an index row of that size.
 const longestComputedKey = 8191
 
-// stored returns the key under which the index stores the row in f, or nil if it omits the row.
-func (k *indexKey) stored(f *frame) (key []byte, err error) {
+// computed decodes a row into f, and returns the key under which the index has the row, or nil if it omits the row.
+func (k *indexKey) computed(f *frame, row engine.Row) (key []byte, err error) {
+	if err := k.rel.decodeFor(f.Session, row, f.row); err != nil {
+		return nil, err
+	}
 	var out bool
 	// A panic must not reach borrow, which has to discard a partly updated tree.
 	err = catchOpaque(func() error { key, _, out, err = k.of(f); return err })
@@ -250,9 +319,5 @@ func (x *Indexes) find(s Session, k *indexKey, rows *engine.Rows, key []byte) ([
 	if err != nil {
 		return nil, err
 	}
-	found := t.find(key)
-	if k.functions != nil { // If a function is not really immutable, the entry of a deleted row stays in the tree.
-		found = slices.DeleteFunc(found, func(number uint32) bool { _, ok := rows.Get(number); return !ok })
-	}
-	return found, nil
+	return t.find(key), nil
 }

@@ -106,6 +106,8 @@ func (s *scope) keysHint(c *parser.FuncCall, inputs []pgtypes.OID) string {
 		return "Extension seqd_keys is in schema \"" + schema.Name + "\". Qualify the function's name, or add that schema to search_path."
 	case matching([]candidate{{fn: fn, args: fn.Args[:1]}}, inputs[:1]) == nil || c.ArgNames != nil:
 		return ""
+	case name == "nextvals" && len(inputs) == 3:
+		return "The keys and the request IDs must be two arrays of type text[] that have the same length. Add an explicit cast, as in ARRAY[1, 2]::text[]."
 	case name == "nextvals":
 		return "The keys must be an array of type text[]. Add an explicit cast, as in ARRAY[1, 2]::text[]."
 	}

@@ -16,8 +16,9 @@ const maxCompiledCasts = 64
 
 // castKey identifies a conversion between two types that are not rows.
 type castKey struct {
-	from, to, domain pgtypes.OID
-	typmod           int32
+	from, to    pgtypes.OID
+	had, domain pgtypes.OID // The domains of from and to, or 0.
+	typmod      int32
 }
 
 // compiledCast is an analyzed conversion. It reads its input from parameter 0.
@@ -36,7 +37,7 @@ func (t *Types) Cast(v pgtypes.Value, from, to spi.Type) (pgtypes.Value, error) 
 	case isRow(to.OID):
 		return t.castRow(v, from, to)
 	}
-	c, err := t.compile(castKey{valueType(from), to.OID, to.Domain, to.Typmod})
+	c, err := t.compile(castKey{valueType(from), to.OID, from.Domain, to.Domain, to.Typmod})
 	if err != nil {
 		return value{}, err
 	}
@@ -51,18 +52,21 @@ func (t *Types) compile(key castKey) (*compiledCast, error) {
 	if c := t.casts[key]; c != nil && (c.database == nil || c.database == t.s.Database()) {
 		return c, nil
 	}
-	c := &compiledCast{}
+	c, typmod := &compiledCast{}, key.typmod
 	if key.domain != 0 {
 		c.database = t.s.Database()
+		if typmod < 0 { // The field of a record can have a domain without the domain's modifier.
+			typmod = namespace.ResolveOID(t.s, key.domain).Typmod
+		}
 	}
 	a := &analyzer{s: t.s}
-	input := &paramExpr{info: typed(key.from, 0)}
-	e, err := a.coerceTo(input, key.to, key.typmod, coerceAssignment, 0)
+	input := &paramExpr{info: info{t: key.from, mod: -1, dom: key.had}}
+	e, err := a.coerceTo(input, key.to, typmod, coerceAssignment, 0)
 	if e == nil && err == nil {
-		e, err = a.applyTypmod(a.throughText(input, typed(key.to, 0), true), key.to, key.typmod, coerceAssignment, 0, true)
+		e, err = a.applyTypmod(a.throughText(input, typed(key.to, 0), true), key.to, typmod, coerceAssignment, 0, true)
 	}
 	if err == nil {
-		e, err = a.toDomain(e, key.domain, false)
+		e, err = a.changeDomain(input, e, key.domain, false)
 	}
 	if err != nil {
 		return nil, err
@@ -113,12 +117,13 @@ func (t *Types) castRow(v value, from, to spi.Type) (_ value, err error) {
 	for i, f := range to.Fields {
 		field, typ := value{}, spi.Type{OID: f.Type.OID, Typmod: -1}
 		if i < len(r.Fields) {
-			field, typ.OID = r.Fields[i], r.Types[i]
+			field, typ.OID, typ.Domain = r.Fields[i], r.Types[i], r.Domain(i)
 		}
 		if i < len(from.Fields) && from.Fields[i].Type.OID == typ.OID {
 			typ = from.Fields[i].Type
 		}
 		out.Names[i], out.Types[i] = f.Name, valueType(f.Type)
+		out.SetDomain(i, f.Type.Domain)
 		if out.Fields[i], err = t.Cast(field, typ, f.Type); err != nil {
 			return value{}, err
 		}

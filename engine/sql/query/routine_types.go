@@ -70,15 +70,23 @@ func (t *Types) Fields(p *Plan) []spi.Field {
 	}
 	fields := make([]spi.Field, len(p.Columns))
 	for i, c := range p.Columns {
-		typ := describeType(t.s, namespace.Declared{Type: c.Type, Typmod: c.Typmod})
+		typ := t.describe(c.Type, c.Typmod, c.Domain)
 		if c.Type == pgtypes.Record && p.change == nil && p.root.shapes != nil {
 			for _, f := range p.root.shapes[i] {
-				typ.Fields = append(typ.Fields, spi.Field{Name: f.name, Type: describeType(t.s, namespace.Declared{Type: f.typ, Typmod: f.typmod})})
+				typ.Fields = append(typ.Fields, spi.Field{Name: f.name, Type: t.describe(f.typ, f.typmod, f.domain)})
 			}
 		}
 		fields[i] = spi.Field{Name: c.Name, Type: typ}
 	}
 	return fields
+}
+
+// describe returns the type of an expression. A domain determines the modifier.
+func (t *Types) describe(typ pgtypes.OID, typmod int32, domain pgtypes.OID) spi.Type {
+	if domain != 0 {
+		return describeType(t.s, namespace.ResolveOID(t.s, domain))
+	}
+	return describeType(t.s, namespace.Declared{Type: typ, Typmod: typmod})
 }
 
 // declaredType describes a type as the catalog declares it. It fails if the type has been dropped.
@@ -143,7 +151,7 @@ func shapeOf(fields []spi.Field) []rowField {
 	}
 	shape := make([]rowField, len(fields))
 	for i, f := range fields {
-		shape[i] = rowField{name: f.Name, typ: valueType(f.Type), typmod: f.Type.Typmod}
+		shape[i] = rowField{name: f.Name, typ: valueType(f.Type), typmod: f.Type.Typmod, domain: f.Type.Domain}
 	}
 	return shape
 }

@@ -3,8 +3,9 @@ package restore_test
 import "testing"
 
 const failingFunctions = `
+	CREATE MATERIALIZED VIEW missing AS SELECT 1 WITH NO DATA; CREATE TYPE skipped AS (field int); CREATE TABLE later (a int)
 	CREATE FUNCTION lookup(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT 1 FROM missing); END'
-	CREATE FUNCTION odd(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN ASSERT $1 % 2 = 1; RETURN $1; END'
+	CREATE FUNCTION odd(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN ASSERT $1 % 2 = 1 OR EXISTS (TABLE later); RETURN $1; END'
 	CREATE DOMAIN d AS int CHECK (lookup(VALUE) > 0)`
 
 func TestRowsSurviveFailingFunctions(t *testing.T) {
@@ -25,7 +26,7 @@ func TestRowsSurviveFailingFunctions(t *testing.T) {
 			"INSERT": "INSERT INTO t (a) VALUES (1), (2), (3) => INSERT 0 3\nINSERT INTO t (a) VALUES (4) => INSERT 0 1",
 		} {
 			t.Run(name+"/"+form, func(t *testing.T) {
-				runScript(t, failingFunctions+"\n"+definition+"\n"+load+`
+				runScript(t, pgDump+failingFunctions+"\n"+definition+"\n"+load+`
 					ALTER TABLE t ADD PRIMARY KEY (a) => ALTER TABLE
 					SELECT sum(a) FROM t => 10`)
 			})
@@ -34,8 +35,8 @@ func TestRowsSurviveFailingFunctions(t *testing.T) {
 }
 
 func TestOnlyOwnersOmitFailingFunctions(t *testing.T) {
-	runScript(t, failingFunctions+`
-		CREATE TABLE t (a int CHECK (odd(a) > 0)); CREATE ROLE u; GRANT ALL ON t TO u; GRANT CREATE ON SCHEMA public TO u
+	runScript(t, pgDump+failingFunctions+`
+		CREATE TABLE t (a int CHECK (odd(a) > 0)); CREATE ROLE u; GRANT ALL ON t, later TO u; GRANT CREATE ON SCHEMA public TO u
 		SET ROLE u; CREATE TABLE own (a d)
 		INSERT INTO t VALUES (2) => P0004
 		INSERT INTO own VALUES (2) => INSERT 0 0
@@ -48,7 +49,7 @@ func TestOnlyOwnersOmitFailingFunctions(t *testing.T) {
 
 func TestFailedCheckLeavesNoChanges(t *testing.T) {
 	runScript(t, `
-		CREATE FUNCTION f() RETURNS bool LANGUAGE plpgsql AS 'BEGIN INSERT INTO log VALUES (1); RAISE ''no''; END'
+		CREATE FUNCTION f() RETURNS bool LANGUAGE plpgsql AS 'BEGIN INSERT INTO log VALUES (1); PERFORM ''infinity''::interval; END'
 		CREATE TABLE log (a int); CREATE TABLE t (a int PRIMARY KEY CHECK (f()))
 		COPY t FROM STDIN <= 1/2 => COPY 2
 		SELECT (SELECT count(*) FROM t), count(*) FROM log => 2|0`)

@@ -7,6 +7,12 @@ import (
 	"seqd/engine"
 )
 
+// These are the reasons of RowsMissing markers for rows that were lost to an error, which the client has received.
+const (
+	RejectedRows   = "rows of a dump were rejected" // The SQLSTATE follows.
+	RolledBackRows = "rows of a dump were rolled back because their transaction failed"
+)
+
 // Tables answers questions about the tables of one database, as a session sees them.
 type Tables struct {
 	DB *engine.Database

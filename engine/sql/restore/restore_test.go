@@ -22,13 +22,32 @@ func runScript(t *testing.T, script string) {
 		t.Fatal(err)
 	}
 	defer server.Close()
-	conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+server.Addr()+"/postgres?sslmode=disable")
+	for session := range strings.SplitSeq(script, reconnect) {
+		runSession(t, server.Addr(), session)
+	}
+}
+
+const (
+	// reconnect separates the sessions of a script.
+	reconnect = "\n\\connect\n"
+	// pgDump makes a session look like the output of pg_dump.
+	pgDump = "SET standard_conforming_strings = on; SET check_function_bodies = false; SET client_min_messages = warning\n"
+	// skipExtension gives a session a reason to miss types and functions.
+	skipExtension = "CREATE EXTENSION postgis => SKIPPED\n"
+)
+
+func runSession(t *testing.T, addr, script string) {
+	t.Helper()
+	conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+addr+"/postgres?sslmode=disable")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close(t.Context())
 	for line := range strings.Lines("SET check_function_bodies = off\n" + strings.TrimSpace(script)) {
 		sql, want, expected := strings.Cut(strings.TrimSpace(line), " => ")
+		if sql == "" {
+			continue
+		}
 		got, err := outcome(t, conn, sql)
 		if e, ok := err.(*pgconn.PgError); ok {
 			got = e.Code
@@ -69,7 +88,7 @@ func TestSetLocalDoesNotStartRestoreMode(t *testing.T) {
 }
 
 func TestSequenceChangesAreNeverSkipped(t *testing.T) {
-	runScript(t, `
+	runScript(t, pgDump+`
 		CREATE TABLE a (id serial, n int CHECK (n > 0)); CREATE TABLE i (id int GENERATED ALWAYS AS IDENTITY)
 		CREATE FUNCTION f() RETURNS missing LANGUAGE sql AS 'SELECT 1' => SKIPPED
 		DO $$ BEGIN PERFORM setval('a_id_seq', 25), f(); END $$ => 42883
@@ -86,8 +105,8 @@ func TestSequenceChangesAreNeverSkipped(t *testing.T) {
 		INSERT INTO a VALUES (DEFAULT, 0) => 23514
 		INSERT INTO a VALUES (abs(nextval('a_id_seq')), 0) => 23514
 		COPY a (n) FROM STDIN <= 0 => 23514
-		INSERT INTO missing VALUES (nextval('a_id_seq')) => 42P01
-		INSERT INTO missing VALUES (1) => SKIPPED
+		INSERT INTO m VALUES (nextval('a_id_seq')) => 42P01
+		INSERT INTO m VALUES (1) => SKIPPED
 		UPDATE a SET n = f() => 42883
 		WITH gone AS (DELETE FROM missing) SELECT setval('a_id_seq', 25) => 42P01
 		TRUNCATE a, missing RESTART IDENTITY => 42P01
@@ -97,7 +116,7 @@ func TestSequenceChangesAreNeverSkipped(t *testing.T) {
 }
 
 func TestSkippedDefaultFailsWhenUsed(t *testing.T) {
-	runScript(t, `
+	runScript(t, skipExtension+`
 		CREATE TABLE t (id bigint DEFAULT next_id('t'), path no_such_type DEFAULT 'a.b'::no_such_type, n int DEFAULT 1)
 		INSERT INTO t (n) VALUES (1) => 0A000
 		INSERT INTO t (id) VALUES (1) RETURNING * => 1|a.b|1
@@ -109,7 +128,7 @@ func TestSkippedDefaultFailsWhenUsed(t *testing.T) {
 }
 
 func TestSyntaxOfNewerVersions(t *testing.T) {
-	runScript(t, `
+	runScript(t, pgDump+`
 		CREATE TABLE t (id int, j json DEFAULT JSON_OBJECT('a' : 1 RETURNING json) NOT NULL, b text, CONSTRAINT c CHECK ((b IS JSON)))
 		INSERT INTO t VALUES (1, '{}', 'x') => INSERT 0 1
 		INSERT INTO t VALUES (1) => 0A000
@@ -132,12 +151,13 @@ func TestIncompleteTables(t *testing.T) {
 		"altered child":    child + "ALTER TABLE ONLY c INHERIT t",
 		"foreign child":    "CREATE FOREIGN TABLE c (a int) INHERITS (t) SERVER s",
 		"failed child":     "CREATE TABLE c (a int, a int) INHERITS (t) => 42701",
-		"skipped INSERT":   "INSERT INTO t VALUES (40, 0)",
-		"unknown column":   "INSERT INTO t (id, gone) VALUES (40, 0)",
+		"skipped INSERT":   "INSERT INTO t VALUES (40, length('infinity'::text::interval::text)) => INSERT 0 0",
+		"rejected INSERT":  "INSERT INTO t VALUES (40, 0) => 23514",
+		"unknown column":   "INSERT INTO t (id, gone) VALUES (40, 0) => 42703",
 		"failed INSERT":    "INSERT INTO t VALUES (40, 1 / 0) => 22012",
-		"duplicate key":    "COPY t FROM STDIN <= 1\t1/40\t1",
+		"duplicate key":    "COPY t FROM STDIN <= 1\t1/40\t1 => 23505",
 		"failed COPY":      "COPY t FROM STDIN <= 40 => 22P04",
-		"COPY of a column": "COPY t (id, gone) FROM STDIN <= 40\t1",
+		"COPY of a column": "COPY t (id, gone) FROM STDIN <= 40\t1 => 42703",
 		"failed block":     "BEGIN; INSERT INTO t VALUES (40, 1)\nCALL p() => 42883\nCOMMIT => ROLLBACK",
 		"COPY in a block":  "BEGIN\nCOPY t FROM STDIN <= 40\t1\nCALL p() => 42883\nROLLBACK",
 		"failed savepoint": "BEGIN; SAVEPOINT s; INSERT INTO t VALUES (40, 1); CALL p() => 42883\nROLLBACK TO s; COMMIT",
@@ -146,8 +166,8 @@ func TestIncompleteTables(t *testing.T) {
 		"later in query":   "CALL p(); INSERT INTO t VALUES (40, 1) => 42883",
 		"unparsed INSERT":  "SELECT ); INSERT INTO public.t VALUES (40, json_object('a': 1)) => 42601",
 		"unparsed COPY":    "COPY t (id, n) FROM STDIN nonsense => 42601",
-		"generated column": "ALTER TABLE t ADD g int GENERATED ALWAYS AS (f(id)) STORED",
-		"same transaction": "BEGIN; INSERT INTO t VALUES (40, 0)\nSELECT setval('t_id_seq', max(id)) FROM t" + guarded + "\nROLLBACK",
+		"generated column": skipExtension + "ALTER TABLE t ADD g int GENERATED ALWAYS AS (f(id)) STORED",
+		"same transaction": "BEGIN; INSERT INTO t VALUES (40, length('infinity'::text::interval::text))\nSELECT setval('t_id_seq', max(id)) FROM t" + guarded + "\nROLLBACK",
 	} {
 		t.Run(name, func(t *testing.T) {
 			runScript(t, table+load+`
@@ -223,7 +243,7 @@ func TestUnsupportedExpressionsDoNotLoseRows(t *testing.T) {
 }
 
 func TestSkippedGeneratedColumnOutlastsTruncate(t *testing.T) {
-	runScript(t, `
+	runScript(t, skipExtension+`
 		CREATE TABLE t (n serial, id int GENERATED ALWAYS AS (f(n)) STORED)
 		TRUNCATE t; INSERT INTO t (n) VALUES (40)
 		SELECT setval('t_n_seq', coalesce(max(id), 1)) FROM t => 55000`)
@@ -257,7 +277,7 @@ func TestRestartEndsReclaiming(t *testing.T) {
 }
 
 func TestFunctionsAreStoredOrSkipped(t *testing.T) {
-	runScript(t, `
+	runScript(t, pgDump+`
 		CREATE FUNCTION py() RETURNS int LANGUAGE plpython3u AS 'return 1' => CREATE FUNCTION
 		SELECT l.lanname FROM pg_proc p, pg_language l WHERE p.proname = 'py' AND l.oid = p.prolang => plpython3u
 		CREATE FUNCTION valid(int) RETURNS bool IMMUTABLE LANGUAGE plperl AS 'return 1'
@@ -278,8 +298,7 @@ func TestFunctionsAreStoredOrSkipped(t *testing.T) {
 }
 
 func TestRestoreSkipsFunctionsThatCannotBeBound(t *testing.T) {
-	runScript(t, `
-		SET check_function_bodies = off
+	runScript(t, pgDump+`
 		CREATE FUNCTION reads() RETURNS int BEGIN ATOMIC SELECT a FROM skipped; END => SKIPPED
 		CREATE TABLE t (a int); CREATE VIEW v AS SELECT count(*) FROM t
 		CREATE PROCEDURE instead() BEGIN ATOMIC DELETE FROM v; END => SKIPPED

@@ -1,6 +1,6 @@
 // Package restore contains the rules that keep sequences safe when seqd loads only part of a dump. skip.go decides
-// which statements can be skipped. incomplete.go decides whether a table's largest key can be trusted. The session
-// applies both rules (see server/session/dump_restore.go).
+// which statements can be skipped, and cause.go for which errors. incomplete.go decides whether a table's largest key
+// can be trusted. The packages dump, partial and keyload in server/session apply these rules.
 package restore
 
 import (
@@ -20,9 +20,11 @@ func CanSkipDDL(stmt parser.Statement) bool {
 	switch stmt := stmt.(type) {
 	case *parser.UnsupportedStmt:
 		return !stmt.RunsQuery
-	case *parser.CreateSequenceStmt, *parser.CreateSchemaStmt, *parser.CreateDatabaseStmt, *parser.TruncateStmt,
+	case *parser.CreateSequenceStmt, *parser.CreateSchemaStmt, *parser.CreateDatabaseStmt,
 		*parser.DropOwnedStmt, *parser.AlterPersistenceStmt, *parser.DoStmt, *parser.CallStmt:
 		return false
+	case *parser.TruncateStmt:
+		return len(stmt.Tables) == 1 && !stmt.RestartIdentity // pg_restore --jobs truncates a table before it loads the rows.
 	case *parser.CreateExtensionStmt:
 		return stmt.Name != keyext.Name
 	case *parser.CreateTableStmt:

@@ -80,6 +80,9 @@ func New(host Host) *Runner {
 
 // Call runs the body of a function or procedure.
 func (r *Runner) Call(call *spi.Call) (pgtypes.Value, error) {
+	if c := call.Cursor; c != nil && c.Fetch != nil {
+		return pgtypes.Null(), c.Fetch()
+	}
 	e, err := r.compiled(call)
 	if err != nil {
 		return pgtypes.Null(), err

@@ -228,6 +228,10 @@ func (b *sqlBody) run(f *sqlFrame, call *spi.Call) (pgtypes.Value, error) {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "cannot COPY to/from client in an SQL function")
 		case err != nil:
 		case last && call.Result.OID != pgtypes.Void:
+			if call.Cursor != nil && !s.expression && res.plan != nil && !res.plan.Changes() {
+				b.suspend(f, res, call, wholeRow)
+				return pgtypes.Null(), nil
+			}
 			return b.returnRows(res, call, wholeRow)
 		default:
 			err = res.drain()

@@ -88,34 +88,62 @@ func isText(typ pgtypes.OID) bool { return typ == pgtypes.Text || typ == pgtypes
 // returnRows returns the first row of the final statement, or emits all rows of a set. It closes res.
 func (b *sqlBody) returnRows(res *result, call *spi.Call, wholeRow bool) (pgtypes.Value, error) {
 	defer res.Close()
-	var shape pgtypes.RecordValue
-	from := spi.Type{OID: pgtypes.Record, Typmod: -1, Fields: res.columns}
-	if wholeRow {
-		for _, c := range res.columns {
-			shape.Names, shape.Types = append(shape.Names, c.Name), append(shape.Types, c.Type.OID)
-		}
-	} else {
-		from = res.columns[0].Type
-	}
-	for {
-		row, err := res.Next()
-		if row == nil || err != nil {
-			return pgtypes.Null(), err
-		}
-		var v pgtypes.Value
-		if wholeRow {
-			v = pgtypes.NewRecord(&pgtypes.RecordValue{Names: shape.Names, Types: shape.Types, Fields: append([]pgtypes.Value{}, row...)})
-		} else {
-			v = row[0]
-			if err := b.checkRow(v.Record(), call.Result); err != nil {
-				return pgtypes.Null(), err
-			}
-		}
-		if v, err = b.r.Cast(v, from, call.Result); err != nil || !call.Function.ReturnsSet {
+	for next := b.reader(res, call, wholeRow); ; {
+		v, ok, err := next()
+		if !ok || !call.Function.ReturnsSet {
 			return v, err
 		}
 		if err := call.Emit(v); err != nil {
 			return pgtypes.Null(), err
 		}
+	}
+}
+
+// suspend leaves the final SELECT of a set-returning function to call.Cursor (lazyEval in PostgreSQL).
+func (b *sqlBody) suspend(f *sqlFrame, res *result, call *spi.Call, wholeRow bool) {
+	next := b.reader(res, call, wholeRow)
+	call.Cursor.Close = res.Close
+	call.Cursor.Fetch = func() error {
+		b.r.stack.Push(f)
+		defer b.r.stack.Pop()
+		v, ok, err := next()
+		if ok {
+			err = call.Emit(v)
+		}
+		if err != nil {
+			return f.report(err)
+		}
+		return nil
+	}
+}
+
+// reader returns a function that reads the next row of the final statement, as a value of the function's result type.
+func (b *sqlBody) reader(res *result, call *spi.Call, wholeRow bool) func() (v pgtypes.Value, ok bool, err error) {
+	var shape pgtypes.RecordValue
+	from := spi.Type{OID: pgtypes.Record, Typmod: -1, Fields: res.columns}
+	if wholeRow {
+		for _, c := range res.columns {
+			shape.Names, shape.Types = append(shape.Names, c.Name), append(shape.Types, c.Type.OID)
+			shape.Domains = append(shape.Domains, c.Type.Domain)
+		}
+	} else {
+		from = res.columns[0].Type
+	}
+	return func() (v pgtypes.Value, ok bool, err error) {
+		row, err := res.Next()
+		if row == nil || err != nil {
+			return pgtypes.Null(), false, err
+		}
+		if wholeRow {
+			v = pgtypes.NewRecord(&pgtypes.RecordValue{Names: shape.Names, Types: shape.Types, Domains: shape.Domains,
+				Fields: append([]pgtypes.Value{}, row...)})
+		} else {
+			v = row[0]
+			if err := b.checkRow(v.Record(), call.Result); err != nil {
+				return pgtypes.Null(), false, err
+			}
+		}
+		v, err = b.r.Cast(v, from, call.Result)
+		return v, err == nil, err
 	}
 }

@@ -180,7 +180,7 @@ func (s *statement) resultOf(out Output) *result {
 	case out.Columns != nil:
 		res.columns = make([]spi.Field, len(out.Columns))
 		for i, c := range out.Columns {
-			res.columns[i] = spi.Field{Name: c.Name, Type: spi.Type{OID: c.Type, Typmod: c.Typmod}}
+			res.columns[i] = spi.Field{Name: c.Name, Type: spi.Type{OID: c.Type, Typmod: c.Typmod, Domain: c.Domain}}
 		}
 	}
 	if n, ok := out.Rows.(interface{ Count() int }); ok { // RETURNING

@@ -67,10 +67,11 @@ func cutKey(s string, keys []string, dates bool) (n formatNode, rest string) {
 		}
 	}
 	if s = s[len(n.key):]; dates && n.key != "" {
-		for _, x := range []string{"TH", "th"} {
-			if strings.HasPrefix(s, x) {
-				n.suffix, s = x, s[2:]
-			}
+		switch suffix := s[:min(2, len(s))]; suffix {
+		case "TH", "th":
+			n.suffix, s = suffix, s[2:]
+		case "SP": // PostgreSQL accepts this suffix and ignores it.
+			s = s[2:]
 		}
 	}
 	return n, s

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"seqd/engine/sql/meter"
+	"seqd/protocol/sqlstate"
 )
 
 // numberWriter puts digits into a format (NUM_processor).
@@ -43,7 +44,12 @@ func (f *numberFormat) write(number string, spaces int, sign byte) string {
 	for n := range f.nodes {
 		w.node(n)
 	}
-	return meter.String(w.out)
+	// PostgreSQL writes a zero byte for a digit or a sign that the number lacks, and the result ends there.
+	out := meter.String(w.out)
+	if end := f.m.Index(out, "\x00"); end >= 0 {
+		return out[:end]
+	}
+	return out
 }
 
 func (w *numberWriter) writeByte(c byte)     { w.out = meter.Append(w.f.m, w.out, c) }
@@ -111,6 +117,9 @@ func (w *numberWriter) node(n formatNode) {
 		w.writeString(s)
 	case "TH", "th":
 		if !f.roman && w.number[0] != '#' && w.sign != '-' && !f.decimal {
+			if last := w.number[len(w.number)-1]; last < '0' || last > '9' {
+				meter.Throw(sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `"%s" is not a number`, w.number))
+			}
 			w.writeString(ordinal(w.number, n.key == "TH"))
 		}
 	case "MI":
@@ -202,11 +211,12 @@ func (w *numberWriter) digit(key string) {
 }
 
 func (w *numberWriter) digitOfNumber(key string) {
-	if w.at >= len(w.number) {
-		return
+	c := byte(0)
+	if w.at < len(w.number) {
+		c = w.number[w.at]
 	}
 	switch {
-	case w.number[w.at] == '.':
+	case c == '.':
 		if !w.lastIsPoint() || w.f.fill {
 			w.writeByte('.')
 		}
@@ -218,8 +228,8 @@ func (w *numberWriter) digitOfNumber(key string) {
 			w.writeByte('0')
 		}
 	default:
-		w.writeByte(w.number[w.at])
+		w.writeByte(c)
 		w.inNumber = true
 	}
-	w.at++
+	w.at = min(w.at+1, len(w.number))
 }

@@ -1,26 +1,23 @@
 package scalar
 
 import (
-	"regexp"
-	"regexp/syntax"
-	"strconv"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"seqd/engine/sql/meter"
 )
 
-// Package regexp cannot be interrupted while it compiles a pattern, so these limits keep that time below about 50 ms.
+// Limits of a pattern.
 const (
 	maxPattern      = 64 << 10  // Bytes.
 	maxInstructions = 100 << 10 // Size of the compiled program.
-	maxClassWork    = 1 << 20   // See classWork.
+	maxNesting      = 1000      // Depth of parentheses.
 )
 
 // Approximate memory of a compiled pattern, in bytes.
 const (
-	instructionSize = 200
+	instructionSize = 100
+	patternByteSize = 300      // The syntax tree for one byte of the pattern.
 	cacheSize       = 16 << 20 // All cached patterns together.
 )
 
@@ -31,22 +28,44 @@ var cache struct {
 	size     int
 }
 
-type regexKey struct{ pattern, flags string }
+type regexKey struct {
+	pattern string
+	options regexOptions
+}
+
+// regex is a compiled pattern. It is safe for concurrent use.
+//
+// Package regexp cannot replace it: PostgreSQL has other rules for the length of a match and for the text of its groups.
+type regex struct {
+	tree    *regexNode
+	program []instruction // A nondeterministic automaton. Instruction 0 is the exit of tree.
+	table   *regexTable   // It is nil for a large program.
+	groups  int
+	unicode bool
+	size    int // Approximate memory in bytes.
+}
+
+// instruction is a state of the automaton. With a node, it tests a character or an assertion and continues at next.
+// Without one, it continues at both next and other.
+type instruction struct {
+	node        *regexNode
+	next, other int32
+}
 
 func errTooComplex() error { return invalidRegex("regular expression is too complex") }
 
 // compile returns the compiled form of one of PostgreSQL's advanced regular expressions.
-func compile(m *meter.Meter, pattern, flags string) (*regex, error) {
-	if len(pattern) > maxPattern {
+func compile(m *meter.Meter, pattern string, o regexOptions) (*regex, error) {
+	if pattern, o.unicode = strings.CutPrefix(pattern, unicodePrefix); len(pattern) > maxPattern {
 		return nil, errTooComplex()
 	}
 	cache.Lock()
-	re, ok := cache.patterns[regexKey{pattern, flags}]
+	re, ok := cache.patterns[regexKey{pattern, o}]
 	cache.Unlock()
 	if ok {
 		return re, nil
 	}
-	re, err := newRegex(m, pattern, flags)
+	re, err := newRegex(m, pattern, o)
 	if err != nil {
 		return nil, err
 	}
@@ -55,112 +74,84 @@ func compile(m *meter.Meter, pattern, flags string) (*regex, error) {
 	if cache.size += re.size; cache.patterns == nil || cache.size > cacheSize {
 		cache.patterns, cache.size = map[regexKey]*regex{}, re.size
 	}
-	cache.patterns[regexKey{strings.Clone(pattern), strings.Clone(flags)}] = re // They may be parts of a large value.
+	cache.patterns[regexKey{strings.Clone(pattern), o}] = re // The pattern may be part of a large value.
 	return re, nil
 }
 
-func newRegex(m *meter.Meter, pattern, flags string) (*regex, error) {
-	source, err := goSyntax(pattern, flags)
-	if err != nil {
-		return nil, err
+func newRegex(m *meter.Meter, pattern string, o regexOptions) (_ *regex, err error) {
+	defer meter.Catch(&err)
+	re := &regex{program: make([]instruction, 1), unicode: o.unicode, size: 1<<10 + patternByteSize*len(pattern)}
+	m.Grow(re.size)
+	p := &regexParser{regexOptions: o, m: m, rest: pattern}
+	re.tree = p.pattern()
+	c := &regexCompiler{regex: re, m: m}
+	c.node(re.tree, 0, true)
+	re.groups, re.size = p.groups, re.size+instructionSize*len(re.program)
+	if len(re.program) <= maxStates {
+		re.tabulate(m, c.exits)
 	}
-	work := classWork(source)
-	if work > maxClassWork {
-		return nil, errTooComplex()
-	}
-	size := 4<<10 + instructionSize*len(pattern) + 8*work
-	m.Grow(size)
-	tree, err := syntax.Parse(source, syntax.Perl)
-	if err != nil {
-		return nil, regexError(err)
-	}
-	if strings.Contains(flags, behind) {
-		source = removeStart(tree)
-	}
-	re := &regex{source: source, longest: true}
-	if re.instructions = re.inspect(tree); re.instructions > maxInstructions {
-		return nil, errTooComplex()
-	}
-	for _, lazy := range []string{"*?", "+?", "??", "}?"} {
-		re.longest = re.longest && !strings.Contains(pattern, lazy)
-	}
-	re.size = size + instructionSize*re.instructions
-	m.Grow(instructionSize * re.instructions)
-	m.Tick(re.size)
-	re.first, err = re.build(source)
-	return re, err
+	return re, nil
 }
 
-// goSyntax translates a pattern and its flags to the syntax of package regexp.
-func goSyntax(pattern, flags string) (string, error) {
-	pattern, unicode := strings.CutPrefix(pattern, unicodePrefix)
-	if before, rest, ok := strings.Cut(strings.TrimPrefix(pattern, "^(?:"), beforePart); ok {
-		pattern = "^(?U:" + before + ")(" + rest // Go sets laziness per repetition, and PostgreSQL per group.
-	}
-	translated, err := translateRegex(pattern, unicode)
-	mode := "s" // A dot also matches a newline.
-	if strings.ContainsAny(flags, "nm") {
-		mode = "m"
-	}
-	if strings.Contains(flags, "i") {
-		mode += "i"
-	}
-	return "(?" + mode + ")" + translated, err
+// regexCompiler builds the program from its end to its beginning.
+type regexCompiler struct {
+	*regex
+	m     *meter.Meter
+	nodes int      // Number of compiled nodes. Some of them need no instruction.
+	exits stateSet // The exits of the recorded nodes, if the program is small.
 }
 
-// foldFlag matches a group that can make a pattern case-insensitive.
-var foldFlag = regexp.MustCompile(`\(\?[msU-]*i`)
+func (c *regexCompiler) add(i instruction) int32 {
+	c.m.Grow(instructionSize)
+	c.program = append(c.program, i)
+	return int32(len(c.program) - 1)
+}
 
-// classWork estimates how many characters package regexp visits when it parses the character classes of a pattern.
-// It copies the table of a Unicode class. In a case-insensitive pattern, it visits every character of a range.
-func classWork(source string) int {
-	const table = 1 << 10
-	work := table * (strings.Count(source, `\p`) + strings.Count(source, `\P`))
-	if !foldFlag.MatchString(source) {
-		return work
+// node compiles a copy of n that continues at exit, and returns its entry. If record is set, this copy is the one that
+// serves to find the groups.
+func (c *regexCompiler) node(n *regexNode, exit int32, record bool) (entry int32) {
+	c.m.Tick(meter.Step)
+	if c.nodes++; len(c.program) > maxInstructions || c.nodes > 8*maxInstructions {
+		meter.Throw(errTooComplex())
 	}
-	work *= 4
-	for before, after, ok := strings.Cut(source, "-"); ok; before, after, ok = strings.Cut(after, "-") {
-		low, _ := utf8.DecodeLastRuneInString(before)
-		high, _ := utf8.DecodeRuneInString(after)
-		if digits, ok := strings.CutPrefix(after, `\x{`); ok {
-			digits, _, _ = strings.Cut(digits, "}")
-			n, _ := strconv.ParseInt(digits, 16, 32)
-			high = rune(n)
+	inner := record && n.traits&captures != 0
+	switch n.op {
+	case opConcat, opCapture:
+		entry = exit
+		for i := len(n.parts) - 1; i >= 0; i-- {
+			entry = c.node(n.parts[i], entry, inner)
 		}
-		if before == "" {
-			low = 0
+	case opAlternate:
+		entry = c.node(n.parts[0], exit, inner)
+		for _, part := range n.parts[1:] {
+			entry = c.add(instruction{next: entry, other: c.node(part, exit, inner)})
 		}
-		work += int(max(0, min(high, 128<<10)-low)) // No later character has a case.
+	case opRepeat:
+		entry = c.repeat(n, exit, inner)
+	default:
+		entry = c.add(instruction{node: n, next: exit})
 	}
-	return work
+	if record {
+		n.entry, n.exit = entry, exit
+		c.exits |= 1 << exit
+	}
+	return entry
 }
 
-// inspect returns about how many instructions a part of the pattern compiles to, and sets re.looksBack.
-func (re *regex) inspect(part *syntax.Regexp) int {
-	n := 1
-	switch part.Op {
-	case syntax.OpLiteral:
-		n = len(part.Rune)
-	case syntax.OpBeginLine, syntax.OpBeginText, syntax.OpWordBoundary, syntax.OpNoWordBoundary:
-		re.looksBack = true
+func (c *regexCompiler) repeat(n *regexNode, exit int32, record bool) (entry int32) {
+	entry, atom, required := exit, n.parts[0], n.min
+	if n.max < 0 {
+		loop := c.add(instruction{other: exit})
+		body := c.node(atom, loop, record)
+		if c.program[loop].next, entry = body, loop; required > 0 {
+			entry, required = body, required-1
+		}
 	}
-	for _, sub := range part.Sub {
-		n += re.inspect(sub)
+	for range n.max - n.min {
+		entry = c.add(instruction{next: c.node(atom, entry, record), other: exit})
 	}
-	if part.Op == syntax.OpRepeat {
-		n *= max(part.Min, part.Max, 1)
+	for range required {
+		entry = c.node(atom, entry, record)
 	}
-	return min(n, maxInstructions+1)
-}
-
-func (re *regex) build(source string) (*regexp.Regexp, error) {
-	compiled, err := regexp.Compile(source)
-	if err != nil {
-		return nil, regexError(err)
-	}
-	if re.longest {
-		compiled.Longest()
-	}
-	return compiled, nil
+	return entry
 }

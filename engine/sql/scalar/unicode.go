@@ -51,29 +51,3 @@ func UnicodePattern(a []Value) []Value {
 	a[1] = a[1].WithText(unicodePrefix + a[1].Text()[:min(len(a[1].Text()), maxPattern+1)])
 	return a
 }
-
-const (
-	unicodeAlnum = `\p{L}\p{Nl}\p{Nd}`
-	unicodeSpace = `[:space:]\x{1680}\x{2000}-\x{2006}\x{2008}-\x{200a}\x{2028}\x{2029}\x{205f}\x{3000}`
-	unicodeGraph = `\p{L}\p{M}\p{N}\p{P}\p{S}`
-)
-
-// unicodeClasses maps a character class to its members, in the syntax of a bracket expression of package regexp.
-var unicodeClasses = map[string]string{
-	"[:alpha:]": `\p{L}\p{Nl}`, "[:upper:]": `\p{Lu}\p{Lt}`, "[:lower:]": `\p{Ll}`, "[:alnum:]": unicodeAlnum,
-	"[:word:]": unicodeAlnum + "_", `\w`: unicodeAlnum + "_", "[:space:]": unicodeSpace, `\s`: unicodeSpace,
-	"[:punct:]": `\p{P}\p{S}`, "[:graph:]": unicodeGraph, "[:print:]": unicodeGraph + `\p{Zs}`,
-}
-
-// unicodeEscape translates a class escape such as \w. ok is false for any other escape, and for a negated class
-// inside brackets, which package regexp cannot express.
-func unicodeEscape(escape string, inBrackets bool) (translated string, ok bool) {
-	if members, ok := unicodeClasses[escape]; ok {
-		if inBrackets {
-			return members, true
-		}
-		return "[" + members + "]", true
-	}
-	members, ok := unicodeClasses[strings.ToLower(escape)]
-	return "[^" + members + "]", ok && !inBrackets
-}

@@ -172,10 +172,10 @@ type Call struct {
 	Result Type
 	// Emit receives the rows of a set-returning function, as values of the type Result.
 	Emit    func(pgtypes.Value) error
+	Cursor  *Cursor      // set if the caller accepts the rows of a set one at a time
 	Trigger *TriggerData // set if a trigger fired
-	// Restricted is set if the call computes a key of an index. Any session can cause such a call just by reading the
-	// table, so the function must not change that session's settings, objects or rows.
-	Restricted bool
+	// IndexKey is set if an expression of an index makes the call.
+	IndexKey bool
 }
 
 // TriggerData describes the event that fired a trigger. The result of the Call is a value of the type Row, or NULL.
@@ -186,4 +186,13 @@ type TriggerData struct {
 	Event    engine.TriggerType // one of TriggerInsert, TriggerUpdate, TriggerDelete and TriggerTruncate
 	Row      Type
 	Old, New pgtypes.Value // NULL if the event has no such row
+}
+
+// Cursor lets a set-returning function compute each row only when the caller needs it. A function that supports this
+// sets the fields and returns without emitting a row. The caller then repeats the Call for each row.
+type Cursor struct {
+	// Fetch emits the next row, if there is one. It replaces the function's body in the repeated calls.
+	Fetch func() error
+	// Close releases the function's query. It can be called more than once.
+	Close func()
 }

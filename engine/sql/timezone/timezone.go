@@ -86,7 +86,7 @@ func offsetName(seconds int) string {
 // is the offset itself.
 func Abbreviation(t time.Time) string {
 	name, _ := t.Zone()
-	if m := posixSpec().FindStringSubmatch(name); m != nil {
+	if m := posixSpec().FindStringSubmatch(name); m != nil && name == t.Location().String() { // Not an abbreviation such as -03.
 		name = strings.Trim(m[1], "<>")
 	}
 	return name

@@ -34,10 +34,10 @@ type Limits struct {
 func New(rows, catalog int64, log *slog.Logger) *Limits {
 	return &Limits{
 		rows: limit[*engine.Contents]{max: rows, log: log,
-			newMeter: func() meter[*engine.Contents] { return new(engine.RowMeter) },
+			newSizer: func() sizer[*engine.Contents] { return new(engine.RowSizer) },
 			warning:  "table memory is nearly full; new rows will be rejected at the --table-memory limit"},
 		catalog: limit[*engine.Catalog]{max: catalog, log: log,
-			newMeter: func() meter[*engine.Catalog] { return new(engine.CatalogMeter) },
+			newSizer: func() sizer[*engine.Catalog] { return new(engine.CatalogSizer) },
 			warning:  "catalog memory is nearly full; new objects will be rejected at the --catalog-memory limit"},
 	}
 }
@@ -54,50 +54,50 @@ func (l *Limits) Usage(c *engine.Contents) (rows, catalog Usage) {
 // measurement then visits all data.
 func (l *Limits) DropMeters() {
 	if l != nil {
-		l.rows.dropMeter()
-		l.catalog.dropMeter()
+		l.rows.dropSizer()
+		l.catalog.dropSizer()
 	}
 }
 
-// meter measures the size of a state, quickly if it resembles the state that was measured last.
-type meter[State any] interface{ Measure(State) int64 }
+// sizer measures the size of a state, quickly if it resembles the state that was measured last.
+type sizer[State any] interface{ Measure(State) int64 }
 
 // limit is the limit on one kind of data.
 type limit[State any] struct {
 	max      int64
 	private  atomic.Int64 // Bytes of temporary data, plus the growth of open transactions.
-	newMeter func() meter[State]
+	newSizer func() sizer[State]
 	log      *slog.Logger
 	warning  string
 
 	mu     sync.Mutex
-	meter  meter[State] // Nil unless a measurement was made within keepMeter.
+	sizer  sizer[State] // Nil unless a measurement was made within keepSizer.
 	expiry *time.Timer
 	warned bool // The warning has been logged, and usage has not fallen below warnAgainAt since.
 }
 
-// keepMeter is how long an unused meter is kept. It must expire because it keeps the last measured state in memory,
+// keepSizer is how long an unused sizer is kept. It must expire because it keeps the last measured state in memory,
 // even after another node has deleted that data.
-const keepMeter = 30 * time.Second
+const keepSizer = 30 * time.Second
 
 func (l *limit[State]) measure(s State) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.meter == nil {
-		l.meter = l.newMeter()
+	if l.sizer == nil {
+		l.sizer = l.newSizer()
 	}
 	if l.expiry == nil {
-		l.expiry = time.AfterFunc(keepMeter, l.dropMeter)
+		l.expiry = time.AfterFunc(keepSizer, l.dropSizer)
 	} else {
-		l.expiry.Reset(keepMeter)
+		l.expiry.Reset(keepSizer)
 	}
-	return l.meter.Measure(s)
+	return l.sizer.Measure(s)
 }
 
-func (l *limit[State]) dropMeter() {
+func (l *limit[State]) dropSizer() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.meter = nil
+	l.sizer = nil
 }
 
 func (l *limit[State]) usage(s State) Usage { return Usage{l.measure(s) + l.private.Load(), l.max} }

@@ -139,7 +139,7 @@ func (c *Claim) AdmitCommit(p Private) error {
 	before := l.measure(p.Tx.Base()) // Both catalogs include the session's temporary objects.
 	err := c.admitObjects(before, l.measure(p.Tx.Catalog())-before, func() bool { return c.onlySmallOwnersGrow(p.Tx.Base(), p.Tx.Catalog()) })
 	if err != nil {
-		l.measure(p.Tx.Base()) // Do not let the meter keep the rejected objects in memory.
+		l.measure(p.Tx.Base()) // Do not let the sizer keep the rejected objects in memory.
 	}
 	return err
 }

@@ -77,6 +77,9 @@ func TestOf(t *testing.T) {
 		{"no password any more", func(t *testing.T, tx *engine.Tx) {
 			put(t, tx, role(tx, func(r *engine.Role) { r.Password, r.Superuser = "", true }))
 		}, []string{"privilege change|ALTER|role joe|superuser=false password=set|superuser=true password=none"}},
+		{"a lease, without its token", func(t *testing.T, tx *engine.Tx) {
+			put(t, tx, (&engine.WorkerID{Pool: "p", Number: 3, Token: 77, Owner: joe, Ended: true}).Object())
+		}, []string{"definition|CREATE|lease on worker ID 3 in pool p||owner=joe ended=true"}},
 		{"VALID UNTIL", func(t *testing.T, tx *engine.Tx) {
 			put(t, tx, role(tx, func(r *engine.Role) { r.ValidUntil = engine.Time{Set: true, Micros: 86400e6} }))
 		}, []string{"privilege change|ALTER|role joe|valid_until=none|valid_until=2000-01-02T00:00:00Z"}},

@@ -93,6 +93,9 @@ func (n names) fields(o engine.Object) []field {
 		if x := o.Extension(); x != nil {
 			return []field{quoted("version", x.Version), {name: "schema", value: n.schema(x.Schema)}, n.owner(x.Owner)}
 		}
+		if w := o.WorkerID(); w != nil { // The label contains the token.
+			return []field{n.owner(w.Owner), yesNo("ended", w.Ended)}
+		}
 		return []field{quoted("label", o.Label)}
 	}
 	return nil

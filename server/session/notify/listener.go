@@ -9,11 +9,12 @@ import (
 
 // Listener holds one session's subscriptions and its read position in the queue.
 type Listener struct {
-	queue    *Queue
-	database engine.OID
-	wake     func()
-	end      func(reason *sqlstate.Error)
-	waiting  atomic.Bool // Whether the listener has an entry to read; can be checked without a lock.
+	queue     *Queue
+	database  engine.OID
+	wake      func()
+	end       func(reason *sqlstate.Error)
+	waiting   atomic.Bool // Whether the listener has an entry to read; can be checked without a lock.
+	committed []string    // Result of Subscriptions.Channels. Only the session's goroutine uses it.
 
 	// The fields below are guarded by Queue.mu.
 	channels map[string]uint64 // Queue offset at which the subscription to each channel started.

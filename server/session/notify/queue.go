@@ -1,4 +1,5 @@
-// Package notify delivers committed notifications from the Raft log to the listening sessions on this node.
+// Package notify implements LISTEN and NOTIFY. Pending holds the commands of a transaction, and Subscriptions the
+// channels of a session. A Queue delivers committed notifications from the Raft log to the sessions on this node.
 //
 // As in PostgreSQL, a server has one queue, and each listener has a read position in it. A notification is
 // therefore stored once regardless of the number of listeners, and the slowest listener determines the length of

@@ -18,7 +18,6 @@ import (
 	"seqd/server"
 	"seqd/server/session"
 	"seqd/server/session/internal/storebackend"
-	"seqd/server/session/notify"
 	"seqd/server/session/settings"
 )
 
@@ -30,12 +29,13 @@ const shutdownTimeout = 20 * time.Second
 
 // Server is an empty seqd that listens on a loopback port and requires no password.
 type Server struct {
-	// Directory is the registry of the server's sessions, which also has their statistics.
+	// Directory holds the registry of the server's sessions, which also has their statistics.
 	Directory *session.Directory
 
 	listener net.Listener
 	server   *server.Server
 	served   chan error // Receives the result of Serve.
+	shared   *handler
 }
 
 // Start starts a Server, which writes its server log to logger. The caller must close it.
@@ -46,21 +46,27 @@ func Start(logger *slog.Logger) (*Server, error) {
 // StartWrapped starts a Server whose sessions use the backend that wrap returns. A test can thus observe or delay the
 // calls of the server's own backend, which wrap receives.
 func StartWrapped(logger *slog.Logger, wrap func(session.Backend) session.Backend) (*Server, error) {
+	return start(logger, wrap, nil)
+}
+
+func start(logger *slog.Logger, wrap func(session.Backend) session.Backend, w *watcher) (*Server, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
 	store, directory := storebackend.New(), session.NewDirectory()
-	directory.Notifications = notify.New()
-	store.Notify = directory.Notifications.Add
-	sessions := handler{
-		Backend: wrap(backend{store}), Directory: directory, Statements: session.NewStatementCache(), Logger: logger,
+	store.Notify = directory.Sessions.Notifications.Add
+	shared := session.Config{
+		Directory: directory, Statements: session.NewStatementCache(), Logger: logger,
 		Budget: budget.NewNode(memoryLimit, memoryLimit, 1),
 	}
+	sessions := &handler{Config: shared, watcher: w}
+	sessions.Backend = wrap(backend{store, w, shared})
 	s := &Server{
-		Directory: directory, listener: listener, served: make(chan error, 1),
+		Directory: directory, listener: listener, served: make(chan error, 1), shared: sessions,
 		server: server.New(server.Config{Handler: sessions, Logger: logger}),
 	}
+	sessions.server = s.server
 	go func() { s.served <- s.server.Serve(listener) }()
 	return s, nil
 }
@@ -79,7 +85,7 @@ func (s *Server) Pipe() net.Conn {
 // Drain starts a shutdown that interrupts no statement. The caller must still call Close.
 func (s *Server) Drain() { s.server.Drain() }
 
-// Close terminates all sessions and stops the server.
+// Close terminates all sessions and stops the server. It returns an error if any memory is then still charged.
 func (s *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
@@ -87,14 +93,22 @@ func (s *Server) Close() error {
 	if served := <-s.served; !errors.Is(served, server.ErrServerClosed) {
 		return errors.Join(err, served)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	s.shared.Statements.Indexes().Clear() // A real server evicts the indexes of dropped tables in the background.
+	return s.shared.Budget.CheckReleased()
 }
 
 // handler implements server.Handler. It holds the configuration that all sessions share.
-type handler session.Config
+type handler struct {
+	session.Config
+	server  *server.Server
+	watcher *watcher
+}
 
-func (h handler) Begin(c *server.Client) (server.Session, error) {
-	cfg := session.Config(h)
+func (h *handler) Begin(c *server.Client) (server.Session, error) {
+	cfg := h.Config
 	cfg.Conn, cfg.PID, cfg.Secret = c.Conn, c.PID, c.Secret
 	cfg.Address, cfg.Port = session.SplitAddress(c.Conn.RemoteAddr())
 	cfg.User, cfg.Database, cfg.Options = c.Startup.User, c.Startup.Database, c.Startup.Options
@@ -105,17 +119,24 @@ func (h handler) Begin(c *server.Client) (server.Session, error) {
 	if err != nil {
 		return nil, err
 	}
+	watch(h.watcher, "session", s, h.server)
 	c.OnCancel(s.Cancel)
 	c.OnTerminate(s.Terminate)
 	return s, nil
 }
 
 // backend implements session.Backend.
-type backend struct{ *storebackend.Backend }
+type backend struct {
+	*storebackend.Backend
+	watcher *watcher
+	shared  session.Config // Everything that the sessions share, except the backend.
+}
 
-func (b backend) Sequence(id engine.SequenceID) session.Sequence {
-	if s, ok := b.Handle(id); ok {
-		return s
+func (b backend) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error) {
+	r, err := b.Backend.Commit(ctx, owner, c)
+	if b.watcher != nil && c != nil {
+		watch(b.watcher, "version of the catalog", b.Catalog(), b.shared)
+		watch(b.watcher, "version of the rows", b.Contents(), b.shared)
 	}
-	return nil
+	return r, err
 }

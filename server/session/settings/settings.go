@@ -32,6 +32,8 @@ type Set struct {
 	// Acting overrides is_superuser in privilege checks.
 	Acting Acting
 
+	isolated bool // See Isolate.
+
 	// placeholders maps the key of each custom parameter that the session has used to its original spelling. A
 	// placeholder remains defined, with an empty value, even if its assignment is rolled back.
 	placeholders map[string]string
@@ -53,6 +55,7 @@ func New() *Set { return &Set{version: 1} }
 
 // setBase makes a value both the session's default and the current value.
 func (s *Set) setBase(e entry) {
+	s.noteOverride(e)
 	s.base, s.values = s.base.withEntry(e), s.values.withoutKey(e.key)
 	s.version++
 }
@@ -117,9 +120,12 @@ func (s *Set) addPlaceholder(p *parameter) {
 	}
 }
 
+// serverSource is the source of a value from the server's configuration.
+const serverSource = "configuration file"
+
 // SetServer assigns a default from the server's configuration. The client can override it.
 func (s *Set) SetServer(name, value string) error {
-	return s.SetStored(name, value, "configuration file")
+	return s.SetStored(name, value, serverSource)
 }
 
 // SetStored assigns a default that ALTER ROLE or ALTER DATABASE has stored. It does not check privileges, because
@@ -360,4 +366,27 @@ func (s *Set) Number(key string) int64 {
 func (s *Set) Override(key string) (string, bool) {
 	e, ok := s.lookup(key)
 	return e.value, ok
+}
+
+// entrySize is the approximate size in bytes of an entry or a placeholder, excluding its strings.
+const entrySize = 64
+
+// Bytes returns the approximate memory use of the values that the session has assigned, including those that a
+// commit or a rollback would restore.
+func (s *Set) Bytes() (bytes int64) {
+	for _, e := range s.values {
+		bytes += int64(entrySize + len(e.value))
+	}
+	for _, other := range []entries{s.base, s.onAbort, s.onCommit} {
+		for _, e := range other {
+			bytes += entrySize
+			if now, _ := s.values.get(e.key); now.value != e.value {
+				bytes += int64(len(e.value))
+			}
+		}
+	}
+	for key := range s.placeholders {
+		bytes += int64(entrySize + 2*len(key))
+	}
+	return bytes
 }

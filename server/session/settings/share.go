@@ -9,6 +9,9 @@ import (
 // sharedMax limits the number of distinct settings lists in a Shared. When it is exceeded, the Shared is cleared.
 const sharedMax = 256
 
+// sharedBytes is the size of the largest list that is shared. A shared list outlives its sessions.
+const sharedBytes = 4 << 10
+
 // Shared deduplicates settings, so that sessions with identical settings use the same memory. This saves memory
 // because most connections of an application start with the same settings. The zero value is ready to use, and it
 // is safe for concurrent use.
@@ -49,6 +52,10 @@ func internList[L ~[]E, E any](key *bytes.Buffer, known map[string]L, list L, ad
 	key.Reset()
 	for _, e := range list {
 		add(key, e)
+	}
+	if key.Len() > sharedBytes {
+		*key = bytes.Buffer{}
+		return list
 	}
 	found, ok := known[string(key.Bytes())]
 	if !ok {

@@ -1,140 +1,104 @@
-// Package template recognizes Bind and Query messages that differ from an earlier message only in a few strings. The
-// fast path uses it for calls of nextval with a key, whose arguments change with every call.
+// Package template recognizes repeated statements in a client's input, without decoding the messages.
+//
+// A [Template] is a Bind or Query message that the server has already executed. It can have holes, which are the
+// parameters of a Bind or the string literals of a Query. A later message matches if it differs only in the holes, so
+// an exact repeat is the match of a template without holes.
+//
+// A [Matcher] finds the template for the statement at the start of the input. It first tries the templates that it
+// predicts from the client's previous pipeline, and then looks the statement up. A [Message] gives access to single
+// fields of a message that has no template.
+//
+// The package guarantees only that a matching message decodes like its template, apart from the holes. The caller
+// must validate the values in the holes, and decide whether the earlier response still applies. Matching does not
+// allocate memory.
 package template
 
-import (
-	"bytes"
-	"encoding/binary"
-	"regexp"
-)
+import "bytes"
 
-// MaxValues is the largest number of parameters or string literals in a Template.
-const MaxValues = 3
+// MaxHoles is the largest number of holes in a Template.
+const MaxHoles = 3
 
-// Values holds the parameters or string literals of a message, in order. They point into the message.
-type Values [MaxValues][]byte
-
-// headerSize is the size in bytes of a message's type and length.
-const headerSize = 5
-
-// Template is a message without its values.
+// Template is a Bind or Query message, in which some values may vary.
 type Template struct {
-	kind   byte     // The message type: 'B' or 'Q'.
-	fixed  [][]byte // The bytes before, between and after the values, without the header.
-	binary [MaxValues]bool
+	message Message
+	holes
 }
 
-// Count returns the number of values.
-func (t *Template) Count() int { return len(t.fixed) - 1 }
+// holes describes the values in a message.
+type holes struct {
+	count  int
+	spans  [MaxHoles]span // Without the length of a parameter or the quotes of a literal.
+	binary [MaxHoles]bool
+}
 
-// Binary reports whether value i is a parameter in binary format.
+// Exact returns a template without holes. It copies the message, which must be a valid Bind or Query.
+func Exact(message []byte) Template { return Template{message: bytes.Clone(message)} }
+
+// WithHoles returns a template in which every parameter or string literal of t's message is a hole. It fails if there
+// are more than MaxHoles, if a parameter is NULL, or if the Query is not a simple call of nextval.
+//
+// A backslash in a literal has no special meaning, so standard_conforming_strings must be on.
+func (t *Template) WithHoles() (open Template, ok bool) {
+	if open.message = t.message; t.IsQuery() {
+		open.holes, ok = t.message.literals()
+	} else {
+		open.holes, ok = t.message.parameters()
+	}
+	return open, ok
+}
+
+// IsQuery reports whether the template is a Query message. Otherwise it is a Bind message.
+func (t *Template) IsQuery() bool { return t.message.Kind() == 'Q' }
+
+// Holes returns the number of holes.
+func (t *Template) Holes() int { return t.count }
+
+// Binary reports whether hole i is a parameter in binary format.
 func (t *Template) Binary(i int) bool { return t.binary[i] }
 
-// Of returns the template of a message that the server has already executed, or nil if the message has none. The
-// caller must not modify the message afterward.
-func Of(message []byte) *Template {
-	switch {
-	case len(message) <= headerSize:
-		return nil
-	case message[0] == 'B':
-		return ofBind(message[headerSize:])
-	case message[0] == 'Q':
-		return ofQuery(message[headerSize:])
-	}
-	return nil
+// Value returns the value that the original message has in hole i.
+func (t *Template) Value(i int) []byte { return t.spans[i].of(t.message) }
+
+// Around returns the SQL text of a Query before and after hole i.
+func (t *Template) Around(i int) (before, after []byte) {
+	return t.message[headerSize:t.spans[i].from], t.message[t.spans[i].to : len(t.message)-1]
 }
 
-// ofBind accepts a Bind message with at most MaxValues parameters, none of which is NULL.
-func ofBind(body []byte) *Template {
-	fields := bytes.SplitN(body, []byte{0}, 3) // The portal, the statement, and the rest.
-	if len(fields) < 3 || len(fields[2]) < 2 {
-		return nil
+// Filled is a message that matches a template. It points into the input.
+type Filled struct {
+	Message Message
+	Repeat  bool // The message is identical to the template's original message.
+	values  [MaxHoles]span
+}
+
+// Value returns the value in hole i. A parameter can contain any bytes, and a literal any but a quote and NUL.
+func (f *Filled) Value(i int) []byte { return f.values[i].of(f.Message) }
+
+// match reports whether the input starts with a complete message that matches t. If so, it stores the message in f.
+func (t *Template) match(in []byte, f *Filled) bool {
+	if f.Repeat = bytes.HasPrefix(in, t.message); f.Repeat {
+		f.Message, f.values = in[:len(t.message)], t.spans
+		return true
 	}
-	rest := fields[2]
-	codes := int(binary.BigEndian.Uint16(rest))
-	if len(rest) < 2*codes+4 {
-		return nil
+	m := First(in)
+	if t.count == 0 || m == nil || m.Kind() != t.message.Kind() {
+		return false
 	}
-	formats, count := rest[2:2+2*codes], int(binary.BigEndian.Uint16(rest[2+2*codes:]))
-	if count > MaxValues {
-		return nil
-	}
-	rest = rest[2*codes+4:]
-	t := &Template{kind: 'B', fixed: make([][]byte, count+1)}
-	head := body[:len(body)-len(rest)]
-	for i := range count {
+	known, at := headerSize, headerSize // Offsets of the next bytes to compare, in t.message and in m.
+	for i, hole := range t.spans[:t.count] {
+		fixed := t.message[known:hole.from]
 		var ok bool
-		if _, rest, ok = cutParameter(rest); !ok {
-			return nil
-		}
-		t.binary[i] = codes > 0 && binary.BigEndian.Uint16(formats[2*min(i, codes-1):]) != 0
-	}
-	if t.fixed[0], t.fixed[count] = head, rest; count == 0 {
-		t.fixed[0] = body
-	}
-	return t
-}
-
-// keyedQuery matches a call whose arguments are all string literals in their simplest form. It admits no comments,
-// prefixes or doubled quotes, so every quote character is the start or the end of an argument.
-var keyedQuery = regexp.MustCompile(`^(?i)\s*select\s+(?:\w+\.)?nextval\s*\(\s*'[^']*'(?:::regclass)?` +
-	`(?:\s*,\s*'[^']*'(?:::text)?){1,2}\s*\)(?:\s+as\s+\w+)?[\s;]*\x00$`)
-
-// ofQuery accepts a Query message that matches keyedQuery. The caller must ensure that standard_conforming_strings
-// is on, so that a backslash has no special meaning.
-func ofQuery(body []byte) *Template {
-	if !keyedQuery.Match(body) {
-		return nil
-	}
-	t := &Template{kind: 'Q'}
-	for i, part := range bytes.Split(body, []byte{'\''}) {
-		if i%2 == 0 {
-			t.fixed = append(t.fixed, part)
-		}
-	}
-	return t
-}
-
-// Match reports whether the input starts with a complete message that has this template. If so, it stores the
-// message's values and returns its length. The values can contain any bytes.
-func (t *Template) Match(in []byte, values *Values) (n int, ok bool) {
-	if len(in) < headerSize || in[0] != t.kind {
-		return 0, false
-	}
-	size := uint64(binary.BigEndian.Uint32(in[1:])) + 1
-	if size < headerSize || size > uint64(len(in)) {
-		return 0, false
-	}
-	rest, count := in[headerSize:size], t.Count()
-	for i := range count {
-		if rest, ok = bytes.CutPrefix(rest, t.fixed[i]); !ok {
-			return 0, false
-		}
-		if t.kind == 'B' {
-			values[i], rest, ok = cutParameter(rest)
+		if t.IsQuery() {
+			f.values[i], ok = m.literalAt(at + len(fixed))
 		} else {
-			values[i], rest, ok = cutLiteral(rest)
+			fixed = fixed[:len(fixed)-lengthSize]
+			f.values[i], ok = m.parameterAt(at + len(fixed))
 		}
-		if !ok {
-			return 0, false
+		if !ok || !bytes.HasPrefix(m[at:], fixed) {
+			return false
 		}
+		known, at = hole.to, f.values[i].to
 	}
-	return int(size), bytes.Equal(rest, t.fixed[count])
-}
-
-// cutParameter splits off a length-prefixed parameter. It fails for NULL, whose length is -1.
-func cutParameter(b []byte) (value, rest []byte, ok bool) {
-	if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
-		return nil, nil, false
-	}
-	end := 4 + int(binary.BigEndian.Uint32(b))
-	return b[4:end], b[end:], true
-}
-
-// cutLiteral splits off the text between two quotes.
-func cutLiteral(b []byte) (value, rest []byte, ok bool) {
-	if len(b) == 0 || b[0] != '\'' {
-		return nil, nil, false
-	}
-	return bytes.Cut(b[1:], []byte{'\''})
+	f.Message = m
+	return bytes.Equal(m[at:], t.message[known:])
 }

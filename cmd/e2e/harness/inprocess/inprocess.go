@@ -4,6 +4,7 @@ package inprocess
 import (
 	"errors"
 	"log/slog"
+	"runtime"
 	"testing"
 
 	"seqd/cmd/e2e/harness/scenario"
@@ -14,11 +15,24 @@ import (
 // directory. It runs each case on a new in-process server, and compares the output with what was recorded from
 // PostgreSQL. It omits cases that wait for a lock or stop the server; TestScenarios in cmd/e2e runs those on a seqd
 // process.
+//
+// It also checks that the memory of each case returns. The calling test must therefore not be parallel.
 func RunScenarios(t *testing.T, packages string) {
 	paths, err := scenario.Find(".", packages)
 	if err != nil {
 		t.Fatal(err)
 	}
+	leaks, before := new(sessiontest.Leaks), liveHeap()
+	t.Cleanup(func() { // Runs after the parallel subtests.
+		if err := leaks.Await(); err != nil {
+			t.Error(err)
+		}
+		if grown := liveHeap() - before; grown > maxHeapGrowth {
+			t.Errorf("the live heap has grown by %d bytes", grown)
+		} else {
+			t.Logf("the live heap has grown by %d bytes", grown)
+		}
+	})
 	for _, path := range paths {
 		t.Run(scenario.Name(path), func(t *testing.T) {
 			t.Parallel()
@@ -31,14 +45,26 @@ func RunScenarios(t *testing.T, packages string) {
 					t.Logf("case %s needs a seqd process and runs in cmd/e2e", c.ID)
 					continue
 				}
-				t.Run(c.ID, func(t *testing.T) { runCase(t, file, c) })
+				t.Run(c.ID, func(t *testing.T) { runCase(t, leaks, file, c) })
 			}
 		})
 	}
 }
 
-func runCase(t *testing.T, file *scenario.File, c *scenario.Case) {
-	server, err := sessiontest.Start(slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})))
+// maxHeapGrowth is the size in bytes that the tables and caches of the process may take after all cases. Most of them
+// are built on first use.
+const maxHeapGrowth = 40 << 20
+
+func liveHeap() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC() // The contents of a sync.Pool survive one collection.
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
+func runCase(t *testing.T, leaks *sessiontest.Leaks, file *scenario.File, c *scenario.Case) {
+	server, err := leaks.Start(t.Name(), slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})))
 	if err != nil {
 		t.Fatal(err)
 	}

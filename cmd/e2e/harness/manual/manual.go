@@ -4,12 +4,13 @@ package manual
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
 
-// Section returns the text under a heading of a page. The page's path is relative to the root of the repository.
-func Section(t testing.TB, page, heading string) string {
+// Path returns the path of a file, given its path relative to the root of the repository.
+func Path(t testing.TB, file string) string {
 	t.Helper()
 	root := "."
 	for _, err := os.Stat(filepath.Join(root, "go.mod")); err != nil; _, err = os.Stat(filepath.Join(root, "go.mod")) {
@@ -17,7 +18,13 @@ func Section(t testing.TB, page, heading string) string {
 			t.Fatal("no go.mod above this directory")
 		}
 	}
-	text, err := os.ReadFile(filepath.Join(root, page))
+	return filepath.Join(root, file)
+}
+
+// Section returns the text under a heading of a page. The page's path is relative to the root of the repository.
+func Section(t testing.TB, page, heading string) string {
+	t.Helper()
+	text, err := os.ReadFile(Path(t, page))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,6 +34,20 @@ func Section(t testing.TB, page, heading string) string {
 	}
 	below, _, _ = strings.Cut(below, "\n## ")
 	return below
+}
+
+var fenced = regexp.MustCompile("(?s)```\\w+\n(.*?)```")
+
+// Code returns the fenced code blocks under a heading of a page. There must be at least one.
+func Code(t testing.TB, page, heading string) (code []string) {
+	t.Helper()
+	for _, m := range fenced.FindAllStringSubmatch(Section(t, page, heading), -1) {
+		code = append(code, m[1])
+	}
+	if code == nil {
+		t.Fatalf("%s has no code block under the heading %q", page, heading)
+	}
+	return code
 }
 
 // Block is a group of consecutive commands in a page.

@@ -53,6 +53,7 @@ var kinds = []kind{
 	{"large messages", "", sendLargeMessage},
 	{"temporary objects", "", repeated(1, "CREATE TEMP TABLE t# (v text DEFAULT '"+string(megabyte[:50_000])+"')")},
 	{"temporary rows", "", insertTemporaryRows},
+	{"dynamic SQL", "", repeated(1, "DO $$ BEGIN EXECUTE rpad('SET load.d# = 1; LISTEN d# --', 2000000, 'x'); END $$")},
 	{"large results", "", repeated(1, "SELECT repeat('x', 4000000)")},
 	{"large row reads", "", repeated(1, "SELECT * FROM load.large")},
 	{"large row copies", "", repeated(1, "COPY load.large TO STDOUT CSV")},

@@ -34,6 +34,9 @@ type Result struct {
 	// BystanderErr is the first error from one of the bystander's calls or logins. It must be nil.
 	BystanderErr error
 
+	// RecoveryErr is the error of a large statement that a new session runs after the load. It must be nil.
+	RecoveryErr error
+
 	// Steps counts the requests of each kind of load by SQLSTATE, which is 00000 for a success. For random SQL, it
 	// counts only successes and 53200.
 	Steps map[string]map[string]int
@@ -48,6 +51,8 @@ const (
 	largestArgument = 4 << 20
 	// backoff is how long a session pauses after an error.
 	backoff = 50 * time.Millisecond
+	// recoveryTimeout is how long the server may take to free the memory of the load.
+	recoveryTimeout = 30 * time.Second
 )
 
 // run is the state that the sessions of a run share.
@@ -58,8 +63,8 @@ type run struct {
 }
 
 // Run runs the load. It returns an error only if the load could not be set up.
-func Run(ctx context.Context, opts Options) (Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*opts.Duration)
+func Run(parent context.Context, opts Options) (Result, error) {
+	ctx, cancel := context.WithTimeout(parent, opts.Duration+3*time.Minute) // A busy machine needs longer for MinShortages.
 	defer cancel()
 	admin, err := connect(ctx, opts.Addr, "postgres")
 	if err != nil {
@@ -80,11 +85,34 @@ func Run(ctx context.Context, opts Options) (Result, error) {
 	})
 	cancel()
 	sessions.Wait()
+	r.result.RecoveryErr = awaitRecovery(parent, r.Addr)
 	r.result.BystanderErr, r.result.Calls = err, len(latencies)
 	if slices.Sort(latencies); len(latencies) > 0 {
 		r.result.P99, r.result.Max = latencies[len(latencies)*99/100], latencies[len(latencies)-1]
 	}
 	return r.result, nil
+}
+
+// awaitRecovery waits until the memory of the closed sessions is available to a new session.
+func awaitRecovery(ctx context.Context, addr string) error {
+	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
+	defer cancel()
+	c, err := connect(ctx, addr, "bystander")
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	for {
+		err := c.query("SELECT length(repeat('x', 12 << 20))")
+		if e, ok := errors.AsType[*serverError](err); !ok || e.code != "53200" {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(backoff):
+		}
+	}
 }
 
 func (r *run) shortages() int {

@@ -1,6 +1,6 @@
 // Package netlab puts each node of a cluster in its own network namespace, and injects network faults: one-way or
-// two-way partitions, packet loss and slow links. Clients in the default namespace can always reach every node. The
-// package requires root privileges, ip and nft.
+// two-way partitions, closed ports, packet loss and slow links. Clients in the default namespace can reach every node,
+// unless a port is closed to them. The package requires root privileges, ip and nft.
 package netlab
 
 import (
@@ -22,6 +22,8 @@ type Lab struct {
 	name  string
 	net   int
 	nodes int
+	// refusing holds the nodes that have a closed port.
+	refusing map[int]bool
 }
 
 // ForTest defers the test to make check, and creates a network that is removed when the test ends. If that is
@@ -48,7 +50,7 @@ func New(nodes int) (*Lab, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("network namespaces need root")
 	}
-	l := &Lab{nodes: nodes}
+	l := &Lab{nodes: nodes, refusing: map[int]bool{}}
 	var err error
 	for range subnets { // The bridge is named after the subnet, so creating it fails if another lab has that subnet.
 		l.net = (os.Getpid() + int(attempts.Add(1))) % subnets
@@ -60,7 +62,7 @@ func New(nodes int) (*Lab, error) {
 		return nil, err
 	}
 	l.name = fmt.Sprintf("sq%sx%d", strconv.FormatInt(int64(os.Getpid()), 36), l.net)
-	err = errors.Join(l.run("ip", "addr", "add", l.host(254)+"/24", "dev", l.bridge()), l.run("ip", "link", "set", l.bridge(), "up"))
+	err = errors.Join(l.run("ip", "addr", "add", l.ClientAddr()+"/24", "dev", l.bridge()), l.run("ip", "link", "set", l.bridge(), "up"))
 	for i := range nodes {
 		if err != nil {
 			break
@@ -91,6 +93,9 @@ func (l *Lab) host(n int) string      { return fmt.Sprintf("10.77.%d.%d", l.net,
 // Addr returns the IP address of a node.
 func (l *Lab) Addr(node int) string { return l.host(node + 1) }
 
+// ClientAddr returns the IP address from which the default namespace reaches the nodes.
+func (l *Lab) ClientAddr() string { return l.host(254) }
+
 // Prefix returns the command prefix that runs a command in a node's namespace.
 func (l *Lab) Prefix(node int) []string { return []string{"ip", "netns", "exec", l.namespace(node)} }
 
@@ -104,6 +109,27 @@ func (l *Lab) Lose(from, to, percent int) error {
 
 func (l *Lab) drop(from, to int, when string) error {
 	return l.nft(fmt.Sprintf("add rule bridge %%s fw iifname %q oifname %q %s drop", l.port(from), l.port(to), when))
+}
+
+// Refuse closes a TCP port of a node to the given IP addresses, and resets their open connections to it. The
+// connections that the node itself opens keep working.
+func (l *Lab) Refuse(node, port int, from ...string) error {
+	l.refusing[node] = true
+	return l.nftIn(node, fmt.Sprintf("add table ip lab; add chain ip lab in { type filter hook input priority 0; }; "+
+		"add rule ip lab in ip saddr { %s } tcp dport %d reject with tcp reset", strings.Join(from, ", "), port))
+}
+
+// Reopen undoes all calls of Refuse.
+func (l *Lab) Reopen() (err error) {
+	for node := range l.refusing {
+		err = errors.Join(err, l.nftIn(node, "delete table ip lab"))
+	}
+	clear(l.refusing)
+	return err
+}
+
+func (l *Lab) nftIn(node int, commands string) error {
+	return l.run("ip", "netns", "exec", l.namespace(node), "nft", commands)
 }
 
 // Slow limits the bandwidth to a node, so that the packets sent to it queue up.
@@ -129,7 +155,7 @@ func (l *Lab) Heal() error {
 		_ = l.run("tc", "qdisc", "del", "dev", l.port(i), "root") // Fails if the link was not slowed.
 		_ = l.run("ip", "netns", "exec", l.namespace(i), "tc", "qdisc", "del", "dev", "e0", "root")
 	}
-	return l.nft("flush chain bridge %s fw")
+	return errors.Join(l.Reopen(), l.nft("flush chain bridge %s fw"))
 }
 
 // Close removes the network.

@@ -265,7 +265,8 @@ func (c *Cluster) AwaitApplied() error {
 			return fmt.Errorf("%s: %w", NodeID(i), err)
 		}
 		_, err = conn.Exec(ctx, "DROP SEQUENCE IF EXISTS there_is_none").ReadAll()
-		if err = errors.Join(err, conn.Close(ctx)); err != nil {
+		Disconnect(conn)
+		if err != nil {
 			return fmt.Errorf("%s: %w", NodeID(i), err)
 		}
 	}

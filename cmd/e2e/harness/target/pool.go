@@ -17,13 +17,10 @@ type instance struct {
 
 // renew removes all sessions and objects, and waits until every node has applied the changes.
 func (x *instance) renew() (looks string, err error) {
-	err = withoutSessions(func() error {
-		if looks, err = renew(x.nodes[0].DSN()); err != nil || x.cluster == nil {
-			return err
-		}
-		return x.cluster.AwaitApplied()
-	}, x.nodes...)
-	return looks, err
+	if looks, err = renew(x.nodes[0].DSN()); err != nil || x.cluster == nil {
+		return looks, err
+	}
+	return looks, x.cluster.AwaitApplied()
 }
 
 func (x *instance) each(f func(*seqdserver.Server) error) (err error) {

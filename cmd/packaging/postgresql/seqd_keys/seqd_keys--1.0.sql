@@ -1,5 +1,5 @@
 -- The PostgreSQL version of seqd's extension seqd_keys: counters per key and idempotent requests.
--- docs/keys.md in seqd's manual describes the extension, and how this version differs.
+-- docs/keys.md in seqd's manual describes the extension, and README.md how this version differs.
 
 \echo Use "CREATE EXTENSION seqd_keys" to load this file. \quit
 
@@ -118,6 +118,11 @@ BEGIN
                     CASE WHEN s.seqincrement > 0 THEN s.seqmax ELSE s.seqmin END, k);
                 IF last BETWEEN s.seqmin AND s.seqmax THEN
                     RAISE sequence_generator_limit_exceeded USING MESSAGE = exhausted;
+                END IF;
+                IF (last < s.seqmin) = (s.seqincrement > 0) THEN
+                    exhausted := format('nextval: key "%s" is %s value of sequence "%s" (%s)', k,
+                        CASE WHEN s.seqincrement > 0 THEN 'below the minimum' ELSE 'above the maximum' END,
+                        (SELECT relname FROM pg_class WHERE oid = s.seqrelid), CASE WHEN s.seqincrement > 0 THEN s.seqmin ELSE s.seqmax END);
                 END IF;
                 RAISE sequence_generator_limit_exceeded USING MESSAGE = exhausted,
                     DETAIL = format('The last value of the key (%s) is outside the bounds of the sequence (%s..%s).', last, s.seqmin, s.seqmax),

@@ -3,9 +3,9 @@ package admin
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
-	"math"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"seqd/cmd/e2e/harness/otheruser"
+	"seqd/raftfsm/peer"
 )
 
 func TestServer(t *testing.T) {
@@ -80,10 +81,6 @@ func TestServer(t *testing.T) {
 		{"/readyz", func() {}, 200, "ok: leads\n"},
 		{"/readyz", func() { state.Leads = false }, 200, "ok: follows a\n"},
 		{"/readyz", func() { state.Leader = "" }, 200, "ok: waits for an election\n"},
-		{"/readyz", func() { state.UnavailableReason = "node a leads, and has committed nothing for 4s" }, 503, "node a leads, and has committed nothing for 4s\n"},
-		{"/readyz", func() { state.UnavailableReason, state.Silence = "", time.Minute }, 503, "no contact with a leader for 1m0s\n"},
-		{"/readyz", func() { state.Silence = math.MaxInt64 }, 503, "no contact with a leader since startup\n"},
-		{"/readyz", func() { state.Leads, state.Stalled = true, true }, 503, "disk full: the Raft log is waiting for free space\n"},
 		{"/debug/pprof/goroutine?debug=1", func() {}, 200, ""},
 		{"/else", func() {}, 404, ""},
 	} {
@@ -149,6 +146,25 @@ func TestProfilesAreOwnerOnly(t *testing.T) {
 	s.http.Handler.ServeHTTP(w, httptest.NewRequest("GET", "/debug/pprof/cmdline", nil))
 	if w.Code != 403 {
 		t.Errorf("a request whose OS user cannot be determined got status %d, want 403", w.Code)
+	}
+}
+
+// TestSignalsFollowHealth checks that /readyz and the gauge report the node's answer, whatever the other fields say.
+func TestSignalsFollowHealth(t *testing.T) {
+	for _, reason := range append([]peer.Reason{""}, peer.Reasons...) {
+		state, wantCode, wantBody := State{Leader: "a", Stalled: true, Silence: time.Hour}, 200, "ok: follows a\n"
+		if reason != "" {
+			state, wantCode, wantBody = State{Leader: "a", Health: peer.Health{Reason: reason, Detail: "why"}}, 503, "why\n"
+		}
+		if code, body := request(state, "/readyz"); code != wantCode || body != wantBody {
+			t.Errorf("%q: /readyz is %d %q, want %d %q", reason, code, body, wantCode, wantBody)
+		}
+		_, body := request(state, "/metrics")
+		for _, r := range peer.Reasons {
+			if want := fmt.Sprintf("seqd_unavailable{reason=%q} %v\n", r, boolValue(r == reason)); !strings.Contains(body, want) {
+				t.Errorf("%q: the metrics lack %s", reason, want)
+			}
+		}
 	}
 }
 

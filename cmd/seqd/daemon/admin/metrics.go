@@ -4,6 +4,8 @@ import (
 	"math"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"seqd/raftfsm/peer"
 )
 
 // metric is a metric without labels that is computed from a State.
@@ -35,7 +37,7 @@ var metrics = []metric{
 	counter("statements", "Total number of statements started.", func(s *State) float64 { return float64(s.Statements) }),
 	counter("values", "Total number of sequence values allocated to sessions on this node.", func(s *State) float64 { return float64(s.Values) }),
 	gauge("raft_term", "Current Raft term of this node.", func(s *State) float64 { return float64(s.Term) }),
-	gauge("raft_leader", "1 if this node is the leader and is serving, otherwise 0.", func(s *State) float64 { return boolValue(s.Leads) }),
+	gauge("raft_leader", "1 if this node is the leader and can allocate values, otherwise 0.", func(s *State) float64 { return boolValue(s.Leads) }),
 	gauge("raft_leader_silence_seconds", "Seconds since this node last heard from a leader; 0 on the leader.", func(s *State) float64 {
 		if s.Silence == math.MaxInt64 {
 			return math.Inf(1)
@@ -79,6 +81,7 @@ var metrics = []metric{
 }
 
 var (
+	reasonDesc  = prometheus.NewDesc("seqd_unavailable", "1 if this node cannot allocate values for the given reason, otherwise 0. At most one reason is 1.", []string{"reason"}, nil)
 	errorsDesc  = prometheus.NewDesc("seqd_errors_total", "Total number of errors returned to clients, by SQLSTATE class.", []string{"class"}, nil)
 	answersDesc = prometheus.NewDesc("seqd_follower_answers", "1 if the follower responds to the leader, otherwise 0. Only the leader reports this metric.", []string{"node"}, nil)
 	behindDesc  = prometheus.NewDesc("seqd_follower_behind_entries", "Replication lag of the follower, in Raft log entries. Only the leader reports this metric.", []string{"node"}, nil)
@@ -111,7 +114,7 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 	for _, m := range metrics {
 		to <- m.desc
 	}
-	for _, d := range []*prometheus.Desc{errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, aheadDesc, keyUsedDesc, keyLeftDesc, keyNearDesc, suspendedDesc, latencyDesc, addressDesc, infoDesc} {
+	for _, d := range []*prometheus.Desc{reasonDesc, errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, aheadDesc, keyUsedDesc, keyLeftDesc, keyNearDesc, suspendedDesc, latencyDesc, addressDesc, infoDesc} {
 		to <- d
 	}
 	for _, d := range offlineDescs {
@@ -148,6 +151,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	emit := func(d *prometheus.Desc, value float64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
+	for _, reason := range peer.Reasons {
+		emit(reasonDesc, boolValue(reason == s.Health.Reason), string(reason))
+	}
 	for _, f := range s.Followers {
 		emit(answersDesc, boolValue(f.Answers), f.Node)
 		emit(behindDesc, float64(f.Behind), f.Node)
@@ -182,4 +188,25 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		offline.collect(emit)
 	}
 	emit(infoDesc, 1, c.Version, s.Leader)
+}
+
+// Suspended is the number of sequences that are suspended for one cause.
+type Suspended struct {
+	Missing, Cause string // As in seqd.suspended_sequences.
+	Count          int
+}
+
+var suspendedDesc = prometheus.NewDesc("seqd_suspensions",
+	"Number of suspended sequences. The labels give the missing part (keys or secret) and the cause, as in seqd.suspended_sequences.",
+	[]string{"missing", "cause"}, nil)
+
+// collectSuspended reports the suspensions, and returns the number of sequences whose keys are suspended.
+func collectSuspended(to chan<- prometheus.Metric, list []Suspended) (keys int) {
+	for _, x := range list {
+		to <- prometheus.MustNewConstMetric(suspendedDesc, prometheus.GaugeValue, float64(x.Count), x.Missing, x.Cause)
+		if x.Missing == "keys" {
+			keys += x.Count
+		}
+	}
+	return keys
 }

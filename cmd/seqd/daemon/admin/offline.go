@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"seqd/raftfsm/peer"
 )
 
 // Offline describes how long this node can serve its offline sequences without a leader.
@@ -108,11 +110,8 @@ func (o *Offline) collect(emit func(d *prometheus.Desc, value float64, labels ..
 // offlineReadiness returns the response of /readyz?offline. Unlike /readyz, it also reports a node as ready if the
 // node can serve every offline sequence without a leader.
 func offlineReadiness(s State) (status int, text string) {
-	if s.Stopping {
-		return http.StatusServiceUnavailable, "the server is shutting down"
-	}
 	status, text = readiness(s)
-	if status == http.StatusOK || s.Offline == nil {
+	if status == http.StatusOK || s.Health.Reason == peer.ReasonStopping || s.Offline == nil {
 		return status, text
 	}
 	o := s.Offline()

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"seqd/raftfsm/peer"
 )
 
 // request returns the response of a server in the given state.
@@ -33,12 +35,12 @@ func withOffline(s State, unconfirmed int, sequences ...OfflineSequence) State {
 }
 
 func TestOfflineReadiness(t *testing.T) {
-	down, good := State{UnavailableReason: "no quorum"}, offlineSequence("good", 20, 35)
+	down, good := State{Health: peer.Health{Reason: peer.ReasonNoLeader, Detail: "no quorum"}}, offlineSequence("good", 20, 35)
 	for _, c := range []struct {
 		state          State
 		plain, offline string
 	}{
-		{State{Silence: time.Minute}, "503 no contact with a leader for 1m0s", "503 no contact with a leader for 1m0s"},
+		{down, "503 no quorum", "503 no quorum"},
 		{withOffline(down, 0), "503 no quorum", "503 no quorum"},
 		{withOffline(State{Leads: true}, 0, offlineSequence("new", 0, 0)), "200 ok: leads", "200 ok: leads"},
 		{withOffline(down, 0, good), "503 no quorum", "200 ok: can serve offline sequences for 20s; no quorum"},
@@ -47,7 +49,8 @@ func TestOfflineReadiness(t *testing.T) {
 			`503 no quorum; sequence "s.expired" in database "d" has no valid offline lease`},
 		{withOffline(down, 0, good, offlineSequence("\x1b\n", 20, 0)), "503 no quorum",
 			`503 no quorum; sequence "s.\x1b\n" in database "d" has no cached values`},
-		{withOffline(State{Leads: true, Stopping: true}, 0, good), "200 ok: leads", "503 the server is shutting down"},
+		{withOffline(State{Health: peer.Health{Reason: peer.ReasonStopping, Detail: "the server is shutting down"}}, 0, good),
+			"503 the server is shutting down", "503 the server is shutting down"},
 	} {
 		for path, want := range map[string]string{"/readyz": c.plain, "/readyz?offline": c.offline, "/readyz?offline=": c.offline} {
 			if code, body := request(c.state, path); fmt.Sprint(code, " ", body) != want+"\n" {

@@ -11,8 +11,7 @@ type Data struct {
 	Starting          bool
 	Leader            string        // The leader's node ID; "" if there is none.
 	Silence           time.Duration // Time since this node last heard from a leader.
-	Stalled           bool          // The Raft log is waiting for disk space.
-	UnavailableReason string        // Why the cluster is making no progress; "" if it is healthy.
+	UnavailableReason string        // The node's own answer to why it cannot allocate values; "" if it can.
 
 	Nodes []Node
 	// Values, Statements and Errors are totals since startup.
@@ -54,14 +53,16 @@ type Certificate struct {
 type Node struct {
 	ID, Address string
 	Voter       bool
-	// Lag is the replication lag in Raft log entries. The field Away is true if the node is unreachable. In that
-	// case, the field Heard is the time of its last response, if known.
-	Lag      int64
-	Away     bool
-	Heard    time.Time
-	DiskFull bool
-	Release  string
-	Started  time.Time
+	// Problem is what "seqd health" reports about the node, as the rest of a sentence that starts with its name. It is
+	// empty if nothing is wrong. Serves is true if the node can serve clients despite the problem.
+	Problem string
+	Serves  bool
+	// The field Away is true if the node is unreachable. In that case, the field Heard is the time of its last
+	// response, if known.
+	Away    bool
+	Heard   time.Time
+	Release string
+	Started time.Time
 }
 
 // Sequence describes a sequence. It must never hold the label, which can contain a secret.
@@ -80,6 +81,8 @@ type Sequence struct {
 	Ahead          float64   // Seconds by which the sequence is ahead of this node's clock; 0 if that is too little for a warning.
 
 	Keys, Requests, KeyBytes int64
+	KeyLow                   bool   // A key is exhausted or has passed the warning threshold.
+	KeyLeft                  uint64 // Number of values left for that key.
 
 	Suspended   string // Why the sequence is suspended, as a sentence; "" if it is not.
 	LacksSecret bool   // All calls of nextval fail. Otherwise a suspension affects only calls with a key.

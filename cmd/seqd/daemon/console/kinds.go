@@ -38,6 +38,9 @@ func (s *Sequence) stopsClients() bool {
 	return s.Suspended != "" && (s.Keys > 0 || s.KeysInUse || s.LacksSecret)
 }
 
+// keyExhausted reports whether a key of the sequence has no values left.
+func (s *Sequence) keyExhausted() bool { return s.KeyLow && s.KeyLeft == 0 }
+
 // failingCalls returns the words that restrict "calls" to those that the suspension of the sequence affects.
 func (s *Sequence) failingCalls() string {
 	if s.LacksSecret {
@@ -71,6 +74,10 @@ func (v *sequenceRow) describeKind(s *Sequence) {
 		if s.stopsClients() {
 			v.NoticeState = bad
 		}
+	case s.keyExhausted():
+		v.Notice, v.NoticeState = "A key is exhausted", bad
+	case s.KeyLow:
+		v.Notice, v.NoticeState = "Values left for one key: "+count(float64(s.KeyLeft)), warn
 	case s.Ahead > 0:
 		v.Notice, v.NoticeState = long(s.Ahead)+" ahead of the clock", warn
 	}
@@ -96,12 +103,36 @@ func (g *group) add(s *Sequence) {
 	}
 }
 
-// are returns the subject and the verb of a sentence about the group.
-func (g *group) are() string {
+// says returns the subject of a sentence about the group, followed by the singular or the plural form of a verb.
+func (g *group) says(singular, plural string) string {
 	if g.size == 1 {
-		return "Sequence " + visible(g.first.Name) + " is"
+		return "Sequence " + visible(g.first.Name) + " " + singular
 	}
-	return "Sequence " + visible(g.first.Name) + " and " + counted(g.size-1, "other") + " are"
+	return "Sequence " + visible(g.first.Name) + " and " + counted(g.size-1, "other") + " " + plural
+}
+
+func (g *group) are() string { return g.says("is", "are") }
+
+// keyProblems returns the summary's entries for sequences with a key that is exhausted or running low.
+func keyProblems(d *Data) (all []problem) {
+	var exhausted, low group
+	for i := range d.Sequences {
+		if s := &d.Sequences[i]; s.keyExhausted() {
+			exhausted.add(s)
+		} else if s.KeyLow {
+			low.add(s)
+		}
+	}
+	find := func(g group) string {
+		return "To find the key, query sequence_keys in database " + visible(g.first.Database) + "."
+	}
+	if exhausted.size > 0 {
+		all = append(all, problem{bad, exhausted.says("has", "have") + " an exhausted key", "Calls of nextval with that key fail. " + find(exhausted)})
+	}
+	if low.size > 0 {
+		all = append(all, problem{warn, low.says("has", "have") + " a key that is running low", find(low)})
+	}
+	return all
 }
 
 // kindProblems returns the summary's entries for sequences that are suspended or ahead of the clock.

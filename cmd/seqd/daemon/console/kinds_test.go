@@ -64,6 +64,8 @@ func TestKindsAmongManySequences(t *testing.T) {
 		{Sequence{PerSecond: 9}, Sequence{Suspended: "Why.", LacksSecret: true}, bad, "Sequence z is suspended"},
 		{Sequence{PerSecond: 9}, Sequence{Suspended: "Why.", KeysInUse: true}, bad, "Sequence z is suspended"},
 		{Sequence{}, Sequence{Suspended: "Why.", PerSecond: 9}, warn, "Sequence z is suspended without keys"},
+		{Sequence{Keys: 9, KeyBytes: 900, KeyLow: true, KeyLeft: 5}, Sequence{Keys: 1, KeyLow: true}, bad, "Sequence z has an exhausted key"},
+		{Sequence{Keys: 9, KeyBytes: 900}, Sequence{Keys: 1, KeyLow: true, KeyLeft: 5}, warn, "Sequence z has a key that is running low"},
 		{Sequence{}, Sequence{Kind: TimeOrdered, Ahead: 60}, warn, "Sequence z is ahead of the clock"},
 	} {
 		c.other.Name, c.other.Left, c.other.PerSecond, c.s.Name = "a", 1e9, 1, "z"

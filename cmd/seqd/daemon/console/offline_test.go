@@ -22,8 +22,8 @@ func TestOfflineSummary(t *testing.T) {
 			"Sequence z is short of values for the offline period", "would last 4 s instead of 30 s", "4 s"},
 		{"election", "", "", Offline{Period: period, Remaining: 28 * time.Second}, "There is no leader", "only offline sequences (label option offline=) return values", "28 s"},
 		{"no quorum", "", "no quorum", Offline{Period: period, Remaining: 12 * time.Second},
-			"The cluster is unavailable", "can serve its offline sequences for another 12 s", "12 s"},
-		{"expired", "", "no quorum", Offline{Period: period}, "The cluster is unavailable", "can no longer serve 1 of 100 offline sequences", "0 s"},
+			"This node cannot serve clients", "can serve its offline sequences for another 12 s", "12 s"},
+		{"expired", "", "no quorum", Offline{Period: period}, "This node cannot serve clients", "can no longer serve 1 of 100 offline sequences", "0 s"},
 	} {
 		others := slices.Repeat([]Sequence{{Name: "a", Left: 1e9, PerSecond: 1, Offline: healthy}}, 99)
 		v := newPage(&Data{Now: now, Node: "a", Leader: c.leader, UnavailableReason: c.reason,

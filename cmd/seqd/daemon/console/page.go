@@ -21,13 +21,11 @@ type page struct {
 	Unanswered         string
 	Sequences          []sequenceRow
 	Waits              []waitRow
-	// WaitsElsewhere names the leader if this node is a follower. Only the leader knows all lock waits, so the
-	// page tells the user to look for them on the leader.
-	WaitsElsewhere string
-	Events         []eventRow
-	Psql           string
-	Defined        string // Total number of sequences; "" if there are none.
-	offline        offlineSummary
+	Events             []eventRow
+	Psql               string
+	Defined            string // Total number of sequences; "" if there are none.
+	Partial            bool   // The page lists only some of the sequences.
+	offline            offlineSummary
 }
 
 type figure struct{ Name, Value, Unit string }
@@ -85,9 +83,6 @@ func newPage(d *Data, r rates) *page {
 	for _, e := range d.Events {
 		v.Events = append(v.Events, newEventRow(e, d.Now))
 	}
-	if d.Leader != "" && d.Leader != d.Node {
-		v.WaitsElsewhere = d.name(d.Leader)
-	}
 	v.Figures = []figure{
 		{"Values", rate(r.values), "per second"},
 		{"Statements", rate(r.statements), "per second"},
@@ -106,14 +101,11 @@ func newPage(d *Data, r rates) *page {
 	}
 	if d.Defined > 0 {
 		v.Defined = count(float64(d.Defined))
+		v.Partial = len(v.Sequences) < d.Defined
 	}
 	v.summarize(d)
 	return v
 }
-
-// behindMax is the replication lag, in Raft log entries, above which the page warns. A lag below this limit is
-// normal for short periods when the leader is busy.
-const behindMax = 1000
 
 func newNodeRow(d *Data, n Node) nodeRow {
 	v := nodeRow{ID: n.ID, Address: n.Address, Role: "follower", State: good, Says: "up to date"}
@@ -131,10 +123,10 @@ func newNodeRow(d *Data, n Node) nodeRow {
 		if !n.Heard.IsZero() {
 			v.Says = "has been unreachable for " + span(d.Now.Sub(n.Heard))
 		}
-	case n.DiskFull:
-		v.State, v.Says = bad, "has a full disk"
-	case n.Lag > behindMax:
-		v.State, v.Says = warn, "is "+count(float64(n.Lag))+" entries behind"
+	case n.Problem != "" && n.Serves:
+		v.State, v.Says = warn, n.Problem
+	case n.Problem != "":
+		v.State, v.Says = bad, n.Problem
 	case d.Leader == "":
 		v.State, v.Says = warn, "is waiting for a leader"
 	}
@@ -196,9 +188,9 @@ func (s *Sequence) concern() int {
 	switch {
 	case !s.Cycle && (s.Ending || s.exhausted()):
 		return 3
-	case s.stopsClients():
+	case s.stopsClients() || s.keyExhausted():
 		return 2
-	case s.Ahead > 0 || s.Offline.TooSmall:
+	case s.KeyLow || s.Ahead > 0 || s.Offline.TooSmall:
 		return 1
 	case s.Cycle || s.keysOnly():
 		return -1

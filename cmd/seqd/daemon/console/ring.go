@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 )
@@ -17,9 +16,9 @@ const ringMax = 50
 type Event struct {
 	Time    time.Time
 	Level   slog.Level
-	Text    string
-	Details string
-	Times   int // Number of consecutive repetitions; Time is the time of the last one.
+	Text    string // The message as a sentence.
+	Details string // Further sentences; may be empty.
+	Times   int    // Number of consecutive repetitions; Time is the time of the last one.
 }
 
 // Ring is a ring buffer of the most recent server log messages, which the page shows (see Ring.Tee). It omits audit
@@ -80,7 +79,8 @@ func (t *tap) Enabled(ctx context.Context, l slog.Level) bool {
 // Handle implements slog.Handler.
 func (t *tap) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= t.from && r.Message != "audit" {
-		t.ring.add(Event{Time: r.Time, Level: r.Level, Text: r.Message, Details: t.details(r), Times: 1})
+		text, details := describe(r.Message, t.fields(r))
+		t.ring.add(Event{Time: r.Time, Level: r.Level, Text: text, Details: details, Times: 1})
 	}
 	if !t.Handler.Enabled(ctx, r.Level) {
 		return nil
@@ -105,11 +105,11 @@ func (t *tap) WithGroup(name string) slog.Handler {
 // detailMax is the maximum length of an attribute value on the page, in bytes.
 const detailMax = 300
 
-func (t *tap) details(r slog.Record) string {
-	var all []string
+// fields returns the attributes of a record that the page shows.
+func (t *tap) fields(r slog.Record) (all []field) {
 	add := func(a slog.Attr) bool {
 		if a.Key != "part" && a.Key != "stack" {
-			all = append(all, a.Key+" "+shorten(fmt.Sprint(a.Value.Resolve()), detailMax))
+			all = append(all, field{a.Key, shorten(fmt.Sprint(a.Value.Resolve()), detailMax)})
 		}
 		return true
 	}
@@ -117,5 +117,5 @@ func (t *tap) details(r slog.Record) string {
 		add(a)
 	}
 	r.Attrs(add)
-	return strings.Join(all, ", ")
+	return all
 }

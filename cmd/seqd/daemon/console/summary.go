@@ -57,11 +57,6 @@ func (v *page) summarize(d *Data) {
 	}
 }
 
-// sentence capitalizes a log message and ends it with a period.
-func sentence(words string) string {
-	return strings.ToUpper(words[:1]) + strings.TrimSuffix(words[1:], ".") + "."
-}
-
 func problems(d *Data, v *page) (all []problem) {
 	add := func(state, says, more string) { all = append(all, problem{state, says, more}) }
 	if d.Starting {
@@ -72,14 +67,11 @@ func problems(d *Data, v *page) (all []problem) {
 		add(warn, "The server is starting", more)
 		return all
 	}
-	if d.Stalled {
-		add(bad, "The disk is full", "The Raft log cannot be written. Sequences cannot reserve more values until space is freed.")
-	}
 	switch {
 	case d.UnavailableReason != "":
-		add(bad, "The cluster is unavailable", sentence(d.UnavailableReason))
+		add(bad, "This node cannot serve clients", sentence(d.UnavailableReason))
 		return append(all, v.offline.duringOutage()...)
-	case d.Leader == "":
+	case d.Leader == "": // The node still expects an election to succeed.
 		more := "Sequences return no values until a majority of the voters can reach each other."
 		if v.offline.served > 0 {
 			more = "Until a majority of the voters can reach each other, only offline sequences (label option offline=) return values."
@@ -87,7 +79,7 @@ func problems(d *Data, v *page) (all []problem) {
 		if d.Silence < year*time.Second {
 			more = "The last contact with a leader was " + span(d.Silence) + " ago. " + more
 		}
-		add(bad, "There is no leader", more)
+		add(warn, "There is no leader", more)
 		return append(all, v.offline.duringOutage()...)
 	}
 	for _, n := range v.Nodes {
@@ -114,12 +106,12 @@ func problems(d *Data, v *page) (all []problem) {
 	if low > namedMax {
 		add(warn, "In total, "+count(float64(low))+" sequences are running low or exhausted", "Query seqd.stat_sequences() for the full list.")
 	}
-	return slices.Concat(all, kindProblems(d), v.offline.problems(), shortages(d))
+	return slices.Concat(all, keyProblems(d), kindProblems(d), v.offline.problems(), shortages(d))
 }
 
 // shortages returns warnings about this node's disk space, table memory, key memory and certificates.
 func shortages(d *Data) (all []problem) {
-	if !d.Stalled && d.DiskSize > 0 && float64(d.DiskFree) < min(diskLeft*float64(d.DiskSize), diskMost) {
+	if d.DiskSize > 0 && float64(d.DiskFree) < min(diskLeft*float64(d.DiskSize), diskMost) {
 		all = append(all, problem{warn, "The disk is nearly full", "Free space: " + size(float64(d.DiskFree)) + "."})
 	}
 	if d.TableLimit > 0 && float64(d.TableBytes) > rowsUsed*float64(d.TableLimit) {

@@ -1,12 +1,14 @@
 package doctor
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
-	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // indent is the prefix of the lines that continue a finding, such as its SQL.
@@ -17,6 +19,7 @@ const indent = "          "
 var summaries = map[Kind]string{
 	Pooled:    "%d columns contain IDs that a pooled ID generator (such as Hibernate's) would use next",
 	Reference: "%d foreign key columns are narrower than the keys that they reference",
+	Ignored:   "%d columns that were left out of the checks may overflow",
 	Narrower:  "%d columns have a larger data type than their sequences",
 }
 
@@ -25,11 +28,12 @@ var summaries = map[Kind]string{
 type printer struct{ strings.Builder }
 
 func (p *printer) line(format string, args ...any) {
-	p.WriteString(pginspect.Printable(fmt.Sprintf(format, args...)) + "\n")
+	p.WriteString(pgsql.Printable(fmt.Sprintf(format, args...)) + "\n")
 }
 
 // Print writes the report in human-readable form. The SQL in it can be pasted into psql. By default it summarizes
-// repeated warnings and the findings of level Note. If the argument all is true, it lists every finding.
+// repeated warnings, long lists, long fixes, and the notes that are not about exhaustion. If the argument all is true,
+// it lists every finding with its SQL. It never prints the script in Finding.Steps.
 func (r *Report) Print(out io.Writer, all bool) error {
 	p := &printer{}
 	if r.Error != "" {
@@ -41,33 +45,35 @@ func (r *Report) Print(out io.Writer, all bool) error {
 		p.line("This server is a read-only standby. Run the SQL on its primary.")
 	}
 	var notes []string
+	listed := false
 	for rest := r.Findings; len(rest) > 0; {
 		f, n := rest[0], 1 // The next n findings have the same level and kind.
 		for n < len(rest) && rest[n].Level == f.Level && rest[n].Kind == f.Kind {
 			n++
 		}
 		switch {
-		case !all && f.Level == Note:
+		case !all && f.Level == Note && f.Kind != Ends:
 			notes = append(notes, fmt.Sprintf("%d %s", n, f.Kind))
-		case !all && n > 1 && summaries[f.Kind] != "":
+		case !all && n > 1 && summaries[f.Kind] != "" && f.Level == Warning:
+			listed = true
 			p.line("")
 			p.line("%-8s  %s: %s. To list them with their SQL, add --notes.", f.Level, f.Kind, fmt.Sprintf(summaries[f.Kind], n))
 			p.line("%s-- Most urgent finding: %s", indent, f.Text)
 		default:
-			for _, f := range rest[:n] {
-				p.line("")
-				p.finding(f)
+			listed = true
+			for _, g := range groups(rest[:n]) {
+				p.group(g, all)
 			}
 		}
 		rest = rest[n:]
 	}
 	if len(notes) > 0 {
-		if r.Has(Warning) {
+		if listed {
 			p.line("")
 		}
 		p.line("Notes: %s. To list them, add --notes.", strings.Join(notes, ", "))
 	}
-	p.unread(r.Unread)
+	p.unread(r.Unread, r.advice)
 	_, err := io.WriteString(out, p.String())
 	return err
 }
@@ -92,31 +98,61 @@ func (r *Report) Summary() string {
 	return fmt.Sprintf("%s (%s)", count(len(r.Findings), "finding"), strings.Join(parts, ", "))
 }
 
-// String returns the text, the risk and the SQL of f as Print shows them. It omits the script in f.Steps.
+// String returns the text, the risk and all the SQL of f as Print shows them.
 func (f Finding) String() string {
 	p := &printer{}
 	f.Steps, f.Obstacles = nil, nil
-	p.finding(f)
+	p.finding(f, true)
 	return p.String()
 }
 
-func (p *printer) finding(f Finding) {
+// shortFix is the largest number of statements in a fix that Print shows by default.
+const shortFix = 3
+
+// plainName matches a name that needs no quotes in a shell command.
+var plainName = regexp.MustCompile(`^[\w.]+$`)
+
+func (p *printer) finding(f Finding, all bool) {
 	p.line("%-8s  %s: %s", f.Level, f.Kind, f.Text)
+	p.cautions(f)
+	p.fix(f, f.script(), all)
+	widen := "--widen and the name of the sequence"
+	if plainName.MatchString(f.Sequence) {
+		widen = "--widen " + f.Sequence
+	}
+	switch {
+	case len(f.Steps) > 0 && len(f.Obstacles) > 0:
+		p.line("%s-- To print a script that changes the columns to bigint online, add %s. It lists %s that you must handle first.", indent, widen, count(len(f.Obstacles), "obstacle"))
+	case len(f.Steps) > 0:
+		p.line("%s-- To print a script that changes the columns to bigint online, add %s", indent, widen)
+	}
+}
+
+// cautions prints what to consider before running the SQL of f.
+func (p *printer) cautions(f Finding) {
+	if f.Risk != "" {
+		p.line("%s-- Risk: %s", indent, f.Risk)
+	}
+	if f.unguarded != nil {
+		p.line("%s-- Run the SQL as the owner. It refuses to run as a superuser, because it could call a less privileged role's code.", indent)
+	}
+}
+
+// fix prints the given lines of SQL for f, unless the fix is too long. It also says if --widen cannot help.
+func (p *printer) fix(f Finding, lines []pgsql.Text, all bool) {
 	comment := "" // SQL that has a risk is commented out, so that pasting does not run it.
 	if f.Risk != "" {
 		comment = "-- "
-		p.line("%s-- Risk: %s", indent, f.Risk)
 	}
-	for _, statement := range f.script() {
-		p.line("%s%s%s;", indent, comment, statement)
-	}
-	if len(f.Steps) > 0 {
-		p.line("%s-- Alternatively, the following steps change the columns to bigint while the tables stay in use. To print them as a script, run seqd doctor with --widen and the name of the sequence.", indent)
-		for _, line := range f.Steps {
-			p.line("%s--   %s", indent, line)
+	if n := len(f.statements()); n > shortFix && !all {
+		p.line("%s-- The fix has %d statements. To print them, add --notes.", indent, n)
+	} else if len(f.SQL) > 0 {
+		for _, sql := range lines {
+			p.line("%s%s%s;", indent, comment, sql)
 		}
-	} else if len(f.Obstacles) > 0 {
-		p.line("%s-- seqd doctor cannot generate a script that changes the columns to bigint while the tables stay in use: %s", indent, strings.Join(f.Obstacles, " "))
+	}
+	if len(f.Steps) == 0 && len(f.Obstacles) > 0 {
+		p.line("%s-- seqd doctor cannot generate a script that changes the columns to bigint online: %s", indent, f.Obstacles[0])
 	}
 }
 
@@ -124,17 +160,20 @@ func (p *printer) finding(f Finding) {
 // be thousands.
 const unreadShown = 10
 
-func (p *printer) unread(unread []string) {
+func (p *printer) unread(unread []string, advice string) {
 	if len(unread) == 0 {
 		return
 	}
 	p.line("")
 	p.line("Not checked:")
 	for _, u := range unread[:min(len(unread), unreadShown)] {
-		p.line("%s%s", indent, u)
+		p.line("%s%s", indent, strings.TrimSuffix(u, ". "+advice))
 	}
 	if more := len(unread) - unreadShown; more > 0 {
 		p.line("%sand %d more (use --json to list all)", indent, more)
+	}
+	if advice != "" {
+		p.line("%s", advice)
 	}
 	if slices.ContainsFunc(unread, func(u string) bool { return strings.HasSuffix(u, "(SQLSTATE 42501)") }) {
 		p.line("To print the SQL that grants a role the privileges for all checks, run: seqd doctor --print-grants ROLE")
@@ -143,11 +182,22 @@ func (p *printer) unread(unread []string) {
 
 // script returns the finding's SQL for a user to run by hand. Except for a GRANT, the SQL is wrapped in a
 // transaction with a lock timeout.
-func (f *Finding) script() []string {
+func (f *Finding) script() []pgsql.Text {
 	if len(f.SQL) == 0 || f.Kind == Denied {
 		return f.SQL
 	}
-	return slices.Concat([]string{"BEGIN", fmt.Sprintf("SET LOCAL lock_timeout = '%v'", lockWait)}, f.SQL, []string{"COMMIT"})
+	return slices.Concat([]pgsql.Text{pgsql.Format("BEGIN; SET LOCAL lock_timeout = %s", lockWait.String())}, f.SQL, []pgsql.Text{"COMMIT"})
+}
+
+// namesShown is the maximum number of names in a list within a finding.
+const namesShown = 3
+
+// list joins the first few names, and counts the others.
+func list(names []string, separator string) string {
+	if len(names) <= namesShown {
+		return strings.Join(names, separator)
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:namesShown], ", "), len(names)-namesShown)
 }
 
 func count[N int | uint64](n N, what string) string {
@@ -155,4 +205,12 @@ func count[N int | uint64](n N, what string) string {
 		return "1 " + what
 	}
 	return fmt.Sprintf("%d %ss", n, what)
+}
+
+// WriteJSON writes the reports as an indented JSON array.
+func WriteJSON(out io.Writer, reports []*Report) error {
+	e := json.NewEncoder(out)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", "  ")
+	return e.Encode(reports)
 }

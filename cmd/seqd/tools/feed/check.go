@@ -8,139 +8,119 @@ import (
 	"slices"
 	"time"
 
+	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// inspectTimeout limits the reading of one database's catalog, and also of its tables. Without it, a server that
-// stops responding would stop the feeding of all other databases.
+// inspectTimeout limits the reading of one database's catalog, and also of its tables.
 const inspectTimeout = 5 * time.Minute
 
 // inspection is the full catalog of a database: its sequences with their columns and foreign keys. Reading it is
-// expensive, so a poll reads it only if a sequence needs a block of values.
+// expensive, so it is read only if a sequence needs a block of values.
 type inspection struct {
+	from      *database
+	scan      int64 // Size in bytes of the largest table to read without an index.
 	db        *pginspect.Database
 	sequences map[uint32]*pginspect.Sequence // By OID, with their original bounds.
 	err       error                          // Why the catalog or the rows could not be read.
 }
 
-// inspect reads the catalog for the given sequences, which must all belong to the database of conn.
-func inspect(ctx context.Context, conn *pginspect.Conn, members []*member) *inspection {
-	in := &inspection{sequences: map[uint32]*pginspect.Sequence{}}
-	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
-	defer cancel()
-	if in.db, in.err = pginspect.Read(ctx, conn); in.err != nil {
-		return in
-	}
+// inspect reads the catalog for the given sequences, which must all belong to one database.
+func inspect(ctx context.Context, members []*member, scan int64) *inspection {
+	in := &inspection{from: members[0].db, scan: scan, sequences: map[uint32]*pginspect.Sequence{}}
 	notes := map[uint32]*pginspect.Note{}
 	for _, m := range members {
 		notes[m.s.OID] = m.s.Note
 	}
-	for _, s := range in.db.Sequences {
-		s.Note = notes[s.OID]
-		in.sequences[s.OID] = s.Unfed()
-	}
+	in.query(ctx, func(ctx context.Context, conn *pgclient.Conn) (err error) {
+		if in.db, err = pginspect.Read(ctx, conn); err != nil {
+			return err
+		}
+		var wanted []*pginspect.Sequence
+		for _, s := range in.db.Sequences {
+			if note, ok := notes[s.OID]; ok {
+				s.Note = note
+				in.sequences[s.OID] = s.Unfed()
+				wanted = append(wanted, in.sequences[s.OID])
+			}
+		}
+		return in.db.ReadRetired(ctx, conn, wanted, scan)
+	})
 	return in
 }
 
-// readRows finds the furthest value in the columns of each sequence, and stores it in member.rows. The parameter
-// "scan" is the size in bytes of the largest table to read without an index.
-func (in *inspection) readRows(ctx context.Context, conn *pginspect.Conn, members []*member, scan int64) {
+// query calls f with a connection, unless the inspection has already failed.
+func (in *inspection) query(ctx context.Context, f func(context.Context, *pgclient.Conn) error) {
 	if in.err != nil {
 		return
 	}
-	byOID := map[uint32]*member{}
-	in.db.Sequences = nil
-	for _, m := range members {
-		if s := in.sequences[m.s.OID]; s != nil {
-			byOID[s.OID], in.db.Sequences = m, append(in.db.Sequences, s)
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	ctx, cancel := in.from.whileAlive(ctx, inspectTimeout)
 	defer cancel()
-	var conflicts []pginspect.Conflict
-	conflicts, in.err = in.db.ReadValuesAhead(ctx, conn, scan)
-	for _, c := range conflicts {
-		m := byOID[c.Sequence.OID]
-		m.rows = max(m.rows, m.direction().convert(c.Furthest))
+	in.err = in.from.target.use(ctx, func(conn *pgclient.Conn) error { return f(ctx, conn) })
+}
+
+func (m *member) setAside(asides []pginspect.Aside) {
+	for _, a := range asides {
+		m.asides = append(m.asides, a.String())
 	}
 }
 
 // unread returns an error if the sequence m or one of its columns could not be read.
 func (in *inspection) unread(m *member) error {
 	if in.err != nil {
-		return fmt.Errorf("cannot inspect the database: %s", pginspect.Reason(in.err))
+		return fmt.Errorf("cannot inspect the database: %s", pgclient.Reason(in.err))
 	}
 	s := in.sequences[m.s.OID]
 	if s == nil {
 		return errChanged
 	}
 	for _, u := range in.db.Unread {
-		if u.What == s.SQL() || slices.ContainsFunc(s.Columns, func(c *pginspect.Column) bool { return u.What == c.SQL() }) {
+		if u.What == s.String() || slices.ContainsFunc(s.Columns, func(c *pginspect.Column) bool { return u.What == c.String() }) {
 			return fmt.Errorf("cannot check %s", u)
 		}
 	}
 	return nil
 }
 
-// check decides whether each sequence that needs a block of values can and should get one. It changes nothing in
-// any database. The caller sets "failed" if a pattern of --only or --except matches no sequence.
-func (f *Feeder) check(ctx context.Context, members []*member, failed bool) {
-	cached := f.reuseVerdicts(members)
+// check decides whether each sequence that needs a block of values can and should get one, and returns the jobs, the
+// most urgent first. It changes nothing in any database. The caller sets "failed" if a pattern of --only or --except
+// matches no sequence.
+func (f *Feeder) check(ctx context.Context, members []*member, failed bool) []job {
 	shareVerdicts(members)
 	inspections := map[*database]*inspection{}
 	for db, candidates := range candidatesByDatabase(members) {
-		in := inspect(ctx, db.target.conn, candidates)
+		in := inspect(ctx, candidates, f.Scan)
 		inspections[db] = in
 		for _, m := range candidates {
 			f.checkColumns(m, in)
 		}
 	}
 	holdBackFirstRun(members, failed)
+	checkRows(ctx, inspections, members)
 	for db, candidates := range candidatesByDatabase(members) {
-		// Read the rows only for a sequence that is new or whose bounds have changed. A table can contain a
-		// placeholder ID such as 2147483647. If other sequences had to move past such an ID, they could run out of
-		// values.
-		candidates = slices.DeleteFunc(candidates, func(m *member) bool { return m.need != needFirst && m.need != needBounds })
-		inspections[db].readRows(ctx, db.target.conn, candidates, f.Scan)
-		for _, m := range candidates {
-			if m.need == needFirst { // A sequence that is already managed must get more values even if its table cannot be read.
-				m.problem = inspections[db].unread(m)
-			}
+		inspections[db].readConstraints(ctx, candidates)
+	}
+	for _, m := range members {
+		if m.pending() && m.need == needFirst { // A sequence that is already managed must get more values even if its table cannot be read.
+			m.problem = cmp.Or(inspections[m.db].unread(m), m.untrustedInReach())
 		}
 	}
 	holdBackFirstRun(members, failed)
 	for _, j := range formJobs(members) {
 		f.checkRoom(j)
 	}
-	for _, m := range members {
-		if m.need == needFirst && !cached {
-			m.history.verdict, m.history.checked = m.verdict, time.Now()
-		}
+	for _, j := range formJobs(members) {
+		j.checkConstraints()
 	}
-}
-
-// reuseVerdicts tries to reuse the recent check results of the sequences that seqd feed does not manage, and
-// reports whether it did. Otherwise a sequence that always fails its checks would make every poll read the full
-// catalog. The results depend on each other, so either all of them are reused or none.
-func (f *Feeder) reuseVerdicts(members []*member) bool {
-	maxAge := min(6*f.Every, time.Minute)
-	for _, m := range members {
-		if h := m.history; m.need == needFirst && (h.verdict.passed() || time.Since(h.checked) > maxAge) {
-			return false
-		}
-	}
-	for _, m := range members {
-		if m.need == needFirst {
-			m.verdict = m.history.verdict
-		}
-	}
-	return true
+	jobs := formJobs(members)
+	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(a[0].timeLeft(), b[0].timeLeft()) })
+	return jobs
 }
 
 func candidatesByDatabase(members []*member) map[*database][]*member {
 	candidates := map[*database][]*member{}
 	for _, m := range members {
-		if m.need != needNothing && m.passed() {
+		if m.pending() {
 			candidates[m.db] = append(candidates[m.db], m)
 		}
 	}
@@ -154,10 +134,14 @@ var errNotOwner = errors.New("the connected role cannot alter the sequence, beca
 func (f *Feeder) checkColumns(m *member, in *inspection) {
 	unread := in.unread(m)
 	if s := in.sequences[m.s.OID]; unread == nil {
-		m.limit = columnLimit(s)
-		m.size = f.blockSize(m)
-		if m.need == needFirst && !f.Only.Match(m.s) {
-			m.leftAlone = damageFromJump(s)
+		f.fitToColumns(m, s)
+		if m.need == needFirst && !f.selects(m) {
+			m.leftAlone = m.damageFromJump(s)
+		}
+		for _, u := range s.Unverified() {
+			if m.asides = append(m.asides, u.String()); u.Risky && !f.selects(m) {
+				unread = fmt.Errorf("%s. Check that it holds no value that the sequence has yet to return, and then name the sequence in --only; or use --except", u)
+			}
 		}
 	}
 	switch {
@@ -167,36 +151,46 @@ func (f *Feeder) checkColumns(m *member, in *inspection) {
 	case m.need != needFirst:
 	case unread != nil:
 		m.problem = unread
-	case !m.group.exists && slices.ContainsFunc(f.targets, func(t *target) bool { return t.err != nil }):
+	case !m.group.exists && m.incomplete && !slices.ContainsFunc(m.group.members, func(other *member) bool { return other.db.fed }):
+		// A new table in a managed database does not wait, because it would return the same values everywhere meanwhile.
+		// When the unavailable database returns, it gets a block too, and any duplicates are reported.
 		m.problem = errors.New("cannot assign the sequence its first range of values: another database is unavailable, so seqd feed cannot check which values that database has used")
 	}
 }
 
-// columnLimit returns the last value that is within the limits of both s and its columns. The result is a forward
-// coordinate (see direction).
-func columnLimit(s *pginspect.Sequence) int64 {
-	limit := bounds(s).last
-	for _, c := range s.Columns {
-		if c.HoldsValues() {
-			limit = min(limit, directionOf(s).convert(s.Limit(c)))
-		}
+// fitToColumns sets m.limit and m.size from the columns of s, which is the inspected form of m. The blocks stay within
+// the narrowest column as long as they can. After that, they must not stop the inserts into a wider column.
+func (f *Feeder) fitToColumns(m *member, s *pginspect.Sequence) {
+	d := m.direction()
+	limit, narrowest := s.OwnCapacity()
+	m.limit = d.convert(limit)
+	m.size = f.blockSize(m)
+	m.setAside(s.SetAside())
+	at := max(position(m.s), m.group.reached)
+	if ceiling := d.convert(s.Ceiling()); m.need != needFirst && ceiling > m.limit && distance(at, m.limit) < widthOf(m.s, m.size) {
+		m.asides = append(m.asides, fmt.Sprintf("%s cannot store values beyond %d, so inserts into its table will fail. Widen the column", narrowest, limit))
+		m.limit = ceiling
+		m.size = f.blockSize(m)
 	}
-	return limit
 }
 
 // damageFromJump returns the reason why skipping a whole block of values could be harmful for s, or "" if it is
 // harmless. A sequence with such a reason is managed only if --only names it.
-func damageFromJump(s *pginspect.Sequence) string {
+func (m *member) damageFromJump(s *pginspect.Sequence) string {
 	const override = "; to let seqd feed manage it anyway, name it in --only"
 	if s.InExtension {
 		return "the sequence belongs to an extension" + override
 	}
-	smallKey := func(c *pginspect.Column) bool { return c.HoldsValues() && c.Type == pginspect.SmallInt }
+	smallKey := func(c *pginspect.Column) bool { return c.HoldsValues() && c.InUse() && c.Type == pginspect.SmallInt }
 	if s.Type == pginspect.SmallInt || slices.ContainsFunc(s.Columns, smallKey) {
 		return "the sequence or one of its columns is a smallint, so the large ranges that seqd feed assigns would soon exhaust it" + override
 	}
+	if reserve := m.cacheReserve(); reserve > 0 && widthOf(s, reserve) > distance(position(s), m.limit)/100 {
+		return fmt.Sprintf("with CACHE %d and max_connections %d, each block needs %d values, which would soon exhaust the sequence; lower its CACHE%s",
+			s.Cache, m.db.connections, reserve, override)
+	}
 	for _, c := range s.References {
-		if directionOf(s).convert(s.Limit(c)) < columnLimit(s) {
+		if c.InUse() && directionOf(s).convert(s.Limit(c)) < m.limit {
 			return fmt.Sprintf("the foreign key column %s (%s) is narrower than the key that it references, so values assigned by seqd feed may not fit in it%s", c.SQL(), c.Type, override)
 		}
 	}
@@ -209,6 +203,9 @@ func damageFromJump(s *pginspect.Sequence) string {
 func (f *Feeder) checkRoom(j job) {
 	at := max(j.after(), j[0].group.reached)
 	for _, m := range j {
+		if m.suffices(m.reserved, j.after()) {
+			continue
+		}
 		room, width, d := distance(at, m.limit), widthOf(m.s, m.size), m.direction()
 		usable := uint64(0) // Size of the unused rest of the current block, which a move discards.
 		if m.need == needMore && !m.extendable() {
@@ -237,9 +234,4 @@ func (f *Feeder) checkRoom(j job) {
 				other, other.direction().convert(other.limit)))
 		}
 	}
-}
-
-// byUrgency sorts the jobs so that the sequence that will run out of values soonest comes first.
-func byUrgency(jobs []job) {
-	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(a[0].timeLeft(), b[0].timeLeft()) })
 }

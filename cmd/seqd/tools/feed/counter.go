@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/jackc/pgx/v5"
-
+	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // counter is a sequence in seqd from which blocks of values are allocated. A counter value is valid only within one
@@ -17,27 +17,38 @@ import (
 // A counter allocates ranges of consecutive integers, regardless of the increments of the target sequences. A new
 // counter has an increment of 1 or -1, but an existing sequence with a larger increment works too.
 type counter struct {
-	tx        pginspect.Tx
-	name      string
-	direction direction
-	exists    bool
-	stride    uint64
-	at        int64 // Forward coordinate of the last allocated integer.
-	end       int64 // Forward coordinate of the counter's own bound.
+	tx          pgclient.Tx
+	name        string     // Untrusted, because it can come from a comment in a target database.
+	schema, sql pgsql.Text // The sequence's schema and qualified name, quoted.
+	direction   direction
+	exists      bool
+	stride      uint64
+	at          int64 // Forward coordinate of the last allocated integer.
+	end         int64 // Forward coordinate of the counter's own bound.
 }
 
 // openCounter reads the seqd sequence with the given name or alias. It is not an error if the sequence does not
 // exist.
-func openCounter(ctx context.Context, tx pginspect.Tx, name string, d direction) (*counter, error) {
+func openCounter(ctx context.Context, tx pgclient.Tx, name string, d direction) (*counter, error) {
 	c := &counter{tx: tx, direction: d, stride: 1, at: nowhere, end: math.MaxInt64}
 	err := tx.QueryRow(ctx, `SELECT n, to_regclass(n) IS NOT NULL
 FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), $1) AS n) AS resolved`, name).Scan(&c.name, &c.exists)
-	if err != nil || !c.exists {
-		return c, err
+	if err != nil {
+		return nil, err
+	}
+	schema, sequence, err := pgsql.ParseName(c.name)
+	if err != nil {
+		return nil, err
+	}
+	if c.schema, c.sql = pgsql.Identifier(schema), pgsql.Name(schema, sequence); !c.exists {
+		return c, nil
+	}
+	if err := tx.UseSequence(ctx, schema, sequence); err != nil {
+		return nil, err
 	}
 	var s pginspect.Sequence
 	if err := tx.QueryRow(ctx, "SELECT last_value, is_called, seqincrement, seqmin, seqmax, coalesce((SELECT "+pginspect.ValuesSQL+
-		" FROM pg_seclabel WHERE objoid = seqrelid AND provider = 'seqd'), '') FROM "+c.name+", pg_sequence WHERE seqrelid = $1::text::regclass",
+		" FROM pg_seclabel WHERE objoid = seqrelid AND provider = 'seqd'), '') FROM "+c.sql+", pg_sequence WHERE seqrelid = $1::text::regclass",
 		c.name).Scan(&s.Last, &s.Called, &s.Increment, &s.Min, &s.Max, &s.Values); err != nil {
 		return nil, err
 	}
@@ -67,24 +78,10 @@ func (c *counter) advance(ctx context.Context, to int64) error {
 }
 
 func (c *counter) create(ctx context.Context, at int64) error {
-	_, err := c.tx.Exec(ctx, fmt.Sprintf("CREATE SCHEMA IF NOT EXISTS %s; CREATE SEQUENCE %s INCREMENT %d MINVALUE %d MAXVALUE %d; SELECT setval(%s, %d)",
-		schemaOf(c.name), c.name, c.direction.unit(), int64(math.MinInt64), int64(math.MaxInt64), pginspect.Literal(c.name), c.direction.convert(at)))
+	err := c.tx.Exec(ctx, pgsql.Format("CREATE SCHEMA IF NOT EXISTS %s; CREATE SEQUENCE %s INCREMENT %d MINVALUE %d MAXVALUE %d; SELECT setval(%s, %d)",
+		c.schema, c.sql, c.direction.unit(), int64(math.MinInt64), int64(math.MaxInt64), pgsql.Literal(c.name), c.direction.convert(at)))
 	c.exists, c.at = true, at
 	return err
-}
-
-// schemaOf returns the first part of a quoted, qualified name.
-func schemaOf(name string) string {
-	quoted := false
-	for i, r := range name {
-		if r == '"' {
-			quoted = !quoted
-		}
-		if r == '.' && !quoted {
-			return name[:i]
-		}
-	}
-	return name
 }
 
 // take allocates a range of at least width integers. The range is shorter if the sequence reaches its bound first.
@@ -102,7 +99,7 @@ func (c *counter) take(ctx context.Context, width uint64) (span, error) {
 	return s, nil
 }
 
-// blockFor allocates the next block of values for m and records it in seqd. The new values are greater than
+// blockFor allocates the next block of values for m and records it in seqd. The block ends well after
 // "after", which is a forward coordinate. If m is running out of values and the new block is adjacent to its
 // current one, blockFor returns the two merged into one.
 func (c *counter) blockFor(ctx context.Context, m *member, after int64) (span, error) {
@@ -111,17 +108,18 @@ func (c *counter) blockFor(ctx context.Context, m *member, after int64) (span, e
 		return span{}, err
 	}
 	own := bounds(m.s)
-	if m.ownsBlock() {
-		block.first = max(block.first, own.last+1)
+	if m.ownsBlock() && block.last <= own.last { // The record of the current block is about to be replaced.
+		if err := c.record(ctx, m.holder()+previousSuffix, own, floor); err != nil {
+			return span{}, err
+		}
 	}
 	// An earlier attempt may have recorded a block in seqd and then failed to apply it. That block is reused, so
 	// that repeated failures do not use up the sequence's values.
-	width := widthOf(m.s, m.size)
-	if block.empty() || block.first <= after || block.last > m.limit || distance(block.first, block.last) < width-1 {
+	if block = m.unapplied(block); !m.suffices(block, after) {
 		if c.at >= m.limit {
 			return span{}, errors.New("no values are left below the limit of the sequence or of a column that uses it")
 		}
-		if block, err = c.take(ctx, min(width, distance(c.at, m.limit))); err != nil {
+		if block, err = c.take(ctx, min(widthOf(m.s, m.size), distance(c.at, m.limit))); err != nil {
 			return span{}, err
 		}
 		block.last = min(block.last, m.limit)
@@ -138,19 +136,29 @@ func (c *counter) recorded(ctx context.Context, holder string) (block span, floo
 	var b pginspect.Block
 	err = c.tx.QueryRow(ctx, "SELECT first, last, floor FROM seqd_feed.blocks WHERE sequence = $1 AND server = $2", c.name, holder).
 		Scan(&b.First, &b.Last, &floor)
-	if errors.Is(err, pgx.ErrNoRows) {
-		return span{nowhere + 1, nowhere}, nowhere, nil
+	if errors.Is(err, pgclient.ErrNoRows) {
+		return noBlock, nowhere, nil
 	}
 	return c.direction.span(b), c.direction.convert(floor), err
 }
 
 func (c *counter) record(ctx context.Context, holder string, block span, floor int64) error {
 	b := c.direction.block(block)
-	_, err := c.tx.Exec(ctx, `
+	err := c.tx.Exec(ctx, `
 INSERT INTO seqd_feed.blocks (sequence, server, first, last, floor) VALUES ($1, $2, $3, $4, $5)
 ON CONFLICT (sequence, server) DO UPDATE SET first = $3, last = $4, floor = $5, taken = now()`,
 		c.name, holder, b.First, b.Last, c.direction.convert(floor))
 	return err
+}
+
+// raiseFloors raises the floor in every record of the counter and of its aliases.
+func (c *counter) raiseFloors(ctx context.Context, floor int64) error {
+	further := pgsql.Text("greatest")
+	if c.direction == descending {
+		further = "least"
+	}
+	return c.tx.Exec(ctx, "UPDATE seqd_feed.blocks SET floor = "+further+
+		"(floor, $2::int8) WHERE sequence = $1 OR sequence IN (SELECT name FROM seqd_feed.aliases WHERE sequence = $1)", c.name, c.direction.convert(floor))
 }
 
 // frozen reports whether the counter has reached its bound, as it has after source.freeze.
@@ -172,7 +180,7 @@ func (c *counter) unfreeze(ctx context.Context, databases int) error {
 	if shards > databases {
 		return fmt.Errorf("%d databases were detached with \"seqd return --shard\" and now generate this sequence's values on their own; list all of those databases in --to", shards)
 	}
-	if _, err := c.tx.Exec(ctx, "DELETE FROM seqd_feed.shards WHERE sequence = $1", c.name); err != nil {
+	if err := c.tx.Exec(ctx, "DELETE FROM seqd_feed.shards WHERE sequence = $1", c.name); err != nil {
 		return err
 	}
 	c.stride = 1
@@ -187,21 +195,20 @@ func (c *counter) claim(ctx context.Context, shard Shard, database string) error
 	switch {
 	case err == nil:
 		return fmt.Errorf("--shard %d/%d would generate some of the same IDs as another database, on which seqd return was already run with --shard %d/%d", shard.Number, shard.Of, other.Number, other.Of)
-	case !errors.Is(err, pgx.ErrNoRows):
+	case !errors.Is(err, pgclient.ErrNoRows):
 		return err
 	}
-	_, err = c.tx.Exec(ctx, "INSERT INTO seqd_feed.shards VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING", c.name, shard.Number, shard.Of, database)
-	return err
+	return c.tx.Exec(ctx, "INSERT INTO seqd_feed.shards VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING", c.name, shard.Number, shard.Of, database)
 }
 
 // setEnd sets the increment and the MAXVALUE of the seqd sequence. For a descending sequence, it sets MINVALUE
 // instead of MAXVALUE.
 func (c *counter) setEnd(ctx context.Context, end, increment int64) error {
-	bound := "MAXVALUE"
+	bound := pgsql.Text("MAXVALUE")
 	if c.direction == descending {
 		bound = "MINVALUE"
 	}
-	_, err := c.tx.Exec(ctx, fmt.Sprintf("ALTER SEQUENCE %s AS bigint INCREMENT %d %s %d", c.name, increment, bound, c.direction.convert(end)))
+	err := c.tx.Exec(ctx, pgsql.Format("ALTER SEQUENCE %s AS bigint INCREMENT %d %s %d", c.sql, increment, bound, c.direction.convert(end)))
 	c.end = end
 	return err
 }

@@ -11,8 +11,9 @@
 //   - A member is one sequence of one target.
 //   - A counter is a sequence in seqd from which blocks are allocated.
 //   - A group is the set of members that share a counter. Their blocks must never overlap.
-//   - A member's key is its name at the time when it was first fed. The key selects the counter and never changes.
-//     After a rename, the new name becomes an alias of the same counter.
+//   - A member's names are its own name and those of the columns that it fills. Members of different databases that
+//     share a name are peers. Peers must never return the same value.
+//   - A member's key selects its counter and never changes. All its names become aliases of that counter.
 //   - A group's floor is the furthest value that any member has used outside of its own blocks, for example before
 //     it was fed. A block is replaced if it still has values at or below the floor.
 //   - A forward coordinate is a value converted so that every sequence counts up. See the type direction.
@@ -27,6 +28,7 @@
 // # A poll
 //
 // A poll reads all targets (target.go) and then seqd (source.go). Without any I/O, it identifies the members
-// (member.go), groups them (group.go), and decides which ones need a block (plan.go). It checks those members
-// against their tables (check.go). Only then does it change anything (assign.go, schedule.go).
+// (member.go), groups them (group.go), looks for overlaps (overlap.go), and decides which ones need a block (plan.go).
+// Tasks (task.go) then check those members against their tables (check.go, rows.go), and change them (assign.go,
+// schedule.go).
 package feed

@@ -17,33 +17,64 @@ type group struct {
 	// sequence in seqd.
 	reached int64
 	floor   int64
+	merged  bool // Whether this poll has merged two counters, which may have allocated the same values.
 }
 
 // link is a new alias in seqd. It makes the name "from" refer to the seqd sequence named "into".
 type link struct {
-	renamed    *member // The sequence whose rename requires the alias.
+	member     *member // The sequence that requires the alias.
 	from, into string
+	column     bool // Whether "from" is the name of a column.
 	direction  direction
 }
 
-// linkRenamed handles renamed sequences. Such a sequence keeps its counter, the sequence in seqd that supplies its
-// values. Its new name becomes an alias of that counter. A sequence with the new name in another database then
-// shares the counter. linkRenamed updates src.aliases, and returns the aliases that must be stored in seqd.
-func linkRenamed(members []*member, src *sourceState) (links []link) {
-	for _, m := range members {
-		l := link{renamed: m, from: src.resolve(counterName(m.s)), into: src.resolve(m.key), direction: m.direction()}
-		if l.from == l.into || !l.possible(members, src) {
-			continue
-		}
-		for name, counter := range src.aliases {
-			if counter == l.from {
-				src.aliases[name] = l.into
+// linkNames makes sequences share a counter if they have the same name or fill the same column, now or at any earlier
+// time. To that end, the current name of a sequence and the names of its columns become aliases of its counter.
+// linkNames updates src, and returns the aliases that must be stored in seqd.
+//
+// Managed sequences come first, so that a new sequence joins their counter. Its aliases are stored only when it has a
+// block, unless it merges two counters.
+func linkNames(members []*member, src *sourceState) (links []link) {
+	for _, managed := range []bool{true, false} {
+		for _, m := range members {
+			if managed != (m.s.Note != nil) {
+				continue
+			}
+			for i, name := range m.names {
+				l := link{member: m, from: src.resolve(name), into: src.resolve(m.key), direction: m.direction()}
+				if l.column = i > 0 && l.from == name; !managed && !l.column && src.counters[l.into] == nil {
+					l.from, l.into = l.into, l.from
+				}
+				if l.from == l.into || !l.column && !l.possible(members, src) {
+					continue
+				}
+				if src.merge(l); managed || src.counters[l.from] != nil {
+					links = append(links, l)
+				}
 			}
 		}
-		src.aliases[l.from] = l.into
-		links = append(links, l)
+	}
+	for _, m := range members {
+		if m.s.Note == nil {
+			m.key = src.resolve(m.key)
+		}
 	}
 	return links
+}
+
+// merge applies l to the state, as source.link does in seqd.
+func (k *sourceState) merge(l link) {
+	if k.aliases[l.from] = l.into; l.column {
+		return
+	}
+	for name, counter := range k.aliases {
+		if counter == l.from {
+			k.aliases[name] = l.into
+		}
+	}
+	if from, into := k.counters[l.from], k.counters[l.into]; from != nil && into != nil {
+		k.merged[l.into] = min(position(from), position(into))
+	}
 }
 
 // possible reports whether the two seqd sequences of l can be merged. The merged sequence continues from the
@@ -61,7 +92,7 @@ func (l link) possible(members []*member, src *sourceState) bool {
 	}
 	return !slices.ContainsFunc(members, func(m *member) bool {
 		counter := src.resolve(m.key)
-		return (counter == l.from || counter == l.into) && (m.direction() != l.direction || bounds(m.s.Unfed()).last <= furthest)
+		return (counter == l.from || counter == l.into) && (m.direction() != l.direction || m.notedLimit() <= furthest)
 	})
 }
 
@@ -76,6 +107,9 @@ func formGroups(members []*member, src *sourceState) []*group {
 			g = &group{counter: name, direction: m.direction(), reached: nowhere, floor: nowhere}
 			if c, ok := src.counters[name]; ok {
 				g.direction, g.exists, g.reached = directionOf(c), true, position(c)
+			}
+			if both, ok := src.merged[name]; ok {
+				g.merged, g.floor = true, both
 			}
 			byCounter[name], groups = g, append(groups, g)
 		}
@@ -95,6 +129,10 @@ func formGroups(members []*member, src *sourceState) []*group {
 		}
 	}
 	for _, m := range members {
+		m.recreated = m.ownsBlock() && m.wasRecreated(src)
+		if r, ok := src.byHolder[m.holder()]; ok && r.counter == m.group.counter {
+			m.reserved = m.unapplied(m.direction().span(r.block))
+		}
 		// If m was copied from another sequence, skip all values that were allocated for that sequence. The same
 		// copy may exist in another database and still be using those values.
 		for _, key := range m.copyOf {
@@ -104,20 +142,6 @@ func formGroups(members []*member, src *sourceState) []*group {
 		}
 	}
 	return groups
-}
-
-// overlapsOthers reports whether the block of values of m overlaps a block of another database. This happens only
-// if seqd has lost data, or after a rename has merged two groups.
-func (g *group) overlapsOthers(m *member) bool {
-	own := bounds(m.s)
-	for _, other := range g.members {
-		if other.db != m.db && other.ownsBlock() && !own.intersect(bounds(other.s)).empty() {
-			return true
-		}
-	}
-	return slices.ContainsFunc(g.records, func(r record) bool {
-		return !r.belongsTo(m.db) && !own.intersect(g.direction.span(r.block)).empty()
-	})
 }
 
 // duplicates describes the values that m and a sequence in another database may both have returned. It is called
@@ -131,13 +155,14 @@ func (g *group) duplicates(m *member) (found []string) {
 		}
 	}
 	for _, other := range g.members {
-		if other.db == m.db || other.s.SQL() != m.s.SQL() && other.key != m.key || other.direction() != m.direction() {
+		if other.db == m.db || !m.sharesName(other) && other.key != m.key || other.direction() != m.direction() {
 			continue
 		}
 		theirs := used(other)
 		switch n := other.s.Note; {
 		case m.ownsBlock() && other.ownsBlock():
 			theirs.first = bounds(other.s).first
+		case m.s.Note != nil && n != nil && m.s.Note.Block == n.Block: // One is a copy of the other.
 		case m.db.fed: // seqd feed already manages this database, so all values of m were meant to be unique.
 		case n == nil:
 			continue // seqd feed has managed neither database yet, so their old IDs are expected to overlap.

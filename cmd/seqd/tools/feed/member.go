@@ -1,12 +1,14 @@
 package feed
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // database is what one poll has read from a target. It does not change afterwards.
@@ -15,23 +17,49 @@ type database struct {
 	name      string // Display name, such as "shop on db1:5432".
 	server    string // Identity of the running server and the database; see identityQuery.
 	sequences []*pginspect.Sequence
-	// OIDs of the sequences of identity columns. They are not read if seqd feed already manages every sequence.
-	identity map[uint32]bool
-	dumping  bool // Whether pg_dump is connected.
-	fed      bool // Whether seqd feed manages any of the sequences.
+	readAt    time.Time // When the positions of the sequences were read.
+	layout
+	unchecked   error           // Why the layout may be out of date.
+	alive       context.Context // See target.alive.
+	connections int64           // The setting max_connections.
+	dumping     bool            // Whether pg_dump is connected.
+	fed         bool            // Whether seqd feed manages any of the sequences.
 }
 
-// history is what a running feeder remembers about a sequence between polls. Losing it is harmless.
+// history is what a running feeder remembers about a sequence between polls. Only the polling goroutine uses it.
 type history struct {
 	rate     usageRate
 	note     *pginspect.Note // The sequence's Note in the previous poll.
 	detached bool            // Whether seqd return has detached the sequence while this process was running.
 
-	verdict verdict   // Result of the last check, if seqd feed does not manage the sequence yet.
-	checked time.Time // Time of that check.
+	block   int64  // The first value of the block to which "reached" refers.
+	reached *int64 // The furthest position that was seen in that block, or nil.
 
+	verdict verdict   // Outcome of the last task that handled the sequence.
+	checked time.Time // When that task ended.
+	// unverified is the field member.incomplete of that task, whose outcome can depend on it.
+	unverified bool
+	retry      bool // Whether the sequence passed its checks in that task, so that a failure may be temporary.
+
+	overlap  string // The last overlap that was logged, without its numbers.
+	asides   string // The last warnings about columns and rows that were logged, without their numbers.
+	short    bool   // Whether the last poll found that the block ends too soon.
 	logged   string // The last problem that was logged, without its numbers.
 	loggedAt time.Time
+}
+
+// observe records the position of s at the given time.
+func (h *history) observe(now time.Time, s *pginspect.Sequence) {
+	if s.Last < s.Min || s.Last > s.Max { // The sequence got a new block between the readings of its bounds and its position.
+		return
+	}
+	h.rate.measure(now, s)
+	switch at := position(s); {
+	case s.Note == nil:
+		h.reached = nil
+	case h.reached == nil || h.block != s.Note.First || *h.reached < at:
+		h.block, h.reached = s.Note.First, &at
+	}
 }
 
 // verdict says why a sequence does not get a block of values. At most one field is set.
@@ -42,16 +70,24 @@ type verdict struct {
 
 func (v verdict) passed() bool { return v.leftAlone == "" && v.problem == nil }
 
-// member is one sequence of one database during a poll.
+// member is one sequence of one database during a poll. Tasks work on copies, and never use the field history.
 type member struct {
 	db *database
 	// s is the sequence. If its comment has lost the Note, the function recognize may have reconstructed s.Note.
 	s       *pginspect.Sequence
 	history *history
+	rate    usageRate
 	key     string
+	names   []string // The sequence's name in seqd, followed by the names of its columns.
+	// namesakes lists, for each of the names, the members of all databases that have it.
+	namesakes [][]*member
 	// copyOf lists the keys of the sequences from which s may have been copied, if there are several candidates.
 	copyOf []string
 	group  *group
+	// recreated is true if the block was assigned to another sequence of this database, as after pg_restore --clean.
+	recreated bool
+	// incomplete is true if some database could not be read.
+	incomplete bool
 
 	verdict
 	need need
@@ -60,18 +96,35 @@ type member struct {
 	size    uint64 // Number of values that its next block should have.
 	limit   int64  // Forward coordinate of the last value that fits the sequence and its columns.
 	rows    int64  // Forward coordinate of the furthest value in its columns, or nowhere.
+	// untrusted is the first value that the next block could contain in an untrusted column, or nil.
+	untrusted *pginspect.Row
+	reach     int64 // Forward coordinate at which the blocks of its job are expected to end.
+	// outerLimit is set if limit precedes a value that later blocks will pass. It is the limit without that value.
+	outerLimit *int64
+	// reserved is a block that seqd has allocated for the sequence, but that was not applied yet. It may be empty.
+	reserved span
+	// constraints lists the CHECK constraints and partition bounds of its columns.
+	constraints []pginspect.Constraint
 
-	assigned *assignment // The block that the member got in this poll, or nil.
+	overlap   *overlap // Set if the sequence's range overlaps that of another database.
+	unchecked error    // Why an overlap could go unnoticed.
+	asides    []string // Warnings about columns and rows that do not count.
+
+	attempted bool        // Whether a task has tried to assign a block.
+	assigned  *assignment // The block that the member got in this poll, or nil.
 }
 
-func (m *member) String() string { return m.s.SQL() + " in " + m.db.name }
+// pending reports whether the sequence needs a block of values, and no reason is known why it cannot get one.
+func (m *member) pending() bool { return m.need != needNothing && m.passed() }
+
+func (m *member) String() string { return m.s.String() + " in " + m.db.name }
 
 func (m *member) direction() direction { return directionOf(m.s) }
 
 // counterName returns the name that represents s in seqd. An unprintable character becomes the literal text of its
 // escape sequence, because regclass does not accept the U&"…" syntax.
 func counterName(s *pginspect.Sequence) string {
-	return strings.TrimPrefix(pginspect.Identifier(s.Schema), "U&") + "." + strings.TrimPrefix(pginspect.Identifier(s.Name), "U&")
+	return strings.TrimPrefix(pgsql.Identifier(s.Schema).String(), "U&") + "." + strings.TrimPrefix(pgsql.Identifier(s.Name).String(), "U&")
 }
 
 // holder returns the string that identifies the sequence in the table seqd_feed.blocks. It consists of the server's
@@ -85,14 +138,26 @@ func holderOf(server string, s *pginspect.Sequence) string { return fmt.Sprint(s
 // restart cannot be distinguished from a clone.
 func (m *member) ownsBlock() bool {
 	n := m.s.Note
-	return n != nil && n.Server == m.db.server && n.Limits(m.s)
+	return n != nil && n.Server == m.db.server && n.Limits(m.s) && !m.recreated
+}
+
+// wasRecreated reports whether seqd has assigned the sequence's block, or a later one, to another sequence of the same
+// database, and none to this one. Restoring a dump into its own database keeps the Note but changes the OID.
+func (m *member) wasRecreated(src *sourceState) bool {
+	covers := func(r record) bool { return m.direction().span(r.block).last >= bounds(m.s).last }
+	if r, ok := src.byHolder[m.holder()]; ok && covers(r) {
+		return false
+	}
+	return slices.ContainsFunc(m.group.records, func(r record) bool {
+		return r.belongsTo(m.db) && r.holder != m.db.server && covers(r) // In version 1 of the format, a holder has no OID.
+	})
 }
 
 // left returns the number of values that the sequence can return before it reaches its MAXVALUE, or its MINVALUE if
 // it descends.
 func (m *member) left() uint64 { return m.s.Left(m.s.Limit(nil)) }
 
-func (m *member) timeLeft() time.Duration { return m.history.rate.lasts(m.left()) }
+func (m *member) timeLeft() time.Duration { return m.rate.lasts(m.left()) }
 
 // recognize returns a member for each sequence of db, and determines each member's key. It also reconstructs the
 // Note of a sequence whose comment has lost it.
@@ -100,13 +165,14 @@ func recognize(db *database, src *sourceState, histories map[uint32]*history) []
 	members := make([]*member, len(db.sequences))
 	names := map[string]bool{}
 	for _, s := range db.sequences {
-		names[s.SQL()] = true
+		names[s.String()] = true
 	}
 	// This index finds the original of a copied sequence by its bounds. It includes each sequence's previous block
 	// of values, because the original may have moved on since it was copied.
 	byBlock := map[pginspect.Block][]*member{}
 	for i, s := range db.sequences {
-		m := &member{db: db, s: s, history: histories[s.OID], key: counterName(s), rows: nowhere}
+		m := &member{db: db, s: s, history: histories[s.OID], key: counterName(s), rows: nowhere, reserved: noBlock, unchecked: db.unchecked}
+		m.rate, m.names = m.history.rate, append([]string{m.key}, db.columns[s.OID]...)
 		members[i] = m
 		if n := s.Note; n != nil {
 			m.key = keyOf(s, src, names)
@@ -142,7 +208,7 @@ func keyOf(s *pginspect.Sequence, src *sourceState, names map[string]bool) strin
 	for _, r := range src.byBlock[n.Block] {
 		switch {
 		case r.holder != n.Server:
-		case r.counter == s.SQL():
+		case r.counter == s.String():
 			return r.counter
 		case !names[r.counter]:
 			renamed = append(renamed, r.counter)
@@ -167,7 +233,7 @@ func (m *member) recoverNote(src *sourceState) bool {
 		m.history.detached = true
 	}
 	for _, r := range src.byBlock[block] {
-		if r.holder == m.holder() || src.resolve(r.counter) == src.resolve(counterName(m.s)) {
+		if r.holder == m.holder() || r.holder == m.holder()+previousSuffix || src.resolve(r.counter) == src.resolve(counterName(m.s)) {
 			m.adopt(defaultNote(m.s), r.counter)
 			return true
 		}

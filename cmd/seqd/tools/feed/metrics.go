@@ -16,10 +16,12 @@ type metrics struct {
 	seconds, values, failing, skipped *prometheus.GaugeVec
 	databaseUp                        *prometheus.GaugeVec
 	sourceUp, healthy, polled         prometheus.Gauge
+	overlapped                        prometheus.Gauge
+	duplicates                        prometheus.Counter
+	registry                          *prometheus.Registry
 }
 
-// Metrics enables the Prometheus metrics and returns the handler that serves them.
-func (f *Feeder) Metrics() http.Handler {
+func newMetrics() *metrics {
 	registry := prometheus.NewRegistry()
 	gauges := func(name, help string, labels ...string) *prometheus.GaugeVec {
 		g := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "seqd_feed_" + name, Help: help}, labels)
@@ -34,21 +36,32 @@ func (f *Feeder) Metrics() http.Handler {
 
 		databaseUp: gauges("database_up", "1 if the last poll could read the database.", "database"),
 		sourceUp:   gauges("source_up", "1 if the seqd server was available during the last poll.").WithLabelValues(),
-		healthy:    gauges("healthy", "1 if nothing failed in the last poll.").WithLabelValues(),
+		healthy:    gauges("healthy", "1 if nothing failed in the last poll, and the remaining values of every managed sequence last for at least a tenth of --ahead.").WithLabelValues(),
 		polled:     gauges("last_poll_timestamp_seconds", "Time at which the last poll finished.").WithLabelValues(),
+		overlapped: gauges("last_overlap_timestamp_seconds", "Time at which seqd feed last found that two databases could return the same values; 0 if it never did.").WithLabelValues(),
+		duplicates: prometheus.NewCounter(prometheus.CounterOpts{Name: "seqd_feed_possible_duplicates_total",
+			Help: "Number of times that seqd feed found that two databases may have generated the same values."}),
+		registry: registry,
 	}
-	registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "seqd_feed_possible_duplicates_total",
-		Help: "Number of times that seqd feed found that two databases may have generated the same values."},
-		func() float64 { return float64(f.duplicates.Load()) }))
-	f.metrics = m
+	registry.MustRegister(m.duplicates)
+	return m
+}
+
+// Collector returns the metrics of a Feeder without values. The reference is generated from their descriptions.
+func Collector() prometheus.Collector { return newMetrics().registry }
+
+// Metrics returns the handler that serves the Prometheus metrics.
+func (f *Feeder) Metrics() http.Handler {
+	m := f.metrics
 	return promhttp.HandlerFor(prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		return registry.Gather()
+		return m.registry.Gather()
 	}), promhttp.HandlerOpts{})
 }
 
-func (m *metrics) set(p *poll, lines []Line) {
+// set publishes the result of a poll. The argument "short" is true if a block of values ends too soon.
+func (m *metrics) set(p *poll, lines []Line, short bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, g := range []*prometheus.GaugeVec{m.seconds, m.values, m.failing, m.skipped, m.databaseUp} {
@@ -63,10 +76,10 @@ func (m *metrics) set(p *poll, lines []Line) {
 		}
 	}
 	for _, t := range p.targets {
-		m.databaseUp.WithLabelValues(t.name).Set(oneIf(t.err == nil))
+		m.databaseUp.WithLabelValues(t.name).Set(oneIf(t.latest != nil))
 	}
 	m.sourceUp.Set(oneIf(p.sourceErr == nil))
-	m.healthy.Set(oneIf(p.failure() == nil))
+	m.healthy.Set(oneIf(p.failure() == nil && !short))
 	m.polled.SetToCurrentTime()
 }
 

@@ -19,18 +19,41 @@ const (
 	needOwn        need = "the current block of values was assigned to a different sequence or server"
 	needBounds     need = "the sequence's bounds were altered"
 	needExclusive  need = "the sequence's range of values overlaps a range assigned to another database"
+	needUnused     need = "the sequence was set back to values that it has already returned"
 	needAboveFloor need = "another database may have used values in this sequence's current range"
 )
+
+// decideAll groups the members and decides what each of them needs, without any I/O. It returns the aliases that must
+// be stored in seqd.
+func (o *Options) decideAll(members []*member, src *sourceState) []link {
+	findNamesakes(members)
+	links := linkNames(members, src)
+	formGroups(members, src)
+	for _, m := range members {
+		m.decide(o)
+	}
+	for _, m := range members {
+		m.refuseIfInseparable()
+	}
+	return links
+}
+
+// notedLimit returns the last value that fits the sequence, and fitted its columns when it got its block.
+func (m *member) notedLimit() int64 {
+	limit := bounds(m.s.Unfed()).last
+	if n := m.s.Note; n != nil {
+		return min(limit, m.direction().convert(n.Ends))
+	}
+	return limit
+}
 
 // decide determines whether the sequence needs a new block of values, and of what size. If the sequence must not or
 // cannot get one, decide sets m.leftAlone or m.problem.
 func (m *member) decide(o *Options) {
 	s, g := m.s, m.group
-	m.limit = bounds(s.Unfed()).last
-	if s.Note != nil {
-		m.limit = min(m.limit, m.direction().convert(s.Note.Ends))
-	}
+	m.limit = m.notedLimit()
 	m.size = o.blockSize(m)
+	m.overlap = m.findOverlap()
 	_, _, damaged := pginspect.SplitComment(s.Comment)
 	switch {
 	case damaged != nil:
@@ -48,11 +71,13 @@ func (m *member) decide(o *Options) {
 	case !s.Note.Limits(s):
 		m.need, m.foreign = needBounds, true
 	case !m.ownsBlock():
-		m.need, m.foreign = needOwn, len(m.copyOf) > 0
-	case g.overlapsOthers(m):
+		m.need, m.foreign = needOwn, len(m.copyOf) > 0 || m.isUsedCopy()
+	case m.overlap != nil && m.overlap.ofBlocks:
 		m.need, m.foreign = needExclusive, true
 	case position(s) < g.floor:
 		m.need = needAboveFloor
+	case m.history.reached != nil && position(s) < *m.history.reached:
+		m.need = needUnused
 	case m.runningOut() && (m.extendable() || !m.db.dumping || m.urgent()):
 		// pg_dump reads a sequence's bounds from its snapshot, but reads the current last_value later. If the
 		// sequence moves to another block of values in between, the dump cannot be restored. During a dump, such a
@@ -67,7 +92,7 @@ func (o *Options) exclusion(m *member) string {
 	switch {
 	case o.Except.Match(m.s):
 		return "excluded by --except"
-	case len(o.Only) > 0 && !o.Only.Match(m.s):
+	case len(o.Only) > 0 && !o.selects(m):
 		return "not selected by --only"
 	case m.s.Cycle:
 		return "the sequence has CYCLE, so its values are meant to repeat"
@@ -77,9 +102,22 @@ func (o *Options) exclusion(m *member) string {
 	return ""
 }
 
+// selects reports whether --only names the sequence, or the sequence of the same column in another database.
+func (o *Options) selects(m *member) bool {
+	for peer := range m.peers() {
+		if o.Only.Match(peer.s) {
+			return true
+		}
+	}
+	return o.Only.Match(m.s)
+}
+
 // extendable reports whether the sequence's block of values is the last one that was allocated. Such a block can be
 // extended instead of replaced.
-func (m *member) extendable() bool { return m.group.reached == bounds(m.s).last }
+func (m *member) extendable() bool {
+	last := bounds(m.s).last
+	return m.group.reached == last || !m.reserved.empty() && m.reserved.first-1 == last
+}
 
 // runningOut reports whether the sequence should get more values now. A block that can be extended gets them when
 // half of m.size is left. Any other block is replaced when a fifth is left, because its remaining values are lost.
@@ -99,14 +137,25 @@ const (
 
 // blockSize returns the number of values in the sequence's next block. The block should last for o.Ahead, but is
 // limited to a small share of the sequence's range. If o.Block is set, the result is at least o.Block, even if that
-// exceeds the share.
-func (o *Options) blockSize(m *member) uint64 {
+// exceeds the share. The same holds for cacheReserve.
+func (o *Options) blockSize(m *member) uint64 { return max(o.sizeByRate(m), m.cacheReserve()) }
+
+// cacheReserve returns the block size that the sequence's CACHE requires. Every session takes CACHE values at once,
+// and discards them when the sequence gets a new block. The last fifth of a block must suffice for all sessions.
+func (m *member) cacheReserve() uint64 {
+	if m.s.Cache <= 1 {
+		return 0
+	}
+	return uint64(min(5*float64(m.s.Cache)*float64(m.db.connections), 1<<60))
+}
+
+func (o *Options) sizeByRate(m *member) uint64 {
 	width := float64(distance(bounds(m.s.Unfed()).first, m.limit)) + 1
 	share := width / float64(stride(m.s)) / 1000
 	if width <= math.MaxUint16 {
 		share *= 50 // A smallint range is so small that one batch of inserts could otherwise use up a block.
 	}
-	byRate := m.history.rate.perSecond * o.Ahead.Seconds()
+	byRate := m.rate.perSecond * o.Ahead.Seconds()
 	switch {
 	case o.Block != 0:
 		return max(o.Block, uint64(min(byRate, share)))
@@ -116,24 +165,23 @@ func (o *Options) blockSize(m *member) uint64 {
 	return uint64(max(min(max(byRate, minBlockInteger), share), 10))
 }
 
-// job is a list of sequences that get new blocks of values together. Usually it has one sequence. When sequences of
-// the same name in several databases get their first blocks, they form one job. Their values would not be unique if
-// only some of them got a block.
+// job is a list of sequences that get new blocks of values together. Usually it has one sequence. The sequences of a
+// group that get their first blocks form one job. Their values would not be unique if only some of them got a block.
 type job []*member
 
 // formJobs returns the jobs for all sequences that need a block of values and have passed their checks.
 func formJobs(members []*member) (jobs []job) {
-	firstByName := map[string]int{}
+	firstByGroup := map[*group]int{}
 	for _, m := range members {
-		if m.need == needNothing || !m.passed() {
+		if !m.pending() {
 			continue
 		}
 		if m.need == needFirst {
-			if i, ok := firstByName[m.s.SQL()]; ok {
+			if i, ok := firstByGroup[m.group]; ok {
 				jobs[i] = append(jobs[i], m)
 				continue
 			}
-			firstByName[m.s.SQL()] = len(jobs)
+			firstByGroup[m.group] = len(jobs)
 		}
 		jobs = append(jobs, job{m})
 	}
@@ -156,22 +204,26 @@ func (j job) fail(err error) {
 	}
 }
 
-// shareVerdicts treats sequences of the same name alike if seqd feed does not manage them yet. If one of them is
-// excluded or fails a check, its namesakes in the other databases get no block of values either.
+// shareVerdicts treats sequences of the same name or column alike if seqd feed does not manage them yet. If one of
+// them is excluded or fails a check, the others get no block of values either.
 func shareVerdicts(members []*member) {
-	cause := map[string]*member{}
+	causes := map[string]*member{}
 	for _, m := range members {
-		if name := m.s.SQL(); m.s.Note == nil && !m.passed() && cause[name] == nil {
-			cause[name] = m
+		for _, name := range m.names {
+			if m.s.Note == nil && !m.passed() && causes[name] == nil {
+				causes[name] = m
+			}
 		}
 	}
 	for _, m := range members {
-		switch c := cause[m.s.SQL()]; {
-		case c == nil || m.s.Note != nil || !m.passed():
-		case c.problem != nil:
-			m.problem = fmt.Errorf("seqd feed cannot manage the sequence of the same name in database %s: %w", c.db.name, c.problem)
-		default:
-			m.leftAlone = fmt.Sprintf("seqd feed also skips the sequence of the same name in database %s: %s", c.db.name, c.leftAlone)
+		for _, name := range m.names {
+			switch c := causes[name]; {
+			case c == nil || c.db == m.db || m.s.Note != nil || !m.passed():
+			case c.problem != nil:
+				m.problem = fmt.Errorf("seqd feed cannot manage the corresponding sequence %s: %w", c, c.problem)
+			default:
+				m.leftAlone = fmt.Sprintf("seqd feed also skips the corresponding sequence %s: %s", c, c.leftAlone)
+			}
 		}
 	}
 }
@@ -193,22 +245,4 @@ func holdBackFirstRun(members []*member, failed bool) {
 		}
 	}
 	shareVerdicts(members)
-}
-
-// checkNames sets an error for sequences that have the same name but take their values from different sequences in
-// seqd. That happens after a rename that linkRenamed could not handle. Such a sequence still gets blocks of values,
-// but its values are not unique across the databases.
-func checkNames(members []*member) {
-	first := map[string]*member{}
-	for _, m := range members {
-		other := first[m.s.SQL()]
-		switch {
-		case m.s.Note == nil:
-		case other == nil:
-			first[m.s.SQL()] = m
-		case other.group != m.group && m.problem == nil:
-			m.problem = fmt.Errorf("after a rename, this sequence has the same name as a sequence in %s, and the two can return the same values; "+
-				"seqd feed cannot coordinate them, because their ranges or directions differ", other.db.name)
-		}
-	}
 }

@@ -19,7 +19,7 @@ func serial(oid uint32, name string, last int64) *pginspect.Sequence {
 // fed limits s to a block that was assigned to the given server.
 func fed(s *pginspect.Sequence, server string, first, last int64) *pginspect.Sequence {
 	s.Note = &pginspect.Note{Block: pginspect.Block{First: first, Last: last}, Start: 1, Min: 1, Max: math.MaxInt32,
-		Ends: math.MaxInt32, Server: server, Key: s.SQL(), Type: "integer"}
+		Ends: math.MaxInt32, Server: server, Key: s.String(), Type: "integer"}
 	s.Start, s.Min, s.Max = first, first, last
 	return s
 }
@@ -28,7 +28,8 @@ func fed(s *pginspect.Sequence, server string, first, last int64) *pginspect.Seq
 func planned(src *sourceState, change func(*database), databases ...[]*pginspect.Sequence) (members []*member) {
 	for i, sequences := range databases {
 		name := string(rune('a' + i))
-		db := &database{name: name, server: name, sequences: sequences, identity: map[uint32]bool{}}
+		db := &database{name: name, server: name, sequences: sequences, connections: 100,
+			layout: layout{identity: map[uint32]bool{}, columns: map[uint32][]string{}}}
 		histories := map[uint32]*history{}
 		for _, s := range sequences {
 			histories[s.OID], db.fed = &history{}, db.fed || s.Note != nil
@@ -38,11 +39,7 @@ func planned(src *sourceState, change func(*database), databases ...[]*pginspect
 		}
 		members = append(members, recognize(db, src, histories)...)
 	}
-	linkRenamed(members, src)
-	formGroups(members, src)
-	for _, m := range members {
-		m.decide(&Options{Ahead: time.Hour})
-	}
+	(&Options{Ahead: time.Hour}).decideAll(members, src)
 	return members
 }
 
@@ -95,9 +92,8 @@ func TestRenameDoesNotExhaustANarrowSequence(t *testing.T) {
 	renamed := fed(serial(1, "small", 5), "a", 1, 20_000)
 	renamed.Name = "big"
 	m := planned(src, nil, one(renamed), one(fed(serial(1, "big", 5e9), "b", 4e9, 5e9)))
-	checkNames(m)
-	if m[0].group == m[1].group || m[1].problem == nil {
-		t.Errorf("the counters are %s and %s, and the problem is %v", m[0].group.counter, m[1].group.counter, m[1].problem)
+	if m[0].group == m[1].group || m[0].problem == nil {
+		t.Errorf("the counters are %s and %s, and the problem is %v", m[0].group.counter, m[1].group.counter, m[0].problem)
 	}
 }
 
@@ -157,7 +153,7 @@ func TestBlockSize(t *testing.T) {
 		{math.MaxInt32, 10_000_000, 0, 10_000_000},
 		{math.MaxInt32, 300, 1, 3600},
 	} {
-		m := &member{s: serial(1, "s", 1), limit: c.limit, history: &history{rate: usageRate{perSecond: c.perSecond}}}
+		m := &member{s: serial(1, "s", 1), limit: c.limit, rate: usageRate{perSecond: c.perSecond}}
 		if got := (&Options{Block: c.block, Ahead: time.Hour}).blockSize(m); got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}
@@ -198,5 +194,50 @@ func TestMoveToABlockIsNotUsage(t *testing.T) {
 	rate.measure(now.Add(2*time.Second), s)
 	if rate.perSecond != 10 {
 		t.Errorf("the rate is %v after 10 values in a second", rate.perSecond)
+	}
+}
+
+func TestBlockAllowsForCache(t *testing.T) {
+	s := serial(1, "s", 1)
+	s.Cache = 1000
+	if m := planned(newSourceState(), nil, one(s))[0]; m.size != 500_000 || m.damageFromJump(s) != "" {
+		t.Errorf("CACHE 1000 and 100 connections: the size is %d, and the objection is %q", m.size, m.damageFromJump(s))
+	}
+	s.Cache = 1_000_000
+	if m := planned(newSourceState(), nil, one(s))[0]; !strings.Contains(m.damageFromJump(s), "lower its CACHE") {
+		t.Errorf("an integer sequence with CACHE %d would get blocks of %d values", s.Cache, m.size)
+	}
+}
+
+// TestOppositeDirections gives one column an ascending and a descending sequence, which cannot share a counter.
+func TestOppositeDirections(t *testing.T) {
+	sameColumn := func(db *database) { db.columns[1] = []string{"public.t.id"} }
+	for start, refused := range map[int64]bool{-1: false, 1_000_000: true} {
+		down := serial(1, "down", start)
+		down.Increment, down.Start, down.Min, down.Max = -1, start, math.MinInt32, start
+		m := planned(newSourceState(), sameColumn, one(fed(serial(1, "up", 5), "a", 1, 20_000)), one(down))
+		if m[0].problem != nil || (m[1].problem != nil) != refused {
+			t.Errorf("descending from %d: the problems are %v and %v", start, m[0].problem, m[1].problem)
+		}
+	}
+}
+
+// TestReservedBlock checks which part of seqd's record of a sequence may be applied by a later attempt.
+func TestReservedBlock(t *testing.T) {
+	for _, c := range []struct {
+		recorded pginspect.Block
+		want     bool
+	}{
+		{pginspect.Block{First: 1, Last: 20_000}, false},
+		{pginspect.Block{First: 1, Last: 40_000}, true},
+		{pginspect.Block{First: 60_001, Last: 75_000}, true},
+		{pginspect.Block{First: 60_001, Last: 61_000}, false},
+	} {
+		src := newSourceState()
+		src.add(record{counter: "public.s", holder: "a/1", block: c.recorded})
+		m := planned(src, nil, one(fed(serial(1, "s", 1), "a", 1, 20_000)))[0]
+		if got := m.suffices(m.reserved, 1); got != c.want || got && m.reserved.first <= 20_000 {
+			t.Errorf("%v: the reserved block is %v, and suffices returns %t", c.recorded, m.reserved, got)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -25,7 +26,7 @@ type Line struct {
 }
 
 func (m *member) line() Line {
-	l := Line{Database: m.db.name, Sequence: m.s.SQL(), Left: m.left(), LeftAlone: m.leftAlone}
+	l := Line{Database: m.db.name, Sequence: m.s.String(), Left: m.left(), LeftAlone: m.leftAlone}
 	if m.s.Note != nil {
 		l.Fed, l.Block = true, m.s.Note.Block
 	}
@@ -33,11 +34,22 @@ func (m *member) line() Line {
 		l.Fed, l.Block = true, m.direction().block(a.block)
 		l.Left = distance(max(a.block.first-1, position(m.s)), a.block.last) / stride(m.s)
 	}
-	if m.problem != nil {
-		l.Problem = m.problem.Error()
+	if err := m.failure(); err != nil {
+		l.Problem = err.Error()
 	}
-	l.Lasts = m.history.rate.lasts(l.Left)
+	l.Lasts = m.rate.lasts(l.Left)
 	return l
+}
+
+// failure returns the reason why the sequence's values may run out or may not be unique, or nil.
+func (m *member) failure() error {
+	switch {
+	case m.problem != nil:
+		return m.problem
+	case m.leftAlone != "":
+		return m.unmanagedOverlap()
+	}
+	return m.unchecked
 }
 
 // failure returns an error that summarizes everything that went wrong in the poll, or nil.
@@ -45,12 +57,12 @@ func (p *poll) failure() error {
 	errs := []error{p.sourceErr, p.unmatched}
 	unavailable, failed, fed := 0, 0, 0
 	for _, t := range p.targets {
-		if t.err != nil {
+		if t.latest == nil {
 			unavailable++
 		}
 	}
 	for _, m := range p.members {
-		if m.problem != nil {
+		if m.failure() != nil {
 			failed++
 		}
 		if m.s.Note != nil || m.assigned != nil {
@@ -61,9 +73,9 @@ func (p *poll) failure() error {
 		errs = append(errs, fmt.Errorf("%d of %d databases could not be read; see the messages above", unavailable, len(p.targets)))
 	}
 	if failed > 0 {
-		errs = append(errs, fmt.Errorf("%d of %d sequences could not get a block of values; see the messages above", failed, len(p.members)))
+		errs = append(errs, fmt.Errorf("%d of %d sequences could not get or verify a block of values; see the messages above", failed, len(p.members)))
 	}
-	if err := errors.Join(errs...); err != nil || fed > 0 || len(p.members) == 0 {
+	if err := errors.Join(errs...); err != nil || fed > 0 || slices.ContainsFunc(p.members, (*member).pending) || len(p.members) == 0 {
 		return err
 	}
 	return errors.New("seqd feed manages no sequence, because it skipped all of them; see the messages above")
@@ -78,15 +90,23 @@ func (f *Feeder) announce(done []assignment) {
 		if distance(a.block.first, a.block.last) < widthOf(m.s, m.size)-1 {
 			f.Log.Warn("assigned fewer values than wanted, because the sequence is near its limit", "database", m.db.name, "sequence", m.s.SQL(), "wanted_values", m.size)
 		}
+		a.logRejections(f.Log)
+		if u := m.untrusted; u != nil && m.direction().convert(u.Value) >= a.block.first && m.direction().convert(u.Value) <= a.block.last {
+			f.collisions.Add(1)
+			f.Log.Error("block contains an ID that a table already holds", "database", m.db.name, "sequence", m.s.SQL(), "detail", untrustedText(u))
+		}
 		if !m.foreign {
 			continue
 		}
 		for _, text := range m.group.duplicates(m) {
-			f.duplicates.Add(1)
+			f.overlaps.Add(1)
+			f.metrics.duplicates.Inc()
+			f.metrics.overlapped.SetToCurrentTime()
 			f.Log.Error("possible duplicate values", "detail", text,
 				"hint", "Compare the rows that have these IDs in both databases, and renumber any duplicates.")
 		}
 		for _, both := range m.group.blocksElsewhere(m) {
+			f.metrics.overlapped.SetToCurrentTime()
 			f.Log.Warn("possible duplicate IDs: sequence has used values that are assigned to a database not listed in --to", "database", m.db.name, "sequence", m.s.SQL(),
 				"values", m.direction().format(both), "hint", "Add the missing database to --to and run seqd feed now. Then check whether both databases have rows with IDs in the range that this message shows.")
 		}
@@ -96,17 +116,60 @@ func (f *Feeder) announce(done []assignment) {
 // report logs what has changed since the previous poll, and updates the metrics and the terminal.
 func (f *Feeder) report(p *poll) {
 	f.reportServers(p)
-	lines := make([]Line, len(p.members))
+	lines, short := make([]Line, len(p.members)), false
 	for i, m := range p.members {
 		lines[i] = m.line()
 		f.logVerdict(m, lines[i])
+		short = f.endsTooSoon(m, lines[i]) || short
+		if m.leftAlone != "" && m.unmanagedOverlap() != nil {
+			f.metrics.overlapped.SetToCurrentTime()
+		}
 	}
-	if f.metrics != nil {
-		f.metrics.set(p, lines)
-	}
+	f.metrics.set(p, lines, short)
 	if f.Show != nil {
 		slices.SortStableFunc(lines, func(a, b Line) int { return cmp.Compare(a.Lasts, b.Lasts) })
 		f.Show(lines)
+	}
+}
+
+// endsTooSoon reports whether the sequence's remaining values last for less than a tenth of f.Ahead, and logs when that
+// begins. A block is replaced when a fifth is left, so this means that the block is too small or cannot be replaced.
+func (f *Feeder) endsTooSoon(m *member, l Line) bool {
+	short := l.Fed && m.s.Read && l.Lasts < f.Ahead/10
+	if short && !m.history.short {
+		f.Log.Warn("block of values would not last through an outage", "database", l.Database, "sequence", l.Sequence,
+			"values_left", l.Left, "time_left", formatTimeLeft(l.Lasts), "ahead", f.Ahead,
+			"hint", "By default, a block holds at most a thousandth of the sequence's range. Change the sequence and its columns to bigint, raise --block, or lower --ahead.")
+	}
+	m.history.short = short
+	return short
+}
+
+// reportOverlaps logs each overlap when it is first found, and updates the metric for the alert.
+func (f *Feeder) reportOverlaps(p *poll) {
+	for _, m := range p.members {
+		o, text := m.overlap, ""
+		if o != nil {
+			text = withoutDigits(o.detail)
+			f.metrics.overlapped.SetToCurrentTime()
+		}
+		switch {
+		case o == nil || text == m.history.overlap:
+		case o.unused:
+			f.Log.Warn("copied sequence needs its own range", "detail", o.detail, "hint", "Do not write to the copy until it has a new block of values.")
+		default:
+			f.overlaps.Add(1)
+			f.Log.Error("overlapping ranges", "detail", o.detail,
+				"hint", "seqd feed moves the sequences to separate ranges if it can. If both databases were written to meanwhile, compare their rows and renumber any duplicates.")
+		}
+		m.history.overlap = text
+	}
+}
+
+// logAsides warns about the columns and rows that do not count for the sequence.
+func logAsides(log *slog.Logger, m *member) {
+	for _, text := range m.asides {
+		log.Warn("column needs attention", "database", m.db.name, "sequence", m.s.SQL(), "detail", text)
 	}
 }
 
@@ -149,11 +212,16 @@ func (f *Feeder) logVerdict(m *member, l Line) {
 	switch {
 	case errors.Is(m.problem, errHeldBack):
 		f.Log.Info("sequence is unchanged", "database", l.Database, "sequence", l.Sequence, "reason", l.Problem)
+	case l.Problem != "" && m.problem == nil:
+		f.Log.Error("cannot keep the values of sequence unique", "database", l.Database, "sequence", l.Sequence, "error", l.Problem)
 	case l.Problem != "" && l.Fed:
 		f.Log.Warn("cannot assign a block of values to sequence", "database", l.Database, "sequence", l.Sequence,
 			"values_left", l.Left, "time_left", formatTimeLeft(l.Lasts), "error", l.Problem)
 	case l.Problem != "":
 		f.Log.Warn("cannot start managing sequence", "database", l.Database, "sequence", l.Sequence, "error", l.Problem)
+	case l.LeftAlone != "" && f.exclusion(m) == "": // The user has not asked for this, and may rely on unique values.
+		f.Log.Warn("leaving sequence alone", "database", l.Database, "sequence", l.Sequence, "reason", l.LeftAlone,
+			"risk", "other databases can return the same values")
 	case l.LeftAlone != "":
 		f.Log.Info("leaving sequence alone", "database", l.Database, "sequence", l.Sequence, "reason", l.LeftAlone)
 	}

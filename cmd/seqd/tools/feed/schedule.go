@@ -8,18 +8,17 @@ import (
 	"sync"
 	"time"
 
-	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgclient"
 )
 
 // ALTER SEQUENCE waits for every open transaction that has called nextval. While it waits, new nextval calls queue
 // behind it. Two rules keep this from delaying inserts or the work on other sequences:
-//   - The polling goroutine waits for a lock no longer than quickWait. A job that needs longer runs in the
-//     background, on its own connections.
+//   - A task waits for a lock no longer than quickWait. A job that needs longer runs in the background.
 //   - A job is postponed to a later poll if a blocking transaction is older than the job's maximum wait. Such a
 //     transaction would probably outlast the wait.
 const (
 	quickWait         = 100 * time.Millisecond
-	maxBackgroundJobs = 8
+	maxBackgroundJobs = 8 // For each database.
 )
 
 // maxWait returns how long the job may wait for a lock. The fewer values the sequence has left, the longer the
@@ -38,46 +37,70 @@ func (j job) maxWait() time.Duration {
 
 // background tracks the jobs that are waiting for locks.
 type background struct {
-	running sync.WaitGroup
-
-	mu      sync.Mutex
-	jobs    int
-	holders map[string]bool // The sequences of the running jobs, keyed by member.holder.
+	mu    sync.Mutex
+	jobs  map[*member]job // By their first member.
+	again bool            // Whether a job has ended after which the databases should be read again.
 }
 
 // has reports whether a background job is already working on one of the sequences of j.
 func (b *background) has(j job) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return slices.ContainsFunc(j, func(m *member) bool { return b.holders[m.holder()] })
+	for _, running := range b.jobs {
+		for _, r := range running {
+			if slices.ContainsFunc(j, func(m *member) bool { return m.holder() == r.holder() }) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
-// start calls the function run in a new goroutine and returns true. If too many jobs are running, it only returns
-// false.
-func (b *background) start(j job, run func()) bool {
+// add registers a job, unless its database already has too many. It reports whether it did.
+func (b *background) add(j job) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.jobs == maxBackgroundJobs {
+	n := 0
+	for first := range b.jobs {
+		if first.db.target == j[0].db.target {
+			n++
+		}
+	}
+	if n == maxBackgroundJobs {
 		return false
 	}
-	b.jobs++
-	for _, m := range j {
-		b.holders[m.holder()] = true
+	if b.jobs == nil {
+		b.jobs = map[*member]job{}
 	}
-	b.running.Go(func() {
-		run()
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.jobs--
-		for _, m := range j {
-			delete(b.holders, m.holder())
-		}
-	})
+	b.jobs[j[0]] = j
 	return true
 }
 
-// blockers caches the result of target.readBlockers during one poll.
-type blockers map[*target]map[uint32][]pginspect.Blocker
+// remove records the end of a job.
+func (b *background) remove(j job, again bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.jobs, j[0])
+	b.again = b.again || again
+}
+
+// collect returns and resets the field "again".
+func (b *background) collect() (again bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	again, b.again = b.again, false
+	return again
+}
+
+// busy reports whether a job is running, or has a result to collect.
+func (b *background) busy() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.jobs) > 0 || b.again
+}
+
+// blockers caches the result of target.readBlockers during one task.
+type blockers map[*target]map[uint32][]pgclient.Blocker
 
 // oldest finds the oldest transaction that holds a lock on one of the job's sequences. It returns the age of that
 // transaction and an error that describes it. If it finds none, it returns 0 and a generic error.
@@ -86,7 +109,7 @@ func (b blockers) oldest(ctx context.Context, j job) (age time.Duration, err err
 	for _, m := range j {
 		t := m.db.target
 		if _, read := b[t]; !read {
-			b[t] = t.readBlockers(ctx)
+			b[t] = m.db.readBlockers(ctx)
 		}
 		for _, blocker := range b[t][m.s.OID] {
 			if blocker.Age >= age {
@@ -98,25 +121,23 @@ func (b blockers) oldest(ctx context.Context, j job) (age time.Duration, err err
 }
 
 // runJobs runs the jobs, and records an error for every sequence that does not get its block of values. It reports
-// whether another poll could make further progress. It returns an error only if seqd failed, which ends the poll
-// early.
-func (f *Feeder) runJobs(ctx context.Context, jobs []job) (again bool, err error) {
+// whether another poll could make further progress. It gives up if seqd fails.
+func (f *Feeder) runJobs(ctx context.Context, jobs []job) (again bool) {
 	known := blockers{}
+	var err error
 	for _, j := range jobs {
-		if err != nil {
-			j.fail(err)
-			continue
+		if !isSourceError(err) {
+			var progress bool
+			progress, err = f.runJob(ctx, j, known)
+			again = again || progress
 		}
-		progress, failure := f.runJob(ctx, j, known)
-		again = again || progress
-		if failure != nil {
-			j.fail(failure)
-		}
-		if isSourceError(failure) {
-			err = failure
+		for _, m := range j {
+			if m.attempted = true; m.assigned == nil {
+				m.problem = err
+			}
 		}
 	}
-	return again, err
+	return again
 }
 
 func (f *Feeder) runJob(ctx context.Context, j job, known blockers) (progress bool, err error) {
@@ -125,26 +146,24 @@ func (f *Feeder) runJob(ctx context.Context, j job, known blockers) (progress bo
 		return false, blocked
 	}
 	if age <= quickWait {
-		conns := make([]*pginspect.Conn, len(j))
-		for i, m := range j {
-			conns[i] = m.db.target.conn
-		}
-		done, err := assign(ctx, &f.source, j, conns, quickWait)
+		done, err := assign(ctx, &f.source, j, quickWait)
 		f.announce(done)
 		for i, a := range done {
-			j[i].assigned = &a
+			j[len(j)-1-i].assigned = &a
 		}
-		if !pginspect.IsLockTimeout(err) {
-			return err == nil || errors.Is(err, errChanged), err
+		if len(done) > 0 || !pgclient.IsLockTimeout(err) {
+			return len(done) > 0 || errors.Is(err, errChanged), err
 		}
 		clear(known)
 		_, blocked = known.oldest(ctx, j)
 	}
-	private, wait := j.snapshot(), j.maxWait()
-	return f.background.start(j, func() { f.assignInBackground(ctx, private, wait) }), blocked
+	if private := j.snapshot(); f.background.add(private) {
+		f.start(func() { f.background.remove(private, f.assignInBackground(ctx, private)) })
+	}
+	return false, blocked
 }
 
-// snapshot returns a copy of the job that the poll does not modify.
+// snapshot returns a copy of the job that no other goroutine modifies.
 func (j job) snapshot() job {
 	copies := make(job, len(j))
 	for i, m := range j {
@@ -154,30 +173,13 @@ func (j job) snapshot() job {
 }
 
 // assignInBackground runs a job and logs its result. It does not log a lock timeout, because the next poll reports
-// the transaction that holds the lock.
-func (f *Feeder) assignInBackground(ctx context.Context, j job, wait time.Duration) {
-	done, err := f.assignOnNewConnections(ctx, j, wait)
+// the transaction that holds the lock. It reports whether another poll should follow without a pause.
+func (f *Feeder) assignInBackground(ctx context.Context, j job) (again bool) {
+	done, err := assign(ctx, &f.source, j, j.maxWait())
 	f.announce(done)
-	if err != nil && ctx.Err() == nil && !pginspect.IsLockTimeout(err) {
+	if err != nil && ctx.Err() == nil && !pgclient.IsLockTimeout(err) && !errors.Is(err, errChanged) {
 		f.Log.Warn("could not assign block of values to locked sequence", "database", j[0].db.name, "sequence", j[0].s.SQL(),
-			"error", pginspect.Reason(err))
+			"error", pgclient.Reason(err))
 	}
-}
-
-func (f *Feeder) assignOnNewConnections(ctx context.Context, j job, wait time.Duration) ([]assignment, error) {
-	src := source{dsn: f.From}
-	if err := src.connect(ctx); err != nil {
-		return nil, err
-	}
-	defer src.close()
-	conns := make([]*pginspect.Conn, len(j))
-	for i, m := range j {
-		conn, err := pginspect.Connect(ctx, m.db.target.dsn)
-		if err != nil {
-			return nil, &databaseError{m.db.name, err}
-		}
-		defer conn.Close()
-		conns[i] = conn
-	}
-	return assign(ctx, &src, j, conns, wait)
+	return len(done) > 0 || !f.running
 }

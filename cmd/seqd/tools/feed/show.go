@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"text/tabwriter"
@@ -37,15 +38,24 @@ func formatTimeLeft(d time.Duration) string {
 	return d.Round(time.Second).String()
 }
 
-// planTable formats the outcome of a dry run.
+// planTable formats the outcome of a dry run. It only counts the sequences that are held back, so that the cause
+// stands out.
 func planTable(members []*member) string {
 	b := strings.Builder{}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "database\tsequence\taction")
+	heldBack := 0
 	for _, m := range members {
+		if errors.Is(m.problem, errHeldBack) {
+			heldBack++
+			continue
+		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", m.db.name, m.s.SQL(), m.action())
 	}
 	_ = w.Flush() // writing to a strings.Builder cannot fail
+	if heldBack > 0 {
+		fmt.Fprintf(&b, "Sequences that passed their checks: %d. They would not be changed, because the first run of seqd feed changes a database only if all checks pass.\n", heldBack)
+	}
 	return b.String()
 }
 
@@ -53,8 +63,8 @@ func planTable(members []*member) string {
 func (m *member) action() string {
 	a, d := m.assigned, m.direction()
 	switch {
-	case m.problem != nil:
-		return "fail: " + m.problem.Error()
+	case m.failure() != nil:
+		return "fail: " + m.failure().Error()
 	case m.leftAlone != "":
 		return "leave alone: " + m.leftAlone
 	case a == nil:

@@ -43,6 +43,9 @@ const nowhere = math.MinInt64
 // last is less than its field first.
 type span struct{ first, last int64 }
 
+// noBlock is an empty span.
+var noBlock = span{nowhere + 1, nowhere}
+
 func (d direction) span(b pginspect.Block) span { return span{d.convert(b.First), d.convert(b.Last)} }
 
 func (d direction) block(s span) pginspect.Block {

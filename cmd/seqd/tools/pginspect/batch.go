@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 const (
@@ -27,18 +27,22 @@ const (
 var (
 	errLocked  = errors.New("locked by another session")
 	errDropped = errors.New("dropped by another session")
-	errRenamed = errors.New("renamed repeatedly by another session")
+	errRenamed = errors.New("renamed or altered repeatedly by another session")
 )
 
 // task is a query that returns one row about one relation.
 type task struct {
 	// sql returns the query. It is called again for every attempt, because the relation may have a new name.
-	sql  func() string
+	sql  func() pgsql.Text
 	into []any // destinations for the row's columns; valid only if err is nil
 
 	// named identifies the relation if the query refers to it by name, and is nil otherwise. Such a query must
 	// return the relation's OID in an additional last column, so that a concurrent rename is detected.
 	named *namedRelation
+
+	columns      []string // the columns that the query reads, if the named relation is a table
+	withChildren bool     // whether the query also reads the children of that table
+	opens        []uint32 // the relations that the query opens through a catalog function
 
 	relations []uint32 // the tables, views or sequences that the query locks
 	indexes   int      // the number of indexes that it also locks
@@ -53,17 +57,29 @@ type namedRelation struct {
 	schema, name *string
 }
 
+// query returns the task's query, with the relations that it uses.
+func (t *task) query() pgclient.Query {
+	q := pgclient.Query{SQL: t.sql(), Opens: t.opens}
+	if n := t.named; n != nil {
+		q.Reads = &pgclient.Relation{OID: n.oid, Schema: *n.schema, Name: *n.name, Columns: t.columns, WithChildren: t.withChildren}
+	}
+	return q
+}
+
+// isRefusal reports whether a task was not run because it could have run a less privileged role's code.
+func isRefusal(err error) bool { return errors.As(err, new(*pgclient.UserCodeError)) }
+
 // runTasks runs the tasks in batches and sets the err of each. It returns an error only if the connection has failed
 // or ctx is done.
 //
 // It does not wait for a relation that another session has locked. It runs the other tasks and then checks again.
-func (c *Conn) runTasks(ctx context.Context, tasks []*task) error {
+func runTasks(ctx context.Context, c *pgclient.Conn, tasks []*task) error {
 	for attempt := 0; attempt < attempts && len(tasks) > 0; attempt++ {
-		if err := c.attemptTasks(ctx, tasks); err != nil {
+		if err := attemptTasks(ctx, c, tasks); err != nil {
 			return err
 		}
 		var err error
-		if tasks, err = c.tasksToRetry(ctx, tasks); err != nil {
+		if tasks, err = tasksToRetry(ctx, c, tasks); err != nil {
 			return err
 		}
 	}
@@ -71,11 +87,11 @@ func (c *Conn) runTasks(ctx context.Context, tasks []*task) error {
 }
 
 // attemptTasks tries each task once.
-func (c *Conn) attemptTasks(ctx context.Context, tasks []*task) error {
-	locked, limit := c.lockedRelations(ctx), batchLocks
+func attemptTasks(ctx context.Context, c *pgclient.Conn, tasks []*task) error {
+	locked, limit := lockedRelations(ctx, c), batchLocks
 	for queue := slices.Clone(tasks); len(queue) > 0; {
 		batch, taken := nextBatch(queue, locked, limit)
-		done := c.runBatch(ctx, batch)
+		done := runBatch(ctx, c, batch)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -86,8 +102,8 @@ func (c *Conn) attemptTasks(ctx context.Context, tasks []*task) error {
 		if c.IsClosed() {
 			return batch[done].err
 		}
-		if IsLockTimeout(batch[done].err) {
-			batch[done].err, locked = errLocked, c.lockedRelations(ctx)
+		if pgclient.IsLockTimeout(batch[done].err) {
+			batch[done].err, locked = errLocked, lockedRelations(ctx, c)
 		}
 		// The server has skipped the rest of the batch, so put those tasks back in the queue. Halve the batch size,
 		// so that less work is repeated if more tasks fail.
@@ -119,46 +135,44 @@ func nextBatch(tasks []*task, locked map[uint32]bool, limit int) (batch []*task,
 
 // runBatch runs the tasks in one transaction and one round trip. Each is a statement with its own timeout. It returns
 // the index of the task whose error ended the transaction, or the number of tasks if there was none.
-func (c *Conn) runBatch(ctx context.Context, tasks []*task) (done int) {
+func runBatch(ctx context.Context, c *pgclient.Conn, tasks []*task) (done int) {
 	if len(tasks) == 0 {
 		return 0
 	}
-	batch := &pgx.Batch{}
-	batch.Queue(localSettings(batchLockTimeout))
-	for _, t := range tasks {
-		batch.Queue(c.encode(t.sql()))
-	}
-	results := c.conn.SendBatch(ctx, batch)
-	defer func() { _ = results.Close() }() // Close only repeats the error that a task has recorded.
-	if _, tasks[0].err = results.Exec(); tasks[0].err != nil {
-		return 0
-	}
+	queries := make([]pgclient.Query, len(tasks))
 	for i, t := range tasks {
+		queries[i] = t.query()
+	}
+	err := c.Batch(ctx, batchLockTimeout, queries, func(i int, row pgclient.Row) error {
 		var oid uint32
-		into := t.into
+		t, into := tasks[i], tasks[i].into
 		if t.named != nil {
 			into = append(slices.Clip(into), &oid)
 		}
-		if t.err = results.QueryRow().Scan(into...); t.err != nil {
-			return i
+		if t.err = row.Scan(into...); t.err != nil && !isRefusal(t.err) {
+			return t.err
 		}
-		if t.named != nil && oid != t.named.oid {
+		if done++; t.err == nil && t.named != nil && oid != t.named.oid {
 			t.err = errRenamed
 		}
+		return nil
+	})
+	if done < len(tasks) {
+		tasks[done].err = err
 	}
-	return len(tasks)
+	return done
 }
 
 // tasksToRetry returns the tasks that failed because their relation was locked or renamed. It corrects the names, and
 // sets errDropped in the tasks whose relation no longer exists.
-func (c *Conn) tasksToRetry(ctx context.Context, tasks []*task) (retry []*task, err error) {
+func tasksToRetry(ctx context.Context, c *pgclient.Conn, tasks []*task) (retry []*task, err error) {
 	var oids []uint32
 	for _, t := range tasks {
 		if t.err != nil && t.err != errLocked && t.named != nil {
 			oids = append(oids, t.named.oid)
 		}
 	}
-	names, err := c.currentNames(ctx, oids)
+	names, err := currentNames(ctx, c, oids)
 	if err != nil {
 		return nil, err
 	}
@@ -179,7 +193,7 @@ func (c *Conn) tasksToRetry(ctx context.Context, tasks []*task) (retry []*task, 
 		if name != [2]string{*n.schema, *n.name} {
 			*n.schema, *n.name, renamed[n.oid] = name[0], name[1], true
 		}
-		if renamed[n.oid] || t.err == errRenamed || hasCode(t.err, "42P01", "3F000") { // undefined_table, invalid_schema_name
+		if renamed[n.oid] || t.err == errRenamed || t.err == pgclient.ErrChanged || pgclient.HasCode(t.err, "42P01", "3F000") { // undefined_table, invalid_schema_name
 			t.err, retry = errRenamed, append(retry, t)
 		}
 	}
@@ -187,21 +201,28 @@ func (c *Conn) tasksToRetry(ctx context.Context, tasks []*task) (retry []*task, 
 }
 
 // currentNames returns the schema and the name of each relation that still exists.
-func (c *Conn) currentNames(ctx context.Context, oids []uint32) (map[uint32][2]string, error) {
+func currentNames(ctx context.Context, c *pgclient.Conn, oids []uint32) (map[uint32][2]string, error) {
 	if len(oids) == 0 {
 		return nil, nil
 	}
 	names := map[uint32][2]string{}
 	var oid uint32
 	var name [2]string
-	return names, c.each(ctx, `
-SELECT c.oid, n.nspname, c.relname FROM unnest(`+oidArray(oids)+`) AS o (oid)
+	return names, c.Each(ctx, `
+SELECT c.oid, n.nspname, c.relname FROM unnest(`+pgsql.Format("%s", oids)+`) AS o (oid)
 JOIN pg_class c ON c.oid = o.oid JOIN pg_namespace n ON n.oid = c.relnamespace`,
 		[]any{&oid, &name[0], &name[1]}, func() { names[oid] = name })
 }
 
-// hasCode reports whether err is a server error with one of the given SQLSTATEs.
-func hasCode(err error, codes ...string) bool {
-	pg := (*pgconn.PgError)(nil)
-	return errors.As(err, &pg) && slices.Contains(codes, pg.Code)
+// lockedRelations returns the relations on which another session holds or awaits an ACCESS EXCLUSIVE lock, so that
+// any query on them would block. A lock on an index counts as a lock on its table.
+func lockedRelations(ctx context.Context, c *pgclient.Conn) map[uint32]bool {
+	locked := map[uint32]bool{}
+	var oid uint32
+	// An error can be ignored. The caller's own queries will then hit a lock timeout or report the same error.
+	_ = c.Each(ctx, `
+SELECT coalesce(i.indrelid, l.relation) FROM pg_locks l LEFT JOIN pg_index i ON i.indexrelid = l.relation
+WHERE l.mode = 'AccessExclusiveLock' AND l.locktype = 'relation'
+AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())`, []any{&oid}, func() { locked[oid] = true })
+	return locked
 }

@@ -2,17 +2,15 @@ package pginspect
 
 import (
 	"context"
-	"fmt"
 	"regexp"
-	"strings"
 
-	"seqd/engine/sql/parser"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // usesQuery lists the dependencies between sequences and columns that pg_depend records. The field use.how explains
 // the letter in each row. OFFSET 0 makes the server read pg_depend only once. Without it, a seqd server takes
 // quadratic time for the joins.
-const usesQuery = `
+const usesQuery pgsql.Text = `
   SELECT d.objid AS seq, d.refobjid AS tab, d.refobjsubid AS col, d.deptype::text AS how
   FROM pg_depend d JOIN pg_sequence s ON s.seqrelid = d.objid
   WHERE d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass
@@ -33,13 +31,15 @@ const usesQuery = `
 type use struct {
 	sequence *Sequence
 	column   Column
-	text     bool // whether the column has a string type
-	filled   bool // whether the column has any default or is an identity column
+	text     bool     // whether the column has a string type
+	filled   bool     // whether the column has any default or is an identity column
+	wrapper  *wrapper // set if the default calls a user's function
 	// how is one of these letters:
 	//   - i: the column is an identity column.
 	//   - a: the column owns the sequence.
 	//   - d: the column's default calls nextval.
 	//   - n: the column's default calls nextval with the name as text.
+	//   - f: the default calls a function that calls nextval.
 	//   - t: the default of the column's domain calls nextval.
 	how string
 }
@@ -62,12 +62,12 @@ type useKey struct {
 // relation. The function needs the relation only for column names, and a default cannot refer to a column.
 func (r *reader) readColumns(ctx context.Context) error {
 	query := usesQuery
-	byName, err := r.usesByName(ctx)
+	byName, wrappers, err := r.usesByName(ctx)
 	if err != nil {
 		return err
 	}
 	if len(byName) > 0 {
-		query += "\nUNION ALL SELECT * FROM (VALUES " + strings.Join(byName, ", ") + ") AS by_name"
+		query += "\nUNION ALL SELECT * FROM (VALUES " + pgsql.Join(byName, ", ") + ") AS by_name"
 	}
 	uses, err := r.readUses(ctx, query)
 	listed := map[useKey]bool{}
@@ -89,6 +89,7 @@ func (r *reader) readColumns(ctx context.Context) error {
 			u.sequence.Columns = append(u.sequence.Columns, &u.column)
 			r.tables[key.table] = u.column.Table
 		}
+		u.wrapper = wrappers[columnNumber{key.table, u.column.Number}]
 		u.addTo(columns[key])
 	}
 	return err
@@ -96,6 +97,7 @@ func (r *reader) readColumns(ctx context.Context) error {
 
 // addTo records the relationship in c. A column can have several relationships with one sequence.
 func (u *use) addTo(c *Column) {
+	w := u.wrapper
 	switch u.how {
 	case "i":
 		c.Identity, c.Owner, c.Formula = true, true, &Formula{Factor: 1}
@@ -104,85 +106,125 @@ func (u *use) addTo(c *Column) {
 		if !u.filled && c.Type != Other { // the application presumably calls nextval itself
 			c.Formula = &Formula{Factor: 1}
 		}
+		if w != nil && len(w.sequences) == 0 && w.allocates { // the function presumably computes the sequence's name
+			u.addWrapper(c)
+		}
+	case "f":
+		u.addWrapper(c)
 	default:
 		c.Default, c.Domain, c.ByName = u.column.Default, u.column.Domain, u.how == "n"
-		if c.Type == Other && !u.text {
-			return
+		if w != nil && w.allocates {
+			u.addWrapper(c)
+		} else {
+			u.derive(c, c.Default)
 		}
-		c.cast = castRange(c.Default)
-		if c.Formula = formulaOf(c.Default); c.Formula != nil && u.text {
-			c.Formula.Text = true
-		}
+	}
+}
+
+func (u *use) addWrapper(c *Column) {
+	if c.Function, c.definer = u.wrapper.function, u.wrapper.definer; len(u.wrapper.sequences) <= 1 {
+		u.derive(c, u.wrapper.inlined)
+	}
+}
+
+// derive sets the Formula of c from the expression that fills it.
+func (u *use) derive(c *Column, expression string) {
+	if c.Type == Other && !u.text {
+		return
+	}
+	c.cast = castRange(expression)
+	if c.Formula = formulaOf(expression); c.Formula != nil && u.text {
+		c.Formula.Text = true
 	}
 }
 
 // sequenceByName matches a nextval call whose argument is text, so that the sequence is looked up by name on every
 // call.
-var sequenceByName = regexp.MustCompile(`nextval\(\('((?:[^']|'')+)'::text\)::regclass\)`)
+var sequenceByName = regexp.MustCompile(`nextval\(\((` + literalPattern + `)::text\)::regclass\)`)
 
-// usesByName finds the defaults that name their sequence as text, as very old dumps do. PostgreSQL records no
-// dependency for them. An unqualified name is looked up in the table's schema and then in public. The result is a
-// list of VALUES rows for readUses.
-func (r *reader) usesByName(ctx context.Context) (uses []string, err error) {
-	sequences := map[[2]string]*Sequence{}
-	for _, s := range r.db.Sequences {
-		sequences[[2]string{s.Schema, s.Name}] = s
-	}
-	var table uint32
-	var column int16
+// columnNumber identifies a column of one relation.
+type columnNumber struct {
+	table  uint32
+	number int16
+}
+
+// usesByName finds the defaults for which PostgreSQL records no dependency on their sequence. They name it as text, as
+// in very old dumps, or call a function that names it. The result "uses" is a list of VALUES rows for readUses.
+func (r *reader) usesByName(ctx context.Context) (uses []pgsql.Text, wrappers map[columnNumber]*wrapper, err error) {
+	var columns []columnNumber
+	var expressions []string
+	var c columnNumber
 	var expression string
-	err = r.conn.each(ctx, `
-SELECT d.adrelid, d.adnum, pg_get_expr(d.adbin, 0)
-FROM pg_attrdef d JOIN pg_attribute a ON a.attrelid = d.adrelid AND a.attnum = d.adnum
-WHERE CASE WHEN a.attgenerated = '' THEN pg_get_expr(d.adbin, 0) LIKE '%nextval((%' ELSE false END`,
-		[]any{&table, &column, &expression}, func() {
-			m := sequenceByName.FindStringSubmatch(expression)
-			if m == nil || r.relations[table] == nil {
-				return
+	// The name of a user's function contains a dot, because search_path is empty.
+	err = r.conn.Each(ctx, `
+SELECT * FROM (
+  SELECT d.adrelid, d.adnum, CASE WHEN a.attgenerated = '' THEN pg_get_expr(d.adbin, 0) END AS expression
+  FROM pg_attrdef d JOIN pg_attribute a ON a.attrelid = d.adrelid AND a.attnum = d.adnum
+  UNION ALL
+  SELECT a.attrelid, a.attnum, pg_get_expr(t.typdefaultbin, 0) FROM pg_type t JOIN pg_attribute a ON a.atttypid = t.oid
+  WHERE t.typdefaultbin IS NOT NULL AND a.attnum > 0 AND NOT a.attisdropped AND NOT a.atthasdef AND a.attidentity = '') AS defaults
+WHERE expression LIKE '%nextval((%' OR expression LIKE '%.%(%'`, []any{&c.table, &c.number, &expression}, func() {
+		columns, expressions = append(columns, c), append(expressions, expression)
+	})
+	if err != nil || len(columns) == 0 {
+		return nil, nil, err
+	}
+	all, err := r.readFunctions(ctx, expressions)
+	names, wrappers := sequenceNames{}, map[columnNumber]*wrapper{}
+	for _, s := range r.db.Sequences {
+		names[[2]string{s.Schema, s.Name}] = s
+	}
+	for i, c := range columns {
+		schema := "public" // for a view
+		if table := r.relations[c.table]; table != nil {
+			schema = table.schema
+		}
+		add := func(s *Sequence, how string) {
+			uses = append(uses, pgsql.Format("(%d::oid, %d::oid, %d, %s)", s.OID, c.table, c.number, how))
+		}
+		if m := sequenceByName.FindStringSubmatch(expressions[i]); m != nil {
+			if s := names.resolve(m[1], schema); s != nil {
+				add(s, "n")
 			}
-			name, err := parser.ParseNameList(strings.ReplaceAll(m[1], "''", "'"))
-			if err != nil {
-				return
+		}
+		if wrappers[c] = all.analyze(expressions[i], schema, names); wrappers[c] != nil {
+			for _, s := range wrappers[c].sequences {
+				add(s, "f")
 			}
-			schemas := []string{r.relations[table].schema, "public"}
-			if len(name) > 1 {
-				schemas = name[len(name)-2 : len(name)-1]
-			}
-			for _, schema := range schemas {
-				if s := sequences[[2]string{schema, name[len(name)-1]}]; s != nil {
-					uses = append(uses, fmt.Sprintf("(%d::oid, %d::oid, %d, 'n')", s.OID, table, column))
-					return
-				}
-			}
-		})
-	return uses, err
+		}
+	}
+	return uses, wrappers, err
 }
 
 // readUses reads the columns that the given query lists. Each row of the query has a sequence, a table, a column
 // number and one of the letters of use.how.
-func (r *reader) readUses(ctx context.Context, query string) (uses []*use, err error) {
+func (r *reader) readUses(ctx context.Context, query pgsql.Text) (uses []*use, err error) {
 	var sequence, table, kind uint32
 	var modifier int32
+	var own bool // whether the column has a default of its own
 	var u use
-	err = r.conn.each(ctx, `
+	err = r.conn.Each(ctx, `
 WITH uses (seq, tab, col, how) AS (`+query+`)
 SELECT u.seq, u.how, u.tab, a.attnum, a.attname, a.atttypid, a.atttypmod, t.typcategory = 'S',
-  a.atthasdef OR a.attidentity <> '' OR t.typdefaultbin IS NOT NULL,
+  a.atthasdef, a.atthasdef OR a.attidentity <> '' OR t.typdefaultbin IS NOT NULL,
   coalesce(CASE WHEN u.how = 't' THEN pg_get_expr(t.typdefaultbin, 0)
-    WHEN u.how IN ('d', 'n') AND a.attgenerated = '' THEN pg_get_expr(d.adbin, 0) END, '')
+    WHEN u.how IN ('d', 'n') AND a.attgenerated = '' THEN pg_get_expr(coalesce(d.adbin, t.typdefaultbin), 0) END, '')
 FROM uses u JOIN pg_class c ON c.oid = u.tab JOIN pg_namespace n ON n.oid = c.relnamespace
 JOIN pg_attribute a ON a.attrelid = u.tab AND a.attnum = u.col JOIN pg_type t ON t.oid = a.atttypid
 LEFT JOIN pg_attrdef d ON d.adrelid = u.tab AND d.adnum = u.col
 ORDER BY n.nspname, c.relname, a.attnum, u.how`,
-		[]any{&sequence, &u.how, &table, &u.column.Number, &u.column.Name, &kind, &modifier, &u.text, &u.filled, &u.column.Default},
+		[]any{&sequence, &u.how, &table, &u.column.Number, &u.column.Name, &kind, &modifier, &u.text, &own, &u.filled, &u.column.Default},
 		func() {
 			found := u
 			if found.sequence = r.sequences[sequence]; found.sequence == nil || r.relations[table] == nil {
+				if found.sequence != nil && own && u.how != "a" {
+					r.viewColumns = append(r.viewColumns, viewColumn{sequence: found.sequence, view: table, column: pgsql.Identifier(u.column.Name).String()})
+				}
 				return // a view, a temporary table, or an object that was created a moment ago
 			}
 			found.column.Table = r.relations[table].asTable()
 			found.column.Type, found.column.Capacity = r.columnType(kind, modifier, u.text)
-			if u.how == "t" {
+			if u.filled && !own && u.how != "i" {
 				found.column.Domain = r.domains[kind].name
 			}
 			uses = append(uses, &found)
@@ -201,11 +243,11 @@ func (r *reader) readDomains(ctx context.Context) error {
 	var oid uint32
 	var schema, name string
 	var d domain
-	return r.conn.each(ctx, `
+	return r.conn.Each(ctx, `
 SELECT t.oid, n.nspname, t.typname, t.typbasetype, t.typtypmod
 FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace WHERE t.typtype = 'd'`,
 		[]any{&oid, &schema, &name, &d.base, &d.modifier}, func() {
-			d.name = Name(schema, name)
+			d.name = pgsql.Name(schema, name).String()
 			r.domains[oid] = d
 		})
 }

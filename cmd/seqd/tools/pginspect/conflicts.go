@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // Conflict describes values that a column already contains although its sequence has not reached them. All values
@@ -29,8 +32,7 @@ type Conflict struct {
 	// Pooled reports whether the column seems to use the values that the sequence skips, as a pooled allocator or
 	// an import does. It is false if the values seem to come from interleaved sites. See looksPooled for the rule.
 	Pooled bool
-	// Collides reports whether the sequence will produce a value that the column contains. It is always set in the
-	// results of ReadConflicts. See ReadValuesAhead for the other cases.
+	// Collides reports whether the sequence will produce a value that the column contains. See ReadValuesAhead.
 	Collides bool
 }
 
@@ -39,33 +41,19 @@ type Conflict struct {
 // application uses a pooled allocator.
 func (c Conflict) PastFurthest() int64 { return c.Sequence.roundUp(c.Furthest) }
 
-// ReadConflicts finds the columns that contain values that their sequence has yet to return. For each sequence in
+// ReadValuesAhead finds the columns that contain values that their sequence has not reached. For each sequence in
 // db.Sequences, it checks the columns that hold the sequence's values. A caller may first shorten db.Sequences or
 // replace its elements with modified copies. If a sequence seems to have a conflict, its position is read again.
 //
-// The argument unindexed is the maximum number of bytes to scan in a table that has no usable index. Larger tables
-// are recorded in db.Unread. Foreign tables are not checked, because their rows are on another server.
-func (db *Database) ReadConflicts(ctx context.Context, conn *Conn, unindexed int64) ([]Conflict, error) {
-	ahead, err := db.ReadValuesAhead(ctx, conn, unindexed)
-	return slices.DeleteFunc(ahead, func(c Conflict) bool { return !c.Collides }), err
-}
-
-// ReadValuesAhead is like ReadConflicts, but it also returns a column if the sequence will skip all the values
-// found there. For such a column, Collides is false, and one of the following holds:
+// If the sequence will skip all the values found in a column, Collides is false, and one of the following holds:
 //   - Pooled is false. The values appear to belong to interleaved sites.
 //   - Pooled is true, and Furthest is less than one INCREMENT before the sequence's next value v. With INCREMENT
 //     50, that is harmless if the application uses the IDs v..v+49. It causes duplicates if the application uses
 //     v-49..v.
-func (db *Database) ReadValuesAhead(ctx context.Context, conn *Conn, unindexed int64) ([]Conflict, error) {
-	return db.readAhead(ctx, conn, unindexed, true)
-}
-
-// ReadFurthest is like ReadValuesAhead, but it saves one query per column by not determining Conflict.First.
-func (db *Database) ReadFurthest(ctx context.Context, conn *Conn, unindexed int64) ([]Conflict, error) {
-	return db.readAhead(ctx, conn, unindexed, false)
-}
-
-func (db *Database) readAhead(ctx context.Context, conn *Conn, unindexed int64, withFirst bool) ([]Conflict, error) {
+//
+// The argument unindexed is the maximum number of bytes to scan in a table that has no usable index. Larger tables
+// are recorded in db.Unread. Foreign tables are not checked, because their rows are on another server.
+func (db *Database) ReadValuesAhead(ctx context.Context, conn *pgclient.Conn, unindexed int64) ([]Conflict, error) {
 	checks := db.planChecks(unindexed)
 	all := slices.Clone(checks)
 	checks, err := findFurthest(ctx, conn, checks)
@@ -78,16 +66,10 @@ func (db *Database) readAhead(ctx context.Context, conn *Conn, unindexed int64, 
 	if checks, err = db.confirm(ctx, conn, checks); err != nil {
 		return nil, err
 	}
-	if withFirst {
-		if err := findFirst(ctx, conn, checks); err != nil {
-			return nil, err
-		}
+	if err := findFirst(ctx, conn, checks); err != nil {
+		return nil, err
 	}
-	for _, c := range all {
-		if c.unread != "" {
-			db.Unread = append(db.Unread, Unread{c.Column.SQL(), c.unread})
-		}
-	}
+	db.recordUnread(all)
 	var found []Conflict
 	for _, c := range checks {
 		found = append(found, c.Conflict)
@@ -141,7 +123,7 @@ func (c *check) from() int64 {
 }
 
 // findFurthest sets Furthest, and returns the checks whose columns contain values ahead of their sequence.
-func findFurthest(ctx context.Context, conn *Conn, checks []*check) ([]*check, error) {
+func findFurthest(ctx context.Context, conn *pgclient.Conn, checks []*check) ([]*check, error) {
 	var searches []*search
 	for _, c := range checks {
 		searches = append(searches, c.searches(c.from(), !c.skips(), true)...)
@@ -160,7 +142,7 @@ func findFurthest(ctx context.Context, conn *Conn, checks []*check) ([]*check, e
 // examineSkipped determines whether each column contains values that its sequence will return, or only values that
 // the increment skips. It stores the results in check.exact and check.Pooled. It needs no query if the increment is
 // 1 or -1.
-func examineSkipped(ctx context.Context, conn *Conn, checks []*check) error {
+func examineSkipped(ctx context.Context, conn *pgclient.Conn, checks []*check) error {
 	var searches []*search
 	var samples []*sample
 	for _, c := range checks {
@@ -186,7 +168,7 @@ func examineSkipped(ctx context.Context, conn *Conn, checks []*check) error {
 	for i, s := range samples {
 		tasks[i] = &s.task
 	}
-	err := conn.runTasks(ctx, tasks)
+	err := runTasks(ctx, conn, tasks)
 	for _, s := range samples {
 		if c := s.check; c.succeeded(c.furthest, s.err) {
 			c.Pooled = looksPooled(c.Sequence.step(), s.values, s.offsets, c.exact != nil)
@@ -218,7 +200,7 @@ func looksPooled(step uint64, values, offsets int64, collides bool) bool {
 // confirm removes false conflicts, and sets Collides and Last in the remaining checks. A row that was inserted
 // after its sequence was read appears to be ahead of the sequence. confirm therefore reads the sequences again, and
 // keeps only the checks whose values are still ahead.
-func (db *Database) confirm(ctx context.Context, conn *Conn, checks []*check) ([]*check, error) {
+func (db *Database) confirm(ctx context.Context, conn *pgclient.Conn, checks []*check) ([]*check, error) {
 	var sequences []*Sequence
 	for i, c := range checks {
 		if i == 0 || checks[i-1].Sequence != c.Sequence { // the checks of a sequence are adjacent
@@ -249,7 +231,7 @@ func (c *check) decide() bool {
 }
 
 // findFirst sets First in the checks that collide.
-func findFirst(ctx context.Context, conn *Conn, checks []*check) error {
+func findFirst(ctx context.Context, conn *pgclient.Conn, checks []*check) error {
 	var searches []*search
 	for _, c := range checks {
 		if next, _ := c.Sequence.Next(); c.Collides {
@@ -270,7 +252,7 @@ func (c *check) succeeded(p tablePart, err error) bool {
 	if err != nil && err != errDropped && c.unread == "" {
 		c.unread = explain("the table", err)
 		if p.relation != c.Column.Table.relation {
-			c.unread = fmt.Sprintf("partition %s: %s", Name(p.schema, p.name), c.unread)
+			c.unread = fmt.Sprintf("partition %s: %s", pgsql.Name(p.schema, p.name), c.unread)
 		}
 	}
 	return err == nil
@@ -294,7 +276,6 @@ func (s *Sequence) roundUp(value int64) int64 {
 	if !s.Later(value, next) {
 		return next
 	}
-	distance := uint64(max(value, next)) - uint64(min(value, next))
-	steps := min((distance-1)/s.step()+1, s.Left(s.Limit(nil))-1)
+	steps := min((distance(value, next)-1)/s.step()+1, s.Left(s.Limit(nil))-1)
 	return next + int64(steps)*s.Increment // overflows cancel out, because the result is within the bounds
 }

@@ -5,17 +5,18 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/jackc/pgx/v5"
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // Denied describes a role that has INSERT on a table, but whose inserts fail because it lacks another privilege:
 // USAGE on the schema, or on the sequence that a column default uses. Identity columns require no privilege on
 // their sequence.
 type Denied struct {
-	Role     string   // role name, quoted for SQL
-	Members  []string // affected members of the role, if the role itself cannot log in
-	Into     string   // the table or view on which the role has INSERT
-	Schema   string   // schema that the role cannot use; "" if the missing privilege is on the sequence
+	Role     pgsql.Text // role name, quoted for SQL
+	Members  []string   // affected members of the role, if the role itself cannot log in
+	Into     string     // the table or view on which the role has INSERT
+	Schema   pgsql.Text // schema that the role cannot use; "" if the missing privilege is on the sequence
 	Sequence *Sequence
 	Column   *Column
 }
@@ -26,13 +27,13 @@ type tableUse struct{ sequence, table uint32 }
 // ReadDenied finds the roles whose inserts fail for lack of a privilege. It checks table owners and roles that were
 // granted INSERT directly. A role that cannot log in is reported if the inserts of one of its members fail, or if
 // it has no members.
-func (db *Database) ReadDenied(ctx context.Context, conn *Conn) ([]Denied, error) {
+func (db *Database) ReadDenied(ctx context.Context, conn *pgclient.Conn) ([]Denied, error) {
 	feeds, sequences, tables := map[tableUse]*Column{}, map[uint32]*Sequence{}, map[string]uint32{}
 	for _, s := range db.Sequences {
 		for _, c := range s.Columns {
 			if c.Default != "" {
 				feeds[tableUse{s.OID, c.Table.OID}], sequences[s.OID] = c, s
-				tables[c.Table.SQL()] = c.Table.OID
+				tables[c.Table.String()] = c.Table.OID
 			}
 		}
 	}
@@ -47,17 +48,13 @@ func (db *Database) ReadDenied(ctx context.Context, conn *Conn) ([]Denied, error
 	for view, table := range views {
 		into[table] = append(into[table], view)
 	}
-	var seqs, tabs, rels, byName []string // Passed as arrays, so that the query is planned quickly even with tens of thousands of rows.
+	var byName []string
+	var seqs, tabs, rels []uint32 // Passed as arrays, so that the query is planned quickly even with tens of thousands of rows.
 	for u, c := range feeds {
 		for _, relation := range append(into[u.table], u.table) {
-			seqs, tabs = append(seqs, fmt.Sprint(u.sequence)), append(tabs, fmt.Sprint(u.table))
-			rels, byName = append(rels, fmt.Sprint(relation)), append(byName, fmt.Sprint(c.ByName))
+			seqs, tabs = append(seqs, u.sequence), append(tabs, u.table)
+			rels, byName = append(rels, relation), append(byName, fmt.Sprint(c.ByName))
 		}
-	}
-	array := func(values []string) string { return strings.Join(values, ",") }
-	rows, err := conn.Query(ctx, fmt.Sprintf(deniedQuery, array(seqs), array(tabs), array(rels), array(byName)))
-	if err != nil {
-		return nil, err
 	}
 	var found []Denied
 	var u tableUse
@@ -66,23 +63,22 @@ func (db *Database) ReadDenied(ctx context.Context, conn *Conn) ([]Denied, error
 	var members []string
 	reported := map[[2]string]bool{}
 	columns := []any{&u.sequence, &u.table, &schema, &relation, &role, &public, &closed, &members}
-	_, err = pgx.ForEachRow(rows, columns, func() error {
-		d := Denied{Role: Identifier(role), Into: Name(schema, relation), Sequence: sequences[u.sequence], Column: feeds[u]}
+	err = conn.Each(ctx, pgsql.Format(deniedQuery, seqs, tabs, rels, "{"+strings.Join(byName, ",")+"}"), columns, func() {
+		d := Denied{Role: pgsql.Identifier(role), Into: pgsql.Name(schema, relation).String(), Sequence: sequences[u.sequence], Column: feeds[u]}
 		if public {
 			d.Role = "PUBLIC"
 		}
 		if closed != "" {
-			d.Schema = Identifier(closed)
+			d.Schema = pgsql.Identifier(closed)
 		}
 		if reported[[2]string{role, closed}] {
-			return nil
+			return
 		}
 		reported[[2]string{role, closed}] = closed != ""
 		for _, m := range members {
-			d.Members = append(d.Members, Identifier(m))
+			d.Members = append(d.Members, pgsql.Identifier(m).String())
 		}
 		found = append(found, d)
-		return nil
 	})
 	return found, err
 }
@@ -91,7 +87,7 @@ func (db *Database) ReadDenied(ctx context.Context, conn *Conn) ([]Denied, error
 // schema.
 const deniedQuery = `
 WITH RECURSIVE uses AS (
-  SELECT * FROM unnest('{%s}'::oid[], '{%s}'::oid[], '{%s}'::oid[], '{%s}'::bool[]) AS u (seq, tab, rel, byname)),
+  SELECT * FROM unnest(%s, %s, %s, %s::bool[]) AS u (seq, tab, rel, byname)),
 inserters AS (
   SELECT c.oid AS rel, g.grantee FROM pg_class c, aclexplode(c.relacl) g WHERE g.privilege_type = 'INSERT'
   UNION SELECT a.attrelid, g.grantee FROM pg_attribute a, aclexplode(a.attacl) g

@@ -1,13 +1,13 @@
 package pginspect
 
 import (
-	"fmt"
 	"math"
 	"math/big"
 	"regexp"
 	"strconv"
 	"strings"
 
+	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sql/parser"
 )
 
@@ -17,10 +17,10 @@ type Formula struct {
 	Factor, Add int64
 
 	Text           bool
-	Prefix, Suffix string // SQL expressions for the text before and after the number; "" if there is none
-	Length         int    // combined length of prefix and suffix in characters; -1 if it depends on the current time
-	PadWidth       int    // number of digits to which the number is zero-padded
-	MaxDigits      int    // maximum number of digits; 0 means unlimited
+	Prefix, Suffix pgsql.Text // SQL expressions for the text before and after the number; "" if there is none
+	Length         int        // combined length of prefix and suffix in characters; -1 if it depends on the current time
+	PadWidth       int        // number of digits to which the number is zero-padded
+	MaxDigits      int        // maximum number of digits; 0 means unlimited
 }
 
 // plain is the formula of a column that stores sequence values unchanged.
@@ -64,7 +64,7 @@ type interval struct{ lowest, highest int64 }
 // parseDefault analyzes a default expression that calls nextval. It returns nil if the expression is unsupported.
 func parseDefault(expression string) *part {
 	parsed, err := parser.Parse("SELECT " + expression)
-	if err != nil || len(parsed.Stmts) != 1 {
+	if err != nil || len(parsed.Stmts) != 1 || strings.Count(strings.ToLower(expression), "nextval(") > 1 {
 		return nil
 	}
 	query, ok := parsed.Stmts[0].Stmt.(*parser.SelectStmt)
@@ -87,7 +87,7 @@ var plainNextval = regexp.MustCompile(`^\(?nextval\('(?:[^']|'')*'::regclass\)\)
 type part struct {
 	Formula
 	hasNextval bool
-	sql        string
+	sql        pgsql.Text
 	number     *int64 // value of an integer constant; nil otherwise
 	text       string // text of a constant
 
@@ -117,8 +117,8 @@ func partOf(e parser.Expr) *part {
 	case *parser.Const:
 		return constant(e)
 	case *parser.SQLValueFunction:
-		if name := e.Name; name == "current_date" || name == "current_timestamp" || name == "localtimestamp" {
-			return &part{sql: name, Formula: Formula{Length: -1}}
+		if sql, ok := pgsql.OneOf(e.Name, "current_date", "current_timestamp", "localtimestamp"); ok {
+			return &part{sql: sql, Formula: Formula{Length: -1}}
 		}
 	case *parser.TypeCast:
 		return cast(partOf(e.Arg), e.Type)
@@ -134,6 +134,10 @@ func partOf(e parser.Expr) *part {
 			return joined(left, right)
 		}
 		return calculated(e.Op[0], left, right)
+	case *parser.CoalesceExpr: // The other arguments supply explicit values, as an INSERT can.
+		if last := partOf(e.Args[len(e.Args)-1]); last != nil && last.hasNextval {
+			return last
+		}
 	case *parser.FuncCall:
 		return called(e)
 	}
@@ -141,7 +145,7 @@ func partOf(e parser.Expr) *part {
 }
 
 func constant(c *parser.Const) *part {
-	p := &part{text: c.Text, sql: Literal(c.Text), Formula: Formula{Length: len([]rune(c.Text))}}
+	p := &part{text: c.Text, sql: pgsql.Literal(c.Text), Formula: Formula{Length: len([]rune(c.Text))}}
 	switch c.Kind {
 	case parser.ConstInt:
 		n, err := strconv.ParseInt(c.Text, 10, 64)
@@ -179,7 +183,7 @@ func cast(p *part, to parser.TypeName) *part {
 		if p.hasNextval {
 			return nil
 		}
-		p.sql, p.text, p.Length = "("+p.sql+")::pg_catalog."+name, "", -1
+		p.sql, p.text, p.Length = "("+p.sql+")::"+pgsql.Name("pg_catalog", name), "", -1
 	default:
 		return nil
 	}
@@ -203,7 +207,7 @@ func joined(left, right *part) *part {
 }
 
 // asText returns an SQL expression for p as text. p must not contain nextval.
-func (p *part) asText() string {
+func (p *part) asText() pgsql.Text {
 	switch {
 	case p.Length == 0:
 		return ""
@@ -214,7 +218,7 @@ func (p *part) asText() string {
 }
 
 // concatSQL concatenates two SQL text expressions, either of which may be empty.
-func concatSQL(a, b string) string {
+func concatSQL(a, b pgsql.Text) pgsql.Text {
 	switch {
 	case a == "":
 		return b
@@ -299,7 +303,7 @@ func called(f *parser.FuncCall) *part {
 }
 
 func text(s string) *part {
-	return &part{text: s, sql: Literal(s), Formula: Formula{Length: len([]rune(s))}}
+	return &part{text: s, sql: pgsql.Literal(s), Formula: Formula{Length: len([]rune(s))}}
 }
 
 // numberFormat matches the supported to_char formats: those with the FM modifier, which pad with zeros or not at
@@ -320,7 +324,7 @@ func formatted(p *part, format string) *part {
 
 // timeCall analyzes a call of one of the supported date and time functions. It returns nil for any other function.
 func timeCall(name string, args []*part) *part {
-	var sql []string
+	var sql []pgsql.Text
 	for _, a := range args {
 		if a.hasNextval {
 			return nil
@@ -334,7 +338,7 @@ func timeCall(name string, args []*part) *part {
 	default:
 		return nil
 	}
-	return &part{sql: "pg_catalog." + name + "(" + strings.Join(sql, ", ") + ")", Formula: Formula{Length: -1}}
+	return &part{sql: pgsql.Name("pg_catalog", name) + "(" + pgsql.Join(sql, ", ") + ")", Formula: Formula{Length: -1}}
 }
 
 // apply returns the number that the column stores for a sequence value. For a text column, that is the number
@@ -376,24 +380,24 @@ func (f *Formula) valueRange(lowest, highest int64) (first, last int64) {
 
 // numberSQL returns an SQL expression that extracts the number from column. It yields NULL for strings that the
 // default cannot have produced.
-func (f *Formula) numberSQL(column string) string {
+func (f *Formula) numberSQL(column pgsql.Text) pgsql.Text {
 	if !f.Text {
 		return column
 	}
 	column = "(" + column + ")::text"
-	digits, conditions := column, []string{}
+	digits, conditions := column, []pgsql.Text{}
 	if f.Prefix != "" {
-		conditions = append(conditions, fmt.Sprintf("left(%s, length(%[2]s)) = %[2]s", column, f.Prefix))
+		conditions = append(conditions, pgsql.Format("left(%s, length(%[2]s)) = %[2]s", column, f.Prefix))
 		digits = "substr(" + column + ", length(" + f.Prefix + ") + 1)"
 	}
 	if f.Suffix != "" {
-		conditions = append(conditions, fmt.Sprintf("right(%s, length(%[2]s)) = %[2]s", column, f.Suffix))
+		conditions = append(conditions, pgsql.Format("right(%s, length(%[2]s)) = %[2]s", column, f.Suffix))
 		digits = "left(" + digits + ", -length(" + f.Suffix + "))"
 	}
 	pattern := "^(0|-?[1-9][0-9]{0,18})$"
 	if f.PadWidth > 0 {
 		pattern = "^[0-9]{" + strconv.Itoa(f.PadWidth) + "}$"
 	}
-	conditions = append(conditions, digits+" ~ '"+pattern+"'")
-	return "CASE WHEN " + strings.Join(conditions, " AND ") + " THEN (" + digits + ")::numeric END"
+	conditions = append(conditions, digits+" ~ "+pgsql.Literal(pattern))
+	return "CASE WHEN " + pgsql.Join(conditions, " AND ") + " THEN (" + digits + ")::numeric END"
 }

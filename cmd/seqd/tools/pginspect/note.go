@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"strings"
+
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // noteMark is the text that starts a Note within a sequence's comment. Its final brace is the first character of
@@ -65,7 +67,7 @@ func SplitComment(comment string) (text string, n *Note, err error) {
 
 // CommentSQL returns the statement that sets the comment of s. The comment consists of the given text and, if n is
 // not nil, the JSON form of n.
-func CommentSQL(s *Sequence, text string, n *Note) string {
+func CommentSQL(s *Sequence, text string, n *Note) pgsql.Text {
 	if n != nil {
 		encoded, _ := json.Marshal(n) // cannot fail for integers and strings
 		if text != "" {
@@ -77,7 +79,7 @@ func CommentSQL(s *Sequence, text string, n *Note) string {
 	if text == "" {
 		return "COMMENT ON SEQUENCE " + s.SQL() + " IS NULL"
 	}
-	return "COMMENT ON SEQUENCE " + s.SQL() + " IS " + Literal(text)
+	return "COMMENT ON SEQUENCE " + s.SQL() + " IS " + pgsql.Literal(text)
 }
 
 // Unfed returns s as it would be defined without seqd feed. The result has the same position, but the original

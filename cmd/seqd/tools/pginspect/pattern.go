@@ -28,7 +28,7 @@ func (p Patterns) Unmatched(sequences []*Sequence) Patterns {
 }
 
 func matchPattern(pattern string, s *Sequence) bool {
-	if pattern == s.SQL() { // This also covers names that are printed with escapes, as U&"…".
+	if pattern == s.String() { // This also covers names that are printed with escapes, as U&"…".
 		return true
 	}
 	switch parts := splitPattern(pattern); len(parts) {

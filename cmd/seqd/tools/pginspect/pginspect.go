@@ -5,6 +5,8 @@ package pginspect
 import (
 	"math"
 	"slices"
+
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // Database holds the information read from one database.
@@ -27,7 +29,7 @@ type Unread struct {
 }
 
 // String formats u as one human-readable line.
-func (u Unread) String() string { return Printable(u.What + ": " + u.Why) }
+func (u Unread) String() string { return pgsql.Printable(u.What + ": " + u.Why) }
 
 // Sequence holds the parameters and the current position of a sequence.
 type Sequence struct {
@@ -50,10 +52,11 @@ type Sequence struct {
 	Called bool
 	Read   bool // whether Last and Called were read successfully
 
-	Owner       string    // owning role, quoted for SQL
-	InExtension bool      // whether the sequence belongs to an extension, which manages its definition
-	Users       []string  // roles other than the owner that were granted USAGE or UPDATE
-	Columns     []*Column // columns that use or own the sequence
+	Owner       pgsql.Text   // owning role, quoted for SQL
+	InExtension bool         // whether the sequence belongs to an extension, which manages its definition
+	Users       []pgsql.Text // roles other than the owner that were granted USAGE or UPDATE
+	Columns     []*Column    // columns that use or own the sequence, except Copies
+	Copies      []*Column    // columns that name the sequence but do not count; see rule.go
 	// References are the columns that hold the sequence's values through a foreign key or a chain of foreign keys.
 	// A foreign key in a partitioned table is listed once, for the root table.
 	References []*Column
@@ -62,7 +65,8 @@ type Sequence struct {
 	// block of values. The method Unfed returns the original bounds.
 	Note *Note
 
-	commentErr error // why Comment could not be read
+	views      []viewColumn // see Unverified
+	commentErr error        // why Comment could not be read
 }
 
 // Column is a table column that uses or owns a sequence, or that references such a column.
@@ -79,8 +83,14 @@ type Column struct {
 	Capacity   int      // maximum digits before the decimal point, or characters, of the type; 0 means unlimited
 	Formula    *Formula // how the value is derived from the sequence value; nil if unknown
 	Referenced *Column  // the column that this column's foreign key references; set only in Sequence.References
+	Function   string   // if the default calls nextval through a function, the name of that function, quoted for SQL
+	Untrusted  bool     // whether the table's owner has no privilege on the sequence; see rule.go
+	Unusable   bool     // whether it is untrusted, and only a superuser can fill it
+	Scratch    bool     // whether it is unusable, and the sequence also has a trusted column
+	Retired    bool     // whether a wider column has replaced this one; see ReadRetired
 
-	cast *interval // sequence values that fit the casts in Default; nil if it has no narrowing cast
+	cast    *interval // sequence values that fit the casts in Default; nil if it has no narrowing cast
+	definer bool      // whether Function can use the sequence with the privileges of its own owner
 }
 
 // Table is an ordinary table or the root of a partition hierarchy.
@@ -88,9 +98,9 @@ type Table struct {
 	OID       uint32
 	Schema    string
 	Name      string
-	Owner     string  // owning role, quoted for SQL
-	Bytes     int64   // size including all partitions, but without indexes
-	PerSecond float64 // average rows inserted per second; 0 if unknown
+	Owner     pgsql.Text // owning role, quoted for SQL
+	Bytes     int64      // size including all partitions, but without indexes
+	PerSecond float64    // average rows inserted per second; 0 if unknown
 	Indexes   []Index
 	Unlogged  bool
 
@@ -131,21 +141,33 @@ func (t Type) Bounds() (lowest, highest int64) {
 }
 
 // String returns the SQL name of the type.
-func (t Type) String() string {
-	return [...]string{"other", "smallint", "integer", "bigint", "numeric"}[t]
+func (t Type) String() string { return string(t.SQL()) }
+
+// SQL returns the name of the type. Except for Other, it is a keyword, which does not depend on search_path.
+func (t Type) SQL() pgsql.Text {
+	return [...]pgsql.Text{"other", "smallint", "integer", "bigint", "numeric"}[t]
 }
 
 // SQL returns the schema-qualified name, quoted for SQL.
-func (s *Sequence) SQL() string { return Name(s.Schema, s.Name) }
+func (s *Sequence) SQL() pgsql.Text { return pgsql.Name(s.Schema, s.Name) }
 
 // Literal returns the qualified name as a string literal, suitable as the regclass argument of nextval or setval.
-func (s *Sequence) Literal() string { return regclassLiteral(s.Schema, s.Name) }
+func (s *Sequence) Literal() pgsql.Text { return pgsql.Regclass(s.Schema, s.Name) }
 
 // SQL returns the schema-qualified name, quoted for SQL.
-func (t *Table) SQL() string { return Name(t.Schema, t.Name) }
+func (t *Table) SQL() pgsql.Text { return pgsql.Name(t.Schema, t.Name) }
 
 // SQL returns the name as schema.table.column, quoted for SQL.
-func (c *Column) SQL() string { return c.Table.SQL() + "." + Identifier(c.Name) }
+func (c *Column) SQL() pgsql.Text { return c.Table.SQL() + "." + pgsql.Identifier(c.Name) }
+
+// String returns the same name as SQL, for use in a message or as a key.
+func (s *Sequence) String() string { return string(s.SQL()) }
+
+// String returns the same name as SQL, for use in a message or as a key.
+func (t *Table) String() string { return string(t.SQL()) }
+
+// String returns the same name as SQL, for use in a message or as a key.
+func (c *Column) String() string { return string(c.SQL()) }
 
 // bounds returns the smallest and largest sequence values that fit in the column.
 func (c *Column) bounds() (lowest, highest int64) {
@@ -180,7 +202,7 @@ func (c *Column) HasNarrowingCast() bool { return c.cast != nil }
 
 // UsesSequence reports whether inserts fill the column from the sequence, as an identity column or through its
 // default.
-func (c *Column) UsesSequence() bool { return c.Identity || c.Default != "" }
+func (c *Column) UsesSequence() bool { return c.Identity || c.Default != "" || c.Function != "" }
 
 // HoldsValues reports whether the column is assumed to hold the sequence's values, in the form that its Formula
 // describes. A column can own a sequence without using it in a default. Such a column is assumed to hold the values
@@ -191,6 +213,8 @@ func (c *Column) HoldsValues() bool { return c.Formula != nil }
 // table's rows in this database. It returns "" if a search finds them all.
 func (c *Column) WhyNotSearchable() string {
 	switch {
+	case !c.HoldsValues() && c.Function != "":
+		return "seqd cannot derive the sequence's values from the results of the function " + c.Function
 	case !c.HoldsValues():
 		return "seqd cannot derive the sequence's values from the column's type and default"
 	case c.Formula.Text && c.Formula.Length < 0:
@@ -233,18 +257,6 @@ func (s *Sequence) Limit(c *Column) int64 {
 		return min(s.Max, highest)
 	}
 	return max(s.Min, lowest)
-}
-
-// Capacity returns the last value that fits the sequence's own bound and every column that holds its values,
-// including References. It also returns the column that imposes this limit, or nil if the sequence's bound does.
-func (s *Sequence) Capacity() (limit int64, by *Column) {
-	limit = s.Limit(nil)
-	for _, c := range slices.Concat(s.Columns, s.References) {
-		if l := s.Limit(c); s.Later(limit, l) {
-			limit, by = l, c
-		}
-	}
-	return limit, by
 }
 
 // Left returns the number of values that remain, up to and including limit.

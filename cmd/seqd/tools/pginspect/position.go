@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"slices"
+
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // ReadPositions reads the current position of each sequence. It selects from the sequences themselves, because
@@ -11,25 +14,25 @@ import (
 //
 // A sequence that another session has renamed receives its new name. A sequence that cannot be read, for example
 // because another session has locked or dropped it, is recorded in db.Unread, and its field Read is false.
-func (db *Database) ReadPositions(ctx context.Context, conn *Conn, sequences []*Sequence) error {
+func (db *Database) ReadPositions(ctx context.Context, conn *pgclient.Conn, sequences []*Sequence) error {
 	dropped, err := db.readPositions(ctx, conn, sequences)
 	for _, s := range sequences {
 		if dropped[s] {
-			db.Unread = append(db.Unread, Unread{s.SQL(), explain("the sequence", errDropped)})
+			db.Unread = append(db.Unread, Unread{s.String(), explain("the sequence", errDropped)})
 		}
 	}
 	return err
 }
 
 // readAllPositions reads the positions of db.Sequences, and removes the sequences that no longer exist.
-func (db *Database) readAllPositions(ctx context.Context, conn *Conn) error {
+func (db *Database) readAllPositions(ctx context.Context, conn *pgclient.Conn) error {
 	dropped, err := db.readPositions(ctx, conn, db.Sequences)
 	db.Sequences = slices.DeleteFunc(db.Sequences, func(s *Sequence) bool { return dropped[s] })
 	return err
 }
 
 // readPositions is like ReadPositions, but it returns the dropped sequences instead of recording them in db.Unread.
-func (db *Database) readPositions(ctx context.Context, conn *Conn, sequences []*Sequence) (dropped map[*Sequence]bool, err error) {
+func (db *Database) readPositions(ctx context.Context, conn *pgclient.Conn, sequences []*Sequence) (dropped map[*Sequence]bool, err error) {
 	type position struct {
 		last   int64
 		called bool
@@ -38,25 +41,25 @@ func (db *Database) readPositions(ctx context.Context, conn *Conn, sequences []*
 	for i, s := range sequences {
 		s.Read = false
 		tasks[i] = &task{
-			sql:  func() string { return "SELECT last_value, is_called, tableoid FROM " + s.SQL() },
+			sql:  func() pgsql.Text { return "SELECT last_value, is_called, tableoid FROM " + s.SQL() },
 			into: []any{&positions[i].last, &positions[i].called}, named: &namedRelation{s.OID, &s.Schema, &s.Name},
 			relations: []uint32{s.OID},
 		}
 	}
-	if err := conn.runTasks(ctx, tasks); err != nil {
+	if err := runTasks(ctx, conn, tasks); err != nil {
 		return nil, err
 	}
 	dropped = map[*Sequence]bool{}
 	for i, s := range sequences {
 		switch err := tasks[i].err; {
 		case s.commentErr != nil: // without the comment, it is unknown whether seqd feed has set the bounds
-			db.Unread = append(db.Unread, Unread{s.SQL(), "cannot read the sequence's comment: " + Reason(s.commentErr)})
+			db.Unread = append(db.Unread, Unread{s.String(), "cannot read the sequence's comment: " + pgclient.Reason(s.commentErr)})
 		case err == nil:
 			s.Last, s.Called, s.Read = positions[i].last, positions[i].called, true
 		case err == errDropped:
 			dropped[s] = true
 		default:
-			db.Unread = append(db.Unread, Unread{s.SQL(), explain("the sequence", err)})
+			db.Unread = append(db.Unread, Unread{s.String(), explain("the sequence", err)})
 		}
 	}
 	return dropped, nil
@@ -70,5 +73,5 @@ func explain(subject string, err error) string {
 	case errors.Is(err, errDropped), errors.Is(err, errRenamed):
 		return subject + " was " + err.Error()
 	}
-	return Reason(err)
+	return pgclient.Reason(err)
 }

@@ -3,24 +3,26 @@ package pginspect
 import (
 	"context"
 	"fmt"
-	"strings"
+	"maps"
+	"slices"
 
-	"github.com/jackc/pgx/v5"
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // Role describes a role that is to be granted privileges, as it currently exists on a server.
 type Role struct {
-	Name      string // role name, quoted for SQL
-	Super     bool   // whether the role is a superuser, which needs no grants
-	version   int    // server_version_num, such as 140005
+	Name      pgsql.Text // role name, quoted for SQL
+	Super     bool       // whether the role is a superuser, which needs no grants
+	version   int        // server_version_num, such as 140005
 	missing   bool
 	inherit   bool
 	bypassRLS bool // whether the role bypasses row-level security
 }
 
 // ReadRole reads the attributes of the named role. It is not an error if the role does not exist.
-func ReadRole(ctx context.Context, conn *Conn, name string) (*Role, error) {
-	r := &Role{Name: Identifier(name)}
+func ReadRole(ctx context.Context, conn *pgclient.Conn, name string) (*Role, error) {
+	r := &Role{Name: pgsql.Identifier(name)}
 	var version string
 	err := conn.QueryRow(ctx, `
 SELECT current_setting('server_version_num'), r.oid IS NULL, coalesce(r.rolsuper, false),
@@ -35,75 +37,98 @@ FROM (SELECT $1::text AS name) AS asked LEFT JOIN pg_roles r ON r.rolname = aske
 
 // SetupSQL returns the statements needed before grants to the role can take effect: the role must exist and have
 // INHERIT.
-func (r *Role) SetupSQL() (sql []string) {
+func (r *Role) SetupSQL() (sql []pgsql.Text) {
 	if r.missing {
-		sql = append(sql, fmt.Sprintf("CREATE ROLE %s LOGIN", r.Name))
+		sql = append(sql, pgsql.Format("CREATE ROLE %s LOGIN", r.Name))
 	}
 	if !r.inherit {
-		sql = append(sql, fmt.Sprintf("ALTER ROLE %s INHERIT", r.Name))
+		sql = append(sql, pgsql.Format("ALTER ROLE %s INHERIT", r.Name))
 	}
 	return sql
 }
 
 // GrantsToRead returns the statements that let the role read the sequences and the tables that use them,
-// including their partitions.
-func (r *Role) GrantsToRead(ctx context.Context, conn *Conn) (sql []string, err error) {
-	var schemas, rlsTables []string
-	if err := conn.QueryRow(ctx, `
-WITH RECURSIVE tables AS (
-  SELECT tab AS rel FROM (`+usesQuery+`) AS uses
-  UNION SELECT i.inhrelid FROM tables t JOIN pg_inherits i ON i.inhparent = t.rel),
-used AS (SELECT seqrelid AS rel FROM pg_sequence UNION SELECT rel FROM tables)
-SELECT coalesce(array_agg(DISTINCT n.nspname::text ORDER BY n.nspname::text), '{}'),
-  coalesce(array_agg(n.nspname || '.' || c.relname) FILTER (WHERE c.relrowsecurity), '{}')
-FROM used u JOIN pg_class c ON c.oid = u.rel JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relpersistence <> 't'`).
-		Scan(&schemas, &rlsTables); err != nil {
+// including their partitions, and the counters per key.
+func (r *Role) GrantsToRead(ctx context.Context, conn *pgclient.Conn) (sql []pgsql.Text, err error) {
+	in := newReader(conn)
+	for _, read := range []func(context.Context) error{in.readSequences, in.readRelations, in.readDomains, in.readColumns} {
+		if err := read(ctx); err != nil {
+			return nil, err
+		}
+	}
+	used := slices.Collect(maps.Keys(in.sequences))
+	for _, t := range in.tables {
+		for _, member := range t.relation.family() {
+			used = append(used, member.oid)
+		}
+	}
+	var schemas []string
+	var hasPolicies bool
+	if err := conn.QueryRow(ctx, pgsql.Format(`
+WITH used AS (SELECT relnamespace, relrowsecurity FROM unnest(%s) AS u (oid) JOIN pg_class c ON c.oid = u.oid
+  UNION SELECT extnamespace, false FROM pg_extension WHERE extname = 'seqd_keys')
+SELECT coalesce(array_agg(DISTINCT n.nspname::text ORDER BY n.nspname::text), '{}'), coalesce(bool_or(relrowsecurity), false)
+FROM used JOIN pg_namespace n ON n.oid = relnamespace`, used)).Scan(&schemas, &hasPolicies); err != nil {
 		return nil, err
 	}
 	if r.version >= 140000 {
-		sql = append(sql, fmt.Sprintf("GRANT pg_read_all_data TO %s", r.Name))
+		sql = append(sql, pgsql.Format("GRANT pg_read_all_data TO %s", r.Name))
 	} else if len(schemas) > 0 {
-		for i, s := range schemas {
-			schemas[i] = Identifier(s)
+		var quoted []pgsql.Text
+		for _, s := range schemas {
+			quoted = append(quoted, pgsql.Identifier(s))
 		}
-		all := strings.Join(schemas, ", ")
+		all := pgsql.Join(quoted, ", ")
 		sql = append(sql,
-			fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s", all, r.Name),
-			fmt.Sprintf("GRANT SELECT ON ALL TABLES IN SCHEMA %s TO %s", all, r.Name),
-			fmt.Sprintf("GRANT SELECT ON ALL SEQUENCES IN SCHEMA %s TO %s", all, r.Name))
+			pgsql.Format("GRANT USAGE ON SCHEMA %s TO %s", all, r.Name),
+			pgsql.Format("GRANT SELECT ON ALL TABLES IN SCHEMA %s TO %s", all, r.Name),
+			pgsql.Format("GRANT SELECT ON ALL SEQUENCES IN SCHEMA %s TO %s", all, r.Name))
 	}
-	if len(rlsTables) > 0 && !r.bypassRLS {
-		sql = append(sql, fmt.Sprintf("ALTER ROLE %s BYPASSRLS", r.Name)) // rows hidden by a policy can conflict, too
+	if hasPolicies && !r.bypassRLS {
+		sql = append(sql, pgsql.Format("ALTER ROLE %s BYPASSRLS", r.Name)) // rows hidden by a policy can conflict, too
 	}
 	return sql, nil
 }
 
+// ownersQuery returns each role that owns sequences, and their number. It also returns the most powerful role that the
+// owner can act as, if that role's privileges reach beyond the objects in a database. Attributes such as CREATEROLE are
+// not inherited, but any member can obtain them with SET ROLE. The database's owner stands for pg_database_owner, which
+// cannot be granted.
+const ownersQuery = `
+WITH owners AS (
+  SELECT CASE WHEN o.rolname = 'pg_database_owner' THEN (SELECT datdba FROM pg_database WHERE datname = current_database()) ELSE o.oid END AS owner
+  FROM pg_sequence s JOIN pg_class c ON c.oid = s.seqrelid JOIN pg_roles o ON o.oid = c.relowner WHERE c.relpersistence <> 't')
+SELECT o.rolname, n.sequences, coalesce(p.rolname, ''), coalesce(p.power, '')
+FROM (SELECT owner, count(*) AS sequences FROM owners GROUP BY owner) AS n JOIN pg_roles o ON o.oid = n.owner LEFT JOIN LATERAL (
+  SELECT rolname, CASE WHEN rolsuper THEN 'is a superuser' WHEN rolcreaterole THEN 'has CREATEROLE' WHEN rolreplication THEN 'has REPLICATION'
+    ELSE 'has access to the server''s files or programs' END AS power
+  FROM pg_roles r WHERE pg_has_role(o.oid, r.oid, 'MEMBER') AND (rolsuper OR rolcreaterole OR rolreplication
+    OR rolname IN ('pg_execute_server_program', 'pg_read_server_files', 'pg_write_server_files'))
+  ORDER BY rolsuper DESC, r.oid <> o.oid, rolname LIMIT 1) AS p ON true
+ORDER BY o.rolname`
+
 // GrantsToAlter returns the statements that let the role alter the sequences. Only the owner can alter a sequence,
-// so the statements make the role a member of each owning role. They omit owners that are superusers, because a
-// member could become a superuser. The result notes explains such cases to the user.
-func (r *Role) GrantsToAlter(ctx context.Context, conn *Conn) (sql, notes []string, err error) {
-	rows, err := conn.Query(ctx, `
-SELECT o.rolname, o.rolsuper, count(*)
-FROM pg_sequence s JOIN pg_class c ON c.oid = s.seqrelid JOIN pg_roles o ON o.oid = c.relowner
-WHERE c.relpersistence <> 't' GROUP BY o.rolname, o.rolsuper ORDER BY o.rolname`)
-	if err != nil {
-		return nil, nil, err
-	}
-	var owner string
-	var super bool
+// so the statements make the role a member of each owning role. They omit an owner whose members could take control of
+// the server. The result notes explains such cases to the user.
+func (r *Role) GrantsToAlter(ctx context.Context, conn *pgclient.Conn) (sql []pgsql.Text, notes []string, err error) {
+	var name, powerful, power string
 	var sequences int64
-	_, err = pgx.ForEachRow(rows, []any{&owner, &super, &sequences}, func() error {
-		switch owner = Identifier(owner); {
+	err = conn.Each(ctx, ownersQuery, []any{&name, &sequences, &powerful, &power}, func() {
+		owner := pgsql.Identifier(name)
+		grant := pgsql.Format("GRANT %s TO %s", owner, r.Name)
+		switch {
 		case owner == r.Name:
-		case super:
-			notes = append(notes,
-				fmt.Sprintf("Superuser %s owns %d of this database's sequences, and only the owner can alter a sequence.", owner, sequences),
-				"Transfer the tables to a role that is not a superuser (ALTER TABLE … OWNER TO …), then run this command again.",
-				fmt.Sprintf("Alternatively, run the following statement, which effectively makes %s a superuser: GRANT %s TO %s", r.Name, owner, r.Name))
+		case power == "":
+			sql = append(sql, grant)
 		default:
-			sql = append(sql, fmt.Sprintf("GRANT %s TO %s", owner, r.Name))
+			if powerful != name {
+				power = fmt.Sprintf("is a member of %s, which %s", pgsql.Identifier(powerful), power)
+			}
+			notes = append(notes,
+				fmt.Sprintf("Not granted: role %s owns %d of this database's sequences, but it %s.", owner, sequences, power),
+				"Only the owner can alter a sequence. Transfer the tables to an ordinary role (ALTER TABLE … OWNER TO …), then run this command again.",
+				fmt.Sprintf("Alternatively, if you trust %s as you would a superuser, run: %s", r.Name, grant))
 		}
-		return nil
 	})
 	return sql, notes, err
 }

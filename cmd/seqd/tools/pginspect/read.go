@@ -2,33 +2,30 @@ package pginspect
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"net"
-	"strings"
-	"syscall"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // reader accumulates the results of the catalog queries.
 type reader struct {
-	conn      *Conn
+	conn      *pgclient.Conn
 	db        *Database
 	sequences map[uint32]*Sequence
 	relations map[uint32]*relation // all tables and partitions
 	tables    map[uint32]*Table    // the tables with a column that belongs to a sequence
 	domains   map[uint32]domain
+
+	viewColumns []viewColumn // the columns with a default that belong to no table
 }
 
 // Read reads the sequences of a database, their positions and the columns that use them.
-func Read(ctx context.Context, conn *Conn) (*Database, error) {
+func Read(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
 	for attempt := 1; ; attempt++ {
 		db, err := read(ctx, conn)
-		if attempt == attempts || !hasCode(err, concurrentDrop...) {
+		if attempt == attempts || !pgclient.HasCode(err, concurrentDrop...) {
 			return db, err
 		}
 	}
@@ -38,24 +35,28 @@ func Read(ctx context.Context, conn *Conn) (*Database, error) {
 // internal_error (for "cache lookup failed") and undefined_table.
 var concurrentDrop = []string{"XX000", "42P01"}
 
-func read(ctx context.Context, conn *Conn) (*Database, error) {
-	r := &reader{
-		conn: conn, db: &Database{Name: conn.conn.Config().Database, Server: where(conn.conn.Config())},
+func newReader(conn *pgclient.Conn) *reader {
+	return &reader{
+		conn: conn, db: &Database{Name: conn.Database(), Server: pgclient.Where(conn)},
 		sequences: map[uint32]*Sequence{}, tables: map[uint32]*Table{},
 		relations: map[uint32]*relation{}, domains: map[uint32]domain{},
 	}
+}
+
+func read(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
+	r := newReader(conn)
 	if err := conn.QueryRow(ctx, "SELECT current_database(), current_setting('server_version'), pg_is_in_recovery()").
 		Scan(&r.db.Name, &r.db.Version, &r.db.Standby); err != nil {
 		return nil, err
 	}
-	r.db.Version = Printable(r.db.Version)
+	r.db.Version = pgsql.Printable(r.db.Version)
 	if err := r.readSequences(ctx); err != nil {
 		return nil, fmt.Errorf("cannot read the sequences: %w", err)
 	}
 	if err := r.readValueKinds(ctx); err != nil {
 		return nil, fmt.Errorf("cannot read the labels of the sequences: %w", err)
 	}
-	for _, read := range []func(context.Context) error{r.readRelations, r.readDomains, r.readColumns, r.readReferences, r.readIndexes, r.readSizes} {
+	for _, read := range []func(context.Context) error{r.readRelations, r.readDomains, r.readColumns, r.readViewColumns, r.readTrust, r.readReferences, r.readIndexes, r.readSizes} {
 		if err := read(ctx); err != nil { // These are required: a sequence cannot be checked without its columns.
 			return nil, fmt.Errorf("cannot read the columns that use the sequences: %w", err)
 		}
@@ -71,7 +72,7 @@ func read(ctx context.Context, conn *Conn) (*Database, error) {
 			if ctx.Err() != nil || conn.IsClosed() {
 				return nil, err
 			}
-			r.db.Unread = append(r.db.Unread, Unread{part.what, Reason(err)})
+			r.db.Unread = append(r.db.Unread, Unread{part.what, pgclient.Reason(err)})
 		}
 	}
 	if err := r.db.readAllPositions(ctx, conn); err != nil {
@@ -82,47 +83,19 @@ func read(ctx context.Context, conn *Conn) (*Database, error) {
 
 // ReadSequences is a cheaper version of Read. It reads the sequences with their positions and comments, but not the
 // columns that use them.
-func ReadSequences(ctx context.Context, conn *Conn) (*Database, error) {
-	r := &reader{conn: conn, db: &Database{Name: conn.conn.Config().Database, Server: Where(conn)}, sequences: map[uint32]*Sequence{}}
+func ReadSequences(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
+	r := newReader(conn)
 	if err := r.readSequences(ctx); err != nil {
 		return nil, err
 	}
 	return r.db, r.db.readAllPositions(ctx, conn)
 }
 
-// Reason formats err as printable text for users. For a server error it returns the message and the SQLSTATE.
-func Reason(err error) string {
-	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
-		return "the server closed the connection"
-	}
-	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
-		reason := fmt.Sprintf("%s (SQLSTATE %s)", Printable(pg.Message), Printable(pg.Code))
-		if pg.Code == "40003" && pg.Detail != "" { // seqd uses the detail to say whether the change is committed.
-			reason += ". " + strings.TrimSuffix(Printable(pg.Detail), ".")
-		}
-		return reason
-	}
-	return Printable(err.Error())
-}
-
-// IsLockTimeout reports whether err is 55P03 (lock_not_available), after which a retry may succeed.
-func IsLockTimeout(err error) bool { return hasCode(err, "55P03") }
-
-// each runs a query. For each row, it scans the values and calls row.
-func (c *Conn) each(ctx context.Context, sql string, into []any, row func()) error {
-	rows, err := c.Query(ctx, sql)
-	if err != nil {
-		return err
-	}
-	_, err = pgx.ForEachRow(rows, into, func() error { row(); return nil })
-	return err
-}
-
 // readSequences reads the definitions and the comments of the sequences. A comment can hold a Note, which must be
 // consistent with the sequence's bounds, so one query reads both.
 func (r *reader) readSequences(ctx context.Context) error {
 	err := r.readDefinitions(ctx, "coalesce(d.description, '')")
-	if !hasCode(err, "22P05") { // untranslatable_character
+	if !pgclient.HasCode(err, "22P05") { // untranslatable_character
 		return err
 	}
 	// A comment contains a character that cannot be converted to UTF-8, as can happen in WIN1252. Read the
@@ -134,11 +107,11 @@ func (r *reader) readSequences(ctx context.Context) error {
 	}
 	tasks := make([]*task, len(r.db.Sequences))
 	for i, s := range r.db.Sequences {
-		tasks[i] = &task{into: []any{&s.Comment}, sql: func() string {
-			return fmt.Sprintf("SELECT coalesce(obj_description(%d::oid, 'pg_class'), '')", s.OID)
+		tasks[i] = &task{into: []any{&s.Comment}, sql: func() pgsql.Text {
+			return pgsql.Format("SELECT coalesce(obj_description(%d::oid, 'pg_class'), '')", s.OID)
 		}}
 	}
-	err = r.conn.runTasks(ctx, tasks)
+	err = runTasks(ctx, r.conn, tasks)
 	for i, s := range r.db.Sequences {
 		_, s.Note, _ = SplitComment(s.Comment)
 		s.commentErr = tasks[i].err
@@ -154,22 +127,22 @@ const ValuesSQL = `CASE WHEN label LIKE '%values=time%' THEN 'time' WHEN label L
 func (r *reader) readValueKinds(ctx context.Context) error {
 	var oid uint32
 	var values string
-	err := r.conn.each(ctx, "SELECT objoid, "+ValuesSQL+" FROM pg_seclabel WHERE provider = 'seqd'", []any{&oid, &values}, func() {
+	err := r.conn.Each(ctx, "SELECT objoid, "+ValuesSQL+" FROM pg_seclabel WHERE provider = 'seqd'", []any{&oid, &values}, func() {
 		if s := r.sequences[oid]; s != nil {
 			s.Values = values
 		}
 	})
-	if hasCode(err, "42501") { // insufficient_privilege: only PostgreSQL allows revoking access to a system catalog.
+	if pgclient.HasCode(err, "42501") { // insufficient_privilege: only PostgreSQL allows revoking access to a system catalog.
 		return nil
 	}
 	return err
 }
 
 // readDefinitions reads the sequences. comment is the SQL expression for a sequence's comment.
-func (r *reader) readDefinitions(ctx context.Context, comment string) error {
+func (r *reader) readDefinitions(ctx context.Context, comment pgsql.Text) error {
 	var s Sequence
 	var kind uint32
-	return r.conn.each(ctx, `
+	return r.conn.Each(ctx, `
 SELECT c.oid, n.nspname, c.relname, s.seqtypid, s.seqstart, s.seqincrement, s.seqmin, s.seqmax, s.seqcache, s.seqcycle,
   c.relpersistence = 'u', pg_has_role(c.relowner, 'USAGE'), `+comment+`
 FROM pg_sequence s JOIN pg_class c ON c.oid = s.seqrelid JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -190,22 +163,23 @@ func (r *reader) readOwners(ctx context.Context) error {
 	var owner string
 	var foreign bool
 	var users []string
-	return r.conn.each(ctx, `
+	return r.conn.Each(ctx, `
 SELECT c.oid, pg_get_userbyid(c.relowner), c.relkind = 'S' AND c.oid IN (
   SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e'), ARRAY(
   SELECT CASE WHEN g.grantee = 0 THEN '' ELSE pg_get_userbyid(g.grantee)::text END FROM aclexplode(c.relacl) g
   WHERE c.relkind = 'S' AND g.grantee <> c.relowner AND g.privilege_type IN ('USAGE', 'UPDATE') GROUP BY g.grantee)
 FROM pg_class c WHERE c.relkind IN ('S', 'r', 'p', 'f')`, []any{&relation, &owner, &foreign, &users}, func() {
 		if t := r.tables[relation]; t != nil {
-			t.Owner = Identifier(owner)
+			t.Owner = pgsql.Identifier(owner)
 		}
 		if s := r.sequences[relation]; s != nil {
-			s.Owner, s.InExtension = Identifier(owner), foreign
+			s.Owner, s.InExtension = pgsql.Identifier(owner), foreign
 			for _, u := range users {
-				if u = Identifier(u); u == Identifier("") {
-					u = "PUBLIC"
+				role := pgsql.Identifier(u)
+				if u == "" {
+					role = "PUBLIC"
 				}
-				s.Users = append(s.Users, u)
+				s.Users = append(s.Users, role)
 			}
 		}
 	})
@@ -223,7 +197,7 @@ WHERE datname = current_database()`).Scan(&seconds)
 	}
 	var table uint32
 	var inserts int64
-	return r.conn.each(ctx, "SELECT relid, coalesce(n_tup_ins, 0) FROM pg_stat_all_tables", []any{&table, &inserts}, func() {
+	return r.conn.Each(ctx, "SELECT relid, coalesce(n_tup_ins, 0) FROM pg_stat_all_tables", []any{&table, &inserts}, func() {
 		for rel := r.relations[table]; rel != nil; rel = rel.parent {
 			if t := r.tables[rel.oid]; t != nil {
 				t.PerSecond += float64(inserts) / seconds

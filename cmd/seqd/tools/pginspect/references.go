@@ -14,7 +14,7 @@ func (r *reader) readForeignKeys(ctx context.Context) (map[columnKey][]Column, e
 	var modifier int32
 	var text bool
 	var c Column
-	err := r.conn.each(ctx, `
+	err := r.conn.Each(ctx, `
 WITH pairs AS (
   SELECT coalesce(CASE WHEN c.relispartition THEN pg_partition_root(c.oid)::oid END, c.oid) AS root,
     k.conrelid, k.confrelid, unnest(k.conkey) AS col, unnest(k.confkey) AS refcol

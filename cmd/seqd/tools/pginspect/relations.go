@@ -2,8 +2,9 @@ package pginspect
 
 import (
 	"context"
-	"fmt"
 	"slices"
+
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // relation is a table or a partition, as a node of its partition or inheritance hierarchy.
@@ -56,7 +57,7 @@ func (r *relation) family() []*relation {
 // readRelations reads all tables and their hierarchies. It locks none of them.
 func (r *reader) readRelations(ctx context.Context) error {
 	var row relation
-	if err := r.conn.each(ctx, `
+	if err := r.conn.Each(ctx, `
 SELECT c.oid, n.nspname, c.relname, c.relkind = 'r', c.relkind = 'f', c.relispartition, c.relpersistence = 'u',
   coalesce(has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE'), false),
   greatest(c.relpages, 0)::int8 * current_setting('block_size')::int8
@@ -68,7 +69,7 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN
 		return err
 	}
 	var childOID, parentOID uint32
-	return r.conn.each(ctx, "SELECT inhrelid, inhparent FROM pg_inherits ORDER BY inhrelid, inhseqno DESC",
+	return r.conn.Each(ctx, "SELECT inhrelid, inhparent FROM pg_inherits ORDER BY inhrelid, inhseqno DESC",
 		[]any{&childOID, &parentOID}, func() {
 			if child, parent := r.relations[childOID], r.relations[parentOID]; child != nil && parent != nil {
 				child.parent, parent.children = parent, append(parent.children, child)
@@ -81,7 +82,7 @@ func (r *reader) readIndexes(ctx context.Context) error {
 	var valid bool
 	var first string
 	var i Index
-	return r.conn.each(ctx, `
+	return r.conn.Each(ctx, `
 SELECT i.indrelid, i.indisvalid, i.indkey::int2[], coalesce(a.attname::text, ''), i.indisunique, i.indpred IS NOT NULL, m.amname = 'btree'
 FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid JOIN pg_am m ON m.oid = c.relam
 LEFT JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[0]`,
@@ -112,13 +113,13 @@ func (r *reader) readSizes(ctx context.Context) error {
 			if rel.stored && sizes[rel] == nil {
 				sizes[rel] = new(int64)
 				tasks = append(tasks, &task{
-					sql:  func() string { return fmt.Sprintf("SELECT coalesce(pg_relation_size(%d::oid), 0)", rel.oid) },
+					sql:  func() pgsql.Text { return pgsql.Format("SELECT coalesce(pg_relation_size(%d::oid), 0)", rel.oid) },
 					into: []any{sizes[rel]}, relations: []uint32{rel.oid},
 				})
 			}
 		}
 	}
-	if err := r.conn.runTasks(ctx, tasks); err != nil {
+	if err := runTasks(ctx, r.conn, tasks); err != nil {
 		return err
 	}
 	for _, t := range tasks {

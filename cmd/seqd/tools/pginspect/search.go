@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // tablePart is the portion of a table that one query reads. Usually it is one relation without its children, because
@@ -58,8 +61,8 @@ func (c *Column) needsScan(r *relation) bool {
 // task returns a task that queries the column c in p. The callback "query" builds the SQL from a FROM item and a
 // column name. The caller sets "filtered" if the query may have to skip many index entries; the task then counts as
 // a full scan.
-func (p tablePart) task(c *Column, filtered bool, query func(from, column string) string, into ...any) task {
-	t := task{into: into, named: &namedRelation{p.oid, &p.schema, &p.name}}
+func (p tablePart) task(c *Column, filtered bool, query func(from, column pgsql.Text) pgsql.Text, into ...any) task {
+	t := task{into: into, named: &namedRelation{p.oid, &p.schema, &p.name}, columns: []string{c.Name}, withChildren: len(p.members) > 1}
 	for _, r := range p.members {
 		t.relations, t.indexes = append(t.relations, r.oid), t.indexes+r.indexes
 		if filtered || c.needsScan(r) {
@@ -69,17 +72,17 @@ func (p tablePart) task(c *Column, filtered bool, query func(from, column string
 	for r := p.parent; r != nil; r = r.parent { // Planning a query on a partition can lock its ancestors.
 		t.relations = append(t.relations, r.oid)
 	}
-	t.sql = func() string {
-		from, column := Name(p.schema, p.name), Identifier(c.Name)
+	t.sql = func() pgsql.Text {
+		from, column := pgsql.Name(p.schema, p.name), pgsql.Identifier(c.Name)
 		if len(p.members) == 1 {
 			from = "ONLY " + from
 		}
 		if c.Formula.Text {
-			from, column = fmt.Sprintf("(SELECT %s AS number FROM %s) AS numbers", c.Formula.numberSQL(column), from), "number"
+			from, column = pgsql.Format("(SELECT %s AS number FROM %s) AS numbers", c.Formula.numberSQL(column), from), "number"
 		}
 		// The server resolves the regclass after it has locked the table, so the OID is that of the table that was
 		// read.
-		return fmt.Sprintf("SELECT found.*, %s::regclass::oid FROM (%s) AS found", regclassLiteral(p.schema, p.name), query(from, column))
+		return pgsql.Format("SELECT found.*, %s::regclass::oid FROM (%s) AS found", pgsql.Regclass(p.schema, p.name), query(from, column))
 	}
 	return t
 }
@@ -98,7 +101,7 @@ type search struct {
 func (c *check) searches(first int64, exact, last bool) (searches []*search) {
 	s, f := c.Sequence, c.Column.Formula
 	begin, end := f.apply(first), f.apply(s.Limit(nil))
-	function := "min"
+	function := pgsql.Text("min")
 	if s.Ascending() == last {
 		function = "max"
 	}
@@ -107,12 +110,12 @@ func (c *check) searches(first int64, exact, last bool) (searches []*search) {
 		increment = s.step()
 	}
 	filtered := increment > 1 || f.Factor > 1
-	query := func(from, column string) string {
-		where := fmt.Sprintf("%s BETWEEN %d AND %d", column, min(begin, end), max(begin, end))
+	query := func(from, column pgsql.Text) pgsql.Text {
+		where := pgsql.Format("%s BETWEEN %d AND %d", column, min(begin, end), max(begin, end))
 		if filtered || c.Column.Type == Numeric {
-			where += fmt.Sprintf(" AND (%s::numeric - (%d)) %% (%d::numeric * %d) = 0", column, begin, increment, f.Factor)
+			where += pgsql.Format(" AND (%s::numeric - (%d)) %% (%d::numeric * %d) = 0", column, begin, increment, f.Factor)
 		}
-		return fmt.Sprintf("SELECT %s(%s)::int8 FROM %s WHERE %s", function, column, from, where)
+		return pgsql.Format("SELECT %s(%s)::int8 FROM %s WHERE %s", function, column, from, where)
 	}
 	for _, p := range c.parts {
 		found := &search{check: c, part: p}
@@ -123,12 +126,12 @@ func (c *check) searches(first int64, exact, last bool) (searches []*search) {
 }
 
 // runSearches runs the searches, and calls found with each result, converted to a sequence value.
-func runSearches(ctx context.Context, conn *Conn, searches []*search, found func(s *search, value int64)) error {
+func runSearches(ctx context.Context, conn *pgclient.Conn, searches []*search, found func(s *search, value int64)) error {
 	tasks := make([]*task, len(searches))
 	for i, s := range searches {
 		tasks[i] = &s.task
 	}
-	if err := conn.runTasks(ctx, tasks); err != nil {
+	if err := runTasks(ctx, conn, tasks); err != nil {
 		return err
 	}
 	for _, s := range searches {
@@ -150,13 +153,13 @@ type sample struct {
 }
 
 func (c *check) sample() *sample {
-	comparison, order := "<=", "DESC"
+	comparison, order := pgsql.Text("<="), pgsql.Text("DESC")
 	if !c.Sequence.Ascending() {
 		comparison, order = ">=", "ASC"
 	}
 	s := &sample{check: c}
-	s.task = c.furthest.task(c.Column, false, func(from, column string) string {
-		return fmt.Sprintf(`SELECT count(DISTINCT v) AS numbers, count(DISTINCT (v - (%[3]d)) %% %[6]d) AS offsets
+	s.task = c.furthest.task(c.Column, false, func(from, column pgsql.Text) pgsql.Text {
+		return pgsql.Format(`SELECT count(DISTINCT v) AS numbers, count(DISTINCT (v - (%[3]d)) %% %[6]d) AS offsets
 FROM (SELECT %[1]s::numeric AS v FROM %[2]s AS t WHERE %[1]s %[4]s %[3]d ORDER BY t.%[1]s %[5]s LIMIT %[7]d) AS furthest`,
 			column, from, c.Furthest, comparison, order, c.Sequence.step(), sampleSize)
 	}, &s.values, &s.offsets)

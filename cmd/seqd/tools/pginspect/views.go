@@ -2,16 +2,17 @@ package pginspect
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sql/parser"
 )
 
 // readViews finds the automatically updatable views of the given tables and returns a map from view OID to table
 // OID. For an insert through such a view, PostgreSQL checks INSERT on the table against the view's owner, but
 // checks the sequence against the inserting role. Views with security_invoker, rules or triggers are skipped.
-func readViews(ctx context.Context, conn *Conn, tables map[string]uint32) (map[uint32]uint32, error) {
+func readViews(ctx context.Context, conn *pgclient.Conn, tables map[string]uint32) (map[uint32]uint32, error) {
 	dependents, err := readSimpleViews(ctx, conn)
 	if err != nil {
 		return nil, err
@@ -31,12 +32,12 @@ func readViews(ctx context.Context, conn *Conn, tables map[string]uint32) (map[u
 				}
 			}
 		}
-		if err := conn.runTasks(ctx, tasks); err != nil {
+		if err := runTasks(ctx, conn, tasks); err != nil {
 			return nil, err
 		}
 		next := map[string]viewBase{}
 		for v, t := range views {
-			if t.err != nil && t.err != errLocked && !hasCode(t.err, concurrentDrop...) {
+			if t.err != nil && t.err != errLocked && !isRefusal(t.err) && !pgclient.HasCode(t.err, concurrentDrop...) {
 				return nil, t.err
 			}
 			if base, ok := level[selectsFrom(v.definition)]; ok && t.err == nil {
@@ -64,20 +65,20 @@ type view struct {
 
 // task returns a task that reads the definition of v. That locks v.uses and also the given relations.
 func (v *view) task(locks []uint32) *task {
-	return &task{into: []any{&v.definition}, relations: slices.Concat(v.uses, locks), sql: func() string {
-		return fmt.Sprintf("SELECT coalesce(CASE WHEN pg_relation_is_updatable(%[1]d::oid, false) & 8 = 8 THEN pg_get_viewdef(%[1]d::oid) END, '')", v.oid)
+	return &task{into: []any{&v.definition}, relations: slices.Concat(v.uses, locks), opens: []uint32{v.oid}, sql: func() pgsql.Text {
+		return pgsql.Format("SELECT coalesce(CASE WHEN pg_relation_is_updatable(%[1]d::oid, false) & 8 = 8 THEN pg_get_viewdef(%[1]d::oid) END, '')", v.oid)
 	}}
 }
 
 // readSimpleViews returns, for each relation, the simple views that mention it. A view is simple if it has no
 // rules, no triggers and no security_invoker option. A view is omitted if it mentions more relations than one query
 // may lock.
-func readSimpleViews(ctx context.Context, conn *Conn) (map[uint32][]*view, error) {
+func readSimpleViews(ctx context.Context, conn *pgclient.Conn) (map[uint32][]*view, error) {
 	dependents := map[uint32][]*view{}
 	var oid uint32
 	var schema, name string
 	var uses []uint32
-	return dependents, conn.each(ctx, `
+	return dependents, conn.Each(ctx, `
 SELECT c.oid, n.nspname, c.relname, array_agg(DISTINCT d.refobjid)
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_rewrite w ON w.ev_class = c.oid
 JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = w.oid AND d.refclassid = 'pg_class'::regclass
@@ -89,7 +90,7 @@ GROUP BY c.oid, n.nspname, c.relname`, []any{&oid, &schema, &name, &uses}, func(
 		if len(uses) > batchLocks {
 			return
 		}
-		v := &view{oid: oid, name: Name(schema, name), uses: slices.Clone(uses)}
+		v := &view{oid: oid, name: pgsql.Name(schema, name).String(), uses: slices.Clone(uses)}
 		for _, used := range uses {
 			dependents[used] = append(dependents[used], v)
 		}
@@ -111,5 +112,5 @@ func selectsFrom(definition string) string {
 	if !ok {
 		return ""
 	}
-	return Name(from.Schema, from.Name)
+	return pgsql.Name(from.Schema, from.Name).String()
 }

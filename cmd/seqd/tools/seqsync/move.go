@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
-
+	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 const (
@@ -66,7 +64,7 @@ func (db *database) move(ctx context.Context, pairs []*pair, wait time.Duration)
 // time out, and it would delay the application's inserts.
 func (db *database) retry(ctx context.Context, pairs []*pair, deadline time.Time) error {
 	firstSeen := map[string]time.Time{} // by transaction
-	isLong := func(b pginspect.Blocker) bool {
+	isLong := func(b pgclient.Blocker) bool {
 		if firstSeen[b.Transaction].IsZero() {
 			firstSeen[b.Transaction] = time.Now()
 		}
@@ -96,7 +94,7 @@ func (db *database) retry(ctx context.Context, pairs []*pair, deadline time.Time
 			case isRetryable(err):
 				locked = append(locked, p)
 			case err != nil:
-				p.failure = "cannot move the sequence: " + pginspect.Reason(err)
+				p.failure = "cannot move the sequence: " + pgclient.Reason(err)
 			}
 		}
 		if pairs = locked; len(pairs) > 0 {
@@ -109,12 +107,11 @@ func (db *database) retry(ctx context.Context, pairs []*pair, deadline time.Time
 // isRetryable reports whether err is a lock timeout, 40P01 (deadlock_detected) or 40001 (serialization_failure).
 // seqd returns 40001 if a transaction loses its locks in a failover.
 func isRetryable(err error) bool {
-	pg := (*pgconn.PgError)(nil)
-	return pginspect.IsLockTimeout(err) || errors.As(err, &pg) && (pg.Code == "40P01" || pg.Code == "40001")
+	return pgclient.IsLockTimeout(err) || pgclient.HasCode(err, "40P01", "40001")
 }
 
 // lockFailure explains that the target could not be locked, and names the oldest of the blockers.
-func (p *pair) lockFailure(blockers []pginspect.Blocker) string {
+func (p *pair) lockFailure(blockers []pgclient.Blocker) string {
 	action, holder := "move the sequence", "another transaction"
 	if !p.behind() {
 		action = "discard the sequence's cached values"
@@ -131,30 +128,33 @@ func (p *pair) lockFailure(blockers []pginspect.Blocker) string {
 // read. moveBatch therefore first runs an ALTER SEQUENCE that changes no option. That statement blocks nextval until
 // COMMIT. It also discards the values that sessions have cached, and makes setval part of the transaction.
 func (db *database) moveBatch(ctx context.Context, batch []*pair, lockTimeout time.Duration) error {
-	var locks []string
+	var locks []pgsql.Text
 	for _, p := range batch {
-		locks = append(locks, fmt.Sprintf("ALTER SEQUENCE %s CACHE %d", p.target.SQL(), p.target.Cache))
+		locks = append(locks, pgsql.Format("ALTER SEQUENCE %s CACHE %d", p.target.SQL(), p.target.Cache))
 	}
-	goals := map[*pginspect.Sequence]point{} // Several pairs can have the same target.
-	err := db.conn.Transact(ctx, lockTimeout, func(tx pginspect.Tx) error {
-		if err := tx.DDL(ctx, strings.Join(locks, ";\n")); err != nil {
+	furthest := map[*pginspect.Sequence]*pair{} // Several pairs can have the same target.
+	err := db.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
+		if err := tx.DDL(ctx, pgsql.Join(locks, ";\n")); err != nil {
 			return err
 		}
 		if err := readLocked(ctx, tx, batch); err != nil {
 			return err
 		}
-		var calls []string
 		for _, p := range batch {
-			if goal, _ := p.goal(); goal > max(next(p.target), goals[p.target]) {
-				goals[p.target] = goal
-				calls = append(calls, fmt.Sprintf("SELECT pg_catalog.setval(%s, %d)", p.target.Literal(), goal.minus(step(p.target)).value(p.target)))
+			p.checkDefinitions() // The target may no longer be unused.
+			if p.behind() && (furthest[p.target] == nil || p.plannedGoal() > furthest[p.target].plannedGoal()) {
+				furthest[p.target] = p
 			}
+		}
+		var calls []pgsql.Text
+		for t, p := range furthest {
+			last, called := p.position(p.plannedGoal())
+			calls = append(calls, pgsql.Format("SELECT pg_catalog.setval(%s, %d, %t)", t.Literal(), last, called))
 		}
 		if len(calls) == 0 {
 			return nil
 		}
-		_, err := tx.Exec(ctx, strings.Join(calls, ";\n"))
-		return err
+		return tx.Exec(ctx, pgsql.Join(calls, ";\n"))
 	})
 	if err != nil {
 		return err
@@ -167,32 +167,33 @@ func (db *database) moveBatch(ctx context.Context, batch []*pair, lockTimeout ti
 			p.movedTo, p.cause = p.goal()
 		}
 	}
-	for t, goal := range goals {
-		t.Last, t.Called = goal.minus(step(t)).value(t), true
+	for t, p := range furthest {
+		t.Last, t.Called = p.position(p.movedTo)
 	}
 	return nil
 }
 
+// plannedGoal is like goal, without the reason.
+func (p *pair) plannedGoal() point {
+	goal, _ := p.goal()
+	return goal
+}
+
 // readLocked reads the positions of the targets again, after tx has locked them. It returns errAltered if a target was
 // replaced, or if its INCREMENT or bounds have changed.
-func readLocked(ctx context.Context, tx pginspect.Tx, batch []*pair) error {
-	var queries []string
+func readLocked(ctx context.Context, tx pgclient.Tx, batch []*pair) error {
+	var queries []pgsql.Text
 	for i, p := range batch {
-		queries = append(queries, fmt.Sprintf(`SELECT %d, last_value, is_called, seqincrement, seqmin, seqmax
+		queries = append(queries, pgsql.Format(`SELECT %d, last_value, is_called, seqincrement, seqmin, seqmax
 FROM %s, pg_catalog.pg_sequence WHERE seqrelid = %s::regclass AND seqrelid = %d`, i, p.target.SQL(), p.target.Literal(), p.target.OID))
-	}
-	results, err := tx.Query(ctx, strings.Join(queries, "\nUNION ALL "))
-	if err != nil {
-		return err
 	}
 	var i, unchanged int
 	var now pginspect.Sequence
-	_, err = pgx.ForEachRow(results, []any{&i, &now.Last, &now.Called, &now.Increment, &now.Min, &now.Max}, func() error {
+	err := tx.Each(ctx, pgsql.Join(queries, "\nUNION ALL "), []any{&i, &now.Last, &now.Called, &now.Increment, &now.Min, &now.Max}, func() {
 		if t := batch[i].target; now.Increment == t.Increment && now.Min == t.Min && now.Max == t.Max {
 			t.Last, t.Called = now.Last, now.Called
 			unchanged++
 		}
-		return nil
 	})
 	if err == nil && unchanged < len(batch) {
 		return errAltered

@@ -60,9 +60,8 @@ func next(s *pginspect.Sequence) point {
 	return pointOf(s, s.Last)
 }
 
-// align returns the first point at or after goal that repeated calls of nextval on s would return.
-func align(s *pginspect.Sequence, goal point) point {
-	from := next(s)
+// align returns the first point at or after goal that repeated calls of nextval on s would return, starting at "from".
+func align(s *pginspect.Sequence, from, goal point) point {
 	if goal <= from {
 		return from
 	}

@@ -36,16 +36,18 @@ func (h Health) String() string {
 	if len(h.Reasons) > 0 {
 		text = strings.Join(h.Reasons, "; ")
 	}
-	return h.Level.String() + ": " + strings.Join(strings.Fields(text), " ")
+	return h.Level.String() + ": " + oneLine(text)
 }
+
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 func (h *Health) add(level Level, format string, args ...any) {
 	h.Level = max(h.Level, level)
 	h.Reasons = append(h.Reasons, fmt.Sprintf(format, args...))
 }
 
-// maxLag is the replication lag, in Raft log entries, above which the cluster is degraded. The web console uses the
-// same limit.
+// maxLag is the replication lag, in Raft log entries, above which the cluster is degraded. A smaller lag is normal
+// for short periods when the leader is busy.
 const maxLag = 1000
 
 // Check returns the health of the node at addr and of its cluster.
@@ -65,13 +67,17 @@ func Check(ctx context.Context, t *peer.Transport, addr string) (h Health) {
 	return h
 }
 
-// Health asks the contacted node whether it can serve clients, has the leader confirm that it still has a quorum,
-// and evaluates the view.
+// Health has the leader confirm that it still has a quorum, and evaluates the view.
 func (v *View) Health(ctx context.Context, t *peer.Transport) Health {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	// Ignore the error, because the earliest releases do not support this request.
-	reason, _ := t.Admin(v.Address).UnavailableReason(ctx)
+	var reason string
+	if v.Own != nil {
+		reason = v.Own.Detail
+	} else {
+		// Ignore the error, because the earliest releases do not support this request.
+		reason, _ = t.Admin(v.Address).UnavailableReason(ctx)
+	}
 	var confirmation error
 	if reason == "" && v.fromLeader() && v.hasQuorum() {
 		addr := v.LeaderAddr
@@ -101,41 +107,60 @@ func (v *View) hasQuorum() bool {
 	return up > all/2
 }
 
+// Problem says what is wrong with a member, as the rest of a sentence that starts with its name. The text is empty if
+// nothing is wrong. The second result is true if the member can still serve clients.
+func (v *View) Problem(n peer.NodeStatus) (text string, serves bool) {
+	switch health := v.healthOf(n); {
+	case n.Lag == nil && n.ID == v.Contacted:
+		return "is unreachable from the leader", false
+	case n.Lag == nil:
+		return "is down", false
+	case n.DiskFull:
+		return "has a full disk", false
+	case health != nil && !health.OK():
+		return "cannot serve: " + health.Detail, false
+	case *n.Lag > maxLag:
+		return fmt.Sprintf("is %d entries behind", *n.Lag), true
+	}
+	return "", true
+}
+
 // evaluate computes the health. The reason is the contacted node's own explanation of why it cannot serve clients,
 // and confirmation is the error from the leader's check of its quorum.
 func (v *View) evaluate(reason string, confirmation error) (h Health) {
+	// Only the node decides whether it is unavailable, so that all signals agree. A symptom that it tolerates, such as
+	// an election, is a degradation. An older release gives no complete answer, so its symptoms decide.
+	symptom := Unavailable
+	if v.Own != nil && v.Own.OK() {
+		symptom = Degraded
+	}
+	// A missing leader is described from the view, which also shows whether there is a quorum.
+	specific := v.Own != nil && !v.Own.OK() && v.Own.Reason != peer.ReasonNoLeader
 	up, all := v.voters()
 	switch {
-	case len(v.Nodes) == 0 && reason != "":
+	case specific, len(v.Nodes) == 0 && reason != "":
 		h.add(Unavailable, "%s", reason)
 	case v.ClusterID == "" || len(v.Nodes) == 0:
 		h.add(Unavailable, "node %s is starting, or is waiting to join a cluster", v.name(v.Contacted))
 	// Without the leader's view, the other nodes may be unreachable only from this machine. A node that has a leader
 	// is therefore not reported as unavailable.
 	case !v.hasQuorum() && (v.Leader == "" || v.fromLeader()):
-		h.add(Unavailable, "no quorum: %d of %d voters are up", up, all)
+		h.add(symptom, "no quorum: %d of %d voters are up", up, all)
 	case v.Leader == "":
-		h.add(Unavailable, "node %s has no leader", v.name(v.Contacted))
+		h.add(symptom, "node %s has no leader", v.name(v.Contacted))
 	case reason != "":
 		h.add(Unavailable, "%s", reason)
 	case confirmation != nil:
-		h.add(Unavailable, "the leader %s is not serving: %v", v.name(v.Leader), confirmation)
+		h.add(symptom, "the leader %s is not serving: %v", v.name(v.Leader), confirmation)
 	}
 	for _, n := range v.Nodes {
-		// A node that has been cut off from the leader, or that cannot write its Raft log, cannot serve its clients.
-		level := Degraded
-		if n.ID == v.Contacted || n.ID == v.Leader && n.DiskFull {
-			level = Unavailable
-		}
-		switch name := v.name(n.ID); {
-		case n.Lag == nil && n.ID == v.Contacted:
-			h.add(level, "node %s is unreachable from the leader", name)
-		case n.Lag == nil:
-			h.add(level, "node %s is down", name)
-		case n.DiskFull:
-			h.add(level, "node %s has a full disk", name)
-		case *n.Lag > maxLag:
-			h.add(Degraded, "node %s is %d entries behind", name, *n.Lag)
+		switch problem, serves := v.Problem(n); {
+		case problem == "":
+		case n.ID == v.Contacted && reason != "" && strings.HasSuffix(problem, reason): // Reported above.
+		case !serves && (n.ID == v.Contacted || n.ID == v.Leader && n.DiskFull):
+			h.add(symptom, "node %s %s", v.name(n.ID), problem)
+		default:
+			h.add(Degraded, "node %s %s", v.name(n.ID), problem)
 		}
 	}
 	h.summary = fmt.Sprintf("all %d nodes are up; the leader is %s", len(v.Nodes), v.name(v.Leader))

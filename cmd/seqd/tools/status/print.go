@@ -18,12 +18,26 @@ func (v *View) Print(out io.Writer) error {
 	if v.LeaseHolder != "" {
 		lease = fmt.Sprintf("%s, %s left", v.LeaseHolder, v.LeaseLeft.Round(10*time.Millisecond))
 	}
+	committed, applied, format := fmt.Sprint(v.Commit), fmt.Sprint(v.Applied), fmt.Sprint(max(1, v.Format))
+	if v.ClusterID != "" && v.Commit == 0 {
+		// After a restart, a node replays its Raft log only when a leader has told it which entries are committed.
+		committed, applied, format = "unknown until this node hears from a leader", "unknown", "unknown"
+	}
 	for _, row := range [][2]string{
 		{"cluster", cmp.Or(v.ClusterID, "none yet")}, {"leader", cmp.Or(v.Leader, "none")}, {"term", fmt.Sprint(v.Term)},
-		{"committed", fmt.Sprint(v.Commit)}, {"applied", fmt.Sprint(v.Applied)}, {"lease", lease},
-		{"format", fmt.Sprintf("%d (this node supports up to %d)", max(1, v.Format), v.Version)}, {"as seen by", v.Describe(v.Node)},
+		{"committed", committed}, {"applied", applied}, {"lease", lease},
+		{"format", fmt.Sprintf("%s (this node supports up to %d)", format, v.Version)}, {"as seen by", v.Describe(v.Node)},
 	} {
 		fmt.Fprintf(w, "%s:\t%s\n", row[0], row[1])
+	}
+	members := v.Nodes
+	if len(members) == 0 { // A node that is starting knows no members.
+		members = []peer.NodeStatus{{ID: v.Contacted}}
+	}
+	for _, member := range members {
+		if health := v.healthOf(member); health != nil && !health.OK() {
+			fmt.Fprintf(w, "unavailable:\t%s (%s): %s\n", member.ID, health.Reason, oneLine(health.Detail))
+		}
 	}
 	if err := w.Flush(); err != nil || len(v.Nodes) == 0 {
 		return err
@@ -37,7 +51,11 @@ func (v *View) Print(out io.Writer) error {
 		if n.Lag != nil {
 			lag = fmt.Sprint(*n.Lag)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n", n.ID, n.Address, n.Role, lag, n.MaxFormat, cmp.Or(member.Release, "unknown"), n.State)
+		maxFormat := "unknown"
+		if n.MaxFormat > 0 {
+			maxFormat = fmt.Sprint(n.MaxFormat)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.Address, n.Role, lag, maxFormat, cmp.Or(member.Release, "unknown"), n.State)
 	}
 	return w.Flush()
 }
@@ -69,6 +87,10 @@ type node struct {
 	MaxFormat   int        `json:"max_format"`
 	Started     *time.Time `json:"started"`
 	LastContact *time.Time `json:"last_contact"`
+	// These fields are the node's own answer to whether it can allocate values.
+	Serving *bool        `json:"serving"`
+	Reason  *peer.Reason `json:"unavailable_reason"`
+	Message *string      `json:"unavailable_message"`
 }
 
 func (v *View) describe(member peer.NodeStatus) node {
@@ -83,6 +105,9 @@ func (v *View) describe(member peer.NodeStatus) node {
 	}
 	if member.Lag == nil {
 		n.State = "down"
+	}
+	if health := v.healthOf(member); health != nil {
+		n.Serving, n.Reason, n.Message = new(health.OK()), nullIfZero(health.Reason), nullIfZero(health.Detail)
 	}
 	if v.fromLeader() {
 		n.Lag = member.Lag

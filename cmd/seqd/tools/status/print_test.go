@@ -24,6 +24,19 @@ lease:       none
 format:      1 (this node supports up to 1)
 as seen by:  n3
 `},
+		{peer.Status{ClusterID: "abc", Node: "n3", Term: 7, Version: 3, Nodes: []peer.NodeStatus{{ID: "n1", Addr: "h1:5533", Voter: true}}}, `
+cluster:     abc
+leader:      none
+term:        7
+committed:   unknown until this node hears from a leader
+applied:     unknown
+lease:       none
+format:      unknown (this node supports up to 3)
+as seen by:  n3
+
+NODE  ADDRESS  ROLE   LAG      FORMAT   RELEASE  STATE
+n1    h1:5533  voter  unknown  unknown  unknown  down
+`},
 		{peer.Status{
 			ClusterID: "abc", Node: "n1", Leader: "n1", LeaderAddr: "h1:5533", Term: 7, Commit: 12, Applied: 11,
 			LeaseHolder: "n1", LeaseLeft: 1234567 * time.Microsecond, Format: 2, Version: 3,

@@ -5,12 +5,24 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/counters"
+	"seqd/server/session/values"
 )
 
-func (b *Backend) Allocate(_ context.Context, _ uint64, calls []engine.KeyCall) ([]engine.KeyResult, error) {
+// StartAllocate executes the calls at once.
+func (b *Backend) StartAllocate(_ context.Context, _ uint64, calls []engine.KeyCall, wake func()) (values.PendingKeys, error) {
 	r, err := b.apply(&engine.Allocate{Calls: calls, Seed: counters.Seed{1}, Room: engine.UnlimitedRoom})
-	return r.Keys, err
+	if err != nil {
+		return nil, err
+	}
+	if wake != nil {
+		wake()
+	}
+	return finishedKeys(r.Keys), nil
 }
+
+type finishedKeys []engine.KeyResult
+
+func (f finishedKeys) Wait(context.Context) ([]engine.KeyResult, error) { return f, nil }
 
 func (*Backend) CatchUpKeys(context.Context) error { return nil }
 

@@ -16,11 +16,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	seqd, err := pgxpool.New(ctx, seqdURL+" pool_max_conns=2")
-	if err != nil {
-		log.Fatal(err)
-	}
-	orders := NewSequence(ctx, seqd, "orders")
+	orders := NewSequence(ctx, "orders")
 	var adding sync.WaitGroup
 	for range 3 {
 		adding.Go(func() {
@@ -32,7 +28,7 @@ func main() {
 				if err := addOrder(ctx, shop, orders, cached); err != nil {
 					fmt.Println(err)
 				}
-				id, err := nextval(ctx, seqd, "orders")
+				id, err := nextval(ctx, "orders")
 				if err == nil {
 					_, err = shop.Exec(ctx, "INSERT INTO orders VALUES ($1, $2)", id, direct)
 				}

@@ -242,6 +242,10 @@ func (v *page) nextStep(d decision) string {
 	return fmt.Sprintf("About %s may be enough. %s", plural(int64(d.RoundsNeeded), "round"), how)
 }
 
+// evidenceNote explains why the gains in the table of evidence do not follow from its rates.
+const evidenceNote = "Each rate is the median over all rounds. Each gain compares the sizes round by round, so it can differ from the ratio of the rates, " +
+	"especially on a noisy machine."
+
 // evidence returns a table of the results on which the recommendations are based.
 func (v *page) evidence() (header []string, rows [][]string) {
 	header = []string{"target", "CACHE", "values/s", "gain", fmt.Sprintf("%.0f%% interval", 100*decide.Confidence), "unordered", "rounds"}

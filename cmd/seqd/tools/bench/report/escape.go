@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"seqd/cmd/seqd/tools/bench/result"
-	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // printable returns a copy of r in which all control characters are written as escapes. Reports start from such
@@ -13,7 +13,7 @@ import (
 func printable(r *result.Run) *result.Run {
 	escape := func(texts ...*string) {
 		for _, text := range texts {
-			*text = pginspect.Printable(*text)
+			*text = pgsql.Printable(*text)
 		}
 	}
 	c := *r

@@ -39,6 +39,7 @@ type pageData struct {
 	Plot           *pageFigure // the figure that supports the recommendations
 	EvidenceHeader []string
 	Evidence       [][]string
+	EvidenceNote   string
 	Notes          []string
 	Sections       []pageSection
 	Table          pageTable
@@ -95,6 +96,7 @@ func HTML(w io.Writer, r *result.Run) error {
 		Command:  command(v.Command),
 	}
 	p.EvidenceHeader, p.Evidence = v.evidence()
+	p.EvidenceNote = evidenceNote
 	for _, s := range v.sections() {
 		section := pageSection{ID: s.id, Title: s.title, About: s.about}
 		for _, f := range s.figures {

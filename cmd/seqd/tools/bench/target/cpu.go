@@ -16,16 +16,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cpuMeter measures the total CPU time of a server: its top-level processes and all their descendants. Exited
+// cpuReader measures the total CPU time of a server: its top-level processes and all their descendants. Exited
 // children are included too, if their parent waited for them. The kernel then adds their time to the parent's.
 // PostgreSQL's postmaster waits for its children.
-type cpuMeter struct {
+type cpuReader struct {
 	roots []int
 	proc  string // mount point of procfs
 	clock func(pid int) (time.Duration, error)
 }
 
-func newCPUMeter() *cpuMeter { return &cpuMeter{proc: "/proc", clock: processClock} }
+func newCPUReader() *cpuReader { return &cpuReader{proc: "/proc", clock: processClock} }
 
 // ticksPerSecond is the time unit of /proc/PID/stat: USER_HZ, which is 100 on every Linux platform that Go
 // supports.
@@ -44,10 +44,10 @@ func processClock(pid int) (time.Duration, error) {
 
 var errNoProc = errors.New("the server's processes are not visible in /proc")
 
-// findProcesses returns a CPU meter for the server's processes. If the benchmark started the server, their IDs are
+// findProcesses returns a CPU reader for the server's processes. If the benchmark started the server, their IDs are
 // known. For any other local server, findProcesses looks for the process that listens on the server's address.
-func (t *Target) findProcesses() (*cpuMeter, error) {
-	m := newCPUMeter()
+func (t *Target) findProcesses() (*cpuReader, error) {
+	m := newCPUReader()
 	switch {
 	case t.spawned != nil:
 		m.roots = t.spawned.PIDs()
@@ -69,7 +69,7 @@ func (t *Target) findProcesses() (*cpuMeter, error) {
 }
 
 // read returns the sum of user and system CPU time.
-func (m *cpuMeter) read() (time.Duration, error) {
+func (m *cpuReader) read() (time.Duration, error) {
 	all, err := m.processes()
 	if err != nil {
 		return 0, err
@@ -105,7 +105,7 @@ type process struct {
 	children time.Duration // CPU time of the children that it has waited for
 }
 
-func (m *cpuMeter) processes() (map[int]process, error) {
+func (m *cpuReader) processes() (map[int]process, error) {
 	entries, err := os.ReadDir(m.proc)
 	if err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ func parseStat(text []byte) (p process, err error) {
 
 // listener returns the PID of the local process that listens on a TCP port or, if host is a directory, on the Unix
 // socket in it.
-func (m *cpuMeter) listener(host string, port int) (int, error) {
+func (m *cpuReader) listener(host string, port int) (int, error) {
 	inodes := map[string]bool{}
 	if socket(host) {
 		name := filepath.Join(host, ".s.PGSQL."+strconv.Itoa(port))
@@ -191,7 +191,7 @@ func (m *cpuMeter) listener(host string, port int) (int, error) {
 
 // commonAncestor returns the one process in pids from which all the others descend. Several processes can hold the
 // same listening socket, because a server's children can inherit it.
-func (m *cpuMeter) commonAncestor(pids []int) (int, error) {
+func (m *cpuReader) commonAncestor(pids []int) (int, error) {
 	all, err := m.processes()
 	if err != nil {
 		return 0, err
@@ -220,7 +220,7 @@ func descends(all map[int]process, pid int, others []int) bool {
 }
 
 // table calls f with the fields of each line of a socket table in /proc/net, such as /proc/net/tcp.
-func (m *cpuMeter) table(kind string, f func(fields []string)) {
+func (m *cpuReader) table(kind string, f func(fields []string)) {
 	text, err := os.ReadFile(filepath.Join(m.proc, "net", kind))
 	if err != nil {
 		return

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// fakeProc returns a meter for a fake /proc. Process 10 is a server with children 11 and 12 and grandchild 13, some
+// fakeProc returns a reader for a fake /proc. Process 10 is a server with children 11 and 12 and grandchild 13, some
 // of which share its listening socket. Process 20 is unrelated.
-func fakeProc(t *testing.T) *cpuMeter {
+func fakeProc(t *testing.T) *cpuReader {
 	t.Helper()
 	dir := t.TempDir()
 	write := func(name, text string) {
@@ -39,12 +39,12 @@ func fakeProc(t *testing.T) *cpuMeter {
 	write("net/tcp6", "head\n 0: 00000000000000000000000001000000:1539 0:0 0A 0:0 00:0 0 0 0 777 1\n")
 	write("net/unix", "Num RefCount Protocol Flags Type St Inode Path\n0: 2 0 10000 1 1 555 /run/pg/.s.PGSQL.5432\n")
 	clock := func(pid int) (time.Duration, error) {
-		if pid == 12 { // Without a CPU clock, the meter falls back to ticks.
+		if pid == 12 { // Without a CPU clock, the reader falls back to ticks.
 			return 0, os.ErrInvalid
 		}
 		return time.Duration(pid) * time.Millisecond, nil
 	}
-	return &cpuMeter{proc: dir, clock: clock}
+	return &cpuReader{proc: dir, clock: clock}
 }
 
 func TestCPUOfProcessTree(t *testing.T) {
@@ -79,7 +79,7 @@ func TestListenerOfThisProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	m := newCPUMeter()
+	m := newCPUReader()
 	pid, err := m.listener("127.0.0.1", l.Addr().(*net.TCPAddr).Port)
 	if err != nil || pid != os.Getpid() {
 		t.Errorf("got process %d, %v; want this process, %d", pid, err, os.Getpid())

@@ -12,7 +12,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // DSN is a parsed target argument from the command line.
@@ -40,14 +41,14 @@ func ParseDSN(text string) (DSN, error) {
 	if strings.TrimSpace(dsn) == "" {
 		err = errors.New("the string is empty")
 	} else if d.Config, err = pgconn.ParseConfig(dsn); err == nil {
-		err = pginspect.CheckDSN(dsn, d.Config)
+		err = pgclient.CheckDSN(dsn, d.Config)
 	}
 	if err != nil {
-		shown := pginspect.Printable(d.Name)
+		shown := pgsql.Printable(d.Name)
 		if shown == "" {
 			shown = "target"
 		}
-		return d, fmt.Errorf("%s: invalid connection string (expected postgres://user@host:port/database or \"host=… port=… user=…\"): %s", shown, pginspect.Printable(cause(err)))
+		return d, fmt.Errorf("%s: invalid connection string (expected postgres://user@host:port/database or \"host=… port=… user=…\"): %s", shown, pgsql.Printable(cause(err)))
 	}
 	if d.Config.RuntimeParams["application_name"] == "" {
 		d.Config.RuntimeParams["application_name"] = "seqd bench"

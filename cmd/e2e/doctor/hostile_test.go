@@ -1,0 +1,233 @@
+package doctor
+
+import (
+	_ "embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+//go:embed testdata/hostile.sql
+var hostileSQL string
+
+// hostileSuffix would end an identifier, a literal, a dollar quote, a comment or a line, and then call a function.
+const hostileSuffix = `""'\;$$%s*/` + "\n\x1b;CALL f()--"
+
+// hostile is a server with two databases whose owner has put code and hostile names everywhere.
+type hostile struct {
+	patient
+	pg        *pgserver.Server
+	copy, ids string
+}
+
+// TestHostileOwner runs every command, and the SQL that they print, as a superuser. None may call the owner's code.
+// It uses the newest PostgreSQL, which has the most places for code. It repeats the commands on the oldest, which evaluates
+// a partition key as soon as the table is opened.
+func TestHostileOwner(t *testing.T) {
+	t.Parallel()
+	pgserver.Require(t)
+	ids := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir()})
+	versions := pgserver.OthersForTest(t)
+	versions["15"] = ""
+	sorted := slices.Sorted(maps.Keys(versions))
+	newest := sorted[len(sorted)-1]
+	for _, version := range slices.Compact([]string{sorted[0], newest}) {
+		t.Run(version, func(t *testing.T) {
+			pg := pgserver.ForTest(t, pgserver.Options{Bin: versions[version], Settings: map[string]string{"log_min_messages": "log", "autovacuum": "off"}})
+			admin := pgserver.Connect(t, pg.DSN("postgres"))
+			execute(t, admin, `CREATE ROLE tenant LOGIN; CREATE ROLE "u`+hostileSuffix+`" LOGIN`)
+			h := hostile{pg: pg, copy: pg.DSN("copy"), ids: ids.DSN()}
+			for _, name := range []string{"copy", "shop"} {
+				execute(t, admin, "CREATE DATABASE "+name+" OWNER tenant")
+				h.patient = patient{t, pg.DSN(name), pgserver.Connect(t, pg.DSN(name))}
+				execute(t, h.conn, "SET hostile.setup = on;"+strings.ReplaceAll(hostileSQL, "{x}", hostileSuffix))
+			}
+			report := h.reads()
+			if version != newest {
+				h.fixes()
+				return
+			}
+			h.printedSQL(report)
+			h.fixes()
+			h.writes()
+			h.cast()
+			h.eventTrigger()
+			h.changedWhileWaiting()
+			h.readOnlyRole(report)
+		})
+	}
+	var injected bool
+	must.OK(t, pgserver.Connect(t, ids.DSN()).QueryRow(t.Context(), "SELECT to_regnamespace('injected') IS NOT NULL").Scan(&injected))
+	if injected {
+		t.Error("seqd ran SQL from a sequence's comment")
+	}
+}
+
+var ranAsSuperuser = regexp.MustCompile(`ran as postgres: .*`)
+
+// run runs a command, and checks that it has neither run the owner's code nor printed a control character.
+func (h hostile) run(args ...string) string {
+	h.Helper()
+	out, _ := run(h.T, args...)
+	if ran := ranAsSuperuser.FindAllString(h.pg.Log(), 5); ran != nil {
+		h.Fatalf("%v: %q", args, ran)
+	}
+	if strings.Contains(out, "\x1b") || strings.Contains(out, "SQLSTATE 42601") {
+		h.Errorf("%v does not quote a name:\n%q", args, out)
+	}
+	return out
+}
+
+// reads runs the commands that change nothing, and returns the report of seqd doctor --json.
+func (h hostile) reads() (report string) {
+	var reports []struct{ Unread []string }
+	out := h.run("doctor", "--json", h.dsn)
+	must.OK(h, json.Unmarshal([]byte(out), &reports))
+	var unread []string
+	for _, u := range reports[0].Unread {
+		h.contains(u, "as a superuser", "run: seqd doctor 'host=", "dbname=shop user=watcher'")
+		name, _, _ := strings.Cut(u, ".id: ")
+		if !strings.HasPrefix(name, "function trap.atomic: ") {
+			unread = append(unread, strings.TrimPrefix(name, "trap."))
+		}
+	}
+	const want = "checked domain expression opclass operator parent parted predicate ranged statistics wrapped xml"
+	if got := strings.Join(unread, " "); got != want {
+		h.Fatalf("unchecked: %s, want %s:\n%s", got, want, out)
+	}
+	h.contains(out, "public.busy.id already contains", "public.remote.id already contains")
+	if h.value("current_setting('server_version_num')::int >= 140000") == "true" {
+		h.contains(out, "function trap.atomic: seqd does not")
+	}
+	h.advisesOnce(h.run("sync", "--check", "--from", h.dsn, "--to", h.copy))
+	h.contains(h.run("feed", "--dry-run", "--from", h.ids, "--to", h.dsn), "as a superuser")
+	h.run("doctor", "--widen", "trap.parted_id_seq", h.dsn)
+	return out
+}
+
+// advisesOnce checks that a report about many unchecked tables says only once what to do.
+func (h hostile) advisesOnce(report string) {
+	h.Helper()
+	if strings.Count(report, "as a superuser") < 2 || strings.Count(report, "--print-grants") != 1 {
+		h.Errorf("want several refusals and one piece of advice:\n%s", report)
+	}
+}
+
+// printedSQL runs the printed SQL with psql, under the owner's search_path.
+func (h hostile) printedSQL(report string) {
+	var reports []struct {
+		Findings []struct {
+			Kind string
+			SQL  []string
+		}
+	}
+	must.OK(h, json.Unmarshal([]byte(report), &reports))
+	script := "\\set ON_ERROR_STOP on\n"
+	for _, f := range reports[0].Findings {
+		if f.Kind != "ends" {
+			script += "BEGIN;" + strings.Join(f.SQL, ";\n") + "; ROLLBACK;\n"
+		}
+	}
+	h.contains(script, "setval", "GRANT", "SET DEFAULT")
+	if out, err := h.psql(script + h.run("doctor", "--widen", "s*.t*", h.dsn)); err != nil {
+		h.Fatalf("%v:\n%s", err, out)
+	}
+	h.expect("SELECT count(*) FROM pg_attribute WHERE attname IN ('loop', 'found', 'year') AND atttypid = 'int8'::regtype", "3")
+	h.fails(h.run("doctor", "--widen", "public.busy_id_seq", h.dsn), "do not run this script as a superuser")
+}
+
+func (h hostile) fixes() {
+	h.contains(h.run("doctor", "--fix", "--yes", "--include", "ends,shared,behind", h.dsn), "does not change this table as a superuser")
+	h.expect("SELECT last_value FROM public.busy_id_seq", "30001")
+}
+
+func (h hostile) writes() {
+	h.run("sync", "--from", h.dsn, "--to", h.copy)
+	h.run("feed", "--once", "--from", h.ids, "--to", h.dsn)
+	const fed = "SELECT count(*) FROM pg_description WHERE description LIKE '%seqd feed%'"
+	h.run("feed", "--once", "--only", "s*.*", "--from", h.ids, "--to", h.dsn)
+	h.expect(fed, "7")
+	h.run("return", "--only", "s*.*", "--to", h.dsn)
+	h.expect(fed, "4")
+}
+
+func (h hostile) eventTrigger() {
+	execute(h.T, h.conn, `SELECT setval('public.busy_id_seq', 30000); CREATE EVENT TRIGGER e ON ddl_command_start EXECUTE FUNCTION evil.on_ddl()`)
+	const refusal = "event triggers as a superuser"
+	h.contains(h.run("doctor", "--fix", "--yes", h.dsn), refusal)
+	h.contains(h.run("feed", "--once", "--only", "s*.*", "--from", h.ids, "--to", h.dsn), refusal)
+	h.run("sync", "--from", h.copy, "--to", h.dsn)
+	execute(h.T, h.conn, "DROP EVENT TRIGGER e")
+}
+
+// cast reads a column whose type has a cast, as seqd sync would if the owner changed the type just before the query.
+func (h hostile) cast() {
+	conn, err := pgclient.Connect(h.Context(), h.dsn)
+	must.OK(h, err)
+	defer conn.Close()
+	db, err := pginspect.Read(h.Context(), conn)
+	must.OK(h, err)
+	s := db.Sequences[slices.IndexFunc(db.Sequences, func(s *pginspect.Sequence) bool { return s.Name == "casted_id_seq" })]
+	search := &pginspect.NewestSearch{Sequence: s, Column: s.Columns[0], From: 1, To: 9, Fields: []pginspect.Field{{Name: `v"\`}}, Limit: 1}
+	db.Unread = nil
+	must.OK(h, db.ReadNewest(h.Context(), conn, []*pginspect.NewestSearch{search}, 1<<20))
+	h.contains(fmt.Sprint(db.Unread), "could run function evil.show")
+}
+
+// changedWhileWaiting adds code to a relation after it was examined, while the query waits for a lock.
+func (h hostile) changedWhileWaiting() {
+	conn, err := pgclient.Connect(h.Context(), h.dsn)
+	must.OK(h, err)
+	defer conn.Close()
+	for _, c := range []struct {
+		create  string
+		columns []string
+		change  string
+	}{
+		{"TABLE public.late (id int)", []string{"id"}, "LOCK public.late; CREATE INDEX ON public.late (id) WHERE id > evil.mark('late index')"},
+		{"SEQUENCE public.late", nil, "DROP SEQUENCE public.late; CREATE VIEW public.late AS SELECT evil.mark('late view')"},
+	} {
+		execute(h.T, h.conn, "DROP TABLE IF EXISTS public.late; CREATE "+c.create)
+		r := &pgclient.Relation{Schema: "public", Name: "late", Columns: c.columns}
+		must.OK(h, h.conn.QueryRow(h.Context(), "SELECT 'public.late'::regclass::oid").Scan(&r.OID))
+		execute(h.T, h.conn, "BEGIN;"+c.change)
+		done := make(chan error, 1)
+		go func() {
+			done <- conn.Batch(h.Context(), time.Minute, []pgclient.Query{{SQL: "SELECT max(late::text) FROM public.late", Reads: r}},
+				func(_ int, row pgclient.Row) error { return row.Scan(new(*string)) })
+		}()
+		seqdserver.Eventually(h, "the query waits", func() bool { return h.value("EXISTS (SELECT FROM pg_locks WHERE NOT granted)") == "true" })
+		execute(h.T, h.conn, "COMMIT")
+		if err := <-done; !errors.Is(err, pgclient.ErrChanged) {
+			h.Errorf("after %s: got %v, want ErrChanged", c.change, err)
+		}
+	}
+}
+
+// readOnlyRole follows the advice for unchecked tables. It also shows that the owner's functions do record their calls.
+func (h hostile) readOnlyRole(report string) {
+	execute(h.T, h.conn, h.run("doctor", "--print-grants", "watcher", h.dsn))
+	_, dsn, _ := strings.Cut(report, "run: seqd doctor '")
+	dsn, _, _ = strings.Cut(dsn, "'")
+	found, _ := examine(h.T, dsn)
+	h.contains(strings.Join(found, "\n"), "behind trap.predicate.id", "behind trap.parent.id")
+	for _, place := range []string{"predicate", "expression", "operator", "check", "child", "wrapper", "statistics"} {
+		if !strings.Contains(h.pg.Log(), "ran as watcher: "+place) {
+			h.Errorf("the function in the %s was not called, so the test proves nothing about it", place)
+		}
+	}
+	execute(h.T, h.conn, "GRANT postgres TO watcher")
+	h.advisesOnce(h.run("doctor", dsn))
+}

@@ -1,0 +1,40 @@
+package monitoring
+
+import (
+	"context"
+	"syscall"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/seqd/tools/proc"
+)
+
+// feedFindsOverlap lets one of two fed sequences leave its block. It then stops seqd feed.
+func feedFindsOverlap(j *job) {
+	pg := pgserver.ForTest(j, pgserver.Options{})
+	address := seqdserver.AddrForTest(j)
+	args := []string{"feed", "--every", "1s", "--from", seqdserver.ForTest(j, seqdserver.Options{}).DSN()}
+	for _, name := range []string{"a", "b"} {
+		j.session(pg.DSN("postgres"))("CREATE DATABASE " + name)
+		j.session(pg.DSN(name))("CREATE SEQUENCE s")
+		args = append(args, "--to", pg.DSN(name))
+	}
+	seqdserver.RunForTest(j, append(args, "--once")...)
+	start := func() (stop func()) {
+		feeder, err := proc.Start(seqdserver.Cmd(context.Background(), append(args, "--metrics", address)...), syscall.SIGKILL, nil)
+		must.OK(j, err)
+		stop = func() { _ = feeder.Stop(syscall.SIGKILL, waitTimeout) }
+		j.Cleanup(stop)
+		return stop
+	}
+	j.seen = append(j.seen, "SeqdFeedUnhealthy") // On a busy machine, the first poll can outlast the shortened duration.
+	stop := start()
+	j.scrape(address)
+	j.silent()
+	j.session(pg.DSN("a"))("ALTER SEQUENCE s NO MAXVALUE")
+	j.fires(alert{"SeqdFeedOverlap", "has found overlapping ID ranges"})
+	stop()
+	j.fires(alert{"SeqdFeedUnhealthy", "has too few values in reserve"})
+	start()
+}

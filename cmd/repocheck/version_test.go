@@ -1,0 +1,22 @@
+package repocheck
+
+import (
+	"regexp"
+	"testing"
+)
+
+// TestChangelogDescribesThisVersion checks that the newest section of the changelog has the version that the binary and
+// the packages report.
+func TestChangelogDescribesThisVersion(t *testing.T) {
+	first := func(file, pattern string) string {
+		m := regexp.MustCompile(pattern).FindStringSubmatch(read(t, file))
+		if m == nil {
+			t.Fatalf("%s has no line that matches %s", file, pattern)
+		}
+		return m[1]
+	}
+	reported, described := first("cmd/seqd/main.go", `(?m)^const version = "(.+)"`), first("CHANGELOG.md", `(?m)^## (\S+)`)
+	if reported != described {
+		t.Errorf("cmd/seqd/main.go has the version %s, but CHANGELOG.md begins with %s", reported, described)
+	}
+}

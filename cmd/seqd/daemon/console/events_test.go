@@ -1,0 +1,50 @@
+package console
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+func TestEventsAreSentences(t *testing.T) {
+	for _, c := range []struct {
+		message string
+		fields  []field
+		want    string
+	}{
+		{"node is unreachable", []field{{"node", "{address}"}, {"address", "h:1"}, {"last_contact", "1.2s"}},
+			"Node {address} at h:1 has not responded for 1.2s.|"},
+		{"leader lost", []field{{"previous_leader", "a"}, {"address", ""}}, "Leader lost.|The previous leader is a."},
+		{"cluster unavailable", []field{{"reason", "no quorum"}, {"code", "no_leader"}}, "This node cannot serve clients.|No quorum."},
+		{"admin port failed", []field{{"error", "EOF"}, {"hint", "seqd needs a port."}}, "Admin port failed.|The error was: EOF. seqd needs a port."},
+		{"", nil, "|"},
+	} {
+		if text, details := describe(c.message, c.fields); text+"|"+details != c.want {
+			t.Errorf("got  %s|%s\nwant %s", text, details, c.want)
+		}
+	}
+}
+
+// TestHeadlinesMatchTheLog checks that the server still logs each message that has a headline.
+func TestHeadlinesMatchTheLog(t *testing.T) {
+	var source strings.Builder
+	for _, pattern := range []string{"../*.go", "../../../../raftfsm/node/*.go", "../../../../raftfsm/node/*/*.go"} {
+		files, _ := filepath.Glob(pattern) // The pattern is valid.
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !strings.HasSuffix(file, "_test.go") {
+				source.Write(text)
+			}
+		}
+	}
+	for message := range headlines {
+		if !strings.Contains(source.String(), "("+strconv.Quote(message)) {
+			t.Errorf("nothing logs %q", message)
+		}
+	}
+}

@@ -1,0 +1,167 @@
+package pgclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/seqd/tools/pgsql"
+)
+
+// connectTimeout is the connection timeout if the connection string does not set connect_timeout.
+const connectTimeout = 10 * time.Second
+
+// defaultApplication is the application_name if the connection string sets none.
+const defaultApplication = "seqd"
+
+// Connect connects the way psql does: dsn is a libpq connection string, and missing parameters come from the PG*
+// environment variables, the service file and .pgpass.
+func Connect(ctx context.Context, dsn string) (*Conn, error) {
+	return ConnectAs(ctx, dsn, defaultApplication)
+}
+
+// ConnectAs is like Connect, with another default for application_name.
+func ConnectAs(ctx context.Context, dsn, application string) (*Conn, error) {
+	cfg, err := parseDSN(dsn)
+	if err != nil {
+		return nil, err
+	}
+	return connect(ctx, cfg, application)
+}
+
+// connectWritable is like Connect, but target_session_attrs defaults to read-write, which skips the seqd nodes that
+// cannot serve. If no host is writable and orReadOnly is set, it accepts a read-only one: reads may still work there,
+// and the server's own errors explain the problem.
+func connectWritable(ctx context.Context, dsn string, cfg *pgx.ConnConfig, orReadOnly bool) (*Conn, error) {
+	// pgx represents the value "any" like a missing setting.
+	if cfg.ValidateConnect != nil || strings.Contains(dsn, "target_session_attrs") || os.Getenv("PGTARGETSESSIONATTRS") != "" {
+		return connect(ctx, cfg, defaultApplication)
+	}
+	writable, sawReadOnly := cfg.Copy(), false
+	writable.ValidateConnect = func(ctx context.Context, c *pgconn.PgConn) error {
+		err := pgconn.ValidateConnectTargetSessionAttrsReadWrite(ctx, c)
+		sawReadOnly = sawReadOnly || errors.Is(err, pgconn.ErrReadOnlyConnection)
+		return err
+	}
+	conn, err := connect(ctx, writable, defaultApplication)
+	if err != nil && sawReadOnly && orReadOnly {
+		return connect(ctx, cfg, defaultApplication)
+	}
+	return conn, err
+}
+
+func connect(ctx context.Context, cfg *pgx.ConnConfig, application string) (*Conn, error) {
+	if cfg.ConnectTimeout == 0 {
+		cfg.ConnectTimeout = connectTimeout
+	}
+	if _, set := cfg.RuntimeParams["application_name"]; !set {
+		cfg.RuntimeParams["application_name"] = application
+	}
+	cfg.RuntimeParams["client_encoding"] = "UTF8"
+	cfg.OnNotice = func(c *pgconn.PgConn, n *pgconn.Notice) {
+		if n.Code == notGranted {
+			c.CustomData()[notGranted] = pgsql.Printable(n.Message)
+		}
+	}
+	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec // a connection pooler may not support prepared statements
+	conn, err := pgx.ConnectConfig(ctx, cfg)
+	if err == nil && conn.PgConn().ParameterStatus("server_encoding") == "SQL_ASCII" {
+		// An SQL_ASCII database can store arbitrary bytes. With a UTF8 client encoding, the server would fail on
+		// any result that is not valid UTF-8. Reconnect and request the bytes unconverted.
+		(&Conn{conn: conn}).Close()
+		cfg.RuntimeParams["client_encoding"] = "SQL_ASCII"
+		conn, err = pgx.ConnectConfig(ctx, cfg)
+	}
+	if err != nil {
+		return nil, errors.New(pgsql.Printable(connectError(cfg, err).Error()))
+	}
+	return &Conn{conn: conn}, nil
+}
+
+func parseDSN(dsn string) (*pgx.ConnConfig, error) {
+	dsn, err := expandBareWord(dsn)
+	if err != nil {
+		return nil, fmt.Errorf("invalid connection string: %w", err)
+	}
+	cfg, err := pgx.ParseConfig(dsn)
+	if err != nil {
+		return nil, errors.New(pgsql.Printable(withoutPassword(err)))
+	}
+	if err := CheckDSN(dsn, &cfg.Config); err != nil {
+		return nil, fmt.Errorf("invalid connection string: %w", err)
+	}
+	return cfg, nil
+}
+
+// notGranted is the SQLSTATE of the warning privilege_not_granted. A GRANT by a role without the grant option
+// succeeds with this warning and has no effect.
+const notGranted = "01007"
+
+// NotGranted returns an error if a GRANT on conn has had no effect since the previous call. PostgreSQL reports that
+// only as a warning.
+func NotGranted(conn *Conn) error {
+	data := conn.conn.PgConn().CustomData()
+	defer delete(data, notGranted)
+	if message, ok := data[notGranted]; ok {
+		return fmt.Errorf("%s", message)
+	}
+	return nil
+}
+
+// connectError condenses a connection error to one line. If the server rejected the connection, the line contains
+// the server's message.
+func connectError(cfg *pgx.ConnConfig, err error) error {
+	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
+		return fmt.Errorf("%s: %s: %s (SQLSTATE %s)", where(cfg), pg.Severity, pg.Message, pg.Code)
+	}
+	text := err.Error()
+	switch {
+	case pgconn.Timeout(err):
+		return fmt.Errorf("%s: connection timed out after %v", where(cfg), cfg.ConnectTimeout)
+	case strings.Contains(text, "invalid body length"):
+		return fmt.Errorf("%s: the server does not speak the PostgreSQL protocol; check the host and port", where(cfg))
+	}
+	// pgx lists every address that it tried; keep the last reason.
+	for _, before := range []string{"`: ", "\n", "dial error: ", "): "} {
+		if i := strings.LastIndex(text, before); i >= 0 {
+			text = text[i+len(before):]
+		}
+	}
+	return fmt.Errorf("%s: %s", where(cfg), strings.TrimSpace(text))
+}
+
+// withoutPassword returns the reason why pgx could not parse a connection string. The pgx error quotes the string
+// and cannot always redact the password in a malformed one, so only the text after the quote is safe to show.
+func withoutPassword(err error) string {
+	text := err.Error()
+	if i := strings.LastIndex(text, "`: "); i >= 0 {
+		text = text[i+3:]
+	}
+	return "invalid connection string: " + text
+}
+
+// where returns a printable name for a database, such as "shop on db1:5432".
+func where(cfg *pgx.ConnConfig) string {
+	return pgsql.Printable(cfg.Database) + " on " + address(cfg)
+}
+
+// Where returns a printable name for the database of conn, such as "shop on db1:5432".
+func Where(conn *Conn) string { return where(conn.conn.Config()) }
+
+// Database returns the name of the database in the connection string.
+func (c *Conn) Database() string { return c.conn.Config().Database }
+
+// Address returns the host and port of the server.
+func (c *Conn) Address() string { return address(c.conn.Config()) }
+
+func address(cfg *pgx.ConnConfig) string {
+	return net.JoinHostPort(pgsql.Printable(cfg.Host), strconv.Itoa(int(cfg.Port)))
+}

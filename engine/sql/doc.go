@@ -1,0 +1,49 @@
+// Package sql has no code. The packages below it implement SQL, and its test runs their scenario files.
+//
+// docs/differences.md lists the differences from PostgreSQL 15 that can affect an application, and the scenarios mark
+// others with "# differs". The following ones are rare, and no error message explains them.
+//
+// # Sequences and queries
+//
+//   - A prepared statement switches to a temporary sequence that is created later with the same name.
+//   - A cursor that moves backward returns stored rows, and never calls nextval again. After two million column values,
+//     it can only move forward.
+//   - A recursive query whose recursive term lacks a column's domain returns the base type instead of failing.
+//   - An immutable function with constant arguments runs once per execution, not when the statement is planned.
+//   - MERGE skips a target row without a source row if another transaction deletes it meanwhile.
+//   - An unsupported statement is parsed only far enough to identify it, and PREPARE rejects it at once.
+//
+// # Tables and types
+//
+//   - Writes do not evaluate the expressions of an index that is not unique, unless it calls a user-defined function.
+//     If such an expression fails for a row, queries scan the table.
+//   - The values of parameters do not count when the planner decides whether a partial index applies.
+//   - A DEFERRABLE unique constraint makes the second of two transactions wait at its INSERT. In IMMEDIATE mode, it is
+//     checked before any AFTER trigger fires.
+//   - COPY FROM checks unique constraints for each row, so it can report another error first.
+//   - A temporary table can have a foreign key to a permanent table.
+//   - An expression with a subscript, a row constructor or special syntax is stored and shown as written.
+//   - A new enum label can be used in the transaction that adds it. RENAME VALUE does not update the expressions of
+//     other sessions' temporary tables.
+//   - A named NOT NULL constraint is missing from pg_constraint, and dumps omit its name. Catalogs and dumps show a
+//     virtual generated column as STORED.
+//   - Several grantors of one role membership share one entry. Of the predefined roles of PostgreSQL 16 to 18, only
+//     pg_maintain has privileges. GRANT ALL does not include MAINTAIN.
+//
+// # Views
+//
+//   - Conditions are never pushed down into a security_barrier view, so they cannot use its tables' indexes.
+//   - A view or a SQL-standard function body that reads one field of a table's row type depends on all of its columns.
+//   - A view is temporary if a regclass constant in it names a temporary object. Other sessions can drop an object that
+//     a temporary view uses.
+//   - pg_get_viewdef can print different text with the same meaning.
+//
+// # System catalogs
+//
+//   - Columns of the type pg_node_tree contain SQL text, and the type of an index expression is reported as text.
+//   - The objects of extensions other than seqd_keys, and the functions of PostgreSQL 16 to 18, are not listed.
+//   - The triggers of constraints are missing from pg_depend, and their OIDs can equal those of other triggers.
+//   - On the leader, pg_stat_activity lists the followers with negative process IDs.
+//   - nextval assigns no transaction ID. pg_xact_status knows only the node's transactions since it started, and only
+//     back to the oldest of its last 10,000 rollbacks.
+package sql

@@ -1,0 +1,16 @@
+"""A Django model whose primary key comes from ids.py."""
+from django.db import models
+
+from ids import nextval
+
+
+def next_order():
+    return nextval("orders")
+
+
+class Order(models.Model):
+    id = models.BigIntegerField(primary_key=True, default=next_order, editable=False)
+    item = models.TextField()
+
+    class Meta:
+        db_table = "orders"

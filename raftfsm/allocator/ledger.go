@@ -1,0 +1,151 @@
+package allocator
+
+import (
+	"fmt"
+
+	"seqd/engine"
+	"seqd/engine/invariant"
+	"seqd/engine/sequence"
+)
+
+// This file asserts the two invariants that keep values unique (see package invariant). The checks compare the results
+// that leave the allocator with two facts: the values that have left it before, and the position that the Raft log has
+// reported. They use neither the reserved ranges nor the arithmetic that computed the results.
+//
+// Waiting requests are served while their reservation is applied, and the node must not stop there. A check therefore
+// only records a breach. The goroutine of each request calls Allocator.assertIntact before it returns a result, and so
+// does the goroutine that is about to propose a position.
+
+// ledger records how far clients may have received the values of a sequence in its current epoch.
+type ledger struct {
+	// last and called are the two fields of a boundary. A nested struct would add padding to every Sequence.
+	last   int64
+	called bool
+	// direction is the sign of the increment. It is 0 if nothing is checked, as for a CYCLE sequence.
+	direction int8
+	// issued is set once this leadership has returned a value. Until then, the ledger only copies the Raft log.
+	issued bool
+}
+
+// A boundary lies directly before or after a value. The values up to it count as used.
+type boundary struct {
+	value int64
+	after bool
+}
+
+func boundaryOf(s sequence.State) boundary { return boundary{s.LastValue, s.IsCalled} }
+
+func (l *ledger) received() boundary     { return boundary{l.last, l.called} }
+func (l *ledger) setReceived(b boundary) { l.last, l.called = b.value, b.after }
+
+// startOf returns the boundary after the value that precedes b, or the one before b if no bigint precedes it.
+func startOf(b sequence.Block) boundary {
+	if previous := b.First - b.Increment; (previous < b.First) == (b.Increment > 0) {
+		return boundary{previous, true}
+	}
+	return boundary{b.First, false}
+}
+
+// String implements fmt.Stringer.
+func (b boundary) String() string { return fmt.Sprintf("%d (is_called=%t)", b.value, b.after) }
+
+// precedes reports whether the sequence reaches a before b. It is always false if nothing is checked.
+func (l *ledger) precedes(a, b boundary) bool {
+	switch {
+	case l.direction == 0:
+		return false
+	case a.value == b.value:
+		return !a.after && b.after
+	}
+	return (a.value < b.value) == (l.direction > 0)
+}
+
+func directionOf(p sequence.Params) int8 {
+	switch {
+	case p.Cycle:
+		return 0
+	case p.Increment < 0:
+		return -1
+	}
+	return 1
+}
+
+// open starts the ledger at a position from the Raft log, for a new epoch or a new leadership.
+func (l *ledger) open(p sequence.Params, at sequence.State) {
+	*l = ledger{last: at.LastValue, called: at.IsCalled, direction: directionOf(p)}
+}
+
+// redefined suspends the checks until the next epoch if the order of the values has changed.
+func (l *ledger) redefined(p sequence.Params) {
+	if directionOf(p) != l.direction {
+		l.direction = 0
+	}
+}
+
+// reserved notes a reservation. The first one can start before the position at which the ledger was opened, if an entry
+// of the previous leadership was still being applied then. The Raft log is right in that case.
+func (l *ledger) reserved(b sequence.Block) {
+	if start := startOf(b); !l.issued && l.precedes(start, l.received()) {
+		l.setReceived(start)
+	}
+}
+
+// checkIssued checks and records a block that a request is about to receive. s.mu must be held.
+func (s *Sequence) checkIssued(b sequence.Block) {
+	l, start, end := &s.ledger, boundary{b.First, false}, boundary{b.Last, true}
+	switch {
+	case l.precedes(boundaryOf(s.replicated), end):
+		s.breached(invariant.WithinReservation, "allocated %d to %d, but the reservation ends at %v", b.First, b.Last, boundaryOf(s.replicated))
+	case l.precedes(start, l.received()), l.precedes(end, start):
+		s.breached(invariant.NeverBack, "allocated %d to %d, but clients have received values up to %v", b.First, b.Last, l.received())
+	}
+	l.setReceived(end)
+	l.issued = true
+}
+
+// checkTakenBack checks and records that a node's unused values will be allocated again. s.mu must be held.
+func (s *Sequence) checkTakenBack(b sequence.Block) {
+	l := &s.ledger
+	if l.precedes(boundary{b.Last, true}, l.received()) {
+		s.breached(invariant.NeverBack, "took back %d to %d, but clients have received values up to %v", b.First, b.Last, l.received())
+	}
+	l.setReceived(startOf(b))
+}
+
+// checkPosition checks a position from which the sequence may continue: one for the Raft log, or one that a session
+// reads. s.mu must be held.
+func (s *Sequence) checkPosition(at sequence.State) {
+	if l := &s.ledger; l.precedes(boundaryOf(at), l.received()) {
+		s.breached(invariant.NeverBack, "the position is %v, but clients have received values up to %v", boundaryOf(at), l.received())
+	}
+}
+
+// checkRelease checks a position for the Raft log while the allocator keeps serving. The position must also cover the
+// values that remain reserved in memory. s.mu must be held.
+func (s *Sequence) checkRelease(item engine.ReleaseItem) {
+	s.checkPosition(item.State)
+	for _, b := range s.ranges {
+		if s.ledger.precedes(boundaryOf(item.State), boundary{b.Last, true}) {
+			s.breached(invariant.WithinReservation, "the reservation would end at %v, but values up to %d remain in use", boundaryOf(item.State), b.Last)
+		}
+	}
+}
+
+// breach describes a broken invariant.
+type breach struct {
+	rule    invariant.Rule
+	details string
+}
+
+// breached records the first breach. s.mu must be held.
+func (s *Sequence) breached(rule invariant.Rule, format string, args ...any) {
+	s.a.breach.CompareAndSwap(nil, &breach{rule, fmt.Sprintf("sequence %q (OID %d in database %d, epoch %d): %s",
+		s.def.Name, s.id.Sequence, s.id.Database, s.epoch.Load(), fmt.Sprintf(format, args...))})
+}
+
+// assertIntact stops the node if a check has failed, for any sequence. It must not be called under Applied.
+func (a *Allocator) assertIntact() {
+	if b := a.breach.Load(); b != nil {
+		invariant.Broken(b.rule, "%s", b.details)
+	}
+}

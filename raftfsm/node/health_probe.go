@@ -1,0 +1,249 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/raftfsm/peer"
+)
+
+// This file collects the evidence for health.go that needs I/O. Heartbeats arrive on connections that the leader has
+// opened, so they do not show that a follower can send requests. A follower therefore probes the leader twice per
+// election timeout.
+
+// unreachableAfter is the number of election timeouts for which probes must fail before the leader counts as
+// unreachable.
+const unreachableAfter = 2
+
+// leaderProbe is what a node has found out about the leader.
+type leaderProbe struct {
+	leader      string    // ID of the leader that was probed; "" if there was none.
+	answered    time.Time // Last answer from that leader, or the start of the first probe.
+	unreachable bool      // That leader has not answered for unreachableAfter election timeouts.
+	reaches     []string  // The other voters that answer this node; set only if that leader is unreachable.
+	complaint   string    // That leader's reason why it cannot serve.
+	served      time.Time // Last time at which any leader answered that it can serve.
+
+	noLeader string // Why there is no leader.
+	electing bool   // A quorum is reachable, and none of its members has a leader.
+	replaced bool   // Other nodes follow a leader that this node does not hear.
+}
+
+// probes holds the results of this node's probes, and records the probes that it has received.
+type probes struct {
+	news chan struct{} // Signaled when a result may change the node's health.
+
+	mu       sync.Mutex
+	result   leaderProbe
+	received map[string]time.Time // Time of the latest probe from each node.
+}
+
+func (p *probes) latest() leaderProbe {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.result
+}
+
+func (p *probes) store(r leaderProbe) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.result = r
+}
+
+func (p *probes) receive(from string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.received[from] = time.Now()
+}
+
+// receivedWithin returns the nodes that have probed this node recently, and forgets the others.
+func (p *probes) receivedWithin(d time.Duration) map[string]time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.received, func(_ string, t time.Time) bool { return time.Since(t) > d })
+	return maps.Clone(p.received)
+}
+
+// probe checks the disk and the leader periodically, until the node shuts down. On the leader, it also transfers the
+// leadership if another node would serve better.
+func (n *Node) probe() {
+	disk, leading := diskWatcher{n: n}, leadershipWatcher{n: n}
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		changed := n.LeaderChanged()
+		diskChanged := disk.check()
+		id, addr, self := n.Leader()
+		if n.config.Peer != nil {
+			r := n.probeLeader(id, addr, self)
+			n.health.probes.store(r)
+			if r.unreachable {
+				r.reaches = n.reachableVoters(id) // This can take a while, so the result was stored first.
+				n.health.probes.store(r)
+			}
+			leading.check()
+		}
+		handedOver := id == "" && n.health.unreachable.Load() != 0
+		pause := n.timing.Election / 2
+		if v := n.health.verdict.Load(); diskChanged || handedOver || v != nil && !v.OK() {
+			select {
+			case n.health.probes.news <- struct{}{}:
+			default:
+			}
+			pause /= 2 // Notice a recovery sooner.
+		}
+		timer.Reset(pause)
+		select {
+		case <-timer.C:
+		case <-changed:
+		case <-n.down:
+			return
+		}
+	}
+}
+
+// probeLeader asks the given leader whether it can serve. If there is no leader, it asks the voters why.
+func (n *Node) probeLeader(id, addr string, self bool) leaderProbe {
+	last := n.health.probes.latest()
+	r := leaderProbe{leader: id, answered: time.Now(), served: last.served}
+	if self {
+		return r
+	}
+	limit := unreachableAfter * n.timing.Election
+	ctx, cancel := context.WithTimeout(context.Background(), max(askTimeout, limit))
+	defer cancel()
+	go n.cancelOnNewLeader(ctx, id, cancel)
+	if id == "" {
+		if why, electing, replaced := n.noLeaderReason(ctx); !errors.Is(ctx.Err(), context.Canceled) {
+			r.noLeader, r.electing, r.replaced = why, electing, replaced
+		}
+		return r
+	}
+	// Requests use another connection than the probe, and a firewall may block only new connections.
+	err := n.config.Peer.Client(addr, peer.StreamRPC).Connect(ctx)
+	if err == nil || errors.As(err, new(*peer.Refused)) { // A leader that is starting rejects the handshake.
+		var reply peer.ProbeReply
+		reply, err = n.config.Peer.Admin(addr).Probe(ctx)
+		r.complaint = reply.Complaint
+		n.Require(reply.Required)
+	}
+	switch {
+	case peer.Answered(err):
+		// An error means that the leader's release does not support the request.
+		if r.answered = time.Now(); r.complaint == "" {
+			r.served = r.answered
+		}
+	case id == last.leader:
+		r.answered, r.reaches = last.answered, last.reaches
+	}
+	r.unreachable = time.Since(r.answered) >= limit
+	return r
+}
+
+// cancelOnNewLeader calls cancel when the node with the given ID is no longer the leader, unless ctx is done first.
+func (n *Node) cancelOnNewLeader(ctx context.Context, id string, cancel func()) {
+	defer cancel()
+	for {
+		changed := n.LeaderChanged()
+		if now, _, _ := n.Leader(); now != id {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		case <-n.down:
+			return
+		}
+	}
+}
+
+// answerProbe handles a probe from the node with the given ID.
+func (n *Node) answerProbe(ctx context.Context, from string) ([]byte, error) {
+	n.health.probes.receive(from)
+	complaint, err := admin{n: n}.UnavailableReason(ctx)
+	if err != nil {
+		return nil, err
+	}
+	required, _ := n.invalidations.last()
+	return peer.ProbeReply{Complaint: complaint, Required: required}.Encode()
+}
+
+// reachableVoters returns the IDs of the voters that answer this node, without asking the given leader.
+func (n *Node) reachableVoters(leader string) (ids []string) {
+	answers, _ := n.ask(context.Background(), slices.DeleteFunc(n.otherVoters(), func(x raft.Server) bool { return string(x.ID) == leader }))
+	for _, s := range answers {
+		ids = append(ids, s.Node)
+	}
+	return ids
+}
+
+// noLeaderReason returns a message that says why this node has no leader. For the other results, see the fields
+// of leaderProbe.
+func (n *Node) noLeaderReason(ctx context.Context) (why string, electing, replaced bool) {
+	answers, missing, voters := n.askVoters(ctx)
+	for _, s := range answers {
+		// A node that merely has not yet noticed the leader's failure does not count.
+		if s.HearsLeader && s.Leader != n.identity.Node {
+			return fmt.Sprintf("no contact with the leader %s, which other nodes follow", n.name(s.Leader)), false, true
+		}
+	}
+	if len(missing) == 0 {
+		return "no leader has been elected", true, false
+	}
+	problem, quorum := "no leader", voters-len(missing) > voters/2
+	if !quorum {
+		problem = "no quorum"
+	}
+	return fmt.Sprintf("%s: %d of %d voters unreachable (%s)", problem, len(missing), voters, strings.Join(missing, ", ")), quorum, false
+}
+
+// otherVoters returns all voters except this node.
+func (n *Node) otherVoters() (list []raft.Server) {
+	for _, x := range n.servers() {
+		if x.Suffrage == raft.Voter && string(x.ID) != n.identity.Node {
+			list = append(list, x)
+		}
+	}
+	return list
+}
+
+// askVoters asks the other voters for their status. It returns their answers, the IDs and addresses of the voters that
+// do not respond, and the number of all voters.
+func (n *Node) askVoters(ctx context.Context) (answers []peer.Status, missing []string, voters int) {
+	others := n.otherVoters()
+	if voters = len(others); n.isVoter() {
+		voters++
+	}
+	answers, missing = n.ask(ctx, others)
+	return answers, missing, voters
+}
+
+// ask is like askVoters for the given members.
+func (n *Node) ask(ctx context.Context, others []raft.Server) (answers []peer.Status, missing []string) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	all := make([]peer.Status, len(others))
+	var asking sync.WaitGroup
+	for i, x := range others {
+		asking.Go(func() { all[i], _ = n.config.Peer.Admin(string(x.Address)).StatusBrief(ctx) }) // An error leaves the status empty.
+	}
+	asking.Wait()
+	for i, x := range others {
+		// A node that has lost its data belongs to no cluster, and cannot vote.
+		if all[i].Node == string(x.ID) && all[i].ClusterID == n.identity.Cluster {
+			answers = append(answers, all[i])
+		} else {
+			missing = append(missing, fmt.Sprintf("%s at %s", x.ID, x.Address))
+		}
+	}
+	return answers, missing
+}

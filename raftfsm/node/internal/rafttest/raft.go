@@ -1,0 +1,99 @@
+package rafttest
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// Recorder is a state machine that records the entries that it applies.
+type Recorder struct {
+	mu  sync.Mutex
+	log []string
+}
+
+// Apply implements raft.FSM.
+func (r *Recorder) Apply(l *raft.Log) any {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.log = append(r.log, fmt.Sprintf("%d: %s", l.Index, l.Data))
+	return nil
+}
+
+// Snapshot implements raft.FSM.
+func (r *Recorder) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
+
+// Restore implements raft.FSM.
+func (r *Recorder) Restore(io.ReadCloser) error { return nil }
+
+// Entries returns the index and the data of each applied entry.
+func (r *Recorder) Entries() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.log)
+}
+
+// Cuts is the set of links on which messages are dropped. The key "A>B" drops all messages from A to B, and the key
+// "entries A>B" drops the AppendEntries requests that are not heartbeats.
+type Cuts struct{ sync.Map }
+
+func (c *Cuts) check(what string) error {
+	if _, cut := c.Load(what); cut {
+		return errors.New("cut: " + what)
+	}
+	return nil
+}
+
+// Firewall is a transport that drops the outgoing messages listed in Cuts.
+type Firewall struct {
+	*raft.NetworkTransport
+	From string
+	Cuts *Cuts
+}
+
+func (f *Firewall) out(to raft.ServerID) error { return f.Cuts.check(f.From + ">" + string(to)) }
+
+// AppendEntries implements raft.Transport.
+func (f *Firewall) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+	err := f.out(id)
+	if heartbeat := len(a.Entries) == 0 && a.PrevLogEntry == 0 && a.LeaderCommitIndex == 0; err == nil && !heartbeat {
+		err = f.Cuts.check("entries " + f.From + ">" + string(id)) // raft backs off replication after failures, but not heartbeats.
+	}
+	if err != nil {
+		return err
+	}
+	return f.NetworkTransport.AppendEntries(id, to, a, r)
+}
+
+// AppendEntriesPipeline implements raft.Transport.
+func (f *Firewall) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+	return nil, raft.ErrPipelineReplicationNotSupported
+}
+
+// RequestVote implements raft.Transport.
+func (f *Firewall) RequestVote(id raft.ServerID, to raft.ServerAddress, a *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
+	if err := f.out(id); err != nil {
+		return err
+	}
+	return f.NetworkTransport.RequestVote(id, to, a, r)
+}
+
+// RequestPreVote implements raft.WithPreVote.
+func (f *Firewall) RequestPreVote(id raft.ServerID, to raft.ServerAddress, a *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
+	if err := f.out(id); err != nil {
+		return err
+	}
+	return f.NetworkTransport.RequestPreVote(id, to, a, r)
+}
+
+// Noops returns no-op log entries, which stand for uncommitted entries.
+func Noops(from, to, term uint64) (list []*raft.Log) {
+	for i := from; i <= to; i++ {
+		list = append(list, &raft.Log{Index: i, Term: term, Type: raft.LogNoop})
+	}
+	return list
+}

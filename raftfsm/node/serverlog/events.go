@@ -1,0 +1,57 @@
+package serverlog
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Events logs two conditions: the cluster has no leader, and a follower is unreachable. It logs each condition once
+// when it starts and once when it ends, whereas hashicorp/raft logs it several times per second. It is not safe for
+// concurrent use.
+type Events struct {
+	log       *slog.Logger
+	addressOf func(id string) string
+	leader    raft.ServerID
+	lost      time.Time                   // When the leader was lost; zero if there is a leader, or there has never been one.
+	silent    map[raft.ServerID]time.Time // When each unreachable follower stopped responding to this leader.
+}
+
+// NewEvents returns an Events that writes to log. The function addressOf returns the cluster address of a member.
+func NewEvents(log *slog.Logger, addressOf func(id string) string) *Events {
+	return &Events{log: log, addressOf: addressOf, silent: map[raft.ServerID]time.Time{}}
+}
+
+// Observe handles one Raft observation.
+func (e *Events) Observe(o raft.Observation) {
+	switch x := o.Data.(type) {
+	case raft.LeaderObservation:
+		e.leads(x.LeaderID)
+	case raft.FailedHeartbeatObservation:
+		if _, known := e.silent[x.PeerID]; !known {
+			e.silent[x.PeerID] = time.Now()
+			e.log.Warn("node is unreachable", "node", x.PeerID, "address", e.addressOf(string(x.PeerID)), "last_contact", time.Since(x.LastContact).Round(time.Millisecond))
+		}
+	case raft.ResumedHeartbeatObservation:
+		if since, known := e.silent[x.PeerID]; known {
+			delete(e.silent, x.PeerID)
+			e.log.Info("node is reachable again", "node", x.PeerID, "address", e.addressOf(string(x.PeerID)), "after", time.Since(since).Round(time.Millisecond))
+		}
+	}
+}
+
+func (e *Events) leads(leader raft.ServerID) {
+	switch {
+	case leader == "" && e.leader != "":
+		e.lost = time.Now()
+		e.log.Warn("leader lost", "previous_leader", e.leader, "address", e.addressOf(string(e.leader)))
+		clear(e.silent) // The next leader tracks unreachable followers from scratch.
+	case leader != "" && leader != e.leader && !e.lost.IsZero():
+		e.log.Info("leader elected", "node", leader, "address", e.addressOf(string(leader)), "after", time.Since(e.lost).Round(time.Millisecond))
+	}
+	if leader != "" {
+		e.lost = time.Time{}
+	}
+	e.leader = leader
+}

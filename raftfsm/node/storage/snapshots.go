@@ -1,0 +1,192 @@
+package storage
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// keepSnapshots is the number of snapshots retained on disk.
+const keepSnapshots = 2
+
+// snapshotStore wraps raft's file snapshot store. It adds a checksum of the metadata, rejects snapshots older than
+// the newest one, and ensures that the files of a finished snapshot are durable.
+type snapshotStore struct {
+	raft.SnapshotStore
+	path string // Path of the snapshots directory.
+}
+
+// openSnapshots opens the snapshot store. Snapshots contain the password verifiers of all roles, so their directory
+// must be accessible only to its owner. openSnapshots creates the directory itself, because the raft library would
+// make it world-readable. The permissions of the data directory may be too loose to protect it.
+func openSnapshots(dir string, logger hclog.Logger) (snapshotStore, error) {
+	s := snapshotStore{path: filepath.Join(dir, snapshotsDir)}
+	err := os.Mkdir(s.path, 0o700)
+	if err == nil {
+		err = syncDir(dir)
+	} else if errors.Is(err, fs.ErrExist) {
+		// An older release may have created the directory with loose permissions. Ignore errors, because some file
+		// systems do not support chmod.
+		_ = os.Chmod(s.path, 0o700)
+		err = nil
+	}
+	if err == nil {
+		s.SnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(dir, keepSnapshots, logger)
+	}
+	return s, err
+}
+
+// ErrSuperseded rejects a snapshot that is older than the newest stored snapshot. For example, a node may receive a
+// snapshot from the leader while it is still writing its own. An old snapshot may also arrive late. If the older
+// snapshot were accepted, the raft library would forget the newer one. The changes between the two snapshots would
+// be lost, because they are not in the log.
+var ErrSuperseded = errors.New("a newer snapshot already exists")
+
+func (s snapshotStore) superseded(index uint64) error {
+	known, err := s.List()
+	if err == nil && len(known) > 0 && known[0].Index > index {
+		err = ErrSuperseded
+	}
+	return err
+}
+
+// Create implements raft.SnapshotStore. A snapshot's name consists of its term, its index and the current time in
+// milliseconds. Two snapshots at the same index could thus get the same name, which would make CHECKPOINT fail. To
+// get a new name, Create sleeps for a millisecond if a snapshot at that index already exists.
+func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration,
+	membersIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	known, err := s.List()
+	if err == nil {
+		err = s.superseded(index)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(known) > 0 && known[0].Index == index && known[0].Term == term {
+		time.Sleep(time.Millisecond)
+	}
+	sink, err := s.SnapshotStore.Create(version, index, term, members, membersIndex, trans)
+	if err != nil {
+		return nil, err
+	}
+	begun := &snapshotSink{SnapshotSink: sink, store: s, index: index, dir: filepath.Join(s.path, sink.ID()+tmpSuffix)}
+	if err := writeMetaSum(begun.dir, metaSum(version, index, term, members, membersIndex)); err != nil {
+		return nil, errors.Join(err, sink.Cancel())
+	}
+	return &pacedSink{SnapshotSink: begun, began: time.Now()}, nil
+}
+
+// snapshotSink is a snapshot that is being written.
+type snapshotSink struct {
+	raft.SnapshotSink
+	store snapshotStore
+	index uint64
+	dir   string
+	named bool // The snapshot's directory has been synced.
+	// unsynced is the number of bytes written since the file was last synced.
+	unsynced int
+}
+
+// syncEvery is the number of bytes of a snapshot after which its file is synced. Syncing a large file only at the end
+// would keep the disk busy for so long that reservations, which must sync the Raft log, would delay clients.
+const syncEvery = 2 << 20
+
+// Write implements io.Writer.
+func (s *snapshotSink) Write(b []byte) (int, error) {
+	n, err := s.SnapshotSink.Write(b)
+	if s.unsynced += n; err != nil || s.unsynced < syncEvery {
+		return n, err
+	}
+	s.unsynced = 0
+	// The raft library does not expose its file, but a sync through any descriptor covers the whole file.
+	f, err := os.OpenFile(filepath.Join(s.dir, stateFile), os.O_WRONLY, 0)
+	if err != nil {
+		return n, err
+	}
+	return n, errors.Join(f.Sync(), f.Close())
+}
+
+// Close finishes the snapshot. The raft library calls it twice. Close syncs the snapshot's directory before the
+// library renames the directory to its final name. Without the sync, a power failure could leave a snapshot with a
+// missing file, after the log entries that it replaces have been deleted.
+func (s *snapshotSink) Close() error {
+	err := s.store.superseded(s.index)
+	if err == nil && !s.named {
+		err = syncDir(s.dir)
+		s.named = true
+	}
+	if err != nil {
+		return errors.Join(err, s.Cancel())
+	}
+	return s.SnapshotSink.Close()
+}
+
+// Writing a snapshot of a million sequences takes a second of CPU time. On a two-core machine, that would delay
+// clients. The writer is therefore throttled: after working for the duration paceWork, it sleeps briefly.
+const (
+	paceWork = time.Millisecond
+	// paceRest is the longest that the snapshot writer sleeps. The writer normally sleeps for as long as it has
+	// just worked. The sleep is capped because a longer period of work was mostly spent waiting for a CPU.
+	paceRest = 2 * time.Millisecond
+)
+
+// pacedSink is a snapshot sink that throttles its writer.
+type pacedSink struct {
+	raft.SnapshotSink
+	began time.Time // When the last sleep ended.
+}
+
+// Write implements io.Writer.
+func (s *pacedSink) Write(b []byte) (int, error) {
+	if worked := time.Since(s.began); worked >= paceWork {
+		time.Sleep(min(worked, paceRest))
+		s.began = time.Now()
+	}
+	return s.SnapshotSink.Write(b)
+}
+
+// snapshotDirs lists the directories of finished snapshots, oldest first. Their names have the form
+// term-index-milliseconds.
+func (d *Dir) snapshotDirs() ([]string, error) {
+	entries, err := os.ReadDir(d.file(snapshotsDir))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, e := range entries {
+		if e.IsDir() && !strings.HasSuffix(e.Name(), tmpSuffix) {
+			names = append(names, e.Name())
+		}
+	}
+	slices.SortFunc(names, func(a, b string) int { return slices.Compare(numbers(a), numbers(b)) })
+	return names, nil
+}
+
+func numbers(name string) []uint64 {
+	var list []uint64
+	for part := range strings.SplitSeq(name, "-") {
+		n, _ := strconv.ParseUint(part, 10, 64) // A malformed name parses as 0; it cannot be a valid snapshot.
+		list = append(list, n)
+	}
+	return list
+}
+
+// SnapshotTime returns a snapshot's creation time, which is the last part of its ID, in Unix milliseconds.
+func SnapshotTime(m *raft.SnapshotMeta) time.Time {
+	ms, err := strconv.ParseInt(m.ID[strings.LastIndexByte(m.ID, '-')+1:], 10, 64)
+	if err != nil {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms)
+}

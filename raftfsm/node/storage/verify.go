@@ -1,0 +1,269 @@
+package storage
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"runtime"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"seqd/raftfsm/codec"
+	"seqd/raftfsm/node/storage/tail"
+)
+
+// contents describes the valid log entries and snapshots in a data directory.
+//
+// The following states look like corruption but are normal for hashicorp/raft:
+//
+//   - A new member, or one that was down for a long time, receives a snapshot from the leader. The snapshot may
+//     predate the node's membership.
+//   - The node's old entries remain in its log below that snapshot, even if they were never committed. New entries
+//     follow the snapshot, so the log has a gap.
+//   - A crash can leave a snapshot partially written or partially deleted.
+type contents struct {
+	snapshot *raft.SnapshotMeta // The newest intact snapshot; nil if there is none.
+	// Corrupt snapshots that are newer than the newest intact snapshot, newest first. The node can start only if
+	// the log still contains the entries that they covered.
+	broken  []brokenSnapshot
+	orphans []string // Names of the snapshot directories to delete.
+
+	first, last uint64 // Index range of the newest consecutive valid entries; 0 if there are none.
+	sizes       []int  // Size in bytes of each log entry, ending with the newest.
+	bytes       int64  // Total size of all records in the log file.
+	sum         uint32 // Checksum of all records in the log file.
+	hasTail     bool   // The log file is incomplete without the tail file.
+	notes       []string
+}
+
+// record validates one record of the log file and adds it to the totals. It is called in key order.
+func (c *contents) record(bucket string, key, value []byte) error {
+	if err := checkRecord(bucket, key, value); err != nil {
+		return err
+	}
+	c.bytes += int64(len(key) + len(value))
+	c.sum = crc32.Update(crc32.Update(c.sum, castagnoli, key), castagnoli, value)
+	if bucket == "logs" {
+		c.entry(binary.BigEndian.Uint64(key), len(value))
+	} else if string(key) == tail.Key {
+		c.hasTail = true
+	}
+	return nil
+}
+
+// entry adds a log entry of the given size. It is called in index order.
+func (c *contents) entry(index uint64, size int) {
+	if c.last == 0 || index != c.last+1 {
+		c.first = index
+	}
+	c.last, c.sizes = index, append(c.sizes, size)
+}
+
+// base returns the index and term of the last entry that the snapshot covers, or zeros if there is no snapshot.
+func (c *contents) base() (index, term uint64) {
+	if c.snapshot == nil {
+		return 0, 0
+	}
+	return c.snapshot.Index, c.snapshot.Term
+}
+
+// verify returns an error if the files of a data directory are corrupt or inconsistent with each other. It runs
+// before any file is opened for writing. Without this check, the raft library would often start with entries
+// missing, and seqd would return duplicate values.
+func verify(d *Dir) (*contents, error) {
+	path := d.file(logFile)
+	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("data directory %s has no %s, and without that file the node could return duplicate values. %s", d.path, logFile, replaceAdvice)
+	}
+	c := &contents{}
+	if err := checkBolt(path, c.record); err != nil {
+		return nil, unusableFile(path, err)
+	}
+	if err := c.findSnapshot(d); err != nil {
+		return nil, unusableFile(d.file(snapshotsDir), err)
+	}
+	err := d.readLog(c, func(s *logStore, log *tail.Log) error {
+		for _, l := range log.Pending() {
+			if l.Index > c.last {
+				c.entry(l.Index, len(l.Data)+len(l.Extensions))
+			}
+		}
+		return c.verifyLog(s, d.joining)
+	})
+	if errors.As(err, new(tailError)) {
+		path = d.file(tailFile)
+	}
+	if err != nil {
+		return nil, unusableFile(path, err)
+	}
+	return c, nil
+}
+
+// checkRecord checks that a record is either a log entry or one of the known stable store keys. verifyLog checks the
+// contents of the entries.
+func checkRecord(bucket string, key, value []byte) error {
+	switch bucket {
+	case "logs":
+		if len(key) != 8 {
+			return errDamagedFile
+		}
+	case "conf":
+		switch string(key) {
+		case "CurrentTerm", "LastVoteTerm", "LastVoteCand", tail.Key:
+		default:
+			return fmt.Errorf("%w: unknown Raft state key %q", errDamagedFile, key)
+		}
+	default:
+		return fmt.Errorf("%w: unknown bucket %q", errDamagedFile, bucket)
+	}
+	return nil
+}
+
+// verifyLog reads all valid entries. Each must match its checksum, and together they must continue from the
+// snapshot without a gap.
+func (c *contents) verifyLog(s *logStore, joining bool) error {
+	if joining && c.last == 0 {
+		return nil // A joining node receives all its data from the leader.
+	}
+	current, err := s.GetUint64(keyCurrentTerm)
+	if err != nil {
+		return fmt.Errorf("could not read the current Raft term: %w", err)
+	}
+	for _, key := range [][]byte{keyVoteTerm, keyVoteCandidate} {
+		if _, err := s.Get(key); err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
+			return err
+		}
+	}
+	if err := c.ignoreStaleLog(s); err != nil {
+		return err
+	}
+	base, _ := c.base()
+	if (c.last == 0 && base == 0) || c.first > base+1 {
+		return c.missing(fmt.Errorf("%w: the Raft log begins at entry %d, but the last snapshot ends at entry %d", errDamagedFile, c.first, base))
+	}
+	if err := verifyEntries(s, max(c.first, base+1), c.last, current); err != nil {
+		return err
+	}
+	if err := c.checkLogCoversBroken(s); err != nil {
+		return err
+	}
+	return c.verifyOld(s, current)
+}
+
+// ignoreStaleLog marks the log as empty if a snapshot from the leader has replaced it. That is the case if the log
+// ends before the snapshot's index, or has a different term at that index. Entries after such a conflict were never
+// committed.
+func (c *contents) ignoreStaleLog(s *logStore) error {
+	base, term := c.base()
+	if base == 0 || c.last == 0 || c.first > base {
+		return nil
+	}
+	if c.last >= base {
+		var l raft.Log
+		err := s.GetLog(base, &l)
+		if errors.Is(err, codec.ErrDamaged) || err == nil && l.Term == term {
+			return nil // If the entry is corrupt, verifyOld reports it.
+		}
+		if err != nil {
+			return fmt.Errorf("log entry %d: %w", base, err)
+		}
+	}
+	c.first, c.last = 0, 0
+	return nil
+}
+
+// verifyOld checks the log entries that the snapshot already covers. Raft keeps these entries only to send them to
+// lagging followers, so corruption in them is not an error. If any of them is corrupt, verifyOld marks them all for
+// deletion.
+func (c *contents) verifyOld(s *logStore, current uint64) error {
+	base, _ := c.base()
+	if c.first == 0 || c.first > base {
+		return nil
+	}
+	err := verifyEntries(s, c.first, base, current)
+	if err == nil || !errors.Is(err, codec.ErrDamaged) && !errors.Is(err, errDamagedFile) {
+		return err
+	}
+	c.notes = append(c.notes, fmt.Sprintf("%v; no data is lost, because a snapshot covers the damaged Raft log entry", err))
+	if c.first = base + 1; c.first > c.last {
+		c.first, c.last = 0, 0
+	}
+	return nil
+}
+
+// verifyEntries checks the log entries in the given index range, and returns the error of the first invalid entry.
+// Checking the entries is the slowest step, so it runs on all CPUs.
+func verifyEntries(s *logStore, first, last, current uint64) error {
+	type failure struct {
+		index uint64
+		err   error
+	}
+	entries := make(chan raft.Log)
+	failures := make(chan failure, runtime.GOMAXPROCS(0))
+	for range cap(failures) {
+		go func() {
+			var worst failure
+			for l := range entries {
+				if err := codec.CheckEntry(l.Data); err != nil && worst.err == nil {
+					if !errors.Is(err, codec.ErrDamaged) {
+						// The checksum matches, so the entry is not corrupt. A newer release must have written it.
+						err = fmt.Errorf("%w: %w", errNewer, err)
+					}
+					worst = failure{l.Index, err}
+				}
+			}
+			failures <- worst
+		}()
+	}
+	bad := failure{last + 1, readEntries(s, first, last, current, entries)}
+	for range cap(failures) {
+		if f := <-failures; f.err != nil && (f.index < bad.index) {
+			bad = failure{f.index, fmt.Errorf("log entry %d: %w", f.index, f.err)}
+		}
+	}
+	return bad.err
+}
+
+// readEntries reads the log entries in the given index range and checks their terms. It sends the entries that
+// contain commands to the channel, and closes the channel when it returns.
+func readEntries(s *logStore, first, last, current uint64, commands chan<- raft.Log) error {
+	defer close(commands) // Deferred so that it also runs if bolt panics.
+	var term uint64
+	for i := first; i <= last; i++ {
+		var l raft.Log
+		if err := s.GetLog(i, &l); err != nil {
+			return fmt.Errorf("log entry %d: %w", i, err)
+		}
+		if l.Term < term || l.Term > current {
+			return fmt.Errorf("%w: log entry %d has term %d, expected a term between %d and %d", errDamagedFile, i, l.Term, term, current)
+		}
+		term = l.Term
+		if l.Type == raft.LogCommand {
+			commands <- l
+		}
+	}
+	return nil
+}
+
+// verifySimulated determines which snapshot and log entries of a simulated disk are valid. Unlike the function
+// verify, it does not check for corruption, because a simulated disk has none.
+func verifySimulated(logs *logStore, snapshots raft.SnapshotStore) (*contents, error) {
+	c := &contents{}
+	list, err := snapshots.List()
+	if err == nil && len(list) > 0 {
+		c.snapshot = list[0]
+	}
+	if err == nil {
+		c.first, err = logs.FirstIndex()
+	}
+	if err == nil {
+		c.last, err = logs.LastIndex()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c, c.ignoreStaleLog(logs)
+}

@@ -1,0 +1,82 @@
+package storage
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"seqd/raftfsm/node/internal/rafttest"
+)
+
+// crashing is a stable store that simulates a crash by discarding all writes after the first few.
+type crashing struct {
+	raft.StableStore
+	left int // Number of writes before the crash.
+}
+
+func (c *crashing) Set(key, value []byte) error {
+	if c.left--; c.left < 0 {
+		return nil
+	}
+	return c.StableStore.Set(key, value)
+}
+
+func (c *crashing) SetUint64(key []byte, v uint64) error {
+	if c.left--; c.left < 0 {
+		return nil
+	}
+	return c.StableStore.SetUint64(key, v)
+}
+
+// askVote starts raft as node A on the given stores, and reports whether it grants a candidate its vote.
+func askVote(t *testing.T, logs *raft.InmemStore, stable raft.StableStore, candidate string, term, lastIndex, lastTerm uint64) bool {
+	t.Helper()
+	_, a := raft.NewInmemTransport("A")
+	_, c := raft.NewInmemTransport(raft.ServerAddress(candidate))
+	c.Connect("A", a)
+	config := raft.DefaultConfig()
+	config.LocalID, config.Logger = "A", hclog.NewNullLogger()
+	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = time.Hour, time.Hour, time.Hour
+	r, err := raft.NewRaft(config, &rafttest.Recorder{}, logs, stable, raft.NewInmemSnapshotStore(), a)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = r.Shutdown().Error() }()
+	var reply raft.RequestVoteResponse
+	err = c.RequestVote("A", "A", &raft.RequestVoteRequest{Term: term, LastLogIndex: lastIndex, LastLogTerm: lastTerm,
+		RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(candidate), Addr: []byte(candidate)}}, &reply)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return reply.Granted
+}
+
+// A voted for X in term 4. In term 5, A votes for Y and crashes after each possible number of writes. X, whose log
+// is too short, must not get A's vote afterward.
+func TestCrashWhileVoting(t *testing.T) {
+	for writes := range 5 {
+		store := raft.NewInmemStore()
+		members := raft.Configuration{Servers: []raft.Server{{ID: "A", Address: "A"}, {ID: "X", Address: "X"}, {ID: "Y", Address: "Y"}}}
+		logs := []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(members)}}
+		for i := uint64(2); i <= 10; i++ {
+			logs = append(logs, &raft.Log{Index: i, Term: 3, Type: raft.LogNoop})
+		}
+		if err := store.StoreLogs(logs); err != nil {
+			t.Fatal(err)
+		}
+		if !askVote(t, store, &voteStore{StableStore: store}, "X", 4, 10, 3) {
+			t.Fatal("X's valid vote request was denied")
+		}
+		if !askVote(t, store, &voteStore{StableStore: &crashing{store, writes}}, "Y", 5, 10, 3) {
+			t.Fatal("Y's valid vote request was denied")
+		}
+		if askVote(t, store, &voteStore{StableStore: store}, "X", 5, 1, 1) {
+			t.Errorf("after a crash at %d writes, A voted for X although X's log is behind A's", writes)
+		}
+		if !askVote(t, store, &voteStore{StableStore: store}, "Y", 6, 10, 3) {
+			t.Errorf("after a crash at %d writes, a valid vote request in the next term was denied", writes)
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"seqd/raftfsm/peer"
+)
+
+// Raft replaces a leader only if its heartbeats stop. Two faults leave them intact, so the leader itself transfers the
+// leadership:
+//
+//   - Its disk is almost full. It then rejects all writes, although other nodes may have space.
+//   - Its followers cannot connect to it, for example because of a firewall. They then cannot forward requests.
+//
+// A leader whose writes fail or hang cannot transfer the leadership. It stops sending heartbeats instead (see errStuck).
+
+// These are the limits, in election timeouts, of the pause between two transfers by an unreachable leader. The pause
+// doubles each time, in case the transfers fail.
+const (
+	transferPauseMin = 4
+	transferPauseMax = 128
+)
+
+// leadershipWatcher transfers the leadership if this node is unfit for it.
+type leadershipWatcher struct {
+	n     *Node
+	pause time.Duration
+	next  time.Time // Earliest time of the next transfer by an unreachable leader.
+}
+
+func (w *leadershipWatcher) check() {
+	n := w.n
+	probed := n.health.probes.receivedWithin(3 * n.timing.Election / 2)
+	if !n.Serving() || n.stopping.Load() {
+		return
+	}
+	if n.store.Disk.WasFull() {
+		answers, _, _ := n.askVoters(context.Background())
+		w.transfer("disk is almost full: transferring leadership", answers)
+		return
+	}
+	// A quorum must report that it cannot reach the leader, so a follower with a broken network cannot depose it. The
+	// leader asks for these reports only if as many voters have stopped probing it.
+	others, silent := n.otherVoters(), 0
+	for _, x := range others {
+		if _, ok := probed[string(x.ID)]; !ok {
+			silent++
+		}
+	}
+	quorum := n.quorum()
+	if silent < quorum {
+		w.pause = 0
+		return
+	}
+	if time.Now().Before(w.next) {
+		return
+	}
+	answers, _, _ := n.askVoters(context.Background())
+	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return s.Leader != n.identity.Node || !s.LeaderUnreachable })
+	if len(answers) < quorum {
+		return
+	}
+	n.health.unreachable.Store(n.gate.current())
+	if w.transfer("followers cannot reach this node's cluster port: transferring leadership", answers) {
+		w.pause = min(max(2*w.pause, transferPauseMin*n.timing.Election), transferPauseMax*n.timing.Election)
+		w.next = time.Now().Add(w.pause)
+	}
+}
+
+// transfer logs the message and transfers the leadership to the first candidate that is caught up, has a working
+// disk and can serve a quorum. It returns false if there is none.
+func (w *leadershipWatcher) transfer(message string, candidates []peer.Status) (tried bool) {
+	n := w.n
+	i := slices.IndexFunc(candidates, func(s peer.Status) bool {
+		if h := s.Health; h != nil && (h.Reason == peer.ReasonDiskHung || h.Reason == peer.ReasonBehind || h.Reason == peer.ReasonStopping) {
+			return false
+		}
+		if s.LeaderUnreachable && linked(s, candidates) < n.quorum() {
+			return false
+		}
+		return !s.DiskFull && !s.Starting() && s.Applied+maxPromotionLag >= n.fsm.Applied()
+	})
+	if i < 0 {
+		return false
+	}
+	to := candidates[i].Node
+	n.config.Logger.Warn(message, "node", to, "address", n.addressOf(to))
+	ctx, cancel := context.WithTimeout(context.Background(), transferLimit)
+	defer cancel()
+	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
+		n.config.Logger.Warn("leadership transfer failed", "to", to, "address", n.addressOf(to), "error", err)
+	}
+	return true
+}
+
+// quorum returns the size of a quorum. This node must be a voter.
+func (n *Node) quorum() int { return (len(n.otherVoters())+1)/2 + 1 }
+
+// linked returns the number of voters that a candidate could serve, including itself. A leader and its follower must
+// each be able to connect to the other.
+func linked(candidate peer.Status, voters []peer.Status) int {
+	count := 1
+	for _, s := range voters {
+		if slices.Contains(candidate.Reaches, s.Node) && slices.Contains(s.Reaches, candidate.Node) {
+			count++
+		}
+	}
+	return count
+}

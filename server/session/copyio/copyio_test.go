@@ -1,0 +1,154 @@
+package copyio
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"seqd/engine/sql/budget"
+	"seqd/engine/sql/copyformat"
+	"seqd/engine/sql/parser"
+	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/query"
+	"seqd/protocol/charset"
+	"seqd/protocol/sqlstate"
+)
+
+// script is a client that sends a fixed list of messages, and a statement without limits.
+type script struct {
+	in                  []pgproto3.FrontendMessage
+	out                 []string
+	rows                [][]pgtypes.Value
+	interrupted, broken error
+}
+
+func (s *script) Receive() (m pgproto3.FrontendMessage, err error) {
+	if len(s.in) == 0 {
+		return nil, io.EOF
+	}
+	m, s.in = s.in[0], s.in[1:]
+	return m, nil
+}
+
+func (s *script) Send(m pgproto3.BackendMessage) {
+	if data, ok := m.(*pgproto3.CopyData); ok {
+		s.out = append(s.out, string(data.Data))
+	} else {
+		s.out = append(s.out, fmt.Sprintf("%T", m))
+	}
+}
+
+func (s *script) Next() (row []pgtypes.Value, err error) {
+	if len(s.rows) > 0 {
+		row, s.rows = s.rows[0], s.rows[1:]
+	}
+	return row, nil
+}
+
+func (s *script) SendError(e *sqlstate.Error) error { s.out = append(s.out, e.Where); return nil }
+func (s *script) Message() []byte                   { return []byte{'Q'} }
+func (s *script) InputWaiting() bool                { return len(s.in) > 0 }
+func (s *script) Err() error                        { return s.broken }
+func (s *script) Flush() error                      { return nil }
+func (s *script) Interrupted() error                { return s.interrupted }
+func (s *script) OwnSignal() error                  { return nil }
+func (s *script) TimeSlice() *budget.TimeSlice      { return nil }
+func (s *script) Budget() *budget.SessionAccount    { return nil }
+func (s *script) Style() *pgtypes.Style             { return &pgtypes.Style{} }
+func (s *script) Encoding() *charset.Encoding       { return nil }
+func (s *script) Close()                            {}
+
+// oneColumn returns the options for one column in the text format.
+func oneColumn(t *testing.T, from bool) *copyformat.Options {
+	o, err := copyformat.ParseOptions(&parser.CopyStmt{From: from}, nil)
+	if err == nil {
+		err = o.SetColumns([]string{"a"}, []string{"a"}, "t")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return o
+}
+
+func data(text string) *pgproto3.CopyData { return &pgproto3.CopyData{Data: []byte(text)} }
+
+func TestReader(t *testing.T) {
+	type messages = []pgproto3.FrontendMessage
+	done := &pgproto3.CopyDone{}
+	for name, c := range map[string]struct {
+		script
+		rows int
+		code sqlstate.Code
+	}{
+		"Flush and Sync are ignored": {script{in: messages{data("1\n2"), &pgproto3.Flush{}, &pgproto3.Sync{}, data("\n3\n"), done}}, 3, ""},
+		"CopyFail":                   {script{in: messages{data("1\n"), &pgproto3.CopyFail{}}}, 1, sqlstate.QueryCanceled},
+		"another message":            {script{in: messages{data("1\n"), &pgproto3.Query{}}}, 1, sqlstate.ProtocolViolation},
+		"disconnection":              {script{in: messages{data("1\n")}}, 1, sqlstate.ConnectionFailure},
+		"termination":                {script{interrupted: sqlstate.Fatalf(sqlstate.AdminShutdown, "terminated")}, 0, sqlstate.AdminShutdown},
+	} {
+		r := Client{&c.script, &c.script}.NewReader(oneColumn(t, true), "t")
+		rows, more, err := -1, true, r.Start()
+		for ; more && err == nil; rows++ {
+			more, err = r.Next()
+		}
+		if r.Close(); rows != c.rows || (err == nil) != (c.code == "") || err != nil && sqlstate.CodeOf(err) != c.code {
+			t.Errorf("%s: %d rows, %v", name, rows, err)
+		}
+	}
+}
+
+// The message after CopyDone is the next statement of the dump, which may be a setval.
+func TestDiscardRestStopsAtCopyDone(t *testing.T) {
+	for read := range 4 {
+		s := &script{in: []pgproto3.FrontendMessage{data("1\n"), data("2\n"), &pgproto3.CopyDone{}, &pgproto3.Query{}}}
+		r := Client{s, s}.NewReader(oneColumn(t, true), "t")
+		for range read {
+			if _, err := r.Next(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := r.DiscardRest(); err != nil || len(s.in) != 1 {
+			t.Errorf("after %d calls of Next: %v, and %d messages remain", read, err, len(s.in))
+		}
+	}
+}
+
+func TestSendRows(t *testing.T) {
+	rows, columns := [][]pgtypes.Value{{pgtypes.NewText("a\tb")}, {pgtypes.Null()}}, []query.Column{{Name: "a", Type: pgtypes.Text}}
+	s := &script{rows: rows}
+	n, err := Client{s, s}.SendRows(oneColumn(t, false), columns, s)
+	if want := []string{"*pgproto3.CopyOutResponse", "a\\tb\n", "\\N\n", "*pgproto3.CopyDone"}; n != 2 || err != nil || !slices.Equal(s.out, want) {
+		t.Errorf("%d rows, %v, sent %q", n, err, s.out)
+	}
+	s = &script{rows: rows, broken: io.ErrClosedPipe}
+	if _, err := (Client{s, s}).SendRows(oneColumn(t, false), columns, s); sqlstate.CodeOf(err) != sqlstate.ConnectionFailure || len(s.rows) != 1 {
+		t.Errorf("after the client has disconnected: %v, and %d rows remain", err, len(s.rows))
+	}
+}
+
+func TestCorruptCopyEndMarker(t *testing.T) {
+	for _, c := range []struct {
+		messages []string
+		hidden   bool
+	}{
+		{[]string{"1\ta\n2\tb\n"}, false},
+		{[]string{"1\n\\.\n"}, false},
+		{[]string{"1\r\n\\.\r\n"}, false},
+		{[]string{"1\n\\\\.x\n2 \\. \n"}, false},
+		{[]string{"1\n\\. \nSELECT 1;\n"}, true},
+		{[]string{"1\n", "\\", ".", " \n"}, true},
+		{[]string{"1\n\\.\n", "\\.\t"}, true},
+	} {
+		var r skippedRows
+		hidden := false
+		for _, m := range c.messages {
+			hidden = r.hasCorruptEndMarker([]byte(m)) || hidden
+		}
+		if hidden != c.hidden {
+			t.Errorf("%q: %v", c.messages, hidden)
+		}
+	}
+}

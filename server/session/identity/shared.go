@@ -1,0 +1,123 @@
+package identity
+
+import (
+	"hash/maphash"
+	"math/rand/v2"
+	"sync/atomic"
+	"weak"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"seqd/engine"
+)
+
+// Size limits of SharedNames. It takes at most 12 MB.
+const (
+	nameSets      = 1 << 14
+	nameWays      = 4
+	maxNameScopes = 1024
+	maxSharedText = 128 // Maximum length of a cached SQL text, in bytes.
+)
+
+// SharedNames caches the resolution of sequence names for all sessions. An application with thousands of sequences
+// would otherwise resolve each name once per session. The cache is set-associative, so a lookup needs no lock.
+type SharedNames struct {
+	seed      maphash.Seed
+	sets      atomic.Pointer[[nameSets]nameSet] // Nil until the first name is added.
+	scopes    *lru.Cache[Scope, uint64]         // The number of each recently used scope.
+	lastScope atomic.Uint64
+}
+
+type nameSet [nameWays]atomic.Pointer[SharedName]
+
+// Scope holds everything that the resolution of a name depends on.
+type Scope struct {
+	Catalog    weak.Pointer[engine.Catalog]
+	Database   engine.OID
+	Role       engine.OID
+	Resolution string // The result of Identity.ResolutionKey.
+}
+
+// SharedName is an immutable entry of SharedNames.
+type SharedName struct {
+	scope uint64
+	Text  string // The name, or the SQL text of a Query message that contains it.
+	hash  uint32
+	OID   engine.OID
+	// Text[from:to] is the name.
+	from, to uint8
+}
+
+// Between reports whether Text consists of head, the name and tail.
+func (e *SharedName) Between(head, tail []byte) bool {
+	return e.Text[:e.from] == string(head) && e.Text[e.to:] == string(tail)
+}
+
+// NewSharedNames returns an empty cache.
+func NewSharedNames() *SharedNames {
+	scopes, err := lru.New[Scope, uint64](maxNameScopes)
+	if err != nil {
+		panic(err) // Unreachable: the size is a positive constant.
+	}
+	return &SharedNames{seed: maphash.MakeSeed(), scopes: scopes}
+}
+
+// Number returns the number of a scope. Different scopes never have the same number.
+func (c *SharedNames) Number(scope Scope) uint64 {
+	n, ok := c.scopes.Get(scope)
+	if !ok {
+		n = c.lastScope.Add(1)
+		c.scopes.Add(scope, n)
+	}
+	return n
+}
+
+func (c *SharedNames) hash(scope uint64, name []byte) uint32 {
+	return uint32(maphash.Bytes(c.seed, name) + scope)
+}
+
+// Get returns the entry for a name, or nil.
+func (c *SharedNames) Get(scope uint64, name []byte) *SharedName {
+	sets := c.sets.Load()
+	if sets == nil {
+		return nil
+	}
+	hash := c.hash(scope, name)
+	set := &sets[hash%nameSets]
+	for i := range set {
+		if e := set[i].Load(); e != nil && e.hash == hash && e.scope == scope && e.Text[e.from:e.to] == string(name) {
+			return e
+		}
+	}
+	return nil
+}
+
+// Add caches a name together with the SQL text before and after it. If its set is full, Add evicts an entry of an
+// older scope, or else a random entry.
+func (c *SharedNames) Add(scope uint64, oid engine.OID, head, name, tail []byte) {
+	sets := c.sets.Load()
+	if sets == nil {
+		sets = new([nameSets]nameSet)
+		c.sets.Store(sets) // A concurrent call may replace the table, which only loses entries.
+	}
+	if len(head)+len(name)+len(tail) > maxSharedText {
+		head, tail = nil, nil
+	}
+	hash := c.hash(scope, name)
+	set, victim, oldest := &sets[hash%nameSets], rand.IntN(nameWays), scope
+	for i := range set {
+		e := set[i].Load()
+		if e == nil {
+			victim = i
+			break
+		}
+		if e.scope < oldest {
+			victim, oldest = i, e.scope
+		}
+	}
+	set[victim].Store(&SharedName{scope: scope, hash: hash, OID: oid, Text: string(head) + string(name) + string(tail),
+		from: uint8(len(head)), to: uint8(len(head) + len(name))})
+}
+
+// Purge discards all entries.
+func (c *SharedNames) Purge() { c.sets.Store(nil) }

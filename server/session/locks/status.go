@@ -1,0 +1,146 @@
+package locks
+
+import (
+	"sync"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sql/query"
+)
+
+// relationHold is a held lock on a relation. It is a compact alternative to query.Lock, because a transaction may
+// hold a very large number of these locks.
+type relationHold struct {
+	oid  engine.OID
+	mode string
+}
+
+// Request is a lock that a session is waiting for.
+type Request struct {
+	query.Lock
+	Tag   engine.LockTag // Zero for a lock on a sequence.
+	Modes engine.LockModes
+	Since time.Time
+}
+
+// Status returns the pg_locks rows for the locks that the session holds, and the lock that it is waiting for or nil.
+// The rows do not identify the session.
+func (s *Set) Status() (held []query.Lock, wanted *Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.wanted != nil {
+		request := *s.wanted // The session may reuse the original once the mutex is released.
+		wanted = &request
+	}
+	return s.heldLocks(), wanted
+}
+
+// heldLocks returns the session's locks on relations and its advisory locks. The caller must hold mu.
+func (s *Set) heldLocks() []query.Lock {
+	list := make([]query.Lock, 0, s.advisory.len()+len(s.relations))
+	for k := range s.advisory.all() {
+		list = append(list, StatusOf(k.tag, engine.ShareOrExclusive(!k.shared)))
+	}
+	for r := range s.relations {
+		list = append(list, s.relationLock(r.oid, r.mode))
+	}
+	if rows := s.rows; rows != nil {
+		for table := range rows.tables {
+			for _, mode := range rows.held[engine.TableTag(s.database, table)].Each {
+				list = append(list, s.relationLock(table, mode.String()))
+			}
+		}
+	}
+	return list
+}
+
+// Blocks reports whether the session holds a table, row or name lock that conflicts with a request.
+func (s *Set) Blocks(tag engine.LockTag, modes engine.LockModes) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.rows != nil && s.rows.held[tag]&modes.Conflicts() != 0
+}
+
+// relationLock returns the pg_locks row for a lock on a relation in the session's database.
+func (s *Set) relationLock(oid engine.OID, mode string) query.Lock {
+	return query.Lock{Type: "relation", Database: s.database, Relation: oid, Mode: mode}
+}
+
+// pgTypeOID is the OID of pg_type, which pg_locks shows as the class of a locked type.
+const pgTypeOID = 1247
+
+// StatusOf returns the pg_locks row for a lock on a tag. As in PostgreSQL, a wait for a name or a row is shown as a
+// wait for the transaction that holds it.
+func StatusOf(tag engine.LockTag, modes engine.LockModes) query.Lock {
+	l := query.Lock{Type: "advisory", Database: tag.Database, Class: uint32(tag.Number >> 32), Object: uint32(tag.Number), Sub: 1, Mode: modes.String()}
+	switch tag.Class {
+	case engine.LockAdvisoryPair:
+		l.Sub = 2
+	case engine.LockTable:
+		if engine.IsDefinedType(engine.OID(tag.Number)) {
+			return query.Lock{Type: "object", Database: tag.Database, Class: pgTypeOID, Object: l.Object, Mode: l.Mode}
+		}
+		return query.Lock{Type: "relation", Database: tag.Database, Relation: engine.OID(tag.Number), Mode: l.Mode}
+	case engine.LockName, engine.LockRow, engine.LockUnique, engine.LockSerializable:
+		return query.Lock{Type: "transactionid", Mode: "ShareLock"}
+	}
+	return l
+}
+
+// beginWait records that the session is requesting a lock. When the request finishes, the caller must call the
+// returned function, passing true if the lock was acquired.
+func (s *Set) beginWait(l query.Lock, tag engine.LockTag, modes engine.LockModes) (got func(bool)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wanted = &Request{l, tag, modes, time.Now()}
+	return func(ok bool) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.wanted = nil
+		switch {
+		case !ok:
+		case l.Type == "relation":
+			if s.relations == nil {
+				s.relations = map[relationHold]struct{}{}
+			}
+			s.relations[relationHold{l.Relation, l.Mode}] = struct{}{}
+		default:
+			s.addAdvisory(heldLock{tag, modes == engine.Share})
+		}
+	}
+}
+
+// ShowLeaderWait records for pg_locks that the session is waiting for the leader to answer nextval or setval. It
+// does nothing on the leader, which tracks lock waits itself.
+func (s *Set) ShowLeaderWait(oid engine.OID) (done func()) {
+	if s.backend.Leads() {
+		return func() {}
+	}
+	w, _ := leaderWaits.Get().(*leaderWait)
+	if w == nil {
+		w = new(leaderWait)
+		w.done = w.end
+	}
+	w.of, w.Lock, w.Since = s, s.relationLock(oid, engine.RowExclusive.String()), time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wanted = &w.Request
+	return w.done
+}
+
+// leaderWait is the record of one ShowLeaderWait call. Every nextval on a follower needs one, so they are reused.
+type leaderWait struct {
+	Request
+	of   *Set
+	done func() // The method value of end.
+}
+
+var leaderWaits sync.Pool
+
+func (w *leaderWait) end() {
+	w.of.mu.Lock()
+	w.of.wanted = nil
+	w.of.mu.Unlock()
+	w.of = nil
+	leaderWaits.Put(w)
+}
