@@ -3,9 +3,12 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"seqd/raftfsm/peer"
 )
@@ -32,6 +35,27 @@ func (x *testCluster) openAll(nodes ...*testNode) (wait func()) {
 		})
 	}
 	return wg.Wait
+}
+
+// An operator may stop the first node as soon as all three are ready.
+func TestReadyNodesSurviveLossOfLeader(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		first := x.add()
+		first.start()
+		first.disk.delay.Store(int64(20 * time.Millisecond)) // Catching up is faster than the promotion.
+		second, third := x.add(), x.add()
+		second.config.Join, third.config.Join = []string{first.addr}, []string{first.addr}
+		x.openAll(second, third)()
+		for _, m := range []*testNode{second, third} {
+			if n := m.node.Load(); n == nil || slices.ContainsFunc(n.servers(), func(s raft.Server) bool {
+				return string(s.ID) == m.name && s.Suffrage != raft.Voter
+			}) {
+				t.Fatalf("%s is ready, but is not a voter", m.name)
+			}
+		}
+		first.stop(false)
+		x.leader()
+	})
 }
 
 // oldStatus answers like a node of release ff52352 that is starting, and therefore omits its cluster ID.

@@ -116,15 +116,18 @@ func (n *Node) manageMembership(l *leadership) {
 	n.registerSelf(l)
 	tick := time.NewTicker(n.timing.Election / 4)
 	defer tick.Stop()
-	for i := 0; ; i++ {
+	for i := 0; ; {
 		select {
+		case <-n.joined:
+			n.promoteSoon(l)
 		case <-tick.C:
-			n.promoteNext(l)
+			n.promoteCaughtUp(l)
 			if i%formatEvery == 0 {
 				if err := n.raiseFormat(l.term, l.stop); err != nil {
 					n.config.Logger.Debug("could not upgrade the cluster's data format", "error", err)
 				}
 			}
+			i++
 		case <-l.stop:
 			return
 		}
@@ -149,12 +152,29 @@ func (n *Node) registerSelf(l *leadership) {
 	}
 }
 
-// promoteNext looks for a joining node that has caught up with the log, and makes it a voter. It promotes at most
-// one node per call.
-func (n *Node) promoteNext(l *leadership) {
-	members := n.fsm.Members()
+// awaitsPromotion reports whether x has joined in order to vote, but is not a voter yet.
+func (n *Node) awaitsPromotion(x raft.Server) bool {
+	return x.Suffrage != raft.Voter &&
+		slices.ContainsFunc(n.fsm.Members(), func(m codec.Member) bool { return m.Voter && m.ID == string(x.ID) })
+}
+
+// promoteSoon checks the joining nodes at short intervals, because they are not ready until they are voters. It leaves
+// a slow node to the regular checks.
+func (n *Node) promoteSoon(l *leadership) {
+	for pause := joinPoll; pause < n.timing.Election/4 && slices.ContainsFunc(n.servers(), n.awaitsPromotion); pause *= 2 {
+		select {
+		case <-time.After(pause):
+			n.promoteCaughtUp(l)
+		case <-l.stop:
+			return
+		}
+	}
+}
+
+// promoteCaughtUp makes voters of the joining nodes that have caught up with the log.
+func (n *Node) promoteCaughtUp(l *leadership) {
 	for _, x := range n.servers() {
-		if x.Suffrage == raft.Voter || !slices.ContainsFunc(members, func(m codec.Member) bool { return m.Voter && m.ID == string(x.ID) }) {
+		if !n.awaitsPromotion(x) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
@@ -165,8 +185,8 @@ func (n *Node) promoteNext(l *leadership) {
 		}
 		if err := n.promote(l, x); err != nil {
 			n.config.Logger.Warn("could not promote node to voter", "node", x.ID, "address", x.Address, "error", err)
+			return
 		}
-		return
 	}
 }
 
@@ -224,6 +244,10 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	}
 	// A single-node cluster issues no cache leases. Enable them, because the cluster now has another member.
 	n.grants.SetDisabled(false)
+	select {
+	case n.joined <- struct{}{}:
+	default:
+	}
 	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes(), Founded: founded}, nil
 }
 
