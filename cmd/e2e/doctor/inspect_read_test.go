@@ -88,7 +88,7 @@ func TestInspect(t *testing.T) {
 	t.Parallel()
 	everywhere := map[string]func(inspected){
 		"holders": inspectHolders, "increments": inspectIncrements, "renames": inspectRenames, "locked": inspectLocked,
-		"functions": inspectFunctions, "gaps": inspectRows, "retired": inspectRetired, "trust": inspectTrust,
+		"functions": inspectFunctions, "gaps": inspectRows, "retired": inspectRetired, "trust": inspectTrust, "moving": inspectMoving,
 	}
 	t.Run("postgres", func(t *testing.T) {
 		pg := pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{"max_prepared_transactions": "1", "autovacuum": "off"}})
@@ -206,6 +206,28 @@ DROP TABLE gone; CREATE TABLE gone (id serial PRIMARY KEY); INSERT INTO gone VAL
 		"b_id_seq 10", "a_id_seq 20", "moved.c_id_seq 30", "[gone_id_seq: the sequence was dropped by another session]")
 	d.expect(d.ahead(forConflicts, 0),
 		"b.id furthest 15 collides 15..15", "a.id furthest 25 collides 25..25", "moved.c.id furthest 35 collides 35..35")
+}
+
+// inspectMoving reads a sequence while another session moves it from block to block, as seqd feed does.
+func inspectMoving(d inspected) {
+	d.exec("CREATE SEQUENCE s MAXVALUE 10")
+	mover, moved := pgserver.Connect(d.T, d.dsn), make(chan error, 1)
+	go func() {
+		var err error
+		for first := 11; first < 1000 && err == nil; first += 10 {
+			_, err = mover.Exec(d.Context(), fmt.Sprintf("SELECT pg_sleep(0.002); ALTER SEQUENCE s MINVALUE %d MAXVALUE %d START %[1]d RESTART", first, first+9))
+		}
+		moved <- err
+	}()
+	for last := false; !last; {
+		last = len(moved) > 0
+		db, err := pginspect.ReadSequences(d.Context(), d.conn)
+		must.OK(d, err)
+		if s := db.Sequences[0]; s.Read && s.Last != s.Start || !s.Read && (last || len(db.Unread) != 1) {
+			d.Errorf("the block %d to %d has the position %d; read: %t; unread: %v", s.Min, s.Max, s.Last, s.Read, db.Unread)
+		}
+	}
+	must.OK(d, <-moved)
 }
 
 // inspectLocked reads while another session holds exclusive locks.

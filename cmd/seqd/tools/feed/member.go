@@ -50,9 +50,6 @@ type history struct {
 
 // observe records the position of s at the given time.
 func (h *history) observe(now time.Time, s *pginspect.Sequence) {
-	if s.Last < s.Min || s.Last > s.Max { // The sequence got a new block between the readings of its bounds and its position.
-		return
-	}
 	h.rate.measure(now, s)
 	switch at := position(s); {
 	case s.Note == nil:

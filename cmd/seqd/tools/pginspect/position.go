@@ -24,11 +24,42 @@ func (db *Database) ReadPositions(ctx context.Context, conn *pgclient.Conn, sequ
 	return err
 }
 
-// readAllPositions reads the positions of db.Sequences, and removes the sequences that no longer exist.
-func (db *Database) readAllPositions(ctx context.Context, conn *pgclient.Conn) error {
-	dropped, err := db.readPositions(ctx, conn, db.Sequences)
-	db.Sequences = slices.DeleteFunc(db.Sequences, func(s *Sequence) bool { return dropped[s] })
-	return err
+// readAllPositions reads the positions of all sequences, and removes those that no longer exist.
+//
+// A position is not part of any snapshot, and seqd feed can move a sequence to another block at any time. The
+// definitions are therefore read again afterward, so that no position is paired with the bounds of another block.
+func (r *reader) readAllPositions(ctx context.Context) error {
+	db, altered := r.db, map[*Sequence]bool{}
+	pending := slices.Clone(db.Sequences)
+	for attempt := 0; attempt < attempts && len(pending) > 0; attempt++ {
+		dropped, err := db.readPositions(ctx, r.conn, pending)
+		if err != nil {
+			return err
+		}
+		db.Sequences = slices.DeleteFunc(db.Sequences, func(s *Sequence) bool { return dropped[s] })
+		later := newReader(r.conn)
+		if err := later.readSequences(ctx); err != nil {
+			return err
+		}
+		pending = slices.DeleteFunc(pending, func(s *Sequence) bool {
+			now := later.sequences[s.OID]
+			if !s.Read || now == nil {
+				return true
+			}
+			if now.Start != s.Start || now.Min != s.Min || now.Max != s.Max {
+				s.Type, s.Start, s.Increment, s.Min, s.Max, s.Cycle = now.Type, now.Start, now.Increment, now.Min, now.Max, now.Cycle
+				s.Comment, s.Note, s.commentErr, altered[s] = now.Comment, now.Note, now.commentErr, true
+				return false
+			}
+			return s.Min <= s.Last && s.Last <= s.Max // A commit shows its bounds slightly before its position.
+		})
+	}
+	for _, s := range pending {
+		if altered[s] {
+			s.Read, db.Unread = false, append(db.Unread, Unread{s.String(), explain("the sequence", errRenamed)})
+		}
+	}
+	return nil
 }
 
 // readPositions is like ReadPositions, but it returns the dropped sequences instead of recording them in db.Unread.

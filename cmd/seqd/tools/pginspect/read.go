@@ -75,7 +75,7 @@ func read(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
 			r.db.Unread = append(r.db.Unread, Unread{part.what, pgclient.Reason(err)})
 		}
 	}
-	if err := r.db.readAllPositions(ctx, conn); err != nil {
+	if err := r.readAllPositions(ctx); err != nil {
 		return nil, err
 	}
 	return r.db, nil
@@ -88,7 +88,7 @@ func ReadSequences(ctx context.Context, conn *pgclient.Conn) (*Database, error) 
 	if err := r.readSequences(ctx); err != nil {
 		return nil, err
 	}
-	return r.db, r.db.readAllPositions(ctx, conn)
+	return r.db, r.readAllPositions(ctx)
 }
 
 // readSequences reads the definitions and the comments of the sequences. A comment can hold a Note, which must be
