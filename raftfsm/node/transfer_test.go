@@ -1,6 +1,7 @@
 package node
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,6 +37,32 @@ func (x *testCluster) serves(m *testNode) {
 			return false
 		}
 		return n.Confirm(x.t.Context()) == nil
+	})
+}
+
+// TestTransferDuringRenewal checks that a renewal cannot follow the release of the leader lease. The successor would
+// have to wait for the renewed lease.
+func TestTransferDuringRenewal(t *testing.T) {
+	var c Config
+	var armed atomic.Pointer[chan struct{}]
+	c.Seams.Proposing = func() {
+		if renewing := armed.Swap(nil); renewing != nil {
+			close(*renewing)
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	withHealthTrial(t, 3, c, func(t *testing.T, x *healthTrial) {
+		for range 10 {
+			old, renewing := x.leader(), make(chan struct{})
+			must(t, old.node.Load().Confirm(t.Context())) // Only a lease that is in use is renewed.
+			armed.Store(&renewing)
+			<-renewing
+			began := time.Now()
+			must(t, old.node.Load().Admin().Transfer(t.Context(), ""))
+			if x.leader(old); time.Since(began) > 200*time.Millisecond {
+				t.Fatalf("the successor served after %v", time.Since(began))
+			}
+		}
 	})
 }
 
