@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -91,6 +92,7 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 	}
 	eventually(t, "all nodes are voters", func() bool { return !slices.ContainsFunc(x.nodes, func(n *Node) bool { return !n.isVoter() }) })
 	time.Sleep(3 * time.Second) // Let the leader raise the format, and let its first lease expire.
+	synctest.Wait()             // A renewal of the lease may be due at this instant. Let it reach all logs.
 	return x
 }
 
