@@ -65,6 +65,8 @@ type fastPath struct {
 	call    values.Call     // The latest allocation, which is open while it is parked or has results left.
 	parking *values.Parking // Nil if the connection cannot be suspended.
 	parked  []fastUnit      // The parked statement, followed by the rest of its batch; empty if nothing is parked.
+	// learning receives the response to the parked batch, or is nil. On a follower, for example, every request waits.
+	learning *replayEntries
 }
 
 // fastState returns the session's fast-path state, which it creates if necessary.

@@ -24,9 +24,6 @@ type cell struct {
 	kind    kind
 	began   time.Time
 
-	bystander *client  // A session that waits during the whole cell, so that the caller parks; usually nil.
-	awaiting  *request // The bystander's request.
-
 	serial    int     // The last number that replaced #.
 	next      int64   // The position that the next value must have.
 	last      int64   // The last value received.
@@ -47,9 +44,6 @@ func newSeqdCell(t *testing.T, f form, k kind) *cell {
 		c.admin.exec("CREATE EXTENSION seqd_keys")
 	}
 	c.setUp(createRoles)
-	if f.has(parks) {
-		c.bystander, c.awaiting = server.crowd()
-	}
 	server.stingy.Store(f.has(shortBlocks))
 	return c
 }
@@ -233,9 +227,10 @@ func (c *cell) callAndTrace(requests int, want outcome, differences []difference
 		c.counts.values += uint64(len(c.ask(append(c.form.bind(0, []string{"other"}), &pgproto3.Sync{})).fields))
 	}
 	for i := 1; i <= requests; i++ {
-		if i == requests && c.server != nil {
-			c.server.trace()
-			c.server.slow.Store(c.form.has(parks)) // Only now, because a session learns to replay only from immediate answers.
+		if c.server != nil {
+			c.server.trace() // Only the last request's trace is kept.
+			// A request that the session cache answers in part is not learned if the rest has to wait.
+			c.server.slow.Store(c.mustPark() || c.form.has(parks) && i == requests)
 		}
 		c.check(fmt.Sprint("request ", i), c.request(want.isError()), want, explained)
 	}
@@ -316,7 +311,7 @@ func (c *cell) hold() *request {
 	}
 	r := c.server.hold(c.client, c.form.request(&c.serial))
 	if c.mustPark() && !r.parks {
-		c.t.Fatal("the session blocks although another session is waiting too, want it to park")
+		c.t.Fatal("the session blocks, want it to park")
 	}
 	return r
 }
@@ -418,11 +413,6 @@ func (c *cell) audited(want outcome, differences ...difference) {
 func (c *cell) counted() {
 	c.t.Helper()
 	clients := []*client{c.client, c.admin}
-	if c.bystander != nil {
-		c.awaiting.answer()
-		c.bystander.counts.values += uint64(len(c.bystander.finish().fields))
-		clients = append(clients, c.bystander)
-	}
 	var got, want counts
 	for _, each := range clients {
 		each.terminate()

@@ -335,15 +335,3 @@ func (s probedSequence) Took(pid uint32, b sequence.Block) {
 	defer s.p.mu.Unlock()
 	s.p.records = append(s.p.records, auditRecord{pid, b})
 }
-
-// crowd opens a session that waits for the backend until the test answers its request. A session that has to wait is
-// parked only if it is not the only one. The sequence "other" must exist.
-func (s testServer) crowd() (*client, *request) {
-	s.t.Helper()
-	c, next := connect(s.t, s.Addr()), query("SELECT nextval('other')")
-	c.exec("SELECT 1") // A session does not cache the response to its first statement.
-	c.counts.values += uint64(len(c.must(next)))
-	r := s.hold(c, next)
-	eventually(s.t, "the session waits", r.isWaiting)
-	return c, r
-}
