@@ -46,7 +46,6 @@ type Conn struct {
 		blocked     bool // a goroutine is blocked in Next (only without an event loop)
 	}
 	closeOnce sync.Once
-	closeErr  error
 }
 
 // messages holds one struct for each frequent message type. Receive reuses them to avoid allocating.
@@ -123,14 +122,14 @@ func (c *Conn) Interrupt() {
 // aLongTimeAgo is a deadline in the past, used to interrupt a blocked read.
 var aLongTimeAgo = time.Unix(1, 0)
 
-// Close closes the connection and discards unflushed output. It is idempotent. Hangup must still be called to
-// release the file descriptor.
-func (c *Conn) Close() error {
+// Close closes the connection and discards unflushed output. Further calls do nothing and return nil. Hangup must still
+// be called to release the file descriptor.
+func (c *Conn) Close() (err error) {
 	c.closeOnce.Do(func() {
 		c.Interrupt()
-		c.closeErr = c.net.Close()
+		err = c.net.Close()
 	})
-	return c.closeErr
+	return err
 }
 
 // Limits on the time that Hangup spends draining unread input, and on the number of bytes that it drains.
