@@ -13,16 +13,17 @@ import (
 
 // suite holds the state of one benchmark run.
 type suite struct {
-	rounds  int
-	span    time.Duration
-	begun   time.Time
-	stopped atomic.Bool
-	running map[string]*server
-	folder  string // Directory for the servers' data; deleted at the end.
-	rows    []row
-	results map[string]samples // All measurements, by benchmark.
-	lines   []string           // Output for benchstat.
-	notes   []string
+	rounds   int
+	span     time.Duration
+	begun    time.Time
+	stopped  atomic.Bool
+	running  map[string]*server
+	folder   string // Directory for the servers' data; deleted at the end.
+	syncTime string // Duration of a durable write in that directory.
+	rows     []row
+	results  map[string]samples // All measurements, by benchmark.
+	lines    []string           // Output for benchstat.
+	notes    []string
 }
 
 // part is a group of rows that are measured together.
@@ -70,6 +71,7 @@ func (s *suite) run(parts []part, out string, rewrite bool) (err error) {
 		return err
 	}
 	defer os.RemoveAll(s.folder)
+	s.syncTime = syncTime(s.folder)
 	defer s.stopAll()
 	failure := s.measure(parts)
 	fmt.Print("\n", s.table())
