@@ -21,11 +21,14 @@ import (
 // the leader.
 const announceEvery = 2
 
+// announceWarnAfter is the number of failed announcements after which a node with a new address logs a warning.
+const announceWarnAfter = 3
+
 // announce periodically sends this node's address and version to the leader, until the cluster has recorded them.
 func (n *Node) announce() {
 	tick := time.NewTicker(announceEvery * n.timing.Election)
 	defer tick.Stop()
-	for !n.isRegistered() {
+	for failures := 0; !n.isRegistered(); {
 		select {
 		case <-tick.C:
 		case <-n.down:
@@ -34,8 +37,14 @@ func (n *Node) announce() {
 		if n.Serving() {
 			continue // The leader records its own address in registerSelf.
 		}
-		if err := n.notifyLeader(); err != nil {
-			n.config.Logger.Debug("could not announce this node's address to the leader", "error", err)
+		err := n.notifyLeader()
+		if err == nil {
+			continue
+		}
+		failures++
+		if old := n.addressOf(n.identity.Node); failures == announceWarnAfter && old != "" && old != n.self().Addr {
+			n.config.Logger.Warn("the cluster has not recorded this node's new address", "old_address", old, "error", err,
+				"remedy", "start enough other voters for a quorum without this node, or restart this node at its old address")
 		}
 	}
 }
@@ -55,15 +64,30 @@ func (n *Node) isRegistered() bool {
 	})
 }
 
+// contacts returns the addresses at which this node can ask about its own membership. A node whose join was interrupted
+// may know no members, or only former ones, so it also uses Config.Join.
+func (n *Node) contacts() (addrs []string) {
+	for _, x := range n.servers() {
+		if string(x.ID) != n.identity.Node {
+			addrs = append(addrs, string(x.Address))
+		}
+	}
+	if n.isJoining() {
+		for _, addr := range n.config.Join {
+			if addr != n.config.Peer.Addr() && !slices.Contains(addrs, addr) {
+				addrs = append(addrs, addr)
+			}
+		}
+	}
+	return addrs
+}
+
 // notifyLeader sends this node's address and version to each member in turn, until one request reaches the leader.
 func (n *Node) notifyLeader() (err error) {
 	self := n.self()
-	for _, x := range n.servers() {
-		if string(x.ID) == self.ID {
-			continue
-		}
+	for _, addr := range n.contacts() {
 		ctx, cancel := context.WithTimeout(context.Background(), 4*askTimeout)
-		err = n.config.Peer.Admin(string(x.Address)).Announce(ctx, self)
+		err = n.config.Peer.Admin(addr).Announce(ctx, self)
 		cancel()
 		if err == nil {
 			return nil

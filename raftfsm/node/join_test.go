@@ -58,6 +58,38 @@ func TestReadyNodesSurviveLossOfLeader(t *testing.T) {
 	})
 }
 
+// interruptJoin returns a node that the cluster has added, but that stopped before it received any log entry.
+func (x *testCluster) interruptJoin() *testNode {
+	m := x.add()
+	m.config.Join = []string{x.nodes[1].addr} // A follower.
+	x.cuts.Store("A>"+m.name, true)
+	defer x.cuts.Clear()
+	if err := m.open(time.Second); err == nil || x.nodes[0].node.Load().addressOf(m.name) == "" {
+		x.t.Fatalf("the join was not interrupted halfway: %v", err)
+	}
+	return m
+}
+
+func TestInterruptedJoinContinuesAtNewAddress(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		m := x.start(3).interruptJoin()
+		m.addr = ""
+		must(t, m.open(time.Minute))
+		x.voters(4)
+	})
+}
+
+func TestInterruptedJoinEndsAfterRemoval(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		m, fatal := x.start(3).interruptJoin(), make(chan error, 1)
+		must(t, x.nodes[0].node.Load().Admin().Remove(t.Context(), m.name))
+		m.config.Fatal = func(err error) { fatal <- err }
+		if err := m.open(time.Minute); err == nil || len(fatal) == 0 || !errors.Is(<-fatal, ErrRemoved) {
+			t.Errorf("the node did not report its removal; Open returned %v", err)
+		}
+	})
+}
+
 // oldStatus answers like a node of release ff52352 that is starting, and therefore omits its cluster ID.
 type oldStatus struct{ admin }
 

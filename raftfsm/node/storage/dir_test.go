@@ -20,7 +20,7 @@ func TestForeignDirectories(t *testing.T) {
 		{"file system root", map[string]string{"lost+found": ""}, ""},
 		{"unrelated files", map[string]string{"thesis.txt": "x"}, `was not created by seqd (it contains "thesis.txt"`},
 		{"PostgreSQL's", map[string]string{"PG_VERSION": "15"}, "was not created by seqd"},
-		{"only a log", map[string]string{"raft.db": "x"}, "was not created by seqd"},
+		{"only a log", map[string]string{"raft.db": "x"}, "contains a Raft log (raft.db) but no identity.json"},
 		{"begun, not finished", map[string]string{initFile: "", logFile: "half a"}, ""},
 		{"newer", map[string]string{identityFile: `{"format": 3, "cluster": "c", "node": "n"}`}, "has format 3, but this release supports only formats up to 2"},
 		{"damaged identity", map[string]string{identityFile: `{"format": 1, "clus`}, "identity.json is damaged"},
