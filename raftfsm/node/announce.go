@@ -44,7 +44,7 @@ func (n *Node) announce() {
 		failures++
 		if old := n.addressOf(n.identity.Node); failures == announceWarnAfter && old != "" && old != n.self().Addr {
 			n.config.Logger.Warn("the cluster has not recorded this node's new address", "old_address", old, "error", err,
-				"remedy", "start enough other voters for a quorum without this node, or restart this node at its old address")
+				"remedy", "restart this node at its old address, and move it only while the other voters have a quorum")
 		}
 	}
 }
