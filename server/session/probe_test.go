@@ -102,12 +102,8 @@ type request struct {
 	execute  func() // Allocates the values. Later calls do nothing.
 	answer   func() // Executes the request if necessary, and lets the session continue. Later calls do nothing.
 	parks    bool   // The session expects to be woken, so it does not block.
-	blocked  atomic.Bool
 	answered chan struct{}
 }
-
-// isWaiting reports whether the session is blocked on the request, or is at least about to be parked.
-func (r *request) isWaiting() bool { return r.parks || r.blocked.Load() }
 
 // submit starts an allocation, and reports whether it is pending.
 func (p *probe) submit(allocate, wake func()) (r *request, pending bool) {
@@ -142,7 +138,6 @@ func (r *request) wait(ctx context.Context) error {
 	case <-r.answered:
 		return nil
 	default:
-		r.blocked.Store(true)
 	}
 	select {
 	case <-r.answered:
