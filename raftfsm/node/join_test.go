@@ -3,12 +3,9 @@ package node
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"seqd/raftfsm/peer"
 )
@@ -47,9 +44,7 @@ func TestReadyNodesSurviveLossOfLeader(t *testing.T) {
 		second.config.Join, third.config.Join = []string{first.addr}, []string{first.addr}
 		x.openAll(second, third)()
 		for _, m := range []*testNode{second, third} {
-			if n := m.node.Load(); n == nil || slices.ContainsFunc(n.servers(), func(s raft.Server) bool {
-				return string(s.ID) == m.name && s.Suffrage != raft.Voter
-			}) {
+			if n := m.node.Load(); n == nil || !n.isVoter() {
 				t.Fatalf("%s is ready, but is not a voter", m.name)
 			}
 		}

@@ -118,7 +118,7 @@ func (n *Node) manageMembership(l *leadership) {
 	defer tick.Stop()
 	for i := 0; ; {
 		select {
-		case <-n.joined:
+		case <-n.newMember:
 			n.promoteSoon(l)
 		case <-tick.C:
 			n.promoteCaughtUp(l)
@@ -245,7 +245,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	// A single-node cluster issues no cache leases. Enable them, because the cluster now has another member.
 	n.grants.SetDisabled(false)
 	select {
-	case n.joined <- struct{}{}:
+	case n.newMember <- struct{}{}:
 	default:
 	}
 	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes(), Founded: founded}, nil
