@@ -54,6 +54,9 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	if err := requireDown(t, s.Cluster, others, c.Recover.AssumeDown, out); err != nil {
 		return err
 	}
+	if err := s.CheckSkip(c.Recover.Skip); err != nil {
+		return err
+	}
 	if !c.Recover.Confirmed() {
 		fmt.Fprintf(out, `
 With --yes, node %s becomes the only node of a new cluster. The other nodes can never rejoin it with

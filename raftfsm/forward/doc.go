@@ -85,6 +85,8 @@ type Node interface {
 	// Health reports whether this node can allocate values, and if not, why. The channel from LeaderChanged is also
 	// closed when the reason peer.ReasonLeaderUnreachable begins or ends.
 	Health() peer.Health
+	// Available reports whether this node can allocate values, even if it has not caught up since its start.
+	Available() bool
 	// Stranded reports whether this node cannot allocate values although other nodes possibly can.
 	Stranded() bool
 	// Require reports that statements cannot run until this node has applied the given index.

@@ -197,7 +197,7 @@ const (
 )
 
 // Available reports whether this node can allocate values.
-func (b *Backend) Available() bool { return b.node.Health().OK() }
+func (b *Backend) Available() bool { return b.node.Available() }
 
 // waitLimit returns how long a request may wait for a leader in the node's current state.
 func (b *Backend) waitLimit() time.Duration {

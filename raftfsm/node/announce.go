@@ -104,6 +104,10 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 	if err != nil {
 		return err
 	}
+	if !n.lockMembers(ctx.Done()) {
+		return context.Cause(ctx)
+	}
+	defer n.unlockMembers()
 	servers := n.servers()
 	i := slices.IndexFunc(servers, func(x raft.Server) bool { return string(x.ID) == r.ID })
 	if i < 0 {

@@ -150,7 +150,7 @@ func (m *testNode) listen() {
 	if m.addr == "" {
 		m.addr = x.newAddress()
 	}
-	c := peer.Config{Listen: m.addr, Identity: func() peer.Identity { return *m.identity.Load() }}
+	c := peer.Config{Listen: m.addr, Logger: m.config.Logger, Identity: func() peer.Identity { return *m.identity.Load() }}
 	if x.network != nil {
 		c.Network = x.network.Boot(m.addr)
 	}

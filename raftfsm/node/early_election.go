@@ -171,13 +171,17 @@ func (n *Node) leaderExit() peer.LeaderExit {
 // lastEntry returns the term and the index that the raft library compares when it votes. Only its statistics
 // expose the term.
 func lastEntry(r *raft.Raft) (term, index uint64) {
-	stats := r.Stats()
-	number := func(key string) uint64 {
-		x, _ := strconv.ParseUint(stats[key], 10, 64)
-		return x
-	}
+	number := raftStats(r.Stats()).number
 	if number("last_snapshot_index") > number("last_log_index") {
 		return number("last_snapshot_term"), number("last_snapshot_index")
 	}
 	return number("last_log_term"), number("last_log_index")
+}
+
+// raftStats is the result of raft.Raft.Stats.
+type raftStats map[string]string
+
+func (s raftStats) number(key string) uint64 {
+	x, _ := strconv.ParseUint(s[key], 10, 64)
+	return x
 }

@@ -45,14 +45,20 @@ func (n *Node) adminHandler() peer.Handler {
 		if peer.IsStatusBrief(kind, body) {
 			return brief(ctx, from, kind, body)
 		}
-		return full(ctx, from, kind, body)
+		reply, err := full(ctx, from, kind, body)
+		if from.NodeID == "" && errors.Is(err, allocator.ErrNotServing) { // Nodes recognize this error, but an operator needs the cause.
+			err = n.explainNotServing(ctx)
+		}
+		return reply, err
 	}
 }
 
 func (n *Node) servers() []raft.Server { return n.raft.GetConfiguration().Configuration().Servers }
 
 // onlyVoter reports whether this node is the cluster's only voter.
-func (n *Node) onlyVoter() bool { return onlyVoter(n.servers(), n.identity.Node) }
+func (n *Node) onlyVoter() bool {
+	return n.startup.admitted.Load() && onlyVoter(n.servers(), n.identity.Node)
+}
 
 func onlyVoter(servers []raft.Server, node string) bool {
 	voters := 0
@@ -95,6 +101,23 @@ func (n *Node) addressOf(id string) string {
 	return ""
 }
 
+// members implements peer.Members.
+type members struct{ n *Node }
+
+// Expected implements peer.Members.
+func (m members) Expected(addr, answered string) string {
+	leader, leaderAddr, _ := m.n.Leader() // The leader's heartbeats have its address before the log does.
+	if known := m.n.addressOf(answered); known == "" || known == addr || answered == leader && addr == leaderAddr {
+		return ""
+	}
+	for _, s := range m.n.servers() {
+		if string(s.Address) == addr {
+			return string(s.ID)
+		}
+	}
+	return ""
+}
+
 // name returns the ID and the cluster address of a member, for use in a message.
 func (n *Node) name(id string) string { return peer.Name(id, n.addressOf(id)) }
 
@@ -106,6 +129,19 @@ func (n *Node) memberNames() string {
 	}
 	return strings.Join(names, ", ")
 }
+
+// lockMembers starts a change of the members, and returns false if stop is closed first. Each change checks a node and
+// then acts on its ID. Without the lock, a promotion could apply to a node that has been replaced since the check.
+func (n *Node) lockMembers(stop <-chan struct{}) bool {
+	select {
+	case n.changingMembers <- struct{}{}:
+		return true
+	case <-stop:
+		return false
+	}
+}
+
+func (n *Node) unlockMembers() { <-n.changingMembers }
 
 // manageMembership runs for as long as this node serves as leader. It promotes joining nodes to voters once they
 // have caught up, and raises the cluster's format version once all members support a newer one.
@@ -173,6 +209,10 @@ func (n *Node) promoteSoon(l *leadership) {
 
 // promoteCaughtUp makes voters of the joining nodes that have caught up with the log.
 func (n *Node) promoteCaughtUp(l *leadership) {
+	if !n.lockMembers(l.stop) {
+		return
+	}
+	defer n.unlockMembers()
 	for _, x := range n.servers() {
 		if !n.awaitsPromotion(x) {
 			continue
@@ -222,6 +262,10 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 			"node %s supports only data formats up to %d, but the cluster uses format %d", peer.Name(r.ID, r.Addr), r.Version, f).
 			WithHint("Upgrade the node to the release that the other nodes run.")
 	}
+	if !n.lockMembers(ctx.Done()) {
+		return peer.JoinReply{}, context.Cause(ctx)
+	}
+	defer n.unlockMembers()
 	var founded time.Time
 	if n.isNew() { // Check this first, because prepareJoin may remove a voter.
 		founded = n.identity.Founded
@@ -248,7 +292,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	case n.newMember <- struct{}{}:
 	default:
 	}
-	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes(), Founded: founded}, nil
+	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes(), Founded: founded, Term: term}, nil
 }
 
 // prepareJoin returns an error if a node cannot be added to the cluster. It also removes the member that the new node
@@ -325,6 +369,10 @@ func (a admin) Remove(ctx context.Context, id string) error {
 		return err
 	}
 	if id != n.identity.Node {
+		if !n.lockMembers(ctx.Done()) {
+			return context.Cause(ctx)
+		}
+		defer n.unlockMembers()
 		return n.remove(ctx, id)
 	}
 	if n.onlyVoter() {
@@ -420,7 +468,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	}
 	r := n.waiter.Record()
 	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Instance: n.instance, Leader: id, LeaderAddr: addr,
-		Term: n.raft.CurrentTerm(), Applied: n.fsm.Applied(), Commit: n.commitIndex(), Nodes: n.nodes(),
+		Term: n.raft.CurrentTerm(), Applied: n.reportedApplied(), Commit: n.commitIndex(), Nodes: n.nodes(),
 		Version: n.config.maxFormat(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(),
 		Release: n.config.Release, Started: n.began, Clock: n.wall().UnixMilli(), Health: &health,
 		HearsLeader: id != "" && n.Silence() < n.timing.Election/2}

@@ -245,15 +245,15 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 			before, wire := c.raft.LastIndex(), a.trans.Network
 			var appended raft.AppendEntriesResponse
 			var voted raft.RequestVoteResponse
-			must(x.t, resend(func() error { return wire.AppendEntries("C", "C", entries, &appended) }))
-			must(x.t, resend(func() error { return wire.RequestVote("C", "C", vote, &voted) }))
+			must(x.t, resend(func() error { return wire.AppendEntries("C", peer.RaftTarget("C", "C"), entries, &appended) }))
+			must(x.t, resend(func() error { return wire.RequestVote("C", peer.RaftTarget("C", "C"), vote, &voted) }))
 			if appended.Success != (round < 2) || voted.Granted || c.raft.LastIndex() < before {
 				x.t.Errorf("round %d: appended: %v, voted: %v, last index %d after %d", round, appended.Success, voted.Granted, c.raft.LastIndex(), before)
 			}
 			x.Cut(rafttest.DialConnects, "A", "C")
 		}
 		must(x.t, resend(func() error {
-			return a.trans.Network.TimeoutNow("C", "C", &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
+			return a.trans.Network.TimeoutNow("C", peer.RaftTarget("C", "C"), &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
 		}))
 		time.Sleep(5 * time.Second)
 		x.take()

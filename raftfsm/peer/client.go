@@ -103,7 +103,7 @@ func (c *Client) connection(ctx context.Context) (*clientConn, error) {
 }
 
 func (c *Client) dial(a *attempt) {
-	conn, err := c.t.dial(c.addr, c.stream, handshakeTimeout)
+	conn, err := c.t.dialForCalls(c.addr, c.stream)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.attempt, c.conn = nil, nil

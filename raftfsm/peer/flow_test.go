@@ -105,7 +105,7 @@ func TestLongEntryOnASlowLink(t *testing.T) {
 		}()
 		long := bytes.Repeat([]byte("entry "), 500_000)
 		send := func(data []byte) error {
-			return from.AppendEntries("b", "slow", &raft.AppendEntriesRequest{Entries: []*raft.Log{{Data: data}}}, &raft.AppendEntriesResponse{})
+			return from.AppendEntries("b", RaftTarget("b", "slow"), &raft.AppendEntriesRequest{Entries: []*raft.Log{{Data: data}}}, &raft.AppendEntriesResponse{})
 		}
 		began := time.Now()
 		if err := send(long); err != nil {

@@ -161,17 +161,21 @@ func (l *raftLayer) Accept() (net.Conn, error) {
 	return nil, ErrClosed
 }
 
-// Dial implements raft.StreamLayer.
-func (l *raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	if ready := l.spares.take(string(address)); ready != nil {
+// Dial implements raft.StreamLayer. The target must come from RaftTarget.
+func (l *raftLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	id, addr := splitTarget(target)
+	if ready := l.spares.take(id, addr); ready != nil {
 		return l.keep(ready, "")
 	}
 	if timeout <= 0 || timeout > handshakeTimeout {
 		timeout = handshakeTimeout
 	}
-	conn, err := l.t.dial(string(address), StreamRaft, timeout)
+	conn, other, err := l.t.handshake(addr, StreamRaft, timeout)
 	if err != nil {
 		return nil, err
+	}
+	if other.NodeID != id {
+		return misdirected{conn, l.t.wrongNode(addr, id, other.NodeID)}, nil
 	}
 	return l.keep(conn, "")
 }

@@ -41,7 +41,7 @@ func (t *Transport) RaftConnected(node string) (connected bool, closed <-chan st
 // queue), a connection that is accepted and then closed, and a handshake that fails or succeeds.
 func (t *Transport) Refuses(addr string, timeout time.Duration) bool {
 	// Perform the whole handshake. A running node logs a warning for a connection that closes without one.
-	conn, err := t.dial(addr, StreamAdmin, timeout)
+	conn, _, err := t.handshake(addr, StreamAdmin, timeout)
 	if conn != nil {
 		_ = conn.Close()
 	}

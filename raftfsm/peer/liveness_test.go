@@ -5,8 +5,6 @@ import (
 	"net"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
 
 // TestExitIsObserved checks both signs of a process that has exited, with and without TLS.
@@ -18,7 +16,7 @@ func TestExitIsObserved(t *testing.T) {
 			leader.Handle(StreamAdmin, echo)
 			var incoming []net.Conn
 			for layer := follower.RaftLayer(); len(incoming) < 2; {
-				if _, err := leader.RaftLayer().Dial(raft.ServerAddress(follower.Addr()), testTimeout); err != nil {
+				if _, err := leader.RaftLayer().Dial(target(follower), testTimeout); err != nil {
 					t.Fatal(err)
 				}
 				conn, err := layer.Accept()

@@ -46,11 +46,11 @@ func (t *Transport) KeepReady(addrs []string) {
 }
 
 func (l *raftLayer) dialSpare(addr string) *spare {
-	conn, err := l.t.dial(addr, StreamRaft, handshakeTimeout)
+	conn, other, err := l.t.handshake(addr, StreamRaft, handshakeTimeout)
 	if err != nil {
 		return nil
 	}
-	s := &spare{conn: conn, woken: make(chan struct{})}
+	s := &spare{conn: conn, node: other.NodeID, woken: make(chan struct{})}
 	if !l.t.spawn(s.awaitClose) {
 		_ = conn.Close()
 		return nil
@@ -61,6 +61,7 @@ func (l *raftLayer) dialSpare(addr string) *spare {
 // spare is an idle Raft connection that has completed its handshake.
 type spare struct {
 	conn  net.Conn
+	node  string        // ID of the node that answered.
 	woken chan struct{} // Closed when awaitClose returns.
 	err   error         // The read error that ended awaitClose.
 }
@@ -142,8 +143,8 @@ func (s *spares) put(addr string, x *spare) {
 	}
 }
 
-// take removes and returns an idle connection to addr, or nil if there is none.
-func (s *spares) take(addr string) net.Conn {
+// take removes and returns an idle connection to the given node at addr, or nil if there is none.
+func (s *spares) take(node, addr string) net.Conn {
 	for {
 		s.mu.Lock()
 		list := s.ready[addr]
@@ -154,7 +155,9 @@ func (s *spares) take(addr string) net.Conn {
 		x := list[len(list)-1]
 		s.ready[addr] = list[:len(list)-1]
 		s.mu.Unlock()
-		if conn := x.take(); conn != nil {
+		if x.node != node {
+			_ = x.conn.Close()
+		} else if conn := x.take(); conn != nil {
 			return conn
 		}
 	}

@@ -4,8 +4,6 @@ import (
 	"net"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
 
 // TestConnectionsAreReady checks that raft gets a working spare connection, but none to a node that has shut down.
@@ -44,7 +42,7 @@ func TestConnectionsAreReady(t *testing.T) {
 	if err == nil {
 		t.Fatal("the dial succeeded although nothing is listening:", conn)
 	}
-	if conn, err = from.Dial(raft.ServerAddress(b.Addr()), time.Second); err != nil || ready() != sparesKept-1 {
+	if conn, err = from.Dial(target(b), time.Second); err != nil || ready() != sparesKept-1 {
 		t.Fatal(err, ready())
 	}
 	if _, err := conn.Write([]byte{7}); err != nil {
@@ -66,7 +64,7 @@ func TestConnectionsAreReady(t *testing.T) {
 		t.Fatal(err)
 	}
 	gone := func() bool { // A spare connection may not have noticed the shutdown yet.
-		conn, err := from.Dial(raft.ServerAddress(b.Addr()), time.Second)
+		conn, err := from.Dial(target(b), time.Second)
 		if err == nil {
 			_ = conn.Close()
 		}

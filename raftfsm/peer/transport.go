@@ -26,6 +26,7 @@ type Transport struct {
 	running  sync.WaitGroup
 	serving  sync.WaitGroup // Counts the accepted connections that are serving calls.
 	raft     *raftLayer
+	members  atomic.Pointer[Members]
 	foreign  atomic.Pointer[func(ForeignCall)]
 
 	// Semaphore that limits the number of concurrent refusal messages to processes of other OS users.
@@ -260,14 +261,8 @@ func (t *Transport) track(conn net.Conn) (net.Conn, error) {
 
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: time.Second, Count: 5}
 
-// dial connects to a peer and performs the handshake. If it returns an error, nothing except the handshake has been
-// sent.
-func (t *Transport) dial(addr string, s StreamType, timeout time.Duration) (net.Conn, error) {
-	conn, _, err := t.handshake(addr, s, timeout)
-	return conn, err
-}
-
-// handshake is like dial, and also returns the peer's identity.
+// handshake connects to a peer, and returns the connection and the peer's identity. If it returns an error, nothing
+// except the handshake has been sent.
 func (t *Transport) handshake(addr string, s StreamType, timeout time.Duration) (_ net.Conn, other Identity, err error) {
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()

@@ -224,7 +224,7 @@ func TestCloseLeaksNothing(t *testing.T) {
 		conn, _ := layerB.Accept()
 		accepted <- conn
 	}()
-	dialled, err := layerA.Dial(raft.ServerAddress(b.Addr()), time.Second)
+	dialled, err := layerA.Dial(target(b), time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -289,7 +289,7 @@ func TestRaftLayer(t *testing.T) {
 		t.Error(left.LocalAddr())
 	}
 	var vote raft.RequestVoteResponse
-	if err := left.RequestVote("b", raft.ServerAddress(b.Addr()), &raft.RequestVoteRequest{Term: 7}, &vote); err != nil || !vote.Granted {
+	if err := left.RequestVote("b", target(b), &raft.RequestVoteRequest{Term: 7}, &vote); err != nil || !vote.Granted {
 		t.Errorf("%+v, %v", vote, err)
 	}
 	<-answered

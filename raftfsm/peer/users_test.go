@@ -25,7 +25,7 @@ func TestOtherUsers(t *testing.T) {
 		for _, s := range []StreamType{StreamRaft, StreamRPC, StreamAdmin} {
 			var conn net.Conn
 			var err error
-			otheruser.Do(t, func() { conn, err = b.dial(a.Addr(), s, testTimeout) })
+			otheruser.Do(t, func() { conn, _, err = b.handshake(a.Addr(), s, testTimeout) })
 			if err == nil {
 				_ = conn.Close()
 			}
@@ -80,7 +80,7 @@ func TestTakenPort(t *testing.T) {
 		go func() {
 			defer close(done)
 			var conn net.Conn
-			if conn, err = d.dial(addr, StreamAdmin, testTimeout); err == nil {
+			if conn, _, err = d.handshake(addr, StreamAdmin, testTimeout); err == nil {
 				_ = conn.Close()
 			}
 		}()

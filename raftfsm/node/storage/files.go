@@ -21,7 +21,7 @@ const (
 	logFile      = "raft.db"
 	tailFile     = "raft.tail" // See tailfile.go.
 	snapshotsDir = "snapshots"
-	joiningFile  = "joining" // The node has joined a cluster, and may not have received any data from it yet.
+	joiningFile  = "joining" // The node has joined a cluster, and may not have the entry that added it yet.
 
 	// Notes from one run of the node to the next. See notes.go.
 	claimFile   = "other-cluster"

@@ -17,6 +17,7 @@ import (
 // Stopped is the locked and verified data directory of a node that is not running.
 type Stopped struct {
 	Identity Identity
+	Joining  bool // See Store.Joining.
 	dir      *Dir
 	found    *contents
 }
@@ -42,7 +43,7 @@ func OpenStopped(path string) (*Stopped, error) {
 		d.close()
 		return nil, err
 	}
-	return &Stopped{Identity: d.identity, dir: d, found: found}, nil
+	return &Stopped{Identity: d.identity, Joining: d.joining, dir: d, found: found}, nil
 }
 
 // Close unlocks the data directory.

@@ -14,6 +14,11 @@ var (
 	keyVoteCandidate = []byte("LastVoteCand")
 )
 
+// SetTerm stores the term in which Raft will start.
+func SetTerm(stable raft.StableStore, term uint64) error {
+	return stable.SetUint64(keyCurrentTerm, term)
+}
+
 // voteStore wraps the raft.StableStore to protect against partially written votes. The raft library persists a vote
 // in two writes, first the term and then the candidate (hashicorp/raft issue 661). A crash between the writes
 // leaves the new term paired with an earlier candidate. The library would then believe that it has voted for that

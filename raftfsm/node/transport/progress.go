@@ -73,10 +73,10 @@ func (r *followerProgress) isRedundant(id raft.ServerID, a *raft.AppendEntriesRe
 
 // failed records that a request to a follower got no response. It forgets which commit index the follower knows,
 // because the follower may have restarted and lost it.
-func (r *followerProgress) failed(id raft.ServerID, a *raft.AppendEntriesRequest) {
+func (r *followerProgress) failed(id raft.ServerID, term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if x, known := r.nodes[id]; known && a.Term == r.term {
+	if x, known := r.nodes[id]; known && term == r.term {
 		x.Since, x.commit = time.Time{}, 0
 		r.nodes[id] = x
 	}

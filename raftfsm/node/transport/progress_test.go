@@ -35,7 +35,7 @@ func TestRedundantRequests(t *testing.T) {
 		spared("it has not answered for a while", commit, false)
 		r.answered("b", heartbeat, yes, far)
 		spared("it answers", commit, true)
-		r.failed("b", heartbeat)
+		r.failed("b", heartbeat.Term)
 		r.answered("b", heartbeat, yes, far)
 		spared("it may have been started anew", commit, false)
 		r.answered("b", commit, yes, time.Millisecond)

@@ -111,7 +111,7 @@ func (o *Offline) collect(emit func(d *prometheus.Desc, value float64, labels ..
 // node can serve every offline sequence without a leader.
 func offlineReadiness(s State) (status int, text string) {
 	status, text = readiness(s)
-	if status == http.StatusOK || s.Health.Reason == peer.ReasonStopping || s.Offline == nil {
+	if status == http.StatusOK || s.Health.Reason == peer.ReasonStopping || s.CatchingUp || s.Offline == nil {
 		return status, text
 	}
 	o := s.Offline()

@@ -51,6 +51,7 @@ func TestOfflineReadiness(t *testing.T) {
 			`503 no quorum; sequence "s.\x1b\n" in database "d" has no cached values`},
 		{withOffline(State{Health: peer.Health{Reason: peer.ReasonStopping, Detail: "the server is shutting down"}}, 0, good),
 			"503 the server is shutting down", "503 the server is shutting down"},
+		{withOffline(State{CatchingUp: true, Health: peer.Health{Reason: peer.ReasonNoLeader, Detail: "no leader"}}, 0, good), "503 no leader", "503 no leader"},
 	} {
 		for path, want := range map[string]string{"/readyz": c.plain, "/readyz?offline": c.offline, "/readyz?offline=": c.offline} {
 			if code, body := request(c.state, path); fmt.Sprint(code, " ", body) != want+"\n" {

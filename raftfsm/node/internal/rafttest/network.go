@@ -3,6 +3,7 @@
 package rafttest
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"sync"
@@ -14,12 +15,13 @@ type Network struct {
 	mu    sync.Mutex
 	hosts map[string]*Host
 	rules map[route]DialRule
+	leads map[route]string // See Redirect.
 	conns map[route][]net.Conn
 }
 
 // NewNetwork returns a network without hosts.
 func NewNetwork() *Network {
-	return &Network{hosts: map[string]*Host{}, rules: map[route]DialRule{}, conns: map[route][]net.Conn{}}
+	return &Network{hosts: map[string]*Host{}, rules: map[route]DialRule{}, leads: map[route]string{}, conns: map[route][]net.Conn{}}
 }
 
 // Boot returns a new host, which replaces any earlier one with the same address.
@@ -46,11 +48,19 @@ func (x *Network) Cut(rule DialRule, from string, to ...string) {
 	}
 }
 
+// Redirect makes new connections from the node "from" to addr reach the node "to".
+func (x *Network) Redirect(from, addr, to string) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.leads[route{from, addr}] = to
+}
+
 // Heal lets all hosts connect to each other again.
 func (x *Network) Heal() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	clear(x.rules)
+	clear(x.leads)
 }
 
 // route is one direction between two nodes.
@@ -98,7 +108,7 @@ func (h *Host) DialContext(ctx context.Context, to string) (net.Conn, error) {
 	near, far := net.Pipe()
 	r := route{h.name, to}
 	h.x.mu.Lock()
-	rule, other := h.x.rules[r], h.x.hosts[to]
+	rule, other := h.x.rules[r], h.x.hosts[cmp.Or(h.x.leads[r], to)]
 	h.x.conns[r] = append(h.x.conns[r], near)
 	h.x.mu.Unlock()
 	switch {

@@ -1,0 +1,158 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"seqd/raftfsm/codec"
+	"seqd/raftfsm/peer"
+)
+
+// A starting node cannot tell from its own log how far behind it is, so it asks the leader. It uses only requests that
+// every release answers. The node passes two stages.
+//
+// First, a joining node is admitted when it has the entry that added it. The entries before that one may name the same
+// node ID as a voter, even as the only one, but they mean an earlier member whose votes and log are lost.
+//
+// Invariant: until it is admitted, a node neither campaigns, votes nor serves, and no leader promotes it. The cluster
+// therefore never needs it for a quorum, and it can wait for a leader. The data directory records this stage.
+//
+// Second, every node has caught up when another node may be stopped: it has applied the leader's log, receives new
+// entries, and votes unless it joined as a non-voter. Only then does Health first report it as ready.
+
+// startup records the stages that a node has passed. Neither stage is ever undone.
+type startup struct {
+	admitted, caughtUp atomic.Bool
+	target             atomic.Uint64  // The leader's applied index when this node last asked for it.
+	joinTerm           uint64         // The leader's term when this process joined the cluster.
+	wasVoter           bool           // The node was a voter when Raft started.
+	running            sync.WaitGroup // Counts catchUpAtStart, which writes to the data directory.
+}
+
+// leaderPosition is the state of the leader's log at some time after this node asked for it.
+type leaderPosition struct {
+	applied, commit uint64
+}
+
+// catchUpPollMax is the longest interval at which a starting node checks its progress.
+const catchUpPollMax = 100 * time.Millisecond
+
+// catchUpAtStart takes the node through both stages. It returns early if the node shuts down.
+func (n *Node) catchUpAtStart() {
+	if n.joining {
+		defer n.beginWait("waiting to receive the cluster's data after joining").end()
+	}
+	if n.poll(context.Background(), func() bool { return n.CaughtUp() || n.catchUpRound() }) {
+		n.startup.caughtUp.Store(true)
+		n.markReady()
+	}
+}
+
+// CaughtUp reports whether the node has caught up with its cluster, or served as its leader, since it started.
+func (n *Node) CaughtUp() bool { return n.startup.caughtUp.Load() }
+
+// catchUpRound waits until this node has reached the leader's present position, and reports whether it has caught up.
+// After a long round, the leader may be far ahead again (Raft thesis, section 4.2.1).
+func (n *Node) catchUpRound() bool {
+	id, addr, self := n.Leader()
+	if id == "" || self {
+		return false
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go n.cancelOnNewLeader(ctx, id, cancel)
+	p, ok := n.askPosition(ctx, id, addr)
+	if !ok {
+		return false
+	}
+	n.startup.target.Store(p.applied)
+	began, near := time.Now(), n.fsm.Applied()+maxPromotionLag >= p.applied
+	// Raft starts with a commit index of 0, and a heartbeat does not raise it. It thus also proves replication.
+	if !n.poll(ctx, func() bool { return n.raft.CommitIndex() >= p.commit && n.hasApplied(p.applied) }) {
+		return false
+	}
+	if err := n.admit(); err != nil {
+		n.failed(err)
+		return false
+	}
+	return n.poll(ctx, n.hasFinalRole) && (near || time.Since(began) < n.timing.Election) && n.othersKnowRole(ctx)
+}
+
+// askPosition returns the position of the given leader. It fails unless that node leads and counts this one as a member.
+func (n *Node) askPosition(ctx context.Context, id, addr string) (leaderPosition, bool) {
+	leader := n.config.Peer.Admin(addr)
+	applied, err := leader.Index(ctx) // A deposed leader cannot answer this.
+	if err != nil {
+		return leaderPosition{}, false
+	}
+	s, err := leader.StatusBrief(ctx)
+	return leaderPosition{applied, max(applied, s.Commit)}, err == nil && s.Node == id && s.Leader == id && s.AddressOf(n.identity.Node) != ""
+}
+
+// hasApplied reports whether the state machine has the effect of all entries up to index. Its own index can be lower
+// after a snapshot that ends with a change of the members.
+func (n *Node) hasApplied(index uint64) bool {
+	return n.fsm.Applied() >= index || raftStats(n.raft.Stats()).number("last_snapshot_index") >= index
+}
+
+// admit lets a joining node take part in elections, from now on and after a restart.
+func (n *Node) admit() error {
+	if n.startup.admitted.Load() {
+		return nil
+	}
+	if err := n.store.MarkJoined(); err != nil {
+		return err
+	}
+	n.timeouts.set(n.timing.Election, n.timing.Election)
+	n.startup.admitted.Store(true)
+	return nil
+}
+
+// reportedApplied returns the applied index that this node reports to others. Leaders of all releases promote a node
+// that is within maxPromotionLag, so the index stays further behind until the node is admitted.
+func (n *Node) reportedApplied() uint64 {
+	if n.startup.admitted.Load() {
+		return n.fsm.Applied()
+	}
+	target := n.startup.target.Load()
+	return min(n.fsm.Applied(), target-min(target, maxPromotionLag+1))
+}
+
+// hasFinalRole reports whether this node is a voter, or has joined as a non-voter.
+func (n *Node) hasFinalRole() bool {
+	return n.isVoter() || slices.ContainsFunc(n.fsm.Members(), func(m codec.Member) bool { return m.ID == n.identity.Node && !m.Voter })
+}
+
+// othersKnowRole reports whether all working voters know that this node has become a voter. Until then, they would
+// neither vote for it nor ask for its vote if the leader stopped.
+func (n *Node) othersKnowRole(ctx context.Context) bool {
+	if n.startup.wasVoter || !n.isVoter() {
+		return true
+	}
+	answers, _, _ := n.askVoters(ctx)
+	return !slices.ContainsFunc(answers, func(s peer.Status) bool {
+		knows := slices.ContainsFunc(s.Nodes, func(x peer.NodeStatus) bool { return x.ID == n.identity.Node && x.Voter })
+		return !knows && (s.Health == nil || s.Health.OK())
+	})
+}
+
+// poll waits until done returns true. It returns false if ctx is canceled or the node shuts down first.
+func (n *Node) poll(ctx context.Context, done func() bool) bool {
+	for pause := joinPoll; ; pause = min(pause+joinPoll/5, catchUpPollMax) {
+		changed := n.LeaderChanged()
+		if done() {
+			return true
+		}
+		select {
+		case <-time.After(pause):
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		case <-n.down:
+			return false
+		}
+	}
+}

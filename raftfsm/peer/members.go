@@ -1,0 +1,73 @@
+package peer
+
+import (
+	"net"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// An address can lead to the wrong member, for example after a stale DNS answer. TLS does not prevent that, because
+// nodes may share a certificate. The dialing side therefore checks the node ID in the answer to its handshake, which
+// every release sends.
+//
+// Invariant: a Raft request for one member never reaches another node, so no node counts twice toward a quorum.
+
+// Members tells a Transport what its node knows about the cluster. The methods must not block.
+type Members interface {
+	// Expected returns the ID of the member that should have answered at addr, if the node that did answer is known
+	// to have another address. Otherwise it returns "", because this node's list of members may be outdated.
+	Expected(addr, answered string) string
+}
+
+// SetMembers makes the Transport consult m from now on.
+func (t *Transport) SetMembers(m Members) { t.members.Store(&m) }
+
+// RaftTarget returns the address under which the Raft layer dials the given member. It includes the ID, because
+// hashicorp/raft passes only the address to the layer, and pools its connections by address.
+func RaftTarget(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
+	return raft.ServerAddress(id) + "@" + addr
+}
+
+// splitTarget reverses RaftTarget. A plain address has an empty ID, which matches no member.
+func splitTarget(target raft.ServerAddress) (id, addr string) {
+	i := strings.LastIndexByte(string(target), '@')
+	return string(target[:max(i, 0)]), string(target[i+1:])
+}
+
+// dialForCalls opens a connection for a Client, unless the wrong member answers. A Client would otherwise keep that
+// connection even after the address has been corrected.
+func (t *Transport) dialForCalls(addr string, s StreamType) (net.Conn, error) {
+	conn, other, err := t.handshake(addr, s, handshakeTimeout)
+	if m := t.members.Load(); err == nil && m != nil && other.ClusterID != "" {
+		if want := (*m).Expected(addr, other.NodeID); want != "" {
+			_ = conn.Close()
+			return nil, t.wrongNode(addr, want, other.NodeID)
+		}
+	}
+	return conn, err
+}
+
+// wrongNode logs that another node has answered at a member's address, and returns the error for the connection.
+func (t *Transport) wrongNode(addr, want, got string) error {
+	if t.refusals.Due([2]string{addr, got}, time.Now()) > 0 {
+		t.config.Logger.Warn("another node answers at a member's address", "node", want, "address", addr, "answered", got,
+			"effect", "the member counts as down", "remedy", "check the DNS record or the proxy of this address, and --cluster-advertise on both nodes")
+	}
+	return refusef("address %s leads to node %q, not %q", addr, got, want)
+}
+
+// misdirected is a Raft connection to the wrong node. It sends only the first byte of a request, which is its type.
+// That has no effect on Raft, but it tells a node of another cluster that the caller is a leader (see ForeignCall).
+type misdirected struct {
+	net.Conn
+	err error
+}
+
+// Write implements net.Conn. It always fails, and closes the connection.
+func (c misdirected) Write(b []byte) (int, error) {
+	n, _ := c.Conn.Write(b[:min(len(b), 1)])
+	_ = c.Close()
+	return n, c.err
+}
