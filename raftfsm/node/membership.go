@@ -1,0 +1,268 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/codec"
+	"seqd/raftfsm/peer"
+)
+
+// This file holds the leader's side of adding, promoting and removing members.
+
+// lockMembers starts a change of the members, and returns false if stop is closed first. Each change checks a node and
+// then acts on its ID. Without the lock, a promotion could apply to a node that has been replaced since the check.
+func (n *Node) lockMembers(stop <-chan struct{}) bool {
+	select {
+	case n.changingMembers <- struct{}{}:
+		return true
+	case <-stop:
+		return false
+	}
+}
+
+func (n *Node) unlockMembers() { <-n.changingMembers }
+
+// manageMembership runs for as long as this node serves as leader. It promotes joining nodes to voters once they
+// have caught up, and raises the cluster's format version once all members support a newer one.
+func (n *Node) manageMembership(l *leadership) {
+	if n.config.Peer == nil {
+		return
+	}
+	n.registerSelf(l)
+	tick := time.NewTicker(n.timing.Election / 4)
+	defer tick.Stop()
+	for i := 0; ; {
+		select {
+		case <-n.newMember:
+			n.promoteSoon(l)
+		case <-tick.C:
+			n.promoteCaughtUp(l)
+			if i%formatEvery == 0 {
+				if err := n.raiseFormat(l.term, l.stop); err != nil {
+					n.config.Logger.Debug("could not upgrade the cluster's data format", "error", err)
+				}
+			}
+			i++
+		case <-l.stop:
+			return
+		}
+	}
+}
+
+// registerSelf writes the leader's own address and version to the Raft log if they are missing or outdated.
+func (n *Node) registerSelf(l *leadership) {
+	self := codec.Member{ID: n.identity.Node, Address: n.config.Peer.Addr(), Version: uint64(n.config.maxFormat()), Voter: true}
+	if !slices.Contains(n.fsm.Members(), self) {
+		// If this fails, the node tries again the next time it becomes the leader.
+		_, _ = n.log(codec.Entry{Term: l.term, Member: &codec.PutMember{Member: self}}, l.stop)
+	}
+	for _, x := range n.servers() {
+		// Correct this node's address in the Raft configuration. If the node was first started without a cluster
+		// port, its node ID is stored there in place of an address.
+		if string(x.ID) == self.ID && string(x.Address) != self.Address {
+			_ = n.await(func() error {
+				return n.raft.AddVoter(x.ID, raft.ServerAddress(self.Address), 0, enqueueTimeout).Error()
+			}, l.stop)
+		}
+	}
+}
+
+// awaitsPromotion reports whether x has joined in order to vote, but is not a voter yet.
+func (n *Node) awaitsPromotion(x raft.Server) bool {
+	return x.Suffrage != raft.Voter &&
+		slices.ContainsFunc(n.fsm.Members(), func(m codec.Member) bool { return m.Voter && m.ID == string(x.ID) })
+}
+
+// promoteSoon checks the joining nodes at short intervals, because they are not ready until they are voters. It leaves
+// a slow node to the regular checks.
+func (n *Node) promoteSoon(l *leadership) {
+	for pause := joinPoll; pause < n.timing.Election/4 && slices.ContainsFunc(n.servers(), n.awaitsPromotion); pause *= 2 {
+		select {
+		case <-time.After(pause):
+			n.promoteCaughtUp(l)
+		case <-l.stop:
+			return
+		}
+	}
+}
+
+// promoteCaughtUp makes voters of the joining nodes that have caught up with the log.
+func (n *Node) promoteCaughtUp(l *leadership) {
+	if !n.lockMembers(l.stop) {
+		return
+	}
+	defer n.unlockMembers()
+	for _, x := range n.servers() {
+		if !n.awaitsPromotion(x) {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+		status, err := n.config.Peer.Admin(string(x.Address)).StatusHere(ctx)
+		cancel()
+		if err != nil || status.Node != string(x.ID) || status.Applied+maxPromotionLag < n.fsm.Applied() || status.Applied == 0 {
+			continue
+		}
+		if err := n.promote(l, x); err != nil {
+			n.config.Logger.Warn("could not promote node to voter", "node", x.ID, "address", x.Address, "error", err)
+			return
+		}
+	}
+}
+
+// promote makes the node x a voter. If this leader has been the only voter so far, it has no leader lease. It
+// acquires the lease first, because another leader can be elected once x is a voter.
+func (n *Node) promote(l *leadership, x raft.Server) error {
+	if n.holder.Exempted() {
+		n.holder.Exempt(false)
+		if err := n.proposeLease(l.term, l.stop); err != nil {
+			n.holder.Exempt(n.onlyVoter())
+			return err
+		}
+	}
+	return n.await(func() error { return n.raft.AddVoter(x.ID, x.Address, 0, enqueueTimeout).Error() }, l.stop)
+}
+
+// Join adds a node to the cluster. The node starts as a non-voter and is promoted only after it has caught up, so
+// that adding it cannot cause a loss of quorum.
+func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, error) {
+	n := a.n
+	term, err := n.awaitServing(ctx)
+	if err != nil {
+		return peer.JoinReply{}, err
+	}
+	if n.choosingCluster.Load() && len(n.servers()) == 1 {
+		return peer.JoinReply{}, errChoosingCluster
+	}
+	if r.ID == "" || r.Addr == "" {
+		return peer.JoinReply{}, sqlstate.New(sqlstate.ProtocolViolation, "a join request must contain a node ID and an address")
+	}
+	if f := n.fsm.Format(); uint64(r.Version) < f {
+		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"node %s supports only data formats up to %d, but the cluster uses format %d", peer.Name(r.ID, r.Addr), r.Version, f).
+			WithHint("Upgrade the node to the release that the other nodes run.")
+	}
+	if !n.lockMembers(ctx.Done()) {
+		return peer.JoinReply{}, context.Cause(ctx)
+	}
+	defer n.unlockMembers()
+	var founded time.Time
+	if n.isNew() { // Check this first, because prepareJoin may remove a voter.
+		founded = n.identity.Founded
+	}
+	if err := n.prepareJoin(ctx, r); err != nil {
+		return peer.JoinReply{}, err
+	}
+	if err := n.retireOldProcess(term, r.ID); err != nil {
+		return peer.JoinReply{}, err
+	}
+	m := codec.Member{ID: r.ID, Address: r.Addr, Version: uint64(r.Version), Voter: !r.NonVoter}
+	if _, err := n.log(codec.Entry{Term: term, Member: &codec.PutMember{Member: m}}, n.leave); err != nil {
+		return peer.JoinReply{}, err
+	}
+	err = n.await(func() error {
+		return n.raft.AddNonvoter(raft.ServerID(r.ID), raft.ServerAddress(r.Addr), 0, enqueueTimeout).Error()
+	}, n.leave)
+	if err != nil {
+		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not add node %s: %w", peer.Name(r.ID, r.Addr), err)
+	}
+	// A single-node cluster issues no cache leases. Enable them, because the cluster now has another member.
+	n.grants.SetDisabled(false)
+	select {
+	case n.newMember <- struct{}{}:
+	default:
+	}
+	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes(), Founded: founded, Term: term}, nil
+}
+
+// prepareJoin returns an error if a node cannot be added to the cluster. It also removes the member that the new node
+// replaces: a voter that has lost its data, or a non-voter that an interrupted join has left behind.
+//
+// A voter that has lost its data has also lost the record of its votes, and could vote twice in one term. It starts
+// Raft only after its removal is committed, and it votes again only after it has caught up.
+func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
+	var replaced *raft.Server
+	for _, x := range n.servers() {
+		sameID, sameAddr := string(x.ID) == r.ID, string(x.Address) == r.Addr
+		switch {
+		case sameID && !sameAddr && x.Suffrage == raft.Voter:
+			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %s is already a member", n.name(r.ID)).
+				WithHint("If the node has lost its data directory and has a new address, remove it from the cluster first: seqd cluster remove %s", r.ID)
+		case sameAddr && (!sameID || x.Suffrage == raft.Voter):
+			replaced = &x
+		}
+	}
+	if err := n.checkNodeAt(ctx, r.ID, r.Addr, ""); err != nil || replaced == nil {
+		return err
+	}
+	// The request may be a delayed copy. Only the process at the member's address can show that the member is gone.
+	there, err := n.config.Peer.Identify(r.Addr)
+	if err != nil {
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q is unreachable at %s: %w", r.ID, r.Addr, err)
+	}
+	if there.ClusterID != "" {
+		return sqlstate.Errorf(sqlstate.ObjectInUse, "node %s is already a member", n.name(string(replaced.ID)))
+	}
+	n.config.Logger.Warn("replacing a member that has lost its data", "node", replaced.ID, "address", r.Addr, "new_node", r.ID)
+	return n.remove(ctx, string(replaced.ID))
+}
+
+// Remove removes the node with the given ID from the cluster.
+func (a admin) Remove(ctx context.Context, id string) error {
+	n := a.n
+	if _, err := n.awaitServing(ctx); err != nil {
+		return err
+	}
+	if id != n.identity.Node {
+		if !n.lockMembers(ctx.Done()) {
+			return context.Cause(ctx)
+		}
+		defer n.unlockMembers()
+		return n.remove(ctx, id)
+	}
+	if n.onlyVoter() {
+		return sqlstate.New(sqlstate.ObjectInUse, "cannot remove the only voter")
+	}
+	// A leader does not remove itself. It transfers leadership, and then returns an error that tells the caller to
+	// repeat the request on the new leader.
+	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, "") }); err != nil {
+		return err
+	}
+	return n.notServing()
+}
+
+func (n *Node) remove(ctx context.Context, id string) error {
+	if !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id }) {
+		if term := n.gate.current(); term != 0 && n.hasMemberRecord(id) {
+			return n.logRemoval(term, id) // A leader failed in the middle of this node's join or removal.
+		}
+		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no node %q", id)
+	}
+	return n.onLeadershipLoop(ctx, func() error {
+		if n.leadership == nil {
+			return n.notServing()
+		}
+		term := n.leadership.term
+		last := len(n.servers()) == 2
+		// Only one node will remain. A single-node cluster assumes that no cache leases exist, so wait until the
+		// departing node's cache lease has expired.
+		if last {
+			if err := n.awaitGrants(ctx); err != nil {
+				return err
+			}
+		}
+		err := n.await(func() error { return n.raft.RemoveServer(raft.ServerID(id), 0, enqueueTimeout).Error() }, n.leave)
+		if err != nil {
+			n.grants.SetDisabled(false)
+			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not remove node %s: %w", n.name(id), err)
+		}
+		if n.onlyVoter() {
+			n.holder.Exempt(true)
+		}
+		return n.logRemoval(term, id)
+	})
+}
