@@ -169,6 +169,10 @@ func (t *tailedLog) Close() (err error) {
 	return errors.Join(err, t.checkpointIfSpace(), t.Log.Close())
 }
 
+// onOneProc selects the asynchronous sync. It is never true with --io-uring=false, or outside the server. It is a
+// variable so that tests can replace it.
+var onOneProc = oneproc.Active
+
 // syncedFile implements tail.File with one write and one sync.
 type syncedFile struct {
 	file  *os.File
@@ -184,7 +188,7 @@ func (f *syncedFile) Write(b []byte, offset int64) (err error) {
 		return err
 	}
 	f.syncs.Add(1)
-	if oneproc.Active() {
+	if onOneProc() {
 		err = f.syncAsync()
 	} else {
 		err = syncData(f.file)
