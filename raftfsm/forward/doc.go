@@ -87,6 +87,8 @@ type Node interface {
 	Health() peer.Health
 	// Available reports whether this node can allocate values, even if it has not caught up since its start.
 	Available() bool
+	// DiskDelay returns the time that slow disks add to each commit, or 0 if they are not slow.
+	DiskDelay() time.Duration
 	// Stranded reports whether this node cannot allocate values although other nodes possibly can.
 	Stranded() bool
 	// Require reports that statements cannot run until this node has applied the given index.

@@ -370,12 +370,13 @@ func (n *fakeNode) IssueCacheLease(context.Context, uint64, uint64) (uint64, tim
 	}
 	return n.Applied(), time.Second, nil
 }
-func (n *fakeNode) Silence() time.Duration { return 0 }
-func (n *fakeNode) Format() uint64         { return engine.NewestFormat }
-func (n *fakeNode) Health() peer.Health    { return peer.Health{} }
-func (n *fakeNode) Available() bool        { return true }
-func (n *fakeNode) Stranded() bool         { return false }
-func (n *fakeNode) Require(uint64)         {}
+func (n *fakeNode) Silence() time.Duration   { return 0 }
+func (n *fakeNode) Format() uint64           { return engine.NewestFormat }
+func (n *fakeNode) Health() peer.Health      { return peer.Health{} }
+func (n *fakeNode) Available() bool          { return true }
+func (n *fakeNode) DiskDelay() time.Duration { return 0 }
+func (n *fakeNode) Stranded() bool           { return false }
+func (n *fakeNode) Require(uint64)           {}
 func (n *fakeNode) Locks() []engine.LockState {
 	return n.allocator.Locks()
 }

@@ -204,8 +204,14 @@ func (b *Backend) waitLimit() time.Duration {
 	if b.node.Stranded() {
 		return b.maxWait / strandedDivisor
 	}
-	return b.maxWait
+	return b.maxWait + b.diskWait()
 }
+
+// commitsPerRequest is the number of commits for which a request may wait, including those that are ahead of it.
+const commitsPerRequest = 4
+
+// diskWait returns the time by which slow disks extend a request's timeouts. Retrying would only add more commits.
+func (b *Backend) diskWait() time.Duration { return commitsPerRequest * b.node.DiskDelay() }
 
 // awaitLeader waits until a background request to the leader closes the channel. It fails if the wait, which began at
 // the given time, exceeds the limit. The limit can change during the wait.

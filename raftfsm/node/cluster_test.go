@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -39,6 +40,7 @@ type testCluster struct {
 	cuts      rafttest.Cuts
 	nodes     []*testNode
 	late      time.Duration // Maximum random delay of replies to forwarded requests.
+	portLog   *slog.Logger  // Logger of the cluster ports; may be nil.
 	// config is the default configuration of the nodes.
 	config Config
 }
@@ -61,6 +63,7 @@ type slowDisk struct {
 	seams.Log
 	hold  atomic.Pointer[chan struct{}]
 	delay atomic.Int64 // Duration of each write.
+	sync  atomic.Int64 // Duration of each sync.
 }
 
 func (d *slowDisk) StoreLogs(logs []*raft.Log) error {
@@ -113,6 +116,7 @@ func (x *testCluster) add() *testNode {
 	m.config.DataDir = filepath.Join(x.t.TempDir(), m.name)
 	m.config.Fatal = func(err error) { x.t.Errorf("%s: fatal: %v", m.name, err) }
 	m.config.wrapLog = func(b seams.Log) seams.Log { m.disk.Log = b; return &m.disk }
+	m.config.beforeSync = func() { time.Sleep(time.Duration(m.disk.sync.Load())) }
 	m.config.wrapTransport = func(t transport.Network) transport.Network {
 		t = &rafttest.Firewall{NetworkTransport: t.(*raft.NetworkTransport), From: m.name, Cuts: &x.cuts}
 		if wrap := x.config.wrapTransport; wrap != nil {
@@ -150,7 +154,7 @@ func (m *testNode) listen() {
 	if m.addr == "" {
 		m.addr = x.newAddress()
 	}
-	c := peer.Config{Listen: m.addr, Logger: m.config.Logger, Identity: func() peer.Identity { return *m.identity.Load() }}
+	c := peer.Config{Listen: m.addr, Logger: x.portLog, Identity: func() peer.Identity { return *m.identity.Load() }}
 	if x.network != nil {
 		c.Network = x.network.Boot(m.addr)
 	}

@@ -25,12 +25,13 @@ const unreachableAfter = 2
 
 // leaderProbe is what a node has found out about the leader.
 type leaderProbe struct {
-	leader      string    // ID of the leader that was probed; "" if there was none.
-	answered    time.Time // Last answer from that leader, or the start of the first probe.
-	unreachable bool      // That leader has not answered for unreachableAfter election timeouts.
-	reaches     []string  // The other voters that answer this node; set only if that leader is unreachable.
-	complaint   string    // That leader's reason why it cannot serve.
-	served      time.Time // Last time at which any leader answered that it can serve.
+	leader      string        // ID of the leader that was probed; "" if there was none.
+	answered    time.Time     // Last answer from that leader, or the start of the first probe.
+	unreachable bool          // That leader has not answered for unreachableAfter election timeouts.
+	reaches     []string      // The other voters that answer this node; set only if that leader is unreachable.
+	complaint   string        // That leader's reason why it cannot serve.
+	diskDelay   time.Duration // That leader's Node.DiskDelay.
+	served      time.Time     // Last time at which any leader answered that it can serve.
 
 	noLeader string // Why there is no leader.
 	electing bool   // A quorum is reachable, and none of its members has a leader.
@@ -131,8 +132,9 @@ func (n *Node) probeLeader(id, addr string, self bool) leaderProbe {
 	err := n.config.Peer.Client(addr, peer.StreamRPC).Connect(ctx)
 	if err == nil || errors.As(err, new(*peer.Refused)) { // A leader that is starting rejects the handshake.
 		var reply peer.ProbeReply
-		reply, err = n.config.Peer.Admin(addr).Probe(ctx)
-		r.complaint = reply.Complaint
+		reply, err = n.config.Peer.Admin(addr).Probe(ctx, peer.ProbeRequest{Disk: n.syncTimes()})
+		r.complaint, r.diskDelay = reply.Complaint, reply.DiskDelay
+		n.compareDisk(reply.Disk)
 		n.Require(reply.Required)
 	}
 	switch {
@@ -167,14 +169,19 @@ func (n *Node) cancelOnNewLeader(ctx context.Context, id string, cancel func()) 
 }
 
 // answerProbe handles a probe from the node with the given ID.
-func (n *Node) answerProbe(ctx context.Context, from string) ([]byte, error) {
+func (n *Node) answerProbe(ctx context.Context, from string, body []byte) ([]byte, error) {
+	r, err := peer.DecodeProbe(body)
+	if err != nil {
+		return nil, err
+	}
+	n.noteDisk(from, r.Disk)
 	n.health.probes.receive(from)
 	complaint, err := admin{n: n}.UnavailableReason(ctx)
 	if err != nil {
 		return nil, err
 	}
 	required, _ := n.invalidations.last()
-	return peer.ProbeReply{Complaint: complaint, Required: required}.Encode()
+	return peer.ProbeReply{Complaint: complaint, Required: required, Disk: n.syncTimes(), DiskDelay: n.DiskDelay()}.Encode()
 }
 
 // reachableVoters returns the IDs of the voters that answer this node, without asking the given leader.
@@ -241,6 +248,7 @@ func (n *Node) ask(ctx context.Context, others []raft.Server) (answers []peer.St
 		// A node that has lost its data belongs to no cluster, and cannot vote.
 		if all[i].Node == string(x.ID) && all[i].ClusterID == n.identity.Cluster {
 			answers = append(answers, all[i])
+			n.noteDisk(all[i].Node, all[i].Disk)
 		} else {
 			missing = append(missing, fmt.Sprintf("%s at %s", x.ID, x.Address))
 		}

@@ -38,6 +38,7 @@ func withHealthTrial(t *testing.T, size int, c Config, test func(*testing.T, *he
 	x := &healthTrial{}
 	c.Timing, c.Logger = defaultTiming, slog.New(slog.NewTextHandler(&x.log, nil))
 	inVirtualTime(t, c, func(t *testing.T, cluster *testCluster) {
+		cluster.portLog = c.Logger
 		x.testCluster = cluster.start(size)
 		x.id = create(t, x.leader().node.Load(), "s", nil)
 		for _, m := range x.nodes {

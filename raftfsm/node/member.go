@@ -40,7 +40,7 @@ func (n *Node) adminHandler() peer.Handler {
 	full, brief := peer.AdminHandler(admin{n: n}), peer.AdminHandler(admin{n: n, brief: true})
 	return func(ctx context.Context, from peer.Identity, kind byte, body []byte) ([]byte, error) {
 		if peer.IsProbe(kind, body) {
-			return n.answerProbe(ctx, from.NodeID)
+			return n.answerProbe(ctx, from.NodeID, body)
 		}
 		if peer.IsStatusBrief(kind, body) {
 			return brief(ctx, from, kind, body)
@@ -216,7 +216,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	r := n.waiter.Record()
 	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Instance: n.instance, Leader: id, LeaderAddr: addr,
 		Term: n.raft.CurrentTerm(), Applied: n.reportedApplied(), Commit: n.commitIndex(), Nodes: n.nodes(),
-		Version: n.config.maxFormat(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(),
+		Version: n.config.maxFormat(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(), Disk: n.syncTimes(),
 		Release: n.config.Release, Started: n.began, Clock: n.wall().UnixMilli(), Health: &health,
 		HearsLeader: id != "" && n.Silence() < n.timing.Election/2}
 	if p := n.health.probes.latest(); p.leader == id && p.unreachable {
@@ -274,7 +274,7 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 			}
 			lag := max(0, int64(s.Applied-other.Applied))
 			x.Lag, x.DiskFull, x.Release, x.Started = &lag, other.DiskFull, other.Release, other.Started
-			x.Health = other.Health
+			x.Health, x.Disk = other.Health, other.Disk
 		}()
 	}
 	for range s.Nodes {

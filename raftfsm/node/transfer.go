@@ -57,7 +57,11 @@ func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 		if x.Suffrage != raft.Voter || string(x.ID) == n.identity.Node || (to != "" && string(x.ID) != to) {
 			continue
 		}
-		if has := n.trans.Progress(term, x.ID).Index; n.stays(term, x.ID) && (err != nil || has > farthest) {
+		has := n.trans.Progress(term, x.ID).Index
+		if disk, _ := n.diskOf(string(x.ID)); disk.Slow > 0 {
+			has = 0 // Choose this node only if there is no other.
+		}
+		if n.stays(term, x.ID) && (err != nil || has > farthest) {
 			s, farthest, err = x, has, nil
 		}
 	}

@@ -5,13 +5,15 @@ import (
 	"slices"
 	"time"
 
+	"seqd/raftfsm/lease"
 	"seqd/raftfsm/peer"
 )
 
-// Raft replaces a leader only if its heartbeats stop. Two faults leave them intact, so the leader itself transfers the
+// Raft replaces a leader only if its heartbeats stop. Three faults leave them intact, so the leader itself transfers the
 // leadership:
 //
 //   - Its disk is almost full. It then rejects all writes, although other nodes may have space.
+//   - Its disk is slow, and the other nodes have a quorum of faster ones (see slow_disk.go).
 //   - Its followers cannot connect to it, for example because of a firewall. They then cannot forward requests.
 //
 // A leader whose writes fail or hang cannot transfer the leadership. It stops sending heartbeats instead (see errStuck).
@@ -33,7 +35,7 @@ type leadershipWatcher struct {
 func (w *leadershipWatcher) check() {
 	n := w.n
 	probed := n.health.probes.receivedWithin(3 * n.timing.Election / 2)
-	if !n.Serving() || n.stopping.Load() {
+	if n.stopping.Load() || w.checkSlowDisk() || !n.Serving() {
 		return
 	}
 	if n.store.Disk.WasFull() {
@@ -67,6 +69,27 @@ func (w *leadershipWatcher) check() {
 		w.pause = min(max(2*w.pause, transferPauseMin*n.timing.Election), transferPauseMax*n.timing.Election)
 		w.next = time.Now().Add(w.pause)
 	}
+}
+
+// checkSlowDisk reports whether this node is a leader that should give way because of its slow disk, and tries to do so.
+func (w *leadershipWatcher) checkSlowDisk() bool {
+	n := w.n
+	term, slow := n.Term(), n.syncTimes().Slow
+	if slow == 0 || !n.leads(term) || !n.othersAreFaster(slow) {
+		return false
+	}
+	answers, _, _ := n.askVoters(context.Background())
+	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return s.DiskFull || fasterBy*worstSync(s.Disk) > slow })
+	switch {
+	case len(answers) < n.quorum():
+		return false
+	// A transfer skips no values, but it takes several more syncs, during which no node serves.
+	case slow > lease.UsableFor(n.timing.Lease) || !n.Serving():
+		n.resign(term, "this node "+peer.SlowDisk(slow))
+	default:
+		w.transfer("disk is slow: transferring leadership", answers)
+	}
+	return true
 }
 
 // transfer logs the message and transfers the leadership to the first candidate that is caught up, has a working

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,6 +42,7 @@ type raftConn struct {
 	net.Conn
 	layer *raftLayer
 	from  string // ID of the node that dialed; "" for an outgoing connection.
+	to    string // ID of the node that was dialed; "" for an incoming connection.
 	flow  flow
 	// These two fields describe the message being sent: "timeout" is how long hashicorp/raft waits for the response
 	// (0 means forever), and "sent" is the number of bytes written so far. No lock is needed, because only one
@@ -113,14 +115,29 @@ func (c *raftConn) Close() error {
 // of the server log, because hashicorp/raft logs every error except io.EOF.
 func (c *raftConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
+	for extra := time.Duration(0); n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && extra < c.diskWait(); extra += diskWaitStep {
+		if err = c.Conn.SetReadDeadline(time.Now().Add(diskWaitStep)); err == nil {
+			n, err = c.Conn.Read(b)
+		}
+	}
 	if errors.Is(err, net.ErrClosed) {
 		err = io.EOF
 	}
 	return n, err
 }
 
-func (l *raftLayer) keep(conn net.Conn, from string) (net.Conn, error) {
-	c := &raftConn{Conn: conn, layer: l, from: from, flow: newFlow(conn)}
+// diskWaitStep is the time by which Read extends its deadline while the peer is waiting for a slow disk.
+const diskWaitStep = 250 * time.Millisecond
+
+func (c *raftConn) diskWait() time.Duration {
+	if m := c.layer.t.members.Load(); m != nil {
+		return (*m).DiskWait(c.to)
+	}
+	return 0
+}
+
+func (l *raftLayer) keep(conn net.Conn, from, to string) (net.Conn, error) {
+	c := &raftConn{Conn: conn, layer: l, from: from, to: to, flow: newFlow(conn)}
 	l.mu.Lock()
 	if !l.done {
 		l.conns[c] = struct{}{}
@@ -134,7 +151,7 @@ func (l *raftLayer) keep(conn net.Conn, from string) (net.Conn, error) {
 
 // deliver passes a connection that was accepted from the given node to raft.
 func (l *raftLayer) deliver(conn net.Conn, from string) {
-	c, err := l.keep(conn, from)
+	c, err := l.keep(conn, from, "")
 	if err != nil {
 		return
 	}
@@ -165,7 +182,7 @@ func (l *raftLayer) Accept() (net.Conn, error) {
 func (l *raftLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	id, addr := splitTarget(target)
 	if ready := l.spares.take(id, addr); ready != nil {
-		return l.keep(ready, "")
+		return l.keep(ready, "", id)
 	}
 	if timeout <= 0 || timeout > handshakeTimeout {
 		timeout = handshakeTimeout
@@ -177,7 +194,7 @@ func (l *raftLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.
 	if other.NodeID != id {
 		return misdirected{conn, l.t.wrongNode(addr, id, other.NodeID)}, nil
 	}
-	return l.keep(conn, "")
+	return l.keep(conn, "", id)
 }
 
 // Close implements net.Listener.

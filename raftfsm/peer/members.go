@@ -19,6 +19,8 @@ type Members interface {
 	// Expected returns the ID of the member that should have answered at addr, if the node that did answer is known
 	// to have another address. Otherwise it returns "", because this node's list of members may be outdated.
 	Expected(addr, answered string) string
+	// DiskWait returns how much longer than usual a member may need for a Raft request, because its disk is slow.
+	DiskWait(id string) time.Duration
 }
 
 // SetMembers makes the Transport consult m from now on.

@@ -28,8 +28,9 @@ type Disk struct {
 	checked time.Time
 	full    atomic.Bool
 
+	meter          *syncMeter
 	writes         *busy // Writes to the Raft log.
-	queries, syncs busy  // The operations of Check and SyncIfIdle.
+	queries, syncs busy  // The operations of Check, and of SyncIfIdle and Measure.
 }
 
 // Space returns the free and total bytes of the file system. The third result is false if the node has no data
@@ -86,7 +87,8 @@ func DiskFullError() *sqlstate.Error {
 
 // BlockedFor returns how long the node has been waiting for the disk, or 0 if it is not waiting.
 func (d *Disk) BlockedFor() time.Duration {
-	return max(d.writes.blockedFor(), d.queries.blockedFor(), d.syncs.blockedFor())
+	sinceSync, _ := d.meter.running.duration() // A write can take several syncs, and each one is progress.
+	return max(min(d.writes.blockedFor(), sinceSync), d.queries.blockedFor(), d.syncs.blockedFor())
 }
 
 // SyncIfIdle starts a sync in the background if nothing has been written or synced for the given time. BlockedFor then

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -23,21 +22,33 @@ import (
 // page that points to them.
 const syncsPerCommit = 2
 
-// countedLog counts the syncs of a log file.
+// timedAppendMax is the size in bytes of the largest append whose duration is mostly that of its syncs.
+const timedAppendMax = 1 << 20
+
+// countedLog counts the syncs of a log file. bolt does not expose their duration, so it times the small transactions.
 type countedLog struct {
 	seams.Log
-	syncs *atomic.Int64
+	syncs *syncMeter
 }
 
 func (c countedLog) count(err error) error {
 	if err == nil {
-		c.syncs.Add(syncsPerCommit)
+		c.syncs.count.Add(syncsPerCommit)
 	}
 	return err
 }
 
 // StoreLogs implements seams.Log.
-func (c countedLog) StoreLogs(logs []*raft.Log) error { return c.count(c.Log.StoreLogs(logs)) }
+func (c countedLog) StoreLogs(logs []*raft.Log) error {
+	size := 0
+	for _, l := range logs {
+		size += len(l.Data)
+	}
+	if size > timedAppendMax {
+		return c.count(c.Log.StoreLogs(logs))
+	}
+	return c.count(c.syncs.time(syncsPerCommit, func() error { return c.Log.StoreLogs(logs) }))
+}
 
 // DeleteRange implements seams.Log.
 func (c countedLog) DeleteRange(first, last uint64) error {
@@ -45,7 +56,9 @@ func (c countedLog) DeleteRange(first, last uint64) error {
 }
 
 // Set implements seams.Log.
-func (c countedLog) Set(key, value []byte) error { return c.count(c.Log.Set(key, value)) }
+func (c countedLog) Set(key, value []byte) error {
+	return c.count(c.syncs.time(syncsPerCommit, func() error { return c.Log.Set(key, value) }))
+}
 
 // openLogFile opens the log file of a data directory for writing, and creates it if necessary. Every write to the
 // result is synced before it returns. An existing file must have passed verify.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"sync"
-	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -60,7 +59,7 @@ type tailedLog struct {
 	*tail.Log
 	dir    *Dir
 	format func() uint64 // May be nil.
-	syncs  *atomic.Int64
+	syncs  *syncMeter
 	opened *syncedFile // The existing tail file, until resume has handed it over.
 
 	mu     sync.Mutex
@@ -69,7 +68,7 @@ type tailedLog struct {
 }
 
 // openTailed puts the tail in front of the open log file. If hasKey is true, call resume before the first write.
-func (d *Dir) openTailed(body seams.Log, hasKey bool, format func() uint64, syncs *atomic.Int64) (*tailedLog, error) {
+func (d *Dir) openTailed(body seams.Log, hasKey bool, format func() uint64, syncs *syncMeter) (*tailedLog, error) {
 	log, err := d.withTail(countedLog{body, syncs}, hasKey)
 	if err != nil {
 		return nil, err
@@ -176,18 +175,22 @@ var onOneProc = oneproc.Active
 // syncedFile implements tail.File with one write and one sync.
 type syncedFile struct {
 	file  *os.File
-	syncs *atomic.Int64
+	syncs *syncMeter
 
 	async      *asyncSyncer // Nil if it has not been needed, is not supported or has failed.
 	triedAsync bool
 }
 
 // Write implements tail.File.
-func (f *syncedFile) Write(b []byte, offset int64) (err error) {
+func (f *syncedFile) Write(b []byte, offset int64) error {
 	if _, err := f.file.WriteAt(b, offset); err != nil {
 		return err
 	}
-	f.syncs.Add(1)
+	f.syncs.count.Add(1)
+	return f.syncs.time(1, f.sync)
+}
+
+func (f *syncedFile) sync() (err error) {
 	if onOneProc() {
 		err = f.syncAsync()
 	} else {

@@ -119,6 +119,8 @@ func (v *View) Problem(n peer.NodeStatus) (text string, serves bool) {
 		return "has a full disk", false
 	case health != nil && !health.OK():
 		return "cannot serve: " + health.Detail, false
+	case n.Disk.Slow > 0:
+		return peer.SlowDisk(n.Disk.Slow), true
 	case *n.Lag > maxLag:
 		return fmt.Sprintf("is %d entries behind", *n.Lag), true
 	}
