@@ -37,9 +37,15 @@ func valuesOf(t *testing.T, line string) map[string]any {
 	return values
 }
 
-// TestReleasedFlags checks that each flag of release 0.4.0 can still be set, also through its variable.
+// TestReleasedFlags checks that each released flag can still be set, also through its variable.
 func TestReleasedFlags(t *testing.T) {
-	list, err := os.ReadFile("testdata/flags-0.4.0.tsv")
+	for _, release := range []string{"0.4.0", "0.5.0"} {
+		t.Run(release, func(t *testing.T) { checkFlags(t, "testdata/flags-"+release+".tsv") })
+	}
+}
+
+func checkFlags(t *testing.T, file string) {
+	list, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
