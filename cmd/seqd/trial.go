@@ -29,7 +29,7 @@ func trial(c *config.Trial, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "seqd-trial-")
+	dir, err := os.MkdirTemp("", "seqd-trial-") // storage.NestedWith relies on this prefix.
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ const (
 
 // Start starts the servers and waits until they are ready.
 func Start(ctx context.Context, o Options) (*Servers, error) {
-	dir, err := os.MkdirTemp(o.Dir, "seqd-bench-")
+	dir, err := os.MkdirTemp(o.Dir, "seqd-bench-") // storage.NestedWith relies on this prefix.
 	if err != nil {
 		return nil, err
 	}
