@@ -20,7 +20,7 @@ type Transport struct {
 	config   Config
 	listener net.Listener // Nil if the Transport only dials.
 	addr     string
-	tls      *tls.Config // A copy of Config.TLS with mutual authentication enforced.
+	tls      *atomic.Pointer[tls.Config] // Nil without TLS. See SetTLS.
 	ctx      context.Context
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
@@ -121,15 +121,10 @@ func newTransport(c Config) (*Transport, error) {
 	t.refusals.Every = time.Hour
 	t.refusing = make(chan struct{}, maxRefusals)
 	if c.TLS != nil {
-		if c.TLS.RootCAs == nil || c.TLS.ClientCAs == nil || (len(c.TLS.Certificates) == 0 && c.TLS.GetCertificate == nil) {
-			// Without an explicit CA, crypto/tls would use the system's CAs and accept any publicly issued
-			// certificate.
-			return nil, errors.New("cluster TLS requires both a node certificate and a CA certificate")
+		t.tls = new(atomic.Pointer[tls.Config])
+		if err := t.SetTLS(c.TLS); err != nil {
+			return nil, err
 		}
-		t.tls = c.TLS.Clone()
-		t.tls.ClientAuth = tls.RequireAndVerifyClientCert
-		t.tls.InsecureSkipVerify = false
-		t.tls.MinVersion = tls.VersionTLS13
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t, nil
@@ -310,10 +305,11 @@ func (t *Transport) connect(ctx context.Context, addr string) (net.Conn, error) 
 }
 
 func (t *Transport) clientTLS(addr string) *tls.Config {
-	if t.tls.ServerName != "" {
-		return t.tls
+	c := t.tls.Load()
+	if c.ServerName != "" {
+		return c
 	}
-	c := t.tls.Clone()
+	c = c.Clone()
 	c.ServerName, _, _ = net.SplitHostPort(addr) // Cannot fail, because the address has been dialed.
 	return c
 }
@@ -349,7 +345,7 @@ func (t *Transport) accept() {
 func (t *Transport) startHandshake(raw net.Conn) {
 	conn := withRawCalls(raw)
 	if t.tls != nil {
-		conn = tls.Server(conn, t.tls)
+		conn = tls.Server(conn, t.tls.Load())
 	}
 	conn, err := t.track(conn)
 	if err != nil {

@@ -168,7 +168,11 @@ func CheckNode(certFile, caFile string, now time.Time) error {
 	for _, c := range chain[1:] {
 		options.Intermediates.AddCert(c)
 	}
-	_, err = chain[0].Verify(options)
+	usage := "clientAuth"
+	if _, err = chain[0].Verify(options); err == nil {
+		usage, options.KeyUsages = "serverAuth", []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+		_, err = chain[0].Verify(options)
+	}
 	var invalid x509.CertificateInvalidError
 	switch {
 	case err == nil:
@@ -177,8 +181,10 @@ func CheckNode(certFile, caFile string, now time.Time) error {
 		return fmt.Errorf("the certificate in %s was issued by %q, which is not a CA in %s; check that both files are meant for the cluster port, "+
 			"which uses a different CA than SQL clients do", certFile, chain[0].Issuer, caFile)
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		return fmt.Errorf("the certificate in %s is not a node certificate, because it lacks the extended key usage clientAuth; "+
-			"create one with seqd cert --cluster-node", certFile)
+		return fmt.Errorf("the certificate in %s is not a node certificate, because it lacks the extended key usage %s; "+
+			"create one with seqd cert --cluster-node", certFile, usage)
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		return fmt.Errorf("the certificate in %s depends on the CA %q, which is not valid now (%s); renew that CA", certFile, invalid.Cert.Subject, invalid.Detail)
 	}
 	return fmt.Errorf("the certificate in %s cannot be verified with %s: %w", certFile, caFile, err)
 }

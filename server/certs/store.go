@@ -4,6 +4,7 @@ package certs
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -26,10 +27,11 @@ type Store struct {
 	alpn  string
 	log   *slog.Logger
 
-	mu      sync.Mutex
-	config  *tls.Config
-	seen    [3]stamp  // modification time, size and inode of each file when it was last read
-	checked time.Time // time of the last check for changes
+	mu       sync.Mutex
+	config   *tls.Config
+	expiring *x509.Certificate // first certificate of the chain to expire
+	seen     [3]stamp          // modification time, size and inode of each file when it was last read
+	checked  time.Time         // time of the last check for changes
 }
 
 // stamp holds the metadata used to detect that a file has changed.
@@ -43,8 +45,27 @@ type stamp struct {
 func NewStore(files Files, alpn string, log *slog.Logger) (*Store, error) {
 	s := &Store{files: files, alpn: alpn, log: log, seen: files.stamps(), checked: time.Now()}
 	config, err := s.load()
-	s.config = config
+	if err == nil {
+		s.use(config)
+	}
 	return s, err
+}
+
+// use makes config the current configuration.
+func (s *Store) use(config *tls.Config) {
+	own := config.Certificates[0]
+	s.config, s.expiring = config, FirstToExpire(own, s.files.ClientCA)
+	if s.expiring != own.Leaf && time.Now().After(s.expiring.NotAfter) {
+		s.log.Warn("a CA certificate in --tls-cert or --tls-client-ca has expired", "subject", s.expiring.Subject.String(), "expired", s.expiring.NotAfter)
+	}
+}
+
+// Expiry returns the time at which the current certificate expires, or a CA that it needs. See FirstToExpire.
+func (s *Store) Expiry() time.Time {
+	s.Config() // Reload the files if they have changed.
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.expiring.NotAfter
 }
 
 // Config returns the TLS configuration for a new connection. If any file has changed, Config first reloads all of
@@ -76,12 +97,13 @@ func (s *Store) Reload() bool {
 func (s *Store) reload() bool {
 	config, err := s.load()
 	if err != nil {
-		s.log.Error("certificates were not reloaded, keeping the previous ones", "error", err)
+		s.log.Error("certificates were not reloaded, keeping the previous ones", "for", "clients", "error", err)
 		return false
 	}
-	s.config = config
+	s.use(config)
 	leaf := config.Certificates[0].Leaf
-	s.log.Info("certificates were reloaded", "subject", leaf.Subject.String(), "expires", leaf.NotAfter)
+	s.log.Info("certificates were reloaded", "for", "clients", "subject", leaf.Subject.String(),
+		"expires", s.expiring.NotAfter, "first_to_expire", s.expiring.Subject.String())
 	return true
 }
 

@@ -27,8 +27,8 @@ metadata:
 spec:
   ca: {secretName: seqd-nodes-authority}
 ---
-# Nodes load the cluster certificate only at startup. It is valid for five years and renewed after three,
-# which leaves two years to restart the nodes.
+# Nodes load the cluster certificate at startup and on pg_reload_conf(). It is valid for five years and renewed after
+# three, which leaves two years to restart or reload the nodes.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

@@ -5,7 +5,7 @@ package config
 
 // Help returns the detailed description of the command.
 func (*Serve) Help() string {
-	return `SIGTERM or Ctrl-C shuts the server down cleanly. SIGHUP reloads the authentication rules and the certificates for client connections.
+	return `SIGTERM or Ctrl-C shuts the server down cleanly. SIGHUP reloads the authentication rules and all certificates.
 
 Sizes and durations take the units of postgresql.conf, such as 64MB, 30s or 5min. A duration without a unit is in seconds (milliseconds for --max-staleness).`
 }

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"math"
@@ -140,12 +139,10 @@ func (w *adminServer) state() (s admin.State) {
 		}
 	}
 	if c := x.access.certificates; c != nil {
-		s.Certificates = append(s.Certificates, admin.Certificate{For: "clients", Ends: expiry(c.Config())})
+		s.Certificates = append(s.Certificates, admin.Certificate{For: "clients", Ends: c.Expiry()})
 	}
-	if c := x.access.member.port.certificates; c != nil {
-		s.Certificates = append(s.Certificates, admin.Certificate{For: "cluster", Ends: expiry(c)})
+	if c := x.access.member.port.certificates.Load(); c != nil {
+		s.Certificates = append(s.Certificates, admin.Certificate{For: "cluster", Ends: c.expiring.NotAfter})
 	}
 	return s
 }
-
-func expiry(c *tls.Config) time.Time { return c.Certificates[0].Leaf.NotAfter }

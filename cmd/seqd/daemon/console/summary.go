@@ -124,9 +124,9 @@ func shortages(d *Data) (all []problem) {
 		left := c.Ends.Sub(d.Now)
 		switch {
 		case left <= 0:
-			all = append(all, problem{bad, "The certificate for " + c.For + " has expired", ""})
+			all = append(all, problem{bad, "The certificate for " + c.For + " or its CA has expired", ""})
 		case left < certificateLeft:
-			all = append(all, problem{warn, "The certificate for " + c.For + " expires in " + span(left), ""})
+			all = append(all, problem{warn, "The certificate for " + c.For + " or its CA expires in " + span(left), ""})
 		}
 	}
 	return all

@@ -1,0 +1,83 @@
+package daemon
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"net"
+	"time"
+
+	"seqd/cmd/seqd/config"
+	"seqd/server/certs"
+)
+
+// clusterCertificates holds the contents of --cluster-cert, --cluster-key and --cluster-ca at one time.
+type clusterCertificates struct {
+	tls      *tls.Config
+	expiring *x509.Certificate // The first certificate of the chain to expire.
+	problem  error             // The reason why nodes with the same CAs would reject the certificate, or nil.
+}
+
+func loadClusterCertificates(files config.Certificates, logger *slog.Logger) (*clusterCertificates, error) {
+	loaded, err := files.TLS()
+	if err != nil {
+		return nil, err
+	}
+	// Only warn, because earlier releases accepted a key file that other users can read.
+	if err := certs.Private(files.ClusterKey); err != nil {
+		logger.Warn("the --cluster-key file is accessible to other users; anyone who can read it has full control of the cluster", "error", err)
+	}
+	return &clusterCertificates{
+		tls: loaded, expiring: certs.FirstToExpire(loaded.Certificates[0], files.ClusterCA),
+		problem: certs.CheckNode(files.ClusterCert, files.ClusterCA, time.Now()),
+	}, nil
+}
+
+func (c *clusterCertificates) leaf() *x509.Certificate { return c.tls.Certificates[0].Leaf }
+
+// use records the certificates that the port uses from now on.
+func (p *clusterPort) use(c *clusterCertificates) {
+	if c.problem != nil {
+		p.logger.Warn("other nodes may reject the --cluster-cert certificate", "error", c.problem)
+	}
+	p.certificates.Store(c)
+}
+
+// reload rereads the cluster's certificate, key and CAs, if there are any, and reports whether they were valid.
+func (p *clusterPort) reload() bool {
+	p.reloading.Lock()
+	defer p.reloading.Unlock()
+	previous := p.certificates.Load()
+	if previous == nil {
+		return true
+	}
+	next, err := loadClusterCertificates(p.files, p.logger)
+	if err == nil {
+		err = p.checkReplacement(previous, next)
+	}
+	if err == nil {
+		err = p.SetTLS(next.tls)
+	}
+	if err != nil {
+		p.logger.Error("certificates were not reloaded, keeping the previous ones", "for", "cluster", "error", err)
+		return false
+	}
+	p.use(next)
+	p.logger.Info("certificates were reloaded", "for", "cluster", "subject", next.leaf().Subject.String(),
+		"expires", next.expiring.NotAfter, "first_to_expire", next.expiring.Subject.String())
+	return true
+}
+
+// checkReplacement rejects certificates that fail a check that the previous ones passed. Established connections would
+// hide the mistake until the next failover.
+func (p *clusterPort) checkReplacement(previous, next *clusterCertificates) error {
+	if next.problem != nil && previous.problem == nil {
+		return next.problem
+	}
+	host, _, _ := net.SplitHostPort(p.Addr()) // The address was validated at startup.
+	if err := next.leaf().VerifyHostname(host); err != nil && previous.leaf().VerifyHostname(host) == nil {
+		return fmt.Errorf("the certificate in %s must include this node's host name %s: %w", p.files.ClusterCert, host, err)
+	}
+	return nil
+}
