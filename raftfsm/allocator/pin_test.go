@@ -1,0 +1,105 @@
+package allocator
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/engine"
+	"seqd/engine/sequence"
+)
+
+func TestUnmoved(t *testing.T) {
+	h := HeldSequence{At: engine.Position{Epoch: 3, State: sequence.State{LastValue: 7}}}
+	for name, c := range map[string]struct {
+		change func(*engine.Position)
+		want   bool
+	}{
+		"reservation":              {func(p *engine.Position) { p.Serial++ }, true},
+		"first nextval":            {func(p *engine.Position) { p.State.IsCalled = true }, false},
+		"later nextval":            {func(p *engine.Position) { p.State.LastValue++ }, false},
+		"setval to the same value": {func(p *engine.Position) { p.Epoch++ }, false},
+	} {
+		p := h.At
+		if c.change(&p); h.Unmoved(p) != c.want {
+			t.Errorf("%s: Unmoved is %t", name, !c.want)
+		}
+	}
+}
+
+func holdSequence(t *testing.T, s *Sequence, owner uint64) HeldSequence {
+	t.Helper()
+	at, err := s.a.Lock(bounded(t), owner, s.id)
+	must.OK(t, err)
+	return HeldSequence{ID: s.id, At: at}
+}
+
+// TestPinChecksSequenceLock locks a sequence for session 1, runs some steps, and then pins the lock.
+func TestPinChecksSequenceLock(t *testing.T) {
+	for _, c := range []struct {
+		steps []string
+		want  error
+	}{
+		{nil, nil},
+		{[]string{"new leader", "reclaim"}, nil},
+		{[]string{"unlock", "lock"}, nil},
+		{[]string{"unlock"}, ErrLocksLost},
+		{[]string{"drop"}, ErrLocksLost},
+		{[]string{"unlock", "other locks"}, ErrLocksLost},
+		{[]string{"unlock", "other calls nextval", "lock"}, ErrLocksLost},
+		{[]string{"new leader"}, ErrLocksLost},
+		{[]string{"new leader", "other calls nextval", "reclaim"}, ErrLocksLost},
+		{[]string{"new leader", "other locks", "other unlocks", "reclaim"}, ErrLocksLost},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newFakeLog(t, 0, nil)
+			s := l.create("s", nil)
+			h := holdSequence(t, s, 1)
+			steps := map[string]func(){
+				"lock":                func() { holdSequence(t, s, 1) },
+				"reclaim":             func() { holdSequence(t, s, 1); h.Reclaimed = true },
+				"unlock":              func() { l.a.Unlock(1) },
+				"drop":                func() { l.drop(s) },
+				"other locks":         func() { holdSequence(t, s, 2) },
+				"other unlocks":       func() { l.a.Unlock(2) },
+				"other calls nextval": func() { value(t, s, 2) },
+				"new leader":          func() { l.crash(); l.lead(0); s = l.a.Sequence(h.ID) },
+			}
+			for _, step := range c.steps {
+				steps[step]()
+			}
+			unpin, err := l.a.Pin(Held{Owner: 1, Sequences: []HeldSequence{h}}, nil)
+			if !errors.Is(err, c.want) {
+				t.Errorf("after %q, Pin returned %v, want %v", c.steps, err, c.want)
+			}
+			if err == nil {
+				unpin(0)
+			}
+		})
+	}
+}
+
+func TestPinDelaysUnlock(t *testing.T) {
+	l := newFakeLog(t, 0, nil)
+	s, unlocked := l.create("s", nil), l.create("unlocked", nil)
+	held := holdSequence(t, s, 1)
+	pin := func(want error, list ...HeldSequence) func(uint64) {
+		t.Helper()
+		unpin, err := l.a.Pin(Held{Owner: 1, Sequences: list}, nil)
+		if !errors.Is(err, want) {
+			t.Fatalf("Pin returned %v, want %v", err, want)
+		}
+		return unpin
+	}
+	pin(ErrLocksLost, held, HeldSequence{ID: unlocked.id}) // This must leave no pin behind.
+	first, second := pin(nil, held), pin(nil, held)
+	l.a.Unlock(1)
+	pin(ErrLocksLost, held)
+	if first(0); s.lockedBy.Load() != 1 {
+		t.Error("the lock was released while a command relied on it")
+	}
+	if second(0); s.lockedBy.Load() != 0 {
+		t.Error("the lock was not released after the last command")
+	}
+}
