@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/synctrace"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/owner"
 	"seqd/engine"
@@ -89,4 +91,17 @@ func TestBackupBelongsToTheOwnerOfItsDirectory(t *testing.T) {
 	if info, _ := os.Stat(path); err != nil || info.Sys().(*syscall.Stat_t).Uid != other {
 		t.Errorf("the backup is not owned by the owner of its directory (%v)", err)
 	}
+}
+
+func TestSyncsOfBackup(t *testing.T) {
+	synctrace.Check(t, `
+		+.backup.N sync .backup.N
+		-.backup.N +backup sync .`,
+		func(dir string) func() error {
+			var content bytes.Buffer
+			must.OK(t, codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: "c"}, engine.NewStore(), &codec.Cluster{}))
+			file, err := owner.Of(filepath.Join(dir, "backup"), io.Discard)
+			must.OK(t, err)
+			return func() error { _, err := writeBackup(&content, file); return err }
+		})
 }

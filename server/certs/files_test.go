@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"seqd/cmd/e2e/harness/synctrace"
 )
 
 // write creates a temporary file from the concatenated pieces and returns its path.
@@ -199,4 +201,13 @@ func TestExpiredServerCertificate(t *testing.T) {
 	if _, err := NewStore(set.files(), alpn, slog.New(slog.NewTextHandler(&log, nil))); err != nil || !strings.Contains(log.String(), "expired at") {
 		t.Errorf("%v, %q", err, &log)
 	}
+}
+
+func TestSyncsOfReplace(t *testing.T) {
+	synctrace.Check(t, `
+		+.new-N sync .new-N
+		-.new-N +key sync .`,
+		func(dir string) func() error {
+			return func() error { return Replace(filepath.Join(dir, "key"), []byte("secret"), 0o600) }
+		})
 }

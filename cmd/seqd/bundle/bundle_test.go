@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/synctrace"
 	"seqd/cmd/seqd/config"
 	"seqd/server/certs"
 )
@@ -73,6 +74,24 @@ func TestRejectedBundlesChangeNothing(t *testing.T) {
 		must.OK(t, os.WriteFile(file, []byte(c.bundle), 0o600))
 		if err := Install(file, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), c.want) || state() != before {
 			t.Errorf("%s: %v", c.want, err)
+		}
+	}
+}
+
+// The settings name the certificates, so they are written last.
+func TestSyncsOfInstall(t *testing.T) {
+	bundle := create(t, t.TempDir(), 1, "192.0.2.1", "192.0.2.2")
+	install := func(fail int) (string, error) {
+		useService(t, "")
+		return synctrace.Run(t, filepath.Dir(config.ServiceFile), fail, func() error { return Install(bundle, io.Discard, io.Discard) })
+	}
+	trace, err := install(0)
+	if err != nil || !strings.HasSuffix(trace, "\n~seqd.yaml sync seqd.yaml") {
+		t.Fatalf("the settings were not synced last (%v):\n%s", err, trace)
+	}
+	for n := range strings.Count(trace, "sync ") {
+		if trace, err := install(n + 1); err == nil {
+			t.Errorf("the failure of sync number %d was ignored:\n%s", n+1, trace)
 		}
 	}
 }

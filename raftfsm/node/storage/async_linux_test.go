@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -66,5 +67,28 @@ func TestFailedAsyncSyncIsNotRepeated(t *testing.T) {
 	f.async.request.opcode, f.async.request.size = 0, 1
 	if err := f.syncAsync(); !errors.Is(err, syscall.EFAULT) {
 		t.Errorf("got %v, want the error of the request", err)
+	}
+}
+
+// The null device accepts reads and writes but rejects a sync, so the error shows that Write has asked for one.
+func TestAppendIsSyncedOnEveryPath(t *testing.T) {
+	defer func(original func() bool) { onOneProc = original }(onOneProc)
+	s := opened(t, t.TempDir(), 0)
+	for _, oneProc := range []bool{false, true} {
+		onOneProc = func() bool { return oneProc }
+		f, err := s.tailed.openFile(os.O_CREATE)
+		must.OK(t, err)
+		must.OK(t, f.file.Close())
+		f.file, err = os.OpenFile(os.DevNull, os.O_RDWR, 0)
+		must.OK(t, err)
+		for attempt := range 2 { // The first rejection turns AIO off.
+			if err := f.Write([]byte("entry"), 0); !errors.Is(err, syscall.EINVAL) {
+				t.Errorf("one P %t, write %d: got %v, want the error of the sync", oneProc, attempt, err)
+			}
+		}
+		if f.triedAsync != oneProc {
+			t.Errorf("one P %t, but tried AIO %t", oneProc, f.triedAsync)
+		}
+		must.OK(t, f.Close())
 	}
 }

@@ -87,6 +87,7 @@ const (
 	Clients  = "SEQD_REQUIRE_CLIENTS"  // drivers, tools, a browser
 	Root     = "SEQD_REQUIRE_ROOT"     // setpriv, and permission to run programs as other users
 	History  = "SEQD_REQUIRE_HISTORY"  // the Git history, from which earlier releases are built
+	Seccomp  = "SEQD_REQUIRE_SECCOMP"  // a kernel that lets a process intercept its own system calls
 	IOURing  = "SEQD_REQUIRE_IO_URING" // a kernel that allows io_uring
 )
 
