@@ -96,7 +96,7 @@ func (d *Disk) BlockedFor() time.Duration {
 func (d *Disk) SyncIfIdle(after time.Duration) {
 	written, _ := d.writes.duration()
 	if synced, idle := d.syncs.duration(); d.dir != nil && idle && min(written, synced) > after {
-		go d.syncs.run(d.dir.syncLogFile)
+		inBackground(&d.syncs, d.dir.syncLogFile)
 	}
 }
 
@@ -113,6 +113,9 @@ func (b *busy) run(f func()) {
 	defer b.add(-1)
 	f()
 }
+
+// inBackground calls b.run on a new goroutine. It is a variable so that tests can trace the syncs of f.
+var inBackground = func(b *busy, f func()) { go b.run(f) }
 
 func (b *busy) add(n int) {
 	b.mu.Lock()

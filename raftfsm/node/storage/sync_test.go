@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -223,19 +222,12 @@ func TestSyncsOfRecovery(t *testing.T) {
 }
 
 func TestSyncsOfIdleNode(t *testing.T) {
+	original := inBackground
+	defer func() { inBackground = original }()
+	inBackground = (*busy).run
 	dir := t.TempDir()
 	s := opened(t, dir, 0)
-	synctrace.Expect(t, dir, "sync raft.db", func() error { s.Dir.syncLogFile(); return nil })
-
-	// SyncIfIdle syncs on another goroutine. A FIFO in place of the log file shows that it opens the file.
-	path := s.Dir.file(logFile)
-	must.OK(t, errors.Join(os.Remove(path), syscall.Mkfifo(path, 0o600)))
-	for began := time.Now(); time.Since(began) < 20*time.Second; time.Sleep(time.Millisecond) {
-		s.Disk.SyncIfIdle(0)
-		if writer, err := os.OpenFile(path, os.O_WRONLY|syscall.O_NONBLOCK, 0); err == nil {
-			must.OK(t, errors.Join(os.Remove(path), writer.Close()))
-			return
-		}
-	}
-	t.Error("SyncIfIdle did not open the log file")
+	put(t, s.Dir.file(lockFile), "") // A trace shows only the writes that change a file.
+	synctrace.Expect(t, dir, "sync raft.db", func() error { s.Disk.SyncIfIdle(0); return nil })
+	synctrace.Expect(t, dir, "~lock sync lock", func() error { s.Disk.Measure(0); return nil })
 }

@@ -88,7 +88,7 @@ func (d *Disk) Measure(idleFor time.Duration) {
 	if d.dir == nil || !idle || since < idleFor || d.BlockedFor() > 0 {
 		return
 	}
-	go d.syncs.run(func() {
+	inBackground(&d.syncs, func() {
 		_ = d.meter.time(1, func() error { // The next write to the Raft log reports any error.
 			if err := d.dir.writePID(); err != nil {
 				return err
