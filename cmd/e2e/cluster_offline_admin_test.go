@@ -19,7 +19,7 @@ func awaitAdminPage(t *testing.T, s *seqdserver.Server, path string, status int,
 	var code int
 	var body []byte
 	for range seqdserver.Attempts() {
-		r, err := http.Get(adminPort.FindStringSubmatch(s.Tail())[1] + path)
+		r, err := http.Get("http://" + s.AdminAddr() + path)
 		must.OK(t, err)
 		body, err = io.ReadAll(r.Body)
 		_ = r.Body.Close()

@@ -2,8 +2,13 @@ package main
 
 import (
 	"cmp"
+	"crypto/rand"
+	"crypto/sha256"
 	"fmt"
+	"io"
+	"os"
 	"runtime/debug"
+	"strings"
 )
 
 // commit is the abbreviated Git commit of this build, with the suffix "-dirty" if tracked files were modified. The
@@ -18,6 +23,26 @@ func fullVersion() string {
 		settings = info.Settings
 	}
 	return fmt.Sprintf("%s (commit %s)", version, cmp.Or(commit, stampedCommit(settings), "unknown"))
+}
+
+// buildID returns a string that two programs share only if they were built from the same source. If the commit does not
+// identify the source, it adds a hash of the start of the executable, which contains Go's build ID.
+func buildID() string {
+	name := fullVersion()
+	if !strings.HasSuffix(name, "unknown)") && !strings.HasSuffix(name, "-dirty)") {
+		return name
+	}
+	path, _ := os.Executable() // After an error, Open fails too.
+	start := make([]byte, 32<<10)
+	f, err := os.Open(path)
+	if err == nil {
+		defer f.Close()
+		_, err = io.ReadFull(f, start)
+	}
+	if err != nil {
+		return name + " " + rand.Text()
+	}
+	return fmt.Sprintf("%s %.8x", name, sha256.Sum256(start))
 }
 
 // stampedCommit returns the abbreviated Git commit that a plain "go build" records in the binary, with the suffix

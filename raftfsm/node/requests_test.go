@@ -105,6 +105,10 @@ var adminCases = map[byte]adminCase{
 		exit, err := c.LeaderExit(x.ctx)
 		return wantReply(exit.Term == 0, err)
 	}},
+	peer.AdminDigest: {send: func(x *adminTrial, c *peer.AdminClient) error {
+		r, err := c.Digest(x.ctx, peer.DigestRequest{After: 1})
+		return wantReply(r.Node == "A" && r.Index > 0, err)
+	}},
 	peer.AdminSnapshot: {send: func(x *adminTrial, c *peer.AdminClient) error { return c.Snapshot(x.ctx) }},
 	// C has joined and is a voter, so these are late copies of its request.
 	peer.AdminJoin: {fails: sqlstate.ObjectInUse, send: func(x *adminTrial, c *peer.AdminClient) error {

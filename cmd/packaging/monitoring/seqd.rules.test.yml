@@ -15,6 +15,7 @@ tests:
       - {series: 'seqd_raft_leader{job="seqd", instance="b"}', values: '0x80'}
       - {series: 'seqd_follower_answers{job="seqd", instance="a", node="b"}', values: '1x80'}
       - {series: 'seqd_follower_behind_entries{job="seqd", instance="a", node="b"}', values: '3x80'}
+      - {series: 'seqd_replicas_differ{job="seqd", instance="a"}', values: '0x80'}
       - {series: 'seqd_log_stalled{job="seqd", instance="a"}', values: '0x80'}
       - {series: 'seqd_unavailable{job="seqd", instance="a", reason="no_leader"}', values: '0x59 1 0x20'}
       - {series: 'seqd_sequence_ending{job="seqd", instance="a", database="shop", schema="public", sequence="s"}', values: '0x80'}
@@ -34,6 +35,7 @@ tests:
       - {eval_time: 15m, alertname: SeqdNodeUnavailable}
       - {eval_time: 15m, alertname: SeqdNodeAway}
       - {eval_time: 15m, alertname: SeqdNodeBehind}
+      - {eval_time: 15m, alertname: SeqdReplicasDiffer}
       - {eval_time: 15m, alertname: SeqdLogStalled}
       - {eval_time: 15m, alertname: SeqdSequenceEnded}
       - {eval_time: 15m, alertname: SeqdSequenceEndsSoon}
@@ -363,3 +365,19 @@ tests:
               summary: "feed: seqd feed is down, is failing, or has too few values in reserve"
               description: Inserts fail when a database has used up its block of values.
               runbook: docs/runbook.md#feed-alerts
+
+  - name: replicas differ
+    interval: 15s
+    input_series:
+      - {series: 'seqd_replicas_differ{job="seqd", instance="a"}', values: '1x8'}
+      - {series: 'seqd_replicas_differ{job="seqd", instance="b"}', values: '1x8'}
+      - {series: 'seqd_replicas_differ{job="seqd", instance="c"}', values: '0x8'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: SeqdReplicasDiffer
+        exp_alerts:
+          - exp_labels: {severity: critical, job: seqd}
+            exp_annotations:
+              summary: The replicas of seqd differ
+              description: Values may repeat. Follow the runbook before you stop or replace a node.
+              runbook: docs/runbook.md#replicas-differ

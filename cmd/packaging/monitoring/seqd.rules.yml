@@ -47,6 +47,15 @@ groups:
           description: The node is catching up or cannot keep up. Until the node has caught up, the leader must rely on the other nodes to commit new Raft log entries.
           runbook: docs/runbook.md#replication-lag
 
+      - alert: SeqdReplicasDiffer
+        expr: max by (job, namespace) (seqd_replicas_differ) == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "The replicas of {{ $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }} differ"
+          description: Values may repeat. Follow the runbook before you stop or replace a node.
+          runbook: docs/runbook.md#replicas-differ
+
       - alert: SeqdLogStalled
         expr: seqd_log_stalled == 1
         for: 15s

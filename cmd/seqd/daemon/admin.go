@@ -121,6 +121,8 @@ func (w *adminServer) state() (s admin.State) {
 		Sessions: connections.Sessions, Pending: connections.Pending, Accepted: connections.Accepted, Errors: x.directory.Sessions.Errors(),
 		LogEntries: written.Records, LogBytes: written.Bytes, LogSyncs: written.Syncs,
 	}
+	comparison := x.node.Comparison()
+	s.ReplicasCompared, s.ReplicasDiffer = comparison.Compared, comparison.Difference != ""
 	memory := x.directory.Sessions.Memory()
 	s.SessionBytes, s.SessionLimit = memory.Used, memory.Limit
 	s.MemoryRejections, s.MemoryVictims = memory.Rejected, memory.Canceled+memory.Terminated

@@ -26,6 +26,8 @@ const (
 	// Notes from one run of the node to the next. See notes.go.
 	claimFile   = "other-cluster"
 	lastRunFile = "last-run"
+	// differenceFile describes a difference between this node's state and another member's. It is one of raftFiles.
+	differenceFile = "replicas-differ"
 	// ChecklistFile lists the sequences and tables that the operator should check after a restore or a recovery. A
 	// node does not read its contents.
 	ChecklistFile = "checklist.tsv"
@@ -49,7 +51,8 @@ type dataFile struct {
 
 // raftFiles lists the files that hold Raft's state. They are valid only together, so the initialization of a directory
 // removes all of them, and a recovery replaces all of them.
-var raftFiles = []dataFile{{name: logFile}, {name: tailFile, optional: true}, {name: snapshotsDir}, {name: joiningFile, optional: true}}
+var raftFiles = []dataFile{{name: logFile}, {name: tailFile, optional: true}, {name: snapshotsDir}, {name: joiningFile, optional: true},
+	{name: differenceFile, optional: true}}
 
 // syncDir makes the entries of a directory durable. It is a variable so that tests can replace it.
 var syncDir = func(path string) error {

@@ -51,6 +51,10 @@ var metrics = []metric{
 		return float64(s.Commit - min(s.Commit, s.Applied))
 	}),
 	gauge("raft_snapshot_index", "Index of the last Raft log entry in the latest snapshot.", func(s *State) float64 { return float64(s.Snapshot) }),
+	gauge("replicas_differ", "1 if this node's data has differed from another node's, otherwise 0.", func(s *State) float64 { return boolValue(s.ReplicasDiffer) }),
+	gauge("replicas_compared_timestamp_seconds", "Time of this process's last comparison with another node, in Unix seconds, or 0.", func(s *State) float64 {
+		return float64(max(0, s.ReplicasCompared.Unix()))
+	}),
 	gauge("lease_held", "1 if this node holds the leader lease, which lets it allocate values from memory. An idle leader lets the lease expire.", func(s *State) float64 { return boolValue(s.Lease) }),
 	gauge("log_stalled", "1 if writes to the Raft log are blocked because the disk is full, otherwise 0.", func(s *State) float64 { return boolValue(s.Stalled) }),
 	counter("log_entries", "Total number of entries written to this node's Raft log.", func(s *State) float64 { return float64(s.LogEntries) }),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -127,6 +128,16 @@ func (v *View) Problem(n peer.NodeStatus) (text string, serves bool) {
 	return "", true
 }
 
+// differences returns the distinct differences between replicas that the members have found.
+func (v *View) differences() []string {
+	found := []string{v.ownDifference}
+	for _, n := range v.Nodes {
+		found = append(found, n.Difference)
+	}
+	slices.Sort(found)
+	return slices.DeleteFunc(slices.Compact(found), func(s string) bool { return s == "" })
+}
+
 // evaluate computes the health. The reason is the contacted node's own explanation of why it cannot serve clients,
 // and confirmation is the error from the leader's check of its quorum.
 func (v *View) evaluate(reason string, confirmation error) (h Health) {
@@ -154,6 +165,10 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 		h.add(Unavailable, "%s", reason)
 	case confirmation != nil:
 		h.add(symptom, "the leader %s is not serving: %v", v.name(v.Leader), confirmation)
+	}
+	// A difference never makes a node unavailable, because a health check could then restart the correct replica.
+	if found := v.differences(); len(found) > 0 {
+		h.add(Degraded, "replicas differ (%s): %s", strings.Join(found, ", "), peer.DifferenceRemedy)
 	}
 	for _, n := range v.Nodes {
 		switch problem, serves := v.Problem(n); {
