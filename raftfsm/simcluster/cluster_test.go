@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,6 +25,8 @@ type cluster struct {
 	size              int
 	prelogMax         uint64
 	snapshotThreshold uint64
+	trailingLogs      uint64
+	past              past
 	think             time.Duration // Think time between two requests of a session.
 	delays            int           // One in this many proposals is delayed; 0 disables delays.
 	delay             time.Duration // Maximum delay of a proposal.
@@ -43,6 +46,8 @@ type cluster struct {
 	exclusiveFault atomic.Bool  // A fault is running that must not overlap with itself.
 	notices        atomic.Int64 // Number of notices about a wait for a silent node.
 	changes        atomic.Int64 // Number of transactions that have tried to change rows.
+
+	rejoin atomic.Pointer[rejoin] // The latest rejoin, or nil.
 
 	mu         sync.Mutex
 	rng        *rand.Rand
@@ -120,7 +125,8 @@ func (c *cluster) proposalDelay() time.Duration {
 // newCluster derives the parameters of a run from its seed.
 func newCluster(seed uint64, o options) *cluster {
 	rng := rand.New(rand.NewPCG(seed, 0x5eed))
-	c := &cluster{seed: seed, rng: rng, begun: time.Now(), dropped: map[*seq]bool{}, used: map[int64]bool{}, verbose: o.verbose, careless: o.careless}
+	c := &cluster{seed: seed, rng: rng, begun: time.Now(), dropped: map[*seq]bool{}, used: map[int64]bool{},
+		verbose: os.Getenv("SIM_VERBOSE") != "", careless: o.careless}
 	c.log.init(c)
 	c.net = newNetwork(c.random())
 	election := time.Duration(150+rng.IntN(600)) * time.Millisecond
@@ -129,6 +135,7 @@ func newCluster(seed uint64, o options) *cluster {
 	c.timing.Renew = c.timing.Lease / time.Duration(3+rng.IntN(3))
 	c.prelogMax = []uint64{0, 50, 1000, node.DefaultPrelogMax}[rng.IntN(4)]
 	c.snapshotThreshold = uint64(20 + rng.IntN(200))
+	c.trailingLogs = c.snapshotThreshold / 2
 	c.think = time.Duration(5+rng.IntN(60)) * time.Millisecond
 	c.delays, c.delay = []int{0, 10, 100}[rng.IntN(3)], 4*election
 	c.size = 3
@@ -166,23 +173,37 @@ func workload() []*seq {
 func (c *cluster) assemble() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	for i, m := range c.members {
+	if c.past == noPast {
+		return c.startMembers(ctx, c.members) && c.createObjects(ctx)
+	}
+	return c.startMembers(ctx, c.members[:1]) && c.createObjects(ctx) && c.writePast(ctx) && c.startMembers(ctx, c.members)
+}
+
+// startMembers starts the given members one after another, and waits until each is ready. The first is the founder.
+func (c *cluster) startMembers(ctx context.Context, members []*member) bool {
+	for i, m := range members {
 		if i == 0 {
 			m.start()
 		} else {
-			m.start(c.members[0].addr)
+			m.start(members[0].addr)
 		}
-		if !c.until(ctx, func() bool { _, s := m.open(); return s != nil }) {
+		if !c.until(ctx, m.ready) {
 			c.fail("%s did not start in time", m.name)
 			return false
 		}
 	}
-	if !c.until(ctx, func() bool { return c.allVote(ctx) }) {
-		c.fail("not all nodes became voters in time")
-		return false
-	}
+	return true
+}
+
+// setupSession returns a session on the founder.
+func (c *cluster) setupSession() *session {
 	l, s := c.members[0].open()
-	x := &session{c: c, name: "setup", owner: 1, rng: c.random(), process: l, on: s.backend, rest: map[*seq]*rest{}}
+	return &session{c: c, name: "setup", owner: 1, rng: c.random(), process: l, on: s.backend, rest: map[*seq]*rest{}}
+}
+
+// createObjects creates the sequences and tables of the workload.
+func (c *cluster) createObjects(ctx context.Context) bool {
+	x := c.setupSession()
 	for _, q := range c.workload {
 		if err := x.make(ctx, q); err != nil {
 			c.fail("sequence %s could not be created: %v", q.name, err)
@@ -284,8 +305,8 @@ func (c *cluster) allocateOnce(ctx context.Context, m *member, q *seq, rng *rand
 	return x.next(ctx, q)
 }
 
-// finish waits until the leader has confirmed all changes and all nodes have applied the same index. It then makes
-// each node take a snapshot.
+// finish waits until the leader has confirmed all changes, and all nodes are ready voters that have applied the same
+// index. It then makes each node take a snapshot.
 func (c *cluster) finish() {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
@@ -295,6 +316,9 @@ func (c *cluster) finish() {
 	}
 	if !c.until(ctx, confirmed) {
 		c.fail("the changes of offline sequences are not confirmed within %v", recoveryTimeout)
+	}
+	if !c.until(ctx, func() bool { return c.allReady() && c.complete() }) {
+		c.fail("not all nodes are ready voters within %v", recoveryTimeout)
 	}
 	same := func() bool {
 		var index uint64

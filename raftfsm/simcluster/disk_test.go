@@ -39,11 +39,25 @@ func (i *image) clone() *image {
 	return &c
 }
 
+// configuration returns the newest list of members on the disk, and its log index.
+func (i *image) configuration() (servers []raft.Server, index uint64) {
+	if len(i.snapshots) > 0 {
+		servers, index = i.snapshots[0].meta.Configuration.Servers, i.snapshots[0].meta.ConfigurationIndex
+	}
+	for x := i.last; x > index && i.logs[x] != nil; x-- {
+		if l := i.logs[x]; l.Type == raft.LogConfiguration {
+			return raft.DecodeConfiguration(l.Data).Servers, x
+		}
+	}
+	return servers, index
+}
+
 // disk implements seams.Disk for one process. Writes are atomic, and durable when they return. A write in progress
 // during a crash may or may not take effect.
 type disk struct {
 	gate    *gate
 	written func(*snapshot) // Called for every finished snapshot.
+	changed func(*image)    // Called after every write, with mu held.
 
 	mu      sync.Mutex
 	rng     *rand.Rand
@@ -125,6 +139,7 @@ func (d *disk) write(op func(*image)) error {
 		return syscall.EIO
 	}
 	op(d.image)
+	d.changed(d.image)
 	return nil
 }
 

@@ -14,6 +14,8 @@
 //   - process and machine crashes, including all nodes at once
 //   - clean shutdowns, leadership transfers and snapshots
 //   - delayed proposals
+//   - a lost volume, after which the node rejoins with its old ID. A second fault hits one step of the rejoin.
+//   - a member's address that leads to another member
 //
 // As in TCP, packet loss delays bytes instead of dropping them. Very old replies can therefore arrive, and one
 // connection can overtake another.
@@ -35,7 +37,7 @@
 //     and foreign keys hold, and a read sees every change acknowledged before it.
 //   - No two sequences get the same OID.
 //   - The number of skipped values stays within the declared budget.
-//   - After the last fault, all requests succeed again within a bounded virtual time.
+//   - After the last fault, all requests succeed again and all nodes are ready voters within a bounded virtual time.
 //
 // The checks themselves are tested by make mutants. Each mutant with a line "Also: raftfsm/simcluster" disables one
 // safety mechanism, such as the leader lease or the cache leases, and the test that it names must find a violation.
@@ -46,8 +48,10 @@
 // Other runs use sequences with the option "offline". They also move positions backward, change the period and
 // replace members, and check that values are returned without a leader but are never stale (see offline_test.go).
 //
+// TestRejoin combines every step of a rejoin with every second fault (see volume_test.go).
+//
 // The variable SIM sets the number of seeds of a test, and SEED the first one. Under -short, each test runs one seed
-// with 5 s of faults.
+// with 5 s of faults. SIM_VERBOSE=1 adds the nodes' warnings to the history.
 //
 // A seed cannot be replayed exactly, because synctest schedules goroutines in any order and hashicorp/raft takes
 // its election timeouts from Go's global random source. Most failures recur within a few runs of the same seed. A

@@ -61,6 +61,20 @@ func lingering(c *cluster) {
 	c.rows, c.lingers = 90, true
 }
 
+// five is like brief with five nodes and fewer requests.
+func five(c *cluster) {
+	brief(c)
+	c.size, c.rows, c.delays, c.think = 5, 0, 0, 200*time.Millisecond
+}
+
+// redirects redirects several addresses, one after another.
+func redirects(n *nemesis) {
+	for range 3 {
+		n.c.until(n.over, n.c.allReady)
+		n.redirect()
+	}
+}
+
 // TestFocused runs the combinations of faults and workload that depend most on one safety mechanism. The mutants that
 // disable these mechanisms name their subtest in an "Also" line (see testdata/mutants in the other packages of raftfsm).
 func TestFocused(t *testing.T) {
@@ -75,6 +89,7 @@ func TestFocused(t *testing.T) {
 		{"locked-caches", options{faults: calm, adjust: redefiningAlone}},
 		{"foreign-keys", options{faults: resets, adjust: writing}},
 		{"lost-row-locks", options{faults: zombies, adjust: lingering}},
+		{"redirected-address", options{script: redirects, adjust: five}},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			runSeeds(t, uint64(2*i+1), 2, func(seed uint64) *runResult { return simulate(t, seed, x.options) })

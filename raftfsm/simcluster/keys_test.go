@@ -61,6 +61,8 @@ func simulateKeys(t *testing.T, seed uint64, bug keyBug, faults []fault) (r *key
 			if bug != noKeyBug {
 				brief(c)
 				c.think, c.delays = 30*time.Millisecond, 0
+			} else {
+				anyPast(c)
 			}
 			c.workload, c.timing.Tick = []*seq{r.counters, r.invoices, r.short}, tickInterval
 		}})

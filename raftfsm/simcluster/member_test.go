@@ -78,6 +78,12 @@ func (m *member) open() (*process, *served) {
 	return l, l.server.Load()
 }
 
+// ready reports whether the member would pass a readiness probe.
+func (m *member) ready() bool {
+	l, s := m.open()
+	return s != nil && !l.over.Load() && s.node.Health().OK()
+}
+
 // start starts a process, which opens its node in the background.
 func (m *member) start(join ...string) *process {
 	m.mu.Lock()
@@ -93,6 +99,7 @@ func (m *member) start(join ...string) *process {
 	l.disk = newDisk(m.c.random(), m.image)
 	l.disk.gate = &l.io
 	l.disk.written = m.c.log.snapshot
+	l.disk.changed = func(i *image) { m.c.rejoin.Load().observe(l, i) }
 	l.host = m.c.net.boot(m.addr, &l.io)
 	l.identity.Store(&peer.Identity{NodeID: m.name})
 	logger := slog.New(&logHandler{l: l})
@@ -108,7 +115,7 @@ func (m *member) start(join ...string) *process {
 	m.c.mu.Unlock()
 	go l.run(node.Config{
 		NodeID: m.name, PrelogMax: m.c.prelogMax, Peer: port, Join: m.join, Timing: m.c.timing, Logger: logger,
-		SnapshotThreshold: m.c.snapshotThreshold, SnapshotInterval: time.Second, TrailingLogs: m.c.snapshotThreshold / 2,
+		SnapshotThreshold: m.c.snapshotThreshold, SnapshotInterval: time.Second, TrailingLogs: m.c.trailingLogs,
 		Identified: func(id peer.Identity) { l.identity.Store(&id) },
 		Fatal:      l.fatal,
 		Seams: seams.Node{Clock: m.clock(), Wall: m.wall, Boot: fmt.Sprint(m.name, "-", m.boot), Disk: l.disk,
@@ -247,6 +254,9 @@ func (h *logHandler) Enabled(context.Context, slog.Level) bool { return true }
 
 func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 	h.l.io.wait()
+	if j := h.l.m.c.rejoin.Load(); j != nil && r.Message == replacingMessage {
+		j.reach(requested)
+	}
 	if h.l.m.c.verbose && r.Level >= slog.LevelWarn {
 		h.l.m.c.note("%s logs: %s%s", h.l.m.name, h.part, attributes(r))
 	}

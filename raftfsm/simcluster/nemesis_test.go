@@ -1,8 +1,10 @@
 package simcluster
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 )
@@ -42,6 +44,8 @@ func allFaults() []fault {
 		{"stop", 1, (*nemesis).stop},
 		{"transfer", 4, (*nemesis).transfer},
 		{"snapshot", 2, (*nemesis).snapshot},
+		{"lose volume", 6, (*nemesis).loseVolume},
+		{"redirect", 3, (*nemesis).redirect},
 	}
 }
 
@@ -152,6 +156,32 @@ func (n *nemesis) cutLink() {
 	n.note("cut %v", links)
 	n.cutFor(3*n.failoverTime(), links)
 	n.note("cut %v is over", links)
+}
+
+// redirect makes one member's address lead to another member, as a stale DNS answer and a reused address do. It then
+// separates that other member and the leader from the rest. In a cluster of five, these two would have a quorum if one of
+// them counted twice.
+func (n *nemesis) redirect() {
+	m := cmp.Or(n.c.leader(), n.victim())
+	twice := n.other(m)
+	others := n.c.except(m, twice)
+	hidden := others[n.rng.IntN(len(others))]
+	callers := [][]*member{{m}, {m, twice}, n.c.members}[n.rng.IntN(3)]
+	links, _ := between(callers, []*member{hidden})
+	n.note("redirect %v to %s", links, twice.name)
+	n.c.net.redirect(twice.addr, links...)
+	for _, l := range links {
+		n.c.net.reset(l.from, l.to)
+	}
+	n.wait(n.c.timing.Election)
+	n.separate([]*member{m, twice}, others)
+	n.c.net.redirect("", links...)
+	n.note("redirect %v is over", links)
+}
+
+// except returns all members but the given ones.
+func (c *cluster) except(but ...*member) []*member {
+	return slices.DeleteFunc(slices.Clone(c.members), func(m *member) bool { return slices.Contains(but, m) })
 }
 
 func (n *nemesis) slow() {

@@ -1,6 +1,7 @@
 package simcluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -21,6 +22,7 @@ type network struct {
 	hosts map[string]*host // Hosts by address.
 	cut   map[link]bool
 	slow  map[link]time.Duration // Maximum additional delay of each slow link.
+	leads map[link]string        // The host that a redirected link reaches instead.
 	pipes map[*pipe]struct{}
 	delay time.Duration // Maximum delay on a healthy link.
 	loss  float64       // Probability of packet loss, which delays the data.
@@ -34,7 +36,7 @@ const retransmit = 200 * time.Millisecond
 
 func newNetwork(rng *rand.Rand) *network {
 	return &network{rng: rng, hosts: map[string]*host{}, cut: map[link]bool{}, slow: map[link]time.Duration{},
-		pipes: map[*pipe]struct{}{}, delay: time.Duration(100+rng.IntN(3000)) * time.Microsecond}
+		leads: map[link]string{}, pipes: map[*pipe]struct{}{}, delay: time.Duration(100+rng.IntN(3000)) * time.Microsecond}
 }
 
 // host is the network endpoint of one process.
@@ -111,6 +113,15 @@ func (n *network) setCut(cut bool, links ...link) {
 	n.wake()
 }
 
+// redirect makes new connections on the given links reach the host "to", or the right host again if it is empty.
+func (n *network) redirect(to string, links ...link) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, l := range links {
+		n.leads[l] = to
+	}
+}
+
 func (n *network) setSlow(d time.Duration, links ...link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -142,12 +153,13 @@ func (h *host) Listen(string) (net.Listener, error) {
 var errRefused = &net.OpError{Op: "dial", Net: "sim", Err: syscall.ECONNREFUSED}
 
 // DialContext implements peer.Network.
-func (h *host) DialContext(ctx context.Context, to string) (net.Conn, error) {
+func (h *host) DialContext(ctx context.Context, addr string) (net.Conn, error) {
 	h.gate.wait()
 	const again = 50 * time.Millisecond
 	n := h.net
 	for {
 		n.mu.Lock()
+		to := cmp.Or(n.leads[link{h.addr, addr}], addr)
 		there, back := link{h.addr, to}, link{to, h.addr}
 		d := n.travel(there) + n.travel(back)
 		n.mu.Unlock()

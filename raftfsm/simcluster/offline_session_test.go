@@ -122,6 +122,9 @@ func (n *nemesis) replace() {
 		return
 	}
 	defer n.c.exclusiveFault.Store(false)
+	if !n.c.complete() {
+		return
+	}
 	m := n.victim()
 	old := m.disconnect()
 	if old == nil {
@@ -142,12 +145,8 @@ func (n *nemesis) replace() {
 	}
 	n.note("%s is removed", m.name)
 	n.wait(longOffline * time.Second)
-	var addrs []string
-	for _, x := range n.c.members {
-		addrs = append(addrs, x.addr)
-	}
 	m.mu.Lock()
-	m.removed, m.join = false, addrs
+	m.removed, m.join = false, n.c.addrs()
 	m.mu.Unlock()
 	m.start()
 	n.note("%s joins again", m.name)

@@ -1,6 +1,7 @@
 package simcluster
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,10 +20,10 @@ import (
 
 // options customizes a simulation run.
 type options struct {
-	careless bool // Injects a bug into the sessions: a writer does not lock the row that its foreign key references.
-	verbose  bool
+	careless bool           // Injects a bug into the sessions: a writer does not lock the row that its foreign key references.
 	faults   []fault        // The faults to inject; nil means all.
 	adjust   func(*cluster) // Overrides the randomly chosen parameters.
+	script   func(*nemesis) // If set, it runs once in place of the random faults.
 }
 
 const sessionsPerNode = 3
@@ -74,7 +75,13 @@ func (c *cluster) run(o options, limit time.Duration) {
 	if faults == nil {
 		faults = allFaults()
 	}
-	c.injectFaults(c.faultDuration(limit), faults)
+	if o.script != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		o.script(&nemesis{c: c, rng: c.random(), over: ctx})
+	} else {
+		c.injectFaults(c.faultDuration(limit), faults)
+	}
 	c.heal()
 	c.recover()
 	c.quiet.Store(true)
@@ -180,7 +187,7 @@ func TestSim(t *testing.T) {
 	var slowest time.Duration
 	begun := time.Now()
 	for seed := first; seed < first+count; seed++ {
-		s := simulate(t, seed, options{verbose: os.Getenv("SIM_VERBOSE") != ""})
+		s := simulate(t, seed, options{adjust: anyPast})
 		ops, vals, states, undecided, reused = ops+s.ops, vals+s.values, states+s.states, undecided+s.undecided, reused+s.reused
 		changes += s.changes
 		if len(s.served) > 0 {

@@ -1,0 +1,85 @@
+package simcluster
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"seqd/cmd/e2e/harness/testskip"
+)
+
+// TestRejoin makes the founder lose its volume, and injects each second fault at each step of its rejoin. Any three
+// consecutive seeds run a combination with all kinds of past. The quick tier runs a quarter of the combinations, which
+// include every step and every fault.
+func TestRejoin(t *testing.T) {
+	for i, at := range steps {
+		faults := secondFaults
+		if at == ready {
+			faults = slices.Concat(faults, nextLosses)
+		}
+		for k, f := range faults {
+			t.Run(fmt.Sprint(at, "/", f.name), func(t *testing.T) {
+				if (i+k)%4 != 0 && k < len(secondFaults) {
+					testskip.Slow(t, testskip.MoreCases)
+				}
+				runSeeds(t, uint64(10*i+k), 1, func(seed uint64) *runResult {
+					return simulate(t, seed, options{adjust: rejoining, script: func(n *nemesis) { n.replaceFounder(at, f) }})
+				})
+			})
+		}
+	}
+}
+
+// rejoining configures a short run with few requests, in which the founder has a past.
+func rejoining(c *cluster) {
+	c.size, c.rows, c.delays, c.prelogMax, c.think = 3, 0, 0, 1000, 200*time.Millisecond
+	c.timing.Election, c.timing.Commit = 200*time.Millisecond, 25*time.Millisecond
+	c.timing.Lease, c.timing.Renew = 400*time.Millisecond, 100*time.Millisecond
+	c.workload = c.workload[:2]
+	c.setPast(pasts[c.seed%uint64(len(pasts))])
+}
+
+// replaceFounder runs one combination of TestRejoin, and checks that the rejoin took the intended path.
+func (n *nemesis) replaceFounder(at step, f secondFault) {
+	c, founder := n.c, n.c.members[0]
+	n.allocateOn(founder)
+	if n.rng.IntN(2) == 0 {
+		n.makeLeader(n.other(founder))
+	}
+	c.until(n.over, c.complete)
+	for _, m := range c.members {
+		if _, s := m.open(); c.past == byLateSnapshot {
+			n.note("snapshot %s: %v", m.name, s.node.Admin().Snapshot(n.over))
+		}
+	}
+	j := n.disturbRejoin(founder, at, f)
+	if j == nil {
+		c.fail("the rejoin did not reach the step %q", at)
+		return
+	}
+	j.mu.Lock()
+	if slices.Index(steps, at) >= slices.Index(steps, copying) && j.snapshot != (c.past != byLog) {
+		c.fail("the founder did not rejoin by %s", c.past)
+	}
+	j.mu.Unlock()
+	c.recover()
+	n.makeLeader(founder) // Values depend on a node's own state only while it leads.
+	n.allocateOn(founder)
+}
+
+// allocateOn allocates some values, which a node with an old state would return again.
+func (n *nemesis) allocateOn(m *member) {
+	for range 20 {
+		n.c.allocateOnce(n.over, m, n.c.workload[0], n.rng)
+	}
+}
+
+func (n *nemesis) makeLeader(m *member) {
+	if !n.c.until(n.over, func() bool {
+		s := n.c.serving()
+		return s != nil && s.node.Admin().Transfer(n.over, m.name) == nil && n.c.leader() == m
+	}) {
+		n.c.fail("%s does not become the leader", m.name)
+	}
+}
