@@ -68,24 +68,54 @@ func available(t *testing.T, b *testbed, selected *regexp.Regexp) (usable []faul
 		}
 	}
 	if len(usable) == 0 {
-		t.Fatalf("no available fault matches %q; faults.go lists the names", selected)
+		t.Fatalf("no available fault matches %q; faults.go and faults_volumes.go list the names", selected)
 	}
 	return usable
 }
 
-// schedule yields the faults in random order. Every fault occurs once before any is repeated.
+// variantsPerPass limits the share that a family of faults has in a timed run.
+const variantsPerPass = 3
+
+// draw returns the faults of one pass, in random order.
+func draw(o options, random *rand.Rand, deck []fault) (pass []fault) {
+	drawn := map[string]int{}
+	for _, i := range random.Perm(len(deck)) {
+		f := deck[i]
+		if drawn[f.family]++; f.family == "" || o.duration == 0 || drawn[f.family] <= variantsPerPass {
+			pass = append(pass, f)
+		}
+	}
+	random.Shuffle(len(pass), func(i, j int) { pass[i], pass[j] = pass[j], pass[i] })
+	return pass
+}
+
+// schedule yields the faults of one pass after another.
 func schedule(o options, deck []fault) iter.Seq[fault] {
 	return func(yield func(fault) bool) {
 		random, began := rand.New(rand.NewPCG(o.seed, 0)), time.Now()
 		for again := true; again; again = o.duration > 0 {
-			random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
-			for _, f := range deck {
+			for _, f := range draw(o, random, deck) {
 				if o.duration > 0 && time.Since(began) > o.duration || !yield(f) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// runRound runs and reports a round. It returns false if the shared cluster cannot run another one.
+func runRound(t *testing.T, r *round, p *report) bool {
+	if r.fault.cluster != nil {
+		bed, err := startTestbed(t.TempDir(), *r.fault.cluster)
+		defer func() { must.OK(t, errors.Join(bed.close(), os.RemoveAll(bed.dir))) }()
+		must.OK(t, err)
+		r.bed = bed
+	}
+	healthy := r.run()
+	if err := p.add(r); err != nil {
+		t.Error(err)
+	}
+	return healthy || r.fault.cluster != nil
 }
 
 // TestChaos runs rounds until the duration has passed. It continues after a finding if the cluster still serves.
@@ -95,7 +125,9 @@ func TestChaos(t *testing.T) {
 	// An interrupt ends the run after the current round, so that the namespaces and mounts are removed.
 	interrupted, restoreSignals := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	t.Cleanup(restoreSignals)
-	bed, err := startTestbed(t.TempDir())
+	dir := t.TempDir()
+	t.Setenv("CHAOS_CLOCK_DIR", dir)
+	bed, err := startTestbed(dir, seqdserver.ClusterOptions{Nodes: nodes})
 	t.Cleanup(func() {
 		if err := bed.close(); err != nil {
 			t.Error(err)
@@ -107,10 +139,7 @@ func TestChaos(t *testing.T) {
 	for f := range schedule(o, available(t, bed, o.faults)) {
 		rounds++
 		r := &round{bed: bed, seed: o.seed, number: rounds, fault: f, pace: o.pace, rand: rand.New(rand.NewPCG(o.seed, uint64(rounds)))}
-		healthy := r.run()
-		if err := p.add(r); err != nil {
-			t.Error(err)
-		}
+		healthy := runRound(t, r, p)
 		if interrupted.Err() != nil {
 			t.Error("interrupted")
 			break

@@ -24,6 +24,12 @@ type fault struct {
 	// isolates selects the nodes that keep running but cannot reach a leader during the fault. It may be nil.
 	isolates     target
 	inject, heal action
+	// family groups the variants of a fault, of which a timed run takes only a few in each pass. It may be empty.
+	family string
+	// cluster, if set, describes a new cluster that only this round uses.
+	cluster *seqdserver.ClusterOptions
+	// prepare, if set, runs after the round has created its database, and before the clients start.
+	prepare func(*round) error
 }
 
 // action changes the cluster. An error is a finding.
@@ -102,7 +108,24 @@ func diskFault(name string, t target, hitsLeader bool) fault {
 	return fault{name: name, disk: true, hitsLeader: hitsLeader, inject: on(t, (*testbed).fillDisk), heal: on(t, (*testbed).freeDisk)}
 }
 
-var faults = []fault{
+// countTwice splits a cluster of five, in which the leader reaches its follower at the address of the last node too.
+// These two would have a quorum if the follower counted twice. The other three elect a leader.
+func countTwice(b *testbed, n roles) error {
+	minority := func(n roles) []int { return []int{n.leader, n.follower} }
+	majority := func(n roles) []int { return []int{n.third, 3, 4} }
+	if err := b.lab.Redirect(n.leader, 4, n.follower); err != nil {
+		return err
+	}
+	time.Sleep(2 * time.Second) // The leader connects again.
+	return separate(minority, majority)(b, n)
+}
+
+// redirect makes the leader reach the third node at the follower's address, and the third node reach the leader there.
+func redirect(b *testbed, n roles) error {
+	return errors.Join(b.lab.Redirect(n.leader, n.follower, n.third), b.lab.Redirect(n.third, n.follower, n.leader))
+}
+
+var faults = append(volumeFaults(), []fault{
 	{name: "pause-followers", hitsLeader: true, isolates: leader, inject: pause(followers), heal: resume(followers)},
 	{name: "pause-follower", inject: pause(follower), heal: resume(follower)},
 	{name: "pause-follower-long", long: true, inject: pause(follower), heal: resume(follower)},
@@ -129,6 +152,9 @@ var faults = []fault{
 		inject: both(separate(follower, everyNode), both(kill(leaderAndThird), restart(leaderAndThird))), heal: reconnect},
 	{name: "partition-follower-from-leader", network: true, long: true, isolates: follower, inject: separate(follower, leader), heal: reconnect},
 	{name: "partition-leader-inbound", network: true, hitsLeader: true, isolates: leader, inject: cut(followers, leader), heal: reconnect},
+	{name: "redirect-follower", network: true, isolates: follower, inject: redirect, heal: reconnect},
+	{name: "redirect-and-partition-five", network: true, hitsLeader: true, long: true, cluster: &seqdserver.ClusterOptions{Nodes: 5},
+		inject: countTwice, heal: reconnect},
 	{name: "lose-answers-to-follower", network: true, isolates: follower, inject: cut(leader, follower), heal: reconnect},
 	{name: "lose-answers-to-clients", inject: loseAnswers, heal: deliverAnswers},
 	{name: "lose-answers-and-kill-leader", inject: both(loseAnswers, kill(leader)), heal: both(restart(leader), deliverAnswers)},
@@ -143,7 +169,7 @@ var faults = []fault{
 	diskFault("full-disk-all", everyNode, true),
 	{name: "full-disk-all-long", disk: true, hitsLeader: true, long: true,
 		inject: on(everyNode, (*testbed).fillDisk), heal: on(everyNode, (*testbed).freeDisk)},
-}
+}...)
 
 // duration chooses how long the fault lasts, given a random fraction in [0, 1).
 func (f fault) duration(fraction float64) time.Duration {

@@ -70,7 +70,7 @@ func (p *report) add(r *round) error {
 	if fresh.Len() > 0 || all.Len() > 0 && p.saved < maxSavedRounds {
 		err = p.save(r, header+all.String())
 	}
-	for node := range nodes {
+	for node := range r.bed.Nodes {
 		if s, statErr := os.Stat(r.bed.logFile(node)); statErr == nil && s.Size() > maxLogSize {
 			err = errors.Join(err, os.Truncate(r.bed.logFile(node), 0))
 		}
@@ -100,7 +100,7 @@ func (p *report) save(r *round, findings string) (err error) {
 		history.WriteString(o.String())
 	}
 	files := map[string][]byte{"findings.txt": []byte(findings), "history.txt": []byte(history.String())}
-	for node := range nodes {
+	for node := range r.bed.Nodes {
 		path := r.bed.logFile(node)
 		if files[filepath.Base(path)], err = os.ReadFile(path); err != nil {
 			return err

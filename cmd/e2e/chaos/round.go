@@ -109,6 +109,7 @@ func (r *round) background(node int, transaction func(*client)) {
 // run runs the round, and reports whether the cluster is healthy enough for another one.
 func (r *round) run() bool {
 	r.began, r.phases, r.history.notified = time.Now(), newPhases(), map[int64]bool{}
+	r.bed.note = r.note
 	first, err := r.bed.Leader()
 	if !r.expect("no leader", err) {
 		return false
@@ -133,6 +134,9 @@ func (r *round) run() bool {
 	}
 	r.planAimed(victim)
 	if !r.expect("setup failed", retry(r.createDatabase)) {
+		return false
+	}
+	if r.fault.prepare != nil && !r.expect("setup failed", r.fault.prepare(r)) {
 		return false
 	}
 	r.runClients(func() { r.disturb(n, duration) })

@@ -12,12 +12,14 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
+// nodes is the number of nodes that have clients, and the usual size of the cluster.
 const nodes = 3
 
 // testbed is the cluster, with the network and the disks that faults break.
 type testbed struct {
 	*seqdserver.Cluster
 	dir     string
+	note    func(format string, args ...any) // Adds a line to the timeline of the current round.
 	lab     *netlab.Lab
 	mounted []string
 	logs    []*os.File
@@ -26,19 +28,18 @@ type testbed struct {
 
 	losing atomic.Bool  // The clients' connections lose answers.
 	lost   atomic.Int64 // Number of answers that the current fault has lost.
+
+	rejoin rejoin // The latest rejoin.
 }
 
 // startTestbed starts a cluster in dir. With root, each node gets a network namespace and a tmpfs.
 // The caller must call close, even after an error.
-func startTestbed(dir string) (*testbed, error) {
+func startTestbed(dir string, o seqdserver.ClusterOptions) (*testbed, error) {
 	b := &testbed{dir: dir}
-	if err := os.Setenv("CHAOS_CLOCK_DIR", dir); err != nil {
-		return b, err
-	}
-	b.noDisks = b.mountDisks()
-	b.lab, b.noNetwork = netlab.New(nodes)
-	o := seqdserver.ClusterOptions{Nodes: nodes, DataDir: dir}
-	for node := range nodes {
+	b.noDisks = b.mountDisks(o.Nodes)
+	b.lab, b.noNetwork = netlab.New(o.Nodes)
+	o.DataDir = dir
+	for node := range o.Nodes {
 		log, err := os.OpenFile(b.logFile(node), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 		if err != nil {
 			return b, err
@@ -51,7 +52,9 @@ func startTestbed(dir string) (*testbed, error) {
 		}
 	}
 	var err error
-	b.Cluster, err = seqdserver.StartVoters(o)
+	if b.Cluster, err = seqdserver.StartCluster(o); err == nil && !o.FounderOnly {
+		err = b.AwaitVoters()
+	}
 	return b, err
 }
 
@@ -61,8 +64,8 @@ func (b *testbed) logFile(node int) string {
 
 const diskSize = "size=512m"
 
-func (b *testbed) mountDisks() error {
-	for i := range nodes {
+func (b *testbed) mountDisks(count int) error {
+	for i := range count {
 		path := filepath.Join(b.dir, seqdserver.NodeID(i))
 		if err := os.Mkdir(path, 0o700); err != nil {
 			return err

@@ -29,10 +29,13 @@ func NewAuthority(dir string) (*Authority, error) {
 	return a, a.make("ca", template)
 }
 
-// Flags issues a certificate for a name and an IP address, and returns the flags that make seqd use it.
-func (a *Authority) Flags(name, addr string) ([]string, error) {
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IPAddresses: []net.IP{net.ParseIP(addr)},
+// Flags issues a certificate for a name and some IP addresses, and returns the flags that make seqd use it.
+func (a *Authority) Flags(name string, addrs ...string) ([]string, error) {
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: name},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
+	for _, addr := range addrs {
+		template.IPAddresses = append(template.IPAddresses, net.ParseIP(addr))
+	}
 	return []string{"--cluster-cert", a.file(name + ".pem"), "--cluster-key", a.file(name + ".key"), "--cluster-ca", a.file("ca.pem")},
 		a.make(name, template)
 }

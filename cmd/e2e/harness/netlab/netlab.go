@@ -22,7 +22,7 @@ type Lab struct {
 	name  string
 	net   int
 	nodes int
-	// refusing holds the nodes that have a closed port.
+	// refusing holds the nodes that have a closed port or a redirected address.
 	refusing map[int]bool
 }
 
@@ -119,7 +119,17 @@ func (l *Lab) Refuse(node, port int, from ...string) error {
 		"add rule ip lab in ip saddr { %s } tcp dport %d reject with tcp reset", strings.Join(from, ", "), port))
 }
 
-// Reopen undoes all calls of Refuse.
+// Redirect makes the connections that node "from" opens to the address of node "meant" reach node "reached" instead. It
+// resets all connections between the first two.
+func (l *Lab) Redirect(from, meant, reached int) error {
+	l.refusing[from] = true
+	return l.nftIn(from, fmt.Sprintf("add table ip lab; add chain ip lab route_to { type nat hook output priority -100; }; "+
+		"add rule ip lab route_to ip daddr %[1]s tcp flags == syn dnat to %[2]s; "+
+		"add chain ip lab out { type filter hook output priority 0; }; "+
+		"add rule ip lab out ip daddr %[1]s meta l4proto tcp reject with tcp reset", l.Addr(meant), l.Addr(reached)))
+}
+
+// Reopen undoes all calls of Refuse and Redirect.
 func (l *Lab) Reopen() (err error) {
 	for node := range l.refusing {
 		err = errors.Join(err, l.nftIn(node, "delete table ip lab"))

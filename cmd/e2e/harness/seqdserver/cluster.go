@@ -31,6 +31,8 @@ type ClusterOptions struct {
 	Advertise func(addr string) (string, error)
 	// Logs has an Options.Log for each node. It may be nil.
 	Logs []io.Writer
+	// FounderOnly makes StartCluster start only the first node. Rejoin adds the others.
+	FounderOnly bool
 }
 
 // Host describes where a node runs.
@@ -41,15 +43,19 @@ type Host struct {
 }
 
 // PlaceIn puts each node in its namespace of a network lab. The nodes then need TLS, so PlaceIn writes their
-// certificates to dir.
+// certificates to dir. Each is valid for all nodes, like the shared certificate of the Kubernetes manifest.
 func (o *ClusterOptions) PlaceIn(lab *netlab.Lab, dir string) error {
 	ca, err := netlab.NewAuthority(dir)
 	if err != nil {
 		return err
 	}
 	o.Args = append(o.Args, "--allow-unauthenticated")
+	var addrs []string
 	for i := range o.size() {
-		flags, err := ca.Flags(NodeID(i), lab.Addr(i))
+		addrs = append(addrs, lab.Addr(i))
+	}
+	for i := range o.size() {
+		flags, err := ca.Flags(NodeID(i), addrs...)
 		if err != nil {
 			return err
 		}
@@ -100,7 +106,7 @@ func StartCluster(o ClusterOptions) (*Cluster, error) {
 		c.Nodes = append(c.Nodes, &Server{opts: c.optionsOf(i)})
 	}
 	err := c.Nodes[0].Restart()
-	if err == nil {
+	if err == nil && !o.FounderOnly {
 		err = c.each(1, func(s *Server) error { return s.Restart() })
 	}
 	if err != nil {

@@ -16,11 +16,7 @@ import (
 // Status returns the data that `seqd cluster status` prints for node i. It sends the requests itself, because starting
 // the command costs far more CPU time than they do.
 func (c *Cluster) Status(i int) (*status.View, error) {
-	certificates, err := clusterTLS(c.options.CommandArgs)
-	if err != nil {
-		return nil, err
-	}
-	t, err := peer.Dialer(peer.Config{TLS: certificates, Identity: func() peer.Identity { return peer.Identity{} }})
+	t, err := c.Dialer()
 	if err != nil {
 		return nil, err
 	}
@@ -28,6 +24,15 @@ func (c *Cluster) Status(i int) (*status.View, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
 	defer cancel()
 	return status.Collect(ctx, t, c.peer[i])
+}
+
+// Dialer returns a transport for requests to the cluster ports. The caller must close it.
+func (c *Cluster) Dialer() (*peer.Transport, error) {
+	certificates, err := clusterTLS(c.options.CommandArgs)
+	if err != nil {
+		return nil, err
+	}
+	return peer.Dialer(peer.Config{TLS: certificates, Identity: func() peer.Identity { return peer.Identity{} }})
 }
 
 // statusTimeout limits the wait for a node that hangs, so that the caller has time to ask the others.
