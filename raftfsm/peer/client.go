@@ -74,6 +74,15 @@ func (c *Client) Connect(ctx context.Context) error {
 	return nil
 }
 
+// disconnect closes the open connection, if any, so that the next call resolves the address again.
+func (c *Client) disconnect() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.conn != nil {
+		c.conn.fail(net.ErrClosed)
+	}
+}
+
 // Answered reports whether the result of a call came from the peer, and is not a transport error.
 func Answered(err error) bool { return !errors.Is(err, ErrNotSent) && !errors.Is(err, ErrLost) }
 
@@ -103,12 +112,13 @@ func (c *Client) connection(ctx context.Context) (*clientConn, error) {
 }
 
 func (c *Client) dial(a *attempt) {
-	conn, err := c.t.dialForCalls(c.addr, c.stream)
+	conn, check, err := c.t.dialForCalls(c.addr, c.stream)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.attempt, c.conn = nil, nil
 	if err == nil {
 		a.conn = newClientConn(conn)
+		a.conn.check = check
 		if c.t.spawn(a.conn.run) {
 			c.conn = a.conn
 		} else {
@@ -123,7 +133,8 @@ func (c *Client) dial(a *attempt) {
 // clientConn is the calling side of a connection.
 type clientConn struct {
 	*link
-	free sync.Pool // Pool of *call.
+	free  sync.Pool    // Pool of *call.
+	check func() error // If set, it is called for each pong, and an error breaks the connection.
 
 	// These fields are guarded by link.mu.
 	lastID   uint64           // ID of the latest call.
@@ -255,6 +266,11 @@ func (c *clientConn) read() error {
 			}
 			failed, f.body = e, nil
 		case framePong:
+			if c.check != nil {
+				if err := c.check(); err != nil {
+					return err
+				}
+			}
 			continue
 		default:
 			return fmt.Errorf("%w: unexpected frame type %d from the server", errFrame, byte(f.typ))

@@ -40,15 +40,28 @@ func splitTarget(target raft.ServerAddress) (id, addr string) {
 
 // dialForCalls opens a connection for a Client, unless the wrong member answers. A Client would otherwise keep that
 // connection even after the address has been corrected.
-func (t *Transport) dialForCalls(addr string, s StreamType) (net.Conn, error) {
+//
+// The caller must repeat the returned check from time to time, because a starting node does not know the members yet.
+func (t *Transport) dialForCalls(addr string, s StreamType) (_ net.Conn, check func() error, _ error) {
 	conn, other, err := t.handshake(addr, s, handshakeTimeout)
-	if m := t.members.Load(); err == nil && m != nil && other.ClusterID != "" {
-		if want := (*m).Expected(addr, other.NodeID); want != "" {
+	check = func() error { return t.checkMember(addr, other.NodeID) }
+	if err == nil && other.ClusterID != "" {
+		if err = check(); err != nil {
 			_ = conn.Close()
-			return nil, t.wrongNode(addr, want, other.NodeID)
+			return nil, nil, err
 		}
 	}
-	return conn, err
+	return conn, check, err
+}
+
+// checkMember returns an error if another member should have answered at addr.
+func (t *Transport) checkMember(addr, answered string) error {
+	if m := t.members.Load(); m != nil {
+		if want := (*m).Expected(addr, answered); want != "" {
+			return t.wrongNode(addr, want, answered)
+		}
+	}
+	return nil
 }
 
 // wrongNode logs that another node has answered at a member's address, and returns the error for the connection.

@@ -83,3 +83,31 @@ func (n *nemesis) makeLeader(m *member) {
 		n.c.fail("%s does not become the leader", m.name)
 	}
 }
+
+// TestRejoinAfterRedirect lets a node start with an empty disk while one address leads to the wrong member. The node
+// knows no members yet, so it cannot notice that. It must reach the right member once the address is corrected.
+func TestRejoinAfterRedirect(t *testing.T) {
+	for name, index := range map[string]int{"leader": 1, "next-leader": 0} {
+		script := func(n *nemesis) {
+			c := n.c
+			hidden, reached, joiner := c.members[index], c.members[1-index], c.members[2]
+			n.makeLeader(c.members[1])
+			n.allocateOn(joiner)
+			c.net.redirect(reached.addr, link{joiner.addr, hidden.addr})
+			n.wipe(joiner)
+			n.outlastFailover()
+			c.net.redirect("", link{joiner.addr, hidden.addr})
+			n.makeLeader(hidden)
+			n.outlastFailover()
+			if !c.until(n.over, func() bool {
+				s, err := joiner.running().port.Admin(hidden.addr).StatusBrief(n.over)
+				return err == nil && s.Node == hidden.name
+			}) {
+				c.fail("%s still reaches %s at the address of %s", joiner.name, reached.name, hidden.name)
+			}
+		}
+		t.Run(name, func(t *testing.T) {
+			runSeeds(t, 1, 1, func(seed uint64) *runResult { return simulate(t, seed, options{adjust: rejoining, script: script}) })
+		})
+	}
+}
