@@ -226,7 +226,12 @@ func (d *disk) Identity() seams.Identity {
 }
 
 func (d *disk) SetIdentity(id seams.Identity) error {
-	return d.write(func(i *image) { i.identity = id })
+	err := d.write(func(i *image) { i.identity = id })
+	if errors.Is(err, syscall.ENOSPC) && d.Identity().Joining { // Removing the joining marker needs no space.
+		d.set(func(d *disk) { d.image.identity = id })
+		return nil
+	}
+	return err
 }
 
 func (d *disk) Snapshots() raft.SnapshotStore { return (*snapshots)(d) }

@@ -2,11 +2,13 @@ package simcluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"seqd/raftfsm/forward"
@@ -140,6 +142,10 @@ func (l *process) run(c node.Config) {
 		if addr := n.Successor(); addr != "" {
 			s.backend.Depart(end, addr)
 		}
+	} else if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EIO) {
+		l.m.c.note("%s exits at its start: %v", l.m.name, err)
+		l.crash(false)
+		l.m.start()
 	} else if l.ctx.Err() == nil {
 		l.m.c.fail("%s does not start: %v", l.m.name, err)
 	}
@@ -183,7 +189,7 @@ func (l *process) stop() {
 }
 
 // fatal simulates the process exiting on a fatal error. Like a real exit, it does not return, because raft would
-// panic on the failed write.
+// panic on the failed write. While the node is opening, it does return, so that Open can release its resources.
 func (l *process) fatal(err error) {
 	if l.over.Load() {
 		return
@@ -196,7 +202,9 @@ func (l *process) fatal(err error) {
 	}
 	l.m.c.note("%s ends itself: %v", l.m.name, err)
 	l.crash(false)
-	runtime.Goexit()
+	if l.server.Load() != nil {
+		runtime.Goexit()
+	}
 }
 
 // freeze pauses a process and, if sessions is true, also its sessions.
