@@ -1,14 +1,11 @@
 package chaos
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/raftfsm/peer"
 )
 
 // This file makes a node lose its volume and rejoin with the same ID and address. It follows the rejoin by polling, so
@@ -141,41 +138,32 @@ func (b *testbed) rejoinUntil(victim int, at joinStep) error {
 	if at == stepReady {
 		return b.rejoin.await()
 	}
-	return b.awaitStep(at)
-}
-
-func (b *testbed) awaitStep(at joinStep) error {
-	t, err := b.Dialer()
-	if err != nil {
-		return err
-	}
-	defer t.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), seqdserver.StartTimeout)
-	defer cancel()
-	for j := &b.rejoin; ctx.Err() == nil; time.Sleep(500 * time.Microsecond) {
-		// The status of a node that does not respond is empty.
-		joiner, _ := t.Admin(b.Peer(j.follower)).StatusBrief(ctx)
-		lead, _ := t.Admin(b.Peer(j.leader)).StatusBrief(ctx)
-		if seen := j.step(joiner, lead); seen >= at {
-			b.note("the rejoin is at step %q, entry %d", seen, joiner.Commit)
-			return nil
-		}
-	}
-	return fmt.Errorf("the rejoin did not reach the step %q", at)
+	var seen joinStep
+	err = b.Watch([]int{victim, lead}, func(views []seqdserver.OwnView) bool {
+		seen = b.rejoin.step(views[0], views[1])
+		return seen >= at
+	})
+	b.note("the rejoin is at step %q", seen)
+	return err
 }
 
 // step derives the progress from the status of the joining node, and a later status of the leader.
-func (j *rejoin) step(joiner, lead peer.Status) joinStep {
+func (j *rejoin) step(joiner, lead seqdserver.OwnView) joinStep {
 	if j.first == 0 {
 		j.first = joiner.Commit
 	}
-	i := slices.IndexFunc(lead.Nodes, func(x peer.NodeStatus) bool { return x.ID == seqdserver.NodeID(j.follower) })
+	var member, voter bool
+	for _, x := range lead.Nodes {
+		if x.ID == seqdserver.NodeID(j.follower) {
+			member, voter = true, x.Voter
+		}
+	}
 	switch {
 	case len(lead.Nodes) == 0:
 		return stepStarted
-	case i < 0:
+	case !member:
 		return stepRemoved
-	case lead.Nodes[i].Voter && joiner.ClusterID != "":
+	case voter && joiner.ClusterID != "":
 		return stepPromoted
 	case joiner.Commit >= j.goal:
 		return stepCaughtUp
@@ -183,7 +171,7 @@ func (j *rejoin) step(joiner, lead peer.Status) joinStep {
 		return stepHalfway
 	case joiner.Commit > 0:
 		return stepCopying
-	case !lead.Nodes[i].Voter:
+	case !voter:
 		return stepAdded
 	case joiner.Node != "":
 		return stepRequested

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"seqd/cmd/seqd/tools/status"
 	"seqd/raftfsm/peer"
@@ -16,7 +17,7 @@ import (
 // Status returns the data that `seqd cluster status` prints for node i. It sends the requests itself, because starting
 // the command costs far more CPU time than they do.
 func (c *Cluster) Status(i int) (*status.View, error) {
-	t, err := c.Dialer()
+	t, err := c.dialer()
 	if err != nil {
 		return nil, err
 	}
@@ -26,8 +27,32 @@ func (c *Cluster) Status(i int) (*status.View, error) {
 	return status.Collect(ctx, t, c.peer[i])
 }
 
-// Dialer returns a transport for requests to the cluster ports. The caller must close it.
-func (c *Cluster) Dialer() (*peer.Transport, error) {
+// OwnView is the state of the cluster according to one node.
+type OwnView = peer.Status
+
+// Watch asks the given nodes for their views, in that order and without much of a pause, until done returns true or
+// StartTimeout has passed. The view of a node that does not respond is empty.
+func (c *Cluster) Watch(nodes []int, done func([]OwnView) bool) error {
+	t, err := c.dialer()
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), StartTimeout)
+	defer cancel()
+	for views := make([]OwnView, len(nodes)); ctx.Err() == nil; time.Sleep(500 * time.Microsecond) {
+		for i, node := range nodes {
+			views[i], _ = t.Admin(c.peer[node]).StatusBrief(ctx)
+		}
+		if done(views) {
+			return nil
+		}
+	}
+	return ctx.Err()
+}
+
+// dialer returns a transport for requests to the cluster ports. The caller must close it.
+func (c *Cluster) dialer() (*peer.Transport, error) {
 	certificates, err := clusterTLS(c.options.CommandArgs)
 	if err != nil {
 		return nil, err
