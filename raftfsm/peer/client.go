@@ -74,8 +74,8 @@ func (c *Client) Connect(ctx context.Context) error {
 	return nil
 }
 
-// disconnect closes the open connection, if any, so that the next call resolves the address again.
-func (c *Client) disconnect() {
+// Disconnect closes the open connection, if any, so that the next call resolves the address again.
+func (c *Client) Disconnect() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.conn != nil {

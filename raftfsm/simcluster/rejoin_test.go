@@ -111,3 +111,20 @@ func TestRejoinAfterRedirect(t *testing.T) {
 		})
 	}
 }
+
+// TestJoinAfterRedirect makes the leader reach a follower at the address of a node that is not a member yet. The leader
+// must accept that node once the address is corrected.
+func TestJoinAfterRedirect(t *testing.T) {
+	script := func(n *nemesis) {
+		c, joiner := n.c, n.c.members[2]
+		wrong := link{c.members[0].addr, joiner.addr}
+		n.allocateOn(joiner)
+		joiner.running().crash(false)
+		c.until(n.over, func() bool { return c.remove(n.over, joiner) })
+		c.net.redirect(c.members[1].addr, wrong)
+		n.wipe(joiner)
+		n.outlastFailover()
+		c.net.redirect("", wrong)
+	}
+	runSeeds(t, 1, 1, func(seed uint64) *runResult { return simulate(t, seed, options{adjust: rejoining, script: script}) })
+}
