@@ -265,6 +265,9 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 	if j := h.l.m.c.rejoin.Load(); j != nil && r.Message == replacingMessage {
 		j.reach(requested)
 	}
+	if r.Message == "replicas differ" { // This is either a real difference or a false alarm.
+		h.l.m.c.fail("%s logs: %s", h.l.m.name, attributes(r))
+	}
 	if h.l.m.c.verbose && r.Level >= slog.LevelWarn {
 		h.l.m.c.note("%s logs: %s%s", h.l.m.name, h.part, attributes(r))
 	}
