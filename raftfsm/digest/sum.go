@@ -50,7 +50,7 @@ func portable(c *codec.Cluster) *codec.Cluster {
 // between short periods of work and longer pauses.
 const (
 	workPeriod  = 250 * time.Microsecond
-	pausePeriod = time.Millisecond
+	pausePeriod = 4 * time.Millisecond
 )
 
 // pacedWriter limits the CPU usage of its caller, and fails once ctx is done.
