@@ -118,3 +118,18 @@ func TestLeaderThatRejectsShutdowns(t *testing.T) {
 		}
 	})
 }
+
+// The leader must not count on a node that has stopped since its last heartbeat.
+func TestShutdownRightAfterAnotherSkipsNoValues(t *testing.T) {
+	inVirtualTime(t, Config{PrelogMax: DefaultPrelogMax}, func(t *testing.T, x *testCluster) {
+		n := x.start(3).leader().node.Load()
+		id := create(t, n, "s", nil)
+		next(t, n.Sequence(id))
+		time.Sleep(time.Second)
+		x.nodes[1].stop(false)
+		x.nodes[2].stop(true)
+		if p, _ := n.Replicated(id); p.State.LastValue != 1 {
+			t.Errorf("the replicated position is %d, want 1", p.State.LastValue)
+		}
+	})
+}
