@@ -117,8 +117,12 @@ func (m members) DiskWait(id string) time.Duration {
 // compareDisk makes a follower time its disk if the leader's is slow. Entries arrive only after the leader's sync, and
 // the leader must know sooner whether to give way.
 func (n *Node) compareDisk(leader peer.SyncTimes) {
-	if worstSync(leader) >= storage.SlowSync && worstSync(n.syncTimes()) < storage.SlowSync {
+	switch {
+	case worstSync(leader) < storage.SlowSync:
+	case worstSync(n.syncTimes()) < worstSync(leader)/2: // This disk may have slowed down since its last sync.
 		n.store.Disk.Measure(n.timing.Election / 2)
+	default: // No entries arrive during the leader's checkpoint, and the last result must not expire meanwhile.
+		n.store.Disk.Measure(unavailableAfter * n.timing.Election)
 	}
 }
 

@@ -117,6 +117,23 @@ func TestLeaderStaysUnlessAnotherWouldServeBetter(t *testing.T) {
 			setSyncTime(2*time.Second, x.nodes[0])
 			time.AfterFunc(time.Second, func() { setSyncTime(0, x.nodes[0]) })
 		},
+		"two stalls": func(x *healthTrial) {
+			for _, at := range []time.Duration{0, 3 * time.Second} {
+				time.AfterFunc(at, func() { setSyncTime(1200*ms, x.nodes[0]) })
+				time.AfterFunc(at+time.Second, func() { setSyncTime(0, x.nodes[0]) })
+			}
+		},
+		"all get slower in a checkpoint": func(x *healthTrial) {
+			setSyncTime(300*ms, x.nodes...)
+			must(x.t, x.nextval(x.nodes[0]))
+			release := x.nodes[0].hangDisk() // The followers get no entries while the leader writes something else.
+			defer release()
+			time.Sleep(time.Second)
+			setSyncTime(1200*ms, x.nodes...)
+			for range 4 {
+				must(x.t, x.nodes[0].disk.Set([]byte("key"), nil))
+			}
+		},
 		"one slow follower":        func(x *healthTrial) { setSyncTime(3*time.Second, x.nodes[2]) },
 		"two slow followers":       func(x *healthTrial) { setSyncTime(2*time.Second, x.nodes[1:]...) },
 		"slow leader and follower": func(x *healthTrial) { setSyncTime(time.Second, x.nodes[:2]...) },

@@ -11,7 +11,8 @@ const (
 	// SlowSync is the duration from which a sync counts as slow. A renewal of the leader lease may wait for one other
 	// write, and two renewals must fit into a lease, so slower syncs leave the leader without a lease at times.
 	SlowSync = 240 * time.Millisecond
-	// A disk is slow if several slow syncs within syncWindow have taken slowTotal together. One stall is not enough.
+	// A disk is slow if its latest sync is slow, and the slow syncs within syncWindow have taken slowTotal together.
+	// They must be two in a row or three in all, because an occasional stall costs less than a change of leader.
 	syncWindow = 5 * time.Second
 	slowTotal  = 2 * time.Second
 	// notableSync is the duration below which a sync is not recorded.
@@ -30,6 +31,7 @@ type syncMeter struct {
 	count   atomic.Int64
 	before  func() // See Config.BeforeSync.
 	running busy
+	streak  atomic.Int64 // Number of slow operations since the last fast one.
 
 	mu     sync.Mutex
 	recent []timedSync
@@ -49,11 +51,18 @@ func (m *syncMeter) time(syncs int, f func() error) (err error) {
 		}
 		err = f()
 	})
-	if took := time.Since(began); took >= notableSync {
+	took := time.Since(began)
+	each := took / time.Duration(syncs)
+	if each >= SlowSync {
+		m.streak.Add(1)
+	} else {
+		m.streak.Store(0)
+	}
+	if took >= notableSync {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.forgetBefore(began.Add(-syncWindow))
-		m.recent = append(m.recent, timedSync{began.Add(took), took, took / time.Duration(syncs)})
+		m.recent = append(m.recent, timedSync{began.Add(took), took, each})
 	}
 	return err
 }
@@ -75,7 +84,11 @@ func (d *Disk) SyncTimes() SyncTimes {
 			slow, sum, total = slow+1, sum+s.each, total+s.total
 		}
 	}
-	if several := slow > 1 || slow == 1 && running >= SlowSync; several && total+running >= slowTotal {
+	count, streak := int64(slow), min(int64(slow), m.streak.Load())
+	if running >= SlowSync {
+		count, streak = count+1, streak+1
+	}
+	if (streak >= 2 || streak == 1 && count >= 3) && total+running >= slowTotal {
 		t.Slow = sum / slow
 	}
 	return t

@@ -163,6 +163,8 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 		h.add(symptom, "node %s has no leader", v.name(v.Contacted))
 	case reason != "":
 		h.add(Unavailable, "%s", reason)
+	// The check needs a commit, which slow disks can delay beyond its timeout. They are reported below.
+	case errors.Is(confirmation, context.DeadlineExceeded) && slices.ContainsFunc(v.Nodes, func(n peer.NodeStatus) bool { return n.Disk.Slow > 0 }):
 	case confirmation != nil:
 		h.add(symptom, "the leader %s is not serving: %v", v.name(v.Leader), confirmation)
 	}
