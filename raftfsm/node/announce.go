@@ -157,7 +157,8 @@ func (n *Node) checkNodeAt(ctx context.Context, id, addr, cluster string) error 
 			WithHint("Check the address that the node advertises.")
 	case status.Node != id:
 		n.config.Peer.Client(addr, peer.StreamAdmin).Disconnect() // The address may be correct at the next attempt.
-		return sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to node %q, not %q", addr, status.Node, id)
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to node %q, not %q", addr, status.Node, id).
+			WithHint("Check the DNS record or the proxy of this address, and --cluster-advertise on both nodes.")
 	case cluster != "" && status.ClusterID != cluster:
 		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q at %s belongs to another cluster", id, addr)
 	}

@@ -165,7 +165,7 @@ func admit(s StreamType, own, other Identity) error {
 		}
 	}
 	if s == StreamRaft && own.NodeID == other.NodeID {
-		return refusef("both ends of the connection have the node ID %q; check whether a data directory was copied", own.NodeID)
+		return refusef("both ends of the connection have the node ID %q; check whether a data directory was copied, or another member's address leads to this node", own.NodeID)
 	}
 	return nil
 }
