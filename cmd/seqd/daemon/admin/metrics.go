@@ -91,7 +91,7 @@ var (
 	behindDesc  = prometheus.NewDesc("seqd_follower_behind_entries", "Replication lag of the follower, in Raft log entries. Only the leader reports this metric.", []string{"node"}, nil)
 	freeDesc    = prometheus.NewDesc("seqd_disk_free_bytes", "Free space on the file system of the data directory, in bytes.", nil, nil)
 	sizeDesc    = prometheus.NewDesc("seqd_disk_size_bytes", "Size of the file system of the data directory, in bytes.", nil, nil)
-	expiryDesc  = prometheus.NewDesc("seqd_certificate_expiry_timestamp_seconds", "Expiry time of a TLS certificate of this node (for client connections or for the cluster port), in Unix seconds.", []string{"for"}, nil)
+	expiryDesc  = prometheus.NewDesc("seqd_certificate_expiry_timestamp_seconds", "Earliest expiry time in a TLS certificate chain of this node, including its CA (for client connections or for the cluster port), in Unix seconds.", []string{"for"}, nil)
 	usedDesc    = sequenceDesc("used_ratio", "Fraction of the sequence's values that has been used. The leader reports this metric only for nearly exhausted sequences, the sequences with the highest fraction, and the busiest sequences.")
 	leftDesc    = sequenceDesc("values_left", "Number of values left in the sequence.")
 	rateDesc    = sequenceDesc("values_per_second", "Values allocated from the sequence per second, averaged over about one minute.")
