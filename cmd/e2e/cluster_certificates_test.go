@@ -76,6 +76,8 @@ func TestClusterCertificateRotation(t *testing.T) {
 	reloadUntil(t, first, "the file is empty", 1)
 	install(misnamed, misnamed, misnamedCA)
 	reloadUntil(t, first, "must include this node's host name", 1)
+	install(next, next, nextCA, oldCA[:len(oldCA)/2])
+	reloadUntil(t, first, "contains an incomplete certificate", 1)
 	install(old, old, nextCA)
 	reloadUntil(t, first, "which is not a CA in", 1)
 	expiry := strconv.FormatFloat(float64(next.Cert.NotAfter.Unix()), 'g', -1, 64)

@@ -82,6 +82,15 @@ func LoadPool(file string) (*x509.CertPool, error) {
 	return nil, fmt.Errorf("no certificate in %s", file)
 }
 
+// CheckComplete returns an error if a file has a truncated PEM block, which LoadPool and LoadPair would skip.
+func CheckComplete(file string) error {
+	f, err := readPEMFile(file)
+	if err == nil && strings.Count("\n"+string(f.text), "\n-----BEGIN ") > len(f.blocks) {
+		err = fmt.Errorf("%s contains an incomplete certificate; copy the file again", file)
+	}
+	return err
+}
+
 // PEM block types.
 const (
 	certificateBlock  = "CERTIFICATE"

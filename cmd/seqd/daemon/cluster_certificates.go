@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -16,7 +17,7 @@ import (
 type clusterCertificates struct {
 	tls      *tls.Config
 	expiring *x509.Certificate // The first certificate of the chain to expire.
-	problem  error             // The reason why nodes with the same CAs would reject the certificate, or nil.
+	problem  error             // The reason why nodes with these files may reject each other, or nil.
 }
 
 func loadClusterCertificates(files config.Certificates, logger *slog.Logger) (*clusterCertificates, error) {
@@ -30,7 +31,7 @@ func loadClusterCertificates(files config.Certificates, logger *slog.Logger) (*c
 	}
 	return &clusterCertificates{
 		tls: loaded, expiring: certs.FirstToExpire(loaded.Certificates[0], files.ClusterCA),
-		problem: certs.CheckNode(files.ClusterCert, files.ClusterCA, time.Now()),
+		problem: cmp.Or(certs.CheckNode(files.ClusterCert, files.ClusterCA, time.Now()), certs.CheckComplete(files.ClusterCA)),
 	}, nil
 }
 
