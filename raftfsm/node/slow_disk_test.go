@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/raftfsm/node/storage"
 )
 
@@ -14,7 +15,8 @@ const ms = time.Millisecond
 
 // forEachSyncTime runs a test on a cluster of three for each of several durations of a sync.
 func forEachSyncTime(t *testing.T, test func(*testing.T, *healthTrial, time.Duration)) {
-	for _, d := range []time.Duration{100 * ms, 300 * ms, 750 * ms, 1500 * ms, 2200 * ms, 3000 * ms} {
+	all := []time.Duration{750 * ms, 3000 * ms, 100 * ms, 300 * ms, 1500 * ms, 2200 * ms}
+	for _, d := range testskip.Size(t, all[:2], all) {
 		t.Run(d.String(), func(t *testing.T) {
 			withHealthTrial(t, 3, Config{PrelogMax: DefaultPrelogMax}, func(t *testing.T, x *healthTrial) {
 				test(t, x, d)
