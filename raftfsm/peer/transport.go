@@ -107,6 +107,9 @@ func Dialer(c Config) (*Transport, error) { return newTransport(c) }
 func (t *Transport) Anonymous() (*Transport, error) {
 	c := t.config
 	c.Identity = func() Identity { return Identity{} }
+	if t.tls != nil {
+		c.TLS = t.tls.Load() // SetTLS may have replaced the certificates.
+	}
 	return Dialer(c)
 }
 
