@@ -42,7 +42,7 @@ func (n *Node) awaitClusterIfNested(ctx context.Context) error {
 	}
 	search := n.beginWait("looking for an existing cluster to join at " + strings.Join(n.config.Join, ", "))
 	defer search.end()
-	for pause := joinRetryMin; ; {
+	for {
 		fresh := map[string]bool{}
 		for _, addr := range n.config.Join {
 			if other, err := n.config.Peer.Identify(addr); err == nil && other.ClusterID != "" {
@@ -55,9 +55,8 @@ func (n *Node) awaitClusterIfNested(ctx context.Context) error {
 			return nested // All other nodes are new, and they are too few to create a cluster once this one has exited.
 		}
 		search.failed(errors.Unwrap(nested))
-		pause = retryDelay(nested, pause)
 		select {
-		case <-time.After(pause):
+		case <-time.After(joinRetryMin):
 		case <-ctx.Done():
 			return errors.Join(context.Cause(ctx), nested)
 		}

@@ -33,7 +33,7 @@ func (s Seed) Write(snapshots raft.SnapshotStore, stable raft.StableStore, membe
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	return stable.SetUint64(keyCurrentTerm, h.Term)
+	return SetTerm(stable, h.Term)
 }
 
 // writeSeed writes the files of a one-node cluster to a new directory. The node's ID serves as its address until the
