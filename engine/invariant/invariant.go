@@ -32,6 +32,8 @@ const (
 	WithinReservation Rule = "no value beyond the reservation is returned"
 	// NeverBack has two exceptions: a CYCLE sequence wraps around, and a new epoch starts wherever the user says.
 	NeverBack Rule = "a position never moves back over a value that a client may have received"
+	// WithinMargin holds while the cluster is attached to an archive.
+	WithinMargin Rule = "no value is returned that a restore from the archive would return again"
 )
 
 // ExitStatus is the exit status after a broken invariant. It must not be 2, the status of a panic, because that also
