@@ -1,0 +1,95 @@
+package pgstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/archive"
+)
+
+// Append implements archive.Store. With the zero Link, it creates the table if necessary.
+func (s *Store) Append(ctx context.Context, previous archive.Link, row archive.Row) (err error) {
+	if row.Number != previous.Number+1 {
+		return fmt.Errorf("archive record %d cannot follow record %d", row.Number, previous.Number)
+	}
+	c := s.idle.Swap(nil)
+	if c == nil {
+		if c, err = s.source.open(ctx); err != nil {
+			return err
+		}
+	}
+	stored, err := c.append(ctx, previous, row)
+	s.release(c, err)
+	if err == nil && !stored {
+		return archive.ErrConflict
+	}
+	return err
+}
+
+// append first relies on what the connection knows about the table. If that stores nothing, it finds out why.
+func (c *conn) append(ctx context.Context, previous archive.Link, row archive.Row) (stored bool, err error) {
+	for {
+		tried := c.table
+		if tried.exists() {
+			if stored, err = c.insert(ctx, previous, row); stored || err != nil {
+				return stored, err
+			}
+		}
+		if err := c.locate(ctx); err != nil {
+			return false, err
+		}
+		if !c.table.fsync {
+			return false, unsuitable("PostgreSQL runs with fsync=off, so a crash could lose the archive").
+				WithHint("Set fsync=on, or use another server.")
+		}
+		if !c.table.exists() && previous == (archive.Link{}) {
+			if err := c.create(ctx); err != nil {
+				return false, err
+			}
+		}
+		if c.table == tried {
+			return false, nil
+		}
+	}
+}
+
+// insert stores row if previous is the newest row and the table is still durable. Making a table unlogged or replacing
+// it changes its file node, which is cheaper to check than pg_class.
+func (c *conn) insert(ctx context.Context, previous archive.Link, row archive.Row) (stored bool, err error) {
+	const durable = `current_setting('fsync') = 'on' AND pg_relation_filenode($4::text::regclass)::int8 = $5`
+	name := c.table.name
+	if row.Data == nil {
+		row.Data = []byte{}
+	}
+	insert := statement{
+		sql:      `INSERT INTO ` + name + ` (number, checksum, written, data) SELECT $1, $2, now(), $3`,
+		args:     [][]byte{encodeInt(row.Number), row.Checksum[:], row.Data, []byte(name), encodeInt(c.table.fileNode)},
+		affected: &stored,
+	}
+	// The primary key rejects a second successor only until the first is pruned. The locks keep Prune from
+	// committing between the check and the insertion.
+	if previous == (archive.Link{}) {
+		insert.sql += ` WHERE NOT EXISTS (SELECT FROM ` + name + `) AND ` + durable
+		err = c.transact(ctx, appendSettings, statement{sql: `LOCK ` + name + ` IN SHARE ROW EXCLUSIVE MODE`}, insert)
+	} else {
+		insert.sql += ` FROM (SELECT number, checksum FROM ` + name + ` ORDER BY number DESC LIMIT 1 FOR KEY SHARE) tip
+			WHERE number = $6 AND checksum = $7 AND ` + durable
+		insert.args = append(insert.args, encodeInt(previous.Number), previous.Checksum[:])
+		err = c.transact(ctx, appendSettings, insert)
+	}
+	switch code := sqlstate.CodeOf(err); {
+	case code == sqlstate.UniqueViolation || code == sqlstate.UndefinedTable:
+		return false, nil
+	case errors.Is(err, context.DeadlineExceeded):
+		return false, sqlstate.From(err).WithHint("Check the network, the server's load and its synchronous standbys.")
+	case err != nil:
+		return false, err
+	case c.warning != "":
+		// If the wait for a synchronous standby is canceled, COMMIT succeeds with a warning.
+		return false, sqlstate.Errorf(sqlstate.IOError, "PostgreSQL committed with a warning: %s", c.warning).
+			WithHint("Check the server's log and its synchronous standbys.")
+	}
+	return stored, nil
+}

@@ -1,0 +1,86 @@
+package pgstore
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/protocol/sqlstate"
+)
+
+// hints holds the advice for errors of the server.
+var hints = map[sqlstate.Code]string{
+	sqlstate.InvalidPassword:        "Check the role, and the password in the URL, PGPASSWORD or the password file.",
+	sqlstate.InvalidAuthorization:   "Check the role and sslmode in the URL, and the server's pg_hba.conf.",
+	sqlstate.InvalidCatalogName:     "Check the database in the URL.",
+	sqlstate.ReadOnlySQLTransaction: "Use the primary, and turn default_transaction_read_only off for the role.",
+	sqlstate.LockNotAvailable:       "Look in pg_locks for the session that has locked seqd_archive.",
+	sqlstate.InsufficientPrivilege: "The role needs CONNECT on the database, and CREATE on the schema to create seqd_archive. " +
+		"On an existing table it needs SELECT to read, and INSERT, UPDATE and DELETE to write, without row security.",
+}
+
+// explain condenses an error of pgconn to one line with a hint. The result does not wrap the original, which can
+// refer to the configuration and its password.
+func explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
+		e := sqlstate.New(sqlstate.Code(pg.Code), pg.Message)
+		if e.Hint = hints[e.Code]; e.Hint == "" {
+			e.Hint = pg.Hint
+		}
+		return e
+	}
+	e := sqlstate.New(sqlstate.ConnectionFailure, err.Error()).
+		WithHint("Check that PostgreSQL is running, and the host, port and TLS settings in the URL.")
+	switch {
+	case errors.Is(err, context.Canceled):
+		e.Message, e.Hint, e.Cause = "the request to PostgreSQL was canceled", "", context.Canceled
+	case pgconn.Timeout(err) || errors.Is(err, context.DeadlineExceeded):
+		e.Message, e.Cause = "PostgreSQL did not answer in time", context.DeadlineExceeded
+	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, pgconn.ErrConnClosed):
+		e.Message = "the server closed the connection unexpectedly"
+	case strings.Contains(e.Message, "invalid body length"):
+		e.Message = "the server does not speak the PostgreSQL protocol"
+	default:
+		// pgconn lists its attempts with and without TLS, each after the address.
+		for _, before := range []string{"\n\t", "): ", "connect: "} {
+			if i := strings.LastIndex(e.Message, before); i >= 0 {
+				e.Message = e.Message[i+len(before):]
+			}
+		}
+	}
+	return e
+}
+
+// combine joins the errors of several connection attempts in one line.
+func combine(failures []error) error {
+	var messages, advice []string
+	for _, err := range failures {
+		e := sqlstate.From(err)
+		if !slices.Contains(messages, e.Message) {
+			messages = append(messages, e.Message)
+		}
+		if e.Hint != "" && !slices.Contains(advice, e.Hint) {
+			advice = append(advice, e.Hint)
+		}
+	}
+	e := sqlstate.New(sqlstate.ConnectionFailure, strings.Join(messages, "; "))
+	e.Hint, e.Cause = strings.Join(advice, " "), errors.Join(failures...)
+	return e
+}
+
+// unsuitable returns the error for a server or table that cannot hold the archive.
+func unsuitable(format string, args ...any) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, format, args...)
+}
+
+func standbyError() error {
+	return unsuitable("the server is a standby, so its copy of the archive may be stale").
+		WithHint("Name the primary in the URL, or list all servers, separated by commas.")
+}

@@ -1,0 +1,94 @@
+package pgstore
+
+import (
+	"context"
+	"slices"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+const (
+	// commonSettings apply to every transaction:
+	//   - Row security raises an error instead of hiding rows.
+	//   - Statistics from a time when the table was small cause no sequential scan.
+	//   - A backend stops waiting for a lock even if the cancel request is lost.
+	//   - A backend releases its locks if the client vanishes after sending part of a transaction.
+	commonSettings = `SELECT set_config('row_security', 'off', true),
+		set_config('enable_seqscan', 'off', true),
+		set_config('lock_timeout', '3s', true),
+		set_config('tcp_keepalives_idle', '5', true), set_config('tcp_keepalives_interval', '2', true)`
+
+	// appendSettings make the commit durable, and make the server send a warning if it is not.
+	appendSettings = commonSettings + `,
+		set_config('client_min_messages', 'warning', true),
+		set_config('synchronous_commit',
+			CASE current_setting('synchronous_commit') WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END, true)`
+
+	// otherSettings let a statement stream the whole table in index order. Its commit need not wait for a standby,
+	// because the next append does. PostgreSQL 17 introduced transaction_timeout.
+	otherSettings = commonSettings + `,
+		set_config('enable_bitmapscan', 'off', true), set_config('jit', 'off', true),
+		set_config('synchronous_commit', 'local', true),
+		set_config('statement_timeout', '0', true),
+		CASE WHEN current_setting('transaction_timeout', true) <> '0' THEN set_config('transaction_timeout', '0', true) END`
+)
+
+// statement is an SQL statement whose arguments and results have the binary format.
+type statement struct {
+	sql      string
+	args     [][]byte
+	each     func(values [][]byte) error // Optional callback for each row. It must not keep the values.
+	affected *bool                       // Optional result: whether the statement affected a row.
+}
+
+var binaryFormat = []int16{1}
+
+// transact runs a transaction in one round trip. A stricter isolation level would take the snapshot before the locks.
+func (c *conn) transact(ctx context.Context, settings string, body ...statement) error {
+	begin := []statement{{sql: `BEGIN ISOLATION LEVEL READ COMMITTED`}, {sql: settings}}
+	err := c.run(ctx, slices.Concat(begin, body, []statement{{sql: `COMMIT`}})...)
+	if err != nil && !c.pg.IsClosed() && c.run(ctx, statement{sql: `ROLLBACK`}) != nil {
+		c.close()
+	}
+	return err
+}
+
+// ifTableExists runs a statement in a transaction, unless the table is missing.
+func (c *conn) ifTableExists(ctx context.Context, s statement) error {
+	if !c.table.exists() {
+		return nil
+	}
+	return c.transact(ctx, otherSettings, s)
+}
+
+// run sends the statements together. If ctx is done first, pgconn sends a cancel request and closes the connection.
+// The error of a callback is returned unchanged.
+func (c *conn) run(ctx context.Context, statements ...statement) error {
+	var batch pgconn.Batch
+	for _, s := range statements {
+		batch.ExecParams(s.sql, s.args, nil, binaryFormat, binaryFormat)
+	}
+	c.warning = ""
+	results := c.pg.ExecBatch(ctx, &batch)
+	for _, s := range statements {
+		if !results.NextResult() {
+			break
+		}
+		rows := results.ResultReader()
+		for s.each != nil && rows.NextRow() {
+			err := explain(ctx.Err())
+			if err == nil {
+				err = s.each(rows.Values())
+			}
+			if err != nil {
+				c.close() // Closing the results would read all remaining rows.
+				return err
+			}
+		}
+		// results.Close returns the same error.
+		if tag, err := rows.Close(); err == nil && s.affected != nil {
+			*s.affected = tag.RowsAffected() > 0
+		}
+	}
+	return explain(results.Close())
+}
