@@ -71,7 +71,7 @@ func (t *Transport) PollNodes(ctx context.Context, s *Status) {
 				}
 			}
 			n.Lag, n.Version, n.DiskFull, n.Release, n.Started = new(int64), here.Version, here.DiskFull, here.Release, here.Started
-			n.Health, n.Disk, n.Difference = here.Health, here.Disk, here.Difference
+			n.Health, n.Disk, n.Difference, n.Archive = here.Health, here.Disk, here.Difference, here.Archive
 		})
 	}
 	all.Wait()

@@ -176,12 +176,14 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 		switch problem, serves := v.Problem(n); {
 		case problem == "":
 		case n.ID == v.Contacted && reason != "" && strings.HasSuffix(problem, reason): // Reported above.
+		case v.sharesArchiveReason(n):
 		case !serves && (n.ID == v.Contacted || n.ID == v.Leader && n.DiskFull):
 			h.add(symptom, "node %s %s", v.name(n.ID), problem)
 		default:
 			h.add(Degraded, "node %s %s", v.name(n.ID), problem)
 		}
 	}
+	h.addArchiveProblems(v.ArchiveProblems())
 	h.summary = fmt.Sprintf("all %d nodes are up; the leader is %s", len(v.Nodes), v.name(v.Leader))
 	if len(v.Nodes) == 1 {
 		h.summary = fmt.Sprintf("node %s is running as a single node", v.name(v.Leader))

@@ -30,6 +30,12 @@ func (v *View) Print(out io.Writer) error {
 	} {
 		fmt.Fprintf(w, "%s:\t%s\n", row[0], row[1])
 	}
+	if a := v.describeArchive(); a != nil {
+		fmt.Fprintf(w, "archive:\t%s\n", a)
+	}
+	for _, p := range v.ArchiveProblems() {
+		fmt.Fprintf(w, "problem:\t%s\n", oneLine(p.withRemedy(p.Text)))
+	}
 	members := v.Nodes
 	if len(members) == 0 { // A node that is starting knows no members.
 		members = []peer.NodeStatus{{ID: v.Contacted}}
@@ -73,6 +79,7 @@ type report struct {
 	Format        int      `json:"format"`
 	SeenBy        string   `json:"seen_by"`
 	Nodes         []node   `json:"nodes"`
+	Archive       *archive `json:"archive,omitempty"`
 }
 
 // node describes a member. A nil field means that the value is unknown.
@@ -127,7 +134,7 @@ func nullIfZero[T comparable](value T) *T {
 func (v *View) PrintJSON(out io.Writer, h Health) error {
 	r := report{Health: h.Level.String(), Reasons: append([]string{}, h.Reasons...), Cluster: nullIfZero(v.ClusterID),
 		Leader: nullIfZero(v.Leader), LeaderAddress: nullIfZero(v.LeaderAddr), Term: v.Term, Committed: v.Commit, Applied: v.Applied,
-		Format: max(1, v.Format), SeenBy: v.Node, Nodes: []node{}}
+		Format: max(1, v.Format), SeenBy: v.Node, Nodes: []node{}, Archive: v.describeArchive()}
 	for _, member := range v.Nodes {
 		r.Nodes = append(r.Nodes, v.describe(member))
 	}
