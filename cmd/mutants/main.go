@@ -11,6 +11,9 @@
 //
 // in the description names a test of another package that must catch the fault too.
 //
+// If the fault shows only with another program, such as PostgreSQL, the line "Test: NAME" selects a test of the package
+// to run instead of its quick tests.
+//
 // The source tree is never modified. The tests of this command check that every mutant still applies.
 package main
 
@@ -57,8 +60,8 @@ func run(pattern string) error {
 	survivors := 0
 	for i, m := range mutants {
 		// A package whose tests fail anyway would seem to catch every fault.
-		if *control && (i == 0 || mutants[i-1].pkg != m.pkg) {
-			if r := (suite{pkg: m.pkg}).run(nil, *only); r.verdict != missed {
+		if *control && (i == 0 || mutants[i-1].own() != m.own()) {
+			if r := m.own().run(nil, *only); r.verdict != missed {
 				return fmt.Errorf("the tests of %s fail without a fault: %s", m.pkg, r.detail)
 			}
 		}
@@ -80,7 +83,7 @@ func try(m *mutant) bool {
 		report(m.path, result{verdict: broken, detail: err.Error()})
 		return false
 	}
-	ok := report(m.path, suite{pkg: m.pkg}.run(files, *only))
+	ok := report(m.path, m.own().run(files, *only))
 	if *also {
 		for _, s := range m.also {
 			ok = report("  also by "+s.pkg+" "+s.test, s.run(files, "")) && ok

@@ -56,6 +56,13 @@ func TestPatches(t *testing.T) {
 	}
 }
 
+func TestNamedTest(t *testing.T) {
+	m, err := parseMutant("p/testdata/mutants/x.patch", "A fault.\nTest: TestA/b\n--- a/p/f.go\n+++ b/p/f.go\n@@\n-x\n")
+	if err != nil || m.own() != (suite{pkg: "p", test: "TestA/b"}) {
+		t.Errorf("got %+v, %v", m, err)
+	}
+}
+
 func TestVerdicts(t *testing.T) {
 	const failure = "--- FAIL: TestA (0.00s)\n    --- FAIL: TestA/b (0.00s)\n        a_test.go:7: got 1, want 2\n"
 	exit := errors.New("exit status 1")

@@ -15,9 +15,13 @@ const mutantsDir = "testdata/mutants"
 type mutant struct {
 	path  string
 	pkg   string
+	test  string  // Test of the package that must catch the fault, or empty for its quick tests.
 	also  []suite // Tests of other packages that must catch the fault too.
 	hunks []hunk
 }
+
+// own returns the tests of the faulty package that must catch the fault.
+func (m *mutant) own() suite { return suite{pkg: m.pkg, test: m.test} }
 
 // hunk replaces some lines of a file. Both texts include the context lines.
 type hunk struct{ file, old, new string }
@@ -55,6 +59,8 @@ func parseMutant(name, text string) (*mutant, error) {
 	for line := range strings.Lines(header) {
 		switch words := strings.Fields(line); {
 		case len(words) == 0 || strings.HasPrefix(line, "diff ") || strings.HasPrefix(line, "index "):
+		case words[0] == "Test:" && len(words) == 2:
+			m.test = words[1]
 		case words[0] != "Also:":
 			described = true
 		case len(words) == 3:
