@@ -18,7 +18,7 @@ var hints = map[sqlstate.Code]string{
 	sqlstate.InvalidAuthorization:   "Check the role and sslmode in the URL, and the server's pg_hba.conf.",
 	sqlstate.InvalidCatalogName:     "Check the database in the URL.",
 	sqlstate.ReadOnlySQLTransaction: "Use the primary, and turn default_transaction_read_only off for the role.",
-	sqlstate.LockNotAvailable:       "Look in pg_locks for the session that has locked seqd_archive.",
+	sqlstate.LockNotAvailable:       "Look in pg_locks for the session that has locked seqd_archive. It may be waiting for a synchronous standby.",
 	sqlstate.InsufficientPrivilege: "The role needs CONNECT on the database, and CREATE on the schema to create seqd_archive. " +
 		"On an existing table it needs SELECT to read, and INSERT, UPDATE and DELETE to write, without row security.",
 }

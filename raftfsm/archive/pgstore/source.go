@@ -46,7 +46,7 @@ var (
 	// credentials matches text that contains a password, or a URL that may.
 	credentials = regexp.MustCompile(`(?i)password\s*=|://`)
 	// emptyLastValue matches a keyword/value string whose last value would absorb an appended keyword.
-	emptyLastValue = regexp.MustCompile(`(^|\s)\w+\s*=\s*$`)
+	emptyLastValue = regexp.MustCompile(`^(\w+\s*=\s*('(\\.|[^'\\])*'\s*|\S+\s+))*\w+\s*=$`)
 	// safeReason matches the reasons for a parse error that quote nothing but the name of a file or service.
 	safeReason = regexp.MustCompile("^(failed to (configure TLS|read service)[^=]*$|(invalid|unknown) \\w+|could not match.*)")
 
@@ -139,7 +139,8 @@ func parseConfig(text string) (*pgconn.Config, error) {
 			delete(config.RuntimeParams, key)
 		case strings.Contains(key, "://"):
 			return nil, invalid("it does not start with postgres://")
-		case strings.Contains(strings.ToLower(text), "password") || !plainName.MatchString(strings.ToLower(key)):
+		case !plainName.MatchString(strings.ToLower(key)), strings.Contains(strings.ToLower(text), "password"),
+			!urlParts.MatchString(text) && strings.Contains(text, "@"):
 			return nil, invalid("unsupported parameter (not shown, because it may be part of the password)")
 		default:
 			return nil, invalid(fmt.Sprintf("unsupported parameter %q", key))

@@ -25,6 +25,24 @@ func runCases(t *testing.T, bin string) {
 	}{
 		{"chain", testChain},
 		{"contents", testContents},
+		{"delayed", testDelayed},
+		{"isolation", testIsolation},
+		{"concurrent", testConcurrent},
+		{"synchronousCommit", testSynchronousCommit},
+		{"fsync", testFsync},
+		{"unlogged", testUnlogged},
+		{"absentStandby", testAbsentStandby},
+		{"locked", testLocked},
+		{"invisible", testInvisible},
+		{"unrelated", testUnrelated},
+		{"privileges", testPrivileges},
+		{"searchPath", testSearchPath},
+		{"plans", testPlans},
+		{"longRead", testLongRead},
+		{"hosts", testHosts},
+		{"reconnect", testReconnect},
+		{"passwords", testPasswords},
+		{"pooler", testPooler},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(newFixture(t, s)) })
 	}
