@@ -135,7 +135,7 @@ func outcome(g *codec.Gateway, counter uint64) (int, bool) {
 // place.
 func forkCluster(c *codec.Cluster) *codec.Cluster {
 	fork := *c
-	fork.Gateways = slices.Clone(c.Gateways)
+	fork.Gateways, fork.Archive = slices.Clone(c.Gateways), c.Archive.Fork()
 	return &fork
 }
 

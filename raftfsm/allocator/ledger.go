@@ -8,7 +8,7 @@ import (
 	"seqd/engine/sequence"
 )
 
-// This file asserts the two invariants that keep values unique (see package invariant). The checks compare the results
+// This file asserts the invariants that keep values unique (see package invariant). The checks compare the results
 // that leave the allocator with two facts: the values that have left it before, and the position that the Raft log has
 // reported. They use neither the reserved ranges nor the arithmetic that computed the results.
 //
@@ -96,6 +96,8 @@ func (s *Sequence) checkIssued(b sequence.Block) {
 	switch {
 	case l.precedes(boundaryOf(s.replicated), end):
 		s.breached(invariant.WithinReservation, "allocated %d to %d, but the reservation ends at %v", b.First, b.Last, boundaryOf(s.replicated))
+	case s.hold != nil && l.precedes(s.hold.reach, end):
+		s.breached(invariant.WithinMargin, "allocated %d to %d, but a restore could continue from %v", b.First, b.Last, s.hold.reach)
 	case l.precedes(start, l.received()), l.precedes(end, start):
 		s.breached(invariant.NeverBack, "allocated %d to %d, but clients have received values up to %v", b.First, b.Last, l.received())
 	}

@@ -26,6 +26,13 @@ func ErrOldFormat(f uint64) *sqlstate.Error {
 // When you add something to entries or snapshots, add a format to engine/format.go (at most once per release) and
 // return it here for the entries that need it.
 func FormatOf(e Entry) uint64 {
+	if e.Archived != 0 || e.Archive != nil {
+		return max(engine.ArchiveFormat, formatOfContent(e))
+	}
+	return formatOfContent(e)
+}
+
+func formatOfContent(e Entry) uint64 {
 	switch c := e.Command.(type) { // The most frequent entries come first, because they need none of the searches below.
 	case *engine.Reserve:
 		return engine.SequencesFormat

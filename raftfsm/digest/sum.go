@@ -34,7 +34,7 @@ func Sum(ctx context.Context, state State) (string, error) {
 // It omits the results of requests, which contain error messages. It also omits the largest reservation and the changes
 // to offline sequences, which only determine how far to skip and how long to wait.
 func portable(c *codec.Cluster) *codec.Cluster {
-	p := &codec.Cluster{Lease: c.Lease, Members: c.Members, Format: c.Format, Chunks: c.Chunks}
+	p := &codec.Cluster{Lease: c.Lease, Members: c.Members, Format: c.Format, Chunks: c.Chunks, Archive: c.Archive}
 	for _, g := range c.Gateways {
 		executed := make([]codec.Outcome, len(g.Results))
 		for i := range executed {

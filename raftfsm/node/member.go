@@ -219,7 +219,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 		Version: n.config.maxFormat(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(), Disk: n.syncTimes(),
 		Release: n.config.Release, Started: n.began, Clock: n.wall().UnixMilli(), Health: &health,
 		HearsLeader: id != "" && n.Silence() < n.timing.Election/2}
-	s.Difference = n.Comparison().Difference
+	s.Difference, s.Archive = n.Comparison().Difference, n.ArchiveStatus()
 	if p := n.health.probes.latest(); p.leader == id && p.unreachable {
 		s.LeaderUnreachable, s.Reaches = true, p.reaches
 	}
@@ -275,7 +275,7 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 			}
 			lag := max(0, int64(s.Applied-other.Applied))
 			x.Lag, x.DiskFull, x.Release, x.Started = &lag, other.DiskFull, other.Release, other.Started
-			x.Health, x.Disk, x.Difference = other.Health, other.Disk, other.Difference
+			x.Health, x.Disk, x.Difference, x.Archive = other.Health, other.Disk, other.Difference, other.Archive
 		}()
 	}
 	for range s.Nodes {

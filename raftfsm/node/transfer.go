@@ -25,6 +25,9 @@ const transferLimit = 5 * time.Second
 // releases the leader lease, and makes the voter with the given ID the leader. If the ID is empty, it picks the
 // voter with the longest log. If the transfer fails, this node resumes serving.
 func (n *Node) handOver(ctx context.Context, to string) error {
+	if term := n.awaitsArchive; term != 0 && n.leads(term) {
+		return n.transfer(term, to)
+	}
 	if n.leadership == nil {
 		return n.notLeader()
 	}

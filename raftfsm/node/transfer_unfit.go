@@ -9,12 +9,13 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// Raft replaces a leader only if its heartbeats stop. Three faults leave them intact, so the leader itself transfers the
+// Raft replaces a leader only if its heartbeats stop. Four faults leave them intact, so the leader itself transfers the
 // leadership:
 //
 //   - Its disk is almost full. It then rejects all writes, although other nodes may have space.
 //   - Its disk is slow, and the other nodes have a quorum of faster ones (see slow_disk.go).
 //   - Its followers cannot connect to it, for example because of a firewall. They then cannot forward requests.
+//   - It cannot use the archive, and another node can (see archive.go).
 //
 // A leader whose writes fail or hang cannot transfer the leadership. It stops sending heartbeats instead (see errStuck).
 
@@ -35,7 +36,7 @@ type leadershipWatcher struct {
 func (w *leadershipWatcher) check() {
 	n := w.n
 	probed := n.health.probes.receivedWithin(3 * n.timing.Election / 2)
-	if n.stopping.Load() || w.checkSlowDisk() || !n.Serving() {
+	if n.stopping.Load() || w.checkSlowDisk() || w.checkArchive() || !n.Serving() {
 		return
 	}
 	if n.store.Disk.WasFull() {

@@ -36,21 +36,28 @@ func (n *Node) beginWait(what string) *waiting {
 	over := make(chan struct{})
 	w := &waiting{what: what, end: sync.OnceFunc(func() { close(over) })}
 	go func() {
-		began, pause := time.Now(), firstReportAfter
-		for next := reportIntervalMin; ; next = min(2*next, reportIntervalMax) {
+		began, next := time.Now(), reportIntervalMin
+		var due time.Time
+		var seen, reported string // The remedies at the last check and in the last report.
+		for {
 			select {
-			case <-time.After(pause):
+			case <-time.After(firstReportAfter):
 			case <-over:
 				return
 			}
-			pause = next
+			refusal, remedy := w.rejection()
+			urgent := remedy != "" && remedy == seen && remedy != reported // A new remedy that has lasted does not wait.
+			if seen = remedy; !urgent && time.Now().Before(due) {
+				continue
+			}
+			due, next, reported = time.Now().Add(next), min(2*next, reportIntervalMax), remedy
 			args := []any{"reason", what, "waited", time.Since(began).Round(time.Second).String()}
 			if reason := w.reason(); reason != "" {
 				args = append(args, "error", reason)
 			}
 			level, description := slog.LevelInfo, what
 			// Another node rejected the attempt with a hint, so the operator has to intervene. Log it as a warning.
-			if refusal, remedy := w.rejection(); remedy != "" {
+			if remedy != "" {
 				level, args, description = slog.LevelWarn, append(args, "remedy", remedy), what+", but "+refusal+". "+remedy
 			}
 			n.config.Logger.Log(context.Background(), level, "not ready yet", args...)

@@ -1,6 +1,9 @@
 package peer
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // ArchiveState says whether a cluster has an archive. The values are a stable format.
 type ArchiveState string
@@ -28,6 +31,8 @@ type ArchiveStatus struct {
 	// Problem says what is wrong, in the style of Health.Detail. Remedy, in full sentences, may be empty.
 	Problem string `json:"problem,omitempty"`
 	Remedy  string `json:"remedy,omitempty"`
+	// Pending says what the leader waits for before it attaches. That is no problem during a rolling restart.
+	Pending string `json:"pending,omitempty"`
 	// CanLead is true if the node could serve as leader without reaching the archive.
 	CanLead bool `json:"can_lead,omitempty"`
 	// Reaches is true if the node has been able to read the archive for several seconds while it was Unavailable.
@@ -39,4 +44,10 @@ type DetachReply struct {
 	Target string `json:"target"`
 	// NotClosed says why the archive could not be closed against restores. It is empty if no restore is possible.
 	NotClosed string `json:"not_closed,omitempty"`
+}
+
+// Detach detaches the cluster from its archive.
+func (c *AdminClient) Detach(ctx context.Context) (reply DetachReply, err error) {
+	err = c.call(ctx, AdminDetach, nil, &reply)
+	return reply, err
 }

@@ -62,3 +62,6 @@ func (l *Log) Admit(a *raft.AppendEntriesRequest) (first, second *raft.AppendEnt
 	first, second = l.readAhead.limitCommit(a), l.readAhead.repeatAfter(a)
 	return l.afterSnapshot(first), l.afterSnapshot(second)
 }
+
+// Stored reads a committed entry. Unlike GetLog, it never waits for the state machine.
+func (l *Log) Stored(index uint64, entry *raft.Log) error { return l.bounded.GetLog(index, entry) }

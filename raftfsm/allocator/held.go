@@ -1,0 +1,102 @@
+package allocator
+
+import (
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/archive/attachment"
+)
+
+// With an archive, a reserved value is held until a restore would not return it again. Most values are never held,
+// because a restore skips a margin.
+//
+// Invariant: the held values are the last ones that are reserved. A sequence reserves no more while it holds any.
+
+// Archive is implemented by archive.Archiver. Its methods must not block.
+type Archive interface {
+	// Cover returns false unless the cluster is attached.
+	Cover(engine.SequenceID) (attachment.Cover, bool)
+	// Overdue returns an error if requests should no longer wait for the archive.
+	Overdue() *sqlstate.Error
+}
+
+type noArchive struct{}
+
+func (noArchive) Cover(engine.SequenceID) (attachment.Cover, bool) { return attachment.Cover{}, false }
+func (noArchive) Overdue() *sqlstate.Error                         { return nil }
+
+// hold is the part of a Sequence that exists only with an archive.
+type hold struct {
+	blocks []sequence.Block
+	reach  boundary // No restore continues before this boundary. Only checkIssued reads it.
+}
+
+func (s *Sequence) holdsValues() bool { return s.hold != nil && len(s.hold.blocks) > 0 }
+
+// accept adds a newly reserved block to the usable or to the held values. s.mu must be held.
+func (s *Sequence) accept(b sequence.Block) {
+	if len(s.ranges) == 0 && !s.holdsValues() {
+		s.alignTo(b)
+	}
+	if s.hold == nil {
+		if _, attached := s.a.archive.Cover(s.id); !attached {
+			s.install(b)
+			return
+		}
+		s.hold = &hold{reach: startOf(b)}
+	}
+	s.hold.blocks = append(s.hold.blocks, b)
+	s.installCovered()
+}
+
+// installCovered makes those held values usable that the archive covers. s.mu must be held, and s.hold must be set.
+func (s *Sequence) installCovered() {
+	s.a.holding.Store(s, nil) // This precedes the check, so that a concurrent call of Archived finds the sequence.
+	h := s.hold
+	switch c, attached := s.a.archive.Cover(s.id); {
+	case !attached:
+		s.installAllBut(0)
+		s.hold = nil
+	case c.Epoch == s.epoch.Load() && c.Excess != attachment.Unbounded:
+		s.installAllBut(c.Excess)
+		if reach := boundaryOf(c.Reach); s.ledger.precedes(h.reach, reach) {
+			h.reach = reach
+		}
+	}
+	if !s.holdsValues() {
+		s.a.holding.Delete(s)
+	}
+}
+
+// installAllBut makes the held values usable, except for the given number at their end.
+func (s *Sequence) installAllBut(excess uint64) {
+	h, total := s.hold, uint64(0)
+	for _, b := range h.blocks {
+		total = addSaturated(total, b.Count())
+	}
+	for n := total - min(total, excess); n > 0; {
+		head, rest, more := h.blocks[0].Cut(min(n, h.blocks[0].Count()))
+		s.install(head)
+		if n -= head.Count(); more {
+			h.blocks[0] = rest
+		} else {
+			h.blocks = h.blocks[1:]
+		}
+	}
+}
+
+// Archived must be called whenever the results of Config.Archive may have changed. It serves or fails the requests that
+// wait for held values.
+func (a *Allocator) Archived() {
+	for key := range a.holding.Range {
+		s := key.(*Sequence)
+		s.mu.Lock()
+		if s.holdsValues() && s.dropped == nil && s.term != 0 && s.term == a.term.Load() {
+			s.installCovered()
+			s.serveQueue()
+		} else {
+			a.holding.Delete(s)
+		}
+		s.mu.Unlock()
+	}
+}

@@ -1,0 +1,267 @@
+// Package archive copies the Raft log to a Store outside the cluster, and restores a cluster from it.
+//
+// Invariant: a restore continues after every value returned, and contains every change acknowledged. Four rules keep it:
+//
+//   - No client learns of a change until it is archived (Archiver.Await). Only the leader's own successful append counts,
+//     because a row that can be read need not be durable.
+//   - A sequence may be ahead of the archive, but only by the margin that a restore skips (package attachment).
+//   - Each append names its predecessor, and a leader continues only a record that its own history contains. Otherwise
+//     the cluster is a copy, or has been replaced, and it is fenced (writer.go).
+//   - A process whose disk may be a copy serves only after an append of its own (Archiver.MayServe).
+//
+// An Archiver runs on every node. A Founder runs on an empty node that is about to create a cluster.
+package archive
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm"
+	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/archive/attachment"
+)
+
+const (
+	// DefaultMargin lets a bigint sequence return 2,700 values per second during an outage of one hour.
+	DefaultMargin = 10_000_000
+	// Timeout is how long requests wait for an archive that makes no progress. It also limits each append.
+	Timeout = 5 * time.Second
+)
+
+// Options holds a node's settings. The zero value means that it has no archive.
+type Options struct {
+	Store   Store
+	Margin  *uint64 // The margin of a new attachment. If nil, it is DefaultMargin, or that of the restored archive.
+	Restore string  // ID of the lost cluster that an empty node may replace.
+
+	// PartBytes limits the entries and the part of a snapshot in one record. SnapshotAfter is the least growth between
+	// two snapshots, in bytes. Only tests set them.
+	PartBytes, SnapshotAfter int
+}
+
+func (o Options) partBytes() int        { return cmp.Or(o.PartBytes, 256<<10) }
+func (o Options) snapshotAfter() uint64 { return uint64(cmp.Or(o.SnapshotAfter, 4<<20)) }
+
+func (o Options) marginOr(fallback uint64) uint64 { return *cmp.Or(o.Margin, &fallback) }
+
+func (o Options) target() string {
+	if o.Store == nil {
+		return ""
+	}
+	return o.Store.Target()
+}
+
+// Config holds the dependencies of an Archiver.
+type Config struct {
+	Options
+	Cluster string
+	FSM     *raftfsm.FSM
+	Logger  *slog.Logger
+	Now     func() time.Duration // A monotonic clock that keeps running while the machine is suspended.
+	Wall    func() time.Time
+	Clock   QuorumClock
+
+	// Entry reads a committed entry of the Raft log.
+	Entry func(index uint64, l *raft.Log) error
+	// Commit logs a note in the given term. For a heartbeat, it fails unless the node is serving.
+	Commit func(ctx context.Context, term uint64, n attachment.Note) error
+	// Followed reports whether this process has served as leader, or has caught up with a leader that was serving.
+	Followed func() bool
+	// CheckVoters returns an error unless all voters could take over the archive at the target.
+	CheckVoters func(ctx context.Context, target string) error
+	// Advanced is called when Cover or Overdue may have changed, and Decided when MayServe may have. Neither may block.
+	Advanced, Decided func()
+}
+
+// QuorumClock is implemented by wallclock.Clock.
+type QuorumClock interface {
+	allocator.WallClock
+	Await(context.Context) (millis int64, known bool)
+}
+
+// Archiver is a node's connection to the archive. A node without Options.Store has one too, because its cluster may be
+// attached.
+type Archiver struct {
+	Config
+	appended atomic.Uint64          // Highest index that an append of this process has archived.
+	written  atomic.Int64           // When the last successful append of any leader began, by Config.Now.
+	writer   atomic.Pointer[writer] // Nil unless this node is the leader.
+	probed   atomic.Pointer[probe]
+	stop     context.CancelFunc
+	probing  sync.WaitGroup
+	warned   sync.Once
+}
+
+// New returns an Archiver. It must be called before Raft is started.
+func New(c Config) *Archiver {
+	a := &Archiver{Config: c, stop: func() {}}
+	a.written.Store(int64(c.Now()))
+	a.probed.Store(&probe{})
+	c.FSM.OnArchiveNote(a.noted)
+	return a
+}
+
+// Start begins to check the store in the background.
+func (a *Archiver) Start() {
+	if a.Store != nil {
+		var ctx context.Context
+		ctx, a.stop = context.WithCancel(context.Background())
+		a.probing.Go(func() { a.probe(ctx) })
+	}
+}
+
+// Stop ends all work. Start, Lead, Follow and Stop must not be called concurrently.
+func (a *Archiver) Stop() {
+	a.Follow()
+	a.stop()
+	a.probing.Wait()
+}
+
+func (a *Archiver) noted() {
+	if w := a.writer.Load(); w != nil {
+		w.update(func(*progress) {})
+		signal(w.wake)
+		return
+	}
+	a.written.Store(int64(a.Now() - time.Duration(a.FSM.Archive().Heartbeat.Age)*time.Millisecond))
+}
+
+func (a *Archiver) age() time.Duration { return a.Now() - time.Duration(a.written.Load()) }
+
+func (a *Archiver) attached() bool { return a.FSM.Archived() != math.MaxUint64 }
+
+// Archived returns an index up to which the log is archived, or math.MaxUint64 unless the cluster is attached.
+func (a *Archiver) Archived() uint64 { return max(a.FSM.Archived(), a.appended.Load()) }
+
+// Wake makes the leader archive its new entries without delay.
+func (a *Archiver) Wake() {
+	if w := a.writer.Load(); w != nil {
+		signal(w.wake)
+	}
+}
+
+// Await waits until the log is archived up to index. It fails if the archive is overdue, or with
+// allocator.ErrNotServing if this node is not the leader.
+func (a *Archiver) Await(ctx context.Context, index uint64) error {
+	if index <= a.Archived() {
+		return nil
+	}
+	a.Wake()
+	return a.await(ctx, func(*progress) bool { return index <= a.Archived() })
+}
+
+// Admit delays a new change while it could not be archived. If the outage lasts, the change thus fails without effect,
+// and does not stop the sequences and readers that depend on it.
+func (a *Archiver) Admit(ctx context.Context) error {
+	if !a.attached() {
+		return nil
+	}
+	return a.await(ctx, func(p *progress) bool { return p.current || !a.attached() })
+}
+
+func (a *Archiver) await(ctx context.Context, done func(*progress) bool) error {
+	w := a.writer.Load()
+	if w == nil {
+		return allocator.ErrNotServing
+	}
+	for p := w.progress.Load(); !done(p); p = w.progress.Load() {
+		if p.overdue {
+			return errUnavailable
+		}
+		select {
+		case <-p.outdated:
+		case <-w.ctx.Done():
+			return allocator.ErrNotServing
+		case <-ctx.Done():
+			return allocator.Canceled(ctx)
+		}
+	}
+	return nil
+}
+
+// Flush gives a working archive a moment to catch up before the leader stops.
+func (a *Archiver) Flush() {
+	ctx, cancel := context.WithTimeout(context.Background(), firstContact)
+	defer cancel()
+	index := a.FSM.LastIndex()
+	a.Wake()
+	_ = a.await(ctx, func(p *progress) bool { return !p.current || index <= a.Archived() }) // The margin covers the rest.
+}
+
+// Cover implements allocator.Archive.
+func (a *Archiver) Cover(id engine.SequenceID) (attachment.Cover, bool) {
+	if !a.attached() {
+		return attachment.Cover{}, false
+	}
+	return a.FSM.Cover(id, a.appended.Load())
+}
+
+// Overdue implements allocator.Archive.
+func (a *Archiver) Overdue() *sqlstate.Error {
+	if w := a.writer.Load(); w != nil && w.progress.Load().overdue {
+		return errUnavailable
+	}
+	return nil
+}
+
+// MayRenew returns an error if another cluster may have replaced this one so long ago that it could reassign a worker ID.
+func (a *Archiver) MayRenew() error {
+	if a.attached() && a.age() > attachment.Window {
+		return errUnavailable
+	}
+	return nil
+}
+
+// Inherited implements workers.Archive. It exceeds the limit of MayRenew by a minute, to allow for the clocks' errors.
+func (a *Archiver) Inherited(index uint64) time.Duration {
+	if index >= a.FSM.Archive().Restored {
+		return 0
+	}
+	return attachment.Window + time.Minute
+}
+
+// SequenceClock returns the clock for time-ordered sequences. In a long outage, it stops shortly before the time that a
+// restore would skip to. The sequences then count on, instead of jumping beyond their margin.
+func (a *Archiver) SequenceClock() allocator.WallClock { return sequenceClock{a.Clock, a} }
+
+type sequenceClock struct {
+	allocator.WallClock
+	a *Archiver
+}
+
+func (c sequenceClock) Now() (millis int64, known bool) {
+	const reserved = 2 * time.Second // More than a sequence reserves ahead of the clock.
+	millis, known = c.WallClock.Now()
+	if w := c.a.writer.Load(); c.a.attached() && w != nil && !w.progress.Load().current {
+		if s := c.a.FSM.Archive(); s.Margin > 0 && s.Clock.Earliest != 0 {
+			millis = min(millis, s.Clock.Earliest+(attachment.Window-reserved).Milliseconds())
+		}
+	}
+	return millis, known
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// pause waits for the given time or for a signal. It returns false if ctx is done.
+func pause(ctx context.Context, d time.Duration, early <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+	case <-early:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}

@@ -1,0 +1,132 @@
+package attachment
+
+import (
+	"math"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+)
+
+// A restore can start from any index at or after the archived one, and advances each sequence by Steps. A later position
+// never gives an earlier result. The leader may therefore return the values that Steps reaches from the earliest position
+// which the sequence has had since the archived index.
+
+// Window is how long time-ordered sequences follow the clock, and worker leases are renewed, without the archive.
+const Window = 5 * time.Minute
+
+// Steps returns how many values a restore skips from the given position, if the last archived heartbeat has the given
+// time. The margin is limited to a small part of the remaining values, so that a restore does not exhaust a sequence.
+func Steps(seq *engine.Sequence, at sequence.State, margin uint64, millis int64) uint64 {
+	p := seq.Params
+	if p.Cycle {
+		return min(margin, max(p.StepsLeft(p.Min), p.StepsLeft(p.Max))/engine.ReserveDivisor)
+	}
+	var gap uint64
+	if layout, timed := seq.TimeOrder(); timed && margin > 0 && millis != 0 {
+		limit, _ := layout.Floor(millis + Window.Milliseconds())
+		gap = sequence.Skipped(p, at, sequence.State{LastValue: limit})
+	}
+	return gap + min(margin, p.StepsLeft(sequence.Skip(p, at, gap).LastValue)/engine.ReserveDivisor)
+}
+
+// Clock bounds the time that a restore can find. The latest time is no such bound, because a clock can be set back.
+type Clock struct {
+	Earliest int64 // The earliest time since an archived heartbeat; 0 if there is none yet.
+	// Next is the earliest time since the heartbeat at NextIndex. It replaces Earliest once that heartbeat is archived.
+	Next      int64
+	NextIndex uint64
+}
+
+func (c *Clock) tick(index, archived uint64, millis int64) {
+	if c.NextIndex <= archived {
+		*c = Clock{Earliest: c.Next, Next: millis, NextIndex: index}
+	}
+	c.Earliest, c.Next = min(c.Earliest, millis), min(c.Next, millis)
+}
+
+// Debt summarizes reservations of one sequence that may not be archived. The zero value has none.
+type Debt struct {
+	Index uint64 // Index of the last reservation.
+	First int64  // The earliest value in any of them.
+	Count uint64 // Their total number of values.
+}
+
+func (d Debt) plus(later Debt, increment int64) Debt {
+	if later.Index == 0 {
+		return d
+	}
+	if d.Index != 0 && (d.First < later.First) == (increment > 0) {
+		later.First = d.First
+	}
+	later.Count += min(d.Count, math.MaxUint64-later.Count)
+	return later
+}
+
+// Debts holds all unarchived reservations of a sequence in constant space. Only Newer grows, so Older is eventually
+// archived even if the sequence reserves values all the time.
+type Debts struct{ Older, Newer Debt }
+
+// after returns the debts that remain once the given index is archived.
+func (d Debts) after(archived uint64) Debts {
+	switch {
+	case d.Older.Index > archived:
+		return d
+	case d.Newer.Index > archived:
+		return Debts{Older: d.Newer}
+	}
+	return Debts{}
+}
+
+// owe records a reservation. It forgets those of earlier epochs, because no value is used until its epoch is archived.
+func (s *State) owe(index uint64, e *engine.Effect) {
+	id, b := e.ID, e.Block
+	d, debt := s.Debts[id].after(max(s.Archived, e.Epoch)), Debt{index, b.First, b.Count()}
+	if d.Older.Index == 0 {
+		d.Older = debt
+	} else {
+		d.Newer = d.Newer.plus(debt, b.Increment)
+	}
+	if s.Debts == nil {
+		s.Debts = map[engine.SequenceID]Debts{}
+	}
+	s.Debts[id] = d
+}
+
+// Cover says which values of a sequence a restore would not return again.
+type Cover struct {
+	Epoch uint64
+	// Excess is the number of values at the end of the reservations that must wait for the archive, or Unbounded.
+	Excess uint64
+	// Reach is the earliest position at which a restore can continue. It is not set if Excess is Unbounded.
+	Reach sequence.State
+	// Left is the number of values that can still be reserved, out of Margin.
+	Left, Margin uint64
+}
+
+// Unbounded is the excess of a sequence that a restore may find with another definition or epoch, or not at all.
+const Unbounded = math.MaxUint64
+
+// Cover returns the cover of a sequence at its replicated position, if the log is archived up to the given index.
+func (s *State) Cover(db *engine.Database, seq *engine.Sequence, pos engine.Position, archived uint64) Cover {
+	p, debts := seq.Params, s.Debts[engine.SequenceID{Database: db.OID, Sequence: seq.OID}].after(archived)
+	debt := debts.Older.plus(debts.Newer, p.Increment)
+	c := Cover{Epoch: pos.Epoch, Reach: pos.State, Margin: Steps(seq, pos.State, s.Margin, 0)}
+	if max(s.Since, db.Version, seq.Version, pos.Epoch) > archived {
+		if debt.Index != 0 {
+			c.Excess, c.Reach = Unbounded, sequence.State{}
+		}
+		return c
+	}
+	if debt.Index != 0 {
+		c.Reach = sequence.State{LastValue: debt.First}
+	}
+	steps := Steps(seq, c.Reach, s.Margin, s.Clock.Earliest)
+	if p.Cycle { // Positions have no order.
+		c.Excess, c.Left = debt.Count-min(debt.Count, steps), steps-min(debt.Count, steps)
+		return c
+	}
+	c.Reach = sequence.Skip(p, c.Reach, steps)
+	c.Excess, c.Left = sequence.Skipped(p, c.Reach, pos.State), min(c.Margin, sequence.Skipped(p, pos.State, c.Reach))
+	return c
+}

@@ -1,0 +1,164 @@
+// Package attachment is the replicated part of package archive: whether the cluster has an archive, which leaders have
+// written to it, and how far each sequence is ahead of it. It runs under Apply, so it is pure.
+package attachment
+
+import (
+	"maps"
+	"slices"
+
+	"seqd/engine"
+)
+
+// Phase is a cluster's relation to its archive. The numbers are stored.
+type Phase uint8
+
+// These are the phases.
+const (
+	None      Phase = iota
+	Attaching       // The leader copies the state, and nothing waits for it.
+	Attached
+	Detached
+	Fenced // The archive holds entries that this cluster lacks. No phase follows.
+)
+
+// Mark identifies the entries of one leadership. A Raft term cannot do that, because a copy of a data directory uses the
+// same terms as its original.
+type Mark struct {
+	ID   string // 128 random bits.
+	Term uint64
+	End  uint64 // Index of the last entry of that term.
+}
+
+// State is the replicated state of the archive. All indexes are those of the Raft log.
+type State struct {
+	Phase  Phase
+	ID     string // The first mark, which identifies the archive.
+	Target string
+	Margin uint64
+	// Current and Earlier are the history. No mark is ever dropped, or a reverted store would fence a healthy cluster.
+	Current Mark
+	Earlier []Mark
+
+	Since    uint64 // Index at which the cluster became Attached. No earlier state can be restored.
+	Restored uint64 // Index at which this cluster replaced another, or 0.
+	Archived uint64 // Highest index that a leader has reported as archived.
+	// Changed is the index of the last change, and CatalogChanged that of the last one that wrote the catalog.
+	Changed, CatalogChanged uint64
+
+	Heartbeat Heartbeat // The latest heartbeat.
+	Clock     Clock
+	Debts     map[engine.SequenceID]Debts
+}
+
+// Kind is the type of a Note. The numbers are stored.
+type Kind uint8
+
+// These are the kinds of notes.
+const (
+	NoteBegin Kind = iota + 1 // Starts a new archive. It has Mark, Target and Margin.
+	NoteMark
+	NoteAttach
+	NoteHeartbeat
+	NoteDetach
+	NoteFence
+)
+
+// Note is a log entry that changes the State.
+type Note struct {
+	Kind      Kind
+	Mark      string
+	Target    string
+	Margin    uint64
+	Heartbeat Heartbeat
+}
+
+// Heartbeat is the leader's periodic report.
+type Heartbeat struct {
+	Time        int64 // The quorum's wall clock, in milliseconds since 1970.
+	Age         int64 // Milliseconds since the last successful append began.
+	Unavailable bool
+}
+
+// Attached reports whether the archive, and not a data directory, has the last word on the cluster's state.
+func (s State) Attached() bool { return s.Phase == Attached || s.Phase == Fenced }
+
+// Copying reports whether the leader should write to the archive.
+func (s State) Copying() bool { return s.Phase == Attaching || s.Phase == Attached }
+
+// Contains reports whether the cluster has all entries up to index that the leader with the given mark had.
+func (s State) Contains(mark string, index uint64) bool {
+	covers := func(m Mark) bool { return m.ID == mark && index <= m.End }
+	return covers(s.Current) || slices.ContainsFunc(s.Earlier, covers)
+}
+
+// Fork returns a copy that later entries do not affect.
+func (s State) Fork() State {
+	s.Debts, s.Earlier = maps.Clone(s.Debts), slices.Clip(s.Earlier)
+	return s
+}
+
+// Logged records an entry of any kind, even a rejected one.
+func (s *State) Logged(index, term, archived uint64) {
+	if s.Phase == None {
+		return
+	}
+	s.Archived = max(s.Archived, archived)
+	if term == s.Current.Term {
+		s.Current.End = index
+	}
+}
+
+// Apply executes a note. A note that another has overtaken, such as a heartbeat after a detach, has no effect.
+func (s *State) Apply(index, term uint64, n *Note) {
+	switch mark := (Mark{n.Mark, term, index}); {
+	case n.Kind == NoteBegin && !s.Attached():
+		*s = State{Phase: Attaching, ID: n.Mark, Target: n.Target, Margin: n.Margin, Current: mark, Restored: s.Restored}
+	case !s.Copying():
+	case n.Kind == NoteMark:
+		s.Earlier, s.Current = append(s.Earlier, s.Current), mark
+	case n.Kind == NoteAttach && s.Phase == Attaching:
+		s.Phase, s.Since, s.Changed, s.CatalogChanged = Attached, index, index, index
+	case n.Kind == NoteHeartbeat:
+		s.Heartbeat = n.Heartbeat
+		s.Clock.tick(index, s.Archived, n.Heartbeat.Time)
+		maps.DeleteFunc(s.Debts, func(_ engine.SequenceID, d Debts) bool { return d.after(s.Archived) == Debts{} })
+	case n.Kind == NoteDetach:
+		s.Phase, s.Debts = Detached, nil
+	case n.Kind == NoteFence:
+		s.Phase = Fenced
+	}
+}
+
+// IsChange reports whether a command must be archived before a client learns of it.
+func IsChange(c engine.Command) bool {
+	switch c.(type) {
+	case nil, *engine.Reserve, *engine.Release, *engine.Tick, *engine.Recheck:
+		return false
+	}
+	return true
+}
+
+// Executed records a command in log order. Only a reservation, which is never applied in the background, needs its
+// result. The parameter "chunked" is true if c is only the last part of a commit.
+func (s *State) Executed(index uint64, c engine.Command, chunked bool, r engine.Result) {
+	if s.Phase != Attached {
+		return
+	}
+	if IsChange(c) {
+		s.Changed = index
+	}
+	switch c := c.(type) {
+	case *engine.Reserve:
+		for i := range r.Effects {
+			if e := &r.Effects[i]; e.Kind == engine.EffectReserved {
+				s.owe(index, e)
+			}
+		}
+	case *engine.Commit:
+		if chunked || slices.ContainsFunc(c.Writes, func(w engine.Write) bool { return !engine.KeyOf(w).Bookkeeping() }) {
+			s.CatalogChanged = index
+		}
+	case *engine.CreateDatabase, *engine.DropDatabase:
+		s.CatalogChanged = index
+	}
+}

@@ -1,0 +1,147 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"seqd/protocol/oneproc"
+	"seqd/raftfsm"
+	"seqd/raftfsm/codec"
+)
+
+// chain appends records to a store. Snapshots travel in the same records as log entries, so every prefix of the archive
+// is consistent, wherever a writer has failed or a store has been reverted.
+type chain struct {
+	Options
+	tip    header
+	sent   record  // The record of the last append.
+	upload *upload // The snapshot in progress, or nil.
+}
+
+// readTip returns the newest record's header, which is zero for an empty archive, and its age.
+func readTip(ctx context.Context, store Store) (header, time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	row, age, err := store.Tip(ctx)
+	if err != nil || row.Number == 0 {
+		return header{}, 0, err
+	}
+	r, err := decode(row)
+	return r.header, max(age, 0), err
+}
+
+// resume makes the chain continue from a tip that was read. The upload survives a lost request or a lost reply.
+func (c *chain) resume(tip header) {
+	switch {
+	case tip == c.tip:
+	case tip == c.sent.header && tip.Number != 0:
+		c.stored()
+	default:
+		c.endUpload()
+		c.sent = record{}
+	}
+	c.tip = tip
+}
+
+// append stores r, whose header must derive from the tip, together with the part that the upload has ready.
+func (c *chain) append(ctx context.Context, r record) error {
+	if u := c.upload; u != nil && u.ready != nil {
+		if u.ready.err != nil {
+			defer c.endUpload()
+			return u.ready.err
+		}
+		r.snapshot, r.part = u.number, u.ready.data
+		if h := u.ready.completes; h != nil {
+			r.base, r.baseSize, r.cluster, r.index = u.number, u.ready.end, h.Cluster, max(r.index, h.Index)
+		}
+	}
+	if r.growth += r.size(); r.base != c.tip.base {
+		r.growth = 0
+	}
+	row := r.seal(c.tip.Link)
+	c.sent = r
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	if err := c.Store.Append(ctx, c.tip.Link, row); err != nil {
+		return err
+	}
+	c.stored()
+	return nil
+}
+
+// stored records that the last append has taken effect.
+func (c *chain) stored() {
+	c.tip = c.sent.header
+	if u := c.upload; u != nil && c.sent.snapshot != 0 {
+		if u.ready = nil; c.tip.base == u.number {
+			c.endUpload()
+		}
+	}
+}
+
+// upload encodes a snapshot in the background, at the pace at which its parts are stored.
+type upload struct {
+	number uint64
+	parts  chan *part
+	ready  *part // The next part, once it has been received from parts.
+	ended  chan struct{}
+}
+
+type part struct {
+	data      []byte
+	end       uint64        // Size of the snapshot up to the end of this part, in bytes.
+	completes *codec.Header // Set in the last part.
+	err       error
+}
+
+// beginUpload starts a snapshot of a state that is not older than the tip.
+func (c *chain) beginUpload(state raftfsm.Captured) {
+	u := &upload{number: c.tip.Number + 1, parts: make(chan *part, 1), ended: make(chan struct{})}
+	c.upload, c.sent = u, record{}
+	out := &splitter{upload: u, size: c.partBytes()}
+	go func() {
+		oneproc.Hold()
+		defer oneproc.Release()
+		h, store, cluster := state()
+		err := codec.WriteSnapshot(out, h, store, cluster)
+		out.next.completes, out.next.err = &h, err
+		out.send()
+	}()
+}
+
+func (c *chain) endUpload() {
+	if c.upload != nil {
+		close(c.upload.ended)
+		c.upload = nil
+	}
+}
+
+// splitter cuts a snapshot into parts.
+type splitter struct {
+	upload *upload
+	size   int
+	next   part
+}
+
+func (s *splitter) Write(b []byte) (int, error) {
+	for rest := b; len(rest) > 0; {
+		if len(s.next.data) == s.size && !s.send() {
+			return 0, errors.New("the upload was abandoned")
+		}
+		n := min(len(rest), s.size-len(s.next.data))
+		s.next.data, s.next.end, rest = append(s.next.data, rest[:n]...), s.next.end+uint64(n), rest[n:]
+	}
+	return len(b), nil
+}
+
+func (s *splitter) send() bool {
+	p := s.next
+	s.next.data = nil
+	select {
+	case s.upload.parts <- &p:
+		return true
+	case <-s.upload.ended:
+		return false
+	}
+}

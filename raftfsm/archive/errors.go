@@ -1,0 +1,130 @@
+package archive
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/archive/attachment"
+)
+
+var errUnavailable = sqlstate.New(sqlstate.IOError, "the archive is unavailable").
+	WithDetail("The statement depends on a write to the cluster's archive in PostgreSQL.").
+	WithHint("Try again later. Run seqd health to see the cause.")
+
+// IsUnavailable reports whether a request has failed because the archive has made no progress for Timeout.
+func IsUnavailable(err error) bool { return errors.Is(err, errUnavailable) }
+
+// ErrUndecided is the result of MayServe during a new leader's first contact with the store.
+var ErrUndecided = errors.New("the archive has not answered yet")
+
+// The following errors are for the operator.
+
+func problem(format string, args ...any) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, format, args...)
+}
+
+const (
+	restoreAdvice   = "stop all nodes, empty their data directories, and start them with --archive-restore %s"
+	backupAdvice    = "If the cluster is lost, restore a backup file (seqd restore --detach)."
+	elsewhereAdvice = "To start an unrelated cluster, name another schema in --archive, or drop the table seqd_archive."
+)
+
+func errDamaged(format string, args ...any) error {
+	return sqlstate.Errorf(sqlstate.DataCorrupted, "the archive is damaged: %s", fmt.Sprintf(format, args...)).
+		WithHint("If the cluster still has its latest data, drop the table seqd_archive and run seqd cluster detach, which starts a new archive. %s", backupAdvice)
+}
+
+// checkRestorable returns an error unless an archive with this tip can be restored.
+func checkRestorable(target string, tip header) error {
+	switch {
+	case tip.Number == 0:
+		return problem("the archive at %s is empty, so there is nothing to restore", target).
+			WithHint("Check the host, database and schema in --archive. A new cluster must start without --archive-restore.")
+	case tip.stage == incomplete:
+		return problem("the archive at %s is incomplete, because cluster %s has not finished attaching to it", target, tip.cluster).
+			WithHint("%s %s", backupAdvice, elsewhereAdvice)
+	case tip.stage == closed:
+		return problem("the archive at %s is closed, because cluster %s was detached from it", target, tip.cluster).
+			WithHint("If the cluster has a newer archive, name that in --archive. %s %s", backupAdvice, elsewhereAdvice)
+	}
+	return nil
+}
+
+func errUsed(target string, tip header, age time.Duration, restore string) error {
+	e := problem("the archive at %s belongs to cluster %s, and was last written %v ago", target, tip.cluster, age.Round(time.Second))
+	if restore != "" {
+		e.Message += "; --archive-restore names another cluster"
+	}
+	return e.WithHint("If that cluster is lost, "+restoreAdvice+" to replace it. If it still exists, join it with --join. "+
+		"An unrelated cluster needs another schema in --archive.", tip.cluster)
+}
+
+func errAlive(target, cluster string) error {
+	return problem("cluster %s is not lost: it was writing to the archive at %s after this node had started", cluster, target).
+		WithHint("To replace that cluster anyway, stop all of its nodes, and then restart this node. To rehearse a restore, use seqd backup --archive.")
+}
+
+// errNotOurs describes a store that is empty or holds another archive than the cluster's.
+func errNotOurs(target string, tip header, s attachment.State, cluster string) error {
+	if tip.Number == 0 {
+		return problem("the archive at %s is empty, although this cluster is attached to it", target).
+			WithHint("Check that --archive reaches the right server and schema. If the table is lost and the cluster has its latest data, " +
+				"run seqd cluster detach, which starts a new archive.")
+	}
+	e := problem("the archive at %s belongs to another cluster, %s", target, tip.cluster)
+	if tip.cluster == cluster {
+		e = problem("the archive at %s is from an earlier or later attachment of this cluster", target)
+	}
+	if tip.stage == restorable {
+		e.Hint = fmt.Sprintf("To continue from that archive, "+restoreAdvice+". ", tip.cluster)
+	}
+	e.Hint += "If this cluster has the latest data or is unrelated, "
+	if s.Attached() {
+		e.Hint += "run seqd cluster detach. Then "
+	}
+	e.Hint += "name another schema in --archive, or drop the table seqd_archive if no cluster needs it."
+	return e
+}
+
+// errFenced describes a fenced cluster. The tip is zero if it has not been read.
+func errFenced(target string, tip header, cluster string) error {
+	e := problem("the cluster is fenced: the archive at %s has newer data than the nodes' data directories", target)
+	switch {
+	case tip.Number == 0:
+		return e.WithHint("Stop all nodes, empty their data directories, and start them. They then log how to restore the archive.")
+	case tip.stage != restorable:
+		return e.WithHint("That archive is closed or incomplete. Restore the cluster's newer archive if it has one. Otherwise see seqd cluster recover --detach.")
+	case tip.cluster != cluster:
+		return problem("the cluster is fenced: cluster %s has replaced it in the archive at %s", tip.cluster, target).
+			WithHint("Send clients to the new cluster. If that is lost too, "+restoreAdvice+".", tip.cluster)
+	}
+	return e.WithHint("The data directories were reverted or copied. Unless another copy of the cluster is running, "+restoreAdvice+".", tip.cluster)
+}
+
+func errOption(target, option string) error {
+	has := "this node has no --archive"
+	if option != "" {
+		has = "this node's --archive names " + option
+	}
+	return problem("the cluster is attached to the archive at %s, but %s", target, has).
+		WithHint("Restart the node with the cluster's --archive. To leave that archive instead, run seqd cluster detach.")
+}
+
+// errUnverified explains why a leader that has just started does not serve.
+func errUnverified(cause error, s attachment.State) error {
+	e := sqlstate.From(cause)
+	hint := e.Hint
+	if e.Code != sqlstate.ObjectNotInPrerequisiteState && e.Code != sqlstate.DataCorrupted { // Those hints are complete.
+		escape := "restart the node without --archive"
+		if s.Attached() {
+			escape = "run seqd cluster detach"
+		}
+		hint = fmt.Sprintf("%s If the archive is permanently lost and the data directory is not a copy, %s.", cmp.Or(hint, "Make the archive reachable."), escape)
+	}
+	e = problem("the leader cannot confirm that its data is current: %s", e.Message).WithHint("%s", hint)
+	e.Cause = cause
+	return e
+}

@@ -1,0 +1,186 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/archive/attachment"
+	"seqd/raftfsm/peer"
+)
+
+const (
+	// firstContact is how long a leader that could serve without the store waits for it anyway, in case it has evidence
+	// against the cluster.
+	firstContact = 500 * time.Millisecond
+	// firstAttach is how long a server that is starting tries to attach before it serves.
+	firstAttach    = 2 * time.Second
+	heartbeatEvery = time.Second
+)
+
+// Lead starts to archive as the leader of the given term, unless that has happened. All earlier entries must be applied.
+func (a *Archiver) Lead(term uint64) {
+	if w := a.writer.Load(); w != nil && w.term == term {
+		return
+	}
+	a.Follow()
+	s := a.FSM.Archive()
+	if beat := s.Heartbeat; s.Attached() && beat.Time != 0 { // This node may have applied the heartbeat long after it was sent.
+		age := max(a.age(), a.Wall().Sub(time.UnixMilli(beat.Time-beat.Age)))
+		a.written.Store(int64(a.Now() - age))
+	}
+	w := newWriter(a, term)
+	a.writer.Store(w)
+	if a.Store == nil {
+		return
+	}
+	wait := firstContact
+	if !s.Attached() && !a.Followed() {
+		wait = firstAttach
+	}
+	w.tasks.Go(w.run)
+	w.tasks.Go(w.maintain)
+	w.tasks.Go(w.sendHeartbeats)
+	w.tasks.Go(func() {
+		if pause(w.ctx, wait, nil) {
+			w.update(func(p *progress) { p.decided = true })
+		}
+	})
+}
+
+// Follow stops what Lead has started.
+func (a *Archiver) Follow() {
+	if w := a.writer.Swap(nil); w != nil {
+		w.cancel()
+		w.tasks.Wait()
+	}
+}
+
+// MayServe returns nil if the archive permits this leader to serve, and otherwise ErrUndecided or the reason.
+func (a *Archiver) MayServe() error {
+	s, w := a.FSM.Archive(), a.writer.Load()
+	if err := a.checkState(s); err != nil || a.Store == nil {
+		return err
+	}
+	if w == nil {
+		return ErrUndecided
+	}
+	switch p := w.progress.Load(); {
+	case !p.decided:
+		return ErrUndecided
+	case p.verified || a.Followed():
+		return nil
+	case s.Phase == attachment.Detached && s.Target == a.target() && !p.foreign:
+		return nil // The operator has given up this archive, perhaps because it is lost.
+	default:
+		return errUnverified(cmp.Or(p.err, ErrUndecided), s)
+	}
+}
+
+// checkState returns the reason why this node cannot lead, whatever the store says.
+func (a *Archiver) checkState(s attachment.State) error {
+	switch {
+	case s.Phase == attachment.Fenced:
+		return errFenced(s.Target, a.probed.Load().tip, a.Cluster)
+	case s.Attached() && s.Target != a.target():
+		return errOption(s.Target, a.target())
+	}
+	return nil
+}
+
+// Serving must be called when the leader has begun to serve.
+func (a *Archiver) Serving() { signal(a.writer.Load().beat) }
+
+// Successors returns nil if this leader should stay. Otherwise it returns a function that reports whether a voter with
+// the given status would do better.
+func (a *Archiver) Successors() func(*peer.ArchiveStatus) bool {
+	s, w := a.FSM.Archive(), a.writer.Load()
+	if w == nil || s.Phase == attachment.Fenced {
+		return nil
+	}
+	p, err := w.progress.Load(), a.MayServe()
+	blocked, cutOff := err != nil && err != ErrUndecided, s.Attached() && p.overdue && p.unreadable
+	if !blocked && !cutOff {
+		return nil
+	}
+	return func(other *peer.ArchiveStatus) bool {
+		switch {
+		case other == nil:
+			return !s.Attached() && !p.foreign
+		case s.Attached() && s.Target != a.target():
+			return other.Option == s.Target
+		}
+		return blocked && other.CanLead || cutOff && other.Reaches
+	}
+}
+
+// sendHeartbeats reports the time and the archive's progress through the log.
+func (w *writer) sendHeartbeats() {
+	// It takes three heartbeats to replace the time that a restore finds. After a long pause, send them at once.
+	const toCatchUp, outdated = 3, time.Minute
+	for a := w.a; pause(w.ctx, heartbeatEvery, w.beat); {
+		for i := 0; i < toCatchUp && a.attached() && a.MayServe() == nil; i++ {
+			millis, known := a.Clock.Await(w.ctx)
+			p := w.progress.Load()
+			beat := attachment.Heartbeat{Time: millis, Age: a.age().Milliseconds(), Unavailable: p.overdue}
+			if !known || w.commit(attachment.Note{Kind: attachment.NoteHeartbeat, Heartbeat: beat}) != nil {
+				break
+			}
+			if !p.current || millis-a.FSM.Archive().Clock.Earliest < outdated.Milliseconds() || a.Await(w.ctx, a.FSM.LastIndex()) != nil {
+				break
+			}
+		}
+	}
+}
+
+// Detach ends the cluster's dependence on the archive, and tries to close the archive. It needs a leader, but not one
+// that serves. It can be repeated.
+func (a *Archiver) Detach(ctx context.Context) (peer.DetachReply, error) {
+	w := a.writer.Load()
+	if w == nil || a.MayServe() == ErrUndecided { // The cluster may be about to be fenced.
+		return peer.DetachReply{}, allocator.ErrNotServing
+	}
+	s := a.FSM.Archive()
+	if s.Phase == attachment.None {
+		return peer.DetachReply{}, problem("the cluster is not attached to an archive").WithHint("To keep it so, start its nodes without --archive.")
+	}
+	if err := a.Commit(ctx, w.term, attachment.Note{Kind: attachment.NoteDetach}); err != nil {
+		return peer.DetachReply{}, err
+	}
+	if now := a.FSM.Archive(); now.Phase == attachment.Fenced {
+		return peer.DetachReply{}, a.checkState(now)
+	}
+	a.Logger.Warn("detached from the archive", "archive", s.Target, "effect", "the cluster depends on its disks alone")
+	a.Decided()
+	signal(w.retry)
+	reply := peer.DetachReply{Target: s.Target}
+	if s.Target != a.target() {
+		reply.NotClosed = "the leader's --archive does not name it"
+	} else if err := a.close(ctx); err != nil {
+		reply.NotClosed = sqlstate.From(err).Message
+	}
+	return reply, nil
+}
+
+// close appends the record that forbids restores, if the cluster is detached and the store holds its open archive.
+func (a *Archiver) close(ctx context.Context) error {
+	for {
+		tip, _, err := readTip(ctx, a.Store)
+		s := a.FSM.Archive()
+		if err != nil || s.Phase != attachment.Detached || tip.archive != s.ID || tip.stage == closed {
+			return err
+		}
+		if !s.Contains(tip.mark, tip.index) {
+			return problem("the archive at %s has data that this cluster lacks, so this cluster may return duplicates", s.Target).
+				WithHint("Either this cluster was detached with outdated data directories, or another cluster has restored the archive.")
+		}
+		c, r := chain{Options: a.Options, tip: tip}, record{header: tip}
+		r.stage, r.mark = closed, "" // No history has this mark, so a data directory from before the detach is fenced.
+		if err := c.append(ctx, r); !errors.Is(err, ErrConflict) {
+			return err
+		}
+	}
+}

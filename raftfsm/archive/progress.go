@@ -1,0 +1,125 @@
+package archive
+
+import (
+	"errors"
+	"time"
+
+	"seqd/protocol/sqlstate"
+)
+
+// progress is what the leader knows about its writer. It is immutable, so requests read it without a lock.
+type progress struct {
+	outdated chan struct{} // Closed when there is a newer progress.
+
+	tip      header // The last record that this writer has appended.
+	decided  bool   // The first attempt has ended, or has taken too long.
+	verified bool   // The store has shown that the cluster's data is not outdated.
+	current  bool   // The last append has succeeded, and the next one can archive new entries.
+	overdue  bool   // No append has succeeded for Timeout.
+
+	err        error // Why the last attempt failed.
+	unreadable bool  // It failed to read the tip.
+	foreign    bool  // The tip belongs to another archive.
+	upkeep     error // Why the last attempt to prune or count failed.
+}
+
+// update publishes a change, and wakes everything that depends on it.
+func (w *writer) update(change func(*progress)) {
+	w.mu.Lock()
+	old := w.progress.Load()
+	p := *old
+	p.outdated = make(chan struct{})
+	change(&p)
+	w.progress.Store(&p)
+	w.mu.Unlock()
+
+	close(old.outdated)
+	w.a.Advanced()
+	if p.decided != old.decided || p.verified != old.verified {
+		w.a.Decided()
+	}
+	if p.current != old.current || p.overdue != old.overdue {
+		signal(w.beat) // A follower that takes over should know exactly what is archived.
+	}
+}
+
+// expect starts the timer after which the archive is overdue, unless it is running.
+func (w *writer) expect() {
+	if w.deadline != nil {
+		return
+	}
+	last := w.progress.Load().tip.Link
+	w.deadline = time.AfterFunc(Timeout, func() {
+		w.update(func(p *progress) {
+			if p.tip.Link == last {
+				p.overdue, p.current = true, false
+			}
+		})
+	})
+}
+
+func (w *writer) stopExpecting() {
+	if w.deadline != nil {
+		w.deadline.Stop()
+		w.deadline = nil
+	}
+}
+
+// succeeded publishes an append that began at the given time. The parameter "behind" is true if entries can be archived
+// only after a snapshot.
+func (w *writer) succeeded(began time.Duration, behind bool) {
+	a, tip, before := w.a, w.tip, w.progress.Load().tip
+	covers := tip.stage == restorable && tip.cluster == a.Cluster
+	if covers {
+		a.appended.Store(max(a.appended.Load(), tip.index))
+	}
+	a.written.Store(int64(began))
+	w.stopExpecting()
+	w.update(func(p *progress) {
+		p.tip, p.verified, p.decided = tip, true, p.decided || covers
+		p.current, p.overdue, p.err = !behind, false, nil
+	})
+	if tip.base != before.base {
+		signal(w.rebased)
+	}
+	if w.backoff = 0; !w.reported.IsZero() && covers {
+		w.reported = time.Time{}
+		a.Logger.Info("archive available again", "archive", a.target())
+	}
+}
+
+// reportEvery limits how often the server log repeats that the archive fails.
+const reportEvery = time.Minute
+
+// ended publishes the result of an attempt.
+func (w *writer) ended(err error) {
+	a := w.a
+	if errors.Is(err, ErrConflict) && w.backoff == 0 {
+		return // One conflict is normal after a failover or a lost reply.
+	}
+	before := w.progress.Load().err
+	w.update(func(p *progress) { p.decided, p.current, p.err = true, false, err })
+	a.Decided()
+	switch e := sqlstate.From(err); {
+	case err == nil:
+	case errors.As(err, new(pending)):
+		if before == nil || before.Error() != err.Error() {
+			a.Logger.Info("waiting to attach to the archive", "archive", a.target(), "reason", e.Message)
+		}
+	case time.Since(w.reported) >= reportEvery || e.Code != sqlstate.CodeOf(before) && time.Since(w.reported) >= Timeout:
+		w.reported = time.Now()
+		a.Logger.Warn("cannot write to the archive", logArgs(a.target(), err)...)
+	}
+}
+
+// pending is the reason why the cluster cannot attach yet. It is normal during a rolling restart.
+type pending struct{ error }
+
+func logArgs(target string, err error) []any {
+	e := sqlstate.From(err)
+	args := []any{"archive", target, "error", e.Message}
+	if e.Hint != "" {
+		args = append(args, "remedy", e.Hint)
+	}
+	return args
+}

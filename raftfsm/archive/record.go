@@ -1,0 +1,156 @@
+package archive
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+
+	"seqd/raftfsm/codec"
+)
+
+// Version is the format of the records that this release writes.
+const Version = 1
+
+// header describes the whole archive as of one record, so that a new leader needs to read only the newest one, the tip.
+type header struct {
+	Link
+	previous [16]byte // Checksum of the preceding record.
+
+	archive string // attachment.State.ID.
+	cluster string // ID of the cluster that a restore would replace.
+	mark    string // The mark of the record's writer.
+	index   uint64 // The Raft log is complete up to this index.
+	stage   uint64
+
+	// A snapshot is identified by the number of the record at which its upload began. It covers all earlier records.
+	base     uint64 // The newest complete snapshot, or 0.
+	baseSize uint64 // Its size in bytes.
+	growth   uint64 // Bytes written since it was completed.
+}
+
+// These are the values of header.stage.
+const (
+	incomplete = iota // The cluster is still attaching.
+	restorable
+	closed // The cluster has detached.
+)
+
+// record holds log entries, a part of a snapshot, both or neither.
+type record struct {
+	header
+	snapshot  uint64 // The snapshot to which part belongs.
+	part      []byte
+	fragments []fragment
+}
+
+// fragment is a log entry, or a section of a large one. A fragment with offset 0 discards any unfinished entry.
+type fragment struct {
+	index, term  uint64
+	offset, rest uint64 // Numbers of bytes before and after data.
+	data         []byte
+}
+
+func (r *record) texts() []*string { return []*string{&r.archive, &r.cluster, &r.mark} }
+func (r *record) numbers() []*uint64 {
+	return []*uint64{&r.index, &r.stage, &r.base, &r.baseSize, &r.growth, &r.snapshot}
+}
+func (f *fragment) numbers() []*uint64 { return []*uint64{&f.index, &f.term, &f.offset, &f.rest} }
+
+// seal makes r the successor of the given record, and returns its row. The format is: Version (1 byte), the previous
+// checksum, texts, numbers, the part, and the numbers and data of each fragment. Numbers and lengths are uvarints.
+func (r *record) seal(previous Link) Row {
+	b := append(append(make([]byte, 0, r.size()), Version), previous.Checksum[:]...)
+	for _, text := range r.texts() {
+		b = appendBytes(b, *text)
+	}
+	b = appendBytes(appendNumbers(b, r.numbers()), r.part)
+	for _, f := range r.fragments {
+		b = appendBytes(appendNumbers(b, f.numbers()), f.data)
+	}
+	r.previous, r.Link = previous.Checksum, linkOf(previous.Number+1, b)
+	return Row{r.Link, b}
+}
+
+// These are the approximate sizes in the store of an empty record and an empty fragment, in bytes.
+const (
+	recordOverhead   = 224
+	fragmentOverhead = 16
+)
+
+func (r *record) size() uint64 {
+	size := recordOverhead + len(r.part)
+	for i := range r.fragments {
+		size += fragmentOverhead + len(r.fragments[i].data)
+	}
+	return uint64(size)
+}
+
+func linkOf(number uint64, data []byte) Link {
+	sum := sha256.New()
+	sum.Write(binary.BigEndian.AppendUint64(nil, number))
+	sum.Write(data)
+	return Link{number, [16]byte(sum.Sum(nil))}
+}
+
+func appendBytes[T string | []byte](b []byte, v T) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(v))), v...)
+}
+
+func appendNumbers(b []byte, numbers []*uint64) []byte {
+	for _, n := range numbers {
+		b = binary.AppendUvarint(b, *n)
+	}
+	return b
+}
+
+// decode verifies a row, and returns its record, which shares the row's data.
+func decode(row Row) (record, error) {
+	r := record{header: header{Link: row.Link}}
+	if linkOf(row.Number, row.Data) != row.Link || len(row.Data) <= len(r.previous) {
+		return record{}, errDamaged("record %d has a wrong checksum", row.Number)
+	}
+	if row.Data[0] != Version {
+		return record{}, &codec.VersionError{What: "the archive", Have: int(row.Data[0]), Know: Version}
+	}
+	in := reader{rest: row.Data[1+copy(r.previous[:], row.Data[1:]):]}
+	for _, text := range r.texts() {
+		*text = string(in.bytes())
+	}
+	in.numbers(r.numbers()...)
+	r.part = in.bytes()
+	for len(in.rest) > 0 {
+		var f fragment
+		in.numbers(f.numbers()...)
+		f.data = in.bytes()
+		r.fragments = append(r.fragments, f)
+	}
+	if in.failed || r.stage > closed || r.base > r.Number {
+		return record{}, errDamaged("record %d is malformed", row.Number)
+	}
+	return r, nil
+}
+
+type reader struct {
+	rest   []byte
+	failed bool
+}
+
+func (r *reader) numbers(into ...*uint64) {
+	for _, p := range into {
+		v, n := binary.Uvarint(r.rest)
+		if n <= 0 {
+			*r = reader{failed: true}
+			return
+		}
+		*p, r.rest = v, r.rest[n:]
+	}
+}
+
+func (r *reader) bytes() (b []byte) {
+	var n uint64
+	if r.numbers(&n); n > uint64(len(r.rest)) {
+		*r = reader{failed: true}
+		return nil
+	}
+	b, r.rest = r.rest[:n], r.rest[n:]
+	return b
+}

@@ -1,0 +1,130 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/archive/attachment"
+	"seqd/raftfsm/peer"
+)
+
+const (
+	// probeEvery is the interval at which a follower checks that it could take over the archive. It uses a new connection
+	// each time, so an outdated password is reported before a failover needs it.
+	probeEvery = 30 * time.Second
+	// probeSoon is that interval while something is wrong.
+	probeSoon = 2 * time.Second
+	// reachesAfter is the number of successful probes after which a leader must have noticed the end of an outage too.
+	reachesAfter = 5
+	// attachWithin is the time after which a cluster that waits for its voters is no longer in a rolling restart.
+	attachWithin = 10 * time.Minute
+)
+
+// probe is the result of reading the store.
+type probe struct {
+	tip       header
+	err       error
+	successes int // Consecutive successes while no leader was known to reach the store.
+}
+
+func (a *Archiver) probe(ctx context.Context) {
+	var last time.Time
+	var phase attachment.Phase
+	for wait := time.Duration(0); pause(ctx, wait, nil); wait = probeSoon {
+		s, before := a.FSM.Archive(), a.probed.Load()
+		a.warnOfUnusedOptions(s)
+		needed := s.Phase == attachment.Attached && (s.Heartbeat.Unavailable || !a.Followed())
+		if a.writer.Load() != nil && s.Phase != attachment.Fenced || s.Phase == attachment.Detached && s.Target == a.target() {
+			a.probed.CompareAndSwap(before, &probe{tip: before.tip})
+			continue
+		}
+		if !needed && before.err == nil && before.successes == 0 && s.Phase == phase && time.Since(last) < probeEvery {
+			continue
+		}
+		var p probe
+		if p.tip, _, p.err = readTip(ctx, a.Store); p.err == nil && s.Attached() && p.tip.archive != s.ID {
+			p = probe{err: errNotOurs(a.target(), p.tip, s, a.Cluster)}
+		}
+		if a.writer.Load() == nil || s.Phase == attachment.Fenced || ctx.Err() != nil {
+			a.Store.Disconnect()
+		}
+		if p.err == nil && needed {
+			p.successes = before.successes + 1
+		}
+		if p.err != nil && before.err == nil && ctx.Err() == nil && a.checkState(s) == nil {
+			a.Logger.Warn("cannot read the archive", logArgs(a.target(), p.err)...)
+		}
+		a.probed.Store(&p)
+		last, phase = time.Now(), s.Phase
+	}
+}
+
+func (a *Archiver) warnOfUnusedOptions(s attachment.State) {
+	if s.Phase != attachment.Attached || !a.Followed() {
+		return
+	}
+	a.warned.Do(func() {
+		if a.marginOr(s.Margin) != s.Margin {
+			a.Logger.Warn("--archive-margin has no effect, because the margin is fixed when a cluster attaches", "margin", s.Margin,
+				"remedy", "run seqd cluster detach, and drop the table seqd_archive, so that the cluster attaches again")
+		}
+		if a.Restore == a.Cluster {
+			a.Logger.Warn("--archive-restore names this running cluster", "effect", "empty nodes with these options could replace it", "remedy", "remove the option")
+		}
+	})
+}
+
+// Status returns this node's view of the archive, or nil if neither the node nor the cluster has one. It does no I/O.
+func (a *Archiver) Status() *peer.ArchiveStatus {
+	if a.Store == nil && !a.attached() {
+		return nil
+	}
+	s, probed := a.FSM.Archive(), a.probed.Load()
+	unfit := a.checkState(s)
+	status := &peer.ArchiveStatus{State: peer.ArchiveAttaching, Target: s.Target, Option: a.target(), Margin: s.Margin,
+		CanLead: unfit == nil && a.Followed(), Reaches: unfit == nil && probed.successes >= reachesAfter}
+	switch {
+	case s.Phase == attachment.Fenced:
+		status.State = peer.ArchiveFenced
+	case s.Attached():
+		if status.Age, status.Unavailable = a.age(), s.Heartbeat.Unavailable; a.Archived() >= s.Since {
+			status.State = peer.ArchiveAttached
+		}
+	case s.Target != a.target():
+		status.Target, status.Margin = a.target(), a.marginOr(DefaultMargin)
+	case s.Phase == attachment.Detached:
+		status.State = peer.ArchiveDetached
+	}
+	err := probed.err
+	if w := a.writer.Load(); w != nil {
+		err = w.describe(status, s)
+	}
+	if err == nil && status.Unavailable {
+		err = problem("the leader cannot write to the archive at %s", s.Target)
+	}
+	if e := sqlstate.From(cmp.Or(unfit, err)); e != nil {
+		status.Problem, status.Remedy = e.Message, e.Hint
+	}
+	return status
+}
+
+// describe adds what only the leader knows to a status, and returns the leader's problem.
+func (w *writer) describe(status *peer.ArchiveStatus, s attachment.State) error {
+	p := w.progress.Load()
+	status.Unavailable = s.Phase == attachment.Attached && p.overdue
+	switch err := w.a.MayServe(); {
+	case err != nil && err != ErrUndecided:
+		return err
+	case errors.As(p.err, new(pending)):
+		if status.Pending = p.err.Error(); time.Since(w.began) < attachWithin {
+			return nil
+		}
+		return problem("the cluster cannot attach to the archive: %s", status.Pending).WithHint("Run all voters with the same --archive.")
+	case p.overdue || !s.Attached():
+		return p.err
+	}
+	return p.upkeep
+}

@@ -1,0 +1,280 @@
+package archive
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/raftfsm/archive/attachment"
+)
+
+const (
+	retryMin = 20 * time.Millisecond
+	retryMax = time.Second
+	// idleAfter is the longest pause between two appends. A leader that cannot log heartbeats still notices a restore.
+	idleAfter = 2 * heartbeatEvery
+	// maintainEvery is the interval at which the leader checks that no record is missing.
+	maintainEvery = time.Minute
+)
+
+// writer copies the log to the store during one leadership. It never blocks the log, and holds at most one entry and a
+// few parts of a snapshot.
+type writer struct {
+	a      *Archiver
+	term   uint64
+	began  time.Time
+	ctx    context.Context
+	cancel context.CancelFunc
+	tasks  sync.WaitGroup
+
+	wake, retry, beat, rebased chan struct{}
+
+	mu       sync.Mutex // Serializes the updates of progress.
+	progress atomic.Pointer[progress]
+	broken   atomic.Uint64 // A snapshot after which records are missing.
+
+	// Only the method run uses the remaining fields.
+	chain
+	mark     string
+	large    fragment // The unsent rest of an entry that did not fit in the last record.
+	deadline *time.Timer
+	backoff  time.Duration
+	reported time.Time // When the server log last reported a failure that has not ended.
+}
+
+func newWriter(a *Archiver, term uint64) *writer {
+	signal := func() chan struct{} { return make(chan struct{}, 1) }
+	w := &writer{a: a, term: term, began: time.Now(), chain: chain{Options: a.Options}, wake: signal(), retry: signal(), beat: signal(), rebased: signal()}
+	w.ctx, w.cancel = context.WithCancel(context.Background())
+	w.progress.Store(&progress{outdated: make(chan struct{})})
+	return w
+}
+
+func (w *writer) run() {
+	defer w.Store.Disconnect()
+	defer w.endUpload()
+	defer w.stopExpecting()
+	for ; pause(w.ctx, w.backoff, w.retry); w.backoff = min(max(2*w.backoff, retryMin), retryMax) {
+		if err := w.attempt(); w.ctx.Err() == nil {
+			w.ended(err)
+		}
+	}
+}
+
+func (w *writer) commit(n attachment.Note) error { return w.a.Commit(w.ctx, w.term, n) }
+
+// attempt compares the store with the cluster's history, and then copies the log until something fails.
+func (w *writer) attempt() error {
+	a := w.a
+	if w.expect(); a.checkState(a.FSM.Archive()) != nil {
+		return nil
+	}
+	tip, _, err := readTip(w.ctx, w.Store)
+	s := a.FSM.Archive() // This follows the read, so that it includes everything that this cluster has written.
+	named := s.Target == a.target()
+	ours := named && tip.archive == s.ID
+	foreign := tip.Number != 0 && !ours
+	w.update(func(p *progress) { p.unreadable, p.foreign = err != nil, foreign || err != nil && p.foreign })
+	if err != nil {
+		return err
+	}
+	if w.resume(tip); !s.Copying() {
+		w.endUpload()
+	}
+	note := attachment.Note{Kind: attachment.NoteMark, Mark: rand.Text()}
+	switch {
+	case foreign || tip.Number == 0 && s.Attached():
+		return errNotOurs(a.target(), tip, s, a.Cluster)
+	case ours && s.Phase == attachment.Detached:
+		return a.close(w.ctx)
+	case ours && !s.Contains(tip.mark, tip.index):
+		return w.fence()
+	case !s.Attached():
+		w.update(func(p *progress) { p.verified = true })
+		if err := a.CheckVoters(w.ctx, a.target()); err != nil {
+			return pending{err}
+		}
+		if s.Phase != attachment.Attaching || !named {
+			note.Kind, note.Target, note.Margin = attachment.NoteBegin, a.target(), a.marginOr(DefaultMargin)
+		}
+	}
+	if note.Kind == attachment.NoteBegin || s.Current.ID != w.mark {
+		w.mark = note.Mark
+		if err := w.commit(note); err != nil {
+			return err
+		}
+	}
+	return w.copy()
+}
+
+// fence stops the cluster permanently. A deposed leader also finds a mark that it does not know, but it cannot commit.
+func (w *writer) fence() error {
+	a := w.a
+	a.probed.Store(&probe{tip: w.tip})
+	if err := w.commit(attachment.Note{Kind: attachment.NoteFence}); err != nil {
+		return err
+	}
+	if err := a.checkState(a.FSM.Archive()); err != nil {
+		a.Logger.Error("cluster fenced", logArgs(a.target(), err)...)
+	}
+	return nil
+}
+
+// copy appends records until that fails, the cluster detaches, or the leadership ends.
+func (w *writer) copy() error {
+	a := w.a
+	w.large = fragment{}
+	for {
+		s := a.FSM.Archive()
+		// A deposed leader can apply its successor's entries. Under the old mark, they would look like those of a copy.
+		if !s.Copying() || s.Current.ID != w.mark || w.ctx.Err() != nil || w.readyIndex() > s.Current.End {
+			return nil
+		}
+		began, stage := a.Now(), w.tip.stage
+		r, gap, err := w.next(s)
+		if err != nil {
+			return err
+		}
+		w.expect()
+		if err := w.append(w.ctx, r); err != nil {
+			return err
+		}
+		behind := w.tip.base == 0 || gap && w.upload != nil
+		if w.succeeded(began, behind); w.tip.stage != stage {
+			a.Logger.Info("attached to the archive", "archive", s.Target, "margin", s.Margin)
+		}
+		if !behind && w.tip.index >= s.Current.End && s.Phase == attachment.Attaching {
+			if err := w.attach(); err != nil {
+				return err
+			}
+		}
+		w.awaitWork(w.tip.index < s.Current.End && (!gap || w.upload == nil))
+	}
+}
+
+// readyIndex returns the index of the snapshot that the next record completes, or 0.
+func (w *writer) readyIndex() uint64 {
+	if u := w.upload; u != nil && u.ready != nil && u.ready.completes != nil {
+		return u.ready.completes.Index
+	}
+	return 0
+}
+
+// attach makes requests wait for an archive that has caught up. Until then, no failure of the store affects them.
+func (w *writer) attach() error {
+	if err := w.a.CheckVoters(w.ctx, w.target()); err != nil {
+		return pending{err}
+	}
+	return w.commit(attachment.Note{Kind: attachment.NoteAttach})
+}
+
+// next returns the record that follows the tip, and starts a snapshot if one is due. The result "gap" is true if the log
+// lacks the next entry, so that only a snapshot can continue the archive.
+func (w *writer) next(s attachment.State) (r record, gap bool, err error) {
+	r.header = w.tip
+	r.archive, r.mark = s.ID, w.mark
+	if r.base == 0 && w.upload == nil { // The first snapshot will cover all entries so far.
+		r.cluster, r.index = w.a.Cluster, s.Current.End
+	}
+	if r.cluster != w.a.Cluster { // The store was reverted to a time before the restore.
+		gap = true
+	} else if err := w.addEntries(&r, s.Current.End); errors.Is(err, raft.ErrLogNotFound) {
+		gap = true
+	} else if err != nil {
+		return r, false, err
+	}
+	if w.upload == nil && (gap || r.base == 0 || r.base == w.broken.Load() || r.growth > max(r.baseSize, w.snapshotAfter())) {
+		w.beginUpload(w.a.FSM.State)
+	}
+	if ready := w.readyIndex(); s.Attached() && (r.base != 0 || ready != 0) && max(r.index, ready) >= s.Since {
+		r.stage = restorable
+	}
+	return r, gap, nil
+}
+
+// addEntries adds as many of the entries up to end as fit in the record.
+func (w *writer) addEntries(r *record, end uint64) error {
+	for room := w.partBytes(); r.index < end && room > 0; r.index++ {
+		f := w.large
+		if w.large = (fragment{}); f.index != r.index+1 {
+			var l raft.Log
+			if err := w.a.Entry(r.index+1, &l); err != nil {
+				return err
+			}
+			if l.Type != raft.LogCommand {
+				continue
+			}
+			f = fragment{index: l.Index, term: l.Term, data: l.Data}
+		}
+		if len(f.data) > room {
+			w.large = fragment{index: f.index, term: f.term, offset: f.offset + uint64(room), data: f.data[room:]}
+			f.data, f.rest = f.data[:room], uint64(len(w.large.data))
+			r.fragments = append(r.fragments, f)
+			break
+		}
+		r.fragments, room = append(r.fragments, f), room-fragmentOverhead-len(f.data)
+	}
+	return nil
+}
+
+// awaitWork waits for new entries, unless some are left, or for the next part of the snapshot.
+func (w *writer) awaitWork(left bool) {
+	var parts <-chan *part
+	if w.upload != nil {
+		parts = w.upload.parts
+	}
+	if left {
+		signal(w.wake)
+	}
+	for idle := time.After(idleAfter); ; {
+		select {
+		case p := <-parts:
+			w.upload.ready = p
+		case <-w.wake:
+			if w.a.FSM.LastIndex() <= w.tip.index {
+				continue // The last record already had the entry.
+			}
+		case <-idle:
+		case <-w.ctx.Done():
+		}
+		return
+	}
+}
+
+// maintain deletes the records before each new snapshot. If others are missing, it requests a snapshot.
+func (w *writer) maintain() {
+	for pause(w.ctx, maintainEvery, w.rebased) {
+		p := w.progress.Load()
+		if !p.current {
+			continue
+		}
+		err := w.pruneAndCount(p.tip)
+		if err != nil && p.upkeep == nil && w.ctx.Err() == nil {
+			w.a.Logger.Warn("cannot prune the archive", logArgs(w.a.target(), err)...)
+		}
+		w.update(func(p *progress) { p.upkeep = err })
+		if err != nil && pause(w.ctx, Timeout, nil) {
+			signal(w.rebased)
+		}
+	}
+}
+
+func (w *writer) pruneAndCount(tip header) error {
+	ctx, cancel := context.WithTimeout(w.ctx, 5*maintainEvery)
+	defer cancel()
+	// The tip is the witness, because a store that has just been reverted may lack the new snapshot.
+	if err := w.a.Store.Prune(ctx, tip.base, tip.Link); err != nil {
+		return err
+	}
+	count, err := w.a.Store.Count(ctx, tip.base, tip.Number)
+	if want := tip.Number - tip.base + 1; err == nil && count < want {
+		w.a.Logger.Warn("records are missing from the archive: writing a new snapshot", "archive", w.a.target(), "missing", want-count)
+		w.broken.Store(tip.base)
+	}
+	return err
+}

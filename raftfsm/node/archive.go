@@ -1,0 +1,184 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/archive"
+	"seqd/raftfsm/archive/attachment"
+	"seqd/raftfsm/codec"
+	"seqd/raftfsm/peer"
+)
+
+// This file connects a running node to package archive. For an empty node, see founding.go.
+
+func (n *Node) newArchiver() *archive.Archiver {
+	return archive.New(archive.Config{
+		Options: n.config.Archive, Cluster: n.identity.Cluster, FSM: n.fsm, Logger: n.config.Logger, Now: n.clock, Wall: n.wall, Clock: n.wallClock,
+		Entry:  func(index uint64, l *raft.Log) error { return n.raftLog.Stored(index, l) },
+		Commit: n.logArchiveNote, Followed: n.CaughtUp, CheckVoters: n.checkArchiveVoters,
+		Advanced: func() { n.allocator.Archived() },
+		Decided: func() {
+			select {
+			case n.archiveDecided <- struct{}{}:
+			default:
+			}
+		},
+	})
+}
+
+func (n *Node) logArchiveNote(ctx context.Context, term uint64, note attachment.Note) error {
+	if note.Kind == attachment.NoteHeartbeat {
+		if n.diskFull() || n.gate.enter() == 0 {
+			return allocator.ErrNotServing
+		}
+		defer n.gate.leave()
+	}
+	_, err := n.log(codec.Entry{Term: term, Archive: &note}, ctx.Done())
+	return err
+}
+
+// checkArchiveVoters returns an error unless every voter could lead a cluster that is attached to the target.
+func (n *Node) checkArchiveVoters(ctx context.Context, target string) error {
+	if n.choosingCluster.Load() {
+		return errors.New(choosingDetail)
+	}
+	if n.Format() < engine.ArchiveFormat {
+		return errors.New("not all nodes run a release that supports the archive")
+	}
+	answers, missing, _ := n.askVoters(ctx)
+	if len(missing) > 0 {
+		return fmt.Errorf("some voters do not respond (%s)", strings.Join(missing, ", "))
+	}
+	for _, s := range answers {
+		switch a := s.Archive; {
+		case a == nil || a.Option == "":
+			return fmt.Errorf("node %s has no --archive", n.name(s.Node))
+		case a.Option != target:
+			return fmt.Errorf("the --archive of node %s names %s", n.name(s.Node), a.Option)
+		case a.Problem != "":
+			return fmt.Errorf("node %s reports: %s", n.name(s.Node), a.Problem)
+		}
+	}
+	return nil
+}
+
+// archivePermits reports whether this leader may begin to serve. If not, obeyArchive tries again later.
+func (n *Node) archivePermits(term uint64) bool {
+	n.archiver.Lead(term)
+	if n.awaitsArchive = 0; n.archiver.MayServe() != nil {
+		n.awaitsArchive = term
+		n.archiver.Decided()
+	}
+	return n.awaitsArchive == 0
+}
+
+// obeyArchive starts or stops serving as the archive requires. It runs on the leadershipLoop goroutine.
+func (n *Node) obeyArchive() {
+	switch err := n.archiver.MayServe(); {
+	case err == archive.ErrUndecided:
+	case err == nil:
+		if n.awaitsArchive != 0 && n.leads(n.awaitsArchive) {
+			n.serve()
+		}
+	case n.leadership != nil:
+		n.stopServing()
+	case n.choosingCluster.Load():
+		n.markReady() // The node may be about to join the cluster that owns the archive.
+	default:
+		n.reportWaiting(err)
+	}
+}
+
+// reportWaiting tells the caller of Open why it has not returned.
+func (n *Node) reportWaiting(err error) {
+	select {
+	case <-n.ready:
+	default:
+		if n.config.Waiting != nil {
+			n.config.Waiting(withHint(err))
+		}
+	}
+}
+
+// withHint returns an error's message and hint, in the form of peer.Health.Detail.
+func withHint(err error) string {
+	e := sqlstate.From(err)
+	return strings.TrimRight(e.Message+". "+e.Hint, ". ")
+}
+
+// checkArchive replaces a verdict if the archive is the reason why the node cannot serve.
+func (n *Node) checkArchive(v verdict, leads bool) verdict {
+	switch err := n.archiver.MayServe(); {
+	case err == nil || err == archive.ErrUndecided:
+	case n.fsm.Archive().Phase == attachment.Fenced:
+		return unavailable(peer.ReasonFenced, true, "%s", withHint(err))
+	case leads && !errors.Is(err, archive.ErrUndecided) && !n.CaughtUp(), leads && !v.OK():
+		return unavailable(peer.ReasonArchive, false, "%s", withHint(err))
+	}
+	return v
+}
+
+// checkArchive reports whether this node is a leader that has tried to give way to a node with better access to the archive.
+func (w *leadershipWatcher) checkArchive() bool {
+	better := w.n.archiver.Successors()
+	if better == nil {
+		return false
+	}
+	answers, _, _ := w.n.askVoters(context.Background())
+	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return !better(s.Archive) })
+	return w.transfer("this node cannot use the archive: transferring leadership", answers)
+}
+
+// Detach implements peer.Admin.
+func (a admin) Detach(ctx context.Context) (reply peer.DetachReply, err error) {
+	n := a.n
+	if !n.started.Load() {
+		return reply, allocator.ErrNotServing
+	}
+	end := time.Now().Add(archive.Timeout)
+	n.poll(ctx, func() bool { // An election may be in progress.
+		if reply, err = n.archiver.Detach(ctx); errors.Is(err, allocator.ErrNotServing) {
+			err = n.notServing()
+		}
+		return !errors.Is(err, allocator.ErrNotServing) || time.Now().After(end)
+	})
+	return reply, err
+}
+
+// ArchiveStatus returns this node's view of the archive, or nil if there is none. It does no I/O.
+func (n *Node) ArchiveStatus() *peer.ArchiveStatus { return n.archiver.Status() }
+
+// ArchiveMargin returns how many more values a sequence can reserve without the archive, and its whole margin.
+func (n *Node) ArchiveMargin(id engine.SequenceID) (left, margin uint64) {
+	c, _ := n.archiver.Cover(id)
+	return c.Left, c.Margin
+}
+
+// Archived returns an index up to which the log is archived, or math.MaxUint64 unless the cluster is attached. It takes no
+// lock. On a follower, it can lag by a second.
+func (n *Node) Archived() uint64 { return n.archiver.Archived() }
+
+// LastChanges returns the log indexes of the last change to the catalog, and of the last change of any kind. They are
+// maintained only while the cluster is attached.
+func (n *Node) LastChanges() (catalog, any uint64) {
+	s := n.fsm.Archive()
+	return s.CatalogChanged, s.Changed
+}
+
+// AwaitArchived waits until the log is archived up to index. See archive.Archiver.Await.
+func (n *Node) AwaitArchived(ctx context.Context, index uint64) error {
+	if index > n.Archived() && !n.Serving() {
+		return allocator.ErrNotServing
+	}
+	return n.archiver.Await(ctx, index)
+}

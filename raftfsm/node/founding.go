@@ -1,0 +1,128 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/archive"
+	"seqd/raftfsm/node/storage"
+	"seqd/raftfsm/peer"
+)
+
+// An empty node with an archive may have lost its data, so it creates a cluster only through an archive.Founder. It
+// never needs the archive to join one.
+
+// foundingRetry is the shortest pause between two reads of the archive by an empty node.
+const foundingRetry = time.Second
+
+// founding is an empty node's attempt to create a cluster.
+type founding struct {
+	n       *Node
+	cluster string           // ID of the new cluster.
+	founder *archive.Founder // Nil without an archive.
+	initial *archive.State
+	refusal error     // Why the archive does not permit a new cluster.
+	next    time.Time // When to read it again.
+}
+
+func (n *Node) beginFounding(cluster string) *founding {
+	f := &founding{n: n, cluster: cluster}
+	if n.config.Archive.Store != nil {
+		f.founder = archive.NewFounder(n.config.Archive, cluster)
+	}
+	return f
+}
+
+func (f *founding) end() {
+	if f.founder != nil {
+		f.founder.Close()
+		f.n.health.verdict.Store(nil)
+	}
+}
+
+// restores reports whether a cluster that this node creates replaces a lost one. Such a cluster is no accident, and it
+// fences the old one, so it need not yield to that cluster's remaining nodes (see claim.go).
+func (c *Config) restores() bool { return c.Archive.Store != nil && c.Archive.Restore != "" }
+
+// check updates f.refusal if that is due.
+func (f *founding) check(ctx context.Context) {
+	if f.founder != nil && !time.Now().Before(f.next) {
+		f.refuse(f.founder.Check(ctx), foundingRetry)
+	}
+}
+
+func (f *founding) refuse(err error, pause time.Duration) {
+	f.refusal, f.next = nil, time.Now().Add(pause)
+	if err == nil {
+		f.n.health.verdict.Store(nil)
+		return
+	}
+	e := *sqlstate.From(err)
+	if e.Hint == "" {
+		e.Hint = "Check --archive and its PostgreSQL server."
+	}
+	f.refusal = &e
+	f.n.health.verdict.Store(&verdict{Health: peer.Health{Reason: peer.ReasonStarting, Detail: withHint(&e)}})
+}
+
+// try reports whether the node may now create its cluster. If not, f.refusal has the reason. An error is final.
+func (f *founding) try(ctx context.Context) (ok bool, err error) {
+	n := f.n
+	if f.founder == nil || f.refusal != nil {
+		return f.refusal == nil, nil
+	}
+	if err := n.checkNotNested(); err != nil {
+		return false, err
+	}
+	if f.initial == nil && !n.config.restores() {
+		seed, err := n.initialSeed(ctx)
+		if err != nil {
+			return false, err
+		}
+		f.initial = &archive.State{Header: seed.Header, Store: seed.Store, Cluster: seed.Cluster}
+	}
+	began := time.Now()
+	s, err := f.founder.Found(ctx, f.initial)
+	if err != nil {
+		pause := foundingRetry
+		if sqlstate.CodeOf(err) == sqlstate.DataCorrupted {
+			pause = reportIntervalMin + 10*time.Since(began) // Each attempt reads the whole archive.
+		}
+		f.refuse(err, pause)
+		return false, nil
+	}
+	n.seed = &storage.Seed{Header: s.Header, Store: s.Store, Cluster: s.Cluster}
+	args := []any{"archive", s.Cluster.Archive.Target, "margin", s.Cluster.Archive.Margin}
+	if n.config.restores() {
+		n.config.Logger.Info("restored from the archive", append(args, "old_cluster", n.config.Archive.Restore, "cluster", f.cluster,
+			"age", s.Age.Round(time.Second), "took", time.Since(began).Round(time.Millisecond))...)
+	} else {
+		n.config.Logger.Info("attached to the archive", args...)
+	}
+	return true, nil
+}
+
+// foundAlone waits until the archive, if any, permits a new standalone node to create its cluster.
+func (n *Node) foundAlone(ctx context.Context) error {
+	f, what := n.beginFounding(n.identity.Cluster), "the data directory is empty, so this node would create a new cluster"
+	defer f.end()
+	if n.config.restores() {
+		what = "restoring from the archive"
+	}
+	wait := n.beginWait(what)
+	defer wait.end()
+	for {
+		f.check(ctx)
+		if ok, err := f.try(ctx); ok || err != nil {
+			return err
+		}
+		wait.failed(f.refusal)
+		select {
+		case <-time.After(time.Until(f.next)):
+		case <-ctx.Done():
+			return fmt.Errorf("%s: %w", withHint(f.refusal), context.Cause(ctx))
+		}
+	}
+}
