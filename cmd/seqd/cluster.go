@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/tools/status"
@@ -36,6 +37,11 @@ func administer(command string, c *config.Cluster, out io.Writer) error {
 	case "cluster snapshot":
 		if err = node.Snapshot(ctx); err == nil {
 			_, err = fmt.Fprintln(out, "snapshot written")
+		}
+	case "cluster detach":
+		var reply peer.DetachReply
+		if reply, err = node.Detach(ctx); err == nil {
+			err = printDetached(reply, out, os.Stderr)
 		}
 	case "cluster remove <id>":
 		before, _ := node.StatusHere(ctx) // Only for the address. If the node is unreachable, Remove reports that.

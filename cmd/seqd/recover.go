@@ -54,6 +54,9 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	if err := requireDown(t, s.Cluster, others, c.Recover.AssumeDown, out); err != nil {
 		return err
 	}
+	if err := requireDetach(s.Cluster, s.Archive, c.Recover.Detach); err != nil {
+		return err
+	}
 	if err := s.CheckSkip(c.Recover.Skip); err != nil {
 		return err
 	}
@@ -66,6 +69,7 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 
 %s
 `, self, s.Preview(c.Recover.Skip).Summary())
+		warnDetached(s.Archive, os.Stderr)
 		if c.Recover.DryRun {
 			_, err := fmt.Fprintf(out, "Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --data-dir %s.\n", shellWord(s.DataDir))
 			return err
@@ -76,6 +80,7 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 	if err != nil {
 		return err
 	}
+	defer warnDetached(s.Archive, os.Stderr)
 	return printFounded(out, founded)
 }
 

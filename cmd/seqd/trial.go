@@ -103,8 +103,10 @@ func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*t
 		"--listen", fmt.Sprintf("127.0.0.1:%d", port+i), "--socket-dir=" + strings.Join(c.SocketDir, ","),
 		"--cluster-listen", peers[i], "--join", strings.Join(peers, ","), "--bootstrap-expect", fmt.Sprint(trialNodes),
 		"--admin-listen", "127.0.0.1:0", // Port 0 selects any free port, which avoids port conflicts.
+		"--archive=", "--archive-margin=", "--archive-restore=", // A temporary cluster must not take over an archive.
 	}
 	n := &trialNode{Cmd: exec.Command(self, args...), ready: make(chan struct{}), exited: make(chan struct{})}
+	n.Env = append(os.Environ(), "SEQD_ARCHIVE=") // The URL may contain a password.
 	// Put the node in its own process group, so that Ctrl-C reaches only the parent ("seqd trial"). The parent then
 	// signals each node exactly once.
 	n.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

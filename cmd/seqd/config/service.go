@@ -23,6 +23,8 @@ func (c *CLI) AfterApply(ctx *kong.Context) error {
 	command, node := ctx.Command(), d.anyNode()
 	var err error
 	switch {
+	case strings.HasPrefix(command, "backup ") && c.Backup.Archive != "":
+		return nil // The command connects to no node.
 	case strings.HasPrefix(command, "cert"):
 		if err = c.Cert.validateBundles(); err == nil && c.Config == "" {
 			d.forCert(&c.Cert)

@@ -22,6 +22,7 @@ func valueMappers() []kong.Option {
 		kong.KindMapper(reflect.Bool, boolMapper{}),
 		kong.KindMapper(reflect.String, kong.MapperFunc(decodeText)),
 		kong.NamedMapper("percent", kong.MapperFunc(decodePercent)),
+		kong.NamedMapper("optional-number", kong.MapperFunc(decodeOptionalNumber)),
 		kong.NamedMapper("path", kong.MapperFunc(decodePath)),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)),
 	}
@@ -156,6 +157,17 @@ func decodeNumber(ctx *kong.DecodeContext, target reflect.Value) error {
 		return fmt.Errorf("expected a whole number, not %q", written)
 	}
 	return nil
+}
+
+// decodeOptionalNumber sets a pointer to a number, or to nil if the value is empty.
+func decodeOptionalNumber(ctx *kong.DecodeContext, target reflect.Value) error {
+	text, err := pop(ctx, "number")
+	if err != nil || unquote(text) == "" {
+		target.SetZero()
+		return err
+	}
+	target.Set(reflect.New(target.Type().Elem()))
+	return decodeNumber(ctx.WithScanner(kong.ScanAsType(kong.FlagValueToken, text)), target.Elem())
 }
 
 func decodePercent(ctx *kong.DecodeContext, target reflect.Value) error {

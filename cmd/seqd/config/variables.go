@@ -23,7 +23,12 @@ var foreignValues = map[string]func(value string) bool{
 	"SEQD_BENCH_JSON":  isBoolean,
 	// A setting for seqd feed must not turn a recovery into a preview that exits with status 0.
 	"SEQD_RECOVER_DRY_RUN": func(string) bool { return true },
+	backupArchiveVariable:  func(string) bool { return true },
 }
+
+// backupArchiveVariable sets "seqd backup --archive". The command normally runs with the server's environment or
+// configuration file, so it ignores the server's archive without a warning.
+const backupArchiveVariable = "SEQD_BACKUP_ARCHIVE"
 
 // ownVariable returns the flag's documented variable. Flag.Envs is not reliable for this, because it omits variables
 // that are ignored.
@@ -77,7 +82,7 @@ func overridden(ctx *kong.Context, flag *kong.Flag) bool {
 // ignores, and for each shared variable that it uses only as a fallback.
 func sharedSettingWarnings(ctx *kong.Context, f *file) (list []Warning) {
 	for _, flag := range ctx.Flags() {
-		if overridden(ctx, flag) {
+		if overridden(ctx, flag) || ownVariable(flag) == backupArchiveVariable {
 			continue
 		}
 		own, shared := ownVariable(flag), variableOf(flag.Name)

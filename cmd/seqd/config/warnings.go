@@ -72,7 +72,7 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 	if cli.Serve.Password != "" && cli.Serve.AllowUnauthenticated {
 		list = append(list, Warning{"setting has no effect, because a password is set", "allow-unauthenticated", "remove either this setting or the password"})
 	}
-	return append(list, cli.Serve.implausibleValues()...)
+	return slices.Concat(list, cli.Serve.implausibleValues(), exposedPassword(ctx, cli, f))
 }
 
 // flagSet holds the names and the environment variables of some flags.

@@ -48,6 +48,15 @@ func (f Founded) WriteChecklist() (string, error) {
 	return path, nil
 }
 
+// ArchiveOf returns the target of the archive to which a cluster is attached, or "" if there is none. A new cluster is
+// never attached, so the caller must get the operator's consent first.
+func ArchiveOf(c *codec.Cluster) string {
+	if !c.Archive.Attached() {
+		return ""
+	}
+	return c.Archive.Target
+}
+
 // found derives a new cluster's initial state from the state of an old cluster, which it modifies. The new state's log
 // index is one higher than the old state's. The old cluster's members and stored request results are not carried over.
 //

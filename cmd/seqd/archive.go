@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"seqd/cmd/seqd/config"
+	"seqd/cmd/seqd/owner"
+	"seqd/engine/sql/query"
+	"seqd/raftfsm/archive"
+	"seqd/raftfsm/archive/pgstore"
+	"seqd/raftfsm/codec"
+	"seqd/raftfsm/peer"
+)
+
+// archiveNode takes the place of the node's name in a backup of an archive. A node ID cannot contain a space.
+const archiveNode = "the archive"
+
+// sourceOf describes where a backup comes from.
+func sourceOf(info codec.BackupInfo) string {
+	if info.Node == archiveNode {
+		return archiveNode
+	}
+	return "node " + info.Node
+}
+
+// backupArchive implements the command "seqd backup --archive". If file is nil, it writes the backup to out.
+func backupArchive(c *config.Backup, file *owner.Target, out, errOut io.Writer) error {
+	store, err := pgstore.New(c.Archive)
+	if err != nil {
+		return &config.UsageError{Err: fmt.Errorf("--archive: %w", err)}
+	}
+	defer store.Disconnect()
+	began := time.Now()
+	state, err := replay(store, c.Timeout)
+	if err != nil {
+		return err
+	}
+	contents := state.Store.Contents()
+	info := codec.BackupInfo{Created: uint64(began.Add(-state.Age).Unix()), Node: archiveNode,
+		ExtendedValues: query.HasExtendedValues(contents), StoredKeys: query.HasStoredKeys(contents)}
+	in, encoded := io.Pipe()
+	defer in.Close()
+	go func() {
+		_ = encoded.CloseWithError(codec.WriteBackup(encoded, info, state.Header, state.Store, state.Cluster))
+	}()
+	got, err := saveBackup(in, file, out, errOut)
+	if err != nil {
+		return err
+	}
+	return reportBackup(c, fmt.Sprintf("%s %s, last written %v ago", got, store.Target(), state.Age.Round(time.Second)), out, errOut)
+}
+
+// replay reads an archive. It fails if PostgreSQL sends no row within the timeout.
+func replay(store archive.Store, timeout time.Duration) (*archive.State, error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	idle := time.AfterFunc(timeout, cancel)
+	defer idle.Stop()
+	state, err := archive.Replay(ctx, watchedStore{store, func() { idle.Reset(timeout) }})
+	if err != nil && ctx.Err() != nil {
+		return nil, fmt.Errorf("the archive %s did not respond within %v; check PostgreSQL, or raise --timeout", store.Target(), timeout)
+	}
+	return state, err
+}
+
+// watchedStore reports each row that it reads.
+type watchedStore struct {
+	archive.Store
+	progressed func()
+}
+
+// Read implements archive.Store.
+func (s watchedStore) Read(ctx context.Context, first, last uint64, each func(archive.Row) error) error {
+	return s.Store.Read(ctx, first, last, func(row archive.Row) error {
+		defer s.progressed()
+		return each(row)
+	})
+}
+
+// requireDetach rejects the restore or recovery of a cluster that is attached to the archive target, unless the user
+// has passed --detach. The new cluster would otherwise leave the archive unnoticed, and without fencing the old one.
+func requireDetach(cluster, target string, detach bool) error {
+	if target == "" || detach {
+		return nil
+	}
+	return fmt.Errorf(`cluster %s is attached to the archive %s; nothing was changed.
+Restore it from the archive instead, which loses no data (see docs/archive.md): stop all nodes, move their data
+directories away, and start them with --archive and --archive-restore %[1]s
+If the archive is lost too, or you only want a copy for testing, repeat this command with --detach`, cluster, target)
+}
+
+// warnDetached warns that a cluster from a restore or a recovery is not attached to the archive target, if there is one.
+func warnDetached(target string, errOut io.Writer) {
+	if target == "" {
+		return
+	}
+	fmt.Fprintf(errOut, `seqd: warning: the archive %s does not cover the new cluster, and the old cluster is not fenced.
+Before you start the new nodes, remove their archive settings. If they replace the old cluster, drop the table
+seqd_archive, because a restore from it would repeat values. You can then attach the new cluster with --archive.
+`, target)
+}
+
+// printDetached prints the result of "seqd cluster detach".
+func printDetached(r peer.DetachReply, out, errOut io.Writer) error {
+	_, err := fmt.Fprintf(out, `detached from the archive %s, which no longer protects the cluster
+Take a backup with seqd backup, and then do one of the following:
+  To run without an archive, remove the archive settings, and restart one node at a time.
+  To move to another archive, change --archive, and restart one node at a time.
+  To attach to the same archive again, keep the settings.
+Finally, drop the old table seqd_archive.
+`, r.Target)
+	if r.NotClosed != "" {
+		fmt.Fprintf(errOut, "seqd: warning: the archive was not closed: %s\n"+
+			"A restore from it would repeat values, so drop its table as soon as you can.\n", r.NotClosed)
+	}
+	return err
+}

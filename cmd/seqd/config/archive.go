@@ -1,0 +1,100 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+)
+
+// ArchiveFlags are the server's flags for the archive.
+type ArchiveFlags struct {
+	Archive        string  `placeholder:"URL" help:"PostgreSQL database to copy the Raft log to. See docs/archive.md."`
+	ArchiveMargin  *uint64 `type:"optional-number" placeholder:"N" rare:"" help:"Values by which a sequence may be ahead of the archive (default: 10000000). It is fixed when attaching."`
+	ArchiveRestore string  `placeholder:"ID" help:"Let empty nodes restore this lost cluster from the archive."`
+}
+
+// maxArchiveMargin is the largest --archive-margin, in values.
+const maxArchiveMargin uint64 = 1 << 40
+
+var clusterID = regexp.MustCompile(`^[\w-]*$`)
+
+func (f *ArchiveFlags) validate() error {
+	switch {
+	case !clusterID.MatchString(f.ArchiveRestore): // The value may be a misplaced URL, so do not quote it.
+		return errors.New("--archive-restore: expected the cluster ID that an empty node with --archive logs")
+	case f.Archive == "" && f.ArchiveRestore != "":
+		return errors.New("--archive-restore: requires --archive")
+	case f.Archive == "" && f.ArchiveMargin != nil:
+		return errors.New("--archive-margin: requires --archive")
+	case f.ArchiveMargin != nil && *f.ArchiveMargin > maxArchiveMargin:
+		return fmt.Errorf("--archive-margin %d: must be at most %d", *f.ArchiveMargin, maxArchiveMargin)
+	}
+	return nil
+}
+
+// isURL reports whether an argument that should name a file is a PostgreSQL URL.
+func isURL(file string) bool {
+	return strings.HasPrefix(file, "postgres://") || strings.HasPrefix(file, "postgresql://")
+}
+
+func (b *Backup) validate() error {
+	if isURL(b.File) {
+		return errors.New(`expected a file, not a URL; to back up an archive, run "seqd backup --archive URL FILE"`)
+	}
+	return b.AnyNode.validate()
+}
+
+func (r *Restore) validate() error {
+	if isURL(r.File) {
+		return errors.New("expected a file, not a URL; to restore from an archive, start empty nodes with --archive (see docs/archive.md)")
+	}
+	return nil
+}
+
+// hidden replaces a secret.
+const hidden = "xxxxx"
+
+// These patterns match the password of a connection string. They take as much text as they can, because a malformed
+// string does not show where its password ends.
+var (
+	urlPassword       = regexp.MustCompile(`(://[^:/\s]*:).*@`)
+	parameterPassword = regexp.MustCompile(`(?i)((?:^|[^\w-]|ssl)password\s*=).+`)
+)
+
+// HidePasswords removes the passwords of connection strings from a text, such as an error that quotes an argument.
+func HidePasswords(text string) string {
+	return urlPassword.ReplaceAllString(parameterPassword.ReplaceAllString(text, "${1}"+hidden), "${1}"+hidden+"@")
+}
+
+// HideArchive returns a copy of a command line without the value of --archive.
+func HideArchive(args []string) []string {
+	shown := slices.Clone(args)
+	for i, arg := range args {
+		if strings.HasPrefix(arg, "--archive=") {
+			shown[i] = "--archive=" + hidden
+		} else if i > 0 && args[i-1] == "--archive" {
+			shown[i] = hidden
+		}
+	}
+	return shown
+}
+
+// exposedPassword returns a warning if other OS users can read a password in the server's --archive.
+func exposedPassword(ctx *kong.Context, cli *CLI, f *file) []Warning {
+	const message, remedy = "other users may be able to read the archive's password", "; move the password to a file, and name it with passfile= in the URL"
+	if address, _, _ := strings.Cut(cli.Serve.Archive, "?"); !urlPassword.MatchString(address) && !parameterPassword.MatchString(cli.Serve.Archive) {
+		return nil
+	}
+	if onCommandLine(ctx, "archive") {
+		return []Warning{{message, "archive", "ps shows the command line" + remedy}}
+	}
+	if info, err := os.Stat(kong.ExpandPath(string(cli.Config))); err == nil && f.used["archive"] && info.Mode().Perm()&0o004 != 0 {
+		return []Warning{{message, "archive", f.name + " is world-readable" + remedy}}
+	}
+	return nil
+}
