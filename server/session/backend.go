@@ -28,6 +28,18 @@ type Backend interface {
 	Committer
 	Replica
 	Inspector
+	Archive
+}
+
+// Archive is the part of a Backend that reports which changes would survive a restore from the archive.
+type Archive interface {
+	// Archived returns a log index up to which all changes are archived, or math.MaxUint64 without an archive. It is cheap.
+	Archived() uint64
+	// LastChanges returns the log indexes of the last DDL and of the last change of any kind that this node has applied.
+	// Call it after reading the data.
+	LastChanges() (catalog, all uint64)
+	// AwaitArchived waits until the index is archived. It fails with 58030 (io_error) if the archive is unavailable.
+	AwaitArchived(ctx context.Context, index uint64) error
 }
 
 // Committer is the part of a Backend that changes the replicated state.

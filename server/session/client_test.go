@@ -69,9 +69,14 @@ func connect(t *testing.T, addr string) *client {
 
 func logIn(t *testing.T, conn net.Conn) *client {
 	t.Helper()
+	return logInTo(t, conn, "postgres")
+}
+
+func logInTo(t *testing.T, conn net.Conn, database string) *client {
+	t.Helper()
 	t.Cleanup(func() { _ = conn.Close() })
 	c := &client{t: t, conn: conn, frontend: pgproto3.NewFrontend(conn, conn), awaited: 1}
-	parameters := map[string]string{"user": "postgres", "database": "postgres"}
+	parameters := map[string]string{"user": "postgres", "database": database}
 	c.must(messages{&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: parameters}})
 	c.counts = counts{}
 	return c
@@ -80,6 +85,7 @@ func logIn(t *testing.T, conn net.Conn) *client {
 // response is the server's response to a group of messages.
 type response struct {
 	fields  []string // The fields of all rows.
+	other   []string // Command tags, notices and COPY data.
 	code    string   // SQLSTATE of the first error, or "".
 	message string   // Message of the first error.
 }
@@ -126,6 +132,12 @@ func (c *client) finishAllBut(n int) (r response) {
 			for _, v := range m.Values {
 				r.fields = append(r.fields, string(v))
 			}
+		case *pgproto3.CommandComplete:
+			r.other = append(r.other, string(m.CommandTag))
+		case *pgproto3.NoticeResponse:
+			r.other = append(r.other, m.Message)
+		case *pgproto3.CopyData:
+			r.other = append(r.other, string(m.Data))
 		case *pgproto3.ErrorResponse:
 			if c.failed = true; r.code == "" {
 				r.code, r.message = m.Code, m.Message

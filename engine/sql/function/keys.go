@@ -87,6 +87,7 @@ func removeKeyOffset(s Session, _ *Call, a []Value) (Value, error) {
 // statKeys implements seqd.stat_keys. It returns a row for each sequence of the database that has keys or an
 // offset, or is suspended. The sizes depend on the same privileges as the columns of seqd.stat_sequences.
 func statKeys(s Session, c *Call, _ []Value) (Set, error) {
+	defer s.IgnoreReads()()
 	var reader keyext.Reader
 	db, all := s.Database(), sees(s, engine.PgReadAllStats)
 	sequences, err := reader.Sequences(s)
@@ -99,6 +100,7 @@ func statKeys(s Session, c *Call, _ []Value) (Set, error) {
 		}
 		seq := sequences[0]
 		sequences = sequences[1:]
+		defer s.IgnoreReads()()
 		set, err := reader.Counters(s, seq.OID)
 		if err != nil {
 			return Value{}, false, err

@@ -63,6 +63,7 @@ func resume(s Session, _ *Call, a []Value) (Value, error) {
 
 // suspendedSequences implements seqd.suspended_sequences.
 func suspendedSequences(s Session, c *Call, _ []Value) (Set, error) {
+	defer s.IgnoreReads()()
 	var reader keyext.Reader
 	var sequences []*engine.Sequence
 	var causes []engine.Cause
