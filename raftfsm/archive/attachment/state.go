@@ -131,11 +131,24 @@ func (s *State) Apply(index, term uint64, n *Note) {
 
 // IsChange reports whether a command must be archived before a client learns of it.
 func IsChange(c engine.Command) bool {
-	switch c.(type) {
+	switch c := c.(type) {
 	case nil, *engine.Reserve, *engine.Release, *engine.Tick, *engine.Recheck:
 		return false
+	case *engine.Commit:
+		return !onlyAudits(c)
 	}
 	return true
+}
+
+// onlyAudits reports whether a commit only stores allocation records. No client waits for such a commit, and the records
+// would be lost if it had to wait during an outage.
+func onlyAudits(c *engine.Commit) bool {
+	for _, w := range c.Writes {
+		if k := engine.KeyOf(w); !k.Bookkeeping() || engine.Class(k.Second) == engine.ClassWorkerID || k == engine.AuditLabel(k.OID).Key() {
+			return false
+		}
+	}
+	return len(c.Writes) > 0 && len(c.Rows)+len(c.Keys)+len(c.Notifications) == 0
 }
 
 // Executed records a command in log order. Only a reservation, which is never applied in the background, needs its
@@ -144,7 +157,7 @@ func (s *State) Executed(index uint64, c engine.Command, chunked bool, r engine.
 	if s.Phase != Attached {
 		return
 	}
-	if IsChange(c) {
+	if chunked || IsChange(c) {
 		s.Changed = index
 	}
 	switch c := c.(type) {
