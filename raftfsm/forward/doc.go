@@ -55,6 +55,7 @@ import (
 // Node is the set of methods that Backend and Server need from the local Raft node.
 type Node interface {
 	OfflineNode
+	ArchiveNode
 
 	// Catalog, Contents, Applied and WaitApplied refer to this node's copy of the replicated state.
 	Catalog() *engine.Catalog
@@ -162,6 +163,11 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 	switch h.Reason {
 	case peer.ReasonDiskHung:
 		message, hint = "the disk of this node does not respond", "Check the storage of the data directory."
+	case peer.ReasonFenced:
+		return sqlstate.New(sqlstate.CannotConnectNow, "the cluster is fenced, because its archive has newer data").
+			WithDetail("%s.", h.Detail).WithHint("This cluster will not serve again. Connect to the cluster that is restored from the archive.")
+	case peer.ReasonArchive:
+		message, hint = "the cluster leader is waiting for the archive", "Run seqd health to see the cause."
 	case peer.ReasonBehind:
 		message, hint = "this node has not caught up with the cluster leader", "Try again in a moment. If the error persists, check the network from the leader to this node."
 	}

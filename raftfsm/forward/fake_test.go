@@ -62,6 +62,7 @@ func (f *faults) sleep() {
 
 // fakeNode is one node of a fakeCluster, with its own state machine and allocator.
 type fakeNode struct {
+	fakeArchive
 	c         *fakeCluster
 	i         int
 	fsm       *raftfsm.FSM
@@ -445,7 +446,8 @@ func (n *fakeNode) create(t testing.TB, name string, change func(*sequence.Param
 // order changes the sequence's order setting.
 func (s *Sequence) order(t testing.TB, order engine.Order) {
 	t.Helper()
-	def, _, _ := s.b.node.(*fakeNode).fsm.Sequence(s.id)
+	db, _ := s.b.Catalog().DatabaseByOID(s.id.Database)
+	def, _ := db.SequenceByOID(s.id.Sequence)
 	next := *def
 	next.Order = order
 	put := &engine.PutSequence{Sequence: next, Expect: def.Version, Move: engine.MoveNone}

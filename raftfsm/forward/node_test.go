@@ -11,8 +11,10 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/raftfsm/archive"
 	"seqd/raftfsm/node"
 	"seqd/raftfsm/peer"
+	"seqd/raftfsm/usage"
 )
 
 var _ Node = (*node.Node)(nil)
@@ -24,7 +26,7 @@ type realNode struct {
 }
 
 // realCluster starts nodes with real Raft and cluster ports. The first node is the leader.
-func realCluster(t *testing.T, size int) []*realNode {
+func realCluster(t *testing.T, size int, store archive.Store) []*realNode {
 	// With a shorter election timeout, a busy machine causes spurious elections and statements fail.
 	timing := node.Timing{Election: 2 * time.Second, Commit: 5 * time.Millisecond, Lease: 5 * time.Second, Renew: 500 * time.Millisecond}
 	var members []*realNode
@@ -39,14 +41,19 @@ func realCluster(t *testing.T, size int) []*realNode {
 		t.Cleanup(func() { _ = port.Close() })
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
+		counted := usage.New()
 		n, err := node.Open(ctx, node.Config{Ephemeral: true, NodeID: fmt.Sprint("n", i), PrelogMax: 1 << 16, Peer: port, Join: join, Timing: timing,
+			Archive: archive.Options{Store: store}, Usage: counted, KeyMemory: 1 << 20,
 			Fatal: func(err error) { t.Error(err) }, Identified: func(x peer.Identity) { id.Store(&x) }})
 		if err != nil {
 			t.Fatal(err)
 		}
 		join = append(join, port.Addr())
-		m := &realNode{node: n, backend: New(Config{Node: n, Dial: func(addr string) Client { return port.Client(addr, peer.StreamRPC) }})}
-		NewServer(n).Register(port)
+		m := &realNode{node: n, backend: New(Config{Node: n, Usage: counted, Name: fmt.Sprint("n", i), Retention: Retention{Size: 1 << 20},
+			Dial: func(addr string) Client { return port.Client(addr, peer.StreamRPC) }})}
+		server := NewServer(n)
+		server.SetBackend(m.backend)
+		server.Register(port)
 		members = append(members, m)
 		t.Cleanup(func() {
 			m.backend.Close()
@@ -70,7 +77,7 @@ func realCluster(t *testing.T, size int) []*realNode {
 // TestRealCluster runs nextval, setval and CREATE SEQUENCE on three nodes during leadership transfers. There must
 // be no errors, no duplicates and no values out of order.
 func TestRealCluster(t *testing.T) {
-	members := realCluster(t, 3)
+	members := realCluster(t, 3, nil)
 	ctx := t.Context()
 	create := func(m *realNode, name string) *Sequence {
 		f := &fakeNode{backend: m.backend}

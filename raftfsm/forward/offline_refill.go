@@ -187,6 +187,11 @@ func (b *Backend) warnAboutLimit(s *Sequence, t *topUp) {
 // topUpOnLeader allocates the values for a batch of refills. It starts all of them before it waits, so that they can
 // share a log entry.
 func topUpOnLeader(ctx context.Context, n Node, list []topUp) {
+	if attached(n) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, topUpTimeout+commitsPerRequest*n.DiskDelay())
+		defer cancel()
+	}
 	pending := make([]allocator.PendingTopUp, len(list))
 	for i := range list {
 		if s := n.Sequence(list[i].id); s != nil {

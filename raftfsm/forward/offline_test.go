@@ -43,7 +43,8 @@ func (c *fakeCluster) createOffline(t *testing.T, change func(*sequence.Params))
 // setOffline gives the sequence the label "order=node", with the option "offline" unless seconds is 0.
 func (s *Sequence) setOffline(t testing.TB, seconds uint32) {
 	t.Helper()
-	def, _, _ := s.b.node.(*fakeNode).fsm.Sequence(s.id)
+	db, _ := s.b.Catalog().DatabaseByOID(s.id.Database)
+	def, _ := db.SequenceByOID(s.id.Sequence)
 	next := *def
 	if next.Order, next.Options = engine.OrderNode, nil; seconds != 0 {
 		next.Options = &engine.LabelOptions{Offline: seconds}

@@ -7,6 +7,7 @@ import (
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/archive"
 	"seqd/raftfsm/gather"
 	"seqd/raftfsm/peer"
 )
@@ -50,7 +51,8 @@ const (
 	// whileQueued does the same without a time limit. It is for a batch, whose requests each have their own limit.
 	whileQueued
 	// whileInDoubt resends a request only after an attempt was lost, for up to waitLimit. An error such as a full disk
-	// does not end these retries, because it says nothing about the lost attempt.
+	// does not end these retries, because it says nothing about the lost attempt. An unavailable archive does, because
+	// the leader has already waited for it.
 	whileInDoubt
 )
 
@@ -140,7 +142,7 @@ func sendBatches[T any](ctx context.Context, b *Backend, q *gather.Queue[T], siz
 // resends reports whether a request is sent again after an attempt has ended with err.
 func (p policy) resends(lost bool, err error) bool {
 	if p.resend == whileInDoubt {
-		return lost && err != nil && !errors.Is(err, errMalformed)
+		return lost && err != nil && !errors.Is(err, errMalformed) && !archive.IsUnavailable(err)
 	}
 	return retryable(err)
 }
