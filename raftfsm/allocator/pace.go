@@ -12,14 +12,15 @@ import (
 // the size follows the rate at which values are used, so that one refill lasts for a given time. Without load, the
 // size is 32, the number of values that PostgreSQL logs ahead.
 type Pace struct {
-	batch uint64 // Current refill size, in values.
-	used  uint64 // Number of values used since the Step method was last called.
-	at    time.Duration
-	begun bool
+	batch uint64        // Current refill size, in values.
+	used  uint64        // Number of values used since the Step method was last called.
+	at    time.Duration // Time of that call, or math.MinInt64 before the first.
 }
 
 // NewPace returns a Pace whose initial refill size is 32 values, the number that PostgreSQL logs ahead.
-func NewPace() Pace { return Pace{batch: sequence.LogVals} }
+func NewPace() Pace { return Pace{batch: sequence.LogVals, at: math.MinInt64} }
+
+func (p *Pace) begun() bool { return p.at != math.MinInt64 }
 
 // Use records that n values were allocated.
 func (p *Pace) Use(n uint64) { p.used = addSaturated(p.used, n) }
@@ -32,7 +33,7 @@ func (p *Pace) Use(n uint64) { p.used = addSaturated(p.used, n) }
 //   - It is at most twice the previous result, so that a short burst does not cause a large refill.
 //   - It is at least half the previous result, unless a second or more has passed since the previous call.
 func (p *Pace) Step(now, span time.Duration, limit uint64) uint64 {
-	if p.begun {
+	if p.begun() {
 		last := max(now-p.at, 1)
 		target := mulDiv(p.used, uint64(span), uint64(last))
 		switch {
@@ -45,7 +46,7 @@ func (p *Pace) Step(now, span time.Duration, limit uint64) uint64 {
 		}
 		p.batch = max(sequence.LogVals, min(p.batch, limit))
 	}
-	p.begun, p.at, p.used = true, now, 0
+	p.at, p.used = now, 0
 	return p.batch
 }
 

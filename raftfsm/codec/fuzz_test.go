@@ -23,7 +23,7 @@ func FuzzDecodeEntry(f *testing.F) {
 		content := mended[:len(mended)-entryTrailer]
 		binary.LittleEndian.PutUint32(mended[len(content):], crc32.Checksum(content, castagnoli))
 		e, err := DecodeEntry(mended)
-		if err != nil || (e.Command == nil && e.Member == nil && e.Lease == nil && e.OfflineConfirmed == nil) {
+		if err != nil || (e.Command == nil && e.Member == nil && e.Lease == nil && e.OfflineConfirmed == nil && e.Archive == nil) {
 			return
 		}
 		again, err := EncodeEntry(e)
@@ -47,6 +47,7 @@ func FuzzReadSnapshot(f *testing.F) {
 	f.Add(write(f, Header{}, kindsStore(f, 3), kindsCluster()))
 	f.Add(write(f, Header{}, kindsStore(f, 140), kindsCluster()))
 	f.Add(write(f, Header{}, offlineStore(f), offlineCluster()))
+	f.Add(write(f, Header{}, offlineStore(f), archiveCluster()))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _, _, _ = ReadSnapshot(bytes.NewReader(b))
 		if len(b) < 4 {

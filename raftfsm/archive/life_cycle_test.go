@@ -1,0 +1,193 @@
+package archive_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/archive"
+	"seqd/raftfsm/archive/memstore"
+	"seqd/raftfsm/peer"
+)
+
+func TestEmptyNodeNeedsTheClusterID(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server) {
+		other := newServer(t, s.store)
+		other.link.Down.Store(true)
+		other.refuses("connection refused")
+		other.link.Down.Store(false)
+		other.config.Archive.Restore = "lost"
+		other.refuses("nothing to restore")
+
+		s.start().populate().wantKeys(1, 3)
+		r := s.lose()
+		other.refuses("names another cluster")
+		newServer(t, s.store).refuses("--archive-restore " + s.ClusterID())
+		r.start().wantKeys(4, 4)
+		r.stop()
+		r.start().wantKeys(5, 5) // The option can stay.
+		r.stop()
+		s.replacement().refuses("--archive-restore " + r.ClusterID()) // But it works only once.
+	})
+}
+
+func TestCleanRestartSkipsNothing(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server) {
+		s.start().populate().next(plain)
+		s.link.Down.Store(true)
+		s.stop()
+		s.refuses("cannot confirm that its data is current")
+		s.link.Down.Store(false)
+		if v := s.start().next(plain); v != 2 {
+			t.Errorf("continued at %d", v)
+		}
+	})
+}
+
+func TestCopyIsFenced(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server) {
+		ofRunning := s.start().populate().clone()
+		s.wantKeys(1, 1)
+		ofRunning.refuses("fenced")
+		s.stop()
+		ofStopped, rows := s.clone(), s.store.Rows()
+		s.start().wantKeys(2, 2)
+		s.stop()
+		ofStopped.refuses("--archive-restore " + s.ClusterID())
+		s.store.SetRows(rows)
+		ofStopped.refuses("fenced")
+	})
+}
+
+// Reading the tip proves nothing, because the original may be starting at the same time.
+func TestStartNeedsAnAppend(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server) {
+		s.start().populate().stop()
+		s.onAppend(func(func() error) error { return memstore.ErrDown })
+		s.refuses("cannot confirm")
+	})
+}
+
+func TestReplacedClusterIsFenced(t *testing.T) {
+	withServer(t, func(t *testing.T, old *server) {
+		old.start().populate().link.Down.Store(true)
+		restored := old.replacement().start()
+		old.next(plain)
+		old.link.Down.Store(false)
+		time.Sleep(2 * time.Second)
+		if v, err := old.tryNext(plain); err == nil || old.Health().Reason != peer.ReasonFenced {
+			t.Errorf("value %d, health %+v", v, old.Health())
+		}
+		_, err := old.Admin().Detach(t.Context())
+		old.wantCode(err, sqlstate.ObjectNotInPrerequisiteState)
+		restored.wantKeys(1, 1)
+	})
+}
+
+func TestRunningClusterIsNotReplaced(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server) {
+		s.start().populate()
+		time.AfterFunc(20*time.Second, func() { s.link.Down.Store(true) }) // Not even when it pauses later.
+		s.replacement().refuses("is not lost")
+	})
+}
+
+func TestInterruptedRestore(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server) {
+		s.start().populate().wantKeys(1, 1)
+		first, second := s.lose(), s.replacement()
+		first.onAppend(func(store func() error) error { first.link.Down.Store(true); return store() })
+		first.refuses("connection refused")
+		calls := 0
+		second.onAppend(func(store func() error) error { // Each reply for the first copy of the snapshot is lost.
+			a, _ := archive.Inspect(t.Context(), s.store)
+			if err := store(); err != nil || a.Cluster != s.ClusterID() {
+				return err
+			}
+			calls++
+			return memstore.ErrDown
+		})
+		second.start().wantKeys(2, 2)
+		if v := second.next(plain); v != margin+1 || calls < 2 {
+			t.Errorf("continued at %d, after %d lost replies", v, calls)
+		}
+	})
+}
+
+func TestDamagedArchiveIsNotRestored(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server) {
+		s.start().populate().wantKeys(1, 3)
+		r, rows := s.lose(), s.store.Rows()
+		other := newServer(t, memstore.New("there")).start().populate()
+		other.wantKeys(1, 10)
+		for i := range len(rows) - 1 {
+			flipped := archive.Row{Link: rows[i].Link, Data: slices.Clone(rows[i].Data)}
+			flipped.Data[len(flipped.Data)-1] ^= 1
+			for _, instead := range [][]archive.Row{nil, {flipped}, {other.store.Rows()[i]}} {
+				s.store.SetRows(slices.Concat(rows[:i], instead, rows[i+1:]))
+				_, err := archive.Replay(t.Context(), s.store)
+				s.wantCode(err, sqlstate.DataCorrupted)
+			}
+		}
+		r.refuses("damaged")
+	})
+}
+
+func TestAttach(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server) {
+		s.config.Archive.Store = nil
+		s.start().populate().stop()
+		before, calls := s.clone(), 0
+		s.config.Archive.Store = s.link
+		s.onAppend(func(store func() error) error {
+			if calls++; calls > 2 {
+				return memstore.ErrDown
+			}
+			return store()
+		})
+		s.start().wantKeys(1, 2) // A failure to attach does not stop the server.
+		s.replacement().refuses("incomplete")
+		if a := s.ArchiveStatus(); a.State != peer.ArchiveAttaching || a.Problem == "" {
+			t.Errorf("%+v", a)
+		}
+		s.link.OnAppend.Store(nil)
+		time.Sleep(2 * time.Second)
+		s.wantKeys(3, 3)
+		r := s.lose()
+		before.refuses("--archive-restore " + s.ClusterID())
+		s.config.Archive.Store = nil
+		s.refuses("has no --archive")
+		copied := memstore.New("there")
+		copied.SetRows(s.store.Rows())
+		s.config.Archive.Store = copied
+		s.refuses("names there")
+		r.start().wantKeys(4, 4)
+	})
+}
+
+func TestDetach(t *testing.T) {
+	for _, down := range []bool{false, true} {
+		withServer(t, func(t *testing.T, s *server) {
+			before := s.start().populate().clone()
+			s.link.Down.Store(down)
+			if reply, err := s.Admin().Detach(t.Context()); err != nil || (reply.NotClosed != "") != down {
+				t.Fatalf("%+v, %v", reply, err)
+			}
+			s.stop()
+			s.start().wantKeys(1, 1)
+			s.link.Down.Store(false)
+			time.Sleep(2 * time.Second)
+			s.stop()
+			s.replacement().refuses("closed")
+			newServer(t, s.store).refuses("closed")
+			before.refuses("fenced")
+
+			detached := s.clone()
+			s.store.SetRows(nil)
+			s.start().wantKeys(2, 2)
+			detached.refuses("later attachment")
+			s.lose().start().wantKeys(3, 3)
+		})
+	}
+}

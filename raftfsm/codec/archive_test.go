@@ -1,0 +1,55 @@
+package codec
+
+import (
+	"bytes"
+	"reflect"
+	"testing"
+
+	"seqd/engine"
+	"seqd/raftfsm/archive/attachment"
+)
+
+var someHeartbeat = attachment.Heartbeat{Time: 1 << 41, Age: 6000, Unavailable: true}
+
+func someNote() *attachment.Note {
+	return &attachment.Note{Kind: attachment.NoteBegin, Mark: "m", Target: "localhost:5432/ids", Margin: 1000, Heartbeat: someHeartbeat}
+}
+
+func archiveCluster() *Cluster {
+	c := suspensionCluster()
+	c.Format = engine.ArchiveFormat
+	c.Archive = attachment.State{
+		Phase: attachment.Attached, ID: "first", Target: "localhost:5432/ids", Margin: 1000,
+		Current: attachment.Mark{ID: "second", Term: 2, End: 9}, Earlier: []attachment.Mark{{ID: "first", Term: 1, End: 4}},
+		Since: 3, Restored: 2, Archived: 5, Changed: 7, CatalogChanged: 6,
+		Heartbeat: someHeartbeat, Clock: attachment.Clock{Earliest: 11, Next: 12, NextIndex: 8},
+		Debts: map[engine.SequenceID]attachment.Debts{
+			{Database: 5, Sequence: 20020}:     {Older: attachment.Debt{Index: 6, First: -1, Count: 33}, Newer: attachment.Debt{Index: 9, First: -34, Count: 66}},
+			{Database: 20021, Sequence: 20020}: {Older: attachment.Debt{Index: 9, First: 1, Count: 1}},
+		},
+	}
+	return c
+}
+
+func TestSnapshotKeepsArchive(t *testing.T) {
+	_, _, c, err := ReadSnapshot(bytes.NewReader(write(t, Header{}, engine.NewStore(), archiveCluster())))
+	if err != nil || !reflect.DeepEqual(c.Archive, archiveCluster().Archive) {
+		t.Errorf("read as %+v, %v", c, err)
+	}
+}
+
+// Only the backup of an attached cluster names the archive, and needs a release that knows archives.
+func TestBackupNamesArchive(t *testing.T) {
+	for phase := attachment.None; phase <= attachment.Fenced; phase++ {
+		var backup bytes.Buffer
+		c := archiveCluster()
+		c.Archive.Phase = phase
+		if err := WriteBackup(&backup, BackupInfo{}, Header{}, engine.NewStore(), c); err != nil {
+			t.Fatal(err)
+		}
+		_, _, _, read, err := ReadBackup(&backup)
+		if want := c.Archive.Attached(); err != nil || read.Archive.Attached() != want || (read.Format == engine.ArchiveFormat) != want {
+			t.Errorf("phase %d: read as %+v, %v", phase, read, err)
+		}
+	}
+}

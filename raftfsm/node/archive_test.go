@@ -1,0 +1,189 @@
+package node
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/archive"
+	"seqd/raftfsm/archive/memstore"
+	"seqd/raftfsm/peer"
+)
+
+// archivedCluster has three nodes, each with its own connection to one store.
+type archivedCluster struct {
+	*testCluster
+	store *memstore.Store
+}
+
+// withArchive runs a test with a cluster that has been attached by a rolling restart.
+func withArchive(t *testing.T, test func(*testing.T, archivedCluster)) {
+	inVirtualTime(t, Config{PrelogMax: DefaultPrelogMax, Timing: defaultTiming}, func(t *testing.T, c *testCluster) {
+		x := archivedCluster{c.start(3), memstore.New("here")}
+		for _, m := range x.nodes {
+			if a := x.leader().node.Load().ArchiveStatus(); len(x.store.Rows()) > 0 || a != nil && (a.Problem != "" || a.Pending == "") {
+				t.Fatalf("before %s has the option: %+v", m.name, a)
+			}
+			m.config.Archive.Store = &memstore.Faulty{Store: x.store}
+			x.restart(m)
+			must(t, x.leader().node.Load().Admin().Transfer(t.Context(), m.name))
+		}
+		eventually(t, "attached", func() bool { return x.leader().node.Load().ArchiveStatus().State == peer.ArchiveAttached })
+		test(t, x)
+	})
+}
+
+func (x archivedCluster) restart(m *testNode) {
+	m.stop(true)
+	m.start()
+	eventually(x.t, "caught up", m.node.Load().CaughtUp)
+}
+
+func (archivedCluster) setDown(down bool, nodes ...*testNode) {
+	for _, m := range nodes {
+		m.config.Archive.Store.(*memstore.Faulty).Down.Store(down)
+	}
+}
+
+func TestArchiveOutageAcrossRestartsAndFailover(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		n := x.leader().node.Load()
+		id, changed := create(t, n, "a", nil), create(t, n, "b", nil)
+		x.setDown(true, x.nodes...)
+		if _, err := n.Sequence(changed).SetVal(t.Context(), me, sequence.State{LastValue: 1 << 40}); sqlstate.OutcomeOf(err) != sqlstate.Unknown {
+			t.Fatalf("setval: %v", err)
+		}
+		if _, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 1 << 40}); !archive.IsUnavailable(err) {
+			t.Fatalf("later setval: %v", err)
+		}
+		for _, m := range x.nodes {
+			next(t, x.leader().node.Load().Sequence(id))
+			must(t, m.node.Load().snapshot())
+			x.restart(m)
+		}
+		x.leader().stop(false)
+		n = x.leader().node.Load()
+		next(t, n.Sequence(id))
+		if _, _, err := n.Sequence(changed).Next(t.Context(), me); !archive.IsUnavailable(err) {
+			t.Errorf("nextval after an unarchived setval: %v", err)
+		}
+		time.Sleep(time.Second)
+		for _, n := range x.running() {
+			if a := n.ArchiveStatus(); !n.Health().OK() || !a.Unavailable || a.Age < 2*archive.Timeout {
+				t.Errorf("%+v, %+v", n.Health(), a)
+			}
+		}
+	})
+}
+
+func TestArchiveIsNeededAfterAllNodesRestart(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		x.setDown(true, x.nodes...)
+		for _, m := range x.nodes {
+			m.stop(false)
+		}
+		for _, m := range x.nodes {
+			m.start()
+		}
+		time.Sleep(10 * time.Second)
+		for _, n := range x.running() {
+			if n.Serving() || !strings.Contains(n.Health().Detail, "seqd cluster detach") {
+				t.Fatalf("serving: %t, %+v", n.Serving(), n.Health())
+			}
+		}
+		_, err := x.nodes[0].port.Admin(x.nodes[1].addr).Detach(t.Context())
+		must(t, err)
+		create(t, x.leader().node.Load(), "a", nil)
+	})
+}
+
+func TestArchiveDecidesTheLeader(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		first := x.leader()
+		term := first.node.Load().Term()
+		for _, down := range []bool{true, false} {
+			x.setDown(down, x.nodes...)
+			time.Sleep(15 * time.Second)
+		}
+		if first.node.Load().Term() != term {
+			t.Fatal("an outage for all nodes has caused an election")
+		}
+		x.setDown(true, first)
+		create(t, x.leader(first).node.Load(), "a", nil)
+
+		first.config.Archive.Store = nil
+		x.restart(first)
+		must(t, x.leader().node.Load().Admin().Transfer(t.Context(), first.name))
+		if a := first.node.Load().ArchiveStatus(); x.leader() == first || !strings.Contains(a.Problem, "has no --archive") {
+			t.Errorf("%s serves; %+v", x.leader().name, a)
+		}
+	})
+}
+
+func TestArchiveOfEmptiedNodes(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		n := x.leader().node.Load()
+		id := create(t, n, "a", nil)
+		last := next(t, n.Sequence(id))
+		logs := map[*testNode]*logBuffer{}
+		empty := func(m *testNode) {
+			m.stop(false)
+			logs[m] = &logBuffer{}
+			m.config.DataDir, m.config.Logger, m.config.BootstrapExpect = t.TempDir(), logs[m].logger(), 3
+			m.config.Join = []string{x.nodes[0].addr, x.nodes[1].addr, x.nodes[2].addr}
+			m.listen()
+		}
+		one := x.leader()
+		empty(one)
+		x.setDown(true, one)
+		one.start() // Joining does not need the archive.
+		x.setDown(false, one)
+
+		for _, m := range x.nodes {
+			empty(m)
+		}
+		var all sync.WaitGroup
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		for _, m := range x.nodes {
+			all.Go(func() {
+				opened, err := Open(ctx, m.config)
+				if err == nil {
+					kill(t, opened)
+				}
+				if err == nil || !strings.Contains(logs[m].String(), "--archive-restore "+n.ClusterID()) {
+					t.Errorf("%s: %v\n%s", m.name, err, logs[m])
+				}
+			})
+		}
+		if all.Wait(); t.Failed() {
+			return
+		}
+		for _, m := range x.nodes {
+			m.config.Archive.Restore, m.config.Claim = n.ClusterID(), &Claim{by: "a node that was emptied later"}
+			all.Go(m.start)
+		}
+		all.Wait()
+		if v := next(t, x.leader().node.Load().Sequence(id)); v <= last {
+			t.Errorf("the restored sequence continues at %d", v)
+		}
+	})
+}
+
+func TestArchiveFencesServingCluster(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		x.setDown(true, x.nodes...)
+		open(t, Config{Ephemeral: true, Seams: x.config.Seams, Archive: archive.Options{Store: x.store, Restore: x.running()[0].ClusterID()}})
+		x.setDown(false, x.nodes...)
+		time.Sleep(3 * time.Second)
+		for _, n := range x.running() {
+			if n.Serving() || n.Health().Reason != peer.ReasonFenced {
+				t.Errorf("serving: %t, %+v", n.Serving(), n.Health())
+			}
+		}
+	})
+}
