@@ -25,7 +25,7 @@ func readTip(ctx context.Context, store Store) (header, time.Duration, error) {
 	defer cancel()
 	row, age, err := store.Tip(ctx)
 	if err != nil || row.Number == 0 {
-		return header{}, 0, err
+		return header{}, 0, couldNot("read", err)
 	}
 	r, err := decode(row)
 	return r.header, max(age, 0), err
@@ -64,7 +64,7 @@ func (c *chain) append(ctx context.Context, r record) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	if err := c.Store.Append(ctx, c.tip.Link, row); err != nil {
-		return err
+		return couldNot("write to", err)
 	}
 	c.stored()
 	return nil

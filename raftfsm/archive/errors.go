@@ -32,6 +32,15 @@ const (
 	elsewhereAdvice = "To start an unrelated cluster, name another schema in --archive, or drop the table seqd_archive."
 )
 
+// couldNot adds the failed action to an error of the store, which may be nil.
+func couldNot(action string, err error) error {
+	if err == nil {
+		return nil
+	}
+	e := sqlstate.From(err)
+	return &sqlstate.Error{Severity: e.Severity, Code: sqlstate.IOError, Message: "could not " + action + " the archive: " + e.Message, Hint: e.Hint, Cause: err}
+}
+
 func errDamaged(format string, args ...any) error {
 	return sqlstate.Errorf(sqlstate.DataCorrupted, "the archive is damaged: %s", fmt.Sprintf(format, args...)).
 		WithHint("If the cluster still has its latest data, drop the table seqd_archive and run seqd cluster detach, which starts a new archive. %s", backupAdvice)
@@ -117,7 +126,7 @@ func errOption(target, option string) error {
 func errUnverified(cause error, s attachment.State) error {
 	e := sqlstate.From(cause)
 	hint := e.Hint
-	if e.Code != sqlstate.ObjectNotInPrerequisiteState && e.Code != sqlstate.DataCorrupted { // Those hints are complete.
+	if e.Code == sqlstate.IOError || cause == ErrUndecided {
 		escape := "restart the node without --archive"
 		if s.Attached() {
 			escape = "run seqd cluster detach"

@@ -253,7 +253,7 @@ func (w *writer) maintain() {
 		if !p.current {
 			continue
 		}
-		err := w.pruneAndCount(p.tip)
+		err := couldNot("prune", w.pruneAndCount(p.tip))
 		if err != nil && p.upkeep == nil && w.ctx.Err() == nil {
 			w.a.Logger.Warn("cannot prune the archive", logArgs(w.a.target(), err)...)
 		}
