@@ -48,6 +48,10 @@ func (s suite) run(files map[string]string, only string) result {
 		return result{verdict: broken, detail: err.Error()}
 	}
 	defer os.RemoveAll(dir)
+	// If the tests run as root, PostgreSQL runs as another user, which must reach its directory below this one.
+	if err := os.Chmod(dir, 0o711); err != nil {
+		return result{verdict: broken, detail: err.Error()}
+	}
 	binary, err := s.build(dir, files)
 	if err != nil {
 		return result{verdict: broken, detail: err.Error()}
