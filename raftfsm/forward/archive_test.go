@@ -159,7 +159,7 @@ func everyChange(t *testing.T, members []*realNode, id engine.SequenceID) map[st
 }
 
 func TestArchiveOutage(t *testing.T) {
-	testskip.Slow(t, "waits for the archive's timeout")
+	testskip.Slow(t, testskip.TakesLong)
 	for name, hangs := range map[string]bool{"refused": false, "blackhole": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
