@@ -91,7 +91,7 @@ func TestArchiveIsNeededAfterAllNodesRestart(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		for _, n := range x.running() {
-			if n.Serving() || !strings.Contains(n.Health().Detail, "seqd cluster detach") {
+			if n.Serving() || n.Health().Reason != peer.ReasonArchive || !strings.Contains(n.Health().Detail, "seqd cluster detach") {
 				t.Fatalf("serving: %t, %+v", n.Serving(), n.Health())
 			}
 		}

@@ -30,6 +30,7 @@ type leaderProbe struct {
 	unreachable bool          // That leader has not answered for unreachableAfter election timeouts.
 	reaches     []string      // The other voters that answer this node; set only if that leader is unreachable.
 	complaint   string        // That leader's reason why it cannot serve.
+	archive     bool          // That leader waits for the archive.
 	diskDelay   time.Duration // That leader's Node.DiskDelay.
 	served      time.Time     // Last time at which any leader answered that it can serve.
 
@@ -133,7 +134,7 @@ func (n *Node) probeLeader(id, addr string, self bool) leaderProbe {
 	if err == nil || errors.As(err, new(*peer.Refused)) { // A leader that is starting rejects the handshake.
 		var reply peer.ProbeReply
 		reply, err = n.config.Peer.Admin(addr).Probe(ctx, peer.ProbeRequest{Disk: n.syncTimes()})
-		r.complaint, r.diskDelay = reply.Complaint, reply.DiskDelay
+		r.complaint, r.archive, r.diskDelay = reply.Complaint, reply.AwaitsArchive, reply.DiskDelay
 		n.compareDisk(reply.Disk)
 		n.Require(reply.Required)
 	}
@@ -181,7 +182,8 @@ func (n *Node) answerProbe(ctx context.Context, from string, body []byte) ([]byt
 		return nil, err
 	}
 	required, _ := n.invalidations.last()
-	return peer.ProbeReply{Complaint: complaint, Required: required, Disk: n.syncTimes(), DiskDelay: n.DiskDelay()}.Encode()
+	return peer.ProbeReply{Complaint: complaint, AwaitsArchive: n.Health().Reason == peer.ReasonArchive,
+		Required: required, Disk: n.syncTimes(), DiskDelay: n.DiskDelay()}.Encode()
 }
 
 // reachableVoters returns the IDs of the voters that answer this node, without asking the given leader.
