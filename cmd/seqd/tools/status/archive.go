@@ -42,7 +42,7 @@ type ArchiveProblem struct {
 func (v *View) ArchiveProblems() (problems []ArchiveProblem) {
 	reports := v.archiveReports()
 	// Each node describes an outage differently, and only the leader knows why its writes fail.
-	if len(reports) > 0 && (reports[0].Unavailable || reports[0].State == peer.ArchiveFenced) {
+	if len(reports) > 0 && (reports[0].Unavailable || v.archiveBlock() != "") {
 		first := reports[0]
 		reports = slices.DeleteFunc(reports, func(r archiveReport) bool { return r.Option == first.Option })
 		if first.Problem != "" {
@@ -78,10 +78,21 @@ func (p ArchiveProblem) withRemedy(text string) string {
 	return text
 }
 
-// sharesArchiveReason reports whether the archive keeps both a member and the contacted node from serving.
-func (v *View) sharesArchiveReason(n peer.NodeStatus) bool {
-	return v.Own != nil && n.Health != nil && !n.DiskFull && n.Health.Reason == v.Own.Reason &&
-		(v.Own.Reason == peer.ReasonArchive || v.Own.Reason == peer.ReasonFenced)
+// archiveBlock returns the reason why the archive keeps the cluster, including the contacted node, from serving, or "".
+func (v *View) archiveBlock() string {
+	for _, n := range v.Nodes {
+		if h := v.healthOf(n); n.ID == cmp.Or(v.Leader, v.Contacted) && h != nil && lacksLeader(v.Own) &&
+			(h.Reason == peer.ReasonArchive || h.Reason == peer.ReasonFenced) {
+			return h.Detail
+		}
+	}
+	return ""
+}
+
+// lacksLeader reports whether a leader that does not serve is enough to explain a node's health.
+func lacksLeader(h *peer.Health) bool {
+	return h != nil && slices.Contains([]peer.Reason{peer.ReasonArchive, peer.ReasonFenced, peer.ReasonStarting,
+		peer.ReasonNoLeader, peer.ReasonCannotCommit}, h.Reason)
 }
 
 // addArchiveProblems never makes a node unavailable. During an outage, a health check would restart the node, which
@@ -98,10 +109,11 @@ func (h *Health) addArchiveProblems(problems []ArchiveProblem) {
 
 // archive describes the archive in the output of "seqd cluster status". A nil field means that the value is unknown.
 type archive struct {
-	State  peer.ArchiveState `json:"state"`
-	Target string            `json:"target"`
-	Margin *uint64           `json:"margin"`
-	Age    *float64          `json:"age_seconds"`
+	State   peer.ArchiveState `json:"state"`
+	Target  string            `json:"target"`
+	Margin  *uint64           `json:"margin"`
+	Age     *float64          `json:"age_seconds"`
+	pending string
 }
 
 // describeArchive returns nil if neither the cluster nor any node has an archive.
@@ -111,7 +123,7 @@ func (v *View) describeArchive() *archive {
 		return nil
 	}
 	r := reports[0]
-	a := &archive{State: r.State, Target: cmp.Or(r.Target, r.Option)}
+	a := &archive{State: r.State, Target: cmp.Or(r.Target, r.Option), pending: r.Pending}
 	if r.State == peer.ArchiveAttached {
 		a.Margin, a.Age = &r.Margin, new(r.Age.Round(time.Millisecond).Seconds())
 	}
@@ -120,7 +132,10 @@ func (v *View) describeArchive() *archive {
 
 // String returns the text of the line "archive".
 func (a *archive) String() string {
-	if a.Age == nil {
+	switch {
+	case a.pending != "":
+		return fmt.Sprintf("%s, %s (waiting: %s)", a.State, a.Target, oneLine(a.pending))
+	case a.Age == nil:
 		return fmt.Sprintf("%s, %s", a.State, a.Target)
 	}
 	return fmt.Sprintf("%s, %s, margin %d, age %.1fs", a.State, a.Target, *a.Margin, *a.Age)

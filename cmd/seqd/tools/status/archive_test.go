@@ -31,6 +31,9 @@ func TestArchiveHealth(t *testing.T) {
 	for i := range fenced.Nodes {
 		fenced.Nodes[i].Health = fenced.Own
 	}
+	waiting := archived("unconfirmed", "cannot read")
+	waiting.Nodes[0].Health = &peer.Health{Reason: peer.ReasonArchive, Detail: "unconfirmed. Fix it"}
+	waiting.Own, waiting.Nodes[2].Lag = &peer.Health{Reason: peer.ReasonStarting, Detail: "catching up"}, nil
 	oldLeader := threeNodes()
 	oldLeader.Own, oldLeader.ownArchive = &peer.Health{}, &peer.ArchiveStatus{Problem: "denied"}
 	for want, v := range map[string]*View{
@@ -40,6 +43,7 @@ func TestArchiveHealth(t *testing.T) {
 		`degraded: denied. Fix it`:                                         archived("denied", "denied", "denied"),
 		`degraded: down for 7s. Fix it; node "c" at h3:1: no flag. Fix it`: outage,
 		`degraded: node "b" at h2:1: denied`:                               oldLeader,
+		`unavailable: unconfirmed. Fix it; node "c" at h3:1 is down`:       waiting,
 		`unavailable: fenced. Fix it`:                                      fenced,
 	} {
 		if got := v.evaluate(v.Own.Detail, nil).String(); got != want {

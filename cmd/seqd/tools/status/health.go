@@ -150,7 +150,10 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 	// A missing leader is described from the view, which also shows whether there is a quorum.
 	specific := v.Own != nil && !v.Own.OK() && v.Own.Reason != peer.ReasonNoLeader
 	up, all := v.voters()
+	blocked := v.archiveBlock()
 	switch {
+	case blocked != "":
+		h.add(Unavailable, "%s", blocked)
 	case specific, len(v.Nodes) == 0 && reason != "":
 		h.add(Unavailable, "%s", reason)
 	case v.ClusterID == "" || len(v.Nodes) == 0:
@@ -176,7 +179,7 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 		switch problem, serves := v.Problem(n); {
 		case problem == "":
 		case n.ID == v.Contacted && reason != "" && strings.HasSuffix(problem, reason): // Reported above.
-		case v.sharesArchiveReason(n):
+		case blocked != "" && n.Lag != nil && !n.DiskFull && lacksLeader(v.healthOf(n)):
 		case !serves && (n.ID == v.Contacted || n.ID == v.Leader && n.DiskFull):
 			h.add(symptom, "node %s %s", v.name(n.ID), problem)
 		default:

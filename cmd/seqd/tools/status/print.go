@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -34,7 +35,9 @@ func (v *View) Print(out io.Writer) error {
 		fmt.Fprintf(w, "archive:\t%s\n", a)
 	}
 	for _, p := range v.ArchiveProblems() {
-		fmt.Fprintf(w, "problem:\t%s\n", oneLine(p.withRemedy(p.Text)))
+		if !strings.Contains(v.archiveBlock(), p.Text) {
+			fmt.Fprintf(w, "problem:\t%s\n", oneLine(p.withRemedy(p.Text)))
+		}
 	}
 	members := v.Nodes
 	if len(members) == 0 { // A node that is starting knows no members.
