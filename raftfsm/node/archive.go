@@ -164,6 +164,12 @@ func (n *Node) ArchiveMargin(id engine.SequenceID) (left, margin uint64) {
 	return c.Left, c.Margin
 }
 
+// RestoredFromArchive reports whether the cluster began with a restore from an archive, and returns the margin.
+func (n *Node) RestoredFromArchive() (margin uint64, ok bool) {
+	s := n.fsm.Archive()
+	return s.Margin, s.Restored != 0
+}
+
 // Archived returns an index up to which the log is archived, or math.MaxUint64 unless the cluster is attached. It takes no
 // lock. On a follower, it can lag by a second.
 func (n *Node) Archived() uint64 { return n.archiver.Archived() }

@@ -30,3 +30,24 @@ func TestKeysDoNotPredictExhaustion(t *testing.T) {
 		t.Error("the count is exact after a change of leader")
 	}
 }
+
+func TestRecentRatesExcludeKeys(t *testing.T) {
+	table, now := begin(0), time.Unix(1e9, 0)
+	table.date = func() time.Time { return now }
+	useKeys := func(after time.Duration) {
+		now = now.Add(after)
+		table.CountKeys([]engine.KeyCall{{ID: id}}, []engine.KeyResult{{Values: make([]int64, 100)}})
+		table.Count(func() []allocator.Use { return nil })
+	}
+	for i := range int64(120) {
+		useKeys(time.Second)
+		draw(table, 10, 10*(i+1), 0)
+	}
+	if rates := table.RecentRates(time.Minute); len(rates) != 1 || math.Abs(rates[0].PerSecond-10) > 0.2 {
+		t.Errorf("got %v, want 10 per second", rates)
+	}
+	useKeys(time.Hour)
+	if recent, all := table.RecentRates(time.Minute), table.RecentRates(2*time.Hour); len(recent) != 0 || len(all) != 1 {
+		t.Errorf("an hour after the last call without a key: %v within a minute, and %v within two hours", recent, all)
+	}
+}

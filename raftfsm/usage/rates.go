@@ -46,3 +46,27 @@ func (t *Table) Rates(cluster string, state Source, at time.Time) (rates []engin
 }
 
 func roundUp(x float64) uint64 { return uint64(min(math.Ceil(x), 1<<63)) }
+
+// Recent is the rate at which a sequence's own position moves. It excludes values from keys.
+type Recent struct {
+	ID        engine.SequenceID
+	PerSecond float64 // averaged over about a minute
+}
+
+// RecentRates returns the rates of the sequences that have been used without a key within the given time.
+func (t *Table) RecentRates(within time.Duration) (rates []Recent) {
+	now := t.date().UnixMicro()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	// Calls with a key also set Last. Less than this remains of a single value that is older than the given time.
+	least := math.Exp(-within.Seconds() / spans[0])
+	for e := t.order.Front(); e != nil; e = e.Next() {
+		if r := e.Value.(*row); now-r.Last <= within.Microseconds() && r.Values > 0 {
+			shown := *r
+			if shown.rates(now); shown.Sums[0] >= least {
+				rates = append(rates, Recent{r.ID, shown.Minute})
+			}
+		}
+	}
+	return rates
+}

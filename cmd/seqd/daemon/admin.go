@@ -134,7 +134,7 @@ func (w *adminServer) state() (s admin.State) {
 	keys, keyLimit := x.node.KeyUsage()
 	s.Keys, s.Requests, s.KeyBytes, s.KeyLimit = keys.Keys, keys.Requests, keys.Bytes, keyLimit
 	s.Sequences, s.KeyStates = x.exhaustion.metrics, x.exhaustion.keys.metrics
-	s.Offline, s.CatchingUp = x.offline, !x.node.CaughtUp()
+	s.Offline, s.Archive, s.CatchingUp = x.offline, x.archiveState, !x.node.CaughtUp()
 	if s.Leads { // A leader with a hung disk may have been replaced without noticing.
 		for _, f := range x.node.Followers() {
 			s.Followers = append(s.Followers, admin.Follower{Node: f.ID, Address: f.Addr, Answers: f.Answers, Behind: f.Behind})

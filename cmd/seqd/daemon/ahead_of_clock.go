@@ -6,10 +6,24 @@ import (
 	"slices"
 
 	"seqd/engine"
+	"seqd/raftfsm/archive/attachment"
 )
 
 // maxAhead is the number of seconds by which a time-ordered sequence can be ahead of the clock without a warning.
 const maxAhead = 5
+
+// tooFarAhead reports whether a sequence is further ahead of the clock than a restore from the archive explains. Such a
+// restore precedes the start of this process, and advances a sequence by attachment.Window and the margin.
+func (f *exhaustionMonitor) tooFarAhead(l *fillLevel) bool {
+	if l.Ahead <= maxAhead {
+		return false
+	}
+	margin, restored := f.restored()
+	layout, _ := l.seq.TimeOrder()
+	marginMillis := float64(margin) * float64(l.seq.Params.Increment) / float64(int64(1)<<layout.Shift)
+	beyond := layout.Time(l.Position.State.LastValue) - f.started.Add(attachment.Window).UnixMilli()
+	return !restored || float64(beyond) > marginMillis+1000*maxAhead
+}
 
 // furthestAhead returns the time-ordered sequences in the list, starting with the one that is furthest ahead of the
 // clock.
@@ -29,7 +43,7 @@ func (f *exhaustionMonitor) warnAhead() {
 	ahead, logged := map[engine.SequenceID]bool{}, 0
 	for _, l := range furthestAhead(f.levels()) {
 		switch {
-		case l.Ahead <= maxAhead:
+		case !f.tooFarAhead(&l):
 		case f.ahead[l.ID]:
 			ahead[l.ID] = true
 		case logged < maxWarnings:

@@ -35,15 +35,25 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 		uses: func(engine.OID) []engine.SequenceUse { return []engine.SequenceUse{use} }, catalog: s.member.node.Catalog,
 		leads: func() bool { return true }, warned: func(engine.SequenceID, uint64) {},
 		within: 401 * day, log: slog.New(slog.NewTextHandler(&log, nil)),
+		restored: s.member.node.RestoredFromArchive, started: time.Now(),
 	}
 	for i, c := range []struct {
 		ahead    time.Duration
 		warnings int
-	}{{time.Second, 0}, {time.Hour, 1}, {time.Hour, 0}, {-time.Hour, 0}, {time.Hour, 1}} {
+	}{{time.Second, 0}, {time.Hour, 1}, {time.Hour, 0}, {-time.Hour, 0}, {4 * time.Minute, 1}} {
 		log.Reset()
 		use.Position.State, f.at = sequence.State{LastValue: floor(c.ahead), IsCalled: true}, time.Time{}
 		if f.warnAhead(); strings.Count(log.String(), "ahead of the clock") != c.warnings {
 			t.Errorf("step %d: want %d warnings, got:\n%s", i, c.warnings, &log)
+		}
+	}
+	// A restore explains five minutes, and this margin another ten.
+	f.restored = func() (uint64, bool) { return 600_000 << 22, true }
+	for ahead, want := range map[time.Duration]bool{14 * time.Minute: false, 16 * time.Minute: true} {
+		log.Reset()
+		use.Position.State.LastValue, f.at, f.ahead, f.started = floor(ahead), time.Time{}, nil, time.Now()
+		if f.warnAhead(); (log.Len() > 0) != want {
+			t.Errorf("%v ahead after a restore: the log has %q", ahead, &log)
 		}
 	}
 	// The clock exhausts the sequence, although it has never been used.

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"math"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -121,7 +122,7 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{reasonDesc, errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, aheadDesc, keyUsedDesc, keyLeftDesc, keyNearDesc, suspendedDesc, latencyDesc, addressDesc, infoDesc} {
 		to <- d
 	}
-	for _, d := range offlineDescs {
+	for _, d := range slices.Concat(offlineDescs, archiveDescs) {
 		to <- d
 	}
 }
@@ -190,6 +191,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	if s.Offline != nil {
 		offline := s.Offline()
 		offline.collect(emit)
+	}
+	if s.Archive != nil {
+		s.Archive().collect(emit)
 	}
 	emit(infoDesc, 1, c.Version, s.Leader)
 }

@@ -21,6 +21,7 @@ type Data struct {
 	KeyBytes, KeyLimit         int64  // Memory for keys and requests, in bytes; a KeyLimit of 0 means no limit.
 	DiskFree, DiskSize         uint64 // In bytes; DiskSize is 0 without a data directory.
 	Certificates               []Certificate
+	Archive                    Archive
 
 	Sequences []Sequence // The sequences that have been used, have keys or the option offline, or are suspended.
 	Defined   int        // Total number of sequences.

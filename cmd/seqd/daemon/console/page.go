@@ -99,6 +99,7 @@ func newPage(d *Data, r rates) *page {
 	if v.offline = summarizeOffline(d); v.offline.total > 0 {
 		v.Figures = append(v.Figures, figure{"Offline time", timeLeft(v.offline.least.Offline.Remaining), "on this node"})
 	}
+	v.Figures = append(v.Figures, d.Archive.figures()...)
 	if d.Defined > 0 {
 		v.Defined = count(float64(d.Defined))
 		v.Partial = len(v.Sequences) < d.Defined

@@ -106,7 +106,7 @@ func problems(d *Data, v *page) (all []problem) {
 	if low > namedMax {
 		add(warn, "In total, "+count(float64(low))+" sequences are running low or exhausted", "Query seqd.stat_sequences() for the full list.")
 	}
-	return slices.Concat(all, keyProblems(d), kindProblems(d), v.offline.problems(), shortages(d))
+	return slices.Concat(all, d.Archive.problems(), keyProblems(d), kindProblems(d), v.offline.problems(), shortages(d))
 }
 
 // shortages returns warnings about this node's disk space, table memory, key memory and certificates.
