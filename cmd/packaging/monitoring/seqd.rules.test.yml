@@ -381,3 +381,57 @@ tests:
               summary: The replicas of seqd differ
               description: Values may repeat. Follow the runbook before you stop or replace a node.
               runbook: docs/runbook.md#replicas-differ
+
+  - name: the archives of a busy and an idle cluster are down
+    interval: 1m
+    input_series:
+      - {series: 'seqd_raft_leader{job="busy", instance="a"}', values: '1x10'}
+      - {series: 'seqd_archive_unavailable{job="busy", instance="a"}', values: '1x10'}
+      - {series: 'seqd_archive_problem{job="busy", instance="a"}', values: '1x10'}
+      - {series: 'seqd_archive_age_seconds{job="busy", instance="a"}', values: '0+60x10'}
+      - {series: 'seqd_archive_margin_seconds{job="busy", instance="a"}', values: '900-60x10'}
+      - {series: 'seqd_raft_leader{job="idle", instance="b"}', values: '1x10'}
+      - {series: 'seqd_archive_unavailable{job="idle", instance="b"}', values: '1x10'}
+      - {series: 'seqd_archive_age_seconds{job="idle", instance="b"}', values: '0+60x10'}
+      - {series: 'seqd_archive_margin_seconds{job="idle", instance="b"}', values: '1e30x10'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: SeqdArchiveProblem}
+      - eval_time: 2m
+        alertname: SeqdArchiveUnavailable
+        exp_alerts:
+          - exp_labels: {severity: critical, job: busy}
+            exp_annotations:
+              summary: busy has archived nothing for 2m 0s; the margin lasts another 13m 0s
+              description: Calls with a key and commits fail. Each sequence continues until it has used its margin. Do not restart the nodes.
+              runbook: docs/runbook.md#archive-alerts
+          - exp_labels: {severity: critical, job: idle}
+            exp_annotations:
+              summary: idle has archived nothing for 2m 0s
+              description: Calls with a key and commits fail. Each sequence continues until it has used its margin. Do not restart the nodes.
+              runbook: docs/runbook.md#archive-alerts
+
+  - name: the archive works, but a sequence has no margin, b is cut off, and c has a wrong password
+    interval: 1m
+    input_series:
+      - {series: 'seqd_raft_leader{job="seqd", instance="a"}', values: '1x10'}
+      - {series: 'seqd_archive_unavailable{job="seqd", instance="a"}', values: '0x10'}
+      - {series: 'seqd_archive_problem{job="seqd", instance="a"}', values: '0x10'}
+      - {series: 'seqd_archive_age_seconds{job="seqd", instance="a"}', values: '1x10'}
+      - {series: 'seqd_archive_margin_seconds{job="seqd", instance="a"}', values: '0x10'}
+      - {series: 'seqd_raft_leader{job="seqd", instance="b"}', values: '0x10'}
+      - {series: 'seqd_archive_unavailable{job="seqd", instance="b"}', values: '1x10'}
+      - {series: 'seqd_archive_problem{job="seqd", instance="b"}', values: '1x10'}
+      - {series: 'seqd_archive_age_seconds{job="seqd", instance="b"}', values: '0+60x10'}
+      - {series: 'seqd_archive_unavailable{job="seqd", instance="c"}', values: '0x10'}
+      - {series: 'seqd_archive_problem{job="seqd", instance="c"}', values: '1x10'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: SeqdArchiveUnavailable}
+      - {eval_time: 4m, alertname: SeqdArchiveProblem}
+      - eval_time: 10m
+        alertname: SeqdArchiveProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, job: seqd, instance: c}
+            exp_annotations:
+              summary: c has a problem with the archive
+              description: The node cannot use the archive, or the cluster cannot attach to it. seqd health shows the cause.
+              runbook: docs/runbook.md#archive-alerts

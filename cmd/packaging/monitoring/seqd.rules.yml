@@ -65,6 +65,25 @@ groups:
           description: The disk is full.
           runbook: docs/runbook.md#raft-log-write-failure
 
+      - alert: SeqdArchiveUnavailable
+        # Only the leader counts, because a node that has lost contact with it learns of no writes.
+        expr: max by (job, namespace) (seqd_archive_age_seconds and seqd_archive_unavailable == 1 and seqd_raft_leader == 1)
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }} has archived nothing for {{ $value | humanizeDuration }}{{ range printf `floor(min(seqd_archive_margin_seconds{job=%q,namespace=%q} and seqd_raft_leader == 1)) < 365 * 86400` $labels.job $labels.namespace | query }}; the margin lasts another {{ .Value | humanizeDuration }}{{ end }}"
+          description: Calls with a key and commits fail. Each sequence continues until it has used its margin. Do not restart the nodes.
+          runbook: docs/runbook.md#archive-alerts
+
+      - alert: SeqdArchiveProblem
+        expr: seqd_archive_problem == 1 unless seqd_archive_unavailable == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a problem with the archive"
+          description: The node cannot use the archive, or the cluster cannot attach to it. seqd health shows the cause.
+          runbook: docs/runbook.md#archive-alerts
+
       - alert: SeqdSequenceEnded
         expr: seqd_sequence_ending == 1 and seqd_sequence_values_left == 0
         for: 15s

@@ -1,0 +1,24 @@
+package monitoring
+
+import (
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+// archiveFails gives an existing server an archive that it may not create at first. It then stops PostgreSQL.
+func archiveFails(j *job) {
+	pg, dir := pgserver.ForTest(j, pgserver.Options{Fsync: true}), j.TempDir()
+	superuser := j.session(pg.DSN("postgres"))
+	superuser("CREATE ROLE guest LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC")
+	must.OK(j, seqdserver.ForTest(j, seqdserver.Options{DataDir: dir}).Stop())
+	s := j.serveCopy(dir, "--archive", "postgres://guest@"+pg.Addr()+"/postgres")
+	j.fires(alert{"SeqdArchiveProblem", "has a problem with the archive"})
+	superuser("GRANT CREATE ON SCHEMA public TO guest")
+	j.session(s.DSN())("CREATE SEQUENCE s")
+	j.repeat(s.DSN(), "SELECT nextval('s')")
+	j.silent()
+	must.OK(j, pg.Shutdown())
+	j.fires(alert{"SeqdArchiveUnavailable", `has archived nothing for .*s; the margin lasts another \d+d .*`})
+	must.OK(j, pg.Restart())
+}
