@@ -165,7 +165,16 @@ func (a *Archiver) Admit(ctx context.Context) error {
 	if !a.attached() {
 		return nil
 	}
-	return a.await(ctx, func(p *progress) bool { return p.current || !a.attached() })
+	// While a snapshot catches up, the archive is not overdue, and each of its parts repeats this check.
+	began, admitted := time.Now(), false
+	err := a.await(ctx, func(p *progress) bool {
+		admitted = p.current || !a.attached()
+		return admitted || time.Since(began) >= Timeout
+	})
+	if err == nil && !admitted {
+		return errUnavailable
+	}
+	return err
 }
 
 func (a *Archiver) await(ctx context.Context, done func(*progress) bool) error {

@@ -34,8 +34,8 @@ const (
 
 // couldNot adds the failed action to an error of the store, which may be nil.
 func couldNot(action string, err error) error {
-	if err == nil {
-		return nil
+	if err == nil || sqlstate.CodeOf(err) == sqlstate.DataCorrupted {
+		return err
 	}
 	e := sqlstate.From(err)
 	return &sqlstate.Error{Severity: e.Severity, Code: sqlstate.IOError, Message: "could not " + action + " the archive: " + e.Message, Hint: e.Hint, Cause: err}

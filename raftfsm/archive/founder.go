@@ -67,8 +67,8 @@ func (f *Founder) check(ctx context.Context) (age time.Duration, err error) {
 // Found stores the new cluster's state in the archive, and returns it. The state is that of the lost cluster if
 // Options.Restore is set, and "initial" otherwise. After an error, Found may be called again.
 //
-// The first record fences the old cluster, and only the last one changes the cluster ID. An interrupted restore can
-// therefore be repeated with the same options.
+// The first record fences the old cluster, and only the last one changes the cluster ID. A restore that is interrupted
+// before then can be repeated with the same options. Afterward, the new cluster is the one to restore, even if it never ran.
 func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 	age, err := f.check(ctx)
 	if err == nil && f.state == nil {

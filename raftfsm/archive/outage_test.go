@@ -196,3 +196,19 @@ func TestFlakyStore(t *testing.T) {
 		s.lose().start().wantKeys(301, 301)
 	})
 }
+
+func TestChangeDuringLongCatchUp(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server) {
+		s.config.TrailingLogs = 5
+		s.start().populate().link.Down.Store(true)
+		time.Sleep(20 * time.Second)
+		s.must(s.Checkpoint(t.Context()))
+		s.onAppend(func(store func() error) error { time.Sleep(time.Second); return store() })
+		s.link.Down.Store(false)
+		time.Sleep(3 * time.Second)
+		_, err := s.tryKey()
+		s.wantCode(err, sqlstate.IOError)
+		s.link.OnAppend.Store(nil)
+		s.wantKeys(1, 1)
+	})
+}
