@@ -6,6 +6,7 @@ import (
 
 	seqhistory "seqd/engine/sequence/history"
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/archive"
 )
 
 // audit checks the properties that every history must have, independently of the faults that produced it. It calls
@@ -33,7 +34,7 @@ func (a *audit) run(c *cluster) {
 			a.reserved(list)
 		}
 		switch {
-		case q.offline != 0:
+		case q.offline != 0 || q.perNode:
 			a.nodeOrder(q, list)
 		case !q.params.Cycle:
 			a.order(q, list)
@@ -49,7 +50,7 @@ func (a *audit) expected(o *operation) {
 		sqlstate.DiskFull, sqlstate.UndefinedTable, sqlstate.SerializationFailure:
 		return
 	}
-	if o.outcome == refused {
+	if o.outcome == refused && !archive.IsUnavailable(o.err) {
 		a.fail("unexpected error: %v", o)
 	}
 }
@@ -144,8 +145,8 @@ func (a *audit) reserved(list []*operation) {
 // loss checks that the gaps between returned values stay within the declared budget. The budget allows a fixed
 // amount for each leadership that reserved values, plus the values of failed requests.
 func (a *audit) loss(c *cluster, q *seq, list []*operation) {
-	if q.timed {
-		return // A time-ordered sequence skips most of its values.
+	if q.timed || q.ranges {
+		return // A time-ordered sequence skips most of its values, and a failed request can skip a whole range.
 	}
 	byEpoch := map[uint64][]int64{}
 	var broken uint64

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"seqd/raftfsm/archive"
 	"seqd/raftfsm/node"
 )
 
@@ -38,7 +39,13 @@ type cluster struct {
 	lingers           bool // See lingering.
 	careless          bool // See options.careless.
 	reduces           bool // Sessions set an offline sequence only right after they have reduced its period.
+	nextvalOnly       bool // All sessions only call nextval.
+	smallRows         bool // No transaction on rows needs chunks.
+	padded            bool // Every ALTER … RESTART is committed in chunks.
 
+	archive func(*process) archive.Options // If set, it returns the archive options of a new process.
+
+	retired        atomic.Bool // The cluster has been lost or replaced, and need not answer any more.
 	quiet          atomic.Bool // Tells the sessions to stop.
 	lostCalls      atomic.Int64
 	names          atomic.Int64
@@ -127,6 +134,7 @@ func newCluster(seed uint64, o options) *cluster {
 	rng := rand.New(rand.NewPCG(seed, 0x5eed))
 	c := &cluster{seed: seed, rng: rng, begun: time.Now(), dropped: map[*seq]bool{}, used: map[int64]bool{},
 		verbose: os.Getenv("SIM_VERBOSE") != "", careless: o.careless}
+	c.history.clock = new(atomic.Int64)
 	c.log.init(c)
 	c.net = newNetwork(c.random())
 	election := time.Duration(150+rng.IntN(600)) * time.Millisecond

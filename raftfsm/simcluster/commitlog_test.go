@@ -21,6 +21,7 @@ type commitLog struct {
 	mu        sync.Mutex
 	entries   map[uint64]*raft.Log
 	snapshots map[uint64][]*sample // Distinct snapshots, by log index.
+	initial   []byte               // The snapshot from which the cluster started, if any.
 }
 
 type sample struct {
@@ -55,6 +56,10 @@ func (g *commitLog) snapshot(s *snapshot) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if len(g.entries) == 0 {
+		g.initial = s.data
+		clear(g.snapshots) // An earlier attempt to create the cluster has failed.
+	}
 	for _, x := range g.snapshots[h.Index] {
 		if bytes.Equal(x.data, s.data) {
 			return
@@ -66,6 +71,8 @@ func (g *commitLog) snapshot(s *snapshot) {
 // executed summarizes the outcome of all requests according to the committed log.
 type executed struct {
 	sets     map[string]int
+	setAt    map[string]uint64 // The log index of each setval and restart, by setKey.
+	chunked  int               // Number of transactions that were committed in chunks.
 	reserved map[rangeKey][]sequence.Block
 	sessions map[engine.SequenceID]map[uint64]bool // The terms in which each sequence had values reserved.
 	entries  int
@@ -92,7 +99,7 @@ func (g *commitLog) replay() *executed {
 	for _, t := range g.c.history.changes {
 		asked[t.number] = t
 	}
-	x := &executed{sets: map[string]int{}, reserved: map[rangeKey][]sequence.Block{}, sessions: map[engine.SequenceID]map[uint64]bool{}, names: map[engine.OID]string{},
+	x := &executed{sets: map[string]int{}, setAt: map[string]uint64{}, reserved: map[rangeKey][]sequence.Block{}, sessions: map[engine.SequenceID]map[uint64]bool{}, names: map[engine.OID]string{},
 		rows: executedRows{now: map[engine.OID]*engine.Rows{}, done: map[int]map[engine.OID]uint64{}}}
 	var last uint64
 	for i := range g.entries {
@@ -106,6 +113,12 @@ func (g *commitLog) replay() *executed {
 		}
 	}
 	fsm := raftfsm.New(cluster)
+	if g.initial != nil {
+		if err := fsm.Restore(io.NopCloser(bytes.NewReader(g.initial))); err != nil {
+			g.c.fail("the initial snapshot: %v", err)
+		}
+		x.rows.start(fsm)
+	}
 	for i := uint64(1); i <= last; i++ {
 		l := g.entries[i]
 		if l == nil {
@@ -124,7 +137,7 @@ func (g *commitLog) replay() *executed {
 		if r.Async != nil {
 			r = <-r.Async
 		}
-		x.count(l.Term, &e, r)
+		x.count(l, &e, r)
 		x.rows.follow(fsm, asked, g.c.fail)
 		for _, s := range g.snapshots[i] {
 			x.states++
@@ -156,13 +169,17 @@ func (*memorySink) Close() error  { return nil }
 
 var _ io.WriteCloser = (*memorySink)(nil)
 
-func (x *executed) count(term uint64, e *codec.Entry, r raftfsm.Response) {
+func (x *executed) count(l *raft.Log, e *codec.Entry, r raftfsm.Response) {
 	if r.Fenced || r.Repeated || r.Result.Err != nil {
 		return
+	}
+	if e.Join != 0 {
+		x.chunked++
 	}
 	switch c := e.Command.(type) {
 	case *engine.SetVal:
 		x.sets[setKey(set, c.ID, c.State)]++
+		x.setAt[setKey(set, c.ID, c.State)] = l.Index
 	case *engine.Commit:
 		for _, w := range c.Writes {
 			switch w := w.(type) {
@@ -176,6 +193,7 @@ func (x *executed) count(term uint64, e *codec.Entry, r raftfsm.Response) {
 					x.sets["create "+w.Sequence.Name]++
 				} else if w.Move == engine.MoveTo || (w.Move == engine.MoveSeen && w.Position != nil) {
 					x.sets[setKey(restart, id, *w.Position)]++
+					x.setAt[setKey(restart, id, *w.Position)] = l.Index
 				}
 			case *engine.DropSequence:
 				x.sets["drop "+x.names[w.OID]]++
@@ -197,6 +215,6 @@ func (x *executed) count(term uint64, e *codec.Entry, r raftfsm.Response) {
 		if x.sessions[f.ID] == nil {
 			x.sessions[f.ID] = map[uint64]bool{}
 		}
-		x.sessions[f.ID][term] = true
+		x.sessions[f.ID][l.Term] = true
 	}
 }

@@ -48,6 +48,11 @@
 // Other runs use sequences with the option "offline". They also move positions backward, change the period and
 // replace members, and check that values are returned without a leader but are never stale (see offline_test.go).
 //
+// TestArchive runs all workloads, and worker IDs, with an archive whose store fails, loses replies, writes late and is
+// reverted. Clusters are attached, lost, restored, replaced and started from old disks. Every restore, and replays of the
+// store at random moments, must continue after every value returned and contain every change acknowledged. The only
+// exception lasts from a revert of the store until the next acknowledged change (see archive_audit_test.go).
+//
 // TestRejoin combines every step of a rejoin with every second fault (see volume_test.go).
 //
 // The variable SIM sets the number of seeds of a test, and SEED the first one. Under -short, each test runs one seed

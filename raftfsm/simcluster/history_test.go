@@ -3,6 +3,7 @@ package simcluster
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"seqd/engine"
@@ -84,42 +85,42 @@ const forever = int64(1) << 62
 
 // seq is a sequence of the workload.
 type seq struct {
-	name   string
-	id     engine.SequenceID
-	params sequence.Params
-	sets   bool // Sessions occasionally set its position.
-	timed  bool // It is time-ordered, with simLayout.
-	churn  bool // It may be dropped during the run.
+	name     string
+	id       engine.SequenceID
+	params   sequence.Params
+	sets     bool // Sessions occasionally set its position.
+	timed    bool // It is time-ordered, with simLayout.
+	perNode  bool // It has order=node, even without the option "offline".
+	shuffled bool // It has values=shuffled. The backend returns its positions.
+	ranges   bool // Sessions allocate ranges from it.
+	churn    bool // It may be dropped during the run.
 	// offline is the initial period of a sequence with order=node, in seconds; 0 for a strictly ordered sequence.
 	offline uint32
 }
 
-func (q *seq) strict() bool { return q.params.Cache == 1 && !q.params.Cycle && q.offline == 0 }
+func (q *seq) strict() bool {
+	return q.params.Cache == 1 && !q.params.Cycle && q.offline == 0 && !q.perNode
+}
 
 // history records all requests and events of a run.
 type history struct {
 	mu    sync.Mutex
-	clock int64
+	clock *atomic.Int64 // The clusters of one run share it.
 	list  []*operation
 	notes []string
 	// changes lists the transactions that wrote or read rows.
 	changes []*change
+	leases  []*workerLease
 }
 
-func (h *history) tick() int64 {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.clock++
-	return h.clock
-}
+func (h *history) tick() int64 { return h.clock.Add(1) }
 
 // begin records the start of a request.
 func (c *cluster) begin(s *session, k kind, q *seq) *operation {
 	o := &operation{session: s.name, process: s.process, kind: k, seq: q, began: time.Since(c.begun), ret: forever, outcome: unknown}
 	c.history.mu.Lock()
 	defer c.history.mu.Unlock()
-	c.history.clock++
-	o.call = c.history.clock
+	o.call = c.history.tick()
 	c.history.list = append(c.history.list, o)
 	return o
 }
@@ -134,8 +135,7 @@ func (c *cluster) end(s *session, o *operation, err error) {
 	if s.process.over.Load() {
 		return
 	}
-	c.history.clock++
-	o.ret = c.history.clock
+	o.ret = c.history.tick()
 	switch code := sqlstate.CodeOf(err); {
 	case err == nil:
 		o.outcome = done
@@ -150,7 +150,7 @@ func (c *cluster) end(s *session, o *operation, err error) {
 func (c *cluster) note(text string, args ...any) {
 	c.history.mu.Lock()
 	defer c.history.mu.Unlock()
-	c.history.notes = append(c.history.notes, fmt.Sprintf("%6d %9.3f %s", c.history.clock, time.Since(c.begun).Seconds(), fmt.Sprintf(text, args...)))
+	c.history.notes = append(c.history.notes, fmt.Sprintf("%6d %9.3f %s", c.history.clock.Load(), time.Since(c.begun).Seconds(), fmt.Sprintf(text, args...)))
 }
 
 // fail records a violation.

@@ -51,12 +51,19 @@ type keyRun struct {
 	calls   []*keyCall
 }
 
+// newKeyRun returns a run that has no cluster yet.
+func newKeyRun(bug keyBug) *keyRun {
+	return &keyRun{bug: bug, backends: map[*process]*forward.Backend{}, final: map[*seq]map[string]int64{},
+		counters: &seq{name: "counters", params: plain(1)}, invoices: &seq{name: "invoices", params: plain(1)},
+		short: &seq{name: "short", params: plain(1)}}
+}
+
+func (r *keyRun) keyed() []*seq { return []*seq{r.counters, r.invoices, r.short} }
+
 // simulateKeys runs one seed and checks it. The second result is the number of requests that expired.
 func simulateKeys(t *testing.T, seed uint64, bug keyBug, faults []fault) (r *keyRun, expired int) {
 	bubble.Test(t, func(*testing.T) {
-		r = &keyRun{bug: bug, backends: map[*process]*forward.Backend{}, final: map[*seq]map[string]int64{},
-			counters: &seq{name: "counters", params: plain(1)}, invoices: &seq{name: "invoices", params: plain(1)},
-			short: &seq{name: "short", params: plain(1)}}
+		r = newKeyRun(bug)
 		r.cluster = newCluster(seed, options{adjust: func(c *cluster) {
 			if bug != noKeyBug {
 				brief(c)
@@ -64,7 +71,7 @@ func simulateKeys(t *testing.T, seed uint64, bug keyBug, faults []fault) (r *key
 			} else {
 				anyPast(c)
 			}
-			c.workload, c.timing.Tick = []*seq{r.counters, r.invoices, r.short}, tickInterval
+			c.workload, c.timing.Tick = r.keyed(), tickInterval
 		}})
 		r.run(faults, faultLimit(t))
 	})
@@ -187,6 +194,9 @@ func (r *keyRun) keyClient(m *member, name string, rng *rand.Rand) {
 func (r *keyRun) numberInvoice(m *member, rng *rand.Rand, call keyCall) {
 	var healed time.Time
 	for !r.attempt(m, rng, call) || rng.IntN(4) == 0 {
+		if r.retired.Load() {
+			return
+		}
 		if healed.IsZero() && r.quiet.Load() {
 			healed = time.Now()
 		}
@@ -240,7 +250,7 @@ func (r *keyRun) attempt(m *member, rng *rand.Rand, c keyCall) bool {
 func (r *keyRun) readFinal() {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
-	for _, q := range r.workload {
+	for _, q := range r.keyed() {
 		read := func() bool {
 			_, s := r.members[0].open()
 			if s == nil || s.backend.CatchUpKeys(ctx) != nil {

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"seqd/raftfsm/forward"
 	"seqd/raftfsm/internal/seams"
 	"seqd/raftfsm/node"
@@ -49,6 +51,7 @@ type process struct {
 	identity     atomic.Pointer[peer.Identity]
 	server       atomic.Pointer[served] // Nil until the node is open.
 	over         atomic.Bool
+	crashed      atomic.Bool
 	gone         chan struct{} // Closed when the process has shut down completely.
 }
 
@@ -115,14 +118,18 @@ func (m *member) start(join ...string) *process {
 	m.c.mu.Lock()
 	m.c.processes = append(m.c.processes, l)
 	m.c.mu.Unlock()
-	go l.run(node.Config{
+	config := node.Config{
 		NodeID: m.name, PrelogMax: m.c.prelogMax, Peer: port, Join: m.join, Timing: m.c.timing, Logger: logger,
 		SnapshotThreshold: m.c.snapshotThreshold, SnapshotInterval: time.Second, TrailingLogs: m.c.trailingLogs,
 		Identified: func(id peer.Identity) { l.identity.Store(&id) },
 		Fatal:      l.fatal,
 		Seams: seams.Node{Clock: m.clock(), Wall: m.wall, Boot: fmt.Sprint(m.name, "-", m.boot), Disk: l.disk,
-			Proposing: l.proposing, Applying: m.c.log.applying},
-	})
+			Proposing: l.proposing, Applying: l.applying},
+	}
+	if m.c.archive != nil {
+		config.Archive = m.c.archive(l)
+	}
+	go l.run(config)
 	return l
 }
 
@@ -162,6 +169,7 @@ func (l *process) crash(silent bool) {
 		return
 	}
 	l.over.Store(true)
+	l.crashed.Store(true)
 	m.image = l.disk.crash()
 	m.c.net.kill(l.host, silent)
 	m.process = nil
@@ -220,6 +228,13 @@ func (l *process) thaw() {
 	l.sessions.set(false)
 	l.proposals.set(false)
 	l.io.set(false)
+}
+
+// applying records an entry, unless the process has crashed. A sole voter can go on committing to its discarded disk.
+func (l *process) applying(entry *raft.Log) {
+	if !l.crashed.Load() {
+		l.m.c.log.applying(entry)
+	}
 }
 
 // proposing occasionally delays a proposal, as a busy machine would.

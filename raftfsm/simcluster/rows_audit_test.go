@@ -15,6 +15,15 @@ type executedRows struct {
 	done map[int]map[engine.OID]uint64 // The table versions that each transaction created, by transaction number.
 }
 
+// start records the rows that exist before the first log entry.
+func (x *executedRows) start(f *raftfsm.FSM) {
+	for _, p := range pairs {
+		for _, table := range []engine.OID{p.parents, p.children} {
+			x.now[table] = f.Contents().Rows(engine.PostgresDatabase, table)
+		}
+	}
+}
+
 // follow examines the rows after a log entry, and reports changes that no transaction requested.
 func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(string, ...any)) {
 	contents := f.Contents()

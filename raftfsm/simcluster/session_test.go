@@ -41,7 +41,7 @@ func (c *cluster) client(m *member, number int) {
 			time.Sleep(time.Duration(5+rng.IntN(30)) * time.Millisecond)
 			continue
 		}
-		x := &session{c: c, name: fmt.Sprintf("%s%d.%d", m.name, number, n), owner: uint64(n)<<8 | uint64(number) | 1<<20, rng: rng, process: l, on: s.backend, rest: map[*seq]*rest{}, nextvalOnly: number == 0}
+		x := &session{c: c, name: fmt.Sprintf("%s%d.%d", m.name, number, n), owner: uint64(n)<<8 | uint64(number) | 1<<20, rng: rng, process: l, on: s.backend, rest: map[*seq]*rest{}, nextvalOnly: number == 0 || c.nextvalOnly}
 		for !c.quiet.Load() && !l.over.Load() {
 			l.sessions.wait()
 			x.step()
@@ -69,6 +69,8 @@ func (s *session) step() {
 		s.offlineStep(ctx, q)
 	case n >= 100 && !s.nextvalOnly:
 		s.redefine(ctx, q)
+	case n < 50 && q.ranges:
+		s.nextRange(ctx, q)
 	case n < 6:
 		for range 20 + s.rng.IntN(100) {
 			if s.process.over.Load() || s.c.quiet.Load() || !s.next(ctx, q) {
@@ -193,6 +195,16 @@ func (s *session) nextRun(ctx context.Context, q *seq, n int) {
 	}
 }
 
+// nextRange simulates seqd.nextval_range.
+func (s *session) nextRange(ctx context.Context, q *seq) {
+	if h := s.handle(ctx, q); h != nil {
+		o := s.c.begin(s, next, q)
+		b, epoch, err := h.NextRange(ctx, s.owner, 1+s.rng.Uint64N(1<<s.rng.IntN(13)))
+		o.value, o.block, o.epoch = b.First, b, epoch
+		s.c.end(s, o, err)
+	}
+}
+
 func (s *session) read(ctx context.Context, q *seq) {
 	if h := s.handle(ctx, q); h != nil {
 		o := s.c.begin(s, read, q)
@@ -223,7 +235,7 @@ func (s *session) restart(ctx context.Context, q *seq) {
 		return
 	}
 	o := s.c.begin(s, restart, q)
-	o.state = sequence.State{LastValue: s.c.position(q, s.rng)}
+	o.state = sequence.State{LastValue: s.c.position(q, s.rng), IsCalled: s.c.padded} // Otherwise a chunked commit reports no epoch.
 	err := s.alter(ctx, q, o)
 	s.on.Unlock(s.owner)
 	s.finish(ctx, o, err)
@@ -246,6 +258,11 @@ func (s *session) alter(ctx context.Context, q *seq, o *operation) error {
 		return err
 	}
 	delete(s.rest, q)
+	if s.c.padded {
+		if err := s.pad(tx); err != nil {
+			return err
+		}
+	}
 	r, err := s.on.Commit(ctx, s.owner, tx.Commit())
 	for _, e := range r.Effects {
 		o.epoch = e.Epoch
@@ -273,9 +290,12 @@ func (s *session) make(ctx context.Context, q *seq) error {
 		Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent,
 		Definition: engine.Definition{Params: q.params, State: sequence.State{LastValue: q.params.Start}}})
 	if err == nil && q.timed {
-		err = labelTimeOrdered(tx, oid)
+		err = label(tx, oid, engine.LabelOptions{Values: engine.TimeValues, TimeEpoch: simLayout.Epoch, Shift: simLayout.Shift})
 	}
-	if err == nil && q.offline != 0 {
+	if err == nil && q.shuffled {
+		err = label(tx, oid, engine.LabelOptions{Values: engine.ShuffledValues, Secret: [16]byte{1}})
+	}
+	if err == nil && (q.offline != 0 || q.perNode) {
 		err = labelOffline(tx, oid, q.offline)
 	}
 	if err == nil {
@@ -289,6 +309,13 @@ func (s *session) make(ctx context.Context, q *seq) error {
 		s.c.add(q)
 	}
 	return err
+}
+
+func label(tx *engine.Tx, oid engine.OID, options engine.LabelOptions) error {
+	def, _ := tx.Database().SequenceByOID(oid)
+	next := *def
+	next.Options = &options
+	return tx.ReplaceSequence(def, next)
 }
 
 func (s *session) drop(ctx context.Context, q *seq) {

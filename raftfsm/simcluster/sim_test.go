@@ -31,6 +31,7 @@ const sessionsPerNode = 3
 // runResult holds the outcome and statistics of a run.
 type runResult struct {
 	*cluster
+	executed  *executed
 	ops       int
 	changes   int // Number of committed transactions that changed rows.
 	values    int
@@ -93,6 +94,7 @@ func (c *cluster) run(o options, limit time.Duration) {
 func (c *cluster) check() *runResult {
 	s := &runResult{cluster: c, ops: len(c.history.list)}
 	x := c.log.replay()
+	s.executed = x
 	s.entries, s.late, s.reused, s.states = x.entries, x.late, x.reused, x.states
 	a := &audit{list: c.history.list, log: x, fail: c.fail}
 	a.run(c)

@@ -4,19 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"seqd/engine"
 	"seqd/engine/sequence/timeorder"
 )
 
 // simLayout is the layout of the time-ordered sequences. Virtual time begins in the year 2000.
 var simLayout = timeorder.Layout{Epoch: time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli(), Shift: 22}
-
-func labelTimeOrdered(tx *engine.Tx, oid engine.OID) error {
-	def, _ := tx.Database().SequenceByOID(oid)
-	next := *def
-	next.Options = &engine.LabelOptions{Values: engine.TimeValues, TimeEpoch: simLayout.Epoch, Shift: simLayout.Shift}
-	return tx.ReplaceSequence(def, next)
-}
 
 // wall returns the machine's wall clock.
 func (m *member) wall() time.Time { return time.Now().Add(time.Duration(m.skew.Load())) }
