@@ -230,12 +230,12 @@ func (a *Archiver) MayRenew() error {
 	return nil
 }
 
-// Inherited implements workers.Archive. It exceeds the limit of MayRenew by a minute, to allow for the clocks' errors.
+// Inherited implements workers.Archive. It exceeds the limit of MayRenew by a quarter, because each clock may drift by 10%.
 func (a *Archiver) Inherited(index uint64) time.Duration {
 	if index >= a.FSM.Archive().Restored {
 		return 0
 	}
-	return attachment.Window + time.Minute
+	return attachment.Window + attachment.Window/4
 }
 
 // SequenceClock returns the clock for time-ordered sequences. In a long outage, it stops shortly before the time that a
