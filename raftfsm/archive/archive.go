@@ -78,6 +78,8 @@ type Config struct {
 	Followed func() bool
 	// CheckVoters returns an error unless all voters could take over the archive at the target.
 	CheckVoters func(ctx context.Context, target string) error
+	// RevertedVoter names a voter that has just started without entries which it once had, or returns "".
+	RevertedVoter func(context.Context) string
 	// Advanced is called when Cover or Overdue may have changed, and Decided when MayServe may have. Neither may block.
 	Advanced, Decided func()
 }

@@ -137,3 +137,8 @@ func errUnverified(cause error, s attachment.State) error {
 	e.Cause = cause
 	return e
 }
+
+func errReverted(node string, cause error) error {
+	return problem("the disk of node %s was reverted, so the leader must confirm that its own data is current: %s", node, sqlstate.From(cause).Message).
+		WithHint("Make the archive reachable. If it is permanently lost, see seqd cluster recover --detach.")
+}

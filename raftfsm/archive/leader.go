@@ -44,11 +44,21 @@ func (a *Archiver) Lead(term uint64) {
 	w.tasks.Go(w.run)
 	w.tasks.Go(w.maintain)
 	w.tasks.Go(w.sendHeartbeats)
+	w.tasks.Go(w.pollVoters)
 	w.tasks.Go(func() {
 		if pause(w.ctx, wait, nil) {
 			w.update(func(p *progress) { p.decided = true })
 		}
 	})
+}
+
+// pollVoters looks for a reverted disk. Its vote can elect a leader that lacks committed entries, although that leader
+// has been running all the time.
+func (w *writer) pollVoters() {
+	ctx, cancel := context.WithTimeout(w.ctx, firstContact)
+	defer cancel()
+	reverted := w.a.RevertedVoter(ctx)
+	w.update(func(p *progress) { p.polled, p.reverted = true, reverted })
 }
 
 // Follow stops what Lead has started.
@@ -69,9 +79,13 @@ func (a *Archiver) MayServe() error {
 		return ErrUndecided
 	}
 	switch p := w.progress.Load(); {
-	case !p.decided:
+	case !p.decided || !p.verified && !p.polled:
 		return ErrUndecided
-	case p.verified || a.Followed():
+	case p.verified:
+		return nil
+	case s.Attached() && p.reverted != "":
+		return errReverted(p.reverted, cmp.Or(p.err, ErrUndecided))
+	case a.Followed():
 		return nil
 	case s.Phase == attachment.Detached && s.Target == a.target() && !p.foreign:
 		return nil // The operator has given up this archive, perhaps because it is lost.
@@ -113,7 +127,7 @@ func (a *Archiver) Successors() func(*peer.ArchiveStatus) bool {
 		case s.Attached() && s.Target != a.target():
 			return other.Option == s.Target
 		}
-		return blocked && other.CanLead || cutOff && other.Reaches
+		return blocked && other.CanLead && p.reverted == "" || cutOff && other.Reaches
 	}
 }
 

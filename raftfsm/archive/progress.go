@@ -17,6 +17,9 @@ type progress struct {
 	current  bool   // The last append has succeeded, and the next one can archive new entries.
 	overdue  bool   // No append has succeeded for Timeout.
 
+	polled   bool   // The voters have been asked whether their disks were reverted.
+	reverted string // One whose disk was.
+
 	err        error // Why the last attempt failed.
 	unreadable bool  // It failed to read the tip.
 	foreign    bool  // The tip belongs to another archive.
@@ -35,7 +38,7 @@ func (w *writer) update(change func(*progress)) {
 
 	close(old.outdated)
 	w.a.Advanced()
-	if p.decided != old.decided || p.verified != old.verified {
+	if p.decided != old.decided || p.verified != old.verified || p.polled != old.polled {
 		w.a.Decided()
 	}
 	if p.current != old.current || p.overdue != old.overdue {

@@ -25,6 +25,12 @@ func (c *coder) heartbeat(o *attachment.Heartbeat) {
 	signed(c, 1, &o.Time)
 	signed(c, 2, &o.Age)
 	boolean(c, 3, &o.Unavailable)
+	list(c, 4, &o.Voters, c.voter)
+}
+
+func (c *coder) voter(o *attachment.Voter) {
+	text(c, 1, &o.Node)
+	unsigned(c, 2, &o.Stored)
 }
 
 // sequenceDebts is an element of attachment.State.Debts.

@@ -9,7 +9,7 @@ import (
 	"seqd/raftfsm/archive/attachment"
 )
 
-var someHeartbeat = attachment.Heartbeat{Time: 1 << 41, Age: 6000, Unavailable: true}
+var someHeartbeat = attachment.Heartbeat{Time: 1 << 41, Age: 6000, Unavailable: true, Voters: []attachment.Voter{{Node: "a", Stored: 4}}}
 
 func someNote() *attachment.Note {
 	return &attachment.Note{Kind: attachment.NoteBegin, Mark: "m", Target: "localhost:5432/ids", Margin: 1000, Heartbeat: someHeartbeat}

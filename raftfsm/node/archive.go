@@ -25,7 +25,7 @@ func (n *Node) newArchiver() *archive.Archiver {
 	return archive.New(archive.Config{
 		Options: n.config.Archive, Cluster: n.identity.Cluster, FSM: n.fsm, Logger: n.config.Logger, Now: n.clock, Wall: n.wall, Clock: n.wallClock,
 		Entry:  func(index uint64, l *raft.Log) error { return n.raftLog.Stored(index, l) },
-		Commit: n.logArchiveNote, Followed: n.CaughtUp, CheckVoters: n.checkArchiveVoters,
+		Commit: n.logArchiveNote, Followed: n.CaughtUp, CheckVoters: n.checkArchiveVoters, RevertedVoter: n.revertedVoter,
 		Advanced: func() { n.allocator.Archived() },
 		Decided: func() {
 			select {
@@ -42,9 +42,35 @@ func (n *Node) logArchiveNote(ctx context.Context, term uint64, note attachment.
 			return allocator.ErrNotServing
 		}
 		defer n.gate.leave()
+		note.Heartbeat.Voters = n.storedByVoters(term)
 	}
 	_, err := n.log(codec.Entry{Term: term, Archive: &note}, ctx.Done())
 	return err
+}
+
+// storedByVoters returns the committed entries that each voter is known to have stored.
+func (n *Node) storedByVoters(term uint64) (voters []attachment.Voter) {
+	last, applied := n.fsm.Archive().Heartbeat, n.fsm.LastIndex()
+	for _, x := range n.otherVoters() {
+		stored := min(applied, n.trans.Progress(term, x.ID).Index)
+		voters = append(voters, attachment.Voter{Node: string(x.ID), Stored: max(stored, last.Stored(string(x.ID)))})
+	}
+	if voters == nil {
+		return nil
+	}
+	return append(voters, attachment.Voter{Node: n.identity.Node, Stored: applied})
+}
+
+// revertedVoter names a voter that started with a shorter log than a heartbeat has recorded for it.
+func (n *Node) revertedVoter(ctx context.Context) string {
+	last := n.fsm.Archive().Heartbeat
+	answers, _, _ := n.askVoters(ctx)
+	for _, s := range answers {
+		if a := s.Archive; a != nil && a.StartIndex != 0 && a.StartIndex < last.Stored(s.Node) {
+			return n.name(s.Node)
+		}
+	}
+	return ""
 }
 
 // checkArchiveVoters returns an error unless every voter could lead a cluster that is attached to the target.
@@ -156,7 +182,13 @@ func (a admin) Detach(ctx context.Context) (reply peer.DetachReply, err error) {
 }
 
 // ArchiveStatus returns this node's view of the archive, or nil if there is none. It does no I/O.
-func (n *Node) ArchiveStatus() *peer.ArchiveStatus { return n.archiver.Status() }
+func (n *Node) ArchiveStatus() *peer.ArchiveStatus {
+	s := n.archiver.Status()
+	if s != nil && !n.CaughtUp() && !n.joining && n.startup.target.Load() == 0 { // A serving leader records newer entries.
+		s.StartIndex = n.startup.lastIndex
+	}
+	return s
+}
 
 // ArchiveMargin returns how many more values a sequence can reserve without the archive, and its whole margin.
 func (n *Node) ArchiveMargin(id engine.SequenceID) (left, margin uint64) {

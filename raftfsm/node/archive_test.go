@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -186,4 +187,36 @@ func TestArchiveFencesServingCluster(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Two nodes restart during an outage, and the third one lags. It may lead only if their disks are still current.
+func TestArchiveOutageWithRevertedVoters(t *testing.T) {
+	for _, revert := range []bool{false, true} {
+		withArchive(t, func(t *testing.T, x archivedCluster) {
+			restarted, third := x.nodes[:2], x.nodes[2]
+			must(t, x.leader().node.Load().Admin().Transfer(t.Context(), "A"))
+			id, copies := create(t, x.leader().node.Load(), "a", nil), map[*testNode]string{}
+			time.Sleep(100 * time.Millisecond)
+			for _, m := range restarted {
+				copies[m] = t.TempDir()
+				must(t, os.CopyFS(copies[m], os.DirFS(m.config.DataDir)))
+			}
+			time.Sleep(5 * time.Second)
+			x.setDown(true, x.nodes...)
+			x.cuts.Store("entries A>C", true)
+			last := next(t, x.leader().node.Load().Sequence(id))
+			for _, m := range restarted {
+				if m.stop(false); revert {
+					m.config.DataDir = copies[m]
+				}
+			}
+			x.cuts.Clear()
+			restarted[1].start()
+			time.Sleep(15 * time.Second)
+			n := third.node.Load()
+			if n.Serving() == revert || revert != strings.Contains(n.Health().Detail, "was reverted") || !revert && next(t, n.Sequence(id)) <= last {
+				t.Errorf("reverted: %t, serving: %t, %+v", revert, n.Serving(), n.Health())
+			}
+		})
+	}
 }

@@ -28,6 +28,7 @@ type startup struct {
 	admitted, caughtUp atomic.Bool
 	target             atomic.Uint64  // The leader's applied index when this node last asked for it.
 	joinTerm           uint64         // The leader's term when this process joined the cluster.
+	lastIndex          uint64         // Index of the last entry when Raft started.
 	wasVoter           bool           // The node was a voter when Raft started.
 	running            sync.WaitGroup // Counts catchUpAtStart, which writes to the data directory.
 }

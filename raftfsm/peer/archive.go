@@ -35,6 +35,8 @@ type ArchiveStatus struct {
 	Pending string `json:"pending,omitempty"`
 	// CanLead is true if the node could serve as leader without reaching the archive.
 	CanLead bool `json:"can_lead,omitempty"`
+	// StartIndex is the last index that was on the node's disk. It is 0 once the node has reached a serving leader.
+	StartIndex uint64 `json:"start_index,omitempty"`
 	// Reaches is true if the node has been able to read the archive for several seconds while it was Unavailable.
 	Reaches bool `json:"reaches,omitempty"`
 }

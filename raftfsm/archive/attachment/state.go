@@ -77,6 +77,23 @@ type Heartbeat struct {
 	Time        int64 // The quorum's wall clock, in milliseconds since 1970.
 	Age         int64 // Milliseconds since the last successful append began.
 	Unavailable bool
+	Voters      []Voter // Empty for a single voter.
+}
+
+// Voter records that a voter's disk has stored the log up to a committed entry.
+type Voter struct {
+	Node   string
+	Stored uint64
+}
+
+// Stored returns the index that a voter has stored, or 0 if that is unknown.
+func (h Heartbeat) Stored(node string) uint64 {
+	for _, v := range h.Voters {
+		if v.Node == node {
+			return v.Stored
+		}
+	}
+	return 0
 }
 
 // Attached reports whether the archive, and not a data directory, has the last word on the cluster's state.
