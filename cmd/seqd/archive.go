@@ -34,7 +34,7 @@ func backupArchive(c *config.Backup, file *owner.Target, out, errOut io.Writer) 
 	}
 	defer store.Disconnect()
 	began := time.Now()
-	state, err := replay(store, c.Timeout)
+	state, err := archive.Replay(context.Background(), store)
 	if err != nil {
 		return err
 	}
@@ -51,33 +51,6 @@ func backupArchive(c *config.Backup, file *owner.Target, out, errOut io.Writer) 
 		return err
 	}
 	return reportBackup(c, fmt.Sprintf("%s %s, last written %v ago", got, store.Target(), state.Age.Round(time.Second)), out, errOut)
-}
-
-// replay reads an archive. It fails if PostgreSQL sends no row within the timeout.
-func replay(store archive.Store, timeout time.Duration) (*archive.State, error) {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	idle := time.AfterFunc(timeout, cancel)
-	defer idle.Stop()
-	state, err := archive.Replay(ctx, watchedStore{store, func() { idle.Reset(timeout) }})
-	if err != nil && ctx.Err() != nil {
-		return nil, fmt.Errorf("the archive %s did not respond within %v; check PostgreSQL, or raise --timeout", store.Target(), timeout)
-	}
-	return state, err
-}
-
-// watchedStore reports each row that it reads.
-type watchedStore struct {
-	archive.Store
-	progressed func()
-}
-
-// Read implements archive.Store.
-func (s watchedStore) Read(ctx context.Context, first, last uint64, each func(archive.Row) error) error {
-	return s.Store.Read(ctx, first, last, func(row archive.Row) error {
-		defer s.progressed()
-		return each(row)
-	})
 }
 
 // requireDetach rejects the restore or recovery of a cluster that is attached to the archive target, unless the user
