@@ -132,7 +132,9 @@ func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, as
 			continue
 		case p.err == nil && p.status.ClusterID == cluster:
 			fmt.Fprintf(out, "node %s is RUNNING, and has applied Raft log entry %d in term %d\n", where, p.status.Applied, p.status.Term)
-			leader = or(leader, p.status.Describe(p.status.Leader))
+			if a := p.status.Archive; a == nil || a.State != peer.ArchiveFenced { // The leader of a fenced cluster never serves.
+				leader = or(leader, p.status.Describe(p.status.Leader))
+			}
 		case slices.Contains(assumeDown, x.ID):
 			fmt.Fprintf(out, "node %s accepts connections, but is considered down because of --assume-down\n", where)
 			continue
