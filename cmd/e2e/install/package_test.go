@@ -27,7 +27,7 @@ func TestDebianPackage(t *testing.T) {
 		}
 	}
 	deb := pack(t, "deb", t.TempDir())
-	for name, story := range map[string]func(*site){"growth": growth, "cluster": clusterLifecycle} {
+	for name, story := range map[string]func(*site){"growth": growth, "cluster": clusterLifecycle, "archive": archiveLifecycle} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			story(newSite(t, deb))

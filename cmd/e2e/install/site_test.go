@@ -32,7 +32,7 @@ const (
 
 // addresses replaces the host names of the manual. The addresses exist only in the site's own network.
 var addresses = strings.NewReplacer("db.example.org", "192.0.2.1", "db1.example.org", "192.0.2.1",
-	"db2.example.org", "192.0.2.2", "db3.example.org", "192.0.2.3", "_amd64.deb", "_"+runtime.GOARCH+".deb")
+	"db2.example.org", "192.0.2.2", "db3.example.org", "192.0.2.3", "pg.example.org", "192.0.2.254", "_amd64.deb", "_"+runtime.GOARCH+".deb")
 
 // site is a network of machines on which the commands of the manual are run as written. The test always
 // stands in for scp. On a machine that was not booted, it also stands in for sudo, apt and systemd.
@@ -127,6 +127,9 @@ func (h *host) shell(user int, line string) *exec.Cmd {
 func (h *host) typed(prefix, line string) *exec.Cmd {
 	if rest, sudo := strings.CutPrefix(line, "sudo "); sudo && h.init == 0 {
 		return h.shell(0, prefix+rest)
+	}
+	if strings.Contains(line, "| sudo ") && h.init == 0 {
+		return h.shell(0, prefix+strings.ReplaceAll(line, "| sudo ", "| "))
 	}
 	return h.shell(operator, prefix+line)
 }

@@ -10,6 +10,25 @@
 # "kubectl exec seqd-0 -- seqd cluster remove seqd-4", reduce the replicas by one, and run
 # "kubectl delete pvc data-seqd-4". A removed node cannot start from its old data.
 #
+# To attach an archive, which production clusters should have: create the role and the schema as in docs/archive.md,
+# and run the following command. Then uncomment SEQD_ARCHIVE below, and apply this file.
+#   kubectl create secret generic seqd-archive --from-literal=url='postgres://seqd:PASSWORD@HOST/DATABASE?search_path=seqd'
+# If a NetworkPolicy restricts egress, let every pod reach PostgreSQL. After changing the secret, restart the pods as
+# above. To rehearse or detach, run the commands of docs/archive.md with "kubectl exec".
+#
+# To restore from the archive, if most pods have lost their volumes or the cluster is fenced:
+# 1. Check that "seqd backup --archive URL FILE" can read the archive. Then start all pods with empty volumes.
+#      kubectl scale statefulset/seqd --replicas=0
+#      kubectl delete pvc -l app.kubernetes.io/name=seqd
+#      kubectl scale statefulset/seqd --replicas=3
+# 2. Find "--archive-restore ID" in the server log, and check that the archive's age fits the time of the loss.
+#      kubectl logs -l app.kubernetes.io/name=seqd
+# 3. Set that ID, which works only once. Delete the pods, because a rolling update waits for unready ones.
+#      kubectl set env statefulset/seqd SEQD_ARCHIVE_RESTORE=ID
+#      kubectl delete pod -l app.kubernetes.io/name=seqd
+#
+# The next two procedures are for a cluster without an archive.
+#
 # If most pods have lost their volumes: scale the StatefulSet to 0. In a pod that mounts the remaining volume, follow
 # docs/backup-and-recovery.md#restore-procedure with "seqd cluster recover --data-dir /var/lib/seqd/data".
 # For step 9, scale up again.
@@ -123,11 +142,13 @@ spec:
         # New nodes use these two settings to form or join a cluster. Existing members ignore them.
         - {name: SEQD_JOIN, value: "seqd-0.seqd-nodes:5533,seqd-1.seqd-nodes:5533,seqd-2.seqd-nodes:5533"}
         - {name: SEQD_BOOTSTRAP_EXPECT, value: "3"}
+        # Do not make the secret optional: without it, empty pods would form a new cluster.
+        #- {name: SEQD_ARCHIVE, valueFrom: {secretKeyRef: {name: seqd-archive, key: url}}}
         ports:
         - {name: postgresql, containerPort: 5433}
         - {name: cluster, containerPort: 5533}
         - {name: admin, containerPort: 9433}
-        startupProbe:  # /healthz responds even while the Raft log is still loading.
+        startupProbe:  # /healthz responds even while the node loads its Raft log or waits for the archive.
           httpGet: {path: /healthz, port: admin}
           periodSeconds: 1
           failureThreshold: 60

@@ -12,3 +12,6 @@ import (
 func (l *Lab) DialLocal(context.Context, int, int) (net.Conn, error) {
 	return nil, errors.ErrUnsupported
 }
+
+// ListenBeside fails, because only Linux has network namespaces.
+func ListenBeside(int, string) (net.Listener, error) { return nil, errors.ErrUnsupported }

@@ -25,6 +25,12 @@ func (d *Distance) To(addr string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	d.Forward(l, addr)
+	return l.Addr().String(), nil
+}
+
+// Forward is like To, with the given listener.
+func (d *Distance) Forward(l net.Listener, addr string) {
 	d.mu.Lock()
 	d.ends = append(d.ends, l)
 	d.mu.Unlock()
@@ -37,7 +43,6 @@ func (d *Distance) To(addr string) (string, error) {
 			go d.pass(near, addr)
 		}
 	}()
-	return l.Addr().String(), nil
 }
 
 func (d *Distance) pass(near net.Conn, addr string) {
