@@ -1,0 +1,293 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/seqd/tools/proc"
+)
+
+// archivePassword must appear in no output of seqd.
+const archivePassword = "hunter2"
+
+// archiveSite is a PostgreSQL with one or more nodes, which can be running without being ready.
+type archiveSite struct {
+	t     *testing.T
+	pg    *pgserver.Server
+	url   string
+	nodes []*archiveNode
+	seen  map[string]bool // The IDs that allocate has received.
+	calls int             // Number of calls of allocate.
+}
+
+type archiveNode struct {
+	*proc.Process
+	dir, sql, peer, admin string
+}
+
+func newArchiveSite(t *testing.T, nodes int) *archiveSite {
+	pgserver.Require(t)
+	t.Parallel()
+	s := &archiveSite{t: t, seen: map[string]bool{}}
+	s.newPostgres()
+	for range nodes {
+		s.nodes = append(s.nodes, newArchiveNode(t))
+	}
+	return s
+}
+
+func newArchiveNode(t *testing.T) *archiveNode {
+	return &archiveNode{dir: filepath.Join(t.TempDir(), "data"),
+		sql: seqdserver.AddrForTest(t), peer: seqdserver.AddrForTest(t), admin: seqdserver.AddrForTest(t)}
+}
+
+// newPostgres starts a PostgreSQL, and prepares it as the manual says.
+func (s *archiveSite) newPostgres() {
+	s.pg = pgserver.ForTest(s.t, pgserver.Options{Fsync: true,
+		Files: map[string]string{"data/pg_hba.conf": "host all postgres all trust\nhost all all all scram-sha-256\n"}})
+	s.postgres(strings.Replace(manual.Code(s.t, "docs/archive.md", "Attaching")[0], "secret", archivePassword, 1))
+	s.url = "postgres://seqd:" + archivePassword + "@" + s.pg.Addr() + "/postgres?search_path=seqd"
+}
+
+// ask returns the values of the last statement separated by spaces, or the error.
+func (s *archiveSite) ask(addr, sql string) string {
+	ctx, cancel := context.WithTimeout(s.t.Context(), seqdserver.StartTimeout)
+	defer cancel()
+	conn, err := pgconn.Connect(ctx, "postgres://postgres:initial@"+addr+"/postgres?sslmode=disable")
+	if err != nil {
+		return s.failure(err)
+	}
+	defer conn.Close(ctx)
+	results, err := conn.Exec(ctx, sql).ReadAll()
+	if err != nil {
+		return s.failure(err)
+	}
+	var values []string
+	for _, row := range results[len(results)-1].Rows {
+		for _, value := range row {
+			values = append(values, string(value))
+		}
+	}
+	return s.public(strings.Join(values, " "))
+}
+
+func (s *archiveSite) failure(err error) string {
+	e := new(pgconn.PgError)
+	errors.As(err, &e)
+	return s.public(fmt.Sprintf("failed: %v %s %s", err, e.Detail, e.Hint))
+}
+
+// sql is like ask, but the statements must succeed.
+func (s *archiveSite) sql(addr, sql string) string {
+	s.t.Helper()
+	got := s.ask(addr, sql)
+	if strings.HasPrefix(got, "failed: ") {
+		s.t.Fatalf("%s %s", sql, got)
+	}
+	return got
+}
+
+func (s *archiveSite) postgres(sql string) string { s.t.Helper(); return s.sql(s.pg.Addr(), sql) }
+
+// public checks that an output does not contain the password, and returns it.
+func (s *archiveSite) public(output string) string {
+	if strings.Contains(output, archivePassword) {
+		s.t.Errorf("this output shows the password:\n%s", output)
+	}
+	return output
+}
+
+// start starts a node without waiting for it.
+func (s *archiveSite) start(n *archiveNode, flags ...string) {
+	args := append([]string{"--data-dir", n.dir, "--listen", n.sql, "--cluster-listen", n.peer, "--admin-listen", n.admin}, flags...)
+	if len(s.nodes) > 1 {
+		args = append(args, "--bootstrap-expect", fmt.Sprint(len(s.nodes)))
+		for _, other := range s.nodes {
+			args = append(args, "--join", other.peer)
+		}
+	}
+	p, err := proc.Start(seqdserver.Cmd(s.t.Context(), args...), syscall.SIGKILL, func(line string) { s.public(line) })
+	must.OK(s.t, err)
+	n.Process = p
+	s.t.Cleanup(func() {
+		if <-p.Done(); s.t.Failed() {
+			s.t.Logf("server log of %s with %q:\n%s", n.sql, flags, p.Tail())
+		}
+	})
+}
+
+// stop stops a node if it is running, which must succeed.
+func (s *archiveSite) stop(n *archiveNode) {
+	s.t.Helper()
+	if n.Process != nil {
+		if must.OK(s.t, n.Stop(syscall.SIGTERM, seqdserver.StopTimeout)); n.ExitCode() != 0 {
+			s.t.Fatalf("exit status %d after SIGTERM", n.ExitCode())
+		}
+		n.Process = nil
+	}
+}
+
+// restartAll restarts the nodes without waiting for them.
+func (s *archiveSite) restartAll(flags ...string) {
+	s.t.Helper()
+	for _, n := range s.nodes {
+		s.stop(n)
+		s.start(n, flags...)
+	}
+}
+
+// roll restarts one node at a time, and allocates IDs in between.
+func (s *archiveSite) roll(flags ...string) {
+	s.t.Helper()
+	for _, n := range s.nodes {
+		s.stop(n)
+		s.start(n, flags...)
+		s.allocate()
+	}
+}
+
+func (s *archiveSite) kill(nodes ...*archiveNode) {
+	for _, n := range nodes {
+		must.OK(s.t, n.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
+		n.Process = nil
+	}
+}
+
+// loseDisks kills the nodes, and deletes their data.
+func (s *archiveSite) loseDisks() {
+	s.kill(s.nodes...)
+	for _, n := range s.nodes {
+		must.OK(s.t, os.RemoveAll(n.dir))
+	}
+}
+
+// seqd runs a command, and returns its exit status and its output, as in "0 healthy".
+func (s *archiveSite) seqd(args ...string) string {
+	ctx, cancel := context.WithTimeout(s.t.Context(), seqdserver.StartTimeout)
+	defer cancel()
+	cmd := seqdserver.Cmd(ctx, args...)
+	cmd.Env = append(cmd.Env, "SEQD_ARCHIVE="+s.url) // As in a container.
+	out, _ := cmd.CombinedOutput()
+	return s.public(fmt.Sprintf("%d %s", cmd.ProcessState.ExitCode(), out))
+}
+
+// get returns the status and the body of a page of the admin port, or the error.
+func (s *archiveSite) get(n *archiveNode, path string) string {
+	r, err := (&http.Client{Timeout: seqdserver.StartTimeout}).Get("http://" + n.admin + path)
+	if err != nil {
+		return err.Error()
+	}
+	defer r.Body.Close()
+	body, _ := io.ReadAll(r.Body) // A truncated body fails the caller's check.
+	return s.public(fmt.Sprintf("%d %s", r.StatusCode, body))
+}
+
+// expect checks that an output matches a pattern, and returns the pattern's last group.
+func (s *archiveSite) expect(pattern, output string) string {
+	s.t.Helper()
+	m := regexp.MustCompile("(?s)" + pattern).FindStringSubmatch(output)
+	if m == nil {
+		s.t.Fatalf("want %s, got:\n%s", pattern, output)
+	}
+	return m[len(m)-1]
+}
+
+// await is like expect, but polls.
+func (s *archiveSite) await(pattern string, output func() string) string {
+	s.t.Helper()
+	got, re := "", regexp.MustCompile("(?s)"+pattern)
+	for range seqdserver.Attempts() {
+		if got = output(); re.MatchString(got) {
+			break
+		}
+	}
+	return s.expect(pattern, got)
+}
+
+// awaitCommand repeats a command for the first node until its result matches a pattern.
+func (s *archiveSite) awaitCommand(pattern string, command ...string) string {
+	s.t.Helper()
+	return s.await(pattern, func() string { return s.seqd(append(command, "--node", s.nodes[0].peer)...) })
+}
+
+func (s *archiveSite) awaitAttached() {
+	s.t.Helper()
+	s.awaitCommand(`archive: +attached, postgres://`+s.pg.Addr(), "cluster", "status")
+	s.awaitCommand(`^0 healthy`, "health")
+}
+
+// awaitWaiting waits until a node is live but unready, and gives the reason to clients and health checks.
+func (s *archiveSite) awaitWaiting(n *archiveNode, reason string) string {
+	s.t.Helper()
+	s.await(`^503 .*`+reason, func() string { return s.get(n, "/readyz") })
+	s.expect(`^200 ok`, s.get(n, "/healthz"))
+	s.await(`^failed: .*`+reason, func() string { return s.ask(n.sql, "SELECT nextval('plain')") })
+	s.await(`^2 .*`+reason, func() string { return s.seqd("health", "--node", n.peer) })
+	return s.await(reason, n.Tail)
+}
+
+const archiveRestoreHint = `--archive-restore (\w{26})`
+
+// restore loses all disks, and follows the three steps of the manual. It returns the flags of the new nodes.
+func (s *archiveSite) restore(flags ...string) []string {
+	s.t.Helper()
+	s.loseDisks()
+	s.restartAll(flags...)
+	id := ""
+	for _, n := range s.nodes {
+		id = s.awaitWaiting(n, archiveRestoreHint)
+	}
+	flags = append(flags, "--archive-restore", id)
+	s.restartAll(flags...)
+	s.allocate()
+	s.awaitAttached()
+	return flags
+}
+
+const archiveSchema = `CREATE EXTENSION seqd_keys; CREATE SEQUENCE plain; CREATE SEQUENCE invoices;
+	CREATE SEQUENCE events WITH (values = time);`
+
+// initFlag returns a flag that creates the sequences for allocate.
+func (s *archiveSite) initFlag() string {
+	path := filepath.Join(s.t.TempDir(), "init.sql")
+	must.OK(s.t, os.WriteFile(path, []byte(archiveSchema), 0o600))
+	return "--init=" + path
+}
+
+// allocate waits for each node, and checks that its IDs are new and that gapless numbers continue exactly.
+func (s *archiveSite) allocate() {
+	s.t.Helper()
+	for _, n := range s.nodes {
+		s.await(`^200`, func() string { return s.get(n, "/readyz") })
+		s.calls++
+		query := fmt.Sprintf("SELECT nextval('invoices', 'acme', 'doc-%d'), nextval('plain'), nextval('events')", s.calls)
+		got := s.await(`^\d.*`, func() string { return s.ask(n.sql, query) })
+		s.record(s.expect(fmt.Sprintf("^%d (.*)", s.calls), got))
+	}
+}
+
+// record checks that IDs are new.
+func (s *archiveSite) record(ids string) {
+	s.t.Helper()
+	for id := range strings.FieldsSeq(ids) {
+		if s.seen[id] {
+			s.t.Fatalf("%s was returned twice", id)
+		}
+		s.seen[id] = true
+	}
+}
