@@ -85,7 +85,7 @@ func TestArchiveOutage(t *testing.T) {
 		s.allocate()
 		s.awaitAttached()
 		must.OK(s.t, s.pg.Crash())
-		s.awaitCommand(`^1 degraded.*PostgreSQL`, "health")
+		s.awaitCommand(`^1 degraded.*archive`, "health")
 		s.await(`58030`, func() string { return s.ask(n.sql, "SELECT nextval('invoices', 'other')") })
 		s.record(s.sql(n.sql, "SELECT nextval('plain') FROM generate_series(1, 5000)"))
 		for _, page := range []string{"/readyz", "/console", "/metrics", "/debug/pprof/cmdline"} {
