@@ -119,7 +119,10 @@ func (s *site) put(h *host, name string, content []byte) {
 // shell returns a command that runs a line in the operator's directory.
 func (h *host) shell(user int, line string) *exec.Cmd {
 	cmd := h.command(user, "sh", "-c", "cd "+home+" || exit; "+line)
-	cmd.Env = append([]string{"HOME=" + home, "PGPASSWORD=a long one"}, environment...)
+	cmd.Env = append([]string{"HOME=" + home}, environment...)
+	if user == operator { // sudo resets the environment.
+		cmd.Env = append(cmd.Env, "PGPASSWORD=a long one")
+	}
 	return cmd
 }
 
