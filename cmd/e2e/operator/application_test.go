@@ -145,6 +145,12 @@ func (w *world) parse(rows [][][]byte) []id {
 func (w *world) record(about subject, n *node, sql string, ids []id) {
 	l := about.db.lineages[about.kind]
 	w.script.add(about, "%s >>%s", shellWords(psql(n, about.db.name, "-c", sql)...), l.file)
+	w.check(about, ids)
+}
+
+// check is record for IDs whose statements are not in the script.
+func (w *world) check(about subject, ids []id) {
+	l := about.db.lineages[about.kind]
 	if l.spoiled {
 		return
 	}

@@ -124,7 +124,7 @@ func sqlState(err error) string {
 
 func isTransient(err error) bool {
 	switch sqlState(err) {
-	case "40001", "40003", "55006", "57P01", "57P03": // With 55006, a closed session has not ended yet.
+	case "40001", "40003", "55006", "57P01", "57P03", "58030": // With 55006, a closed session has not ended yet.
 		return true
 	}
 	return err != nil && sqlState(err) == ""

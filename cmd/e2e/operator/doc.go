@@ -22,17 +22,28 @@
 // of its data. A sequence that is undisturbed, completely restored or resumed must serve. The test also fails if a
 // step never ran or a kind of sequence never served.
 //
+// # With an archive
+//
+// In TestOperatorWithArchive, the cluster has an archive in PostgreSQL, and the steps lose or revert its disks while
+// clients keep calling every node. The operator only empties the directories and passes the --archive-restore ID from
+// the server log. No ID may repeat, no counter may have a gap, and nothing may be suspended. The seed selects the
+// margin, whether the archive is attached later, and whether the server is standalone.
+//
+// No repeat is excused. Instead, the steps avoid the remaining risks in docs/archive.md. They let the cluster repair a
+// reverted archive before it loses its disks. Unless the margin is 0, they also let it write to the archive after its
+// disks have been copied, and restart the third node if two are reverted during an outage.
+//
 // # Running the test
 //
 //	SEQD_BIN           the binary to test, which can be an earlier release
 //	OPERATOR_SEED      the seed of the first world (default: 1)
-//	OPERATOR_DURATION  how long to start new worlds (default: 0, one short world)
+//	OPERATOR_DURATION  how long to run, after at least one world (default: 0, one short world)
 //	OPERATOR_STEPS     a regular expression that selects steps (default: all)
-//	OPERATOR_PORT      the first of seven ports to use (default: any free ones)
+//	OPERATOR_PORT      the first port to use; each test needs 13 (default: any free ones)
 //
 // For a violation, the test prints the seed and a shell script with the commands that led to it, and continues. The
 // script opens a new session for each statement, whereas the test keeps its sessions. If the script runs seqd sync, it
-// needs an empty PostgreSQL server at the address that it names.
+// needs an empty PostgreSQL server at the address that it names. It omits the concurrent clients.
 //
 // # Files
 //
@@ -43,6 +54,8 @@
 //	application_test.go  getting IDs, and judging the answers
 //	steps_*test.go       the list of steps, and the steps by subject
 //	repair_test.go       seqd sync and seqd.resume
+//	archive_test.go      attaching, outages of PostgreSQL, and the restore procedure
+//	load_test.go         concurrent clients, and counters without gaps
 //	world_test.go        databases and their lineages
 //	nodes_test.go        starting and stopping nodes
 //	commands_test.go     running programs and statements

@@ -28,7 +28,7 @@ const clusterSize = 3
 
 // newNodes takes two ports for each node.
 func newNodes(ports []int) (nodes []*node) {
-	for i := range clusterSize {
+	for i := range len(ports) / 2 {
 		nodes = append(nodes, &node{
 			name: seqdserver.NodeID(i), port: strconv.Itoa(ports[2*i]), peer: fmt.Sprint("127.0.0.1:", ports[2*i+1]),
 		})
@@ -44,6 +44,8 @@ func (w *world) running() []*node {
 	return slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.process == nil })
 }
 
+func (w *world) standalone() bool { return len(w.nodes) == 1 }
+
 func (w *world) runningNode() *node { return pick(w, w.running()) }
 
 func (w *world) others(n *node) []*node {
@@ -52,13 +54,16 @@ func (w *world) others(n *node) []*node {
 
 // clusterFlags returns the flags with which a node finds the cluster.
 func (w *world) clusterFlags(n *node) []string {
+	if w.standalone() {
+		return append(w.archive.flags(), "--cluster-listen", n.peer)
+	}
 	var peers []string
 	for _, member := range w.nodes {
 		peers = append(peers, member.peer)
 	}
-	return []string{
+	return append(w.archive.flags(),
 		"--cluster-listen", n.peer, "--join", strings.Join(peers, ","), "--bootstrap-expect", strconv.Itoa(clusterSize),
-	}
+	)
 }
 
 // launch starts the process of a node, and does not wait for it.
@@ -135,6 +140,17 @@ func (w *world) signal(sig syscall.Signal, nodes []*node) {
 	}
 }
 
+// pause stops the process of a node until unpause is called.
+func (w *world) pause(n *node) {
+	w.script.add(subject{}, "kill -STOP $%s", n.name)
+	must.OK(w.t, seqdserver.Pause(n.process))
+}
+
+func (w *world) unpause(n *node) {
+	w.script.add(subject{}, "kill -CONT $%s", n.name)
+	must.OK(w.t, n.process.Signal(syscall.SIGCONT))
+}
+
 // leader returns the node that is not in recovery.
 func (w *world) leader() *node {
 	for range seqdserver.Attempts() {
@@ -152,7 +168,7 @@ func (w *world) leader() *node {
 func (w *world) awaitVoters() {
 	words := []string{"seqd", "cluster", "status", "--node", w.nodes[0].peer}
 	w.script.add(subject{}, "until [ $(%s | grep -cE ' (leader|voter) .* up$') = %d ]; do sleep 0.1; done",
-		shellWords(words...), clusterSize)
+		shellWords(words...), len(w.nodes))
 	var out string
 	for range seqdserver.Attempts() {
 		var status struct {
@@ -166,7 +182,7 @@ func (w *world) awaitVoters() {
 				voters++
 			}
 		}
-		if voters == clusterSize {
+		if voters == len(w.nodes) {
 			return
 		}
 	}

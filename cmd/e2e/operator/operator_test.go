@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,9 +25,11 @@ func TestMain(m *testing.M) { seqdserver.Main(m) }
 type run struct {
 	firstSeed uint64
 	duration  time.Duration // 0 means a short run.
+	began     time.Time
 	selected  *regexp.Regexp
 	deck      []step // The selected steps.
-	ports     []int  // Two for each node, and one for PostgreSQL.
+	ports     []int  // One for PostgreSQL, and two for each node and each spare node.
+	archived  bool   // The clusters have an archive.
 
 	seqdBin, postgresBin string
 	has                  features
@@ -38,6 +41,11 @@ type run struct {
 // short reports whether the run has only one world, with as few steps and databases as cover every kind of step.
 func (r *run) short() bool { return r.duration == 0 }
 
+// isOver reports whether the time is up for the world with this seed. The first world always takes all its steps.
+func (r *run) isOver(seed uint64) bool {
+	return seed != r.firstSeed && time.Since(r.began) >= r.duration
+}
+
 // features lists what the binary under test supports, so that the test also runs against earlier releases.
 type features struct {
 	optionSyntax  bool // CREATE SEQUENCE … WITH, and ALTER SEQUENCE … SET and RESET.
@@ -45,19 +53,25 @@ type features struct {
 	recoverDryRun bool
 }
 
-// TestOperator runs worlds until the duration has passed.
-func TestOperator(t *testing.T) {
-	r := newRun(t)
-	began := time.Now()
-	for seed := r.firstSeed; seed == r.firstSeed || time.Since(began) < r.duration; seed++ {
+func TestOperator(t *testing.T)            { newRun(t, false).runWorlds(t) }
+func TestOperatorWithArchive(t *testing.T) { newRun(t, true).runWorlds(t) }
+
+// runWorlds runs worlds until the duration has passed.
+func (r *run) runWorlds(t *testing.T) {
+	r.began = time.Now()
+	for seed := r.firstSeed; !r.isOver(seed); seed++ {
 		r.tally.worlds++
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { newWorld(t, r, seed).live() })
 	}
 	r.tally.summarize(t, r.deck)
+	if r.archived {
+		r.tally.summarizeArchive()
+	}
 }
 
-func newRun(t *testing.T) *run {
-	r := &run{postgresBin: pgserver.Require(t), seqdBin: seqdserver.BinaryForTest(t), tally: newTally()}
+func newRun(t *testing.T, archived bool) *run {
+	t.Parallel()
+	r := &run{postgresBin: pgserver.Require(t), seqdBin: seqdserver.BinaryForTest(t), tally: newTally(), archived: archived}
 	var err error
 	r.firstSeed, err = strconv.ParseUint(cmp.Or(os.Getenv("OPERATOR_SEED"), "1"), 10, 64)
 	must.OK(t, err)
@@ -65,27 +79,34 @@ func newRun(t *testing.T) *run {
 	must.OK(t, err)
 	r.selected, err = regexp.Compile(os.Getenv("OPERATOR_STEPS"))
 	must.OK(t, err)
-	r.deck = slices.DeleteFunc(slices.Clone(steps), func(s step) bool { return !r.selected.MatchString(s.name) })
-	if len(r.deck) == 0 {
-		t.Fatalf("no step matches %q; steps_test.go lists the names", r.selected)
+	all, options := steps, pgserver.Options{}
+	if archived {
+		all, options = r.archiveDeck(), archiveServer
 	}
-	r.ports = choosePorts(t, 2*clusterSize+1)
-	r.has = detectFeatures(t, r.ports[0])
+	r.deck = slices.DeleteFunc(slices.Clone(all), func(s step) bool { return !r.selected.MatchString(s.name) })
+	if len(r.deck) == 0 {
+		t.Fatalf("no step matches %q; steps_test.go and steps_archive_test.go list the names", r.selected)
+	}
+	r.ports = choosePorts(t, 1+4*clusterSize)
+	r.has = detectFeatures(t, r.ports[1])
 	fmt.Printf("Features of %s: %+v\n", r.seqdBin, r.has)
-	r.postgres = pgserver.ForTest(t, pgserver.Options{Port: r.ports[2*clusterSize]})
+	options.Port = r.ports[0]
+	r.postgres = pgserver.ForTest(t, options)
 	r.storage = pgserver.Connect(t, r.postgres.DSN("postgres"))
 	return r
 }
 
+var portsTaken atomic.Int32
+
 // choosePorts reserves ports, or counts from OPERATOR_PORT if that is set.
 func choosePorts(t *testing.T, n int) (ports []int) {
-	for i := range n {
+	for range n {
 		var port int
 		var err error
 		if first := os.Getenv("OPERATOR_PORT"); first == "" {
 			port, err = seqdserver.ReservePort()
 		} else if port, err = strconv.Atoi(first); err == nil {
-			port += i
+			port += int(portsTaken.Add(1)) - 1
 		}
 		must.OK(t, err)
 		ports = append(ports, port)

@@ -18,6 +18,10 @@ type tally struct {
 	kinds                            map[*kind]*kindTally
 	findings                         map[string]*finding // By step, kind and problem.
 	explained                        map[string]bool     // The steps for which a script has been printed.
+
+	clusters                  int // Number of worlds that were not standalone.
+	restores, fences, outages int
+	counted                   map[string]int // Number of values, by the name of the counter.
 }
 
 type kindTally struct{ ids, refused, resumed int }
@@ -30,6 +34,7 @@ type finding struct {
 func newTally() *tally {
 	return &tally{
 		steps: map[string]int{}, kinds: map[*kind]*kindTally{}, findings: map[string]*finding{}, explained: map[string]bool{},
+		counted: map[string]int{},
 	}
 }
 
@@ -78,8 +83,8 @@ func (w *world) giveUp(about subject, format string, args ...any) {
 }
 
 func (w *world) explain(about subject) {
-	fmt.Printf("To repeat this world, run: make operator DURATION=%v SEED=%d STEPS='%s'\n",
-		min(w.duration, time.Second), w.seed, w.selected)
+	fmt.Printf("To repeat this world, run: make operator DURATION=%v SEED=%d STEPS='%s'%s\n",
+		min(w.duration, time.Second), w.seed, w.selected, strings.Join(flagsIf(w.archived, " ARCHIVE=1"), ""))
 	fmt.Printf("Or run these commands in an empty directory:\n\n%skill $node1 $node2 $node3\n\n", w.script.excerpt(about))
 }
 
@@ -89,7 +94,7 @@ func (t *tally) summarize(tb testing.TB, deck []step) {
 	var counts []string
 	for _, s := range deck {
 		counts = append(counts, fmt.Sprint(s.name, " ", t.steps[s.name]))
-		if t.steps[s.name] == 0 {
+		if t.steps[s.name] == 0 && (t.clusters > 0 || !s.needsCluster) {
 			tb.Errorf("the step %s never ran to its end", s.name)
 		}
 	}
@@ -111,4 +116,16 @@ func (t *tally) summarize(tb testing.TB, deck []step) {
 		fmt.Fprintf(out, "%s\t%d\t%d\n", name, t.findings[name].count, t.findings[name].firstSeed)
 	}
 	_ = out.Flush() // Nothing can report that standard output has failed.
+}
+
+func (t *tally) summarizeArchive() {
+	ids := 0
+	for _, c := range t.kinds {
+		ids += c.ids
+	}
+	fmt.Printf("\nRestores: %d. Fenced clusters: %d. PostgreSQL outages: %d. IDs: %d.", t.restores, t.fences, t.outages, ids)
+	for _, name := range slices.Sorted(maps.Keys(t.counted)) {
+		fmt.Printf(" %s: %d.", name, t.counted[name])
+	}
+	fmt.Println()
 }

@@ -11,7 +11,7 @@ func (w *world) transferLeader() {
 
 // interrupt ends one node, and starts it again after the others have served without it. Sometimes it ends all nodes.
 func (w *world) interrupt(end func(...*node)) {
-	if w.oneIn(3) {
+	if w.oneIn(3) || w.standalone() {
 		w.interruptAll(end)
 		return
 	}

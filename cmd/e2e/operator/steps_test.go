@@ -11,6 +11,8 @@ type step struct {
 	take func(*world)
 	// copies replaces take in a step that dumps and loads a database. It fixes one aspect, and the others are random.
 	copies func(copying) bool
+	// needsCluster is true if a world with a standalone server omits the step.
+	needsCluster bool
 }
 
 var steps = []step{
@@ -42,10 +44,10 @@ var steps = []step{
 	{name: "restore-sync", take: (*world).restoreAndSync},
 	{name: "recover", take: (*world).recoverFromOneNode},
 
-	{name: "transfer-leader", take: (*world).transferLeader},
+	{name: "transfer-leader", take: (*world).transferLeader, needsCluster: true},
 	{name: "restart", take: func(w *world) { w.interrupt(w.stop) }},
 	{name: "kill", take: func(w *world) { w.interrupt(w.kill) }},
-	{name: "empty-node", take: (*world).emptyNode},
+	{name: "empty-node", take: (*world).emptyNode, needsCluster: true},
 	{name: "empty-node-without-join", take: (*world).emptyNodeWithoutJoin},
 }
 
@@ -57,7 +59,10 @@ func (w *world) live() {
 	deck := slices.Repeat(w.deck, (minSteps+len(w.deck)-1)/len(w.deck))
 	rand.New(rand.NewPCG(w.seed, 0)).Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
 	for _, s := range deck {
-		if w.short() && w.tally.steps[s.name] > 0 {
+		if w.isOver(w.seed) {
+			return
+		}
+		if w.short() && w.tally.steps[s.name] > 0 || s.needsCluster && w.standalone() {
 			continue
 		}
 		w.begin(s.name)

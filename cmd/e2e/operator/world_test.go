@@ -26,6 +26,8 @@ type world struct {
 	script script
 
 	nodes    []*node
+	spares   []*node // Nodes for a second cluster.
+	archive  archive
 	sessions map[sessionKey]*pgconn.PgConn
 	// databases begins with the home database. No step loads a dump into it or drops it, so every kind keeps serving.
 	databases []*database
@@ -69,8 +71,16 @@ func newWorld(t *testing.T, r *run, seed uint64) *world {
 	home := &database{name: homeDatabase, lineages: map[*kind]*lineage{}}
 	w.databases = []*database{home}
 	w.startAnew(home)
-	w.nodes = newNodes(r.ports)
-	w.start(w.nodes...)
+	nodes := newNodes(r.ports[1:])
+	w.nodes, w.spares = nodes[:clusterSize], nodes[clusterSize:]
+	if r.archived {
+		w.startWithArchive()
+	} else {
+		w.start(w.nodes...)
+	}
+	if !w.standalone() {
+		w.tally.clusters++
+	}
 	w.use(home)
 	return w
 }
@@ -90,7 +100,8 @@ func (w *world) close() {
 	for key := range w.sessions {
 		w.disconnect(key)
 	}
-	w.kill(w.nodes...)
+	w.kill(slices.Concat(w.nodes, w.spares)...)
+	w.dropArchives()
 }
 
 func (w *world) writeFile(name, content string) {

@@ -7,18 +7,23 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"seqd/cmd/seqd/tools/proc"
 )
 
-// Pause stops the process with SIGSTOP. The kernel delivers the signal asynchronously, and on a busy machine
+// Pause stops the server's process; see the function Pause.
+func (s *Server) Pause() error { return Pause(s.proc) }
+
+// Pause stops a process with SIGSTOP. The kernel delivers the signal asynchronously, and on a busy machine
 // the server can answer many more requests before it stops, so Pause waits until every thread has stopped.
 // On a system without /proc it only sends the signal.
-func (s *Server) Pause() error {
-	if err := s.proc.Signal(syscall.SIGSTOP); err != nil {
+func Pause(p *proc.Process) error {
+	if err := p.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(StopTimeout); hasRunningThread(s.PID()); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(StopTimeout); hasRunningThread(p.PID()); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			return fmt.Errorf("process %d is still running %v after SIGSTOP", s.PID(), StopTimeout)
+			return fmt.Errorf("process %d is still running %v after SIGSTOP", p.PID(), StopTimeout)
 		}
 	}
 	return nil

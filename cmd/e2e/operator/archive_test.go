@@ -1,0 +1,247 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+// archiveServer is durable, but its default would lose the latest commits in a crash. Its WAL is small, because a step
+// copies the data directory.
+var archiveServer = pgserver.Options{Fsync: true, Settings: map[string]string{
+	"synchronous_commit": "off", "min_wal_size": "32MB", "max_wal_size": "32MB",
+}}
+
+// margins lists the values of --archive-margin, where "" is the default. The clients exhaust the small ones in an outage.
+var margins = []string{"", "3000", "0", "100"}
+
+// archive is the state of a world that has an archive.
+type archive struct {
+	url, margin string
+	restore     string // The last ID for --archive-restore. It stays among the flags, as it would in a manifest.
+	down        bool   // PostgreSQL is not running.
+	databases   []string
+	counters    []counter
+}
+
+func (a *archive) flags() []string {
+	return flagsIf(a.url != "", slices.Concat(
+		[]string{"--archive", a.url},
+		flagsIf(a.margin != "", "--archive-margin", a.margin),
+		flagsIf(a.restore != "", "--archive-restore", a.restore),
+	)...)
+}
+
+// startWithArchive starts the nodes. Consecutive seeds cover all combinations of margin, size and time of attaching.
+func (w *world) startWithArchive() {
+	w.archive = archive{margin: margins[w.seed%uint64(len(margins))], counters: slices.Clone(counters)}
+	if w.seed%5 == 0 && slices.ContainsFunc(w.deck, func(s step) bool { return !s.needsCluster }) {
+		w.nodes, w.spares = w.nodes[:1], w.spares[:1]
+	}
+	w.writeFile("deploy.sql", createStatement.ReplaceAllString(migration(w.has), "$0 IF NOT EXISTS"))
+	attachLater := w.seed%3 == 0
+	if !attachLater {
+		w.createArchive()
+	}
+	w.start(w.nodes...)
+	w.administer(nil, counterSchema)
+	if attachLater {
+		w.underLoad(w.nodes, w.attach)
+	}
+}
+
+var createStatement = regexp.MustCompile(`CREATE (EXTENSION|SCHEMA|TABLE|(UNLOGGED )?SEQUENCE)`)
+
+// createArchive creates a database in PostgreSQL, which the nodes use from their next start.
+func (w *world) createArchive() {
+	name := w.newName(fmt.Sprintf("archive%d_", w.seed))
+	w.mustCommand(subject{}, "psql", "-Xq", w.postgres.DSN("postgres"), "-c", "CREATE DATABASE "+name)
+	w.archive.url, w.archive.databases = w.postgres.DSN(name), append(w.archive.databases, name)
+}
+
+// dropArchives leaves PostgreSQL running and empty for the next world.
+func (w *world) dropArchives() {
+	w.startPostgres()
+	for _, name := range w.archive.databases {
+		drop := w.prepare(context.Background(), "psql", "-Xq", w.postgres.DSN("postgres"), "-c", "DROP DATABASE "+name+" (FORCE)")
+		must.OK(w.t, drop.Run())
+	}
+}
+
+// attach gives the running cluster a new archive, by a rolling restart.
+func (w *world) attach() {
+	w.createArchive()
+	for _, n := range w.nodes {
+		w.awaitVoters()
+		w.stop(n)
+		w.start(n)
+	}
+	w.await("the archive is attached", func() bool { return w.hasState(w.nodes[0], "attached") })
+}
+
+// hasState reports whether seqd cluster status shows the archive in the given state.
+func (w *world) hasState(n *node, state string) bool {
+	out, _ := w.inspect("seqd", "cluster", "status", "--json", "--node", n.peer) // An unhealthy cluster is an error.
+	return strings.Contains(out, `"`+state+`"`)
+}
+
+func (w *world) await(what string, holds func() bool) {
+	w.script.add(subject{}, "sleep 5    # until %s", what)
+	for range seqdserver.Attempts() {
+		if holds() {
+			return
+		}
+	}
+	w.giveUp(subject{}, "timed out waiting until %s", what)
+}
+
+// writeArchive returns when the cluster has written a new record to the archive.
+func (w *world) writeArchive() { w.administer(nil, archivedCall) }
+
+const archivedCall = "SELECT nextval('invoices', 'operator')"
+
+// stopPostgres crashes PostgreSQL, or sometimes shuts it down.
+func (w *world) stopPostgres() {
+	mode, stop := "immediate", w.postgres.Crash
+	if w.oneIn(4) && !w.short() {
+		mode, stop = "fast", w.postgres.Shutdown
+	}
+	w.script.add(subject{}, "pg_ctl stop -m %s", mode)
+	w.archive.down = true
+	w.tally.outages++
+	must.OK(w.t, stop())
+}
+
+// startPostgres ends an outage, if there is one.
+func (w *world) startPostgres() {
+	if w.archive.down {
+		w.script.add(subject{}, "pg_ctl start")
+		must.OK(w.t, w.postgres.Restart())
+		w.archive.down = false
+	}
+}
+
+// shell runs a command line in the world's directory.
+func (w *world) shell(format string, args ...any) {
+	w.script.add(subject{}, format, args...)
+	cmd := exec.Command("sh", "-ec", fmt.Sprintf(format, args...))
+	cmd.Dir = w.dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		w.giveUp(subject{}, "%s: %v\n%s", cmd, err, out)
+	}
+}
+
+// deploy runs the application's migration, which creates the objects that are missing.
+func (w *world) deploy() error {
+	_, err := w.command(subject{}, "psql", "-Xq1", w.runningNode().dsn(homeDatabase)+" connect_timeout=2",
+		"-v", "ON_ERROR_STOP=1", "-f", "deploy.sql")
+	return err
+}
+
+// comeBack starts the nodes that are down with their usual flags, as a supervisor does, and then ends any outage.
+func (w *world) comeBack() {
+	for _, n := range w.nodes {
+		if n.process == nil {
+			w.launch(n, w.clusterFlags(n)...)
+		}
+	}
+	if w.archive.down {
+		w.wait(5 * time.Second)
+		w.startPostgres()
+	}
+}
+
+var restoreFlag = regexp.MustCompile(`--archive-restore (\w{26})`)
+
+// loggedID returns the new ID for --archive-restore from the log of any of the nodes, or "".
+func (w *world) loggedID(nodes ...*node) string {
+	for _, n := range nodes {
+		for _, m := range restoreFlag.FindAllStringSubmatch(n.process.Tail(), -1) {
+			if m[1] != w.archive.restore {
+				return m[1]
+			}
+		}
+	}
+	return ""
+}
+
+// isFenced reports whether any of the nodes has logged that its cluster is fenced.
+func isFenced(nodes []*node) bool {
+	return slices.ContainsFunc(nodes, func(n *node) bool { return strings.Contains(n.process.Tail(), "fenced") })
+}
+
+// restoreIfFenced waits until the cluster either writes to the archive or is fenced, and restores a fenced cluster.
+func (w *world) restoreIfFenced() (fenced bool) {
+	probe := newClient("postgres", w.nodes)
+	defer probe.close()
+	w.await("the cluster serves or is fenced", func() bool {
+		if fenced = isFenced(w.nodes); fenced {
+			return true
+		}
+		_, err := probe.call(w.t.Context(), archivedCall)
+		return err == nil
+	})
+	if fenced {
+		w.tally.fences++
+		w.restoreArchive()
+	}
+	return fenced
+}
+
+// restoreArchive is the whole restore procedure: empty the directories, and pass the ID that the nodes log.
+func (w *world) restoreArchive() {
+	id := w.loggedID(w.running()...)
+	w.loseDisks(w.nodes...)
+	if id == "" || w.oneIn(2) && !w.short() { // A fenced cluster may have logged the ID already.
+		w.comeBack()
+		w.await("a node logs --archive-restore ID", func() bool { id = w.loggedID(w.nodes...); return id != "" })
+		if !w.short() && w.deploy() == nil {
+			w.giveUp(subject{}, "an empty node has accepted the migration")
+		}
+		w.stop(w.nodes...)
+	}
+	w.archive.restore = id
+	w.startPostgres()
+	interrupted := w.oneIn(4) && !w.short()
+	if interrupted {
+		w.comeBack()
+		w.wait(5 * time.Second)
+		w.kill(w.nodes...)
+	}
+	w.comeBack()
+	for _, n := range w.nodes {
+		switch {
+		case w.awaitReady(n, timeout):
+		case interrupted && w.loggedID(n) != "": // The restore had used up the ID, but had not written a directory.
+			w.t.Log("an interrupted restore needs a new ID")
+			w.restoreArchive()
+			return
+		default:
+			w.giveUp(subject{}, "%s did not start", n.name)
+		}
+	}
+	w.tally.restores++
+	w.await("the migration succeeds", func() bool { return w.deploy() == nil })
+}
+
+// verify checks that every sequence serves new IDs, and that none is suspended.
+func (w *world) verify(databases ...*database) {
+	for _, db := range databases {
+		for _, l := range db.lineages {
+			l.sampled = l.sampled && !w.oneIn(4)
+		}
+		w.use(db)
+		rows, err := w.retry(w.runningNode(), db.name, "SELECT sequence FROM seqd.suspended_sequences")
+		if err != nil || len(rows) > 0 {
+			w.giveUp(subject{db: db}, "suspended sequences in %s: %s, error: %v", db.name, rows, err)
+		}
+	}
+}

@@ -1,0 +1,261 @@
+package operator
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// archiveSteps begins with the shortSteps steps of a short run, which need the restore's skip and the fence.
+var archiveSteps = []step{
+	{name: "lose-all-in-outage", take: loaded((*world).beginOutage, (*world).restoreArchive)},
+	{name: "revert-all", take: loaded((*world).copyOutdatedDisks, (*world).revertAll)},
+
+	{name: "lose-all", take: loaded((*world).restoreArchive)},
+	{name: "lose-all-with-postgres", take: loaded((*world).stopPostgres, (*world).restoreArchive)},
+	{name: "lose-all-after-outage", take: loaded((*world).beginOutage, (*world).endOutage, (*world).restoreArchive)},
+	{name: "lose-most", take: loaded((*world).loseMost), needsCluster: true},
+	{name: "revert-all-in-outage", take: loaded((*world).revertInOutage)},
+	{name: "revert-most", take: loaded((*world).copyOutdatedDisks, (*world).revertMost), needsCluster: true},
+	{name: "revert-archive", take: loaded((*world).revertArchive, (*world).restoreArchive)},
+	{name: "move-archive", take: loaded((*world).detach, (*world).attach)},
+	{name: "outage", take: loaded((*world).surviveOutage)},
+	{name: "replace-paused", take: (*world).replacePaused},
+	{name: "rehearse", take: loaded((*world).rehearse)},
+}
+
+const shortSteps = 2
+
+// archiveDeck adds the ordinary steps that need no repair, so that restores meet their results.
+func (r *run) archiveDeck() []step {
+	if r.short() && r.selected.String() == "" {
+		return archiveSteps[:shortSteps]
+	}
+	ordinary := strings.Fields("template options options-rollback alter alter-rollback transfer-leader restart kill empty-node")
+	return slices.Concat(archiveSteps,
+		slices.DeleteFunc(slices.Clone(steps), func(s step) bool { return !slices.Contains(ordinary, s.name) }))
+}
+
+// loaded returns a step that takes the actions under load.
+func loaded(actions ...func(*world)) func(*world) {
+	return func(w *world) {
+		w.awaitVoters()
+		w.underLoad(w.nodes, func() {
+			for _, action := range actions {
+				action(w)
+			}
+			w.verify(w.databases...)
+		})
+	}
+}
+
+// beginOutage lets the sequences run ahead of the archive, sometimes under two leaders.
+func (w *world) beginOutage() {
+	w.stopPostgres()
+	w.wait(8 * time.Second)
+	if w.oneIn(3) && !w.standalone() && !w.short() {
+		n := w.leader()
+		w.kill(n)
+		w.launch(n, w.clusterFlags(n)...)
+		w.wait(5 * time.Second)
+	}
+}
+
+// endOutage returns at about the time when the leader catches up.
+func (w *world) endOutage() {
+	w.startPostgres()
+	w.wait(time.Second)
+}
+
+// surviveOutage checks that the cluster needs no help after an outage. Within the default margin, the sequences must
+// also serve during it.
+func (w *world) surviveOutage() {
+	for range 3 { // The followers learn from heartbeats that earlier changes are archived.
+		time.Sleep(time.Second)
+		w.writeArchive()
+	}
+	w.stopPostgres()
+	if w.oneIn(2) && !w.standalone() {
+		w.kill(w.leader())
+	}
+	w.wait(8 * time.Second)
+	for _, k := range kinds {
+		if w.archive.margin == "" && k.simple() && !k.identity {
+			w.useSequence(subject{w.home(), k})
+		}
+	}
+	if w.oneIn(3) {
+		w.kill(w.nodes...)
+	}
+	w.comeBack()
+}
+
+// loseMost leaves one node with data. The operator tries seqd cluster recover, which must point to the archive.
+func (w *world) loseMost() {
+	if w.oneIn(2) {
+		w.beginOutage()
+	}
+	survivor := w.runningNode()
+	w.loseDisks(w.others(survivor)...)
+	w.comeBack()
+	w.wait(4 * time.Second)
+	w.kill(w.nodes...)
+	out, err := w.command(subject{}, "seqd", "cluster", "recover", "--data-dir", survivor.name, "--yes")
+	if err == nil || !strings.Contains(out, "--archive-restore") {
+		w.giveUp(subject{}, "seqd cluster recover must fail and name --archive-restore:\n%s", out)
+	}
+	w.restoreArchive()
+}
+
+// copyDisks takes a snapshot of each running node's disk.
+func (w *world) copyDisks() {
+	for _, n := range w.nodes {
+		w.pause(n)
+		w.copyDirectory(n.name)
+		w.unpause(n)
+	}
+}
+
+func (w *world) copyDirectory(path string) {
+	w.shell("rm -rf %s.old; cp -a %[1]s %[1]s.old", shellWords(path))
+}
+func (w *world) revertDirectory(path string) {
+	w.shell("rm -rf %s; mv %[1]s.old %[1]s", shellWords(path))
+}
+
+// copyOutdatedDisks copies the disks, sometimes after a clean stop, and lets the archive get ahead of the copies.
+func (w *world) copyOutdatedDisks() {
+	if w.oneIn(3) && !w.short() {
+		w.stop(w.nodes...)
+		for _, n := range w.nodes {
+			w.copyDirectory(n.name)
+		}
+		w.start(w.nodes...)
+	} else {
+		w.copyDisks()
+	}
+	w.writeArchive()
+	w.wait(time.Second)
+}
+
+func (w *world) revertDisks(nodes ...*node) {
+	w.kill(nodes...)
+	for _, n := range nodes {
+		w.revertDirectory(n.name)
+	}
+}
+
+func (w *world) revertAll() {
+	w.revertDisks(w.nodes...)
+	w.comeBack()
+	if !w.restoreIfFenced() {
+		w.use(w.home())
+		w.giveUp(subject{}, "the cluster serves from outdated disks")
+	}
+}
+
+// revertInOutage reverts all disks while the nodes cannot read the archive. With the margin 0, the copies can be as new
+// as the archive, and the cluster may then continue.
+func (w *world) revertInOutage() {
+	if w.archive.margin != "0" {
+		w.copyOutdatedDisks()
+		w.beginOutage()
+		w.revertAll()
+		return
+	}
+	w.stopPostgres()
+	w.copyDisks()
+	w.wait(4 * time.Second)
+	w.revertDisks(w.nodes...)
+	w.comeBack()
+	w.restoreIfFenced()
+}
+
+// revertMost reverts a quorum. The third node keeps its disk, but has missed the latest entries.
+func (w *world) revertMost() {
+	all, survivor := w.nodes, w.runningNode()
+	w.pause(survivor)
+	func() {
+		defer func() { w.nodes = all }()
+		w.nodes = w.others(survivor)
+		w.wait(4 * time.Second)
+		w.use(w.home())
+	}()
+	if w.oneIn(2) {
+		w.stopPostgres()
+	}
+	w.revertDisks(w.others(survivor)...)
+	if w.archive.down && w.archive.margin != "0" { // A running process would serve without reading the archive.
+		w.kill(survivor)
+	} else {
+		w.unpause(survivor)
+	}
+	w.comeBack()
+	w.restoreIfFenced()
+}
+
+// revertArchive takes PostgreSQL back to an earlier state, and lets the cluster repair the archive.
+func (w *world) revertArchive() {
+	for _, change := range []func(string){w.copyDirectory, w.revertDirectory} {
+		w.wait(time.Second)
+		w.stopPostgres()
+		change(w.postgres.Path("data"))
+		w.startPostgres()
+		w.writeArchive()
+	}
+}
+
+func (w *world) detach() {
+	w.mustCommand(subject{}, "seqd", "cluster", "detach", "--node", w.runningNode().peer)
+}
+
+// replacePaused restores onto other nodes while the cluster is only paused. The clients then call both clusters.
+func (w *world) replacePaused() {
+	w.awaitVoters()
+	w.underLoad(slices.Concat(w.nodes, w.spares), func() {
+		old := w.nodes
+		for _, n := range old {
+			w.pause(n)
+		}
+		w.nodes, w.spares = w.spares, old
+		w.restoreArchive()
+		if w.oneIn(2) { // The old cluster can then use up its margin.
+			w.stopPostgres()
+		}
+		for _, n := range old {
+			w.unpause(n)
+		}
+		w.comeBack()
+		w.await("the old cluster is fenced", func() bool { return isFenced(old) })
+		w.tally.fences++
+		w.verify(w.databases...)
+		w.loseDisks(old...)
+	})
+}
+
+// rehearse starts a staging server, first by mistake with production's flags, and then from a backup of the archive.
+// The copy must continue after production's IDs, and production must not notice either attempt.
+func (w *world) rehearse() {
+	n := w.spares[0]
+	w.launch(n, append(w.archive.flags(), "--cluster-listen", n.peer)...)
+	w.await("the staging server logs --archive-restore ID", func() bool { return w.loggedID(n) != "" })
+	w.loseDisks(n)
+
+	w.use(w.home())
+	staging := &database{name: homeDatabase, lineages: map[*kind]*lineage{}, sources: []*database{w.home()}}
+	for _, k := range kinds {
+		staging.lineages[k] = w.fork(subject{staging, k}, w.home().lineages[k])
+	}
+	w.mustCommand(subject{}, "seqd", "backup", "--archive", w.archive.url, backupFile)
+	w.mustCommand(subject{}, "seqd", "restore", backupFile, "--data-dir", n.name, "--node-id", n.name)
+	swap := func() { w.nodes, w.spares = w.spares, w.nodes }
+	swap()
+	defer swap()
+	w.launch(n, "--cluster-listen", "off")
+	w.mustBecomeReady(n)
+	for k, l := range staging.lineages { // Like any backup file, this one may be outdated.
+		l.mustServe = !k.keyed
+	}
+	w.use(staging)
+	w.loseDisks(n)
+}
