@@ -26,6 +26,8 @@ type conn struct {
 	pathGiven bool     // The path comes from the connection string, not from the role.
 	table     table    // Result of the last successful call of locate.
 	warning   string   // Message of a WARNING in the last round trip.
+	// prepared holds the statements that have been prepared, by their text. It is nil behind a pooler.
+	prepared map[string]*pgconn.StatementDescription
 }
 
 func (c *conn) close() {
@@ -90,9 +92,12 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 	}
 	var isSeqd, isStandby bool
 	err = c.run(ctx, statement{
-		sql: `SELECT version(), pg_is_in_recovery(), current_user, current_setting('search_path')`,
+		sql: `SELECT version(), pg_is_in_recovery(), current_user, current_setting('search_path'), pg_backend_pid()::int8`,
 		each: func(v [][]byte) error {
 			isSeqd, isStandby, c.user = strings.Contains(string(v[0]), "(seqd)"), decodeBool(v[1]), string(v[2])
+			if decodeInt(v[4]) == uint64(c.pg.PID()) { // A pooler announces a process ID of its own.
+				c.prepared = map[string]*pgconn.StatementDescription{}
+			}
 			if !c.pathGiven {
 				c.path = splitPath(string(v[3]))
 			}

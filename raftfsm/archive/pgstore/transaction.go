@@ -2,6 +2,8 @@ package pgstore
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"slices"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -46,11 +48,30 @@ var binaryFormat = []int16{1}
 // transact runs a transaction in one round trip. A stricter isolation level would take the snapshot before the locks.
 func (c *conn) transact(ctx context.Context, settings string, body ...statement) error {
 	begin := []statement{{sql: `BEGIN ISOLATION LEVEL READ COMMITTED`}, {sql: settings}}
-	err := c.run(ctx, slices.Concat(begin, body, []statement{{sql: `COMMIT`}})...)
+	all := slices.Concat(begin, body, []statement{{sql: `COMMIT`}})
+	if settings == appendSettings {
+		if err := c.prepare(ctx, all); err != nil {
+			return err
+		}
+	}
+	err := c.run(ctx, all...)
 	if err != nil && !c.pg.IsClosed() && c.run(ctx, statement{sql: `ROLLBACK`}) != nil {
 		c.close()
 	}
 	return err
+}
+
+// prepare prepares statements on a direct connection. Parsing and planning would be most of the cost of an append.
+func (c *conn) prepare(ctx context.Context, statements []statement) (err error) {
+	for _, s := range statements {
+		if c.prepared != nil && c.prepared[s.sql] == nil {
+			name := fmt.Sprintf("seqd_%x", sha256.Sum224([]byte(s.sql)))
+			if c.prepared[s.sql], err = c.pg.Prepare(ctx, name, s.sql, nil); err != nil {
+				return explain(err)
+			}
+		}
+	}
+	return nil
 }
 
 // ifTableExists runs a statement in a transaction, unless the table is missing.
@@ -66,7 +87,11 @@ func (c *conn) ifTableExists(ctx context.Context, s statement) error {
 func (c *conn) run(ctx context.Context, statements ...statement) error {
 	var batch pgconn.Batch
 	for _, s := range statements {
-		batch.ExecParams(s.sql, s.args, nil, binaryFormat, binaryFormat)
+		if p := c.prepared[s.sql]; p != nil {
+			batch.ExecStatement(p, s.args, binaryFormat, binaryFormat)
+		} else {
+			batch.ExecParams(s.sql, s.args, nil, binaryFormat, binaryFormat)
+		}
 	}
 	c.warning = ""
 	results := c.pg.ExecBatch(ctx, &batch)
