@@ -105,7 +105,7 @@ func (n *nemesis) setAllClocks() {
 // revertStore reverts the store several times before a loss. Afterward, it reverts the restore.
 func revertStore(g *generation) *generation {
 	s := g.parent.store
-	g.suffer(transfers, restarts, zombies, calm, []fault{{"revert", 60, s.revertLater}})
+	g.suffer(allFaults(), transfers, []fault{{"revert", 80, s.revertLater}})
 	if !g.settle() {
 		return g
 	}
@@ -125,7 +125,7 @@ func attachUnderLoad(g *generation) *generation {
 		m.running().stop()
 		m.start()
 	}
-	g.suffer(transfers, transfers, restarts, restarts, zombies, []fault{{"revert", 8, g.parent.store.revertLater}})
+	g.suffer(allFaults(), transfers, []fault{{"revert", 20, g.parent.store.revertLater}})
 	if !g.settle() {
 		return g
 	}
