@@ -82,6 +82,19 @@ func (s *installable) GetLog(index uint64, l *raft.Log) error {
 	return err
 }
 
+// DeleteRange implements raft.LogStore. If all trailing entries are newer than this node's own snapshot, the raft library
+// deletes the snapshot's last entry. A new leader may have to continue from that entry, so afterSnapshot must know it.
+func (s *installable) DeleteRange(first, last uint64) error {
+	if list, err := s.snapshots.List(); err == nil && len(list) > 0 && list[0].Index == last {
+		s.mu.Lock()
+		if last > s.end.Index {
+			s.end = raft.Log{Index: last, Term: list[0].Term}
+		}
+		s.mu.Unlock()
+	}
+	return s.LogStore.DeleteRange(first, last)
+}
+
 // StoreLog implements raft.LogStore.
 func (s *installable) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
@@ -103,7 +116,7 @@ func (s *installable) StoreLogs(logs []*raft.Log) error {
 	return err
 }
 
-// afterSnapshot adapts a request whose predecessor is the last entry of the installed snapshot. The raft library would
+// afterSnapshot adapts a request whose predecessor is the last entry of the snapshot. The raft library would
 // look up that entry in the log and fail. Its index and term are known to match, so afterSnapshot sets them to 0, which
 // makes the library skip the lookup. Other requests, and nil, are returned unchanged.
 func (s *installable) afterSnapshot(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {

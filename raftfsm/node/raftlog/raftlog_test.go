@@ -45,6 +45,24 @@ func TestLogUnderAnInstalledSnapshot(t *testing.T) {
 	}
 }
 
+// A deposed leader with many uncommitted entries compacts its log up to the last entry of its own snapshot. The new
+// leader's entries follow that entry, so Raft must not look it up.
+func TestLogCompactedUpToSnapshot(t *testing.T) {
+	snapshots, logs := raft.NewInmemSnapshotStore(), raft.NewInmemStore()
+	must.OK(t, logs.StoreLogs(rafttest.Noops(1, 120, 5)))
+	s, err := newInstallable(logs, snapshots)
+	must.OK(t, err)
+	sink, err := snapshots.Create(1, 100, 5, raft.Configuration{}, 1, transport.Loopback("a"))
+	must.OK(t, err)
+	must.OK(t, sink.Close())
+	must.OK(t, s.DeleteRange(1, 100))
+	for term, want := range map[uint64]uint64{5: 0, 6: 100} {
+		if a := s.afterSnapshot(&raft.AppendEntriesRequest{PrevLogEntry: 100, PrevLogTerm: term}); a.PrevLogEntry != want {
+			t.Errorf("a predecessor of term %d has index %d, want %d", term, a.PrevLogEntry, want)
+		}
+	}
+}
+
 // TestUncommittedLog covers a partitioned leader that has appended uncommitted entries in term 4. It receives a
 // snapshot of entry 100 in term 5, and must then follow the new leader.
 func TestUncommittedLog(t *testing.T) {
