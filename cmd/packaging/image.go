@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"seqd/cmd/image/entrypoint"
-	"seqd/cmd/packaging/archive"
+	"seqd/cmd/packaging/artifact"
 )
 
 // imageUser is the user and group ID that the server runs as in a container.
@@ -25,7 +25,7 @@ case $?:$report in
 esac`
 
 // image returns the container image, which holds seqd and the program in cmd/image.
-func (r *release) image(architecture string, program []byte) (*archive.Image, error) {
+func (r *release) image(architecture string, program []byte) (*artifact.Image, error) {
 	tools, err := buildProgram("./cmd/image", "linux", architecture, "")
 	if err != nil {
 		return nil, err
@@ -34,9 +34,9 @@ func (r *release) image(architecture string, program []byte) (*archive.Image, er
 	if err != nil {
 		return nil, err
 	}
-	return &archive.Image{
+	return &artifact.Image{
 		Name: "localhost/seqd", Tag: "latest", Architecture: architecture, When: r.when, Files: files,
-		Run: archive.Run{
+		Run: artifact.Run{
 			User:         fmt.Sprintf("%[1]d:%[1]d", imageUser),
 			ExposedPorts: map[string]struct{}{"5432/tcp": {}, "5433/tcp": {}, "5533/tcp": {}, "9433/tcp": {}},
 			Env:          []string{"PATH=/usr/local/bin:/usr/bin", "SEQD_DATA_DIR=" + entrypoint.DataDir},
@@ -48,13 +48,13 @@ func (r *release) image(architecture string, program []byte) (*archive.Image, er
 				"org.opencontainers.image.title": "seqd", "org.opencontainers.image.version": r.version,
 				"org.opencontainers.image.description": summary, "org.opencontainers.image.licenses": license,
 			},
-			Healthcheck: archive.Healthcheck{Test: []string{"CMD", "/bin/sh", "-c", healthCheck},
+			Healthcheck: artifact.Healthcheck{Test: []string{"CMD", "/bin/sh", "-c", healthCheck},
 				Interval: 5 * time.Second, Timeout: 10 * time.Second, StartPeriod: time.Minute, StartInterval: 500 * time.Millisecond},
 		},
 	}, nil
 }
 
-func imageFiles(program, tools []byte) ([]archive.File, error) {
+func imageFiles(program, tools []byte) ([]artifact.File, error) {
 	own, err := os.ReadFile("LICENSE")
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func imageFiles(program, tools []byte) ([]archive.File, error) {
 	groups := fmt.Sprintf("root:x:0:\nseqd:x:%[1]d:\npostgres:x:%[1]d:\n", imageUser)
 	const shared = fs.ModeDir | fs.ModeSticky | 0o777
 	const toolsPath = "usr/lib/seqd/image"
-	files := []archive.File{
+	files := []artifact.File{
 		{Path: "usr/bin/seqd", Mode: 0o755, Body: program},
 		{Path: toolsPath, Mode: 0o755, Body: tools},
 		{Path: "bin", Link: "usr/bin"},
@@ -90,7 +90,7 @@ func imageFiles(program, tools []byte) ([]archive.File, error) {
 		{Path: "tmp", Mode: shared},
 	}
 	for _, name := range []string{"local/bin/docker-entrypoint.sh", "bin/postgres", "bin/pg_isready", "bin/psql", "bin/sh"} {
-		files = append(files, archive.File{Path: "usr/" + name, Link: "/" + toolsPath})
+		files = append(files, artifact.File{Path: "usr/" + name, Link: "/" + toolsPath})
 	}
 	return files, nil
 }

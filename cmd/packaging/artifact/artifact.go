@@ -1,6 +1,6 @@
-// Package archive writes the formats in which seqd is distributed: tar.gz, .deb, .rpm and OCI images. The same
+// Package artifact writes the formats in which seqd is distributed: tar.gz, .deb, .rpm and OCI images. The same
 // input always produces the same bytes.
-package archive
+package artifact
 
 import (
 	"archive/tar"
