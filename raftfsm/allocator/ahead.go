@@ -49,5 +49,5 @@ func (s *Sequence) maxAhead(want uint64) uint64 {
 		return 0
 	}
 	left := s.def.Params.StepsLeft(s.state.LastValue)
-	return min(want, s.a.prelog, max(left/reserveDivisor, min(sequence.LogVals, left/aheadDivisor)))
+	return min(want, s.cacheLimit(), max(left/reserveDivisor, min(sequence.LogVals, left/aheadDivisor)))
 }

@@ -85,6 +85,17 @@ func (s *Sequence) installAllBut(excess uint64) {
 	}
 }
 
+// cacheLimit returns the most values that a node may cache. During an outage of the archive, one node's cache must not
+// take the whole margin from the others. s.mu must be held.
+func (s *Sequence) cacheLimit() uint64 {
+	if s.a.archive.Overdue() != nil {
+		if c, attached := s.a.archive.Cover(s.id); attached {
+			return min(s.a.prelog, max(1, c.Margin/aheadDivisor))
+		}
+	}
+	return s.a.prelog
+}
+
 // Archived must be called whenever the results of Config.Archive may have changed. It serves or fails the requests that
 // wait for held values.
 func (a *Allocator) Archived() {

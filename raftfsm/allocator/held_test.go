@@ -20,7 +20,7 @@ type overdueArchive struct {
 func (x *overdueArchive) Cover(id engine.SequenceID) (attachment.Cover, bool) {
 	def, pos, _ := x.log.Sequence(id)
 	reach := sequence.State{LastValue: x.reach.Load(), IsCalled: true}
-	return attachment.Cover{Epoch: pos.Epoch, Reach: reach, Excess: sequence.Skipped(def.Params, reach, pos.State)}, true
+	return attachment.Cover{Epoch: pos.Epoch, Margin: 800, Reach: reach, Excess: sequence.Skipped(def.Params, reach, pos.State)}, true
 }
 
 func (*overdueArchive) Overdue() *sqlstate.Error { return sqlstate.New(sqlstate.IOError, "overdue") }
@@ -67,6 +67,19 @@ func TestHeldValues(t *testing.T) {
 }
 
 // release gives back all of a sequence's unused values, or fails to.
+func TestNodeCacheLeavesMarginToOthers(t *testing.T) {
+	l := newFakeLog(t, DefaultPrelogMax, nil)
+	x := &overdueArchive{log: l}
+	l.a.archive = x
+	x.advance(800)
+	s := offlineSequence(l, 60, 1<<40)
+	for _, f := range []Fetch{s.NextAhead(bounded(t), 5000), s.StartTopUp(bounded(t), TopUp{Target: 5000}).Wait(bounded(t))} {
+		if f.Err != nil || f.Block.Count() > 100 {
+			t.Errorf("%+v", f)
+		}
+	}
+}
+
 func release(l *fakeLog, s *Sequence, succeeds bool) {
 	s.mu.Lock()
 	item, g := s.trimReserved(0)

@@ -180,7 +180,8 @@ func (b *Backend) warnAboutLimit(s *Sequence, t *topUp) {
 		b.logger.Warn("the node cache of an offline sequence is too small for its period", "database", db.Name, "sequence", def.Name,
 			"offline", period.String(), "lasts", lasts.Round(100*time.Millisecond).String(), "limit", t.limit,
 			"hint", "without a leader, the cached values would run out before the time set by the option \"offline\" has passed; "+
-				"a node caches at most the leader's --prelog-max values, and at most 1/1024 of the sequence's remaining values")
+				"a node caches at most the leader's --prelog-max values, at most 1/1024 of the sequence's remaining values, "+
+				"and during an outage of the archive at most 1/8 of its margin")
 	}
 }
 
