@@ -88,7 +88,11 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 		}
 	}
 	if c.pg, err = pgconn.ConnectConfig(ctx, config); err != nil {
-		return nil, explain(err)
+		e := sqlstate.From(explain(err))
+		if e.Code == sqlstate.InvalidPassword && config.Password == "" {
+			e.Hint = "No password was found. Check that the password file exists, that seqd can read it, and that one of its lines matches."
+		}
+		return nil, e
 	}
 	var isSeqd, isStandby bool
 	err = c.run(ctx, statement{

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"seqd/cmd/e2e/harness/bouncer"
@@ -76,6 +77,11 @@ func testPasswords(f *fixture) {
 		must.OK(f, os.WriteFile(passfile, fmt.Appendf(nil, "%s:postgres:keeper:%s\n", f.server.Addr(), password), 0o600))
 		must.OK(f, os.WriteFile(services, fmt.Appendf(nil,
 			"[a]\nhost=127.0.0.1\nport=%d\ndbname=postgres\nuser=keeper\npassword=%s\n", f.server.Port, password), 0o600))
+	}
+	f.exec("ALTER ROLE keeper PASSWORD 'old'")
+	err := f.tip(f.open("postgres://keeper@%s/postgres?passfile=%s", f.server.Addr(), passfile))
+	if hint := f.fails(err, "authentication failed"); !strings.Contains(hint, "No password was found") {
+		f.Errorf("without the file, the hint is %q", hint)
 	}
 	write("old")
 	stores := []*Store{

@@ -61,14 +61,14 @@ func (c *conn) transact(ctx context.Context, settings string, body ...statement)
 	return err
 }
 
-// prepare prepares statements on a direct connection. Parsing and planning would be most of the cost of an append.
+// prepare prepares one more of the statements on a direct connection. Parsing and planning would be most of the cost of
+// an append, and a round trip for every statement could exceed the timeout on a slow server.
 func (c *conn) prepare(ctx context.Context, statements []statement) (err error) {
 	for _, s := range statements {
 		if c.prepared != nil && c.prepared[s.sql] == nil {
 			name := fmt.Sprintf("seqd_%x", sha256.Sum224([]byte(s.sql)))
-			if c.prepared[s.sql], err = c.pg.Prepare(ctx, name, s.sql, nil); err != nil {
-				return explain(err)
-			}
+			c.prepared[s.sql], err = c.pg.Prepare(ctx, name, s.sql, nil)
+			return explain(err)
 		}
 	}
 	return nil
