@@ -78,16 +78,23 @@ seqd_archive, because a restore from it would repeat values. You can then attach
 
 // printDetached prints the result of "seqd cluster detach".
 func printDetached(r peer.DetachReply, out, errOut io.Writer) error {
+	if r.Reattaches {
+		_, err := fmt.Fprintf(out, `detached from the archive %s, which was empty, so the cluster is starting a new archive there
+To leave that too, wait until seqd cluster status shows "attached", and repeat this command.
+`, r.Target)
+		return err
+	}
 	_, err := fmt.Fprintf(out, `detached from the archive %s, which no longer protects the cluster
 Take a backup with seqd backup, and then do one of the following:
-  To run without an archive, remove the archive settings, and restart one node at a time.
-  To move to another archive, change --archive, and restart one node at a time.
-  To attach to the same archive again, keep the settings.
-Finally, drop the old table seqd_archive.
+  To run without an archive, remove the archive settings, restart one node at a time, and drop the table seqd_archive.
+  To move to another archive, change --archive, restart one node at a time, and drop the old table.
+  To attach at the same URL again, drop the table, unless seqd cluster status shows "attached" by then.
 `, r.Target)
 	if r.NotClosed != "" {
-		fmt.Fprintf(errOut, "seqd: warning: the archive was not closed: %s\n"+
-			"A restore from it would repeat values, so drop its table as soon as you can.\n", r.NotClosed)
+		fmt.Fprintf(errOut, `seqd: warning: the archive was not closed: %s
+If the data directories may have been reverted or copied, stop the cluster now, and restore the archive instead.
+Otherwise never restore it, because that would repeat values.
+`, r.NotClosed)
 	}
 	return err
 }

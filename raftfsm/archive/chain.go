@@ -21,7 +21,7 @@ type chain struct {
 
 // readTip returns the newest record's header, which is zero for an empty archive, and its age.
 func readTip(ctx context.Context, store Store) (header, time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := context.WithTimeout(ctx, 3*Timeout) // A new connection takes several round trips.
 	defer cancel()
 	row, age, err := store.Tip(ctx)
 	if err != nil || row.Number == 0 {

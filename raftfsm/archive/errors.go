@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"seqd/protocol/sqlstate"
@@ -17,6 +18,15 @@ var errUnavailable = sqlstate.New(sqlstate.IOError, "the archive is unavailable"
 // IsUnavailable reports whether a request has failed because the archive has made no progress for Timeout.
 func IsUnavailable(err error) bool { return errors.Is(err, errUnavailable) }
 
+// Unarchived returns the error for a committed change whose Await has failed.
+func Unarchived(cause error) error {
+	e := sqlstate.UnknownOutcome(cause)
+	if IsUnavailable(cause) {
+		return e.WithHint("A restore could still lose the change. Once the archive is available, check whether it took effect before you retry.")
+	}
+	return e
+}
+
 // ErrUndecided is the result of MayServe during a new leader's first contact with the store.
 var ErrUndecided = errors.New("the archive has not answered yet")
 
@@ -29,6 +39,8 @@ func problem(format string, args ...any) *sqlstate.Error {
 const (
 	restoreAdvice   = "stop all nodes, empty their data directories, and start them with --archive-restore %s"
 	backupAdvice    = "If the cluster is lost, restore a backup file (seqd restore --detach)."
+	votersAdvice    = "Run all voters with the same --archive."
+	leftOverAdvice  = "To attach again, drop the table seqd_archive. Otherwise change or remove --archive."
 	elsewhereAdvice = "To start an unrelated cluster, name another schema in --archive, or drop the table seqd_archive."
 )
 
@@ -43,15 +55,16 @@ func couldNot(action string, err error) error {
 
 func errDamaged(format string, args ...any) error {
 	return sqlstate.Errorf(sqlstate.DataCorrupted, "the archive is damaged: %s", fmt.Sprintf(format, args...)).
-		WithHint("If the cluster still has its latest data, drop the table seqd_archive and run seqd cluster detach, which starts a new archive. %s", backupAdvice)
+		WithHint("A running cluster replaces missing records within about a minute. If the damage remains and the cluster has its latest data, "+
+			"drop the table seqd_archive and run seqd cluster detach, which starts a new archive. %s", backupAdvice)
 }
 
 // checkRestorable returns an error unless an archive with this tip can be restored.
-func checkRestorable(target string, tip header) error {
+func checkRestorable(target string, tip header) *sqlstate.Error {
 	switch {
 	case tip.Number == 0:
 		return problem("the archive at %s is empty, so there is nothing to restore", target).
-			WithHint("Check the host, database and schema in --archive. A new cluster must start without --archive-restore.")
+			WithHint("Check the host, database and schema in --archive.")
 	case tip.stage == incomplete:
 		return problem("the archive at %s is incomplete, because cluster %s has not finished attaching to it", target, tip.cluster).
 			WithHint("%s %s", backupAdvice, elsewhereAdvice)
@@ -84,17 +97,37 @@ func errNotOurs(target string, tip header, s attachment.State, cluster string) e
 				"run seqd cluster detach, which starts a new archive.")
 	}
 	e := problem("the archive at %s belongs to another cluster, %s", target, tip.cluster)
-	if tip.cluster == cluster {
-		e = problem("the archive at %s is from an earlier or later attachment of this cluster", target)
+	switch earlier := precedes(tip, s); {
+	case tip.cluster != cluster:
+	case earlier && s.Attached():
+		return errLeftOver(target).WithHint("Check that --archive reaches the right server. If the newer table is lost, run seqd cluster detach, and drop the table seqd_archive.")
+	case earlier:
+		return errLeftOver(target)
+	default:
+		e = problem("the archive at %s is from a later attachment of this cluster", target)
 	}
 	if tip.stage == restorable {
-		e.Hint = fmt.Sprintf("To continue from that archive, "+restoreAdvice+". ", tip.cluster)
+		e.Hint = fmt.Sprintf("If this cluster's data directories were reverted, "+restoreAdvice+". ", tip.cluster)
 	}
 	e.Hint += "If this cluster has the latest data or is unrelated, "
 	if s.Attached() {
 		e.Hint += "run seqd cluster detach. Then "
 	}
 	e.Hint += "name another schema in --archive, or drop the table seqd_archive if no cluster needs it."
+	return e
+}
+
+func errLeftOver(target string) *sqlstate.Error {
+	return problem("the archive at %s is left from an earlier attachment of this cluster", target).WithHint(leftOverAdvice)
+}
+
+func errSuperseded(target string, tip header) error {
+	e := problem("the archive at %s has data that this detached cluster lacks, so the cluster may return duplicates", target).
+		WithHint("Either the data directories were reverted or copied, or another cluster has used the archive. ")
+	if tip.stage == restorable {
+		e.Hint += fmt.Sprintf("To continue from the archive, which lacks all values since the detach, "+restoreAdvice+". ", tip.cluster)
+	}
+	e.Hint += "To continue from this cluster's data, restart its nodes without --archive. In any case, advance the sequences and keys past the IDs in use."
 	return e
 }
 
@@ -119,7 +152,7 @@ func errOption(target, option string) error {
 		has = "this node's --archive names " + option
 	}
 	return problem("the cluster is attached to the archive at %s, but %s", target, has).
-		WithHint("Restart the node with the cluster's --archive. To leave that archive instead, run seqd cluster detach.")
+		WithHint("Restart the node with the cluster's --archive. If you are leaving that archive and the data directory is not a copy, run seqd cluster detach.")
 }
 
 // errUnverified explains why a leader that has just started does not serve.
@@ -131,7 +164,8 @@ func errUnverified(cause error, s attachment.State) error {
 		if s.Attached() {
 			escape = "run seqd cluster detach"
 		}
-		hint = fmt.Sprintf("%s If the archive is permanently lost and the data directory is not a copy, %s.", cmp.Or(hint, "Make the archive reachable."), escape)
+		hint = strings.TrimSuffix(cmp.Or(hint, "Make the archive reachable"), ".") +
+			". If the archive is permanently lost and the data directory is not a copy, " + escape + "."
 	}
 	e = problem("the leader cannot confirm that its data is current: %s", e.Message).WithHint("%s", hint)
 	e.Cause = cause

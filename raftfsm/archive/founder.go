@@ -56,6 +56,9 @@ func (f *Founder) check(ctx context.Context) (age time.Duration, err error) {
 		return age, nil
 	}
 	if err := checkRestorable(f.Store.Target(), tip); err != nil {
+		if tip.Number == 0 {
+			err.Hint += " A new cluster must start without --archive-restore."
+		}
 		return age, err
 	}
 	if f.Restore != tip.cluster {

@@ -3,11 +3,8 @@ package archive
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
-	"seqd/protocol/sqlstate"
-	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/peer"
 )
@@ -81,13 +78,15 @@ func (a *Archiver) MayServe() error {
 	switch p := w.progress.Load(); {
 	case !p.decided || !p.verified && !p.polled:
 		return ErrUndecided
+	case p.superseded != nil:
+		return p.superseded
 	case p.verified:
 		return nil
 	case s.Attached() && p.reverted != "":
 		return errReverted(p.reverted, cmp.Or(p.err, ErrUndecided))
 	case a.Followed():
 		return nil
-	case s.Phase == attachment.Detached && s.Target == a.target() && !p.foreign:
+	case s.Phase == attachment.Detached && s.Target == a.target() && p.unreadable && !p.foreign:
 		return nil // The operator has given up this archive, perhaps because it is lost.
 	default:
 		return errUnverified(cmp.Or(p.err, ErrUndecided), s)
@@ -117,7 +116,7 @@ func (a *Archiver) Successors() func(*peer.ArchiveStatus) bool {
 	}
 	p, err := w.progress.Load(), a.MayServe()
 	blocked, cutOff := err != nil && err != ErrUndecided, s.Attached() && p.overdue && p.unreadable
-	if !blocked && !cutOff {
+	if !blocked && !cutOff || p.superseded != nil {
 		return nil
 	}
 	return func(other *peer.ArchiveStatus) bool {
@@ -146,55 +145,6 @@ func (w *writer) sendHeartbeats() {
 			if !p.current || millis-a.FSM.Archive().Clock.Earliest < outdated.Milliseconds() || a.Await(w.ctx, a.FSM.LastIndex()) != nil {
 				break
 			}
-		}
-	}
-}
-
-// Detach ends the cluster's dependence on the archive, and tries to close the archive. It needs a leader, but not one
-// that serves. It can be repeated.
-func (a *Archiver) Detach(ctx context.Context) (peer.DetachReply, error) {
-	w := a.writer.Load()
-	if w == nil || a.MayServe() == ErrUndecided { // The cluster may be about to be fenced.
-		return peer.DetachReply{}, allocator.ErrNotServing
-	}
-	s := a.FSM.Archive()
-	if s.Phase == attachment.None {
-		return peer.DetachReply{}, problem("the cluster is not attached to an archive").WithHint("To keep it so, start its nodes without --archive.")
-	}
-	if err := a.Commit(ctx, w.term, attachment.Note{Kind: attachment.NoteDetach}); err != nil {
-		return peer.DetachReply{}, err
-	}
-	if now := a.FSM.Archive(); now.Phase == attachment.Fenced {
-		return peer.DetachReply{}, a.checkState(now)
-	}
-	a.Logger.Warn("detached from the archive", "archive", s.Target, "effect", "the cluster depends on its disks alone")
-	a.Decided()
-	signal(w.retry)
-	reply := peer.DetachReply{Target: s.Target}
-	if s.Target != a.target() {
-		reply.NotClosed = "the leader's --archive does not name it"
-	} else if err := a.close(ctx); err != nil {
-		reply.NotClosed = sqlstate.From(err).Message
-	}
-	return reply, nil
-}
-
-// close appends the record that forbids restores, if the cluster is detached and the store holds its open archive.
-func (a *Archiver) close(ctx context.Context) error {
-	for {
-		tip, _, err := readTip(ctx, a.Store)
-		s := a.FSM.Archive()
-		if err != nil || s.Phase != attachment.Detached || tip.archive != s.ID || tip.stage == closed {
-			return err
-		}
-		if !s.Contains(tip.mark, tip.index) {
-			return problem("the archive at %s has data that this cluster lacks, so this cluster may return duplicates", s.Target).
-				WithHint("Either this cluster was detached with outdated data directories, or another cluster has restored the archive.")
-		}
-		c, r := chain{Options: a.Options, tip: tip}, record{header: tip}
-		r.stage, r.mark = closed, "" // No history has this mark, so a data directory from before the detach is fenced.
-		if err := c.append(ctx, r); !errors.Is(err, ErrConflict) {
-			return err
 		}
 	}
 }

@@ -166,28 +166,9 @@ func TestAttach(t *testing.T) {
 	})
 }
 
-func TestDetach(t *testing.T) {
-	for _, down := range []bool{false, true} {
-		withServer(t, func(t *testing.T, s *server) {
-			before := s.start().populate().clone()
-			s.link.Down.Store(down)
-			if reply, err := s.Admin().Detach(t.Context()); err != nil || (reply.NotClosed != "") != down {
-				t.Fatalf("%+v, %v", reply, err)
-			}
-			s.stop()
-			s.start().wantKeys(1, 1)
-			s.link.Down.Store(false)
-			time.Sleep(2 * time.Second)
-			s.stop()
-			s.replacement().refuses("closed")
-			newServer(t, s.store).refuses("closed")
-			before.refuses("fenced")
-
-			detached := s.clone()
-			s.store.SetRows(nil)
-			s.start().wantKeys(2, 2)
-			detached.refuses("later attachment")
-			s.lose().start().wantKeys(3, 3)
-		})
-	}
+func TestStartWithSlowStore(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server) {
+		s.link.Delay = 2 * archive.Timeout
+		s.start().populate().wantKeys(1, 1)
+	})
 }

@@ -36,7 +36,9 @@ func TestChangesFailAndRecover(t *testing.T) {
 		s.start().populate().link.Down.Store(true)
 		began := time.Now()
 		_, err := s.Sequence(plain).SetVal(t.Context(), 1, sequence.State{LastValue: 5000})
-		s.wantCode(err, sqlstate.StatementCompletionUnknown)
+		if s.wantCode(err, sqlstate.StatementCompletionUnknown); !strings.Contains(sqlstate.From(err).Hint, "Once the archive is available") {
+			t.Errorf("hint: %s", sqlstate.From(err).Hint)
+		}
 		_, err = s.tryKey()
 		s.wantCode(err, sqlstate.IOError)
 		_, err = s.tryNext(plain)
@@ -104,6 +106,9 @@ func TestWorkerIDOfReplacedCluster(t *testing.T) {
 		for ; time.Since(began) < 2*attachment.Window; time.Sleep(duration / 3) {
 			if _, err := old.worker(engine.WorkerRequest{Do: engine.WorkerRenew, ID: held}); err == nil {
 				renewed = time.Now()
+				if first, err := restored.worker(engine.WorkerRequest{Do: engine.WorkerList}); first.Token != held.Token {
+					t.Fatalf("the inherited lease is not listed after %v: %v", time.Since(began), err)
+				}
 			}
 			id, err := restored.worker(lease)
 			if restored.must(err); id.Number == held.Number {

@@ -20,9 +20,12 @@ type progress struct {
 	polled   bool   // The voters have been asked whether their disks were reverted.
 	reverted string // One whose disk was.
 
+	pendingSince time.Time // When err became a pending.
+
 	err        error // Why the last attempt failed.
 	unreadable bool  // It failed to read the tip.
 	foreign    bool  // The tip belongs to another archive.
+	superseded error // The tip shows that this detached cluster is outdated.
 	upkeep     error // Why the last attempt to prune or count failed.
 }
 
@@ -101,7 +104,11 @@ func (w *writer) ended(err error) {
 		return // One conflict is normal after a failover or a lost reply.
 	}
 	before := w.progress.Load().err
-	w.update(func(p *progress) { p.decided, p.current, p.err = true, false, err })
+	w.update(func(p *progress) {
+		if p.decided, p.current, p.err = true, false, err; !errors.As(before, new(pending)) {
+			p.pendingSince = time.Now()
+		}
+	})
 	a.Decided()
 	switch e := sqlstate.From(err); {
 	case err == nil:
@@ -116,7 +123,10 @@ func (w *writer) ended(err error) {
 }
 
 // pending is the reason why the cluster cannot attach yet. It is normal during a rolling restart.
-type pending struct{ error }
+type pending struct {
+	error
+	remedy string // Shown if the reason lasts.
+}
 
 func logArgs(target string, err error) []any {
 	e := sqlstate.From(err)

@@ -19,7 +19,7 @@ const (
 	probeSoon = 2 * time.Second
 	// reachesAfter is the number of successful probes after which a leader must have noticed the end of an outage too.
 	reachesAfter = 5
-	// attachWithin is the time after which a cluster that waits for its voters is no longer in a rolling restart.
+	// attachWithin is the time after which a cluster that waits to attach is no longer in a rolling restart.
 	attachWithin = 10 * time.Minute
 )
 
@@ -27,16 +27,19 @@ const (
 type probe struct {
 	tip       header
 	err       error
-	successes int // Consecutive successes while no leader was known to reach the store.
+	successes int  // Consecutive successes while no leader was known to reach the store.
+	tentative bool // The error may only mean that this node has not applied a detach yet.
 }
+
+func (p *probe) failed() bool { return p.err != nil && !p.tentative }
 
 func (a *Archiver) probe(ctx context.Context) {
 	var last time.Time
 	var phase attachment.Phase
 	for wait := time.Duration(0); pause(ctx, wait, nil); wait = probeSoon {
-		s, before := a.FSM.Archive(), a.probed.Load()
+		followed, s, before := a.Followed(), a.FSM.Archive(), a.probed.Load()
 		a.warnOfUnusedOptions(s)
-		needed := s.Phase == attachment.Attached && (s.Heartbeat.Unavailable || !a.Followed())
+		needed := s.Phase == attachment.Attached && (s.Heartbeat.Unavailable || !followed)
 		if a.writer.Load() != nil && s.Phase != attachment.Fenced || s.Phase == attachment.Detached && s.Target == a.target() {
 			a.probed.CompareAndSwap(before, &probe{tip: before.tip})
 			continue
@@ -46,7 +49,7 @@ func (a *Archiver) probe(ctx context.Context) {
 		}
 		var p probe
 		if p.tip, _, p.err = readTip(ctx, a.Store); p.err == nil && s.Attached() && p.tip.archive != s.ID {
-			p = probe{err: errNotOurs(a.target(), p.tip, s, a.Cluster)}
+			p = probe{err: errNotOurs(a.target(), p.tip, s, a.Cluster), tentative: !followed || a.FSM.Archive().ID != s.ID}
 		}
 		if a.writer.Load() == nil || s.Phase == attachment.Fenced || ctx.Err() != nil {
 			a.Store.Disconnect()
@@ -54,7 +57,7 @@ func (a *Archiver) probe(ctx context.Context) {
 		if p.err == nil && needed {
 			p.successes = before.successes + 1
 		}
-		if p.err != nil && before.err == nil && ctx.Err() == nil && a.checkState(s) == nil {
+		if p.failed() && !before.failed() && ctx.Err() == nil && a.checkState(s) == nil {
 			a.Logger.Warn("cannot read the archive", logArgs(a.target(), p.err)...)
 		}
 		a.probed.Store(&p)
@@ -115,14 +118,15 @@ func (a *Archiver) Status() *peer.ArchiveStatus {
 func (w *writer) describe(status *peer.ArchiveStatus, s attachment.State) error {
 	p := w.progress.Load()
 	status.Unavailable = s.Phase == attachment.Attached && p.overdue
+	var waiting pending
 	switch err := w.a.MayServe(); {
 	case err != nil && err != ErrUndecided:
 		return err
-	case errors.As(p.err, new(pending)):
-		if status.Pending = p.err.Error(); time.Since(w.began) < attachWithin {
+	case errors.As(p.err, &waiting):
+		if status.Pending = p.err.Error(); time.Since(p.pendingSince) < attachWithin {
 			return nil
 		}
-		return problem("the cluster cannot attach to the archive: %s", status.Pending).WithHint("Run all voters with the same --archive.")
+		return problem("the cluster cannot attach to the archive: %s", status.Pending).WithHint("%s", waiting.remedy)
 	case p.overdue || !s.Attached():
 		return p.err
 	}

@@ -27,7 +27,6 @@ const (
 type writer struct {
 	a      *Archiver
 	term   uint64
-	began  time.Time
 	ctx    context.Context
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
@@ -49,7 +48,7 @@ type writer struct {
 
 func newWriter(a *Archiver, term uint64) *writer {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
-	w := &writer{a: a, term: term, began: time.Now(), chain: chain{Options: a.Options}, wake: signal(), retry: signal(), beat: signal(), rebased: signal()}
+	w := &writer{a: a, term: term, chain: chain{Options: a.Options}, wake: signal(), retry: signal(), beat: signal(), rebased: signal()}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.progress.Store(&progress{outdated: make(chan struct{})})
 	return w
@@ -77,9 +76,13 @@ func (w *writer) attempt() error {
 	tip, _, err := readTip(w.ctx, w.Store)
 	s := a.FSM.Archive() // This follows the read, so that it includes everything that this cluster has written.
 	named := s.Target == a.target()
-	ours := named && tip.archive == s.ID
-	foreign := tip.Number != 0 && !ours
-	w.update(func(p *progress) { p.unreadable, p.foreign = err != nil, foreign || err != nil && p.foreign })
+	ours := tip.archive == s.ID && (named || s.Phase == attachment.Detached) // A new URL may lead to the old table.
+	foreign, superseded := tip.Number != 0 && !ours, a.checkDetached(s, tip)
+	w.update(func(p *progress) {
+		if p.unreadable = err != nil; err == nil {
+			p.foreign, p.superseded = foreign, superseded
+		}
+	})
 	if err != nil {
 		return err
 	}
@@ -88,16 +91,18 @@ func (w *writer) attempt() error {
 	}
 	note := attachment.Note{Kind: attachment.NoteMark, Mark: rand.Text()}
 	switch {
+	case superseded != nil:
+		return superseded
 	case foreign || tip.Number == 0 && s.Attached():
 		return errNotOurs(a.target(), tip, s, a.Cluster)
 	case ours && s.Phase == attachment.Detached:
-		return a.close(w.ctx)
+		return w.stayDetached(named)
 	case ours && !s.Contains(tip.mark, tip.index):
 		return w.fence()
 	case !s.Attached():
 		w.update(func(p *progress) { p.verified = true })
 		if err := a.CheckVoters(w.ctx, a.target()); err != nil {
-			return pending{err}
+			return pending{err, votersAdvice}
 		}
 		if s.Phase != attachment.Attaching || !named {
 			note.Kind, note.Target, note.Margin = attachment.NoteBegin, a.target(), a.marginOr(DefaultMargin)
@@ -168,7 +173,7 @@ func (w *writer) readyIndex() uint64 {
 // attach makes requests wait for an archive that has caught up. Until then, no failure of the store affects them.
 func (w *writer) attach() error {
 	if err := w.a.CheckVoters(w.ctx, w.target()); err != nil {
-		return pending{err}
+		return pending{err, votersAdvice}
 	}
 	return w.commit(attachment.Note{Kind: attachment.NoteAttach})
 }

@@ -165,7 +165,7 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 		message, hint = "the disk of this node does not respond", "Check the storage of the data directory."
 	case peer.ReasonFenced:
 		return sqlstate.New(sqlstate.CannotConnectNow, "the cluster is fenced, because its archive has newer data").
-			WithDetail("%s.", h.Detail).WithHint("This cluster will not serve again. Connect to the cluster that is restored from the archive.")
+			WithDetail("%s.", h.Detail).WithHint("Connect to the cluster that has the newer data, or restore it from the archive.")
 	case peer.ReasonArchive:
 		message, hint = "the cluster leader is waiting for the archive", "Run seqd health to see the cause."
 	case peer.ReasonBehind:

@@ -175,6 +175,26 @@ func TestArchiveOfEmptiedNodes(t *testing.T) {
 	})
 }
 
+func TestArchiveRestoreNamesNodeWithData(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		kept, m := x.nodes[0], x.nodes[1]
+		m.stop(false)
+		x.nodes[2].stop(false)
+		time.Sleep(5 * time.Second)
+		m.config.DataDir, m.config.Join, m.config.BootstrapExpect = t.TempDir(), []string{kept.addr, m.addr}, 2
+		m.config.Archive.Restore = kept.node.Load().ClusterID()
+		m.listen()
+		defer m.config.Peer.Close()
+		log := &logBuffer{}
+		m.config.Logger = log.logger()
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		if _, err := Open(ctx, m.config); err == nil || !strings.Contains(log.String(), kept.addr+" still has the data") {
+			t.Errorf("%v\n%s", err, log)
+		}
+	})
+}
+
 func TestArchiveFencesServingCluster(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
 		x.setDown(true, x.nodes...)

@@ -46,6 +46,20 @@ func (f *founding) end() {
 // fences the old one, so it need not yield to that cluster's remaining nodes (see claim.go).
 func (c *Config) restores() bool { return c.Archive.Store != nil && c.Archive.Restore != "" }
 
+// checkAllEmptied returns an error if a node of the lost cluster holds up the restore.
+func (n *Node) checkAllEmptied() error {
+	if !n.config.restores() {
+		return nil
+	}
+	for _, addr := range n.config.Join {
+		if other, err := n.config.Peer.Identify(addr); err == nil && other.ClusterID == n.config.Archive.Restore {
+			return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s still has the data of cluster %s", addr, other.ClusterID).
+				WithHint("If that cluster is fenced or has permanently lost its quorum, stop that node, empty its data directory, and start it again.")
+		}
+	}
+	return nil
+}
+
 // check updates f.refusal if that is due.
 func (f *founding) check(ctx context.Context) {
 	if f.founder != nil && !time.Now().Before(f.next) {

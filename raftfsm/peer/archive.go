@@ -46,6 +46,8 @@ type DetachReply struct {
 	Target string `json:"target"`
 	// NotClosed says why the archive could not be closed against restores. It is empty if no restore is possible.
 	NotClosed string `json:"not_closed,omitempty"`
+	// Reattaches is true if the table was empty or missing, so that the cluster starts a new archive there.
+	Reattaches bool `json:"reattaches,omitempty"`
 }
 
 // Detach detaches the cluster from its archive.
