@@ -143,6 +143,11 @@ var adminCases = map[byte]adminCase{
 		p, _ := store.Position(x.id)
 		return wantReply(p.State.LastValue >= x.last, nil)
 	}},
+	// The cluster has no archive. What matters is that the request is not resent.
+	peer.AdminDetach: {fails: sqlstate.ObjectNotInPrerequisiteState, send: func(x *adminTrial, c *peer.AdminClient) error {
+		_, err := c.Detach(x.ctx)
+		return err
+	}},
 	// A has joined a cluster and holds data, so these are late copies.
 	peer.AdminEnter: {fails: sqlstate.ObjectInUse, send: func(x *adminTrial, c *peer.AdminClient) error {
 		_, err := c.Enter(x.ctx, peer.EnterRequest{Addr: "C"})
