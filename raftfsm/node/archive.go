@@ -61,7 +61,7 @@ func (n *Node) storedByVoters(term uint64) (voters []attachment.Voter) {
 	return append(voters, attachment.Voter{Node: n.identity.Node, Stored: applied})
 }
 
-// revertedVoter names a voter that started with a shorter log than a heartbeat has recorded for it.
+// revertedVoter names a voter that started with a shorter log than a heartbeat has recorded for it, or this leader.
 func (n *Node) revertedVoter(ctx context.Context) string {
 	last := n.fsm.Archive().Heartbeat
 	answers, _, _ := n.askVoters(ctx)
@@ -70,7 +70,16 @@ func (n *Node) revertedVoter(ctx context.Context) string {
 			return n.name(s.Node)
 		}
 	}
+	if slices.ContainsFunc(answers, n.lacksEntriesOf) {
+		return n.name(n.identity.Node)
+	}
 	return ""
+}
+
+// lacksEntriesOf reports whether a follower has applied entries that this leader lacks, which takes reverted disks. That
+// follower rejects this leader's entries, so it cannot take over.
+func (n *Node) lacksEntriesOf(s peer.Status) bool {
+	return s.Applied > n.raft.LastIndex() && n.leads(max(s.Term, n.raft.CurrentTerm()))
 }
 
 // checkArchiveVoters returns an error unless every voter could lead a cluster that is attached to the target.
@@ -161,7 +170,7 @@ func (w *leadershipWatcher) checkArchive() bool {
 		return false
 	}
 	answers, _, _ := w.n.askVoters(context.Background())
-	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return !better(s.Archive) })
+	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return !better(s.Archive) || w.n.lacksEntriesOf(s) })
 	return w.transfer("this node cannot use the archive: transferring leadership", answers)
 }
 

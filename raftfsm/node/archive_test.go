@@ -240,3 +240,37 @@ func TestArchiveOutageWithRevertedVoters(t *testing.T) {
 		})
 	}
 }
+
+// Two reverted nodes elect one of themselves. The third keeps its log, and does not take over.
+func TestArchiveOutageWithRevertedLeader(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		must(t, x.leader().node.Load().Admin().Transfer(t.Context(), "A"))
+		reverted, copies := x.nodes[:2], []string{t.TempDir(), t.TempDir()}
+		time.Sleep(100 * time.Millisecond)
+		for i, m := range reverted {
+			must(t, os.CopyFS(copies[i], os.DirFS(m.config.DataDir)))
+		}
+		time.Sleep(20 * time.Second)
+		x.setDown(true, x.nodes...)
+		for i, m := range reverted {
+			m.stop(false)
+			m.config.DataDir = copies[i]
+			x.cuts.Store("C>"+m.name, true)
+		}
+		for _, m := range reverted {
+			m.start()
+		}
+		time.Sleep(3 * time.Second)
+		x.cuts.Clear()
+		time.Sleep(15 * time.Second)
+		if third := x.nodes[2].node.Load(); third.raft.LastIndex() < third.Applied() {
+			t.Error("applied entries were overwritten")
+			x.nodes[2].stop(false)
+		}
+		if h := reverted[0].node.Load().Health(); !strings.Contains(h.Detail, "was reverted") {
+			t.Errorf("%+v", h)
+		}
+		x.setDown(false, x.nodes...)
+		eventually(t, "fenced", func() bool { return reverted[0].node.Load().Health().Reason == peer.ReasonFenced })
+	})
+}

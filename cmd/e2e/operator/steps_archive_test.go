@@ -174,6 +174,7 @@ func (w *world) revertInOutage() {
 // revertMost reverts a quorum. The third node keeps its disk, but has missed the latest entries.
 func (w *world) revertMost() {
 	all, survivor := w.nodes, w.runningNode()
+	w.wait(3 * time.Second) // A node that has lagged since before the copies is one of the remaining risks.
 	w.pause(survivor)
 	func() {
 		defer func() { w.nodes = all }()
@@ -185,11 +186,7 @@ func (w *world) revertMost() {
 		w.stopPostgres()
 	}
 	w.revertDisks(w.others(survivor)...)
-	if w.archive.down && w.archive.margin != "0" { // A running process would serve without reading the archive.
-		w.kill(survivor)
-	} else {
-		w.unpause(survivor)
-	}
+	w.unpause(survivor)
 	w.comeBack()
 	w.restoreIfFenced()
 }

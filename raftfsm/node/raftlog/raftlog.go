@@ -9,6 +9,7 @@ package raftlog
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -61,6 +62,16 @@ func New(c Config) (_ *Log, err error) {
 func (l *Log) Admit(a *raft.AppendEntriesRequest) (first, second *raft.AppendEntriesRequest) {
 	first, second = l.readAhead.limitCommit(a), l.readAhead.repeatAfter(a)
 	return l.afterSnapshot(first), l.afterSnapshot(second)
+}
+
+// DeleteRange implements raft.LogStore. It refuses to replace entries that the state machine has applied, which only a
+// leader that reverted disks have elected can ask for. The state would no longer fit the log, and could spread if this
+// node became the leader.
+func (l *Log) DeleteRange(first, last uint64) error {
+	if oldest, _ := l.FirstIndex(); oldest != 0 && oldest < first && first <= l.readAhead.fsm.Applied() {
+		return fmt.Errorf("the leader lacks the committed entry %d, so the disks of other nodes were reverted; see docs/backup-and-recovery.md", first)
+	}
+	return l.installable.DeleteRange(first, last)
 }
 
 // Stored reads a committed entry. Unlike GetLog, it never waits for the state machine.

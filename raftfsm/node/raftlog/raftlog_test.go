@@ -156,3 +156,23 @@ func TestReceivedAt(t *testing.T) {
 		}
 	}
 }
+
+func TestAppliedEntriesAreNotReplaced(t *testing.T) {
+	l, err := New(Config{Store: raft.NewInmemStore(), Snapshots: raft.NewInmemSnapshotStore(), FSM: appliedUpTo{index: 3},
+		Now: func() time.Duration { return 0 }})
+	for index := uint64(1); index <= 5 && err == nil; index++ {
+		err = l.StoreLog(&raft.Log{Index: index, Term: 1})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		what        string
+		first, last uint64
+		refused     bool
+	}{{"applied entries", 3, 5, true}, {"later entries", 4, 5, false}, {"compaction", 1, 1, false}, {"the whole log", 2, 3, false}} {
+		if err := l.DeleteRange(c.first, c.last); (err != nil) != c.refused {
+			t.Errorf("%s: %v", c.what, err)
+		}
+	}
+}
