@@ -84,17 +84,19 @@ To leave that too, wait until seqd cluster status shows "attached", and repeat t
 `, r.Target)
 		return err
 	}
+	next := "Take a backup"
+	if r.NotClosed != "" {
+		fmt.Fprintf(errOut, "seqd: warning: the archive was not closed: %s\n"+
+			"A restore from it repeats the values returned from now on. To try to close it again, repeat this command.\n", r.NotClosed)
+		next = `If the data directories may have been reverted or copied, stop the cluster now, and keep the table. Restore the archive,
+and advance the sequences and keys past the IDs in use.
+Otherwise take a backup`
+	}
 	_, err := fmt.Fprintf(out, `detached from the archive %s, which no longer protects the cluster
-Take a backup with seqd backup, and then do one of the following:
+%s with seqd backup, and then do one of the following:
   To run without an archive, remove the archive settings, restart one node at a time, and drop the table seqd_archive.
   To move to another archive, change --archive, restart one node at a time, and drop the old table.
   To attach at the same URL again, drop the table, unless seqd cluster status shows "attached" by then.
-`, r.Target)
-	if r.NotClosed != "" {
-		fmt.Fprintf(errOut, `seqd: warning: the archive was not closed: %s
-If the data directories may have been reverted or copied, stop the cluster now, and restore the archive instead.
-Otherwise never restore it, because that would repeat values.
-`, r.NotClosed)
-	}
+`, r.Target, next)
 	return err
 }

@@ -96,6 +96,8 @@ func TestEarlierAttachmentIsNotOfferedForRestore(t *testing.T) {
 			s.next(plain)
 			s.detach()
 		}
+		s.stop()
+		s.start().next(plain)
 	})
 }
 

@@ -97,13 +97,10 @@ func errNotOurs(target string, tip header, s attachment.State, cluster string) e
 				"run seqd cluster detach, which starts a new archive.")
 	}
 	e := problem("the archive at %s belongs to another cluster, %s", target, tip.cluster)
-	switch earlier := precedes(tip, s); {
-	case tip.cluster != cluster:
-	case earlier && s.Attached():
-		return errLeftOver(target).WithHint("Check that --archive reaches the right server. If the newer table is lost, run seqd cluster detach, and drop the table seqd_archive.")
-	case earlier:
-		return errLeftOver(target)
-	default:
+	if tip.cluster == cluster && precedes(tip, s) {
+		return errLeftOver(target).WithHint("Check that --archive reaches the right server. " +
+			"If the newer table is lost, run seqd cluster detach, and drop the table seqd_archive.")
+	} else if tip.cluster == cluster {
 		e = problem("the archive at %s is from a later attachment of this cluster", target)
 	}
 	if tip.stage == restorable {

@@ -69,11 +69,11 @@ func (a *Archiver) Follow() {
 // MayServe returns nil if the archive permits this leader to serve, and otherwise ErrUndecided or the reason.
 func (a *Archiver) MayServe() error {
 	s, w := a.FSM.Archive(), a.writer.Load()
+	if w == nil && s.Phase != attachment.Fenced {
+		return ErrUndecided // The node may not have applied a detach yet.
+	}
 	if err := a.checkState(s); err != nil || a.Store == nil {
 		return err
-	}
-	if w == nil {
-		return ErrUndecided
 	}
 	switch p := w.progress.Load(); {
 	case !p.decided || !p.verified && !p.polled:

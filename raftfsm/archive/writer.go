@@ -93,6 +93,9 @@ func (w *writer) attempt() error {
 	switch {
 	case superseded != nil:
 		return superseded
+	case foreign && !s.Attached() && tip.cluster == a.Cluster && precedes(tip, s):
+		w.update(func(p *progress) { p.verified = true })
+		return errLeftOver(a.target())
 	case foreign || tip.Number == 0 && s.Attached():
 		return errNotOurs(a.target(), tip, s, a.Cluster)
 	case ours && s.Phase == attachment.Detached:

@@ -48,7 +48,7 @@ var (
 	// emptyLastValue matches a keyword/value string whose last value would absorb an appended keyword.
 	emptyLastValue = regexp.MustCompile(`^(\w+\s*=\s*('(\\.|[^'\\])*'\s*|\S+\s+))*\w+\s*=$`)
 	// safeReason matches the reasons for a parse error that quote nothing but the name of a file or service.
-	safeReason = regexp.MustCompile("^(failed to (configure TLS|read service)[^=]*$|(invalid|unknown) \\w+|could not match.*)")
+	safeReason = regexp.MustCompile(`^(failed to (configure TLS|read service)[^=]*$|(invalid|unknown) \w+|could not match.*)`)
 
 	// serverParameters are sent to the server. ignoredParameters tune libpq, and are unknown to pgconn.
 	serverParameters  = []string{"application_name", "client_encoding", "options", "search_path", "timezone"}
