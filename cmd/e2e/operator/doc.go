@@ -31,7 +31,7 @@
 //
 // No repeat is excused. Instead, the steps avoid the remaining risks in docs/archive.md. They let the cluster repair a
 // reverted archive before it loses its disks. Unless the margin is 0, they also let it write to the archive after its
-// disks have been copied, and restart the third node if two are reverted during an outage.
+// disks have been copied, and let the third node receive later heartbeats before two are reverted.
 //
 // # Running the test
 //

@@ -67,13 +67,17 @@ func (w *world) endOutage() {
 	w.wait(time.Second)
 }
 
-// surviveOutage checks that the cluster needs no help after an outage. Within the default margin, the sequences must
-// also serve during it.
-func (w *world) surviveOutage() {
-	for range 3 { // The followers learn from heartbeats that earlier changes are archived.
+func (w *world) awaitHeartbeats() {
+	for range 3 {
 		time.Sleep(time.Second)
 		w.writeArchive()
 	}
+}
+
+// surviveOutage checks that the cluster needs no help after an outage. Within the default margin, the sequences must
+// also serve during it.
+func (w *world) surviveOutage() {
+	w.awaitHeartbeats() // They tell the followers that earlier changes are archived.
 	w.stopPostgres()
 	if w.oneIn(2) && !w.standalone() {
 		w.kill(w.leader())
@@ -174,7 +178,8 @@ func (w *world) revertInOutage() {
 // revertMost reverts a quorum. The third node keeps its disk, but has missed the latest entries.
 func (w *world) revertMost() {
 	all, survivor := w.nodes, w.runningNode()
-	w.wait(3 * time.Second) // A node that has lagged since before the copies is one of the remaining risks.
+	w.awaitVoters()
+	w.awaitHeartbeats() // A node that has lagged since before the copies is one of the remaining risks.
 	w.pause(survivor)
 	func() {
 		defer func() { w.nodes = all }()
