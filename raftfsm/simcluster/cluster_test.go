@@ -327,6 +327,13 @@ func (c *cluster) finish() {
 	}
 	if !c.until(ctx, func() bool { return c.allReady() && c.complete() }) {
 		c.fail("not all nodes are ready voters within %v", recoveryTimeout)
+		for _, m := range c.members {
+			if l, s := m.open(); s != nil {
+				var stored string
+				l.disk.set(func(d *disk) { stored = fmt.Sprint(d.image.configuration()) })
+				c.fail("%s: health %+v, stored members %s", m.name, s.node.Health(), stored)
+			}
+		}
 	}
 	same := func() bool {
 		var index uint64

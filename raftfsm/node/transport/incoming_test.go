@@ -29,7 +29,6 @@ func TestCandidateForgetsALostLeader(t *testing.T) {
 		must.OK(t, raft.BootstrapCluster(c, store, store, snapshots, w, members))
 		r, err := raft.NewRaft(c, &rafttest.Recorder{}, store, store, snapshots, w)
 		must.OK(t, err)
-		w.Attach(r)
 		for r.State() != raft.Candidate {
 			time.Sleep(time.Millisecond)
 		}
@@ -40,6 +39,7 @@ func TestCandidateForgetsALostLeader(t *testing.T) {
 			RPCHeader: header("lost"), SnapshotVersion: 1, Term: r.CurrentTerm(), LastLogIndex: 100, LastLogTerm: 1,
 			Configuration: raft.EncodeConfiguration(members), ConfigurationIndex: 1,
 		}, &raft.InstallSnapshotResponse{}, strings.NewReader("")))
+		w.Attach(r) // Earlier, hasLastEntry would have made the node a follower.
 		var answer raft.RequestPreVoteResponse
 		for begun := time.Now(); !answer.Granted && time.Since(begun) < 10*c.HeartbeatTimeout; time.Sleep(c.ElectionTimeout) {
 			must.OK(t, others.RequestPreVote("near", "near", &raft.RequestPreVoteRequest{
@@ -121,4 +121,51 @@ func TestNothingArrivesAfterClose(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 	})
+}
+
+// TestLateSnapshotKeepsNewerMembers delivers a snapshot with two members to a node whose entry 3 has added a third.
+func TestLateSnapshotKeepsNewerMembers(t *testing.T) {
+	for name, s := range map[string]struct {
+		term, lastIndex, lastTerm uint64
+		compacted                 bool
+		success                   bool
+		members                   int
+	}{
+		"late":           {2, 2, 2, false, true, 3},
+		"compacted":      {2, 2, 2, true, true, 3},
+		"deposed leader": {1, 1, 1, true, false, 3},
+		"newer":          {2, 9, 2, false, true, 2},
+		"conflicting":    {3, 3, 3, false, true, 2},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, near := raft.NewInmemTransport("near")
+			_, far := raft.NewInmemTransport("far")
+			far.Connect("near", near)
+			w, c, store := New(near, Config{}), raft.DefaultConfig(), raft.NewInmemStore()
+			c.LocalID, c.LogOutput = "near", io.Discard
+			r, err := raft.NewRaft(c, &rafttest.Recorder{}, store, store, raft.NewInmemSnapshotStore(), w)
+			must.OK(t, err)
+			defer func() { must.OK(t, r.Shutdown().Error()) }()
+			w.Attach(r)
+			servers := []raft.Server{{ID: "near", Address: "near"}, {ID: "far", Address: "far"}, {ID: "new", Address: "new"}}
+			members := func(n int) []byte { return raft.EncodeConfiguration(raft.Configuration{Servers: servers[:n]}) }
+			entries := &raft.AppendEntriesRequest{RPCHeader: w.Header("far", "far"), Term: 2, Entries: []*raft.Log{
+				{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: members(2)}, {Index: 2, Term: 2},
+				{Index: 3, Term: 2, Type: raft.LogConfiguration, Data: members(3)}}}
+			if s.compacted {
+				entries.LeaderCommitIndex = 3
+			}
+			must.OK(t, far.AppendEntries("near", "near", entries, &raft.AppendEntriesResponse{}))
+			if s.compacted {
+				must.OK(t, store.DeleteRange(1, 2))
+			}
+			var answer raft.InstallSnapshotResponse
+			must.OK(t, far.InstallSnapshot("near", "near", &raft.InstallSnapshotRequest{RPCHeader: entries.RPCHeader, SnapshotVersion: 1,
+				Term: s.term, LastLogIndex: s.lastIndex, LastLogTerm: s.lastTerm, Configuration: members(2), ConfigurationIndex: 1,
+			}, &answer, strings.NewReader("")))
+			if got := r.GetConfiguration().Configuration().Servers; answer.Success != s.success || len(got) != s.members {
+				t.Errorf("%s: success: %t, members: %v", name, answer.Success, got)
+			}
+		})
+	}
 }
