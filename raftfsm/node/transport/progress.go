@@ -22,13 +22,16 @@ type Progress struct {
 	Index  uint64        // Index of the last entry known to be in the follower's log.
 	commit uint64        // The highest commit index that the follower has acknowledged.
 	rtt    time.Duration // Estimate of the recent minimum round-trip time.
+	// laterTerm is true if the last request was rejected because the follower has a later term. The raft library ignores
+	// that for a heartbeat, so only another kind of request can make the leader step down.
+	laterTerm bool
 }
+
+// silent reports whether the last request got no response.
+func (p Progress) silent() bool { return p.Since.IsZero() && !p.laterTerm }
 
 // answered records a follower's response to an AppendEntries request, and the request's round-trip time.
 func (r *followerProgress) answered(id raft.ServerID, a *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse, rtt time.Duration) {
-	if answer.Term > a.Term {
-		return
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if a.Term < r.term {
@@ -38,6 +41,10 @@ func (r *followerProgress) answered(id raft.ServerID, a *raft.AppendEntriesReque
 		r.term, r.nodes = a.Term, map[raft.ServerID]Progress{}
 	}
 	x := r.nodes[id]
+	if x.laterTerm = answer.Term > a.Term; x.laterTerm {
+		r.nodes[id] = x
+		return
+	}
 	x.Heard = time.Now()
 	if x.Since.IsZero() {
 		x.Since = x.Heard
@@ -77,7 +84,7 @@ func (r *followerProgress) failed(id raft.ServerID, term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if x, known := r.nodes[id]; known && term == r.term {
-		x.Since, x.commit = time.Time{}, 0
+		x.Since, x.commit, x.laterTerm = time.Time{}, 0, false
 		r.nodes[id] = x
 	}
 }

@@ -1,11 +1,15 @@
 package transport
 
 import (
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/raftfsm/node/internal/rafttest"
 )
 
 // TestRedundantRequests checks that a request is skipped only if the follower is distant, has responded recently,
@@ -40,5 +44,32 @@ func TestRedundantRequests(t *testing.T) {
 		spared("it may have been started anew", commit, false)
 		r.answered("b", commit, yes, time.Millisecond)
 		spared("it is near", commit, false)
+	})
+}
+
+// TestFollowerReturnsWithALaterTerm checks that the leader learns of that term. The follower would otherwise reject
+// its heartbeats forever.
+func TestFollowerReturnsWithALaterTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, near := raft.NewInmemTransport("near")
+		_, far := raft.NewInmemTransport("far")
+		w, c, store, snapshots := New(near, Config{}), raft.DefaultConfig(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		c.LocalID, c.LogOutput = "near", io.Discard
+		members := []raft.Server{{ID: "near", Address: "near"}, {ID: "far", Address: "far", Suffrage: raft.Nonvoter}}
+		must.OK(t, raft.BootstrapCluster(c, store, store, snapshots, w, raft.Configuration{Servers: members}))
+		r, err := raft.NewRaft(c, &rafttest.Recorder{}, store, store, snapshots, w)
+		must.OK(t, err)
+		defer func() { must.OK(t, r.Shutdown().Error()) }()
+		w.Attach(r)
+		time.Sleep(5 * time.Second)
+		near.Connect("far", far)
+		for term, end := r.CurrentTerm(), time.After(5*time.Second); r.CurrentTerm() == term; {
+			select {
+			case rpc := <-far.Consumer():
+				rpc.Respond(&raft.AppendEntriesResponse{Term: term + 1}, nil)
+			case <-end:
+				t.Fatal("the leader has kept its term")
+			}
+		}
 	})
 }
