@@ -61,7 +61,7 @@ func (t *script) audit(change func(*executed)) string {
 	return strings.Join(found, "; ")
 }
 
-func (t *script) linear() bool { return checkLinear(t.list, t.q) == porcupine.Ok }
+func (t *script) linear() bool { return checkLinear(t.list, t.q, nil) == porcupine.Ok }
 
 func TestAuditor(t *testing.T) {
 	for _, x := range []struct {

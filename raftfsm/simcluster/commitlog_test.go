@@ -70,6 +70,7 @@ func (g *commitLog) snapshot(s *snapshot) {
 
 // executed summarizes the outcome of all requests according to the committed log.
 type executed struct {
+	initial  *engine.Store // The state in commitLog.initial, or nil.
 	sets     map[string]int
 	setAt    map[string]uint64 // The log index of each setval and restart, by setKey.
 	chunked  int               // Number of transactions that were committed in chunks.
@@ -117,6 +118,7 @@ func (g *commitLog) replay() *executed {
 		if err := fsm.Restore(io.NopCloser(bytes.NewReader(g.initial))); err != nil {
 			g.c.fail("the initial snapshot: %v", err)
 		}
+		_, x.initial, _ = fsm.State()
 		x.rows.start(fsm)
 	}
 	for i := uint64(1); i <= last; i++ {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"seqd/engine"
 	"seqd/engine/sequence"
 )
 
@@ -13,13 +14,13 @@ import (
 // nextval advances and setval sets. Values may be skipped at any time, so nextval and reads may find the position
 // further ahead than expected, but never further back. A request without a reply may take effect at any time after
 // it was sent, including after all other requests.
-func linearizable(q *seq) porcupine.Model {
+func linearizable(q *seq, start sequence.State) porcupine.Model {
 	sign := int64(1)
 	if q.params.Increment < 0 {
 		sign = -1
 	}
 	return porcupine.Model{
-		Init: func() any { return sequence.State{LastValue: q.params.Start} },
+		Init: func() any { return start },
 		Step: func(state, input, output any) (bool, any) {
 			at, o := state.(sequence.State), input.(*operation)
 			ahead := func(v int64) bool { return sign*v > sign*at.LastValue }
@@ -60,6 +61,13 @@ func operations(list []*operation, q *seq) (some []porcupine.Operation) {
 // linearTimeout is the time limit of the linearizability checker, in real time.
 const linearTimeout = 20 * time.Second
 
-func checkLinear(list []*operation, q *seq) porcupine.CheckResult {
-	return porcupine.CheckOperationsTimeout(linearizable(q), operations(list, q), linearTimeout)
+// checkLinear checks the history of a cluster that began with the state "initial", which may be nil.
+func checkLinear(list []*operation, q *seq, initial *engine.Store) porcupine.CheckResult {
+	start := sequence.State{LastValue: q.params.Start}
+	if initial != nil {
+		if p, restored := initial.Position(q.id); restored {
+			start = sequence.State{LastValue: p.State.LastValue, IsCalled: p.State.IsCalled}
+		}
+	}
+	return porcupine.CheckOperationsTimeout(linearizable(q, start), operations(list, q), linearTimeout)
 }

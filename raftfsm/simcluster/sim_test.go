@@ -105,7 +105,7 @@ func (c *cluster) check() *runResult {
 		if !q.strict() || q.churn {
 			continue
 		}
-		switch checkLinear(c.history.list, q) {
+		switch checkLinear(c.history.list, q, x.initial) {
 		case porcupine.Illegal:
 			c.fail("the history of %s is not linearizable", q.name)
 		case porcupine.Unknown:
