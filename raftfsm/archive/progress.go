@@ -20,7 +20,7 @@ type progress struct {
 	polled   bool   // The voters have been asked whether their disks were reverted.
 	reverted string // One whose disk was.
 
-	pendingSince time.Time // When err became a pending.
+	pendingSince time.Time // When the cluster began to wait to attach; valid while err has the type pending.
 
 	err        error // Why the last attempt failed.
 	unreadable bool  // It failed to read the tip.

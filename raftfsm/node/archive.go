@@ -61,7 +61,8 @@ func (n *Node) storedByVoters(term uint64) (voters []attachment.Voter) {
 	return append(voters, attachment.Voter{Node: n.identity.Node, Stored: applied})
 }
 
-// revertedVoter names a voter that started with a shorter log than a heartbeat has recorded for it, or this leader.
+// revertedVoter names a voter that started with a shorter log than a heartbeat has recorded for it. It names this
+// leader if it lacks entries that a follower has applied.
 func (n *Node) revertedVoter(ctx context.Context) string {
 	last := n.fsm.Archive().Heartbeat
 	answers, _, _ := n.askVoters(ctx)
@@ -76,8 +77,8 @@ func (n *Node) revertedVoter(ctx context.Context) string {
 	return ""
 }
 
-// lacksEntriesOf reports whether a follower has applied entries that this leader lacks, which takes reverted disks. That
-// follower rejects this leader's entries, so it cannot take over.
+// lacksEntriesOf reports whether a follower has applied entries that this leader lacks. Only reverted disks can
+// cause that. The follower rejects this leader's entries, so it cannot take over.
 func (n *Node) lacksEntriesOf(s peer.Status) bool {
 	return s.Applied > n.raft.LastIndex() && n.leads(max(s.Term, n.raft.CurrentTerm()))
 }

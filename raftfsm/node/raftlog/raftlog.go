@@ -64,9 +64,9 @@ func (l *Log) Admit(a *raft.AppendEntriesRequest) (first, second *raft.AppendEnt
 	return l.afterSnapshot(first), l.afterSnapshot(second)
 }
 
-// DeleteRange implements raft.LogStore. It refuses to replace entries that the state machine has applied, which only a
-// leader that reverted disks have elected can ask for. The state would no longer fit the log, and could spread if this
-// node became the leader.
+// DeleteRange implements raft.LogStore. It refuses to replace entries that the state machine has applied. A leader asks
+// for that only if nodes with reverted disks have elected it. This node's state would then no longer match its log, and
+// could spread if it became the leader.
 func (l *Log) DeleteRange(first, last uint64) error {
 	if oldest, _ := l.FirstIndex(); oldest != 0 && oldest < first && first <= l.readAhead.fsm.Applied() {
 		return fmt.Errorf("the leader lacks the committed entry %d, so the disks of other nodes were reverted; see docs/backup-and-recovery.md", first)

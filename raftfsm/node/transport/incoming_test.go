@@ -39,7 +39,7 @@ func TestCandidateForgetsALostLeader(t *testing.T) {
 			RPCHeader: header("lost"), SnapshotVersion: 1, Term: r.CurrentTerm(), LastLogIndex: 100, LastLogTerm: 1,
 			Configuration: raft.EncodeConfiguration(members), ConfigurationIndex: 1,
 		}, &raft.InstallSnapshotResponse{}, strings.NewReader("")))
-		w.Attach(r) // Earlier, hasLastEntry would have made the node a follower.
+		w.Attach(r) // This follows the snapshot, so that hasLastEntry does not make the node a follower.
 		var answer raft.RequestPreVoteResponse
 		for begun := time.Now(); !answer.Granted && time.Since(begun) < 10*c.HeartbeatTimeout; time.Sleep(c.ElectionTimeout) {
 			must.OK(t, others.RequestPreVote("near", "near", &raft.RequestPreVoteRequest{
