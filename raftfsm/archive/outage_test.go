@@ -195,10 +195,57 @@ func TestFlakyStore(t *testing.T) {
 			return err
 		})
 		s.populate().wantKeys(1, 300)
-		if rows := len(s.store.Rows()); rows > 100 {
-			t.Errorf("the archive has %d rows", rows)
-		}
+		s.wantPruned()
 		s.lose().start().wantKeys(301, 301)
+	})
+}
+
+// wantPruned checks that more than half of all records have been deleted. The exact number depends on scheduling.
+func (s *server) wantPruned() {
+	s.t.Helper()
+	rows := s.store.Rows()
+	if first, last := rows[0].Number, rows[len(rows)-1].Number; first <= last/2 {
+		s.t.Errorf("the archive has the records %d to %d", first, last)
+	}
+}
+
+// slowPrune is a store that takes a second to delete rows, and fails if it is down by then.
+type slowPrune struct{ *memstore.Faulty }
+
+func (s slowPrune) Prune(ctx context.Context, first uint64, witness archive.Link) error {
+	if time.Sleep(time.Second); s.Down.Load() {
+		return memstore.ErrDown
+	}
+	return s.Store.Prune(ctx, first, witness)
+}
+
+// Appends fail if the store is full, which is when pruning matters most.
+func TestPruneAfterFailedAppend(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server) {
+		s.config.Archive.Store, s.config.Archive.SnapshotAfter = slowPrune{s.link}, 5000
+		// The pause lets each snapshot advance, however the goroutines are scheduled.
+		s.start().populate().onAppend(func(store func() error) error { time.Sleep(time.Microsecond); return store() })
+		s.wantKeys(1, 300) // Several snapshots complete during one prune.
+		s.onAppend(func(func() error) error { return memstore.ErrDown })
+		if _, err := s.tryKey(); err == nil {
+			t.Fatal("a key was allocated without the archive")
+		}
+		s.wantPruned()
+	})
+}
+
+func TestPruneAfterOutage(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server) {
+		s.config.Archive.Store = slowPrune{s.link}
+		s.start()
+		time.Sleep(time.Second / 2)
+		s.link.Down.Store(true) // The first prune fails.
+		time.Sleep(4 * archive.Timeout)
+		s.link.Down.Store(false)
+		time.Sleep(2 * archive.Timeout)
+		if problem := s.ArchiveStatus().Problem; problem != "" {
+			t.Errorf("after the outage: %s", problem)
+		}
 	})
 }
 

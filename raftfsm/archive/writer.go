@@ -256,18 +256,20 @@ func (w *writer) awaitWork(left bool) {
 
 // maintain deletes the records before each new snapshot. If others are missing, it requests a snapshot.
 func (w *writer) maintain() {
-	for pause(w.ctx, maintainEvery, w.rebased) {
+	var base uint64 // The snapshot of the last attempt. A new one gets an attempt even if appends have failed since.
+	for wait := maintainEvery; pause(w.ctx, wait, w.rebased); {
 		p := w.progress.Load()
-		if !p.current {
+		if !p.current && p.tip.base == base {
 			continue
 		}
+		base = p.tip.base
 		err := couldNot("prune", w.pruneAndCount(p.tip))
 		if err != nil && p.upkeep == nil && w.ctx.Err() == nil {
 			w.a.Logger.Warn("cannot prune the archive", logArgs(w.a.target(), err)...)
 		}
 		w.update(func(p *progress) { p.upkeep = err })
-		if err != nil && pause(w.ctx, Timeout, nil) {
-			signal(w.rebased)
+		if wait = maintainEvery; err != nil {
+			wait = Timeout
 		}
 	}
 }
