@@ -270,3 +270,22 @@ func TestRangesOfASequenceThatIsAheadFollowTheClock(t *testing.T) {
 		}
 	})
 }
+
+// A renewal skips discarded values without a nextval. The sequence must not look unused afterward.
+func TestRenewalAfterUnknownCommitKeepsIsCalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newFakeLog(t, DefaultPrelogMax, oneMillisecond)
+		s := l.createTimed("s")
+		last := value(t, s, 1)
+		alter := &engine.Commit{Database: s.id.Database, Writes: []engine.Write{
+			&engine.PutSequence{Sequence: engine.Sequence{OID: s.id.Sequence}, Move: engine.MoveNone}}}
+		lost := func(*engine.Commit) (engine.Result, error) { return engine.Result{}, sqlstate.UnknownOutcome(nil) }
+		if _, err := l.a.Commit(t.Context(), 1, alter, lost); !isUnknown(err) {
+			t.Fatalf("commit: %v", err)
+		}
+		time.Sleep(reservedTime)
+		if p, err := s.Position(t.Context()); err != nil || p.State.LastValue <= last || !p.State.IsCalled {
+			t.Errorf("the position is %+v (%v) after the value %d", p.State, err, last)
+		}
+	})
+}
