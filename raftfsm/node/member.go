@@ -180,6 +180,7 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 	case to != "" && !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == to && s.Suffrage == raft.Voter }):
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no voter %q", to)
 	}
+	n.awaitTarget(to)
 	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
 		target := "another node"
 		if to != "" {

@@ -48,6 +48,17 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 	return err
 }
 
+// awaitTarget waits briefly for the target of a leadership transfer to respond. A recently elected leader may not
+// have heard from all voters yet.
+func (n *Node) awaitTarget(to string) {
+	term := n.Term()
+	for end := time.Now().Add(n.timing.Election / 2); n.leads(term) && time.Now().Before(end); time.Sleep(transferPoll) {
+		if _, err := n.successor(term, to); err == nil {
+			return
+		}
+	}
+}
+
 // successor returns the target of a leadership transfer, which is the voter with the given ID. If the ID is empty,
 // the target is the reachable voter with the longest log.
 func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {

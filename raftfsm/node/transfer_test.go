@@ -137,3 +137,16 @@ func (x *testCluster) interruptTransfers(leader, hangs *testNode) {
 	x.partFor(leader, 3*fastTiming.Election)
 	goOn()
 }
+
+// A new leader serves as soon as a quorum has answered, which need not include the target of the next transfer.
+func TestTransferSoonAfterElection(t *testing.T) {
+	inVirtualTime(t, Config{Timing: defaultTiming}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		x.serves(x.nodes[0])
+		x.cuts.Store("B>C", true)
+		must(t, x.leader().node.Load().Admin().Transfer(t.Context(), "B"))
+		leader := x.leader().node.Load()
+		time.AfterFunc(10*time.Millisecond, x.cuts.Clear)
+		must(t, leader.Admin().Transfer(t.Context(), "C"))
+	})
+}
