@@ -200,12 +200,11 @@ func TestFlakyStore(t *testing.T) {
 	})
 }
 
-// wantPruned checks that more than half of all records have been deleted. The exact number depends on scheduling.
+// wantPruned checks that the archive has stayed small.
 func (s *server) wantPruned() {
 	s.t.Helper()
-	rows := s.store.Rows()
-	if first, last := rows[0].Number, rows[len(rows)-1].Number; first <= last/2 {
-		s.t.Errorf("the archive has the records %d to %d", first, last)
+	if rows := len(s.store.Rows()); rows > 100 {
+		s.t.Errorf("the archive has %d rows", rows)
 	}
 }
 
