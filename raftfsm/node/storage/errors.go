@@ -44,12 +44,21 @@ var errNewer = errors.New("the file was written by a newer version of seqd")
 // errOtherCluster means that the data is intact but comes from another cluster's data directory.
 var errOtherCluster = errors.New("the file belongs to another cluster")
 
-// replaceAdvice is the advice for a data directory that cannot be repaired.
-const replaceAdvice = "If this node belongs to a cluster that is otherwise healthy, remove it from the cluster (seqd cluster remove), and then join it again with an empty data directory. Otherwise, use seqd restore with a backup. Do not start from a copy of the data directory or its files, because values would repeat"
+const (
+	rejoinAdvice = "remove it from the cluster (seqd cluster remove), and then join it again with an empty data directory. "
+	noCopyAdvice = "Do not start from a copy of the data directory or its files, because values would repeat"
+
+	// replaceAdvice is the advice for a data directory that cannot be repaired.
+	replaceAdvice = "If this node belongs to a cluster that is otherwise healthy, " + rejoinAdvice +
+		"Otherwise, use seqd restore with a backup. " + noCopyAdvice
+	// salvageAdvice is the advice for a damaged tail file.
+	salvageAdvice = "If this node belongs to a cluster whose other nodes have a quorum, " + rejoinAdvice +
+		"Otherwise, run seqd cluster recover --hold, which salvages the intact entries and reports what may be lost. " + noCopyAdvice
+)
 
 // unusableFile returns the error for a file in the data directory that cannot be used. The error includes advice.
-// For a corrupt file, the advice is to replace the data directory. All other causes can be fixed without losing
-// data.
+// For a corrupt file, the advice is to replace or recover the data directory. All other causes can be fixed without
+// losing data.
 func unusableFile(path string, err error) error {
 	var newer *codec.VersionError
 	advice := replaceAdvice
@@ -61,7 +70,11 @@ func unusableFile(path string, err error) error {
 	case errors.Is(err, errOtherCluster):
 		advice = "Files from different data directories have been mixed up: put each file back in its original directory"
 	case errors.Is(err, tail.ErrMismatch):
-		advice = fmt.Sprintf("If %s or %s was replaced, put the original back. %s", logFile, tailFile, replaceAdvice)
+		advice = fmt.Sprintf("If %s or %s was replaced, put the original back. %s", logFile, tailFile, salvageAdvice)
+	case tailDamage(err) != nil:
+		if advice = salvageAdvice; isAccessError(err) {
+			advice = "Try to fix the operating system error, and restart the node. If the error persists, the file is damaged. " + advice
+		}
 	case outOfSpace(err):
 		advice = "The data is probably intact: free some space on its file system"
 	case errors.Is(err, bolterrors.ErrTimeout):

@@ -18,12 +18,14 @@ import (
 type Stopped struct {
 	Identity Identity
 	Joining  bool // See Store.Joining.
-	dir      *Dir
-	found    *contents
+	// Warning says what was salvaged from a damaged tail file and what may be lost. It is empty if the file is intact.
+	Warning string
+	dir     *Dir
+	found   *contents
 }
 
 // OpenStopped locks and verifies the data directory of a stopped node. It changes no data, except to complete an
-// interrupted recovery. The caller must call Close.
+// interrupted recovery. Unlike Open, it accepts a damaged tail file. The caller must show Warning, and call Close.
 func OpenStopped(path string) (*Stopped, error) {
 	if err := finishRecovery(path); err != nil {
 		return nil, err
@@ -38,13 +40,16 @@ func OpenStopped(path string) (*Stopped, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := verify(d)
+	found, warning, err := verifyOrSalvage(d)
 	if err != nil {
 		d.close()
 		return nil, err
 	}
-	return &Stopped{Identity: d.identity, Joining: d.joining, dir: d, found: found}, nil
+	return &Stopped{Identity: d.identity, Joining: d.joining, Warning: warning, dir: d, found: found}, nil
 }
+
+// MayLackEntries reports whether damage to the tail file may have destroyed acknowledged entries.
+func (s *Stopped) MayLackEntries() bool { return s.dir.salvaged != nil && !s.dir.salvaged.complete }
 
 // Close unlocks the data directory.
 func (s *Stopped) Close() { s.dir.close() }

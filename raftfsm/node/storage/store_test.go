@@ -136,7 +136,7 @@ func wantRefusal(t testing.TB, dir string, c Config, message string) {
 	}
 }
 
-// read returns the state of a data directory, as a recovery reads it.
+// read returns the state of a data directory, as a recovery reads it. A warning counts as an error.
 func read(t testing.TB, dir string) (state []byte, err error) {
 	t.Helper()
 	s, err := OpenStopped(dir)
@@ -144,6 +144,9 @@ func read(t testing.TB, dir string) (state []byte, err error) {
 		return nil, err
 	}
 	defer s.Close()
+	if s.Warning != "" {
+		return nil, errors.New(s.Warning)
+	}
 	fsm := raftfsm.New(s.Identity.Cluster)
 	_, err = s.Replay(fsm)
 	return rafttest.StateOf(t, fsm), err

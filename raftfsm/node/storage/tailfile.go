@@ -27,6 +27,8 @@ const tailFormat = engine.SuspensionFormat
 // tailRetryAfter is the number of appends after which the creation of the tail file is retried if the disk was full.
 const tailRetryAfter = 1024
 
+var errTailMissing = errors.New("the file is missing, and without it the node could return duplicate values")
+
 // tailError is a reason why the tail file cannot be used.
 type tailError struct{ error }
 
@@ -38,10 +40,13 @@ func (d *Dir) withTail(body seams.Log, hasKey bool) (*tail.Log, error) {
 	if !hasKey && d.identity.Format < tailVersion {
 		return tail.New(body), nil
 	}
+	if d.salvaged != nil {
+		return d.salvaged.open(body, hasKey)
+	}
 	contents, err := os.ReadFile(d.file(tailFile))
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return nil, tailError{errors.New("the file is missing, and without it the node could return duplicate values")}
+		return nil, tailError{errTailMissing}
 	case err != nil:
 		return nil, tailError{err}
 	case !hasKey:

@@ -58,7 +58,9 @@ func marks(t *testing.T, dir string) (key, version bool) {
 	t.Helper()
 	s, err := OpenStopped(dir)
 	must.OK(t, err)
-	s.Close()
+	if s.Close(); s.Warning != "" {
+		t.Error(s.Warning)
+	}
 	return s.found.hasTail, s.Identity.Format == tailVersion
 }
 
@@ -133,7 +135,7 @@ func TestUnusableTail(t *testing.T) {
 	must.OK(t, os.Remove(filepath.Join(c, tailFile)))
 	wantRefusal(t, c, Config{}, "raft.tail: the file is missing")
 	if _, err := read(t, c); err == nil {
-		t.Error("a recovery accepted a directory without its tail")
+		t.Error("a recovery silently accepted a directory without its tail")
 	}
 }
 

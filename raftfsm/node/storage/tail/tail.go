@@ -35,6 +35,9 @@ import (
 // Key is the key under which the body stores the generation. A body that has the key is incomplete without its file.
 const Key = "TailGeneration"
 
+// FileSize is the size of the file in bytes.
+const FileSize = 256 * BlockSize
+
 // File is the open tail file.
 type File interface {
 	// Write overwrites part of the file, and returns when the data is durable. The offset and the length are multiples
@@ -50,7 +53,7 @@ type limits struct {
 	entries int // Maximum number of entries in the file.
 }
 
-var standard = limits{blocks: 256, record: 32, entries: 512}
+var standard = limits{blocks: FileSize / BlockSize, record: 32, entries: 512}
 
 // Log is a body with its tail. It has no open file until Start or Resume is called. It is safe for concurrent use, and
 // a call that fails can be repeated.
