@@ -169,6 +169,9 @@ func read(t *testing.T, dir string) (state []byte, last [2]uint64, err error) {
 		return nil, last, err
 	}
 	defer s.Close()
+	if s.Warning != "" {
+		t.Error(s.Warning)
+	}
 	fsm := raftfsm.New(s.Identity.Cluster)
 	_, err = s.Replay(fsm)
 	h, _, _ := fsm.State()
