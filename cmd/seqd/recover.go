@@ -50,6 +50,9 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	self := (&peer.Status{Nodes: s.Members}).Describe(s.Node)
 	fmt.Fprintf(out, "%s: node %s of cluster %s, Raft log up to entry %d of term %d, %d sequences\n",
 		s.DataDir, self, s.Cluster, s.Index, s.Term, s.Sequences)
+	if s.Warning != "" {
+		fmt.Fprintf(out, "WARNING: %s\n", s.Warning)
+	}
 	others := slices.DeleteFunc(slices.Clone(s.Members), func(x peer.NodeStatus) bool { return x.ID == s.Node })
 	if err := requireDown(t, s.Cluster, others, c.Recover.AssumeDown, out); err != nil {
 		return err
