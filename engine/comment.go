@@ -199,10 +199,11 @@ func (n *notes) classes() (list []OID) {
 	return list
 }
 
+// comments yields the user-defined comments, and omits markers.
 func (n *notes) comments(yield func(*Comment) bool) {
 	n.each(func(o Object) bool {
 		c, ok := o.(*Comment)
-		return !ok || yield(c)
+		return !ok || c.Column < 0 || yield(c)
 	})
 }
 

@@ -253,9 +253,7 @@ func (d *Database) Comment(class Class, oid OID, column int32) (string, bool) {
 }
 
 // Comments yields all user-defined comments, ordered by class, OID and column.
-func (d *Database) Comments(yield func(*Comment) bool) {
-	d.notes.comments(func(c *Comment) bool { return c.Column < 0 || yield(c) })
-}
+func (d *Database) Comments(yield func(*Comment) bool) { d.notes.comments(yield) }
 
 // SecurityLabels yields all security labels, ordered by class, OID, column and provider.
 func (d *Database) SecurityLabels(yield func(*SecurityLabel) bool) { d.notes.labels(yield) }

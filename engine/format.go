@@ -79,7 +79,10 @@ const (
 	//   - KeyCall.Requests, and stored SQL that calls nextvals with request IDs.
 	SuspensionFormat = 10
 
-	// ArchiveFormat adds the state of the archive, the entries that change it, and the archived index in other entries.
+	// ArchiveFormat adds:
+	//   - The state of the archive, the entries that change it, and the archived index in other entries.
+	//   - The hold (see hold.go), which older releases would ignore.
+	//   - ChangeKeys.Unique.
 	ArchiveFormat = 11
 
 	// NewestFormat is the newest format that this release supports. It reads all earlier formats too.

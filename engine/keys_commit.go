@@ -26,6 +26,9 @@ func (s *Store) draftKeys(c *Commit, db *Database) (*keyDraft, *sqlstate.Error) 
 			return nil, err
 		}
 	}
+	if err := d.checkUnique(); err != nil {
+		return nil, err
+	}
 	for i := range c.Keys {
 		if err := d.load(&c.Keys[i]); err != nil {
 			return nil, err
@@ -88,6 +91,51 @@ func (d *keyDraft) delete(change *ChangeKeys) *sqlstate.Error {
 		}
 	}
 	return nil
+}
+
+// checkUnique enforces ChangeKeys.Unique. It runs between the deletions and the loads, and takes all changes of a
+// sequence together, so that it reads the stored requests at most once.
+func (d *keyDraft) checkUnique() *sqlstate.Error {
+	changes := map[OID][]ChangeKeys{}
+	for _, c := range d.c.Keys {
+		if c.Unique {
+			changes[c.Sequence] = append(changes[c.Sequence], c)
+		}
+	}
+	for _, oid := range d.order {
+		seq, _ := d.db.SequenceByOID(oid)
+		if err := CheckUniqueRequests(seq, d.sets[oid], changes[oid]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckUniqueRequests returns an error if the changes would give two requests of a key in set the same value. It
+// ignores the changes of other sequences.
+func CheckUniqueRequests(seq *Sequence, set *counters.Set, changes []ChangeKeys) *sqlstate.Error {
+	if seq.Params.Cycle {
+		return nil
+	}
+	q, other, found := set.SharedValue(seq.Params.Increment > 0, func(yield func(counters.Request) bool) {
+		for _, c := range changes {
+			for i := 0; c.Sequence == seq.OID && i < len(c.Requests); i++ {
+				if !yield(c.Requests[i]) {
+					return
+				}
+			}
+		}
+	})
+	if !found {
+		return nil
+	}
+	return ErrSharedValue(seq, q.Key, q.Value).WithDetail("The requests are \"%s\" and \"%s\".", other, q.ID)
+}
+
+// ErrSharedValue returns the error for two requests that have the same key and value.
+func ErrSharedValue(seq *Sequence, key string, value int64) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.UniqueViolation, "two requests for key \"%s\" of sequence \"%s\" have the value %d", key, seq.Name, value).
+		WithHint("Check the application's data for duplicates. To replace the requests of a key, delete the key from sequence_keys, and load it again in the same transaction.")
 }
 
 func (d *keyDraft) load(change *ChangeKeys) *sqlstate.Error {

@@ -68,12 +68,13 @@ const (
 )
 
 // SlowOnKeys reports whether a small command can take long because of the keys and requests that are stored. That
-// is the case for deleting a key, which can have millions of requests, and for a Tick, which visits every set.
+// is the case for a deletion and for ChangeKeys.Unique, which can read millions of requests of a key, and for a Tick,
+// which visits every set.
 func (s *Store) SlowOnKeys(c Command) bool {
 	switch c := c.(type) {
 	case *Commit:
 		for i := range c.Keys {
-			if set, _ := s.set(SequenceID{c.Database, c.Keys[i].Sequence}); len(c.Keys[i].Delete) > 0 && set.Usage().Requests > manyRequests {
+			if set, _ := s.set(SequenceID{c.Database, c.Keys[i].Sequence}); (len(c.Keys[i].Delete) > 0 || c.Keys[i].Unique) && set.Usage().Requests > manyRequests {
 				return true
 			}
 		}

@@ -192,7 +192,7 @@ func TestKeyChangesAreAtomic(t *testing.T) {
 	s.expect("[1] [1]", requestCall(keyedA, "a", "r"), keyCall(keyedA, "b"))
 	for want, change := range map[sqlstate.Code]func(*Tx) error{
 		sqlstate.SerializationFailure: func(tx *Tx) error { return tx.DeleteKey(s.seq(keyedA), "a", 0) },
-		sqlstate.UniqueViolation:      func(tx *Tx) error { return tx.LoadRequest(s.seq(keyedA), "a", "r", 2) },
+		sqlstate.UniqueViolation:      func(tx *Tx) error { return tx.LoadRequest(s.seq(keyedA), "a", "r", 2, false) },
 		sqlstate.ObjectNotInPrerequisiteState: func(tx *Tx) error {
 			labeled := *s.seq(keyedA)
 			labeled.Options = &LabelOptions{Values: TimeValues}
@@ -216,7 +216,7 @@ func TestKeyChangesAreAtomic(t *testing.T) {
 	s.ok(tx.LoadKey(s.seq(keyedA), "b", 1))
 	s.ok(tx.DeleteKey(s.seq(keyedA), "b", 2)) // deletions come first, so this moves the key backward
 	s.ok(tx.DeleteKey(s.seq(keyedA), "a", 1))
-	s.ok(tx.LoadRequest(s.seq(keyedB), "a", "r", 7))
+	s.ok(tx.LoadRequest(s.seq(keyedB), "a", "r", 7, false))
 	s.commit(tx, "")
 	s.expect("[2 1] [2] [7] [8]", keyCall(keyedA, "b", "a"), requestCall(keyedA, "a", "r"), requestCall(keyedB, "a", "r"), keyCall(keyedB, "a"))
 }

@@ -122,10 +122,7 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 		p.Min = r.Limit
 	}
 	if last := at.LastValue; p.Increment > 0 && last <= p.Max || p.Increment < 0 && last >= p.Min {
-		r.Left = p.StepsLeft(last)
-		if !at.IsCalled {
-			r.Left++
-		}
+		r.Left = p.ValuesLeft(at)
 	}
 	r.Used = max(0, 1-float64(r.Left)/totalValues(p)) // the fraction would be negative if setval moved the sequence to before START
 	return r

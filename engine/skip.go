@@ -17,6 +17,9 @@ type SequenceRate struct {
 	Observed uint64 // length of the observation period, in seconds
 }
 
+// SkipCount decides how many values a locked sequence skips from the given position.
+type SkipCount func(*Sequence, sequence.State) (uint64, error)
+
 // SkipEach advances every sequence. The callback steps() returns the number of values to skip for each one. The
 // change is not replicated, so use SkipEach only to prepare the initial state of a new cluster.
 //

@@ -212,6 +212,9 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 	if err == nil {
 		err = v.checkTables(c)
 	}
+	if err == nil && !v.c.OnHold() {
+		err = v.c.checkAllResumed(s.catalog.holdID())
+	}
 	var keys *keyDraft
 	if err == nil {
 		keys, err = s.draftKeys(c, v.d)

@@ -26,7 +26,7 @@ type keyResume struct {
 	known     bool   // NoteKeyOffset has been called
 	committed uint64 // the argument of NoteKeyOffset
 	own       bool   // the transaction has called ResumeKeys
-	skip      uint64 // the argument of ResumeKeys
+	skip      uint64 // the sum of the arguments of ResumeKeys
 }
 
 // RestoreRoom is the value of Commit.KeyRoom with which a session asks the leader for the whole reserve of the key
@@ -52,10 +52,11 @@ func (t *Tx) LoadKey(seq *Sequence, key string, last int64) error {
 	return err
 }
 
-// LoadRequest stores a request and moves its key forward when the transaction commits.
-func (t *Tx) LoadRequest(seq *Sequence, key, request string, value int64) error {
+// LoadRequest stores a request and moves its key forward when the transaction commits. See ChangeKeys.Unique.
+func (t *Tx) LoadRequest(seq *Sequence, key, request string, value int64, unique bool) error {
 	c, err := t.changeKeys(seq, key, request)
 	if err == nil {
+		c.Unique = c.Unique || unique
 		c.Requests = append(c.Requests, counters.Request{Key: strings.Clone(key), ID: strings.Clone(request), Value: value})
 	}
 	return err
@@ -79,7 +80,7 @@ func (t *Tx) ResumeKeys(seq *Sequence, skip uint64) error {
 	if err == nil {
 		c.Resume, c.Skip = true, skip
 		r, _ := denseGet(t.keys.resumed, seq.OID)
-		r.own, r.skip = true, skip
+		r.own, r.skip = true, r.skip+skip
 		densePut(&t.keys.resumed, seq.OID, r)
 		delete(t.openKeys, seq.OID) // later changes must be executed after this one
 	}
@@ -134,6 +135,12 @@ func (t *Tx) TouchKeys() error {
 func (t *Tx) ResumesKeys(seq OID) bool {
 	r, _ := denseGet(t.keys.resumed, seq)
 	return r.own
+}
+
+// KeySkip returns the number of values that the transaction's calls of ResumeKeys make each key of a sequence skip.
+func (t *Tx) KeySkip(seq OID) uint64 {
+	r, _ := denseGet(t.keys.resumed, seq)
+	return r.skip
 }
 
 // NoteKeyOffset records the committed result of counters.Set.Offset for a sequence.

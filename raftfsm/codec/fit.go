@@ -14,7 +14,11 @@ import (
 //   - Before format 4, tables have no rows. Fit drops the ChangeRows items that only record a dependency on rows.
 //   - Before format 5, rows have no Origin field, so Fit clears it.
 //   - Before format 6, NOT NULL constraints have no names. Fit discards the names, as earlier releases did.
+//   - Before format 11, the values of loaded requests are not checked, so Fit clears ChangeKeys.Unique.
 func Fit(c *engine.Commit, format uint64) *engine.Commit {
+	if format < engine.ArchiveFormat && slices.ContainsFunc(c.Keys, checksUnique) {
+		c = withoutUnique(c)
+	}
 	if format < engine.OptionsFormat {
 		c = withoutNotNullNames(c)
 	}
@@ -56,6 +60,15 @@ func Fit(c *engine.Commit, format uint64) *engine.Commit {
 }
 
 func changesRows(c engine.ChangeRows) bool { return c.Clear || len(c.Delete)+len(c.Put) > 0 }
+
+func withoutUnique(c *engine.Commit) *engine.Commit {
+	next := *c
+	next.Keys = bigslice.Clone(c.Keys)
+	for i := range next.Keys {
+		next.Keys[i].Unique = false
+	}
+	return &next
+}
 
 // withoutNotNullNames returns a commit whose tables have no names for their NOT NULL constraints. It does not modify
 // c.

@@ -46,6 +46,9 @@ func formatOfContent(e Entry) uint64 {
 	case *engine.Tick:
 		return engine.KindsFormat
 	}
+	if slices.ContainsFunc(keyChangesOf(e), checksUnique) {
+		return engine.ArchiveFormat
+	}
 	if changesKeyOffset(e) {
 		return engine.SuspensionFormat
 	}
@@ -370,6 +373,8 @@ func writesOffline(e Entry) bool {
 func changesKeyOffset(e Entry) bool {
 	return slices.ContainsFunc(keyChangesOf(e), func(c engine.ChangeKeys) bool { return c.ChangesOffset() })
 }
+
+func checksUnique(c engine.ChangeKeys) bool { return c.Unique }
 
 // usesSuspensions reports whether a store has a suspension that an older release would ignore.
 func usesSuspensions(s *engine.Store) (found bool) {

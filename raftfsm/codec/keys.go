@@ -88,6 +88,7 @@ func (c *coder) changeKeys(o *engine.ChangeKeys) {
 	boolean(c, 7, &o.Suspend)
 	boolean(c, 8, &o.ClearOffset) // since format 10
 	unsigned(c, 9, &o.MinOffset)  // since format 10
+	boolean(c, 10, &o.Unique)     // since format 11
 	if c.decoded() {
 		c.fail(checkChangeKeys(o))
 	}

@@ -61,7 +61,7 @@ func (g *Generator) changeKeys(tx *engine.Tx, seq *engine.Sequence) {
 	case 0:
 		_ = tx.ResumeKeys(seq, g.rng.Uint64N(5))
 	case 1:
-		_ = tx.LoadRequest(seq, g.key(), fmt.Sprint(g.rng.IntN(3)), seq.Params.Start)
+		_ = tx.LoadRequest(seq, g.key(), fmt.Sprint(g.rng.IntN(3)), seq.Params.Start, false)
 	case 2:
 		for key, v := range g.store.Counters(engine.SequenceID{Database: engine.PostgresDatabase, Sequence: seq.OID}).All {
 			if g.rng.IntN(2) == 0 {

@@ -53,6 +53,14 @@ func (e *setvalGuard) Advance(oid engine.OID, value int64) (int64, error) {
 	return e.guard.Advance(unguarded{e.evaluator}, oid, value)
 }
 
+// Skip implements query.Session.
+func (e *setvalGuard) Skip(function string, oid engine.OID, count engine.SkipCount) (int64, error) {
+	if err := e.guard.CheckAdvance(unguarded{e.evaluator}, oid, function); err != nil {
+		return 0, err
+	}
+	return e.evaluator.Skip(function, oid, count)
+}
+
 // unguarded implements setguard.Session.
 type unguarded struct{ evaluator }
 

@@ -2,12 +2,16 @@ package function
 
 import (
 	"seqd/engine"
+	"seqd/engine/sequence"
 	"seqd/engine/sequence/shuffle"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
-func init() { register(map[string]Func{"seqd.position_of": positionOf}) }
+func init() {
+	register(map[string]Func{"seqd.position_of": positionOf})
+	registerAnySize(map[string]Func{"seqd.advance_shuffled": advanceShuffled})
+}
 
 // positionOf implements seqd.position_of. It is available to the roles that can see the sequence's secret.
 func positionOf(s Session, _ *Call, a []Value) (Value, error) {
@@ -35,4 +39,70 @@ func positionOf(s Session, _ *Call, a []Value) (Value, error) {
 // shuffledPosition returns the position of a value that is within the bounds of a shuffled sequence.
 func shuffledPosition(seq *engine.Sequence, value int64) int64 {
 	return shuffle.For(shuffle.Key{Secret: seq.Options.Secret, Min: seq.Params.Min, Max: seq.Params.Max}).Position(value)
+}
+
+// advanceShuffled implements seqd.advance_shuffled. Its result reveals a position, so it requires ownership.
+func advanceShuffled(s Session, _ *Call, a []Value) (Value, error) {
+	owned, err := ownedSequence(s, a[0])
+	if err != nil {
+		return Value{}, err
+	}
+	return integerOr(s.Skip("seqd.advance_shuffled", owned.OID, func(seq *engine.Sequence, at sequence.State) (uint64, error) {
+		if seq.Values() != engine.ShuffledValues {
+			return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "sequence \"%s\" is not shuffled", seq.Name).
+				WithHint("Pass the last ID in use to seqd.advance.")
+		}
+		if err := checkHasSecret(s, seq); err != nil {
+			return 0, err
+		}
+		to, err := positionPast(s, seq, at, a[1].Array().Elems)
+		if err != nil {
+			return 0, err
+		}
+		return sequence.Skipped(seq.Params, at, to), checkValuesLeft(s, seq, at, to, a[2].Bool())
+	}))
+}
+
+// positionPast returns the first position from at onward after which a shuffled sequence returns none of the IDs.
+func positionPast(s Session, seq *engine.Sequence, at sequence.State, ids []Value) (sequence.State, error) {
+	above := false
+	for _, id := range ids {
+		if err := s.Meter().Check(1); err != nil {
+			return at, err
+		}
+		switch {
+		case id.IsNull() || id.Int() < seq.Params.Min:
+		case id.Int() > seq.Params.Max:
+			above = true
+		default:
+			if position := shuffledPosition(seq, id.Int()); position >= at.LastValue {
+				at = sequence.State{LastValue: position, IsCalled: true}
+			}
+		}
+	}
+	if above { // Ranges only move up, so IDs below the range are normal.
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "ignoring IDs above the range of sequence \"%s\"", seq.Name).
+			WithHint("If a lost change gave the sequence a new range, repeat that change, and then this call."))
+	}
+	return at, nil
+}
+
+// checkValuesLeft guards against IDs from another secret or generator, whose positions are scattered over the whole
+// range. The two signs are a move over more than half of the remaining values, and a move into the last tenth of the
+// range. Heavy use can explain either, so one sign is a warning, and both are an error unless force is set.
+func checkValuesLeft(s Session, seq *engine.Sequence, from, to sequence.State, force bool) error {
+	p := seq.Params
+	before, after := p.ValuesLeft(from), p.ValuesLeft(to)
+	far, low := after < before-after, after < before && after < p.StepsLeft(p.Min)/10
+	if !far && !low {
+		return nil
+	}
+	e := sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "advancing past these IDs leaves sequence \"%s\" only %d of its remaining %d values", seq.Name, after, before).
+		WithDetail("Some of the IDs may come from another secret, range or generator.")
+	if far && low && !force {
+		return e.WithHint("Create the sequence again with its old secret and range, or give it a new range above its MAXVALUE. To advance it anyway, pass force => true.")
+	}
+	s.Notice(sqlstate.Warningf(sqlstate.Warning, "%s", e.Message).WithDetail("%s", e.Detail).
+		WithHint("If you need more values, give the sequence a new range above its MAXVALUE."))
+	return nil
 }

@@ -2,6 +2,7 @@ package function
 
 import (
 	"seqd/engine"
+	"seqd/engine/sequence"
 	"seqd/engine/sql/keyext"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
@@ -10,7 +11,7 @@ import (
 )
 
 func init() {
-	register(map[string]Func{"seqd.resume": resume, "seqd.resume_keys": resume})
+	register(map[string]Func{"seqd.resume": resume, "seqd.resume_keys": resumeOnlyKeys, "seqd.end_hold": endHold})
 	registerSets(map[string]SetFunc{"seqd.suspended_sequences": suspendedSequences})
 }
 
@@ -31,34 +32,123 @@ func schemaAndName(db *engine.Database, seq *engine.Sequence) (schema, qualified
 	return schema, parser.QuoteIdent(schema) + "." + parser.QuoteIdent(seq.Name)
 }
 
-// resume implements seqd.resume. It returns false and changes nothing if the sequence is not suspended or the
-// transaction has already resumed it, so a client that repeats the call does not skip values twice.
-func resume(s Session, _ *Call, a []Value) (Value, error) {
+// resumption is a call of seqd.resume or seqd.resume_keys. Both return false if there was nothing to resume.
+//
+// Invariant: a skip is applied or is an error, whether or not the sequence is suspended.
+type resumption struct {
+	s     Session
+	seq   *engine.Sequence
+	skip  uint64
+	cause engine.Cause
+}
+
+func newResumption(s Session, a []Value) (*resumption, error) {
 	seq, err := ownedSequence(s, a[0])
 	if err != nil {
-		return Value{}, err
+		return nil, err
 	}
 	skip := a[1].Int()
 	if skip < 0 {
-		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "skip must not be negative: %d", skip)
+		return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "skip must not be negative: %d", skip)
 	}
-	_, name := schemaAndName(s.Database(), seq)
-	switch cause, err := new(keyext.Reader).Suspension(s, seq); {
-	case err != nil:
+	if err := checkHasSecret(s, seq); err != nil {
+		return nil, err
+	}
+	cause, err := new(keyext.Reader).Suspension(s, seq)
+	return &resumption{s, seq, uint64(skip), cause}, err
+}
+
+// checkHasSecret returns an error if a sequence lacks its secret. No skip helps then, because the values of another
+// secret are scattered over the whole range.
+func checkHasSecret(s Session, seq *engine.Sequence) error {
+	if cause := s.Database().Suspension(seq); cause.OfSecret() {
+		_, name := schemaAndName(s.Database(), seq)
+		return cause.Err(seq, name)
+	}
+	return nil
+}
+
+// resume implements seqd.resume. The skip also applies to the ordinary counter, unless only the keys are suspended.
+func resume(s Session, _ *Call, a []Value) (Value, error) {
+	r, err := newResumption(s, a)
+	if err != nil {
 		return Value{}, err
-	case cause.OfSecret(): // No skip helps, because the values of another secret are scattered over the whole range.
-		return Value{}, cause.Err(seq, name)
-	case cause.OfKeys():
-		resumed, err := s.ResumeKeys(seq, uint64(skip))
-		if resumed && err == nil && skip > 0 {
-			s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" also skip %d values", seq.Name, skip).
-				WithHint("When all keys that were lost exist again, call seqd.remove_key_offset."))
-		}
-		return pgtypes.NewBool(resumed), err
-	case skip > 0:
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "the keys of sequence \"%s\" are not suspended, so the \"skip\" argument is ignored", seq.Name))
 	}
-	return pgtypes.NewBool(false), nil
+	held := r.cause == engine.Held
+	// Nodes can fill their caches during a hold, with values below the position that the operator has checked.
+	if r.skip > 0 && !r.cause.OfKeys() || held && r.seq.Order == engine.OrderNode {
+		if _, err := s.Skip("seqd.resume", r.seq.OID, r.checkedSkip); err != nil {
+			return Value{}, err
+		}
+	}
+	resumed, err := r.resumeKeys()
+	if err != nil || !held {
+		return pgtypes.NewBool(resumed), err
+	}
+	tx, err := s.CatalogChanges("seqd.resume")
+	if err != nil {
+		return Value{}, err
+	}
+	return pgtypes.NewBool(true), tx.ResumeHeld(r.seq.OID)
+}
+
+// resumeOnlyKeys implements seqd.resume_keys. It leaves the sequence held, because scripts call it after a load.
+func resumeOnlyKeys(s Session, _ *Call, a []Value) (Value, error) {
+	r, err := newResumption(s, a)
+	if err != nil {
+		return Value{}, err
+	}
+	if err := r.checkKeyed(); err != nil && r.skip > 0 {
+		return Value{}, err
+	}
+	if r.cause == engine.Held {
+		_, name := schemaAndName(s.Database(), r.seq)
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "sequence \"%s\" is still held", r.seq.Name).WithHint("%s", r.cause.Hint(name)))
+	}
+	resumed, err := r.resumeKeys()
+	return pgtypes.NewBool(resumed), err
+}
+
+// checkKeyed returns an error if the sequence cannot have keys, and no dump has announced any.
+func (r *resumption) checkKeyed() *sqlstate.Error {
+	if db := r.s.Database(); !db.HasKeysExtension() && db.Suspension(r.seq) == "" {
+		return engine.ErrNoKeysExtension()
+	}
+	return engine.CheckKeyed(r.seq)
+}
+
+// resumeKeys resumes and skips the keys, if the sequence can have any.
+func (r *resumption) resumeKeys() (bool, error) {
+	if r.cause == "" && r.skip == 0 || r.checkKeyed() != nil {
+		return false, nil
+	}
+	resumed, err := r.s.ResumeKeys(r.seq, r.skip)
+	if err == nil && r.skip > 0 {
+		r.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" also skip %d values", r.seq.Name, r.skip).
+			WithHint("When all keys that were lost exist again, call seqd.remove_key_offset."))
+	}
+	return resumed, err
+}
+
+// checkedSkip is an engine.SkipCount that rejects a skip to the limit of the sequence.
+func (r *resumption) checkedSkip(seq *engine.Sequence, at sequence.State) (uint64, error) {
+	if left := seq.Params.ValuesLeft(at); r.skip > 0 && r.skip >= left {
+		return 0, sqlstate.Errorf(sqlstate.SequenceGeneratorLimitExceeded, "cannot skip %d values of sequence \"%s\", which has %d left before its limit", r.skip, seq.Name, left).
+			WithHint("Pass a smaller skip, or extend the sequence's range. To skip only the values of keys, call seqd.resume_keys.")
+	}
+	return r.skip, nil
+}
+
+// endHold implements seqd.end_hold. It returns false if there is no hold.
+func endHold(s Session, _ *Call, _ []Value) (Value, error) {
+	if !(engine.Access{Catalog: s.Catalog(), Database: s.Database()}).Superuser(CurrentRole(s)) {
+		return Value{}, namespace.Denied("must be superuser to end the hold")
+	}
+	tx, err := s.CatalogChanges("seqd.end_hold")
+	if err != nil || !tx.Catalog().OnHold() {
+		return pgtypes.NewBool(false), err
+	}
+	return pgtypes.NewBool(true), tx.EndHold()
 }
 
 // suspendedSequences implements seqd.suspended_sequences.

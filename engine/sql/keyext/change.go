@@ -41,7 +41,7 @@ func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 		}
 		s.KeyLoaded(t, seq, value)
 		if t == Requests {
-			return s.Changes().LoadRequest(seq, key, row[RequestColumn].Text(), value)
+			return s.Changes().LoadRequest(seq, key, row[RequestColumn].Text(), value, !s.RestoringDump())
 		}
 		return s.Changes().LoadKey(seq, key, value)
 	})
@@ -90,15 +90,15 @@ func RaiseOffset(s Transaction, seq *engine.Sequence, offset uint64) error {
 	return s.Changes().RaiseKeyOffset(seq, offset)
 }
 
-// offsetOf returns the number of values that an absent key skips. Only resuming a suspended sequence adds to that
-// number, so only a suspended sequence is locked. The statement's lock on the table has brought this node up to date.
+// offsetOf returns the number of values that an absent key skips. A skip is expected only while a sequence is suspended,
+// so no other sequence is locked. The statement's lock on the table has brought this node up to date.
 func offsetOf(s Transaction, definition *engine.Sequence) (uint64, error) {
 	seq := definition.OID
 	if offset, known := s.Changes().KeyOffset(seq); known {
 		return offset, nil
 	}
 	set, err := s.Counters(seq)
-	if err == nil && (set.Suspended() || s.Database().Suspension(definition) != "") {
+	if err == nil && (set.Suspended() || s.Catalog().Suspension(s.Database(), definition) != "") {
 		if err = s.LockKeys(seq, LoadLock); err == nil {
 			set, err = s.Counters(seq)
 		}

@@ -9,6 +9,8 @@ import (
 
 // Session is the part of a client's session that the extension needs.
 type Session interface {
+	// Catalog returns the catalog as the session sees it.
+	Catalog() *engine.Catalog
 	// Database returns the catalog of the session's database.
 	Database() *engine.Database
 	// Sequence returns the sequence with the given OID, or the error that nextval would report.
@@ -25,13 +27,15 @@ type Session interface {
 	Counters(seq engine.OID) (*counters.Set, error)
 	// LockKeys locks the keys of a sequence until the transaction ends, and brings this node up to date.
 	LockKeys(seq engine.OID, mode engine.LockModes) error
-	// ResumeKeys ends the suspension of a sequence when the transaction commits. It waits for concurrent
-	// loads and calls. It returns false and changes nothing if the sequence is no longer suspended by then, or if the
-	// transaction has already resumed it. It does not check privileges.
+	// ResumeKeys ends the suspension of a sequence's keys when the transaction commits. It waits for concurrent loads
+	// and calls. It returns false if the keys are not suspended by then, or if the transaction has already resumed them.
+	// The transaction's largest skip applies in either case. It does not check privileges.
 	ResumeKeys(seq *engine.Sequence, skip uint64) (bool, error)
 	// ClearKeyOffset makes the future keys of a sequence start at START when the transaction commits. It does not check
 	// privileges.
 	ClearKeyOffset(seq *engine.Sequence) error
+	// RestoringDump reports whether the running statement is part of a dump.
+	RestoringDump() bool
 	// KeyLoaded records that the running statement has inserted a row with the given value into one of the tables.
 	KeyLoaded(t Table, seq *engine.Sequence, value int64)
 	// AnnouncementLoaded records that the running statement has inserted a row for which AnnouncedByKey returns keys. It
@@ -72,7 +76,7 @@ func (r *Reader) Counters(s Session, seq engine.OID) (*counters.Set, error) {
 // Suspension returns why a sequence of any kind is suspended, or "".
 func (r *Reader) Suspension(s Session, seq *engine.Sequence) (engine.Cause, error) {
 	db := s.Database()
-	if cause := db.Suspension(seq); cause != "" || !db.HasKeysExtension() || engine.CheckKeyed(seq) != nil {
+	if cause := s.Catalog().Suspension(db, seq); cause != "" || !db.HasKeysExtension() || engine.CheckKeyed(seq) != nil {
 		return cause, nil
 	}
 	if set, err := r.Counters(s, seq.OID); err != nil || !set.Suspended() {

@@ -76,9 +76,9 @@ func checkDumpable(s Session, oid engine.OID, position int64, called bool) error
 	seq, ok := s.Database().SequenceByOID(oid)
 	switch {
 	case !ok:
-	case s.Database().Suspension(seq) == engine.DefinitionDiffers:
+	case s.Database().Suspension(seq) == engine.DefinitionDiffers, s.Catalog().Holds(s.Database(), oid):
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot dump suspended sequence \"%s\"", seq.Name).
-			WithDetail("%s", engine.DefinitionDiffers.Reason()).WithHint("Follow the hint in seqd.suspended_sequences, or exclude the sequence.")
+			WithDetail("%s", s.Catalog().Suspension(s.Database(), seq).Reason()).WithHint("Follow the hint in seqd.suspended_sequences, or exclude the sequence.")
 	case dump.labels:
 	case seq.Values() == engine.ShuffledValues && (called || position != seq.Params.Start):
 		return errDumpWithoutLabel(seq)

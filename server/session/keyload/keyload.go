@@ -52,8 +52,10 @@ type Session interface {
 type State struct {
 	load *restore.Load // Nil until join is called.
 	// keyed has the sequences for which the running statement has loaded rows of sequence_keys, with any announcement.
-	keyed   map[engine.OID]engine.DumpedKeys
-	offStep engine.OID // The last sequence for which warnOffStep has warned.
+	keyed map[engine.OID]engine.DumpedKeys
+	// requested has the sequences for which a dump has loaded requests that warnOfSharedValues has not checked.
+	requested map[engine.OID]bool
+	offStep   engine.OID // The last sequence for which warnOffStep has warned.
 }
 
 // join returns the state that the session shares with the other jobs of its restore.
@@ -78,6 +80,9 @@ func (st *State) PositionLoaded(s Session, oid engine.OID, dataOnly bool) error 
 	seq, err := s.Keys().Sequence(oid)
 	if err != nil || engine.CheckKeyed(seq) != nil {
 		return nil // The sequence was replaced during the call, or cannot have keys.
+	}
+	if err := st.warnOfSharedValues(s, seq); err != nil {
+		return err
 	}
 	needsTable, err := needsKeysTable(s, seq, dataOnly)
 	if err != nil {
@@ -129,7 +134,34 @@ func (st *State) KeyLoaded(s Session, t keyext.Table, seq *engine.Sequence, valu
 		st.warnOffStep(s, seq, value)
 	case t == keyext.Keys:
 		st.AnnouncementLoaded(s, seq, engine.DumpedKeys{})
+	case !seq.Params.Cycle:
+		if st.requested == nil {
+			st.requested = map[engine.OID]bool{}
+		}
+		st.requested[seq.OID] = true
 	}
+}
+
+// warnOfSharedValues warns of the requests in a dump that another statement could not load (see engine.ChangeKeys.Unique).
+// It reads all requests, so it runs only once, at the position that follows the rows.
+func (st *State) warnOfSharedValues(s Session, seq *engine.Sequence) error {
+	if !st.requested[seq.OID] {
+		return nil
+	}
+	delete(st.requested, seq.OID)
+	set, err := s.Keys().Counters(seq.OID)
+	if err != nil {
+		return err
+	}
+	w := engine.CheckUniqueRequests(seq, set, s.Changes().KeyChanges())
+	if key, value, found := set.StoredTwice(); found {
+		w = engine.ErrSharedValue(seq, key, value)
+	}
+	if w != nil {
+		w.Severity = sqlstate.SeverityWarning
+		s.Notice(w)
+	}
+	return nil
 }
 
 // AnnouncementLoaded is called for a row of sequence_keys that holds an announcement. It accepts the row only in restore

@@ -158,7 +158,7 @@ var seqdParameters = []parameter{
 		Description: "Sets the maximum number of sequence values per second that a role can allocate on this node.",
 		extra:       "The limit is shared by all sessions of the role. Requests that exceed the limit are delayed. 0 disables the limit."},
 	{Name: "seqd.restored", Default: "off", kind: boolean, context: internal,
-		Description: "Shows whether this node's data directory comes from a restore or a recovery."},
+		Description: "Shows whether a restore or a recovery may be unfinished."},
 	{Name: "seqd.version", Default: "unknown", context: internal, Description: "Shows the seqd version and the commit that it was built from."},
 }
 

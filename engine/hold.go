@@ -1,0 +1,115 @@
+package engine
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"seqd/protocol/sqlstate"
+)
+
+// A hold suspends every sequence of a restored or recovered cluster, with the cause Held.
+//
+// The catalog has one marker for the hold, and one for each sequence that has been resumed. A sequence is held unless
+// it has that marker, so no way of creating one can escape the hold. The SuspensionMarker is separate, so that a
+// dump or a secret, which remove it, never resume a held sequence.
+//
+// Invariant: a hold begins only in the initial state of a cluster, so no session has values of a held sequence.
+//
+// Invariant: a hold ends only when no sequence is held. Store.Apply enforces this.
+
+// holdMarker returns the marker of a hold. It belongs to the bootstrap superuser, who cannot be dropped.
+func holdMarker(id string) *Comment {
+	return &Comment{Class: ClassRole, OID: BootstrapSuperuser, Column: columnHold, Text: id}
+}
+
+// resumedText returns the text of the marker of a resumed sequence. It counts neither in a later hold, nor in a database
+// that has copied the marker from its template.
+func resumedText(hold string, database OID) string {
+	return hold + " " + strconv.FormatUint(uint64(database), 10)
+}
+
+// Hold begins a hold. The ID must differ from those of all earlier holds. The change is not replicated, so use Hold only
+// to prepare the initial state of a new cluster, whose log index is given.
+func (s *Store) Hold(index uint64, id string) {
+	s.catalog = s.catalog.fork()
+	s.catalog.notes.add(holdMarker(id).at(index))
+}
+
+// holdID returns the ID of the hold, or "" if there is none.
+func (c *Catalog) holdID() string {
+	id, _ := c.notes.comment(ClassRole, BootstrapSuperuser, columnHold)
+	return id
+}
+
+// OnHold reports whether the cluster has a hold, even if no sequence is held any more.
+func (c *Catalog) OnHold() bool { return c.holdID() != "" }
+
+// Holds reports whether a sequence of the database is held.
+func (c *Catalog) Holds(db *Database, seq OID) bool { return db.heldBy(c.holdID(), seq) }
+
+func (d *Database) heldBy(hold string, seq OID) bool {
+	if hold == "" || IsTemporary(seq) {
+		return false
+	}
+	text, marked := d.notes.comment(ClassRelation, seq, columnResumed)
+	return !marked || text != resumedText(hold, d.OID)
+}
+
+// Suspension is like Database.Suspension, but includes the hold. Only a missing secret comes before the hold, because
+// it must be supplied before the sequence can be advanced or resumed.
+func (c *Catalog) Suspension(db *Database, seq *Sequence) Cause {
+	cause := db.Suspension(seq)
+	if !cause.OfSecret() && c.Holds(db, seq.OID) {
+		return Held
+	}
+	return cause
+}
+
+// eachHeld calls visit for every sequence that has not been resumed in the given hold, in the order of their IDs.
+func (c *Catalog) eachHeld(hold string, visit func(*Database, *Sequence)) {
+	if hold == "" {
+		return
+	}
+	for db := range c.Databases {
+		for seq := range db.Sequences {
+			if db.heldBy(hold, seq.OID) {
+				visit(db, seq)
+			}
+		}
+	}
+}
+
+// ResumeHeld exempts a sequence from the hold.
+func (t *Tx) ResumeHeld(seq OID) error {
+	return t.setMarker(&Comment{Class: ClassRelation, OID: seq, Column: columnResumed, Text: resumedText(t.view.holdID(), t.database)})
+}
+
+// EndHold ends the hold. It fails if a sequence is still held.
+func (t *Tx) EndHold() error {
+	if err := t.view.checkAllResumed(t.view.holdID()); err != nil {
+		return err
+	}
+	return t.setMarker(holdMarker(""))
+}
+
+// checkAllResumed returns the error for ending a hold too early.
+func (c *Catalog) checkAllResumed(hold string) *sqlstate.Error {
+	const shown = 5
+	var names []string
+	count := 0
+	c.eachHeld(hold, func(db *Database, seq *Sequence) {
+		if count++; count <= shown {
+			names = append(names, fmt.Sprintf("\"%s\" in database \"%s\"", seq.Name, db.Name))
+		}
+	})
+	if count == 0 {
+		return nil
+	}
+	if count > shown {
+		names = append(names, fmt.Sprintf("and %d more", count-shown))
+	}
+	return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "cannot end the hold before every sequence is resumed").
+		WithDetail("Still held: %s.", strings.Join(names, ", ")).
+		WithHint("In each of these databases, follow the hints in seqd.suspended_sequences.")
+}
