@@ -86,7 +86,7 @@ func TestBackupBelongsToTheOwnerOfItsDirectory(t *testing.T) {
 	}
 	file, err := owner.Of(path, io.Discard)
 	if err == nil {
-		_, err = writeBackup(&content, file)
+		_, err = writeBackup(&content, file, io.Discard)
 	}
 	if info, _ := os.Stat(path); err != nil || info.Sys().(*syscall.Stat_t).Uid != other {
 		t.Errorf("the backup is not owned by the owner of its directory (%v)", err)
@@ -102,6 +102,6 @@ func TestSyncsOfBackup(t *testing.T) {
 			must.OK(t, codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: "c"}, engine.NewStore(), &codec.Cluster{}))
 			file, err := owner.Of(filepath.Join(dir, "backup"), io.Discard)
 			must.OK(t, err)
-			return func() error { _, err := writeBackup(&content, file); return err }
+			return func() error { _, err := writeBackup(&content, file, io.Discard); return err }
 		})
 }

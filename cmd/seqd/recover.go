@@ -63,6 +63,7 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	if err := s.CheckSkip(c.Recover.Skip); err != nil {
 		return err
 	}
+	options := recovery.Options{Skip: c.Recover.Skip, Hold: c.Recover.Hold}
 	if !c.Recover.Confirmed() {
 		fmt.Fprintf(out, `
 With --yes, node %s becomes the only node of a new cluster. The other nodes can never rejoin it with
@@ -71,7 +72,7 @@ the one with the highest Raft term; if the terms are equal, choose the one with 
 The old data is kept in a subdirectory named "before-…" in the data directory. The result would be:
 
 %s
-`, self, s.Preview(c.Recover.Skip).Summary())
+`, self, s.Preview(options).Summary())
 		warnDetached(s.Archive, os.Stderr)
 		if c.Recover.DryRun {
 			_, err := fmt.Fprintf(out, "Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --data-dir %s.\n", shellWord(s.DataDir))
@@ -79,7 +80,7 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 		}
 		return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --data-dir %s, or --dry-run for a preview", shellWord(s.DataDir))
 	}
-	founded, err := s.Recover(c.Recover.Skip)
+	founded, err := s.Recover(options)
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func problem(format string, args ...any) *sqlstate.Error {
 
 const (
 	restoreAdvice   = "stop all nodes, empty their data directories, and start them with --archive-restore %s"
-	backupAdvice    = "If the cluster is lost, restore a backup file (seqd restore --detach)."
+	backupAdvice    = "If the cluster is lost, restore a backup file (seqd restore --detach --hold)."
 	votersAdvice    = "Run all voters with the same --archive."
 	leftOverAdvice  = "To attach again, drop the table seqd_archive. Otherwise change or remove --archive."
 	elsewhereAdvice = "To start an unrelated cluster, name another schema in --archive, or drop the table seqd_archive."
@@ -135,7 +135,7 @@ func errFenced(target string, tip header, cluster string) error {
 	case tip.Number == 0:
 		return e.WithHint("Stop all nodes, empty their data directories, and start them. They then log how to restore the archive.")
 	case tip.stage != restorable:
-		return e.WithHint("That archive is closed or incomplete. Restore the cluster's newer archive if it has one. Otherwise see seqd cluster recover --detach.")
+		return e.WithHint("That archive is closed or incomplete. Restore the cluster's newer archive if it has one. Otherwise see seqd cluster recover --detach --hold.")
 	case tip.cluster != cluster:
 		return problem("the cluster is fenced: cluster %s has replaced it in the archive at %s", tip.cluster, target).
 			WithHint("Send clients to the new cluster. If that is lost too, "+restoreAdvice+".", tip.cluster)
@@ -171,5 +171,5 @@ func errUnverified(cause error, s attachment.State) error {
 
 func errReverted(node string, cause error) error {
 	return problem("the disk of node %s was reverted, so the leader must confirm that its own data is current: %s", node, sqlstate.From(cause).Message).
-		WithHint("Make the archive reachable. If it is permanently lost, see seqd cluster recover --detach.")
+		WithHint("Make the archive reachable. If it is permanently lost, see seqd cluster recover --detach --hold.")
 }

@@ -121,10 +121,10 @@ func TestUnfinishedJoinDoesNotRunAlone(t *testing.T) {
 		s, err := recovery.OpenSurvivor(a.config.DataDir)
 		must(t, err)
 		defer s.Close()
-		if _, err := s.Recover(nil); err == nil || !strings.Contains(err.Error(), "--skip") {
+		if _, err := s.Recover(recovery.Options{}); err == nil || !strings.Contains(err.Error(), "--skip") {
 			t.Fatalf("recovery with the default skip: %v", err)
 		}
-		_, err = s.Recover(new(uint64(1000)))
+		_, err = s.Recover(recovery.Options{Skip: new(uint64(1000))})
 		must(t, err)
 	})
 }

@@ -171,7 +171,7 @@ func recoverDataDir(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if _, err := s.Recover(nil); err != nil {
+	if _, err := s.Recover(recovery.Options{}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -89,12 +89,12 @@ func restoreAndRecover(t *testing.T, n *Node, dir string) []recovery.Founded {
 	check(n.Close(t.Context()))
 	info, h, store, cluster, err := codec.ReadBackup(&backup)
 	check(err)
-	restored, err := recovery.Restore(filepath.Join(t.TempDir(), "restored"), "", info, h, store, cluster, nil)
+	restored, err := recovery.Restore(filepath.Join(t.TempDir(), "restored"), "", info, h, store, cluster, recovery.Options{})
 	check(err)
 	survivor, err := recovery.OpenSurvivor(dir)
 	check(err)
 	defer survivor.Close()
-	recovered, err := survivor.Recover(nil)
+	recovered, err := survivor.Recover(recovery.Options{})
 	check(err)
 	return []recovery.Founded{restored, recovered}
 }

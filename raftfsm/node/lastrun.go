@@ -3,13 +3,17 @@ package node
 import (
 	"seqd/raftfsm/lease"
 	"seqd/raftfsm/node/storage"
+	"seqd/raftfsm/peer"
 	"seqd/raftfsm/usage"
 )
 
 // reportLastRun logs how the previous run ended, and records that the node is running. A standalone node must have
 // started to serve, because it finds the skipped values at that point.
 func (n *Node) reportLastRun() {
-	n.logLastRun(n.store.Dir.LastShutdown())
+	last := n.store.Dir.LastShutdown()
+	n.logLastRun(last)
+	n.logRestore(last)
+	n.backups.last.CompareAndSwap(0, n.store.Dir.ReadLastBackup().Unix())
 	n.warnIfUnrecorded(n.store.Dir.RecordRunning())
 	n.running = true
 }
@@ -21,13 +25,24 @@ func (n *Node) warnIfUnrecorded(err error) {
 	}
 }
 
+// logRestore warns of a restore or a recovery that the operator has yet to finish.
+func (n *Node) logRestore(last storage.Shutdown) {
+	switch logger := n.config.Logger; {
+	case n.Catalog().OnHold():
+		logger.Warn("the cluster is on hold after a restore or a recovery", "effect", peer.HoldEffect, "remedy", peer.HoldRemedy)
+	case last == storage.JustRestored:
+		logger.Warn("sequence positions are estimates after a restore or a recovery without --hold", "effect", "nextval may return IDs that are in use",
+			"remedy", "keep clients away until you have finished docs/backup-and-recovery.md#restore-procedure")
+	}
+}
+
 func (n *Node) logLastRun(last storage.Shutdown) {
 	switch logger := n.config.Logger; {
-	case last == storage.NeverRan:
+	case last == storage.NeverRan, last == storage.JustRestored:
 	case last == storage.Clean:
 		logger.Info("previous shutdown was clean")
 	case last == storage.Unrecorded:
-		logger.Info("previous shutdown was not recorded", "reason", "the data directory was restored, or was last used by an earlier release")
+		logger.Info("previous shutdown was not recorded", "reason", "the data directory was last used by an earlier release, or the record is damaged")
 	case n.onlyVoter():
 		logger.Warn("previous shutdown was not clean", append([]any{
 			"effect", "any values that were reserved or cached but not used were skipped; values remain unique",

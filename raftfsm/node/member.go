@@ -221,6 +221,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 		Release: n.config.Release, Started: n.began, Clock: n.wall().UnixMilli(), Health: &health,
 		HearsLeader: id != "" && n.Silence() < n.timing.Election/2}
 	s.Difference, s.Archive = n.Comparison().Difference, n.ArchiveStatus()
+	s.Hold = n.Catalog().OnHold()
 	if p := n.health.probes.latest(); p.leader == id && p.unreachable {
 		s.LeaderUnreachable, s.Reaches = true, p.reaches
 	}

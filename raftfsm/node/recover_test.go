@@ -54,10 +54,10 @@ func TestRecover(t *testing.T) {
 				t.Errorf("%+v", s)
 			}
 			steps := uint64(1000)
-			if p := s.Preview(&steps); p.Skipped.Least != 1000 || p.Skipped.Most != 1000 {
+			if p := s.Preview(recovery.Options{Skip: &steps}); p.Skipped.Least != 1000 || p.Skipped.Most != 1000 {
 				t.Errorf("%+v", p)
 			}
-			f, err := s.Recover(&steps)
+			f, err := s.Recover(recovery.Options{Skip: &steps})
 			s.Close()
 			if err != nil {
 				t.Fatal(err)
@@ -160,7 +160,7 @@ func TestRestore(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "new", "data")
 	steps := uint64(0)
 	h, s, c := read()
-	f, err := recovery.Restore(path, "b", info, h, s, c, &steps)
+	f, err := recovery.Restore(path, "b", info, h, s, c, recovery.Options{Skip: &steps})
 	if err != nil || f.Skipped.Sequences != 2 || f.Node != "b" || f.Cluster == h.Cluster {
 		t.Fatalf("%+v, %v", f, err)
 	}
@@ -175,7 +175,7 @@ func TestRestore(t *testing.T) {
 	closeNode(t, m)
 	h, s, c = read()
 	path = t.TempDir() // An existing but empty directory.
-	if f, err = recovery.Restore(path, "", info, h, s, c, nil); err != nil || f.Skipped.Least < 4096 {
+	if f, err = recovery.Restore(path, "", info, h, s, c, recovery.Options{}); err != nil || f.Skipped.Least < 4096 {
 		t.Fatalf("%+v, %v", f, err)
 	}
 	if v := next(t, openAt(t, path).Sequence(id)); v <= last+int64(f.Skipped.Least) {
@@ -223,7 +223,7 @@ func TestRatesReachRestoreAndRecovery(t *testing.T) {
 	if err := statistics.Close(); err != nil {
 		t.Fatal(err)
 	}
-	restored, err := recovery.Restore(t.TempDir(), "", info, h, store, c, nil)
+	restored, err := recovery.Restore(t.TempDir(), "", info, h, store, c, recovery.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -234,7 +234,7 @@ func TestRatesReachRestoreAndRecovery(t *testing.T) {
 	if s.Written.Before(begun.Truncate(time.Second)) || s.Written.After(time.Now()) {
 		t.Errorf("the log was written at %v, by a node that started at %v", s.Written, begun)
 	}
-	recovered, err := s.Recover(nil)
+	recovered, err := s.Recover(recovery.Options{})
 	s.Close()
 	if err != nil {
 		t.Fatal(err)

@@ -43,7 +43,7 @@ func (k Suspended) String() string {
 	for _, db := range k.databases[:min(len(k.databases), shown)] {
 		names = append(names, quote(db.Name))
 	}
-	printList(b, "databases in which every nextval with a key fails until you resume its sequence (step 5)", len(k.databases), names)
+	printList(b, "databases in which every nextval with a key fails until you resume its sequence", len(k.databases), names)
 	names = nil
 	count := 0
 	k.withKeys(func(db *engine.Database, seq *engine.Sequence, keys int) {

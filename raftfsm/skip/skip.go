@@ -183,9 +183,5 @@ func room(db *engine.Database, seq *engine.Sequence, at sequence.State) (left ui
 	if p.Cycle {
 		return max(p.StepsLeft(p.Min), p.StepsLeft(p.Max)), false
 	}
-	left = p.StepsLeft(at.LastValue)
-	if !at.IsCalled && left < math.MaxUint64 {
-		left++
-	}
-	return left, true
+	return p.ValuesLeft(at), true
 }

@@ -149,6 +149,9 @@ func (s *Serve) localAddress() string {
 // forRestore selects the service's data directory only if the service is evidently waiting for a restore: its
 // directory is missing or empty, and the default directory does not exist.
 func (d serviceDefaults) forRestore(r *Restore) error {
+	if r.DryRun {
+		return nil
+	}
 	s, _ := readService()
 	if !d.given("data-dir") && !exists(r.DataDir) && administersService() {
 		var err error

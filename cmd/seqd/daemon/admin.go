@@ -123,6 +123,7 @@ func (w *adminServer) state() (s admin.State) {
 	}
 	comparison := x.node.Comparison()
 	s.ReplicasCompared, s.ReplicasDiffer = comparison.Compared, comparison.Difference != ""
+	s.LastBackup = x.node.LastBackup()
 	memory := x.directory.Sessions.Memory()
 	s.SessionBytes, s.SessionLimit = memory.Used, memory.Limit
 	s.MemoryRejections, s.MemoryVictims = memory.Rejected, memory.Canceled+memory.Terminated

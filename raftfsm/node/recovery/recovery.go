@@ -2,8 +2,9 @@
 // and a [Survivor] takes it from a node whose cluster has permanently lost its quorum.
 //
 // In both cases, the old cluster may have returned values that the data does not show. Every sequence is therefore
-// advanced (see package skip), and all counters per key are suspended. The new cluster gets a new ID, so that old members
-// are rejected if they come back. Package storage reads and writes the files.
+// advanced (see package skip), and all counters per key are suspended. A hold also suspends the sequences themselves.
+// The new cluster gets a new ID, so that old members are rejected if they come back.
+// Package storage reads and writes the files.
 package recovery
 
 import (
@@ -19,16 +20,29 @@ import (
 	"seqd/raftfsm/skip"
 )
 
+// Options holds the operator's choices.
+type Options struct {
+	Skip *uint64 // See skip.Plan.Steps.
+	Hold bool    // Data that is already on hold gets a new hold regardless, because its positions were never confirmed.
+}
+
 // Founded describes the new cluster that a restore or a recovery creates.
 type Founded struct {
 	Node, Cluster string
 	DataDir       string
+	Held          bool
 	Skipped       *skip.Report
 	keys          skip.Suspended
 }
 
 // Summary describes what was advanced or suspended, and what the operator must check.
-func (f Founded) Summary() string { return f.Skipped.String() + f.keys.String() }
+func (f Founded) Summary() string {
+	text := f.Skipped.String() + f.keys.String()
+	if f.Held {
+		text += "The new cluster starts on hold: nextval fails for each sequence until you resume it.\n"
+	}
+	return text
+}
 
 // PrintChecklist prints everything that the operator must check, as tab-separated values.
 func (f Founded) PrintChecklist(out io.Writer) error {
@@ -62,23 +76,36 @@ func ArchiveOf(c *codec.Cluster) string {
 //
 // The sequences must be advanced in the initial state itself. Advancing them with a later log entry would be unsafe,
 // because a crash could lose that entry and cause duplicate values.
-func found(path string, id storage.Identity, h codec.Header, s *engine.Store, plan skip.Plan) (storage.Seed, Founded) {
+func found(path string, id storage.Identity, h codec.Header, s *engine.Store, plan skip.Plan, hold bool) (storage.Seed, Founded) {
 	h.Index, h.Term, h.Cluster = h.Index+1, max(1, h.Term), id.Cluster
 	f := Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, Skipped: plan.Apply(s, h.Index), keys: skip.SuspendKeys(s)}
+	if f.Held = hold || s.Catalog().OnHold(); f.Held {
+		s.Hold(h.Index, id.Cluster)
+	}
 	return storage.Seed{Header: h, Store: s, Cluster: &codec.Cluster{Format: engine.NewestFormat, Largest: plan.Largest}}, f
 }
 
 // Restore creates the data directory of a new one-node cluster from a backup. The caller must read the entire
 // backup first, so that a corrupt backup leaves no files behind.
-func Restore(path, node string, info codec.BackupInfo, h codec.Header, s *engine.Store, c *codec.Cluster, steps *uint64) (Founded, error) {
+func Restore(path, node string, info codec.BackupInfo, h codec.Header, s *engine.Store, c *codec.Cluster, o Options) (Founded, error) {
 	var f Founded
 	err := storage.Create(path, node, func(id storage.Identity) (seed storage.Seed) {
-		seed, f = found(path, id, h, s, skip.Plan{
-			Steps: steps, Rates: info.Rates, Largest: c.Largest, Written: time.Unix(int64(info.Created), 0), Now: time.Now()})
+		seed, f = found(path, id, h, s, planFor(info, c, o), o.Hold)
 		return seed
 	})
 	if err != nil {
 		return Founded{}, err
 	}
 	return f, nil
+}
+
+// PreviewRestore returns the result that Restore would have. It modifies s, but writes no file.
+func PreviewRestore(info codec.BackupInfo, h codec.Header, s *engine.Store, c *codec.Cluster, o Options) Founded {
+	_, f := found("", storage.NewIdentity(""), h, s, planFor(info, c, o), o.Hold)
+	f.Skipped.Preview = true
+	return f
+}
+
+func planFor(info codec.BackupInfo, c *codec.Cluster, o Options) skip.Plan {
+	return skip.Plan{Steps: o.Skip, Rates: info.Rates, Largest: c.Largest, Written: time.Unix(int64(info.Created), 0), Now: time.Now()}
 }

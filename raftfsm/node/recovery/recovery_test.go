@@ -72,10 +72,10 @@ func TestRecoverStartsFromTheLastEntry(t *testing.T) {
 	must.OK(t, errors.Join(log.Entries.StoreLog(last), store.Close()))
 
 	s, steps := survivor(t, path), new(uint64(10))
-	if p := s.Preview(steps); !p.Skipped.Preview || p.Skipped.Most != 10 || s.Index != 4 || !s.Written.Equal(last.AppendedAt) {
+	if p := s.Preview(Options{Skip: steps}); !p.Skipped.Preview || p.Skipped.Most != 10 || s.Index != 4 || !s.Written.Equal(last.AppendedAt) {
 		t.Errorf("the preview of %+v is %+v", s, p.Skipped)
 	}
-	f, err := s.Recover(steps)
+	f, err := s.Recover(Options{Skip: steps})
 	must.OK(t, err)
 	s.Close()
 	if s = survivor(t, path); s.lastValue() != 5010 || s.Node != "a" || s.Cluster != f.Cluster || s.Cluster == old.Cluster {
@@ -100,7 +100,7 @@ func TestRecoverWithUnconfirmedOfflineChange(t *testing.T) {
 		s.Index++
 		s.state.Apply(rafttest.Entry(t, s.Index, codec.Entry{Term: s.Term, Command: &engine.Commit{Database: id.Database, Writes: []engine.Write{put}}}))
 	}
-	founded, err := s.Recover(nil)
+	founded, err := s.Recover(Options{})
 	must.OK(t, err)
 	s.Close()
 	if text := founded.Summary(); !strings.Contains(text, "down for at least 10min") {

@@ -50,7 +50,7 @@ const (
 
 	// replaceAdvice is the advice for a data directory that cannot be repaired.
 	replaceAdvice = "If this node belongs to a cluster that is otherwise healthy, " + rejoinAdvice +
-		"Otherwise, use seqd restore with a backup. " + noCopyAdvice
+		"Otherwise, use seqd restore --hold with a backup. " + noCopyAdvice
 	// salvageAdvice is the advice for a damaged tail file.
 	salvageAdvice = "If this node belongs to a cluster whose other nodes have a quorum, " + rejoinAdvice +
 		"Otherwise, run seqd cluster recover --hold, which salvages the intact entries and reports what may be lost. " + noCopyAdvice

@@ -24,9 +24,10 @@ const (
 	joiningFile  = "joining" // The node has joined a cluster, and may not have the entry that added it yet.
 
 	// Notes from one run of the node to the next. See notes.go.
-	claimFile   = "other-cluster"
-	lastRunFile = "last-run"
-	// differenceFile describes a difference between this node's state and another member's. It is one of raftFiles.
+	claimFile      = "other-cluster"
+	lastRunFile    = "last-run"
+	lastBackupFile = "last-backup"
+	// differenceFile describes a difference between this node's state and another member's.
 	differenceFile = "replicas-differ"
 	// ChecklistFile lists the sequences and tables that the operator should check after a restore or a recovery. A
 	// node does not read its contents.
@@ -49,10 +50,10 @@ type dataFile struct {
 	optional bool // A directory that writeSeed has just written lacks the file.
 }
 
-// raftFiles lists the files that hold Raft's state. They are valid only together, so the initialization of a directory
-// removes all of them, and a recovery replaces all of them.
+// raftFiles lists the files that hold or describe Raft's state. They are valid only together, so the initialization of
+// a directory removes all of them, and a recovery replaces all of them.
 var raftFiles = []dataFile{{name: logFile}, {name: tailFile, optional: true}, {name: snapshotsDir}, {name: joiningFile, optional: true},
-	{name: differenceFile, optional: true}}
+	{name: differenceFile, optional: true}, {name: lastRunFile, optional: true}, {name: lastBackupFile, optional: true}}
 
 // syncDir makes the entries of a directory durable. It is a variable so that tests can replace it.
 var syncDir = func(path string) error {

@@ -100,7 +100,7 @@ func (s *salvagedTail) warning(path string, damage error, end uint64) string {
 		return text + "The damage is in an unused part, so it has caused no data loss."
 	}
 	text += fmt.Sprintf(`Any entries after entry %d are lost.
-They may have held reservations of values, counters, DDL, setval calls and membership changes.
+They may have held reservations of values, counters, DDL, setval calls, and changes of the members or the archive.
 The default skip may not cover them, so check every sequence against the values in use before clients connect.
 Make sure that all nodes of the old cluster are stopped, including any that are not listed here.`, end)
 	if errors.Is(damage, tail.ErrMismatch) || errors.Is(damage, errTailMissing) {

@@ -84,9 +84,6 @@ func wantRecovery(t *testing.T, dir string, last uint64, warning string) string 
 	if !strings.Contains(s.Warning, warning) || (s.Warning == "") != (warning == "") {
 		t.Errorf("warning %q, want %q", s.Warning, warning)
 	}
-	if s.MayLackEntries() != strings.Contains(s.Warning, "are lost") {
-		t.Errorf("MayLackEntries contradicts the warning %q", s.Warning)
-	}
 	fsm := raftfsm.New(s.Identity.Cluster)
 	end, err := s.Replay(fsm)
 	must.OK(t, err)

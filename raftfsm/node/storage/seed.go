@@ -39,6 +39,7 @@ func (s Seed) Write(snapshots raft.SnapshotStore, stable raft.StableStore, membe
 // writeSeed writes the files of a one-node cluster to a new directory. The node's ID serves as its address until the
 // node advertises another.
 func (d *Dir) writeSeed(seed Seed) error {
+	d.identity.Restored, d.identity.Held = true, seed.Store.Catalog().OnHold()
 	snapshots, err := openSnapshots(d.path, hclog.NewNullLogger())
 	if err != nil {
 		return err

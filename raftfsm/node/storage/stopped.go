@@ -48,9 +48,6 @@ func OpenStopped(path string) (*Stopped, error) {
 	return &Stopped{Identity: d.identity, Joining: d.joining, Warning: warning, dir: d, found: found}, nil
 }
 
-// MayLackEntries reports whether damage to the tail file may have destroyed acknowledged entries.
-func (s *Stopped) MayLackEntries() bool { return s.dir.salvaged != nil && !s.dir.salvaged.complete }
-
 // Close unlocks the data directory.
 func (s *Stopped) Close() { s.dir.close() }
 

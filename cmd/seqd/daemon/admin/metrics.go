@@ -56,6 +56,7 @@ var metrics = []metric{
 	gauge("replicas_compared_timestamp_seconds", "Time of this process's last comparison with another node, in Unix seconds, or 0.", func(s *State) float64 {
 		return float64(max(0, s.ReplicasCompared.Unix()))
 	}),
+	gauge("last_backup_timestamp_seconds", "Time of this node's last completed backup, in Unix seconds, or 0.", func(s *State) float64 { return float64(s.LastBackup) }),
 	gauge("lease_held", "1 if this node holds the leader lease, which lets it allocate values from memory. An idle leader lets the lease expire.", func(s *State) float64 { return boolValue(s.Lease) }),
 	gauge("log_stalled", "1 if writes to the Raft log are blocked because the disk is full, otherwise 0.", func(s *State) float64 { return boolValue(s.Stalled) }),
 	counter("log_entries", "Total number of entries written to this node's Raft log.", func(s *State) float64 { return float64(s.LogEntries) }),
@@ -205,7 +206,7 @@ type Suspended struct {
 }
 
 var suspendedDesc = prometheus.NewDesc("seqd_suspensions",
-	"Number of suspended sequences. The labels give the missing part (keys or secret) and the cause, as in seqd.suspended_sequences.",
+	"Number of suspended sequences. The labels give the missing part (keys, secret or position) and the cause, as in seqd.suspended_sequences.",
 	[]string{"missing", "cause"}, nil)
 
 // collectSuspended reports the suspensions, and returns the number of sequences whose keys are suspended.

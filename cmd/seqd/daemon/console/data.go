@@ -22,6 +22,7 @@ type Data struct {
 	DiskFree, DiskSize         uint64 // In bytes; DiskSize is 0 without a data directory.
 	Certificates               []Certificate
 	Archive                    Archive
+	Hold                       bool // The operator has not ended the hold of a restore or a recovery.
 
 	Sequences []Sequence // The sequences that have been used, have keys or the option offline, or are suspended.
 	Defined   int        // Total number of sequences.
@@ -85,9 +86,9 @@ type Sequence struct {
 	KeyLow                   bool   // A key is exhausted or has passed the warning threshold.
 	KeyLeft                  uint64 // Number of values left for that key.
 
-	Suspended   string // Why the sequence is suspended, as a sentence; "" if it is not.
-	LacksSecret bool   // All calls of nextval fail. Otherwise a suspension affects only calls with a key.
-	KeysInUse   bool   // The sequence is known to have had keys, even if it has none now.
+	Suspended     string // Why the sequence is suspended, as a sentence; "" if it is not.
+	StopsAllCalls bool   // All calls of nextval fail. Otherwise a suspension affects only calls with a key.
+	KeysInUse     bool   // The sequence is known to have had keys, even if it has none now.
 
 	Offline Offline
 }

@@ -35,7 +35,7 @@ func (s *Sequence) keysOnly() bool { return s.Keys > 0 && s.Last == "" && !s.End
 
 // stopsClients reports whether the sequence is suspended for a kind of call that clients are known to make.
 func (s *Sequence) stopsClients() bool {
-	return s.Suspended != "" && (s.Keys > 0 || s.KeysInUse || s.LacksSecret)
+	return s.Suspended != "" && (s.Keys > 0 || s.KeysInUse || s.StopsAllCalls)
 }
 
 // keyExhausted reports whether a key of the sequence has no values left.
@@ -43,7 +43,7 @@ func (s *Sequence) keyExhausted() bool { return s.KeyLow && s.KeyLeft == 0 }
 
 // failingCalls returns the words that restrict "calls" to those that the suspension of the sequence affects.
 func (s *Sequence) failingCalls() string {
-	if s.LacksSecret {
+	if s.StopsAllCalls {
 		return ""
 	}
 	return "that pass a key "
@@ -135,11 +135,15 @@ func keyProblems(d *Data) (all []problem) {
 	return all
 }
 
-// kindProblems returns the summary's entries for sequences that are suspended or ahead of the clock.
+// kindProblems returns the summary's entries for a hold, and for sequences that are suspended or ahead of the clock.
 func kindProblems(d *Data) (all []problem) {
 	type suspension struct {
 		stopsClients bool
 		reason       string
+	}
+	if d.Hold {
+		all = append(all, problem{warn, "The cluster is on hold after a restore or a recovery",
+			"New sequences are held too. When you have resumed all sequences, run SELECT seqd.end_hold()."})
 	}
 	var ahead group
 	suspended := map[suspension]*group{}

@@ -61,7 +61,7 @@ func TestKindsAmongManySequences(t *testing.T) {
 		{Sequence{Keys: 9, KeyBytes: 900}, Sequence{Keys: 1, Suspended: "Why.", Cycle: true}, bad, "Sequence z is suspended"},
 		{Sequence{Keys: 1, Suspended: "Why."}, Sequence{Keys: 2, KeyBytes: 1, Suspended: "Why."}, bad, "Sequence z and 99 others are suspended"},
 		{Sequence{Keys: 1, Suspended: "Why."}, Sequence{Last: "9", Ending: true}, bad, "Sequence z is exhausted"},
-		{Sequence{PerSecond: 9}, Sequence{Suspended: "Why.", LacksSecret: true}, bad, "Sequence z is suspended"},
+		{Sequence{PerSecond: 9}, Sequence{Suspended: "Why.", StopsAllCalls: true}, bad, "Sequence z is suspended"},
 		{Sequence{PerSecond: 9}, Sequence{Suspended: "Why.", KeysInUse: true}, bad, "Sequence z is suspended"},
 		{Sequence{}, Sequence{Suspended: "Why.", PerSecond: 9}, warn, "Sequence z is suspended without keys"},
 		{Sequence{Keys: 9, KeyBytes: 900, KeyLow: true, KeyLeft: 5}, Sequence{Keys: 1, KeyLow: true}, bad, "Sequence z has an exhausted key"},

@@ -1,6 +1,7 @@
 package seqsync
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,23 @@ import (
 // itself has generated IDs that it has forgotten. The only evidence is then what the source has stored. A sequence
 // without such evidence is reported as unchecked, never as up to date.
 
+// readHeld sets db.held.
+func (db *database) readHeld(ctx context.Context) error {
+	if !db.restored {
+		return nil
+	}
+	db.held = map[uint32]bool{}
+	var oid uint32
+	return db.conn.Each(ctx, "SELECT sequence::oid FROM seqd.suspended_sequences WHERE cause = 'held'", []any{&oid}, func() { db.held[oid] = true })
+}
+
+// noteHeld reminds the user that the command resumes nothing.
+func (r *Report) noteHeld(target *database) {
+	if len(target.held) > 0 {
+		r.add(Note, r.Target, "the sequences stay held. Call seqd.resume when you have covered every database that stores their IDs")
+	}
+}
+
 // checkNotEmpty returns an error if a run on the restored target db would succeed without checking any sequence.
 func (db *database) checkNotEmpty() error {
 	if db.restored && len(db.Sequences) == 0 {
@@ -21,8 +39,8 @@ func (db *database) checkNotEmpty() error {
 	return nil
 }
 
-// supplies reports whether the target has generated the IDs in the columns of s, a sequence of the source. Only the
-// restored node knows of a restore. On other nodes, the sign is that s does nothing but name a column.
+// supplies reports whether the target has generated the IDs in the columns of s, a sequence of the source. Without a
+// hold, only the restored node knows of a restore. On other nodes, the sign is that s does nothing but name a column.
 func supplies(source, target *database, s *pginspect.Sequence) bool {
 	return target.restored || target.isSeqd && !source.isSeqd && isUnused(s) && hasIDColumn(s) &&
 		!slices.ContainsFunc(s.Columns, (*pginspect.Column).UsesSequence)
@@ -43,7 +61,7 @@ func checkExcept(target *database, selected int, except pginspect.Patterns) erro
 }
 
 // needsEvidence reports whether the target may have generated IDs with t, a sequence that the source does not have.
-// Only the restored node knows of a restore. On other nodes, the result is therefore true for any sequence that seems
+// On a node that knows of no restore (see supplies), the result is true for any sequence that seems
 // to supply IDs to PostgreSQL.
 func needsEvidence(source, target *database, t *pginspect.Sequence) bool {
 	return target.restored || target.isSeqd && !source.isSeqd && !hasIDColumn(t)
@@ -58,7 +76,9 @@ func hasIDColumn(s *pginspect.Sequence) bool {
 func (p *pair) whyUnchecked(source, target *database) string {
 	s, t := p.source, p.target
 	switch keys := target.keysOf(t.OID); {
-	case keys.suspended:
+	case s != nil && source.held[s.OID]:
+		return "the sequence is held on the source, so later values may be in use. Finish the restore there, and run the command again"
+	case keys.suspended && !target.held[t.OID]:
 		return "the sequence is suspended on the target. Load its keys if it has any, resume it, and run the command again"
 	case keys.exist && target.restored:
 		return "the restore may have lost counters per key. Insert the last value of each key into sequence_keys, and then use --except"
@@ -102,7 +122,7 @@ func (r *Report) describeLabeled(source, target *database, t *pginspect.Sequence
 // checkLabeled tells the user how to check a sequence with the given label option "values".
 func checkLabeled(values string) string {
 	if values == "shuffled" {
-		return "call nextval until last_value is past the seqd.position_of of every ID in use, and then use --except"
+		return "pass the IDs in use to seqd.advance_shuffled, and then use --except"
 	}
 	return advanceManually
 }

@@ -175,6 +175,9 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 	if found := v.differences(); len(found) > 0 {
 		h.add(Degraded, "replicas differ (%s): %s", strings.Join(found, ", "), peer.DifferenceRemedy)
 	}
+	if v.Hold {
+		h.add(Degraded, "on hold after a restore or a recovery, so %s: %s", peer.HoldEffect, peer.HoldRemedy)
+	}
 	for _, n := range v.Nodes {
 		switch problem, serves := v.Problem(n); {
 		case problem == "":

@@ -1,0 +1,40 @@
+package skip
+
+import (
+	"fmt"
+	"strings"
+
+	"seqd/engine"
+)
+
+// shownDatabases is the maximum number of databases that Contents describes.
+const shownDatabases = 20
+
+// Contents describes the data that is about to be restored, with a line for each database that is not empty.
+func Contents(s *engine.Store) string {
+	var b strings.Builder
+	contents, databases := s.Contents(), 0
+	for db := range s.Catalog().Databases {
+		tables, rows := 0, 0
+		for t := range db.Tables {
+			if t.View == nil && !db.IsKeysTable(t) {
+				tables, rows = tables+1, rows+contents.Rows(db.OID, t.OID).Len()
+			}
+		}
+		if tables+db.SequenceCount() == 0 {
+			continue
+		}
+		if databases++; databases <= shownDatabases {
+			keys := s.DatabaseKeyUsage(db.OID)
+			fmt.Fprintf(&b, "  database %s: %d sequences, %d keys, %d request IDs, %d tables, %d rows\n",
+				quote(db.Name), db.SequenceCount(), keys.Keys, keys.Requests, tables, rows)
+		}
+	}
+	switch {
+	case databases == 0:
+		b.WriteString("WARNING: the data has no sequences or tables.\n")
+	case databases > shownDatabases:
+		fmt.Fprintf(&b, "  and %d more databases\n", databases-shownDatabases)
+	}
+	return b.String()
+}
