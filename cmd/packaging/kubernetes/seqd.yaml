@@ -30,12 +30,12 @@
 # The next two procedures are for a cluster without an archive.
 #
 # If most pods have lost their volumes: scale the StatefulSet to 0. In a pod that mounts the remaining volume, follow
-# docs/backup-and-recovery.md#restore-procedure with "seqd cluster recover --data-dir /var/lib/seqd/data".
-# For step 9, scale up again.
+# docs/backup-and-recovery.md#restore-procedure with "seqd cluster recover --hold --data-dir /var/lib/seqd/data".
+# To start the new cluster, scale up again.
 #
 # If all pods have lost their volumes: scale to 0, delete all PersistentVolumeClaims, and create the claim
 # data-seqd-0 again. In a pod that mounts it, follow the same procedure with
-# "seqd restore FILE --data-dir /var/lib/seqd/data --node-id seqd-0".
+# "seqd restore FILE --hold --data-dir /var/lib/seqd/data --node-id seqd-0".
 
 apiVersion: v1
 kind: ConfigMap
