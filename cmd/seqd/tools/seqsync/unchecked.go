@@ -21,7 +21,7 @@ func (db *database) readHeld(ctx context.Context) error {
 	}
 	db.held = map[uint32]bool{}
 	var oid uint32
-	return db.conn.Each(ctx, "SELECT sequence::oid FROM seqd.suspended_sequences WHERE cause = 'held'", []any{&oid}, func() { db.held[oid] = true })
+	return db.conn.Each(ctx, "SELECT sequence::oid FROM seqd.suspended_sequences() WHERE cause = 'held'", []any{&oid}, func() { db.held[oid] = true })
 }
 
 // noteHeld reminds the user that the command resumes nothing.
