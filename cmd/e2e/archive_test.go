@@ -148,7 +148,14 @@ func TestArchiveCopies(t *testing.T) {
 	before := s.postgres(contents)
 
 	rehearsed, restored := newArchiveNode(t), newArchiveNode(t)
-	s.expect(`^0 .*then the clients\.\n$`, s.seqd("restore", drill, "--skip=0", "--data-dir", rehearsed.dir))
+	s.expect(`^0 .*take a new backup\.\n$`, s.seqd("restore", drill, "--skip=0", "--data-dir", rehearsed.dir))
+	s.expect(`^0 .*requires --detach`, s.seqd("restore", plain, "--dry-run"))
+	held := newArchiveNode(t)
+	s.expect(`^0 `, s.seqd("restore", plain, "--detach", "--hold", "--data-dir", held.dir))
+	s.start(held)
+	s.await("^3$", func() string {
+		return s.ask(held.sql, "SELECT count(*) FROM seqd.suspended_sequences WHERE cause = 'held'")
+	})
 	id := ""
 	for _, command := range [][]string{{"restore", plain, "--data-dir", restored.dir}, {"cluster", "recover", "--yes", "--data-dir", n.dir}} {
 		id = s.expect(`^1 .*`+archiveRestoreHint+`.*--detach`, s.seqd(command...))

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -35,16 +36,12 @@ func queryColumn[T any](t *testing.T, conn *pgx.Conn, sql string, args ...any) [
 	return values
 }
 
-// rebuildGaplessNumbers runs the commands of docs/keys.md twice, and then the commands of the restore procedure that
-// load the keys and resume the sequences.
+// rebuildGaplessNumbers runs the commands of the manual of 0.5.0, which end by resuming the sequences.
 func rebuildGaplessNumbers(t *testing.T, ids, shop string) {
 	t.Helper()
-	script := `psql() { "$PSQL" -X "$@"; }` + "\n" + strings.Repeat(manual.Code(t, "docs/keys.md", "Gapless numbers after a restore")[0], 2)
-	for _, block := range manual.Blocks(manual.Section(t, "docs/backup-and-recovery.md", "Restore procedure")) {
-		if text := strings.Join(block.Commands, "\n"); strings.Contains(text, "sequence_keys") || strings.Contains(text, "seqd.resume") {
-			script += text + "\n"
-		}
-	}
+	commands, err := os.ReadFile("testdata/gapless-0.5.0.sh")
+	must.OK(t, err)
+	script := `psql() { "$PSQL" -X "$@"; }` + "\n" + strings.Repeat(string(commands), 2)
 	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", script)
@@ -54,7 +51,7 @@ func rebuildGaplessNumbers(t *testing.T, ids, shop string) {
 	}
 }
 
-// TestGaplessNumbersAfterRestore follows the procedure in docs/keys.md, and then retries every request.
+// TestGaplessNumbersAfterRestore follows the procedure of 0.5.0, and then retries every request.
 func TestGaplessNumbersAfterRestore(t *testing.T) {
 	t.Parallel()
 	normal := keysStatements(t, "Gapless numbers")

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -14,6 +15,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/synctrace"
 	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/owner"
 	"seqd/engine"
 	"seqd/raftfsm/codec"
@@ -104,4 +106,48 @@ func TestSyncsOfBackup(t *testing.T) {
 			must.OK(t, err)
 			return func() error { _, err := writeBackup(&content, file, io.Discard); return err }
 		})
+}
+
+func TestBackupKeepsOtherClusters(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "f")
+	// save writes a backup. Each file is then described by its name, its cluster and its log index.
+	save := func(cluster string, index uint64, warns bool, want string) {
+		t.Helper()
+		var content, warning bytes.Buffer
+		must.OK(t, codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: cluster, Index: index}, engine.NewStore(), &codec.Cluster{}))
+		file, err := owner.Of(path, io.Discard)
+		must.OK(t, err)
+		_, err = writeBackup(&content, file, &warning)
+		must.OK(t, err)
+		entries, err := os.ReadDir(dir)
+		must.OK(t, err)
+		var got []string
+		for _, e := range entries {
+			h, _ := backupHeader(filepath.Join(dir, e.Name()))
+			got = append(got, fmt.Sprint(e.Name(), "=", h.Cluster, h.Index))
+		}
+		if strings.Join(got, " ") != want || strings.Contains(warning.String(), "is kept as") != warns {
+			t.Errorf("got %v and the warning %q, want %s", got, &warning, want)
+		}
+	}
+	save("a", 1, false, "f=a1")
+	save("a", 2, false, "f=a2")
+	save("b", 1, true, "f=b1 f.a=a2")
+	save("a", 3, true, "f=a3 f.a=a2 f.b=b1")
+	save("b", 2, true, "f=b2 f.a=a3 f.b=b1")
+	must.OK(t, os.Truncate(path, 100)) // A damaged or older file must not replace one that was kept.
+	save("a", 1, true, "f=a1 f.a=a3 f.b=b1 f.b.2=b2")
+	save("c", 1, true, "f=c1 f.a=a3 f.a.2=a1 f.b=b1 f.b.2=b2")
+	must.OK(t, os.WriteFile(path, []byte("seqdback\x7f"), 0o600))
+	save("c", 2, true, "f=c2 f.a=a3 f.a.2=a1 f.b=b1 f.b.2=b2 f.unknown=0")
+}
+
+func TestBackupRejectsTerminal(t *testing.T) {
+	terminal, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
+	must.OK(t, err)
+	defer terminal.Close()
+	if err := backup(&config.Backup{File: stdio}, terminal, io.Discard); err == nil || !strings.Contains(err.Error(), "is a terminal") {
+		t.Errorf("got %v", err)
+	}
 }

@@ -48,9 +48,9 @@ func growth(s *site) {
 	s.output(db1, `psql -h /run/seqd -p 5433 -U postgres -c "create role joe login password 'a long one'" -c "grant usage on sequence orders to joe"`)
 	s.enter(s.client, "scp 192.0.2.1:seqd-tls/ca.pem .")
 	c := &client{site: s}
-	s.whileChecking = func() { s.output(db1, `psql -h 127.0.0.1 -p 6433 -U postgres -c "select last_value from orders"`) }
 	s.follow("docs/backup-and-recovery.md", "Taking a backup")
 	s.follow("docs/backup-and-recovery.md", "Restoring a backup")
+	s.endHold()
 	if c.nextvalAt(1); c.last != 524289 { // A restore advances an unused sequence by 524,288.
 		t.Errorf("the first value after the restore is %d, want 524289", c.last)
 	}
@@ -114,11 +114,11 @@ func clusterLifecycle(s *site) {
 	}
 	c.nextvalAt(1, 2, 3)
 
-	s.whileChecking = func() { s.output(db1, `psql -h 127.0.0.1 -p 6433 -U postgres -c "select last_value from orders"`) }
 	s.follow("docs/backup-and-recovery.md", "Taking a backup")
 	c.nextvalAt(2) // This value is allocated after the backup.
 	s.follow("docs/backup-and-recovery.md", "Restoring a backup")
 	s.awaitCluster(db1)
+	s.endHold()
 	c.nextvalAt(1, 2, 3)
 	s.serviceOwnsItsFiles()
 
@@ -128,8 +128,17 @@ func clusterLifecycle(s *site) {
 		s.provide(n)
 	}
 	s.follow("docs/backup-and-recovery.md", "Recovering from loss of quorum")
+	s.endHold()
 	c.nextvalAt(1, 2, 3)
 	s.serviceOwnsItsFiles()
+}
+
+// endHold takes the last step of the restore procedure.
+func (s *site) endHold() {
+	const command = `psql 'host=/run/seqd port=5433 dbname=postgres user=postgres' -Atc "select seqd.resume('orders'), seqd.end_hold()"`
+	if out := s.output(s.nodes[0], command); strings.TrimSpace(out) != "t|t" {
+		s.t.Errorf("the cluster was not on hold: %s", out)
+	}
 }
 
 // hasSettingsOf checks that db1's configuration contains the settings that a section shows.

@@ -11,13 +11,11 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/seqd/tools/proc"
 )
 
 const (
@@ -42,8 +40,6 @@ type site struct {
 	client *host   // The client's network namespace also holds the bridge.
 	nodes  []*host // db1, db2 and db3.
 	made   int     // Number of machines so far, which makes the names of network links unique.
-	// whileChecking is called while a server that the page starts in the foreground is running.
-	whileChecking func()
 }
 
 // host is a machine of a site.
@@ -182,8 +178,6 @@ func (s *site) enter(h *host, line string) {
 		if out := s.output(h, line); !strings.Contains(out, "Nothing was changed") {
 			t.Fatalf("%s on %s:\n%s", line, h.name, out)
 		}
-	case strings.HasPrefix(line, "sudo seqd --"):
-		s.foreground(h, line)
 	case h.init == 0 && strings.HasPrefix(line, "sudo apt install "):
 		s.output(h, strings.Replace(line, "apt install", dpkg+" --install", 1))
 		h.service = startService(t, h.machine, h.shared, unit)
@@ -226,20 +220,6 @@ func (s *site) copy(h *host, args []string) {
 		target = filepath.Base(source)
 	}
 	s.put(to, target, []byte(s.output(from, "cat "+source)))
-}
-
-// foreground starts a server, calls whileChecking, and stops the server.
-func (s *site) foreground(h *host, line string) {
-	p, ready, err := proc.StartSeqd(h.typed("exec ", line))
-	must.OK(s.t, err)
-	s.t.Cleanup(func() { _ = end(p, syscall.SIGKILL) })
-	select {
-	case <-ready:
-	case <-p.Done():
-		s.t.Fatalf("%s exited:\n%s", line, p.Tail())
-	}
-	s.whileChecking()
-	must.OK(s.t, end(p, syscall.SIGTERM))
 }
 
 // voter matches the line of "seqd cluster status" for a voter that has no lag.

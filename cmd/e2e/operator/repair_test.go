@@ -24,7 +24,7 @@ func (w *world) repair(databases ...*database) {
 }
 
 // resume moves a sequence past its lineage, and resumes it if it is suspended. With bySkip, it passes a number of
-// values to skip instead of loading each key, which works only on a suspended sequence.
+// values to skip instead of loading each key.
 func (w *world) resume(about subject, bySkip bool) {
 	l := about.db.lineages[about.kind]
 	sequence, highest := about.kind.sequence(), l.highest()

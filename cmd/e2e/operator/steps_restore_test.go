@@ -56,7 +56,7 @@ func (w *world) expectSuspendedKeys() {
 	}
 }
 
-// checkAndReopen follows docs/backup-and-recovery.md from the first start of a restored or recovered node.
+// checkAndReopen finishes a restore or a recovery without a hold, from the first start of the node.
 func (w *world) checkAndReopen(n *node) {
 	w.launch(n, "--cluster-listen", "off")
 	w.mustBecomeReady(n)

@@ -8,8 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -96,9 +94,9 @@ func shell(t *testing.T, dir string, commands []string) string {
 	return string(out)
 }
 
-// TestRestoreProcedure follows docs/backup-and-recovery.md. After the data was saved, the old server executed DDL and
+// TestOldRestoreProcedure follows the manual of 0.5.0. After the data was saved, the old server executed DDL and
 // setval, and returned more IDs than seqd estimates.
-func TestRestoreProcedure(t *testing.T) {
+func TestOldRestoreProcedure(t *testing.T) {
 	t.Parallel()
 	for command, other := range map[string]string{"seqd restore": "seqd cluster recover", "seqd cluster recover": "seqd restore"} {
 		t.Run(command, func(t *testing.T) {
@@ -148,14 +146,16 @@ func TestRestoreProcedure(t *testing.T) {
 	}
 }
 
-// followProcedure runs the commands of the restore procedure, except for the block that starts with omit. The remaining
+// followProcedure runs the commands of the old procedure, except for the block that starts with omit. The remaining
 // arguments are pairs of old and new text.
 func followProcedure(t *testing.T, dir, omit string, replace ...string) {
 	t.Helper()
 	addr := seqdserver.AddrForTest(t)
 	replace = append(replace, "127.0.0.1:6433", addr, "port=6433", "port="+strings.TrimPrefix(addr, "127.0.0.1:"))
 	here := strings.NewReplacer(replace...)
-	page := here.Replace(manual.Section(t, "docs/backup-and-recovery.md", "Restore procedure"))
+	text, err := os.ReadFile("testdata/procedure-0.5.0.txt")
+	must.OK(t, err)
+	page := here.Replace(string(text))
 	var commands []string
 	var server *seqdserver.Server
 	for _, block := range manual.Blocks(page) {
@@ -164,7 +164,6 @@ func followProcedure(t *testing.T, dir, omit string, replace ...string) {
 		case strings.HasPrefix(first, "seqd --"):
 			out := here.Replace(shell(t, dir, commands))
 			wantLine(t, out, first)
-			wantSameSteps(t, page, out)
 			words := strings.Fields(first)
 			server, commands = seqdserver.ForTest(t, seqdserver.Options{DataDir: words[2], Listen: words[4], Args: words[5:]}), nil
 		default:
@@ -173,18 +172,6 @@ func followProcedure(t *testing.T, dir, omit string, replace ...string) {
 	}
 	shell(t, dir, commands)
 	must.OK(t, server.Stop())
-}
-
-// wantSameSteps checks that a restore or a recovery prints the steps of the page that follow its own.
-func wantSameSteps(t *testing.T, page, out string) {
-	t.Helper()
-	step := regexp.MustCompile(`(?m)^ *\d\. [^.]*\.`)
-	titles := func(text string) []string {
-		return step.FindAllString(strings.NewReplacer("**", "", "\n  ", "\n").Replace(text), -1)
-	}
-	if got, want := titles(out), titles(page)[2:]; !slices.Equal(got, want) {
-		t.Errorf("the command prints the steps %q, but the page has %q", got, want)
-	}
 }
 
 // restoredSeqd returns a database of a restored seqd server, whose backup was taken after setup.
@@ -217,7 +204,7 @@ CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE ti
 	out := runSync(shop, ids, 2)
 	for name, advice := range map[string]string{
 		"orders": "--map NAME=public.orders", "own_id_seq": "--map", "stale": "ALTER SEQUENCE public.stale OWNED BY", "bounded_id_seq": "beyond 50",
-		"ring_id_seq": "CYCLE", "keyed_id_seq": "sequence_keys", "events": "seqd.advance", "tickets": "seqd.position_of",
+		"ring_id_seq": "CYCLE", "keyed_id_seq": "sequence_keys", "events": "seqd.advance", "tickets": "seqd.advance_shuffled",
 	} {
 		wantLine(t, out, "unchecked public."+name+":", advice, "--except")
 	}

@@ -47,6 +47,8 @@ var ownPrivileges = []struct{ object, sql, want string }{
 	{"seqd.time_of", "SELECT seqd.time_of('timed', 1) < now()", "denied t denied t t"},
 	{"seqd.value_at", "SELECT seqd.value_at('timed', now()) > 0", "denied t denied t t"},
 	{"seqd.position_of", "SELECT seqd.position_of('mixed', 1) > 0", "denied denied denied denied t"},
+	{"seqd.advance_shuffled", "SELECT seqd.advance_shuffled('mixed', '{}') > 0", "denied denied denied denied t"},
+	{"seqd.end_hold", "SELECT seqd.end_hold()", "denied denied denied denied denied"},
 	{"seqd.who", "SELECT count(*) FROM seqd.who('s', 1)", "denied denied denied denied 1"},
 	{"seqd.stat_sequences", "SELECT num_nonnulls(last_value, values_left, values_given) FROM seqd.stat_sequences() WHERE sequencename = 's'", "0 3 0 3 3"},
 	{"seqd.stat_sequences", "SELECT num_nonnulls(last_role, last_address) FROM seqd.stat_sequences() WHERE sequencename = 'mixed'", "0 0 0 0 0"}, // A superuser's session.

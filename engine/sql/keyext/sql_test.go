@@ -17,8 +17,10 @@ import (
 
 // client is a session that checks the results of statements.
 type client struct {
-	t    *testing.T
-	conn *pgconn.PgConn
+	t       *testing.T
+	conn    *pgconn.PgConn
+	server  *sessiontest.Server
+	notices *strings.Builder
 }
 
 // start starts a server and returns two of its sessions.
@@ -29,11 +31,17 @@ func start(t *testing.T) (a, b client) {
 	}
 	t.Cleanup(func() { _ = server.Close() })
 	connect := func() client {
-		conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+server.Addr()+"/postgres?sslmode=disable")
+		config, err := pgconn.ParseConfig("postgres://postgres@" + server.Addr() + "/postgres?sslmode=disable")
 		if err != nil {
 			t.Fatal(err)
 		}
-		return client{t, conn}
+		notices := new(strings.Builder)
+		config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices.WriteString(n.Message + "\n") }
+		conn, err := pgconn.ConnectConfig(t.Context(), config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return client{t, conn, server, notices}
 	}
 	return connect(), connect()
 }
@@ -53,6 +61,16 @@ func (c client) expect(sql, want string) {
 	}
 	if !strings.Contains(got, want) || want == "" && err != nil {
 		c.t.Errorf("%s\n got: %s\nwant: %s", sql, got, want)
+	}
+}
+
+// expectNotice runs sql, which must succeed. A notice or a warning must contain want, or there must be none if it is empty.
+func (c client) expectNotice(sql, want string) {
+	c.t.Helper()
+	c.notices.Reset()
+	c.expect(sql, "")
+	if got := c.notices.String(); !strings.Contains(got, want) || want == "" && got != "" {
+		c.t.Errorf("%s\n got notices: %q\nwant: %q", sql, got, want)
 	}
 }
 

@@ -31,6 +31,8 @@ const shutdownTimeout = 20 * time.Second
 type Server struct {
 	// Directory holds the registry of the server's sessions, which also has their statistics.
 	Directory *session.Directory
+	// Hold begins a hold, as a restore does. No open session may have used a sequence.
+	Hold func()
 
 	listener net.Listener
 	server   *server.Server
@@ -63,7 +65,7 @@ func start(logger *slog.Logger, wrap func(session.Backend) session.Backend, w *w
 	sessions := &handler{Config: shared, watcher: w}
 	sessions.Backend = wrap(backend{store, w, shared})
 	s := &Server{
-		Directory: directory, listener: listener, served: make(chan error, 1), shared: sessions,
+		Directory: directory, Hold: store.Hold, listener: listener, served: make(chan error, 1), shared: sessions,
 		server: server.New(server.Config{Handler: sessions, Logger: logger}),
 	}
 	sessions.server = s.server

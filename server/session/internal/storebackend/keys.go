@@ -38,3 +38,11 @@ func (b *Backend) SuspendKeys() {
 	defer b.mu.Unlock()
 	b.store.SuspendKeys()
 }
+
+// Hold begins a hold, as a restore does. No open session may have used a sequence.
+func (b *Backend) Hold() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.store.SuspendKeys()
+	b.store.Hold(b.index, "hold")
+}

@@ -1,0 +1,113 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/seqd/tools/proc"
+)
+
+// wantOutcome runs sql in a new session. The rows of its last statement, or its error, must contain want.
+func wantOutcome(t *testing.T, dsn, sql, want string) {
+	t.Helper()
+	conn := pgserver.Connect(t, dsn).PgConn()
+	defer seqdserver.Disconnect(conn)
+	results, err := conn.Exec(t.Context(), sql).ReadAll()
+	got := fmt.Sprint(err)
+	if err == nil {
+		got = fmt.Sprintf("%s", results[len(results)-1].Rows)
+	}
+	if !strings.Contains(got, want) {
+		t.Errorf("%s\n got: %s\nwant: %s", sql, got, want)
+	}
+}
+
+func awaitLogged(t *testing.T, s *seqdserver.Server, text string) {
+	t.Helper()
+	seqdserver.Eventually(t, "the server logs "+text, func() bool { return strings.Contains(s.Tail(), text) })
+}
+
+func TestHoldInCluster(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
+	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
+	wantOutcome(t, c.DSN(0), "CREATE SEQUENCE s; CREATE SEQUENCE cached WITH (order = node, offline = '2s')", "[]")
+	must.OK(t, errors.Join(c.AwaitApplied(), c.KillAll(), c.Wipe(1), c.Wipe(2)))
+	seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(0), "--hold", "--skip=0", "--yes")
+	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0), c.AwaitVoters()))
+	for i, s := range c.Nodes {
+		wantOutcome(t, c.DSN(i), "SELECT nextval('s')", "is held")
+		wantOutcome(t, c.DSN(i), "SELECT nextval('cached')", "is held")
+		wantOutcome(t, c.DSN(i), "SHOW seqd.restored", "[[on]]")
+		awaitHealth(t, c.Peer(i), 1, "on hold")
+		awaitAdminPage(t, s, "/readyz", http.StatusOK, "ok")
+		awaitAdminPage(t, s, "/", http.StatusOK, "The cluster is on hold")
+		awaitAdminPage(t, s, "/metrics", http.StatusOK, `seqd_suspensions\{cause="held",missing="position"\} 2`)
+	}
+
+	// No copy may escape the hold.
+	dump := exec.CommandContext(t.Context(), pgserver.Program(t, "pg_dump"), c.DSN(1))
+	dump.Env = proc.Environment()
+	if out, err := dump.CombinedOutput(); err == nil || !strings.Contains(string(out), "cannot dump suspended") {
+		t.Errorf("pg_dump: %v\n%s", err, out)
+	}
+	backup, copied := filepath.Join(t.TempDir(), "backup"), t.TempDir()
+	seqdserver.RunForTest(t, "backup", backup, "--node", c.Peer(1))
+	seqdserver.RunForTest(t, "restore", backup, "--data-dir", copied)
+	wantOutcome(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: copied}).DSN(), "SELECT nextval('s')", "is held")
+
+	// The operator sees this position, so no node may return an earlier value from its cache.
+	seen := queryColumn[int64](t, pgserver.Connect(t, c.DSN(0)), "SELECT last_value FROM cached")[0]
+	wantOutcome(t, c.DSN(1), "SELECT seqd.resume('s', skip => 500), seqd.resume('cached')", "[[t t]]")
+	for i := range c.Nodes {
+		wantOutcome(t, c.DSN(i), fmt.Sprint("SELECT nextval('s') > 500, nextval('cached') >= ", seen), "[[t t]]")
+	}
+	wantOutcome(t, c.DSN(2), "SELECT seqd.end_hold()", "[[t]]")
+	awaitHealth(t, c.Peer(0), 0, "healthy")
+	wantOutcome(t, c.DSN(0), "SHOW seqd.restored", "[[off]]")
+}
+
+func TestRecordsOfBackupAndRestore(t *testing.T) {
+	t.Parallel()
+	const metric = "\nseqd_last_backup_timestamp_seconds "
+	node, backup, data := seqdserver.AddrForTest(t), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
+	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node, "--admin-listen", seqdserver.AddrForTest(t)}})
+	wantOutcome(t, s.DSN(), "CREATE SEQUENCE s; CREATE TABLE t AS SELECT generate_series(1, 3)", "[]")
+	unwritable, err := os.Open(os.DevNull)
+	must.OK(t, err)
+	defer unwritable.Close()
+	failing := seqdserver.Cmd(t.Context(), "backup", "-", "--node", node)
+	if failing.Stdout = unwritable; failing.Run() == nil {
+		t.Error("a backup that could not be written has succeeded")
+	}
+	awaitAdminPage(t, s, "/metrics", http.StatusOK, metric+"0\n")
+	seqdserver.RunForTest(t, "backup", backup, "--node", node)
+	awaitLogged(t, s, "backup completed")
+	must.OK(t, errors.Join(s.Kill9(), s.Restart()))
+	awaitAdminPage(t, s, "/metrics", http.StatusOK, metric+`[1-9]\.\d+e\+09`)
+
+	out := seqdserver.RunForTest(t, "restore", backup, "--data-dir", data, "--dry-run")
+	if _, err := os.Stat(data); err == nil || !strings.Contains(out, "database postgres: 1 sequences, 0 keys, 0 request IDs, 1 tables, 3 rows") {
+		t.Errorf("the dry run has created the directory (%v), or prints:\n%s", err, out)
+	}
+	seqdserver.RunForTest(t, "restore", backup, "--data-dir", data, "--skip=10")
+	must.OK(t, errors.Join(os.Remove(filepath.Join(data, "checklist.tsv")), os.Truncate(backup, 200)))
+	if out, err := seqdserver.Run("restore", backup, "--dry-run"); err == nil {
+		t.Errorf("the dry run accepts a truncated backup:\n%s", out)
+	}
+	s = seqdserver.ForTest(t, seqdserver.Options{DataDir: data})
+	awaitLogged(t, s, "positions are estimates")
+	wantOutcome(t, s.DSN(), "SELECT nextval('s'), current_setting('seqd.restored')", "[[11 on]]")
+	must.OK(t, errors.Join(s.Stop(), s.Restart()))
+	wantOutcome(t, s.DSN(), "SHOW seqd.restored", "[[off]]")
+}

@@ -1,0 +1,229 @@
+package seqsync
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+const (
+	restorePage, restoreSection = "docs/backup-and-recovery.md", "Restore procedure"
+	gaplessPage, gaplessSection = "docs/keys.md", "Gapless numbers after a restore"
+)
+
+const companySequences = `
+CREATE EXTENSION seqd_keys; CREATE SEQUENCE orders_id_seq; CREATE SEQUENCE invoices START 1000; CREATE SEQUENCE events WITH (values = time);
+CREATE SEQUENCE tickets MINVALUE 1000000 MAXVALUE 9999999 WITH (values = shuffled);
+CREATE TABLE counters (name text PRIMARY KEY, last bigint NOT NULL); INSERT INTO counters VALUES ('receipts', 0);
+CREATE TABLE snowflake_time (number bigint PRIMARY KEY, reserved bigint NOT NULL)`
+
+const companyTables = `
+CREATE TABLE orders (id bigserial PRIMARY KEY); CREATE TABLE events (id bigint PRIMARY KEY); CREATE TABLE tickets (id bigint PRIMARY KEY);
+CREATE TABLE receipts (number bigint PRIMARY KEY); CREATE TABLE messages (number bigint PRIMARY KEY, room text DEFAULT ` + oddKey + `);
+CREATE TABLE documents (id text PRIMARY KEY, number_key text NOT NULL, number bigint, UNIQUE (number_key, number))`
+
+// oddKey needs quoting in SQL, in an array, in psql and in COPY.
+const oddKey = `E'it''s "ü", \\.\n\t:ids $$'`
+
+// company has two PostgreSQL databases that share the sequences of one seqd server, as in the manual.
+type company struct {
+	t           *testing.T
+	dir, node   string
+	server      *seqdserver.Server
+	ids, eu, us *database
+	documents   []*database // The database of each document, by ID.
+}
+
+func newCompany(t *testing.T) *company {
+	c := &company{t: t, dir: t.TempDir(), node: seqdserver.AddrForTest(t), eu: inPostgres(t, companyTables), us: inPostgres(t, companyTables)}
+	c.start("old")
+	c.ids.exec(companySequences)
+	c.save("advance.sql", manual.Code(t, restorePage, restoreSection)[0])
+	c.save("gapless.sql", manual.Code(t, gaplessPage, gaplessSection)[0])
+	return c
+}
+
+func (c *company) start(dataDir string) {
+	c.server = seqdserver.ForTest(c.t, seqdserver.Options{DataDir: filepath.Join(c.dir, dataDir), Args: []string{"--cluster-listen", c.node}})
+	c.ids = on(c.t, c.server, "postgres")
+}
+
+func (c *company) save(file, text string) {
+	must.OK(c.t, os.WriteFile(filepath.Join(c.dir, file), []byte(text), 0o600))
+}
+
+// run runs commands with the variables of the procedure.
+func (c *company) run(commands ...string) string {
+	c.t.Helper()
+	return shell(c.t, c.dir, append([]string{fmt.Sprintf("IDS='%s' EU='%s' US='%s'", c.ids.dsn(), c.eu.dsn(), c.us.dsn())}, commands...))
+}
+
+// commandsOf returns the blocks of shell commands in a section, without those in its scripts.
+func commandsOf(t *testing.T, page, heading string) (blocks []string) {
+	for _, b := range manual.Blocks(regexp.MustCompile("(?s)```.*?```").ReplaceAllString(manual.Section(t, page, heading), "")) {
+		blocks = append(blocks, strings.TrimSpace(strings.Join(b.Commands, "\n")))
+	}
+	return blocks
+}
+
+// addDocuments creates a document for each letter, in the two databases in turn. A document is [w]aiting for its first
+// call, has been [a]llocated a number that it has not stored, or has [s]tored it.
+func (c *company) addDocuments(key, states string) {
+	for _, state := range states {
+		id, db := len(c.documents), []*database{c.eu, c.us}[len(c.documents)%2]
+		c.documents = append(c.documents, db)
+		db.exec(fmt.Sprintf("INSERT INTO documents VALUES (%d, %s)", id, key))
+		if state == 'w' {
+			continue
+		}
+		if n := c.ids.number(fmt.Sprintf("SELECT nextval('invoices', %s, '%d')", key, id)); state == 's' {
+			db.exec(fmt.Sprintf("UPDATE documents SET number = %d WHERE id = '%d'", n, id))
+		}
+	}
+}
+
+// wantGapless retries the request of every document.
+func (c *company) wantGapless() {
+	c.t.Helper()
+	numbers := map[string][]int64{}
+	for id, db := range c.documents {
+		var key string
+		var stored *int64
+		must.OK(c.t, db.conn.QueryRow(c.t.Context(), "SELECT number_key, number FROM documents WHERE id = $1", fmt.Sprint(id)).Scan(&key, &stored))
+		n := c.ids.number("SELECT nextval('invoices', $1, $2)", key, fmt.Sprint(id))
+		if numbers[key] = append(numbers[key], n); stored != nil && *stored != n {
+			c.t.Errorf("document %d has the number %d, but its retry returns %d", id, *stored, n)
+		}
+	}
+	for key, list := range numbers {
+		for i, n := range slices.Sorted(slices.Values(list)) {
+			if n != int64(1000+i) {
+				c.t.Fatalf("key %q has a gap or a duplicate: %v", key, list)
+			}
+		}
+	}
+}
+
+// use stores n IDs of each kind. Only the database us has orders, and its other tables stay empty.
+func (c *company) use(n int) {
+	c.t.Helper()
+	series := fmt.Sprintf(" FROM generate_series(1, %d)", n)
+	store(c.ids, c.us, "orders", "SELECT nextval('orders_id_seq')"+series)
+	store(c.ids, c.eu, "events", "SELECT nextval('events')"+series)
+	store(c.ids, c.eu, "tickets", "SELECT nextval('tickets')"+series)
+	store(c.ids, c.eu, "messages", "SELECT nextval('messages', "+oddKey+")")
+	store(c.ids, c.eu, "receipts", "UPDATE counters SET last = last + 1 RETURNING last")
+}
+
+// rebootAndWantHeld kills the server, and starts it with its usual options.
+func (c *company) rebootAndWantHeld() {
+	must.OK(c.t, c.server.Kill9())
+	c.start("data")
+	for _, args := range []string{"'orders_id_seq'", "'events'", "'tickets'", "'messages', 'k'", "'invoices', 'k', 'r'"} {
+		if _, err := c.ids.conn.Exec(c.t.Context(), "SELECT nextval("+args+")"); err == nil || !strings.Contains(err.Error(), "is held") {
+			c.t.Errorf("nextval(%s): %v", args, err)
+		}
+	}
+}
+
+// TestRestoreProcedure runs the commands and scripts of the manual, with only the paths and addresses replaced. After the
+// data was saved, the old server created a sequence, and returned more IDs than seqd estimates.
+func TestRestoreProcedure(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"seqd restore", "seqd cluster recover"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			const lost = "CREATE SEQUENCE messages;"
+			c := newCompany(t)
+			c.eu.exec("INSERT INTO tickets VALUES (1)") // This ID is older than the shuffled range.
+			c.ids.exec("SELECT nextval('orders_id_seq'), nextval('tickets')")
+			c.addDocuments("'kept'", "wsas")
+			if command == "seqd restore" {
+				c.run("seqd backup backup --node " + c.node)
+			} else { // A copy of the data directory stands for a node that lags behind.
+				must.OK(t, errors.Join(c.server.Stop(), os.CopyFS(filepath.Join(c.dir, "data"), os.DirFS(filepath.Join(c.dir, "old")))))
+				c.start("old")
+			}
+			c.ids.exec(lost + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
+			c.save("lost-changes.sql", lost)
+			c.use(12000)
+			c.addDocuments("'kept'", "ssasaassaww")
+			c.addDocuments(oddKey, "assw")
+			must.OK(t, c.server.Kill9())
+
+			c.follow(command)
+			c.use(500)
+			c.wantGapless()
+			if c.ids.number("SELECT nextval('events')") <= c.eu.number("SELECT max(id) FROM events") {
+				t.Error("time-ordered IDs do not follow the old ones")
+			}
+			if n := c.ids.number("SELECT count(*) FROM snowflake_time WHERE to_timestamp(reserved / 1000) BETWEEN now() AND now() + '1 hour'"); n != 1024 {
+				t.Errorf("%d worker numbers are reserved", n)
+			}
+			wantLine(t, seqd(t, 0, "health", "--node", c.node), "healthy")
+		})
+	}
+}
+
+// follow runs the procedure with the given command in step 2.
+func (c *company) follow(command string) {
+	t := c.t
+	paths := strings.NewReplacer("/backups/seqd", "backup", "/srv/seqd", "data")
+	var export string
+	for _, block := range commandsOf(t, restorePage, restoreSection) {
+		switch {
+		case strings.HasPrefix(block, command):
+			wantSameSteps(t, manual.Section(t, restorePage, restoreSection), c.run(paths.Replace(block)))
+			c.start("data")
+		case strings.Contains(block, "--hold"):
+		case strings.HasPrefix(block, "export"):
+			export, _, _ = strings.Cut(block, "\n")
+		case strings.Contains(block, "advance.sql"):
+			for range 2 {
+				c.run(export, block, commandsOf(t, gaplessPage, gaplessSection)[0], commandsOf(t, "docs/worker-ids.md", "After a restore")[0])
+				c.rebootAndWantHeld()
+			}
+		case strings.HasPrefix(block, "seqd sync"):
+			wantLine(t, c.run(export, block), "stay held")
+			c.rebootAndWantHeld()
+			wantLine(t, runSync(c.ids, inPostgres(t, "CREATE SEQUENCE orders_id_seq"), 2, "--only", "orders_id_seq"), "held on the source")
+		default:
+			c.run(export, block)
+		}
+	}
+}
+
+// wantSameSteps checks that a restore or a recovery prints the five steps of the page.
+func wantSameSteps(t *testing.T, page, out string) {
+	t.Helper()
+	step := regexp.MustCompile(`(?m)^ *\d\. [^.]*\.`)
+	titles := func(text string) []string {
+		return step.FindAllString(strings.NewReplacer("**", "", "\n  ", "\n").Replace(text), -1)
+	}
+	if got, want := titles(out), titles(page); !slices.Equal(got, want) || len(got) != 5 {
+		t.Errorf("the command prints the steps %q, but the page has %q", got, want)
+	}
+}
+
+// TestGaplessRepairWithoutADatabase runs the repair for one database at a time, which must not go unnoticed.
+func TestGaplessRepairWithoutADatabase(t *testing.T) {
+	t.Parallel()
+	for states, want := range map[string]string{"sssssw": "every_gap_has_a_document", "sssww": "two requests for key"} {
+		c := newCompany(t)
+		c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
+		c.addDocuments("'k'", states)
+		must.OK(t, c.server.Kill9())
+		c.start("data")
+		repair := commandsOf(t, gaplessPage, gaplessSection)[0]
+		wantLine(t, c.run("if (US=$EU; "+repair+") && (EU=$US; "+repair+"); then exit 1; fi"), want)
+	}
+}

@@ -1,0 +1,60 @@
+package engine
+
+import (
+	"slices"
+	"testing"
+
+	"seqd/protocol/sqlstate"
+)
+
+func (s *keyStore) resumeHeld(oids ...OID) {
+	tx := s.begin()
+	for _, oid := range oids {
+		s.ok(tx.ResumeHeld(oid))
+	}
+	s.commit(tx, "")
+}
+
+func (s *keyStore) wantHeld(want ...SequenceID) {
+	s.t.Helper()
+	var got []SequenceID
+	s.KeyOverview().Each(func(db *Database, seq *Sequence, state KeyState) {
+		if state.Suspension == Held {
+			got = append(got, SequenceID{db.OID, seq.OID})
+		}
+	})
+	if !slices.Equal(got, want) {
+		s.t.Errorf("held sequences: %v, want %v", got, want)
+	}
+}
+
+func TestResumeCountsForOneHoldAndDatabase(t *testing.T) {
+	const branch = 30000
+	s := newKeyStore(t)
+	s.Hold(s.index, "first")
+	s.resumeHeld(keyedA)
+	s.wantHeld(SequenceID{PostgresDatabase, keyedB})
+	s.Hold(s.index, "second")
+	s.resumeHeld(keyedB)
+	s.wantHeld(SequenceID{PostgresDatabase, keyedA})
+	s.resumeHeld(keyedA)
+	s.apply(&CreateDatabase{Template: PostgresDatabase, Database: DatabaseInfo{OID: branch, Name: "branch", Owner: BootstrapSuperuser}})
+	s.wantHeld(SequenceID{branch, keyedA}, SequenceID{branch, keyedB})
+}
+
+func TestEndOfHoldReleasesNoSequence(t *testing.T) {
+	s := newKeyStore(t)
+	s.Hold(s.index, "hold")
+	s.resumeHeld(keyedA, keyedB)
+	end, migration := s.begin(), s.begin()
+	s.ok(end.EndHold())
+	s.create(migration, keyedNew)
+	s.commit(migration, "")
+	s.commit(end, sqlstate.ObjectNotInPrerequisiteState)
+	s.wantHeld(SequenceID{PostgresDatabase, keyedNew})
+
+	s.resumeHeld(keyedNew)
+	if s.commit(end, ""); s.catalog.OnHold() {
+		t.Error("the hold has not ended")
+	}
+}

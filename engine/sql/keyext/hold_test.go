@@ -1,0 +1,138 @@
+package keyext_test
+
+import (
+	"fmt"
+	"testing"
+)
+
+const (
+	isHeld   = "is held after a restore"
+	secret   = "secret = '000102030405060708090a0b0c0d0e0f'"
+	shuffled = "MINVALUE 1000001 MAXVALUE 2000000 WITH (values = shuffled, " + secret + ")"
+)
+
+// startHeld is like start, but runs the statements and then begins a hold.
+func startHeld(t *testing.T, sql string) (a, b client) {
+	a, b = start(t)
+	a.expect(sql, "")
+	a.server.Hold()
+	return a, b
+}
+
+func TestHoldStopsEveryAllocation(t *testing.T) {
+	c, _ := startHeld(t, setUp+"; CREATE SEQUENCE timed WITH (values = time); CREATE SEQUENCE mixed "+shuffled+
+		"; CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY)")
+	c.expect("CREATE SEQUENCE later", "")
+	calls := []string{"SELECT nextval('s')", nextKey, "SELECT nextval('s', 'k', 'r')", "SELECT nextvals('s', '{k}')",
+		"SELECT seqd.nextval_range('s', 5)", "SELECT nextval('timed')", "SELECT nextval('mixed')", "INSERT INTO t DEFAULT VALUES",
+		"SELECT nextval('later')", "SELECT nextval('later', 'k')", "ALTER SEQUENCE s RESTART; SELECT nextval('s')",
+		"CREATE SEQUENCE own; SELECT nextval('own')"}
+	for _, call := range calls {
+		c.expect(call, isHeld)
+	}
+	c.expect("SELECT count(last_value) FROM pg_sequences", "[[0]]") // Clients that retry use up nothing.
+	c.expect("CREATE TEMP SEQUENCE scratch; SELECT nextval('scratch')", "[[1]]")
+	c.expect("SELECT missing, cause, count(*) FROM seqd.suspended_sequences GROUP BY 1, 2", "[[position held 5]]")
+	c.expect("SELECT count(*) FROM pg_shdescription WHERE classoid = 'pg_authid'::regclass", "[[0]]")
+	c.expect("SELECT setting FROM pg_settings WHERE name = 'seqd.restored'", "[[on]]")
+
+	c.expect("SELECT seqd.end_hold()", "55000 cannot end the hold")
+	c.expect("SELECT bool_and(seqd.resume(sequence)) FROM seqd.suspended_sequences", "[[t]]")
+	c.expect("CREATE TABLE migrated (id serial); SELECT seqd.resume('migrated_id_seq'); INSERT INTO migrated DEFAULT VALUES", "")
+	c.expect("SELECT seqd.end_hold(), seqd.end_hold()", "[[t f]]")
+	for _, call := range calls {
+		c.expect(call, "")
+	}
+	c.expect("SHOW seqd.restored", "[[off]]")
+}
+
+func TestOnlyResumeReleasesAHeldSequence(t *testing.T) {
+	c, dump := startHeld(t, setUp+"; CREATE SEQUENCE mixed MAXVALUE 1000000 WITH (values = shuffled)")
+	dump.expect(dumpHeader, "")
+	dump.expect(setval+"; SELECT setval('public.mixed', 5)", "")
+	dump.expect(loadKey, "")
+	c.expect("SELECT seqd.resume('mixed')", "its secret is missing")
+	c.expect("SELECT seqd.advance_shuffled('mixed', '{1}')", "its secret is missing")
+	for _, sql := range []string{"ALTER SEQUENCE mixed SET (" + secret + ")", "SELECT seqd.advance_shuffled('mixed', '{}')",
+		"ALTER SEQUENCE mixed MINVALUE 2000000 MAXVALUE 4000000 START 2000000 RESTART", "SELECT seqd.advance('s', 40)",
+		"SELECT seqd.resume_keys('s')", "BEGIN; SELECT seqd.resume('s'), seqd.resume('mixed'); ROLLBACK"} {
+		c.expect(sql, "")
+		for _, call := range []string{"SELECT nextval('s')", nextKey, "SELECT nextval('mixed')"} {
+			c.expect(call, isHeld)
+		}
+	}
+	c.expect("SET TRANSACTION READ ONLY; SELECT seqd.resume('mixed')", "25006")
+	c.expect("SELECT seqd.resume('s'), seqd.resume('s')", "[[t f]]")
+	c.expect("SELECT nextval('s'), nextval('s', 'k')", "[[41 8]]")
+}
+
+func TestSkipIsAppliedOrFails(t *testing.T) {
+	c, _ := startHeld(t, setUp+"; CREATE SEQUENCE down INCREMENT -2; CREATE SEQUENCE small MAXVALUE 10; CREATE SEQUENCE mixed "+shuffled)
+	c.expect("SELECT seqd.resume('s', 100), seqd.resume('down', 100), seqd.resume('mixed', 100)", "[[t t t]]")
+	c.expect("SELECT nextval('s'), nextval('s', 'k'), nextval('down'), seqd.position_of('mixed', nextval('mixed'))", "[[101 101 -201 1000101]]")
+	c.expect("SELECT seqd.resume('small', 10)", "2200H cannot skip 10 values")
+	c.expect("SELECT seqd.resume('small', 9)", "[[t]]")
+	c.expect("SELECT nextval('small')", "[[10]]")
+
+	// Nothing is suspended any more.
+	c.expect("SELECT seqd.resume('s', 10)", "[[f]]")
+	c.expect("SELECT nextval('s'), nextval('s', 'k'), nextval('s', 'new')", "[[112 112 111]]")
+	c.expect("SELECT seqd.resume_keys('s', 10)", "[[f]]")
+	c.expect("SELECT nextval('s'), nextval('s', 'k')", "[[113 123]]")
+	c.expect("SELECT seqd.resume_keys('mixed', 10)", "cannot have keys")
+	c.expect("DROP EXTENSION seqd_keys CASCADE; SELECT seqd.resume_keys('s', 10)", "CREATE EXTENSION")
+}
+
+func TestAdvanceShuffled(t *testing.T) {
+	c, other := start(t)
+	c.expect("CREATE SEQUENCE plain; CREATE SEQUENCE old "+shuffled+"; CREATE SEQUENCE s CACHE 50 "+shuffled, "")
+	// advance passes the ID at a position of the lost sequence, among others that must be ignored.
+	advance := func(position int, options string) string {
+		c.expect(fmt.Sprintf("ALTER SEQUENCE old RESTART %d", 1000000+position), "")
+		return "SELECT seqd.advance_shuffled('s', ARRAY[7, NULL, nextval('old')]" + options + ") - 1000000"
+	}
+	const next = "SELECT seqd.position_of('s', nextval('s')) - 1000000"
+	c.expect("SELECT seqd.advance_shuffled('plain', '{1}')", "seqd.advance.")
+	c.expect("SELECT seqd.advance_shuffled('s', NULL), seqd.advance_shuffled('s', '{}')", "")
+	c.expectNotice("SELECT seqd.advance_shuffled('s', '{2000001}')", "above the range")
+	c.expect(advance(1, ""), "[[1]]")
+	other.expect(next, "[[2]]")
+	c.expect(advance(10, ""), "[[51]]") // The other session has cached this ID.
+	other.expect(next, "[[52]]")
+
+	c.expectNotice("BEGIN; "+advance(400_000, ""), "")
+	c.expect(next, "[[400001]]")
+	c.expect("ROLLBACK; DISCARD SEQUENCES; "+next, "[[400051]]")
+
+	c.expect(advance(999_000, ""), "force => true")
+	c.expectNotice(advance(890_000, ""), "only 110000")
+	c.expectNotice(advance(910_000, ""), "only 90000") // Small steps never exhaust the sequence silently either.
+	c.expectNotice(advance(5, ""), "")
+	c.expectNotice(advance(999_000, ", force => true"), "only 1000")
+	c.expect(next, "[[999001]]")
+}
+
+func TestLoadedRequestsHaveDistinctValues(t *testing.T) {
+	const load, shared = "INSERT INTO public.sequence_requests VALUES ", "two requests for key"
+	c, other := start(t)
+	c.expect(setUp+"; CREATE SEQUENCE down INCREMENT -1; CREATE SEQUENCE ring MAXVALUE 2 CYCLE", "")
+	c.expect("SELECT nextvals('s', '{k,k}', '{a,b}'), nextvals('down', '{k,k}', '{a,b}')", "")
+	for _, rows := range []string{"('s', 'k', 'x', 1)", "('s', 'k', 'x', 2)", "('down', 'k', 'x', -1)", "('s', 'new', 'x', 9), ('s', 'new', 'y', 9)"} {
+		c.expect(load+rows, "23505 "+shared)
+	}
+	c.expect("INSERT INTO sequence_requests SELECT 's', 'many', g, g % 2000 FROM generate_series(0, 2000) g", shared)
+	c.expect("BEGIN; "+load+"('s', 'k', 'x', 3)", "")
+	other.expect("SELECT nextval('s', 'k', 'c')", "[[3]]")
+	c.expect("COMMIT", shared)
+
+	c.expect(load+"('s', 'k', 'a', 1), ('s', 'j', 'x', 1), ('s', 'j', 'x', 1), ('down', 'j', 'y', 1), ('ring', 'k', 'a', 1), ('ring', 'k', 'b', 1)", "")
+	c.expect("DELETE FROM sequence_keys WHERE key = 'k'; "+load+"('s', 'k', 'x', 1)", "")
+
+	// An earlier release may have stored such rows, and its dump must load.
+	other.expect(dumpHeader, "")
+	other.expectNotice(loadKey+"; "+load+"('public.s', 'k', 'y', 2); "+setval, "")
+	other.expectNotice("BEGIN; "+loadKey+"; "+load+"('public.s', 'k', 'z', 2); "+setval+"; ROLLBACK", shared)
+	other.expect(loadKey+"; "+load+"('public.s', 'k', 'z', 2)", "")
+	other.expectNotice(setval, shared)
+	c.expect(load+"('s', 'k', 'z', 2), ('s', 'k', 'w', 3)", "")
+}
