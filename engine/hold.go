@@ -23,6 +23,12 @@ func holdMarker(id string) *Comment {
 	return &Comment{Class: ClassRole, OID: BootstrapSuperuser, Column: columnHold, Text: id}
 }
 
+// MarksHold reports whether c is the marker of a hold.
+func (c *Comment) MarksHold() bool { return c.Column == columnHold }
+
+// MarksResumed reports whether c is the marker that exempts a sequence from a hold.
+func (c *Comment) MarksResumed() bool { return c.Column == columnResumed }
+
 // resumedText returns the text of the marker of a resumed sequence. It counts neither in a later hold, nor in a database
 // that has copied the marker from its template.
 func resumedText(hold string, database OID) string {

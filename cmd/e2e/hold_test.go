@@ -73,6 +73,8 @@ func TestHoldInCluster(t *testing.T) {
 		wantOutcome(t, c.DSN(i), fmt.Sprint("SELECT nextval('s') > 500, nextval('cached') >= ", seen), "[[t t]]")
 	}
 	wantOutcome(t, c.DSN(2), "SELECT seqd.end_hold()", "[[t]]")
+	awaitLogged(t, c.Nodes[1], `object="resumption of sequence public.s"`)
+	awaitLogged(t, c.Nodes[2], "action=DROP object=hold")
 	awaitHealth(t, c.Peer(0), 0, "healthy")
 	wantOutcome(t, c.DSN(0), "SHOW seqd.restored", "[[off]]")
 }
