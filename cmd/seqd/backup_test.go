@@ -114,11 +114,10 @@ func TestBackupKeepsOtherClusters(t *testing.T) {
 	// save writes a backup. Each file is then described by its name, its cluster and its log index.
 	save := func(cluster string, index uint64, warns bool, want string) {
 		t.Helper()
-		var content, warning bytes.Buffer
-		must.OK(t, codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: cluster, Index: index}, engine.NewStore(), &codec.Cluster{}))
+		var warning bytes.Buffer
 		file, err := owner.Of(path, io.Discard)
 		must.OK(t, err)
-		_, err = writeBackup(&content, file, &warning)
+		_, err = writeBackup(backupOf(t, cluster, index), file, &warning)
 		must.OK(t, err)
 		entries, err := os.ReadDir(dir)
 		must.OK(t, err)
@@ -150,4 +149,38 @@ func TestBackupRejectsTerminal(t *testing.T) {
 	if err := backup(&config.Backup{File: stdio}, terminal, io.Discard); err == nil || !strings.Contains(err.Error(), "is a terminal") {
 		t.Errorf("got %v", err)
 	}
+}
+
+// onWrite is a writer that calls a function.
+type onWrite func() error
+
+func (f onWrite) Write(b []byte) (int, error) { return len(b), f() }
+
+func TestBackupLocksItsDirectory(t *testing.T) {
+	dir, err := os.Open(t.TempDir())
+	must.OK(t, err)
+	defer dir.Close()
+	lock := func() error { return syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
+	file, err := owner.Of(filepath.Join(dir.Name(), "f"), io.Discard)
+	must.OK(t, err)
+	var during error // The warning is printed between the two renames.
+	for _, cluster := range []string{"a", "b"} {
+		_, err = writeBackup(backupOf(t, cluster, 1), file, onWrite(func() error { during = lock(); return nil }))
+		must.OK(t, err)
+	}
+	if !errors.Is(during, syscall.EWOULDBLOCK) {
+		t.Errorf("another backup could replace the file at the same time: %v", during)
+	}
+}
+
+func TestBackupReportsFullDisk(t *testing.T) {
+	if _, _, err := copyBackup(backupOf(t, "a", 1), onWrite(func() error { return syscall.ENOSPC })); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func backupOf(t *testing.T, cluster string, index uint64) io.Reader {
+	var content bytes.Buffer
+	must.OK(t, codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: cluster, Index: index}, engine.NewStore(), &codec.Cluster{}))
+	return &content
 }
