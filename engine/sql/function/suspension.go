@@ -36,10 +36,11 @@ func schemaAndName(db *engine.Database, seq *engine.Sequence) (schema, qualified
 //
 // Invariant: a skip is applied or is an error, whether or not the sequence is suspended.
 type resumption struct {
-	s     Session
-	seq   *engine.Sequence
-	skip  uint64
-	cause engine.Cause
+	s        Session
+	seq      *engine.Sequence
+	skip     uint64
+	cause    engine.Cause
+	ordinary bool // The skip applies to the ordinary counter too.
 }
 
 func newResumption(s Session, a []Value) (*resumption, error) {
@@ -55,7 +56,7 @@ func newResumption(s Session, a []Value) (*resumption, error) {
 		return nil, err
 	}
 	cause, err := new(keyext.Reader).Suspension(s, seq)
-	return &resumption{s, seq, uint64(skip), cause}, err
+	return &resumption{s: s, seq: seq, skip: uint64(skip), cause: cause}, err
 }
 
 // checkHasSecret returns an error if a sequence lacks its secret. No skip helps then, because the values of another
@@ -68,15 +69,17 @@ func checkHasSecret(s Session, seq *engine.Sequence) error {
 	return nil
 }
 
-// resume implements seqd.resume. The skip also applies to the ordinary counter, unless only the keys are suspended.
+// resume implements seqd.resume. The skip also applies to the ordinary counter, unless only the keys are suspended
+// and there is no hold.
 func resume(s Session, _ *Call, a []Value) (Value, error) {
 	r, err := newResumption(s, a)
 	if err != nil {
 		return Value{}, err
 	}
 	held := r.cause == engine.Held
+	r.ordinary = !r.cause.OfKeys() || s.Catalog().OnHold()
 	// Nodes can fill their caches during a hold, with values below the position that the operator has checked.
-	if r.skip > 0 && !r.cause.OfKeys() || held && r.seq.Order == engine.OrderNode {
+	if r.skip > 0 && r.ordinary || held && r.seq.Order == engine.OrderNode {
 		if _, err := s.Skip("seqd.resume", r.seq.OID, r.checkedSkip); err != nil {
 			return Value{}, err
 		}
@@ -124,8 +127,12 @@ func (r *resumption) resumeKeys() (bool, error) {
 	}
 	resumed, err := r.s.ResumeKeys(r.seq, r.skip)
 	if err == nil && r.skip > 0 {
-		r.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" also skip %d values", r.seq.Name, r.skip).
-			WithHint("When all keys that were lost exist again, call seqd.remove_key_offset."))
+		notice := sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" also skip %d values", r.seq.Name, r.skip).
+			WithHint("When all keys that were lost exist again, call seqd.remove_key_offset.")
+		if !r.ordinary {
+			notice = notice.WithDetail("Only keys skip values. To move nextval without a key, call seqd.advance.")
+		}
+		r.s.Notice(notice)
 	}
 	return resumed, err
 }

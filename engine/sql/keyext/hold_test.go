@@ -30,6 +30,7 @@ func TestHoldStopsEveryAllocation(t *testing.T) {
 	for _, call := range calls {
 		c.expect(call, isHeld)
 	}
+	c.expect("CREATE TABLE filled AS SELECT 1; ALTER TABLE filled ADD id serial", "in a separate statement")
 	c.expect("SELECT count(last_value) FROM pg_sequences", "[[0]]") // Clients that retry use up nothing.
 	c.expect("CREATE TEMP SEQUENCE scratch; SELECT nextval('scratch')", "[[1]]")
 	c.expect("SELECT missing, cause, count(*) FROM seqd.suspended_sequences GROUP BY 1, 2", "[[position held 5]]")
@@ -68,7 +69,7 @@ func TestOnlyResumeReleasesAHeldSequence(t *testing.T) {
 
 func TestSkipIsAppliedOrFails(t *testing.T) {
 	c, _ := startHeld(t, setUp+"; CREATE SEQUENCE down INCREMENT -2; CREATE SEQUENCE small MAXVALUE 10; CREATE SEQUENCE mixed "+shuffled)
-	c.expect("SELECT seqd.resume('s', 100), seqd.resume('down', 100), seqd.resume('mixed', 100)", "[[t t t]]")
+	c.expect("SELECT seqd.resume('s', 100), seqd.resume('down'), seqd.resume('down', 100), seqd.resume('mixed', 100)", "[[t t f t]]")
 	c.expect("SELECT nextval('s'), nextval('s', 'k'), nextval('down'), seqd.position_of('mixed', nextval('mixed'))", "[[101 101 -201 1000101]]")
 	c.expect("SELECT seqd.resume('small', 10)", "2200H cannot skip 10 values")
 	c.expect("SELECT seqd.resume('small', 9)", "[[t]]")

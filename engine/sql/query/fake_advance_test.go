@@ -7,3 +7,9 @@ import (
 )
 
 func (f *fakeSession) Advance(engine.OID, int64) (int64, error) { return 0, errors.ErrUnsupported }
+
+func (*fakeSession) Skip(string, engine.OID, engine.SkipCount) (int64, error) {
+	return 0, errors.ErrUnsupported
+}
+
+func (*fakeSession) CatalogChanges(string) (*engine.Tx, error) { return nil, errors.ErrUnsupported }

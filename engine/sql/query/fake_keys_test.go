@@ -23,6 +23,7 @@ func (*fakeSession) ResumeKeys(*engine.Sequence, uint64) (bool, error) { return 
 func (*fakeSession) LockKeys(engine.OID, engine.LockModes) error       { return nil }
 func (*fakeSession) ClearKeyOffset(*engine.Sequence) error             { return nil }
 func (*fakeSession) KeyLoaded(keyext.Table, *engine.Sequence, int64)   {}
+func (*fakeSession) RestoringDump() bool                               { return false }
 func (*fakeSession) DumpProgress() *DumpProgress                       { return nil }
 
 func (*fakeSession) AnnouncementLoaded(*engine.Sequence, engine.DumpedKeys) bool { return false }

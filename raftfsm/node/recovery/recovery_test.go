@@ -25,7 +25,7 @@ func restore(t *testing.T, path string) (Founded, error) {
 	s, h := engine.NewStore(), codec.Header{Index: 2, Term: 3, Cluster: "old"}
 	s.Apply(1, rafttest.CreateSequence(id, "s"))
 	s.Apply(2, &engine.SetVal{ID: id, State: sequence.State{LastValue: 100, IsCalled: true}})
-	return Restore(path, "a", codec.BackupInfo{}, h, s, &codec.Cluster{}, new(uint64(1000)))
+	return Restore(path, "a", codec.BackupInfo{}, h, s, &codec.Cluster{}, Options{Skip: new(uint64(1000))})
 }
 
 // survivor opens a data directory, and closes it when the test ends.
