@@ -214,9 +214,10 @@ func wantSameSteps(t *testing.T, page, out string) {
 	}
 }
 
-// TestGaplessRepairWithoutADatabase runs the repair for one database at a time, which must not go unnoticed.
+// TestGaplessRepairWithoutADatabase hides the documents of one database from the repair, which must not go unnoticed.
 func TestGaplessRepairWithoutADatabase(t *testing.T) {
 	t.Parallel()
+	empty := inPostgres(t, companyTables)
 	for states, want := range map[string]string{"sssssw": "every_gap_has_a_document", "sssww": "two requests for key"} {
 		c := newCompany(t)
 		c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
@@ -224,6 +225,10 @@ func TestGaplessRepairWithoutADatabase(t *testing.T) {
 		must.OK(t, c.server.Kill9())
 		c.start("data")
 		repair := commandsOf(t, gaplessPage, gaplessSection)[0]
-		wantLine(t, c.run("if (US=$EU; "+repair+") && (EU=$US; "+repair+"); then exit 1; fi"), want)
+		wantLine(t, c.run(fmt.Sprintf("if (US=$EU; %s); then exit 1; fi", repair)), "duplicate key")
+		wantLine(t, c.run(fmt.Sprintf("if (US='%s'; %s) && (EU='%[1]s'; %[2]s); then exit 1; fi", empty.dsn(), repair)), want)
+
+		c.us.exec("ALTER TABLE documents ENABLE ROW LEVEL SECURITY")
+		wantLine(t, c.run(fmt.Sprintf(`if (US="$US options=-crole=pg_read_all_data"; %s); then exit 1; fi`, repair)), "row-level security")
 	}
 }
