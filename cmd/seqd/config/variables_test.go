@@ -18,6 +18,7 @@ func TestVariablesHaveOneMeaning(t *testing.T) {
 		"SEQD_NODE": nodeCommands, "SEQD_TIMEOUT": nodeCommands,
 		"SEQD_DATA_DIR": "cluster recover, restore, serve", "SEQD_NODE_ID": "restore, serve", "SEQD_NON_VOTER": "cluster join, serve",
 		"SEQD_JSON": "cluster status, doctor", "SEQD_SKIP": "cluster recover, restore", "SEQD_DETACH": "cluster recover, restore",
+		"SEQD_HOLD": "cluster recover, restore",
 		"SEQD_FROM": "feed, return", "SEQD_TO": "feed, return", "SEQD_SOCKET_DIR": "serve, trial",
 		"SEQD_PRINT_GRANTS": "doctor, feed, return, sync", "SEQD_SCAN": "doctor, feed, return, sync",
 	}

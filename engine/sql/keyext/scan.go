@@ -29,7 +29,8 @@ type Session interface {
 	LockKeys(seq engine.OID, mode engine.LockModes) error
 	// ResumeKeys ends the suspension of a sequence's keys when the transaction commits. It waits for concurrent loads
 	// and calls. It returns false if the keys are not suspended by then, or if the transaction has already resumed them.
-	// The transaction's largest skip applies in either case. It does not check privileges.
+	// In either case, the largest skip of these calls and of the transaction applies.
+	// It does not check privileges.
 	ResumeKeys(seq *engine.Sequence, skip uint64) (bool, error)
 	// ClearKeyOffset makes the future keys of a sequence start at START when the transaction commits. It does not check
 	// privileges.
