@@ -181,9 +181,12 @@ func TestLeftoverNodeStopsNoCluster(t *testing.T) {
 func TestRecoveredNodeYieldsToQuorum(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 		a := x.start(3).nodes[0]
-		a.stop(false)
+		for _, m := range x.nodes {
+			m.stop(false)
+		}
 		recoverDataDir(t, a.config.DataDir)
 		a.start()
+		x.openAll(x.nodes[1:]...)()
 		if !a.yields() {
 			t.Error("two clusters serve the same sequences")
 		}
@@ -200,7 +203,6 @@ func TestRestoredNodeListensFirst(t *testing.T) {
 		a := x.start(3).nodes[0]
 		a.stop(false)
 		recoverDataDir(t, a.config.DataDir)
-		a.markRestored()
 		x.leader()
 		a.staysStopped("runs at the address of a member of another cluster")
 	})
