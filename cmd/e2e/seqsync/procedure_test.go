@@ -232,3 +232,29 @@ func TestGaplessRepairWithoutADatabase(t *testing.T) {
 		wantLine(t, c.run(fmt.Sprintf(`if (US="$US options=-crole=pg_read_all_data"; %s); then exit 1; fi`, repair)), "row-level security")
 	}
 }
+
+// TestFeedAfterHold follows the advice of seqd sync for a counter of seqd feed that is newer than the backup.
+func TestFeedAfterHold(t *testing.T) {
+	t.Parallel()
+	c := newCompany(t)
+	const feed = `seqd feed --once --from "$IDS" --to "$EU" --to "$US" --block 100000000`
+	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
+	for _, db := range []*database{c.eu, c.us} {
+		db.exec("CREATE TABLE parcels (id bigserial PRIMARY KEY)")
+	}
+	c.run(feed)
+	must.OK(t, c.server.Kill9())
+	c.start("data")
+	for _, db := range []*database{c.eu, c.us} {
+		wantLine(t, runSync(db, c.ids, 1, "--except", "events,tickets,invoices"), "parcels_id_seq", "During a hold, use --except")
+		runSync(db, c.ids, 0, "--except", "events,tickets,invoices,parcels_id_seq")
+	}
+	c.ids.exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
+	c.run(feed)
+	for _, name := range []string{"orders_id_seq", "parcels_id_seq"} {
+		const end = "SELECT max_value FROM pg_sequences WHERE sequencename = $1"
+		if next := c.ids.number("SELECT nextval('" + name + "')"); next <= max(c.eu.number(end, name), c.us.number(end, name)) {
+			t.Errorf("%s returns %d, which seqd feed has assigned", name, next)
+		}
+	}
+}
