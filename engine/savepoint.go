@@ -8,9 +8,8 @@ import "seqd/engine/bigslice"
 type Savepoint struct {
 	base   *Catalog
 	view   *Catalog
-	writes int    // length of Tx.writes
-	undone int    // length of undo.steps
-	epoch  uint64 // value of Tx.epochCounter
+	writes int // length of Tx.writes
+	undone int // length of undo.steps
 	rows   dense[*txRows]
 	keys   txKeys
 	usage  RowUsage
@@ -38,7 +37,6 @@ func (t *Tx) Savepoint() *Savepoint {
 	t.undo.on, t.openKeys, t.keys.resumed = true, nil, denseFork(t.keys.resumed)
 	return &Savepoint{
 		base: t.base, view: t.view, writes: len(t.writes), undone: len(t.undo.steps), rows: t.savedRows(), keys: t.keys, usage: t.usage,
-		epoch: *t.epochCounter(),
 	}
 }
 

@@ -342,18 +342,13 @@ func (t *Tx) Get(k Key) Object {
 
 // rewrite makes p the position that this transaction sees for a sequence, and gives p a new epoch.
 func (t *Tx) rewrite(oid OID, p *PrivatePosition) {
-	epoch := t.epochCounter()
+	epoch := &t.epoch
+	if t.temp != nil {
+		epoch = &t.temp.epoch // this counter outlives the transaction, so the session never reuses an epoch
+	}
 	*epoch++
 	p.Epoch = privateEpoch | *epoch
 	t.setPrivate(oid, p)
-}
-
-// epochCounter returns the counter that generates PrivatePosition.Epoch.
-func (t *Tx) epochCounter() *uint64 {
-	if t.temp != nil {
-		return &t.temp.epoch // this counter outlives the transaction, so the session never reuses an epoch
-	}
-	return &t.epoch
 }
 
 // put applies writes to the transaction's view of the catalog and adds them to the pending writes. Each write must

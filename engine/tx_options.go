@@ -30,17 +30,3 @@ func (t *Tx) sequenceIn(c *Catalog, oid OID) (*Sequence, bool) {
 	}
 	return nil, false
 }
-
-// RollbackUnshuffles reports whether a rollback to s would remove values=shuffled from a sequence without undoing the
-// allocations from its current position. If s is nil, the question is about a rollback of the whole transaction.
-func (t *Tx) RollbackUnshuffles(s *Savepoint, oid OID) bool {
-	then, epoch := t.Base(), uint64(0)
-	if s != nil {
-		then, epoch = s.view, s.epoch
-	}
-	if p, ok := t.private[oid]; ok && !p.shared && p.Epoch > privateEpoch|epoch {
-		return false // CREATE or ALTER SEQUENCE made this position later, so the rollback discards it.
-	}
-	seq, ok := t.sequenceIn(then, oid)
-	return ok && seq.Values() != ShuffledValues
-}

@@ -57,7 +57,7 @@ func TestRollbackOfOptionsRepeatsNoValue(t *testing.T) {
 	db := newDatabase(t, "")
 	for node := range nodes {
 		db.on(node).script(`
-			CREATE SEQUENCE s; CREATE SEQUENCE unused; CREATE TEMP SEQUENCE tmp
+			CREATE SEQUENCE s; CREATE TEMP SEQUENCE tmp
 			BEGIN; SECURITY LABEL ON SEQUENCE s IS 'retain=7d'; SELECT nextval('s'); ROLLBACK => 1
 			BEGIN; ALTER SEQUENCE s SET (order = node); SELECT nextval('s'); ROLLBACK => 2
 			BEGIN; SAVEPOINT a; ALTER SEQUENCE s SET (retain = '7d'); SELECT last FROM seqd.nextval_range('s', 2); ROLLBACK TO a; COMMIT => 4
@@ -69,19 +69,32 @@ func TestRollbackOfOptionsRepeatsNoValue(t *testing.T) {
 			BEGIN; ALTER SEQUENCE s SET (values = time); SELECT seqd.time_of('s', nextval('s')) > now() - interval '1 minute'; ROLLBACK => t
 			SELECT currval('s') < nextval('s') => t
 			BEGIN; ALTER SEQUENCE tmp SET (retain = '7d'); SELECT nextval('tmp'); ROLLBACK; SELECT nextval('tmp') => 1 2
-			ALTER SEQUENCE tmp RESTART
-			ALTER SEQUENCE tmp SET (values = shuffled); SELECT nextval('tmp') => 55000
-			ALTER SEQUENCE unused SET (values = shuffled); SELECT nextval('unused') => 55000
-			BEGIN; CREATE SEQUENCE new; SAVEPOINT a; ALTER SEQUENCE new SET (values = shuffled); SELECT nextval('new') => 55000
-			ROLLBACK TO a; ALTER SEQUENCE new SET (values = shuffled); RELEASE a; SELECT nextval('new'); ROLLBACK
-			ALTER SEQUENCE unused SET (values = shuffled); ALTER SEQUENCE unused CACHE 2; SELECT nextval('unused')
-			DROP SEQUENCE s, unused`)
+			DROP SEQUENCE s, tmp`)
 	}
 	db.exec("CREATE SEQUENCE s")
 	lost := db.on(1)
 	lost.script("BEGIN; ALTER SEQUENCE s SET (retain = '7d'); SELECT nextval('s') => 1")
 	must.OK(t, lost.conn.PgConn().Conn().Close())
 	db.script("SELECT nextval('s') => 2")
+}
+
+// TestShuffleAndInsertInOneTransaction runs a migration that shuffles an unused sequence and then uses it. The manual's
+// example has the first values for this secret and range.
+func TestShuffleAndInsertInOneTransaction(t *testing.T) {
+	const shuffle, next = "ALTER SEQUENCE s SET (values = shuffled, secret = '$SECRET'); ", "SELECT nextval('s')"
+	db := newDatabase(t, "")
+	for node, kind := range []string{"", "UNLOGGED", "TEMP"} {
+		db.on(node).script("CREATE " + kind + ` SEQUENCE s MINVALUE 100000000 MAXVALUE 999999999
+			BEGIN; ` + shuffle + next + `; ROLLBACK => 397184439
+			SELECT is_called FROM s => f
+			BEGIN; SAVEPOINT a; ` + shuffle + next + `; ROLLBACK TO a; SELECT is_called FROM s => 397184439 f
+			` + shuffle + next + "; ALTER SEQUENCE s SET (order = strict); " + next + `; COMMIT => 397184439 496608521
+			` + next + ` => 867690552
+			DROP SEQUENCE s`)
+	}
+	db.script(`CREATE TABLE t (id serial PRIMARY KEY)
+		BEGIN; SECURITY LABEL FOR seqd ON SEQUENCE t_id_seq IS 'values=shuffled'; INSERT INTO t DEFAULT VALUES; COMMIT`)
+	db.on(1).script("INSERT INTO t DEFAULT VALUES RETURNING seqd.position_of('t_id_seq', id) => 2")
 }
 
 // TestHintsOfWarningsUndoTheChange runs the statement that a warning suggests.

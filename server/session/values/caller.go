@@ -72,8 +72,6 @@ type Transaction interface {
 	DisplayName(seq *engine.Sequence) string
 	// Private returns a sequence's position if it is private, and otherwise nil.
 	Private(oid engine.OID) *engine.PrivatePosition
-	// RollbackUnshuffles reports whether ROLLBACK or ROLLBACK TO could make a shuffled sequence plain again.
-	RollbackUnshuffles(oid engine.OID) bool
 	// Lock locks a shared sequence until the transaction ends, and returns its position. The mode is only for pg_locks.
 	Lock(oid engine.OID, mode engine.LockModes) (engine.Position, error)
 }

@@ -322,9 +322,6 @@ func (s *session) Private(oid engine.OID) *engine.PrivatePosition {
 	return p
 }
 
-func (s *session) RollbackUnshuffles(oid engine.OID) bool {
-	return s.view.Tx.RollbackUnshuffles(nil, oid)
-}
 
 func (s *session) Lock(oid engine.OID, _ engine.LockModes) (engine.Position, error) {
 	return s.node.Lock(&s.interrupt, 1, engine.SequenceID{Database: s.database, Sequence: oid})

@@ -57,12 +57,6 @@ var rules = []struct {
 		s.node.locked, s.node.before = true, func() { s.change(func(tx *engine.Tx) error { return s.restart(tx, 50) }) }
 	}},
 	{"restarted by this transaction", want{"50", "50", "50", notReady}, func(s *session) { s.must(s.restart(s.begin(), 50)) }},
-	{"shuffled by this transaction", want{notReady, notReady, unsupported, notReady}, func(s *session) {
-		tx := s.begin()
-		seq := *named(tx)
-		seq.Options = &engine.LabelOptions{Values: engine.ShuffledValues}
-		s.must(tx.SetOptions(&seq, engine.Position{}))
-	}},
 	{"keys suspended", want{"2", "2", "2", notReady}, func(s *session) {
 		s.change(func(tx *engine.Tx) error { return tx.SetSuspension(s.seq, engine.KeysNotLoaded) })
 	}},
