@@ -83,6 +83,7 @@ const (
 	//   - The state of the archive, the entries that change it, and the archived index in other entries.
 	//   - The hold (see hold.go), which older releases would ignore.
 	//   - ChangeKeys.Unique.
+	//   - SecretUsedMarker and KeysSuppliedMarker. Older releases preserve and ignore them, so they need no check.
 	ArchiveFormat = 11
 
 	// NewestFormat is the newest format that this release supports. It reads all earlier formats too.

@@ -88,7 +88,7 @@ func (c *Catalog) eachHeld(hold string, visit func(*Database, *Sequence)) {
 
 // ResumeHeld exempts a sequence from the hold.
 func (t *Tx) ResumeHeld(seq OID) error {
-	return t.setMarker(&Comment{Class: ClassRelation, OID: seq, Column: columnResumed, Text: resumedText(t.view.holdID(), t.database)})
+	return t.SetMarker(&Comment{Class: ClassRelation, OID: seq, Column: columnResumed, Text: resumedText(t.view.holdID(), t.database)})
 }
 
 // EndHold ends the hold. It fails if a sequence is still held.
@@ -96,7 +96,7 @@ func (t *Tx) EndHold() error {
 	if err := t.view.checkAllResumed(t.view.holdID()); err != nil {
 		return err
 	}
-	return t.setMarker(holdMarker(""))
+	return t.SetMarker(holdMarker(""))
 }
 
 // checkAllResumed returns the error for ending a hold too early.

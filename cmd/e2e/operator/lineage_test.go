@@ -34,8 +34,6 @@ type lineage struct {
 	// sampled is true if the application has taken a large batch since a shuffled sequence was created, copied or
 	// changed. Such batches take most of a step's time, and only they show that a secret has changed.
 	sampled bool
-	// fromDump is true if a dump created the sequence, and so gave it its secret, if it has one.
-	fromDump bool
 
 	lastRequest string // The last statement that passed a request ID, or "".
 	lastAnswer  []id

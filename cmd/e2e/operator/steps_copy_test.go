@@ -168,10 +168,9 @@ func (w *world) lineageOfCopy(c copying, source *lineage, about subject) *lineag
 		l = w.fork(about, source)
 	}
 	l.mustServe = source.mustServe && c.completeFor(about.kind)
-	l.fromDump = c.target != afterMigration
 	if own := about.db.lineages[about.kind]; c.target == overExisting && own != nil {
 		// The target may have its own answer to the request, and may be suspended already.
-		l.lastRequest, l.mustServe, l.fromDump = "", l.mustServe && own.mustServe, own.fromDump
+		l.lastRequest, l.mustServe = "", l.mustServe && own.mustServe
 	}
 	return l
 }

@@ -167,7 +167,7 @@ func TestPrivateSequences(t *testing.T) {
 		SELECT setval('tmp', 100000000) => 55000
 		BEGIN; SAVEPOINT a
 		LABEL s 'values=shuffled secret=$SECRET'
-		SELECT nextval('s') => 55000
+		SELECT nextval('s') => 397184439
 		ROLLBACK TO a; SELECT nextval('s'); ROLLBACK => 100000000
 		BEGIN; ALTER SEQUENCE s RESTART
 		LABEL s 'values=shuffled secret=$SECRET'

@@ -63,8 +63,13 @@ type database struct {
 
 func newDatabase(t *testing.T, setup string) *database {
 	t.Helper()
+	return newDatabaseFrom(t, "template1", setup)
+}
+
+func newDatabaseFrom(t *testing.T, template, setup string) *database {
+	t.Helper()
 	db := &database{name: fmt.Sprint("db", databases.Add(1))}
-	connect(t, dsn(sharedCluster(t).Nodes[0], "postgres")).exec("CREATE DATABASE " + db.name)
+	connect(t, dsn(sharedCluster(t).Nodes[0], "postgres")).exec("CREATE DATABASE " + db.name + " TEMPLATE " + template)
 	db.session = connect(t, dsn(sharedCluster(t).Nodes[0], db.name))
 	db.exec(setup)
 	return db

@@ -1,110 +1,39 @@
 package shuffled
 
 import (
-	"path/filepath"
-	"strings"
+	"errors"
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-const (
-	// migrations creates a sequence with keys, a shuffled one, and plain ones, all outside the extension's schema.
-	migrations = `CREATE EXTENSION seqd_keys; CREATE SCHEMA acme; CREATE SEQUENCE acme.keyed; COMMENT ON SEQUENCE acme.keyed IS 'mine';
-		CREATE SEQUENCE acme.mixed WITH (values = shuffled); CREATE UNLOGGED SEQUENCE acme.plain; CREATE TABLE acme.t (id serial)`
-	nextOfEach = "SELECT nextval('acme.keyed', 'k')\nSELECT nextval('acme.mixed')\nSELECT nextval('acme.plain')\nSELECT nextval('acme.t_id_seq')"
-	causes     = "SELECT sequencename || ':' || cause FROM seqd.suspended_sequences ORDER BY 1"
-)
-
-// transfer copies a database through an archive. It dumps from a follower, and restores once for each list of flags.
-func transfer(t *testing.T, from, to *database, dumpFlags string, restores ...string) {
-	t.Helper()
-	archive := filepath.Join(t.TempDir(), "dump")
-	_, err := pgserver.Run(t, "", "pg_dump", append(strings.Fields(dumpFlags), "-Fc", "-f", archive, "-d", from.dsn(1))...)
-	must.OK(t, err)
-	for _, flags := range restores {
-		_, err := pgserver.Run(t, "", "pg_restore", append(strings.Fields(flags), "--exit-on-error", "-d", to.dsn(2), archive)...)
-		must.OK(t, err)
-	}
-}
-
-// TestCopiesNeverRepeat checks that each sequence of a copy either continues where the source was, or is suspended.
-func TestCopiesNeverRepeat(t *testing.T) {
-	pgserver.Require(t)
-	source := newDatabase(t, migrations+`; CREATE ROLE backup IN ROLE pg_monitor;
-		GRANT USAGE ON SCHEMA acme TO backup; GRANT SELECT ON ALL SEQUENCES IN SCHEMA acme TO backup; GRANT SELECT ON acme.t TO backup`)
-	used := strings.Fields(source.exec(strings.ReplaceAll(nextOfEach, "\n", ";")))
-	const extension, unknown = "CREATE EXTENSION seqd_keys", "keyed:keys_unknown mixed:secret_not_loaded plain:keys_unknown"
-	for i, c := range []struct{ target, dump, restores, want string }{
-		{"", "", "-j3", ""},
-		{extension, "-n acme", "", "keyed:keys_not_loaded"},
-		{migrations, "-a", "-j3", "mixed:secret_not_loaded"},
-		// The other cases run only in the full form.
-		{migrations, "-a -n acme", "", unknown},
-		{"", "--role=backup --no-subscriptions", "-1", "mixed:secret_not_loaded"},
-		{"", "--inserts", "-s,-a -j3", ""},
-		{migrations, "", "--clean", ""},
-		{"", "-n acme", "", "keyed:keys_not_loaded"},
-		{extension, "-n acme --no-comments", "", "keyed:keys_not_loaded"},
-		{extension + "; CREATE SCHEMA acme", "", "-n acme", "keyed:keys_not_loaded"},
-	} {
-		if i >= testskip.Size(t, 3, 100) {
-			break
-		}
-		copied := newDatabase(t, c.target)
-		transfer(t, source, copied, c.dump, strings.Split(c.restores, ",")...)
-		copied.exec("CREATE EXTENSION IF NOT EXISTS seqd_keys")
-		if got := copied.exec(causes); got != c.want {
-			t.Errorf("%+v: suspended: %q", c, got)
-		}
-		for i, sql := range strings.Split(nextOfEach, "\n") {
-			suspended := strings.Contains(c.want, [...]string{"keyed:", "mixed:", "none", "none"}[i])
-			if got, err := copied.try(sql); got == used[i] || suspended != (outcome("", err) == "55000") || !suspended && err != nil {
-				t.Errorf("%+v: %s returns %s, %v; the source returned %s", c, sql, got, err, used[i])
-			}
-		}
-		if !strings.Contains(c.dump, "--no-comments") {
-			copied.script("SELECT obj_description('acme.keyed'::regclass) => mine")
-		}
-	}
-	if out, err := pgserver.Run(t, "", "pg_dump", "--no-security-labels", source.dsn(0)); err == nil || !strings.Contains(out+err.Error(), "without its security label") {
-		t.Errorf("a shuffled sequence was dumped without its label: %v", err)
-	}
-	if out, err := pgserver.Run(t, "", "pg_dump", "-t", "acme.keyed", "--no-comments", "--no-security-labels", source.dsn(0)); err == nil ||
-		!strings.Contains(out+err.Error(), "without comments and security labels") {
-		t.Errorf("a sequence was dumped without any evidence of its keys: %v", err)
-	}
-}
+// dumpHeader has the settings with which the output of pg_dump begins.
+const dumpHeader = "SET check_function_bodies = off; SELECT set_config('search_path', '', false)\n"
 
 // TestCopyOfSuspendedSequences dumps a copy that is still suspended, with and without its data.
 func TestCopyOfSuspendedSequences(t *testing.T) {
-	testskip.Slow(t, testskip.TakesLong)
-	pgserver.Require(t)
-	source, first := newDatabase(t, migrations), newDatabase(t, migrations)
-	source.script(nextOfEach)
-	transfer(t, source, first, "-a -t acme.keyed -t acme.mixed", "")
-	second, empty := newDatabase(t, ""), newDatabase(t, "")
-	transfer(t, first, second, "", "")
-	second.script(causes + " => keyed:source_suspended mixed:secret_not_loaded")
-	transfer(t, first, empty, "-s", "")
-	empty.script(nextOfEach + "\nSELECT count(*) FROM seqd.suspended_sequences => 0\nSELECT nextval('acme.keyed', 'k') => 2")
+	w := newWorkflow(t, pgserver.Require(t))
+	w.source = w.restore(w.target(migrations), "-a -t acme.keyed -t acme.mixed", "")
+	w.restore(w.target(""), "", "").script(causes + " => keyed:source_suspended mixed:secret_not_loaded")
+	empty := w.restore(w.target(""), "-s", "")
+	w.use(empty)
+	empty.script("SELECT count(*) FROM seqd.suspended_sequences => 0\nSELECT nextval('acme.keyed', 'k') => 2")
 }
 
 // TestDataCarriesStateOfKeys checks that a dump without comments or labels preserves a suspension and an offset.
 func TestDataCarriesStateOfKeys(t *testing.T) {
-	pgserver.Require(t)
+	w := &workflow{t: t, bin: pgserver.Require(t)}
 	const schema = "CREATE EXTENSION seqd_keys; CREATE SEQUENCE suspended; CREATE SEQUENCE skipped"
-	source := newDatabase(t, schema)
-	source.script(`SELECT nextval('skipped', 'old')
+	w.source = newDatabase(t, schema)
+	w.source.script(`SELECT nextval('skipped', 'old')
 		SET check_function_bodies = off; SELECT set_config('search_path', '', false); SELECT setval('public.suspended', 1), setval('public.skipped', 1)
 		SELECT seqd.resume('public.skipped', 100)
 		SELECT count(*) FROM public.sequence_keys => 1`)
-	for _, flags := range []string{"-a", "-a --inserts --no-comments --no-security-labels"}[:testskip.Size(t, 1, 2)] {
-		copied := newDatabase(t, schema)
-		transfer(t, source, copied, flags, "-j2")
-		copied.script(causes + ` => suspended:source_suspended
+	for _, flags := range []string{"-a", "-a --inserts --no-comments --no-security-labels"} {
+		w.restore(w.target(schema), flags, "-j2").script(causes + ` => suspended:source_suspended
 			SELECT key FROM sequence_keys => old
 			SELECT nextval('skipped', 'old'), nextval('skipped', 'new') => 102 101`)
 	}
@@ -113,15 +42,16 @@ func TestDataCarriesStateOfKeys(t *testing.T) {
 // TestDumpOverOtherDefinition loads a shuffled sequence into existing ones, and ignores errors as psql does.
 func TestDumpOverOtherDefinition(t *testing.T) {
 	const create = "CREATE SEQUENCE public.s MINVALUE 1000000 MAXVALUE 1999999"
-	for _, c := range []struct{ target, want string }{
-		{create, "none"},
-		{create + "; SELECT nextval('s')", "definition_differs"},
-		{"CREATE SEQUENCE s MINVALUE 1000000 MAXVALUE 2999999", "definition_differs"},
-		{"CREATE SEQUENCE s MINVALUE 1500000 MAXVALUE 2999999 WITH (values = shuffled)", "definition_differs"},
+	const newRange = "ALTER SEQUENCE s MINVALUE 3000000 MAXVALUE 3999999 START 3000000 RESTART"
+	for _, c := range []struct{ target, want, exit string }{
+		{create, "none", ""},
+		{create + "; SELECT nextval('s')", "definition_differs", newRange},
+		{"CREATE SEQUENCE s", "definition_differs", "ALTER SEQUENCE s RESTART WITH 3000000"}, // There is no higher range.
+		{"CREATE SEQUENCE s MINVALUE 1500000 MAXVALUE 2999999 WITH (values = shuffled)", "definition_differs", newRange},
 	} {
 		const cause = "SELECT coalesce(min(cause), 'none') FROM seqd.suspended_sequences => "
 		db := newDatabase(t, c.target)
-		db.script("SET check_function_bodies = off; SELECT set_config('search_path', '', false)\n" + create + ` => 42P07
+		db.script(dumpHeader + create + ` => 42P07
 			LABEL public.s 'values=shuffled secret=$SECRET'
 			` + cause + `none
 			SELECT setval('public.s', 1000100)
@@ -129,17 +59,65 @@ func TestDumpOverOtherDefinition(t *testing.T) {
 		if c.want != "none" {
 			db.on(1).script(`SELECT nextval('s') => 55000
 				SELECT seqd.resume('s') => 55000
-				ALTER SEQUENCE s MINVALUE 3000000 MAXVALUE 3999999 START 3000000 RESTART
+				` + c.exit + `
 				SELECT nextval('s') >= 3000000 => t`)
 		}
 	}
 }
 
-// TestSuspensionStopsCachedValues suspends a sequence whose values are cached in a session on another node.
-func TestSuspensionStopsCachedValues(t *testing.T) {
-	db := newDatabase(t, "CREATE SEQUENCE s CACHE 100 WITH (values = shuffled, order = node, offline = '2s')")
+// TestDumpOverSecretInUse loads the label and the position of another sequence, and ignores errors as psql does.
+func TestDumpOverSecretInUse(t *testing.T) {
+	const other = "LABEL public.s 'values=shuffled secret=ff0102030405060708090a0b0c0d0e0f' => 55000\n"
+	const create = "CREATE SEQUENCE public.s MINVALUE 100000000 MAXVALUE 999999999"
+	for _, dump := range []string{
+		other,
+		create + " => 42P07\n" + other,
+		"CREATE SEQUENCE public.s MAXVALUE 999999999 => 42P07\nLABEL public.s 'values=shuffled secret=$SECRET' => 55000\n",
+	} {
+		db := newDatabase(t, "")
+		db.script(create + " WITH (values = shuffled, secret = '$SECRET')\nSELECT nextval('s'), nextval('s') => 397184439 496608521")
+		db.on(1).script(dumpHeader + dump)
+		db.on(2).script(dumpHeader + "SELECT setval('public.s', 100000000)\nSELECT setval('public.s', 5) => 22003") // Another job.
+		db.script("SELECT nextval('s') => 867690552")
+	}
+}
+
+// TestLoadsDuringAnUpgrade loads dumps while some nodes run 0.5.0, and ends a suspension that only that release stores.
+func TestLoadsDuringAnUpgrade(t *testing.T) {
+	testskip.Slow(t, testskip.NeedsRelease)
+	old, err := seqdserver.Release("dc7cec54")
+	if errors.Is(err, seqdserver.ErrNoHistory) {
+		testskip.Missing(t, testskip.History, err)
+	}
+	must.OK(t, err)
+	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir(), Binary: old})
+	must.OK(t, c.AwaitVoters())
+	on := func(node int) *session { return connect(t, dsn(c.Nodes[node], "postgres")) }
+	upgrade := func(node int) {
+		c.UseBinary(node, "")
+		must.OK(t, errors.Join(c.Stop(node), c.Restart(node), c.AwaitVoters()))
+	}
+	on(0).script(extension + `CREATE SEQUENCE keyless; CREATE SEQUENCE restarted WITH (values = shuffled)
+		CREATE SEQUENCE stopped MINVALUE 100000000 MAXVALUE 999999999 WITH (values = shuffled)
+		SELECT nextval('restarted'), nextval('stopped')
+		` + dumpHeader + "SELECT setval('public.stopped', 100000000)\n" + causes + " => stopped:secret_in_use")
+	upgrade(2)
+	on(2).script("ALTER SEQUENCE restarted RESTART\n" + dumpHeader + "INSERT INTO public.sequence_keys SELECT 0, '', 0 WHERE false")
+	on(0).script("SELECT count(*) FROM pg_description WHERE objsubid < 0 => 0\nSELECT nextval('keyless') => 1")
+	upgrade(1)
+	upgrade(0)
+	on(0).script(dumpHeader + "SELECT setval('public.keyless', 5), setval('public.restarted', 1)\n" + causes + ` => stopped:secret_in_use
+		SELECT label LIKE '%hidden%' FROM pg_seclabels WHERE objname = 'public.stopped' => f
+		ALTER SEQUENCE public.stopped RESET (secret)
+		SELECT seqd.position_of('public.stopped', nextval('public.stopped')) => 100000001`)
+}
+
+// TestOfflineSequence checks that the values in the nodes' caches do not count as used, and that a suspension stops them.
+func TestOfflineSequence(t *testing.T) {
+	const options = " CACHE 100 WITH (values = shuffled, order = node, offline = '2s');"
+	db := newDatabase(t, "CREATE SEQUENCE unused"+options+"CREATE SEQUENCE used"+options)
 	client := db.on(1)
-	client.exec("SELECT nextval('s')")
-	db.script("SET check_function_bodies = off\nSELECT setval('s', 5000)")
-	client.script("SELECT nextval('s') => 55000\n" + causes + " => s:secret_in_use")
+	client.exec("SELECT nextval('used')")
+	db.script("SET check_function_bodies = off\nSELECT setval('used', 5000), setval('unused', 5000)")
+	client.script("SELECT nextval('unused') => 55000\nSELECT seqd.position_of('used', nextval('used')) > 5000 => t\n" + causes + " => unused:secret_not_loaded")
 }

@@ -80,7 +80,7 @@ func (s *executor) warnUsedBeforeRestart(seq *engine.Sequence) (err error) {
 	if p, own := s.Changes().Private(seq.OID); own && p.Before.IsCalled {
 		overlaps = seq.Params.Min <= p.Before.LastValue || committed.Params.Increment < 0 && seq.Params.Min <= committed.Params.Max
 	} else if seq.Persistence != engine.Temporary {
-		overlaps, err = s.hasReturnedValues(seq)
+		overlaps, err = hasReturnedValues(s.Session, seq)
 	}
 	if overlaps {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "shuffled sequence \"%s\" can repeat values that it returned before it was restarted", seq.Name).

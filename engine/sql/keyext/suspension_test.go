@@ -37,10 +37,9 @@ func TestJobsInAnyOrder(t *testing.T) {
 			a.expect(cause, want.after)
 			a.expect(nextKey, want.next)
 			a.expect("SELECT public.nextval('public.keyless', 'k')", "[[1]]")
-			if keysFirst {
-				a.expect(setval, "") // The next dump has no keys.
-				a.expect(nextKey, "55000")
-			}
+			a.expect(dumpHeader, "")
+			a.expectNotice(setval, map[bool]string{true: "loaded without its keys"}[want.after == "none"])
+			a.expect(cause, want.after)
 		}
 	}
 }
@@ -95,7 +94,6 @@ func TestMissingSecret(t *testing.T) {
 	for _, sql := range []string{"SELECT nextval('s')", "SELECT nextval('s')", "SELECT seqd.resume('s', 1000)", "ALTER SEQUENCE s CACHE 2; SELECT nextval('s')"} {
 		c.expect(sql, "55000 sequence \"s\" is suspended because its secret is missing")
 	}
-	c.expect("ALTER SEQUENCE s RESET (secret)", "55000")
 	c.expect("ALTER SEQUENCE s SET (audit = blocks)", "")
 	c.expect("SELECT label FROM pg_seclabels", "secret=hidden")
 	c.expect("ALTER SEQUENCE s SET (secret = '100102030405060708090a0b0c0d0e0f')", "") // A typing error.
@@ -105,18 +103,34 @@ func TestMissingSecret(t *testing.T) {
 	loader.expect(position, "")
 	c.expect("SELECT nextval('s')", third)
 
-	// A dump with another secret shows that the sequence's own one is not the source's.
-	loader.expect("SECURITY LABEL FOR seqd ON SEQUENCE public.s IS 'values=shuffled secret=100102030405060708090a0b0c0d0e0f'; "+position, "")
-	c.expect(cause, "secret_in_use")
-	c.expect("ALTER SEQUENCE s SET (secret = '100102030405060708090a0b0c0d0e0f')", "55000")
-	c.expect("ALTER SEQUENCE s SET (secret = "+secret+")", "")
-	c.expect("SELECT nextval('s')", third)
+	// After a dump with another secret, no position moves the sequence backward.
+	loader.expect("SECURITY LABEL FOR seqd ON SEQUENCE public.s IS 'values=shuffled secret=100102030405060708090a0b0c0d0e0f'", "the dump has another secret")
+	loader.expectNotice(position, "does not move backward")
+	c.expect("SELECT seqd.position_of('s', nextval('s'))", "[[100000003]]")
+
+	c.expect(create, "")
+	loader.expect(position, "")
+	c.expect("SELECT nextval('s')", "run: ALTER SEQUENCE s RESET (secret);")
+	c.expectNotice("ALTER SEQUENCE s RESET (secret)", "resumed with the secret that it already had")
+	c.expect("SELECT seqd.position_of('s', nextval('s'))", "[[100000002]]")
+	c.expect("ALTER SEQUENCE s RESET (secret)", "55000")
 
 	c.expect(create, "")
 	loader.expect(position, "")
 	c.expect("ALTER SEQUENCE s RESTART; SELECT nextval('s')", "55000")
 	c.expect("ALTER SEQUENCE s MINVALUE 1000000000 MAXVALUE 9999999999 START 1000000000 RESTART", "")
 	c.expect("SELECT nextval('s') >= 1000000000", "[[t]]")
+}
+
+func TestSecretStaysInUse(t *testing.T) {
+	for _, reset := range []string{"ALTER SEQUENCE public.s RESTART", "SELECT setval('public.s', 50, false)"} {
+		c, _ := start(t)
+		c.expect("CREATE SEQUENCE s WITH (values = shuffled); SELECT nextval('s')", "")
+		for _, sql := range []string{dumpHeader, reset, "SELECT setval('public.s', 60)"} {
+			c.expect(sql, "")
+		}
+		c.expect("SELECT seqd.position_of('public.s', nextval('public.s'))", "[[61]]")
+	}
 }
 
 func TestOffsetFromDumpMovesExistingKeys(t *testing.T) {
@@ -129,14 +143,22 @@ func TestOffsetFromDumpMovesExistingKeys(t *testing.T) {
 	c.expect("SELECT nextvals('s', '{lost,ahead,new}')", "[[{101,501,101}]]")
 }
 
-func TestSecondDumpInOneSession(t *testing.T) {
-	c, _ := start(t)
-	c.expect(setUp+"; CREATE SEQUENCE other", "")
-	c.expect(dumpHeader, "")
-	c.expect("INSERT INTO public.sequence_keys VALUES ('public.other', 'k', 7)", "")
-	c.expect(dumpHeader, "")
-	c.expect(setval, "")
-	c.expect(cause, "keys_unknown")
+func TestFailedLoadSuspendsNamedKeys(t *testing.T) {
+	const suspended = "SELECT string_agg(sequencename, ' ' ORDER BY sequencename) FROM seqd.suspended_sequences"
+	const missing = "INSERT INTO public.sequence_requests VALUES ('public.missing', 'k', 'r', 1)"
+	c, loader := start(t)
+	c.expect(setUp+"; CREATE SEQUENCE live; CREATE SEQUENCE keyless", "")
+	c.expect(nextKey+", nextval('live', 'k')", "")
+	loader.expect(dumpHeader, "")
+	loader.expect(missing, "42P01")
+	c.expect(suspended, "[[keyless]]")
+	loader.expect(loadKey, "")
+	loader.expect(missing, "42P01") // The requests of s may be among the lost rows.
+	c.expect(suspended, "[[keyless s]]")
+	c.expect("SELECT seqd.resume('s')", "[[t]]")
+	loader.expect(dumpHeader, "")
+	loader.expect(missing, "42P01")
+	c.expect(suspended, "[[keyless]]")
 }
 
 func TestKeysWithoutExtension(t *testing.T) {

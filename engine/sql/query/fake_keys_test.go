@@ -24,6 +24,7 @@ func (*fakeSession) LockKeys(engine.OID, engine.LockModes) error       { return 
 func (*fakeSession) ClearKeyOffset(*engine.Sequence) error             { return nil }
 func (*fakeSession) KeyLoaded(keyext.Table, *engine.Sequence, int64)   {}
 func (*fakeSession) RestoringDump() bool                               { return false }
+func (*fakeSession) IsPgDump() bool                                    { return false }
 func (*fakeSession) DumpProgress() *DumpProgress                       { return nil }
 
 func (*fakeSession) AnnouncementLoaded(*engine.Sequence, engine.DumpedKeys) bool { return false }

@@ -21,7 +21,8 @@ func MissingKeysWarning(suspended bool) *sqlstate.Error {
 				"Otherwise a missing key starts again at the sequence's START value and can return duplicates.")
 	}
 	return sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState, "keys are suspended, because sequence_keys or sequence_requests failed to load from the dump").
-		WithDetail("A key that was not loaded could return duplicates, so nextval calls that pass a key fail until you resume the keys.").
+		WithDetail("A key that was not loaded could return duplicates, so nextval calls that pass a key fail until you resume the keys. " +
+			"A sequence that already has keys keeps serving if the load did not reach any of its rows.").
 		WithHint("Fix the cause and load sequence_keys and sequence_requests again. " +
 			"Then run: SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys() WHERE suspended;")
 }

@@ -28,6 +28,7 @@ var (
 // session is a session in restore mode whose database has the table t. Its DDL statements change nothing.
 type session struct {
 	query.Session // Nil, except for the methods below.
+	pgDump        bool
 	tx            *engine.Tx
 	state         State
 	notes         partial.Notes
@@ -62,6 +63,8 @@ func (s *session) Owns(engine.OID) bool                                    { ret
 func (s *session) HasSchemaPrivilege(*engine.Schema, acl.Privileges) bool  { return true }
 func (s *session) CheckRelationPrivilege(engine.OID, acl.Privileges) error { return nil }
 func (s *session) RestoringDump() bool                                     { return true }
+func (s *session) LoadsPgDump() bool                                       { return s.pgDump }
+func (s *session) KeysNamed(engine.OID) bool                               { return false }
 func (s *session) SearchPathIsEmpty() bool                                 { return false }
 func (s *session) Notice(n *sqlstate.Error)                                { s.warnings = append(s.warnings, n.Message) }
 
@@ -153,7 +156,7 @@ func TestFailedLoadMarksItsTable(t *testing.T) {
 
 func TestOnlyTheOwnerOmitsConstraints(t *testing.T) {
 	s, r := newSession(t)
-	s.state.NoteHeader()
+	s.pgDump = true
 	s.notOwner = true
 	if r.BeginLoad(parse(t, "COPY t FROM STDIN")); s.running.Load != nil {
 		t.Error("another role can omit the table's constraints")
@@ -162,7 +165,7 @@ func TestOnlyTheOwnerOmitsConstraints(t *testing.T) {
 
 func TestOmittedGeneratedColumnAllowsNull(t *testing.T) {
 	s, r := newSession(t)
-	s.state.NoteHeader()
+	s.pgDump = true
 	load := r.BeginLoad(parse(t, "COPY t FROM STDIN"))
 	generated, ofOther := query.Part{Kind: query.PartGenerated, OID: tableT, Column: 1}, query.Part{Kind: query.PartCheck, OID: tableT + 1}
 	omit := func(p query.Part, err error) bool { return s.running.Load.Omit(p, err, query.NoLocaleEffect) }

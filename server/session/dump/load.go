@@ -70,7 +70,7 @@ func (r *Restore) BeginLoad(stmt parser.Statement) *Load {
 		return nil
 	}
 	l, db := &Load{r: r, stmt: stmt, undo: r.s.Savepoint()}, r.s.Database()
-	mayOmit := db.FunctionCount() > 0 || r.HasHeader()
+	mayOmit := db.FunctionCount() > 0 || r.IsPgDump()
 	if !mayOmit && !db.HasKeysExtension() {
 		return l
 	}

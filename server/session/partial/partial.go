@@ -6,7 +6,7 @@
 //
 // Such a table is marked as incomplete until it is truncated, or until its owner clears the mark. A statement that
 // reads an incomplete table cannot call setval, and a table that it fills is incomplete too. The tables of seqd_keys are
-// never marked. The keys of the sequences are suspended instead.
+// never marked. The keys of the sequences are suspended instead, except keys in use that the dump has not named.
 //
 // A session reports the outcome of its statements to a Tracker. The marks must survive the rollback that usually
 // follows, so the Tracker keeps them in Notes, and Notes.Store commits them after the transaction has ended.
@@ -43,6 +43,8 @@ type Session interface {
 	ReadOnly() bool
 	// RestoringDump reports whether the running statement is in restore mode.
 	RestoringDump() bool
+	// KeysNamed reports whether the current dump has had keys or requests for a sequence.
+	KeysNamed(seq engine.OID) bool
 }
 
 // Notes holds what a Tracker has recorded since the last call of Store. The zero value is empty. It takes one word,
@@ -50,10 +52,11 @@ type Session interface {
 type Notes struct{ n *notes }
 
 type notes struct {
-	// pending holds the tables that lack rows, with the reasons. For a table of seqd_keys, it also holds sequences.
-	pending map[engine.OID]string
-	loaded  []engine.OID // Tables that have received rows of a dump, in order. Savepoints are indexes into this list.
-	since   int          // The savepoint that was last created or rolled back to.
+	pending  map[engine.OID]string // The tables that lack rows, with the reasons.
+	keys     map[engine.OID]bool   // The sequences that may lack keys; true if the dump has named the sequence.
+	rejected []engine.OID          // The arguments of LabelRejected.
+	loaded   []engine.OID          // Tables that have received rows of a dump, in order. Savepoints are indexes into this list.
+	since    int                   // The savepoint that was last created or rolled back to.
 }
 
 // IsEmpty reports whether a call of Store is unnecessary.
@@ -67,7 +70,7 @@ type Tracker struct {
 
 func (t Tracker) notes() *notes {
 	if t.Notes.n == nil {
-		t.Notes.n = &notes{pending: map[engine.OID]string{}}
+		t.Notes.n = &notes{pending: map[engine.OID]string{}, keys: map[engine.OID]bool{}}
 	}
 	return t.Notes.n
 }
@@ -100,23 +103,26 @@ func (t Tracker) Target(stmt parser.Statement) *engine.Table {
 // Mark records that a table lacks an imported row. The first reason for a table is kept.
 func (t Tracker) Mark(table engine.OID, reason string) {
 	pending := t.notes().pending
-	if engine.IsTemporary(table) || pending[table] != "" {
-		return
+	if !engine.IsTemporary(table) && pending[table] == "" {
+		pending[table] = reason
 	}
-	pending[table] = reason
 	if db := t.Session.Database(); db != nil {
 		if marked, _ := db.TableByOID(table); keyext.TableOf(db, marked) != "" {
-			t.markKeys(reason)
+			t.markKeys()
 		}
 	}
 }
 
+// LabelRejected records that a dump has another secret or range for a shuffled sequence. Store then removes the
+// sequence's engine.SecretSuppliedMarker, so that the dump's position cannot move it backward.
+func (t Tracker) LabelRejected(seq engine.OID) { t.notes().rejected = append(t.notes().rejected, seq) }
+
 // markKeys records that a table of seqd_keys lacks rows, or that the database lacks the extension. The missing rows are
 // unknown, so it marks every sequence whose keys the current role has permission to load.
-func (t Tracker) markKeys(reason string) {
+func (t Tracker) markKeys() {
 	for seq := range t.Session.Database().Sequences {
 		if engine.CheckKeyed(seq) == nil && t.Session.CheckRelationPrivilege(seq.OID, acl.Update) == nil {
-			t.notes().pending[seq.OID] = reason
+			t.notes().keys[seq.OID] = t.Session.KeysNamed(seq.OID)
 		}
 	}
 }
@@ -176,7 +182,7 @@ func (t Tracker) lost(stmt parser.Statement, err error, reason string) {
 	}
 	table := t.Target(stmt)
 	if name := restore.Target(stmt); table == nil && name != nil && name.Name == engine.KeysTable && !s.ReadOnly() {
-		t.markKeys("the table does not exist")
+		t.markKeys()
 	}
 	if table != nil && s.CheckRelationPrivilege(table.OID, acl.Insert) == nil && restore.MustNotBeLost(s.Database(), stmt, table) {
 		// The reason omits the error's message, which can contain values that other roles must not see.

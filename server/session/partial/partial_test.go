@@ -61,6 +61,8 @@ func (s *session) Rows(engine.OID) *engine.Rows { return nil }
 func (s *session) ReadOnly() bool               { return s.readOnly }
 func (s *session) RestoringDump() bool          { return !s.ordinary }
 
+func (s *session) KeysNamed(engine.OID) bool { return false }
+
 func (s *session) LookUpRelation(name parser.RangeVar) (engine.Relation, bool) {
 	return s.Database().Relation(engine.PublicNamespace, name.Name)
 }

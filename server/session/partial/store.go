@@ -29,7 +29,7 @@ type Backend interface {
 // rollback, because rejected rows are missing in either case. It returns a warning for the client, or nil.
 func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warning *sqlstate.Error) {
 	taken := n.n
-	if n.n = nil; taken == nil || len(taken.pending) == 0 {
+	if n.n = nil; taken == nil || len(taken.pending)+len(taken.keys)+len(taken.rejected) == 0 {
 		return nil
 	}
 	// The statement's context would not do, because the session may be closing.
@@ -42,7 +42,11 @@ func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warning *sq
 		if tx.Database() == nil {
 			return nil
 		}
-		suspends := suspendKeys(ctx, b, tx, markTables(tx, taken.pending))
+		markTables(tx, taken.pending)
+		for _, seq := range taken.rejected {
+			_ = tx.Drop(engine.SecretSuppliedMarker(seq).Key()) // Cannot fail: nothing depends on a marker.
+		}
+		suspends := suspendKeys(ctx, b, tx, taken.keys)
 		if !tx.Dirty() {
 			return nil
 		}
@@ -60,42 +64,40 @@ func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warning *sq
 	}
 }
 
-// markTables adds the markers of the pending tables to tx, and returns the pending sequences.
-func markTables(tx *engine.Tx, pending map[engine.OID]string) (sequences []*engine.Sequence) {
+// markTables adds the markers of the pending tables to tx.
+func markTables(tx *engine.Tx, pending map[engine.OID]string) {
 	db := tx.Database()
 	for _, oid := range slices.Sorted(maps.Keys(pending)) {
 		marker := engine.RowsMissing(oid, pending[oid])
-		if seq, ok := db.SequenceByOID(oid); ok {
-			sequences = append(sequences, seq)
-		} else if t, ok := db.TableByOID(oid); ok && keyext.TableOf(db, t) == "" && !db.HasMarker(marker) {
+		if t, ok := db.TableByOID(oid); ok && keyext.TableOf(db, t) == "" && !db.HasMarker(marker) {
 			_ = tx.Put(marker) // Cannot fail: the table exists.
 		}
 	}
-	return sequences
 }
 
-// suspendKeys makes tx suspend the keys of the given sequences. It returns false if there is nothing to suspend.
+// suspendKeys makes tx suspend the keys of the sequences in notes.keys, except keys in use that the dump has not named.
+// It returns false if there is nothing to suspend.
 //
-// A sequence may already be suspended by a running COPY, so the transaction always touches the keys (see keyload.Batches).
-func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, sequences []*engine.Sequence) bool {
+// A sequence may already be suspended by a running COPY, so the transaction also touches the keys (see keyload.Batches).
+func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, named map[engine.OID]bool) (suspends bool) {
 	db := tx.Database()
-	if !db.HasKeysExtension() { // The markers keep the keys from restarting after CREATE EXTENSION.
-		for _, seq := range sequences {
-			if db.Suspension(seq) == "" {
-				_ = tx.SetSuspension(seq.OID, engine.KeysUnknown) // Cannot fail: the sequence exists.
-			}
+	current := len(named) > 0 && b.CatchUpKeys(ctx) == nil // Otherwise this node may see a suspension that has ended.
+	for _, oid := range slices.Sorted(maps.Keys(named)) {
+		seq, ok := db.SequenceByOID(oid)
+		if !ok {
+			continue
 		}
-		return len(sequences) > 0
-	}
-	if len(sequences) == 0 || tx.TouchKeys() != nil {
-		return false
-	}
-	current := b.CatchUpKeys(ctx) == nil // Otherwise this node may see a suspension that has already ended.
-	for _, seq := range sequences {
-		set, err := b.Counters(ctx, engine.SequenceID{Database: db.OID, Sequence: seq.OID})
-		if err != nil || !current || !set.Suspended() {
+		switch set, err := b.Counters(ctx, engine.SequenceID{Database: db.OID, Sequence: oid}); {
+		case !db.HasKeysExtension(): // The marker keeps the keys from restarting after CREATE EXTENSION.
+			if db.Suspension(seq) == "" {
+				_ = tx.SetSuspension(oid, engine.KeysUnknown) // Cannot fail: the sequence exists.
+			}
+		case err == nil && set.Len() > 0 && !set.Suspended() && !named[oid]:
+			continue
+		case err != nil || !current || !set.Suspended():
 			_ = tx.SuspendKeys(seq) // It fails only if the sequence cannot have keys.
 		}
+		suspends = true
 	}
-	return true
+	return suspends && (!db.HasKeysExtension() || tx.TouchKeys() == nil)
 }
