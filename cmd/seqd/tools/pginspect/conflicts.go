@@ -30,7 +30,7 @@ type Conflict struct {
 	// Furthest is the furthest value in the column within the sequence's bounds, even if the sequence would skip it.
 	Furthest int64
 	// Pooled reports whether the column seems to use the values that the sequence skips, as a pooled allocator or
-	// an import does. It is false if the values seem to come from interleaved sites. See looksPooled for the rule.
+	// an import does. It is false if the values seem to come from interleaved sites. See LooksPooled for the rule.
 	Pooled bool
 	// Collides reports whether the sequence will produce a value that the column contains. See ReadValuesAhead.
 	Collides bool
@@ -171,7 +171,7 @@ func examineSkipped(ctx context.Context, conn *pgclient.Conn, checks []*check) e
 	err := runTasks(ctx, conn, tasks)
 	for _, s := range samples {
 		if c := s.check; c.succeeded(c.furthest, s.err) {
-			c.Pooled = looksPooled(c.Sequence.step(), s.values, s.offsets, c.exact != nil)
+			c.Pooled = LooksPooled(c.Sequence.step(), s.values, s.offsets, c.exact != nil)
 		}
 	}
 	return err
@@ -183,17 +183,17 @@ const (
 	minPool = 20
 	// maxSites is the largest number of interleaved sites that is considered plausible.
 	maxSites = 32
-	// sampleSize is the number of values that looksPooled examines. They are the furthest values in the column.
+	// sampleSize is the number of values that LooksPooled examines. They are the furthest values in the column.
 	sampleSize = 1000
 )
 
-// looksPooled guesses from a sample whether a pooled allocator, such as Hibernate's, fills a column. A value's
+// LooksPooled guesses from a sample whether a pooled allocator, such as Hibernate's, fills a column. A value's
 // offset is its remainder when divided by step. The arguments values and offsets count the distinct values and the
 // distinct offsets in the sample.
 //
 // A pooled allocator uses all offsets. Interleaved sites use only one offset each. A small sample in which all
 // offsets differ could be either. It counts as pooled only if the column has a collision anyway.
-func looksPooled(step uint64, values, offsets int64, collides bool) bool {
+func LooksPooled(step uint64, values, offsets int64, collides bool) bool {
 	return step >= minPool && (uint64(offsets) > min(step/2, maxSites) || collides && values > 1 && offsets == values)
 }
 

@@ -26,6 +26,11 @@ type function struct {
 	body         string   // source code without comments
 }
 
+// IsFunction reports whether u describes source code. The name of a sequence or a column has no space outside quotes.
+func (u Unread) IsFunction() bool {
+	return strings.HasPrefix(u.What, "function ") || strings.HasPrefix(u.What, "functions ")
+}
+
 // functions holds functions by their unqualified name.
 type functions map[string][]*function
 

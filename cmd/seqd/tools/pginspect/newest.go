@@ -12,9 +12,23 @@ import (
 type Field struct {
 	Name string
 	kind uint32 // OID of a built-in type. A cast from any other type could run a user's function.
+	// scale is the number of digits after the decimal point of a numeric or a timestamp, and otherwise 0.
+	scale int32
 }
 
-const timestampOID, timestamptzOID = 1114, 1184
+const numericOID, timestampOID, timestamptzOID = 1700, 1114, 1184
+
+// CommonFields returns the fields that have the same text in two tables if a row was copied from one to the other.
+func CommonFields(a, b []Field) (common []Field) {
+	for _, f := range a {
+		for _, other := range b {
+			if f.Name == other.Name && f.kind == other.kind && (f.kind == numericOID || f.scale == other.scale) {
+				common = append(common, Field{f.Name, f.kind, min(f.scale, other.scale)})
+			}
+		}
+	}
+	return common
+}
 
 // IsTimestamp reports whether the field is a timestamp. Its text then ends with six digits for the microseconds.
 func (f Field) IsTimestamp() bool { return f.kind == timestampOID || f.kind == timestamptzOID }
@@ -25,7 +39,9 @@ func (f Field) text() pgsql.Text {
 	if f.kind == timestamptzOID {
 		value = "timezone('UTC', " + value + ")"
 	}
-	if f.IsTimestamp() {
+	if f.kind == numericOID {
+		value = pgsql.Format("round(%s, %d)", value, f.scale)
+	} else if f.IsTimestamp() {
 		value = "to_char(" + value + ", 'YYYYMMDDHH24MISS.US')"
 	}
 	return "coalesce(left(" + value + "::text, 64), '')"
@@ -37,11 +53,43 @@ func ReadFields(ctx context.Context, conn *pgclient.Conn, tables []uint32) (map[
 	fields := map[uint32][]Field{}
 	var table uint32
 	var f Field
+	var modifier int32
 	return fields, conn.Each(ctx, pgsql.Format(`
-SELECT attrelid, attname, atttypid FROM pg_attribute
+SELECT attrelid, attname, atttypid, atttypmod FROM pg_attribute
 WHERE attrelid IN (SELECT unnest(%s)) AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
 AND atttypid::int8 IN (16, 21, 23, 20, 1700, 25, 1042, 1043, 2950, 3802, 1114, 1184) ORDER BY attrelid, attnum`, tables),
-		[]any{&table, &f.Name, &f.kind}, func() { fields[table] = append(fields[table], f) })
+		[]any{&table, &f.Name, &f.kind, &modifier}, func() {
+			switch f.scale = 0; {
+			case f.kind == numericOID && modifier < 0:
+				f.scale = 20
+			case f.kind == numericOID:
+				f.scale = (modifier - 4) << 21 >> 21 // See typmodCapacity.
+			case f.IsTimestamp():
+				f.scale = int32(min(uint32(modifier), 6)) // The modifier -1 means six digits.
+			}
+			fields[table] = append(fields[table], f)
+		})
+}
+
+// Changes holds the numbers of updated and deleted rows in the server's statistics. They can be too low, because
+// sessions report them late and a crash resets them.
+type Changes struct{ Updated, Deleted int }
+
+// ReadChanges returns the changes of every table, including those of its partitions.
+func ReadChanges(ctx context.Context, conn *pgclient.Conn, tables []*Table) (map[*Table]Changes, error) {
+	byOID, sums := map[uint32]Changes{}, map[*Table]Changes{}
+	var oid uint32
+	var c Changes
+	err := conn.Each(ctx, "SELECT relid, coalesce(n_tup_upd, 0), coalesce(n_tup_del, 0) FROM pg_stat_all_tables",
+		[]any{&oid, &c.Updated, &c.Deleted}, func() { byOID[oid] = c })
+	for _, t := range tables {
+		var sum Changes
+		for _, r := range t.relation.family() {
+			sum = Changes{sum.Updated + byOID[r.oid].Updated, sum.Deleted + byOID[r.oid].Deleted}
+		}
+		sums[t] = sum
+	}
+	return sums, err
 }
 
 // NewestSearch asks for the rows with the last sequence values up to a bound.

@@ -51,6 +51,9 @@ type Sequence struct {
 	Last   int64 // last_value: the last value returned or, if Called is false, the next one
 	Called bool
 	Read   bool // whether Last and Called were read successfully
+	// Generated reports whether Last is known to come from nextval, because log_cnt is positive. It is false after setval,
+	// ALTER SEQUENCE or a crash, and also after one call of nextval in 33.
+	Generated bool
 
 	Owner       pgsql.Text   // owning role, quoted for SQL
 	InExtension bool         // whether the sequence belongs to an extension, which manages its definition

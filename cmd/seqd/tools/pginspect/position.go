@@ -65,15 +65,15 @@ func (r *reader) readAllPositions(ctx context.Context) error {
 // readPositions is like ReadPositions, but it returns the dropped sequences instead of recording them in db.Unread.
 func (db *Database) readPositions(ctx context.Context, conn *pgclient.Conn, sequences []*Sequence) (dropped map[*Sequence]bool, err error) {
 	type position struct {
-		last   int64
-		called bool
+		last, logged int64
+		called       bool
 	}
 	positions, tasks := make([]position, len(sequences)), make([]*task, len(sequences))
 	for i, s := range sequences {
 		s.Read = false
 		tasks[i] = &task{
-			sql:  func() pgsql.Text { return "SELECT last_value, is_called, tableoid FROM " + s.SQL() },
-			into: []any{&positions[i].last, &positions[i].called}, named: &namedRelation{s.OID, &s.Schema, &s.Name},
+			sql:  func() pgsql.Text { return "SELECT last_value, log_cnt, is_called, tableoid FROM " + s.SQL() },
+			into: []any{&positions[i].last, &positions[i].logged, &positions[i].called}, named: &namedRelation{s.OID, &s.Schema, &s.Name},
 			relations: []uint32{s.OID},
 		}
 	}
@@ -87,6 +87,7 @@ func (db *Database) readPositions(ctx context.Context, conn *pgclient.Conn, sequ
 			db.Unread = append(db.Unread, Unread{s.String(), "cannot read the sequence's comment: " + pgclient.Reason(s.commentErr)})
 		case err == nil:
 			s.Last, s.Called, s.Read = positions[i].last, positions[i].called, true
+			s.Generated = s.Called && positions[i].logged > 0
 		case err == errDropped:
 			dropped[s] = true
 		default:

@@ -145,7 +145,7 @@ func runSearches(ctx context.Context, conn *pgclient.Conn, searches []*search, f
 }
 
 // sample is a task that examines the furthest values of a column. It counts the distinct values, and their distinct
-// remainders when divided by the increment. See looksPooled.
+// remainders when divided by the increment. See LooksPooled.
 type sample struct {
 	task
 	check           *check
