@@ -103,11 +103,12 @@ func (h hostile) reads() (report string) {
 			unread = append(unread, strings.TrimPrefix(name, "trap."))
 		}
 	}
-	const want = "checked domain expression opclass operator parent parted predicate ranged statistics wrapped xml"
+	const want = "expression opclass operator parent parted predicate ranged statistics wrapped"
 	if got := strings.Join(unread, " "); got != want {
 		h.Fatalf("unchecked: %s, want %s:\n%s", got, want, out)
 	}
-	h.contains(out, "public.busy.id already contains", "public.remote.id already contains")
+	h.contains(out, "public.busy.id already contains", "public.remote.id already contains",
+		"trap.checked.id already contains", "trap.domain.id already contains", "trap.xml.id already contains")
 	if h.value("current_setting('server_version_num')::int >= 140000") == "true" {
 		h.contains(out, "function trap.atomic: seqd does not")
 	}

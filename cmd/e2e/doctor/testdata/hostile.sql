@@ -29,7 +29,7 @@ END $$;
 CREATE DOMAIN evil.regclass AS regclass CHECK (evil.mark('regclass') = 0);
 CREATE DOMAIN evil.text AS text CHECK (evil.mark('text') = 0);
 
--- A superuser must not read the tables in this schema.
+-- A superuser must not read the tables in this schema, unless only a CHECK constraint has the code.
 CREATE SCHEMA trap;
 CREATE TABLE trap.predicate (id serial PRIMARY KEY, v int);
 CREATE INDEX ON trap.predicate (v) WHERE v > evil.mark('predicate');

@@ -73,6 +73,12 @@ func (r *Report) Print(out io.Writer, all bool) error {
 		}
 		p.line("Notes: %s. To list them, add --notes.", strings.Join(notes, ", "))
 	}
+	if names := list(r.Uncompared, ", "); names != "" {
+		if all {
+			names = strings.Join(r.Uncompared, ", ")
+		}
+		p.line("Not checked for duplicates, because seqd cannot find their values in any column: %s", names)
+	}
 	p.unread(r.Unread, r.advice)
 	_, err := io.WriteString(out, p.String())
 	return err

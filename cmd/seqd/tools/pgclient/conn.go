@@ -30,6 +30,10 @@ import (
 // and neither READ ONLY nor SET ROLE confines it. Each and QueryRow are therefore only for catalogs and built-in
 // functions, and reject a query that names any other relation. For those, see Batch and Tx.
 type Conn struct {
+	// IgnoreChecks lets a superuser's Batch read a table whose CHECK constraints call another role's code. Batch then turns
+	// constraint_exclusion off, which is the planner's only reason to evaluate them.
+	IgnoreChecks bool
+
 	conn   *pgx.Conn
 	isSeqd *bool // whether the server is seqd; nil until that is needed
 }
@@ -54,11 +58,11 @@ func localSettings(lockTimeout time.Duration) pgsql.Text {
 }
 
 // readBatch returns a batch that starts a READ ONLY transaction. The isolation level is explicit, so that each statement
-// sees the current catalog whatever the database's default is.
-func readBatch(lockTimeout time.Duration) *pgx.Batch {
+// sees the current catalog whatever the database's default is. The argument "more" continues the list of localSettings.
+func readBatch(lockTimeout time.Duration, more pgsql.Text) *pgx.Batch {
 	batch := &pgx.Batch{}
 	batch.Queue("BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY")
-	batch.Queue(string(localSettings(lockTimeout)))
+	batch.Queue(string(localSettings(lockTimeout) + more))
 	return batch
 }
 
@@ -88,7 +92,7 @@ func (c *Conn) query(ctx context.Context, sql pgsql.Text, args []any, read func(
 	if err := checkDeclared(sql, false); err != nil {
 		return err
 	}
-	batch := readBatch(readLockTimeout)
+	batch := readBatch(readLockTimeout, "")
 	batch.Queue(c.encode(sql), args...)
 	return c.send(ctx, batch, read)
 }

@@ -52,7 +52,11 @@ func (c *Conn) Batch(ctx context.Context, lockTimeout time.Duration, queries []Q
 	if err != nil {
 		return err
 	}
-	batch := readBatch(lockTimeout)
+	var settings pgsql.Text
+	if c.IgnoreChecks && slices.ContainsFunc(guards, func(g pgsql.Text) bool { return g != "" }) {
+		settings = ", pg_catalog.set_config('constraint_exclusion', 'off', true)"
+	}
+	batch := readBatch(lockTimeout, settings)
 	for i, q := range queries {
 		if guards[i] != "" {
 			batch.Queue(c.encode(guards[i]))
@@ -94,7 +98,7 @@ func (c *Conn) guard(ctx context.Context, queries []Query) (guards []pgsql.Text,
 	for i, q := range queries {
 		subjects[i] = q.subjects()
 	}
-	if err := examine(ctx, c, slices.Concat(subjects...)); err != nil {
+	if err := examine(ctx, c, slices.Concat(subjects...), c.IgnoreChecks); err != nil {
 		return nil, nil, err
 	}
 	for i, q := range queries {

@@ -102,7 +102,7 @@ SELECT t.n, t.rel, CASE WHEN t.access >= %[2]d THEN %[5]s ELSE '' END, replace(a
   SELECT concat(partexprs, (SELECT string_agg(' :opclass ' || o, '') FROM unnest(partclass::oid[]) o)) FROM pg_partitioned_table WHERE partrelid = t.rel
   UNION ALL SELECT * FROM (
     SELECT concat(indexprs, indpred, (SELECT string_agg(' :opclass ' || o, '') FROM unnest(indclass::oid[]) o)) FROM pg_index WHERE indrelid = t.rel
-    UNION ALL SELECT conbin::text FROM pg_constraint WHERE conrelid = t.rel
+    UNION ALL SELECT conbin::text FROM pg_constraint WHERE conrelid = t.rel AND NOT $4::bool
     UNION ALL SELECT to_jsonb(s) ->> 'stxexprs' FROM pg_statistic_ext s WHERE stxrelid = t.rel
     UNION ALL SELECT ':cast ' || atttypid FROM pg_attribute WHERE attrelid = t.rel AND attname = ANY (t.col::name[])
     UNION ALL SELECT CASE WHEN a.attgenerated = '' THEN regexp_replace(d.adbin::text, 'funcid|opno', '', 'g') ELSE d.adbin::text END
@@ -115,8 +115,8 @@ SELECT t.n, t.rel, CASE WHEN t.access >= %[2]d THEN %[5]s ELSE '' END, replace(a
   ), ' '), ':funcid', CASE WHEN %[6]s THEN ':proc' ELSE ':funcid' END)
 FROM tables t JOIN pg_class c ON c.oid = t.rel`, Open, readAlone, read, Write, stampSQL("t.rel"), isPrivileged("c.relowner"))
 
-// examine sets the results of the subjects.
-func examine(ctx context.Context, q querier, subjects []*subject) error {
+// examine sets the results of the subjects. For ignoreChecks, see Conn.IgnoreChecks.
+func examine(ctx context.Context, q querier, subjects []*subject, ignoreChecks bool) error {
 	if len(subjects) == 0 {
 		return nil
 	}
@@ -135,7 +135,7 @@ func examine(ctx context.Context, q querier, subjects []*subject) error {
 		if stamp != "" {
 			subjects[n-1].unchanged += pgsql.Format(" AND %s = %s", stampSQL(pgsql.Format("%d::oid", table)), stamp)
 		}
-	}, tables, levels, columns); err != nil {
+	}, tables, levels, columns, ignoreChecks); err != nil {
 		return err
 	}
 	g, err := readGraph(ctx, q, slices.Concat(roots...))
@@ -299,7 +299,7 @@ func userCode(ctx context.Context, q querier, access Access, tables []uint32) (s
 	for _, table := range tables {
 		subjects = append(subjects, &subject{table: table, access: access})
 	}
-	err := examine(ctx, q, subjects)
+	err := examine(ctx, q, subjects, false)
 	for _, s := range subjects {
 		if s.culprit != "" {
 			return s.culprit, err
