@@ -65,6 +65,8 @@ CREATE EVENT TRIGGER arrive ON ddl_command_start EXECUTE FUNCTION arrive()`)
 	to.wantNext(map[string]int64{"t_id_seq": 502})
 	to.exec("UPDATE arrivals SET remaining = 100")
 	wantLine(t, runSync(from, to, 1, "--margin", "500"), "failed", "new rows keep arriving")
+	runSync(from, to, 0, "--margin", "100000")
+	wantNewIDs(from, to, "t", 1000)
 }
 
 // TestCachedValuesAreDiscarded has a session cache values that the source has used. The target's position is ahead.
@@ -109,8 +111,15 @@ func TestBlockedSequence(t *testing.T) {
 // TestCutover runs the commands that the manual shows, with a writer on the old server and then on the new one. It
 // does not run in parallel, because it waits until the shared server has no WAL left to replicate.
 func TestCutover(t *testing.T) {
-	const insert = `INSERT INTO orders DEFAULT VALUES; INSERT INTO "Order Items" DEFAULT VALUES; SELECT pg_sleep(0.005)`
-	before := inPostgres(t, `CREATE TABLE orders (id bigserial PRIMARY KEY);
+	t.Run("pause", func(t *testing.T) { cutOver(t, false) })
+	t.Run("margin", func(t *testing.T) { cutOver(t, true) })
+}
+
+func cutOver(t *testing.T, margin bool) {
+	const insert = `INSERT INTO orders DEFAULT VALUES; INSERT INTO "Order Items" DEFAULT VALUES; INSERT INTO links DEFAULT VALUES;
+UPDATE orders SET visits = visits + 1 WHERE id > currval('orders_id_seq') - 30; SELECT pg_sleep(0.005)`
+	before := inPostgres(t, scramble+`CREATE TABLE orders (id bigserial PRIMARY KEY, visits int DEFAULT 0);
+CREATE SEQUENCE link; CREATE TABLE links (id bigint PRIMARY KEY DEFAULT public.scramble(nextval('link')));
 CREATE TABLE "Order Items" (id int GENERATED ALWAYS AS IDENTITY (CACHE 5 INCREMENT -1) PRIMARY KEY)`)
 	after := newDatabase(t, pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{
 		"wal_retrieve_retry_interval": "50ms", "wal_receiver_status_interval": "1s", "wal_writer_delay": "10ms",
@@ -122,7 +131,14 @@ CREATE TABLE "Order Items" (id int GENERATED ALWAYS AS IDENTITY (CACHE 5 INCREME
 	section := manual.Section(t, "docs/postgresql-tools.md", "Cutover with logical replication")
 	for _, m := range regexp.MustCompile(`(?m)^ {7}(\S.*)$`).FindAllStringSubmatch(section, -1) {
 		if strings.Contains(m[1], "pg_replication_slots") {
+			if margin {
+				runSync(before, after, 0, "--margin", "1000000")
+				runSync(before, after, 0, "--check")
+			}
 			stop()
+		}
+		if margin && strings.HasPrefix(m[1], "seqd sync --from") {
+			m[1] += " --check"
 		}
 		enter(t, here.Replace(m[1]))
 	}

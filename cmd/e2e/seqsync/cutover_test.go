@@ -64,6 +64,9 @@ CREATE FUNCTION use() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM
 CREATE EVENT TRIGGER use ON ddl_command_start EXECUTE FUNCTION use()`)
 	wantLine(t, runSync(db, db, 1, "--map", "a=b", "--only", "a"), "failed", "still in use, and has reached 101")
 	runSync(db, db, 0, "--map", "a=b", "--only", "a", "--margin", "5")
+	if db.number("SELECT nextval('b') - last_value FROM a") <= 0 {
+		t.Error("the target repeats a value of the source")
+	}
 }
 
 func TestStandbyAsSource(t *testing.T) {

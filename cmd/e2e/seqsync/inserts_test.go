@@ -38,10 +38,21 @@ CREATE TABLE ok_placeholder (id serial PRIMARY KEY); INSERT INTO ok_placeholder 
 CREATE SEQUENCE ok_down INCREMENT -1; CREATE TABLE d (id int PRIMARY KEY DEFAULT nextval('ok_down')); INSERT INTO d VALUES (-7), (-999999);
 ALTER SEQUENCE fed MAXVALUE 20000;
 COMMENT ON SEQUENCE fed IS 'seqd feed: {"first":1,"last":20000,"start":1,"min":1,"max":2147483647,"ends":2147483647,"server":"old"}';`
+	// A problem that the source has too is only a note.
+	const unlimited = `;
+DROP TABLE child, checked, parted, two_checked, two_keys, part_checked, nested; CREATE TABLE checked (id bigserial); CREATE TABLE parted (id bigserial);
+CREATE TABLE two_checked (id serial); CREATE TABLE two_keys (id serial); CREATE TABLE part_checked (id serial); CREATE TABLE nested (id serial)`
 	from := inPostgres(t, "DROP ROLE IF EXISTS inserter; CREATE ROLE inserter LOGIN;"+schema+
 		"SELECT setval('parent_id_seq', 32700), setval('fed', 19500); GRANT USAGE ON granted_id_seq TO inserter")
 	to := inPostgres(t, schema)
-	out := runSync(from, to, 1)
+	out := runSync(from, to, 1, "--dry-run")
+	wantLine(t, out, "note", "public.child.parent", "only 67 more")
+	wantLine(t, out, "note", "public.checked.id", "500 is outside CHECK constraint")
+	wantLine(t, out, "note", "public.nested.id", "500 is outside the partition bounds")
+	wantLine(t, out, "note", "GRANT USAGE ON SEQUENCE public.foreign_seq TO inserter")
+	wantLine(t, runSync(from, to, 1, "--dry-run", "--margin", "600"), "failed", "public.checked.id", "only 0 more")
+	from.exec("GRANT USAGE ON foreign_seq TO inserter" + unlimited)
+	out = runSync(from, to, 1)
 	wantLine(t, out, "failed", "public.child.parent", "only 67 more")
 	wantLine(t, out, "failed", "public.checked.id", "500 is outside CHECK constraint")
 	wantLine(t, out, "failed", "public.parted.id", "500 is outside the partition bounds")
@@ -52,8 +63,8 @@ COMMENT ON SEQUENCE fed IS 'seqd feed: {"first":1,"last":20000,"start":1,"min":1
 	wantLine(t, out, "failed", "GRANT USAGE ON SEQUENCE public.granted_id_seq TO inserter")
 	wantLine(t, out, "failed", "GRANT USAGE ON SEQUENCE public.foreign_seq TO inserter")
 	wantLine(t, out, "failed", "public.fed", "only 500 values")
-	wantLine(t, out, "unchecked", "public.masks.id")
-	wantLine(t, out, "unchecked", "public.v.id", "OWNED BY")
+	wantLine(t, out, "note", "public.masks.id")
+	wantLine(t, out, "note", "public.v.id", "OWNED BY")
 
 	to.exec("ALTER SEQUENCE viewed OWNED BY base.id; INSERT INTO base VALUES (50)")
 	from.exec("ALTER SEQUENCE viewed OWNED BY base.id")
@@ -67,7 +78,7 @@ COMMENT ON SEQUENCE fed IS 'seqd feed: {"first":1,"last":20000,"start":1,"min":1
 func TestConstraintsInSeqd(t *testing.T) {
 	t.Parallel()
 	const schema = "CREATE TABLE a (id serial PRIMARY KEY CHECK (id > 0)); CREATE TABLE b (id serial PRIMARY KEY CHECK (id <= 9))"
-	out := runSync(inPostgres(t, schema), inSeqd(t, schema), 1)
+	out := runSync(inPostgres(t, schema+"; ALTER TABLE b DROP CONSTRAINT b_id_check"), inSeqd(t, schema), 1)
 	wantLine(t, out, "failed", "public.b.id", "10 is outside CHECK constraint")
 	wantLine(t, out, "1 up to date, 1 failed")
 }

@@ -101,6 +101,13 @@ func runSync(from, to *database, wantExit int, flags ...string) string {
 	return seqd(from.t, wantExit, append([]string{"sync", "--from", from.dsn(), "--to", to.dsn()}, flags...)...)
 }
 
+// trySync runs seqd sync, and returns what it printed and its exit status.
+func trySync(from, to *database, flags ...string) (out string, exit int) {
+	cmd := seqdserver.Cmd(context.Background(), append([]string{"sync", "--from", from.dsn(), "--to", to.dsn()}, flags...)...)
+	text, _ := cmd.CombinedOutput()
+	return string(text), cmd.ProcessState.ExitCode()
+}
+
 // wantLine checks that one line of out contains all of the parts.
 func wantLine(t testing.TB, out string, parts ...string) {
 	t.Helper()

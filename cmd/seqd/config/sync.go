@@ -17,7 +17,7 @@ type Sync struct {
 	Check  bool   `help:"Change nothing, and exit with status 1 if a sequence needs to be advanced."`
 
 	Only   []string `env:"SEQD_SYNC_ONLY" placeholder:"PATTERN" help:"Synchronize only the sequences that match these patterns, such as \"sales.*_seq\"."`
-	Except []string `env:"SEQD_SYNC_EXCEPT" placeholder:"PATTERN" help:"Omit the sequences that match one of these patterns."`
+	Except []string `env:"SEQD_SYNC_EXCEPT" placeholder:"PATTERN" help:"Neither check nor advance the sequences that match these patterns."`
 	Map    []string `placeholder:"SOURCE=TARGET" help:"Pair sequences that have different names."`
 
 	MaxGap uint64        `default:"10000" placeholder:"N" help:"Largest gap between a table's IDs to advance over (default: ${default}). IDs after a larger gap may come from another database, so the sequence is reported as failed."`

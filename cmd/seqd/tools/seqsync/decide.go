@@ -84,10 +84,10 @@ func (p *pair) firstPoint() point {
 	return pointOf(p.target, first)
 }
 
-// leavesSeries reports whether the target would return values that the source's INCREMENT skips. Such values belong to
-// other sites, or to the pools of an allocator such as Hibernate's.
+// leavesSeries reports whether the target would return values that the source's INCREMENT skips. Such values can belong to
+// other sites. If they belong to the pools of an allocator such as Hibernate's, the goal is after them.
 func (p *pair) leavesSeries() bool {
-	if !p.replaces() || p.cycles() || p.target.Note != nil {
+	if !p.replaces() || p.cycles() || p.pooled || p.target.Note != nil {
 		return false
 	}
 	s := p.source
@@ -101,7 +101,7 @@ func (p *pair) checkDefinitions() {
 	switch {
 	case s == nil || p.failure != "":
 	case s.Ascending() != t.Ascending():
-		p.failure = fmt.Sprintf("the sequences count in opposite directions (INCREMENT %d on the source, %d on the target); change one of them, or use --except",
+		p.failure = fmt.Sprintf("the sequences count in opposite directions (INCREMENT %d on the source, %d on the target); give the target the source's INCREMENT, bounds and START",
 			s.Increment, t.Increment)
 	case !p.leavesSeries() || p.hasOwnStart():
 	case step(t)%step(s) != 0:
@@ -147,7 +147,11 @@ func (p *pair) hazard() string {
 			}
 		}
 	}
-	return cmp.Or(p.overlap, p.shortage(), p.blockShortage(), p.rejected)
+	shortage := p.shortage()
+	if p.inheritsShortage() {
+		shortage = ""
+	}
+	return cmp.Or(p.overlap, shortage, p.blockShortage(), p.rejected)
 }
 
 // blockShortage returns why the target's block from seqd feed is too small, or "". A feeder may not be running, or may
@@ -159,6 +163,19 @@ func (p *pair) blockShortage() string {
 			"run seqd feed --once for all databases, with a larger --block if necessary, or detach the target with \"seqd return\"", left)
 	}
 	return ""
+}
+
+// inheritsShortage reports whether the source is nearly exhausted too, and ends no later than the target. The cutover
+// then makes nothing worse. A key that wraps around is excluded, because it would receive duplicates.
+func (p *pair) inheritsShortage() bool {
+	if !p.takesOver() || p.source.Cycle || p.target.Cycle {
+		return false
+	}
+	s, t := p.source.Unfed(), p.target.Unfed()
+	before, _ := s.Capacity()
+	after, _ := t.Capacity()
+	left, _ := p.left()
+	return s.Left(before) < reserve && !t.Later(before, after) && (left > 0 || s.Left(before) == 0)
 }
 
 // shortage returns why the target has too few values left, or "" if it has enough.
@@ -174,11 +191,11 @@ func (p *pair) shortage() string {
 		return fmt.Sprintf("the source counts through the negative values (it is at %d), but the target continues at %d and has only %d values left; "+
 			"give the target the source's MINVALUE and position with ALTER SEQUENCE, or widen it", s.Last, goal.value(t), left)
 	}
-	switch remedy := "; extend its range with ALTER SEQUENCE, or use --except"; {
+	switch remedy := "; extend its range with ALTER SEQUENCE"; {
 	case left >= reserve, by == nil && p.wraps():
 		return ""
 	case by != nil:
-		return fmt.Sprintf("column %s on the target can store only %d more values; change the column's type, or use --except", by, left)
+		return fmt.Sprintf("column %s on the target can store only %d more values; change the column's type", by, left)
 	case len(t.Columns) == 0 && !t.Later(s.Limit(nil), t.Limit(nil)): // No insert depends on it, and the source ends there too.
 		return ""
 	case t.Cycle:
@@ -203,9 +220,13 @@ func describeGap(r pginspect.Rows, t *pginspect.Sequence, side string) string {
 // position returns the arguments of the setval call that moves the target to goal.
 //
 // Invariant: after a move, is_called is true only if the source has come as far. A target that is called and ahead of
-// the source has therefore generated values itself. checkSwapped depends on this.
+// the source has therefore generated values itself. A move resets log_cnt, so after an overlap it leaves the target in
+// that state, and the next run still finds the overlap.
 func (p *pair) position(goal point) (last int64, called bool) {
 	s, t := p.source, p.target
+	if p.overlap != "" && goal < pointOf(t, t.Limit(nil)) {
+		return goal.value(t), true
+	}
 	previous := goal.minus(step(t))
 	if goal > pointOf(t, t.Limit(nil)) || s != nil && s.Called && previous == pointOf(s, s.Last) && previous >= p.firstPoint() {
 		return previous.value(t), true

@@ -93,7 +93,12 @@ func TestDecision(t *testing.T) {
 
 func TestSwapEvidence(t *testing.T) {
 	big := key(pginspect.BigInt)
-	replicated := &pair{source: with(at(50, 1), big), target: at(100, 1), copiedRows: pginspect.Rows{Near: row(100)}}
+	generated := func(s *pginspect.Sequence) { s.Generated = true }
+	replicated := &pair{source: with(at(50, 1), big), target: with(at(100, 1), generated), copiedRows: pginspect.Rows{Near: row(100)}}
+	lagging := &pair{source: with(at(50, 1), big), target: with(at(100, 1), generated), copiedRows: pginspect.Rows{Near: row(90)}}
+	repaired := &pair{source: with(unused(1, 1), big), target: at(100, 1), copiedRows: pginspect.Rows{Near: row(100)}}
+	loaded := &pair{source: with(unused(1, 1), big), target: at(500, 1), copiedRows: pginspect.Rows{Near: row(100)}}
+	active := &pair{source: with(at(50, 1), generated), target: at(50, 1)}
 	continued := &pair{source: with(at(50, 1), big), target: at(100, 1)}
 	behind := &pair{source: at(50, 1), target: unused(1, 1)}
 	equal := &pair{source: at(50, 1), target: at(50, 1)}
@@ -107,6 +112,11 @@ func TestSwapEvidence(t *testing.T) {
 		{name: "subscriber", pairs: []*pair{replicated, equal, equal}, swapped: true},
 		{name: "subscriber with a test insert", pairs: []*pair{replicated, replicated, behind}, swapped: true},
 		{name: "empty schema", pairs: []*pair{onlyTarget}, idle: true, swapped: true},
+		{name: "subscriber that lags", pairs: []*pair{lagging, equal}, swapped: true},
+		{name: "subscriber with a local table", pairs: []*pair{replicated, active}, swapped: true},
+		{name: "old copy of a loaded dump", pairs: []*pair{loaded}, idle: true, swapped: true},
+		{name: "imported rows and a repaired target", pairs: []*pair{repaired, repaired}, idle: true},
+		{name: "imported rows and a used target", pairs: []*pair{lagging, lagging, active}},
 		{name: "promoted standby", pairs: []*pair{continued, equal}},
 		{name: "table first used after the cutover", pairs: []*pair{onlyTarget, equal}},
 		{name: "imported rows after the cutover", pairs: []*pair{replicated, continued}},

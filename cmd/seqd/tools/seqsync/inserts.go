@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // Inserts on the target can fail although the sequence's values are new and fit the column's type. This file checks
 // privileges and constraints.
 
-// checkInserts sets the fields rejected and denials of each pair.
+// checkInserts sets the fields rejected and notes of each pair.
 func checkInserts(ctx context.Context, source, target *database, pairs []*pair) error {
 	pairs = filter(pairs, func(p *pair) bool { return p.failure == "" && p.takesOver() && len(p.target.Columns) > 0 })
 	if len(pairs) == 0 {
@@ -20,38 +21,60 @@ func checkInserts(ctx context.Context, source, target *database, pairs []*pair) 
 	if err := checkPrivileges(ctx, source, target, pairs); err != nil {
 		return err
 	}
-	var targets []*pginspect.Sequence
+	var sources, targets []*pginspect.Sequence
 	for _, p := range pairs {
-		targets = append(targets, p.target)
+		sources, targets = append(sources, p.source), append(targets, p.target)
 	}
 	constraints, err := target.ReadConstraints(ctx, target.conn, targets)
+	if err != nil {
+		return target.wrap(err)
+	}
+	before, err := source.samples.ReadConstraints(ctx, source.conn, sources)
 	for _, p := range pairs {
+		var old []pginspect.Constraint
+		for _, c := range p.source.Columns {
+			old = append(old, before[c]...)
+		}
 		for _, c := range p.target.Columns {
 			for _, k := range constraints[c] {
-				p.checkConstraint(k)
+				p.checkConstraint(k, old)
 			}
 		}
 	}
-	return target.wrap(err)
+	return source.wrap(err)
 }
 
-// checkConstraint sets rejected if k does not allow one of the values that the target returns next.
-func (p *pair) checkConstraint(k pginspect.Constraint) {
+// checkConstraint reports the first of the target's next values that k does not allow. That is only a note if one of
+// the source's constraints, old, rejects the value too, unless inserts fail at once and only on the target.
+func (p *pair) checkConstraint(k pginspect.Constraint, old []pginspect.Constraint) {
 	t, goal := p.target, p.plannedGoal()
+	sourceRejects := func(at point) bool {
+		return slices.ContainsFunc(old, func(k pginspect.Constraint) bool { return !k.Allows(at.value(t)) })
+	}
 	for n := range uint64(reserve) {
 		at := goal.plus(steps(t, n))
-		if p.rejected != "" || at > pointOf(t, t.Limit(nil)) {
+		if at > pointOf(t, t.Limit(nil)) {
 			return
 		}
 		if !k.Allows(at.value(t)) {
-			p.rejected = fmt.Sprintf("column %s on the target can store only %d more values, because %d is outside %s; extend that range, or use --except",
-				k.Column, n, at.value(t), k.Name)
+			p.reject(fmt.Sprintf("column %s on the target can store only %d more values, because %d is outside %s; extend that range", k.Column, n, at.value(t), k.Name),
+				sourceRejects(at) && (n > 0 || sourceRejects(next(p.source))))
+			return
 		}
 	}
 }
 
-// checkPrivileges looks for roles that can insert into a table of the target but cannot use its sequence. If a role has
-// the same problem on the source, the application cannot depend on it. That is only a note, unless no role can insert.
+// reject records why inserts fail on the target. It is only a note if they fail on the source too.
+func (p *pair) reject(why string, onSourceToo bool) {
+	if onSourceToo {
+		p.notes = append(p.notes, why)
+	} else if p.rejected == "" {
+		p.rejected = why
+	}
+}
+
+// checkPrivileges looks for roles that can insert into a table of the target but cannot use its sequence. If a role cannot
+// insert on the source either, such as the role that applies the replicated rows, the application cannot depend on it.
 func checkPrivileges(ctx context.Context, source, target *database, pairs []*pair) error {
 	denied, err := target.ReadDenied(ctx, target.conn)
 	if err != nil || len(denied) == 0 {
@@ -74,12 +97,27 @@ func checkPrivileges(ctx context.Context, source, target *database, pairs []*pai
 			old := slices.ContainsFunc(before, func(b pginspect.Denied) bool {
 				return b.Role == d.Role && b.Schema == d.Schema && (d.Schema != "" || b.Into == d.Into)
 			})
-			if d.Column.Scratch || old && !d.Column.Unusable {
-				p.denials = append(p.denials, text)
-			} else if p.rejected == "" {
-				p.rejected = text
+			if old = old || d.Column.Scratch; !old {
+				if old, err = source.lacksInsert(ctx, p.source, d); err != nil {
+					return source.wrap(err)
+				}
 			}
+			p.reject(text, old)
 		}
 	}
 	return nil
+}
+
+// lacksInsert reports whether the role of d has no INSERT privilege on the table of the same name that s fills in db.
+// A new owner is assumed to replace the old one, so the result is false for it.
+func (db *database) lacksInsert(ctx context.Context, s *pginspect.Sequence, d pginspect.Denied) (bool, error) {
+	i := slices.IndexFunc(s.Columns, func(c *pginspect.Column) bool { return c.Table.String() == d.Into })
+	if i < 0 || d.Role == "PUBLIC" || d.Role == d.Column.Table.Owner {
+		return false, nil
+	}
+	var role string
+	lacks := true
+	err := db.conn.Each(ctx, pgsql.Format("SELECT rolname FROM pg_roles WHERE has_any_column_privilege(oid, %d::oid, 'INSERT')", s.Columns[i].Table.OID),
+		[]any{&role}, func() { lacks = lacks && pgsql.Identifier(role) != d.Role })
+	return lacks, err
 }

@@ -75,6 +75,32 @@ func (p *pair) sourceEnd() point {
 	return p.ceiling()
 }
 
+// poolSample is the number of IDs that readPooled examines.
+const poolSample = 64
+
+// readPooled sets the field pooled of each pair whose target would leave the source's series.
+func readPooled(ctx context.Context, source *database, pairs []*pair, o Options) error {
+	var searches []*pginspect.NewestSearch
+	var owners []*pair
+	for _, p := range filter(pairs, (*pair).leavesSeries) {
+		for _, c := range p.source.Columns {
+			if s := p.source; c.Formula.Plain() && !c.Untrusted {
+				searches = append(searches, &pginspect.NewestSearch{Sequence: s, Column: c, From: point(0).value(s), To: next(s).value(s), Limit: poolSample})
+				owners = append(owners, p)
+			}
+		}
+	}
+	err := source.readNewest(ctx, searches, o.Scan)
+	for i, q := range searches {
+		offsets := map[uint64]bool{}
+		for _, r := range q.Found {
+			offsets[offsetFrom(0, pointOf(q.Sequence, r.Value), step(q.Sequence))] = true
+		}
+		owners[i].pooled = owners[i].pooled || pginspect.LooksPooled(step(q.Sequence), int64(len(q.Found)), int64(len(offsets)), true)
+	}
+	return err
+}
+
 // readSourceRows searches the source's rows. They can be ahead of the source's own sequence, for example if the
 // application gets its IDs from seqd.
 func readSourceRows(ctx context.Context, source *database, pairs []*pair, o Options) error {
@@ -116,6 +142,7 @@ func readTargetRows(ctx context.Context, target *database, pairs []*pair, o Opti
 // among them.
 func readObstacles(ctx context.Context, source, target *database, pairs []*pair, o Options) error {
 	var inSource, inTarget []search
+	var sources []*pginspect.Sequence
 	for _, p := range pairs {
 		if p.failure != "" || p.cycles() {
 			continue
@@ -127,10 +154,17 @@ func readObstacles(ctx context.Context, source, target *database, pairs []*pair,
 		}
 		if p.targetRows.HasAside() {
 			inTarget = append(inTarget, search{p.target, from, to, anyGap, &p.targetObstacles})
+			if p.source != nil && (o.DryRun || o.Check) {
+				sources = append(sources, p.source)
+			}
 		}
 	}
 	if err := source.searchRows(ctx, inSource, o.Scan); err != nil {
 		return err
 	}
-	return target.searchRows(ctx, inTarget, o.Scan)
+	if err := target.searchRows(ctx, inTarget, o.Scan); err != nil {
+		return err
+	}
+	// Replication may have delivered those IDs after the source's positions were read. In a real run, apply reads them.
+	return source.wrap(source.ReadPositions(ctx, source.conn, sources))
 }

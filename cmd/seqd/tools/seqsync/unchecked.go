@@ -62,9 +62,9 @@ func checkExcept(target *database, selected int, except pginspect.Patterns) erro
 
 // needsEvidence reports whether the target may have generated IDs with t, a sequence that the source does not have.
 // On a node that knows of no restore (see supplies), the result is true for any sequence that seems
-// to supply IDs to PostgreSQL.
+// to supply IDs to PostgreSQL, unless other sequences show that this is a migration.
 func needsEvidence(source, target *database, t *pginspect.Sequence) bool {
-	return target.restored || target.isSeqd && !source.isSeqd && !hasIDColumn(t)
+	return target.restored || target.isSeqd && !source.isSeqd && !target.continues && !hasIDColumn(t)
 }
 
 func hasIDColumn(s *pginspect.Sequence) bool {
@@ -81,7 +81,8 @@ func (p *pair) whyUnchecked(source, target *database) string {
 	case keys.suspended && !target.held[t.OID]:
 		return "the sequence is suspended on the target. Load its keys if it has any, resume it, and run the command again"
 	case keys.exist && target.restored:
-		return "the restore may have lost counters per key. Insert the last value of each key into sequence_keys, and then use --except"
+		return "the restore may have lost counters per key. Insert the last value of each key into sequence_keys, " +
+			"pass the last ID without a key, if any, to seqd.advance, and then use --except"
 	case s == nil && needsEvidence(source, target, t):
 		return fmt.Sprintf("no sequence of the source is paired with it, so it was compared with no ID of the source. To check it, run "+
 			"CREATE SEQUENCE NAME OWNED BY TABLE.COLUMN on the source, and pass --map NAME=%s. If the source does not store its IDs, %s", t.SQL(), advanceManually)

@@ -1,0 +1,205 @@
+package seqsync
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
+)
+
+// scramble is a function that seqd cannot invert.
+const scramble = "CREATE FUNCTION scramble(v bigint) RETURNS bigint IMMUTABLE LANGUAGE sql AS 'SELECT v * 48271 % 2147483647';"
+
+// change runs sql in PostgreSQL, and makes the session report its statistics at once.
+func (db *database) change(sql string) {
+	db.t.Helper()
+	db.exec(sql + "; SELECT pg_stat_force_next_flush()")
+}
+
+// replicate copies the rows of a table that the target lacks.
+func replicate(from, to *database, table string) {
+	var rows string
+	must.OK(from.t, from.conn.QueryRow(from.t.Context(), "SELECT coalesce(json_agg(t), '[]')::text FROM "+table+" t").Scan(&rows))
+	to.exec(fmt.Sprintf("INSERT INTO %s SELECT * FROM json_populate_recordset(NULL::%[1]s, $$%s$$) ON CONFLICT DO NOTHING", table, rows))
+}
+
+// wantNewIDs inserts rows on the target. None may have an ID that either side holds.
+func wantNewIDs(from, to *database, table string, n int) {
+	from.t.Helper()
+	rows, _ := to.conn.Query(to.t.Context(), fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d) RETURNING id::text", table, n))
+	ids, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if err != nil {
+		from.t.Errorf("%s: %v", table, err)
+	} else if from.number("SELECT count(*) FROM "+table+" WHERE id::text = ANY ($1)", ids) > 0 {
+		from.t.Errorf("%s: the source holds one of the new IDs %v", table, ids)
+	}
+}
+
+// healthyTable creates a random table on both sides, and uses it only on the source.
+func healthyTable(r *rand.Rand, table string, from, to *database) {
+	increment := pick(r, 1, 1, 1, 2, 10, -1)
+	id := pick(r, "int DEFAULT nextval('T_seq')", "bigint DEFAULT nextval('T_seq')", "bigint DEFAULT scramble(nextval('T_seq'))",
+		"bigint DEFAULT next_T()", "bigint DEFAULT nextval('T_seq') * 10 + 1", "text DEFAULT md5(nextval('T_seq')::text)")
+	schema := strings.ReplaceAll(fmt.Sprintf("CREATE SEQUENCE T_seq INCREMENT %d CACHE %d; ", increment, pick(r, 1, 1, 20))+
+		"CREATE FUNCTION next_T() RETURNS bigint LANGUAGE sql AS $$ SELECT nextval('T_seq') $$; ", "T_seq", table+"_seq") +
+		"CREATE TABLE " + table + " (id " + strings.ReplaceAll(id, "T_seq", table+"_seq") + " PRIMARY KEY, amount numeric(12, %d) DEFAULT 1.125, state text DEFAULT 'new'" +
+		pick(r, "", "", ", name text DEFAULT md5(random()::text)", ", created timestamptz(%d) DEFAULT clock_timestamp()") + ")"
+	for _, db := range []*database{from, to} {
+		db.exec(strings.NewReplacer("next_T", "next_"+table, "%d", pick(r, "2", "4", "6")).Replace(schema))
+	}
+	insert := fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", table, 1+r.IntN(70))
+	steps := []string{insert, insert, insert + "; DELETE FROM " + table + " WHERE hashtext(id::text) % 3 = 0", insert + "; SELECT nextval('" + table + "_seq')"}
+	if strings.HasPrefix(id, "int") { // Seed rows and imports leave the source's sequence behind.
+		seed := fmt.Sprintf("INSERT INTO %s SELECT %d * g + sign(%[2]d) FROM generate_series(0, 90) g ON CONFLICT DO NOTHING", table, increment)
+		steps = []string{insert, seed, insert + ";" + seed}
+	}
+	from.exec(pick(r, steps...))
+	replicate(from, to, table)
+}
+
+// randomUpdate returns an UPDATE of one row, a few rows or all rows of the table.
+func randomUpdate(r *rand.Rand, table string, changes ...string) string {
+	return fmt.Sprintf("UPDATE %s SET %s WHERE id IN (SELECT id FROM %[1]s ORDER BY id %[3]s LIMIT %[4]d)", table, pick(r, changes...), pick(r, "DESC", "DESC", "ASC"), pick(r, 1, 1, 5, 100))
+}
+
+// TestSafeMeansSuccess is the converse of TestSuccessMeansSafe. Only one side generates IDs at a time, so every run must
+// exit with status 0, whatever else has happened. The updates are never replicated.
+func TestSafeMeansSuccess(t *testing.T) {
+	t.Parallel()
+	cases := testskip.Size(t, 12, 50)
+	fix := func(db *database) {
+		if out, _ := seqdserver.Cmd(db.t.Context(), "doctor", "--fix", "--yes", db.dsn()).CombinedOutput(); !strings.Contains(string(out), "fixed: ") {
+			db.t.Fatalf("seqd doctor fixed nothing:\n%s", out)
+		}
+	}
+	for seed, c := range []struct {
+		name    string
+		prepare func(from, to *database)
+		final   []string
+	}{
+		{"two runs", func(from, to *database) { runSync(from, to, 0) }, nil},
+		{"margin", func(from, to *database) { runSync(from, to, 0, "--margin", "1000") }, []string{"--check"}},
+		{"fixed target", func(_, to *database) { fix(to) }, nil},
+		{"fixed source", func(from, _ *database) { fix(from) }, nil},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			r, from, to := rand.New(rand.NewPCG(uint64(seed), 1)), inPostgres(t, scramble), inPostgres(t, scramble)
+			each := func(f func(table string)) {
+				for i := range cases {
+					f(fmt.Sprint("t", i))
+				}
+			}
+			each(func(table string) { healthyTable(r, table, from, to) })
+			const seeded = "CREATE TABLE seeded (id serial PRIMARY KEY); INSERT INTO seeded VALUES (1), (2)"
+			from.exec(seeded)
+			to.exec(seeded)
+			c.prepare(from, to)
+			each(func(table string) { from.change(randomUpdate(r, table, "amount = 2", "amount = 2, state = 'paid'")) })
+			runSync(from, to, 0, "--dry-run")
+			runSync(from, to, 0, c.final...)
+			each(func(table string) {
+				to.change(randomUpdate(r, table, "amount = 3", "amount = 3, state = 'sent'"))
+				wantNewIDs(from, to, table, 1+r.IntN(70))
+				to.change(fmt.Sprintf("DELETE FROM %s WHERE hashtext(id::text) %% 5 = 0", table))
+			})
+			runSync(from, to, 0)
+		})
+	}
+}
+
+// TestOverlapIsFound has real overlaps that resemble the safe cases of TestSafeMeansSuccess. The target starts at 51.
+func TestOverlapIsFound(t *testing.T) {
+	t.Parallel()
+	cases := map[string]struct {
+		id, more       string
+		source, target int // number of rows that each side inserts
+		updates        bool
+	}{
+		"one_each": {source: 1, target: 1}, "straggler": {source: 1, target: 40}, "test_row": {source: 40, target: 1},
+		"log_cnt_zero": {source: 40, target: 33}, "few_updates": {source: 5, target: 5},
+		"busy":        {more: ", name text DEFAULT md5(random()::text)", source: 1, target: 40, updates: true},
+		"busy_behind": {source: 9, target: 3, updates: true},
+		"scrambled":   {id: "scramble", source: 5, target: 3},
+	}
+	from, to := inPostgres(t, scramble), inPostgres(t, scramble)
+	for name, c := range cases {
+		for i, db := range []*database{from, to} {
+			db.exec(fmt.Sprintf("CREATE SEQUENCE %s_seq; CREATE TABLE %[1]s (id bigint PRIMARY KEY DEFAULT %s(nextval('%[1]s_seq')), amount numeric(9, %[3]d) DEFAULT %[3]d%s)",
+				name, c.id, 2+i, c.more))
+		}
+		from.exec("INSERT INTO " + name + " SELECT FROM generate_series(1, 50)")
+		replicate(from, to, name)
+	}
+	runSync(from, to, 0)
+	for name, c := range cases {
+		from.exec(fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", name, c.source))
+		if to.exec(fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", name, c.target)); c.updates {
+			from.change("UPDATE " + name + " SET amount = amount")
+		}
+	}
+	from.change("UPDATE few_updates SET amount = 0 WHERE id = 1")
+	for _, flag := range []string{"--check", "--margin=0", "--margin=100", "--check"} { // A move must not hide the overlap.
+		out := runSync(from, to, 1, flag)
+		for name := range cases {
+			wantLine(t, out, "failed", "public."+name+".id", "both databases have generated the same IDs")
+		}
+		if flag != "--check" {
+			delete(cases, "busy_behind") // Only its position was evidence.
+		}
+	}
+}
+
+// TestHarmlessDifferences has pairs of databases that resemble unsafe ones.
+func TestHarmlessDifferences(t *testing.T) {
+	t.Parallel()
+	const table = "CREATE TABLE t (id serial PRIMARY KEY);"
+	const imported, pooled = table + "INSERT INTO t SELECT generate_series(1, 50);", table + "ALTER SEQUENCE t_id_seq INCREMENT 50; INSERT INTO t SELECT generate_series(1, 87);"
+	const short = "CREATE TABLE t (id int GENERATED BY DEFAULT AS IDENTITY (MAXVALUE 99) PRIMARY KEY CHECK (id < 90));"
+	const wrapped = "CREATE SEQUENCE s; CREATE FUNCTION f() RETURNS bigint LANGUAGE sql AS $$ SELECT nextval('s') $$; CREATE TABLE t (id bigint DEFAULT f()); INSERT INTO t DEFAULT VALUES"
+	const other = "CREATE TABLE u (id serial PRIMARY KEY); INSERT INTO u DEFAULT VALUES;"
+	const foreign = "CREATE FUNCTION ok(int) RETURNS bool IMMUTABLE LANGUAGE sql AS 'SELECT true'; ALTER FUNCTION ok OWNER TO pg_monitor; ALTER TABLE t ADD CHECK (ok(id))"
+	for name, c := range map[string]struct{ source, target, note string }{
+		"imported rows and a repaired target": {imported, imported + "SELECT setval('t_id_seq', 50)", "not swapped"},
+		"imported rows and a manual margin":   {imported + other, imported + other + "SELECT setval('t_id_seq', 1000)", "not swapped"},
+		"imported rows and a used target":     {imported + other, imported + other + "SELECT setval('t_id_seq', 50); INSERT INTO t DEFAULT VALUES", ""},
+		"pools at another offset":             {pooled + "SELECT setval('t_id_seq', 87)", pooled + "SELECT setval('t_id_seq', 101)", ""},
+		"pools only on the source":            {pooled + "SELECT setval('t_id_seq', 101)", table, ""},
+		"the same few values":                 {short + "INSERT INTO t DEFAULT VALUES", short, "only 98 values left"},
+		"a role that only applies changes":    {imported, imported + "GRANT INSERT ON t TO pg_monitor", "GRANT USAGE"},
+		"a function fills a large table":      {wrapped, wrapped, "--scan"},
+		"another role's function in a CHECK":  {imported + foreign, table + foreign, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			from, to := inPostgres(t, c.source), inPostgres(t, c.target)
+			if out := runSync(from, to, 0, "--scan", "1kB"); c.note != "" {
+				wantLine(t, out, "note", c.note)
+			}
+			wantNewIDs(from, to, "t", 20)
+		})
+	}
+	wantLine(t, runSync(inPostgres(t, other), inSeqd(t, other+"CREATE SEQUENCE extra"), 0), "note", "public.extra")
+}
+
+func TestOmittedSequenceIsBehind(t *testing.T) {
+	t.Parallel()
+	const schema = keysSchema + "CREATE SEQUENCE a; CREATE SEQUENCE same; CREATE SEQUENCE late; CREATE TABLE t (id serial PRIMARY KEY);"
+	from, to := inSeqd(t, schema), inSeqd(t, schema+"INSERT INTO t VALUES (3)")
+	from.exec("SELECT setval('late', 7), k.nextval('invoices', 'key')")
+	for _, flags := range [][]string{{"--only", "a"}, {"--except", "same,late,invoices,t_id_seq", "--check"}} {
+		out := runSync(from, to, 0, flags...)
+		wantLine(t, out, "note", "public.late", "omits", "the source's last value is 7")
+		wantLine(t, out, "note", "public.t_id_seq", "omits", "contains 3")
+		if wantLine(t, out, "note", "public.invoices", "omits", "counters per key"); strings.Contains(out, "public.same") {
+			t.Errorf("a sequence that is up to date was reported:\n%s", out)
+		}
+	}
+	to.wantNext(map[string]int64{"late": 1, "t_id_seq": 1})
+}

@@ -1,0 +1,184 @@
+package seqsync
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// remedy describes a problem of the table t, the advice that seqd sync prints, and how a user follows it.
+type remedy struct {
+	source, target string
+	before         []string // flags with which the problem appears
+	// advice is a regular expression. In onSource, onTarget and after, $1 stands for its first group.
+	advice             string
+	onSource, onTarget string
+	after              []string // flags of the next run
+}
+
+const (
+	serial = "CREATE TABLE t (id serial PRIMARY KEY, origin text DEFAULT current_database());"
+	used   = serial + "INSERT INTO t SELECT FROM generate_series(1, 50);"
+	alter  = "ALTER SEQUENCE t_id_seq "
+	even   = serial + alter + "INCREMENT 2 RESTART 2; INSERT INTO t SELECT FROM generate_series(1, 50);"
+	farRow = used + "INSERT INTO t VALUES (500000);"
+	block  = alter + `MAXVALUE 2000; COMMENT ON SEQUENCE t_id_seq IS 'seqd feed: {"first":1,"last":2000,"start":1,"min":1,"max":2147483647,"ends":2147483647,"server":"x"}';`
+)
+
+var remedies = map[string]remedy{
+	"missing sequence": {source: used, target: "SELECT", advice: "create it", onTarget: serial},
+	"renamed sequence": {source: used, target: serial + alter + "RENAME TO s; CREATE SEQUENCE u", before: []string{"--only", "t_id_seq"},
+		advice: "or use --map", after: []string{"--map", "t_id_seq=s"}},
+	"unneeded sequence": {source: used + "CREATE SEQUENCE s", target: serial, advice: "does not need it, use --except", after: []string{"--except", "s"}},
+	"opposite directions": {source: used, target: serial + alter + "INCREMENT -1", advice: "give the target the source's INCREMENT, bounds and START",
+		onTarget: alter + "INCREMENT 1"},
+	"other increment": {source: even, target: serial, advice: "Change the target's INCREMENT", onTarget: alter + "INCREMENT 2"},
+	"own series":      {source: even, target: serial, advice: "give it a START in that series", onTarget: alter + "START 3"},
+	"other offset":    {source: even, target: serial + alter + "INCREMENT 2; SELECT nextval('t_id_seq')", advice: "run (ALTER SEQUENCE .*?) there", onTarget: "$1"},
+	"maxvalue":        {source: used, target: serial + alter + "MAXVALUE 9", advice: "raise MAXVALUE", onTarget: alter + "NO MAXVALUE"},
+	"minvalue": {source: serial + alter + "INCREMENT -1 MINVALUE -9999 RESTART -50; INSERT INTO t DEFAULT VALUES", target: serial + alter + "INCREMENT -1 MINVALUE -9",
+		advice: "lower MINVALUE", onTarget: alter + "MINVALUE -9999"},
+	"few values": {source: used, target: serial + alter + "MAXVALUE 60", advice: "values left; extend its range", onTarget: alter + "NO MAXVALUE"},
+	"key wraps": {source: used + alter + "MAXVALUE 60 CYCLE", target: serial + alter + "MAXVALUE 60 CYCLE", advice: "wraps around .*; extend its range",
+		onTarget: alter + "NO MAXVALUE"},
+	"narrow column": {source: used + alter + "RESTART 40000", target: serial + "ALTER TABLE t ALTER id TYPE smallint", advice: "beyond 32767; change the column's type",
+		onTarget: "ALTER TABLE t ALTER id TYPE int"},
+	"narrow foreign key": {source: used + alter + "RESTART 32760", target: serial + "CREATE TABLE c (t smallint REFERENCES t)", advice: "more values; change the column's type",
+		onTarget: "ALTER TABLE c ALTER t TYPE int"},
+	"check": {source: used, target: serial + "ALTER TABLE t ADD CONSTRAINT c CHECK (id < 60)", advice: "extend that range", onTarget: "ALTER TABLE t DROP CONSTRAINT c"},
+	"privilege": {source: used + "GRANT ALL ON t, t_id_seq TO pg_monitor", target: serial + "GRANT ALL ON t TO pg_monitor", advice: "run (GRANT .*)",
+		onTarget: "$1"},
+	"negative values": {source: used + alter + "MINVALUE -2147483648 RESTART -2147483648; INSERT INTO t DEFAULT VALUES", target: serial + "SELECT setval('t_id_seq', 2000000000)",
+		advice: "give the target the source's MINVALUE and position", onTarget: alter + "MINVALUE -2147483648 RESTART -2147483648"},
+	"huge margin": {source: used, target: serial, before: []string{"--margin", "18446744073709551615"}, advice: "lower --margin", after: []string{"--margin", "9"}},
+	"exhausted": {source: used + alter + "AS bigint; SELECT setval('t_id_seq', 9223372036854775807)", target: serial, advice: "restart the sequence in a free range on both sides",
+		onSource: alter + "RESTART 1000", onTarget: alter + "RESTART 1000"},
+	"own gap":        {source: farRow, target: serial, advice: `raise --max-gap to at least (\d+)`, after: []string{"--max-gap", "$1"}},
+	"foreign gap":    {source: farRow, target: serial, advice: `source's sequence a MAXVALUE below (\d+)`, onSource: alter + "MAXVALUE 499999"},
+	"replicated gap": {source: farRow, target: serial + "INSERT INTO t VALUES (500000)", advice: "target's sequence a MAXVALUE below 500000", onTarget: alter + "MAXVALUE 499999"},
+	"obstacle": {source: used + alter + "MAXVALUE 59; INSERT INTO t VALUES (60)", target: serial, advice: "move the sequence to a free range with setval",
+		onTarget: "SELECT setval('t_id_seq', 60)"},
+	"unindexed": {source: used + "ALTER TABLE t DROP CONSTRAINT t_pkey", target: serial, before: []string{"--scan", "1kB"}, advice: "raise --scan"},
+	"overlap": {source: used, target: serial + "INSERT INTO t SELECT FROM generate_series(1, 5)", advice: "give the target's own rows new IDs",
+		onTarget: "UPDATE t SET id = id + 100"},
+	"seems swapped": {source: serial + "INSERT INTO t SELECT generate_series(1, 9)", target: serial + "SELECT nextval('t_id_seq') FROM generate_series(1, 9)",
+		advice: `run (SELECT setval.*?\)) on the source`, onSource: "$1"},
+}
+
+// TestRemedies follows the advice of a dry run. The real run must then succeed, and inserts must get new IDs.
+func TestRemedies(t *testing.T) {
+	t.Parallel()
+	for name, c := range remedies {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			from, to := inPostgres(t, c.source), inPostgres(t, c.target)
+			advice := wantAdvice(from, to, c.advice, c.before...)
+			from.exec(advice.Replace(c.onSource))
+			to.exec(advice.Replace(c.onTarget))
+			runSync(from, to, 0, strings.Fields(advice.Replace(strings.Join(c.after, " ")))...)
+			wantNewIDs(from, to, "t", 100)
+		})
+	}
+}
+
+// wantAdvice checks that a dry run fails with the given advice. The result replaces $1 with the advice's first group.
+func wantAdvice(from, to *database, advice string, flags ...string) *strings.Replacer {
+	from.t.Helper()
+	out, exit := trySync(from, to, append(flags, "--dry-run")...)
+	m := regexp.MustCompile(advice).FindStringSubmatch(out)
+	if exit == 0 || m == nil {
+		from.t.Fatalf("exit status %d, want a failure with %q:\n%s", exit, advice, out)
+	}
+	return strings.NewReplacer("$1", m[len(m)-1])
+}
+
+func TestRemediesForFedTarget(t *testing.T) {
+	t.Parallel()
+	for last, advice := range map[string]string{"1500": "or detach the target", "2500": `detach the target with "seqd return" first`} {
+		from, to := inPostgres(t, used+alter+"RESTART "+last), inPostgres(t, serial+block)
+		wantAdvice(from, to, advice)
+		seqd(t, 0, "return", "--to", to.dsn())
+		runSync(from, to, 0)
+		wantNewIDs(from, to, "t", 1000)
+	}
+}
+
+func TestRemediesForLabeledSequences(t *testing.T) {
+	t.Parallel()
+	const plain, timed = "CREATE SEQUENCE s; CREATE SEQUENCE other", "CREATE SEQUENCE s WITH (values = time); CREATE SEQUENCE other"
+	for advice, c := range map[string][3]string{
+		"pass the last ID in use to seqd.advance, and then use --except": {plain, timed, "SELECT seqd.advance('s', $1)"},
+		"with setval, and then use --except":                             {timed, plain, "SELECT setval('s', $1)"},
+	} {
+		from, to := inSeqd(t, c[0]), inSeqd(t, c[1])
+		last := from.number("SELECT nextval('s')")
+		wantAdvice(from, to, advice)
+		to.number(c[2], last)
+		if runSync(from, to, 0, "--except", "s"); to.number("SELECT nextval('s')") <= last {
+			t.Errorf("after %q, the target repeats the source's values", advice)
+		}
+	}
+}
+
+func TestRemediesForKeys(t *testing.T) {
+	t.Parallel()
+	from, to := inSeqd(t, keysSchema), inSeqd(t, "CREATE SEQUENCE invoices MAXVALUE 10")
+	from.exec("SELECT k.nextval('invoices', 'a', 'doc-1'); INSERT INTO k.sequence_keys VALUES ('invoices', 'a', 10), ('invoices', 'b', 20)")
+	wantAdvice(from, to, "run CREATE EXTENSION seqd_keys there")
+	to.exec("CREATE SCHEMA k; CREATE EXTENSION seqd_keys SCHEMA k")
+	wantAdvice(from, to, "extend them with ALTER SEQUENCE")
+	to.exec("ALTER SEQUENCE invoices MAXVALUE 5000")
+	to.exec("SELECT k.nextval('invoices', 'a', 'doc-2')")
+	wantAdvice(from, to, "Run the command without --dry-run .* and use --except")
+	runSync(from, to, 1)
+	runSync(from, to, 0, "--except", "invoices")
+	if a, b := to.number("SELECT k.nextval('invoices', 'a')"), to.number("SELECT k.nextval('invoices', 'b')"); a != 11 || b != 21 {
+		t.Errorf("the keys continue at %d and %d, want 11 and 21", a, b)
+	}
+}
+
+// TestRemediesAfterRestore follows each piece of advice that ends with --except. The shop stores the ID 5000 of each sequence.
+func TestRemediesAfterRestore(t *testing.T) {
+	t.Parallel()
+	shop := inPostgres(t, scramble+`CREATE SEQUENCE unowned; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE bounded MAXVALUE 50; CREATE SEQUENCE hashed;
+CREATE TABLE t (ring int DEFAULT nextval('ring'), bounded int DEFAULT nextval('bounded'), hashed bigint UNIQUE DEFAULT scramble(nextval('hashed')));
+INSERT INTO t VALUES (5000, 5000, scramble(5000))`)
+	ids := restoredSeqd(t, "CREATE SEQUENCE unpaired; CREATE SEQUENCE unowned; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE bounded; CREATE SEQUENCE hashed")
+	out := runSync(shop, ids, 2, "--dry-run")
+	for name, function := range map[string]string{"unpaired": "seqd.advance", "unowned": "seqd.advance", "ring": "setval", "bounded": "seqd.advance", "hashed": "seqd.advance"} {
+		wantLine(t, out, "unchecked public."+name+":", function+", and then use --except")
+		ids.exec("SELECT " + function + "('" + name + "', 5000)")
+	}
+	runSync(shop, ids, 0, "--except", "unpaired,unowned,ring,bounded,hashed")
+	ids.wantNext(map[string]int64{"unpaired": 5001, "unowned": 5001, "ring": 5001, "bounded": 5001, "hashed": 5001})
+}
+
+// TestRemediesForLostKeys makes a restored node the target, and then the source.
+func TestRemediesForLostKeys(t *testing.T) {
+	t.Parallel()
+	shop, next := inPostgres(t, "SELECT"), inSeqd(t, keysSchema)
+	ids := restoredSeqd(t, keysSchema+"INSERT INTO k.sequence_keys VALUES ('invoices', 'a', 1)")
+	wantAdvice(shop, ids, "Load its keys if it has any, resume it")
+	wantAdvice(ids, next, "correct them, and resume the sequence")
+	ids.exec("SELECT seqd.resume('invoices', skip => 10)")
+	wantAdvice(shop, ids, "Insert the last value of each key .* seqd.advance, and then use --except")
+	wantAdvice(ids, next, "insert those keys there, and call seqd.remove_key_offset")
+	ids.exec("INSERT INTO k.sequence_keys VALUES ('invoices', 'lost', 700)")
+	ids.exec("SELECT seqd.advance('invoices', 900), seqd.remove_key_offset('invoices')")
+	runSync(shop, ids, 0, "--except", "invoices")
+	runSync(ids, next, 0)
+	if n := next.number("SELECT k.nextval('invoices', 'lost')"); n != 701 {
+		t.Errorf("the lost key continues at %d, want 701", n)
+	}
+	next.wantNext(map[string]int64{"invoices": 901})
+}
+
+func TestRemedyForCachedValues(t *testing.T) {
+	t.Parallel()
+	const schema = "CREATE SEQUENCE s CACHE 100; GRANT SELECT ON s TO PUBLIC;"
+	from := inPostgres(t, "DROP ROLE IF EXISTS guest; CREATE ROLE guest LOGIN;"+schema+"SELECT setval('s', 50)")
+	to := inPostgres(t, schema+"SELECT nextval('s')")
+	wantLine(t, seqd(t, 2, "sync", "--from", from.dsn(), "--to", to.dsn()+" user=guest"), "unchecked", "run the command as postgres")
+	runSync(from, to, 0)
+	to.wantNext(map[string]int64{"s": 101})
+}
