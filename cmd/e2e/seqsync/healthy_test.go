@@ -165,7 +165,11 @@ func TestHarmlessDifferences(t *testing.T) {
 	const wrapped = "CREATE SEQUENCE s; CREATE FUNCTION f() RETURNS bigint LANGUAGE sql AS $$ SELECT nextval('s') $$; CREATE TABLE t (id bigint DEFAULT f()); INSERT INTO t DEFAULT VALUES"
 	const other = "CREATE TABLE u (id serial PRIMARY KEY); INSERT INTO u DEFAULT VALUES;"
 	const foreign = "CREATE FUNCTION ok(int) RETURNS bool IMMUTABLE LANGUAGE sql AS 'SELECT true'; ALTER FUNCTION ok OWNER TO pg_monitor; ALTER TABLE t ADD CHECK (ok(id))"
+	const named = table + "ALTER TABLE t ADD name text;"
+	const filled = named + "INSERT INTO t (name) SELECT 'a' FROM generate_series(1, 50);"
 	for name, c := range map[string]struct{ source, target, note string }{
+		"a column that is not replicated":     {filled, named + "INSERT INTO t SELECT generate_series(1, 50); SELECT setval('t_id_seq', 50)", "differs"},
+		"an update after a physical copy":     {filled + "UPDATE t SET name = 'b' WHERE id = 50; INSERT INTO t DEFAULT VALUES; SELECT pg_stat_force_next_flush()", filled, "differs"},
 		"imported rows and a repaired target": {imported, imported + "SELECT setval('t_id_seq', 50)", "not swapped"},
 		"imported rows and a manual margin":   {imported + other, imported + other + "SELECT setval('t_id_seq', 1000)", "not swapped"},
 		"imported rows and a used target":     {imported + other, imported + other + "SELECT setval('t_id_seq', 50); INSERT INTO t DEFAULT VALUES", ""},

@@ -114,12 +114,13 @@ func TestSwapEvidence(t *testing.T) {
 		{name: "empty schema", pairs: []*pair{onlyTarget}, idle: true, swapped: true},
 		{name: "subscriber that lags", pairs: []*pair{lagging, equal}, swapped: true},
 		{name: "subscriber with a local table", pairs: []*pair{replicated, active}, swapped: true},
+		{name: "repaired subscriber", pairs: []*pair{replicated, behind, behind}, swapped: true},
 		{name: "old copy of a loaded dump", pairs: []*pair{loaded}, idle: true, swapped: true},
 		{name: "imported rows and a repaired target", pairs: []*pair{repaired, repaired}, idle: true},
 		{name: "imported rows and a used target", pairs: []*pair{lagging, lagging, active}},
 		{name: "promoted standby", pairs: []*pair{continued, equal}},
 		{name: "table first used after the cutover", pairs: []*pair{onlyTarget, equal}},
-		{name: "imported rows after the cutover", pairs: []*pair{replicated, continued}},
+		{name: "imported rows after the cutover", pairs: []*pair{replicated, continued, active}},
 		{name: "imported rows in the second run", pairs: []*pair{synced}, idle: true},
 	} {
 		if evidence := swapEvidence(c.pairs, c.idle); (evidence != "") != c.swapped {
