@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"strings"
 
 	"seqd/engine/acl"
 )
@@ -42,6 +43,15 @@ func (a Access) IsMember(member, role OID) bool {
 // is_member_of_role_nosuper). It is used to reject circular memberships.
 func (a Access) IsMemberNotSuper(member, role OID) bool {
 	return member == role || slices.Contains(a.closure(member, func(*Membership, *Role) bool { return true }), role)
+}
+
+// ShareGroup reports whether two roles are members of a common role, or one is a member of the other. Predefined roles
+// such as pg_monitor do not count, and superusers are not treated specially.
+func (a Access) ShareGroup(x, y OID) bool {
+	return slices.ContainsFunc(a.closure(x, func(*Membership, *Role) bool { return true }), func(group OID) bool {
+		r, ok := a.Catalog.RoleByOID(group)
+		return ok && !strings.HasPrefix(r.Name, "pg_") && a.IsMemberNotSuper(y, group)
+	})
 }
 
 // CanSetRole reports whether member can SET ROLE to role, like member_can_set_role in PostgreSQL 16. It is like

@@ -84,6 +84,7 @@ const (
 	//   - The hold (see hold.go), which older releases would ignore.
 	//   - ChangeKeys.Unique.
 	//   - SecretUsedMarker and KeysSuppliedMarker. Older releases preserve and ignore them, so they need no check.
+	//   - Random steps between the tokens of worker IDs.
 	ArchiveFormat = 11
 
 	// NewestFormat is the newest format that this release supports. It reads all earlier formats too.

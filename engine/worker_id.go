@@ -24,9 +24,13 @@ type WorkerID struct {
 	// Owner is the role that the lease belongs to. It is InvalidOID if the lease was taken before the cluster reached
 	// SuspensionFormat. The owner is not a dependency, so it can have been dropped.
 	Owner OID
-	// Ended is set by DROP OWNED. The lease cannot be renewed, but keeps its number until it expires.
+	// Ended marks a lease that cannot be renewed, but keeps its number until it expires.
 	Ended bool
 }
+
+// Reassigned replaces Holder.Role when REASSIGN OWNED gives a lease to a role that shares no group with its owner. No
+// role can have this name. Older releases ignore Holder.Role if the lease has an owner.
+const Reassigned = "pg_reassigned"
 
 // MaxLeases is the maximum number of worker ID leases that one role can have in a database. The leases without an owner
 // count as those of one role.

@@ -153,17 +153,54 @@ func TestLeasesFollowTheirRole(t *testing.T) {
 		{owners, "0z,1c"},
 		{"REASSIGN OWNED BY z TO b; DROP OWNED BY z; SELECT 1", "1"},
 		{owners, "0b,1c"},
-		{"SET ROLE z; " + renewA, "42501"},
+		{"SET ROLE z; " + renewA, "t"},
 		{"SET ROLE b; " + renewA, "t"},
 		{"RESET ROLE; DROP OWNED BY b; SELECT 1", "1"},
-		{"SET ROLE b; " + renewA, "55000"},
-		{owners, "1c"},
-		{"DROP ROLE c; CREATE ROLE c; SELECT 1", "1"},
-		{renewC, "55000"},
-		{owners, ""},
-		{"SELECT number FROM seqd.lease('p', '1 hour')", "2"}, // The former holders may still use 0 and 1.
+		{"SET ROLE b; " + renewA, "t"},
+		{"RESET ROLE; DROP ROLE c; SELECT 1", "1"},
+		{owners, "0b,1c"},
 	})
-	answers(t, dropped, []answer{{"SELECT number FROM seqd.lease('q', '1 hour')", "42704"}})
+	answers(t, dropped, []answer{{renewC, "t"}, {"SELECT number FROM seqd.lease('q', '1 hour')", "42704"}})
+}
+
+// TestLeaseSurvivesRotation takes a lease as the login blue, retires that login in several ways, and goes on as green.
+func TestLeaseSurvivesRotation(t *testing.T) {
+	const drop = "; DROP OWNED BY blue; DROP ROLE blue"
+	conn := startSQL(t).connect("postgres")
+	column(t, conn, "CREATE ROLE app; CREATE ROLE other; CREATE ROLE green IN ROLE app; CREATE ROLE stranger IN ROLE other, pg_monitor; SELECT 1")
+	for i, c := range []struct {
+		retire   string
+		stranger string // The result of a renewal by an unrelated role that has the token.
+		next     string // The number that is leased after the release.
+	}{
+		{"SELECT", "42501", "0"},
+		{"ALTER ROLE blue NOLOGIN NOINHERIT; ALTER ROLE blue RENAME TO retired", "42501", "0"},
+		{"DROP OWNED BY blue", "42501", "0"},
+		{"REASSIGN OWNED BY blue TO app" + drop, "42501", "0"},
+		{"REASSIGN OWNED BY blue TO green" + drop, "42501", "0"},
+		{"REVOKE app FROM blue; GRANT green TO blue", "42501", "0"},
+		{"GRANT other TO blue", "t", "0"}, // The hint of 42501.
+		// The groups of blue are lost, so the token is enough, but it cannot free the number.
+		{"REASSIGN OWNED BY blue TO postgres", "t", "1"},
+		{"REASSIGN OWNED BY blue TO postgres" + drop, "t", "1"},
+		{"SELECT" + drop, "t", "1"},
+	} {
+		t.Run(c.retire, func(t *testing.T) {
+			pool := fmt.Sprintf("'p%d'", i)
+			lease, where := "FROM seqd.lease("+pool+", '1 hour')", " FROM seqd.leases() WHERE pool = "+pool
+			args := "(" + pool + ", 0, " + column(t, conn, "RESET ROLE; DROP ROLE IF EXISTS blue; CREATE ROLE blue IN ROLE app, pg_monitor; SET ROLE blue; SELECT token "+lease)[0] + ")"
+			answers(t, conn, []answer{
+				{"RESET ROLE; " + c.retire + "; SELECT 1", "1"},
+				{"SET ROLE stranger; SELECT count(*), count(token)" + where, "1 0"},
+				{"SET ROLE stranger; SELECT seqd.renew" + args, c.stranger},
+				{"SET ROLE green; SELECT seqd.renew" + args, "t"},
+				{"SELECT seqd.release" + args + ", seqd.release" + args, "t f"},
+				{"SELECT seqd.renew" + args, "55000"},
+				{"SELECT count(*)" + where, "0"},
+				{"SELECT number " + lease, c.next},
+			})
+		})
+	}
 }
 
 // TestGrantOnOwnSchema checks that GRANT and REVOKE never claim to restrict seqd's own functions.

@@ -14,37 +14,29 @@ func (s *executor) leasesOf(role engine.OID) (list []*engine.WorkerID) {
 	return list
 }
 
-// changeLeases stores the change that edit makes to each lease of a role that has not been ended. It returns the
-// number of those leases.
-func (s *executor) changeLeases(role engine.OID, edit func(*engine.WorkerID)) (int, error) {
+// reassignLeases gives the worker ID leases of a role to a new owner, within that owner's limit. DROP OWNED has no
+// counterpart, because the holders can go on using their worker IDs through another login.
+func (s *executor) reassignLeases(role engine.OID, to *engine.Role) error {
 	// Unlike DDL, a lease is acknowledged before the other nodes have applied it.
 	if err := s.Evaluator().CatchUp(); err != nil {
-		return 0, err
+		return err
 	}
+	related := engine.Access{Catalog: s.Catalog()}.ShareGroup(role, to.OID)
 	var labels []engine.Object
 	for _, w := range s.leasesOf(role) {
-		if !w.Ended {
-			edit(w)
-			labels = append(labels, w.Object())
+		if w.Ended {
+			continue
 		}
+		if w.Owner = to.OID; !related { // The new owner's groups do not identify the holder's next login.
+			w.Holder.Role = engine.Reassigned
+		}
+		labels = append(labels, w.Object())
 	}
 	if len(labels) == 0 {
-		return 0, nil
+		return nil
 	}
-	return len(labels), s.Changes().PutAll(labels)
-}
-
-// endLeases ends the worker ID leases of a role for DROP OWNED. It must not drop them, because their holders can use
-// the worker IDs until the leases expire.
-func (s *executor) endLeases(role engine.OID) error {
-	_, err := s.changeLeases(role, func(w *engine.WorkerID) { w.Ended = true })
-	return err
-}
-
-// reassignLeases gives the worker ID leases of a role to a new owner, within that owner's limit.
-func (s *executor) reassignLeases(role engine.OID, to *engine.Role) error {
-	n, err := s.changeLeases(role, func(w *engine.WorkerID) { w.Owner = to.OID })
-	if err == nil && n > 0 && len(s.leasesOf(to.OID)) > engine.MaxLeases {
+	err := s.Changes().PutAll(labels)
+	if err == nil && len(s.leasesOf(to.OID)) > engine.MaxLeases {
 		return engine.ErrTooManyLeases(to.Name)
 	}
 	return err
