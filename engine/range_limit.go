@@ -2,20 +2,24 @@ package engine
 
 import (
 	"seqd/engine/sequence"
+	"seqd/engine/sequence/timeorder"
 	"seqd/protocol/sqlstate"
 )
 
 // In PostgreSQL, a role with only USAGE moves a sequence no faster than it can count. A range takes constant time, so
 // these limits apply to the ranges of a role that lacks UPDATE.
 const (
-	// MaxUsageRange is the maximum number of values in such a range.
+	// MaxUsageRange is the number of values that such a range can always have.
 	MaxUsageRange = 1 << 32
+	// largeRangeShare limits a larger range to this fraction of the values from START to the sequence's limit.
+	largeRangeShare = 1000
 	// maxRangeLead is how far ahead of the clock such a range can move a time-ordered sequence, in milliseconds.
 	maxRangeLead = 60_000
 )
 
-// NearClock is a flag in the size of a range request. It makes the leader apply Sequence.CheckLead. Sizes are positive
-// int64 values, so the bit is free. A node must not forward it before the cluster has reached SuspensionFormat.
+// NearClock is a flag in the size of a range request. It makes the leader apply Sequence.CheckRange. Sizes are positive
+// int64 values, so the bit is free. A node must not forward it before the cluster has reached SuspensionFormat. Before
+// ArchiveFormat, the leader may check only the distance from the clock.
 const NearClock uint64 = 1 << 63
 
 // RangePace counts the values that limited ranges have taken in one second of the clock, from a time-ordered sequence
@@ -25,16 +29,35 @@ type RangePace struct {
 	values uint64
 }
 
-// CheckLead returns an error if the next count values after the position "from" would move a time-ordered sequence more
-// than a minute ahead of the given time, in milliseconds since 1970. It returns nil for any other kind of sequence.
+// ErrLargeRange returns the error for a range of more than MaxUsageRange values that needs the UPDATE privilege.
+func ErrLargeRange(count uint64) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied to allocate %d values of a sequence in one call", count).
+		WithHint("Request at most %d values, or use a role that has the UPDATE privilege on the sequence.", int64(MaxUsageRange))
+}
+
+// CheckRange returns an error if a role needs the UPDATE privilege to take the next count values after the position
+// "from". Only time-ordered sequences use the time, in milliseconds since 1970, and pace.
 //
-// setval or a wrong clock can put a sequence years ahead. Ranges then stay available, but together they must not move
-// the sequence faster than the clock moves. CheckLead adds each such range to pace.
-func (s *Sequence) CheckLead(from sequence.State, count uint64, nowMillis int64, pace *RangePace) *sqlstate.Error {
-	layout, timed := s.TimeOrder()
-	if !timed {
+// Large ranges leave half of a sequence's values, so they at most halve the number of calls that exhaust it.
+func (s *Sequence) CheckRange(from sequence.State, count uint64, nowMillis int64, pace *RangePace) *sqlstate.Error {
+	if layout, timed := s.TimeOrder(); timed {
+		return s.checkLead(layout, from, count, nowMillis, pace)
+	}
+	block, _, err := sequence.Reserve(s.Params, from, count)
+	if err != nil || block.Count() <= MaxUsageRange { // The allocation itself reports an exhausted sequence.
 		return nil
 	}
+	if all := s.Params.StepsLeft(s.Params.Start); block.Count() > all/largeRangeShare || s.Params.StepsLeft(block.Last) < all/2 {
+		return ErrLargeRange(count).WithDetail("A range of this size must not take more than a thousandth of sequence %s, or reach its second half.", s.Name)
+	}
+	return nil
+}
+
+// checkLead returns an error if a range would move a time-ordered sequence more than a minute ahead of the clock.
+//
+// setval or a wrong clock can put a sequence years ahead. Ranges then stay available, but together they must not move
+// the sequence faster than the clock moves. checkLead adds each such range to pace.
+func (s *Sequence) checkLead(layout timeorder.Layout, from sequence.State, count uint64, nowMillis int64, pace *RangePace) *sqlstate.Error {
 	limit, perMillisecond := nowMillis+maxRangeLead, (int64(1)<<layout.Shift)/s.Params.Increment
 	if second := nowMillis / 1000; second > pace.second {
 		*pace = RangePace{second: second}

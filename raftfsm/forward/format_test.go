@@ -75,3 +75,26 @@ func TestOldLeaderGetsNoRangeFlag(t *testing.T) {
 		}
 	}
 }
+
+// TestOldLeaderGetsNoLargeRange checks that a large range is forwarded only if every leader would check its size.
+func TestOldLeaderGetsNoLargeRange(t *testing.T) {
+	c := newCluster(t, 2, nil)
+	c.lead(0)
+	id := c.nodes[0].create(t, "s", nil).at(t, c.nodes[1]).id
+	const large = engine.MaxUsageRange + 1
+	for _, row := range []struct {
+		format, size uint64
+		want         sqlstate.Code
+	}{
+		{engine.SuspensionFormat, large | engine.NearClock, sqlstate.InsufficientPrivilege},
+		{engine.SuspensionFormat, large, sqlstate.SuccessfulCompletion},
+		{engine.ArchiveFormat, large | engine.NearClock, sqlstate.SuccessfulCompletion},
+		{engine.ArchiveFormat, 1<<60 | engine.NearClock, sqlstate.InsufficientPrivilege},
+	} {
+		b := New(Config{Node: oldFormatNode{c.nodes[1], row.format}, Dial: func(addr string) Client { return c.dial(c.nodes[1], addr) }})
+		_, _, err := b.Sequence(id).NextRange(t.Context(), 1, row.size)
+		if b.Close(); sqlstate.CodeOf(err) != row.want {
+			t.Errorf("format %d, size %#x: got %v, want %s", row.format, row.size, err, row.want)
+		}
+	}
+}

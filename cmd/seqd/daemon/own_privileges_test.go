@@ -40,7 +40,8 @@ const privilegeFixture = `
 // 42501 (insufficient_privilege), and TOKEN for the token of the owner's lease.
 var ownPrivileges = []struct{ object, sql, want string }{
 	{"seqd.nextval_range", "SELECT last - first + 1 = 2^32 FROM seqd.nextval_range('s', 4294967296)", "denied t t denied t"},
-	{"seqd.nextval_range", "SELECT last > 0 FROM seqd.nextval_range('s', 4294967297)", "denied denied t denied t"},
+	{"seqd.nextval_range", "SELECT last > 0 FROM seqd.nextval_range('s', 4294967297)", "denied t t denied t"},
+	{"seqd.nextval_range", "SELECT last > 0 FROM seqd.nextval_range('s', 1::int8 << 54)", "denied denied t denied t"},
 	{"seqd.nextval_range", "SELECT last > 0 FROM seqd.nextval_range('timed', 256 * 1000)", "denied t t denied t"},
 	{"seqd.nextval_range", "SELECT last > 0 FROM seqd.nextval_range('timed', 256 * 61000)", "denied denied t denied t"},
 	{"seqd.advance", "SELECT seqd.advance('s', 5) > 0", "denied denied t denied t"},
@@ -126,6 +127,28 @@ func TestRangeNearTheClock(t *testing.T) {
 		{"ROLLBACK; SELECT seqd.advance('e', seqd.value_at('e', now() + interval '1 year')) > 0", "t"},
 		{"SET ROLE joe; SELECT nextval('e') > 0, last - first FROM seqd.nextval_range('e', 1000)", "t 999"},
 		{"SELECT seqd.nextval_range('e', 256 * 1001)", "42501"},
+	})
+}
+
+// TestLargeRanges checks that a role without UPDATE can take large ranges, but cannot exhaust a sequence with them.
+func TestLargeRanges(t *testing.T) {
+	const take = "SELECT last - first + 1 FROM seqd.nextval_range"
+	answers(t, startSQL(t).connect("postgres"), []answer{
+		{`CREATE ROLE joe; CREATE SEQUENCE up; CREATE SEQUENCE down INCREMENT -2; CREATE SEQUENCE small MAXVALUE 100;
+			CREATE SEQUENCE timed WITH (values = time); GRANT USAGE ON up, down, small, timed TO joe; SELECT 1`, "1"},
+		{"SET ROLE joe; " + take + "('up', 1::int8 << 48)", "281474976710656"},
+		{take + "('down', 1::int8 << 40)", "-2199023255549"},
+		{take + "('small', 9223372036854775807)", "100"},
+		{take + "('timed', 1::int8 << 33)", "8589934592"},
+		{take + "('timed', 1::int8 << 40)", "42501"},
+		{take + "('up', 9223372036854775807)", "42501"},
+		{"SELECT nextval('up')", "281474976710657"},
+		{"SELECT count(seqd.nextval_range('up', 1::int8 << 53)) FROM generate_series(1, 1000)", "42501"},
+		{"SELECT nextval('up') >> 53, last - first + 1 FROM seqd.nextval_range('up', 4294967296)", "511 4294967296"},
+		// A restart keeps the position in the transaction.
+		{"RESET ROLE; SELECT 1", "1"},
+		{"BEGIN; ALTER SEQUENCE up RESTART; SET LOCAL ROLE joe; " + take + "('up', 1::int8 << 40)", "1099511627776"},
+		{take + "('up', 1::int8 << 60)", "42501"},
 	})
 }
 

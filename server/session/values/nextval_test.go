@@ -147,15 +147,13 @@ func TestAudit(t *testing.T) {
 	s.expect("50-55", s.node.audited...)
 }
 
-func TestRangeLimit(t *testing.T) {
+func TestRangeSize(t *testing.T) {
 	s := newSession(t, 1)
 	next := func(n int64) string {
 		block, err := s.caller().NextRange(s.seq, n)
 		return outcome(block.Last, err)
 	}
-	s.expect("22023 3 "+denied, next(0), next(3), next(engine.MaxUsageRange+1))
-	s.grant(acl.Update)
-	s.expect(fmt.Sprint(engine.MaxUsageRange+4), next(engine.MaxUsageRange+1))
+	s.expect(fmt.Sprint("22023 3 ", engine.MaxUsageRange+4), next(0), next(3), next(engine.MaxUsageRange+1))
 }
 
 // TestChain checks that the calls of a pipeline share one request, which ends at the first call that fails.
