@@ -13,16 +13,18 @@ import (
 )
 
 // Members present their cluster ID only to the addresses of other members. A call with another cluster's ID therefore
-// means that this node runs where that cluster has a member. Either this node has lost that member's data, or the
-// caller is left over from a cluster that was replaced. The node yields to the caller in three cases:
+// means that this node runs where that cluster has a member. Either this node has lost that member's data, the caller
+// is left over from a cluster that was replaced, or an unrelated cluster once had this address. The node yields to the
+// caller in three cases:
 //
 //   - The node has no cluster yet. It may then join a cluster, but it must not create one.
 //   - The node's cluster was recently created from nothing, and fewer than three nodes vote in it. That is what a
 //     node does after it has lost its data. The caller may have no quorum, because other nodes lost their data too.
-//   - The caller is a leader with a quorum, so the other cluster is serving clients.
+//   - The node's data comes from a restore or a recovery, and the caller is a leader with a quorum. The cluster that
+//     was to be replaced is then serving clients.
 //
-// In all other cases the caller cannot serve, and this node's data is as deliberate as a restore, a recovery or a
-// complete cluster. The connection is only refused, so that a leftover node cannot stop the cluster that replaced it.
+// In all other cases the caller cannot serve, or nothing suggests that the clusters have the same sequences. The
+// connection is only refused, with a warning if the caller has a quorum.
 
 const (
 	// newClusterAge is how long a cluster that was created from nothing yields to a caller without a quorum.
@@ -47,15 +49,17 @@ func (c *Claim) caller() string {
 
 // callers holds what a node knows about the members of other clusters that call it. Claim.mu guards it.
 type callers struct {
-	founded time.Time // A copy of identity.Founded.
-	closed  bool      // The node has released its data directory.
-	seen    map[peer.Identity]*caller
-	yielded chan struct{} // See Node.Yielded.
+	founded  time.Time // A copy of identity.Founded.
+	restored bool      // A copy of storage.Dir.Restored.
+	closed   bool      // The node has released its data directory.
+	seen     map[peer.Identity]*caller
+	yielded  chan struct{} // See Node.Yielded.
 }
 
 type caller struct {
-	next time.Time // Earliest time of the next check whether the caller is a leader.
-	led  bool      // An earlier check found that it was.
+	next   time.Time // Earliest time of the next check whether the caller is a leader.
+	led    bool      // An earlier check found that it was.
+	warned bool      // The server log has a warning about the caller.
 }
 
 // Yielded returns a channel that is closed when the node must stop serving, because it runs at the address of another
@@ -74,7 +78,8 @@ func (n *Node) hasYielded() bool {
 
 // called handles a connection from a member of another cluster.
 func (n *Node) called(call peer.ForeignCall) {
-	if !n.isNew() && !n.hasQuorum(call) {
+	isNew := n.isNew()
+	if !isNew && !n.hasQuorum(call) {
 		return
 	}
 	claim := n.config.Claim
@@ -84,8 +89,17 @@ func (n *Node) called(call peer.ForeignCall) {
 	if own == call.From.ClusterID || n.callers.closed {
 		return // The node has joined the caller's cluster meanwhile, or is closed.
 	}
+	by := fmt.Sprintf("node %q (%s) of cluster %s", call.From.NodeID, call.Host, call.From.ClusterID)
+	if !isNew && !n.callers.restored {
+		if c := n.callers.seen[call.From]; c != nil && !c.warned {
+			c.warned = true
+			n.config.Logger.Warn("another cluster has a member at this address", "caller", by, "remedy",
+				"If both clusters have the same sequences, stop one of them now. Otherwise, remove this address from that cluster (seqd cluster remove).")
+		}
+		return
+	}
 	if claim.by == "" {
-		claim.by = fmt.Sprintf("node %q (%s) of cluster %s", call.From.NodeID, call.Host, call.From.ClusterID)
+		claim.by = by
 		if err := n.store.Dir.WriteClaim(claim.by); err != nil {
 			n.config.Logger.Error("could not record that another cluster has a member at this address", "error", err)
 		}
@@ -144,8 +158,10 @@ func (n *Node) hasQuorum(call peer.ForeignCall) bool {
 	return before
 }
 
-// loadClaim reads the claim that an earlier process has recorded.
+// loadClaim reads the origin of the data, and the claim that an earlier process has recorded. It runs before the node
+// accepts calls.
 func (n *Node) loadClaim() {
+	n.callers.restored = n.store.Dir.Restored()
 	by, claimed := n.store.Dir.ReadClaim()
 	if !claimed {
 		return

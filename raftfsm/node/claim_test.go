@@ -193,6 +193,34 @@ func TestRecoveredNodeYieldsToQuorum(t *testing.T) {
 	})
 }
 
+// An established server keeps serving at an address that an unrelated cluster has not removed.
+func TestEstablishedNodeIgnoresOtherCluster(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		a := x.start(3).nodes[0]
+		for _, m := range x.nodes {
+			m.stop(false)
+		}
+		must(t, os.RemoveAll(a.config.DataDir))
+		a.start()
+		a.stop(true)
+		time.Sleep(newClusterAge)
+		a.start()
+		x.openAll(x.nodes[1:]...)()
+		if a.yields() {
+			t.Fatal("an unrelated cluster stopped the node")
+		}
+		n, warned := a.node.Load(), false
+		n.config.Claim.mu.Lock()
+		defer n.config.Claim.mu.Unlock()
+		for _, c := range n.callers.seen {
+			warned = warned || c.warned
+		}
+		if !warned {
+			t.Error("the node did not warn about the other cluster")
+		}
+	})
+}
+
 // markRestored makes a stopped node's data directory look like the result of a restore.
 func (m *testNode) markRestored() {
 	must(m.cluster.t, os.WriteFile(filepath.Join(m.config.DataDir, storage.ChecklistFile), nil, 0o600))
