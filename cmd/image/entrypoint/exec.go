@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -19,6 +20,7 @@ import (
 func Exec(args []string, log io.Writer) (int, error) {
 	c := Container{Args: args, Env: map[string]string{}, Files: os.DirFS("/")}
 	c.Mounts, c.ReadOnly = mountPoints()
+	c.Unwritable = slices.DeleteFunc(slices.Clone(c.Mounts), func(m string) bool { return unix.Access(m, unix.W_OK|unix.X_OK) == nil })
 	for _, assignment := range os.Environ() {
 		name, value, _ := strings.Cut(assignment, "=")
 		c.Env[name] = value

@@ -34,6 +34,8 @@ type Container struct {
 	Files    fs.FS    // The container's root directory.
 	Mounts   []string // Mount points.
 	ReadOnly []string // The mount points that are read-only.
+	// Unwritable lists the mount points in which this process cannot create files. It includes ReadOnly.
+	Unwritable []string
 }
 
 // Plan is the command that the entry point runs.

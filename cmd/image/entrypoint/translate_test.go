@@ -14,7 +14,7 @@ const dropIn = "CLUSTER_LISTEN=127.0.0.1:5533 LISTEN=*:5432 PASSWORD=p POSTGRES_
 type testCase struct {
 	env, args string
 	files     map[string]string
-	mount     string // Mount points, separated by spaces. Those that end with "certs" are read-only.
+	mount     string // Mount points, separated by spaces. Those that end with "certs" are read-only, and "root" unwritable.
 	want      string // The summary of the plan, or a part of the error.
 	note      string // A part of the notes; empty if there must be none.
 }
@@ -31,7 +31,9 @@ func (c testCase) translate() (Plan, error) {
 	}
 	mounts := strings.Fields("/ " + DataDir + " " + c.mount)
 	readOnly := slices.DeleteFunc(slices.Clone(mounts), func(m string) bool { return !strings.HasSuffix(m, "certs") })
-	return Translate(Container{Args: strings.Fields(c.args), Env: env, Files: files, Mounts: mounts, ReadOnly: readOnly})
+	unwritable := slices.DeleteFunc(slices.Clone(mounts), func(m string) bool { return !strings.HasSuffix(m, "root") })
+	return Translate(Container{Args: strings.Fields(c.args), Env: env, Files: files, Mounts: mounts, ReadOnly: readOnly,
+		Unwritable: append(unwritable, readOnly...)})
 }
 
 // summary returns a plan's variables without their prefix, followed by its command.

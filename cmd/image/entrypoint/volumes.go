@@ -1,20 +1,21 @@
 package entrypoint
 
 import (
-	"cmp"
 	"fmt"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 )
 
 // A container that keeps its data outside the user's volume returns the same values again when it is replaced. The
-// entry point therefore uses the user's volume or fails.
+// entry point therefore uses the user's volume if it can.
 //
 // The image declares a volume at DataDir, so a mount there may be anonymous and disappear with the container. Earlier
-// releases kept their data there if they did not recognize the user's volume. That data stays in use, and the entry
-// point leaves pointerFile in the user's volume. A later container that finds the file but not the data fails.
+// releases kept their data there if they did not recognize the user's volume. If the data is there or in another
+// directory outside the volume, the entry point warns, and leaves pointerFile in the volume. A later container that
+// finds the file but not the data fails.
 
 // pointerFile marks a volume that is unused because the data is in another directory.
 const pointerFile = "seqd-data-is-elsewhere"
@@ -36,8 +37,36 @@ func (t *translator) pgdata() string {
 	return "/" + relative(t.get("PGDATA"))
 }
 
+// dataName matches the names that directories for PostgreSQL's data commonly have.
+var dataName = regexp.MustCompile(`^(data|pgdata|main|docker|\d+)$`)
+
+// usual reports whether a mount point contains a data directory of the postgres image.
+func (t *translator) usual(m string) bool {
+	pgdata := t.pgdata()
+	return within(m, postgresHome) && (within(PostgresDataDir, m) || within(Postgres18DataDir, m)) || pgdata != "" && within(pgdata, m)
+}
+
+// likely reports whether the path of a volume suggests that it is meant for the data.
+func (t *translator) likely(m string) bool { return t.usual(m) || dataName.MatchString(path.Base(m)) }
+
+// unrelated reports whether a volume shows no sign of being meant for the data, and seqd could not create its data there.
+func (t *translator) unrelated(m string) bool {
+	entries, _ := fs.ReadDir(t.Files, relative(m)) // An unreadable volume is also unwritable.
+	unusable := slices.Contains(t.Unwritable, m)
+	for _, e := range entries {
+		switch e.Name() {
+		case "identity.json", "raft.db", "initializing", "PG_VERSION", pointerFile:
+			return false
+		case "lock", "lost+found", "seqd-tls":
+		default:
+			unusable = true
+		}
+	}
+	return unusable && !t.likely(m)
+}
+
 // volumes returns the mount points that the user may have meant for the data. It omits DataDir, and mounts that
-// evidently hold certificates or settings.
+// evidently hold something else, such as certificates or backups.
 func (t *translator) volumes() (list []string) {
 	pgdata := t.pgdata()
 	for _, m := range t.Mounts {
@@ -47,9 +76,12 @@ func (t *translator) volumes() (list []string) {
 		if info, err := fs.Stat(t.Files, relative(m)); err == nil && !info.IsDir() {
 			continue
 		}
-		usual := within(m, postgresHome) && (within(PostgresDataDir, m) || within(Postgres18DataDir, m)) || pgdata != "" && within(pgdata, m)
 		nearby := within(m, postgresHome) || within(m, DataDir) || pgdata != "" && within(m, pgdata)
-		if usual || nearby && !slices.Contains(t.ReadOnly, m) && !within(m, DataDir+"/seqd-tls") {
+		switch {
+		case !t.usual(m) && (!nearby || slices.Contains(t.ReadOnly, m) || within(m, DataDir+"/seqd-tls")):
+		case t.unrelated(m) && t.dataBelow([]string{m}) == "":
+			t.note("not using the volume at %s for the data, because it holds other files or is not writable", m)
+		default:
 			list = append(list, m)
 		}
 	}
@@ -104,17 +136,32 @@ func (t *translator) chooseDataDir(server bool) (err error) {
 		for _, v := range volumes {
 			if pointer := path.Join(v, pointerFile); t.exists(pointer) {
 				return fmt.Errorf("an earlier container kept its data outside the volume at %s, and that data is missing, so sequences would return the same values again. "+
-					"Mount that container's volume at %s, or restore a backup into a new volume. To start without the data, delete %s", v, DataDir, pointer)
+					"Mount that container's data at %s, or restore a backup into a new volume. To start without the data, delete %s", v, dir, pointer)
 			}
 		}
 	}
-	switch {
-	case len(volumes) == 0 || onAny(dir, volumes) || onAny(dir, t.Mounts) && !within(dir, DataDir):
-	case t.holdsData(dir) || within(dir, DataDir):
-		t.Pointers = volumes
-	default:
-		return fmt.Errorf("the data directory %s is not on the volume at %s, so its data would be lost when the container is replaced. "+
-			"Mount the volume at %[1]s, or choose a directory on the volume", dir, volumes[0])
+	if onAny(dir, volumes) || onAny(dir, t.Mounts) && !within(dir, DataDir) {
+		return nil
+	}
+	return t.markUnused(volumes, dir)
+}
+
+// markUnused warns that the data directory is on none of the volumes, and marks those that may have been meant for it.
+// It fails if a new cluster would be created although a volume holds data, or cannot be marked.
+func (t *translator) markUnused(volumes []string, dir string) error {
+	for _, v := range volumes {
+		hasData := t.holdsData(v) || t.dataBelow([]string{v}) != ""
+		if !t.holdsData(dir) && !within(dir, DataDir) && (hasData || slices.Contains(t.Unwritable, v)) {
+			return fmt.Errorf("the data directory %s is not on the volume at %s, so its data would be lost when the container is replaced. "+
+				"Mount the volume at %[1]s, or choose a directory on the volume", dir, v)
+		}
+		if !t.holdsData(dir) {
+			t.note("warning: the data directory %s is not on the volume at %s. "+
+				"To keep the data there, delete any file %s in it, and pass --data-dir %[2]s to a new container", dir, v, pointerFile)
+		}
+		if t.likely(v) || hasData || dir == DataDir { // Otherwise, the user has chosen another directory deliberately.
+			t.Pointers = append(t.Pointers, v)
+		}
 	}
 	return nil
 }
@@ -135,7 +182,7 @@ func (t *translator) findDataDir(volumes []string, server bool) (string, error) 
 	}
 	if len(found) == 0 || !onAny(found[0], volumes) {
 		for _, dir := range append([]string{wanted}, volumes...) {
-			if dir != "" && t.holdsData(dir) && !slices.Contains(found, dir) {
+			if t.holdsData(dir) && !slices.Contains(found, dir) {
 				found = append(found, dir)
 			}
 		}
@@ -144,12 +191,10 @@ func (t *translator) findDataDir(volumes []string, server bool) (string, error) 
 	case len(found) > 1:
 		return "", fmt.Errorf("both %s and %s hold seqd's data; pass --data-dir with the directory that was used last", found[0], found[1])
 	case len(found) == 1:
-		if wanted != "" && wanted != found[0] {
+		if wanted != found[0] && (wanted != DataDir || len(volumes) == 0) {
 			t.note("keeping the data in %s, which already holds a cluster; %s is not used", found[0], wanted)
 		}
 		return found[0], nil
-	case wanted == "":
-		return "", fmt.Errorf("volumes are mounted at both %s and %s; pass --data-dir with the one that is meant for the data", volumes[0], volumes[1])
 	}
 	if other := t.dataBelow(volumes); other != "" && server {
 		return "", fmt.Errorf("%s holds seqd's data, but the data directory is %s, so sequences would return the same values again; "+
@@ -158,7 +203,7 @@ func (t *translator) findDataDir(volumes []string, server bool) (string, error) 
 	return wanted, nil
 }
 
-// wantedDataDir returns the directory for a new cluster, or "" if several volumes are equally likely.
+// wantedDataDir returns the directory for a new cluster, which is DataDir if several volumes are equally likely.
 func (t *translator) wantedDataDir(volumes []string) string {
 	switch pgdata := t.pgdata(); {
 	case pgdata != "" && (t.DropIn || onAny(pgdata, volumes)):
@@ -168,9 +213,12 @@ func (t *translator) wantedDataDir(volumes []string) string {
 	case onAny(Postgres18DataDir, volumes):
 		return Postgres18DataDir
 	case len(volumes) > 1:
-		return ""
+		volumes = slices.DeleteFunc(slices.Clone(volumes), func(v string) bool { return !t.likely(v) })
 	}
-	return cmp.Or(append(volumes, DataDir)...)
+	if len(volumes) == 1 {
+		return volumes[0]
+	}
+	return DataDir
 }
 
 // dataBelow returns a subdirectory of a volume that holds data, or "". It finds data that an earlier PGDATA or mount

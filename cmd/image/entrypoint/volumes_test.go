@@ -26,16 +26,33 @@ func TestVolumes(t *testing.T) {
 		{env: "PGDATA=/d/e", mount: "/d", dir: "/d/e"},
 		{mount: home + "/certs " + home + "/server.key " + DataDir + "/seqd-tls", files: home + "/server.key", dir: DataDir},
 		{args: "--data-dir /d", mount: "/d " + pg18, dir: DataDir}, // The argument overrides the variable.
-		// The volume would be ignored.
-		{mount: home + "/a " + home + "/b", fails: "volumes are mounted at both"},
-		{env: dropIn + "PGDATA=" + pg18, mount: PostgresDataDir, fails: "is not on the volume"},
-		{env: dropIn + "PGDATA=/d", mount: "/d/e", fails: "is not on the volume"},
-		{args: "--data-dir=/d", mount: pg18, fails: "is not on the volume"},
-		{args: "postgres -D /d", mount: pg18, fails: "is not on the volume"},
+		{mount: home + "/16/main " + home + "/archive", dir: home + "/16/main"},
+		{mount: home + "/mine", files: home + "/mine/lost+found/x", dir: home + "/mine"},
+		// The volume has another purpose.
+		{mount: home + "/fixtures", files: home + "/fixtures/a.csv", dir: DataDir},
+		{mount: home + "/root", dir: DataDir},
+		{mount: home + "/fixtures", files: home + "/fixtures/a.csv " + DataDir + id, dir: DataDir},
+		{env: dropIn + "PGDATA=/d", mount: home + "/backups", dir: "/d"},
+		{args: "--data-dir=/d", mount: home + "/backups", dir: DataDir},
+		// The volume is unused. The first container repeats no value, but the next one would.
+		{mount: home + "/a " + home + "/b", dir: DataDir, pointers: home + "/a " + home + "/b"},
+		{mount: home + "/a " + home + "/b", files: home + "/a/" + pointerFile, fails: "that data is missing"},
+		{env: dropIn + "PGDATA=" + pg18, mount: PostgresDataDir, dir: pg18, pointers: PostgresDataDir},
+		{env: dropIn + "PGDATA=" + pg18, mount: PostgresDataDir, files: PostgresDataDir + "/" + pointerFile, fails: "that data is missing"},
+		{env: dropIn + "PGDATA=/d", mount: "/d/data", dir: "/d", pointers: "/d/data"},
+		{args: "--data-dir=/d", mount: pg18, dir: DataDir, pointers: pg18},
+		{args: "postgres -D /d", mount: pg18, dir: "/d", pointers: pg18},
+		{args: "--data-dir=/d", mount: pg18, files: pg18 + id, fails: "is not on the volume"},
+		{env: "PGDATA=/root", args: "--data-dir=/d", mount: "/root", fails: "is not on the volume"},
+		// The user has followed the warning.
+		{args: "--data-dir=" + home + "/a", mount: home + "/a " + home + "/b", files: home + "/b/" + pointerFile, fails: "delete " + home + "/b/"},
+		{args: "--data-dir=" + home + "/a", mount: home + "/a " + home + "/b", dir: DataDir},
 		{env: "SEQD_EPHEMERAL=true", mount: home + "/a " + home + "/b", dir: DataDir},
 		// The data is found after the mount point or PGDATA has changed.
 		{mount: home, files: home + id, dir: home},
 		{mount: home + "/a " + home + "/b", files: home + "/b" + id, dir: home + "/b"},
+		{mount: home + "/root", files: home + "/root" + id, dir: home + "/root"},
+		{mount: home + "/a", files: home + "/a/old" + id, fails: "holds seqd's data"},
 		{mount: home, files: pg18 + id, fails: pg18 + " holds seqd's data"},
 		{args: "restore f", mount: home, files: home + "/old" + id, dir: PostgresDataDir},
 		// An earlier release has ignored the volume.
