@@ -45,6 +45,8 @@ metadata:
 data:
   # Authentication rules. The Unix socket, which "kubectl exec seqd-0 -- psql" uses, needs no password. It is on
   # the data volume. Do not trust 127.0.0.1: a sidecar proxy forwards every client from that address.
+  # Only if the pods have no such proxy, you can let "kubectl port-forward" connect without a password. To do so, insert
+  # "host all all 127.0.0.1/32 trust" before the last rule.
   pg_hba.conf: |
     local    all  all       trust
     hostssl  all  all  all  scram-sha-256
