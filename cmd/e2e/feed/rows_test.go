@@ -103,3 +103,30 @@ func TestNewTableWhileADatabaseIsDown(t *testing.T) {
 	fails(t, withMissing, "1 of 3 databases could not be read")
 	expectSeparateBlocks(t, 0, a, b)
 }
+
+// TestReturnPassesOtherBlocks detaches sequences whose values no column shows, while another database has later blocks.
+func TestReturnPassesOtherBlocks(t *testing.T) {
+	t.Parallel()
+	a, b, args := twoBases(t, "unowned", ordersTable+`; CREATE SEQUENCE up; CREATE SEQUENCE down INCREMENT -1;
+		CREATE SEQUENCE pooled INCREMENT 50; CREATE SEQUENCE blind; CREATE SEQUENCE elsewhere`)
+	once(t, args)
+	from := args[slices.Index(args, "--from")+1]
+	const risk = "the sequence may repeat them"
+	warnings(t, []string{"return", "--to", a.dsn(), "--only", "blind"}, risk)
+	warnings(t, []string{"return", "--to", a.dsn(), "--only", "elsewhere", "--from", startSource(t).DSN()}, risk)
+	for _, safe := range [][]string{{"--to", a.dsn(), "--only", "orders_id_seq"}, {"--to", a.dsn(), "--from", from}, {"--to", b.dsn(), "--only", "up", "--from", from}} {
+		out, err := seqdserver.Cmd(t.Context(), append([]string{"return"}, safe...)...).CombinedOutput()
+		if err != nil || strings.Contains(string(out), "WARN") {
+			t.Errorf("seqd return %v: %v\n%s", safe, err, out)
+		}
+	}
+	// Hibernate turns the value v of a pooled sequence into the IDs v-49 to v, or v to v+49.
+	last := run(t, b.dsn(), "SELECT max_value FROM pg_sequences WHERE sequencename = 'pooled'")
+	next := "SELECT concat_ws(' ', nextval('orders_id_seq'), nextval('up') > 600, nextval('down') < -600, nextval('pooled') - 49 > " + last + ")"
+	if got := run(t, a.dsn(), next); got != "1 t t t" {
+		t.Errorf("%s returned %s", next, got)
+	}
+	if got := run(t, b.dsn(), "SELECT nextval('up')"); got != "301" {
+		t.Errorf("the sequence with the last block continues at %s, want 301", got)
+	}
+}
