@@ -42,7 +42,7 @@ func (f *Feed) validate() error {
 
 // Return holds the arguments of seqd return.
 type Return struct {
-	From  string   `placeholder:"DSN" help:"Connection string of seqd. It is required with --shard, or if you have replaced the comment on a sequence."`
+	From  string   `placeholder:"DSN" help:"Connection string of seqd. It is required with --shard, for a sequence that no column uses, or if you have replaced the comment on a sequence."`
 	To    string   `placeholder:"DSN" help:"Connection string of the database to detach."`
 	Only  []string `env:"SEQD_RETURN_ONLY" placeholder:"PATTERN" help:"Detach only the sequences that match these patterns."`
 	Scan  Bytes    `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan if its column has no suitable index (default: ${default})."`
