@@ -49,7 +49,7 @@ func (t *translator) usual(m string) bool {
 // likely reports whether the path of a volume suggests that it is meant for the data.
 func (t *translator) likely(m string) bool { return t.usual(m) || dataName.MatchString(path.Base(m)) }
 
-// unrelated reports whether a volume shows no sign of being meant for the data, and seqd could not create its data there.
+// unrelated reports whether a volume shows no sign of being meant for the data, and cannot take a new cluster.
 func (t *translator) unrelated(m string) bool {
 	entries, _ := fs.ReadDir(t.Files, relative(m)) // An unreadable volume is also unwritable.
 	unusable := slices.Contains(t.Unwritable, m)
