@@ -58,8 +58,9 @@ var errNotText = errors.New("the file contains a zero byte; it must be plain SQL
 // errLineEnds is returned if a comment or the rows of a COPY would otherwise include the rest of the script.
 var errLineEnds = errors.New("the line endings of the script are not supported here; convert them to LF or CRLF")
 
-// otherLineEnds lists the characters that end a line in some editors, but not in SQL.
-const otherLineEnds = "\v\f\u0085\u2028\u2029"
+// hiddenLine matches a character that ends a line in some editors but not in SQL, if that line is followed by one that is
+// neither blank nor a comment.
+var hiddenLine = regexp.MustCompile(`[\v\f\x{85}\x{2028}\x{2029}][ \t]*([^-\s\v\x{85}\x{2028}\x{2029}]|-[^-])`)
 
 // lineLength returns the length of the first line of text. As in PostgreSQL, a line ends at LF or CR.
 func lineLength(text string) int {
@@ -93,7 +94,7 @@ func (s *scanner) next() (statement, error) {
 			l.command, s.rest = strings.TrimSpace(s.rest[:n]), s.rest[n:]
 			return l.result(), nil
 		}
-		if outside && strings.HasPrefix(s.rest, "--") && !strings.ContainsAny(s.rest, "\r\n") && strings.ContainsAny(s.rest, otherLineEnds) {
+		if outside && strings.HasPrefix(s.rest, "--") && !strings.ContainsAny(s.rest, "\r\n") && hiddenLine.MatchString(s.rest) {
 			return statement{}, errLineEnds
 		}
 		end := outside && s.rest[0] == ';' && l.parentheses == 0 && l.blocks == 0
@@ -214,8 +215,10 @@ func (d *copyData) Read(p []byte) (n int, err error) {
 				d.rest, d.err = "", io.EOF
 			} else if d.err == io.EOF && d.strict {
 				d.err = errTruncated
-			} else if strings.HasPrefix(d.rest, "\\.\r") || strings.Contains(d.rest, "\r\\.\r") {
+			} else if rows, after, ok := strings.Cut(d.rest, "\r\\.\r"); strings.HasPrefix(d.rest, "\\.\r") || strings.TrimSpace(after) != "" {
 				d.rest, d.err = "", errLineEnds // The server would ignore everything after the marker.
+			} else if ok {
+				d.rest, d.err = rows+"\r", io.EOF
 			}
 		}
 		copied := copy(p[n:], d.rest)

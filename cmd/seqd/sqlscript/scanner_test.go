@@ -25,6 +25,10 @@ func TestScanner(t *testing.T) {
 		{"copy t from stdin; b;\n1", []string{"1:copy t from stdin;||1", "2:b;||"}},
 		{"copy (select from stdin) to stdout;\nb", []string{"1:copy (select from stdin) to stdout;||", "2:b||"}},
 		{"-- x\ra;\r\\echo b\r-- y\rc -- z\r;\r", []string{"1:a;||", `0:|\echo b|`, "1:c -- z\r;||"}},
+		{"copy t from stdin;\n1\r2\r\\.\r", []string{"1:copy t from stdin;||1\r2\r"}},
+		{"copy t from stdin;\n1\r\\.\r\nb", []string{"1:copy t from stdin;||1\r", "3:b||"}},
+		{"a;\n-- x\f", []string{"1:a;||"}},
+		{"a; -- x\u2028\u2028 -- y\u2028", []string{"1:a;||"}},
 		{"\ufeff-- x\r\na;", []string{"2:a;||"}},
 		{"a \\gexec\n\\c d\n", []string{`1:a |\gexec|`, `0:|\c d|`}},
 	} {
@@ -53,7 +57,7 @@ func TestScanner(t *testing.T) {
 }
 
 func TestScannerRejects(t *testing.T) {
-	for _, script := range []string{"/* a;", "\xff\xfea\x00;\x00", "\xfe\xff\x00-\x00-", "-- x\u2028a;", "copy t from stdin;\r1\r\\.\ra;"} {
+	for _, script := range []string{"/* a;", "\xff\xfea\x00;\x00", "\xfe\xff\x00-\x00-", "-- x\u2028a;", "-- x\f-- y\f\f a", "copy t from stdin;\r1\r\\.\ra;"} {
 		if _, err := newScanner(strings.NewReader(script)).next(); err == nil || err == io.EOF {
 			t.Errorf("%q: got %v, want an error", script, err)
 		}
