@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"seqd/engine/sql/meter"
+	"seqd/protocol/sqlstate"
 )
 
 // Limits of a pattern.
@@ -43,6 +44,8 @@ type regex struct {
 	groups  int
 	unicode bool
 	size    int // Approximate memory in bytes.
+	// ordered is set if searchInOrder selects the match. If firstWins is set too, the match need not be the longest.
+	ordered, firstWins bool
 }
 
 // instruction is a state of the automaton. With a node, it tests a character or an assertion and continues at next.
@@ -50,6 +53,7 @@ type regex struct {
 type instruction struct {
 	node        *regexNode
 	next, other int32
+	save        int32 // If it is not 0, the index in matcher.match at which searchInOrder records the position.
 }
 
 func errTooComplex() error { return invalidRegex("regular expression is too complex") }
@@ -83,14 +87,30 @@ func newRegex(m *meter.Meter, pattern string, o regexOptions) (_ *regex, err err
 	re := &regex{program: make([]instruction, 1), unicode: o.unicode, size: 1<<10 + patternByteSize*len(pattern)}
 	m.Grow(re.size)
 	p := &regexParser{regexOptions: o, m: m, rest: pattern}
-	re.tree = p.pattern()
+	if re.tree, err = p.parse(); isRejected(err) && !o.expanded {
+		rejection := err
+		// SUBSTRING … SIMILAR relies on PostgreSQL's rules for groups.
+		re.ordered, re.firstWins, o.goSyntax = !strings.Contains(pattern, beforePart), goLazy.MatchString(pattern), true
+		p = &regexParser{regexOptions: o, m: m, rest: pattern, ordered: re.ordered}
+		if re.tree, err = p.parse(); isRejected(err) {
+			err = rejection
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
 	c := &regexCompiler{regex: re, m: m}
 	c.node(re.tree, 0, true)
-	re.groups, re.size = p.groups, re.size+instructionSize*len(re.program)
+	re.groups, re.size = p.groups, re.size+instructionSize*len(re.program)+classRangeSize*p.classRanges
 	if len(re.program) <= maxStates {
 		re.tabulate(m, c.exits)
 	}
 	return re, nil
+}
+
+// isRejected reports whether err is about the pattern, as opposed to a cancellation or a lack of memory.
+func isRejected(err error) bool {
+	return err != nil && (sqlstate.CodeOf(err) == sqlstate.InvalidRegularExpression || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported)
 }
 
 // regexCompiler builds the program from its end to its beginning.
@@ -116,7 +136,9 @@ func (c *regexCompiler) node(n *regexNode, exit int32, record bool) (entry int32
 	}
 	inner := record && n.traits&captures != 0
 	switch n.op {
-	case opConcat, opCapture:
+	case opCapture:
+		entry = c.save(2*n.group, c.node(n.parts[0], c.save(2*n.group+1, exit), inner))
+	case opConcat:
 		entry = exit
 		for i := len(n.parts) - 1; i >= 0; i-- {
 			entry = c.node(n.parts[i], entry, inner)
@@ -131,6 +153,9 @@ func (c *regexCompiler) node(n *regexNode, exit int32, record bool) (entry int32
 	default:
 		entry = c.add(instruction{node: n, next: exit})
 	}
+	if c.ordered {
+		n.noteSolid()
+	}
 	if record {
 		n.entry, n.exit = entry, exit
 		c.exits |= 1 << exit
@@ -138,17 +163,33 @@ func (c *regexCompiler) node(n *regexNode, exit int32, record bool) (entry int32
 	return entry
 }
 
+// save returns an instruction that records a bound of a group and continues at next. Only searchInOrder needs one.
+func (c *regexCompiler) save(index int, next int32) int32 {
+	if !c.ordered {
+		return next
+	}
+	return c.add(instruction{next: next, other: next, save: int32(index)})
+}
+
 func (c *regexCompiler) repeat(n *regexNode, exit int32, record bool) (entry int32) {
 	entry, atom, required := exit, n.parts[0], n.min
+	optional := func(body int32) instruction {
+		if n.traits&shorter != 0 {
+			return instruction{next: exit, other: body}
+		}
+		return instruction{next: body, other: exit}
+	}
 	if n.max < 0 {
-		loop := c.add(instruction{other: exit})
+		loop := c.add(instruction{})
 		body := c.node(atom, loop, record)
-		if c.program[loop].next, entry = body, loop; required > 0 {
+		if c.program[loop], entry = optional(body), loop; required > 0 {
 			entry, required = body, required-1
+		} else if c.ordered && !atom.solid { // A separate entry lets the first repetition be empty.
+			entry = c.add(optional(body))
 		}
 	}
 	for range n.max - n.min {
-		entry = c.add(instruction{next: c.node(atom, entry, record), other: exit})
+		entry = c.add(optional(c.node(atom, entry, record)))
 	}
 	for range required {
 		entry = c.node(atom, entry, record)

@@ -1,6 +1,7 @@
 package scalar
 
 import (
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -48,6 +49,7 @@ func (t traits) then(next traits) traits {
 type regexNode struct {
 	op       regexOp
 	traits   traits
+	solid    bool // The node cannot match an empty text. The compiler sets this field for searchInOrder.
 	char     rune // The character of opChar, or the assertion of opAssert.
 	set      *charSet
 	min, max int // Bounds of opRepeat; max is -1 if there is none.
@@ -66,6 +68,9 @@ type regexOptions struct {
 	literal    bool // The pattern has no special characters.
 	posix      bool // The pattern has the basic or the extended syntax of POSIX.
 	unicode    bool // Character classes and case cover all of Unicode.
+	goSyntax   bool // The pattern can also have the syntax of package regexp (see regex_go.go).
+	dotStop    bool // A dot does not match a newline. Only goSyntax has this option and the next.
+	ungreedy   bool // Greedy and lazy quantifiers are swapped.
 }
 
 // set applies an option letter, and reports whether it is valid.
@@ -93,6 +98,8 @@ type regexParser struct {
 	m             *meter.Meter
 	rest          string
 	groups, depth int
+	classRanges   int  // See maxClassRanges.
+	ordered       bool // The tree is for searchInOrder.
 }
 
 func failRegex(what string) { meter.Throw(invalidRegex(what)) }
@@ -114,10 +121,14 @@ func (p *regexParser) next() rune {
 	return c
 }
 
-// pattern parses the whole pattern.
-func (p *regexParser) pattern() *regexNode {
+// everySyntax matches patterns that mean the same as basic, extended and advanced regular expressions.
+var everySyntax = regexp.MustCompile(`^\^?(([^\\^$*+?|(){}[]|\\[\\^$*+?|.[\]/-]|\[\^?(\[:\w+:\]|[^\\[\]])+\])\*?)*\$?$`)
+
+// parse parses the whole pattern.
+func (p *regexParser) parse() (_ *regexNode, err error) {
+	defer meter.Catch(&err)
 	p.prefixes()
-	if p.posix {
+	if p.posix && (p.expanded || p.goSyntax || !everySyntax.MatchString(p.rest)) {
 		meter.Throw(unsupportedRegex("the option b or e"))
 	}
 	if p.literal {
@@ -125,13 +136,13 @@ func (p *regexParser) pattern() *regexNode {
 		for p.rest != "" {
 			n.parts = append(n.parts, p.character(p.next()))
 		}
-		return n
+		return n, nil
 	}
 	n := p.alternatives()
 	if p.rest != "" {
 		failRegex("parentheses () not balanced")
 	}
-	return n
+	return n, nil
 }
 
 // prefixes reads a director such as ***= and the embedded options.
@@ -150,7 +161,7 @@ func (p *regexParser) prefixes() {
 		p.posix = false
 	}
 	letter := func(s string) bool { return s != "" && 'a' <= s[0]|0x20 && s[0]|0x20 <= 'z' }
-	if p.posix || !strings.HasPrefix(p.rest, "(?") || !letter(p.rest[2:]) {
+	if p.posix || p.goSyntax || !strings.HasPrefix(p.rest, "(?") || !letter(p.rest[2:]) {
 		return
 	}
 	for p.got("(?"); !p.got(")"); {
@@ -177,6 +188,10 @@ func (p *regexParser) skipSpace() {
 
 // skip skips everything that can stand between two tokens.
 func (p *regexParser) skip() {
+	if p.goSyntax {
+		p.skipGo()
+		return
+	}
 	for p.skipSpace(); p.got("(?#"); p.skipSpace() {
 		_, p.rest, _ = strings.Cut(p.rest, ")")
 	}
@@ -225,7 +240,7 @@ func (p *regexParser) piece() *regexNode {
 		failRegex(badQuantifier)
 	}
 	atom := p.atom()
-	if atom.op == opAssert {
+	if atom.op == opAssert && !p.goSyntax {
 		return atom
 	}
 	p.skip()
@@ -237,7 +252,7 @@ func (p *regexParser) piece() *regexNode {
 		return nil
 	}
 	n.traits, n.parts = n.traits.then(atom.traits), []*regexNode{atom}
-	if n.min == 0 || atom.traits&captures == 0 {
+	if n.min == 0 || atom.traits&captures == 0 || p.ordered {
 		return n
 	}
 	// Only the last repetition captures.
@@ -254,7 +269,7 @@ func (p *regexParser) quantifier() (n *regexNode, ok bool) {
 		low = 1
 	case p.got("?"):
 		high = 1
-	case p.got("{"):
+	case (!p.goSyntax || goBounds.MatchString(p.rest)) && p.got("{"):
 		if low, ok = p.count(); !ok {
 			p.rest = start // An ordinary character.
 			return nil, false
@@ -274,7 +289,7 @@ func (p *regexParser) quantifier() (n *regexNode, ok bool) {
 		return nil, false
 	}
 	n = &regexNode{op: opRepeat, min: low, max: high}
-	if lazy := p.got("?"); prefers && lazy {
+	if lazy := p.got("?") != p.ungreedy; prefers && lazy {
 		n.traits = shorter
 	} else if prefers {
 		n.traits = longer
@@ -285,7 +300,7 @@ func (p *regexParser) quantifier() (n *regexNode, ok bool) {
 // count parses a bound of a quantifier.
 func (p *regexParser) count() (n int, ok bool) {
 	for p.skipSpace(); p.rest != "" && '0' <= p.rest[0] && p.rest[0] <= '9'; p.skipSpace() {
-		if n, ok = 10*n+int(p.next()-'0'), true; n > maxCount {
+		if n, ok = 10*n+int(p.next()-'0'), true; n > maxGoCount || n > maxCount && !p.goSyntax {
 			failRegex(badCount)
 		}
 	}
@@ -309,6 +324,8 @@ func (p *regexParser) atom() *regexNode {
 		return assert('A')
 	case c == '$':
 		return assert('Z')
+	case c == '.' && p.dotStop:
+		return p.setNode(&charSet{negated: true, ranges: [][2]rune{{'\n', '\n'}}})
 	case c == '.':
 		return p.setNode(&charSet{negated: true})
 	case c == '[' && p.got("[:<:]]"):
@@ -321,6 +338,10 @@ func (p *regexParser) atom() *regexNode {
 		return p.character(c)
 	case p.rest != "" && strings.IndexByte("AZmMyY", p.rest[0]) >= 0:
 		return assert(p.next())
+	case p.goSyntax && p.got("b"):
+		return assert('y')
+	case p.goSyntax && p.got("z"):
+		return assert('Z')
 	}
 	set := &charSet{}
 	if c, ok := p.escape(set); ok {
@@ -331,12 +352,12 @@ func (p *regexParser) atom() *regexNode {
 
 // parenthesized parses what follows an opening parenthesis.
 func (p *regexParser) parenthesized() *regexNode {
-	group := 0
+	group, outer := 0, p.regexOptions
 	switch {
-	case p.got("?:"):
+	case p.got("?:"), p.gotGoFlags(goFlagGroup):
 	case p.got("?="), p.got("?!"), p.got("?<="), p.got("?<!"):
 		meter.Throw(unsupportedRegex("look-around"))
-	case p.got("?"):
+	case p.gotGo(goGroupName) == nil && p.got("?"):
 		failRegex(badQuantifier)
 	default:
 		p.groups++
@@ -346,7 +367,7 @@ func (p *regexParser) parenthesized() *regexNode {
 		meter.Throw(errTooComplex())
 	}
 	n := p.alternatives()
-	if p.depth--; !p.got(")") {
+	if p.depth, p.regexOptions = p.depth-1, outer; !p.got(")") {
 		failRegex("parentheses () not balanced")
 	}
 	if group == 0 {

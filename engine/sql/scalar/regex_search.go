@@ -18,7 +18,8 @@ type matcher struct {
 	step      int
 	now, next []thread
 	stack     []int32
-	match     []int // The start and end of the match and of each group; -1 for a group that did not take part.
+	paths     []path // The stack of extend.
+	match     []int  // The start and end of the match and of each group; -1 for a group that did not take part.
 }
 
 // thread is an instruction that waits for a character, and the position at which its match has started.
@@ -303,8 +304,28 @@ func (re *regex) first(m *meter.Meter, s string) []int {
 	return nil
 }
 
-// all yields the successive matches that start at or after from. An empty match can directly follow another match. The
-// slice is reused. It includes the groups only if withGroups is set, because finding them takes several more passes.
+// find stores the first match at or after from in x.match, and reports whether there is one.
+func (x *matcher) find(from int) bool {
+	if x.ordered {
+		return x.searchInOrder(from)
+	}
+	start, end := x.search(from, false)
+	if start < 0 {
+		return false
+	}
+	x.m.Tick(len(x.match))
+	for i := range x.match {
+		x.match[i] = -1
+	}
+	if x.match[0], x.match[1] = start, end; len(x.match) > 2 {
+		x.dissect(x.tree, start, end)
+	}
+	return true
+}
+
+// all yields the successive matches that start at or after from. An empty match can directly follow another match,
+// unless the pattern is ordered. The slice is reused. It includes the groups only if withGroups is set, because finding
+// them takes several more passes.
 func (re *regex) all(m *meter.Meter, s string, from int, withGroups bool) iter.Seq[[]int] {
 	return func(yield func([]int) bool) {
 		x := re.matcher(m, s)
@@ -313,22 +334,12 @@ func (re *regex) all(m *meter.Meter, s string, from int, withGroups bool) iter.S
 			size += 2 * re.groups
 		}
 		x.match = make([]int, size)
-		for from <= len(s) {
-			start, end := x.search(from, false)
-			if start < 0 {
+		for previous := -1; from <= len(s) && x.find(from); {
+			start, end := x.match[0], x.match[1]
+			if (end != previous || !re.ordered) && !yield(x.match) {
 				return
 			}
-			m.Tick(len(x.match))
-			for i := range x.match {
-				x.match[i] = -1
-			}
-			if x.match[0], x.match[1] = start, end; withGroups {
-				x.dissect(re.tree, start, end)
-			}
-			if !yield(x.match) {
-				return
-			}
-			if from = end; start == end {
+			if from, previous = end, end; start == end {
 				_, size := utf8.DecodeRuneInString(s[end:])
 				from += max(size, 1)
 			}

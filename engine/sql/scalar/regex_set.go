@@ -28,11 +28,12 @@ const (
 	classControl
 	classASCII
 	classWord
+	classAlnum
 )
 
 var classNames = map[string]charClass{
 	"alpha": classAlpha, "upper": classUpper, "lower": classLower, "digit": classDigit, "xdigit": classXdigit,
-	"alnum": classAlpha | classDigit, "space": classSpace, "blank": classBlank, "punct": classPunct, "graph": classGraph,
+	"alnum": classAlnum, "space": classSpace, "blank": classBlank, "punct": classPunct, "graph": classGraph,
 	"print": classPrint, "cntrl": classControl, "ascii": classASCII, "word": classWord,
 }
 
@@ -72,7 +73,9 @@ func (set charClass) test(c rune) bool {
 	case classControl:
 		return unicode.IsControl(c)
 	case classWord:
-		return c == '_' || classAlpha.test(c) || classDigit.test(c)
+		return c == '_' || classAlnum.test(c)
+	case classAlnum:
+		return classAlpha.test(c) || classDigit.test(c)
 	}
 	return c < utf8.RuneSelf
 }
@@ -91,6 +94,9 @@ type charSet struct {
 func (s *charSet) finish(o regexOptions) {
 	if s.options = o; o.fold && s.classes&(classUpper|classLower) != 0 {
 		s.classes |= classAlpha
+	}
+	if cased := classUpper | classLower; o.fold && s.outside&cased != 0 {
+		s.outside = s.outside&^cased | classAlpha
 	}
 	if s.negated && o.lineStop {
 		s.ranges = append(s.ranges, [2]rune{'\n', '\n'})
@@ -116,7 +122,7 @@ func (s *charSet) test(c rune) bool {
 	for rest := s.outside; rest != 0 && !found; rest &= rest - 1 {
 		found = !(rest & -rest).has(c, all)
 	}
-	if s.options.fold && (all || c < utf8.RuneSelf) {
+	if all = all || s.options.goSyntax; s.options.fold && (all || c < utf8.RuneSelf) {
 		for other := unicode.SimpleFold(c); other != c && !found; other = unicode.SimpleFold(other) {
 			found = (all || other < utf8.RuneSelf) && (unicode.ToLower(other) == c || unicode.ToUpper(other) == c) && s.lists(other)
 		}
@@ -139,7 +145,7 @@ func (p *regexParser) bracket() *charSet {
 	set := &charSet{negated: p.got("^")}
 	dash := func() bool { return strings.HasPrefix(p.rest, "-") && !strings.HasPrefix(p.rest, "-]") }
 	for first := true; first || !p.got("]"); first = false {
-		if !first && dash() {
+		if !first && dash() && !p.goSyntax {
 			failRegex(badRange)
 		}
 		low, ok := p.member(set)
@@ -167,7 +173,7 @@ func (p *regexParser) member(set *charSet) (c rune, ok bool) {
 	if p.got(`\`) {
 		return p.escape(set)
 	}
-	if c = p.next(); c != '[' || p.rest == "" || strings.IndexByte(":.=", p.rest[0]) < 0 {
+	if c = p.next(); c != '[' || p.rest == "" || strings.IndexByte(":.=", p.rest[0]) < 0 || p.goSyntax && !goElement.MatchString(p.rest) {
 		return c, true
 	}
 	kind := p.next()
@@ -177,6 +183,8 @@ func (p *regexParser) member(set *charSet) (c rune, ok bool) {
 	}
 	c, size := utf8.DecodeRuneInString(name)
 	switch {
+	case kind == ':' && p.goSyntax && c == '^' && classNames[name[1:]] != 0:
+		set.outside |= classNames[name[1:]]
 	case kind == ':' && classNames[name] == 0:
 		failRegex("invalid character class")
 	case kind == ':':
@@ -201,9 +209,12 @@ func (p *regexParser) escape(set *charSet) (c rune, ok bool) {
 	if p.rest == "" {
 		failRegex(badEscape)
 	}
+	if p.gotProperty(set) {
+		return 0, false
+	}
 	start := p.rest
 	switch c = p.next(); {
-	case !(classAlpha | classDigit).has(c, false):
+	case !classAlnum.has(c, false):
 		return c, true
 	case charEscapes[c] != 0:
 		return charEscapes[c], true
@@ -217,6 +228,8 @@ func (p *regexParser) escape(set *charSet) (c rune, ok bool) {
 		return p.code(16, 4, 4), true
 	case c == 'U':
 		return p.code(16, 8, 8), true
+	case c == 'x' && p.goSyntax:
+		return p.goHex(), true
 	case c == 'x':
 		return p.code(16, 1, 255), true
 	case classDigit.test(c):

@@ -1,6 +1,7 @@
 package scalar
 
 import (
+	"iter"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -42,7 +43,7 @@ func FuzzRegex(f *testing.F) {
 	for _, pattern := range []string{
 		`(a|ab)(c|bcd)*(d*)`, `\D*.*?(\d+)`, `(?in)^(É+?)|\m(\w){2,3}\M$`, `(?x) ( a | ) * # c`, `***=a(`, `((a*)+|b){0,2}?`,
 		`[^[:alpha:][.-.][=a=]\S]\x41\u00e9\101\cA`, `(?#c)[[:<:]](\y|\Y)*`, `(a)\1`, `(?=a)`, `a{3,2}`, `[b-a`, `(a?){40}b`,
-		unicodePrefix + `(?i)(\w)[[:upper:]]`,
+		unicodePrefix + `(?i)(\w)[[:upper:]]`, `(?P<n>\pL{1,300}?)(?i:[\w-.[:^alpha:]]\x{e9})*\Q(\E\b+\z`,
 	} {
 		f.Add(pattern, "abcd éÉ\naab-42")
 	}
@@ -55,6 +56,37 @@ func FuzzRegex(f *testing.F) {
 
 // TestRandomRegexes runs checkRegex on well-formed patterns, which mutation rarely produces.
 func TestRandomRegexes(t *testing.T) {
+	for pattern, text := range randomRegexes([]string{"^", "$", `\y`}, []string{"("}, []string{"a", "b", "é", ".", "[ab]"}) {
+		checkRegex(t, pattern, text)
+	}
+}
+
+// TestGoSyntax checks that a pattern that PostgreSQL rejects has the matches and groups that package regexp finds, with
+// the options of release 0.4.0.
+func TestGoSyntax(t *testing.T) {
+	assertions := []string{"^", "$", `\z`, "^?", "(?i)", "(?m)", "(?-s)", "(?-i)", "(?U)"}
+	groups := []string{"(", "(", "(?:", "(?P<n>", "(?i:", "(?m-s:"}
+	atoms := []string{"a", "a", "b", "A", "É", ".", "[ab]", `\pL`, `\p{Lu}`, `\P{Ll}`, `[^\p{^Latin}b]`, `\p{Any}`, `[\w-.]`, "[a-b-é]",
+		"[[:^lower:]]", "[[.a]", `\x{e9}`, `\x61`, `\Qa.\E`, `\Qab\E`, "a{1,x"}
+	for pattern, text := range randomRegexes(assertions, groups, atoms) {
+		pattern = `(?P<go>)` + pattern
+		re, err := compile(nil, pattern, regexOptions{})
+		if err != nil {
+			t.Fatalf("%q: %v", pattern, err)
+		}
+		other := regexp.MustCompile("(?s)" + pattern)
+		if !re.firstWins {
+			other.Longest()
+		}
+		got, want := allMatches(re, text), other.FindAllStringSubmatchIndex(text, -1)
+		if !slices.EqualFunc(got, want, slices.Equal) || re.matches(nil, text) != (want != nil) {
+			t.Errorf("%q in %q: got %v, but package regexp finds %v", pattern, text, got, want)
+		}
+	}
+}
+
+// randomRegexes yields patterns that consist of the given parts, each with a text.
+func randomRegexes(assertions, groups, atoms []string) iter.Seq2[string, string] {
 	r := rand.New(rand.NewPCG(1, 2))
 	pick := func(list ...string) string { return list[r.IntN(len(list))] }
 	var branch func(depth int) string
@@ -63,22 +95,33 @@ func TestRandomRegexes(t *testing.T) {
 			quantifier := pick("", "", "", "*", "+", "?", "*?", "+?", "{2}", "{0,2}")
 			switch n := r.IntN(10); {
 			case n == 0:
-				s += pick("^", "$", `\y`)
+				s += pick(assertions...)
 			case n < 5 && depth > 0:
-				s += "(" + branch(depth-1) + pick("", "|"+branch(depth-1)) + ")" + quantifier
+				s += pick(groups...) + branch(depth-1) + pick("", "|"+branch(depth-1)) + ")" + quantifier
 			default:
-				s += pick("a", "b", "é", ".", "[ab]") + quantifier
+				s += pick(atoms...) + quantifier
 			}
 		}
 		return s
 	}
-	for range 3000 {
-		var text string
-		for range r.IntN(9) {
-			text += pick("a", "a", "b", "é", " ")
+	return func(yield func(pattern, text string) bool) {
+		for range 3000 {
+			var text string
+			for range r.IntN(9) {
+				text += pick("a", "a", "a", "b", "b", "é", " ", "\n")
+			}
+			if !yield(branch(2), text) {
+				return
+			}
 		}
-		checkRegex(t, branch(2), text)
 	}
+}
+
+func allMatches(re *regex, text string) (matches [][]int) {
+	for match := range re.all(nil, text, 0, true) {
+		matches = append(matches, slices.Clone(match))
+	}
+	return matches
 }
 
 // sharedSyntax matches patterns that mean the same to package regexp, unless they have a lazy quantifier or options.
@@ -96,15 +139,9 @@ func checkRegex(t *testing.T, pattern, text string) {
 	if len(re.program) > 8*maxStates {
 		return // Without a Meter, nothing would end a slow search.
 	}
-	list := func(re *regex) (matches [][]int) {
-		for match := range re.all(nil, text, 0, true) {
-			matches = append(matches, slices.Clone(match))
-		}
-		return matches
-	}
 	threads := *re
 	threads.table = nil
-	got, want := list(re), list(&threads)
+	got, want := allMatches(re, text), allMatches(&threads, text)
 	if !slices.EqualFunc(got, want, slices.Equal) || re.matches(nil, text) != (want != nil) {
 		t.Fatalf("%q in %q: the table finds %v, and the threads find %v", pattern, text, got, want)
 	}
