@@ -17,6 +17,8 @@
 //
 //   - Writes do not evaluate the expressions of an index that is not unique, unless it calls a user-defined function.
 //     If such an expression fails for a row, queries scan the table.
+//   - If an index is not unique, a write succeeds even if its function needs a missing object or privilege. The function
+//     of a unique index also finds names in its own schema and in public, if the session's search path lacks them.
 //   - The values of parameters do not count when the planner decides whether a partial index applies.
 //   - A DEFERRABLE unique constraint makes the second of two transactions wait at its INSERT. In IMMEDIATE mode, it is
 //     checked before any AFTER trigger fires.

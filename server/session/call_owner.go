@@ -69,11 +69,16 @@ func (s *Session) checkRestricted(p *prepared) error {
 		WithHint("While an index is built, its functions can only read rows, change rows and change settings.")
 }
 
-// checkTrusted rejects a call in the mode Isolated that would lend the current role's privileges to a third role. Any
-// role that can create a function in the search path could otherwise capture a call with a better overload.
+// imposesIndexPath reports whether the functions of an index ignore the session's search path.
+func (s *Session) imposesIndexPath() bool {
+	return s.settings.Isolated() || s.account().running.IndexPath
+}
+
+// checkTrusted rejects a call that would lend the current role's privileges to a third role, if the session has not chosen
+// the search path. Any role that can create a function in the path could otherwise capture a call with a better overload.
 func (s *Session) checkTrusted(c *spi.Call) error {
 	fn, caller := c.Function, s.tx.frame
-	if !s.settings.Isolated() || c.IndexKey || fn.SecurityDefiner || caller != nil && caller.owner == fn.Owner ||
+	if !s.imposesIndexPath() || c.IndexKey || fn.SecurityDefiner || caller != nil && caller.owner == fn.Owner ||
 		s.identity.Authority().Owns(fn.Owner, s.identity.CurrentRole().OID) {
 		return nil
 	}
@@ -94,13 +99,13 @@ func (s *Session) checkCommitted(tables map[engine.OID]query.Seen) error {
 }
 
 // withIndexPath returns the function of a call, with a search path if it computes an index key and the session has
-// none to offer. That is the case in the mode Isolated, and in a dump, which clears the search path.
+// none to offer. That is the case if imposesIndexPath says so, and in a dump, which clears the search path.
 func (s *Session) withIndexPath(c *spi.Call) *engine.Function {
 	fn := c.Function
 	if !c.IndexKey || slices.ContainsFunc(fn.Settings, func(p engine.Parameter) bool { return p.Name == "search_path" }) {
 		return fn
 	}
-	if path := s.cachedSettings().searchPath; !s.settings.Isolated() && !(s.restoringDump() && (path == "" || path == `""`)) {
+	if path := s.cachedSettings().searchPath; !s.imposesIndexPath() && !(s.restoringDump() && (path == "" || path == `""`)) {
 		return fn
 	}
 	path := "public, pg_temp"

@@ -199,3 +199,36 @@ func TestIndexFunctionInDump(t *testing.T) {
 	run("CREATE UNIQUE INDEX ON public.t (public.k(a)); RESET ALL", "")
 	run("INSERT INTO t VALUES (1)", "ERROR 23505")
 }
+
+// TestIndexFunctionOutsideSearchPath checks that a function in a unique index finds the names that it found in release
+// 0.4.0. It still has only the writer's privileges, and no third role can capture its calls.
+func TestIndexFunctionOutsideSearchPath(t *testing.T) {
+	run := newNode(t, newMemory())
+	run(`CREATE ROLE owner; CREATE ROLE writer; CREATE ROLE third; GRANT ALL ON SCHEMA public TO public;
+		CREATE SCHEMA app AUTHORIZATION owner; GRANT USAGE ON SCHEMA app TO writer; SET ROLE owner; SET search_path = app, public;
+		CREATE TABLE public.suffix AS SELECT '-' AS s; CREATE FUNCTION helper(text) RETURNS text LANGUAGE sql AS 'SELECT lower($1)';
+		CREATE FUNCTION k(a varchar) RETURNS text IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN helper(a) || (SELECT s FROM suffix); END';
+		CREATE TABLE t (a varchar); GRANT ALL ON t TO writer; CREATE UNIQUE INDEX ON t (k(a)); INSERT INTO t VALUES ('a')`, "")
+	run("SET ROLE writer; RESET search_path", "")
+	run("INSERT INTO app.t VALUES ('b')", "ERROR 42501")
+	run("RESET ROLE; GRANT SELECT ON suffix TO writer; SET ROLE writer; INSERT INTO app.t VALUES ('b'), ('c')", "")
+	run("INSERT INTO app.t VALUES ('A')", "ERROR 23505")
+	run("SELECT app.k('a')", "ERROR 42883")
+	run("RESET ROLE; SET search_path = ''; REINDEX TABLE app.t; INSERT INTO app.t VALUES ('d')", "")
+	run("SET ROLE third; CREATE FUNCTION public.helper(varchar) RETURNS text LANGUAGE sql AS 'SELECT $1'; RESET ROLE", "")
+	run("INSERT INTO app.t VALUES ('e')", "ERROR 42501")
+}
+
+// TestIndexWithDeniedFunction checks that a writer needs privileges for the function of an index only if it is unique.
+func TestIndexWithDeniedFunction(t *testing.T) {
+	run := newNode(t, newMemory())
+	run(`CREATE ROLE writer; CREATE TABLE t (a int); GRANT ALL ON t TO writer; CREATE TABLE secret (n int);
+		CREATE FUNCTION hidden(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT $1'; REVOKE ALL ON FUNCTION hidden FROM public;
+		CREATE FUNCTION k(a int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS
+			'BEGIN IF a = 0 THEN RAISE insufficient_privilege; END IF; RETURN (SELECT n FROM secret); END';
+		CREATE INDEX ON t (hidden(a)); CREATE INDEX ON t (k(a)); SET ROLE writer`, "")
+	run("INSERT INTO t VALUES (1)", "")
+	run("INSERT INTO t VALUES (0)", "ERROR 42501")
+	run("RESET ROLE; CREATE UNIQUE INDEX ON t (hidden(a)); SET ROLE writer", "")
+	run("INSERT INTO t VALUES (2)", "ERROR 42501")
+}

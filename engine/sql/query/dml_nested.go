@@ -27,6 +27,8 @@ type Running struct {
 	Load DumpLoad
 	// Mode is the strictest mode of the calls of Session.RunAsOwner that are in effect, or 0 if there are none.
 	Mode OwnerMode
+	// IndexPath is set while a key is computed again, because the session's search path lacks a name that it needs.
+	IndexPath bool
 }
 
 // Changes reports whether a waiting statement changes the rows of a table, directly or by a referential action.

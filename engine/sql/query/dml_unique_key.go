@@ -19,10 +19,18 @@ type rowKey struct {
 // ofRow computes the key of the row in f, for the check of a unique index. For any other index, it only runs the
 // user-defined functions, which can reject the row.
 func (k *indexKey) ofRow(f *frame) (rowKey, error) {
-	key, writes := rowKey{indexKey: k}, f.Running().writes
+	key, running := rowKey{indexKey: k}, f.Running()
+	writes := running.writes
 	values, out, err := k.evaluate(f, nil)
-	if !k.index.Unique && f.Running().writes == writes && isMissingFeature(err) {
+	switch {
+	case err == nil || running.writes != writes:
+	case !k.index.Unique && (isMissingFeature(err) || isDenied(err)):
 		return key, nil // Nothing needs the key, so the table stays usable.
+	case k.isStored() && isMissingName(err) && running.Mode != Isolated && !running.IndexPath:
+		// Functions from releases up to 0.4.0 can rely on a search path with their own schema and public.
+		running.IndexPath = true
+		defer func() { running.IndexPath = false }()
+		return k.ofRow(f)
 	}
 	if out || err != nil || !k.index.Unique {
 		return key, err
@@ -36,11 +44,20 @@ func (k *indexKey) ofRow(f *frame) (rowKey, error) {
 
 // isMissingFeature reports whether err can be due to something that seqd does not support, or has skipped in a dump.
 func isMissingFeature(err error) bool {
-	switch sqlstate.CodeOf(err) {
-	case sqlstate.FeatureNotSupported, sqlstate.UndefinedFunction, sqlstate.UndefinedObject, sqlstate.UndefinedTable, sqlstate.InvalidSchemaName:
-		return true
-	}
-	return false
+	code := sqlstate.CodeOf(err)
+	return isMissingName(err) || code == sqlstate.FeatureNotSupported || code == sqlstate.InvalidSchemaName
+}
+
+// isMissingName reports whether another search path could avoid err.
+func isMissingName(err error) bool {
+	code := sqlstate.CodeOf(err)
+	return code == sqlstate.UndefinedFunction || code == sqlstate.UndefinedObject || code == sqlstate.UndefinedTable
+}
+
+// isDenied reports whether the current role lacks a privilege. An error from RAISE has a cause, and does not count.
+func isDenied(err error) bool {
+	e := sqlstate.From(err)
+	return e.Code == sqlstate.InsufficientPrivilege && e.Cause == nil
 }
 
 // computeKey computes the key of the row in the table's frame, as the current role unless the key cannot be stored.
