@@ -7,6 +7,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sql/budget"
+	"seqd/engine/sql/builtin"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/plpgsql"
 	"seqd/engine/sql/query"
@@ -14,7 +15,7 @@ import (
 )
 
 // A restore tolerates an error only if its cause is an unsupported feature, or an object or rows that the restore has
-// skipped or has not reached yet. Any other error is reported, as in PostgreSQL.
+// skipped, hidden or not reached yet. Any other error is reported, as in PostgreSQL.
 
 // Causes decides whether a restore has caused an error.
 type Causes struct {
@@ -118,6 +119,31 @@ func (c Causes) IsMisspelled(err error) bool {
 func (c Causes) Unresolved(err error) bool {
 	code := sqlstate.CodeOf(err)
 	return c.PgDump && code[:2] != "22" && !errors.Is(err, plpgsql.ErrRaised) && (code == sqlstate.UndefinedColumn || c.Definition(err))
+}
+
+// IsHidden reports whether err is about an unqualified name that exists, but that pg_dump's empty search_path hides.
+func (c Causes) IsHidden(err error) bool {
+	if !c.Qualified || errors.Is(err, plpgsql.ErrRaised) {
+		return false
+	}
+	e := sqlstate.From(err)
+	if e.Code == sqlstate.UndefinedFunction {
+		_, call, _ := strings.Cut(e.Message, " ")
+		name, _, _ := strings.Cut(call, "(")
+		return len(c.DB.FunctionsNamed(engine.InvalidOID, name)) > 0 || len(builtin.ExtensionFunctions(name)) > 0
+	}
+	names := missingNames(e)
+	if len(names) != 1 || e.Code != sqlstate.UndefinedTable && e.Code != sqlstate.UndefinedObject {
+		return false
+	}
+	name := strings.TrimSuffix(names[0], "[]")
+	for schema := range c.DB.Schemas {
+		_, isRelation := c.DB.Relation(schema.OID, name)
+		if _, isType := c.DB.Type(schema.OID, name); isRelation || isType {
+			return true
+		}
+	}
+	return c.DB.ExtensionType(name) != engine.InvalidOID
 }
 
 // Definition reports whether the restore explains an error in a part of a definition, such as a default.

@@ -110,6 +110,27 @@ func TestPartialDumps(t *testing.T) {
 		ALTER TABLE public.t ADD FOREIGN KEY (id) REFERENCES typo => 42P01`)
 }
 
+// A data-only dump fires the triggers of the target, whose functions rarely qualify their names.
+func TestTriggersWithHiddenNames(t *testing.T) {
+	const schema = `
+		CREATE EXTENSION "uuid-ossp"; CREATE EXTENSION citext; CREATE SEQUENCE s; CREATE TABLE log (n int); CREATE TYPE mood AS ENUM ('a')
+		CREATE FUNCTION helper() RETURNS int LANGUAGE sql AS 'SELECT 1'; CREATE PROCEDURE p() LANGUAGE sql AS 'SELECT 1'
+		CREATE TABLE t (id int, v text, g int GENERATED ALWAYS AS (id) STORED)
+		CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN EXECUTE NEW.v; RETURN NEW; END$$
+		CREATE TRIGGER x BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()
+		CREATE TRIGGER y AFTER INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()`
+	runScript(t, schema+reconnect+pgDump+`
+		SELECT set_config('search_path', '', false)
+		COPY public.t (id, v) FROM STDIN <= 1	INSERT INTO log VALUES (1)/2	SELECT nextval('s')/3	SELECT helper()/4	CALL p() => COPY 4
+		INSERT INTO public.t VALUES (5, 'SELECT NULL::mood[]'), (6, 'SELECT uuid_nil()'), (7, 'SELECT NULL::citext') => INSERT 0 3
+		INSERT INTO public.t (v) VALUES ('SELECT nextval(''s'')') => 42P01
+		INSERT INTO public.t VALUES (DEFAULT, 'SELECT helper()') => 42883
+		INSERT INTO public.t VALUES (8, 'SELECT nextval(''typo'')') => 42P01
+		INSERT INTO public.t VALUES (8, 'SELECT typo()') => 42883
+		INSERT INTO public.t VALUES (8, 'SELECT public.helper(1)') => 42883
+		SELECT count(*) FROM public.t => 7`)
+}
+
 func TestTablesOfSkippedExtensions(t *testing.T) {
 	runScript(t, pgDump+`
 		CREATE SCHEMA gis; CREATE EXTENSION cube => SKIPPED

@@ -124,6 +124,15 @@ func SuppliesKeys(db *engine.Database, stmt parser.Statement, t *engine.Table) b
 	if keyext.TableOf(db, t) != "" {
 		return false
 	}
+	return supplies(stmt, t, func(c *engine.Column) bool { return defaultCallsSequence(db, c) })
+}
+
+// SuppliesRows reports whether an INSERT or a COPY FROM gives a value for every column of t that accepts one.
+func SuppliesRows(stmt parser.Statement, t *engine.Table) bool {
+	return supplies(stmt, t, func(c *engine.Column) bool { return !c.Generated })
+}
+
+func supplies(stmt parser.Statement, t *engine.Table, needed func(*engine.Column) bool) bool {
 	var names []string
 	var rows [][]parser.Expr
 	switch stmt := stmt.(type) {
@@ -151,7 +160,7 @@ func SuppliesKeys(db *engine.Database, stmt parser.Statement, t *engine.Table) b
 		if position++; names != nil {
 			position = slices.Index(names, c.Name)
 		}
-		if defaultCallsSequence(db, c) && (position < 0 || usesDefault(rows, position)) {
+		if needed(c) && (position < 0 || usesDefault(rows, position)) {
 			return false
 		}
 	}

@@ -34,11 +34,24 @@ func (r *Restore) RowsSkipped(err error) { r.warnOmitted(ddl.OmitRows, err) }
 // OmitsTrigger reports whether the restore has caused the error of a trigger, and warns if so. The caller must then undo
 // the trigger's changes.
 func (r *Restore) OmitsTrigger(err error) bool {
-	if r == nil || err == nil || r.s.Database() == nil || !r.causes().Code(err) {
+	if r == nil || err == nil || r.s.Database() == nil {
+		return false
+	}
+	if c := r.causes(); !c.Code(err) && !(c.IsHidden(err) && r.loadsWholeRows()) {
 		return false
 	}
 	r.warnOmitted(ddl.OmitTrigger, err)
 	return true
+}
+
+// loadsWholeRows reports whether the running statement loads rows as a dump does. No trigger has to assign their IDs.
+func (r *Restore) loadsWholeRows() bool {
+	l, ok := r.s.Evaluator().Running().Load.(*Load)
+	if !ok {
+		return false
+	}
+	t, ok := r.s.Database().TableByOID(l.table)
+	return ok && restore.SuppliesRows(l.stmt, t)
 }
 
 // Load is a COPY FROM or a data-modifying statement that runs in restore mode. It ends with Finish if it has succeeded,
