@@ -30,6 +30,7 @@ type session struct {
 	tx                         *engine.Tx
 	notes                      Notes
 	denied, readOnly, ordinary bool
+	named                      bool    // The dump has had keys for s.
 	commitErrs                 []error // Results of the next commits.
 }
 
@@ -61,7 +62,7 @@ func (s *session) Rows(engine.OID) *engine.Rows { return nil }
 func (s *session) ReadOnly() bool               { return s.readOnly }
 func (s *session) RestoringDump() bool          { return !s.ordinary }
 
-func (s *session) KeysNamed(engine.OID) bool { return false }
+func (s *session) KeysNamed(engine.OID) bool { return s.named }
 
 func (s *session) LookUpRelation(name parser.RangeVar) (engine.Relation, bool) {
 	return s.Database().Relation(engine.PublicNamespace, name.Name)
@@ -198,5 +199,41 @@ func TestStoreSuspendsLostKeys(t *testing.T) {
 		if cause := s.Database().Suspension(seq); cause != c.cause || warning == nil || !strings.HasPrefix(warning.Message, c.warning) {
 			t.Errorf("after %v: cause %q, warning %v", c.errs, cause, warning)
 		}
+	}
+}
+
+func TestStoreSparesKeysInUse(t *testing.T) {
+	const keysTable = sequenceS + 1
+	for _, c := range []struct{ inUse, named, want bool }{{false, false, true}, {true, false, false}, {true, true, true}} {
+		s, tracker := newSession(t)
+		seq, _ := s.Database().SequenceByOID(sequenceS)
+		x := engine.Extension{OID: engine.ExtensionOID(engine.KeysExtension), Name: engine.KeysExtension, Version: "1.0", Schema: seq.Schema, Owner: seq.Owner}
+		check(t, s.tx.Put(x.Object()))
+		check(t, s.tx.Put(&engine.Table{OID: keysTable, Schema: seq.Schema, Name: engine.KeysTable, Owner: seq.Owner}))
+		if c.inUse {
+			check(t, s.tx.LoadKey(seq, "k", 1))
+		}
+		_, err := s.Commit(t.Context(), 1, s.tx.Commit())
+		check(t, err)
+		s.end()
+		s.named = c.named
+		tracker.Failed(parse(t, "COPY sequence_keys FROM STDIN"), errRow)
+		_, warning := s.end()
+		set, err := s.Counters(t.Context(), engine.SequenceID{Database: engine.PostgresDatabase, Sequence: sequenceS})
+		if check(t, err); set.Suspended() != c.want || (warning != nil) != c.want {
+			t.Errorf("%+v: suspended: %v, warning: %v", c, set.Suspended(), warning)
+		}
+	}
+}
+
+func TestRejectedLabelOutlastsTheRollback(t *testing.T) {
+	s, tracker := newSession(t)
+	supplied := engine.SecretSuppliedMarker(sequenceS)
+	check(t, s.tx.Put(supplied))
+	_, err := s.Commit(t.Context(), 1, s.tx.Commit())
+	check(t, err)
+	tracker.LabelRejected(sequenceS)
+	if s.end(); s.Database().HasMarker(supplied) {
+		t.Error("the secret still counts as supplied")
 	}
 }

@@ -322,7 +322,6 @@ func (s *session) Private(oid engine.OID) *engine.PrivatePosition {
 	return p
 }
 
-
 func (s *session) Lock(oid engine.OID, _ engine.LockModes) (engine.Position, error) {
 	return s.node.Lock(&s.interrupt, 1, engine.SequenceID{Database: s.database, Sequence: oid})
 }
