@@ -48,6 +48,8 @@ func TestDumpOverOtherDefinition(t *testing.T) {
 		{create + "; SELECT nextval('s')", "definition_differs", newRange},
 		{"CREATE SEQUENCE s", "definition_differs", "ALTER SEQUENCE s RESTART WITH 3000000"}, // There is no higher range.
 		{"CREATE SEQUENCE s MINVALUE 1500000 MAXVALUE 2999999 WITH (values = shuffled)", "definition_differs", newRange},
+		{"CREATE SEQUENCE s MINVALUE 3000000 WITH (values = shuffled)", "definition_differs",
+			"ALTER SEQUENCE s RESTART\nSELECT nextval('s') => 55000\nALTER SEQUENCE s RESET (secret)"},
 	} {
 		const cause = "SELECT coalesce(min(cause), 'none') FROM seqd.suspended_sequences => "
 		db := newDatabase(t, c.target)
@@ -99,7 +101,7 @@ func TestLoadsDuringAnUpgrade(t *testing.T) {
 	}
 	on(0).script(extension + `CREATE SEQUENCE keyless; CREATE SEQUENCE restarted WITH (values = shuffled)
 		CREATE SEQUENCE stopped MINVALUE 100000000 MAXVALUE 999999999 WITH (values = shuffled)
-		SELECT nextval('restarted'), nextval('stopped')
+		SELECT nextval('restarted'); CREATE TABLE ids AS SELECT nextval('stopped') AS id FROM generate_series(1, 5)
 		` + dumpHeader + "SELECT setval('public.stopped', 100000000)\n" + causes + " => stopped:secret_in_use")
 	upgrade(2)
 	on(2).script("ALTER SEQUENCE restarted RESTART\n" + dumpHeader + "INSERT INTO public.sequence_keys SELECT 0, '', 0 WHERE false")
@@ -108,8 +110,8 @@ func TestLoadsDuringAnUpgrade(t *testing.T) {
 	upgrade(0)
 	on(0).script(dumpHeader + "SELECT setval('public.keyless', 5), setval('public.restarted', 1)\n" + causes + ` => stopped:secret_in_use
 		SELECT label LIKE '%hidden%' FROM pg_seclabels WHERE objname = 'public.stopped' => f
-		ALTER SEQUENCE public.stopped RESET (secret)
-		SELECT seqd.position_of('public.stopped', nextval('public.stopped')) => 100000001`)
+		ALTER SEQUENCE public.stopped RESET (secret); SELECT seqd.advance_shuffled('public.stopped', array_agg(id)) FROM public.ids
+		SELECT seqd.position_of('public.stopped', nextval('public.stopped')) => 100000005`)
 }
 
 // TestOfflineSequence checks that the values in the nodes' caches do not count as used, and that a suspension stops them.

@@ -51,6 +51,11 @@ var workflows = []struct {
 	{name: "keys, then positions", run: func(w *workflow) *database {
 		return w.psql(w.psql(w.psql(w.target(""), w.dump("-s")), w.dump("-a -t sequence_keys")), w.dump("-a -n acme"))
 	}},
+	{name: "loaded through a pooler", run: func(w *workflow) *database {
+		db := w.target("")
+		w.run(w.dump(""), "psql", "-X -v ON_ERROR_STOP=1", w.pooled(db))
+		return db
+	}},
 	{name: "no comments or labels, with keys", run: func(w *workflow) *database {
 		db := w.psql(w.target(""), w.dump("--no-comments --no-security-labels -T acme.t -T acme.t_id_seq -T acme.mixed"))
 		return w.psql(db, w.dump("-t acme.t"))
@@ -62,6 +67,9 @@ var workflows = []struct {
 	}},
 	{name: "own schema and data", suspended: "plain:keys_unknown", run: func(w *workflow) *database {
 		return w.psqlOnErrors(w.source, w.dump("-n acme"))
+	}},
+	{name: "own data, rolled back", suspended: "plain:lost_allocations t_id_seq:lost_allocations", run: func(w *workflow) *database {
+		return w.psqlOnErrors(w.source, "BEGIN;\n"+w.dump("-a")+"SELECT 1/0; COMMIT;")
 	}},
 	{name: "own data after RESTART IDENTITY", run: func(w *workflow) *database {
 		dump := w.dump("-a")
@@ -99,12 +107,21 @@ var workflows = []struct {
 	{name: "one schema, selected by pg_restore", suspended: keysMissing, run: func(w *workflow) *database {
 		return w.restore(w.target(extension+"CREATE SCHEMA acme"), "", "-n acme")
 	}},
+	{name: "one schema, loaded through a pooler", suspended: keysMissing, run: func(w *workflow) *database {
+		db := w.target(extension)
+		w.run(w.dump("-n acme"), "psql", "-X -v ON_ERROR_STOP=1", w.pooled(db))
+		return db
+	}},
+	{name: "requests without keys", suspended: keysMissing, run: func(w *workflow) *database {
+		w.source.exec("SELECT nextval('acme.keyed', 'other', 'request')")
+		return w.psql(w.target(""), w.dump("-T sequence_keys"))
+	}},
 	{name: "one schema through a pooler", suspended: keysMissing, run: func(w *workflow) *database {
-		return w.psql(w.target(extension), w.run("", "pg_dump", "-n acme", w.pooled()))
+		return w.psql(w.target(extension), w.run("", "pg_dump", "-n acme", w.pooled(w.source)))
 	}},
 	// Under another name, pg_dump takes a follower for a standby, and omits unlogged sequences.
 	{name: "pooler and another application_name", suspended: keysMissing, repeats: "'acme.plain'", run: func(w *workflow) *database {
-		return w.psql(w.target(extension), w.run("", "pg_dump", "-n acme", w.pooled()+" application_name=nightly"))
+		return w.psql(w.target(extension), w.run("", "pg_dump", "-n acme", w.pooled(w.source)+" application_name=nightly"))
 	}},
 	{name: "hidden secret", suspended: noSecret, run: func(w *workflow) *database {
 		role := "backup_" + w.source.name
@@ -203,7 +220,7 @@ func TestDumpsThatWouldRepeat(t *testing.T) {
 			bare + "-n acme -T acme.t -T acme.mixed":                            "without comments and security labels",
 			bare + "-T acme.t -T acme.mixed --exclude-table-data sequence_keys": "without comments and security labels",
 		} {
-			for _, dsn := range []string{w.source.dsn(1), w.pooled() + " application_name=nightly"} {
+			for _, dsn := range []string{w.source.dsn(1), w.pooled(w.source) + " application_name=nightly"} {
 				if out, err := w.try("", "pg_dump", flags, dsn); err == nil || !strings.Contains(out, want) {
 					t.Errorf("%s/pg_dump %s %s: %v\n%s", bin, flags, dsn, err, out)
 				}
@@ -251,13 +268,13 @@ func (w *workflow) copyOf(template *database) *database {
 	return newDatabaseFrom(w.t, template.name, "")
 }
 
-// pooled returns a connection string for the source. Its pooler loses all settings after each transaction.
-func (w *workflow) pooled() string {
+// pooled returns a connection string for a database. Its pooler loses all settings after each transaction.
+func (w *workflow) pooled(db *database) string {
 	_, port := sharedCluster(w.t).Nodes[1].HostPort()
 	number, err := strconv.Atoi(port)
 	must.OK(w.t, err)
 	b := bouncer.ForTest(w.t, number, "transaction", 1, "server_reset_query_always = 1")
-	return fmt.Sprintf("%s port=%d", w.source.dsn(1), b.Port)
+	return fmt.Sprintf("%s port=%d", db.dsn(1), b.Port)
 }
 
 // try runs a program on a database. It returns the output, or the error output if the program fails.

@@ -39,8 +39,8 @@ func TestKeyMonitor(t *testing.T) {
 		{"SELECT nextval('down', 'secret')", "down 9 true,up 30 false,0", 1},
 		{"INSERT INTO sequence_keys VALUES ('down', 'secret', -100)", "down 0 true,up 30 false,0", 2},
 		{"SET check_function_bodies = off", "down 0 true,up 30 false,0", 2},
-		{"INSERT INTO sequence_keys VALUES ('up', 'a', NULL)", "down 0 true,up 30 false,4", 2},
-		{"DROP SEQUENCE down", "up 30 false,3", 2},
+		{"INSERT INTO sequence_keys VALUES ('up', 'a', 4), ('down', 'new', -1), ('up', 'a', NULL)", "down 0 true,up 30 false,3", 2},
+		{"DROP SEQUENCE down", "up 30 false,2", 2},
 	} {
 		c.ask(simple(t, step.sql), 1)
 		k.scan()

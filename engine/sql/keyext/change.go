@@ -39,7 +39,9 @@ func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 		if err := applySkip(s, seq, key, value); err != nil {
 			return err
 		}
-		s.KeyLoaded(t, seq, value)
+		if err := s.KeyLoaded(t, seq, key, value); err != nil {
+			return err
+		}
 		if t == Requests {
 			return s.Changes().LoadRequest(seq, key, row[RequestColumn].Text(), value, !s.RestoringDump())
 		}

@@ -37,8 +37,8 @@ type Session interface {
 	ClearKeyOffset(seq *engine.Sequence) error
 	// RestoringDump reports whether the running statement is part of a dump.
 	RestoringDump() bool
-	// KeyLoaded records that the running statement has inserted a row with the given value into one of the tables.
-	KeyLoaded(t Table, seq *engine.Sequence, value int64)
+	// KeyLoaded records that the running statement is inserting a row with the given key and value into one of the tables.
+	KeyLoaded(t Table, seq *engine.Sequence, key string, value int64) error
 	// AnnouncementLoaded records that the running statement has inserted a row for which AnnouncedByKey returns keys. It
 	// returns false unless the session is loading a dump.
 	AnnouncementLoaded(seq *engine.Sequence, keys engine.DumpedKeys) bool

@@ -1,6 +1,11 @@
 package keyext_test
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"seqd/engine/sql/restore"
+)
 
 const (
 	// dumpHeader has the settings with which the output of pg_dump begins.
@@ -49,6 +54,21 @@ func TestMigrationInRestoreModeSuspendsNothing(t *testing.T) {
 	c.expect(setUp, "")
 	c.expect("SET check_function_bodies = off", "")
 	c.expect(setval+"; "+nextKey, "[[1]]")
+}
+
+// TestPositionOutsideRestoreMode sends the statement of pg_dump without its header, as a pooler does.
+func TestPositionOutsideRestoreMode(t *testing.T) {
+	const position = "SELECT pg_catalog.setval('public.s', 5, true);"
+	c, _ := start(t)
+	c.expect(setUp+"; COMMENT ON SEQUENCE s IS 'seqd_keys: keys=present'", "")
+	c.expectNotice(setval, "") // A schema without data, and an ordinary call.
+	c.expectNotice(position, "are suspended")
+	c.expect("DROP SEQUENCE s; CREATE SEQUENCE s", "")
+	c.expectNotice(position, "loaded without its keys")
+	c.expect(nextKey, "[[1]]")
+	c.expect("DROP SEQUENCE s; CREATE SEQUENCE s WITH (values = shuffled); SELECT nextval('s')", "")
+	c.expect(position, "55000")
+	c.expect(cause, "none")
 }
 
 func TestResumeTakesEffectAtCommit(t *testing.T) {
@@ -100,7 +120,7 @@ func TestMissingSecret(t *testing.T) {
 	c.expect("ALTER SEQUENCE s SET (secret = "+secret+")", "")
 	c.expect("SELECT nextval('s')", third) // The failed calls have used no positions.
 	c.expect("ALTER SEQUENCE s SET (secret = '100102030405060708090a0b0c0d0e0f')", "55000")
-	loader.expect(position, "")
+	loader.expectNotice(position, "has moved backward")
 	c.expect("SELECT nextval('s')", third)
 
 	// After a dump with another secret, no position moves the sequence backward.
@@ -143,7 +163,7 @@ func TestOffsetFromDumpMovesExistingKeys(t *testing.T) {
 	c.expect("SELECT nextvals('s', '{lost,ahead,new}')", "[[{101,501,101}]]")
 }
 
-func TestFailedLoadSuspendsNamedKeys(t *testing.T) {
+func TestFailedLoadSparesKeysInUse(t *testing.T) {
 	const suspended = "SELECT string_agg(sequencename, ' ' ORDER BY sequencename) FROM seqd.suspended_sequences"
 	const missing = "INSERT INTO public.sequence_requests VALUES ('public.missing', 'k', 'r', 1)"
 	c, loader := start(t)
@@ -155,8 +175,11 @@ func TestFailedLoadSuspendsNamedKeys(t *testing.T) {
 	loader.expect(loadKey, "")
 	loader.expect(missing, "42P01") // The requests of s may be among the lost rows.
 	c.expect(suspended, "[[keyless s]]")
-	c.expect("SELECT seqd.resume('s')", "[[t]]")
+	_, hint, _ := strings.Cut(restore.ReloadKeysHint, "run: ")
+	c.expect("CREATE ROLE app; ALTER SEQUENCE s OWNER TO app; GRANT USAGE ON keyless TO app", "")
+	c.expect("SET LOCAL ROLE app; "+hint, "[[t]]")
 	loader.expect(dumpHeader, "")
+	loader.expect(loadKey, "") // This time, the row changes nothing.
 	loader.expect(missing, "42P01")
 	c.expect(suspended, "[[keyless]]")
 }

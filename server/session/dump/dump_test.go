@@ -64,7 +64,7 @@ func (s *session) HasSchemaPrivilege(*engine.Schema, acl.Privileges) bool  { ret
 func (s *session) CheckRelationPrivilege(engine.OID, acl.Privileges) error { return nil }
 func (s *session) RestoringDump() bool                                     { return true }
 func (s *session) LoadsPgDump() bool                                       { return s.pgDump }
-func (s *session) KeysNamed(engine.OID) bool                               { return false }
+func (s *session) KeysAhead(engine.OID) bool                               { return false }
 func (s *session) SearchPathIsEmpty() bool                                 { return false }
 func (s *session) Notice(n *sqlstate.Error)                                { s.warnings = append(s.warnings, n.Message) }
 

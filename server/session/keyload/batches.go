@@ -168,7 +168,6 @@ func (b *Batches) Explain(err error) error {
 	}
 	e := *b.s.ClientError(err)
 	e.Detail = strings.TrimSpace(e.Detail + " Earlier rows of this COPY have been committed. Keys are now suspended, so nextval calls with a key fail.")
-	e.Hint = strings.TrimSpace(e.Hint + " Fix the cause and load sequence_keys and sequence_requests again. " +
-		"Then run: SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys() WHERE suspended;")
+	e.Hint = strings.TrimSpace(e.Hint + " " + restore.ReloadKeysHint)
 	return &e
 }

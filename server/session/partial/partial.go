@@ -6,7 +6,7 @@
 //
 // Such a table is marked as incomplete until it is truncated, or until its owner clears the mark. A statement that
 // reads an incomplete table cannot call setval, and a table that it fills is incomplete too. The tables of seqd_keys are
-// never marked. The keys of the sequences are suspended instead, except keys in use that the dump has not named.
+// never marked. The keys of the sequences are suspended instead, except keys in use that no row was ahead of.
 //
 // A session reports the outcome of its statements to a Tracker. The marks must survive the rollback that usually
 // follows, so the Tracker keeps them in Notes, and Notes.Store commits them after the transaction has ended.
@@ -43,8 +43,8 @@ type Session interface {
 	ReadOnly() bool
 	// RestoringDump reports whether the running statement is in restore mode.
 	RestoringDump() bool
-	// KeysNamed reports whether the current dump has had keys or requests for a sequence.
-	KeysNamed(seq engine.OID) bool
+	// KeysAhead reports whether the current dump has had a row that would create or advance a key of a sequence.
+	KeysAhead(seq engine.OID) bool
 }
 
 // Notes holds what a Tracker has recorded since the last call of Store. The zero value is empty. It takes one word,
@@ -53,7 +53,7 @@ type Notes struct{ n *notes }
 
 type notes struct {
 	pending  map[engine.OID]string // The tables that lack rows, with the reasons.
-	keys     map[engine.OID]bool   // The sequences that may lack keys; true if the dump has named the sequence.
+	keys     map[engine.OID]bool   // The sequences that may lack keys; true if Session.KeysAhead is.
 	rejected []engine.OID          // The arguments of LabelRejected.
 	loaded   []engine.OID          // Tables that have received rows of a dump, in order. Savepoints are indexes into this list.
 	since    int                   // The savepoint that was last created or rolled back to.
@@ -122,7 +122,7 @@ func (t Tracker) LabelRejected(seq engine.OID) { t.notes().rejected = append(t.n
 func (t Tracker) markKeys() {
 	for seq := range t.Session.Database().Sequences {
 		if engine.CheckKeyed(seq) == nil && t.Session.CheckRelationPrivilege(seq.OID, acl.Update) == nil {
-			t.notes().keys[seq.OID] = t.Session.KeysNamed(seq.OID)
+			t.notes().keys[seq.OID] = t.Session.KeysAhead(seq.OID)
 		}
 	}
 }

@@ -30,7 +30,7 @@ type session struct {
 	tx                         *engine.Tx
 	notes                      Notes
 	denied, readOnly, ordinary bool
-	named                      bool    // The dump has had keys for s.
+	ahead                      bool    // The dump has had a row that is ahead of the keys of s.
 	commitErrs                 []error // Results of the next commits.
 }
 
@@ -62,7 +62,7 @@ func (s *session) Rows(engine.OID) *engine.Rows { return nil }
 func (s *session) ReadOnly() bool               { return s.readOnly }
 func (s *session) RestoringDump() bool          { return !s.ordinary }
 
-func (s *session) KeysNamed(engine.OID) bool { return s.named }
+func (s *session) KeysAhead(engine.OID) bool { return s.ahead }
 
 func (s *session) LookUpRelation(name parser.RangeVar) (engine.Relation, bool) {
 	return s.Database().Relation(engine.PublicNamespace, name.Name)
@@ -204,7 +204,7 @@ func TestStoreSuspendsLostKeys(t *testing.T) {
 
 func TestStoreSparesKeysInUse(t *testing.T) {
 	const keysTable = sequenceS + 1
-	for _, c := range []struct{ inUse, named, want bool }{{false, false, true}, {true, false, false}, {true, true, true}} {
+	for _, c := range []struct{ inUse, ahead, want bool }{{false, false, true}, {true, false, false}, {true, true, true}} {
 		s, tracker := newSession(t)
 		seq, _ := s.Database().SequenceByOID(sequenceS)
 		x := engine.Extension{OID: engine.ExtensionOID(engine.KeysExtension), Name: engine.KeysExtension, Version: "1.0", Schema: seq.Schema, Owner: seq.Owner}
@@ -216,7 +216,7 @@ func TestStoreSparesKeysInUse(t *testing.T) {
 		_, err := s.Commit(t.Context(), 1, s.tx.Commit())
 		check(t, err)
 		s.end()
-		s.named = c.named
+		s.ahead = c.ahead
 		tracker.Failed(parse(t, "COPY sequence_keys FROM STDIN"), errRow)
 		_, warning := s.end()
 		set, err := s.Counters(t.Context(), engine.SequenceID{Database: engine.PostgresDatabase, Sequence: sequenceS})

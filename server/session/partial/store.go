@@ -75,14 +75,14 @@ func markTables(tx *engine.Tx, pending map[engine.OID]string) {
 	}
 }
 
-// suspendKeys makes tx suspend the keys of the sequences in notes.keys, except keys in use that the dump has not named.
+// suspendKeys makes tx suspend the keys of the sequences in notes.keys, except keys in use that no row was ahead of.
 // It returns false if there is nothing to suspend.
 //
 // A sequence may already be suspended by a running COPY, so the transaction also touches the keys (see keyload.Batches).
-func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, named map[engine.OID]bool) (suspends bool) {
+func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, ahead map[engine.OID]bool) (suspends bool) {
 	db := tx.Database()
-	current := len(named) > 0 && b.CatchUpKeys(ctx) == nil // Otherwise this node may see a suspension that has ended.
-	for _, oid := range slices.Sorted(maps.Keys(named)) {
+	current := len(ahead) > 0 && b.CatchUpKeys(ctx) == nil // Otherwise this node may see a suspension that has ended.
+	for _, oid := range slices.Sorted(maps.Keys(ahead)) {
 		seq, ok := db.SequenceByOID(oid)
 		if !ok {
 			continue
@@ -92,7 +92,7 @@ func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, named map[engine
 			if db.Suspension(seq) == "" {
 				_ = tx.SetSuspension(oid, engine.KeysUnknown) // Cannot fail: the sequence exists.
 			}
-		case err == nil && set.Len() > 0 && !set.Suspended() && !named[oid]:
+		case err == nil && set.Len() > 0 && !set.Suspended() && !ahead[oid]:
 			continue
 		case err != nil || !current || !set.Suspended():
 			_ = tx.SuspendKeys(seq) // It fails only if the sequence cannot have keys.
