@@ -43,11 +43,13 @@ CREATE TABLE computed (id int DEFAULT mixed()); SELECT setval('s', 2147483000)`)
 // does not change the exit status.
 func testUncompared(p patient) {
 	execute(p.T, p.conn, `CREATE TABLE fine (id serial PRIMARY KEY); CREATE TABLE codes (code text); CREATE SEQUENCE owned OWNED BY codes.code`)
-	p.contains(p.doctor(0), "Not checked for duplicates, because seqd cannot find their values in any column: public.owned\n")
+	p.contains(p.doctor(0), "Not checked for duplicates, because seqd cannot find their values in the tables: public.owned\n")
 	execute(p.T, p.conn, "CREATE SEQUENCE loose; CREATE TABLE orders (id bigint PRIMARY KEY); INSERT INTO orders VALUES (1)")
-	p.contains(p.doctor(0, "--fail-on", "warning"), "in any column: public.loose, public.owned\n")
+	p.contains(p.doctor(0, "--fail-on", "warning"), "in the tables: public.loose, public.owned\n")
 	p.contains(p.doctor(0, "--skip", "unowned", "--json"), `"uncompared": [`, `"public.loose"`)
 	p.contains(p.doctor(1, "--notes"), "it was not checked for duplicates", "ALTER SEQUENCE public.loose OWNED BY")
 	execute(p.T, p.conn, "ALTER SEQUENCE loose OWNED BY orders.id")
-	p.contains(p.doctor(1), "behind: public.loose", "in any column: public.owned\n")
+	p.contains(p.doctor(1), "behind: public.loose", "in the tables: public.owned\n")
+	execute(p.T, p.conn, "CREATE TABLE links (code text PRIMARY KEY DEFAULT md5(nextval('fine_id_seq')::text))")
+	p.contains(p.doctor(1), "in the tables: public.fine_id_seq, public.owned\n")
 }

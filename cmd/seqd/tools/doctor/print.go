@@ -77,7 +77,7 @@ func (r *Report) Print(out io.Writer, all bool) error {
 		if all {
 			names = strings.Join(r.Uncompared, ", ")
 		}
-		p.line("Not checked for duplicates, because seqd cannot find their values in any column: %s", names)
+		p.line("Not checked for duplicates, because seqd cannot find their values in the tables: %s", names)
 	}
 	p.unread(r.Unread, r.advice)
 	_, err := io.WriteString(out, p.String())
