@@ -126,6 +126,7 @@ func TestOverlapIsFound(t *testing.T) {
 		"log_cnt_zero": {source: 40, target: 33}, "few_updates": {source: 5, target: 5},
 		"busy":        {more: ", name text DEFAULT md5(random()::text)", source: 1, target: 40, updates: true},
 		"busy_behind": {source: 9, target: 3, updates: true},
+		"then_setval": {more: ", name text DEFAULT md5(random()::text)", source: 5, target: 5},
 		"scrambled":   {id: "scramble", source: 5, target: 3},
 	}
 	from, to := inPostgres(t, scramble), inPostgres(t, scramble)
@@ -144,6 +145,7 @@ func TestOverlapIsFound(t *testing.T) {
 			from.change("UPDATE " + name + " SET amount = amount")
 		}
 	}
+	to.exec("SELECT setval('then_setval_seq', max(id) + 1, false) FROM then_setval")
 	from.change("UPDATE few_updates SET amount = 0 WHERE id = 1")
 	for _, flag := range []string{"--check", "--margin=0", "--margin=100", "--check"} { // A move must not hide the overlap.
 		out := runSync(from, to, 1, flag)
@@ -167,18 +169,22 @@ func TestHarmlessDifferences(t *testing.T) {
 	const foreign = "CREATE FUNCTION ok(int) RETURNS bool IMMUTABLE LANGUAGE sql AS 'SELECT true'; ALTER FUNCTION ok OWNER TO pg_monitor; ALTER TABLE t ADD CHECK (ok(id))"
 	const named = table + "ALTER TABLE t ADD name text;"
 	const filled = named + "INSERT INTO t (name) SELECT 'a' FROM generate_series(1, 50);"
+	const stamped = filled + "ALTER TABLE t ADD at timestamp; UPDATE t SET at = timestamp '2026-01-01' + id * interval '1.000123 s';"
 	for name, c := range map[string]struct{ source, target, note string }{
 		"a column that is not replicated":     {filled, named + "INSERT INTO t SELECT generate_series(1, 50); SELECT setval('t_id_seq', 50)", "differs"},
 		"an update after a physical copy":     {filled + "UPDATE t SET name = 'b' WHERE id = 50; INSERT INTO t DEFAULT VALUES; SELECT pg_stat_force_next_flush()", filled, "differs"},
 		"imported rows and a repaired target": {imported, imported + "SELECT setval('t_id_seq', 50)", "not swapped"},
 		"imported rows and a manual margin":   {imported + other, imported + other + "SELECT setval('t_id_seq', 1000)", "not swapped"},
 		"imported rows and a used target":     {imported + other, imported + other + "SELECT setval('t_id_seq', 50); INSERT INTO t DEFAULT VALUES", ""},
-		"pools at another offset":             {pooled + "SELECT setval('t_id_seq', 87)", pooled + "SELECT setval('t_id_seq', 101)", ""},
-		"pools only on the source":            {pooled + "SELECT setval('t_id_seq', 101)", table, ""},
-		"the same few values":                 {short + "INSERT INTO t DEFAULT VALUES", short, "only 98 values left"},
-		"a role that only applies changes":    {imported, imported + "GRANT INSERT ON t TO pg_monitor", "GRANT USAGE"},
-		"a function fills a large table":      {wrapped, wrapped, "--scan"},
-		"another role's function in a CHECK":  {imported + foreign, table + foreign, ""},
+		"a repaired target at another offset": {table + "ALTER SEQUENCE t_id_seq INCREMENT 10 RESTART 7; INSERT INTO t SELECT FROM generate_series(1, 9)",
+			table + "ALTER SEQUENCE t_id_seq INCREMENT 10; SELECT setval('t_id_seq', 91)", "takes the source's offset"},
+		"an update that records its time":    {stamped, stamped + "INSERT INTO t DEFAULT VALUES; UPDATE t SET name = 'b', at = now() WHERE id = 50; SELECT pg_stat_force_next_flush()", "differs"},
+		"pools at another offset":            {pooled + "SELECT setval('t_id_seq', 87)", pooled + "SELECT setval('t_id_seq', 101)", ""},
+		"pools only on the source":           {pooled + "SELECT setval('t_id_seq', 101)", table, ""},
+		"the same few values":                {short + "INSERT INTO t DEFAULT VALUES", short, "only 98 values left"},
+		"a role that only applies changes":   {imported, imported + "GRANT INSERT ON t TO pg_monitor", "GRANT USAGE"},
+		"a function fills a large table":     {wrapped, wrapped, "--scan"},
+		"another role's function in a CHECK": {imported + foreign, table + foreign, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

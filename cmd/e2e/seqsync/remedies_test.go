@@ -1,6 +1,7 @@
 package seqsync
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -46,6 +47,8 @@ var remedies = map[string]remedy{
 	"narrow foreign key": {source: used + alter + "RESTART 32760", target: serial + "CREATE TABLE c (t smallint REFERENCES t)", advice: "more values; change the column's type",
 		onTarget: "ALTER TABLE c ALTER t TYPE int"},
 	"check": {source: used, target: serial + "ALTER TABLE t ADD CONSTRAINT c CHECK (id < 60)", advice: "extend that range", onTarget: "ALTER TABLE t DROP CONSTRAINT c"},
+	"margin beyond a check": {source: used, target: serial + "ALTER TABLE t ADD CHECK (id < 9000)", before: []string{"--margin", "10000"}, advice: "or lower --margin",
+		after: []string{"--margin", "100"}},
 	"privilege": {source: used + "GRANT ALL ON t, t_id_seq TO pg_monitor", target: serial + "GRANT ALL ON t TO pg_monitor", advice: "run (GRANT .*)",
 		onTarget: "$1"},
 	"negative values": {source: used + alter + "MINVALUE -2147483648 RESTART -2147483648; INSERT INTO t DEFAULT VALUES", target: serial + "SELECT setval('t_id_seq', 2000000000)",
@@ -79,6 +82,39 @@ func TestRemedies(t *testing.T) {
 			wantNewIDs(from, to, "t", 100)
 		})
 	}
+}
+
+// TestRestartRemedyNeedsNoSecondRun inserts right after the advised statement.
+func TestRestartRemedyNeedsNoSecondRun(t *testing.T) {
+	t.Parallel()
+	c := remedies["other offset"]
+	from, to := inPostgres(t, c.source), inPostgres(t, c.target)
+	to.exec(wantAdvice(from, to, c.advice).Replace(c.onTarget))
+	wantNewIDs(from, to, "t", 100)
+}
+
+func TestRejectedMarginIsNotApplied(t *testing.T) {
+	t.Parallel()
+	c := remedies["margin beyond a check"]
+	from, to := inPostgres(t, c.source), inPostgres(t, c.target)
+	runSync(from, to, 1, c.before...)
+	runSync(from, to, 0)
+	wantNewIDs(from, to, "t", 100)
+}
+
+// TestSubscriberAsSource has a swap that the positions and the rows do not reveal.
+func TestSubscriberAsSource(t *testing.T) {
+	t.Parallel()
+	old, fresh := inPostgres(t, used+"CREATE SEQUENCE s; SELECT nextval('s')"), inPostgres(t, serial+"CREATE SEQUENCE s; SELECT setval('t_id_seq', 100)")
+	slot := fmt.Sprint("move", old.number("SELECT oid::int8 FROM pg_database WHERE datname = current_database()"))
+	old.exec("SELECT pg_create_logical_replication_slot('" + slot + "', 'pgoutput')")
+	fresh.exec("CREATE SUBSCRIPTION " + slot + " CONNECTION '" + old.dsn() + "' PUBLICATION move WITH (connect = false)")
+	wantAdvice(fresh, old, "seem to be swapped: the source subscribes to the target")
+	runSync(old, fresh, 0)
+	wantNewIDs(old, fresh, "t", 5)
+	runSync(fresh, old, 0) // A rollback, with the subscription still in place.
+	wantNewIDs(fresh, old, "t", 5)
+	old.exec("SELECT pg_drop_replication_slot('" + slot + "')")
 }
 
 // wantAdvice checks that a dry run fails with the given advice. The result replaces $1 with the advice's first group.

@@ -58,13 +58,18 @@ func (p *pair) hasOwnStart() bool {
 // base returns the first point of the series that the target is to follow. Usually that is its next value.
 //
 // A schema dump omits RESTART and setval. An unused copy of the source therefore takes the source's offset, and also
-// its position if that precedes START, as after a restart at negative IDs.
+// its position if that precedes START, as after a restart at negative IDs. seqd doctor --fix advances a copy within the
+// series of START, so such a copy takes the offset too.
 func (p *pair) base() point {
 	s, t := p.source, p.target
-	if !p.replaces() || !isUnused(t) || t.Note != nil || s.Ascending() != t.Ascending() {
+	if !p.replaces() || t.Note != nil || s.Ascending() != t.Ascending() {
 		return next(t)
 	}
-	if next(s) < next(t) && (t.Start == s.Start || s.Negative() && !p.hasOwnStart()) && next(s) >= p.firstPoint() {
+	repaired := t.Called && !t.Generated && offsetFrom(next(t), pointOf(t, t.Start), step(t)) == 0
+	if !isUnused(t) && !repaired {
+		return next(t)
+	}
+	if !repaired && next(s) < next(t) && (t.Start == s.Start || s.Negative() && !p.hasOwnStart()) && next(s) >= p.firstPoint() {
 		return next(s)
 	}
 	if t.Start == s.Start {
@@ -104,13 +109,17 @@ func (p *pair) checkDefinitions() {
 		p.failure = fmt.Sprintf("the sequences count in opposite directions (INCREMENT %d on the source, %d on the target); give the target the source's INCREMENT, bounds and START",
 			s.Increment, t.Increment)
 	case !p.leavesSeries() || p.hasOwnStart():
+		if t.Called && p.base() != next(t) {
+			p.notes = append(p.notes, fmt.Sprintf("the target was set to %d, and takes the source's offset. %s", t.Last, own))
+		}
 	case step(t)%step(s) != 0:
 		p.failure = fmt.Sprintf("the source has INCREMENT %d and the target has %d, so the target would return values that the source leaves to other sites or to the application. "+
 			"Change the target's INCREMENT. %s", s.Increment, t.Increment, own)
 	default:
-		restart := next(t).plus(offsetFrom(next(t), pointOf(s, s.Last), step(s)))
+		restart := max(next(t), next(s))
+		restart = restart.plus(offsetFrom(restart, pointOf(s, s.Last), step(s)))
 		p.failure = fmt.Sprintf("the source is at %d and the target at %d with INCREMENT %d, so the target may return the IDs of another site. "+
-			"To take the source's offset, stop the target's writers and run ALTER SEQUENCE %s RESTART %d there. %s", s.Last, t.Last, s.Increment, t, restart.value(t), own)
+			"To take the source's offset, stop the target's writers, run ALTER SEQUENCE %s RESTART %d there, and repeat this command. %s", s.Last, t.Last, s.Increment, t, restart.value(t), own)
 	}
 }
 

@@ -25,7 +25,8 @@ func bounds(lowest, highest int64) func(*pginspect.Sequence) {
 	return func(s *pginspect.Sequence) { s.Min, s.Max = lowest, highest }
 }
 
-func cycle(s *pginspect.Sequence) { s.Cycle = true }
+func cycle(s *pginspect.Sequence)     { s.Cycle = true }
+func generated(s *pginspect.Sequence) { s.Generated = true }
 
 // key makes a sequence fill a primary key.
 func key(kind pginspect.Type) func(*pginspect.Sequence) {
@@ -48,7 +49,8 @@ func TestDecision(t *testing.T) {
 		{name: "descending offset", pair: pair{source: with(at(-9, -3), start(-1)), target: unused(-1, -3)}, want: -12},
 		{name: "offset with a margin and a row", pair: pair{source: with(at(200, 2), one), target: unused(1, 2), margin: 2, targetRows: pginspect.Rows{Near: row(301)}}, want: 304},
 		{name: "multiple of the increment", pair: pair{source: with(at(200, 2), one), target: unused(1, 4)}, want: 206},
-		{name: "used target at another offset", pair: pair{source: with(at(200, 2), one), target: with(at(1, 2), one)}, problem: "RESTART 4"},
+		{name: "used target at another offset", pair: pair{source: with(at(200, 2), one), target: with(at(1, 2), one, generated)}, problem: "RESTART 202"},
+		{name: "target repaired within its series", pair: pair{source: with(at(200, 2), one), target: with(at(301, 2), one)}, want: 304},
 		{name: "repaired target at another offset", pair: pair{source: with(at(201, 2), one), target: with(at(300, 2), one)}, problem: "another site"},
 		{name: "target lacks the source's START", pair: pair{source: with(at(200, 2), start(2)), target: unused(1, 2)}, problem: "another site"},
 		{name: "target lacks the source's INCREMENT", pair: pair{source: with(at(200, 2), one), target: unused(1, 1)}, problem: "INCREMENT 2"},

@@ -57,8 +57,11 @@ func (p *pair) checkConstraint(k pginspect.Constraint, old []pginspect.Constrain
 			return
 		}
 		if !k.Allows(at.value(t)) {
-			p.reject(fmt.Sprintf("column %s on the target can store only %d more values, because %d is outside %s; extend that range", k.Column, n, at.value(t), k.Name),
-				sourceRejects(at) && (n > 0 || sourceRejects(next(p.source))))
+			why := fmt.Sprintf("column %s on the target can store only %d more values, because %d is outside %s; extend that range", k.Column, n, at.value(t), k.Name)
+			onSourceToo := sourceRejects(at) && (n > 0 || sourceRejects(next(p.source)))
+			if p.reject(why, onSourceToo); !onSourceToo && p.margin > 0 && p.behind() { // No later run could undo the move.
+				p.failure = why + ", or lower --margin"
+			}
 			return
 		}
 	}
