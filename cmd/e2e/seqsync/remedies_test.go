@@ -105,12 +105,13 @@ func TestRejectedMarginIsNotApplied(t *testing.T) {
 // TestSubscriberAsSource has a swap that the positions and the rows do not reveal.
 func TestSubscriberAsSource(t *testing.T) {
 	t.Parallel()
-	old, fresh := inPostgres(t, used+"CREATE SEQUENCE s; SELECT nextval('s')"), inPostgres(t, serial+"CREATE SEQUENCE s; SELECT setval('t_id_seq', 100)")
+	old, fresh := inPostgres(t, used+"CREATE SEQUENCE s; SELECT nextval('s')"), inPostgres(t, serial+"CREATE SEQUENCE s; SELECT setval('t_id_seq', 100), nextval('t_id_seq')")
 	slot := fmt.Sprint("move", old.number("SELECT oid::int8 FROM pg_database WHERE datname = current_database()"))
 	old.exec("SELECT pg_create_logical_replication_slot('" + slot + "', 'pgoutput')")
 	fresh.exec("CREATE SUBSCRIPTION " + slot + " CONNECTION '" + old.dsn() + "' PUBLICATION move WITH (connect = false)")
 	wantAdvice(fresh, old, "seem to be swapped: the source subscribes to the target")
 	runSync(old, fresh, 0)
+	runSync(fresh, old, 0, "--dry-run") // A rollback before any write.
 	wantNewIDs(old, fresh, "t", 5)
 	runSync(fresh, old, 0) // A rollback, with the subscription still in place.
 	wantNewIDs(fresh, old, "t", 5)
