@@ -56,6 +56,10 @@ var workflows = []struct {
 		w.run(w.dump(""), "psql", "-X -v ON_ERROR_STOP=1", w.pooled(db))
 		return db
 	}},
+	{name: "many requests, then keys", run: func(w *workflow) *database {
+		w.source.exec("SELECT count(nextvals('acme.keyed', array_fill('r'::text, '{4000}'), ARRAY(SELECT 'request ' || generate_series(1, 4000))))")
+		return w.psql(w.psql(w.target(""), w.dump("-T sequence_keys")), w.dump("-a -t sequence_keys"))
+	}},
 	{name: "no comments or labels, with keys", run: func(w *workflow) *database {
 		db := w.psql(w.target(""), w.dump("--no-comments --no-security-labels -T acme.t -T acme.t_id_seq -T acme.mixed"))
 		return w.psql(db, w.dump("-t acme.t"))
@@ -111,6 +115,10 @@ var workflows = []struct {
 		db := w.target(extension)
 		w.run(w.dump("-n acme"), "psql", "-X -v ON_ERROR_STOP=1", w.pooled(db))
 		return db
+	}},
+	{name: "failed load of keys that are ahead", suspended: "keyed:lost_allocations plain:lost_allocations t_id_seq:lost_allocations", run: func(w *workflow) *database {
+		rows := "public.missing\tk\t1\nacme.dual\tk\t1\nacme.keyed\tk\t5\n"
+		return w.psqlOnErrors(w.source, "SET check_function_bodies = off; COPY sequence_keys (sequence, key, last_value) FROM stdin;\n"+rows+"\\.\n")
 	}},
 	{name: "requests without keys", suspended: keysMissing, run: func(w *workflow) *database {
 		w.source.exec("SELECT nextval('acme.keyed', 'other', 'request')")

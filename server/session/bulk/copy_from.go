@@ -124,7 +124,11 @@ func copyRows(s Session, c *parser.CopyStmt, o *copyformat.Options, src *relatio
 		return 0, err
 	}
 	if err := l.insertRows(); err != nil {
-		return 0, instead(l.keys.Explain(l.withContext(err)))
+		err = l.keys.Explain(l.withContext(err))
+		if l.keys != nil && l.rejected && !o.Binary {
+			l.readLostKeys()
+		}
+		return 0, instead(err)
 	}
 	l.reportSkippedRows()
 	n, err := l.to.Finish()
@@ -139,15 +143,16 @@ func copyRows(s Session, c *parser.CopyStmt, o *copyformat.Options, src *relatio
 
 // loader holds the state of a running COPY FROM.
 type loader struct {
-	s       Session
-	options *copyformat.Options
-	table   string
-	columns []string
-	types   []pgtypes.OID
-	read    *copyio.Reader
-	to      Inserter
-	keys    *keyload.Batches // Nil unless the rows are keys that are committed in batches.
-	skipped int64            // Number of rows that ON_ERROR has skipped.
+	s        Session
+	options  *copyformat.Options
+	table    string
+	columns  []string
+	types    []pgtypes.OID
+	read     *copyio.Reader
+	to       Inserter
+	keys     *keyload.Batches // Nil unless the rows are keys that are committed in batches.
+	skipped  int64            // Number of rows that ON_ERROR has skipped.
+	rejected bool             // A row has failed, but the reader can continue.
 }
 
 func (l *loader) insertRows() error {
@@ -159,12 +164,42 @@ func (l *loader) insertRows() error {
 			return err
 		}
 		if err := l.insertRow(); err != nil {
+			l.rejected = true
 			return err
 		}
 		if err := l.keys.RowAdded(); err != nil {
 			return err
 		}
 	}
+}
+
+// readLostKeys reads the current and the remaining rows of a failed COPY of keys, to find the sequences that they belong
+// to. It expects the columns in the order of a dump: the sequence, the key, and last the value.
+func (l *loader) readLostKeys() {
+	last := len(l.columns) - 1
+	for more := last >= 2 && l.columns[0] == "sequence" && l.columns[1] == "key"; more && l.s.Client().Statement.Interrupted() == nil; more, _ = l.read.Next() {
+		_ = l.readLostKey(last) // A row that cannot be read names no sequence.
+	}
+}
+
+func (l *loader) readLostKey(last int) (err error) {
+	m := l.read.Meter
+	defer m.Release(m.Mark())
+	defer meter.Catch(&err)
+	var row [3]pgtypes.Value
+	for i, column := range [...]int{0, 1, last} {
+		f, err := l.read.Field(column)
+		if err != nil || f.Null || f.Default {
+			return err
+		}
+		if row[i], err = l.s.Input(l.types[column], f.Data, false); err != nil {
+			return err
+		}
+	}
+	if l.types[last] == pgtypes.Int8 {
+		l.keys.RowLost(engine.OID(row[0].OID()), row[1].Text(), row[2].Int())
+	}
+	return nil
 }
 
 // insertRow converts the fields of the current row and inserts the row.

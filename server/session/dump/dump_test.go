@@ -8,6 +8,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sql/ddl"
+	"seqd/engine/sql/keyext"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/query"
@@ -58,7 +59,7 @@ func (s *session) Savepoint() func()                                       { ret
 func (s *session) ReadOnly() bool                                          { return false }
 func (s *session) BeginDDL() error                                         { return nil }
 func (s *session) RecordInheritance(parser.Statement) error                { return nil }
-func (s *session) BeginKeys() func() error                                 { return nil }
+func (s *session) BeginKeys(keyext.Table) func() error                     { return nil }
 func (s *session) Owns(engine.OID) bool                                    { return !s.notOwner }
 func (s *session) HasSchemaPrivilege(*engine.Schema, acl.Privileges) bool  { return true }
 func (s *session) CheckRelationPrivilege(engine.OID, acl.Privileges) error { return nil }

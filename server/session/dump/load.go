@@ -60,7 +60,7 @@ type Load struct {
 	r          *Restore
 	stmt       parser.Statement
 	undo       func()
-	finishKeys func() error // Nil unless the table is sequence_keys.
+	finishKeys func() error // Nil unless the table belongs to seqd_keys.
 	table      engine.OID   // The table whose parts can be omitted, or 0.
 	omitted    []query.Part
 	// misled is set once a function has read a table that lacks rows, or has handled an error that the restore has
@@ -88,8 +88,8 @@ func (r *Restore) BeginLoad(stmt parser.Statement) *Load {
 		return l
 	}
 	switch t := r.tables.Target(stmt); {
-	case keyext.TableOf(db, t) == keyext.Keys:
-		l.finishKeys = r.s.BeginKeys()
+	case keyext.TableOf(db, t) != "":
+		l.finishKeys = r.s.BeginKeys(keyext.TableOf(db, t))
 	case t != nil && mayOmit && r.s.Owns(t.Owner) && restore.CanSkipChange(db, stmt, t, true):
 		l.table, r.s.Evaluator().Running().Load = t.OID, l
 	}

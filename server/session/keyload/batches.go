@@ -80,6 +80,13 @@ func (b *Batches) RowAdded() error {
 	return b.commit()
 }
 
+// RowLost records a row that follows an error, so that the failed load suspends the keys that the row is ahead of.
+func (b *Batches) RowLost(oid engine.OID, key string, value int64) {
+	if seq, err := b.s.Keys().Sequence(oid); err == nil {
+		_ = b.s.Keys().KeyLoaded(keyext.Keys, seq, key, value) // The statement already has an error.
+	}
+}
+
 // Finish commits the last batch, and makes the transaction resume the sequences that the load has suspended. The rows
 // of a load that has not filled a batch stay in the transaction.
 func (b *Batches) Finish() error {
