@@ -111,6 +111,9 @@ func TestKeys(t *testing.T) {
 	t.Parallel()
 	from := inSeqd(t, keysSchema)
 	copyKeys(t, from, inSeqd(t, keysSchema), "")
+	// A schema-only dump has announced keys. The command's setval must not be taken for the rest of that dump.
+	used := inSeqd(t, keysSchema+"SELECT nextval('invoices')")
+	copyKeys(t, used, inSeqd(t, keysSchema+"COMMENT ON SEQUENCE invoices IS 'seqd_keys: keys=suspended'"), "")
 	wantLine(t, runSync(from, inSeqd(t, "CREATE SEQUENCE invoices"), 1), "failed", "CREATE EXTENSION seqd_keys")
 	wantLine(t, runSync(from, inSeqd(t, keysSchema+"ALTER SEQUENCE invoices MAXVALUE 10"), 1), "failed", "no value within the target's bounds")
 	wantLine(t, runSync(restoredSeqd(t, keysSchema), inSeqd(t, keysSchema), 2), "unchecked", "suspended")

@@ -61,7 +61,9 @@ func TestPositionOutsideRestoreMode(t *testing.T) {
 	const position = "SELECT pg_catalog.setval('public.s', 5, true);"
 	c, _ := start(t)
 	c.expect(setUp+"; COMMENT ON SEQUENCE s IS 'seqd_keys: keys=present'", "")
-	c.expectNotice(setval, "") // A schema without data, and an ordinary call.
+	for _, ordinary := range []string{setval, strings.TrimSuffix(position, ";"), "SET LOCAL search_path = ''; " + setval} {
+		c.expectNotice(ordinary, "") // The schema was loaded without data.
+	}
 	c.expectNotice(position, "are suspended")
 	c.expect("DROP SEQUENCE s; CREATE SEQUENCE s", "")
 	c.expectNotice(position, "loaded without its keys")
