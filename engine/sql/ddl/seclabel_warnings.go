@@ -137,6 +137,38 @@ func (s *executor) warnRowsInRange(seq *engine.Sequence) error {
 	return nil
 }
 
+// warnShuffledKeys warns about the possible key columns that the statement has connected to a shuffled sequence, and
+// about such columns that it has made part of the primary key. It runs last, because one statement can add both a
+// shuffled column and another primary key.
+func (s *executor) warnShuffledKeys() {
+	for _, pair := range s.shuffled {
+		t, seq, now := s.shuffledColumns(s.Database(), pair)
+		old, _, before := s.shuffledColumns(s.atStart, pair)
+		for _, n := range now {
+			connected := !slices.Contains(before, n)
+			if connected && query.MayBeKey(t, n) ||
+				!connected && slices.Contains(query.PrimaryKey(t), n) && !slices.Contains(query.PrimaryKey(old), n) {
+				s.Notice(query.ShuffledKeyWarning(t, n, seq))
+			}
+		}
+	}
+}
+
+// shuffledColumns looks up a table and a sequence. If the sequence is shuffled, it also returns the numbers of the
+// columns that the sequence fills.
+func (s *executor) shuffledColumns(db *engine.Database, pair [2]engine.OID) (t *engine.Table, seq *engine.Sequence, columns []int16) {
+	t, hasTable := db.TableByOID(pair[0])
+	seq, hasSequence := db.SequenceByOID(pair[1])
+	if hasTable && hasSequence && seq.Values() == engine.ShuffledValues {
+		for i := range t.Columns {
+			if s.fillsColumn(seq, t, i) {
+				columns = append(columns, int16(i+1))
+			}
+		}
+	}
+	return t, seq, columns
+}
+
 // tablesUsing returns the table that owns a sequence, and the tables that use the sequence in a column default.
 func (s *executor) tablesUsing(seq *engine.Sequence) (tables []*engine.Table) {
 	db := s.Database()

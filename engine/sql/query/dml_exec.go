@@ -239,6 +239,7 @@ func (c *changer) all() error {
 			return err
 		}
 		if !ok {
+			c.warnShuffledKey()
 			return c.endStatement()
 		}
 		if err := c.one(); err != nil {
