@@ -52,12 +52,24 @@ func (a *analyzer) bind(c *callExpr) error {
 }
 
 // bindUnicode switches a call to the implementation that follows the database's LC_CTYPE, unless an argument has the
-// collation "C". An argument has that collation if it contains a COLLATE clause or a value of type name.
+// collation "C".
 func (a *analyzer) bindUnicode(c *callExpr) {
-	impl := function.FindUnicode(c.Fn)
-	if impl != nil && !anyExpr(c, func(e expr) bool { return a.collatedC[e] || e.typ() == pgtypes.Name }) {
+	if impl := function.FindUnicode(c.Fn); impl != nil && !a.inheritsCollationC(c) {
 		c.impl = impl
 	}
+}
+
+// inheritsCollationC reports whether an operand of e has the collation "C". A COLLATE clause and the type name give that
+// collation, and only strings pass it on. The condition of a CASE, for example, does not.
+func (a *analyzer) inheritsCollationC(e expr) (found bool) {
+	e.children(func(operand *expr) {
+		if x := *operand; x != nil && !found {
+			t := x.typ()
+			found = a.collatedC[x] || t == pgtypes.Name ||
+				(isCollatedString(t) || category(t) == 'A') && a.inheritsCollationC(x)
+		}
+	})
+	return found
 }
 
 // noteCollatedC records that an expression has the collation "C".

@@ -24,7 +24,7 @@ func unicodeInitcap(m *meter.Meter, a []Value) (Value, error) {
 		if inWord {
 			convert = unicode.ToLower
 		}
-		inWord = unicode.IsLetter(r) || unicode.IsDigit(r)
+		inWord = classAlnum.test(r)
 		return convert(r)
 	}
 	return text(m.Map(a[0].Text(), func(chunk string) string { return strings.Map(letter, chunk) }))
