@@ -9,7 +9,9 @@ import "seqd/engine/acl"
 //
 // All initial objects have version 1. No command can assign that version, because versions are Raft log indexes and
 // Raft uses index 1 itself.
-func NewCatalog() *Catalog {
+func NewCatalog() *Catalog { return newCatalog("", "") }
+
+func newCatalog(collate, ctype string) *Catalog {
 	c := &Catalog{nextOID: FirstNormalObjectID}
 	addShared(c)
 	for _, d := range []DatabaseInfo{
@@ -17,10 +19,22 @@ func NewCatalog() *Catalog {
 		{OID: Template0Database, Name: "template0", IsTemplate: true, ACL: templateACL()},
 		{OID: PostgresDatabase, Name: "postgres", AllowConnections: true},
 	} {
+		d.Collate, d.Ctype = collate, ctype
 		addDatabase(c, d)
 	}
 	addDatabaseComments(c)
 	return c
+}
+
+// InitialLocale returns the locale that the cluster was created with, in the form of DatabaseInfo. Only the initial
+// databases record it, so the result is the C locale if all three have been dropped.
+func (c *Catalog) InitialLocale() (collate, ctype string) {
+	for _, oid := range []OID{Template0Database, Template1Database, PostgresDatabase} {
+		if d, ok := denseGet(c.databases, oid); ok {
+			return d.Collate, d.Ctype
+		}
+	}
+	return "", ""
 }
 
 // addShared adds the initial roles and their memberships.

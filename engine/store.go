@@ -40,6 +40,12 @@ func NewStore() *Store {
 	return &Store{catalog: NewCatalog()}
 }
 
+// NewStoreWithLocale is like NewStore, but gives the initial databases a locale, in the form of DatabaseInfo. Every node
+// starts its Raft log from NewStore, so a cluster can begin with this state only from a snapshot.
+func NewStoreWithLocale(collate, ctype string) *Store {
+	return &Store{catalog: newCatalog(collate, ctype)}
+}
+
 // Catalog returns the current catalog, which is immutable.
 func (s *Store) Catalog() *Catalog { return s.catalog }
 

@@ -58,10 +58,10 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 // Unused reports whether the node is standalone and holds no data, so that storage.Forget would lose nothing.
 func (n *Node) Unused() bool { return len(n.servers()) == 1 && n.Blank() }
 
-// Blank reports whether the node's state is identical to that of a newly created cluster.
+// Blank reports whether the node's state is identical to that of a newly created cluster, in any locale.
 func (n *Node) Blank() bool {
 	_, store, _ := n.fsm.State()
-	fresh := engine.NewStore()
+	fresh := engine.NewStoreWithLocale(store.Catalog().InitialLocale())
 	if store.Catalog().NextOID() != fresh.Catalog().NextOID() {
 		return false
 	}

@@ -1,2 +1,2 @@
-// Package initdb tests the initialization of a new cluster: --password-file, --superuser, --database and --init.
+// Package initdb tests the initialization of a new cluster: --password-file, --superuser, --database, --locale and --init.
 package initdb

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 
+	"seqd/engine/locale"
 	"seqd/server/textfile"
 )
 
@@ -20,7 +21,12 @@ type InitFlags struct {
 	PasswordFile string   `type:"path" placeholder:"FILE" help:"File with the superuser's password, which SEQD_PASSWORD can also set. All TCP clients then need a password. The passwords of an existing cluster are not changed."`
 	Superuser    string   `placeholder:"NAME" help:"Name of the superuser (default: postgres)."`
 	Database     string   `placeholder:"NAME" help:"Database to create, in which --init runs (default: postgres)."`
+	Locale       string   `placeholder:"NAME" help:"Default locale of databases (default: C). Any other, such as en_US.UTF-8, converts the case of all Unicode letters. Strings are always sorted by code point."`
 	Init         []string `sep:"none" placeholder:"FILE|DIR" help:"SQL script to run once, or a directory of .sql and .sql.gz scripts. Repeat the flag to run several. If one fails, the server exits and keeps no changes."`
+
+	// ImageLocale is set by the container image when it replaces the postgres image. The user has not asked for it, so
+	// it yields to a configuration file, and an existing cluster can differ from it without a warning.
+	ImageLocale string `hidden:"" help:"Locale of a new cluster if --locale is not set."`
 
 	// Password is the content of --password-file or PasswordVariable; empty if neither is set.
 	Password string `kong:"-"`
@@ -28,7 +34,20 @@ type InitFlags struct {
 
 // Initializes reports whether a new cluster gets other contents than the default.
 func (f *InitFlags) Initializes() bool {
-	return f.Password != "" || f.Superuser != "" || f.Database != "" || len(f.Init) > 0
+	return f.Password != "" || f.Superuser != "" || f.Database != "" || len(f.Init) > 0 || f.InitialLocale() != ""
+}
+
+// InitialLocale returns the name of a new cluster's locale, or "" for the default.
+func (f *InitFlags) InitialLocale() string { return cmp.Or(f.Locale, f.ImageLocale) }
+
+// validate checks the locale and reads the password.
+func (f *InitFlags) validate() error {
+	if name := f.InitialLocale(); name != "" {
+		if err := locale.Check(name); err != nil {
+			return fmt.Errorf("--locale %q: %w", name, err)
+		}
+	}
+	return f.readPassword()
 }
 
 // SuperuserName returns --superuser or its default.

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,7 +38,7 @@ func (i *initialization) callback() func(context.Context) (*node.State, error) {
 			return nil, fmt.Errorf("initialization failed: %w\nNo changes were kept. Fix the error and start seqd again", err)
 		}
 		i.done = true
-		i.logger.Info("initialized a new cluster", "superuser", i.cfg.SuperuserName())
+		i.logger.Info("initialized a new cluster", "superuser", i.cfg.SuperuserName(), "locale", cmp.Or(i.cfg.InitialLocale(), "C"))
 		return state, nil
 	}
 }
@@ -53,7 +54,7 @@ func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*n
 		return nil, err
 	}
 	broken := make(chan error, 1)
-	m, err := openMember(&scratch, &clusterPort{}, slog.New(slog.DiscardHandler), broken, nil, nodeHooks{})
+	m, err := openMember(&scratch, &clusterPort{}, slog.New(slog.DiscardHandler), broken, nil, nodeHooks{initialState: emptyCluster(cfg.InitialLocale(), logger)})
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +78,7 @@ func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*n
 }
 
 // reportSkipped logs that the flags had no effect, if the cluster already existed. It also logs a warning if the
-// cluster lacks the password, superuser or database that the flags name.
+// cluster lacks the locale, password, superuser or database that the flags name.
 func (i *initialization) reportSkipped(a *access) {
 	cfg, logger := i.cfg, i.logger
 	if i.done || !cfg.Initializes() {
@@ -88,6 +89,7 @@ func (i *initialization) reportSkipped(a *access) {
 		return
 	}
 	catalog := a.member.backend.Catalog()
+	warnIfLocaleDiffers(cfg.Locale, catalog, logger)
 	role, exists := a.Role(cfg.SuperuserName(), time.Now())
 	verifier, hasPassword := scram.ParseVerifier(role.Verifier)
 	switch {

@@ -1,9 +1,8 @@
 package ddl
 
 import (
-	"strings"
-
 	"seqd/engine"
+	"seqd/engine/locale"
 	"seqd/engine/sql/parser"
 	"seqd/protocol/sqlstate"
 )
@@ -14,13 +13,7 @@ func (s *executor) setLocale(info *engine.DatabaseInfo, template *engine.Databas
 	option := func(inherited string, names ...string) string {
 		for _, name := range names {
 			if o := options[name]; o != nil && !o.Default {
-				if o.Value == "C" || o.Value == "POSIX" {
-					return ""
-				}
-				if o.Value == "PG_UNICODE_FAST" { // A dump would write this name as LC_CTYPE, where it is invalid.
-					return "C.UTF-8"
-				}
-				return o.Value
+				return locale.Stored(o.Value)
 			}
 		}
 		return inherited
@@ -31,15 +24,16 @@ func (s *executor) setLocale(info *engine.DatabaseInfo, template *engine.Databas
 		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "seqd does not support ICU_RULES").
 			WithHint("The database sorts strings by code point, as the locales C and C.UTF-8 do."))
 	}
-	if order := option(info.Collate, "icu_locale"); !sortsByCodePoint(order) {
+	order := option(info.Collate, "icu_locale")
+	if _, supported := locale.Collate(order); !supported {
 		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "seqd does not support the sort order of locale \"%s\"", order).
 			WithHint("The database sorts strings by code point, as the locales C and C.UTF-8 do."))
 		info.Collate = ""
 	}
-	if strings.HasPrefix(info.Ctype, "tr_") || strings.HasPrefix(info.Ctype, "az_") {
+	if ctype, supported := locale.Ctype(info.Ctype); !supported {
 		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "seqd does not support the case conversion of locale \"%s\"", info.Ctype).
 			WithHint("The database converts case as the locale C.UTF-8 does."))
-		info.Ctype = "C.UTF-8"
+		info.Ctype = ctype
 	}
 	if info.UnicodeCase() != template.UnicodeCase() && dependsOnCtype(template) {
 		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "the new database keeps the LC_CTYPE of template database \"%s\"", template.Name).
@@ -47,10 +41,6 @@ func (s *executor) setLocale(info *engine.DatabaseInfo, template *engine.Databas
 			WithHint("Use template0 as the template."))
 		info.Ctype = template.Ctype
 	}
-}
-
-func sortsByCodePoint(locale string) bool {
-	return locale == "" || strings.EqualFold(strings.ReplaceAll(locale, "-", ""), "C.UTF8")
 }
 
 // dependsOnCtype reports whether a database has objects that another LC_CTYPE could invalidate, such as a unique
