@@ -166,6 +166,7 @@ func (t *translator) translateServer(args []string) ([]string, error) {
 		}
 		t.set("SEQD_POSTGRES_READY", "true")
 		t.translateTimeZone(args)
+		t.translateLocale()
 	}
 	// Also pass on a directory that cannot be read, so that seqd reports the error.
 	if entries, err := fs.ReadDir(t.Files, relative(InitDir)); len(entries) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -205,10 +206,8 @@ func (t *translator) translateNames() error {
 	if database = cmp.Or(database, user); database != "" && !t.given("database") {
 		t.set("SEQD_DATABASE", database)
 	}
-	for _, name := range postgresVariables {
-		if strings.HasPrefix(name, "POSTGRES_INITDB_") && t.get(name) != "" {
-			t.note("ignoring %s, because seqd does not run initdb", name)
-		}
+	if t.get("POSTGRES_INITDB_WALDIR") != "" {
+		t.note("ignoring POSTGRES_INITDB_WALDIR, because seqd does not run initdb")
 	}
 	return errors.Join(err1, err2)
 }

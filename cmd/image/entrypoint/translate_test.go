@@ -36,11 +36,14 @@ func (c testCase) translate() (Plan, error) {
 		Unwritable: append(unwritable, readOnly...)})
 }
 
-// summary returns a plan's variables without their prefix, followed by its command.
+// summary returns a plan's variables without their prefix, followed by its command. It omits the default locale,
+// which TestLocale checks.
 func summary(p Plan) string {
 	var words []string
 	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
-		words = append(words, strings.TrimPrefix(name, "SEQD_")+"="+p.Env[name])
+		if name != "SEQD_IMAGE_LOCALE" {
+			words = append(words, strings.TrimPrefix(name, "SEQD_")+"="+p.Env[name])
+		}
 	}
 	return strings.Join(append(words, p.Args...), " ")
 }
@@ -74,7 +77,7 @@ func TestTranslate(t *testing.T) {
 		{env: p + " SEQD_CLUSTER_LISTEN=off", args: "--listen=:1", want: "PASSWORD=p POSTGRES_READY=true seqd --listen=:1"},
 		{env: "POSTGRES_PASSWORD_FILE=/p POSTGRES_HOST_AUTH_METHOD=md5", files: map[string]string{"/p": "p\n"}, want: dropIn + " seqd"},
 		{env: p + " POSTGRES_USER=u", want: strings.Replace(dropIn, " ", " DATABASE=u ", 1) + " SUPERUSER=u seqd"},
-		{env: p + " POSTGRES_INITDB_ARGS=-k", want: dropIn + " seqd", note: "ignoring POSTGRES_INITDB_ARGS"},
+		{env: p + " POSTGRES_INITDB_ARGS=-k", want: dropIn + " seqd", note: "ignoring -k in POSTGRES_INITDB_ARGS"},
 		{env: p + " POSTGRES_HOST_AUTH_METHOD=trust", note: "anyone who can reach the port",
 			want: "ALLOW_UNAUTHENTICATED=true " + strings.Replace(dropIn, " PASSWORD=p", "", 1) + " seqd"},
 		{env: "SEQD_LISTEN=:1", files: map[string]string{InitDir + "/a.sh": ""}, want: "INIT=" + InitDir + " seqd"},
