@@ -1,73 +1,87 @@
 //go:build ignore
 
-// This file caches blocks of IDs from seqd. It uses seqdConfig from pool.go. See docs/applications.md.
+// This file caches blocks of IDs from seqd. It needs pool.go. See docs/applications.md.
 package main
 
 import (
 	"context"
-	"fmt"
-	"log"
-	"time"
+	"sync"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
+// blockSQL returns NULLs if the values are not consecutive, or if they encode a time, which would become stale.
+const blockSQL = `SELECT first, last FROM seqd.nextval_range((
+	SELECT seqrelid FROM pg_sequence WHERE seqrelid = $1::regclass AND seqincrement = 1
+	AND NOT EXISTS (SELECT FROM pg_seclabel WHERE objoid = seqrelid AND label ~ 'values=(time|shuffled)')), 1000)`
+
 // Sequence holds cached values of a seqd sequence.
-type Sequence chan int64
+type Sequence struct {
+	Name string
 
-// NewSequence fills a cache in the background until ctx is done.
-func NewSequence(ctx context.Context, name string) Sequence {
-	s := make(Sequence, 500)
-	go func() {
-		for ctx.Err() == nil {
-			if err := s.fill(ctx, name); err != nil {
-				log.Printf("could not get IDs from seqd: %v", err)
-				time.Sleep(100 * time.Millisecond)
-			}
-		}
-	}()
-	return s
+	mu       sync.Mutex
+	cache    []int64
+	uncached bool    // The sequence has no blocks, so each ID needs a call.
+	filling  *refill // Request in progress, or nil.
 }
 
-// fill connects, and keeps the cache full until an error occurs.
-func (s Sequence) fill(ctx context.Context, name string) error {
-	conn, err := pgx.ConnectConfig(ctx, seqdConfig().ConnConfig)
-	if err != nil {
-		return err
-	}
-	defer conn.Close(ctx)
+type refill struct {
+	done chan struct{}
+	err  error
+}
+
+// Next returns the next value. Only callers that find the cache empty see an error.
+func (s *Sequence) Next(ctx context.Context) (int64, error) {
 	for {
-		var first, last int64
-		attempt, cancel := context.WithTimeout(ctx, 2*time.Second)
-		err := conn.QueryRow(attempt, "SELECT first, last FROM seqd.nextval_range($1, 1000)", name).Scan(&first, &last)
-		cancel()
-		if err != nil {
-			return err
+		s.mu.Lock()
+		if len(s.cache) <= 500 && s.filling == nil && !s.uncached {
+			s.filling = &refill{done: make(chan struct{})}
+			go s.fill(s.filling)
 		}
-		for i := range last - first + 1 {
-			select {
-			case s <- first + i:
-			case <-ctx.Done():
-				return nil
+		if len(s.cache) > 0 {
+			id := s.cache[0]
+			s.cache = s.cache[1:]
+			s.mu.Unlock()
+			return id, nil
+		}
+		filling, uncached := s.filling, s.uncached
+		s.mu.Unlock()
+		if uncached {
+			return nextval(ctx, s.Name)
+		}
+		select {
+		case <-filling.done:
+			if filling.err != nil {
+				return 0, filling.err
 			}
+		case <-ctx.Done():
+			return 0, ctx.Err()
 		}
 	}
 }
 
-// Next returns the next cached value.
-func (s Sequence) Next(ctx context.Context) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
-	defer cancel()
-	select {
-	case id := <-s:
-		return id, nil
-	case <-ctx.Done():
-		return 0, fmt.Errorf("could not get an ID from seqd: %w", ctx.Err())
+func (s *Sequence) fill(r *refill) {
+	defer close(r.done)
+	var first, last *int64
+	r.err = query(context.Background(), blockSQL, []any{s.Name}, &first, &last)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.filling = nil
+	if r.err != nil {
+		return
+	}
+	if first == nil {
+		s.uncached = true
+		return
+	}
+	for i := range *last - *first + 1 {
+		s.cache = append(s.cache, *first+i)
 	}
 }
 
-func addOrder(ctx context.Context, shop *pgxpool.Pool, orders Sequence, item string) error {
+var orders = &Sequence{Name: "orders"}
+
+func addOrder(ctx context.Context, shop *pgxpool.Pool, item string) error {
 	id, err := orders.Next(ctx)
 	if err != nil {
 		return err

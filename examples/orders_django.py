@@ -9,6 +9,7 @@ def next_order():
 
 
 class Order(models.Model):
+    # Django calls the default when it creates an instance, so bulk_create gets IDs too.
     id = models.BigIntegerField(primary_key=True, default=next_order, editable=False)
     item = models.TextField()
 

@@ -1,19 +1,23 @@
 """A SQLAlchemy model whose primary key comes from ids.py."""
-from sqlalchemy import BigInteger, Column, Text, create_engine
-from sqlalchemy.orm import Session, declarative_base
+from sqlalchemy import BigInteger, Text, create_engine
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 from ids import nextval
 
-shop = create_engine("postgresql://app@db1/shop")
+shop = create_engine("postgresql+psycopg://app@db1/shop")
 
 
-class Order(declarative_base()):
+class Base(DeclarativeBase):
+    pass
+
+
+class Order(Base):
     __tablename__ = "orders"
-    id = Column(BigInteger, primary_key=True, default=lambda: nextval("orders"))
-    item = Column(Text)
+    # SQLAlchemy knows each ID before the INSERT, so add_all is correct even if the IDs are not in ascending order.
+    id: Mapped[int] = mapped_column(BigInteger, primary_key=True, default=lambda: nextval("orders"))
+    item: Mapped[str] = mapped_column(Text)
 
 
-def add_order(item):
-    with Session(shop) as session:
-        session.add(Order(item=item))
-        session.commit()
+def add_orders(*items):
+    with Session(shop) as session, session.begin():
+        session.add_all(Order(item=item) for item in items)

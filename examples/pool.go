@@ -5,6 +5,9 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"regexp"
 	"sync/atomic"
 	"time"
 
@@ -48,17 +51,31 @@ func replacePool(old *pgxpool.Pool) {
 	}
 }
 
-// nextval returns the next value of a sequence. It retries until ctx is done, so give ctx a deadline, such as 15 s.
-func nextval(ctx context.Context, sequence string) (id int64, err error) {
-	for {
+// permanent matches the SQLSTATEs that a retry cannot fix, such as those of a missing sequence or a wrong password.
+var permanent = regexp.MustCompile(`^(0A|22|28|3D|3F|42|532|54|55)`)
+
+var errUnavailable = errors.New("seqd is unavailable")
+
+// query runs a statement that is safe to repeat, and scans its row. It retries for up to 15 seconds.
+func query(ctx context.Context, sql string, args []any, row ...any) error {
+	for deadline := time.Now().Add(15 * time.Second); ; time.Sleep(100 * time.Millisecond) {
 		pool := seqd.Load()
 		attempt, cancel := context.WithTimeout(ctx, 2*time.Second)
-		err = pool.QueryRow(attempt, "SELECT nextval($1)", sequence).Scan(&id)
+		err := pool.QueryRow(attempt, sql, args...).Scan(row...)
 		cancel()
-		if err == nil || ctx.Err() != nil {
-			return id, err
+		var server *pgconn.PgError
+		if err == nil || ctx.Err() != nil || errors.As(err, &server) && permanent.MatchString(server.Code) {
+			return err
 		}
 		replacePool(pool)
-		time.Sleep(100 * time.Millisecond)
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%w: %w", errUnavailable, err)
+		}
 	}
+}
+
+// nextval returns the next value of a sequence.
+func nextval(ctx context.Context, sequence string) (id int64, err error) {
+	err = query(ctx, "SELECT nextval($1)", []any{sequence}, &id)
+	return id, err
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/clientenv"
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
@@ -24,7 +25,6 @@ import (
 
 const (
 	applicationsPage = "docs/applications.md"
-	python           = "/usr/bin/python3" // Debian's interpreter, which finds Debian's Python packages.
 	jdbc             = "/usr/share/java/postgresql.jar"
 	nodeModules      = ".cache/clients/node_modules"
 )
@@ -56,8 +56,8 @@ func (r route) adapt(code string) string {
 	return strings.NewReplacer("ids1", r.hosts[0], "ids2", r.hosts[1], "ids3", r.hosts[2]).Replace(code)
 }
 
-// smallCaches makes a program fetch one ID at a time, and cache only one.
-var smallCaches = strings.NewReplacer(", 1000)", ", 1)", "500)", "1)", "<= 500", "<= 0")
+// smallCaches makes a program fetch each ID when it is needed.
+var smallCaches = strings.NewReplacer(", 1000)", ", 1)", "<= 500", "<= 0")
 
 // source returns a program from the directory examples.
 func source(t *testing.T, file string) string {
@@ -84,7 +84,8 @@ type program struct {
 
 // preparePrograms returns all programs that run as processes.
 func preparePrograms(t *testing.T) []program {
-	for _, file := range []string{python, jdbc, manual.Path(t, nodeModules)} {
+	python := clientenv.Python(t)
+	for _, file := range []string{jdbc, manual.Path(t, nodeModules)} {
 		if _, err := os.Stat(file); err != nil {
 			testskip.Missing(t, testskip.Clients, err)
 		}
@@ -147,7 +148,7 @@ func goProgram(t *testing.T) program {
 func javaProgram(t *testing.T) program {
 	const address = "ids1:5433,ids2:5433,ids3:5433"
 	files := map[string]string{
-		"Orders.java": replace(t, source(t, "Orders.java"), address, `" + System.getProperty("hosts") + "`), "Pace.java": driver(t, "Pace.java"),
+		"Orders.java": replace(t, source(t, "Orders.java"), `"`+address+`"`, `System.getProperty("hosts")`), "Pace.java": driver(t, "Pace.java"),
 	}
 	javac, err := exec.LookPath("javac")
 	must.OK(t, err)

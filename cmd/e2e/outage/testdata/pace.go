@@ -25,5 +25,5 @@ func main() {
 		go pace(fmt.Sprint("pgxpool/", i), 200*time.Millisecond, func(ctx context.Context) (int64, error) { return nextval(ctx, "orders") })
 	}
 	milliseconds, _ := strconv.Atoi(os.Getenv("INTERVAL_MS")) // The test sets it.
-	pace("pgx", time.Duration(milliseconds)*time.Millisecond, NewSequence(context.Background(), "orders").Next)
+	pace("pgx", time.Duration(milliseconds)*time.Millisecond, orders.Next)
 }

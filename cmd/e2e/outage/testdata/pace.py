@@ -3,5 +3,5 @@ while True:
     try:
         os.write(1, f"id {psycopg.__name__} {nextval('orders')}\n".encode())
     except TimeoutError as e:
-        logging.warning(e)
+        print(e, e.__cause__, flush=True)
     time.sleep(int(os.environ["INTERVAL_MS"]) / 1000)

@@ -1,4 +1,5 @@
 import java.sql.*;
+import java.util.Scanner;
 import org.hibernate.*;
 import org.hibernate.cfg.Configuration;
 
@@ -10,47 +11,61 @@ class Play {
         void add(String item) throws Exception;
     }
 
+    static void attempt(Adding to, String item) {
+        try {
+            to.add(item);
+        } catch (Exception e) {
+            Throwable cause = e;
+            while (cause.getCause() != null) cause = cause.getCause();
+            System.out.println(e.getMessage().contains("unavailable") ? e.getMessage() : cause.getMessage());
+        }
+    }
+
     static Thread adding(String name, Adding to) {
         Thread t = new Thread(() -> {
-            for (int i = 0; i < 9; i++) {
-                try {
-                    to.add(i % 3 == 1 ? "refused" : name);
-                } catch (Exception e) {
-                    Throwable cause = e;
-                    while (cause.getCause() != null) cause = cause.getCause();
-                    System.out.println(cause.getMessage());
-                }
-            }
+            for (int i = 0; i < 9; i++) attempt(to, i % 3 == 1 ? "refused" : name);
         });
         t.start();
         return t;
     }
 
-    public static void main(String[] args) throws Exception {
-        Thread[] all = new Thread[4];
-        for (int i = 0; i < 2; i++) {
-            Connection shop = DriverManager.getConnection(SHOP);
-            all[i] = adding("JDBC", item -> Orders.add(shop, item));
-        }
+    static Adding jdbc() throws SQLException {
+        Connection shop = DriverManager.getConnection(SHOP);
+        return item -> Orders.add(shop, item);
+    }
+
+    static Adding hibernate() {
         Configuration c = new Configuration().addAnnotatedClass(Order.class).setProperty("hibernate.connection.url", SHOP);
         SessionFactory shop = c.buildSessionFactory();
-        for (int i = 2; i < 4; i++) {
-            all[i] = adding("Hibernate", item -> {
-                Session session = shop.openSession();
-                Transaction transaction = session.beginTransaction();
-                try {
-                    Order order = new Order();
-                    order.item = item;
-                    session.persist(order);
-                    transaction.commit();
-                } catch (Exception e) {
-                    transaction.rollback();
-                    throw e;
-                } finally {
-                    session.close();
-                }
-            });
-        }
+        return item -> {
+            Session session = shop.openSession();
+            Transaction transaction = session.beginTransaction();
+            try {
+                Order order = new Order();
+                order.item = item;
+                session.persist(order);
+                transaction.commit();
+            } catch (Exception e) {
+                transaction.rollback();
+                throw e;
+            } finally {
+                session.close();
+            }
+        };
+    }
+
+    public static void main(String[] args) throws Exception {
+        Adding jdbc = jdbc(), hibernate = hibernate();
+        Thread[] all = {adding("JDBC", jdbc), adding("JDBC", jdbc()), adding("Hibernate", hibernate), adding("Hibernate", hibernate)};
         for (Thread t : all) t.join();
+
+        System.out.println("done");
+        String current = "";
+        for (Scanner in = new Scanner(System.in); in.hasNext(); System.out.println("done")) {
+            String item = in.next(), name = in.next();
+            if (!name.equals(current)) Orders.IDS = OrderIds.IDS = new Sequence(name);
+            current = name;
+            attempt(item.equals("JDBC") ? jdbc : hibernate, item);
+        }
     }
 }

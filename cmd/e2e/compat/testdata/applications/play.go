@@ -16,7 +16,6 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	orders := NewSequence(ctx, "orders")
 	var adding sync.WaitGroup
 	for range 3 {
 		adding.Go(func() {
@@ -25,18 +24,42 @@ func main() {
 				if i%3 == 1 {
 					cached, direct = "refused", "refused"
 				}
-				if err := addOrder(ctx, shop, orders, cached); err != nil {
+				if err := addOrder(ctx, shop, cached); err != nil {
 					fmt.Println(err)
 				}
-				id, err := nextval(ctx, "orders")
-				if err == nil {
-					_, err = shop.Exec(ctx, "INSERT INTO orders VALUES ($1, $2)", id, direct)
-				}
-				if err != nil {
+				if err := addDirectly(ctx, shop, "orders", direct); err != nil {
 					fmt.Println(err)
 				}
 			}
 		})
 	}
 	adding.Wait()
+
+	fmt.Println("done")
+	for {
+		var item, sequence string
+		if _, err := fmt.Scan(&item, &sequence); err != nil {
+			return
+		}
+		if orders.Name != sequence {
+			orders = &Sequence{Name: sequence}
+		}
+		if item == "pgx" {
+			err = addOrder(ctx, shop, item)
+		} else {
+			err = addDirectly(ctx, shop, sequence, item)
+		}
+		if err != nil {
+			fmt.Println(err)
+		}
+		fmt.Println("done")
+	}
+}
+
+func addDirectly(ctx context.Context, shop *pgxpool.Pool, sequence, item string) error {
+	id, err := nextval(ctx, sequence)
+	if err == nil {
+		_, err = shop.Exec(ctx, "INSERT INTO orders VALUES ($1, $2)", id, item)
+	}
+	return err
 }

@@ -1,5 +1,6 @@
 // Inserts with the node-postgres program of docs/applications.md, three at a time.
-const { addOrder } = require(process.cwd() + '/page.js')
+require('pg').types.setTypeParser(20, Number) // Many applications round a bigint like this.
+const { orders, addOrder } = require(process.cwd() + '/page.js')
 
 async function add(name) {
   for (let i = 0; i < 6; i++) {
@@ -7,4 +8,17 @@ async function add(name) {
   }
 }
 
-Promise.all(Array.from({ length: 3 }, () => add('node-postgres'))).then(() => process.exit())
+async function main() {
+  await Promise.all(Array.from({ length: 3 }, () => add('node-postgres')))
+  console.log('done')
+  const sequences = {}
+  for await (const line of require('readline').createInterface({ input: process.stdin })) {
+    const [item, name] = line.split(' ')
+    sequences[name] ??= new orders.constructor(name)
+    orders.nextval = () => sequences[name].nextval()
+    await addOrder(item).catch((e) => console.log(e.message))
+    console.log('done')
+  }
+}
+
+main().then(() => process.exit())

@@ -16,3 +16,14 @@ add('Rails')
 child = fork { add('Rails') }
 add('Rails')
 abort unless Process.wait2(child)[1].success?
+
+puts 'done'
+$stdin.each_line do |line|
+  item, name = line.split
+  Seqd::SEQUENCES[['orders', Process.pid]] = Seqd::SEQUENCES[name] ||= Seqd::Sequence.new(name)
+  Order.create!(item: item)
+rescue StandardError => e
+  puts e.message
+ensure
+  puts 'done'
+end

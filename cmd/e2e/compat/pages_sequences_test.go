@@ -1,0 +1,158 @@
+package compat
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+)
+
+// driver is a running program of testdata/applications. After its first rows, it reads lines of the form
+// "ITEM SEQUENCE", and inserts one row for each with an ID from that sequence. It prints any error, and then "done".
+type driver struct {
+	in  io.Writer
+	out *bufio.Scanner
+}
+
+// output returns what the driver prints before the next "done".
+func (d *driver) output(t *testing.T) (text string) {
+	t.Helper()
+	for d.out.Scan() {
+		if d.out.Text() == "done" {
+			return text
+		}
+		text += d.out.Text() + "\n"
+	}
+	t.Fatalf("the program exited:\n%s", text)
+	return ""
+}
+
+// probe inserts rows with one of a driver's programs.
+type probe struct {
+	*driver
+	t          *testing.T
+	item, role string
+	seqd, shop *pgx.Conn
+	sequence   string
+}
+
+// use makes the program switch to a new sequence.
+func (p *probe) use(name, options string) {
+	p.sequence = strings.ToLower(strings.ReplaceAll(p.item, "-", "_")) + "_" + name
+	p.exec("CREATE SEQUENCE $s " + options + "; GRANT USAGE ON $s TO app")
+}
+
+// exec runs statements in seqd. In them, $s stands for the current sequence, and $r for the program's role.
+func (p *probe) exec(sql string) {
+	p.t.Helper()
+	_, err := p.seqd.Exec(p.t.Context(), strings.NewReplacer("$s", p.sequence, "$r", p.role).Replace(sql))
+	must.OK(p.t, err)
+}
+
+func (p *probe) insert() (failure string) {
+	p.t.Helper()
+	_, err := fmt.Fprintln(p.in, p.item, p.sequence)
+	must.OK(p.t, err)
+	return p.output(p.t)
+}
+
+// id inserts a row, deletes it, and returns the ID that was stored.
+func (p *probe) id() (id int64) {
+	p.t.Helper()
+	if failure := p.insert(); failure != "" {
+		p.t.Fatalf("%s: %s", p.sequence, failure)
+	}
+	// The rows from the sequence "orders" have seven digits.
+	must.OK(p.t, p.shop.QueryRow(p.t.Context(), "DELETE FROM orders WHERE id NOT BETWEEN 1e6 AND 1e7 RETURNING id").Scan(&id))
+	return id
+}
+
+func (p *probe) wantIDs(ids ...int64) {
+	p.t.Helper()
+	for _, want := range ids {
+		if got := p.id(); got != want {
+			p.t.Errorf("%s: got the ID %d, want %d", p.sequence, got, want)
+		}
+	}
+}
+
+// wantError expects the reason for an error. A program that has retried reports that seqd is unavailable.
+func (p *probe) wantError(reason string) {
+	p.t.Helper()
+	if got := p.insert(); !strings.Contains(got, reason) || strings.Contains(got, "unavailable") {
+		p.t.Errorf("%s: got the error %q, want %q without a retry", p.sequence, got, reason)
+	}
+}
+
+// checkSequences checks that a program works with each kind of sequence, that it reports permanent errors at once,
+// and that it continues when their cause is gone.
+func (d *driver) checkSequences(t *testing.T, item, role, ids, shop string) {
+	p := &probe{driver: d, t: t, item: item, role: role, seqd: pgserver.Connect(t, ids), shop: pgserver.Connect(t, shop)}
+	p.checkKinds()
+	p.checkErrors()
+}
+
+func (p *probe) checkKinds() {
+	const shuffled = "MINVALUE 100000000 MAXVALUE 999999999 WITH (values = shuffled, secret = '000102030405060708090a0b0c0d0e0f')"
+	p.use("shuffled", shuffled)
+	p.wantIDs(397184439) // See docs/time-ordered-and-shuffled.md.
+
+	p.use("time", "WITH (values = time)")
+	for range 3 { // An ID from a cache would be older than one that was allocated before the call.
+		var before int64
+		must.OK(p.t, p.seqd.QueryRow(p.t.Context(), "SELECT nextval($1)", p.sequence).Scan(&before))
+		if id := p.id(); id <= before {
+			p.t.Errorf("%s: the ID %d is stale, because %d was allocated before the call", p.sequence, id, before)
+		}
+	}
+
+	p.use("odd", "START 9007199254740993 INCREMENT 2") // A float64 cannot hold these values.
+	p.wantIDs(1<<53+1, 1<<53+3, 1<<53+5)
+	p.use("descending", "INCREMENT -1")
+	p.wantIDs(-1, -2, -3)
+
+	p.use("cached", "WITH (audit = blocks)") // Other options must not turn off the cache.
+	p.wantIDs(1)
+	var last int64
+	must.OK(p.t, p.seqd.QueryRow(p.t.Context(), "SELECT last_value FROM "+p.sequence).Scan(&last))
+	if cached := last > 1; cached != (p.item != "pgxpool") {
+		p.t.Errorf("%s: last_value is %d after one ID", p.sequence, last)
+	}
+}
+
+func (p *probe) checkErrors() {
+	const largest = 1<<63 - 1
+	p.use("exhausted", fmt.Sprint("START ", largest-2))
+	p.wantIDs(largest-2, largest-1, largest) // The failed request for the next block must not hide these.
+	p.wantError("reached maximum value")
+
+	p.use("suspended", "MINVALUE 100000000 WITH (values = shuffled)")
+	p.exec("SET check_function_bodies = off")
+	p.exec("SELECT pg_catalog.setval('public.$s', 100000005, true)") // This is a dump that lacks the secret.
+	p.exec("RESET check_function_bodies")
+	p.wantError("suspended")
+
+	p.use("repaired", "")
+	p.exec("DROP SEQUENCE $s")
+	p.wantError("does not exist")
+	p.exec("CREATE SEQUENCE $s")
+	p.wantError("permission denied")
+	p.exec("GRANT USAGE ON $s TO app")
+	const disconnect = "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = '$r'"
+	for _, c := range []struct{ cause, reason, repair string }{
+		{"GRANT with_password TO $r", "password", "REVOKE with_password FROM $r"},
+		{"ALTER ROLE $r NOLOGIN", "not permitted to log in", "ALTER ROLE $r LOGIN"},
+	} {
+		p.exec(c.cause)
+		p.exec(disconnect)
+		p.wantError(c.reason)
+		p.exec(c.repair)
+	}
+	p.wantIDs(1)
+}
