@@ -2,37 +2,39 @@ package invoices
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"testing"
 )
 
 // invoice is a row of the table documents. Number is 0 if the invoice has no number.
 type invoice struct {
-	ID     int64
-	Tenant string
+	ID     string
+	Key    string
 	Number int64
 }
 
-// check verifies that the invoices of each tenant are numbered 1 to n, that seqd's counter for the tenant is at n,
-// and that the workers received only the stored number for each invoice.
-func check(invoices []invoice, received map[int64][]int64, counters map[string]int64) (problems []string) {
+// check verifies that the invoices of each key are numbered 1 to n, that seqd's counter for the key is at n,
+// and that the workers printed only the stored number for each invoice.
+func check(invoices []invoice, printed map[string][]string, counters map[string]int64) (problems []string) {
 	numbers := map[string][]int64{}
 	for _, i := range invoices {
-		numbers[i.Tenant] = append(numbers[i.Tenant], i.Number)
-		if got := received[i.ID]; len(got) == 0 || slices.Min(got) != i.Number || slices.Max(got) != i.Number {
-			problems = append(problems, fmt.Sprintf("invoice %d has the number %d, but the workers received %d", i.ID, i.Number, got))
+		numbers[i.Key] = append(numbers[i.Key], i.Number)
+		want := fmt.Sprintf("INV-%s-%06d", path.Base(i.Key), i.Number)
+		if got := printed[i.ID]; slices.ContainsFunc(got, func(number string) bool { return number != want }) {
+			problems = append(problems, fmt.Sprintf("%s has the number %s, but the workers printed %s", i.ID, want, got))
 		}
 	}
-	for tenant, all := range numbers {
+	for key, all := range numbers {
 		slices.Sort(all)
 		for i, n := range all {
 			if n != int64(i+1) {
-				problems = append(problems, fmt.Sprintf("%s has the number %d in place of %d", tenant, n, i+1))
+				problems = append(problems, fmt.Sprintf("%s has the number %d in place of %d", key, n, i+1))
 				break
 			}
 		}
-		if counters[tenant] != int64(len(all)) {
-			problems = append(problems, fmt.Sprintf("%s has %d invoices, but its counter is at %d", tenant, len(all), counters[tenant]))
+		if counters[key] != int64(len(all)) {
+			problems = append(problems, fmt.Sprintf("%s has %d invoices, but its counter is at %d", key, len(all), counters[key]))
 		}
 	}
 	return problems
@@ -41,19 +43,19 @@ func check(invoices []invoice, received map[int64][]int64, counters map[string]i
 func TestCheck(t *testing.T) {
 	for name, c := range map[string]struct {
 		stored   int64
-		received []int64
+		printed  []string
 		counter  int64
 		problems int
 	}{
-		"gapless":           {2, []int64{2, 2}, 2, 0},
-		"gap":               {3, []int64{3}, 2, 1},
-		"duplicate":         {1, []int64{1}, 2, 1},
-		"no number":         {0, nil, 2, 2},
-		"two answers":       {2, []int64{2, 3}, 2, 1},
-		"gap after the end": {2, []int64{2}, 3, 1},
+		"gapless":           {2, []string{"INV-a-000002", "INV-a-000002"}, 2, 0},
+		"gap":               {3, nil, 2, 1},
+		"duplicate":         {1, nil, 2, 1},
+		"no number":         {0, nil, 2, 1},
+		"two answers":       {2, []string{"INV-a-000002", "INV-a-000003"}, 2, 1},
+		"gap after the end": {2, nil, 3, 1},
 	} {
-		invoices := []invoice{{1, "a", 1}, {2, "b", 1}, {3, "a", c.stored}}
-		got := check(invoices, map[int64][]int64{1: {1}, 2: {1}, 3: c.received}, map[string]int64{"a": c.counter, "b": 1})
+		invoices := []invoice{{"x", "a", 1}, {"y", "b", 1}, {"z", "a", c.stored}}
+		got := check(invoices, map[string][]string{"z": c.printed}, map[string]int64{"a": c.counter, "b": 1})
 		if len(got) != c.problems {
 			t.Errorf("%s: got %q, want %d problems", name, got, c.problems)
 		}

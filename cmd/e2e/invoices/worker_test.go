@@ -1,213 +1,199 @@
 package invoices
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
-	"os"
 	"slices"
-	"strconv"
-	"syscall"
+	"strings"
+	"sync"
+	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
-	"seqd/cmd/e2e/harness/seqdserver"
+	"github.com/jackc/pgx/v5"
 )
 
-// orderVariable is the environment variable that makes the test binary run as a worker.
-const orderVariable = "INVOICES_ORDER"
-
-// order tells a worker process what to do.
-type order struct {
-	Postgres string
-	Seqd     []string
-	// A writer creates the invoices whose ID is below Last, and modulo the number of writers equals Slot.
-	Slot, Last int
-	// Sweep makes the worker run step 4 instead. The worker exits when Last invoices have a number.
-	Sweep bool
-	// The worker kills itself when it reaches CrashAt after it has numbered CrashAfter invoices.
-	CrashAt    string
-	CrashAfter int
+// fault describes how a process ends. The zero value lets it finish.
+type fault struct {
+	at      point
+	leader  bool // The leader is killed at the point too, two passes before the process.
+	delayed bool // The process is killed a random time after the point.
+	abandon bool // The caller does not repeat the interrupted call, and so leaves the document to the retry job.
 }
 
-// The statements of docs/keys.md.
+var (
+	writerFaults = []fault{
+		{at: point{true, 1}, leader: true},
+		{at: point{false, 2}, abandon: true},
+		{at: point{true, 2}, leader: true, abandon: true},
+		{at: point{false, 3}},
+		{at: point{true, 3}, leader: true},
+		{at: point{false, 1}, delayed: true},
+	}
+	sweeperFaults = []fault{{at: point{true, 2}}, {at: point{false, 3}}, {at: point{true, 3}}}
+)
+
 const (
-	step1 = "INSERT INTO documents (id, number_key) VALUES ($1, $2)"
-	step2 = "SELECT nextval('invoices', $1, $2)"
-	step3 = "UPDATE documents SET number = $1 WHERE id = $2 AND number IS NULL"
-	step4 = "SELECT id, number_key FROM documents WHERE number IS NULL"
+	// dropEvery is the interval, in numbers, at which a worker loses a response from seqd.
+	dropEvery = 23
+	dropped   = "response dropped"
 )
 
-// crashPoints lists where a writer kills itself. "During" means that the statement has been sent, but its response
-// has not been read. A sweeper does not run step 1.
-var crashPoints = []string{"during step 1", "after step 1", "during step 2", "after step 2", "during step 3"}
-
-// tenantOf gives half of the invoices to one tenant, so that the workers compete for its key.
-func tenantOf(id int) string {
-	if id%7 < 3 || id%14 == 3 {
-		return "large/2026"
-	}
-	return fmt.Sprintf("tenant%d/2026", id%23)
-}
-
+// worker runs processes of a program one after another, behind its own proxies.
 type worker struct {
-	order
-	postgres, seqd *pgconn.PgConn
-	numbered       int
-	sending        string // Crash point that the next write to a connection reaches.
+	*site
+	t       *testing.T
+	program program
+	sockets string
+
+	mu        sync.Mutex // Guards the following fields.
+	process   *process
+	fault     fault
+	remaining int // Number of times that the process passes the point before it is killed.
+	leader    int
+	responses int
 }
 
-// runWorker carries out an order. It prints each number that it receives, and the point at which it crashes.
-func runWorker(encoded string) (err error) {
-	w := &worker{}
-	if err := json.Unmarshal([]byte(encoded), &w.order); err != nil {
-		return err
+func (s *site) newWorker(t *testing.T, p program) *worker {
+	w := &worker{site: s, t: t, program: p}
+	w.sockets = s.listen(t, w.reach)
+	return w
+}
+
+// listen starts proxies that list the nodes in random order.
+func (s *site) listen(t *testing.T, reach func(point) bool) string {
+	var addresses []string
+	for _, i := range rand.Perm(nodes) {
+		addresses = append(addresses, s.cluster.Nodes[i].Addr())
 	}
-	if w.postgres, err = w.connect(w.Postgres); err != nil {
-		return err
-	}
-	if w.Sweep {
-		return w.sweep()
-	}
-	return w.write()
+	return listen(t, s.postgres.Addr(), addresses, reach)
 }
 
-func (w *worker) reach(point string) {
-	if point != "" && point == w.CrashAt && w.numbered >= w.CrashAfter {
-		fmt.Println("crash", point)
-		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
-		time.Sleep(time.Hour)
-	}
-}
-
-// crashingConn lets a worker crash immediately after it has sent a statement.
-type crashingConn struct {
-	net.Conn
-	w *worker
-}
-
-func (c crashingConn) Write(p []byte) (int, error) {
-	n, err := c.Conn.Write(p)
-	c.w.reach(c.w.sending)
-	return n, err
-}
-
-func (w *worker) connect(dsn string) (*pgconn.PgConn, error) {
-	config, err := pgconn.ParseConfig(dsn)
-	if err != nil {
-		return nil, err
-	}
-	config.AfterNetConnect = func(_ context.Context, _ *pgconn.Config, conn net.Conn) (net.Conn, error) {
-		return crashingConn{conn, w}, nil
-	}
-	return pgconn.ConnectConfig(context.Background(), config)
-}
-
-func text(args ...string) (params [][]byte) {
-	for _, a := range args {
-		params = append(params, []byte(a))
-	}
-	return params
-}
-
-// query runs a statement in PostgreSQL.
-func (w *worker) query(crashPoint, sql string, args ...string) ([][][]byte, error) {
-	w.sending = crashPoint
-	result := w.postgres.ExecParams(context.Background(), sql, text(args...), nil, nil, nil).Read()
-	w.sending = ""
-	return result.Rows, result.Err
-}
-
-// integer runs a query that returns one integer.
-func (w *worker) integer(sql string) (int, error) {
-	rows, err := w.query("", sql)
-	if err != nil {
-		return 0, err
-	}
-	return strconv.Atoi(string(rows[0][0]))
-}
-
-// write continues after the last invoice of its slot. It leaves the unfinished invoices of its predecessors to
-// the sweepers.
-func (w *worker) write() error {
-	last, err := w.integer(fmt.Sprintf("SELECT coalesce(max(id), %d) FROM documents WHERE id %% %d = %d", w.Slot-writers, writers, w.Slot))
-	for id := last + writers; err == nil && id < w.Last; id += writers {
-		// The INSERT of a predecessor may still commit.
-		if _, err = w.query("during step 1", step1+" ON CONFLICT DO NOTHING", strconv.Itoa(id), tenantOf(id)); err == nil {
-			w.reach("after step 1")
-			err = w.number(strconv.Itoa(id), tenantOf(id))
-		}
-	}
-	return err
-}
-
-// sweep also finds the invoices that a writer or another sweeper is numbering at the same time.
-func (w *worker) sweep() error {
-	for ; ; time.Sleep(50 * time.Millisecond) {
-		rows, err := w.query("", step4)
-		if err != nil {
-			return err
-		}
-		for _, row := range rows {
-			if err := w.number(string(row[0]), string(row[1])); err != nil {
-				return err
+// reach injects the faults that are due at a point, and reports whether the connection continues.
+func (w *worker) reach(p point) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if process := w.process; p == w.fault.at {
+		switch w.remaining--; {
+		case w.remaining < 0:
+			_ = process.Kill()
+			return false
+		case w.remaining == 1 && w.fault.delayed:
+			time.AfterFunc(rand.N(2*time.Millisecond), func() { _ = process.Kill() })
+		case w.remaining == 1 && w.fault.leader:
+			if err := w.cluster.Kill9(w.leader); err != nil {
+				w.t.Error(err)
 			}
-		}
-		if len(rows) > 0 {
-			continue
-		}
-		if n, err := w.integer("SELECT count(number) FROM documents"); err != nil || n >= w.Last {
-			return err
+			w.count("leader killed " + p.String())
+			return p.step != 2
 		}
 	}
+	if p == (point{true, 2}) {
+		if w.responses++; w.responses%dropEvery == 0 {
+			w.count(dropped)
+			return false
+		}
+	}
+	return true
 }
 
-// retryable lists the errors that the loss of a leader may cause.
-var retryable = []string{"40001", "40003", "57P03"}
-
-// number runs steps 2 and 3.
-func (w *worker) number(id, key string) (err error) {
-	var number string
-	for range seqdserver.Attempts() {
-		var server *pgconn.PgError
-		if number, err = w.nextval(id, key); err == nil || errors.As(err, &server) && !slices.Contains(retryable, server.Code) {
-			break
-		}
-		if w.seqd != nil {
-			_ = w.seqd.Conn().Close()
-			w.seqd = nil
-		}
+// run runs one process, which passes the point of the fault the given number of times. It returns how many lines the
+// process has printed, and whether it was killed.
+func (w *worker) run(f fault, passes int, args ...string) (lines int, wasKilled bool) {
+	w.mu.Lock()
+	p, err := w.program.start(w.sockets, args)
+	w.process, w.fault, w.remaining = p, f, passes
+	w.mu.Unlock()
+	if err != nil {
+		w.t.Error(err)
+		return 0, false
 	}
+	status, output, err := p.wait()
+	if err != nil || status > 0 || status == killed && f == (fault{}) {
+		w.t.Errorf("%s failed with the status %d (%v):\n%s", w.program.name, status, err, output)
+	} else if status == killed {
+		w.count(w.program.name + " killed " + f.at.String())
+	}
+	w.site.mu.Lock()
+	defer w.site.mu.Unlock()
+	for line := range strings.Lines(output) {
+		document, number, _ := strings.Cut(strings.TrimSpace(line), " ")
+		w.printed[document] = append(w.printed[document], number)
+		lines++
+	}
+	return lines, status == killed
+}
+
+// write adds the documents, and meets each fault once. After a crash, it also repeats the last call that succeeded.
+func (w *worker) write(documents []string) {
+	maxPasses := len(documents) / (len(writerFaults) + 1)
+	for i, f := range writerFaults {
+		// Both programs use the same tenants, so they compete for the keys. A repeated call names another tenant.
+		args := slices.Concat([]string{"add", fmt.Sprint("eu/tenant", i%2)}, documents)
+		var lines int
+		var wasKilled bool
+		run := func() { lines, wasKilled = w.run(f, 3+rand.IntN(maxPasses-5), args...) }
+		if !f.leader {
+			run()
+		} else if err := w.withFailover(run); err != nil {
+			w.t.Error(err)
+		}
+		if !wasKilled {
+			w.t.Errorf("%s was not killed %s", w.program.name, f.at)
+		}
+		if w.t.Failed() {
+			return
+		}
+		if f.abandon {
+			documents = slices.Delete(documents, lines, lines+1)
+		}
+		documents = documents[max(0, lines-1):]
+	}
+	w.run(fault{}, 0, append([]string{"add", "eu/tenant0"}, documents...)...)
+}
+
+// withFailover calls run, which must kill w.leader. It then checks that an election took place, and restarts the node.
+func (w *worker) withFailover(run func()) error {
+	w.failover.Lock()
+	defer w.failover.Unlock()
+	leader, err := w.cluster.Leader()
 	if err != nil {
 		return err
 	}
-	fmt.Println("number", id, number)
-	w.reach("after step 2")
-	_, err = w.query("during step 3", step3, number, id)
-	w.numbered++
-	return err
+	term, err := w.cluster.Term(leader)
+	if err != nil {
+		return err
+	}
+	w.mu.Lock()
+	w.leader = leader
+	w.mu.Unlock()
+	run()
+	successor, err := w.cluster.Leader()
+	if err != nil {
+		return err
+	}
+	if next, err := w.cluster.Term(successor); err != nil || next <= term {
+		return fmt.Errorf("no election followed the kill: the term went from %d to %d (%v)", term, next, err)
+	}
+	if err := w.cluster.Restart(leader); err != nil {
+		return err
+	}
+	return w.cluster.AwaitVoters()
 }
 
-// nextval connects to a random node if necessary, and runs step 2 once.
-func (w *worker) nextval(id, key string) (number string, err error) {
-	ctx := context.Background()
-	if w.seqd == nil {
-		if w.seqd, err = w.connect(w.Seqd[rand.IntN(len(w.Seqd))]); err != nil {
-			return "", err
-		}
-		if _, err := w.seqd.Prepare(ctx, "step2", step2, nil); err != nil {
-			return "", err
+// sweep runs the retry job until it has met each fault. The job also finds the documents that other workers are
+// numbering at the same time. To give it enough work, sweep adds documents that were abandoned in an earlier year.
+func (w *worker) sweep(shop *pgx.Conn) {
+	for _, f := range sweeperFaults {
+		for attempts, wasKilled := 0, false; !wasKilled && !w.t.Failed(); attempts++ {
+			if attempts == 20 {
+				w.t.Errorf("the retry job in %s was not killed %s", w.program.name, f.at)
+				return
+			}
+			const add = "INSERT INTO documents SELECT unnest($1::text[]), 'eu/tenant0/1999'"
+			if _, err := shop.Exec(w.t.Context(), add, w.newDocuments(5)); err != nil {
+				w.t.Error(err)
+			}
+			_, wasKilled = w.run(f, rand.IntN(3), "retry")
 		}
 	}
-	w.sending = "during step 2"
-	result := w.seqd.ExecPrepared(ctx, "step2", text(key, id), nil, nil).Read()
-	w.sending = ""
-	if result.Err != nil {
-		return "", result.Err
-	}
-	return string(result.Rows[0][0]), nil
 }

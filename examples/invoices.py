@@ -1,0 +1,79 @@
+"""Numbers invoices without gaps, for each tenant and year. See "Gapless numbers" in docs/keys.md.
+
+Run invoices.sql, and replace the hosts here and in ids.py. Then run:
+
+    python invoices.py add acme doc-1 doc-2    # prints "doc-1 INV-2026-000001" and so on
+    python invoices.py retry                   # every minute, on any number of machines
+"""
+import sys
+
+import psycopg
+
+from ids import Seqd
+
+SHOP = "host=db1 dbname=shop user=app options='-c lock_timeout=2s'"  # a locked document must not block the retry job
+
+seqd = Seqd()
+
+
+def add_invoice(shop, tenant, document):
+    """Stores a document and returns its invoice number. It is safe to repeat the call, even in another year.
+
+    shop must be in autocommit mode and outside a transaction, because a rollback would leave a gap.
+    """
+    # Step 1: commit the document and its key.
+    shop.execute("""INSERT INTO documents (id, number_key) VALUES (%s, %s || to_char(now(), '/YYYY'))
+                    ON CONFLICT (id) DO NOTHING""", [document, tenant])
+    return number_document(shop, document)
+
+
+def number_document(shop, document):
+    """Returns a stored document's invoice number, and allocates it if necessary."""
+    key, number = shop.execute("SELECT number_key, number FROM documents WHERE id = %s", [document]).fetchone()
+    if number is None:
+        # Step 2: the request ID makes every call for this document return the same number.
+        (number,) = seqd.query("SELECT nextval('invoices', %s, %s)", key, document)
+        # Step 3: store the number, and use only what is stored.
+        (number,) = shop.execute("UPDATE documents SET number = coalesce(number, %s) WHERE id = %s RETURNING number",
+                                 [number, document]).fetchone()
+    year = key.rpartition("/")[2]
+    return f"INV-{year}-{number:06d}"  # unlike SQL's lpad and to_char, this keeps a seventh digit
+
+
+def retry(shop):
+    """Step 4: numbers the documents that a failure has left without a number. Returns how many still fail."""
+    failed, after = 0, ""
+    while batch := shop.execute("SELECT id FROM documents WHERE number IS NULL AND id > %s ORDER BY id LIMIT 100",
+                                [after]).fetchall():
+        for (document,) in batch:
+            try:
+                print(document, number_document(shop, document), flush=True)
+            except psycopg.Error as e:  # continue with the others; a TimeoutError from seqd ends the run
+                print(f"could not number document {document}: {e}", file=sys.stderr)
+                failed += 1
+            after = document
+    return failed
+
+
+def check_retain():
+    """Fails if request IDs can expire. A retry job that was down for longer would then leave gaps, without an error."""
+    (forever,) = seqd.query("""SELECT EXISTS (
+        SELECT FROM pg_seclabel WHERE objoid = 'invoices'::regclass AND label ~ 'retain=forever')""")
+    if not forever:
+        raise RuntimeError("request IDs can expire. In seqd, run: ALTER SEQUENCE invoices SET (retain = 'forever')")
+
+
+def main(args):
+    if args != ["retry"] and (len(args) < 3 or args[0] != "add"):
+        sys.exit("usage: invoices.py add TENANT DOCUMENT... | retry")
+    check_retain()
+    with psycopg.connect(SHOP, autocommit=True) as shop:
+        if args[0] == "add":
+            for document in args[2:]:
+                print(document, add_invoice(shop, args[1], document), flush=True)
+        elif failed := retry(shop):
+            sys.exit(f"documents without a number: {failed}")
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])

@@ -1,0 +1,31 @@
+-- Prepares seqd and PostgreSQL for invoices.go and invoices.py. Remove the lines for databases and roles that already
+-- exist, replace the hosts, and run:
+--
+--     psql -h ids1 -p 5433 -U postgres -v postgresql=postgresql://postgres@db1:5432 -f invoices.sql
+--
+-- If a server requires passwords, set one for the role app with \password, and put it in ~/.pgpass.
+\set ON_ERROR_STOP on
+
+-- in seqd
+CREATE ROLE app LOGIN;
+CREATE DATABASE ids;
+\connect ids
+CREATE EXTENSION IF NOT EXISTS seqd_keys;
+-- If a request ID expired before its number was stored, the retry would get a new number and leave a gap. To free
+-- memory, delete the keys of a past year from sequence_keys when all of its documents have a number.
+CREATE SEQUENCE invoices WITH (retain = 'forever');
+GRANT USAGE ON SEQUENCE invoices TO app;
+
+-- in the application's database
+\connect :postgresql
+CREATE ROLE app LOGIN;
+CREATE DATABASE shop;
+\connect shop
+CREATE TABLE documents (
+    id text PRIMARY KEY CHECK (octet_length(id) BETWEEN 1 AND 255), -- seqd's limits for a request ID and a key
+    number_key text NOT NULL CHECK (octet_length(number_key) <= 255),
+    number bigint,
+    UNIQUE (number_key, number)
+);
+CREATE INDEX ON documents (id) WHERE number IS NULL;
+GRANT SELECT, INSERT, UPDATE (number) ON documents TO app;
