@@ -169,7 +169,7 @@ type changer struct {
 // of the enclosing level, or nil for the statement itself.
 func (c *changes) changer(m *modification, outer *frame, out *returned) (*changer, error) {
 	t := &changedTable{guard: m.guard, f: &frame{}}
-	if !m.databases {
+	if m.catalog == nil {
 		var err error
 		if t, err = c.table(m.guard.rel.t, m.guard); err != nil {
 			return nil, err
@@ -249,8 +249,8 @@ func (c *changer) all() error {
 }
 
 func (c *changer) one() error {
-	if c.databases {
-		return c.updateDatabase()
+	if c.modification.catalog != nil {
+		return c.updateCatalog()
 	}
 	switch c.verb {
 	case verbInsert:

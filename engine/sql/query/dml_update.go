@@ -17,8 +17,8 @@ func (s *scope) update(m *modification, stmt *parser.UpdateStmt) error {
 	if m.set, err = s.setClauses(m, rel, stmt.Set); err != nil {
 		return err
 	}
-	if m.databases {
-		if err := m.finishDatabaseUpdate(stmt.Set); err != nil {
+	if m.catalog != nil {
+		if err := m.finishCatalogUpdate(stmt.Set); err != nil {
 			return err
 		}
 	}
@@ -68,7 +68,7 @@ func (s *scope) changed(m *modification, v verb, n *parser.RangeVar, others []pa
 	m.table = src.(*relationSource)
 	if m.keyTable != "" {
 		m.readAllColumns()
-	} else if !m.databases { // The rows of a system catalog have no numbers.
+	} else if m.catalog == nil { // The rows of a system catalog have no numbers.
 		m.number = s.newSlots(1)
 		m.table.number = m.number + 1
 	}

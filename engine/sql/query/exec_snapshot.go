@@ -53,7 +53,7 @@ func (p *Plan) freeze(s Session) (Session, error) {
 		return s, nil
 	}
 	for _, m := range p.modifications {
-		if m.databases {
+		if m.catalog != nil {
 			continue
 		}
 		if _, err := s.LockTable(m.guard.rel.t.OID, engine.RowExclusive); err != nil {
