@@ -193,6 +193,12 @@ func (a *alteration) alterRows() error {
 	if err := query.AlterRows(a.s.Evaluator(), a.change); err != nil {
 		return err
 	}
+	db.OwnedSequences(t.OID, func(seq *engine.Sequence) bool {
+		if ownedByNewColumn(seq, a.change.Old) { // PostgreSQL runs ALTER SEQUENCE … OWNED BY at this point.
+			a.s.DiscardCachedValues(seq.OID)
+		}
+		return true
+	})
 	err := a.validateForeignKeys(t)
 	db.Referencing(t.OID, func(other *engine.Table) bool {
 		if err == nil && other.OID != t.OID {
