@@ -18,17 +18,22 @@ type setvalGuard struct {
 // evaluatorFor returns the query.Session with which to run a statement's plan.
 func (s *Session) evaluatorFor(p *prepared) query.Session {
 	e, plan := evaluator{s}, p.plan
-	unused := func(table engine.OID) bool { return !e.Rows(table).Used() }
-	guard := setguard.Guard{Sources: plan.Sources(), FirstRows: slices.ContainsFunc(plan.InsertTargets(), unused)}
+	guard := setguard.Guard{Sources: plan.Sources()}
+	unused := func(table engine.OID) bool { return !unguarded{e}.HadCommittedRows(table) }
+	if targets := plan.ChangeTargets(); slices.ContainsFunc(targets, unused) {
+		guard.Targets = targets
+	} else if targets == nil && s.tx.frame != nil { // A default or a trigger allocates values for its caller's rows.
+		guard.Targets = s.tx.frame.caller.targets
+	}
 	if plan.CallsFunctions() || plan.Changes() || s.tx.frame != nil { // Triggers and constraints can call functions.
 		scope := s.newScope(plan)
-		scope.guard, scope.text = guard, p.text
+		scope.guard, scope.targets, scope.text = guard, guard.Targets, p.text
 		if plan.CallsFunctions() {
 			scope.keepOwnRows()
 		}
 		return scope
 	}
-	if !guard.FirstRows && len(guard.Sources) == 0 {
+	if len(guard.Sources) == 0 {
 		return e
 	}
 	return &setvalGuard{e, guard}
@@ -37,6 +42,15 @@ func (s *Session) evaluatorFor(p *prepared) query.Session {
 // NextVal implements query.Session.
 func (e *setvalGuard) NextVal(oid engine.OID) (int64, error) {
 	value, err := e.evaluator.NextVal(oid)
+	if err == nil {
+		e.guard.Allocated(unguarded{e.evaluator}, oid, value)
+	}
+	return value, err
+}
+
+// IdentityValue implements query.Session.
+func (e *setvalGuard) IdentityValue(oid engine.OID) (int64, error) {
+	value, err := e.evaluator.IdentityValue(oid)
 	if err == nil {
 		e.guard.Allocated(unguarded{e.evaluator}, oid, value)
 	}
@@ -61,16 +75,28 @@ func (e *setvalGuard) Skip(function string, oid engine.OID, count engine.SkipCou
 	return e.evaluator.Skip(function, oid, count)
 }
 
+func (s *Session) reclaimable() *restore.Reclaimable { return &s.directory.reclaimable }
+
 // unguarded implements setguard.Session.
 type unguarded struct{ evaluator }
 
 func (u unguarded) Tables() restore.Tables      { return u.s.partialTables().Tables() }
 func (u unguarded) Epoch(oid engine.OID) uint64 { return u.s.caller().Epoch(oid) }
 
+func (u unguarded) Cached(oid engine.OID) uint64 { return u.s.caller().Cached(oid) }
+
+func (u unguarded) HadCommittedRows(table engine.OID) bool {
+	if engine.IsTemporary(table) {
+		rows, _ := u.s.temp.Rows(table)
+		return rows.Used()
+	}
+	return u.s.backend.Contents().Rows(u.s.database, table).Used()
+}
+
 func (u unguarded) Settable(oid engine.OID, function string) (*engine.Sequence, error) {
 	return u.s.caller().Settable(oid, function)
 }
 
 func (u unguarded) Reclaimable(oid engine.OID) (*restore.Reclaimable, engine.SequenceID) {
-	return &u.s.directory.reclaimable, engine.SequenceID{Database: u.s.database, Sequence: oid}
+	return u.s.reclaimable(), engine.SequenceID{Database: u.s.database, Sequence: oid}
 }

@@ -1,65 +1,122 @@
 package restore
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"seqd/engine"
 	"seqd/engine/sequence"
 )
 
-// maxReclaimable limits the number of sequences that Reclaimable tracks. When it is reached, all are forgotten.
-const maxReclaimable = 10_000
+const (
+	// maxReclaimable limits the number of sequences that Reclaimable tracks. When it is reached, all are forgotten.
+	maxReclaimable = 10_000
+	// maxHolders limits the number of tables that Reclaimable records for one sequence.
+	maxHolders = 100
+)
 
-// Reclaimable tracks the sequences whose values have all gone to INSERTs into tables that have never had a committed
-// row. No other database can have rows with those values, so such a sequence can safely be set back. This is the
-// usual state of a test database in which every test is rolled back.
+// Reclaimable tracks the sequences whose values have all gone to rows of tables that have never had a committed row.
+// No other database can have rows with those values, so such a sequence can safely be set back. This is the usual
+// state of a test database in which every test is rolled back.
 //
 // The information is local to one node and is lost at a restart. Losing it only makes seqd reject a safe setval.
 // The zero value is ready for concurrent use.
 type Reclaimable struct {
-	mu   sync.Mutex
-	last map[engine.SequenceID]runEnd
+	mu      sync.Mutex
+	tallies map[engine.SequenceID]tally
 }
 
-// runEnd is the end of the run of reclaimable values that begins at a sequence's START. It is valid only in its
-// epoch, because after a RESTART or setval the same values can go to other clients.
-type runEnd struct {
-	value int64
-	epoch uint64
+// tally counts the reclaimable values of a sequence. Concurrent sessions report them in any order. A tally is valid
+// only in its epoch, because after a RESTART or setval the same values can go to other clients.
+type tally struct {
+	epoch   uint64
+	count   uint64
+	last    uint64       // Ordinal of the furthest value; START has the ordinal 1.
+	holders []engine.OID // Tables that received the values. Tallies share the array, so it is never modified.
 }
 
-// Note records that a value of a sequence has gone to such an INSERT. It has no effect if the previous value of the
-// sequence went elsewhere.
-func (r *Reclaimable) Note(id engine.SequenceID, p sequence.Params, epoch uint64, value int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if last, ok := r.last[id]; value != p.Start && (!ok || last != runEnd{value - p.Increment, epoch}) {
+// passed returns the number of values from START that a sequence in the given state has passed. It reports false if
+// the state is before START.
+func passed(p sequence.Params, at sequence.State) (uint64, bool) {
+	n := p.StepsLeft(p.Start) - p.StepsLeft(at.LastValue)
+	if at.IsCalled {
+		n++
+	}
+	return n, at.LastValue == p.Start || at.LastValue > p.Start == (p.Increment > 0)
+}
+
+// Note records that a value of a sequence has gone to a row of one of the given tables.
+func (r *Reclaimable) Note(id engine.SequenceID, p sequence.Params, epoch uint64, value int64, tables []engine.OID) {
+	ordinal, ok := passed(p, sequence.State{LastValue: value, IsCalled: true})
+	if !ok {
 		return
 	}
-	if r.last == nil || len(r.last) >= maxReclaimable {
-		r.last = map[engine.SequenceID]runEnd{}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t := r.tallies[id]
+	if t.epoch != epoch {
+		t = tally{epoch: epoch}
 	}
-	r.last[id] = runEnd{value, epoch}
+	for _, table := range tables {
+		if !slices.Contains(t.holders, table) {
+			t.holders = append(slices.Clip(t.holders), table)
+		}
+	}
+	t.count, t.last = t.count+1, max(t.last, ordinal)
+	r.put(id, t)
 }
 
-// All reports whether every value that a sequence in the given state has returned is reclaimable.
-func (r *Reclaimable) All(id engine.SequenceID, p sequence.Params, epoch uint64, now sequence.State) bool {
-	if !now.IsCalled {
-		return now.LastValue == p.Start
+// put stores a tally. The caller must hold r.mu.
+func (r *Reclaimable) put(id engine.SequenceID, t tally) {
+	if len(t.holders) > maxHolders {
+		return
+	}
+	if _, known := r.tallies[id]; !known && (r.tallies == nil || len(r.tallies) >= maxReclaimable) {
+		r.tallies = map[engine.SequenceID]tally{}
+	}
+	r.tallies[id] = t
+}
+
+// All reports whether every value that a sequence in the given state has passed was noted, except for the given
+// number of values that the caller has cached. It also returns the tables that received the values. The values are
+// reclaimable only if those tables still have never had rows.
+func (r *Reclaimable) All(id engine.SequenceID, p sequence.Params, epoch uint64, now sequence.State, cached uint64) ([]engine.OID, bool) {
+	n, ok := passed(p, now)
+	if !ok || n == 0 {
+		return nil, now == sequence.State{LastValue: p.Start, LogCount: now.LogCount}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	last, ok := r.last[id]
-	return ok && last == runEnd{now.LastValue, epoch}
+	t, ok := r.tallies[id]
+	return t.holders, ok && t.epoch == epoch && t.last <= n && t.count+cached == n
 }
 
-// Set records a setval call on a sequence for which All was true. If the call skips the sequence's first value, as
-// setval(…, 1) does, that value is reclaimable too.
-func (r *Reclaimable) Set(id engine.SequenceID, p sequence.Params, epoch uint64, to sequence.State) {
-	r.mu.Lock()
-	delete(r.last, id)
-	r.mu.Unlock()
-	if to.IsCalled {
-		r.Note(id, p, epoch, to.LastValue)
+// Set records a setval call that has skipped only reclaimable values, which the given tables may hold.
+func (r *Reclaimable) Set(id engine.SequenceID, p sequence.Params, epoch uint64, to sequence.State, tables []engine.OID) {
+	if n, ok := passed(p, to); ok {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.put(id, tally{epoch: epoch, count: n, last: n, holders: tables})
 	}
+}
+
+// CopyDatabase gives a database the tallies of its template. Call it before the database is created, so that they
+// count no value that the template allocates later.
+func (r *Reclaimable) CopyDatabase(template, database engine.OID) {
+	r.ForgetDatabase(database)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id, t := range r.tallies {
+		if id.Database == template && len(r.tallies) < maxReclaimable {
+			r.tallies[engine.SequenceID{Database: database, Sequence: id.Sequence}] = t
+		}
+	}
+}
+
+// ForgetDatabase removes the tallies of a database.
+func (r *Reclaimable) ForgetDatabase(database engine.OID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.tallies, func(id engine.SequenceID, _ tally) bool { return id.Database == database })
 }

@@ -50,13 +50,15 @@ func (s *session) Reclaimable(oid engine.OID) (*restore.Reclaimable, engine.Sequ
 }
 
 func (s *session) Sequence(oid engine.OID) (*engine.Sequence, error) {
-	return &engine.Sequence{OID: oid, Name: "s", Params: sequence.Params{Start: 1, Increment: 1}}, nil
+	return &engine.Sequence{OID: oid, Name: "s", Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 100}}, nil
 }
 
 func (s *session) Settable(oid engine.OID, _ string) (*engine.Sequence, error) {
 	return s.Sequence(oid)
 }
 func (s *session) Epoch(engine.OID) uint64                          { return 1 }
+func (s *session) Cached(engine.OID) uint64                         { return 0 }
+func (s *session) HadCommittedRows(engine.OID) bool                 { return false }
 func (s *session) SequenceState(engine.OID) (sequence.State, error) { return s.at, nil }
 func (s *session) Advance(_ engine.OID, value int64) (int64, error) { return value, nil }
 
@@ -81,7 +83,7 @@ func TestGuard(t *testing.T) {
 		check := func(call string, allowed bool, run func(*Guard, *session) (int64, error)) {
 			s := newSession(t)
 			for _, value := range test.firstRows {
-				(&Guard{FirstRows: true}).Allocated(s, seqOID, value)
+				(&Guard{Targets: []engine.OID{unused}}).Allocated(s, seqOID, value)
 			}
 			before := s.at
 			_, err := run(&Guard{Sources: []query.Source{{Table: test.source}}}, s)
