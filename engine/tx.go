@@ -82,6 +82,9 @@ func (p *PrivatePosition) Taken() []sequence.Block { return p.taken }
 
 const privateEpoch = 1 << 63
 
+// IsPrivateEpoch reports whether an epoch belongs to a PrivatePosition.
+func IsPrivateEpoch(epoch uint64) bool { return epoch&privateEpoch != 0 }
+
 // Advance records that the transaction has allocated values. The argument is the position after the allocation.
 func (p *PrivatePosition) Advance(to sequence.State) {
 	p.State = to

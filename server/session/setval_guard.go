@@ -77,6 +77,27 @@ func (e *setvalGuard) Skip(function string, oid engine.OID, count engine.SkipCou
 
 func (s *Session) reclaimable() *restore.Reclaimable { return &s.directory.reclaimable }
 
+// alteredEpochs returns the current epochs of the sequences that a commit alters without moving them.
+func (s *Session) alteredEpochs(c *engine.Commit) (epochs map[engine.SequenceID]uint64) {
+	if c == nil {
+		return nil
+	}
+	for _, w := range c.Writes {
+		put, ok := w.(*engine.PutSequence)
+		if !ok || put.Move != engine.MoveNone {
+			continue
+		}
+		id := engine.SequenceID{Database: c.Database, Sequence: put.Sequence.OID}
+		if at, ok := s.backend.Replicated(id); ok {
+			if epochs == nil {
+				epochs = map[engine.SequenceID]uint64{}
+			}
+			epochs[id] = at.Epoch
+		}
+	}
+	return epochs
+}
+
 // unguarded implements setguard.Session.
 type unguarded struct{ evaluator }
 

@@ -24,16 +24,32 @@ const (
 // The zero value is ready for concurrent use.
 type Reclaimable struct {
 	mu      sync.Mutex
-	tallies map[engine.SequenceID]tally
+	tallies map[tallyKey]tally
+}
+
+// tallyKey separates the position that a transaction has after RESTART from the committed one, which a rollback
+// restores.
+type tallyKey struct {
+	engine.SequenceID
+	private bool
+}
+
+func keyOf(id engine.SequenceID, epoch uint64) tallyKey {
+	return tallyKey{id, engine.IsPrivateEpoch(epoch)}
 }
 
 // tally counts the reclaimable values of a sequence. Concurrent sessions report them in any order. A tally is valid
 // only in its epoch, because after a RESTART or setval the same values can go to other clients.
 type tally struct {
-	epoch   uint64
-	count   uint64
-	last    uint64       // Ordinal of the furthest value; START has the ordinal 1.
-	holders []engine.OID // Tables that received the values. Tallies share the array, so it is never modified.
+	epoch            uint64
+	start, increment int64 // The options by which the values were counted.
+	count            uint64
+	last             uint64       // Ordinal of the furthest value; START has the ordinal 1.
+	holders          []engine.OID // Tables that received the values. Tallies share the array, so it is never modified.
+}
+
+func (t tally) isFor(p sequence.Params, epoch uint64) bool {
+	return t.epoch == epoch && t.start == p.Start && t.increment == p.Increment
 }
 
 // passed returns the number of values from START that a sequence in the given state has passed. It reports false if
@@ -54,9 +70,9 @@ func (r *Reclaimable) Note(id engine.SequenceID, p sequence.Params, epoch uint64
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	t := r.tallies[id]
-	if t.epoch != epoch {
-		t = tally{epoch: epoch}
+	t := r.tallies[keyOf(id, epoch)]
+	if !t.isFor(p, epoch) {
+		t = tally{epoch: epoch, start: p.Start, increment: p.Increment}
 	}
 	for _, table := range tables {
 		if !slices.Contains(t.holders, table) {
@@ -72,10 +88,11 @@ func (r *Reclaimable) put(id engine.SequenceID, t tally) {
 	if len(t.holders) > maxHolders {
 		return
 	}
-	if _, known := r.tallies[id]; !known && (r.tallies == nil || len(r.tallies) >= maxReclaimable) {
-		r.tallies = map[engine.SequenceID]tally{}
+	key := keyOf(id, t.epoch)
+	if _, known := r.tallies[key]; !known && (r.tallies == nil || len(r.tallies) >= maxReclaimable) {
+		r.tallies = map[tallyKey]tally{}
 	}
-	r.tallies[id] = t
+	r.tallies[key] = t
 }
 
 // All reports whether every value that a sequence in the given state has passed was noted, except for the given
@@ -88,8 +105,8 @@ func (r *Reclaimable) All(id engine.SequenceID, p sequence.Params, epoch uint64,
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	t, ok := r.tallies[id]
-	return t.holders, ok && t.epoch == epoch && t.last <= n && t.count+cached == n
+	t, ok := r.tallies[keyOf(id, epoch)]
+	return t.holders, ok && t.isFor(p, epoch) && t.last <= n && t.count+cached == n
 }
 
 // Set records a setval call that has skipped only reclaimable values, which the given tables may hold.
@@ -97,7 +114,24 @@ func (r *Reclaimable) Set(id engine.SequenceID, p sequence.Params, epoch uint64,
 	if n, ok := passed(p, to); ok {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.put(id, tally{epoch: epoch, count: n, last: n, holders: tables})
+		r.put(id, tally{epoch: epoch, start: p.Start, increment: p.Increment, count: n, last: n, holders: tables})
+	}
+}
+
+// Carry moves tallies to the epochs that a commit has started. The map holds the previous epochs of the sequences
+// that the commit has altered without moving them.
+func (r *Reclaimable) Carry(previous map[engine.SequenceID]uint64, effects []engine.Effect) {
+	if previous == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range effects {
+		epoch, altered := previous[e.ID]
+		if t, ok := r.tallies[keyOf(e.ID, epoch)]; ok && altered && t.epoch == epoch && e.Kind == engine.EffectReset {
+			t.epoch = e.Epoch
+			r.put(e.ID, t)
+		}
 	}
 }
 
@@ -109,7 +143,8 @@ func (r *Reclaimable) CopyDatabase(template, database engine.OID) {
 	defer r.mu.Unlock()
 	for id, t := range r.tallies {
 		if id.Database == template && len(r.tallies) < maxReclaimable {
-			r.tallies[engine.SequenceID{Database: database, Sequence: id.Sequence}] = t
+			id.Database = database
+			r.tallies[id] = t
 		}
 	}
 }
@@ -118,5 +153,5 @@ func (r *Reclaimable) CopyDatabase(template, database engine.OID) {
 func (r *Reclaimable) ForgetDatabase(database engine.OID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.tallies, func(id engine.SequenceID, _ tally) bool { return id.Database == database })
+	maps.DeleteFunc(r.tallies, func(id tallyKey, _ tally) bool { return id.Database == database })
 }

@@ -20,6 +20,8 @@ func TestReclaimingProtectsOtherValues(t *testing.T) {
 		"SELECT nextval('t_id_seq')",
 		"ALTER SEQUENCE t_id_seq CACHE 20; COMMIT; SELECT nextval('t_id_seq')",
 		"BEGIN; INSERT INTO t (n) VALUES (1); SELECT nextval('t_id_seq'); ROLLBACK",
+		"INSERT INTO t (n) VALUES (1); ROLLBACK; ALTER TABLE t ALTER id RESTART, SET UNLOGGED; COMMIT; SELECT nextval('t_id_seq')",
+		"INSERT INTO t (n) VALUES (1); ROLLBACK; SELECT setval('t_id_seq', 1); ALTER TABLE t SET UNLOGGED",
 		"DO $$ BEGIN PERFORM nextval('t_id_seq'); END $$",
 		"INSERT INTO other SELECT nextval('t_id_seq')",
 		"INSERT INTO other SELECT nextval('t_id_seq'); COMMIT; DROP TABLE other",
