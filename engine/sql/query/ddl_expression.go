@@ -26,20 +26,17 @@ func CheckConstraint(x parser.Expr, s Session, t *engine.Table, strict bool) err
 func CheckIndexPredicate(x parser.Expr, s Session, t *engine.Table, strict bool) error {
 	return storable(x, s, t, strict, kindIndexWhere, func(a *analyzer, e expr) error {
 		e, err := a.toBoolean(e, "WHERE")
-		if err == nil && anyExpr(e, isMutable) {
-			err = sqlstate.New(sqlstate.InvalidObjectDefinition, "functions in index predicate must be marked IMMUTABLE")
+		if err != nil {
+			return err
 		}
-		return err
+		return a.checkImmutable(e, sqlstate.New(sqlstate.InvalidObjectDefinition, "functions in index predicate must be marked IMMUTABLE"))
 	})
 }
 
 // CheckIndexExpression validates an expression in an index key.
 func CheckIndexExpression(x parser.Expr, s Session, t *engine.Table, strict bool) error {
-	return storable(x, s, t, strict, kindIndex, func(_ *analyzer, e expr) error {
-		if anyExpr(e, isMutable) {
-			return sqlstate.New(sqlstate.InvalidObjectDefinition, "functions in index expression must be marked IMMUTABLE")
-		}
-		return nil
+	return storable(x, s, t, strict, kindIndex, func(a *analyzer, e expr) error {
+		return a.checkImmutable(e, sqlstate.New(sqlstate.InvalidObjectDefinition, "functions in index expression must be marked IMMUTABLE"))
 	})
 }
 
@@ -101,12 +98,12 @@ func isMutable(e expr) bool {
 	case *ioCastExpr:
 		return dependsOnSettings(n.arg.typ(), "out") || dependsOnSettings(n.t, "in")
 	case *callExpr:
-		// PostgreSQL inlines these two functions, so the volatility of their bodies applies.
+		// PostgreSQL inlines these functions, so the volatility of their bodies applies.
 		switch {
 		case n.user != nil:
 		case n.Fn.Name == "textanycat":
 			return mutableAsText(n.args[1].typ())
-		case n.Fn.Name == "anytextcat":
+		case n.Fn.Name == "anytextcat", n.Fn.Name == "quote_literal", n.Fn.Name == "quote_nullable":
 			return mutableAsText(n.args[0].typ())
 		}
 		return n.Fn.Volatility != 'i'

@@ -131,6 +131,9 @@ func Generation(s Session, x parser.Expr, written string, t *engine.Table, colum
 	if from, err = generationColumns(fits, t); err != nil {
 		return "", nil, err
 	}
+	if err := a.checkImmutable(fits, errNotImmutable); err != nil {
+		return "", nil, err
+	}
 	if err := a.checkFormat(); err != nil {
 		return "", nil, err
 	}
@@ -164,10 +167,6 @@ func generationColumns(e expr, t *engine.Table) (from []int16, err error) {
 			}
 		case *sublinkExpr:
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "cannot use subquery in column generation expression").At(int(n.at))
-		default:
-			if isMutable(e) {
-				err = errNotImmutable
-			}
 		}
 		return err != nil
 	})
