@@ -18,15 +18,16 @@ import (
 
 // Run executes EXPLAIN and returns its rows, which have one column of type ColumnType.
 //
-// plan returns the root of the explained statement's plan, or nil for a utility statement. start is called only for
+// plan returns the root of the explained statement's plan, or nil for a utility statement. Its argument is true for
+// the form of EXPLAIN from which drivers infer nullability (see query.Plan.ShowNullExtension). start is called only for
 // ANALYZE. It starts that plan and returns its rows, or nil if the statement has finished without returning any.
-func Run(stmt *parser.ExplainStmt, plan func() (*query.PlanNode, error), start func() (query.Rows, error)) ([]string, error) {
+func Run(stmt *parser.ExplainStmt, plan func(nullability bool) (*query.PlanNode, error), start func() (query.Rows, error)) ([]string, error) {
 	o, err := readOptions(stmt.Options)
 	if err != nil {
 		return nil, err
 	}
 	began := time.Now()
-	node, err := plan()
+	node, err := plan(o.verbose && o.format == "json" && !o.analyze)
 	if err != nil {
 		return nil, err
 	}

@@ -121,11 +121,8 @@ func (c *cte) setColumns(cols []relColumn) error {
 			c.name, len(cols), len(c.columns)).At(int(c.pos))
 	}
 	c.cols = cols
-	for i := range cols {
-		cols[i].tableOID, cols[i].attnum = 0, 0
-		if i < len(c.columns) {
-			cols[i].name = c.columns[i]
-		}
+	for i, name := range c.columns {
+		cols[i].name = name
 	}
 	return nil
 }
@@ -134,6 +131,7 @@ func (c *cte) setColumns(cols []relColumn) error {
 func (c *cte) startRecursion(left *query) error {
 	cols := columnsOf(left, 0)
 	for i := range cols {
+		cols[i].tableOID, cols[i].attnum = 0, 0
 		if cols[i].typ == pgtypes.Unknown {
 			cols[i].typ = pgtypes.Text
 		}

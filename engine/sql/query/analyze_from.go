@@ -339,6 +339,7 @@ func (s *scope) joinAlias(n *parser.JoinExpr, j *joinSource, names []*namespaceI
 		}
 		for _, c := range r.columns {
 			if !c.hidden {
+				c.nullExtended = isNullExtended(r, &c)
 				all.columns = append(all.columns, c)
 			}
 		}
@@ -437,6 +438,7 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 		}
 		if c, ok := e.(*columnExpr); ok && (e == pair[0] || j.kind == parser.JoinRight) {
 			col.slot, col.tableOID, col.attnum = c.slot, c.tableOID, c.attnum
+			col.nullExtended = e == pair[0] && nullExtendedIn(left, l) || e == pair[1] && nullExtendedIn(right, r)
 		} else {
 			col.slot = s.newSlots(1)
 			j.merged = append(j.merged, usingColumn{slot: col.slot, left: pair[0], right: pair[1], e: e})

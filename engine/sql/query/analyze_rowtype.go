@@ -236,5 +236,8 @@ func columnsOf(q *query, slot int) []relColumn {
 			out[i].shape = q.shapes[i]
 		}
 	}
+	for _, i := range q.nullExtended {
+		out[i].nullExtended = true
+	}
 	return out
 }

@@ -242,6 +242,8 @@ type relColumn struct {
 	attnum   int16
 	// hidden is set if * omits the column, because USING has merged it or because it is a system column.
 	hidden bool
+	// nullExtended is set if the column can be null-extended inside its item, such as a subquery with an outer join.
+	nullExtended bool
 	// shape lists the fields of a row-valued column, if they are known.
 	shape []rowField
 	// use, if not nil, notes that the column is read.
@@ -274,7 +276,8 @@ func (l *level) referCTE(n int) {
 
 func columnNode(c *relColumn, r *namespaceItem, lvl int, at parser.Pos) *columnExpr {
 	c.use.note(c.attnum)
-	return &columnExpr{info: info{t: c.typ, mod: c.typmod, at: at, dom: c.domain}, level: lvl, slot: c.slot, rel: r, name: c.name, tableOID: c.tableOID, attnum: c.attnum, shape: c.shape}
+	return &columnExpr{info: info{t: c.typ, mod: c.typmod, at: at, dom: c.domain}, level: lvl, slot: c.slot, rel: r, name: c.name, tableOID: c.tableOID, attnum: c.attnum, shape: c.shape,
+		nullExtended: c.nullExtended}
 }
 
 func (r *namespaceItem) column(name string) *relColumn {

@@ -48,6 +48,7 @@ func (s *scope) returning(m *modification, c *parser.ReturningClause) error {
 		return sqlstate.New(sqlstate.GroupingError, "aggregate functions are not allowed in RETURNING")
 	}
 	targets.finish(s.a, m.q)
+	m.q.noteNullExtended(m.q.targets[m.from:])
 	if m.q.cols == nil {
 		m.q.cols = []Column{}
 	}

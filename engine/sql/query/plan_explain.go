@@ -1,6 +1,8 @@
 package query
 
 import (
+	"slices"
+
 	"seqd/engine"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
@@ -50,6 +52,42 @@ func (p *Plan) Explain(s Session) *PlanNode {
 		}
 	}
 	return n
+}
+
+// ShowNullExtension adapts the tree that Explain has returned to clients that infer from it which result columns can
+// be NULL. Rust's sqlx trusts the NOT NULL constraint of a column's table, unless the column is in the Output of the
+// inner side of an outer join. It searches only from the root through outer joins, and finds a column by its text.
+// If any column can be null-extended, the new root is therefore a left join whose inner side lists all such columns.
+func (p *Plan) ShowNullExtension(root *PlanNode) *PlanNode {
+	q, first := p.root, 0
+	if p.change != nil {
+		q, first = p.change.q, p.change.from
+	}
+	if q.nullExtended == nil {
+		return root
+	}
+	if left := [2]string{"Join Type", "Left"}; !slices.Contains(root.About, left) {
+		root = over(root, "Nested Loop", "Nested Loop Left Join")
+		root.About = [][2]string{left}
+		root.Children = append(root.Children, &PlanNode{Type: "Result", Text: "Result", Rows: 1, Relationship: "Inner"})
+	}
+	seen := map[string]int{}
+	for i, column := range q.cols {
+		text := column.Name
+		if c, ok := q.targets[first+i].(*columnExpr); ok {
+			text = c.fullName()
+		}
+		for name := text; seen[text] > 0; seen[name]++ {
+			text = name + "_" + itoa(seen[name])
+		}
+		seen[text]++
+		root.Output = append(root.Output, text)
+	}
+	inner := root.Children[1]
+	for _, i := range q.nullExtended {
+		inner.Output = append(inner.Output, root.Output[i])
+	}
+	return root
 }
 
 // nameSchemas sets Schema in all nodes of a tree, and returns the tree.
