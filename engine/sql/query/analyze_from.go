@@ -436,9 +436,13 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 		case j.kind == parser.JoinRight, j.kind == parser.JoinInner && t != l.typ && t == r.typ:
 			e = pair[1]
 		}
-		if c, ok := e.(*columnExpr); ok && (e == pair[0] || j.kind == parser.JoinRight) {
-			col.slot, col.tableOID, col.attnum = c.slot, c.tableOID, c.attnum
+		c, isColumn := e.(*columnExpr)
+		if isColumn {
+			col.tableOID, col.attnum = c.tableOID, c.attnum
 			col.nullExtended = e == pair[0] && nullExtendedIn(left, l) || e == pair[1] && nullExtendedIn(right, r)
+		}
+		if isColumn && (e == pair[0] || j.kind == parser.JoinRight) {
+			col.slot = c.slot
 		} else {
 			col.slot = s.newSlots(1)
 			j.merged = append(j.merged, usingColumn{slot: col.slot, left: pair[0], right: pair[1], e: e})

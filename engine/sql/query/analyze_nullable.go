@@ -1,6 +1,10 @@
 package query
 
-import "slices"
+import (
+	"slices"
+
+	"seqd/engine/sql/parser"
+)
 
 // A result column that comes straight from a NOT NULL column of a table can still be NULL, if it is null-extended: by
 // an outer join, by a grouping set that omits it, or as a column of OLD or NEW. This file finds such columns for
@@ -37,7 +41,7 @@ func (q *query) noteNullExtended(targets []expr) {
 			continue
 		}
 		if !known {
-			required, known = requiredColumns(q.where), true
+			required, known = append(requiredColumns(q.where), requiredByJoins(q.from)...), true
 		}
 		// An outer join makes all columns of an item NULL at once, so one column that is not NULL rules it out.
 		present := slices.ContainsFunc(required, func(r *columnExpr) bool {
@@ -46,6 +50,20 @@ func (q *query) noteNullExtended(targets []expr) {
 		if omitted || !present {
 			q.nullExtended = append(q.nullExtended, i)
 		}
+	}
+}
+
+// requiredByJoins returns columns that the conditions of inner joins keep from being NULL in the rows of src.
+func requiredByJoins(src source) []*columnExpr {
+	switch j, ok := src.(*joinSource); {
+	case !ok || j.kind == parser.JoinFull:
+		return nil
+	case j.kind == parser.JoinLeft:
+		return requiredByJoins(j.left)
+	case j.kind == parser.JoinRight:
+		return requiredByJoins(j.right)
+	default:
+		return slices.Concat(requiredByJoins(j.left), requiredByJoins(j.right), requiredColumns(j.on))
 	}
 }
 
