@@ -154,7 +154,7 @@ type IndexColumn struct {
 	Number     int16 // column number in the table, or 0 if the key is Expression
 	Expression string
 	Collation  string // as written, or "" for the column's collation
-	OpClass    string // as written, or "" for the type's default operator class
+	OpClass    string // name and options as SQL text, or "" for the type's default operator class
 	Desc       bool
 	NullsFirst bool
 }

@@ -60,6 +60,8 @@ func objectText(s Session, class, oid uint32, part int64) string {
 		if o, ok := builtin.OperatorByOID(oid); ok {
 			return "operator " + namespace.OperatorName(pgtypes.Regoperator, o)
 		}
+	case 2616, 2753:
+		return namespace.DescribeOpClass(s, oid)
 	case 2615:
 		if name, ok := namespace.SchemaName(s, engine.OID(oid)); ok {
 			return "schema " + name

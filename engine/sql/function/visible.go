@@ -13,8 +13,8 @@ func init() {
 		"pg_type_is_visible":           visible(typeIsVisible),
 		"pg_function_is_visible":       visible(functionIsVisible),
 		"pg_operator_is_visible":       visible(func(_ Session, oid uint32) (bool, bool) { _, ok := builtin.OperatorByOID(oid); return ok, ok }),
-		"pg_opclass_is_visible":        visible(recordedIn("pg_opclass")),
-		"pg_opfamily_is_visible":       visible(recordedIn("pg_opfamily")),
+		"pg_opclass_is_visible":        visible(opClassIn("pg_opclass")),
+		"pg_opfamily_is_visible":       visible(opClassIn("pg_opfamily")),
 		"pg_collation_is_visible":      visible(recordedIn("pg_collation")),
 		"pg_conversion_is_visible":     visible(recordedIn("pg_conversion")),
 		"pg_ts_config_is_visible":      visible(recordedIn("pg_ts_config")),
@@ -94,5 +94,15 @@ func recordedIn(catalog string) func(Session, uint32) (is, exists bool) {
 	return func(_ Session, oid uint32) (bool, bool) {
 		ok := builtin.ObjectName(catalog, oid) != ""
 		return ok, ok
+	}
+}
+
+// opClassIn returns the test for pg_opclass or pg_opfamily, to which extensions add rows.
+func opClassIn(catalog string) func(Session, uint32) (is, exists bool) {
+	return func(s Session, oid uint32) (bool, bool) {
+		if builtin.ObjectName(catalog, oid) != "" {
+			return true, true
+		}
+		return namespace.OpClassVisible(s, oid)
 	}
 }

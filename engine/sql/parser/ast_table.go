@@ -199,13 +199,14 @@ type RenamePartStmt struct {
 
 // IndexElem is a column or an expression of an index.
 type IndexElem struct {
-	Column     string
-	Expr       Expr
-	Text       string   // source text of Expr
-	Collation  []string // COLLATE; nil if not given
-	OpClass    []string // nil if not given
-	Desc       bool
-	NullsFirst bool // As specified, or by default true for DESC.
+	Column         string
+	Expr           Expr
+	Text           string   // source text of Expr
+	Collation      []string // COLLATE; nil if not given
+	OpClass        []string // nil if not given
+	OpClassOptions []RelOption
+	Desc           bool
+	NullsFirst     bool // As specified, or by default true for DESC.
 }
 
 // CreateIndexStmt is CREATE INDEX.

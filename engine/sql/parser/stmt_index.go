@@ -58,7 +58,7 @@ func (p *parser) indexElem() (e IndexElem) {
 	if p.tok.kind.isColID() && p.tok.kind != tokNullsLA {
 		e.OpClass = p.anyName()
 		if p.tok.kind == '(' {
-			p.relOptions()
+			e.OpClassOptions = p.relOptions()
 		}
 	}
 	if !p.got(kwAsc) {

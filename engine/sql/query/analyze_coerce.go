@@ -235,7 +235,22 @@ func (a *analyzer) applyTypmod(e expr, target pgtypes.OID, typmod int32, ctx coe
 		}
 		return &arrayCastExpr{info: info{t: target, mod: typmod, at: leftmost(at, e.pos())}, arg: e, elem: conv, cell: cell}, nil
 	}
+	if changed {
+		hideCast(e)
+	}
 	return a.castCall(c.Func, e, target, ctx, typmod, info{t: target, mod: typmod, at: leftmost(at, e.pos())})
+}
+
+// hideCast marks the first step of a cast as implicit, so that the cast is deparsed only once (hide_coercion_node).
+func hideCast(e expr) {
+	switch n := e.(type) {
+	case *relabelExpr:
+		n.implicit = true
+	case *ioCastExpr:
+		n.implicit = true
+	case *callExpr:
+		n.implicit = n.cast
+	}
 }
 
 // literal parses a literal of unknown type as a value of type target (the Const branch of coerce_type). Errors have the

@@ -13,10 +13,51 @@ import (
 // ParseStored parses an expression that is stored as text in the catalog.
 func ParseStored(s Session, text string) (parser.Expr, error) { return parseExpression(s, text) }
 
-// HasOpClass reports whether an access method has a default operator class for a type.
-func HasOpClass(method string, typ pgtypes.OID) bool {
+// HasOpClass reports whether an access method has a default operator class for a type. If the class belongs to an
+// extension, that need not be installed, and extension is its name.
+func HasOpClass(method string, typ pgtypes.OID) (extension string, ok bool) {
 	am, _ := builtin.ObjectByName("pg_am", method)
-	return builtin.DefaultOpClass(am, typ) != 0
+	c := builtin.DefaultOpClass(am, typ)
+	return c.Extension, c.OID != 0
+}
+
+// IndexKey describes a key of an index on t.
+func IndexKey(s Session, t *engine.Table, c *engine.IndexColumn) syscat.Key {
+	return syscat.KeyOf(catalogEnv{s}, t, c)
+}
+
+// IndexOpClass returns the operator class of a key of an index on t.
+func IndexOpClass(s Session, t *engine.Table, ix *engine.Index, c *engine.IndexColumn) builtin.OpClass {
+	return syscat.OpClassOf(ix, c, IndexKey(s, t, c).Type)
+}
+
+// catalogEnv implements syscat.KeyAnalyzer.
+type catalogEnv struct{ Session }
+
+// AnalyzeKey implements syscat.KeyAnalyzer. It needs no privileges, and runs no user-defined code.
+func (s catalogEnv) AnalyzeKey(t *engine.Table, expression string) (syscat.Key, bool) {
+	x, err := parseExpression(s.Session, expression)
+	if err != nil {
+		return syscat.Key{}, false
+	}
+	sc := &scope{level: rowLevel(newHeapRelation(s.Database(), t)), a: &analyzer{s: s.Session, stored: true}}
+	var e expr
+	if sc.a.asCatalog(func() (err error) { e, err = sc.expr(x); return err }) != nil {
+		return syscat.Key{}, false
+	}
+	k := syscat.Key{Name: IndexColumnName(s.Session, x), Type: e.typ(), Typmod: e.typmod()}
+	if call, ok := e.(*callExpr); ok && call.op == "" && !call.cast {
+		k.Name = call.Fn.Name // The text can have a placeholder instead.
+	}
+	if syscat.TypeCollation(k.Type) != 0 {
+		anyExpr(e, func(e expr) bool {
+			if c, ok := e.(*columnExpr); ok && t.ColumnAt(c.attnum) != nil {
+				k.Collation = syscat.ColumnCollation(s, t.ColumnAt(c.attnum))
+			}
+			return k.Collation != 0
+		})
+	}
+	return k, true
 }
 
 // Recorded reports whether the named system catalog contains a built-in object with the given name.

@@ -70,7 +70,9 @@ var lives = map[string]live{
 		},
 		"extname": func(env Env, key value) Rows { return extensionRows(env, found(env.Database().Extension(key.Text()))) },
 	}},
-	"pg_proc": {rows: allFunctions, size: func(env Env) int { return env.Database().FunctionCount() }, by: functionFinders},
+	"pg_opclass":  extensionClassRows(opClassRow),
+	"pg_opfamily": extensionClassRows(opFamilyRow),
+	"pg_proc":     {rows: allFunctions, size: func(env Env) int { return env.Database().FunctionCount() }, by: functionFinders},
 	"pg_language": {rows: languageRows, by: finder{
 		"oid":     languageByOID,
 		"lanname": func(env Env, key value) Rows { return withText(languageRows(env), 1, key.Text()) },

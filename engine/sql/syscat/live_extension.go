@@ -1,6 +1,8 @@
 package syscat
 
 import (
+	"slices"
+
 	"seqd/engine"
 	"seqd/engine/sql/builtin"
 	"seqd/engine/sql/pgtypes"
@@ -44,7 +46,7 @@ func extensionDependencies(db *engine.Database, x *engine.Extension) []dependenc
 			dependency{class: typeCatalog, object: typ, refClass: namespaceCatalog, ref: x.Schema, kind: 'n'},
 			dependency{class: typeCatalog, object: typ | engine.ArrayTypes, refClass: typeCatalog, ref: typ, kind: 'i'})
 	}
-	return append(list, keysDependencies(db, x)...)
+	return slices.Concat(list, opClassDependencies(x), keysDependencies(db, x))
 }
 
 // extensionRows yields the rows of pg_extension for a list of extensions.
