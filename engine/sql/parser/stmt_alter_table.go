@@ -335,7 +335,7 @@ func (p *parser) alterOther() AlterTableCmd {
 			p.qualifiedName()
 		} else {
 			p.wants(kwForce, kwRow, kwLevel, kwSecurity)
-			c.Action = "NO FORCE ROW SECURITY"
+			c.Kind, c.Name, c.Action = AlterIgnored, "", "NO FORCE ROW SECURITY"
 		}
 	case kwForce:
 		p.wants(kwRow, kwLevel, kwSecurity)

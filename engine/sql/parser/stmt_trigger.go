@@ -122,7 +122,9 @@ func (p *parser) alterTrigger() Statement {
 // enabled parses the rest of a subcommand of ALTER TABLE that begins with k, which is ENABLE or DISABLE.
 func (p *parser) enabled(c *AlterTableCmd, k kind) {
 	if p.gotWords(kwRow, kwLevel, kwSecurity) {
-		c.Action += " ROW SECURITY"
+		if c.Action += " ROW SECURITY"; k == kwDisable { // Row security is always off.
+			c.Kind, c.Name = AlterIgnored, ""
+		}
 		return
 	}
 	state := byte('O')
