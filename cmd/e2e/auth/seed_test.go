@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/clientenv"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/testskip"
@@ -48,9 +49,7 @@ SELECT current_database(), session_user;
 func TestSeedPermissionDenied(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
 	t.Parallel()
-	if err := runs("node", "-e", "require('pg')")(); err != nil {
-		testskip.Missing(t, testskip.Clients, err)
-	}
+	node, _ := clientenv.Node(t)
 	pg, seqd, _ := both(t)
 	var said []string
 	for _, j := range []*judged{pg, seqd} {
@@ -69,7 +68,7 @@ func TestSeedPermissionDenied(t *testing.T) {
 			return strings.ReplaceAll(string(out), file, "script.sql")
 		}
 		program := func() string {
-			return output(t, []string{"node", scripts + "seed.js", host, port, "sdc", "seed", "sdc"})
+			return output(t, []string{node, scripts + "seed.js", host, port, "sdc", "seed", "sdc"})
 		}
 		before := psql(seedSession)
 		failed := program()

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"seqd/cmd/e2e/harness/clientenv"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
@@ -25,6 +26,7 @@ type client struct {
 	through func(t *testing.T, on server) server
 	env     []string
 	local   string // Name prefix of a PostgreSQL database from which the client accesses the server.
+	keys    bool   // The client creates the extension seqd_keys.
 	notes   string // Remarks for the list in docs/compatibility.md.
 }
 
@@ -32,6 +34,13 @@ const (
 	python = "/usr/bin/python3" // Debian's interpreter, which finds Debian's Python packages.
 	jars   = "/usr/share/java/"
 	jdbc   = jars + "postgresql.jar"
+)
+
+// These interpreters belong to the releases that make clients installs.
+var (
+	pinnedPython  = clientenv.Main.Path("bin/python")
+	asyncpgPython = clientenv.Asyncpg.Path("bin/python")
+	node          = clientenv.Main.Path("bin/node")
 )
 
 func script(line ...string) func(*testing.T) []string {
@@ -52,8 +61,15 @@ func python3(module string) []string {
 	return []string{"sh", "-c", "ls -d /usr/lib/python3/dist-packages/" + module + "-*info"}
 }
 
+const makeClients = ` || { echo "(to install it, run: make clients)"; false; }`
+
+// conda is like python3, for a package that make clients installs.
+func conda(env clientenv.Env, name string) []string {
+	return []string{"sh", "-c", `cd "$0" && ls ` + name + "-[0-9]*" + makeClients, env.Path("conda-meta")}
+}
+
 func npm(module string) []string {
-	return []string{"node", "-p", fmt.Sprintf("require(process.env.NODE_PATH + '/%s/package.json').version", module)}
+	return []string{"sh", "-c", `grep -m1 '"version":' "$NODE_PATH/` + module + `/package.json"` + makeClients}
 }
 
 // debian returns a command that prints the version of a Debian package, for clients that cannot report their own.
@@ -142,22 +158,22 @@ var clients = []client{
 	{name: "GORM", version: goModule("gorm.io/gorm"), command: goProgram("gorm")},
 	{name: "bun", version: goModule("github.com/uptrace/bun"), command: goProgram("bun")},
 	{name: "goose, golang-migrate", version: goModule("github.com/pressly/goose/v3"), command: goProgram("migrate"), notes: "The version shown is that of goose."},
-	{name: "psycopg2", version: python3("psycopg2"), command: script(python, "psycopg2_client.py")},
-	{name: "psycopg 3", version: python3("psycopg"), command: script(python, "psycopg3_client.py")},
-	{name: "asyncpg", version: python3("asyncpg"), command: script(python, "asyncpg_client.py"), notes: otherTypes},
+	{name: "psycopg2", version: conda(clientenv.Main, "psycopg2"), command: script(pinnedPython, "psycopg2_client.py")},
+	{name: "psycopg 3", version: conda(clientenv.Main, "psycopg"), command: script(pinnedPython, "psycopg3_client.py")},
+	{name: "asyncpg", version: conda(clientenv.Asyncpg, "asyncpg"), command: script(asyncpgPython, "asyncpg_client.py"), notes: otherTypes},
 	{name: "pg8000", version: python3("pg8000"), command: script(python, "pg8000_client.py"), notes: "The test ignores the error fields that name the server's source file, line and routine."},
-	{name: "SQLAlchemy", version: python3("SQLAlchemy"), command: script(python, "sqlalchemy_client.py")},
-	{name: "Alembic", version: python3("alembic"), command: script(python, "alembic_client.py")},
-	{name: "Django", version: python3("Django"), command: script(python, "django_client.py")},
-	{name: "Django migrate", version: python3("Django"), command: script(python, "django_migrate.py")},
+	{name: "SQLAlchemy", version: conda(clientenv.Main, "sqlalchemy"), command: script(pinnedPython, "sqlalchemy_client.py")},
+	{name: "Alembic", version: conda(clientenv.Main, "alembic"), command: script(pinnedPython, "alembic_client.py"), keys: true},
+	{name: "Django", version: conda(clientenv.Main, "django"), command: script(pinnedPython, "django_client.py")},
 	{name: "JDBC", version: debian("libpostgresql-jdbc-java"), command: javaProgram("Jdbc", jdbc), notes: "Six combinations of options are tested, as are the queries that Hibernate 5 and 6 send."},
 	{name: "Hibernate", version: debian("libhibernate3-java"), command: javaProgram("Hibernate", hibernateJars(), hibernateOpens)},
-	{name: "node-postgres", version: npm("pg"), command: script("node", "pg_client.js"), notes: otherTypes},
-	{name: "postgres.js", version: npm("postgres"), command: script("node", "postgresjs_client.js")},
-	{name: "knex", version: npm("knex"), command: script("node", "knex_client.js")},
-	{name: "node-pg-migrate", version: npm("node-pg-migrate"), command: script("node", "pg_migrate.js")},
-	{name: "Sequelize", version: npm("sequelize"), command: script("node", "sequelize_client.js")},
-	{name: "TypeORM", version: npm("typeorm"), command: script("node", "typeorm_client.js")},
+	{name: "node-postgres", version: npm("pg"), command: script(node, "pg_client.js"), notes: otherTypes},
+	{name: "postgres.js", version: npm("postgres"), command: script(node, "postgresjs_client.js")},
+	{name: "knex", version: npm("knex"), command: script(node, "knex_client.js")},
+	{name: "node-pg-migrate", version: npm("node-pg-migrate"), command: script(node, "pg_migrate.js")},
+	{name: "Drizzle", version: npm("drizzle-orm"), command: script(node, "drizzle_client.js"), keys: true},
+	{name: "Sequelize", version: npm("sequelize"), command: script(node, "sequelize_client.js")},
+	{name: "TypeORM", version: npm("typeorm"), command: script(node, "typeorm_client.js")},
 	{name: "DBD::Pg", version: []string{"perl", "-MDBD::Pg", "-e", "print $DBD::Pg::VERSION"}, command: script("perl", "dbd_pg.pl")},
 	{name: "ruby-pg", version: debian("ruby-pg"), command: script("ruby", "ruby_pg.rb")},
 	{name: "ActiveRecord", version: debian("ruby-activerecord"), command: script("ruby", "activerecord.rb")},

@@ -7,25 +7,63 @@ import (
 	"path/filepath"
 	"testing"
 
-	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// Python returns the interpreter that has Django, SQLAlchemy, Alembic, psycopg, psycopg2 and pytest.
+// Env is a directory that make clients fills. The Makefile lists the packages in each.
+type Env string
+
+const (
+	Main    Env = "main"    // Node.js, and Python with Django, SQLAlchemy, Alembic, psycopg, psycopg2 and pytest
+	Asyncpg Env = "asyncpg" // Python with asyncpg
+	NPM     Env = "npm"     // The Node.js clients
+)
+
+// Python returns the interpreter of Main. It skips the test if the interpreter is not installed.
 func Python(t testing.TB) string {
 	t.Helper()
-	return find(t, "main/bin/python")
+	return Main.Require(t, "bin/python")
 }
 
-// find returns the absolute path of an installed file. It skips the test if the file is missing.
-func find(t testing.TB, file string) string {
+// Node returns the Node.js interpreter, and the value of NODE_PATH with which it finds the clients. It skips the test
+// if either is not installed.
+func Node(t testing.TB) (node, modules string) {
 	t.Helper()
-	for _, dir := range []string{"/var/cache/seqd-tests", manual.Path(t, ".cache")} {
-		path, err := filepath.Abs(filepath.Join(dir, "clients", file))
-		if _, missing := os.Stat(path); err == nil && missing == nil {
-			return path
+	return Main.Require(t, "bin/node"), NPM.Require(t, "node_modules")
+}
+
+// Require is like Path, but skips the test if the environment is not installed.
+func (e Env) Require(t testing.TB, file string) string {
+	t.Helper()
+	if !installed(e.Path(".")) {
+		testskip.Missing(t, testskip.Clients, fmt.Errorf("%s was not found (to install it, run: make clients)", filepath.Join(string(e), file)))
+	}
+	return e.Path(file)
+}
+
+// Path returns the absolute path of a file in the environment. The file does not exist if the environment is not
+// installed. The repository's own installation takes precedence over the one that root has made for all clones.
+func (e Env) Path(file string) string {
+	dir := filepath.Join(root, ".cache", "clients", string(e))
+	if !installed(dir) {
+		dir = filepath.Join("/var/cache/seqd-tests/clients", string(e))
+	}
+	return filepath.Join(dir, file)
+}
+
+// installed reports whether make clients has finished filling a directory.
+func installed(dir string) bool {
+	marks, _ := filepath.Glob(filepath.Join(dir, "installed-*"))
+	return len(marks) > 0
+}
+
+// root is the root of the repository. It is found at startup, because a test can change the working directory.
+var root = func() string {
+	dir, _ := os.Getwd()
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			break
 		}
 	}
-	testskip.Missing(t, testskip.Clients, fmt.Errorf("%s was not found (to install it, run: make clients)", file))
-	return ""
-}
+	return dir
+}()
