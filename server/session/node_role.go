@@ -7,8 +7,9 @@ import "seqd/server/session/settings"
 // skips it. Both are only displayed: no statement is rejected because of them.
 //
 // A standby does not report in_hot_standby at the start of a session. Without the report, a driver checks with a query:
-// SHOW transaction_read_only for "read-write", and pg_is_in_recovery() for "primary" and "standby". Reporting "on" in
-// this parameter or in default_transaction_read_only would do harm:
+// SHOW transaction_read_only for "read-write", and pg_is_in_recovery() for "primary" and "standby". asyncpg and Npgsql
+// also use pg_is_in_recovery() for "read-write", so they select only the leader. Reporting "on" in in_hot_standby or in
+// default_transaction_read_only would do harm:
 //   - libpq would treat a working follower as read-only.
 //   - PgBouncer repeats the parameters of its first login to all later clients, even after the node has recovered.
 //   - A pooler that tracks default_transaction_read_only would set it on other connections, which then reject nextval.
