@@ -26,7 +26,6 @@ import (
 const (
 	applicationsPage = "docs/applications.md"
 	jdbc             = "/usr/share/java/postgresql.jar"
-	nodeModules      = ".cache/clients/node_modules"
 )
 
 // interval returns the time between two calls of a program. It is longer if nothing is measured, to save CPU time.
@@ -85,12 +84,11 @@ type program struct {
 // preparePrograms returns all programs that run as processes.
 func preparePrograms(t *testing.T) []program {
 	python := clientenv.Python(t)
-	for _, file := range []string{jdbc, manual.Path(t, nodeModules)} {
-		if _, err := os.Stat(file); err != nil {
-			testskip.Missing(t, testskip.Clients, err)
-		}
+	node, _ := clientenv.Node(t)
+	if _, err := os.Stat(jdbc); err != nil {
+		testskip.Missing(t, testskip.Clients, err)
 	}
-	for _, name := range []string{"javac", "ruby", "node", "haproxy", "pgbouncer", "prometheus", "strace"} {
+	for _, name := range []string{"javac", "ruby", "haproxy", "pgbouncer", "prometheus", "strace"} {
 		if _, err := exec.LookPath(name); err != nil {
 			testskip.Missing(t, testskip.Clients, err)
 		}
@@ -105,7 +103,7 @@ func preparePrograms(t *testing.T) []program {
 		script("psycopg", python, "-c", ids),
 		script("psycopg2", python, "-c", replace(t, ids, "import psycopg\n", "import psycopg2 as psycopg\n")),
 		script("ruby-pg", "ruby", "-e", source(t, "orders.rb")+driver(t, "pace.rb")),
-		script("node-postgres", "node", "-e", source(t, "orders.js")+driver(t, "pace.js")),
+		script("node-postgres", node, "-e", source(t, "orders.js")+driver(t, "pace.js")),
 	}
 }
 
@@ -186,8 +184,7 @@ func (p program) start(t *testing.T, r route, ids *ledger) {
 	for _, name := range p.callers {
 		ids.expect(caller{r.name, name})
 	}
-	modules, err := filepath.Abs(manual.Path(t, nodeModules))
-	must.OK(t, err)
+	_, modules := clientenv.Node(t)
 	cmd := p.command(r)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "LC_ALL=C.UTF-8", "NODE_PATH=" + modules,
 		fmt.Sprint("INTERVAL_MS=", interval().Milliseconds())}
