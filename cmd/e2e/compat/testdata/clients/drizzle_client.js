@@ -1,6 +1,6 @@
 // Drizzle: drizzle-kit's generate, migrate, push and pull, then queries, transactions and resets with drizzle-orm.
-// A command of drizzle-kit takes two seconds to start, so the steps that have a function in its API use that instead.
-const fs = require('fs'), os = require('os'), path = require('path'), { spawnSync } = require('child_process')
+// A command of drizzle-kit takes seconds to start, so the steps that have a function in its API use that instead.
+const assert = require('assert'), fs = require('fs'), os = require('os'), path = require('path'), { spawnSync } = require('child_process')
 const { sql, eq, count } = require('drizzle-orm'), { drizzle } = require('drizzle-orm/node-postgres')
 const { migrate } = require('drizzle-orm/node-postgres/migrator')
 const { generateDrizzleJson, generateMigration, pushSchema } = require('drizzle-kit/api')
@@ -37,8 +37,9 @@ function kit(line, config) {
   const dbCredentials = { url: `postgres://${PGUSER}@${PGHOST}:${PGPORT}/${PGDATABASE}` }
   fs.writeFileSync('drizzle.config.json', JSON.stringify({ dialect: 'postgresql', schema: './schema.js', dbCredentials, ...config }))
   const { status, stdout, stderr } = spawnSync(process.execPath, ['node_modules/drizzle-kit/bin.cjs', ...line.split(' ')], { encoding: 'utf8' })
-  console.log('$', line, status)
-  console.log((stdout + stderr).replaceAll(dir, 'DIR').replace(/^.*(Pulling schema|fetching|fetched|migration file).*\n/gm, ''))
+  assert(status === 0 && stderr === '', stdout + stderr) // A failed push also exits with 0.
+  console.log('$', line)
+  console.log(stdout.replaceAll(dir, 'DIR').replace(/^.*(Pulling schema|fetching|fetched|migration file).*\n/gm, ''))
 }
 
 // quietly hides the progress display of an API function.
@@ -69,7 +70,7 @@ async function main() {
 
   section('push again, with seqd_keys in another schema')
   await query('DROP EXTENSION seqd_keys; CREATE SCHEMA keys; CREATE EXTENSION seqd_keys SCHEMA keys')
-  show((await quietly(() => pushSchema(second, db))).statementsToExecute)
+  assert.deepEqual((await quietly(() => pushSchema(second, db))).statementsToExecute, [])
 
   section('pull')
   kit('pull', { out: 'pulled' })
