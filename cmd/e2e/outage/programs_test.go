@@ -210,7 +210,7 @@ func startColumnDefault(t *testing.T, r route, ids *ledger) {
 		must.OK(t, err)
 	}
 	conn = pgserver.Connect(t, thePostgres(t).DSN(database))
-	_, err := conn.Exec(t.Context(), r.adapt(manual.Code(t, "docs/postgresql-tools.md", "Calling seqd from a column default")[0]))
+	_, err := conn.Exec(t.Context(), r.adapt(seqdserver.Sources(t, manual.Path(t, "examples/column_default.sql"))))
 	must.OK(t, err)
 	who := caller{r.name, "dblink"}
 	ids.expect(who)
