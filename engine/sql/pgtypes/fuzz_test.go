@@ -13,6 +13,7 @@ func FuzzParseText(f *testing.F) {
 			f.Add(typ, s)
 		}
 	}
+	f.Add(Money, "0") // An opaque type.
 	f.Fuzz(func(t *testing.T, typ OID, s string) {
 		if len(s) > 500 {
 			return
@@ -29,7 +30,8 @@ func FuzzParseText(f *testing.F) {
 		if back := TextOf(typ, again); back != text {
 			t.Fatalf("%s: %q came out as %q, then as %q", Format(typ), s, text, back)
 		}
-		if Compare(typ, v, v) != 0 || !bytes.Equal(AppendKey(nil, typ, v), AppendKey(nil, typ, again)) {
+		ordered := IncomparableIn(typ, v) == 0
+		if ordered && (Compare(typ, v, v) != 0 || !bytes.Equal(AppendKey(nil, typ, v), AppendKey(nil, typ, again))) {
 			t.Fatalf("%s: %q is not equal to itself", Format(typ), s)
 		}
 		if b, err := AppendBinary(nil, typ, v); err == nil {
