@@ -34,6 +34,14 @@ func IndexOpClass(s Session, t *engine.Table, ix *engine.Index, c *engine.IndexC
 // catalogEnv implements syscat.KeyAnalyzer.
 type catalogEnv struct{ Session }
 
+// StatementText passes on an optional method of the session, which embedding hides from package syscat.
+func (s catalogEnv) StatementText() string {
+	if statement, ok := s.Session.(interface{ StatementText() string }); ok {
+		return statement.StatementText()
+	}
+	return ""
+}
+
 // AnalyzeKey implements syscat.KeyAnalyzer. It needs no privileges, and runs no user-defined code.
 func (s catalogEnv) AnalyzeKey(t *engine.Table, expression string) (syscat.Key, bool) {
 	x, err := parseExpression(s.Session, expression)
