@@ -222,6 +222,7 @@ func (c *changes) shared(x *cte, def *frame) (*cteState, error) {
 // all applies the modification to each row of its query.
 func (c *changer) all() error {
 	defer c.f.release()
+	shuffled, _ := c.Shuffled()
 	var in tableIterator = &singleRow{}
 	if c.q.from != nil {
 		var err error
@@ -239,7 +240,7 @@ func (c *changer) all() error {
 			return err
 		}
 		if !ok {
-			c.warnShuffledKey()
+			c.warnShuffledKey(shuffled)
 			return c.endStatement()
 		}
 		if err := c.one(); err != nil {

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"slices"
 
 	"seqd/engine"
@@ -37,57 +38,56 @@ func ShuffledKeyWarning(t *engine.Table, column int16, seq *engine.Sequence) *sq
 		WithHint("Use the shuffled values in a column other than the primary key, or pass use_insertmanyvalues=False to SQLAlchemy's create_engine.")
 }
 
-// warnShuffledKey warns if a completed INSERT has sorted its rows, given them shuffled keys, and returned those keys.
-func (c *changer) warnShuffledKey() {
+// warnShuffledKey warns if a completed INSERT has sorted its rows, used a shuffled sequence, and returned generated keys
+// that do not ascend. It judges the result, so it does not matter whether a default, a function or a trigger called
+// nextval. The argument is the count that Session.Shuffled returned before the first row.
+func (c *changer) warnShuffledKey(before uint64) {
 	src, ok := c.q.from.(*subquerySource)
 	// With LIMIT, OFFSET or DISTINCT ON, ORDER BY selects rows, and says nothing about keys.
-	if !ok || c.verb != verbInsert || !c.returns || c.out.count < 2 ||
-		len(src.q.sort) == 0 || src.q.limit != nil || src.q.offset != nil || len(src.q.on) > 0 {
+	if !ok || c.verb != verbInsert || len(src.q.sort) == 0 || src.q.limit != nil || src.q.offset != nil || len(src.q.on) > 0 {
+		return
+	}
+	count, last := c.Shuffled()
+	seq, ok := c.Database().SequenceByOID(last)
+	if !ok || count == before {
 		return
 	}
 	rel := c.guard.rel
+	// A client that omits the primary key from RETURNING identifies its rows by another column.
+	returnsKey := slices.ContainsFunc(c.set, func(a assignment) bool {
+		return slices.Contains(PrimaryKey(rel.t), rel.columns[a.column].Attnum) && c.returnedAt(a.column) >= 0
+	})
 	for _, a := range c.set {
-		e := withoutCasts(c.q.targets[a.target])
-		if selected, ok := e.(*columnExpr); ok && selected.slot >= src.slot && selected.slot-src.slot < len(src.q.targets) {
-			e = withoutCasts(src.q.targets[selected.slot-src.slot])
-		}
-		seq, ok := c.Database().SequenceByOID(nextvalSequence(e))
-		if !ok || seq.Values() != engine.ShuffledValues {
+		column, at := rel.columns[a.column], c.returnedAt(a.column)
+		if at < 0 || returnsKey && !MayBeKey(rel.t, column.Attnum) || c.isSupplied(a, src) ||
+			column.Type != pgtypes.Int8 && column.Type != pgtypes.Int4 {
 			continue
 		}
-		if column := rel.columns[a.column].Attnum; MayBeKey(rel.t, column) && c.returnsColumn(a.column) {
-			c.Notice(ShuffledKeyWarning(rel.t, column, seq))
+		if !slices.IsSortedFunc(c.out.rows, func(x, y []value) int { return cmp.Compare(x[at].Int(), y[at].Int()) }) {
+			c.WarnAndLog(rel.t.OID, ShuffledKeyWarning(rel.t, column.Attnum, seq))
+			return
 		}
 	}
 }
 
-// returnsColumn reports whether RETURNING lists the table's column with the given index.
-func (m *modification) returnsColumn(i int) bool {
-	return slices.ContainsFunc(m.q.targets[m.from:], func(e expr) bool {
-		column, ok := withoutCasts(e).(*columnExpr)
+// returnedAt returns the position in RETURNING of the table's column with the given index, or -1.
+func (m *modification) returnedAt(i int) int {
+	return slices.IndexFunc(m.q.targets[m.from:], func(e expr) bool {
+		column, ok := e.(*columnExpr)
 		return ok && column.slot == m.table.slot+i
 	})
 }
 
-// nextvalSequence returns the sequence if e calls nextval with a constant, and InvalidOID otherwise. Unlike nextvalOf, it
-// accepts the cast from an OID that a stored default has.
-func nextvalSequence(e expr) engine.OID {
-	if call, ok := e.(*callExpr); ok && call.Fn.Source == "nextval_oid" {
-		if arg, ok := withoutCasts(call.args[0]).(*constExpr); ok && arg.t != pgtypes.Text {
-			return engine.OID(arg.v.OID())
+// isSupplied reports whether an assignment takes its value from a column of src that calls no volatile function.
+func (m *modification) isSupplied(a assignment, src *subquerySource) bool {
+	return anyExpr(m.q.targets[a.target], func(e expr) bool {
+		column, ok := e.(*columnExpr)
+		if !ok || column.slot < src.slot || column.slot >= src.slot+len(src.q.targets) {
+			return ok // A set operation has no targets.
 		}
-	}
-	return engine.InvalidOID
-}
-
-func withoutCasts(e expr) expr {
-	for {
-		if call, ok := e.(*callExpr); ok && call.cast {
-			e = call.args[0]
-		} else if relabel, ok := e.(*relabelExpr); ok {
-			e = relabel.arg
-		} else {
-			return e
-		}
-	}
+		return !anyExpr(src.q.targets[column.slot-src.slot], func(e expr) bool {
+			call, ok := e.(*callExpr)
+			return ok && call.Fn.Volatility == 'v'
+		})
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/spi"
+	"seqd/protocol/sqlstate"
 )
 
 // CallFunction implements Session. The fake catalog has no user-defined functions; the scenarios test their calls.
@@ -13,3 +14,9 @@ func (f *fakeSession) CallFunction(*spi.Call) (pgtypes.Value, error) {
 
 // RunAsOwner implements Session. The fake has a single role.
 func (f *fakeSession) RunAsOwner(engine.OID, OwnerMode) (func(), error) { return func() {}, nil }
+
+// Shuffled implements Session. The fake has only plain sequences.
+func (f *fakeSession) Shuffled() (uint64, engine.OID) { return 0, engine.InvalidOID }
+
+// WarnAndLog implements Session.
+func (f *fakeSession) WarnAndLog(_ engine.OID, warning *sqlstate.Error) { f.Notice(warning) }

@@ -15,7 +15,7 @@ import (
 type State struct {
 	entries  map[engine.OID]*entry // May be nil if there is no entry other than last; see Trim.
 	last     *entry                // The sequence that lastval refers to, or nil.
-	shuffler *shuffle.Cursor       // Nil until the session uses a shuffled sequence.
+	shuffler *shuffler             // Nil until the session uses a shuffled sequence.
 	count    uint64                // See Count.
 }
 
