@@ -4,6 +4,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 3 * * *"
 
 permissions:
   contents: read
@@ -25,3 +27,6 @@ jobs:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash .ci/run
+        env:
+          # The nightly run has all seeds and combinations.
+          SEQD_SAMPLE: ${{ github.event_name == 'schedule' && '0' || '1' }}

@@ -14,6 +14,7 @@ import (
 	"seqd/cmd/e2e/harness/bouncer"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 const (
@@ -189,7 +190,10 @@ var workflows = []struct {
 // another, and calls nextval on the third.
 func TestWorkflows(t *testing.T) {
 	for version, bin := range map[string]string{"15": pgserver.Require(t), "18": pgserver.Require18(t)} {
-		for _, c := range workflows {
+		for i, c := range workflows {
+			if version == "18" && i%4 != 0 && testskip.Sampled(t, "runs only every fourth workflow with PostgreSQL 18's programs") {
+				continue
+			}
 			t.Run(version+"/"+c.name, func(t *testing.T) {
 				t.Parallel()
 				w := newWorkflow(t, bin)

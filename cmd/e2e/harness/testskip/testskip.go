@@ -3,12 +3,17 @@
 // make test runs go test -short. In that run, Slow and Shortened defer work to make check: they add the test to a list,
 // which make test summarizes and make check then runs without -short. Missing handles a test that cannot run on this
 // machine at all.
+//
+// To stay within its time limit, CI runs make check with SEQD_SAMPLE=1. Every test still runs, but Size and Sampled
+// then reduce the number of its seeds and combinations, and say so.
 package testskip
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -55,14 +60,48 @@ func Shortened(tb testing.TB, why Reason) bool {
 	return true
 }
 
-// Size returns short under -short, and full otherwise. See Shortened.
+// Size returns short under -short, and full otherwise. See Shortened. In a sample, it returns the geometric mean of two
+// integers.
 func Size[T any](tb testing.TB, short, full T) T {
 	tb.Helper()
 	if Shortened(tb, MoreCases) {
 		return short
 	}
+	var mean any
+	switch full := any(full).(type) {
+	case int:
+		mean = geometricMean(any(short).(int), full)
+	case uint64:
+		mean = geometricMean(any(short).(uint64), full)
+	}
+	if mean != nil && mean != any(full) && Sampled(tb, fmt.Sprintf("uses the size %v instead of %v", mean, full)) {
+		return mean.(T)
+	}
 	return full
 }
+
+func geometricMean[N int | uint64](a, b N) N {
+	return N(math.Round(math.Sqrt(float64(a) * float64(b))))
+}
+
+// sampleEnv is the environment variable that selects a sample, if it is 1.
+const sampleEnv = "SEQD_SAMPLE"
+
+// Sampled reports whether the test must run only a sample of its cases. If so, it prints how the sample differs.
+func Sampled(tb testing.TB, how string) bool {
+	if os.Getenv(sampleEnv) != "1" {
+		return false
+	}
+	test, _, _ := strings.Cut(tb.Name(), "/")
+	line := fmt.Sprintf("sample: %s %s", test, how)
+	if _, seen := printed.LoadOrStore(line, true); !seen {
+		fmt.Println(line)
+	}
+	return true
+}
+
+// printed holds the lines that Sampled has printed.
+var printed sync.Map
 
 // packageDir is read at startup, because a test can change the working directory.
 var packageDir, _ = os.Getwd()
