@@ -80,6 +80,10 @@ func (a *analyzer) noteCollatedC(e expr) {
 	a.collatedC[e] = true
 }
 
+// needsCollate reports whether a COLLATE clause can affect the result of an analyzed expression. Deparsed text lacks
+// the clause, so the expression must then be stored as written.
+func (a *analyzer) needsCollate() bool { return a.collatedC != nil && a.s.Database().UnicodeCase() }
+
 // alwaysFailing returns an implementation that fails with err whenever it is called.
 func alwaysFailing(err error) *function.Implementation {
 	return &function.Implementation{

@@ -176,7 +176,7 @@ func DomainCheck(s Session, x parser.Expr, written string, typ pgtypes.OID, typm
 		return "", err
 	}
 	d := &deparser{s: s, cells: map[int]expr{a.value.slot: &columnExpr{name: domainValue}}, stored: true}
-	if d.expr(e, false); d.unknown {
+	if d.expr(e, false); d.unknown || a.needsCollate() {
 		return a.markFunctions(written, nil), nil
 	}
 	return d.b.String(), nil
@@ -195,7 +195,7 @@ func prettyCheck(s Session, text string, domain *engine.Domain) string {
 		return text
 	}
 	d := &deparser{s: s, cells: map[int]expr{a.value.slot: &columnExpr{name: domainValue}}, pretty: true}
-	if d.expr(e, false); d.unknown {
+	if d.expr(e, false); d.unknown || a.needsCollate() {
 		return text
 	}
 	return d.b.String()

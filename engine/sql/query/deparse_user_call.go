@@ -102,6 +102,13 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 				names[c.Type.Pos] = pgtypes.Mark(typ)
 			}
 		}
+		// A column loses its qualifier, because the table can be renamed. A trigger's level has OLD and NEW instead.
+		if c, ok := x.(*parser.ColumnRef); ok && !c.Star && len(c.Fields) > 1 && len(l.names) == 1 {
+			name := c.Fields[len(c.Fields)-1]
+			if slices.ContainsFunc(l.names[0].columns, func(c relColumn) bool { return c.name == name }) {
+				names[c.Pos] = parser.QuoteIdent(name)
+			}
+		}
 	})
 	for _, call := range sc.a.userCalls {
 		if !call.user.implied {

@@ -137,7 +137,7 @@ func Generation(s Session, x parser.Expr, written string, t *engine.Table, colum
 	if err := a.checkFormat(); err != nil {
 		return "", nil, err
 	}
-	if text, ok := deparseStored(fits, s); ok {
+	if text, ok := deparseStored(fits, s); ok && !a.needsCollate() {
 		return text, from, nil
 	}
 	return a.markFunctions(strings.TrimSpace(written), t), from, nil
@@ -190,7 +190,7 @@ func RenamedColumn(s Session, text string, t *engine.Table, number int16, name s
 		}
 		return false
 	})
-	if renamed, ok := deparseStored(e, s); ok {
+	if renamed, ok := deparseStored(e, s); ok && !a.needsCollate() {
 		return renamed
 	}
 	return renamedAsWritten(s, text, e, number, name)
