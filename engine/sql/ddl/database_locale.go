@@ -1,6 +1,9 @@
 package ddl
 
 import (
+	"cmp"
+	"strings"
+
 	"seqd/engine"
 	"seqd/engine/locale"
 	"seqd/engine/sql/parser"
@@ -30,10 +33,18 @@ func (s *executor) setLocale(info *engine.DatabaseInfo, template *engine.Databas
 			WithHint("The database sorts strings by code point, as the locales C and C.UTF-8 do."))
 		info.Collate = ""
 	}
-	if ctype, supported := locale.Ctype(info.Ctype); !supported {
-		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "seqd does not support the case conversion of locale \"%s\"", info.Ctype).
+	conversion := info.Ctype
+	var supported bool
+	info.Ctype, supported = locale.Ctype(conversion)
+	if strings.EqualFold(option("", "locale_provider"), "icu") {
+		// ICU ignores LC_CTYPE, and converts all of Unicode in every locale. seqd stores no provider.
+		conversion, info.Ctype = option(conversion, "icu_locale"), cmp.Or(info.Ctype, locale.Unicode)
+		language, _, _ := strings.Cut(conversion, "-")
+		_, supported = locale.Ctype(language + "_")
+	}
+	if !supported {
+		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "seqd does not support the case conversion of locale \"%s\"", conversion).
 			WithHint("The database converts case as the locale C.UTF-8 does."))
-		info.Ctype = ctype
 	}
 	if info.UnicodeCase() != template.UnicodeCase() && dependsOnCtype(template) {
 		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "the new database keeps the LC_CTYPE of template database \"%s\"", template.Name).
