@@ -158,7 +158,10 @@ func (a *alteration) run(pass alterPass) error {
 	t, _ := a.s.Database().TableByOID(a.oid)
 	switch {
 	case pass == passAlterType && len(a.queue[pass]) > 0:
-		return a.s.keysStillFit(t)
+		if err := a.s.keysStillFit(t); err != nil {
+			return err
+		}
+		return a.s.refitIndexes(a.change.Old, t)
 	case pass == passAddColumn:
 		a.change.Added = t
 	}
