@@ -1,8 +1,6 @@
 package query
 
 import (
-	"strings"
-
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
@@ -295,21 +293,14 @@ func (s *scope) collate(n *parser.CollateClause) (expr, error) {
 	if t := arg.typ(); t != pgtypes.Unknown && category(t) != 'S' {
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "collations are not supported by type %s", pgtypes.Format(t)).At(int(n.Pos))
 	}
-	switch name := n.Collation[len(n.Collation)-1]; name {
+	switch n.Collation[len(n.Collation)-1] {
 	case "C", "POSIX", "ucs_basic":
 		s.a.noteCollatedC(arg)
 		return arg, nil
 	case "default":
 		return arg, nil
-	case "pg_c_utf8", "pg_unicode_fast", "unicode":
-		// A table definition accepts an expression that fails with 0A000, and every later insert would then fail.
-		if withoutSubquery[s.kind] == "" && s.kind != kindGenerated {
-			return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, `seqd does not support the collation "%s"`, name).
-				WithHint("For Unicode case conversion, create the database with LOCALE 'C.UTF-8'.").At(int(n.Pos))
-		}
-		fallthrough
 	default:
-		return nil, sqlstate.Errorf(sqlstate.UndefinedObject, `collation "%s" for encoding "UTF8" does not exist`, strings.Join(n.Collation, ".")).At(int(n.Pos))
+		return nil, namespace.NoCollation(n.Collation).At(int(n.Pos))
 	}
 }
 

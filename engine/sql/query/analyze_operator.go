@@ -84,9 +84,27 @@ func (s *scope) findOperator(op []string, left, right pgtypes.OID, at parser.Pos
 		if typ := rangeAmong(left, right); typ != 0 && slices.ContainsFunc(named, func(o *builtin.Operator) bool { return takesRange(o.Func) }) {
 			return nil, pgtypes.OpaqueError("operator "+name, typ).At(int(at))
 		}
+		if s.isTrigramOperator(op, left, right) {
+			err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the operator %s of extension \"pg_trgm\"", name).
+				WithHint("Use the function similarity.").At(int(at))
+			err.Cause = namespace.ErrUndeclared
+			return nil, err
+		}
 		return nil, noOperator(op, left, right, n, at)
 	}
 	return found, nil
+}
+
+// trigramOperators lists the operators of pg_trgm, which are not declared. Each takes two strings.
+var trigramOperators = []string{"%", "<%", "%>", "<<%", "%>>", "<->", "<<->", "<->>", "<<<->", "<->>>"}
+
+// isTrigramOperator reports whether PostgreSQL would resolve an operator to one of pg_trgm.
+func (s *scope) isTrigramOperator(op []string, left, right pgtypes.OID) bool {
+	isString := func(t pgtypes.OID) bool { return t == pgtypes.Unknown || t != 0 && category(t) == 'S' }
+	schema, name := op[:len(op)-1], op[len(op)-1]
+	// The operators are visible wherever the extension's functions are.
+	return slices.Contains(trigramOperators, name) && isString(left) && isString(right) &&
+		namespace.ExtensionFunctions(s.a.s, append(slices.Clip(schema), "show_trgm")) != nil
 }
 
 // concatenates reports whether the operator || joins strings or arrays, given that one operand is an hstore.

@@ -1,10 +1,12 @@
 package query
 
 import (
+	"errors"
 	"strings"
 
 	"seqd/engine"
 	"seqd/engine/sql/builtin"
+	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -53,7 +55,8 @@ func storable(x parser.Expr, s Session, t *engine.Table, strict bool, kind exprK
 	if _, unparsed := x.(*parser.UnsupportedExpr); unparsed {
 		return err // The text cannot be stored, because it could not be parsed again.
 	}
-	if !strict && sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported && !strings.HasPrefix(sqlstate.From(err).Message, noSubquery) {
+	if !strict && sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported && !errors.Is(err, namespace.ErrUndeclared) &&
+		!strings.HasPrefix(sqlstate.From(err).Message, noSubquery) {
 		return nil
 	}
 	return err

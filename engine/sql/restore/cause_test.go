@@ -241,3 +241,20 @@ func TestChildrenInheritConstraints(t *testing.T) {
 		INSERT INTO c VALUES (0) => 23514
 		CREATE TABLE merged (CONSTRAINT positive CHECK (n > 0)) INHERITS (t, c) => CREATE TABLE`)
 }
+
+// TestUndeclaredNamesAreOmitted checks that a restore keeps the tables that use a locale's collation or an operator of
+// pg_trgm, and their rows.
+func TestUndeclaredNamesAreOmitted(t *testing.T) {
+	runScript(t, pgDump+`
+		SELECT set_config('search_path', '', false)
+		CREATE EXTENSION pg_trgm WITH SCHEMA public
+		CREATE DOMAIN public.d AS text COLLATE pg_catalog."en_US.utf8" CHECK (VALUE OPERATOR(public.%) 'a') => CREATE DOMAIN
+		CREATE TABLE public.t (a text COLLATE pg_catalog."en-x-icu" CHECK (a < ('n' COLLATE "en_US")), b public.d CHECK (b OPERATOR(public.%) 'a'), c real GENERATED ALWAYS AS (a OPERATOR(public.<->) 'a') STORED, e text DEFAULT lower('A' COLLATE "en-x-icu")) => CREATE TABLE
+		CREATE VIEW public.v AS SELECT a COLLATE "en-x-icu" AS a FROM public.t => SKIPPED
+		CREATE VIEW public.w AS SELECT a FROM public.t WHERE a OPERATOR(public.%) 'a' => SKIPPED
+		ALTER TABLE public.w OWNER TO postgres => SKIPPED
+		COPY public.t (a, e) FROM STDIN <= a	b => COPY 1
+		CREATE INDEX i ON public.t (a COLLATE "en_US.utf8") => SKIPPED
+		CREATE INDEX j ON public.t (a) WHERE a OPERATOR(public.%) 'a' => SKIPPED
+		COMMENT ON INDEX public.j IS 'similar' => SKIPPED`)
+}
