@@ -7,15 +7,15 @@ CREATE SERVER seqd FOREIGN DATA WRAPPER dblink_fdw
              connect_timeout '2', tcp_user_timeout '5000');
 CREATE USER MAPPING FOR CURRENT_USER SERVER seqd OPTIONS (user 'app', password 'a long one');
 
--- Allocates a range of values from seqd. The session keeps the connection open.
-CREATE FUNCTION ids.take(sequence text, many int, OUT first bigint, OUT last bigint)
-LANGUAGE plpgsql AS $$
+-- Runs a query in seqd. The session keeps the connection open, and replaces it without a notice after any error.
+CREATE FUNCTION ids.take(query text, OUT first bigint, OUT last bigint)
+LANGUAGE plpgsql SET client_min_messages = warning AS $$
 DECLARE
     sent timestamptz;
 BEGIN
     FOR try IN 1..3 LOOP
         BEGIN
-            IF try > 1 THEN -- there is no connection yet, or its node has failed: connect to a working node
+            IF try > 1 THEN -- there is no connection yet, or it has failed: connect to a working node
                 IF 'ids' = ANY (ids.dblink_get_connections()) THEN
                     PERFORM ids.dblink_disconnect('ids');
                 END IF;
@@ -23,7 +23,7 @@ BEGIN
             END IF;
             -- A plain dblink() call would wait forever for a frozen node, and ignore statement_timeout.
             sent := clock_timestamp();
-            IF ids.dblink_send_query('ids', format('SELECT first, last FROM seqd.nextval_range(%L, %s)', sequence, many)) = 0 THEN
+            IF ids.dblink_send_query('ids', query) = 0 THEN
                 RAISE connection_failure USING MESSAGE = 'could not send the request to seqd';
             END IF;
             WHILE ids.dblink_is_busy('ids') = 1 LOOP
@@ -45,28 +45,33 @@ BEGIN
     END LOOP;
 END $$;
 
--- Returns the next ID. If block > 1, the session caches that many IDs in a temporary sequence.
+-- Returns the next ID. If block > 1, the session caches that many IDs in a temporary sequence. It does not cache
+-- values that are not consecutive, or that encode a time, which would become stale.
 CREATE FUNCTION ids.next(sequence text, block int DEFAULT 1) RETURNS bigint
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = ids, pg_temp AS $$
 DECLARE
     rest text := 'pg_temp.ids_' || md5(sequence);
+    query text := 'SELECT nextval(%1$L), NULL';
     run record;
 BEGIN
     IF block > 1 THEN
         BEGIN
             RETURN nextval(rest);
         EXCEPTION
-            WHEN undefined_table OR invalid_schema_name THEN
-                EXECUTE 'CREATE SEQUENCE ' || rest;
-            WHEN sequence_generator_limit_exceeded THEN
-                NULL; -- the block is used up
+            WHEN undefined_table OR invalid_schema_name OR sequence_generator_limit_exceeded THEN
+                NULL; -- there is no block yet, or it is used up
         END;
+        query := $q$SELECT coalesce(first, nextval(%1$L)), last FROM seqd.nextval_range((
+            SELECT seqrelid FROM pg_sequence WHERE seqrelid = %1$L::regclass AND seqincrement = 1 AND NOT EXISTS (
+                SELECT FROM pg_seclabel WHERE objoid = seqrelid AND label ~ 'values=(time|shuffled)')), %2$s)$q$;
     END IF;
-    run := take(sequence, block);
-    IF block > 1 THEN
-        EXECUTE format('ALTER SEQUENCE %1$s MINVALUE %2$s MAXVALUE %4$s START %3$s RESTART',
-            rest, run.first - 1, run.first, run.last); -- MINVALUE must be less than MAXVALUE
-        PERFORM nextval(rest);
+    run := take(format(query, sequence, block));
+    IF run.last > run.first THEN
+        IF to_regclass(rest) IS NULL THEN
+            EXECUTE 'CREATE SEQUENCE ' || rest;
+        END IF;
+        EXECUTE format('ALTER SEQUENCE %s MINVALUE %s MAXVALUE %s START %s RESTART',
+            rest, run.first, run.last, run.first + 1);
     END IF;
     RETURN run.first;
 END $$;

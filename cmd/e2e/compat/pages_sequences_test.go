@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
@@ -33,9 +34,10 @@ func (d *driver) output(t *testing.T) (text string) {
 	return ""
 }
 
-// probe inserts rows with one of a driver's programs.
+// probe inserts rows with one of the examples.
 type probe struct {
-	*driver
+	insert     func() (failure string)
+	uncached   bool // The example makes a call for each ID, with any sequence.
 	t          *testing.T
 	item, role string
 	seqd, shop *pgx.Conn
@@ -53,13 +55,6 @@ func (p *probe) exec(sql string) {
 	p.t.Helper()
 	_, err := p.seqd.Exec(p.t.Context(), strings.NewReplacer("$s", p.sequence, "$r", p.role).Replace(sql))
 	must.OK(p.t, err)
-}
-
-func (p *probe) insert() (failure string) {
-	p.t.Helper()
-	_, err := fmt.Fprintln(p.in, p.item, p.sequence)
-	must.OK(p.t, err)
-	return p.output(p.t)
 }
 
 // id inserts a row, deletes it, and returns the ID that was stored.
@@ -93,9 +88,38 @@ func (p *probe) wantError(reason string) {
 // checkSequences checks that a program works with each kind of sequence, that it reports permanent errors at once,
 // and that it continues when their cause is gone.
 func (d *driver) checkSequences(t *testing.T, item, role, ids, shop string) {
-	p := &probe{driver: d, t: t, item: item, role: role, seqd: pgserver.Connect(t, ids), shop: pgserver.Connect(t, shop)}
+	p := &probe{t: t, item: item, role: role, uncached: item == "pgxpool", seqd: pgserver.Connect(t, ids), shop: pgserver.Connect(t, shop)}
+	p.insert = func() string {
+		_, err := fmt.Fprintln(d.in, item, p.sequence)
+		must.OK(t, err)
+		return d.output(t)
+	}
 	p.checkKinds()
 	p.checkErrors()
+}
+
+// checkDefault checks that examples/column_default.sql works with each kind of sequence, and after an error.
+func checkDefault(t *testing.T, ids, shop string) {
+	config, err := pgx.ParseConfig(shop)
+	must.OK(t, err)
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { t.Errorf("unexpected notice: %s", n.Message) }
+	conn, err := pgx.ConnectConfig(t.Context(), config)
+	must.OK(t, err)
+	defer conn.Close(t.Context())
+	p := &probe{t: t, seqd: pgserver.Connect(t, ids), shop: conn}
+	for _, block := range []int{1, 50} {
+		p.item, p.uncached = fmt.Sprint("block", block), block == 1
+		p.insert = func() string {
+			if _, err := conn.Exec(t.Context(), "INSERT INTO orders (id) VALUES (ids.next($1, $2))", p.sequence, block); err != nil {
+				return err.Error()
+			}
+			return ""
+		}
+		p.use("exhausted", "MINVALUE -9223372036854775808 MAXVALUE -9223372036854775807")
+		p.wantIDs(-1<<63, -1<<63+1)
+		p.wantError("reached maximum value")
+		p.checkKinds()
+	}
 }
 
 func (p *probe) checkKinds() {
@@ -121,7 +145,7 @@ func (p *probe) checkKinds() {
 	p.wantIDs(1)
 	var last int64
 	must.OK(p.t, p.seqd.QueryRow(p.t.Context(), "SELECT last_value FROM "+p.sequence).Scan(&last))
-	if cached := last > 1; cached != (p.item != "pgxpool") {
+	if cached := last > 1; cached == p.uncached {
 		p.t.Errorf("%s: last_value is %d after one ID", p.sequence, last)
 	}
 }
