@@ -16,12 +16,18 @@ import (
 	"log"
 	"os"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-const shopURL = "host=db1 dbname=shop user=app lock_timeout=2s" // A locked document must not block the retry job.
+// A locked document must not block the retry job, and a commit that is lost in a crash would leave a gap.
+const shopURL = "host=db1 dbname=shop user=app connect_timeout=5 lock_timeout=2s synchronous_commit=on"
+
+// timeLimit applies to adding one document, and to a run of the retry job.
+const timeLimit = 30 * time.Second
 
 // addInvoice stores a document and returns its invoice number. It is safe to repeat the call, even in another year.
 // It takes a pool instead of a transaction, because a rollback would leave a gap.
@@ -31,6 +37,13 @@ func addInvoice(ctx context.Context, shop *pgxpool.Pool, tenant, document string
 		ON CONFLICT (id) DO NOTHING`, document, tenant)
 	if err != nil {
 		return "", err
+	}
+	var key string
+	if err := shop.QueryRow(ctx, "SELECT number_key FROM documents WHERE id = $1", document).Scan(&key); err != nil {
+		return "", err
+	}
+	if key[:strings.LastIndex(key, "/")+1] != tenant+"/" {
+		return "", fmt.Errorf("document %s belongs to another tenant. Use IDs that are unique across tenants", document)
 	}
 	return numberDocument(ctx, shop, document)
 }
@@ -44,6 +57,9 @@ func numberDocument(ctx context.Context, shop *pgxpool.Pool, document string) (s
 		return "", err
 	}
 	if number == nil {
+		if err := checkImported(ctx, shop, key); err != nil {
+			return "", err
+		}
 		// Step 2: the request ID makes every call for this document return the same number.
 		if err := query(ctx, "SELECT nextval('invoices', $1, $2)", []any{key, document}, &number); err != nil {
 			return "", err
@@ -89,6 +105,33 @@ func retry(ctx context.Context, shop *pgxpool.Pool) error {
 	return nil
 }
 
+var checkedKeys sync.Map
+
+// checkImported fails if a key is behind its stored numbers. After a restore, nextval reports the suspension instead.
+func checkImported(ctx context.Context, shop *pgxpool.Pool, key string) error {
+	if _, found := checkedKeys.Load(key); found {
+		return nil
+	}
+	var highest int64
+	err := shop.QueryRow(ctx, "SELECT coalesce(max(number), 0) FROM documents WHERE number_key = $1", key).Scan(&highest)
+	if err != nil {
+		return err
+	}
+	var ok bool
+	err = query(ctx, `SELECT EXISTS (SELECT FROM seqd.suspended_sequences WHERE sequencename = 'invoices')
+		OR coalesce(max(last_value), 0) >= $1 FROM sequence_keys WHERE sequence = 'invoices'::regclass AND key = $2`,
+		[]any{highest, key}, &ok)
+	if err != nil {
+		return err
+	}
+	if !ok {
+		return fmt.Errorf("key %s has numbers that were not imported. In seqd, as the sequence's owner, run: "+
+			"INSERT INTO sequence_keys VALUES ('invoices', '%s', %d)", key, strings.ReplaceAll(key, "'", "''"), highest)
+	}
+	checkedKeys.Store(key, true)
+	return nil
+}
+
 // checkRetain fails if request IDs can expire. A retry job that was down for longer would then leave gaps, without
 // an error.
 func checkRetain(ctx context.Context) error {
@@ -105,6 +148,10 @@ func run(ctx context.Context, args []string) error {
 	if !(len(args) == 1 && args[0] == "retry" || len(args) >= 3 && args[0] == "add") {
 		return errors.New("usage: invoices add TENANT DOCUMENT... | retry")
 	}
+	// Exit even if PostgreSQL is frozen, so that jobs do not accumulate. It is safe to exit at any step.
+	watchdog := time.AfterFunc(timeLimit, func() {
+		log.Fatalf("timed out after %v. Check PostgreSQL, and repeat the command", timeLimit)
+	})
 	if err := checkRetain(ctx); err != nil {
 		return err
 	}
@@ -117,6 +164,7 @@ func run(ctx context.Context, args []string) error {
 		return retry(ctx, shop)
 	}
 	for _, document := range args[2:] {
+		watchdog.Reset(timeLimit)
 		invoice, err := addInvoice(ctx, shop, args[1], document)
 		if err != nil {
 			return err

@@ -5,32 +5,48 @@ Run invoices.sql, and replace the hosts here and in ids.py. Then run:
     python invoices.py add acme doc-1 doc-2    # prints "doc-1 INV-2026-000001" and so on
     python invoices.py retry                   # every minute, on any number of machines
 """
+import os
+import signal
 import sys
 
 import psycopg
+from psycopg.sql import quote
 
 from ids import Seqd
 
-SHOP = "host=db1 dbname=shop user=app options='-c lock_timeout=2s'"  # a locked document must not block the retry job
+# A locked document must not block the retry job, and a commit that is lost in a crash would leave a gap.
+SHOP = "host=db1 dbname=shop user=app connect_timeout=5 options='-c lock_timeout=2s -c synchronous_commit=on'"
+
+TIME_LIMIT = 30  # seconds for adding one document, or for a run of the retry job
 
 seqd = Seqd()
+checked_keys = set()
+
+
+def check_autocommit(shop):
+    """Fails unless each statement commits at once. A pipeline is a transaction too."""
+    if not shop.autocommit or shop.info.transaction_status.name != "IDLE" or shop.info.pipeline_status:
+        raise RuntimeError("a rollback would leave a gap. Use a connection with autocommit=True, outside a transaction")
 
 
 def add_invoice(shop, tenant, document):
-    """Stores a document and returns its invoice number. It is safe to repeat the call, even in another year.
-
-    shop must be in autocommit mode and outside a transaction, because a rollback would leave a gap.
-    """
+    """Stores a document and returns its invoice number. It is safe to repeat the call, even in another year."""
+    check_autocommit(shop)
     # Step 1: commit the document and its key.
     shop.execute("""INSERT INTO documents (id, number_key) VALUES (%s, %s || to_char(now(), '/YYYY'))
                     ON CONFLICT (id) DO NOTHING""", [document, tenant])
+    (key,) = shop.execute("SELECT number_key FROM documents WHERE id = %s", [document]).fetchone()
+    if key.rpartition("/")[0] != tenant:
+        raise ValueError(f"document {document} belongs to another tenant. Use IDs that are unique across tenants")
     return number_document(shop, document)
 
 
 def number_document(shop, document):
     """Returns a stored document's invoice number, and allocates it if necessary."""
+    check_autocommit(shop)
     key, number = shop.execute("SELECT number_key, number FROM documents WHERE id = %s", [document]).fetchone()
     if number is None:
+        check_imported(shop, key)
         # Step 2: the request ID makes every call for this document return the same number.
         (number,) = seqd.query("SELECT nextval('invoices', %s, %s)", key, document)
         # Step 3: store the number, and use only what is stored.
@@ -55,6 +71,20 @@ def retry(shop):
     return failed
 
 
+def check_imported(shop, key):
+    """Fails if a key is behind its stored numbers. After a restore, nextval reports the suspension instead."""
+    if key in checked_keys:
+        return
+    (highest,) = shop.execute("SELECT coalesce(max(number), 0) FROM documents WHERE number_key = %s", [key]).fetchone()
+    (ok,) = seqd.query("""SELECT EXISTS (SELECT FROM seqd.suspended_sequences WHERE sequencename = 'invoices')
+        OR coalesce(max(last_value), 0) >= %s FROM sequence_keys WHERE sequence = 'invoices'::regclass AND key = %s""",
+                       highest, key)
+    if not ok:
+        raise psycopg.DataError(f"key {key} has numbers that were not imported. In seqd, as the sequence's owner, "
+                                f"run: INSERT INTO sequence_keys VALUES ('invoices', {quote(key)}, {highest})")
+    checked_keys.add(key)
+
+
 def check_retain():
     """Fails if request IDs can expire. A retry job that was down for longer would then leave gaps, without an error."""
     (forever,) = seqd.query("""SELECT EXISTS (
@@ -63,13 +93,22 @@ def check_retain():
         raise RuntimeError("request IDs can expire. In seqd, run: ALTER SEQUENCE invoices SET (retain = 'forever')")
 
 
+def time_out(*_):
+    """Exits even if PostgreSQL is frozen, so that jobs do not accumulate. It is safe to exit at any step."""
+    print(f"timed out after {TIME_LIMIT} seconds. Check PostgreSQL, and repeat the command", file=sys.stderr)
+    os._exit(1)
+
+
 def main(args):
     if args != ["retry"] and (len(args) < 3 or args[0] != "add"):
         sys.exit("usage: invoices.py add TENANT DOCUMENT... | retry")
+    signal.signal(signal.SIGALRM, time_out)
+    signal.alarm(TIME_LIMIT)
     check_retain()
     with psycopg.connect(SHOP, autocommit=True) as shop:
         if args[0] == "add":
             for document in args[2:]:
+                signal.alarm(TIME_LIMIT)
                 print(document, add_invoice(shop, args[1], document), flush=True)
         elif failed := retry(shop):
             sys.exit(f"documents without a number: {failed}")

@@ -14,7 +14,7 @@ CREATE EXTENSION IF NOT EXISTS seqd_keys;
 -- If a request ID expired before its number was stored, the retry would get a new number and leave a gap. To free
 -- memory, delete the keys of a past year from sequence_keys when all of its documents have a number.
 CREATE SEQUENCE invoices WITH (retain = 'forever');
-GRANT USAGE ON SEQUENCE invoices TO app;
+GRANT USAGE, SELECT ON SEQUENCE invoices TO app;
 
 -- in the application's database
 \connect :postgresql

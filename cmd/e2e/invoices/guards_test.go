@@ -1,11 +1,29 @@
 package invoices
 
 import (
+	"os/exec"
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/clientenv"
+	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
 )
+
+// expect runs the program, and checks its exit status and its output.
+func (p program) expect(t *testing.T, sockets, args string, wantStatus int, want ...string) {
+	t.Helper()
+	process, err := p.start(sockets, strings.Fields(args))
+	must.OK(t, err)
+	status, out, err := process.wait()
+	must.OK(t, err)
+	for _, text := range want {
+		if status != wantStatus || !strings.Contains(out, text) {
+			t.Errorf("%s: want the status %d and the output %q, got %d:\n%s", args, wantStatus, text, status, out)
+		}
+	}
+}
 
 // checkGuards runs a program on unusual data, without faults. It leaves both servers empty.
 func (s *site) checkGuards(t *testing.T, p program) {
@@ -23,15 +41,7 @@ func (s *site) checkGuards(t *testing.T, p program) {
 	}
 	expect := func(args string, wantStatus int, want ...string) {
 		t.Helper()
-		process, err := p.start(sockets, strings.Fields(args))
-		must.OK(t, err)
-		status, out, err := process.wait()
-		must.OK(t, err)
-		for _, text := range want {
-			if status != wantStatus || !strings.Contains(out, text) {
-				t.Errorf("%s: want the status %d and the output %q, got %d:\n%s", args, wantStatus, text, status, out)
-			}
-		}
+		p.expect(t, sockets, args, wantStatus, want...)
 	}
 
 	const hint = "ALTER SEQUENCE invoices SET (retain = 'forever')"
@@ -44,7 +54,19 @@ func (s *site) checkGuards(t *testing.T, p program) {
 	inSeqd("INSERT INTO sequence_keys VALUES ('invoices', 'a/b/1998', 999998), ('invoices', 'full/1998', 2000000)")
 	inShop("INSERT INTO documents VALUES ('x', 'a/b/1998'), ('y', 'a/b/1998'), ('full', 'full/1998'), ('locked', 'c/1998')")
 	inShop("INSERT INTO documents VALUES ('z', 'old/1997', 123)")
-	expect("add other x y x z", 0, "x INV-1998-999999\ny INV-1998-1000000\nx INV-1998-999999\nz INV-1997-000123\n")
+	expect("add a x", 1, "document x belongs to another tenant")
+	expect("add a/b x y x", 0, "x INV-1998-999999\ny INV-1998-1000000\nx INV-1998-999999\n")
+	expect("add old z", 0, "z INV-1997-000123\n")
+
+	// A key that was not imported allocates nothing, so its document gets the next number after the import.
+	const load = "INSERT INTO sequence_keys VALUES ('invoices', 'o''neil/1998', 1)"
+	inShop("INSERT INTO documents VALUES ('first', 'o''neil/1998', 1), ('second', 'o''neil/1998', NULL)")
+	s.suspendKeys(t)
+	expect("add o'neil second", 1, "are suspended") // An import would be the wrong remedy.
+	inSeqd("SELECT seqd.resume_keys('invoices')")
+	expect("add o'neil second", 1, load)
+	inSeqd(load)
+	expect("add o'neil second", 0, "second INV-1998-000002\n")
 
 	// More than a batch of bad documents come first.
 	inShop("INSERT INTO documents SELECT 'full' || i, 'full/1998' FROM generate_series(1, 100) i")
@@ -56,7 +78,39 @@ func (s *site) checkGuards(t *testing.T, p program) {
 	expect("retry", 1, "reached maximum value", "lock timeout", "valid INV-1998-000002\n", "without a number: 102")
 	must.OK(t, tx.Rollback(t.Context()))
 
+	// PostgreSQL stops responding in step 3.
+	frozen := s.listen(t, func(at point) bool {
+		if at.step == 3 {
+			<-t.Context().Done()
+		}
+		return at.step != 3
+	})
+	must.OK(t, writeFiles(frozen, map[string]string{"limit": "1"}))
+	inShop("DELETE FROM documents WHERE id <> 'locked'")
+	p.expect(t, frozen, "retry", 1, "timed out after 1")
+
 	inShop("TRUNCATE documents")
 	inSeqd("DELETE FROM sequence_keys")
 	inSeqd("ALTER SEQUENCE invoices NO MAXVALUE")
+}
+
+// suspendKeys suspends the keys with a dump that fails to load.
+func (s *site) suspendKeys(t *testing.T) {
+	const dump = "SET check_function_bodies = off; COPY sequence_keys FROM STDIN"
+	if _, err := s.seqd(t).PgConn().CopyFrom(t.Context(), strings.NewReader("invoices\ta\t1\nmissing\ta\t1\n"), dump); err == nil {
+		t.Fatal("the dump was loaded")
+	}
+}
+
+// checkTransactions checks that the Python program rejects a connection that could roll back a document.
+func (s *site) checkTransactions(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"invoices.py", "ids.py"} {
+		must.OK(t, writeFiles(dir, map[string]string{name: seqdserver.Sources(t, manual.Path(t, "examples/"+name))}))
+	}
+	cmd := exec.CommandContext(t.Context(), clientenv.Python(t), "-c", seqdserver.Sources(t, "testdata/transactions.py"), s.postgres.DSN("shop"))
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
 }

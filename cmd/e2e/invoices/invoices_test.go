@@ -51,6 +51,7 @@ func TestInvoices(t *testing.T) {
 	for _, p := range programs {
 		t.Run("guards of "+p.name, func(t *testing.T) { s.checkGuards(t, p) })
 	}
+	t.Run("transactions of Python", s.checkTransactions)
 	t.Run("faults", func(t *testing.T) {
 		batches := (total + batchSize - 1) / batchSize
 		for i := 0; i < batches && !t.Failed(); i++ {
@@ -82,6 +83,10 @@ func startSite(t *testing.T) *site {
 	_, err := pgserver.Run(t, script, "psql", "-X", "-v", "postgresql="+s.postgres.DSN("postgres"), "-f", "-", s.cluster.DSN(0))
 	must.OK(t, err)
 	must.OK(t, s.cluster.AwaitApplied())
+	// The programs must commit durably, even if that is not the default.
+	_, err = s.shop(t).Exec(t.Context(), `ALTER DATABASE shop SET synchronous_commit = off; ALTER TABLE documents
+		ADD CONSTRAINT durable CHECK (current_user <> 'app' OR current_setting('synchronous_commit') = 'on')`)
+	must.OK(t, err)
 	return s
 }
 

@@ -65,9 +65,15 @@ var (
 	pythonAddress = regexp.MustCompile(`(host=)(next\(self\.hosts\))|(connect\()(SHOP)`)
 )
 
+// timeLimit makes the programs read their time limit, in seconds, from the file that listen creates.
+var timeLimit = strings.NewReplacer(
+	"const timeLimit = 30 * time.Second", `var seconds, _ = os.ReadFile(expand("$SOCKETS/limit"))
+		var timeLimit, _ = time.ParseDuration(string(seconds) + "s")`,
+	"TIME_LIMIT = 30", `TIME_LIMIT = int(open(expandvars("$SOCKETS/limit")).read())`)
+
 // source returns an example in which each host is a subdirectory of $SOCKETS.
 func source(t *testing.T, file string) string {
-	return host.ReplaceAllString(seqdserver.Sources(t, manual.Path(t, "examples/"+file)), "$$SOCKETS/$1")
+	return timeLimit.Replace(host.ReplaceAllString(seqdserver.Sources(t, manual.Path(t, "examples/"+file)), "$$SOCKETS/$1"))
 }
 
 func writeFiles(dir string, files map[string]string) error {

@@ -36,6 +36,7 @@ func (p point) String() string {
 // reach at each point, and close the connection if it returns false.
 func listen(t *testing.T, postgres string, nodes []string, reach func(point) bool) string {
 	sockets := shortTempDir(t)
+	must.OK(t, writeFiles(sockets, map[string]string{"limit": "3600"}))
 	servers := map[string]string{"db1/.s.PGSQL.5432": postgres}
 	for i, node := range nodes {
 		servers[fmt.Sprintf("ids%d/.s.PGSQL.5433", i+1)] = node

@@ -126,9 +126,9 @@ func (w *worker) run(f fault, passes int, args ...string) (lines int, wasKilled 
 // write adds the documents, and meets each fault once. After a crash, it also repeats the last call that succeeded.
 func (w *worker) write(documents []string) {
 	maxPasses := len(documents) / (len(writerFaults) + 1)
-	for i, f := range writerFaults {
-		// Both programs use the same tenants, so they compete for the keys. A repeated call names another tenant.
-		args := slices.Concat([]string{"add", fmt.Sprint("eu/tenant", i%2)}, documents)
+	for _, f := range writerFaults {
+		// Both programs use the same tenant, so they compete for its key.
+		args := slices.Concat([]string{"add", "eu/tenant0"}, documents)
 		var lines int
 		var wasKilled bool
 		run := func() { lines, wasKilled = w.run(f, 3+rand.IntN(maxPasses-5), args...) }

@@ -27,11 +27,18 @@ os.dup2(client.fileno(), 1)
 os.dup2(client.fileno(), 2)
 print(os.getpid(), flush=True)
 os.environ["SOCKETS"], *sys.argv[1:] = client.makefile().readline().split()
+
+
+def leave(status, _exit=os._exit):
+    print("exit", status, flush=True)
+    _exit(status)
+
+
+os._exit = leave
 status = 0
 try:
     runpy.run_path(script, run_name="__main__")
 except BaseException:
     traceback.print_exc()
     status = 1
-print("exit", status, flush=True)
-os._exit(status)
+leave(status)
