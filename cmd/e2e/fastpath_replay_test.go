@@ -26,7 +26,7 @@ type roundTrip []pgproto3.FrontendMessage
 func TestFastPathReplay(t *testing.T) {
 	t.Parallel()
 	short, general := seqdserver.ForTest(t, seqdserver.Options{}), seqdserver.ForTest(t, seqdserver.Options{})
-	compareQuick(t, testskip.Size[uint64](t, 2, 20), short, general)
+	compareQuick(t, testskip.Rounds[uint64](t, 2, 20), short, general)
 }
 
 func compareQuick(t *testing.T, seeds uint64, short, general *seqdserver.Server) {

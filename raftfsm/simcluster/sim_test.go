@@ -160,7 +160,7 @@ func number(t *testing.T, name string, otherwise uint64) uint64 {
 // seeds returns the first seed of a test and the number of seeds. They are start and full, unless the variables SEED and
 // SIM override them. Under -short, a test runs one seed.
 func seeds(t *testing.T, start, full uint64) (first, count uint64) {
-	return number(t, "SEED", start), number(t, "SIM", testskip.Size(t, 1, full))
+	return number(t, "SEED", start), number(t, "SIM", testskip.Rounds(t, 1, full))
 }
 
 // runSeeds calls run for each seed, and stops the test at the first one that fails. It returns the number of seeds.

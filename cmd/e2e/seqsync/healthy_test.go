@@ -72,7 +72,7 @@ func randomUpdate(r *rand.Rand, table string, changes ...string) string {
 // exit with status 0, whatever else has happened. The updates are never replicated.
 func TestSafeMeansSuccess(t *testing.T) {
 	t.Parallel()
-	cases := testskip.Size(t, 12, 50)
+	cases := testskip.Rounds(t, 12, 50)
 	fix := func(db *database) {
 		if out, _ := seqdserver.Cmd(db.t.Context(), "doctor", "--fix", "--yes", db.dsn()).CombinedOutput(); !strings.Contains(string(out), "fixed: ") {
 			db.t.Fatalf("seqd doctor fixed nothing:\n%s", out)

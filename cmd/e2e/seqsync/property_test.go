@@ -133,7 +133,7 @@ func (m migration) check(t *testing.T, from, to *database, report string) {
 func TestSuccessMeansSafe(t *testing.T) {
 	t.Parallel()
 	const seed = 1
-	r, cases := rand.New(rand.NewPCG(seed, 0)), testskip.Size(t, 30, 250)
+	r, cases := rand.New(rand.NewPCG(seed, 0)), testskip.Rounds(t, 30, 250)
 	from, to := inPostgres(t, "SELECT"), inPostgres(t, "SELECT")
 	var all []migration
 	for i := range cases {

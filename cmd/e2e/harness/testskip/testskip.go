@@ -4,7 +4,7 @@
 // which make test summarizes and make check then runs without -short. Missing handles a test that cannot run on this
 // machine at all.
 //
-// To stay within its time limit, CI runs make check with SEQD_SAMPLE=1. Every test still runs, but Size and Sampled
+// To stay within its time limit, CI runs make check with SEQD_SAMPLE=1. Every test still runs, but Rounds and Sampled
 // then reduce the number of its seeds and combinations, and say so.
 package testskip
 
@@ -60,28 +60,25 @@ func Shortened(tb testing.TB, why Reason) bool {
 	return true
 }
 
-// Size returns short under -short, and full otherwise. See Shortened. In a sample, it returns the geometric mean of two
-// integers.
+// Size returns short under -short, and full otherwise. See Shortened.
 func Size[T any](tb testing.TB, short, full T) T {
 	tb.Helper()
 	if Shortened(tb, MoreCases) {
 		return short
 	}
-	var mean any
-	switch full := any(full).(type) {
-	case int:
-		mean = geometricMean(any(short).(int), full)
-	case uint64:
-		mean = geometricMean(any(short).(uint64), full)
-	}
-	if mean != nil && mean != any(full) && Sampled(tb, fmt.Sprintf("uses the size %v instead of %v", mean, full)) {
-		return mean.(T)
-	}
 	return full
 }
 
-func geometricMean[N int | uint64](a, b N) N {
-	return N(math.Round(math.Sqrt(float64(a) * float64(b))))
+// Rounds is like Size, for the number of seeds or repetitions of a long random test. In a sample, it returns the
+// geometric mean of short and full.
+func Rounds[N int | uint64](tb testing.TB, short, full N) N {
+	tb.Helper()
+	n := Size(tb, short, full)
+	mean := N(math.Round(math.Sqrt(float64(short) * float64(full))))
+	if mean < n && Sampled(tb, fmt.Sprintf("runs %d of %d rounds", mean, full)) {
+		return mean
+	}
+	return n
 }
 
 // sampleEnv is the environment variable that selects a sample, if it is 1.
