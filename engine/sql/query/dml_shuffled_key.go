@@ -10,7 +10,7 @@ import (
 )
 
 // In PostgreSQL, the keys that a sequence generates for INSERT … SELECT … ORDER BY ascend in the order of the rows.
-// SQLAlchemy 2 relies on that: it sorts the returned keys to match them with its objects. seqd cannot tell whether a
+// SQLAlchemy 2 relies on that: it sorts the returned keys to match them with its objects. seqd cannot see whether a
 // client sorts, so it warns about a shuffled key, both when DDL creates one and when a statement orders such rows.
 
 // PrimaryKey returns the column numbers of a table's primary key, or nil if it has none.
