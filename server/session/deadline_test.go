@@ -7,8 +7,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// testTimeout is how long a test waits for an event that should happen at once.
-const testTimeout = 20 * time.Second
+// testTimeout detects a hang. Under the race detector, a session can need two seconds of CPU time, and a busy machine
+// gives it a tenth of a core.
+const testTimeout = 2 * time.Minute
 
 // runSession calls s.Run. If that takes too long, it fails the test and terminates the session, which ends any wait.
 func runSession(t testing.TB, s *Session) (waits bool, err error) {
