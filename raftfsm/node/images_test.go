@@ -207,7 +207,7 @@ func TestEveryImageOpens(t *testing.T) {
 			}
 		}
 	}
-	for round := range testskip.Rounds(t, 1, 3) {
+	for round := range testskip.Size(t, 1, 3) {
 		late := x.nodes[round%3]
 		late.stop(round%2 == 0)
 		work(40)

@@ -18,7 +18,6 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/e2e/harness/testskip"
 )
 
 // migrationsEnv sets the number of migrations in TestMigrations.
@@ -40,9 +39,6 @@ func TestMigrations(t *testing.T) {
 	all := servers(t)
 	var wg sync.WaitGroup
 	for _, route := range []string{"direct", "pgbouncer"} {
-		if route == "direct" && testskip.Sampled(t, "connects only through PgBouncer") {
-			continue
-		}
 		wg.Go(func() {
 			t.Run(route, func(t *testing.T) {
 				p := newPair(t, all, route)

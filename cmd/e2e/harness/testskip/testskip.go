@@ -4,8 +4,8 @@
 // which make test summarizes and make check then runs without -short. Missing handles a test that cannot run on this
 // machine at all.
 //
-// To stay within its time limit, CI runs make check with SEQD_SAMPLE=1. Every test still runs, but Rounds and Sampled
-// then reduce the number of its seeds and combinations, and say so.
+// To stay within its time limit, CI runs make check with SEQD_SAMPLE=1. Rounds and Sampled then reduce the number of
+// a test's seeds and combinations, and say so.
 package testskip
 
 import (

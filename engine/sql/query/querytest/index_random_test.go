@@ -173,7 +173,7 @@ func (g *indexGenerator) schema() string {
 // TestIndexesDoNotChangeResults runs random statements on a table with indexes and on a copy without. To run more
 // rounds, set SEQD_INDEX_ROUNDS.
 func TestIndexesDoNotChangeResults(t *testing.T) {
-	rounds := testskip.Rounds(t, 1, 12)
+	rounds := testskip.Size(t, 1, 12)
 	if n, err := strconv.Atoi(os.Getenv("SEQD_INDEX_ROUNDS")); err == nil {
 		rounds = n
 	}
