@@ -92,14 +92,11 @@ func functionsCalledBy(o engine.Object) []engine.OID {
 }
 
 // lockUsedFunctions locks the functions on which o depends and its previous definition did not. It also rejects a
-// permanent object that depends on a temporary one, which other sessions cannot see.
+// permanent object that depends on a temporary function or type, which other sessions cannot see.
 func (s *executor) lockUsedFunctions(old, o engine.Object) error {
 	permanent := !engine.IsTemporary(o.Key().OID)
 	if f, ok := o.(*engine.Function); ok && permanent && usesTemporaryRelation(f) {
 		return errTemporaryDependency("table or sequence")
-	}
-	if t, ok := o.(*engine.Table); ok && permanent && slices.ContainsFunc(t.Columns, usesTemporarySequence) {
-		return errTemporaryDependency("sequence")
 	}
 	used := functionsCalledBy(o)
 	if len(used) == 0 {
@@ -133,10 +130,6 @@ func usesTemporaryRelation(f *engine.Function) bool {
 	}) || slices.ContainsFunc(f.BodyUses(), func(u engine.Use) bool {
 		return u.Class == engine.ClassRelation && engine.IsTemporary(u.OID)
 	})
-}
-
-func usesTemporarySequence(c engine.Column) bool {
-	return c.Default != nil && slices.ContainsFunc(c.Default.Sequences, engine.IsTemporary)
 }
 
 func errTemporaryDependency(kind string) error {
