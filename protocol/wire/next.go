@@ -155,7 +155,8 @@ func (c *Conn) Wake() {
 	}
 	c.deadlines.Lock()
 	defer c.deadlines.Unlock()
-	if c.deadlines.blocked && !c.deadlines.interrupted {
+	// An earlier call of Next may have consumed c.woken already. The blocked one would take the deadline for an error.
+	if c.deadlines.blocked && !c.deadlines.interrupted && c.woken.Load() {
 		_ = c.net.SetReadDeadline(aLongTimeAgo)
 	}
 }
