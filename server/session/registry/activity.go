@@ -78,8 +78,8 @@ func (e *Entry) Row() query.Activity {
 // Client returns the address of the client as logs show it, which is "[local]" for a Unix socket.
 func (e *Entry) Client() string { return cmp.Or(e.address, "[local]") }
 
-// Now returns the time in Unix microseconds. It is cheaper than the real clock, and lags by a few milliseconds.
-func (e *Entry) Now() int64 { return e.registry.clock.Load() }
+// Now returns the time in Unix microseconds. It is cheap, but can lag by a few milliseconds.
+func (e *Entry) Now() int64 { return e.registry.clock.now() }
 
 // Text returns the SQL text of the running statement, or else of the last one.
 func (e *Entry) Text() string { return e.text }

@@ -2,22 +2,15 @@ package registry
 
 import "time"
 
-// clockInterval is the interval at which Registry.clock is updated while there are sessions.
-const clockInterval = 5 * time.Millisecond
-
-// run is the registry's background loop. Until the stop channel is closed, it updates the coarse clock, makes idle
-// sessions release their caches, and terminates sessions whose client has disconnected.
+// run is the registry's background loop. Until the stop channel is closed, it makes idle sessions release their caches,
+// and terminates sessions whose client has disconnected.
 func (r *Registry) run(stop chan struct{}) {
-	tick := time.NewTicker(clockInterval)
-	defer tick.Stop()
 	check := time.NewTicker(trimCheckInterval)
 	defer check.Stop()
 	disconnects := time.NewTicker(disconnectCheckInterval)
 	defer disconnects.Stop()
 	for {
 		select {
-		case now := <-tick.C:
-			r.clock.Store(now.UnixMicro())
 		case now := <-check.C:
 			if n := r.TrimIdle(now.Add(-trimAfter)); n > 0 && r.OnTrim != nil {
 				r.OnTrim(n)

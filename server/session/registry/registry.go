@@ -16,7 +16,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"seqd/engine"
@@ -85,10 +84,8 @@ type Registry struct {
 	ClusterID func() string
 	// Memory returns statistics on the memory of the sessions. It may be nil.
 	Memory func() budget.Stats
-	// clock is a coarse clock for pg_stat_activity, in Unix microseconds. It lags by up to clockInterval. Reading
-	// the real clock twice per statement would add about 10% to a fast statement's time.
-	clock atomic.Int64
-	xids  transactionIDs
+	clock  coarseClock
+	xids   transactionIDs
 
 	mu        sync.Mutex
 	backend   Backend // The backend of the sessions; nil while there are none.
@@ -113,7 +110,6 @@ func New() *Registry {
 		started: time.Now(), Notifications: notify.New(), sessions: map[int32]*Entry{}, occupants: map[engine.OID]int{},
 		snapshots: map[string]exportedSnapshot{}, errors: map[string]uint64{}, databases: map[engine.OID]query.DatabaseStatistics{},
 	}
-	r.clock.Store(r.started.UnixMicro())
 	r.xids.begin(r.started)
 	return r
 }
@@ -149,7 +145,6 @@ func (r *Registry) Join(e *Entry, who Session) error {
 	counted := r.databases[db.OID]
 	counted.Sessions++
 	r.databases[db.OID] = counted
-	r.clock.Store(time.Now().UnixMicro())
 	if r.stop == nil {
 		r.stop = make(chan struct{})
 		go r.run(r.stop)
