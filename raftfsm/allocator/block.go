@@ -75,6 +75,9 @@ func (s *Sequence) take(size uint64) (block sequence.Block, ok bool, err error) 
 	s.left -= n
 	s.pace.Use(n)
 	s.count(int64(n))
+	if !s.activity.steady() {
+		s.activity.note(s.a.now())
+	}
 	s.state = f.State
 	if f.Covered > 0 {
 		s.checkpoint = checkpoint
