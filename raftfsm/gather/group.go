@@ -10,11 +10,15 @@ const (
 	// request, the pause ends after maxPause.
 	pauseBatches = 3
 	maxPause     = 2 * time.Millisecond
-	// A pause is useful if it attracts half of the missing requests, or at least this many. A large crowd of clients
-	// cannot return within one pause, but still fills the batch.
+	// A pause is useful if it attracts half of the missing requests, and they arrive at least burstFactor times as fast as
+	// requests did during the last batch. Independent clients also fill any pause, but only at their usual rate.
+	burstFactor = 3
+	// If batches take less than slowBatch, a pause is also useful if it attracts worthwhile requests at any rate. The CPU
+	// then limits how fast a large crowd of clients returns, and fewer batches leave it more time.
+	slowBatch  = 700 * time.Microsecond
 	worthwhile = 8
 	// After useless pauses, at most 1 << maxMissed batches in a row are sent without a pause.
-	maxMissed = 7
+	maxMissed = 8
 )
 
 // Group counts the requests that are waiting for one sender, and decides how long the sender pauses between batches.
@@ -28,7 +32,7 @@ const (
 //   - A pause only delays a batch. Every request in a batch still begins before the batch is sent.
 //   - The sender waits for fewer requests than were recently waiting at the same time. A client has one request at
 //     a time, so a single client is never delayed, and neither are two.
-//   - A pause lasts for at most maxPause. Pauses that attract too few requests become exponentially rarer.
+//   - A pause lasts for at most maxPause. Useless pauses become exponentially rarer.
 type Group struct {
 	mu      sync.Mutex
 	waiting int           // Number of requests that have joined and not left.
@@ -41,7 +45,7 @@ type Group struct {
 	armed bool // The timer is running.
 
 	latency time.Duration // Moving average of the duration of a batch.
-	missed  int           // Number of consecutive pauses that attracted too few requests.
+	missed  int           // Rises with each useless pause, and falls with each useful one.
 	backoff int           // Number of upcoming pauses to skip because of those misses.
 }
 
@@ -75,14 +79,22 @@ func (g *Group) Pause(took time.Duration) {
 	case g.backoff > 0:
 		g.backoff--
 	case enough > 1 && before < enough:
-		if g.await(enough); g.waiting-before >= min((enough-before+1)/2, worthwhile) {
-			g.missed = 0
+		if g.await(enough); g.wasUseful(before, enough) {
+			g.missed = max(g.missed-1, 0)
 			break
 		}
 		g.missed = min(g.missed+1, maxMissed)
 		g.backoff = 1 << g.missed
 	}
 	g.peak = g.waiting
+}
+
+// wasUseful judges the pause that has just ended. The arguments are the numbers of requests that were waiting at its start,
+// and that it waited for.
+func (g *Group) wasUseful(before, enough int) bool {
+	arrived := g.waiting - before
+	burst := time.Duration(arrived)*g.latency >= burstFactor*time.Duration(before+1)*time.Since(g.began)
+	return burst && 2*arrived >= enough-before || arrived >= worthwhile && g.latency < slowBatch
 }
 
 // await blocks until the given number of requests are waiting, or until the pause has lasted too long. The caller must
