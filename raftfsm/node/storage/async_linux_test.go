@@ -82,7 +82,7 @@ func TestAppendIsSyncedOnEveryPath(t *testing.T) {
 		f.file, err = os.OpenFile(os.DevNull, os.O_RDWR, 0)
 		must.OK(t, err)
 		for attempt := range 2 { // The first rejection turns AIO off.
-			if err := f.Write([]byte("entry"), 0); !errors.Is(err, syscall.EINVAL) {
+			if err := f.Sync(); !errors.Is(err, syscall.EINVAL) {
 				t.Errorf("one P %t, write %d: got %v, want the error of the sync", oneProc, attempt, err)
 			}
 		}

@@ -22,7 +22,7 @@ func TestForeignDirectories(t *testing.T) {
 		{"PostgreSQL's", map[string]string{"PG_VERSION": "15"}, "was not created by seqd"},
 		{"only a log", map[string]string{"raft.db": "x"}, "contains a Raft log (raft.db) but no identity.json"},
 		{"begun, not finished", map[string]string{initFile: "", logFile: "half a"}, ""},
-		{"newer", map[string]string{identityFile: `{"format": 3, "cluster": "c", "node": "n"}`}, "has format 3, but this release supports only formats up to 2"},
+		{"newer", map[string]string{identityFile: `{"format": 4, "cluster": "c", "node": "n"}`}, "has format 4, but this release supports only formats up to 3"},
 		{"damaged identity", map[string]string{identityFile: `{"format": 1, "clus`}, "identity.json is damaged"},
 		{"without a log", map[string]string{identityFile: `{"format": 1, "cluster": "c", "node": "n"}`}, "has no raft.db"},
 		{"other node", map[string]string{identityFile: `{"format": 1, "cluster": "c", "node": "other"}`}, `belongs to node "other", not "mine"`},

@@ -24,6 +24,20 @@ import (
 // A tail file without either mark is left over from an interrupted creation, and is overwritten.
 const tailFormat = engine.SuspensionFormat
 
+// The tail file is divided only when the cluster has switched to halvesFormat, and the identity file has halvesVersion.
+const halvesFormat = engine.ArchiveFormat
+
+// versionFor returns the version of a data directory in a cluster with the given format.
+func versionFor(format uint64) int {
+	switch {
+	case format >= halvesFormat:
+		return halvesVersion
+	case format >= tailFormat:
+		return tailVersion
+	}
+	return plainVersion
+}
+
 // tailRetryAfter is the number of appends after which the creation of the tail file is retried if the disk was full.
 const tailRetryAfter = 1024
 
@@ -67,9 +81,9 @@ type tailedLog struct {
 	syncs  *syncMeter
 	opened *syncedFile // The existing tail file, until resume has handed it over.
 
-	mu     sync.Mutex
-	marked bool // The directory has both marks.
-	skip   int  // Number of appends before the next attempt to create the file.
+	mu      sync.Mutex
+	version int // The version that the identity file is known to have.
+	skip    int // Number of appends before the next attempt to raise it.
 }
 
 // openTailed puts the tail in front of the open log file. If hasKey is true, call resume before the first write.
@@ -78,11 +92,18 @@ func (d *Dir) openTailed(body seams.Log, hasKey bool, format func() uint64, sync
 	if err != nil {
 		return nil, err
 	}
-	t := &tailedLog{Log: log, dir: d, format: format, syncs: syncs, marked: d.identity.Format >= tailVersion}
+	t := &tailedLog{Log: log, dir: d, format: format, syncs: syncs}
+	t.setVersion(d.identity.Format)
 	if hasKey {
 		t.opened, err = t.openFile(0)
 	}
 	return t, err
+}
+
+func (t *tailedLog) setVersion(version int) {
+	if t.version = version; version >= halvesVersion {
+		t.Divide()
+	}
 }
 
 // resume makes an existing tail writable.
@@ -115,25 +136,27 @@ func (t *tailedLog) StoreLogs(logs []*raft.Log) error {
 	return t.Log.StoreLogs(logs)
 }
 
-// startIfDue creates the tail file and both marks if the cluster's format allows it. If the disk has no room for the
-// file, appends continue to go to the log file.
+// startIfDue creates the tail file and raises the directory's version if the cluster's format allows it. If the disk has
+// no room for that, appends continue as before.
 func (t *tailedLog) startIfDue() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.marked || t.format == nil || t.format() < tailFormat {
+	if t.format == nil || t.version >= versionFor(t.format()) {
 		return nil
 	}
 	if t.skip > 0 {
 		t.skip--
 		return nil
 	}
+	id := t.dir.identity
+	id.Format = versionFor(t.format())
 	err := t.Start(t.createFile)
 	if err == nil {
-		id := t.dir.identity
-		id.Format = tailVersion
 		err = t.dir.writeIdentity(id)
 	}
-	if t.marked = err == nil; outOfSpace(err) {
+	if err == nil {
+		t.setVersion(id.Format)
+	} else if outOfSpace(err) {
 		t.skip = tailRetryAfter
 		return nil
 	}
@@ -147,7 +170,10 @@ func (t *tailedLog) createFile(contents []byte) (tail.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = f.Write(contents, 0); err == nil {
+	if _, err = f.WriteAt(contents, 0); err == nil {
+		err = f.Sync()
+	}
+	if err == nil {
 		err = syncDir(t.dir.path)
 	}
 	if err != nil {
@@ -177,7 +203,7 @@ func (t *tailedLog) Close() (err error) {
 // variable so that tests can replace it.
 var onOneProc = oneproc.Active
 
-// syncedFile implements tail.File with one write and one sync.
+// syncedFile implements tail.File.
 type syncedFile struct {
 	file  *os.File
 	syncs *syncMeter
@@ -186,11 +212,11 @@ type syncedFile struct {
 	triedAsync bool
 }
 
-// Write implements tail.File.
-func (f *syncedFile) Write(b []byte, offset int64) error {
-	if _, err := f.file.WriteAt(b, offset); err != nil {
-		return err
-	}
+// WriteAt implements tail.File.
+func (f *syncedFile) WriteAt(b []byte, offset int64) (int, error) { return f.file.WriteAt(b, offset) }
+
+// Sync implements tail.File.
+func (f *syncedFile) Sync() error {
 	f.syncs.count.Add(1)
 	return f.syncs.time(1, f.sync)
 }

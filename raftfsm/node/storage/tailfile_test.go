@@ -61,7 +61,7 @@ func marks(t *testing.T, dir string) (key, version bool) {
 	if s.Close(); s.Warning != "" {
 		t.Error(s.Warning)
 	}
-	return s.found.hasTail, s.Identity.Format == tailVersion
+	return s.found.hasTail, s.Identity.Format >= tailVersion
 }
 
 func TestTailBeginsWithTheClusterFormat(t *testing.T) {
@@ -80,6 +80,33 @@ func TestTailBeginsWithTheClusterFormat(t *testing.T) {
 	r.add(10)
 	if w := r.Written(); w.Commits != before.Commits+10 || w.Syncs != before.Syncs+10 {
 		t.Errorf("10 appends changed the counters from %+v to %+v, want one sync each", before, w)
+	}
+}
+
+// TestHalvesBeginWithTheClusterFormat checks that the previous release can read the directory until the cluster has
+// switched its format, and rejects it before the layout changes.
+func TestHalvesBeginWithTheClusterFormat(t *testing.T) {
+	dir, _ := usedDataDir(t)
+	r := run(t, dir, halvesFormat-1)
+	divided := func() bool {
+		file, err := os.ReadFile(filepath.Join(dir, tailFile))
+		must.OK(t, err)
+		return file[28] != 0 // The last field of the header.
+	}
+	version := func() int { return run(t, r.crashed(), 0).Identity.Format }
+	if r.add(300); divided() || version() != tailVersion {
+		t.Errorf("before the switch, the directory has version %d; divided is %v", version(), divided())
+	}
+	r.format = halvesFormat
+	if r.add(1); divided() || version() != halvesVersion {
+		t.Errorf("after the switch, the directory has version %d; divided is %v", version(), divided())
+	}
+	if r.add(600); !divided() {
+		t.Error("the file was not divided")
+	}
+	must.OK(t, r.Close())
+	if last := survey(t, dir).last; last != 1401 {
+		t.Errorf("the log ends at entry %d, want 1401", last)
 	}
 }
 

@@ -123,7 +123,7 @@ func (p *process) operate(term uint64) {
 		}
 		var entries []*raft.Log
 		for i := range 1 + p.rng.Uint64N(3) {
-			entries = append(entries, entry(next+i, term, p.rng.IntN([]int{10, 1000, 3000, 9000}[p.rng.IntN(4)])))
+			entries = append(entries, entry(next+i, term, p.rng.IntN([]int{10, 10, 10, 1000, 1000, 3000, 9000}[p.rng.IntN(7)])))
 		}
 		p.do(slices.Concat(p.want, entries), func() error { return p.log.StoreLogs(entries) })
 	}
@@ -132,14 +132,21 @@ func (p *process) operate(term uint64) {
 // simulate runs the operations of a seed with the given faults, and returns the number of steps.
 func simulate(t *testing.T, seed uint64, faults map[int]fault) int {
 	p := &process{t: t, name: fmt.Sprintf("seed %d, faults %v", seed, faults), rng: rand.New(rand.NewPCG(seed, 2)), disk: newDisk()}
+	divideAt := 2 + seed%2*12
 	for step := range faults {
 		seed += uint64(step) << 32
 	}
 	p.disk.rng, p.disk.faults = rand.New(rand.NewPCG(seed, 3)), faults
 	p.restart(nil)
-	for i := range uint64(24) {
+	for i := range uint64(30) {
 		if i >= 2 {
 			p.do(p.want, func() error { return p.log.Start(p.disk.create) })
+		}
+		if i >= divideAt {
+			p.log.Divide()
+		}
+		if p.rng.IntN(3) > 0 {
+			runBackground()
 		}
 		p.operate(i + 1)
 	}
@@ -164,12 +171,16 @@ func TestFaultAtEveryStep(t *testing.T) {
 
 // TestTornRecordsDoNotMix tears two different records for the same index so that their halves would make a whole.
 func TestTornRecordsDoNotMix(t *testing.T) {
-	for _, restart := range []bool{true, false} {
+	for i := range 4 {
+		restart, half := i%2 == 0, BlockSize/2
 		d, l, want := started(t, 1)
-		end, half := l.end*BlockSize, BlockSize/2
+		if i >= 2 {
+			d, l, want = startedDivided(t, 3) // The records begin the second half.
+		}
+		next := uint64(len(want) + 1)
 		torn := &tearingFile{disk: d, from: 0, to: half}
 		l.file = torn
-		if l.StoreLog(entry(3, 1, 3000)) == nil {
+		if l.StoreLog(entry(next, 1, 3000)) == nil {
 			t.Fatal("a torn append succeeded")
 		}
 		if restart {
@@ -179,12 +190,12 @@ func TestTornRecordsDoNotMix(t *testing.T) {
 			l.file = torn
 		}
 		torn.from, torn.to = half, BlockSize
-		if l.StoreLog(entry(3, 2, 3000)) == nil {
+		if l.StoreLog(entry(next, 2, 3000)) == nil {
 			t.Fatal("a torn append succeeded")
 		}
 		l, err := d.open()
 		if must.OK(t, err); !sameEntries(readAll(t, l), want) {
-			t.Errorf("restart %v: two torn records at offset %d were read as an entry", restart, end)
+			t.Errorf("restart %v: two torn records were read as entry %d", restart, next)
 		}
 	}
 }
@@ -195,10 +206,10 @@ type tearingFile struct {
 	from, to int
 }
 
-func (f *tearingFile) Write(b []byte, offset int64) error {
+func (f *tearingFile) WriteAt(b []byte, offset int64) (int, error) {
 	if offset == 0 {
-		return f.disk.Write(b, offset)
+		return f.disk.WriteAt(b, offset)
 	}
 	copy(f.cache[int(offset)+f.from:], b[f.from:f.to])
-	return syscall.EIO
+	return 0, syscall.EIO
 }

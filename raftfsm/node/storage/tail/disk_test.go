@@ -82,14 +82,14 @@ func (d *disk) losePower() {
 
 func (d *disk) create(contents []byte) (File, error) {
 	d.cache, d.durable, d.unsynced = make([]byte, len(contents)), make([]byte, len(contents)), make([][][]byte, len(contents)/sectorSize)
-	return d, d.Write(contents, 0)
+	return d, write(d, extent{0, contents})
 }
 
-func (d *disk) Write(b []byte, offset int64) error {
+func (d *disk) WriteAt(b []byte, offset int64) (int, error) {
 	if len(b)%BlockSize != 0 || offset%BlockSize != 0 {
-		return fmt.Errorf("unaligned write of %d bytes at offset %d", len(b), offset)
+		return 0, fmt.Errorf("unaligned write of %d bytes at offset %d", len(b), offset)
 	}
-	err := d.step(func(happens func() bool) {
+	return len(b), d.step(func(happens func() bool) {
 		at := int(offset)
 		for sector := range slices.Chunk(bytes.Clone(b), sectorSize) {
 			if happens() {
@@ -99,9 +99,9 @@ func (d *disk) Write(b []byte, offset int64) error {
 			at += sectorSize
 		}
 	})
-	if err != nil {
-		return err
-	}
+}
+
+func (d *disk) Sync() error {
 	return d.step(func(happens func() bool) {
 		for i, versions := range d.unsynced {
 			if len(versions) > 0 && happens() {
@@ -170,8 +170,22 @@ func (d *disk) LastIndex() (last uint64, _ error) {
 // small makes checkpoints frequent.
 var small = limits{blocks: 8, record: 3, entries: 8}
 
+// background holds the steps that were started in the background. They run when a test calls runBackground, or when the
+// log waits for them.
+var background []func()
+
+func init() { inBackground = func(f func()) { background = append(background, f) } }
+
+func runBackground() {
+	for _, f := range background {
+		f()
+	}
+	background = nil
+}
+
 // open starts a new process, which reads the log.
 func (d *disk) open() (*Log, error) {
+	background = nil
 	if d.crashed = false; d.keys[Key] != nil {
 		return open(d, bytes.Clone(d.cache), small)
 	}

@@ -3,8 +3,6 @@ package tail
 import (
 	"bytes"
 
-	"github.com/hashicorp/raft"
-
 	"seqd/raftfsm/internal/seams"
 )
 
@@ -20,10 +18,17 @@ func salvage(body seams.Log, damaged []byte, limits limits) (l *Log, complete bo
 	if l, err := open(body, bytes.Clone(file), limits); err == nil {
 		// A damaged last record now looks torn or absent. However, an acknowledged record stamps every sector of its
 		// first block, so one intact sector of another generation rules it out.
-		complete = l.end == limits.blocks
-		for n := l.end * sectorsPerBlock; !complete && n < (l.end+1)*sectorsPerBlock; n++ {
-			complete = intact[n] && stampOf(file[n*sectorSize:]).generation != stampOf(file).generation
+		unused := func(r region, block int) bool {
+			for n := block * sectorsPerBlock; block < r.limit && n < (block+1)*sectorsPerBlock; n++ {
+				if intact[n] && stampOf(file[n*sectorSize:]).generation != r.generation {
+					return true
+				}
+			}
+			return block == r.limit
 		}
+		regions := headerOf(file).regions(limits.blocks)
+		next := regions[len(regions)-1]
+		complete = unused(l.active, l.end) && (next == l.active || unused(next, next.start))
 		return l, complete, nil
 	}
 	stored, err := body.Get([]byte(Key))
@@ -34,12 +39,19 @@ func salvage(body seams.Log, damaged []byte, limits limits) (l *Log, complete bo
 	if l.base, err = body.LastIndex(); err != nil || len(stored) != 8 {
 		return l, false, err
 	}
-	// The header may be damaged or belong to another log, so the body's generation selects the records. The body
-	// already has their entries after step 1 of a checkpoint.
-	l.generation = le.Uint64(stored)
-	entries := leadingEntries(file, l.generation)
-	if len(entries) > 0 && entries[0].Index == l.base+1 {
-		l.pending = entries
+	// The header may be damaged or belong to another log, so the body's generation selects the records, in every layout.
+	// The body already has some of their entries after step 1 of a checkpoint.
+	l.header.generation = le.Uint64(stored)
+	for _, start := range []int{0, 1, limits.blocks / 2} {
+		for _, r := range (header{generation: l.header.generation, start: start}).regions(limits.blocks) {
+			var p parsed
+			_ = p.read(file, r) // The records before the damage are usable.
+			for _, e := range p.entries {
+				if e.Index == l.base+1+uint64(len(l.pending)) {
+					l.pending = append(l.pending, e)
+				}
+			}
+		}
 	}
 	return l, false, nil
 }
@@ -56,16 +68,4 @@ func blankDamage(damaged []byte, blocks int) (file []byte, intact []bool) {
 		}
 	}
 	return file, intact
-}
-
-// leadingEntries returns the entries of a generation that precede its first incomplete or invalid record.
-func leadingEntries(file []byte, generation uint64) (entries []*raft.Log) {
-	p := &parsed{header: header{generation: generation}, end: 1}
-	for {
-		payload, blocks := p.nextRecord(file[p.end*BlockSize:])
-		if blocks == 0 || !p.decode(payload) {
-			return entries
-		}
-		entries, p.end = p.entries, p.end+blocks
-	}
 }

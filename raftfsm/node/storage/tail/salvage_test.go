@@ -11,14 +11,15 @@ import (
 
 // TestSalvageYieldsPrefix crashes random appends and checkpoints at every step, and then damages every sector.
 func TestSalvageYieldsPrefix(t *testing.T) {
-	for seed := range uint64(120) {
-		d, l, _ := started(t, 0)
+	for seed := range uint64(160) {
+		d, l, _ := start(t, 0, seed >= 80)
 		d.rng, d.faults[d.steps+1+int(seed%40)] = rand.New(rand.NewPCG(seed, 5)), powerLoss
 		rng := rand.New(rand.NewPCG(seed/40, 6))
 		for i := uint64(2); !d.crashed; i++ {
-			if err := l.StoreLog(entry(i, 1, rng.IntN([]int{100, 14000}[i%2]))); !errors.Is(err, errCrashed) {
+			if err := l.StoreLog(entry(i, 1, rng.IntN([]int{100, 14000, 100, 100}[i%(2+seed/40%2*2)]))); !errors.Is(err, errCrashed) {
 				must.OK(t, err)
 			}
+			runBackground()
 		}
 		l, err := d.open()
 		must.OK(t, err)
@@ -31,7 +32,7 @@ func TestSalvageYieldsPrefix(t *testing.T) {
 				s, complete, err := salvage(d, file, small)
 				must.OK(t, err)
 				got, least := readAll(t, s), len(d.entries)
-				if complete || at >= l.end*BlockSize {
+				if complete || !l.divided && at >= l.end*BlockSize {
 					least = len(want)
 				}
 				if len(got) < least || len(got) > len(want) || !sameEntries(got, want[:len(got)]) {
@@ -44,8 +45,9 @@ func TestSalvageYieldsPrefix(t *testing.T) {
 
 // TestSalvageIsExact checks that a damaged sector loses no earlier record, and that an unused one causes no doubt.
 func TestSalvageIsExact(t *testing.T) {
-	for records := range small.blocks {
-		d, _, entries := started(t, uint64(records))
+	for i := range 2 * small.blocks {
+		records := i % small.blocks
+		d, _, entries := start(t, uint64(records), i >= small.blocks)
 		for at := 0; at < len(d.cache); at += sectorSize {
 			file, want := bytes.Clone(d.cache), entries
 			file[at] ^= 1

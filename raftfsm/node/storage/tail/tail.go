@@ -2,21 +2,28 @@
 // the file costs one write and one sync, whereas a bolt transaction costs two syncs and rewrites several pages.
 //
 // The file has a fixed size and is overwritten in place. Its records count only if they have the current generation, a
-// random number that both the file's header and the body store. A checkpoint empties the file in three durable steps:
+// number that both the file's header and the body store, or the generation that follows it. Each of the two has one half
+// of the file. A checkpoint ends the current generation in three durable steps:
 //
-//  1. The body commits the file's entries.
+//  1. The body commits the generation's entries.
 //  2. The header gets a new generation.
 //  3. The body commits the new generation.
+//
+// When a half is full, appends continue in the other half while its checkpoint runs in the background. A full checkpoint
+// instead makes appends wait, empties both halves, and chooses the new generation at random. It is the only kind in an
+// undivided file, which is the layout until [Log.Divide] is called.
 //
 // These invariants let [Open] distinguish a crash from damage and from files of different ages:
 //
 //   - The file's entries directly follow an entry of the body. While the file has records, the body changes only by
-//     step 1 and by losing older entries. Any other change is preceded by a checkpoint, so a crash cannot bring back
-//     an entry that Raft has deleted.
-//   - The header is never behind the body. It is ahead only between steps 2 and 3, when it has no records.
+//     step 1 and by losing older entries. Any other change is preceded by a full checkpoint, so a crash cannot bring
+//     back an entry that Raft has deleted.
+//   - The header is never behind the body. It is ahead only between steps 2 and 3. In a full checkpoint, the file then
+//     has no records.
+//   - A half is overwritten only after step 3 of its checkpoint.
 //   - No record is written over a torn record of the same generation.
 //
-// An older version of a sector, or of the whole file within one generation, looks like a write that never finished. A
+// An older version of a sector, or of the whole file under one header, looks like a write that never finished. A
 // disk that silently loses a synced write can therefore go undetected, as it can with bolt.
 package tail
 
@@ -24,7 +31,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math/rand/v2"
+	"io"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -38,19 +45,20 @@ const Key = "TailGeneration"
 // FileSize is the size of the file in bytes.
 const FileSize = 256 * BlockSize
 
-// File is the open tail file.
+// File is the open tail file. Calls do not overlap in time, and all writes consist of whole blocks. After an error, each
+// sector that was written since the last sync may hold the old or the new data.
 type File interface {
-	// Write overwrites part of the file, and returns when the data is durable. The offset and the length are multiples
-	// of BlockSize. Calls do not overlap in time. After an error, each sector may hold the old or the new data.
-	Write(b []byte, offset int64) error
-	Close() error
+	io.WriterAt
+	io.Closer
+	// Sync returns when the earlier writes are durable.
+	Sync() error
 }
 
-// limits bounds the work of a checkpoint, during which appends wait.
+// limits bounds the work of a checkpoint.
 type limits struct {
 	blocks  int // Size of the file. It is part of the format.
 	record  int // Maximum number of blocks in a record. A larger append goes to the body, to be written only once.
-	entries int // Maximum number of entries in the file.
+	entries int // Maximum number of entries in one generation.
 }
 
 var standard = limits{blocks: FileSize / BlockSize, record: 32, entries: 512}
@@ -63,24 +71,31 @@ type Log struct {
 
 	writing    sync.Mutex // Guards the following fields. It is locked first.
 	file       File
-	generation uint64 // The generation that the body stores; 0 if it has none.
-	successor  uint64 // The generation that a checkpoint has begun to write; 0 if there is none.
-	end        int    // The block for the next record.
-	sealed     bool   // The file accepts no record until a checkpoint has completed.
-	repair     []byte // What Resume writes at the offset repairAt.
-	repairAt   int64
+	divided    bool        // A full checkpoint divides the file.
+	header     header      // The header whose generation the body stores; zero if it has none.
+	checkpoint *checkpoint // The unfinished checkpoint, or nil.
+	active     region      // The region that receives records.
+	end        int         // The block for the next record.
+	sealed     bool        // The file accepts no record until a full checkpoint has completed.
+	repairs    []extent    // What Resume writes.
 	payload    []byte
 	buffer     []byte
 
-	changing sync.Mutex // Held while the body's entries change. It is locked second.
+	changing sync.Mutex // Held while the body's entries change, except by a checkpoint. It is locked second.
 
-	mu      sync.RWMutex
-	base    uint64      // Index of the body's entry that precedes pending. Changing it requires all three mutexes.
-	pending []*raft.Log // The entries in the file. Changing it requires writing and mu.
+	mu      sync.RWMutex // Changing the following fields requires writing and mu.
+	base    uint64       // Index of the body's entry that precedes pending. Lowering it also requires changing.
+	pending []*raft.Log  // The entries in the file.
+}
+
+// extent is data for consecutive blocks of the file.
+type extent struct {
+	block int
+	data  []byte
 }
 
 // New returns the log for a body without Key. All writes go to the body until Start is called.
-func New(body seams.Log) *Log { return &Log{Log: body, limits: standard, end: 1} }
+func New(body seams.Log) *Log { return &Log{Log: body, limits: standard} }
 
 // Open returns the log for a body with Key and the contents of its file, which it keeps. It writes nothing. The log can
 // be read at once, but Resume must be called before the first write.
@@ -102,14 +117,23 @@ func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{Log: body, limits: limits, end: p.end, base: last, pending: p.entries}
+	l := &Log{Log: body, limits: limits, divided: p.start != 0, active: p.active, end: p.end, base: last, pending: p.entries,
+		repairs: p.repairs(file)}
+	// A crash between steps 2 and 3 leaves one of these states.
+	emptied := len(p.entries) == 0 && !p.torn && last == p.last
+	continued := p.continues() && p.active.generation == p.generation && last >= p.last
 	switch {
 	case bytes.Equal(stored, le.AppendUint64(nil, p.generation)):
-		l.generation, l.repair, l.repairAt = p.generation, file[p.newest*BlockSize:], int64(p.newest*BlockSize)
-		fill(file[p.end*BlockSize:], p.end, stamp{}, nil)
-	case bytes.Equal(stored, le.AppendUint64(nil, p.previous)) && p.end == 1 && !p.torn && last == p.last:
-		l.generation, l.successor, l.sealed = p.previous, p.generation, true // The crash was before step 3.
-		l.repair = file[:BlockSize]
+		if l.header = p.header; p.active.generation != p.generation {
+			l.beginCheckpoint(p.entries[:p.older], p.entries[p.older].Index-1)
+		} else if l.divided {
+			l.repairs = append(l.repairs, blank(file, p.regions(limits.blocks)[1]))
+		}
+	case bytes.Equal(stored, le.AppendUint64(nil, p.previous)) && (emptied || continued):
+		l.header.generation, l.checkpoint, l.sealed = p.previous, &checkpoint{header: p.header, step: storeGeneration}, true
+		if emptied {
+			l.repairs = l.repairs[:1] // The old records count again if the header is lost.
+		}
 	default:
 		return nil, fmt.Errorf("%w: the two are from different data directories or different times", ErrMismatch)
 	}
@@ -121,20 +145,51 @@ func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 	return l, nil
 }
 
-// Resume makes an opened log writable. It erases a torn record. It also repeats the last write that it keeps, because
-// the previous process may have left that write in the page cache only. Resume needs no space in the body.
+// repairs returns the header and the last record as they are, and erases the rest of the active region.
+func (p *parsed) repairs(file []byte) []extent {
+	return []extent{{0, file[:BlockSize]}, {p.newest, file[p.newest*BlockSize : p.end*BlockSize]},
+		blank(file, region{start: p.end, limit: p.active.limit})}
+}
+
+// blank erases a region in the contents of a file.
+func blank(file []byte, r region) extent {
+	b := file[r.start*BlockSize : r.limit*BlockSize]
+	fill(b, r.start, stamp{}, nil)
+	return extent{r.start, b}
+}
+
+// Resume makes an opened log writable. It erases a torn record. It also repeats the last writes that it keeps, because
+// the previous process may have left them in the page cache only. Resume needs no space in the body.
 func (l *Log) Resume(file File) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	if err := file.Write(l.repair, l.repairAt); err != nil {
+	if err := write(file, l.repairs...); err != nil {
 		return err
 	}
 	l.attach(file)
 	return nil
 }
 
+// write returns when the extents are durable. They may reach the disk in any order.
+func write(file File, extents ...extent) error {
+	for _, x := range extents {
+		if _, err := file.WriteAt(x.data, int64(x.block*BlockSize)); err != nil {
+			return err
+		}
+	}
+	return file.Sync()
+}
+
 func (l *Log) attach(file File) {
-	l.file, l.repair, l.buffer = file, nil, make([]byte, l.limits.record*BlockSize)
+	l.file, l.repairs, l.buffer = file, nil, make([]byte, l.limits.record*BlockSize)
+}
+
+// Divide makes the next full checkpoint divide the file into halves. A release that knows only undivided files would
+// then lose entries, so the caller must first have made the directory unusable for such a release.
+func (l *Log) Divide() {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	l.divided = true
 }
 
 // Start gives the log a file, unless it has one. The function create must make the file and its name durable with the
@@ -164,17 +219,26 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	defer l.writing.Unlock()
 	blocks := blocksFor(entries)
 	suitable := l.file != nil && blocks <= l.limits.record && len(entries) <= l.limits.entries
-	full := l.sealed || l.end+blocks > l.limits.blocks || len(l.pending)+len(entries) > l.limits.entries
-	if err := l.checkpointIf(suitable && full); err != nil {
-		return err
+	if suitable {
+		if err := l.collect(false); err != nil {
+			return err
+		}
+		if err := l.checkpointIf(l.sealed); err != nil {
+			return err
+		}
 	}
 	if !suitable || !l.continuedBy(entries) {
 		return l.changeBody(func() error { return l.Log.StoreLogs(entries) })
 	}
+	if l.end+blocks > l.active.limit || len(l.pending)-l.checkpoint.size()+len(entries) > l.limits.entries {
+		if err := l.changeRegion(); err != nil {
+			return err
+		}
+	}
 	record := l.buffer[:blocks*BlockSize]
 	l.payload = appendEntries(l.payload[:0], entries)
-	fill(record, l.end, stamp{l.generation, l.end, blocks}, l.payload)
-	if err := l.file.Write(record, int64(l.end*BlockSize)); err != nil {
+	fill(record, l.end, stamp{l.active.generation, l.end, blocks}, l.payload)
+	if err := l.writeRecord(extent{l.end, record}); err != nil {
 		l.sealed = true
 		return err
 	}
@@ -182,6 +246,7 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	l.mu.Lock()
 	l.pending = append(l.pending, entries...)
 	l.mu.Unlock()
+	l.continueInBackground()
 	return nil
 }
 
@@ -199,7 +264,10 @@ func (l *Log) continuedBy(entries []*raft.Log) bool {
 // DeleteRange implements raft.LogStore. Deleting old entries after a snapshot does not block appends to the file.
 func (l *Log) DeleteRange(first, last uint64) error {
 	l.changing.Lock()
-	if last < l.base {
+	l.mu.RLock()
+	old := last < l.base
+	l.mu.RUnlock()
+	if old {
 		defer l.changing.Unlock()
 		return l.Log.DeleteRange(first, last)
 	}
@@ -211,67 +279,27 @@ func (l *Log) DeleteRange(first, last uint64) error {
 
 // changeBody empties the file, and then calls change, which may move the end of the body.
 func (l *Log) changeBody(change func() error) error {
-	if l.file == nil && l.generation != 0 {
+	if l.file == nil && l.header.generation != 0 {
 		return errors.New("the tail of the Raft log is not open for writing")
 	}
-	if err := l.checkpointIf(l.file != nil && (l.sealed || l.end > 1)); err != nil {
+	if err := l.checkpointIf(l.file != nil && (l.sealed || len(l.pending) > 0)); err != nil {
 		return err
 	}
 	l.changing.Lock()
 	defer l.changing.Unlock()
 	failed := change()
 	last, err := l.Log.LastIndex()
-	l.rebase(last)
+	l.rebase(last, nil)
 	err = errors.Join(failed, err)
 	l.sealed = err != nil // The change may be visible without being durable, so no record may build on it yet.
 	return err
 }
 
-// rebase records that no crash can bring back a record, and that the body ends at the given index.
-func (l *Log) rebase(last uint64) {
+// rebase records that no crash can bring back a record, except those of the given entries, which follow the index last.
+func (l *Log) rebase(last uint64, pending []*raft.Log) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.base, l.pending = last, nil
-}
-
-// Checkpoint moves the file's entries to the body and begins a new generation, so that Open rejects every earlier copy
-// of the file. It does nothing if no file is open.
-func (l *Log) Checkpoint() error {
-	l.writing.Lock()
-	defer l.writing.Unlock()
-	return l.checkpointIf(l.file != nil)
-}
-
-func (l *Log) checkpointIf(needed bool) error {
-	if !needed {
-		return nil
-	}
-	l.changing.Lock()
-	defer l.changing.Unlock()
-	if len(l.pending) > 0 {
-		if err := l.Log.StoreLogs(l.pending); err != nil {
-			return err
-		}
-	}
-	l.sealed = true
-	last, err := l.Log.LastIndex()
-	if err != nil {
-		return err
-	}
-	if l.successor == 0 { // A retry keeps the number, because a failed step 3 may have stored it.
-		l.successor = rand.Uint64() | 1
-	}
-	block := l.buffer[:BlockSize]
-	header{generation: l.successor, previous: l.generation, last: last}.fill(block)
-	if err := l.file.Write(block, 0); err != nil {
-		return err
-	}
-	if err := l.Set([]byte(Key), le.AppendUint64(nil, l.successor)); err != nil {
-		return err
-	}
-	l.generation, l.successor, l.end, l.sealed = l.successor, 0, 1, false
-	l.rebase(last)
-	return nil
+	l.base, l.pending = last, pending
 }
 
 // Pending returns the entries in the file. The body may have some of them too. The caller must not change them.
@@ -301,10 +329,11 @@ func (l *Log) LastIndex() (uint64, error) {
 	return l.Log.LastIndex()
 }
 
-// Close closes the file and the body. It writes nothing.
+// Close closes the file and the body. It begins no write.
 func (l *Log) Close() (err error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
+	_ = l.collect(true) // No entry depends on a checkpoint.
 	if l.file != nil {
 		err, l.file = l.file.Close(), nil
 	}

@@ -13,11 +13,21 @@ import (
 	"seqd/cmd/e2e/harness/must"
 )
 
-// started returns a log with entry 1 in the body, followed by the given number of records of one block each.
+// started returns an undivided log with entry 1 in the body, followed by the given number of records of one block each.
 func started(t testing.TB, records uint64) (d *disk, l *Log, entries []*raft.Log) {
+	return start(t, records, false)
+}
+
+// startedDivided is like started for a divided log. The first half holds three records.
+func startedDivided(t testing.TB, records uint64) (d *disk, l *Log, entries []*raft.Log) {
+	return start(t, records, true)
+}
+
+func start(t testing.TB, records uint64, divided bool) (d *disk, l *Log, entries []*raft.Log) {
 	t.Helper()
 	d = newDisk()
 	l, err := d.open()
+	l.divided = divided
 	must.OK(t, errors.Join(err, l.Start(d.create)))
 	for i := range records + 1 {
 		entries = append(entries, entry(i+1, 1, 700))
@@ -187,12 +197,13 @@ func TestStoredExample(t *testing.T) {
 
 // FuzzParse changes a file and corrects its checksums, so that the change reaches the decoder.
 func FuzzParse(f *testing.F) {
-	valid, _ := example()
-	for _, at := range []uint16{0, BlockSize + 8, BlockSize + 10, BlockSize + payloadAt, BlockSize + payloadAt + countSize + 25} {
+	undivided, _ := example()
+	divided, _ := dividedExample()
+	for _, at := range []uint16{0, 1, payloadAt + 16, payloadAt + 17, BlockSize + 8, BlockSize + 10, BlockSize + payloadAt, BlockSize + payloadAt + countSize + 25} {
 		f.Add(at, []byte{0xff, 0xff, 0xff, 0xff})
 	}
 	f.Fuzz(func(t *testing.T, at uint16, change []byte) {
-		file := bytes.Clone(valid)
+		file := bytes.Clone([][]byte{undivided, divided}[at%2])
 		copy(file[int(at)%len(file):], change)
 		number := 0
 		for sector := range slices.Chunk(file, sectorSize) {
