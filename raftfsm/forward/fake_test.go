@@ -74,7 +74,8 @@ type fakeNode struct {
 	isolated atomic.Bool  // The node's outgoing requests are dropped.
 	freeze   atomic.Int64 // Duration for which the node is isolated and reads no reply, after its next request.
 
-	workersUnknown atomic.Bool // The next worker ID request has an unknown outcome.
+	workersUnknown atomic.Bool   // The next worker ID request has an unknown outcome.
+	announced      atomic.Uint64 // The last index that was passed to Announce.
 
 	mu        sync.Mutex
 	knows     int // Index of the node that this one believes to be the leader.
@@ -389,7 +390,7 @@ func (n *fakeNode) LockTag(ctx context.Context, owner uint64, tag engine.LockTag
 func (n *fakeNode) LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error) {
 	return n.allocator.LockRows(ctx, n, owner, q)
 }
-func (n *fakeNode) Announce(uint64) {}
+func (n *fakeNode) Announce(index uint64) { n.announced.Store(index) }
 func (n *fakeNode) UnlockTag(owner uint64, tag engine.LockTag, exclusive bool) {
 	n.allocator.UnlockTag(owner, tag, exclusive)
 }

@@ -100,7 +100,7 @@ func (r *readAhead) limitCommit(a *raft.AppendEntriesRequest) *raft.AppendEntrie
 }
 
 // repeatAfter returns the request that raises the commit index after the given heartbeat, or nil if none is needed.
-// An idle leader sends only heartbeats to a distant follower (see transport.Config.SkipWindow), so the follower cannot rely
+// An idle leader sends only heartbeats (see transport.Config.SkipWindow), so a follower cannot rely
 // on receiving the commit index again.
 func (r *readAhead) repeatAfter(heartbeat *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	repeat := r.withheld.Load()

@@ -12,7 +12,7 @@ import (
 	"seqd/raftfsm/node/internal/rafttest"
 )
 
-// TestRedundantRequests checks that a request is skipped only if the follower is distant, has responded recently,
+// TestRedundantRequests checks that a request is skipped only if the follower has responded recently,
 // has all entries, and knows that they are committed.
 func TestRedundantRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -21,29 +21,30 @@ func TestRedundantRequests(t *testing.T) {
 		commit := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 6, LeaderCommitIndex: 6}
 		heartbeat := &raft.AppendEntriesRequest{Term: 3}
 		yes := &raft.AppendEntriesResponse{Term: 3, Success: true}
-		far := 100 * time.Millisecond
+		window := 100 * time.Millisecond
 		spared := func(step string, a *raft.AppendEntriesRequest, want bool) {
 			t.Helper()
-			if got := r.isRedundant("b", a, far); got != want {
+			if got := r.isRedundant("b", a, window); got != want {
 				t.Errorf("%s: spared %v, want %v", step, got, want)
 			}
 		}
 		spared("of a node that never answered", commit, false)
-		r.answered("b", entries, yes, far)
+		r.answered("b", entries, yes)
 		spared("it has the entries", commit, false)
-		r.answered("b", commit, yes, far)
+		r.answered("b", commit, yes)
 		spared("it knows that they are committed", commit, true)
 		spared("heartbeats go on", heartbeat, false)
 		spared("in another term", &raft.AppendEntriesRequest{Term: 4, PrevLogEntry: 6, LeaderCommitIndex: 6}, false)
-		time.Sleep(far)
+		time.Sleep(window)
 		spared("it has not answered for a while", commit, false)
-		r.answered("b", heartbeat, yes, far)
+		r.answered("b", heartbeat, yes)
 		spared("it answers", commit, true)
 		r.failed("b", heartbeat.Term)
-		r.answered("b", heartbeat, yes, far)
+		r.answered("b", heartbeat, yes)
 		spared("it may have been started anew", commit, false)
-		r.answered("b", commit, yes, time.Millisecond)
-		spared("it is near", commit, false)
+		r.answered("b", commit, yes)
+		r.answered("b", heartbeat, &raft.AppendEntriesResponse{Term: 4})
+		spared("it has a later term", commit, false)
 	})
 }
 
@@ -70,6 +71,29 @@ func TestFollowerReturnsWithALaterTerm(t *testing.T) {
 			case <-end:
 				t.Fatal("the leader has kept its term")
 			}
+		}
+	})
+}
+
+// TestAcknowledgmentWaitsForTheLeadersDisk checks that entries are sent at once, but count only when they are durable.
+func TestAcknowledgmentWaitsForTheLeadersDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, near := raft.NewInmemTransport("near")
+		_, far := raft.NewInmemTransport("far")
+		near.Connect("far", far)
+		var awaited uint64
+		w := New(near, Config{AwaitDurable: func(index uint64) error { awaited = index; return io.ErrShortWrite }})
+		defer w.Close()
+		go func() {
+			rpc := <-far.Consumer()
+			if awaited != 0 {
+				t.Error("the entries were sent only after the sync")
+			}
+			rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil)
+		}()
+		request := &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 4, Entries: []*raft.Log{{Index: 5}, {Index: 6}}}
+		if err := w.AppendEntries("far", "far", request, &raft.AppendEntriesResponse{}); err != io.ErrShortWrite || awaited != 6 {
+			t.Errorf("the request waited for entry %d and returned %v, although the sync has failed", awaited, err)
 		}
 	})
 }
