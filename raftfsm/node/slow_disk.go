@@ -114,8 +114,8 @@ func (m members) DiskWait(id string) time.Duration {
 	return syncsPerRequest * m.n.limitDiskWait(max(worstSync(t), finishedSync(m.n.syncTimes())))
 }
 
-// compareDisk makes a follower time its disk if the leader's is slow. Entries arrive only after the leader's sync, and
-// the leader must know sooner whether to give way.
+// compareDisk makes a follower time its disk if the leader's is slow. Entries arrive only at the pace of the leader's
+// syncs, and the leader must know sooner whether to give way.
 func (n *Node) compareDisk(leader peer.SyncTimes) {
 	switch {
 	case worstSync(leader) < storage.SlowSync:

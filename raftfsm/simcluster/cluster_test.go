@@ -22,6 +22,7 @@ type cluster struct {
 	members           []*member
 	history           history
 	log               commitLog
+	copies            copies
 	timing            node.Timing
 	size              int
 	prelogMax         uint64

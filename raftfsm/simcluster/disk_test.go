@@ -41,10 +41,15 @@ func (i *image) clone() *image {
 
 // configuration returns the newest list of members on the disk, and its log index.
 func (i *image) configuration() (servers []raft.Server, index uint64) {
+	return i.configurationAt(i.last)
+}
+
+// configurationAt is like configuration, but ignores the log after the given index.
+func (i *image) configurationAt(last uint64) (servers []raft.Server, index uint64) {
 	if len(i.snapshots) > 0 {
 		servers, index = i.snapshots[0].meta.Configuration.Servers, i.snapshots[0].meta.ConfigurationIndex
 	}
-	for x := i.last; x > index && i.logs[x] != nil; x-- {
+	for x := last; x > index && i.logs[x] != nil; x-- {
 		if l := i.logs[x]; l.Type == raft.LogConfiguration {
 			return raft.DecodeConfiguration(l.Data).Servers, x
 		}
@@ -58,6 +63,7 @@ type disk struct {
 	gate    *gate
 	written func(*snapshot) // Called for every finished snapshot.
 	changed func(*image)    // Called after every write, with mu held.
+	stored  func(*raft.Log) // Called for every entry that becomes durable, with mu held.
 
 	mu      sync.Mutex
 	rng     *rand.Rand
@@ -84,7 +90,7 @@ func (d *disk) crash() *image {
 		}
 	}
 	d.full, d.broken = false, false
-	d.written = func(*snapshot) {}
+	d.written, d.stored = func(*snapshot) {}, func(*raft.Log) {}
 	d.release()
 	return i
 }
@@ -149,6 +155,7 @@ func (d *disk) StoreLogs(list []*raft.Log) error {
 	return d.write(func(i *image) {
 		for _, l := range list {
 			i.logs[l.Index] = l
+			d.stored(l)
 			if i.first == 0 || l.Index < i.first {
 				i.first = l.Index
 			}

@@ -29,6 +29,7 @@
 //   - Each sequence's history is linearizable according to the checker Porcupine, which knows nothing about epochs.
 //     An operation without a result (SQLSTATE 40003, or a crash) may have taken effect at any time or not at all.
 //   - No value is returned from a session cache after a change that invalidates the cache was acknowledged.
+//   - An entry is applied, and so archived, only when a quorum and the applying node have it on disk.
 //   - All nodes apply the same entries and have the same state at the same index. Every snapshot is compared with a
 //     replay of the log from the beginning.
 //   - setval, ALTER, CREATE and DROP are executed exactly once if acknowledged, never if rejected, and at most once
@@ -52,6 +53,9 @@
 // reverted. Clusters are attached, lost, restored, replaced and started from old disks. Every restore, and replays of the
 // store at random moments, must continue after every value returned and contain every change acknowledged. The only
 // exception lasts from a revert of the store until the next acknowledged change (see archive_audit_test.go).
+//
+// TestLeaderSync aims faults at a sync that the leader overlaps with replication, while the cluster shrinks to one voter
+// and grows again (see durable_test.go).
 //
 // TestRejoin combines every step of a rejoin with every second fault (see volume_test.go).
 //

@@ -26,15 +26,16 @@ type member struct {
 	name  string
 	addr  string
 
-	mu      sync.Mutex
-	image   *image   // The disk's content while no process is running.
-	process *process // The running process, or nil.
-	boot    int      // Number of times the machine has rebooted.
-	removed bool     // The machine is being replaced, and starts no process.
-	join    []string // The addresses at which a process with an empty disk joins the cluster.
-	rate    float64
-	offset  time.Duration
-	skew    atomic.Int64 // Error of the wall clock, in nanoseconds.
+	mu       sync.Mutex
+	image    *image   // The disk's content while no process is running.
+	process  *process // The running process, or nil.
+	boot     int      // Number of times the machine has rebooted.
+	removed  bool     // The machine is being replaced, and starts no process.
+	join     []string // The addresses at which a process with an empty disk joins the cluster.
+	rate     float64
+	offset   time.Duration
+	retiring atomic.Bool  // The member is being removed, so its process may exit.
+	skew     atomic.Int64 // Error of the wall clock, in nanoseconds.
 }
 
 // process is one run of seqd on a member.
@@ -104,6 +105,10 @@ func (m *member) start(join ...string) *process {
 	l.disk = newDisk(m.c.random(), m.image)
 	l.disk.gate = &l.io
 	l.disk.written = m.c.log.snapshot
+	l.disk.stored = func(entry *raft.Log) { m.c.copies.add(m.name, entry) }
+	for _, entry := range m.image.logs {
+		l.disk.stored(entry)
+	}
 	l.disk.changed = func(i *image) { m.c.rejoin.Load().observe(l, i) }
 	l.host = m.c.net.boot(m.addr, &l.io)
 	l.identity.Store(&peer.Identity{NodeID: m.name})
@@ -205,7 +210,7 @@ func (l *process) fatal(err error) {
 	l.disk.mu.Lock()
 	broken := l.disk.broken
 	l.disk.mu.Unlock()
-	if !broken {
+	if !broken && !l.m.retiring.Load() {
 		l.m.c.fail("%s ends itself: %v", l.m.name, err)
 	}
 	l.m.c.note("%s ends itself: %v", l.m.name, err)
@@ -233,6 +238,7 @@ func (l *process) thaw() {
 // applying records an entry, unless the process has crashed. A sole voter can go on committing to its discarded disk.
 func (l *process) applying(entry *raft.Log) {
 	if !l.crashed.Load() {
+		l.checkDurable(entry)
 		l.m.c.log.applying(entry)
 	}
 }
