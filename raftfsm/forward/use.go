@@ -257,13 +257,6 @@ func (b *Backend) reportLast() {
 	b.usage.Defer(m.takeSkips())
 }
 
-// reportReply is the leader's reply to a usage report. It contains the changes to the leader's statistics, so that
-// the follower can update its copy.
-type reportReply struct {
-	usage.Copy
-	Who []uint32 // Sessions whose details the next report should include.
-}
-
 // report sends a report to the leader. If the previous report was not acknowledged, it sends that one again.
 func (b *Backend) report(stop context.Context, r *route, last bool) error {
 	m := &b.reporter
@@ -287,12 +280,12 @@ func (b *Backend) report(stop context.Context, r *route, last bool) error {
 		m.inDoubt = m.inDoubt || kindOf(err) != failedSafe
 		return err
 	}
-	var a reportReply
-	if err := json.Unmarshal([]byte(p.body.string()), &a); err != nil {
+	a, err := usage.DecodeCopy([]byte(p.body.string()))
+	if err != nil {
 		return err
 	}
 	b.usage.Dequeue(m.queuedEnd)
-	b.usage.Merge(a.Copy)
+	b.usage.Merge(a)
 	m.life, m.serial = a.Life, a.Serial
 	m.sent, m.last.Names = false, make(map[uint32]engine.Holder, len(a.Who))
 	for _, session := range a.Who {
@@ -337,11 +330,11 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	if s.node.Serving() {
 		b.countUses()
 	}
-	a := reportReply{Copy: b.usage.Since(r.Life, r.Serial)}
+	a := b.usage.Since(r.Life, r.Serial)
 	for _, owner := range b.usage.Unnamed(func(owner uint64) bool { return owner>>32 == gateway>>32 }) {
 		a.Who = append(a.Who, uint32(owner))
 	}
-	body, err := json.Marshal(&a)
+	body, err := a.Encode()
 	return appendBytes(nil, body), err
 }
 

@@ -15,12 +15,13 @@ type Copy struct {
 	Life    uint64 // random ID of the source Table, which changes on every restart
 	Serial  uint64 // value of the source table's change counter; the batch includes all changes up to that value
 	More    bool   // there are further changes that did not fit in this batch
-	Rows    []*row
+	Rows    []*row `json:",omitempty"`
 	// Queued holds the allocation records that a leader could not commit before its leadership ended.
 	Queued []Taken `json:",omitempty"`
 	// Reports holds, for each node's process, the number of the last report that the rows include. A node that has missed
 	// the reply sends that report again, perhaps to the next leader.
 	Reports map[uint64]uint64 `json:",omitempty"`
+	Who     []uint32          // the sessions whose details the node's next report should include
 }
 
 // maxCopyRows is the maximum number of rows in one Copy.
@@ -48,8 +49,7 @@ func (t *Table) Since(life, serial uint64) Copy {
 			c.Serial, c.More = c.Rows[maxCopyRows-1].Serial, true
 			break
 		}
-		r := *e.Value.(*row)
-		c.Rows = append(c.Rows, &r)
+		c.Rows = append(c.Rows, new(*e.Value.(*row)))
 	}
 	if len(c.Rows) > 0 && !c.More {
 		c.Reports = maps.Clone(t.reports)

@@ -2,6 +2,7 @@ package usage
 
 import (
 	"bytes"
+	"container/list"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"seqd/protocol/background"
 )
 
 // FileName is the name of the statistics file in the data directory. Deleting the file resets the statistics. It
@@ -25,6 +28,7 @@ type file struct {
 	delay time.Duration // minimum delay between the last save and the next
 	at    time.Time     // time of the last save
 	open  *os.File
+	size  int // length of the last save in bytes
 }
 
 // saveDelayFactor limits the time spent on saving statistics to about 1%. If a save takes time t, the next one is
@@ -35,7 +39,7 @@ const saveDelayFactor = 100
 // checksum.
 type content struct {
 	Cluster  string
-	Rows     []*row
+	Rows     []*row  `json:",omitempty"`
 	Queued   []Taken `json:",omitempty"` // allocation audit records that are not yet in the Raft log
 	Deferred []Skip  `json:",omitempty"`
 }
@@ -70,7 +74,10 @@ func (t *Table) Open(path string) {
 	t.file.saved = t.serial
 }
 
-const headLine = "seqd usage %d %d %d"
+const (
+	headLine = "seqd usage %d %d %d"
+	maxHead  = 64 // Save leaves this many bytes for the header, so that one write suffices without a copy of the body.
+)
 
 // Save writes the statistics file if the table has changed. Saves are rate limited, unless the argument is true.
 //
@@ -88,25 +95,39 @@ func (t *Table) Save(now bool) error {
 		return nil
 	}
 	c := content{Cluster: t.cluster, Queued: slices.Clone(t.outbox.list), Deferred: t.deferred}
+	rows := make([]*list.Element, 0, len(t.rows))
 	for e := t.order.Back(); e != nil; e = e.Prev() {
-		r := *e.Value.(*row)
-		c.Rows = append(c.Rows, &r)
+		rows = append(rows, e)
 	}
 	serial := t.serial
 	t.mu.Unlock()
-	body, err := json.Marshal(c)
+	var work *background.Work
+	if !now {
+		work = &background.Work{}
+	}
+	var r row
+	body := bytes.NewBuffer(make([]byte, maxHead, maxHead+f.size+f.size/8))
+	err := marshal(body, c, len(rows), func(i int) *row { // A row that has changed since is saved again next time.
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		r = *rows[i].Value.(*row)
+		return &r
+	}, work)
 	if err != nil {
 		return err
 	}
-	all := append(fmt.Appendf(nil, headLine+"\n", fileFormat, len(body), crc32.ChecksumIEEE(body)), body...)
+	all := body.Bytes()
+	head := fmt.Appendf(nil, headLine+"\n", fileFormat, len(all)-maxHead, crc32.ChecksumIEEE(all[maxHead:]))
+	all = all[maxHead-len(head):]
+	copy(all, head)
 	if f.open == nil {
 		if f.open, err = os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE, 0o600); err != nil {
 			return err
 		}
 	}
 	_, err = f.open.WriteAt(all, 0)
-	f.saved, f.at = serial, time.Now()
-	f.delay = saveDelayFactor * f.at.Sub(begun)
+	f.saved, f.at, f.size = serial, time.Now(), body.Len()
+	f.delay = saveDelayFactor * (f.at.Sub(begun) - work.Slept())
 	return err
 }
 

@@ -23,6 +23,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/protocol/background"
 	"seqd/raftfsm/allocator"
 )
 
@@ -189,8 +190,17 @@ func (t *Table) reset() {
 func (t *Table) Count(uses func() []allocator.Use) {
 	t.counting.Lock() // without this lock, a concurrent call could overwrite a sequence's position with an older one
 	defer t.counting.Unlock()
-	t.count(uses())
+	var work background.Work
+	for list := uses(); ; list = list[countStep:] {
+		work.Step()
+		if t.count(list[:min(len(list), countStep)]); len(list) <= countStep {
+			return
+		}
+	}
 }
+
+// countStep is the number of sequences that Table.Count handles at a time.
+const countStep = 64
 
 func (t *Table) count(uses []allocator.Use) {
 	now := t.date().UnixMicro()

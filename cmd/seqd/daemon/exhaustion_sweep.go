@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/protocol/background"
 )
 
 // The usage statistics contain only sequences on which nextval was called. But setval, a dump or a restore can
@@ -24,6 +25,7 @@ func (f *exhaustionMonitor) sweep(m *member, limit int) {
 	passed, found, from := 0, 0, f.swept
 	f.swept = 0
 	now := time.Now().UnixMilli()
+	var work background.Work
 all:
 	for db := range f.catalog().Databases {
 		if n := db.SequenceCount(); passed+n <= from {
@@ -38,6 +40,7 @@ all:
 			if passed++; passed <= from {
 				continue
 			}
+			work.Step()
 			id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
 			at, ok := m.node.Replicated(id)
 			o := db.OutlookOf(seq, &engine.SequenceUse{Position: at}, now)
