@@ -1,0 +1,149 @@
+package load
+
+import (
+	"bufio"
+	"bytes"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+func number(b []byte, c Call) []byte   { return strconv.AppendInt(b, c.Number, 10) }
+func previous(b []byte, c Call) []byte { return append(b, c.Previous...) }
+
+func encode(messages ...pgproto3.Message) string {
+	var b []byte
+	for _, m := range messages {
+		b = must(m.Encode(b))
+	}
+	return string(b)
+}
+
+func frame(kind, flags byte, body string) string {
+	return string(appendFrame(nil, kind, flags, 0, []byte(body)))
+}
+
+// TestSessions runs one call of each session. It delivers the replies whole, and then byte by byte.
+func TestSessions(t *testing.T) {
+	row, ready := encode(&pgproto3.DataRow{Values: [][]byte{[]byte("42")}}), encode(&pgproto3.ReadyForQuery{TxStatus: 'I'})
+	failure := encode(&pgproto3.ErrorResponse{Severity: "ERROR", Code: "2200H", Message: "exhausted"})
+	execute, sync := encode(&pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{}), encode(&pgproto3.Sync{})
+	bind := encode(&pgproto3.Bind{PreparedStatement: "0", Parameters: [][]byte{[]byte("7")}})
+	sql := func(w SQL) func() session { return func() session { return &sqlSession{SQL: w} } }
+	pipeline := sql(SQL{Script: []Statement{{"SELECT $1", number}}, Depth: 2})
+	redis := func() session {
+		return &redisSession{Redis: Redis{Command: []string{"INCR"}, Argument: number, Depth: 2}}
+	}
+	etcd := func() session { return &etcdSession{Etcd: Etcd{Key: number}} }
+	put := "\x00\x00\x42\x01\x04\x00\x00\x00\x01" + firstHeaders + "\x00\x00\x0d\x00\x01\x00\x00\x00\x01" + "\x00\x00\x00\x00\x08\x0a\x017\x12\x011\x20\x01"
+	trailers := frame(headersFrame, endHeaders|endStream, "status")
+	for _, c := range []struct {
+		name               string
+		session            func() session
+		replies, sent, err string
+	}{
+		{"pipeline", pipeline, row + row + ready, bind + execute + bind + execute + sync, ""},
+		{"SQL error", pipeline, row + failure + ready, "", "2200H"},
+		{"missing row", pipeline, row + ready, "", "1 rows instead of 2"},
+		{"extended", sql(SQL{Script: []Statement{{SQL: "BEGIN"}}, Mode: Extended}), ready,
+			encode(&pgproto3.Parse{Query: "BEGIN"}, &pgproto3.Bind{}) + execute + sync, ""},
+		{"script", sql(SQL{Script: []Statement{{"SELECT $1", number}, {"SET x = $1", previous}}, Mode: Simple}), row + ready + ready,
+			encode(&pgproto3.Query{String: "SELECT 7"}, &pgproto3.Query{String: "SET x = 42"}), ""},
+		{"Redis", redis, ":1\r\n:2\r\n", strings.Repeat("*2\r\n$4\r\nINCR\r\n$1\r\n7\r\n", 2), ""},
+		{"Redis error", redis, ":1\r\n-ERR full\r\n", "", "ERR full"},
+		{"etcd", etcd, frame(settingsFrame, 0, "") + frame(pingFrame, 0, "12345678") + frame(resetFrame, 0, "\x00\x00\x00\x00") +
+			frame(headersFrame, endHeaders, "ok") + frame(dataFrame, 0, "response") + trailers,
+			put + frame(settingsFrame, ack, "") + frame(pingFrame, ack, "12345678"), ""},
+		{"etcd error", etcd, trailers, "", "rejected"},
+		{"etcd reset", etcd, frame(resetFrame, 0, "\x00\x00\x00\x07"), "", "rejected"},
+		{"etcd shutdown", etcd, frame(goAwayFrame, 0, "bye"), "", "rejected"},
+	} {
+		for _, step := range []int{len(c.replies), 1} {
+			s := c.session()
+			out := s.begin(nil, Call{Number: 7})
+			var in []byte
+			var done bool
+			var err error
+			left := c.replies
+			for ; left != "" && !done && err == nil; left = left[step:] {
+				in, done, err = s.receive(append(in, left[:step]...), &out)
+			}
+			if c.err != "" && (done || err == nil || !strings.Contains(err.Error(), c.err)) {
+				t.Errorf("%s: done %v, error %v", c.name, done, err)
+			}
+			if c.err == "" && (!done || err != nil || left != "" || len(in) > 0 || string(out) != c.sent) {
+				t.Errorf("%s: done %v, error %v, unread %q, sent\n%q, want\n%q", c.name, done, err, string(in)+left, out, c.sent)
+			}
+		}
+	}
+}
+
+// openFake opens a pool to a Redis server that calls reply with the number of each request, counting from 1. An empty
+// reply closes the connection.
+func openFake(t *testing.T, clients int, reply func(n int64) string) (*Pool, *atomic.Int64) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	var requests atomic.Int64
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			go func() {
+				defer c.Close()
+				for lines := bufio.NewScanner(c); lines.Scan(); {
+					if !bytes.Equal(lines.Bytes(), []byte("INCR")) {
+						continue
+					}
+					if n, _ := io.WriteString(c, reply(requests.Add(1))); n == 0 {
+						return
+					}
+				}
+			}()
+		}
+	}()
+	p, err := Open(Redis{Addr: l.Addr().String(), Command: []string{"INCR"}, Argument: number}, clients)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.Close)
+	return p, &requests
+}
+
+func TestEveryCallIsCounted(t *testing.T) {
+	succeed := func(int64) string { return ":1\r\n" }
+	wide, wideRequests := openFake(t, 4, succeed)
+	narrow, narrowRequests := openFake(t, 1, succeed) // Its calls form a backlog.
+	var a, b Tally
+	if err := wide.Run(time.Millisecond, &a); err != nil || a.Values < 4 {
+		t.Fatalf("%d values, error %v", a.Values, err)
+	}
+	if err := RunAtRate([]*Pool{wide, narrow}, 100_000, 2*time.Millisecond, []*Tally{&a, &b}); err != nil {
+		t.Fatal(err)
+	}
+	// The number of arrivals does not depend on the server's speed. Its mean is 200, and its standard deviation 14.
+	if a.Values != wideRequests.Load() || b.Values != narrowRequests.Load() || int(b.Values) != len(b.Latencies) || b.Values < 100 || b.Values > 300 {
+		t.Errorf("counted %d of %d and %d of %d calls", a.Values, wideRequests.Load(), b.Values, narrowRequests.Load())
+	}
+}
+
+func TestFailureIsNotCounted(t *testing.T) {
+	for third, want := range map[string]string{"-ERR full\r\n": "ERR full", "": "connection"} {
+		p, _ := openFake(t, 1, func(n int64) string {
+			if n == 3 {
+				return third
+			}
+			return ":1\r\n"
+		})
+		var tally Tally
+		if err := p.Run(time.Minute, &tally); err == nil || !strings.Contains(err.Error(), want) || tally.Values != 2 {
+			t.Errorf("reply %q: %d values, error %v", third, tally.Values, err)
+		}
+	}
+}

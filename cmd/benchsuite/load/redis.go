@@ -1,0 +1,63 @@
+package load
+
+import (
+	"bytes"
+	"fmt"
+	"net"
+	"strconv"
+)
+
+// Redis is a workload of one Redis command that returns an integer.
+type Redis struct {
+	Addr     string
+	Command  []string // The command, without its last word.
+	Argument Argument // The last word.
+	Depth    int      // Number of times that the command is sent in one pipeline; 0 means 1.
+}
+
+func (w Redis) values() int { return max(w.Depth, 1) }
+
+func (w Redis) dial() (net.Conn, session, error) {
+	c, err := net.Dial("tcp", w.Addr)
+	return c, &redisSession{Redis: w}, err
+}
+
+type redisSession struct {
+	Redis
+	pending  int // Number of replies that the call still needs.
+	argument []byte
+}
+
+// AppendRedisCommand appends the encoding of a command that consists of the words and then last.
+func AppendRedisCommand(out []byte, words []string, last []byte) []byte {
+	out = appendRedisLength(out, '*', len(words)+1)
+	for _, w := range words {
+		out = append(append(appendRedisLength(out, '$', len(w)), w...), "\r\n"...)
+	}
+	return append(append(appendRedisLength(out, '$', len(last)), last...), "\r\n"...)
+}
+
+func appendRedisLength(out []byte, kind byte, n int) []byte {
+	return append(strconv.AppendInt(append(out, kind), int64(n), 10), "\r\n"...)
+}
+
+func (s *redisSession) begin(out []byte, c Call) []byte {
+	s.pending, s.argument = s.values(), s.Argument(s.argument[:0], c)
+	first := len(out)
+	out = AppendRedisCommand(out, s.Command, s.argument)
+	for once, i := out[first:], 1; i < s.Depth; i++ {
+		out = append(out, once...)
+	}
+	return out
+}
+
+func (s *redisSession) receive(in []byte, _ *[]byte) (rest []byte, done bool, err error) {
+	for end := bytes.IndexByte(in, '\n'); end >= 0; end = bytes.IndexByte(in, '\n') {
+		if in[0] != ':' {
+			return nil, false, fmt.Errorf("expected an integer from Redis, but received %q", in[:end+1])
+		}
+		s.pending--
+		in, done = in[end+1:], s.pending == 0
+	}
+	return in, done, nil
+}
