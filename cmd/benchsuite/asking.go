@@ -1,6 +1,10 @@
 package main
 
-import "fmt"
+import (
+	"fmt"
+
+	"seqd/cmd/benchsuite/load"
+)
 
 // askedSequences is the number of sequences in the workload that selects a sequence by name.
 const askedSequences = 100
@@ -20,16 +24,15 @@ func (s *suite) asking() error {
 		}
 	}
 	for _, way := range []struct {
-		bench, protocol, script, row string
+		bench, row string
+		calls      workload
 	}{
-		{"Parsed32", "extended", "SELECT nextval('s');\n", "values/s, the statement parsed each time (-M extended), 32 clients"},
-		{"Named32", "simple", randomScript("n", askedSequences),
-			fmt.Sprintf("values/s, one of %d sequences by name (-M simple), 32 clients", askedSequences)},
-		{"Transaction32", "prepared", "BEGIN;\nSELECT nextval('s');\nCOMMIT;\n", "values/s, each in a transaction (BEGIN, COMMIT; -M prepared), 32 clients"},
+		{"Parsed32", "values/s, the statement parsed each time (extended protocol), 32 clients", nextval(load.Extended, 1)},
+		{"Named32", fmt.Sprintf("values/s, one of %d sequences by name (simple protocol), 32 clients", askedSequences),
+			randomSequence("n", askedSequences)},
+		{"Transaction32", "values/s, each in a transaction (BEGIN, COMMIT; prepared), 32 clients", transaction(load.Statement{SQL: nextPlain})},
 	} {
-		m, err := s.inTurn(way.bench, append(names, nullRaw), func(v *server) (map[string]float64, error) {
-			return s.script(v, clients, way.protocol, way.script, 1)
-		})
+		m, err := s.inTurn(way.bench, append(names, nullRaw), way.calls.from(clients))
 		if err != nil {
 			return err
 		}

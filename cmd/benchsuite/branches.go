@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/benchsuite/load"
 )
 
 // branchRows is the number of rows in the template database. They represent a test's fixtures.
@@ -13,8 +15,7 @@ const branchRows = 10_000
 
 // branches measures the cost of creating a test database from a template that holds fixtures.
 func (s *suite) branches() error {
-	names := []string{seqdDisk, postgres}
-	servers, err := s.start(names)
+	servers, err := s.start([]string{seqdDisk, postgres})
 	if err != nil {
 		return err
 	}
@@ -23,7 +24,10 @@ func (s *suite) branches() error {
 			return fmt.Errorf("%s: %w", v.name, err)
 		}
 	}
-	m, err := s.inTurn("Branch", names, s.branch)
+	m, err := s.alternateEvery(longSlice, "Branch", servers, func(v *server) (client, error) {
+		conn, err := pgx.Connect(context.Background(), v.dsn())
+		return brancher{conn}, err
+	})
 	if err != nil {
 		return err
 	}
@@ -50,24 +54,23 @@ func makeGolden(v *server) error {
 	return err
 }
 
-// branch creates databases repeatedly for one measurement. The time to drop them is not included.
-func (s *suite) branch(v *server) (map[string]float64, error) {
+// brancher is a client that creates databases repeatedly. The time to drop them is not included.
+type brancher struct{ conn *pgx.Conn }
+
+func (b brancher) Close() { _ = b.conn.Close(context.Background()) }
+
+func (b brancher) Run(d time.Duration, t *load.Tally) error {
 	ctx := context.Background()
-	conn, err := pgx.Connect(ctx, v.dsn())
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close(ctx)
-	var times []float64
-	for end := time.Now().Add(s.span); time.Now().Before(end); {
+	for end := time.Now().Add(d); time.Now().Before(end); {
 		began := time.Now()
-		if _, err := conn.Exec(ctx, "CREATE DATABASE branch TEMPLATE golden"); err != nil {
-			return nil, err
+		if _, err := b.conn.Exec(ctx, "CREATE DATABASE branch TEMPLATE golden"); err != nil {
+			return err
 		}
-		times = append(times, float64(time.Since(began).Microseconds()))
-		if _, err := conn.Exec(ctx, "DROP DATABASE branch"); err != nil {
-			return nil, err
+		took := time.Since(began)
+		t.Add(&load.Tally{Values: 1, Elapsed: took, Latencies: []time.Duration{took}})
+		if _, err := b.conn.Exec(ctx, "DROP DATABASE branch"); err != nil {
+			return err
 		}
 	}
-	return map[string]float64{p50Unit: median(times)}, nil
+	return nil
 }

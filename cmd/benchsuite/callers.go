@@ -2,36 +2,29 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
+	"math/rand/v2"
 	"net"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"seqd/cmd/seqd/tools/bench/result"
+	"seqd/cmd/benchsuite/load"
 )
+
+// This file has the connections that prepare and check a server, and the keys of the workloads.
 
 // callTimeout limits the time of one call, so that a server that hangs fails the benchmark.
 const callTimeout = time.Minute
 
-// caller is a connection that runs one statement repeatedly, with a different argument each time.
-type caller interface {
-	call(argument []byte) error
-	close()
-}
-
-// sqlCaller runs a prepared statement that returns one row. A nil argument means that it has no parameter.
+// sqlCaller runs a prepared statement that returns one row.
 type sqlCaller struct{ conn *pgconn.PgConn }
 
-func dialSQL(dsn, statement string) (caller, error) {
+func dialSQL(dsn, statement string) (*sqlCaller, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	conn, err := pgconn.Connect(ctx, dsn)
@@ -41,30 +34,26 @@ func dialSQL(dsn, statement string) (caller, error) {
 	if _, err := conn.Prepare(ctx, "call", statement, nil); err != nil {
 		return nil, errors.Join(err, conn.Close(ctx))
 	}
-	return sqlCaller{conn}, nil
+	return &sqlCaller{conn}, nil
 }
 
-func (c sqlCaller) call(argument []byte) error {
+func (c *sqlCaller) call(argument []byte) error {
 	// A deadline costs the client less CPU time than a context.
 	_ = c.conn.Conn().SetDeadline(time.Now().Add(callTimeout))
-	parameters := [][]byte{argument}
-	if argument == nil {
-		parameters = nil
-	}
-	tag, err := c.conn.ExecPrepared(context.Background(), "call", parameters, nil, nil).Close()
+	tag, err := c.conn.ExecPrepared(context.Background(), "call", [][]byte{argument}, nil, nil).Close()
 	if err == nil && tag.RowsAffected() != 1 {
 		err = fmt.Errorf("expected one row, but the command tag is %q", tag)
 	}
 	return err
 }
 
-func (c sqlCaller) close() { _ = c.conn.Close(context.Background()) }
+func (c *sqlCaller) close() { _ = c.conn.Close(context.Background()) }
 
 // redisCaller runs a Redis command that returns an integer. The argument is the last word of the command.
 type redisCaller struct {
 	conn    net.Conn
 	in      *bufio.Reader
-	head    []byte // The encoded command, without its last word.
+	words   []string // The command, without its last word.
 	message []byte
 	reply   []byte // The last reply, valid until the next call.
 }
@@ -74,16 +63,7 @@ func dialRedis(addr string, words ...string) (*redisCaller, error) {
 	if err != nil {
 		return nil, err
 	}
-	head := fmt.Appendf(nil, "*%d\r\n", len(words)+1)
-	for _, w := range words {
-		head = appendRedisWord(head, []byte(w))
-	}
-	return &redisCaller{conn: conn, in: bufio.NewReader(conn), head: head}, nil
-}
-
-func appendRedisWord(b, word []byte) []byte {
-	b = append(strconv.AppendInt(append(b, '$'), int64(len(word)), 10), "\r\n"...)
-	return append(append(b, word...), "\r\n"...)
+	return &redisCaller{conn: conn, in: bufio.NewReader(conn), words: words}, nil
 }
 
 func (c *redisCaller) call(argument []byte) error { return c.pipeline([][]byte{argument}) }
@@ -92,7 +72,7 @@ func (c *redisCaller) call(argument []byte) error { return c.pipeline([][]byte{a
 func (c *redisCaller) pipeline(arguments [][]byte) error {
 	c.message = c.message[:0]
 	for _, a := range arguments {
-		c.message = appendRedisWord(append(c.message, c.head...), a)
+		c.message = load.AppendRedisCommand(c.message, c.words, a)
 	}
 	_ = c.conn.SetDeadline(time.Now().Add(callTimeout))
 	if _, err := c.conn.Write(c.message); err != nil {
@@ -125,64 +105,13 @@ func sumRedisKeys(v *server) (string, error) {
 	return strings.Trim(string(c.reply), ":\r\n"), err
 }
 
-// callLoad is a workload in which each client waits for a response before it makes its next call.
-type callLoad struct {
-	clients  int
-	values   int // Number of values that one call returns.
-	dial     func() (caller, error)
-	argument func(b []byte, call int64) []byte // Appends the argument of a call. Calls are numbered from 0.
-	calls    atomic.Int64                      // Number of calls in all measurements so far.
-}
+// oneKey, newKey and randomKey are the arguments of keyed calls.
+func oneKey(b []byte, _ load.Call) []byte    { return appendKey(b, 0) }
+func newKey(b []byte, c load.Call) []byte    { return appendKey(b, c.Number) }
+func randomKey(b []byte, _ load.Call) []byte { return appendKey(b, rand.Int64N(randomKeys)) }
 
-// measureCalls runs one measurement. It excludes the time to connect, and a warm-up.
-func (s *suite) measureCalls(v *server, l *callLoad) (map[string]float64, error) {
-	var callers []caller
-	for range l.clients {
-		c, err := l.dial()
-		if err != nil {
-			return nil, err
-		}
-		defer c.close()
-		callers = append(callers, c)
-	}
-	if _, err := l.run(callers, s.warmUp()); err != nil {
-		return nil, err
-	}
-	calls, used, began := l.calls.Load(), cpu(v.pids), time.Now()
-	latency, err := l.run(callers, s.span)
-	if err != nil {
-		return nil, err
-	}
-	figures := costs(float64(l.calls.Load()-calls)*float64(l.values), time.Since(began).Seconds(), cpu(v.pids)-used)
-	maps.Copy(figures, percentiles(latency))
-	return figures, nil
-}
-
-// run makes calls for the given time, and at least one on each connection. It returns the first client's latencies.
-func (l *callLoad) run(callers []caller, span time.Duration) (*result.Latency, error) {
-	latency := result.NewLatency()
-	until := time.Now().Add(span)
-	errs := make([]error, len(callers))
-	var wg sync.WaitGroup
-	for i, c := range callers {
-		wg.Go(func() {
-			var argument []byte
-			for sent := time.Now(); ; {
-				argument = l.argument(argument[:0], l.calls.Add(1)-1)
-				errs[i] = c.call(argument)
-				now := time.Now()
-				if i == 0 {
-					latency.Record(now.Sub(sent), 1)
-				}
-				if sent = now; errs[i] != nil || !now.Before(until) {
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
-	return latency, cmp.Or(errs...)
-}
+// randomKeys is the number of keys from which randomKey chooses.
+const randomKeys = 100_000
 
 // appendKey appends the key with the given number. All keys below number 90 million are 8 bytes long.
 func appendKey(b []byte, n int64) []byte { return strconv.AppendInt(b, firstKey+n, 10) }

@@ -32,9 +32,7 @@ func (s *suite) ioUring() error {
 		s.notes = append(s.notes, "io_uring is not available on this machine, so no measured server used it.")
 	}
 	for _, clients := range []int{32, 8} {
-		m, err := s.turns(fmt.Sprint("IOUring", clients), []*server{without, null[0], with}, func(v *server) (map[string]float64, error) {
-			return s.pgbench(v, clients, 1)
-		})
+		m, err := s.alternate(fmt.Sprint("IOUring", clients), []*server{without, null[0], with}, preparedNextval.from(clients))
 		if err != nil {
 			return err
 		}

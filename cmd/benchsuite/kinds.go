@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"seqd/cmd/benchsuite/load"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/bench/drive"
-	"seqd/cmd/seqd/tools/bench/result"
 )
 
 const (
@@ -25,6 +25,9 @@ func (s *suite) keys() error {
 	s.restart([]string{seqdDisk, before})
 	defer s.restart([]string{seqdDisk, before, postgres, redisDurable})
 	for _, l := range keyLoads {
+		if s.skips(l.bench) {
+			continue
+		}
 		s.progress("%s", l.row)
 		if err := s.keyed(l); err != nil {
 			return fmt.Errorf("%s: %w", l.row, err)
@@ -46,7 +49,7 @@ func (s *suite) kinds() error {
 		SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'values=shuffled'`); err != nil {
 		return err
 	}
-	sequences := map[string]string{timeOrdered: "events", shuffled: "orders"}
+	sequences := map[string]string{seqdDisk: "s", before: "s", timeOrdered: "events", shuffled: "orders"}
 	for _, name := range []string{timeOrdered, shuffled} {
 		servers = append(servers, &server{name: name, addr: servers[0].addr, pids: servers[0].pids, unordered: name == shuffled})
 	}
@@ -54,14 +57,13 @@ func (s *suite) kinds() error {
 		bench, row string
 		load       drive.Load
 	}{
-		{"Kinds32", "32 clients", drive.Load{Clients: kindClients, Protocol: result.Prepared, Depth: 1, Batch: 1}},
-		{"KindsPipelined", "pipelines of 100", drive.Load{Clients: 8, Protocol: result.Pipelined, Depth: 100, Batch: 1}},
+		{"Kinds32", "32 clients", leanPrepared},
+		{"KindsPipelined", "pipelines of 100", leanPipelines},
 	} {
 		s.progress("plain, time-ordered and shuffled, %s", l.row)
-		m, err := s.turns(l.bench, servers, func(v *server) (map[string]float64, error) {
+		m, err := s.alternate(l.bench, servers, func(v *server) (client, error) {
 			l.load.Sequence = sequences[v.name]
-			_, figures, err := s.drive(v, l.load)
-			return figures, err
+			return driven(l.load)(v)
 		})
 		if err != nil {
 			return err
@@ -78,7 +80,7 @@ func (s *suite) kinds() error {
 type keyLoad struct {
 	bench, row string
 	existing   int64 // Number of keys that are created in advance.
-	argument   func(b []byte, call int64) []byte
+	argument   load.Argument
 	seqd       string
 	postgres   string
 	redis      []string // The command, without its last word.
@@ -97,17 +99,17 @@ const (
 
 var keyLoads = []keyLoad{
 	{
-		bench: "NewKeys32", row: "new keys", argument: appendKey,
+		bench: "NewKeys32", row: "new keys", argument: newKey,
 		seqd: nextKeyed, postgres: upsert, redis: []string{"INCR"},
 	},
 	{
 		bench: "HotKey32", row: "one hot key", existing: 1,
-		argument: func(b []byte, _ int64) []byte { return appendKey(b, 0) },
+		argument: oneKey,
 		seqd:     nextKeyed, redis: []string{"INCR"},
 		postgres: "UPDATE counters SET last_value = last_value + 1 WHERE key = $1 RETURNING last_value",
 	},
 	{
-		bench: "Requests32", row: "requests on one key", existing: 1, argument: appendKey,
+		bench: "Requests32", row: "requests on one key", existing: 1, argument: newKey,
 		seqd: fmt.Sprintf("SELECT nextval('keyed', '%d', $1)", firstKey),
 		postgres: fmt.Sprintf(`WITH c AS (UPDATE counters SET last_value = last_value + 1 WHERE key = '%d' RETURNING last_value)
 			INSERT INTO requests SELECT $1, last_value FROM c RETURNING value`, firstKey),
@@ -122,18 +124,15 @@ func (s *suite) keyed(l keyLoad) error {
 	if err != nil {
 		return err
 	}
-	loads, err := l.prepareAll(servers)
+	if err := l.prepare(servers); err != nil {
+		return err
+	}
+	m, err := s.alternate(l.bench, servers, workload(l.calls).from(kindClients))
 	if err != nil {
 		return err
 	}
-	m, err := s.turns(l.bench, servers, func(v *server) (map[string]float64, error) { return s.measureCalls(v, loads[v.name]) })
-	if err != nil {
+	if err := l.check(without(servers, redisDurable)); err != nil { // Redis stores request IDs among its counters.
 		return err
-	}
-	for _, v := range servers[:2] { // Redis stores request IDs in the same namespace as its counters.
-		if err := checkCounters(v, counterTables[v.name], l.existing+loads[v.name].calls.Load()); err != nil {
-			return err
-		}
 	}
 	s.rows = append(s.rows, compared(m, l.row+": values/s", rateUnit, seqdDisk, redisDurable),
 		compared(m, l.row+": CPU µs per value", cpuUnit, seqdDisk, redisDurable))
@@ -143,21 +142,39 @@ func (s *suite) keyed(l keyLoad) error {
 // counterTables names the table in which each SQL server keeps the counters of a keyLoad.
 var counterTables = map[string]string{seqdDisk: "sequence_keys", before: "sequence_keys", postgres: "counters"}
 
-// prepareAll prepares the servers, and returns the workload for each of them by name.
-func (l *keyLoad) prepareAll(servers []*server) (map[string]*callLoad, error) {
-	loads := map[string]*callLoad{}
-	for _, v := range servers {
-		dial, err := l.prepare(v)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", v.name, err)
-		}
-		loads[v.name] = &callLoad{clients: kindClients, values: 1, dial: dial, argument: l.argument}
+// calls is the workload.
+func (l *keyLoad) calls(v *server) load.Workload {
+	switch v.name {
+	case etcd:
+		return load.Etcd{Addr: v.addr, Key: l.argument}
+	case redisDurable:
+		return load.Redis{Addr: v.addr, Command: l.redis, Argument: l.argument}
+	case postgres:
+		return script(load.Prepared, load.Statement{SQL: l.postgres, Argument: l.argument})(v)
 	}
-	return loads, nil
+	return script(load.Prepared, load.Statement{SQL: l.seqd, Argument: l.argument})(v)
 }
 
-// prepare replaces the keys of a server with those that the workload needs. It returns a function that connects.
-func (l *keyLoad) prepare(v *server) (dial func() (caller, error), err error) {
+// check returns an error unless the counters have advanced by exactly the number of calls since prepare.
+func (l *keyLoad) check(servers []*server) (err error) {
+	for _, v := range servers {
+		err = errors.Join(err, checkCounters(v, counterTables[v.name], l.existing+v.received))
+	}
+	return err
+}
+
+// prepare replaces the keys of the servers with those that the workload needs.
+func (l *keyLoad) prepare(servers []*server) error {
+	for _, v := range servers {
+		if err := l.createKeys(v); err != nil {
+			return fmt.Errorf("%s: %w", v.name, err)
+		}
+		v.received = 0
+	}
+	return nil
+}
+
+func (l *keyLoad) createKeys(v *server) (err error) {
 	keys := fmt.Sprintf("n::text, 1 FROM generate_series(%d, %d) n", firstKey, firstKey+l.existing-1)
 	switch v.name {
 	case seqdDisk, before:
@@ -165,21 +182,19 @@ func (l *keyLoad) prepare(v *server) (dial func() (caller, error), err error) {
 		if err == nil {
 			err = execute(v.dsn(), "INSERT INTO sequence_keys SELECT 'keyed'::regclass, "+keys)
 		}
-		return func() (caller, error) { return dialSQL(v.dsn(), l.seqd) }, err
+		return err
 	case postgres:
-		err = execute(v.dsn(), `DROP TABLE IF EXISTS counters, requests;
+		return execute(v.dsn(), `DROP TABLE IF EXISTS counters, requests;
 			CREATE TABLE counters (key text COLLATE "C" PRIMARY KEY, last_value bigint);
 			CREATE TABLE requests (request text COLLATE "C" PRIMARY KEY, value bigint);
 			INSERT INTO counters SELECT `+keys)
-		return func() (caller, error) { return dialSQL(v.dsn(), l.postgres) }, err
 	}
 	c, err := dialRedis(v.addr, "EVAL", requestScript, "2", "counter") // Redis caches the script for EVALSHA.
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer c.close()
-	err = errors.Join(c.call([]byte("first")), loadRedisKeys(v, l.existing))
-	return func() (caller, error) { return dialRedis(v.addr, l.redis...) }, err
+	return errors.Join(c.call([]byte("first")), loadRedisKeys(v, l.existing))
 }
 
 // checkCounters returns an error unless the counters in a table add up to the given number. For Redis, it ignores
@@ -233,16 +248,14 @@ func (s *suite) keyArrays() error {
 		return err
 	}
 	leader := c.node(at)
-	l := &callLoad{
-		clients: kindClients, values: perArray,
-		dial:     func() (caller, error) { return dialSQL(leader.dsn(), nextKeyedArray) },
-		argument: func(b []byte, call int64) []byte { return appendKeyArray(b, call%arrays*perArray) },
-	}
-	m, err := s.turns("KeyArrays32", []*server{leader}, func(v *server) (map[string]float64, error) { return s.measureCalls(v, l) })
+	calls := load.SQL{DSN: leader.dsn(), Batch: perArray, Script: []load.Statement{{
+		SQL: nextKeyedArray, Argument: func(b []byte, c load.Call) []byte { return appendKeyArray(b, c.Number%arrays*perArray) },
+	}}}
+	m, err := s.alternateEvery(s.span, "KeyArrays32", []*server{leader}, func(*server) (client, error) { return load.Open(calls, kindClients) })
 	if err != nil {
 		return err
 	}
-	if err := checkCounters(leader, "sequence_keys", l.calls.Load()*perArray); err != nil {
+	if err := checkCounters(leader, "sequence_keys", leader.received); err != nil {
 		return err
 	}
 	const name = "arrays of 1,000 keys, three nodes: "

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -17,84 +19,126 @@ const (
 
 	// manualParts is the name in the flag -bench for all parts that the manual needs.
 	manualParts = "manual"
-	// clearLead is the factor by which a result must beat all others to be shown as the winner. Repeated runs differ by
-	// about as much.
-	clearLead = 1.1
+	// clearLead is the factor by which a result must beat all others to be shown as the winner, even at the unfavorable
+	// end of the confidence interval. The interval does not cover differences between runs.
+	clearLead = 1.05
 )
 
 // publishedRow is a row of the manual's table.
 type publishedRow struct {
-	label             string // The row is a heading if it has nothing else.
-	part, bench, unit string
-	server            string // The name of seqd in the benchmark.
-	headline          bool   // README.md shows the row too.
+	label       string // The row is a heading if it has nothing else.
+	part, bench string
+	units       []string // The units of the figures in each cell.
+	server      string   // The name of seqd in the benchmark.
+	headline    bool     // README.md shows the row too.
 }
+
+var (
+	rateCell, cpuCell, p99Cell = []string{rateUnit}, []string{cpuUnit}, []string{p99Unit}
+	latencyCell                = []string{p50Unit, p99Unit}
+)
 
 var published = []publishedRow{
 	{label: "*Reserved values*"},
-	{"values/s, 32 clients", "prepared", "Prepared32", rateUnit, seqdDisk, true},
-	{"CPU µs per value, 32 clients", "prepared", "Prepared32", cpuUnit, seqdDisk, false},
-	{"values/s, pipelined", "lean", "Lean100", rateUnit, seqdDisk, true},
-	{"p99 µs, one client", "latency", "Latency1", p99Unit, seqdDisk, true},
-	{"p99 µs, beside a heavy query", "beside", "BesideCatalog", p99Unit, seqdDisk, false},
-	{"p99 µs, beside large allocations", "beside", "BesideGarbage", p99Unit, seqdDisk, false},
-	{"values/s, 10,000 sequences", "sequences", "RandomSequences32", rateUnit, manyName, false},
-	{"values/s, leader of three nodes", "follower", "By32", rateUnit, leaderName, false},
-	{"values/s, follower", "follower", "By32", rateUnit, followerName, false},
+	{"values/s, 32 clients", "prepared", "Prepared32", rateCell, seqdDisk, true},
+	{"CPU µs per value", "prepared", "Prepared32", cpuCell, seqdDisk, false},
+	{"values/s, pipelined", "pipelined", "Pipelined100", rateCell, seqdDisk, true},
+	{"p99 µs, one client", "latency", "Latency1", p99Cell, seqdDisk, true},
+	{"p99 µs, beside large allocations", "beside", "BesideGarbage", p99Cell, seqdDisk, false},
+	{"values/s, follower", "follower", "By32", rateCell, followerName, false},
 	{label: "*Durable values*"},
-	{"committed values/s, 32 clients", "durable", "Committed32", rateUnit, seqdDisk, false},
-	{"CPU µs per committed value", "durable", "Committed32", cpuUnit, seqdDisk, false},
-	{"committed values/s, 256 clients", "durable", "Committed256", rateUnit, seqdDisk, false},
-	{"committed values/s, one client", "durable", "Committed1", rateUnit, seqdDisk, false},
-	{"per-key IDs/s, durable", "durable", "ExistingKeys32", rateUnit, seqdDisk, true},
-	{"CPU µs per per-key ID", "durable", "ExistingKeys32", cpuUnit, seqdDisk, false},
-	{"gapless numbers/s, one key", "keys", "Requests32", rateUnit, seqdDisk, true},
+	{"committed values/s", "durable", "Committed32", rateCell, seqdDisk, false},
+	{"committed values/s, one client", "durable", "Committed1", rateCell, seqdDisk, false},
+	{"per-key IDs/s, durable", "durable", "ExistingKeys32", rateCell, seqdDisk, true},
+	{"CPU µs per per-key ID", "durable", "ExistingKeys32", cpuCell, seqdDisk, false},
+	{"gapless numbers/s, one key", "keys", "Requests32", rateCell, seqdDisk, true},
 	{label: "*Tables and connections*"},
-	{"table row updates/s", "rows", "OwnRows32", workUnit, seqdDisk, true},
-	{"queue jobs/s", "rows", "Queue32", workUnit, seqdDisk, false},
-	{"new connections/s", "connect", "Connect", rateUnit, seqdDisk, false},
-	{"KiB per idle connection", "idle", "Idle", bytesUnit, seqdDisk, false},
+	{"table row updates/s", "rows", "OwnRows32", rateCell, seqdDisk, true},
+	{"new connections/s", "connect", "Connect", rateCell, seqdDisk, false},
+	{"KiB per idle connection", "idle", "Idle", []string{bytesUnit}, seqdDisk, false},
+	{label: "*Mock disk: p50 / p99 µs*"},
+	{"nextval, 100/s", "realistic", "SlowNextval100", latencyCell, seqdDisk, false},
+	{"% over 1 ms", "realistic", "SlowNextval100", []string{slowUnit}, seqdDisk, false},
+	{"keys, 2,000/s", "realistic", "SlowKeys2000", latencyCell, seqdDisk, false},
+	{label: "*Three nodes, mock disk and network: p50 / p99 µs*"},
+	{"keys, 500/s", "replicated", "ReplicatedKeys500", latencyCell, seqdDisk, false},
+	{"keys, one client", "replicated", "ReplicatedKeys1", latencyCell, seqdDisk, false},
+	{"keys, 32 clients", "replicated", "ReplicatedKeys32", latencyCell, seqdDisk, false},
+	{"nextval, follower, 2,000/s", "replicated", "ReplicatedFollower2000", latencyCell, seqdDisk, false},
+	{label: "*The same nodes: throughput*"},
+	{"IDs/s, one client", "replicated", "ReplicatedKeys1", rateCell, seqdDisk, false},
+	{"IDs/s, three nodes, 1 ms delays", "replicated", "ReplicatedKeys32", rateCell, seqdDisk, true},
+}
+
+// skips reports whether a benchmark is left out, because only the manual's rows are wanted.
+func (s *suite) skips(bench string) bool {
+	return s.manualOnly && !slices.ContainsFunc(published, func(r publishedRow) bool { return r.bench == bench })
 }
 
 func isPublished(p part) bool {
 	return slices.ContainsFunc(published, func(r publishedRow) bool { return r.part == p.name })
 }
 
-const publishedHead = "| | seqd | PostgreSQL | Redis |\n|---|--:|--:|--:|\n"
+const publishedHead = "| | seqd | PostgreSQL | Redis | etcd |\n|---|--:|--:|--:|--:|\n"
 
 // publishedTable returns the table for benchmarksPage, with the conditions of the run.
 func (s *suite) publishedTable() (string, error) {
 	text := s.conditions() + "\n\n" + publishedHead
 	for _, r := range published {
 		if r.bench == "" {
-			text += "| " + r.label + " ||||\n"
+			text += "| " + r.label + " |||||\n"
 			continue
 		}
 		m := s.results[r.bench]
-		figures := []float64{m.of(r.server, r.unit), m.of(postgres, r.unit), redisOf(m, r.unit)}
-		if figures[0] == 0 {
+		if !m.has(r.server, r.units[0]) {
 			return "", fmt.Errorf("cannot update the manual, because %q was not measured; use BENCH=%s", r.label, manualParts)
 		}
-		text += "| " + r.label + " | " + strings.Join(cellsOf(figures, r.unit == rateUnit || r.unit == workUnit), " | ") + " |\n"
+		text += "| " + r.label + " | " + strings.Join(cellsOf(m, []string{r.server, postgres, redisIn(m), etcd}, r.units), " | ") + " |\n"
 	}
 	return text, nil
 }
 
-// cellsOf formats the figures of a row, and emphasizes a clear winner. A figure of 0 was not measured.
-func cellsOf(figures []float64, higherIsBetter bool) []string {
-	var cells []string
-	for i, v := range figures {
-		rivals := slices.DeleteFunc(slices.Concat(figures[:i], figures[i+1:]), func(v float64) bool { return v == 0 })
-		switch cell := humanize.Commaf(round(v)); {
-		case v == 0:
-			cells = append(cells, "–")
-		case len(rivals) > 0 && (higherIsBetter && v > clearLead*slices.Max(rivals) || !higherIsBetter && v*clearLead < slices.Min(rivals)):
-			cells = append(cells, "**"+cell+"**")
-		default:
-			cells = append(cells, cell)
+// cellsOf formats the figures of the servers, and emphasizes clear winners. It marks the first cell with a dagger
+// if the row compares servers without a confidence interval.
+func cellsOf(m samples, servers, units []string) (cells []string) {
+	for _, server := range servers {
+		var figures []string
+		for _, unit := range units {
+			switch figure := humanize.Commaf(round(m.of(server, unit))); {
+			case !m.has(server, unit):
+			case leads(m, server, servers, unit):
+				figures = append(figures, "**"+figure+"**")
+			default:
+				figures = append(figures, figure)
+			}
 		}
+		cells = append(cells, cmp.Or(strings.Join(figures, " / "), "–"))
+	}
+	if slices.ContainsFunc(servers[1:], func(rival string) bool {
+		return m.has(rival, units[0]) && !m.ratio(servers[0], rival, units[0]).Bounded()
+	}) {
+		cells[0] += "†"
 	}
 	return cells
+}
+
+// leads reports whether a server has rivals in a row, and a clear lead over each. Its overall figure must be better
+// too, because a single slow round can dominate a percentile without moving the interval.
+func leads(m samples, server string, row []string, unit string) (hasRival bool) {
+	for _, rival := range row {
+		if rival == server || !m.has(rival, unit) {
+			continue
+		}
+		larger, smaller := rival, server
+		if unit == rateUnit {
+			larger, smaller = server, rival
+		}
+		if m.ratio(larger, smaller, unit).Low <= clearLead || m.of(larger, unit) <= m.of(smaller, unit) {
+			return false
+		}
+		hasRival = true
+	}
+	return hasRival
 }
 
 // excerpt derives the table for README.md from the result of publishedTable.
@@ -111,6 +155,9 @@ func excerpt(table string) string {
 
 // rewrite replaces the tables in the manual.
 func (s *suite) rewrite() error {
+	if s.incomplete {
+		return errors.New("cannot update the manual, because a part or a server was omitted; see the notes below the table")
+	}
 	table, err := s.publishedTable()
 	if err != nil {
 		return err

@@ -32,18 +32,28 @@ func TestOneSetOfFigures(t *testing.T) {
 }
 
 func TestOnlyClearWinnersAreBold(t *testing.T) {
+	steady := func(v float64) []float64 { return slices.Repeat([]float64{v}, 6) }
 	for _, c := range []struct {
-		figures []float64
-		higher  bool
-		want    string
+		name, unit string
+		rounds     [3][]float64
+		want       string
 	}{
-		{[]float64{12_345, 0, 10_000}, true, "**12,300** – 10,000"},
-		{[]float64{12_345, 0, 10_000}, false, "12,300 – **10,000**"},
-		{[]float64{10.5, 1, 10}, true, "10.5 1 10"},
-		{[]float64{3, 0, 0}, false, "3 – –"},
+		{"higher rate", rateUnit, [3][]float64{steady(12_345), nil, steady(10_000)}, "**12,300** – 10,000"},
+		{"lower latency", p99Unit, [3][]float64{steady(12_345), nil, steady(10_000)}, "12,300 – **10,000**"},
+		{"small lead", rateUnit, [3][]float64{steady(10.4), steady(1), steady(10)}, "10.4 1 10"},
+		{"wide interval", rateUnit, [3][]float64{{20, 20, 20, 20, 20, 9}, nil, steady(10)}, "20 – 10"},
+		{"one measurement", bytesUnit, [3][]float64{{3}, {1000}, nil}, "3† 1,000 –"},
+		{"zero is a result", slowUnit, [3][]float64{steady(0), steady(3), nil}, "0† 3 –"},
+		{"no rival", p99Unit, [3][]float64{steady(3), nil, nil}, "3 – –"},
 	} {
-		if got := strings.Join(cellsOf(c.figures, c.higher), " "); got != c.want {
-			t.Errorf("%+v: got %q", c, got)
+		m, servers := samples{}, []string{seqdDisk, postgres, redis}
+		for i, rounds := range c.rounds {
+			for _, v := range rounds {
+				m.add(servers[i], c.unit, v)
+			}
+		}
+		if got := strings.Join(cellsOf(m, servers, []string{c.unit}), " "); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}
 }
@@ -64,14 +74,20 @@ func TestRewrite(t *testing.T) {
 	}
 	m := samples{}
 	for _, r := range published {
-		s.record(m, r.bench, r.server, map[string]float64{r.unit: 7})
+		for _, unit := range r.units {
+			s.record(m, r.bench, r.server, map[string]float64{unit: 7})
+		}
+	}
+	partial := &suite{results: s.results}
+	if partial.omit("etcd is not installed."); partial.rewrite() == nil {
+		t.Error("the manual was rewritten without a server")
 	}
 	if err := s.rewrite(); err != nil {
 		t.Fatal(err)
 	}
 	for _, file := range files {
 		head, table, tail, err := readTable(file)
-		if err != nil || head != "a\n" || tail != "b\n" || !strings.Contains(table, "| values/s, pipelined | 7 | – | – |\n") {
+		if err != nil || head != "a\n" || tail != "b\n" || !strings.Contains(table, "| values/s, pipelined | 7 | – | – | – |\n") {
 			t.Errorf("%s: %q %q %q, %v", file, head, table, tail, err)
 		}
 	}

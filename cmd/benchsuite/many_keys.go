@@ -41,7 +41,7 @@ func (s *suite) manyKeys() error {
 		return fmt.Errorf("%w\n%s", err, clusters[withKeys].Tail())
 	}
 	s.progress("failovers")
-	m, err := s.turns("KeysFailover", []*server{{name: withKeys}, {name: withoutKeys}}, func(v *server) (map[string]float64, error) {
+	m, err := s.oncePerRound("KeysFailover", []*server{{name: withKeys}, {name: withoutKeys}}, func(v *server) (map[string]float64, error) {
 		return clusters[v.name].failover()
 	})
 	if err != nil {
@@ -95,12 +95,16 @@ func (s *suite) keyMemory(c keyCluster) error {
 	}
 	s.record(samples{}, "ManyKeys", seqdDisk, map[string]float64{rateUnit: rate, perKeyUnit: loaded, restartUnit: restart,
 		perKeyUnit + "-restarted": restarted, "pause-ms": pause, "calm-ms": calm, "snapshot-s": took})
+	others := map[string]float64{}
+	if inRedis > 0 {
+		others[redis] = inRedis
+	}
 	s.rows = append(s.rows,
-		row{name: "10M keys: bytes per key, leader that created the keys", figure: loaded, others: map[string]float64{redis: inRedis}},
+		row{name: "10M keys: bytes per key, leader that created the keys", figure: loaded, others: others},
 		row{name: "10M keys: bytes per key, restarted follower", figure: restarted},
 		row{name: "10M keys: keys created per second", figure: rate},
 		row{name: "10M keys: duration of a snapshot, s", figure: took},
-		row{name: "10M keys: slowest plain nextval during a snapshot, ms", figure: pause, reference: calm, referenceName: "no snapshot"},
+		row{name: "10M keys: slowest plain nextval during a snapshot, ms", figure: pause, toReference: quotient(pause, calm), referenceName: "no snapshot"},
 		row{name: "10M keys: first restart of a follower, s", figure: restart})
 	return nil
 }

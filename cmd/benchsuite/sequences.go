@@ -2,8 +2,11 @@ package main
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strconv"
 	"strings"
+
+	"seqd/cmd/benchsuite/load"
 )
 
 // createSequences creates the sequences prefix1 to prefixN in one transaction.
@@ -15,9 +18,12 @@ func createSequences(v *server, prefix string, n int) error {
 	return execute(v.dsn(), b.String())
 }
 
-// randomScript returns a pgbench script that calls nextval for one of the sequences prefix1 to prefixN.
-func randomScript(prefix string, n int) string {
-	return fmt.Sprintf("\\set i random(1, %d)\nSELECT nextval('%s:i');\n", n, prefix)
+// randomSequence is a workload that calls nextval for one of the sequences prefix1 to prefixN, by name.
+func randomSequence(prefix string, n int) workload {
+	return script(load.Simple, load.Statement{
+		SQL:      "SELECT nextval('" + prefix + "$1')",
+		Argument: func(b []byte, _ load.Call) []byte { return strconv.AppendInt(b, 1+rand.Int64N(int64(n)), 10) },
+	})
 }
 
 // sequences measures workloads that use many sequences.
@@ -35,17 +41,7 @@ const manyName, oneName = "10,000 sequences", "one sequence"
 func (s *suite) randomSequences() error {
 	const clients, many, one = 32, manyName, oneName
 	counts := map[string]int{many: 10_000, one: 1, earlier(many): 10_000, earlier(one): 1}
-	measure := func(v *server) (figures map[string]float64, err error) {
-		first := v.received
-		entries, err := countEntries(v, func() (err error) {
-			figures, err = s.script(v, clients, "simple", randomScript("q", counts[v.name]), 1)
-			return err
-		})
-		if err == nil {
-			figures[perEntryUnit] = float64(v.received-first) / max(entries, 1)
-		}
-		return figures, err
-	}
+	open := func(v *server) (client, error) { return randomSequence("q", counts[v.name]).from(clients)(v) }
 	var servers []*server
 	for _, name := range withEarlier(many, one) {
 		v, err := s.startNode(name)
@@ -56,12 +52,12 @@ func (s *suite) randomSequences() error {
 		if err := createSequences(v, "q", counts[name]); err != nil {
 			return err
 		}
-		if _, err := measure(v); err != nil { // The warm-up makes the first reservations.
+		if _, err := runFor(2*s.span, v, open); err != nil { // The warm-up makes the first reservations.
 			return err
 		}
 		servers = append(servers, v)
 	}
-	m, err := s.turns("RandomSequences32", servers, measure)
+	m, err := s.alternateCounting("RandomSequences32", servers, servers[0], open)
 	if err != nil {
 		return err
 	}
@@ -100,7 +96,7 @@ func (s *suite) coldSequences() error {
 			return fmt.Sprintf("SELECT sum(nextval('%s' || i)) FROM generate_series(1, %d) i", prefix, sequences)
 		}},
 	} {
-		m, err := s.turns(form.bench, []*server{v}, func(v *server) (map[string]float64, error) {
+		m, err := s.oncePerRound(form.bench, []*server{v}, func(v *server) (map[string]float64, error) {
 			statements++
 			prefix := fmt.Sprintf("cold%d_", statements)
 			if err := createSequences(v, prefix, sequences); err != nil {

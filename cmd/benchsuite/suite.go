@@ -13,17 +13,21 @@ import (
 
 // suite holds the state of one benchmark run.
 type suite struct {
-	rounds   int
-	span     time.Duration
-	begun    time.Time
-	stopped  atomic.Bool
-	running  map[string]*server
-	folder   string // Directory for the servers' data; deleted at the end.
-	syncTime string // Duration of a durable write in that directory.
-	rows     []row
-	results  map[string]samples // All measurements, by benchmark.
-	lines    []string           // Output for benchstat.
-	notes    []string
+	rounds     int
+	span       time.Duration // Time under load per server and round.
+	manualOnly bool          // Only the measurements for the manual are wanted.
+	begun      time.Time
+	stopped    atomic.Bool
+	running    map[string]*server
+	folder     string // Directory for the servers' data; deleted at the end.
+	syncTime   string // Duration of a durable write in that directory.
+	rows       []row
+	results    map[string]samples // All measurements, by benchmark.
+	lines      []string           // Output for benchstat.
+	notes      []string
+	incomplete bool // A part or a server was omitted.
+
+	mockSyncTime, mockRoundTrip string // Measured delays of the mocks; empty if they were not used.
 }
 
 // part is a group of rows that are measured together.
@@ -34,32 +38,34 @@ type part struct {
 }
 
 var allParts = []part{
-	{"prepared", "one prepared statement per round trip, 32 and 8 clients, pgbench", (*suite).prepared},
-	{"simple", "one Query message per round trip, 32 clients, pgbench", (*suite).simple},
-	{"pipelined", "pipelines of 100, 8 clients, pgbench", (*suite).pipelined},
-	{"lean", "pipelines of 100, 8 connections of the lean client", (*suite).lean},
-	{"series", "generate_series(1, 1000), 8 connections of the lean client", (*suite).series},
+	{"prepared", "one prepared statement per round trip, 32 and 8 clients", (*suite).prepared},
+	{"simple", "one Query message per round trip, 32 clients", (*suite).simple},
+	{"pipelined", "pipelines of 100, 8 clients", (*suite).pipelined},
+	{"lean", "pipelines of 100, 8 connections of the client of seqd bench", (*suite).lean},
+	{"series", "generate_series(1, 1000), 8 connections of the client of seqd bench", (*suite).series},
 	{"latency", "one connection, server and client on one core", (*suite).latency},
 	{"beside", "latency of a light client next to a noisy neighbor", (*suite).beside},
 	{"memory", "latency of a light client while 50 sessions exhaust a server's memory limit of 1 GiB", (*suite).memoryPressure},
 	{"idle", "memory per idle connection", (*suite).idle},
 	{"connect", "connect, call nextval once, disconnect", (*suite).connect},
-	{"asking", "unprepared statements, many sequences and transaction blocks, 32 clients, pgbench", (*suite).asking},
+	{"asking", "unprepared statements, many sequences and transaction blocks, 32 clients", (*suite).asking},
 	{"secured", "TLS and password authentication", (*suite).secured},
-	{"pooled", "through PgBouncer, 32 clients, pgbench", (*suite).pooled},
-	{"crowded", "10,000 connections of which 100 are busy, pgbench", (*suite).crowded},
+	{"pooled", "through PgBouncer, 32 clients", (*suite).pooled},
+	{"crowded", "10,000 connections of which 100 are busy", (*suite).crowded},
 	{"branches", "CREATE DATABASE from a template that contains rows", (*suite).branches},
-	{"rows", "a queue, a gapless counter, updates of different rows; 32 clients, pgbench", (*suite).rowLocks},
+	{"rows", "a queue, a gapless counter, updates of different rows; 32 clients", (*suite).rowLocks},
 	{"cluster", "one hot sequence on three nodes", (*suite).cluster},
 	{"many", "1,000,000 sequences; memory, startup time and snapshots", (*suite).many},
 	{"durable", "every value committed, and counters per key; 32, 256 and 1 clients", (*suite).durable},
-	{"follower", "clients of a follower and of the leader, pgbench", (*suite).follower},
+	{"follower", "clients of a follower and of the leader", (*suite).follower},
 	{"sequences", "10,000 sequences at random, and 200 that were never used", (*suite).sequences},
-	{"timeout", "every value committed, with statement_timeout, pgbench", (*suite).statementTimeout},
-	{"uring", "with and without io_uring, pgbench", (*suite).ioUring},
+	{"timeout", "every value committed, with statement_timeout", (*suite).statementTimeout},
+	{"uring", "with and without io_uring", (*suite).ioUring},
 	{"kinds", "plain, time-ordered and shuffled values", (*suite).kinds},
 	{"keys", "new keys, one hot key and idempotent requests", (*suite).keys},
 	{"arrays", "arrays of 1,000 keys on three nodes", (*suite).keyArrays},
+	{"realistic", "fixed rates on one node, with 1 ms per sync", (*suite).realistic},
+	{"replicated", "three nodes and three etcd nodes, with 1 ms per sync and per round trip", (*suite).replicated},
 	{"keys10m", "10,000,000 keys on three nodes; memory, snapshots and failover", (*suite).manyKeys},
 }
 
@@ -115,47 +121,15 @@ func (s *suite) progress(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, "%5s      %s\n", s.clock(), fmt.Sprintf(format, args...))
 }
 
-// samples holds the measurements of several servers, by server name and unit.
-type samples map[string]map[string][]float64
-
-func (m samples) add(server, unit string, v float64) {
-	if m[server] == nil {
-		m[server] = map[string][]float64{}
+// omit notes that a part or a server cannot be measured on this machine.
+func (s *suite) omit(note string) {
+	if s.incomplete = true; !slices.Contains(s.notes, note) {
+		s.progress("%s", note)
+		s.notes = append(s.notes, note)
 	}
-	m[server][unit] = append(m[server][unit], v)
 }
 
-// of returns the median of a server's measurements in a unit, or 0 if there are none.
-func (m samples) of(server, unit string) float64 { return median(m[server][unit]) }
-
-// inTurn measures every server once in each round (A B A B), so that a temporary slowdown of the machine affects all
-// servers.
-func (s *suite) inTurn(bench string, names []string, measure func(*server) (map[string]float64, error)) (samples, error) {
-	servers, err := s.start(names)
-	if err != nil {
-		return nil, err
-	}
-	return s.turns(bench, servers, measure)
-}
-
-func (s *suite) turns(bench string, servers []*server, measure func(*server) (map[string]float64, error)) (samples, error) {
-	m := samples{}
-	for range s.rounds {
-		for _, v := range servers {
-			if s.stopped.Load() {
-				return nil, errStopped
-			}
-			figures, err := measure(v)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", v.name, err)
-			}
-			s.record(m, bench, v.name, figures)
-		}
-	}
-	return m, nil
-}
-
-// record stores one measurement for the table and for benchstat.
+// record stores the results of one round for the table and for benchstat.
 func (s *suite) record(m samples, bench, server string, figures map[string]float64) {
 	line := fmt.Sprintf("Benchmark%s/server=%s 1", bench, strings.ReplaceAll(server, " ", "-"))
 	if s.results == nil {
@@ -184,12 +158,4 @@ func sortedKeys[V any](m map[string]V) []string {
 	}
 	slices.Sort(keys)
 	return keys
-}
-
-func median(v []float64) float64 {
-	if len(v) == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(v))
-	return (sorted[(len(v)-1)/2] + sorted[len(v)/2]) / 2
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 
@@ -27,7 +26,12 @@ func (s *suite) durable() error {
 
 // startNode starts a durable one-node cluster that has the sequence "s". The caller must stop it.
 func (s *suite) startNode(name string, args ...string) (*server, error) {
-	dir, err := os.MkdirTemp(s.folder, "node")
+	return startNodeIn(s.folder, name, args...)
+}
+
+// startNodeIn is like startNode, with the data in a subdirectory of parent.
+func startNodeIn(parent, name string, args ...string) (*server, error) {
+	dir, err := os.MkdirTemp(parent, "node")
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +48,7 @@ func (s *suite) startNode(name string, args ...string) (*server, error) {
 	}, nil
 }
 
-// countEntries runs f, and returns the number of Raft log entries that a server from startNode committed meanwhile.
+// countEntries runs f, and returns the number of Raft log entries that the server has committed meanwhile.
 func countEntries(v *server, f func() error) (float64, error) {
 	first, err := v.entries()
 	if err != nil {
@@ -57,6 +61,19 @@ func countEntries(v *server, f func() error) (float64, error) {
 	return float64(last - first), err
 }
 
+// alternateCounting is like alternate. For one of the servers, it also measures the values per log entry.
+func (s *suite) alternateCounting(bench string, servers []*server, counted *server, open opener) (m samples, err error) {
+	first := counted.received
+	entries, err := countEntries(counted, func() (err error) {
+		m, err = s.alternate(bench, servers, open)
+		return err
+	})
+	if err == nil {
+		s.record(m, bench, counted.name, map[string]float64{perEntryUnit: float64(counted.received-first) / max(entries, 1)})
+	}
+	return m, err
+}
+
 // everyValueCommitted compares a sequence that reserves no values in advance with INCR in durable Redis.
 func (s *suite) everyValueCommitted() error {
 	s.restart([]string{redisDurable})
@@ -64,10 +81,6 @@ func (s *suite) everyValueCommitted() error {
 	if err != nil {
 		return err
 	}
-	loads := map[string]*callLoad{redisDurable: {
-		values: 1, argument: func(b []byte, _ int64) []byte { return appendKey(b, 0) },
-		dial: func() (caller, error) { return dialRedis(servers[0].addr, "INCR") },
-	}}
 	for _, name := range withEarlier(seqdDisk) {
 		v, err := s.startNode(name, "--prelog-max", "0")
 		if err != nil {
@@ -75,27 +88,21 @@ func (s *suite) everyValueCommitted() error {
 		}
 		defer v.stop()
 		servers = append(servers, v)
-		loads[name] = &callLoad{
-			values: 1, argument: func([]byte, int64) []byte { return nil },
-			dial: func() (caller, error) { return dialSQL(v.dsn(), nextPlain) },
-		}
 	}
-	if err := s.againstRedis("Committed", "every value committed", servers, loads); err != nil {
+	if err := s.againstRedis("Committed", "every value committed", servers, preparedNextval); err != nil {
 		return err
 	}
 	for _, v := range servers {
-		err = errors.Join(err, checkCounters(v, "s", loads[v.name].calls.Load()))
+		err = errors.Join(err, checkCounters(v, "s", v.received))
 	}
 	return err
 }
 
-const existingKeys = 100_000
-
-var existingKeysLoad = keyLoad{
-	existing: existingKeys,
-	argument: func(b []byte, _ int64) []byte { return appendKey(b, rand.Int64N(existingKeys)) },
-	seqd:     nextKeyed, postgres: upsert, redis: []string{"INCR"},
-}
+// These workloads choose keys at random. They differ in whether the keys exist at the start.
+var (
+	existingKeysLoad = keyLoad{existing: randomKeys, argument: randomKey, seqd: nextKeyed, postgres: upsert, redis: []string{"INCR"}}
+	randomKeysLoad   = keyLoad{argument: randomKey, seqd: nextKeyed, postgres: upsert, redis: []string{"INCR"}}
+)
 
 // countersPerKey compares calls for existing keys with INCR in durable Redis, and with an upsert in PostgreSQL.
 func (s *suite) countersPerKey() error {
@@ -112,30 +119,26 @@ func (s *suite) countersPerKey() error {
 		defer v.stop()
 		servers = append(servers, v)
 	}
-	loads, err := existingKeysLoad.prepareAll(servers)
-	if err != nil {
+	if err := existingKeysLoad.prepare(servers); err != nil {
 		return err
 	}
-	if err := s.againstRedis("ExistingKeys", "counters per key", servers, loads); err != nil {
+	if err := s.againstRedis("ExistingKeys", "counters per key", servers, existingKeysLoad.calls); err != nil {
 		return err
 	}
-	for _, v := range servers {
-		err = errors.Join(err, checkCounters(v, counterTables[v.name], existingKeys+loads[v.name].calls.Load()))
-	}
-	return err
+	return existingKeysLoad.check(servers)
 }
 
 // againstRedis measures a workload in which every call is durable, with 32 clients, 256 clients and one client.
 // PostgreSQL is measured only with 32 clients.
-func (s *suite) againstRedis(bench, name string, servers []*server, loads map[string]*callLoad) error {
+func (s *suite) againstRedis(bench, name string, servers []*server, w workload) error {
 	for _, clients := range []int{32, 256, 1} {
-		measured := slices.DeleteFunc(slices.Clone(servers), func(v *server) bool {
-			return v.name == postgres && clients != 32
-		})
-		m, err := s.turns(fmt.Sprint(bench, clients), measured, func(v *server) (map[string]float64, error) {
-			loads[v.name].clients = clients
-			return s.measureDurableCalls(v, loads[v.name])
-		})
+		if clients != 32 {
+			servers = without(servers, postgres)
+		}
+		if s.skips(fmt.Sprint(bench, clients)) {
+			continue
+		}
+		m, err := s.alternateDurable(fmt.Sprint(bench, clients), servers, clients, w.from(clients))
 		if err != nil {
 			return err
 		}
@@ -144,26 +147,15 @@ func (s *suite) againstRedis(bench, name string, servers []*server, loads map[st
 	return nil
 }
 
-// measureDurableCalls is like measureCalls. For seqd, it also checks that every call has waited for a log entry.
-func (s *suite) measureDurableCalls(v *server, l *callLoad) (figures map[string]float64, err error) {
-	if v.name != seqdDisk {
-		return s.measureCalls(v, l)
-	}
-	first := l.calls.Load()
-	entries, err := countEntries(v, func() (err error) {
-		figures, err = s.measureCalls(v, l)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
+// alternateDurable is like alternate. It also checks that every call to seqd has waited for a log entry.
+func (s *suite) alternateDurable(bench string, servers []*server, clients int, open opener) (samples, error) {
+	ours := servers[slices.IndexFunc(servers, func(v *server) bool { return v.name == seqdDisk })]
+	m, err := s.alternateCounting(bench, servers, ours, open)
 	// A client has one call in progress at a time, so an entry can hold at most one value for each client.
-	calls := float64(l.calls.Load() - first)
-	if calls > entries*float64(l.clients) {
-		return nil, fmt.Errorf("%d clients received %g values, but only %g log entries were committed", l.clients, calls, entries)
+	if perEntry := m.of(seqdDisk, perEntryUnit); err == nil && perEntry > float64(clients) {
+		err = fmt.Errorf("too few log entries were committed: %d clients received %g values per entry", clients, perEntry)
 	}
-	figures[perEntryUnit] = calls / entries
-	return figures, nil
+	return m, err
 }
 
 // durableRows returns the rows for one measurement of againstRedis.
@@ -191,7 +183,7 @@ func (s *suite) statementTimeout() error {
 		defer v.stop()
 		servers = append(servers, v)
 	}
-	m, err := s.turns("StatementTimeout32", servers, func(v *server) (map[string]float64, error) { return s.pgbench(v, 32, 1) })
+	m, err := s.alternate("StatementTimeout32", servers, preparedNextval.from(32))
 	if err != nil {
 		return err
 	}

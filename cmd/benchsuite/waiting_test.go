@@ -6,17 +6,13 @@ import (
 	"time"
 )
 
-// fakeCaller succeeds without a server.
-type fakeCaller struct{}
-
-func (fakeCaller) call([]byte) error { return nil }
-func (fakeCaller) close()            {}
-
 func TestValuesWithoutLogEntriesAreRejected(t *testing.T) {
 	for _, callsPerEntry := range []int64{1, 2} {
-		l := &callLoad{clients: 1, values: 1, argument: appendKey, dial: func() (caller, error) { return fakeCaller{}, nil }}
-		v := &server{name: seqdDisk, entries: func() (int64, error) { return l.calls.Load() / callsPerEntry, nil }}
-		_, err := (&suite{span: time.Millisecond}).measureDurableCalls(v, l)
+		v := fakeServer(seqdDisk)
+		v.entries = func() (int64, error) { return v.received / callsPerEntry, nil }
+		_, err := (&suite{rounds: 1, span: shortSlice}).alternateDurable("Test", []*server{v}, 1, func(*server) (client, error) {
+			return fakeClient(func() time.Duration { return time.Millisecond }), nil
+		})
 		if rejected := err != nil && strings.Contains(err.Error(), "log entries"); rejected != (callsPerEntry > 1) {
 			t.Errorf("%d calls per entry: error %v", callsPerEntry, err)
 		}
