@@ -11,8 +11,13 @@ import (
 // By default, Go lets the heap grow to twice the live data before it collects garbage. With a million sequences,
 // that wastes a lot of memory. seqd therefore lowers GOGC as the live heap grows. This costs little, because seqd
 // creates little garbage.
+//
+// For a tiny heap, seqd raises GOGC instead. Each collection delays calls for about 10 ms however small the heap is, so
+// one per second would show in the 99th percentile.
 const (
-	smallHeap  = 48 << 20 // Up to this many live bytes, GOGC is 100.
+	minSpare   = 24 << 20 // Bytes of garbage that a tiny heap may have, unless that exceeds maxPercent.
+	maxPercent = 400      // Go also multiplies its minimum heap size, 4 MiB, by GOGC.
+	smallHeap  = 48 << 20 // From minSpare up to this many live bytes, GOGC is 100.
 	spareShare = 8        // For live data beyond smallHeap, allow 1 byte of garbage per 8 live bytes.
 	minChange  = 5        // GOGC is updated only if it would change by at least this much.
 )
@@ -20,7 +25,7 @@ const (
 // gcPercent returns the GOGC value for a heap with the given number of live bytes.
 func gcPercent(live uint64) int {
 	if live <= smallHeap {
-		return 100
+		return int(min(max(100, minSpare*100/max(live, 1)), maxPercent))
 	}
 	spare := smallHeap + (live-smallHeap)/spareShare
 	return int(spare * 100 / live)

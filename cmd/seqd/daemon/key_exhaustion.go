@@ -13,6 +13,7 @@ import (
 	"seqd/engine/counters"
 	"seqd/engine/sequence"
 	"seqd/engine/sql/parser"
+	"seqd/protocol/background"
 )
 
 // Every node reads all keys in the background, so a metrics scrape and the web console read none. After each scan, it
@@ -54,21 +55,21 @@ func (k *keyMonitor) run(done <-chan struct{}) {
 			return
 		case <-time.After(pause):
 		}
-		began := time.Now()
-		k.scan()
-		pause = max(keyScanInterval, keyScanPause*time.Since(began))
+		began, work := time.Now(), &background.Work{}
+		k.scan(work)
+		pause = max(keyScanInterval, keyScanPause*(time.Since(began)-work.Slept()))
 	}
 }
 
 // scan reads all keys. On the leader, it also logs warnings.
-func (k *keyMonitor) scan() {
+func (k *keyMonitor) scan(work *background.Work) {
 	var levels []keyLevel
 	k.source.KeyOverview().Each(func(db *engine.Database, seq *engine.Sequence, state engine.KeyState) {
 		if state.Keys == 0 {
 			return
 		}
 		id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
-		last, found := furthestKey(k.source.Counters(id), seq.Params.Increment > 0)
+		last, found := furthestKey(k.source.Counters(id), seq.Params.Increment > 0, work)
 		if room := db.RoomOf(seq, sequence.State{LastValue: last, IsCalled: true}); found && room.Ends {
 			schema, _ := db.SchemaByOID(seq.Schema)
 			levels = append(levels, keyLevel{id: id, Sequence: admin.Sequence{Database: db.Name, Schema: schema.Name, Name: seq.Name,
@@ -93,8 +94,12 @@ func (k *keyMonitor) known() []keyLevel {
 }
 
 // furthestKey returns the last value of the key that has advanced furthest.
-func furthestKey(set *counters.Set, ascending bool) (last int64, found bool) {
+func furthestKey(set *counters.Set, ascending bool, work *background.Work) (last int64, found bool) {
+	n := 0
 	for _, v := range set.All {
+		if n++; n%256 == 1 { // Reading a key is faster than reading the clock.
+			work.Step()
+		}
 		if !found || (v > last) == ascending {
 			last, found = v, true
 		}

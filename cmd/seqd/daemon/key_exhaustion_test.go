@@ -43,7 +43,7 @@ func TestKeyMonitor(t *testing.T) {
 		{"DROP SEQUENCE down", "up 30 false,2", 2},
 	} {
 		c.ask(simple(t, step.sql), 1)
-		k.scan()
+		k.scan(nil)
 		reads, got := source.reads, ""
 		furthest, suspended := k.metrics()
 		for _, s := range furthest {
@@ -70,7 +70,7 @@ func TestConsoleOfFollowerShowsExhaustedKey(t *testing.T) {
 		INSERT INTO sequence_keys VALUES ('seats', 'a', 3), ('roomy', 'a', 3)`), 1)
 	f := &exhaustionMonitor{uses: m.usage.List, catalog: m.node.Catalog}
 	f.keys = &keyMonitor{source: followerKeys{m.node}, full: f.full}
-	f.keys.scan()
+	f.keys.scan(nil)
 	list := (&running{node: m.node, access: &access{member: m}, exhaustion: f}).sequences()
 	for _, s := range list {
 		if exhausted := s.KeyLow && s.KeyLeft == 0; exhausted != (s.Name == "seats") {
