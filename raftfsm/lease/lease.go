@@ -175,13 +175,21 @@ func (h *Holder) Holds() bool {
 }
 
 // Due reports whether the lease should be renewed now. Its argument is the minimum interval between renewals. A
-// lease that has not been used within WarmFor is not renewed. The caller polls Due regularly.
+// lease that is not in use is not renewed. The caller polls Due regularly.
 func (h *Holder) Due(every time.Duration) bool {
+	inUse := h.InUse()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return inUse && h.now()-h.asked >= every
+}
+
+// InUse reports whether the leader needs a lease, and has used it within WarmFor.
+func (h *Holder) InUse() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := h.now()
 	if h.used.Swap(false) {
 		h.lastUsed = now
 	}
-	return h.term != 0 && !h.exempt.Load() && now-h.lastUsed < WarmFor && now-h.asked >= every
+	return h.term != 0 && !h.exempt.Load() && now-h.lastUsed < WarmFor
 }
