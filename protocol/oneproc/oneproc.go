@@ -6,8 +6,8 @@
 // Invariants:
 //   - The process drops to one P only after a calm period, in which round trips were frequent, one core was enough,
 //     and nothing called Leave or Hold. An idle process, or one that answers from memory, keeps all of its Ps.
-//   - Work that can occupy a CPU for long calls Leave or Hold first, because Go would let it run for 10 ms before it
-//     served a client. Work that fails to do so shows up as CPU usage, which ends the mode within five checks.
+//   - Work that can occupy a CPU for long calls Leave, Hold or Beside first, because Go would let it run for 10 ms
+//     before it served a client. Work that fails to do so shows up as CPU usage, which ends the mode within five checks.
 //   - No timer runs while round trips are rare.
 //
 // All functions are safe for concurrent use. The number of Ps never changes unless Start has been called.
@@ -68,6 +68,7 @@ type governor struct {
 
 	mu    sync.Mutex
 	procs int // The number of Ps to return to.
+	lent  int // The number of running calls of Beside.
 }
 
 var process = &governor{setProcs: runtime.GOMAXPROCS, usedCPU: usedCPU, scanSize: scanSize, epoch: time.Now(), wake: make(chan struct{}, 1)}
@@ -96,6 +97,23 @@ func Hold() { process.hold() }
 
 // Release ends the effect of one call of Hold.
 func Release() { process.holds.Add(-1) }
+
+// Beside calls f, which computes or blocks for a few milliseconds, with a P of its own. Unlike Hold, it does not end the
+// mode, so it suits work that recurs within a calm period. While the mode is active, it stops the world twice.
+func Beside(f func()) { process.beside(f) }
+
+func (g *governor) beside(f func()) {
+	lend := func(n int) {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if g.lent += n; g.active.Load() {
+			g.setProcs(1 + g.lent)
+		}
+	}
+	lend(1)
+	defer lend(-1)
+	f()
+}
 
 func (g *governor) count(t Trip) {
 	if g.cost.Add(int64(t))%frequentCost >= int64(t) {
@@ -140,7 +158,7 @@ func (g *governor) enter() {
 		g.active.Store(false)
 		return
 	}
-	g.procs = g.setProcs(1)
+	g.procs = g.setProcs(1 + g.lent)
 }
 
 func (g *governor) run() {

@@ -57,6 +57,25 @@ func (m *machine) expect(procs int64, when string) {
 	}
 }
 
+func TestBesideLendsAProc(t *testing.T) {
+	simulate(t, func(m *machine) {
+		m.beside(func() {
+			m.expect(allProcs, "before the mode")
+			if m.calm(); m.procs.Load() != 2 {
+				t.Errorf("the mode began with %d Ps during the work", m.procs.Load())
+			}
+		})
+		m.expect(1, "after the work")
+		m.beside(func() {
+			if m.procs.Load() != 2 {
+				t.Errorf("the work has one of %d Ps", m.procs.Load())
+			}
+			m.leave()
+		})
+		m.expect(allProcs, "after Leave")
+	})
+}
+
 func TestOnlyFrequentTripsUseOneProc(t *testing.T) {
 	simulate(t, func(m *machine) {
 		m.load(time.Second, 20*time.Millisecond, 0.5)

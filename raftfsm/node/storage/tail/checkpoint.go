@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"seqd/protocol/oneproc"
 )
 
 // A checkpoint in the background delays no append. Its steps on the body run on another goroutine, and its header is
@@ -128,7 +130,7 @@ func (l *Log) continueInBackground() {
 }
 
 // inBackground is a variable so that tests can choose when a step runs.
-var inBackground = func(f func()) { go f() }
+var inBackground = func(f func()) { go oneproc.Beside(f) }
 
 func (l *Log) runStep(c *checkpoint) error {
 	switch c.step {
