@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"seqd/engine"
 	"seqd/engine/sql/parser"
@@ -84,16 +85,22 @@ func (e *Entry) Now() int64 { return e.registry.clock.now() }
 // Text returns the SQL text of the running statement, or else of the last one.
 func (e *Entry) Text() string { return e.text }
 
-// Begin records that a statement has started.
-func (e *Entry) Begin(text string) {
+// Begin records that a statement has started. The start must agree with now() and statement_timestamp(), so the caller
+// passes it if the session has read the clock. Otherwise it is zero.
+func (e *Entry) Begin(text string, start time.Time) {
+	var now int64
+	if start.IsZero() {
+		now = e.Now()
+	} else {
+		now = start.UnixMicro()
+	}
 	e.mu.Lock()
-	e.beginLocked(text)
+	e.beginLocked(text, now)
 	e.mu.Unlock()
 }
 
 // beginLocked is like Begin, but the caller must hold mu.
-func (e *Entry) beginLocked(text string) {
-	now := e.Now()
+func (e *Entry) beginLocked(text string, now int64) {
 	e.text, e.state, e.statement, e.changed = text, stateActive, now, now
 	if e.transaction == 0 {
 		e.transaction = now
@@ -102,13 +109,17 @@ func (e *Entry) beginLocked(text string) {
 }
 
 // BeginAndEnd records a statement that has already finished, like a call of Begin followed by SetIdle. If the row
-// already shows the same statement and timestamp, BeginAndEnd does nothing. That saves locking the mutex.
-func (e *Entry) BeginAndEnd(text string, status byte) {
-	if status == 'I' && e.state == stateIdle && e.statement == e.Now() && e.changed == e.statement && e.text == text {
+// already shows the same statement and timestamp, BeginAndEnd does nothing. That saves locking the mutex. The last
+// argument is the start of the open transaction, or zero if the session has not recorded one.
+func (e *Entry) BeginAndEnd(text string, status byte, transaction time.Time) {
+	now := e.Now()
+	if status == 'I' && e.state == stateIdle && e.statement == now && e.changed == e.statement && e.text == text {
 		return
 	}
 	e.mu.Lock()
-	e.beginLocked(text)
+	if e.beginLocked(text, now); !transaction.IsZero() {
+		e.transaction = transaction.UnixMicro()
+	}
 	e.setIdleLocked(status)
 	e.mu.Unlock()
 }
@@ -122,7 +133,7 @@ func (e *Entry) SetIdle(status byte) {
 
 // setIdleLocked is like SetIdle, but the caller must hold mu.
 func (e *Entry) setIdleLocked(status byte) {
-	e.changed = e.Now()
+	e.changed = max(e.Now(), e.statement) // The clock can lag behind a start that was passed to Begin.
 	if len(e.text) > maxIdleText {
 		e.text = shorten(e.text)
 	}

@@ -52,7 +52,7 @@ func (m *fakeMember) Shed(why budget.Shortage, terminate bool) budget.Outcome {
 // run starts a statement.
 func (m *fakeMember) run(sql string) {
 	m.ctx.Begin()
-	m.Begin(sql)
+	m.Begin(sql, time.Time{})
 }
 
 // withTwo runs a test in fake time, with a registry that has the sessions 1 and 2.
@@ -117,7 +117,7 @@ func TestSignal(t *testing.T) {
 // TestActivityShowsLockWait checks that pg_stat_activity takes lock waits from the leader's lock table.
 func TestActivityShowsLockWait(t *testing.T) {
 	withTwo(t, func(t *testing.T, r *Registry, first, second *fakeMember) {
-		first.BeginAndEnd("ALTER ROLE joe PASSWORD 'secret'", 'T')
+		first.BeginAndEnd("ALTER ROLE joe PASSWORD 'secret'", 'T', time.Time{})
 		second.run("SELECT nextval('s')")
 		r.backend.(*fakeBackend).table = []engine.LockState{{Owner: 2, Sequence: engine.SequenceID{Database: testDatabase.OID, Sequence: 1}}}
 		rows := r.Activity()
@@ -161,7 +161,7 @@ func TestShedSuspect(t *testing.T) {
 		old := r.backend.Catalog()
 		computing.usage.Computing, pinning.usage.Catalog = true, old
 		computing.run("SELECT count(*) FROM t, t u")
-		pinning.BeginAndEnd("DECLARE c CURSOR FOR TABLE t", 'T')
+		pinning.BeginAndEnd("DECLARE c CURSOR FOR TABLE t", 'T', time.Time{})
 		expect := func(when string, current *engine.Catalog, want budget.Outcome) {
 			t.Helper()
 			if got := r.ShedSuspect(budget.Shortage{}, current); got != want {
