@@ -181,6 +181,36 @@ func TestEveryAdminRequestIsSafe(t *testing.T) {
 	})
 }
 
+// TestAdminRequestsBeforeRaftStarts sends each kind of request to a node that is still looking for its cluster, as one
+// is after it has lost its volume. The node must survive them.
+func TestAdminRequestsBeforeRaftStarts(t *testing.T) {
+	withAdminTrial(t, func(x *adminTrial) {
+		listen := func(name, id string) *peer.Transport {
+			port, err := peer.Listen(peer.Config{Listen: name, Network: x.Boot(name), Identity: func() peer.Identity { return peer.Identity{NodeID: id} }})
+			must(x.t, err)
+			return port
+		}
+		port, tool, opened := listen("D", "D"), listen("tool", ""), make(chan error)
+		defer port.Close()
+		defer tool.Close()
+		x.Cut(rafttest.DialIsRefused, "D", "A")
+		ctx, cancel := context.WithCancel(x.ctx)
+		go func() {
+			_, err := Open(ctx, Config{Ephemeral: true, NodeID: "D", Peer: port, Join: []string{"A"}})
+			opened <- err
+		}()
+		time.Sleep(time.Second)
+		for kind, c := range adminCases {
+			if kind != peer.AdminRemove && errors.Is(c.send(x, tool.Admin("D")), peer.ErrLost) {
+				x.t.Errorf("kind %d got no reply", kind)
+			}
+		}
+		if cancel(); <-opened == nil {
+			x.t.Error("the node has joined, so the requests came too late")
+		}
+	})
+}
+
 // isAdminKind reports whether the handler knows a kind. A known kind rejects the empty body or calls the nil Admin.
 func isAdminKind(kind byte) (known bool) {
 	defer func() { known = recover() != nil || known }()
