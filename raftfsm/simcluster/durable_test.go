@@ -15,6 +15,22 @@ type copies struct {
 	mu             sync.Mutex
 	holders        map[entryID][]string
 	configurations map[entryID][]raft.Server
+	compacted      map[string]uint64 // For each member, the last index in a snapshot with which it has started.
+}
+
+// addImage records the contents of a disk, which may come from another cluster.
+func (c *copies) addImage(member string, i *image) {
+	c.mu.Lock()
+	if c.holders == nil {
+		c.holders, c.configurations, c.compacted = map[entryID][]string{}, map[entryID][]raft.Server{}, map[string]uint64{}
+	}
+	if len(i.snapshots) > 0 {
+		c.compacted[member] = max(c.compacted[member], i.snapshots[0].meta.Index)
+	}
+	c.mu.Unlock()
+	for _, l := range i.logs {
+		c.add(member, l)
+	}
 }
 
 type entryID struct{ index, term uint64 }
@@ -22,9 +38,6 @@ type entryID struct{ index, term uint64 }
 func (c *copies) add(member string, l *raft.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.holders == nil {
-		c.holders, c.configurations = map[entryID][]string{}, map[entryID][]raft.Server{}
-	}
 	id := entryID{l.Index, l.Term}
 	if !slices.Contains(c.holders[id], member) {
 		c.holders[id] = append(c.holders[id], member)
@@ -43,7 +56,7 @@ func (c *copies) onQuorum(l *raft.Log, members []raft.Server) bool {
 	suffices := func(servers []raft.Server) bool {
 		margin := 0
 		for _, s := range servers {
-			if s.Suffrage == raft.Voter && slices.Contains(holders, string(s.ID)) {
+			if s.Suffrage == raft.Voter && (slices.Contains(holders, string(s.ID)) || c.compacted[string(s.ID)] >= l.Index) {
 				margin++
 			} else if s.Suffrage == raft.Voter {
 				margin--

@@ -106,9 +106,7 @@ func (m *member) start(join ...string) *process {
 	l.disk.gate = &l.io
 	l.disk.written = m.c.log.snapshot
 	l.disk.stored = func(entry *raft.Log) { m.c.copies.add(m.name, entry) }
-	for _, entry := range m.image.logs {
-		l.disk.stored(entry)
-	}
+	m.c.copies.addImage(m.name, m.image)
 	l.disk.changed = func(i *image) { m.c.rejoin.Load().observe(l, i) }
 	l.host = m.c.net.boot(m.addr, &l.io)
 	l.identity.Store(&peer.Identity{NodeID: m.name})
