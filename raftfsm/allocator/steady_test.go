@@ -57,6 +57,20 @@ func TestSteadyUseNeverWaits(t *testing.T) {
 	}
 }
 
+func TestSteadySmallRangesNeverWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := slowLog(t).create("s", nil)
+		for i := range 100 {
+			time.Sleep(100 * time.Millisecond)
+			began := time.Now()
+			_, _, err := s.NextRange(bounded(t), 1, 20)
+			if must.OK(t, err); i >= 30 && time.Since(began) > 0 {
+				t.Fatalf("range %d has waited", i)
+			}
+		}
+	})
+}
+
 // TestSteadyUseAfterHeavyLoad lets the rate fall, with and without a pause in which the large reservation is released.
 func TestSteadyUseAfterHeavyLoad(t *testing.T) {
 	for _, pause := range []time.Duration{0, 2 * time.Second} {
