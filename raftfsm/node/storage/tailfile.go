@@ -154,13 +154,17 @@ func (t *tailedLog) startIfDue() error {
 	if err == nil {
 		err = t.dir.writeIdentity(id)
 	}
-	if err == nil {
-		t.setVersion(id.Format)
-	} else if outOfSpace(err) {
+	switch {
+	case outOfSpace(err):
 		t.skip = tailRetryAfter
 		return nil
+	case err != nil:
+		return err
 	}
-	return err
+	if t.setVersion(id.Format); id.Format < halvesVersion {
+		return nil
+	}
+	return t.checkpointIfSpace() // Divide the file now, because this append is slow anyway.
 }
 
 // createFile writes the whole file, so that a later write changes no metadata of the file system and needs no space.

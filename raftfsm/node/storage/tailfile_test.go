@@ -84,7 +84,7 @@ func TestTailBeginsWithTheClusterFormat(t *testing.T) {
 }
 
 // TestHalvesBeginWithTheClusterFormat checks that the previous release can read the directory until the cluster has
-// switched its format, and rejects it before the layout changes.
+// switched its format, and rejects it afterward.
 func TestHalvesBeginWithTheClusterFormat(t *testing.T) {
 	dir, _ := usedDataDir(t)
 	r := run(t, dir, halvesFormat-1)
@@ -98,12 +98,10 @@ func TestHalvesBeginWithTheClusterFormat(t *testing.T) {
 		t.Errorf("before the switch, the directory has version %d; divided is %v", version(), divided())
 	}
 	r.format = halvesFormat
-	if r.add(1); divided() || version() != halvesVersion {
+	if r.add(1); !divided() || version() != halvesVersion {
 		t.Errorf("after the switch, the directory has version %d; divided is %v", version(), divided())
 	}
-	if r.add(600); !divided() {
-		t.Error("the file was not divided")
-	}
+	r.add(600)
 	must.OK(t, r.Close())
 	if last := survey(t, dir).last; last != 1401 {
 		t.Errorf("the log ends at entry %d, want 1401", last)
