@@ -4,6 +4,8 @@ import (
 	"runtime/debug"
 	"sync"
 	"time"
+
+	"seqd/protocol/oneproc"
 )
 
 // Settings for forcing a garbage collection when the server goes idle.
@@ -13,24 +15,30 @@ import (
 // garbage collection reclaims this memory, but idle sessions do not allocate, so the next automatic collection may
 // be minutes away.
 const (
-	// force a garbage collection only after this many sessions have started or released their caches
+	// force a garbage collection only after this many sessions have started or released their caches in one burst
 	idleGCMinSessions = 100
 	idleGCDelay       = 500 * time.Millisecond // a burst is over when no session has started or released its caches for this long
 )
 
 // idleGC returns memory to the OS after a burst in which many sessions started or released their caches. It forces
 // a garbage collection once the burst is over. During the burst, allocations trigger collections anyway.
+//
+// The spare connections of a busy pool release their caches all the time. They do not count as a burst, because each
+// forced collection delays calls.
 type idleGC struct {
 	quiet   time.Duration
 	collect func()
 
 	mu      sync.Mutex
-	counted int // number of sessions that have started or released their caches since the last collection
+	counted int       // number of sessions that have started or released their caches in the current burst
+	latest  time.Time // when the last of them did so
 	timer   *time.Timer
 }
 
 func newIdleGC() *idleGC {
 	return &idleGC{quiet: idleGCDelay, collect: func() {
+		oneproc.Hold()
+		defer oneproc.Release()
 		debug.FreeOSMemory()
 		debug.FreeOSMemory() // stacks and sync.Pool entries take two collections to be freed
 	}}
@@ -41,21 +49,18 @@ func newIdleGC() *idleGC {
 func (s *idleGC) count(sessions int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if time.Since(s.latest) > s.quiet {
+		s.counted = 0
+	}
+	s.latest = time.Now()
 	if s.counted += sessions; s.counted < idleGCMinSessions {
 		return
 	}
 	if s.timer == nil {
-		s.timer = time.AfterFunc(s.quiet, s.run)
+		s.timer = time.AfterFunc(s.quiet, s.collect)
 	} else {
 		s.timer.Reset(s.quiet)
 	}
-}
-
-func (s *idleGC) run() {
-	s.mu.Lock()
-	s.counted = 0
-	s.mu.Unlock()
-	s.collect()
 }
 
 // stop cancels any scheduled collection. It is called when the server closes.

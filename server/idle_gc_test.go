@@ -1,32 +1,31 @@
 package server
 
 import (
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-// TestIdleGC checks that a collection runs after a burst of sessions has ended, but not after only a few sessions.
+// TestIdleGC checks that a collection runs after a burst of sessions has ended, but not for a trickle of them.
 func TestIdleGC(t *testing.T) {
-	collected := make(chan struct{}, 1000)
-	s := &idleGC{quiet: time.Hour, collect: func() { collected <- struct{}{} }}
-	defer s.stop()
-	for range idleGCMinSessions - 1 {
-		s.count(1)
-	}
-	if s.timer != nil {
-		t.Error("a few sessions scheduled a garbage collection")
-	}
-	for range idleGCMinSessions {
-		s.count(1)
-	}
-	if s.timer == nil || len(collected) > 0 {
-		t.Error("many sessions should schedule a garbage collection, but not run it immediately")
-	}
-	s.quiet = time.Millisecond
-	s.count(1)
-	select {
-	case <-collected:
-	case <-time.After(time.Minute):
-		t.Error("no garbage collection ran after many sessions")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		var collections atomic.Int64
+		s := &idleGC{quiet: time.Second, collect: func() { collections.Add(1) }}
+		defer s.stop()
+		for range 3 {
+			s.count(idleGCMinSessions - 1)
+			time.Sleep(2 * s.quiet)
+		}
+		for range 2 * idleGCMinSessions {
+			s.count(1)
+			time.Sleep(s.quiet / 2)
+		}
+		if n := collections.Load(); n > 0 {
+			t.Errorf("%d collections ran before a burst was over", n)
+		}
+		if time.Sleep(time.Minute); collections.Load() != 1 {
+			t.Errorf("%d collections ran after the burst", collections.Load())
+		}
+	})
 }
