@@ -30,7 +30,7 @@ func (t *extensionTables) addKeys() {
 	// There must be no variant with a single key. It would capture calls with untyped arrays, because text is a
 	// preferred type, and would use the text of the whole array as the key.
 	declare("nextvals", "nextvals_requests", pgtypes.ArrayOf(pgtypes.Int8), "sequence keys requests",
-		pgtypes.Regclass, pgtypes.TextArray, pgtypes.TextArray).Later = true
+		pgtypes.Regclass, pgtypes.TextArray, pgtypes.TextArray).Origin = KeysUpdate
 }
 
 // KeysFunctions returns the functions of the extension seqd_keys. Unlike the functions of other extensions, they

@@ -62,7 +62,7 @@ func laterFunction(line string) *Function {
 	head, params, _ := strings.Cut(line, ":")
 	f := strings.Fields(head)
 	fn := &Function{OID: num(f[0]), Schema: "pg_catalog", Name: f[1], Kind: 'f', Volatility: f[2][0], Strict: true,
-		Result: typeOID(f[3]), Source: f[4], Later: true}
+		Result: typeOID(f[3]), Source: f[4], Origin: LaterPostgres}
 	if fn.Source == "aggregate_dummy" {
 		fn.Kind, fn.Strict = 'a', false
 	}
@@ -106,7 +106,7 @@ func (t *tables) addLater(add func(*Function)) {
 // WithoutLaterOverloads removes the functions of PostgreSQL 16 to 18 from a list of functions with the same name,
 // unless no others would remain. A name that is a valid regproc in PostgreSQL 15 therefore stays unambiguous.
 func WithoutLaterOverloads(named []*Function) []*Function {
-	if i := slices.IndexFunc(named, func(fn *Function) bool { return fn.Later }); i > 0 {
+	if i := slices.IndexFunc(named, func(fn *Function) bool { return fn.Origin == LaterPostgres }); i > 0 {
 		return named[:i] // The later functions were added last.
 	}
 	return named

@@ -140,7 +140,7 @@ func FunctionsByName(s Session, names []string) (list []*engine.Function, err er
 		for _, f := range s.Database().FunctionsNamed(schema, name) {
 			inputs := f.InputTypes()
 			if !slices.ContainsFunc(earlier, func(g *engine.Function) bool { return slices.Equal(g.InputTypes(), inputs) }) &&
-				!slices.ContainsFunc(hiding, func(g *builtin.Function) bool { return !g.Later && HasArguments(g, inputs) }) {
+				!slices.ContainsFunc(hiding, func(g *builtin.Function) bool { return !g.YieldsToUsers() && HasArguments(g, inputs) }) {
 				list = append(list, f)
 			}
 		}
@@ -152,7 +152,7 @@ func FunctionsByName(s Session, names []string) (list []*engine.Function, err er
 // refer to, unless one of the user-defined functions has the same input types.
 func BuiltinsByName(s Session, names []string, defined []*engine.Function) []*builtin.Function {
 	return slices.DeleteFunc(slices.Concat(functionsNamed(names), ExtensionFunctions(s, names)), func(g *builtin.Function) bool {
-		return g.Later && g.Extension == "" ||
+		return g.Origin == builtin.LaterPostgres ||
 			slices.ContainsFunc(defined, func(f *engine.Function) bool { return HasArguments(g, f.InputTypes()) })
 	})
 }

@@ -140,7 +140,7 @@ func (s *scope) builtinOverloads(names []string) (list []overload) {
 		}
 		o := overload{fn: fn, declared: fn.Args}
 		switch {
-		case fn.Later: // PostgreSQL 15 lacks the function, so it must not hide a user's substitute.
+		case fn.YieldsToUsers():
 			o.path = len(s.a.s.SearchPath())
 		case len(names) == 1:
 			o.path = slices.Index(s.a.s.SearchPath(), schema)

@@ -30,8 +30,8 @@ func (a *analyzer) requireIf(condition bool, format uint64) {
 // noteFunction records the use of a function or cast that older releases lack. These are the functions of
 // PostgreSQL 16 to 18, the casts that produce an opaque value, and the function of seqd_keys 1.1.
 func (a *analyzer) noteFunction(fn *builtin.Function) {
-	a.requireIf(fn.Later || pgtypes.IsOpaque(fn.Result), engine.OptionsFormat)
-	a.requireIf(fn.Later && fn.Extension == engine.KeysExtension, engine.SuspensionFormat)
+	a.requireIf(fn.Origin == builtin.LaterPostgres || pgtypes.IsOpaque(fn.Result), engine.OptionsFormat)
+	a.requireIf(fn.Origin == builtin.KeysUpdate, engine.SuspensionFormat)
 }
 
 // noteConstant records the use of a constant that requires engine.OptionsFormat.
