@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,6 +34,28 @@ func TestNextvalRange(t *testing.T) {
 		{"ROLLBACK; CREATE ROLE joe; SET ROLE joe; SELECT seqd.nextval_range('s', 1)", "42501"},
 		{"RESET ROLE; CREATE SCHEMA seqd; CREATE TABLE seqd.t (); SELECT seqd.nextval_range('s', 1)", "(1014,1014)"},
 	})
+}
+
+// TestMisspelledOwnFunction checks that the error blames the function, although no catalog lists its schema.
+func TestMisspelledOwnFunction(t *testing.T) {
+	const near, list, casts = `Perhaps you meant to call the function "seqd.nextval_range".`, `run \df seqd.* in psql`, "explicit type casts"
+	conn := startSQL(t).connect("postgres")
+	for _, c := range []struct{ sql, code, hint string }{
+		{"SELECT seqd.nextval_rang('s', 1)", "42883", near},
+		{"SELECT * FROM postgres.seqd.nextvalrange('s', 1)", "42883", near},
+		{"SELECT seqd.nextval('s')", "42883", list},
+		{"SELECT seqd.now()", "42883", list},
+		{"SELECT seqd.nextval_range('s')", "42883", casts},
+		{"CALL seqd.resum('s')", "42883", casts},
+		{"SELECT seqe.nextval_range('s', 1)", "3F000", ""},
+		{"CREATE SCHEMA seqd; SELECT seqd.nextval_rang('s', 1)", "42883", near},
+		{"CREATE SCHEMA seqd; CREATE FUNCTION seqd.leash() RETURNS int RETURN 1; SELECT seqd.leash(1)", "42883", casts},
+	} {
+		_, err := conn.Exec(t.Context(), c.sql).ReadAll()
+		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != c.code || !strings.Contains(e.Hint, c.hint) {
+			t.Errorf("%s: got %#v, want %s with the hint %q", c.sql, err, c.code, c.hint)
+		}
+	}
 }
 
 // TestLeases tests the SQL interface of worker ID leases. The leasing logic is tested in raftfsm/workers.

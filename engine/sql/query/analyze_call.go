@@ -229,7 +229,24 @@ func (s *scope) noFunction(c *parser.FuncCall, inputs []pgtypes.OID) error {
 	if len(c.OrderBy) > 1 && !c.WithinGroup {
 		return e.WithHint("No aggregate function matches the given name and argument types. Perhaps you misplaced ORDER BY; ORDER BY must appear after all regular arguments of the aggregate.")
 	}
-	return e.WithHint("%s", cmp.Or(s.keysHint(c, inputs), noFunctionHint))
+	return e.WithHint("%s", cmp.Or(s.keysHint(c, inputs), s.ownFunctionHint(c.Name), noFunctionHint))
+}
+
+// ownFunctionHint returns the hint for a name that seems meant for one of seqd's own functions, or "".
+func (s *scope) ownFunctionHint(names []string) string {
+	name := names[len(names)-1]
+	if len(names) < 2 || names[len(names)-2] != builtin.OwnSchema || builtin.IsOwnFunction(builtin.OwnSchema, name) {
+		return ""
+	}
+	if defined, _ := namespace.FunctionsByName(s.a.s, names); len(defined) > 0 {
+		return "" // A user's schema has the same name, and only the arguments are wrong.
+	}
+	distance := func(own string) int { return editDistance(name, own, maxFuzzyDistance) }
+	nearest := slices.MinFunc(builtin.OwnFunctionNames(), func(a, b string) int { return distance(a) - distance(b) })
+	if distance(nearest) <= min(maxFuzzyDistance, len(name)/2) {
+		return "Perhaps you meant to call the function \"" + builtin.OwnSchema + "." + nearest + "\"."
+	}
+	return `To list seqd's own functions, run \df seqd.* in psql.`
 }
 
 // checkFunctionName rejects a qualified name under which there is no built-in function.
@@ -241,8 +258,8 @@ func (s *scope) checkFunctionName(c *parser.FuncCall, inputs []pgtypes.OID) erro
 		if c.Name[0] == "pg_catalog" || len(s.functionsNamed(c.Name)) > 0 {
 			return nil
 		}
-		if _, ok := namespace.Schema(s.a.s, c.Name[0]); !ok {
-			return sqlstate.Errorf(sqlstate.InvalidSchemaName, `schema "%s" does not exist`, c.Name[0]).At(int(c.Pos))
+		if _, ok := namespace.Schema(s.a.s, c.Name[0]); !ok && c.Name[0] != builtin.OwnSchema {
+			return namespace.NoSchema(c.Name[0]).At(int(c.Pos))
 		}
 		return s.noFunction(c, inputs)
 	case 3:
