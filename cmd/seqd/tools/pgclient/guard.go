@@ -230,7 +230,7 @@ func (tx Tx) checkEventTriggers(ctx context.Context, sql pgsql.Text) error {
 
 // EventTriggerCode is like UserCode, for the event triggers that sql can fire.
 func (c *Conn) EventTriggerCode(ctx context.Context, sql pgsql.Text) (string, error) {
-	if isSeqd, err := c.serverIsSeqd(ctx, c); err != nil || isSeqd {
+	if isSeqd, err := c.IsSeqd(ctx); err != nil || isSeqd {
 		return "", err
 	}
 	return eventTriggerCode(ctx, c, sql)

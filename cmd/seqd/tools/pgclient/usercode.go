@@ -52,14 +52,17 @@ func (c *Conn) isSuperuser(ctx context.Context, q querier) (super bool, err erro
 	return super, err
 }
 
-// serverIsSeqd reports whether the server is seqd. Only the first call runs a query.
+// IsSeqd reports whether the server is seqd. Only the first call runs a query.
+func (c *Conn) IsSeqd(ctx context.Context) (bool, error) { return c.serverIsSeqd(ctx, c) }
+
+// serverIsSeqd is like IsSeqd, but also works inside a transaction.
 func (c *Conn) serverIsSeqd(ctx context.Context, q querier) (bool, error) {
 	if c.isSeqd == nil {
-		var isSeqd bool
-		if err := q.QueryRow(ctx, "SELECT version() LIKE '%(seqd%'").Scan(&isSeqd); err != nil {
+		var version string
+		if err := q.QueryRow(ctx, "SELECT version()").Scan(&version); err != nil {
 			return false, err
 		}
-		c.isSeqd = &isSeqd
+		c.isSeqd = new(pgsql.IsSeqd(version))
 	}
 	return *c.isSeqd, nil
 }
@@ -288,7 +291,7 @@ func (e *UserCodeError) Error() string {
 // UserCode describes an untrusted object that a superuser's access to the tables could run. It returns "" if there is
 // none. The role of c does not matter.
 func (c *Conn) UserCode(ctx context.Context, access Access, tables ...uint32) (string, error) {
-	if isSeqd, err := c.serverIsSeqd(ctx, c); err != nil || isSeqd {
+	if isSeqd, err := c.IsSeqd(ctx); err != nil || isSeqd {
 		return "", err
 	}
 	return userCode(ctx, c, access, tables)

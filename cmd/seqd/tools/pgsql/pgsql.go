@@ -115,3 +115,6 @@ func OneOf(word string, choices ...Text) (Text, bool) {
 	}
 	return Text(word), true
 }
+
+// IsSeqd reports whether a result of version() comes from seqd. Every tool recognizes the server in this way.
+func IsSeqd(version string) bool { return strings.Contains(version, "(seqd") }
