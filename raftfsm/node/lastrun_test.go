@@ -55,9 +55,14 @@ func TestFailoverIsLogged(t *testing.T) {
 		if text := log.String(); strings.Contains(text, "failover") || !strings.Contains(text, "only if this node was the leader") {
 			t.Errorf("after a follower's crash and a transfer, the log has:\n%s", text)
 		}
+		eventually(t, "a transfer in the logs of both leaders", func() bool { return strings.Count(log.String(), `msg="leader handed over"`) >= 2 })
+		if strings.Contains(log.String(), "leader lost") {
+			t.Errorf("a transfer is logged as a loss:\n%s", log.String())
+		}
 		leader.stop(false)
 		eventually(t, "a failover in the log", func() bool {
-			return strings.Contains(log.String(), `msg="failover completed" previous_leader=`+leader.name+" address="+leader.addr)
+			return strings.Contains(log.String(), `msg="leader lost" previous_leader=`+leader.name) &&
+				strings.Contains(log.String(), `msg="failover completed" previous_leader=`+leader.name+" address="+leader.addr)
 		})
 	})
 }

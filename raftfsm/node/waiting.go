@@ -26,17 +26,26 @@ type waiting struct {
 	what string
 	end  func()
 
-	mu  sync.Mutex
-	err error // Error of the last attempt.
+	mu              sync.Mutex
+	err             error // Error of the last attempt.
+	reported, ended bool
 }
 
 // beginWait starts to log periodically what the node is waiting for. To stop the logging, the caller must call the
 // end function of the returned value.
 func (n *Node) beginWait(what string) *waiting {
-	over := make(chan struct{})
-	w := &waiting{what: what, end: sync.OnceFunc(func() { close(over) })}
+	over, began, w := make(chan struct{}), time.Now(), &waiting{what: what}
+	waited := func() string { return time.Since(began).Round(time.Second).String() }
+	w.end = sync.OnceFunc(func() {
+		close(over)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if w.ended = true; w.reported { // Otherwise "not ready yet" would remain the last word about a healthy node.
+			n.config.Logger.Info("no longer waiting for other nodes", "waited", waited())
+		}
+	})
 	go func() {
-		began, next := time.Now(), reportIntervalMin
+		next := reportIntervalMin
 		var due time.Time
 		var seen, reported string // The remedies at the last check and in the last report.
 		for {
@@ -51,7 +60,7 @@ func (n *Node) beginWait(what string) *waiting {
 				continue
 			}
 			due, next, reported = time.Now().Add(next), min(2*next, reportIntervalMax), remedy
-			args := []any{"reason", what, "waited", time.Since(began).Round(time.Second).String()}
+			args := []any{"reason", what, "waited", waited()}
 			if reason := w.reason(); reason != "" {
 				args = append(args, "error", reason)
 			}
@@ -60,13 +69,23 @@ func (n *Node) beginWait(what string) *waiting {
 			if remedy != "" {
 				level, args, description = slog.LevelWarn, append(args, "remedy", remedy), what+", but "+refusal+". "+remedy
 			}
-			n.config.Logger.Log(context.Background(), level, "not ready yet", args...)
+			w.report(n.config.Logger, level, args)
 			if n.config.Waiting != nil {
 				n.config.Waiting(description)
 			}
 		}
 	}()
 	return w
+}
+
+// report logs that the node is waiting, unless the wait has just ended.
+func (w *waiting) report(logger *slog.Logger, level slog.Level, args []any) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.ended {
+		w.reported = true
+		logger.Log(context.Background(), level, "not ready yet", args...)
+	}
 }
 
 func (w *waiting) failed(err error) {

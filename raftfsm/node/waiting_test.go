@@ -52,4 +52,9 @@ func TestRejectedJoinReportsHint(t *testing.T) {
 		!strings.Contains(log.String(), `remedy="Remove it."`) {
 		t.Error(log.String())
 	}
+	w.end()
+	n.beginWait("a wait that is too short to report").end()
+	if got := strings.Count(log.String(), "no longer waiting"); got != 1 {
+		t.Errorf("the log has %d ends of a wait, want 1:\n%s", got, log.String())
+	}
 }

@@ -13,14 +13,16 @@ import (
 type Events struct {
 	log       *slog.Logger
 	addressOf func(id string) string
+	handsOver func(id string) bool
 	leader    raft.ServerID
 	lost      time.Time                   // When the leader was lost; zero if there is a leader, or there has never been one.
 	silent    map[raft.ServerID]time.Time // When each unreachable follower stopped responding to this leader.
 }
 
-// NewEvents returns an Events that writes to log. The function addressOf returns the cluster address of a member.
-func NewEvents(log *slog.Logger, addressOf func(id string) string) *Events {
-	return &Events{log: log, addressOf: addressOf, silent: map[raft.ServerID]time.Time{}}
+// NewEvents returns an Events that writes to log. The function addressOf returns the cluster address of a member, and
+// handsOver reports whether a leader has begun a leadership transfer.
+func NewEvents(log *slog.Logger, addressOf func(id string) string, handsOver func(id string) bool) *Events {
+	return &Events{log: log, addressOf: addressOf, handsOver: handsOver, silent: map[raft.ServerID]time.Time{}}
 }
 
 // Observe handles one Raft observation.
@@ -45,7 +47,11 @@ func (e *Events) leads(leader raft.ServerID) {
 	switch {
 	case leader == "" && e.leader != "":
 		e.lost = time.Now()
-		e.log.Warn("leader lost", "previous_leader", e.leader, "address", e.addressOf(string(e.leader)))
+		if who := []any{"previous_leader", e.leader, "address", e.addressOf(string(e.leader))}; e.handsOver(string(e.leader)) {
+			e.log.Info("leader handed over", who...)
+		} else {
+			e.log.Warn("leader lost", who...)
+		}
 		clear(e.silent) // The next leader tracks unreachable followers from scratch.
 	case leader != "" && leader != e.leader && !e.lost.IsZero():
 		e.log.Info("leader elected", "node", leader, "address", e.addressOf(string(leader)), "after", time.Since(e.lost).Round(time.Millisecond))

@@ -14,7 +14,8 @@ import (
 // once when it ends.
 func TestEventsAreLoggedOnce(t *testing.T) {
 	var out strings.Builder
-	e := NewEvents(slog.New(slog.NewTextHandler(&out, nil)), func(id string) string { return "address-of-" + id })
+	e := NewEvents(slog.New(slog.NewTextHandler(&out, nil)), func(id string) string { return "address-of-" + id },
+		func(id string) bool { return id == "B" })
 	lead := func(id raft.ServerID) { e.Observe(raft.Observation{Data: raft.LeaderObservation{LeaderID: id}}) }
 	lead("")
 	lead("A")
@@ -26,6 +27,7 @@ func TestEventsAreLoggedOnce(t *testing.T) {
 	lead("")
 	lead("B")
 	lead("B")
+	lead("")
 	var reported []string
 	for line := range strings.Lines(out.String()) {
 		if !strings.Contains(line, " address=address-of-") {
@@ -35,7 +37,7 @@ func TestEventsAreLoggedOnce(t *testing.T) {
 		msg, _, _ = strings.Cut(msg, `"`)
 		reported = append(reported, msg)
 	}
-	want := "node is unreachable|node is reachable again|leader lost|leader elected"
+	want := "node is unreachable|node is reachable again|leader lost|leader elected|leader handed over"
 	if got := strings.Join(reported, "|"); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
