@@ -17,6 +17,7 @@ var headlines = map[string]string{
 	"node is unreachable":     "node {node} at {address} has not responded for {last_contact}",
 	"node is reachable again": "node {node} at {address} is reachable again after {after}",
 	"leader lost":             "the leader {previous_leader} at {address} was lost",
+	"leader handed over":      "the leader {previous_leader} at {address} handed over in a planned transfer",
 	"leader elected":          "node {node} at {address} was elected leader after {after}",
 	"serving as leader":       "this node is serving as the leader of term {term}",
 	"stepping down as leader": "this node is stepping down as the leader of term {term}",
@@ -24,6 +25,8 @@ var headlines = map[string]string{
 	"cluster unavailable":     "this node cannot serve clients",
 	"cluster available again": "this node can serve clients again after {after}",
 	"member address changed":  "node {node} has moved from {old_address} to {new_address}",
+
+	"no longer waiting for other nodes": "this node has finished waiting for other nodes after {waited}",
 
 	"sequence is exhausted":                "sequence {sequence} in database {database} is exhausted",
 	"sequence is nearly exhausted":         "sequence {sequence} in database {database} is nearly exhausted",

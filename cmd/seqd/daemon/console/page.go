@@ -24,6 +24,7 @@ type page struct {
 	Events             []eventRow
 	Psql               string
 	Defined            string // Total number of sequences; "" if there are none.
+	Cluster            bool   // There are other nodes, so the page must say which figures include them.
 	Partial            bool   // The page lists only some of the sequences.
 	offline            offlineSummary
 }
@@ -35,11 +36,11 @@ type nodeRow struct{ ID, Address, Role, State, Says, About string }
 type sequenceRow struct {
 	Name, Database, Last, Left, End, Rate, State string
 	Column                                       string // The column whose type limits the sequence; set only if there is a warning.
-	Used                                         string // Percentage of the values that is used, shown as a bar.
+	PercentLeft                                  string // Share of the values that is left, shown as a bar.
 	Ended                                        bool
 	Kind                                         string
 	Keys                                         string // Number and size of the keys and requests; "" if there are none.
-	KeysOnly                                     bool   // The sequence's own position is unused, so Left and Used are not shown.
+	KeysOnly                                     bool   // The sequence's own position is unused, so Left and PercentLeft are not shown.
 	Offline                                      string // How long the node can serve the sequence without a leader; "" without the option offline.
 	Notice, NoticeState                          string // A problem other than exhaustion; "" if there is none.
 }
@@ -69,7 +70,7 @@ const queryMax = 200
 
 func newPage(d *Data, r rates) *page {
 	v := &page{Node: d.Node, Version: d.Version, Now: d.Now.UTC().Format("15:04:05"), Unanswered: d.Unanswered,
-		Psql: d.Psql}
+		Psql: d.Psql, Cluster: len(d.Nodes) > 1}
 	for _, n := range d.Nodes {
 		v.Nodes = append(v.Nodes, newNodeRow(d, n))
 	}
@@ -231,7 +232,7 @@ func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
 
 func newSequenceRow(s Sequence, now time.Time) sequenceRow {
 	v := sequenceRow{Name: visible(s.Name), Database: visible(s.Database), Left: count(s.Left), State: s.state(now),
-		Rate: rate(s.PerSecond), Used: fmt.Sprintf("%.1f", 100*s.Used)}
+		Rate: rate(s.PerSecond), PercentLeft: fmt.Sprintf("%.1f", 100*(1-s.Used))}
 	v.describeKind(&s)
 	v.describeOffline(s.Offline)
 	seconds, at := s.lasts(now)
