@@ -56,6 +56,11 @@ func Run(ctx context.Context, c Config, run *result.Run) error {
 	r.open(ctx)
 	r.measure(ctx)
 	run.Interrupted = ctx.Err() != nil
+	for i, t := range c.Targets {
+		if !r.dead[i] && !run.Interrupted {
+			t.ReadRole(ctx)
+		}
+	}
 	err := r.close(ctx)
 	run.Targets = nil
 	for _, t := range c.Targets {

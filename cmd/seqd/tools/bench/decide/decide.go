@@ -11,7 +11,8 @@
 //     small are ignored, because another size is faster than they are.
 //   - The answer is the smallest measured size, if that size is sufficient. Otherwise it is the first size that is
 //     not too small, if that size is sufficient and is faster than the smallest size.
-//   - In all other cases the result is inconclusive.
+//   - In all other cases the result is inconclusive. The measurements may still bound the answer: it is at least the
+//     first size that is not too small, and at most the next size that is sufficient.
 //
 // If the true gain is between 5% and 10%, either answer is acceptable. With a single threshold, no number of rounds
 // could decide a gain that is close to it.
@@ -53,8 +54,10 @@ const Inconclusive = -1
 
 // Result is the decision for one target and workload. Its indexes are those of the argument of Cache.
 type Result struct {
-	Choice int        // index of the recommended size, or Inconclusive
-	Gains  []Interval // throughput of each size relative to the smallest size
+	Choice int // index of the recommended size, or Inconclusive
+	// AtLeast and AtMost bound an inconclusive answer. They are the first and the last index if nothing is known.
+	AtLeast, AtMost int
+	Gains           []Interval // throughput of each size relative to the smallest size
 	// Headroom is the upper bound of the throughput of any larger size relative to the recommended size. It is 0 if
 	// no larger size was measured or the result is inconclusive.
 	Headroom float64
@@ -107,17 +110,24 @@ func apply(n int, ratio func(larger, smaller int) Interval) Result {
 			r.TooSmall[i] = ratio(j, i).Low > 1+MinGain
 		}
 	}
-	for _, i := range []int{0, slices.Index(r.TooSmall, false)} {
-		headroom := 0.0
+	headroom := func(i int) (most float64) {
 		for j := i + 1; j < n; j++ {
 			if !r.TooSmall[j] {
-				headroom = max(headroom, ratio(j, i).High)
+				most = max(most, ratio(j, i).High)
 			}
 		}
-		if headroom <= 1+MaxGain && (i == 0 || ratio(i, 0).Low > 1) {
-			r.Choice, r.Headroom = i, headroom
-			break
+		return most
+	}
+	first := slices.Index(r.TooSmall, false)
+	for _, i := range []int{0, first} {
+		if headroom(i) <= 1+MaxGain && (i == 0 || ratio(i, 0).Low > 1) {
+			r.Choice, r.Headroom = i, headroom(i)
+			return r
 		}
+	}
+	r.AtLeast, r.AtMost = first, min(first+1, n-1)
+	for r.TooSmall[r.AtMost] || headroom(r.AtMost) > 1+MaxGain { // The largest size always ends the loop.
+		r.AtMost++
 	}
 	return r
 }

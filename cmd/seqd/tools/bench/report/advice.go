@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"seqd/cmd/seqd/tools/bench/decide"
 	"seqd/cmd/seqd/tools/bench/result"
@@ -81,9 +83,9 @@ func (v *page) adviceTitle() string {
 
 // advice is the recommendation for one target, in words.
 type advice struct {
-	Target, Verdict string
-	Inconclusive    bool
-	Facts           []fact
+	Target, What, Verdict string
+	Inconclusive          bool
+	Facts                 []fact
 }
 
 // advice returns the recommendation for each target.
@@ -91,16 +93,20 @@ func (v *page) advice() []advice {
 	var list []advice
 	main := v.mainDecisions()
 	for i, t := range v.Targets {
-		a := advice{Target: t.Name, Verdict: "Inconclusive", Inconclusive: true}
+		a := advice{Target: t.Name, What: describeTarget(t), Verdict: "Inconclusive", Inconclusive: true}
 		switch {
 		case len(main) > 0 && main[i].Choice != decide.Inconclusive:
 			d := main[i]
 			a.Verdict, a.Inconclusive = "Use "+v.cache(d, d.Choice), false
-			a.Facts = slices.Concat([]fact{{"Gain", v.describeGain(d)}}, v.costs(d), v.exceptions(d))
+			a.Facts = slices.Concat([]fact{{"Gain", v.describeGain(d)}}, v.costs(d, d.Choice), v.exceptions(d))
 		case t.Problem != "":
 			a.Facts = []fact{{"Reason", "The target could not be measured completely."}, {"Next step", "Fix the reported error, and run the benchmark again."}}
 		case len(main) == 0:
 			a.Facts = []fact{{"Reason", "The run does not compare CACHE sizes."}, {"Next step", "To get a recommendation, pass --cache 1,10,100."}}
+		case v.bounds(main[i]) != "":
+			d := main[i]
+			a.Verdict, a.Inconclusive = "Use "+v.bounds(d), false
+			a.Facts = slices.Concat(v.describeBounds(d), []fact{{"To narrow it", v.nextStep(d)}}, v.exceptions(d))
 		default:
 			d := main[i]
 			a.Facts = slices.Concat([]fact{{"Reason", v.describeDoubt(d)}, {"Next step", v.nextStep(d)}}, v.exceptions(d))
@@ -154,17 +160,46 @@ func (v *page) describeGain(d decision) string {
 	return text + fmt.Sprintf("A larger CACHE gains at most another %.0f%%.", most)
 }
 
-// costs describes the values that the recommended CACHE loses and returns out of order.
-func (v *page) costs(d decision) []fact {
-	c, p := v.at(d.target, d.points[d.Choice]), v.Points[d.points[d.Choice]]
+// bounds describes the sizes that an inconclusive decision leaves open. It returns "" if it has excluded none.
+func (v *page) bounds(d decision) string {
+	switch hasMost := d.AtMost < len(d.points)-1; {
+	case d.AtLeast > 0 && hasMost:
+		return v.cache(d, d.AtLeast) + " to " + cacheAxis.label(v.Points[d.points[d.AtMost]])
+	case d.AtLeast > 0:
+		return "at least " + v.cache(d, d.AtLeast)
+	case hasMost:
+		return "at most " + v.cache(d, d.AtMost)
+	}
+	return ""
+}
+
+// describeBounds gives the evidence for the result of bounds, and the costs of the smallest size that it allows.
+func (v *page) describeBounds(d decision) []fact {
+	text := v.describeDoubt(d)
+	if d.AtMost < len(d.points)-1 {
+		text += fmt.Sprintf(" A size above %s gains at most another %.0f%%.", v.cache(d, d.AtMost), 100*decide.MaxGain)
+	}
+	facts := []fact{{"Gain", text}}
+	if d.AtLeast > 0 && v.at(d.target, d.points[d.AtLeast]) != nil {
+		for _, f := range v.costs(d, d.AtLeast) {
+			first, size := utf8.DecodeRuneInString(f.Value)
+			facts = append(facts, fact{f.Name, "With " + v.cache(d, d.AtLeast) + ", " + string(unicode.ToLower(first)) + f.Value[size:]})
+		}
+	}
+	return facts
+}
+
+// costs describes the values that a decision's i-th size loses and returns out of order.
+func (v *page) costs(d decision, i int) []fact {
+	c, p := v.at(d.target, d.points[i]), v.Points[d.points[i]]
 	lost := "No values are lost when a session closes."
 	if p.Cache > 1 {
 		lost = "Up to " + whole(float64(p.Cache-1)) + " each time a session closes or runs DISCARD ALL."
 	}
 	// Long sessions lose few values, so the loss is quoted from the workload that loses the most.
 	var worst *cell
-	for i := range v.cells {
-		o := &v.cells[i]
+	for j := range v.cells {
+		o := &v.cells[j]
 		if at := v.Points[o.point]; o.target == d.target && at.Cache == p.Cache && at.Every > 0 && o.lost > 0 && (worst == nil || o.lost > worst.lost) {
 			worst = o
 		}
@@ -179,7 +214,7 @@ func (v *page) costs(d decision) []fact {
 	switch {
 	case c.outOfOrder > 0:
 		order = percent(c.outOfOrder) + " of the values were returned out of order."
-		if v.Points[d.points[0]].Cache == 1 && d.Choice > 0 {
+		if v.Points[d.points[0]].Cache == 1 && i > 0 {
 			order += " If values must be in order, use CACHE 1."
 		}
 	case p.Cache > 1:
@@ -223,7 +258,7 @@ func (v *page) describeDoubt(d decision) string {
 	text := fmt.Sprintf("After %s, the gain of %s over %s is %s %s. ", plural(int64(g.Rounds), "round"), v.cache(d, best), v.cache(d, 0),
 		change(g.Ratio, math.Round), withInterval(g))
 	if d.TooSmall[0] {
-		return text + v.cache(d, 0) + " is clearly slower, but the measurements are too noisy to choose among the larger sizes."
+		return text + "A size below " + v.cache(d, d.AtLeast) + " is clearly slower, but the measurements are too noisy to choose among the others."
 	}
 	return text + "The measurements are too noisy to show whether a larger CACHE is worthwhile."
 }

@@ -19,31 +19,61 @@ func TestSummary(t *testing.T) {
 	golden(t, "summary.txt", shownBy(t, func(w io.Writer) error { return Summary(w, decidedRun(), 80) }))
 }
 
+// throughput sets the rate of every sample.
+func throughput(by func(p result.Point, round int) float64) func(*result.Run) {
+	return func(r *result.Run) {
+		for i := range r.Samples {
+			s := &r.Samples[i]
+			s.Values = int64(1e5 * by(r.Points[s.Point], s.Round))
+		}
+	}
+}
+
+// above returns the factor if the workload has a larger CACHE than the given one, and otherwise 1.
+func above(p result.Point, cache int64, factor float64) float64 {
+	if p.Cache > cache {
+		return factor
+	}
+	return 1
+}
+
+// swing returns a factor that is too noisy for a decision.
+func swing(round int) float64 { return []float64{1.12, 1 / 1.12}[round%2] }
+
+// noise makes every CACHE above 1 alternately faster and slower by the given factor, the largest in the opposite phase.
+func noise(factor float64) func(*result.Run) {
+	return throughput(func(p result.Point, round int) float64 {
+		return []float64{above(p, 1, factor) / above(p, 256, factor*factor), above(p, 256, factor*factor) / above(p, 1, factor)}[round%2]
+	})
+}
+
+func keep(f func(result.Sample) bool) func(*result.Run) {
+	return func(r *result.Run) {
+		r.Samples = slices.DeleteFunc(r.Samples, func(s result.Sample) bool { return !f(s) })
+	}
+}
+
+// TestTargetsAreDescribed checks that a report for people says what runs at an address, and that files keep the name.
+func TestTargetsAreDescribed(t *testing.T) {
+	r := decidedRun()
+	r.Targets[0] = result.Target{Name: "127.0.0.1:5434", Kind: "seqd", Version: "PostgreSQL 15.18 (seqd)", Role: "follower"}
+	r.Targets[1].Name = "127.0.0.1:5432"
+	text := shownBy(t, func(w io.Writer) error { return Summary(w, r, 80) })
+	for _, want := range []string{"\nseqd follower at 127.0.0.1:5434: Use", "\nPostgreSQL at 127.0.0.1:5432: Use", "\npgbouncer: "} {
+		if !strings.Contains(text, want) {
+			t.Errorf("want %q in:\n%s", want, text)
+		}
+	}
+	for _, write := range []func(io.Writer, *result.Run) error{CSV, Benchstat} {
+		if file := shownBy(t, func(w io.Writer) error { return write(w, r) }); strings.Contains(file, "follower") {
+			t.Errorf("a file for programs has changed:\n%.500s", file)
+		}
+	}
+}
+
 // TestAdvice checks the recommendation for the second target, in the terminal and on the page.
 func TestAdvice(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
-	scale := func(by func(p result.Point, round int) float64) func(*result.Run) {
-		return func(r *result.Run) {
-			for i := range r.Samples {
-				s := &r.Samples[i]
-				s.Values = int64(1e5 * by(r.Points[s.Point], s.Round))
-			}
-		}
-	}
-	// noise makes every CACHE above 1 alternately faster and slower by the given factor.
-	noise := func(factor float64) func(*result.Run) {
-		return scale(func(p result.Point, round int) float64 {
-			if p.Cache > 1 {
-				return []float64{factor, 1 / factor}[round%2]
-			}
-			return 1
-		})
-	}
-	keep := func(f func(result.Sample) bool) func(*result.Run) {
-		return func(r *result.Run) {
-			r.Samples = slices.DeleteFunc(r.Samples, func(s result.Sample) bool { return !f(s) })
-		}
-	}
 	for _, tt := range []struct {
 		name    string
 		change  func(*result.Run)
@@ -51,12 +81,20 @@ func TestAdvice(t *testing.T) {
 		want    []string
 	}{
 		{"flat", noise(1.035), "Use CACHE 1", []string{"A larger CACHE gains at most 4%", "No values are lost when a session closes"}},
-		{"larger is slower", scale(func(p result.Point, _ int) float64 { return 1 / float64(p.Cache) }), "Use CACHE 1", []string{"gains nothing"}},
-		{"keeps rising", scale(func(p result.Point, _ int) float64 { return float64(p.Cache) }), "Use CACHE 1,024",
+		{"larger is slower", throughput(func(p result.Point, _ int) float64 { return 1 / float64(p.Cache) }), "Use CACHE 1", []string{"gains nothing"}},
+		{"keeps rising", throughput(func(p result.Point, _ int) float64 { return float64(p.Cache) }), "Use CACHE 1,024",
 			[]string{"+102,300% throughput over CACHE 1", "may be faster still", "Up to 1,023 each time", "were returned out of order"}},
-		{"extreme ratio", scale(func(p result.Point, _ int) float64 { return max(2e-5, 9e13*float64(2-p.Cache)) }), "Use CACHE 1", []string{"gains nothing"}},
-		{"depends on the workload", scale(func(p result.Point, _ int) float64 { return float64(min(p.Cache, int64(p.Clients))) }), "Use CACHE 16",
+		{"extreme ratio", throughput(func(p result.Point, _ int) float64 { return max(2e-5, 9e13*float64(2-p.Cache)) }), "Use CACHE 1", []string{"gains nothing"}},
+		{"depends on the workload", throughput(func(p result.Point, _ int) float64 { return float64(min(p.Cache, int64(p.Clients))) }), "Use CACHE 16",
 			[]string{"With 1 client, DISCARD ALL every 100 statements on average, use CACHE 1."}},
+		{"only a lower bound", throughput(func(p result.Point, round int) float64 { return above(p, 1, 3) * above(p, 256, swing(round)) }),
+			"Use at least CACHE 4", []string{"A size below CACHE 4 is clearly slower", "With CACHE 4, up to 3 each time", "--time-limit"}},
+		{"only an upper bound", throughput(func(p result.Point, round int) float64 { return above(p, 1, swing(round)) }),
+			"Use at most CACHE 4", []string{"too noisy", "A size above CACHE 4 gains at most another 10%"}},
+		{"both bounds", throughput(func(p result.Point, round int) float64 {
+			return above(p, 1, 3) * above(p, 4, swing(round)) * above(p, 16, swing(round))
+		}),
+			"Use CACHE 4 to 64", []string{"clearly slower", "A size above CACHE 64"}},
 		{"noise", noise(1.12), "Inconclusive", []string{"too noisy", "About 44 rounds", "--time-limit"}},
 		{"heavy noise", noise(3), "Inconclusive", []string{"too noisy", "Stop other work"}},
 		{"few rounds", keep(func(s result.Sample) bool { return s.Round <= 5 }), "Inconclusive", []string{"5 completed", "About 15 rounds"}},

@@ -24,7 +24,7 @@ func printable(r *result.Run) *result.Run {
 	}
 	for i := range c.Targets {
 		t := &c.Targets[i]
-		escape(&t.Name, &t.DSN, &t.Kind, &t.Version, &t.CPUUnknown, &t.LogUnknown, &t.Problem)
+		escape(&t.Name, &t.DSN, &t.Kind, &t.Version, &t.Role, &t.CPUUnknown, &t.LogUnknown, &t.Problem)
 	}
 	for i := range c.Points {
 		escape(&c.Points[i].Protocol, &c.Points[i].Session)

@@ -63,6 +63,14 @@ func (v *page) machine() string {
 	return strings.Join(parts, ", ")
 }
 
+// displayName returns a target's name for people. If the name is only an address, it adds what runs there.
+func displayName(t result.Target) string {
+	if !strings.ContainsAny(t.Name, ":/") || t.Kind == "" {
+		return t.Name
+	}
+	return strings.TrimSpace(t.Kind+" "+t.Role) + " at " + t.Name
+}
+
 func describeTarget(t result.Target) string {
 	if t.Kind == "" {
 		return "unreachable at " + t.DSN
@@ -71,6 +79,10 @@ func describeTarget(t result.Target) string {
 	if strings.Contains(t.Version, t.Kind) {
 		what = t.Version // the version string already contains the product name
 	}
+	if t.Kind == "seqd" {
+		what = t.Kind // Its version is that of the PostgreSQL whose behavior it has.
+	}
+	what = strings.TrimSpace(what + " " + t.Role)
 	switch {
 	case t.Own:
 		what += ", started for this run"

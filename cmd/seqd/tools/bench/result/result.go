@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Format is the current version of the file format. Increment it whenever an older seqd would misread or reject a
-// file written by the new one.
-const Format = 1
+// Format is the newest version of the file format. Increment it whenever an older seqd would misread or reject a
+// file written by the new one. Version 2 adds Target.Role.
+const Format = 2
 
 // Run holds the results of one benchmark run, in which every server is measured with the same workloads over
 // several rounds.
@@ -58,6 +58,9 @@ type Target struct {
 	Local   bool   `json:"local"`           // whether the server runs on the same machine as the load generator
 	Own     bool   `json:"own,omitempty"`   // whether the benchmark started the server, with a temporary data directory
 	Nodes   int    `json:"nodes,omitempty"` // number of nodes, if the benchmark started the server; otherwise 0
+	// Role is "leader" or "follower" for a node of a seqd cluster, "standby" for a replica of another product, and
+	// otherwise "". If it changed during the run, it reads "leader, then follower". It needs format 2.
+	Role string `json:"role,omitempty"`
 	// PrelogMax is the server's --prelog-max, the maximum number of values that it reserves in advance. It is set
 	// only if the benchmark started the server with that flag.
 	PrelogMax *uint64 `json:"prelog_max,omitempty"`

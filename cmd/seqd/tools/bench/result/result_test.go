@@ -25,7 +25,7 @@ func full() *Run {
 		Machine:     Machine{CPUs: 2, Model: "m", MemoryBytes: 1 << 34, Kernel: "6", OS: "linux/amd64", Go: "go1.26"},
 		Interrupted: true,
 		Targets: []Target{{Name: "seqd", DSN: "d", Kind: "seqd", Version: "0.1.0", Local: true, Own: true, Nodes: 3, PrelogMax: pointer(uint64(0)),
-			CPUUnknown: "a", LogUnknown: "b", Problem: "c"}},
+			Role: "leader", CPUUnknown: "a", LogUnknown: "b", Problem: "c"}},
 		Points: []Point{{Cache: 10, Clients: 2, Protocol: Pipelined, Depth: 50, Batch: 7, Session: Discard, Every: 100}},
 		Samples: []Sample{{Round: 1, Values: 11, Drawn: 12, Statements: 11, Seconds: 2, Latency: l, ServerCPUSeconds: pointer(0.5), DriverCPUSeconds: 0.25,
 			LogRecords: pointer(int64(4)), LogSyncs: pointer(int64(3)), SessionEnds: 2, Discards: 5, OutOfOrder: 1,
@@ -74,6 +74,21 @@ func TestEveryFieldRoundTrips(t *testing.T) {
 	}
 }
 
+// TestOldestFormatIsWritten checks that earlier releases can read every run that has nothing new.
+func TestOldestFormatIsWritten(t *testing.T) {
+	for role, format := range map[string]string{"": `"format": 1,`, "follower": `"format": 2,`} {
+		r := full()
+		r.Targets[0].Role = role
+		var written strings.Builder
+		if err := Write(&written, r); err != nil {
+			t.Fatal(err)
+		}
+		if text := written.String(); !strings.Contains(text, format) || strings.Contains(text, `"role"`) != (role != "") {
+			t.Errorf("role %q: want %s in:\n%s", role, format, text)
+		}
+	}
+}
+
 func TestCorruptFiles(t *testing.T) {
 	var whole bytes.Buffer
 	if err := Write(&whole, full()); err != nil {
@@ -90,7 +105,7 @@ func TestCorruptFiles(t *testing.T) {
 		{"cut off", whole.String()[:whole.Len()/2], "not a complete seqd bench result file"},
 		{"something else", `{"a": 1}`, "no format number"},
 		{"a list", `[1]`, "not a complete seqd bench result file"},
-		{"newer", `{"format": 99, "new": true}`, "format version 99, but this release supports only versions up to 1"},
+		{"newer", `{"format": 99, "new": true}`, "format version 99, but this release supports only versions up to 2"},
 		{"unknown field", change(`"round": 1`, `"round": 1, "colour": 2`), `unknown field "colour"`},
 		{"no such target", change(`"target": 0`, `"target": 7`), "target 7"},
 		{"no such point", change(`"point": 0`, `"point": -1`), "workload -1"},
