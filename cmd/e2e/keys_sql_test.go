@@ -131,7 +131,7 @@ func TestGaplessNumbers(t *testing.T) {
 
 	_, port, _ := net.SplitHostPort(pg.Addr())
 	here := strings.NewReplacer("5432", port, "5433", fmt.Sprint(s.Port()), "seqd.sql", filepath.Join(t.TempDir(), "seqd.sql"))
-	move := manual.Section(t, "cmd/packaging/postgresql/seqd_keys/README.md", "Moving to PostgreSQL")
+	move := manual.Section(t, "examples/seqd_keys/README.md", "Moving to PostgreSQL")
 	for _, command := range manual.Blocks(move)[0].Commands {
 		words := strings.Fields(here.Replace(command))
 		_, err := pgserver.Run(t, "", words[0], words[1:]...)

@@ -23,7 +23,7 @@ func TestRecordings(t *testing.T) {
 	// These files can change what PostgreSQL returns for any scenario.
 	shared := seqdserver.Sources(t, "harness/pgserver/*.go", "harness/scenario/*.go", "harness/target/target.go",
 		"harness/target/sessions.go", "harness/wireclient/*.go")
-	extension := seqdserver.Sources(t, "../packaging/postgresql/seqd_keys/*")
+	extension := seqdserver.Sources(t, "../../examples/seqd_keys/*")
 	checked := 0
 	for _, file := range scenarioFiles(t) {
 		t.Run(title(file), func(t *testing.T) {

@@ -98,7 +98,7 @@ func (d *driver) checkSequences(t *testing.T, item, role, ids, shop string) {
 	p.checkErrors()
 }
 
-// checkDefault checks that examples/column_default.sql works with each kind of sequence, and after an error.
+// checkDefault checks that examples/sql/column_default.sql works with each kind of sequence, and after an error.
 func checkDefault(t *testing.T, ids, shop string) {
 	config, err := pgx.ParseConfig(shop)
 	must.OK(t, err)

@@ -83,7 +83,7 @@ func TestPodArchive(t *testing.T) {
 	if os.Getenv(freshEnv) == "" {
 		testskip.Missing(t, "SEQD_REQUIRE_FRESH_DEBIAN", errors.New("make packages-check runs this test"))
 	}
-	text, err := os.ReadFile(manual.Path(t, "cmd/packaging/kubernetes/seqd.yaml"))
+	text, err := os.ReadFile(manual.Path(t, "examples/kubernetes/seqd.yaml"))
 	must.OK(t, err)
 	secret := regexp.MustCompile(`create secret generic (\S+) --from-literal=(\w+)='(.*)'`).FindStringSubmatch(string(text))
 	if secret == nil || !strings.Contains(string(text), fmt.Sprintf("#- {name: SEQD_ARCHIVE, valueFrom: {secretKeyRef: {name: %s, key: %s}}}", secret[1], secret[2])) {

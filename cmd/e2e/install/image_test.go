@@ -139,7 +139,7 @@ func testAsSeqd(t *testing.T, i *image, lab *netlab.Lab) {
 
 // testCompose runs the services of the Compose file, with the addresses of namespaces in place of their names.
 func testCompose(t *testing.T, i *image, lab *netlab.Lab) {
-	text, err := os.ReadFile(filepath.Join(repository(t), "cmd/packaging/compose/compose.yaml"))
+	text, err := os.ReadFile(filepath.Join(repository(t), "examples/compose/compose.yaml"))
 	must.OK(t, err)
 	var file struct {
 		Services map[string]struct {

@@ -20,7 +20,7 @@ import (
 // readManifests returns the StatefulSet and the authentication rules of the Kubernetes manifests.
 func readManifests(t *testing.T) (set manifest, rules string) {
 	t.Helper()
-	file, err := os.Open(filepath.Join(repository(t), "cmd/packaging/kubernetes/seqd.yaml"))
+	file, err := os.Open(filepath.Join(repository(t), "examples/kubernetes/seqd.yaml"))
 	must.OK(t, err)
 	defer file.Close()
 	for documents := yaml.NewDecoder(file); ; {

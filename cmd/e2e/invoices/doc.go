@@ -1,4 +1,4 @@
-// Package invoices tests the programs for gapless numbers, examples/invoices.go and examples/invoices.py.
+// Package invoices tests the programs for gapless numbers, examples/go/invoices.go and examples/python/invoices.py.
 // `make invoices` runs it with 10,000 invoices.
 //
 // The programs store invoices in a real PostgreSQL and get their numbers from a three-node seqd cluster. The test

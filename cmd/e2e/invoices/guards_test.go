@@ -106,7 +106,7 @@ func (s *site) suspendKeys(t *testing.T) {
 func (s *site) checkTransactions(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"invoices.py", "ids.py"} {
-		must.OK(t, writeFiles(dir, map[string]string{name: seqdserver.Sources(t, manual.Path(t, "examples/"+name))}))
+		must.OK(t, writeFiles(dir, map[string]string{name: seqdserver.Sources(t, manual.Example(t, name))}))
 	}
 	cmd := exec.CommandContext(t.Context(), clientenv.Python(t), "-c", seqdserver.Sources(t, "testdata/transactions.py"), s.postgres.DSN("shop"))
 	cmd.Dir = dir

@@ -74,12 +74,12 @@ func TestInvoices(t *testing.T) {
 	})
 }
 
-// startSite starts the servers, and prepares them with examples/invoices.sql.
+// startSite starts the servers, and prepares them with examples/sql/invoices.sql.
 func startSite(t *testing.T) *site {
 	s := &site{printed: map[string][]string{}, faults: map[string]int{}}
 	s.postgres = pgserver.ForTest(t, pgserver.Options{})
 	s.cluster = seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir()})
-	script := seqdserver.Sources(t, manual.Path(t, "examples/invoices.sql"))
+	script := seqdserver.Sources(t, manual.Path(t, "examples/sql/invoices.sql"))
 	_, err := pgserver.Run(t, script, "psql", "-X", "-v", "postgresql="+s.postgres.DSN("postgres"), "-f", "-", s.cluster.DSN(0))
 	must.OK(t, err)
 	must.OK(t, s.cluster.AwaitApplied())

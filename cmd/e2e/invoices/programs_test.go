@@ -73,7 +73,7 @@ var timeLimit = strings.NewReplacer(
 
 // source returns an example in which each host is a subdirectory of $SOCKETS.
 func source(t *testing.T, file string) string {
-	return timeLimit.Replace(host.ReplaceAllString(seqdserver.Sources(t, manual.Path(t, "examples/"+file)), "$$SOCKETS/$1"))
+	return timeLimit.Replace(host.ReplaceAllString(seqdserver.Sources(t, manual.Example(t, file)), "$$SOCKETS/$1"))
 }
 
 func writeFiles(dir string, files map[string]string) error {

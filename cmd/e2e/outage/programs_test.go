@@ -60,7 +60,7 @@ var smallCaches = strings.NewReplacer(", 1000)", ", 1)", "<= 500", "<= 0")
 
 // source returns a program from the directory examples.
 func source(t *testing.T, file string) string {
-	return smallCaches.Replace(seqdserver.Sources(t, manual.Path(t, "examples/"+file)))
+	return smallCaches.Replace(seqdserver.Sources(t, manual.Example(t, file)))
 }
 
 // replace is like strings.ReplaceAll, but fails the test if the manual no longer contains the text.
@@ -210,7 +210,7 @@ func startColumnDefault(t *testing.T, r route, ids *ledger) {
 		must.OK(t, err)
 	}
 	conn = pgserver.Connect(t, thePostgres(t).DSN(database))
-	_, err := conn.Exec(t.Context(), r.adapt(seqdserver.Sources(t, manual.Path(t, "examples/column_default.sql"))))
+	_, err := conn.Exec(t.Context(), r.adapt(seqdserver.Sources(t, manual.Path(t, "examples/sql/column_default.sql"))))
 	must.OK(t, err)
 	who := caller{r.name, "dblink"}
 	ids.expect(who)

@@ -195,7 +195,7 @@ type prometheus string
 
 // startPrometheus starts Prometheus with the shipped configuration and rules. Only the durations are shortened.
 func startPrometheus(t *testing.T, lab *netlab.Lab) prometheus {
-	const shipped = "cmd/packaging/monitoring/"
+	const shipped = "examples/monitoring/"
 	dir, addr := t.TempDir(), seqdserver.AddrForTest(t)
 	config := withHosts(t, seqdserver.Sources(t, manual.Path(t, shipped+"prometheus.yml")), lab.Addr(0), lab.Addr(1), lab.Addr(2))
 	config = replace(t, config, "scrape_interval: 15s", "scrape_interval: 2s") + "global: {evaluation_interval: 1s}\n"

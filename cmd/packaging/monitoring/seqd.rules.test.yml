@@ -1,6 +1,6 @@
 # Checks that each alert fires for its cause and that none fires for a healthy cluster.
 # Run with: promtool test rules seqd.rules.test.yml
-rule_files: [seqd.rules.yml]
+rule_files: [../../../examples/monitoring/seqd.rules.yml]
 evaluation_interval: 15s
 tests:
   - name: healthy cluster

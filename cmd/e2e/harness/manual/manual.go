@@ -21,6 +21,16 @@ func Path(t testing.TB, file string) string {
 	return filepath.Join(root, file)
 }
 
+// Example returns the path of the file with the given name in a subdirectory of examples.
+func Example(t testing.TB, name string) string {
+	t.Helper()
+	found, _ := filepath.Glob(Path(t, "examples/*/"+name)) // The pattern is valid.
+	if len(found) != 1 {
+		t.Fatalf("%d examples have the name %s", len(found), name)
+	}
+	return found[0]
+}
+
 // Section returns the text under a heading of a page. The page's path is relative to the root of the repository.
 func Section(t testing.TB, page, heading string) string {
 	t.Helper()

@@ -13,7 +13,7 @@ import (
 var ErrNoExtensionDir = errors.New("this build of PostgreSQL lacks Debian's setting extension_destdir, so it cannot load seqd_keys from the source tree")
 
 // keysSource is the directory of the PostgreSQL version of seqd_keys, relative to the root of the repository.
-const keysSource = "cmd/packaging/postgresql/seqd_keys"
+const keysSource = "examples/seqd_keys"
 
 // InstallKeysExtension makes the extension seqd_keys available to CREATE EXTENSION. It copies the extension into the
 // server's temporary directory and restarts the server, so the installation of PostgreSQL is not modified.

@@ -1,4 +1,4 @@
-module seqd/cmd/packaging/kubernetes/testdata/types
+module seqd/cmd/packaging/testdata/kubernetes
 
 go 1.26.0
 

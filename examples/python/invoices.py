@@ -1,6 +1,6 @@
 """Numbers invoices without gaps, for each tenant and year. See "Gapless numbers" in docs/keys.md.
 
-Run invoices.sql, and replace the hosts here and in ids.py. Then run:
+Run ../sql/invoices.sql, and replace the hosts here and in ids.py. Then run:
 
     python invoices.py add acme doc-1 doc-2    # prints "doc-1 INV-2026-000001" and so on
     python invoices.py retry                   # every minute, on any number of machines

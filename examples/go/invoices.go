@@ -2,7 +2,7 @@
 
 // This program numbers invoices without gaps, for each tenant and year. See "Gapless numbers" in docs/keys.md.
 //
-// Run invoices.sql, and replace the hosts here and in pool.go. Then run, in a directory with these two files:
+// Run ../sql/invoices.sql, and replace the hosts here and in pool.go. Then run, in a directory with these two files:
 //
 //	go mod init invoices && go get github.com/jackc/pgx/v5/pgxpool && go build invoices.go pool.go
 //	./invoices add acme doc-1 doc-2    # prints "doc-1 INV-2026-000001" and so on

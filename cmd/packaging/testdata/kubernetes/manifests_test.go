@@ -15,7 +15,7 @@ import (
 
 // TestManifestsAreStrict decodes each object into its API type and rejects unknown fields.
 func TestManifestsAreStrict(t *testing.T) {
-	text, err := os.ReadFile("../../seqd.yaml")
+	text, err := os.ReadFile("../../../../examples/kubernetes/seqd.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
