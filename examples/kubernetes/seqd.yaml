@@ -8,7 +8,8 @@
 #
 # To scale down: remove one pod at a time, starting with the highest number. Run
 # "kubectl exec seqd-0 -- seqd cluster remove seqd-4", reduce the replicas by one, and run
-# "kubectl delete pvc data-seqd-4". A removed node cannot start from its old data.
+# "kubectl delete pvc data-seqd-4". A removed node cannot start from its old data. Finally, list only the remaining
+# pods in SEQD_JOIN, and set SEQD_BOOTSTRAP_EXPECT to their number. Otherwise empty pods would wait for the removed ones.
 #
 # To attach an archive, which production clusters should have: create the role and the schema as in docs/archive.md,
 # and run the following command. Then uncomment SEQD_ARCHIVE below, and apply this file.
@@ -129,14 +130,15 @@ spec:
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - {name: SEQD_DATA_DIR, value: /var/lib/seqd/data}
-        - {name: SEQD_LISTEN, value: "0.0.0.0:5433"}
+        # Without a host, each port accepts both IPv4 and IPv6, whichever the cluster uses.
+        - {name: SEQD_LISTEN, value: ":5433"}
         - {name: SEQD_HBA_FILE, value: /etc/seqd/rules/pg_hba.conf}
         - {name: SEQD_TLS_CERT, value: /etc/seqd/server/tls.crt}
         - {name: SEQD_TLS_KEY, value: /etc/seqd/server/tls.key}
-        - {name: SEQD_ADMIN_LISTEN, value: "0.0.0.0:9433"}
+        - {name: SEQD_ADMIN_LISTEN, value: ":9433"}
         - {name: SEQD_ADMIN_REMOTE, value: "on"}
         - {name: SEQD_NODE_ID, value: "$(POD_NAME)"}
-        - {name: SEQD_CLUSTER_LISTEN, value: "0.0.0.0:5533"}
+        - {name: SEQD_CLUSTER_LISTEN, value: ":5533"}
         - {name: SEQD_CLUSTER_ADVERTISE, value: "$(POD_NAME).seqd-nodes:5533"}
         - {name: SEQD_CLUSTER_CERT, value: /etc/seqd/nodes/tls.crt}
         - {name: SEQD_CLUSTER_KEY, value: /etc/seqd/nodes/tls.key}

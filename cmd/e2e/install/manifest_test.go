@@ -52,6 +52,22 @@ func TestPodRequiresPasswordOverTCP(t *testing.T) {
 	}
 }
 
+// TestPodListensOnIPv6 checks that no port is limited to IPv4, as it would be with the host 0.0.0.0.
+func TestPodListensOnIPv6(t *testing.T) {
+	set, _ := readManifests(t)
+	ports := 0
+	for _, v := range set.Spec.Template.Spec.Containers[0].Env {
+		if strings.HasSuffix(v.Name, "_LISTEN") {
+			if ports++; !strings.HasPrefix(v.Value, ":") {
+				t.Errorf("%s is %s, want an address without a host", v.Name, v.Value)
+			}
+		}
+	}
+	if ports != 3 {
+		t.Errorf("the manifest sets %d addresses, want 3", ports)
+	}
+}
+
 // TestPreStop runs the preStop hook in the image's shell, without access to this machine's programs.
 func TestPreStop(t *testing.T) {
 	set, _ := readManifests(t)
