@@ -74,7 +74,9 @@ func newPage(d *Data, r rates) *page {
 	for _, n := range d.Nodes {
 		v.Nodes = append(v.Nodes, newNodeRow(d, n))
 	}
-	slices.SortStableFunc(v.Nodes, func(a, b nodeRow) int { return severity(b.State) - severity(a.State) })
+	slices.SortStableFunc(v.Nodes, func(a, b nodeRow) int {
+		return cmp.Or(severity(b.State)-severity(a.State), cmp.Compare(a.ID, b.ID))
+	})
 	for _, s := range selectSequences(d.Sequences, d.Now) {
 		v.Sequences = append(v.Sequences, newSequenceRow(s, d.Now))
 	}

@@ -260,7 +260,7 @@ func (v *page) describeDoubt(d decision) string {
 	if d.TooSmall[0] {
 		return text + "A size below " + v.cache(d, d.AtLeast) + " is clearly slower, but the measurements are too noisy to choose among the others."
 	}
-	return text + "The measurements are too noisy to show whether a larger CACHE is worthwhile."
+	return text + "The measurements are too noisy to show whether a larger CACHE is worthwhile, so keep " + v.cache(d, 0) + " for now."
 }
 
 func (v *page) nextStep(d decision) string {
@@ -285,7 +285,7 @@ const evidenceNote = "Each rate is the median over all rounds. Each gain compare
 func (v *page) evidence() (header []string, rows [][]string) {
 	header = []string{"target", "CACHE", "values/s", "gain", fmt.Sprintf("%.0f%% interval", 100*decide.Confidence), "unordered", "rounds"}
 	for _, d := range v.mainDecisions() {
-		name := v.Targets[d.target].Name
+		name, address, _ := strings.Cut(v.Targets[d.target].Name, " at ") // Two rows keep the table narrow.
 		for i, point := range d.points {
 			c := v.at(d.target, point)
 			if c == nil {
@@ -296,7 +296,7 @@ func (v *page) evidence() (header []string, rows [][]string) {
 				gain, interval = change(d.Gains[i].Ratio, math.Round), span(d.Gains[i])
 			}
 			rows = append(rows, []string{name, cacheAxis.label(v.Points[point]), whole(c.rate.median), gain, interval, percent(c.outOfOrder), whole(float64(c.rounds))})
-			name = ""
+			name, address = address, ""
 		}
 	}
 	return header, rows

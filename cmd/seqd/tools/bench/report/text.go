@@ -97,6 +97,9 @@ func describeTarget(t result.Target) string {
 	if t.PrelogMax != nil {
 		what += ", pre-logs at most " + plural(int64(min(*t.PrelogMax, 1<<62)), "value")
 	}
+	if shown, _, ok := strings.Cut(t.Name, " at "); ok {
+		return strings.TrimPrefix(what, shown+", ") // The name already says that much.
+	}
 	return what
 }
 
