@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 func listen(t *testing.T, addresses ...string) Listeners {
@@ -58,8 +60,7 @@ func TestListenAllOrNone(t *testing.T) {
 func TestListenFamilies(t *testing.T) {
 	six, err := net.Listen("tcp", "[::1]:0")
 	if err != nil {
-		t.Log("skipping the IPv6 cases: this machine has no IPv6")
-		return
+		testskip.Missing(t, testskip.IPv6, err)
 	}
 	_ = six.Close()
 	for _, tt := range []struct {

@@ -14,27 +14,24 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// TestBenchDistance measures how latency between nodes affects statements on the leader and on a follower, and leader
+// BenchmarkDistance measures how latency between nodes affects statements on the leader and on a follower, and leader
 // changes.
-func TestBenchDistance(t *testing.T) {
-	if _, yes := benching(); !yes {
-		return
-	}
+func BenchmarkDistance(b *testing.B) {
 	for _, trip := range []time.Duration{0, 40 * time.Millisecond, 150 * time.Millisecond} {
 		far := netlab.NewDistance(trip)
-		t.Cleanup(far.Close)
-		c := startVotersWith(t, seqdserver.ClusterOptions{Advertise: far.To})
+		b.Cleanup(far.Close)
+		c := startVotersWith(b, seqdserver.ClusterOptions{Advertise: far.To})
 		fmt.Printf("\na message between nodes and its answer take %v\n", trip)
-		benchStatements(t, c)
-		x := watchFaults(t, c)
-		x.play(t, clusterRounds(3), slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
+		benchStatements(b, c)
+		x := watchFaults(b, c)
+		x.play(b, clusterRounds(3), slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
 			return f.name != "kill -9 leader" && f.name != "SIGTERM leader" && f.name != "transfer"
 		}))
 	}
 }
 
 // benchStatements prints the median and maximum latency of several statements, on the leader and on a follower.
-func benchStatements(t *testing.T, c *seqdserver.Cluster) {
+func benchStatements(t testing.TB, c *seqdserver.Cluster) {
 	t.Helper()
 	leader, err := c.Leader()
 	must.OK(t, err)

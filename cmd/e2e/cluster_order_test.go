@@ -79,32 +79,28 @@ func TestOrderNode(t *testing.T) {
 	}
 }
 
-// TestBenchOrders compares the throughput of strict order and order=node, on the leader and on a follower. It runs when
-// SEQD_BENCH is 1.
-func TestBenchOrders(t *testing.T) {
-	if _, yes := benching(); !yes {
-		return
-	}
-	c := startVoters(t)
+// BenchmarkOrders compares the throughput of strict order and order=node, on the leader and on a follower.
+func BenchmarkOrders(b *testing.B) {
+	c := startVoters(b)
 	dsns := []string{c.DSN(0), c.DSN(1)}
-	exec1(t, dsns[0], "CREATE SEQUENCE strict; CREATE SEQUENCE pernode; SECURITY LABEL FOR seqd ON SEQUENCE pernode IS 'order=node'")
+	exec1(b, dsns[0], "CREATE SEQUENCE strict; CREATE SEQUENCE pernode; SECURITY LABEL FOR seqd ON SEQUENCE pernode IS 'order=node'")
 	for i, dsn := range dsns {
 		config, err := pgx.ParseConfig(dsn)
 		if err != nil {
-			t.Fatal(err)
+			b.Fatal(err)
 		}
 		for _, clients := range []string{"1", "16"} {
 			line := fmt.Sprintf("nextval/s through %s, %s clients:", []string{"the leader", "a follower"}[i], clients)
 			for _, s := range []string{"strict", "pernode"} {
-				out := pgbench(t, fmt.Sprintf("%s:%d", config.Host, config.Port), "-M", "prepared", "-c", clients, "-j", "2", "-T", "3",
-					"-f", script(t, "SELECT nextval('"+s+"');"))
+				out := pgbench(b, fmt.Sprintf("%s:%d", config.Host, config.Port), "-M", "prepared", "-c", clients, "-j", "2", "-T", "3",
+					"-f", script(b, "SELECT nextval('"+s+"');"))
 				if m := tps.FindStringSubmatch(out); m != nil && !strings.Contains(out, "aborted") {
 					line += fmt.Sprintf(" %s %s", s, m[1])
 				} else {
-					t.Errorf("pgbench aborted or reported no throughput:\n%s", out)
+					b.Errorf("pgbench aborted or reported no throughput:\n%s", out)
 				}
 			}
-			t.Log(line)
+			b.Log(line)
 		}
 	}
 }

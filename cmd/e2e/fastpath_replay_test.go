@@ -111,7 +111,7 @@ func quickAnswers(t *testing.T, seed uint64, server *seqdserver.Server, timeout 
 	return append(answers, roundTrip{&pgproto3.Query{String: "ROLLBACK; SELECT count(*) FROM t"}}.play(t, conn))
 }
 
-func (trip roundTrip) play(t *testing.T, conn *pgconn.PgConn) string {
+func (trip roundTrip) play(t testing.TB, conn *pgconn.PgConn) string {
 	t.Helper()
 	var said strings.Builder
 	note, f, ends := json.NewEncoder(&said), conn.Frontend(), 0

@@ -12,6 +12,7 @@ import (
 	"seqd/cmd/e2e/harness/isolation"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/target"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestIsolation runs specs from PostgreSQL's own isolation tests (make isolation PG_SRC=…). The number of permutations
@@ -19,10 +20,7 @@ import (
 // validates the test harness.
 func TestIsolation(t *testing.T) {
 	dir, on := os.Getenv("SEQD_PG_ISOLATION"), os.Getenv("SEQD_ISOLATION_ON")
-	if dir == "" {
-		fmt.Println("PostgreSQL's isolation tests: not played (make isolation PG_SRC=folder of its source)")
-		return
-	}
+	testskip.OnRequest(t, dir != "", "make isolation")
 	tester, err := isolation.FindTester()
 	must.OK(t, err)
 	player := isolation.Player{Tester: tester, Fresh: isolationServers(t, on)}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/regress"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // regressDir is the environment variable that holds the path of src/test/regress/sql in PostgreSQL's source.
@@ -21,10 +22,7 @@ const regressDir = "SEQD_PG_REGRESS"
 // session, or hang.
 func TestRegress(t *testing.T) {
 	dir := os.Getenv(regressDir)
-	if dir == "" {
-		fmt.Println("PostgreSQL's regression tests: not played (make regress PG_SRC=folder of its source)")
-		return
-	}
+	testskip.OnRequest(t, dir != "", "make regress")
 	pg, seqd := thePostgres(t), theSeqd(t)
 	files := strings.Fields(os.Getenv("SEQD_REGRESS_FILES"))
 	if len(files) == 0 {

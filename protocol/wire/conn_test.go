@@ -68,9 +68,7 @@ func TestBuffersAreReleased(t *testing.T) {
 // TestOversizeMessage checks that the client receives the error even if it is still sending.
 func TestOversizeMessage(t *testing.T) {
 	conn := dial(t, Config{MaxMessageSize: 1000}, serveNothing)
-	if judge != "" {
-		return // PostgreSQL has no such setting
-	}
+	withoutJudge(t) // PostgreSQL has no such setting
 	sent := make(chan struct{})
 	go func() {
 		defer close(sent)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/protocol/sqlstate"
 )
 
@@ -20,6 +21,11 @@ import (
 // server instead of Conn, which validates their expected results. The server must allow trust authentication for
 // the superuser postgres.
 var judge = os.Getenv("SEQD_WIRE_JUDGE")
+
+// withoutJudge skips a test that cannot run against PostgreSQL.
+func withoutJudge(t *testing.T) {
+	testskip.OnRequest(t, judge == "", "an empty SEQD_WIRE_JUDGE")
+}
 
 // dial connects to the judge if there is one. Otherwise it starts a minimal server that passes a single connection
 // to serve.

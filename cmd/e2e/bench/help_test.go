@@ -10,7 +10,7 @@ import (
 )
 
 // execute runs SQL and returns the first column of the last result.
-func execute(t *testing.T, dsn, sql string) string {
+func execute(t testing.TB, dsn, sql string) string {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), dsn)
 	must.OK(t, err)

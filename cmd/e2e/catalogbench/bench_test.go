@@ -35,7 +35,7 @@ type server struct {
 	pid  int
 }
 
-func connect(t *testing.T, dsn string) *server {
+func connect(t testing.TB, dsn string) *server {
 	conn, err := pgconn.Connect(t.Context(), dsn)
 	must.OK(t, err)
 	t.Cleanup(func() { _ = conn.Conn().Close() })
@@ -103,7 +103,7 @@ func (s *server) measure(sql string) (ms float64, rows int) {
 }
 
 // readQueries returns the client, name, growth and SQL of each selected query.
-func readQueries(t *testing.T) (queries [][]string) {
+func readQueries(t testing.TB) (queries [][]string) {
 	data, err := os.ReadFile(queriesFile)
 	must.OK(t, err)
 	selected := regexp.MustCompile(os.Getenv("BENCH_QUERIES"))
@@ -115,24 +115,21 @@ func readQueries(t *testing.T) (queries [][]string) {
 	return queries
 }
 
-// TestBenchCatalogs prints the CPU time of each query on both servers. It runs when SEQD_BENCH is 1. PostgreSQL has
-// current statistics, and runs without JIT compilation and parallel workers, which would add to its CPU time.
-func TestBenchCatalogs(t *testing.T) {
-	if os.Getenv("SEQD_BENCH") != "1" {
-		return
-	}
-	pg := connect(t, pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{
+// BenchmarkCatalogs prints the CPU time of each query on both servers. PostgreSQL has current
+// statistics, and runs without JIT compilation and parallel workers, which would add to its CPU time.
+func BenchmarkCatalogs(b *testing.B) {
+	pg := connect(b, pgserver.ForTest(b, pgserver.Options{Settings: map[string]string{
 		"jit": "off", "max_parallel_workers_per_gather": "0", "autovacuum": "off", "max_locks_per_transaction": "1024",
 		"shared_buffers": "256MB",
 	}}).DSN("postgres"))
-	process := seqdserver.ForTest(t, seqdserver.Options{})
-	seqd := connect(t, process.DSN())
+	process := seqdserver.ForTest(b, seqdserver.Options{})
+	seqd := connect(b, process.DSN())
 	seqd.pid = process.PID()
-	queries, created := readQueries(t), 0
+	queries, created := readQueries(b), 0
 	for size := range strings.SplitSeq(cmp.Or(os.Getenv("BENCH_TABLES"), "100,1000,10000"), ",") {
 		tables, err := strconv.Atoi(size)
 		if err != nil || tables < max(created, 8) {
-			t.Fatalf("BENCH_TABLES must list ascending numbers of at least 8, not %q", size)
+			b.Fatalf("BENCH_TABLES must list ascending numbers of at least 8, not %q", size)
 		}
 		pg.createTables(created, tables)
 		seqd.createTables(created, tables)

@@ -27,7 +27,7 @@ func emptyBase(t *testing.T, s *server, name string) base {
 	return base{s, name}
 }
 
-func startFeeder(t *testing.T, args []string) *feeder {
+func startFeeder(t testing.TB, args []string) *feeder {
 	t.Helper()
 	f := &feeder{args: args}
 	must.OK(t, f.start())

@@ -16,6 +16,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine/sequence/history"
 )
 
@@ -51,11 +52,9 @@ var faults = []fault{
 }
 
 // TestOfflineFaults runs each fault that matches $CLUSTER_FAULTS, $CLUSTER_ROUNDS times. One round of all faults takes
-// two minutes, so the test runs only if SEQD_BENCH is 1, like the benchmarks.
+// two minutes.
 func TestOfflineFaults(t *testing.T) {
-	if !measure {
-		return
-	}
+	testskip.OnRequest(t, measure, "make faults-offline")
 	rounds, selected := roundsAndFaults(t)
 	var summaries []*summary
 	for _, f := range faults {
@@ -69,8 +68,7 @@ func TestOfflineFaults(t *testing.T) {
 		}
 	}
 	if len(summaries) == 0 {
-		fmt.Printf("no offline fault matches %q\n", selected)
-		return
+		testskip.OnRequest(t, false, "a CLUSTER_FAULTS that matches an offline fault")
 	}
 	fmt.Printf("\n%s, %d values and %d logins per second; rounds: %d\n", offline, rate, time.Second/loginInterval, rounds)
 	fmt.Printf("Target: no duplicate, no error, and no call or login over %v on the surviving nodes during the outage.\n", slowCall)

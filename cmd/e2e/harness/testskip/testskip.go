@@ -2,7 +2,7 @@
 //
 // make test runs go test -short. In that run, Slow and Shortened defer work to make check: they add the test to a list,
 // which make test summarizes and make check then runs without -short. Missing handles a test that cannot run on this
-// machine at all.
+// machine at all, and OnRequest one that only another make target runs.
 //
 // To stay within its time limit, CI runs make check with SEQD_SAMPLE=1. Rounds and Sampled then reduce the number of
 // a test's seeds and combinations, and say so.
@@ -30,6 +30,7 @@ const (
 	TakesLong     Reason = "wait for real timeouts or generate heavy load"
 
 	unavailable Reason = "cannot run on this machine; make check says why"
+	onRequest   Reason = "run only on request; make check names the command"
 )
 
 // deferredEnv is the environment variable that names the list of deferred tests. Each line of the list has a package
@@ -58,6 +59,16 @@ func Shortened(tb testing.TB, why Reason) bool {
 		}
 	}
 	return true
+}
+
+// OnRequest skips the test unless it was requested. command is the one that runs it.
+func OnRequest(tb testing.TB, requested bool, command string) {
+	tb.Helper()
+	if !requested {
+		Shortened(tb, onRequest)
+		fmt.Printf("%s runs only with %s\n", tb.Name(), command)
+		tb.SkipNow()
+	}
 }
 
 // Size returns short under -short, and full otherwise. See Shortened.
@@ -116,8 +127,8 @@ func appendLine(path, line string) error {
 	return f.Close()
 }
 
-// Setting one of these environment variables to 1 makes a missing dependency a failure. CI sets all but IOURing,
-// because container engines forbid io_uring by default.
+// Setting one of these environment variables to 1 makes a missing dependency a failure. CI sets all but IOURing and
+// IPv6, which container engines lack by default.
 const (
 	Postgres = "SEQD_REQUIRE_POSTGRES" // PostgreSQL 15
 	Clients  = "SEQD_REQUIRE_CLIENTS"  // drivers, tools, a browser
@@ -125,6 +136,7 @@ const (
 	History  = "SEQD_REQUIRE_HISTORY"  // the Git history, from which earlier releases are built
 	Seccomp  = "SEQD_REQUIRE_SECCOMP"  // a kernel that lets a process intercept its own system calls
 	IOURing  = "SEQD_REQUIRE_IO_URING" // a kernel that allows io_uring
+	IPv6     = "SEQD_REQUIRE_IPV6"     // the address ::1
 )
 
 // Missing skips a test that cannot run, or fails it if the environment variable is set to 1. why describes the missing

@@ -274,16 +274,6 @@ func (s *Sequence) Left(limit int64) uint64 {
 	return (uint64(next)-uint64(limit))/-uint64(s.Increment) + 1
 }
 
-// HasOrderedIndex reports whether an index can find the maximum of column without a full table scan.
-func (t *Table) HasOrderedIndex(column int16) bool {
-	for _, i := range t.Indexes {
-		if i.Ordered && !i.Partial && i.Columns[0] == column {
-			return true
-		}
-	}
-	return false
-}
-
 // Unique reports whether column is part of a unique index that is not partial.
 func (t *Table) Unique(column int16) bool {
 	for _, i := range t.Indexes {

@@ -1,5 +1,6 @@
-// Package shuffled tests the label options of sequences, shuffled values and seqd.advance on real seqd processes.
-package shuffled
+// Package options tests the options of sequences on real seqd processes, with the features that depend on them: shuffled
+// values, seqd.advance, and suspension after a dump.
+package options
 
 import (
 	"bytes"

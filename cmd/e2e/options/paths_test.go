@@ -1,4 +1,4 @@
-package shuffled
+package options
 
 import (
 	"fmt"

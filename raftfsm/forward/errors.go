@@ -1,0 +1,44 @@
+package forward
+
+import (
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/peer"
+)
+
+// errNoLeader returns the error for a request that could not reach a leader. It includes the reason for the outage,
+// if this node knows it.
+func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
+	h, message := b.node.Health(), "could not reach the cluster leader"
+	hint := "Try again in a moment. The cluster can elect a leader only if a quorum (a majority of its voting nodes) is running and connected."
+	switch h.Reason {
+	case peer.ReasonDiskHung:
+		message, hint = "the disk of this node does not respond", "Check the storage of the data directory."
+	case peer.ReasonFenced:
+		return sqlstate.New(sqlstate.CannotConnectNow, "the cluster is fenced, because its archive has newer data").
+			WithDetail("%s.", h.Detail).WithHint("Connect to the cluster that has the newer data, or restore it from the archive.")
+	case peer.ReasonArchive:
+		message, hint = "the cluster leader is waiting for the archive", "Run seqd health to see the cause."
+	case peer.ReasonBehind:
+		message, hint = "this node has not caught up with the cluster leader", "Try again in a moment. If the error persists, check the network from the leader to this node."
+	}
+	e := sqlstate.New(sqlstate.CannotConnectNow, message).WithHint("%s To connect to a node that can serve, list all nodes in the "+
+		"connection string and add target_session_attrs=read-write (JDBC: targetServerType=primary).", hint)
+	if !h.OK() {
+		e = e.WithDetail("%s.", h.Detail)
+	}
+	// Do not attach a cause that says that the request's outcome is unknown. That warning matters only for requests
+	// that change state, and policy.outcome adds it to their errors separately.
+	if sqlstate.OutcomeOf(cause) != sqlstate.Unknown {
+		e.Cause = cause
+	}
+	return e
+}
+
+func errInvalidRequest(kind byte, cause error) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.ProtocolViolation, "invalid request of type %d from another node: %w", kind, cause)
+}
+
+func errNoSequence(id engine.SequenceID) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.UndefinedTable, "could not open relation with OID %d", id.Sequence)
+}
