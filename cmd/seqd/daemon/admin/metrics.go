@@ -66,8 +66,8 @@ var metrics = []metric{
 	gauge("catalog_memory_bytes", "Memory used by the definitions of all objects, in bytes.", func(s *State) float64 { return float64(s.CatalogBytes) }),
 	gauge("catalog_memory_limit_bytes", "Memory limit for the definitions of all objects (--catalog-memory), in bytes.", func(s *State) float64 { return float64(s.CatalogLimit) }),
 	gauge("keys", "Number of per-key counters in all sequences.", func(s *State) float64 { return float64(s.Keys) }),
-	gauge("key_requests", "Number of request IDs stored in all sequences. A nextval call that repeats a stored request ID returns the same value again.", func(s *State) float64 { return float64(s.Requests) }),
-	gauge("sequences_suspended", "Number of sequences whose per-key counters are suspended, so that nextval calls that pass a key fail. Counters are suspended while they are loaded from a dump, and after a restore, a recovery or a failed load.", func(s *State) float64 { return float64(s.suspended) }),
+	gauge("key_requests", "Number of request IDs stored in all sequences.", func(s *State) float64 { return float64(s.Requests) }),
+	gauge("sequences_suspended", "Number of sequences whose per-key counters are suspended, so that nextval calls that pass a key fail.", func(s *State) float64 { return float64(s.suspended) }),
 	gauge("key_memory_bytes", "Memory used by per-key counters and stored request IDs, in bytes.", func(s *State) float64 { return float64(s.KeyBytes) }),
 	gauge("key_memory_limit_bytes", "Memory limit for per-key counters and stored request IDs (--key-memory), in bytes.", func(s *State) float64 { return float64(s.KeyLimit) }),
 	gauge("table_memory_bytes", "Memory used by the rows of all tables, in bytes.", func(s *State) float64 { return float64(s.TableBytes) }),
@@ -82,29 +82,29 @@ var metrics = []metric{
 	counter("memory_rejections", "Total number of requests that were rejected because the sessions had reached their memory limit.", func(s *State) float64 { return float64(s.MemoryRejections) }),
 	counter("memory_victims", "Total number of statements canceled and sessions terminated to free memory.", func(s *State) float64 { return float64(s.MemoryVictims) }),
 	gauge("memory_limit_bytes", "Memory of the machine, or the cgroup limit if that is lower, in bytes.", func(s *State) float64 { return float64(s.MemoryLimit) }),
-	gauge("sequences_ending", "Number of nearly exhausted sequences. A sequence counts if it has used the --warn-used percentage of its values, or will run out within the --warn-ending time. Always 0 on followers.", func(s *State) float64 { return float64(s.ending) }),
+	gauge("sequences_ending", "Number of sequences that have reached --warn-used or --warn-ending. Always 0 on followers.", func(s *State) float64 { return float64(s.ending) }),
 	counter("reserved_values", "Total number of sequence values that this node, as leader, reserved in the Raft log.", func(s *State) float64 { return float64(s.Reserved) }),
 }
 
 var (
 	reasonDesc  = prometheus.NewDesc("seqd_unavailable", "1 if this node cannot allocate values for the given reason, otherwise 0. At most one reason is 1.", []string{"reason"}, nil)
 	errorsDesc  = prometheus.NewDesc("seqd_errors_total", "Total number of errors returned to clients, by SQLSTATE class.", []string{"class"}, nil)
-	answersDesc = prometheus.NewDesc("seqd_follower_answers", "1 if the follower responds to the leader, otherwise 0. Only the leader reports this metric.", []string{"node"}, nil)
-	behindDesc  = prometheus.NewDesc("seqd_follower_behind_entries", "Replication lag of the follower, in Raft log entries. Only the leader reports this metric.", []string{"node"}, nil)
+	answersDesc = prometheus.NewDesc("seqd_follower_answers", "1 if the follower responds to the leader, otherwise 0.", []string{"node"}, nil)
+	behindDesc  = prometheus.NewDesc("seqd_follower_behind_entries", "Replication lag of the follower, in Raft log entries.", []string{"node"}, nil)
 	freeDesc    = prometheus.NewDesc("seqd_disk_free_bytes", "Free space on the file system of the data directory, in bytes.", nil, nil)
 	sizeDesc    = prometheus.NewDesc("seqd_disk_size_bytes", "Size of the file system of the data directory, in bytes.", nil, nil)
 	expiryDesc  = prometheus.NewDesc("seqd_certificate_expiry_timestamp_seconds", "Earliest expiry time in a TLS certificate chain of this node, including its CA (for client connections or for the cluster port), in Unix seconds.", []string{"for"}, nil)
-	usedDesc    = sequenceDesc("used_ratio", "Fraction of the sequence's values that has been used. The leader reports this metric only for nearly exhausted sequences, the sequences with the highest fraction, and the busiest sequences.")
+	usedDesc    = sequenceDesc("used_ratio", "Fraction of the sequence's values that has been used.")
 	leftDesc    = sequenceDesc("values_left", "Number of values left in the sequence.")
 	rateDesc    = sequenceDesc("values_per_second", "Values allocated from the sequence per second, averaged over about one minute.")
 	lastsDesc   = sequenceDesc("lasts_seconds", "Estimated seconds until the sequence is exhausted, at its average rate over about one day.")
-	endingDesc  = sequenceDesc("ending", "1 if the sequence's usage has reached the --warn-used percentage, or if the sequence will be exhausted within the --warn-ending time; otherwise 0.")
+	endingDesc  = sequenceDesc("ending", "1 if the sequence has reached --warn-used or --warn-ending, otherwise 0.")
 	aheadDesc   = sequenceDesc("ahead_of_clock_seconds", "Seconds by which the last value of a time-ordered sequence is ahead of the leader's clock; 0 if it is not ahead.")
-	keyUsedDesc = sequenceDesc("key_used_ratio", "Fraction of the sequence's range that its most advanced per-key counter has used. The leader reports the sequences with the highest fractions, and those with a nearly exhausted counter.")
+	keyUsedDesc = sequenceDesc("key_used_ratio", "Fraction of the sequence's range that its most advanced per-key counter has used.")
 	keyLeftDesc = sequenceDesc("key_values_left", "Number of values left for the sequence's most advanced per-key counter.")
 	keyNearDesc = sequenceDesc("key_nearly_exhausted", "1 if the usage of one of the sequence's per-key counters has reached the --warn-used percentage, otherwise 0.")
 	latencyDesc = prometheus.NewDesc("seqd_nextval_seconds", "Time that nextval took to allocate a value on this node, including waits for the leader, the Raft log and locks. Under load, the histogram's counts are estimated from a sample.", nil, nil)
-	addressDesc = prometheus.NewDesc("seqd_follower_info", "Always 1. The labels give the ID and the cluster address of a follower. Only the leader reports this metric.", []string{"node", "address"}, nil)
+	addressDesc = prometheus.NewDesc("seqd_follower_info", "Always 1. The labels give the ID and the cluster address of a follower.", []string{"node", "address"}, nil)
 	infoDesc    = prometheus.NewDesc("seqd_info", "Always 1. The labels give the seqd version and the leader known to this node.", []string{"version", "leader"}, nil)
 )
 

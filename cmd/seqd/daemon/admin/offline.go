@@ -71,13 +71,13 @@ func (o *Offline) shown() []*OfflineSequence {
 }
 
 var (
-	offlineCountDesc       = prometheus.NewDesc("seqd_offline_sequences", "Number of offline sequences, which have the label option offline= and keep working without a leader.", nil, nil)
+	offlineCountDesc       = prometheus.NewDesc("seqd_offline_sequences", "Number of sequences that have the option offline.", nil, nil)
 	offlineLeastDesc       = prometheus.NewDesc("seqd_offline_remaining_seconds", "Seconds for which this node could continue to serve all offline sequences without a leader.", nil, nil)
-	offlineSmallDesc       = prometheus.NewDesc("seqd_offline_caches_too_small", "Number of offline sequences whose cached values on this node would run out before the time set by offline= has passed. The cache is limited by --prelog-max and by the sequence's remaining values.", nil, nil)
-	offlineUnconfirmedDesc = prometheus.NewDesc("seqd_offline_unconfirmed_changes", "Number of committed changes to offline sequences, and node removals, that some node has not confirmed yet. A change is counted until the node confirms it, or until the node's permission to work without a leader (its offline lease) expires.", nil, nil)
-	offlineRemainingDesc   = sequenceDesc("offline_remaining_seconds", "Seconds for which this node could continue to serve the sequence without a leader. That time ends when the node's cached values run out or its permission to use them (the offline lease) expires.")
-	offlinePeriodDesc      = sequenceDesc("offline_period_seconds", "Seconds for which a node is allowed to serve the sequence without a leader, as set by the label option offline=.")
-	offlineCacheDesc       = sequenceDesc("offline_cache_seconds", "Seconds for which this node's cache would last at the allocation rate of the whole cluster. The metric is capped at 1.25 times the duration set by the label option offline=.")
+	offlineSmallDesc       = prometheus.NewDesc("seqd_offline_caches_too_small", "Number of offline sequences whose cached values on this node would run out before the offline period ends.", nil, nil)
+	offlineUnconfirmedDesc = prometheus.NewDesc("seqd_offline_unconfirmed_changes", "Number of committed changes to offline sequences, and node removals, that some node has not confirmed yet. A node whose offline lease has expired does not count.", nil, nil)
+	offlineRemainingDesc   = sequenceDesc("offline_remaining_seconds", "Seconds for which this node could continue to serve the sequence without a leader.")
+	offlinePeriodDesc      = sequenceDesc("offline_period_seconds", "The sequence's offline period, in seconds.")
+	offlineCacheDesc       = sequenceDesc("offline_cache_seconds", "Seconds for which this node's cache would last at the allocation rate of the whole cluster, up to 1.25 offline periods.")
 	offlineValuesDesc      = sequenceDesc("offline_cached_values", "Number of the sequence's values in this node's cache. They are skipped if the node crashes.")
 
 	offlineDescs = []*prometheus.Desc{offlineCountDesc, offlineLeastDesc, offlineSmallDesc, offlineUnconfirmedDesc,
