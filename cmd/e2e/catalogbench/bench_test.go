@@ -30,7 +30,7 @@ func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 // server is a connection, and the process that runs its statements.
 type server struct {
-	*testing.T
+	testing.TB
 	conn *pgconn.PgConn
 	pid  int
 }
