@@ -71,7 +71,7 @@ func (p *parser) is(c byte) bool { return p.kind == punctuation && p.src[p.start
 func (p *parser) value() (*Node, error) {
 	if p.depth++; p.depth > maxDepth {
 		return nil, sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
-			WithHint("Increase the configuration parameter \"max_stack_depth\" (currently 2048kB), after ensuring the platform's stack depth limit is adequate.")
+			WithHint("JSON values can be nested at most %d levels deep, whatever max_stack_depth says.", maxDepth)
 	}
 	defer func() { p.depth-- }()
 	kind, ok := p.valueKind()

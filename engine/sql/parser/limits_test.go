@@ -100,10 +100,11 @@ func isDepthOK(t *testing.T, sql string) bool {
 	return err == nil
 }
 
-func TestDepthErrorIsPostgreSQLs(t *testing.T) {
+// TestDepthError checks that the error is PostgreSQL's, except for its advice to raise a setting that has no effect here.
+func TestDepthError(t *testing.T) {
 	_, err := Parse("SELECT " + strings.Repeat("(", 100_000))
 	e := sqlstate.From(err)
-	want := `Increase the configuration parameter "max_stack_depth" (currently 2048kB), after ensuring the platform's stack depth limit is adequate.`
+	want := "Expressions can be nested or chained at most 5000 levels deep, whatever max_stack_depth says."
 	if e.Code != "54001" || e.Message != "stack depth limit exceeded" || e.Hint != want || e.Position != 0 {
 		t.Errorf("%+v", e)
 	}

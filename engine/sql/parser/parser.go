@@ -271,6 +271,5 @@ func (p *parser) up(outer int) {
 
 func (p *parser) tooDeep() {
 	p.throw(sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
-		WithHint(`Increase the configuration parameter "max_stack_depth" (currently 2048kB), ` +
-			`after ensuring the platform's stack depth limit is adequate.`))
+		WithHint("Expressions can be nested or chained at most %d levels deep, whatever max_stack_depth says.", MaxDepth))
 }
