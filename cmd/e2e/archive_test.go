@@ -148,7 +148,7 @@ func TestArchiveCopies(t *testing.T) {
 	before := s.postgres(contents)
 
 	rehearsed, restored := newArchiveNode(t), newArchiveNode(t)
-	s.expect(`^0 .*take a new backup\.\n$`, s.seqd("restore", drill, "--skip=0", "--data-dir", rehearsed.dir))
+	s.expect(`^0 .*take a new backup.*If this was a rehearsal, it has succeeded`, s.seqd("restore", drill, "--skip=0", "--data-dir", rehearsed.dir))
 	s.expect(`^0 .*requires --detach`, s.seqd("restore", plain, "--dry-run"))
 	held := newArchiveNode(t)
 	s.expect(`^0 `, s.seqd("restore", plain, "--detach", "--hold", "--data-dir", held.dir))

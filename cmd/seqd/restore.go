@@ -63,7 +63,11 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 			return err
 		}
 		defer warnDetached(target, errOut)
-		return printFounded(out, founded)
+		if err := printFounded(out, founded); err != nil || info.Node != archiveNode {
+			return err
+		}
+		_, err = io.WriteString(out, rehearsal)
+		return err
 	})
 }
 

@@ -21,6 +21,11 @@ This data is not yet safe for clients. "Restore procedure" in docs/backup-and-re
      Run seqd feed once if you use it, with all of its databases. Then start the clients, and take a new backup.
 `
 
+// rehearsal follows the procedure if the backup was read from an archive, which is how an operator checks it.
+const rehearsal = `
+If this was a rehearsal, it has succeeded: the archive is intact. Skip these steps, leave the cluster running, and delete the copy.
+`
+
 // procedureFor completes procedure for a new cluster.
 func procedureFor(f recovery.Founded) string {
 	program, how := "seqd", "its usual options"

@@ -125,8 +125,8 @@ func checkImported(ctx context.Context, shop *pgxpool.Pool, key string) error {
 		return err
 	}
 	if !ok {
-		return fmt.Errorf("key %s has numbers that were not imported. In seqd, as the sequence's owner, run: "+
-			"INSERT INTO sequence_keys VALUES ('invoices', '%s', %d)", key, strings.ReplaceAll(key, "'", "''"), highest)
+		return fmt.Errorf("key %s has numbers that were not imported. After a restore, run gapless.sql of docs/keys.md. "+
+			"Otherwise, in seqd, as the sequence's owner, run: INSERT INTO sequence_keys VALUES ('invoices', '%s', %d)", key, strings.ReplaceAll(key, "'", "''"), highest)
 	}
 	checkedKeys.Store(key, true)
 	return nil

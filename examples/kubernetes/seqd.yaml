@@ -22,7 +22,7 @@
 #      kubectl scale statefulset/seqd --replicas=0
 #      kubectl delete pvc -l app.kubernetes.io/name=seqd
 #      kubectl scale statefulset/seqd --replicas=3
-# 2. Find "--archive-restore ID" in the server log, and check that the archive's age fits the time of the loss.
+# 2. Find "--archive-restore ID" in the server log, and check that the archive's last write fits the time of the loss.
 #      kubectl logs -l app.kubernetes.io/name=seqd
 # 3. Set that ID, which works only once. Delete the pods, because a rolling update waits for unready ones.
 #      kubectl set env statefulset/seqd SEQD_ARCHIVE_RESTORE=ID

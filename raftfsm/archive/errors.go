@@ -76,7 +76,8 @@ func checkRestorable(target string, tip header) *sqlstate.Error {
 }
 
 func errUsed(target string, tip header, age time.Duration, restore string) error {
-	e := problem("the archive at %s belongs to cluster %s, and was last written %v ago", target, tip.cluster, age.Round(time.Second))
+	written := time.Now().Add(-age).UTC().Format(time.RFC3339) // An age would be outdated when clients see the error.
+	e := problem("the archive at %s belongs to cluster %s, and was last written at %s", target, tip.cluster, written)
 	if restore != "" {
 		e.Message += "; --archive-restore names another cluster"
 	}

@@ -72,7 +72,7 @@ func TestConsoleShowsKinds(t *testing.T) {
 	query(t, s.DSN(), `SELECT nextval('users'), nextval('orders'), nextval('"<i>"', 'a'), nextval('"<i>"', 'b', 'r'),
 		setval('events', seqd.value_at('events', now() + interval '210 minutes')), nextval('events')`)
 	// A restore also advances the position that nextval uses without a key.
-	const keyed = `&lt;i&gt; per key postgres (· last value of nextval without a key: \S+ )?2 keys · 1 request · \S+ \S*B `
+	const keyed = `&lt;i&gt; per key postgres (· counter without a key at \S+ )?2 keys · 1 request · \S+ \S*B `
 	s.await("users plain postgres · last value 1 ", "orders shuffled postgres · position 1 ", keyed, "Key memory",
 		"events time-ordered .* 3 hours ahead of the clock .* years by the clock")
 

@@ -43,6 +43,8 @@ func TestMisspelledOwnFunction(t *testing.T) {
 	for _, c := range []struct{ sql, code, hint string }{
 		{"SELECT seqd.nextval_rang('s', 1)", "42883", near},
 		{"SELECT * FROM postgres.seqd.nextvalrange('s', 1)", "42883", near},
+		{"SELECT nextval_range('s', 1)", "42883", near},
+		{"SELECT nextval_rang('s', 1)", "42883", casts},
 		{"SELECT seqd.nextval('s')", "42883", list},
 		{"SELECT seqd.now()", "42883", list},
 		{"SELECT seqd.nextval_range('s')", "42883", casts},

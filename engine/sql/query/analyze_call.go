@@ -235,11 +235,12 @@ func (s *scope) noFunction(c *parser.FuncCall, inputs []pgtypes.OID) error {
 // ownFunctionHint returns the hint for a name that seems meant for one of seqd's own functions, or "".
 func (s *scope) ownFunctionHint(names []string) string {
 	name := names[len(names)-1]
-	if len(names) < 2 || names[len(names)-2] != builtin.OwnSchema || builtin.IsOwnFunction(builtin.OwnSchema, name) {
-		return ""
+	qualified := len(names) > 1 && names[len(names)-2] == builtin.OwnSchema
+	if qualified == builtin.IsOwnFunction(builtin.OwnSchema, name) {
+		return "" // Either the schema or the name must be right, but not both.
 	}
 	if defined, _ := namespace.FunctionsByName(s.a.s, names); len(defined) > 0 {
-		return "" // A user's schema has the same name, and only the arguments are wrong.
+		return "" // A user's function has this name, and only the arguments are wrong.
 	}
 	distance := func(own string) int { return editDistance(name, own, maxFuzzyDistance) }
 	nearest := slices.MinFunc(builtin.OwnFunctionNames(), func(a, b string) int { return distance(a) - distance(b) })

@@ -18,9 +18,9 @@ func TestArchiveSummary(t *testing.T) {
 	}{
 		{Archive{}, "Healthy This server", "[]"},
 		{Archive{State: "attaching", Problems: []ArchiveProblem{{Text: "denied"}}}, "The archive needs attention Denied.", "[{Archive attaching }]"},
-		{attached("small", 0), "Healthy This server", "[{Archive age 7 s } {Archive margin under 1 s for small}]"},
+		{attached("small", 0), "Healthy This server", "[{Archive age 7 s } {Archive margin under 1 s of an outage for small}]"},
 		{attached("", 0, outage), "The archive is unavailable It is down. Start it. This server", "unused"},
-		{attached("s", 600, outage), "Sequence s in database d will use up its margin first, in 10 min", "10 min for s"},
+		{attached("s", 600, outage), "Sequence s in database d will use up its margin first, in 10 min", "10 min of an outage for s"},
 		{attached("s\u202e", 0, outage), `Sequence s\u202E in database d has no margin left`, `for s\u202E`},
 	} {
 		v := newPage(&Data{Now: now, Node: "a", Leader: "a", Archive: c.archive}, rates{})

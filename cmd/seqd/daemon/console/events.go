@@ -45,6 +45,7 @@ var phrases = map[string]string{
 	"exhausted_at":      "it will be exhausted on {}",
 	"estimated_skipped": "the estimated number of skipped values is {}",
 	"sequences":         "the number of affected sequences is {}",
+	"largest_gap":       "the largest gap is in sequence {}",
 	"keys":              "the number of affected keys is {}",
 	"values":            "the number of values is {}",
 	"exhausted":         "the number of exhausted sequences is {}",

@@ -57,7 +57,7 @@ func (v *sequenceRow) describeKind(s *Sequence) {
 	case s.Kind == Shuffled:
 		v.Last = "position " + grouped(s.Last) // No client has received this number.
 	case s.Keys > 0:
-		v.Last = "last value of nextval without a key: " + grouped(s.Last)
+		v.Last = "counter without a key at " + grouped(s.Last) // A restore advances it even if it was never used.
 	default:
 		v.Last = "last value " + grouped(s.Last)
 	}

@@ -36,7 +36,7 @@ func TestRowsOfEachKind(t *testing.T) {
 		"orders shuffled shop · position 100,000,002 offline time 9 min of 60 min This node's cached values last only 9 min 12 per second 900 million",
 		"messages per key chat 10 million keys · 300 MiB 4,100 per second separate for each key",
 		// The rate of the keys must not shorten the prediction for the sequence's own position.
-		"mixed per key shop · last value of nextval without a key: 7 1 key · 200 B 500 per second 1,000 left 400 days",
+		"mixed per key shop · counter without a key at 7 1 key · 200 B 500 per second 1,000 left 400 days",
 		evil + " per key " + evil + " 1,200 keys · 98,765 requests · 10 MiB Suspended: nextval calls that pass a key fail. Why.",
 		"Sequence " + evil + " is suspended",
 		"Key memory 310 MiB of 1 GiB",

@@ -84,5 +84,5 @@ func (o *offlineSummary) problems() []problem {
 	s := o.tooSmall.first
 	return []problem{{warn, o.tooSmall.are() + " short of values for the offline period",
 		"Without a leader, this node's cached values of " + visible(s.Name) + " would last " + timeLeft(s.Offline.Lasts) + " instead of " + span(s.Offline.Period) +
-			". Raise --prelog-max, extend the sequence's range, or shorten the period (label option offline=)."}}
+			". Raise --prelog-max, extend the sequence's range, or shorten its option offline."}}
 }

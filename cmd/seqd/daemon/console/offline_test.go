@@ -20,7 +20,7 @@ func TestOfflineSummary(t *testing.T) {
 		{"awaiting a refill", "a", "", Offline{Period: period}, "Healthy", "", "0 s"},
 		{"too small", "a", "", Offline{Period: period, Remaining: 4 * time.Second, Lasts: 4 * time.Second, TooSmall: true},
 			"Sequence z is short of values for the offline period", "would last 4 s instead of 30 s", "4 s"},
-		{"election", "", "", Offline{Period: period, Remaining: 28 * time.Second}, "There is no leader", "only offline sequences (label option offline=) return values", "28 s"},
+		{"election", "", "", Offline{Period: period, Remaining: 28 * time.Second}, "There is no leader", "only offline sequences return values", "28 s"},
 		{"no quorum", "", "no quorum", Offline{Period: period, Remaining: 12 * time.Second},
 			"This node cannot serve clients", "can serve its offline sequences for another 12 s", "12 s"},
 		{"expired", "", "no quorum", Offline{Period: period}, "This node cannot serve clients", "can no longer serve 1 of 100 offline sequences", "0 s"},

@@ -24,6 +24,7 @@ type page struct {
 	Events             []eventRow
 	Psql               string
 	Defined            string // Total number of sequences; "" if there are none.
+	Starting           bool   // The node has no data to show yet.
 	Cluster            bool   // There are other nodes, so the page must say which figures include them.
 	Partial            bool   // The page lists only some of the sequences.
 	offline            offlineSummary
@@ -70,7 +71,7 @@ const queryMax = 200
 
 func newPage(d *Data, r rates) *page {
 	v := &page{Node: d.Node, Version: d.Version, Now: d.Now.UTC().Format("15:04:05"), Unanswered: d.Unanswered,
-		Psql: d.Psql, Cluster: len(d.Nodes) > 1}
+		Psql: d.Psql, Starting: d.Starting, Cluster: len(d.Nodes) > 1}
 	for _, n := range d.Nodes {
 		v.Nodes = append(v.Nodes, newNodeRow(d, n))
 	}

@@ -52,6 +52,9 @@ func (v *page) summarize(d *Data) {
 	case d.Leader == "":
 	case len(d.Nodes) > 1:
 		v.Details = append(v.Details, fmt.Sprintf("%s is the leader of a %d-node cluster.", d.name(d.Leader), len(d.Nodes)))
+		if d.UnavailableReason == "" && slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.Away }) {
+			v.Details = append(v.Details, "The cluster still has a quorum.")
+		}
 	default:
 		v.Details = append(v.Details, "This server is running as a single node.")
 	}
@@ -60,11 +63,11 @@ func (v *page) summarize(d *Data) {
 func problems(d *Data, v *page) (all []problem) {
 	add := func(state, says, more string) { all = append(all, problem{state, says, more}) }
 	if d.Starting {
-		more := "The server is loading its data or waiting for other nodes."
-		if d.UnavailableReason != "" {
-			more = sentence(d.UnavailableReason)
+		if d.UnavailableReason == "" {
+			add(warn, "The server is starting", "The server is loading its data or waiting for other nodes.")
+		} else { // The wait may never end without the operator.
+			add(warn, "This node cannot serve clients yet", sentence(d.UnavailableReason))
 		}
-		add(warn, "The server is starting", more)
 		return all
 	}
 	switch {
@@ -74,7 +77,7 @@ func problems(d *Data, v *page) (all []problem) {
 	case d.Leader == "": // The node still expects an election to succeed.
 		more := "Sequences return no values until a majority of the voters can reach each other."
 		if v.offline.served > 0 {
-			more = "Until a majority of the voters can reach each other, only offline sequences (label option offline=) return values."
+			more = "Until a majority of the voters can reach each other, only offline sequences return values."
 		}
 		if d.Silence < year*time.Second {
 			more = "The last contact with a leader was " + span(d.Silence) + " ago. " + more

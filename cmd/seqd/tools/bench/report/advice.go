@@ -270,7 +270,8 @@ func (v *page) nextStep(d decision) string {
 	case d.RoundsNeeded == 0 || d.RoundsNeeded > decide.LastCheckpoint:
 		return "Stop other work on the client and server machines, or pass a longer --duration. More rounds alone will probably not help."
 	}
-	how := "Pass a longer --time-limit, or stop other work on the machine."
+	needed := v.Finished.Sub(v.Started).Minutes() * float64(d.RoundsNeeded) / float64(max(d.Gains[0].Rounds, 1))
+	how := fmt.Sprintf("Pass --time-limit %.0fm, or stop other work on the machine.", max(1, math.Ceil(needed)))
 	if slices.ContainsFunc(v.Command, func(arg string) bool { return strings.HasPrefix(arg, "--rounds") }) {
 		how = "Omit --rounds, so that the benchmark measures until the answer is clear."
 	}

@@ -95,7 +95,7 @@ func TestAdvice(t *testing.T) {
 			return above(p, 1, 3) * above(p, 4, swing(round)) * above(p, 16, swing(round))
 		}),
 			"Use CACHE 4 to 64", []string{"clearly slower", "A size above CACHE 64"}},
-		{"noise", noise(1.12), "Inconclusive", []string{"too noisy", "About 44 rounds", "--time-limit"}},
+		{"noise", noise(1.12), "Inconclusive", []string{"too noisy", "About 44 rounds", "--time-limit 4m"}},
 		{"heavy noise", noise(3), "Inconclusive", []string{"too noisy", "Stop other work"}},
 		{"few rounds", keep(func(s result.Sample) bool { return s.Round <= 5 }), "Inconclusive", []string{"5 completed", "About 15 rounds"}},
 		{"fixed rounds", func(r *result.Run) { noise(1.12)(r); r.Command = []string{"--rounds=22"} }, "Inconclusive", []string{"Omit --rounds"}},

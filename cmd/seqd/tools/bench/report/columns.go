@@ -27,6 +27,9 @@ func ratioColumn(about string, of func(*cell) relative) column {
 			if off := r.uncertainty(); off > 0 {
 				return ratio(r.ratio) + " ±" + percent(off)
 			}
+			if known(r.ratio) && !known(r.low) && c.target > 0 {
+				return ratio(r.ratio) + "?"
+			}
 			return ratio(r.ratio)
 		},
 		func(c *cell) bool { return known(of(c).ratio) }}
@@ -52,7 +55,7 @@ func groups(first string, targets int) []group {
 		numeric("±", "largest deviation of any round's throughput from the median", percent, func(c *cell) float64 { return c.rate.spread() }),
 	}
 	if targets > 1 {
-		rate = append(rate, ratioColumn("throughput relative to "+first+", compared round by round, with its margin of error (95% confidence)", func(c *cell) relative { return c.ratio }))
+		rate = append(rate, ratioColumn("throughput relative to "+first+", compared round by round, with its margin of error (95% confidence), or ? if there were too few rounds to trust it", func(c *cell) relative { return c.ratio }))
 	}
 	cost := []column{
 		numeric("CPU s/M", "server CPU seconds per million values", digits, func(c *cell) float64 { return c.cpu }),
