@@ -39,7 +39,7 @@ func connect(t testing.TB, dsn string) *server {
 	conn, err := pgconn.Connect(t.Context(), dsn)
 	must.OK(t, err)
 	t.Cleanup(func() { _ = conn.Conn().Close() })
-	return &server{T: t, conn: conn, pid: int(conn.PID())}
+	return &server{TB: t, conn: conn, pid: int(conn.PID())}
 }
 
 // exec runs statements and returns the rows of the last one.
