@@ -14,7 +14,7 @@ type field struct{ key, value string }
 
 // headlines has a sentence for each common log message. A key in braces stands for the value of that field.
 var headlines = map[string]string{
-	"node is unreachable":     "node {node} at {address} has not responded for {last_contact}",
+	"node is unreachable":     "node {node} at {address} is unreachable",
 	"node is reachable again": "node {node} at {address} is reachable again after {after}",
 	"leader lost":             "the leader {previous_leader} at {address} was lost",
 	"leader handed over":      "the leader {previous_leader} at {address} handed over in a planned transfer",
@@ -39,6 +39,7 @@ var phrases = map[string]string{
 	"reason": "{}", "effect": "{}", "hint": "{}", "remedy": "{}",
 	"code": "", "apply_wait": "", "previous_lease_wait": "", "own_lease_wait": "",
 
+	"last_contact":      "it last responded {} earlier",
 	"error":             "the error was: {}",
 	"used":              "it has used {} of its range",
 	"values_left":       "the number of values left is {}",

@@ -15,7 +15,7 @@ func TestEventsAreSentences(t *testing.T) {
 		want    string
 	}{
 		{"node is unreachable", []field{{"node", "{address}"}, {"address", "h:1"}, {"last_contact", "1.2s"}},
-			"Node {address} at h:1 has not responded for 1.2s.|"},
+			"Node {address} at h:1 is unreachable.|It last responded 1.2s earlier."},
 		{"leader lost", []field{{"previous_leader", "a"}, {"address", ""}}, "Leader lost.|The previous leader is a."},
 		{"cluster unavailable", []field{{"reason", "no quorum"}, {"code", "no_leader"}}, "This node cannot serve clients.|No quorum."},
 		{"admin port failed", []field{{"error", "EOF"}, {"hint", "seqd needs a port."}}, "Admin port failed.|The error was: EOF. seqd needs a port."},
