@@ -24,6 +24,7 @@ var headlines = map[string]string{
 	"failover completed":      "this node has taken over from the leader {previous_leader} at {address}",
 	"cluster unavailable":     "this node cannot serve clients",
 	"cluster available again": "this node can serve clients again after {after}",
+	"replicas match":          "this node has the same data as node {node}, as of Raft log entry {index}",
 	"member address changed":  "node {node} has moved from {old_address} to {new_address}",
 
 	"no longer waiting for other nodes": "this node has finished waiting for other nodes after {waited}",

@@ -30,7 +30,7 @@ func TestEventsAreSentences(t *testing.T) {
 // TestHeadlinesMatchTheLog checks that the server still logs each message that has a headline.
 func TestHeadlinesMatchTheLog(t *testing.T) {
 	var source strings.Builder
-	for _, pattern := range []string{"../*.go", "../../../../raftfsm/node/*.go", "../../../../raftfsm/node/*/*.go"} {
+	for _, pattern := range []string{"../*.go", "../../../../raftfsm/*/*.go", "../../../../raftfsm/node/*/*.go"} {
 		files, _ := filepath.Glob(pattern) // The pattern is valid.
 		for _, file := range files {
 			text, err := os.ReadFile(file)
