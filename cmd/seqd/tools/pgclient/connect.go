@@ -1,7 +1,6 @@
 package pgclient
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,9 +148,9 @@ func withoutPassword(err error) string {
 	return "invalid connection string: " + text
 }
 
-// where returns a printable name for a database, such as "shop on db1:5432". The default database is the user's.
+// where returns a printable name for a database, such as "shop on db1:5432".
 func where(cfg *pgx.ConnConfig) string {
-	return pgsql.Printable(cmp.Or(cfg.Database, cfg.User)) + " on " + address(cfg)
+	return pgsql.Printable(cfg.Database) + " on " + address(cfg)
 }
 
 // Where returns a printable name for the database of conn, such as "shop on db1:5432".
