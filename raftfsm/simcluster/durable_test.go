@@ -199,13 +199,15 @@ func TestLeaderSync(t *testing.T) {
 			if !n.stallSync(end, func() {}) {
 				n.c.fail("the leader did not replicate during its sync")
 			}
+			// The changes run beside the stalls, so they need their own source of random numbers.
+			operator := &nemesis{c: n.c, rng: n.c.random(), over: n.over}
 			leaving := n.c.except(n.victim())
 			for _, m := range leaving {
-				n.stallSync(end, func() { n.retire(m) })
+				n.stallSync(end, func() { operator.retire(m) })
 			}
 			n.stallSync(end, func() {})
 			for _, m := range leaving {
-				n.stallSync(end, func() { n.enlist(m) })
+				n.stallSync(end, func() { operator.enlist(m) })
 			}
 		}
 		t.Run(name, func(t *testing.T) {
