@@ -27,7 +27,7 @@ for sql in ("CREATE SEQUENCE s START 10 INCREMENT 5 CACHE 2", "SELECT nextval('s
             "SELECT nextval('nosuch')", "SELEKT 1", "BEGIN", "CREATE SEQUENCE gone", "SELECT nextval('gone')", "ROLLBACK", "SELECT nextval('gone')", "SELECT nextval('author_id_seq')"):
     run(sql)
 section("completions")
-print(ex.search_path(), sorted(ex.schemata()), sorted(ex.databases())[-2:])
+print(ex.search_path(), sorted(ex.schemata()), sorted(d for d in ex.databases() if d.startswith("template")))
 print(sorted(t for t in ex.tables() if t[0] == "public"), sorted(v for v in ex.views() if v[0] == "information_schema")[:3])
 print(sorted(tuple(c) for c in ex.table_columns() if c[0] == "public"), len(list(ex.view_columns())) > 100)
 print([tuple(k) for k in ex.foreignkeys()])
