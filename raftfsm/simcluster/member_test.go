@@ -105,8 +105,8 @@ func (m *member) start(join ...string) *process {
 	l.disk = newDisk(m.c.random(), m.image)
 	l.disk.gate = &l.io
 	l.disk.written = m.c.log.snapshot
-	l.disk.stored = func(entry *raft.Log) { m.c.copies.add(m.name, entry) }
-	m.c.copies.addImage(m.name, m.image)
+	l.disk.stored = func(entry *raft.Log) { m.c.copies.add(l.id(), entry) }
+	m.c.copies.addImage(m.image.identity.Node, m.image)
 	l.disk.changed = func(i *image) { m.c.rejoin.Load().observe(l, i) }
 	l.host = m.c.net.boot(m.addr, &l.io)
 	l.identity.Store(&peer.Identity{NodeID: m.name})
@@ -135,6 +135,9 @@ func (m *member) start(join ...string) *process {
 	go l.run(config)
 	return l
 }
+
+// id returns the process's Raft ID.
+func (l *process) id() string { return l.identity.Load().NodeID }
 
 // run opens the node, and closes it when the process ends.
 func (l *process) run(c node.Config) {
