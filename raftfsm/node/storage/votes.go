@@ -2,7 +2,6 @@ package storage
 
 import (
 	"bytes"
-	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -19,36 +18,24 @@ func SetTerm(stable raft.StableStore, term uint64) error {
 	return stable.SetUint64(keyCurrentTerm, term)
 }
 
-// voteStore wraps the raft.StableStore to protect against partially written votes. The raft library persists a vote
-// in two writes, first the term and then the candidate (hashicorp/raft issue 661). A crash between the writes
-// leaves the new term paired with an earlier candidate. The library would then believe that it has voted for that
-// candidate in the new term. It would repeat the vote without checking the candidate's log, and committed entries
-// could be lost.
+// voteStore wraps the raft.StableStore so that a node votes once in a term. The raft library repeats a vote, without
+// checking the candidate's log, if the candidate matches the stored one. That is unsafe for two reasons:
 //
-// After a restart, voteStore therefore reports the stored vote as a vote for a nonexistent candidate. The node then
-// grants no further vote in that term. This is safe, and a candidate that gets no vote simply retries in a later
-// term. The method also works for data directories that older releases wrote.
-type voteStore struct {
-	raft.StableStore
-	cast atomic.Bool // Both the term and the candidate of a vote have been persisted since startup.
-}
+//   - The library stores the candidate's address instead of its ID, and another node can take that address.
+//   - It writes the term before the candidate (hashicorp/raft issue 661), so a crash can pair the new term with an
+//     earlier candidate.
+//
+// voteStore therefore reports the stored vote as a vote for a nonexistent candidate. A candidate that has missed the
+// response retries in a later term.
+type voteStore struct{ raft.StableStore }
 
 // noCandidate is an address that matches no real candidate.
 var noCandidate = []byte{0}
 
 // Get implements raft.StableStore.
 func (v *voteStore) Get(key []byte) ([]byte, error) {
-	if bytes.Equal(key, keyVoteCandidate) && !v.cast.Load() {
+	if bytes.Equal(key, keyVoteCandidate) {
 		return noCandidate, nil
 	}
 	return v.StableStore.Get(key)
-}
-
-// Set implements raft.StableStore.
-func (v *voteStore) Set(key, value []byte) error {
-	err := v.StableStore.Set(key, value)
-	if err == nil && bytes.Equal(key, keyVoteCandidate) {
-		v.cast.Store(true)
-	}
-	return err
 }

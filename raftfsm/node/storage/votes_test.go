@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/raftfsm/node/internal/rafttest"
 )
 
@@ -30,11 +31,12 @@ func (c *crashing) SetUint64(key []byte, v uint64) error {
 	return c.StableStore.SetUint64(key, v)
 }
 
-// askVote starts raft as node A on the given stores, and reports whether it grants a candidate its vote.
-func askVote(t *testing.T, logs *raft.InmemStore, stable raft.StableStore, candidate string, term, lastIndex, lastTerm uint64) bool {
+// askVote starts raft as node A on the given stores, and reports whether it grants its vote to a candidate, which has the
+// given ID and address.
+func askVote(t *testing.T, logs *raft.InmemStore, stable raft.StableStore, candidate, address string, term, lastIndex, lastTerm uint64) bool {
 	t.Helper()
 	_, a := raft.NewInmemTransport("A")
-	_, c := raft.NewInmemTransport(raft.ServerAddress(candidate))
+	_, c := raft.NewInmemTransport(raft.ServerAddress(address))
 	c.Connect("A", a)
 	config := raft.DefaultConfig()
 	config.LocalID, config.Logger = "A", hclog.NewNullLogger()
@@ -46,7 +48,7 @@ func askVote(t *testing.T, logs *raft.InmemStore, stable raft.StableStore, candi
 	defer func() { _ = r.Shutdown().Error() }()
 	var reply raft.RequestVoteResponse
 	err = c.RequestVote("A", "A", &raft.RequestVoteRequest{Term: term, LastLogIndex: lastIndex, LastLogTerm: lastTerm,
-		RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(candidate), Addr: []byte(candidate)}}, &reply)
+		RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(candidate), Addr: []byte(address)}}, &reply)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,17 +68,27 @@ func TestCrashWhileVoting(t *testing.T) {
 		if err := store.StoreLogs(logs); err != nil {
 			t.Fatal(err)
 		}
-		if !askVote(t, store, &voteStore{StableStore: store}, "X", 4, 10, 3) {
+		if !askVote(t, store, &voteStore{StableStore: store}, "X", "X", 4, 10, 3) {
 			t.Fatal("X's valid vote request was denied")
 		}
-		if !askVote(t, store, &voteStore{StableStore: &crashing{store, writes}}, "Y", 5, 10, 3) {
+		if !askVote(t, store, &voteStore{StableStore: &crashing{store, writes}}, "Y", "Y", 5, 10, 3) {
 			t.Fatal("Y's valid vote request was denied")
 		}
-		if askVote(t, store, &voteStore{StableStore: store}, "X", 5, 1, 1) {
+		if askVote(t, store, &voteStore{StableStore: store}, "X", "X", 5, 1, 1) {
 			t.Errorf("after a crash at %d writes, A voted for X although X's log is behind A's", writes)
 		}
-		if !askVote(t, store, &voteStore{StableStore: store}, "Y", 6, 10, 3) {
+		if !askVote(t, store, &voteStore{StableStore: store}, "Y", "Y", 6, 10, 3) {
 			t.Errorf("after a crash at %d writes, a valid vote request in the next term was denied", writes)
 		}
+	}
+}
+
+// Y takes the address of X within the term in which A has voted for X.
+func TestOneVoteInATerm(t *testing.T) {
+	store := raft.NewInmemStore()
+	must.OK(t, store.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: rafttest.Members("A", "X", "Y")}))
+	votes := &voteStore{StableStore: store}
+	if x, y := askVote(t, store, votes, "X", "shared", 2, 1, 1), askVote(t, store, votes, "Y", "shared", 2, 1, 1); !x || y {
+		t.Errorf("A has voted for X: %t, and for Y: %t", x, y)
 	}
 }

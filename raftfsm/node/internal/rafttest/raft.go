@@ -24,8 +24,13 @@ func (r *Recorder) Apply(l *raft.Log) any {
 	return nil
 }
 
-// Snapshot implements raft.FSM.
-func (r *Recorder) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
+// Snapshot implements raft.FSM. The snapshot is empty.
+func (r *Recorder) Snapshot() (raft.FSMSnapshot, error) { return emptySnapshot{}, nil }
+
+type emptySnapshot struct{}
+
+func (emptySnapshot) Persist(raft.SnapshotSink) error { return nil }
+func (emptySnapshot) Release()                        {}
 
 // Restore implements raft.FSM.
 func (r *Recorder) Restore(io.ReadCloser) error { return nil }
@@ -88,6 +93,28 @@ func (f *Firewall) RequestPreVote(id raft.ServerID, to raft.ServerAddress, a *ra
 		return err
 	}
 	return f.NetworkTransport.RequestPreVote(id, to, a, r)
+}
+
+// Commands returns log entries whose data names their term.
+func Commands(from, to, term uint64) (list []*raft.Log) {
+	for i := from; i <= to; i++ {
+		list = append(list, &raft.Log{Index: i, Term: term, Data: fmt.Append(nil, "term ", term)})
+	}
+	return list
+}
+
+// Members returns the data of a log entry that lists the given voters. Each one's address is its ID.
+func Members(ids ...string) []byte {
+	var c raft.Configuration
+	for _, id := range ids {
+		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
+	}
+	return raft.EncodeConfiguration(c)
+}
+
+// Header returns the header of a request from the node whose ID and address are id.
+func Header(id string) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)}
 }
 
 // Noops returns no-op log entries, which stand for uncommitted entries.
