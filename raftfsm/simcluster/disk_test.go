@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"seqd/raftfsm/internal/seams"
 )
@@ -211,15 +212,12 @@ func (d *disk) Set(key, value []byte) error {
 	return d.write(func(i *image) { i.values[string(key)] = value })
 }
 
-// errNotFound has the text by which raft recognizes a key that was never set.
-var errNotFound = errors.New("not found")
-
 func (d *disk) Get(key []byte) ([]byte, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	v, ok := d.image.values[string(key)]
 	if !ok {
-		return nil, errNotFound
+		return nil, raftboltdb.ErrKeyNotFound
 	}
 	return v, nil
 }

@@ -17,8 +17,8 @@ import (
 // keepSnapshots is the number of snapshots retained on disk.
 const keepSnapshots = 2
 
-// snapshotStore wraps raft's file snapshot store. It adds a checksum of the metadata, rejects snapshots older than
-// the newest one, and ensures that the files of a finished snapshot are durable.
+// snapshotStore wraps raft's file snapshot store. It adds a checksum of the metadata, and ensures that the
+// files of a finished snapshot are durable.
 type snapshotStore struct {
 	raft.SnapshotStore
 	path string // Path of the snapshots directory.
@@ -44,29 +44,12 @@ func openSnapshots(dir string, logger hclog.Logger) (snapshotStore, error) {
 	return s, err
 }
 
-// ErrSuperseded rejects a snapshot that is older than the newest stored snapshot. For example, a node may receive a
-// snapshot from the leader while it is still writing its own. An old snapshot may also arrive late. If the older
-// snapshot were accepted, the raft library would forget the newer one. The changes between the two snapshots would
-// be lost, because they are not in the log.
-var ErrSuperseded = errors.New("a newer snapshot already exists")
-
-func (s snapshotStore) superseded(index uint64) error {
-	known, err := s.List()
-	if err == nil && len(known) > 0 && known[0].Index > index {
-		err = ErrSuperseded
-	}
-	return err
-}
-
 // Create implements raft.SnapshotStore. A snapshot's name consists of its term, its index and the current time in
 // milliseconds. Two snapshots at the same index could thus get the same name, which would make CHECKPOINT fail. To
 // get a new name, Create sleeps for a millisecond if a snapshot at that index already exists.
 func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration,
 	membersIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	known, err := s.List()
-	if err == nil {
-		err = s.superseded(index)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +60,7 @@ func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, 
 	if err != nil {
 		return nil, err
 	}
-	begun := &snapshotSink{SnapshotSink: sink, store: s, index: index, dir: filepath.Join(s.path, sink.ID()+tmpSuffix)}
+	begun := &snapshotSink{SnapshotSink: sink, dir: filepath.Join(s.path, sink.ID()+tmpSuffix)}
 	if err := writeMetaSum(begun.dir, metaSum(version, index, term, members, membersIndex)); err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
@@ -87,8 +70,6 @@ func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, 
 // snapshotSink is a snapshot that is being written.
 type snapshotSink struct {
 	raft.SnapshotSink
-	store snapshotStore
-	index uint64
 	dir   string
 	named bool // The snapshot's directory has been synced.
 	// unsynced is the number of bytes written since the file was last synced.
@@ -118,13 +99,11 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 // library renames the directory to its final name. Without the sync, a power failure could leave a snapshot with a
 // missing file, after the log entries that it replaces have been deleted.
 func (s *snapshotSink) Close() error {
-	err := s.store.superseded(s.index)
-	if err == nil && !s.named {
-		err = syncDir(s.dir)
+	if !s.named {
 		s.named = true
-	}
-	if err != nil {
-		return errors.Join(err, s.Cancel())
+		if err := syncDir(s.dir); err != nil {
+			return errors.Join(err, s.Cancel())
+		}
 	}
 	return s.SnapshotSink.Close()
 }

@@ -13,7 +13,6 @@ import (
 type memorySnapshots struct {
 	mu       sync.Mutex
 	complete *raft.InmemSnapshotStore
-	index    uint64 // Index of the last log entry that the latest complete snapshot covers.
 }
 
 func newMemorySnapshots() *memorySnapshots {
@@ -42,23 +41,19 @@ func (s *memorySnapshots) Create(version raft.SnapshotVersion, index, term uint6
 	if err != nil {
 		return nil, err
 	}
-	return &memorySink{SnapshotSink: sink, store: s, next: next, index: index}, nil
+	return &memorySink{SnapshotSink: sink, store: s, next: next}, nil
 }
 
 type memorySink struct {
 	raft.SnapshotSink
 	store *memorySnapshots
 	next  *raft.InmemSnapshotStore
-	index uint64
 }
 
-// Close publishes the snapshot, unless a newer one has arrived from the leader in the meantime.
+// Close publishes the snapshot.
 func (s *memorySink) Close() error {
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()
-	if s.index < s.store.index {
-		return ErrSuperseded
-	}
-	s.store.complete, s.store.index = s.next, s.index
+	s.store.complete = s.next
 	return nil
 }

@@ -87,3 +87,36 @@ func TestOnlyCompleteSnapshotsAreOffered(t *testing.T) {
 		must.OK(t, unfinished.Cancel())
 	}
 }
+
+// slowlyFinished is a snapshot store that takes longer to finish a snapshot the older that is.
+type slowlyFinished struct{ raft.SnapshotStore }
+
+type slowClose struct {
+	raft.SnapshotSink
+	delay time.Duration
+}
+
+func (s slowlyFinished) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	sink, err := s.SnapshotStore.Create(v, index, term, c, at, trans)
+	return slowClose{sink, time.Minute / time.Duration(index)}, err
+}
+
+func (s slowClose) Close() error {
+	time.Sleep(s.delay)
+	return s.SnapshotSink.Close()
+}
+
+// A snapshot from the leader arrives while the node's own, older one is waiting for the disk.
+func TestSnapshotDoesNotOvertake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, finished := inOrder(slowlyFinished{newMemorySnapshots()}), make(chan error)
+		own := beginSnapshot(t, store, 5)
+		go func() { finished <- own.Close() }()
+		synctest.Wait()
+		must.OK(t, beginSnapshot(t, store, 10).Close())
+		must.OK(t, <-finished)
+		if list, err := store.List(); err != nil || list[0].Index != 10 {
+			t.Errorf("the newest snapshot is %+v, error %v", list[0], err)
+		}
+	})
+}

@@ -248,9 +248,9 @@ func readEntries(s *logStore, first, last, current uint64, commands chan<- raft.
 	return nil
 }
 
-// verifySimulated determines which snapshot and log entries of a simulated disk are valid. Unlike the function
-// verify, it does not check for corruption, because a simulated disk has none.
-func verifySimulated(logs *logStore, snapshots raft.SnapshotStore) (*contents, error) {
+// verifySimulated determines which snapshot and log entries of a simulated disk are valid. Like the function verify, it
+// rejects a log that Raft cannot have written.
+func verifySimulated(logs *logStore, snapshots raft.SnapshotStore, joining bool) (*contents, error) {
 	c := &contents{}
 	list, err := snapshots.List()
 	if err == nil && len(list) > 0 {
@@ -265,5 +265,5 @@ func verifySimulated(logs *logStore, snapshots raft.SnapshotStore) (*contents, e
 	if err != nil {
 		return nil, err
 	}
-	return c, c.ignoreStaleLog(logs)
+	return c, c.verifyLog(logs, joining)
 }
