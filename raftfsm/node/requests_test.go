@@ -270,9 +270,11 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 	withAdminTrial(t, func(x *adminTrial) {
 		a, c := x.nodes[0], x.nodes[2]
 		header, term, index := a.trans.Header("A", "A"), a.Term(), a.raft.LastIndex()
+		var last raft.Log
+		must(x.t, a.raftLog.Stored(index, &last))
 		// The follower's log has moved on since this request, and must not be truncated.
 		entries := &raft.AppendEntriesRequest{RPCHeader: header, Term: term, PrevLogEntry: index - 1, PrevLogTerm: term,
-			LeaderCommitIndex: index, Entries: []*raft.Log{{Index: index, Term: term, Type: raft.LogNoop}}}
+			LeaderCommitIndex: index, Entries: []*raft.Log{&last}}
 		vote := &raft.RequestVoteRequest{RPCHeader: header, Term: term, LastLogIndex: index, LastLogTerm: term}
 		for round := range 3 {
 			if round == 2 {
@@ -291,10 +293,13 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 			}
 			x.Cut(rafttest.DialConnects, "A", "C")
 		}
-		must(x.t, resend(func() error {
+		term = c.Term()
+		err := resend(func() error {
 			return a.trans.Network.TimeoutNow("C", peer.RaftTarget("C", "C"), &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
-		}))
-		time.Sleep(5 * time.Second)
+		})
+		if time.Sleep(5 * time.Second); err == nil || c.Term() != term {
+			x.t.Errorf("a former leader's request to campaign returned %v, and the term went from %d to %d", err, term, c.Term())
+		}
 		x.take()
 	})
 }

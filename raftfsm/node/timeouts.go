@@ -17,7 +17,7 @@ type raftTimeouts struct {
 	mu sync.Mutex
 }
 
-// ReloadConfig implements raftlog.Limits. It keeps the current timeouts.
+// ReloadConfig implements raftlog.Raft. It keeps the current timeouts.
 func (t *raftTimeouts) ReloadConfig(c raft.ReloadableConfig) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

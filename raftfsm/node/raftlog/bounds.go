@@ -212,14 +212,9 @@ func (l *Log) NeedsSnapshot() bool {
 	return b.overBudget(applied)
 }
 
-// Limits is the part of raft.Raft that controls when the log is compacted.
-type Limits interface {
-	ReloadableConfig() raft.ReloadableConfig
-	ReloadConfig(raft.ReloadableConfig) error
-}
-
-// Attach makes the log adjust Raft's limits from now on. Their current values apply to a small state and small entries.
-func (l *Log) Attach(r Limits) {
+// adjustLimits makes the log adjust Raft's limits from now on. Their current values apply to a small state and small
+// entries.
+func (l *Log) adjustLimits(r Raft) {
 	b, config := l.bounded, r.ReloadableConfig()
 	kept, threshold := config.TrailingLogs, config.SnapshotThreshold
 	b.mu.Lock()

@@ -82,9 +82,12 @@ func (s *sizedSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{{Size: s.size}}, nil
 }
 
-// limits implements Limits.
+// limits implements Raft for a follower that has committed nothing.
 type limits raft.ReloadableConfig
 
+func (l *limits) State() raft.RaftState                   { return raft.Follower }
+func (l *limits) CurrentTerm() uint64                     { return 0 }
+func (l *limits) CommitIndex() uint64                     { return 0 }
 func (l *limits) ReloadableConfig() raft.ReloadableConfig { return raft.ReloadableConfig(*l) }
 
 func (l *limits) ReloadConfig(c raft.ReloadableConfig) error {

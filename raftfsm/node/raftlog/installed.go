@@ -1,41 +1,62 @@
 package raftlog
 
 import (
-	"errors"
 	"fmt"
 	"sync"
 
 	"github.com/hashicorp/raft"
 )
 
-// installable is a log store that makes hashicorp/raft discard the old log after installing a snapshot from the
-// leader. By default the library keeps the last entries, although some may never have been committed. If this node
-// later became leader, it would send those entries to lagging followers as if they were committed.
+// installable is a log store that keeps the log consistent with the snapshots (Raft paper, Figure 13).
 //
-// Discarding the log causes a second problem: the library still remembers the index of the last entry that it
-// wrote. That index can be beyond the snapshot if this node was a partitioned leader. The library then tries to
-// read the deleted entries, fails, and requests the snapshot again forever. This store therefore returns a
-// placeholder with term 0 for each deleted entry. A placeholder conflicts with any entry from the leader, so the
-// library overwrites it.
+// After installing a snapshot from the leader, hashicorp/raft keeps the last entries of the old log, although some may
+// never have been committed. If this node later became leader, it would send those entries to lagging followers. This
+// store makes the library discard that log, and then makes it forget the log's last entry (see forgetRequest).
 //
-// The remembered index cannot help this node win an election. Voters compare terms first, and a quorum already has
-// an entry from a later term than the deleted entries.
+// The library also knows nothing about the entries that a snapshot has replaced. It cannot look them up, and it takes
+// them for new if a delayed request contains them. This store therefore removes them from every request.
 type installable struct {
 	raft.LogStore
-	snapshots raft.SnapshotStore
+	snapshots   raft.SnapshotStore
+	commitIndex func() uint64
 
-	mu              sync.Mutex
-	end             raft.Log // The last entry covered by the snapshot. Only Index and Term are set.
-	lastPlaceholder uint64   // Index of the last placeholder entry; 0 if there are none.
+	mu sync.Mutex
+	// base is the last entry that may be missing from the log, because a snapshot covers it. It only advances.
+	base entryID
+	// discarded is true while the library remembers the last entry of a log that has been discarded.
+	discarded bool
 }
 
-func newInstallable(logs raft.LogStore, snapshots raft.SnapshotStore) (*installable, error) {
-	s := &installable{LogStore: logs, snapshots: snapshots}
+// entryID identifies a log entry.
+type entryID struct{ index, term uint64 }
+
+func newInstallable(logs raft.LogStore, snapshots raft.SnapshotStore, commitIndex func() uint64) (*installable, error) {
+	s := &installable{LogStore: logs, snapshots: snapshots, commitIndex: commitIndex}
 	list, err := snapshots.List()
 	if err == nil && len(list) > 0 {
-		s.end = raft.Log{Index: list[0].Index, Term: list[0].Term}
+		s.base = entryID{list[0].Index, list[0].Term}
 	}
 	return s, err
+}
+
+func (s *installable) state() (base entryID, discarded bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.base, s.discarded
+}
+
+func (s *installable) advance(to entryID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if to.index > s.base.index {
+		s.base = to
+	}
+}
+
+func (s *installable) setDiscarded(discarded bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.discarded = discarded
 }
 
 // IsMonotonic implements raft.MonotonicLogStore. The raft library calls it only after installing a snapshot, and
@@ -46,51 +67,53 @@ func (s *installable) IsMonotonic() bool {
 	if err != nil || len(list) == 0 {
 		return false
 	}
-	base := list[0]
+	end := entryID{list[0].Index, list[0].Term}
+	s.advance(end)
 	first, err := s.FirstIndex()
 	last, failed := s.LastIndex()
-	if err != nil || failed != nil || first > base.Index {
+	if err != nil || failed != nil || first > end.index {
 		return false
 	}
-	if last >= base.Index {
+	if last >= end.index {
 		var l raft.Log
-		if err := s.GetLog(base.Index, &l); err != nil || l.Term == base.Term {
+		if err := s.GetLog(end.index, &l); err != nil || l.Term == end.term {
 			return false
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.end, s.lastPlaceholder = raft.Log{Index: base.Index, Term: base.Term}, 0
-	if last >= base.Index {
-		s.lastPlaceholder = last
-	}
+	s.setDiscarded(true)
 	return true
 }
 
-// GetLog implements raft.LogStore. Installing a snapshot may have deleted entries that were newer than the
-// snapshot. For those entries, GetLog returns a placeholder with term 0.
-func (s *installable) GetLog(index uint64, l *raft.Log) error {
-	err := s.LogStore.GetLog(index, l)
-	if errors.Is(err, raft.ErrLogNotFound) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.end.Index < index && index <= s.lastPlaceholder {
-			*l = raft.Log{Index: index}
-			return nil
-		}
+// forgetRequest returns a request from the sender of a that makes the library forget the last entry of a discarded log.
+// It returns nil if there is no such entry. That entry can be beyond the snapshot if this node was a partitioned
+// leader. The library would then vote by it, and fail forever to read the entries before it.
+//
+// The library updates its last entry only when it stores one. The request therefore overwrites entry 0, which does not
+// exist: GetLog reports a conflict for it, and DeleteRange and StoreLogs do nothing.
+func (s *installable) forgetRequest(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	if _, discarded := s.state(); !discarded {
+		return nil
 	}
-	return err
+	return &raft.AppendEntriesRequest{RPCHeader: a.RPCHeader, Term: a.Term, Entries: []*raft.Log{{Type: raft.LogNoop}}}
 }
 
-// DeleteRange implements raft.LogStore. If all trailing entries are newer than this node's own snapshot, the raft library
-// deletes the snapshot's last entry. A new leader may have to continue from that entry, so afterSnapshot must know it.
+// GetLog implements raft.LogStore. See forgetRequest for entry 0.
+func (s *installable) GetLog(index uint64, l *raft.Log) error {
+	if index == 0 {
+		*l = raft.Log{Term: 1}
+		return nil
+	}
+	return s.LogStore.GetLog(index, l)
+}
+
+// DeleteRange implements raft.LogStore. Committed entries are deleted only when a snapshot covers them.
 func (s *installable) DeleteRange(first, last uint64) error {
-	if list, err := s.snapshots.List(); err == nil && len(list) > 0 && list[0].Index == last {
-		s.mu.Lock()
-		if last > s.end.Index {
-			s.end = raft.Log{Index: last, Term: list[0].Term}
-		}
-		s.mu.Unlock()
+	if first == 0 {
+		return nil // The log is empty.
+	}
+	var l raft.Log
+	if last <= s.commitIndex() && s.LogStore.GetLog(last, &l) == nil {
+		s.advance(entryID{l.Index, l.Term})
 	}
 	return s.LogStore.DeleteRange(first, last)
 }
@@ -98,37 +121,32 @@ func (s *installable) DeleteRange(first, last uint64) error {
 // StoreLog implements raft.LogStore.
 func (s *installable) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. The first write after a snapshot installation also discards the placeholders
-// that GetLog returned for deleted entries.
+// StoreLogs implements raft.LogStore. It rejects entries that a snapshot covers, because the library would adopt their
+// old lists of members.
 func (s *installable) StoreLogs(logs []*raft.Log) error {
-	s.mu.Lock()
-	hasPlaceholders, next := s.lastPlaceholder > 0, s.end.Index+1
-	s.mu.Unlock()
-	if hasPlaceholders && logs[0].Index != next {
-		return fmt.Errorf("log entry %d does not directly follow the snapshot at index %d", logs[0].Index, next-1)
+	base, discarded := s.state()
+	if first := logs[0].Index; first > base.index {
+		if err := s.LogStore.StoreLogs(logs); err != nil {
+			return err
+		}
+	} else if first != 0 {
+		return fmt.Errorf("log entry %d precedes the end of the snapshot at index %d", first, base.index)
 	}
-	err := s.LogStore.StoreLogs(logs)
-	if hasPlaceholders && err == nil {
-		s.mu.Lock()
-		s.lastPlaceholder = 0
-		s.mu.Unlock()
+	if discarded {
+		s.setDiscarded(false)
 	}
-	return err
+	return nil
 }
 
-// afterSnapshot adapts a request whose predecessor is the last entry of the snapshot. The raft library would
-// look up that entry in the log and fail. Its index and term are known to match, so afterSnapshot sets them to 0, which
-// makes the library skip the lookup. Other requests, and nil, are returned unchanged.
+// afterSnapshot returns the request without the part that a snapshot covers. That part is committed, so it matches the
+// leader's log. The result has no predecessor, which makes the library skip its consistency check.
 func (s *installable) afterSnapshot(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
-	if a == nil || a.PrevLogEntry == 0 {
+	base, _ := s.state()
+	if a.PrevLogEntry > base.index {
 		return a
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if a.PrevLogEntry != s.end.Index || a.PrevLogTerm != s.end.Term {
-		return a
-	}
-	known := *a
-	known.PrevLogEntry, known.PrevLogTerm = 0, 0
-	return &known
+	rest := *a
+	rest.PrevLogEntry, rest.PrevLogTerm = 0, 0
+	rest.Entries = a.Entries[min(base.index-a.PrevLogEntry, uint64(len(a.Entries))):]
+	return &rest
 }

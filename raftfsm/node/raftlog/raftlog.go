@@ -1,15 +1,18 @@
 // Package raftlog is the Raft log as hashicorp/raft sees it. It adds four layers to a store of log entries, which may
 // be on disk or in memory. The layers keep their own state only in memory. From the outermost to the innermost:
 //
-//   - installed.go discards a log that conflicts with a snapshot from the leader.
+//   - installed.go keeps the log consistent with the snapshots.
 //   - read_ahead.go limits how far Raft reads ahead of the state machine.
 //   - receipts.go records when each entry arrived, for the leader lease.
 //   - bounds.go limits the size of the log in bytes, and caches the newest entries.
+//
+// Every request from a leader passes through [Log.Admit], which adapts it to these layers. It also rejects a leader that
+// lacks committed entries (committed.go).
 package raftlog
 
 import (
 	"cmp"
-	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -24,8 +27,8 @@ type Config struct {
 	Snapshots raft.SnapshotStore
 	FSM       StateMachine
 	Now       func() time.Duration // The clock of the leader lease.
-	// CommittedAsLeader reports whether this node is the leader and has committed the entry with the given index.
-	CommittedAsLeader func(index uint64) bool
+	// Lost is called with the proof that the cluster has lost commits. The node must then leave the cluster.
+	Lost func(*LostCommit)
 
 	// Budget overrides the minimum size limit of the log, in bytes, unless it is 0.
 	Budget int64
@@ -39,7 +42,19 @@ type Log struct {
 	readAhead   *readAhead
 	receipts    *receipts
 	bounded     *boundedLog
-	leastBudget int64 // In bytes.
+	leastBudget int64                // In bytes.
+	raft        atomic.Pointer[Raft] // Nil until Attach is called.
+	leaders     leaders
+	lost        func(*LostCommit)
+}
+
+// Raft is the part of raft.Raft that the log uses.
+type Raft interface {
+	State() raft.RaftState
+	CurrentTerm() uint64
+	CommitIndex() uint64
+	ReloadableConfig() raft.ReloadableConfig
+	ReloadConfig(raft.ReloadableConfig) error
 }
 
 // The library detects this interface by a type assertion.
@@ -47,31 +62,65 @@ var _ raft.MonotonicLogStore = (*Log)(nil)
 
 // New wraps c.Store in all layers.
 func New(c Config) (_ *Log, err error) {
-	l := &Log{leastBudget: cmp.Or(c.Budget, logBudget)}
+	l := &Log{leastBudget: cmp.Or(c.Budget, logBudget), lost: c.Lost}
 	l.bounded = newBoundedLog(c.Store, l.leastBudget, c.Last, c.Sizes, c.OverBudget)
 	l.receipts = &receipts{LogStore: l.bounded, now: c.Now}
-	l.readAhead = &readAhead{LogStore: l.receipts, sizes: l.bounded, limit: l.leastBudget, fsm: c.FSM, committedAsLeader: c.CommittedAsLeader}
-	if l.installable, err = newInstallable(l.readAhead, c.Snapshots); err != nil {
+	l.readAhead = &readAhead{LogStore: l.receipts, sizes: l.bounded, limit: l.leastBudget, fsm: c.FSM,
+		committedAsLeader: func(index uint64) bool { return l.leads() && index <= l.commitIndex() }}
+	if l.installable, err = newInstallable(l.readAhead, c.Snapshots, l.commitIndex); err != nil {
 		return nil, err
 	}
 	return l, nil
 }
 
-// Admit adapts a request from the leader to this log. Raft must receive the first result in place of the request, and
-// then the second result, unless that is nil.
-func (l *Log) Admit(a *raft.AppendEntriesRequest) (first, second *raft.AppendEntriesRequest) {
-	first, second = l.readAhead.limitCommit(a), l.readAhead.repeatAfter(a)
-	return l.afterSnapshot(first), l.afterSnapshot(second)
+// Attach gives the log access to the Raft instance that uses it. It must be called before Admit.
+func (l *Log) Attach(r Raft) {
+	l.raft.Store(&r)
+	l.adjustLimits(r)
 }
 
-// DeleteRange implements raft.LogStore. It refuses to replace entries that the state machine has applied. A leader asks
-// for that only if nodes with reverted disks have elected it. This node's state would then no longer match its log, and
-// could spread if it became the leader.
-func (l *Log) DeleteRange(first, last uint64) error {
-	if oldest, _ := l.FirstIndex(); oldest != 0 && oldest < first && first <= l.readAhead.fsm.Applied() {
-		return fmt.Errorf("the leader lacks the committed entry %d, so the disks of other nodes were reverted; see docs/backup-and-recovery.md", first)
+func (l *Log) leads() bool {
+	r := l.raft.Load()
+	return r != nil && (*r).State() == raft.Leader
+}
+
+func (l *Log) commitIndex() uint64 {
+	if r := l.raft.Load(); r != nil {
+		return (*r).CommitIndex()
 	}
-	return l.installable.DeleteRange(first, last)
+	return 0
+}
+
+// Admit returns the requests that Raft must handle, in order, in place of a request from a leader. The response to the
+// last one answers the leader. Raft must not be handling another request.
+func (l *Log) Admit(a *raft.AppendEntriesRequest) ([]*raft.AppendEntriesRequest, error) {
+	commit := l.commitIndex() // Read before the term, so that no later term has committed it.
+	if a.Term < (*l.raft.Load()).CurrentTerm() {
+		return []*raft.AppendEntriesRequest{a}, nil // Raft rejects it.
+	}
+	if proof := l.checkCommitted(a, commit); proof != nil {
+		l.lost(proof)
+		return nil, proof
+	}
+	var requests []*raft.AppendEntriesRequest
+	if forget := l.forgetRequest(a); forget != nil {
+		requests = append(requests, forget)
+	}
+	if repeat := l.readAhead.repeatAt(a); repeat != nil {
+		requests = append(requests, l.afterSnapshot(repeat))
+	}
+	return append(requests, l.afterSnapshot(l.readAhead.limitCommit(a))), nil
+}
+
+// StoreLog implements raft.LogStore.
+func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
+
+// StoreLogs implements raft.LogStore.
+func (l *Log) StoreLogs(logs []*raft.Log) error {
+	if l.leads() {
+		l.leaders.note(logs[0].Term, "")
+	}
+	return l.installable.StoreLogs(logs)
 }
 
 // Stored reads a committed entry. Unlike GetLog, it never waits for the state machine.

@@ -93,16 +93,14 @@ func (r *readAhead) limitCommit(a *raft.AppendEntriesRequest) *raft.AppendEntrie
 	if n := len(a.Entries); n > 0 {
 		repeat.Entries, repeat.PrevLogEntry, repeat.PrevLogTerm = nil, a.Entries[n-1].Index, a.Entries[n-1].Term
 	}
-	// Raft verifies the log only up to PrevLogEntry, so the repeated request must not commit later entries.
-	repeat.LeaderCommitIndex = min(repeat.LeaderCommitIndex, repeat.PrevLogEntry)
 	r.withheld.Store(&repeat)
 	return &lower
 }
 
-// repeatAfter returns the request that raises the commit index after the given heartbeat, or nil if none is needed.
+// repeatAt returns the request that raises the commit index at the given heartbeat, or nil if none is needed.
 // An idle leader sends only heartbeats (see transport.Config.SkipWindow), so a follower cannot rely
 // on receiving the commit index again.
-func (r *readAhead) repeatAfter(heartbeat *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+func (r *readAhead) repeatAt(heartbeat *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	repeat := r.withheld.Load()
 	if repeat == nil || heartbeat.LeaderCommitIndex != 0 || heartbeat.Term != repeat.Term {
 		return nil

@@ -66,6 +66,9 @@ func newTrio(t *testing.T, wrap func(Network) raft.Transport) *trio {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if w, wrapped := trans.(*Transport); wrapped {
+			w.Attach(r)
+		}
 		c.rafts[string(s.ID)] = r
 		t.Cleanup(func() { _ = r.Shutdown().Error() })
 	}

@@ -35,11 +35,12 @@ func TestCandidateForgetsALostLeader(t *testing.T) {
 		header := func(id string) raft.RPCHeader {
 			return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)}
 		}
-		must.OK(t, others.InstallSnapshot("near", "near", &raft.InstallSnapshotRequest{
+		// The snapshot bypasses hasLastEntry, which would make the node a follower.
+		must.OK(t, w.call(raft.RPC{Reader: strings.NewReader(""), Command: &raft.InstallSnapshotRequest{
 			RPCHeader: header("lost"), SnapshotVersion: 1, Term: r.CurrentTerm(), LastLogIndex: 100, LastLogTerm: 1,
 			Configuration: raft.EncodeConfiguration(members), ConfigurationIndex: 1,
-		}, &raft.InstallSnapshotResponse{}, strings.NewReader("")))
-		w.Attach(r) // This follows the snapshot, so that hasLastEntry does not make the node a follower.
+		}}).Error)
+		w.Attach(r)
 		var answer raft.RequestPreVoteResponse
 		for begun := time.Now(); !answer.Granted && time.Since(begun) < 10*c.HeartbeatTimeout; time.Sleep(c.ElectionTimeout) {
 			must.OK(t, others.RequestPreVote("near", "near", &raft.RequestPreVoteRequest{
@@ -66,6 +67,7 @@ func TestRaftRunsWhileASnapshotArrives(t *testing.T) {
 			return io.NopCloser(bytes.NewReader(b)), err
 		}})
 		defer w.Close()
+		w.Attach(&raft.Raft{})
 		from, to := io.Pipe()
 		results := make(chan error, 2)
 		go func() {
@@ -86,6 +88,8 @@ func TestRaftRunsWhileASnapshotArrives(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = to.Close()
+		rpc = <-w.Consumer() // This is the question of hasLastEntry.
+		rpc.Respond(&raft.AppendEntriesResponse{Term: 4}, nil)
 		rpc = <-w.Consumer()
 		got := new(strings.Builder)
 		if _, err := io.Copy(got, rpc.Reader); err != nil || got.String() != "one two three" {
