@@ -22,7 +22,7 @@ type cluster struct {
 	members           []*member
 	history           history
 	log               commitLog
-	copies            copies
+	rules             *rules
 	timing            node.Timing
 	size              int
 	prelogMax         uint64
@@ -137,6 +137,7 @@ func newCluster(seed uint64, o options) *cluster {
 		verbose: os.Getenv("SIM_VERBOSE") != "", careless: o.careless}
 	c.history.clock = new(atomic.Int64)
 	c.log.init(c)
+	c.rules = newRules(c.fail)
 	c.net = newNetwork(c.random())
 	election := time.Duration(150+rng.IntN(600)) * time.Millisecond
 	c.timing = node.Timing{Election: election, Commit: time.Duration(5+rng.IntN(20)) * time.Millisecond,
@@ -257,6 +258,7 @@ func (c *cluster) heal() {
 			c.net.setCut(false, link{a.addr, b.addr})
 			c.net.setSlow(0, link{a.addr, b.addr})
 		}
+		a.mishaps.Store(nil)
 		if l := a.running(); l != nil {
 			l.disk.heal()
 			l.thaw()

@@ -42,15 +42,10 @@ func (i *image) clone() *image {
 
 // configuration returns the newest list of members on the disk, and its log index.
 func (i *image) configuration() (servers []raft.Server, index uint64) {
-	return i.configurationAt(i.last)
-}
-
-// configurationAt is like configuration, but ignores the log after the given index.
-func (i *image) configurationAt(last uint64) (servers []raft.Server, index uint64) {
 	if len(i.snapshots) > 0 {
 		servers, index = i.snapshots[0].meta.Configuration.Servers, i.snapshots[0].meta.ConfigurationIndex
 	}
-	for x := last; x > index && i.logs[x] != nil; x-- {
+	for x := i.last; x > index && i.logs[x] != nil; x-- {
 		if l := i.logs[x]; l.Type == raft.LogConfiguration {
 			return raft.DecodeConfiguration(l.Data).Servers, x
 		}
@@ -64,7 +59,6 @@ type disk struct {
 	gate    *gate
 	written func(*snapshot) // Called for every finished snapshot.
 	changed func(*image)    // Called after every write, with mu held.
-	stored  func(*raft.Log) // Called for every entry that becomes durable, with mu held.
 
 	mu      sync.Mutex
 	rng     *rand.Rand
@@ -74,10 +68,56 @@ type disk struct {
 	full    bool
 	broken  bool // Writes fail with an I/O error.
 	pending map[*func(*image)]struct{}
+
+	slowOneIn int // One in this many writes takes up to slowest; 0 means none.
+	slowest   time.Duration
+	next      failure       // How the next write fails, if it does.
+	failed    bool          // A single write has failed with an I/O error.
+	snapshot  chan struct{} // Closed when the next snapshot is begun.
+
+	watcher *watcher // Nil after a crash.
 }
 
-func newDisk(rng *rand.Rand, i *image) *disk {
-	return &disk{rng: rng, image: i, latency: time.Duration(1+rng.IntN(2000)) * time.Microsecond, pending: map[*func(*image)]struct{}{}}
+// failure is the outcome of a single write.
+type failure struct {
+	err   error
+	lands bool // The write takes effect nevertheless.
+}
+
+func newDisk(rng *rand.Rand, i *image, g *rules) *disk {
+	d := &disk{rng: rng, image: i, latency: time.Duration(1+rng.IntN(2000)) * time.Microsecond, pending: map[*func(*image)]struct{}{},
+		snapshot: make(chan struct{}), watcher: &watcher{rules: g}}
+	d.check((*watcher).starts)
+	return d
+}
+
+// check calls f with the content of the disk, and reports whether it did. It does not after a crash, or before the node
+// has an identity.
+func (d *disk) check(f func(*watcher, *image)) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.checkImage(d.image, f)
+}
+
+// checkImage is like check, for a caller that holds mu.
+func (d *disk) checkImage(i *image, f func(*watcher, *image)) bool {
+	if d.watcher == nil || i.identity.Node == "" {
+		return false
+	}
+	d.watcher.mu.Lock()
+	defer d.watcher.mu.Unlock()
+	f(d.watcher, i)
+	return true
+}
+
+// awaitSnapshot waits until the process begins to write a snapshot, or until closed is closed.
+func (d *disk) awaitSnapshot(closed <-chan struct{}) {
+	var begun chan struct{}
+	d.set(func(d *disk) { begun = d.snapshot })
+	select {
+	case <-begun:
+	case <-closed:
+	}
 }
 
 // crash returns a copy of the disk's current content. Later writes of the crashed process do not affect the copy.
@@ -90,8 +130,8 @@ func (d *disk) crash() *image {
 			(*op)(i)
 		}
 	}
-	d.full, d.broken = false, false
-	d.written, d.stored = func(*snapshot) {}, func(*raft.Log) {}
+	d.full, d.broken, d.next = false, false, failure{}
+	d.written, d.watcher = func(*snapshot) {}, nil
 	d.release()
 	return i
 }
@@ -120,7 +160,7 @@ func (d *disk) set(change func(*disk)) {
 }
 
 func (d *disk) heal() {
-	d.set(func(d *disk) { d.full, d.broken = false, false; d.release() })
+	d.set(func(d *disk) { d.full, d.broken, d.slowOneIn, d.next = false, false, 0, failure{}; d.release() })
 }
 
 func (d *disk) write(op func(*image)) error {
@@ -130,6 +170,9 @@ func (d *disk) write(op func(*image)) error {
 	d.pending[&op] = struct{}{}
 	defer delete(d.pending, &op)
 	took := time.Duration(1 + d.rng.Int64N(int64(d.latency)))
+	if d.slowOneIn > 0 && d.rng.IntN(d.slowOneIn) == 0 {
+		took += time.Duration(d.rng.Int64N(int64(d.slowest))) >> d.rng.IntN(6)
+	}
 	d.mu.Unlock()
 	time.Sleep(took)
 	d.mu.Lock()
@@ -145,18 +188,22 @@ func (d *disk) write(op func(*image)) error {
 	case d.broken:
 		return syscall.EIO
 	}
-	op(d.image)
-	d.changed(d.image)
-	return nil
+	f := d.next
+	d.next, d.failed = failure{}, d.failed || f.err == syscall.EIO
+	if f.err == nil || f.lands {
+		op(d.image)
+		d.changed(d.image)
+	}
+	return f.err
 }
 
 func (d *disk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }
 
 func (d *disk) StoreLogs(list []*raft.Log) error {
 	return d.write(func(i *image) {
+		d.checkImage(i, func(w *watcher, i *image) { w.stores(i, list) })
 		for _, l := range list {
 			i.logs[l.Index] = l
-			d.stored(l)
 			if i.first == 0 || l.Index < i.first {
 				i.first = l.Index
 			}
@@ -190,6 +237,7 @@ func (d *disk) LastIndex() (uint64, error) {
 
 func (d *disk) DeleteRange(first, last uint64) error {
 	return d.write(func(i *image) {
+		d.checkImage(i, func(w *watcher, i *image) { w.deletes(i, first, last) })
 		if i.first == 0 {
 			return // raft may delete from an empty log.
 		}
@@ -209,7 +257,10 @@ func (d *disk) DeleteRange(first, last uint64) error {
 }
 
 func (d *disk) Set(key, value []byte) error {
-	return d.write(func(i *image) { i.values[string(key)] = value })
+	return d.write(func(i *image) {
+		d.checkImage(i, func(w *watcher, i *image) { w.sets(i, string(key), value) })
+		i.values[string(key)] = value
+	})
 }
 
 func (d *disk) Get(key []byte) ([]byte, error) {
@@ -231,7 +282,12 @@ func (d *disk) Identity() seams.Identity {
 }
 
 func (d *disk) SetIdentity(id seams.Identity) error {
-	err := d.write(func(i *image) { i.identity = id })
+	err := d.write(func(i *image) {
+		first := i.identity.Node == ""
+		if i.identity = id; first {
+			d.checkImage(i, (*watcher).starts)
+		}
+	})
 	if errors.Is(err, syscall.ENOSPC) && d.Identity().Joining { // Removing the joining marker needs no space.
 		d.set(func(d *disk) { d.image.identity = id })
 		return nil
@@ -245,6 +301,10 @@ func (d *disk) Snapshots() raft.SnapshotStore { return (*snapshots)(d) }
 type snapshots disk
 
 func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+	(*disk)(s).set(func(d *disk) {
+		close(d.snapshot)
+		d.snapshot = make(chan struct{})
+	})
 	return &sink{disk: (*disk)(s), snapshot: snapshot{meta: raft.SnapshotMeta{
 		Version: version, ID: fmt.Sprint(term, "-", index), Index: index, Term: term, Configuration: c, ConfigurationIndex: at}}}, nil
 }
@@ -300,6 +360,7 @@ func (s *sink) Close() error {
 	written := s.disk.written
 	s.disk.mu.Unlock()
 	return s.disk.write(func(i *image) {
+		s.disk.checkImage(i, func(w *watcher, i *image) { w.snapshots(i, s.meta) })
 		written(&s.snapshot)
 		i.snapshots = append([]*snapshot{&s.snapshot}, i.snapshots...)
 		i.snapshots = i.snapshots[:min(2, len(i.snapshots))]

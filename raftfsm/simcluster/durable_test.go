@@ -2,94 +2,10 @@ package simcluster
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
-
-// copies records which members have ever had each entry on disk.
-type copies struct {
-	mu             sync.Mutex
-	holders        map[entryID][]string
-	configurations map[entryID][]raft.Server
-	compacted      map[string]uint64 // For each member, the last index in a snapshot with which it has started.
-}
-
-// addImage records the contents of a disk, which may come from another cluster.
-func (c *copies) addImage(member string, i *image) {
-	c.mu.Lock()
-	if c.holders == nil {
-		c.holders, c.configurations, c.compacted = map[entryID][]string{}, map[entryID][]raft.Server{}, map[string]uint64{}
-	}
-	if len(i.snapshots) > 0 {
-		c.compacted[member] = max(c.compacted[member], i.snapshots[0].meta.Index)
-	}
-	c.mu.Unlock()
-	for _, l := range i.logs {
-		c.add(member, l)
-	}
-}
-
-type entryID struct{ index, term uint64 }
-
-func (c *copies) add(member string, l *raft.Log) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	id := entryID{l.Index, l.Term}
-	if !slices.Contains(c.holders[id], member) {
-		c.holders[id] = append(c.holders[id], member)
-	}
-	if l.Type == raft.LogConfiguration {
-		c.configurations[id] = raft.DecodeConfiguration(l.Data).Servers
-	}
-}
-
-// onQuorum reports whether a quorum has stored the entry. A change of the members takes effect when it is logged, so
-// the quorum may be that of the given members or of any later ones.
-func (c *copies) onQuorum(l *raft.Log, members []raft.Server) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	holders := c.holders[entryID{l.Index, l.Term}]
-	suffices := func(servers []raft.Server) bool {
-		margin := 0
-		for _, s := range servers {
-			if s.Suffrage == raft.Voter && (slices.Contains(holders, string(s.ID)) || c.compacted[string(s.ID)] >= l.Index) {
-				margin++
-			} else if s.Suffrage == raft.Voter {
-				margin--
-			}
-		}
-		return margin > 0
-	}
-	for id, servers := range c.configurations {
-		if id.index > l.Index && suffices(servers) {
-			return true
-		}
-	}
-	return suffices(members)
-}
-
-// checkDurable fails the run unless the entry that a process is about to apply is on its own disk and on a quorum's.
-func (l *process) checkDurable(entry *raft.Log) {
-	var own, compacted bool
-	var members []raft.Server
-	l.disk.set(func(d *disk) {
-		stored := d.image.logs[entry.Index]
-		own = stored != nil && stored.Term == entry.Term
-		compacted = len(d.image.snapshots) > 0 && d.image.snapshots[0].meta.Index >= entry.Index
-		members, _ = d.image.configurationAt(entry.Index)
-	})
-	switch c := l.m.c; {
-	case compacted: // A snapshot from the leader has overtaken the entry.
-	case !own:
-		c.fail("%s applies entry %d before it has it on disk", l.m.name, entry.Index)
-	case !c.copies.onQuorum(entry, members) && !l.crashed.Load():
-		c.fail("%s applies entry %d before a quorum has it on disk", l.m.name, entry.Index)
-	}
-}
 
 // syncEndings are the ways in which a leader's stalled sync can end. Each leaves all processes running.
 var syncEndings = map[string]func(*nemesis, *process){
@@ -184,7 +100,7 @@ func (n *nemesis) enlist(m *member) {
 }
 
 // TestLeaderSync ends a leader's stalled sync in every way: in a cluster of three, while it shrinks to two voters and to
-// one, with one voter, and while it grows again. Every run checks each entry with checkDurable.
+// one, with one voter, and while it grows again. Every run checks that an entry is applied only when it is durable.
 func TestLeaderSync(t *testing.T) {
 	adjust := func(c *cluster) {
 		brief(c)

@@ -36,6 +36,8 @@ type member struct {
 	offset   time.Duration
 	retiring atomic.Bool  // The member is being removed, so its process may exit.
 	skew     atomic.Int64 // Error of the wall clock, in nanoseconds.
+	// mishaps, if set, decides the fate of each incoming Raft request.
+	mishaps atomic.Pointer[func(*process, any) mishap]
 }
 
 // process is one run of seqd on a member.
@@ -52,7 +54,6 @@ type process struct {
 	identity     atomic.Pointer[peer.Identity]
 	server       atomic.Pointer[served] // Nil until the node is open.
 	over         atomic.Bool
-	crashed      atomic.Bool
 	gone         chan struct{} // Closed when the process has shut down completely.
 }
 
@@ -102,11 +103,9 @@ func (m *member) start(join ...string) *process {
 	}
 	l := &process{m: m, gone: make(chan struct{})}
 	l.ctx, l.end = context.WithCancelCause(context.Background())
-	l.disk = newDisk(m.c.random(), m.image)
+	l.disk = newDisk(m.c.random(), m.image, m.c.rules)
 	l.disk.gate = &l.io
 	l.disk.written = m.c.log.snapshot
-	l.disk.stored = func(entry *raft.Log) { m.c.copies.add(l.id(), entry) }
-	m.c.copies.addImage(m.image.identity.Node, m.image)
 	l.disk.changed = func(i *image) { m.c.rejoin.Load().observe(l, i) }
 	l.host = m.c.net.boot(m.addr, &l.io)
 	l.identity.Store(&peer.Identity{NodeID: m.name})
@@ -127,7 +126,7 @@ func (m *member) start(join ...string) *process {
 		Identified: func(id peer.Identity) { l.identity.Store(&id) },
 		Fatal:      l.fatal,
 		Seams: seams.Node{Clock: m.clock(), Wall: m.wall, Boot: fmt.Sprint(m.name, "-", m.boot), Disk: l.disk,
-			Proposing: l.proposing, Applying: l.applying},
+			Proposing: l.proposing, Applying: l.applying, WrapNetwork: l.newWire, Started: l.started},
 	}
 	if m.c.archive != nil {
 		config.Archive = m.c.archive(l)
@@ -135,9 +134,6 @@ func (m *member) start(join ...string) *process {
 	go l.run(config)
 	return l
 }
-
-// id returns the process's Raft ID.
-func (l *process) id() string { return l.identity.Load().NodeID }
 
 // run opens the node, and closes it when the process ends.
 func (l *process) run(c node.Config) {
@@ -175,7 +171,6 @@ func (l *process) crash(silent bool) {
 		return
 	}
 	l.over.Store(true)
-	l.crashed.Store(true)
 	m.image = l.disk.crash()
 	m.c.net.kill(l.host, silent)
 	m.process = nil
@@ -209,7 +204,7 @@ func (l *process) fatal(err error) {
 		return
 	}
 	l.disk.mu.Lock()
-	broken := l.disk.broken
+	broken := l.disk.broken || l.disk.failed
 	l.disk.mu.Unlock()
 	if !broken && !l.m.retiring.Load() {
 		l.m.c.fail("%s ends itself: %v", l.m.name, err)
@@ -238,10 +233,13 @@ func (l *process) thaw() {
 
 // applying records an entry, unless the process has crashed. A sole voter can go on committing to its discarded disk.
 func (l *process) applying(entry *raft.Log) {
-	if !l.crashed.Load() {
-		l.checkDurable(entry)
+	if l.disk.check(func(w *watcher, i *image) { w.applies(i, entry) }) {
 		l.m.c.log.applying(entry)
 	}
+}
+
+func (l *process) started(r *raft.Raft) {
+	l.disk.check(func(w *watcher, _ *image) { w.raft = r })
 }
 
 // proposing occasionally delays a proposal, as a busy machine would.

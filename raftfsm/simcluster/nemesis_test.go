@@ -24,7 +24,7 @@ type fault struct {
 }
 
 func allFaults() []fault {
-	return []fault{
+	return append([]fault{
 		{"isolate", 3, (*nemesis).isolate},
 		{"one-way", 3, (*nemesis).oneWay},
 		{"split", 2, (*nemesis).split},
@@ -46,7 +46,7 @@ func allFaults() []fault {
 		{"snapshot", 2, (*nemesis).snapshot},
 		{"lose volume", 6, (*nemesis).loseVolume},
 		{"redirect", 3, (*nemesis).redirect},
-	}
+	}, mishaps...)
 }
 
 // injectFaults injects random faults for the duration d.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"seqd/raftfsm/node/transport"
 )
 
 // Node holds the simulation hooks of one node. With the zero value, the node uses the real clock and disk.
@@ -24,6 +26,10 @@ type Node struct {
 	Proposing func()
 	// Applying is called for every entry that the state machine applies.
 	Applying func(*raft.Log)
+	// WrapNetwork wraps the network below the node's transport, to observe or disturb Raft's messages.
+	WrapNetwork func(transport.Network) transport.Network
+	// Started is called when Raft has started, before it receives a request.
+	Started func(*raft.Raft)
 }
 
 // Propose calls the hook n.Proposing if it is set.

@@ -1,0 +1,160 @@
+package simcluster
+
+import (
+	"context"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// The faults in this file hit single requests and single writes, while everything around them works.
+
+var mishaps = []fault{
+	{"requests", 6, (*nemesis).disturbRequests},
+	{"backoff", 3, (*nemesis).deposeInBackoff},
+	{"slow writes", 3, (*nemesis).slowWrites},
+	{"failed write", 2, (*nemesis).failWrite},
+}
+
+// withMishaps lets choose decide the fate of each Raft request to a member, until the result is called.
+func (m *member) withMishaps(choose func(l *process, request any) mishap) (end func()) {
+	var mu sync.Mutex
+	locked := func(l *process, request any) mishap {
+		mu.Lock()
+		defer mu.Unlock()
+		return choose(l, request)
+	}
+	m.mishaps.Store(&locked)
+	return func() { m.mishaps.CompareAndSwap(&locked, nil) }
+}
+
+// disturbRequests delays, fails, repeats or reorders some of the requests to one member.
+func (n *nemesis) disturbRequests() {
+	m, rng, oneIn := n.other(n.victim()), n.c.random(), 1<<n.rng.IntN(5)
+	n.note("one in %d requests to %s has a mishap", oneIn, m.name)
+	defer m.withMishaps(func(l *process, request any) mishap {
+		a, isEntries := request.(*raft.AppendEntriesRequest)
+		if rng.IntN(oneIn) > 0 || isEntries && isHeartbeat(a) && rng.IntN(4) > 0 {
+			return mishap{unlimited: true}
+		}
+		d := time.Duration(rng.Int64N(int64(2*n.failoverTime()))) >> rng.IntN(8)
+		late := func(closed <-chan struct{}) { pause(closed, d) }
+		if rng.IntN(4) == 0 {
+			late = l.disk.awaitSnapshot
+		}
+		return []mishap{{lost: true}, {unanswered: true}, {before: d}, {after: d}, {late: late}, {lost: true, late: late}}[rng.IntN(6)]
+	})()
+	n.wait(3 * n.failoverTime())
+	n.note("the requests to %s work again", m.name)
+}
+
+// deposeInBackoff fails the leader's entries to one follower until it pauses for a while between its attempts, and then
+// makes another node the leader.
+func (n *nemesis) deposeInBackoff() {
+	old := n.c.leader()
+	if old == nil {
+		return
+	}
+	m, left := n.other(old), 4+n.rng.IntN(5)
+	reached, signal := context.WithTimeout(n.over, n.failoverTime())
+	defer signal()
+	n.note("%d requests from %s to %s fail", left, old.name, m.name)
+	end := m.withMishaps(func(_ *process, request any) mishap {
+		a, ok := request.(*raft.AppendEntriesRequest)
+		if !ok || isHeartbeat(a) || left == 0 {
+			return mishap{}
+		}
+		if left--; left == 0 {
+			signal()
+		}
+		return mishap{lost: true}
+	})
+	<-reached.Done()
+	end()
+	if _, s := old.open(); s != nil {
+		others := n.c.except(old, m)
+		n.note("transfer from %s: %v", old.name, s.node.Admin().Transfer(n.over, others[n.rng.IntN(len(others))].name))
+	}
+}
+
+// slowWrites delays some of one member's writes, so that a snapshot and the log can also overtake each other.
+func (n *nemesis) slowWrites() {
+	m := n.victim()
+	if l := m.running(); l != nil {
+		n.note("some writes of %s are slow", m.name)
+		oneIn := 2 << n.rng.IntN(5)
+		l.disk.set(func(d *disk) { d.slowOneIn, d.slowest = oneIn, 2*n.c.timing.Election })
+		n.wait(3 * n.failoverTime())
+		l.disk.set(func(d *disk) { d.slowOneIn = 0 })
+		n.note("the writes of %s are fast again", m.name)
+	}
+}
+
+// failWrite fails one write, which may have taken effect. If the process exits, it is restarted.
+func (n *nemesis) failWrite() {
+	m := n.victim()
+	if l := m.running(); l != nil {
+		f := []failure{{err: syscall.ENOSPC}, {err: syscall.EIO}, {err: syscall.EIO, lands: true}}[n.rng.IntN(3)]
+		n.note("a write of %s fails: %+v", m.name, f)
+		l.disk.set(func(d *disk) { d.next = f })
+		n.wait(n.failoverTime())
+		l.disk.set(func(d *disk) { d.next = failure{} })
+		m.start()
+	}
+}
+
+// TestMishaps runs with frequent snapshots, and with few other faults than those of this file.
+func TestMishaps(t *testing.T) {
+	faults := append([]fault{{"crash", 2, (*nemesis).crash}, {"isolate", 2, (*nemesis).isolate}, {"transfer", 2, (*nemesis).transfer},
+		{"snapshot", 4, (*nemesis).snapshot}, {"lose volume", 2, (*nemesis).loseVolume}}, mishaps...)
+	adjust := func(c *cluster) {
+		size := c.size
+		brief(c)
+		c.size, c.prelogMax, c.rows, c.think, c.trailingLogs = size, 0, 0, 100*time.Millisecond, 1+c.seed%8
+	}
+	runSeeds(t, 1, 6, func(seed uint64) *runResult { return simulate(t, seed, options{faults: faults, adjust: adjust}) })
+}
+
+// TestBackoff aims at the requests that a leader builds after a pause, when its commit index and its term have changed.
+func TestBackoff(t *testing.T) {
+	script := func(n *nemesis) {
+		for range 3 {
+			n.c.until(n.over, n.c.allReady)
+			n.deposeInBackoff()
+			n.outlastFailover()
+		}
+	}
+	runSeeds(t, 1, 2, func(seed uint64) *runResult { return simulate(t, seed, options{script: script, adjust: five}) })
+}
+
+// TestLateEntries delays the start of the log on its way to a new member, until that member installs a snapshot instead.
+func TestLateEntries(t *testing.T) {
+	script := func(n *nemesis) {
+		m := n.c.members[2]
+		held, signal := context.WithCancel(n.over)
+		defer signal()
+		n.c.until(n.over, n.c.complete)
+		defer m.withMishaps(func(l *process, request any) mishap {
+			if a, ok := request.(*raft.AppendEntriesRequest); ok && len(a.Entries) > 0 && a.PrevLogEntry == 0 {
+				signal()
+				return mishap{lost: true, late: l.disk.awaitSnapshot}
+			}
+			return mishap{}
+		})()
+		n.wipe(m)
+		<-held.Done()
+		n.note("snapshot: %v", n.c.serving().node.Admin().Snapshot(n.over))
+		if !n.c.until(n.over, m.ready) {
+			n.c.fail("%s has not joined by a snapshot", m.name)
+		}
+	}
+	adjust := func(c *cluster) {
+		rejoining(c)
+		c.setPast(noPast)
+		c.snapshotThreshold, c.trailingLogs = 1<<30, 2
+	}
+	runSeeds(t, 1, 2, func(seed uint64) *runResult { return simulate(t, seed, options{script: script, adjust: adjust}) })
+}
