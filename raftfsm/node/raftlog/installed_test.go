@@ -75,17 +75,18 @@ func TestVoteAfterSnapshot(t *testing.T) {
 	})
 }
 
-// A request that follows one snapshot is delayed until the follower is installing the next one, or has done so. It
+// A request that follows a node's own snapshot is delayed until the node is installing the leader's, or has done so. It
 // contains an old list of members.
 func TestLateEntriesKeepNewerMembers(t *testing.T) {
 	for _, delay := range []time.Duration{time.Second / 2, 2 * time.Second} {
-		withFollower(t, nil, func(f *follower) {
-			f.require("the first snapshot", f.install(2, entryID{10, 2}))
+		withFollower(t, rafttest.Commands(1, 10, 2), func(f *follower) {
+			f.require("the commit index", f.send(2, entryID{10, 2}, nil, 10))
+			must.OK(f.t, f.Snapshot().Error())
 			installed := make(chan bool)
 			go func() { installed <- f.install(2, entryID{100, 2}) }()
 			time.Sleep(delay)
 			f.send(2, entryID{10, 2}, []*raft.Log{{Index: 11, Term: 2, Type: raft.LogConfiguration, Data: rafttest.Members("near", "leader")}}, 11)
-			f.require("the second snapshot", <-installed)
+			f.require("the snapshot", <-installed)
 			first, _ := f.log.FirstIndex()
 			if got := f.GetConfiguration().Configuration().Servers; len(got) != 3 || first != 0 {
 				f.t.Errorf("after %v: the members are %v, and the log starts at %d", delay, got, first)
