@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,7 @@ type archiveSite struct {
 type archiveNode struct {
 	*proc.Process
 	dir, sql, peer, admin string
+	binary                string // Empty means the build under test.
 }
 
 func newArchiveSite(t *testing.T, nodes int) *archiveSite {
@@ -121,7 +123,9 @@ func (s *archiveSite) start(n *archiveNode, flags ...string) {
 			args = append(args, "--join", other.peer)
 		}
 	}
-	p, err := proc.Start(seqdserver.Cmd(s.t.Context(), args...), syscall.SIGKILL, func(line string) { s.public(line) })
+	cmd := seqdserver.Cmd(s.t.Context(), args...)
+	cmd.Path = cmp.Or(n.binary, cmd.Path)
+	p, err := proc.Start(cmd, syscall.SIGKILL, func(line string) { s.public(line) })
 	must.OK(s.t, err)
 	n.Process = p
 	s.t.Cleanup(func() {
@@ -229,6 +233,13 @@ func (s *archiveSite) awaitAttached() {
 	s.t.Helper()
 	s.awaitCommand(`archive: +attached, postgres://`+s.pg.Addr(), "cluster", "status")
 	s.awaitCommand(`^0 healthy`, "health")
+}
+
+// lead makes a node the leader.
+func (s *archiveSite) lead(n *archiveNode) {
+	s.t.Helper()
+	id := s.await(`(?m)^(\S+) +`+regexp.QuoteMeta(n.peer)+`\s`, func() string { return s.seqd("cluster", "status", "--node", n.peer) })
+	s.awaitCommand(`^0 `, "cluster", "transfer", id)
 }
 
 // awaitWaiting waits until a node is live but unready, and gives the reason to clients and health checks.
