@@ -25,7 +25,8 @@ type Disk struct {
 	free func() (free, total uint64, err error) // Nil without a data directory.
 
 	mu      sync.Mutex // Held while the file system is queried.
-	checked time.Time
+	checked time.Time  // End of the latest query.
+	slow    bool       // That query took at least spaceCheckInterval.
 	full    atomic.Bool
 
 	meter          *syncMeter
@@ -55,25 +56,36 @@ func freeSpace(dir string) (free, total uint64, err error) {
 
 // Check returns SQLSTATE 53100 (disk_full) if too little disk space is free. If the file system cannot be queried,
 // it returns nil, so that the write is attempted anyway. While one call queries the file system, which can hang, other
-// calls use the previous result.
+// calls use the previous result. So does every call while queries are slow, because each proposal would wait for one.
 func (d *Disk) Check() error {
 	if d.dir == nil {
 		return nil
 	}
 	if d.mu.TryLock() {
-		if now := time.Now(); now.Sub(d.checked) >= spaceCheckInterval {
-			d.queries.run(func() {
-				free, total, err := d.free()
-				d.full.Store(err == nil && free < min(reserveBytes, total/reserveFraction))
-			})
-			d.checked = now
+		switch {
+		case time.Since(d.checked) < spaceCheckInterval:
+			d.mu.Unlock()
+		case d.slow:
+			go d.queryAndUnlock()
+		default:
+			d.queryAndUnlock()
 		}
-		d.mu.Unlock()
 	}
 	if d.WasFull() {
 		return DiskFullError()
 	}
 	return nil
+}
+
+func (d *Disk) queryAndUnlock() {
+	defer d.mu.Unlock()
+	began := time.Now()
+	d.queries.run(func() {
+		free, total, err := d.free()
+		d.full.Store(err == nil && free < min(reserveBytes, total/reserveFraction))
+	})
+	d.checked = time.Now()
+	d.slow = d.checked.Sub(began) >= spaceCheckInterval
 }
 
 // WasFull reports whether the latest check found too little free space.

@@ -22,10 +22,11 @@ import (
 // page that points to them.
 const syncsPerCommit = 2
 
-// timedAppendMax is the size in bytes of the largest append whose duration is mostly that of its syncs.
+// timedAppendMax is the size in bytes of the largest append whose duration is mostly that of its syncs. A larger one may
+// take as long as its parts would in separate appends.
 const timedAppendMax = 1 << 20
 
-// countedLog counts the syncs of a log file. bolt does not expose their duration, so it times the small transactions.
+// countedLog counts the syncs of a log file. bolt does not expose their duration, so it times whole transactions.
 type countedLog struct {
 	seams.Log
 	syncs *syncMeter
@@ -44,13 +45,15 @@ func (c countedLog) StoreLogs(logs []*raft.Log) error {
 	for _, l := range logs {
 		size += len(l.Data)
 	}
-	if size > timedAppendMax {
-		return c.count(c.Log.StoreLogs(logs))
+	store := func() error { return c.Log.StoreLogs(logs) }
+	if parts := (size + timedAppendMax - 1) / timedAppendMax; parts > 1 {
+		return c.count(c.syncs.timeLarge(parts*syncsPerCommit, store))
 	}
-	return c.count(c.syncs.time(syncsPerCommit, func() error { return c.Log.StoreLogs(logs) }))
+	return c.count(c.syncs.time(syncsPerCommit, store))
 }
 
-// DeleteRange implements seams.Log.
+// DeleteRange implements seams.Log. It is not timed, because its duration depends on the range. An append that waits for
+// it includes that wait in its own time.
 func (c countedLog) DeleteRange(first, last uint64) error {
 	return c.count(c.Log.DeleteRange(first, last))
 }

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// The duration of a sync always includes the writes that it makes durable. A file system that writes through, such as one
+// mounted with -o sync, waits for the device in the write, and then has nothing left to sync.
+
 const (
 	// SlowSync is the duration from which a sync counts as slow. A renewal of the leader lease may wait for one other
 	// write, and two renewals must fit into a lease, so slower syncs leave the leader without a lease at times.
@@ -42,7 +45,7 @@ type timedSync struct {
 	total, each time.Duration // Durations of the whole operation, and of one sync in it.
 }
 
-// time calls f, which performs the given number of syncs, and records its duration.
+// time calls f, which performs the given number of syncs and their writes, and records its duration.
 func (m *syncMeter) time(syncs int, f func() error) (err error) {
 	began := time.Now()
 	m.running.run(func() {
@@ -51,6 +54,23 @@ func (m *syncMeter) time(syncs int, f func() error) (err error) {
 		}
 		err = f()
 	})
+	m.record(began, syncs)
+	return err
+}
+
+// timeLarge is like time for an operation that does the work of the given number of syncs, but mostly by writing data. It
+// records only a slow one, because a fast one shows the disk's bandwidth, and its latency may still be high.
+func (m *syncMeter) timeLarge(syncs int, f func() error) error {
+	began := time.Now()
+	err := f()
+	if time.Since(began) >= time.Duration(syncs)*SlowSync {
+		m.record(began, syncs)
+	}
+	return err
+}
+
+// record notes an operation that has just ended.
+func (m *syncMeter) record(began time.Time, syncs int) {
 	took := time.Since(began)
 	each := took / time.Duration(syncs)
 	if each >= SlowSync {
@@ -64,7 +84,6 @@ func (m *syncMeter) time(syncs int, f func() error) (err error) {
 		m.forgetBefore(began.Add(-syncWindow))
 		m.recent = append(m.recent, timedSync{began.Add(took), took, each})
 	}
-	return err
 }
 
 func (m *syncMeter) forgetBefore(t time.Time) {

@@ -217,15 +217,17 @@ type syncedFile struct {
 }
 
 // WriteAt implements tail.File.
-func (f *syncedFile) WriteAt(b []byte, offset int64) (int, error) { return f.file.WriteAt(b, offset) }
+func (f *syncedFile) WriteAt(b []byte, offset int64) (int, error) { return writeAt(f.file, b, offset) }
+
+// writeAt is a variable so that tests can slow it down.
+var writeAt = (*os.File).WriteAt
+
+// Time implements tail.File.
+func (f *syncedFile) Time(write func() error) error { return f.syncs.time(1, write) }
 
 // Sync implements tail.File.
-func (f *syncedFile) Sync() error {
+func (f *syncedFile) Sync() (err error) {
 	f.syncs.count.Add(1)
-	return f.syncs.time(1, f.sync)
-}
-
-func (f *syncedFile) sync() (err error) {
 	if onOneProc() {
 		err = f.syncAsync()
 	} else {

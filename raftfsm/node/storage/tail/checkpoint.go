@@ -111,9 +111,9 @@ func (l *Log) beginCheckpoint(entries []*raft.Log, last uint64) {
 func (l *Log) writeRecord(record extent) error {
 	c := l.checkpoint
 	if c == nil || c.step != writeHeader {
-		return write(l.file, record)
+		return l.writeTimed(record)
 	}
-	return l.endStep(write(l.file, record, c.headerBlock()))
+	return l.endStep(l.writeTimed(record, c.headerBlock()))
 }
 
 // continueInBackground starts the checkpoint's next step, if that writes to the body.
@@ -137,7 +137,7 @@ func (l *Log) runStep(c *checkpoint) error {
 	case storeEntries:
 		return l.Log.StoreLogs(c.entries)
 	case writeHeader:
-		return write(l.file, c.headerBlock())
+		return l.writeTimed(c.headerBlock())
 	}
 	return l.Set([]byte(Key), le.AppendUint64(nil, c.header.generation))
 }

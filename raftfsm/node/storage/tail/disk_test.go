@@ -101,6 +101,8 @@ func (d *disk) WriteAt(b []byte, offset int64) (int, error) {
 	})
 }
 
+func (d *disk) Time(write func() error) error { return write() }
+
 func (d *disk) Sync() error {
 	return d.step(func(happens func() bool) {
 		for i, versions := range d.unsynced {

@@ -52,6 +52,9 @@ type File interface {
 	io.Closer
 	// Sync returns when the earlier writes are durable.
 	Sync() error
+	// Time calls write, which writes a record or the header and then syncs it, and returns its error. The file can thus
+	// measure the latency of the disk, whichever of the two calls does the waiting.
+	Time(write func() error) error
 }
 
 // limits bounds the work of a checkpoint.
@@ -178,6 +181,12 @@ func write(file File, extents ...extent) error {
 		}
 	}
 	return file.Sync()
+}
+
+// writeTimed is like write, for the few blocks that an append or a checkpoint waits for. Resume and Start write up to the
+// whole file, so their duration would show the disk's bandwidth and not its latency.
+func (l *Log) writeTimed(extents ...extent) error {
+	return l.file.Time(func() error { return write(l.file, extents...) })
 }
 
 func (l *Log) attach(file File) {
