@@ -15,13 +15,16 @@ import (
 
 // These tests cover code that relies on undocumented behavior of hashicorp/raft.
 
-// waitingRaft starts the only voter of a cluster, with timeouts that never expire. It has a snapshot of entry 10 in term 2,
-// which is followed by the given entries.
-func waitingRaft(t *testing.T, entries []*raft.Log) *raft.Raft {
+// waitingRaft starts one of two voters, with timeouts that never expire. It has a snapshot of entry 10 in term 2, which is
+// followed by the given entries. The channel receives its requests to the other voter, which never answers.
+func waitingRaft(t *testing.T, entries []*raft.Log) (*raft.Raft, <-chan raft.RPC) {
 	c, store, snapshots := raft.DefaultConfig(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 	c.LocalID, c.LogOutput, c.HeartbeatTimeout, c.ElectionTimeout = "A", io.Discard, never, never
 	_, network := raft.NewInmemTransport("A")
-	sink, err := snapshots.Create(raft.SnapshotVersionMax, 10, 2, raft.Configuration{Servers: []raft.Server{{ID: "A", Address: "A"}}}, 1, network)
+	_, other := raft.NewInmemTransport("B")
+	network.Connect("B", other)
+	members := raft.Configuration{Servers: []raft.Server{{ID: "A", Address: "A"}, {ID: "B", Address: "B"}}}
+	sink, err := snapshots.Create(raft.SnapshotVersionMax, 10, 2, members, 1, network)
 	must(t, err)
 	must(t, sink.Close())
 	must(t, store.StoreLogs(entries))
@@ -29,14 +32,15 @@ func waitingRaft(t *testing.T, entries []*raft.Log) *raft.Raft {
 	r, err := raft.NewRaft(c, &rafttest.Recorder{}, store, store, snapshots, network)
 	must(t, err)
 	t.Cleanup(func() { must(t, r.Shutdown().Error()) })
-	return r
+	return r, other.Consumer()
 }
 
 // TestStatsShowLastEntry checks the names of the statistics. A missing one would read as 0.
 func TestStatsShowLastEntry(t *testing.T) {
 	for want, entries := range map[[2]uint64][]*raft.Log{{2, 10}: nil, {3, 12}: rafttest.Noops(11, 12, 3)} {
 		synctest.Test(t, func(t *testing.T) {
-			if term, index := lastEntry(waitingRaft(t, entries)); [2]uint64{term, index} != want {
+			r, _ := waitingRaft(t, entries)
+			if term, index := lastEntry(r); [2]uint64{term, index} != want {
 				t.Errorf("the last entry has term %d and index %d, want %v", term, index, want)
 			}
 		})
@@ -46,16 +50,23 @@ func TestStatsShowLastEntry(t *testing.T) {
 // TestTimeoutsChangeAtOnce checks that new timeouts replace a running timer, and survive a change of the log's limits.
 func TestTimeoutsChangeAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &raftTimeouts{Raft: waitingRaft(t, nil)}
+		waiting, requests := waitingRaft(t, nil)
+		r := &raftTimeouts{Raft: waiting}
 		stale := r.ReloadableConfig()
-		if time.Sleep(365 * 24 * time.Hour); r.State() != raft.Follower {
-			t.Fatalf("a node that must not campaign is a %v", r.State())
+		expect := func(step string, least, most int) {
+			t.Helper()
+			if time.Sleep(5 * time.Second); len(requests) < least || len(requests) > most {
+				t.Errorf("%s: %d elections in all, want %d to %d", step, len(requests), least, most)
+			}
 		}
+		expect("without timeouts", 0, 0)
+		r.set(time.Second, time.Hour)
+		if must(t, r.ReloadConfig(stale)); r.ReloadableConfig().HeartbeatTimeout != time.Second {
+			t.Errorf("a change of the log's limits has reverted the timeouts: %+v", r.ReloadableConfig())
+		}
+		expect("with a heartbeat timeout", 1, 1)
 		r.set(time.Second, time.Second)
-		must(t, r.ReloadConfig(stale))
-		if time.Sleep(3 * time.Second); r.State() != raft.Leader || r.ReloadableConfig().ElectionTimeout != time.Second {
-			t.Errorf("the node is a %v with the settings %+v", r.State(), r.ReloadableConfig())
-		}
+		expect("with a shorter election timeout", 3, 6)
 	})
 }
 

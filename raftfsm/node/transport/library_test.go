@@ -130,3 +130,14 @@ func TestElectionStartsAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestSilentRemovedNodeGetsNoRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := New(scripted{Network: Loopback("near"), entries: func(*raft.AppendEntriesRequest) { t.Error("a request was sent") }}, Config{})
+		r := soleVoter(t, w)
+		time.Sleep(time.Minute)
+		if err := w.AppendEntries("far", "far", &raft.AppendEntriesRequest{Term: r.CurrentTerm()}, &raft.AppendEntriesResponse{}); err != errNotMember {
+			t.Errorf("a heartbeat returned %v", err)
+		}
+	})
+}
