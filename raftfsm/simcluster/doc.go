@@ -16,9 +16,15 @@
 //   - delayed proposals
 //   - a lost volume, after which the node rejoins with its old ID. A second fault hits one step of the rejoin.
 //   - a member's address that leads to another member
+//   - a single Raft request that is delayed, repeated, reordered or lost, or whose response is
+//   - a single write that is slow, or that fails with or without taking effect
 //
 // As in TCP, packet loss delays bytes instead of dropping them. Very old replies can therefore arrive, and one
 // connection can overtake another.
+//
+// Every Raft message and every write is checked against Raft's rules as it happens, whether or not a violation would
+// do harm in that run (see rules_test.go). The rules cover terms and votes, the log, commits, snapshots and changes of
+// the members. TestRules validates each of them.
 //
 // The sessions call nextval with and without CACHE, read positions, call setval in both directions, and run ALTER
 // … RESTART, CREATE and DROP. They also read rows, and run transactions that insert, update and delete rows of
@@ -56,6 +62,8 @@
 //
 // TestLeaderSync aims faults at a sync that the leader overlaps with replication, while the cluster shrinks to one voter
 // and grows again (see durable_test.go).
+//
+// TestMishaps, TestBackoff and TestLateEntries concentrate on single requests and writes (see mishaps_test.go).
 //
 // TestRejoin combines every step of a rejoin with every second fault (see volume_test.go).
 //
