@@ -44,15 +44,9 @@ func administer(command string, c *config.Cluster, out io.Writer) error {
 			err = printDetached(reply, out, os.Stderr)
 		}
 	case "cluster remove <id>":
-		before, _ := node.StatusHere(ctx) // Only for the address. If the node is unreachable, Remove reports that.
-		if err = node.Remove(ctx, c.Remove.ID); err == nil {
-			_, err = fmt.Fprintf(out, "node %s removed (its address was %s)\n", c.Remove.ID, or(before.AddressOf(c.Remove.ID), "unknown"))
-		}
+		err = remove(ctx, node, c.Remove.ID, out)
 	case "cluster transfer", "cluster transfer <to>":
-		before, _ := node.StatusHere(ctx) // If the node is unreachable, Transfer reports that.
-		if err = node.Transfer(ctx, before.IDOf(c.Transfer.To)); err == nil {
-			_, err = fmt.Fprintln(out, "leadership transferred")
-		}
+		err = transfer(ctx, node, c.Transfer.To, out)
 	case "cluster join <address>":
 		err = join(ctx, node, &c.Join, out)
 	case "cluster skip", "cluster skip <steps>":
@@ -67,6 +61,38 @@ func administer(command string, c *config.Cluster, out io.Writer) error {
 		return fmt.Errorf("%w; check the outcome with `seqd cluster status`", err)
 	}
 	return err
+}
+
+// remove runs "seqd cluster remove". It sends the member's ID, because a leader of an earlier release knows no names.
+func remove(ctx context.Context, node *peer.AdminClient, name string, out io.Writer) error {
+	before := members(ctx, node)
+	id, err := before.IDOf(name)
+	if err == nil {
+		err = node.Remove(ctx, id)
+	}
+	if err == nil {
+		_, err = fmt.Fprintf(out, "node %s removed (its address was %s)\n", name, or(before.AddressOf(id), "unknown"))
+	}
+	return err
+}
+
+// transfer runs "seqd cluster transfer". Like remove, it sends the member's ID.
+func transfer(ctx context.Context, node *peer.AdminClient, to string, out io.Writer) error {
+	before := members(ctx, node)
+	id, err := before.IDOf(before.IDAt(to))
+	if err == nil {
+		err = node.Transfer(ctx, id)
+	}
+	if err == nil {
+		_, err = fmt.Fprintln(out, "leadership transferred")
+	}
+	return err
+}
+
+// members returns the node's list of members. It is empty if the node is unreachable, which the next request reports.
+func members(ctx context.Context, node *peer.AdminClient) *peer.Status {
+	s, _ := node.StatusBrief(ctx)
+	return &s
 }
 
 // checkHealth runs "seqd health" and returns its exit status.

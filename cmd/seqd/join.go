@@ -21,7 +21,7 @@ func join(ctx context.Context, n *peer.AdminClient, c *config.Join, out io.Write
 		status, err := n.StatusHere(ctx)
 		if err == nil && status.ClusterID != "" && len(status.Nodes) > 1 && status.AddressOf(status.Node) != "" &&
 			(reply.Cluster == "" || status.ClusterID == reply.Cluster) {
-			_, err = fmt.Fprintf(out, "node %s is a member of cluster %s, with the address %s\n", status.Node, status.ClusterID, status.AddressOf(status.Node))
+			_, err = fmt.Fprintf(out, "node %s is a member of cluster %s, with the address %s\n", peer.NameOf(status.Node), status.ClusterID, status.AddressOf(status.Node))
 			return err
 		}
 		select {

@@ -115,7 +115,7 @@ func probeMember(t *peer.Transport, addr string) probe {
 // identifies itself as a node of this cluster.
 func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, assumeDown []string, out io.Writer) error {
 	for _, id := range assumeDown {
-		if !slices.ContainsFunc(others, func(x peer.NodeStatus) bool { return x.ID == id }) {
+		if !slices.ContainsFunc(others, func(x peer.NodeStatus) bool { return peer.NameOf(x.ID) == id }) {
 			return fmt.Errorf("--assume-down %q: the cluster has no other member with this node ID", id)
 		}
 	}
@@ -129,7 +129,7 @@ func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, as
 	var leader, hint string
 	for i, x := range others {
 		p := probes[i]
-		where := x.ID + " at " + x.Addr
+		where := peer.NameOf(x.ID) + " at " + x.Addr
 		switch {
 		case !p.accepts:
 			fmt.Fprintf(out, "node %s does not accept connections, so it is considered down (%v)\n", where, p.err)
@@ -139,7 +139,7 @@ func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, as
 			if a := p.status.Archive; a == nil || a.State != peer.ArchiveFenced { // The leader of a fenced cluster never serves.
 				leader = or(leader, p.status.Describe(p.status.Leader))
 			}
-		case slices.Contains(assumeDown, x.ID):
+		case slices.Contains(assumeDown, peer.NameOf(x.ID)):
 			fmt.Fprintf(out, "node %s accepts connections, but is considered down because of --assume-down\n", where)
 			continue
 		case p.err != nil:

@@ -223,7 +223,8 @@ func (c *Checker) compare(own peer.DigestReply, others []peer.DigestReply) {
 		if r.Sum == own.Sum {
 			c.config.Logger.Info("replicas match", "node", r.Node, "index", r.Index)
 		} else {
-			difference = fmt.Sprintf("nodes %q and %q had different data at Raft log entry %d", min(own.Node, r.Node), max(own.Node, r.Node), r.Index)
+			a, b := peer.NameOf(own.Node), peer.NameOf(r.Node)
+			difference = fmt.Sprintf("nodes %q and %q had different data at Raft log entry %d", min(a, b), max(a, b), r.Index)
 			c.logDifference(difference)
 		}
 		c.mu.Lock()

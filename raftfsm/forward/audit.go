@@ -12,6 +12,7 @@ import (
 	"seqd/engine/sequence"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/peer"
 	"seqd/raftfsm/usage"
 )
 
@@ -121,7 +122,7 @@ func (b *Backend) identify(runs []engine.AllocationRecord) []engine.AllocationRe
 		if _, known := who[t.PID]; !known {
 			who[t.PID] = b.holder(t.PID)
 		}
-		t.Holder, t.Node = who[t.PID], b.name
+		t.Holder, t.Node = who[t.PID], peer.NameOf(b.name)
 		if many {
 			t.PID = 0
 		}

@@ -190,7 +190,7 @@ func (m Member) name() string { return peer.Name(m.ID, m.Addr) }
 func errNoAnswer(m Member, cause error, format string, args ...any) *sqlstate.Error {
 	if sqlstate.CodeOf(cause) == sqlstate.FeatureNotSupported {
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported, format, args...).WithDetail("The node runs an older release.").
-			WithHint("Run the statement on node %q, or upgrade that node.", m.ID)
+			WithHint("Run the statement on node %q, or upgrade that node.", peer.NameOf(m.ID))
 	}
 	if errors.Is(cause, peer.ErrLost) {
 		cause = errUnresponsive // The call only read, so its outcome does not matter.

@@ -14,6 +14,7 @@ import (
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/peer"
 	"seqd/raftfsm/usage"
 )
 
@@ -76,7 +77,7 @@ func (s *Sequence) Unused(session uint32, b sequence.Block, why engine.SkipReaso
 	if db, ok := s.b.node.Catalog().DatabaseByOID(s.id.Database); ok && s.b.usage != nil && db.Audited(s.id.Sequence) {
 		taker := engine.Taker{PID: session}
 		if session == 0 {
-			taker.Node = s.b.name
+			taker.Node = peer.NameOf(s.b.name)
 		}
 		s.b.addRecord(s.id, engine.AllocationRecord{Block: b, Fate: engine.Skipped(why), Taker: taker})
 	}

@@ -108,14 +108,14 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 		return context.Cause(ctx)
 	}
 	defer n.unlockMembers()
-	servers := n.servers()
+	servers := n.servers() // A name is not enough here, or a replaced data directory could displace its successor.
 	i := slices.IndexFunc(servers, func(x raft.Server) bool { return string(x.ID) == r.ID })
 	if i < 0 {
-		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no node %q", r.ID)
+		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no node %q with this data directory", peer.NameOf(r.ID))
 	}
 	for _, x := range servers {
 		if string(x.Address) == r.Addr && string(x.ID) != r.ID {
-			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already has the address %s", x.ID, r.Addr).
+			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already has the address %s", peer.NameOf(string(x.ID)), r.Addr).
 				WithHint("If that node now has a different address, start it first, so that the cluster learns its new address.")
 		}
 	}
@@ -153,14 +153,14 @@ func (n *Node) checkNodeAt(ctx context.Context, id, addr, cluster string) error 
 	status, err := n.config.Peer.Admin(addr).StatusHere(ask)
 	switch {
 	case err != nil:
-		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q is unreachable at %s: %w", id, addr, err).
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q is unreachable at %s: %w", peer.NameOf(id), addr, err).
 			WithHint("Check the address that the node advertises.")
 	case status.Node != id:
 		n.config.Peer.Client(addr, peer.StreamAdmin).Disconnect() // The address may be correct at the next attempt.
-		return sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to node %q, not %q", addr, status.Node, id).
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to %s", addr, peer.WrongNode(status.Node, id)).
 			WithHint("Check the DNS record or the proxy of this address, and --cluster-advertise on both nodes.")
 	case cluster != "" && status.ClusterID != cluster:
-		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q at %s belongs to another cluster", id, addr)
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q at %s belongs to another cluster", peer.NameOf(id), addr)
 	}
 	return nil
 }

@@ -14,8 +14,12 @@ import (
 // A starting node cannot tell from its own log how far behind it is, so it asks the leader. It uses only requests that
 // every release answers. The node passes two stages.
 //
-// First, a joining node is admitted when it has the entry that added it. The entries before that one may name the same
-// node ID as a voter, even as the only one, but they mean an earlier member whose votes and log are lost.
+// First, a joining node is admitted when it has the entry that added it. Its ID is new, but it can still be taken for
+// an earlier member whose votes and log are lost:
+//   - Releases up to 0.5.0 do not check which node answers at an address. A candidate or a deposed leader that has missed
+//     the replacement counts this node's answers for the old member.
+//   - Releases up to 0.6.0 reuse the ID. If one of them began the join, the earlier entries may name this node as a voter,
+//     even as the only one.
 //
 // Invariant: until it is admitted, a node neither campaigns, votes nor serves, and no leader promotes it. The cluster
 // therefore never needs it for a quorum, and it can wait for a leader. The data directory records this stage.

@@ -89,7 +89,7 @@ func (n *Node) called(call peer.ForeignCall) {
 	if own == call.From.ClusterID || n.callers.closed {
 		return // The node has joined the caller's cluster meanwhile, or is closed.
 	}
-	by := fmt.Sprintf("node %q (%s) of cluster %s", call.From.NodeID, call.Host, call.From.ClusterID)
+	by := fmt.Sprintf("node %q (%s) of cluster %s", peer.NameOf(call.From.NodeID), call.Host, call.From.ClusterID)
 	if !isNew && !n.callers.restored {
 		if c := n.callers.seen[call.From]; c != nil && !c.warned {
 			c.warned = true

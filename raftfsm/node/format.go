@@ -6,6 +6,7 @@ import (
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/peer"
 )
 
 // A node stops if it finds a command or field in the Raft log that it does not understand. A new command or field
@@ -53,7 +54,7 @@ func (n *Node) commonFormat() (common uint64, err error) {
 		case failed != nil:
 			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not get the data format version of node %s: %w", n.name(string(x.ID)), failed)
 		case status.Node != string(x.ID):
-			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to node %q, not %q", x.Address, status.Node, x.ID)
+			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to %s", x.Address, peer.WrongNode(status.Node, string(x.ID)))
 		}
 		if version := uint64(status.Version); version < common {
 			common = version

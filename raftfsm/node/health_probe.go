@@ -252,7 +252,7 @@ func (n *Node) ask(ctx context.Context, others []raft.Server) (answers []peer.St
 			answers = append(answers, all[i])
 			n.noteDisk(all[i].Node, all[i].Disk)
 		} else {
-			missing = append(missing, fmt.Sprintf("%s at %s", x.ID, x.Address))
+			missing = append(missing, fmt.Sprintf("%s at %s", peer.NameOf(string(x.ID)), x.Address))
 		}
 	}
 	return answers, missing

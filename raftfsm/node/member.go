@@ -118,10 +118,10 @@ func (m members) Expected(addr, answered string) string {
 	return ""
 }
 
-// name returns the ID and the cluster address of a member, for use in a message.
+// name returns the name and the cluster address of a member, for use in a message.
 func (n *Node) name(id string) string { return peer.Name(id, n.addressOf(id)) }
 
-// memberNames lists the IDs and cluster addresses of all members, for use in a message.
+// memberNames lists the names and cluster addresses of all members, for use in a message.
 func (n *Node) memberNames() string {
 	var names []string
 	for _, s := range n.servers() {
@@ -172,13 +172,16 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 	if _, err := n.awaitServing(ctx); err != nil {
 		return err
 	}
+	to, err := n.idOf(to)
 	switch {
+	case err != nil:
+		return err
 	case to == n.identity.Node:
 		return nil
 	case n.onlyVoter():
 		return sqlstate.New(sqlstate.ObjectInUse, "cannot transfer leadership: this node is the only voter")
 	case to != "" && !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == to && s.Suffrage == raft.Voter }):
-		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no voter %q", to)
+		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no voter %q", peer.NameOf(to))
 	}
 	n.awaitTarget(to)
 	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
@@ -268,7 +271,7 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 				var err error
 				// If that node also believes that it leads, it would answer StatusHere by asking this node again.
 				other, err = n.config.Peer.Admin(x.Addr).StatusBrief(ctx)
-				// A node that has lost its data responds with the same ID, but belongs to no cluster.
+				// A node that has lost its data may respond with the same ID, but belongs to no cluster.
 				if err != nil || other.Node != x.ID || other.ClusterID != s.ClusterID || other.Starting() {
 					x.Heard = n.trans.Progress(s.Term, raft.ServerID(x.ID)).Heard
 					return

@@ -157,7 +157,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	if err := n.prepareJoin(ctx, r); err != nil {
 		return peer.JoinReply{}, err
 	}
-	if err := n.retireOldProcess(term, r.ID); err != nil {
+	if err := n.retireRecords(term, r.ID); err != nil {
 		return peer.JoinReply{}, err
 	}
 	m := codec.Member{ID: r.ID, Address: r.Addr, Version: uint64(r.Version), Voter: !r.NonVoter}
@@ -179,42 +179,53 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes(), Founded: founded, Term: term}, nil
 }
 
-// prepareJoin returns an error if a node cannot be added to the cluster. It also removes the member that the new node
-// replaces: a voter that has lost its data, or a non-voter that an interrupted join has left behind.
+// prepareJoin returns an error if a node cannot be added to the cluster. It also removes the members that the new node
+// replaces: the member at its address, which has lost its data, and a stopped non-voter with its name.
 //
-// A voter that has lost its data has also lost the record of its votes, and could vote twice in one term. It starts
-// Raft only after its removal is committed, and it votes again only after it has caught up.
+// A node of an earlier release rejoins with the ID of the member that it replaces, but has lost the record of its votes.
+// It starts Raft only after that voter's removal is committed, and it votes again only after it has caught up.
 func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
-	var replaced *raft.Server
-	for _, x := range n.servers() {
-		sameID, sameAddr := string(x.ID) == r.ID, string(x.Address) == r.Addr
-		switch {
-		case sameID && !sameAddr && x.Suffrage == raft.Voter:
-			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %s is already a member", n.name(r.ID)).
-				WithHint("If the node has lost its data directory and has a new address, remove it from the cluster first: seqd cluster remove %s", r.ID)
-		case sameAddr && (!sameID || x.Suffrage == raft.Voter):
-			replaced = &x
-		}
-	}
-	if err := n.checkNodeAt(ctx, r.ID, r.Addr, ""); err != nil || replaced == nil {
+	members := n.nodes()
+	replaced, err := n.namesakes(n.identity.Cluster, members, r)
+	if err != nil {
 		return err
 	}
-	// The request may be a delayed copy. Only the process at the member's address can show that the member is gone.
+	for _, x := range members {
+		if x.Addr == r.Addr {
+			replaced = append(replaced, x.ID)
+		}
+	}
+	if err := n.checkNodeAt(ctx, r.ID, r.Addr, ""); err != nil || len(replaced) == 0 {
+		return err
+	}
+	// The request may be a delayed copy. Only the process at the new address can show that it still wants to join.
 	there, err := n.config.Peer.Identify(r.Addr)
 	if err != nil {
-		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q is unreachable at %s: %w", r.ID, r.Addr, err)
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q is unreachable at %s: %w", peer.NameOf(r.ID), r.Addr, err)
 	}
 	if there.ClusterID != "" {
-		return sqlstate.Errorf(sqlstate.ObjectInUse, "node %s is already a member", n.name(string(replaced.ID)))
+		return sqlstate.Errorf(sqlstate.ObjectInUse, "node %s is already a member", n.name(replaced[0]))
 	}
-	n.config.Logger.Warn("replacing a member that has lost its data", "node", replaced.ID, "address", r.Addr, "new_node", r.ID)
-	return n.remove(ctx, string(replaced.ID))
+	for _, id := range replaced {
+		if slices.ContainsFunc(members, func(x peer.NodeStatus) bool { return x.ID == id && x.ID == r.ID && !x.Voter }) {
+			continue // The node repeats its request, or runs an earlier release. Its entry is only updated.
+		}
+		n.config.Logger.Warn("replacing a member that has lost its data", "node", id, "address", r.Addr, "new_node", r.ID)
+		if err := n.remove(ctx, id); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// Remove removes the node with the given ID from the cluster.
-func (a admin) Remove(ctx context.Context, id string) error {
+// Remove removes the node with the given name or ID from the cluster.
+func (a admin) Remove(ctx context.Context, name string) error {
 	n := a.n
 	if _, err := n.awaitServing(ctx); err != nil {
+		return err
+	}
+	id, err := n.idOf(name)
+	if err != nil {
 		return err
 	}
 	if id != n.identity.Node {
@@ -240,7 +251,7 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		if term := n.gate.current(); term != 0 && n.hasMemberRecord(id) {
 			return n.logRemoval(term, id) // A leader failed in the middle of this node's join or removal.
 		}
-		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no node %q", id)
+		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no node %q", peer.NameOf(id))
 	}
 	return n.onLeadershipLoop(ctx, func() error {
 		if n.leadership == nil {

@@ -8,6 +8,7 @@ import (
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/node/storage"
+	"seqd/raftfsm/peer"
 )
 
 // checkNotNested returns an error if the data directory is new, and is above or below an existing one. Such a node may
@@ -48,7 +49,7 @@ func (n *Node) awaitClusterIfNested(ctx context.Context) error {
 			if other, err := n.config.Peer.Identify(addr); err == nil && other.ClusterID != "" {
 				return nil
 			} else if err == nil {
-				fresh[other.NodeID] = true
+				fresh[peer.NameOf(other.NodeID)] = true
 			}
 		}
 		if expect := n.config.BootstrapExpect; expect >= max(2, len(n.config.Join)) && len(fresh) == expect-1 {

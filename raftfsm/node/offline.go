@@ -75,13 +75,21 @@ func (n *Node) OfflineLag(ctx context.Context, w codec.OfflineWait, limit time.D
 	}
 }
 
-// retireOldProcess is called before a node joins. If its ID is already in use, the earlier process may still be running
-// and hold an offline lease. Recording that process as removed keeps the new node's reports from counting for it.
-func (n *Node) retireOldProcess(term uint64, id string) error {
-	if !n.hasMemberRecord(id) || len(n.fsm.OfflineSequences()) == 0 && len(n.fsm.Offline().Unconfirmed) == 0 {
-		return nil
+// retireRecords is called before the node with the given ID joins, and deletes two kinds of member records:
+//   - The record of a node that Raft does not list, which an interrupted join or removal has left behind. No later node
+//     has that ID, so every new leader would wait for its offline lease.
+//   - The record with the joining node's own ID, which an earlier release reuses. The earlier process may still hold an
+//     offline lease, and the new node's reports must not count for it.
+func (n *Node) retireRecords(term uint64, id string) error {
+	leases := len(n.fsm.OfflineSequences()) > 0 || len(n.fsm.Offline().Unconfirmed) > 0
+	for _, m := range n.fsm.Members() {
+		if m.ID == id && leases || m.ID != id && n.addressOf(m.ID) == "" {
+			if err := n.logRemoval(term, m.ID); err != nil {
+				return err
+			}
+		}
 	}
-	return n.logRemoval(term, id)
+	return nil
 }
 
 func (n *Node) hasMemberRecord(id string) bool {

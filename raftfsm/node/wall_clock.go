@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/raftfsm/peer"
 	"seqd/raftfsm/wallclock"
 )
 
@@ -19,7 +20,7 @@ func (n *Node) wall() time.Time {
 		return n.config.Seams.Wall()
 	}
 	if chaosWall != nil {
-		return chaosWall(n.identity.Node)
+		return chaosWall(peer.NameOf(n.identity.Node))
 	}
 	return time.Now()
 }
@@ -38,7 +39,7 @@ func (n *Node) voterClocks() (voters []wallclock.Voter) {
 		voters = append(voters, func(ctx context.Context) (time.Time, error) {
 			status, err := n.config.Peer.Admin(string(x.Address)).StatusHere(ctx)
 			if err == nil && (status.Node != string(x.ID) || status.Clock == 0) {
-				err = fmt.Errorf("node %s did not report its clock", x.ID)
+				err = fmt.Errorf("node %s did not report its clock", peer.NameOf(string(x.ID)))
 			}
 			return time.UnixMilli(status.Clock), err
 		})

@@ -1,13 +1,14 @@
 package offline
 
 import (
-	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/lease"
+	"seqd/raftfsm/peer"
 )
 
 // Lag describes the nodes that a committed change is still waiting for.
@@ -36,9 +37,11 @@ func (l Lag) Error(cause error) *sqlstate.Error {
 }
 
 func (l Lag) names() string {
-	quoted := make([]string, len(l.Nodes))
-	for i, node := range l.Nodes {
-		quoted[i] = fmt.Sprintf("%q", node)
+	var quoted []string
+	for _, id := range l.Nodes {
+		if name := peer.Name(id, ""); !slices.Contains(quoted, name) { // A replaced member has its successor's name.
+			quoted = append(quoted, name)
+		}
 	}
 	switch len(quoted) {
 	case 0:

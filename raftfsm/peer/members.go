@@ -66,11 +66,15 @@ func (t *Transport) checkMember(addr, answered string) error {
 
 // wrongNode logs that another node has answered at a member's address, and returns the error for the connection.
 func (t *Transport) wrongNode(addr, want, got string) error {
-	if t.refusals.Due([2]string{addr, got}, time.Now()) > 0 {
-		t.config.Logger.Warn("another node answers at a member's address", "node", want, "address", addr, "answered", got,
-			"effect", "the member counts as down", "remedy", "check the DNS record or the proxy of this address, and --cluster-advertise on both nodes")
+	remedy := "check the DNS record or the proxy of this address, and --cluster-advertise on both nodes"
+	if NameOf(got) == NameOf(want) {
+		remedy = "the node runs with another data directory than the member, so check its --data-dir and its volume"
 	}
-	return refusef("address %s leads to node %q, not %q", addr, got, want)
+	if t.refusals.Due([2]string{addr, got}, time.Now()) > 0 {
+		t.config.Logger.Warn("another node answers at a member's address", "node", NameOf(want), "address", addr, "answered", NameOf(got),
+			"effect", "the member counts as down", "remedy", remedy)
+	}
+	return refusef("address %s leads to %s", addr, WrongNode(got, want))
 }
 
 // misdirected is a Raft connection to the wrong node. It sends only the first byte of a request, which is its type.

@@ -2,18 +2,8 @@ package peer
 
 import (
 	"context"
-	"fmt"
 	"sync"
 )
-
-// Name returns a node's ID and cluster address for use in a message. It omits an unknown address. A node without a
-// cluster port has its ID in place of an address.
-func Name(id, addr string) string {
-	if addr == "" || addr == id {
-		return fmt.Sprintf("%q", id)
-	}
-	return fmt.Sprintf("%q at %s", id, addr)
-}
 
 // Starting reports whether the responding node has not started Raft yet. Such a node reports only its identity.
 func (s *Status) Starting() bool { return s.Started.IsZero() && len(s.Nodes) == 0 }
@@ -28,22 +18,36 @@ func (s *Status) AddressOf(id string) string {
 	return ""
 }
 
-// Describe is like Name for a member of the cluster, but does not quote the ID.
+// Describe is like Name for a member of the cluster, but does not quote the name.
 func (s *Status) Describe(id string) string {
 	if addr := s.AddressOf(id); addr != "" && addr != id {
-		return id + " at " + addr
+		return NameOf(id) + " at " + addr
 	}
-	return id
+	return NameOf(id)
 }
 
-// IDOf returns the ID of the member that has the given ID or cluster address. It returns any other name unchanged.
-func (s *Status) IDOf(name string) string {
+// IDOf is like Resolve for the members of the cluster.
+func (s *Status) IDOf(name string) (string, error) {
+	var ids []string
 	for _, n := range s.Nodes {
-		if n.Addr == name && s.AddressOf(name) == "" {
-			return n.ID
+		ids = append(ids, n.ID)
+	}
+	return Resolve(name, ids)
+}
+
+// IDAt returns the ID of the member that has the given cluster address. It returns a member's name, and any other
+// text, unchanged.
+func (s *Status) IDAt(addr string) string {
+	found := addr
+	for _, n := range s.Nodes {
+		if NameOf(n.ID) == addr {
+			return addr
+		}
+		if n.Addr == addr {
+			found = n.ID
 		}
 	}
-	return name
+	return found
 }
 
 // StatusBrief is like StatusHere, but asks a leader not to query the other nodes for their lag. The request differs

@@ -402,7 +402,7 @@ func (t *Transport) serve(conn, raw net.Conn) {
 	t.mu.Unlock()
 	defer t.serving.Done()
 	err = serveConn(t.ctx, conn, h, from)
-	t.config.Logger.Debug("cluster connection closed", "node", from.NodeID, "stream", s.String(), "error", err)
+	t.config.Logger.Debug("cluster connection closed", "node", NameOf(from.NodeID), "stream", s.String(), "error", err)
 }
 
 // logRefusal logs a refused connection, at most once an hour per host and reason. An unwanted node, such as one

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/raftfsm/peer"
 )
 
 // This file makes a node lose its volume and rejoin with the same ID and address. It follows the rejoin by polling, so
@@ -154,7 +155,7 @@ func (j *rejoin) step(joiner, lead seqdserver.OwnView) joinStep {
 	}
 	var member, voter bool
 	for _, x := range lead.Nodes {
-		if x.ID == seqdserver.NodeID(j.follower) {
+		if peer.NameOf(x.ID) == seqdserver.NodeID(j.follower) {
 			member, voter = true, x.Voter
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"math"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -115,7 +116,7 @@ func (w *adminServer) state() (s admin.State) {
 	health := x.node.Health()
 	leader, _, _ := x.node.Leader()
 	s = admin.State{
-		Health: health, Leader: leader, Leads: x.node.Serving() && health.OK(), Lease: x.node.Holds(), Silence: x.node.Silence(),
+		Health: health, Leader: peer.NameOf(leader), Leads: x.node.Serving() && health.OK(), Lease: x.node.Holds(), Silence: x.node.Silence(),
 		Term: status.Term, LastIndex: status.LastIndex, Commit: status.Commit, Applied: status.Applied, Snapshot: status.Snapshot,
 		Stalled: status.DiskFull, DiskFree: status.free, DiskSize: status.size,
 		Sessions: connections.Sessions, Pending: connections.Pending, Accepted: connections.Accepted, Errors: x.directory.Sessions.Errors(),
@@ -137,9 +138,7 @@ func (w *adminServer) state() (s admin.State) {
 	s.Sequences, s.KeyStates = x.exhaustion.metrics, x.exhaustion.keys.metrics
 	s.Offline, s.Archive, s.CatchingUp = x.offline, x.archiveState, !x.node.CaughtUp()
 	if s.Leads { // A leader with a hung disk may have been replaced without noticing.
-		for _, f := range x.node.Followers() {
-			s.Followers = append(s.Followers, admin.Follower{Node: f.ID, Address: f.Addr, Answers: f.Answers, Behind: f.Behind})
-		}
+		s.Followers = followers(x.node.Followers())
 	}
 	if c := x.access.certificates; c != nil {
 		s.Certificates = append(s.Certificates, admin.Certificate{For: "clients", Ends: c.Expiry()})
@@ -148,4 +147,17 @@ func (w *adminServer) state() (s admin.State) {
 		s.Certificates = append(s.Certificates, admin.Certificate{For: "cluster", Ends: c.expiring.NotAfter})
 	}
 	return s
+}
+
+// followers converts the leader's view of the other nodes for the metrics. A label must be unique, so members with the
+// same name, which a leader of an earlier release can have added, are shown with their IDs.
+func followers(all []node.Follower) (list []admin.Follower) {
+	for _, f := range all {
+		name := peer.NameOf(f.ID)
+		if slices.ContainsFunc(all, func(o node.Follower) bool { return o.ID != f.ID && peer.NameOf(o.ID) == name }) {
+			name = f.ID
+		}
+		list = append(list, admin.Follower{Node: name, Address: f.Addr, Answers: f.Answers, Behind: f.Behind})
+	}
+	return list
 }

@@ -9,6 +9,7 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/peer"
 )
 
 // Seed is the state with which a new cluster starts.
@@ -63,7 +64,7 @@ func Create(path, node string, seed func(Identity) Seed) error {
 	}
 	defer d.close()
 	if !d.fresh {
-		return fmt.Errorf("data directory %s is not empty: it holds the data of node %q; choose a different directory", path, d.identity.Node)
+		return fmt.Errorf("data directory %s is not empty: it holds the data of node %q; choose a different directory", path, peer.NameOf(d.identity.Node))
 	}
 	if err := errors.Join(d.writeSeed(seed(d.identity)), d.RemoveClaim()); err != nil {
 		return fmt.Errorf("data directory %s: %w", path, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"seqd/raftfsm/node/storage/tail"
+	"seqd/raftfsm/peer"
 )
 
 // Stopped is the locked and verified data directory of a node that is not running.
@@ -72,7 +73,7 @@ func (s *Stopped) Replay(fsm raft.FSM) (r Replayed, err error) {
 	}
 	err = s.dir.readLog(s.found, func(log *logStore, _ *tail.Log) error { return s.applyLog(fsm, log, &r) })
 	if err == nil && s.dir.joining && r.Index == 0 {
-		err = fmt.Errorf("node %q joined its cluster but never received any data, so there is nothing to recover", s.Identity.Node)
+		err = fmt.Errorf("node %q joined its cluster but never received any data, so there is nothing to recover", peer.NameOf(s.Identity.Node))
 	}
 	return r, err
 }

@@ -104,7 +104,7 @@ func (c *Cluster) LeaderAsSeenBy(i int) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return v.Leader, nil
+	return peer.NameOf(v.Leader), nil
 }
 
 // Leader waits until a node reports itself as the leader, and returns its index.
@@ -139,7 +139,7 @@ func (c *Cluster) awaitLeader(problem string, ok func(*status.View) bool) (int, 
 			v, err := c.Status(i)
 			if err != nil {
 				fmt.Fprintf(&last, "%s: %v\n", NodeID(i), err)
-			} else if v.Leader != NodeID(i) {
+			} else if peer.NameOf(v.Leader) != NodeID(i) {
 				fmt.Fprintf(&last, "%s: the leader is %q\n", NodeID(i), v.Leader)
 			} else if ok(v) {
 				return i, nil

@@ -40,11 +40,12 @@ func (h Health) String() string {
 	return h.Level.String() + ": " + oneLine(text)
 }
 
-func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
+// oneLine prepares a node's report for the output. An earlier release reports IDs in place of names.
+func oneLine(text string) string { return strings.Join(strings.Fields(peer.WithNames(text)), " ") }
 
 func (h *Health) add(level Level, format string, args ...any) {
 	h.Level = max(h.Level, level)
-	h.Reasons = append(h.Reasons, fmt.Sprintf(format, args...))
+	h.Reasons = append(h.Reasons, peer.WithNames(fmt.Sprintf(format, args...)))
 }
 
 // maxLag is the replication lag, in Raft log entries, above which the cluster is degraded. A smaller lag is normal
@@ -119,7 +120,7 @@ func (v *View) Problem(n peer.NodeStatus) (text string, serves bool) {
 	case n.DiskFull:
 		return "has a full disk", false
 	case health != nil && !health.OK():
-		return "cannot serve: " + health.Detail, false
+		return "cannot serve: " + peer.WithNames(health.Detail), false
 	case n.Disk.Slow > 0:
 		return peer.SlowDisk(n.Disk.Slow), true
 	case *n.Lag > maxLag:

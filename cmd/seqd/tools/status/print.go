@@ -17,7 +17,7 @@ func (v *View) Print(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	lease := "none"
 	if v.LeaseHolder != "" {
-		lease = fmt.Sprintf("%s, %s left", v.LeaseHolder, v.LeaseLeft.Round(10*time.Millisecond))
+		lease = fmt.Sprintf("%s, %s left", peer.NameOf(v.LeaseHolder), v.LeaseLeft.Round(10*time.Millisecond))
 	}
 	committed, applied, format := fmt.Sprint(v.Commit), fmt.Sprint(v.Applied), fmt.Sprint(max(1, v.Format))
 	if v.ClusterID != "" && v.Commit == 0 {
@@ -25,7 +25,7 @@ func (v *View) Print(out io.Writer) error {
 		committed, applied, format = "unknown until this node hears from a leader", "unknown", "unknown"
 	}
 	for _, row := range [][2]string{
-		{"cluster", cmp.Or(v.ClusterID, "none yet")}, {"leader", cmp.Or(v.Leader, "none")}, {"term", fmt.Sprint(v.Term)},
+		{"cluster", cmp.Or(v.ClusterID, "none yet")}, {"leader", cmp.Or(peer.NameOf(v.Leader), "none")}, {"term", fmt.Sprint(v.Term)},
 		{"committed", committed}, {"applied", applied}, {"lease", lease},
 		{"format", fmt.Sprintf("%s (this node supports up to %d)", format, v.Version)}, {"as seen by", v.Describe(v.Node)},
 	} {
@@ -45,7 +45,7 @@ func (v *View) Print(out io.Writer) error {
 	}
 	for _, member := range members {
 		if health := v.healthOf(member); health != nil && !health.OK() {
-			fmt.Fprintf(w, "unavailable:\t%s (%s): %s\n", member.ID, health.Reason, oneLine(health.Detail))
+			fmt.Fprintf(w, "unavailable:\t%s (%s): %s\n", peer.NameOf(member.ID), health.Reason, oneLine(health.Detail))
 		}
 	}
 	if err := w.Flush(); err != nil || len(v.Nodes) == 0 {
@@ -101,10 +101,12 @@ type node struct {
 	Serving *bool        `json:"serving"`
 	Reason  *peer.Reason `json:"unavailable_reason"`
 	Message *string      `json:"unavailable_message"`
+	// RaftID identifies the member's data directory, whereas ID is its name.
+	RaftID string `json:"raft_id"`
 }
 
 func (v *View) describe(member peer.NodeStatus) node {
-	n := node{ID: member.ID, Address: member.Addr, Role: "voter", State: "up", DiskFull: member.DiskFull,
+	n := node{ID: peer.NameOf(member.ID), RaftID: member.ID, Address: member.Addr, Role: "voter", State: "up", DiskFull: member.DiskFull,
 		Release: nullIfZero(member.Release), MaxFormat: member.Version,
 		Started: nullIfZero(member.Started.UTC()), LastContact: nullIfZero(member.Heard.UTC())}
 	switch {
@@ -117,7 +119,7 @@ func (v *View) describe(member peer.NodeStatus) node {
 		n.State = "down"
 	}
 	if health := v.healthOf(member); health != nil {
-		n.Serving, n.Reason, n.Message = new(health.OK()), nullIfZero(health.Reason), nullIfZero(health.Detail)
+		n.Serving, n.Reason, n.Message = new(health.OK()), nullIfZero(health.Reason), nullIfZero(peer.WithNames(health.Detail))
 	}
 	if v.fromLeader() {
 		n.Lag = member.Lag
@@ -136,8 +138,8 @@ func nullIfZero[T comparable](value T) *T {
 // PrintJSON writes the output of "seqd cluster status --json".
 func (v *View) PrintJSON(out io.Writer, h Health) error {
 	r := report{Health: h.Level.String(), Reasons: append([]string{}, h.Reasons...), Cluster: nullIfZero(v.ClusterID),
-		Leader: nullIfZero(v.Leader), LeaderAddress: nullIfZero(v.LeaderAddr), Term: v.Term, Committed: v.Commit, Applied: v.Applied,
-		Format: max(1, v.Format), SeenBy: v.Node, Nodes: []node{}, Archive: v.describeArchive()}
+		Leader: nullIfZero(peer.NameOf(v.Leader)), LeaderAddress: nullIfZero(v.LeaderAddr), Term: v.Term, Committed: v.Commit, Applied: v.Applied,
+		Format: max(1, v.Format), SeenBy: peer.NameOf(v.Node), Nodes: []node{}, Archive: v.describeArchive()}
 	for _, member := range v.Nodes {
 		r.Nodes = append(r.Nodes, v.describe(member))
 	}

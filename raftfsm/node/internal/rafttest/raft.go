@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"seqd/raftfsm/peer"
 )
 
 // Recorder is a state machine that records the entries that it applies.
@@ -60,13 +62,15 @@ type Firewall struct {
 	Cuts *Cuts
 }
 
-func (f *Firewall) out(to raft.ServerID) error { return f.Cuts.check(f.From + ">" + string(to)) }
+func (f *Firewall) out(to raft.ServerID) error {
+	return f.Cuts.check(f.From + ">" + peer.NameOf(string(to)))
+}
 
 // AppendEntries implements raft.Transport.
 func (f *Firewall) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	err := f.out(id)
 	if heartbeat := len(a.Entries) == 0 && a.PrevLogEntry == 0 && a.LeaderCommitIndex == 0; err == nil && !heartbeat {
-		err = f.Cuts.check("entries " + f.From + ">" + string(id)) // raft backs off replication after failures, but not heartbeats.
+		err = f.Cuts.check("entries " + f.From + ">" + peer.NameOf(string(id))) // raft backs off replication after failures, but not heartbeats.
 	}
 	if err != nil {
 		return err
