@@ -26,7 +26,7 @@ func TestMovedMembers(t *testing.T) {
 			}
 			eventually(t, "the new address everywhere", func() bool {
 				for _, n := range x.running() {
-					if len(n.servers()) != 4 || n.addressOf(m.name) != m.addr {
+					if len(n.servers()) != 4 || n.addressOf(m.id()) != m.addr {
 						return false
 					}
 				}

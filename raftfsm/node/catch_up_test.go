@@ -33,6 +33,7 @@ func (l entryLimit) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *ra
 }
 
 // rejoinTrial is a cluster whose founder A has lost its data. It can copy only entries that name it as the only voter.
+// It begins to rejoin under its old ID, as an earlier release does.
 type rejoinTrial struct {
 	*testCluster
 	id   engine.SequenceID
@@ -59,6 +60,7 @@ func withRejoinTrial(t *testing.T, test func(*testing.T, *rejoinTrial, *testNode
 		x.openAll(b, c)()
 		a.stop(false)
 		must(t, os.RemoveAll(a.config.DataDir))
+		a.config.nameAsID = true
 		x.leader()
 		x.last.Store(foundersValues)
 		test(t, x, a)
@@ -80,7 +82,7 @@ func TestRejoiningFounderIgnoresItsHistory(t *testing.T) {
 			opened := make(chan error)
 			go func() { opened <- a.open(10 * time.Second) }()
 			time.Sleep(3 * time.Second)
-			x.cuts.Store(leader.identity.Node+">A", true)
+			x.cuts.Store(peer.NameOf(leader.identity.Node)+">A", true)
 			time.Sleep(5 * time.Second)
 			x.cuts.Clear()
 
@@ -98,6 +100,7 @@ func TestRejoiningFounderIgnoresItsHistory(t *testing.T) {
 			if err := <-opened; err == nil {
 				t.Fatalf("%s: the node became ready with its old history", run)
 			}
+			a.config.nameAsID = false // The node is upgraded in the middle of its join.
 		}
 		x.last.Store(math.MaxUint64)
 		a.config.Join, a.config.BootstrapExpect = nil, 0 // The heartbeats are enough to find the leader.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"seqd/raftfsm/node/recovery"
+	"seqd/raftfsm/peer"
 )
 
 // open starts a node as the server does, reopening it after ErrForgot, and returns the error.
@@ -69,7 +70,7 @@ func TestJoinAfterRunningAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 		x.voters(2)
-		if got, want := blank.node.Load().identity, x.nodes[0].node.Load().identity.Cluster; got.Cluster != want || got.Node != blank.name {
+		if got, want := blank.node.Load().identity, x.nodes[0].node.Load().identity.Cluster; got.Cluster != want || peer.NameOf(got.Node) != blank.name {
 			t.Errorf("the node's identity is %+v, want its own name and cluster %s", got, want)
 		}
 

@@ -63,7 +63,7 @@ func TestEmptiedNodeRejoins(t *testing.T) {
 				t.Fatalf("%s has not rejoined: the members are %v", m.config.NodeID, n.servers())
 			}
 			// A late copy of the request must not remove the node again.
-			_, err := x.handOverFrom(m).Admin().Join(t.Context(), peer.JoinRequest{ID: m.config.NodeID, Addr: m.addr, Version: m.config.maxFormat()})
+			_, err := x.handOverFrom(m).Admin().Join(t.Context(), peer.JoinRequest{ID: m.id(), Addr: m.addr, Version: m.config.maxFormat()})
 			if err == nil || !strings.Contains(err.Error(), "already a member") {
 				t.Errorf("a repeated join request returned %v, want an error that the node is a member", err)
 			}

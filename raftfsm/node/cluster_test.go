@@ -148,6 +148,9 @@ func (x *testCluster) newAddress() string {
 	return fmt.Sprint("127.0.0.1:", bound.(*unix.SockaddrInet4).Port)
 }
 
+// id returns the ID that the node had when it last ran.
+func (m *testNode) id() string { return m.identity.Load().NodeID }
+
 func (m *testNode) listen() {
 	m.cluster.t.Helper()
 	x := m.cluster

@@ -312,7 +312,7 @@ type entryDropper struct {
 }
 
 func (d entryDropper) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
-	if id == "B" && len(a.Entries) > 0 && d.drop.Load() {
+	if peer.NameOf(string(id)) == "B" && len(a.Entries) > 0 && d.drop.Load() {
 		return errors.New("dropped")
 	}
 	return d.Network.AppendEntries(id, to, a, r)

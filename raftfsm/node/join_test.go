@@ -59,7 +59,7 @@ func (x *testCluster) interruptJoin() *testNode {
 	m.config.Join = []string{x.nodes[1].addr} // A follower.
 	x.cuts.Store("A>"+m.name, true)
 	defer x.cuts.Clear()
-	if err := m.open(time.Second); err == nil || x.nodes[0].node.Load().addressOf(m.name) == "" {
+	if err := m.open(time.Second); err == nil || x.nodes[0].node.Load().addressOf(m.id()) == "" {
 		x.t.Fatalf("the join was not interrupted halfway: %v", err)
 	}
 	return m

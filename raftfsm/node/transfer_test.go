@@ -128,7 +128,7 @@ func (x *testCluster) interruptTransfers(leader, hangs *testNode) {
 	_ = n.proposeLease(n.gate.current(), nil) // This write hangs the node. It fails if the leader has changed.
 	for range 2 {
 		for range 100 { // raft needs a moment to clear the previous transfer.
-			if err := n.raft.LeadershipTransferToServer(raft.ServerID(hangs.name), raft.ServerAddress(hangs.addr)).Error(); err != raft.ErrLeadershipTransferInProgress {
+			if err := n.raft.LeadershipTransferToServer(raft.ServerID(hangs.id()), raft.ServerAddress(hangs.addr)).Error(); err != raft.ErrLeadershipTransferInProgress {
 				break
 			}
 			time.Sleep(time.Millisecond)

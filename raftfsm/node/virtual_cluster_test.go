@@ -72,7 +72,7 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 		port, err := peer.Listen(peer.Config{Listen: name, Network: host, Identity: func() peer.Identity { return *identity.Load() }})
 		must(t, err)
 		c := Config{
-			Ephemeral: true, NodeID: name, Peer: port, PrelogMax: DefaultPrelogMax, version: version,
+			Ephemeral: true, NodeID: name, Peer: port, PrelogMax: DefaultPrelogMax, version: version, nameAsID: true,
 			Identified: func(id peer.Identity) { identity.Store(&id) },
 			Fatal:      func(err error) { t.Errorf("%s: fatal: %v", name, err) },
 			Seams: seams.Node{

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/testskip"
+	"seqd/raftfsm/peer"
 )
 
 // TestRejoin makes the founder lose its volume, and injects each second fault at each step of its rejoin. Any three
@@ -101,7 +102,7 @@ func TestRejoinAfterRedirect(t *testing.T) {
 			n.outlastFailover()
 			if !c.until(n.over, func() bool {
 				s, err := joiner.running().port.Admin(hidden.addr).StatusBrief(n.over)
-				return err == nil && s.Node == hidden.name
+				return err == nil && peer.NameOf(s.Node) == hidden.name
 			}) {
 				c.fail("%s still reaches %s at the address of %s", joiner.name, reached.name, hidden.name)
 			}
@@ -127,4 +128,40 @@ func TestJoinAfterRedirect(t *testing.T) {
 		c.net.redirect("", wrong)
 	}
 	runSeeds(t, 1, 1, func(seed uint64) *runResult { return simulate(t, seed, options{adjust: rejoining, script: script}) })
+}
+
+// TestReplacedVolumeReturns gives a member its old volume back, after its successor has acknowledged values that the
+// third member lacks. Those two must not form a quorum, and the old volume must learn that it was removed.
+func TestReplacedVolumeReturns(t *testing.T) {
+	script := func(n *nemesis) {
+		c := n.c
+		m, leader, third := c.members[c.seed%3], c.members[(c.seed+1)%3], c.members[(c.seed+2)%3]
+		settled := func() bool { return c.complete() && c.allReady() }
+		n.makeLeader(leader)
+		c.until(n.over, settled)
+		old := n.swapVolume(m, newImage())
+		c.until(n.over, settled)
+		n.makeLeader(leader)
+		n.kill(third)
+		n.allocateOn(leader)
+		n.kill(leader)
+		m.retiring.Store(true)
+		current := n.swapVolume(m, old)
+		third.start()
+		for range 3 {
+			if n.outlastFailover(); c.serving() != nil || m.ready() {
+				c.fail("the cluster serves with the old volume of %s", m.name)
+			}
+		}
+		leader.start()
+		if !c.until(n.over, func() bool { return m.running() == nil }) {
+			c.fail("%s keeps running with its old volume", m.name)
+		}
+		n.swapVolume(m, current)
+		m.retiring.Store(false)
+		c.recover()
+		n.makeLeader(m)
+		n.allocateOn(m)
+	}
+	runSeeds(t, 1, 3, func(seed uint64) *runResult { return simulate(t, seed, options{adjust: rejoining, script: script}) })
 }

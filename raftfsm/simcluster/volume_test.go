@@ -9,9 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"seqd/raftfsm/node/raftlog"
+	"seqd/raftfsm/peer"
 )
 
-// This file makes a member lose its volume and rejoin with the same ID and address. It follows the rejoin through the
+// This file makes a member lose its volume and rejoin with the same name and address. It follows the rejoin through the
 // writes to the disks, so that a second fault can hit an exact step.
 
 // past says whether the founder runs alone at first, and in which form a joining node receives that part of the log.
@@ -104,7 +105,7 @@ func (j *rejoin) observe(l *process, i *image) {
 	defer j.mu.Unlock()
 	if l.m != j.m {
 		servers, index := i.configuration()
-		switch k := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == j.m.name }); {
+		switch k := slices.IndexFunc(servers, func(s raft.Server) bool { return peer.NameOf(string(s.ID)) == j.m.name }); {
 		case k < 0:
 			j.reach(removed)
 		case servers[k].Suffrage != raft.Voter:
@@ -172,14 +173,7 @@ func (n *nemesis) kill(m *member) {
 // wipe kills a member, and starts it again with an empty disk.
 func (n *nemesis) wipe(m *member) {
 	n.note("%s loses its volume", m.name)
-	m.mu.Lock()
-	m.removed = true
-	m.mu.Unlock()
-	n.kill(m)
-	m.mu.Lock()
-	m.removed, m.image, m.join = false, newImage(), n.c.addrs()
-	m.mu.Unlock()
-	m.start()
+	n.swapVolume(m, newImage())
 }
 
 // secondFault is a fault during a rejoin.
@@ -285,4 +279,18 @@ func (n *nemesis) loseVolume() {
 	if n.c.until(n.over, n.c.complete) {
 		n.disturbRejoin(m, steps[n.rng.IntN(len(steps))], secondFaults[n.rng.IntN(len(secondFaults))])
 	}
+}
+
+// swapVolume kills a member, and starts it again with the given disk. It returns the previous disk.
+func (n *nemesis) swapVolume(m *member, volume *image) (previous *image) {
+	m.mu.Lock()
+	m.removed = true
+	m.mu.Unlock()
+	n.kill(m)
+	m.mu.Lock()
+	previous = m.image
+	m.removed, m.image, m.join = false, volume, n.c.addrs()
+	m.mu.Unlock()
+	m.start()
+	return previous
 }

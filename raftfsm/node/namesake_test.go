@@ -1,0 +1,137 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/codec"
+	"seqd/raftfsm/peer"
+)
+
+// replace restarts a node with an empty data directory, and returns the path of the old one.
+func (m *testNode) replace() (old string) {
+	m.stop(true)
+	old = m.cluster.t.TempDir() + "/old"
+	must(m.cluster.t, os.Rename(m.config.DataDir, old))
+	m.cluster.openAll(m)()
+	return old
+}
+
+func TestReplacedDirectoryIsRemoved(t *testing.T) {
+	for _, moved := range []bool{false, true} {
+		inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+			_, m, _ := x.startWithSameFlags()
+			old := m.replace()
+			successor, addr := m.id(), m.addr
+			if m.stop(false); moved {
+				m.addr = ""
+			}
+			fatal := make(chan error, 10)
+			m.config.DataDir, m.config.Fatal = old, func(err error) { fatal <- err }
+			m.start()
+			for range 40 {
+				if time.Sleep(100 * time.Millisecond); m.node.Load().Health().OK() {
+					t.Fatal("the replaced directory is healthy")
+				}
+			}
+			if len(fatal) == 0 {
+				t.Fatal("the replaced directory keeps running")
+			}
+			if err := <-fatal; !errors.Is(err, ErrRemoved) || !strings.Contains(err.Error(), "has since joined with another data directory") {
+				t.Errorf("the node exits with %v", err)
+			}
+			if n := x.leader().node.Load(); n.addressOf(successor) != addr || len(n.servers()) != 3 {
+				t.Errorf("the members are %v, want %s at %s", n.servers(), successor, addr)
+			}
+		})
+	}
+}
+
+// A node can be replaced alternately by this release and by an earlier one.
+func TestEarlierReleaseRejoinsUnderItsName(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		_, m, _ := x.startWithSameFlags()
+		for _, earlier := range []bool{true, true, false} {
+			m.config.nameAsID = earlier
+			m.replace()
+			if n := x.leader().node.Load(); (m.id() == m.name) != earlier || len(n.servers()) != 3 || len(n.fsm.Members()) != 3 {
+				t.Fatalf("the node has the ID %s, and the members are %v", m.id(), n.fsm.Members())
+			}
+		}
+	})
+}
+
+// namelessLeader adds nodes like a leader that compares only IDs. If it hides the members, it also imitates a member
+// that is added just after the joining node has checked its name.
+type namelessLeader struct {
+	admin
+	hides bool
+}
+
+func (l namelessLeader) Status(ctx context.Context) (peer.Status, error) {
+	s, err := l.admin.Status(ctx)
+	if l.hides {
+		s.Nodes = nil
+	}
+	return s, err
+}
+
+func (l namelessLeader) Join(_ context.Context, r peer.JoinRequest) (peer.JoinReply, error) {
+	n := l.n
+	_, err := n.log(codec.Entry{Term: n.Term(), Member: &codec.PutMember{Member: codec.Member{ID: r.ID, Address: r.Addr, Voter: !r.NonVoter}}}, nil)
+	err = errors.Join(err, n.raft.AddNonvoter(raft.ServerID(r.ID), raft.ServerAddress(r.Addr), 0, 0).Error())
+	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes(), Term: n.Term()}, err
+}
+
+func TestRunningNodesDoNotShareAName(t *testing.T) {
+	for _, leader := range []string{"current", "earlier", "earlier, with a race"} {
+		for _, nonVoter := range []bool{false, true} {
+			inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+				a := x.start(2).nodes[0]
+				n, first, second := a.node.Load(), x.add(), x.add()
+				for _, m := range []*testNode{first, second} {
+					m.config.NodeID, m.config.Join, m.config.NonVoter = "twin", []string{a.addr}, nonVoter
+				}
+				first.start()
+				if leader == "current" {
+					_, err := n.Admin().Join(t.Context(), peer.JoinRequest{ID: "twin", Addr: second.addr, Version: n.config.maxFormat()})
+					wantCode(t, err, sqlstate.ObjectInUse)
+				} else {
+					a.port.Handle(peer.StreamAdmin, peer.AdminHandler(namelessLeader{admin{n: n}, leader != "earlier"}))
+				}
+				err := second.open(3100 * time.Millisecond)
+				if err == nil || !strings.Contains(err.Error(), `node "twin" at `+first.addr+" is already a member") || len(n.servers()) != 3 {
+					t.Fatalf("%s leader: Open returned %v, and the members are %v", leader, err, n.servers())
+				}
+				if !nonVoter || strings.Contains(leader, "race") {
+					return
+				}
+				first.stop(true) // A stopped non-voter gives way.
+				must(t, second.open(time.Minute))
+				if n.addressOf(first.id()) != "" || len(n.servers()) != 3 {
+					t.Errorf("%s leader: the members are %v", leader, n.servers())
+				}
+			})
+		}
+	}
+}
+
+// A leader can fail between the two steps of a removal. The record that remains has an ID that no node will use again.
+func TestJoinDeletesRecordOfRemovedNode(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		n, m := x.start(3).leader().node.Load(), x.nodes[2]
+		m.stop(false)
+		must(t, n.raft.RemoveServer(raft.ServerID(m.id()), 0, 0).Error())
+		old := m.id()
+		if m.replace(); n.hasMemberRecord(old) {
+			t.Errorf("the records are %v", n.fsm.Members())
+		}
+	})
+}
