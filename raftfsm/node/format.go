@@ -15,7 +15,7 @@ import (
 // The cluster's format version is the newest log format that all members support. It never decreases. The leader
 // raises it with a log entry. Right before that, the leader asks every member for its version, because a member may
 // have been downgraded since its last report. An unreachable member therefore blocks the upgrade until it returns
-// or is removed.
+// or is removed. For the nodes that have yet to join a new cluster, see format_expected.go.
 
 // formatEvery controls how often the leader tries to raise the cluster's format version: once in every formatEvery
 // iterations of the manageMembership loop.
@@ -31,7 +31,12 @@ func (n *Node) raiseFormat(term uint64, stop <-chan struct{}) error {
 	if now >= uint64(n.config.maxFormat()) {
 		return nil
 	}
+	// The expected nodes come first. A node that joins in between is then asked twice instead of not at all.
+	expected, why := n.expectedFormat()
 	common, err := n.commonFormat()
+	if expected < common {
+		common, err = expected, why
+	}
 	if common <= now {
 		return err
 	}
