@@ -28,8 +28,8 @@ const (
 // Member identifies a node of the cluster.
 type Member struct{ ID, Addr string }
 
-// pidPrefix returns the bits that all process IDs of a node share. Node IDs that differ in only one byte, such as the
-// names of a StatefulSet's pods, have different slots.
+// pidPrefix returns the bits that all process IDs of a node share. It hashes the ID and not the name, as earlier
+// releases do. IDs that differ in only one byte have different slots.
 func pidPrefix(node string) uint32 {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(node)) // It never fails.
