@@ -1,10 +1,10 @@
 package forward
 
 import (
-	"hash/fnv"
 	"slices"
 
 	"seqd/engine"
+	"seqd/raftfsm/peer"
 )
 
 // A process ID shows which node has the session, so that any node can find a session without a leader. From the highest
@@ -28,13 +28,8 @@ const (
 // Member identifies a node of the cluster.
 type Member struct{ ID, Addr string }
 
-// pidPrefix returns the bits that all process IDs of a node share. It hashes the ID and not the name, as earlier
-// releases do. IDs that differ in only one byte have different slots.
-func pidPrefix(node string) uint32 {
-	h := fnv.New32a()
-	_, _ = h.Write([]byte(node)) // It never fails.
-	return slottedPID | h.Sum32()%(1<<slotBits)<<serialBits
-}
+// pidPrefix returns the bits that all process IDs of a node share.
+func pidPrefix(node string) uint32 { return slottedPID | uint32(peer.Slot(node))<<serialBits }
 
 // PID returns the process ID for a session of this node. Consecutive values of n give different IDs.
 func (s *Sessions) PID(n uint32) uint32 {

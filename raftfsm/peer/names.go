@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"hash/fnv"
 	"strings"
 
 	"seqd/protocol/sqlstate"
@@ -21,11 +22,24 @@ const (
 	suffixLen    = 1 + suffixRandom + 4
 )
 
-// NewID returns an ID with the given name that no other data directory has.
+// NewID returns an ID with the given name that no other data directory has. The ID has the same Slot as the name.
 func NewID(name string) string {
-	var random [suffixRandom / 2]byte
-	_, _ = rand.Read(random[:]) // It never fails.
-	return NameOf(name) + suffixFor(fmt.Sprintf("%x", random))
+	name = NameOf(name)
+	for {
+		var random [suffixRandom / 2]byte
+		_, _ = rand.Read(random[:]) // It never fails.
+		if id := name + suffixFor(fmt.Sprintf("%x", random)); Slot(id) == Slot(name) {
+			return id
+		}
+	}
+}
+
+// Slot returns the hash of a node's ID that is part of its sessions' process IDs. All releases must agree on it. Names
+// that differ in only one byte, such as those of a StatefulSet's pods, have different slots.
+func Slot(id string) uint8 {
+	h := fnv.New32a()
+	_, _ = h.Write([]byte(id)) // It never fails.
+	return uint8(h.Sum32())
 }
 
 func suffixFor(random string) string {

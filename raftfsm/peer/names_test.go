@@ -11,6 +11,9 @@ func TestNameOf(t *testing.T) {
 		if NameOf(name) != name || NameOf(id) != name || id == NewID(name) || NameOf(NewID(id)) != name {
 			t.Errorf("name %q: the ID is %q, and its name is %q", name, id, NameOf(id))
 		}
+		if Slot(id) != Slot(name) {
+			t.Errorf("%q and %q have different slots", id, name)
+		}
 		if got, want := WithNames("{"+id+" "+name+"} "+id), "{"+name+" "+name+"} "+name; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
