@@ -272,7 +272,7 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 				var err error
 				// If that node also believes that it leads, it would answer StatusHere by asking this node again.
 				other, err = n.config.Peer.Admin(x.Addr).StatusBrief(ctx)
-				// A node that has lost its data may respond with the same ID, but belongs to no cluster.
+				// An earlier release that has lost its data responds with the same ID, but belongs to no cluster.
 				if err != nil || other.Node != x.ID || other.ClusterID != s.ClusterID || other.Starting() {
 					x.Heard = n.trans.Progress(s.Term, raft.ServerID(x.ID)).Heard
 					return
