@@ -26,25 +26,21 @@ type waiting struct {
 	what string
 	end  func()
 
-	mu              sync.Mutex
-	err             error // Error of the last attempt.
-	reported, ended bool
+	mu  sync.Mutex
+	err error // Error of the last attempt.
 }
 
 // beginWait starts to log periodically what the node is waiting for. To stop the logging, the caller must call the
 // end function of the returned value.
 func (n *Node) beginWait(what string) *waiting {
-	over, began, w := make(chan struct{}), time.Now(), &waiting{what: what}
+	over, ended, began, w := make(chan struct{}), make(chan struct{}), time.Now(), &waiting{what: what}
 	waited := func() string { return time.Since(began).Round(time.Second).String() }
 	w.end = sync.OnceFunc(func() {
 		close(over)
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if w.ended = true; w.reported { // Otherwise "not ready yet" would remain the last word about a healthy node.
-			n.config.Logger.Info("no longer waiting for other nodes", "waited", waited())
-		}
+		<-ended
 	})
 	go func() {
+		defer close(ended)
 		next := reportIntervalMin
 		var due time.Time
 		var seen, reported string // The remedies at the last check and in the last report.
@@ -52,6 +48,9 @@ func (n *Node) beginWait(what string) *waiting {
 			select {
 			case <-time.After(firstReportAfter):
 			case <-over:
+				if !due.IsZero() { // Otherwise "not ready yet" would remain the last word about a healthy node.
+					n.config.Logger.Info("no longer waiting for other nodes", "waited", waited())
+				}
 				return
 			}
 			refusal, remedy := w.rejection()
@@ -69,23 +68,13 @@ func (n *Node) beginWait(what string) *waiting {
 			if remedy != "" {
 				level, args, description = slog.LevelWarn, append(args, "remedy", remedy), what+", but "+refusal+". "+remedy
 			}
-			w.report(n.config.Logger, level, args)
+			n.config.Logger.Log(context.Background(), level, "not ready yet", args...)
 			if n.config.Waiting != nil {
 				n.config.Waiting(description)
 			}
 		}
 	}()
 	return w
-}
-
-// report logs that the node is waiting, unless the wait has just ended.
-func (w *waiting) report(logger *slog.Logger, level slog.Level, args []any) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.ended {
-		w.reported = true
-		logger.Log(context.Background(), level, "not ready yet", args...)
-	}
 }
 
 func (w *waiting) failed(err error) {
