@@ -102,45 +102,65 @@ func TestReplicasDiffer(t *testing.T) {
 	awaitAdminPage(t, c.Nodes[2], "/metrics", http.StatusOK, "\nseqd_replicas_differ 0")
 }
 
+// runbook runs the commands in the runbook's section on replicas that differ.
+type runbook struct {
+	t                     *testing.T
+	c                     *seqdserver.Cluster
+	blocks                []manual.Block
+	psql, backups, copies string
+	ids, port             string // The new cluster's connection string, and the port of the backup that is being read.
+}
+
+func newRunbook(t *testing.T, c *seqdserver.Cluster, psql string) *runbook {
+	return &runbook{t: t, c: c, psql: psql, backups: t.TempDir(), copies: t.TempDir(),
+		blocks: manual.Blocks(manual.Section(t, "docs/runbook.md", "Replicas differ"))}
+}
+
+// run runs commands with the given node in place of db2.
+func (r *runbook) run(node int, commands ...string) {
+	r.t.Helper()
+	script := strings.NewReplacer("/backups", r.backups, "/srv", r.copies, "db2", seqdserver.NodeID(node), "6434", r.port,
+		"seqd backup", `"$BIN" backup --node `+r.c.Peer(node), "seqd ", `"$BIN" `, "psql ", `"$PSQL" -X `).Replace(strings.Join(commands, "\n"))
+	ctx, cancel := context.WithTimeout(r.t.Context(), seqdserver.StartTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", script)
+	cmd.Env = append(proc.Environment(), "IDS="+r.ids, "PSQL="+r.psql, "BIN="+seqdserver.BinaryForTest(r.t))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		r.t.Fatalf("%s\n%v\n%s", script, err, out)
+	}
+}
+
+func (r *runbook) backUp(node int) { r.run(node, r.blocks[0].Commands...) }
+
+// advancePast advances the new cluster past a node's backup.
+func (r *runbook) advancePast(node int) {
+	r.run(node, r.blocks[1].Commands[0])
+	addr := seqdserver.AddrForTest(r.t)
+	serve := strings.NewReplacer("/srv/db2", filepath.Join(r.copies, seqdserver.NodeID(node)), "127.0.0.1:6434", addr).Replace(r.blocks[1].Commands[1])
+	other := seqdserver.Cmd(r.t.Context(), strings.Fields(serve)[1:]...)
+	must.OK(r.t, other.Start())
+	_, r.port, _ = strings.Cut(addr, ":")
+	r.run(node, "until psql -h 127.0.0.1 -p 6434 -U postgres -c ''; do sleep 0.1; done")
+	r.run(node, r.blocks[2].Commands...)
+	must.OK(r.t, errors.Join(other.Process.Signal(os.Interrupt), other.Wait()))
+}
+
 // mergeReplicas runs the commands of the runbook. It omits the steps of the restore procedure that read the data of an
 // application, so only those commands can advance the sequences.
 func mergeReplicas(t *testing.T, c *seqdserver.Cluster, psql string) {
-	blocks := manual.Blocks(manual.Section(t, "docs/runbook.md", "Replicas differ"))
-	backups, copies := t.TempDir(), t.TempDir()
-	var ids, port string
-	run := func(node int, commands ...string) {
-		t.Helper()
-		script := strings.NewReplacer("/backups", backups, "/srv", copies, "db2", seqdserver.NodeID(node), "6434", port,
-			"seqd backup", `"$BIN" backup --node `+c.Peer(node), "seqd ", `"$BIN" `, "psql ", `"$PSQL" -X `).Replace(strings.Join(commands, "\n"))
-		ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
-		defer cancel()
-		cmd := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", script)
-		cmd.Env = append(proc.Environment(), "IDS="+ids, "PSQL="+psql, "BIN="+seqdserver.BinaryForTest(t))
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%s\n%v\n%s", script, err, out)
-		}
-	}
+	r := newRunbook(t, c, psql)
 	for i := range c.Nodes {
-		run(i, blocks[0].Commands...)
+		r.backUp(i)
 	}
 	must.OK(t, c.StopAll())
 	for i := range c.Nodes {
 		must.OK(t, os.Rename(c.DataDir(i), c.DataDir(i)+".old"))
 	}
-	seqdserver.RunForTest(t, "restore", filepath.Join(backups, "node1"), "--data-dir", c.DataDir(0), "--node-id", "node1")
+	seqdserver.RunForTest(t, "restore", filepath.Join(r.backups, "node1"), "--data-dir", c.DataDir(0), "--node-id", "node1")
 	restored := seqdserver.ForTest(t, seqdserver.Options{DataDir: c.DataDir(0)})
-	ids = restored.DSN()
-	for _, i := range []int{2, 1} { // The second copy is behind, and must not move anything back.
-		run(i, blocks[1].Commands[0])
-		addr := seqdserver.AddrForTest(t)
-		serve := strings.NewReplacer("/srv/db2", filepath.Join(copies, seqdserver.NodeID(i)), "127.0.0.1:6434", addr).Replace(blocks[1].Commands[1])
-		other := seqdserver.Cmd(t.Context(), strings.Fields(serve)[1:]...)
-		must.OK(t, other.Start())
-		_, port, _ = strings.Cut(addr, ":")
-		run(i, "until psql -h 127.0.0.1 -p 6434 -U postgres -c ''; do sleep 0.1; done")
-		run(i, blocks[2].Commands...)
-		must.OK(t, errors.Join(other.Process.Signal(os.Interrupt), other.Wait()))
-	}
-	run(0, `psql "$IDS" -c "SELECT seqd.resume(sequence) FROM seqd.suspended_sequences WHERE missing = 'keys'"`)
+	r.ids = restored.DSN()
+	r.advancePast(2)
+	r.advancePast(1) // This copy is behind, and must not move anything back.
+	r.run(0, `psql "$IDS" -c "SELECT seqd.resume(sequence) FROM seqd.suspended_sequences WHERE missing = 'keys'"`)
 	must.OK(t, errors.Join(restored.Stop(), c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0)))
 }

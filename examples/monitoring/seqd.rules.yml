@@ -56,6 +56,14 @@ groups:
           description: Values may repeat. Follow the runbook before you stop or replace a node.
           runbook: docs/runbook.md#replicas-differ
 
+      - alert: SeqdCommitsLost
+        expr: seqd_unavailable{reason="commits_lost"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has committed data that its cluster has lost"
+          description: The other nodes may be repeating values. Follow the runbook before you stop or replace a node.
+          runbook: docs/runbook.md#commits-lost
+
       - alert: SeqdLogStalled
         expr: seqd_log_stalled == 1
         for: 15s

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"seqd/engine"
+	"seqd/raftfsm/internal/seams"
 	"seqd/raftfsm/node/internal/rafttest"
 	"seqd/raftfsm/node/recovery"
 	"seqd/raftfsm/node/transport"
@@ -48,7 +49,7 @@ func withRejoinTrial(t *testing.T, test func(*testing.T, *rejoinTrial, *testNode
 	x := &rejoinTrial{}
 	x.last.Store(math.MaxUint64)
 	limit := func(t transport.Network) transport.Network { return entryLimit{t, &x.last} }
-	inVirtualTime(t, Config{Timing: defaultTiming, wrapTransport: limit}, func(t *testing.T, cluster *testCluster) {
+	inVirtualTime(t, Config{Timing: defaultTiming, Seams: seams.Node{WrapNetwork: limit}}, func(t *testing.T, cluster *testCluster) {
 		x.testCluster = cluster.start(1)
 		a := x.nodes[0]
 		x.id = create(t, a.node.Load(), "s", nil)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -35,10 +36,12 @@ const (
 	callersMax = 64
 )
 
-// Claim records that another cluster counts this node's address as one of its members. The zero value records nothing.
+// Claim records why a node must not serve: another cluster counts its address as one of its members, or its own cluster
+// has lost commits. The zero value records nothing.
 type Claim struct {
-	mu sync.Mutex
-	by string // Description of the first caller; empty if there was none.
+	mu   sync.Mutex
+	by   string                 // Description of the first caller; empty if there was none.
+	lost atomic.Pointer[string] // The proof of lost commits, if any; see lost_commits.go.
 }
 
 func (c *Claim) caller() string {
@@ -62,9 +65,9 @@ type caller struct {
 	warned bool      // The server log has a warning about the caller.
 }
 
-// Yielded returns a channel that is closed when the node must stop serving, because it runs at the address of another
-// cluster's member. The caller must then end all sessions with YieldError, close the node, and open it again with the
-// same Config.Claim. Open then reports the reason and does not serve.
+// Yielded returns a channel that is closed when the node must stop serving, for a reason that Config.Claim records. The
+// caller must then end all sessions with YieldError, close the node, and open it again with the same Config.Claim. Open
+// then reports the reason and does not serve.
 func (n *Node) Yielded() <-chan struct{} { return n.callers.yielded }
 
 func (n *Node) hasYielded() bool {
@@ -162,6 +165,9 @@ func (n *Node) hasQuorum(call peer.ForeignCall) bool {
 // accepts calls.
 func (n *Node) loadClaim() {
 	n.callers.restored = n.store.Dir.Restored()
+	if proof := n.store.Dir.ReadLostCommit(); proof != "" {
+		n.config.Claim.lost.CompareAndSwap(nil, &proof)
+	}
 	by, claimed := n.store.Dir.ReadClaim()
 	if !claimed {
 		return
@@ -211,6 +217,9 @@ func (n *Node) listen(ctx context.Context) error {
 
 // YieldError returns the error that tells clients and operators why a node that has yielded does not serve.
 func (n *Node) YieldError() *sqlstate.Error {
+	if lost := n.config.Claim.lostError(); lost != nil {
+		return lost
+	}
 	rejoin := "If this node has lost its data, restart it with an empty data directory, and with --join and the addresses of that cluster's nodes."
 	if n.store.Fresh() {
 		rejoin = "To rejoin that cluster, restart this node with --join and the addresses of that cluster's nodes."
@@ -232,8 +241,12 @@ func (n *Node) releaseAdvice() string {
 func (n *Node) stayStopped(ctx context.Context) error {
 	e := n.YieldError()
 	why := e.Message + ". " + e.Hint
-	n.health.verdict.Store(&verdict{Health: peer.Health{Reason: peer.ReasonStarting, Detail: why}})
-	n.config.Logger.Error("not serving: another cluster has a member at this address", "caller", n.config.Claim.caller(), "remedy", e.Hint)
+	if _, lost := n.config.Claim.LostCommits(); lost {
+		n.config.Logger.Error("not serving: the cluster has lost commits", "proof", *n.config.Claim.lost.Load(), "effect", "values may repeat", "remedy", e.Hint)
+	} else {
+		n.health.verdict.Store(&verdict{Health: peer.Health{Reason: peer.ReasonStarting, Detail: why}})
+		n.config.Logger.Error("not serving: another cluster has a member at this address", "caller", n.config.Claim.caller(), "remedy", e.Hint)
+	}
 	if n.config.Waiting != nil {
 		n.config.Waiting(why)
 	}

@@ -117,9 +117,9 @@ func (x *testCluster) add() *testNode {
 	m.config.Fatal = func(err error) { x.t.Errorf("%s: fatal: %v", m.name, err) }
 	m.config.wrapLog = func(b seams.Log) seams.Log { m.disk.Log = b; return &m.disk }
 	m.config.beforeSync = func() { time.Sleep(time.Duration(m.disk.sync.Load())) }
-	m.config.wrapTransport = func(t transport.Network) transport.Network {
+	m.config.Seams.WrapNetwork = func(t transport.Network) transport.Network {
 		t = &rafttest.Firewall{NetworkTransport: t.(*raft.NetworkTransport), From: m.name, Cuts: &x.cuts}
-		if wrap := x.config.wrapTransport; wrap != nil {
+		if wrap := x.config.Seams.WrapNetwork; wrap != nil {
 			return wrap(t)
 		}
 		return t

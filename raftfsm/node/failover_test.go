@@ -451,7 +451,7 @@ func TestJoinIsRejected(t *testing.T) {
 		}
 		x.nodes[1].stop(true)
 		c := x.nodes[1].config
-		c.Peer, c.wrapTransport = nil, nil
+		c.Peer, c.Seams.WrapNetwork = nil, nil
 		if n, err := Open(t.Context(), c); err == nil {
 			t.Error("a member of a multi-node cluster started on its own, want an error")
 			_ = n.Close(context.Background())

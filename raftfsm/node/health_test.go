@@ -15,6 +15,7 @@ import (
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/forward"
+	"seqd/raftfsm/internal/seams"
 	"seqd/raftfsm/lease"
 	"seqd/raftfsm/node/internal/rafttest"
 	"seqd/raftfsm/node/transport"
@@ -283,7 +284,7 @@ func (x *healthTrial) watch(m *testNode, d time.Duration) {
 func TestFollowerThatCannotCatchUp(t *testing.T) {
 	var drop atomic.Bool
 	inspect := func(t transport.Network) transport.Network { return entryDropper{t, &drop} }
-	withHealthTrial(t, 3, Config{wrapTransport: inspect}, func(t *testing.T, x *healthTrial) {
+	withHealthTrial(t, 3, Config{Seams: seams.Node{WrapNetwork: inspect}}, func(t *testing.T, x *healthTrial) {
 		m := x.nodes[1]
 		drop.Store(true)
 		x.watch(m, failedWithin)  // Lag alone does no harm.

@@ -269,19 +269,14 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 				if n.config.Peer == nil {
 					return
 				}
-				var err error
 				// If that node also believes that it leads, it would answer StatusHere by asking this node again.
-				other, err = n.config.Peer.Admin(x.Addr).StatusBrief(ctx)
-				// An earlier release that has lost its data responds with the same ID, but belongs to no cluster.
-				if err != nil || other.Node != x.ID || other.ClusterID != s.ClusterID || other.Starting() {
-					x.Heard = n.trans.Progress(s.Term, raft.ServerID(x.ID)).Heard
-					return
-				}
-				x.Version = other.Version
+				other, _ = n.config.Peer.Admin(x.Addr).StatusBrief(ctx) // An error leaves the status empty.
 			}
-			lag := max(0, int64(s.Applied-other.Applied))
-			x.Lag, x.DiskFull, x.Release, x.Started = &lag, other.DiskFull, other.Release, other.Started
-			x.Health, x.Disk, x.Difference, x.Archive = other.Health, other.Disk, other.Difference, other.Archive
+			if x.Update(s.ClusterID, &other) {
+				x.Lag = new(max(0, int64(s.Applied-other.Applied)))
+			} else {
+				x.Heard = n.trans.Progress(s.Term, raft.ServerID(x.ID)).Heard
+			}
 		}()
 	}
 	for range s.Nodes {

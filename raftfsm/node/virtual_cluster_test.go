@@ -78,9 +78,9 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 			Seams: seams.Node{
 				Clock: func() time.Duration { return clock() + time.Duration(host.paused.Load()) },
 				Wall:  func() time.Time { return time.Now().Add(time.Duration(host.skew.Load())) },
-			},
-			wrapTransport: func(t transport.Network) transport.Network {
-				return slowFirewall{&rafttest.Firewall{NetworkTransport: t.(*raft.NetworkTransport), From: name, Cuts: &x.cuts}, &x.delay}
+				WrapNetwork: func(t transport.Network) transport.Network {
+					return slowFirewall{&rafttest.Firewall{NetworkTransport: t.(*raft.NetworkTransport), From: name, Cuts: &x.cuts}, &x.delay}
+				},
 			},
 		}
 		if i > 0 {

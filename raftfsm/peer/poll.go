@@ -61,6 +61,23 @@ func (c *AdminClient) StatusBrief(ctx context.Context) (Status, error) {
 // IsStatusBrief reports whether an administrative request comes from AdminClient.StatusBrief.
 func IsStatusBrief(kind byte, body []byte) bool { return kind == AdminStatus && len(body) > 0 }
 
+// Update copies what a member of the given cluster reports about itself. It returns false unless the report comes from that
+// member while it runs Raft. An earlier release that has lost its data responds with the same ID, but has no cluster.
+func (n *NodeStatus) Update(cluster string, own *Status) bool {
+	if own.Node != n.ID || own.ClusterID != cluster {
+		return false
+	}
+	if own.Starting() {
+		if own.Health.HasLostCommits() {
+			n.Health = own.Health
+		}
+		return false
+	}
+	n.Version, n.DiskFull, n.Release, n.Started = own.Version, own.DiskFull, own.Release, own.Started
+	n.Health, n.Disk, n.Difference, n.Archive = own.Health, own.Disk, own.Difference, own.Archive
+	return true
+}
+
 // PollNodes completes a Status that did not come from the leader, by asking each member for its own status. Only
 // the leader knows the replication lag, so Lag is set to 0 for every member that responds before ctx is done.
 func (t *Transport) PollNodes(ctx context.Context, s *Status) {
@@ -69,13 +86,11 @@ func (t *Transport) PollNodes(ctx context.Context, s *Status) {
 		all.Go(func() {
 			n, here := &s.Nodes[i], *s
 			if n.ID != s.Node {
-				var err error
-				if here, err = t.Admin(n.Addr).StatusHere(ctx); err != nil || here.Node != n.ID || here.ClusterID != s.ClusterID || here.Starting() {
-					return
-				}
+				here, _ = t.Admin(n.Addr).StatusHere(ctx) // An error leaves the status empty.
 			}
-			n.Lag, n.Version, n.DiskFull, n.Release, n.Started = new(int64), here.Version, here.DiskFull, here.Release, here.Started
-			n.Health, n.Disk, n.Difference, n.Archive = here.Health, here.Disk, here.Difference, here.Archive
+			if n.Update(s.ClusterID, &here) {
+				n.Lag = new(int64)
+			}
 		})
 	}
 	all.Wait()

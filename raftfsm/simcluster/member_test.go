@@ -143,7 +143,11 @@ func (l *process) run(c node.Config) {
 		s := &served{node: n, backend: forward.New(forward.Config{Node: n, Dial: l.dial})}
 		forward.NewServer(n).Register(l.port)
 		l.server.Store(s)
-		<-l.ctx.Done()
+		select {
+		case <-n.Yielded(): // No run gives a node a reason for that.
+			l.m.c.fail("%s stops: %v", l.m.name, n.YieldError())
+		case <-l.ctx.Done():
+		}
 		s.backend.Close()
 		end, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()

@@ -36,6 +36,7 @@ tests:
       - {eval_time: 15m, alertname: SeqdNodeAway}
       - {eval_time: 15m, alertname: SeqdNodeBehind}
       - {eval_time: 15m, alertname: SeqdReplicasDiffer}
+      - {eval_time: 15m, alertname: SeqdCommitsLost}
       - {eval_time: 15m, alertname: SeqdLogStalled}
       - {eval_time: 15m, alertname: SeqdSequenceEnded}
       - {eval_time: 15m, alertname: SeqdSequenceEndsSoon}
@@ -381,6 +382,22 @@ tests:
               summary: The replicas of seqd differ
               description: Values may repeat. Follow the runbook before you stop or replace a node.
               runbook: docs/runbook.md#replicas-differ
+
+  - name: one node has proof of lost commits, and another is starting
+    interval: 15s
+    input_series:
+      - {series: 'seqd_unavailable{job="seqd", instance="a", reason="commits_lost"}', values: '1x8'}
+      - {series: 'seqd_unavailable{job="seqd", instance="b", reason="commits_lost"}', values: '0x8'}
+      - {series: 'seqd_unavailable{job="seqd", instance="b", reason="starting"}', values: '1x8'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: SeqdCommitsLost
+        exp_alerts:
+          - exp_labels: {severity: critical, job: seqd, instance: a, reason: commits_lost}
+            exp_annotations:
+              summary: a has committed data that its cluster has lost
+              description: The other nodes may be repeating values. Follow the runbook before you stop or replace a node.
+              runbook: docs/runbook.md#commits-lost
 
   - name: the archives of a busy and an idle cluster are down
     interval: 1m

@@ -27,6 +27,7 @@ type adminServer struct {
 	version string
 	server  *admin.Server
 	ring    *console.Ring
+	claim   *node.Claim
 	current atomic.Pointer[running]
 	waits   atomic.Pointer[string] // Description of what the node is waiting for; set only if startup is slow.
 }
@@ -47,8 +48,8 @@ type running struct {
 	ownStatements atomic.Uint64
 }
 
-func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console.Ring, logger *slog.Logger) (*adminServer,
-	error) {
+func openAdmin(cfg *config.Serve, gate *access, refused *refusals, claim *node.Claim, ring *console.Ring,
+	logger *slog.Logger) (*adminServer, error) {
 	if cfg.AdminListen == "" {
 		return nil, nil
 	}
@@ -57,7 +58,7 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the admin port: %w (choose another address with --admin-listen)", err)
 	}
-	w := &adminServer{version: cfg.Version, ring: ring}
+	w := &adminServer{version: cfg.Version, ring: ring, claim: claim}
 	w.server = admin.New(admin.Config{
 		Version: cfg.Version, State: w.state, NextvalLatency: latency.Nextval.Read, TurnedAway: refused.at("admin"), Logger: logger,
 		Console: &console.Console{Fetch: w.consoleData, TLS: gate.tls() != nil}, TLS: gate.tls(),
@@ -107,7 +108,9 @@ func (w *adminServer) state() (s admin.State) {
 	x := w.current.Load()
 	if x == nil {
 		s.Silence, s.Health = math.MaxInt64, peer.Health{Reason: peer.ReasonStarting, Detail: "the server is starting"}
-		if what := w.waits.Load(); what != nil {
+		if h, lost := w.claim.LostCommits(); lost {
+			s.Health = h
+		} else if what := w.waits.Load(); what != nil {
 			s.Health.Detail += ": " + *what
 		}
 		return s

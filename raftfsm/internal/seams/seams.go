@@ -39,6 +39,13 @@ func (n *Node) Propose() {
 	}
 }
 
+// Start calls the hook n.Started if it is set.
+func (n *Node) Start(r *raft.Raft) {
+	if n.Started != nil {
+		n.Started(r)
+	}
+}
+
 // Apply calls the hook n.Applying if it is set.
 func (n *Node) Apply(l *raft.Log) {
 	if n.Applying != nil {

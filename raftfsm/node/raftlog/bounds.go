@@ -76,6 +76,13 @@ func (b *boundedLog) position(index uint64) int {
 	return int(min(max(index, b.first)-b.first, uint64(len(b.slots))))
 }
 
+// lastIndex returns the index of the last entry, or a higher one if the log is empty. It does not wait for the store.
+func (b *boundedLog) lastIndex() uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.first + uint64(len(b.slots)) - 1
+}
+
 // The method older returns how many of the oldest log entries must be dropped so that the rest fit in the given
 // number of bytes. The newest entry is always kept, because the raft library reads it for every message that it
 // sends.

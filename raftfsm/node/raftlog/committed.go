@@ -3,7 +3,6 @@ package raftlog
 import (
 	"bytes"
 	"fmt"
-	"sync"
 
 	"github.com/hashicorp/raft"
 )
@@ -15,8 +14,11 @@ import (
 //
 // A node knows that an entry is committed from Raft's commit index or from its snapshot. After a restart, it knows only
 // the latter until it hears from a leader.
+//
+// Reverted nodes can also elect a second leader in a term that has had one. Its entries have the same indexes and terms as
+// the lost ones, so Raft would take them for copies. Their content proves the loss, whatever the commit index.
 
-// LostCommit is the proof that a leader lacks an entry that this node knows to be committed.
+// LostCommit is the proof that a leader lacks an entry of this node that it must have.
 type LostCommit struct {
 	Leader raft.ServerID
 	Term   uint64 // The leader's term.
@@ -25,66 +27,47 @@ type LostCommit struct {
 
 // Error implements error.
 func (e *LostCommit) Error() string {
-	return fmt.Sprintf("the leader of term %d lacks the committed entry %d", e.Term, e.Index)
+	return fmt.Sprintf("the leader of term %d lacks the log entry %d", e.Term, e.Index)
 }
 
-// leaders remembers the leader of the latest term.
-type leaders struct {
-	mu   sync.Mutex
-	term uint64
-	id   raft.ServerID // Empty if it is this node.
-}
-
-// note records the leader of a term, and reports whether that term has had no other.
-func (x *leaders) note(term uint64, id raft.ServerID) (only bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if term > x.term {
-		x.term, x.id = term, id
-	}
-	return term < x.term || id == x.id
-}
-
-// checkCommitted returns the proof that the sender of a request lacks an entry up to the given commit index, or nil. The
-// request must not be from an earlier term than this node's, because a deposed leader may lack later commits.
+// checkCommitted returns the proof that the sender of a request lacks an entry that it must have, or nil. The request must
+// not be from an earlier term than this node's, because a deposed leader may lack later commits.
 func (l *Log) checkCommitted(a *raft.AppendEntriesRequest, commit uint64) *LostCommit {
-	lacks := func(own *raft.Log) *LostCommit {
-		return &LostCommit{Leader: raft.ServerID(a.ID), Term: a.Term, Index: own.Index}
+	lacks := func(index uint64) *LostCommit {
+		return &LostCommit{Leader: raft.ServerID(a.ID), Term: a.Term, Index: index}
 	}
-	// Two leaders of one term create different entries with the same index and term, which Raft takes for equal.
-	if !l.leaders.note(a.Term, raft.ServerID(a.ID)) {
-		if own, _ := l.nearestCommitted(commit, commit); own.Term == a.Term {
-			return lacks(&own)
-		}
+	if own := l.nearestCommitted(a.PrevLogEntry, commit); contradicts(entryID{a.PrevLogEntry, a.PrevLogTerm}, own) {
+		return lacks(own.index)
 	}
-	if own, _ := l.nearestCommitted(a.PrevLogEntry, commit); contradicts(a.PrevLogEntry, a.PrevLogTerm, &own) {
-		return lacks(&own)
-	}
+	base, _ := l.state()
+	last := max(l.bounded.lastIndex(), base.index)
 	for _, x := range a.Entries {
-		own, whole := l.nearestCommitted(x.Index, commit)
-		sameID := whole && own.Index == x.Index && own.Term == x.Term
-		if contradicts(x.Index, x.Term, &own) || sameID && (own.Type != x.Type || !bytes.Equal(own.Data, x.Data)) {
-			return lacks(&own)
+		if x.Index > last {
+			break // Terms never decrease, so this entry contradicts nothing unless its predecessor does.
 		}
-		if x.Index >= commit && x.Index >= own.Index {
-			break // The terms of the remaining entries are no lower.
+		if own := l.nearestCommitted(x.Index, commit); contradicts(entryID{x.Index, x.Term}, own) {
+			return lacks(own.index)
+		}
+		var own raft.Log
+		if l.Stored(x.Index, &own) == nil && own.Term == x.Term && (own.Type != x.Type || !bytes.Equal(own.Data, x.Data)) {
+			return lacks(x.Index)
 		}
 	}
 	return nil
 }
 
-// nearestCommitted returns the known committed entry that is closest to the given index. Unless the second result is
-// true, only its index and term are set.
-func (l *Log) nearestCommitted(index, commit uint64) (own raft.Log, whole bool) {
+// nearestCommitted returns the known committed entry that is closest to the given index.
+func (l *Log) nearestCommitted(index, commit uint64) entryID {
 	base, _ := l.state()
-	if index = min(index, commit); index > base.index && l.Stored(index, &own) == nil {
-		return own, true
+	var own raft.Log
+	if index = min(index, max(commit, base.index)); index > 0 && index != base.index && l.Stored(index, &own) == nil {
+		return entryID{own.Index, own.Term}
 	}
-	return raft.Log{Index: base.index, Term: base.term}, false
+	return base
 }
 
-// contradicts reports whether no log can contain both own and an entry with the given index and term. Terms never
-// decrease along a log. Term 0 proves nothing, because releases up to 0.6.0 use it for entries that they have deleted.
-func contradicts(index, term uint64, own *raft.Log) bool {
-	return term != 0 && (index <= own.Index && term > own.Term || index >= own.Index && term < own.Term)
+// contradicts reports whether no log can contain both entries, because terms never decrease along a log. Term 0 proves
+// nothing, because releases up to 0.6.0 use it for entries that they have deleted.
+func contradicts(theirs, own entryID) bool {
+	return theirs.term != 0 && (theirs.index <= own.index && theirs.term > own.term || theirs.index >= own.index && theirs.term < own.term)
 }

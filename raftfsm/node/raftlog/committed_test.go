@@ -3,7 +3,6 @@ package raftlog
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -27,23 +26,23 @@ func TestLostCommits(t *testing.T) {
 		request func(*follower) bool
 		lost    int
 	}{
-		"overwrites the last committed entry":    {entries(5, entryID{9, 4}, rafttest.Commands(10, 10, 5)), always},
-		"overwrites the whole log":               {entries(5, entryID{}, rafttest.Commands(1, 1, 5)), always},
-		"names another committed entry":          {entries(5, entryID{8, 5}), always},
-		"has an earlier term there":              {entries(5, entryID{8, 3}), inLog},
-		"has an earlier term afterward":          {entries(5, entryID{20, 3}), always},
-		"has other data under the same ID":       {entries(4, entryID{6, 4}, rafttest.Noops(7, 7, 4)), inLog},
-		"is a second leader of the term":         {fromOther(entries(4, entryID{})), always},
-		"sends another snapshot":                 {snapshot(5, entryID{8, 5}), always},
-		"sends a snapshot of an earlier term":    {snapshot(5, entryID{20, 3}), always},
-		"overwrites the first uncommitted entry": {entries(5, entryID{10, 4}, rafttest.Commands(11, 11, 5)), never},
-		"names another uncommitted entry":        {entries(5, entryID{11, 5}), never},
-		"repeats committed entries":              {entries(5, entryID{4, 2}, rafttest.Commands(5, 5, 2), rafttest.Commands(6, 10, 4), rafttest.Commands(11, 11, 5)), never},
-		"is a deposed leader":                    {fromOther(entries(3, entryID{5, 2}, rafttest.Commands(6, 6, 3))), never},
-		"is the leader of the next term":         {fromOther(entries(5, entryID{})), never},
-		"names an entry that it has deleted":     {entries(4, entryID{11, 0}, rafttest.Noops(12, 12, 0)), never},
-		"sends an old snapshot":                  {snapshot(5, entryID{5, 2}), never},
-		"sends a later snapshot":                 {snapshot(5, entryID{11, 5}), never},
+		"overwrites the last committed entry":     {entries(5, entryID{9, 4}, rafttest.Commands(10, 10, 5)), always},
+		"overwrites the whole log":                {entries(5, entryID{}, rafttest.Commands(1, 1, 5)), always},
+		"names another committed entry":           {entries(5, entryID{8, 5}), always},
+		"has an earlier term there":               {entries(5, entryID{8, 3}), inLog},
+		"has an earlier term afterward":           {entries(5, entryID{20, 3}), always},
+		"has other data under the same ID":        {entries(4, entryID{6, 4}, rafttest.Noops(7, 7, 4)), inLog},
+		"has other data for an uncommitted entry": {entries(4, entryID{11, 4}, rafttest.Noops(12, 12, 4)), always},
+		"sends another snapshot":                  {snapshot(5, entryID{8, 5}), always},
+		"sends a snapshot of an earlier term":     {snapshot(5, entryID{20, 3}), always},
+		"overwrites the first uncommitted entry":  {entries(5, entryID{10, 4}, rafttest.Commands(11, 11, 5)), never},
+		"names another uncommitted entry":         {entries(5, entryID{11, 5}), never},
+		"repeats committed entries":               {entries(5, entryID{4, 2}, rafttest.Commands(5, 5, 2), rafttest.Commands(6, 10, 4), rafttest.Commands(11, 11, 5)), never},
+		"is a deposed leader":                     {fromOther(entries(3, entryID{5, 2}, rafttest.Commands(6, 6, 3))), never},
+		"is the leader of the next term":          {fromOther(entries(5, entryID{})), never},
+		"names an entry that it has deleted":      {entries(4, entryID{11, 0}, rafttest.Noops(12, 12, 0)), never},
+		"sends an old snapshot":                   {snapshot(5, entryID{5, 2}), never},
+		"sends a later snapshot":                  {snapshot(5, entryID{11, 5}), never},
 	} {
 		for _, compacted := range []bool{false, true} {
 			withFollower(t, append(rafttest.Commands(1, 5, 2), rafttest.Commands(6, 12, 4)...), func(f *follower) {
@@ -58,16 +57,4 @@ func TestLostCommits(t *testing.T) {
 			})
 		}
 	}
-}
-
-// A node has committed entries as the leader of a term, and nodes with reverted disks elect another in the same term.
-func TestSecondLeaderOfOwnTerm(t *testing.T) {
-	withFollower(t, []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: rafttest.Members("near")}}, func(f *follower) {
-		must.OK(f.t, f.remote.TimeoutNow("near", "near", &raft.TimeoutNowRequest{RPCHeader: rafttest.Header("near")}, &raft.TimeoutNowResponse{}))
-		time.Sleep(time.Second)
-		must.OK(f.t, f.Apply(nil, 0).Error())
-		if f.send(f.CurrentTerm(), entryID{f.LastIndex(), f.CurrentTerm()}, nil, 0) || f.lost == nil {
-			f.t.Errorf("the node follows a second leader of its term, with the proof %v", f.lost)
-		}
-	})
 }

@@ -42,7 +42,7 @@ func withFollower(t *testing.T, entries []*raft.Log, test func(*follower)) {
 			must.OK(t, store.SetUint64([]byte("CurrentTerm"), entries[n-1].Term))
 		}
 		var err error
-		f.log, err = New(Config{Store: store, Snapshots: snapshots, FSM: appliedUpTo{}, Now: func() time.Duration { return 0 },
+		f.log, err = New(Config{Store: store, Last: uint64(len(entries)), Snapshots: snapshots, FSM: appliedUpTo{}, Now: func() time.Duration { return 0 },
 			Lost: func(proof *LostCommit) { f.lost = proof }})
 		must.OK(t, err)
 		_, near := raft.NewInmemTransport("near")

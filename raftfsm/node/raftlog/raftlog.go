@@ -44,7 +44,6 @@ type Log struct {
 	bounded     *boundedLog
 	leastBudget int64                // In bytes.
 	raft        atomic.Pointer[Raft] // Nil until Attach is called.
-	leaders     leaders
 	lost        func(*LostCommit)
 }
 
@@ -65,8 +64,7 @@ func New(c Config) (_ *Log, err error) {
 	l := &Log{leastBudget: cmp.Or(c.Budget, logBudget), lost: c.Lost}
 	l.bounded = newBoundedLog(c.Store, l.leastBudget, c.Last, c.Sizes, c.OverBudget)
 	l.receipts = &receipts{LogStore: l.bounded, now: c.Now}
-	l.readAhead = &readAhead{LogStore: l.receipts, sizes: l.bounded, limit: l.leastBudget, fsm: c.FSM,
-		committedAsLeader: func(index uint64) bool { return l.leads() && index <= l.commitIndex() }}
+	l.readAhead = &readAhead{LogStore: l.receipts, sizes: l.bounded, limit: l.leastBudget, fsm: c.FSM, committedAsLeader: l.committedAsLeader}
 	if l.installable, err = newInstallable(l.readAhead, c.Snapshots, l.commitIndex); err != nil {
 		return nil, err
 	}
@@ -79,9 +77,9 @@ func (l *Log) Attach(r Raft) {
 	l.adjustLimits(r)
 }
 
-func (l *Log) leads() bool {
+func (l *Log) committedAsLeader(index uint64) bool {
 	r := l.raft.Load()
-	return r != nil && (*r).State() == raft.Leader
+	return r != nil && (*r).State() == raft.Leader && index <= (*r).CommitIndex()
 }
 
 func (l *Log) commitIndex() uint64 {
@@ -112,16 +110,5 @@ func (l *Log) Admit(a *raft.AppendEntriesRequest) ([]*raft.AppendEntriesRequest,
 	return append(requests, l.afterSnapshot(l.readAhead.limitCommit(a))), nil
 }
 
-// StoreLog implements raft.LogStore.
-func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
-
-// StoreLogs implements raft.LogStore.
-func (l *Log) StoreLogs(logs []*raft.Log) error {
-	if l.leads() {
-		l.leaders.note(logs[0].Term, "")
-	}
-	return l.installable.StoreLogs(logs)
-}
-
-// Stored reads a committed entry. Unlike GetLog, it never waits for the state machine.
+// Stored reads an entry. Unlike GetLog, it never waits for the state machine.
 func (l *Log) Stored(index uint64, entry *raft.Log) error { return l.bounded.GetLog(index, entry) }

@@ -113,6 +113,8 @@ func (v *View) hasQuorum() bool {
 // nothing is wrong. The second result is true if the member can still serve clients.
 func (v *View) Problem(n peer.NodeStatus) (text string, serves bool) {
 	switch health := v.healthOf(n); {
+	case health.HasLostCommits(): // The node no longer runs Raft, so it has no lag either.
+		return "has stopped: " + health.Detail, false
 	case n.Lag == nil && n.ID == v.Contacted:
 		return "is unreachable from the leader", false
 	case n.Lag == nil:

@@ -1,0 +1,56 @@
+package node
+
+import (
+	"fmt"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/node/raftlog"
+	"seqd/raftfsm/peer"
+)
+
+// A leader that lacks a committed entry can return that entry's values again. A node that has the entry is then the only
+// witness, and may hold the only copy. It therefore stops as it does for another cluster's call (see claim.go), and does
+// not start Raft again until a recovery has replaced its data.
+//
+// The node neither votes nor campaigns in the meantime. If it won, it would overwrite what the others have committed
+// since. It does not stop the others either, because an earlier release may have given it a wrong entry.
+
+// stopForLostCommit is called by Raft's transport with the proof that the leader lacks a committed entry.
+func (n *Node) stopForLostCommit(proof *raftlog.LostCommit) {
+	_ = n.trans.Close() // An error leaves no connection usable either.
+	text := fmt.Sprintf("the leader %s of term %d lacks entry %d of the Raft log of node %s",
+		n.name(string(proof.Leader)), proof.Term, proof.Index, n.name(n.identity.Node))
+	claim := n.config.Claim
+	claim.lost.Store(&text)
+	claim.mu.Lock()
+	if !n.hasYielded() {
+		close(n.callers.yielded)
+	}
+	var err error
+	if !n.callers.closed {
+		err = n.store.Dir.WriteLostCommit(text)
+	}
+	claim.mu.Unlock()
+	if err != nil {
+		n.config.Logger.Error("could not record that commits were lost", "error", err, "remedy", "do not restart this node before you follow the runbook")
+	}
+}
+
+// LostCommits returns the health of a node that has proof that its cluster has lost commits. The second result is false
+// for any other node.
+func (c *Claim) LostCommits() (peer.Health, bool) {
+	e := c.lostError()
+	if e == nil {
+		return peer.Health{}, false
+	}
+	return peer.Health{Reason: peer.ReasonCommitsLost, Detail: withHint(e)}, true
+}
+
+func (c *Claim) lostError() *sqlstate.Error {
+	text := c.lost.Load()
+	if text == nil {
+		return nil
+	}
+	return sqlstate.Errorf(sqlstate.CannotConnectNow, "the cluster has lost commits, so values may repeat: %s", *text).
+		WithHint("Keep every data directory, and see docs/runbook.md#commits-lost.")
+}

@@ -1,0 +1,112 @@
+package node
+
+import (
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"seqd/raftfsm/node/recovery"
+	"seqd/raftfsm/peer"
+)
+
+// revertLater copies the data directories of running nodes. The result kills those nodes, and starts them from the copies.
+func (x *testCluster) revertLater(nodes ...*testNode) (revert func()) {
+	copies := map[*testNode]string{}
+	for _, m := range nodes {
+		m.stop(false)
+		copies[m] = x.t.TempDir()
+		must(x.t, os.CopyFS(copies[m], os.DirFS(m.config.DataDir)))
+		m.start()
+		eventually(x.t, "the node is ready", func() bool { return m.node.Load().Health().OK() })
+	}
+	return func() {
+		for _, m := range nodes {
+			m.stop(false)
+		}
+		for _, m := range nodes {
+			m.config.DataDir = copies[m]
+			m.start()
+		}
+	}
+}
+
+// isolate drops all Raft messages to and from a node.
+func (x *testCluster) isolate(m *testNode) {
+	for _, other := range x.nodes {
+		x.cuts.Store(m.name+">"+other.name, true)
+		x.cuts.Store(other.name+">"+m.name, true)
+	}
+}
+
+// The disks of two nodes are reverted, and they elect a leader. The third was their leader or a follower, and may know
+// only from its snapshot what was committed. The new leader can have the term of the lost entries.
+func TestNodeWithProofOfLostCommitsStops(t *testing.T) {
+	for _, c := range []struct{ leads, restarts bool }{{true, false}, {false, false}, {false, true}} {
+		inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+			witness := x.start(3).nodes[0]
+			if !c.leads {
+				x.handOver()
+			}
+			revert := x.revertLater(x.nodes[1:]...)
+			id := create(t, x.leader().node.Load(), "s", nil)
+			var last int64
+			for range 100 {
+				last = next(t, x.leader().node.Load().Sequence(id))
+			}
+			must(t, witness.node.Load().WaitApplied(t.Context(), x.leader().node.Load().Applied()))
+			if x.isolate(witness); c.restarts {
+				must(t, witness.node.Load().snapshot())
+				witness.stop(false)
+				witness.start()
+			}
+			revert()
+			leader := x.leader(witness).node.Load()
+			if x.cuts.Clear(); !witness.yields() || witness.node.Load().Health().Reason != peer.ReasonCommitsLost {
+				t.Fatalf("%+v: the node keeps serving, with the health %+v", c, witness.node.Load().Health())
+			}
+
+			witness.stop(true)
+			reported := make(chan bool)
+			go func() {
+				time.Sleep(time.Second)
+				s, err := leader.Admin().Status(t.Context())
+				reported <- err == nil && slices.ContainsFunc(s.Nodes, func(n peer.NodeStatus) bool { return n.Health.HasLostCommits() })
+			}()
+			if witness.staysStopped("has lost commits"); !<-reported {
+				t.Errorf("%+v: the leader's status does not show the loss", c)
+			}
+
+			x.nodes[1].stop(false)
+			x.nodes[2].stop(false)
+			survivor, err := recovery.OpenSurvivor(witness.config.DataDir)
+			must(t, err)
+			_, err = survivor.Recover(recovery.Options{Skip: new(uint64)})
+			survivor.Close()
+			must(t, err)
+			if witness.start(); next(t, x.leader().node.Load().Sequence(id)) <= last {
+				t.Errorf("%+v: the recovered node repeats values up to %d", c, last)
+			}
+		})
+	}
+}
+
+// Entries that only look like lost commits do not stop a node.
+func TestNoFalseProofOfLostCommits(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		deposed := x.start(3).leader()
+		revert := x.revertLater(x.nodes[2])
+		create(t, deposed.node.Load(), "s", nil)
+		revert() // The other two still have the entry.
+		time.Sleep(5 * time.Second)
+		x.isolate(deposed)
+		deposed.node.Load().raft.Barrier(0) // This entry is never committed, and is overwritten.
+		create(t, x.leader(deposed).node.Load(), "later", nil)
+		x.cuts.Clear()
+		for _, m := range x.nodes {
+			if m.yields() || !m.node.Load().Health().OK() {
+				t.Errorf("%s has stopped: %+v", m.name, m.node.Load().Health())
+			}
+		}
+	})
+}
