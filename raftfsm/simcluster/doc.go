@@ -63,7 +63,7 @@
 // TestLeaderSync aims faults at a sync that the leader overlaps with replication, while the cluster shrinks to one voter
 // and grows again (see durable_test.go).
 //
-// TestMishaps, TestBackoff and TestLateEntries concentrate on single requests and writes (see mishaps_test.go).
+// The tests in mishaps_test.go concentrate on single requests and writes.
 //
 // TestRejoin combines every step of a rejoin with every second fault (see volume_test.go).
 //

@@ -52,7 +52,8 @@ type process struct {
 	end          context.CancelCauseFunc
 	port         *peer.Transport
 	identity     atomic.Pointer[peer.Identity]
-	server       atomic.Pointer[served] // Nil until the node is open.
+	server       atomic.Pointer[served]    // Nil until the node is open.
+	raft         atomic.Pointer[raft.Raft] // Nil until Raft has started.
 	over         atomic.Bool
 	gone         chan struct{} // Closed when the process has shut down completely.
 }
@@ -243,6 +244,7 @@ func (l *process) applying(entry *raft.Log) {
 }
 
 func (l *process) started(r *raft.Raft) {
+	l.raft.Store(r)
 	l.disk.check(func(w *watcher, _ *image) { w.raft = r })
 }
 

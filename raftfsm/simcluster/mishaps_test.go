@@ -2,6 +2,7 @@ package simcluster
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -15,6 +16,7 @@ import (
 var mishaps = []fault{
 	{"requests", 6, (*nemesis).disturbRequests},
 	{"backoff", 3, (*nemesis).deposeInBackoff},
+	{"long tail", 2, (*nemesis).strandEntries},
 	{"slow writes", 3, (*nemesis).slowWrites},
 	{"failed write", 2, (*nemesis).failWrite},
 }
@@ -80,6 +82,40 @@ func (n *nemesis) deposeInBackoff() {
 	}
 }
 
+// strandEntries cuts off the leader while it appends many entries. The others then take snapshots that end before its log
+// does, and it receives one or two of them instead of entries.
+func (n *nemesis) strandEntries() {
+	m := n.c.leader()
+	if m == nil {
+		return
+	}
+	l, links := m.running(), slices.Concat(between([]*member{m}, n.c.members))
+	if l == nil || l.raft.Load() == nil {
+		return
+	}
+	n.note("strand entries on %s", m.name)
+	n.c.net.setCut(true, links...)
+	var appends sync.WaitGroup
+	for range 100 + n.rng.IntN(400) {
+		appends.Go(func() { l.raft.Load().Barrier(n.c.timing.Election) })
+	}
+	appends.Wait()
+	n.outlastFailover()
+	rounds := 1 + n.rng.IntN(2)
+	defer m.withMishaps(func(_ *process, request any) mishap {
+		a, ok := request.(*raft.AppendEntriesRequest)
+		return mishap{lost: ok && len(a.Entries) > 0}
+	})()
+	for range rounds {
+		if s := n.c.serving(); s != nil {
+			n.note("snapshot: %v", s.node.Admin().Snapshot(n.over))
+		}
+		n.c.net.setCut(false, links...)
+		n.wait(n.failoverTime())
+	}
+	n.note("the entries reach %s again", m.name)
+}
+
 // slowWrites delays some of one member's writes, so that a snapshot and the log can also overtake each other.
 func (n *nemesis) slowWrites() {
 	m := n.victim()
@@ -128,6 +164,18 @@ func TestBackoff(t *testing.T) {
 		}
 	}
 	runSeeds(t, 1, 2, func(seed uint64) *runResult { return simulate(t, seed, options{script: script, adjust: five}) })
+}
+
+// TestStrandedEntries replaces a long uncommitted log with snapshots.
+func TestStrandedEntries(t *testing.T) {
+	adjust := func(c *cluster) {
+		rejoining(c)
+		c.setPast(noPast)
+		c.prelogMax, c.trailingLogs = 0, 1
+	}
+	runSeeds(t, 1, 4, func(seed uint64) *runResult {
+		return simulate(t, seed, options{script: (*nemesis).strandEntries, adjust: adjust})
+	})
 }
 
 // TestLateEntries delays the start of the log on its way to a new member, until that member installs a snapshot instead.

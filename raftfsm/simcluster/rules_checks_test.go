@@ -56,11 +56,17 @@ func (p *puppet) saveSnapshot(end entryID, members raft.Configuration) {
 	_ = sink.Close()
 }
 
-func (p *puppet) send(request any)  { p.check(func(w *watcher, i *image) { w.sends(i, request) }) }
+func (p *puppet) send(request any)  { p.check(func(w *watcher, i *image) { w.sends(i, "B", request) }) }
 func (p *puppet) apply(l *raft.Log) { p.check(func(w *watcher, i *image) { w.applies(i, l) }) }
 
+// answer handles a request. The response reaches the sender, if that has led its term.
 func (p *puppet) answer(request, response any) {
-	p.check(func(w *watcher, i *image) { w.answers(i, w.receives(i, request), request, response) })
+	p.check(func(w *watcher, i *image) {
+		w.answers(i, w.receives(i, request), request, response)
+		if a, ok := request.(*raft.AppendEntriesRequest); ok && w.leaders[a.Term] != nil {
+			w.hears(p.id, request, response)
+		}
+	})
 }
 
 func (p *puppet) accept(a *raft.AppendEntriesRequest) {
@@ -117,6 +123,7 @@ var electionCases = []ruleCase{
 	{"", func(a, b, c *puppet) { b.win(3, c, entryID{3, 2}) }},
 	{"sets CurrentTerm to 1", func(a, b, c *puppet) { b.put(keyTerm, 1) }},
 	{"sets LastVoteTerm to 3", func(a, b, c *puppet) { b.put(keyVoteTerm, 3) }},
+	{"sets LastVoteTerm to 3", func(a, b, c *puppet) { c.enter(3); c.put(keyVoteTerm, 3) }},
 	{"votes for both", func(a, b, c *puppet) { b.grant(c, 2, entryID{3, 2}) }},
 	{"votes for both", func(a, b, c *puppet) { a.grant(b, 2, entryID{4, 2}) }},
 	{"whose log ends with", func(a, b, c *puppet) { c.win(3, b, entryID{1, 1}) }},
@@ -155,6 +162,11 @@ var logCases = []ruleCase{
 	{"answers a request of term 1", func(a, b, c *puppet) { b.accept(entries(1, entryID{1, 1}, 0)) }},
 	{"rejects the entries", func(a, b, c *puppet) { b.answer(entries(2, entryID{3, 2}, 0), &raft.AppendEntriesResponse{Term: 2}) }},
 	{"did not have it", func(a, b, c *puppet) { a.send(entries(2, entryID{3, 2}, 0, command(4, 3))) }},
+	{"has been deposed", func(a, b, c *puppet) {
+		b.enter(3)
+		b.answer(entries(2, entryID{3, 2}, 0), &raft.AppendEntriesResponse{Term: 3})
+		a.send(entries(2, entryID{3, 2}, 0))
+	}},
 	{"has been deposed", func(a, b, c *puppet) {
 		a.enter(3)
 		a.accept(entries(3, entryID{3, 2}, 0))
@@ -202,6 +214,9 @@ var snapshotCases = []ruleCase{
 	}},
 	{"uncommitted entry", func(a, b, c *puppet) { a.saveSnapshot(entryID{4, 2}, a.members) }},
 	{"with the members", func(a, b, c *puppet) { a.saveSnapshot(entryID{3, 2}, voters("A", "B")) }},
+	{"with the members", func(a, b, c *puppet) {
+		a.send(&raft.InstallSnapshotRequest{Term: 2, LastLogIndex: 3, LastLogTerm: 2, Configuration: raft.EncodeConfiguration(a.members), ConfigurationIndex: 3})
+	}},
 	{"after one at 3", func(a, b, c *puppet) {
 		a.saveSnapshot(entryID{3, 2}, a.members)
 		a.saveSnapshot(entryID{2, 2}, a.members)

@@ -48,7 +48,7 @@ type watcher struct {
 	verified   uint64 // The highest index that a leader's request has allowed it to commit.
 	deletions  int
 	campaigned uint64    // The term of the last vote request.
-	acted      uint64    // The latest term in which the process has written entries or answered a leader.
+	acted      uint64    // The latest term in which the process has written entries, voted or answered a leader.
 	actedAt    time.Time // When it first did so.
 }
 
@@ -77,12 +77,13 @@ func (w *watcher) holds(i *image, id entryID) bool {
 	return i.logs[id.index] != nil && i.logs[id.index].Term == id.term
 }
 
-// sets checks a write of Raft's persistent variables. Rules: the term never decreases, and a vote is for the current term.
+// sets checks a write of Raft's persistent variables. Rules: the term never decreases, and a node casts one vote, for
+// itself or for another, in its current term.
 func (w *watcher) sets(i *image, key string, value []byte) {
 	if key != keyTerm && key != keyVoteTerm {
 		return
 	}
-	if term, current := binary.BigEndian.Uint64(value), i.number(keyTerm); term < current || key == keyVoteTerm && term != current {
+	if term, current := binary.BigEndian.Uint64(value), i.number(keyTerm); term < current || key == keyVoteTerm && (term != current || term == i.number(key)) {
 		w.fail("%s sets %s to %d in term %d", i.identity.Node, key, term, current)
 	}
 }
@@ -133,16 +134,16 @@ func (w *watcher) snapshots(i *image, meta raft.SnapshotMeta) {
 	if w.bases = append(w.bases, meta.Index); meta.Index < i.base().index {
 		w.fail("%s finishes a snapshot at index %d after one at %d", i.identity.Node, meta.Index, i.base().index)
 	}
-	w.checkSnapshot(i, entryID{meta.Index, meta.Term}, meta.Configuration)
+	w.checkSnapshot(i, entryID{meta.Index, meta.Term}, membership{meta.ConfigurationIndex, meta.Configuration.Servers})
 }
 
 // checkSnapshot checks a snapshot that is stored or sent. Rules: it ends with a committed entry, and lists the members as
 // of that entry.
-func (w *watcher) checkSnapshot(i *image, end entryID, c raft.Configuration) {
+func (w *watcher) checkSnapshot(i *image, end entryID, got membership) {
 	if !w.isCommitted(end) {
 		w.fail("%s has a snapshot of the uncommitted entry %v", i.identity.Node, end)
-	} else if want := w.record(end).members.servers; len(want) > 0 && !slices.Equal(c.Servers, want) {
-		w.fail("%s has a snapshot at index %d with the members %v instead of %v", i.identity.Node, end.index, c.Servers, want)
+	} else if want := *w.record(end).members; len(want.servers) > 0 && (got.index != want.index || !slices.Equal(got.servers, want.servers)) {
+		w.fail("%s has a snapshot at index %d with the members %v instead of %v", i.identity.Node, end.index, got, want)
 	}
 }
 

@@ -20,17 +20,17 @@ func lastOf(a *raft.AppendEntriesRequest) entryID {
 	return entryID{a.PrevLogEntry, a.PrevLogTerm}
 }
 
-// sends checks a request as it leaves a node.
-func (w *watcher) sends(i *image, request any) {
+// sends checks a request as it leaves a node. A heartbeat says nothing about the log, so a deposed leader may still send one.
+func (w *watcher) sends(i *image, to string, request any) {
 	switch r := request.(type) {
 	case *raft.AppendEntriesRequest:
-		if l := w.leads(i, r.Term); !isHeartbeat(r) {
+		if l := w.leads(i, r.Term); !isHeartbeat(r) && w.checkNotDeposed(l, to) {
 			w.sendsEntries(i, l, r)
 		}
 	case *raft.InstallSnapshotRequest:
-		end := entryID{r.LastLogIndex, r.LastLogTerm}
-		w.checkLeaderHas(w.leads(i, r.Term), end)
-		w.checkSnapshot(i, end, raft.DecodeConfiguration(r.Configuration))
+		if l, end := w.leads(i, r.Term), (entryID{r.LastLogIndex, r.LastLogTerm}); w.checkNotDeposed(l, to) && w.checkLeaderHas(l, end) {
+			w.checkSnapshot(i, end, membership{r.ConfigurationIndex, raft.DecodeConfiguration(r.Configuration).Servers})
+		}
 	case *raft.RequestVoteRequest:
 		// Rule: a candidate has stored its term, and describes its log truthfully. A repeated request can be outdated.
 		last := entryID{r.LastLogIndex, r.LastLogTerm}
@@ -41,13 +41,42 @@ func (w *watcher) sends(i *image, request any) {
 	}
 }
 
-// checkLeaderHas checks the last entry that a request names. Rules: it is in the log that the sender had as the leader of
-// the request's term, and the sender has not gone on to a later term. A request may overlap with the moment of that change.
-func (w *watcher) checkLeaderHas(l *leadership, id entryID) bool {
-	if w.acted > l.term && time.Now().After(w.actedAt) {
-		w.fail("%s sends a request of term %d, although it has been deposed in term %d", l.id, l.term, w.acted)
+// checkNotDeposed checks the sender of entries or a snapshot. Rules: it has not gone on to a later term, and the receiver
+// has not told it of one. A request may overlap with the moment in which the term changes.
+func (w *watcher) checkNotDeposed(l *leadership, to string) bool {
+	if w.acted > l.term && time.Now().After(w.actedAt) || l.outdated[to] {
+		w.fail("%s sends a request of term %d to %s, although it has been deposed", l.id, l.term, to)
 		return false
 	}
+	return true
+}
+
+// hears records a response as it reaches a leader. Only then does an acknowledgment count toward a commit.
+func (w *watcher) hears(from string, request, response any) {
+	var term, answered, index uint64
+	switch r := request.(type) {
+	case *raft.AppendEntriesRequest:
+		x := response.(*raft.AppendEntriesResponse)
+		if term, answered = r.Term, x.Term; isHeartbeat(r) {
+			return // hashicorp/raft ignores the term of this response, and learns it from the next request.
+		} else if x.Success {
+			index = lastOf(r).index
+		}
+	case *raft.InstallSnapshotRequest:
+		x := response.(*raft.InstallSnapshotResponse)
+		if term, answered = r.Term, x.Term; x.Success {
+			index = r.LastLogIndex
+		}
+	default:
+		return
+	}
+	l := w.leaders[term]
+	l.match[from], l.outdated[from] = max(l.match[from], index), answered > term
+}
+
+// checkLeaderHas checks an entry that a request names. Rule: it is in the log that the sender had as the leader of the
+// request's term.
+func (w *watcher) checkLeaderHas(l *leadership, id entryID) bool {
 	if id.index > 0 && !l.log.has(id) {
 		w.fail("%s sends the entry %v in term %d, in which its log did not have it", l.id, id, l.term)
 		return false
@@ -98,7 +127,7 @@ func (w *watcher) answers(i *image, before arrival, request, response any) {
 		if isHeartbeat(r) { // The transport answers a heartbeat itself if Raft is busy, which promises nothing.
 			return
 		}
-		w.answersLeader(i, r.Term, x.Term, x.Success, lastOf(r))
+		w.answersLeader(i, x.Term, x.Success, lastOf(r))
 		// Rule: a follower rejects a current request only if it lacks the predecessor. A compaction may hide that briefly.
 		if !x.Success && x.Term == r.Term && w.deletions == before.deletions && w.holds(i, entryID{r.PrevLogEntry, r.PrevLogTerm}) {
 			w.fail("%s rejects the entries after %d, although it has that entry", i.identity.Node, r.PrevLogEntry)
@@ -106,11 +135,12 @@ func (w *watcher) answers(i *image, before arrival, request, response any) {
 	case *raft.InstallSnapshotRequest:
 		x := response.(*raft.InstallSnapshotResponse)
 		w.checkTerm(i, before, r.Term, x.Term, x.Success)
-		w.answersLeader(i, r.Term, x.Term, x.Success, entryID{r.LastLogIndex, r.LastLogTerm})
+		w.answersLeader(i, x.Term, x.Success, entryID{r.LastLogIndex, r.LastLogTerm})
 	case *raft.RequestVoteRequest:
 		if x := response.(*raft.RequestVoteResponse); x.Granted {
 			w.checkTerm(i, before, r.Term, x.Term, true)
 			w.checkCandidate(i, string(r.ID), entryID{r.LastLogIndex, r.LastLogTerm})
+			w.acts(i)
 			// Rule: a vote is on disk before the candidate learns of it.
 			if w.vote(ballot{i.identity.Node, r.Term}, string(r.ID)); i.number(keyVoteTerm) != r.Term {
 				w.fail("%s grants a vote in term %d that it has not stored", i.identity.Node, r.Term)
@@ -140,15 +170,13 @@ func (w *watcher) checkCandidate(i *image, candidate string, last entryID) {
 
 // answersLeader checks a response to entries or a snapshot. Rules: the term and all acknowledged entries are on disk, and
 // Raft uses the newest members on the disk.
-func (w *watcher) answersLeader(i *image, asked, answered uint64, success bool, last entryID) {
+func (w *watcher) answersLeader(i *image, answered uint64, success bool, last entryID) {
 	name := i.identity.Node
 	if w.acts(i); i.number(keyTerm) < answered {
 		w.fail("%s answers in term %d, which it has not stored", name, answered)
 	}
 	if success && !w.holds(i, last) {
 		w.fail("%s acknowledges the entry %v, which it does not have on disk", name, last)
-	} else if l := w.leaders[asked]; success && l != nil {
-		l.match[name] = max(l.match[name], last.index)
 	}
 	used, want := w.raft.GetConfiguration().Configuration().Servers, w.record(i.lastEntry()).members.servers
 	if !slices.Equal(used, want) {

@@ -84,13 +84,14 @@ func (c chain) has(id entryID) bool {
 
 // leadership is the leader of one term.
 type leadership struct {
-	id      string
-	term    uint64
-	log     chain
-	start   uint64            // Index of the first entry of the term.
-	members []*membership     // The members at the election, and all later ones.
-	match   map[string]uint64 // The last index that each node has on disk and has acknowledged.
-	commit  uint64            // The last index that is known to have been committed in this term.
+	id       string
+	term     uint64
+	log      chain
+	start    uint64            // Index of the first entry of the term.
+	members  []*membership     // The members at the election, and all later ones.
+	match    map[string]uint64 // The last index that each node has on disk, as far as the leader knows.
+	outdated map[string]bool   // The nodes that have answered with a later term.
+	commit   uint64            // The last index that is known to have been committed in this term.
 }
 
 // vote records a vote. Rule: a node votes for one candidate in a term.
@@ -112,7 +113,8 @@ func (g *rules) leads(i *image, term uint64) *leadership {
 		return l
 	}
 	last := g.record(i.lastEntry())
-	l := &leadership{id: id, term: term, log: chainTo(last), start: last.index + 1, members: []*membership{last.members}, match: map[string]uint64{}}
+	l := &leadership{id: id, term: term, log: chainTo(last), start: last.index + 1, members: []*membership{last.members},
+		match: map[string]uint64{}, outdated: map[string]bool{}}
 	if i.number(keyVoteTerm) == term {
 		g.vote(ballot{id, term}, id)
 	}

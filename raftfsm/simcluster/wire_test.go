@@ -139,21 +139,26 @@ func pause(closed <-chan struct{}, d time.Duration) {
 	}
 }
 
-func (w *wire) send(request any, call func() error) error {
-	if !w.check(func(g *watcher, i *image) { g.sends(i, request) }) {
+// send checks a request, makes the call, and records the response.
+func (w *wire) send(to raft.ServerID, request, response any, call func() error) error {
+	if !w.check(func(g *watcher, i *image) { g.sends(i, string(to), request) }) {
 		return errGone
 	}
-	return call()
+	err := call()
+	if err == nil && !w.check(func(g *watcher, _ *image) { g.hears(string(to), request, response) }) {
+		return errGone
+	}
+	return err
 }
 
 func (w *wire) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
-	return w.send(a, func() error { return w.Network.AppendEntries(id, to, a, r) })
+	return w.send(id, a, r, func() error { return w.Network.AppendEntries(id, to, a, r) })
 }
 
 func (w *wire) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, a *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader) error {
-	return w.send(a, func() error { return w.Network.InstallSnapshot(id, to, a, r, data) })
+	return w.send(id, a, r, func() error { return w.Network.InstallSnapshot(id, to, a, r, data) })
 }
 
 func (w *wire) RequestVote(id raft.ServerID, to raft.ServerAddress, a *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
-	return w.send(a, func() error { return w.Network.RequestVote(id, to, a, r) })
+	return w.send(id, a, r, func() error { return w.Network.RequestVote(id, to, a, r) })
 }
