@@ -34,7 +34,7 @@ func (n *Node) askExpected(ctx context.Context) (e expectedNodes) {
 		return e
 	}
 	defer anonymous.Close()
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 4*askTimeout) // Each call also needs a new connection.
 	defer cancel()
 	answers := make([]peer.Status, len(n.config.Join))
 	var asking sync.WaitGroup

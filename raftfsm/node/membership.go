@@ -186,7 +186,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 // It starts Raft only after that voter's removal is committed, and it votes again only after it has caught up.
 func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 	members := n.nodes()
-	replaced, err := n.namesakes(n.identity.Cluster, members, r)
+	replaced, err := namesakes(members, r, n.answers)
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 
 // namesakes returns the IDs of the members that have the name of a joining node, but another address. They are
 // non-voters that are not running, and the new node replaces them. Any other such member causes an error.
-func (n *Node) namesakes(cluster string, members []peer.NodeStatus, r peer.JoinRequest) (ids []string, err error) {
+func namesakes(members []peer.NodeStatus, r peer.JoinRequest, runs func(peer.NodeStatus) bool) (ids []string, err error) {
 	name := peer.NameOf(r.ID)
 	for _, x := range members {
 		if peer.NameOf(x.ID) != name || x.Addr == r.Addr {
@@ -24,7 +24,7 @@ func (n *Node) namesakes(cluster string, members []peer.NodeStatus, r peer.JoinR
 		if x.Voter {
 			return nil, refusal.WithHint("If the node has lost its data directory and has a new address, remove it from the cluster first: seqd cluster remove %s", name)
 		}
-		if there, err := n.config.Peer.Identify(x.Addr); err == nil && there == (peer.Identity{ClusterID: cluster, NodeID: x.ID}) {
+		if runs(x) {
 			return nil, refusal.WithHint("That node is running. Stop it, or give the new node another --node-id.")
 		}
 		ids = append(ids, x.ID)
@@ -32,28 +32,44 @@ func (n *Node) namesakes(cluster string, members []peer.NodeStatus, r peer.JoinR
 	return ids, nil
 }
 
-// freeName makes sure that no member at another address has this joining node's name.
-func (n *Node) freeName(ctx context.Context, cluster *peer.AdminClient, r peer.JoinRequest) error {
+// answers reports whether a member responds to this leader.
+func (n *Node) answers(x peer.NodeStatus) bool {
+	there, err := n.config.Peer.Identify(x.Addr)
+	return err == nil && there == peer.Identity{ClusterID: n.identity.Cluster, NodeID: x.ID}
+}
+
+// askNamesakes is namesakes for a joining node. That node need not be able to reach the other members, so a member counts
+// as running unless the leader reports it as down.
+func askNamesakes(ctx context.Context, cluster *peer.AdminClient, members []peer.NodeStatus, r peer.JoinRequest) ([]string, error) {
+	return namesakes(members, r, func(x peer.NodeStatus) bool {
+		s, err := cluster.Status(ctx)
+		isDown := func(y peer.NodeStatus) bool { return y.ID == x.ID && y.Lag == nil }
+		return err != nil || s.Leader != s.Node || !slices.ContainsFunc(s.Nodes, isDown)
+	})
+}
+
+// checkName returns an error if another member keeps this joining node's name.
+func checkName(ctx context.Context, cluster *peer.AdminClient, r peer.JoinRequest) error {
 	s, err := cluster.StatusBrief(ctx)
-	if err != nil || s.Leader == "" {
-		return err // Without a leader, the list of members may be outdated.
-	}
-	ids, err := n.namesakes(s.ClusterID, s.Nodes, r)
-	for _, id := range ids {
-		err = errors.Join(err, cluster.Remove(ctx, id))
+	if err == nil && s.Leader != "" { // Without a leader, the list of members may be outdated.
+		_, err = askNamesakes(ctx, cluster, s.Nodes, r)
 	}
 	return err
 }
 
-// yieldName undoes this node's join if another node with its name has been added since freeName checked. Raft lists the
-// members in the order in which they were added, so only the later of the two nodes yields.
-func (n *Node) yieldName(ctx context.Context, cluster *peer.AdminClient, members []peer.NodeStatus) error {
-	id := n.identity.Node
-	i := slices.IndexFunc(members, func(x peer.NodeStatus) bool { return peer.NameOf(x.ID) == peer.NameOf(id) })
-	if i < 0 || members[i].ID == id {
-		return nil
+// settleName completes a join after which other members have this node's name, as only an earlier release allows. It
+// removes either them or this node. Raft lists the members in the order in which they were added, so if two nodes join at
+// once, only the later one acts.
+func settleName(ctx context.Context, cluster *peer.AdminClient, members []peer.NodeStatus, r peer.JoinRequest) error {
+	own := slices.IndexFunc(members, func(x peer.NodeStatus) bool { return x.ID == r.ID })
+	ids, err := askNamesakes(ctx, cluster, members[:max(own, 0)], r)
+	if err != nil {
+		ids = []string{r.ID}
 	}
-	return errors.Join(sqlstate.Errorf(sqlstate.ObjectInUse, "node %s is already a member", peer.Name(members[i].ID, members[i].Addr)), cluster.Remove(ctx, id))
+	for _, id := range ids {
+		err = errors.Join(err, cluster.Remove(ctx, id))
+	}
+	return err
 }
 
 // idOf returns the ID of the member that an operator means by a name. It also finds a node that has only a record.

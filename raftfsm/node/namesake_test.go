@@ -12,6 +12,7 @@ import (
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/node/internal/rafttest"
 	"seqd/raftfsm/peer"
 )
 
@@ -100,6 +101,7 @@ func TestRunningNodesDoNotShareAName(t *testing.T) {
 					m.config.NodeID, m.config.Join, m.config.NonVoter = "twin", []string{a.addr}, nonVoter
 				}
 				first.start()
+				x.network.Cut(rafttest.DialIsRefused, second.addr, first.addr) // Only the leader can tell that it runs.
 				if leader == "current" {
 					_, err := n.Admin().Join(t.Context(), peer.JoinRequest{ID: "twin", Addr: second.addr, Version: n.config.maxFormat()})
 					wantCode(t, err, sqlstate.ObjectInUse)
