@@ -31,6 +31,7 @@ func (n *Node) stopForLostCommit(proof *raftlog.LostCommit) {
 		err = n.store.Dir.WriteLostCommit(text)
 	}
 	claim.mu.Unlock()
+	n.markReady() // A joining node would wait in Open forever.
 	if err != nil {
 		n.config.Logger.Error("could not record that commits were lost", "error", err, "remedy", "do not restart this node before you follow the runbook")
 	}

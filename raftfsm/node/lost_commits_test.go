@@ -2,6 +2,7 @@ package node
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -89,6 +90,24 @@ func TestNodeWithProofOfLostCommitsStops(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node that is restarted before it has finished joining does not wait for the leader that it has rejected.
+func TestJoiningNodeWithProofOfLostCommits(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		witness := x.start(3).nodes[2]
+		revert := x.revertLater(x.nodes[:2]...)
+		create(t, x.leader().node.Load(), "s", nil)
+		must(t, witness.node.Load().WaitApplied(t.Context(), x.leader().node.Load().Applied()))
+		must(t, witness.node.Load().snapshot())
+		witness.stop(false)
+		must(t, os.WriteFile(filepath.Join(witness.config.DataDir, "joining"), nil, 0o600))
+		revert()
+		x.leader()
+		if witness.start(); !witness.yields() {
+			t.Error("the node has not stopped")
+		}
+	})
 }
 
 // Entries that only look like lost commits do not stop a node.

@@ -61,7 +61,8 @@ func (s *installable) setDiscarded(discarded bool) {
 
 // IsMonotonic implements raft.MonotonicLogStore. The raft library calls it only after installing a snapshot, and
 // deletes the entire log if the result is true. IsMonotonic therefore returns true if the log is inconsistent with
-// the snapshot. A consistent log contains the snapshot's last entry or starts after it.
+// the snapshot. A consistent log contains the snapshot's last entry or starts after it. The transport withholds a
+// snapshot from such a log, but deleting it would lose acknowledged entries, so IsMonotonic does not rely on that.
 func (s *installable) IsMonotonic() bool {
 	list, err := s.snapshots.List()
 	if err != nil || len(list) == 0 {
