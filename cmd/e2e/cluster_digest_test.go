@@ -130,11 +130,8 @@ func (r *runbook) run(node int, commands ...string) {
 	}
 }
 
-func (r *runbook) backUp(node int) { r.run(node, r.blocks[0].Commands...) }
-
-// advancePast advances the new cluster past a node's backup.
+// advancePast advances the new cluster past a node's data, which must be in the directory /srv/db2.
 func (r *runbook) advancePast(node int) {
-	r.run(node, r.blocks[1].Commands[0])
 	addr := seqdserver.AddrForTest(r.t)
 	serve := strings.NewReplacer("/srv/db2", filepath.Join(r.copies, seqdserver.NodeID(node)), "127.0.0.1:6434", addr).Replace(r.blocks[1].Commands[1])
 	other := seqdserver.Cmd(r.t.Context(), strings.Fields(serve)[1:]...)
@@ -150,7 +147,7 @@ func (r *runbook) advancePast(node int) {
 func mergeReplicas(t *testing.T, c *seqdserver.Cluster, psql string) {
 	r := newRunbook(t, c, psql)
 	for i := range c.Nodes {
-		r.backUp(i)
+		r.run(i, r.blocks[0].Commands...)
 	}
 	must.OK(t, c.StopAll())
 	for i := range c.Nodes {
@@ -159,8 +156,10 @@ func mergeReplicas(t *testing.T, c *seqdserver.Cluster, psql string) {
 	seqdserver.RunForTest(t, "restore", filepath.Join(r.backups, "node1"), "--data-dir", c.DataDir(0), "--node-id", "node1")
 	restored := seqdserver.ForTest(t, seqdserver.Options{DataDir: c.DataDir(0)})
 	r.ids = restored.DSN()
-	r.advancePast(2)
-	r.advancePast(1) // This copy is behind, and must not move anything back.
+	for _, i := range []int{2, 1} { // The second copy is behind, and must not move anything back.
+		r.run(i, r.blocks[1].Commands[0])
+		r.advancePast(i)
+	}
 	r.run(0, `psql "$IDS" -c "SELECT seqd.resume(sequence) FROM seqd.suspended_sequences WHERE missing = 'keys'"`)
 	must.OK(t, errors.Join(restored.Stop(), c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0)))
 }

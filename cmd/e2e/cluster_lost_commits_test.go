@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
@@ -58,16 +59,26 @@ func TestCommitsLost(t *testing.T) {
 	must.OK(t, errors.Join(c.Stop(0), c.Nodes[0].Launch()))
 	awaitStopped()
 
+	must.OK(t, c.Stop(0))
+	if out, err := seqdserver.Run("cluster", "recover", "--data-dir", c.DataDir(0), "--hold", "--yes"); err == nil ||
+		!strings.Contains(out+err.Error(), "Nothing was changed. Stop all nodes, keep every data directory") {
+		t.Errorf("a recovery beside the running nodes returned %v: %s", err, out)
+	}
+	must.OK(t, errors.Join(c.Stop(1), c.Stop(2)))
 	r := newRunbook(t, c, psql)
-	r.backUp(leader)
-	must.OK(t, c.StopAll())
-	seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(0), "--hold", "--yes")
-	if kept, _ := filepath.Glob(filepath.Join(c.DataDir(0), "before-*", "raft.db")); len(kept) != 1 {
-		t.Errorf("the recovery has kept the files %q", kept)
+	for i := range c.Nodes {
+		dir := filepath.Join(r.copies, seqdserver.NodeID(i))
+		must.OK(t, os.Rename(c.DataDir(i), dir))
+		r.run(i, manual.Blocks(manual.Section(t, "docs/runbook.md", "Commits lost"))[0].Commands...)
+		if kept, _ := filepath.Glob(filepath.Join(dir, "before-*", "raft.db")); len(kept) != 1 {
+			t.Errorf("the recovery has kept the files %q", kept)
+		}
+		c.SetDataDir(i, dir)
 	}
 	recovered := seqdserver.ForTest(t, seqdserver.Options{DataDir: c.DataDir(0)})
 	r.ids = recovered.DSN()
-	r.advancePast(leader)
+	r.advancePast(1)
+	r.advancePast(2)
 	r.run(leader, `psql "$IDS" -v ON_ERROR_STOP=1 -c "SELECT seqd.resume('before'), seqd.resume('after')" -c 'SELECT seqd.end_hold()'`)
 	for _, name := range []string{"'before'", "'after'"} {
 		if got := query(r.ids, "SELECT unnest(ARRAY[nextval("+name+"), nextval("+name+", 'k')])"); got[0] <= jump || got[1] <= 1 {

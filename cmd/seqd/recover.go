@@ -13,6 +13,7 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/owner"
+	"seqd/raftfsm/node"
 	"seqd/raftfsm/node/recovery"
 	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
@@ -53,8 +54,15 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	if s.Warning != "" {
 		fmt.Fprintf(out, "WARNING: %s\n", s.Warning)
 	}
+	choice := `If several nodes survived, recover
+the one with the highest Raft term; if the terms are equal, choose the one with the highest log entry.`
+	if s.LostCommit != "" {
+		fmt.Fprintf(out, "WARNING: the cluster has lost commits: %s. %s\n", s.LostCommit, node.LostCommitsRemedy)
+		choice = `Other nodes can have values
+that this one lacks, whatever their Raft terms, so recover each of them too, as the runbook describes.`
+	}
 	others := slices.DeleteFunc(slices.Clone(s.Members), func(x peer.NodeStatus) bool { return x.ID == s.Node })
-	if err := requireDown(t, s.Cluster, others, c.Recover.AssumeDown, out); err != nil {
+	if err := requireDown(t, s, others, c.Recover.AssumeDown, out); err != nil {
 		return err
 	}
 	if err := requireDetach(s.Cluster, s.Archive, c.Recover.Detach); err != nil {
@@ -67,12 +75,11 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	if !c.Recover.Confirmed() {
 		fmt.Fprintf(out, `
 With --yes, node %s becomes the only node of a new cluster. The other nodes can never rejoin it with
-their data, and changes that did not reach this node are lost. If several nodes survived, recover
-the one with the highest Raft term; if the terms are equal, choose the one with the highest log entry.
+their data, and changes that did not reach this node are lost. %s
 The old data is kept in a subdirectory named "before-…" in the data directory. The result would be:
 
 %s
-`, self, s.Preview(options).Summary())
+`, self, choice, s.Preview(options).Summary())
 		warnDetached(s.Archive, os.Stderr)
 		if c.Recover.DryRun {
 			_, err := fmt.Fprintf(out, "Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --data-dir %s.\n", shellWord(s.DataDir))
@@ -113,7 +120,7 @@ func probeMember(t *peer.Transport, addr string) probe {
 // requireDown prints the state of every other member, and returns an error unless all are down. A member normally
 // counts as up if its address accepts connections. A member named by --assume-down counts as up only if it also
 // identifies itself as a node of this cluster.
-func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, assumeDown []string, out io.Writer) error {
+func requireDown(t *peer.Transport, s *recovery.Survivor, others []peer.NodeStatus, assumeDown []string, out io.Writer) error {
 	for _, id := range assumeDown {
 		if !slices.ContainsFunc(others, func(x peer.NodeStatus) bool { return peer.NameOf(x.ID) == id }) {
 			return fmt.Errorf("--assume-down %q: the cluster has no other member with this node ID", id)
@@ -134,7 +141,7 @@ func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, as
 		case !p.accepts:
 			fmt.Fprintf(out, "node %s does not accept connections, so it is considered down (%v)\n", where, p.err)
 			continue
-		case p.err == nil && p.status.ClusterID == cluster:
+		case p.err == nil && p.status.ClusterID == s.Cluster:
 			fmt.Fprintf(out, "node %s is RUNNING, and has applied Raft log entry %d in term %d\n", where, p.status.Applied, p.status.Term)
 			if a := p.status.Archive; a == nil || a.State != peer.ArchiveFenced { // The leader of a fenced cluster never serves.
 				leader = or(leader, p.status.Describe(p.status.Leader))
@@ -154,6 +161,8 @@ func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, as
 		up = append(up, where)
 	}
 	switch {
+	case len(up) > 0 && s.LostCommit != "":
+		return fmt.Errorf("cannot recover while other members are running (%s), and they may be repeating values. Nothing was changed. %s", strings.Join(up, ", "), node.LostCommitsRemedy)
 	case leader != "":
 		return fmt.Errorf("the cluster has a leader (node %s), so the cluster is working and needs no recovery. "+
 			"Start this node as usual, or see \"Replacing a node that lost its data\" in docs/backup-and-recovery.md", leader)

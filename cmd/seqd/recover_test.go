@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/raftfsm/node/recovery"
 	"seqd/raftfsm/peer"
 )
 
@@ -55,7 +56,7 @@ func TestRecoverRequiresMembersDown(t *testing.T) {
 	} {
 		var out strings.Builder
 		others := []peer.NodeStatus{{ID: "n1", Addr: down.LocalAddr().String()}, {ID: "n2", Addr: c.addr.String()}}
-		if err := requireDown(transport, "c", others, c.assumeDown, &out); (err == nil) != c.allowed || !strings.Contains(out.String(), c.prints) {
+		if err := requireDown(transport, &recovery.Survivor{Cluster: "c"}, others, c.assumeDown, &out); (err == nil) != c.allowed || !strings.Contains(out.String(), c.prints) {
 			t.Errorf("%+v: %v\n%s", c, err, &out)
 		}
 	}

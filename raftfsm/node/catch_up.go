@@ -34,7 +34,7 @@ type startup struct {
 	joinTerm           uint64         // The leader's term when this process joined the cluster.
 	lastIndex          uint64         // Index of the last entry when Raft started.
 	wasVoter           bool           // The node was a voter when Raft started.
-	running            sync.WaitGroup // Counts catchUpAtStart, which writes to the data directory.
+	running            sync.WaitGroup // Counts catchUpAtStart and recordCommits, which write to the data directory.
 }
 
 // leaderPosition is the state of the leader's log at some time after this node asked for it.

@@ -221,7 +221,10 @@ func (n *Node) YieldError() *sqlstate.Error {
 		return lost
 	}
 	rejoin := "If this node has lost its data, restart it with an empty data directory, and with --join and the addresses of that cluster's nodes."
-	if n.store.Fresh() {
+	if n.callers.restored {
+		rejoin = "This node was restored or recovered. If it replaces that cluster, stop that cluster's nodes and move their data directories aside. " +
+			"To discard this node's data and rejoin that cluster, restart it with an empty data directory and --join."
+	} else if n.store.Fresh() {
 		rejoin = "To rejoin that cluster, restart this node with --join and the addresses of that cluster's nodes."
 	}
 	return sqlstate.Errorf(sqlstate.CannotConnectNow, "this node does not serve clients, because it runs at the address of a member of another cluster, "+
@@ -242,7 +245,7 @@ func (n *Node) stayStopped(ctx context.Context) error {
 	e := n.YieldError()
 	why := e.Message + ". " + e.Hint
 	if _, lost := n.config.Claim.LostCommits(); lost {
-		n.config.Logger.Error("not serving: the cluster has lost commits", "proof", *n.config.Claim.lost.Load(), "effect", "values may repeat", "remedy", e.Hint)
+		n.config.Logger.Error("not serving: the cluster has lost commits", "detail", *n.config.Claim.lost.Load(), "effect", "values may repeat", "remedy", e.Hint)
 	} else {
 		n.health.verdict.Store(&verdict{Health: peer.Health{Reason: peer.ReasonStarting, Detail: why}})
 		n.config.Logger.Error("not serving: another cluster has a member at this address", "caller", n.config.Claim.caller(), "remedy", e.Hint)

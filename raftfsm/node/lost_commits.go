@@ -2,24 +2,48 @@ package node
 
 import (
 	"fmt"
+	"time"
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/node/raftlog"
 	"seqd/raftfsm/peer"
 )
 
-// A leader that lacks a committed entry can return that entry's values again. A node that has the entry is then the only
-// witness, and may hold the only copy. It therefore stops as it does for another cluster's call (see claim.go), and does
-// not start Raft again until a recovery has replaced its data.
+// A leader that lacks a committed entry can return that entry's values again. A node that has the entry may hold the only
+// copy. It therefore stops as it does for another cluster's call (see claim.go), and does not start Raft again until a
+// recovery has replaced its data.
 //
 // The node neither votes nor campaigns in the meantime. If it won, it would overwrite what the others have committed
 // since. It does not stop the others either, because an earlier release may have given it a wrong entry.
 
+// recordCommitsEvery is the interval at which a node records its last committed entry for the next process.
+const recordCommitsEvery = time.Second
+
+// recordCommits keeps the record of the last committed entry current, until Raft shuts down.
+func (n *Node) recordCommits() {
+	tick := time.NewTicker(recordCommitsEvery)
+	defer tick.Stop()
+	var recorded uint64
+	for running := true; running; {
+		select {
+		case <-tick.C:
+		case <-n.down:
+			running = false
+		}
+		if n.raft.CommitIndex() > recorded && len(n.servers()) > 1 {
+			index, term := n.raftLog.Committed()
+			if n.store.WriteCommitted(index, term) == nil { // The Raft log reports a disk that fails.
+				recorded = index
+			}
+		}
+	}
+}
+
 // stopForLostCommit is called by Raft's transport with the proof that the leader lacks a committed entry.
 func (n *Node) stopForLostCommit(proof *raftlog.LostCommit) {
 	_ = n.trans.Close() // An error leaves no connection usable either.
-	text := fmt.Sprintf("the leader %s of term %d lacks entry %d of the Raft log of node %s",
-		n.name(string(proof.Leader)), proof.Term, proof.Index, n.name(n.identity.Node))
+	text := fmt.Sprintf("node %s has the Raft log entry %d, but the leader %s lacked it in term %d",
+		n.name(n.identity.Node), proof.Index, n.name(string(proof.Leader)), proof.Term)
 	claim := n.config.Claim
 	claim.lost.Store(&text)
 	claim.mu.Lock()
@@ -37,6 +61,9 @@ func (n *Node) stopForLostCommit(proof *raftlog.LostCommit) {
 	}
 }
 
+// LostCommitsRemedy tells an operator what to do if a cluster has lost commits.
+const LostCommitsRemedy = "Stop all nodes, keep every data directory, and follow docs/runbook.md#commits-lost."
+
 // LostCommits returns the health of a node that has proof that its cluster has lost commits. The second result is false
 // for any other node.
 func (c *Claim) LostCommits() (peer.Health, bool) {
@@ -53,5 +80,5 @@ func (c *Claim) lostError() *sqlstate.Error {
 		return nil
 	}
 	return sqlstate.Errorf(sqlstate.CannotConnectNow, "the cluster has lost commits, so values may repeat: %s", *text).
-		WithHint("Keep every data directory, and see docs/runbook.md#commits-lost.")
+		WithHint("%s", LostCommitsRemedy)
 }

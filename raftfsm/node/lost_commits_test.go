@@ -40,10 +40,10 @@ func (x *testCluster) isolate(m *testNode) {
 	}
 }
 
-// The disks of two nodes are reverted, and they elect a leader. The third was their leader or a follower, and may know
-// only from its snapshot what was committed. The new leader can have the term of the lost entries.
+// The disks of two nodes are reverted, and they elect a leader, possibly in the term of the lost entries. The third was
+// their leader or a follower, and may have been restarted since.
 func TestNodeWithProofOfLostCommitsStops(t *testing.T) {
-	for _, c := range []struct{ leads, restarts bool }{{true, false}, {false, false}, {false, true}} {
+	for _, c := range []struct{ leads, restarts, clean bool }{{leads: true}, {}, {restarts: true}, {leads: true, restarts: true, clean: true}} {
 		inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 			witness := x.start(3).nodes[0]
 			if !c.leads {
@@ -57,8 +57,8 @@ func TestNodeWithProofOfLostCommitsStops(t *testing.T) {
 			}
 			must(t, witness.node.Load().WaitApplied(t.Context(), x.leader().node.Load().Applied()))
 			if x.isolate(witness); c.restarts {
-				must(t, witness.node.Load().snapshot())
-				witness.stop(false)
+				time.Sleep(recordCommitsEvery)
+				witness.stop(c.clean)
 				witness.start()
 			}
 			revert()

@@ -22,7 +22,8 @@ func namesakes(members []peer.NodeStatus, r peer.JoinRequest, runs func(peer.Nod
 		}
 		refusal := sqlstate.Errorf(sqlstate.ObjectInUse, "node %s is already a member", peer.Name(x.ID, x.Addr))
 		if x.Voter {
-			return nil, refusal.WithHint("If the node has lost its data directory and has a new address, remove it from the cluster first: seqd cluster remove %s", name)
+			return nil, refusal.WithHint("If that is another node, give this one another --node-id. "+
+				"If the node has lost its data directory and has a new address, remove it from the cluster first: seqd cluster remove %s", name)
 		}
 		if runs(x) {
 			return nil, refusal.WithHint("That node is running. Stop it, or give the new node another --node-id.")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -135,5 +136,19 @@ func TestJoinDeletesRecordOfRemovedNode(t *testing.T) {
 		if m.replace(); n.hasMemberRecord(old) {
 			t.Errorf("the records are %v", n.fsm.Members())
 		}
+	})
+}
+
+func TestNewClusterNamesNodesWithOneName(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		a, b, c := x.add(), x.add(), x.add()
+		x.sameFlags()
+		c.config.NodeID = b.config.NodeID
+		var others sync.WaitGroup
+		defer others.Wait()
+		for _, m := range []*testNode{b, c} {
+			others.Go(func() { _ = m.open(time.Minute) }) // They wait for the first node.
+		}
+		a.staysStopped(`has the same name as another, "B"`)
 	})
 }

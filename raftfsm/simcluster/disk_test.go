@@ -25,6 +25,7 @@ type image struct {
 	values      map[string][]byte
 	snapshots   []*snapshot // Newest first.
 	identity    seams.Identity
+	committed   entryID
 }
 
 type snapshot struct {
@@ -293,6 +294,19 @@ func (d *disk) SetIdentity(id seams.Identity) error {
 		return nil
 	}
 	return err
+}
+
+func (d *disk) Committed() (index, term uint64) {
+	d.set(func(d *disk) { index, term = d.image.committed.index, d.image.committed.term })
+	return index, term
+}
+
+func (d *disk) SetCommitted(index, term uint64) {
+	d.check(func(w *watcher, i *image) {
+		if i.committed = (entryID{index, term}); index > 0 && !w.isCommitted(i.committed) {
+			w.fail("%s records the entry %v as committed", i.identity.Node, i.committed)
+		}
+	})
 }
 
 func (d *disk) Snapshots() raft.SnapshotStore { return (*snapshots)(d) }

@@ -60,6 +60,9 @@ type Disk interface {
 	// Identity returns the zero value if no node has initialized the disk.
 	Identity() Identity
 	SetIdentity(Identity) error
+	// Committed returns the entry that SetCommitted has recorded, or zeros.
+	Committed() (index, term uint64)
+	SetCommitted(index, term uint64)
 }
 
 // Log stores the Raft log and raft's persistent variables. It is implemented by raft-boltdb and by the simulated

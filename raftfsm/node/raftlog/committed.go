@@ -3,6 +3,7 @@ package raftlog
 import (
 	"bytes"
 	"fmt"
+	"math"
 
 	"github.com/hashicorp/raft"
 )
@@ -12,8 +13,7 @@ import (
 // example because the disks of a quorum were reverted. hashicorp/raft would overwrite the entry, and with it the only
 // record of values that clients have received.
 //
-// A node knows that an entry is committed from Raft's commit index or from its snapshot. After a restart, it knows only
-// the latter until it hears from a leader.
+// A node knows that an entry is committed from Raft's commit index, from its snapshot, or from an earlier process.
 //
 // Reverted nodes can also elect a second leader in a term that has had one. Its entries have the same indexes and terms as
 // the lost ones, so Raft would take them for copies. Their content proves the loss, whatever the commit index.
@@ -54,6 +54,13 @@ func (l *Log) checkCommitted(a *raft.AppendEntriesRequest, commit uint64) *LostC
 		}
 	}
 	return nil
+}
+
+// Committed returns the index and the term of an entry that is known to be committed, normally the last one.
+func (l *Log) Committed() (index, term uint64) {
+	commit := max(l.commitIndex(), l.recalled)
+	id := l.nearestCommitted(math.MaxUint64, commit)
+	return id.index, id.term
 }
 
 // nearestCommitted returns the known committed entry that is closest to the given index.

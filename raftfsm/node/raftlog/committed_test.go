@@ -58,3 +58,16 @@ func TestLostCommits(t *testing.T) {
 		}
 	}
 }
+
+// A restarted node relies on the commit index of an earlier process only if it has the same entry there.
+func TestRecalledCommitIndex(t *testing.T) {
+	for recalled, want := range map[entryID]uint64{{3, 2}: 3, {3, 1}: 0, {9, 2}: 0, {}: 0} {
+		store := raft.NewInmemStore()
+		must.OK(t, store.StoreLogs(rafttest.Commands(1, 5, 2)))
+		l, err := New(Config{Store: store, Last: 5, Snapshots: raft.NewInmemSnapshotStore(), CommitIndex: recalled.index, CommitTerm: recalled.term})
+		must.OK(t, err)
+		if got, _ := l.Committed(); got != want {
+			t.Errorf("with %v recalled, entry %d is committed, want %d", recalled, got, want)
+		}
+	}
+}

@@ -23,6 +23,8 @@ type Config struct {
 	Store raft.LogStore
 	Last  uint64 // Index of the last entry in Store.
 	Sizes []int  // Sizes in bytes of the newest entries in Store, in log order.
+	// CommitIndex and CommitTerm name an entry that an earlier process knew to be committed. They may be zero.
+	CommitIndex, CommitTerm uint64
 
 	Snapshots raft.SnapshotStore
 	FSM       StateMachine
@@ -45,6 +47,7 @@ type Log struct {
 	leastBudget int64                // In bytes.
 	raft        atomic.Pointer[Raft] // Nil until Attach is called.
 	lost        func(*LostCommit)
+	recalled    uint64 // Config.CommitIndex if the log has that entry, and otherwise 0.
 }
 
 // Raft is the part of raft.Raft that the log uses.
@@ -67,6 +70,10 @@ func New(c Config) (_ *Log, err error) {
 	l.readAhead = &readAhead{LogStore: l.receipts, sizes: l.bounded, limit: l.leastBudget, fsm: c.FSM, committedAsLeader: l.committedAsLeader}
 	if l.installable, err = newInstallable(l.readAhead, c.Snapshots, l.commitIndex); err != nil {
 		return nil, err
+	}
+	var entry raft.Log
+	if c.CommitIndex > 0 && l.Stored(c.CommitIndex, &entry) == nil && entry.Term == c.CommitTerm {
+		l.recalled = c.CommitIndex
 	}
 	return l, nil
 }
@@ -92,7 +99,7 @@ func (l *Log) commitIndex() uint64 {
 // Admit returns the requests that Raft must handle, in order, in place of a request from a leader. The response to the
 // last one answers the leader. Raft must not be handling another request.
 func (l *Log) Admit(a *raft.AppendEntriesRequest) ([]*raft.AppendEntriesRequest, error) {
-	commit := l.commitIndex() // Read before the term, so that no later term has committed it.
+	commit := max(l.commitIndex(), l.recalled) // Read before the term, so that no later term has committed it.
 	if a.Term < (*l.raft.Load()).CurrentTerm() {
 		return []*raft.AppendEntriesRequest{a}, nil // Raft rejects it.
 	}

@@ -20,9 +20,10 @@ type Stopped struct {
 	Identity Identity
 	Joining  bool // See Store.Joining.
 	// Warning says what was salvaged from a damaged tail file and what may be lost. It is empty if the file is intact.
-	Warning string
-	dir     *Dir
-	found   *contents
+	Warning    string
+	LostCommit string // See Dir.ReadLostCommit.
+	dir        *Dir
+	found      *contents
 }
 
 // OpenStopped locks and verifies the data directory of a stopped node. It changes no data, except to complete an
@@ -46,7 +47,7 @@ func OpenStopped(path string) (*Stopped, error) {
 		d.close()
 		return nil, err
 	}
-	return &Stopped{Identity: d.identity, Joining: d.joining, Warning: warning, dir: d, found: found}, nil
+	return &Stopped{Identity: d.identity, Joining: d.joining, Warning: warning, LostCommit: d.ReadLostCommit(), dir: d, found: found}, nil
 }
 
 // Close unlocks the data directory.

@@ -1,0 +1,48 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+)
+
+// Raft does not store its commit index, so a restarted node could not tell that a leader lacks committed entries.
+// committedFile therefore names a recently committed entry. The file is never synced. If it is missing, outdated or
+// damaged, the node only has less proof.
+
+func commitRecord(index, term uint64) string {
+	entry := fmt.Sprintf("%020d %020d", index, term)
+	return fmt.Sprintf("%s %08x\n", entry, crc32.Checksum([]byte(entry), castagnoli))
+}
+
+// WriteCommitted records that the entry with the given index and term is committed.
+func (s *Store) WriteCommitted(index, term uint64) error {
+	if s.simulated != nil {
+		s.simulated.SetCommitted(index, term)
+	}
+	if s.Dir == nil {
+		return nil
+	}
+	f, err := os.OpenFile(s.Dir.file(committedFile), os.O_WRONLY|os.O_CREATE, 0o600) // The record has a fixed size.
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(commitRecord(index, term))
+	return errors.Join(err, f.Close())
+}
+
+// ReadCommitted returns what WriteCommitted has recorded, or zeros.
+func (s *Store) ReadCommitted() (index, term uint64) {
+	if s.simulated != nil {
+		return s.simulated.Committed()
+	}
+	if s.Dir == nil {
+		return 0, 0
+	}
+	b, _ := os.ReadFile(s.Dir.file(committedFile)) // An unreadable file is treated like a missing one.
+	if _, err := fmt.Sscanf(string(b), "%d %d", &index, &term); err != nil || string(b) != commitRecord(index, term) {
+		return 0, 0
+	}
+	return index, term
+}
