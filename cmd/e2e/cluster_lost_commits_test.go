@@ -43,7 +43,7 @@ func TestCommitsLost(t *testing.T) {
 	must.OK(t, c.Resume(0))
 
 	awaitStopped := func() {
-		awaitHealth(t, c.Peer(leader), 1, `"node1" at `+c.Peer(0)+" has stopped: the cluster has lost commits")
+		awaitHealth(t, c.Peer(leader), 1, `"node1" at `+c.Peer(0)+" cannot serve: the cluster has lost commits")
 		awaitHealth(t, c.Peer(0), 2, "docs/runbook.md#commits-lost")
 		seqdserver.Eventually(t, "the node logs why it has stopped", func() bool {
 			log := c.Nodes[0].Tail()

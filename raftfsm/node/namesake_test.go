@@ -149,6 +149,9 @@ func TestNewClusterNamesNodesWithOneName(t *testing.T) {
 		for _, m := range []*testNode{b, c} {
 			others.Go(func() { _ = m.open(time.Minute) }) // They wait for the first node.
 		}
-		a.staysStopped(`has the same name as another, "B"`)
+		// The wait ends between two attempts.
+		if err := a.open(3100 * time.Millisecond); err == nil || !strings.Contains(err.Error(), `has the same name as another, "B"`) {
+			t.Errorf("Open returned %v", err)
+		}
 	})
 }

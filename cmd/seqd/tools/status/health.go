@@ -114,7 +114,7 @@ func (v *View) hasQuorum() bool {
 func (v *View) Problem(n peer.NodeStatus) (text string, serves bool) {
 	switch health := v.healthOf(n); {
 	case health.HasLostCommits(): // The node no longer runs Raft, so it has no lag either.
-		return "has stopped: " + health.Detail, false
+		return "cannot serve: " + health.Detail, false
 	case n.Lag == nil && n.ID == v.Contacted:
 		return "is unreachable from the leader", false
 	case n.Lag == nil:
