@@ -88,3 +88,23 @@ func TestCommitIsAnnouncedAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// TestMergedChangesOfLeadership lets a node lose and regain the leadership while it cannot receive notifications.
+func TestMergedChangesOfLeadership(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		n := x.start(1).leader().node.Load()
+		var first *leadership
+		must(t, n.onLeadershipLoop(t.Context(), func() error {
+			first = n.leadership
+			n.trans.ElectAtOnce(raft.ServerID(n.identity.Node), n.trans.LocalAddr())
+			time.Sleep(time.Second)
+			return nil
+		}))
+		eventually(t, "the node serves in the next term", func() bool { return n.gate.current() > first.term })
+		select {
+		case <-first.stop:
+		default:
+			t.Error("the first leadership has not ended")
+		}
+	})
+}
