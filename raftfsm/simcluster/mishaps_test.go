@@ -173,15 +173,18 @@ func TestStrandedEntries(t *testing.T) {
 		c.setPast(noPast)
 		c.prelogMax, c.trailingLogs = 0, 1
 	}
-	runSeeds(t, 1, 4, func(seed uint64) *runResult {
-		return simulate(t, seed, options{script: (*nemesis).strandEntries, adjust: adjust})
-	})
+	script := func(n *nemesis) {
+		n.allocateOn(n.c.members[0])
+		n.strandEntries()
+	}
+	runSeeds(t, 1, 4, func(seed uint64) *runResult { return simulate(t, seed, options{script: script, adjust: adjust}) })
 }
 
 // TestLateEntries delays the start of the log on its way to a new member, until that member installs a snapshot instead.
 func TestLateEntries(t *testing.T) {
 	script := func(n *nemesis) {
 		m := n.c.members[2]
+		n.allocateOn(m)
 		held, signal := context.WithCancel(n.over)
 		defer signal()
 		n.c.until(n.over, n.c.complete)
@@ -198,6 +201,8 @@ func TestLateEntries(t *testing.T) {
 		if !n.c.until(n.over, m.ready) {
 			n.c.fail("%s has not joined by a snapshot", m.name)
 		}
+		n.makeLeader(m) // Values depend on a node's own state only while it leads.
+		n.allocateOn(m)
 	}
 	adjust := func(c *cluster) {
 		rejoining(c)
