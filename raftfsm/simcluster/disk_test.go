@@ -2,6 +2,7 @@ package simcluster
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -111,13 +112,13 @@ func (d *disk) checkImage(i *image, f func(*watcher, *image)) bool {
 	return true
 }
 
-// awaitSnapshot waits until the process begins to write a snapshot, or until closed is closed.
-func (d *disk) awaitSnapshot(closed <-chan struct{}) {
+// awaitSnapshot waits until the process begins to write a snapshot, or until ctx is done.
+func (d *disk) awaitSnapshot(ctx context.Context) {
 	var begun chan struct{}
 	d.set(func(d *disk) { begun = d.snapshot })
 	select {
 	case <-begun:
-	case <-closed:
+	case <-ctx.Done():
 	}
 }
 

@@ -43,7 +43,7 @@ func (n *nemesis) disturbRequests() {
 			return mishap{unlimited: true}
 		}
 		d := time.Duration(rng.Int64N(int64(2*n.failoverTime()))) >> rng.IntN(8)
-		late := func(closed <-chan struct{}) { pause(closed, d) }
+		late := func(ctx context.Context) { _ = sleep(ctx, d) }
 		if rng.IntN(4) == 0 {
 			late = l.disk.awaitSnapshot
 		}

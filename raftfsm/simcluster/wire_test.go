@@ -2,9 +2,9 @@ package simcluster
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,10 +16,10 @@ import (
 // single incoming request have a mishap.
 type wire struct {
 	transport.Network
-	l      *process
-	rpcs   chan raft.RPC
-	closed chan struct{}
-	close  sync.Once
+	l     *process
+	rpcs  chan raft.RPC
+	open  context.Context // Canceled by Close.
+	close context.CancelFunc
 }
 
 // mishap is what happens to one request. The zero value delivers it normally.
@@ -28,7 +28,7 @@ type mishap struct {
 	unanswered    bool // The request fails after it has been handled.
 	before, after time.Duration
 	// late, if set, delivers a copy of the request when it returns.
-	late func(closed <-chan struct{})
+	late func(context.Context)
 	// unlimited sends the leader's own commit index, as releases up to 0.6.0 do.
 	unlimited bool
 }
@@ -36,11 +36,12 @@ type mishap struct {
 var errMishap = errors.New("the connection was reset")
 
 func (l *process) newWire(n transport.Network) transport.Network {
-	w := &wire{Network: n, l: l, rpcs: make(chan raft.RPC), closed: make(chan struct{})}
+	w := &wire{Network: n, l: l, rpcs: make(chan raft.RPC)}
+	w.open, w.close = context.WithCancel(context.Background())
 	toConsumer := func(rpc raft.RPC) {
 		select {
 		case w.rpcs <- rpc:
-		case <-w.closed:
+		case <-w.open.Done():
 		}
 	}
 	go func() {
@@ -48,7 +49,7 @@ func (l *process) newWire(n transport.Network) transport.Network {
 			select {
 			case rpc := <-n.Consumer():
 				go w.receive(rpc, toConsumer)
-			case <-w.closed:
+			case <-w.open.Done():
 				return
 			}
 		}
@@ -63,18 +64,13 @@ func (w *wire) SetHeartbeatHandler(handle func(raft.RPC)) {
 }
 
 func (w *wire) Close() error {
-	w.close.Do(func() { close(w.closed) })
+	w.close()
 	return w.Network.Close()
 }
 
 // check calls f unless the process can no longer reach other nodes, and reports whether it did.
 func (w *wire) check(f func(*watcher, *image)) bool {
-	select {
-	case <-w.closed:
-		return false
-	default:
-		return w.l.disk.check(f)
-	}
+	return w.open.Err() == nil && w.l.disk.check(f)
 }
 
 func (w *wire) receive(rpc raft.RPC, handle func(raft.RPC)) {
@@ -89,16 +85,17 @@ func (w *wire) receive(rpc raft.RPC, handle func(raft.RPC)) {
 		rpc.Respond(nil, errMishap)
 		return
 	}
-	pause(w.closed, x.before)
+	_ = sleep(w.open, x.before)
 	answer := w.deliver(rpc, handle)
-	if pause(w.closed, x.after); x.unanswered {
+	_ = sleep(w.open, x.after)
+	if x.unanswered {
 		answer = raft.RPCResponse{Error: errMishap}
 	}
 	rpc.RespChan <- answer
 }
 
 // copyLater reads the whole request, and delivers a copy when wait returns, unless wait is nil.
-func (w *wire) copyLater(rpc *raft.RPC, wait func(<-chan struct{}), handle func(raft.RPC)) (ok bool) {
+func (w *wire) copyLater(rpc *raft.RPC, wait func(context.Context), handle func(raft.RPC)) (ok bool) {
 	again := raft.RPC{Command: rpc.Command}
 	if rpc.Reader != nil {
 		data, err := io.ReadAll(rpc.Reader)
@@ -108,7 +105,7 @@ func (w *wire) copyLater(rpc *raft.RPC, wait func(<-chan struct{}), handle func(
 		rpc.Reader, again.Reader = bytes.NewReader(data), bytes.NewReader(data)
 	}
 	if wait != nil {
-		go func() { wait(w.closed); w.deliver(again, handle) }()
+		go func() { wait(w.open); w.deliver(again, handle) }()
 	}
 	return true
 }
@@ -125,18 +122,9 @@ func (w *wire) deliver(rpc raft.RPC, handle func(raft.RPC)) raft.RPCResponse {
 		if x.Error != nil || w.check(func(g *watcher, i *image) { g.answers(i, before, rpc.Command, x.Response) }) {
 			return x
 		}
-	case <-w.closed:
+	case <-w.open.Done():
 	}
 	return raft.RPCResponse{Error: errGone}
-}
-
-func pause(closed <-chan struct{}, d time.Duration) {
-	if d > 0 {
-		select {
-		case <-time.After(d):
-		case <-closed:
-		}
-	}
 }
 
 // send checks a request, makes the call, and records the response.
