@@ -244,8 +244,8 @@ func (n *Node) releaseAdvice() string {
 func (n *Node) stayStopped(ctx context.Context) error {
 	e := n.YieldError()
 	why := e.Message + ". " + e.Hint
-	if _, lost := n.config.Claim.LostCommits(); lost {
-		n.config.Logger.Error("not serving: the cluster has lost commits", "detail", *n.config.Claim.lost.Load(), "effect", "values may repeat", "remedy", e.Hint)
+	if proof := n.config.Claim.lost.Load(); proof != nil {
+		n.config.Logger.Error("not serving: the cluster has lost commits", "detail", *proof, "effect", "values may repeat", "remedy", e.Hint)
 	} else {
 		n.health.verdict.Store(&verdict{Health: peer.Health{Reason: peer.ReasonStarting, Detail: why}})
 		n.config.Logger.Error("not serving: another cluster has a member at this address", "caller", n.config.Claim.caller(), "remedy", e.Hint)

@@ -58,8 +58,7 @@ func (l *Log) checkCommitted(a *raft.AppendEntriesRequest, commit uint64) *LostC
 
 // Committed returns the index and the term of an entry that is known to be committed, normally the last one.
 func (l *Log) Committed() (index, term uint64) {
-	commit := max(l.commitIndex(), l.recalled)
-	id := l.nearestCommitted(math.MaxUint64, commit)
+	id := l.nearestCommitted(math.MaxUint64, l.knownCommit())
 	return id.index, id.term
 }
 

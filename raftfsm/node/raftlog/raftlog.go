@@ -96,10 +96,13 @@ func (l *Log) commitIndex() uint64 {
 	return 0
 }
 
+// knownCommit returns the highest index that Raft or an earlier process has seen committed.
+func (l *Log) knownCommit() uint64 { return max(l.commitIndex(), l.recalled) }
+
 // Admit returns the requests that Raft must handle, in order, in place of a request from a leader. The response to the
-// last one answers the leader. Raft must not be handling another request.
+// last one answers the leader. Raft must not be handling another request that can change its log.
 func (l *Log) Admit(a *raft.AppendEntriesRequest) ([]*raft.AppendEntriesRequest, error) {
-	commit := max(l.commitIndex(), l.recalled) // Read before the term, so that no later term has committed it.
+	commit := l.knownCommit() // Read before the term, so that no later term has committed it.
 	if a.Term < (*l.raft.Load()).CurrentTerm() {
 		return []*raft.AppendEntriesRequest{a}, nil // Raft rejects it.
 	}

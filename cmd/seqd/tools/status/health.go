@@ -112,12 +112,12 @@ func (v *View) hasQuorum() bool {
 // Problem says what is wrong with a member, as the rest of a sentence that starts with its name. The text is empty if
 // nothing is wrong. The second result is true if the member can still serve clients.
 func (v *View) Problem(n peer.NodeStatus) (text string, serves bool) {
-	switch health := v.healthOf(n); {
-	case health.HasLostCommits(): // The node no longer runs Raft, so it has no lag either.
-		return "cannot serve: " + health.Detail, false
-	case n.Lag == nil && n.ID == v.Contacted:
+	health := v.healthOf(n)
+	silent := n.Lag == nil && !health.HasLostCommits() // Such a node responds, but has no lag because it does not run Raft.
+	switch {
+	case silent && n.ID == v.Contacted:
 		return "is unreachable from the leader", false
-	case n.Lag == nil:
+	case silent:
 		return "is down", false
 	case n.DiskFull:
 		return "has a full disk", false
