@@ -31,7 +31,7 @@ func TestBranch(t *testing.T) {
 	// The branch and its template change independently.
 	s.must(errorOf(s.apply(&SetVal{ID: SequenceID{db, oid}, State: sequence.State{LastValue: 1000}})))
 	branch := Begin(s.store.Catalog(), db, nil)
-	s.must(branch.DropSequence(find(branch, "other")))
+	s.must(branch.Drop(find(branch, "other")))
 	s.must(errorOf(s.apply(branch.Commit())))
 	if p := s.position(oid); p.State.LastValue != 33 {
 		t.Errorf("setval in the branch moved the template to %+v", p.State)

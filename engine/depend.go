@@ -36,6 +36,21 @@ type Dropped struct {
 	// Silent is set if dropping the object needs no CASCADE and causes no notice. That applies to the objects that
 	// the statement names, and to the parts of a dropped object.
 	Silent bool
+	// seen is the record that holds the object, as the plan saw it. It is nil for an object that is not stored.
+	seen Object
+}
+
+// key returns the key of the record that holds the object.
+func (r Ref) key() Key {
+	switch {
+	case r.Class == ClassExtension:
+		return extensionKey(r.OID)
+	case IsDefinedType(r.Table):
+		return Key{Class: ClassType, OID: r.Table}
+	case r.Table != 0:
+		return RelationKey(r.Table)
+	}
+	return Key{Class: r.Class, OID: r.OID}
 }
 
 // Required reports that one object (Part) cannot be dropped on its own because another object (Owner) requires it.
@@ -84,6 +99,7 @@ func (d *Database) DropPlan(roots []Ref) ([]Dropped, *Required) {
 		p.visit(dependent{Ref: r, silent: true}, Ref{})
 	}
 	for i, x := range p.list {
+		p.list[i].seen = (&draft{d: d}).get(x.key())
 		if _, whole := p.seen[TableRef(x.OID, 0)]; whole && x.Sub != 0 {
 			p.list[i].Silent = true // no separate notice for a column whose whole table is being dropped
 		}
@@ -333,12 +349,15 @@ func (i *Index) numbers() []int16 {
 }
 
 // DropAll executes a plan returned by DropPlan. It drops whole objects, and removes columns, constraints,
-// triggers and defaults from the remaining tables.
+// triggers and defaults from the remaining tables. Like Put, it fails if one of them has changed since the plan was made.
 func (t *Tx) DropAll(plan []Dropped) error {
 	gone := map[Ref]bool{}
 	var touched []OID
 	seen := map[OID]bool{}
 	for _, x := range plan {
+		if x.seen != nil && !t.isCurrent(x.seen) {
+			return errOutdatedCopy()
+		}
 		gone[x.Ref] = true
 		table := x.Table
 		if x.Sub != 0 {
@@ -365,26 +384,27 @@ func (t *Tx) DropAll(plan []Dropped) error {
 		}
 	}
 	for _, x := range plan {
-		if x.Class == ClassExtension {
-			if err := t.dropExtension(x.OID); err != nil {
-				return err
-			}
-			continue
+		var err error
+		switch {
+		case IsDefinedType(x.Table) && !gone[Ref{Class: ClassType, OID: x.Table}]:
+			err = t.dropDomainCheck(x.Ref)
+		case x.Class == ClassExtension:
+			err = t.SetComment(&Comment{Class: ClassExtension, OID: x.OID})
 		}
-		if IsDefinedType(x.Table) && !gone[Ref{Class: ClassType, OID: x.Table}] {
-			if err := t.dropDomainCheck(x.Ref); err != nil {
-				return err
-			}
+		if err == nil && x.seen != nil && x.Table == 0 && x.Sub == 0 {
+			err = t.Drop(x.seen)
 		}
-		if (x.Class != ClassRelation && x.Class != ClassSchema && x.Class != ClassType && x.Class != ClassFunction) || x.Sub != 0 ||
-			x.Class == ClassType && IsExtensionType(x.OID) {
-			continue
-		}
-		if err := t.Drop(Key{Class: x.Class, OID: x.OID}); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// isCurrent reports whether the transaction still sees the version of an object that o has.
+func (t *Tx) isCurrent(o Object) bool {
+	now := t.Get(o.Key())
+	return now != nil && now.version() == o.version()
 }
 
 // without returns a copy of the table from which the given columns, constraints, triggers and defaults have been

@@ -6,7 +6,7 @@
 // Determinism: every node applies the same commands in Raft log order and must reach the same state. The package
 // therefore does no I/O and uses no clock, random numbers, locks or goroutines, and no result depends on the
 // iteration order of a Go map. Every choice (OIDs, names, defaults) is either made before a command is proposed or
-// derived from the state alone.
+// derived from the state alone. Only a Tx uses a counter of the process (see IsPrivate).
 //
 // Immutability: a value is published once readers can see it, and it is never modified after that. To change it, a
 // writer makes a fork, which is a copy-on-write copy that takes constant time. Snapshots, transactions and branches
@@ -29,11 +29,9 @@
 //
 // # Changing the catalog
 //
-// Begin returns a Tx, which holds a transaction's private changes on top of a catalog. Tx.Put creates or replaces
-// the object with the same key. To change an object, copy its record, modify the copy and pass it to Put, which
-// ignores its Version. If the name is already in use, Put returns the same error as PostgreSQL. Tx.Drop removes an
-// object. Sequences have their own methods: CreateSequence, AlterSequence (which also sets the position),
-// ReplaceSequence and DropSequence. Put and Drop also work for existing sequences.
+// Begin returns a Tx, which holds a transaction's private changes on top of a catalog. To change an object, copy its
+// record, modify the copy and pass it to Tx.Put. Tx.Drop removes an object. Both fail if the copy's Version is no
+// longer current. A sequence needs CreateSequence, and AlterSequence or SetOptions for a change that affects its values.
 //
 // Drop also removes the comments, security labels, settings, memberships and default privileges attached to the
 // object. The caller must drop or change all other objects that refer to it, such as owned sequences, indexes and

@@ -13,6 +13,7 @@ type Extension struct {
 	Version string
 	Schema  OID
 	Owner   OID
+	stored  uint64 // Version of the label that the extension was read from
 }
 
 // Extensions and their functions get their OIDs from a separate range. An extension is stored as a security label,
@@ -39,7 +40,7 @@ func extensionKey(oid OID) Key {
 
 // Object returns the security label that stores the extension.
 func (x *Extension) Object() *SecurityLabel {
-	return &SecurityLabel{Class: ClassExtension, OID: x.OID, Provider: extensionLabel,
+	return &SecurityLabel{Class: ClassExtension, OID: x.OID, Provider: extensionLabel, Version: x.stored,
 		Label: fmt.Sprintf("%s %s %d %d", x.Name, x.Version, x.Schema, x.Owner)}
 }
 
@@ -48,7 +49,7 @@ func (l *SecurityLabel) Extension() *Extension {
 	if l.Class != ClassExtension || l.Provider != extensionLabel {
 		return nil
 	}
-	x := &Extension{OID: l.OID}
+	x := &Extension{OID: l.OID, stored: l.Version}
 	if _, err := fmt.Sscanf(l.Label, "%s %s %d %d", &x.Name, &x.Version, &x.Schema, &x.Owner); err != nil {
 		return nil
 	}
@@ -88,14 +89,6 @@ func (d *Database) internalLabels(yield func(*SecurityLabel) bool) {
 			}
 		}
 	}
-}
-
-// dropExtension removes an extension and its comment.
-func (t *Tx) dropExtension(oid OID) error {
-	if err := t.Drop(CommentKey(ClassExtension, oid, 0)); err != nil {
-		return err
-	}
-	return t.Drop(extensionKey(oid))
 }
 
 // ExtensionByOID returns the extension with the given OID.

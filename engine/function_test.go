@@ -71,11 +71,11 @@ func TestDropFunctionRemovesOnlyItsCallers(t *testing.T) {
 	call := FunctionMark(testFunction) + "()"
 	checks := []Constraint{{OID: 20010, Name: "calls", Kind: ConstraintCheck, Check: call}, {OID: 20011, Name: "kept", Kind: ConstraintCheck, Check: "true"}}
 	for _, o := range []Object{
-		&Table{OID: testTable, Schema: PublicNamespace, Name: "t", Constraints: checks, Triggers: []Trigger{{OID: 20012, Function: testFunction}},
+		&Table{OID: testTable, Schema: PublicNamespace, Name: "t", Version: 2, Constraints: checks, Triggers: []Trigger{{OID: 20012, Function: testFunction}},
 			Columns: []Column{{Name: "a", Type: 23, Default: &Default{OID: 20013, Pieces: []string{call}}}}},
 		&Index{OID: 20014, Schema: PublicNamespace, Name: "i", Table: testTable, Predicate: call},
 		&Comment{Class: ClassTrigger, OID: 20012, Text: "x"},
-		&Type{OID: testDomain, Schema: PublicNamespace, Name: "d", Domain: &Domain{Type: 23, Checks: []Constraint{{OID: 20015, Check: call}}}},
+		&Type{OID: testDomain, Schema: PublicNamespace, Name: "d", Version: 2, Domain: &Domain{Type: 23, Checks: []Constraint{{OID: 20015, Check: call}}}},
 	} {
 		if err := tx.Put(o); err != nil {
 			t.Fatal(err)

@@ -88,7 +88,7 @@ func TestWorkIgnoresOtherTemporaryObjects(t *testing.T) {
 			for i, oid := range oids[:50] {
 				s.must(s.put(s.table(fmt.Sprint("p", i), "a")))
 				tx := Begin(s.store.Catalog(), PostgresDatabase, temp)
-				s.must(tx.Drop(RelationKey(oid)))
+				s.must(tx.Drop(tx.Get(RelationKey(oid))))
 				tx.KeepTemp()
 			}
 		})
@@ -116,12 +116,12 @@ func TestCachedTemporaryCatalog(t *testing.T) {
 		table := s.table(fmt.Sprint("p", i%2), "a")
 		s.must(s.put(table, &Comment{Class: ClassRelation, OID: table.OID, Text: "permanent"}))
 		if other := s.begin(); previous != nil {
-			s.must(other.Drop(previous.Key()))
+			s.must(other.Drop(previous))
 			s.must(errorOf(s.commit(other)))
 		}
 		previous = table
 		tx := Begin(s.store.Catalog(), PostgresDatabase, temp)
-		s.must(tx.Drop(RelationKey(oids[i])))
+		s.must(tx.Drop(tx.Get(RelationKey(oids[i]))))
 		s.must(tx.Put(&Comment{Class: ClassRelation, OID: oids[i+1], Text: "temporary"}))
 		a, b := *tx.Get(RelationKey(oids[20])).(*Sequence), *tx.Get(RelationKey(oids[21])).(*Sequence)
 		a.Name, b.Name = b.Name, a.Name

@@ -140,7 +140,7 @@ func TestDeleteConflictsWithAnAllocation(t *testing.T) {
 		s := newKeyStore(t)
 		tx, altered := s.begin(), *s.seq(keyedA)
 		altered.Params.Increment = increment
-		s.ok(tx.Put(&altered))
+		s.ok(tx.AlterSequence(&altered, Definition{Params: altered.Params, State: sequence.State{LastValue: 1}}, Position{}))
 		s.ok(tx.LoadKey(&altered, "a", 50))
 		s.commit(tx, "")
 
@@ -196,7 +196,7 @@ func TestKeyChangesAreAtomic(t *testing.T) {
 		sqlstate.ObjectNotInPrerequisiteState: func(tx *Tx) error {
 			labeled := *s.seq(keyedA)
 			labeled.Options = &LabelOptions{Values: TimeValues}
-			return tx.Put(&labeled)
+			return tx.SetOptions(&labeled, Position{})
 		},
 	} {
 		tx := s.begin()
@@ -228,18 +228,18 @@ func TestKeyChangesFollowTheTransaction(t *testing.T) {
 	s.ok(tx.LoadKey(s.seq(keyedB), "a", 20))
 	savepoint, size := tx.Savepoint(), tx.RowUsage().Written
 	s.ok(tx.LoadKey(s.seq(keyedB), "b", 30))
-	s.ok(tx.Drop(keysLabel.Key()))
+	s.ok(tx.Drop(tx.Get(keysLabel.Key())))
 	if tx.RollbackTo(savepoint); size == 0 || tx.RowUsage().Written != size {
 		t.Errorf("the transaction has %d bytes after the rollback, and had %d before", tx.RowUsage().Written, size)
 	}
 	s.ok(tx.LoadKey(s.seq(keyedA), "a", 40))
-	s.ok(tx.DropSequence(s.seq(keyedA)))
+	s.ok(tx.Drop(s.seq(keyedA)))
 	s.commit(tx, "")
 	s.expect("[11] [21 1] 42P01", keyCall(keyedNew, "a"), keyCall(keyedB, "a", "b"), keyCall(keyedA, "a"))
 
 	tx = s.begin()
 	s.ok(tx.LoadKey(s.seq(keyedB), "a", 50))
-	s.ok(tx.Drop(keysLabel.Key()))
+	s.ok(tx.Drop(tx.Get(keysLabel.Key())))
 	s.ok(tx.Put(keysLabel))
 	s.ok(tx.LoadKey(s.seq(keyedB), "b", 60))
 	s.commit(tx, "")
@@ -254,7 +254,7 @@ func TestDropsRemoveKeys(t *testing.T) {
 	s.expect("[2] [2] [3]", keyCall(keyedA, "a"), inBranch, inBranch)
 	for i, key := range []Key{RelationKey(keyedA), keysLabel.Key()} {
 		tx := s.begin()
-		s.ok(tx.Drop(key))
+		s.ok(tx.Drop(tx.Get(key)))
 		if s.commit(tx, ""); s.DatabaseKeyUsage(PostgresDatabase).Keys != int64(1-i) {
 			t.Errorf("%+v is left after drop %d", s.DatabaseKeyUsage(PostgresDatabase), i)
 		}

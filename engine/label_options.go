@@ -57,6 +57,14 @@ type LabelOptions struct {
 	Offline uint32
 }
 
+// ofValues returns the options that determine which values a sequence returns. o may be nil.
+func (o *LabelOptions) ofValues() LabelOptions {
+	if o == nil {
+		return LabelOptions{}
+	}
+	return LabelOptions{Values: o.Values, Shift: o.Shift, TimeEpoch: o.TimeEpoch, Secret: o.Secret}
+}
+
 // Special values of LabelOptions.Retain.
 const (
 	DefaultRetain uint32 = 24 * 60

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -8,7 +9,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// put commits the objects in one transaction and returns any error.
+// put commits the objects in one transaction and returns any error. It updates their versions, so that they can be
+// changed again.
 func (s *script) put(objects ...Object) error {
 	s.t.Helper()
 	tx := s.begin()
@@ -19,6 +21,9 @@ func (s *script) put(objects ...Object) error {
 	}
 	if r := s.commit(tx); r.Err != nil {
 		return r.Err
+	}
+	for _, o := range objects {
+		reflect.ValueOf(o).Elem().FieldByName("Version").SetUint(s.index)
 	}
 	return nil
 }
@@ -113,7 +118,7 @@ func TestNoDanglingReferences(t *testing.T) {
 	drop := func(name string) step {
 		return func(s *script, tx *Tx) {
 			r, _ := tx.Database().Relation(PublicNamespace, name)
-			s.must(tx.Drop(r.Key()))
+			s.must(tx.Drop(r))
 		}
 	}
 	byDefault := func(s *script, tx *Tx) {
@@ -140,7 +145,7 @@ func TestNoDanglingReferences(t *testing.T) {
 	}
 	dropSchema := func(s *script, tx *Tx) {
 		n, _ := tx.Database().Schema("n")
-		s.must(tx.Drop(n.Key()))
+		s.must(tx.Drop(n))
 	}
 	byRole := func(s *script, tx *Tx) {
 		r, _ := tx.Catalog().Role("r")
@@ -150,7 +155,7 @@ func TestNoDanglingReferences(t *testing.T) {
 	}
 	dropRole := func(s *script, tx *Tx) {
 		r, _ := tx.Catalog().Role("r")
-		s.must(tx.Drop(r.Key()))
+		s.must(tx.Drop(r))
 	}
 	comment := func(s *script, tx *Tx) {
 		r, _ := tx.Database().Relation(PublicNamespace, "t")
@@ -212,7 +217,7 @@ func TestAttachedObjectsAreDropped(t *testing.T) {
 	drop := s.begin()
 	s.must(drop.Put(&Comment{Class: ClassRelation, OID: table.OID, Text: "in the transaction that drops it"}))
 	for _, o := range []Object{table, role, schema} {
-		s.must(drop.Drop(o.Key()))
+		s.must(drop.Drop(o))
 	}
 	s.must(s.put(
 		&Comment{Class: ClassRelation, OID: table.OID, Column: 2, Text: "b"},
@@ -266,7 +271,7 @@ func TestDropAndRecreateInOneTransaction(t *testing.T) {
 	s := newScript(t)
 	c := &Comment{Class: ClassSchema, OID: PublicNamespace, Text: "new"}
 	tx := s.begin()
-	s.must(tx.Drop(c.Key()))
+	s.must(tx.Drop(tx.Get(c.Key())))
 	s.must(tx.Put(c))
 	if r := s.commit(tx); r.Err != nil {
 		t.Fatal(r.Err)
@@ -278,7 +283,7 @@ func TestDropAndRecreateInOneTransaction(t *testing.T) {
 
 func TestTooLarge(t *testing.T) {
 	s := newScript(t)
-	s.wants(s.begin().Put(&Comment{Class: ClassSchema, OID: PublicNamespace, Text: strings.Repeat("x", maxObjectSize+1)}),
+	s.wants(s.begin().SetComment(&Comment{Class: ClassSchema, OID: PublicNamespace, Text: strings.Repeat("x", maxObjectSize+1)}),
 		sqlstate.ProgramLimitExceeded, "too large")
 }
 

@@ -165,7 +165,7 @@ func TestRowConflictsAndBranchRows(t *testing.T) {
 		t.Errorf("the branch lacks %q, and has %q", gone, added)
 	}
 	drop := Begin(s.Catalog(), PostgresDatabase, nil)
-	if err := drop.Drop(RelationKey(table)); err != nil {
+	if err := drop.Drop(drop.Get(RelationKey(table))); err != nil {
 		t.Fatal(err)
 	}
 	if r := s.Apply(7, drop.Commit()); r.Err != nil || s.Contents().Rows(PostgresDatabase, table) != nil || s.Contents().Rows(16500, table) == nil {

@@ -27,15 +27,15 @@ func randomChange(random *rand.Rand) change {
 		err := error(nil)
 		switch kind {
 		case 0:
-			err = tx.Drop(seq.Key())
+			err = tx.Drop(seq)
 		case 1:
 			next := *seq
-			next.Params.Increment++
-			err = tx.ReplaceSequence(seq, next)
+			next.Order ^= OrderNode
+			err = tx.Put(&next)
 		case 2:
 			err = tx.AlterSequence(seq, Definition{Params: seq.Params, State: sequence.State{LastValue: int64(len(text))}}, Position{})
 		default:
-			err = tx.Put(&Comment{Class: ClassRelation, OID: seq.OID, Text: text})
+			err = tx.SetComment(&Comment{Class: ClassRelation, OID: seq.OID, Text: text})
 		}
 		if err != nil {
 			s.t.Fatal(err)
@@ -150,7 +150,7 @@ func TestDropDoesNotScanWrites(t *testing.T) {
 		if n := len(tx.attached[parent{ClassRelation, oid}]); n != 1 {
 			t.Fatalf("the drop would examine %d writes, want 1", n)
 		}
-		if err := tx.Drop(RelationKey(oid)); err != nil {
+		if err := tx.Drop(tx.Get(RelationKey(oid))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -163,10 +163,11 @@ func TestDropDoesNotScanWrites(t *testing.T) {
 func TestInterrupted(t *testing.T) {
 	s := newScript(t)
 	tx := s.begin()
-	var plan []Dropped
+	var roots []Ref
 	for i := range 100 {
-		plan = append(plan, Dropped{Ref: TableRef(s.create(tx, fmt.Sprint("s", i)), 0)})
+		roots = append(roots, TableRef(s.create(tx, fmt.Sprint("s", i)), 0))
 	}
+	plan, _ := tx.Database().DropPlan(roots)
 	asked, stop := 0, errors.New("stop")
 	tx.Interrupted = func() error {
 		if asked++; asked == 10 {
@@ -226,7 +227,7 @@ func TestRefreshWithOtherDatabases(t *testing.T) {
 		}
 		runtime.ReadMemStats(&after)
 		s.create(tx, "last")
-		if tx.Drop(find(tx, "last").Key()) != nil || commitOf(tx) != want {
+		if tx.Drop(find(tx, "last")) != nil || commitOf(tx) != want {
 			t.Error("the transaction's changes differ after the refresh")
 		}
 		s.must(errorOf(s.commit(tx)))

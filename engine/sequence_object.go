@@ -146,3 +146,8 @@ func CheckBounds(function string, seq *Sequence, v int64) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.NumericValueOutOfRange,
 		"%s: value %d is out of bounds for sequence \"%s\" (%d..%d)", function, v, seq.Name, seq.Params.Min, seq.Params.Max)
 }
+
+// needsEpoch reports whether a change of definition makes the reserved and cached values of a sequence invalid.
+func needsEpoch(old, next *Sequence) bool {
+	return old.Params != next.Params || old.Options.ofValues() != next.Options.ofValues()
+}

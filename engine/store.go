@@ -238,12 +238,7 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 
 // check rejects a write if its object has changed since the transaction read it.
 func (s *Store) check(v *draft, c *Commit, w Write) *sqlstate.Error {
-	k, next, expect := write(w)
-	o := v.get(k)
-	if o == nil && expect == 0 && next != nil {
-		return nil
-	}
-	if o == nil || o.version() != expect || !fits(w, o) {
+	if !v.expects(w) {
 		return errConcurrentUpdate()
 	}
 	if put, ok := w.(*PutSequence); ok {

@@ -21,7 +21,6 @@ type Temp struct {
 	attached   map[parent][]Key // keys of the comments and labels of each object
 	positions  map[OID]*PrivatePosition
 	rows       map[OID]*Rows // rows of each temporary table
-	epoch      uint64        // counter that generates PrivatePosition.Epoch and the versions of temporary objects
 	next       OID
 	deleteRows []OID // tables with ON COMMIT DELETE ROWS
 
@@ -162,7 +161,7 @@ func (t *Tx) KeepTemp() {
 	}
 	for _, w := range writes {
 		if k, o, _ := write(w); k.temporary() && o != nil {
-			t.temp.keep(o.at(t.temp.nextVersion()))
+			t.temp.keep(o)
 			if p, ok := t.private[k.OID]; ok && isSequence(o) {
 				t.temp.positions[k.OID] = p
 			}
@@ -207,12 +206,6 @@ func (t *Tx) EmptyTemporaryTables() error {
 		}
 	}
 	return nil
-}
-
-// nextVersion returns a new version for a temporary object.
-func (t *Temp) nextVersion() uint64 {
-	t.epoch++
-	return t.epoch
 }
 
 // keep adds or replaces an object.

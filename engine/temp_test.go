@@ -109,7 +109,7 @@ func TestTemporaryObjectsAndRollback(t *testing.T) {
 	s.must(tx.Put(&Comment{Class: ClassRelation, OID: oid, Text: "x"}))
 	tx.KeepTemp()
 	tx = Begin(s.store.Catalog(), PostgresDatabase, temp)
-	s.must(tx.Drop(RelationKey(oid)))
+	s.must(tx.Drop(tx.Get(RelationKey(oid))))
 	tx.KeepTemp()
 	if !temp.Empty() {
 		t.Errorf("left: %+v", temp.objects)

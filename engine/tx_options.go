@@ -5,7 +5,7 @@ package engine
 // Unlike AlterSequence, it leaves the position where it is: either shared with other sessions, or in the
 // PrivatePosition that the sequence already has. A rollback therefore undoes the options, but never an allocation.
 func (t *Tx) SetOptions(next *Sequence, at Position) error {
-	if err := t.put(&PutSequence{Sequence: *next, Expect: next.Version, ExpectSerial: at.Serial}); err != nil {
+	if err := t.putLocked(next, at); err != nil {
 		return err
 	}
 	if _, own := t.Private(next.OID); !own {

@@ -64,7 +64,7 @@ func TestChangesToADroppedTable(t *testing.T) {
 		if byOther {
 			dropper = Begin(s.Catalog(), PostgresDatabase, nil)
 		}
-		if err := dropper.Drop(RelationKey(table)); err != nil {
+		if err := dropper.Drop(dropper.Get(RelationKey(table))); err != nil {
 			t.Fatal(err)
 		}
 		if byOther {

@@ -85,7 +85,7 @@ func TestNamesMayBeSwappedInOneTransaction(t *testing.T) {
 		seq := find(tx, step[0])
 		next := *seq
 		next.Name = step[1]
-		if err := tx.ReplaceSequence(seq, next); err != nil {
+		if err := tx.Put(&next); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -105,7 +105,7 @@ func TestCreatedAndDroppedLeavesNothing(t *testing.T) {
 	s := newScript(t)
 	tx := s.begin()
 	s.create(tx, "a")
-	if err := tx.DropSequence(find(tx, "a")); err != nil {
+	if err := tx.Drop(find(tx, "a")); err != nil {
 		t.Fatal(err)
 	}
 	if tx.Dirty() || tx.Commit() != nil {
@@ -159,7 +159,7 @@ func TestTransactionSeesWhatOthersCommit(t *testing.T) {
 	s.create(clash, "mine")
 	s.commit(clash)
 	mine.Refresh(s.store.Catalog())
-	if seq := find(mine, "mine"); seq == nil || seq.Version != 0 {
+	if seq := find(mine, "mine"); seq == nil || !IsPrivate(seq.Version) {
 		t.Errorf("the transaction no longer sees its own uncommitted sequence: %+v", seq)
 	}
 	if r := s.commit(mine); r.Err == nil || r.Err.Code != sqlstate.DuplicateTable {
@@ -186,10 +186,10 @@ func TestLostRaces(t *testing.T) {
 		{"altered", alter, func(s *script, oid OID) { tx := s.begin(); alter(s, tx, oid); s.commit(tx) }, "40001"},
 		{"dropped", alter, func(s *script, oid OID) {
 			tx := s.begin()
-			_ = tx.DropSequence(find(tx, "a"))
+			_ = tx.Drop(find(tx, "a"))
 			s.commit(tx)
 		}, "40001"},
-		{"drop of what was altered", func(s *script, tx *Tx, oid OID) { _ = tx.DropSequence(find(tx, "a")) },
+		{"drop of what was altered", func(s *script, tx *Tx, oid OID) { _ = tx.Drop(find(tx, "a")) },
 			func(s *script, oid OID) { tx := s.begin(); alter(s, tx, oid); s.commit(tx) }, "40001"},
 		{"name taken", func(s *script, tx *Tx, oid OID) { s.create(tx, "b") },
 			func(s *script, oid OID) { tx := s.begin(); s.create(tx, "b"); s.commit(tx) }, "42P07"},
@@ -197,7 +197,7 @@ func TestLostRaces(t *testing.T) {
 			seq := find(tx, "a")
 			next := *seq
 			next.Name = "z"
-			_ = tx.ReplaceSequence(seq, next)
+			_ = tx.Put(&next)
 		}, func(s *script, oid OID) {
 			s.apply(&Reserve{Items: []ReserveItem{{ID: SequenceID{PostgresDatabase, oid}, Epoch: s.position(oid).Epoch, Count: 1}}})
 		}, "00000"},

@@ -28,14 +28,14 @@ func ErrExists(class Class, name string) *sqlstate.Error {
 	return ErrRelationExists(name)
 }
 
-// Outdated reports whether o was copied from an object that another transaction has since changed or dropped.
-// Passing such a copy to Tx.Put would silently undo the other transaction's change.
-func (t *Tx) Outdated(o Object) bool {
-	if _, written := t.at[o.Key()]; written || o.version() == 0 {
-		return false
+// expects reports whether the object that w changes still has the version that w expects.
+func (v *draft) expects(w Write) bool {
+	k, next, expect := write(w)
+	o := v.get(k)
+	if o == nil {
+		return expect == 0 && next != nil
 	}
-	now := t.Get(o.Key())
-	return now == nil || now.version() != o.version()
+	return o.version() == expect && fits(w, o)
 }
 
 // write splits a Write into its components. The result o is the new object, or nil for a drop. The last result is
@@ -61,6 +61,9 @@ func SizeOf(w Write) int {
 	}
 	return 0
 }
+
+// keepVersion is the argument with which draft.apply leaves each object its own version.
+const keepVersion = 0
 
 // apply executes writes without checking versions. For each write, it returns the object that was replaced or
 // dropped, or nil if the object is new. Both Tx and Store use it, so a transaction sees exactly the state that it
@@ -94,14 +97,17 @@ func (v *draft) apply(version uint64, writes ...Write) ([]Object, *sqlstate.Erro
 			if o == nil || inSchema(o) != within {
 				continue
 			}
+			if version != keepVersion {
+				o = o.at(version)
+			}
 			if keepsIndexKeys(before[i], o) {
-				v.replace(before[i].(*Sequence), o.at(version).(*Sequence))
+				v.replace(before[i].(*Sequence), o.(*Sequence))
 				continue
 			}
 			if err := v.checkInsert(o); err != nil {
 				return nil, err
 			}
-			v.put(o.at(version))
+			v.put(o)
 		}
 	}
 	return before, nil

@@ -89,15 +89,15 @@ func (w *world) change(rng *rand.Rand, database engine.OID) {
 		next.Name = fmt.Sprint("renamed", w.next())
 		err = tx.Put(&next)
 	case 3:
-		err = tx.Drop(seq.Key())
+		err = tx.Drop(seq)
 	case 4:
-		err = tx.Put(&engine.Comment{Class: engine.ClassRelation, OID: seq.OID, Text: fmt.Sprint(rng.IntN(3))})
+		err = tx.SetComment(&engine.Comment{Class: engine.ClassRelation, OID: seq.OID, Text: fmt.Sprint(rng.IntN(3))})
 	case 5:
 		err = tx.Put(&engine.Schema{OID: w.next(), Name: fmt.Sprint("schema", w.oid), Owner: engine.BootstrapSuperuser})
 	case 6:
 		a := &engine.DefaultACL{OID: w.next(), Role: engine.BootstrapSuperuser, Kind: 'S', ACL: acl.ACL{}}
 		if old, there := d.DefaultACL(a.Role, 0, a.Kind); there {
-			a.OID, a.ACL = old.OID, append(slices.Clone(old.ACL), acl.Item{Held: acl.Usage})
+			a.OID, a.Version, a.ACL = old.OID, old.Version, append(slices.Clone(old.ACL), acl.Item{Held: acl.Usage})
 		}
 		err = tx.Put(a)
 	case 7:

@@ -24,14 +24,14 @@ func (g *Generator) keyCommand() engine.Command {
 	case !tx.Database().HasKeysExtension():
 		_ = tx.Put(KeysExtension())
 	case x < 1:
-		if _ = tx.Drop(KeysExtension().Key()); g.rng.IntN(2) == 0 {
+		if _ = tx.Drop(tx.Get(KeysExtension().Key())); g.rng.IntN(2) == 0 {
 			_ = tx.Put(KeysExtension())
 		}
 	case x < 8:
 		seq := *known[g.rng.IntN(len(known))]
 		seq.Options = []*engine.LabelOptions{{Retain: 1}, {Retain: 3}, {Retain: engine.RetainForever},
 			{Values: engine.TimeValues, Shift: 22, TimeEpoch: -5}, {Values: engine.ShuffledValues, Secret: g.seed()}}[g.rng.IntN(5)]
-		_ = tx.Put(&seq)
+		return &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.PutSequence{Sequence: seq, Expect: seq.Version}}}
 	case x < 18:
 		return &engine.Tick{}
 	case x < 45:

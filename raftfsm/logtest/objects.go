@@ -23,11 +23,20 @@ func (g *Generator) objectCommand() engine.Command {
 	tx := engine.Begin(g.store.Catalog(), engine.PostgresDatabase, nil)
 	for range 1 + g.rng.IntN(4) {
 		o := g.object(tx)
-		if g.rng.IntN(5) == 0 {
-			_ = tx.Drop(o.Key())
-			continue
+		old, drops := tx.Get(o.Key()), g.rng.IntN(5) == 0
+		switch o.(type) {
+		case *engine.Membership, *engine.Setting, *engine.DefaultACL, *engine.Comment: // These are never copies.
+			if old != nil {
+				_ = tx.Drop(old)
+			}
+		default:
+			if old != nil && drops {
+				_ = tx.Drop(old)
+			}
 		}
-		_ = tx.Put(o) // Ignore the error, which is expected if the random name is already in use.
+		if !drops {
+			_ = tx.Put(o) // Ignore the error, which is expected if the random name is already in use.
+		}
 	}
 	if c := tx.Commit(); c != nil {
 		return c

@@ -20,7 +20,7 @@ func rewriteComment(t *testing.T, n *Node, times, size int) {
 	for range times {
 		_, _ = rand.Read(text)
 		tx := engine.Begin(n.Catalog(), engine.PostgresDatabase, nil)
-		if err := tx.Put(&engine.Comment{Class: engine.ClassSchema, OID: engine.PublicNamespace, Text: hex.EncodeToString(text)}); err != nil {
+		if err := tx.SetComment(&engine.Comment{Class: engine.ClassSchema, OID: engine.PublicNamespace, Text: hex.EncodeToString(text)}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := n.Commit(t.Context(), me, tx.Commit()); err != nil {

@@ -178,7 +178,7 @@ func TestCommitConflict(t *testing.T) {
 		tx := engine.Begin(n.Catalog(), engine.PostgresDatabase, nil)
 		renamed := *seq
 		renamed.Name = name
-		if err := tx.ReplaceSequence(seq, renamed); err != nil {
+		if err := tx.Put(&renamed); err != nil {
 			t.Fatal(err)
 		}
 		_, err := n.Commit(t.Context(), me, tx.Commit())

@@ -27,7 +27,7 @@ func labelOffline(tx *engine.Tx, oid engine.OID, seconds uint32) error {
 	if seconds != 0 {
 		next.Options = &engine.LabelOptions{Offline: seconds}
 	}
-	return tx.ReplaceSequence(def, next)
+	return tx.Put(&next)
 }
 
 // position returns a position that no other setval or restart uses. The positions of an offline sequence are small,

@@ -315,7 +315,7 @@ func label(tx *engine.Tx, oid engine.OID, options engine.LabelOptions) error {
 	def, _ := tx.Database().SequenceByOID(oid)
 	next := *def
 	next.Options = &options
-	return tx.ReplaceSequence(def, next)
+	return tx.SetOptions(&next, engine.Position{}) // The transaction has created the sequence.
 }
 
 func (s *session) drop(ctx context.Context, q *seq) {
@@ -333,7 +333,7 @@ func (s *session) drop(ctx context.Context, q *seq) {
 		if !ok {
 			return sqlstate.Errorf(sqlstate.UndefinedTable, "%s is gone", q.name)
 		}
-		if err := tx.DropSequence(def); err != nil {
+		if err := tx.Drop(def); err != nil {
 			return err
 		}
 		_, err := s.on.Commit(ctx, s.owner, tx.Commit())

@@ -29,7 +29,8 @@ func TestReportMarksShuffledSequences(t *testing.T) {
 	def, _ := tx.Database().SequenceByOID(first.Sequence)
 	next := *def
 	next.Options = &engine.LabelOptions{Values: engine.ShuffledValues, Secret: [16]byte{1}}
-	if err := tx.ReplaceSequence(def, next); err != nil {
+	pos, _ := s.Position(first)
+	if err := tx.SetOptions(&next, pos); err != nil {
 		t.Fatal(err)
 	}
 	if r := s.Apply(1<<21, tx.Commit()); r.Err != nil {

@@ -11,12 +11,12 @@ import (
 )
 
 // A statement sees the changes that other transactions commit while it runs, above all while it waits for
-// a lock. Two rules keep it from acting on an outdated definition:
+// a lock. Three rules keep it from acting on an outdated definition:
 //
 //   - After a statement has locked an object, it looks the object up again (lockFound, lockFoundSequence,
 //     lockFoundType, lockDropPlan).
-//   - Every object is written through changes.Put. It rejects an object that was derived from an outdated
-//     version, and locks the types that the object starts to depend on.
+//   - engine.Tx rejects a write that was derived from an outdated version.
+//   - changes.Put locks the types that an object starts to depend on.
 //
 // Stored expressions name enum labels by their text, and rows are checked against a domain only when they
 // are written. So a transaction that starts to depend on a type excludes one that changes the type.
@@ -49,9 +49,6 @@ func (c changes) Put(o engine.Object) error {
 	}
 	if err := c.s.lockUsedFunctions(old, o); err != nil {
 		return err
-	}
-	if c.Outdated(o) {
-		return errConcurrentChange()
 	}
 	if err := c.pinSequences(old, o); err != nil {
 		return err
@@ -140,7 +137,7 @@ func (s *executor) lockUsedTypes(old, o engine.Object) error {
 		if err != nil {
 			return err
 		}
-		if seen != nil && seen.Version != now.Version && now.Version != 0 && namesRenamedLabel(u.text, seen, now) {
+		if seen != nil && seen.Version != now.Version && !engine.IsPrivate(now.Version) && namesRenamedLabel(u.text, seen, now) {
 			return errConcurrentChange()
 		}
 	}

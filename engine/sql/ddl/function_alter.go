@@ -186,15 +186,6 @@ func withOwner(f *engine.Function, owner engine.OID) *engine.Function {
 	return &next
 }
 
-// withACL returns a function that copies f with other privileges.
-func withACL(f *engine.Function) func(acl.ACL) engine.Object {
-	return func(list acl.ACL) engine.Object {
-		next := *f
-		next.ACL = list
-		return &next
-	}
-}
-
 // dropFunctions executes DROP FUNCTION, PROCEDURE and ROUTINE.
 func (s *executor) dropFunctions(d *parser.DropFunctionStmt) (string, error) {
 	tag := "DROP " + strings.ToUpper(string(d.Object))
@@ -253,12 +244,7 @@ func (s *executor) skipMissingFunction(object parser.ObjectType, name *parser.Fu
 }
 
 // grantedFunctions finds the functions that a GRANT or REVOKE names.
-func (s *executor) grantedFunctions(g *parser.GrantStmt) (list []grantTarget, err error) {
-	add := func(f *engine.Function) {
-		if !slices.ContainsFunc(list[:min(len(list), len(g.Functions))], func(t grantTarget) bool { return t.oid == f.OID }) {
-			list = append(list, grantTarget{f.OID, acl.Function, f.Name, "function", f.Owner, f.ACL, withACL(f)})
-		}
-	}
+func (s *executor) grantedFunctions(g *parser.GrantStmt) (list []engine.Object, err error) {
 	for i := range g.Functions {
 		f, _, err := s.findFunction(g.Object, &g.Functions[i])
 		if err != nil {
@@ -270,7 +256,7 @@ func (s *executor) grantedFunctions(g *parser.GrantStmt) (list []grantTarget, er
 			}
 			return nil, Unsupported("GRANT and REVOKE on built-in functions")
 		}
-		add(f)
+		list = append(list, f)
 	}
 	for _, name := range g.Objects {
 		schema, err := s.schemaToChange(name.Name)
@@ -285,7 +271,7 @@ func (s *executor) grantedFunctions(g *parser.GrantStmt) (list []grantTarget, er
 		}
 		for _, f := range s.Database().FunctionsUsing(schema.OID) {
 			if isRoutineOf(g.Object, f.Procedure) {
-				add(f)
+				list = append(list, f)
 			}
 		}
 	}

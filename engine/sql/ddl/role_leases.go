@@ -4,14 +4,14 @@ import (
 	"seqd/engine"
 )
 
-// leasesOf returns the worker ID leases of a role in this database, including those that have been ended.
-func (s *executor) leasesOf(role engine.OID) (list []*engine.WorkerID) {
+// countLeases returns the number of worker ID leases of a role in this database, including those that have been ended.
+func (s *executor) countLeases(role engine.OID) (n int) {
 	for w := range s.Database().WorkerIDs {
 		if w.Owner == role {
-			list = append(list, w)
+			n++
 		}
 	}
-	return list
+	return n
 }
 
 // reassignLeases gives the worker ID leases of a role to a new owner, within that owner's limit. DROP OWNED has no
@@ -23,20 +23,22 @@ func (s *executor) reassignLeases(role engine.OID, to *engine.Role) error {
 	}
 	related := engine.Access{Catalog: s.Catalog()}.ShareGroup(role, to.OID)
 	var labels []engine.Object
-	for _, w := range s.leasesOf(role) {
-		if w.Ended {
+	for w, version := range s.Database().WorkerIDs {
+		if w.Owner != role || w.Ended {
 			continue
 		}
 		if w.Owner = to.OID; !related { // The new owner's groups do not identify the holder's next login.
 			w.Holder.Role = engine.Reassigned
 		}
-		labels = append(labels, w.Object())
+		label := w.Object()
+		label.Version = version
+		labels = append(labels, label)
 	}
 	if len(labels) == 0 {
 		return nil
 	}
 	err := s.Changes().PutAll(labels)
-	if err == nil && len(s.leasesOf(to.OID)) > engine.MaxLeases {
+	if err == nil && s.countLeases(to.OID) > engine.MaxLeases {
 		return engine.ErrTooManyLeases(to.Name)
 	}
 	return err

@@ -78,6 +78,7 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 		return nil
 	}
 	if old, ok := s.Catalog().Setting(of.Database, of.Role); ok {
+		of = *old
 		of.Config = slices.Clone(old.Config)
 	}
 	if v.All {
@@ -124,8 +125,11 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 }
 
 func (s *executor) putSetting(of *engine.Setting) error {
-	if len(of.Config) == 0 {
-		return s.Changes().Drop(of.Key())
+	switch {
+	case len(of.Config) > 0:
+		return s.Changes().Put(of)
+	case of.Version != 0:
+		return s.Changes().Drop(of)
 	}
-	return s.Changes().Put(of)
+	return nil
 }

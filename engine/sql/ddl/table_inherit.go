@@ -152,7 +152,7 @@ func (s *executor) recordParent(link parser.Inheritance, name parser.RangeVar) e
 	if slices.Contains(parents, parent.OID) {
 		return nil
 	}
-	return s.Changes().Put(engine.ParentsMarker(child.OID, append(parents, parent.OID), link.Partition))
+	return s.Changes().SetComment(engine.ParentsMarker(child.OID, append(parents, parent.OID), link.Partition))
 }
 
 // ownedTable returns the table with the given name, or nil if there is none. It fails unless the current role owns
@@ -176,7 +176,7 @@ func (s *executor) putMarker(marker *engine.Comment) error {
 	if s.Database().HasMarker(marker) {
 		return nil
 	}
-	return s.Changes().Put(marker)
+	return s.Changes().SetComment(marker)
 }
 
 // resetIncomplete implements ALTER TABLE … RESET (seqd.incomplete), with which the owner declares that a table has
@@ -194,13 +194,13 @@ func (s *executor) resetIncomplete(a *parser.AlterTableStmt) error {
 	for _, marker := range []*engine.Comment{
 		engine.RowsMissing(t.OID, engine.DefaultReason), engine.HasChildrenMarker(t.OID), engine.NullColumnMarker(t.OID),
 	} {
-		if err := s.Changes().Drop(marker.Key()); err != nil {
+		if err := s.Changes().DropMarker(marker); err != nil {
 			return err
 		}
 	}
 	// A partition no longer depends on its parent's rows. The parent still depends on the partition's rows.
 	if parents, partition := s.Database().Parents(t.OID); partition {
-		if err := s.Changes().Put(engine.ParentsMarker(t.OID, parents, false)); err != nil {
+		if err := s.Changes().SetComment(engine.ParentsMarker(t.OID, parents, false)); err != nil {
 			return err
 		}
 	}

@@ -35,7 +35,7 @@ type tallyKey struct {
 }
 
 func keyOf(id engine.SequenceID, epoch uint64) tallyKey {
-	return tallyKey{id, engine.IsPrivateEpoch(epoch)}
+	return tallyKey{id, engine.IsPrivate(epoch)}
 }
 
 // tally counts the reclaimable values of a sequence. Concurrent sessions report them in any order. A tally is valid

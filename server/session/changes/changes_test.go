@@ -115,13 +115,13 @@ func TestOf(t *testing.T) {
 			put(t, tx, &engine.Comment{Class: engine.ClassRelation, OID: items, Column: 1, Text: "a\nb"})
 		}, []string{`definition|CREATE|comment on column id of table public.items||text="a\nb"`}},
 		{"a dropped table", func(t *testing.T, tx *engine.Tx) {
-			if err := tx.Drop(engine.RelationKey(items)); err != nil {
+			if err := tx.Drop(tx.Get(engine.RelationKey(items))); err != nil {
 				t.Fatal(err)
 			}
 		}, []string{`definition|DROP|table public.items|name="items" schema=public owner=joe acl=default columns="id" constraints="" persistence=p|`}},
 		{"made and dropped", func(t *testing.T, tx *engine.Tx) {
 			put(t, tx, &engine.Schema{OID: items + 1, Name: "x", Owner: joe})
-			if err := tx.Drop(engine.Key{Class: engine.ClassSchema, OID: items + 1}); err != nil {
+			if err := tx.Drop(tx.Get(engine.Key{Class: engine.ClassSchema, OID: items + 1})); err != nil {
 				t.Fatal(err)
 			}
 		}, nil},

@@ -198,7 +198,7 @@ func (l *Load) relax(p query.Part) error {
 	prefix, sql := parser.QuoteIdent(schema.Name)+".", ""
 	if p.Kind == query.PartGenerated {
 		if marker := engine.NullColumnMarker(t.OID); !engine.IsTemporary(t.OID) && !r.s.Database().HasMarker(marker) {
-			if err := r.s.Changes().Put(marker); err != nil {
+			if err := r.s.Changes().SetComment(marker); err != nil {
 				return err
 			}
 		}

@@ -100,7 +100,7 @@ func TestNamesFollowRoleAndPath(t *testing.T) {
 	expectItems(t, "in CREATE SCHEMA", id, joeItems)
 	leave()
 	expectItems(t, "after CREATE SCHEMA", id, publicItems)
-	must.OK(t, c.tx.Drop(table(publicItems, engine.PublicNamespace, "items").Key()))
+	must.OK(t, c.tx.Drop(c.tx.Get(engine.RelationKey(publicItems))))
 	expectItems(t, "after DROP TABLE", id, joeItems)
 }
 
@@ -145,7 +145,7 @@ func TestRoleIsKeptByOID(t *testing.T) {
 	if r := id.CurrentRole(); r.Name != "anna" || id.settings.Bool("is_superuser") {
 		t.Errorf("after the rename, the role is %s and is_superuser is %t", r.Name, id.settings.Bool("is_superuser"))
 	}
-	must.OK(t, c.tx.Drop(renamed.Key()))
+	must.OK(t, c.tx.Drop(id.CurrentRole()))
 	if r := id.CurrentRole(); r != id.SessionRole() {
 		t.Errorf("after the drop, the role is %s", r.Name)
 	}

@@ -246,7 +246,7 @@ func (t Tracker) Filled(target engine.OID, sources []query.Source) error {
 			continue
 		}
 		if from, ok := s.Database().TableByOID(source.Table); ok {
-			return s.Changes().Put(engine.RowsMissing(target, fmt.Sprintf("it was filled from the incomplete table \"%s\"", from.Name)))
+			return s.Changes().SetComment(engine.RowsMissing(target, fmt.Sprintf("it was filled from the incomplete table \"%s\"", from.Name)))
 		}
 	}
 	return nil

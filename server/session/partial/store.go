@@ -44,7 +44,7 @@ func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warning *sq
 		}
 		markTables(tx, taken.pending)
 		for _, seq := range taken.rejected {
-			_ = tx.Drop(engine.SecretSuppliedMarker(seq).Key()) // Cannot fail: nothing depends on a marker.
+			_ = tx.DropMarker(engine.SecretSuppliedMarker(seq)) // Cannot fail: nothing depends on a marker.
 		}
 		suspends := suspendKeys(ctx, b, tx, taken.keys)
 		if !tx.Dirty() {
@@ -70,7 +70,7 @@ func markTables(tx *engine.Tx, pending map[engine.OID]string) {
 	for _, oid := range slices.Sorted(maps.Keys(pending)) {
 		marker := engine.RowsMissing(oid, pending[oid])
 		if t, ok := db.TableByOID(oid); ok && keyext.TableOf(db, t) == "" && !db.HasMarker(marker) {
-			_ = tx.Put(marker) // Cannot fail: the table exists.
+			_ = tx.SetComment(marker) // Cannot fail: the table exists.
 		}
 	}
 }

@@ -226,10 +226,7 @@ func (s *session) restart(tx *engine.Tx, at int64) error {
 func (s *session) shuffle(tx *engine.Tx, secret byte) error {
 	seq := *named(tx)
 	seq.Options = &engine.LabelOptions{Values: engine.ShuffledValues, Secret: [16]byte{secret}}
-	if err := tx.ReplaceSequence(named(tx), seq); err != nil {
-		return err
-	}
-	return s.restart(tx, 1)
+	return tx.AlterSequence(&seq, engine.Definition{Params: seq.Params, State: sequence.State{LastValue: 1}, Restarted: true}, engine.Position{})
 }
 
 // grant replaces joe's privileges on "s".
@@ -237,14 +234,14 @@ func (s *session) grant(p acl.Privileges) {
 	s.change(func(tx *engine.Tx) error {
 		seq := *named(tx)
 		seq.ACL = s.forJoe(p)
-		return tx.ReplaceSequence(named(tx), seq)
+		return tx.Put(&seq)
 	})
 }
 
 // recreate drops "s" and creates it again.
 func (s *session) recreate() {
 	s.change(func(tx *engine.Tx) error {
-		s.must(tx.DropSequence(named(tx)))
+		s.must(tx.Drop(named(tx)))
 		_, err := s.create(tx)
 		return err
 	})

@@ -49,7 +49,7 @@ var rules = []struct {
 		s.change(func(tx *engine.Tx) error {
 			seq := *named(tx)
 			seq.Name = "renamed"
-			return tx.ReplaceSequence(named(tx), seq)
+			return tx.Put(&seq)
 		})
 	}},
 	{"restarted", want{"50", "50", "50", "2"}, func(s *session) { s.change(func(tx *engine.Tx) error { return s.restart(tx, 50) }) }},
@@ -76,7 +76,7 @@ var requestRules = []struct {
 }{
 	{"canceled", want{canceled, canceled, canceled, canceled}, func(s *session) { s.node.before = s.cancel }},
 	{"dropped", want{dropped, dropped, dropped, dropped}, func(s *session) {
-		s.node.before = func() { s.change(func(tx *engine.Tx) error { return tx.DropSequence(named(tx)) }) }
+		s.node.before = func() { s.change(func(tx *engine.Tx) error { return tx.Drop(named(tx)) }) }
 	}},
 	{"created again", want{"1", "1", "1", "1"}, func(s *session) { s.node.before = s.recreate }},
 	{"created again without privileges", want{denied, denied, denied, denied}, func(s *session) {

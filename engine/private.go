@@ -1,0 +1,71 @@
+package engine
+
+import (
+	"sync/atomic"
+
+	"seqd/engine/sequence"
+)
+
+// A committed version or epoch is a Raft log index. An uncommitted or temporary one is a private number instead.
+//
+// Invariant: a private number is used only once in a process, and never enters the Raft log. An equal number
+// therefore proves that an object or a position is unchanged, whatever has been rolled back in between.
+
+// privateBit distinguishes a private number from a log index.
+const privateBit = 1 << 63
+
+var lastPrivate atomic.Uint64
+
+func newPrivate() uint64 { return privateBit | lastPrivate.Add(1) }
+
+// IsPrivate reports whether a version or an epoch is a private number.
+func IsPrivate(number uint64) bool { return number&privateBit != 0 }
+
+// PrivatePosition is the position of a sequence that only one session can currently use. There are two cases:
+//
+//   - The sequence is temporary.
+//   - The session's open transaction created or altered the sequence. Rolling back that transaction also undoes
+//     nextval and setval.
+type PrivatePosition struct {
+	State sequence.State
+	// Epoch is a private number, so values cached from this position are never mistaken for those of another one.
+	Epoch uint64
+	// These two fields are copied to PutSequence.Move and PutSequence.From at commit.
+	move Move
+	from sequence.State
+	// taken holds the values that the transaction has allocated. It is filled only if the allocation audit is
+	// enabled for the sequence (see AllocationRecord).
+	taken []sequence.Block
+	// Before is the committed position at the time when the transaction first altered the sequence.
+	Before sequence.State
+	// shared marks a placeholder from SetOptions. It only makes the commit start a new epoch; Private ignores it.
+	shared bool
+}
+
+// maxTaken is the maximum number of blocks that a PrivatePosition records.
+const maxTaken = 1000
+
+// Took records, for the allocation audit, that the transaction allocated the values in b.
+func (p *PrivatePosition) Took(b sequence.Block) {
+	last := len(p.taken) - 1
+	switch {
+	case last >= 0 && sequence.Follows(p.taken[last], b):
+		p.taken[last].Last = b.Last
+	case last+1 < maxTaken:
+		p.taken = append(p.taken, b)
+	}
+}
+
+// Taken returns the ranges of values that the transaction allocated, as recorded by the method Took.
+func (p *PrivatePosition) Taken() []sequence.Block { return p.taken }
+
+// Advance records that the transaction has allocated values. The argument is the position after the allocation.
+func (p *PrivatePosition) Advance(to sequence.State) {
+	p.State = to
+	if p.move == MoveNone {
+		p.move = MoveOn
+	}
+}
+
+// Set sets the position for a setval call.
+func (p *PrivatePosition) Set(to sequence.State) { p.State, p.move, p.from = to, MoveTo, to }

@@ -1,0 +1,176 @@
+package engine
+
+import "seqd/protocol/sqlstate"
+
+// A transaction follows the newest catalog, so an object can change between a statement's read and its write.
+//
+// Invariant: a write expects the Version of the copy that it was made from. No method takes that version as an
+// argument or looks it up. Tx.put compares it with the transaction's view, and Store.Apply with the committed catalog.
+// Each write gives the object a new private Version, so a copy is also outdated by the transaction's own changes.
+
+// Put replaces the object that o was copied from, or creates an object if the Version of o is 0. It fails with 40001
+// (serialization_failure) if that object has changed since, and with PostgreSQL's error if the name is in use.
+// References to other objects are checked only when the Commit is applied.
+//
+// Put cannot create a sequence or change which values it returns. See CreateSequence, AlterSequence and SetOptions.
+func (t *Tx) Put(o Object) error { return t.PutAll([]Object{o}) }
+
+// PutAll is like Put for many different objects, but much faster.
+func (t *Tx) PutAll(objects []Object) error {
+	writes := make([]Write, len(objects))
+	for i, o := range objects {
+		if seq, ok := o.(*Sequence); ok {
+			if old, _ := t.Get(o.Key()).(*Sequence); old == nil || needsEpoch(old, seq) {
+				return errOutdatedCopy()
+			}
+		}
+		writes[i] = writeOf(o)
+	}
+	return t.put(writes...)
+}
+
+// Drop removes an object together with the objects attached to it, such as its comments (see the type Drop). Like Put,
+// it fails if the object has changed since the caller read it.
+func (t *Tx) Drop(o Object) error {
+	k := o.Key()
+	var w Write = &Drop{Key: k, Expect: o.version()}
+	if isSequence(o) {
+		w = &DropSequence{OID: k.OID, Expect: o.version()}
+	}
+	if err := t.put(w); err != nil {
+		return err
+	}
+	t.discardAttached(k)
+	if k == keysExtensionKey {
+		t.dropKeys()
+	}
+	if t.rows[k.OID] != nil && k.Class == ClassRelation {
+		t.dropRows(t.modify(k.OID))
+	}
+	if isSequence(o) {
+		t.setPrivate(k.OID, nil)
+	}
+	return nil
+}
+
+// SetComment stores a comment or a marker, or removes it if its text is empty. The text is the whole object, so no
+// part of an earlier one is written back, and the caller needs no copy.
+func (t *Tx) SetComment(c *Comment) error {
+	switch old := t.Get(c.Key()); {
+	case c.Text == "" && old == nil:
+		return nil
+	case c.Text == "":
+		return t.Drop(old)
+	case old == nil:
+		return t.Put(c.at(0))
+	default:
+		return t.Put(c.at(old.version()))
+	}
+}
+
+// SetMarker is like SetComment, but writes nothing if that would change nothing.
+func (t *Tx) SetMarker(m *Comment) error {
+	if old, ok := t.Get(m.Key()).(*Comment); ok && old.Text == m.Text {
+		return nil
+	}
+	return t.SetComment(m)
+}
+
+// DropMarker removes a marker if it exists, regardless of its text.
+func (t *Tx) DropMarker(m *Comment) error {
+	return t.SetComment(&Comment{Class: m.Class, OID: m.OID, Column: m.Column})
+}
+
+// writeOf returns the write that stores o.
+func writeOf(o Object) Write {
+	if seq, ok := o.(*Sequence); ok {
+		w := &PutSequence{Sequence: *seq, Expect: seq.Version}
+		w.Sequence.Version = newPrivate()
+		return w
+	}
+	return &Put{Object: o.at(newPrivate()), Expect: o.version()}
+}
+
+// putLocked stores the definition of a locked sequence, whose position is at. The caller must start a new epoch.
+func (t *Tx) putLocked(seq *Sequence, at Position) error {
+	w := writeOf(seq).(*PutSequence)
+	w.ExpectSerial = at.Serial
+	return t.put(w)
+}
+
+// put applies writes to the transaction's view of the catalog and adds them to the pending writes. Each write must
+// be for a different object.
+func (t *Tx) put(writes ...Write) error {
+	if t.Interrupted != nil {
+		if err := t.Interrupted(); err != nil {
+			return err
+		}
+	}
+	v := open(t.view, t.database)
+	if v == nil {
+		return errConcurrentUpdate()
+	}
+	for _, w := range writes {
+		if !v.expects(w) {
+			return errOutdatedCopy()
+		}
+	}
+	if _, err := v.apply(keepVersion, writes...); err != nil {
+		return err
+	}
+	for _, w := range writes {
+		t.record(w)
+	}
+	t.view = v.c
+	return nil
+}
+
+// errOutdatedCopy returns the error for a write whose object has changed since the statement read it.
+func errOutdatedCopy() *sqlstate.Error {
+	return errConcurrentUpdate().WithDetail("An object was changed or dropped after this statement had read it.").
+		WithHint("Retry the transaction.")
+}
+
+// record adds w to the pending writes. If there already is a write for the same object, the two are combined.
+func (t *Tx) record(w Write) {
+	k := w.key()
+	if i, ok := t.at[k]; ok {
+		folded := fold(t.writes[i], w)
+		t.remove(i)
+		w = folded
+	}
+	if w != nil {
+		t.add(w)
+	}
+}
+
+// fold combines two writes of the same object into one. The result takes its Expect field from the earlier write,
+// so that the commit is checked against the version that the transaction first saw. The result is nil if the
+// transaction created the object and then dropped it.
+func fold(earlier, next Write) Write {
+	_, before, expect := write(earlier)
+	switch next := next.(type) {
+	case *PutSequence:
+		joined := *next
+		joined.Expect = expect
+		// If the earlier write depended on the sequence's position (ExpectSerial is not 0), keep that condition.
+		if before, ok := earlier.(*PutSequence); ok && before.ExpectSerial != 0 {
+			joined.ExpectSerial = before.ExpectSerial
+		}
+		return &joined
+	case *Put:
+		return &Put{Object: next.Object, Expect: expect}
+	}
+	if before != nil && expect == 0 {
+		return nil // created and dropped before any other transaction could see it
+	}
+	if k := next.key(); isSequence(before) {
+		return &DropSequence{OID: k.OID, Expect: expect}
+	}
+	return &Drop{Key: next.key(), Expect: expect}
+}
+
+func isSequence(o Object) bool {
+	_, ok := o.(*Sequence)
+	return ok
+}
