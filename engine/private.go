@@ -28,7 +28,8 @@ func IsPrivate(number uint64) bool { return number&privateBit != 0 }
 //     nextval and setval.
 type PrivatePosition struct {
 	State sequence.State
-	// Epoch is a private number, so values cached from this position are never mistaken for those of another one.
+	// Epoch is a private number. It changes whenever the position or its definition changes other than by an
+	// allocation, which invalidates the values that were cached before.
 	Epoch uint64
 	// These two fields are copied to PutSequence.Move and PutSequence.From at commit.
 	move Move
@@ -38,7 +39,7 @@ type PrivatePosition struct {
 	taken []sequence.Block
 	// Before is the committed position at the time when the transaction first altered the sequence.
 	Before sequence.State
-	// shared marks a placeholder from SetOptions. It only makes the commit start a new epoch; Private ignores it.
+	// shared marks a placeholder from SetOptions. It only provides a new epoch; Tx.Private ignores it.
 	shared bool
 }
 
@@ -67,5 +68,13 @@ func (p *PrivatePosition) Advance(to sequence.State) {
 	}
 }
 
+// Skip is like Advance for values that the transaction has discarded.
+func (p *PrivatePosition) Skip(to sequence.State) {
+	p.Advance(to)
+	p.Epoch = newPrivate()
+}
+
 // Set sets the position for a setval call.
-func (p *PrivatePosition) Set(to sequence.State) { p.State, p.move, p.from = to, MoveTo, to }
+func (p *PrivatePosition) Set(to sequence.State) {
+	p.State, p.move, p.from, p.Epoch = to, MoveTo, to, newPrivate()
+}

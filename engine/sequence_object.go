@@ -5,6 +5,7 @@ import (
 
 	"seqd/engine/acl"
 	"seqd/engine/sequence"
+	"seqd/engine/sequence/shuffle"
 	"seqd/protocol/sqlstate"
 )
 
@@ -150,4 +151,18 @@ func CheckBounds(function string, seq *Sequence, v int64) *sqlstate.Error {
 // needsEpoch reports whether a change of definition makes the reserved and cached values of a sequence invalid.
 func needsEpoch(old, next *Sequence) bool {
 	return old.Params != next.Params || old.Options.ofValues() != next.Options.ofValues()
+}
+
+// SameCounting reports whether two definitions have the same successor for each position, and the same value for it.
+func (s *Sequence) SameCounting(other *Sequence) bool {
+	return s.Params == other.Params && s.Permutation() == other.Permutation()
+}
+
+// Permutation returns the key of the permutation that turns positions into values. It is zero unless the sequence is
+// shuffled.
+func (s *Sequence) Permutation() shuffle.Key {
+	if s.Values() != ShuffledValues {
+		return shuffle.Key{}
+	}
+	return shuffle.Key{Secret: s.Options.Secret, Min: s.Params.Min, Max: s.Params.Max}
 }

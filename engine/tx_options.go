@@ -1,24 +1,38 @@
 package engine
 
-// SetOptions changes the label options of a locked sequence, whose position is at. The commit starts a new epoch.
+// SetOptions changes the label options of a locked sequence, whose position is at. It starts a new epoch, for the
+// transaction at once and for other sessions at the commit.
 //
 // Unlike AlterSequence, it leaves the position where it is: either shared with other sessions, or in the
 // PrivatePosition that the sequence already has. A rollback therefore undoes the options, but never an allocation.
+//
+// The exception is a new permutation, which works like AlterSequence. Every shared position stands for a value of the
+// committed permutation.
 func (t *Tx) SetOptions(next *Sequence, at Position) error {
+	if old, ok := t.Get(next.Key()).(*Sequence); ok && !old.SameCounting(next) {
+		return t.AlterSequence(next, Definition{Params: next.Params, State: at.State}, at)
+	}
 	if err := t.putLocked(next, at); err != nil {
 		return err
 	}
-	if _, own := t.Private(next.OID); !own {
-		t.setPrivate(next.OID, &PrivatePosition{State: at.State, move: MoveNone, shared: true})
+	if p, own := t.Private(next.OID); own {
+		p.Epoch = newPrivate()
+	} else {
+		t.rewrite(next.OID, &PrivatePosition{State: at.State, move: MoveNone, shared: true})
 	}
 	return nil
 }
 
-// OptionsPending reports whether the transaction has changed the options of a sequence whose position is still shared.
-// The leader allocates the values of such a sequence, and knows only its committed options.
-func (t *Tx) OptionsPending(oid OID) bool {
-	p, ok := t.private[oid]
-	return ok && p.shared
+// PendingEpoch returns the epoch that SetOptions has started for a sequence whose position is still shared, or 0. The
+// leader allocates the values of such a sequence, and knows only its committed options. A nil Tx has no such epoch.
+func (t *Tx) PendingEpoch(oid OID) uint64 {
+	if t == nil {
+		return 0
+	}
+	if p, ok := t.private[oid]; ok && p.shared {
+		return p.Epoch
+	}
+	return 0
 }
 
 // BaseSequence returns the definition of a sequence without the transaction's changes.

@@ -107,6 +107,30 @@ func TestNodeCacheAndEpochs(t *testing.T) {
 	})
 }
 
+// TestStartDirect checks that a direct request continues from the leader's position, and that the node stays in order.
+func TestStartDirect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, nil)
+		c.lead(0)
+		first := c.nodes[0].create(t, "s", nil)
+		first.order(t, engine.OrderNode)
+		s := first.at(t, c.nodes[1])
+		value(t, s, 1)
+		synctest.Wait()
+		at, _ := first.Position(t.Context())
+		block, _, pending, err := s.StartDirect(t.Context(), 1, 1, nil)
+		if pending != nil {
+			block, _, err = pending.Wait(t.Context())
+		}
+		if err != nil || block.First != at.State.LastValue+1 {
+			t.Fatalf("got %+v, %v, but the leader was at %d", block, err, at.State.LastValue)
+		}
+		if v := value(t, s, 1); v <= block.Last {
+			t.Errorf("%d follows %d on the same node", v, block.Last)
+		}
+	})
+}
+
 // TestOrderChangesMeanwhile checks that a value that was requested under strict order, and arrives after a change
 // to order=node, invalidates the smaller values in the node cache.
 func TestOrderChangesMeanwhile(t *testing.T) {

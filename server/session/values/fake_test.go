@@ -28,6 +28,7 @@ type node struct {
 	failure error  // Replaces the outcome of keyed requests.
 	older   bool   // A member runs a release that lacks engine.SuspensionFormat.
 
+	direct          int // Number of calls of StartDirect.
 	requests        int
 	wake            func()   // The wake function of the latest request.
 	audited, unused []string // The arguments of Took and Unused.
@@ -108,6 +109,11 @@ func (h handle) StartBlock(_ context.Context, owner, n uint64, wake func()) (seq
 			return block, epoch, err
 		})
 	}), nil
+}
+
+func (h handle) StartDirect(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, values.PendingBlock, error) {
+	h.n.direct++
+	return h.StartBlock(ctx, owner, n, wake)
 }
 
 func (h handle) NextRange(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {

@@ -10,8 +10,8 @@ import (
 // Skip locks a sequence of any kind, and discards as many positions as count returns for its definition and position.
 // It returns the resulting last_value. The caller must have checked privileges, and View.Tx must not be nil.
 //
-// The positions are allocated, so a rollback never brings them back unless the position is private. The commit
-// invalidates all cached values even if the count is 0, because they precede the position that count has seen.
+// The positions are allocated, so a rollback never brings them back unless the position is private. The call
+// starts a new epoch even if the count is 0, because cached values precede the position that count has seen.
 func (s *Caller) Skip(oid engine.OID, count engine.SkipCount) (int64, error) {
 	e, err := s.entryFor(oid)
 	if err != nil {
@@ -31,7 +31,7 @@ func (s *Caller) Skip(oid engine.OID, count engine.SkipCount) (int64, error) {
 	}
 	e.discard(s.PID, engine.SkippedBySetval)
 	if p := s.private(oid); p != nil {
-		p.Advance(sequence.Skip(seq.Params, p.State, n))
+		p.Skip(sequence.Skip(seq.Params, p.State, n))
 		return p.State.LastValue, nil
 	}
 	// In older formats, a commit stores the position that the transaction saw when it took the lock.

@@ -25,8 +25,8 @@ type entry struct {
 	seen   *engine.Catalog // The most recent catalog in which the sequence is known to exist.
 	last   int64           // The value that currval returns.
 
-	cache sequence.Block // The session cache: values allocated because of CACHE and not yet returned.
-	epoch uint64         // The sequence's epoch when the values were cached. They are invalid in any other.
+	cache  sequence.Block // The session cache: values allocated because of CACHE and not yet returned.
+	source source         // Where the cached values came from.
 	// permutation is nil unless the cache holds the positions of a shuffled sequence. It is known to apply to all
 	// blocks of the epoch mappedEpoch. See definition.go.
 	permutation *shuffle.Permutation
@@ -76,7 +76,7 @@ func (e *entry) discard(pid uint32, why engine.SkipReason) {
 	}
 	e.cached = false
 	if e.handle != nil && e.origin != fromPrivate {
-		if e.handle.Epoch() != e.epoch {
+		if e.handle.Epoch() != e.source.committed {
 			why = engine.SkippedBySetval
 		}
 		e.handle.Unused(pid, e.cache, why, e.origin == fromShared)
@@ -205,8 +205,8 @@ func (t *State) Committed(pid uint32, b Backend, tx *engine.Tx, effects []engine
 		if !ok || effect.Kind != engine.EffectReset {
 			continue
 		}
-		if e := t.known(effect.ID.Sequence); e != nil && e.epoch == p.Epoch {
-			e.epoch, e.origin = effect.Epoch, fromAdopted
+		if e := t.known(effect.ID.Sequence); e != nil && e.source == (source{private: p.Epoch}) {
+			e.source, e.origin = source{committed: effect.Epoch}, fromAdopted
 		}
 		if len(p.Taken()) == 0 {
 			continue
