@@ -35,6 +35,7 @@ type ReleaseItem struct {
 	ID    SequenceID
 	Epoch uint64 // the item is rejected unless this is the sequence's current epoch
 	State sequence.State
+	Seen  uint64 // see check.go
 }
 
 // SetVal is the command for a setval call. It is not transactional, and is committed before the client receives the
@@ -42,6 +43,7 @@ type ReleaseItem struct {
 type SetVal struct {
 	ID    SequenceID
 	State sequence.State
+	Seen  uint64 // see check.go
 }
 
 // Commit holds a transaction's changes to one database and to shared objects. The changes are applied atomically.
@@ -50,7 +52,7 @@ type Commit struct {
 	Database OID
 	Writes   []Write
 	// Exact lists sequences that this commit changes, each with the last value that the leader has allocated from
-	// it. The leader fills in the list, sorted by OID. Store.Apply ignores an item whose epoch is out of date. A
+	// it. The leader fills in the list, sorted by OID. Store.Apply ignores an item that is out of date. A
 	// sequence in Writes is listed if both conditions hold:
 	//
 	//   - The leader has reserved values of the sequence.
@@ -74,8 +76,12 @@ type Commit struct {
 	// Keys holds the changes to counters per key and idempotent requests.
 	Keys []ChangeKeys
 	// ClearKeys removes all keys of the database before Keys is executed. It is set if the transaction dropped the
-	// extension KeysExtension and created it again.
+	// extension KeysExtension with CASCADE, and created it again.
 	ClearKeys bool
+	// KeepKeys is set if the commit drops that extension without CASCADE. See Store.Check.
+	KeepKeys bool
+	// Checked makes Store.Apply call Store.Check. The leader sets it once the cluster has reached ChecksFormat.
+	Checked bool
 	// KeySeed and KeyRoom are like Allocate.Seed and Allocate.Room. The leader sets them if Keys is not empty, and
 	// they are zero otherwise. Until then, KeyRoom is UnlimitedRoom.
 	KeySeed counters.Seed
@@ -163,6 +169,7 @@ type PutSequence struct {
 	Move          Move           // ignored for a new sequence
 	From          sequence.State // used with MoveOn and MoveTo: the position before the transaction allocated values; zero if unknown
 	ResetLogCount bool           // used with MoveNone: reset log_cnt to 0
+	Seen          uint64         // used with MoveTo; see check.go
 }
 
 // Move specifies what happens to the position of an existing sequence when a transaction that changed the sequence
@@ -188,8 +195,8 @@ const (
 	// PutSequence.Position. The commit stores PutSequence.Position. It fails with 40001 (serialization_failure) if
 	// the sequence is no longer at PutSequence.From, because other sessions have then allocated the same values.
 	MoveOn
-	// MoveTo stores PutSequence.Position unconditionally, for RESTART and setval. PutSequence.From is used only for
-	// statistics.
+	// MoveTo stores PutSequence.Position wherever the sequence is, for RESTART and setval. PutSequence.From is used only
+	// for statistics.
 	MoveTo
 
 	moves // number of Move values
@@ -238,7 +245,7 @@ type EffectKind byte
 
 // Kinds of effects.
 const (
-	EffectRejected EffectKind = iota // the item was rejected: stale epoch, unknown sequence, or sequence exhausted
+	EffectRejected EffectKind = iota // the item was rejected: out of date, unknown sequence, or sequence exhausted
 	EffectReserved                   // the leader that proposed the reservation can allocate the values in Effect.Block
 	// the position was set to Effect.State, which invalidates earlier reservations (see also EndsEpoch)
 	EffectReset

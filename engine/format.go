@@ -79,7 +79,7 @@ const (
 	//   - KeyCall.Requests, and stored SQL that calls nextvals with request IDs.
 	SuspensionFormat = 10
 
-	// ArchiveFormat adds:
+	// ArchiveFormat (release 0.6.0) adds:
 	//   - The state of the archive, the entries that change it, and the archived index in other entries.
 	//   - The hold (see hold.go), which older releases would ignore.
 	//   - ChangeKeys.Unique.
@@ -87,6 +87,12 @@ const (
 	//   - Random steps between the tokens of worker IDs.
 	ArchiveFormat = 11
 
+	// ChecksFormat adds the fields with which the state machine checks a command (see check.go):
+	//   - Commit.Checked and Commit.KeepKeys.
+	//   - The field Seen of SetVal, PutSequence and ReleaseItem.
+	//   - The number of a transaction's chunks.
+	ChecksFormat = 12
+
 	// NewestFormat is the newest format that this release supports. It reads all earlier formats too.
-	NewestFormat = ArchiveFormat
+	NewestFormat = ChecksFormat
 )

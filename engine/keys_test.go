@@ -239,6 +239,7 @@ func TestKeyChangesFollowTheTransaction(t *testing.T) {
 
 	tx = s.begin()
 	s.ok(tx.LoadKey(s.seq(keyedB), "a", 50))
+	tx.DiscardKeys()
 	s.ok(tx.Drop(tx.Get(keysLabel.Key())))
 	s.ok(tx.Put(keysLabel))
 	s.ok(tx.LoadKey(s.seq(keyedB), "b", 60))

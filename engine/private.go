@@ -31,9 +31,10 @@ type PrivatePosition struct {
 	// Epoch is a private number. It changes whenever the position or its definition changes other than by an
 	// allocation, which invalidates the values that were cached before.
 	Epoch uint64
-	// These two fields are copied to PutSequence.Move and PutSequence.From at commit.
+	// These three fields are copied to the PutSequence at commit.
 	move Move
 	from sequence.State
+	seen uint64
 	// taken holds the values that the transaction has allocated. It is filled only if the allocation audit is
 	// enabled for the sequence (see AllocationRecord).
 	taken []sequence.Block
@@ -74,7 +75,13 @@ func (p *PrivatePosition) Skip(to sequence.State) {
 	p.Epoch = newPrivate()
 }
 
-// Set sets the position for a setval call.
+// Set sets the position that the client has asked for, as with setval.
 func (p *PrivatePosition) Set(to sequence.State) {
+	p.Forward(to)
+	p.seen = 0
+}
+
+// Forward is like Set for a position that must not precede any value in use, as with seqd.advance.
+func (p *PrivatePosition) Forward(to sequence.State) {
 	p.State, p.move, p.from, p.Epoch = to, MoveTo, to, newPrivate()
 }

@@ -160,11 +160,10 @@ func (s *Store) applyRelease(index uint64, c *Release) Result {
 	r := Result{Effects: make([]Effect, len(c.Items))}
 	for i, item := range c.Items {
 		r.Effects[i] = Effect{Kind: EffectRejected, ID: item.ID, Epoch: item.Epoch}
-		seq, pos, ok := s.at(item.ID, item.Epoch)
-		if !ok || !seq.Params.InBounds(item.State.LastValue) {
+		if !s.Current(item) {
 			continue
 		}
-		s.setPosition(item.ID, Position{State: item.State, Epoch: pos.Epoch, Serial: index})
+		s.setPosition(item.ID, Position{State: item.State, Epoch: item.Epoch, Serial: index})
 		r.Effects[i].Kind, r.Effects[i].State = EffectReset, item.State
 	}
 	return r
@@ -178,7 +177,7 @@ func (s *Store) applySetVal(index uint64, c *SetVal) Result {
 	if seq.Values() == ShuffledValues { // The label may have been committed after the session checked the catalog.
 		return Result{Err: ErrSetShuffled("setval", seq)}
 	}
-	if err := CheckSetVal(seq, c.State.LastValue); err != nil {
+	if err := cmp.Or(CheckSetVal(seq, c.State.LastValue), s.Check(c)); err != nil {
 		return Result{Err: err}
 	}
 	s.setPosition(c.ID, Position{State: c.State, Epoch: index, Serial: index})
@@ -211,6 +210,11 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 	if err := s.checkRows(c); err != nil {
 		return Result{Err: err}
 	}
+	if c.Checked {
+		if err := s.Check(c); err != nil {
+			return Result{Err: err}
+		}
+	}
 	before, err := v.apply(index, c.Writes...)
 	if err == nil {
 		err = v.checkReferences(c.Writes, before)
@@ -228,12 +232,13 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 	if err != nil {
 		return Result{Err: err}
 	}
-	if len(c.Writes) > 0 { // Without catalog changes, keep the old pointer so that cached plans stay valid.
+	effects := s.commitPositions(index, c) // This needs the old definitions.
+	if len(c.Writes) > 0 {                 // Without catalog changes, keep the old pointer so that cached plans stay valid.
 		s.catalog = v.c
 	}
 	s.commitRows(index, c, v, before)
 	keys.commit()
-	return Result{Effects: s.commitPositions(index, c)}
+	return Result{Effects: effects}
 }
 
 // check rejects a write if its object has changed since the transaction read it.
@@ -254,14 +259,13 @@ func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.E
 	if put.Move == MoveTo || put.Expect == 0 || (put.Move == MoveSeen && put.Position == nil) {
 		return put.Position, nil
 	}
-	pos, _ := s.Position(SequenceID{c.Database, put.Sequence.OID})
 	if put.Move == MoveSeen {
-		if pos.Serial != put.ExpectSerial {
+		if pos, _ := s.Position(SequenceID{c.Database, put.Sequence.OID}); pos.Serial != put.ExpectSerial {
 			return nil, errConcurrentUpdate()
 		}
 		return put.Position, nil
 	}
-	at := c.exact(put.Sequence.OID, pos)
+	at := s.exact(c, put.Sequence.OID)
 	if put.Move == MoveOn {
 		if at.LastValue != put.From.LastValue || at.IsCalled != put.From.IsCalled {
 			return nil, errConcurrentUpdate()
@@ -277,14 +281,19 @@ func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.E
 	return &at, nil
 }
 
-// exact returns the position of the last value actually allocated from a sequence. It looks for an entry with the
-// current epoch in c.Exact. If there is none, it returns the replicated position pos.
-func (c *Commit) exact(oid OID, pos Position) sequence.State {
+// exact returns the position of the last value actually allocated from a sequence, before the commit c. That is the
+// item in c.Exact, or the replicated position if the item is missing or out of date.
+func (s *Store) exact(c *Commit, oid OID) sequence.State {
+	id := SequenceID{c.Database, oid}
+	pos, _ := s.Position(id)
 	i, ok := slices.BinarySearchFunc(c.Exact, oid, func(x ReleaseItem, oid OID) int { return cmp.Compare(x.ID.Sequence, oid) })
-	if ok && c.Exact[i].Epoch == pos.Epoch && c.Exact[i].ID.Database == c.Database {
-		return c.Exact[i].State
+	if !ok || c.Exact[i].Epoch != pos.Epoch || c.Exact[i].ID != id {
+		return pos.State
 	}
-	return pos.State
+	if seq, _ := s.sequence(id); outdated(seq, pos, c.Exact[i].State, c.Exact[i].Seen) {
+		return pos.State
+	}
+	return c.Exact[i].State
 }
 
 // commitPositions stores the sequence positions set by a validated Commit and returns its effects.
@@ -345,10 +354,8 @@ func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	keys, _ := denseGet(s.keys, c.Template)
 	s.putDatabaseKeys(info.OID, keys)
 	for _, item := range c.Exact {
-		id := SequenceID{info.OID, item.ID.Sequence}
-		seq, pos, ok := s.at(id, item.Epoch)
-		if ok && item.ID.Database == c.Template && seq.Params.InBounds(item.State.LastValue) {
-			s.setPosition(id, Position{State: item.State, Epoch: pos.Epoch, Serial: index})
+		if item.ID.Database == c.Template && s.Current(item) {
+			s.setPosition(SequenceID{info.OID, item.ID.Sequence}, Position{State: item.State, Epoch: item.Epoch, Serial: index})
 		}
 	}
 	return Result{}

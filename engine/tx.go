@@ -168,6 +168,9 @@ func (w *PutSequence) setPosition(p *PrivatePosition) {
 	if w.Expect != 0 {
 		w.Move, w.From = p.move, p.from
 		w.ResetLogCount = p.move == MoveNone && state.LogCount == 0
+		if p.move == MoveTo {
+			w.Seen = p.seen
+		}
 	}
 }
 
@@ -205,12 +208,12 @@ func (t *Tx) AlterSequence(seq *Sequence, d Definition, at Position) error {
 	if err := t.putLocked(&next, at); err != nil {
 		return err
 	}
-	p := &PrivatePosition{State: d.State, move: MoveNone, from: at.State, Before: at.State}
+	p := &PrivatePosition{State: d.State, move: MoveNone, from: at.State, seen: at.Serial, Before: at.State}
 	if before, own := t.private[seq.OID]; own && !before.shared {
-		p.move, p.from, p.Before, p.taken = before.move, before.from, before.Before, slices.Clone(before.taken)
+		p.move, p.from, p.seen, p.Before, p.taken = before.move, before.from, before.seen, before.Before, slices.Clone(before.taken)
 	}
 	if d.Restarted {
-		p.move, p.from = MoveTo, d.State
+		p.Set(d.State)
 	}
 	t.rewrite(seq.OID, p)
 	return nil

@@ -16,6 +16,7 @@ type txKeys struct {
 	// dropped is set if the transaction has dropped the extension. That discards the changes before the index first.
 	dropped bool
 	first   int
+	cascade bool             // see Tx.DiscardKeys
 	resumed dense[keyResume] // keyed by sequence
 	// restoring is set if the changes may use the reserve of the key memory.
 	restoring bool
@@ -184,18 +185,30 @@ func (t *Tx) changeKeys(seq *Sequence, key, request string) (*ChangeKeys, error)
 	if err := CheckKey(key, request); err != nil {
 		return nil, err
 	}
-	i, ok := t.openKeys[seq.OID]
+	t.usage.Written += int64(keyChangeBytes + len(key) + len(request))
+	return t.openChange(seq.OID), nil
+}
+
+// openChange returns the ChangeKeys that the next change to a sequence is added to.
+func (t *Tx) openChange(seq OID) *ChangeKeys {
+	i, ok := t.openKeys[seq]
 	if !ok || t.keys.changes[i].Len() == maxChangeKeys {
 		if t.openKeys == nil {
 			t.openKeys = map[OID]int{}
 		}
 		i = len(t.keys.changes)
-		t.openKeys[seq.OID], t.keys.changes = i, bigslice.Append(t.keys.changes, ChangeKeys{Sequence: seq.OID})
+		t.openKeys[seq], t.keys.changes = i, bigslice.Append(t.keys.changes, ChangeKeys{Sequence: seq})
 		t.usage.Written += changeKeysBytes
 	}
-	t.usage.Written += int64(keyChangeBytes + len(key) + len(request))
-	return &t.keys.changes[i], nil
+	return &t.keys.changes[i]
 }
+
+// DiscardKeys permits the transaction to discard keys, key offsets and suspensions by dropping KeysExtension. Without
+// this call, the commit keeps them if the extension exists again by then, and otherwise fails if there are any.
+func (t *Tx) DiscardKeys() { t.keys.cascade = true }
+
+// DiscardsKeys reports whether the transaction has called DiscardKeys.
+func (t *Tx) DiscardsKeys() bool { return t.keys.cascade }
 
 // dropKeys records that the transaction has dropped the extension.
 func (t *Tx) dropKeys() {
@@ -206,15 +219,17 @@ func (t *Tx) dropKeys() {
 func (t *Tx) rollbackKeys(saved txKeys) {
 	n := min(len(saved.changes), len(t.keys.changes))
 	clear(t.keys.changes[n:])
-	t.keys, t.openKeys = txKeys{t.keys.changes[:n], saved.dropped, min(saved.first, n), saved.resumed, saved.restoring}, nil
+	changes := t.keys.changes[:n]
+	t.keys, t.openKeys = saved, nil
+	t.keys.changes, t.keys.first = changes, min(saved.first, n)
 }
 
 // addKeys adds the changes to keys to c, except those of sequences that the transaction has dropped.
 func (t *Tx) addKeys(c *Commit) {
 	if i, written := t.at[keysExtensionKey]; written && t.keys.dropped {
 		// Dropping an extension and creating it again results in a single write, which replaces the extension.
-		put, ok := t.writes[i].(*Put)
-		c.ClearKeys = ok && put.Expect != 0
+		put, again := t.writes[i].(*Put)
+		c.ClearKeys, c.KeepKeys = again && put.Expect != 0 && t.keys.cascade, !again && !t.keys.cascade
 	}
 	for _, change := range t.KeyChanges() {
 		if _, exists := t.Get(RelationKey(change.Sequence)).(*Sequence); exists {

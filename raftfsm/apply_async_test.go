@@ -192,3 +192,31 @@ func begin(f func() Response) <-chan Response {
 	go func() { done <- f() }()
 	return done
 }
+
+// TestMissingChunk checks that a transaction has no effect if a late chunk of another one has displaced its first.
+func TestMissingChunk(t *testing.T) {
+	schema := func(n engine.OID) []engine.Write {
+		return []engine.Write{&engine.Put{Object: &engine.Schema{OID: engine.FirstNormalObjectID + n, Name: fmt.Sprint("s", n), Owner: engine.BootstrapSuperuser}}}
+	}
+	late, own := codec.ChunkID(1, 1), codec.ChunkID(1, 2)
+	for _, chunks := range [][]uint64{{late, own, own}, {own, late, own}} {
+		f, index := New("c"), uint64(1)
+		apply := func(e codec.Entry) Response {
+			e.Term, index = 1, index+1
+			data, err := codec.EncodeEntry(e)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return f.Apply(&raft.Log{Index: index, Term: 1, Data: data}).(Response)
+		}
+		before := f.Catalog()
+		for i, id := range chunks {
+			apply(codec.Entry{Chunk: &codec.Chunk{ID: id, Writes: schema(engine.OID(i))}})
+		}
+		r := apply(codec.Entry{Join: own, Chunks: 2, Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: schema(9)}})
+		f.WaitAsync()
+		if complete := chunks[0] == late; r.Fenced == complete || (f.Catalog() != before) != complete {
+			t.Errorf("chunks %v: got %+v, and the catalog has changed: %t", chunks, r, f.Catalog() != before)
+		}
+	}
+}

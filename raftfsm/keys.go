@@ -34,7 +34,7 @@ func (f *FSM) KeyBytes(id engine.SequenceID) (bytes int64, owner engine.OID) {
 }
 
 // KeyBytesByOwner returns the size of the keys and requests of each role's sequences. It does not block Apply.
-func (f *FSM) KeyBytesByOwner() map[engine.OID]int64 { return f.capture().store.KeyBytesByOwner() }
+func (f *FSM) KeyBytesByOwner() map[engine.OID]int64 { return f.Store().KeyBytesByOwner() }
 
 // KeyOverview returns the size of the keys of each sequence, and whether they are suspended.
 func (f *FSM) KeyOverview() *engine.KeyOverview {

@@ -52,5 +52,5 @@ func (s *Sequence) diverged() bool {
 // command.
 func (s *Sequence) releaseItem() engine.ReleaseItem {
 	s.checkPosition(s.state)
-	return engine.ReleaseItem{ID: s.id, Epoch: s.epoch.Load(), State: s.state}
+	return engine.ReleaseItem{ID: s.id, Epoch: s.epoch.Load(), State: s.state, Seen: s.serial}
 }

@@ -23,7 +23,7 @@ func TestDecodingFollowsTheInput(t *testing.T) {
 		{"embedded messages are merged", "\x22\x02\x08\x02\x08\x05\x10\x06\x22\x02\x18\x01", ""},
 		{"skippable field", "\x08\x05\xc0\x3e\x07\x10\x06\x22\x04\x08\x02\x18\x01\xc2\x3e\x00", ""},
 		{"check after the last pass", "\x22\x04\x18\x01\x10\x01", "field 1: field 4: sequence has a negative log_cnt (-1)"},
-		{"unknown field between known ones", "\x08\x05\x28\x01\x10\x06", "field 1: field 5: unknown field"},
+		{"unknown field between known ones", "\x08\x05\x78\x01\x10\x06", "field 1: field 15: unknown field"},
 		{"number too large", "\x08\x80\x80\x80\x80\x10", "field 1: field 1: number 4294967296 is too large"},
 		{"bool above 1", "\x22\x02\x18\x02", "field 3: number 2 is too large"},
 		{"bytes for a number", "\x0a\x00", "field 1: field 1: malformed"},

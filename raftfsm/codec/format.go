@@ -26,6 +26,9 @@ func ErrOldFormat(f uint64) *sqlstate.Error {
 // When you add something to entries or snapshots, add a format to engine/format.go (at most once per release) and
 // return it here for the entries that need it.
 func FormatOf(e Entry) uint64 {
+	if hasChecks(e) {
+		return engine.ChecksFormat
+	}
 	if e.Archived != 0 || e.Archive != nil {
 		return max(engine.ArchiveFormat, formatOfContent(e))
 	}
@@ -372,6 +375,27 @@ func writesOffline(e Entry) bool {
 // changesKeyOffset reports whether an entry requires engine.SuspensionFormat.
 func changesKeyOffset(e Entry) bool {
 	return slices.ContainsFunc(keyChangesOf(e), func(c engine.ChangeKeys) bool { return c.ChangesOffset() })
+}
+
+// hasChecks reports whether an entry requires engine.ChecksFormat.
+func hasChecks(e Entry) bool {
+	seen := func(item engine.ReleaseItem) bool { return item.Seen != 0 }
+	switch c := e.Command.(type) {
+	case *engine.SetVal:
+		return c.Seen != 0
+	case *engine.Release:
+		return slices.ContainsFunc(c.Items, seen)
+	case *engine.CreateDatabase:
+		return slices.ContainsFunc(c.Exact, seen)
+	case *engine.Commit:
+		if c.Checked || c.KeepKeys || e.Chunks != 0 || slices.ContainsFunc(c.Exact, seen) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(writesOf(e), func(w engine.Write) bool {
+		put, ok := w.(*engine.PutSequence)
+		return ok && put.Seen != 0
+	})
 }
 
 func checksUnique(c engine.ChangeKeys) bool { return c.Unique }

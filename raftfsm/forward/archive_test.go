@@ -132,7 +132,7 @@ func everyChange(t *testing.T, members []*realNode, id engine.SequenceID) map[st
 	for i, m := range members {
 		b := m.backend
 		for name, change := range map[string]func() (any, error){
-			"setval": func() (any, error) { return b.Sequence(id).SetVal(ctx, 2, sequence.State{LastValue: 5}) },
+			"setval": func() (any, error) { return b.Sequence(id).SetVal(ctx, 2, sequence.State{LastValue: 5}, 0) },
 			"commit": func() (any, error) { return b.Commit(ctx, 3, &engine.Commit{Database: id.Database}) },
 			"lease": func() (any, error) {
 				return b.Workers(ctx, id.Database, engine.WorkerRequest{Do: engine.WorkerLease, Role: engine.BootstrapSuperuser,

@@ -13,7 +13,15 @@ func (b *Backend) checkFormat(ctx context.Context, c engine.Command) error {
 	if b.route.Load().self {
 		return nil
 	}
-	return b.RequireFormat(ctx, codec.RequiredFormat(codec.Entry{Command: c}))
+	return b.RequireFormat(ctx, codec.RequiredFormat(codec.Entry{Command: b.sendable(c)}))
+}
+
+// sendable returns a command without the checks that the leader may be unable to decode.
+func (b *Backend) sendable(c engine.Command) engine.Command {
+	if b.node.Format() >= engine.ChecksFormat {
+		return c
+	}
+	return engine.WithoutChecks(c, nil) // Only the leader adds release items.
 }
 
 // RequireFormat returns an error unless the cluster has reached the required log format version.

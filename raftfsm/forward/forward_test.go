@@ -33,7 +33,7 @@ func TestFollower(t *testing.T) {
 		if p, err := s.Position(ctx); err != nil || p.State.LastValue != 5 {
 			t.Error(p, err)
 		}
-		set, err := s.SetVal(ctx, 1, sequence.State{LastValue: 40, IsCalled: true})
+		set, err := s.SetVal(ctx, 1, sequence.State{LastValue: 40, IsCalled: true}, 0)
 		if err != nil || s.Epoch() != set || set == epoch {
 			t.Error("the session does not see its own setval:", set, s.Epoch(), err)
 		}
@@ -52,7 +52,7 @@ func TestFollower(t *testing.T) {
 		if err := n.backend.Checkpoint(ctx); err != nil || n.snapshots != 1 || c.nodes[0].snapshots != 1 || c.nodes[2].snapshots != 0 {
 			t.Error(err, n.snapshots, c.nodes[0].snapshots)
 		}
-		_, err = s.SetVal(ctx, 1, sequence.State{LastValue: -1})
+		_, err = s.SetVal(ctx, 1, sequence.State{LastValue: -1}, 0)
 		wantCode(t, err, sqlstate.NumericValueOutOfRange)
 		seen := map[engine.OID]bool{}
 		for range 100 {
@@ -75,7 +75,7 @@ func TestFollower(t *testing.T) {
 			if e := sqlstate.From(err); e.Message != `relation "s" does not exist` {
 				t.Error(e)
 			}
-			_, err = x.SetVal(ctx, 1, sequence.State{LastValue: 1})
+			_, err = x.SetVal(ctx, 1, sequence.State{LastValue: 1}, 0)
 			wantCode(t, err, sqlstate.UndefinedTable)
 			_, err = x.Position(ctx)
 			wantCode(t, err, sqlstate.UndefinedTable)
@@ -121,7 +121,7 @@ func TestNoLeader(t *testing.T) {
 		if d := time.Since(begun); d < DefaultMaxWait || d > DefaultMaxWait+time.Second {
 			t.Error("want the call to fail after DefaultMaxWait, but it took", d)
 		}
-		_, err = s.SetVal(t.Context(), 1, sequence.State{LastValue: 5})
+		_, err = s.SetVal(t.Context(), 1, sequence.State{LastValue: 5}, 0)
 		wantCode(t, err, sqlstate.CannotConnectNow)
 		wantCode(t, c.nodes[1].backend.CatchUp(t.Context()), sqlstate.CannotConnectNow)
 
@@ -145,7 +145,7 @@ func TestNoLeader(t *testing.T) {
 			wg.Go(func() {
 				if i%2 == 0 {
 					value(t, s, i)
-				} else if _, err := s.SetVal(t.Context(), i, sequence.State{LastValue: 100}); err != nil {
+				} else if _, err := s.SetVal(t.Context(), i, sequence.State{LastValue: 100}, 0); err != nil {
 					t.Error(err)
 				}
 			})
@@ -180,7 +180,7 @@ func TestLocks(t *testing.T) {
 					waiting.Add(2)
 					wg.Go(func() { value(t, s, owner); waiting.Add(-1) })
 					wg.Go(func() {
-						if _, err := s.SetVal(t.Context(), 100+owner, sequence.State{LastValue: 1}); err != nil {
+						if _, err := s.SetVal(t.Context(), 100+owner, sequence.State{LastValue: 1}, 0); err != nil {
 							t.Error(err)
 						}
 						waiting.Add(-1)
@@ -335,11 +335,11 @@ func TestSetValWindow(t *testing.T) {
 		}
 		done := make(chan error)
 		go func() {
-			_, err := locked.SetVal(t.Context(), 2, sequence.State{LastValue: 9})
+			_, err := locked.SetVal(t.Context(), 2, sequence.State{LastValue: 9}, 0)
 			done <- err
 		}()
 		for i := range int64(2*windowMax + 10) {
-			if _, err := free.SetVal(t.Context(), 3, sequence.State{LastValue: 1 + i}); err != nil {
+			if _, err := free.SetVal(t.Context(), 3, sequence.State{LastValue: 1 + i}, 0); err != nil {
 				t.Fatal(err)
 			}
 		}

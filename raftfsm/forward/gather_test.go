@@ -75,7 +75,7 @@ func TestNextBlock(t *testing.T) {
 		_, _, err = s.NextBlock(context.Background(), 1, 100)
 		wantCode(t, err, sqlstate.SequenceGeneratorLimitExceeded)
 		// The lock holder is served, and other sessions wait.
-		if _, err := s.SetVal(context.Background(), 1, sequence.State{LastValue: 1}); err != nil {
+		if _, err := s.SetVal(context.Background(), 1, sequence.State{LastValue: 1}, 0); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := n.backend.Lock(context.Background(), 1, s.id); err != nil {

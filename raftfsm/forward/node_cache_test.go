@@ -77,7 +77,7 @@ func TestNodeCacheAndEpochs(t *testing.T) {
 			t.Fatal("no node cache")
 		}
 		old := s.cache.epoch
-		if _, err := first.SetVal(t.Context(), 1, sequence.State{LastValue: 1000, IsCalled: true}); err != nil {
+		if _, err := first.SetVal(t.Context(), 1, sequence.State{LastValue: 1000, IsCalled: true}, 0); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.b.CatchUp(t.Context()); err != nil {

@@ -193,7 +193,7 @@ func TestSetvalInvalidatesOfflineCache(t *testing.T) {
 			s.b.offline.tasks.Wait()
 			value(t, s, 1) // The cache is filled, and the offline lease is valid.
 		}
-		if _, err := handles[1].SetVal(t.Context(), 1, sequence.State{LastValue: 1_000_000}); err != nil {
+		if _, err := handles[1].SetVal(t.Context(), 1, sequence.State{LastValue: 1_000_000}, 0); err != nil {
 			t.Fatal(err)
 		}
 		for i, s := range handles {
@@ -228,7 +228,7 @@ func TestIdleOfflineCacheAllowsForCache(t *testing.T) {
 // setvalAndWait restarts the sequence, and returns the duration, notices and error of the wait for offline leases.
 func setvalAndWait(ctx context.Context, t *testing.T, s *Sequence) (d time.Duration, notices []string, err error) {
 	t.Helper()
-	if _, err := s.SetVal(ctx, 1, sequence.State{LastValue: 1}); err != nil {
+	if _, err := s.SetVal(ctx, 1, sequence.State{LastValue: 1}, 0); err != nil {
 		t.Fatal(err)
 	}
 	began := time.Now()
@@ -310,7 +310,7 @@ func TestAbandonedOfflineWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, handles := offlineCluster(t, 2, nil)
 		s, leader := handles[1], c.nodes[0]
-		if _, err := s.SetVal(t.Context(), 1, sequence.State{LastValue: 1}); err != nil {
+		if _, err := s.SetVal(t.Context(), 1, sequence.State{LastValue: 1}, 0); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
@@ -453,7 +453,7 @@ func TestOfflineOnSingleNode(t *testing.T) {
 		if p, err := s.Position(t.Context()); err != nil || p.State.LastValue != 1 || s.Offline() || s.b.OfflineStatus() != nil {
 			t.Errorf("position %+v, status %+v: %v", p, s.b.OfflineStatus(), err)
 		}
-		if _, err := s.SetVal(t.Context(), 1, sequence.State{LastValue: 1}); err != nil {
+		if _, err := s.SetVal(t.Context(), 1, sequence.State{LastValue: 1}, 0); err != nil {
 			t.Fatal(err)
 		}
 		ctx, _ := contextEnded()

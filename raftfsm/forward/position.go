@@ -11,9 +11,9 @@ import (
 )
 
 // SetVal sets the sequence's position and returns the new epoch. On success, the change has been committed and
-// applied on this node.
-func (s *Sequence) SetVal(ctx context.Context, owner uint64, state sequence.State) (uint64, error) {
-	r, err := s.b.execute(ctx, owner, &engine.SetVal{ID: s.id, State: state})
+// applied on this node. The last argument is engine.SetVal.Seen.
+func (s *Sequence) SetVal(ctx context.Context, owner uint64, state sequence.State, seen uint64) (uint64, error) {
+	r, err := s.b.execute(ctx, owner, &engine.SetVal{ID: s.id, State: state, Seen: seen})
 	switch {
 	case err != nil:
 		return 0, s.clientError(err)

@@ -50,7 +50,7 @@ func TestOutcomeAfterRetries(t *testing.T) {
 					return nil, err
 				})
 				c.lead(0)
-				_, err := c.nodes[1].create(t, "s", nil).SetVal(t.Context(), 1, sequence.State{LastValue: 5})
+				_, err := c.nodes[1].create(t, "s", nil).SetVal(t.Context(), 1, sequence.State{LastValue: 5}, 0)
 				if synctest.Wait(); sqlstate.CodeOf(err) != x.want || executed != x.executed {
 					t.Errorf("got %v after %d executions, want SQLSTATE %q after %d", err, executed, x.want, x.executed)
 				}

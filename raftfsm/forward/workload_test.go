@@ -78,7 +78,7 @@ func (a *auditor) allocate(ctx context.Context, take func(ctx context.Context, o
 
 func (a *auditor) setval(ctx context.Context, s *Sequence, owner uint64, v int64) error {
 	begin := a.calls.Begin()
-	epoch, err := s.SetVal(ctx, owner, sequence.State{LastValue: v, IsCalled: true})
+	epoch, err := s.SetVal(ctx, owner, sequence.State{LastValue: v, IsCalled: true}, 0)
 	// The fake cluster does not enforce cache leases, so a setval does not invalidate node caches before it returns.
 	if err == nil && !a.perNode {
 		a.calls.End(history.Call{Op: history.Set, First: v, Epoch: epoch, Begin: begin, Session: int(owner), Node: int(owner >> 8)})

@@ -108,7 +108,7 @@ func (c *cachers) set(ctx context.Context, m *testNode) {
 			continue
 		}
 		begun := time.Now()
-		epoch, err := s.SetVal(ctx, 9, sequence.State{LastValue: 1})
+		epoch, err := s.SetVal(ctx, 9, sequence.State{LastValue: 1}, 0)
 		if err != nil {
 			continue
 		}

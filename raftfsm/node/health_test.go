@@ -199,9 +199,9 @@ func TestHungDiskKeepsOutcomesApart(t *testing.T) {
 		withHealthTrial(t, size, Config{}, func(t *testing.T, x *healthTrial) {
 			m := x.nodes[0]
 			release, s := m.hangDisk(), m.backend.Sequence(x.id)
-			_, err := s.SetVal(t.Context(), 1, sequence.State{LastValue: 100})
+			_, err := s.SetVal(t.Context(), 1, sequence.State{LastValue: 100}, 0)
 			wantCode(t, err, sqlstate.StatementCompletionUnknown)
-			_, err = s.SetVal(t.Context(), 2, sequence.State{LastValue: 5000})
+			_, err = s.SetVal(t.Context(), 2, sequence.State{LastValue: 5000}, 0)
 			wantCode(t, err, sqlstate.CannotConnectNow)
 			wantCode(t, x.nextval(m), sqlstate.CannotConnectNow)
 			via := x.nodes[size-1]

@@ -174,8 +174,9 @@ func TestCommitConflict(t *testing.T) {
 	id := create(t, n, "s", nil)
 	db, _ := n.Catalog().DatabaseByOID(engine.PostgresDatabase)
 	seq, _ := db.SequenceByOID(id.Sequence)
+	read := n.Catalog()
 	change := func(name string) error {
-		tx := engine.Begin(n.Catalog(), engine.PostgresDatabase, nil)
+		tx := engine.Begin(read, engine.PostgresDatabase, nil)
 		renamed := *seq
 		renamed.Name = name
 		if err := tx.Put(&renamed); err != nil {

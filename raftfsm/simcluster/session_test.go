@@ -221,7 +221,7 @@ func (s *session) set(ctx context.Context, q *seq) {
 	}
 	o := s.c.begin(s, set, q)
 	o.state = sequence.State{LastValue: s.c.position(q, s.rng), IsCalled: s.rng.IntN(2) == 0}
-	epoch, err := h.SetVal(ctx, s.owner, o.state)
+	epoch, err := h.SetVal(ctx, s.owner, o.state, 0)
 	o.epoch = epoch
 	if err == nil {
 		delete(s.rest, q)
@@ -315,7 +315,8 @@ func label(tx *engine.Tx, oid engine.OID, options engine.LabelOptions) error {
 	def, _ := tx.Database().SequenceByOID(oid)
 	next := *def
 	next.Options = &options
-	return tx.SetOptions(&next, engine.Position{}) // The transaction has created the sequence.
+	created, _ := tx.Private(oid)
+	return tx.SetOptions(&next, engine.Position{State: created.State})
 }
 
 func (s *session) drop(ctx context.Context, q *seq) {

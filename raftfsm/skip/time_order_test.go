@@ -35,7 +35,7 @@ func TestTimeOrderedSequence(t *testing.T) {
 		next := *def
 		next.Options = &engine.LabelOptions{Values: engine.TimeValues, TimeEpoch: layout.Epoch, Shift: layout.Shift}
 		pos, _ := s.Position(first)
-	if err := tx.SetOptions(&next, pos); err != nil {
+		if err := tx.SetOptions(&next, pos); err != nil {
 			t.Fatal(err)
 		}
 		if r := s.Apply(1<<21, tx.Commit()); r.Err != nil {

@@ -119,9 +119,9 @@ type offlineSequence struct {
 
 func (s offlineSequence) Offline() bool { return s.b.leased[s.oid] }
 
-func (s offlineSequence) SetVal(ctx context.Context, owner uint64, state sequence.State) (uint64, error) {
+func (s offlineSequence) SetVal(ctx context.Context, owner uint64, state sequence.State, seen uint64) (uint64, error) {
 	s.b.pending++
-	return s.Handle.SetVal(ctx, owner, state)
+	return s.Handle.SetVal(ctx, owner, state, seen)
 }
 
 // rawScript is a script that also supplies the bytes of its messages, which the fast paths need.

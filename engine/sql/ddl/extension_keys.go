@@ -2,10 +2,13 @@ package ddl
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"seqd/engine"
+	"seqd/engine/sequence"
 	"seqd/engine/sql/keyext"
 	"seqd/engine/sql/parser"
 	"seqd/protocol/sqlstate"
@@ -146,30 +149,103 @@ func checkKeyTablesKept(tables []*engine.Table, plan []engine.Dropped) error {
 	return nil
 }
 
-// checkNoKeysDropped fails if a plan drops seqd_keys, and a sequence that the plan keeps has keys.
-func (s *executor) checkNoKeysDropped(plan []engine.Dropped) error {
-	if !dropsKeysExtension(plan) {
+// dropKeys is called for a plan that drops seqd_keys, and with it the keys of the sequences that the plan keeps. That
+// requires CASCADE, and a notice then names them.
+func (s *executor) dropKeys(plan []engine.Dropped, behavior parser.DropBehavior) error {
+	if s.Changes().DiscardsKeys() {
 		return nil
-	}
-	var reader keyext.Reader
-	sequences, err := reader.Sequences(s.Evaluator())
-	if err != nil {
-		return err
 	}
 	dropped := make(map[engine.Ref]bool, len(plan))
 	for _, d := range plan {
 		dropped[d.Ref] = true
 	}
-	for _, seq := range sequences {
-		set, err := reader.Counters(s.Evaluator(), seq.OID)
+	var names []string
+	count := 0
+	err := eachWithKeys(s.Session, func(seq *engine.Sequence, lost *sqlstate.Error) error {
+		switch {
+		case dropped[engine.TableRef(seq.OID, 0)]:
+			return nil
+		case behavior != parser.Cascade:
+			return lost
+		}
+		if count++; count <= maxReported {
+			names = append(names, s.DisplayName(seq))
+		}
+		return nil
+	})
+	if err != nil || behavior != parser.Cascade {
+		return err
+	}
+	if count > maxReported {
+		names = append(names, fmt.Sprintf("and %d more", count-maxReported))
+	}
+	if count > 0 {
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "dropping extension %s discards the keys of sequences that are not dropped", keyext.Name).
+			WithDetail("If the extension is created again, the keys of these sequences start again at START: %s.", strings.Join(names, ", ")))
+	}
+	s.Changes().DiscardKeys()
+	return nil
+}
+
+// CheckKeysKept is called before a transaction that has dropped seqd_keys without CASCADE commits. Calls with a key take
+// no lock, so a sequence may have received its first key since. The state machine repeats the check from
+// engine.ChecksFormat on.
+func CheckKeysKept(s Session) error {
+	return eachWithKeys(s, func(_ *engine.Sequence, lost *sqlstate.Error) error { return lost })
+}
+
+// eachWithKeys calls visit for each sequence for which engine.CheckKeysKept returns an error.
+func eachWithKeys(s Session, visit func(seq *engine.Sequence, lost *sqlstate.Error) error) error {
+	e := s.Evaluator()
+	if err := e.CatchUp(); err != nil || s.Database() == nil {
+		return err
+	}
+	for seq := range s.Database().Sequences {
+		set, err := e.Counters(seq.OID)
+		if err == nil && !set.IsZero() {
+			if lost := engine.CheckKeysKept(seq, s.DisplayName(seq), set); lost != nil {
+				err = visit(seq, lost)
+			}
+		}
 		if err != nil {
 			return err
 		}
-		if set.Len() > 0 && !dropped[engine.TableRef(seq.OID, 0)] {
-			return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop extension %s because other objects depend on it", keyext.Name).
-				WithDetail("Sequence %s has keys.", s.DisplayName(seq)).
-				WithHint("Use DROP ... CASCADE to drop the extension together with the keys of all sequences in this database.")
-		}
+	}
+	return nil
+}
+
+// keepKeyOffset is called when a locked sequence gets other parameters. It converts the key offset, and the one that a
+// dump has announced, so that they still cover the values that lost keys may have returned.
+func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error {
+	from, tx := old.Params, s.Changes()
+	if engine.IsTemporary(old.OID) || from.Start == to.Start && from.Increment == to.Increment {
+		return nil
+	}
+	dumped := tx.Database().DumpedKeys(old.OID)
+	dumped.Offset = engine.ConvertOffset(dumped.Offset, from, to)
+	if err := tx.SetDumpedKeys(old.OID, dumped); err != nil {
+		return err
+	}
+	var reader keyext.Reader
+	cause, err := reader.Suspension(s.Evaluator(), old)
+	if err != nil {
+		return err
+	}
+	if (cause.OfKeys() || cause == engine.Held) && !tx.ResumesKeys(old.OID) && engine.ConvertOffset(1, from, to) > 1 {
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" is suspended, and seqd.resume will count its skip with the new START and INCREMENT", old.Name).
+			WithHint("Pass a skip that also covers the values from START %d and INCREMENT %d.", from.Start, from.Increment))
+	}
+	if !tx.Database().HasKeysExtension() {
+		return nil
+	}
+	set, err := reader.Counters(s.Evaluator(), old.OID)
+	if err != nil {
+		return err
+	}
+	if offset := tx.ConvertKeyOffset(old.OID, from, to, set.Offset()); offset != 0 {
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" now skip %d values", old.Name, offset).
+			WithDetail("The key offset was converted to the new START and INCREMENT.").
+			WithHint("When all keys that were lost exist again, call seqd.remove_key_offset."))
 	}
 	return nil
 }

@@ -165,7 +165,7 @@ func TestOwnership(t *testing.T) {
 	c.expect("RESET ROLE; GRANT CREATE ON DATABASE postgres TO app; SET ROLE app; CREATE EXTENSION seqd_keys; RESET ROLE", "")
 	c.expect("SELECT nextval('s', 'a', 'r'), nextval('s', 'b')", "[[1 1]]")
 	c.expect("SELECT sequence, schemaname, sequencename, keys, requests, bytes > 0, suspended FROM seqd.stat_keys()", "[[s public s 2 1 t f]]")
-	c.expect("SELECT seqd.resume_keys('s', skip => 10), nextval('s', 'a')", "[[f 2]]")
+	c.expect("SELECT seqd.resume_keys('s', skip => 10)", "[[f]]")
 	c.expect("SELECT seqd.resume_keys('s', -1)", "22023")
 	c.expect("SELECT seqd.resume_keys('sequence_keys')", "42809")
 	c.expect("SET ROLE app; SELECT sequence, num_nulls(keys, requests, bytes) FROM seqd.stat_keys()", "[[s 3]]")

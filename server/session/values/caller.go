@@ -22,6 +22,7 @@ import (
 	"errors"
 
 	"seqd/engine"
+	"seqd/engine/counters"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 )
@@ -72,6 +73,8 @@ type Transaction interface {
 	DisplayName(seq *engine.Sequence) string
 	// Private returns a sequence's position if it is private, and otherwise nil.
 	Private(oid engine.OID) *engine.PrivatePosition
+	// Keys returns the keys of a sequence, with all changes that have been acknowledged.
+	Keys(oid engine.OID) (*counters.Set, error)
 	// Lock locks a shared sequence until the transaction ends, and returns its position. The mode is only for pg_locks.
 	Lock(oid engine.OID, mode engine.LockModes) (engine.Position, error)
 }
@@ -165,8 +168,9 @@ type Handle interface {
 	// NextRange allocates n consecutive values regardless of CACHE, or fewer if the sequence reaches its limit. It
 	// blocks until it has the answer. The size n can include the flag engine.NearClock.
 	NextRange(ctx context.Context, owner, n uint64) (block sequence.Block, epoch uint64, err error)
-	// SetVal sets the sequence's position. The change is committed before SetVal returns.
-	SetVal(ctx context.Context, owner uint64, state sequence.State) (epoch uint64, err error)
+	// SetVal sets the sequence's position. The change is committed before SetVal returns. If the state was computed
+	// from an earlier position, seen is the Serial of that position, and otherwise 0. See engine.Store.Check.
+	SetVal(ctx context.Context, owner uint64, state sequence.State, seen uint64) (epoch uint64, err error)
 	// Replaced returns the position that the sequence had just before a setval call. The audit log records this
 	// position. To identify the setval call, pass the epoch that SetVal returned. The second result is false if the
 	// position is unknown.

@@ -9,6 +9,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
+	"seqd/engine/counters"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/internal/storebackend"
@@ -359,6 +360,7 @@ func (s *session) cancel() { s.interrupt.Cancel(sqlstate.New(sqlstate.QueryCance
 
 func (s *session) NoteRecreated(planned *engine.Catalog) { s.view.Planned = planned }
 
+func (*session) Keys(engine.OID) (*counters.Set, error)  { return nil, nil }
 func (*session) DisplayName(seq *engine.Sequence) string { return seq.Name }
 func (*session) DoubtCurrent()                           {}
 func (*session) NoteGrowth()                             {}

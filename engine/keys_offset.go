@@ -1,0 +1,102 @@
+package engine
+
+import (
+	"math"
+	"math/big"
+
+	"seqd/engine/sequence"
+)
+
+// A key offset is stored as a number of values, but it protects the numbers that lost keys may have returned.
+//
+// Invariant: while a sequence has an offset, no change of START or INCREMENT moves the first value of a new key back.
+
+// ConvertOffset returns the least offset that skips as far with the parameters "to" as the given one does with "from".
+// It never returns less than that offset. If the direction changes, it keeps the distance from START.
+func ConvertOffset(offset uint64, from, to sequence.Params) uint64 {
+	if offset == 0 || to.Cycle {
+		return offset
+	}
+	distance := new(big.Int).SetUint64(offset)
+	distance.Abs(distance.Mul(distance, big.NewInt(from.Increment)))
+	if (from.Increment > 0) == (to.Increment > 0) {
+		back := new(big.Int).Sub(big.NewInt(from.Start), big.NewInt(to.Start))
+		if to.Increment < 0 {
+			back.Neg(back)
+		}
+		distance.Add(distance, back)
+	}
+	step := new(big.Int).Abs(big.NewInt(to.Increment))
+	steps := distance.Div(distance.Add(distance, step).Sub(distance, big.NewInt(1)), step) // This rounds up.
+	switch {
+	case steps.Sign() < 0:
+		return offset
+	case !steps.IsUint64():
+		return math.MaxUint64
+	}
+	return max(offset, steps.Uint64())
+}
+
+// offsetChange summarizes what a list of changes does to the offset and the keys of one sequence.
+type offsetChange struct {
+	offset  uint64 // the resulting offset
+	skip    uint64 // the number of values that existing keys skip
+	cleared bool   // the owner has removed the earlier offset
+}
+
+func changeOffset(offset uint64, changes []ChangeKeys, seq OID) offsetChange {
+	r := offsetChange{offset: offset}
+	for i := range changes {
+		c := &changes[i]
+		if c.Sequence != seq {
+			continue
+		}
+		if c.ClearOffset {
+			r.offset, r.cleared = 0, true
+		}
+		r.offset = max(r.offset, c.MinOffset)
+		r.offset += min(c.Skip, math.MaxUint64-r.offset)
+		r.skip += min(c.Skip, math.MaxUint64-r.skip)
+	}
+	return r
+}
+
+// keepsOffset reports whether the changes of a commit preserve the invariant for a sequence with the given offset.
+func keepsOffset(changes []ChangeKeys, old, next *Sequence, offset uint64) bool {
+	needed := ConvertOffset(offset, old.Params, next.Params)
+	if needed == offset {
+		return true
+	}
+	after := changeOffset(offset, changes, old.OID)
+	return after.cleared || after.offset >= needed
+}
+
+// ConvertKeyOffset preserves the invariant when a sequence gets other parameters. The last argument is its committed
+// offset. The method also converts the transaction's own skips, because the commit applies them with the new parameters.
+// It returns the new offset, or 0 if the offset is unchanged.
+func (t *Tx) ConvertKeyOffset(seq OID, from, to sequence.Params, committed uint64) uint64 {
+	if t.keys.cascade {
+		committed = 0
+	}
+	now := changeOffset(committed, t.KeyChanges(), seq)
+	sameStart := to
+	sameStart.Start = from.Start
+	offset, more := ConvertOffset(now.offset, from, to), ConvertOffset(now.skip, from, sameStart)-now.skip
+	if offset == now.offset && more == 0 {
+		return 0
+	}
+	offset = max(offset, now.offset+min(more, math.MaxUint64-now.offset))
+	delete(t.openKeys, seq)
+	if more > 0 {
+		c := t.openChange(seq)
+		c.Resume, c.Skip = true, more
+		delete(t.openKeys, seq)
+	}
+	t.openChange(seq).MinOffset = offset
+	delete(t.openKeys, seq) // later changes must be executed after this one
+	r, _ := denseGet(t.keys.resumed, seq)
+	r.skip += more
+	r.known, r.committed = true, offset-min(offset, r.skip)
+	densePut(&t.keys.resumed, seq, r)
+	return offset
+}

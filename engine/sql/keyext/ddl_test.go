@@ -1,0 +1,90 @@
+package keyext_test
+
+import "testing"
+
+// TestDropExtensionNeedsCascade checks each kind of state that a plain DROP EXTENSION must not discard, and follows the
+// advice of the error.
+func TestDropExtensionNeedsCascade(t *testing.T) {
+	for name, test := range map[string]struct{ protect, remove string }{
+		"key":    {"SELECT nextval('s', 'a')", "DELETE FROM sequence_keys"},
+		"offset": {"SELECT seqd.resume_keys('s', skip => 10)", "SELECT seqd.remove_key_offset('s')"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, b := start(t)
+			a.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "")
+			a.expect("BEGIN; DROP EXTENSION seqd_keys", "")
+			b.expect(test.protect, "")
+			a.expect("COMMIT", "2BP01")
+			a.expect("DROP EXTENSION seqd_keys", "2BP01")
+			a.expectNotice("BEGIN; DROP EXTENSION seqd_keys CASCADE; ROLLBACK", "discards the keys")
+			a.expectNotice("BEGIN; DROP SEQUENCE s; DROP EXTENSION seqd_keys CASCADE; ROLLBACK", "")
+			a.expect("BEGIN; DROP EXTENSION seqd_keys CASCADE; CREATE EXTENSION seqd_keys; DROP EXTENSION seqd_keys; ROLLBACK", "")
+			a.expect("BEGIN; SAVEPOINT p; DROP EXTENSION seqd_keys CASCADE; ROLLBACK TO p; DROP EXTENSION seqd_keys", "2BP01")
+			a.expect("ROLLBACK", "")
+			a.expect(test.remove, "")
+			a.expectNotice("DROP EXTENSION seqd_keys", "")
+		})
+	}
+}
+
+// TestReinstallKeepsNewKeys checks that a key that is first used during a reinstallation does not start again.
+func TestReinstallKeepsNewKeys(t *testing.T) {
+	a, b := start(t)
+	a.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "")
+	a.expect("BEGIN; DROP EXTENSION seqd_keys; CREATE EXTENSION seqd_keys", "")
+	b.expect("SELECT nextval('s', 'a')", "[[1]]")
+	a.expect("SELECT nextval('s', 'a')", "[[2]]")
+	a.expect("COMMIT", "")
+	b.expect("SELECT nextval('s', 'a')", "[[3]]")
+	a.expect("DROP EXTENSION seqd_keys CASCADE; CREATE EXTENSION seqd_keys; SELECT nextval('s', 'a')", "55000")
+}
+
+// TestAlterKeepsOffset checks the values of a lost key and of an existing one. With the original options, a skip of 100
+// takes them to 1200 and 1202.
+func TestAlterKeepsOffset(t *testing.T) {
+	const resume = "SELECT seqd.resume_keys('s', skip => 100)"
+	for _, test := range []struct {
+		statements []string
+		want       string
+	}{
+		{[]string{resume, "ALTER SEQUENCE s CACHE 5"}, "[[1200 1202]]"},
+		{[]string{resume, "ALTER SEQUENCE s INCREMENT 1"}, "[[1200 1201]]"},
+		{[]string{resume, "ALTER SEQUENCE s INCREMENT 3"}, "[[1300 1203]]"},
+		{[]string{resume, "ALTER SEQUENCE s START 1"}, "[[1201 1202]]"},
+		{[]string{resume, "ALTER SEQUENCE s INCREMENT -1", "ALTER SEQUENCE s INCREMENT 1"}, "[[1200 1201]]"},
+		{[]string{resume + "; ALTER SEQUENCE s INCREMENT 1"}, "[[1200 1201]]"},
+		{[]string{resume, "ALTER SEQUENCE s INCREMENT 1; INSERT INTO sequence_keys VALUES ('s', 'lost', 1150)"}, "[[1200 1201]]"},
+		{[]string{resume, "BEGIN; ALTER SEQUENCE s INCREMENT 1; ROLLBACK"}, "[[1200 1202]]"},
+		{[]string{resume, "SELECT seqd.remove_key_offset('s'); ALTER SEQUENCE s INCREMENT 1"}, "[[1000 1201]]"},
+		{[]string{resume, "ALTER SEQUENCE s INCREMENT 1; SELECT seqd.remove_key_offset('s')"}, "[[1000 1201]]"},
+		{[]string{"ALTER SEQUENCE s INCREMENT 1 START 1"}, "[[1 1001]]"},
+	} {
+		c, _ := start(t)
+		c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s START 1000 INCREMENT 2", "")
+		c.expect("SELECT nextval('s', 'kept')", "[[1000]]")
+		for _, sql := range test.statements {
+			c.expect(sql, "")
+		}
+		c.expect("SELECT nextval('s', 'lost'), nextval('s', 'kept') -- "+test.statements[len(test.statements)-1], test.want)
+	}
+}
+
+// TestAlterWhileSuspendedWarns checks the warning that a later skip would count smaller steps than the lost values took.
+func TestAlterWhileSuspendedWarns(t *testing.T) {
+	c, _ := start(t)
+	c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s INCREMENT 4", "")
+	c.expectNotice("ALTER SEQUENCE s INCREMENT 3", "")
+	c.server.Hold()
+	c.expectNotice("ALTER SEQUENCE s INCREMENT 5", "")
+	c.expectNotice("ALTER SEQUENCE s INCREMENT 2", "seqd.resume will count its skip")
+}
+
+// TestImportThenAllocate checks that a transaction never receives a value that it has just loaded or skipped.
+func TestImportThenAllocate(t *testing.T) {
+	c, _ := start(t)
+	c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "")
+	c.expect("INSERT INTO sequence_keys VALUES ('s', 'a', 50); SELECT nextval('s', 'a')", "55000")
+	c.expect("SELECT seqd.resume_keys('s', skip => 10), nextval('s', 'a')", "55000")
+	c.expect("INSERT INTO sequence_keys VALUES ('s', 'a', 0), ('s', 'b', 50); SELECT nextval('s', 'a')", "[[1]]")
+	c.expect("SELECT nextval('s', 'b')", "[[51]]")
+}

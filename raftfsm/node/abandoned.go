@@ -1,0 +1,69 @@
+package node
+
+import (
+	"sync"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/allocator"
+)
+
+// During a stall, a proposer stops waiting for its entry, which may not even have reached Raft. The allocator and chunked
+// transactions rely on the order of their entries.
+//
+// Invariant: no command is proposed while an abandoned one is unfinished, so that none overtakes it.
+
+// abandoned tracks the unfinished proposals that nobody waits for.
+type abandoned struct {
+	mu       sync.Mutex
+	count    int
+	finished chan struct{} // Closed when the count reaches 0; nil while it is 0.
+}
+
+func (a *abandoned) add(n int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch a.count += n; {
+	case a.count == 0:
+		close(a.finished)
+		a.finished = nil
+	case a.finished == nil:
+		a.finished = make(chan struct{})
+	}
+}
+
+// awaitProposal is like await, for a function that proposes an entry.
+func (n *Node) awaitProposal(propose func() error, stalled <-chan struct{}) error {
+	finished := make(chan struct{})
+	err := n.await(func() error {
+		defer close(finished)
+		return propose()
+	}, stalled)
+	if err == errStalled {
+		n.abandoned.add(1)
+		go func() {
+			defer n.abandoned.add(-1)
+			select {
+			case <-finished:
+			case <-n.down:
+			}
+		}()
+	}
+	return err
+}
+
+// awaitAbandoned is like stall.state, but first waits for the abandoned proposals unless there is a stall.
+func (n *Node) awaitAbandoned() (stalled <-chan struct{}, why *sqlstate.Error) {
+	stalled, why = n.stall.state()
+	n.abandoned.mu.Lock()
+	finished := n.abandoned.finished
+	n.abandoned.mu.Unlock()
+	if why != nil || finished == nil {
+		return stalled, why
+	}
+	select {
+	case <-finished:
+		return n.stall.state()
+	case <-stalled:
+		return nil, allocator.ErrNotServing // The request is retried, and then gets the error of the stall.
+	}
+}
