@@ -6,7 +6,7 @@
 // Determinism: every node applies the same commands in Raft log order and must reach the same state. The package
 // therefore does no I/O and uses no clock, random numbers, locks or goroutines, and no result depends on the
 // iteration order of a Go map. Every choice (OIDs, names, defaults) is either made before a command is proposed or
-// derived from the state alone. Only a Tx uses a counter of the process (see IsPrivate).
+// derived from the state alone.
 //
 // Immutability: a value is published once readers can see it, and it is never modified after that. To change it, a
 // writer makes a fork, which is a copy-on-write copy that takes constant time. Snapshots, transactions and branches

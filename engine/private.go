@@ -1,22 +1,25 @@
 package engine
 
-import (
-	"sync/atomic"
+import "seqd/engine/sequence"
 
-	"seqd/engine/sequence"
-)
-
-// A committed version or epoch is a Raft log index. An uncommitted or temporary one is a private number instead.
+// Numbers generates the private numbers of one session. A committed version or epoch is a Raft log index, and an
+// uncommitted or temporary one is a private number.
 //
-// Invariant: a private number is used only once in a process, and never enters the Raft log. An equal number
-// therefore proves that an object or a position is unchanged, whatever has been rolled back in between.
+// Invariant: a session uses a private number only once, and it never enters the Raft log. An equal number therefore
+// proves that an object or a position is unchanged, whatever has been rolled back in between.
+type Numbers struct{ last uint64 }
+
+// NewNumbers returns the Numbers of the session with the given process ID. Its first billion numbers also differ from
+// those of other sessions.
+func NewNumbers(pid uint32) Numbers { return Numbers{uint64(pid) << 30} }
 
 // privateBit distinguishes a private number from a log index.
 const privateBit = 1 << 63
 
-var lastPrivate atomic.Uint64
-
-func newPrivate() uint64 { return privateBit | lastPrivate.Add(1) }
+func (n *Numbers) next() uint64 {
+	n.last++
+	return privateBit | n.last
+}
 
 // IsPrivate reports whether a version or an epoch is a private number.
 func IsPrivate(number uint64) bool { return number&privateBit != 0 }
@@ -41,7 +44,8 @@ type PrivatePosition struct {
 	// Before is the committed position at the time when the transaction first altered the sequence.
 	Before sequence.State
 	// shared marks a placeholder from SetOptions. It only provides a new epoch; Tx.Private ignores it.
-	shared bool
+	shared  bool
+	numbers *Numbers
 }
 
 // maxTaken is the maximum number of blocks that a PrivatePosition records.
@@ -72,7 +76,7 @@ func (p *PrivatePosition) Advance(to sequence.State) {
 // Skip is like Advance for values that the transaction has discarded.
 func (p *PrivatePosition) Skip(to sequence.State) {
 	p.Advance(to)
-	p.Epoch = newPrivate()
+	p.Epoch = p.numbers.next()
 }
 
 // Set sets the position that the client has asked for, as with setval.
@@ -83,5 +87,5 @@ func (p *PrivatePosition) Set(to sequence.State) {
 
 // Forward is like Set for a position that must not precede any value in use, as with seqd.advance.
 func (p *PrivatePosition) Forward(to sequence.State) {
-	p.State, p.move, p.from, p.Epoch = to, MoveTo, to, newPrivate()
+	p.State, p.move, p.from, p.Epoch = to, MoveTo, to, p.numbers.next()
 }

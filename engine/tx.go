@@ -9,6 +9,7 @@ import (
 // Tx holds a transaction's private changes on top of a catalog. The changes are visible only to the transaction
 // itself until its Commit command is applied. A Tx belongs to one session and is not safe for concurrent use.
 type Tx struct {
+	numbers  *Numbers
 	database OID
 	temp     *Temp    // the session's temporary objects; may be nil
 	base     *Catalog // the committed catalog, without temporary objects or pending writes
@@ -39,10 +40,13 @@ type Tx struct {
 	attached map[parent][]int
 }
 
-// Begin starts a transaction in a database. The last parameter holds the session's temporary objects and may be
-// nil.
-func Begin(c *Catalog, database OID, temp *Temp) *Tx {
-	return &Tx{database: database, temp: temp, base: c, view: temp.Over(c), at: map[Key]int{}, private: map[OID]*PrivatePosition{}, attached: map[parent][]int{}}
+// Begin is like Numbers.Begin, for a caller that keeps no version or epoch beyond the transaction.
+func Begin(c *Catalog, database OID, temp *Temp) *Tx { return new(Numbers).Begin(c, database, temp) }
+
+// Begin starts a transaction of the session in a database. The last parameter holds the session's temporary objects and
+// may be nil.
+func (n *Numbers) Begin(c *Catalog, database OID, temp *Temp) *Tx {
+	return &Tx{numbers: n, database: database, temp: temp, base: c, view: temp.Over(c), at: map[Key]int{}, private: map[OID]*PrivatePosition{}, attached: map[parent][]int{}}
 }
 
 // Catalog returns the catalog as the transaction sees it. The pointer changes whenever the transaction changes an
@@ -188,7 +192,7 @@ type NewSequence struct {
 
 // CreateSequence adds a sequence. It fails if the name is already in use.
 func (t *Tx) CreateSequence(n NewSequence) error {
-	err := t.put(writeOf(&Sequence{
+	err := t.put(t.writeOf(&Sequence{
 		OID: n.OID, Schema: n.Schema, Name: n.Name, Owner: n.Owner, Persistence: n.Persistence, Params: n.Definition.Params,
 		ACL: n.ACL, OwnedBy: n.OwnedBy,
 	}))
@@ -212,10 +216,9 @@ func (t *Tx) AlterSequence(seq *Sequence, d Definition, at Position) error {
 	if before, own := t.private[seq.OID]; own && !before.shared {
 		p.move, p.from, p.seen, p.Before, p.taken = before.move, before.from, before.seen, before.Before, slices.Clone(before.taken)
 	}
-	if d.Restarted {
+	if t.rewrite(seq.OID, p); d.Restarted {
 		p.Set(d.State)
 	}
-	t.rewrite(seq.OID, p)
 	return nil
 }
 
@@ -226,6 +229,6 @@ func (t *Tx) Get(k Key) Object {
 
 // rewrite makes p the position that this transaction sees for a sequence, and gives p a new epoch.
 func (t *Tx) rewrite(oid OID, p *PrivatePosition) {
-	p.Epoch = newPrivate()
+	p.numbers, p.Epoch = t.numbers, t.numbers.next()
 	t.setPrivate(oid, p)
 }

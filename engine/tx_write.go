@@ -24,7 +24,7 @@ func (t *Tx) PutAll(objects []Object) error {
 				return errOutdatedCopy()
 			}
 		}
-		writes[i] = writeOf(o)
+		writes[i] = t.writeOf(o)
 	}
 	return t.put(writes...)
 }
@@ -82,18 +82,18 @@ func (t *Tx) DropMarker(m *Comment) error {
 }
 
 // writeOf returns the write that stores o.
-func writeOf(o Object) Write {
+func (t *Tx) writeOf(o Object) Write {
 	if seq, ok := o.(*Sequence); ok {
 		w := &PutSequence{Sequence: *seq, Expect: seq.Version}
-		w.Sequence.Version = newPrivate()
+		w.Sequence.Version = t.numbers.next()
 		return w
 	}
-	return &Put{Object: o.at(newPrivate()), Expect: o.version()}
+	return &Put{Object: o.at(t.numbers.next()), Expect: o.version()}
 }
 
 // putLocked stores the definition of a locked sequence, whose position is at. The caller must start a new epoch.
 func (t *Tx) putLocked(seq *Sequence, at Position) error {
-	w := writeOf(seq).(*PutSequence)
+	w := t.writeOf(seq).(*PutSequence)
 	w.ExpectSerial = at.Serial
 	return t.put(w)
 }

@@ -145,6 +145,7 @@ type session struct {
 	node       *node
 	database   engine.OID
 	state      values.State
+	numbers    engine.Numbers
 	interrupt  interrupt.Context
 	quota      values.Quota
 	view       values.View // The method View adds the catalog.
@@ -193,7 +194,7 @@ func (s *session) change(run func(*engine.Tx) error) {
 
 // begin starts a transaction of this session that makes changes.
 func (s *session) begin() *engine.Tx {
-	s.view.Tx = engine.Begin(s.node.Catalog(), s.database, nil)
+	s.view.Tx = s.numbers.Begin(s.node.Catalog(), s.database, nil)
 	return s.view.Tx
 }
 
