@@ -9,6 +9,9 @@ import (
 // workarounds is the page that lists what seqd does about the behavior of the Raft libraries.
 const workarounds = "raftfsm/README.md"
 
+// uniqueness is the page that lists the code and the tests for each claim of the design.
+const uniqueness = "engine/README.md"
+
 // TestWorkaroundsDescribePinnedVersions keeps a Raft library from changing without a review of every workaround.
 func TestWorkaroundsDescribePinnedVersions(t *testing.T) {
 	page, goMod := read(t, workarounds), read(t, "go.mod")
@@ -49,42 +52,65 @@ func TestPinnedVersion(t *testing.T) {
 	}
 }
 
-// TestWorkaroundsExist checks that each row names its code and its tests, and that they exist.
-func TestWorkaroundsExist(t *testing.T) {
+// TestTablesNameExistingCode checks that each row names its code and its tests, and that they exist.
+func TestTablesNameExistingCode(t *testing.T) {
+	for _, table := range []codeTable{
+		{page: workarounds, root: "raftfsm/", cells: 5, code: 2, rows: 30},
+		{page: uniqueness, cells: 3, code: 1, rows: 25},
+	} {
+		table.check(t)
+	}
+}
+
+// codeTable describes the tables of a page. The last cell of a row names its tests.
+type codeTable struct {
+	page, root  string // The paths in the page are relative to root.
+	cells, code int    // Number of cells in a row, and the index of the cell that names code.
+	rows        int    // Minimum number of rows.
+}
+
+func (c codeTable) check(t *testing.T) {
 	sources := map[string]string{}
 	goFiles(t, func(file string, source []byte) {
-		if strings.HasPrefix(file, "raftfsm/") {
+		if strings.HasPrefix(file, c.root) {
 			sources[file] = string(source)
 		}
 	})
-	page, rows := read(t, workarounds), 0
-	for line := range strings.Lines(page) {
-		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| The library |") {
+	page, rows := read(t, c.page), 0
+	lines := strings.Split(page, "\n")
+	for i, line := range lines[:len(lines)-1] {
+		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(lines[i+1], "|---") {
 			continue
 		}
 		rows++
-		cells := strings.Split(strings.Trim(line, "| \n"), "|")
-		if len(cells) != 5 {
-			t.Errorf("this row does not have five cells: %s", line)
+		cells := strings.Split(strings.Trim(line, "| "), "|")
+		if len(cells) != c.cells {
+			t.Errorf("this row of %s does not have %d cells: %s", c.page, c.cells, line)
 			continue
 		}
-		code, issue, tests := strings.TrimSpace(cells[2]), strings.TrimSpace(cells[3]), strings.TrimSpace(cells[4])
-		for place := range strings.SplitSeq(code, ", ") {
-			if file, name, _ := strings.Cut(strings.Trim(place, "`"), ":"); sources["raftfsm/"+file] == "" || !declared(sources, "raftfsm/"+file, name) {
-				t.Errorf("%s names the code %q, which does not exist", workarounds, place)
+		for place := range strings.SplitSeq(strings.TrimSpace(cells[c.code]), ", ") {
+			if file, name, _ := strings.Cut(strings.Trim(place, "`"), ":"); sources[c.root+file] == "" || !declared(sources, c.root+file, name) {
+				t.Errorf("%s names the code %q, which does not exist", c.page, place)
 			}
 		}
-		if issue != "" && !strings.Contains(page, "\n"+issue+": https://") {
-			t.Errorf("%s has no link for issue %s", workarounds, issue)
+		for _, issue := range cells[c.code+1 : c.cells-1] {
+			if issue = strings.TrimSpace(issue); issue != "" && !strings.Contains(page, "\n"+issue+": https://") {
+				t.Errorf("%s has no link for issue %s", c.page, issue)
+			}
 		}
-		for test := range strings.SplitSeq(tests, ", ") {
-			pkg, name, _ := strings.Cut(strings.Trim(test, "`"), ".")
-			if test != "None" && (!codeTest.MatchString(name) || !declared(sources, pkg+"/*_test.go", name)) {
-				t.Errorf("%s names the test %q, which does not exist", workarounds, test)
+		for test := range strings.SplitSeq(strings.TrimSpace(cells[c.cells-1]), ", ") {
+			if test != "None" && !testExists(sources, strings.Trim(test, "`")) {
+				t.Errorf("%s names the test %q, which does not exist", c.page, test)
 			}
 		}
 	}
-	if rows < 30 {
-		t.Errorf("found only %d rows in %s", rows, workarounds)
+	if rows < c.rows {
+		t.Errorf("found only %d rows in %s", rows, c.page)
 	}
+}
+
+// testExists reports whether a name such as engine.TestMoves is that of a test.
+func testExists(sources map[string]string, qualified string) bool {
+	pkg, name, _ := strings.Cut(qualified, ".")
+	return codeTest.MatchString(name) && declared(sources, pkg+"/*_test.go", name)
 }
