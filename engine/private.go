@@ -2,24 +2,23 @@ package engine
 
 import "seqd/engine/sequence"
 
-// Numbers generates the private numbers of one session. A committed version or epoch is a Raft log index, and an
-// uncommitted or temporary one is a private number.
+// Numbers returns a number that it has never returned before. It is the source of private numbers: a committed version
+// or epoch is a Raft log index, and an uncommitted or temporary one is a private number.
 //
-// Invariant: a session uses a private number only once, and it never enters the Raft log. An equal number therefore
-// proves that an object or a position is unchanged, whatever has been rolled back in between.
-type Numbers struct{ last uint64 }
+// Invariant: a private number is used only once, and never enters the Raft log. An equal number therefore proves that an
+// object or a position is unchanged, whatever has been rolled back in between.
+type Numbers func() uint64
 
-// NewNumbers returns the Numbers of the session with the given process ID. Its first billion numbers also differ from
-// those of other sessions.
-func NewNumbers(pid uint32) Numbers { return Numbers{uint64(pid) << 30} }
+// NewNumbers returns a Numbers that is not safe for concurrent use.
+func NewNumbers() Numbers {
+	var last uint64
+	return func() uint64 { last++; return last }
+}
 
 // privateBit distinguishes a private number from a log index.
 const privateBit = 1 << 63
 
-func (n *Numbers) next() uint64 {
-	n.last++
-	return privateBit | n.last
-}
+func (n Numbers) next() uint64 { return privateBit | n() }
 
 // IsPrivate reports whether a version or an epoch is a private number.
 func IsPrivate(number uint64) bool { return number&privateBit != 0 }
@@ -45,7 +44,7 @@ type PrivatePosition struct {
 	Before sequence.State
 	// shared marks a placeholder from SetOptions. It only provides a new epoch; Tx.Private ignores it.
 	shared  bool
-	numbers *Numbers
+	numbers Numbers
 }
 
 // maxTaken is the maximum number of blocks that a PrivatePosition records.

@@ -9,7 +9,7 @@ import (
 // Tx holds a transaction's private changes on top of a catalog. The changes are visible only to the transaction
 // itself until its Commit command is applied. A Tx belongs to one session and is not safe for concurrent use.
 type Tx struct {
-	numbers  *Numbers
+	numbers  Numbers
 	database OID
 	temp     *Temp    // the session's temporary objects; may be nil
 	base     *Catalog // the committed catalog, without temporary objects or pending writes
@@ -41,11 +41,11 @@ type Tx struct {
 }
 
 // Begin is like Numbers.Begin, for a caller that keeps no version or epoch beyond the transaction.
-func Begin(c *Catalog, database OID, temp *Temp) *Tx { return new(Numbers).Begin(c, database, temp) }
+func Begin(c *Catalog, database OID, temp *Temp) *Tx { return NewNumbers().Begin(c, database, temp) }
 
-// Begin starts a transaction of the session in a database. The last parameter holds the session's temporary objects and
-// may be nil.
-func (n *Numbers) Begin(c *Catalog, database OID, temp *Temp) *Tx {
+// Begin starts a transaction in a database. The last parameter holds the session's temporary objects and may be nil.
+// All transactions of a session must use the same Numbers.
+func (n Numbers) Begin(c *Catalog, database OID, temp *Temp) *Tx {
 	return &Tx{numbers: n, database: database, temp: temp, base: c, view: temp.Over(c), at: map[Key]int{}, private: map[OID]*PrivatePosition{}, attached: map[parent][]int{}}
 }
 

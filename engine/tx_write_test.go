@@ -90,7 +90,7 @@ func TestPutKeepsValues(t *testing.T) {
 	}
 }
 
-// TestCommitHasNoPrivateVersions checks that the Raft log does not depend on a session's private numbers.
+// TestCommitHasNoPrivateVersions checks that the Raft log does not depend on private numbers.
 func TestCommitHasNoPrivateVersions(t *testing.T) {
 	s := newScript(t)
 	tx := s.begin()

@@ -155,7 +155,7 @@ type session struct {
 }
 
 func newSession(t *testing.T, cache int64) *session {
-	s := &session{t: t, node: &node{Backend: storebackend.New(), keys: map[string]int64{}}, cache: cache}
+	s := &session{t: t, numbers: engine.NewNumbers(), node: &node{Backend: storebackend.New(), keys: map[string]int64{}}, cache: cache}
 	db, _ := s.node.Catalog().Database("postgres")
 	role := func(name string) *engine.Role {
 		oid, _ := s.node.AllocateOID(t.Context())
