@@ -242,6 +242,11 @@ func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error
 	if err != nil {
 		return err
 	}
+	if set.Len() > 0 && !to.Cycle && (from.Increment > 0) != (to.Increment > 0) {
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "the keys of sequence \"%s\" will count in the opposite direction, and repeat their values", old.Name).
+			WithDetail("RESTART and setval do not move keys.").
+			WithHint("Keep the sign of INCREMENT, or use another sequence."))
+	}
 	if offset := tx.ConvertKeyOffset(old.OID, from, to, set.Offset()); offset != 0 {
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" now skip %d values", old.Name, offset).
 			WithDetail("The key offset was converted to the new START and INCREMENT.").

@@ -88,3 +88,11 @@ func TestImportThenAllocate(t *testing.T) {
 	c.expect("INSERT INTO sequence_keys VALUES ('s', 'a', 0), ('s', 'b', 50); SELECT nextval('s', 'a')", "[[1]]")
 	c.expect("SELECT nextval('s', 'b')", "[[51]]")
 }
+
+func TestReversingKeysWarns(t *testing.T) {
+	c, _ := start(t)
+	c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s; CREATE SEQUENCE keyless", "")
+	c.expect("SELECT nextval('s', 'a'), nextval('keyless')", "")
+	c.expectNotice("ALTER SEQUENCE s INCREMENT 5; ALTER SEQUENCE keyless INCREMENT -1", "")
+	c.expectNotice("ALTER SEQUENCE s INCREMENT -1", "opposite direction")
+}
