@@ -1,0 +1,230 @@
+package interleave
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// class groups the kinds of statements.
+type class int
+
+const (
+	allocating class = iota
+	keyed
+	altering    // It changes a parameter or an option.
+	positioning // It moves a counter forward.
+	rewinding   // It can move a counter back, which hides other faults.
+	cataloging  // It changes another property, or creates or drops an object.
+	keyAdmin
+	sessional
+	leasing
+	controlling // It starts or ends a transaction or a savepoint.
+	classes
+)
+
+// generator produces one kind of statement. It adds nothing if the kind does not apply.
+type generator struct {
+	kind   string
+	class  class
+	weight float64
+	build  func(*builder)
+}
+
+var generators = slices.Concat(valueStatements, keyStatements, alterStatements, catalogStatements, leaseStatements)
+
+// profile holds the probabilities of one run. Each run omits many kinds of statements and favors a few, because a fault
+// that needs five particular statements in a row would hardly ever occur in a uniform mix.
+type profile struct {
+	weights                     []float64 // Of the generators.
+	creators                    []creator
+	sequences                   int
+	hold                        bool
+	switches, pauses, transfers float64 // Probabilities for each turn.
+	begins, savepoints, ends    float64 // Probabilities for each request.
+	reconnects                  float64
+}
+
+func (r *run) newProfile() profile {
+	p := profile{
+		sequences: pick(r, 1, 2, 2, 3), hold: r.chance(0.1),
+		switches: pick(r, 0.1, 0.3, 0.7), pauses: pick(r, 0.05, 0.3, 0.6), transfers: pick(r, 0, 0, 0.01),
+		begins: pick(r, 0.1, 0.4, 0.8), savepoints: pick(r, 0.03, 0.15, 0.25), ends: pick(r, 0.08, 0.2), reconnects: pick(r, 0, 0.05, 0.5),
+		creators: []creator{pick(r, creators...), pick(r, creators...)},
+	}
+	var factors [classes]float64
+	for c := range factors {
+		factors[c] = pick(r, 0, 0.3, 1, 3)
+	}
+	factors[allocating], factors[rewinding] = pick(r, 1.0, 2), pick(r, 0, 0, 0.5)
+	for _, g := range generators {
+		p.weights = append(p.weights, g.weight*factors[g.class]*pick(r, 0.0, 0, 1, 1, 4))
+	}
+	p.weights[0]++ // Every run calls nextval.
+	return p
+}
+
+// builder collects the statements of a request.
+type builder struct {
+	*run
+	c     *client
+	o     *object // The sequence to use.
+	name  string  // Its name.
+	kind  string
+	steps []step
+	alone bool // The statement must be sent by itself, as a simple query.
+}
+
+// add adds a statement about the builder's sequence. The effect may be nil.
+func (g *builder) add(sql string, effect func(*effect)) {
+	g.global(sql, effect)
+	g.steps[len(g.steps)-1].objects = []*object{g.o}
+}
+
+// global adds a statement that can affect any sequence.
+func (g *builder) global(sql string, effect func(*effect)) {
+	query := strings.HasPrefix(sql, "SELECT") || strings.Contains(sql, " RETURNING ")
+	g.steps = append(g.steps, step{kind: g.kind, sql: sql, query: query, effect: effect})
+}
+
+// use selects the sequence for the following statements.
+func (g *builder) use(o *object) { g.o, g.name = o, g.c.likely(o, "name") }
+
+// visible returns the sequences that probably exist for a client.
+func (r *run) visible(c *client) (list []*object) {
+	for _, o := range r.objects {
+		if c.likely(o, "exists") != "" && (o.owner == nil || o.owner == c) {
+			list = append(list, o)
+		}
+	}
+	return list
+}
+
+// next returns a random request.
+func (r *run) next(c *client) *request {
+	if c.conn.TxStatus() == 'I' && c.previous == controlling && r.chance(r.profile.reconnects/2) || r.turn < turns && r.chance(r.profile.reconnects/50) {
+		r.reconnect(c)
+	}
+	g := &builder{run: r, c: c}
+	if g.control(); len(g.steps) > 0 {
+		c.previous = controlling
+		return &request{form: simple, steps: g.steps}
+	}
+	for len(g.steps) == 0 {
+		g.generate()
+	}
+	q := &request{form: pick(r, simple, simple, simple, simple, simple, simple, prepared, prepared, block, caught)}
+	for !g.alone && q.form != prepared && (q.form != simple || r.chance(0.1)) && r.chance(0.6) {
+		more := &builder{run: r, c: c}
+		if more.generate(); !more.alone {
+			g.steps = append(g.steps, more.steps...)
+		}
+	}
+	if q.steps = g.steps; g.alone || q.form == prepared && len(q.steps) > 1 {
+		q.form = simple
+	}
+	return q
+}
+
+// generate adds one random kind of statement. A change is often followed by an allocation, which shows its effect.
+func (g *builder) generate() {
+	visible := g.visible(g.c)
+	if len(visible) == 0 || len(visible) < g.profile.sequences && g.chance(0.2) {
+		g.kind = "CREATE SEQUENCE"
+		create(g)
+		return
+	}
+	if !slices.Contains(visible, g.c.focus) || g.chance(0.1) {
+		g.c.focus = pick(g.run, visible...)
+	}
+	g.use(g.c.focus)
+	allocate := g.c.previous > keyed && g.c.previous != controlling && g.chance(0.4)
+	var chosen generator
+	var total float64
+	for i, candidate := range generators {
+		if w := g.profile.weights[i]; w > 0 && (!allocate || candidate.class <= keyed) {
+			if total += w; g.chance(w / total) {
+				chosen = candidate
+			}
+		}
+	}
+	g.kind, g.c.previous = chosen.kind, chosen.class
+	chosen.build(g)
+}
+
+var controlKinds = []string{"BEGIN", "COMMIT", "ROLLBACK", "SAVEPOINT", "RELEASE", "ROLLBACK TO"}
+
+// control adds a statement that starts or ends a transaction or a savepoint, or adds nothing.
+func (g *builder) control() {
+	c, p := g.c, &g.profile
+	add := func(kind, rest string, effect func(*effect)) {
+		g.kind = kind
+		g.global(kind+rest, effect)
+	}
+	status, depth, over := c.conn.TxStatus(), len(c.savepoints), g.turn >= turns
+	level := max(0, depth-pick(g.run, 1, 1, 1, 2))
+	switch name := fmt.Sprint(" p", level); {
+	case status == 'I':
+		if g.chance(p.begins) && !over {
+			add("BEGIN", pick(g.run, "", "", "", "", " ISOLATION LEVEL REPEATABLE READ"), nil)
+		}
+	case depth > 0 && (status == 'E' || c.previous != controlling && g.chance(0.25)):
+		add("ROLLBACK TO", name, func(e *effect) {
+			c.rollBack(c.savepoints[level], e.n)
+			c.savepoints = c.savepoints[:level+1]
+		})
+	case status == 'E' || g.chance(p.ends/4):
+		add("ROLLBACK", "", func(e *effect) { c.rollBack(0, e.n) })
+	case over || g.chance(p.ends) && len(c.log) > 0:
+		add("COMMIT", "", nil)
+	case depth > 0 && g.chance(0.03):
+		add("RELEASE", name, func(*effect) { c.savepoints = c.savepoints[:level] })
+	case c.previous != controlling && g.chance(p.savepoints):
+		add("SAVEPOINT", fmt.Sprint(" p", depth), func(*effect) { c.savepoints = append(c.savepoints, len(c.log)) })
+	}
+}
+
+// setUp creates the roles and the first sequences.
+func (r *run) setUp() {
+	c := r.clients[0]
+	g := &builder{run: r, c: c, kind: "setup"}
+	for _, role := range slices.Concat(owners, grantees) {
+		g.global("CREATE ROLE "+role, nil)
+	}
+	g.global("CREATE SCHEMA app", nil)
+	g.global("CREATE TABLE anchor (id bigint)", nil)
+	createExtension(g)
+	r.must(r.exec(c, g.steps...))
+	for range r.profile.sequences {
+		g = &builder{run: r, c: c, kind: "CREATE SEQUENCE"}
+		create(g)
+		r.must(r.exec(c, g.steps...))
+		if r.chance(0.3) || g.o.family == shuffled && r.chance(0.5) {
+			g.steps, g.kind = nil, "setval of a dump"
+			g.use(g.o)
+			loadPosition(g)
+			_ = r.exec(c, g.steps...) // The model checks the error.
+		}
+	}
+}
+
+// sweep empties the caches of all sessions and uses every key, which shows whether the last statements have done harm.
+func (r *run) sweep() {
+	each := func(c *client, build func(*builder), o *object) {
+		g := &builder{run: r, c: c, kind: "sweep"}
+		g.use(o)
+		if build(g); len(g.steps) > 0 {
+			_ = r.exec(c, g.steps...) // The model checks the error.
+		}
+	}
+	each(r.clients[0], createExtension, r.database)
+	each(r.clients[0], listLeases, r.database)
+	for _, c := range r.clients {
+		for _, o := range r.visible(c) {
+			each(c, func(g *builder) { series(g, 12) }, o)
+		}
+	}
+	for _, o := range r.visible(r.clients[0]) {
+		each(r.clients[0], func(g *builder) { nextvals(g, append(slices.Clone(o.keys), g.newKey())) }, o)
+	}
+}
