@@ -19,6 +19,15 @@ type step struct {
 	effect  func(*effect) // Tells the model what the statement has done, if it succeeds. It may be nil.
 }
 
+// noteOutcome tells the generator whether the statement has succeeded.
+func (s step) noteOutcome(succeeded bool) {
+	for _, o := range s.objects {
+		if o.failures[s.kind]++; succeeded {
+			delete(o.failures, s.kind)
+		}
+	}
+}
+
 // form is a way to send statements.
 type form string
 
@@ -73,16 +82,19 @@ func (q *request) code() string {
 
 // client is a connection, with the model's view of its transaction.
 type client struct {
-	id       int
-	member   *member
-	conn     *pgconn.PgConn
-	gate     *gate
-	names    map[string]string // Names of prepared statements, by SQL text.
-	running  *request          // Nil if the client is idle.
-	rows     [][]string        // The rows that the current step of a DO block has reported.
-	wakeAt   int               // The first turn in which the scheduler may resume the session.
-	focus    *object           // The sequence that the client's statements prefer.
-	previous class             // The class of the client's last statement.
+	id        int
+	member    *member
+	conn      *pgconn.PgConn
+	gate      *gate
+	names     map[string]string // Names of prepared statements, by SQL text.
+	running   *request          // Nil if the client is idle.
+	rows      [][]string        // The rows that the current step of a DO block has reported.
+	wakeAt    int               // The first turn in which the scheduler may resume the session.
+	focus     *object           // The sequence that the client's statements prefer.
+	previous  class             // The class of the client's last statement.
+	change    *generator        // The last kind of statement that was not an allocation.
+	created   *object           // The sequence that the last request has created and committed, or nil.
+	temporary bool              // The session has created a temporary table.
 	transaction
 }
 
@@ -92,7 +104,7 @@ func (c *client) connect() error {
 	if err != nil {
 		return err
 	}
-	c.gate, c.names = new(gate), map[string]string{}
+	c.gate, c.names, c.temporary = new(gate), map[string]string{}, false
 	c.member.next = c.gate
 	cfg.RuntimeParams = map[string]string{"options": "-c search_path=public,app"}
 	cfg.LookupFunc = func(context.Context, string) ([]string, error) { return []string{"127.0.0.1"}, nil }

@@ -14,19 +14,23 @@
 //     ALTER SEQUENCE or CREATE SEQUENCE that was rolled back (ledger_test.go).
 //   - Values that were passed to seqd.advance or seqd.advance_shuffled, skipped by seqd.resume, or loaded into a key
 //     are not returned afterward, even in the same transaction. A new key never starts below the key offset.
-//   - A request ID keeps its value, and one range of a shuffled sequence has one secret.
+//   - A request ID keeps its value, one range of a shuffled sequence has one secret, and a suspended sequence returns
+//     nothing.
 //   - After each transaction, every property of every sequence has the value of its last committed write, and no
 //     suspension has ended by itself (properties_test.go).
 //   - A worker ID has one holder, tokens increase, and no lease disappears (leases_test.go).
 //   - No statement fails with an unexpected SQLSTATE, and the sessions never all wait for each other.
 //
-// Without -short, every kind of statement must also have succeeded in some run.
+// In the full form of TestStandalone, every kind of statement must also succeed in some run.
 //
 // A failure prints the seed and the statements that can have affected the sequence. To repeat it, or to search more
 // seeds, run:
 //
 //	SEQD_SEED=17 go test ./cmd/e2e/interleave -run Standalone
 //	SEQD_SEED=1-5000 go test ./cmd/e2e/interleave -run Cluster
+//
+// A seed repeats its schedule on a standalone server. On a cluster it usually does, but the timers of hashicorp/raft
+// are random.
 //
 // To add a statement, add a generator to one of the lists in statements_*_test.go. Its effect tells the model what the
 // manual promises. Any change of the generators gives all seeds other schedules.

@@ -2,7 +2,9 @@ package interleave
 
 import (
 	"context"
+	"math"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 
@@ -23,35 +25,32 @@ type gate struct {
 	resume    chan struct{} // Closed to end the pause.
 }
 
+// unlimited is a budget with which a session does not pause.
+const unlimited = math.MaxInt
+
 // pass is a scheduling point.
 func (g *gate) pass(call string) {
 	g.mu.Lock()
-	if g.budget--; !g.armed || g.committed || g.budget >= 0 || !inStatement() {
-		g.mu.Unlock()
+	defer g.mu.Unlock()
+	if !g.armed || g.committed || g.budget == unlimited || calledByRegistry() {
 		return
 	}
-	resume := make(chan struct{})
-	g.at, g.resume = call, resume
-	g.mu.Unlock()
-	<-resume
+	if g.budget--; g.budget < 0 {
+		resume := make(chan struct{})
+		g.at, g.resume = call, resume
+		g.mu.Unlock()
+		<-resume
+		g.mu.Lock()
+	}
 }
 
-// inStatement reports whether the caller is a session's own code. The registry borrows the backend of any session, and
-// calls it with a mutex held.
-func inStatement() bool {
-	var callers [256]uintptr
-	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
-	for more := true; more; {
-		var f runtime.Frame
-		f, more = frames.Next()
-		if strings.Contains(f.Function, "/registry.") {
-			return false
-		}
-		if strings.HasSuffix(f.Function, "session.(*Session).Run") {
-			return true
-		}
-	}
-	return false
+// calledByRegistry reports whether the registry of sessions is the caller. It borrows the backend of any session, and
+// calls it from other goroutines or with a mutex held.
+func calledByRegistry() bool {
+	var callers [3]uintptr
+	return slices.ContainsFunc(callers[:runtime.Callers(4, callers[:])], func(pc uintptr) bool {
+		return strings.Contains(runtime.FuncForPC(pc-1).Name(), "/registry.")
+	})
 }
 
 // arm prepares the gate for a request, or disables it.

@@ -19,7 +19,8 @@ const (
 	keyAdmin
 	sessional
 	leasing
-	controlling // It starts or ends a transaction or a savepoint.
+	starting // It starts a transaction or a savepoint.
+	ending   // It ends one.
 	classes
 )
 
@@ -31,25 +32,26 @@ type generator struct {
 	build  func(*builder)
 }
 
-var generators = slices.Concat(valueStatements, keyStatements, alterStatements, catalogStatements, leaseStatements)
+var generators = slices.Concat(valueStatements, keyStatements, alterStatements, catalogStatements, tableStatements, leaseStatements)
 
 // profile holds the probabilities of one run. Each run omits many kinds of statements and favors a few, because a fault
 // that needs five particular statements in a row would hardly ever occur in a uniform mix.
 type profile struct {
-	weights                     []float64 // Of the generators.
-	creators                    []creator
-	sequences                   int
-	hold                        bool
-	switches, pauses, transfers float64 // Probabilities for each turn.
-	begins, savepoints, ends    float64 // Probabilities for each request.
-	reconnects                  float64
+	weights                        []float64 // Of the generators.
+	creators                       []creator
+	sequences                      int
+	hold                           bool
+	switches, pauses, transfers    float64 // Probabilities for each turn.
+	begins, savepoints, ends       float64 // Probabilities for each request.
+	reconnects, creations, repeats float64
 }
 
 func (r *run) newProfile() profile {
 	p := profile{
 		sequences: pick(r, 1, 2, 2, 3), hold: r.chance(0.1),
 		switches: pick(r, 0.1, 0.3, 0.7), pauses: pick(r, 0.05, 0.3, 0.6), transfers: pick(r, 0, 0, 0.01),
-		begins: pick(r, 0.1, 0.4, 0.8), savepoints: pick(r, 0.03, 0.15, 0.25), ends: pick(r, 0.08, 0.2), reconnects: pick(r, 0, 0.05, 0.5),
+		begins: pick(r, 0.1, 0.4, 0.8), savepoints: pick(r, 0.03, 0.2, 0.4), ends: pick(r, 0.08, 0.2), reconnects: pick(r, 0, 0.02),
+		creations: pick(r, 0, 0.03, 0.1), repeats: pick(r, 0, 0.2, 0.5),
 		creators: []creator{pick(r, creators...), pick(r, creators...)},
 	}
 	var factors [classes]float64
@@ -60,8 +62,44 @@ func (r *run) newProfile() profile {
 	for _, g := range generators {
 		p.weights = append(p.weights, g.weight*factors[g.class]*pick(r, 0.0, 0, 1, 1, 4))
 	}
+	if r.chance(0.6) {
+		p.narrow(r)
+	}
 	p.weights[0]++ // Every run calls nextval.
 	return p
+}
+
+// narrow keeps the allocations, and replaces all other statements with a few kinds.
+func (p *profile) narrow(r *run) {
+	var total float64
+	for i, g := range generators {
+		if g.class > keyed {
+			p.weights[i] = 0
+		}
+		total += p.weights[i]
+	}
+	for range 3 + r.random.IntN(4) {
+		class := pick(r, altering, altering, altering, positioning, cataloging, cataloging, keyAdmin, sessional, sessional)
+		p.weights[r.weighted(func(i int) float64 {
+			if generators[i].class != class {
+				return 0
+			}
+			return generators[i].weight
+		})] += (1 + total) / 2
+	}
+}
+
+// weighted returns the index of a random generator.
+func (r *run) weighted(weight func(int) float64) (chosen int) {
+	var total float64
+	for i := range generators {
+		if w := weight(i); w > 0 {
+			if total += w; r.chance(w / total) {
+				chosen = i
+			}
+		}
+	}
+	return chosen
 }
 
 // builder collects the statements of a request.
@@ -102,12 +140,23 @@ func (r *run) visible(c *client) (list []*object) {
 
 // next returns a random request.
 func (r *run) next(c *client) *request {
-	if c.conn.TxStatus() == 'I' && c.previous == controlling && r.chance(r.profile.reconnects/2) || r.turn < turns && r.chance(r.profile.reconnects/50) {
+	// Only a session's first temporary object creates its schema, so a session that has one is soon replaced.
+	if c.temporary && c.conn.TxStatus() == 'I' && c.previous != ending && r.chance(0.8) || r.turn < turns && r.chance(r.profile.reconnects) {
 		r.reconnect(c)
 	}
 	g := &builder{run: r, c: c}
-	if g.control(); len(g.steps) > 0 {
-		c.previous = controlling
+	if o := c.created; o != nil {
+		c.created = nil
+		g.maybeLoadPosition(o)
+	} else if c.conn.TxStatus() == 'I' && r.chance(r.profile.creations) {
+		g.kind, g.alone = "CREATE SEQUENCE", true
+		create(g)
+		c.created = g.o
+	}
+	if len(g.steps) == 0 && (c.previous != ending || c.conn.TxStatus() == 'E' || r.turn >= turns || r.chance(0.5)) {
+		g.control()
+	}
+	if len(g.steps) > 0 {
 		return &request{form: simple, steps: g.steps}
 	}
 	for len(g.steps) == 0 {
@@ -126,29 +175,41 @@ func (r *run) next(c *client) *request {
 	return q
 }
 
-// generate adds one random kind of statement. A change is often followed by an allocation, which shows its effect.
+// remedies has the kinds of statements that end a suspension, for each missing part.
+var remedies = map[string][]string{"secret": {"secret", "secret", "secret", "RESET secret"}, "keys": {"resume"}, "position": {"resume"}}
+
+// generate adds one random kind of statement. A change is often followed by an allocation, which shows its effect, or
+// by another change of the same kind. A kind becomes rare for a sequence on which it fails.
 func (g *builder) generate() {
-	visible := g.visible(g.c)
-	if len(visible) == 0 || len(visible) < g.profile.sequences && g.chance(0.2) {
+	c, p, visible := g.c, &g.profile, g.visible(g.c)
+	if len(visible) == 0 || len(visible) < p.sequences && g.chance(0.2) {
 		g.kind = "CREATE SEQUENCE"
 		create(g)
 		return
 	}
-	if !slices.Contains(visible, g.c.focus) || g.chance(0.1) {
-		g.c.focus = pick(g.run, visible...)
+	if visible = visible[max(0, len(visible)-p.sequences):]; !slices.Contains(visible, c.focus) || g.chance(0.1) {
+		c.focus = pick(g.run, visible...)
 	}
-	g.use(g.c.focus)
-	allocate := g.c.previous > keyed && g.c.previous != controlling && g.chance(0.4)
-	var chosen generator
-	var total float64
-	for i, candidate := range generators {
-		if w := g.profile.weights[i]; w > 0 && (!allocate || candidate.class <= keyed) {
-			if total += w; g.chance(w / total) {
-				chosen = candidate
-			}
+	g.use(c.focus)
+	allocate := c.previous > keyed && c.previous != starting && g.chance(0.4) || c.previous == ending && g.chance(0.7)
+	chosen := &generators[g.weighted(func(i int) float64 {
+		if allocate && generators[i].class > keyed {
+			return 0
 		}
+		if c.previous == starting && generators[i].class <= keyed {
+			return p.weights[i] / float64(4+20*g.o.failures[generators[i].kind])
+		}
+		return p.weights[i] / float64(1+5*g.o.failures[generators[i].kind])
+	})]
+	if missing := c.likely(g.o, "missing"); remedies[missing] != nil && g.chance(0.3) && (missing != "keys" || g.chance(0.2)) {
+		kind := pick(g.run, remedies[missing]...)
+		chosen = &generators[slices.IndexFunc(generators, func(x generator) bool { return x.kind == kind })]
+	} else if !allocate && c.change != nil && g.o.failures[c.change.kind] == 0 && g.chance(p.repeats) {
+		chosen = c.change
 	}
-	g.kind, g.c.previous = chosen.kind, chosen.class
+	if g.kind, c.previous = chosen.kind, chosen.class; chosen.class > keyed {
+		c.change = chosen
+	}
 	chosen.build(g)
 }
 
@@ -158,7 +219,9 @@ var controlKinds = []string{"BEGIN", "COMMIT", "ROLLBACK", "SAVEPOINT", "RELEASE
 func (g *builder) control() {
 	c, p := g.c, &g.profile
 	add := func(kind, rest string, effect func(*effect)) {
-		g.kind = kind
+		if g.kind, c.previous = kind, ending; kind == "BEGIN" || kind == "SAVEPOINT" {
+			c.previous = starting
+		}
 		g.global(kind+rest, effect)
 	}
 	status, depth, over := c.conn.TxStatus(), len(c.savepoints), g.turn >= turns
@@ -166,9 +229,9 @@ func (g *builder) control() {
 	switch name := fmt.Sprint(" p", level); {
 	case status == 'I':
 		if g.chance(p.begins) && !over {
-			add("BEGIN", pick(g.run, "", "", "", "", " ISOLATION LEVEL REPEATABLE READ"), nil)
+			add("BEGIN", pick(g.run, "", "", "", "", "", "", " ISOLATION LEVEL REPEATABLE READ", " ISOLATION LEVEL SERIALIZABLE"), nil)
 		}
-	case depth > 0 && (status == 'E' || c.previous != controlling && g.chance(0.25)):
+	case depth > 0 && (status == 'E' || c.previous < starting && g.chance(0.3)):
 		add("ROLLBACK TO", name, func(e *effect) {
 			c.rollBack(c.savepoints[level], e.n)
 			c.savepoints = c.savepoints[:level+1]
@@ -179,8 +242,17 @@ func (g *builder) control() {
 		add("COMMIT", "", nil)
 	case depth > 0 && g.chance(0.03):
 		add("RELEASE", name, func(*effect) { c.savepoints = c.savepoints[:level] })
-	case c.previous != controlling && g.chance(p.savepoints):
+	case c.previous < starting && g.chance(p.savepoints):
 		add("SAVEPOINT", fmt.Sprint(" p", depth), func(*effect) { c.savepoints = append(c.savepoints, len(c.log)) })
+	}
+}
+
+// maybeLoadPosition sometimes makes a new sequence the target of a data-only dump.
+func (g *builder) maybeLoadPosition(o *object) {
+	if o.committed["exists"] != "" && (g.chance(0.2) || o.family == shuffled && g.chance(0.6)) {
+		g.kind = "setval of a dump"
+		g.use(o)
+		loadPosition(g)
 	}
 }
 
@@ -196,13 +268,11 @@ func (r *run) setUp() {
 	createExtension(g)
 	r.must(r.exec(c, g.steps...))
 	for range r.profile.sequences {
-		g = &builder{run: r, c: c, kind: "CREATE SEQUENCE"}
+		g = &builder{run: r, c: c, kind: "CREATE SEQUENCE", alone: true}
 		create(g)
 		r.must(r.exec(c, g.steps...))
-		if r.chance(0.3) || g.o.family == shuffled && r.chance(0.5) {
-			g.steps, g.kind = nil, "setval of a dump"
-			g.use(g.o)
-			loadPosition(g)
+		g.steps = nil
+		if g.maybeLoadPosition(g.o); len(g.steps) > 0 {
 			_ = r.exec(c, g.steps...) // The model checks the error.
 		}
 	}

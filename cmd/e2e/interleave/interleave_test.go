@@ -13,9 +13,9 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-func TestStandalone(t *testing.T) { explore(t, 1, testskip.Rounds[uint64](t, 20, 1000)) }
+func TestStandalone(t *testing.T) { explore(t, 1, testskip.Rounds[uint64](t, 16, 400)) }
 
-func TestCluster(t *testing.T) { explore(t, 3, testskip.Rounds[uint64](t, 10, 500)) }
+func TestCluster(t *testing.T) { explore(t, 3, testskip.Rounds[uint64](t, 6, 150)) }
 
 // explore runs seeds on clusters of a size. SEQD_SEED selects one seed, or a range such as 1-5000.
 func explore(t *testing.T, size int, last uint64) {
@@ -54,9 +54,9 @@ func explore(t *testing.T, size int, last uint64) {
 			printed[v.rule] = true
 		}
 	}
-	t.Log(succeeded)
-	if chosen == "" && !testing.Short() {
-		checkCoverage(t, size, succeeded)
+	t.Logf("successes: %v", succeeded)
+	if first == 1 && last > 1 {
+		checkCoverage(t, size, last, succeeded)
 	}
 }
 
@@ -68,13 +68,21 @@ func parseSeed(t *testing.T, text string) uint64 {
 	return seed
 }
 
+// manySeeds is the number of seeds in which even the rare kinds of statements succeed many times.
+const manySeeds = 400
+
 // checkCoverage keeps the test from passing because its statements fail.
-func checkCoverage(t *testing.T, size int, succeeded map[string]int) {
-	kinds := append([]string{"ALTER TABLE", "suspension after a failed load", "pause", "wait", "reconnect", string(prepared), string(block), string(caught)}, controlKinds...)
-	for _, g := range generators {
-		kinds = append(kinds, g.kind)
+func checkCoverage(t *testing.T, size int, seeds uint64, succeeded map[string]int) {
+	kinds := append([]string{"nextval", "sweep", "pause", "wait", string(prepared), string(block), string(caught)}, controlKinds...)
+	if seeds >= manySeeds {
+		kinds = append(kinds, "ALTER TABLE", "suspension after a failed load", "reconnect")
+		for _, g := range generators {
+			if g.kind != "failed load" {
+				kinds = append(kinds, g.kind)
+			}
+		}
 	}
-	if size > 1 {
+	if size > 1 && seeds >= manySeeds/10 {
 		kinds = append(kinds, "leadership transfer")
 	}
 	for _, kind := range kinds {

@@ -39,6 +39,7 @@ const (
 	skipped                   // The next hi positions count as used.
 	offset                    // For new keys, the positions up to hi count as used.
 	moved                     // The counter was set, so that positions from lo on can come again.
+	void                      // The allocation is exempt from all rules.
 	unoffset                  // The key offset was removed.
 )
 

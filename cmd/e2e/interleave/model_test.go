@@ -41,11 +41,14 @@ type object struct {
 	secrets  []string
 	reached  map[int64]int64 // The highest position that a client has seen or specified, by range.
 	ranges   int64           // Number of shuffled ranges that statements have specified.
+	jumps    []int64         // The results of seqd.advance_shuffled, which an ID of a replaced secret moves far ahead.
 	keys     []string
 	requests []keyedCall
-	// The values can repeat at any time if the sequence was reversed, or has had both CYCLE and a near limit.
-	reversed, cycled, limited bool
-	loadsRequests             bool // Excludes CYCLE, with which a loaded request does not advance its key.
+	// The values are not checked after a reversal or an unknown outcome, or if the sequence has had both CYCLE and a
+	// near limit.
+	unchecked, cycled, limited bool
+	loadsRequests              bool           // Excludes CYCLE, with which a loaded request does not advance its key.
+	failures                   map[string]int // Number of recent failures, by kind of statement.
 	ledger
 	committed map[string]string // The properties; an absent one is the empty string.
 	changed   map[string]int    // The time of each property's last change.
@@ -53,7 +56,7 @@ type object struct {
 
 func newObject(id string, f family) *object {
 	return &object{id: id, family: f, committed: map[string]string{}, changed: map[string]int{}, secrets: slices.Clone(secrets),
-		keys: []string{"a"}, reached: map[int64]int64{}, ledger: ledger{touched: map[string]int{}, loaded: map[string]bool{}}}
+		keys: []string{"a"}, reached: map[int64]int64{}, failures: map[string]int{}, ledger: ledger{touched: map[string]int{}, loaded: map[string]bool{}}}
 }
 
 // signed converts between the positions and the values of a sequence that is not shuffled.
@@ -83,7 +86,8 @@ func (o *object) position(value int64) (position int64, secret string, ok bool) 
 		return o.signed(value), "", true
 	}
 	for _, secret := range o.secrets {
-		if p := permutation(secret, rangeOf(value)).Position(value); p%rangeSize < plausible {
+		p := permutation(secret, rangeOf(value)).Position(value)
+		if p%rangeSize < plausible || slices.ContainsFunc(o.jumps, func(to int64) bool { return max(p-to, to-p) < plausible }) {
 			return p, secret, true
 		}
 	}
@@ -113,6 +117,9 @@ type entry struct {
 type transaction struct {
 	log        []entry
 	savepoints []int // Lengths of the log.
+	// A change of leader may have cost the transaction its locks. It then cannot commit, but until it fails, other
+	// sessions can receive the values that it allocates from its own position.
+	unlocked bool
 }
 
 // rollBack undoes the log from an index on. Allocations stay in the log unless they are undone, because the rollback of
@@ -126,7 +133,9 @@ func (t *transaction) rollBack(to, now int) {
 			private[e.object] = true
 		case f == nil:
 		case f.end == never || private[e.object]:
-			f.undoneAt = now
+			if f.undoneAt = now; t.unlocked && f.kind == allocated {
+				f.kind = void
+			}
 		default:
 			kept = append(kept, e)
 		}
@@ -230,6 +239,13 @@ func (e *effect) deferred(o *object, kind factKind, key string) {
 	e.pending(o, fact{kind: kind, key: key, lo: math.MinInt64}).session = noSession
 }
 
+// checkUsable checks that a statement that has allocated did not lack one of the parts.
+func (e *effect) checkUsable(o *object, parts ...string) {
+	if missing, known := e.certain(o, "missing"); known && slices.Contains(parts, missing) {
+		e.violate(o, "ignored suspension", "%s at %d succeeded without the %s", e.by, e.start, missing)
+	}
+}
+
 // received records the values from first to last of the ordinary counter.
 func (e *effect) received(o *object, first, last int64) {
 	lo, secret, ok := o.position(first)
@@ -239,5 +255,6 @@ func (e *effect) received(o *object, first, last int64) {
 		return
 	}
 	o.reach(hi)
+	e.checkUsable(o, "secret", "position")
 	e.c.log = append(e.c.log, entry{object: o, fact: e.record(o, fact{kind: allocated, lo: lo, hi: hi, secret: secret})})
 }

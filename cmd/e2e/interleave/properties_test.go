@@ -21,7 +21,13 @@ func (r *run) commit(t *transaction) {
 		if o.owner != nil { // Other sessions cannot see a temporary sequence.
 			actual = map[string]string{"exists": t.likely(o, "exists"), "name": t.likely(o, "name")}
 		}
+		if maps.Equal(o.committed, actual) && !slices.ContainsFunc(t.log, func(e entry) bool { return e.object == o && e.write != nil }) {
+			continue
+		}
 		r.compare(t, o, actual)
+		if o.committed["missing"] != actual["missing"] || o.committed["values"] != actual["values"] {
+			clear(o.failures)
+		}
 		for _, property := range propertiesOf(o.committed, actual) {
 			if o.committed[property] != actual[property] {
 				o.changed[property] = now

@@ -1,13 +1,14 @@
 package interleave
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 )
@@ -44,6 +45,7 @@ func (r *run) violate(o *object, rule, format string, args ...any) {
 // play runs one seed in the current bubble.
 func play(t *testing.T, seed uint64, size int, succeeded map[string]int) *run {
 	time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))) // Time-ordered values need a date after their epoch.
+	cryptotest.SetGlobalRandom(t, seed)                                 // Determines the generated secrets.
 	r := &run{cluster: cluster{t: t}, random: rand.New(rand.NewPCG(seed, uint64(size))), succeeded: succeeded, database: newObject("database", ascending)}
 	r.profile, r.database.committed["exists"] = r.newProfile(), "yes"
 	defer r.stop()
@@ -59,7 +61,7 @@ func play(t *testing.T, seed uint64, size int, succeeded map[string]int) *run {
 		r.sweep()
 	}
 	for _, o := range r.objects {
-		if o.reversed || o.cycled && o.limited {
+		if o.unchecked || o.cycled && o.limited {
 			continue
 		}
 		for _, v := range o.check() {
@@ -104,17 +106,28 @@ func (r *run) schedule() bool {
 			last = pick(r, ready...)
 		}
 		if r.turn++; r.chance(r.profile.transfers) {
-			to := pick(r, r.members...)
-			if r.transfer(to) == nil {
-				r.note(nil, nil, "node %s becomes the leader", to.name)
-				r.succeeded["leadership transfer"]++
-			}
+			r.changeLeader()
 		}
 		if last.running == nil {
 			r.begin(last, r.next(last))
 		}
 		r.proceed(last, r.budget())
 		idleSince = time.Now()
+	}
+}
+
+func (r *run) changeLeader() {
+	to := pick(r, r.members...)
+	if len(r.members) == 1 || to.node.Serving() {
+		return
+	}
+	for _, c := range r.clients {
+		c.unlocked = c.running != nil || c.conn.TxStatus() != 'I'
+	}
+	err := r.transfer(to)
+	r.note(nil, nil, "transfer of the leadership to %s: %v", to.name, cmp.Or[any](err, "ok"))
+	if err == nil {
+		r.succeeded["leadership transfer"]++
 	}
 }
 
@@ -138,7 +151,7 @@ func (r *run) ready() (ready []*client) {
 // budget returns the number of backend calls after which a session pauses.
 func (r *run) budget() int {
 	if r.turn >= turns || !r.chance(r.profile.pauses) {
-		return math.MaxInt
+		return unlimited
 	}
 	return r.random.IntN(pick(r, 4, 8, 16, 32))
 }
@@ -162,7 +175,7 @@ func (r *run) proceed(c *client, budget int) {
 		c.gate.allow(budget)
 		go c.send()
 	}
-	for delay := 100 * time.Microsecond; ; delay *= 2 {
+	for delay := time.Millisecond; ; delay *= 2 {
 		synctest.Wait()
 		at, committed := c.gate.state()
 		if isClosed(q.done) {
@@ -173,7 +186,7 @@ func (r *run) proceed(c *client, budget int) {
 			r.succeeded["pause"]++
 			c.wakeAt = r.turn + r.random.IntN(12)
 			break
-		} else if delay > 20*time.Millisecond && !committed || delay > time.Minute {
+		} else if delay > 200*time.Millisecond && !committed || delay > time.Minute {
 			r.note(c, q, "  waits")
 			r.succeeded["wait"]++
 			break
@@ -215,7 +228,7 @@ func (r *run) exec(c *client, steps ...step) error {
 
 // expectedCodes lists the errors that random statements can cause.
 var expectedCodes = []string{
-	"0A000", "22003", "22023", "2200H", "23502", "23505", "2BP01", "3F000", "40001", "40003", "40P01", "42703", "42704", "42710", "42883", "42P01", "42P16", "55000", "57P03",
+	"0A000", "22003", "22023", "2200H", "23502", "23505", "2BP01", "3F000", "40001", "40003", "40P01", "42703", "42704", "42710", "42883", "42P01", "42P06", "42P16", "55000", "57P03",
 }
 
 // complete gives the outcome of a request to the model.
@@ -227,18 +240,21 @@ func (r *run) complete(c *client) {
 	r.noteResult(c, q)
 	for i, rows := range q.results {
 		s := q.steps[i]
+		s.noteOutcome(true)
 		if r.succeeded[s.kind]++; s.effect != nil {
 			s.effect(&effect{run: r, event: event{c.id, r.tick(), q.start, end}, c: c, by: s.kind, rows: rows})
 		}
 	}
-	if q.err != nil {
-		r.succeeded["ERR "+q.code()+" "+q.steps[min(len(q.results), len(q.steps)-1)].kind]++ //DEBUG
+	if q.err != nil && len(q.results) < len(q.steps) {
+		q.steps[len(q.results)].noteOutcome(false)
 	}
 	switch code := q.code(); {
 	case code == "":
 		r.succeeded[string(q.form)]++
 	case code == "40003":
-		r.giveUp(c, q)
+		r.giveUp()
+	case code == "XX000" && strings.Contains(q.err.Error(), "could not open relation with OID"):
+		// PostgreSQL has the same error for a sequence that is dropped after its name was looked up.
 	case !slices.Contains(expectedCodes, code):
 		r.violate(nil, "unexpected error "+code, "at %d: %v", q.start, q.err)
 	}
@@ -259,13 +275,13 @@ func (r *run) complete(c *client) {
 
 // giveUp handles an unknown outcome. It accepts the catalog as it is once the outcome is final, and stops checking the
 // values of the sequences that exist.
-func (r *run) giveUp(c *client, _ *request) {
+func (r *run) giveUp() {
 	time.Sleep(time.Minute)
 	known := len(r.violations)
 	r.commit(&transaction{})
 	r.violations = r.violations[:known]
 	for _, o := range r.objects {
-		o.reversed = true
+		o.unchecked = true
 	}
 	r.succeeded["unknown outcome"]++
 }

@@ -3,6 +3,7 @@ package interleave
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -29,6 +30,8 @@ var creators = []creator{
 	{options: "order = node, offline = '2s'"},
 	{column: "serial"},
 	{column: "identity"},
+	{column: "identity"},
+	{family: timed},
 	{family: timed, options: "values = time"},
 	{family: shuffled},
 	{family: shuffled, options: "values = shuffled"},
@@ -55,7 +58,7 @@ func create(g *builder) {
 	var specified []string
 	if strings.Contains(kind.options, "shuffled") {
 		kind.clauses, specified = o.nextRange()
-		if g.turn > 0 || g.chance(0.2) { // A generated secret is unknown until the commit.
+		if !g.alone || g.chance(0.2) { // A generated secret is unknown until the commit.
 			kind.options += ", secret = '" + secrets[0] + "'"
 		}
 	}
@@ -200,11 +203,12 @@ var alterStatements = []generator{
 		}
 	}},
 	{"RESET secret", altering, 0.3, func(g *builder) {
-		if g.o.committed["missing"] == "secret" {
+		if g.o.committed["missing"] == "secret" && g.c.conn.TxStatus() == 'I' {
+			g.alone = true // The statement can generate a secret, which is unknown until the commit.
 			g.redefine("RESET (secret)", "secret", anything, "missing", anything)
 		}
 	}},
-	{"values", altering, 1, func(g *builder) {
+	{"values", altering, 2, func(g *builder) {
 		if g.o.family == timed && g.chance(0.6) {
 			shift := pick(g.run, "20", "22")
 			g.alter("SET (values = time, epoch = '2024-01-01', shift = "+shift+")", "values", "time", "epoch", "2024-01-01", "shift", shift, "missing", anything)
@@ -312,6 +316,10 @@ var catalogStatements = []generator{
 	}},
 	{"CREATE SEQUENCE", cataloging, 0.2, create},
 	{"CREATE TEMPORARY SEQUENCE", sessional, 0.3, create},
-	{"CREATE TEMPORARY TABLE", sessional, 2, func(g *builder) { g.global(fmt.Sprintf("CREATE TEMPORARY TABLE t%d (n integer)", g.tick()), nil) }},
+	{"CREATE TEMPORARY TABLE", sessional, 2, func(g *builder) {
+		if slices.ContainsFunc(g.c.log, func(e entry) bool { return e.write != nil }) { // The table itself is irrelevant, but can affect the rest of a transaction.
+			g.global(fmt.Sprintf("CREATE TEMPORARY TABLE t%d (n integer)", g.tick()), func(e *effect) { e.c.temporary = true })
+		}
+	}},
 	{"DISCARD", sessional, 0.7, discard},
 }

@@ -41,6 +41,7 @@ func (g *builder) newRequest() keyedCall {
 func (g *builder) allocateKeys(sql string, repeated bool, calls ...keyedCall) {
 	o := g.o
 	g.add(sql, func(e *effect) {
+		e.checkUsable(o, "keys", "position")
 		for i, call := range calls {
 			position := o.signed(e.number(i, 0))
 			f := e.record(o, fact{kind: allocated, key: call.key, request: call.request, lo: position, hi: position})

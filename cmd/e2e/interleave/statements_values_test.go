@@ -96,6 +96,7 @@ func advanceShuffled(g *builder) {
 	}
 	id := new(shuffle.Cursor).Value(permutation(secret, rangeOf(position)), position, 1)
 	g.add(fmt.Sprintf("SELECT seqd.advance_shuffled('%s', ARRAY[%d, 7])", g.name, id), func(e *effect) {
+		o.jumps = append(o.jumps, e.number(0, 0))
 		if e.is(o, "secret", secret) && e.is(o, "min", fmt.Sprint(rangeOf(position)*rangeSize)) {
 			e.pending(o, fact{kind: used, hi: position})
 		}
@@ -155,7 +156,7 @@ var valueStatements = []generator{
 	{"advance_shuffled", positioning, 3, advanceShuffled},
 	{"resume", positioning, 2, func(g *builder) { resume(g, "resume", pick[int64](g.run, 0, 10, 100)) }},
 	{"setval of a dump", positioning, 0.5, loadPosition},
-	{"end_hold", positioning, 0.5, func(g *builder) {
+	{"end_hold", positioning, 1, func(g *builder) {
 		if g.profile.hold {
 			g.global("SELECT seqd.end_hold()", nil)
 		}
@@ -171,16 +172,16 @@ var valueStatements = []generator{
 			}
 		})
 	}},
-	{"identity RESTART", rewinding, 1, func(g *builder) {
+	{"identity RESTART", rewinding, 4, func(g *builder) {
 		if position := g.behind(); g.o.identity {
 			restart(g, fmt.Sprintf("ALTER TABLE %s_t ALTER id RESTART WITH %d", g.o.id, position), position)
 		}
 	}},
-	{"reversal", rewinding, 0.1, func(g *builder) {
+	{"reversal", rewinding, 0.3, func(g *builder) {
 		o, increment := g.o, fmt.Sprint(g.o.signed(-1))
 		g.add("ALTER SEQUENCE "+g.name+" INCREMENT "+increment, func(e *effect) {
 			e.set(o, "increment", increment)
-			o.reversed = true
+			o.unchecked = true
 		})
 	}},
 }
