@@ -34,16 +34,23 @@ type generator struct {
 
 var generators = slices.Concat(valueStatements, keyStatements, alterStatements, catalogStatements, tableStatements, leaseStatements)
 
+func generatorOf(kind string) *generator {
+	return &generators[slices.IndexFunc(generators, func(g generator) bool { return g.kind == kind })]
+}
+
 // profile holds the probabilities of one run. Each run omits many kinds of statements and favors a few, because a fault
 // that needs five particular statements in a row would hardly ever occur in a uniform mix.
 type profile struct {
-	weights                        []float64 // Of the generators.
-	creators                       []creator
-	sequences                      int
-	hold                           bool
-	switches, pauses, transfers    float64 // Probabilities for each turn.
-	begins, savepoints, ends       float64 // Probabilities for each request.
-	reconnects, creations, repeats float64
+	weights   []float64 // Of the generators.
+	creators  []creator
+	sequences int  // Number of the newest sequences that statements use.
+	hold      bool // The cluster starts with a hold.
+	// Probabilities for each turn: of another session, a pause inside the request, and another leader.
+	switches, pauses, transfers float64
+	// Probabilities for each request: of BEGIN, SAVEPOINT, COMMIT, a new session, and a new sequence.
+	begins, savepoints, ends, reconnects, creations float64
+	// Probabilities after a change: of the same kind of change, of the session's first temporary table, and of builder.try.
+	repeats, temporaries, trials float64
 }
 
 func (r *run) newProfile() profile {
@@ -51,7 +58,7 @@ func (r *run) newProfile() profile {
 		sequences: pick(r, 1, 2, 2, 3), hold: r.chance(0.1),
 		switches: pick(r, 0.1, 0.3, 0.7), pauses: pick(r, 0.05, 0.3, 0.6), transfers: pick(r, 0, 0, 0.01),
 		begins: pick(r, 0.1, 0.4, 0.8), savepoints: pick(r, 0.03, 0.2, 0.4), ends: pick(r, 0.08, 0.2), reconnects: pick(r, 0, 0.02),
-		creations: pick(r, 0, 0.03, 0.1), repeats: pick(r, 0, 0.2, 0.5),
+		creations: pick(r, 0, 0.03, 0.1), repeats: pick(r, 0, 0.2, 0.5), temporaries: pick(r, 0, 0.6), trials: pick(r, 0, 0.1, 0.3),
 		creators: []creator{pick(r, creators...), pick(r, creators...)},
 	}
 	var factors [classes]float64
@@ -79,7 +86,7 @@ func (p *profile) narrow(r *run) {
 		total += p.weights[i]
 	}
 	for range 3 + r.random.IntN(4) {
-		class := pick(r, altering, altering, altering, positioning, cataloging, cataloging, keyAdmin, sessional, sessional)
+		class := pick(r, altering, altering, altering, positioning, cataloging, cataloging, keyAdmin, sessional)
 		p.weights[r.weighted(func(i int) float64 {
 			if generators[i].class != class {
 				return 0
@@ -159,6 +166,33 @@ func (r *run) next(c *client) *request {
 	if len(g.steps) > 0 {
 		return &request{form: simple, steps: g.steps}
 	}
+	if len(c.log) > 0 && r.chance(r.profile.trials) && g.try() {
+		return &request{form: caught, steps: g.steps}
+	}
+	return g.request()
+}
+
+// try adds another change of the last kind and an allocation, for a subtransaction that is then rolled back. Anything
+// that the session keeps from them is a fault.
+func (g *builder) try() bool {
+	c := g.c
+	if c.change == nil || !slices.Contains(g.visible(c), c.focus) {
+		return false
+	}
+	g.use(c.focus)
+	for _, next := range []*generator{c.change, generatorOf("nextval")} {
+		g.kind = next.kind
+		next.build(g)
+	}
+	if c.previous = ending; g.alone {
+		g.steps, g.alone = nil, false
+	}
+	return len(g.steps) > 0
+}
+
+// request returns one or more random statements in a random form.
+func (g *builder) request() *request {
+	r, c := g.run, g.c
 	for len(g.steps) == 0 {
 		g.generate()
 	}
@@ -202,12 +236,13 @@ func (g *builder) generate() {
 		return p.weights[i] / float64(1+5*g.o.failures[generators[i].kind])
 	})]
 	if missing := c.likely(g.o, "missing"); remedies[missing] != nil && g.chance(0.3) && (missing != "keys" || g.chance(0.2)) {
-		kind := pick(g.run, remedies[missing]...)
-		chosen = &generators[slices.IndexFunc(generators, func(x generator) bool { return x.kind == kind })]
+		chosen = generatorOf(pick(g.run, remedies[missing]...))
+	} else if !c.temporary && c.previous == altering && g.chance(p.temporaries) {
+		chosen = generatorOf("CREATE TEMPORARY TABLE")
 	} else if !allocate && c.change != nil && g.o.failures[c.change.kind] == 0 && g.chance(p.repeats) {
 		chosen = c.change
 	}
-	if g.kind, c.previous = chosen.kind, chosen.class; chosen.class > keyed {
+	if g.kind, c.previous = chosen.kind, chosen.class; chosen.class > keyed && chosen.class != sessional {
 		c.change = chosen
 	}
 	chosen.build(g)

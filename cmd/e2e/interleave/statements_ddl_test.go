@@ -26,6 +26,7 @@ var creators = []creator{
 	{clauses: "CACHE 10"},
 	{clauses: "INCREMENT 3 START 50"},
 	{family: descending, clauses: "INCREMENT -2 CACHE 3"},
+	{clauses: "CACHE 20", options: "order = node"},
 	{options: "order = node"},
 	{options: "order = node, offline = '2s'"},
 	{column: "serial"},
