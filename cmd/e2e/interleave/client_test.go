@@ -17,6 +17,8 @@ type step struct {
 	query   bool          // It returns rows.
 	objects []*object     // The sequences that it touches; nil if it can touch all.
 	effect  func(*effect) // Tells the model what the statement has done, if it succeeds. It may be nil.
+	// The effect also applies if the statement fails. The error of a commit replaces the last statement's result.
+	lasting bool
 }
 
 // noteOutcome tells the generator whether the statement has succeeded.

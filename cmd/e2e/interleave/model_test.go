@@ -41,7 +41,7 @@ type object struct {
 	secrets  []string
 	reached  map[int64]int64 // The highest position that a client has seen or specified, by range.
 	ranges   int64           // Number of shuffled ranges that statements have specified.
-	jumps    []int64         // The results of seqd.advance_shuffled, which an ID of a replaced secret moves far ahead.
+	advanced []int64         // The IDs that were passed to seqd.advance_shuffled.
 	keys     []string
 	requests []keyedCall
 	// The values are not checked after a reversal or an unknown outcome, or if the sequence has had both CYCLE and a
@@ -86,8 +86,12 @@ func (o *object) position(value int64) (position int64, secret string, ok bool) 
 		return o.signed(value), "", true
 	}
 	for _, secret := range o.secrets {
-		p := permutation(secret, rangeOf(value)).Position(value)
-		if p%rangeSize < plausible || slices.ContainsFunc(o.jumps, func(to int64) bool { return max(p-to, to-p) < plausible }) {
+		order := permutation(secret, rangeOf(value))
+		p := order.Position(value)
+		follows := func(id int64) bool { // An ID of a secret that was then replaced moves the sequence far ahead.
+			return rangeOf(id) == rangeOf(value) && p > order.Position(id) && p-order.Position(id) < plausible
+		}
+		if p%rangeSize < plausible || slices.ContainsFunc(o.advanced, follows) {
 			return p, secret, true
 		}
 	}

@@ -228,7 +228,8 @@ func (r *run) exec(c *client, steps ...step) error {
 
 // expectedCodes lists the errors that random statements can cause.
 var expectedCodes = []string{
-	"0A000", "22003", "22023", "2200H", "23502", "23505", "2BP01", "3F000", "40001", "40003", "40P01", "42703", "42704", "42710", "42883", "42P01", "42P06", "42P16", "55000", "57P03",
+	"0A000", "22003", "22023", "2200H", "23502", "23505", "2BP01", "3F000", "40001", "40003", "40P01",
+	"42703", "42704", "42710", "42883", "42P01", "42P06", "42P16", "55000", "57P03",
 }
 
 // complete gives the outcome of a request to the model.
@@ -246,7 +247,10 @@ func (r *run) complete(c *client) {
 		}
 	}
 	if q.err != nil && len(q.results) < len(q.steps) {
-		q.steps[len(q.results)].noteOutcome(false)
+		s := q.steps[len(q.results)]
+		if s.noteOutcome(false); s.lasting && len(q.results) == len(q.steps)-1 && c.conn.TxStatus() == 'I' {
+			s.effect(&effect{run: r, event: event{c.id, r.tick(), q.start, end}, c: c, by: s.kind})
+		}
 	}
 	switch code := q.code(); {
 	case code == "":

@@ -50,6 +50,7 @@ func setval(g *builder, position int64) {
 		}
 		e.record(o, fact{kind: moved, lo: position})
 	})
+	g.steps[len(g.steps)-1].lasting = true
 }
 
 func restart(g *builder, sql string, position int64) {
@@ -95,8 +96,8 @@ func advanceShuffled(g *builder) {
 		return
 	}
 	id := new(shuffle.Cursor).Value(permutation(secret, rangeOf(position)), position, 1)
+	o.advanced = append(o.advanced, id)
 	g.add(fmt.Sprintf("SELECT seqd.advance_shuffled('%s', ARRAY[%d, 7])", g.name, id), func(e *effect) {
-		o.jumps = append(o.jumps, e.number(0, 0))
 		if e.is(o, "secret", secret) && e.is(o, "min", fmt.Sprint(rangeOf(position)*rangeSize)) {
 			e.pending(o, fact{kind: used, hi: position})
 		}
