@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"seqd/engine/sequence/shuffle"
 )
@@ -52,11 +51,13 @@ type object struct {
 	ledger
 	committed map[string]string // The properties; an absent one is the empty string.
 	changed   map[string]int    // The time of each property's last change.
+	replaced  map[[2]string]int // The last time at which a property lost a value.
 }
 
 func newObject(id string, f family) *object {
-	return &object{id: id, family: f, committed: map[string]string{}, changed: map[string]int{}, secrets: slices.Clone(secrets),
-		keys: []string{"a"}, reached: map[int64]int64{}, failures: map[string]int{}, ledger: ledger{touched: map[string]int{}, loaded: map[string]bool{}}}
+	return &object{id: id, family: f, committed: map[string]string{}, changed: map[string]int{}, replaced: map[[2]string]int{},
+		secrets: slices.Clone(secrets),
+		keys:    []string{"a"}, reached: map[int64]int64{}, failures: map[string]int{}, ledger: ledger{touched: map[string]int{}, loaded: map[string]bool{}}}
 }
 
 // signed converts between the positions and the values of a sequence that is not shuffled.
@@ -202,13 +203,11 @@ func (e *effect) set(o *object, pairs ...string) { e.write(o, false, pairs) }
 // write records writes. A statement that finds nothing to change need not write, so a concurrent change can then win.
 func (e *effect) write(o *object, optional bool, pairs []string) {
 	for pair := range slices.Chunk(pairs, 2) {
-		old, known := e.certain(o, pair[0])
-		w := &write{o, pair[0], pair[1], optional || !known && isPrivilege(pair[0]) || old == pair[1] && known}
+		unchanged := slices.Contains(e.c.possible(o, pair[0]), pair[1]) || o.replaced[[2]string(pair)] > e.start
+		w := &write{o, pair[0], pair[1], optional || unchanged}
 		e.c.log = append(e.c.log, entry{object: o, write: w})
 	}
 }
-
-func isPrivilege(property string) bool { return strings.HasPrefix(property, "privilege ") }
 
 // setWhere records writes for all permanent sequences whose property has a value.
 func (e *effect) setWhere(property, value string, pairs ...string) {

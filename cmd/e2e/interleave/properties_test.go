@@ -30,7 +30,7 @@ func (r *run) commit(t *transaction) {
 		}
 		for _, property := range propertiesOf(o.committed, actual) {
 			if o.committed[property] != actual[property] {
-				o.changed[property] = now
+				o.changed[property], o.replaced[[2]string{property, o.committed[property]}] = now, now
 			}
 		}
 		if o.committed = actual; actual["secret"] != "" && !slices.Contains(o.secrets, actual["secret"]) {
