@@ -166,10 +166,10 @@ func (h gatedHandle) NextRange(ctx context.Context, owner, n uint64) (sequence.B
 	return h.Sequence.NextRange(ctx, owner, n)
 }
 
-func (h gatedHandle) SetVal(ctx context.Context, owner uint64, state sequence.State) (uint64, error) {
+func (h gatedHandle) SetVal(ctx context.Context, owner uint64, state sequence.State, seen uint64) (uint64, error) {
 	h.pass("SetVal")
 	defer h.pass("the end of SetVal")
-	return h.Sequence.SetVal(ctx, owner, state)
+	return h.Sequence.SetVal(ctx, owner, state, seen)
 }
 
 func (h gatedHandle) Position(ctx context.Context) (engine.Position, error) {
