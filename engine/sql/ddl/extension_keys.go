@@ -26,7 +26,10 @@ func (s *executor) createKeyTables(schema engine.OID) error {
 	if err := s.Evaluator().RequireFormat(engine.KindsFormat); err != nil {
 		return err
 	}
-	in, _ := s.Database().SchemaByOID(schema)
+	in, ok := s.Database().SchemaByOID(schema)
+	if !ok {
+		return errConcurrentChange()
+	}
 	script, err := parser.Parse(keyext.Definition(parser.QuoteIdent(in.Name)))
 	if err != nil {
 		return err

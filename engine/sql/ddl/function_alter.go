@@ -206,7 +206,7 @@ func (s *executor) dropFunctions(d *parser.DropFunctionStmt) (string, error) {
 		case system != nil:
 			return "", requiredBySystem("function " + routineText(system.Name, system.Args))
 		}
-		if schema, _ := s.Database().SchemaByOID(f.Schema); !s.Authority().Owns(s.CurrentRole().OID, schema.Owner) {
+		if !s.ownsSchema(f.Schema) {
 			if err := s.mustOwn(f.Owner, string(d.Object), strings.Join(name.Names, ".")); err != nil {
 				return "", err
 			}

@@ -96,3 +96,9 @@ func (s *executor) mayDropRelation(r engine.Relation) error {
 	}
 	return s.mustOwnRelation(r)
 }
+
+// ownsSchema reports whether the current role owns a schema. It returns false if the schema has just been dropped.
+func (s *executor) ownsSchema(oid engine.OID) bool {
+	schema, ok := s.Database().SchemaByOID(oid)
+	return ok && s.Authority().Owns(s.CurrentRole().OID, schema.Owner)
+}
