@@ -99,7 +99,7 @@ func (s *Store) checkKeysKept(c *Commit, db *Database) (err *sqlstate.Error) {
 			seq = next
 		}
 		if set, _ := s.set(SequenceID{db.OID, oid}); seq != nil {
-			err = CheckKeysKept(seq, seq.Name, set)
+			err = CheckKeysKept(seq, seq.Name, set, false)
 		}
 		return err == nil
 	}

@@ -14,7 +14,7 @@ import (
 // ConvertOffset returns the least offset that skips as far with the parameters "to" as the given one does with "from".
 // It never returns less than that offset. If the direction changes, it keeps the distance from START.
 func ConvertOffset(offset uint64, from, to sequence.Params) uint64 {
-	if offset == 0 || to.Cycle {
+	if offset == 0 {
 		return offset
 	}
 	distance := new(big.Int).SetUint64(offset)

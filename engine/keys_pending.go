@@ -42,6 +42,17 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 	return nil
 }
 
+// AdvancedKeys returns the sequences whose keys the transaction has loaded, skipped or suspended.
+func (t *Tx) AdvancedKeys() map[OID]bool {
+	advanced := map[OID]bool{}
+	for _, c := range t.KeyChanges() {
+		if len(c.Load)+len(c.Requests) > 0 || c.Skip > 0 || c.MinOffset > 0 || c.Suspend {
+			advanced[c.Sequence] = true
+		}
+	}
+	return advanced
+}
+
 // loadedKeys returns the furthest value that the transaction has loaded for each of the given keys.
 func (t *Tx) loadedKeys(seq *Sequence, keys []string) *counters.Set {
 	wanted := make(map[string]bool, len(keys))

@@ -203,10 +203,11 @@ func eachWithKeys(s Session, visit func(seq *engine.Sequence, lost *sqlstate.Err
 	if err := e.CatchUp(); err != nil || s.Database() == nil {
 		return err
 	}
+	pending := s.Changes().AdvancedKeys()
 	for seq := range s.Database().Sequences {
 		set, err := e.Counters(seq.OID)
-		if err == nil && !set.IsZero() {
-			if lost := engine.CheckKeysKept(seq, s.DisplayName(seq), set); lost != nil {
+		if err == nil && (!set.IsZero() || pending[seq.OID]) {
+			if lost := engine.CheckKeysKept(seq, s.DisplayName(seq), set, pending[seq.OID]); lost != nil {
 				err = visit(seq, lost)
 			}
 		}

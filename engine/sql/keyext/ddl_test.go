@@ -6,12 +6,13 @@ import "testing"
 // advice of the error.
 func TestDropExtensionNeedsCascade(t *testing.T) {
 	for name, test := range map[string]struct{ protect, remove string }{
-		"key":    {"SELECT nextval('s', 'a')", "DELETE FROM sequence_keys"},
+		"key":    {"INSERT INTO sequence_keys VALUES ('s', 'a', 5)", "DELETE FROM sequence_keys"},
 		"offset": {"SELECT seqd.resume_keys('s', skip => 10)", "SELECT seqd.remove_key_offset('s')"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := start(t)
 			a.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "")
+			a.expect(test.protect+"; DROP EXTENSION seqd_keys", "2BP01")
 			a.expect("BEGIN; DROP EXTENSION seqd_keys", "")
 			b.expect(test.protect, "")
 			a.expect("COMMIT", "2BP01")
@@ -49,6 +50,7 @@ func TestAlterKeepsOffset(t *testing.T) {
 	}{
 		{[]string{resume, "ALTER SEQUENCE s CACHE 5"}, "[[1200 1202]]"},
 		{[]string{resume, "ALTER SEQUENCE s INCREMENT 1"}, "[[1200 1201]]"},
+		{[]string{resume, "ALTER SEQUENCE s INCREMENT 1 CYCLE"}, "[[1200 1201]]"},
 		{[]string{resume, "ALTER SEQUENCE s INCREMENT 3"}, "[[1300 1203]]"},
 		{[]string{resume, "ALTER SEQUENCE s START 1"}, "[[1201 1202]]"},
 		{[]string{resume, "ALTER SEQUENCE s INCREMENT -1", "ALTER SEQUENCE s INCREMENT 1"}, "[[1200 1201]]"},
@@ -95,4 +97,16 @@ func TestReversingKeysWarns(t *testing.T) {
 	c.expect("SELECT nextval('s', 'a'), nextval('keyless')", "")
 	c.expectNotice("ALTER SEQUENCE s INCREMENT 5; ALTER SEQUENCE keyless INCREMENT -1", "")
 	c.expectNotice("ALTER SEQUENCE s INCREMENT -1", "opposite direction")
+}
+
+// TestRolledBackResume checks that values that were cached after a resume do not outlast it.
+func TestRolledBackResume(t *testing.T) {
+	c, _ := start(t)
+	c.expect("CREATE SEQUENCE s CACHE 10", "")
+	c.server.Hold()
+	c.expect("BEGIN; ALTER SEQUENCE s CACHE 10; SAVEPOINT p; SELECT seqd.resume('s'); SELECT nextval('s')", "[[1]]")
+	c.expect("ROLLBACK TO p; SELECT nextval('s')", "55000")
+	c.expect("ROLLBACK TO p; COMMIT; SELECT nextval('s')", "55000")
+	c.expect("SELECT seqd.resume('s')", "")
+	c.expect("SELECT nextval('s')", "[[2]]")
 }

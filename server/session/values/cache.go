@@ -42,11 +42,15 @@ func (s *Caller) cacheValid(c *Call) (bool, error) {
 			return false, err
 		}
 	}
-	if e.source == s.source(e, c.private) {
-		return true, nil
+	switch {
+	case e.source != s.source(e, c.private):
+		e.discard(s.PID, engine.SkippedBySetval)
+		return false, nil
+	case e.mappedEpoch == noEpoch: // The values come from a private position, and a rollback can have undone a resume.
+		err := s.checkUsable(c)
+		return err == nil, err
 	}
-	e.discard(s.PID, engine.SkippedBySetval)
-	return false, nil
+	return true, nil
 }
 
 // awaitFinalEpoch waits until this node knows the epoch of a shared position. If another transaction has locked the
