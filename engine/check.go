@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"seqd/engine/bigslice"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
@@ -49,6 +51,9 @@ func (s *Store) Check(c Command) *sqlstate.Error {
 				if why := s.unsafeChange(c, db, old, put); why != "" {
 					return errUnsafe("Sequence \"%s\" %s.", old.Name, why)
 				}
+				if err := s.checkOffsetKept(c, old, &put.Sequence); err != nil {
+					return err
+				}
 			}
 		}
 		if c.KeepKeys {
@@ -64,14 +69,14 @@ func (s *Store) unsafeChange(c *Commit, db *Database, old *Sequence, put *PutSeq
 	if !changed && put.Seen == 0 {
 		return ""
 	}
-	id := SequenceID{c.Database, old.OID}
-	pos, _ := s.Position(id)
+	pos, _ := s.Position(SequenceID{c.Database, old.OID})
 	was, is := old.Permutation(), next.Permutation()
 	newRange := old.Values() == ShuffledValues && (was.Min != is.Min || was.Max != is.Max)
+	reversed := (old.Params.Increment > 0) != (next.Params.Increment > 0) // The client has asked to go back.
 	switch {
 	case put.Move == MoveSeen && put.Position == nil:
 		return "would keep its reserved and cached values with another definition"
-	case put.Move == MoveTo && outdated(old, pos, *put.Position, put.Seen):
+	case put.Move == MoveTo && !reversed && outdated(old, pos, *put.Position, put.Seen):
 		return "was used after its position had been read"
 	case newRange && (next.Values() != ShuffledValues || is.Min <= was.Max):
 		return "would use the range of its shuffled values again"
@@ -80,10 +85,19 @@ func (s *Store) unsafeChange(c *Commit, db *Database, old *Sequence, put *PutSeq
 			return "would get another secret or become shuffled after it was used"
 		}
 	}
-	if set, _ := s.set(id); set.Offset() != 0 && !c.ClearKeys && !keepsOffset(c.Keys, old, next, set.Offset()) {
-		return "would start its new keys within the key offset"
-	}
 	return ""
+}
+
+// checkOffsetKept returns an error if a commit changes a sequence's parameters without converting its key offset, as
+// earlier releases do. A retry would fail again.
+func (s *Store) checkOffsetKept(c *Commit, old, next *Sequence) *sqlstate.Error {
+	set, _ := s.set(SequenceID{c.Database, old.OID})
+	dropsExtension := func(w Write) bool { k, o, _ := write(w); return k == keysExtensionKey && o == nil }
+	if set.Offset() == 0 || c.ClearKeys || keepsOffset(c.Keys, old, next, set.Offset()) || slices.ContainsFunc(c.Writes, dropsExtension) {
+		return nil
+	}
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "new keys of sequence \"%s\" would start within the key offset", old.Name).
+		WithHint("Change START and INCREMENT with one statement, on an upgraded node. If no key is lost, you can instead call seqd.remove_key_offset.")
 }
 
 // checkKeysKept returns an error if a commit that drops KeysExtension would discard anything that prevents duplicates.

@@ -182,6 +182,20 @@ func TestDropExtensionKeepsKeys(t *testing.T) {
 	}
 }
 
+// TestReversalIsNotOutdated gives back a reservation while a transaction reverses a sequence and advances it.
+func TestReversalIsNotOutdated(t *testing.T) {
+	s := newKeyStore(t)
+	read, tx, down := s.reserve(10), s.begin(), s.seq(keyedA).Params
+	down.Increment = -1
+	s.ok(tx.AlterSequence(s.seq(keyedA), Definition{Params: down, State: read.State}, read))
+	p, _ := tx.Private(keyedA)
+	p.Forward(sequence.State{LastValue: 3, IsCalled: true})
+	s.apply(&Release{Items: []ReleaseItem{{ID: idA, Epoch: read.Epoch, State: sequence.State{LastValue: 5, IsCalled: true}}}})
+	if err := s.Check(tx.Commit()); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestConvertOffset checks that the converted offset is the least one that does not move a new key back.
 func TestConvertOffset(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
@@ -193,7 +207,7 @@ func TestConvertOffset(t *testing.T) {
 		first := func(p sequence.Params, offset uint64) int64 { return sign * (p.Start + int64(offset)*p.Increment) }
 		from, to, offset := params(), params(), 1+random.Uint64N(50)
 		got := ConvertOffset(offset, from, to)
-		if got < offset || first(to, got) < first(from, offset) || got > offset && first(to, got-1) >= first(from, offset) {
+		if got == 0 || first(to, got) < first(from, offset) || got > 1 && first(to, got-1) >= first(from, offset) {
 			t.Fatalf("the offset %d of %+v becomes %d with %+v", offset, from, got, to)
 		}
 	}
@@ -236,4 +250,29 @@ func TestCheckKeyCall(t *testing.T) {
 		}
 		s.expect("[6]", keyCall(keyedA, "a"))
 	}
+}
+
+// TestKeyCallsFollowChanges alternates calls with changes, because CheckKeyCall reads each change only once.
+func TestKeyCallsFollowChanges(t *testing.T) {
+	s := newKeyStore(t)
+	tx, seq := s.begin(), s.seq(keyedA)
+	expect := func(key string, safe bool) {
+		t.Helper()
+		call := keyCall(keyedA, key)
+		if err := tx.CheckKeyCall(seq, &call, func() (*counters.Set, error) { return s.Counters(call.ID), nil }); (err == nil) != safe {
+			t.Errorf("key %s: got %v", key, err)
+		}
+	}
+	s.ok(tx.LoadKey(seq, "a", 9))
+	expect("b", true)
+	s.ok(tx.LoadKey(seq, "b", 9))
+	expect("b", false)
+	savepoint := tx.Savepoint()
+	s.ok(tx.LoadKey(seq, "c", 9))
+	expect("c", false)
+	tx.RollbackTo(savepoint)
+	s.ok(tx.LoadKey(seq, "d", 9))
+	expect("c", true)
+	expect("d", false)
+	expect("a", false)
 }

@@ -195,8 +195,8 @@ const (
 	// PutSequence.Position. The commit stores PutSequence.Position. It fails with 40001 (serialization_failure) if
 	// the sequence is no longer at PutSequence.From, because other sessions have then allocated the same values.
 	MoveOn
-	// MoveTo stores PutSequence.Position wherever the sequence is, for RESTART and setval. PutSequence.From is used only
-	// for statistics.
+	// MoveTo stores PutSequence.Position wherever the sequence is, for RESTART and setval, unless PutSequence.Seen
+	// shows that it is outdated. PutSequence.From is used only for statistics.
 	MoveTo
 
 	moves // number of Move values

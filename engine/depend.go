@@ -356,7 +356,7 @@ func (t *Tx) DropAll(plan []Dropped) error {
 	seen := map[OID]bool{}
 	for _, x := range plan {
 		if x.seen != nil && !t.isCurrent(x.seen) {
-			return errOutdatedCopy()
+			return t.errOutdatedCopy(x.seen.Key())
 		}
 		gone[x.Ref] = true
 		table := x.Table

@@ -9,10 +9,12 @@ import (
 
 // A key offset is stored as a number of values, but it protects the numbers that lost keys may have returned.
 //
-// Invariant: while a sequence has an offset, no change of START or INCREMENT moves the first value of a new key back.
+// Invariant: while a sequence has an offset, no change of START or INCREMENT lets a new key return such a number.
+// Sessions change the offset, and the parameters that it counts in, only under the same lock.
 
 // ConvertOffset returns the least offset that skips as far with the parameters "to" as the given one does with "from".
-// It never returns less than that offset. If the direction changes, it keeps the distance from START.
+// The result is at least 1, which still protects the values before START. If the direction changes, it keeps the distance
+// from START.
 func ConvertOffset(offset uint64, from, to sequence.Params) uint64 {
 	if offset == 0 {
 		return offset
@@ -29,34 +31,37 @@ func ConvertOffset(offset uint64, from, to sequence.Params) uint64 {
 	step := new(big.Int).Abs(big.NewInt(to.Increment))
 	steps := distance.Div(distance.Add(distance, step).Sub(distance, big.NewInt(1)), step) // This rounds up.
 	switch {
-	case steps.Sign() < 0:
-		return offset
+	case steps.Sign() <= 0:
+		return 1
 	case !steps.IsUint64():
 		return math.MaxUint64
 	}
-	return max(offset, steps.Uint64())
+	return steps.Uint64()
 }
 
 // offsetChange summarizes what a list of changes does to the offset and the keys of one sequence.
 type offsetChange struct {
 	offset  uint64 // the resulting offset
 	skip    uint64 // the number of values that existing keys skip
-	cleared bool   // the owner has removed the earlier offset
+	cleared bool   // the earlier offset was removed or replaced
+}
+
+// add extends the summary by one change.
+func (r *offsetChange) add(c *ChangeKeys) {
+	if c.ClearOffset {
+		r.offset, r.cleared = 0, true
+	}
+	r.offset = max(r.offset, c.MinOffset)
+	r.offset += min(c.Skip, math.MaxUint64-r.offset)
+	r.skip += min(c.Skip, math.MaxUint64-r.skip)
 }
 
 func changeOffset(offset uint64, changes []ChangeKeys, seq OID) offsetChange {
 	r := offsetChange{offset: offset}
 	for i := range changes {
-		c := &changes[i]
-		if c.Sequence != seq {
-			continue
+		if changes[i].Sequence == seq {
+			r.add(&changes[i])
 		}
-		if c.ClearOffset {
-			r.offset, r.cleared = 0, true
-		}
-		r.offset = max(r.offset, c.MinOffset)
-		r.offset += min(c.Skip, math.MaxUint64-r.offset)
-		r.skip += min(c.Skip, math.MaxUint64-r.skip)
 	}
 	return r
 }
@@ -64,7 +69,7 @@ func changeOffset(offset uint64, changes []ChangeKeys, seq OID) offsetChange {
 // keepsOffset reports whether the changes of a commit preserve the invariant for a sequence with the given offset.
 func keepsOffset(changes []ChangeKeys, old, next *Sequence, offset uint64) bool {
 	needed := ConvertOffset(offset, old.Params, next.Params)
-	if needed == offset {
+	if needed <= offset {
 		return true
 	}
 	after := changeOffset(offset, changes, old.OID)
@@ -81,18 +86,18 @@ func (t *Tx) ConvertKeyOffset(seq OID, from, to sequence.Params, committed uint6
 	now := changeOffset(committed, t.KeyChanges(), seq)
 	sameStart := to
 	sameStart.Start = from.Start
-	offset, more := ConvertOffset(now.offset, from, to), ConvertOffset(now.skip, from, sameStart)-now.skip
+	offset, more := ConvertOffset(now.offset, from, to), max(now.skip, ConvertOffset(now.skip, from, sameStart))-now.skip
 	if offset == now.offset && more == 0 {
 		return 0
 	}
-	offset = max(offset, now.offset+min(more, math.MaxUint64-now.offset))
 	delete(t.openKeys, seq)
 	if more > 0 {
 		c := t.openChange(seq)
 		c.Resume, c.Skip = true, more
 		delete(t.openKeys, seq)
 	}
-	t.openChange(seq).MinOffset = offset
+	c := t.openChange(seq)
+	c.ClearOffset, c.MinOffset = offset < now.offset || more > 0, offset
 	delete(t.openKeys, seq) // later changes must be executed after this one
 	r, _ := denseGet(t.keys.resumed, seq)
 	r.skip += more

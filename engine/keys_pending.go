@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"seqd/engine/counters"
 	"seqd/protocol/sqlstate"
 )
@@ -12,11 +14,11 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 	if t == nil || !t.keys.cascade && len(t.KeyChanges()) == 0 {
 		return nil
 	}
-	pending, offsets := t.loadedKeys(seq, call.Keys), changeOffset(0, t.KeyChanges(), seq.OID)
-	if t.keys.cascade || offsets.skip > 0 {
+	pending := t.pendingKeys(seq)
+	if t.keys.cascade || pending.skip > 0 {
 		return errKeysPending(seq)
 	}
-	if pending.Len() == 0 && offsets.offset == 0 {
+	if pending.offset == 0 && !slices.ContainsFunc(call.Keys, func(key string) bool { _, ok := pending.loaded[key]; return ok }) {
 		return nil
 	}
 	set, err := committed()
@@ -33,9 +35,10 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 		if _, repeated := set.Request(key, request); repeated && request != "" {
 			continue
 		}
-		last, loaded := pending.Get(key)
-		if _, exists := set.Get(key); !exists && offsets.offset > set.Offset() ||
-			loaded && (last == value || (last > value) == (seq.Params.Increment > 0)) {
+		last, loaded := pending.loaded[key]
+		current, exists := set.Get(key)
+		moved := loaded && (!exists || pending.after(last, current))
+		if !exists && pending.offset > set.Offset() || moved && !pending.after(value, last) {
 			return errKeysPending(seq)
 		}
 	}
@@ -53,30 +56,49 @@ func (t *Tx) AdvancedKeys() map[OID]bool {
 	return advanced
 }
 
-// loadedKeys returns the furthest value that the transaction has loaded for each of the given keys.
-func (t *Tx) loadedKeys(seq *Sequence, keys []string) *counters.Set {
-	wanted := make(map[string]bool, len(keys))
-	for _, key := range keys {
-		wanted[key] = true
+// pendingKeys summarizes a transaction's changes to the keys of one sequence.
+type pendingKeys struct {
+	offsetChange
+	loaded    map[string]int64 // the furthest value that was loaded for each key
+	ascending bool
+	read      int // the number of elements of Tx.KeyChanges that the summary covers
+}
+
+// after reports whether the sequence returns a later than b.
+func (p *pendingKeys) after(a, b int64) bool { return a != b && (a > b) == p.ascending }
+
+func (p *pendingKeys) load(key string, value int64) {
+	if last, ok := p.loaded[key]; !ok || p.after(value, last) {
+		p.loaded[key] = value
 	}
-	loaded := &counters.Set{}
-	load := func(key string, value int64) {
-		if wanted[key] {
-			loaded.Load(counters.Rules{Params: seq.Params}, key, value)
+}
+
+// pendingKeys returns the summary for a sequence. It reads each change only once, so that calls stay cheap after a
+// large load.
+func (t *Tx) pendingKeys(seq *Sequence) *pendingKeys {
+	p, ascending := t.keySummaries[seq.OID], seq.Params.Increment > 0
+	if p == nil || p.ascending != ascending {
+		if t.keySummaries == nil {
+			t.keySummaries = map[OID]*pendingKeys{}
 		}
+		p = &pendingKeys{loaded: map[string]int64{}, ascending: ascending}
+		t.keySummaries[seq.OID] = p
 	}
-	for _, c := range t.KeyChanges() {
+	delete(t.openKeys, seq.OID) // An element must not grow after it has been read.
+	for changes := t.KeyChanges(); p.read < len(changes); p.read++ {
+		c := &changes[p.read]
 		if c.Sequence != seq.OID {
 			continue
 		}
+		p.add(c)
 		for _, k := range c.Load {
-			load(k.Key, k.Value)
+			p.load(k.Key, k.Value)
 		}
 		for _, q := range c.Requests {
-			load(q.Key, q.Value)
+			p.load(q.Key, q.Value)
 		}
 	}
-	return loaded
+	return p
 }
 
 func errKeysPending(seq *Sequence) *sqlstate.Error {

@@ -75,8 +75,11 @@ func (p *PrivatePosition) Advance(to sequence.State) {
 // Skip is like Advance for values that the transaction has discarded.
 func (p *PrivatePosition) Skip(to sequence.State) {
 	p.Advance(to)
-	p.Epoch = p.numbers.next()
+	p.NewEpoch()
 }
+
+// NewEpoch invalidates the cached values, and leaves the position where it is.
+func (p *PrivatePosition) NewEpoch() { p.Epoch = p.numbers.next() }
 
 // Set sets the position that the client has asked for, as with setval.
 func (p *PrivatePosition) Set(to sequence.State) {

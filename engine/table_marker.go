@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -31,9 +32,26 @@ func NullColumnMarker(table OID) *Comment {
 	return &Comment{Class: ClassRelation, OID: table, Column: columnNullColumn, Text: "generation expression skipped"}
 }
 
-// ParentsMarker returns the marker of a table that was a partition or a child table in a dump. Its text is the word
-// "partition" or "child", followed by the OIDs of the parents.
-func ParentsMarker(table OID, parents []OID, partition bool) *Comment {
+// AddParent records that a table was a partition or a child table of parent in a dump.
+func (t *Tx) AddParent(table, parent OID, partition bool) error {
+	parents, _ := t.Database().Parents(table)
+	if slices.Contains(parents, parent) {
+		return nil
+	}
+	return t.SetMarker(parentsMarker(table, append(parents, parent), partition))
+}
+
+// DemotePartition turns a partition into a child table. It does nothing for other tables.
+func (t *Tx) DemotePartition(table OID) error {
+	if parents, partition := t.Database().Parents(table); partition {
+		return t.SetMarker(parentsMarker(table, parents, false))
+	}
+	return nil
+}
+
+// parentsMarker returns the marker that Database.Parents reads. Its text is the word "partition" or "child", followed by
+// the OIDs of the parents.
+func parentsMarker(table OID, parents []OID, partition bool) *Comment {
 	words := []string{"child"}
 	if partition {
 		words[0] = "partition"
@@ -50,7 +68,7 @@ func (d *Database) HasMarker(marker *Comment) bool {
 	return marked
 }
 
-// Parents returns the contents of a table's ParentsMarker. A parent may have been dropped since.
+// Parents returns what Tx.AddParent has recorded for a table. A parent may have been dropped since.
 func (d *Database) Parents(table OID) (parents []OID, partition bool) {
 	text, _ := d.notes.comment(ClassRelation, table, columnParents)
 	kind, list, _ := strings.Cut(text, " ")

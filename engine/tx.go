@@ -23,8 +23,10 @@ type Tx struct {
 	rows     map[OID]*txRows // keyed by table OID
 	keys     txKeys
 	openKeys map[OID]int // for each sequence, the element of keys.changes that its next change is added to
-	usage    RowUsage
-	retired  int64 // see the method Retired
+	// keySummaries caches the results of pendingKeys. It is cleared when changes are removed.
+	keySummaries map[OID]*pendingKeys
+	usage        RowUsage
+	retired      int64 // see the method Retired
 	// saved is the state of the tables at the latest savepoint, and unsaved lists the tables that have changed since.
 	saved     dense[*txRows]
 	unsaved   []OID

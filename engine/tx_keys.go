@@ -165,7 +165,7 @@ func (t *Tx) UseKeyReserve() { t.keys.restoring = true }
 // The transaction must have changed nothing but keys, and must not roll back to a savepoint afterward.
 func (t *Tx) TakeKeys() *Commit {
 	c := t.Commit()
-	t.keys.changes, t.keys.first, t.openKeys, t.usage = nil, 0, nil, RowUsage{}
+	t.keys.changes, t.keys.first, t.openKeys, t.keySummaries, t.usage = nil, 0, nil, nil, RowUsage{}
 	return c
 }
 
@@ -212,12 +212,15 @@ func (t *Tx) DiscardsKeys() bool { return t.keys.cascade }
 
 // dropKeys records that the transaction has dropped the extension.
 func (t *Tx) dropKeys() {
-	t.keys.dropped, t.keys.first, t.openKeys = true, len(t.keys.changes), nil
+	t.keys.dropped, t.keys.first, t.openKeys, t.keySummaries = true, len(t.keys.changes), nil, nil
 }
 
 // rollbackKeys undoes the changes to keys since a savepoint.
 func (t *Tx) rollbackKeys(saved txKeys) {
 	n := min(len(saved.changes), len(t.keys.changes))
+	if n < len(t.keys.changes) || saved.first != t.keys.first {
+		t.keySummaries = nil
+	}
 	clear(t.keys.changes[n:])
 	changes := t.keys.changes[:n]
 	t.keys, t.openKeys = saved, nil

@@ -16,7 +16,7 @@ func (t *Tx) SetOptions(next *Sequence, at Position) error {
 		return err
 	}
 	if p, own := t.Private(next.OID); own {
-		p.Epoch = t.numbers.next()
+		p.NewEpoch()
 	} else {
 		t.rewrite(next.OID, &PrivatePosition{State: at.State, move: MoveNone, shared: true})
 	}

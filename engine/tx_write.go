@@ -5,11 +5,11 @@ import "seqd/protocol/sqlstate"
 // A transaction follows the newest catalog, so an object can change between a statement's read and its write.
 //
 // Invariant: a write expects the Version of the copy that it was made from. No method takes that version as an
-// argument or looks it up. Tx.put compares it with the transaction's view, and Store.Apply with the committed catalog.
+// argument. Tx.put compares it with the transaction's view, and Store.Apply with the committed catalog.
 // Each write gives the object a new private Version, so a copy is also outdated by the transaction's own changes.
 
 // Put replaces the object that o was copied from, or creates an object if the Version of o is 0. It fails with 40001
-// (serialization_failure) if that object has changed since, and with PostgreSQL's error if the name is in use.
+// (serialization_failure) if another transaction has changed that object since, with 55006 if this one has, and with PostgreSQL's error if the name is in use.
 // References to other objects are checked only when the Commit is applied.
 //
 // Put cannot create a sequence or change which values it returns. See CreateSequence, AlterSequence and SetOptions.
@@ -21,7 +21,7 @@ func (t *Tx) PutAll(objects []Object) error {
 	for i, o := range objects {
 		if seq, ok := o.(*Sequence); ok {
 			if old, _ := t.Get(o.Key()).(*Sequence); old == nil || needsEpoch(old, seq) {
-				return errOutdatedCopy()
+				return t.errOutdatedCopy(o.Key())
 			}
 		}
 		writes[i] = t.writeOf(o)
@@ -53,8 +53,8 @@ func (t *Tx) Drop(o Object) error {
 	return nil
 }
 
-// SetComment stores a comment or a marker, or removes it if its text is empty. The text is the whole object, so no
-// part of an earlier one is written back, and the caller needs no copy.
+// SetComment stores a comment or a marker, or removes it if its text is empty. The text is the whole object, so the
+// caller needs no copy. A marker whose text depends on its earlier text has a method that reads it too, such as AddParent.
 func (t *Tx) SetComment(c *Comment) error {
 	switch old := t.Get(c.Key()); {
 	case c.Text == "" && old == nil:
@@ -112,7 +112,7 @@ func (t *Tx) put(writes ...Write) error {
 	}
 	for _, w := range writes {
 		if !v.expects(w) {
-			return errOutdatedCopy()
+			return t.errOutdatedCopy(w.key())
 		}
 	}
 	if _, err := v.apply(keepVersion, writes...); err != nil {
@@ -126,7 +126,11 @@ func (t *Tx) put(writes ...Write) error {
 }
 
 // errOutdatedCopy returns the error for a write whose object has changed since the statement read it.
-func errOutdatedCopy() *sqlstate.Error {
+func (t *Tx) errOutdatedCopy(k Key) *sqlstate.Error {
+	if now := t.Get(k); now != nil && IsPrivate(now.version()) { // A retry would fail again.
+		return sqlstate.New(sqlstate.ObjectInUse, "an object was changed by the statement that is changing it").
+			WithHint("Check whether the statement calls a function that runs DDL, and run that DDL separately.")
+	}
 	return errConcurrentUpdate().WithDetail("An object was changed or dropped after this statement had read it.").
 		WithHint("Retry the transaction.")
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"strings"
 	"testing"
 
 	"seqd/engine/acl"
@@ -63,7 +64,11 @@ func TestOutdatedCopyIsRejected(t *testing.T) {
 				plan, _ = tx.Database().DropPlan([]Ref{TableRef(oid, 0)})
 			})
 			err := write(tx, seq, plan)
-			if event == "nothing" && err != nil || event != "nothing" && sqlstate.CodeOf(err) != sqlstate.SerializationFailure {
+			want := sqlstate.ObjectInUse // A retry helps only if another transaction has made the change.
+			if strings.HasSuffix(event, "by another") {
+				want = sqlstate.SerializationFailure
+			}
+			if event == "nothing" && err != nil || event != "nothing" && sqlstate.CodeOf(err) != want {
 				t.Errorf("%s, %s: got %v", event, method, err)
 			}
 		}
@@ -83,6 +88,8 @@ func TestPutKeepsValues(t *testing.T) {
 	s := newScript(t)
 	tx := s.begin()
 	s.create(tx, "a")
+	s.commit(tx)
+	tx = s.begin()
 	larger, shuffled := *find(tx, "a"), *find(tx, "a")
 	larger.Params.Increment, shuffled.Options = 2, &LabelOptions{Values: ShuffledValues}
 	for _, next := range []*Sequence{&larger, &shuffled} {

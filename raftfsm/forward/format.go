@@ -13,14 +13,12 @@ func (b *Backend) checkFormat(ctx context.Context, c engine.Command) error {
 	if b.route.Load().self {
 		return nil
 	}
-	return b.RequireFormat(ctx, codec.RequiredFormat(codec.Entry{Command: b.sendable(c)}))
+	return b.RequireFormat(ctx, codec.RequiredFormat(codec.Entry{Command: withoutChecks(c)}))
 }
 
-// sendable returns a command without the checks that the leader may be unable to decode.
-func (b *Backend) sendable(c engine.Command) engine.Command {
-	if b.node.Format() >= engine.ChecksFormat {
-		return c
-	}
+// withoutChecks returns a command without the checks, which a leader of an earlier release cannot decode. Any other
+// leader needs them, even before the cluster has switched to engine.ChecksFormat, because it then checks the command itself.
+func withoutChecks(c engine.Command) engine.Command {
 	return engine.WithoutChecks(c, nil) // Only the leader adds release items.
 }
 

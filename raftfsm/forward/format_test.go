@@ -2,10 +2,13 @@ package forward
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"seqd/engine"
+	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/codec"
 )
 
 // oldFormatNode is a Node whose cluster has an older format version.
@@ -44,6 +47,46 @@ func TestFollowerChecksFormat(t *testing.T) {
 		}
 		if err := commit(test.format); err != nil {
 			t.Errorf("%s in format %d: %v", test.name, test.format, err)
+		}
+	}
+}
+
+// checksRecorder is a Client that records the field Seen of each setval. If old is set, it rejects that field as a leader
+// of an earlier release does.
+type checksRecorder struct {
+	Client
+	old  bool
+	seen *[]uint64
+}
+
+func (c checksRecorder) Call(ctx context.Context, kind byte, body []byte) ([]byte, error) {
+	if q := new(request); kind == kindSetVal && q.decode(kind, body) == nil {
+		e, _ := codec.DecodeEntry(q.entry)
+		seen := e.Command.(*engine.SetVal).Seen
+		if *c.seen = append(*c.seen, seen); c.old && seen != 0 {
+			q.entry = []byte("an unknown format")
+			body = q.encode(kind)
+		}
+	}
+	return c.Client.Call(ctx, kind, body)
+}
+
+// TestLeaderGetsChecksIfItCan checks what a follower sends before the cluster has switched to engine.ChecksFormat.
+func TestLeaderGetsChecksIfItCan(t *testing.T) {
+	c := newCluster(t, 2, nil)
+	c.lead(0)
+	id := c.nodes[0].create(t, "s", nil).at(t, c.nodes[1]).id
+	for old, want := range map[bool][]uint64{false: {1, 1}, true: {1, 0, 0}} {
+		var seen []uint64
+		b := New(Config{Node: oldFormatNode{c.nodes[1], engine.ChecksFormat - 1},
+			Dial: func(addr string) Client { return checksRecorder{c.dial(c.nodes[1], addr), old, &seen} }})
+		for range 2 {
+			if _, err := b.Sequence(id).SetVal(t.Context(), 1, sequence.State{LastValue: 100, IsCalled: true}, 1); err != nil {
+				t.Errorf("old leader: %v: %v", old, err)
+			}
+		}
+		if b.Close(); !slices.Equal(seen, want) {
+			t.Errorf("old leader: %v: sent %v, want %v", old, seen, want)
 		}
 	}
 }

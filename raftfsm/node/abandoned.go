@@ -10,7 +10,8 @@ import (
 // During a stall, a proposer stops waiting for its entry, which may not even have reached Raft. The allocator and chunked
 // transactions rely on the order of their entries.
 //
-// Invariant: no command is proposed while an abandoned one is unfinished, so that none overtakes it.
+// Invariant: Node.propose waits while an abandoned proposal is unfinished, so that no command overtakes it. Lease renewals
+// and the last Release of a leadership do not wait, because their order does not matter.
 
 // abandoned tracks the unfinished proposals that nobody waits for.
 type abandoned struct {

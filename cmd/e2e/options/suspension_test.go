@@ -123,3 +123,19 @@ func TestOfflineSequence(t *testing.T) {
 	db.script("SET check_function_bodies = off\nSELECT setval('used', 5000), setval('unused', 5000)")
 	client.script("SELECT nextval('unused') => 55000\nSELECT seqd.position_of('used', nextval('used')) > 5000 => t\n" + causes + " => unused:secret_not_loaded")
 }
+
+// TestOffsetHasOneLock checks that no session changes the key offset while another one changes its unit.
+func TestOffsetHasOneLock(t *testing.T) {
+	statements := []string{"ALTER SEQUENCE s INCREMENT 1", "SELECT seqd.resume_keys('s', 100)", "SELECT seqd.remove_key_offset('s')"}
+	db := newDatabase(t, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s INCREMENT 2; SELECT seqd.resume_keys('s', skip => 10)")
+	holder := db.on(1)
+	for _, first := range statements {
+		holder.exec("BEGIN; " + first)
+		for _, second := range statements {
+			db.script("SET lock_timeout = '20ms'; " + second + " => 55P03")
+		}
+		holder.script("ROLLBACK")
+	}
+	holder.exec("BEGIN; " + statements[1])
+	db.script("RESET lock_timeout; ALTER SEQUENCE s CACHE 5")
+}

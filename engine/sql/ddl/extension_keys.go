@@ -225,6 +225,11 @@ func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error
 	if engine.IsTemporary(old.OID) || from.Start == to.Start && from.Increment == to.Increment {
 		return nil
 	}
+	if tx.Database().HasKeysExtension() {
+		if err := s.Evaluator().LockKeys(old.OID, keyext.OffsetLock); err != nil {
+			return err
+		}
+	}
 	dumped := tx.Database().DumpedKeys(old.OID)
 	dumped.Offset = engine.ConvertOffset(dumped.Offset, from, to)
 	if err := tx.SetDumpedKeys(old.OID, dumped); err != nil {

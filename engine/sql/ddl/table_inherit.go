@@ -148,11 +148,7 @@ func (s *executor) recordParent(link parser.Inheritance, name parser.RangeVar) e
 	if err := s.putMarker(engine.HasChildrenMarker(parent.OID)); err != nil {
 		return err
 	}
-	parents, _ := s.Database().Parents(child.OID)
-	if slices.Contains(parents, parent.OID) {
-		return nil
-	}
-	return s.Changes().SetComment(engine.ParentsMarker(child.OID, append(parents, parent.OID), link.Partition))
+	return s.Changes().AddParent(child.OID, parent.OID, link.Partition)
 }
 
 // ownedTable returns the table with the given name, or nil if there is none. It fails unless the current role owns
@@ -199,10 +195,8 @@ func (s *executor) resetIncomplete(a *parser.AlterTableStmt) error {
 		}
 	}
 	// A partition no longer depends on its parent's rows. The parent still depends on the partition's rows.
-	if parents, partition := s.Database().Parents(t.OID); partition {
-		if err := s.Changes().SetComment(engine.ParentsMarker(t.OID, parents, false)); err != nil {
-			return err
-		}
+	if err := s.Changes().DemotePartition(t.OID); err != nil {
+		return err
 	}
 	return s.putMarker(engine.HadRowsMarker(t.OID))
 }

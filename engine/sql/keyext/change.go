@@ -17,11 +17,11 @@ type Transaction interface {
 	Grow(t *engine.Table, bytes int) error
 }
 
-// The lock modes for the keys of a suspended sequence. Loads run concurrently with each other, and seqd.resume_keys
-// runs alone. Allocations take no lock.
+// The lock modes for the keys of a sequence. Loads of a suspended sequence run concurrently with each other. A statement
+// that resumes the keys, or that changes the key offset or its meaning, runs alone. Allocations take no lock.
 const (
 	LoadLock   = engine.RowExclusive
-	ResumeLock = engine.ShareRowExclusive
+	OffsetLock = engine.ShareRowExclusive
 )
 
 // Insert loads a row of the table, which must not contain NULL. It creates the row's key or moves it forward.

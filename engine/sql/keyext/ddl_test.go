@@ -51,7 +51,11 @@ func TestAlterKeepsOffset(t *testing.T) {
 		{[]string{resume, "ALTER SEQUENCE s CACHE 5"}, "[[1200 1202]]"},
 		{[]string{resume, "ALTER SEQUENCE s INCREMENT 1"}, "[[1200 1201]]"},
 		{[]string{resume, "ALTER SEQUENCE s INCREMENT 1 CYCLE"}, "[[1200 1201]]"},
-		{[]string{resume, "ALTER SEQUENCE s INCREMENT 3"}, "[[1300 1203]]"},
+		{[]string{resume, "ALTER SEQUENCE s INCREMENT 3"}, "[[1201 1203]]"},
+		{[]string{resume, "ALTER SEQUENCE s INCREMENT 100", "ALTER SEQUENCE s INCREMENT 2"}, "[[1200 1202]]"},
+		{[]string{resume, "ALTER SEQUENCE s INCREMENT 1; ALTER SEQUENCE s INCREMENT 2"}, "[[1200 1202]]"},
+		{[]string{resume, "ALTER SEQUENCE s START 5000", "ALTER SEQUENCE s START 1000"}, "[[5002 1202]]"},
+		{[]string{resume + "; ALTER SEQUENCE s INCREMENT 4"}, "[[1200 1404]]"},
 		{[]string{resume, "ALTER SEQUENCE s START 1"}, "[[1201 1202]]"},
 		{[]string{resume, "ALTER SEQUENCE s INCREMENT -1", "ALTER SEQUENCE s INCREMENT 1"}, "[[1200 1201]]"},
 		{[]string{resume + "; ALTER SEQUENCE s INCREMENT 1"}, "[[1200 1201]]"},
@@ -69,6 +73,23 @@ func TestAlterKeepsOffset(t *testing.T) {
 		}
 		c.expect("SELECT nextval('s', 'lost'), nextval('s', 'kept') -- "+test.statements[len(test.statements)-1], test.want)
 	}
+}
+
+// TestAlterWithCascade checks that a key offset which is being dropped needs no conversion.
+func TestAlterWithCascade(t *testing.T) {
+	const alter, drop = "ALTER SEQUENCE s INCREMENT 1;", "DROP EXTENSION seqd_keys CASCADE;"
+	for _, both := range []string{alter + drop, drop + alter} {
+		c, _ := start(t)
+		c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s INCREMENT 2; SELECT seqd.resume_keys('s', skip => 10)", "")
+		c.expect(both, "")
+	}
+}
+
+// TestLoadThatMovesNothing checks that reloading a key does not prevent a call that wraps around.
+func TestLoadThatMovesNothing(t *testing.T) {
+	c, _ := start(t)
+	c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s MAXVALUE 5 CYCLE; INSERT INTO sequence_keys VALUES ('s', 'a', 5)", "")
+	c.expect("INSERT INTO sequence_keys VALUES ('s', 'a', 5); SELECT nextval('s', 'a')", "[[1]]")
 }
 
 // TestAlterWhileSuspendedWarns checks the warning that a later skip would count smaller steps than the lost values took.

@@ -6,7 +6,7 @@ import "seqd/engine"
 //
 // Every change to a sequence's definition or position, other than an allocation, starts a new epoch. A commit does so
 // for all sessions. An uncommitted change does so for its own transaction (see engine.PrivatePosition), and a rollback
-// returns to the earlier epoch. No statement therefore has to discard cached values to keep them unique.
+// that restores an earlier position restores its epoch. No statement therefore has to discard cached values to keep them unique.
 
 // source identifies the definition and the position that values come from.
 type source struct {
