@@ -226,19 +226,20 @@ func TestCheckKeyCall(t *testing.T) {
 		call   KeyCall
 		safe   bool
 	}{
-		"other key":            {load("b", 50), keyCall(keyedA, "a"), true},
-		"other sequence":       {load("a", 50), keyCall(keyedB, "a"), true},
-		"loaded as it is":      {load("a", 5), keyCall(keyedA, "a"), true},
-		"loaded before START":  {load("b", 0), keyCall(keyedA, "b"), true},
-		"loaded ahead":         {load("a", 6), keyCall(keyedA, "b", "a"), false},
-		"new key":              {load("b", 1), keyCall(keyedA, "b"), false},
-		"stored request":       {load("a", 50), requestCall(keyedA, "a", "stored"), true},
-		"loaded request":       {func(tx *Tx, seq *Sequence) error { return tx.LoadRequest(seq, "a", "r", 9, true) }, requestCall(keyedA, "a", "r"), false},
-		"resumed without skip": {func(tx *Tx, seq *Sequence) error { return tx.ResumeKeys(seq, 0) }, keyCall(keyedA, "a"), true},
-		"skipped":              {func(tx *Tx, seq *Sequence) error { return tx.ResumeKeys(seq, 1) }, keyCall(keyedA, "a"), false},
-		"offset, existing key": {func(tx *Tx, seq *Sequence) error { return tx.RaiseKeyOffset(seq, 3) }, keyCall(keyedA, "a"), true},
-		"offset, new key":      {func(tx *Tx, seq *Sequence) error { return tx.RaiseKeyOffset(seq, 3) }, keyCall(keyedA, "b"), false},
-		"discarded":            {func(tx *Tx, _ *Sequence) error { tx.DiscardKeys(); return nil }, keyCall(keyedA, "a"), false},
+		"other key":              {load("b", 50), keyCall(keyedA, "a"), true},
+		"other sequence":         {load("a", 50), keyCall(keyedB, "a"), true},
+		"loaded as it is":        {load("a", 5), keyCall(keyedA, "a"), true},
+		"loaded before START":    {load("b", 0), keyCall(keyedA, "b"), true},
+		"loaded ahead":           {load("a", 6), keyCall(keyedA, "b", "a"), false},
+		"new key":                {load("b", 1), keyCall(keyedA, "b"), false},
+		"stored request":         {load("a", 50), requestCall(keyedA, "a", "stored"), true},
+		"loaded request":         {func(tx *Tx, seq *Sequence) error { return tx.LoadRequest(seq, "a", "r", 9, true) }, requestCall(keyedA, "a", "r"), false},
+		"loaded earlier request": {func(tx *Tx, seq *Sequence) error { return tx.LoadRequest(seq, "a", "r", 3, true) }, requestCall(keyedA, "a", "r"), false},
+		"resumed without skip":   {func(tx *Tx, seq *Sequence) error { return tx.ResumeKeys(seq, 0) }, keyCall(keyedA, "a"), true},
+		"skipped":                {func(tx *Tx, seq *Sequence) error { return tx.ResumeKeys(seq, 1) }, keyCall(keyedA, "a"), false},
+		"offset, existing key":   {func(tx *Tx, seq *Sequence) error { return tx.RaiseKeyOffset(seq, 3) }, keyCall(keyedA, "a"), true},
+		"offset, new key":        {func(tx *Tx, seq *Sequence) error { return tx.RaiseKeyOffset(seq, 3) }, keyCall(keyedA, "b"), false},
+		"discarded":              {func(tx *Tx, _ *Sequence) error { tx.DiscardKeys(); return nil }, keyCall(keyedA, "a"), false},
 	} {
 		s := newKeyStore(t)
 		s.expect("[1] [2 3 4 5]", requestCall(keyedA, "a", "stored"), keyCall(keyedA, "a", "a", "a", "a"))

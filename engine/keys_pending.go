@@ -18,12 +18,16 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 	if t.keys.cascade || pending.skip > 0 {
 		return errKeysPending(seq)
 	}
-	if pending.offset == 0 && !slices.ContainsFunc(call.Keys, func(key string) bool { _, ok := pending.loaded[key]; return ok }) {
+	resumed := t.ResumesKeys(seq.OID)
+	if pending.offset == 0 && !resumed && !slices.ContainsFunc(call.Keys, func(key string) bool { _, ok := pending.loaded[key]; return ok }) {
 		return nil
 	}
 	set, err := committed()
 	if err != nil {
 		return err
+	}
+	if base, ok := t.Base().DatabaseByOID(t.database); resumed && (set.Suspended() || ok && base.Suspension(seq) != "") {
+		return errKeysPending(seq)
 	}
 	// Try the call on a copy. Other sessions can only make it return later values.
 	tried := allocate(set.Fork(), seq, counters.Rules{Params: seq.Params, Room: UnlimitedRoom}, call)
@@ -38,7 +42,7 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 		last, loaded := pending.loaded[key]
 		current, exists := set.Get(key)
 		moved := loaded && (!exists || pending.after(last, current))
-		if !exists && pending.offset > set.Offset() || moved && !pending.after(value, last) {
+		if pending.requests[[2]string{key, request}] || !exists && pending.offset > set.Offset() || moved && !pending.after(value, last) {
 			return errKeysPending(seq)
 		}
 	}
@@ -59,7 +63,8 @@ func (t *Tx) AdvancedKeys() map[OID]bool {
 // pendingKeys summarizes a transaction's changes to the keys of one sequence.
 type pendingKeys struct {
 	offsetChange
-	loaded    map[string]int64 // the furthest value that was loaded for each key
+	loaded    map[string]int64   // the furthest value that was loaded for each key
+	requests  map[[2]string]bool // the key and the ID of each loaded request
 	ascending bool
 	read      int // the number of elements of Tx.KeyChanges that the summary covers
 }
@@ -81,7 +86,7 @@ func (t *Tx) pendingKeys(seq *Sequence) *pendingKeys {
 		if t.keySummaries == nil {
 			t.keySummaries = map[OID]*pendingKeys{}
 		}
-		p = &pendingKeys{loaded: map[string]int64{}, ascending: ascending}
+		p = &pendingKeys{loaded: map[string]int64{}, requests: map[[2]string]bool{}, ascending: ascending}
 		t.keySummaries[seq.OID] = p
 	}
 	delete(t.openKeys, seq.OID) // An element must not grow after it has been read.
@@ -96,6 +101,7 @@ func (t *Tx) pendingKeys(seq *Sequence) *pendingKeys {
 		}
 		for _, q := range c.Requests {
 			p.load(q.Key, q.Value)
+			p.requests[[2]string{q.Key, q.ID}] = true
 		}
 	}
 	return p
@@ -103,6 +109,6 @@ func (t *Tx) pendingKeys(seq *Sequence) *pendingKeys {
 
 func errKeysPending(seq *Sequence) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot use a key of sequence \"%s\" that this transaction has changed", seq.Name).
-		WithDetail("Loading, skipping or dropping keys takes effect at COMMIT, so the call could return a duplicate.").
+		WithDetail("Loading, resuming, skipping or dropping keys takes effect at COMMIT, so the call could return a duplicate.").
 		WithHint("Commit the transaction first.")
 }

@@ -3,6 +3,7 @@ package options
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
@@ -138,4 +139,17 @@ func TestOffsetHasOneLock(t *testing.T) {
 	}
 	holder.exec("BEGIN; " + statements[1])
 	db.script("RESET lock_timeout; ALTER SEQUENCE s CACHE 5")
+
+	// A removal that has waited for a skip must not remove that skip too.
+	removed := make(chan string, 1)
+	go func() { removed <- outcome(db.try(statements[2])) }()
+	for observer, deadline := db.on(0), time.Now().Add(time.Minute); observer.exec(
+		"SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'") == "0"; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("seqd.remove_key_offset does not wait")
+		}
+	}
+	if holder.exec("COMMIT"); <-removed != "40001" {
+		t.Error("seqd.remove_key_offset has removed a concurrent skip")
+	}
 }
