@@ -26,7 +26,7 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 	if err != nil {
 		return err
 	}
-	if base, ok := t.Base().DatabaseByOID(t.database); resumed && (set.Suspended() || ok && base.Suspension(seq) != "") {
+	if resumed && set.Suspended() {
 		return errKeysPending(seq)
 	}
 	// Try the call on a copy. Other sessions can only make it return later values.

@@ -135,9 +135,11 @@ func TestRolledBackResume(t *testing.T) {
 // TestResumeThenAllocate follows the hints for suspended keys inside one transaction.
 func TestResumeThenAllocate(t *testing.T) {
 	c, _ := start(t)
-	c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s; SECURITY LABEL FOR seqd_keys ON SEQUENCE s IS 'keys=suspended'; SELECT pg_catalog.setval('public.s', 1, false);", "")
+	c.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "")
+	c.server.Hold()
 	c.expect("SELECT nextval('s', 'a')", "seqd.resume")
 	c.expect("SELECT seqd.resume('s'); SELECT nextval('s', 'a')", "Commit the transaction first")
+	c.expect("SELECT seqd.resume('s'); SELECT nextval('s')", "Commit the transaction first")
 	c.expect("SELECT seqd.resume('s')", "")
 	c.expect("SELECT seqd.resume('s'); SELECT nextval('s', 'a')", "[[1]]")
 }

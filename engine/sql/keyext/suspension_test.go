@@ -81,7 +81,7 @@ func TestResumeTakesEffectAtCommit(t *testing.T) {
 	c.expect("SELECT seqd.resume('s')", "CREATE EXTENSION") // The offset would be lost.
 	c.expect("CREATE EXTENSION seqd_keys", "")
 	c.expect("SELECT suspended FROM seqd.stat_keys()", "[[t]]")
-	c.expect(loadKey+"; SELECT seqd.resume('s'); "+nextKey, "55000 the keys of sequence \"s\" are suspended HINT Copy")
+	c.expect(loadKey+"; SELECT seqd.resume('s'); "+nextKey, "55000 the keys of sequence \"s\" are suspended HINT Commit")
 	c.expect(loadKey+"; SELECT seqd.resume('s'), seqd.resume('s')", "[[t f]]")
 	c.expect("SELECT nextvals('s', '{k,new}'), nextval('s')", "[[{8,101} 1]]")
 }
