@@ -153,3 +153,23 @@ func TestOffsetHasOneLock(t *testing.T) {
 		t.Error("seqd.remove_key_offset has removed a concurrent skip")
 	}
 }
+
+// TestUsedSecretIsFixed checks an offline sequence whose nodes have filled their caches during the suspension. If those
+// values stayed valid, nextval would not move the position, and the secret would look unused.
+func TestUsedSecretIsFixed(t *testing.T) {
+	db := newDatabase(t, "CREATE SEQUENCE s MAXVALUE 999999999999 WITH (values = shuffled, order = node, offline = '1h')")
+	db.exec("SELECT pg_catalog.setval('public.s', 500, true);")
+	for last, deadline := "500", time.Now().Add(time.Minute); ; time.Sleep(300 * time.Millisecond) {
+		now := db.exec("SELECT last_value FROM s")
+		if now != "500" && now == last {
+			break
+		}
+		if last = now; time.Now().After(deadline) {
+			t.Fatal("the nodes do not fill their caches")
+		}
+	}
+	db.script(`
+		SELECT nextval('s') => 55000
+		ALTER SEQUENCE s RESET (secret)
+		SELECT nextval('s') > 0; ALTER SEQUENCE s SET (secret = '$SECRET') => 55000`)
+}
