@@ -86,7 +86,9 @@ func (t *Tx) ConvertKeyOffset(seq OID, from, to sequence.Params, committed uint6
 	now := changeOffset(committed, t.KeyChanges(), seq)
 	sameStart := to
 	sameStart.Start = from.Start
-	offset, more := ConvertOffset(now.offset, from, to), max(now.skip, ConvertOffset(now.skip, from, sameStart))-now.skip
+	// The transaction's own skip never shrinks, and new keys skip at least as many values.
+	skip := max(now.skip, ConvertOffset(now.skip, from, sameStart))
+	offset, more := max(skip, ConvertOffset(now.offset, from, to)), skip-now.skip
 	if offset == now.offset && more == 0 {
 		return 0
 	}

@@ -186,6 +186,10 @@ func TestResumeKeys(t *testing.T) {
 	race("SELECT seqd.resume_keys('later', 100)", "INSERT INTO sequence_keys VALUES ('later', 'a', 5)", "[]")
 	race("INSERT INTO sequence_keys VALUES ('live', 'a', 5)", "SELECT seqd.resume_keys('live', 100)", "[[t]]")
 	a.expect("SELECT nextval('later', 'a'), nextval('live', 'a')", "[[101 106]]")
+
+	// The conversion of the offset must not count as a concurrent skip.
+	race("ALTER SEQUENCE live MINVALUE -1000 START -1000", "SELECT seqd.resume_keys('live', 100)", "[[f]]")
+	a.expect("SELECT nextval('live', 'a')", "[[207]]")
 }
 
 // TestLoadKeepsSuspensionOfFailedLoad fails an INSERT of a dump while a COPY has suspended the same sequences.

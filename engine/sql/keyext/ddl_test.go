@@ -55,7 +55,7 @@ func TestAlterKeepsOffset(t *testing.T) {
 		{[]string{resume, "ALTER SEQUENCE s INCREMENT 100", "ALTER SEQUENCE s INCREMENT 2"}, "[[1200 1202]]"},
 		{[]string{resume, "ALTER SEQUENCE s INCREMENT 1; ALTER SEQUENCE s INCREMENT 2"}, "[[1200 1202]]"},
 		{[]string{resume, "ALTER SEQUENCE s START 5000", "ALTER SEQUENCE s START 1000"}, "[[5002 1202]]"},
-		{[]string{resume + "; ALTER SEQUENCE s INCREMENT 4"}, "[[1200 1404]]"},
+		{[]string{resume + "; ALTER SEQUENCE s INCREMENT 4; " + resume}, "[[1400 1404]]"},
 		{[]string{resume, "ALTER SEQUENCE s START 1"}, "[[1201 1202]]"},
 		{[]string{resume, "ALTER SEQUENCE s INCREMENT -1", "ALTER SEQUENCE s INCREMENT 1"}, "[[1200 1201]]"},
 		{[]string{resume + "; ALTER SEQUENCE s INCREMENT 1"}, "[[1200 1201]]"},
