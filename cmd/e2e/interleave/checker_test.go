@@ -68,6 +68,8 @@ var ledgerCases = []struct {
 	{"above advance", "", []fact{mark(during(1, 1, 2), used, 9), got(2, 3, 10)}},
 	{"uncommitted advance", "", []fact{mark(during(1, 1, 5), used, 9), got(2, 3, 9)}},
 	{"own advance", "used value in the transaction", []fact{mark(during(1, 1, 5), used, 9), got(1, 3, 9)}},
+	{"own load", "used value in the transaction (key)", []fact{mark(during(1, 1, 5), used, 9).with("a", "", ""), got(1, 3, 9).with("a", "r", "")}},
+	{"own load, other session's request", "", []fact{mark(during(1, 1, 5), used, 9).with("a", "", ""), got(2, 2, 9).with("a", "r", ""), got(1, 3, 9).with("a", "r", "")}},
 	{"undone advance", "", []fact{mark(during(1, 1, never), used, 9).undone(2), got(1, 3, 9)}},
 	{"within a skip", "skipped value", []fact{got(1, 1, 5), mark(during(1, 2, 2), skipped, 10), got(2, 3, 15)}},
 	{"after a skip", "", []fact{got(1, 1, 5), mark(during(1, 2, 2), skipped, 10), got(2, 3, 16)}},

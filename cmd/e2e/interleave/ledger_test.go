@@ -181,8 +181,14 @@ func (c counter) requests() violation {
 
 // below returns a value up to the limit that was allocated after f. The limit holds for the position as of origin.
 func (c counter) below(limit int64, origin, f *fact, moves []*fact) *fact {
+	follows := func(b *fact) bool { return f.before(b.event) && f.seenBy(b) }
 	for _, b := range c.values {
-		if b.lo <= limit && f.before(b.event) && f.seenBy(b) && (f.request == "" || f.request != b.request) && !between(moves, origin, b, b.lo) {
+		// A repeated request returns the value of the first call, which f may not have affected.
+		first := func(a *fact) bool { return a.request == b.request && !b.before(a.event) && !follows(a) }
+		repeated := func() bool {
+			return b.request != "" && (f.request == b.request || slices.ContainsFunc(c.values, first))
+		}
+		if b.lo <= limit && follows(b) && !repeated() && !between(moves, origin, b, b.lo) {
 			return b
 		}
 	}
