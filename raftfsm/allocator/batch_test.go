@@ -108,17 +108,17 @@ func TestBatchUnderLock(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	propose := func(ctx context.Context, c engine.Command) (engine.Result, error) { return l.propose(ctx, c) }
-	if _, err := s.TrySetVal(t.Context(), 1, sequence.State{LastValue: 9}, propose); !errors.Is(err, ErrBlocked) {
+	if _, err := s.TrySetVal(t.Context(), 1, &engine.SetVal{ID: s.id, State: sequence.State{LastValue: 9}}, propose); !errors.Is(err, ErrBlocked) {
 		t.Error(err)
 	}
-	if _, err := s.TrySetVal(t.Context(), 2, sequence.State{LastValue: 9}, propose); err != nil {
+	if _, err := s.TrySetVal(t.Context(), 2, &engine.SetVal{ID: s.id, State: sequence.State{LastValue: 9}}, propose); err != nil {
 		t.Error(err)
 	}
 	l.a.Unlock(2)
 	if v := batch(t.Context(), s, 1)[0].Block.First; v != 9 {
 		t.Error("first value after setval:", v)
 	}
-	_, err := s.TrySetVal(t.Context(), 1, sequence.State{LastValue: -1}, propose)
+	_, err := s.TrySetVal(t.Context(), 1, &engine.SetVal{ID: s.id, State: sequence.State{LastValue: -1}}, propose)
 	wantCode(t, err, sqlstate.NumericValueOutOfRange, "")
 }
 

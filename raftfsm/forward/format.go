@@ -13,7 +13,10 @@ func (b *Backend) checkFormat(ctx context.Context, c engine.Command) error {
 	if b.route.Load().self {
 		return nil
 	}
-	return b.RequireFormat(ctx, codec.RequiredFormat(codec.Entry{Command: withoutChecks(c)}))
+	if b.node.Format() < engine.ChecksFormat {
+		c = withoutChecks(c)
+	}
+	return b.RequireFormat(ctx, codec.RequiredFormat(codec.Entry{Command: c}))
 }
 
 // withoutChecks returns a command without the checks, which a leader of an earlier release cannot decode. Any other
