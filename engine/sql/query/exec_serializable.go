@@ -91,7 +91,9 @@ func (r *Reads) Check(s Session, table engine.OID, then, now *engine.Rows) error
 // has reports whether a row may have one of the keys. It fails if the statement is canceled or runs out of memory.
 func (x *keyReads) has(r *execution, row engine.Row) (bool, error) {
 	rel := x.index.rel
-	if t, ok := r.Database().TableByOID(rel.t.OID); !ok || t.Version != rel.t.Version {
+	// Two private versions differ only by the transaction's own changes, which other transactions' rows do not have.
+	t, ok := r.Database().TableByOID(rel.t.OID)
+	if !ok || t.Version != rel.t.Version && !(engine.IsPrivate(t.Version) && engine.IsPrivate(rel.t.Version)) {
 		return true, nil // The table was altered, so the row may have different columns.
 	}
 	if x.index.isStored() {
