@@ -1,16 +1,17 @@
-// Package testskip is the only way for a test to skip work, so that no skip goes unnoticed.
+// Package testskip is the only way for a test to skip work, so that no skip goes unnoticed. Each test declares here
+// which runs leave it out, and gets its seed and its size here. Nothing else selects tests by name.
 //
 // make test runs go test -short. In that run, Slow and Shortened defer work to make check: they add the test to a list,
 // which make test summarizes and make check then runs without -short. Missing handles a test that cannot run on this
-// machine at all, and OnRequest one that only another make target runs.
+// machine at all, OnRequest one that only another make target runs, and Sequential one that the race detector omits.
 //
-// To stay within its time limit, CI runs make check with SEQD_SAMPLE=1. Rounds and Sampled then reduce the number of
-// a test's seeds and combinations, and say so.
+// Two environment variables apply to all tests. SEQD_SEED is the first seed of every random test, and SEQD_SCALE
+// multiplies the number of its rounds. To stay within its time limit, CI sets SEQD_SCALE=sample, which selects fewer
+// rounds and cases.
 package testskip
 
 import (
 	"fmt"
-	"math"
 	"os"
 	"strings"
 	"sync"
@@ -31,11 +32,14 @@ const (
 
 	unavailable Reason = "cannot run on this machine; make check says why"
 	onRequest   Reason = "run only on request; make check names the command"
+
+	// NotSampled is the only reason that does not make a test run again.
+	NotSampled Reason = "have larger forms, which this sample leaves to SEQD_SCALE=1"
 )
 
-// deferredEnv is the environment variable that names the list of deferred tests. Each line of the list has a package
+// DeferredEnv is the environment variable that names the list of deferred tests. Each line of the list has a package
 // directory, a top-level test and a Reason, separated by tabs.
-const deferredEnv = "SEQD_DEFERRED"
+const DeferredEnv = "SEQD_DEFERRED"
 
 // Slow skips the test under -short, and defers it to make check.
 func Slow(tb testing.TB, why Reason) {
@@ -52,7 +56,7 @@ func Shortened(tb testing.TB, why Reason) bool {
 	if !testing.Short() {
 		return false
 	}
-	if list := os.Getenv(deferredEnv); list != "" {
+	if list := os.Getenv(DeferredEnv); list != "" {
 		test, _, _ := strings.Cut(tb.Name(), "/")
 		if err := appendLine(list, fmt.Sprintf("%s\t%s\t%s\n", packageDir, test, why)); err != nil {
 			tb.Fatalf("cannot defer the test to make check: %v", err)
@@ -71,45 +75,27 @@ func OnRequest(tb testing.TB, requested bool, command string) {
 	}
 }
 
-// Size returns short under -short, and full otherwise. See Shortened.
-func Size[T any](tb testing.TB, short, full T) T {
+// Sequential skips the test under the race detector, which makes it ten times slower. It is for a long test that adds
+// no concurrency of its own: its sessions take turns, it explores a model, or it opens many variants of a file.
+func Sequential(tb testing.TB) {
 	tb.Helper()
-	if Shortened(tb, MoreCases) {
-		return short
+	if Race {
+		announce(tb, "race", "is left out, because it is sequential")
+		tb.SkipNow()
 	}
-	return full
 }
 
-// Rounds is like Size, for the number of seeds or repetitions of a long random test. In a sample, it returns the
-// geometric mean of short and full.
-func Rounds[N int | uint64](tb testing.TB, short, full N) N {
-	tb.Helper()
-	n := Size(tb, short, full)
-	mean := N(math.Round(math.Sqrt(float64(short) * float64(full))))
-	if mean < n && Sampled(tb, fmt.Sprintf("runs %d of %d rounds", mean, full)) {
-		return mean
-	}
-	return n
-}
-
-// sampleEnv is the environment variable that selects a sample, if it is 1.
-const sampleEnv = "SEQD_SAMPLE"
-
-// Sampled reports whether the test must run only a sample of its cases. If so, it prints how the sample differs.
-func Sampled(tb testing.TB, how string) bool {
-	if os.Getenv(sampleEnv) != "1" {
-		return false
-	}
+// announce prints once, for each top-level test, what a kind of run leaves out.
+func announce(tb testing.TB, run, what string) {
 	test, _, _ := strings.Cut(tb.Name(), "/")
-	line := fmt.Sprintf("sample: %s %s", test, how)
-	if _, seen := printed.LoadOrStore(line, true); !seen {
+	line := fmt.Sprintf("%s: %s %s", run, test, what)
+	if _, seen := announced.LoadOrStore(line, true); !seen {
 		fmt.Println(line)
 	}
-	return true
 }
 
-// printed holds the lines that Sampled has printed.
-var printed sync.Map
+// announced holds the lines that announce has printed.
+var announced sync.Map
 
 // packageDir is read at startup, because a test can change the working directory.
 var packageDir, _ = os.Getwd()

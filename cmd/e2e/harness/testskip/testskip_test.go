@@ -2,23 +2,119 @@ package testskip
 
 import (
 	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
+	"time"
 )
 
-func TestRounds(t *testing.T) {
-	t.Setenv(deferredEnv, "")
-	short := flag.Lookup("test.short").Value
-	defer func(old string) { _ = short.Set(old) }(short.String())
+// run describes a run of the tests, and returns the file to which it defers tests.
+func run(t *testing.T, short bool, scale string) string {
+	list := filepath.Join(t.TempDir(), "deferred")
+	t.Setenv(DeferredEnv, list)
+	t.Setenv(scaleEnv, scale)
+	value := flag.Lookup("test.short").Value
+	old := value.String()
+	t.Cleanup(func() { _ = value.Set(old) })
+	if err := value.Set(strconv.FormatBool(short)); err != nil {
+		t.Fatal(err)
+	}
+	return list
+}
+
+// recorder is a test that only notes how it was ended.
+type recorder struct {
+	testing.TB
+	skipped bool
+	failure string
+}
+
+func (r *recorder) SkipNow()                          { r.skipped = true }
+func (r *recorder) Fatalf(format string, args ...any) { r.failure = fmt.Sprintf(format, args...) }
+
+func TestAmounts(t *testing.T) {
 	for _, c := range []struct {
-		short, sample string
-		want          int
-	}{{"true", "1", 2}, {"false", "1", 6}, {"false", "0", 20}, {"false", "", 20}} {
-		if err := short.Set(c.short); err != nil {
+		short               bool
+		scale               string
+		size, count, rounds int
+	}{
+		{true, "", 2, 2, 2},
+		{true, "sample", 2, 2, 2},
+		{true, "10", 2, 20, 20},
+		{false, "", 20, 20, 20},
+		{false, "1", 20, 20, 20},
+		{false, "sample", 20, 20, 6},
+		{false, "2.5", 20, 50, 50},
+		{false, "0", 20, 1, 1},
+	} {
+		run(t, c.short, c.scale)
+		if size, count, rounds := Size(t, 2, 20), Count(t, 2, 20), Rounds(t, 2, 20); size != c.size || count != c.count || rounds != c.rounds {
+			t.Errorf("got size %d, count %d and rounds %d, want %+v", size, count, rounds, c)
+		}
+	}
+	run(t, false, "0.5")
+	if got := Scaled(t, time.Minute); got != 30*time.Second {
+		t.Errorf("half a minute is %v", got)
+	}
+}
+
+func TestSampleRepeatsOnlyRounds(t *testing.T) {
+	for scale, want := range map[string][]Reason{"": {MoreCases, MoreCases}, "sample": {NotSampled, MoreCases}} {
+		list := run(t, true, scale)
+		Count(t, 1, 2)
+		Rounds(t, 1, 2)
+		text, err := os.ReadFile(list)
+		if err != nil {
 			t.Fatal(err)
 		}
-		t.Setenv(sampleEnv, c.sample)
-		if got := Rounds(t, 2, 20); got != c.want {
-			t.Errorf("got %d rounds, want %+v", got, c)
+		var got []Reason
+		for line := range strings.Lines(string(text)) {
+			got = append(got, Reason(strings.TrimSpace(strings.Split(line, "\t")[2])))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("scale %q: deferred because they %q, want %q", scale, got, want)
+		}
+	}
+}
+
+func TestExclusions(t *testing.T) {
+	for _, c := range []struct {
+		short bool
+		scale string
+		skips bool
+	}{{false, "sample", true}, {true, "sample", false}, {false, "", false}, {false, "0.1", false}} {
+		run(t, c.short, c.scale)
+		long, sequential := &recorder{TB: t}, &recorder{TB: t}
+		FullRun(long)
+		Sequential(sequential)
+		if long.skipped != c.skips || sequential.skipped != Race {
+			t.Errorf("%+v: FullRun skipped: %v; Sequential skipped: %v", c, long.skipped, sequential.skipped)
+		}
+	}
+}
+
+func TestSeeds(t *testing.T) {
+	for seed, want := range map[string][]uint64{"": {1, 2, 3}, "0": {0, 1, 2}, "82": {82, 83, 84}} {
+		t.Setenv(seedEnv, seed)
+		if got := slices.Collect(Seeds(t, 3)); !slices.Equal(got, want) {
+			t.Errorf("%s=%s gives the seeds %v, want %v", seedEnv, seed, got, want)
+		}
+	}
+}
+
+func TestBadValuesAreRejected(t *testing.T) {
+	for _, value := range []string{"-1", "30m", "1-5000", "NaN", "1e30", "Sample"} {
+		t.Setenv(seedEnv, value)
+		t.Setenv(scaleEnv, value)
+		seed, scale := &recorder{TB: t}, &recorder{TB: t}
+		Seed(seed)
+		Scale(scale)
+		if !strings.HasPrefix(seed.failure, seedEnv) || !strings.HasPrefix(scale.failure, scaleEnv) {
+			t.Errorf("%s: as a seed, got the error %q; as a scale, %q", value, seed.failure, scale.failure)
 		}
 	}
 }

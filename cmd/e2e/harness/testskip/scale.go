@@ -1,0 +1,118 @@
+package testskip
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"math"
+	"os"
+	"strconv"
+	"testing"
+)
+
+const (
+	seedEnv  = "SEQD_SEED"
+	scaleEnv = "SEQD_SCALE"
+	sample   = "sample" // the value of scaleEnv that selects a sample
+	maxScale = 1e6
+)
+
+// Seed returns the first seed of a random test, which is SEQD_SEED or 1.
+func Seed(tb testing.TB) uint64 {
+	tb.Helper()
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv(seedEnv), "1"), 10, 63)
+	if err != nil {
+		tb.Fatalf("%s is %q, but must be a whole number from 0 to %d", seedEnv, os.Getenv(seedEnv), math.MaxInt64)
+	}
+	return seed
+}
+
+// Seeds returns n consecutive seeds that begin with Seed.
+func Seeds(tb testing.TB, n int) iter.Seq[uint64] {
+	tb.Helper()
+	first := Seed(tb)
+	return func(yield func(uint64) bool) {
+		for i := range uint64(n) {
+			if !yield(first + i) {
+				return
+			}
+		}
+	}
+}
+
+// Scale returns SEQD_SCALE, and reports whether it is set to a number. If it is not, the scale is 1.
+func Scale(tb testing.TB) (factor float64, set bool) {
+	tb.Helper()
+	text := os.Getenv(scaleEnv)
+	if text == "" || text == sample {
+		return 1, false
+	}
+	factor, err := strconv.ParseFloat(text, 64)
+	if err != nil || !(factor >= 0 && factor <= maxScale) {
+		tb.Fatalf("%s is %q, but must be a factor from 0 to %.0f, such as 10 or 0.5, or the word %s", scaleEnv, text, maxScale, sample)
+	}
+	return factor, true
+}
+
+// amount is a number of rounds or cases, or a time.Duration.
+type amount interface{ ~int | ~int64 | ~uint64 }
+
+// Scaled multiplies n by the scale. The result is at least 1, so SEQD_SCALE=0 runs only the first seed.
+func Scaled[N amount](tb testing.TB, n N) N {
+	tb.Helper()
+	factor, _ := Scale(tb)
+	return max(1, N(math.Round(float64(n)*factor)))
+}
+
+// Size returns short under -short, and full otherwise. It is for what cannot be scaled, such as a list of cases.
+// make check runs the test again in its full form, but a sample does so only if the test has another reason.
+func Size[T any](tb testing.TB, short, full T) T {
+	tb.Helper()
+	why := MoreCases
+	if sampling() {
+		why = NotSampled
+	}
+	if Shortened(tb, why) {
+		return short
+	}
+	return full
+}
+
+// Count is like Size, for the number of seeds or repetitions of a random test, and applies the scale.
+func Count[N amount](tb testing.TB, short, full N) N {
+	tb.Helper()
+	return Scaled(tb, Size(tb, short, full))
+}
+
+// Rounds is like Count, for a test that is so important that a sample runs it again too. The sample has the geometric
+// mean of short and full.
+func Rounds[N amount](tb testing.TB, short, full N) N {
+	tb.Helper()
+	if Shortened(tb, MoreCases) {
+		return Scaled(tb, short)
+	}
+	mean := N(math.Round(math.Sqrt(float64(short) * float64(full))))
+	if mean < full && Sampled(tb, fmt.Sprintf("runs %v of %v rounds", mean, full)) {
+		return mean
+	}
+	return Scaled(tb, full)
+}
+
+// Sampled reports whether the test must run only a sample of its cases. If so, it prints how the sample differs.
+func Sampled(tb testing.TB, how string) bool {
+	if sampling() {
+		announce(tb, sample, how)
+	}
+	return sampling()
+}
+
+// FullRun skips the test in a sample, unless -short is set. A long test calls it first, so that a sample runs at most
+// its short form.
+func FullRun(tb testing.TB) {
+	tb.Helper()
+	if !testing.Short() && Sampled(tb, "is left to the full run") {
+		tb.SkipNow()
+	}
+}
+
+func sampling() bool { return os.Getenv(scaleEnv) == sample }
