@@ -85,31 +85,42 @@ func (n *Node) called(call peer.ForeignCall) {
 	if !isNew && !n.hasQuorum(call) {
 		return
 	}
+	by := fmt.Sprintf("node %q (%s) of cluster %s", peer.NameOf(call.From.NodeID), call.Host, call.From.ClusterID)
+	warn, err := n.noteCaller(call.From, by, isNew)
+	if warn {
+		n.config.Logger.Warn("another cluster has a member at this address", "caller", by, "remedy",
+			"If both clusters have the same sequences, stop one of them now. Otherwise, remove this address from that cluster (seqd cluster remove).")
+	}
+	if err != nil {
+		n.config.Logger.Error("could not record that another cluster has a member at this address", "error", err)
+	}
+}
+
+// noteCaller makes the node yield to the caller, or reports whether the server log still needs a warning about it. The
+// node yields even if it returns an error.
+func (n *Node) noteCaller(from peer.Identity, by string, isNew bool) (warn bool, err error) {
 	claim := n.config.Claim
 	claim.mu.Lock()
 	defer claim.mu.Unlock()
 	own := n.published.Load().ClusterID
-	if own == call.From.ClusterID || n.callers.closed {
-		return // The node has joined the caller's cluster meanwhile, or is closed.
+	if own == from.ClusterID || n.callers.closed {
+		return false, nil // The node has joined the caller's cluster meanwhile, or is closed.
 	}
-	by := fmt.Sprintf("node %q (%s) of cluster %s", peer.NameOf(call.From.NodeID), call.Host, call.From.ClusterID)
 	if !isNew && !n.callers.restored {
-		if c := n.callers.seen[call.From]; c != nil && !c.warned {
+		if c := n.callers.seen[from]; c != nil && !c.warned {
 			c.warned = true
-			n.config.Logger.Warn("another cluster has a member at this address", "caller", by, "remedy",
-				"If both clusters have the same sequences, stop one of them now. Otherwise, remove this address from that cluster (seqd cluster remove).")
+			return true, nil
 		}
-		return
+		return false, nil
 	}
 	if claim.by == "" {
 		claim.by = by
-		if err := n.store.Dir.WriteClaim(claim.by); err != nil {
-			n.config.Logger.Error("could not record that another cluster has a member at this address", "error", err)
-		}
+		err = n.store.Dir.WriteClaim(by)
 	}
 	if own != "" && !n.hasYielded() {
 		close(n.callers.yielded)
 	}
+	return false, err
 }
 
 // isNew reports whether this node has no cluster yet, or has a cluster that may have been created by accident.
