@@ -5,28 +5,34 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 3 * * *"
+    - cron: "17 3 * * *" # every night
+    - cron: "47 4 * * 0" # every Sunday
 
 permissions:
   contents: read
 
 jobs:
   check:
-    runs-on: ubuntu-latest
-    timeout-minutes: 60
-    container:
-      # Debian 12 packages PostgreSQL 15. The tests create network namespaces and mount tmpfs.
-      image: golang:1.26-bookworm
-      options: --init --privileged
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0 # The upgrade tests build earlier releases from the history.
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/run
-        env:
-          # The nightly run has all seeds and combinations.
-          SEQD_SAMPLE: ${{ github.event_name == 'schedule' && '0' || '1' }}
+    if: github.event.schedule != '47 4 * * 0'
+    uses: ./.github/workflows/run.yml
+    with:
+      # The nightly run has all seeds and combinations.
+      command: SEQD_SCALE=${{ github.event_name == 'schedule' && '1' || 'sample' }} bash .ci/run
+
+  stress:
+    if: github.event.schedule == '17 3 * * *'
+    strategy:
+      fail-fast: false
+      matrix:
+        busy: [false, true]
+    uses: ./.github/workflows/run.yml
+    with:
+      command: make stress TESTFLAGS='-time 45m -busy=${{ matrix.busy }}'
+      logs: stress-busy-${{ matrix.busy }}
+
+  mutants:
+    if: github.event.schedule == '47 4 * * 0'
+    uses: ./.github/workflows/run.yml
+    with:
+      # Some mutants need PostgreSQL and PgBouncer, which .ci/run installs.
+      command: bash .ci/run mutants

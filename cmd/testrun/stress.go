@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+const (
+	defaultStress = 10 * time.Minute
+	stressLogs    = "bin/stress" // The output of failed runs.
+	logsPerTest   = 3
+)
+
+// subject is a package under stress.
+type subject struct {
+	program
+	started, finished int
+	spent             time.Duration // in the finished runs
+	unmatched         bool          // -run matches none of its tests.
+}
+
+// due orders the subjects; the lowest runs next. Each package runs once. After that, a package that takes a hundred
+// times as long as another runs a tenth as often. Quick packages thus reveal rare failures, and slow ones, which have
+// more ways to fail, still get most of the time.
+func (s *subject) due() float64 {
+	mean := time.Minute.Seconds() // A first run that has not ended yet is a slow one.
+	if s.finished > 0 {
+		mean = s.spent.Seconds() / float64(s.finished)
+	}
+	return float64(s.started) * math.Sqrt(mean)
+}
+
+// next returns the subject to run next, or nil if none needs another run. count limits the runs of each, unless it is 0.
+func next(subjects []*subject, count int) *subject {
+	var best *subject
+	for _, s := range subjects {
+		if !s.unmatched && (count == 0 || s.started < count) && (best == nil || s.due() < best.due()) {
+			best = s
+		}
+	}
+	return best
+}
+
+// trial is a run of a subject.
+type trial struct {
+	*subject
+	order int // the value of -test.shuffle
+	result
+}
+
+// stress starts a new process for each run, so that a crash costs only one run, and each run has an order of its own.
+// An interrupt ends it early, with the report.
+func (r *runner) stress(ctx context.Context) error {
+	if r.duration == 0 && r.count == 0 {
+		r.duration = defaultStress
+	}
+	programs, err := r.prepare(ctx, "plain")
+	if err != nil {
+		return err
+	}
+	var subjects []*subject
+	for _, p := range programs {
+		subjects = append(subjects, &subject{program: p})
+	}
+	fmt.Fprintf(r.out, "Repeating the quick tests of %d packages. To stop early and see the report, press Ctrl-C.\n", len(subjects))
+	all, began, done := tallies{}, time.Now(), make(chan trial)
+	for running := 0; ; running-- {
+		for ; running < programsAtOnce && ctx.Err() == nil && (r.duration == 0 || time.Since(began) < r.duration); running++ {
+			s := next(subjects, r.count)
+			if s == nil {
+				break
+			}
+			s.started++
+			go func() { done <- r.try(ctx, s) }()
+		}
+		if running == 0 {
+			return r.report(all, time.Since(began))
+		}
+		if t := <-done; ctx.Err() == nil {
+			t.finished++
+			t.spent += t.took
+			t.unmatched = t.err == nil && strings.Contains(t.output, noTests)
+			r.announce(t, all.add(t))
+		}
+	}
+}
+
+func (r *runner) try(ctx context.Context, s *subject) trial {
+	order := rand.IntN(1e9)
+	args := r.quickArgs("-test.v=test2json", fmt.Sprint("-test.shuffle=", order))
+	got := job{program: s.program, timeout: quickTimeout, args: args}.run(ctx)
+	if got.err != nil {
+		// The terminal sends Ctrl-C to the tests too, and they can end before this process has noticed it.
+		select {
+		case <-ctx.Done():
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+	return trial{s, order, got}
+}
+
+// announce reports the first failures of each test at once, and saves their output.
+func (r *runner) announce(t trial, failed []*tally) {
+	for _, f := range failed {
+		if f.failures > logsPerTest {
+			continue
+		}
+		log := filepath.Join(stressLogs, fmt.Sprintf("%s-%d.log", strings.ReplaceAll(t.pkg, "/", "-"), t.order))
+		err := os.MkdirAll(stressLogs, 0o755)
+		if err == nil {
+			err = os.WriteFile(log, fmt.Appendln([]byte(strings.ReplaceAll(t.output, marker, "")), t.err), 0o644)
+		}
+		if err != nil {
+			log = fmt.Sprintf("not saved: %v", err)
+		}
+		f.logs = append(f.logs, log)
+		fmt.Fprintf(r.out, "FAIL\t%s %s\t%s\n", f.pkg, f.test, log)
+	}
+}

@@ -1,0 +1,143 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+// marker begins each line with which the testing package reports a test's state under -test.v=test2json.
+const marker = "\x16"
+
+// wholeProgram stands for the test when a program fails outside of any test, as in TestMain.
+const wholeProgram = "(outside the tests)"
+
+// verdicts returns, for each top-level test that ran, whether it failed. If the program crashed or hung without
+// reporting a failure, the tests that were running count as failed.
+func verdicts(got result) map[string]bool {
+	failed, running := map[string]bool{}, map[string]bool{}
+	blamed := false
+	for line := range strings.Lines(got.output) {
+		_, state, ok := strings.Cut(line, marker)
+		fields := strings.Fields(state)
+		if !ok || len(fields) < 3 {
+			continue
+		}
+		switch test, _, sub := strings.Cut(fields[2], "/"); {
+		case sub:
+		case fields[1] == "RUN", fields[1] == "CONT":
+			running[test] = true
+		case fields[1] == "PAUSE", fields[1] == "SKIP:":
+			delete(running, test)
+		case fields[1] == "PASS:", fields[1] == "FAIL:":
+			delete(running, test)
+			failed[test] = fields[1] == "FAIL:"
+			blamed = blamed || failed[test]
+		}
+	}
+	if got.err != nil && !blamed {
+		if len(running) == 0 {
+			running[wholeProgram] = true
+		}
+		maps.Copy(failed, running)
+	}
+	return failed
+}
+
+// tally counts the runs of a test.
+type tally struct {
+	*subject
+	test           string
+	runs, failures int
+	order          int // of the first run that failed
+	logs           []string
+}
+
+// tallies holds the tally of each test, by package and name.
+type tallies map[[2]string]*tally
+
+// add counts a trial, and returns the tests that failed in it.
+func (all tallies) add(t trial) (failed []*tally) {
+	got := verdicts(t.result)
+	for _, test := range slices.Sorted(maps.Keys(got)) {
+		key := [2]string{t.pkg, test}
+		if all[key] == nil {
+			all[key] = &tally{subject: t.subject, test: test}
+		}
+		c := all[key]
+		c.runs++
+		if got[test] {
+			if c.failures == 0 {
+				c.order = t.order
+			}
+			c.failures++
+			failed = append(failed, c)
+		}
+	}
+	return failed
+}
+
+func (c *tally) rate() float64 { return float64(c.failures) / float64(c.runs) }
+
+// report prints the tests that failed, beginning with the highest rate. It returns an error if there are any.
+func (r *runner) report(all tallies, took time.Duration) error {
+	var failed []*tally
+	var runs []int
+	total := 0
+	for _, c := range all {
+		if c.test == wholeProgram {
+			c.runs = c.finished
+		}
+		if c.failures > 0 {
+			failed = append(failed, c)
+		}
+		runs, total = append(runs, c.runs), total+c.runs
+	}
+	if total == 0 {
+		return errors.New("no test ran to its end; if -run is set, check that it matches a test that make test does not skip")
+	}
+	slices.Sort(runs)
+	fmt.Fprintf(r.out, "\n%d tests ran %d times in %v: each at least %d times, and half of them at least %d times.\n",
+		len(runs), total, took.Round(time.Second), runs[0], runs[len(runs)/2])
+	if len(failed) == 0 {
+		fmt.Fprintln(r.out, "No test failed.")
+		return nil
+	}
+	slices.SortFunc(failed, func(a, b *tally) int {
+		return cmp.Or(cmp.Compare(b.rate(), a.rate()), cmp.Compare(a.pkg, b.pkg), cmp.Compare(a.test, b.test))
+	})
+	for _, c := range failed {
+		fmt.Fprintf(r.out, "\n%s %s failed in %d of %d runs (%.3g%%).\n", c.pkg, c.test, c.failures, c.runs, 100*c.rate())
+		fmt.Fprintf(r.out, "  Output:            %s\n", strings.Join(c.logs, " "))
+		fmt.Fprintf(r.out, "  To repeat it:      %s\n", r.repeatCommand(c))
+		fmt.Fprintf(r.out, "  In the same order: %sgo test -short -count=1 -shuffle=%d ./%s\n", variables(), c.order, c.pkg)
+	}
+	return fmt.Errorf("%d of %d tests failed at least once", len(failed), len(runs))
+}
+
+// repeatCommand returns a command that runs only this test, often enough to fail about five times at the same rate.
+func (r *runner) repeatCommand(c *tally) string {
+	flags := fmt.Sprintf("-count %d", 5*c.runs/c.failures)
+	if r.busy {
+		flags += " -busy"
+	}
+	if c.test != wholeProgram {
+		flags += " -run ^" + c.test + "$$" // make turns $$ into $.
+	}
+	return fmt.Sprintf("%smake stress TESTFLAGS='%s ./%s'", variables(), flags, c.pkg)
+}
+
+// variables returns the assignments of the seed and the scale that a command needs to repeat this run.
+func variables() (prefix string) {
+	for _, name := range []string{"SEQD_SEED", "SEQD_SCALE"} {
+		if value := os.Getenv(name); value != "" {
+			prefix += name + "=" + value + " "
+		}
+	}
+	return prefix
+}
