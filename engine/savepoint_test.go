@@ -64,8 +64,8 @@ func commitOf(tx *Tx) string {
 // TestRollbackTo verifies that after a rollback to a savepoint, a transaction equals one that never made the later
 // changes. It uses random changes to both existing and new objects.
 func TestRollbackTo(t *testing.T) {
-	for seed := range testskip.Size[int64](t, 30, 300) {
-		random := rand.New(rand.NewSource(seed))
+	for seed := range testskip.Seeds(t, testskip.Count(t, 30, 300)) {
+		random := rand.New(rand.NewSource(int64(seed)))
 		s := newScript(t)
 		first := s.begin()
 		for i := range 3 {

@@ -71,7 +71,7 @@ func state(t *testing.T, f *FSM) []byte {
 // as a single entry. Restoring a snapshot from any point and applying the rest of the log must also produce that
 // state.
 func TestChunksAreOneTransaction(t *testing.T) {
-	for seed := range testskip.Size[uint64](t, 2, 20) {
+	for seed := range testskip.Seeds(t, testskip.Count(t, 2, 20)) {
 		whole, pieces := chunkedLogs(t, seed, 150)
 		a, b := New("c"), New("c")
 		replay(a, whole)

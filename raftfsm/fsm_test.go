@@ -97,16 +97,16 @@ func replay(f *FSM, logs []*raft.Log) {
 }
 
 func TestSameLogTwiceGivesEqualBytes(t *testing.T) {
-	for seed := range testskip.Size[uint64](t, 3, 10) {
+	for seed := range testskip.Seeds(t, testskip.Count(t, 3, 10)) {
 		logs := randomLog(t, seed, 300)
 		a, b := New("c"), New("c")
 		for i, l := range logs {
 			if ra, rb := a.Apply(l), b.Apply(l); !reflect.DeepEqual(ra, rb) {
-				t.Fatalf("entry %d: %+v and %+v", i, ra, rb)
+				t.Fatalf("seed %d, entry %d: %+v and %+v", seed, i, ra, rb)
 			}
 		}
 		if !bytes.Equal(persist(t, capture(t, a)), persist(t, capture(t, b))) {
-			t.Fatal("equal logs produced different snapshots")
+			t.Fatalf("seed %d: equal logs produced different snapshots", seed)
 		}
 	}
 }

@@ -99,8 +99,8 @@ func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Resp
 // TestKeysFollowLogOrder checks that results and snapshots do not depend on which commands are applied in the
 // background, or on the snapshot from which a node starts.
 func TestKeysFollowLogOrder(t *testing.T) {
-	values, seeds := 0, testskip.Size(t, 2, 10)
-	for seed := range uint64(seeds) {
+	values, seeds := 0, testskip.Count(t, 2, 10)
+	for seed := range testskip.Seeds(t, seeds) {
 		whole, chunked := keyLogs(t, seed, 250)
 		inOrder, reordered := New("c"), New("c")
 		results, snapshots := overtake(t, reordered, chunked)

@@ -316,8 +316,8 @@ func offlineLogs(t *testing.T, seed uint64, n int) (chunked []*raft.Log, inOrder
 // TestOfflineChangesFollowLogOrder checks that the records and the waits do not depend on which commands are applied
 // in the background, or on the snapshot from which a node starts.
 func TestOfflineChangesFollowLogOrder(t *testing.T) {
-	waited, seeds := 0, testskip.Size(t, 3, 12)
-	for seed := range uint64(seeds) {
+	waited, seeds := 0, testskip.Count(t, 3, 12)
+	for seed := range testskip.Seeds(t, seeds) {
 		logs, inOrder, waits := offlineLogs(t, seed, 200)
 		reordered := New("c")
 		responses, snapshots := overtake(t, reordered, logs)

@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -36,12 +34,12 @@ type auditRun struct {
 
 // TestAuditMatchesClients compares seqd.who and seqd.stat_sequences with the values that clients
 // received. After clean stops and leadership transfers, the audit records must be complete. After a
-// kill they may say that they do not know, but must not contradict the clients. Set SEQD_SEED to
-// run another workload.
+// kill they may say that they do not know, but must not contradict the clients.
 func TestAuditMatchesClients(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
-	seed, _ := strconv.ParseUint(os.Getenv("SEQD_SEED"), 10, 64)
+	seed := testskip.Seed(t)
+	t.Logf("seed %d", seed)
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: clusterNodes, DataDir: t.TempDir()})
 	r := &auditRun{t: t, c: c, random: rand.New(rand.NewPCG(seed, 0)), received: map[string]map[int64][]string{}, highest: map[string]int64{}}
 	for _, s := range auditedSequences {

@@ -11,7 +11,7 @@ import (
 func TestFailoverTime(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
-	kills := clusterRounds(3)
+	kills := measuredRounds(t, 3)
 	x := newFaultTest(t)
 	kill := &fault{name: "kill -9 leader", loses: true, happen: func(r *round) error { return r.killOne(r.leader) }}
 	for range kills {

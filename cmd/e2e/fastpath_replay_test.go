@@ -26,12 +26,12 @@ type roundTrip []pgproto3.FrontendMessage
 func TestFastPathReplay(t *testing.T) {
 	t.Parallel()
 	short, general := seqdserver.ForTest(t, seqdserver.Options{}), seqdserver.ForTest(t, seqdserver.Options{})
-	compareQuick(t, testskip.Rounds[uint64](t, 2, 20), short, general)
+	compareQuick(t, testskip.Rounds(t, 2, 20), short, general)
 }
 
-func compareQuick(t *testing.T, seeds uint64, short, general *seqdserver.Server) {
+func compareQuick(t *testing.T, seeds int, short, general *seqdserver.Server) {
 	t.Helper()
-	for seed := range seeds {
+	for seed := range testskip.Seeds(t, seeds) {
 		a, b := quickAnswers(t, seed, short, "0"), quickAnswers(t, seed, general, "'1h'")
 		for i := range a {
 			if a[i] != b[i] {

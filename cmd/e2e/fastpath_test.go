@@ -26,7 +26,7 @@ func TestFastPath(t *testing.T) {
 	t.Parallel()
 	short, general := seqdserver.ForTest(t, seqdserver.Options{}), seqdserver.ForTest(t, seqdserver.Options{})
 	own := ownSettings(t, short)
-	for seed := range testskip.Rounds[uint64](t, 5, 50) {
+	for seed := range testskip.Seeds(t, testskip.Rounds(t, 5, 50)) {
 		compareHot(t, seed, own, short.Addr(), general.Addr())
 	}
 }

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -47,7 +46,7 @@ SELECT sequence::text, key, request, value FROM "Ids".sequence_requests ORDER BY
 SELECT pg_get_expr(adbin, adrelid), pg_get_viewdef('next_note') FROM pg_attrdef`
 
 // TestDumpKeys restores keys and requests from each server into the other one, in every way that pg_dump offers.
-// SEQD_DUMP_KEYS sets the number of keys, and adds the restores into the server that was dumped.
+// A scale above 1 multiplies the number of keys, and adds the restores into the server that was dumped.
 func TestDumpKeys(t *testing.T) {
 	t.Parallel()
 	pg := postgresWithKeys(t)
@@ -65,9 +64,8 @@ func TestDumpKeys(t *testing.T) {
 			t.Fatal(out)
 		}
 	}
-	count, large := 0, os.Getenv("SEQD_DUMP_KEYS") != ""
-	_, err = fmt.Sscan(cmp.Or(os.Getenv("SEQD_DUMP_KEYS"), "300"), &count)
-	must.OK(t, err)
+	const fewKeys = 300
+	count := max(fewKeys, testskip.Scaled(t, fewKeys))
 	for _, addr := range servers {
 		silent(sql(addr, "postgres", "-c", fmt.Sprintf(keysFixture, count)))
 	}
@@ -85,7 +83,7 @@ func TestDumpKeys(t *testing.T) {
 		silent(clientRun(t, source, dump, "-f", archive+".sql", "postgres"))
 		for to, addr := range servers {
 			for _, way := range []string{"psql", "--single-transaction", "--jobs=2"} {
-				if to == from && !large {
+				if to == from && count == fewKeys {
 					continue
 				}
 				silent(sql(addr, "postgres", "-c", "CREATE DATABASE copy TEMPLATE template0"))

@@ -16,11 +16,12 @@ import (
 // suite selects tests of a package. Without a test, it selects those that make test runs.
 type suite struct{ pkg, test string }
 
-// A named test of another package is usually a simulation. It gets more time than a package's own tests, and tries up
-// to simulationSeeds seeds.
+// A named test of another package is usually a simulation. It gets more time than a package's own tests. A simulation
+// runs at simulationScale, so that it tries at least that many seeds.
 const (
-	namedTimeFactor = 3
-	simulationSeeds = "200"
+	namedTimeFactor   = 3
+	simulationPackage = "raftfsm/simcluster"
+	simulationScale   = "200"
 )
 
 // verdict is the outcome of running a suite.
@@ -59,7 +60,10 @@ func (s suite) run(files map[string]string, only string) result {
 	timeout, env, args := *limit, []string{}, []string{"-test.short", "-test.run", only}
 	if s.test != "" {
 		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(s.test), "/", "$/^") + "$"
-		timeout, env, args = namedTimeFactor*timeout, []string{"SIM=" + simulationSeeds}, []string{"-test.run", pattern}
+		timeout, args = namedTimeFactor*timeout, []string{"-test.run", pattern}
+		if s.pkg == simulationPackage {
+			env = []string{"SEQD_SCALE=" + simulationScale}
+		}
 	}
 	// The test binary enforces the timeout, because it then prints the tests that hang. The context is a backstop.
 	ctx, cancel := context.WithTimeout(context.Background(), 2*timeout)

@@ -168,7 +168,8 @@ func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
 
 // TestAgainstMap grows and shrinks a set at random, and also checks that its earlier copies never change.
 func TestAgainstMap(t *testing.T) {
-	for seed := range testskip.Size[uint64](t, 1, 3) {
+	for seed := range testskip.Seeds(t, testskip.Count(t, 1, 3)) {
+		t.Logf("seed %d", seed)
 		rng := rand.New(rand.NewPCG(seed, 1))
 		s, m := &Set{}, &model{keys: map[string]int64{}, newer: map[[2]string]int64{}, older: map[[2]string]int64{}}
 		copies := map[*Set]*model{}

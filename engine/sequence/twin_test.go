@@ -132,9 +132,16 @@ func randomParams(r *rand.Rand) (Params, State) {
 	}
 }
 
+// newRandom returns a generator with the test's seed, and logs that seed.
+func newRandom(t *testing.T) *rand.Rand {
+	seed := testskip.Seed(t)
+	t.Logf("seed %d", seed)
+	return rand.New(rand.NewSource(int64(seed)))
+}
+
 func TestNextAgainstTwin(t *testing.T) {
-	r := rand.New(rand.NewSource(1))
-	for i := range testskip.Size(t, 20_000, 200_000) {
+	r := newRandom(t)
+	for i := range testskip.Count(t, 20_000, 200_000) {
 		p, s := randomParams(r)
 		logVals, force := []uint64{LogVals, 0, 5}[r.Intn(3)], r.Intn(8) == 0
 		want, ok := twinNext(p, s, int64(logVals), force)
@@ -184,8 +191,8 @@ func TestRepeatMatchesNext(t *testing.T) {
 }
 
 func TestReserveAgainstTwin(t *testing.T) {
-	r := rand.New(rand.NewSource(2))
-	for i := range testskip.Size(t, 20_000, 200_000) {
+	r := newRandom(t)
+	for i := range testskip.Count(t, 20_000, 200_000) {
 		p, s := randomParams(r)
 		n := 1 + uint64(r.Intn(100))
 		want, ok := twinReserve(p, s, n)
@@ -240,8 +247,8 @@ func TestCutAndFollows(t *testing.T) {
 
 // TestSkipAgainstTwin compares Skip with advancing one value at a time, including across whole cycles.
 func TestSkipAgainstTwin(t *testing.T) {
-	r := rand.New(rand.NewSource(7))
-	for i := range testskip.Size(t, 10_000, 100_000) {
+	r := newRandom(t)
+	for i := range testskip.Count(t, 10_000, 100_000) {
 		p, s := randomParams(r)
 		n := uint64(r.Intn(200))
 		want := State{LastValue: s.LastValue, IsCalled: s.IsCalled}

@@ -2,7 +2,6 @@ package lease
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -26,7 +25,7 @@ var (
 	rejoinLog = []offlineEntry{doRemove, doJoin, doSetval}
 )
 
-// TestOfflineLeasesPreventStaleValues checks larger configurations too if SEQD_MODEL_FULL is set.
+// TestOfflineLeasesPreventStaleValues checks larger configurations too if SEQD_SCALE is above 1.
 func TestOfflineLeasesPreventStaleValues(t *testing.T) {
 	models := map[string]offlineModel{
 		"restarts":                  {period: shortPeriod, log: setvalLog, restarts: true, timed: true},
@@ -46,7 +45,7 @@ func TestOfflineLeasesPreventStaleValues(t *testing.T) {
 		"no records, one change at a time": {period: longPeriod, log: reduceLog, sequential: true,
 			offlineMistakes: offlineMistakes{noRecords: true}},
 	}
-	if os.Getenv("SEQD_MODEL_FULL") != "" {
+	if scale, _ := testskip.Scale(t); scale > 1 {
 		addFullModels(models)
 	}
 	for name, m := range models {

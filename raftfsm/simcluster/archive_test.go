@@ -90,7 +90,7 @@ func TestArchive(t *testing.T) {
 	const extraSeeds = 30
 	for _, x := range testskip.Size(t, archiveTrials[:1], archiveTrials) {
 		t.Run(x.name, func(t *testing.T) {
-			first, count := seeds(t, 1, 2)
+			first, count := testskip.Seed(t), testskip.Rounds[uint64](t, 1, 2)
 			seen := map[situation]int{}
 			missing := append([]situation{replayedCopy}, x.wants...)
 			for n := uint64(0); n < count || len(missing) > 0; n++ {
@@ -99,7 +99,7 @@ func TestArchive(t *testing.T) {
 				}
 				r := simulateArchive(t, first+n, x)
 				if s := r.check(); len(s.failures) > 0 {
-					s.record(t)
+					s.record(t, first+n)
 					return
 				}
 				for s := range r.situations.Range {

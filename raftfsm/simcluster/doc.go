@@ -67,8 +67,8 @@
 //
 // TestRejoin combines every step of a rejoin with every second fault (see volume_test.go).
 //
-// The variable SIM sets the number of seeds of a test, and SEED the first one. Under -short, each test runs one seed
-// with 5 s of faults. SIM_VERBOSE=1 adds the nodes' warnings to the history.
+// SEQD_SCALE multiplies the number of seeds of each test, and SEQD_SEED sets the first one. Under -short, each test
+// runs one seed with 5 s of faults. SIM_VERBOSE=1 adds the nodes' warnings to the history.
 //
 // A seed cannot be replayed exactly, because synctest schedules goroutines in any order and hashicorp/raft takes
 // its election timeouts from Go's global random source. Most failures recur within a few runs of the same seed. A

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/forward"
@@ -269,21 +270,21 @@ func (r *keyRun) readFinal() {
 	}
 }
 
-// TestKeys runs the keyed workload under all faults. The variables SIM and SEED select other seeds.
+// TestKeys runs the keyed workload under all faults.
 func TestKeys(t *testing.T) {
-	first, count := seeds(t, 1, 4)
+	count := testskip.Rounds(t, 1, 4)
 	outcomes, expired := map[outcome]int{}, 0
-	for seed := first; seed < first+count; seed++ {
+	for seed := range testskip.Seeds(t, count) {
 		r, n := simulateKeys(t, seed, noKeyBug, slices.Concat(allFaults(), lostAnswers, transfers))
 		if expired += n; len(r.failures) > 0 {
-			(&runResult{cluster: r.cluster}).record(t)
+			(&runResult{cluster: r.cluster}).record(t, seed)
 		}
 		for _, c := range r.calls {
 			outcomes[c.outcome]++
 		}
 	}
 	t.Logf("%d seeds: calls %v, %d requests expired", count, outcomes, expired)
-	if outcomes[done] < int(count)*50 || count > 1 && (outcomes[refused] == 0 || expired == 0) {
+	if outcomes[done] < count*50 || count > 1 && (outcomes[refused] == 0 || expired == 0) {
 		t.Error("the runs did too little to prove anything")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/raftfsm/internal/bubble"
 	"seqd/raftfsm/node"
 )
@@ -98,9 +99,10 @@ func TestOffline(t *testing.T) {
 // TestOfflineWithoutLeader separates all nodes from each other. Each of them, including the leader, must return values
 // without any wait until its period is nearly over, although it has never used the sequence. It must stop afterward.
 func TestOfflineWithoutLeader(t *testing.T) {
+	seed := testskip.Seed(t)
 	var c *cluster
 	bubble.Test(t, func(*testing.T) {
-		c = newCluster(1, options{adjust: offlineBrief})
+		c = newCluster(seed, options{adjust: offlineBrief})
 		defer c.close()
 		if c.assemble() {
 			c.runWithoutLeader()
@@ -110,7 +112,7 @@ func TestOfflineWithoutLeader(t *testing.T) {
 		}
 	})
 	if s := c.check(); len(s.failures) > 0 {
-		s.record(t)
+		s.record(t, seed)
 	}
 }
 

@@ -2,11 +2,11 @@ package simcluster
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -115,8 +115,8 @@ func (c *cluster) check() *runResult {
 	return s
 }
 
-// record fails the test, and writes the history of a run to a file.
-func (s *runResult) record(t *testing.T) {
+// record fails the test, and writes the history of a run to a file. seed is the SEQD_SEED that repeats the run.
+func (s *runResult) record(t *testing.T, seed uint64) {
 	dir := os.Getenv("SIM_OUT")
 	if dir == "" {
 		dir = os.TempDir()
@@ -141,54 +141,37 @@ func (s *runResult) record(t *testing.T) {
 	if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
 		t.Error(err)
 	}
-	t.Errorf("seed %d failed; the history is in %s; again:\n\tSIM=1 SEED=%d go test -count=1 -run '^%s$' ./raftfsm/simcluster\n%s",
-		s.seed, path, s.seed, strings.ReplaceAll(t.Name(), "/", "$/^"), strings.Join(s.failures[:min(5, len(s.failures))], "\n"))
+	t.Errorf("seed %d failed; the history is in %s; again:\n\tSEQD_SEED=%d SEQD_SCALE=0 go test%s -count=1 -run '^%s$' ./raftfsm/simcluster\n%s",
+		s.seed, path, seed, testskip.Size(t, " -short", ""), strings.ReplaceAll(t.Name(), "/", "$/^"),
+		strings.Join(s.failures[:min(5, len(s.failures))], "\n"))
 }
 
-func number(t *testing.T, name string, otherwise uint64) uint64 {
-	v := os.Getenv(name)
-	if v == "" {
-		return otherwise
-	}
-	n, err := strconv.ParseUint(v, 10, 64)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return n
-}
-
-// seeds returns the first seed of a test and the number of seeds. They are start and full, unless the variables SEED and
-// SIM override them. Under -short, a test runs one seed.
-func seeds(t *testing.T, start, full uint64) (first, count uint64) {
-	return number(t, "SEED", start), number(t, "SIM", testskip.Rounds(t, 1, full))
-}
-
-// runSeeds calls run for each seed, and stops the test at the first one that fails. It returns the number of seeds.
-func runSeeds(t *testing.T, start, full uint64, run func(seed uint64) *runResult) int {
+// runSeeds calls run for each seed, and stops the test at the first one that fails. It returns the number of seeds,
+// which is full at scale 1, and one under -short. The seeds are shifted so that SEQD_SEED=1 begins with start.
+func runSeeds(t *testing.T, start uint64, full int, run func(seed uint64) *runResult) int {
 	t.Helper()
-	first, count := seeds(t, start, full)
-	total := 0
-	for seed := first; seed < first+count; seed++ {
-		s := run(seed)
+	count, total := testskip.Rounds(t, 1, full), 0
+	for seed := range testskip.Seeds(t, count) {
+		s := run(start + seed - 1)
 		if len(s.failures) > 0 {
-			s.record(t)
+			s.record(t, seed)
 			t.FailNow()
 		}
 		total += s.values
 	}
-	if t.Logf("%d seeds: %d values", count, total); total < int(count)*20 {
+	if t.Logf("%d seeds: %d values", count, total); total < count*20 {
 		t.Error("too few values were allocated to prove anything")
 	}
-	return int(count)
+	return count
 }
 
 // TestSim runs the default workload under all faults.
 func TestSim(t *testing.T) {
-	first, count := seeds(t, 1, 10)
+	first, count := testskip.Seed(t), testskip.Rounds(t, 1, 10)
 	var ops, vals, changes, states, undecided, reused, failed int
 	var slowest time.Duration
 	begun := time.Now()
-	for seed := first; seed < first+count; seed++ {
+	for seed := range testskip.Seeds(t, count) {
 		s := simulate(t, seed, options{adjust: anyPast})
 		ops, vals, states, undecided, reused = ops+s.ops, vals+s.values, states+s.states, undecided+s.undecided, reused+s.reused
 		changes += s.changes
@@ -197,13 +180,13 @@ func TestSim(t *testing.T) {
 		}
 		if len(s.failures) > 0 {
 			failed++
-			s.record(t)
+			s.record(t, seed)
 		}
 		if n := seed - first + 1; n%100 == 0 {
 			fmt.Fprintf(os.Stderr, "%d seeds in %v: %d requests, %d values, %d changes of rows, %d states compared, %d failed, slowest recovery %v\n",
 				n, time.Since(begun).Round(time.Second), ops, vals, changes, states, failed, slowest)
 		}
-		if failed >= 20 {
+		if failed >= 20 || failed > 0 && flag.Lookup("test.failfast").Value.String() == "true" {
 			t.Fatal("enough")
 		}
 	}
@@ -212,7 +195,7 @@ func TestSim(t *testing.T) {
 	}
 	t.Logf("%d seeds: %d requests, %d values, %d changes of rows, %d states compared, %d histories undecided, %d OIDs used again, slowest recovery %v",
 		count, ops, vals, changes, states, undecided, reused, slowest)
-	if vals < int(count)*50 || changes < int(count)*5 || states < int(count) {
+	if vals < count*50 || changes < count*5 || states < count {
 		t.Error("the runs had too few operations for a meaningful test")
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
-	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -21,32 +20,32 @@ import (
 
 func TestMain(m *testing.M) { seqdserver.Main(m) }
 
-// shortRun selects the faults that run once each if no duration is given.
+// shortRun selects the faults that every run includes, unless FAULTS selects others.
 const shortRun = "^(pause-followers|pause-follower-long|kill-leader)$"
 
-// options are the settings of a run. The Makefile passes them in the environment.
+// options are the settings of a run.
 type options struct {
 	seed     uint64
-	duration time.Duration // 0 means one round for each fault.
-	faults   *regexp.Regexp
+	duration time.Duration  // The least length of the run.
+	required *regexp.Regexp // The faults that run once each, however long that takes.
+	faults   *regexp.Regexp // The faults that fill the rest of the duration.
 	pace     time.Duration
 }
 
+// readOptions reads the seed, the scale as a number of minutes, and the regular expression in FAULTS.
 func readOptions(t *testing.T) options {
 	t.Helper()
-	o, selected := options{pace: 80 * time.Millisecond}, os.Getenv("CHAOS_FAULTS")
+	o, selected := options{seed: testskip.Seed(t), pace: 80 * time.Millisecond}, os.Getenv("FAULTS")
+	if minutes, set := testskip.Scale(t); set {
+		o.duration = time.Duration(minutes * float64(time.Minute))
+	}
 	var err error
-	if o.seed, err = strconv.ParseUint(cmp.Or(os.Getenv("CHAOS_SEED"), "1"), 10, 64); err != nil {
-		t.Fatalf("SEED: %v", err)
-	}
-	if o.duration, err = time.ParseDuration(cmp.Or(os.Getenv("CHAOS_DURATION"), "0")); err != nil {
-		t.Fatalf("DURATION: %v", err)
-	}
-	if o.duration == 0 {
-		o.pace, selected = 400*time.Millisecond, cmp.Or(selected, shortRun)
-	}
 	if o.faults, err = regexp.Compile(selected); err != nil {
 		t.Fatalf("FAULTS: %v", err)
+	}
+	o.required = regexp.MustCompile(cmp.Or(selected, shortRun))
+	if o.duration == 0 {
+		o.pace, o.faults = 400*time.Millisecond, o.required
 	}
 	return o
 }
@@ -61,8 +60,7 @@ func available(t *testing.T, b *testbed, selected *regexp.Regexp) (usable []faul
 		case f.disk && b.noDisks != nil:
 			t.Run(f.name, func(t *testing.T) { testskip.Missing(t, testskip.Root, b.noDisks) })
 		case f.clockLag > 0 && !b.hasClocks():
-			why := errors.New("this fault needs a seqd that was built with -tags chaos")
-			t.Run(f.name, func(t *testing.T) { testskip.Missing(t, testskip.Clients, why) })
+			t.Run(f.name, func(t *testing.T) { testskip.OnRequest(t, false, "make chaos, which builds seqd with -tags chaos") })
 		default:
 			usable = append(usable, f)
 		}
@@ -77,11 +75,11 @@ func available(t *testing.T, b *testbed, selected *regexp.Regexp) (usable []faul
 const variantsPerPass = 3
 
 // draw returns the faults of one pass, in random order.
-func draw(o options, random *rand.Rand, deck []fault) (pass []fault) {
+func draw(random *rand.Rand, deck []fault) (pass []fault) {
 	drawn := map[string]int{}
 	for _, i := range random.Perm(len(deck)) {
 		f := deck[i]
-		if drawn[f.family]++; f.family == "" || o.duration == 0 || drawn[f.family] <= variantsPerPass {
+		if drawn[f.family]++; f.family == "" || drawn[f.family] <= variantsPerPass {
 			pass = append(pass, f)
 		}
 	}
@@ -89,13 +87,18 @@ func draw(o options, random *rand.Rand, deck []fault) (pass []fault) {
 	return pass
 }
 
-// schedule yields the faults of one pass after another.
+// schedule yields the required faults in random order, and then one pass after another until the duration has passed.
 func schedule(o options, deck []fault) iter.Seq[fault] {
 	return func(yield func(fault) bool) {
 		random, began := rand.New(rand.NewPCG(o.seed, 0)), time.Now()
-		for again := true; again; again = o.duration > 0 {
-			for _, f := range draw(o, random, deck) {
-				if o.duration > 0 && time.Since(began) > o.duration || !yield(f) {
+		for _, i := range random.Perm(len(deck)) {
+			if o.required.MatchString(deck[i].name) && !yield(deck[i]) {
+				return
+			}
+		}
+		for {
+			for _, f := range draw(random, deck) {
+				if time.Since(began) >= o.duration || !yield(f) {
 					return
 				}
 			}
@@ -155,6 +158,7 @@ func TestChaos(t *testing.T) {
 		fmt.Println("chaos: this run did not test offline sequences on an isolated node; to do so, set FAULTS='partition.*long'")
 	}
 	if len(p.tallies) > 0 {
-		t.Errorf("findings with seed %d (details in %s):\n%s", o.seed, p.dir, p.summary())
+		t.Errorf("findings (details in %s):\n%s\nTo repeat this run, run: make chaos SEED=%d SCALE=%v FAULTS='%s'",
+			p.dir, p.summary(), o.seed, o.duration.Minutes(), o.faults)
 	}
 }

@@ -2,10 +2,8 @@ package copyfiles
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -14,6 +12,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/e2e/harness/wireclient"
 )
 
@@ -42,14 +41,14 @@ func TestPostgres18(t *testing.T) {
 func compare(t *testing.T, pg *pgserver.Server, files int, newer bool) {
 	server := seqdserver.ForTest(t, seqdserver.Options{})
 	postgres, seqd := connect(t, pg.Addr()), connect(t, server.Addr())
-	first, files := number(t, "SEQD_COPY_SEED", 0), number(t, "SEQD_COPY_FILES", files)
+	files = testskip.Scaled(t, files)
 	var differences []string
 	loaded := 0
-	for seed := first; seed < first+files; seed++ {
+	for seed := range testskip.Seeds(t, files) {
 		if seed%500 == 499 { // PostgreSQL would otherwise scan more and more rows that were rolled back.
 			exchange(t, postgres, &pgproto3.Query{String: "TRUNCATE t, empty"})
 		}
-		f := generate(uint64(seed), newer)
+		f := generate(seed, newer)
 		want, got := exchange(t, postgres, f.messages()...), exchange(t, seqd, f.messages()...)
 		if !strings.Contains(strings.Join(want, "\n"), "25P02") {
 			loaded++
@@ -88,18 +87,6 @@ func firstDifference(want, got []string) string {
 		i++
 	}
 	return fmt.Sprintf("PostgreSQL: %.600s\nseqd:       %.600s", want[i], got[i])
-}
-
-// number returns the value of an environment variable, or the default if the variable is not set.
-func number(t *testing.T, name string, defaultValue int) int {
-	if os.Getenv(name) == "" {
-		return defaultValue
-	}
-	n, err := strconv.Atoi(os.Getenv(name))
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return n
 }
 
 func connect(t *testing.T, addr string) *wireclient.Conn {

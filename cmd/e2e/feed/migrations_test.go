@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -18,24 +16,15 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
-
-// migrationsEnv sets the number of migrations in TestMigrations.
-const migrationsEnv = "SEQD_FEED_MIGRATIONS"
 
 // TestMigrations feeds two databases while clients insert rows and a random series of migrations runs. Each migration
 // reaches the second database only after the first has used up some blocks. No insert may fail, and no ID may appear
 // in both databases.
 func TestMigrations(t *testing.T) {
 	t.Parallel()
-	seed, err := strconv.ParseUint(os.Getenv(seedEnv), 10, 64)
-	if err != nil {
-		seed = rand.Uint64()
-	}
-	steps, err := strconv.Atoi(os.Getenv(migrationsEnv))
-	if err != nil {
-		steps = len(migrations)
-	}
+	seed, passes := testskip.Seed(t), testskip.Scaled(t, 1)
 	all := servers(t)
 	var wg sync.WaitGroup
 	for _, route := range []string{"direct", "pgbouncer"} {
@@ -43,14 +32,14 @@ func TestMigrations(t *testing.T) {
 			t.Run(route, func(t *testing.T) {
 				p := newPair(t, all, route)
 				random := rand.New(rand.NewPCG(seed, 0))
-				for step := 0; step < steps && !t.Failed(); step += len(migrations) {
+				for step := 0; step < passes*len(migrations) && !t.Failed(); step += len(migrations) {
 					for _, i := range random.Perm(len(migrations)) {
 						p.migrate(step+i, migrations[i], random.IntN(2))
 					}
 				}
 				p.finish()
 				if t.Failed() {
-					t.Logf("repeat with %s=%d\n%s", seedEnv, seed, p.feeder.Tail())
+					t.Logf("to repeat this run, set SEQD_SEED=%d SEQD_SCALE=%d\n%s", seed, passes, p.feeder.Tail())
 				}
 			})
 		})

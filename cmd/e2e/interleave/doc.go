@@ -26,8 +26,8 @@
 // A failure prints the seed and the statements that can have affected the sequence. To repeat it, or to search more
 // seeds, run:
 //
-//	SEQD_SEED=17 go test ./cmd/e2e/interleave -run Standalone
-//	SEQD_SEED=1-5000 go test ./cmd/e2e/interleave -run Cluster
+//	SEQD_SEED=17 SEQD_SCALE=0 go test ./cmd/e2e/interleave -run Standalone
+//	SEQD_SCALE=30 go test ./cmd/e2e/interleave -run Cluster
 //
 // A seed repeats its schedule on a standalone server. On a cluster it usually does, but the timers of hashicorp/raft
 // are random.

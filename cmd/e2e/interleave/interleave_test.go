@@ -2,10 +2,8 @@ package interleave
 
 import (
 	"fmt"
-	"os"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,27 +11,19 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-func TestStandalone(t *testing.T) { explore(t, 1, testskip.Rounds[uint64](t, 16, 400)) }
+func TestStandalone(t *testing.T) { explore(t, 1, testskip.Rounds(t, 16, 400)) }
 
-func TestCluster(t *testing.T) { explore(t, 3, testskip.Rounds[uint64](t, 6, 150)) }
+func TestCluster(t *testing.T) { explore(t, 3, testskip.Rounds(t, 6, 150)) }
 
-// explore runs seeds on clusters of a size. SEQD_SEED selects one seed, or a range such as 1-5000.
-func explore(t *testing.T, size int, last uint64) {
-	first, chosen := uint64(1), os.Getenv("SEQD_SEED")
-	if chosen != "" {
-		from, to, isRange := strings.Cut(chosen, "-")
-		if !isRange {
-			to = from
-		}
-		first, last = parseSeed(t, from), parseSeed(t, to)
-	}
+// explore runs a number of seeds on clusters of a size.
+func explore(t *testing.T, size, seeds int) {
 	succeeded, printed := map[string]int{}, map[string]bool{}
-	for seed := first; seed <= last; seed++ {
+	for seed := range testskip.Seeds(t, seeds) {
 		var r *run
 		inBubble(t, func(t *testing.T) {
 			defer func() {
 				if r == nil {
-					t.Logf("SEQD_SEED=%d did not finish", seed)
+					t.Logf("SEQD_SEED=%d SEQD_SCALE=0 did not finish", seed)
 				}
 			}()
 			r = play(t, seed, size, succeeded)
@@ -47,7 +37,7 @@ func explore(t *testing.T, size int, last uint64) {
 			if v.object != nil {
 				v.detail = v.object.id + ": " + v.detail
 			}
-			t.Errorf("SEQD_SEED=%d: %s: %s", seed, v.rule, v.detail)
+			t.Errorf("SEQD_SEED=%d SEQD_SCALE=0: %s: %s", seed, v.rule, v.detail)
 			if !printed[v.rule] {
 				t.Logf("history (time, session@node, statement):\n%s", r.report(v))
 			}
@@ -55,24 +45,20 @@ func explore(t *testing.T, size int, last uint64) {
 		}
 	}
 	t.Logf("successes: %v", succeeded)
-	if first == 1 && last > 1 {
-		checkCoverage(t, size, last, succeeded)
+	if testskip.Seed(t) == 1 && seeds >= fewSeeds {
+		checkCoverage(t, size, seeds, succeeded)
 	}
 }
 
-func parseSeed(t *testing.T, text string) uint64 {
-	seed, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("invalid SEQD_SEED: %v", err)
-	}
-	return seed
-}
-
-// manySeeds is the number of seeds in which even the rare kinds of statements succeed many times.
-const manySeeds = 400
+const (
+	// fewSeeds is the number of seeds in which the common kinds of statements succeed.
+	fewSeeds = 6
+	// manySeeds is the number of seeds in which even the rare kinds of statements succeed many times.
+	manySeeds = 400
+)
 
 // checkCoverage keeps the test from passing because its statements fail.
-func checkCoverage(t *testing.T, size int, seeds uint64, succeeded map[string]int) {
+func checkCoverage(t *testing.T, size, seeds int, succeeded map[string]int) {
 	kinds := append([]string{"nextval", "sweep", "pause", "wait", string(prepared), string(block), string(caught)}, controlKinds...)
 	if seeds >= manySeeds {
 		kinds = append(kinds, "ALTER TABLE", "suspension after a failed load", "reconnect")

@@ -1,10 +1,7 @@
 package invoices
 
 import (
-	"cmp"
 	"fmt"
-	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +13,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 const (
@@ -42,10 +40,7 @@ type site struct {
 }
 
 func TestInvoices(t *testing.T) {
-	total, err := strconv.Atoi(cmp.Or(os.Getenv("INVOICES"), strconv.Itoa(minInvoices)))
-	if err != nil || total < minInvoices {
-		t.Fatalf("INVOICES must be a number of at least %d", minInvoices)
-	}
+	total := max(minInvoices, testskip.Scaled(t, minInvoices))
 	s := startSite(t)
 	programs := []program{goProgram(t), pythonProgram(t)}
 	for _, p := range programs {

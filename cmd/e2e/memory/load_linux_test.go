@@ -2,13 +2,11 @@ package memory
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -19,23 +17,17 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// variable returns the parsed value of an environment variable, or of its default.
-func variable[T any](t *testing.T, name, byDefault string, parse func(string) (T, error)) T {
-	v, err := parse(cmp.Or(os.Getenv(name), byDefault))
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return v
-}
-
 func TestLoginsCannotExhaustMemory(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
-	limit := int64(variable(t, "SEQD_MEMORY_MIB", "384", strconv.Atoi)) << 20
-	opts := memoryload.Options{
-		Connections: 50, MinShortages: 20,
-		Duration: variable(t, "SEQD_MEMORY_DURATION", "5s", time.ParseDuration),
-		Seed:     uint64(variable(t, "SEQD_MEMORY_SEED", "1", strconv.Atoi)),
+	limit := int64(384 << 20)
+	if scale, _ := testskip.Scale(t); scale > 1 {
+		limit = 1 << 30
 	}
+	const shortest = 5 * time.Second
+	opts := memoryload.Options{
+		Connections: 50, MinShortages: 20, Duration: max(shortest, testskip.Scaled(t, shortest)), Seed: testskip.Seed(t),
+	}
+	t.Logf("seed %d", opts.Seed)
 	log, err := os.Create(filepath.Join(t.TempDir(), "server.log"))
 	must.OK(t, err)
 	defer log.Close()

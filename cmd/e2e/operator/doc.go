@@ -35,11 +35,11 @@
 //
 // # Running the test
 //
-//	SEQD_BIN           the binary to test, which can be an earlier release
-//	OPERATOR_SEED      the seed of the first world (default: 1)
-//	OPERATOR_DURATION  how long to run, after at least one world (default: 0, one short world)
-//	OPERATOR_STEPS     a regular expression that selects steps (default: all)
-//	OPERATOR_PORT      the first port to use; each test needs 13 (default: any free ones)
+//	SEQD_BIN       the binary to test, which can be an earlier release
+//	SEQD_SEED      the seed of the first world (default: 1)
+//	SEQD_SCALE     how many minutes to run; the first world always takes all its steps (default: 0, one short world)
+//	STEPS          a regular expression that selects steps (default: all)
+//	OPERATOR_PORT  the first port to use; each test needs 13 (default: any free ones)
 //
 // For a violation, the test prints the seed and a shell script with the commands that led to it, and continues. The
 // script opens a new session for each statement, whereas the test keeps its sessions. If the script runs seqd sync, it

@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"regexp"
@@ -17,6 +16,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 func TestMain(m *testing.M) { seqdserver.Main(m) }
@@ -72,12 +72,12 @@ func (r *run) runWorlds(t *testing.T) {
 func newRun(t *testing.T, archived bool) *run {
 	t.Parallel()
 	r := &run{postgresBin: pgserver.Require(t), seqdBin: seqdserver.BinaryForTest(t), tally: newTally(), archived: archived}
+	r.firstSeed = testskip.Seed(t)
+	if minutes, set := testskip.Scale(t); set {
+		r.duration = time.Duration(minutes * float64(time.Minute))
+	}
 	var err error
-	r.firstSeed, err = strconv.ParseUint(cmp.Or(os.Getenv("OPERATOR_SEED"), "1"), 10, 64)
-	must.OK(t, err)
-	r.duration, err = time.ParseDuration(cmp.Or(os.Getenv("OPERATOR_DURATION"), "0"))
-	must.OK(t, err)
-	r.selected, err = regexp.Compile(os.Getenv("OPERATOR_STEPS"))
+	r.selected, err = regexp.Compile(os.Getenv("STEPS"))
 	must.OK(t, err)
 	all, options := steps, pgserver.Options{}
 	if archived {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 	"text/tabwriter"
-	"time"
 )
 
 // tally counts what a run has done, over all worlds.
@@ -83,8 +82,8 @@ func (w *world) giveUp(about subject, format string, args ...any) {
 }
 
 func (w *world) explain(about subject) {
-	fmt.Printf("To repeat this world, run: make operator DURATION=%v SEED=%d STEPS='%s'%s\n",
-		min(w.duration, time.Second), w.seed, w.selected, strings.Join(flagsIf(w.archived, " ARCHIVE=1"), ""))
+	fmt.Printf("To repeat this world, run: make operator SCALE=%v SEED=%d STEPS='%s'%s\n",
+		w.duration.Minutes(), w.seed, w.selected, strings.Join(flagsIf(w.archived, " ARCHIVE=1"), ""))
 	fmt.Printf("Or run these commands in an empty directory:\n\n%skill $node1 $node2 $node3\n\n", w.script.excerpt(about))
 }
 

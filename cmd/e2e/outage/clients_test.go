@@ -63,7 +63,7 @@ func (r row) String() string { return "clients: " + r.role + ", " + r.name }
 var rowsOfCheck = []string{"clients: leader, freeze", "clients: follower, partition"}
 
 // TestClientFaults is described in the package comment. If measure is set, it runs each row that matches
-// $CLUSTER_FAULTS $CLUSTER_ROUNDS times, enforces the time limits, and prints the table of pauses.
+// $FAULTS $SEQD_SCALE times, enforces the time limits, and prints the table of pauses.
 func TestClientFaults(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRoot)
 	programs := preparePrograms(t)
@@ -168,7 +168,7 @@ func (p pauseTable) String() string {
 func (p pauseTable) write(t *testing.T) {
 	const begin, end = "<!-- made by make faults-clients: begin -->\n", "<!-- made by make faults-clients: end -->\n"
 	if strings.Contains(p.String(), "| |") {
-		t.Fatal("-rewrite needs all rows; run make faults-clients without CLUSTER_FAULTS")
+		t.Fatal("-rewrite needs all rows; run make faults-clients without FAULTS")
 	}
 	path := manual.Path(t, applicationsPage)
 	before, rest, hasBegin := strings.Cut(seqdserver.Sources(t, path), begin)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -51,7 +50,7 @@ var faults = []fault{
 	{name: "offline: move to an idle node, two down 8 s, shuffled", killed: []int{0, 1}, duration: 8 * time.Second, idle: true, shuffled: true},
 }
 
-// TestOfflineFaults runs each fault that matches $CLUSTER_FAULTS, $CLUSTER_ROUNDS times. One round of all faults takes
+// TestOfflineFaults runs each fault that matches $FAULTS, $SEQD_SCALE times. One round of all faults takes
 // two minutes.
 func TestOfflineFaults(t *testing.T) {
 	testskip.OnRequest(t, measure, "make faults-offline")
@@ -68,24 +67,20 @@ func TestOfflineFaults(t *testing.T) {
 		}
 	}
 	if len(summaries) == 0 {
-		testskip.OnRequest(t, false, "a CLUSTER_FAULTS that matches an offline fault")
+		testskip.OnRequest(t, false, "a value of FAULTS that matches an offline fault")
 	}
 	fmt.Printf("\n%s, %d values and %d logins per second; rounds: %d\n", offline, rate, time.Second/loginInterval, rounds)
 	fmt.Printf("Target: no duplicate, no error, and no call or login over %v on the surviving nodes during the outage.\n", slowCall)
 	must.OK(t, printTable(os.Stdout, summaries))
 }
 
-// roundsAndFaults returns $CLUSTER_ROUNDS and the regular expression in $CLUSTER_FAULTS.
+// roundsAndFaults returns the number of rounds, which is the scale, and the regular expression in $FAULTS.
 func roundsAndFaults(t *testing.T) (rounds int, selected *regexp.Regexp) {
-	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("CLUSTER_ROUNDS"), "1"))
-	if err != nil || rounds < 1 {
-		t.Fatalf("ROUNDS is %q, but must be a positive integer", os.Getenv("CLUSTER_ROUNDS"))
-	}
-	selected, err = regexp.Compile(os.Getenv("CLUSTER_FAULTS"))
+	selected, err := regexp.Compile(os.Getenv("FAULTS"))
 	if err != nil {
-		t.Fatalf("CLUSTER_FAULTS: %v", err)
+		t.Fatalf("FAULTS: %v", err)
 	}
-	return rounds, selected
+	return testskip.Scaled(t, 1), selected
 }
 
 // run runs one round on a new cluster, and adds the result to s.

@@ -72,13 +72,14 @@ func randomUpdate(r *rand.Rand, table string, changes ...string) string {
 // exit with status 0, whatever else has happened. The updates are never replicated.
 func TestSafeMeansSuccess(t *testing.T) {
 	t.Parallel()
-	cases := testskip.Rounds(t, 12, 50)
+	seed, cases := testskip.Seed(t), testskip.Rounds(t, 12, 50)
+	t.Logf("seed %d", seed)
 	fix := func(db *database) {
 		if out, _ := seqdserver.Cmd(db.t.Context(), "doctor", "--fix", "--yes", db.dsn()).CombinedOutput(); !strings.Contains(string(out), "fixed: ") {
 			db.t.Fatalf("seqd doctor fixed nothing:\n%s", out)
 		}
 	}
-	for seed, c := range []struct {
+	for n, c := range []struct {
 		name    string
 		prepare func(from, to *database)
 		final   []string
@@ -90,7 +91,7 @@ func TestSafeMeansSuccess(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			r, from, to := rand.New(rand.NewPCG(uint64(seed), 1)), inPostgres(t, scramble), inPostgres(t, scramble)
+			r, from, to := rand.New(rand.NewPCG(uint64(n), seed)), inPostgres(t, scramble), inPostgres(t, scramble)
 			each := func(f func(table string)) {
 				for i := range cases {
 					f(fmt.Sprint("t", i))

@@ -132,7 +132,8 @@ func (m migration) check(t *testing.T, from, to *database, report string) {
 // run first finds those that sync rejects, and the real runs omit them.
 func TestSuccessMeansSafe(t *testing.T) {
 	t.Parallel()
-	const seed = 1
+	seed := testskip.Seed(t)
+	t.Logf("seed %d", seed)
 	r, cases := rand.New(rand.NewPCG(seed, 0)), testskip.Rounds(t, 30, 250)
 	from, to := inPostgres(t, "SELECT"), inPostgres(t, "SELECT")
 	var all []migration

@@ -25,7 +25,7 @@ import (
 )
 
 // These tests check that every function and type checks for cancellation and respects the memory limit. To run them
-// with realistic sizes, which takes several minutes, set SEQD_LARGE_VALUES=1.
+// with realistic sizes, which takes several minutes, set SEQD_SCALE above 1.
 
 // allFunctions returns the built-in functions and those of all extensions. Operators and casts call these functions.
 func allFunctions() []*builtin.Function {
@@ -150,7 +150,7 @@ func bindProbe(p *probe, c function.Call) *callExpr {
 const functionStep = 23
 
 func TestEveryFunctionIsBounded(t *testing.T) {
-	sc := testScale()
+	sc := testScale(t)
 	functions := slices.DeleteFunc(allFunctions(), func(fn *builtin.Function) bool { return internal(fn) && fn.Kind != 'a' })
 	functions = sample(t, functionStep, functions)
 	large, medium := newShapes(sc.argument, sc.digits), newShapes(sc.unmetered/2-1024, sc.digits)
@@ -188,7 +188,7 @@ func TestEveryFunctionIsBounded(t *testing.T) {
 // A function that does not count its work can process the arguments of the quick tests in less than maxGap. Its
 // allocations reveal it: with a small memory limit, it must fail before it has allocated a copy of its argument.
 func TestEveryFunctionChargesBeforeItAllocates(t *testing.T) {
-	sc := testScale()
+	sc := testScale(t)
 	sc.memory = 64 << 10
 	large := newShapes(sc.argument, 100)
 	p := newProbe(t, sc)
@@ -228,7 +228,7 @@ func TestLinearFunctionsAcceptLargeArguments(t *testing.T) {
 func TestLargeRowsAndKeysAreMetered(t *testing.T) {
 	array := pgtypes.List(pgtypes.Int4, slices.Repeat([]value{pgtypes.NewInt(7)}, 60_000))
 	text, types := pgtypes.NewText(strings.Repeat("a\x00", 1<<18)), []pgtypes.OID{pgtypes.Int4Array}
-	p := newProbe(t, testScale())
+	p := newProbe(t, testScale(t))
 	p.pauses = 1 << 30
 	stored, err := tuple.Encode(p, types, []value{array})
 	if err != nil {
@@ -264,7 +264,7 @@ func TestLargeRowsAndKeysAreMetered(t *testing.T) {
 
 // A function without a Meter must never see a large argument.
 func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
-	p, long := newProbe(t, testScale()), pgtypes.NewText(strings.Repeat("x.", meter.MaxUnmetered/2+1))
+	p, long := newProbe(t, testScale(t)), pgtypes.NewText(strings.Repeat("x.", meter.MaxUnmetered/2+1))
 	p.pauses = 1 << 30 // Shortening a name is metered.
 	for _, fn := range sample(t, functionStep, allFunctions()) {
 		if impl := function.Find(fn); impl != nil && !impl.AnySize && fn.Kind == 'f' && slices.Contains(fn.Args, pgtypes.Text) {
@@ -279,7 +279,7 @@ func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
 // TestEveryTypeIsBounded checks the input of every type, and the output, comparison and hashing of large values.
 func TestEveryTypeIsBounded(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
-	sc := testScale()
+	sc := testScale(t)
 	types := []pgtypes.OID{pgtypes.Citext, pgtypes.CitextUnicode, pgtypes.Hstore}
 	for typ := range pgtypes.OID(10000) {
 		if _, ok := pgtypes.TypeByOID(typ); ok {
@@ -329,7 +329,7 @@ func doubling(next string) string {
 
 // Each of these statements needs far more time or memory than its text suggests.
 func TestExpensiveStatementsAreStopped(t *testing.T) {
-	p := newProbe(t, testScale())
+	p := newProbe(t, testScale(t))
 	wide := strings.Repeat("x, ", 300) + "x"
 	for _, sql := range sample(t, 4, []string{
 		"SELECT length(array_fill(repeat('x', 100000), ARRAY[20000])::text)",
@@ -383,7 +383,7 @@ func TestExpensiveStatementsAreStopped(t *testing.T) {
 }
 
 func TestParsingCanBeCanceled(t *testing.T) {
-	p := newProbe(t, testScale())
+	p := newProbe(t, testScale(t))
 	p.pauses = 12 // More than the check of the encoding needs.
 	for _, part := range []string{"1,", " ", "/**/", "'a'\n"} {
 		p.slice.Begin()

@@ -6,7 +6,6 @@ package query
 import (
 	"fmt"
 	"math/big"
-	"os"
 	"runtime"
 	"runtime/metrics"
 	"strconv"
@@ -17,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/meter"
@@ -34,9 +34,9 @@ type scale struct {
 	samples   int // Number of random combinations of arguments for each function.
 }
 
-// testScale returns the quick sizes, or realistic ones if SEQD_LARGE_VALUES is set.
-func testScale() scale {
-	if os.Getenv("SEQD_LARGE_VALUES") != "" {
+// testScale returns the quick sizes, or realistic ones if SEQD_SCALE is above 1.
+func testScale(t *testing.T) scale {
+	if factor, _ := testskip.Scale(t); factor > 1 {
 		return scale{argument: 16 << 20, unmetered: meter.MaxUnmetered, digits: 131000, memory: 32 << 20, pauses: 1200, samples: 3}
 	}
 	return scale{argument: 320 << 10, unmetered: 12 << 10, digits: 3000, memory: 1 << 20, pauses: 64, samples: 4}

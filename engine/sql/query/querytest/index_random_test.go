@@ -3,7 +3,6 @@ package querytest
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -170,17 +169,12 @@ func (g *indexGenerator) schema() string {
 	return qualified(sql, "")
 }
 
-// TestIndexesDoNotChangeResults runs random statements on a table with indexes and on a copy without. To run more
-// rounds, set SEQD_INDEX_ROUNDS.
+// TestIndexesDoNotChangeResults runs random statements on a table with indexes and on a copy without.
 func TestIndexesDoNotChangeResults(t *testing.T) {
-	rounds := testskip.Size(t, 1, 12)
-	if n, err := strconv.Atoi(os.Getenv("SEQD_INDEX_ROUNDS")); err == nil {
-		rounds = n
-	}
 	conn := connectInProcess(t)
 	runSQL(t, conn, "CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad'); SET timezone = 'America/New_York'")
-	for seed := range rounds {
-		g := &indexGenerator{Rand: rand.New(rand.NewPCG(uint64(seed), 0))}
+	for seed := range testskip.Seeds(t, testskip.Count(t, 1, 12)) {
+		g := &indexGenerator{Rand: rand.New(rand.NewPCG(seed, 0))}
 		schema := g.schema()
 		runSQL(t, conn, schema)
 		both := func(sql string) (plain, indexed []string) {

@@ -3,10 +3,10 @@ package decide
 import (
 	"math"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestSignedRank compares signedRank with the published critical values of the two-sided Wilcoxon signed-rank test.
@@ -130,12 +130,9 @@ func (s scenario) missed(r Result) bool {
 }
 
 // TestSimulations checks the error rate, the coverage of the intervals and the rate of inconclusive results. The
-// variable SEQD_SIMULATIONS sets the number of runs per scenario.
+// limits do not hold for every small sample, so the seeds are fixed and the scale can only add runs.
 func TestSimulations(t *testing.T) {
-	runs := 200
-	if n, err := strconv.Atoi(os.Getenv("SEQD_SIMULATIONS")); err == nil {
-		runs = n
-	}
+	runs := max(200, testskip.Scaled(t, 200))
 	flat, knee := []float64{100, 100, 100}, []float64{100, 180, 183}
 	for seed, s := range []scenario{
 		{name: "flat", truth: flat, noise: 0.05, decidedMin: 0.98, decidedMax: 1},
