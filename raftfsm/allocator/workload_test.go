@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/seeded"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
@@ -56,9 +57,9 @@ func (a *auditor) check() {
 }
 
 // next performs one allocation and records the result.
-func (a *auditor) next(ctx context.Context, owner uint64) error {
+func (a *auditor) next(ctx context.Context, random *rand.Rand, owner uint64) error {
 	begin := a.calls.Begin()
-	b, epoch, err := a.allocate(ctx, owner)
+	b, epoch, err := a.allocate(ctx, random, owner)
 	if err != nil {
 		return err
 	}
@@ -78,10 +79,10 @@ func (a *auditor) next(ctx context.Context, owner uint64) error {
 const aheadMost = 50
 
 // allocate gets values in a randomly chosen way: directly, in a batch, or as a node cache refill.
-func (a *auditor) allocate(ctx context.Context, owner uint64) (sequence.Block, uint64, error) {
-	switch rand.IntN(8) {
+func (a *auditor) allocate(ctx context.Context, random *rand.Rand, owner uint64) (sequence.Block, uint64, error) {
+	switch random.IntN(8) {
 	case 0:
-		f := a.s.NextAhead(ctx, 1+rand.Uint64N(aheadMost))
+		f := a.s.NextAhead(ctx, 1+random.Uint64N(aheadMost))
 		if f.Block.Increment != 0 || (f.Err != nil && f.Err != ErrBlocked) {
 			return f.Block, f.Epoch, f.Err
 		}
@@ -90,7 +91,7 @@ func (a *auditor) allocate(ctx context.Context, owner uint64) (sequence.Block, u
 			return f.Block, f.Epoch, f.Err
 		}
 	}
-	return a.s.NextBlock(ctx, owner, 1+rand.Uint64N(aheadMost))
+	return a.s.NextBlock(ctx, owner, 1+random.Uint64N(aheadMost))
 }
 
 // greatest returns the greatest value returned in the current epoch, or the position at the start of the round if
@@ -109,11 +110,13 @@ func (a *auditor) greatest() (int64, bool) {
 // TestWorkload runs random allocations, setvals, alterations, locks and cancellations, with crashes and clean
 // shutdowns between the rounds.
 func TestWorkload(t *testing.T) {
-	rounds, sessions := testskip.Size(t, 4, 12), 8
+	rounds, sessions := testskip.Count(t, 4, 12), 8
 	for _, prelog := range []uint64{0, 10, 32, DefaultPrelogMax} {
 		t.Run(fmt.Sprint(prelog), func(t *testing.T) {
 			t.Parallel()
-			l := newFakeLog(t, prelog, func() time.Duration { return time.Duration(rand.IntN(300)) * time.Microsecond })
+			random := seeded.New(t)
+			delays := seeded.Fork(random)
+			l := newFakeLog(t, prelog, func() time.Duration { return time.Duration(delays.IntN(300)) * time.Microsecond })
 			var audits []*auditor
 			for i, cache := range []int64{1, 1, 10, 1000} {
 				s := l.create(fmt.Sprint("s", i), func(p *sequence.Params) { p.Cache, p.Increment = cache, int64(1+2*i) })
@@ -127,7 +130,7 @@ func TestWorkload(t *testing.T) {
 				for _, a := range audits {
 					a.began = l.position(a.s.id)
 				}
-				runRound(t, l, audits, sessions, 600+min(prelog, 5000), clean) // Small reservations make operations slow.
+				runRound(t, random, l, audits, sessions, 600+min(prelog, 5000), clean) // Small reservations make operations slow.
 				l.lead(prelog)
 				for _, a := range audits {
 					a.s = l.a.Sequence(a.s.id)
@@ -162,16 +165,17 @@ func checkLoss(t *testing.T, a *auditor, prelog uint64, sessions int, clean bool
 
 // runRound runs sessions until they have performed the given number of operations, so that a slow machine tests as much
 // as a fast one. It then stops the allocator.
-func runRound(t *testing.T, l *fakeLog, audits []*auditor, sessions int, operations uint64, clean bool) {
+func runRound(t *testing.T, random *rand.Rand, l *fakeLog, audits []*auditor, sessions int, operations uint64, clean bool) {
 	t.Helper()
 	var wg sync.WaitGroup
 	var stop atomic.Bool
 	var steps atomic.Uint64
 	enough := make(chan struct{})
 	for owner := range uint64(sessions) {
+		random := seeded.Fork(random)
 		wg.Go(func() {
 			for !stop.Load() {
-				switch err := step(l, audits, audits[rand.IntN(len(audits))], owner+1); sqlstate.CodeOf(err) {
+				switch err := step(random, l, audits, audits[random.IntN(len(audits))], owner+1); sqlstate.CodeOf(err) {
 				case sqlstate.DeadlockDetected, sqlstate.QueryCanceled, sqlstate.SerializationFailure:
 				default:
 					if err != nil && err != ErrNotServing {
@@ -204,39 +208,39 @@ func runRound(t *testing.T, l *fakeLog, audits []*auditor, sessions int, operati
 }
 
 // step performs one random operation.
-func step(l *fakeLog, audits []*auditor, a *auditor, owner uint64) error {
+func step(random *rand.Rand, l *fakeLog, audits []*auditor, a *auditor, owner uint64) error {
 	ctx := context.Background()
-	switch n := rand.IntN(1000); {
+	switch n := random.IntN(1000); {
 	case n < 2:
 		a.setsBegun.Add(1)
 		defer a.setsEnded.Add(1)
-		_, err := a.s.SetVal(ctx, owner, sequence.State{LastValue: int64(1 + rand.IntN(1000)), IsCalled: rand.IntN(2) == 0})
+		_, err := a.s.SetVal(ctx, owner, sequence.State{LastValue: int64(1 + random.IntN(1000)), IsCalled: random.IntN(2) == 0})
 		return err
 	case n < 4:
-		return alter(ctx, l, a, owner)
+		return alter(ctx, random, l, a, owner)
 	case n < 6: // Lock two sequences in random order, and allocate a value.
 		defer l.a.Unlock(owner)
-		for _, i := range rand.Perm(len(audits))[:2] {
+		for _, i := range random.Perm(len(audits))[:2] {
 			if _, err := l.a.Lock(ctx, owner, audits[i].s.id); err != nil {
 				return err
 			}
 		}
-		return a.next(ctx, owner)
+		return a.next(ctx, random, owner)
 	case n < 30:
-		short, cancel := context.WithTimeout(ctx, time.Duration(rand.IntN(400))*time.Microsecond)
+		short, cancel := context.WithTimeout(ctx, time.Duration(random.IntN(400))*time.Microsecond)
 		defer cancel()
-		return a.next(short, owner)
+		return a.next(short, random, owner)
 	case n < 35:
 		l.a.Checkpoint()
 		return nil
 	default:
-		return a.next(ctx, owner)
+		return a.next(ctx, random, owner)
 	}
 }
 
 // alter changes the definition in a transaction. At random, the transaction allocates a value itself, or loses its
 // lock so that other sessions can allocate too.
-func alter(ctx context.Context, l *fakeLog, a *auditor, owner uint64) error {
+func alter(ctx context.Context, random *rand.Rand, l *fakeLog, a *auditor, owner uint64) error {
 	defer l.a.Unlock(owner)
 	sets := a.setsEnded.Load()
 	pos, err := l.a.Lock(ctx, owner, a.s.id)
@@ -245,16 +249,16 @@ func alter(ctx context.Context, l *fakeLog, a *auditor, owner uint64) error {
 	}
 	def, _, _ := l.Sequence(a.s.id)
 	put := &engine.PutSequence{Sequence: *def, Expect: def.Version, Move: engine.MoveNone}
-	if rand.IntN(2) == 0 {
+	if random.IntN(2) == 0 {
 		to := pos.State
 		to.LastValue, to.IsCalled = to.LastValue+def.Params.Increment, true
 		put.Move, put.From, put.Position = engine.MoveOn, pos.State, &to
 	}
-	lost := rand.IntN(2) == 0
+	lost := random.IntN(2) == 0
 	if lost {
 		l.a.Unlock(owner)
 	}
-	time.Sleep(time.Duration(rand.IntN(1000)) * time.Microsecond)
+	time.Sleep(time.Duration(random.IntN(1000)) * time.Microsecond)
 	r, err := l.a.Commit(ctx, owner, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{put}},
 		func(c *engine.Commit) (engine.Result, error) { return l.propose(ctx, c) })
 	switch {

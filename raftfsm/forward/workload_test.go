@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"seqd/cmd/e2e/harness/seeded"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
@@ -112,7 +113,7 @@ func (a *auditor) checkSetVals() {
 }
 
 // TestWorkload runs random allocations, setvals, commits, locks and cancellations on three nodes, while leaders
-// change, nodes hang and replies are lost. Every run is different; use -count for a longer test.
+// change, nodes hang and replies are lost. The seed selects the operations, but not the lost messages.
 func TestWorkload(t *testing.T) {
 	for _, order := range []engine.Order{engine.OrderStrict, engine.OrderNode} {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {
@@ -123,7 +124,7 @@ func TestWorkload(t *testing.T) {
 
 func workload(t *testing.T, order engine.Order) {
 	c := newCluster(t, 3, &faults{delay: 10 * time.Millisecond, notSent: 30, lost: 30, unknown: 60})
-	a := newAuditor(t, order)
+	a, random := newAuditor(t, order), seeded.New(t)
 	c.executed = a.countSetVal
 	c.lead(0)
 	first := c.nodes[0].create(t, "s", nil)
@@ -138,11 +139,11 @@ func workload(t *testing.T, order engine.Order) {
 	var commits, canceled atomic.Int64
 	for i, s := range handles {
 		for j := range 6 {
-			owner := uint64(i<<8 + j + 1)
+			owner, random := uint64(i<<8+j+1), seeded.Fork(random)
 			sessions.Go(func() {
 				for !stop.Load() {
-					time.Sleep(rand.N(20 * time.Millisecond))
-					err := step(t, c, a, s, owner, &sets, &commits)
+					time.Sleep(seeded.Duration(random, 20*time.Millisecond))
+					err := step(t, random, c, a, s, owner, &sets, &commits)
 					switch sqlstate.CodeOf(err) {
 					case sqlstate.SuccessfulCompletion, sqlstate.StatementCompletionUnknown, sqlstate.DeadlockDetected:
 					case sqlstate.QueryCanceled:
@@ -156,19 +157,20 @@ func workload(t *testing.T, order engine.Order) {
 	}
 	troublemaker.Go(func() {
 		for !stop.Load() {
-			time.Sleep(rand.N(time.Second))
-			switch n := c.nodes[rand.IntN(3)]; rand.IntN(3) {
+			time.Sleep(seeded.Duration(random, time.Second))
+			switch n := c.nodes[random.IntN(3)]; random.IntN(3) {
 			case 0, 1:
 				c.lead(-1)
-				time.Sleep(rand.N(2 * time.Second))
+				time.Sleep(seeded.Duration(random, 2*time.Second))
 				c.lead(n.i)
 			case 2: // The node hangs, sometimes for longer than callTimeout.
-				n.pause(rand.N(7 * time.Second))
+				n.pause(seeded.Duration(random, 7*time.Second))
 			}
 		}
 		c.lead(1)
 	})
-	time.Sleep(testskip.Size(t, 30*time.Second, 90*time.Second)) // This is simulated time.
+	const shortest = 30 * time.Second // This is simulated time. A shorter run has too few operations.
+	time.Sleep(max(shortest, testskip.Count(t, shortest, 3*shortest)))
 	stop.Store(true)
 	troublemaker.Wait()
 	sessions.Wait()
@@ -182,33 +184,33 @@ func workload(t *testing.T, order engine.Order) {
 }
 
 // step performs one random operation.
-func step(t *testing.T, c *fakeCluster, a *auditor, s *Sequence, owner uint64, sets, commits *atomic.Int64) error {
+func step(t *testing.T, random *rand.Rand, c *fakeCluster, a *auditor, s *Sequence, owner uint64, sets, commits *atomic.Int64) error {
 	ctx := context.Background()
-	switch n := rand.IntN(200); {
+	switch n := random.IntN(200); {
 	case n < 6:
 		return a.setval(ctx, s, owner, 1_000_000*sets.Add(1))
 	case n < 9:
-		short, cancel := context.WithTimeout(ctx, rand.N(30*time.Millisecond))
+		short, cancel := context.WithTimeout(ctx, seeded.Duration(random, 30*time.Millisecond))
 		defer cancel()
 		return a.setval(short, s, owner, 1_000_000*sets.Add(1))
 	case n < 20:
-		short, cancel := context.WithTimeout(ctx, rand.N(10*time.Millisecond))
+		short, cancel := context.WithTimeout(ctx, seeded.Duration(random, 10*time.Millisecond))
 		defer cancel()
 		return a.next(short, s, owner)
 	case n < 24: // Allocate a value while holding the lock.
 		defer s.b.Unlock(owner)
-		short, cancel := context.WithTimeout(ctx, rand.N(5*time.Second))
+		short, cancel := context.WithTimeout(ctx, seeded.Duration(random, 5*time.Second))
 		defer cancel()
 		if _, err := s.b.Lock(short, owner, s.id); err != nil {
 			return err
 		}
 		return a.next(ctx, s, owner)
 	case n < 40:
-		return a.allocate(ctx, s.NextBlock, owner, 2+rand.IntN(50))
+		return a.allocate(ctx, s.NextBlock, owner, 2+random.IntN(50))
 	case n < 46:
-		short, cancel := context.WithTimeout(ctx, rand.N(10*time.Millisecond))
+		short, cancel := context.WithTimeout(ctx, seeded.Duration(random, 10*time.Millisecond))
 		defer cancel()
-		return a.allocate(short, s.NextBlock, owner, 2+rand.IntN(50))
+		return a.allocate(short, s.NextBlock, owner, 2+random.IntN(50))
 	case n < 48:
 		// If this commit were executed twice, the second execution would fail.
 		oid, err := s.b.AllocateOID(ctx)

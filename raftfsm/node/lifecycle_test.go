@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/cmd/e2e/harness/seeded"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
@@ -29,7 +29,7 @@ import (
 // TestKills repeatedly allocates from several sequences and crashes the node.
 func TestKills(t *testing.T) {
 	t.Parallel()
-	rounds := testskip.Size(t, 5, 15)
+	random, rounds := seeded.New(t), testskip.Count(t, 5, 15)
 	c := Config{DataDir: t.TempDir(), PrelogMax: 1000, SnapshotThreshold: 50, SnapshotInterval: 20 * time.Millisecond, TrailingLogs: 20}
 	n := open(t, c)
 	var ids []engine.SequenceID
@@ -46,9 +46,10 @@ func TestKills(t *testing.T) {
 		var mu sync.Mutex
 		var wg sync.WaitGroup
 		for owner := range uint64(8) {
+			random := seeded.Fork(random)
 			wg.Go(func() {
 				for {
-					i := rand.IntN(len(ids))
+					i := random.IntN(len(ids))
 					b, _, err := n.Sequence(ids[i]).Next(t.Context(), owner+1)
 					if err != nil {
 						return
@@ -65,7 +66,7 @@ func TestKills(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(time.Duration(rand.IntN(60)) * time.Millisecond)
+		time.Sleep(time.Duration(random.IntN(60)) * time.Millisecond)
 		clean := round%5 == 4
 		if clean {
 			closeNode(t, n)

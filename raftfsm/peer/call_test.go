@@ -6,12 +6,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"seqd/cmd/e2e/harness/seeded"
 )
 
 func TestConcurrentCalls(t *testing.T) {
@@ -297,6 +298,8 @@ func TestNotSentWasNotExecuted(t *testing.T) {
 	// Each cut waits for an answer. On a slow machine, the cuts would otherwise end every connection in its handshake.
 	answered := make(chan struct{})
 	var cutter, callers sync.WaitGroup
+	seeds := seeded.New(t)
+	random := seeded.Fork(seeds)
 	cutter.Go(func() {
 		for {
 			select {
@@ -304,9 +307,9 @@ func TestNotSentWasNotExecuted(t *testing.T) {
 				return
 			case <-answered:
 			}
-			time.Sleep(time.Duration(rand.IntN(3000)) * time.Microsecond)
+			time.Sleep(time.Duration(random.IntN(3000)) * time.Microsecond)
 			side := a
-			if rand.IntN(2) == 0 {
+			if random.IntN(2) == 0 {
 				side = b
 			}
 			side.mu.Lock()
@@ -322,6 +325,7 @@ func TestNotSentWasNotExecuted(t *testing.T) {
 	}
 	outcomes := make(chan outcome, 32*200)
 	for i := range 32 {
+		random := seeded.Fork(seeds)
 		callers.Go(func() {
 			for j := range 200 {
 				id := uint64(i<<32 | j)
@@ -331,7 +335,7 @@ func TestNotSentWasNotExecuted(t *testing.T) {
 				}
 				ctx, cancel := context.WithCancel(context.Background())
 				if j%5 == 0 {
-					time.AfterFunc(time.Duration(rand.IntN(500))*time.Microsecond, cancel)
+					time.AfterFunc(time.Duration(random.IntN(500))*time.Microsecond, cancel)
 				}
 				_, err := c.Call(ctx, kindEcho, body)
 				cancel()

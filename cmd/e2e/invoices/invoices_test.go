@@ -2,6 +2,7 @@ package invoices
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seeded"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -30,6 +32,7 @@ func TestMain(m *testing.M) { seqdserver.Main(m) }
 type site struct {
 	cluster  *seqdserver.Cluster
 	postgres *pgserver.Server
+	random   *rand.Rand
 
 	failover sync.Mutex   // Held from the choice of a leader to kill until that node is back.
 	created  atomic.Int64 // Number of document IDs that are assigned.
@@ -71,7 +74,7 @@ func TestInvoices(t *testing.T) {
 
 // startSite starts the servers, and prepares them with examples/sql/invoices.sql.
 func startSite(t *testing.T) *site {
-	s := &site{printed: map[string][]string{}, faults: map[string]int{}}
+	s := &site{random: seeded.New(t), printed: map[string][]string{}, faults: map[string]int{}}
 	s.postgres = pgserver.ForTest(t, pgserver.Options{})
 	s.cluster = seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir()})
 	script := seqdserver.Sources(t, manual.Path(t, "examples/sql/invoices.sql"))

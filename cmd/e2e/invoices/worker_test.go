@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/seeded"
 )
 
 // fault describes how a process ends. The zero value lets it finish.
@@ -44,6 +46,7 @@ type worker struct {
 	t       *testing.T
 	program program
 	sockets string
+	random  *rand.Rand
 
 	mu        sync.Mutex // Guards the following fields.
 	process   *process
@@ -54,7 +57,7 @@ type worker struct {
 }
 
 func (s *site) newWorker(t *testing.T, p program) *worker {
-	w := &worker{site: s, t: t, program: p}
+	w := &worker{site: s, t: t, program: p, random: seeded.Fork(s.random)}
 	w.sockets = s.listen(t, w.reach)
 	return w
 }
@@ -62,7 +65,7 @@ func (s *site) newWorker(t *testing.T, p program) *worker {
 // listen starts proxies that list the nodes in random order.
 func (s *site) listen(t *testing.T, reach func(point) bool) string {
 	var addresses []string
-	for _, i := range rand.Perm(nodes) {
+	for _, i := range s.random.Perm(nodes) {
 		addresses = append(addresses, s.cluster.Nodes[i].Addr())
 	}
 	return listen(t, s.postgres.Addr(), addresses, reach)
@@ -78,7 +81,7 @@ func (w *worker) reach(p point) bool {
 			_ = process.Kill()
 			return false
 		case w.remaining == 1 && w.fault.delayed:
-			time.AfterFunc(rand.N(2*time.Millisecond), func() { _ = process.Kill() })
+			time.AfterFunc(seeded.Duration(w.random, 2*time.Millisecond), func() { _ = process.Kill() })
 		case w.remaining == 1 && w.fault.leader:
 			if err := w.cluster.Kill9(w.leader); err != nil {
 				w.t.Error(err)
@@ -131,7 +134,7 @@ func (w *worker) write(documents []string) {
 		args := slices.Concat([]string{"add", "eu/tenant0"}, documents)
 		var lines int
 		var wasKilled bool
-		run := func() { lines, wasKilled = w.run(f, 3+rand.IntN(maxPasses-5), args...) }
+		run := func() { lines, wasKilled = w.run(f, 3+w.random.IntN(maxPasses-5), args...) }
 		if !f.leader {
 			run()
 		} else if err := w.withFailover(run); err != nil {
@@ -193,7 +196,7 @@ func (w *worker) sweep(shop *pgx.Conn) {
 			if _, err := shop.Exec(w.t.Context(), add, w.newDocuments(5)); err != nil {
 				w.t.Error(err)
 			}
-			_, wasKilled = w.run(f, rand.IntN(3), "retry")
+			_, wasKilled = w.run(f, w.random.IntN(3), "retry")
 		}
 	}
 }

@@ -2,11 +2,11 @@ package storage
 
 import (
 	"bytes"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"seqd/cmd/e2e/harness/seeded"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -45,8 +45,8 @@ func TestDamagedLogFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rng := rand.New(rand.NewPCG(1, 2))
-	refusals, runs := 0, testskip.Size(t, 60, 400)
+	rng := seeded.New(t)
+	refusals, runs := 0, testskip.Count(t, 60, 400)
 	for i := range runs {
 		c := copyDataDir(t, dir)
 		at, mask := rng.Int64N(info.Size()), byte(1)<<rng.IntN(8)

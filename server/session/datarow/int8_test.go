@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/cmd/e2e/harness/seeded"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine/sequence"
 )
@@ -46,8 +46,8 @@ func TestRowsFromTemplate(t *testing.T) {
 		check(end-increment*1200, increment, 1201)
 	}
 	check(math.MinInt64, math.MaxInt64, 3)
-	r := rand.New(rand.NewPCG(1, 2))
-	for range testskip.Size(t, 200, 2000) {
+	r := seeded.New(t)
+	for range testskip.Count(t, 200, 2000) {
 		increment := 1 + r.Int64N(1<<r.IntN(40))
 		if r.IntN(2) == 0 {
 			increment = -increment
