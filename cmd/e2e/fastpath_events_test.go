@@ -94,6 +94,7 @@ var hotEvents = []struct {
 // TestFastPathEvents is like TestFastPath, for events that a stream of messages alone cannot cause. It runs on each
 // kind of node, with and without TLS.
 func TestFastPathEvents(t *testing.T) {
+	testskip.FullRun(t)
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
 	args := tlsFlags(t)

@@ -156,6 +156,7 @@ func restored(t testing.TB, b []byte) *engine.Store {
 // A restored snapshot must equal the original state and behave the same afterward. The snapshot bytes must not
 // depend on whether the state was restored before, or from which snapshot version.
 func TestBranchesRoundTrip(t *testing.T) {
+	testskip.Sequential(t)
 	for seed := range testskip.Seeds(t, testskip.Count(t, 1, 15)) {
 		w := randomWorld(t, seed, 40)
 		b := write(t, Header{}, w.store, newest)

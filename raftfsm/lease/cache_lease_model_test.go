@@ -3,6 +3,8 @@ package lease
 import (
 	"fmt"
 	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // This file model-checks the cache lease protocol by exploring all states of small configurations. There are three
@@ -295,6 +297,7 @@ func (m *grantModel) values(s grantState, n int8) {
 }
 
 func TestCacheLeasesPreventStaleValues(t *testing.T) {
+	testskip.Sequential(t)
 	for name, m := range map[string]*grantModel{
 		"a change":       {ticks: 4, sets: 1, asks: 1, requests: 2},
 		"several grants": {ticks: 3, sets: 1, asks: 2, requests: 1, onlyF: true},
@@ -308,6 +311,7 @@ func TestCacheLeasesPreventStaleValues(t *testing.T) {
 }
 
 func TestCacheLeaseMistakesAreFound(t *testing.T) {
+	testskip.Sequential(t)
 	for name, mistakes := range map[string]grantMistakes{
 		"no wait":                             {noWait: true},
 		"the wait is too short":               {shortWait: true},

@@ -3,6 +3,8 @@ package lease
 import (
 	"strings"
 	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // This file explores the state space of the model in protocol_test.go.
@@ -35,6 +37,7 @@ func wantViolation(t *testing.T, trace []string) {
 }
 
 func TestProtocolIsLinearizable(t *testing.T) {
+	testskip.Sequential(t)
 	for name, m := range map[string]*model{
 		"nextvals":            {duration: 2, ticks: 3, terms: 2, requests: 3},
 		"setval":              {duration: 2, ticks: 2, terms: 2, requests: 3, sets: 1},
@@ -52,6 +55,7 @@ func TestProtocolIsLinearizable(t *testing.T) {
 }
 
 func TestMistakesAreFound(t *testing.T) {
+	testskip.Sequential(t)
 	for name, m := range map[string]*model{
 		"no lease":                       {terms: 2, requests: 3, mistakes: mistakes{noLease: true}},
 		"no wait for the old lease":      {terms: 2, requests: 3, mistakes: mistakes{noWait: true}},

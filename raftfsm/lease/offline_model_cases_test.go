@@ -27,6 +27,7 @@ var (
 
 // TestOfflineLeasesPreventStaleValues checks larger configurations too if SEQD_SCALE is above 1.
 func TestOfflineLeasesPreventStaleValues(t *testing.T) {
+	testskip.Sequential(t)
 	models := map[string]offlineModel{
 		"restarts":                  {period: shortPeriod, log: setvalLog, restarts: true, timed: true},
 		"deposed leader":            {period: longPeriod, log: setvalLog, failovers: 1, zombies: true},
@@ -75,6 +76,7 @@ func addFullModels(models map[string]offlineModel) {
 }
 
 func TestOfflineMistakesAreFound(t *testing.T) {
+	testskip.Sequential(t)
 	const stale, prolonged = "a stale value is returned", "the wait is prolonged"
 	type bug = offlineMistakes
 	for _, x := range []struct {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/raftfsm/logtest"
 )
@@ -43,6 +44,7 @@ func awaitLogBytes(t *testing.T, n *Node, limit int) {
 }
 
 func TestLogIsBoundedInBytes(t *testing.T) {
+	testskip.Sequential(t)
 	const budget, entry = 128 << 10, 20 << 10
 	t.Run("in memory", func(t *testing.T) {
 		n := open(t, Config{Ephemeral: true, logBudget: budget})

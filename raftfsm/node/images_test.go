@@ -181,6 +181,7 @@ func read(t *testing.T, dir string) (state []byte, last [2]uint64, err error) {
 // TestEveryImageOpens runs a cluster with short logs through the events that leave unusual states on disk. Every
 // crash image must open with the correct state.
 func TestEveryImageOpens(t *testing.T) {
+	testskip.Sequential(t)
 	t.Parallel()
 	timing := fastTiming
 	timing.Election = time.Second // A busy machine must still be able to elect a leader.

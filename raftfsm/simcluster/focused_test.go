@@ -92,7 +92,7 @@ func TestFocused(t *testing.T) {
 		{"redirected-address", options{script: redirects, adjust: five}},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			runSeeds(t, uint64(2*i+1), 2, func(seed uint64) *runResult { return simulate(t, seed, x.options) })
+			runVariant(t, uint64(2*i+1), 2, func(seed uint64) *runResult { return simulate(t, seed, x.options) })
 		})
 	}
 }

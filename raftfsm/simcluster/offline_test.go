@@ -73,7 +73,7 @@ func TestOffline(t *testing.T) {
 	var finished, count, unaided, waited, abandoned int
 	for _, x := range runs {
 		t.Run(x.name, func(t *testing.T) {
-			count = runSeeds(t, 1, 1, func(seed uint64) *runResult {
+			count = runVariant(t, 1, 1, func(seed uint64) *runResult {
 				s := simulate(t, seed, x.options)
 				waited += int(s.notices.Load())
 				for _, o := range s.history.list {
@@ -91,7 +91,7 @@ func TestOffline(t *testing.T) {
 	}
 	t.Logf("%d values were returned offline, %d long waits, %d label changes abandoned", unaided, waited, abandoned)
 	// The minimums apply to all subtests together, and -run may have selected only some.
-	if finished == len(runs) && (unaided < count*10 || waited == 0) {
+	if finished == len(runs) && count > 0 && (unaided < count*10 || waited == 0) {
 		t.Error("the runs did too little to prove anything")
 	}
 }

@@ -24,7 +24,7 @@ func TestRejoin(t *testing.T) {
 				if (i+k)%4 != 0 && k < len(secondFaults) {
 					testskip.Slow(t, testskip.MoreCases)
 				}
-				runSeeds(t, uint64(10*i+k), 1, func(seed uint64) *runResult {
+				runVariant(t, uint64(10*i+k), 1, func(seed uint64) *runResult {
 					return simulate(t, seed, options{adjust: rejoining, script: func(n *nemesis) { n.replaceFounder(at, f) }})
 				})
 			})
@@ -108,7 +108,7 @@ func TestRejoinAfterRedirect(t *testing.T) {
 			}
 		}
 		t.Run(name, func(t *testing.T) {
-			runSeeds(t, 1, 1, func(seed uint64) *runResult { return simulate(t, seed, options{adjust: rejoining, script: script}) })
+			runVariant(t, 1, 1, func(seed uint64) *runResult { return simulate(t, seed, options{adjust: rejoining, script: script}) })
 		})
 	}
 }

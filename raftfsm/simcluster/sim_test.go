@@ -165,6 +165,16 @@ func runSeeds(t *testing.T, start uint64, full int, run func(seed uint64) *runRe
 	return count
 }
 
+// runVariant is like runSeeds, for a test that adds no concurrency to TestSim. In a sample, it runs no seed under the
+// race detector.
+func runVariant(t *testing.T, start uint64, full int, run func(seed uint64) *runResult) int {
+	t.Helper()
+	if testskip.Race && testskip.Sampled(t, "is left out under the race detector") {
+		return 0
+	}
+	return runSeeds(t, start, full, run)
+}
+
 // TestSim runs the default workload under all faults.
 func TestSim(t *testing.T) {
 	first, count := testskip.Seed(t), testskip.Rounds(t, 1, 10)

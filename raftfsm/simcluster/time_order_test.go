@@ -95,7 +95,7 @@ func (x timeTrial) run(t *testing.T, seed uint64) *runResult {
 func TestTimeOrder(t *testing.T) {
 	for name, x := range map[string]timeTrial{"wrong-clocks": wrongClocks, "crash-loop": crashLoops} {
 		t.Run(name, func(t *testing.T) {
-			runSeeds(t, 1, 1, func(seed uint64) *runResult { return x.run(t, seed) })
+			runVariant(t, 1, 1, func(seed uint64) *runResult { return x.run(t, seed) })
 		})
 	}
 }

@@ -376,6 +376,7 @@ var rules = []rule{
 
 // TestNextvalRules runs the table on seqd, with a new server for each cell.
 func TestNextvalRules(t *testing.T) {
+	testskip.Sequential(t)
 	short := testskip.Shortened(t, testskip.MoreCases)
 	for _, f := range forms {
 		t.Run(f.name, func(t *testing.T) {

@@ -4,6 +4,10 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/inprocess"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
-func TestScenarios(t *testing.T) { inprocess.RunScenarios(t, ".") }
+func TestScenarios(t *testing.T) {
+	testskip.Sequential(t)
+	inprocess.RunScenarios(t, ".")
+}

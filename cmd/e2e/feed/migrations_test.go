@@ -23,6 +23,7 @@ import (
 // reaches the second database only after the first has used up some blocks. No insert may fail, and no ID may appear
 // in both databases.
 func TestMigrations(t *testing.T) {
+	testskip.FullRun(t)
 	t.Parallel()
 	seed, passes := testskip.Seed(t), testskip.Scaled(t, 1)
 	all := servers(t)

@@ -18,6 +18,7 @@ import (
 )
 
 func TestLoginsCannotExhaustMemory(t *testing.T) {
+	testskip.FullRun(t)
 	testskip.Slow(t, testskip.TakesLong)
 	limit := int64(384 << 20)
 	if scale, _ := testskip.Scale(t); scale > 1 {

@@ -38,6 +38,7 @@ func flip(t testing.TB, path string, at int64, mask byte) {
 }
 
 func TestDamagedLogFile(t *testing.T) {
+	testskip.Sequential(t)
 	t.Parallel()
 	dir, want := usedDataDir(t)
 	wantState(t, copyDataDir(t, dir), Config{}, want)
@@ -83,6 +84,7 @@ func TestDamagedLogFile(t *testing.T) {
 }
 
 func TestDamagedSnapshot(t *testing.T) {
+	testskip.Sequential(t)
 	t.Parallel()
 	dir, want := usedDataDir(t)
 	names, err := filepath.Glob(filepath.Join(dir, snapshotsDir, "*"))
@@ -139,6 +141,7 @@ func FuzzCheckBolt(f *testing.F) {
 // If the last page has a wrong element count, the newest log entries are lost although the file looks valid. That
 // must be detected.
 func TestPagesThatLostElements(t *testing.T) {
+	testskip.Sequential(t)
 	t.Parallel()
 	dir, want := usedDataDir(t)
 	file := filepath.Join(dir, logFile)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/raftfsm/codec"
 )
@@ -16,6 +17,7 @@ import (
 // TestInterruptedRecovery fails a recovery at each of its renames. Afterward, either the old data directory is
 // unchanged, or the node refuses to start and the next recovery completes the first.
 func TestInterruptedRecovery(t *testing.T) {
+	testskip.Sequential(t)
 	defer func() { rename = os.Rename }()
 	used, _ := usedDataDir(t)
 	r := run(t, used, tailFormat)

@@ -12,11 +12,13 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/raftfsm"
 	"seqd/raftfsm/node/storage/tail"
 )
 
 func TestRecoverySalvagesTail(t *testing.T) {
+	testskip.Sequential(t)
 	plain, _ := usedDataDir(t)
 	r := run(t, copyDataDir(t, plain), tailFormat)
 	r.add(2)

@@ -11,6 +11,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/synctrace"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/raftfsm/codec"
 )
@@ -175,6 +176,7 @@ func TestSyncsOfShrinking(t *testing.T) {
 }
 
 func TestSyncsOfRecovery(t *testing.T) {
+	testskip.Sequential(t)
 	synctrace.Check(t, `
 		+recovered sync recovered
 		+recovered/raft.db sync recovered/raft.db

@@ -13,12 +13,14 @@ import (
 	"github.com/hashicorp/raft"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/raftfsm/node/internal/rafttest"
 )
 
 // Unusual but valid data directories, including those of older releases, open with the complete state, and their
 // obsolete data is removed.
 func TestUnusualDataDirs(t *testing.T) {
+	testskip.Sequential(t)
 	t.Parallel()
 	dir, want := usedDataDir(t)
 	found := survey(t, dir)

@@ -158,6 +158,7 @@ func simulate(t *testing.T, seed uint64, faults map[int]fault) int {
 // TestFaultAtEveryStep interrupts every step of creation, append, checkpoint, deletion, shutdown and recovery with each
 // kind of fault. Two more faults follow closely, so that they hit the recovery or the first writes after it.
 func TestFaultAtEveryStep(t *testing.T) {
+	testskip.Sequential(t)
 	for seed := range testskip.Seeds(t, testskip.Count(t, 2, 20)) {
 		rng := rand.New(rand.NewPCG(seed, 4))
 		for step := range simulate(t, seed, nil) {

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestSalvageYieldsPrefix crashes random appends and checkpoints at every step, and then damages every sector.
 func TestSalvageYieldsPrefix(t *testing.T) {
+	testskip.Sequential(t)
 	for seed := range uint64(160) {
 		d, l, _ := start(t, 0, seed >= 80)
 		d.rng, d.faults[d.steps+1+int(seed%40)] = rand.New(rand.NewPCG(seed, 5)), powerLoss
@@ -45,6 +47,7 @@ func TestSalvageYieldsPrefix(t *testing.T) {
 
 // TestSalvageIsExact checks that a damaged sector loses no earlier record, and that an unused one causes no doubt.
 func TestSalvageIsExact(t *testing.T) {
+	testskip.Sequential(t)
 	for i := range 2 * small.blocks {
 		records := i % small.blocks
 		d, _, entries := start(t, uint64(records), i >= small.blocks)
