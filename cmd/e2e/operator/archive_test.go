@@ -180,7 +180,7 @@ func isFenced(nodes []*node) bool {
 
 // restoreIfFenced waits until the cluster either writes to the archive or is fenced, and restores a fenced cluster.
 func (w *world) restoreIfFenced() (fenced bool) {
-	probe := newClient("postgres", w.nodes)
+	probe := newClient("postgres", w.nodes, w.seed, 0)
 	defer probe.close()
 	w.await("the cluster serves or is fenced", func() bool {
 		if fenced = isFenced(w.nodes); fenced {

@@ -23,12 +23,15 @@ const (
 type client struct {
 	database string
 	nodes    []*node
+	random   *rand.Rand
 	sessions map[*node]*pgconn.PgConn
 	fault    error // An answer that fails the test.
 }
 
-func newClient(database string, nodes []*node) *client {
-	return &client{database: database, nodes: nodes, sessions: map[*node]*pgconn.PgConn{}}
+// newClient returns a client with its own generator, which leaves the choices of the steps unchanged.
+func newClient(database string, nodes []*node, seed, number uint64) *client {
+	random := rand.New(rand.NewPCG(seed, ^number))
+	return &client{database: database, nodes: nodes, random: random, sessions: map[*node]*pgconn.PgConn{}}
 }
 
 func (c *client) close() {
@@ -42,7 +45,7 @@ func (c *client) call(ctx context.Context, sql string) (rows [][][]byte, err err
 	time.Sleep(callPause)
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	n := c.nodes[rand.IntN(len(c.nodes))]
+	n := c.nodes[c.random.IntN(len(c.nodes))]
 	if s := c.sessions[n]; s == nil || s.IsClosed() {
 		if s, err = pgconn.Connect(ctx, n.dsn(c.database)); err != nil {
 			time.Sleep(2 * callPause)
@@ -124,7 +127,7 @@ func (w *world) underLoad(nodes []*node, action func()) {
 	var finished atomic.Bool
 	var clients []*client
 	start := func(database string, turn func(*client) (done bool)) {
-		c := newClient(database, nodes)
+		c := newClient(database, nodes, w.seed, uint64(len(clients)))
 		clients = append(clients, c)
 		running.Go(func() {
 			for !turn(c) && c.fault == nil {
