@@ -17,7 +17,7 @@ jobs:
     uses: ./.github/workflows/run.yml
     with:
       # The nightly run has all seeds and combinations.
-      command: SEQD_SCALE=${{ github.event_name == 'schedule' && '1' || 'sample' }} bash .ci/run
+      command: SEQD_SCALE=${{ github.event_name == 'schedule' && 'full' || 'sample' }} bash .ci/run
 
   stress:
     if: github.event.schedule == '17 3 * * *'

@@ -10,7 +10,7 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// Env is a directory that make clients fills. The Makefile lists the packages in each.
+// Env is a directory that make clients fills. ../install.sh lists the packages in each.
 type Env string
 
 const (

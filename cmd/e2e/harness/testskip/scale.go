@@ -44,12 +44,12 @@ func Seeds(tb testing.TB, n int) iter.Seq[uint64] {
 func Scale(tb testing.TB) (factor float64, set bool) {
 	tb.Helper()
 	text := os.Getenv(scaleEnv)
-	if text == "" || text == sample {
+	if text == "" || text == "full" || text == sample {
 		return 1, false
 	}
 	factor, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(factor >= 0 && factor <= maxScale) {
-		tb.Fatalf("%s is %q, but must be a factor from 0 to %.0f, such as 10 or 0.5, or the word %s", scaleEnv, text, maxScale, sample)
+		tb.Fatalf("%s is %q, but must be a factor from 0 to %.0f, such as 10 or 0.5, or sample or full", scaleEnv, text, maxScale)
 	}
 	return factor, true
 }

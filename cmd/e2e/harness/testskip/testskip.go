@@ -7,7 +7,7 @@
 //
 // Two environment variables apply to all tests. SEQD_SEED is the first seed of every random test, and SEQD_SCALE
 // multiplies the number of its rounds. To stay within its time limit, CI sets SEQD_SCALE=sample, which selects fewer
-// rounds and cases.
+// rounds and cases. SEQD_SCALE=full is the default.
 package testskip
 
 import (
@@ -34,7 +34,7 @@ const (
 	onRequest   Reason = "run only on request; make check names the command"
 
 	// NotSampled is the only reason that does not make a test run again.
-	NotSampled Reason = "have larger forms, which this sample leaves to SEQD_SCALE=1"
+	NotSampled Reason = "have larger forms, which this sample leaves to SEQD_SCALE=full"
 )
 
 // DeferredEnv is the environment variable that names the list of deferred tests. Each line of the list has a package

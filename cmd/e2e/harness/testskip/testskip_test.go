@@ -46,7 +46,7 @@ func TestAmounts(t *testing.T) {
 		{true, "sample", 2, 2, 2},
 		{true, "10", 2, 20, 20},
 		{false, "", 20, 20, 20},
-		{false, "1", 20, 20, 20},
+		{false, "full", 20, 20, 20},
 		{false, "sample", 20, 20, 6},
 		{false, "2.5", 20, 50, 50},
 		{false, "0", 20, 1, 1},
