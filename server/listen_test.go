@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -45,9 +46,7 @@ func TestListenLocalhost(t *testing.T) {
 // TestListenAllOrNone checks that the error names the unavailable address, and that the other listeners are closed.
 func TestListenAllOrNone(t *testing.T) {
 	taken := listen(t, "127.0.0.1:0")[0].Addr().String()
-	free := listen(t, "127.0.0.1:0")
-	address := free[0].Addr().String()
-	_ = free.Close()
+	address := ports.AddrForTest(t)
 	all, err := Listen([]string{address, taken})
 	if !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), taken) || all != nil {
 		t.Errorf("got %v, %v", all, err)
@@ -71,9 +70,7 @@ func TestListenFamilies(t *testing.T) {
 		{"0.0.0.0:", true, false}, {"[::]:", true, true}, {":", true, true},
 		{"0.0.0.0: [::]:", true, true}, {"[::]: 0.0.0.0:", true, true}, {"0.0.0.0: 127.0.0.1:", true, false},
 	} {
-		free := listen(t, "[::]:0")
-		_, port, _ := net.SplitHostPort(free[0].Addr().String())
-		_ = free.Close()
+		_, port, _ := net.SplitHostPort(ports.AddrForTest(t))
 		var addresses []string
 		for _, a := range strings.Fields(tt.addresses) {
 			addresses = append(addresses, a+port)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"seqd/cmd/benchsuite/mock"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -26,8 +27,8 @@ func (s *suite) startEtcd(dir string, network *mock.Network) (_ *replicas, err e
 	r := &replicas{name: etcd}
 	var listen, advertise, members []string
 	for i := range 3 {
-		client, errClient := seqdserver.FreePort()
-		peer, errPeer := seqdserver.FreePort()
+		client, errClient := ports.Addr()
+		peer, errPeer := ports.Addr()
 		relay, errRelay := network.To(peer)
 		if err := errors.Join(errClient, errPeer, errRelay); err != nil {
 			return nil, err

@@ -19,6 +19,7 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -55,7 +56,7 @@ func newArchiveSite(t *testing.T, nodes int) *archiveSite {
 
 func newArchiveNode(t *testing.T) *archiveNode {
 	return &archiveNode{dir: filepath.Join(t.TempDir(), "data"),
-		sql: seqdserver.AddrForTest(t), peer: seqdserver.AddrForTest(t), admin: seqdserver.AddrForTest(t)}
+		sql: ports.AddrForTest(t), peer: ports.AddrForTest(t), admin: ports.AddrForTest(t)}
 }
 
 // newPostgres starts a PostgreSQL, and prepares it as the manual says.

@@ -17,6 +17,7 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
@@ -132,7 +133,7 @@ func (r *runbook) run(node int, commands ...string) {
 
 // advancePast advances the new cluster past a node's data, which must be in the directory /srv/db2.
 func (r *runbook) advancePast(node int) {
-	addr := seqdserver.AddrForTest(r.t)
+	addr := ports.AddrForTest(r.t)
 	serve := strings.NewReplacer("/srv/db2", filepath.Join(r.copies, seqdserver.NodeID(node)), "127.0.0.1:6434", addr).Replace(r.blocks[1].Commands[1])
 	other := seqdserver.Cmd(r.t.Context(), strings.Fields(serve)[1:]...)
 	must.OK(r.t, other.Start())

@@ -12,6 +12,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
@@ -82,8 +83,8 @@ func TestHoldInCluster(t *testing.T) {
 func TestRecordsOfBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	const metric = "\nseqd_last_backup_timestamp_seconds "
-	node, backup, data := seqdserver.AddrForTest(t), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
-	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node, "--admin-listen", seqdserver.AddrForTest(t)}})
+	node, backup, data := ports.AddrForTest(t), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
+	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node, "--admin-listen", ports.AddrForTest(t)}})
 	wantOutcome(t, s.DSN(), "CREATE SEQUENCE s; CREATE TABLE t AS SELECT generate_series(1, 3)", "[]")
 	unwritable, err := os.Open(os.DevNull)
 	must.OK(t, err)

@@ -15,6 +15,7 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -58,7 +59,7 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 	table, create, allocate, store := normal[0], normal[1], normal[2], normal[3]
 	shop := postgresWithKeys(t).DSN("postgres")
 	app := pgserver.Connect(t, shop)
-	node := seqdserver.AddrForTest(t)
+	node := ports.AddrForTest(t)
 	seqd := pgserver.Connect(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node}}).DSN())
 	exec := func(conn *pgx.Conn, sql string, args ...any) {
 		t.Helper()

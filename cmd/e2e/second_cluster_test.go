@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -22,10 +23,10 @@ import (
 func TestSecondClusterStops(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
-	admin := seqdserver.AddrForTest(t)
-	first, peer := t.TempDir(), seqdserver.AddrForTest(t)
-	a := seqdserver.ForTest(t, seqdserver.Options{DataDir: first, Listen: seqdserver.AddrForTest(t), Args: []string{"--admin-listen", admin, "--cluster-listen", peer}})
-	b := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", seqdserver.AddrForTest(t), "--join", peer}})
+	admin := ports.AddrForTest(t)
+	first, peer := t.TempDir(), ports.AddrForTest(t)
+	a := seqdserver.ForTest(t, seqdserver.Options{DataDir: first, Listen: ports.AddrForTest(t), Args: []string{"--admin-listen", admin, "--cluster-listen", peer}})
+	b := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", ports.AddrForTest(t), "--join", peer}})
 	must.OK(t, errors.Join(b.Kill9(), a.Kill9(), os.RemoveAll(first), a.Restart()))
 
 	conn, err := pgx.Connect(t.Context(), a.DSN())

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -15,7 +16,7 @@ import (
 func TestHarmlessSignals(t *testing.T) {
 	t.Parallel()
 	binary := seqdserver.BinaryForTest(t)
-	peers, err := seqdserver.FreePort()
+	peers, err := ports.Addr()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -27,7 +28,7 @@ const shuffleSecret = "5ec2e75ec2e75ec2e75ec2e75ec2e700"
 
 func startConsole(t *testing.T, dataDir string) *consoleServer {
 	t.Helper()
-	s := &consoleServer{t: t, admin: seqdserver.AddrForTest(t), peer: seqdserver.AddrForTest(t)}
+	s := &consoleServer{t: t, admin: ports.AddrForTest(t), peer: ports.AddrForTest(t)}
 	s.Server = seqdserver.ForTest(t, seqdserver.Options{DataDir: dataDir,
 		Args: []string{"--cluster-listen", s.peer, "--admin-listen", s.admin}})
 	return s

@@ -10,6 +10,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -60,7 +61,7 @@ func TestNoLockIsHeldWhileSeqdWaits(t *testing.T) {
 // TestHealthReflectsTimeLeft uses a sequence whose blocks are limited to a thousandth of its range.
 func TestHealthReflectsTimeLeft(t *testing.T) {
 	t.Parallel()
-	a, address := emptyBase(t, servers(t)[0], "short_block"), seqdserver.AddrForTest(t)
+	a, address := emptyBase(t, servers(t)[0], "short_block"), ports.AddrForTest(t)
 	run(t, a.dsn(), "CREATE SEQUENCE s MAXVALUE 1000000")
 	startFeeder(t, []string{"feed", "--every", "100ms", "--metrics", address, "--from", startSource(t).DSN(), "--to", a.dsn()})
 	await(t, a, "SELECT seqmax = 1000 FROM pg_sequence")

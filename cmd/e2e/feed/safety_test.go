@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -139,7 +140,7 @@ func TestBlockedSequence(t *testing.T) {
 	if _, err := forgotten.Exec(t.Context(), "BEGIN; SELECT setval('held', 280)").ReadAll(); err != nil {
 		t.Fatal(err)
 	}
-	address := seqdserver.AddrForTest(t)
+	address := ports.AddrForTest(t)
 	f := startFeeder(t, append(args, "--metrics", address))
 	awaitMetric(t, address, fmt.Sprintf(`seqd_feed_sequence_failing{database="blocked on %s",sequence="public.held"} 1`, a.Addr()))
 	awaitMetric(t, address, "seqd_feed_healthy 0")

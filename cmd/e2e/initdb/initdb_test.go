@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
@@ -54,7 +55,7 @@ type server struct {
 // start starts a server. If secret is not empty, it is the value of SEQD_PASSWORD.
 func start(t *testing.T, secret string, args ...string) *server {
 	t.Helper()
-	s := &server{t: t, addr: seqdserver.AddrForTest(t)}
+	s := &server{t: t, addr: ports.AddrForTest(t)}
 	cmd := seqdserver.Cmd(context.Background(), args...)
 	cmd.Env = append(cmd.Env, "SEQD_PASSWORD="+secret, "SEQD_LISTEN="+s.addr, "SEQD_SOCKET_DIR=off", "SEQD_CLUSTER_LISTEN=127.0.0.1:0")
 	var err error
@@ -206,7 +207,7 @@ func TestClusterInitializesOnce(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 	scripts := files(t, map[string]string{"1.sql": "create table t (id serial); insert into t default values; select pg_sleep(1.2)"})
-	peers := []string{seqdserver.AddrForTest(t), seqdserver.AddrForTest(t), seqdserver.AddrForTest(t)}
+	peers := []string{ports.AddrForTest(t), ports.AddrForTest(t), ports.AddrForTest(t)}
 	var nodes []*server
 	for i, addr := range peers {
 		storage := "--data-dir=" + t.TempDir()
@@ -260,7 +261,7 @@ func TestInvalidFlags(t *testing.T) {
 func TestHealthOfNodesThatCannotServe(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
-	peers := []string{seqdserver.AddrForTest(t), seqdserver.AddrForTest(t), seqdserver.AddrForTest(t)}
+	peers := []string{ports.AddrForTest(t), ports.AddrForTest(t), ports.AddrForTest(t)}
 	node := func(i int, dir string) *server {
 		return start(t, "", "--data-dir", dir, "--node-id", fmt.Sprint("n", i), "--cluster-listen", peers[i],
 			"--join", strings.Join(peers, ","), "--bootstrap-expect", "3")
@@ -288,7 +289,7 @@ func TestHealthOfNodesThatCannotServe(t *testing.T) {
 	await("leadership transferred", "cluster", "transfer", peers[1])
 	must.OK(t, last.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
 	emptied := t.TempDir()
-	lost := start(t, "", "--data-dir", emptied, "--node-id", "n2", "--cluster-listen", peers[2], "--join", seqdserver.AddrForTest(t)).await("not ready yet")
+	lost := start(t, "", "--data-dir", emptied, "--node-id", "n2", "--cluster-listen", peers[2], "--join", ports.AddrForTest(t)).await("not ready yet")
 	await(`degraded: node "n2"`, "health")
 	must.OK(t, lost.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 	node(2, emptied).await("ready:") // With its usual flags, the node rejoins.

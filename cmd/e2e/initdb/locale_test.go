@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -50,7 +51,7 @@ func TestLocale(t *testing.T) {
 // TestLocaleOfJoiningNode checks that a node which has only a locale counts as unused, and takes its cluster's locale.
 func TestLocaleOfJoiningNode(t *testing.T) {
 	t.Parallel()
-	addr, data := seqdserver.AddrForTest(t), t.TempDir()
+	addr, data := ports.AddrForTest(t), t.TempDir()
 	start(t, "", "--ephemeral", "--node-id=n0", "--cluster-listen", addr, "--image-locale=C.UTF-8").await("ready:")
 	args := []string{"--data-dir", data, "--node-id=n1", "--locale=en_US.UTF-8"}
 	must.OK(t, start(t, "", args...).await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))

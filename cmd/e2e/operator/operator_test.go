@@ -15,6 +15,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -99,19 +100,19 @@ func newRun(t *testing.T, archived bool) *run {
 var portsTaken atomic.Int32
 
 // choosePorts reserves ports, or counts from OPERATOR_PORT if that is set.
-func choosePorts(t *testing.T, n int) (ports []int) {
+func choosePorts(t *testing.T, n int) (chosen []int) {
 	for range n {
 		var port int
 		var err error
 		if first := os.Getenv("OPERATOR_PORT"); first == "" {
-			port, err = seqdserver.ReservePort()
+			port, err = ports.Reserve()
 		} else if port, err = strconv.Atoi(first); err == nil {
 			port += int(portsTaken.Add(1)) - 1
 		}
 		must.OK(t, err)
-		ports = append(ports, port)
+		chosen = append(chosen, port)
 	}
-	return ports
+	return chosen
 }
 
 func detectFeatures(t *testing.T, port int) features {

@@ -7,6 +7,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -45,7 +46,7 @@ func TestCrashesAndRestore(t *testing.T) {
 	var all []int64
 	dump := "CREATE SEQUENCE s MAXVALUE 1000000 CACHE 3; SECURITY LABEL ON SEQUENCE s IS 'values=shuffled'"
 	for range 2 {
-		listen, err := seqdserver.FreePort() // The clients keep dialing it while the server is down, so no other test may get it.
+		listen, err := ports.Addr() // The clients keep dialing it while the server is down, so no other test may get it.
 		must.OK(t, err)
 		server := seqdserver.ForTest(t, seqdserver.Options{
 			DataDir: filepath.Join(t.TempDir(), "data"), Listen: listen, Args: []string{"--cluster-listen", "off"},

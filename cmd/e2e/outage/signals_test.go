@@ -23,6 +23,7 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/netlab"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -196,7 +197,7 @@ type prometheus string
 // startPrometheus starts Prometheus with the shipped configuration and rules. Only the durations are shortened.
 func startPrometheus(t *testing.T, lab *netlab.Lab) prometheus {
 	const shipped = "examples/monitoring/"
-	dir, addr := t.TempDir(), seqdserver.AddrForTest(t)
+	dir, addr := t.TempDir(), ports.AddrForTest(t)
 	config := withHosts(t, seqdserver.Sources(t, manual.Path(t, shipped+"prometheus.yml")), lab.Addr(0), lab.Addr(1), lab.Addr(2))
 	config = replace(t, config, "scrape_interval: 15s", "scrape_interval: 2s") + "global: {evaluation_interval: 1s}\n"
 	rules := seqdserver.Sources(t, manual.Path(t, shipped+"seqd.rules.yml"))

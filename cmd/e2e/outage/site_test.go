@@ -16,6 +16,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/netlab"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -117,7 +118,7 @@ func (s *site) startClients(t *testing.T, programs []program) {
 
 // startHAProxy checks that the recipe loads without a warning, starts HAProxy with it, and returns the port.
 func (s *site) startHAProxy(t *testing.T, recipe []string) int {
-	port, err := seqdserver.ReservePort()
+	port, err := ports.Reserve()
 	must.OK(t, err)
 	text := replace(t, withHosts(t, strings.Join(recipe, "\n")+"\n", s.hosts()...), "bind :5433", fmt.Sprint("bind 127.0.0.1:", port))
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")

@@ -12,6 +12,7 @@ import (
 
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -44,7 +45,7 @@ type company struct {
 }
 
 func newCompany(t *testing.T) *company {
-	c := &company{t: t, dir: t.TempDir(), node: seqdserver.AddrForTest(t), eu: inPostgres(t, companyTables), us: inPostgres(t, companyTables)}
+	c := &company{t: t, dir: t.TempDir(), node: ports.AddrForTest(t), eu: inPostgres(t, companyTables), us: inPostgres(t, companyTables)}
 	c.start("old")
 	c.ids.exec(companySequences)
 	c.save("advance.sql", manual.Code(t, restorePage, restoreSection)[0])

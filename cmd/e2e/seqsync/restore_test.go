@@ -16,6 +16,7 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -103,7 +104,7 @@ func TestOldRestoreProcedure(t *testing.T) {
 			t.Parallel()
 			const parcels = "CREATE TABLE parcels (id bigserial PRIMARY KEY)"
 			shop, eu, us := inPostgres(t, shopSchema), inPostgres(t, parcels), inPostgres(t, parcels)
-			dir, clusterPort := t.TempDir(), seqdserver.AddrForTest(t)
+			dir, clusterPort := t.TempDir(), ports.AddrForTest(t)
 			data := filepath.Join(dir, "data")
 			old := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", clusterPort}})
 			ids := on(t, old, "postgres")
@@ -150,7 +151,7 @@ func TestOldRestoreProcedure(t *testing.T) {
 // arguments are pairs of old and new text.
 func followProcedure(t *testing.T, dir, omit string, replace ...string) {
 	t.Helper()
-	addr := seqdserver.AddrForTest(t)
+	addr := ports.AddrForTest(t)
 	replace = append(replace, "127.0.0.1:6433", addr, "port=6433", "port="+strings.TrimPrefix(addr, "127.0.0.1:"))
 	here := strings.NewReplacer(replace...)
 	text, err := os.ReadFile("testdata/procedure-0.5.0.txt")
@@ -176,7 +177,7 @@ func followProcedure(t *testing.T, dir, omit string, replace ...string) {
 
 // restoredSeqd returns a database of a restored seqd server, whose backup was taken after setup.
 func restoredSeqd(t *testing.T, setup string) *database {
-	dir, clusterPort := t.TempDir(), seqdserver.AddrForTest(t)
+	dir, clusterPort := t.TempDir(), ports.AddrForTest(t)
 	old := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", clusterPort}})
 	name := newDatabase(t, old.Port(), setup).name
 	seqd(t, 0, "backup", filepath.Join(dir, "backup"), "--node", clusterPort)

@@ -8,6 +8,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -55,7 +56,7 @@ func TestCrashAndRestore(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 	dir := t.TempDir()
-	port := seqdserver.AddrForTest(t)
+	port := ports.AddrForTest(t)
 	s, c := start(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", port}})
 	c.exec(createEvents)
 	o := &observer{}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -116,7 +117,7 @@ func TestAudit(t *testing.T) {
 
 func TestAheadOfClockMetric(t *testing.T) {
 	t.Parallel()
-	port := seqdserver.AddrForTest(t)
+	port := ports.AddrForTest(t)
 	_, c := start(t, seqdserver.Options{Args: []string{"--admin-listen", port}})
 	c.exec(createEvents)
 	c.exec("SELECT setval('events', seqd.value_at('events', now() + interval '1 hour')), nextval('events')")

@@ -6,6 +6,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -13,7 +14,7 @@ import (
 // feedFindsOverlap lets one of two fed sequences leave its block. It then stops seqd feed.
 func feedFindsOverlap(j *job) {
 	pg := pgserver.ForTest(j, pgserver.Options{})
-	address := seqdserver.AddrForTest(j)
+	address := ports.AddrForTest(j)
 	args := []string{"feed", "--every", "1s", "--from", seqdserver.ForTest(j, seqdserver.Options{}).DSN()}
 	for _, name := range []string{"a", "b"} {
 		j.session(pg.DSN("postgres"))("CREATE DATABASE " + name)

@@ -13,6 +13,7 @@ import (
 	"seqd/cmd/e2e/harness/bouncer"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -29,7 +30,7 @@ func TestWrongPort(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	f := &fixture{TB: t, ctx: ctx}
-	closed := seqdserver.AddrForTest(t)
+	closed := ports.AddrForTest(t)
 	f.allFail(f.open("postgres://app@%s/db", closed), closed+": connection refused")
 	web := httptest.NewServer(nil)
 	defer web.Close()
@@ -47,7 +48,7 @@ func testHosts(f *fixture) {
 	must.OK(f, standby.Restart())
 	f.fails(f.tip(pooled), "is a standby")
 
-	others := standby.Addr() + "," + seqdserver.AddrForTest(f)
+	others := standby.Addr() + "," + ports.AddrForTest(f)
 	err := f.tip(f.open("postgres://app@%s/postgres", others))
 	f.fails(err, standby.Addr()+": the server is a standby")
 	f.fails(err, "connection refused")
@@ -85,7 +86,7 @@ func testPasswords(f *fixture) {
 	}
 	write("old")
 	stores := []*Store{
-		f.open("postgres://keeper@%s,%s/postgres?passfile=%s", seqdserver.AddrForTest(f), f.server.Addr(), passfile),
+		f.open("postgres://keeper@%s,%s/postgres?passfile=%s", ports.AddrForTest(f), f.server.Addr(), passfile),
 		f.open("service=a servicefile=%s", services),
 	}
 	const password = "n@e/w#%&?"

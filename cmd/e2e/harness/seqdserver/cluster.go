@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/netlab"
+	"seqd/cmd/e2e/harness/ports"
 )
 
 // ClusterOptions configures a cluster.
@@ -88,8 +89,8 @@ func StartCluster(o ClusterOptions) (*Cluster, error) {
 		c.sql, c.peer = append(c.sql, h.Addr+":5433"), append(c.peer, h.Addr+":5533")
 	}
 	for len(c.sql) < o.Nodes {
-		sql, errSQL := FreePort()
-		peer, errPeer := FreePort()
+		sql, errSQL := ports.Addr()
+		peer, errPeer := ports.Addr()
 		if err := errors.Join(errSQL, errPeer); err != nil {
 			return nil, err
 		}

@@ -93,14 +93,6 @@ func BinaryForTest(tb testing.TB) string {
 	return bin
 }
 
-// AddrForTest returns the result of FreePort, or fails the test.
-func AddrForTest(tb testing.TB) string {
-	tb.Helper()
-	addr, err := FreePort()
-	must.OK(tb, err)
-	return addr
-}
-
 // RunForTest returns the result of Run, or fails the test.
 func RunForTest(tb testing.TB, args ...string) string {
 	tb.Helper()

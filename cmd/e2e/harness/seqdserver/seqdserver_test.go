@@ -3,44 +3,15 @@ package seqdserver
 import (
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
 )
 
 func TestMain(m *testing.M) { Main(m) }
-
-func TestConcurrentReservationsDiffer(t *testing.T) {
-	var seen sync.Map
-	var all sync.WaitGroup
-	for range 8 {
-		all.Go(func() {
-			for range blockSize / 4 { // Together they need a second block.
-				port, err := ReservePort()
-				if _, repeated := seen.LoadOrStore(port, true); err != nil || repeated || port%blockSize == 0 {
-					t.Errorf("got port %d (repeated: %t), error %v", port, repeated, err)
-				}
-			}
-		})
-	}
-	all.Wait()
-}
-
-func TestPortWithListenerIsNotFree(t *testing.T) {
-	port, err := ReservePort()
-	must.OK(t, err)
-	l, err := net.Listen("tcp", loopback(port))
-	must.OK(t, err)
-	defer l.Close()
-	if isFree(port) {
-		t.Errorf("port %d counts as free", port)
-	}
-}
 
 // TestStatusMatchesCommand checks that the harness sees the cluster as the command shows it.
 func TestStatusMatchesCommand(t *testing.T) {

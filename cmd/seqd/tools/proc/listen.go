@@ -11,16 +11,6 @@ import (
 // listenTimeout is how long a server may take to start. It allows for a heavily loaded machine.
 const listenTimeout = time.Minute
 
-// FreePort returns a TCP port on 127.0.0.1 that is currently unused.
-func FreePort() (int, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port, nil
-}
-
 // StartListening starts a server and waits until it accepts connections on the given port of 127.0.0.1. The server
 // is killed if this process exits first. If StartListening fails, no process is left running.
 func StartListening(cmd *exec.Cmd, port int) (*Process, error) {

@@ -57,8 +57,8 @@ func Start(ctx context.Context, o Options) (*Servers, error) {
 	s := &Servers{options: o, dir: dir}
 	for i := range o.Nodes {
 		n := &node{name: fmt.Sprintf("node%d", i+1)}
-		if n.sql, err = freePort(); err == nil && o.Nodes > 1 {
-			n.peer, err = freePort()
+		if n.sql, err = freePort(""); err == nil && o.Nodes > 1 {
+			n.peer, err = freePort(n.sql)
 		}
 		if err != nil {
 			return nil, errors.Join(err, s.Close())
@@ -100,16 +100,19 @@ func (s *Servers) awaitVoters(ctx context.Context) error {
 }
 
 // The servers listen on ports in this range. The range is below the kernel's ephemeral ports, so that no outgoing
-// connection can take a server's port while the server restarts.
+// connection can take a server's port while the server restarts. The tests use lower ports.
 const (
-	portMin = 10000
+	portMin = 28000
 	portMax = 32000
 )
 
-// freePort returns a loopback address whose port is currently unused.
-func freePort() (addr string, err error) {
+// freePort returns a loopback address whose port is currently unused, and differs from one that was just chosen.
+func freePort(chosen string) (addr string, err error) {
 	for range 100 {
 		addr = fmt.Sprintf("127.0.0.1:%d", portMin+rand.IntN(portMax-portMin))
+		if addr == chosen {
+			continue
+		}
 		var l net.Listener
 		if l, err = net.Listen("tcp", addr); err == nil {
 			return addr, l.Close()

@@ -8,17 +8,13 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/ports"
 )
 
 // TestReadableConnectionError checks that a connection error is one line, without pgconn's list of attempts.
 func TestReadableConnectionError(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	l.Close()
-	_, err = pgconn.Connect(context.Background(), "host=127.0.0.1 user=u password=secret port="+strconv.Itoa(port))
+	_, err := pgconn.Connect(context.Background(), "postgres://u:secret@"+ports.AddrForTest(t))
 	if err == nil {
 		t.Fatal("the connection succeeded, want an error")
 	}

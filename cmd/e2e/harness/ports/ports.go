@@ -1,4 +1,6 @@
-package seqdserver
+// Package ports reserves loopback ports for tests. A port that the kernel has chosen is safe only while its listener is
+// open, so a test uses this package if the port must stay free for a while, or if nothing may listen on it.
+package ports
 
 import (
 	"fmt"
@@ -6,13 +8,14 @@ import (
 	"os"
 	"sync"
 	"syscall"
+	"testing"
 )
 
-// Servers use ports below the kernel's ephemeral range, which starts at 32768. Before a server has started, and while
-// it is down, any outgoing connection could take an ephemeral port.
+// The ports are below the kernel's ephemeral range, which starts at 32768, because any outgoing connection could take
+// an ephemeral port. They are also below those from which seqd bench chooses for its servers.
 const (
 	firstPort = 10000
-	lastPort  = 32000
+	lastPort  = 28000
 	blockSize = 500
 	// maxBlocks limits the share of one process. It returns a port a second time only when it has used them all.
 	maxBlocks = 8
@@ -27,11 +30,15 @@ var reserved struct {
 	next   int // Index in ports.
 }
 
-// ReservePort returns an unused port that no other test will use.
-func ReservePort() (int, error) {
+// Reserve returns an unused port that no other test will use.
+func Reserve() (int, error) { return ReserveRange(1) }
+
+// ReserveRange is like Reserve for n consecutive ports, and returns the first.
+func ReserveRange(n int) (int, error) {
 	reserved.Lock()
 	defer reserved.Unlock()
-	for range blockSize {
+	first, found := 0, 0
+	for range 2 * blockSize {
 		if reserved.next == len(reserved.ports) && !claimBlock() {
 			reserved.next = 0
 		}
@@ -39,17 +46,34 @@ func ReservePort() (int, error) {
 			break
 		}
 		port := reserved.ports[reserved.next]
-		if reserved.next++; isFree(port) {
-			return port, nil
+		reserved.next++
+		if !isFree(port) {
+			continue
+		}
+		if port != first+found {
+			first, found = port, 0
+		}
+		if found++; found == n {
+			return first, nil
 		}
 	}
 	return 0, fmt.Errorf("no free port between %d and %d", firstPort, lastPort)
 }
 
-// FreePort returns a loopback address with a port from ReservePort.
-func FreePort() (string, error) {
-	port, err := ReservePort()
+// Addr returns a loopback address with a port from Reserve.
+func Addr() (string, error) {
+	port, err := Reserve()
 	return loopback(port), err
+}
+
+// AddrForTest returns the result of Addr, or fails the test.
+func AddrForTest(tb testing.TB) string {
+	tb.Helper()
+	addr, err := Addr()
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return addr
 }
 
 func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
