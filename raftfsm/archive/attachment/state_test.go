@@ -1,6 +1,10 @@
 package attachment
 
-import "testing"
+import (
+	"testing"
+
+	"seqd/engine"
+)
 
 // A copy of a data directory can log entries before it has a mark. They must not pass for the original's.
 func TestHistoryEndsWithTheTerm(t *testing.T) {
@@ -19,6 +23,23 @@ func TestFenceIsFinal(t *testing.T) {
 		s := State{Phase: Fenced}
 		if s.Apply(1, 1, &Note{Kind: kind}); s.Phase != Fenced {
 			t.Errorf("note %d leads to phase %d", kind, s.Phase)
+		}
+	}
+}
+
+// A restore skips a margin of reserved values, but has no margin for keys or for a new position.
+func TestOnlyChangesWaitForTheArchive(t *testing.T) {
+	for _, c := range []struct {
+		command engine.Command
+		change  bool
+	}{
+		{&engine.Allocate{}, true}, {&engine.SetVal{}, true}, {&engine.Commit{}, true},
+		{&engine.CreateDatabase{}, true}, {&engine.DropDatabase{}, true},
+		{&engine.Reserve{}, false}, {&engine.Release{}, false}, {&engine.Tick{}, false}, {&engine.Recheck{}, false},
+	} {
+		s := State{Phase: Attached}
+		if s.Executed(7, c.command, false, engine.Result{}); IsChange(c.command) != c.change || (s.Changed == 7) != c.change {
+			t.Errorf("%T in entry 7: IsChange is %t, want %t; the last change is entry %d", c.command, IsChange(c.command), c.change, s.Changed)
 		}
 	}
 }
