@@ -15,12 +15,13 @@ import (
 type overdueArchive struct {
 	log   *fakeLog
 	reach atomic.Int64
+	ahead atomic.Uint64 // Amount by which the state machine's epoch exceeds the allocator's.
 }
 
 func (x *overdueArchive) Cover(id engine.SequenceID) (attachment.Cover, bool) {
 	def, pos, _ := x.log.Sequence(id)
 	reach := sequence.State{LastValue: x.reach.Load(), IsCalled: true}
-	return attachment.Cover{Epoch: pos.Epoch, Margin: 800, Reach: reach, Excess: sequence.Skipped(def.Params, reach, pos.State)}, true
+	return attachment.Cover{Epoch: pos.Epoch + x.ahead.Load(), Margin: 800, Reach: reach, Excess: sequence.Skipped(def.Params, reach, pos.State)}, true
 }
 
 func (*overdueArchive) Overdue() *sqlstate.Error { return sqlstate.New(sqlstate.IOError, "overdue") }
@@ -66,7 +67,21 @@ func TestHeldValues(t *testing.T) {
 	}
 }
 
-// release gives back all of a sequence's unused values, or fails to.
+// The state machine applies a setval before the allocator learns of it. The cover then describes the new position, and
+// says nothing about the values that are held.
+func TestCoverOfLaterEpochReleasesNothing(t *testing.T) {
+	l := newFakeLog(t, DefaultPrelogMax, nil)
+	x := &overdueArchive{log: l}
+	l.a.archive = x
+	x.advance(1)
+	s := l.create("s", nil)
+	value(t, s, 1)
+	x.ahead.Store(1)
+	x.advance(1000)
+	_, _, err := s.Next(bounded(t), 1)
+	wantCode(t, err, sqlstate.IOError, "overdue")
+}
+
 func TestNodeCacheLeavesMarginToOthers(t *testing.T) {
 	l := newFakeLog(t, DefaultPrelogMax, nil)
 	x := &overdueArchive{log: l}
@@ -80,6 +95,7 @@ func TestNodeCacheLeavesMarginToOthers(t *testing.T) {
 	}
 }
 
+// release gives back all of a sequence's unused values, or fails to.
 func release(l *fakeLog, s *Sequence, succeeds bool) {
 	s.mu.Lock()
 	item, g := s.trimReserved(0)
