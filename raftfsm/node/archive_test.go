@@ -8,10 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/archive"
 	"seqd/raftfsm/archive/memstore"
+	"seqd/raftfsm/codec"
 	"seqd/raftfsm/peer"
 )
 
@@ -77,6 +80,35 @@ func TestArchiveOutageAcrossRestartsAndFailover(t *testing.T) {
 			if a := n.ArchiveStatus(); !n.Health().OK() || !a.Unavailable || a.Age < 2*archive.Timeout {
 				t.Errorf("%+v, %+v", n.Health(), a)
 			}
+		}
+	})
+}
+
+// A retry executes nothing, but its reply tells the client that the first attempt has succeeded.
+func TestRetryWaitsForTheArchive(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		leader := x.leader()
+		n := leader.node.Load()
+		slow := func(store func() error) error { time.Sleep(archive.Timeout / 4); return store() }
+		leader.config.Archive.Store.(*memstore.Faulty).OnAppend.Store(&slow)
+		attempt := func() {
+			id, c := codec.Request{Gateway: 77, Counter: 1}, &engine.Commit{Database: engine.PostgresDatabase}
+			if _, err := n.Execute(t.Context(), id, allocator.Held{}, c); err != nil {
+				t.Error(err)
+			}
+		}
+		lastChange := func() uint64 { _, index := n.LastChanges(); return index }
+		before := lastChange()
+		var first sync.WaitGroup
+		defer first.Wait()
+		first.Go(attempt)
+		eventually(t, "the first attempt is applied", func() bool { return lastChange() > before })
+		index := lastChange()
+		if n.Archived() >= index {
+			t.Fatal("the first attempt was archived before the retry")
+		}
+		if attempt(); n.Archived() < index {
+			t.Errorf("the retry has acknowledged entry %d, but the archive ends at %d", index, n.Archived())
 		}
 	})
 }
