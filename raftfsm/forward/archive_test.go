@@ -26,11 +26,16 @@ import (
 // fakeArchive implements ArchiveNode. An attached node knows of nothing that is archived.
 type fakeArchive struct {
 	attached atomic.Bool
+	awaited  atomic.Uint64 // Index of the last call of AwaitArchived.
 	failure  error
 }
 
-func (*fakeArchive) LastChanges() (catalog, all uint64)            { return 0, 0 }
-func (a *fakeArchive) AwaitArchived(context.Context, uint64) error { return a.failure }
+func (*fakeArchive) LastChanges() (catalog, all uint64) { return 0, 0 }
+
+func (a *fakeArchive) AwaitArchived(_ context.Context, index uint64) error {
+	a.awaited.Store(index)
+	return a.failure
+}
 
 func (a *fakeArchive) Archived() uint64 {
 	if a.attached.Load() {
@@ -65,6 +70,41 @@ func TestFollowerRemembersWhatIsArchived(t *testing.T) {
 		await(100, nil, 1)
 		await(101, errArchive, 2)
 		await(101, errArchive, 3)
+	})
+}
+
+func TestLeaderWaitsForTheRequestedIndex(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, nil)
+		c.lead(0)
+		for _, n := range c.nodes {
+			n.attached.Store(true)
+			index := uint64(100 + 10*n.i)
+			if err := n.backend.AwaitArchived(t.Context(), index); err != nil || c.nodes[0].awaited.Load() != index {
+				t.Errorf("node %d needs entry %d, and the leader has waited for %d: %v", n.i, index, c.nodes[0].awaited.Load(), err)
+			}
+		}
+	})
+}
+
+// A node can apply another session's change before it receives the reply to its own commit.
+func TestCommitProvesNothingAboutLaterEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, nil)
+		leader, follower := c.nodes[0], c.nodes[1]
+		var later uint64
+		c.intercept(kindCommit, func(_ int, send func() ([]byte, error)) ([]byte, error) {
+			reply, err := send()
+			later = leader.create(t, "later", nil).Epoch()
+			return reply, errors.Join(err, follower.WaitApplied(t.Context(), later))
+		})
+		c.lead(0)
+		leader.attached.Store(true)
+		follower.attached.Store(true)
+		follower.create(t, "own", nil)
+		if archived := follower.backend.Archived(); archived >= later {
+			t.Errorf("entry %d follows the commit, but the node regards entry %d as archived", later, archived)
+		}
 	})
 }
 
