@@ -156,11 +156,13 @@ type recorder struct {
 	t        *testing.T
 	f        *FSM
 	indexes  []uint64
+	term     uint64    // Term of the last command.
+	leased   [2]uint64 // Index and term of the last leader lease.
 	restored int
 }
 
-func (r *recorder) Applied(index, _ uint64, c engine.Command, _ engine.Result) {
-	r.indexes = append(r.indexes, index)
+func (r *recorder) Applied(index, term uint64, c engine.Command, _ engine.Result) {
+	r.indexes, r.term = append(r.indexes, index), term
 	commit, ok := c.(*engine.Commit)
 	if !ok {
 		return
@@ -176,7 +178,7 @@ func (r *recorder) Applied(index, _ uint64, c engine.Command, _ engine.Result) {
 	}
 }
 
-func (r *recorder) Leased(uint64, uint64, codec.Lease) {}
+func (r *recorder) Leased(index, term uint64, _ codec.Lease) { r.leased = [2]uint64{index, term} }
 
 func (r *recorder) Restored() { r.restored++ }
 
@@ -212,6 +214,20 @@ func TestFence(t *testing.T) {
 	}
 	if _, pos, ok := f.Sequence(engine.SequenceID{Database: 5, Sequence: 16384}); !ok || pos.Serial != 6 {
 		t.Errorf("position %+v", pos)
+	}
+}
+
+func TestObserverGetsIndexAndTerm(t *testing.T) {
+	f := New("c")
+	r := &recorder{t: t, f: f}
+	f.Observe(r)
+	data, err := codec.EncodeEntry(codec.Entry{Term: 3, Command: &engine.Recheck{}, Lease: &codec.Lease{Record: lease.Record{Holder: "a", Term: 3}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Apply(&raft.Log{Index: 6, Term: 3, Data: data})
+	if !reflect.DeepEqual(r.indexes, []uint64{6}) || r.term != 3 || r.leased != [2]uint64{6, 3} {
+		t.Errorf("entry 6 of term 3 was reported as command %v of term %d, and as lease %v", r.indexes, r.term, r.leased)
 	}
 }
 
