@@ -27,7 +27,15 @@ import (
 // roles is an in-memory implementation of Roles.
 type roles map[string]Role
 
-func (r roles) Role(name string, _ time.Time) (Role, bool) { role, ok := r[name]; return role, ok }
+// validUntil is the time after which the password of a role with Expired is invalid.
+var validUntil = time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func (r roles) Role(name string, now time.Time) (Role, bool) {
+	role, ok := r[name]
+	role.Expired = role.Expired && now.After(validUntil)
+	return role, ok
+}
+
 func (r roles) Member(user, role string) bool {
 	return user == role || (role == "staff" && user == "ann")
 }
