@@ -28,10 +28,11 @@ type session struct {
 	Session // Nil, except for the methods below.
 	client
 	table
-	db               *engine.Database
-	t                *engine.Table
-	denied, readOnly bool
-	notices          []string
+	db       *engine.Database
+	t        *engine.Table
+	denied   acl.Privileges // The privileges on t that the role lacks.
+	readOnly bool
+	notices  []string
 }
 
 func newSession(t *testing.T) *session {
@@ -63,8 +64,8 @@ func (s *session) RequireRelation(name parser.RangeVar) (engine.Relation, error)
 	return s.t, nil
 }
 
-func (s *session) CheckRelationPrivilege(engine.OID, acl.Privileges) error {
-	if s.denied {
+func (s *session) CheckRelationPrivilege(relation engine.OID, p acl.Privileges) error {
+	if relation == s.t.OID && p&^s.denied == 0 {
 		return namespace.Denied("permission denied")
 	}
 	return nil
@@ -169,17 +170,18 @@ func TestCopyFrom(t *testing.T) {
 // psql runs the rows of a script as SQL unless it has been asked for them, so the order of the checks matters.
 func TestRejectedCopy(t *testing.T) {
 	for _, c := range []struct {
-		sql                     string
-		code                    sqlstate.Code
-		denied, readOnly, asked bool
+		sql             string
+		code            sqlstate.Code
+		denied          acl.Privileges
+		readOnly, asked bool
 	}{
 		{sql: "COPY missing FROM STDIN", code: sqlstate.UndefinedTable},
 		{sql: "COPY failed FROM STDIN", code: sqlstate.UndefinedTable, asked: true},
 		{sql: "COPY t (c) FROM STDIN", code: sqlstate.UndefinedColumn},
-		{sql: "COPY t FROM STDIN", code: sqlstate.InsufficientPrivilege, denied: true},
+		{sql: "COPY t FROM STDIN", code: sqlstate.InsufficientPrivilege, denied: acl.Insert},
 		{sql: "COPY t FROM STDIN", code: sqlstate.ReadOnlySQLTransaction, readOnly: true},
 		{sql: "COPY t FROM STDIN (FREEZE)", code: sqlstate.ObjectNotInPrerequisiteState, asked: true},
-		{sql: "COPY t TO STDOUT", code: sqlstate.InsufficientPrivilege, denied: true},
+		{sql: "COPY t TO STDOUT", code: sqlstate.InsufficientPrivilege, denied: acl.Select},
 		{sql: "COPY (DELETE FROM t) TO STDOUT", code: sqlstate.FeatureNotSupported},
 	} {
 		s := newSession(t)

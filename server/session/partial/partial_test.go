@@ -27,11 +27,12 @@ var errRow = sqlstate.New(sqlstate.InvalidTextRepresentation, `invalid input "se
 // session is a session in restore mode. Its database has the sequence s, and the tables a and b with an identity column.
 type session struct {
 	*storebackend.Backend
-	tx                         *engine.Tx
-	notes                      Notes
-	denied, readOnly, ordinary bool
-	ahead                      bool    // The dump has had a row that is ahead of the keys of s.
-	commitErrs                 []error // Results of the next commits.
+	tx                 *engine.Tx
+	notes              Notes
+	denied             map[engine.OID]acl.Privileges // The privileges that the role lacks.
+	readOnly, ordinary bool
+	ahead              bool    // The dump has had a row that is ahead of the keys of s.
+	commitErrs         []error // Results of the next commits.
 }
 
 func newSession(t *testing.T) (*session, Tracker) {
@@ -68,8 +69,8 @@ func (s *session) LookUpRelation(name parser.RangeVar) (engine.Relation, bool) {
 	return s.Database().Relation(engine.PublicNamespace, name.Name)
 }
 
-func (s *session) CheckRelationPrivilege(engine.OID, acl.Privileges) error {
-	if s.denied {
+func (s *session) CheckRelationPrivilege(relation engine.OID, p acl.Privileges) error {
+	if p&^s.denied[relation] == 0 {
 		return sqlstate.New(sqlstate.InsufficientPrivilege, "permission denied")
 	}
 	return nil
@@ -104,18 +105,19 @@ func parse(t *testing.T, sql string) parser.Statement {
 
 func TestFailedStatementMarksItsTable(t *testing.T) {
 	for _, c := range []struct {
-		sql, want        string
-		denied, ordinary bool
+		sql, want string
+		denied    acl.Privileges
+		ordinary  bool
 	}{
 		{sql: "INSERT INTO a VALUES (1)", want: "a"},
 		{sql: "COPY b FROM STDIN", want: "b"},
 		{sql: "COPY b TO STDOUT"},
 		{sql: "INSERT INTO a DEFAULT VALUES"}, // The key would have come from the sequence.
-		{sql: "INSERT INTO a VALUES (1)", denied: true},
+		{sql: "INSERT INTO a VALUES (1)", denied: acl.Insert},
 		{sql: "INSERT INTO a VALUES (1)", ordinary: true},
 	} {
 		s, tracker := newSession(t)
-		s.denied, s.ordinary = c.denied, c.ordinary
+		s.denied, s.ordinary = map[engine.OID]acl.Privileges{tableA: c.denied}, c.ordinary
 		tracker.Failed(parse(t, c.sql), errRow)
 		if why := tracker.Tables().WhyIncomplete(tableA, false); (why != "") != (c.want == "a") || strings.Contains(why, "secret") {
 			t.Errorf("%+v: before the transaction ends, the reason for a is %q", c, why)
@@ -123,6 +125,18 @@ func TestFailedStatementMarksItsTable(t *testing.T) {
 		if got, _ := s.end(); got != c.want || !s.notes.IsEmpty() {
 			t.Errorf("%+v: marked %q", c, got)
 		}
+	}
+}
+
+func TestRoleMarksOnlyWhatItCanChange(t *testing.T) {
+	s, tracker := newSession(t)
+	s.denied = map[engine.OID]acl.Privileges{tableA: acl.Insert, sequenceS: acl.Update}
+	tracker.ChildFailed(parse(t, "CREATE TABLE child () INHERITS (a, b)"))
+	tracker.Failed(parse(t, "COPY sequence_keys FROM STDIN"), errRow)
+	marked, _ := s.end()
+	seq, _ := s.Database().SequenceByOID(sequenceS)
+	if cause := s.Database().Suspension(seq); marked != "b" || cause != "" {
+		t.Errorf("marked %q and suspended the sequence with %q; want only b to be marked", marked, cause)
 	}
 }
 
