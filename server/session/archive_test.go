@@ -22,13 +22,15 @@ type lagging struct {
 	server   *sessiontest.Server
 	archived atomic.Uint64
 	waits    atomic.Int64
-	down     atomic.Bool // Waits fail, and commits have an unknown outcome.
-	hung     atomic.Bool // Waits last until they are canceled.
+	awaited  atomic.Uint64 // Index of the last wait.
+	down     atomic.Bool   // Waits fail, and commits have an unknown outcome.
+	hung     atomic.Bool   // Waits last until they are canceled.
 }
 
 func (b *lagging) Archived() uint64 { return b.archived.Load() }
 
-func (b *lagging) AwaitArchived(ctx context.Context, _ uint64) error {
+func (b *lagging) AwaitArchived(ctx context.Context, index uint64) error {
+	b.awaited.Store(index)
 	if b.waits.Add(1); b.hung.Load() {
 		<-ctx.Done()
 		return ctx.Err()
@@ -142,6 +144,28 @@ func TestHeldOutputIsComplete(t *testing.T) {
 			}
 			if n := b.waits.Swap(0); n < 1 || n > 2 { // DDL can wait for a notice, and again at its end.
 				t.Errorf("%s: %d waits", sql, n)
+			}
+		}
+	}
+}
+
+// Each statement also reads older changes, which are unarchived too.
+func TestStatementWaitsForItsNewestRead(t *testing.T) {
+	b, c := startLagging(t)
+	for _, x := range []struct{ change, read string }{
+		{"insert into t values (43)", "table t"},
+		{"insert into t values (44)", "table t union all table emptied"},
+		{"insert into t values (45)", "table emptied union all table t"},
+		{"select setval('moved', 43)", "select last_value from moved union all table t"},
+		{"select nextval('keyed', 'b')", "select count(*) from sequence_keys union all table t"},
+		{"create sequence newest", "create sequence if not exists newest"},
+	} {
+		c.exec(x.change)
+		_, want := b.LastChanges()
+		for _, form := range bothProtocols {
+			b.awaited.Store(0)
+			if c.must(form(x.read)); b.awaited.Load() != want {
+				t.Errorf("%s: waited for entry %d, want %d (%s)", x.read, b.awaited.Load(), want, x.change)
 			}
 		}
 	}
