@@ -22,13 +22,13 @@ type offlineMemory struct {
 	leased  map[engine.OID]bool // The sequences for which Offline is true.
 	waits   int                 // Number of calls that would have waited for the leader.
 	locked  bool                // A session holds sequence locks.
-	pending int                 // Number of commands since the last call of AwaitOffline.
+	pending map[uint64]int      // Number of commands of each session since its last call of AwaitOffline.
 	await   func(ctx context.Context, notify func(*sqlstate.Error)) error
 }
 
 // newOfflineMemory returns a follower on which the sequences o and cached are offline, and s is strict.
 func newOfflineMemory(t *testing.T) *offlineMemory {
-	b := &offlineMemory{memory: newMemory(), leased: map[engine.OID]bool{}}
+	b := &offlineMemory{memory: newMemory(), leased: map[engine.OID]bool{}, pending: map[uint64]int{}}
 	b.run(t, `create sequence o; create sequence cached cache 2; create sequence s cache 10; create table t (x bigint);
 		create function next_o() returns text language sql as $$select 'id' || nextval('o')$$;
 		create function loop_o() returns bigint language plpgsql as $$declare v bigint; begin
@@ -86,19 +86,19 @@ func (b *offlineMemory) Unlock(uint64) { b.locked = false }
 
 func (b *offlineMemory) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error) {
 	if c != nil {
-		b.pending++
+		b.pending[owner]++
 	}
 	return b.memory.Commit(ctx, owner, c)
 }
 
 func (b *offlineMemory) DropDatabase(ctx context.Context, owner uint64, c *engine.DropDatabase) error {
-	b.pending++
+	b.pending[owner]++
 	return b.memory.DropDatabase(ctx, owner, c)
 }
 
-func (b *offlineMemory) AwaitOffline(ctx context.Context, _ uint64, notify func(*sqlstate.Error)) error {
-	pending := b.pending
-	if b.pending = 0; pending == 0 || b.await == nil {
+func (b *offlineMemory) AwaitOffline(ctx context.Context, owner uint64, notify func(*sqlstate.Error)) error {
+	pending := b.pending[owner]
+	if b.pending[owner] = 0; pending == 0 || b.await == nil {
 		return nil
 	}
 	return b.await(ctx, notify)
@@ -120,7 +120,7 @@ type offlineSequence struct {
 func (s offlineSequence) Offline() bool { return s.b.leased[s.oid] }
 
 func (s offlineSequence) SetVal(ctx context.Context, owner uint64, state sequence.State, seen uint64) (uint64, error) {
-	s.b.pending++
+	s.b.pending[owner]++
 	return s.Handle.SetVal(ctx, owner, state, seen)
 }
 
