@@ -52,7 +52,7 @@ const (
 	maxDistributeInterval = 100 * time.Millisecond
 )
 
-// take waits until the quota allows n more values, and deducts them from it. If ctx is canceled first, nothing is
+// take waits until the quota allows n more values, and deducts them from it. If ctx ends the wait, nothing is
 // deducted.
 func (q *Quota) take(ctx context.Context, n uint64, rate int64) error {
 	q.mu.Lock()

@@ -26,7 +26,8 @@ func testQuotaIsShared(t *testing.T) {
 	for _, step := range []uint64{1, 1, 50} {
 		go func() {
 			n := 0
-			for q.take(ctx, step, rate) == nil {
+			// A canceled session stops. It would otherwise get, without waiting, what the others have returned.
+			for ctx.Err() == nil && q.take(ctx, step, rate) == nil {
 				n += int(step)
 			}
 			got <- n
