@@ -421,3 +421,31 @@ func TestDecoderRejectsInvalidTries(t *testing.T) {
 		}
 	}
 }
+
+// TestFirstChangeCopies checks each way to modify a set as the first change of a decoded set, whose nodes have no owner.
+func TestFirstChangeCopies(t *testing.T) {
+	cycling := rules
+	cycling.Params.Cycle = true
+	for name, change := range map[string]func(*Set){
+		"Allocate":               func(s *Set) { _, _ = s.Allocate(rules, []string{"k"}, nil) },
+		"AllocateOnce":           func(s *Set) { _, _ = s.AllocateOnce(rules, "k", "new") },
+		"Load":                   func(s *Set) { s.Load(rules, "k", 9) },
+		"LoadRequest":            func(s *Set) { s.LoadRequest(rules, Request{"k", "new", 9}) },
+		"LoadRequest with CYCLE": func(s *Set) { s.LoadRequest(cycling, Request{"k", "new", 9}) },
+		"Delete":                 func(s *Set) { s.Delete("k") },
+		"Resume":                 func(s *Set) { s.Resume(ascending, 3) },
+	} {
+		original := &Set{}
+		original.LoadRequest(rules, Request{"k", "old", 1})
+		decoded, err := encode(original).decode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := decoded[0]
+		before := s.Snapshot()
+		change(s)
+		if want := encode(original); !reflect.DeepEqual(encode(before), want) || reflect.DeepEqual(encode(s), want) {
+			t.Errorf("%s has changed an earlier snapshot, or has not changed the set", name)
+		}
+	}
+}
