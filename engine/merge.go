@@ -27,7 +27,7 @@ func Conflicts(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID)
 			return true
 		}
 		old, ok := d.SequenceByOID(id.Sequence)
-		return !ok || old.Params != put.Sequence.Params || old.Offline() != put.Sequence.Offline() || !put.definesOnly()
+		return !ok || !allocatesLike(old, &put.Sequence) || !put.definesOnly()
 	case *CreateDatabase:
 		return id.Database == earlier.Template || id.Database == earlier.Database.OID
 	case *DropDatabase:
@@ -36,6 +36,12 @@ func Conflicts(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID)
 		return false
 	}
 	return true
+}
+
+// allocatesLike reports whether two definitions of a sequence agree in everything that can affect a reservation, or
+// what the state machine records about it.
+func allocatesLike(a, b *Sequence) bool {
+	return a.Params == b.Params && a.Offline() == b.Offline() && a.Options.ofValues() == b.Options.ofValues()
 }
 
 // definesOnly reports whether w changes the definition of an existing sequence without affecting its position.

@@ -49,6 +49,7 @@ func overtakenCommands(s *keyStore) map[string]overtakenCommand {
 		"rename":          {alter(func(w *PutSequence) { w.Sequence.Name = "renamed" }), "", "a"},
 		"increment":       {alter(func(w *PutSequence) { w.Sequence.Params.Increment = 2 }), "a", "a"},
 		"offline":         {alter(func(w *PutSequence) { w.Sequence.Options = &LabelOptions{Offline: 60} }), "a", "a"},
+		"retain":          {alter(func(w *PutSequence) { w.Sequence.Options = &LabelOptions{Retain: 60} }), "", "a"},
 		"restart":         {alter(func(w *PutSequence) { w.Position, w.Move = &sequence.State{LastValue: 9}, MoveTo }), "a", "a"},
 		"drop":            {commit(&DropSequence{OID: keyedA, Expect: a.Version}), "a", "a"},
 		"create":          {create.Commit(), "c", "c"},
@@ -112,6 +113,20 @@ func TestMergeEqualsLogOrder(t *testing.T) {
 				checkMerge(t, base.Store, slow.command, later, n)
 			}
 		})
+	}
+}
+
+// TestNewKindOfValuesConflicts checks a change that leaves the position alone. The state machine still records a
+// reservation differently before and after it.
+func TestNewKindOfValuesConflicts(t *testing.T) {
+	s := newKeyStore(t)
+	for _, kind := range []ValueKind{TimeValues, ShuffledValues} {
+		w := &PutSequence{Sequence: *s.seq(keyedA), Expect: s.seq(keyedA).Version}
+		w.Sequence.Options = &LabelOptions{Values: kind}
+		c := &Commit{Database: PostgresDatabase, Writes: []Write{w}}
+		if !Conflicts(c, map[OID]Write{keyedA: w}, s.catalog, mergeSequences[0]) {
+			t.Errorf("a reservation may overtake a change to values of kind %v", kind)
+		}
 	}
 }
 
