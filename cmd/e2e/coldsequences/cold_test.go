@@ -97,8 +97,11 @@ func TestFewCommits(t *testing.T) {
 			b.ExecParams("SELECT nextval('"+sequence+"')", nil, nil, nil, nil)
 		}},
 	}
+	if testskip.Shortened(t, testskip.MoreCases) {
+		cases = cases[:2]
+	}
 	for role, node := range map[string]int{"leader": leader, "follower": 1 - leader} {
-		for _, x := range testskip.Size(t, cases[:2], cases) {
+		for _, x := range cases {
 			t.Run(role+"/"+x.name, func(t *testing.T) {
 				conn := connect(t, c.DSN(node))
 				_, err := conn.Prepare(t.Context(), "next", "SELECT nextval($1)", nil)

@@ -68,7 +68,10 @@ var paths = map[string]func(s *session) []int64{
 
 func TestNoPathReturnsAPosition(t *testing.T) {
 	cases := []struct{ cache, order string }{{"1", "strict"}, {"7", "strict"}, {"1", "node"}, {"7", "node"}}
-	for _, c := range testskip.Size(t, cases[:1], cases) {
+	if testskip.Shortened(t, testskip.MoreCases) {
+		cases = cases[:1]
+	}
+	for _, c := range cases {
 		db := newDatabase(t, fmt.Sprintf(`CREATE TABLE t (id bigint GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME s CACHE %s), n int);
 			CREATE TABLE u (id bigint DEFAULT nextval('s'), n int);
 			SECURITY LABEL ON SEQUENCE s IS 'values=shuffled order=%s secret=%s'`, c.cache, c.order, vectorSecret))

@@ -134,7 +134,7 @@ func TestSuccessMeansSafe(t *testing.T) {
 	t.Parallel()
 	seed := testskip.Seed(t)
 	t.Logf("seed %d", seed)
-	r, cases := rand.New(rand.NewPCG(seed, 0)), testskip.Rounds(t, 30, 250)
+	r, cases := rand.New(rand.NewPCG(seed, 0)), max(30, testskip.Rounds(t, 30, 250))
 	from, to := inPostgres(t, "SELECT"), inPostgres(t, "SELECT")
 	var all []migration
 	for i := range cases {

@@ -5,7 +5,7 @@
 // which make test summarizes and make check then runs without -short. Missing handles a test that cannot run on this
 // machine at all, OnRequest one that only another make target runs, and Sequential one that the race detector omits.
 //
-// Two environment variables apply to all tests. SEQD_SEED is the first seed of every random test, and SEQD_SCALE
+// Two environment variables apply to all tests. SEQD_SEED is the first seed of the random tests, and SEQD_SCALE
 // multiplies the number of its rounds. To stay within its time limit, CI sets SEQD_SCALE=sample, which selects fewer
 // rounds and cases. SEQD_SCALE=full is the default.
 package testskip
