@@ -16,8 +16,8 @@ jobs:
     if: github.event.schedule != '47 4 * * 0'
     uses: ./.github/workflows/run.yml
     with:
-      # The nightly run has all seeds and combinations.
-      command: SEQD_SCALE=${{ github.event_name == 'schedule' && 'full' || 'sample' }} bash .ci/run
+      # The nightly run has all rounds and combinations, and new seeds.
+      command: ${{ github.event_name == 'schedule' && format('SEQD_SCALE=full SEQD_SEED={0}000', github.run_number) || '' }} bash .ci/run
 
   stress:
     if: github.event.schedule == '17 3 * * *'

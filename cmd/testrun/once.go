@@ -153,13 +153,19 @@ func (r *runner) runAll(ctx context.Context, jobs []job, atOnce int, hide *regex
 	var running sync.WaitGroup
 	slots := make(chan struct{}, atOnce)
 	for _, j := range jobs {
-		slots <- struct{}{}
+		if slots <- struct{}{}; ctx.Err() != nil {
+			break
+		}
 		running.Go(func() {
 			defer func() { <-slots }()
 			got := j.run(ctx)
 			mu.Lock()
 			defer mu.Unlock()
-			if ctx.Err() != nil || got.err == nil && r.only != "" && strings.Contains(got.output, noTests) {
+			if ctx.Err() != nil && got.err != nil { // This names a package that hangs.
+				fmt.Fprintf(r.out, "interrupted\t%s\t%.1fs\n", j.pkg, got.took.Seconds())
+				return
+			}
+			if got.err == nil && r.only != "" && strings.Contains(got.output, noTests) {
 				return
 			}
 			matched = true

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -50,12 +52,14 @@ func next(subjects []*subject, count int) *subject {
 // trial is a run of a subject.
 type trial struct {
 	*subject
-	order int // the value of -test.shuffle
+	order int    // the value of -test.shuffle
+	seed  string // the value of SEQD_SEED
 	result
 }
 
 // stress starts a new process for each run, so that a crash costs only one run, and each run has an order of its own.
-// An interrupt ends it early, with the report.
+// Unless SEQD_SEED is set, it also has its own seed.
+// An interrupt ends it early, with the report and an error.
 func (r *runner) stress(ctx context.Context) error {
 	if r.duration == 0 && r.count == 0 {
 		r.duration = defaultStress
@@ -80,21 +84,25 @@ func (r *runner) stress(ctx context.Context) error {
 			go func() { done <- r.try(ctx, s) }()
 		}
 		if running == 0 {
-			return r.report(all, time.Since(began))
+			return errors.Join(r.report(subjects, all, time.Since(began)), context.Cause(ctx))
 		}
-		if t := <-done; ctx.Err() == nil {
-			t.finished++
-			t.spent += t.took
-			t.unmatched = t.err == nil && strings.Contains(t.output, noTests)
-			r.announce(t, all.add(t))
+		t := <-done
+		if ctx.Err() != nil && t.err != nil { // This names a test that hangs.
+			_, unfinished := verdicts(t.output)
+			fmt.Fprintf(r.out, "interrupted\t%s\t%.1fs\t%s\n", t.pkg, t.took.Seconds(), strings.Join(unfinished, " "))
+			continue
 		}
+		t.finished++
+		t.spent += t.took
+		t.unmatched = t.err == nil && strings.Contains(t.output, noTests)
+		r.announce(t, all.add(t))
 	}
 }
 
 func (r *runner) try(ctx context.Context, s *subject) trial {
-	order := rand.IntN(1e9)
+	order, seed := rand.IntN(1e9), cmp.Or(os.Getenv("SEQD_SEED"), fmt.Sprint(rand.IntN(1e6)))
 	args := r.quickArgs("-test.v=test2json", fmt.Sprint("-test.shuffle=", order))
-	got := job{program: s.program, timeout: quickTimeout, args: args}.run(ctx)
+	got := job{program: s.program, timeout: quickTimeout, args: args, env: []string{"SEQD_SEED=" + seed}}.run(ctx)
 	if got.err != nil {
 		// The terminal sends Ctrl-C to the tests too, and they can end before this process has noticed it.
 		select {
@@ -102,7 +110,7 @@ func (r *runner) try(ctx context.Context, s *subject) trial {
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
-	return trial{s, order, got}
+	return trial{s, order, seed, got}
 }
 
 // announce reports the first failures of each test at once, and saves their output.

@@ -17,12 +17,11 @@ const marker = "\x16"
 // wholeProgram stands for the test when a program fails outside of any test, as in TestMain.
 const wholeProgram = "(outside the tests)"
 
-// verdicts returns, for each top-level test that ran, whether it failed. If the program crashed or hung without
-// reporting a failure, the tests that were running count as failed.
-func verdicts(got result) map[string]bool {
+// verdicts returns, for each top-level test that has ended, whether it failed. It also returns those that were still
+// running when the output ended.
+func verdicts(output string) (failed map[string]bool, unfinished []string) {
 	failed, running := map[string]bool{}, map[string]bool{}
-	blamed := false
-	for line := range strings.Lines(got.output) {
+	for line := range strings.Lines(output) {
 		_, state, ok := strings.Cut(line, marker)
 		fields := strings.Fields(state)
 		if !ok || len(fields) < 3 {
@@ -37,14 +36,23 @@ func verdicts(got result) map[string]bool {
 		case fields[1] == "PASS:", fields[1] == "FAIL:":
 			delete(running, test)
 			failed[test] = fields[1] == "FAIL:"
-			blamed = blamed || failed[test]
 		}
 	}
-	if got.err != nil && !blamed {
-		if len(running) == 0 {
-			running[wholeProgram] = true
-		}
-		maps.Copy(failed, running)
+	return failed, slices.Sorted(maps.Keys(running))
+}
+
+// judge is like verdicts for a whole run. If the program crashed or hung without reporting a failure, the tests that
+// were running count as failed.
+func judge(got result) map[string]bool {
+	failed, unfinished := verdicts(got.output)
+	if got.err == nil || slices.Contains(slices.Collect(maps.Values(failed)), true) {
+		return failed
+	}
+	if len(unfinished) == 0 {
+		unfinished = []string{wholeProgram}
+	}
+	for _, test := range unfinished {
+		failed[test] = true
 	}
 	return failed
 }
@@ -54,7 +62,8 @@ type tally struct {
 	*subject
 	test           string
 	runs, failures int
-	order          int // of the first run that failed
+	order          int    // of the first run that failed
+	seed           string // likewise
 	logs           []string
 }
 
@@ -63,7 +72,7 @@ type tallies map[[2]string]*tally
 
 // add counts a trial, and returns the tests that failed in it.
 func (all tallies) add(t trial) (failed []*tally) {
-	got := verdicts(t.result)
+	got := judge(t.result)
 	for _, test := range slices.Sorted(maps.Keys(got)) {
 		key := [2]string{t.pkg, test}
 		if all[key] == nil {
@@ -73,7 +82,7 @@ func (all tallies) add(t trial) (failed []*tally) {
 		c.runs++
 		if got[test] {
 			if c.failures == 0 {
-				c.order = t.order
+				c.order, c.seed = t.order, t.seed
 			}
 			c.failures++
 			failed = append(failed, c)
@@ -85,7 +94,7 @@ func (all tallies) add(t trial) (failed []*tally) {
 func (c *tally) rate() float64 { return float64(c.failures) / float64(c.runs) }
 
 // report prints the tests that failed, beginning with the highest rate. It returns an error if there are any.
-func (r *runner) report(all tallies, took time.Duration) error {
+func (r *runner) report(subjects []*subject, all tallies, took time.Duration) error {
 	var failed []*tally
 	var runs []int
 	total := 0
@@ -104,6 +113,9 @@ func (r *runner) report(all tallies, took time.Duration) error {
 	slices.Sort(runs)
 	fmt.Fprintf(r.out, "\n%d tests ran %d times in %v: each at least %d times, and half of them at least %d times.\n",
 		len(runs), total, took.Round(time.Second), runs[0], runs[len(runs)/2])
+	if n := len(slices.DeleteFunc(slices.Clone(subjects), func(s *subject) bool { return s.finished > 0 })); n > 0 {
+		fmt.Fprintf(r.out, "%d of %d packages did not complete a run in that time.\n", n, len(subjects))
+	}
 	if len(failed) == 0 {
 		fmt.Fprintln(r.out, "No test failed.")
 		return nil
@@ -115,12 +127,12 @@ func (r *runner) report(all tallies, took time.Duration) error {
 		fmt.Fprintf(r.out, "\n%s %s failed in %d of %d runs (%.3g%%).\n", c.pkg, c.test, c.failures, c.runs, 100*c.rate())
 		fmt.Fprintf(r.out, "  Output:            %s\n", strings.Join(c.logs, " "))
 		fmt.Fprintf(r.out, "  To repeat it:      %s\n", r.repeatCommand(c))
-		fmt.Fprintf(r.out, "  In the same order: %sgo test -short -count=1 -shuffle=%d ./%s\n", variables(), c.order, c.pkg)
+		fmt.Fprintf(r.out, "  In the same order: %sgo test -short -count=1 -shuffle=%d ./%s\n", c.variables(), c.order, c.pkg)
 	}
 	return fmt.Errorf("%d of %d tests failed at least once", len(failed), len(runs))
 }
 
-// repeatCommand returns a command that runs only this test, often enough to fail about five times at the same rate.
+// repeatCommand returns a command that runs only this test with the same seed, often enough to fail about five times at the same rate.
 func (r *runner) repeatCommand(c *tally) string {
 	flags := fmt.Sprintf("-count %d", 5*c.runs/c.failures)
 	if r.busy {
@@ -129,15 +141,13 @@ func (r *runner) repeatCommand(c *tally) string {
 	if c.test != wholeProgram {
 		flags += " -run ^" + c.test + "$$" // make turns $$ into $.
 	}
-	return fmt.Sprintf("%smake stress TESTFLAGS='%s ./%s'", variables(), flags, c.pkg)
+	return fmt.Sprintf("%smake stress TESTFLAGS='%s ./%s'", c.variables(), flags, c.pkg)
 }
 
-// variables returns the assignments of the seed and the scale that a command needs to repeat this run.
-func variables() (prefix string) {
-	for _, name := range []string{"SEQD_SEED", "SEQD_SCALE"} {
-		if value := os.Getenv(name); value != "" {
-			prefix += name + "=" + value + " "
-		}
+// variables returns the assignments of the seed and the scale that repeat the first failure.
+func (c *tally) variables() string {
+	if scale := os.Getenv("SEQD_SCALE"); scale != "" {
+		return fmt.Sprintf("SEQD_SEED=%s SEQD_SCALE=%s ", c.seed, scale)
 	}
-	return prefix
+	return fmt.Sprintf("SEQD_SEED=%s ", c.seed)
 }

@@ -116,7 +116,7 @@ func TestVerdicts(t *testing.T) {
 		{"TestMain fails", "#=== RUN   TestA\n#--- PASS: TestA (0s)\n#PASS\nleaked goroutines\n", exit,
 			map[string]bool{"TestA": false, wholeProgram: true}},
 	} {
-		if got := verdicts(result{output: strings.ReplaceAll(c.output, "#", marker), err: c.err}); !maps.Equal(got, c.want) {
+		if got := judge(result{output: strings.ReplaceAll(c.output, "#", marker), err: c.err}); !maps.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}
