@@ -65,11 +65,11 @@ func greet(c *Client) {
 	c.Conn.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 }
 
-// running is a test server listening on a loopback port.
+// running is a test server.
 type running struct {
 	*Server
 	t      testing.TB
-	addr   net.Addr
+	addr   net.Addr   // nil if the server has no listener
 	served chan error // receives the result of Serve
 }
 
@@ -84,14 +84,22 @@ func start(t testing.TB, cfg Config) *running {
 
 func startOn(t testing.TB, cfg Config, ln net.Listener) *running {
 	t.Helper()
+	r := startInMemory(t, cfg)
+	r.addr, r.served = ln.Addr(), make(chan error, 1)
+	go func() { r.served <- r.Serve(ln) }()
+	return r
+}
+
+// startInMemory starts a server without a listener. Its clients connect through pipes, so it can run in virtual time.
+func startInMemory(t testing.TB, cfg Config) *running {
+	t.Helper()
 	if cfg.Handler == nil {
 		cfg.Handler = handlerFunc(nullSession)
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	r := &running{Server: New(cfg), t: t, addr: ln.Addr(), served: make(chan error, 1)}
-	go func() { r.served <- r.Serve(ln) }()
+	r := &running{Server: New(cfg), t: t}
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 		defer cancel()
@@ -121,10 +129,19 @@ type peer struct {
 	*pgproto3.Frontend
 }
 
+func (r *running) open() (net.Conn, error) {
+	if r.addr != nil {
+		return net.Dial(r.addr.Network(), r.addr.String())
+	}
+	client, conn := net.Pipe()
+	go r.ServeConn(conn)
+	return client, nil
+}
+
 // dial connects and sends nothing.
 func (r *running) dial() *peer {
 	r.t.Helper()
-	conn, err := net.Dial(r.addr.Network(), r.addr.String())
+	conn, err := r.open()
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -11,7 +11,9 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -128,18 +130,34 @@ func TestPending(t *testing.T) {
 	expect[*pgproto3.AuthenticationOk](idle[1])
 }
 
+// TestAuthTimeout checks that the timeout closes a connection whose startup packet is missing or incomplete.
 func TestAuthTimeout(t *testing.T) {
 	s := start(t, Config{AuthTimeout: 30 * time.Millisecond})
-	p, _ := s.login(v30)
 	s.dial().expectEnd()
 	dripping := s.dial()
 	if _, err := dripping.conn.Write([]byte{0, 0, 0}); err != nil {
 		t.Fatal(err)
 	}
-	dripping.expectEnd()
-	// The session that started earlier must not be affected by the timeout.
-	p.send(&pgproto3.Query{})
-	expect[*pgproto3.CommandComplete](p)
+	// If the timeout expires before the server has read the bytes, the kernel resets the connection.
+	if n, err := dripping.conn.Read(make([]byte, 1)); n != 0 || err != io.EOF && !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("got %d bytes, %v; want a closed connection", n, err)
+	}
+}
+
+// TestAuthTimeoutSparesSessions checks that the timeout does not affect a client that has logged in.
+func TestAuthTimeoutSparesSessions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, Config{AuthTimeout: time.Second})
+		p, _ := s.login(v30)
+		s.dial().expectEnd()
+		dripping := s.dial()
+		if _, err := dripping.conn.Write([]byte{0, 0, 0}); err != nil {
+			t.Fatal(err)
+		}
+		dripping.expectEnd()
+		p.send(&pgproto3.Query{})
+		expect[*pgproto3.CommandComplete](p)
+	})
 }
 
 // passwordAuth asks for the password "secret".
@@ -173,10 +191,11 @@ func TestAuthenticator(t *testing.T) {
 	login(&pgproto3.Query{String: "select 1"}).expectFatal("08P01", "expected password response, got message type 81")
 
 	// Like PostgreSQL, the server closes the connection without a message when authentication times out.
-	s = start(t, Config{Authenticator: passwordAuth{}, AuthTimeout: 30 * time.Millisecond})
-	p := s.connect(v30)
-	expect[*pgproto3.AuthenticationCleartextPassword](p)
-	p.expectEnd()
+	synctest.Test(t, func(t *testing.T) {
+		p := startInMemory(t, Config{Authenticator: passwordAuth{}, AuthTimeout: time.Second}).connect(v30)
+		expect[*pgproto3.AuthenticationCleartextPassword](p)
+		p.expectEnd()
+	})
 }
 
 // TestShutdown checks that Shutdown ends connections in every state: idle, busy and not yet authenticated.
