@@ -120,6 +120,20 @@ func (c idleSession) answer() error {
 // start starts a server with the given rules and user name maps. An empty string means no file.
 func start(t *testing.T, rules, maps string, change func(*server.Config)) *running {
 	t.Helper()
+	r := startInMemory(t, rules, maps, change)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.addr = ln.Addr().(*net.TCPAddr)
+	go func() { _ = r.Serve(ln) }() // ends with Shutdown
+	return r
+}
+
+// startInMemory is like start, but the server has no listener. The dial method then uses a pipe, so the test can run
+// in virtual time.
+func startInMemory(t *testing.T, rules, maps string, change func(*server.Config)) *running {
+	t.Helper()
 	r := &running{t: t}
 	dir := t.TempDir()
 	var err error
@@ -155,12 +169,6 @@ func start(t *testing.T, rules, maps string, change func(*server.Config)) *runni
 		change(&serverConfig)
 	}
 	r.Server = server.New(serverConfig)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.addr = ln.Addr().(*net.TCPAddr)
-	go func() { _ = r.Serve(ln) }() // ends with Shutdown
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 		defer cancel()
@@ -239,10 +247,24 @@ func (r *running) outcome(a attempt) string {
 	return err.Error()
 }
 
+// loopbackPipe is the server's end of a pipe. It has a TCP address, so that "host" rules match it.
+type loopbackPipe struct{ net.Conn }
+
+func (loopbackPipe) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
+
+func (r *running) open() (net.Conn, error) {
+	if r.addr != nil {
+		return net.Dial("tcp", r.addr.String())
+	}
+	client, conn := net.Pipe()
+	go r.ServeConn(loopbackPipe{conn})
+	return client, nil
+}
+
 // dial connects and sends nothing.
 func (r *running) dial() net.Conn {
 	r.t.Helper()
-	conn, err := net.Dial("tcp", r.addr.String())
+	conn, err := r.open()
 	if err == nil {
 		err = conn.SetDeadline(time.Now().Add(20 * time.Second))
 	}
