@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -323,26 +324,26 @@ func TestStaleness(t *testing.T) {
 }
 
 func TestStatementTimeoutAndCancel(t *testing.T) {
-	m := newMemory()
-	expect(t, play(t, m, simple("set statement_timeout = 20"), simple("select pg_sleep(60)"), simple("select 1")),
-		"CommandComplete SET", "ReadyForQuery I",
-		"RowDescription", "ERROR 57014 canceling statement due to statement timeout", "ReadyForQuery I",
-		"RowDescription", `DataRow "1"`, "CommandComplete SELECT 1", "ReadyForQuery I")
-	c := &script{in: []pgproto3.FrontendMessage{simple("select pg_sleep(60)")}}
-	s := open(t, m, c)
-	s.Cancel() // Ignored, because no statement is running.
-	go func() {
-		for s.interrupt.Pending() == nil { // Retry, because the statement may not have started yet.
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory()
+		expect(t, play(t, m, simple("set statement_timeout = 20"), simple("select pg_sleep(60)"), simple("select 1")),
+			"CommandComplete SET", "ReadyForQuery I",
+			"RowDescription", "ERROR 57014 canceling statement due to statement timeout", "ReadyForQuery I",
+			"RowDescription", `DataRow "1"`, "CommandComplete SELECT 1", "ReadyForQuery I")
+		c := &script{in: []pgproto3.FrontendMessage{simple("select pg_sleep(60)")}}
+		s := open(t, m, c)
+		s.Cancel() // Ignored, because no statement is running.
+		go func() {
+			synctest.Wait() // The statement is sleeping.
 			s.Cancel()
-			time.Sleep(time.Millisecond)
+		}()
+		if _, err := runSession(t, s); err != io.EOF {
+			t.Fatal(err)
 		}
-	}()
-	if _, err := runSession(t, s); err != io.EOF {
-		t.Fatal(err)
-	}
-	if got := c.answers[len(c.answers)-2]; got != "ERROR 57014 canceling statement due to user request" {
-		t.Error(got)
-	}
+		if got := c.answers[len(c.answers)-2]; got != "ERROR 57014 canceling statement due to user request" {
+			t.Error(got)
+		}
+	})
 }
 
 func TestLockTimeout(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -21,6 +22,47 @@ func pausable(t *testing.T) (*Session, func(...pgproto3.FrontendMessage) []strin
 			t.Fatal(err)
 		}
 		return c.answers
+	}
+}
+
+// TestStatementTimeout checks that each statement in a Query message gets the full timeout, using the setting's
+// value when that statement starts.
+func TestStatementTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timedOut = "ERROR 57014 canceling statement due to statement timeout"
+		for _, c := range []struct {
+			set, sql, want string
+			takes          time.Duration
+		}{
+			{"SET statement_timeout = 100", "SET statement_timeout = 0; SELECT pg_sleep(0.2)", "CommandComplete SELECT 1", 200 * time.Millisecond},
+			{"SET statement_timeout = 300", "SELECT pg_sleep(0.2); SELECT pg_sleep(0.2)", "CommandComplete SELECT 1", 400 * time.Millisecond},
+			{"SET statement_timeout = 0", "SET statement_timeout = 50; SELECT pg_sleep(5)", timedOut, 50 * time.Millisecond},
+			{"SET statement_timeout = 50", "SELECT pg_sleep(5)", timedOut, 50 * time.Millisecond},
+		} {
+			began := time.Now()
+			got := play(t, newMemory(), simple(c.set), simple(c.sql))
+			if took := time.Since(began); got[len(got)-2] != c.want || took != c.takes {
+				t.Errorf("%s; then %s: got %q after %v, want %q after %v", c.set, c.sql, got, took, c.want, c.takes)
+			}
+		}
+	})
+}
+
+// TestPipelineStopsIdleTimer checks that the first message of a pipeline stops an idle timer that is running.
+func TestPipelineStopsIdleTimer(t *testing.T) {
+	for begin, ready := range map[string]string{
+		"SET idle_session_timeout = 100":                       "ReadyForQuery I",
+		"SET idle_in_transaction_session_timeout = 100; BEGIN": "ReadyForQuery T",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, send := pausable(t)
+			send(simple(begin))
+			time.Sleep(99 * time.Millisecond)
+			expect(t, send(&pgproto3.Parse{Query: "SELECT 1"}, &pgproto3.Flush{}), "ParseComplete")
+			time.Sleep(time.Second)
+			expect(t, send()) // Run the session without input, as a timer would.
+			expect(t, send(&pgproto3.Sync{}), ready)
+		})
 	}
 }
 
