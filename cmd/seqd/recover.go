@@ -19,9 +19,8 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// probeTimeout limits each of the two steps of checking a member of the old cluster: connecting, and requesting its
-// status.
-var probeTimeout = 3 * time.Second
+// These timeouts limit the two steps of checking a member of the old cluster: connecting, and requesting its status.
+var probeDialTimeout, probeStatusTimeout = 3 * time.Second, 3 * time.Second
 
 // recoverCluster implements the command "seqd cluster recover", which creates a new cluster from one node's data.
 // With --dry-run, or without --yes, it only shows what it would do.
@@ -106,12 +105,12 @@ type probe struct {
 // status, but only to make the output more informative. That request can fail for a member that is up, for example
 // if the member is paused or uses other certificates.
 func probeMember(t *peer.Transport, addr string) probe {
-	conn, err := net.DialTimeout("tcp", addr, probeTimeout)
+	conn, err := net.DialTimeout("tcp", addr, probeDialTimeout)
 	if err != nil {
 		return probe{err: err}
 	}
 	_ = conn.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), probeStatusTimeout)
 	defer cancel()
 	status, err := t.Admin(addr).StatusHere(ctx)
 	return probe{accepts: true, status: status, err: err}

@@ -34,8 +34,8 @@ func TestRecoverRequiresMembersDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer down.Close()
-	defer func(old time.Duration) { probeTimeout = old }(probeTimeout)
-	probeTimeout = time.Second
+	defer func(dial, status time.Duration) { probeDialTimeout, probeStatusTimeout = dial, status }(probeDialTimeout, probeStatusTimeout)
+	probeDialTimeout, probeStatusTimeout = time.Minute, 100*time.Millisecond // No member answers a status request.
 	transport, _, err := dialer(nil, nil)
 	if err != nil {
 		t.Fatal(err)
