@@ -276,8 +276,8 @@ func leftBehind() string {
 // raft's network transport works over the cluster port.
 func TestRaftLayer(t *testing.T) {
 	a, b := listen(t, node("a")), listen(t, node("b"))
-	left := raft.NewNetworkTransport(a.RaftLayer(), 3, time.Second, io.Discard)
-	right := raft.NewNetworkTransport(b.RaftLayer(), 3, time.Second, io.Discard)
+	left := raft.NewNetworkTransport(a.RaftLayer(), 3, testTimeout, io.Discard)
+	right := raft.NewNetworkTransport(b.RaftLayer(), 3, testTimeout, io.Discard)
 	defer left.Close()
 	answered := make(chan struct{})
 	go func() {
