@@ -33,7 +33,7 @@ func TestOneProc(t *testing.T) {
 	// load makes frequent round trips, and reports whether the process has dropped to one P within the given time.
 	load := func(span time.Duration) bool {
 		for end := time.Now().Add(span); time.Now().Before(end); time.Sleep(time.Millisecond) {
-			for range 10 {
+			for range 100 { // One batch makes round trips count as frequent, however slowly this loop runs.
 				oneproc.Count(oneproc.Append)
 			}
 			if ask(t, light, 'a'); runtime.GOMAXPROCS(0) == 1 {
