@@ -2,20 +2,27 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 var (
-	fuzzer   = regexp.MustCompile(`(?m)^func (Fuzz\w*)\(\w+ \*testing\.F\)`)
-	progress = regexp.MustCompile(`^fuzz: elapsed|not built with coverage|^PASS\n`)
+	fuzzer     = regexp.MustCompile(`(?m)^func (Fuzz\w*)\(\w+ \*testing\.F\)`)
+	inputCount = regexp.MustCompile(`^[1-9]\d*x$`)
+	progress   = regexp.MustCompile(`^fuzz: elapsed|not built with coverage|^PASS\n`)
 )
 
 // fuzz runs one fuzzer at a time, because each uses all cores. New inputs go to the cache that go test -fuzz uses.
 func (r *runner) fuzz(ctx context.Context) error {
+	if _, err := time.ParseDuration(r.fuzzTime); err != nil && !inputCount.MatchString(r.fuzzTime) {
+		return fmt.Errorf("-time is %q, but must be a number of inputs such as 500x, or a time such as 10m", r.fuzzTime)
+	}
 	programs, err := list(ctx, r.patterns...)
 	if err != nil {
 		return err
@@ -47,6 +54,9 @@ func (r *runner) fuzz(ctx context.Context) error {
 				"-test.fuzzminimizetime=10x", "-test.fuzzcachedir=" + inputs}
 			jobs = append(jobs, job{program: built[0], args: args, fuzzer: name})
 		}
+	}
+	if len(jobs) == 0 {
+		return errors.New("no fuzzer is selected; check the packages and -run")
 	}
 	return r.runAll(ctx, jobs, 1, progress)
 }

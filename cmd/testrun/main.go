@@ -28,6 +28,8 @@ import (
 	"runtime"
 	"syscall"
 	"time"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // runner holds the options of a run.
@@ -68,6 +70,9 @@ func run(ctx context.Context, out io.Writer, args []string) error {
 	if err := r.parse(args[0], args[1:]); err != nil {
 		return err
 	}
+	if err := testskip.Check(); err != nil {
+		return err
+	}
 	if r.busy {
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
@@ -85,11 +90,11 @@ func (r *runner) parse(mode string, args []string) error {
 	flags.BoolVar(&r.busy, "busy", false, "keep every core busy meanwhile")
 	switch mode {
 	case "stress":
-		flags.DurationVar(&r.duration, "time", 0, "start no more runs after this time (default 10m, or no limit with -count)")
-		flags.IntVar(&r.count, "count", 0, "run each test this many times")
+		flags.DurationVar(&r.duration, "time", 0, "start no more runs after this time (if 0: 10m, or no limit with -count)")
+		flags.IntVar(&r.count, "count", 0, "run each package this many times")
 	case "fuzz":
 		// The default is a number of inputs, because Go's fuzzer sometimes fails when its time runs out.
-		flags.StringVar(&r.fuzzTime, "time", "30000x", "the number of inputs or the time for each fuzzer")
+		flags.StringVar(&r.fuzzTime, "time", "30000x", "for each fuzzer, a number of inputs (500x) or a time (10m)")
 		flags.BoolVar(&r.guided, "guided", true, "guide the fuzzers by coverage, which requires compiling every package again")
 	}
 	for len(args) > 0 {

@@ -104,7 +104,7 @@ func (r *runner) deferred(ctx context.Context) error {
 	for _, p := range programs {
 		var tests []string
 		for _, d := range left {
-			if d.dir == p.dir && d.why != testskip.NotSampled && only.MatchString(d.test) {
+			if d.dir == p.dir && !(d.why == testskip.NotSampled && testskip.Sampling()) && only.MatchString(d.test) {
 				tests = append(tests, d.test)
 			}
 		}
@@ -191,7 +191,8 @@ func (r *runner) print(j job, got result, hide *regexp.Regexp) {
 	var b strings.Builder
 	for line := range strings.Lines(got.output) {
 		if hide == nil && got.err != nil || hide != nil && !hide.MatchString(line) {
-			b.WriteString(line)
+			// A fuzzer's command to repeat a failure assumes the package's directory.
+			b.WriteString(strings.Replace(line, "go test -run=Fuzz", "go test ./"+j.pkg+" -run=Fuzz", 1))
 		}
 	}
 	name := strings.TrimSpace(j.pkg + " " + j.fuzzer)

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -72,7 +74,7 @@ func (r *runner) stress(ctx context.Context) error {
 	for _, p := range programs {
 		subjects = append(subjects, &subject{program: p})
 	}
-	fmt.Fprintf(r.out, "Repeating the quick tests of %d packages. To stop early and see the report, press Ctrl-C.\n", len(subjects))
+	fmt.Fprintf(r.out, "Repeating the quick tests. A run that hangs fails after %v. To stop early and see the report, press Ctrl-C.\n", quickTimeout)
 	all, began, done := tallies{}, time.Now(), make(chan trial)
 	for running := 0; ; running-- {
 		for ; running < programsAtOnce && ctx.Err() == nil && (r.duration == 0 || time.Since(began) < r.duration); running++ {
@@ -87,9 +89,8 @@ func (r *runner) stress(ctx context.Context) error {
 			return errors.Join(r.report(subjects, all, time.Since(began)), context.Cause(ctx))
 		}
 		t := <-done
-		if ctx.Err() != nil && t.err != nil { // This names a test that hangs.
-			_, unfinished := verdicts(t.output)
-			fmt.Fprintf(r.out, "interrupted\t%s\t%.1fs\t%s\n", t.pkg, t.took.Seconds(), strings.Join(unfinished, " "))
+		if ctx.Err() != nil && t.err != nil {
+			r.interrupted(t)
 			continue
 		}
 		t.finished++
@@ -113,21 +114,34 @@ func (r *runner) try(ctx context.Context, s *subject) trial {
 	return trial{s, order, seed, got}
 }
 
-// announce reports the first failures of each test at once, and saves their output.
+// announce reports the first failures of each test at once.
 func (r *runner) announce(t trial, failed []*tally) {
 	for _, f := range failed {
-		if f.failures > logsPerTest {
-			continue
+		if f.failures <= logsPerTest {
+			f.logs = append(f.logs, t.save())
+			fmt.Fprintf(r.out, "FAIL\t%s %s\t%s\n", f.pkg, f.test, f.logs[len(f.logs)-1])
 		}
-		log := filepath.Join(stressLogs, fmt.Sprintf("%s-%d.log", strings.ReplaceAll(t.pkg, "/", "-"), t.order))
-		err := os.MkdirAll(stressLogs, 0o755)
-		if err == nil {
-			err = os.WriteFile(log, fmt.Appendln([]byte(strings.ReplaceAll(t.output, marker, "")), t.err), 0o644)
-		}
-		if err != nil {
-			log = fmt.Sprintf("not saved: %v", err)
-		}
-		f.logs = append(f.logs, log)
-		fmt.Fprintf(r.out, "FAIL\t%s %s\t%s\n", f.pkg, f.test, log)
 	}
+}
+
+// interrupted names the tests that were running, because one of them may hang. The run is not counted, because the
+// interrupt also stops the tests' servers.
+func (r *runner) interrupted(t trial) {
+	ended, unfinished := verdicts(t.output)
+	fmt.Fprintf(r.out, "interrupted\t%s\t%.1fs\t%s\n", t.pkg, t.took.Seconds(), strings.Join(unfinished, " "))
+	for _, test := range slices.Sorted(maps.Keys(ended)) {
+		if ended[test] {
+			fmt.Fprintf(r.out, "FAIL\t%s %s\t%s\t(perhaps because of the interrupt)\n", t.pkg, test, t.save())
+		}
+	}
+}
+
+// save writes the output to a file, and returns its name or the error.
+func (t trial) save() string {
+	log := filepath.Join(stressLogs, fmt.Sprintf("%s-%d.log", strings.ReplaceAll(t.pkg, "/", "-"), t.order))
+	text := fmt.Appendln([]byte(strings.ReplaceAll(t.output, marker, "")), t.err)
+	if err := cmp.Or(os.MkdirAll(stressLogs, 0o755), os.WriteFile(log, text, 0o644)); err != nil {
+		return fmt.Sprintf("not saved: %v", err)
+	}
+	return log
 }

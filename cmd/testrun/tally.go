@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -41,14 +42,18 @@ func verdicts(output string) (failed map[string]bool, unfinished []string) {
 	return failed, slices.Sorted(maps.Keys(running))
 }
 
-// judge is like verdicts for a whole run. If the program crashed or hung without reporting a failure, the tests that
-// were running count as failed.
+// ownPanic matches the report of a panic in a test's own goroutine, for which that test has already failed.
+var ownPanic = regexp.MustCompile(`(?m)^panic: (?s:.*?) \[recovered`)
+
+// judge is like verdicts for a whole run. If the program hung, or crashed in another goroutine, the tests that were
+// running count as failed.
 func judge(got result) map[string]bool {
 	failed, unfinished := verdicts(got.output)
-	if got.err == nil || slices.Contains(slices.Collect(maps.Values(failed)), true) {
+	explained := slices.Contains(slices.Collect(maps.Values(failed)), true)
+	if got.err == nil || explained && ownPanic.MatchString(got.output) {
 		return failed
 	}
-	if len(unfinished) == 0 {
+	if !explained && len(unfinished) == 0 {
 		unfinished = []string{wholeProgram}
 	}
 	for _, test := range unfinished {
@@ -108,11 +113,11 @@ func (r *runner) report(subjects []*subject, all tallies, took time.Duration) er
 		runs, total = append(runs, c.runs), total+c.runs
 	}
 	if total == 0 {
-		return errors.New("no test ran to its end; if -run is set, check that it matches a test that make test does not skip")
+		return errors.New("no test ran to its end: they were interrupted, or make test skips them, or -run matches none")
 	}
 	slices.Sort(runs)
-	fmt.Fprintf(r.out, "\n%d tests ran %d times in %v: each at least %d times, and half of them at least %d times.\n",
-		len(runs), total, took.Round(time.Second), runs[0], runs[len(runs)/2])
+	fmt.Fprintf(r.out, "\nTime: %v. Tests: %d. Runs: %d in all; for each test, at least %d, with a median of %d.\n",
+		took.Round(time.Second), len(runs), total, runs[0], runs[len(runs)/2])
 	if n := len(slices.DeleteFunc(slices.Clone(subjects), func(s *subject) bool { return s.finished > 0 })); n > 0 {
 		fmt.Fprintf(r.out, "%d of %d packages did not complete a run in that time.\n", n, len(subjects))
 	}
@@ -125,9 +130,9 @@ func (r *runner) report(subjects []*subject, all tallies, took time.Duration) er
 	})
 	for _, c := range failed {
 		fmt.Fprintf(r.out, "\n%s %s failed in %d of %d runs (%.3g%%).\n", c.pkg, c.test, c.failures, c.runs, 100*c.rate())
-		fmt.Fprintf(r.out, "  Output:            %s\n", strings.Join(c.logs, " "))
-		fmt.Fprintf(r.out, "  To repeat it:      %s\n", r.repeatCommand(c))
-		fmt.Fprintf(r.out, "  In the same order: %sgo test -short -count=1 -shuffle=%d ./%s\n", c.variables(), c.order, c.pkg)
+		fmt.Fprintf(r.out, "  Output: %s\n", strings.Join(c.logs, " "))
+		fmt.Fprintf(r.out, "  To repeat it alone:\n    %s\n", r.repeatCommand(c))
+		fmt.Fprintf(r.out, "  If it passes alone, repeat it after the same tests:\n    %sgo test -short -count=1 -shuffle=%d ./%s\n", c.variables(), c.order, c.pkg)
 	}
 	return fmt.Errorf("%d of %d tests failed at least once", len(failed), len(runs))
 }
@@ -139,7 +144,7 @@ func (r *runner) repeatCommand(c *tally) string {
 		flags += " -busy"
 	}
 	if c.test != wholeProgram {
-		flags += " -run ^" + c.test + "$$" // make turns $$ into $.
+		flags += " -run ^" + c.test + "$"
 	}
 	return fmt.Sprintf("%smake stress TESTFLAGS='%s ./%s'", c.variables(), flags, c.pkg)
 }

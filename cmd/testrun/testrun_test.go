@@ -63,8 +63,8 @@ func TestModes(t *testing.T) {
 		{"quick", `(?s)ok  \t(twin/)?flaky\t.*ok  \t(twin/)?flaky\t.*  1 tests that take long`, "error|namesake"},
 		{"deferred", `(?s)the long form runs.*FAIL\ttwin/flaky.*error: tests failed in ./twin/flaky`, "namesake"},
 		{"stress -count 8", `(?s)flaky TestEveryFourth failed in 2 of 8 runs \(25%\).*` +
-			`SEQD_SEED=7 make stress TESTFLAGS='-count 20 -run \^TestEveryFourth\$\$ ./flaky'.*-shuffle=\d+ ./flaky.*error: 1 of 6 tests failed`, "TestSteady"},
-		{"stress ./flaky -count 2 -run ^TestEveryFourth$", "(?s)1 tests ran 2 times.*No test failed", "error"},
+			`SEQD_SEED=7 make stress TESTFLAGS='-count 20 -run \^TestEveryFourth\$ ./flaky'.*-shuffle=\d+ ./flaky.*error: 1 of 6 tests failed`, "TestSteady"},
+		{"stress ./flaky -count 2 -run ^TestEveryFourth$", "(?s)Tests: 1. Runs: 2 .*No test failed", "error"},
 		{"quick ./flaky", `(?s)the fourth run.*FAIL\tflaky.*error: tests failed in ./flaky`, "twin"},
 		{"stress -run Misspelled", "error: no test ran", ""},
 		{"quick -run Misspelled", "error: no test matches", ""},
@@ -90,10 +90,28 @@ func TestModes(t *testing.T) {
 func TestBadArguments(t *testing.T) {
 	for args, want := range map[string]string{
 		"": "the first argument", "slow": "the first argument", "stress -count -1": "negative", "quick -run (": "-run: ",
+		"fuzz -time 300": "such as 500x",
 	} {
 		if err := run(context.Background(), nil, strings.Fields(args)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("testrun %s: got %v, want an error about %s", args, err, want)
 		}
+	}
+}
+
+func TestBadSeedIsRejectedAtOnce(t *testing.T) {
+	t.Setenv("SEQD_SEED", "abc")
+	if err := run(t.Context(), nil, []string{"stress"}); err == nil || !strings.Contains(err.Error(), "SEQD_SEED") {
+		t.Errorf("got %v, want an error about the seed", err)
+	}
+}
+
+func TestInterruptNamesRunningTests(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var out strings.Builder
+	output := marker + "=== RUN   TestA\n" + marker + "--- FAIL: TestA (0s)\n" + marker + "=== RUN   TestHang\n"
+	(&runner{out: &out}).interrupted(trial{subject: &subject{program: program{pkg: "p"}}, result: result{output: output, took: time.Minute}})
+	if got, want := out.String(), "interrupted\tp\t60.0s\tTestHang\nFAIL\tp TestA\tbin/stress/p-0.log"; !strings.HasPrefix(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -108,11 +126,13 @@ func TestVerdicts(t *testing.T) {
 			map[string]bool{"TestB": false}},
 		{"a test's own output is ignored", "#=== RUN   TestA\n--- FAIL: TestX (0s)\nno newline#--- PASS: TestA (0s)\n", nil,
 			map[string]bool{"TestA": false}},
-		{"a panic is blamed only on its test", "#=== RUN   TestA\n#=== RUN   TestB\n#--- FAIL: TestB (0s)\npanic: x\n", exit,
+		{"a panic is blamed only on its test", "#=== RUN   TestA\n#=== RUN   TestB\n#--- FAIL: TestB (0s)\npanic: x [recovered, repanicked]\n", exit,
 			map[string]bool{"TestB": true}},
 		{"a hang is blamed on the running tests", "#=== RUN   TestA\n#=== PAUSE TestA\n#=== RUN   TestB\n#=== PAUSE TestB\n" +
 			"#=== CONT  TestB\n#=== RUN   TestB/x\n#--- PASS: TestB/x (0s)\npanic: test timed out\n", exit,
 			map[string]bool{"TestB": true}},
+		{"a crash after a failure counts too", "#=== RUN   TestA\n#--- FAIL: TestA (0s)\n#=== RUN   TestB\npanic: x\n", exit,
+			map[string]bool{"TestA": true, "TestB": true}},
 		{"TestMain fails", "#=== RUN   TestA\n#--- PASS: TestA (0s)\n#PASS\nleaked goroutines\n", exit,
 			map[string]bool{"TestA": false, wholeProgram: true}},
 	} {

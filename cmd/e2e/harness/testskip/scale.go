@@ -2,6 +2,7 @@ package testskip
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"iter"
 	"math"
@@ -17,12 +18,39 @@ const (
 	maxScale = 1e6
 )
 
+// Check returns an error if SEQD_SEED or SEQD_SCALE is invalid.
+func Check() error {
+	_, errSeed := parseSeed()
+	_, _, errScale := parseScale()
+	return errors.Join(errSeed, errScale)
+}
+
+func parseSeed() (uint64, error) {
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv(seedEnv), "1"), 10, 63)
+	if err != nil {
+		return 0, fmt.Errorf("%s is %q, but must be a whole number from 0 to %d", seedEnv, os.Getenv(seedEnv), math.MaxInt64)
+	}
+	return seed, nil
+}
+
+func parseScale() (factor float64, set bool, err error) {
+	text := os.Getenv(scaleEnv)
+	if text == "" || text == "full" || text == sample {
+		return 1, false, nil
+	}
+	factor, err = strconv.ParseFloat(text, 64)
+	if err != nil || !(factor >= 0 && factor <= maxScale) {
+		return 0, false, fmt.Errorf("%s is %q, but must be sample, full, or a factor from 0 to %.0f, such as 10 or 0.5", scaleEnv, text, maxScale)
+	}
+	return factor, true, nil
+}
+
 // Seed returns the first seed of a random test, which is SEQD_SEED or 1.
 func Seed(tb testing.TB) uint64 {
 	tb.Helper()
-	seed, err := strconv.ParseUint(cmp.Or(os.Getenv(seedEnv), "1"), 10, 63)
+	seed, err := parseSeed()
 	if err != nil {
-		tb.Fatalf("%s is %q, but must be a whole number from 0 to %d", seedEnv, os.Getenv(seedEnv), math.MaxInt64)
+		tb.Fatalf("%v", err)
 	}
 	return seed
 }
@@ -43,15 +71,11 @@ func Seeds(tb testing.TB, n int) iter.Seq[uint64] {
 // Scale returns SEQD_SCALE, and reports whether it is set to a number. If it is not, the scale is 1.
 func Scale(tb testing.TB) (factor float64, set bool) {
 	tb.Helper()
-	text := os.Getenv(scaleEnv)
-	if text == "" || text == "full" || text == sample {
-		return 1, false
+	factor, set, err := parseScale()
+	if err != nil {
+		tb.Fatalf("%v", err)
 	}
-	factor, err := strconv.ParseFloat(text, 64)
-	if err != nil || !(factor >= 0 && factor <= maxScale) {
-		tb.Fatalf("%s is %q, but must be a factor from 0 to %.0f, such as 10 or 0.5, or sample or full", scaleEnv, text, maxScale)
-	}
-	return factor, true
+	return factor, set
 }
 
 // amount is a number of rounds or cases, or a time.Duration.
@@ -69,7 +93,7 @@ func Scaled[N amount](tb testing.TB, n N) N {
 func Size[T any](tb testing.TB, short, full T) T {
 	tb.Helper()
 	why := MoreCases
-	if sampling() {
+	if Sampling() {
 		why = NotSampled
 	}
 	if Shortened(tb, why) {
@@ -100,10 +124,10 @@ func Rounds[N amount](tb testing.TB, short, full N) N {
 
 // Sampled reports whether the test must run only a sample of its cases. If so, it prints how the sample differs.
 func Sampled(tb testing.TB, how string) bool {
-	if sampling() {
+	if Sampling() {
 		announce(tb, sample, how)
 	}
-	return sampling()
+	return Sampling()
 }
 
 // FullRun skips the test in a sample, unless -short is set. A long test calls it first, so that a sample runs at most
@@ -115,4 +139,5 @@ func FullRun(tb testing.TB) {
 	}
 }
 
-func sampling() bool { return os.Getenv(scaleEnv) == sample }
+// Sampling reports whether SEQD_SCALE selects a sample. A test calls Sampled instead, which says what it leaves out.
+func Sampling() bool { return os.Getenv(scaleEnv) == sample }

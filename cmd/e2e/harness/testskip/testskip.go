@@ -33,7 +33,7 @@ const (
 	unavailable Reason = "cannot run on this machine; make check says why"
 	onRequest   Reason = "run only on request; make check names the command"
 
-	// NotSampled is the only reason that does not make a test run again.
+	// NotSampled is the only reason for which a sample does not run the test again.
 	NotSampled Reason = "have larger forms, which this sample leaves to SEQD_SCALE=full"
 )
 
