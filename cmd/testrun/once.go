@@ -120,9 +120,9 @@ func (r *runner) deferred(ctx context.Context) error {
 	return r.runAll(ctx, jobs, programsAtOnce, routine)
 }
 
-// concurrent are the layers in which goroutines share memory. The engine has one goroutine at a time, except in two
-// packages.
-var concurrent = []string{"./protocol/...", "./raftfsm/...", "./server/...", "./engine/sql/budget", "./engine/sql/explain"}
+// concurrent are the layers in which goroutines share memory. The rest of the engine starts none, which
+// cmd/repocheck enforces.
+var concurrent = []string{"./protocol/...", "./raftfsm/...", "./server/...", "./engine/sql/budget"}
 
 func (r *runner) race(ctx context.Context) error {
 	if len(r.patterns) == 0 {

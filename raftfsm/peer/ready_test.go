@@ -4,6 +4,10 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/cmd/e2e/harness/ports"
 )
 
 // TestConnectionsAreReady checks that raft gets a working spare connection, but none to a node that has shut down.
@@ -38,7 +42,7 @@ func TestConnectionsAreReady(t *testing.T) {
 	}()
 	a.KeepReady([]string{b.Addr()})
 	await(sparesKept)
-	conn, err := from.Dial("127.0.0.1:1", time.Second) // Nothing listens on this port.
+	conn, err := from.Dial(raft.ServerAddress(ports.AddrForTest(t)), time.Second) // Nothing listens on this port.
 	if err == nil {
 		t.Fatal("the dial succeeded although nothing is listening:", conn)
 	}
