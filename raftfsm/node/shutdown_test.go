@@ -3,10 +3,14 @@ package node
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/node/transport"
 	"seqd/raftfsm/peer"
 )
 
@@ -119,17 +123,50 @@ func TestLeaderThatRejectsShutdowns(t *testing.T) {
 	})
 }
 
-// The leader must not count on a node that has stopped since its last heartbeat.
+// The leader must not count on a node that has stopped since its last heartbeat, or is about to. A busy leader can be
+// late to notice that its heartbeats fail.
 func TestShutdownRightAfterAnotherSkipsNoValues(t *testing.T) {
-	inVirtualTime(t, Config{PrelogMax: DefaultPrelogMax}, func(t *testing.T, x *testCluster) {
-		n := x.start(3).leader().node.Load()
-		id := create(t, n, "s", nil)
-		next(t, n.Sequence(id))
-		time.Sleep(time.Second)
-		x.nodes[1].stop(false)
-		x.nodes[2].stop(true)
-		if p, _ := n.Replicated(id); p.State.LastValue != 1 {
-			t.Errorf("the replicated position is %d, want 1", p.State.LastValue)
-		}
-	})
+	for name, c := range map[string]struct {
+		delay    time.Duration
+		first    func(*testNode)
+		position int64
+	}{
+		"stopped":               {0, func(m *testNode) { m.stop(false) }, 1},
+		"stopped, noticed late": {fastTiming.Election / 2, func(m *testNode) { m.stop(false) }, 1},
+		"stopping":              {0, func(m *testNode) { m.node.Load().ReportStopping() }, 1},
+		"only slow":             {fastTiming.Election / 2, func(*testNode) {}, 33},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var delay atomic.Int64
+			config := Config{PrelogMax: DefaultPrelogMax}
+			config.Seams.WrapNetwork = func(n transport.Network) transport.Network { return lateResponses{n, "B", &delay} }
+			inVirtualTime(t, config, func(t *testing.T, x *testCluster) {
+				n := x.start(3).leader().node.Load()
+				id := create(t, n, "s", nil)
+				next(t, n.Sequence(id))
+				time.Sleep(time.Second)
+				delay.Store(int64(c.delay))
+				c.first(x.nodes[1])
+				x.nodes[2].stop(true)
+				if p, _ := n.Replicated(id); p.State.LastValue != c.position {
+					t.Errorf("the replicated position is %d, want %d", p.State.LastValue, c.position)
+				}
+			})
+		})
+	}
+}
+
+// lateResponses delays the outcome of each AppendEntries request to one node.
+type lateResponses struct {
+	transport.Network
+	from  string
+	delay *atomic.Int64
+}
+
+func (l lateResponses) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+	err := l.Network.AppendEntries(id, to, a, r)
+	if peer.NameOf(string(id)) == l.from {
+		time.Sleep(time.Duration(l.delay.Load()))
+	}
+	return err
 }
