@@ -6,6 +6,7 @@ import (
 	"io"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -130,6 +131,30 @@ func TestKeysFollowLogOrder(t *testing.T) {
 	}
 	if values < 100*seeds {
 		t.Errorf("the logs allocated only %d values", values)
+	}
+}
+
+// The error of a setval is stored for retries, so it must have the name that the sequence has in log order.
+func TestRejectedSetvalFollowsRename(t *testing.T) {
+	for name, options := range map[string]*engine.LabelOptions{"out of bounds": nil, "shuffled": {Values: engine.ShuffledValues}} {
+		seq := engine.Sequence{OID: 20000, Schema: engine.PublicNamespace, Name: "before", Owner: engine.BootstrapSuperuser, Options: options,
+			Persistence: engine.Permanent, Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 40, Cache: 1}}
+		commit := func(w engine.Write) codec.Entry {
+			return codec.Entry{Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{w}}}
+		}
+		create := commit(&engine.PutSequence{Sequence: seq, Position: &sequence.State{LastValue: 1}})
+		seq.Name = "after"
+		setval := &engine.SetVal{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: seq.OID}}
+		if options != nil {
+			setval.State.LastValue = 5
+		}
+		f := New("c")
+		f.Apply(logOf(t, 2, create))
+		results, _ := overtake(t, f, []*raft.Log{
+			logOf(t, 3, commit(&engine.PutSequence{Sequence: seq, Expect: 2})), logOf(t, 4, codec.Entry{Command: setval})})
+		if err := results[4].Result.Err; err == nil || !strings.Contains(err.Message, `"after"`) {
+			t.Errorf("%s: got %v, want an error with the new name", name, err)
+		}
 	}
 }
 
