@@ -87,7 +87,6 @@ func withinMargin(r *archiveRun) {
 // TestArchive runs each trial, or the first under -short. It adds seeds until all situations of the trial have occurred.
 // Mutants name these subtests, as they do those of TestFocused.
 func TestArchive(t *testing.T) {
-	const extraSeeds = 30
 	for _, x := range testskip.Size(t, archiveTrials[:1], archiveTrials) {
 		t.Run(x.name, func(t *testing.T) {
 			first, count := testskip.Seed(t), testskip.Rounds[uint64](t, 1, 2)

@@ -274,7 +274,10 @@ func (r *keyRun) readFinal() {
 func TestKeys(t *testing.T) {
 	count := testskip.Rounds(t, 1, 4)
 	outcomes, expired := map[outcome]int{}, 0
-	for seed := range testskip.Seeds(t, count) {
+	enough := func(runs int) bool {
+		return outcomes[done] >= runs*50 && (count == 1 || outcomes[refused] > 0 && expired > 0)
+	}
+	for seed := range seedsUntil(t, count, enough) {
 		r, n := simulateKeys(t, seed, noKeyBug, slices.Concat(allFaults(), lostAnswers, transfers))
 		if expired += n; len(r.failures) > 0 {
 			(&runResult{cluster: r.cluster}).record(t, seed)
@@ -284,7 +287,4 @@ func TestKeys(t *testing.T) {
 		}
 	}
 	t.Logf("%d seeds: calls %v, %d requests expired", count, outcomes, expired)
-	if outcomes[done] < count*50 || count > 1 && (outcomes[refused] == 0 || expired == 0) {
-		t.Error("the runs did too little to prove anything")
-	}
 }

@@ -50,8 +50,9 @@ func (n *nemesis) replaceFounder(at step, f secondFault) {
 	}
 	c.until(n.over, c.complete)
 	for _, m := range c.members {
-		if _, s := m.open(); c.past == byLateSnapshot {
-			n.note("snapshot %s: %v", m.name, s.node.Admin().Snapshot(n.over))
+		// A node takes no snapshot until it has applied the latest change of the members.
+		if _, s := m.open(); c.past == byLateSnapshot && !c.until(n.over, func() bool { return s.node.Admin().Snapshot(n.over) == nil }) {
+			c.fail("%s takes no snapshot", m.name)
 		}
 	}
 	j := n.disturbRejoin(founder, at, f)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
 	"slices"
@@ -146,12 +147,32 @@ func (s *runResult) record(t *testing.T, seed uint64) {
 		strings.Join(s.failures[:min(5, len(s.failures))], "\n"))
 }
 
+// extraSeeds is the number of seeds that a test may add, because its runs have done too little so far.
+const extraSeeds = 30
+
+// seedsUntil yields count seeds, and then more until enough returns true for the number of runs so far. A single run can
+// do very little, if its faults keep the cluster from serving. If the extra seeds do not help, the test fails.
+func seedsUntil(t *testing.T, count int, enough func(runs int) bool) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		runs := 0
+		for seed := range testskip.Seeds(t, count+extraSeeds) {
+			if !yield(seed) {
+				return
+			}
+			if runs++; runs >= count && enough(runs) {
+				return
+			}
+		}
+		t.Errorf("%d runs did too little to prove anything", runs)
+	}
+}
+
 // runSeeds calls run for each seed, and stops the test at the first one that fails. It returns the number of seeds,
 // which is full at scale 1, and one under -short. The seeds are shifted so that SEQD_SEED=1 begins with start.
 func runSeeds(t *testing.T, start uint64, full int, run func(seed uint64) *runResult) int {
 	t.Helper()
 	count, total := testskip.Rounds(t, 1, full), 0
-	for seed := range testskip.Seeds(t, count) {
+	for seed := range seedsUntil(t, count, func(runs int) bool { return total >= runs*20 }) {
 		s := run(start + seed - 1)
 		if len(s.failures) > 0 {
 			s.record(t, seed)
@@ -159,9 +180,7 @@ func runSeeds(t *testing.T, start uint64, full int, run func(seed uint64) *runRe
 		}
 		total += s.values
 	}
-	if t.Logf("%d seeds: %d values", count, total); total < count*20 {
-		t.Error("too few values were allocated to prove anything")
-	}
+	t.Logf("%d seeds: %d values", count, total)
 	return count
 }
 
@@ -181,7 +200,8 @@ func TestSim(t *testing.T) {
 	var ops, vals, changes, states, undecided, reused, failed int
 	var slowest time.Duration
 	begun := time.Now()
-	for seed := range testskip.Seeds(t, count) {
+	enough := func(runs int) bool { return vals >= runs*50 && changes >= runs*5 && states >= runs }
+	for seed := range seedsUntil(t, count, enough) {
 		s := simulate(t, seed, options{adjust: anyPast})
 		ops, vals, states, undecided, reused = ops+s.ops, vals+s.values, states+s.states, undecided+s.undecided, reused+s.reused
 		changes += s.changes
@@ -205,7 +225,4 @@ func TestSim(t *testing.T) {
 	}
 	t.Logf("%d seeds: %d requests, %d values, %d changes of rows, %d states compared, %d histories undecided, %d OIDs used again, slowest recovery %v",
 		count, ops, vals, changes, states, undecided, reused, slowest)
-	if vals < count*50 || changes < count*5 || states < count {
-		t.Error("the runs had too few operations for a meaningful test")
-	}
 }
