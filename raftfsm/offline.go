@@ -17,8 +17,9 @@ import (
 //
 // Invariant: the records do not depend on the timing of background apply (see apply_async.go). Three kinds of entries
 // change them outside that queue:
-//   - A setval overtakes only commands that leave the sequence's period unchanged (engine.Conflicts). The two commands
-//     commute, because a record keeps the highest index and the longest period.
+//   - A setval overtakes only commands that leave the sequence's period unchanged (engine.Conflicts), and that cannot
+//     replace a record that it has, because they would wait for the setval's period. The two commands then commute,
+//     because a record keeps the highest index and the longest period.
 //   - A confirmation overtakes only commands that cannot affect the records that it deletes.
 //   - The removal of a member overtakes nothing.
 
@@ -274,9 +275,13 @@ func (f *FSM) confirmationConflicts(indexes []uint64) bool {
 		return false
 	}
 	confirmed, _ := splitRecords(f.state.Offline.Unconfirmed, indexes)
-	return slices.ContainsFunc(f.tasks.list, func(t *task) bool {
-		return slices.Contains(indexes, t.index) || slices.ContainsFunc(confirmed, func(c codec.OfflineChange) bool { return t.mayReplace(c) })
-	})
+	return slices.ContainsFunc(confirmed, f.tasks.mayReplace) ||
+		slices.ContainsFunc(f.tasks.list, func(t *task) bool { return slices.Contains(indexes, t.index) })
+}
+
+// mayReplace reports whether any queued command can replace a record.
+func (q *tasks) mayReplace(record codec.OfflineChange) bool {
+	return slices.ContainsFunc(q.list, func(t *task) bool { return t.mayReplace(record) })
 }
 
 // mayReplace reports whether the queued command can replace a record.

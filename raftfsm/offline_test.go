@@ -119,6 +119,23 @@ func TestCommandsThatInvalidateOfflineSequences(t *testing.T) {
 	}
 }
 
+// A commit that reuses a name waits for the period of the sequence that lost it. A later setval must not extend that wait.
+func TestSetvalFollowsReuseOfName(t *testing.T) {
+	s := newOfflineScript(t)
+	s.apply(codec.Entry{Format: engine.SuspensionFormat})
+	old, _, _ := s.f.Sequence(seqID)
+	s.waits(s.apply(codec.Entry{Command: s.alter(engine.MoveSeen, func(seq *engine.Sequence) { seq.Name = "other" })}), 30)
+	s.waits(s.apply(codec.Entry{Command: s.label(60)}), 30)
+	namesake := &engine.PutSequence{Sequence: *old, Position: &sequence.State{LastValue: 1}}
+	namesake.Sequence.OID = 20000
+	responses, _ := overtake(t, s.f, []*raft.Log{
+		logOf(t, s.index+1, codec.Entry{Command: &engine.Commit{Database: seqID.Database, Writes: []engine.Write{namesake}}}),
+		logOf(t, s.index+2, codec.Entry{Command: &engine.SetVal{ID: seqID, State: sequence.State{LastValue: 5}}}),
+	})
+	s.waits(responses[s.index+1], 30)
+	s.waits(responses[s.index+2], 60)
+}
+
 func TestOldOfflinePeriodLastsUntilConfirmed(t *testing.T) {
 	s := newOfflineScript(t)
 	s.waits(s.apply(codec.Entry{Command: s.label(2)}), 30)
