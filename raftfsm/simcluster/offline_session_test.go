@@ -175,12 +175,18 @@ func (m *member) disconnect() *process {
 func (c *cluster) remove(ctx context.Context, m *member) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	s := c.serving()
+	leader := c.leader()
+	if leader == nil {
+		return false
+	}
+	l, s := leader.open()
 	if s == nil {
 		return false
 	}
 	err := s.node.Admin().Remove(ctx, m.name)
-	return err == nil || sqlstate.CodeOf(err) == sqlstate.UndefinedObject && s.node.Confirm(ctx) == nil
+	gone := err == nil || sqlstate.CodeOf(err) == sqlstate.UndefinedObject && s.node.Confirm(ctx) == nil
+	// The goroutines of a crashed process run on. As the last voter, it can commit the removal to a disk that is lost.
+	return gone && !l.over.Load()
 }
 
 // serving returns the node of a member that is serving, or nil if there is none.
