@@ -30,8 +30,11 @@ var (
 	control = flag.Bool("control", true, "first check that each package's tests pass without a fault")
 	also    = flag.Bool("also", true, "run the tests that the Also lines name")
 	only    = flag.String("run", "", "run only these tests of the faulty package (a regular expression)")
-	limit   = flag.Duration("timeout", time.Minute, "the time within which a package's own tests must fail")
+	limit   = flag.Duration("timeout", time.Minute, "the time within which a package's own tests must fail, unless they take over half of it without a fault")
 )
+
+// controlTimeout limits the run of a package's tests without a fault.
+const controlTimeout = 20 * time.Minute
 
 // repository is the tree that the command works on.
 var repository = os.DirFS(".")
@@ -57,15 +60,17 @@ func run(pattern string) error {
 	if len(mutants) == 0 {
 		return fmt.Errorf("no mutant below the current directory matches %q", pattern)
 	}
-	survivors := 0
+	survivors, timeout := 0, *limit
 	for i, m := range mutants {
 		// A package whose tests fail anyway would seem to catch every fault.
 		if *control && (i == 0 || mutants[i-1].own() != m.own()) {
-			if r := m.own().run(nil, *only); r.verdict != missed {
+			r := m.own().run(nil, *only, controlTimeout)
+			if r.verdict != missed {
 				return fmt.Errorf("the tests of %s fail without a fault: %s", m.pkg, r.detail)
 			}
+			timeout = max(*limit, 2*r.took) // A slow machine must not look like a hang.
 		}
-		if !try(m) {
+		if !try(m, timeout) {
 			survivors++
 		}
 	}
@@ -77,16 +82,16 @@ func run(pattern string) error {
 }
 
 // try runs the suites of a mutant and prints their results. It reports whether all of them caught the fault.
-func try(m *mutant) bool {
+func try(m *mutant, timeout time.Duration) bool {
 	files, err := m.apply(repository)
 	if err != nil {
 		report(m.path, result{verdict: broken, detail: err.Error()})
 		return false
 	}
-	ok := report(m.path, m.own().run(files, *only))
+	ok := report(m.path, m.own().run(files, *only, timeout))
 	if *also {
 		for _, s := range m.also {
-			ok = report("  also by "+s.pkg+" "+s.test, s.run(files, "")) && ok
+			ok = report("  also by "+s.pkg+" "+s.test, s.run(files, "", timeout)) && ok
 		}
 	}
 	return ok

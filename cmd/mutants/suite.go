@@ -43,7 +43,7 @@ type result struct {
 
 // run builds and runs the suite, with the given files in place of the ones on disk. only is a regular expression that
 // selects among the package's own tests.
-func (s suite) run(files map[string]string, only string) result {
+func (s suite) run(files map[string]string, only string, timeout time.Duration) result {
 	dir, err := os.MkdirTemp("", "seqd-mutant-")
 	if err != nil {
 		return result{verdict: broken, detail: err.Error()}
@@ -57,7 +57,7 @@ func (s suite) run(files map[string]string, only string) result {
 	if err != nil {
 		return result{verdict: broken, detail: err.Error()}
 	}
-	timeout, env, args := *limit, []string{}, []string{"-test.short", "-test.run", only}
+	env, args := []string{}, []string{"-test.short", "-test.run", only}
 	if s.test != "" {
 		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(s.test), "/", "$/^") + "$"
 		timeout, args = namedTimeFactor*timeout, []string{"-test.run", pattern}
