@@ -53,6 +53,36 @@ func TestFailedAppendDisconnects(t *testing.T) {
 	}
 }
 
+// failsOnce is a log file whose first Set fails with an I/O error. It counts the writes that follow.
+type failsOnce struct {
+	seams.Log
+	writes int
+}
+
+func (f *failsOnce) Set([]byte, []byte) error {
+	if f.writes++; f.writes == 1 {
+		return syscall.EIO
+	}
+	return nil
+}
+
+func (f *failsOnce) StoreLogs([]*raft.Log) error      { f.writes++; return nil }
+func (f *failsOnce) DeleteRange(uint64, uint64) error { f.writes++; return nil }
+
+// TestFailedWriteIsTheLast checks that nothing is stored after a failed write, although the disk works again. Raft runs
+// on until the process exits, and would store a vote or entries of a term that the disk does not have.
+func TestFailedWriteIsTheLast(t *testing.T) {
+	file := &failsOnce{}
+	s := newLogStore(file, func(error) {}, func(error) {})
+	s.disconnect = func() {}
+	must.OK(t, s.SetUint64(keyCurrentTerm, 5))
+	must.OK(t, s.SetUint64([]byte("LastVoteTerm"), 5))
+	appended, deleted := s.StoreLog(&raft.Log{Index: 7, Term: 5}), s.DeleteRange(1, 6)
+	if !errors.Is(appended, syscall.EIO) || !errors.Is(deleted, syscall.EIO) || file.writes != 1 {
+		t.Errorf("the file received %d writes; the append returned %v, and the deletion %v", file.writes, appended, deleted)
+	}
+}
+
 // hanging is a log file whose StoreLogs takes a minute.
 type hanging struct{ seams.Log }
 
