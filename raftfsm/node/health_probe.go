@@ -238,14 +238,7 @@ func (n *Node) askVoters(ctx context.Context) (answers []peer.Status, missing []
 
 // ask is like askVoters for the given members.
 func (n *Node) ask(ctx context.Context, others []raft.Server) (answers []peer.Status, missing []string) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	all := make([]peer.Status, len(others))
-	var asking sync.WaitGroup
-	for i, x := range others {
-		asking.Go(func() { all[i], _ = n.config.Peer.Admin(string(x.Address)).StatusBrief(ctx) }) // An error leaves the status empty.
-	}
-	asking.Wait()
+	all, _ := n.askStatuses(ctx, others, askTimeout)
 	for i, x := range others {
 		// A node that has lost its data belongs to no cluster, and cannot vote.
 		if all[i].Node == string(x.ID) && all[i].ClusterID == n.identity.Cluster {
@@ -256,4 +249,22 @@ func (n *Node) ask(ctx context.Context, others []raft.Server) (answers []peer.St
 		}
 	}
 	return answers, missing
+}
+
+// askStatuses asks the given members for their status, all at once. A member's status is empty if its request has
+// failed. If it has failed before the timeout, as it does for a process that has exited, refused is true.
+func (n *Node) askStatuses(ctx context.Context, members []raft.Server, timeout time.Duration) (statuses []peer.Status, refused []bool) {
+	deadline := time.Now().Add(timeout)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	statuses, refused = make([]peer.Status, len(members)), make([]bool, len(members))
+	var asking sync.WaitGroup
+	for i, x := range members {
+		asking.Go(func() {
+			s, err := n.config.Peer.Admin(string(x.Address)).StatusBrief(ctx)
+			statuses[i], refused[i] = s, err != nil && time.Now().Before(deadline)
+		})
+	}
+	asking.Wait()
+	return statuses, refused
 }
