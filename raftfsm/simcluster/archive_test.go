@@ -89,16 +89,12 @@ func withinMargin(r *archiveRun) {
 func TestArchive(t *testing.T) {
 	for _, x := range testskip.Size(t, archiveTrials[:1], archiveTrials) {
 		t.Run(x.name, func(t *testing.T) {
-			first, count := testskip.Seed(t), testskip.Rounds[uint64](t, 1, 2)
 			seen := map[situation]int{}
 			missing := append([]situation{replayedCopy}, x.wants...)
-			for n := uint64(0); n < count || len(missing) > 0; n++ {
-				if n == count+extraSeeds {
-					t.Fatalf("%d seeds did not produce %q", n, missing)
-				}
-				r := simulateArchive(t, first+n, x)
+			for seed := range seedsUntil(t, testskip.Rounds(t, 1, 2), func(int) bool { return len(missing) == 0 }) {
+				r := simulateArchive(t, seed, x)
 				if s := r.check(); len(s.failures) > 0 {
-					s.record(t, first+n)
+					s.record(t, seed)
 					return
 				}
 				for s := range r.situations.Range {
@@ -106,7 +102,7 @@ func TestArchive(t *testing.T) {
 				}
 				missing = slices.DeleteFunc(missing, func(s situation) bool { return seen[s] > 0 })
 			}
-			t.Logf("runs by situation: %v", seen)
+			t.Logf("runs by situation: %v; missing: %q", seen, missing)
 		})
 	}
 }
