@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 const (
@@ -101,9 +103,9 @@ func (r *runner) stress(ctx context.Context) error {
 }
 
 func (r *runner) try(ctx context.Context, s *subject) trial {
-	order, seed := rand.IntN(1e9), cmp.Or(os.Getenv("SEQD_SEED"), fmt.Sprint(rand.IntN(1e6)))
+	order, seed := rand.IntN(1e9), cmp.Or(os.Getenv(testskip.SeedEnv), fmt.Sprint(rand.IntN(1e6)))
 	args := r.quickArgs("-test.v=test2json", fmt.Sprint("-test.shuffle=", order))
-	got := job{program: s.program, timeout: quickTimeout, args: args, env: []string{"SEQD_SEED=" + seed}}.run(ctx)
+	got := job{program: s.program, timeout: quickTimeout, args: args, env: []string{testskip.SeedEnv + "=" + seed}}.run(ctx)
 	if got.err != nil {
 		// The terminal sends Ctrl-C to the tests too, and they can end before this process has noticed it.
 		select {

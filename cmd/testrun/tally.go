@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // marker begins each line with which the testing package reports a test's state under -test.v=test2json.
@@ -151,8 +153,8 @@ func (r *runner) repeatCommand(c *tally) string {
 
 // variables returns the assignments of the seed and the scale that repeat the first failure.
 func (c *tally) variables() string {
-	if scale := os.Getenv("SEQD_SCALE"); scale != "" {
-		return fmt.Sprintf("SEQD_SEED=%s SEQD_SCALE=%s ", c.seed, scale)
+	if scale := os.Getenv(testskip.ScaleEnv); scale != "" {
+		return fmt.Sprintf("%s=%s %s=%s ", testskip.SeedEnv, c.seed, testskip.ScaleEnv, scale)
 	}
-	return fmt.Sprintf("SEQD_SEED=%s ", c.seed)
+	return fmt.Sprintf("%s=%s ", testskip.SeedEnv, c.seed)
 }

@@ -11,10 +11,14 @@ import (
 	"testing"
 )
 
+// SeedEnv and ScaleEnv name the environment variables that apply to all tests.
 const (
-	seedEnv  = "SEQD_SEED"
-	scaleEnv = "SEQD_SCALE"
-	sample   = "sample" // the value of scaleEnv that selects a sample
+	SeedEnv  = "SEQD_SEED"
+	ScaleEnv = "SEQD_SCALE"
+)
+
+const (
+	sample   = "sample" // the value of ScaleEnv that selects a sample
 	maxScale = 1e6
 )
 
@@ -26,21 +30,21 @@ func Check() error {
 }
 
 func parseSeed() (uint64, error) {
-	seed, err := strconv.ParseUint(cmp.Or(os.Getenv(seedEnv), "1"), 10, 63)
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv(SeedEnv), "1"), 10, 63)
 	if err != nil {
-		return 0, fmt.Errorf("%s is %q, but must be a whole number from 0 to %d", seedEnv, os.Getenv(seedEnv), math.MaxInt64)
+		return 0, fmt.Errorf("%s is %q, but must be a whole number from 0 to %d", SeedEnv, os.Getenv(SeedEnv), math.MaxInt64)
 	}
 	return seed, nil
 }
 
 func parseScale() (factor float64, set bool, err error) {
-	text := os.Getenv(scaleEnv)
+	text := os.Getenv(ScaleEnv)
 	if text == "" || text == "full" || text == sample {
 		return 1, false, nil
 	}
 	factor, err = strconv.ParseFloat(text, 64)
 	if err != nil || !(factor >= 0 && factor <= maxScale) {
-		return 0, false, fmt.Errorf("%s is %q, but must be sample, full, or a factor from 0 to %.0f, such as 10 or 0.5", scaleEnv, text, maxScale)
+		return 0, false, fmt.Errorf("%s is %q, but must be sample, full, or a factor from 0 to %.0f, such as 10 or 0.5", ScaleEnv, text, maxScale)
 	}
 	return factor, true, nil
 }
@@ -140,4 +144,4 @@ func FullRun(tb testing.TB) {
 }
 
 // Sampling reports whether SEQD_SCALE selects a sample. A test calls Sampled instead, which says what it leaves out.
-func Sampling() bool { return os.Getenv(scaleEnv) == sample }
+func Sampling() bool { return os.Getenv(ScaleEnv) == sample }

@@ -16,7 +16,7 @@ import (
 func run(t *testing.T, short bool, scale string) string {
 	list := filepath.Join(t.TempDir(), "deferred")
 	t.Setenv(DeferredEnv, list)
-	t.Setenv(scaleEnv, scale)
+	t.Setenv(ScaleEnv, scale)
 	value := flag.Lookup("test.short").Value
 	old := value.String()
 	t.Cleanup(func() { _ = value.Set(old) })
@@ -99,21 +99,21 @@ func TestExclusions(t *testing.T) {
 
 func TestSeeds(t *testing.T) {
 	for seed, want := range map[string][]uint64{"": {1, 2, 3}, "0": {0, 1, 2}, "82": {82, 83, 84}} {
-		t.Setenv(seedEnv, seed)
+		t.Setenv(SeedEnv, seed)
 		if got := slices.Collect(Seeds(t, 3)); !slices.Equal(got, want) {
-			t.Errorf("%s=%s gives the seeds %v, want %v", seedEnv, seed, got, want)
+			t.Errorf("%s=%s gives the seeds %v, want %v", SeedEnv, seed, got, want)
 		}
 	}
 }
 
 func TestBadValuesAreRejected(t *testing.T) {
 	for _, value := range []string{"-1", "30m", "1-5000", "NaN", "1e30", "Sample"} {
-		t.Setenv(seedEnv, value)
-		t.Setenv(scaleEnv, value)
+		t.Setenv(SeedEnv, value)
+		t.Setenv(ScaleEnv, value)
 		seed, scale := &recorder{TB: t}, &recorder{TB: t}
 		Seed(seed)
 		Scale(scale)
-		if !strings.HasPrefix(seed.failure, seedEnv) || !strings.HasPrefix(scale.failure, scaleEnv) {
+		if !strings.HasPrefix(seed.failure, SeedEnv) || !strings.HasPrefix(scale.failure, ScaleEnv) {
 			t.Errorf("%s: as a seed, got the error %q; as a scale, %q", value, seed.failure, scale.failure)
 		}
 	}
