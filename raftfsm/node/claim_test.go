@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -302,6 +303,7 @@ func TestBriefStatusAsksNoOtherNode(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 		a, b := x.start(3).nodes[0], x.nodes[1]
 		b.stop(true)
+		synctest.Wait() // Let A notice that its connection has closed. A request on it would be lost.
 		b.listen()
 		defer b.port.Close()
 		asked := make(chan bool, 100)
