@@ -132,6 +132,7 @@ func (a *Archiver) noted() {
 	if w := a.writer.Load(); w != nil {
 		w.update(func(*progress) {})
 		signal(w.wake)
+		a.Decided()
 		return
 	}
 	a.written.Store(int64(a.Now() - time.Duration(a.FSM.Archive().Heartbeat.Age)*time.Millisecond))

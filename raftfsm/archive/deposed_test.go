@@ -79,7 +79,7 @@ func TestDeposedLeaderCausesNoFence(t *testing.T) {
 // A starting node passes through the attached state while it applies a log that ends with a detach.
 func TestMissingOptionIsJudgedOnlyByALeader(t *testing.T) {
 	l := &scriptedLog{fsm: raftfsm.New("c")}
-	a := archive.New(archive.Config{FSM: l.fsm, Now: func() time.Duration { return 0 }})
+	a := archive.New(archive.Config{FSM: l.fsm, Now: func() time.Duration { return 0 }, Followed: func() bool { return false }, Decided: func() {}})
 	defer a.Stop()
 	for _, kind := range []attachment.Kind{attachment.NoteBegin, attachment.NoteAttach} {
 		if err := l.commit(codec.Entry{Term: 1, Archive: &attachment.Note{Kind: kind, Target: "here"}}); err != nil {

@@ -29,7 +29,6 @@ func (a *Archiver) Detach(ctx context.Context) (_ peer.DetachReply, err error) {
 		return peer.DetachReply{}, a.checkState(now)
 	}
 	a.Logger.Warn("detached from the archive", "archive", s.Target, "effect", "the cluster depends on its disks alone")
-	a.Decided()
 	signal(w.retry)
 	reply := peer.DetachReply{Target: s.Target}
 	if s.Target != a.target() {

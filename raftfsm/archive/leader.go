@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -66,33 +65,6 @@ func (a *Archiver) Follow() {
 	}
 }
 
-// MayServe returns nil if the archive permits this leader to serve, and otherwise ErrUndecided or the reason.
-func (a *Archiver) MayServe() error {
-	s, w := a.FSM.Archive(), a.writer.Load()
-	if w == nil && s.Phase != attachment.Fenced {
-		return ErrUndecided // The node may not have applied a detach yet.
-	}
-	if err := a.checkState(s); err != nil || a.Store == nil {
-		return err
-	}
-	switch p := w.progress.Load(); {
-	case !p.decided || !p.verified && !p.polled:
-		return ErrUndecided
-	case p.superseded != nil:
-		return p.superseded
-	case p.verified:
-		return nil
-	case s.Attached() && p.reverted != "":
-		return errReverted(p.reverted, cmp.Or(p.err, ErrUndecided))
-	case a.Followed():
-		return nil
-	case s.Phase == attachment.Detached && s.Target == a.target() && p.unreadable && !p.foreign:
-		return nil // The operator has given up this archive, perhaps because it is lost.
-	default:
-		return errUnverified(cmp.Or(p.err, ErrUndecided), s)
-	}
-}
-
 // checkState returns the reason why this node cannot lead, whatever the store says.
 func (a *Archiver) checkState(s attachment.State) error {
 	switch {
@@ -116,7 +88,7 @@ func (a *Archiver) Successors() func(*peer.ArchiveStatus) bool {
 	}
 	p, err := w.progress.Load(), a.MayServe()
 	blocked, cutOff := err != nil && err != ErrUndecided, s.Attached() && p.overdue && p.unreadable
-	if !blocked && !cutOff || p.superseded != nil {
+	if !blocked && !cutOff || p.superseded {
 		return nil
 	}
 	return func(other *peer.ArchiveStatus) bool {

@@ -11,22 +11,17 @@ import (
 type progress struct {
 	outdated chan struct{} // Closed when there is a newer progress.
 
-	tip      header // The last record that this writer has appended.
-	decided  bool   // The first attempt has ended, or has taken too long.
-	verified bool   // The store has shown that the cluster's data is not outdated.
-	current  bool   // The last append has succeeded, and the next one can archive new entries.
-	overdue  bool   // No append has succeeded for Timeout.
+	evidence
 
-	polled   bool   // The voters have been asked whether their disks were reverted.
-	reverted string // One whose disk was.
+	read    header // The tip that the last successful read has found.
+	tip     header // The last record that this writer has appended.
+	current bool   // The last append has succeeded, and the next one can archive new entries.
+	overdue bool   // No append has succeeded for Timeout.
 
 	pendingSince time.Time // When the cluster began to wait to attach; valid while err has the type pending.
 
-	err        error // Why the last attempt failed.
-	unreadable bool  // It failed to read the tip.
-	foreign    bool  // The tip belongs to another archive.
-	superseded error // The tip shows that this detached cluster is outdated.
-	upkeep     error // Why the last attempt to prune or count failed.
+	err    error // Why the last attempt failed.
+	upkeep error // Why the last attempt to prune or count failed.
 }
 
 // update publishes a change, and wakes everything that depends on it.
@@ -41,7 +36,7 @@ func (w *writer) update(change func(*progress)) {
 
 	close(old.outdated)
 	w.a.Advanced()
-	if p.decided != old.decided || p.verified != old.verified || p.polled != old.polled {
+	if p.evidence != old.evidence {
 		w.a.Decided()
 	}
 	if p.current != old.current || p.overdue != old.overdue {

@@ -77,10 +77,10 @@ func (w *writer) attempt() error {
 	s := a.FSM.Archive() // This follows the read, so that it includes everything that this cluster has written.
 	named := s.Target == a.target()
 	ours := tip.archive == s.ID && (named || s.Phase == attachment.Detached) // A new URL may lead to the old table.
-	foreign, superseded := tip.Number != 0 && !ours, a.checkDetached(s, tip)
+	foreign, outdated := tip.Number != 0 && !ours, a.checkDetached(s, tip)
 	w.update(func(p *progress) {
 		if p.unreadable = err != nil; err == nil {
-			p.foreign, p.superseded = foreign, superseded
+			p.read, p.foreign, p.superseded = tip, foreign, outdated != nil
 		}
 	})
 	if err != nil {
@@ -91,8 +91,8 @@ func (w *writer) attempt() error {
 	}
 	note := attachment.Note{Kind: attachment.NoteMark, Mark: rand.Text()}
 	switch {
-	case superseded != nil:
-		return superseded
+	case outdated != nil:
+		return outdated
 	case foreign && !s.Attached() && tip.cluster == a.Cluster && precedes(tip, s):
 		w.update(func(p *progress) { p.verified = true })
 		return errLeftOver(a.target())

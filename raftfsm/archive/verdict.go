@@ -1,0 +1,92 @@
+package archive
+
+import (
+	"cmp"
+
+	"seqd/raftfsm/archive/attachment"
+)
+
+// evidence is the part of a writer's progress on which the decision to serve depends. Every change of it wakes the node.
+type evidence struct {
+	decided  bool // The first attempt has ended, or has taken too long.
+	verified bool // The store has shown that the cluster's data is not outdated.
+
+	polled   bool   // The voters have been asked whether their disks were reverted.
+	reverted string // One whose disk was.
+
+	unreadable bool // The last attempt failed to read the tip.
+	foreign    bool // The tip belongs to another archive.
+	superseded bool // The tip shows that this detached cluster is outdated.
+}
+
+// grounds holds everything that determines whether the archive lets a node serve.
+type grounds struct {
+	evidence
+	phase    attachment.Phase
+	leads    bool // The node has a writer.
+	hasStore bool // The node has the option --archive.
+	named    bool // That option names the cluster's current or last archive.
+	followed bool // See Config.Followed.
+}
+
+// verdict is the archive's answer to a leader. Each one but "permitted" has an error in Archiver.MayServe.
+type verdict uint8
+
+const (
+	permitted verdict = iota
+	undecided
+	fenced
+	wrongOption
+	superseded
+	revertedVoter
+	unverified
+)
+
+func (g grounds) verdict() verdict {
+	attached := g.phase == attachment.Attached
+	switch {
+	case g.phase == attachment.Fenced:
+		return fenced
+	case !g.leads:
+		return undecided // The node may not have applied a detach yet.
+	case attached && !g.named:
+		return wrongOption
+	case !g.hasStore:
+		return permitted
+	case !g.decided || !g.verified && !g.polled:
+		return undecided
+	case g.superseded:
+		return superseded
+	case g.verified:
+		return permitted
+	case attached && g.reverted != "":
+		return revertedVoter
+	case g.followed:
+		return permitted
+	case g.phase == attachment.Detached && g.named && g.unreadable && !g.foreign:
+		return permitted // The operator has given up this archive, perhaps because it is lost.
+	}
+	return unverified
+}
+
+// MayServe returns nil if the archive permits this leader to serve, and otherwise ErrUndecided or the reason.
+func (a *Archiver) MayServe() error {
+	s, w, p := a.FSM.Archive(), a.writer.Load(), &progress{}
+	if w != nil {
+		p = w.progress.Load()
+	}
+	g := grounds{evidence: p.evidence, phase: s.Phase, leads: w != nil, hasStore: a.Store != nil, named: s.Target == a.target(), followed: a.Followed()}
+	switch g.verdict() {
+	case permitted:
+		return nil
+	case undecided:
+		return ErrUndecided
+	case fenced, wrongOption:
+		return a.checkState(s)
+	case superseded:
+		return errSuperseded(a.target(), p.read)
+	case revertedVoter:
+		return errReverted(p.reverted, cmp.Or(p.err, ErrUndecided))
+	}
+	return errUnverified(cmp.Or(p.err, ErrUndecided), s)
+}
