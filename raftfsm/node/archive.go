@@ -108,30 +108,33 @@ func (n *Node) checkArchiveVoters(ctx context.Context, target string) error {
 	return nil
 }
 
-// archivePermits reports whether this leader may begin to serve. If not, obeyArchive tries again later.
-func (n *Node) archivePermits(term uint64) bool {
-	n.archiver.Lead(term)
-	if n.awaitsArchive = 0; n.archiver.MayServe() != nil {
-		n.awaitsArchive = term
-		n.archiver.Decided()
-	}
-	return n.awaitsArchive == 0
-}
-
 // obeyArchive starts or stops serving as the archive requires. It runs on the leadershipLoop goroutine.
 func (n *Node) obeyArchive() {
-	switch err := n.archiver.MayServe(); {
-	case err == archive.ErrUndecided:
-	case err == nil:
-		if n.awaitsArchive != 0 && n.leads(n.awaitsArchive) {
-			n.serve()
+	r, err := n.role.Load(), n.archiver.MayServe()
+	switch {
+	case r.phase == serving && err != nil && err != archive.ErrUndecided:
+		n.awaitArchive(r.term, err)
+		select { // No proposal of this period may land in the next one.
+		case <-n.gate.empty():
+		case <-n.leave:
 		}
-	case n.leadership != nil:
-		n.stopServing()
+	case n.leadsBut(forArchive) == 0:
+	case err == nil:
+		n.prepare(r.term)
+	default:
+		n.awaitArchive(r.term, err)
+	}
+}
+
+// awaitArchive makes this leader wait because of the given result of MayServe, until obeyArchive gets another.
+func (n *Node) awaitArchive(term uint64, objection error) {
+	n.become(role{phase: waiting, term: term, reason: forArchive, objection: objection})
+	switch {
+	case objection == archive.ErrUndecided:
 	case n.choosingCluster.Load():
 		n.markReady() // The node may be about to join the cluster that owns the archive.
 	default:
-		n.reportWaiting(err)
+		n.reportWaiting(objection)
 	}
 }
 
@@ -154,12 +157,12 @@ func withHint(err error) string {
 
 // checkArchive replaces a verdict if the archive is the reason why the node cannot serve.
 func (n *Node) checkArchive(v verdict, leads bool) verdict {
-	switch err := n.archiver.MayServe(); {
-	case err == nil || err == archive.ErrUndecided:
+	switch objection := n.role.Load().objection; {
 	case n.fsm.Archive().Phase == attachment.Fenced:
-		return unavailable(peer.ReasonFenced, true, "%s", withHint(err))
-	case leads && !errors.Is(err, archive.ErrUndecided) && !n.CaughtUp(), leads && !v.OK():
-		return unavailable(peer.ReasonArchive, false, "%s", withHint(err))
+		return unavailable(peer.ReasonFenced, true, "%s", withHint(n.archiver.MayServe()))
+	case !leads || objection == nil || objection == archive.ErrUndecided:
+	case !errors.Is(objection, archive.ErrUndecided) && !n.CaughtUp(), !v.OK():
+		return unavailable(peer.ReasonArchive, false, "%s", withHint(objection))
 	}
 	return v
 }

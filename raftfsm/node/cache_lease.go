@@ -57,7 +57,7 @@ func (n *Node) Now() time.Duration { return n.clock() }
 // change and a setval call. The returned channel is closed when the next such entry is applied.
 func (n *Node) LastInvalidation() (index uint64, next <-chan struct{}) { return n.invalidations.last() }
 
-// openGrants initializes the table of cache leases when this node becomes the leader. Node.serve calls it after the
+// openGrants initializes the table of cache leases when this node becomes the leader. becomeServing calls it after the
 // previous leader's lease has expired.
 func (n *Node) openGrants() {
 	alone := len(n.servers()) == 1

@@ -27,7 +27,7 @@ import (
 // count in step 2, but it votes. If any step fails, the election timeout applies as usual.
 //
 // Safety does not depend on these observations. The new leader still waits for the previous leader's lease to
-// expire (see Node.serve).
+// expire (see Node.prepare).
 
 // These constants are the limits of the exponential backoff between attempts of steps 1 and 2.
 const (

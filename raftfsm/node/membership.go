@@ -254,10 +254,10 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no node %q", peer.NameOf(id))
 	}
 	return n.onLeadershipLoop(ctx, func() error {
-		if n.leadership == nil {
+		if !n.Serving() {
 			return n.notServing()
 		}
-		term := n.leadership.term
+		term := n.role.Load().term
 		last := len(n.servers()) == 2
 		// Only one node will remain. A single-node cluster assumes that no cache leases exist, so wait until the
 		// departing node's cache lease has expired.

@@ -51,7 +51,7 @@ func kill(t testing.TB, n *Node) {
 		if err := errors.Join(n.stopRaft(), n.closeStorage()); err != nil {
 			t.Error("kill:", err)
 		}
-		n.stopServing()
+		n.becomeFollower()
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 // target node hangs. The process would then reject all proposals whenever it is the leader again (hashicorp/raft
 // issue 696).
 //
-// This file implements the same three steps as that method. First, stopServing blocks new proposals. Then awaitLog
+// This file implements the same three steps as that method. First, becomePaused blocks new proposals. Then awaitLog
 // waits until the target has the entire log. Finally, electOther sends the TimeoutNow request, which makes the
 // target start an election.
 
@@ -25,23 +25,23 @@ const transferLimit = 5 * time.Second
 // releases the leader lease, and makes the voter with the given ID the leader. If the ID is empty, it picks the
 // voter with the longest log. If the transfer fails, this node resumes serving.
 func (n *Node) handOver(ctx context.Context, to string) error {
-	if term := n.awaitsArchive; term != 0 && n.leads(term) {
+	if term := n.leadsBut(forArchive); term != 0 {
 		return n.transfer(term, to)
 	}
-	if n.leadership == nil {
+	if !n.Serving() {
 		return n.notLeader()
 	}
-	if _, err := n.successor(n.leadership.term, to); err != nil {
+	if _, err := n.successor(n.role.Load().term, to); err != nil {
 		return err // Fail early, before clients are interrupted.
 	}
-	term := n.stopServing()
+	term := n.becomePaused(forTransfer)
 	n.awaitProposals(ctx)
 	over := n.release(term)
 	err := n.transfer(term, to)
 	if err != nil && n.leads(term) {
 		select {
 		case <-over:
-			n.serve()
+			n.prepare(term)
 		case <-n.leave:
 		}
 	}

@@ -20,9 +20,9 @@ const (
 	reportIntervalMax = 5 * time.Minute
 )
 
-// waiting describes what a starting node is waiting for, such as a cluster to join, and why its last attempt
+// startupWait describes what a starting node is waiting for, such as a cluster to join, and why its last attempt
 // failed.
-type waiting struct {
+type startupWait struct {
 	what string
 	end  func()
 
@@ -32,8 +32,8 @@ type waiting struct {
 
 // beginWait starts to log periodically what the node is waiting for. To stop the logging, the caller must call the
 // end function of the returned value.
-func (n *Node) beginWait(what string) *waiting {
-	over, ended, began, w := make(chan struct{}), make(chan struct{}), time.Now(), &waiting{what: what}
+func (n *Node) beginWait(what string) *startupWait {
+	over, ended, began, w := make(chan struct{}), make(chan struct{}), time.Now(), &startupWait{what: what}
 	waited := func() string { return time.Since(began).Round(time.Second).String() }
 	w.end = sync.OnceFunc(func() {
 		close(over)
@@ -77,7 +77,7 @@ func (n *Node) beginWait(what string) *waiting {
 	return w
 }
 
-func (w *waiting) failed(err error) {
+func (w *startupWait) failed(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.err = err
@@ -85,7 +85,7 @@ func (w *waiting) failed(err error) {
 
 // rejection returns the message and the hint with which another node rejected the last attempt. Both are empty if
 // the attempt failed in another way.
-func (w *waiting) rejection() (why, remedy string) {
+func (w *startupWait) rejection() (why, remedy string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if e := new(sqlstate.Error); errors.As(w.err, &e) {
@@ -94,7 +94,7 @@ func (w *waiting) rejection() (why, remedy string) {
 	return "", ""
 }
 
-func (w *waiting) reason() string {
+func (w *startupWait) reason() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.err == nil {
