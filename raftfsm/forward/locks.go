@@ -225,6 +225,9 @@ func (b *Backend) release(owner uint64, h *holder) {
 
 // currentRouteTo returns a usable route to the same leader as r, or nil if there is none.
 func (b *Backend) currentRouteTo(r *route) *route {
+	if b.ctx.Err() != nil {
+		return nil // Every call would fail at once, even before the route has been replaced.
+	}
 	if !r.replaced() {
 		return r
 	}
