@@ -155,6 +155,7 @@ func (b *boundedLog) GetLog(index uint64, l *raft.Log) error {
 	}
 	b.mu.Unlock()
 	if cached == nil {
+		*l = raft.Log{} // The store would decode into the buffers of l, which an earlier call may have shared with the cache.
 		return b.LogStore.GetLog(index, l)
 	}
 	*l = *cached

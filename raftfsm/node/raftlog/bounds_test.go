@@ -52,6 +52,24 @@ func TestLogCache(t *testing.T) {
 	}
 }
 
+// decoding is a store that reads into the caller's buffer, as raft-boltdb does.
+type decoding struct{ raft.LogStore }
+
+func (decoding) GetLog(_ uint64, l *raft.Log) error {
+	l.Data = append(l.Data[:0], "disk"...)
+	return nil
+}
+
+// TestReadsDoNotOverwriteTheCache reads a cached entry and an older one into the same variable.
+func TestReadsDoNotOverwriteTheCache(t *testing.T) {
+	b := newBoundedLog(decoding{raft.NewInmemStore()}, logBudget, 1, nil, func() {})
+	var l raft.Log
+	err := errors.Join(b.StoreLog(&raft.Log{Index: 2, Data: []byte("cached")}), b.GetLog(2, &l), b.GetLog(1, &l), b.GetLog(2, &l))
+	if err != nil || string(l.Data) != "cached" {
+		t.Errorf("the entry is %q: %v", l.Data, err)
+	}
+}
+
 // TestLogDoesNotRetainResults stores an entry that is part of a larger object, as the entries of a leader are.
 func TestLogDoesNotRetainResults(t *testing.T) {
 	type future struct {
