@@ -1,0 +1,151 @@
+package skip
+
+import (
+	"bufio"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"strings"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+)
+
+// Merged describes how Merge has advanced a replica past other replicas of its cluster.
+type Merged struct {
+	replicas int
+	moved    map[engine.SequenceID]bool // The sequences that another replica had advanced further, or one of whose keys it had.
+	unmerged []unmerged
+}
+
+// unmerged is a sequence of another replica whose values the merged state could return again.
+type unmerged struct {
+	db   *engine.Database
+	seq  *engine.Sequence
+	last int64
+}
+
+// Merge moves each sequence and each key of s forward, until it is past the one with the same name in every other store.
+// Names count and OIDs do not, because replicas that differ can have given one OID to two sequences. Definitions and
+// rows stay those of s. The second argument is stored as the Raft log index of the change.
+func Merge(s *engine.Store, index uint64, others []*engine.Store) *Merged {
+	m := &Merged{replicas: len(others), moved: map[engine.SequenceID]bool{}}
+	listed := map[string]int{} // The index in m.unmerged, by name.
+	for _, other := range others {
+		positions := map[engine.SequenceID]sequence.State{}
+		for db := range other.Catalog().Databases {
+			for theirs := range db.Sequences {
+				from := engine.SequenceID{Database: db.OID, Sequence: theirs.OID}
+				at, _ := other.Position(from)
+				id, ours := namesake(s.Catalog(), db, theirs)
+				merged := ours != nil && countsAlike(ours, theirs)
+				if merged {
+					positions[id] = at.State
+					merged = m.mergeKeys(s, index, id, ours, other, from)
+				}
+				if !merged {
+					m.list(listed, unmerged{db, theirs, at.State.LastValue})
+				}
+			}
+		}
+		m.mergePositions(s, index, positions)
+	}
+	return m
+}
+
+// list records a sequence once, with the furthest position that any replica has for it.
+func (m *Merged) list(listed map[string]int, x unmerged) {
+	name := Name(x.db, x.seq.Schema, x.seq.Name)
+	if i, known := listed[name]; !known {
+		listed[name], m.unmerged = len(m.unmerged), append(m.unmerged, x)
+	} else if (x.last > m.unmerged[i].last) == (x.seq.Params.Increment > 0) {
+		m.unmerged[i] = x
+	}
+}
+
+// namesake returns the sequence of a catalog that has the same database, schema and name as another catalog's, or nil.
+func namesake(c *engine.Catalog, db *engine.Database, seq *engine.Sequence) (engine.SequenceID, *engine.Sequence) {
+	theirs, known := db.SchemaByOID(seq.Schema)
+	own, exists := c.Database(db.Name)
+	if !known || !exists {
+		return engine.SequenceID{}, nil
+	}
+	if schema, ok := own.Schema(theirs.Name); ok {
+		if found, ok := own.Sequence(schema.OID, seq.Name); ok {
+			return engine.SequenceID{Database: own.OID, Sequence: found.OID}, found
+		}
+	}
+	return engine.SequenceID{}, nil
+}
+
+// countsAlike reports whether a position after that of one sequence avoids all values of the other.
+func countsAlike(a, b *engine.Sequence) bool {
+	return (a.Params.Increment > 0) == (b.Params.Increment > 0) && a.Permutation() == b.Permutation()
+}
+
+// mergePositions advances by whole steps, so that a sequence that returns every tenth value keeps its remainder.
+func (m *Merged) mergePositions(s *engine.Store, index uint64, positions map[engine.SequenceID]sequence.State) {
+	before := s.Snapshot()
+	s.SkipEach(index, func(db *engine.Database, seq *engine.Sequence, at sequence.State) uint64 {
+		id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
+		theirs, found := positions[id]
+		if !found {
+			return 0
+		}
+		// The value before an unused one depends on the increment, which may differ.
+		theirs.IsCalled = theirs.IsCalled || theirs.LastValue != at.LastValue
+		steps := sequence.Skipped(seq.Params, at, theirs)
+		if steps > 0 {
+			m.moved[id] = true
+		}
+		return steps
+	})
+	assertForward(before, s)
+}
+
+// mergeKeys loads the keys that are ahead in the other store, and reports whether that has succeeded.
+func (m *Merged) mergeKeys(s *engine.Store, index uint64, id engine.SequenceID, seq *engine.Sequence, other *engine.Store, from engine.SequenceID) bool {
+	ours, theirs, change := s.Counters(id), other.Counters(from), engine.ChangeKeys{Sequence: id.Sequence}
+	for key, last := range theirs.All {
+		if own, exists := ours.Get(key); !exists || own != last && (last > own) == (seq.Params.Increment > 0) {
+			change.Load = append(change.Load, engine.KeyValue{Key: key, Value: last})
+		}
+	}
+	if theirs.Offset() > ours.Offset() {
+		change.MinOffset = theirs.Offset()
+	}
+	if len(change.Load) == 0 && change.MinOffset == 0 {
+		return true
+	}
+	c := &engine.Commit{Database: id.Database, Keys: []engine.ChangeKeys{change}, KeyRoom: engine.UnlimitedRoom}
+	_, _ = rand.Read(c.KeySeed[:]) // It never fails.
+	m.moved[id] = true
+	return s.Apply(index, c).Err == nil
+}
+
+// Complete reports whether the merged state continues after all sequences and keys of the other replicas.
+func (m *Merged) Complete() bool { return len(m.unmerged) == 0 }
+
+// String formats the result for a terminal. It is empty if there was no other replica.
+func (m *Merged) String() string {
+	if m.replicas == 0 {
+		return ""
+	}
+	b := &strings.Builder{}
+	fmt.Fprintf(b, "Other data directories: %d. Sequences that continue after their values or keys, because those were ahead: %d\n", m.replicas, len(m.moved))
+	var names []string
+	for _, x := range m.unmerged[:min(len(m.unmerged), shown)] {
+		names = append(names, Name(x.db, x.seq.Schema, x.seq.Name))
+	}
+	printList(b, "sequences of the other data directories that are missing here or defined differently, so their values may repeat", len(m.unmerged), names)
+	return b.String()
+}
+
+// WriteChecklist continues the output of Report.WriteChecklist with the sequences that could not be merged.
+func (m *Merged) WriteChecklist(out io.Writer) error {
+	w := bufio.NewWriter(out)
+	for _, x := range m.unmerged {
+		fmt.Fprintf(w, "not_merged\t%s\t%s\t\t\t%d\n", quote(x.db.Name), qualified(x.db, x.seq.Schema, x.seq.Name), x.last)
+	}
+	return w.Flush()
+}

@@ -1,0 +1,83 @@
+package skip
+
+import (
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/raftfsm/logtest"
+)
+
+func TestMergeContinuesAfterEveryReplica(t *testing.T) {
+	params := func(increment, low, high int64) sequence.Params {
+		return sequence.Params{Type: sequence.BigInt, Start: low, Increment: increment, Min: low, Max: high, Cache: 1}
+	}
+	up, tens, down := params(1, 1, 1000), params(10, 1, 1000), params(-2, -1000, -1)
+	for _, x := range []struct {
+		name         string
+		ours, theirs sequence.Params
+		last, want   int64
+		others       []int64
+		listed       bool
+	}{
+		{"ahead", up, up, 50, 50, []int64{7, 50}, false},
+		{"behind both", up, up, 5, 90, []int64{90, 40}, false},
+		{"descending", down, down, -5, -91, []int64{-41, -91, -3}, false},
+		{"keeps its remainder", tens, up, 3, 93, []int64{99}, false},
+		{"beyond the limit", params(1, 1, 60), up, 5, 60, []int64{90}, false},
+		{"other direction", up, down, 5, 5, []int64{-41, -91, -3}, true},
+	} {
+		s := newStore(t, x.ours, x.last, []string{"s"})
+		var others []*engine.Store
+		for _, last := range x.others {
+			others = append(others, newStore(t, x.theirs, last, []string{"s"}))
+		}
+		m := Merge(s, 9, others)
+		var list strings.Builder
+		must.OK(t, m.WriteChecklist(&list))
+		if at, _ := s.Position(first); at.State.LastValue != x.want || !at.State.IsCalled || m.Complete() == x.listed {
+			t.Errorf("%s: position %+v, want %d; %s", x.name, at.State, x.want, m)
+		}
+		if want := "not_merged\ta\tpublic.s\t\t\t-91\nnot_merged\tb\tpublic.s\t\t\t-91\n"; x.listed && list.String() != want {
+			t.Errorf("%s: the checklist is %q", x.name, &list)
+		}
+	}
+}
+
+// Replicas that differ can have given the same OIDs to other sequences.
+func TestMergeGoesByNames(t *testing.T) {
+	s := newStore(t, ascending, 5, []string{"only_here", "both"})
+	m := Merge(s, 9, []*engine.Store{newStore(t, ascending, 70, []string{"both", "only_there"})})
+	here, _ := s.Position(first)
+	both, _ := s.Position(engine.SequenceID{Database: first.Database, Sequence: first.Sequence + 1})
+	if here.State.LastValue != 5 || both.State.LastValue != 70 || m.Complete() || !strings.Contains(m.String(), "a: public.only_there; b: public.only_there\n") {
+		t.Errorf("positions %+v and %+v; %s", here.State, both.State, m)
+	}
+}
+
+func TestMergeOfKeys(t *testing.T) {
+	withKeys := func(offset uint64, keys ...engine.KeyValue) *engine.Store {
+		s := newStore(t, ascending, 5, []string{"s"}, logtest.KeysExtension())
+		c := &engine.Commit{Database: first.Database, KeyRoom: engine.UnlimitedRoom, Keys: []engine.ChangeKeys{{Sequence: first.Sequence, Load: keys, MinOffset: offset}}}
+		if err := s.Apply(2, c).Err; err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	key := func(key string, last int64) engine.KeyValue { return engine.KeyValue{Key: key, Value: last} }
+	s, other := withKeys(0, key("ahead", 9), key("behind", 1)), withKeys(100, key("ahead", 3), key("behind", 4), key("new", 2))
+	m := Merge(s, 9, []*engine.Store{other})
+	for name, want := range map[string]int64{"ahead": 9, "behind": 4, "new": 2} {
+		if got, _ := s.Counters(first).Get(name); got != want {
+			t.Errorf("key %s is at %d, want %d", name, got, want)
+		}
+	}
+	if offset := s.Counters(first).Offset(); offset != 100 || !m.Complete() {
+		t.Errorf("the key offset is %d; %s", offset, m)
+	}
+	if m := Merge(newStore(t, ascending, 5, []string{"s"}), 9, []*engine.Store{other}); m.Complete() {
+		t.Error("keys were merged into a database that lacks their extension")
+	}
+}
