@@ -91,6 +91,8 @@ const (
 	//   - Commit.Checked and Commit.KeepKeys.
 	//   - The field Seen of SetVal, PutSequence and ReleaseItem.
 	//   - The number of a transaction's chunks.
+	//
+	// Its snapshots also store the hash of the commands, which nodes compare (raftfsm.History).
 	ChecksFormat = 12
 
 	// NewestFormat is the newest format that this release supports. It reads all earlier formats too.

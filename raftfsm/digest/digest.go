@@ -6,14 +6,15 @@
 //
 // Invariants:
 //   - The leader keeps no schedule and collects no results, so a change of leader loses nothing.
-//   - A difference is only reported. No node acts on it, because the majority can be the wrong side.
+//   - A difference of digests is only reported, because it does not show which side is wrong. Package containment acts
+//     on the differences that it finds, and has them reported here too.
 //   - A difference lasts as long as the node's data. States can become equal again when a leader's positions or its
 //     snapshot overwrite those of a follower, but the overwritten state may have been the correct one.
 package digest
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -59,6 +60,7 @@ type Result struct {
 type Checker struct {
 	config  Config
 	marked  chan struct{} // Signals that pending is set.
+	found   chan struct{} // Signals that a difference has been reported.
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
@@ -77,7 +79,7 @@ type Checker struct {
 
 // New returns a Checker that does nothing until it is started.
 func New(c Config) *Checker {
-	return &Checker{config: c, marked: make(chan struct{}, 1), cancel: func() {},
+	return &Checker{config: c, marked: make(chan struct{}, 1), found: make(chan struct{}, 1), cancel: func() {},
 		result: Result{Difference: c.Difference}, recorded: c.Difference != ""}
 }
 
@@ -134,8 +136,11 @@ func (c *Checker) Answer(r peer.DigestRequest) peer.DigestReply {
 func (c *Checker) run(ctx context.Context) {
 	timer := time.NewTimer(pollInterval)
 	defer timer.Stop()
+	defer c.record()
 	for {
 		select {
+		case <-c.found:
+			c.record()
 		case <-c.marked:
 			c.compute(ctx)
 			timer.Reset(firstPoll)
@@ -180,9 +185,7 @@ func (c *Checker) poll(ctx context.Context) {
 	own := c.Answer(request)
 	others := c.ask(ctx, request, func(id string) bool { return leads || own.Sum != "" && !slices.Contains(c.compared, id) })
 	c.compare(own, others)
-	if difference := c.Result().Difference; difference != "" && !c.recorded {
-		c.recorded = c.config.Record(difference) == nil // If the disk is full, the next poll tries again.
-	}
+	c.record()
 	if leads && due(append(others, own)) {
 		c.config.Mark()
 	}
@@ -219,19 +222,33 @@ func (c *Checker) compare(own peer.DigestReply, others []peer.DigestReply) {
 			continue
 		}
 		c.compared = append(c.compared, r.Node)
-		difference := ""
 		if r.Sum == own.Sum {
 			c.config.Logger.Info("replicas match", "node", r.Node, "index", r.Index)
 		} else {
-			a, b := peer.NameOf(own.Node), peer.NameOf(r.Node)
-			difference = fmt.Sprintf("nodes %q and %q had different data at Raft log entry %d", min(a, b), max(a, b), r.Index)
-			c.logDifference(difference)
+			c.Report(peer.Difference(own.Node, r.Node, r.Index))
 		}
 		c.mu.Lock()
-		if c.result.Compared = time.Now(); c.result.Difference == "" {
-			c.result.Difference = difference
-		}
+		c.result.Compared = time.Now()
 		c.mu.Unlock()
+	}
+}
+
+// Report logs a difference, and keeps it if it is the first. It does not wait for the disk.
+func (c *Checker) Report(difference string) {
+	c.mu.Lock()
+	c.result.Difference = cmp.Or(c.result.Difference, difference)
+	c.mu.Unlock()
+	select {
+	case c.found <- struct{}{}:
+	default:
+	}
+	c.logDifference(difference)
+}
+
+// record stores the first difference. If the disk is full, the next poll tries again.
+func (c *Checker) record() {
+	if difference := c.Result().Difference; difference != "" && !c.recorded {
+		c.recorded = c.config.Record(difference) == nil
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/offline"
+	"seqd/raftfsm/peer"
 )
 
 const (
@@ -66,13 +67,16 @@ func (b *Backend) maintainOfflineLease(ctx context.Context) {
 }
 
 // updateClustered reports whether the cluster has more than one member. If it has not, the node gives up its offline
-// lease.
+// lease. So does a node whose data differs, because it may have missed the command that invalidated its values.
 func (b *Backend) updateClustered() bool {
 	o := &b.offline
 	_, members := b.node.Membership()
 	if o.clustered.Store(members > 1); members <= 1 {
 		o.since.Store(0)
 		o.renewer.tracked = nil
+	}
+	if b.node.Health().Reason == peer.ReasonDiffers {
+		o.since.Store(0)
 	}
 	return members > 1
 }

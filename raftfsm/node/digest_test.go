@@ -1,6 +1,8 @@
 package node
 
 import (
+	"bytes"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -8,11 +10,10 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/codec"
-	"seqd/raftfsm/node/internal/rafttest"
 )
 
-// TestReplicasAreCompared runs a cluster with a non-voter through comparisons that match, and then makes that node
-// apply an entry that is not in the log.
+// TestReplicasAreCompared runs a cluster with a non-voter through comparisons that match, and then changes that node's
+// state in a way that its history does not show, as a command that is not deterministic would.
 func TestReplicasAreCompared(t *testing.T) {
 	var log logBuffer
 	inVirtualTime(t, Config{Logger: log.logger()}, func(t *testing.T, x *testCluster) {
@@ -39,7 +40,11 @@ func TestReplicasAreCompared(t *testing.T) {
 		}
 
 		fsm := d.node.Load().fsm
-		fsm.Apply(rafttest.Entry(t, fsm.Applied(), codec.Entry{Term: 1, Command: &engine.SkipAll{Steps: 1}}))
+		header, store, cluster := fsm.State()
+		store.Apply(header.Index, &engine.SkipAll{Steps: 1})
+		var changed bytes.Buffer
+		must(t, codec.WriteSnapshot(&changed, header, store, cluster))
+		must(t, fsm.Restore(io.NopCloser(&changed)))
 		x.nodes[1].stop(true)
 		x.nodes[1].start()
 		time.Sleep(15 * time.Second)

@@ -163,7 +163,9 @@ func (n *Node) leaderExit() peer.LeaderExit {
 	reply := peer.LeaderExit{Node: n.identity.Node}
 	if c := n.exited.Load(); c != nil && n.disconnectedSince(*c) {
 		reply.Term = c.term
-		reply.LastTerm, reply.LastIndex = lastEntry(n.raft)
+		if !n.guard.Differs(n.identity.Node) { // Otherwise the node cannot campaign, so it must outrank no other.
+			reply.LastTerm, reply.LastIndex = lastEntry(n.raft)
+		}
 	}
 	return reply
 }

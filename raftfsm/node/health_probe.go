@@ -96,10 +96,7 @@ func (n *Node) probe() {
 		handedOver := id == "" && n.health.unreachable.Load() != 0
 		pause := n.timing.Election / 2
 		if v := n.health.verdict.Load(); diskChanged || handedOver || v != nil && !v.OK() {
-			select {
-			case n.health.probes.news <- struct{}{}:
-			default:
-			}
+			n.health.recheck()
 			pause /= 2 // Notice a recovery sooner.
 		}
 		timer.Reset(pause)

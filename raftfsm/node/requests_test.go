@@ -143,6 +143,11 @@ var adminCases = map[byte]adminCase{
 		p, _ := store.Position(x.id)
 		return wantReply(p.State.LastValue >= x.last, nil)
 	}},
+	// A has left this term, so it must not let the sender judge it.
+	peer.AdminCompare: {send: func(x *adminTrial, c *peer.AdminClient) error {
+		reply, err := c.Compare(x.ctx, peer.CompareRequest{Leader: "B", Term: 1, Index: 1, Fingerprint: peer.Fingerprint{Hash: 1}, Confirmed: true})
+		return wantReply(reply.Fingerprint == nil && !reply.Differs, err)
+	}},
 	// The cluster has no archive. What matters is that the request is not resent.
 	peer.AdminDetach: {fails: sqlstate.ObjectNotInPrerequisiteState, send: func(x *adminTrial, c *peer.AdminClient) error {
 		_, err := c.Detach(x.ctx)

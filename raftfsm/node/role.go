@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"seqd/raftfsm/containment"
 )
 
 // Whether a node serves is one state machine. Its state is a role, which has one of four phases:
@@ -48,6 +50,7 @@ type reason string
 // These are the reasons of a waiting leader.
 const (
 	forLog           reason = "applying the Raft log"
+	forQuorum        reason = "waiting for a quorum to confirm its data"
 	forPreviousLease reason = "waiting for the previous leader's lease to expire"
 	forArchive       reason = "waiting for the archive"
 	forOwnLease      reason = "acquiring the leader lease"
@@ -106,7 +109,8 @@ func (n *Node) becomeWaiting(term uint64, why reason) {
 }
 
 // becomeServing opens the node for requests. The parameter "released" is true if the previous leader stopped cleanly.
-func (n *Node) becomeServing(term uint64, released bool) {
+func (n *Node) becomeServing(barrier containment.EntryID, released bool) {
+	term := barrier.Term
 	l := &leadership{term: term, stop: make(chan struct{})}
 	n.openGrants()
 	n.offline.Open(term)
@@ -125,6 +129,9 @@ func (n *Node) becomeServing(term uint64, released bool) {
 	n.archiver.Serving()
 	for _, task := range []func(*leadership){n.renewLease, n.manageMembership, n.sweepWorkers, n.ageRequests, n.confirmOfflineChanges} {
 		l.tasks.Go(func() { task(l) })
+	}
+	if n.config.Peer != nil {
+		go n.guard.Share(untilClosed(l.stop), barrier) // It proposes nothing, so the leadership need not wait for it.
 	}
 	n.markReady()
 	n.changes.notify()

@@ -71,6 +71,12 @@ func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 		if x.Suffrage != raft.Voter || string(x.ID) == n.identity.Node || (to != "" && string(x.ID) != to) {
 			continue
 		}
+		if n.guard.Differs(string(x.ID)) {
+			if to != "" {
+				err = fmt.Errorf("the data of node %s differs from the leader's", n.name(to))
+			}
+			continue
+		}
 		has := n.trans.Progress(term, x.ID).Index
 		if disk, _ := n.diskOf(string(x.ID)); disk.Slow > 0 {
 			has = 0 // Choose this node only if there is no other.

@@ -1,6 +1,9 @@
 package peer
 
-import "context"
+import (
+	"context"
+	"fmt"
+)
 
 // DigestRequest asks a node for the latest digest of its state. See package digest.
 type DigestRequest struct {
@@ -25,6 +28,12 @@ type DigestReply struct {
 func (c *AdminClient) Digest(ctx context.Context, r DigestRequest) (reply DigestReply, err error) {
 	err = c.call(ctx, AdminDigest, r, &reply)
 	return reply, err
+}
+
+// Difference returns the text of Status.Difference. It is the same on both nodes.
+func Difference(id, other string, index uint64) string {
+	a, b := NameOf(id), NameOf(other)
+	return fmt.Sprintf("nodes %q and %q had different data at Raft log entry %d", min(a, b), max(a, b), index)
 }
 
 // DifferenceRemedy tells the operator what to do about Status.Difference.

@@ -44,6 +44,8 @@ type cluster struct {
 	smallRows         bool // No transaction on rows needs chunks.
 	padded            bool // Every ALTER … RESTART is committed in chunks.
 
+	wrong *member // The member that mistreats an entry, or nil. See wrong_test.go.
+
 	archive func(*process) archive.Options // If set, it returns the archive options of a new process.
 
 	retired        atomic.Bool // The cluster has been lost or replaced, and need not answer any more.
@@ -284,7 +286,7 @@ func (c *cluster) recover() {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	var all sync.WaitGroup
-	for _, m := range c.members {
+	for _, m := range c.healthy() {
 		for _, q := range c.base() {
 			rng := c.random()
 			all.Go(func() {
@@ -321,6 +323,10 @@ func (c *cluster) allocateOnce(ctx context.Context, m *member, q *seq, rng *rand
 func (c *cluster) finish() {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
+	if c.wrong != nil {
+		c.finishWrong(ctx)
+		return
+	}
 	confirmed := func() bool {
 		s := c.serving()
 		return s != nil && len(s.node.Offline().Unconfirmed) == 0

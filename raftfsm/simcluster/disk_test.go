@@ -27,6 +27,7 @@ type image struct {
 	snapshots   []*snapshot // Newest first.
 	identity    seams.Identity
 	committed   entryID
+	verdict     string
 }
 
 type snapshot struct {
@@ -309,6 +310,13 @@ func (d *disk) SetCommitted(index, term uint64) {
 		}
 	})
 }
+
+func (d *disk) Verdict() (text string) {
+	d.set(func(d *disk) { text = d.image.verdict })
+	return text
+}
+
+func (d *disk) SetVerdict(text string) { d.check(func(_ *watcher, i *image) { i.verdict = text }) }
 
 func (d *disk) Snapshots() raft.SnapshotStore { return (*snapshots)(d) }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"seqd/raftfsm/forward"
+	"seqd/raftfsm/internal/sabotage"
 	"seqd/raftfsm/internal/seams"
 	"seqd/raftfsm/node"
 	"seqd/raftfsm/peer"
@@ -36,6 +37,7 @@ type member struct {
 	offset   time.Duration
 	retiring atomic.Bool  // The member is being removed, so its process may exit.
 	skew     atomic.Int64 // Error of the wall clock, in nanoseconds.
+	saboteur sabotage.Saboteur
 	// mishaps, if set, decides the fate of each incoming Raft request.
 	mishaps atomic.Pointer[func(*process, any) mishap]
 }
@@ -127,7 +129,7 @@ func (m *member) start(join ...string) *process {
 		Identified: func(id peer.Identity) { l.identity.Store(&id) },
 		Fatal:      l.fatal,
 		Seams: seams.Node{Clock: m.clock(), Wall: m.wall, Boot: fmt.Sprint(m.name, "-", m.boot), Disk: l.disk,
-			Proposing: l.proposing, Applying: l.applying, WrapNetwork: l.newWire, Started: l.started},
+			Proposing: l.proposing, Applying: l.applying, WrapNetwork: l.newWire, WrapFSM: m.saboteur.Wrap, Started: l.started},
 	}
 	if m.c.archive != nil {
 		config.Archive = m.c.archive(l)
@@ -238,6 +240,9 @@ func (l *process) thaw() {
 
 // applying records an entry, unless the process has crashed. A sole voter can go on committing to its discarded disk.
 func (l *process) applying(entry *raft.Log) {
+	if l.m == l.m.c.wrong {
+		return
+	}
 	if l.disk.check(func(w *watcher, i *image) { w.applies(i, entry) }) {
 		l.m.c.log.applying(entry)
 	}
@@ -291,8 +296,9 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 	if j := h.l.m.c.rejoin.Load(); j != nil && r.Message == replacingMessage {
 		j.reach(requested)
 	}
-	if r.Message == "replicas differ" { // This is either a real difference or a false alarm.
-		h.l.m.c.fail("%s logs: %s", h.l.m.name, attributes(r))
+	// This is a false alarm or a real fault, unless the run has asked for it.
+	if m := h.l.m; r.Message == "replicas differ" && m.c.wrong == nil || r.Message == "serving as leader" && m.saboteur.Struck() {
+		m.c.fail("%s logs: %s", m.name, attributes(r))
 	}
 	if h.l.m.c.verbose && r.Level >= slog.LevelWarn {
 		h.l.m.c.note("%s logs: %s%s", h.l.m.name, h.part, attributes(r))

@@ -28,6 +28,8 @@ type Node struct {
 	Applying func(*raft.Log)
 	// WrapNetwork wraps the network below the node's transport, to observe or disturb Raft's messages.
 	WrapNetwork func(transport.Network) transport.Network
+	// WrapFSM wraps the state machine that Raft calls, to make a replica go wrong.
+	WrapFSM func(raft.ConfigurationStore) raft.ConfigurationStore
 	// Started is called when Raft has started, before it receives a request.
 	Started func(*raft.Raft)
 }
@@ -37,6 +39,14 @@ func (n *Node) Propose() {
 	if n.Proposing != nil {
 		n.Proposing()
 	}
+}
+
+// FSM returns the state machine as the hook n.WrapFSM wraps it, if that is set.
+func (n *Node) FSM(fsm raft.ConfigurationStore) raft.ConfigurationStore {
+	if n.WrapFSM != nil {
+		return n.WrapFSM(fsm)
+	}
+	return fsm
 }
 
 // Start calls the hook n.Started if it is set.
@@ -63,6 +73,9 @@ type Disk interface {
 	// Committed returns the entry that SetCommitted has recorded, or zeros.
 	Committed() (index, term uint64)
 	SetCommitted(index, term uint64)
+	// Verdict returns the text that SetVerdict has recorded last.
+	Verdict() string
+	SetVerdict(string)
 }
 
 // Log stores the Raft log and raft's persistent variables. It is implemented by raft-boltdb and by the simulated

@@ -29,7 +29,9 @@ const (
 	lastBackupFile = "last-backup"
 	// differenceFile describes a difference between this node's state and another member's.
 	differenceFile = "replicas-differ"
-	committedFile  = "committed" // See commit_note.go.
+	// verdictFile exists while the node is on the wrong side of such a difference. See package containment.
+	verdictFile   = "not-confirmed"
+	committedFile = "committed" // See commit_note.go.
 	// lostCommitFile describes a committed entry that this node has and a leader lacked.
 	lostCommitFile = "commits-lost"
 	// ChecklistFile lists the sequences and tables that the operator should check after a restore or a recovery. A
@@ -57,7 +59,7 @@ type dataFile struct {
 // a directory removes all of them, and a recovery replaces all of them.
 var raftFiles = []dataFile{{name: logFile}, {name: tailFile, optional: true}, {name: snapshotsDir}, {name: joiningFile, optional: true},
 	{name: differenceFile, optional: true}, {name: committedFile, optional: true}, {name: lostCommitFile, optional: true},
-	{name: lastRunFile, optional: true}, {name: lastBackupFile, optional: true}}
+	{name: verdictFile, optional: true}, {name: lastRunFile, optional: true}, {name: lastBackupFile, optional: true}}
 
 // syncDir makes the entries of a directory durable. It is a variable so that tests can replace it.
 var syncDir = func(path string) error {

@@ -1,0 +1,232 @@
+// Package containment keeps a replica that has gone wrong from serving, and from spreading its state. It is a second line
+// of defense, for the faults of the consensus layer that nobody has found yet.
+//
+// Nodes compare fingerprints: the hash of their commands and their list of members, as of one committed entry
+// (fingerprint.go). Four rules build on that, once the cluster has reached engine.ChecksFormat:
+//
+//  1. A new leader serves only after a quorum has the same fingerprint (Guard.Confirm).
+//  2. A confirmed leader regularly sends its fingerprint to all members (Guard.Share). A member that has another one
+//     differs, and so does a new leader against which a quorum agrees. A node that differs neither serves, campaigns nor
+//     confirms, until a confirmed leader finds it equal.
+//  3. A node campaigns only while Raft uses the list of members that is on its disk (Guard.MayCampaign). Even if it never
+//     served, its empty entries would have a later term, and could replace committed ones.
+//  4. A leader that is not confirmed holds back snapshots, because their receiver would agree with it
+//     (Guard.AwaitSnapshotPermit).
+//
+// A confirmed leader is never outvoted. Clients have received values from its state, so a majority that took over with
+// another state could repeat them.
+//
+// Invariants:
+//   - A fingerprint is exact or missing. Lag, a failed read and a changing log give no answer, and never a wrong one.
+//   - A node that differs still does after a restart. Its snapshot may have kept the wrong state, and the nodes that could
+//     object may be down. The restart may also have repaired it, so it confirms a leader with which it then agrees.
+package containment
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm"
+	"seqd/raftfsm/peer"
+)
+
+// Replica is a node's Raft instance, log and snapshots. Its methods may be called at any time, and none waits for Raft.
+type Replica interface {
+	Term() uint64
+	Leads(term uint64) bool
+	// Servers returns the list of members that Raft uses.
+	Servers() []raft.Server
+	// Handled returns what Raft has finished: the last entry that it has appended to its log, and the last index of the
+	// snapshot that it has taken or installed.
+	Handled() (last EntryID, snapshot uint64)
+	// CommitTerm returns the term of the last entry that is known to be committed.
+	CommitTerm() uint64
+
+	// These methods read what is on disk. Snapshot returns the zero value if there is none.
+	Entry(index uint64, l *raft.Log) error
+	LastIndex() (uint64, error)
+	Snapshot() (raft.SnapshotMeta, error)
+}
+
+// EntryID identifies a log entry.
+type EntryID struct{ Index, Term uint64 }
+
+// Config connects a Guard to its node.
+type Config struct {
+	Node     string
+	Election time.Duration // The election timeout, from which all waits are derived.
+	Replica  Replica
+	FSM      *raftfsm.FSM
+
+	Ask        func(ctx context.Context, addr string, r peer.CompareRequest) (peer.CompareReply, error)
+	Disconnect func(addr string) // Makes the next Ask use a new connection.
+	// Report is called with each new difference, and Changed when Health may have changed. Neither may block.
+	Report  func(difference string)
+	Changed func()
+	// Record stores why this node differs, or "" once it no longer does. Recorded is what an earlier process has stored.
+	Record   func(verdict string) error
+	Recorded string
+}
+
+// Guard applies the rules on one node.
+type Guard struct {
+	config    Config
+	stored    storedMembers
+	answering sync.Mutex // Held during an answer, so that requests do not pile up behind a disk that hangs.
+
+	recording sync.Mutex
+	recorded  string // Guarded by recording.
+
+	mu sync.Mutex
+	// differs says why this node differs, and is empty if it does not. No entry before differsAt can clear it.
+	differs   string
+	differsAt uint64 // 0 if only an earlier process has seen the difference.
+	// dispute describes a difference for which nobody knows the wrong side. A confirmed leader ends it.
+	dispute string
+	// others holds the members whose last fingerprint was not this node's. The value is true if the member knows that.
+	others map[string]bool
+	// These are the latest terms in which this leader began to ask, met an objection, and was confirmed.
+	asked, objected, confirmed uint64
+}
+
+// New returns a Guard. It starts no goroutine.
+func New(c Config) *Guard {
+	return &Guard{config: c, others: map[string]bool{}, differs: c.Recorded, recorded: c.Recorded}
+}
+
+func (g *Guard) active() bool { return g.config.FSM.Format() >= engine.ChecksFormat }
+
+// Remedy tells an operator what to do about a node that differs, or about a leader that is not confirmed.
+const Remedy = "Keep every data directory, and follow docs/runbook.md#replicas-differ"
+
+// Health returns peer.ReasonDiffers if this node must not serve. It returns peer.ReasonUnconfirmed if a difference may
+// be what keeps the cluster from serving, and otherwise the zero value.
+func (g *Guard) Health() peer.Health {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case g.differs != "":
+		return peer.Health{Reason: peer.ReasonDiffers, Detail: g.differs + ". " + Remedy}
+	case g.dispute != "":
+		return peer.Health{Reason: peer.ReasonUnconfirmed,
+			Detail: "no quorum has confirmed a leader's data, because " + g.dispute + ". Start the nodes that are down. If that does not help, see docs/runbook.md#replicas-differ"}
+	}
+	return peer.Health{}
+}
+
+// Differs reports whether the given member, which may be this node, is known to differ.
+func (g *Guard) Differs(id string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return id == g.config.Node && g.differs != "" || g.others[id]
+}
+
+// MayCampaign returns an error if this node must not ask for votes.
+func (g *Guard) MayCampaign() error {
+	if g.Differs(g.config.Node) {
+		return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the node's data differs from the cluster's, so it cannot become the leader")
+	}
+	// The only voter asks for no votes, so Confirm checks it instead.
+	if g.active() && len(g.otherVoters()) > 0 && g.usesOtherMembers() {
+		return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the node's list of members is not the one on its disk, so it cannot become the leader")
+	}
+	return nil
+}
+
+// Answer handles a leader's request.
+func (g *Guard) Answer(ctx context.Context, r peer.CompareRequest) peer.CompareReply {
+	reply := peer.CompareReply{Node: g.config.Node}
+	if !g.answering.TryLock() {
+		return reply
+	}
+	defer g.answering.Unlock()
+	if own, ok := g.followerFingerprint(ctx, EntryID{r.Index, r.Term}); ok {
+		reply.Fingerprint, reply.Differs = &own, g.judge(r, own == r.Fingerprint)
+	}
+	return reply
+}
+
+// judge draws the consequences of a comparison with a leader, and reports whether this node's answer must not count.
+func (g *Guard) judge(r peer.CompareRequest, same bool) (abstains bool) {
+	difference := g.compared(r.Leader, r.Index, same, false)
+	g.update(func() {
+		switch {
+		case !r.Confirmed:
+			if !same {
+				g.dispute = difference
+			}
+		case !same && g.differsAt == 0:
+			g.differs = fmt.Sprintf("this node's data differs from that of the leader %q at Raft log entry %d", peer.NameOf(r.Leader), r.Index)
+			g.differsAt, g.dispute = r.Index, ""
+		case same && r.Index >= g.differsAt:
+			g.differs, g.differsAt, g.dispute = "", 0, ""
+		}
+		abstains = g.differsAt != 0 || g.differs != "" && !same
+	})
+	return abstains
+}
+
+// compared records the outcome of a comparison with a member, and reports a difference that is new. It returns the
+// description of a difference, or "" if the member is the same.
+func (g *Guard) compared(id string, index uint64, same, knowsItDiffers bool) (difference string) {
+	servers := g.config.Replica.Servers()
+	g.mu.Lock()
+	_, reported := g.others[id]
+	maps.DeleteFunc(g.others, func(other string, _ bool) bool {
+		return other == id || !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == other })
+	})
+	if !same {
+		g.others[id] = knowsItDiffers
+	}
+	g.mu.Unlock()
+	if same {
+		return ""
+	}
+	difference = peer.Difference(g.config.Node, id, index)
+	if !reported {
+		g.config.Report(difference)
+	}
+	return difference
+}
+
+// update changes the guarded fields, and tells the node if that affects its health.
+func (g *Guard) update(change func()) {
+	g.mu.Lock()
+	differs, dispute := g.differs, g.dispute
+	change()
+	changed := differs != g.differs || dispute != g.dispute
+	g.mu.Unlock()
+	if changed {
+		g.config.Changed()
+	}
+	g.record()
+}
+
+// record stores the verdict if it has changed. After a failure, the next comparison tries again.
+func (g *Guard) record() {
+	g.recording.Lock()
+	defer g.recording.Unlock()
+	g.mu.Lock()
+	verdict := g.differs
+	g.mu.Unlock()
+	if verdict != g.recorded && g.config.Record(verdict) == nil {
+		g.recorded = verdict
+	}
+}
+
+func (g *Guard) otherVoters() (voters []raft.Server) {
+	for _, x := range g.config.Replica.Servers() {
+		if x.Suffrage == raft.Voter && string(x.ID) != g.config.Node {
+			voters = append(voters, x)
+		}
+	}
+	return voters
+}

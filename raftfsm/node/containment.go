@@ -1,0 +1,124 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/containment"
+	"seqd/raftfsm/peer"
+)
+
+// This file connects a node to package containment.
+
+func (n *Node) newGuard() *containment.Guard {
+	return containment.New(containment.Config{
+		Node: n.identity.Node, Election: n.timing.Election, Replica: replica{n}, FSM: n.fsm, Report: n.checker.Report, Changed: n.health.recheck,
+		Record: n.recordVerdict, Recorded: n.store.ReadVerdict(),
+		Ask: func(ctx context.Context, addr string, r peer.CompareRequest) (peer.CompareReply, error) {
+			return n.config.Peer.Admin(addr).Compare(ctx, r)
+		},
+		Disconnect: func(addr string) { n.config.Peer.Client(addr, peer.StreamAdmin).Disconnect() },
+	})
+}
+
+// recordVerdict can be called by a request that outlasts the node, when the data directory is no longer locked.
+func (n *Node) recordVerdict(text string) error {
+	n.config.Claim.mu.Lock()
+	defer n.config.Claim.mu.Unlock()
+	if n.callers.closed {
+		return raft.ErrRaftShutdown
+	}
+	return n.store.WriteVerdict(text)
+}
+
+// replica implements containment.Replica.
+type replica struct{ n *Node }
+
+func (r replica) Term() uint64                          { return r.n.Term() }
+func (r replica) Leads(term uint64) bool                { return r.n.leads(term) }
+func (r replica) Servers() []raft.Server                { return r.n.servers() }
+func (r replica) Entry(index uint64, l *raft.Log) error { return r.n.raftLog.Stored(index, l) }
+func (r replica) LastIndex() (uint64, error)            { return r.n.raftLog.LastIndex() }
+
+func (r replica) Handled() (last containment.EntryID, snapshot uint64) {
+	number := raftStats(r.n.raft.Stats()).number
+	return containment.EntryID{Index: number("last_log_index"), Term: number("last_log_term")}, number("last_snapshot_index")
+}
+
+func (r replica) CommitTerm() uint64 {
+	_, term := r.n.raftLog.Committed()
+	return term
+}
+
+func (r replica) Snapshot() (raft.SnapshotMeta, error) {
+	list, err := r.n.store.Snapshots.List()
+	if err != nil || len(list) == 0 {
+		return raft.SnapshotMeta{}, err
+	}
+	return *list[0], nil
+}
+
+var errUnconfirmed = errors.New("no quorum has confirmed this node's data")
+
+// confirmState waits until a quorum has confirmed this leader's state, and reports whether it has. If not, the node steps
+// down, because another one may reach more voters or have the right state.
+func (n *Node) confirmState(barrier containment.EntryID) bool {
+	ctx, cancel := context.WithTimeoutCause(untilClosed(n.leave), resignAfter*n.timing.Election+n.DiskDelay(), errUnconfirmed)
+	defer cancel()
+	err := n.guard.Confirm(ctx, barrier)
+	var outvoted containment.Outvoted
+	if errors.As(err, &outvoted) {
+		_ = n.transfer(barrier.Term, outvoted.By) // If this fails, the others hold an election.
+	}
+	if err != nil && !errors.Is(err, context.Canceled) && n.leads(barrier.Term) {
+		n.resign(barrier.Term, err.Error())
+	}
+	return err == nil
+}
+
+// untilClosed is a context that is canceled when the channel is closed.
+type untilClosed <-chan struct{}
+
+func (untilClosed) Deadline() (time.Time, bool) { return time.Time{}, false }
+func (c untilClosed) Done() <-chan struct{}     { return c }
+func (untilClosed) Value(any) any               { return nil }
+
+func (c untilClosed) Err() error {
+	select {
+	case <-c:
+		return context.Canceled
+	default:
+		return nil
+	}
+}
+
+// mayCampaign returns an error if this node must not ask for votes.
+func (n *Node) mayCampaign() error {
+	if !n.started.Load() {
+		return allocator.ErrNotServing
+	}
+	return n.guard.MayCampaign()
+}
+
+// checkReplica replaces a verdict if a difference between replicas is the reason why the node cannot serve.
+func (n *Node) checkReplica(v verdict) verdict {
+	switch h := n.guard.Health(); {
+	case h.Reason == peer.ReasonDiffers:
+		return verdict{Health: h, stranded: true}
+	case h.Reason == peer.ReasonUnconfirmed && (!v.OK() || !n.CaughtUp()):
+		return verdict{Health: h, stranded: v.stranded}
+	}
+	return v
+}
+
+// Compare implements peer.Admin.
+func (a admin) Compare(ctx context.Context, r peer.CompareRequest) (peer.CompareReply, error) {
+	if !a.n.started.Load() {
+		return peer.CompareReply{}, allocator.ErrNotServing
+	}
+	return a.n.guard.Answer(ctx, r), nil
+}
