@@ -17,7 +17,6 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
-	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
@@ -41,8 +40,24 @@ func awaitMatchingReplicas(t *testing.T, c *seqdserver.Cluster) {
 	}
 }
 
-// advanceReplica advances the sequences and keys of one follower, by rewriting its snapshot.
-func advanceReplica(t *testing.T, c *seqdserver.Cluster, i int) {
+// confirmEveryNode makes each node the leader in turn, so that the others compare their fingerprints with it.
+func confirmEveryNode(t *testing.T, c *seqdserver.Cluster) {
+	t.Helper()
+	for i, s := range c.Nodes {
+		seqdserver.Eventually(t, "the next node leads", func() bool {
+			_, err := c.Command(i, "transfer", seqdserver.NodeID(i))
+			return err == nil
+		})
+		queryColumn[int64](t, pgserver.Connect(t, c.DSN(i)), "SELECT nextval('one')")
+		if strings.Contains(s.Tail(), "replicas differ") {
+			t.Fatalf("false alarm:\n%s", s.Tail())
+		}
+	}
+}
+
+// advanceReplica advances the sequences and keys of one follower, by rewriting its snapshot. If byEntry is true, it
+// also changes the hash, as a wrong log entry would have.
+func advanceReplica(t *testing.T, c *seqdserver.Cluster, i int, byEntry bool) {
 	must.OK(t, c.AwaitApplied())
 	_, err := c.Command(i, "snapshot")
 	must.OK(t, errors.Join(err, c.Stop(i)))
@@ -55,6 +70,9 @@ func advanceReplica(t *testing.T, c *seqdserver.Cluster, i int) {
 		header, store, cluster, err := codec.ReadSnapshot(bytes.NewReader(b))
 		must.OK(t, err)
 		store.Apply(header.Index, &engine.SkipAll{Steps: 1e12})
+		if byEntry {
+			cluster.Hash++
+		}
 		state, sum := &bytes.Buffer{}, crc64.New(crc64.MakeTable(crc64.ECMA))
 		must.OK(t, codec.WriteSnapshot(io.MultiWriter(state, sum), header, store, cluster))
 		var meta map[string]any
@@ -64,34 +82,43 @@ func advanceReplica(t *testing.T, c *seqdserver.Cluster, i int) {
 		b, err = json.Marshal(meta)
 		must.OK(t, errors.Join(err, os.WriteFile(metaFile, b, 0o600), os.WriteFile(stateFile, state.Bytes(), 0o600)))
 	}
-	must.OK(t, errors.Join(c.Restart(i), c.AwaitVoters()))
+	must.OK(t, c.Restart(i))
 }
 
-// TestReplicasDiffer lets a minority return values that the majority has not reached, and follows the runbook.
-func TestReplicasDiffer(t *testing.T) {
-	t.Parallel()
-	testskip.Slow(t, testskip.NeedsProgram)
-	psql := pgserver.Program(t, "psql")
-	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
+// differingCluster starts three nodes with sequences of several kinds. The function allocates a value of each on a node.
+// All values ascend, and for the shuffled sequence it returns the position.
+func differingCluster(t *testing.T) (c *seqdserver.Cluster, allocate func(node int) []int64) {
+	c = seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
 	_, err := pgserver.Connect(t, c.DSN(0)).Exec(t.Context(), `CREATE EXTENSION seqd_keys; CREATE SEQUENCE s;
 		CREATE SEQUENCE mixed MAXVALUE 1000000000000000; SECURITY LABEL ON SEQUENCE mixed IS 'values=shuffled';
 		CREATE SCHEMA "A b"; CREATE SEQUENCE "A b"."it's" INCREMENT -2`)
 	must.OK(t, err)
-	allocate := func(node int) []int64 {
-		return queryColumn[int64](t, pgserver.Connect(t, c.DSN(node)),
-			`SELECT unnest(ARRAY[nextval('s'), nextval('s', 'k'), -nextval('"A b"."it''s"'), -nextval('"A b"."it''s"', 'k')])`)
+	return c, func(node int) []int64 {
+		return queryColumn[int64](t, pgserver.Connect(t, c.DSN(node)), `SELECT unnest(ARRAY[nextval('s'), nextval('s', 'k'),
+			-nextval('"A b"."it''s"'), -nextval('"A b"."it''s"', 'k'), seqd.position_of('mixed', nextval('mixed'))])`)
 	}
+}
+
+// TestReplicasDiffer lets a minority return values that the majority has not reached, and follows the runbook. Only the
+// digest can find this difference.
+func TestReplicasDiffer(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.NeedsProgram)
+	psql := pgserver.Program(t, "psql")
+	c, allocate := differingCluster(t)
 	allocate(0)
-	advanceReplica(t, c, 2)
+	advanceReplica(t, c, 2, false)
+	must.OK(t, c.AwaitVoters())
 	for i, s := range c.Nodes {
 		awaitAdminPage(t, s, "/metrics", http.StatusOK, "\nseqd_replicas_differ 1")
 		awaitHealth(t, c.Peer(i), 1, `"node1" and "node3" had different data`)
 		awaitAdminPage(t, s, "/readyz", http.StatusOK, "ok")
 	}
-	_, err = c.Command(0, "transfer", seqdserver.NodeID(2))
+	_, err := c.Command(0, "transfer", seqdserver.NodeID(2))
 	must.OK(t, err)
 	used := allocate(2)
 
+	stopForMerge(t, c, 0, 1, 2)
 	mergeReplicas(t, c, psql)
 	for i, v := range allocate(1) {
 		if v <= used[i] {
@@ -103,64 +130,79 @@ func TestReplicasDiffer(t *testing.T) {
 	awaitAdminPage(t, c.Nodes[2], "/metrics", http.StatusOK, "\nseqd_replicas_differ 0")
 }
 
-// runbook runs the commands in the runbook's section on replicas that differ.
-type runbook struct {
-	t                     *testing.T
-	c                     *seqdserver.Cluster
-	blocks                []manual.Block
-	psql, backups, copies string
-	ids, port             string // The new cluster's connection string, and the port of the backup that is being read.
+// TestWrongAndFailedNode stops a cluster with one node that has applied a wrong entry and one that has failed, and follows
+// the runbook without a leader.
+func TestWrongAndFailedNode(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.NeedsProgram)
+	psql := pgserver.Program(t, "psql")
+	c, allocate := differingCluster(t)
+	allocate(0)
+	advanceReplica(t, c, 2, true)
+	awaitAdminPage(t, c.Nodes[2], "/readyz", http.StatusServiceUnavailable, "docs/runbook.md#replicas-differ")
+	awaitAdminPage(t, c.Nodes[2], "/metrics", http.StatusOK, `seqd_unavailable{reason="differs"} 1`)
+	awaitHealth(t, c.Peer(0), 1, `"node3" at `+c.Peer(2)+" cannot serve: this node's data differs")
+	seqdserver.Eventually(t, "the wrong node rejects nextval", func() bool {
+		_, err := pgserver.Connect(t, c.DSN(2)).Exec(t.Context(), "SELECT nextval('s')")
+		return err != nil && strings.Contains(err.Error(), "its data differs from the cluster's (SQLSTATE 57P03)")
+	})
+	if out, err := seqdserver.Cmd(t.Context(), "backup", filepath.Join(t.TempDir(), "b"), "--node", c.Peer(2)).CombinedOutput(); err != nil ||
+		!strings.Contains(string(out), "warning: back up another node too") {
+		t.Errorf("a backup of the wrong node returned %v: %s", err, out)
+	}
+	allocate(1)
+
+	must.OK(t, c.Kill9(0))
+	awaitAdminPage(t, c.Nodes[1], "/metrics", http.StatusOK, `seqd_unavailable{reason="unconfirmed"} 1`)
+	awaitHealth(t, c.Peer(1), 2, "docs/runbook.md#replicas-differ")
+
+	stopForMerge(t, c, 1, 2)
+	preview := seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(1), "--merge", c.DataDir(0), "--dry-run")
+	if strings.Count(preview, "Pass its data directory with --merge") != 1 || !strings.Contains(preview, `Node "node3"`) {
+		t.Errorf("a recovery that omits a directory prints:\n%s", preview)
+	}
+	mergeReplicas(t, c, psql)
+	for i, v := range allocate(2) {
+		if v <= 1e12 {
+			t.Errorf("counter %d returned %d, which the wrong node had passed", i, v)
+		}
+	}
+	awaitHealth(t, c.Peer(2), 0, "healthy")
 }
 
-func newRunbook(t *testing.T, c *seqdserver.Cluster, psql string) *runbook {
-	return &runbook{t: t, c: c, psql: psql, backups: t.TempDir(), copies: t.TempDir(),
-		blocks: manual.Blocks(manual.Section(t, "docs/runbook.md", "Replicas differ"))}
-}
-
-// run runs commands with the given node in place of db2.
-func (r *runbook) run(node int, commands ...string) {
-	r.t.Helper()
-	script := strings.NewReplacer("/backups", r.backups, "/srv", r.copies, "db2", seqdserver.NodeID(node), "6434", r.port,
-		"seqd backup", `"$BIN" backup --node `+r.c.Peer(node), "seqd ", `"$BIN" `, "psql ", `"$PSQL" -X `).Replace(strings.Join(commands, "\n"))
-	ctx, cancel := context.WithTimeout(r.t.Context(), seqdserver.StartTimeout)
+// runbookStep runs a block of commands from the runbook's section on replicas that differ on the given node.
+func runbookStep(t *testing.T, c *seqdserver.Cluster, block, node int, env ...string) {
+	t.Helper()
+	commands := manual.Blocks(manual.Section(t, "docs/runbook.md", "Replicas differ"))[block].Commands
+	script := strings.NewReplacer("/srv/db1", `"$DB1"`, "/srv/db2", `"$DB2"`, "/srv/db3", `"$DB3"`, "seqd cluster snapshot", `"$BIN" cluster snapshot --node `+c.Peer(node),
+		"seqd ", `"$BIN" `, "psql ", `"$PSQL" -X `).Replace(strings.Join(commands, "\n"))
+	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", script)
-	cmd.Env = append(proc.Environment(), "IDS="+r.ids, "PSQL="+r.psql, "BIN="+seqdserver.BinaryForTest(r.t))
+	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
+	cmd.Env = append(append(proc.Environment(), env...), "BIN="+seqdserver.BinaryForTest(t), "DB1="+c.DataDir(0), "DB2="+c.DataDir(1), "DB3="+c.DataDir(2))
 	if out, err := cmd.CombinedOutput(); err != nil {
-		r.t.Fatalf("%s\n%v\n%s", script, err, out)
+		t.Fatalf("%s\n%v\n%s", script, err, out)
 	}
 }
 
-// advancePast advances the new cluster past a node's data, which must be in the directory /srv/db2.
-func (r *runbook) advancePast(node int) {
-	addr := ports.AddrForTest(r.t)
-	serve := strings.NewReplacer("/srv/db2", filepath.Join(r.copies, seqdserver.NodeID(node)), "127.0.0.1:6434", addr).Replace(r.blocks[1].Commands[1])
-	other := seqdserver.Cmd(r.t.Context(), strings.Fields(serve)[1:]...)
-	must.OK(r.t, other.Start())
-	_, r.port, _ = strings.Cut(addr, ":")
-	r.run(node, "until psql -h 127.0.0.1 -p 6434 -U postgres -c ''; do sleep 0.1; done")
-	r.run(node, r.blocks[2].Commands...)
-	must.OK(r.t, errors.Join(other.Process.Signal(os.Interrupt), other.Wait()))
+// stopForMerge performs the first step of the runbook on the nodes that are running.
+func stopForMerge(t *testing.T, c *seqdserver.Cluster, running ...int) {
+	for _, i := range running {
+		runbookStep(t, c, 0, i)
+	}
+	for _, i := range running {
+		must.OK(t, c.Stop(i))
+	}
 }
 
-// mergeReplicas runs the commands of the runbook. It omits the steps of the restore procedure that read the data of an
-// application, so only those commands can advance the sequences.
+// mergeReplicas performs the remaining steps, and keeps the definitions of the first node.
 func mergeReplicas(t *testing.T, c *seqdserver.Cluster, psql string) {
-	r := newRunbook(t, c, psql)
-	for i := range c.Nodes {
-		r.run(i, r.blocks[0].Commands...)
+	runbookStep(t, c, 1, 0)
+	for i, pattern := range []string{"before-*/raft.db", "raft.db", "raft.db"} {
+		if kept, _ := filepath.Glob(filepath.Join(c.DataDir(i), pattern)); len(kept) != 1 {
+			t.Errorf("the recovery has kept the files %q of node %d", kept, i)
+		}
 	}
-	must.OK(t, c.StopAll())
-	for i := range c.Nodes {
-		must.OK(t, os.Rename(c.DataDir(i), c.DataDir(i)+".old"))
-	}
-	seqdserver.RunForTest(t, "restore", filepath.Join(r.backups, "node1"), "--data-dir", c.DataDir(0), "--node-id", "node1")
-	restored := seqdserver.ForTest(t, seqdserver.Options{DataDir: c.DataDir(0)})
-	r.ids = restored.DSN()
-	for _, i := range []int{2, 1} { // The second copy is behind, and must not move anything back.
-		r.run(i, r.blocks[1].Commands[0])
-		r.advancePast(i)
-	}
-	r.run(0, `psql "$IDS" -c "SELECT seqd.resume(sequence) FROM seqd.suspended_sequences WHERE missing = 'keys'"`)
-	must.OK(t, errors.Join(restored.Stop(), c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0)))
+	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0)))
+	runbookStep(t, c, 2, 0, "IDS="+c.DSN(0), "PSQL="+psql)
 }

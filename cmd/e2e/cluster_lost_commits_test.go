@@ -4,13 +4,11 @@ import (
 	"errors"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 
-	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
@@ -65,23 +63,9 @@ func TestCommitsLost(t *testing.T) {
 		t.Errorf("a recovery beside the running nodes returned %v: %s", err, out)
 	}
 	must.OK(t, errors.Join(c.Stop(1), c.Stop(2)))
-	r := newRunbook(t, c, psql)
-	for i := range c.Nodes {
-		dir := filepath.Join(r.copies, seqdserver.NodeID(i))
-		must.OK(t, os.Rename(c.DataDir(i), dir))
-		r.run(i, manual.Blocks(manual.Section(t, "docs/runbook.md", "Commits lost"))[0].Commands...)
-		if kept, _ := filepath.Glob(filepath.Join(dir, "before-*", "raft.db")); len(kept) != 1 {
-			t.Errorf("the recovery has kept the files %q", kept)
-		}
-		c.SetDataDir(i, dir)
-	}
-	recovered := seqdserver.ForTest(t, seqdserver.Options{DataDir: c.DataDir(0)})
-	r.ids = recovered.DSN()
-	r.advancePast(1)
-	r.advancePast(2)
-	r.run(leader, `psql "$IDS" -v ON_ERROR_STOP=1 -c "SELECT seqd.resume('before'), seqd.resume('after')" -c 'SELECT seqd.end_hold()'`)
+	mergeReplicas(t, c, psql)
 	for _, name := range []string{"'before'", "'after'"} {
-		if got := query(r.ids, "SELECT unnest(ARRAY[nextval("+name+"), nextval("+name+", 'k')])"); got[0] <= jump || got[1] <= 1 {
+		if got := query(c.DSN(1), "SELECT unnest(ARRAY[nextval("+name+"), nextval("+name+", 'k')])"); got[0] <= jump || got[1] <= 1 {
 			t.Errorf("%s and its key continue with %v", name, got)
 		}
 	}

@@ -47,18 +47,10 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 		return err
 	}
 	defer s.Close()
-	self := (&peer.Status{Nodes: s.Members}).Describe(s.Node)
-	fmt.Fprintf(out, "%s: node %s of cluster %s, Raft log up to entry %d of term %d, %d sequences\n",
-		s.DataDir, self, s.Cluster, s.Index, s.Term, s.Sequences)
-	if s.Warning != "" {
-		fmt.Fprintf(out, "WARNING: %s\n", s.Warning)
-	}
-	choice := `If several nodes survived, recover
-the one with the highest Raft term; if the terms are equal, choose the one with the highest log entry.`
-	if s.LostCommit != "" {
-		fmt.Fprintf(out, "WARNING: the cluster has lost commits: %s. %s\n", s.LostCommit, node.LostCommitsRemedy)
-		choice = `Other nodes can have values
-that this one lacks, whatever their Raft terms, so recover each of them too, as the runbook describes.`
+	self := describeSurvivor(s, out)
+	choice, err := mergeOthers(s, c.Recover.Merge, out)
+	if err != nil {
+		return err
 	}
 	others := slices.DeleteFunc(slices.Clone(s.Members), func(x peer.NodeStatus) bool { return x.ID == s.Node })
 	if err := requireDown(t, s, others, c.Recover.AssumeDown, out); err != nil {
@@ -92,6 +84,57 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 	}
 	defer warnDetached(s.Archive, os.Stderr)
 	return printFounded(out, founded)
+}
+
+// describeSurvivor prints what a data directory holds, and returns the description of its node.
+func describeSurvivor(s *recovery.Survivor, out io.Writer) (self string) {
+	self = (&peer.Status{Nodes: s.Members}).Describe(s.Node)
+	fmt.Fprintf(out, "%s: node %s of cluster %s, Raft log up to entry %d of term %d, %d sequences\n",
+		s.DataDir, self, s.Cluster, s.Index, s.Term, s.Sequences)
+	if s.Warning != "" {
+		fmt.Fprintf(out, "WARNING: %s\n", s.Warning)
+	}
+	return self
+}
+
+// divergence returns the evidence that the nodes have different histories, and the remedy. Both are empty if there is none.
+func divergence(s *recovery.Survivor) (evidence, remedy string) {
+	switch {
+	case s.LostCommit != "":
+		return "the cluster has lost commits: " + s.LostCommit, node.LostCommitsRemedy
+	case s.Difference != "":
+		return "replicas differ: " + s.Difference, "Stop all nodes, keep every data directory, and follow docs/runbook.md#replicas-differ."
+	}
+	return "", ""
+}
+
+// mergeOthers adds the data directories that --merge names. It returns the advice on which node to recover.
+func mergeOthers(s *recovery.Survivor, dirs []string, out io.Writer) (choice string, err error) {
+	evidence, _ := divergence(s)
+	missing := slices.DeleteFunc(slices.Clone(s.Members), func(x peer.NodeStatus) bool { return x.ID == s.Node })
+	for _, dir := range dirs {
+		other, err := s.Merge(dir)
+		if err != nil {
+			return "", fmt.Errorf("--merge %s: %w", dir, err)
+		}
+		describeSurvivor(other, out)
+		if evidence == "" {
+			evidence, _ = divergence(other)
+		}
+		missing = slices.DeleteFunc(missing, func(x peer.NodeStatus) bool { return x.ID == other.Node })
+	}
+	if evidence == "" && len(dirs) == 0 {
+		return `If several nodes survived, recover
+the one with the highest Raft term; if the terms are equal, choose the one with the highest log entry.`, nil
+	}
+	if evidence != "" {
+		for _, x := range missing {
+			fmt.Fprintf(out, "WARNING: %s. Node %s can have values that this one lacks, whatever its Raft term. "+
+				"Pass its data directory with --merge, or pass --hold if it is lost.\n", evidence, peer.Name(x.ID, x.Addr))
+		}
+	}
+	return `Only this node's definitions and
+table rows are kept, so recover the node that last served as the leader.`, nil
 }
 
 // probe is the result of checking whether one member of the old cluster is still running.
@@ -159,9 +202,9 @@ func requireDown(t *peer.Transport, s *recovery.Survivor, others []peer.NodeStat
 		}
 		up = append(up, where)
 	}
-	switch {
-	case len(up) > 0 && s.LostCommit != "":
-		return fmt.Errorf("cannot recover while other members are running (%s), and they may be repeating values. Nothing was changed. %s", strings.Join(up, ", "), node.LostCommitsRemedy)
+	switch _, remedy := divergence(s); {
+	case len(up) > 0 && remedy != "":
+		return fmt.Errorf("cannot recover while other members are running (%s), and they may be repeating values. Nothing was changed. %s", strings.Join(up, ", "), remedy)
 	case leader != "":
 		return fmt.Errorf("the cluster has a leader (node %s), so the cluster is working and needs no recovery. "+
 			"Start this node as usual, or see \"Replacing a node that lost its data\" in docs/backup-and-recovery.md", leader)

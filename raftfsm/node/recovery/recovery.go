@@ -33,11 +33,12 @@ type Founded struct {
 	Held          bool
 	Skipped       *skip.Report
 	keys          skip.Suspended
+	merged        *skip.Merged
 }
 
 // Summary describes what was advanced or suspended, and what the operator must check.
 func (f Founded) Summary() string {
-	text := f.Skipped.String() + f.keys.String()
+	text := f.merged.String() + f.Skipped.String() + f.keys.String()
 	if f.Held {
 		text += "The new cluster starts on hold: nextval fails for each sequence until you resume it.\n"
 	}
@@ -46,7 +47,7 @@ func (f Founded) Summary() string {
 
 // PrintChecklist prints everything that the operator must check, as tab-separated values.
 func (f Founded) PrintChecklist(out io.Writer) error {
-	return errors.Join(f.Skipped.WriteChecklist(out), f.keys.WriteChecklist(out))
+	return errors.Join(f.Skipped.WriteChecklist(out), f.merged.WriteChecklist(out), f.keys.WriteChecklist(out))
 }
 
 // WriteChecklist writes storage.ChecklistFile, and returns its path.
@@ -73,13 +74,19 @@ func ArchiveOf(c *codec.Cluster) string {
 
 // found derives a new cluster's initial state from the state of an old cluster, which it modifies. The new state's log
 // index is one higher than the old state's. The old cluster's members and stored request results are not carried over.
+// The new state also continues after the values of the other given replicas, and is on hold if it cannot.
 //
 // The sequences must be advanced in the initial state itself. Advancing them with a later log entry would be unsafe,
 // because a crash could lose that entry and cause duplicate values.
-func found(path string, id storage.Identity, h codec.Header, s *engine.Store, plan skip.Plan, hold bool) (storage.Seed, Founded) {
+func found(path string, id storage.Identity, h codec.Header, s *engine.Store, others []*engine.Store, plan skip.Plan, hold bool) (storage.Seed, Founded) {
 	h.Index, h.Term, h.Cluster = h.Index+1, max(1, h.Term), id.Cluster
-	f := Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, Skipped: plan.Apply(s, h.Index), keys: skip.SuspendKeys(s)}
-	if f.Held = hold || s.Catalog().OnHold(); f.Held {
+	f := Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, merged: skip.Merge(s, h.Index, others)}
+	f.Skipped, f.keys = plan.Apply(s, h.Index), skip.SuspendKeys(s)
+	for _, other := range others {
+		hold = hold || other.Catalog().OnHold()
+	}
+	f.Held = hold || s.Catalog().OnHold() || !f.merged.Complete()
+	if f.Held {
 		s.Hold(h.Index, id.Cluster)
 	}
 	return storage.Seed{Header: h, Store: s, Cluster: &codec.Cluster{Format: engine.NewestFormat, Largest: plan.Largest}}, f
@@ -90,7 +97,7 @@ func found(path string, id storage.Identity, h codec.Header, s *engine.Store, pl
 func Restore(path, node string, info codec.BackupInfo, h codec.Header, s *engine.Store, c *codec.Cluster, o Options) (Founded, error) {
 	var f Founded
 	err := storage.Create(path, node, func(id storage.Identity) (seed storage.Seed) {
-		seed, f = found(path, id, h, s, planFor(info, c, o), o.Hold)
+		seed, f = found(path, id, h, s, nil, planFor(info, c, o), o.Hold)
 		return seed
 	})
 	if err != nil {
@@ -101,7 +108,7 @@ func Restore(path, node string, info codec.BackupInfo, h codec.Header, s *engine
 
 // PreviewRestore returns the result that Restore would have. It modifies s, but writes no file.
 func PreviewRestore(info codec.BackupInfo, h codec.Header, s *engine.Store, c *codec.Cluster, o Options) Founded {
-	_, f := found("", storage.NewIdentity(""), h, s, planFor(info, c, o), o.Hold)
+	_, f := found("", storage.NewIdentity(""), h, s, nil, planFor(info, c, o), o.Hold)
 	f.Skipped.Preview = true
 	return f
 }

@@ -22,6 +22,7 @@ type Stopped struct {
 	// Warning says what was salvaged from a damaged tail file and what may be lost. It is empty if the file is intact.
 	Warning    string
 	LostCommit string // See Dir.ReadLostCommit.
+	Difference string // See Dir.ReadDifference.
 	dir        *Dir
 	found      *contents
 }
@@ -47,7 +48,8 @@ func OpenStopped(path string) (*Stopped, error) {
 		d.close()
 		return nil, err
 	}
-	return &Stopped{Identity: d.identity, Joining: d.joining, Warning: warning, LostCommit: d.ReadLostCommit(), dir: d, found: found}, nil
+	return &Stopped{Identity: d.identity, Joining: d.joining, Warning: warning, LostCommit: d.ReadLostCommit(), Difference: d.ReadDifference(),
+		dir: d, found: found}, nil
 }
 
 // Close unlocks the data directory.

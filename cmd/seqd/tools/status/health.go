@@ -174,7 +174,7 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 	case confirmation != nil:
 		h.add(symptom, "the leader %s is not serving: %v", v.name(v.Leader), confirmation)
 	}
-	// A difference never makes a node unavailable, because a health check could then restart the correct replica.
+	// The report alone makes no node unavailable, because it does not say which side is wrong, and outlasts the repair.
 	if found := v.differences(); len(found) > 0 {
 		h.add(Degraded, "replicas differ (%s): %s", strings.Join(found, ", "), peer.DifferenceRemedy)
 	}
