@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"seqd/protocol/sqlstate"
 )
 
 // seqd does not use the LeadershipTransfer method of hashicorp/raft, because that method may never return if the
@@ -73,7 +75,7 @@ func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 		}
 		if n.guard.Differs(string(x.ID)) {
 			if to != "" {
-				err = fmt.Errorf("the data of node %s differs from the leader's", n.name(to))
+				err = sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the data of node %s differs from the leader's", n.name(to))
 			}
 			continue
 		}

@@ -28,8 +28,8 @@ type unmerged struct {
 // Merge moves each sequence and each key of s forward, until it is past the one with the same name in every other store.
 // Names count and OIDs do not, because replicas that differ can have given one OID to two sequences. Definitions and
 // rows stay those of s. The second argument is stored as the Raft log index of the change.
-func Merge(s *engine.Store, index uint64, others []*engine.Store) *Merged {
-	m := &Merged{replicas: len(others), moved: map[engine.SequenceID]bool{}}
+func Merge(s *engine.Store, index uint64, others []*engine.Store) Merged {
+	m := Merged{replicas: len(others), moved: map[engine.SequenceID]bool{}}
 	listed := map[string]int{} // The index in m.unmerged, by name.
 	for _, other := range others {
 		positions := map[engine.SequenceID]sequence.State{}
@@ -124,10 +124,10 @@ func (m *Merged) mergeKeys(s *engine.Store, index uint64, id engine.SequenceID, 
 }
 
 // Complete reports whether the merged state continues after all sequences and keys of the other replicas.
-func (m *Merged) Complete() bool { return len(m.unmerged) == 0 }
+func (m Merged) Complete() bool { return len(m.unmerged) == 0 }
 
 // String formats the result for a terminal. It is empty if there was no other replica.
-func (m *Merged) String() string {
+func (m Merged) String() string {
 	if m.replicas == 0 {
 		return ""
 	}
@@ -142,7 +142,7 @@ func (m *Merged) String() string {
 }
 
 // WriteChecklist continues the output of Report.WriteChecklist with the sequences that could not be merged.
-func (m *Merged) WriteChecklist(out io.Writer) error {
+func (m Merged) WriteChecklist(out io.Writer) error {
 	w := bufio.NewWriter(out)
 	for _, x := range m.unmerged {
 		fmt.Fprintf(w, "not_merged\t%s\t%s\t\t\t%d\n", quote(x.db.Name), qualified(x.db, x.seq.Schema, x.seq.Name), x.last)

@@ -33,7 +33,7 @@ type Founded struct {
 	Held          bool
 	Skipped       *skip.Report
 	keys          skip.Suspended
-	merged        *skip.Merged
+	merged        skip.Merged
 }
 
 // Summary describes what was advanced or suspended, and what the operator must check.
