@@ -111,7 +111,7 @@ func divergence(s *recovery.Survivor) (evidence, remedy string) {
 // mergeOthers adds the data directories that --merge names. It returns the advice on which node to recover.
 func mergeOthers(s *recovery.Survivor, dirs []string, out io.Writer) (choice string, err error) {
 	evidence, _ := divergence(s)
-	missing := slices.DeleteFunc(slices.Clone(s.Members), func(x peer.NodeStatus) bool { return x.ID == s.Node })
+	read := map[string]bool{s.Node: true}
 	for _, dir := range dirs {
 		other, err := s.Merge(dir)
 		if err != nil {
@@ -121,14 +121,14 @@ func mergeOthers(s *recovery.Survivor, dirs []string, out io.Writer) (choice str
 		if evidence == "" {
 			evidence, _ = divergence(other)
 		}
-		missing = slices.DeleteFunc(missing, func(x peer.NodeStatus) bool { return x.ID == other.Node })
+		read[other.Node] = true
 	}
 	if evidence == "" && len(dirs) == 0 {
 		return `If several nodes survived, recover
 the one with the highest Raft term; if the terms are equal, choose the one with the highest log entry.`, nil
 	}
-	if evidence != "" {
-		for _, x := range missing {
+	for _, x := range s.Members {
+		if evidence != "" && !read[x.ID] {
 			fmt.Fprintf(out, "WARNING: %s. Node %s can have values that this one lacks, whatever its Raft term. "+
 				"Pass its data directory with --merge, or pass --hold if it is lost.\n", evidence, peer.Name(x.ID, x.Addr))
 		}

@@ -41,7 +41,7 @@ func Merge(s *engine.Store, index uint64, others []*engine.Store) Merged {
 				merged := ours != nil && countsAlike(ours, theirs)
 				if merged {
 					positions[id] = at.State
-					merged = m.mergeKeys(s, index, id, ours, other, from)
+					merged = m.mergeKeys(s, index, id, ours, other, from) && !beyondLimit(ours, at.State) && !renamed(s, id, from)
 				}
 				if !merged {
 					m.list(listed, unmerged{db, theirs, at.State.LastValue})
@@ -81,6 +81,21 @@ func namesake(c *engine.Catalog, db *engine.Database, seq *engine.Sequence) (eng
 // countsAlike reports whether a position after that of one sequence avoids all values of the other.
 func countsAlike(a, b *engine.Sequence) bool {
 	return (a.Params.Increment > 0) == (b.Params.Increment > 0) && a.Permutation() == b.Permutation()
+}
+
+// beyondLimit reports whether another replica has passed the limit of a sequence. The merged sequence stops at that limit,
+// and would repeat values if the operator raised it.
+func beyondLimit(seq *engine.Sequence, at sequence.State) bool {
+	if seq.Params.Increment > 0 {
+		return at.LastValue > seq.Params.Max
+	}
+	return at.LastValue < seq.Params.Min
+}
+
+// renamed reports whether s may have another replica's sequence under a new name, and have given its name to a new one.
+func renamed(s *engine.Store, namesake, theirs engine.SequenceID) bool {
+	_, exists := s.Position(theirs)
+	return exists && namesake != theirs
 }
 
 // mergePositions advances by whole steps, so that a sequence that returns every tenth value keeps its remainder.
@@ -137,7 +152,7 @@ func (m Merged) String() string {
 	for _, x := range m.unmerged[:min(len(m.unmerged), shown)] {
 		names = append(names, Name(x.db, x.seq.Schema, x.seq.Name))
 	}
-	printList(b, "sequences of the other data directories that are missing here or defined differently, so their values may repeat", len(m.unmerged), names)
+	printList(b, "sequences of the other data directories that are missing here, renamed or defined differently, so their values may repeat", len(m.unmerged), names)
 	return b.String()
 }
 

@@ -1,6 +1,9 @@
 package skip
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,7 +29,7 @@ func TestMergeContinuesAfterEveryReplica(t *testing.T) {
 		{"behind both", up, up, 5, 90, []int64{90, 40}, false},
 		{"descending", down, down, -5, -91, []int64{-41, -91, -3}, false},
 		{"keeps its remainder", tens, up, 3, 93, []int64{99}, false},
-		{"beyond the limit", params(1, 1, 60), up, 5, 60, []int64{90}, false},
+		{"beyond the limit", params(1, 1, 60), up, 5, 60, []int64{90}, true},
 		{"other direction", up, down, 5, 5, []int64{-41, -91, -3}, true},
 	} {
 		s := newStore(t, x.ours, x.last, []string{"s"})
@@ -40,19 +43,20 @@ func TestMergeContinuesAfterEveryReplica(t *testing.T) {
 		if at, _ := s.Position(first); at.State.LastValue != x.want || !at.State.IsCalled || m.Complete() == x.listed {
 			t.Errorf("%s: position %+v, want %d; %s", x.name, at.State, x.want, m)
 		}
-		if want := "not_merged\ta\tpublic.s\t\t\t-91\nnot_merged\tb\tpublic.s\t\t\t-91\n"; x.listed && list.String() != want {
+		furthest := slices.MaxFunc(x.others, func(a, b int64) int { return cmp.Compare(a*a, b*b) })
+		if want := fmt.Sprintf("not_merged\ta\tpublic.s\t\t\t%d\nnot_merged\tb\tpublic.s\t\t\t%[1]d\n", furthest); x.listed && list.String() != want {
 			t.Errorf("%s: the checklist is %q", x.name, &list)
 		}
 	}
 }
 
-// Replicas that differ can have given the same OIDs to other sequences.
+// Replicas that differ can have given the same OIDs to other sequences. That looks like a rename, so it is listed too.
 func TestMergeGoesByNames(t *testing.T) {
 	s := newStore(t, ascending, 5, []string{"only_here", "both"})
 	m := Merge(s, 9, []*engine.Store{newStore(t, ascending, 70, []string{"both", "only_there"})})
 	here, _ := s.Position(first)
 	both, _ := s.Position(engine.SequenceID{Database: first.Database, Sequence: first.Sequence + 1})
-	if here.State.LastValue != 5 || both.State.LastValue != 70 || m.Complete() || !strings.Contains(m.String(), "a: public.only_there; b: public.only_there\n") {
+	if here.State.LastValue != 5 || both.State.LastValue != 70 || m.Complete() || !strings.Contains(m.String(), "a: public.both; a: public.only_there; b: public.both and 1 more\n") {
 		t.Errorf("positions %+v and %+v; %s", here.State, both.State, m)
 	}
 }
