@@ -241,6 +241,11 @@ func TestConfirm(t *testing.T) {
 		{"one node answers for two", "ABCDE", "", undecided, func(n []*fake) { n[0].peers = map[string]*fake{"B": n[1], "C": n[1]} }},
 		{"the leader has other members", "ABC", "", outvoted, func(n []*fake) { n[0].used = append(voters("ABC"), raft.Server{ID: "D", Suffrage: raft.Nonvoter}) }},
 		{"the leader takes itself for the only voter", "ABC", "", undecided, func(n []*fake) { n[0].used = voters("A") }},
+		{"the leader has stored that it is the only voter", "ABC", "", undecided, func(n []*fake) {
+			n[0].used = voters("A")
+			n[0].compact(barrier)
+			n[0].Answer(t.Context(), n[1].request(barrier, true))
+		}},
 		{"the voter that agrees is known to differ", "ABC", "AB", undecided, func(n []*fake) { n[1].Answer(t.Context(), n[2].request(barrier, true)) }},
 		{"the voters that disagree are known to differ", "ABC", "BC", undecided, func(n []*fake) {
 			n[1].Answer(t.Context(), n[0].request(barrier, true))
@@ -261,7 +266,7 @@ func TestConfirm(t *testing.T) {
 			} else if errors.As(err, new(Outvoted)) {
 				got = outvoted
 			}
-			if got != x.want || nodes[0].Differs("A") != (got == outvoted) {
+			if got != x.want || got != undecided && nodes[0].Differs("A") != (got == outvoted) {
 				t.Errorf("%s: %s (%v), want %s; %+v", x.name, got, err, x.want, nodes[0].Health())
 			}
 		})

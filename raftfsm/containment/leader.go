@@ -30,7 +30,11 @@ type Outvoted struct {
 // Error implements error.
 func (Outvoted) Error() string { return "a quorum has other data than this node" }
 
-var errDeposed = errors.New("this node is no longer the leader")
+var (
+	errDeposed = errors.New("this node is no longer the leader")
+	errSilent  = errors.New("the member has not answered in time")
+	errUnknown = errors.New("a fingerprint is missing")
+)
 
 // deviation says how a member's fingerprint relates to the leader's. It is zero if they are equal. Two members that agree
 // with each other have the same deviation, even if they were asked about different entries.
@@ -47,6 +51,8 @@ type opinion struct {
 	abstains   bool   // The member knows that it differs.
 	difference string // Empty unless the fingerprints differ.
 }
+
+func (o opinion) agrees() bool { return o.difference == "" && !o.abstains }
 
 // Confirm waits until a quorum has this leader's fingerprint. The barrier must be an entry of the leader's term that it has
 // applied. The error is an Outvoted, the cause of ctx, or says that the leadership has ended.
@@ -88,7 +94,7 @@ func (g *Guard) awaitQuorum(ctx context.Context, barrier EntryID) error {
 			}
 		}
 		// A wrong list of members can make a node take itself for the only voter.
-		if votes[deviation{}] >= quorum && (len(voters) > 0 || !g.usesOtherMembers()) {
+		if votes[deviation{}] >= quorum && (len(voters) > 0 || !g.Differs(g.config.Node) && !g.usesOtherMembers()) {
 			return nil
 		}
 		select {
@@ -124,17 +130,16 @@ func (g *Guard) hear(term uint64, o opinion) {
 func (g *Guard) askUntilSame(ctx context.Context, barrier EntryID, x raft.Server, opinions chan<- opinion) {
 	timeout := g.config.Election / 2
 	for pause := askPauseMin; ctx.Err() == nil; pause = min(2*pause, askPauseMax) {
-		began := time.Now()
-		o, ok := g.ask(ctx, timeout, barrier, x, false)
-		if ok {
+		o, err := g.ask(ctx, timeout, barrier, x, false)
+		if err == nil {
 			select {
 			case opinions <- o:
 			case <-ctx.Done():
 			}
-			if o.difference == "" && !o.abstains {
+			if o.agrees() {
 				return
 			}
-		} else if time.Since(began) >= timeout && ctx.Err() == nil {
+		} else if err == errSilent && ctx.Err() == nil {
 			// Raft has its own connections. This one may date from before the voter's machine restarted.
 			g.config.Disconnect(string(x.Address))
 			timeout *= 2
@@ -146,26 +151,59 @@ func (g *Guard) askUntilSame(ctx context.Context, barrier EntryID, x raft.Server
 	}
 }
 
-// ask compares this leader with a member, at the last entry that the leader has applied. It returns false if either of them
-// has no fingerprint.
-func (g *Guard) ask(ctx context.Context, timeout time.Duration, barrier EntryID, x raft.Server, confirmed bool) (opinion, bool) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
+// ask compares this leader with a member, at the last entry that the leader has applied.
+func (g *Guard) ask(ctx context.Context, timeout time.Duration, barrier EntryID, x raft.Server, confirmed bool) (opinion, error) {
 	at := EntryID{max(barrier.Index, g.config.FSM.Latest()), barrier.Term}
 	own, ok := g.leaderFingerprint(at) // It fails after this term, so no successor has written the entry.
 	if !ok {
-		return opinion{}, false
+		return opinion{}, errUnknown
 	}
-	reply, err := g.config.Ask(ctx, string(x.Address), peer.CompareRequest{Leader: g.config.Node, Term: at.Term, Index: at.Index, Fingerprint: own, Confirmed: confirmed})
-	if err != nil || reply.Node != string(x.ID) || reply.Fingerprint == nil {
-		return opinion{}, false
+	reply, err := g.awaitFingerprint(ctx, timeout, x, peer.CompareRequest{Leader: g.config.Node, Term: at.Term, Index: at.Index, Fingerprint: own, Confirmed: confirmed})
+	if err != nil {
+		return opinion{}, err
 	}
 	o := opinion{node: reply.Node, index: at.Index, abstains: reply.Differs}
 	if o.hash = reply.Fingerprint.Hash - own.Hash; reply.Fingerprint.Members != own.Members {
 		o.members = "other: " + reply.Fingerprint.Members
 	}
 	o.difference = g.compared(o.node, at.Index, o.deviation == deviation{}, reply.Differs)
-	return o, true
+	return o, nil
+}
+
+// awaitFingerprint repeats a request until the member has the entry. Under load, a member that lags would never have the
+// leader's latest one. The timeout applies to each request, and to the start of the last one.
+func (g *Guard) awaitFingerprint(ctx context.Context, timeout time.Duration, x raft.Server, r peer.CompareRequest) (peer.CompareReply, error) {
+	for pause, end := askPauseMin, time.Now().Add(timeout); ; pause = min(2*pause, timeout/8) {
+		call, cancel := context.WithTimeout(ctx, timeout)
+		reply, err := g.config.Ask(call, string(x.Address), r)
+		silent := call.Err() != nil
+		cancel()
+		switch {
+		case err != nil && silent:
+			return reply, errSilent
+		case err != nil || reply.Node != string(x.ID):
+			return reply, errUnknown
+		case reply.Fingerprint != nil:
+			return reply, nil
+		case time.Now().After(end):
+			return reply, errUnknown
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return reply, errUnknown
+		}
+	}
+}
+
+// Agrees reports whether a member has this confirmed leader's fingerprint. A wrong node must not become a voter, because
+// the cluster could then need it for a quorum.
+func (g *Guard) Agrees(ctx context.Context, barrier EntryID, x raft.Server) bool {
+	if !g.active() {
+		return true
+	}
+	o, err := g.ask(ctx, g.config.Election, barrier, x, true)
+	return err == nil && o.agrees()
 }
 
 // Share sends this confirmed leader's fingerprint to the other members, until ctx is done. A member that has gone wrong
@@ -178,7 +216,7 @@ func (g *Guard) Share(ctx context.Context, barrier EntryID) {
 		var asking sync.WaitGroup
 		for _, x := range g.config.Replica.Servers() {
 			if g.active() && string(x.ID) != g.config.Node {
-				asking.Go(func() { g.ask(ctx, interval, barrier, x, true) })
+				asking.Go(func() { _, _ = g.ask(ctx, interval/2, barrier, x, true) }) // The next round asks again.
 			}
 		}
 		asking.Wait()

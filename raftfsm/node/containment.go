@@ -108,6 +108,7 @@ func (n *Node) mayCampaign() error {
 func (n *Node) checkReplica(v verdict) verdict {
 	switch h := n.guard.Health(); {
 	case h.Reason == peer.ReasonDiffers:
+		n.markReady() // A joining node is never promoted, and would wait in Open forever.
 		return verdict{Health: h, stranded: true}
 	case h.Reason == peer.ReasonUnconfirmed && (!v.OK() || !n.CaughtUp()):
 		return verdict{Health: h, stranded: v.stranded}

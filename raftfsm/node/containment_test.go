@@ -23,7 +23,8 @@ type wrongCluster struct {
 	saboteurs map[*testNode]*sabotage.Saboteur
 	log       *logBuffer
 	id        engine.SequenceID
-	last      int64 // The highest value so far.
+	full      atomic.Bool // A has no disk space.
+	last      int64       // The highest value so far.
 }
 
 func withWrongCluster(t *testing.T, test func(*testing.T, *wrongCluster)) {
@@ -31,6 +32,12 @@ func withWrongCluster(t *testing.T, test func(*testing.T, *wrongCluster)) {
 	inVirtualTime(t, Config{Logger: log.logger(), TrailingLogs: 1}, func(t *testing.T, c *testCluster) {
 		x := &wrongCluster{testCluster: c, saboteurs: map[*testNode]*sabotage.Saboteur{}, log: log}
 		x.a, x.b, x.c = c.add(), c.add(), c.add()
+		x.a.config.FreeSpace = func() (free, total uint64, err error) {
+			if x.full.Load() {
+				return 0, 1 << 40, nil
+			}
+			return 1 << 39, 1 << 40, nil
+		}
 		for _, m := range c.nodes {
 			x.saboteurs[m] = &sabotage.Saboteur{}
 			if m.config.Seams.WrapFSM = x.saboteurs[m].Wrap; m != x.a {
@@ -163,7 +170,7 @@ func TestWrongLeaderIsOutvoted(t *testing.T) {
 		go func(a *Node) { _ = a.Admin().Transfer(t.Context(), "B") }(x.a.node.Load())
 		x.wait(fastTiming.Election, x.b)
 		if h := x.b.node.Load().Health(); !strings.Contains(h.Detail, "that of a quorum") || !x.a.node.Load().Serving() && !x.c.node.Load().Serving() {
-			t.Errorf("no node has taken over within an election timeout; B: %+v", h)
+			t.Errorf("no node has taken over within an election timeout; B: %+v\n%s", h, x.log)
 		}
 		x.allocate()
 	})
@@ -259,7 +266,7 @@ func TestWrongNodeServesNoSession(t *testing.T) {
 	})
 }
 
-// otherMembers is a network that gives node B a list of members without its last server.
+// otherMembers is a network that gives node B a list of members that has only B itself.
 type otherMembers struct {
 	transport.Network
 	armed *atomic.Bool
@@ -271,13 +278,15 @@ func (x otherMembers) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *
 	for i, l := range a.Entries {
 		if l.Type == raft.LogConfiguration && x.armed.Load() && peer.NameOf(string(id)) == "B" {
 			c, changed := raft.DecodeConfiguration(l.Data), *l
-			c.Servers = c.Servers[:len(c.Servers)-1]
+			c.Servers = slices.DeleteFunc(c.Servers, func(s raft.Server) bool { return s.ID != id })
 			changed.Data, sent.Entries[i] = raft.EncodeConfiguration(c), &changed
 		}
 	}
 	return x.Network.AppendEntries(id, to, &sent, r)
 }
 
+// TestNodeWithOtherMembersIsContained makes B take itself for the only voter. It must neither elect itself, nor convince the
+// others that they were removed.
 func TestNodeWithOtherMembersIsContained(t *testing.T) {
 	var armed atomic.Bool
 	c := Config{}
@@ -295,6 +304,62 @@ func TestNodeWithOtherMembersIsContained(t *testing.T) {
 				t.Errorf("%s: %+v", m.name, h)
 			}
 		}
+		a, b := x.nodes[0], x.nodes[1]
+		a.stop(false)
+		b.config.Join = nil // A node that is alone would wait for the listed ones.
+		for range 2 {
+			time.Sleep(10 * time.Second)
+			if n := b.node.Load(); n.raft.State() != raft.Follower || n.Health().Reason != peer.ReasonDiffers {
+				t.Fatalf("B is a %v: %+v", n.raft.State(), n.Health())
+			}
+			b.stop(false)
+			b.start()
+		}
+	})
+}
+
+// TestWrongJoinerIsNotPromoted checks that a wrong second node cannot stop a healthy first one.
+func TestWrongJoinerIsNotPromoted(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		a := x.start(1).nodes[0]
+		id := create(t, a.node.Load(), "s", nil)
+		next(t, a.node.Load().Sequence(id))
+		b, s := x.add(), &sabotage.Saboteur{}
+		s.Arm(sabotage.Skip, nil)
+		b.config.Join, b.config.Seams.WrapFSM = []string{a.addr}, s.Wrap
+		b.start()
+		time.Sleep(3 * time.Second)
+		if n := b.node.Load(); n.isVoter() || n.Health().Reason != peer.ReasonDiffers {
+			t.Errorf("voter: %t, %+v", n.isVoter(), n.Health())
+		}
+		a.stop(true)
+		a.start()
+		next(t, x.leader().node.Load().Sequence(id))
+	})
+}
+
+// TestUnfitLeaderPassesOverWrongNode fills the leader's disk, while the first candidate for a transfer differs.
+func TestUnfitLeaderPassesOverWrongNode(t *testing.T) {
+	withWrongCluster(t, func(t *testing.T, x *wrongCluster) {
+		x.mislead(sabotage.Skip, x.b)
+		x.wait(time.Second, x.b)
+		x.full.Store(true)
+		if x.wait(3*time.Second, x.b); !x.c.node.Load().Serving() {
+			t.Errorf("C has not taken over:\n%s", x.log)
+		}
+	})
+}
+
+// TestLaggingWrongFollowerIsFound keeps the leader busy, so that a slow follower never has its latest entry.
+func TestLaggingWrongFollowerIsFound(t *testing.T) {
+	withWrongCluster(t, func(t *testing.T, x *wrongCluster) {
+		x.b.disk.delay.Store(int64(50 * time.Millisecond))
+		x.mislead(sabotage.Skip, x.b)
+		for range 200 {
+			x.allocate()
+			time.Sleep(10 * time.Millisecond)
+		}
+		x.wantReason(peer.ReasonDiffers, x.b)
 	})
 }
 

@@ -107,6 +107,9 @@ func (n *Node) promoteCaughtUp(l *leadership) {
 		if err != nil || status.Node != string(x.ID) || status.Applied+maxPromotionLag < n.fsm.Applied() || status.Applied == 0 {
 			continue
 		}
+		if !n.guard.Agrees(untilClosed(l.stop), l.barrier, x) {
+			continue
+		}
 		if err := n.promote(l, x); err != nil {
 			n.config.Logger.Warn("could not promote node to voter", "node", x.ID, "address", x.Address, "error", err)
 			return

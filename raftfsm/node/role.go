@@ -74,9 +74,10 @@ type role struct {
 
 // leadership is one continuous period during which this node serves as leader, within one term.
 type leadership struct {
-	term  uint64
-	stop  chan struct{} // Closed when this node stops serving as leader, to stop the background goroutines of this period.
-	tasks sync.WaitGroup
+	term    uint64
+	barrier containment.EntryID // The entry at which a quorum has confirmed the node.
+	stop    chan struct{}       // Closed when this node stops serving as leader, to stop the background goroutines of this period.
+	tasks   sync.WaitGroup
 }
 
 // Serving reports whether this node is the leader and is ready to serve requests.
@@ -111,7 +112,7 @@ func (n *Node) becomeWaiting(term uint64, why reason) {
 // becomeServing opens the node for requests. The parameter "released" is true if the previous leader stopped cleanly.
 func (n *Node) becomeServing(barrier containment.EntryID, released bool) {
 	term := barrier.Term
-	l := &leadership{term: term, stop: make(chan struct{})}
+	l := &leadership{term: term, barrier: barrier, stop: make(chan struct{})}
 	n.openGrants()
 	n.offline.Open(term)
 	if len(n.servers()) > 1 {

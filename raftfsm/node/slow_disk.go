@@ -142,7 +142,9 @@ func (w *healthMonitor) adaptToDisks(leads bool) {
 	}
 	n.disks.delay.Store(int64(delay))
 
-	if n.startup.admitted.Load() {
+	if n.onlyVoter() && n.guard.Differs(n.identity.Node) {
+		n.timeouts.set(never, never) // Its list of members is wrong. It would elect itself, without a request that could be withheld.
+	} else if n.startup.admitted.Load() {
 		election := n.timing.Election
 		for needed := syncsPerRequest * n.quorumSync(worstSync); election < needed; {
 			election *= 2 // Each change restarts the timer, so the steps are coarse.

@@ -153,7 +153,7 @@ func (n *Node) awaitSuccessor() {
 	end := time.After(n.timing.Election)
 	for {
 		changed := n.LeaderChanged()
-		if id, _, self := n.Leader(); id != "" && !self {
+		if id, _, _ := n.Leader(); id != "" { // It is this node again if the successor was outvoted.
 			return
 		}
 		select {

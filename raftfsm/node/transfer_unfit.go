@@ -104,7 +104,7 @@ func (w *leadershipWatcher) transfer(message string, candidates []peer.Status) (
 		if s.LeaderUnreachable && linked(s, candidates) < n.quorum() {
 			return false
 		}
-		return !s.DiskFull && !s.Starting() && s.Applied+maxPromotionLag >= n.fsm.Applied()
+		return !s.DiskFull && !s.Starting() && !n.guard.Differs(s.Node) && s.Applied+maxPromotionLag >= n.fsm.Applied()
 	})
 	if i < 0 {
 		return false
