@@ -92,7 +92,8 @@ type Guard struct {
 	// dispute describes a difference for which nobody knows the wrong side. A confirmed leader ends it.
 	dispute string
 	// others holds the members whose last fingerprint was not this node's. The value is true if the member knows that.
-	others map[string]bool
+	others  map[string]bool
+	matched uint64 // The latest term whose confirmed leader has found this node equal.
 	// These are the latest terms in which this leader began to ask, met an objection, and was confirmed.
 	asked, objected, confirmed uint64
 }
@@ -166,8 +167,11 @@ func (g *Guard) judge(r peer.CompareRequest, same bool) (abstains bool) {
 		case !same && g.differsAt == 0:
 			g.differs = fmt.Sprintf("this node's data differs from that of the leader %q at Raft log entry %d", peer.NameOf(r.Leader), r.Index)
 			g.differsAt, g.dispute = r.Index, ""
+			if g.matched == r.Term { // Only that leader has returned values since, and from its own state.
+				g.differs += ". It was equal earlier in that leader's term, so it is safe to replace"
+			}
 		case same && r.Index >= g.differsAt:
-			g.differs, g.differsAt, g.dispute = "", 0, ""
+			g.differs, g.differsAt, g.dispute, g.matched = "", 0, "", r.Term
 		}
 		abstains = g.differsAt != 0 || g.differs != "" && !same
 	})

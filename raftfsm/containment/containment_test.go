@@ -321,6 +321,24 @@ func TestVerdictLastsUntilAConfirmedLeaderAgrees(t *testing.T) {
 	want("a confirmed leader has agreed", "")
 }
 
+// TestSafeToReplace distinguishes a follower that has just gone wrong from a node that may be the only correct one.
+func TestSafeToReplace(t *testing.T) {
+	for _, equalBefore := range []bool{false, true} {
+		nodes := newCluster(t, "ABC", "")
+		a, b := nodes[0], nodes[1]
+		b.Answer(t.Context(), a.request(barrier, equalBefore))
+		for _, f := range nodes {
+			f.store(command(t, 7, 2, 1), command(t, 8, 2, 1))
+		}
+		a.apply(7, 8)
+		b.apply(8)
+		b.Answer(t.Context(), a.request(EntryID{8, 2}, true))
+		if h := b.Health(); h.Reason != peer.ReasonDiffers || strings.Contains(h.Detail, "safe to replace") != equalBefore {
+			t.Errorf("found equal by the confirmed leader: %t; %+v", equalBefore, h)
+		}
+	}
+}
+
 // TestMembersMustBeThoseOnDisk gives Raft an old list of members, as a delayed request once did.
 func TestMembersMustBeThoseOnDisk(t *testing.T) {
 	f := newFake(t, "B", sampleLog(t, "ABC", engine.ChecksFormat), 1, 2)

@@ -74,8 +74,8 @@ func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 			continue
 		}
 		if n.guard.Differs(string(x.ID)) {
-			if to != "" {
-				err = sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the data of node %s differs from the leader's", n.name(to))
+			if err != nil {
+				err = sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the data of node %s differs from the leader's", n.name(string(x.ID)))
 			}
 			continue
 		}
