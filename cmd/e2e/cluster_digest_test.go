@@ -158,7 +158,7 @@ func TestWrongAndFailedNode(t *testing.T) {
 
 	stopForMerge(t, c, 1, 2)
 	preview := seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(1), "--merge", c.DataDir(0), "--dry-run")
-	if strings.Count(preview, "Pass its data directory with --merge") != 1 || !strings.Contains(preview, `Node "node3"`) {
+	if strings.Count(preview, "Pass its data directory with --merge") != 1 || !strings.Contains(preview, `WARNING: node "node3"`) {
 		t.Errorf("a recovery that omits a directory prints:\n%s", preview)
 	}
 	mergeReplicas(t, c, psql)

@@ -127,10 +127,12 @@ func mergeOthers(s *recovery.Survivor, dirs []string, out io.Writer) (choice str
 		return `If several nodes survived, recover
 the one with the highest Raft term; if the terms are equal, choose the one with the highest log entry.`, nil
 	}
+	if evidence != "" {
+		fmt.Fprintf(out, "WARNING: %s. The other nodes can have values that this one lacks, whatever their Raft terms.\n", evidence)
+	}
 	for _, x := range s.Members {
-		if evidence != "" && !read[x.ID] {
-			fmt.Fprintf(out, "WARNING: %s. Node %s can have values that this one lacks, whatever its Raft term. "+
-				"Pass its data directory with --merge, or pass --hold if it is lost.\n", evidence, peer.Name(x.ID, x.Addr))
+		if !read[x.ID] {
+			fmt.Fprintf(out, "WARNING: node %s is not merged. Pass its data directory with --merge, or pass --hold if it is lost.\n", peer.Name(x.ID, x.Addr))
 		}
 	}
 	return `Only this node's definitions and

@@ -33,6 +33,9 @@ func procedureFor(f recovery.Founded) string {
 		program, how = "sudo seqd", `"sudo systemctl start seqd"`
 	}
 	start := fmt.Sprintf("Start this node with %s, and any others with empty data directories.", how)
+	if f.Held && f.Merged {
+		return "\n" + start + ` Then continue with step 4 under "Replicas differ" in docs/runbook.md, which says what to check.` + "\n"
+	}
 	if f.Held {
 		return fmt.Sprintf(procedure, start, "Call seqd.resume for each one, and then run: SELECT seqd.end_hold();")
 	}

@@ -16,9 +16,10 @@ type Merged struct {
 	replicas int
 	moved    map[engine.SequenceID]bool // The sequences that another replica had advanced further, or one of whose keys it had.
 	unmerged []unmerged
+	listed   map[string]int // The index in unmerged, by name.
 }
 
-// unmerged is a sequence of another replica whose values the merged state could return again.
+// unmerged is a sequence whose values the merged state could return again.
 type unmerged struct {
 	db   *engine.Database
 	seq  *engine.Sequence
@@ -26,38 +27,53 @@ type unmerged struct {
 }
 
 // Merge moves each sequence and each key of s forward, until it is past the one with the same name in every other store.
-// Names count and OIDs do not, because replicas that differ can have given one OID to two sequences. Definitions and
-// rows stay those of s. The second argument is stored as the Raft log index of the change.
+// It also adds their request IDs. Names count and OIDs do not, because replicas that differ can have given one OID to two
+// sequences. Definitions and rows stay those of s. The second argument is stored as the Raft log index of the change.
+//
+// A position does not always show which values have been returned, for example after RESTART. Merge lists such sequences.
 func Merge(s *engine.Store, index uint64, others []*engine.Store) Merged {
-	m := Merged{replicas: len(others), moved: map[engine.SequenceID]bool{}}
-	listed := map[string]int{} // The index in m.unmerged, by name.
+	m, own := Merged{replicas: len(others), moved: map[engine.SequenceID]bool{}, listed: map[string]int{}}, s.Snapshot()
 	for _, other := range others {
 		positions := map[engine.SequenceID]sequence.State{}
 		for db := range other.Catalog().Databases {
 			for theirs := range db.Sequences {
 				from := engine.SequenceID{Database: db.OID, Sequence: theirs.OID}
 				at, _ := other.Position(from)
-				id, ours := namesake(s.Catalog(), db, theirs)
-				merged := ours != nil && countsAlike(ours, theirs)
+				id, ours := namesake(own.Catalog(), db, theirs)
+				merged := ours != nil && countsAlike(ours, theirs) && ours.Params.InBounds(at.State.LastValue)
 				if merged {
 					positions[id] = at.State
-					merged = m.mergeKeys(s, index, id, ours, other, from) && !beyondLimit(ours, at.State) && !renamed(s, id, from)
+					merged = m.mergeKeys(s, index, id, ours, other, from) && !renamed(own, id, from) && !movedBack(own, id, ours, at)
 				}
 				if !merged {
-					m.list(listed, unmerged{db, theirs, at.State.LastValue})
+					m.list(unmerged{db, theirs, at.State.LastValue})
 				}
 			}
 		}
+		m.listDropped(own, other.Catalog())
 		m.mergePositions(s, index, positions)
 	}
 	return m
 }
 
+// listDropped lists the sequences that another replica lacks although it has assigned later OIDs. It may have returned
+// further values before it dropped them.
+func (m *Merged) listDropped(own *engine.Store, other *engine.Catalog) {
+	for db := range own.Catalog().Databases {
+		for seq := range db.Sequences {
+			if _, theirs := namesake(other, db, seq); theirs == nil && max(db.OID, seq.OID) < other.NextOID() {
+				at, _ := own.Position(engine.SequenceID{Database: db.OID, Sequence: seq.OID})
+				m.list(unmerged{db, seq, at.State.LastValue})
+			}
+		}
+	}
+}
+
 // list records a sequence once, with the furthest position that any replica has for it.
-func (m *Merged) list(listed map[string]int, x unmerged) {
+func (m *Merged) list(x unmerged) {
 	name := Name(x.db, x.seq.Schema, x.seq.Name)
-	if i, known := listed[name]; !known {
-		listed[name], m.unmerged = len(m.unmerged), append(m.unmerged, x)
+	if i, known := m.listed[name]; !known {
+		m.listed[name], m.unmerged = len(m.unmerged), append(m.unmerged, x)
 	} else if (x.last > m.unmerged[i].last) == (x.seq.Params.Increment > 0) {
 		m.unmerged[i] = x
 	}
@@ -83,13 +99,11 @@ func countsAlike(a, b *engine.Sequence) bool {
 	return (a.Params.Increment > 0) == (b.Params.Increment > 0) && a.Permutation() == b.Permutation()
 }
 
-// beyondLimit reports whether another replica has passed the limit of a sequence. The merged sequence stops at that limit,
-// and would repeat values if the operator raised it.
-func beyondLimit(seq *engine.Sequence, at sequence.State) bool {
-	if seq.Params.Increment > 0 {
-		return at.LastValue > seq.Params.Max
-	}
-	return at.LastValue < seq.Params.Min
+// movedBack reports whether another replica has reset a sequence, later than s, to a position that is not ahead. It may
+// have returned further values before that.
+func movedBack(s *engine.Store, id engine.SequenceID, seq *engine.Sequence, theirs engine.Position) bool {
+	ours, _ := s.Position(id)
+	return theirs.Epoch > ours.Epoch && sequence.Skipped(seq.Params, ours.State, theirs.State) == 0
 }
 
 // renamed reports whether s may have another replica's sequence under a new name, and have given its name to a new one.
@@ -118,7 +132,7 @@ func (m *Merged) mergePositions(s *engine.Store, index uint64, positions map[eng
 	assertForward(before, s)
 }
 
-// mergeKeys loads the keys that are ahead in the other store, and reports whether that has succeeded.
+// mergeKeys loads the keys that are ahead in the other store and the requests that only it has, and reports whether that has succeeded.
 func (m *Merged) mergeKeys(s *engine.Store, index uint64, id engine.SequenceID, seq *engine.Sequence, other *engine.Store, from engine.SequenceID) bool {
 	ours, theirs, change := s.Counters(id), other.Counters(from), engine.ChangeKeys{Sequence: id.Sequence}
 	for key, last := range theirs.All {
@@ -126,10 +140,16 @@ func (m *Merged) mergeKeys(s *engine.Store, index uint64, id engine.SequenceID, 
 			change.Load = append(change.Load, engine.KeyValue{Key: key, Value: last})
 		}
 	}
+	requests := theirs.RequestCursor()
+	for q, ok := requests.Next(); ok; q, ok = requests.Next() {
+		if _, stored := ours.Request(q.Key, q.ID); !stored {
+			change.Requests = append(change.Requests, q)
+		}
+	}
 	if theirs.Offset() > ours.Offset() {
 		change.MinOffset = theirs.Offset()
 	}
-	if len(change.Load) == 0 && change.MinOffset == 0 {
+	if change.Len() == 0 && change.MinOffset == 0 {
 		return true
 	}
 	c := &engine.Commit{Database: id.Database, Keys: []engine.ChangeKeys{change}, KeyRoom: engine.UnlimitedRoom}
@@ -147,12 +167,12 @@ func (m Merged) String() string {
 		return ""
 	}
 	b := &strings.Builder{}
-	fmt.Fprintf(b, "Other data directories: %d. Sequences that continue after their values or keys, because those were ahead: %d\n", m.replicas, len(m.moved))
+	fmt.Fprintf(b, "Sequences whose position or keys were further in another data directory, and continue after those: %d\n", len(m.moved))
 	var names []string
 	for _, x := range m.unmerged[:min(len(m.unmerged), shown)] {
 		names = append(names, Name(x.db, x.seq.Schema, x.seq.Name))
 	}
-	printList(b, "sequences of the other data directories that are missing here, renamed or defined differently, so their values may repeat", len(m.unmerged), names)
+	printList(b, "sequences that could NOT BE MERGED, because a data directory lacks them, or has renamed, reset or redefined them", len(m.unmerged), names)
 	return b.String()
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/engine"
+	"seqd/engine/counters"
 	"seqd/engine/sequence"
 	"seqd/raftfsm/logtest"
 )
@@ -29,7 +30,8 @@ func TestMergeContinuesAfterEveryReplica(t *testing.T) {
 		{"behind both", up, up, 5, 90, []int64{90, 40}, false},
 		{"descending", down, down, -5, -91, []int64{-41, -91, -3}, false},
 		{"keeps its remainder", tens, up, 3, 93, []int64{99}, false},
-		{"beyond the limit", params(1, 1, 60), up, 5, 60, []int64{90}, true},
+		{"beyond the limit", params(1, 1, 60), up, 5, 5, []int64{90}, true},
+		{"below the range", params(1, 100, 200), up, 150, 150, []int64{7}, true},
 		{"other direction", up, down, 5, 5, []int64{-41, -91, -3}, true},
 	} {
 		s := newStore(t, x.ours, x.last, []string{"s"})
@@ -56,8 +58,33 @@ func TestMergeGoesByNames(t *testing.T) {
 	m := Merge(s, 9, []*engine.Store{newStore(t, ascending, 70, []string{"both", "only_there"})})
 	here, _ := s.Position(first)
 	both, _ := s.Position(engine.SequenceID{Database: first.Database, Sequence: first.Sequence + 1})
-	if here.State.LastValue != 5 || both.State.LastValue != 70 || m.Complete() || !strings.Contains(m.String(), "a: public.both; a: public.only_there; b: public.both and 1 more\n") {
+	if here.State.LastValue != 5 || both.State.LastValue != 70 || m.Complete() || !strings.Contains(m.String(), "a: public.both; a: public.only_there; b: public.both and 3 more\n") {
 		t.Errorf("positions %+v and %+v; %s", here.State, both.State, m)
+	}
+}
+
+// TestMergeListsWhatPositionsHide lets another replica reset or drop a sequence, after it may have returned more values.
+func TestMergeListsWhatPositionsHide(t *testing.T) {
+	setval := func(to int64) *engine.Store {
+		s := newStore(t, ascending, 5, []string{"s"})
+		s.Apply(5, &engine.SetVal{ID: first, State: sequence.State{LastValue: to, IsCalled: true}})
+		return s
+	}
+	empty, err := engine.NewRestore(first.Sequence).Store()
+	must.OK(t, err)
+	for name, x := range map[string]struct {
+		ours, theirs *engine.Store
+		listed       bool
+	}{
+		"set back there":      {newStore(t, ascending, 5, []string{"s"}), setval(1), true},
+		"set forward there":   {newStore(t, ascending, 5, []string{"s"}), setval(9), false},
+		"set back here":       {setval(1), newStore(t, ascending, 5, []string{"s"}), false},
+		"dropped there":       {newStore(t, ascending, 5, []string{"s"}), newStore(t, ascending, 5, nil), true},
+		"not yet known there": {newStore(t, ascending, 5, []string{"s"}), empty, false},
+	} {
+		if m := Merge(x.ours, 9, []*engine.Store{x.theirs}); m.Complete() == x.listed {
+			t.Errorf("%s: %s", name, m)
+		}
 	}
 }
 
@@ -72,7 +99,12 @@ func TestMergeOfKeys(t *testing.T) {
 	}
 	key := func(key string, last int64) engine.KeyValue { return engine.KeyValue{Key: key, Value: last} }
 	s, other := withKeys(0, key("ahead", 9), key("behind", 1)), withKeys(100, key("ahead", 3), key("behind", 4), key("new", 2))
+	request := engine.ChangeKeys{Sequence: first.Sequence, Requests: []counters.Request{{Key: "new", ID: "order 7", Value: 2}}}
+	other.Apply(3, &engine.Commit{Database: first.Database, KeyRoom: engine.UnlimitedRoom, Keys: []engine.ChangeKeys{request}})
 	m := Merge(s, 9, []*engine.Store{other})
+	if v, _ := s.Counters(first).Request("new", "order 7"); v != 2 {
+		t.Errorf("a retry of the other replica's request gets %d", v)
+	}
 	for name, want := range map[string]int64{"ahead": 9, "behind": 4, "new": 2} {
 		if got, _ := s.Counters(first).Get(name); got != want {
 			t.Errorf("key %s is at %d, want %d", name, got, want)

@@ -344,4 +344,4 @@ func splitSQLNames(text string) (names []string) {
 
 // nonEmptyLists names the repeatable flags that reject an empty value. Such a value usually comes from an unset shell
 // variable, and dropping it would silently omit a database, a script or a machine.
-var nonEmptyLists = []string{"to", "init", "bundle"}
+var nonEmptyLists = []string{"to", "init", "bundle", "merge"}

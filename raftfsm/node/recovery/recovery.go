@@ -30,6 +30,7 @@ type Options struct {
 type Founded struct {
 	Node, Cluster string
 	DataDir       string
+	Merged        bool // Other data directories were merged.
 	Held          bool
 	Skipped       *skip.Report
 	keys          skip.Suspended
@@ -38,7 +39,7 @@ type Founded struct {
 
 // Summary describes what was advanced or suspended, and what the operator must check.
 func (f Founded) Summary() string {
-	text := f.merged.String() + f.Skipped.String() + f.keys.String()
+	text := f.Skipped.String() + f.keys.String() + f.merged.String()
 	if f.Held {
 		text += "The new cluster starts on hold: nextval fails for each sequence until you resume it.\n"
 	}
@@ -80,7 +81,7 @@ func ArchiveOf(c *codec.Cluster) string {
 // because a crash could lose that entry and cause duplicate values.
 func found(path string, id storage.Identity, h codec.Header, s *engine.Store, others []*engine.Store, plan skip.Plan, hold bool) (storage.Seed, Founded) {
 	h.Index, h.Term, h.Cluster = h.Index+1, max(1, h.Term), id.Cluster
-	f := Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, merged: skip.Merge(s, h.Index, others)}
+	f := Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, Merged: len(others) > 0, merged: skip.Merge(s, h.Index, others)}
 	f.Skipped, f.keys = plan.Apply(s, h.Index), skip.SuspendKeys(s)
 	for _, other := range others {
 		hold = hold || other.Catalog().OnHold()
