@@ -72,6 +72,7 @@ func (n *Node) confirmState(barrier containment.EntryID) bool {
 	err := n.guard.Confirm(ctx, barrier)
 	var outvoted containment.Outvoted
 	if errors.As(err, &outvoted) {
+		n.awaitTarget(outvoted.By)
 		_ = n.transfer(barrier.Term, outvoted.By) // If this fails, the others hold an election.
 	}
 	if err != nil && !errors.Is(err, context.Canceled) && n.leads(barrier.Term) {
