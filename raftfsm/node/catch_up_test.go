@@ -95,6 +95,9 @@ func TestRejoiningFounderIgnoresItsHistory(t *testing.T) {
 			if s := x.status(a); vote.Granted || s.Term != term || s.Health.OK() || len(s.Nodes) != 1 {
 				t.Errorf("%s: voted: %v; status %+v, want the old members in term %d", run, vote.Granted, s, term)
 			}
+			if applied := x.status(a).Applied; applied != 0 && applied+maxPromotionLag >= leader.Applied() {
+				t.Errorf("%s: the node reports the index %d, at which a leader of an earlier release would promote it", run, applied)
+			}
 			if voters := leader.otherVoters(); len(voters) != 1 {
 				t.Errorf("%s: the leader counts on the voters %v", run, voters)
 			}
