@@ -238,6 +238,8 @@ func TestWrongMajorityDoesNotTakeOver(t *testing.T) {
 		x.wait(time.Second, x.b, x.c)
 		x.wantReason(peer.ReasonDiffers, x.b, x.c)
 		x.allocate()
+		time.Sleep(time.Second)
+		x.compact() // A follower that has yet to replay the entry would rightly confirm A from its log.
 		x.restart(x.nodes...)
 		x.wait(20*time.Second, x.nodes...)
 		x.wantReason(peer.ReasonUnconfirmed, x.a)
