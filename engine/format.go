@@ -92,7 +92,8 @@ const (
 	//   - The field Seen of SetVal, PutSequence and ReleaseItem.
 	//   - The number of a transaction's chunks.
 	//
-	// Its snapshots also store the hash of the commands, which nodes compare (raftfsm.History).
+	// It also adds the archive's origin, a change of its URL, and the phase Superseded. Its snapshots store the hash of the
+	// commands, which nodes compare (raftfsm.History), and the Redefinitions that are not archived.
 	ChecksFormat = 12
 
 	// NewestFormat is the newest format that this release supports. It reads all earlier formats too.

@@ -32,6 +32,31 @@ func (f *FSM) publishArchived() {
 	if archived != f.archived.Load() {
 		f.archived.Store(archived)
 	}
+	r, old := f.state.Archive.Unarchived(), f.redefinitions.Load()
+	if f.state.KnownFormat() < engine.ChecksFormat {
+		r.Unlisted = math.MaxUint64
+	}
+	if old == nil || r.Unlisted != old.Unlisted || len(r.List) != len(old.List) || len(r.List) > 0 && r.List[0].Index != old.List[0].Index {
+		f.redefinitions.Store(new(r))
+	}
+}
+
+// Redefinitions returns the DDL that may not be archived. It covers the last result of Catalog, and takes no lock.
+func (f *FSM) Redefinitions() engine.Redefinitions { return *f.redefinitions.Load() }
+
+// listsRedefinitions reports whether the next command's DDL belongs in attachment.State.Redefinitions. The caller must
+// hold f.mu.
+func (f *FSM) listsRedefinitions() bool {
+	return f.state.Archive.Attached() && f.state.Format >= engine.ChecksFormat
+}
+
+// raiseFormat sets the cluster's format, unless it is higher. The caller must hold f.mu.
+func (f *FSM) raiseFormat(format uint64) {
+	listed := f.listsRedefinitions()
+	f.state.Format = max(f.state.Format, format)
+	if a := &f.state.Archive; f.listsRedefinitions() && !listed {
+		a.Redefinitions.Unlisted = a.CatalogChanged
+	}
 }
 
 // Cover returns the cover of a sequence, if the log is archived at least up to the given index. The second result is
@@ -46,7 +71,8 @@ func (f *FSM) Cover(id engine.SequenceID, archived uint64) (attachment.Cover, bo
 	if db, ok := f.store.Catalog().DatabaseByOID(id.Database); ok && s.Phase != attachment.Fenced {
 		if seq, ok := db.SequenceByOID(id.Sequence); ok {
 			pos, _ := f.store.Position(id)
-			return s.Cover(db, seq, pos, max(archived, s.Archived)), true
+			defined := f.Redefinitions().Defined(db, engine.ClassRelation, seq.OID, seq.Version)
+			return s.Cover(id, seq, pos, defined, max(archived, s.Archived)), true
 		}
 	}
 	return attachment.Cover{Excess: attachment.Unbounded}, true

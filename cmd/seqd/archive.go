@@ -38,6 +38,10 @@ func backupArchive(c *config.Backup, file *owner.Target, out, errOut io.Writer) 
 	if err != nil {
 		return err
 	}
+	if state.Doubt != "" {
+		fmt.Fprintf(errOut, "seqd: warning: the archive may lack the latest changes: %s\n"+
+			"A restore from the archive would start on hold. Restore this backup only with --hold.\n", state.Doubt)
+	}
 	contents := state.Store.Contents()
 	info := codec.BackupInfo{Created: uint64(began.Add(-state.Age).Unix()), Node: archiveNode,
 		ExtendedValues: query.HasExtendedValues(contents), StoredKeys: query.HasStoredKeys(contents)}

@@ -1,6 +1,8 @@
 package allocator
 
 import (
+	"context"
+
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
@@ -12,18 +14,21 @@ import (
 //
 // Invariant: the held values are the last ones that are reserved. A sequence reserves no more while it holds any.
 
-// Archive is implemented by archive.Archiver. Its methods must not block.
+// Archive is implemented by archive.Archiver. Only AwaitWrite may block.
 type Archive interface {
 	// Cover returns false unless the cluster is attached.
 	Cover(engine.SequenceID) (attachment.Cover, bool)
 	// Overdue returns an error if requests should no longer wait for the archive.
 	Overdue() *sqlstate.Error
+	// AwaitWrite waits until a further write to the archive has succeeded, or the archive is overdue.
+	AwaitWrite(context.Context) error
 }
 
 type noArchive struct{}
 
 func (noArchive) Cover(engine.SequenceID) (attachment.Cover, bool) { return attachment.Cover{}, false }
 func (noArchive) Overdue() *sqlstate.Error                         { return nil }
+func (noArchive) AwaitWrite(context.Context) error                 { return nil }
 
 // hold is the part of a Sequence that exists only with an archive.
 type hold struct {
@@ -83,6 +88,22 @@ func (s *Sequence) installAllBut(excess uint64) {
 			h.blocks = h.blocks[1:]
 		}
 	}
+}
+
+// checkArchiveFor delays a range that exceeds the rest of the margin until the archive has shown that it works. Otherwise the
+// range would be reserved and then refused, and a crash before its release would leave the sequence without any margin.
+func (s *Sequence) checkArchiveFor(ctx context.Context, n uint64) error {
+	if n <= sequence.LogVals {
+		return nil
+	}
+	s.mu.Lock()
+	c, attached := s.a.archive.Cover(s.id)
+	exceeds := attached && c.Left > sequence.LogVals && n > addSaturated(c.Left, s.left) && (s.def == nil || s.def.Values() != engine.TimeValues)
+	s.mu.Unlock()
+	if !exceeds {
+		return nil
+	}
+	return s.a.archive.AwaitWrite(ctx)
 }
 
 // cacheLimit returns the most values that a node may cache. During an outage of the archive, one node's cache must not

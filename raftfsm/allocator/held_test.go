@@ -1,6 +1,7 @@
 package allocator
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 
@@ -24,7 +25,8 @@ func (x *overdueArchive) Cover(id engine.SequenceID) (attachment.Cover, bool) {
 	return attachment.Cover{Epoch: pos.Epoch + x.ahead.Load(), Margin: 800, Reach: reach, Excess: sequence.Skipped(def.Params, reach, pos.State)}, true
 }
 
-func (*overdueArchive) Overdue() *sqlstate.Error { return sqlstate.New(sqlstate.IOError, "overdue") }
+func (x *overdueArchive) AwaitWrite(context.Context) error { return x.Overdue() }
+func (*overdueArchive) Overdue() *sqlstate.Error           { return sqlstate.New(sqlstate.IOError, "overdue") }
 
 func (x *overdueArchive) advance(reach int64) {
 	x.reach.Store(reach)

@@ -6,10 +6,13 @@
 //     because a row that can be read need not be durable.
 //   - A sequence may be ahead of the archive, but only by the margin that a restore skips (package attachment).
 //   - Each append names its predecessor, and a leader continues only a record that its own history contains. Otherwise
-//     the cluster is a copy, or has been replaced, and it is fenced (writer.go).
-//   - A process whose disk may be a copy serves only after an append of its own (Archiver.MayServe).
+//     the cluster is a copy, or has been replaced, and it is fenced (attempt.go).
+//   - A process whose disk may be a copy serves only after an append of its own (verdict.go).
 //
-// An Archiver runs on every node. A Founder runs on an empty node that is about to create a cluster.
+// These rules assume one table that loses nothing. The files survey.go and choice.go choose among its copies on several
+// servers, and notice when one may have lost records. "The archive" in docs/design.md has the whole argument.
+//
+// An Archiver runs on every node. A Founder runs on an empty node that is about to create or join a cluster.
 package archive
 
 import (
@@ -42,6 +45,8 @@ type Options struct {
 	Store   Store
 	Margin  *uint64 // The margin of a new attachment. If nil, it is DefaultMargin, or that of the restored archive.
 	Restore string  // ID of the lost cluster that an empty node may replace.
+	// Complete is the ID of a cluster of which the operator knows that PostgreSQL has lost no record.
+	Complete string
 
 	// PartBytes limits the entries and the part of a snapshot in one record. SnapshotAfter is the least growth between
 	// two snapshots, in bytes. Only tests set them.
@@ -76,7 +81,10 @@ type Config struct {
 	Commit func(ctx context.Context, term uint64, n attachment.Note) error
 	// Followed reports whether this process has served as leader, or has caught up with a leader that was serving.
 	Followed func() bool
-	// CheckVoters returns an error unless all voters could take over the archive at the target.
+	// NonVoter reports whether this node is not meant to vote, so that it never leads.
+	NonVoter func() bool
+	// CheckVoters returns an error unless all voters could take over the archive at the target. If that is empty, none
+	// of them may have an archive.
 	CheckVoters func(ctx context.Context, target string) error
 	// RevertedVoter names a voter that has just started without entries which it once had, or returns "".
 	RevertedVoter func(context.Context) string
@@ -98,14 +106,17 @@ type Archiver struct {
 	written  atomic.Int64           // When the last successful append of any leader began, by Config.Now.
 	writer   atomic.Pointer[writer] // Nil unless this node is the leader.
 	probed   atomic.Pointer[probe]
+	recheck  chan struct{} // Makes the next probe start at once.
 	stop     context.CancelFunc
 	probing  sync.WaitGroup
-	warned   sync.Once
+	warned   sync.Map // The keys of warnOnce.
+	settings settings
 }
 
 // New returns an Archiver. It must be called before Raft is started.
 func New(c Config) *Archiver {
-	a := &Archiver{Config: c, stop: func() {}}
+	a := &Archiver{Config: c, stop: func() {}, recheck: make(chan struct{}, 1)}
+	a.settings.since = c.Now()
 	a.written.Store(int64(c.Now()))
 	a.probed.Store(&probe{})
 	c.FSM.OnArchiveNote(a.noted)
@@ -138,6 +149,19 @@ func (a *Archiver) noted() {
 	a.written.Store(int64(a.Now() - time.Duration(a.FSM.Archive().Heartbeat.Age)*time.Millisecond))
 }
 
+// history returns what the replicated state says about the archive.
+func (a *Archiver) history() history {
+	s := a.FSM.Archive()
+	return history{State: s, cluster: a.Cluster, wrote: s.Heartbeat.Written(), followed: a.Followed(), named: s.Target == a.target()}
+}
+
+// warnOnce logs a warning, unless this process has logged one with the same key.
+func (a *Archiver) warnOnce(key, message string, args ...any) {
+	if _, logged := a.warned.LoadOrStore(message+key, nil); !logged {
+		a.Logger.Warn(message, args...)
+	}
+}
+
 func (a *Archiver) age() time.Duration { return a.Now() - time.Duration(a.written.Load()) }
 
 func (a *Archiver) attached() bool { return a.FSM.Archived() != math.MaxUint64 }
@@ -160,6 +184,17 @@ func (a *Archiver) Await(ctx context.Context, index uint64) error {
 	}
 	a.Wake()
 	return a.await(ctx, func(*progress) bool { return index <= a.Archived() })
+}
+
+// AwaitWrite implements allocator.Archive. A heartbeat provides the entry to write.
+func (a *Archiver) AwaitWrite(ctx context.Context) error {
+	w := a.writer.Load()
+	if w == nil {
+		return allocator.ErrNotServing
+	}
+	last := w.progress.Load().tip.Link
+	signal(w.beat)
+	return a.await(ctx, func(p *progress) bool { return p.tip.Link != last || !a.attached() })
 }
 
 // Admit delays a new change while it could not be archived. If the outage lasts, the change thus fails without effect,

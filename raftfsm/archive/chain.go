@@ -3,7 +3,6 @@ package archive
 import (
 	"context"
 	"errors"
-	"time"
 
 	"seqd/protocol/oneproc"
 	"seqd/raftfsm"
@@ -14,25 +13,16 @@ import (
 // is consistent, wherever a writer has failed or a store has been reverted.
 type chain struct {
 	Options
+	at     Place // The copy that has the tip.
 	tip    header
+	stamp  stamp   // The stamp of the next records.
 	sent   record  // The record of the last append.
 	upload *upload // The snapshot in progress, or nil.
 }
 
-// readTip returns the newest record's header, which is zero for an empty archive, and its age.
-func readTip(ctx context.Context, store Store) (header, time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*Timeout) // A new connection takes several round trips.
-	defer cancel()
-	row, age, err := store.Tip(ctx)
-	if err != nil || row.Number == 0 {
-		return header{}, 0, couldNot("read", err)
-	}
-	r, err := decode(row)
-	return r.header, max(age, 0), err
-}
-
 // resume makes the chain continue from a tip that was read. The upload survives a lost request or a lost reply.
-func (c *chain) resume(tip header) {
+func (c *chain) resume(from candidate) {
+	tip := from.header
 	switch {
 	case tip == c.tip:
 	case tip == c.sent.header && tip.Number != 0:
@@ -41,7 +31,7 @@ func (c *chain) resume(tip header) {
 		c.endUpload()
 		c.sent = record{}
 	}
-	c.tip = tip
+	c.at, c.tip = from.Place, tip
 }
 
 // append stores r, whose header must derive from the tip, together with the part that the upload has ready.
@@ -56,14 +46,19 @@ func (c *chain) append(ctx context.Context, r record) error {
 			r.base, r.baseSize, r.cluster, r.index = u.number, u.ready.end, h.Cluster, max(r.index, h.Index)
 		}
 	}
-	if r.growth += r.size(); r.base != c.tip.base {
+	r.growth += r.size()
+	if r.base != c.tip.base {
 		r.growth = 0
+	}
+	r.stamp = c.stamp
+	if r.index >= r.owed {
+		r.owed = 0
 	}
 	row := r.seal(c.tip.Link)
 	c.sent = r
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	if err := c.Store.Append(ctx, c.tip.Link, row); err != nil {
+	if err := c.Store.Append(ctx, c.at, c.tip.Link, row); err != nil {
 		return couldNot("write to", err)
 	}
 	c.stored()
@@ -74,7 +69,8 @@ func (c *chain) append(ctx context.Context, r record) error {
 func (c *chain) stored() {
 	c.tip = c.sent.header
 	if u := c.upload; u != nil && c.sent.snapshot != 0 {
-		if u.ready = nil; c.tip.base == u.number {
+		u.ready = nil
+		if c.tip.base == u.number {
 			c.endUpload()
 		}
 	}

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -22,6 +21,9 @@ func (a *Archiver) Detach(ctx context.Context) (_ peer.DetachReply, err error) {
 	if s.Phase == attachment.None {
 		return peer.DetachReply{}, problem("the cluster is not attached to an archive").WithHint("To keep it so, start its nodes without --archive.")
 	}
+	if s.Phase == attachment.Superseded {
+		return peer.DetachReply{}, a.MayServe()
+	}
 	if err := a.Commit(ctx, w.term, attachment.Note{Kind: attachment.NoteDetach}); err != nil {
 		return peer.DetachReply{}, err
 	}
@@ -31,69 +33,66 @@ func (a *Archiver) Detach(ctx context.Context) (_ peer.DetachReply, err error) {
 	a.Logger.Warn("detached from the archive", "archive", s.Target, "effect", "the cluster depends on its disks alone")
 	signal(w.retry)
 	reply := peer.DetachReply{Target: s.Target}
-	if s.Target != a.target() {
-		reply.NotClosed = "the leader's --archive does not name it"
-	} else if reply.Reattaches, err = a.close(ctx); err != nil {
+	if a.Store == nil {
+		reply.NotClosed = "the leader has no --archive"
+	} else if reply.Reattaches, err = w.close(ctx); err != nil {
 		reply.NotClosed = sqlstate.From(err).Message
 	}
 	return reply, nil
 }
 
-// close appends the record that forbids restores, if the store holds the open archive of this detached cluster. It
-// reports whether the store was unused instead, in which case the cluster attaches again.
-func (a *Archiver) close(ctx context.Context) (unused bool, err error) {
+// close appends the record that forbids restores to every open copy of this detached cluster's archive. It reports
+// whether the store was unused instead, in which case the cluster attaches again.
+func (w *writer) close(ctx context.Context) (unused bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	for {
-		tip, _, err := readTip(ctx, a.Store)
-		s := a.FSM.Archive()
-		if err == nil && (tip.Number == 0 || s.Phase != attachment.Detached) {
-			return true, nil
+		if unused, err = w.closeOnce(ctx); !errors.Is(err, ErrConflict) {
+			return unused, err
 		}
-		if err := cmp.Or(err, a.checkDetached(s, tip)); err != nil || tip.archive != s.ID || tip.stage == closed {
-			return false, err
+	}
+}
+
+func (w *writer) closeOnce(ctx context.Context) (unused bool, err error) {
+	a := w.a
+	v, err := survey(ctx, a.Store, briefly, a.Wall)
+	if err != nil {
+		return false, err
+	}
+	h := w.history()
+	chosen, err := h.choose(v)
+	switch {
+	case !h.Detached():
+		return true, nil
+	case err != nil:
+		return false, err
+	case h.superseded(chosen):
+		return false, errSuperseded(a.target(), chosen.header)
+	case !h.named && !h.owns(chosen):
+		return false, errors.New("the leader's --archive does not lead to it")
+	}
+	for _, c := range v.copies {
+		if !h.owns(c) || c.stage == closed || h.ahead(c) || !c.writable() && c.Server != chosen.Server {
+			continue
 		}
-		c, r := chain{Options: a.Options, tip: tip}, record{header: tip}
+		x, r := chain{Options: a.Options, at: c.Place, tip: c.header, stamp: c.stamp}, record{header: c.header}
 		r.stage, r.mark = closed, "" // No history has this mark, so a data directory from before the detach is fenced.
-		if err := c.append(ctx, r); !errors.Is(err, ErrConflict) {
+		if err := x.append(ctx, r); err != nil {
 			return false, err
 		}
 	}
+	return chosen.Number == 0, nil
 }
 
 // stayDetached handles a store that still holds the archive which the cluster has left. The parameter "named" is false
 // if the operator has changed the URL since, and so expects the cluster to attach.
 func (w *writer) stayDetached(named bool) error {
 	w.update(func(p *progress) { p.verified = true })
-	if _, err := w.a.close(w.ctx); err != nil {
+	if _, err := w.close(w.ctx); err != nil {
 		return err
 	}
 	if named {
 		return pending{errors.New("its table is left from before the detach"), leftOverAdvice}
 	}
 	return errLeftOver(w.target())
-}
-
-// checkDetached returns an error if the cluster is detached, and the tip proves that it lacks data. Such a cluster stops,
-// but is not fenced, because it may by now have returned more values than the archive covers.
-func (a *Archiver) checkDetached(s attachment.State, tip header) error {
-	var lacks bool
-	switch {
-	case s.Phase != attachment.Detached:
-	case tip.archive != s.ID:
-		lacks = tip.cluster == a.Cluster && !precedes(tip, s)
-	case tip.stage == closed:
-		lacks = tip.index > s.Current.End
-	default:
-		lacks = !s.Contains(tip.mark, tip.index)
-	}
-	if lacks {
-		return errSuperseded(a.target(), tip)
-	}
-	return nil
-}
-
-// precedes reports whether another archive of the same cluster ended before the cluster's last attachment.
-func precedes(tip header, s attachment.State) bool {
-	return tip.index <= cmp.Or(s.Since, s.Current.End)
 }

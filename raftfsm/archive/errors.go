@@ -75,14 +75,20 @@ func checkRestorable(target string, tip header) *sqlstate.Error {
 	return nil
 }
 
-func errUsed(target string, tip header, age time.Duration, restore string) error {
-	written := time.Now().Add(-age).UTC().Format(time.RFC3339) // An age would be outdated when clients see the error.
+// errUsed tells the operator how to restore an archive. The parameter "doubt" is the result of view.doubt.
+func errUsed(target string, tip candidate, restore, doubt string) error {
+	written := time.UnixMilli(tip.written).UTC().Format(time.RFC3339) // An age would be outdated when clients see the error.
 	e := problem("the archive at %s belongs to cluster %s, and was last written at %s", target, tip.cluster, written)
 	if restore != "" {
 		e.Message += "; --archive-restore names another cluster"
 	}
-	return e.WithHint("If that cluster is lost, "+restoreAdvice+" to replace it. If it still exists, join it with --join. "+
-		"An unrelated cluster needs another schema in --archive.", tip.cluster)
+	e.Hint = fmt.Sprintf("If that cluster is lost, "+restoreAdvice+" to replace it. ", tip.cluster)
+	if doubt != "" {
+		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. If you know that PostgreSQL has lost no commit, "+
+			"also pass --archive-complete %s. ", doubt, tip.cluster)
+	}
+	e.Hint += "If the cluster still exists, join it with --join. An unrelated cluster needs another database or schema in --archive."
+	return e
 }
 
 func errAlive(target, cluster string) error {
@@ -105,7 +111,7 @@ func errNotOurs(target string, tip header, s attachment.State, cluster string) e
 		e = problem("the archive at %s is from a later attachment of this cluster", target)
 	}
 	if tip.stage == restorable {
-		e.Hint = fmt.Sprintf("If this cluster's data directories were reverted, "+restoreAdvice+". ", tip.cluster)
+		e.Hint = fmt.Sprintf("If this cluster's data directories were reverted, or were created after a loss of data, "+restoreAdvice+". ", tip.cluster)
 	}
 	e.Hint += "If this cluster has the latest data or is unrelated, "
 	if s.Attached() {
@@ -119,13 +125,16 @@ func errLeftOver(target string) *sqlstate.Error {
 	return problem("the archive at %s is left from an earlier attachment of this cluster", target).WithHint(leftOverAdvice)
 }
 
+// errSuperseded describes a superseded cluster. The tip is zero if it has not been read.
 func errSuperseded(target string, tip header) error {
 	e := problem("the archive at %s has data that this detached cluster lacks, so the cluster may return duplicates", target).
 		WithHint("Either the data directories were reverted or copied, or another cluster has used the archive. ")
 	if tip.stage == restorable {
 		e.Hint += fmt.Sprintf("To continue from the archive, which lacks all values since the detach, "+restoreAdvice+". ", tip.cluster)
+	} else if tip.Number == 0 {
+		e.Hint += "To continue from the archive, which lacks all values since the detach, restore it as docs/archive.md says. "
 	}
-	e.Hint += "To continue from this cluster's data, restart its nodes without --archive. In any case, advance the sequences and keys past the IDs in use."
+	e.Hint += "To continue from this cluster's data, restart all of its nodes without --archive. In any case, advance the sequences and keys past the IDs in use."
 	return e
 }
 
@@ -144,13 +153,66 @@ func errFenced(target string, tip header, cluster string) error {
 	return e.WithHint("The data directories were reverted or copied. Unless another copy of the cluster is running, "+restoreAdvice+".", tip.cluster)
 }
 
-func errOption(target, option string) error {
-	has := "this node has no --archive"
-	if option != "" {
-		has = "this node's --archive names " + option
-	}
-	return problem("the cluster is attached to the archive at %s, but %s", target, has).
+func errNoOption(target string) error {
+	return problem("the cluster is attached to the archive at %s, but this node has no --archive", target).
 		WithHint("Restart the node with the cluster's --archive. If you are leaving that archive and the data directory is not a copy, run seqd cluster detach.")
+}
+
+var errOtherCluster = errors.New("the archive belongs to another cluster")
+
+// IsUnrelated reports whether Founder.CheckJoin has found the archive of another cluster.
+func IsUnrelated(err error) bool { return errors.Is(err, errOtherCluster) }
+
+// errUnrelated explains why an empty node does not join a cluster.
+func errUnrelated(target, cluster string, tip header) error {
+	e := problem("this node does not join cluster %s, because the archive at %s belongs to cluster %s", cluster, target, tip.cluster)
+	e.Hint = fmt.Sprintf("If cluster %s was created by mistake after a loss of data, it returns duplicates: stop it now. ", cluster)
+	if tip.stage == restorable {
+		e.Hint += fmt.Sprintf("Then give every node the same --archive, "+restoreAdvice+". ", tip.cluster)
+	}
+	e.Hint += "If it is the right cluster, correct or remove this node's --archive."
+	e.Cause = errOtherCluster
+	return e
+}
+
+// errAbandoned describes a store whose only writable copy is one that the cluster has left.
+func errAbandoned(c candidate, last attachment.Origin, v view) error {
+	e := problem("the archive on %s is outdated: the cluster has since written to another server, on timeline %d", c.Server, last.Timeline)
+	if c.Origin.System != last.System || c.Origin.Timeline == last.Timeline {
+		e = problem("the archive on %s is outdated: the cluster has since written to another copy of the table", c.Server)
+	}
+	if len(v.silent) > 0 {
+		e.Message += "; " + sqlstate.From(v.failure).Message
+		return e.WithHint("Make the current primary reachable. If it is gone for good, as after a drill, and the data directories are not copies, " +
+			"remove it from --archive, and restart one node at a time.")
+	}
+	return e.WithHint("Make --archive lead to the current primary. If that is gone for good, as after a drill or a rollback, and the data " +
+		"directories are not copies, run seqd cluster detach, and drop the table seqd_archive, which starts a new archive.")
+}
+
+func errRival(c candidate) *sqlstate.Error {
+	return problem("cluster %s has written to a copy of the archive on %s while this cluster was running", c.cluster, c.Server).
+		WithHint("If both clusters have clients, they return the same values: stop one of them now. " +
+			"If the other one is a drill or has been replaced, stop its PostgreSQL server, or remove that from --archive.")
+}
+
+// errOnlyRival describes a store in which the cluster's own copy cannot be reached.
+func errOnlyRival(c candidate, v view) error {
+	e := errRival(c)
+	if v.failure != nil {
+		e.Message = sqlstate.From(v.failure).Message + "; " + e.Message
+	}
+	return e.WithHint("Make this cluster's own server reachable. %s", e.Hint)
+}
+
+func errForked(a, b candidate) error {
+	return problem("clusters %s and %s were running at the same time, with archives on %s and %s", a.cluster, b.cluster, a.Server, b.Server).
+		WithHint("In --archive, list only the server of the cluster that had the clients.")
+}
+
+func errOtherCopy(c candidate) error {
+	return problem("this node's --archive leads to an outdated copy of the archive on %s, while the leader writes to another", c.Server).
+		WithHint("Check the hosts and the database in --archive. If PostgreSQL is moving to that server, stop the old one, or make it read-only.")
 }
 
 // errUnverified explains why a leader that has just started does not serve.

@@ -3,9 +3,11 @@ package archive
 import (
 	"context"
 	"crypto/rand"
+	"slices"
 	"time"
 
 	"seqd/engine"
+	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/codec"
 )
@@ -39,32 +41,73 @@ func (f *Founder) Close() {
 
 // Check returns an error unless the archive permits a new cluster. It writes nothing.
 func (f *Founder) Check(ctx context.Context) error {
-	_, err := f.check(ctx)
+	_, _, err := f.check(ctx)
 	return err
 }
 
-func (f *Founder) check(ctx context.Context) (age time.Duration, err error) {
-	tip, age, err := readTip(ctx, f.Store)
+// check returns the copy to continue, and the reason why a restore of it needs a hold, if any.
+func (f *Founder) check(ctx context.Context) (c candidate, doubt string, err error) {
+	v, err := survey(ctx, f.Store, thoroughly, time.Now)
+	if err == nil {
+		c, err = v.forRestore()
+	}
 	if err != nil {
-		return 0, err
+		return c, "", err
 	}
-	f.resume(tip)
-	if f.state != nil && (tip.Link == f.from || tip.mark == f.state.Cluster.Archive.Current.ID) {
-		return age, nil // An earlier attempt continues.
+	moved := f.Restore != "" && c.Origin.Differs(f.at.Origin) // The restore may now need a hold.
+	f.resume(c)
+	if f.state != nil && !moved && (c.Link == f.from || c.mark == f.state.Cluster.Archive.Current.ID) {
+		return c, f.state.Doubt, nil // An earlier attempt continues.
 	}
-	if f.state = nil; tip.Number == 0 && f.Restore == "" {
-		return age, nil
+	f.state = nil
+	f.endUpload()
+	if used := v.where(func(c candidate) bool { return c.Number != 0 }); c.Number == 0 && len(used) > 0 {
+		return c, "", v.unwritable(used)
 	}
-	if err := checkRestorable(f.Store.Target(), tip); err != nil {
-		if tip.Number == 0 {
+	if c.Number == 0 && f.Restore == "" {
+		return c, "", nil
+	}
+	if err := checkRestorable(f.Store.Target(), c.header); err != nil {
+		if c.Number == 0 {
 			err.Hint += " A new cluster must start without --archive-restore."
 		}
-		return age, err
+		return c, "", err
 	}
-	if f.Restore != tip.cluster {
-		return age, errUsed(f.Store.Target(), tip, age, f.Restore)
+	if f.Complete != c.cluster {
+		doubt = v.doubt(c)
 	}
-	return age, f.alive
+	if f.Restore != c.cluster {
+		return c, doubt, errUsed(f.Store.Target(), c, f.Restore, doubt)
+	}
+	return c, doubt, f.alive
+}
+
+// CheckJoin returns an error if the archive shows that the given cluster is not the one to join. If the archive cannot be
+// read, the last answer counts. Without one, the node may join only a cluster that has an archive itself, because any
+// other could have been created in the place of a lost one.
+func (f *Founder) CheckJoin(ctx context.Context, cluster string, hasArchive bool) error {
+	if hasArchive {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, retryMax) // An outage must not keep a node from rejoining.
+		defer cancel()
+	}
+	known := f.tip
+	v, err := survey(ctx, f.Store, briefly, time.Now)
+	if err == nil {
+		if len(v.where(func(c candidate) bool { return c.cluster == cluster })) > 0 {
+			return nil
+		}
+		f.resume(slices.MaxFunc(v.copies, compareRecency))
+		known = f.tip
+	}
+	switch {
+	case known.Number != 0 && known.cluster != cluster:
+		return errUnrelated(f.Store.Target(), cluster, known)
+	case err != nil && known.Number == 0 && !hasArchive:
+		return problem("this node does not join cluster %s, which has no archive, before it knows that its own is unused: %s", cluster, sqlstate.From(err).Message).
+			WithHint("Make the archive reachable, or start this node without --archive.")
+	}
+	return nil
 }
 
 // Found stores the new cluster's state in the archive, and returns it. The state is that of the lost cluster if
@@ -73,9 +116,9 @@ func (f *Founder) check(ctx context.Context) (age time.Duration, err error) {
 // The first record fences the old cluster, and only the last one changes the cluster ID. A restore that is interrupted
 // before then can be repeated with the same options. Afterward, the new cluster is the one to restore, even if it never ran.
 func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
-	age, err := f.check(ctx)
+	c, doubt, err := f.check(ctx)
 	if err == nil && f.state == nil {
-		err = f.prepare(ctx, initial, age)
+		err = f.prepare(ctx, initial, c, doubt)
 	}
 	if err != nil {
 		return nil, err
@@ -90,7 +133,8 @@ func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 			u.ready = <-u.parts
 		}
 		r := record{header: f.tip}
-		if r.archive, r.mark = s.Cluster.Archive.ID, s.Cluster.Archive.Current.ID; r.Number == 0 {
+		r.archive, r.mark = s.Cluster.Archive.ID, s.Cluster.Archive.Current.ID
+		if r.Number == 0 {
 			r.cluster = f.cluster
 		}
 		if u.ready.completes != nil {
@@ -103,39 +147,46 @@ func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 	return s, nil
 }
 
-// prepare sets f.state.
-func (f *Founder) prepare(ctx context.Context, s *State, age time.Duration) (err error) {
+// prepare sets f.state and f.stamp. Its last parameters are the results of check.
+func (f *Founder) prepare(ctx context.Context, s *State, c candidate, doubt string) (err error) {
 	mark := rand.Text()
 	a := attachment.State{Phase: attachment.Attached, ID: mark, Target: f.Store.Target(), Margin: f.marginOr(DefaultMargin)}
 	if f.Restore != "" {
-		if age, err = f.awaitQuiet(ctx, age); err != nil {
+		if c, doubt, err = f.awaitQuiet(ctx, c); err != nil {
 			return err
 		}
-		if s, err = replay(ctx, f.Store, f.tip); err != nil {
+		if s, err = replay(ctx, f.Store, f.at, f.tip); err != nil {
 			return err
 		}
 		old := s.Cluster.Archive
 		a.ID, a.Margin, a.Earlier, a.Restored = old.ID, f.marginOr(old.Margin), append(old.Earlier, old.Current), s.Header.Index
 	}
 	h, cluster := s.Header, *s.Cluster
-	a.Current, a.Since, a.Archived = attachment.Mark{ID: mark, Term: h.Term, End: h.Index}, h.Index, h.Index
+	a.Current, a.Since, a.Archived, a.Origin = attachment.Mark{ID: mark, Term: h.Term, End: h.Index}, h.Index, h.Index, c.Origin
 	h.Cluster, cluster.Archive = f.cluster, a
-	f.state, f.from = &State{h, s.Store, &cluster, age}, f.tip.Link
+	f.stamp = stamp{origin: c.Origin, arrived: uint64(time.Now().UnixMilli())}
+	if doubt != "" {
+		s.Store.SuspendKeys()
+		s.Store.Hold(h.Index, f.cluster)
+		f.stamp.owed = h.Index // If this restore is interrupted, the next one needs a hold too.
+	}
+	f.state, f.from = &State{h, s.Store, &cluster, c.Age, doubt}, f.tip.Link
 	return nil
 }
 
-// awaitQuiet waits until the tip is older than quietPeriod, and returns its age. It tolerates one period of growth,
-// because a lost cluster's last append can arrive late.
-func (f *Founder) awaitQuiet(ctx context.Context, age time.Duration) (_ time.Duration, err error) {
+// awaitQuiet is like check, but waits until the tip is older than quietPeriod. It tolerates one period of growth, because
+// a lost cluster's last append can arrive late.
+func (f *Founder) awaitQuiet(ctx context.Context, c candidate) (_ candidate, doubt string, err error) {
 	for range 2 {
 		before := f.tip
-		if !pause(ctx, quietPeriod-age, nil) {
-			return 0, context.Cause(ctx)
+		if !pause(ctx, quietPeriod-c.Age, nil) {
+			return c, "", context.Cause(ctx)
 		}
-		if age, err = f.check(ctx); err != nil || f.tip == before {
-			return age, err
+		c, doubt, err = f.check(ctx)
+		if err != nil || f.tip == before {
+			return c, doubt, err
 		}
 	}
 	f.alive = errAlive(f.Store.Target(), f.tip.cluster)
-	return 0, f.alive
+	return c, "", f.alive
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"seqd/engine"
 	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/peer"
 )
@@ -25,12 +26,15 @@ func (a *Archiver) Lead(term uint64) {
 	a.Follow()
 	s := a.FSM.Archive()
 	if beat := s.Heartbeat; s.Attached() && beat.Time != 0 { // This node may have applied the heartbeat long after it was sent.
-		age := max(a.age(), a.Wall().Sub(time.UnixMilli(beat.Time-beat.Age)))
+		age := max(a.age(), a.Wall().Sub(time.UnixMilli(beat.Written())))
 		a.written.Store(int64(a.Now() - age))
 	}
 	w := newWriter(a, term)
 	a.writer.Store(w)
 	if a.Store == nil {
+		if s.Phase == attachment.Superseded {
+			w.tasks.Go(w.overrule)
+		}
 		return
 	}
 	wait := firstContact
@@ -39,6 +43,7 @@ func (a *Archiver) Lead(term uint64) {
 	}
 	w.tasks.Go(w.run)
 	w.tasks.Go(w.maintain)
+	w.tasks.Go(w.watchServers)
 	w.tasks.Go(w.sendHeartbeats)
 	w.tasks.Go(w.pollVoters)
 	w.tasks.Go(func() {
@@ -57,6 +62,18 @@ func (w *writer) pollVoters() {
 	w.update(func(p *progress) { p.polled, p.reverted = true, reverted })
 }
 
+// overrule lets a superseded cluster serve again once the operator has removed --archive from every voter. One node is
+// not enough, because every detach is followed by a rolling restart that removes the option.
+func (w *writer) overrule() {
+	for wait := time.Duration(0); pause(w.ctx, wait, nil); wait = retryMax {
+		if w.a.CheckVoters(w.ctx, "") == nil && w.commit(attachment.Note{Kind: attachment.NoteOverrule}) == nil {
+			w.a.Logger.Warn("continuing from outdated data, because no voter has --archive any more",
+				"remedy", "advance the sequences and keys past the IDs in use")
+			return
+		}
+	}
+}
+
 // Follow stops what Lead has started.
 func (a *Archiver) Follow() {
 	if w := a.writer.Swap(nil); w != nil {
@@ -70,8 +87,8 @@ func (a *Archiver) checkState(s attachment.State) error {
 	switch {
 	case s.Phase == attachment.Fenced:
 		return errFenced(s.Target, a.probed.Load().tip, a.Cluster)
-	case s.Attached() && s.Target != a.target():
-		return errOption(s.Target, a.target())
+	case s.Attached() && a.Store == nil:
+		return errNoOption(s.Target)
 	}
 	return nil
 }
@@ -87,16 +104,16 @@ func (a *Archiver) Successors() func(*peer.ArchiveStatus) bool {
 		return nil
 	}
 	p, err := w.progress.Load(), a.MayServe()
-	blocked, cutOff := err != nil && err != ErrUndecided, s.Attached() && p.overdue && p.unreadable
-	if !blocked && !cutOff || p.superseded {
+	blocked, cutOff := err != nil && err != ErrUndecided, s.Attached() && p.overdue && p.unusable
+	if !blocked && !cutOff || p.superseded || s.Phase == attachment.Superseded {
 		return nil
 	}
 	return func(other *peer.ArchiveStatus) bool {
 		switch {
-		case other == nil:
-			return !s.Attached() && !p.foreign
-		case s.Attached() && s.Target != a.target():
-			return other.Option == s.Target
+		case other == nil: // If the cluster has been serving without this node, it might as well continue.
+			return !s.Attached() && (!p.foreign || a.Followed())
+		case s.Attached() && a.Store == nil:
+			return other.Option != ""
 		}
 		return blocked && other.CanLead && p.reverted == "" || cutOff && other.Reaches
 	}
@@ -110,8 +127,7 @@ func (w *writer) sendHeartbeats() {
 		for i := 0; i < toCatchUp && a.attached() && a.MayServe() == nil; i++ {
 			millis, known := a.Clock.Await(w.ctx)
 			p := w.progress.Load()
-			beat := attachment.Heartbeat{Time: millis, Age: a.age().Milliseconds(), Unavailable: p.overdue}
-			if !known || w.commit(attachment.Note{Kind: attachment.NoteHeartbeat, Heartbeat: beat}) != nil {
+			if !known || w.commit(w.heartbeat(millis, p)) != nil {
 				break
 			}
 			if !p.current || millis-a.FSM.Archive().Clock.Earliest < outdated.Milliseconds() || a.Await(w.ctx, a.FSM.LastIndex()) != nil {
@@ -119,4 +135,14 @@ func (w *writer) sendHeartbeats() {
 			}
 		}
 	}
+}
+
+// heartbeat returns a heartbeat, which also says where the leader writes if that has changed.
+func (w *writer) heartbeat(millis int64, p *progress) attachment.Note {
+	a := w.a
+	n := attachment.Note{Kind: attachment.NoteHeartbeat, Heartbeat: attachment.Heartbeat{Time: millis, Age: a.age().Milliseconds(), Unavailable: p.overdue}}
+	if s := a.FSM.Archive(); p.current && a.FSM.Format() >= engine.ChecksFormat && (s.Origin != p.at.Origin || s.Target != a.target()) {
+		n.Origin, n.Target = p.at.Origin, a.target()
+	}
+	return n
 }

@@ -158,10 +158,8 @@ func TestAttach(t *testing.T) {
 		before.refuses("--archive-restore " + s.ClusterID())
 		s.config.Archive.Store = nil
 		s.refuses("has no --archive")
-		copied := memstore.New("there")
-		copied.SetRows(s.store.Rows())
-		s.config.Archive.Store = copied
-		s.refuses("names there")
+		s.config.Archive.Store = memstore.New("there")
+		s.refuses("is empty, although")
 		r.start().wantKeys(4, 4)
 	})
 }

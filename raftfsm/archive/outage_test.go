@@ -211,11 +211,11 @@ func (s *server) wantPruned() {
 // slowPrune is a store that takes a second to delete rows, and fails if it is down by then.
 type slowPrune struct{ *memstore.Faulty }
 
-func (s slowPrune) Prune(ctx context.Context, first uint64, witness archive.Link) error {
+func (s slowPrune) Prune(ctx context.Context, at archive.Place, first uint64, witness archive.Link) error {
 	if time.Sleep(time.Second); s.Down.Load() {
 		return memstore.ErrDown
 	}
-	return s.Store.Prune(ctx, first, witness)
+	return s.Store.Prune(ctx, at, first, witness)
 }
 
 // Appends fail if the store is full, which is when pruning matters most.

@@ -13,15 +13,19 @@ type progress struct {
 
 	evidence
 
-	read    header // The tip that the last successful read has found.
-	tip     header // The last record that this writer has appended.
-	current bool   // The last append has succeeded, and the next one can archive new entries.
-	overdue bool   // No append has succeeded for Timeout.
+	read     header // The tip that the last successful read has found.
+	unusable bool   // The last attempt has found no copy that belongs to the cluster.
+	at       Place  // The copy to which this writer has last appended.
+	returned bool   // The cluster had abandoned that copy.
+	tip      header // The last record that this writer has appended.
+	current  bool   // The last append has succeeded, and the next one can archive new entries.
+	overdue  bool   // No append has succeeded for Timeout.
 
 	pendingSince time.Time // When the cluster began to wait to attach; valid while err has the type pending.
 
 	err    error // Why the last attempt failed.
 	upkeep error // Why the last attempt to prune or count failed.
+	rival  error // Describes another cluster that is writing to a copy of the archive.
 }
 
 // update publishes a change, and wakes everything that depends on it.
@@ -39,7 +43,7 @@ func (w *writer) update(change func(*progress)) {
 	if p.evidence != old.evidence {
 		w.a.Decided()
 	}
-	if p.current != old.current || p.overdue != old.overdue {
+	if p.current != old.current || p.overdue != old.overdue || p.at.Origin != old.at.Origin {
 		signal(w.beat) // A follower that takes over should know exactly what is archived.
 	}
 }
@@ -77,13 +81,14 @@ func (w *writer) succeeded(began time.Duration, behind bool) {
 	a.written.Store(int64(began))
 	w.stopExpecting()
 	w.update(func(p *progress) {
-		p.tip, p.verified, p.decided = tip, true, p.decided || covers
+		p.at, p.tip, p.verified, p.decided = w.at, tip, true, p.decided || covers
 		p.current, p.overdue, p.err = !behind, false, nil
 	})
 	if tip.base != before.base {
 		signal(w.rebased)
 	}
-	if w.backoff = 0; !w.reported.IsZero() && covers {
+	w.backoff = 0
+	if !w.reported.IsZero() && covers {
 		w.reported = time.Time{}
 		a.Logger.Info("archive available again", "archive", a.target())
 	}
@@ -100,7 +105,8 @@ func (w *writer) ended(err error) {
 	}
 	before := w.progress.Load().err
 	w.update(func(p *progress) {
-		if p.decided, p.current, p.err = true, false, err; !errors.As(before, new(pending)) {
+		p.decided, p.current, p.err = true, false, err
+		if !errors.As(before, new(pending)) {
 			p.pendingSince = time.Now()
 		}
 	})

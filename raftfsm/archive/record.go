@@ -4,11 +4,12 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
+	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/codec"
 )
 
-// Version is the format of the records that this release writes.
-const Version = 1
+// Version is the newest format of the records. Version 2 adds the stamp, and is written from engine.ChecksFormat on.
+const Version = 2
 
 // header describes the whole archive as of one record, so that a new leader needs to read only the newest one, the tip.
 type header struct {
@@ -25,6 +26,22 @@ type header struct {
 	base     uint64 // The newest complete snapshot, or 0.
 	baseSize uint64 // Its size in bytes.
 	growth   uint64 // Bytes written since it was completed.
+
+	stamp
+}
+
+// stamp says where a record was written. It is zero in version 1.
+type stamp struct {
+	origin attachment.Origin
+	// arrived is when the record's cluster, or a restore, began to write to that origin, in milliseconds since 1970.
+	arrived uint64
+	// owed is the index that the log must reach before this copy has everything that was acknowledged. It is 0 unless
+	// the copy is catching up after it may have lost records.
+	owed uint64
+}
+
+func (s *stamp) numbers() []*uint64 {
+	return []*uint64{&s.origin.System, &s.origin.Timeline, &s.origin.Database, &s.origin.Table, &s.arrived, &s.owed}
 }
 
 // These are the values of header.stage.
@@ -50,19 +67,27 @@ type fragment struct {
 }
 
 func (r *record) texts() []*string { return []*string{&r.archive, &r.cluster, &r.mark} }
-func (r *record) numbers() []*uint64 {
-	return []*uint64{&r.index, &r.stage, &r.base, &r.baseSize, &r.growth, &r.snapshot}
+func (r *record) numbers(version byte) []*uint64 {
+	numbers := []*uint64{&r.index, &r.stage, &r.base, &r.baseSize, &r.growth, &r.snapshot}
+	if version > 1 {
+		numbers = append(numbers, r.stamp.numbers()...)
+	}
+	return numbers
 }
 func (f *fragment) numbers() []*uint64 { return []*uint64{&f.index, &f.term, &f.offset, &f.rest} }
 
-// seal makes r the successor of the given record, and returns its row. The format is: Version (1 byte), the previous
+// seal makes r the successor of the given record, and returns its row. The format is: the version (1 byte), the previous
 // checksum, texts, numbers, the part, and the numbers and data of each fragment. Numbers and lengths are uvarints.
 func (r *record) seal(previous Link) Row {
-	b := append(append(make([]byte, 0, r.size()), Version), previous.Checksum[:]...)
+	version := byte(Version)
+	if r.stamp == (stamp{}) {
+		version = 1
+	}
+	b := append(append(make([]byte, 0, r.size()), version), previous.Checksum[:]...)
 	for _, text := range r.texts() {
 		b = appendBytes(b, *text)
 	}
-	b = appendBytes(appendNumbers(b, r.numbers()), r.part)
+	b = appendBytes(appendNumbers(b, r.numbers(version)), r.part)
 	for _, f := range r.fragments {
 		b = appendBytes(appendNumbers(b, f.numbers()), f.data)
 	}
@@ -72,7 +97,7 @@ func (r *record) seal(previous Link) Row {
 
 // These are the approximate sizes in the store of an empty record and an empty fragment, in bytes.
 const (
-	recordOverhead   = 224
+	recordOverhead   = 248
 	fragmentOverhead = 16
 )
 
@@ -108,14 +133,15 @@ func decode(row Row) (record, error) {
 	if linkOf(row.Number, row.Data) != row.Link || len(row.Data) <= len(r.previous) {
 		return record{}, errDamaged("record %d has a wrong checksum", row.Number)
 	}
-	if row.Data[0] != Version {
-		return record{}, &codec.VersionError{What: "the archive", Have: int(row.Data[0]), Know: Version}
+	version := row.Data[0]
+	if version < 1 || version > Version {
+		return record{}, &codec.VersionError{What: "the archive", Have: int(version), Know: Version}
 	}
 	in := reader{rest: row.Data[1+copy(r.previous[:], row.Data[1:]):]}
 	for _, text := range r.texts() {
 		*text = string(in.bytes())
 	}
-	in.numbers(r.numbers()...)
+	in.numbers(r.numbers(version)...)
 	r.part = in.bytes()
 	for len(in.rest) > 0 {
 		var f fragment

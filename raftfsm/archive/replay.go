@@ -21,6 +21,7 @@ type State struct {
 	Store   *engine.Store
 	Cluster *codec.Cluster
 	Age     time.Duration // Time since the archive was last written.
+	Doubt   string        // Why the archive may lack acknowledged changes, or "". A restored cluster is then on hold.
 }
 
 // Summary describes an archive.
@@ -30,23 +31,35 @@ type Summary struct {
 	Age                    time.Duration
 }
 
-// Inspect describes an archive without verifying it.
-func Inspect(ctx context.Context, store Store) (Summary, error) {
-	tip, age, err := readTip(ctx, store)
-	return Summary{tip.Number != 0, tip.stage == closed, tip.stage == restorable, tip.cluster, age}, err
+// readNewest returns the newest copy on any primary. It needs no privilege to write.
+func readNewest(ctx context.Context, store Store) (view, candidate, error) {
+	v, err := survey(ctx, store, thoroughly, time.Now)
+	if err != nil {
+		return v, candidate{}, err
+	}
+	c, err := v.newest(candidate.primary)
+	return v, c, err
 }
 
-// Replay returns the state that a restore would produce, but detached. It only reads, and the cluster may be running.
+// Inspect describes an archive without verifying it.
+func Inspect(ctx context.Context, store Store) (Summary, error) {
+	_, c, err := readNewest(ctx, store)
+	return Summary{c.Number != 0, c.stage == closed, c.stage == restorable, c.cluster, c.Age}, err
+}
+
+// Replay returns the state that a restore would produce, but detached and without a hold. It only reads, and the cluster
+// may be running.
 func Replay(ctx context.Context, store Store) (*State, error) {
-	tip, age, err := readTip(ctx, store)
+	v, c, err := readNewest(ctx, store)
 	for err == nil {
-		s, failed := replay(ctx, store, tip)
+		s, failed := replay(ctx, store, c.Place, c.header)
 		if failed == nil {
-			s.Cluster.Archive, s.Age = attachment.State{}, age
+			s.Cluster.Archive, s.Age, s.Doubt = attachment.State{}, c.Age, v.doubt(c)
 			return s, nil
 		}
-		base := tip.base
-		if tip, age, err = readTip(ctx, store); err != nil || tip.base == base { // Otherwise the records may have been pruned.
+		base := c.base
+		v, c, err = readNewest(ctx, store)
+		if err != nil || c.base == base { // Otherwise the records may have been pruned.
 			return nil, failed
 		}
 	}
@@ -57,7 +70,7 @@ func Replay(ctx context.Context, store Store) (*State, error) {
 const readTimeout = time.Minute
 
 // replay returns the state at the given tip, with the margin skipped and without the old cluster's members and requests.
-func replay(ctx context.Context, store Store, tip header) (*State, error) {
+func replay(ctx context.Context, store Store, at Place, tip header) (*State, error) {
 	if err := checkRestorable(store.Target(), tip); err != nil {
 		return nil, err
 	}
@@ -66,7 +79,7 @@ func replay(ctx context.Context, store Store, tip header) (*State, error) {
 	silence := time.AfterFunc(readTimeout, cancel)
 	defer silence.Stop()
 	c := contents{base: tip.base, last: Link{Number: tip.base - 1}}
-	err := store.Read(ctx, tip.base, tip.Number, func(row Row) error {
+	err := store.Read(ctx, at, tip.base, tip.Number, func(row Row) error {
 		silence.Reset(readTimeout)
 		return c.add(row)
 	})
@@ -132,7 +145,8 @@ func (c *contents) add(row Row) error {
 		if f.offset == 0 {
 			c.partial = nil
 		}
-		if c.partial = append(c.partial, f.data...); f.rest == 0 {
+		c.partial = append(c.partial, f.data...)
+		if f.rest == 0 {
 			f.data, c.partial = c.partial, nil
 			c.entries = append(c.entries, f)
 		}

@@ -33,72 +33,100 @@ type probe struct {
 
 func (p *probe) failed() bool { return p.err != nil && !p.tentative }
 
+// CaughtUp must be called when Config.Followed has become true.
+func (a *Archiver) CaughtUp() { signal(a.recheck) }
+
 func (a *Archiver) probe(ctx context.Context) {
 	var last time.Time
 	var phase attachment.Phase
-	for wait := time.Duration(0); pause(ctx, wait, nil); wait = probeSoon {
-		followed, s, before := a.Followed(), a.FSM.Archive(), a.probed.Load()
-		a.warnOfUnusedOptions(s)
-		needed := s.Phase == attachment.Attached && (s.Heartbeat.Unavailable || !followed)
-		if a.writer.Load() != nil && s.Phase != attachment.Fenced || s.Phase == attachment.Detached && s.Target == a.target() {
+	for wait := time.Duration(0); pause(ctx, wait, a.recheck); wait = probeSoon {
+		h, before := a.history(), a.probed.Load()
+		a.warnOfUnusedOptions(h.State)
+		needed, checked := h.Phase == attachment.Attached && (h.Heartbeat.Unavailable || !h.followed), a.settings.last.Load() != nil
+		if a.NonVoter() || a.writer.Load() != nil && h.Phase != attachment.Fenced || h.Detached() && h.named && checked {
 			a.probed.CompareAndSwap(before, &probe{tip: before.tip})
 			continue
 		}
-		if !needed && before.err == nil && before.successes == 0 && s.Phase == phase && time.Since(last) < probeEvery {
+		if !needed && checked && before.err == nil && before.successes == 0 && h.Phase == phase && time.Since(last) < probeEvery {
 			continue
 		}
-		var p probe
-		if p.tip, _, p.err = readTip(ctx, a.Store); p.err == nil && s.Attached() && p.tip.archive != s.ID {
-			p = probe{err: errNotOurs(a.target(), p.tip, s, a.Cluster), tentative: !followed || a.FSM.Archive().ID != s.ID}
-		}
-		if a.writer.Load() == nil || s.Phase == attachment.Fenced || ctx.Err() != nil {
+		p := a.probeOnce(ctx, h)
+		if a.writer.Load() == nil || h.Phase == attachment.Fenced || ctx.Err() != nil {
 			a.Store.Disconnect()
 		}
 		if p.err == nil && needed {
 			p.successes = before.successes + 1
 		}
-		if p.failed() && !before.failed() && ctx.Err() == nil && a.checkState(s) == nil {
+		if p.failed() && !before.failed() && ctx.Err() == nil && a.checkState(h.State) == nil {
 			a.Logger.Warn("cannot read the archive", logArgs(a.target(), p.err)...)
 		}
 		a.probed.Store(&p)
-		last, phase = time.Now(), s.Phase
+		last, phase = time.Now(), h.Phase
 	}
+}
+
+// probeOnce reads the store. The history precedes the read, so that a current copy has everything that it calls archived.
+func (a *Archiver) probeOnce(ctx context.Context, h history) probe {
+	v, err := survey(ctx, a.Store, briefly, a.Wall)
+	var c candidate
+	if err == nil {
+		c, err = h.choose(v)
+	}
+	if err == nil && h.owns(c) && !c.writable() && h.Phase == attachment.Attached { // The follower's log may lack its mark.
+		if writable := v.where(func(c candidate) bool { return h.owns(c) && c.writable() }); len(writable) == 0 {
+			err = v.unwritable([]candidate{c})
+		}
+	}
+	now := a.FSM.Archive()
+	err = h.objection(a.target(), c, err)
+	if err == nil && h.Phase == attachment.Attached && !h.named && !now.Heartbeat.Unavailable && c.index < h.Archived {
+		err = errOtherCopy(c)
+	}
+	if now.ID != h.ID {
+		return probe{err: err, tentative: true}
+	}
+	if ctx.Err() == nil {
+		a.checked(h, c, err)
+	}
+	return probe{tip: c.header, err: err, tentative: !h.followed && c.Server != ""}
 }
 
 func (a *Archiver) warnOfUnusedOptions(s attachment.State) {
 	if s.Phase != attachment.Attached || !a.Followed() {
 		return
 	}
-	a.warned.Do(func() {
-		if a.marginOr(s.Margin) != s.Margin {
-			a.Logger.Warn("--archive-margin has no effect, because the margin is fixed when a cluster attaches", "margin", s.Margin,
-				"remedy", "run seqd cluster detach, and drop the table seqd_archive, so that the cluster attaches again")
-		}
-		if a.Restore == a.Cluster {
-			a.Logger.Warn("--archive-restore names this running cluster", "effect", "empty nodes with these options could replace it", "remedy", "remove the option")
-		}
-	})
+	if a.marginOr(s.Margin) != s.Margin {
+		a.warnOnce("", "--archive-margin has no effect, because the margin is fixed when a cluster attaches", "margin", s.Margin,
+			"remedy", "run seqd cluster detach, and drop the table seqd_archive, so that the cluster attaches again")
+	}
+	if a.Restore == a.Cluster {
+		a.warnOnce("", "--archive-restore names this running cluster", "effect", "empty nodes with these options could replace it", "remedy", "remove the option")
+	}
 }
 
 // Status returns this node's view of the archive, or nil if neither the node nor the cluster has one. It does no I/O.
 func (a *Archiver) Status() *peer.ArchiveStatus {
-	if a.Store == nil && !a.attached() {
+	s, probed := a.FSM.Archive(), a.probed.Load()
+	if a.Store == nil && !s.Attached() {
 		return nil
 	}
-	s, probed := a.FSM.Archive(), a.probed.Load()
-	unfit := a.checkState(s)
+	unfit := cmp.Or(a.checkState(s), a.Unrelated())
+	if a.NonVoter() && s.Phase != attachment.Fenced {
+		unfit, probed = nil, &probe{}
+	}
 	status := &peer.ArchiveStatus{State: peer.ArchiveAttaching, Target: s.Target, Option: a.target(), Margin: s.Margin,
 		CanLead: unfit == nil && a.Followed(), Reaches: unfit == nil && probed.successes >= reachesAfter}
 	switch {
 	case s.Phase == attachment.Fenced:
 		status.State = peer.ArchiveFenced
 	case s.Attached():
-		if status.Age, status.Unavailable = a.age(), s.Heartbeat.Unavailable; a.Archived() >= s.Since {
+		status.Age, status.Unavailable = a.age(), s.Heartbeat.Unavailable
+		if a.Archived() >= s.Since {
 			status.State = peer.ArchiveAttached
 		}
 	case s.Target != a.target():
 		status.Target, status.Margin = a.target(), a.marginOr(DefaultMargin)
-	case s.Phase == attachment.Detached:
+	case s.Detached():
 		status.State = peer.ArchiveDetached
 	}
 	err := probed.err
@@ -123,12 +151,13 @@ func (w *writer) describe(status *peer.ArchiveStatus, s attachment.State) error 
 	case err != nil && err != ErrUndecided:
 		return err
 	case errors.As(p.err, &waiting):
-		if status.Pending = p.err.Error(); time.Since(p.pendingSince) < attachWithin {
+		status.Pending = p.err.Error()
+		if time.Since(p.pendingSince) < attachWithin {
 			return nil
 		}
 		return problem("the cluster cannot attach to the archive: %s", status.Pending).WithHint("%s", waiting.remedy)
 	case p.overdue || !s.Attached():
 		return p.err
 	}
-	return p.upkeep
+	return cmp.Or(p.rival, p.upkeep)
 }

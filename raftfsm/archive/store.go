@@ -4,31 +4,59 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"seqd/raftfsm/archive/attachment"
 )
 
-// Store holds the rows of one archive. It does not interpret them. Its methods are safe for concurrent use, and return
-// promptly once their context is done. Count and Prune must not delay Tip and Append.
+// Store gives access to the rows of one archive, of which several servers can have a copy. It does not interpret the
+// rows, and never chooses a server. Its methods are safe for concurrent use, and return promptly once their context is
+// done. Survey, Count and Prune must not delay Append.
 //
 // An error describes its cause without any password. It may be an *sqlstate.Error with a hint.
 type Store interface {
-	// Target names the place of the archive, without credentials. It does no I/O.
+	// Target describes the store's settings, without credentials. It does no I/O.
 	Target() string
-	// Tip returns the row with the highest number and the time since it was appended, or the zero Row if there is none.
-	// The row need not be durable. Tip writes nothing.
-	Tip(ctx context.Context) (Row, time.Duration, error)
+	// Survey reads the newest row of every copy, and writes nothing. Once it has found a writable copy, it waits at most
+	// for the given patience. It fails unless a primary has answered.
+	Survey(ctx context.Context, patience time.Duration) (Survey, error)
 	// Append stores the row that follows previous, and returns nil only if that row and all earlier ones are durable.
-	// It returns ErrConflict unless previous exists and has no successor. The zero Link requires an empty archive. After
-	// any other error, the row may have been stored, or may still be stored later.
-	Append(ctx context.Context, previous Link, row Row) error
+	// It returns ErrConflict unless the server still has the given origin, and previous exists and has no successor. The
+	// zero Link requires an empty archive. After any other error, the row may have been stored, or may still be stored.
+	Append(ctx context.Context, at Place, previous Link, row Row) error
 	// Read passes the rows with numbers from first to last to each, in order, as they were at one moment. The callback
 	// may keep them.
-	Read(ctx context.Context, first, last uint64, each func(Row) error) error
+	Read(ctx context.Context, at Place, first, last uint64, each func(Row) error) error
 	// Count returns how many rows have numbers from first to last.
-	Count(ctx context.Context, first, last uint64) (uint64, error)
+	Count(ctx context.Context, at Place, first, last uint64) (uint64, error)
 	// Prune deletes the rows with numbers below first, provided that the row witness exists.
-	Prune(ctx context.Context, first uint64, witness Link) error
+	Prune(ctx context.Context, at Place, first uint64, witness Link) error
 	// Disconnect closes idle connections. The next call connects again.
 	Disconnect()
+}
+
+// Place selects a copy of the archive.
+type Place struct {
+	Server string // The server's address.
+	Origin attachment.Origin
+}
+
+// Survey holds the answers of a store's servers.
+type Survey struct {
+	Copies  []Copy
+	Silent  []string // The hosts whose copy could not be read.
+	Failure error    // The reasons for that; nil if Silent is empty.
+}
+
+// Copy describes the archive on one server.
+type Copy struct {
+	Place
+	Tip Row           // The row with the highest number, or the zero Row. It need not be durable.
+	Age time.Duration // Time since that row was appended.
+
+	Restarted    bool // The server has started since then.
+	Standby      bool
+	Unwritable   error    // Why an append would fail, or nil. It is set for a standby.
+	Publications []string // The publications that include the table, or would once it is created.
 }
 
 // Link identifies a row. The number alone does not, because a store that has been reverted uses numbers again.
@@ -43,5 +71,8 @@ type Row struct {
 	Data []byte
 }
 
-// ErrConflict means that an append had no effect, because its predecessor is not the newest row.
+// ErrConflict means that an append had no effect, because the copy is no longer as the last survey has found it.
 var ErrConflict = errors.New("the newest record of the archive has changed")
+
+// ErrSettings is the cause of a store's error if a server has rejected the settings. Other errors may be outages.
+var ErrSettings = errors.New("the settings of the archive are wrong")

@@ -22,11 +22,12 @@ type evidence struct {
 // grounds holds everything that determines whether the archive lets a node serve.
 type grounds struct {
 	evidence
-	phase    attachment.Phase
-	leads    bool // The node has a writer.
-	hasStore bool // The node has the option --archive.
-	named    bool // That option names the cluster's current or last archive.
-	followed bool // See Config.Followed.
+	phase     attachment.Phase
+	leads     bool // The node has a writer.
+	hasStore  bool // The node has the option --archive.
+	named     bool // That option is the one with which the cluster last wrote.
+	unrelated bool // See Archiver.Unrelated.
+	followed  bool // See Config.Followed.
 }
 
 // verdict is the archive's answer to a leader. Each one but "permitted" has an error in Archiver.MayServe.
@@ -36,8 +37,9 @@ const (
 	permitted verdict = iota
 	undecided
 	fenced
-	wrongOption
+	missingOption
 	superseded
+	unrelated
 	revertedVoter
 	unverified
 )
@@ -49,8 +51,10 @@ func (g grounds) verdict() verdict {
 		return fenced
 	case !g.leads:
 		return undecided // The node may not have applied a detach yet.
-	case attached && !g.named:
-		return wrongOption
+	case g.phase == attachment.Superseded:
+		return superseded
+	case attached && !g.hasStore:
+		return missingOption
 	case !g.hasStore:
 		return permitted
 	case !g.decided || !g.verified && !g.polled:
@@ -59,6 +63,8 @@ func (g grounds) verdict() verdict {
 		return superseded
 	case g.verified:
 		return permitted
+	case g.unrelated:
+		return unrelated
 	case attached && g.reverted != "":
 		return revertedVoter
 	case g.followed:
@@ -75,16 +81,20 @@ func (a *Archiver) MayServe() error {
 	if w != nil {
 		p = w.progress.Load()
 	}
-	g := grounds{evidence: p.evidence, phase: s.Phase, leads: w != nil, hasStore: a.Store != nil, named: s.Target == a.target(), followed: a.Followed()}
+	other := a.Unrelated()
+	g := grounds{evidence: p.evidence, phase: s.Phase, leads: w != nil, hasStore: a.Store != nil, named: s.Target == a.target(),
+		unrelated: other != nil, followed: a.Followed()}
 	switch g.verdict() {
 	case permitted:
 		return nil
 	case undecided:
 		return ErrUndecided
-	case fenced, wrongOption:
+	case fenced, missingOption:
 		return a.checkState(s)
 	case superseded:
-		return errSuperseded(a.target(), p.read)
+		return errSuperseded(s.Target, p.read)
+	case unrelated:
+		return errUnverified(other, s)
 	case revertedVoter:
 		return errReverted(p.reverted, cmp.Or(p.err, ErrUndecided))
 	}

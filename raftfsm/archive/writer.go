@@ -2,7 +2,6 @@ package archive
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -36,11 +35,13 @@ type writer struct {
 	mu       sync.Mutex // Serializes the updates of progress.
 	progress atomic.Pointer[progress]
 	broken   atomic.Uint64 // A snapshot after which records are missing.
+	move     atomic.Bool   // The copy in use is no longer the one that a survey chooses.
 
 	// Only the method run uses the remaining fields.
 	chain
 	mark     string
 	large    fragment // The unsent rest of an entry that did not fit in the last record.
+	patient  bool     // The last survey has found no usable copy, perhaps because a server is slow.
 	deadline *time.Timer
 	backoff  time.Duration
 	reported time.Time // When the server log last reported a failure that has not ended.
@@ -67,72 +68,6 @@ func (w *writer) run() {
 
 func (w *writer) commit(n attachment.Note) error { return w.a.Commit(w.ctx, w.term, n) }
 
-// attempt compares the store with the cluster's history, and then copies the log until something fails.
-func (w *writer) attempt() error {
-	a := w.a
-	if w.expect(); a.checkState(a.FSM.Archive()) != nil {
-		return nil
-	}
-	tip, _, err := readTip(w.ctx, w.Store)
-	s := a.FSM.Archive() // This follows the read, so that it includes everything that this cluster has written.
-	named := s.Target == a.target()
-	ours := tip.archive == s.ID && (named || s.Phase == attachment.Detached) // A new URL may lead to the old table.
-	foreign, outdated := tip.Number != 0 && !ours, a.checkDetached(s, tip)
-	w.update(func(p *progress) {
-		if p.unreadable = err != nil; err == nil {
-			p.read, p.foreign, p.superseded = tip, foreign, outdated != nil
-		}
-	})
-	if err != nil {
-		return err
-	}
-	if w.resume(tip); !s.Copying() {
-		w.endUpload()
-	}
-	note := attachment.Note{Kind: attachment.NoteMark, Mark: rand.Text()}
-	switch {
-	case outdated != nil:
-		return outdated
-	case foreign && !s.Attached() && tip.cluster == a.Cluster && precedes(tip, s):
-		w.update(func(p *progress) { p.verified = true })
-		return errLeftOver(a.target())
-	case foreign || tip.Number == 0 && s.Attached():
-		return errNotOurs(a.target(), tip, s, a.Cluster)
-	case ours && s.Phase == attachment.Detached:
-		return w.stayDetached(named)
-	case ours && !s.Contains(tip.mark, tip.index):
-		return w.fence()
-	case !s.Attached():
-		w.update(func(p *progress) { p.verified = true })
-		if err := a.CheckVoters(w.ctx, a.target()); err != nil {
-			return pending{err, votersAdvice}
-		}
-		if s.Phase != attachment.Attaching || !named {
-			note.Kind, note.Target, note.Margin = attachment.NoteBegin, a.target(), a.marginOr(DefaultMargin)
-		}
-	}
-	if note.Kind == attachment.NoteBegin || s.Current.ID != w.mark {
-		w.mark = note.Mark
-		if err := w.commit(note); err != nil {
-			return err
-		}
-	}
-	return w.copy()
-}
-
-// fence stops the cluster permanently. A deposed leader also finds a mark that it does not know, but it cannot commit.
-func (w *writer) fence() error {
-	a := w.a
-	a.probed.Store(&probe{tip: w.tip})
-	if err := w.commit(attachment.Note{Kind: attachment.NoteFence}); err != nil {
-		return err
-	}
-	if err := a.checkState(a.FSM.Archive()); err != nil {
-		a.Logger.Error("cluster fenced", logArgs(a.target(), err)...)
-	}
-	return nil
-}
-
 // copy appends records until that fails, the cluster detaches, or the leadership ends.
 func (w *writer) copy() error {
 	a := w.a
@@ -142,6 +77,9 @@ func (w *writer) copy() error {
 		// A deposed leader can apply its successor's entries. Under the old mark, they would look like those of a copy.
 		if !s.Copying() || s.Current.ID != w.mark || w.ctx.Err() != nil || w.readyIndex() > s.Current.End {
 			return nil
+		}
+		if w.move.Load() {
+			return ErrConflict
 		}
 		began, stage := a.Now(), w.tip.stage
 		r, gap, err := w.next(s)
@@ -153,7 +91,8 @@ func (w *writer) copy() error {
 			return err
 		}
 		behind := w.tip.base == 0 || gap && w.upload != nil
-		if w.succeeded(began, behind); w.tip.stage != stage {
+		w.succeeded(began, behind)
+		if w.tip.stage != stage {
 			a.Logger.Info("attached to the archive", "archive", s.Target, "margin", s.Margin)
 		}
 		if !behind && w.tip.index >= s.Current.End && s.Phase == attachment.Attaching {
@@ -209,7 +148,8 @@ func (w *writer) next(s attachment.State) (r record, gap bool, err error) {
 func (w *writer) addEntries(r *record, end uint64) error {
 	for room := w.partBytes(); r.index < end && room > 0; r.index++ {
 		f := w.large
-		if w.large = (fragment{}); f.index != r.index+1 {
+		w.large = fragment{}
+		if f.index != r.index+1 {
 			var l raft.Log
 			if err := w.a.Entry(r.index+1, &l); err != nil {
 				return err
@@ -252,39 +192,4 @@ func (w *writer) awaitWork(left bool) {
 		}
 		return
 	}
-}
-
-// maintain deletes the records before each new snapshot. If others are missing, it requests a snapshot.
-func (w *writer) maintain() {
-	var base uint64 // The snapshot of the last attempt. A new one gets an attempt even if appends have failed since.
-	for wait := maintainEvery; pause(w.ctx, wait, w.rebased); {
-		p := w.progress.Load()
-		if !p.current && p.tip.base == base {
-			continue
-		}
-		base = p.tip.base
-		err := couldNot("prune", w.pruneAndCount(p.tip))
-		if err != nil && p.upkeep == nil && w.ctx.Err() == nil {
-			w.a.Logger.Warn("cannot prune the archive", logArgs(w.a.target(), err)...)
-		}
-		w.update(func(p *progress) { p.upkeep = err })
-		if wait = maintainEvery; err != nil {
-			wait = Timeout
-		}
-	}
-}
-
-func (w *writer) pruneAndCount(tip header) error {
-	ctx, cancel := context.WithTimeout(w.ctx, 5*maintainEvery)
-	defer cancel()
-	// The tip is the witness, because a store that has just been reverted may lack the new snapshot.
-	if err := w.a.Store.Prune(ctx, tip.base, tip.Link); err != nil {
-		return err
-	}
-	count, err := w.a.Store.Count(ctx, tip.base, tip.Number)
-	if want := tip.Number - tip.base + 1; err == nil && count < want {
-		w.a.Logger.Warn("records are missing from the archive: writing a new snapshot", "archive", w.a.target(), "missing", want-count)
-		w.broken.Store(tip.base)
-	}
-	return err
 }

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	"seqd/engine"
 	"seqd/raftfsm/archive/attachment"
 )
@@ -16,9 +18,23 @@ func (c *coder) archiveNote(o *attachment.Note) {
 	text(c, 3, &o.Target)
 	unsigned(c, 4, &o.Margin)
 	message(c, 5, func() { c.heartbeat(&o.Heartbeat) })
-	if c.decoded() && (o.Kind < attachment.NoteBegin || o.Kind > attachment.NoteFence) {
+	c.origin(6, &o.Origin)
+	if c.decoded() && (o.Kind < attachment.NoteBegin || o.Kind > attachment.NoteOverrule) {
 		c.fail(errMalformed)
 	}
+}
+
+// needsChecksFormat reports whether a note, which may be nil, requires engine.ChecksFormat.
+func needsChecksFormat(o *attachment.Note) bool {
+	return o != nil && (o.Kind > attachment.NoteFence || o.Origin != attachment.Origin{} || o.Kind == attachment.NoteHeartbeat && o.Target != "")
+}
+
+// origin uses four fields, starting with the given one.
+func (c *coder) origin(first protowire.Number, o *attachment.Origin) {
+	unsigned(c, first, &o.System)
+	unsigned(c, first+1, &o.Timeline)
+	unsigned(c, first+2, &o.Database)
+	unsigned(c, first+3, &o.Table)
 }
 
 func (c *coder) heartbeat(o *attachment.Heartbeat) {
@@ -54,9 +70,26 @@ func (c *coder) archiveState(o *attachment.State, debts *[]sequenceDebts) {
 	message(c, 12, func() { c.heartbeat(&o.Heartbeat) })
 	message(c, 13, func() { c.archiveClock(&o.Clock) })
 	list(c, 14, debts, c.sequenceDebts)
-	if c.decoded() && (o.Phase == attachment.None || o.Phase > attachment.Fenced) {
+	c.origin(15, &o.Origin)
+	unsigned(c, 19, &o.Redefinitions.Unlisted)
+	list(c, 20, &o.Redefinitions.List, c.redefinition)
+	if c.decoded() && (o.Phase == attachment.None || o.Phase > attachment.Superseded) {
 		c.fail(errMalformed)
 	}
+}
+
+func (c *coder) redefinition(o *engine.Redefinition) {
+	unsigned(c, 1, &o.Index)
+	list(c, 2, &o.Subjects, c.subject)
+}
+
+func (c *coder) subject(o *engine.Subject) {
+	unsigned(c, 1, &o.Aspect)
+	unsigned(c, 2, &o.Database)
+	unsigned(c, 3, &o.Class)
+	unsigned(c, 4, &o.OID)
+	text(c, 5, &o.Schema)
+	text(c, 6, &o.Name)
 }
 
 func (c *coder) mark(o *attachment.Mark) {
@@ -85,7 +118,7 @@ func (c *coder) debt(o *attachment.Debt) {
 }
 
 // archive writes the Archive record, unless the cluster has never had an archive.
-func (w *recordWriter) archive(s *attachment.State) {
+func (w *recordWriter) archive(s attachment.State) {
 	if s.Phase == attachment.None {
 		return
 	}
@@ -95,7 +128,8 @@ func (w *recordWriter) archive(s *attachment.State) {
 	}) {
 		debts = append(debts, sequenceDebts{id, s.Debts[id]})
 	}
-	w.record(tagArchive, func(c *coder) { c.archiveState(s, &debts) })
+	s.Redefinitions = s.Unarchived()
+	w.record(tagArchive, func(c *coder) { c.archiveState(&s, &debts) })
 }
 
 func (l *loader) archive(c *coder) error {

@@ -31,16 +31,48 @@ func archiveCluster() *Cluster {
 	return c
 }
 
+var someOrigin = attachment.Origin{System: 1 << 62, Timeline: 2, Database: 16384, Table: 16390}
+
+// originCluster adds the fields of engine.ChecksFormat.
+func originCluster() *Cluster {
+	c := archiveCluster()
+	c.Format, c.Archive.Origin = engine.ChecksFormat, someOrigin
+	c.Archive.Redefinitions = engine.Redefinitions{Unlisted: 4, List: []engine.Redefinition{{Index: 6, Subjects: []engine.Subject{
+		{Aspect: engine.Vacated, Database: 5, Class: engine.ClassRelation, Schema: "public", Name: "old"}, {Database: 5, Class: engine.ClassRelation, OID: 20020}}}}}
+	return c
+}
+
 func TestSnapshotKeepsArchive(t *testing.T) {
-	_, _, c, err := ReadSnapshot(bytes.NewReader(write(t, Header{}, engine.NewStore(), archiveCluster())))
-	if err != nil || !reflect.DeepEqual(c.Archive, archiveCluster().Archive) {
-		t.Errorf("read as %+v, %v", c, err)
+	for _, want := range []*Cluster{archiveCluster(), originCluster()} {
+		_, _, c, err := ReadSnapshot(bytes.NewReader(write(t, Header{}, engine.NewStore(), want)))
+		if err != nil || !reflect.DeepEqual(c.Archive, want.Archive) {
+			t.Errorf("read as %+v, %v", c, err)
+		}
+	}
+}
+
+// A node adds the DDL of a large commit late, when another may already have dropped it as archived.
+func TestSnapshotOmitsArchivedRedefinitions(t *testing.T) {
+	early, late := originCluster(), originCluster()
+	early.Archive.Archived, late.Archive.Archived, early.Archive.Redefinitions.List = 6, 6, nil
+	if !bytes.Equal(write(t, Header{}, engine.NewStore(), early), write(t, Header{}, engine.NewStore(), late)) {
+		t.Error("the snapshots differ")
+	}
+}
+
+// Release 0.6.0 would stop at these notes, or apply them differently.
+func TestLaterNotesNeedTheirFormat(t *testing.T) {
+	for _, n := range []attachment.Note{{Kind: attachment.NoteSupersede}, {Kind: attachment.NoteOverrule},
+		{Kind: attachment.NoteHeartbeat, Target: "there"}, {Kind: attachment.NoteHeartbeat, Origin: someOrigin}} {
+		if f := FormatOf(Entry{Archive: &n}); f != engine.ChecksFormat {
+			t.Errorf("%+v has format %d", n, f)
+		}
 	}
 }
 
 // Only the backup of an attached cluster names the archive, and needs a release that knows archives.
 func TestBackupNamesArchive(t *testing.T) {
-	for phase := attachment.None; phase <= attachment.Fenced; phase++ {
+	for phase := attachment.None; phase <= attachment.Superseded; phase++ {
 		var backup bytes.Buffer
 		c := archiveCluster()
 		c.Archive.Phase = phase

@@ -210,7 +210,7 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	set.walk(reflect.ValueOf(kindsCluster()))                                     // see TestSnapshotKeepsKeys
 	set.walk(reflect.ValueOf([]engine.Write{someFunction(), someTrigger(20010)})) // see TestGoldenSnapshots
 	set.walk(reflect.ValueOf(offlineCluster()))                                   // see TestSnapshotKeepsOfflineState
-	set.walk(reflect.ValueOf(archiveCluster()))                                   // see TestGoldenSnapshots
+	set.walk(reflect.ValueOf(originCluster()))                                    // see TestGoldenSnapshots
 	set.walk(reflect.ValueOf(Cluster{Hash: 1}))                                   // see raftfsm.TestHistorySurvivesASnapshot
 	set.walk(reflect.ValueOf(uniqueCluster()))                                    // see TestSnapshotKeepsUniqueRequests
 	for _, w := range append(everyKind()[:3], offlineSequence(30)) {

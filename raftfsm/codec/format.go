@@ -26,7 +26,7 @@ func ErrOldFormat(f uint64) *sqlstate.Error {
 // When you add something to entries or snapshots, add a format to engine/format.go (at most once per release) and
 // return it here for the entries that need it.
 func FormatOf(e Entry) uint64 {
-	if hasChecks(e) {
+	if hasChecks(e) || needsChecksFormat(e.Archive) {
 		return engine.ChecksFormat
 	}
 	if e.Archived != 0 || e.Archive != nil {

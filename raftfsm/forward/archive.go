@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"seqd/engine"
 	"seqd/raftfsm/archive"
 )
 
@@ -19,6 +20,8 @@ type ArchiveNode interface {
 	Archived() uint64
 	// LastChanges returns the log indexes of the last DDL and of the last change of any kind.
 	LastChanges() (catalog, all uint64)
+	// Redefinitions returns the DDL that may not be archived.
+	Redefinitions() engine.Redefinitions
 	// AwaitArchived waits until the index is archived. It works only on the serving leader.
 	AwaitArchived(ctx context.Context, index uint64) error
 }
@@ -30,6 +33,9 @@ func (b *Backend) Archived() uint64 { return max(b.node.Archived(), b.archived.L
 
 // LastChanges returns the log indexes of the last DDL and of the last change of any kind that this node has applied.
 func (b *Backend) LastChanges() (catalog, all uint64) { return b.node.LastChanges() }
+
+// Redefinitions returns the DDL that this node has applied, and that may not be archived.
+func (b *Backend) Redefinitions() engine.Redefinitions { return b.node.Redefinitions() }
 
 // AwaitArchived waits until the log is archived up to index. It fails with 58030 (io_error) if the archive is unavailable.
 func (b *Backend) AwaitArchived(ctx context.Context, index uint64) error {

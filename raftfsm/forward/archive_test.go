@@ -30,7 +30,8 @@ type fakeArchive struct {
 	failure  error
 }
 
-func (*fakeArchive) LastChanges() (catalog, all uint64) { return 0, 0 }
+func (*fakeArchive) Redefinitions() engine.Redefinitions { return engine.Redefinitions{} }
+func (*fakeArchive) LastChanges() (catalog, all uint64)  { return 0, 0 }
 
 func (a *fakeArchive) AwaitArchived(_ context.Context, index uint64) error {
 	a.awaited.Store(index)
@@ -141,13 +142,13 @@ type cutStore struct {
 	cut   atomic.Bool
 }
 
-func (s *cutStore) Append(ctx context.Context, previous archive.Link, row archive.Row) error {
+func (s *cutStore) Append(ctx context.Context, at archive.Place, previous archive.Link, row archive.Row) error {
 	for ; s.cut.Load(); time.Sleep(10 * time.Millisecond) {
 		if !s.hangs || ctx.Err() != nil {
 			return errors.New("no connection")
 		}
 	}
-	return s.Store.Append(ctx, previous, row)
+	return s.Store.Append(ctx, at, previous, row)
 }
 
 func until(t *testing.T, what string, holds func() bool) {

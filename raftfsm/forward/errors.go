@@ -19,6 +19,8 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 			WithDetail("%s.", h.Detail).WithHint("Connect to the cluster that has the newer data, or restore it from the archive.")
 	case peer.ReasonDiffers:
 		message, hint = "this node does not serve, because its data differs from the cluster's", "Use another node."
+	case peer.ReasonWrongArchive:
+		message, hint = "this node does not serve, because its archive belongs to another cluster", "Run seqd health to see the remedy."
 	case peer.ReasonUnconfirmed:
 		message, hint = "the cluster has stopped, because its replicas differ", "Run seqd health to see the remedy."
 	case peer.ReasonArchive:

@@ -6,7 +6,6 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/offline"
-	"seqd/raftfsm/peer"
 )
 
 const (
@@ -75,7 +74,7 @@ func (b *Backend) updateClustered() bool {
 		o.since.Store(0)
 		o.renewer.tracked = nil
 	}
-	if b.node.Health().Reason == peer.ReasonDiffers {
+	if b.node.Health().Withdraws() {
 		o.since.Store(0)
 	}
 	return members > 1

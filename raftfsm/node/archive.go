@@ -25,16 +25,20 @@ func (n *Node) newArchiver() *archive.Archiver {
 	return archive.New(archive.Config{
 		Options: n.config.Archive, Cluster: n.identity.Cluster, FSM: n.fsm, Logger: n.config.Logger, Now: n.clock, Wall: n.wall, Clock: n.wallClock,
 		Entry:  func(index uint64, l *raft.Log) error { return n.raftLog.Stored(index, l) },
-		Commit: n.logArchiveNote, Followed: n.CaughtUp, CheckVoters: n.checkArchiveVoters, RevertedVoter: n.revertedVoter,
+		Commit: n.logArchiveNote, Followed: n.CaughtUp, NonVoter: n.staysNonVoter, CheckVoters: n.checkArchiveVoters, RevertedVoter: n.revertedVoter,
 		Advanced: func() { n.allocator.Archived() },
 		Decided: func() {
 			select {
 			case n.archiveDecided <- struct{}{}:
 			default:
 			}
+			n.health.recheck()
 		},
 	})
 }
+
+// staysNonVoter reports whether this node neither votes nor waits for its promotion.
+func (n *Node) staysNonVoter() bool { return !n.isVoter() && (n.config.NonVoter || n.hasFinalRole()) }
 
 func (n *Node) logArchiveNote(ctx context.Context, term uint64, note attachment.Note) error {
 	if note.Kind == attachment.NoteHeartbeat {
@@ -83,7 +87,8 @@ func (n *Node) lacksEntriesOf(s peer.Status) bool {
 	return s.Applied > n.raft.LastIndex() && n.leads(max(s.Term, n.raft.CurrentTerm()))
 }
 
-// checkArchiveVoters returns an error unless every voter could lead a cluster that is attached to the target.
+// checkArchiveVoters returns an error unless every voter could lead a cluster that is attached to the target. If
+// that is empty, no voter may have an archive.
 func (n *Node) checkArchiveVoters(ctx context.Context, target string) error {
 	if n.choosingCluster.Load() {
 		return errors.New(choosingDetail)
@@ -97,6 +102,7 @@ func (n *Node) checkArchiveVoters(ctx context.Context, target string) error {
 	}
 	for _, s := range answers {
 		switch a := s.Archive; {
+		case target == "" && (a == nil || a.Option == ""):
 		case a == nil || a.Option == "":
 			return fmt.Errorf("node %s has no --archive", n.name(s.Node))
 		case a.Option != target:
@@ -157,9 +163,11 @@ func withHint(err error) string {
 
 // checkArchive replaces a verdict if the archive is the reason why the node cannot serve.
 func (n *Node) checkArchive(v verdict, leads bool) verdict {
-	switch objection := n.role.Load().objection; {
+	switch objection, unrelated := n.role.Load().objection, n.archiver.Unrelated(); {
 	case n.fsm.Archive().Phase == attachment.Fenced:
 		return unavailable(peer.ReasonFenced, true, "%s", withHint(n.archiver.MayServe()))
+	case unrelated != nil && !leads:
+		return unavailable(peer.ReasonWrongArchive, true, "%s", withHint(unrelated))
 	case !leads || objection == nil || objection == archive.ErrUndecided:
 	case !errors.Is(objection, archive.ErrUndecided) && !n.CaughtUp(), !v.OK():
 		return unavailable(peer.ReasonArchive, false, "%s", withHint(objection))
@@ -225,6 +233,9 @@ func (n *Node) LastChanges() (catalog, any uint64) {
 	s := n.fsm.Archive()
 	return s.CatalogChanged, s.Changed
 }
+
+// Redefinitions returns the DDL that this node has applied, and that may not be archived. It takes no lock.
+func (n *Node) Redefinitions() engine.Redefinitions { return n.fsm.Redefinitions() }
 
 // AwaitArchived waits until the log is archived up to index. See archive.Archiver.Await.
 func (n *Node) AwaitArchived(ctx context.Context, index uint64) error {

@@ -30,11 +30,12 @@ import (
 // startup records the stages that a node has passed. Neither stage is ever undone.
 type startup struct {
 	admitted, caughtUp atomic.Bool
-	target             atomic.Uint64  // The leader's applied index when this node last asked for it.
-	joinTerm           uint64         // The leader's term when this process joined the cluster.
-	lastIndex          uint64         // Index of the last entry when Raft started.
-	wasVoter           bool           // The node was a voter when Raft started.
-	running            sync.WaitGroup // Counts catchUpAtStart and recordCommits, which write to the data directory.
+	target             atomic.Uint64                      // The leader's applied index when this node last asked for it.
+	joinTerm           uint64                             // The leader's term when this process joined the cluster.
+	lastIndex          uint64                             // Index of the last entry when Raft started.
+	wasVoter           bool                               // The node was a voter when Raft started.
+	archive            atomic.Pointer[peer.ArchiveStatus] // Set while an empty node with an archive looks for its cluster.
+	running            sync.WaitGroup                     // Counts catchUpAtStart and recordCommits, which write to the data directory.
 }
 
 // leaderPosition is the state of the leader's log at some time after this node asked for it.
@@ -52,6 +53,7 @@ func (n *Node) catchUpAtStart() {
 	}
 	if n.poll(context.Background(), func() bool { return n.CaughtUp() || n.catchUpRound() }) {
 		n.startup.caughtUp.Store(true)
+		n.archiver.CaughtUp()
 		n.markReady()
 	}
 }

@@ -16,9 +16,10 @@ import (
 
 // expectedNodes summarizes the answers of the nodes that belong to this node's cluster or wait to join it.
 type expectedNodes struct {
-	count  int         // Number of distinct nodes, including all members.
-	oldest peer.Status // The node that supports the fewest formats; it has only a Version if that is this node.
-	addr   string      // Address of that node.
+	count     int         // Number of distinct nodes, including all members.
+	oldest    peer.Status // The node that supports the fewest formats; it has only a Version if that is this node.
+	addr      string      // Address of that node.
+	objection error       // See Node.checkObjection.
 }
 
 // askExpected asks the nodes in Config.Join for their formats.
@@ -48,7 +49,8 @@ func (n *Node) askExpected(ctx context.Context) (e expectedNodes) {
 		if s.Node == "" || s.ClusterID != "" && s.ClusterID != n.identity.Cluster {
 			continue
 		}
-		if names[peer.NameOf(s.Node)] = true; s.Version < e.oldest.Version {
+		names[peer.NameOf(s.Node)], e.objection = true, cmp.Or(e.objection, n.checkObjection(s, n.config.Join[i]))
+		if s.Version < e.oldest.Version {
 			e.oldest, e.addr = s, n.config.Join[i]
 		}
 	}
@@ -66,11 +68,14 @@ func (e expectedNodes) tooOld() *sqlstate.Error {
 var errExpectedSilent = sqlstate.New(sqlstate.CannotConnectNow, "fewer nodes respond than --bootstrap-expect requires")
 
 // chooseFormat sets n.foundingFormat before this node creates a cluster. It returns an error if an expected node could
-// not join that cluster.
+// not join that cluster, or objects to it.
 func (n *Node) chooseFormat(ctx context.Context) error {
 	e := n.askExpected(ctx)
 	if e.count < n.config.BootstrapExpect {
 		return errExpectedSilent
+	}
+	if e.objection != nil {
+		return e.objection
 	}
 	// Such a cluster starts from a snapshot in the newest format.
 	if seeded := n.config.InitialState != nil || n.config.Archive.Store != nil; seeded && e.addr != "" {

@@ -1,36 +1,49 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/archive"
 	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
 )
 
 // An empty node with an archive may have lost its data, so it creates a cluster only through an archive.Founder. It
-// never needs the archive to join one.
+// joins no cluster that its archive contradicts, and keeps nodes with other settings from creating one.
 
 // foundingRetry is the shortest pause between two reads of the archive by an empty node.
 const foundingRetry = time.Second
 
 // founding is an empty node's attempt to create a cluster.
 type founding struct {
-	n       *Node
-	cluster string           // ID of the new cluster.
-	founder *archive.Founder // Nil without an archive.
-	initial *archive.State
-	refusal error     // Why the archive does not permit a new cluster.
-	next    time.Time // When to read it again.
+	n        *Node
+	cluster  string           // ID of the new cluster.
+	founder  *archive.Founder // Nil without an archive.
+	initial  *archive.State
+	refusal  error                // Why the archive does not permit a new cluster.
+	next     time.Time            // When to read it again.
+	joinable map[string]joinCheck // The last answer of the archive for each address in Config.Join.
+}
+
+// joinCheck is the result of archive.Founder.CheckJoin.
+type joinCheck struct {
+	cluster string
+	err     error
+	expires time.Time
 }
 
 func (n *Node) beginFounding(cluster string) *founding {
-	f := &founding{n: n, cluster: cluster}
+	f := &founding{n: n, cluster: cluster, joinable: map[string]joinCheck{}}
 	if n.config.Archive.Store != nil {
 		f.founder = archive.NewFounder(n.config.Archive, cluster)
+		if n.config.BootstrapExpect > 0 {
+			f.publish("it has not read its archive yet")
+		}
 	}
 	return f
 }
@@ -39,7 +52,44 @@ func (f *founding) end() {
 	if f.founder != nil {
 		f.founder.Close()
 		f.n.health.verdict.Store(nil)
+		f.n.startup.archive.Store(nil)
 	}
+}
+
+// publish tells the other empty nodes why this one objects to a new cluster, if it does.
+func (f *founding) publish(problem string) {
+	f.n.startup.archive.Store(&peer.ArchiveStatus{State: peer.ArchiveAttaching, Option: f.n.config.Archive.Store.Target(), Problem: problem})
+}
+
+// checkObjection returns an error if another empty node objects to a new cluster because of an archive that this node does
+// not name.
+func (n *Node) checkObjection(s peer.Status, addr string) error {
+	a, store := s.Archive, n.config.Archive.Store
+	if s.ClusterID != "" || a == nil || a.Problem == "" || store != nil && store.Target() == a.Option {
+		return nil
+	}
+	return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s objects to a new cluster: %s", addr, a.Problem).
+		WithHint("Give every node the same archive settings. That node's --archive names %s.", a.Option)
+}
+
+// checkJoin returns an error if the archive keeps this node from joining the cluster at an address. Otherwise it returns
+// the ID of that cluster, or "" if there is no archive.
+func (f *founding) checkJoin(ctx context.Context, addr string) (cluster string, err error) {
+	if f.founder == nil {
+		return "", nil
+	}
+	asking, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	s, err := f.n.config.Peer.Admin(addr).StatusBrief(asking)
+	if err != nil || s.ClusterID == "" {
+		return "", cmp.Or[error](err, allocator.ErrNotServing)
+	}
+	last := f.joinable[addr]
+	if last.cluster != s.ClusterID || time.Now().After(last.expires) {
+		last = joinCheck{s.ClusterID, f.founder.CheckJoin(ctx, s.ClusterID, s.Archive != nil), time.Now().Add(foundingRetry)}
+		f.joinable[addr] = last
+	}
+	return s.ClusterID, last.err
 }
 
 // restores reports whether a cluster that this node creates replaces a lost one. Such a cluster is no accident, and it
@@ -70,6 +120,7 @@ func (f *founding) check(ctx context.Context) {
 func (f *founding) refuse(err error, pause time.Duration) {
 	f.refusal, f.next = nil, time.Now().Add(pause)
 	if err == nil {
+		f.publish("")
 		f.n.health.verdict.Store(nil)
 		return
 	}
@@ -78,6 +129,7 @@ func (f *founding) refuse(err error, pause time.Duration) {
 		e.Hint = "Check --archive and its PostgreSQL server."
 	}
 	f.refusal = &e
+	f.publish(e.Message)
 	f.n.health.verdict.Store(&verdict{Health: peer.Health{Reason: peer.ReasonStarting, Detail: withHint(&e)}})
 }
 
@@ -112,6 +164,11 @@ func (f *founding) try(ctx context.Context) (ok bool, err error) {
 	if n.config.restores() {
 		n.config.Logger.Info("restored from the archive", append(args, "old_cluster", n.config.Archive.Restore, "cluster", f.cluster,
 			"age", s.Age.Round(time.Second), "took", time.Since(began).Round(time.Millisecond))...)
+		if s.Doubt != "" {
+			n.config.Logger.Warn("the restored cluster is on hold, because the archive may lack the latest changes", "reason", s.Doubt,
+				"effect", "nextval fails for each sequence until you resume it",
+				"remedy", `make sure that the old cluster has stopped, and continue with step 3 of "Restore procedure" in docs/backup-and-recovery.md`)
+		}
 	} else {
 		n.config.Logger.Info("attached to the archive", args...)
 	}

@@ -210,7 +210,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 		// Report the cluster ID even now. Other nodes take a node without one for a new node, and may bootstrap.
 		id := n.published.Load()
 		return peer.Status{ClusterID: id.ClusterID, Node: id.NodeID, Instance: n.instance, Version: n.config.maxFormat(),
-			Release: n.config.Release, Health: &health}, nil
+			Release: n.config.Release, Health: &health, Archive: n.startup.archive.Load()}, nil
 	}
 	id, addr, self := n.Leader()
 	if self && n.isStuck() {

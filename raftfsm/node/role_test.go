@@ -5,31 +5,27 @@ import (
 	"testing"
 	"time"
 
-	"seqd/raftfsm/archive"
+	"seqd/raftfsm/archive/memstore"
 	"seqd/raftfsm/peer"
 )
 
-// supersede detaches the cluster during an outage, and lets its leader find out that another cluster has replaced it.
-func (x archivedCluster) supersede() *Node {
-	t, n := x.t, x.leader().node.Load()
-	x.setDown(true, x.nodes...)
-	_, err := n.Admin().Detach(t.Context())
-	must(t, err)
-	other := open(t, Config{Ephemeral: true, Seams: x.config.Seams, Archive: archive.Options{Store: x.store, Restore: n.ClusterID()}})
-	must(t, other.Close(t.Context()))
-	x.setDown(false, x.nodes...)
-	time.Sleep(10 * time.Second)
-	return n
-}
-
 // TestStoppedLeaderServesAgain lets the archive stop a serving leader, and then removes the objection.
 func TestStoppedLeaderServesAgain(t *testing.T) {
-	withArchive(t, func(t *testing.T, x archivedCluster) {
-		id := create(t, x.leader().node.Load(), "other", nil)
-		last := next(t, x.leader().node.Load().Sequence(id))
-		n := x.supersede()
+	inVirtualTime(t, Config{Timing: defaultTiming}, func(t *testing.T, c *testCluster) {
+		x := archivedCluster{c.start(3), usedStore(t, c)}
+		id := create(t, x.leader().node.Load(), "s", nil)
+		for _, m := range x.nodes {
+			m.config.Archive.Store = &memstore.Faulty{Store: x.store}
+			x.setDown(true, m)
+			x.restart(m)
+		}
+		n := x.leader().node.Load()
+		last := next(t, n.Sequence(id))
+		x.setDown(false, x.nodes...)
+		time.Sleep(10 * time.Second)
+		n = x.raftLeader()
 		term := n.Term()
-		if h := n.Health(); n.Serving() || h.Reason != peer.ReasonArchive || !strings.Contains(h.Detail, "may return duplicates") {
+		if h := n.Health(); n.Serving() || h.Reason != peer.ReasonArchive || !strings.Contains(h.Detail, "belongs to another cluster") {
 			t.Fatalf("serving: %t, %+v", n.Serving(), h)
 		}
 		x.store.SetRows(nil) // DROP TABLE seqd_archive

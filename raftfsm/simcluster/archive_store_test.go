@@ -186,26 +186,26 @@ func (c storeClient) change(ctx context.Context, request func(symptom) error) er
 func (c storeClient) Target() string { return c.rows.Target() }
 func (c storeClient) Disconnect()    {}
 
-func (c storeClient) Tip(ctx context.Context) (row archive.Row, age time.Duration, err error) {
-	err = c.call(ctx, func(symptom) (err error) { row, age, err = c.rows.Tip(ctx); return err }, nil)
-	return row, age, err
+func (c storeClient) Survey(ctx context.Context, patience time.Duration) (s archive.Survey, err error) {
+	err = c.call(ctx, func(symptom) (err error) { s, err = c.rows.Survey(ctx, patience); return err }, nil)
+	return s, err
 }
 
-func (c storeClient) Count(ctx context.Context, first, last uint64) (n uint64, err error) {
-	err = c.call(ctx, func(symptom) (err error) { n, err = c.rows.Count(ctx, first, last); return err }, nil)
+func (c storeClient) Count(ctx context.Context, at archive.Place, first, last uint64) (n uint64, err error) {
+	err = c.call(ctx, func(symptom) (err error) { n, err = c.rows.Count(ctx, at, first, last); return err }, nil)
 	return n, err
 }
 
-func (c storeClient) Read(ctx context.Context, first, last uint64, each func(archive.Row) error) error {
-	return c.call(ctx, func(symptom) error { return c.rows.Read(ctx, first, last, each) }, nil)
+func (c storeClient) Read(ctx context.Context, at archive.Place, first, last uint64, each func(archive.Row) error) error {
+	return c.call(ctx, func(symptom) error { return c.rows.Read(ctx, at, first, last, each) }, nil)
 }
 
-func (c storeClient) Append(ctx context.Context, previous archive.Link, row archive.Row) error {
+func (c storeClient) Append(ctx context.Context, at archive.Place, previous archive.Link, row archive.Row) error {
 	return c.change(ctx, func(s symptom) error {
 		if c.appending != nil {
 			c.appending(c.l)
 		}
-		err := c.rows.Append(context.Background(), previous, row)
+		err := c.rows.Append(context.Background(), at, previous, row)
 		if c.l.m.c.verbose {
 			c.l.m.c.note("%s appends row %d (%d bytes, symptom %d): %v", c.l.m.name, row.Number, len(row.Data), s, err)
 		}
@@ -221,10 +221,10 @@ func (c storeClient) Append(ctx context.Context, previous archive.Link, row arch
 	})
 }
 
-func (c storeClient) Prune(ctx context.Context, first uint64, witness archive.Link) error {
+func (c storeClient) Prune(ctx context.Context, at archive.Place, first uint64, witness archive.Link) error {
 	return c.change(ctx, func(symptom) error {
 		before := len(c.rows.Rows())
-		err := c.rows.Prune(context.Background(), first, witness)
+		err := c.rows.Prune(context.Background(), at, first, witness)
 		if len(c.rows.Rows()) < before {
 			c.run.saw(pruned)
 			c.keepCopy()

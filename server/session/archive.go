@@ -16,7 +16,7 @@ import (
 // error are held until that index is archived. A successful commit ends the wait, because it follows those changes in
 // the Raft log and has been archived itself.
 //
-// Queries of the catalog and of statistics note nothing, so that clients can connect and monitor during an outage.
+// Statistics note nothing, so that clients can monitor during an outage. For DDL, see redefinition.go.
 
 // heldOutput is the state of a statement that has read an unarchived change.
 type heldOutput struct {
@@ -53,7 +53,7 @@ func (s *state) readRows(c *engine.Contents, table engine.OID) *engine.Rows {
 	}
 	if db, ok := c.Catalog.DatabaseByOID(s.database); ok {
 		if t, ok := db.TableByOID(table); ok {
-			s.noteRead(max(db.Version, t.Version)) // A database inherits the versions in its template.
+			s.noteRead(s.backend.Redefinitions().Defined(db, engine.ClassRelation, table, t.Version))
 		}
 	}
 	return rows
@@ -73,7 +73,7 @@ func (s *state) readKeys(id engine.SequenceID) (*keyset.Set, error) {
 func (s *state) positionIndex(oid engine.OID, epoch uint64) uint64 {
 	if db, ok := s.backend.Catalog().DatabaseByOID(s.database); ok {
 		if seq, ok := db.SequenceByOID(oid); ok {
-			return max(epoch, db.Version, seq.Version)
+			return max(epoch, s.backend.Redefinitions().Defined(db, engine.ClassRelation, oid, seq.Version))
 		}
 	}
 	return epoch

@@ -101,7 +101,7 @@ var revealingStatements = []string{
 	"insert into child values (7)", "alter table t add check (n < 0)",
 	"select * from sequence_keys", "select value from sequence_requests", "copy sequence_keys to stdout",
 	"select last_value from moved", "select pg_sequence_last_value('moved')", "select last_value from made",
-	"select last_value from pg_sequences where sequencename = 'moved'", "alter sequence moved maxvalue 5",
+	"alter sequence moved maxvalue 5",
 	"create sequence made", "create sequence if not exists made", "drop sequence if exists gone", "drop sequence gone",
 	"create table replaced as select 1", "create table if not exists replaced as select 1", "create database branch",
 	"do $$ begin create sequence made; exception when others then null; end $$",
@@ -142,7 +142,7 @@ func TestHeldOutputIsComplete(t *testing.T) {
 			if want := c.ask(form(sql)); !reflect.DeepEqual(got, want) {
 				t.Errorf("%s: the response differs after a wait for the archive", sql)
 			}
-			if n := b.waits.Swap(0); n < 1 || n > 2 { // DDL can wait for a notice, and again at its end.
+			if n := b.waits.Swap(0); n < 1 || n > 3 { // A statement can wait for a definition, for a notice, and at its end.
 				t.Errorf("%s: %d waits", sql, n)
 			}
 		}
@@ -180,9 +180,7 @@ func TestArchivedDataNeedsNoWait(t *testing.T) {
 			"select 1", "", "show transaction_read_only", "set application_name = 'a'", "select version(), current_schema(), pg_is_in_recovery()",
 			"select nextval('plain')", "select nextval('plain') from generate_series(1, 3)", "select nextval('plain') from same",
 			"select seqd.nextval_range('plain', 5)", "select currval('plain'), lastval()", "table plain", "table same", "copy same to stdout",
-			"select last_value from pg_sequences where sequencename = 'plain'",
 			"begin isolation level serializable", "table same", "commit",
-			"table pg_type", "table pg_class", "table pg_description", "table pg_seclabel", "table information_schema.sequences",
 			"table pg_stat_activity", "table pg_locks", "table pg_stat_user_tables", "table pg_stat_database",
 			"select pg_total_relation_size('t'), pg_database_size('postgres')",
 			"select * from seqd.stat_keys()", "select * from seqd.suspended_sequences()", "prepare p as select * from t join same using (n)",

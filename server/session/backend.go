@@ -38,6 +38,8 @@ type Archive interface {
 	// LastChanges returns the log indexes of the last DDL and of the last change of any kind that this node has applied.
 	// Call it after reading the data.
 	LastChanges() (catalog, all uint64)
+	// Redefinitions returns the DDL that may not be archived. It is cheap. Call it after reading the catalog.
+	Redefinitions() engine.Redefinitions
 	// AwaitArchived waits until the index is archived. It fails with 58030 (io_error) if the archive is unavailable.
 	AwaitArchived(ctx context.Context, index uint64) error
 }

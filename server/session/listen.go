@@ -21,7 +21,7 @@ func (s *Session) beginListening() error {
 		return s.clientError(err)
 	}
 	s.listening.Prepare(&s.tx.async, func() *notify.Listener {
-		return s.directory.Sessions.Notifications.Listener(s.database, s.conn.Wake, s.Terminate)
+		return s.directory.Sessions.Notifications.Listener(s.database, s.backend, s.conn.Wake, s.Terminate)
 	})
 	return nil
 }

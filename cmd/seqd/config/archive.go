@@ -13,9 +13,10 @@ import (
 
 // ArchiveFlags are the server's flags for the archive.
 type ArchiveFlags struct {
-	Archive        string  `placeholder:"URL" help:"PostgreSQL database to copy the Raft log to. See docs/archive.md."`
-	ArchiveMargin  *uint64 `type:"optional-number" placeholder:"N" rare:"" help:"Values by which a sequence may be ahead of the archive (default: 10000000). It is fixed when attaching."`
-	ArchiveRestore string  `placeholder:"ID" help:"Let empty nodes restore this lost cluster from the archive."`
+	Archive         string  `placeholder:"URL" help:"PostgreSQL database to copy the Raft log to. See docs/archive.md."`
+	ArchiveMargin   *uint64 `type:"optional-number" placeholder:"N" rare:"" help:"Values by which a sequence may be ahead of the archive (default: 10000000). It is fixed when attaching."`
+	ArchiveRestore  string  `placeholder:"ID" help:"Let empty nodes restore this lost cluster from the archive."`
+	ArchiveComplete string  `placeholder:"ID" rare:"" help:"State that PostgreSQL has lost no commit of this cluster, so that its restore needs no hold."`
 }
 
 // maxArchiveMargin is the largest --archive-margin, in values.
@@ -27,6 +28,10 @@ func (f *ArchiveFlags) validate() error {
 	switch {
 	case !clusterID.MatchString(f.ArchiveRestore): // The value may be a misplaced URL, so do not quote it.
 		return errors.New("--archive-restore: expected the cluster ID that an empty node with --archive logs")
+	case !clusterID.MatchString(f.ArchiveComplete) || slices.Contains([]string{"true", "yes", "on", "1"}, f.ArchiveComplete):
+		return errors.New("--archive-complete: expected the cluster ID of --archive-restore")
+	case f.ArchiveRestore == "" && f.ArchiveComplete != "":
+		return errors.New("--archive-complete: requires --archive-restore")
 	case f.Archive == "" && f.ArchiveRestore != "":
 		return errors.New("--archive-restore: requires --archive")
 	case f.Archive == "" && f.ArchiveMargin != nil:

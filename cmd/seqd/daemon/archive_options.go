@@ -17,5 +17,5 @@ func archiveOptions(f config.ArchiveFlags) (archive.Options, error) {
 	if err != nil {
 		return archive.Options{}, &config.UsageError{Err: fmt.Errorf("--archive: %w", err)}
 	}
-	return archive.Options{Store: store, Margin: f.ArchiveMargin, Restore: f.ArchiveRestore}, nil
+	return archive.Options{Store: store, Margin: f.ArchiveMargin, Restore: f.ArchiveRestore, Complete: f.ArchiveComplete}, nil
 }

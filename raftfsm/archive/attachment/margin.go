@@ -107,12 +107,13 @@ type Cover struct {
 // Unbounded is the excess of a sequence that a restore may find with another definition or epoch, or not at all.
 const Unbounded = math.MaxUint64
 
-// Cover returns the cover of a sequence at its replicated position, if the log is archived up to the given index.
-func (s *State) Cover(db *engine.Database, seq *engine.Sequence, pos engine.Position, archived uint64) Cover {
-	p, debts := seq.Params, s.Debts[engine.SequenceID{Database: db.OID, Sequence: seq.OID}].after(archived)
+// Cover returns the cover of a sequence at its replicated position, if the log is archived up to the given index. The
+// parameter "defined" is the result of engine.Redefinitions.Defined.
+func (s *State) Cover(id engine.SequenceID, seq *engine.Sequence, pos engine.Position, defined, archived uint64) Cover {
+	p, debts := seq.Params, s.Debts[id].after(archived)
 	debt := debts.Older.plus(debts.Newer, p.Increment)
 	c := Cover{Epoch: pos.Epoch, Reach: pos.State, Margin: Steps(seq, pos.State, s.Margin, 0)}
-	if max(s.Since, db.Version, seq.Version, pos.Epoch) > archived {
+	if max(s.Since, defined, pos.Epoch) > archived {
 		if debt.Index != 0 {
 			c.Excess, c.Reach = Unbounded, sequence.State{}
 		}

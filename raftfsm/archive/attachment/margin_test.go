@@ -50,7 +50,10 @@ func (h *history) heartbeat(millis int64) {
 	h.log()
 }
 
-func (h *history) cover() Cover { return h.Cover(&h.db, &h.seq, h.pos, h.Archived) }
+func (h *history) cover() Cover {
+	defined := engine.Redefinitions{Unlisted: math.MaxUint64}.Defined(&h.db, engine.ClassRelation, 0, h.seq.Version)
+	return h.Cover(engine.SequenceID{}, &h.seq, h.pos, defined, h.Archived)
+}
 
 var bigint = sequence.Params{Start: 1, Increment: 1, Min: 1, Max: math.MaxInt64}
 

@@ -3,6 +3,7 @@
 package attachment
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -18,7 +19,8 @@ const (
 	Attaching       // The leader copies the state, and nothing waits for it.
 	Attached
 	Detached
-	Fenced // The archive holds entries that this cluster lacks. No phase follows.
+	Fenced     // The archive has entries that this attached cluster lacks. No phase follows.
+	Superseded // The archive has entries that this detached cluster lacks. Only the operator can overrule that.
 )
 
 // Mark identifies the entries of one leadership. A Raft term cannot do that, because a copy of a data directory uses the
@@ -33,7 +35,8 @@ type Mark struct {
 type State struct {
 	Phase  Phase
 	ID     string // The first mark, which identifies the archive.
-	Target string
+	Target string // The URL with which a leader last wrote. It does not identify the archive.
+	Origin Origin // The copy to which a leader last wrote.
 	Margin uint64
 	// Current and Earlier are the history. No mark is ever dropped, or a reverted store would fence a healthy cluster.
 	Current Mark
@@ -48,6 +51,9 @@ type State struct {
 	Heartbeat Heartbeat // The latest heartbeat.
 	Clock     Clock
 	Debts     map[engine.SequenceID]Debts
+	// Redefinitions is maintained from engine.ChecksFormat on. Commands that are applied in the background are added late,
+	// so its archived entries can differ between nodes, and only the result of Unarchived may be stored.
+	Redefinitions engine.Redefinitions
 }
 
 // Kind is the type of a Note. The numbers are stored.
@@ -58,9 +64,11 @@ const (
 	NoteBegin Kind = iota + 1 // Starts a new archive. It has Mark, Target and Margin.
 	NoteMark
 	NoteAttach
-	NoteHeartbeat
+	NoteHeartbeat // It has Heartbeat, and may have Target and Origin.
 	NoteDetach
 	NoteFence
+	NoteSupersede
+	NoteOverrule // Returns from Superseded to Detached.
 )
 
 // Note is a log entry that changes the State.
@@ -68,6 +76,7 @@ type Note struct {
 	Kind      Kind
 	Mark      string
 	Target    string
+	Origin    Origin
 	Margin    uint64
 	Heartbeat Heartbeat
 }
@@ -79,6 +88,9 @@ type Heartbeat struct {
 	Unavailable bool
 	Voters      []Voter // Empty for a single voter.
 }
+
+// Written returns when the last successful append began, in milliseconds since 1970, or 0 for the zero Heartbeat.
+func (h Heartbeat) Written() int64 { return h.Time - h.Age }
 
 // Voter records that a voter's disk has stored the log up to a committed entry.
 type Voter struct {
@@ -98,6 +110,9 @@ func (h Heartbeat) Stored(node string) uint64 {
 
 // Attached reports whether the archive, and not a data directory, has the last word on the cluster's state.
 func (s State) Attached() bool { return s.Phase == Attached || s.Phase == Fenced }
+
+// Detached reports whether the cluster has left its archive, and has not begun another.
+func (s State) Detached() bool { return s.Phase == Detached || s.Phase == Superseded }
 
 // Copying reports whether the leader should write to the archive.
 func (s State) Copying() bool { return s.Phase == Attaching || s.Phase == Attached }
@@ -120,6 +135,7 @@ func (s *State) Logged(index, term, archived uint64) {
 		return
 	}
 	s.Archived = max(s.Archived, archived)
+	s.Redefinitions = s.Unarchived()
 	if term == s.Current.Term {
 		s.Current.End = index
 	}
@@ -128,7 +144,11 @@ func (s *State) Logged(index, term, archived uint64) {
 // Apply executes a note. A note that another has overtaken, such as a heartbeat after a detach, has no effect.
 func (s *State) Apply(index, term uint64, n *Note) {
 	switch mark := (Mark{n.Mark, term, index}); {
-	case n.Kind == NoteBegin && !s.Attached():
+	case n.Kind == NoteSupersede && s.Phase == Detached:
+		s.Phase = Superseded
+	case n.Kind == NoteOverrule && s.Phase == Superseded:
+		s.Phase = Detached
+	case n.Kind == NoteBegin && !s.Attached() && s.Phase != Superseded:
 		*s = State{Phase: Attaching, ID: n.Mark, Target: n.Target, Margin: n.Margin, Current: mark, Restored: s.Restored}
 	case !s.Copying():
 	case n.Kind == NoteMark:
@@ -136,7 +156,7 @@ func (s *State) Apply(index, term uint64, n *Note) {
 	case n.Kind == NoteAttach && s.Phase == Attaching:
 		s.Phase, s.Since, s.Changed, s.CatalogChanged = Attached, index, index, index
 	case n.Kind == NoteHeartbeat:
-		s.Heartbeat = n.Heartbeat
+		s.Heartbeat, s.Target, s.Origin = n.Heartbeat, cmp.Or(n.Target, s.Target), cmp.Or(n.Origin, s.Origin)
 		s.Clock.tick(index, s.Archived, n.Heartbeat.Time)
 		maps.DeleteFunc(s.Debts, func(_ engine.SequenceID, d Debts) bool { return d.after(s.Archived) == Debts{} })
 	case n.Kind == NoteDetach:
@@ -191,4 +211,19 @@ func (s *State) Executed(index uint64, c engine.Command, chunked bool, r engine.
 	case *engine.CreateDatabase, *engine.DropDatabase:
 		s.CatalogChanged = index
 	}
+}
+
+// Redefined records the DDL of a command.
+func (s *State) Redefined(index uint64, subjects []engine.Subject) {
+	if s.Attached() && len(subjects) > 0 {
+		s.Redefinitions.List = append(slices.Clip(s.Redefinitions.List), engine.Redefinition{Index: index, Subjects: subjects})
+	}
+}
+
+// Unarchived returns the redefinitions that the log does not report as archived.
+func (s *State) Unarchived() engine.Redefinitions {
+	if !s.Attached() {
+		return engine.Redefinitions{}
+	}
+	return s.Redefinitions.After(max(s.Archived, s.Since))
 }

@@ -19,7 +19,7 @@ func TestHistoryEndsWithTheTerm(t *testing.T) {
 }
 
 func TestFenceIsFinal(t *testing.T) {
-	for kind := NoteBegin; kind <= NoteFence; kind++ {
+	for kind := NoteBegin; kind <= NoteOverrule; kind++ {
 		s := State{Phase: Fenced}
 		if s.Apply(1, 1, &Note{Kind: kind}); s.Phase != Fenced {
 			t.Errorf("note %d leads to phase %d", kind, s.Phase)

@@ -13,8 +13,8 @@ import (
 // Faulty is one node's connection to a store.
 type Faulty struct {
 	archive.Store
-	Down  atomic.Bool   // Tip and Append fail.
-	Delay time.Duration // How long Tip takes.
+	Down  atomic.Bool   // Survey and Append fail.
+	Delay time.Duration // How long Survey takes.
 	Alias string        // If set, the node reaches the store under this name.
 	// OnAppend, if set, replaces Append. Its argument performs the real one.
 	OnAppend atomic.Pointer[func(store func() error) error]
@@ -26,27 +26,27 @@ var ErrDown = errors.New("connection refused")
 // Target implements archive.Store.
 func (f *Faulty) Target() string { return cmp.Or(f.Alias, f.Store.Target()) }
 
-// Tip implements archive.Store.
-func (f *Faulty) Tip(ctx context.Context) (archive.Row, time.Duration, error) {
+// Survey implements archive.Store.
+func (f *Faulty) Survey(ctx context.Context, patience time.Duration) (archive.Survey, error) {
 	if f.Down.Load() {
-		return archive.Row{}, 0, ErrDown
+		return archive.Survey{}, ErrDown
 	}
 	if f.Delay > 0 {
 		select {
 		case <-time.After(f.Delay):
 		case <-ctx.Done():
-			return archive.Row{}, 0, ctx.Err()
+			return archive.Survey{}, ctx.Err()
 		}
 	}
-	return f.Store.Tip(ctx)
+	return f.Store.Survey(ctx, patience)
 }
 
 // Append implements archive.Store.
-func (f *Faulty) Append(ctx context.Context, previous archive.Link, row archive.Row) error {
+func (f *Faulty) Append(ctx context.Context, at archive.Place, previous archive.Link, row archive.Row) error {
 	if f.Down.Load() {
 		return ErrDown
 	}
-	store := func() error { return f.Store.Append(ctx, previous, row) }
+	store := func() error { return f.Store.Append(ctx, at, previous, row) }
 	if hook := f.OnAppend.Load(); hook != nil {
 		return (*hook)(store)
 	}

@@ -7,21 +7,23 @@ import (
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/archive"
+	"seqd/raftfsm/archive/attachment"
 )
 
 // Append implements archive.Store. With the zero Link, it creates the table if necessary.
-func (s *Store) Append(ctx context.Context, previous archive.Link, row archive.Row) (err error) {
+func (s *Store) Append(ctx context.Context, at archive.Place, previous archive.Link, row archive.Row) (err error) {
 	if row.Number != previous.Number+1 {
 		return fmt.Errorf("archive record %d cannot follow record %d", row.Number, previous.Number)
 	}
-	c := s.idle.Swap(nil)
+	c := s.idle.takeForAppend(at.Server)
 	if c == nil {
-		if c, err = s.source.open(ctx); err != nil {
+		if c, err = s.source.open(ctx, at.Server); err != nil {
 			return err
 		}
 	}
-	stored, err := c.append(ctx, previous, row)
-	s.release(c, err)
+	stored, err := c.append(ctx, at.Origin, previous, row)
+	c.appends = stored // After a conflict, the next survey can use the connection.
+	s.idle.put(at.Server, c, err)
 	if err == nil && !stored {
 		return archive.ErrConflict
 	}
@@ -29,10 +31,10 @@ func (s *Store) Append(ctx context.Context, previous archive.Link, row archive.R
 }
 
 // append first relies on what the connection knows about the table. If that stores nothing, it finds out why.
-func (c *conn) append(ctx context.Context, previous archive.Link, row archive.Row) (stored bool, err error) {
+func (c *conn) append(ctx context.Context, origin attachment.Origin, previous archive.Link, row archive.Row) (stored bool, err error) {
 	for {
 		tried := c.table
-		if tried.exists() {
+		if tried.exists() && tried.unwritable() == nil && !tried.origin.Differs(origin) {
 			if stored, err = c.insert(ctx, previous, row); stored || err != nil {
 				return stored, err
 			}
@@ -40,9 +42,8 @@ func (c *conn) append(ctx context.Context, previous archive.Link, row archive.Ro
 		if err := c.locate(ctx); err != nil {
 			return false, err
 		}
-		if !c.table.fsync {
-			return false, unsuitable("PostgreSQL runs with fsync=off, so a crash could lose the archive").
-				WithHint("Set fsync=on, or use another server.")
+		if err := c.table.unwritable(); err != nil || c.table.origin.Differs(origin) {
+			return false, err
 		}
 		if !c.table.exists() && previous == (archive.Link{}) {
 			if err := c.create(ctx); err != nil {
@@ -56,16 +57,16 @@ func (c *conn) append(ctx context.Context, previous archive.Link, row archive.Ro
 }
 
 // insert stores row if previous is the newest row and the table is still durable. Making a table unlogged or replacing
-// it changes its file node, which is cheaper to check than pg_class.
+// it changes its file node, which is cheaper to check than pg_class. A pooler can switch to another server at any time.
 func (c *conn) insert(ctx context.Context, previous archive.Link, row archive.Row) (stored bool, err error) {
-	const durable = `current_setting('fsync') = 'on' AND pg_relation_filenode($4::text::regclass)::int8 = $5`
+	durable := `current_setting('fsync') = 'on' AND pg_relation_filenode($4::text::regclass)::int8 = $5 AND ` + c.origin + ` = $6::text`
 	name := c.table.name
 	if row.Data == nil {
 		row.Data = []byte{}
 	}
 	insert := statement{
 		sql:      `INSERT INTO ` + name + ` (number, checksum, written, data) SELECT $1, $2, now(), $3`,
-		args:     [][]byte{encodeInt(row.Number), row.Checksum[:], row.Data, []byte(name), encodeInt(c.table.fileNode)},
+		args:     [][]byte{encodeInt(row.Number), row.Checksum[:], row.Data, []byte(name), encodeInt(c.table.fileNode), []byte(c.table.history)},
 		affected: &stored,
 	}
 	// The primary key rejects a second successor only until the first is pruned. The locks keep Prune from
@@ -75,7 +76,7 @@ func (c *conn) insert(ctx context.Context, previous archive.Link, row archive.Ro
 		err = c.transact(ctx, appendSettings, statement{sql: `LOCK ` + name + ` IN SHARE ROW EXCLUSIVE MODE`}, insert)
 	} else {
 		insert.sql += ` FROM (SELECT number, checksum FROM ` + name + ` ORDER BY number DESC LIMIT 1 FOR KEY SHARE) tip
-			WHERE number = $6 AND checksum = $7 AND ` + durable
+			WHERE number = $7 AND checksum = $8 AND ` + durable
 		insert.args = append(insert.args, encodeInt(previous.Number), previous.Checksum[:])
 		err = c.transact(ctx, appendSettings, insert)
 	}
@@ -86,9 +87,8 @@ func (c *conn) insert(ctx context.Context, previous archive.Link, row archive.Ro
 		return false, sqlstate.From(err).WithHint("Check the network, the server's load and its synchronous standbys.")
 	case err != nil:
 		return false, err
-	case c.warning != "":
-		// If the wait for a synchronous standby is canceled, COMMIT succeeds with a warning.
-		return false, sqlstate.Errorf(sqlstate.IOError, "PostgreSQL committed with a warning: %s", c.warning).
+	case c.unsynced != "":
+		return false, sqlstate.Errorf(sqlstate.IOError, "PostgreSQL committed with a warning: %s", c.unsynced).
 			WithHint("Check the server's log and its synchronous standbys.")
 	}
 	return stored, nil

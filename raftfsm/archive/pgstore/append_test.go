@@ -82,7 +82,7 @@ func testIsolation(f *fixture) {
 
 // testConcurrent races several stores for each row, and for the creation of the table.
 func testConcurrent(f *fixture) {
-	stores := []*Store{f.store, f.store, f.with("search_path=s"), f.with("search_path=s")}
+	stores := []*client{f.store, f.store, f.with("search_path=s"), f.with("search_path=s")}
 	for _, s := range stores {
 		must.OK(f, f.tip(s))
 	}
@@ -143,7 +143,7 @@ func testAbsentStandby(f *fixture) {
 	f.configure("synchronous_standby_names", "absent")
 	defer f.configure("synchronous_standby_names", "")
 	n := uint64(0)
-	block := func(ctx context.Context, s *Store) <-chan error {
+	block := func(ctx context.Context, s *client) <-chan error {
 		for { // The setting takes effect only after the checkpointer has seen it.
 			n++
 			result := f.startUntil(onStandby, func() error { return s.Append(ctx, row(n-1).Link, row(n)) })
@@ -158,7 +158,7 @@ func testAbsentStandby(f *fixture) {
 	f.fails(<-result, "synchronous replication")
 
 	pooler := bouncer.ForTest(f, f.server.Port, "transaction", 2)
-	for _, s := range []*Store{f.store, f.open("postgres://app@127.0.0.1:%d/postgres?search_path=s", pooler.Port)} {
+	for _, s := range []*client{f.store, f.open("postgres://app@127.0.0.1:%d/postgres?search_path=s", pooler.Port)} {
 		ctx, cancel := context.WithCancel(f.ctx)
 		result := block(ctx, s)
 		cancel()

@@ -3,6 +3,7 @@ package pgstore
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -11,21 +12,19 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-const (
-	// connectTimeout is the default of connect_timeout.
-	connectTimeout = 10 * time.Second
-	// headStart is the time after which the next host is tried while earlier ones have not answered.
-	headStart = 500 * time.Millisecond
-)
+// connectTimeout is the default of connect_timeout.
+const connectTimeout = 10 * time.Second
 
-// conn is a connection to a primary. One goroutine uses it at a time.
+// conn is a connection to one server. One goroutine uses it at a time.
 type conn struct {
 	pg        *pgconn.PgConn
 	user      string
 	path      []string // Schemas of the search path.
 	pathGiven bool     // The path comes from the connection string, not from the role.
 	table     table    // Result of the last successful call of locate.
-	warning   string   // Message of a WARNING in the last round trip.
+	origin    string   // SQL expression for table.history.
+	unsynced  string   // Message of a warning in the last round trip that a standby may lack the commit.
+	appends   bool     // The connection has been used for an append.
 	// prepared holds the statements that have been prepared, by their text. It is nil behind a pooler.
 	prepared map[string]*pgconn.StatementDescription
 }
@@ -36,55 +35,83 @@ func (c *conn) close() {
 	_ = c.pg.Close(ctx)
 }
 
-// open connects to the primary, and locates the table.
-func (s *source) open(ctx context.Context) (*conn, error) {
-	c, err := firstToConnect(ctx, s.hosts, func(ctx context.Context, h host) (*conn, error) {
-		c, err := s.connectHost(ctx, h)
-		if err != nil {
-			e := sqlstate.From(err)
-			e.Message = h.String() + ": " + e.Message
-			return nil, e
-		}
-		return c, nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	if err := c.locate(ctx); err != nil {
-		c.close()
-		return nil, err
-	}
-	return c, nil
+// endpoint is one address of a host.
+type endpoint struct {
+	host
+	address string // Equal to the name for a socket or an IP address.
 }
 
-// connectHost tries all addresses of a host.
-func (s *source) connectHost(ctx context.Context, h host) (*conn, error) {
+// String returns the value of archive.Place.Server.
+func (e endpoint) String() string {
+	if e.address == e.name {
+		return e.host.String()
+	}
+	return e.host.String() + " (" + e.address + ")"
+}
+
+// endpointOf is the inverse of endpoint.String.
+func (s *source) endpointOf(server string) (endpoint, error) {
+	for _, h := range s.hosts {
+		if server == h.String() {
+			return endpoint{h, h.name}, nil
+		}
+		if address, ok := strings.CutPrefix(server, h.String()+" ("); ok {
+			return endpoint{h, strings.TrimSuffix(address, ")")}, nil
+		}
+	}
+	return endpoint{}, fmt.Errorf("server %q is not in the archive's URL", server)
+}
+
+// resolve returns the addresses of a host, which can belong to different servers.
+func (s *source) resolve(ctx context.Context, h host) (endpoints []endpoint, err error) {
+	if h.isSocket() {
+		return []endpoint{{h, h.name}}, nil
+	}
 	config, err := s.configFor(h)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(config.ConnectTimeout, connectTimeout))
 	defer cancel()
-	if h.isSocket() {
-		return s.connect(ctx, config)
-	}
 	addresses, err := config.LookupFunc(ctx, h.name)
-	if err != nil {
-		return nil, explain(err)
+	for _, address := range addresses {
+		endpoints = append(endpoints, endpoint{h, address})
 	}
-	return firstToConnect(ctx, addresses, func(ctx context.Context, address string) (*conn, error) {
-		config := config.Copy()
-		config.LookupFunc = func(context.Context, string) ([]string, error) { return []string{address}, nil }
-		return s.connect(ctx, config)
-	})
+	return endpoints, explain(err)
 }
 
-// connect connects to one server, which must be a PostgreSQL primary.
+// open connects to a server, and locates the table.
+func (s *source) open(ctx context.Context, server string) (*conn, error) {
+	e, err := s.endpointOf(server)
+	if err != nil {
+		return nil, err
+	}
+	config, err := s.configFor(e.host)
+	if err != nil {
+		return nil, err
+	}
+	config.LookupFunc = func(context.Context, string) ([]string, error) { return []string{e.address}, nil }
+	limited, cancel := context.WithTimeout(ctx, cmp.Or(config.ConnectTimeout, connectTimeout))
+	defer cancel()
+	c, err := s.connect(limited, config)
+	if err != nil {
+		return nil, onServer(server, err)
+	}
+	if err := c.locate(ctx); err != nil {
+		c.close()
+		return nil, onServer(server, err)
+	}
+	return c, nil
+}
+
+// connect connects to one server, which must be PostgreSQL.
 func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, err error) {
 	c := &conn{path: s.path, pathGiven: s.path != nil}
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
-		if n.SeverityUnlocalized == "WARNING" {
-			c.warning = n.Message
+		// If the wait for a synchronous standby is canceled, COMMIT succeeds with a warning, which has no SQLSTATE of its
+		// own. Other warnings, such as that of transaction ID wraparound, do not affect durability.
+		if n.SeverityUnlocalized == "WARNING" && (n.File == "syncrep.c" || n.File == "") {
+			c.unsynced = n.Message
 		}
 	}
 	if c.pg, err = pgconn.ConnectConfig(ctx, config); err != nil {
@@ -94,16 +121,16 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 		}
 		return nil, e
 	}
-	var isSeqd, isStandby bool
+	var isSeqd bool
 	err = c.run(ctx, statement{
-		sql: `SELECT version(), pg_is_in_recovery(), current_user, current_setting('search_path'), pg_backend_pid()::int8`,
+		sql: `SELECT version(), current_user, current_setting('search_path'), pg_backend_pid()::int8`,
 		each: func(v [][]byte) error {
-			isSeqd, isStandby, c.user = strings.Contains(string(v[0]), "(seqd)"), decodeBool(v[1]), string(v[2])
-			if decodeInt(v[4]) == uint64(c.pg.PID()) { // A pooler announces a process ID of its own.
+			isSeqd, c.user = strings.Contains(string(v[0]), "(seqd)"), string(v[1])
+			if decodeInt(v[3]) == uint64(c.pg.PID()) { // A pooler announces a process ID of its own.
 				c.prepared = map[string]*pgconn.StatementDescription{}
 			}
 			if !c.pathGiven {
-				c.path = splitPath(string(v[3]))
+				c.path = splitPath(string(v[2]))
 			}
 			return nil
 		},
@@ -111,8 +138,8 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 	switch {
 	case isSeqd:
 		err = unsuitable("the server is seqd, not PostgreSQL").WithHint("Check the host and port in the URL.")
-	case isStandby:
-		err = standbyError()
+	case err == nil:
+		err = c.chooseOrigin(ctx)
 	}
 	if err != nil {
 		c.close()
@@ -121,44 +148,21 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 	return c, nil
 }
 
-// firstToConnect returns the first connection that succeeds. It tries the places in order, each as soon as the
-// previous attempt has failed or used up its head start. A silent host thus delays the others only briefly, and a
-// slow host still gets the whole timeout.
-func firstToConnect[T any](ctx context.Context, places []T, connect func(context.Context, T) (*conn, error)) (*conn, error) {
-	if len(places) == 1 {
-		return connect(ctx, places[0])
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	results, returned := make(chan *conn), make(chan struct{})
-	defer close(returned)
-	failures := make([]error, len(places))
-	attempt := func(i int) {
-		var c *conn
-		c, failures[i] = connect(ctx, places[i])
-		select {
-		case results <- c:
-		case <-returned:
-			if c != nil {
-				c.close()
-			}
+// These expressions need no privilege by default. The timeline in pg_control_checkpoint would lag behind a promotion.
+const (
+	systemSQL   = `(pg_control_system()).system_identifier`
+	timelineSQL = `CASE WHEN pg_is_in_recovery() THEN '0' ELSE left(pg_walfile_name(pg_current_wal_lsn()), 8) END`
+)
+
+// chooseOrigin sets c.origin to as much as the server reveals. An administrator can revoke the functions, and some
+// managed services lack them.
+func (c *conn) chooseOrigin(ctx context.Context) error {
+	for _, parts := range [][2]string{{systemSQL, timelineSQL}, {"0", timelineSQL}, {systemSQL, "0"}} {
+		c.origin = "concat(" + parts[0] + ", ' ', " + parts[1] + ")"
+		if err := c.run(ctx, statement{sql: "SELECT " + c.origin}); err == nil || c.pg.IsClosed() {
+			return err
 		}
 	}
-	for started, failed := 0, 0; failed < len(places); {
-		var next <-chan time.Time
-		if started < len(places) {
-			go attempt(started)
-			started++
-			next = time.After(headStart)
-		}
-		select {
-		case <-next:
-		case c := <-results:
-			if c != nil {
-				return c, nil
-			}
-			failed++
-		}
-	}
-	return nil, combine(failures)
+	c.origin = "'0 0'"
+	return nil
 }

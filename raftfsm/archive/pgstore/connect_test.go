@@ -65,7 +65,9 @@ func testReconnect(f *fixture) {
 	f.fill(f.store, 1, 1)
 	f.exec("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'")
 	f.await(backends(0, "true"))
-	f.has(f.store, 1)
+	_ = f.add(f.store, 2) // The first append finds the connection closed.
+	f.fill(f.store, 2, 2)
+	f.has(f.store, 1, 2)
 	f.await(backends(1, "true"))
 	f.store.Disconnect()
 	f.await(backends(0, "true"))
@@ -85,7 +87,7 @@ func testPasswords(f *fixture) {
 		f.Errorf("without the file, the hint is %q", hint)
 	}
 	write("old")
-	stores := []*Store{
+	stores := []*client{
 		f.open("postgres://keeper@%s,%s/postgres?passfile=%s", ports.AddrForTest(f), f.server.Addr(), passfile),
 		f.open("service=a servicefile=%s", services),
 	}

@@ -1,15 +1,19 @@
 package pgstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/archive"
 )
 
 // hints holds the advice for errors of the server.
@@ -17,10 +21,27 @@ var hints = map[sqlstate.Code]string{
 	sqlstate.InvalidPassword:        "Check the role, and the password in the URL, PGPASSWORD or the password file.",
 	sqlstate.InvalidAuthorization:   "Check the role and sslmode in the URL, and the server's pg_hba.conf.",
 	sqlstate.InvalidCatalogName:     "Check the database in the URL.",
-	sqlstate.ReadOnlySQLTransaction: "Use the primary, and turn default_transaction_read_only off for the role.",
+	sqlstate.ReadOnlySQLTransaction: "If another server has taken over, add it to the URL. Otherwise turn default_transaction_read_only off for the role.",
 	sqlstate.LockNotAvailable:       "Look in pg_locks for the session that has locked seqd_archive. It may be waiting for a synchronous standby.",
 	sqlstate.InsufficientPrivilege: "The role needs CONNECT on the database, and CREATE on the schema to create seqd_archive. " +
 		"On an existing table it needs SELECT to read, and INSERT, UPDATE and DELETE to write, without row security.",
+}
+
+// tlsRejected matches the errors of a TLS handshake that the settings cause.
+var tlsRejected = regexp.MustCompile(`x509: |server refused TLS|remote error: tls`)
+
+// rejected returns an error that is not caused by an outage.
+func rejected(code sqlstate.Code, message string) *sqlstate.Error {
+	e := sqlstate.New(code, message)
+	e.Hint, e.Cause = hints[code], archive.ErrSettings
+	return e
+}
+
+// onServer adds the server's address to an error.
+func onServer(server string, err error) error {
+	e := *sqlstate.From(err)
+	e.Message = server + ": " + e.Message
+	return &e
 }
 
 // explain condenses an error of pgconn to one line with a hint. The result does not wrap the original, which can
@@ -31,9 +52,10 @@ func explain(err error) error {
 	}
 	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
 		e := sqlstate.New(sqlstate.Code(pg.Code), pg.Message)
-		if e.Hint = hints[e.Code]; e.Hint == "" {
-			e.Hint = pg.Hint
+		if hints[e.Code] != "" && e.Code != sqlstate.LockNotAvailable {
+			return rejected(e.Code, e.Message)
 		}
+		e.Hint = cmp.Or(hints[e.Code], pg.Hint)
 		return e
 	}
 	e := sqlstate.New(sqlstate.ConnectionFailure, err.Error()).
@@ -46,8 +68,11 @@ func explain(err error) error {
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, pgconn.ErrConnClosed):
 		e.Message = "the server closed the connection unexpectedly"
 	case strings.Contains(e.Message, "invalid body length"):
-		e.Message = "the server does not speak the PostgreSQL protocol"
+		e.Message, e.Cause = "the server does not speak the PostgreSQL protocol", archive.ErrSettings
 	default:
+		if tlsRejected.MatchString(e.Message) {
+			e.Cause = archive.ErrSettings
+		}
 		// pgconn lists its attempts with and without TLS, each after the address.
 		for _, before := range []string{"\n\t", "): ", "connect: "} {
 			if i := strings.LastIndex(e.Message, before); i >= 0 {
@@ -60,6 +85,9 @@ func explain(err error) error {
 
 // combine joins the errors of several connection attempts in one line.
 func combine(failures []error) error {
+	if len(failures) < 2 {
+		return cmp.Or(failures...)
+	}
 	var messages, advice []string
 	for _, err := range failures {
 		e := sqlstate.From(err)
@@ -77,10 +105,10 @@ func combine(failures []error) error {
 
 // unsuitable returns the error for a server or table that cannot hold the archive.
 func unsuitable(format string, args ...any) *sqlstate.Error {
-	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, format, args...)
+	return rejected(sqlstate.ObjectNotInPrerequisiteState, fmt.Sprintf(format, args...))
 }
 
 func standbyError() error {
-	return unsuitable("the server is a standby, so its copy of the archive may be stale").
+	return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the server is a standby, so its copy of the archive may be stale").
 		WithHint("Name the primary in the URL, or list all servers, separated by commas.")
 }

@@ -36,7 +36,7 @@ func startServer(t testing.TB, bin string) server {
 	s := pgserver.ForTest(t, pgserver.Options{
 		Bin: bin, Fsync: true,
 		Settings: map[string]string{"hba_file": "hba"},
-		Files:    map[string]string{"hba": "local all all trust\nhost all postgres,app 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 md5\n"},
+		Files:    map[string]string{"hba": "local all all trust\nhost all,replication postgres,app 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 md5\n"},
 	})
 	_, err := pgserver.Connect(t, s.DSN("postgres")).Exec(t.Context(), "CREATE ROLE app LOGIN")
 	must.OK(t, err)
@@ -49,7 +49,7 @@ type fixture struct {
 	server server
 	ctx    context.Context
 	admin  *pgx.Conn
-	store  *Store
+	store  *client
 }
 
 func newFixture(t testing.TB, s server) *fixture {
@@ -62,16 +62,47 @@ func newFixture(t testing.TB, s server) *fixture {
 	return f
 }
 
-func (f *fixture) open(format string, args ...any) *Store {
+func (f *fixture) open(format string, args ...any) *client {
 	f.Helper()
 	s, err := New(fmt.Sprintf(format, args...))
 	must.OK(f, err)
 	f.Cleanup(s.Disconnect)
-	return s
+	return &client{s, archive.Place{Server: s.source.hosts[len(s.source.hosts)-1].String()}}
+}
+
+// client is a store that uses the last host of its URL, whatever origin that has.
+type client struct {
+	*Store
+	at archive.Place
+}
+
+func (c *client) Tip(ctx context.Context) (archive.Row, time.Duration, error) {
+	s, err := c.Survey(ctx, 0)
+	if err != nil {
+		return archive.Row{}, 0, err
+	}
+	last := s.Copies[len(s.Copies)-1]
+	return last.Tip, last.Age, nil
+}
+
+func (c *client) Append(ctx context.Context, previous archive.Link, row archive.Row) error {
+	return c.Store.Append(ctx, c.at, previous, row)
+}
+
+func (c *client) Read(ctx context.Context, first, last uint64, each func(archive.Row) error) error {
+	return c.Store.Read(ctx, c.at, first, last, each)
+}
+
+func (c *client) Count(ctx context.Context, first, last uint64) (uint64, error) {
+	return c.Store.Count(ctx, c.at, first, last)
+}
+
+func (c *client) Prune(ctx context.Context, first uint64, witness archive.Link) error {
+	return c.Store.Prune(ctx, c.at, first, witness)
 }
 
 // with returns another store of the role app, with the given query in its URL.
-func (f *fixture) with(query string) *Store {
+func (f *fixture) with(query string) *client {
 	return f.open("postgres://app@%s/postgres?%s", f.server.Addr(), query)
 }
 
@@ -115,22 +146,22 @@ func row(n uint64) archive.Row {
 	return archive.Row{Link: archive.Link{Number: n, Checksum: [16]byte{byte(n)}}, Data: fmt.Append([]byte{0, 0xff}, n)}
 }
 
-func (f *fixture) add(s *Store, n uint64) error { return s.Append(f.ctx, row(n-1).Link, row(n)) }
+func (f *fixture) add(s *client, n uint64) error { return s.Append(f.ctx, row(n-1).Link, row(n)) }
 
-func (f *fixture) fill(s *Store, first, last uint64) {
+func (f *fixture) fill(s *client, first, last uint64) {
 	f.Helper()
 	for n := first; n <= last; n++ {
 		must.OK(f, f.add(s, n))
 	}
 }
 
-func (f *fixture) tip(s *Store) error {
+func (f *fixture) tip(s *client) error {
 	_, _, err := s.Tip(f.ctx)
 	return err
 }
 
 // has checks that Tip, Read and Count see exactly the given rows.
-func (f *fixture) has(s *Store, want ...uint64) {
+func (f *fixture) has(s *client, want ...uint64) {
 	f.Helper()
 	tip, _, err := s.Tip(f.ctx)
 	must.OK(f, err)
@@ -165,7 +196,7 @@ func (f *fixture) fails(err error, cause string) string {
 }
 
 // allFail checks that every method fails, and returns the hint.
-func (f *fixture) allFail(s *Store, cause string) string {
+func (f *fixture) allFail(s *client, cause string) string {
 	f.Helper()
 	f.fails(f.tip(s), cause)
 	f.fails(s.Read(f.ctx, 1, 9, func(archive.Row) error { return nil }), cause)

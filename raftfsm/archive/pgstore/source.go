@@ -183,7 +183,7 @@ func (s *source) configFor(h host) (*pgconn.Config, error) {
 	takePath(params)
 	params["application_name"] = cmp.Or(params["application_name"], "seqd archive")
 	params["client_encoding"] = "UTF8"
-	config.ValidateConnect = nil // The store needs the primary, whatever target_session_attrs says.
+	config.ValidateConnect = nil // The caller compares all servers, whatever target_session_attrs says.
 	// The limit keeps the reply of a server with another protocol from being taken for the length of a huge message.
 	config.MaxProtocolMessageBodyLen = 64 << 20
 	return config, nil
@@ -193,7 +193,7 @@ func (s *source) configFor(h host) (*pgconn.Config, error) {
 func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
 
 func invalid(reason string) error {
-	return sqlstate.New(sqlstate.InvalidParameterValue, "invalid archive URL: "+reason).WithHint("%s",
+	return rejected(sqlstate.InvalidParameterValue, "invalid archive URL: "+reason).WithHint("%s",
 		"Write postgres://USER:PASSWORD@HOST:PORT/DATABASE?search_path=SCHEMA, and percent-encode special characters "+
 			"(@ as %40, / as %2F, % as %25, & as %26).")
 }

@@ -9,18 +9,17 @@ import (
 	"context"
 	"encoding/binary"
 	"math"
-	"sync/atomic"
 	"time"
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/archive"
 )
 
-// Store is an archive.Store in PostgreSQL. It keeps one connection open. Count, Prune and concurrent calls use
+// Store is an archive.Store in PostgreSQL. While it appends, it keeps one connection open. Other calls then use
 // short-lived connections of their own.
 type Store struct {
 	source *source
-	idle   atomic.Pointer[conn]
+	idle   pool
 }
 
 var _ archive.Store = (*Store)(nil)
@@ -38,34 +37,11 @@ func New(url string) (*Store, error) {
 func (s *Store) Target() string { return s.source.target }
 
 // Disconnect implements archive.Store.
-func (s *Store) Disconnect() {
-	if c := s.idle.Swap(nil); c != nil {
-		c.close()
-	}
-}
-
-// Tip implements archive.Store. The age is measured by the server's clock.
-func (s *Store) Tip(ctx context.Context) (tip archive.Row, age time.Duration, err error) {
-	c, err := s.acquire(ctx)
-	if err != nil {
-		return tip, 0, err
-	}
-	err = c.ifTableExists(ctx, statement{
-		sql: `SELECT number, checksum, data, (extract(epoch FROM clock_timestamp() - written) * 1000000)::int8
-			FROM ` + c.table.name + ` ORDER BY number DESC LIMIT 1`,
-		each: func(values [][]byte) (err error) {
-			age = max(0, time.Duration(decodeInt(values[3]))*time.Microsecond)
-			tip, err = decodeRow(values)
-			return err
-		},
-	})
-	s.release(c, err)
-	return tip, age, err
-}
+func (s *Store) Disconnect() { s.idle.closeAll() }
 
 // Read implements archive.Store. It holds one row in memory at a time.
-func (s *Store) Read(ctx context.Context, first, last uint64, each func(archive.Row) error) error {
-	c, err := s.acquire(ctx)
+func (s *Store) Read(ctx context.Context, at archive.Place, first, last uint64, each func(archive.Row) error) error {
+	c, err := s.acquire(ctx, at.Server)
 	if err != nil {
 		return err
 	}
@@ -80,13 +56,13 @@ func (s *Store) Read(ctx context.Context, first, last uint64, each func(archive.
 			return each(row)
 		},
 	})
-	s.release(c, err)
+	s.idle.put(at.Server, c, err)
 	return err
 }
 
 // Count implements archive.Store.
-func (s *Store) Count(ctx context.Context, first, last uint64) (count uint64, err error) {
-	c, err := s.source.open(ctx)
+func (s *Store) Count(ctx context.Context, at archive.Place, first, last uint64) (count uint64, err error) {
+	c, err := s.source.open(ctx, at.Server)
 	if err != nil {
 		return 0, err
 	}
@@ -103,8 +79,8 @@ func (s *Store) Count(ctx context.Context, first, last uint64) (count uint64, er
 }
 
 // Prune implements archive.Store. It uses a single statement, so that no reader sees a hole.
-func (s *Store) Prune(ctx context.Context, first uint64, witness archive.Link) error {
-	c, err := s.source.open(ctx)
+func (s *Store) Prune(ctx context.Context, at archive.Place, first uint64, witness archive.Link) error {
+	c, err := s.source.open(ctx, at.Server)
 	if err != nil {
 		return err
 	}
@@ -120,8 +96,8 @@ func (s *Store) Prune(ctx context.Context, first uint64, witness archive.Link) e
 const staleAfter = 2 * time.Second
 
 // acquire returns a connection that has just located the table.
-func (s *Store) acquire(ctx context.Context) (*conn, error) {
-	if c := s.idle.Swap(nil); c != nil {
+func (s *Store) acquire(ctx context.Context, server string) (*conn, error) {
+	if c := s.idle.takeSpare(server); c != nil {
 		probe, cancel := context.WithTimeout(ctx, staleAfter)
 		defer cancel()
 		if c.locate(probe) == nil {
@@ -129,14 +105,7 @@ func (s *Store) acquire(ctx context.Context) (*conn, error) {
 		}
 		c.close()
 	}
-	return s.source.open(ctx)
-}
-
-// release keeps c for the next call. After a failure, that call must search for the primary again.
-func (s *Store) release(c *conn, failure error) {
-	if failure != nil || !s.idle.CompareAndSwap(nil, c) {
-		c.close()
-	}
+	return s.source.open(ctx, server)
 }
 
 func decodeRow(values [][]byte) (archive.Row, error) {

@@ -43,6 +43,11 @@ func runCases(t *testing.T, bin string) {
 		{"reconnect", testReconnect},
 		{"passwords", testPasswords},
 		{"pooler", testPooler},
+		{"warnings", testWarnings},
+		{"publications", testPublications},
+		{"origin", testOrigin},
+		{"failover", testFailover},
+		{"settings", testSettings},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(newFixture(t, s)) })
 	}

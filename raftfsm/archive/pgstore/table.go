@@ -3,16 +3,40 @@ package pgstore
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
+	"strings"
 
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/archive/attachment"
 )
 
 // table describes the archive's table, or the place to create it.
 type table struct {
 	name     string // Qualified and quoted name.
 	fileNode uint64 // Result of pg_relation_filenode, or 0 if the table does not exist.
-	fsync    bool   // The server's setting.
+	history  string // The system identifier and the hexadecimal timeline, separated by a space.
+	origin   attachment.Origin
+
+	standby, readOnly, fsync bool // The server's state.
+	mayWrite                 bool // The role has the privileges to append to the table, or to create it.
+}
+
+// unwritable returns the reason why an append would fail, or nil.
+func (t table) unwritable() error {
+	switch {
+	case t.standby:
+		return standbyError()
+	case t.readOnly:
+		return rejected(sqlstate.ReadOnlySQLTransaction, "the server is read-only for this role")
+	case !t.fsync:
+		return unsuitable("PostgreSQL runs with fsync=off, so a crash could lose the archive").WithHint("Set fsync=on, or use another server.")
+	case !t.mayWrite && t.exists():
+		return rejected(sqlstate.InsufficientPrivilege, "permission denied for table "+t.name)
+	case !t.mayWrite:
+		return rejected(sqlstate.InsufficientPrivilege, "permission denied for schema "+strings.TrimSuffix(t.name, ".seqd_archive"))
+	}
+	return nil
 }
 
 func (t table) exists() bool { return t.fileNode != 0 }
@@ -28,7 +52,7 @@ type schema struct {
 }
 
 // schemasQuery lists the named schemas and every schema with an archive. It reads the catalogs, because name
-// resolution silently skips a schema that the role cannot use.
+// resolution silently skips a schema that the role cannot use. The placeholder is for conn.origin.
 const schemasQuery = `SELECT n.nspname, quote_ident(n.nspname), pg_relation_filenode(c.oid)::int8,
 	current_setting('fsync') = 'on', has_schema_privilege(n.oid, 'USAGE'), c.oid IS NOT NULL, c.relpersistence = 'p',
 	c.relkind = 'r' AND 4 = (SELECT count(*) FROM pg_attribute WHERE attrelid = c.oid AND CASE attname
@@ -37,7 +61,9 @@ const schemasQuery = `SELECT n.nspname, quote_ident(n.nspname), pg_relation_file
 		WHEN 'checksum' THEN atttypid = 'bytea'::regtype
 		WHEN 'written' THEN atttypid = 'timestamptz'::regtype
 		WHEN 'data' THEN atttypid = 'bytea'::regtype END),
-	pg_is_in_recovery()
+	pg_is_in_recovery(), current_setting('transaction_read_only') = 'on',
+	coalesce(has_any_column_privilege(c.oid, 'INSERT') AND has_any_column_privilege(c.oid, 'UPDATE'), has_schema_privilege(n.oid, 'CREATE')),
+	%s, (SELECT oid::int8 FROM pg_database WHERE datname = current_database()), c.oid::int8
 	FROM pg_namespace n LEFT JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = 'seqd_archive'
 	WHERE c.relpersistence <> 't' OR n.nspname IN (SELECT json_array_elements_text($1)) ORDER BY 1`
 
@@ -48,16 +74,17 @@ func (c *conn) locate(ctx context.Context) error {
 		return err
 	}
 	var schemas []schema
-	err = c.transact(ctx, otherSettings, statement{sql: schemasQuery, args: [][]byte{names}, each: func(v [][]byte) error {
-		if decodeBool(v[8]) { // A pooler can switch servers without closing the connection.
-			return standbyError()
-		}
+	err = c.transact(ctx, otherSettings, statement{sql: fmt.Sprintf(schemasQuery, c.origin), args: [][]byte{names}, each: func(v [][]byte) error {
+		t := table{name: string(v[1]) + ".seqd_archive", fileNode: decodeInt(v[2]), fsync: decodeBool(v[3]),
+			standby: decodeBool(v[8]), readOnly: decodeBool(v[9]), mayWrite: decodeBool(v[10]), history: string(v[11])}
+		var system int64
+		_, err := fmt.Sscanf(t.history, "%d %x", &system, &t.origin.Timeline)
+		t.origin.System, t.origin.Database, t.origin.Table = uint64(system), decodeInt(v[12]), decodeInt(v[13])
 		schemas = append(schemas, schema{
-			name:   string(v[0]),
-			table:  table{name: string(v[1]) + ".seqd_archive", fileNode: decodeInt(v[2]), fsync: decodeBool(v[3])},
+			name: string(v[0]), table: t,
 			usable: decodeBool(v[4]), occupied: decodeBool(v[5]), logged: decodeBool(v[6]), matches: decodeBool(v[7]),
 		})
-		return nil
+		return err
 	}})
 	if err != nil {
 		return err
@@ -67,7 +94,7 @@ func (c *conn) locate(ctx context.Context) error {
 	case err != nil:
 		return err
 	case !s.usable:
-		return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied for schema %s", quote(s.name)).
+		return rejected(sqlstate.InsufficientPrivilege, "permission denied for schema "+quote(s.name)).
 			WithHint("Run: GRANT USAGE ON SCHEMA %s TO %s", quote(s.name), quote(c.user))
 	case s.occupied && !s.matches:
 		return unsuitable("%s does not have the columns and the primary key of a seqd archive", s.table.name).
@@ -98,12 +125,12 @@ func (c *conn) choose(schemas []schema) (schema, error) {
 		}
 	}
 	if len(path) == 0 {
-		return schema{}, sqlstate.New(sqlstate.InvalidSchemaName, "no schema has been selected for the archive").
+		return schema{}, rejected(sqlstate.InvalidSchemaName, "no schema has been selected for the archive").
 			WithHint("Add search_path=NAME to the URL.")
 	}
 	first, ok := byName[path[0]]
 	if !ok {
-		return schema{}, sqlstate.Errorf(sqlstate.InvalidSchemaName, "schema %s does not exist", quote(path[0])).
+		return schema{}, rejected(sqlstate.InvalidSchemaName, "schema "+quote(path[0])+" does not exist").
 			WithHint("Check the database and search_path in the URL. For a new archive, create the schema.")
 	}
 	// A role that merely defaults to public may have been meant to use the archive of another role.

@@ -93,7 +93,7 @@ func (c *conn) run(ctx context.Context, statements ...statement) error {
 			batch.ExecParams(s.sql, s.args, nil, binaryFormat, binaryFormat)
 		}
 	}
-	c.warning = ""
+	c.unsynced = ""
 	results := c.pg.ExecBatch(ctx, &batch)
 	for _, s := range statements {
 		if !results.NextResult() {

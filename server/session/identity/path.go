@@ -72,6 +72,15 @@ func (id *Identity) pathSetting() string {
 // temporary schema. The caller must not modify the result.
 func (id *Identity) SearchPath() []engine.OID { return id.resolvedPath().effective }
 
+// PathNames returns the names in the setting search_path, even those of schemas that are missing or cannot be used.
+func (id *Identity) PathNames() []string {
+	names, _ := parser.SplitIdentifierList(id.pathSetting()) // The value was validated when it was set.
+	if i := slices.Index(names, "$user"); i >= 0 {
+		names[i] = id.CurrentRole().Name
+	}
+	return names
+}
+
 // DefaultSchema returns the first schema of the search path, or InvalidOID if the path is empty.
 func (id *Identity) DefaultSchema() engine.OID { return id.resolvedPath().creation }
 

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"context"
 	"sync/atomic"
 
 	"seqd/engine"
@@ -10,6 +11,7 @@ import (
 // Listener holds one session's subscriptions and its read position in the queue.
 type Listener struct {
 	queue     *Queue
+	archive   Archive
 	database  engine.OID
 	wake      func()
 	end       func(reason *sqlstate.Error)
@@ -28,23 +30,21 @@ type Listener struct {
 //
 // If the listener would miss a notification, the queue evicts it and passes the reason to the "end" callback. After
 // that, Listener.Next returns no more notifications. Both callbacks run on other goroutines and must not block.
-func (q *Queue) Listener(database engine.OID, wake func(), end func(reason *sqlstate.Error)) *Listener {
-	return &Listener{queue: q, database: database, wake: wake, end: end}
+func (q *Queue) Listener(database engine.OID, archive Archive, wake func(), end func(reason *sqlstate.Error)) *Listener {
+	return &Listener{queue: q, archive: archive, database: database, wake: wake, end: end}
 }
 
 // Listen subscribes to channels. The listener does not receive notifications that were added before the call.
 func (l *Listener) Listen(names []string) {
 	q := l.queue
-	// Assign the queued notifications to the existing subscriptions first. Otherwise the new subscriptions would
-	// receive notifications that were added before this call.
-	q.distribute(l)
+	q.distribute(l) // Notifications that were lost before this call must not evict a new listener.
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if l.removed || len(names) == 0 {
 		return
 	}
 	q.all[l] = struct{}{}
-	q.openOrClose()
+	end := q.openOrClose(l.archive)
 	for _, name := range names {
 		if _, ok := l.channels[name]; ok {
 			continue
@@ -52,7 +52,7 @@ func (l *Listener) Listen(names []string) {
 		if l.channels == nil {
 			l.channels = map[string]uint64{}
 		}
-		l.channels[name] = q.reached.end
+		l.channels[name] = end
 		key := channel{l.database, name}
 		if q.channels[key] == nil {
 			q.channels[key] = map[*Listener]struct{}{}
@@ -141,28 +141,27 @@ func (l *Listener) leave() {
 	delete(l.queue.all, l)
 	l.at = nil
 	l.waiting.Store(false)
-	l.queue.openOrClose()
+	l.queue.openOrClose(l.archive)
 }
 
-// openOrClose starts the queue's background goroutine when the first listener subscribes, and stops it when the
-// last one leaves. While there are no listeners, Add discards notifications. The caller must hold mu.
-func (q *Queue) openOrClose() {
-	open := len(q.all) > 0
-	if open == (q.stop != nil) {
-		return
-	}
-	if open {
-		q.stop = make(chan struct{})
-		go q.run(q.stop)
-	} else {
-		close(q.stop)
-		q.stop = nil
-	}
+// openOrClose starts the queue's background goroutines when the first listener subscribes, and stops them when the
+// last one leaves. While there are no listeners, Add discards notifications. It returns the queue offset at which the
+// next entry will start. The caller must hold mu.
+func (q *Queue) openOrClose(archive Archive) (end uint64) {
 	q.adding.Lock()
 	defer q.adding.Unlock()
-	q.open = open
-	if !open { // Discard the remaining entries, because no listener needs them.
-		q.reached, q.lost = q.newest, false
+	switch open := len(q.all) > 0; {
+	case open == q.open:
+	case open:
+		var ctx context.Context
+		ctx, q.stop = context.WithCancel(context.Background())
+		q.open, q.archive = true, archive
+		go q.run(ctx)
+		go q.awaitArchive(ctx, archive)
+	default: // Discard the remaining entries, because no listener needs them.
+		q.stop()
+		q.open, q.stop, q.archive, q.released, q.reached, q.lost = false, nil, nil, q.newest, q.newest, false
 		q.position.Store(q.newest.end)
 	}
+	return q.newest.end
 }

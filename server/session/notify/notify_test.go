@@ -2,6 +2,7 @@ package notify
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +15,10 @@ import (
 
 const database = engine.OID(5)
 
+type noArchive struct{ Archive }
+
+func (noArchive) Archived() uint64 { return math.MaxUint64 }
+
 // listener stands in for a session. It records its wakeups and the reason for its eviction.
 type listener struct {
 	*Listener
@@ -23,7 +28,7 @@ type listener struct {
 
 func listen(q *Queue, in engine.OID, channels ...string) *listener {
 	l := &listener{woken: make(chan struct{}, 1000), ended: make(chan *sqlstate.Error, 1)}
-	l.Listener = q.Listener(in, func() { l.woken <- struct{}{} }, func(reason *sqlstate.Error) { l.ended <- reason })
+	l.Listener = q.Listener(in, noArchive{}, func() { l.woken <- struct{}{} }, func(reason *sqlstate.Error) { l.ended <- reason })
 	l.Listen(channels)
 	return l
 }
@@ -41,7 +46,7 @@ func send(q *Queue, in engine.OID, texts ...string) {
 		channel, payload, _ := strings.Cut(text, "=")
 		c.Notifications = append(c.Notifications, engine.Notification{Channel: channel, Payload: payload})
 	}
-	q.Add(c)
+	q.Add(1, c)
 }
 
 func expect(t *testing.T, l *listener, want ...string) {
@@ -191,7 +196,7 @@ func TestConcurrentListeners(t *testing.T) {
 func TestWaitingWhileDistributed(t *testing.T) {
 	duration := testskip.Size(t, 200*time.Millisecond, 2*time.Second)
 	q := New()
-	l := q.Listener(database, func() {}, nil)
+	l := q.Listener(database, noArchive{}, func() {}, nil)
 	l.Listen([]string{"a"})
 	defer l.Close()
 	for round, end := 0, time.Now().Add(duration); time.Now().Before(end); round++ {

@@ -5,12 +5,17 @@
 // therefore stored once regardless of the number of listeners, and the slowest listener determines the length of
 // the queue. When the queue is full, the slowest listeners are disconnected, so a listener that stays connected
 // never misses a notification.
+//
+// With an archive, a notification is announced only once its commit is archived, because it can carry a number that a
+// restore would otherwise return again.
 package notify
 
 import (
+	"context"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
@@ -20,16 +25,19 @@ import (
 type Queue struct {
 	node uint64 // The upper 32 bits hold a random ID for this node. The Sender method puts a process ID in the lower 32 bits.
 
-	// This mutex guards the next three fields. Add runs while the Raft log is being applied, and must not be
+	// This mutex guards the next five fields. Add runs while the Raft log is being applied, and must not be
 	// delayed. It therefore takes only this mutex, which is never held for long. Lock order: Queue.mu before
 	// Queue.adding.
-	adding sync.Mutex
-	open   bool // There is at least one listener.
-	newest *entry
-	lost   bool // Notifications have been lost, and the listeners have not been evicted yet.
+	adding   sync.Mutex
+	open     bool    // There is at least one listener.
+	archive  Archive // Set while the queue is open.
+	newest   *entry
+	released *entry // Last entry that is known to be archived.
+	lost     bool   // Notifications have been lost, and the listeners have not been evicted yet.
 	// undistributed is true if listeners have not yet been told about new or lost notifications.
 	undistributed atomic.Bool
 	wake          chan struct{}
+	unarchived    chan struct{} // Wakes the goroutine awaitArchive.
 
 	mu       sync.Mutex
 	reached  *entry                             // Last entry that has been announced to the listeners.
@@ -37,7 +45,13 @@ type Queue struct {
 	oldest   uint64                             // Every listener has read all of its notifications up to this queue offset.
 	all      map[*Listener]struct{}             // Listeners with at least one channel.
 	channels map[channel]map[*Listener]struct{} // The same listeners, by channel.
-	stop     chan struct{}                      // Closed to stop the run goroutine; nil if it is not running.
+	stop     context.CancelFunc                 // Stops the background goroutines; nil if they are not running.
+}
+
+// Archive reports which commits would survive a restore. It is described by session.Archive.
+type Archive interface {
+	Archived() uint64
+	AwaitArchived(ctx context.Context, index uint64) error
 }
 
 type channel struct {
@@ -47,6 +61,7 @@ type channel struct {
 
 // entry holds the notifications of one transaction.
 type entry struct {
+	index    uint64 // Index in the Raft log.
 	database engine.OID
 	sender   uint64
 	list     []engine.Notification
@@ -65,7 +80,7 @@ const (
 func New() *Queue {
 	start := &entry{}
 	return &Queue{
-		node: uint64(rand.Uint32()) << 32, newest: start, reached: start, wake: make(chan struct{}, 1),
+		node: uint64(rand.Uint32()) << 32, newest: start, released: start, reached: start, wake: make(chan struct{}, 1), unarchived: make(chan struct{}, 1),
 		all: map[*Listener]struct{}{}, channels: map[channel]map[*Listener]struct{}{},
 	}
 }
@@ -74,8 +89,8 @@ func New() *Queue {
 // on different nodes can have the same process ID.
 func (q *Queue) Sender(pid uint32) uint64 { return q.node | uint64(pid) }
 
-// Add appends the notifications of a committed transaction. It never waits for listeners.
-func (q *Queue) Add(c *engine.Commit) {
+// Add appends the notifications of the transaction that was committed at a log index. It never waits for listeners.
+func (q *Queue) Add(index uint64, c *engine.Commit) {
 	if len(c.Notifications) == 0 {
 		return
 	}
@@ -92,11 +107,68 @@ func (q *Queue) Add(c *engine.Commit) {
 		// The queue is full: the entries that have not yet been announced to the listeners exceed Capacity. Drop
 		// the new notifications. The distribute method will then evict all listeners.
 		q.lost = true
+		q.signal()
 	} else {
-		q.newest.next = &entry{database: c.Database, sender: c.Sender, list: c.Notifications, end: q.newest.end + size}
+		q.newest.next = &entry{index: index, database: c.Database, sender: c.Sender, list: c.Notifications, end: q.newest.end + size}
 		q.newest = q.newest.next
 	}
-	q.signal()
+	if q.release(q.archive.Archived()) != 0 {
+		select {
+		case q.unarchived <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// release lets the listeners read the entries up to an archived index. It returns the index of the next entry, or 0 if
+// there is none. The caller must hold q.adding.
+func (q *Queue) release(archived uint64) (next uint64) {
+	for q.released != q.newest {
+		if q.released.next.index > archived {
+			return q.released.next.index
+		}
+		q.released = q.released.next
+		q.signal()
+	}
+	return 0
+}
+
+// Acknowledged is called when a sender's commit has succeeded, which proves that it is archived. The sender thus receives
+// its own notifications before ReadyForQuery, as in PostgreSQL.
+func (q *Queue) Acknowledged(sender uint64) {
+	q.adding.Lock()
+	defer q.adding.Unlock()
+	for e := q.released.next; e != nil; e = e.next {
+		if e.sender == sender {
+			q.release(e.index)
+		}
+	}
+}
+
+// retryArchive is the pause after a failed wait for the archive.
+const retryArchive = 250 * time.Millisecond
+
+// awaitArchive releases the entries as they are archived, until ctx is done.
+func (q *Queue) awaitArchive(ctx context.Context, archive Archive) {
+	for archived := uint64(0); ctx.Err() == nil; {
+		q.adding.Lock()
+		next := q.release(max(archived, archive.Archived()))
+		q.adding.Unlock()
+		var retry <-chan time.Time
+		added := q.unarchived
+		if next != 0 {
+			if archive.AwaitArchived(ctx, next) == nil {
+				archived = next
+				continue
+			}
+			retry, added = time.After(retryArchive), nil
+		}
+		select {
+		case <-retry:
+		case <-added:
+		case <-ctx.Done():
+		}
+	}
 }
 
 // Missed evicts all listeners because they may have missed notifications. It is called when the node skips part of
@@ -126,13 +198,13 @@ func (q *Queue) Usage() float64 {
 	return min(1, float64(q.reached.end-q.oldest)/Capacity)
 }
 
-// run announces new entries to the listeners until the stop channel is closed.
-func (q *Queue) run(stop chan struct{}) {
+// run announces new entries to the listeners until ctx is done.
+func (q *Queue) run(ctx context.Context) {
 	for {
 		select {
 		case <-q.wake:
 			q.distribute(nil)
-		case <-stop:
+		case <-ctx.Done():
 			return
 		}
 	}
@@ -143,7 +215,7 @@ func (q *Queue) run(stop chan struct{}) {
 func (q *Queue) distribute(caller *Listener) {
 	q.mu.Lock()
 	q.adding.Lock()
-	until, lost := q.newest, q.lost
+	until, lost := q.released, q.lost
 	q.lost = false
 	q.adding.Unlock()
 	var wake []*Listener
@@ -189,7 +261,7 @@ func (q *Queue) distribute(caller *Listener) {
 func (q *Queue) finishDistribute() {
 	q.adding.Lock()
 	defer q.adding.Unlock()
-	q.undistributed.Store(q.newest != q.reached || q.lost)
+	q.undistributed.Store(q.released != q.reached || q.lost)
 }
 
 // findOldest sets q.oldest to the read position of the slowest listener.

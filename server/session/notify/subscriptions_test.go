@@ -44,7 +44,9 @@ func TestSubscriptionsFollowTransactions(t *testing.T) {
 		p := new(Pending)
 		must.OK(t, s.Listen(p, c.listen, false))
 		must.OK(t, s.Listen(p, c.unlisten, true))
-		s.Prepare(p, func() *Listener { return q.Listener(engine.PostgresDatabase, func() {}, func(*sqlstate.Error) {}) })
+		s.Prepare(p, func() *Listener {
+			return q.Listener(engine.PostgresDatabase, noArchive{}, func() {}, func(*sqlstate.Error) {})
+		})
 		c.end(p)
 		if queued := slices.Sorted(maps.Keys(s.listener.channels)); !slices.Equal(s.Channels(), c.want) || !slices.Equal(queued, c.want) {
 			t.Errorf("after LISTEN %s: the session has %v and the queue %v, want %v", c.listen, s.Channels(), queued, c.want)

@@ -86,6 +86,9 @@ type Statement interface {
 	// RequireCurrent is like AwaitCurrent, but also fails if the transaction has resolved names in a catalog that was
 	// outdated. If the statement is using an offline sequence, it succeeds at once.
 	RequireCurrent(offline bool) error
+	// AwaitDefinition waits until the DDL that may have led the statement to a sequence is archived. It reports whether
+	// the same holds for every later statement with this catalog.
+	AwaitDefinition(oid engine.OID) (settled bool, err error)
 	// DoubtCurrent makes the statement verify again that this node is up to date.
 	DoubtCurrent()
 	// NoteRecreated records that a sequence of the given catalog was dropped and created again. See View.Planned.

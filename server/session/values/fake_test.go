@@ -339,6 +339,8 @@ func (s *session) AwaitCurrent() error {
 	return nil
 }
 
+func (*session) AwaitDefinition(engine.OID) (bool, error) { return true, nil }
+
 func (s *session) RequireCurrent(offline bool) error {
 	if offline {
 		return nil

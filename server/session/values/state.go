@@ -36,6 +36,7 @@ type entry struct {
 	defined bool // Whether currval is defined.
 	cached  bool // Whether there are any cached values.
 	audited bool // The sequence has audit=blocks.
+	settled bool // The result of Statement.AwaitDefinition for the catalog "seen".
 	origin  origin
 
 	privileges privilegeCache
@@ -239,7 +240,7 @@ func (s *Caller) entryFor(oid engine.OID) (*entry, error) {
 			return nil, sqlstate.Errorf(sqlstate.InternalError, "could not open relation with OID %d", oid)
 		}
 	}
-	e.seen, e.audited = s.View.Catalog, s.database(s.View.Catalog).Audited(oid)
+	e.seen, e.audited, e.settled = s.View.Catalog, s.database(s.View.Catalog).Audited(oid), false
 	return e, nil
 }
 

@@ -1,0 +1,181 @@
+package archive
+
+import (
+	"crypto/rand"
+
+	"seqd/engine"
+	"seqd/raftfsm/archive/attachment"
+)
+
+// finding is what the chosen copy means for the cluster.
+type finding uint8
+
+const (
+	usable     finding = iota // The leader can append to it.
+	closable                  // It belongs to the attachment that the cluster has left.
+	leftOver                  // It belongs to an earlier attachment, and is in the way of a new one.
+	notOurs                   // It belongs to another cluster or attachment, or is empty although the cluster is attached.
+	fences                    // It has records of this attachment that the cluster lacks.
+	supersedes                // It has records that the detached cluster lacks.
+)
+
+func (h history) judge(c candidate) finding {
+	switch {
+	case h.superseded(c):
+		return supersedes
+	case h.owns(c) && h.Detached():
+		return closable
+	case h.owns(c) && h.ahead(c):
+		return fences
+	case h.owns(c) || c.Number == 0 && !h.Attached():
+		return usable
+	case !h.ahead(c) && !h.Attached():
+		return leftOver
+	}
+	return notOurs
+}
+
+// history adds this leader's own appends to the replicated state, which lags by a heartbeat.
+func (w *writer) history() history {
+	h := w.a.history()
+	if p := w.progress.Load(); p.tip.Number != 0 && p.tip.archive == h.ID {
+		h.Origin, h.wrote = p.at.Origin, w.a.Wall().Add(-w.a.age()).UnixMilli()
+	}
+	h.recent = w.a.age() < Timeout
+	return h
+}
+
+// read chooses a copy, and publishes the evidence.
+func (w *writer) read() (history, candidate, error) {
+	a, patience := w.a, thoroughly
+	if a.Followed() && !w.patient {
+		patience = briefly
+	}
+	w.move.Store(false)
+	v, err := survey(w.ctx, w.Store, patience, a.Wall)
+	h := w.history() // This follows the survey, so that it includes everything that this cluster has written.
+	var c candidate
+	if err == nil {
+		c, err = h.choose(v)
+		w.patient = err != nil
+		w.warnOfServers(h, v, c)
+	}
+	if w.ctx.Err() == nil {
+		a.checked(h, c, h.objection(a.target(), c, err))
+	}
+	w.update(func(p *progress) {
+		p.unreadable, p.unusable = err != nil, err != nil || h.judge(c) == notOurs
+		if err == nil {
+			p.read, p.foreign, p.superseded = c.header, c.Number != 0 && !h.owns(c), h.superseded(c)
+		}
+	})
+	return h, c, err
+}
+
+// attempt compares the store with the cluster's history, and then copies the log until something fails.
+func (w *writer) attempt() error {
+	a := w.a
+	w.expect()
+	if a.checkState(a.FSM.Archive()) != nil {
+		return nil
+	}
+	h, c, err := w.read()
+	if err != nil || h.Phase == attachment.Superseded {
+		return err
+	}
+	w.resume(c)
+	if !h.Copying() {
+		w.endUpload()
+	}
+	switch h.judge(c) {
+	case supersedes:
+		return w.supersede()
+	case closable:
+		return w.stayDetached(h.named)
+	case fences:
+		return w.fence()
+	case leftOver:
+		w.update(func(p *progress) { p.verified = true })
+		return errLeftOver(a.target())
+	case notOurs:
+		return errNotOurs(a.target(), c.header, h.State, a.Cluster)
+	}
+	if err := w.begin(h, c); err != nil {
+		return err
+	}
+	w.arrive(h, c)
+	return w.copy()
+}
+
+// begin logs the mark that this leader's records will carry. It starts a new attachment if the cluster has none.
+func (w *writer) begin(h history, c candidate) error {
+	a, note := w.a, attachment.Note{Kind: attachment.NoteMark, Mark: rand.Text()}
+	if !h.Attached() {
+		w.update(func(p *progress) { p.verified = true })
+		if err := a.CheckVoters(w.ctx, a.target()); err != nil {
+			return pending{err, votersAdvice}
+		}
+		if h.Phase != attachment.Attaching || !h.owns(c) && !h.named {
+			note.Kind, note.Target, note.Margin = attachment.NoteBegin, a.target(), a.marginOr(DefaultMargin)
+		}
+	}
+	if note.Kind == attachment.NoteMark && h.Current.ID == w.mark {
+		return nil
+	}
+	w.mark = note.Mark
+	return w.commit(note)
+}
+
+// arrive sets the stamp of the records that follow the tip of c.
+func (w *writer) arrive(h history, c candidate) {
+	a := w.a
+	w.stamp = h.stampFor(c, a.Wall().UnixMilli(), a.Archived(), a.FSM.LastIndex())
+	if a.FSM.Format() < engine.ChecksFormat { // An older release may have to read the tip.
+		w.stamp = stamp{}
+	}
+	returned := h.abandoned(c)
+	switch args := []any{"server", c.Server, "timeline", c.Origin.Timeline, "previous_timeline", h.Origin.Timeline}; {
+	case returned:
+		a.Logger.Warn("returning to an earlier server of the archive, because the later one is gone", append(args,
+			"remedy", "unless that was a drill or a rollback, stop this server: it is an old primary")...)
+	case h.Attached() && c.Origin.Differs(h.Origin):
+		a.Logger.Info("the archive continues on another server or timeline", args...)
+	}
+	w.update(func(p *progress) { p.returned = returned || p.returned && !c.Origin.Differs(h.Origin) })
+}
+
+// stampFor returns the stamp with which a leader continues a copy. If the copy may have lost records, it owes the whole
+// log up to the index "last", because a new leader does not know exactly how far its predecessor had archived.
+func (h history) stampFor(c candidate, now int64, archived, last uint64) stamp {
+	s := stamp{origin: c.Origin, arrived: c.arrived}
+	if c.arrived == 0 || !c.native() || c.Origin.Differs(h.Origin) {
+		s.arrived = uint64(max(now, 1))
+	}
+	if h.Attached() && (c.owed != 0 || !c.native() || c.Origin.Differs(h.Origin) || c.index < archived) {
+		s.owed = last
+	}
+	return s
+}
+
+// fence stops the cluster permanently. A deposed leader also finds a mark that it does not know, but it cannot commit.
+func (w *writer) fence() error {
+	a := w.a
+	a.probed.Store(&probe{tip: w.tip})
+	if err := w.commit(attachment.Note{Kind: attachment.NoteFence}); err != nil {
+		return err
+	}
+	if err := a.checkState(a.FSM.Archive()); err != nil {
+		a.Logger.Error("cluster fenced", logArgs(a.target(), err)...)
+	}
+	return nil
+}
+
+// supersede makes later leaders stop too, even if they cannot read the archive. This one has stopped already.
+func (w *writer) supersede() error {
+	if w.a.FSM.Format() >= engine.ChecksFormat {
+		if err := w.commit(attachment.Note{Kind: attachment.NoteSupersede}); err != nil {
+			return err
+		}
+	}
+	return errSuperseded(w.target(), w.tip)
+}

@@ -1,0 +1,69 @@
+package pgstore
+
+import "sync"
+
+// pool holds at most one idle connection for each server. The zero value is empty.
+type pool struct {
+	mu    sync.Mutex
+	conns map[string]*conn
+}
+
+// takeSpare returns a connection unless the next append needs it, and otherwise nil.
+func (p *pool) takeSpare(server string) *conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c := p.conns[server]
+	if c == nil || c.appends {
+		return nil
+	}
+	delete(p.conns, server)
+	return c
+}
+
+// takeForAppend returns a connection or nil, and closes those to other servers.
+func (p *pool) takeForAppend(server string) *conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c := p.conns[server]
+	delete(p.conns, server)
+	for _, other := range p.conns {
+		go other.close()
+	}
+	clear(p.conns)
+	return c
+}
+
+// put keeps a connection for the next call, unless the last one has failed.
+func (p *pool) put(server string, c *conn, failure error) {
+	if failure == nil {
+		c = p.exchange(server, c)
+	}
+	if c != nil {
+		c.close()
+	}
+}
+
+// exchange offers a connection to the pool, and returns the one that is left over, if any.
+func (p *pool) exchange(server string, c *conn) *conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	old := p.conns[server]
+	if old != nil && !c.appends {
+		return c
+	}
+	if p.conns == nil {
+		p.conns = map[string]*conn{}
+	}
+	p.conns[server] = c
+	return old
+}
+
+func (p *pool) closeAll() {
+	p.mu.Lock()
+	conns := p.conns
+	p.conns = nil
+	p.mu.Unlock()
+	for _, c := range conns {
+		c.close()
+	}
+}

@@ -1,0 +1,116 @@
+package archive
+
+import (
+	"cmp"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/archive/attachment"
+)
+
+// A node's settings are judged by what they lead to, never by their text, and only until they have passed once. Whatever
+// happens to PostgreSQL later would affect all nodes alike, so taking them out of service would only add an outage.
+
+// settings holds what a process has learned about its --archive, as leader or as follower.
+type settings struct {
+	since     time.Duration         // When the process started, by Config.Now.
+	last      atomic.Pointer[check] // Nil until a check has begun after the node had caught up.
+	accepted  atomic.Bool           // Unready has returned nil.
+	related   atomic.Bool           // The store has had this cluster's archive, or was free for it.
+	unrelated atomic.Pointer[error] // See Archiver.Unrelated.
+}
+
+// check is the result of reading the store.
+type check struct {
+	err error // Why the node could not use the archive as leader.
+}
+
+// objection returns the reason why a node could not use the result of history.choose as leader.
+func (h history) objection(target string, c candidate, err error) error {
+	switch {
+	case err != nil:
+		return err
+	case !h.owns(c) && (h.Attached() || c.Number != 0 && !h.related(c)):
+		return misconfigured(errNotOurs(target, c.header, h.State, h.cluster))
+	case !h.Attached() && !c.writable():
+		return view{}.unwritable([]candidate{c})
+	}
+	return nil
+}
+
+func misconfigured(err error) error {
+	e := *sqlstate.From(err)
+	e.Cause = ErrSettings
+	return &e
+}
+
+// checked records the result of reading the store. The candidate is zero if no copy was chosen.
+func (a *Archiver) checked(h history, c candidate, objection error) {
+	x := &a.settings
+	if c.Server != "" {
+		if h.related(c) || c.Number == 0 && !h.Attached() {
+			x.related.Store(true)
+		}
+		var unrelated *error
+		if c.Number != 0 && !x.related.Load() {
+			unrelated = &objection
+		}
+		if (x.unrelated.Swap(unrelated) == nil) != (unrelated == nil) {
+			a.Decided()
+		}
+	}
+	if h.followed || a.writer.Load() != nil {
+		x.last.Store(&check{objection})
+	}
+	if h.followed {
+		_ = a.Unready() // The settings must pass now, even if nobody asks.
+	}
+}
+
+// Unrelated returns an error if this process has only ever found another cluster's archive. Its own cluster may then have
+// been created by mistake in the place of that one, so the node must neither lead nor forward requests.
+func (a *Archiver) Unrelated() error {
+	if err := a.settings.unrelated.Load(); err != nil && !a.NonVoter() {
+		return *err
+	}
+	return nil
+}
+
+// errChecking is the result of Unready before the store has answered.
+var errChecking = errors.New("the node is checking its --archive")
+
+// Unready returns an error if the cluster would stop once all voters had this node's settings. A rolling restart then ends
+// at the first node. The node must have caught up. Once the result has been nil, it stays so.
+func (a *Archiver) Unready() error {
+	x := &a.settings
+	if x.accepted.Load() || a.NonVoter() {
+		return nil
+	}
+	s := a.FSM.Archive()
+	var err error
+	switch last := x.last.Load(); {
+	case a.Store == nil && s.Phase == attachment.Attached:
+		err = a.checkState(s)
+	case a.Store == nil || s.Phase == attachment.Fenced:
+	case last == nil && a.Now()-x.since < Timeout && !(s.Target == a.target() && s.Heartbeat.Unavailable):
+		err = errChecking
+	case last == nil:
+		err = excuse(s, a.target(), errChecking)
+	default:
+		err = cmp.Or(a.Unrelated(), excuse(s, a.target(), last.err))
+	}
+	if err == nil {
+		x.accepted.Store(true)
+	}
+	return err
+}
+
+// excuse returns the error of a check, or nil if the error may be an outage and not the fault of the node's settings.
+func excuse(s attachment.State, target string, err error) error {
+	if !s.Attached() || s.Target == target && (s.Heartbeat.Unavailable || !errors.Is(err, ErrSettings)) {
+		return nil
+	}
+	return err
+}

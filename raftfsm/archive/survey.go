@@ -1,0 +1,162 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"seqd/protocol/sqlstate"
+)
+
+// PostgreSQL copies the archive to its standbys, and more than one server can become writable: an old primary can boot
+// again after a failover, or a standby can be promoted for a drill. Neither an address nor a timeline tells these two
+// apart, but the records do. This file compares the copies for a restore, and choice.go does so for a cluster.
+
+// These are the times for which a survey waits for further servers.
+const (
+	// briefly is for a running leader, whose requests are waiting. It has all data, so missing a server is harmless.
+	briefly = 500 * time.Millisecond
+	// thoroughly is for a process that depends on the archive to learn what is current.
+	thoroughly = Timeout
+)
+
+// candidate is a copy with the decoded header of its tip, which is zero if the copy is empty.
+type candidate struct {
+	Copy
+	header
+	written int64 // When the tip was appended, in milliseconds since 1970 by this process's clock.
+}
+
+// view is a decoded Survey. It has at least one primary.
+type view struct {
+	copies  []candidate
+	silent  []string
+	failure error
+}
+
+// survey reads all copies. A copy whose tip cannot be decoded counts as silent.
+func survey(ctx context.Context, store Store, patience time.Duration, wall func() time.Time) (view, error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*Timeout) // A new connection takes several round trips.
+	defer cancel()
+	s, err := store.Survey(ctx, patience)
+	if err != nil {
+		return view{}, couldNot("read", err)
+	}
+	v := view{silent: s.Silent, failure: s.Failure}
+	for _, c := range s.Copies {
+		var r record
+		if c.Tip.Number != 0 {
+			if r, err = decode(c.Tip); err != nil {
+				v.silent, v.failure = append(v.silent, c.Server), err
+				continue
+			}
+		}
+		if !c.Standby || r.stamp != (stamp{}) { // Without a stamp, it is unknown which primary a standby follows.
+			v.copies = append(v.copies, candidate{c, r.header, wall().Add(-c.Age).UnixMilli()})
+		}
+	}
+	if len(v.where(candidate.primary)) == 0 {
+		return view{}, v.failure
+	}
+	return v, nil
+}
+
+func (v view) where(match func(candidate) bool) []candidate {
+	return slices.DeleteFunc(slices.Clone(v.copies), func(c candidate) bool { return !match(c) })
+}
+
+func (c candidate) primary() bool  { return !c.Standby }
+func (c candidate) writable() bool { return c.Unwritable == nil }
+
+// native reports whether the tip was written to this very copy, or may have been. Otherwise the server has inherited it.
+func (c candidate) native() bool { return c.primary() && !c.origin.Differs(c.Origin) }
+
+// began returns when the tip's cluster began to write to the copy, or a later time if that is unknown.
+func (c candidate) began() int64 { return cmp.Or(int64(c.arrived), c.written) }
+
+// compareProgress orders copies of one history by how much of it they have. If that is the same, the server that wrote
+// the tip comes last, unless it has been down since, which is when a standby is usually promoted.
+func compareProgress(a, b candidate) int {
+	return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(a.Number, b.Number), compareBools(a.writable(), b.writable()),
+		compareBools(a.Number != 0 && a.native() && !a.Restarted, b.Number != 0 && b.native() && !b.Restarted),
+		cmp.Compare(a.Origin.Timeline, b.Origin.Timeline))
+}
+
+func compareBools(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+// compareRecency orders any two copies. The indexes of different clusters have no order.
+func compareRecency(a, b candidate) int {
+	if a.cluster == b.cluster || a.Number == 0 || b.Number == 0 {
+		return compareProgress(a, b)
+	}
+	return cmp.Compare(a.written, b.written)
+}
+
+// newest returns the most recent of the matching copies, of which there must be one. It fails if two clusters have
+// written to different copies at the same time, because only the operator knows which of them has served the clients.
+func (v view) newest(match func(candidate) bool) (candidate, error) {
+	copies := v.where(match)
+	last := slices.MaxFunc(copies, compareRecency)
+	for _, c := range copies {
+		if c.Number != 0 && c.cluster != last.cluster && c.written > last.began() {
+			return last, errForked(last, c)
+		}
+	}
+	return last, nil
+}
+
+// forRestore returns the copy from which a new cluster continues.
+func (v view) forRestore() (candidate, error) {
+	if len(v.where(candidate.writable)) == 0 {
+		return v.newest(candidate.primary) // The append will say what is wrong.
+	}
+	return v.newest(candidate.writable)
+}
+
+// doubt says why a copy may lack acknowledged records. It returns "" if there is no such reason.
+func (v view) doubt(c candidate) string {
+	for _, other := range v.copies {
+		// A standby that is read after its running primary can be slightly ahead.
+		follows := other.Standby && other.origin == c.origin && c.native() && c.Age < quietPeriod
+		if other.Number != 0 && !follows && (other.cluster == c.cluster && other.index > c.index || other.cluster != c.cluster && other.began() > c.written) {
+			return fmt.Sprintf("%s has newer records than %s, but is not writable", other.Server, c.Server)
+		}
+	}
+	writers := v.where(func(other candidate) bool { return other.Link == c.Link && other.native() })
+	switch {
+	case c.stamp == stamp{}:
+		return ""
+	case c.owed != 0:
+		return "PostgreSQL may have lost records, and the cluster had not finished writing them again"
+	case len(writers) > 0 && (!writers[0].Restarted || len(v.silent) == 0):
+		return ""
+	case len(writers) > 0:
+		return fmt.Sprintf("%s has restarted since the last record, and %s, which may have taken over, cannot be read", writers[0].Server, v.silent[0])
+	case c.origin.System != c.Origin.System:
+		return "the table has been moved to another PostgreSQL installation since the last record, as pg_upgrade or a dump does"
+	case c.origin.Timeline != c.Origin.Timeline:
+		return fmt.Sprintf("PostgreSQL has failed over or was recovered since the last record (from timeline %d to %d)", c.origin.Timeline, c.Origin.Timeline)
+	}
+	return "the table has been copied or loaded from a dump since the last record"
+}
+
+// unwritable returns the error for copies that could be continued, but are all read-only.
+func (v view) unwritable(copies []candidate) error {
+	c := slices.MaxFunc(copies, func(a, b candidate) int { return compareBools(a.primary(), b.primary()) })
+	e := *sqlstate.From(c.Unwritable)
+	e.Message = c.Server + ": " + e.Message
+	if v.failure != nil {
+		e.Message += "; " + sqlstate.From(v.failure).Message
+	}
+	return couldNot("write to", &e)
+}

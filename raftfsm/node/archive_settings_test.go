@@ -1,0 +1,340 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/archive"
+	"seqd/raftfsm/archive/memstore"
+	"seqd/raftfsm/peer"
+)
+
+// usedStore returns the archive of a lost cluster.
+func usedStore(t *testing.T, c *testCluster) *memstore.Store {
+	store := memstore.New("here")
+	must(t, open(t, Config{Ephemeral: true, Seams: c.config.Seams, Archive: archive.Options{Store: store}}).Close(t.Context()))
+	return store
+}
+
+// raftLeader returns the leader, which need not serve.
+func (x archivedCluster) raftLeader() (leader *Node) {
+	eventually(x.t, "a leader", func() bool {
+		for _, n := range x.running() {
+			if _, _, self := n.Leader(); self {
+				leader = n
+			}
+		}
+		return leader != nil
+	})
+	return leader
+}
+
+func (x archivedCluster) follower() *testNode {
+	if x.leader() == x.nodes[0] {
+		return x.nodes[1]
+	}
+	return x.nodes[0]
+}
+
+// rejecting is a store whose server rejects the password.
+type rejecting struct{ archive.Store }
+
+func (rejecting) Survey(context.Context, time.Duration) (archive.Survey, error) {
+	return archive.Survey{}, errors.Join(errors.New("wrong password"), archive.ErrSettings)
+}
+
+func TestReadinessDependsOnTheSettings(t *testing.T) {
+	link := func(s archive.Store, alias string, down bool) archive.Store {
+		f := &memstore.Faulty{Store: s, Alias: alias}
+		f.Down.Store(down)
+		return f
+	}
+	for name, c := range map[string]struct {
+		store   func(archivedCluster) archive.Store
+		outage  bool   // The leader cannot reach PostgreSQL either.
+		unready string // Empty if the node must be ready.
+	}{
+		"another name":           {store: func(x archivedCluster) archive.Store { return link(x.store, "pooler", false) }},
+		"another name in outage": {store: func(x archivedCluster) archive.Store { return link(x.store, "moved", false) }, outage: true},
+		"a standby too": {store: func(x archivedCluster) archive.Store {
+			return memstore.Group{{Store: x.store.Copy("standby").Demote()}, {Store: x.store}}
+		}},
+		"unreachable":           {store: func(x archivedCluster) archive.Store { return link(x.store, "", true) }},
+		"unreachable in outage": {store: func(x archivedCluster) archive.Store { return link(x.store, "", true) }, outage: true},
+		"hanging":               {store: func(x archivedCluster) archive.Store { return &memstore.Faulty{Store: x.store, Delay: time.Hour} }},
+		"rejected like all":     {store: func(x archivedCluster) archive.Store { return rejecting{x.store} }, outage: true},
+
+		"none":           {store: func(archivedCluster) archive.Store { return nil }, unready: "has no --archive"},
+		"typo":           {store: func(x archivedCluster) archive.Store { return link(x.store, "typo", true) }, unready: "connection refused"},
+		"typo in outage": {store: func(x archivedCluster) archive.Store { return link(x.store, "typo", true) }, outage: true, unready: "connection refused"},
+		"password":       {store: func(x archivedCluster) archive.Store { return rejecting{x.store} }, unready: "wrong password"},
+		"empty":          {store: func(archivedCluster) archive.Store { return memstore.New("here") }, unready: "is empty"},
+		"used":           {store: func(x archivedCluster) archive.Store { return usedStore(x.t, x.testCluster) }, unready: "another cluster"},
+		"clone":          {store: func(x archivedCluster) archive.Store { return x.store.Copy("clone").Promote() }, unready: "outdated copy"},
+		"only a standby": {store: func(x archivedCluster) archive.Store { return memstore.Group{{Store: x.store.Copy("b").Demote()}} }, unready: "could not read"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withArchive(t, func(t *testing.T, x archivedCluster) {
+				m, store := x.follower(), c.store(x)
+				time.Sleep(3 * time.Second)
+				x.setDown(c.outage, x.nodes...)
+				time.Sleep(2 * archive.Timeout)
+				m.config.Archive.Store = store
+				x.restart(m)
+				n, ready := m.node.Load(), false
+				for range 1000 {
+					time.Sleep(10 * time.Millisecond)
+					ready = ready || n.Health().OK()
+				}
+				if h := n.Health(); ready != (c.unready == "") || !strings.Contains(h.Detail, c.unready) {
+					t.Errorf("was ready: %t; %+v", ready, h)
+				}
+			})
+		})
+	}
+}
+
+func TestRunningNodeStaysReady(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		time.Sleep(time.Second)
+		for _, rows := range [][]archive.Row{nil, usedStore(t, x.testCluster).Rows()} {
+			x.store.SetRows(rows)
+			time.Sleep(time.Minute)
+			for _, n := range x.running() {
+				if a := n.ArchiveStatus(); !n.Health().OK() || a.Problem == "" {
+					t.Errorf("%+v, %+v", n.Health(), a)
+				}
+			}
+		}
+	})
+}
+
+func TestURLChangesWithoutOutage(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		for _, m := range x.nodes {
+			m.config.Archive.Store = &memstore.Faulty{Store: x.store, Alias: "there"}
+			x.restart(m)
+			create(t, x.leader().node.Load(), m.name, nil)
+		}
+		time.Sleep(2 * time.Second)
+		for _, n := range x.running() {
+			if a := n.ArchiveStatus(); !n.Health().OK() || a.Problem != "" || a.Target != "there" {
+				t.Errorf("%+v, %+v", n.Health(), a)
+			}
+		}
+	})
+}
+
+func TestNonVoterNeedsNoArchive(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		for _, store := range []archive.Store{nil, &memstore.Faulty{Store: x.store, Alias: "far away", Delay: time.Hour}} {
+			m := x.add()
+			m.config.Join, m.config.NonVoter, m.config.Archive.Store = []string{x.nodes[0].addr}, true, store
+			m.start()
+			time.Sleep(time.Minute)
+			if n := m.node.Load(); !n.Health().OK() || n.ArchiveStatus().Problem != "" {
+				t.Errorf("%+v, %+v", n.Health(), n.ArchiveStatus())
+			}
+		}
+	})
+}
+
+// After a total loss, some machines lack the archive's settings. Whichever has the lowest ID, no node may serve.
+func TestNoClusterIsCreatedAgainstAnArchive(t *testing.T) {
+	for without := range 3 {
+		for _, down := range []bool{false, true} {
+			inVirtualTime(t, Config{Timing: defaultTiming}, func(t *testing.T, c *testCluster) {
+				x := archivedCluster{c, usedStore(t, c)}
+				nodes := []*testNode{c.add(), c.add(), c.add()}
+				var all sync.WaitGroup
+				for i, m := range nodes {
+					m.config.Join, m.config.BootstrapExpect = []string{nodes[0].addr, nodes[1].addr, nodes[2].addr}, 3
+					if i != without {
+						m.config.Archive.Store = &memstore.Faulty{Store: x.store}
+						x.setDown(down, m)
+					}
+					all.Go(func() { wantNoStart(m, "") })
+				}
+				all.Wait()
+			})
+		}
+	}
+}
+
+// wantNoStart checks that a node is still waiting after a minute, and has logged the given text.
+func wantNoStart(m *testNode, logged string) {
+	t, log := m.cluster.t, &logBuffer{}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	m.config.Logger = log.logger()
+	if m.port == nil {
+		m.listen()
+	}
+	defer m.port.Close()
+	n, err := Open(ctx, m.config)
+	if err == nil {
+		kill(t, n)
+	}
+	if err == nil || !strings.Contains(log.String(), logged) {
+		t.Errorf("%s: %v\n%s", m.name, err, log)
+	}
+}
+
+func TestEmptyNodeJoinsNoUnrelatedCluster(t *testing.T) {
+	for logged, down := range map[string]bool{"--archive-restore": false, "before it knows that its own is unused": true} {
+		inVirtualTime(t, Config{Timing: defaultTiming}, func(t *testing.T, c *testCluster) {
+			x, m := archivedCluster{c.start(1), usedStore(t, c)}, c.add()
+			m.config.Join, m.config.Archive.Store = []string{x.nodes[0].addr}, &memstore.Faulty{Store: x.store}
+			x.setDown(down, m)
+			wantNoStart(m, logged)
+
+			m = c.add()
+			m.config.Join, m.config.Archive.Store = []string{x.nodes[0].addr}, memstore.New("unused")
+			m.start()
+		})
+	}
+}
+
+// The operator adds the setting to a cluster that was created by mistake, or names the wrong schema. The node must not
+// serve, but it does not stop the others.
+func TestMemberWithUnrelatedArchiveWithdraws(t *testing.T) {
+	inVirtualTime(t, Config{Timing: defaultTiming}, func(t *testing.T, c *testCluster) {
+		x := archivedCluster{c.start(3), usedStore(t, c)}
+		m := x.follower()
+		m.config.Archive.Store = &memstore.Faulty{Store: x.store}
+		x.restart(m)
+		time.Sleep(time.Second)
+		n := m.node.Load()
+		if h := n.Health(); h.Reason != peer.ReasonWrongArchive || !h.CutsOff() {
+			t.Fatalf("%+v", h)
+		}
+		x.setDown(true, m) // It must not forget.
+		_ = x.leader().node.Load().Admin().Transfer(t.Context(), m.name)
+		for range 2000 {
+			if time.Sleep(5 * time.Millisecond); n.Serving() {
+				t.Fatal("the node serves")
+			}
+		}
+		x.leader(m)
+	})
+}
+
+// supersede detaches the cluster during an outage, and lets its leader find out that another cluster has replaced it.
+func (x archivedCluster) supersede() (leader *testNode) {
+	t, leader := x.t, x.leader()
+	n := leader.node.Load()
+	x.setDown(true, x.nodes...)
+	_, err := n.Admin().Detach(t.Context())
+	must(t, err)
+	other := open(t, Config{Ephemeral: true, Seams: x.config.Seams, Archive: archive.Options{Store: x.store, Restore: n.ClusterID()}})
+	must(t, other.Close(t.Context()))
+	x.setDown(false, x.nodes...)
+	time.Sleep(10 * time.Second)
+	return leader
+}
+
+func TestSupersededClusterStaysStopped(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		restart := func(nodes ...*testNode) {
+			for _, m := range nodes {
+				m.stop(false)
+			}
+			for _, m := range nodes {
+				m.start()
+			}
+		}
+		wantStopped := func(after string) {
+			time.Sleep(10 * time.Second)
+			for _, n := range x.running() {
+				if n.Serving() || !strings.Contains(n.Health().Detail, "may return duplicates") {
+					t.Fatalf("after %s, %s has the health %+v", after, n.identity.Node, n.Health())
+				}
+			}
+		}
+		leader := x.supersede()
+		wantStopped("the discovery")
+		x.setDown(true, x.nodes...)
+		leader.stop(false)
+		wantStopped("a failover")
+		leader.start()
+		for _, n := range x.running() {
+			must(t, n.snapshot())
+		}
+		restart(x.nodes...)
+		wantStopped("a restart")
+		x.setDown(false, x.nodes...)
+		x.store.SetRows(nil)
+		wantStopped("DROP TABLE")
+		for _, m := range x.nodes {
+			wantStopped("removing the option from some nodes")
+			m.config.Archive.Store = nil
+			restart(m)
+		}
+		create(t, x.leader().node.Load(), "a", nil)
+	})
+}
+
+// The distinction between GRANT and a rename must survive a snapshot and a failover.
+func TestGrantDuringOutageStopsNothing(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		n := x.leader().node.Load()
+		granted, renamed := create(t, n, "a", nil), create(t, n, "b", nil)
+		time.Sleep(3 * time.Second)
+		hang := func(func() error) error { time.Sleep(archive.Timeout); return memstore.ErrDown }
+		for _, m := range x.nodes {
+			m.config.Archive.Store.(*memstore.Faulty).OnAppend.Store(&hang)
+		}
+		db, _ := n.Catalog().DatabaseByOID(engine.PostgresDatabase)
+		info := db.DatabaseInfo
+		info.ConnectionLimit = 100
+		writes := []engine.Write{&engine.Put{Object: &info, Expect: info.Version}}
+		for id, change := range map[engine.SequenceID]func(*engine.Sequence){
+			granted: func(s *engine.Sequence) { s.Owner = 3373 }, renamed: func(s *engine.Sequence) { s.Name = "c" },
+		} {
+			seq, _ := db.SequenceByOID(id.Sequence)
+			put := &engine.PutSequence{Sequence: *seq, Expect: seq.Version}
+			change(&put.Sequence)
+			writes = append(writes, put)
+		}
+		if _, err := n.Commit(t.Context(), me, &engine.Commit{Database: db.OID, Writes: writes}); sqlstate.OutcomeOf(err) != sqlstate.Unknown {
+			t.Fatal(err)
+		}
+		for _, m := range x.nodes {
+			must(t, m.node.Load().snapshot())
+			x.restart(m)
+			n = x.leader().node.Load()
+			for range 2 * sequence.LogVals {
+				next(t, n.Sequence(granted))
+			}
+			if _, _, err := n.Sequence(renamed).Next(t.Context(), me); !archive.IsUnavailable(err) {
+				t.Errorf("nextval after an unarchived rename: %v", err)
+			}
+		}
+	})
+}
+
+// The leader crashes while a range that exceeds the margin waits for an archive that hangs.
+func TestRefusedRangeLeavesTheMargin(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		leader := x.leader()
+		s := create(t, leader.node.Load(), "a", nil)
+		_, _, err := leader.node.Load().Sequence(s).NextRange(t.Context(), me, 2*archive.DefaultMargin)
+		must(t, err)
+		time.Sleep(3 * time.Second)
+		x.setDown(true, x.nodes...)
+		_, _, err = leader.node.Load().Sequence(s).NextRange(t.Context(), me, archive.DefaultMargin/2)
+		must(t, err)
+		if _, _, err := leader.node.Load().Sequence(s).NextRange(t.Context(), me, archive.DefaultMargin); !archive.IsUnavailable(err) {
+			t.Fatal(err)
+		}
+		leader.stop(false)
+		next(t, x.leader().node.Load().Sequence(s))
+	})
+}

@@ -1,0 +1,173 @@
+package session
+
+import (
+	"slices"
+	"strings"
+
+	"seqd/engine"
+	"seqd/engine/sql/query"
+	"seqd/protocol/sqlstate"
+)
+
+// A statement waits for the archive before it uses a sequence, function, view or table that it may have found only
+// because of unarchived DDL (see engine.Redefinitions). Other DDL, such as GRANT or a change of another object, stops
+// nothing. A query of the catalog cannot wait through an outage, because drivers run such queries when they connect.
+
+// unarchivedDDL returns the redefinitions that are not known to be archived.
+func (s *state) unarchivedDDL() engine.Redefinitions {
+	if !s.hasArchive() {
+		return engine.Redefinitions{}
+	}
+	return s.backend.Redefinitions().After(s.backend.Archived())
+}
+
+// object identifies a relation or a function of the session's database.
+type object struct {
+	class       engine.Class
+	oid, schema engine.OID
+	name        string
+}
+
+// hasNamesake reports whether a schema has an object that the same name would find.
+func (o object) hasNamesake(db *engine.Database, schema engine.OID) bool {
+	if o.class == engine.ClassFunction {
+		return len(db.FunctionsNamed(schema, o.name)) > 0
+	}
+	_, ok := db.Relation(schema, o.name)
+	return ok
+}
+
+// lastRedirection returns the index of the last listed DDL that may have led the session to an object, or 0.
+func (s *state) lastRedirection(r engine.Redefinitions, o object) uint64 {
+	own := func(class engine.Class, oid engine.OID) uint64 {
+		return r.Last(engine.Subject{Database: s.database, Class: class, OID: oid})
+	}
+	shared := func(class engine.Class, oid engine.OID) uint64 { return r.Last(engine.Subject{Class: class, OID: oid}) }
+	login := s.identity.Login().OID
+	return max(own(o.class, o.oid), own(engine.ClassSchema, o.schema), shared(engine.ClassDatabase, s.database),
+		shared(engine.ClassRole, login), shared(engine.ClassRole, s.identity.CurrentRole().OID),
+		own(engine.ClassSetting, login), own(engine.ClassSetting, 0), shared(engine.ClassSetting, login), shared(engine.ClassSetting, 0),
+		s.lastPathChange(r, o))
+}
+
+// lastPathChange is the part of lastRedirection for an object that may have been hidden by another with the same name.
+func (s *state) lastPathChange(r engine.Redefinitions, o object) (index uint64) {
+	db := s.db()
+	if db == nil {
+		return 0
+	}
+	vacated := func(class engine.Class, schema, name string) uint64 {
+		return r.Last(engine.Subject{Aspect: engine.Vacated, Database: s.database, Class: class, Schema: schema, Name: name})
+	}
+	regranted := func(schema engine.OID) uint64 {
+		return max(r.Last(engine.Subject{Aspect: engine.Regranted, Class: engine.ClassSchema}),
+			r.Last(engine.Subject{Aspect: engine.Regranted, Database: s.database, Class: engine.ClassSchema, OID: schema}))
+	}
+	own, ok := db.SchemaByOID(o.schema)
+	if !ok {
+		return 0
+	}
+	if o.class == engine.ClassFunction { // The call may have resolved to another overload.
+		index = vacated(o.class, own.Name, o.name)
+	}
+	path := s.identity.PathNames()
+	position := slices.Index(path, own.Name)
+	if position < 0 {
+		return index
+	}
+	for i, name := range path {
+		decisive := own // A schema hides a later one only while the role can use it.
+		other, exists := db.Schema(name)
+		if i < position {
+			index, decisive = max(index, vacated(engine.ClassSchema, name, ""), vacated(o.class, name, o.name)), other
+		}
+		if exists && other != own && o.hasNamesake(db, other.OID) {
+			index = max(index, regranted(decisive.OID))
+		}
+	}
+	return index
+}
+
+// awaitDDL waits until the DDL at an index is archived. The index may be 0.
+func (s *state) awaitDDL(index uint64) error {
+	if index == 0 {
+		return nil
+	}
+	s.yieldCPU()
+	return s.awaitArchived(index)
+}
+
+// AwaitDefinition implements values.Statement.
+func (h valuesHost) AwaitDefinition(oid engine.OID) (settled bool, err error) {
+	s := h.s
+	r := s.unarchivedDDL()
+	if len(r.List) == 0 {
+		return true, nil
+	}
+	seq, err := s.sequenceByOID(oid)
+	if err != nil {
+		return false, err
+	}
+	owner := r.Last(engine.Subject{Aspect: engine.Renamed, Database: s.database, Class: engine.ClassRelation, OID: seq.OwnedBy.Table})
+	return false, s.awaitDDL(max(owner, s.lastRedirection(r, object{engine.ClassRelation, oid, seq.Schema, seq.Name})))
+}
+
+// awaitFunction is called before a user-defined function runs.
+func (s *state) awaitFunction(fn *engine.Function) error {
+	if r := s.unarchivedDDL(); len(r.List) > 0 && !engine.IsTemporary(fn.OID) {
+		return s.awaitDDL(s.lastRedirection(r, object{engine.ClassFunction, fn.OID, fn.Schema, fn.Name}))
+	}
+	return nil
+}
+
+// AwaitRelation implements query.Session.
+func (e evaluator) AwaitRelation(oid engine.OID) error {
+	s := e.s
+	if !s.hasArchive() {
+		return nil
+	}
+	if system, ok := query.SystemRelationByOID(oid); ok {
+		if strings.HasPrefix(system.Name, "pg_stat") || system.Name == "pg_locks" || system.Name == "pg_settings" {
+			return nil
+		}
+		return s.awaitCatalog()
+	}
+	r, db := s.unarchivedDDL(), s.db()
+	if len(r.List) == 0 || db == nil {
+		return nil
+	}
+	relation, ok := db.RelationByOID(oid)
+	if !ok {
+		return nil
+	}
+	var index uint64
+	if schema, name := relation.Where(); !engine.IsTemporary(oid) {
+		index = s.lastRedirection(r, object{engine.ClassRelation, oid, schema, name})
+	}
+	if t, ok := relation.(*engine.Table); ok {
+		for i := range t.Columns { // A domain can have a default.
+			index = max(index, r.Last(engine.Subject{Database: s.database, Class: engine.ClassType, OID: t.Columns[i].Domain}))
+		}
+	}
+	return s.awaitDDL(index)
+}
+
+// awaitCatalog waits until all DDL is archived. If the archive is unavailable, it sends a warning instead.
+func (s *state) awaitCatalog() error {
+	if s.tx.warnedOfDDL || !s.isCurrent() { // A node without a leader has a warning of its own.
+		return nil
+	}
+	last, _ := s.backend.LastChanges()
+	if last <= s.backend.Archived() {
+		return nil
+	}
+	err := s.awaitDDL(last)
+	if code := sqlstate.CodeOf(err); code != sqlstate.IOError && code != sqlstate.CannotConnectNow {
+		return err
+	}
+	s.tx.warnedOfDDL = true
+	s.notice(sqlstate.Warningf(sqlstate.Warning, "the catalog may show changes that are not archived").
+		WithDetail("The archive is unavailable, and a restore from it would lose the latest DDL.").
+		WithHint("Do not derive IDs or the choice of a sequence from this result. Run seqd health to see the cause."))
+	return nil
+}
