@@ -75,8 +75,8 @@ var predefined = []struct {
 // create objects.
 func templateACL() acl.ACL {
 	return acl.ACL{
-		{Grantee: acl.Public, Grantor: BootstrapSuperuser, Held: acl.Connect},
-		{Grantee: BootstrapSuperuser, Grantor: BootstrapSuperuser, Held: acl.Create | acl.Temporary | acl.Connect},
+		{Grantee: acl.Public, Grantor: BootstrapSuperuser, Granted: acl.Connect},
+		{Grantee: BootstrapSuperuser, Grantor: BootstrapSuperuser, Granted: acl.Create | acl.Temporary | acl.Connect},
 	}
 }
 
@@ -95,8 +95,8 @@ func addSchemas(d *Database) {
 	v := &draft{c: &Catalog{nextOID: FirstNormalObjectID}, d: d}
 	used := func(owner OID) acl.ACL {
 		return acl.ACL{
-			{Grantee: owner, Grantor: owner, Held: acl.Usage | acl.Create},
-			{Grantee: acl.Public, Grantor: owner, Held: acl.Usage},
+			{Grantee: owner, Grantor: owner, Granted: acl.Usage | acl.Create},
+			{Grantee: acl.Public, Grantor: owner, Granted: acl.Usage},
 		}
 	}
 	for _, s := range []Schema{

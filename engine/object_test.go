@@ -150,7 +150,7 @@ func TestNoDanglingReferences(t *testing.T) {
 	byRole := func(s *script, tx *Tx) {
 		r, _ := tx.Catalog().Role("r")
 		table := s.table("x")
-		table.ACL = acl.ACL{{Grantee: r.OID, Grantor: 10, Held: acl.Select}}
+		table.ACL = acl.ACL{{Grantee: r.OID, Grantor: 10, Granted: acl.Select}}
 		s.must(tx.Put(table))
 	}
 	dropRole := func(s *script, tx *Tx) {

@@ -13,7 +13,7 @@ import (
 func TestOutdatedCopyIsRejected(t *testing.T) {
 	grant := func(tx *Tx) error {
 		next := *find(tx, "a")
-		next.ACL = append(acl.ACL{{Grantee: acl.Public, Grantor: BootstrapSuperuser, Held: acl.Usage}}, next.ACL...)
+		next.ACL = append(acl.ACL{{Grantee: acl.Public, Grantor: BootstrapSuperuser, Granted: acl.Usage}}, next.ACL...)
 		return tx.Put(&next)
 	}
 	concurrently := func(s *script, tx *Tx, change func(*Tx) error) {

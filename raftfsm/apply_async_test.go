@@ -215,7 +215,7 @@ func TestMissingChunk(t *testing.T) {
 		}
 		r := apply(codec.Entry{Join: own, Chunks: 2, Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: schema(9)}})
 		f.WaitAsync()
-		if complete := chunks[0] == late; r.Fenced == complete || (f.Catalog() != before) != complete {
+		if complete := chunks[0] == late; r.Discarded == complete || (f.Catalog() != before) != complete {
 			t.Errorf("chunks %v: got %+v, and the catalog has changed: %t", chunks, r, f.Catalog() != before)
 		}
 	}

@@ -94,7 +94,8 @@ func updateResult(c *codec.Cluster, id codec.Request, r engine.Result, wait code
 func acknowledge(g *codec.Gateway, below uint64) {
 	g.Below = max(g.Below, below)
 	i, _ := outcome(g, g.Below)
-	if g.Results = g.Results[i:]; len(g.Results) == 0 {
+	g.Results = g.Results[i:]
+	if len(g.Results) == 0 {
 		g.Results = nil
 	}
 }

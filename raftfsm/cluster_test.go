@@ -98,9 +98,9 @@ func TestRepeatedRequests(t *testing.T) {
 			t.Error("a request without a counter was treated as a retry")
 		}
 	}
-	fenced := s.apply(codec.Entry{Term: 2, Request: codec.Request{Gateway: 9, Counter: 6}, Command: &engine.SetVal{ID: seqID, State: sequence.State{LastValue: 60}}})
-	if !fenced.Fenced || s.setval(codec.Request{Gateway: 9, Counter: 6}, 70).Repeated {
-		t.Error("a fenced request counts as executed")
+	discarded := s.apply(codec.Entry{Term: 2, Request: codec.Request{Gateway: 9, Counter: 6}, Command: &engine.SetVal{ID: seqID, State: sequence.State{LastValue: 60}}})
+	if !discarded.Discarded || s.setval(codec.Request{Gateway: 9, Counter: 6}, 70).Repeated {
+		t.Error("a discarded request counts as executed")
 	}
 }
 

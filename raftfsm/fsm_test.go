@@ -197,19 +197,19 @@ func putNew(t *testing.T, term uint64) []byte {
 	return b
 }
 
-func TestFence(t *testing.T) {
+func TestEntryFromAnotherTerm(t *testing.T) {
 	f := New("c")
 	r := &recorder{t: t, f: f}
 	f.Observe(r)
 	got := f.Apply(&raft.Log{Index: 5, Term: 3, Data: putNew(t, 2)}).(Response)
-	if !got.Fenced || len(got.Result.Effects) != 0 || f.Catalog().NextOID() != engine.FirstNormalObjectID || len(r.indexes) != 0 {
-		t.Errorf("an entry from another term returned %+v, want it fenced with no effect", got)
+	if !got.Discarded || len(got.Result.Effects) != 0 || f.Catalog().NextOID() != engine.FirstNormalObjectID || len(r.indexes) != 0 {
+		t.Errorf("an entry from another term returned %+v, want it discarded with no effect", got)
 	}
 	if f.Applied() != 5 {
-		t.Error("the applied index did not advance past the fenced entry")
+		t.Error("the applied index did not advance past the discarded entry")
 	}
 	got = f.Apply(&raft.Log{Index: 6, Term: 3, Data: putNew(t, 3)}).(Response)
-	if got.Fenced || got.Index != 6 || len(got.Result.Effects) != 1 || len(r.indexes) != 1 {
+	if got.Discarded || got.Index != 6 || len(got.Result.Effects) != 1 || len(r.indexes) != 1 {
 		t.Errorf("an entry from the current term returned %+v, want it executed", got)
 	}
 	if _, pos, ok := f.Sequence(engine.SequenceID{Database: 5, Sequence: 16384}); !ok || pos.Serial != 6 {

@@ -238,7 +238,8 @@ func (f *FSM) recordRemoval(index uint64, node string) {
 	}
 	var list []codec.OfflineChange
 	for _, c := range f.state.Offline.Unconfirmed {
-		if removal.Seconds = max(removal.Seconds, c.Seconds); c.Node != node {
+		removal.Seconds = max(removal.Seconds, c.Seconds)
+		if c.Node != node {
 			list = append(list, c)
 		}
 	}

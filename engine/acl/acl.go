@@ -134,8 +134,8 @@ func Valid(k Kind) Privileges {
 type Item struct {
 	Grantee OID // may be Public
 	Grantor OID
-	// Held is the set of granted privileges. Option is the subset that was granted WITH GRANT OPTION.
-	Held, Option Privileges
+	// Granted is the set of privileges. Option is the subset that was granted WITH GRANT OPTION.
+	Granted, Option Privileges
 }
 
 // ACL is the access control list of an object. A nil ACL means the default privileges (see the package comment).
@@ -149,12 +149,12 @@ type ACL []Item
 func Default(k Kind, owner OID) ACL {
 	a := ACL{}
 	if public := kinds[k].public; public != None {
-		a = append(a, Item{Grantee: Public, Grantor: owner, Held: public})
+		a = append(a, Item{Grantee: Public, Grantor: owner, Granted: public})
 	}
 	if k == Column {
 		return a // the owner's privileges on a column come from its table
 	}
-	return append(a, Item{Grantee: owner, Grantor: owner, Held: kinds[k].all})
+	return append(a, Item{Grantee: owner, Grantor: owner, Granted: kinds[k].all})
 }
 
 // Or returns the list itself or, if the list is nil, the default ACL for an object of the given kind and owner.
@@ -197,7 +197,7 @@ func (i Item) Format(name func(OID) string) string {
 	}
 	b.WriteByte('=')
 	for bit := range len(letters) {
-		if p := Privileges(1) << bit; i.Held&p != 0 {
+		if p := Privileges(1) << bit; i.Granted&p != 0 {
 			b.WriteByte(letters[bit])
 			if i.Option&p != 0 {
 				b.WriteByte('*')

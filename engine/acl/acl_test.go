@@ -36,7 +36,7 @@ func TestFormat(t *testing.T) {
 	for name, want := range map[string]string{
 		"a_1": "a_1=r*w/a_1", "A": "A=r*w/A", "a b": `"a b"=r*w/"a b"`, `q"`: `"q"""=r*w/"q"""`, "é": `"é"=r*w/"é"`,
 	} {
-		i := Item{Grantee: 1, Grantor: 1, Held: Select | Update, Option: Select}
+		i := Item{Grantee: 1, Grantor: 1, Granted: Select | Update, Option: Select}
 		if got := i.Format(func(OID) string { return name }); got != want {
 			t.Errorf("%s, not %s", got, want)
 		}

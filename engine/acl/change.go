@@ -39,7 +39,7 @@ type Change struct {
 func (a ACL) Apply(roles Roles, owner OID, c Change) (ACL, error) {
 	item := Item{Grantee: c.Grantee, Grantor: c.Grantor}
 	if !c.Revoke || !c.Option {
-		item.Held = c.Privileges
+		item.Granted = c.Privileges
 	}
 	if c.Revoke || c.Option {
 		item.Option = c.Privileges
@@ -64,14 +64,14 @@ func (a ACL) update(roles Roles, owner OID, mod Item, revoke, cascade bool) (ACL
 	}
 	before := next[i].Option
 	if revoke {
-		next[i].Held &^= mod.Held
+		next[i].Granted &^= mod.Granted
 		next[i].Option &^= mod.Option
 	} else {
-		next[i].Held |= mod.Held
+		next[i].Granted |= mod.Granted
 		next[i].Option |= mod.Option
 	}
 	lost := before &^ next[i].Option
-	if next[i].Held == None && next[i].Option == None {
+	if next[i].Granted == None && next[i].Option == None {
 		next = slices.Delete(next, i, i+1)
 	}
 	if lost == None {
@@ -89,7 +89,7 @@ func (a ACL) revokeDependent(roles Roles, owner, grantee OID, lost Privileges, c
 	// The role may still have the option from another grantor.
 	lost &^= a.options(roles, owner, grantee, lost)
 	for lost != None {
-		i := slices.IndexFunc(a, func(x Item) bool { return x.Grantor == grantee && x.Held&lost != 0 })
+		i := slices.IndexFunc(a, func(x Item) bool { return x.Grantor == grantee && x.Granted&lost != 0 })
 		if i < 0 {
 			break
 		}
@@ -98,7 +98,7 @@ func (a ACL) revokeDependent(roles Roles, owner, grantee OID, lost Privileges, c
 				WithHint("Use CASCADE to revoke them too.")
 		}
 		var err error
-		if a, err = a.update(roles, owner, Item{Grantee: a[i].Grantee, Grantor: grantee, Held: lost, Option: lost}, true, true); err != nil {
+		if a, err = a.update(roles, owner, Item{Grantee: a[i].Grantee, Grantor: grantee, Granted: lost, Option: lost}, true, true); err != nil {
 			return nil, err
 		}
 	}
@@ -150,7 +150,7 @@ func (a ACL) NewOwner(old, owner OID) ACL {
 			next = append(next, i)
 			continue
 		}
-		next[same].Held |= i.Held
+		next[same].Granted |= i.Granted
 		next[same].Option |= i.Option
 	}
 	return next

@@ -6,12 +6,12 @@ package acl
 func (a ACL) Has(roles Roles, role OID, want Privileges) (have Privileges) {
 	for _, i := range a {
 		if i.Grantee == Public || i.Grantee == role {
-			have |= i.Held & want
+			have |= i.Granted & want
 		}
 	}
 	for _, i := range a {
-		if i.Held&want&^have != 0 && i.Grantee != Public && roles.Inherits(role, i.Grantee) {
-			have |= i.Held & want
+		if i.Granted&want&^have != 0 && i.Grantee != Public && roles.Inherits(role, i.Grantee) {
+			have |= i.Granted & want
 		}
 	}
 	return have

@@ -79,9 +79,9 @@ func (a *Allocator) rejectStalePositions(owner uint64, c *engine.Commit) *engine
 			continue // The sequence has never been used on this node.
 		}
 		s.mu.Lock()
-		held := s.locker == owner
+		granted := s.locker == owner
 		s.mu.Unlock()
-		if held {
+		if granted {
 			continue
 		}
 		if writes == nil {

@@ -12,13 +12,13 @@ import (
 
 // crowd makes n sessions wait for one lock, and then passes the lock to each in turn. It returns the number of
 // blockers that deadlock searches examined.
-func crowd(t *testing.T, n int, exclusive, holding bool) uint64 {
+func crowd(t *testing.T, n int, exclusive, uncovered bool) uint64 {
 	t.Helper()
 	a := startedForLocks()
 	defer a.Stop()
 	var done []chan error
 	for owner := range uint64(n + 1) {
-		if holding { // Each session also holds a lock that another one is waiting for.
+		if uncovered { // Each session also holds a lock that another one is waiting for.
 			ended(t, lockAsync(t.Context(), a, owner, 1000+owner, true), "own lock")
 			if owner > 0 {
 				lockAsync(t.Context(), a, uint64(n)+owner, 1000+owner, true)

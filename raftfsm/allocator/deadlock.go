@@ -75,7 +75,7 @@ func (l *locks) breakCycle(cycle []link) wait {
 // that blocks nobody cannot be part of a deadlock, so the deadlock search can be skipped. Most waiting sessions
 // block nobody, which makes joining a long lock queue cheap.
 func (l *locks) mayBlockOthers(owner uint64) bool {
-	if len(l.held[owner]) > 0 {
+	if len(l.granted[owner]) > 0 {
 		return true
 	}
 	for k := range l.owned[owner] {

@@ -96,8 +96,8 @@ func (s *Sequence) checkIssued(b sequence.Block) {
 	switch {
 	case l.precedes(boundaryOf(s.replicated), end):
 		s.breached(invariant.WithinReservation, "allocated %d to %d, but the reservation ends at %v", b.First, b.Last, boundaryOf(s.replicated))
-	case s.hold != nil && l.precedes(s.hold.reach, end):
-		s.breached(invariant.WithinMargin, "allocated %d to %d, but a restore could continue from %v", b.First, b.Last, s.hold.reach)
+	case s.margin != nil && l.precedes(s.margin.reach, end):
+		s.breached(invariant.WithinMargin, "allocated %d to %d, but a restore could continue from %v", b.First, b.Last, s.margin.reach)
 	case l.precedes(start, l.received()), l.precedes(end, start):
 		s.breached(invariant.NeverBack, "allocated %d to %d, but clients have received values up to %v", b.First, b.Last, l.received())
 	}

@@ -17,7 +17,7 @@ import (
 type taggedLock struct {
 	tag      engine.LockTag
 	holders  map[uint64]tagHold
-	held     [engine.LockModeCount]int32 // Number of holders in each mode.
+	granted  [engine.LockModeCount]int32 // Number of holders in each mode.
 	queue    []*tagWaiter
 	next     uint32 // For a table, the next row number to assign; 0 if none has been assigned.
 	numbered bool   // This leader has assigned row numbers for the table.
@@ -206,7 +206,7 @@ func (l *locks) acquire(w *tagWaiter, tag engine.LockTag, r TagRequest) (*tagWai
 func (k *taggedLock) compatible(w *tagWaiter) bool {
 	own := k.holders[w.owner].modes()
 	for i, mode := range w.modes.Conflicts().Each {
-		if k.held[i] > 1 || k.held[i] == 1 && own&mode == 0 {
+		if k.granted[i] > 1 || k.granted[i] == 1 && own&mode == 0 {
 			return false
 		}
 	}
@@ -227,10 +227,10 @@ func blockedByQueue(w *tagWaiter, before []*tagWaiter) bool {
 // lock's holders.
 func (l *locks) setHold(k *taggedLock, owner uint64, h tagHold) {
 	for i := range k.holders[owner].modes().Each {
-		k.held[i]--
+		k.granted[i]--
 	}
 	for i := range h.modes().Each {
-		k.held[i]++
+		k.granted[i]++
 	}
 	own := l.owned[owner]
 	if h == (tagHold{}) {

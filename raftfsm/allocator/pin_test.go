@@ -11,7 +11,7 @@ import (
 )
 
 func TestUnmoved(t *testing.T) {
-	h := HeldSequence{At: engine.Position{Epoch: 3, State: sequence.State{LastValue: 7}}}
+	h := LockedSequence{At: engine.Position{Epoch: 3, State: sequence.State{LastValue: 7}}}
 	for name, c := range map[string]struct {
 		change func(*engine.Position)
 		want   bool
@@ -28,11 +28,11 @@ func TestUnmoved(t *testing.T) {
 	}
 }
 
-func holdSequence(t *testing.T, s *Sequence, owner uint64) HeldSequence {
+func holdSequence(t *testing.T, s *Sequence, owner uint64) LockedSequence {
 	t.Helper()
 	at, err := s.a.Lock(bounded(t), owner, s.id)
 	must.OK(t, err)
-	return HeldSequence{ID: s.id, At: at}
+	return LockedSequence{ID: s.id, At: at}
 }
 
 // TestPinChecksSequenceLock locks a sequence for session 1, runs some steps, and then pins the lock.
@@ -69,7 +69,7 @@ func TestPinChecksSequenceLock(t *testing.T) {
 			for _, step := range c.steps {
 				steps[step]()
 			}
-			unpin, err := l.a.Pin(Held{Owner: 1, Sequences: []HeldSequence{h}}, nil)
+			unpin, err := l.a.Pin(Locks{Owner: 1, Sequences: []LockedSequence{h}}, nil)
 			if !errors.Is(err, c.want) {
 				t.Errorf("after %q, Pin returned %v, want %v", c.steps, err, c.want)
 			}
@@ -83,19 +83,19 @@ func TestPinChecksSequenceLock(t *testing.T) {
 func TestPinDelaysUnlock(t *testing.T) {
 	l := newFakeLog(t, 0, nil)
 	s, unlocked := l.create("s", nil), l.create("unlocked", nil)
-	held := holdSequence(t, s, 1)
-	pin := func(want error, list ...HeldSequence) func(uint64) {
+	granted := holdSequence(t, s, 1)
+	pin := func(want error, list ...LockedSequence) func(uint64) {
 		t.Helper()
-		unpin, err := l.a.Pin(Held{Owner: 1, Sequences: list}, nil)
+		unpin, err := l.a.Pin(Locks{Owner: 1, Sequences: list}, nil)
 		if !errors.Is(err, want) {
 			t.Fatalf("Pin returned %v, want %v", err, want)
 		}
 		return unpin
 	}
-	pin(ErrLocksLost, held, HeldSequence{ID: unlocked.id}) // This must leave no pin behind.
-	first, second := pin(nil, held), pin(nil, held)
+	pin(ErrLocksLost, granted, LockedSequence{ID: unlocked.id}) // This must leave no pin behind.
+	first, second := pin(nil, granted), pin(nil, granted)
 	l.a.Unlock(1)
-	pin(ErrLocksLost, held)
+	pin(ErrLocksLost, granted)
 	if first(0); s.lockedBy.Load() != 1 {
 		t.Error("the lock was released while a command relied on it")
 	}

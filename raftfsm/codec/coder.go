@@ -123,7 +123,8 @@ func (c *coder) advanceSlowly() {
 	for c.pos < c.end {
 		b := c.buf[c.pos:c.end]
 		var tag, size int
-		if c.number, c.typ, tag = protowire.ConsumeTag(b); tag < 0 {
+		c.number, c.typ, tag = protowire.ConsumeTag(b)
+		if tag < 0 {
 			c.fail(errMalformed)
 			return
 		}
@@ -144,7 +145,8 @@ func (c *coder) advanceSlowly() {
 			c.fail(errMalformed)
 			return
 		}
-		if c.pos += tag + size; c.number < skippableField {
+		c.pos += tag + size
+		if c.number < skippableField {
 			return
 		}
 	}
@@ -249,7 +251,8 @@ func natural(c *coder, n protowire.Number, v *int) {
 func signed[T ~int | ~int16 | ~int32 | ~int64](c *coder, n protowire.Number, v *T) {
 	if c.number == n {
 		x := protowire.DecodeZigZag(c.value)
-		if *v = T(x); c.typ == protowire.VarintType && int64(*v) != x {
+		*v = T(x)
+		if c.typ == protowire.VarintType && int64(*v) != x {
 			c.reject(fmt.Errorf("number %d is out of range", x))
 			return
 		}

@@ -135,7 +135,7 @@ func someDatabase() *engine.DatabaseInfo {
 
 // everyObject returns one object of each kind except sequences, with every field set.
 func everyObject() []engine.Write {
-	some := acl.ACL{{Grantee: 16385, Grantor: 10, Held: acl.Usage | acl.Create, Option: acl.Create}}
+	some := acl.ACL{{Grantee: 16385, Grantor: 10, Granted: acl.Usage | acl.Create, Option: acl.Create}}
 	var writes []engine.Write
 	for _, o := range []engine.Object{
 		&engine.Role{OID: 16385, Name: "r", Superuser: true, Inherit: true, CreateRole: true, CreateDB: true, CanLogin: true, Replication: true,

@@ -254,7 +254,7 @@ func hasOptions(o engine.Object) bool {
 }
 
 func grantsMaintain(a acl.ACL) bool {
-	return slices.ContainsFunc(a, func(i acl.Item) bool { return i.Held&acl.Maintain != 0 })
+	return slices.ContainsFunc(a, func(i acl.Item) bool { return i.Granted&acl.Maintain != 0 })
 }
 
 // writesOptions reports whether an entry writes an object that requires engine.OptionsFormat.

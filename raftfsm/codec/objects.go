@@ -48,7 +48,7 @@ func privileges(c *coder, n protowire.Number, a *acl.ACL) {
 func (c *coder) aclItem(o *acl.Item) {
 	unsigned(c, 1, &o.Grantee)
 	unsigned(c, 2, &o.Grantor)
-	unsigned(c, 3, &o.Held)
+	unsigned(c, 3, &o.Granted)
 	unsigned(c, 4, &o.Option)
 }
 

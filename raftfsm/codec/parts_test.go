@@ -97,7 +97,7 @@ func (w *world) change(rng *rand.Rand, database engine.OID) {
 	case 6:
 		a := &engine.DefaultACL{OID: w.next(), Role: engine.BootstrapSuperuser, Kind: 'S', ACL: acl.ACL{}}
 		if old, there := d.DefaultACL(a.Role, 0, a.Kind); there {
-			a.OID, a.Version, a.ACL = old.OID, old.Version, append(slices.Clone(old.ACL), acl.Item{Held: acl.Usage})
+			a.OID, a.Version, a.ACL = old.OID, old.Version, append(slices.Clone(old.ACL), acl.Item{Granted: acl.Usage})
 		}
 		err = tx.Put(a)
 	case 7:
@@ -111,7 +111,7 @@ func (w *world) change(rng *rand.Rand, database engine.OID) {
 	case 8:
 		for _, s := range list { // change every sequence at once
 			next := *s
-			next.ACL = acl.ACL{{Grantee: acl.Public, Grantor: engine.BootstrapSuperuser, Held: acl.Usage}}
+			next.ACL = acl.ACL{{Grantee: acl.Public, Grantor: engine.BootstrapSuperuser, Granted: acl.Usage}}
 			if err == nil {
 				err = tx.Put(&next)
 			}

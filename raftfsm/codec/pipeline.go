@@ -50,12 +50,14 @@ func (f *pipeline) put(to *engine.Restore, x decoded) error {
 		go f.restore(to)
 	}
 	x.record = f.record
-	if f.batch = append(f.batch, x); len(f.batch) < pipelineBatch {
+	f.batch = append(f.batch, x)
+	if len(f.batch) < pipelineBatch {
 		return nil
 	}
 	f.full <- f.batch
 	var more bool
-	if f.batch, more = <-f.empty; !more {
+	f.batch, more = <-f.empty
+	if !more {
 		return errRestoreFailed
 	}
 	return nil

@@ -26,7 +26,8 @@ func (g *Guard) leaderFingerprint(at EntryID) (f peer.Fingerprint, ok bool) {
 
 // followerFingerprint returns the fingerprint at a committed entry of the current leader's term.
 func (g *Guard) followerFingerprint(ctx context.Context, at EntryID) (f peer.Fingerprint, ok bool) {
-	if f.Hash, ok = g.hashAt(ctx, at); ok {
+	f.Hash, ok = g.hashAt(ctx, at)
+	if ok {
 		f.Members, ok = g.membersAt(at)
 	}
 	return f, ok
@@ -111,7 +112,8 @@ func (s *storedMembers) read(r Replica, fsm *raftfsm.FSM) (raftfsm.Configuration
 	if err != nil || failed != nil {
 		return raftfsm.Configuration{}, false
 	}
-	if found.snapshot = snapshot.ID; snapshot.Index >= found.Index {
+	found.snapshot = snapshot.ID
+	if snapshot.Index >= found.Index {
 		found.Configuration = raftfsm.Configuration{Index: snapshot.ConfigurationIndex, Servers: snapshot.Configuration.Servers}
 	}
 	for index := last; index > max(applied, snapshot.Index); index-- {

@@ -86,7 +86,8 @@ func (g *Guard) awaitQuorum(ctx context.Context, barrier EntryID) error {
 	for g.config.Replica.Leads(barrier.Term) {
 		votes := map[deviation]int{{}: 1}
 		for _, o := range latest {
-			if votes[o.deviation]++; votes[o.deviation] >= quorum && o.deviation != (deviation{}) {
+			votes[o.deviation]++
+			if votes[o.deviation] >= quorum && o.deviation != (deviation{}) {
 				g.update(func() {
 					g.differs, g.differsAt, g.dispute = fmt.Sprintf("this node's data differs from that of a quorum at Raft log entry %d", o.index), o.index, ""
 				})
@@ -100,7 +101,8 @@ func (g *Guard) awaitQuorum(ctx context.Context, barrier EntryID) error {
 		select {
 		case o := <-opinions:
 			g.hear(barrier.Term, o)
-			if latest[o.node] = o; o.abstains {
+			latest[o.node] = o
+			if o.abstains {
 				delete(latest, o.node)
 			}
 		case <-tick.C:
@@ -163,7 +165,8 @@ func (g *Guard) ask(ctx context.Context, timeout time.Duration, barrier EntryID,
 		return opinion{}, err
 	}
 	o := opinion{node: reply.Node, index: at.Index, abstains: reply.Differs}
-	if o.hash = reply.Fingerprint.Hash - own.Hash; reply.Fingerprint.Members != own.Members {
+	o.hash = reply.Fingerprint.Hash - own.Hash
+	if reply.Fingerprint.Members != own.Members {
 		o.members = "other: " + reply.Fingerprint.Members
 	}
 	o.difference = g.compared(o.node, at.Index, o.deviation == deviation{}, reply.Differs)

@@ -192,7 +192,7 @@ func (b *Backend) commitRecords(list []usage.Taken) error {
 		if len(writes) == 0 {
 			continue
 		}
-		result, err := b.node.Execute(ctx, codec.Request{}, allocator.Held{}, &engine.Commit{Database: database, Writes: writes})
+		result, err := b.node.Execute(ctx, codec.Request{}, allocator.Locks{}, &engine.Commit{Database: database, Writes: writes})
 		if err != nil {
 			return err
 		}

@@ -93,7 +93,7 @@ func newCluster(t testing.TB, nodes int, f *faults) *fakeCluster {
 		n := &fakeNode{c: c, i: i, fsm: raftfsm.New("c"), knows: -1, changed: make(chan struct{}), responses: map[uint64]chan raftfsm.Response{}}
 		n.allocator = allocator.New(allocator.Config{Source: n.fsm, PrelogMax: 1 << 16,
 			Propose: func(ctx context.Context, cmd engine.Command) (engine.Result, error) {
-				return n.Execute(ctx, codec.Request{}, allocator.Held{}, cmd)
+				return n.Execute(ctx, codec.Request{}, allocator.Locks{}, cmd)
 			},
 			Now: func() time.Duration { return time.Since(c.start) }})
 		n.fsm.Observe(fakeObserver{n.allocator, n})
@@ -226,7 +226,7 @@ func (n *fakeNode) apply() {
 }
 
 // propose appends a command to the log if the session still holds its locks.
-func (n *fakeNode) propose(id codec.Request, h allocator.Held, cmd engine.Command) (raftfsm.Response, error) {
+func (n *fakeNode) propose(id codec.Request, h allocator.Locks, cmd engine.Command) (raftfsm.Response, error) {
 	unpin, err := n.allocator.Pin(h, cmd)
 	if err == allocator.ErrLocksLost {
 		r, err := n.log(codec.Entry{Request: id, Command: allocator.Rejected(cmd)})
@@ -278,13 +278,13 @@ func (n *fakeNode) log(e codec.Entry) (none raftfsm.Response, _ error) {
 }
 
 // Execute implements Node.
-func (n *fakeNode) Execute(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (engine.Result, error) {
+func (n *fakeNode) Execute(ctx context.Context, id codec.Request, h allocator.Locks, c engine.Command) (engine.Result, error) {
 	r, _, err := n.Change(ctx, id, h, c)
 	return r, err
 }
 
 // Change implements Node.
-func (n *fakeNode) Change(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (r engine.Result, w codec.OfflineWait, err error) {
+func (n *fakeNode) Change(ctx context.Context, id codec.Request, h allocator.Locks, c engine.Command) (r engine.Result, w codec.OfflineWait, err error) {
 	propose := func(c engine.Command) (engine.Result, error) {
 		response, err := n.propose(id, h, c)
 		w = response.Offline
@@ -301,7 +301,7 @@ func (n *fakeNode) Change(ctx context.Context, id codec.Request, h allocator.Hel
 	return r, w, err
 }
 
-func (n *fakeNode) CheckLocks(_ context.Context, h allocator.Held) error {
+func (n *fakeNode) CheckLocks(_ context.Context, h allocator.Locks) error {
 	unpin, err := n.allocator.Pin(h, nil)
 	if err == nil {
 		unpin(0)

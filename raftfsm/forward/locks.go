@@ -124,14 +124,14 @@ func (l *locks) had(owner uint64, id engine.SequenceID) bool {
 }
 
 // sequences lists the sequences that a session has locked, ordered by OID.
-func (l *locks) sequences(owner uint64) (list []allocator.HeldSequence) {
+func (l *locks) sequences(owner uint64) (list []allocator.LockedSequence) {
 	l.mu.Lock()
 	taken := l.taken[owner] // Only the session itself changes this inner map, so it can be read after the mutex is released.
 	l.mu.Unlock()
 	for id, x := range taken {
-		list = append(list, allocator.HeldSequence{ID: id, At: x.at, Reclaimed: x.reclaimed})
+		list = append(list, allocator.LockedSequence{ID: id, At: x.at, Reclaimed: x.reclaimed})
 	}
-	slices.SortFunc(list, func(a, b allocator.HeldSequence) int { return cmp.Compare(a.ID.Sequence, b.ID.Sequence) })
+	slices.SortFunc(list, func(a, b allocator.LockedSequence) int { return cmp.Compare(a.ID.Sequence, b.ID.Sequence) })
 	return list
 }
 

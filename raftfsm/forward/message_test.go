@@ -37,8 +37,8 @@ func someRequests() map[byte]request {
 	m := map[byte]request{kindWorkers: workers, kindNext: next, kindSetVal: entry, kindCommit: entry, kindBranch: entry, kindDropDB: entry, kindReport: entry, kindOIDs: oids,
 		kindLockTag: tagged, kindRenewTags: tagged, kindUnlockTag: tagged, kindLockRows: rows}
 	execute, reclaimed := entry, q
-	execute.held = allocator.Held{Top: 9, Tags: []allocator.HeldTag{{Tag: tagged.tags[0].tag, Exclusive: true}},
-		Sequences: []allocator.HeldSequence{{ID: someID, At: engine.Position{Epoch: 3, Serial: 4}, Reclaimed: true}}}
+	execute.locks = allocator.Locks{Top: 9, Tags: []allocator.LockedTag{{Tag: tagged.tags[0].tag, Exclusive: true}},
+		Sequences: []allocator.LockedSequence{{ID: someID, At: engine.Position{Epoch: 3, Serial: 4}, Reclaimed: true}}}
 	reclaimed.node = "n1"
 	m[kindExecute], m[kindReclaimed], m[kindAllocate] = execute, reclaimed, entry
 	m[kindExpect], m[kindOfflineLease], m[kindOfflineWait], m[kindTopUp] = entry, entry, entry, entry

@@ -86,9 +86,9 @@ type Node interface {
 	Workers(context.Context, engine.OID, engine.WorkerRequest) ([]engine.LeasedID, error)
 	// Execute proposes a session's command, provided that the session still holds the listed locks. The state
 	// machine executes each request ID at most once.
-	Execute(context.Context, codec.Request, allocator.Held, engine.Command) (engine.Result, error)
+	Execute(context.Context, codec.Request, allocator.Locks, engine.Command) (engine.Result, error)
 	// CheckLocks returns allocator.ErrLocksLost unless the session still holds the listed locks.
-	CheckLocks(context.Context, allocator.Held) error
+	CheckLocks(context.Context, allocator.Locks) error
 	Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error)
 	AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error
 	Unlock(owner uint64)

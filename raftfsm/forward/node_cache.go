@@ -132,7 +132,8 @@ func (s *Sequence) takeCached(p cachePolicy, owner, epoch, n uint64) (sequence.B
 		invariant.Broken(invariant.WithinReservation, "sequence %v: the node cache has the values %+v, but the leader granted %+v",
 			s.id, head, first.granted)
 	}
-	if first.Block = rest; !more {
+	first.Block = rest
+	if !more {
 		k.blocks = slices.Delete(k.blocks, 0, 1)
 	}
 	k.left, k.lastOwner = k.left-n, owner

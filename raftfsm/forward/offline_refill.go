@@ -134,7 +134,8 @@ func (s *Sequence) planTopUp() topUp {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	t := topUp{id: s.id, serial: k.serial}
-	if t.Target = s.target(); k.epoch >= s.Epoch() {
+	t.Target = s.target()
+	if k.epoch >= s.Epoch() {
 		t.Have = k.left
 	}
 	t.Waiting = k.offline.waiting > 0 && t.Have == 0
@@ -147,7 +148,8 @@ func (s *Sequence) finishTopUp(t *topUp) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	o := k.offline
-	if o.blocked = f.Err == allocator.ErrBlocked; f.Err == nil {
+	o.blocked = f.Err == allocator.ErrBlocked
+	if f.Err == nil {
 		o.limit, o.limitAt, o.epoch = t.limit, s.b.node.Now(), max(f.Epoch, s.Epoch())
 	}
 	// The values stay valid if the leader has changed in the meantime. Every direct fetch increments k.serial, even on the

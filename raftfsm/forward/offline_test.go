@@ -337,7 +337,7 @@ func TestOfflineSequenceIsLocked(t *testing.T) {
 			if _, err := leader.backend.Lock(t.Context(), 7, s.id); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := leader.Execute(t.Context(), codec.Request{}, allocator.Held{}, &engine.Recheck{}); err != nil {
+			if _, err := leader.Execute(t.Context(), codec.Request{}, allocator.Locks{}, &engine.Recheck{}); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
@@ -439,8 +439,8 @@ func TestManyOfflineSequences(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(15 * time.Second)
-		if calls, _ := commit(nil, 10*time.Second); calls != 0 || len(b.reporter.held()) != 0 || b.ServesOffline() {
-			t.Errorf("%d requests and %d caches after the drop", calls, len(b.reporter.held()))
+		if calls, _ := commit(nil, 10*time.Second); calls != 0 || len(b.reporter.unused()) != 0 || b.ServesOffline() {
+			t.Errorf("%d requests and %d caches after the drop", calls, len(b.reporter.unused()))
 		}
 	})
 }

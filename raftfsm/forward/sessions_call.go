@@ -73,7 +73,8 @@ func (s *Sessions) call(to Member, kind byte, q request) *directCall {
 		defer cancel()
 		answer, err := s.b.dial(to.Addr).Call(ctx, kind, q.encode(kind))
 		s.endCall(to, err != nil && time.Since(began) >= listTimeout)
-		if c.err = err; err == nil {
+		c.err = err
+		if err == nil {
 			c.body, c.err = bodyOf(answer)
 		}
 	}()
@@ -132,7 +133,8 @@ func (s *Sessions) endCall(to Member, timedOut bool) {
 	defer s.mu.Unlock()
 	load := s.load[to.ID]
 	load.calls--
-	if load.unresponsiveUntil = (time.Time{}); timedOut {
+	load.unresponsiveUntil = (time.Time{})
+	if timedOut {
 		load.unresponsiveUntil = time.Now().Add(unresponsiveFor)
 	}
 }

@@ -57,9 +57,9 @@ func (g *tagGrant) live(now time.Duration, r *route) bool {
 
 // tagLocks tracks the advisory locks that the sessions on this node hold.
 type tagLocks struct {
-	mu    sync.Mutex
-	held  map[uint32]map[ownedTag]*tagGrant // Keyed by session.
-	round chan struct{}                     // Non-nil while a renewal is in progress; closed when it finishes.
+	mu      sync.Mutex
+	granted map[uint32]map[ownedTag]*tagGrant // Keyed by session.
+	round   chan struct{}                     // Non-nil while a renewal is in progress; closed when it finishes.
 	// Wakes the maintainTags goroutine after a leader change or when the locks are due for renewal.
 	wake chan struct{}
 	soon bool // A timer is already set to start a renewal within lockRenewInterval.
@@ -119,10 +119,10 @@ func (b *Backend) addTag(tag ownedTag, g *tagGrant) bool {
 	if g.until-b.node.Now() < lockLifetime-lockRenewInterval || g.from != b.route.Load() {
 		return false
 	}
-	if k.held[tag.owner] == nil {
-		k.held[tag.owner] = map[ownedTag]*tagGrant{}
+	if k.granted[tag.owner] == nil {
+		k.granted[tag.owner] = map[ownedTag]*tagGrant{}
 	}
-	k.held[tag.owner][tag] = g
+	k.granted[tag.owner][tag] = g
 	if !k.soon {
 		k.soon = true
 		time.AfterFunc(lockRenewInterval, func() {
@@ -137,16 +137,16 @@ func (b *Backend) addTag(tag ownedTag, g *tagGrant) bool {
 
 // heldTags returns the advisory locks of a session. It fails if one was lost or has expired. The "overdue" result
 // is true if a lock was not renewed in time but may still be valid. The caller must then ask the leader.
-func (b *Backend) heldTags(owner uint32) (list []allocator.HeldTag, overdue bool, err error) {
+func (b *Backend) heldTags(owner uint32) (list []allocator.LockedTag, overdue bool, err error) {
 	var expired []ownedTag
 	b.tags.mu.Lock()
-	if held := b.tags.held[owner]; len(held) > 0 {
+	if granted := b.tags.granted[owner]; len(granted) > 0 {
 		now, r := b.node.Now(), b.route.Load()
-		for tag, g := range held {
+		for tag, g := range granted {
 			if !g.live(now, r) {
 				expired = append(expired, tag)
 			}
-			list, overdue = append(list, allocator.HeldTag{Tag: tag.tag, Exclusive: tag.exclusive}), overdue || now >= g.until
+			list, overdue = append(list, allocator.LockedTag{Tag: tag.tag, Exclusive: tag.exclusive}), overdue || now >= g.until
 		}
 	}
 	b.tags.mu.Unlock()
@@ -162,11 +162,11 @@ func (b *Backend) heldTags(owner uint32) (list []allocator.HeldTag, overdue bool
 func (b *Backend) UnlockTag(owner uint64, tag engine.LockTag, exclusive bool) {
 	k := ownedTag{uint32(owner), tag, exclusive}
 	b.tags.mu.Lock()
-	g, round := b.tags.held[k.owner][k], b.tags.round
+	g, round := b.tags.granted[k.owner][k], b.tags.round
 	expired := g != nil && !g.lost && !g.live(b.node.Now(), b.route.Load())
-	delete(b.tags.held[k.owner], k)
-	if len(b.tags.held[k.owner]) == 0 {
-		delete(b.tags.held, k.owner)
+	delete(b.tags.granted[k.owner], k)
+	if len(b.tags.granted[k.owner]) == 0 {
+		delete(b.tags.granted, k.owner)
 	}
 	b.tags.mu.Unlock()
 	if expired {
@@ -204,8 +204,8 @@ func (k *tagLocks) signal() {
 // where returns the advisory locks that satisfy the given predicate. It omits locks that are marked as lost. k.mu
 // must be held.
 func (k *tagLocks) where(match func(*tagGrant) bool) (list []ownedTag) {
-	for _, held := range k.held {
-		for tag, g := range held {
+	for _, granted := range k.granted {
+		for tag, g := range granted {
 			if !g.lost && match(g) {
 				list = append(list, tag)
 			}
@@ -219,7 +219,7 @@ func (k *tagLocks) where(match func(*tagGrant) bool) (list []ownedTag) {
 func (k *tagLocks) lose(list []ownedTag) {
 	for _, tag := range list {
 		k.mu.Lock()
-		g := k.held[tag.owner][tag]
+		g := k.granted[tag.owner][tag]
 		first := g != nil && !g.lost
 		if first {
 			g.lost = true
@@ -237,7 +237,7 @@ func (b *Backend) maintainTags() {
 	var reported *route
 	for {
 		r := b.route.Load()
-		held, err := b.renewAllTags(r)
+		granted, err := b.renewAllTags(r)
 		if err == nil && r != reported {
 			if err = b.reportReclaimed(b.ctx, r); err == nil {
 				reported = r
@@ -245,9 +245,9 @@ func (b *Backend) maintainTags() {
 		}
 		wait := lockRenewInterval
 		switch {
-		case err != nil && (held || r.hasLeader()):
+		case err != nil && (granted || r.hasLeader()):
 			wait = retryEvery
-		case !held:
+		case !granted:
 			wait = time.Hour // Sleep until a session acquires a lock or the leader changes.
 		}
 		timer := time.NewTimer(wait)
@@ -264,7 +264,7 @@ func (b *Backend) maintainTags() {
 
 // renewAllTags renews all advisory locks of this node's sessions, and reports whether there are any. If the renewal
 // fails, the locks whose leases have expired are marked as lost.
-func (b *Backend) renewAllTags(r *route) (held bool, err error) {
+func (b *Backend) renewAllTags(r *route) (granted bool, err error) {
 	k, now := &b.tags, b.node.Now()
 	limit := lockRenewInterval
 	k.mu.Lock()
@@ -308,7 +308,7 @@ func (b *Backend) renewTags(r *route, list []ownedTag, limit time.Duration) erro
 	b.tags.mu.Lock()
 	now := b.node.Now()
 	for i, tag := range list {
-		switch g := b.tags.held[tag.owner][tag]; {
+		switch g := b.tags.granted[tag.owner][tag]; {
 		case g == nil:
 		case kept[i] && g.live(now, r):
 			g.from, g.until = r, asked+lockLifetime
@@ -324,8 +324,8 @@ func (b *Backend) renewTags(r *route, list []ownedTag, limit time.Duration) erro
 // reclaimTags asks a new leader to grant a session's advisory locks again after a failover, without waiting for the
 // next periodic renewal.
 func (b *Backend) reclaimTags(ctx context.Context, owner uint64) error {
-	held, _, err := b.heldTags(uint32(owner))
-	for some := range slices.Chunk(held, maxTags) {
+	granted, _, err := b.heldTags(uint32(owner))
+	for some := range slices.Chunk(granted, maxTags) {
 		list := make([]ownedTag, len(some))
 		for i, k := range some {
 			list[i] = ownedTag{uint32(owner), k.Tag, k.Exclusive}

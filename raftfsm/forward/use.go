@@ -122,8 +122,8 @@ func (r *reporter) addCached(s *Sequence) {
 	}
 }
 
-// held returns the number of values in each non-empty node cache.
-func (r *reporter) held() (list []usage.Skip) {
+// unused returns the number of values in each non-empty node cache.
+func (r *reporter) unused() (list []usage.Skip) {
 	r.mu.Lock()
 	if r.order == nil {
 		r.order = slices.Collect(maps.Keys(r.cached))
@@ -213,7 +213,7 @@ func (b *Backend) withdrawReport() {
 // leader.
 func (b *Backend) countUses() {
 	b.usage.Count(b.node.Uses)
-	b.usage.SetOwnCaches(b.gateway, b.reporter.held())
+	b.usage.SetOwnCaches(b.gateway, b.reporter.unused())
 	b.usage.ExpireSilentNodes()
 	if skips := b.reporter.takeSkips(); !b.usage.Unused(skips...) {
 		b.reporter.addSkips(skips...) // Keep them for the next leader.
@@ -268,7 +268,7 @@ func (b *Backend) report(stop context.Context, r *route, last bool) error {
 		m.last.Taken, m.queuedEnd, more = b.usage.Queued()
 		m.last.Number++
 	}
-	m.last.Life, m.last.Serial, m.last.Held, m.last.Last = m.life, m.serial, m.held(), last || more
+	m.last.Life, m.last.Serial, m.last.Cached, m.last.Last = m.life, m.serial, m.unused(), last || more
 	body, err := json.Marshal(&m.last)
 	if err != nil {
 		return err

@@ -98,7 +98,8 @@ func (t *Ticket[T]) Await(ctx context.Context, stop <-chan struct{}) bool {
 // queue completes with the given error. A ticket in flight gets that error only if the sender returns it to the queue.
 func (t *Ticket[T]) Cancel(cause error) {
 	t.queue.mu.Lock()
-	if t.canceled = cause; t.queue.remove(t) {
+	t.canceled = cause
+	if t.queue.remove(t) {
 		t.complete(cause)
 	}
 	t.queue.mu.Unlock()

@@ -66,7 +66,7 @@ func TestMistakesAreFound(t *testing.T) {
 		"released while serving":         {terms: 2, requests: 3, releases: 1, mistakes: mistakes{releaseWhileServing: true}},
 		"prefetch":                       {terms: 1, requests: 3, mistakes: mistakes{prefetch: true}},
 		"range kept over setval":         {terms: 1, requests: 3, sets: 1, mistakes: mistakes{keepRange: true}},
-		"no fence":                       {terms: 3, requests: 3, sets: 1, mistakes: mistakes{noFence: true}},
+		"no check of the term":           {terms: 3, requests: 3, sets: 1, mistakes: mistakes{noTermCheck: true}},
 		"late waiters served at apply":   {ticks: 2, terms: 2, requests: 3, mistakes: mistakes{lateWaiters: true}},
 		"only the last lease counts":     {ticks: 1, terms: 2, requests: 3, renewals: 1, mistakes: mistakes{lastLeaseOnly: true}},
 		"short lease of a snapshot":      {ticks: 1, terms: 2, requests: 3, crashes: 1, renewals: 1, mistakes: mistakes{trustSnapshot: true}},

@@ -96,7 +96,7 @@ type state struct {
 
 type mistakes struct {
 	noLease, noWait, shortWait, ungatedSetval, askedAtApply, earlyAcquire bool
-	releaseWhileServing, prefetch, keepRange, noFence, lateWaiters        bool
+	releaseWhileServing, prefetch, keepRange, noTermCheck, lateWaiters    bool
 	lastLeaseOnly, trustSnapshot                                          bool
 }
 
@@ -191,7 +191,7 @@ func (s *state) takeProposal(n int8) modelEntry {
 
 // commit appends an entry to the log in the given term.
 func (m *model) commit(s *state, e modelEntry, term int8) {
-	e.void = e.term != term && !m.noFence
+	e.void = e.term != term && !m.noTermCheck
 	s.log[s.logged] = e
 	s.logged++
 }
@@ -291,7 +291,7 @@ func (m *model) applyAt(s state, n int8) {
 		m.add(t, "%d refuses %+v", n, e)
 		return
 	}
-	mine := e.node == n && x.phase == serving && (x.term == e.term || m.noFence)
+	mine := e.node == n && x.phase == serving && (x.term == e.term || m.noTermCheck)
 	if e.kind == reserveEntry || e.kind == leaseEntry {
 		t.seen[n] = e.asked - e.shorter // Assume the earliest possible time of receipt, which is the worst case.
 		if before.holder == after.holder && !before.released && !m.lastLeaseOnly {

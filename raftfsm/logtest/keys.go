@@ -86,7 +86,8 @@ func (g *Generator) allocate(known []*engine.Sequence) engine.Command {
 	for range 1 + g.rng.IntN(3) {
 		call := engine.KeyCall{ID: g.pick(known), Keys: []string{g.key()}}
 		call.ID.Database = databases[g.rng.IntN(len(databases))]
-		if call.Idempotent = g.rng.IntN(2) == 0; call.Idempotent {
+		call.Idempotent = g.rng.IntN(2) == 0
+		if call.Idempotent {
 			call.Request = fmt.Sprint(g.rng.IntN(3))
 		}
 		for i := g.rng.IntN(5); i > 0 && !call.Idempotent; i-- {

@@ -73,7 +73,7 @@ func (g *Generator) acl() acl.ACL {
 	a := acl.ACL{}
 	for range g.rng.IntN(3) {
 		held := acl.Privileges(g.rng.IntN(1 << 14))
-		a = append(a, acl.Item{Grantee: g.role(), Grantor: g.role(), Held: held, Option: held & acl.Privileges(g.rng.IntN(1<<14))})
+		a = append(a, acl.Item{Grantee: g.role(), Grantor: g.role(), Granted: held, Option: held & acl.Privileges(g.rng.IntN(1<<14))})
 	}
 	return a
 }

@@ -66,7 +66,7 @@ func TestUnsafeCommandsAreRejected(t *testing.T) {
 		read, _ = n.Replicated(id)
 		advance := &engine.SetVal{ID: id, State: sequence.State{LastValue: 100, IsCalled: true}, Seen: read.Serial}
 		for want := int64(101); want <= 102; want++ {
-			r, err := n.Execute(t.Context(), codec.Request{Gateway: 1, Counter: 1}, allocator.Held{}, advance)
+			r, err := n.Execute(t.Context(), codec.Request{Gateway: 1, Counter: 1}, allocator.Locks{}, advance)
 			if got := next(t, n.Sequence(id)); err != nil || r.Err != nil || got != want {
 				t.Errorf("format %d: got %v, %v, and then the value %d, want %d", format, r.Err, err, got, want)
 			}

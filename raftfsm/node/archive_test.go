@@ -93,7 +93,7 @@ func TestRetryWaitsForTheArchive(t *testing.T) {
 		leader.config.Archive.Store.(*memstore.Faulty).OnAppend.Store(&slow)
 		attempt := func() {
 			id, c := codec.Request{Gateway: 77, Counter: 1}, &engine.Commit{Database: engine.PostgresDatabase}
-			if _, err := n.Execute(t.Context(), id, allocator.Held{}, c); err != nil {
+			if _, err := n.Execute(t.Context(), id, allocator.Locks{}, c); err != nil {
 				t.Error(err)
 			}
 		}

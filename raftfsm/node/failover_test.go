@@ -220,7 +220,7 @@ func TestJoinFromSnapshot(t *testing.T) {
 		id := create(t, n, "s", nil)
 		request := codec.Request{Gateway: 77, Counter: 1}
 		set := &engine.SetVal{ID: id, State: sequence.State{LastValue: 500, IsCalled: true}}
-		first, err := n.Execute(t.Context(), request, allocator.Held{}, set)
+		first, err := n.Execute(t.Context(), request, allocator.Locks{}, set)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -250,7 +250,7 @@ func TestJoinFromSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		eventually(t, "the new node serves", joined.Serving)
-		again, err := joined.Execute(t.Context(), request, allocator.Held{}, set)
+		again, err := joined.Execute(t.Context(), request, allocator.Locks{}, set)
 		if err != nil || again.Effects[0] != first.Effects[0] {
 			t.Errorf("the retry returned %+v, %v; want the first result %+v", again, err, first)
 		}

@@ -138,7 +138,8 @@ func (n *Node) probeLeader(id, addr string, self bool) leaderProbe {
 	switch {
 	case peer.Answered(err):
 		// An error means that the leader's release does not support the request.
-		if r.answered = time.Now(); r.complaint == "" {
+		r.answered = time.Now()
+		if r.complaint == "" {
 			r.served = r.answered
 		}
 	case id == last.leader:

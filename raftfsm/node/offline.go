@@ -31,7 +31,8 @@ func (n *Node) IssueOfflineLease(ctx context.Context, q offline.Request) (offlin
 	}
 	r := n.offline.Request(q)
 	r.Index, _ = n.invalidations.last()
-	if r.Index = max(r.Index, n.fsm.Offline().Latest); r.Index > q.Applied && q.Node != n.identity.Node {
+	r.Index = max(r.Index, n.fsm.Offline().Latest)
+	if r.Index > q.Applied && q.Node != n.identity.Node {
 		n.Announce(r.Index)
 	}
 	if err := n.confirmTerm(ctx, term); err != nil {

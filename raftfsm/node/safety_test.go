@@ -101,10 +101,10 @@ func TestChangeNeedsItsLocks(t *testing.T) {
 	at, err := n.Lock(t.Context(), me, id)
 	must(t, err)
 	n.Unlock(me)
-	for name, held := range map[string]allocator.Held{
+	for name, held := range map[string]allocator.Locks{
 		"row":      {Owner: me, Top: 1},
-		"advisory": {Owner: me, Tags: []allocator.HeldTag{{Tag: engine.LockTag{Class: engine.LockAdvisory, Number: 1}}}},
-		"sequence": {Owner: me, Sequences: []allocator.HeldSequence{{ID: id, At: at}}},
+		"advisory": {Owner: me, Tags: []allocator.LockedTag{{Tag: engine.LockTag{Class: engine.LockAdvisory, Number: 1}}}},
+		"sequence": {Owner: me, Sequences: []allocator.LockedSequence{{ID: id, At: at}}},
 	} {
 		def, _, _ := n.fsm.Sequence(id)
 		drop := &engine.Commit{Database: id.Database, Writes: []engine.Write{&engine.DropSequence{OID: id.Sequence, Expect: def.Version}}}

@@ -83,7 +83,8 @@ func (c *raftConn) Write(b []byte) (int, error) {
 // Transport.SendingUntil returns. The first bytes of a message do not extend it, because the socket buffer accepts
 // them even if the peer is unreachable.
 func (c *raftConn) moved(bytes int) {
-	if c.sent += bytes; c.sent > 2*minWindow {
+	c.sent += bytes
+	if c.sent > 2*minWindow {
 		c.layer.sending.Store(time.Now().Add(min(c.timeout, maxStall) + MaxTransitTime(c.sent)).UnixNano())
 	}
 }

@@ -43,7 +43,8 @@ func Ordered(h Handler) Handler {
 			case conn.serial < other.serial:
 				conn.end()
 			case conn.serial > other.serial:
-				if newest[from.NodeID] = conn; known {
+				newest[from.NodeID] = conn
+				if known {
 					other.end()
 				}
 			}

@@ -72,7 +72,8 @@ func Listen(c Config) (*Transport, error) {
 		return nil, fmt.Errorf("could not open the cluster port: %w", err)
 	}
 	at, isTCP := l.Addr().(*net.TCPAddr)
-	if t.addr = c.Advertise; t.addr == "" && isTCP {
+	t.addr = c.Advertise
+	if t.addr == "" && isTCP {
 		t.addr = at.String()
 	}
 	switch {

@@ -172,7 +172,7 @@ func (*memorySink) Close() error  { return nil }
 var _ io.WriteCloser = (*memorySink)(nil)
 
 func (x *executed) count(l *raft.Log, e *codec.Entry, r raftfsm.Response) {
-	if r.Fenced || r.Repeated || r.Result.Err != nil {
+	if r.Discarded || r.Repeated || r.Result.Err != nil {
 		return
 	}
 	if e.Join != 0 {

@@ -83,7 +83,7 @@ func TestFocused(t *testing.T) {
 		options
 	}{
 		{"leader-lease", options{faults: zombies, adjust: quick}},
-		{"term-fence", options{faults: relapses, adjust: brief}},
+		{"term-check", options{faults: relapses, adjust: brief}},
 		{"cache-leases", options{faults: zombies, adjust: caching}},
 		{"lost-sequence-locks", options{faults: resets, adjust: redefining}},
 		{"locked-caches", options{faults: calm, adjust: redefiningAlone}},

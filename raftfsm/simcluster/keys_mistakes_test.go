@@ -69,7 +69,7 @@ type faultyNode struct {
 }
 
 // Execute implements forward.Node.
-func (n *faultyNode) Execute(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (engine.Result, error) {
+func (n *faultyNode) Execute(ctx context.Context, id codec.Request, h allocator.Locks, c engine.Command) (engine.Result, error) {
 	a, ok := c.(*engine.Allocate)
 	switch {
 	case !ok:
@@ -108,7 +108,7 @@ func (n *faultyNode) storeLater(ctx context.Context, id codec.Request, a *engine
 			calls[i].Request, calls[i].Idempotent = "", false
 		}
 	}
-	r, err := n.Node.Execute(ctx, id, allocator.Held{}, &engine.Allocate{Calls: calls})
+	r, err := n.Node.Execute(ctx, id, allocator.Locks{}, &engine.Allocate{Calls: calls})
 	if err != nil || r.Err != nil {
 		return r, err
 	}

@@ -270,7 +270,7 @@ func (n *nemesis) relay() {
 	n.note("relay is over")
 }
 
-// relapse delays a leader's proposals until it has lost leadership and regained it. The term fence exists for this
+// relapse delays a leader's proposals until it has lost leadership and regained it. The check of the term exists for this
 // case.
 func (n *nemesis) relapse() {
 	first := n.c.leader()

@@ -93,8 +93,8 @@ type Report struct {
 	Names map[uint32]engine.Holder `json:",omitempty"`
 	// Skips counts values that were allocated to the node or its sessions and then discarded.
 	Skips []Skip `json:",omitempty"`
-	// Held counts the unused values in the node cache, per sequence.
-	Held []Skip `json:",omitempty"`
+	// Cached counts the unused values in the node cache, per sequence.
+	Cached []Skip `json:"Held,omitempty"`
 	// Taken holds the records of which sessions allocated which values, for sequences with the allocation audit
 	// enabled.
 	Taken []Taken `json:",omitempty"`
@@ -141,7 +141,7 @@ func (t *Table) AcceptReport(gateway uint64, r *Report) bool {
 		}
 	}
 	if r.Number == t.reports[gateway] {
-		t.setNodeCaches(gateway, r.Held)
+		t.setNodeCaches(gateway, r.Cached)
 	}
 	return true
 }

@@ -19,8 +19,8 @@ type nodeCache struct {
 // Most of these entries belong to processes that have exited.
 const maxLostCaches = 8
 
-// held returns the total number of unused values in the caches of nodes that are still reporting.
-func (r *row) held() (n int64) {
+// unused returns the total number of unused values in the caches of nodes that are still reporting.
+func (r *row) unused() (n int64) {
 	for _, s := range r.NodeCaches {
 		if !s.Lost {
 			n += s.Count
@@ -84,7 +84,7 @@ func (t *Table) setNodeCaches(gateway uint64, list []Skip) {
 		return
 	}
 	// A node may cache thousands of idle sequences. If it lists the same sequences as before, visit only the changes.
-	if last, ok := t.held[gateway]; ok && slices.EqualFunc(last, list, func(a, b Skip) bool { return a.ID == b.ID }) {
+	if last, ok := t.lastLists[gateway]; ok && slices.EqualFunc(last, list, func(a, b Skip) bool { return a.ID == b.ID }) {
 		for i, s := range list {
 			if s != last[i] {
 				last[i] = s
@@ -93,7 +93,7 @@ func (t *Table) setNodeCaches(gateway uint64, list []Skip) {
 		}
 		return
 	}
-	t.held[gateway] = slices.Clone(list)
+	t.lastLists[gateway] = slices.Clone(list)
 	counts := map[engine.SequenceID]int64{}
 	for _, id := range t.cached[gateway] {
 		counts[id] = 0
@@ -103,7 +103,7 @@ func (t *Table) setNodeCaches(gateway uint64, list []Skip) {
 		counts[s.ID] = int64(s.Count)
 		t.cached[gateway] = append(t.cached[gateway], s.ID)
 		if t.rows[s.ID] == nil {
-			delete(t.held, gateway) // The next report must set this count again.
+			delete(t.lastLists, gateway) // The next report must set this count again.
 		}
 	}
 	for id, n := range counts {
@@ -136,7 +136,7 @@ func (t *Table) ExpireSilentNodes() {
 		}
 	}
 	for _, gateway := range late {
-		delete(t.held, gateway)
+		delete(t.lastLists, gateway)
 		for _, id := range t.cached[gateway] {
 			if e := t.rows[id]; e != nil {
 				t.setNodeCache(id, nodeCache{gateway, e.Value.(*row).cacheOf(gateway).Count, true})

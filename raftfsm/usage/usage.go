@@ -55,7 +55,7 @@ type Table struct {
 	handedOver []Taken
 	deferred   []Skip                         // counts of skipped values that were not reported before a shutdown; see Table.Defer
 	cached     map[uint64][]engine.SequenceID // for each node process, the sequences that have values in its node cache
-	held       map[uint64][]Skip              // for each node process, its last list of cached values, if the rows still match that list
+	lastLists  map[uint64][]Skip              // for each node process, its last list of cached values, if the rows still match that list
 	state      Source                         // the replicated state; set by Table.Begin
 
 	polls longPolls
@@ -82,7 +82,7 @@ var spans = [...]float64{60, 3600, 24 * 3600}
 func New() *Table {
 	return &Table{date: time.Now, life: rand.Uint64(), rows: map[engine.SequenceID]*list.Element{},
 		unnamed: map[uint64][]*row{}, reports: map[uint64]uint64{}, cached: map[uint64][]engine.SequenceID{},
-		held: map[uint64][]Skip{}}
+		lastLists: map[uint64][]Skip{}}
 }
 
 // Source provides read access to the replicated state.
@@ -125,7 +125,7 @@ func (t *Table) Begin(cluster string, state Source, released bool) *Gap {
 	clear(t.unnamed)
 	clear(t.reports)
 	clear(t.cached)
-	clear(t.held)
+	clear(t.lastLists)
 	for id, e := range t.rows {
 		r := e.Value.(*row)
 		seq, pos, ok := state.Sequence(id)
@@ -293,7 +293,7 @@ func (t *Table) add(r *row) *list.Element {
 		oldest := t.order.Back()
 		t.order.Remove(oldest)
 		delete(t.rows, oldest.Value.(*row).ID)
-		clear(t.held)
+		clear(t.lastLists)
 	}
 	e := t.order.PushFront(r)
 	t.rows[r.ID] = e
@@ -402,7 +402,7 @@ func (t *Table) List(database engine.OID) []engine.SequenceUse {
 	for e := t.order.Front(); e != nil; e = e.Next() {
 		if r := e.Value.(*row); database == 0 || r.ID.Database == database {
 			shown := *r
-			shown.Values = max(0, r.Values-r.held())
+			shown.Values = max(0, r.Values-r.unused())
 			shown.Estimated = r.Estimated || slices.ContainsFunc(r.NodeCaches, func(s nodeCache) bool { return s.Lost })
 			shown.rates(now)
 			shown.includeKeys(now)

@@ -196,14 +196,14 @@ func TestNodeCache(t *testing.T) {
 			t.Errorf("%s: %+v", what, u)
 		}
 	}
-	table.AcceptReport(100, &Report{Number: 1, Held: []Skip{{ID: id, Count: 30}}})
+	table.AcceptReport(100, &Report{Number: 1, Cached: []Skip{{ID: id, Count: 30}}})
 	table.polls.last = map[uint64]longPoll{100: {at: time.Now()}}
 	table.ExpireSilentNodes()
 	check("it reports", 10, 0)
 	table.polls.last[100] = longPoll{at: time.Now().Add(-2 * silentAfter)}
 	table.ExpireSilentNodes()
 	check("it is gone", 10, 30)
-	table.AcceptReport(100, &Report{Number: 2, Held: []Skip{{ID: id, Count: 20}}})
+	table.AcceptReport(100, &Report{Number: 2, Cached: []Skip{{ID: id, Count: 20}}})
 	check("it is back", 20, 0)
 	table.AcceptReport(100, &Report{Number: 3})
 	check("all is given", 40, 0)
@@ -214,14 +214,14 @@ func TestNodeCache(t *testing.T) {
 func TestNodeCacheSurvivesFailover(t *testing.T) {
 	table := begin(0)
 	draw(table, 64, 64, 1<<32)
-	table.AcceptReport(100, &Report{Number: 1, Held: []Skip{{ID: id, Count: 30}}})
-	table.AcceptReport(200, &Report{Number: 1, Held: []Skip{{ID: id, Count: 27}}})
+	table.AcceptReport(100, &Report{Number: 1, Cached: []Skip{{ID: id, Count: 30}}})
+	table.AcceptReport(200, &Report{Number: 1, Cached: []Skip{{ID: id, Count: 27}}})
 	for i := range uint64(3) { // Gateway 200 died with the first leader. Gateway 100 uses one value under each new leader.
 		next := New()
 		copied(t, table, next)
 		table = next
 		table.Begin("c", state(at(64)), false)
-		table.AcceptReport(100, &Report{Number: 2 + i, Held: []Skip{{ID: id, Count: 29 - i}}})
+		table.AcceptReport(100, &Report{Number: 2 + i, Cached: []Skip{{ID: id, Count: 29 - i}}})
 		if u := one(t, table); u.Values != int64(8+i) || u.Skipped[engine.SkippedByNode] != 27 {
 			t.Errorf("successor %d: %+v", i+1, u)
 		}

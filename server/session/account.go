@@ -201,7 +201,7 @@ func (o connOwner) BeforeWait(buffered int) {
 	o.s.yieldCPU()
 	if a := o.s.memory.Load(); a != nil && buffered >= largeOutput {
 		if a.output = int64(buffered); a.writer != nil {
-			a.output = max(0, a.output-a.writer.Held()) // The writer pays for a large row.
+			a.output = max(0, a.output-a.writer.Charged()) // The writer pays for a large row.
 		}
 		a.Record(o.s.footprint())
 	}

@@ -13,20 +13,20 @@ import (
 
 // A change is visible to sessions before it is archived. A client that learned of it could use a number that a restore
 // returns again. A statement therefore notes the log index of everything that it reads, and its results, notices and
-// error are held until that index is archived. A successful commit ends the wait, because it follows those changes in
+// error are pending until that index is archived. A successful commit ends the wait, because it follows those changes in
 // the Raft log and has been archived itself.
 //
 // Statistics note nothing, so that clients can monitor during an outage. For DDL, see redefinition.go.
 
-// heldOutput is the state of a statement that has read an unarchived change.
-type heldOutput struct {
+// unarchivedOutput is the state of a statement that has read an unarchived change.
+type unarchivedOutput struct {
 	index    uint64          // Log index to wait for, or 0 once it is archived.
 	messages []byte          // Encoded messages that the connection has not received yet.
 	err      *sqlstate.Error // The reason that a wait failed. All further output is discarded, and the statement must fail.
 }
 
-// maxHeld is the number of bytes of results after which a statement waits instead of holding more.
-const maxHeld = 8 << 10
+// maxPending is the number of bytes of results after which a statement waits instead of buffering more.
+const maxPending = 8 << 10
 
 // hasArchive reports whether the cluster is attached to an archive.
 func (s *state) hasArchive() bool { return s.backend.Archived() != math.MaxUint64 }
@@ -36,10 +36,10 @@ func (s *state) noteRead(index uint64) {
 	if index == 0 || index <= s.backend.Archived() {
 		return
 	}
-	if s.held == nil {
-		s.held = &heldOutput{}
+	if s.pending == nil {
+		s.pending = &unarchivedOutput{}
 	}
-	s.held.index = max(s.held.index, index)
+	s.pending.index = max(s.pending.index, index)
 }
 
 // readRows returns a table's committed rows in c. Every read that can reach a client must use it.
@@ -103,9 +103,9 @@ func (s *state) watchDDL() (done func(error)) {
 
 // IgnoreReads implements query.Session.
 func (e evaluator) IgnoreReads() (end func()) {
-	held := e.s.held
-	e.s.held = nil
-	return func() { e.s.held = held }
+	pending := e.s.pending
+	e.s.pending = nil
+	return func() { e.s.pending = pending }
 }
 
 // PositionArchived implements query.Session.
@@ -128,17 +128,17 @@ func (s *state) awaitArchived(index uint64) error {
 	return nil
 }
 
-// heldError returns the error of the statement's failed wait, or nil.
-func (s *state) heldError() error {
-	if s.held == nil || s.held.err == nil {
+// archiveError returns the error of the statement's failed wait, or nil.
+func (s *state) archiveError() error {
+	if s.pending == nil || s.pending.err == nil {
 		return nil
 	}
-	return s.held.err
+	return s.pending.err
 }
 
-// releaseHeld waits until the statement's reads are archived, and passes its held messages to the connection.
-func (s *Session) releaseHeld() error {
-	h := s.held
+// releaseOutput waits until the statement's reads are archived, and passes its pending messages to the connection.
+func (s *Session) releaseOutput() error {
+	h := s.pending
 	if h == nil {
 		return nil
 	}
@@ -148,25 +148,25 @@ func (s *Session) releaseHeld() error {
 	if h.err != nil {
 		return h.err
 	}
-	if s.held = nil; len(h.messages) > 0 {
+	if s.pending = nil; len(h.messages) > 0 {
 		s.conn.SetOutput(append(s.conn.Output(len(h.messages)), h.messages...))
 	}
 	return nil
 }
 
-// endHeld is called with the result of a message whose statement has read an unarchived change. It returns the error to
+// endPending is called with the result of a message whose statement has read an unarchived change. It returns the error to
 // report instead.
-func (s *Session) endHeld(err error) error {
-	h := s.held
+func (s *Session) endPending(err error) error {
+	h := s.pending
 	switch {
 	case err != nil && outranksArchive(s.clientError(err)):
 	case err == nil && h.err == nil && len(h.messages) == 0: // Parse, Bind and Describe return no data.
 	case err == nil && h.err == nil && s.commitsNext():
 		return nil
-	case s.releaseHeld() != nil:
+	case s.releaseOutput() != nil:
 		err = h.err
 	}
-	if s.held = nil; err != nil {
+	if s.pending = nil; err != nil {
 		s.markOpenResults(h.index)
 	}
 	return err
@@ -199,15 +199,15 @@ func (s *Session) commitsNext() bool {
 // results is the destination of every message that depends on what a statement has read.
 type results struct{ s *Session }
 
-// Send sends or holds a message. After a failed wait, which heldError reports, it discards the message.
+// Send sends or buffers a message. After a failed wait, which archiveError reports, it discards the message.
 func (r results) Send(msg pgproto3.BackendMessage) {
-	if h := r.s.held; h == nil || !h.hold(msg) && r.s.releaseHeld() == nil {
+	if h := r.s.pending; h == nil || !h.add(msg) && r.s.releaseOutput() == nil {
 		r.s.conn.Send(msg)
 	}
 }
 
-// hold appends a message if there is room, and reports whether it did.
-func (h *heldOutput) hold(msg pgproto3.BackendMessage) bool {
+// add appends a message if there is room, and reports whether it did.
+func (h *unarchivedOutput) add(msg pgproto3.BackendMessage) bool {
 	size := len(h.messages)
 	switch m := msg.(type) {
 	case *pgproto3.CopyData:
@@ -217,7 +217,7 @@ func (h *heldOutput) hold(msg pgproto3.BackendMessage) bool {
 			size += len(v)
 		}
 	}
-	if size > maxHeld {
+	if size > maxPending {
 		return false
 	}
 	messages, err := msg.Encode(h.messages)

@@ -131,7 +131,7 @@ func TestUnarchivedChangesStayHidden(t *testing.T) {
 	branch.onlyFails(query("table plain"), "58030")
 }
 
-func TestHeldOutputIsComplete(t *testing.T) {
+func TestPendingOutputIsComplete(t *testing.T) {
 	b, c := startLagging(t)
 	behind := b.Archived()
 	for _, form := range bothProtocols {

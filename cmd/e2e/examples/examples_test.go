@@ -156,7 +156,7 @@ const samplePage = "## One\n\n    seqd help \\\n      serve\n\n1. A list\n   ite
 
 func TestNotesMustFitThePage(t *testing.T) {
 	var texts []string
-	for _, b := range blocksOf(samplePage) {
+	for _, b := range blocks(samplePage) {
 		texts = append(texts, b.text)
 	}
 	if want := []string{"seqd help \\\n  serve\n", "seqd version\n", "f()\n", "a: b\n"}; !slices.Equal(texts, want) {

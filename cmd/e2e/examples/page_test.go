@@ -35,8 +35,8 @@ var (
 
 func indentation(line string) int { return len(line) - len(strings.TrimLeft(line, " ")) }
 
-// blocksOf returns the fenced and indented code blocks of a Markdown text, including those in lists.
-func blocksOf(markdown string) (blocks []*block) {
+// blocks returns the fenced and indented code blocks of a Markdown text, including those in lists.
+func blocks(markdown string) (blocks []*block) {
 	lines := strings.Split(markdown, "\n")
 	heading, made, margin := "", false, 0 // The margin is the indentation of the current list item's text.
 	for i := 0; i < len(lines); i++ {
@@ -89,7 +89,7 @@ var (
 
 // parsePage applies notes to a page. It fails if a note is outdated, or if a block is not accounted for.
 func parsePage(markdown, notes string) (*page, error) {
-	p := &page{blocks: blocksOf(markdown)}
+	p := &page{blocks: blocks(markdown)}
 	var problems []error
 	selected, wholePage := p.blocks, true
 	for line := range strings.Lines(continuation.ReplaceAllString(comment.ReplaceAllString(notes, ""), "\x00")) {

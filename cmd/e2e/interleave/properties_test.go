@@ -130,7 +130,7 @@ func describe(catalog *engine.Catalog, db *engine.Database, seq *engine.Sequence
 	for _, item := range seq.ACL {
 		role, ok := catalog.RoleByOID(item.Grantee)
 		for name, privilege := range map[string]acl.Privileges{"USAGE": acl.Usage, "SELECT": acl.Select, "UPDATE": acl.Update} {
-			if ok && slices.Contains(grantees, role.Name) && item.Held&privilege != 0 {
+			if ok && slices.Contains(grantees, role.Name) && item.Granted&privilege != 0 {
 				p[privilegeOf(name, role.Name)] = "yes"
 			}
 		}

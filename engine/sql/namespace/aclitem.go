@@ -74,7 +74,7 @@ func aclModes(s string, item *acl.Item) (rest string, err error) {
 		if !ok {
 			return s, badACLItem(`invalid mode character: must be one of "%s"`, "arwdDxtXUCTcsA")
 		}
-		item.Held, last = item.Held|p, p
+		item.Granted, last = item.Granted|p, p
 	}
 	return s, nil
 }

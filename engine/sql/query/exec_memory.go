@@ -45,7 +45,7 @@ func (r *execution) checkExpanded(v value) error {
 	}
 	if v.Depth() > 0 && size >= budget.Long {
 		// The parts may already be charged, so only the excess needs room.
-		if err := r.memory.Room(max(0, int64(size)-r.memory.Held())); err != nil {
+		if err := r.memory.Room(max(0, int64(size)-r.memory.Charged())); err != nil {
 			return err
 		}
 	}

@@ -85,7 +85,7 @@ func initialPrivileges(env Env) Rows {
 		return noRows
 	}
 	const owner = engine.BootstrapSuperuser
-	list := append(slices.Clone(acl.Default(acl.Relation, owner)), acl.Item{Grantor: owner, Held: keyext.PublicPrivileges})
+	list := append(slices.Clone(acl.Default(acl.Relation, owner)), acl.Item{Grantor: owner, Granted: keyext.PublicPrivileges})
 	return each(keyext.Tables(env.Database(), x), func(row []value, t *engine.Table) {
 		copy(row, []value{oid(t.OID), oid(classCatalog), num(0), char('e'), ACL(env.Catalog(), list)})
 	})

@@ -83,7 +83,8 @@ const syncEvery = 2 << 20
 // Write implements io.Writer.
 func (s *snapshotSink) Write(b []byte) (int, error) {
 	n, err := s.SnapshotSink.Write(b)
-	if s.unsynced += n; err != nil || s.unsynced < syncEvery {
+	s.unsynced += n
+	if err != nil || s.unsynced < syncEvery {
 		return n, err
 	}
 	s.unsynced = 0

@@ -99,7 +99,8 @@ func (d *Disk) SyncTimes() SyncTimes {
 	m.forgetBefore(time.Now().Add(-running - syncWindow)) // A long sync must not push its predecessors out.
 	var slow, sum, total time.Duration
 	for _, s := range m.recent {
-		if t.Longest = max(t.Longest, s.each); s.each >= SlowSync {
+		t.Longest = max(t.Longest, s.each)
+		if s.each >= SlowSync {
 			slow, sum, total = slow+1, sum+s.each, total+s.total
 		}
 	}

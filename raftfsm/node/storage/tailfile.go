@@ -101,7 +101,8 @@ func (d *Dir) openTailed(body seams.Log, hasKey bool, format func() uint64, sync
 }
 
 func (t *tailedLog) setVersion(version int) {
-	if t.version = version; version >= halvesVersion {
+	t.version = version
+	if version >= halvesVersion {
 		t.Divide()
 	}
 }

@@ -188,7 +188,8 @@ func (c *contents) verifyOld(s *logStore, current uint64) error {
 		return err
 	}
 	c.notes = append(c.notes, fmt.Sprintf("%v; no data is lost, because a snapshot covers the damaged Raft log entry", err))
-	if c.first = base + 1; c.first > c.last {
+	c.first = base + 1
+	if c.first > c.last {
 		c.first, c.last = 0, 0
 	}
 	return nil

@@ -40,7 +40,8 @@ func (r *followerProgress) answered(id raft.ServerID, a *raft.AppendEntriesReque
 		r.term, r.nodes = a.Term, map[raft.ServerID]Progress{}
 	}
 	x := r.nodes[id]
-	if x.laterTerm = answer.Term > a.Term; x.laterTerm {
+	x.laterTerm = answer.Term > a.Term
+	if x.laterTerm {
 		r.nodes[id] = x
 		return
 	}

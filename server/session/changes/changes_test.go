@@ -88,7 +88,7 @@ func TestOf(t *testing.T) {
 		}, []string{`privilege change|CREATE|membership of "an` + "\n" + `n" in joe||admin=false grantor=postgres`}},
 		{"GRANT", func(t *testing.T, tx *engine.Tx) {
 			next := *seq(tx)
-			next.ACL = acl.ACL{{Grantee: ann, Grantor: joe, Held: acl.Usage, Option: acl.Usage}}
+			next.ACL = acl.ACL{{Grantee: ann, Grantor: joe, Granted: acl.Usage, Option: acl.Usage}}
 			put(t, tx, &next)
 		}, []string{"privilege change|ALTER|sequence public.orders|acl=default|acl={\"an\nn\"=U*/joe}"}},
 		{"an owner and a name", func(t *testing.T, tx *engine.Tx) {
@@ -108,7 +108,7 @@ func TestOf(t *testing.T) {
 		{"a column's list", func(t *testing.T, tx *engine.Tx) {
 			table, _ := tx.Database().TableByOID(items)
 			next := table.Clone()
-			next.Columns[0].ACL = acl.ACL{{Grantee: acl.Public, Grantor: joe, Held: acl.Select}}
+			next.Columns[0].ACL = acl.ACL{{Grantee: acl.Public, Grantor: joe, Granted: acl.Select}}
 			put(t, tx, next)
 		}, []string{"privilege change|ALTER|table public.items||acl(id)={=r/joe}"}},
 		{"a comment", func(t *testing.T, tx *engine.Tx) {

@@ -41,8 +41,8 @@ func NewWriter(statement Statement, memory *budget.SessionAccount) *Writer {
 	return w
 }
 
-// Held returns the number of bytes that are charged for the row that is being sent.
-func (w *Writer) Held() int64 { return w.memory.Held() }
+// Charged returns the number of bytes that are charged for the row that is being sent.
+func (w *Writer) Charged() int64 { return w.memory.Charged() }
 
 // MaxScratch is the size in bytes of the largest buffer that is kept for the next row.
 const MaxScratch = 64 << 10

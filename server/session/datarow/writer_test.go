@@ -82,13 +82,13 @@ func TestLargeRowIsChargedWhileItIsSent(t *testing.T) {
 		{"over the limit", layoutOf(nil, "LATIN1", pgtypes.Text), 2 * size, 0, true},
 	} {
 		var held int64
-		c := client(func(pgproto3.BackendMessage) { held = w.Held() })
+		c := client(func(pgproto3.BackendMessage) { held = w.Charged() })
 		err := w.Send(c, x.layout, []pgtypes.Value{pgtypes.NewText(strings.Repeat("x", x.size))})
 		if (err != nil) != x.rejected || held/size != x.copies {
 			t.Errorf("%s: %d bytes are charged, want %d copies; error %v", x.name, held, x.copies, err)
 		}
-		if w.Held() != 0 || cap(w.buf) > MaxScratch {
-			t.Errorf("%s: afterward %d bytes are charged, and the buffer has %d", x.name, w.Held(), cap(w.buf))
+		if w.Charged() != 0 || cap(w.buf) > MaxScratch {
+			t.Errorf("%s: afterward %d bytes are charged, and the buffer has %d", x.name, w.Charged(), cap(w.buf))
 		}
 	}
 }

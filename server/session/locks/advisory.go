@@ -9,23 +9,23 @@ import (
 // advisoryLocks tracks a session's advisory locks. The leader knows only whether the session holds a lock. The
 // number of acquisitions and their scope (session or transaction) are tracked here.
 type advisoryLocks struct {
-	held map[heldLock]*advisoryCount // Set.mu must be held to change the map.
+	granted map[advisoryLock]*advisoryCount // Set.mu must be held to change the map.
 	// byTransaction lists the transaction-level locks in acquisition order, so that a rollback to a savepoint can
 	// release the newest ones.
-	byTransaction []heldLock
+	byTransaction []advisoryLock
 }
 
 // all returns the locks that are held. a may be nil.
-func (a *advisoryLocks) all() map[heldLock]*advisoryCount {
+func (a *advisoryLocks) all() map[advisoryLock]*advisoryCount {
 	if a == nil {
 		return nil
 	}
-	return a.held
+	return a.granted
 }
 
 func (a *advisoryLocks) len() int { return len(a.all()) }
 
-type heldLock struct {
+type advisoryLock struct {
 	tag    engine.LockTag
 	shared bool
 }
@@ -45,7 +45,7 @@ const maxAdvisory = 10_000
 // LockAdvisory acquires an advisory lock and reports whether it succeeded. If another session holds the lock, it
 // waits, unless r.Try is set.
 func (s *Set) LockAdvisory(tag engine.LockTag, r query.AdvisoryRequest) (bool, error) {
-	l := heldLock{tag, r.Shared}
+	l := advisoryLock{tag, r.Shared}
 	c := s.advisory.all()[l]
 	if c == nil {
 		if s.advisory.len() >= maxAdvisory {
@@ -56,7 +56,7 @@ func (s *Set) LockAdvisory(tag engine.LockTag, r query.AdvisoryRequest) (bool, e
 		if err != nil || !got {
 			return false, err
 		}
-		c = s.advisory.held[l]
+		c = s.advisory.granted[l]
 	}
 	if !r.Transaction {
 		c.session++
@@ -83,11 +83,11 @@ func (s *Set) lockTag(tag engine.LockTag, exclusive, try bool) (bool, error) {
 }
 
 // addAdvisory records a lock that has just been granted. The caller must hold mu.
-func (s *Set) addAdvisory(l heldLock) {
+func (s *Set) addAdvisory(l advisoryLock) {
 	if s.advisory == nil {
-		s.advisory = &advisoryLocks{held: map[heldLock]*advisoryCount{}}
+		s.advisory = &advisoryLocks{granted: map[advisoryLock]*advisoryCount{}}
 	}
-	s.advisory.held[l] = &advisoryCount{}
+	s.advisory.granted[l] = &advisoryCount{}
 }
 
 // advisoryLost is called when the backend has lost one of the session's advisory locks. It terminates the session,
@@ -99,7 +99,7 @@ func (s *Set) advisoryLost() {
 
 // UnlockAdvisory undoes one session-level acquisition of a lock, and reports whether the session held the lock.
 func (s *Set) UnlockAdvisory(tag engine.LockTag, shared bool) bool {
-	l := heldLock{tag, shared}
+	l := advisoryLock{tag, shared}
 	c := s.advisory.all()[l]
 	if c == nil || c.session == 0 {
 		return false
@@ -110,10 +110,10 @@ func (s *Set) UnlockAdvisory(tag engine.LockTag, shared bool) bool {
 }
 
 // advisoryRelease releases a lock in the backend if neither the session nor the transaction holds it any longer.
-func (s *Set) advisoryRelease(l heldLock, c *advisoryCount) {
+func (s *Set) advisoryRelease(l advisoryLock, c *advisoryCount) {
 	if *c == (advisoryCount{}) {
 		s.mu.Lock()
-		if delete(s.advisory.held, l); len(s.advisory.held) == 0 {
+		if delete(s.advisory.granted, l); len(s.advisory.granted) == 0 {
 			s.advisory = nil // A map does not shrink.
 		}
 		s.mu.Unlock()
@@ -145,7 +145,7 @@ func (s *Set) ReleaseAdvisory(n int) {
 	}
 	list := a.byTransaction
 	for i := len(list) - 1; i >= n; i-- {
-		c := a.held[list[i]]
+		c := a.granted[list[i]]
 		c.transaction = false
 		s.advisoryRelease(list[i], c)
 	}

@@ -8,9 +8,9 @@ import (
 // rowLocks holds a transaction's locks on tables, rows, unique keys and names. Other goroutines read the two maps
 // to build pg_locks, so Set.mu must be held to change them.
 type rowLocks struct {
-	held   map[engine.LockTag]engine.LockModes
-	taken  []takenLock // Locks in acquisition order. The backend keeps them in the same order.
-	tables map[engine.OID]*lockedTable
+	granted map[engine.LockTag]engine.LockModes
+	taken   []takenLock // Locks in acquisition order. The backend keeps them in the same order.
+	tables  map[engine.OID]*lockedTable
 	// coarse is true if some cluster member does not support row locks. The transaction then locks whole tables
 	// exclusively, with Backend.LockTag.
 	coarse bool
@@ -41,7 +41,7 @@ const (
 // rowLocks returns the transaction's lock set, which it creates on first use.
 func (s *Set) rowLocks() *rowLocks {
 	if s.rows == nil {
-		l := &rowLocks{held: map[engine.LockTag]engine.LockModes{}, tables: map[engine.OID]*lockedTable{}, coarse: !s.backend.LocksRows()}
+		l := &rowLocks{granted: map[engine.LockTag]engine.LockModes{}, tables: map[engine.OID]*lockedTable{}, coarse: !s.backend.LocksRows()}
 		s.mu.Lock()
 		s.rows = l
 		s.mu.Unlock()
@@ -67,7 +67,7 @@ func (s *Set) Take(tag engine.LockTag, modes engine.LockModes, try bool) (got bo
 		}
 		modes = engine.Exclusive
 	}
-	before := l.held[tag]
+	before := l.granted[tag]
 	if before.Covers(modes) {
 		return true, nil
 	}
@@ -87,7 +87,7 @@ func (s *Set) Take(tag engine.LockTag, modes engine.LockModes, try bool) (got bo
 	}
 	l.taken = append(l.taken, takenLock{tag, before})
 	s.mu.Lock()
-	l.held[tag] = before | modes
+	l.granted[tag] = before | modes
 	if before == 0 && tag.Class == engine.LockTable {
 		l.tables[engine.OID(tag.Number)] = &lockedTable{}
 	}
@@ -135,9 +135,9 @@ func (s *Set) ReleaseRows(kept int) {
 		if t := l.tables[x.tag.Schema]; t != nil {
 			t.locks--
 		}
-		l.held[x.tag] = x.before
+		l.granted[x.tag] = x.before
 		if x.before == 0 {
-			delete(l.held, x.tag)
+			delete(l.granted, x.tag)
 			if x.tag.Class == engine.LockTable {
 				delete(l.tables, engine.OID(x.tag.Number))
 			}
@@ -146,7 +146,7 @@ func (s *Set) ReleaseRows(kept int) {
 }
 
 // Holds reports whether the transaction has locked a table, row, unique key or name in any mode.
-func (s *Set) Holds(tag engine.LockTag) bool { return s.rows != nil && s.rows.held[tag] != 0 }
+func (s *Set) Holds(tag engine.LockTag) bool { return s.rows != nil && s.rows.granted[tag] != 0 }
 
 // Coarse reports whether the transaction locks whole tables exclusively, because some cluster member does not support
 // row locks.
@@ -167,7 +167,7 @@ func (s *Set) LockWithin(table engine.OID, class engine.LockClass, number uint64
 			return false, err
 		}
 	}
-	if l.held[whole].Covers(engine.Exclusive) {
+	if l.granted[whole].Covers(engine.Exclusive) {
 		return true, nil
 	}
 	return s.Take(engine.LockTag{Class: class, Database: s.database, Schema: table, Number: number}, modes, try)

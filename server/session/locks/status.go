@@ -25,7 +25,7 @@ type Request struct {
 
 // Status returns the pg_locks rows for the locks that the session holds, and the lock that it is waiting for or nil.
 // The rows do not identify the session.
-func (s *Set) Status() (held []query.Lock, wanted *Request) {
+func (s *Set) Status() (granted []query.Lock, wanted *Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.wanted != nil {
@@ -46,7 +46,7 @@ func (s *Set) heldLocks() []query.Lock {
 	}
 	if rows := s.rows; rows != nil {
 		for table := range rows.tables {
-			for _, mode := range rows.held[engine.TableTag(s.database, table)].Each {
+			for _, mode := range rows.granted[engine.TableTag(s.database, table)].Each {
 				list = append(list, s.relationLock(table, mode.String()))
 			}
 		}
@@ -58,7 +58,7 @@ func (s *Set) heldLocks() []query.Lock {
 func (s *Set) Blocks(tag engine.LockTag, modes engine.LockModes) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.rows != nil && s.rows.held[tag]&modes.Conflicts() != 0
+	return s.rows != nil && s.rows.granted[tag]&modes.Conflicts() != 0
 }
 
 // relationLock returns the pg_locks row for a lock on a relation in the session's database.
@@ -105,7 +105,7 @@ func (s *Set) beginWait(l query.Lock, tag engine.LockTag, modes engine.LockModes
 			}
 			s.relations[relationHold{l.Relation, l.Mode}] = struct{}{}
 		default:
-			s.addAdvisory(heldLock{tag, modes == engine.Share})
+			s.addAdvisory(advisoryLock{tag, modes == engine.Share})
 		}
 	}
 }

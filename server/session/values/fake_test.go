@@ -206,7 +206,7 @@ func (s *session) commit() {
 }
 
 func (s *session) forJoe(p acl.Privileges) acl.ACL {
-	return acl.ACL{{Grantee: s.joe.OID, Grantor: engine.BootstrapSuperuser, Held: p}}
+	return acl.ACL{{Grantee: s.joe.OID, Grantor: engine.BootstrapSuperuser, Granted: p}}
 }
 
 func (s *session) create(tx *engine.Tx) (engine.OID, error) {

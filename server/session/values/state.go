@@ -55,7 +55,7 @@ const (
 type privilegeCache struct {
 	role    *engine.Role
 	catalog *engine.Catalog
-	held    acl.Privileges
+	granted acl.Privileges
 }
 
 // take removes and returns up to n cached values.
@@ -256,7 +256,7 @@ func (s *Caller) definition(e *entry) (*engine.Sequence, error) {
 func (s *Caller) checkPrivilege(e *entry, any acl.Privileges) error {
 	role, catalog := s.View.Role, s.View.Catalog
 	known := e.privileges.role == role && e.privileges.catalog == catalog
-	if known && e.privileges.held&any != 0 {
+	if known && e.privileges.granted&any != 0 {
 		return nil
 	}
 	seq, err := s.definition(e)
@@ -265,7 +265,7 @@ func (s *Caller) checkPrivilege(e *entry, any acl.Privileges) error {
 	}
 	access := engine.Access{Catalog: catalog, Database: s.database(catalog)}
 	e.privileges = privilegeCache{role, catalog, access.Has(role.OID, acl.Sequence, seq.Owner, seq.ACL, acl.All(acl.Sequence))}
-	if e.privileges.held&any != 0 {
+	if e.privileges.granted&any != 0 {
 		return nil
 	}
 	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied for sequence %s", seq.Name)

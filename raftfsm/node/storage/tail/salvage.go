@@ -36,7 +36,8 @@ func salvage(body seams.Log, damaged []byte, limits limits) (l *Log, complete bo
 		return nil, false, err
 	}
 	l = New(body)
-	if l.base, err = body.LastIndex(); err != nil || len(stored) != 8 {
+	l.base, err = body.LastIndex()
+	if err != nil || len(stored) != 8 {
 		return l, false, err
 	}
 	// The header may be damaged or belong to another log, so the body's generation selects the records, in every layout.
@@ -63,7 +64,8 @@ func blankDamage(damaged []byte, blocks int) (file []byte, intact []bool) {
 	fill(file, 0, stamp{}, nil)
 	for n := range min(len(intact), len(damaged)/sectorSize) {
 		sector := damaged[n*sectorSize:][:sectorSize]
-		if intact[n] = le.Uint32(sector[checksumAt:]) == checksum(sector, n); intact[n] {
+		intact[n] = le.Uint32(sector[checksumAt:]) == checksum(sector, n)
+		if intact[n] {
 			copy(file[n*sectorSize:], sector)
 		}
 	}

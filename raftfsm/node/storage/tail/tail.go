@@ -127,7 +127,8 @@ func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 	continued := p.continues() && p.active.generation == p.generation && last >= p.last
 	switch {
 	case bytes.Equal(stored, le.AppendUint64(nil, p.generation)):
-		if l.header = p.header; p.active.generation != p.generation {
+		l.header = p.header
+		if p.active.generation != p.generation {
 			l.beginCheckpoint(p.entries[:p.older], p.entries[p.older].Index-1)
 		} else if l.divided {
 			l.repairs = append(l.repairs, blank(file, p.regions(limits.blocks)[1]))
@@ -141,7 +142,8 @@ func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 		return nil, fmt.Errorf("%w: the two are from different data directories or different times", ErrMismatch)
 	}
 	if n := len(p.entries); n > 0 {
-		if l.base = p.entries[0].Index - 1; last < l.base || last > p.entries[n-1].Index {
+		l.base = p.entries[0].Index - 1
+		if last < l.base || last > p.entries[n-1].Index {
 			return nil, fmt.Errorf("%w: it has entries %d to %d, but the rest ends at entry %d", ErrMismatch, l.base+1, p.entries[n-1].Index, last)
 		}
 	}

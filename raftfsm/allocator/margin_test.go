@@ -33,7 +33,7 @@ func (x *overdueArchive) advance(reach int64) {
 	x.log.a.Archived()
 }
 
-func TestHeldValues(t *testing.T) {
+func TestUncoveredValues(t *testing.T) {
 	for name, c := range map[string]struct {
 		meanwhile func(*fakeLog, *Sequence)
 		next      int64
@@ -112,7 +112,7 @@ func release(l *fakeLog, s *Sequence, succeeds bool) {
 func TestValueBeyondMarginStopsTheNode(t *testing.T) {
 	wantStop(t, invariant.WithinMargin, "a restore could continue from 100", func(_ *fakeLog, s *Sequence) {
 		s.mu.Lock()
-		s.hold = &hold{reach: boundary{100, true}}
+		s.margin = &margin{reach: boundary{100, true}}
 		s.mu.Unlock()
 		_, _, _ = s.Next(bounded(t), 1)
 	})

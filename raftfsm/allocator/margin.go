@@ -9,10 +9,10 @@ import (
 	"seqd/raftfsm/archive/attachment"
 )
 
-// With an archive, a reserved value is held until a restore would not return it again. Most values are never held,
+// With an archive, a reserved value is uncovered until a restore would not return it again. Most values never are,
 // because a restore skips a margin.
 //
-// Invariant: the held values are the last ones that are reserved. A sequence reserves no more while it holds any.
+// Invariant: the uncovered values are the last ones that are reserved. A sequence reserves no more while it has any.
 
 // Archive is implemented by archive.Archiver. Only AwaitWrite may block.
 type Archive interface {
@@ -30,52 +30,52 @@ func (noArchive) Cover(engine.SequenceID) (attachment.Cover, bool) { return atta
 func (noArchive) Overdue() *sqlstate.Error                         { return nil }
 func (noArchive) AwaitWrite(context.Context) error                 { return nil }
 
-// hold is the part of a Sequence that exists only with an archive.
-type hold struct {
+// margin is the part of a Sequence that exists only with an archive.
+type margin struct {
 	blocks []sequence.Block
 	reach  boundary // No restore continues before this boundary. Only checkIssued reads it.
 }
 
-func (s *Sequence) holdsValues() bool { return s.hold != nil && len(s.hold.blocks) > 0 }
+func (s *Sequence) hasUncovered() bool { return s.margin != nil && len(s.margin.blocks) > 0 }
 
-// accept adds a newly reserved block to the usable or to the held values. s.mu must be held.
+// accept adds a newly reserved block to the usable or to the uncovered values. s.mu must be held.
 func (s *Sequence) accept(b sequence.Block) {
-	if len(s.ranges) == 0 && !s.holdsValues() {
+	if len(s.ranges) == 0 && !s.hasUncovered() {
 		s.alignTo(b)
 	}
-	if s.hold == nil {
+	if s.margin == nil {
 		if _, attached := s.a.archive.Cover(s.id); !attached {
 			s.install(b)
 			return
 		}
-		s.hold = &hold{reach: startOf(b)}
+		s.margin = &margin{reach: startOf(b)}
 	}
-	s.hold.blocks = append(s.hold.blocks, b)
+	s.margin.blocks = append(s.margin.blocks, b)
 	s.installCovered()
 }
 
-// installCovered makes those held values usable that the archive covers. s.mu must be held, and s.hold must be set.
+// installCovered makes those uncovered values usable that the archive covers. s.mu must be held, and s.hold must be set.
 func (s *Sequence) installCovered() {
-	s.a.holding.Store(s, nil) // This precedes the check, so that a concurrent call of Archived finds the sequence.
-	h := s.hold
+	s.a.uncovered.Store(s, nil) // This precedes the check, so that a concurrent call of Archived finds the sequence.
+	h := s.margin
 	switch c, attached := s.a.archive.Cover(s.id); {
 	case !attached:
 		s.installAllBut(0)
-		s.hold = nil
+		s.margin = nil
 	case c.Epoch == s.epoch.Load() && c.Excess != attachment.Unbounded:
 		s.installAllBut(c.Excess)
 		if reach := boundaryOf(c.Reach); s.ledger.precedes(h.reach, reach) {
 			h.reach = reach
 		}
 	}
-	if !s.holdsValues() {
-		s.a.holding.Delete(s)
+	if !s.hasUncovered() {
+		s.a.uncovered.Delete(s)
 	}
 }
 
-// installAllBut makes the held values usable, except for the given number at their end.
+// installAllBut makes the uncovered values usable, except for the given number at their end.
 func (s *Sequence) installAllBut(excess uint64) {
-	h, total := s.hold, uint64(0)
+	h, total := s.margin, uint64(0)
 	for _, b := range h.blocks {
 		total = addSaturated(total, b.Count())
 	}
@@ -118,16 +118,16 @@ func (s *Sequence) cacheLimit() uint64 {
 }
 
 // Archived must be called whenever the results of Config.Archive may have changed. It serves or fails the requests that
-// wait for held values.
+// wait for uncovered values.
 func (a *Allocator) Archived() {
-	for key := range a.holding.Range {
+	for key := range a.uncovered.Range {
 		s := key.(*Sequence)
 		s.mu.Lock()
-		if s.holdsValues() && s.dropped == nil && s.term != 0 && s.term == a.term.Load() {
+		if s.hasUncovered() && s.dropped == nil && s.term != 0 && s.term == a.term.Load() {
 			s.installCovered()
 			s.serveQueue()
 		} else {
-			a.holding.Delete(s)
+			a.uncovered.Delete(s)
 		}
 		s.mu.Unlock()
 	}
