@@ -46,10 +46,11 @@ func precedes(tip header, s attachment.State) bool {
 	return tip.index <= cmp.Or(s.Since, s.Current.End)
 }
 
-// rival reports whether a copy that is ahead is on another branch: the cluster went on writing to its own copy after that
-// branch had begun. The copy then belongs to a drill or to a cluster that this one has replaced, and proves nothing.
+// rival reports whether a copy that is ahead is on another branch, and so proves nothing. That is so if it belongs to the
+// cluster that this one has replaced, or if this one went on writing to its own copy after the branch had begun, as in a
+// drill.
 func (h history) rival(c candidate) bool {
-	return h.ahead(c) && cmp.Or(c.origin, c.Origin).Differs(h.Origin) && h.wrote > c.began()
+	return h.ahead(c) && cmp.Or(c.origin, c.Origin).Differs(h.Origin) && (c.cluster == h.Replaced || h.wrote > c.began())
 }
 
 // continues reports whether the cluster could go on with a copy.
@@ -57,7 +58,7 @@ func (h history) continues(c candidate) bool { return !h.ahead(c) && (h.owns(c) 
 
 // abandoned reports whether the cluster has moved from a copy to another one, as from an old primary after a failover.
 func (h history) abandoned(c candidate) bool {
-	return h.Attached() && c.native() && c.Origin.Differs(h.Origin) && !c.Origin.After(h.Origin) && c.index < h.Archived
+	return h.Attached() && c.native() && c.Origin.Differs(h.Origin) && !c.Origin.After(h.Origin) && c.index <= h.Archived
 }
 
 // mayReturn reports whether the cluster may use an abandoned copy again, as it must after a drill. The copy that it has
@@ -102,10 +103,12 @@ func (h history) completedBy(v view) history {
 }
 
 // compare orders the copies that the cluster could write to. A later timeline is best if the cluster has written there
-// before. Otherwise it is used only once the cluster's own server is gone, because it may be a drill.
+// before, or if it has the same records as a server that has been down since. Otherwise it may be a drill, and is used only
+// once the cluster's own server is gone.
 func (h history) compare(a, b candidate) int {
 	timeline := func(c candidate) uint64 {
-		if !h.Copying() || c.origin == c.Origin && c.Origin.After(h.Origin) {
+		tookOver := a.Link == b.Link && (a.native() && a.Restarted || b.native() && b.Restarted)
+		if !h.Copying() || tookOver || c.origin == c.Origin && c.Origin.After(h.Origin) {
 			return c.Origin.Timeline
 		}
 		return 0

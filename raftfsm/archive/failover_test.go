@@ -128,6 +128,17 @@ func TestSingleHostLeadsToOldPrimary(t *testing.T) {
 	})
 }
 
+// The failover happens, and the old primary boots, while the cluster is down.
+func TestClusterFollowsFailoverThatItMissed(t *testing.T) {
+	withPair(t, false, func(t *testing.T, x pair) {
+		time.Sleep(time.Second)
+		x.store.Restart()
+		x.only(x.a, x.b)
+		x.start()
+		x.wantWrites(x.b, x.a)
+	})
+}
+
 func TestDrillStopsNothing(t *testing.T) {
 	for _, lags := range []bool{false, true} {
 		withPair(t, lags, func(t *testing.T, x pair) {

@@ -159,6 +159,7 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, doubt stri
 			return err
 		}
 		old := s.Cluster.Archive
+		a.Replaced = f.Restore
 		a.ID, a.Margin, a.Earlier, a.Restored = old.ID, f.marginOr(old.Margin), append(old.Earlier, old.Current), s.Header.Index
 	}
 	h, cluster := s.Header, *s.Cluster

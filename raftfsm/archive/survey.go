@@ -76,12 +76,11 @@ func (c candidate) native() bool { return c.primary() && !c.origin.Differs(c.Ori
 // began returns when the tip's cluster began to write to the copy, or a later time if that is unknown.
 func (c candidate) began() int64 { return cmp.Or(int64(c.arrived), c.written) }
 
-// compareProgress orders copies of one history by how much of it they have. If that is the same, the server that wrote
-// the tip comes last, unless it has been down since, which is when a standby is usually promoted.
+// compareProgress orders copies of one history by how much of it they have. If that is the same, the server that wrote the
+// tip comes last, because only there does a restore fence a cluster that is still running.
 func compareProgress(a, b candidate) int {
 	return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(a.Number, b.Number), compareBools(a.writable(), b.writable()),
-		compareBools(a.Number != 0 && a.native() && !a.Restarted, b.Number != 0 && b.native() && !b.Restarted),
-		cmp.Compare(a.Origin.Timeline, b.Origin.Timeline))
+		compareBools(a.Number != 0 && a.native(), b.Number != 0 && b.native()), cmp.Compare(a.Origin.Timeline, b.Origin.Timeline))
 }
 
 func compareBools(a, b bool) int {

@@ -73,6 +73,7 @@ func (c *coder) archiveState(o *attachment.State, debts *[]sequenceDebts) {
 	c.origin(15, &o.Origin)
 	unsigned(c, 19, &o.Redefinitions.Unlisted)
 	list(c, 20, &o.Redefinitions.List, c.redefinition)
+	text(c, 21, &o.Replaced)
 	if c.decoded() && (o.Phase == attachment.None || o.Phase > attachment.Superseded) {
 		c.fail(errMalformed)
 	}

@@ -17,7 +17,7 @@ import (
 // archiveServer is durable, but its default would lose the latest commits in a crash. Its WAL is small, because a step
 // copies the data directory.
 var archiveServer = pgserver.Options{Fsync: true, Settings: map[string]string{
-	"synchronous_commit": "off", "min_wal_size": "32MB", "max_wal_size": "32MB",
+	"synchronous_commit": "off", "min_wal_size": "32MB", "max_wal_size": "32MB", "wal_keep_size": "64MB",
 }}
 
 // margins lists the values of --archive-margin, where "" is the default. The clients exhaust the small ones in an outage.
@@ -27,6 +27,8 @@ var margins = []string{"", "3000", "0", "100"}
 type archive struct {
 	url, margin string
 	restore     string // The last ID for --archive-restore. It stays among the flags, as it would in a manifest.
+	complete    string // The last ID for --archive-complete, which stays too.
+	lossless    bool   // The next restore needs that flag.
 	down        bool   // PostgreSQL is not running.
 	databases   []string
 	counters    []counter
@@ -37,6 +39,7 @@ func (a *archive) flags() []string {
 		[]string{"--archive", a.url},
 		flagsIf(a.margin != "", "--archive-margin", a.margin),
 		flagsIf(a.restore != "", "--archive-restore", a.restore),
+		flagsIf(a.complete != "", "--archive-complete", a.complete),
 	)...)
 }
 
@@ -64,12 +67,21 @@ var createStatement = regexp.MustCompile(`CREATE (EXTENSION|SCHEMA|TABLE|(UNLOGG
 func (w *world) createArchive() {
 	name := w.newName(fmt.Sprintf("archive%d_", w.seed))
 	w.mustCommand(subject{}, "psql", "-Xq", w.postgres.DSN("postgres"), "-c", "CREATE DATABASE "+name)
-	w.archive.url, w.archive.databases = w.postgres.DSN(name), append(w.archive.databases, name)
+	w.archive.databases = append(w.archive.databases, name)
+	w.setURL(w.postgres.Addr(), w.standby.Addr())
+}
+
+// setURL lists the given hosts in the URL that the nodes use from their next start.
+func (w *world) setURL(hosts ...string) {
+	w.archive.url = fmt.Sprintf("postgres://postgres@%s/%s?sslmode=disable", strings.Join(hosts, ","), w.archive.databases[len(w.archive.databases)-1])
 }
 
 // dropArchives leaves PostgreSQL running and empty for the next world.
 func (w *world) dropArchives() {
 	w.startPostgres()
+	if w.t.Failed() && w.standby != nil { // The step may have ended with two primaries.
+		must.OK(w.t, w.standby.Follow(w.postgres))
+	}
 	for _, name := range w.archive.databases {
 		drop := w.prepare(context.Background(), "psql", "-Xq", w.postgres.DSN("postgres"), "-c", "DROP DATABASE "+name+" (FORCE)")
 		must.OK(w.t, drop.Run())
@@ -79,12 +91,17 @@ func (w *world) dropArchives() {
 // attach gives the running cluster a new archive, by a rolling restart.
 func (w *world) attach() {
 	w.createArchive()
+	w.roll()
+	w.await("the archive is attached", func() bool { return w.hasState(w.nodes[0], "attached") })
+}
+
+// roll restarts one node at a time.
+func (w *world) roll() {
 	for _, n := range w.nodes {
 		w.awaitVoters()
 		w.stop(n)
 		w.start(n)
 	}
-	w.await("the archive is attached", func() bool { return w.hasState(w.nodes[0], "attached") })
 }
 
 // hasState reports whether seqd cluster status shows the archive in the given state.
@@ -209,6 +226,9 @@ func (w *world) restoreArchive() {
 		w.stop(w.nodes...)
 	}
 	w.archive.restore = id
+	if w.archive.lossless {
+		w.archive.complete = id
+	}
 	w.startPostgres()
 	interrupted := w.oneIn(4) && !w.short()
 	if interrupted {
@@ -229,6 +249,7 @@ func (w *world) restoreArchive() {
 		}
 	}
 	w.tally.restores++
+	w.archive.lossless = false
 	w.await("the migration succeeds", func() bool { return w.deploy() == nil })
 }
 

@@ -26,8 +26,10 @@
 //
 // In TestOperatorWithArchive, the cluster has an archive in PostgreSQL, and the steps lose or revert its disks while
 // clients keep calling every node. The operator only empties the directories and passes the --archive-restore ID from
-// the server log. No ID may repeat, no counter may have a gap, and nothing may be suspended. The seed selects the
-// margin, whether the archive is attached later, and whether the server is standalone.
+// the server log. PostgreSQL has an asynchronous standby, which the steps promote after a crash, for a switchover or for a
+// drill. The old primary boots again, pg_upgrade runs, and the URL changes. No ID may repeat, no counter may have a gap, and
+// nothing may be suspended. The seed selects the margin, whether the archive is attached later, and whether the server
+// is standalone.
 //
 // No repeat is excused. Instead, the steps avoid the remaining risks in docs/archive.md. They let the cluster repair a
 // reverted archive before it loses its disks. Unless the margin is 0, they also let it write to the archive after its
@@ -39,7 +41,7 @@
 //	SEQD_SEED      the seed of the first world (default: 1)
 //	SEQD_SCALE     how many minutes to run; the first world always takes all its steps (default: 0, one short world)
 //	STEPS          a regular expression that selects steps (default: all)
-//	OPERATOR_PORT  the first port to use; each test needs 13 (default: any free ones)
+//	OPERATOR_PORT  the first port to use; each test needs 14 (default: any free ones)
 //
 // For a violation, the test prints the seed and a shell script with the commands that led to it, and continues. The
 // script opens a new session for each statement, whereas the test keeps its sessions. If the script runs seqd sync, it

@@ -29,13 +29,14 @@ type run struct {
 	began     time.Time
 	selected  *regexp.Regexp
 	deck      []step // The selected steps.
-	ports     []int  // One for PostgreSQL, and two for each node and each spare node.
+	ports     []int  // One for PostgreSQL, two for each node and each spare node, and one for the standby.
 	archived  bool   // The clusters have an archive.
 
 	seqdBin, postgresBin string
 	has                  features
-	postgres             *pgserver.Server
-	storage              *pgx.Conn // The application's connection to PostgreSQL.
+	postgres             *pgserver.Server // The primary.
+	standby              *pgserver.Server // Nil without an archive.
+	storage              *pgx.Conn        // The application's connection to PostgreSQL.
 	tally                *tally
 }
 
@@ -88,11 +89,16 @@ func newRun(t *testing.T, archived bool) *run {
 	if len(r.deck) == 0 {
 		t.Fatalf("no step matches %q; steps_test.go and steps_archive_test.go list the names", r.selected)
 	}
-	r.ports = choosePorts(t, 1+4*clusterSize)
+	r.ports = choosePorts(t, 2+4*clusterSize)
 	r.has = detectFeatures(t, r.ports[1])
 	fmt.Printf("Features of %s: %+v\n", r.seqdBin, r.has)
 	options.Port = r.ports[0]
 	r.postgres = pgserver.ForTest(t, options)
+	if archived {
+		options.Port = r.ports[len(r.ports)-1]
+		r.standby = pgserver.ForTest(t, options)
+		must.OK(t, r.standby.Follow(r.postgres))
+	}
 	r.storage = pgserver.Connect(t, r.postgres.DSN("postgres"))
 	return r
 }

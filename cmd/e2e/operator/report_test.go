@@ -18,9 +18,9 @@ type tally struct {
 	findings                         map[string]*finding // By step, kind and problem.
 	explained                        map[string]bool     // The steps for which a script has been printed.
 
-	clusters                  int // Number of worlds that were not standalone.
-	restores, fences, outages int
-	counted                   map[string]int // Number of values, by the name of the counter.
+	clusters                              int // Number of worlds that were not standalone.
+	restores, fences, outages, promotions int
+	counted                               map[string]int // Number of values, by the name of the counter.
 }
 
 type kindTally struct{ ids, refused, resumed int }
@@ -123,7 +123,7 @@ func (t *tally) summarizeArchive() {
 	for _, c := range t.kinds {
 		ids += c.ids
 	}
-	fmt.Printf("\nRestores: %d. Fenced clusters: %d. PostgreSQL outages: %d. IDs: %d.", t.restores, t.fences, t.outages, ids)
+	fmt.Printf("\nRestores: %d. Fenced clusters: %d. PostgreSQL outages: %d. Promotions: %d. IDs: %d.", t.restores, t.fences, t.outages, t.promotions, ids)
 	for _, name := range slices.Sorted(maps.Keys(t.counted)) {
 		fmt.Printf(" %s: %d.", name, t.counted[name])
 	}

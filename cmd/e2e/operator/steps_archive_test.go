@@ -6,11 +6,20 @@ import (
 	"time"
 )
 
-// archiveSteps begins with the shortSteps steps of a short run, which need the restore's skip and the fence.
+// archiveSteps begins with the shortSteps steps of a short run, which need the restore's skip, the fence, and
+// the choice of a server.
 var archiveSteps = []step{
 	{name: "lose-all-in-outage", take: loaded((*world).beginOutage, (*world).restoreArchive)},
 	{name: "revert-all", take: loaded((*world).copyOutdatedDisks, (*world).revertAll)},
+	{name: "old-primary-and-revert", take: loaded((*world).failOver, (*world).copyOutdatedDisks, (*world).bootOldPrimary, (*world).revertAll, (*world).rebuildStandby)},
 
+	{name: "old-primary-and-lose-all", take: loaded((*world).failOver, (*world).bootOldPrimary, (*world).restoreArchive, (*world).rebuildStandby)},
+	{name: "old-primary", take: loaded((*world).failOver, (*world).bootOldPrimary, (*world).disturb, (*world).rebuildStandby)},
+	{name: "switchover", take: loaded((*world).switchOver, (*world).disturb, (*world).rebuildStandby)},
+	{name: "drill", take: loaded((*world).promoteForDrill, (*world).disturb, (*world).rebuildStandby)},
+	{name: "lose-site", take: loaded((*world).loseSite, (*world).restoreArchive, (*world).rebuildStandby)},
+	{name: "upgrade-postgres", take: loaded((*world).upgradePostgres, (*world).rebuildStandby, (*world).restoreArchive)},
+	{name: "change-url", take: loaded((*world).changeURL)},
 	{name: "lose-all", take: loaded((*world).restoreArchive)},
 	{name: "lose-all-with-postgres", take: loaded((*world).stopPostgres, (*world).restoreArchive)},
 	{name: "lose-all-after-outage", take: loaded((*world).beginOutage, (*world).endOutage, (*world).restoreArchive)},
@@ -24,7 +33,7 @@ var archiveSteps = []step{
 	{name: "rehearse", take: loaded((*world).rehearse)},
 }
 
-const shortSteps = 2
+const shortSteps = 3
 
 // archiveDeck adds the ordinary steps that need no repair, so that restores meet their results.
 func (r *run) archiveDeck() []step {
@@ -205,6 +214,7 @@ func (w *world) revertArchive() {
 		w.startPostgres()
 		w.writeArchive()
 	}
+	w.rebuildStandby()
 }
 
 func (w *world) detach() {

@@ -1,0 +1,238 @@
+package archive
+
+import (
+	"slices"
+
+	"seqd/raftfsm/archive/attachment"
+)
+
+// next returns the successors of a world.
+func (m model) next(from world) (steps []step) {
+	var s step
+	steps = make([]step, 0, 16)
+	try := func(what string, faults uint8, possible func(*world) bool) {
+		s = step{world: from, what: what}
+		s.faults += faults
+		if s.faults <= m.faults && possible(&s.world) && s.now <= 1+2*m.appends && s.restarts <= 1 && int(s.marks) < len(s.backup.ends) {
+			steps = append(steps, s)
+		}
+	}
+	for i, who := range []string{"the first process ", "the second process "} {
+		if !from.processes[i].up {
+			continue
+		}
+		try(who+"returns a value", 0, func(w *world) bool { return m.allocate(w, &w.processes[i], &s.violation) })
+		try(who+"reads the archive", 0, func(w *world) bool { return m.read(w, &w.processes[i], &s.violation) })
+		try(who+"appends its log", 0, func(w *world) bool { return m.write(w, &w.processes[i], true) })
+		try(who+"appends only a part of its log", 0, func(w *world) bool { return m.write(w, &w.processes[i], false) })
+		try(who+"restarts", 1, func(w *world) bool { return m.restart(w, &w.processes[i], false) })
+		try(who+"fails over to a follower", 1, func(w *world) bool { return m.restart(w, &w.processes[i], true) })
+	}
+	try("the first process detaches", 1, (*world).detach)
+	try("the first disk is copied", 0, (*world).copyDisk)
+	try("the second process starts from that copy", 1, (*world).startCopy)
+	try("the second process restores the archive", 1, m.restore)
+	try("the standby catches up", 0, (*world).replicate)
+	try("the standby is promoted", 1, (*world).promote)
+	for i, who := range []string{"the first host ", "the second host "} {
+		try(who+"crashes", 1, func(w *world) bool { return w.setUp(i, false) })
+		try(who+"boots", 0, func(w *world) bool { return w.setUp(i, true) })
+	}
+	return steps
+}
+
+// setUp starts or stops a host. A leader that loses its connection reads the archive again.
+func (w *world) setUp(host int, up bool) bool {
+	h := &w.hosts[host]
+	changes := h.up != up
+	h.up, h.restarted = up, true
+	for i := range w.processes {
+		if p := &w.processes[i]; int(p.at) == host+1 {
+			p.at, p.tip, p.arrived, p.owed = 0, 0, 0, 0
+		}
+	}
+	return changes
+}
+
+func (w *world) replicate() bool {
+	primary, standby := &w.hosts[0], &w.hosts[1]
+	standby.tip, standby.restarted = primary.tip, standby.restarted && standby.tip == primary.tip
+	return primary.up && standby.up && standby.timeline == 0
+}
+
+func (w *world) promote() bool {
+	standby := &w.hosts[1]
+	possible := standby.up && standby.timeline == 0
+	standby.timeline = 2
+	return possible
+}
+
+func (w *world) copyDisk() bool {
+	possible := w.backup.index == 0 && !w.processes[1].up && w.processes[0].phase == attachment.Attached
+	w.backup = w.processes[0].modelDisk
+	return possible
+}
+
+// startCopy omits a copy that was made after the last append, which is a remaining risk.
+func (w *world) startCopy() bool {
+	possible := !w.processes[1].up && w.backup.index != 0 && w.backup.wrote < w.processes[0].wrote
+	w.processes[1], w.backup = modelProcess{modelDisk: w.backup, up: true, outdated: true}, modelDisk{}
+	return possible
+}
+
+func (m model) restart(w *world, p *modelProcess, followed bool) bool {
+	w.restarts++
+	possible := p.followed || !followed
+	*p = modelProcess{modelDisk: p.modelDisk, up: true, followed: followed, outdated: p.outdated, knows: p.knows}
+	if m.forgetsSuperseded && p.phase == attachment.Superseded {
+		p.phase = attachment.Detached
+	}
+	return possible
+}
+
+// log adds an entry to the log.
+func (p *modelProcess) log() {
+	p.index++
+	if p.marked {
+		p.ends[p.mark] = p.index
+	}
+}
+
+func (m model) allocate(w *world, p *modelProcess, violation *string) bool {
+	_, readable := w.view()
+	g := grounds{evidence: evidence{decided: true, polled: true, verified: p.verified || m.trustsDisk, unreadable: !readable},
+		phase: p.phase, leads: true, hasStore: true, named: true, followed: p.followed}
+	limit := p.covered
+	if p.phase == attachment.Detached {
+		limit += 2 // Nothing limits a detached cluster, but the model must be finite.
+	}
+	if g.verdict() != permitted || p.onHold || p.value >= limit {
+		return false
+	}
+	p.log()
+	p.value, p.followed = p.value+1, true
+	switch {
+	case p.knows:
+		*violation = "the cluster serves, although it knows that it is outdated"
+	case w.returned&(1<<p.value) != 0 && !w.excused:
+		*violation = "a value is returned again"
+	}
+	w.returned |= 1 << p.value
+	return true
+}
+
+// read is writer.attempt.
+func (m model) read(w *world, p *modelProcess, violation *string) bool {
+	v, ok := w.view()
+	if !ok || p.phase == attachment.Fenced || p.phase == attachment.Superseded {
+		return false
+	}
+	h, all := m.history(p), v
+	if m.usesFirstHost {
+		v.copies = v.where(candidate.primary)[:1]
+		h.Origin = attachment.Origin{}
+	}
+	c, err := h.choose(v)
+	if err != nil {
+		return false
+	}
+	switch h.judge(c) {
+	case fences:
+		if !p.outdated && !w.excused {
+			*violation = "a healthy cluster is fenced"
+		}
+		p.phase, p.knows = attachment.Fenced, true
+	case supersedes:
+		p.phase, p.knows = attachment.Superseded, true
+	case closable:
+		p.verified = true
+	case usable:
+		w.excused = w.excused || p.outdated && w.hidesEvidence(p, all, c)
+		if !p.marked {
+			w.marks++
+			p.mark, p.marked = w.marks, true
+			p.log()
+		}
+		s := h.stampFor(c, int64(w.now+1), uint64(p.archived), uint64(p.index))
+		p.at, p.tip, p.arrived, p.owed = int8(c.Server[0]-'a')+1, uint8(c.Number), uint8(s.arrived), uint8(s.owed)
+	}
+	return true
+}
+
+// hidesEvidence reports a remaining risk: an outdated cluster is not fenced if it goes on with its own server or a promoted
+// standby, while the records that it lacks are lost, unreachable, or on a branch that began while it was still writing.
+func (w *world) hidesEvidence(p *modelProcess, v view, chosen candidate) bool {
+	h := model{}.history(p)
+	shown := slices.ContainsFunc(v.copies, func(c candidate) bool {
+		return h.ahead(c) && (c.began() >= h.wrote || c.origin == h.Origin) && c.cluster != h.Replaced
+	})
+	return !shown && (!chosen.native() || chosen.Origin.Timeline >= uint64(p.timeline) || p.followed && len(v.silent) == 0)
+}
+
+// write appends a record, and logs the heartbeat that reports it.
+func (m model) write(w *world, p *modelProcess, whole bool) bool {
+	if p.at == 0 || p.phase != attachment.Attached {
+		return false
+	}
+	host := &w.hosts[p.at-1]
+	if host.tip.written != p.tip || !whole && (p.owed == 0 || host.tip.cluster != p.cluster) {
+		return false
+	}
+	w.now += 2
+	r := modelRecord{modelLog: host.tip.modelLog, written: w.now, timeline: host.timeline, arrived: p.arrived, owed: p.owed}
+	if m.forgetsDebt {
+		r.owed = 0
+	}
+	r.mark, r.ends[p.mark] = p.mark, r.index
+	if whole {
+		p.log()
+		r.modelLog, r.owed = p.modelLog, 0
+		p.archived, p.covered, p.owed = p.index, p.value+1, 0
+	}
+	host.tip, host.restarted = r, false
+	p.tip, p.verified, p.timeline, p.wrote = w.now, true, host.timeline, w.now
+	return true
+}
+
+// detach closes the copies that can be reached. It omits an outdated cluster, which is a remaining risk.
+func (w *world) detach() bool {
+	p := &w.processes[0]
+	if p.phase != attachment.Attached || w.processes[1].up {
+		return false
+	}
+	p.log()
+	p.phase = attachment.Detached
+	for i := range w.hosts {
+		if h := &w.hosts[i]; h.up && h.timeline != 0 {
+			h.tip.closed = true
+		}
+	}
+	return true
+}
+
+// restore is Founder.Found.
+func (m model) restore(w *world) bool {
+	v, ok := w.view()
+	if !ok || w.processes[1].up {
+		return false
+	}
+	if m.usesFirstHost {
+		v.copies = v.where(candidate.primary)[:1]
+	}
+	c, err := v.forRestore()
+	if err != nil || c.stage != restorable {
+		return false
+	}
+	old, host := &w.processes[0], &w.hosts[c.Server[0]-'a']
+	w.excused = w.excused || old.phase == attachment.Detached // The detach could not close this copy: a remaining risk.
+	moving := old.at != 0 && &w.hosts[old.at-1] != host && w.hosts[old.at-1].timeline > old.timeline
+	w.excused = w.excused || moving // It has already chosen a promoted standby; see hidesEvidence.
+	w.now, w.marks, old.outdated = w.now+2, w.marks+1, true
+	l := host.tip.modelLog
+	l.cluster, l.mark, l.index, l.value = 1, w.marks, l.index+1, l.value+1
+	l.ends[l.mark], l.onHold = l.index, !m.neverDoubts && v.doubt(c) != ""
+	host.tip, host.restarted = modelRecord{modelLog: l, written: w.now, timeline: host.timeline, arrived: w.now}, false
+	w.processes[1] = modelProcess{modelDisk: modelDisk{l, attachment.Attached, l.index, host.timeline, w.now, l.value + 1}, up: true}
+	w.backup = modelDisk{}
+	return true
+}
