@@ -16,7 +16,6 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
@@ -59,11 +58,11 @@ func newArchiveNode(t *testing.T) *archiveNode {
 		sql: ports.AddrForTest(t), peer: ports.AddrForTest(t), admin: ports.AddrForTest(t)}
 }
 
-// newPostgres starts a PostgreSQL, and prepares it as the manual says.
+// newPostgres starts a PostgreSQL, and prepares it as the manual of 0.6.0 did: with a schema instead of a database.
 func (s *archiveSite) newPostgres() {
 	s.pg = pgserver.ForTest(s.t, pgserver.Options{Fsync: true,
-		Files: map[string]string{"data/pg_hba.conf": "host all postgres all trust\nhost all all all scram-sha-256\n"}})
-	s.postgres(strings.Replace(manual.Code(s.t, "docs/archive.md", "Attaching")[0], "secret", archivePassword, 1))
+		Files: map[string]string{"data/pg_hba.conf": "host all,replication postgres all trust\nhost all all all scram-sha-256\n"}})
+	s.postgres("CREATE ROLE seqd LOGIN PASSWORD '" + archivePassword + "'; CREATE SCHEMA seqd AUTHORIZATION seqd")
 	s.url = "postgres://seqd:" + archivePassword + "@" + s.pg.Addr() + "/postgres?search_path=seqd"
 }
 

@@ -11,9 +11,9 @@
 # "kubectl delete pvc data-seqd-4". A removed node cannot start from its old data. Finally, list only the remaining
 # pods in SEQD_JOIN, and set SEQD_BOOTSTRAP_EXPECT to their number. Otherwise empty pods would wait for the removed ones.
 #
-# To attach an archive, which production clusters should have: create the role and the schema as in docs/archive.md,
+# To attach an archive, which production clusters should have: create the role and the database as in docs/archive.md,
 # and run the following command. Then uncomment SEQD_ARCHIVE below, and apply this file.
-#   kubectl create secret generic seqd-archive --from-literal=url='postgres://seqd:PASSWORD@HOST/DATABASE?search_path=seqd'
+#   kubectl create secret generic seqd-archive --from-literal=url='postgres://seqd:PASSWORD@HOST/seqd'
 # If a NetworkPolicy restricts egress, let every pod reach PostgreSQL. After changing the secret, restart the pods as
 # above. To rehearse or detach, run the commands of docs/archive.md with "kubectl exec".
 #
@@ -23,6 +23,7 @@
 #      kubectl delete pvc -l app.kubernetes.io/name=seqd
 #      kubectl scale statefulset/seqd --replicas=3
 # 2. Find "--archive-restore ID" in the server log, and check that the archive's last write fits the time of the loss.
+#    If it announces a hold, see "Restoring after a PostgreSQL failover" in docs/archive.md.
 #      kubectl logs -l app.kubernetes.io/name=seqd
 # 3. Set that ID, which works only once. Delete the pods, because a rolling update waits for unready ones.
 #      kubectl set env statefulset/seqd SEQD_ARCHIVE_RESTORE=ID

@@ -41,7 +41,7 @@ const (
 	backupAdvice    = "If the cluster is lost, restore a backup file (seqd restore --detach --hold)."
 	votersAdvice    = "Run all voters with the same --archive."
 	leftOverAdvice  = "To attach again, drop the table seqd_archive. Otherwise change or remove --archive."
-	elsewhereAdvice = "To start an unrelated cluster, name another schema in --archive, or drop the table seqd_archive."
+	elsewhereAdvice = "To start an unrelated cluster, name another database or schema in --archive, or drop the table seqd_archive."
 )
 
 // couldNot adds the failed action to an error of the store, which may be nil.
@@ -117,7 +117,7 @@ func errNotOurs(target string, tip header, s attachment.State, cluster string) e
 	if s.Attached() {
 		e.Hint += "run seqd cluster detach. Then "
 	}
-	e.Hint += "name another schema in --archive, or drop the table seqd_archive if no cluster needs it."
+	e.Hint += "name another database or schema in --archive, or drop the table seqd_archive if no cluster needs it."
 	return e
 }
 

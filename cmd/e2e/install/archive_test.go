@@ -28,10 +28,11 @@ var (
 func serveArchive(t *testing.T, l net.Listener) {
 	pg := pgserver.ForTest(t, pgserver.Options{Fsync: true,
 		Files: map[string]string{"data/pg_hba.conf": "host all postgres all trust\nhost all all all scram-sha-256\n"}})
-	_, err := pgserver.Connect(t, pg.DSN("postgres")).Exec(t.Context(), "CREATE DATABASE shop")
-	must.OK(t, err)
-	_, err = pgserver.Connect(t, pg.DSN("shop")).Exec(t.Context(), manual.Code(t, archivePage, "Attaching")[0])
-	must.OK(t, err)
+	admin := pgserver.Connect(t, pg.DSN("postgres"))
+	for statement := range strings.Lines(manual.Code(t, archivePage, "Attaching")[0]) {
+		_, err := admin.Exec(t.Context(), statement)
+		must.OK(t, err)
+	}
 	proxy := netlab.NewDistance(0)
 	t.Cleanup(proxy.Close)
 	proxy.Forward(l, pg.Addr())

@@ -194,6 +194,6 @@ func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text
 
 func invalid(reason string) error {
 	return rejected(sqlstate.InvalidParameterValue, "invalid archive URL: "+reason).WithHint("%s",
-		"Write postgres://USER:PASSWORD@HOST:PORT/DATABASE?search_path=SCHEMA, and percent-encode special characters "+
+		"Write postgres://USER:PASSWORD@HOST:PORT/DATABASE, and percent-encode special characters "+
 			"(@ as %40, / as %2F, % as %25, & as %26).")
 }
