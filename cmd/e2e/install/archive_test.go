@@ -95,7 +95,7 @@ func TestPodArchive(t *testing.T) {
 	must.OK(t, err)
 	serveArchive(t, l)
 	p.secrets()
-	p.setEnv("SEQD_ARCHIVE", strings.NewReplacer("PASSWORD", "secret", "HOST", l.Addr().String(), "DATABASE", "shop").Replace(secret[3]))
+	p.setEnv("SEQD_ARCHIVE", strings.NewReplacer("PASSWORD", "secret", "HOST", l.Addr().String()).Replace(secret[3]))
 	p.startAll()
 	p.awaitReady()
 	p.sql("seqd-0", "create sequence orders")
