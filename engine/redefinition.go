@@ -25,8 +25,8 @@ const (
 	// Vacated (Schema, Name): no object has that name any more, so a search path may lead to another. For ClassSchema, only
 	// Schema is set.
 	Vacated
-	// Regranted (OID): other roles can use a schema, and search paths skip one that they cannot use. After a change of
-	// memberships or of a role's attributes, which can affect any schema, only Class is set.
+	// Regranted (OID): other roles can use a schema, and search paths skip one that they cannot use. For ClassRole, the
+	// role's memberships or attributes have changed, which can affect any schema.
 	Regranted
 )
 
@@ -117,7 +117,7 @@ func appendSubjects(list []Subject, db *Database, k Key, was, is Object) []Subje
 	self := Subject{Database: db.OID, Class: k.Class, OID: k.OID}
 	switch k.Class {
 	case ClassMembership:
-		return append(list, Subject{Aspect: Regranted, Class: ClassSchema})
+		return append(list, Subject{Aspect: Regranted, Class: ClassRole, OID: k.Second})
 	case ClassSetting:
 		if !slices.Equal(redirectingSettings(was), redirectingSettings(is)) {
 			list = append(list, Subject{Database: k.OID, Class: ClassSetting, OID: k.Second})
@@ -156,7 +156,7 @@ func appendSubjects(list []Subject, db *Database, k Key, was, is Object) []Subje
 		}
 	case *Role:
 		if old := was.(*Role); is.Superuser != old.Superuser || is.Inherit != old.Inherit {
-			list = append(list, Subject{Aspect: Regranted, Class: ClassSchema})
+			list = append(list, Subject{Aspect: Regranted, Class: ClassRole, OID: k.OID})
 		}
 	}
 	return list

@@ -12,6 +12,7 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/logtest"
 )
@@ -30,11 +31,20 @@ func chunkedLogs(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 		}
 		*to = append(*to, &raft.Log{Index: index, Term: e.Term, Data: data})
 	}
-	add(&whole, 2, codec.Entry{Format: 3})
-	add(&pieces, 2, codec.Entry{Format: 3})
+	for _, to := range []*[]*raft.Log{&whole, &pieces} {
+		if seed%2 == 0 {
+			add(to, 2, codec.Entry{Format: 3})
+			continue
+		}
+		add(to, 1, codec.Entry{Format: engine.ChecksFormat, Archive: &attachment.Note{Kind: attachment.NoteBegin, Mark: "m"}})
+		add(to, 2, codec.Entry{Archive: &attachment.Note{Kind: attachment.NoteAttach}})
+	}
 	for i := range n {
-		index := uint64(10 + 10*i)
+		index := uint64(20 + 10*i)
 		e := codec.Entry{Command: g.NextAt(index)}
+		if seed%2 == 1 && i%5 == 0 { // The archive can overtake a command that is still being applied.
+			e.Archived = index - uint64(rng.IntN(10))*min(10, index/10)
+		}
 		if i%3 == 0 {
 			e.Request = codec.Request{Gateway: uint64(i % 2), Counter: uint64(1 + i/3), AckBelow: uint64(i / 6)}
 		}
@@ -55,11 +65,11 @@ func chunkedLogs(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 }
 
 // state returns a snapshot without the stored request results, which differ because fewer effects are kept for
-// chunked transactions.
+// chunked transactions. The hash and the last changes also depend on the chunks.
 func state(t *testing.T, f *FSM) []byte {
 	t.Helper()
 	h, store, cluster := f.State()
-	cluster.Gateways = nil
+	cluster.Gateways, cluster.Hash, cluster.Archive.Changed, cluster.Archive.CatalogChanged = nil, 0, 0, 0
 	var b bytes.Buffer
 	if err := codec.WriteSnapshot(&b, h, store, cluster); err != nil {
 		t.Fatal(err)

@@ -45,18 +45,30 @@ func (w *writer) history() history {
 	return h
 }
 
-// read chooses a copy, and publishes the evidence.
-func (w *writer) read() (history, candidate, error) {
-	a, patience := w.a, thoroughly
-	if a.Followed() && !w.patient {
+// choose surveys the servers, and chooses a copy. The view is zero if the survey has failed.
+func (w *writer) choose(hurried bool) (v view, h history, c candidate, err error) {
+	patience := thoroughly
+	if hurried {
 		patience = briefly
 	}
-	w.move.Store(false)
-	v, err := survey(w.ctx, w.Store, patience, a.Wall)
-	h := w.history() // This follows the survey, so that it includes everything that this cluster has written.
-	var c candidate
+	v, err = survey(w.ctx, w.Store, patience, w.a.Wall)
+	h = w.history() // This follows the survey, so that it includes everything that this cluster has written.
 	if err == nil {
 		c, err = h.choose(v)
+	}
+	return v, h, c, err
+}
+
+// read chooses a copy, and publishes the evidence.
+func (w *writer) read() (history, candidate, error) {
+	a := w.a
+	w.move.Store(false)
+	hurried := a.Followed() && !w.patient
+	v, h, c, err := w.choose(hurried)
+	if hurried && err == nil && len(v.silent) > 0 && c.Origin.Differs(h.Origin) { // The cluster's own server may only be slow.
+		v, h, c, err = w.choose(false)
+	}
+	if v.copies != nil {
 		w.patient = err != nil
 		w.warnOfServers(h, v, c)
 	}
@@ -128,8 +140,11 @@ func (w *writer) begin(h history, c candidate) error {
 
 // arrive sets the stamp of the records that follow the tip of c.
 func (w *writer) arrive(h history, c candidate) {
-	a := w.a
-	w.stamp = h.stampFor(c, a.Wall().UnixMilli(), a.Archived(), a.FSM.LastIndex())
+	a, now := w.a, w.a.Wall().UnixMilli()
+	if h.wrote != 0 && now-h.wrote > quietPeriod.Milliseconds() { // A server that is silent now may show later what happened.
+		a.paused.Store(&period{h.wrote, now})
+	}
+	w.stamp = h.stampFor(c, now, a.Archived(), a.FSM.LastIndex())
 	if a.FSM.Format() < engine.ChecksFormat { // An older release may have to read the tip.
 		w.stamp = stamp{}
 	}

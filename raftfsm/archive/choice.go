@@ -12,11 +12,20 @@ type history struct {
 	attachment.State
 	cluster string
 	wrote   int64 // When the cluster last wrote to State.Origin, in milliseconds since 1970; 0 if that is unknown.
+	// paused is the last period in which the cluster wrote nothing, if this process has ended it.
+	paused period
+	// settled is true if a survey has found the cluster's own records at State.Origin.
+	settled bool
 
 	followed bool // See Config.Followed.
 	recent   bool // The last append began less than Timeout ago.
 	named    bool // The node's --archive is the one with which the cluster last wrote.
 }
+
+// period is a time span, in milliseconds since 1970.
+type period struct{ from, until int64 }
+
+func (p period) contains(millis int64) bool { return p.from <= millis && millis < p.until }
 
 // owns reports whether a copy belongs to the cluster's current or last attachment.
 func (h history) owns(c candidate) bool { return c.Number != 0 && c.archive == h.ID }
@@ -50,7 +59,9 @@ func precedes(tip header, s attachment.State) bool {
 // cluster that this one has replaced, or if this one went on writing to its own copy after the branch had begun, as in a
 // drill.
 func (h history) rival(c candidate) bool {
-	return h.ahead(c) && cmp.Or(c.origin, c.Origin).Differs(h.Origin) && (c.cluster == h.Replaced || h.wrote > c.began())
+	// Two standbys can be promoted to the same timeline, so an equal origin need not be the same copy.
+	elsewhere := cmp.Or(c.origin, c.Origin).Differs(h.Origin) || h.settled && c.cluster != h.cluster
+	return h.ahead(c) && elsewhere && (c.cluster == h.Replaced || h.wrote > c.began() && !h.paused.contains(c.began()))
 }
 
 // continues reports whether the cluster could go on with a copy.
@@ -92,13 +103,14 @@ func (h history) choose(v view) (candidate, error) {
 	return slices.MaxFunc(v.where(candidate.primary), compareRecency), nil // It is empty, or another archive.
 }
 
-// completedBy fills in where and when the cluster last wrote, if its log does not say so yet.
+// completedBy sets h.settled, and fills in where and when the cluster last wrote if its log does not say so yet.
 func (h history) completedBy(v view) history {
 	own := v.where(func(c candidate) bool { return h.owns(c) && c.cluster == h.cluster && !h.ahead(c) && c.native() })
 	if len(own) > 0 && (h.wrote == 0 || h.Origin == attachment.Origin{}) {
 		last := slices.MaxFunc(own, compareProgress)
 		h.Origin, h.wrote = last.Origin, last.written
 	}
+	h.settled = slices.ContainsFunc(own, func(c candidate) bool { return !c.Origin.Differs(h.Origin) })
 	return h
 }
 

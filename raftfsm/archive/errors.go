@@ -76,16 +76,21 @@ func checkRestorable(target string, tip header) *sqlstate.Error {
 }
 
 // errUsed tells the operator how to restore an archive. The parameter "doubt" is the result of view.doubt.
-func errUsed(target string, tip candidate, restore, doubt string) error {
+func errUsed(target string, v view, tip candidate, restore, doubt string) error {
 	written := time.UnixMilli(tip.written).UTC().Format(time.RFC3339) // An age would be outdated when clients see the error.
 	e := problem("the archive at %s belongs to cluster %s, and was last written at %s", target, tip.cluster, written)
+	e.Hint = fmt.Sprintf("If that cluster is lost, "+restoreAdvice+" to replace it. ", tip.cluster)
+	if len(v.silent) > 0 {
+		e.Message += fmt.Sprintf(" on %s; %s cannot be read, and has later records if it has been the primary since", tip.Server, strings.Join(v.silent, ", "))
+	}
 	if restore != "" {
 		e.Message += "; --archive-restore names another cluster"
 	}
-	e.Hint = fmt.Sprintf("If that cluster is lost, "+restoreAdvice+" to replace it. ", tip.cluster)
-	if doubt != "" {
-		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. If you know that PostgreSQL has lost no commit, "+
-			"also pass --archive-complete %s. ", doubt, tip.cluster)
+	if newer, ok := v.newerThan(tip); ok {
+		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. To avoid that, make %s the primary first. ", doubt, newer.Server)
+	} else if doubt != "" {
+		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. If you know that %s has every commit up to the loss of the cluster, "+
+			"also pass --archive-complete %s. ", doubt, tip.Server, tip.cluster)
 	}
 	e.Hint += "If the cluster still exists, join it with --join. An unrelated cluster needs another database or schema in --archive."
 	return e
@@ -191,9 +196,9 @@ func errAbandoned(c candidate, last attachment.Origin, v view) error {
 }
 
 func errRival(c candidate) *sqlstate.Error {
-	return problem("cluster %s has written to a copy of the archive on %s while this cluster was running", c.cluster, c.Server).
-		WithHint("If both clusters have clients, they return the same values: stop one of them now. " +
-			"If the other one is a drill or has been replaced, stop its PostgreSQL server, or remove that from --archive.")
+	return problem("the copy of the archive on %s has records of cluster %s that this cluster lacks", c.Server, c.cluster).
+		WithHint("If clients have used both, they have received the same values: stop one cluster now, and advance the other past the IDs in use. " +
+			"If that copy belongs to a drill or to a replaced cluster, stop its server, or remove it from --archive.")
 }
 
 // errOnlyRival describes a store in which the cluster's own copy cannot be reached.

@@ -11,6 +11,7 @@ import (
 	"seqd/raftfsm/archive"
 	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/archive/memstore"
+	"seqd/raftfsm/peer"
 )
 
 // pair is a server whose URL lists the primary a and the host b, which is down until it takes over.
@@ -242,6 +243,10 @@ func TestLostSiteReturns(t *testing.T) {
 		r := x.lists(x.replacement()).start().wantHold(true)
 		x.store.Restart()
 		x.only(x.a, x.b)
+		time.Sleep(10 * time.Second)
+		if a := r.ArchiveStatus(); a.Problem != "" {
+			t.Errorf("%+v", a)
+		}
 		x.refuses("has replaced it")
 		time.Sleep(2 * time.Minute)
 		x.only(x.a) // The old primary has records that the new cluster lacks.
@@ -251,6 +256,48 @@ func TestLostSiteReturns(t *testing.T) {
 		if a := r.ArchiveStatus(); !r.Serving() || a.Problem != "" {
 			t.Errorf("%+v", a)
 		}
+	})
+}
+
+// The same, but the site can at first reach only its own primary.
+func TestLostSiteIsFencedLater(t *testing.T) {
+	withPair(t, true, func(t *testing.T, x pair) {
+		x.only(x.b)
+		x.lists(x.replacement()).start().stop()
+		time.Sleep(time.Second)
+		x.only(x.a)
+		x.start()
+		time.Sleep(5 * time.Second)
+		x.only(x.a, x.b)
+		time.Sleep(20 * time.Second)
+		if a := x.ArchiveStatus(); a.State != peer.ArchiveFenced {
+			t.Errorf("%+v", a)
+		}
+	})
+}
+
+func TestSlowPrimaryKeepsTheClusterFromADrill(t *testing.T) {
+	withPair(t, true, func(t *testing.T, x pair) {
+		x.a.Delay = 2 * time.Second
+		x.only(x.a, x.b)
+		x.start().onAppend(func(func() error) error { x.a.OnAppend.Store(nil); return memstore.ErrDown })
+		time.Sleep(5 * time.Minute)
+		x.wantWrites(x.a, x.b)
+	})
+}
+
+// Production fails over to the timeline on which a drill has restored the archive.
+func TestDrillWithTheSameTimelineFencesNothing(t *testing.T) {
+	withPair(t, true, func(t *testing.T, x pair) {
+		x.start()
+		drill := x.replacement()
+		drill.config.Archive.Store = x.b.Store
+		drill.start().stop()
+		time.Sleep(2 * time.Second)
+		x.store.Promote()
+		x.only(x.a, x.b)
+		time.Sleep(3 * time.Minute)
+		x.wantKeys(3, 3)
 	})
 }
 
@@ -332,7 +379,10 @@ func TestInterruptedRestoreKeepsItsHold(t *testing.T) {
 
 func TestRestoreWhileAServerIsMissing(t *testing.T) {
 	t.Run("the standby is down", func(t *testing.T) {
-		withPair(t, false, func(t *testing.T, x pair) { x.lists(x.replacement()).start().wantHold(false) })
+		withPair(t, false, func(t *testing.T, x pair) {
+			x.lists(newServer(t, x.store)).refuses("b cannot be read")
+			x.lists(x.replacement()).start().wantHold(false)
+		})
 	})
 	t.Run("the old primary has booted", func(t *testing.T) {
 		withPair(t, false, func(t *testing.T, x pair) {
@@ -342,12 +392,29 @@ func TestRestoreWhileAServerIsMissing(t *testing.T) {
 			x.lists(x.replacement()).start().wantHold(true)
 		})
 	})
+	t.Run("the old primary was only cut off", func(t *testing.T) {
+		withPair(t, false, func(t *testing.T, x pair) {
+			x.only(x.b)
+			x.start().wantKeys(3, 3)
+			x.stop()
+			x.only(x.a)
+			r := x.lists(x.replacement()).start()
+			x.only(x.a, x.b)
+			time.Sleep(10 * time.Minute)
+			if a := r.ArchiveStatus(); !strings.Contains(a.Problem, "on b has records") {
+				t.Errorf("%+v", a)
+			}
+		})
+	})
 	t.Run("only the new primary's standby is left", func(t *testing.T) {
 		withPair(t, false, func(t *testing.T, x pair) {
 			x.failOver()
 			x.stop()
 			x.b.Store.(*memstore.Store).Demote()
-			x.lists(newServer(t, x.store)).refuses("b has newer records")
+			x.lists(newServer(t, x.store)).refuses("make b the primary")
+			r := x.lists(x.replacement())
+			r.config.Archive.Complete = x.ClusterID()
+			r.start().wantHold(true)
 		})
 	})
 	t.Run("the old primary shows that nothing was lost", func(t *testing.T) {

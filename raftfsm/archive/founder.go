@@ -73,11 +73,11 @@ func (f *Founder) check(ctx context.Context) (c candidate, doubt string, err err
 		}
 		return c, "", err
 	}
-	if f.Complete != c.cluster {
+	if _, refuted := v.newerThan(c); refuted || f.Complete != c.cluster {
 		doubt = v.doubt(c)
 	}
 	if f.Restore != c.cluster {
-		return c, doubt, errUsed(f.Store.Target(), c, f.Restore, doubt)
+		return c, doubt, errUsed(f.Store.Target(), v, c, f.Restore, doubt)
 	}
 	return c, doubt, f.alive
 }
@@ -159,7 +159,7 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, doubt stri
 			return err
 		}
 		old := s.Cluster.Archive
-		a.Replaced = f.Restore
+		a.Replaced, a.Doubted = f.Restore, doubt != ""
 		a.ID, a.Margin, a.Earlier, a.Restored = old.ID, f.marginOr(old.Margin), append(old.Earlier, old.Current), s.Header.Index
 	}
 	h, cluster := s.Header, *s.Cluster

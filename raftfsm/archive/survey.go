@@ -122,14 +122,22 @@ func (v view) forRestore() (candidate, error) {
 	return v.newest(candidate.writable)
 }
 
-// doubt says why a copy may lack acknowledged records. It returns "" if there is no such reason.
-func (v view) doubt(c candidate) string {
+// newerThan returns a copy that has more recent records than the one to restore, and so is not writable.
+func (v view) newerThan(c candidate) (candidate, bool) {
 	for _, other := range v.copies {
 		// A standby that is read after its running primary can be slightly ahead.
 		follows := other.Standby && other.origin == c.origin && c.native() && c.Age < quietPeriod
 		if other.Number != 0 && !follows && (other.cluster == c.cluster && other.index > c.index || other.cluster != c.cluster && other.began() > c.written) {
-			return fmt.Sprintf("%s has newer records than %s, but is not writable", other.Server, c.Server)
+			return other, true
 		}
+	}
+	return candidate{}, false
+}
+
+// doubt says why a copy may lack acknowledged records. It returns "" if there is no such reason.
+func (v view) doubt(c candidate) string {
+	if other, ok := v.newerThan(c); ok {
+		return fmt.Sprintf("%s has newer records than %s, but is not writable", other.Server, c.Server)
 	}
 	writers := v.where(func(other candidate) bool { return other.Link == c.Link && other.native() })
 	switch {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 )
 
 // maintain deletes the records before each new snapshot. If others are missing, it requests a snapshot.
@@ -42,20 +43,25 @@ func (w *writer) pruneAndCount(at Place, tip header) error {
 	return err
 }
 
-// watchServers repeats the survey while the appends succeed, because an old primary accepts them too.
+// watchServers repeats the survey while the appends succeed, because an old primary accepts them too. It does so more often
+// after the leader has begun with a server, which is when others tend to return.
 func (w *writer) watchServers() {
-	a, last := w.a, w.a.Now()
-	for pause(w.ctx, Timeout, nil) {
-		if p := w.progress.Load(); !p.current || !p.returned && a.Now()-last < maintainEvery {
+	var at Place
+	var interval, due time.Duration
+	for a := w.a; pause(w.ctx, Timeout, nil); {
+		p := w.progress.Load()
+		if p.at != at || p.returned {
+			at, interval, due = p.at, Timeout, 0
+		}
+		if !p.current || a.Now() < due {
 			continue
 		}
-		last = a.Now()
-		v, err := survey(w.ctx, a.Store, thoroughly, a.Wall)
-		if err != nil {
+		interval = min(2*interval, maintainEvery)
+		due = a.Now() + interval
+		v, h, c, err := w.choose(false)
+		if v.copies == nil {
 			continue // The appends show whether that matters.
 		}
-		h := w.history()
-		c, err := h.choose(v)
 		w.warnOfServers(h, v, c)
 		// The server in use may merely have refused a second connection.
 		answered := len(v.silent) == 0 || slices.ContainsFunc(v.copies, func(c candidate) bool { return c.Origin == h.Origin })
@@ -79,14 +85,16 @@ func (w *writer) warnOfServers(h history, v view, c candidate) {
 	}
 	var rival error
 	for _, other := range v.copies {
+		// The hold of a restore has already allowed for the records that a failover lost.
+		expected := other.cluster == h.Replaced && h.Doubted && other.written <= c.began()
 		switch {
-		case c.Server == "" || !other.writable() || !other.Origin.Differs(c.Origin):
-		case h.related(other) && h.completedBy(v).rival(other) && other.Age < maintainEvery:
+		case c.Server == "" || !other.writable():
+		case h.related(other) && h.completedBy(v).rival(other) && !expected:
 			rival = errRival(other)
-		default:
+		case other.Origin.Differs(c.Origin):
 			a.warnOnce(c.Server+other.Server, "more than one server of the archive is writable", "using", c.Server, "timeline", c.Origin.Timeline,
 				"other", other.Server, "other_timeline", other.Origin.Timeline,
-				"remedy", "stop the server that is not the real primary, or make it a standby; seqd uses the one with its newest records")
+				"remedy", "stop the server that is not the real primary, or make it a standby; seqd then uses the other")
 		}
 	}
 	if rival != nil && w.progress.Load().rival == nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/engine"
 	"seqd/raftfsm/archive/attachment"
 )
 
@@ -78,7 +79,7 @@ func (w *writer) copy() error {
 		if !s.Copying() || s.Current.ID != w.mark || w.ctx.Err() != nil || w.readyIndex() > s.Current.End {
 			return nil
 		}
-		if w.move.Load() {
+		if w.move.Load() || w.stamp == (stamp{}) && a.FSM.Format() >= engine.ChecksFormat { // The last node was just upgraded.
 			return ErrConflict
 		}
 		began, stage := a.Now(), w.tip.stage

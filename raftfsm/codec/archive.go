@@ -74,6 +74,7 @@ func (c *coder) archiveState(o *attachment.State, debts *[]sequenceDebts) {
 	unsigned(c, 19, &o.Redefinitions.Unlisted)
 	list(c, 20, &o.Redefinitions.List, c.redefinition)
 	text(c, 21, &o.Replaced)
+	boolean(c, 22, &o.Doubted)
 	if c.decoded() && (o.Phase == attachment.None || o.Phase > attachment.Superseded) {
 		c.fail(errMalformed)
 	}

@@ -36,7 +36,7 @@ var someOrigin = attachment.Origin{System: 1 << 62, Timeline: 2, Database: 16384
 // originCluster adds the fields of engine.ChecksFormat.
 func originCluster() *Cluster {
 	c := archiveCluster()
-	c.Format, c.Archive.Origin, c.Archive.Replaced = engine.ChecksFormat, someOrigin, "lost"
+	c.Format, c.Archive.Origin, c.Archive.Replaced, c.Archive.Doubted = engine.ChecksFormat, someOrigin, "lost", true
 	c.Archive.Redefinitions = engine.Redefinitions{Unlisted: 4, List: []engine.Redefinition{{Index: 6, Subjects: []engine.Subject{
 		{Aspect: engine.Vacated, Database: 5, Class: engine.ClassRelation, Schema: "public", Name: "old"}, {Database: 5, Class: engine.ClassRelation, OID: 20020}}}}}
 	return c

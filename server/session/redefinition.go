@@ -43,11 +43,33 @@ func (s *state) lastRedirection(r engine.Redefinitions, o object) uint64 {
 		return r.Last(engine.Subject{Database: s.database, Class: class, OID: oid})
 	}
 	shared := func(class engine.Class, oid engine.OID) uint64 { return r.Last(engine.Subject{Class: class, OID: oid}) }
-	login := s.identity.Login().OID
-	return max(own(o.class, o.oid), own(engine.ClassSchema, o.schema), shared(engine.ClassDatabase, s.database),
-		shared(engine.ClassRole, login), shared(engine.ClassRole, s.identity.CurrentRole().OID),
-		own(engine.ClassSetting, login), own(engine.ClassSetting, 0), shared(engine.ClassSetting, login), shared(engine.ClassSetting, 0),
-		s.lastPathChange(r, o))
+	return max(own(o.class, o.oid), own(engine.ClassSchema, o.schema), shared(engine.ClassDatabase, s.database), s.loginDDL,
+		shared(engine.ClassRole, s.identity.CurrentRole().OID), s.lastPathChange(r, o))
+}
+
+// noteLoginDDL is called after the session has taken its role's and database's settings from the catalog.
+func (s *state) noteLoginDDL() {
+	r, login := s.unarchivedDDL(), s.identity.Login().OID
+	s.loginDDL = r.Last(engine.Subject{Class: engine.ClassRole, OID: login})
+	for _, database := range [...]engine.OID{0, s.database} {
+		for _, role := range [...]engine.OID{0, login} {
+			s.loginDDL = max(s.loginDDL, r.Last(engine.Subject{Database: database, Class: engine.ClassSetting, OID: role}))
+		}
+	}
+}
+
+// lastRoleChange returns the index of the last listed change to the privileges that a role inherits, or 0.
+func lastRoleChange(r engine.Redefinitions, catalog *engine.Catalog, role engine.OID) (index uint64) {
+	for roles, i := []engine.OID{role}, 0; i < len(roles); i++ {
+		index = max(index, r.Last(engine.Subject{Aspect: engine.Regranted, Class: engine.ClassRole, OID: roles[i]}))
+		catalog.RolesOf(roles[i], func(m *engine.Membership) bool {
+			if !slices.Contains(roles, m.Role) {
+				roles = append(roles, m.Role)
+			}
+			return true
+		})
+	}
+	return index
 }
 
 // lastPathChange is the part of lastRedirection for an object that may have been hidden by another with the same name.
@@ -60,7 +82,7 @@ func (s *state) lastPathChange(r engine.Redefinitions, o object) (index uint64) 
 		return r.Last(engine.Subject{Aspect: engine.Vacated, Database: s.database, Class: class, Schema: schema, Name: name})
 	}
 	regranted := func(schema engine.OID) uint64 {
-		return max(r.Last(engine.Subject{Aspect: engine.Regranted, Class: engine.ClassSchema}),
+		return max(lastRoleChange(r, s.catalog(), s.identity.CurrentRole().OID),
 			r.Last(engine.Subject{Aspect: engine.Regranted, Database: s.database, Class: engine.ClassSchema, OID: schema}))
 	}
 	own, ok := db.SchemaByOID(o.schema)
@@ -108,8 +130,12 @@ func (h valuesHost) AwaitDefinition(oid engine.OID) (settled bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	owner := r.Last(engine.Subject{Aspect: engine.Renamed, Database: s.database, Class: engine.ClassRelation, OID: seq.OwnedBy.Table})
-	return false, s.awaitDDL(max(owner, s.lastRedirection(r, object{engine.ClassRelation, oid, seq.Schema, seq.Name})))
+	index := s.lastRedirection(r, object{engine.ClassRelation, oid, seq.Schema, seq.Name})
+	if t, ok := s.db().TableByOID(seq.OwnedBy.Table); ok { // The statement may have found it with pg_get_serial_sequence.
+		index = max(index, r.Last(engine.Subject{Aspect: engine.Renamed, Database: s.database, Class: engine.ClassRelation, OID: t.OID}),
+			s.lastPathChange(r, object{engine.ClassRelation, t.OID, t.Schema, t.Name}))
+	}
+	return false, s.awaitDDL(index)
 }
 
 // awaitFunction is called before a user-defined function runs.

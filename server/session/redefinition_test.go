@@ -10,6 +10,7 @@ const redefinable = `
 	create role app login; create role team; create schema live; create schema staged;
 	create sequence s; create sequence s2; create sequence live.q; create sequence staged.q; create sequence staged.u; create sequence live.twice; create sequence twice;
 	create table orders (id serial, other serial); create table orders2 (id serial);
+	create table live.o (id serial); create table staged.p (id serial); alter table staged.p rename to o;
 	create domain id as bigint default nextval('s'); create table items (id id);
 	create function next_id() returns bigint language sql as $$select nextval('s')$$;
 	create function wrapper() returns bigint language plpgsql as 'begin return next_id(); end';
@@ -25,13 +26,16 @@ func withUnarchived(t *testing.T, ddl, setup, call string, form func(string) mes
 	admin.exec(redefinable)
 	admin.exec("create database other")
 	c := connect(t, b.server.Addr())
-	c.exec(setup)
+	c.exec(strings.TrimPrefix(setup, "reconnect"))
 	_, last := b.LastChanges()
 	b.archived.Store(last)
 	for range 3 {
 		c.must(form(call))
 	}
 	admin.exec(ddl)
+	if setup == "reconnect" {
+		c = connect(t, b.server.Addr())
+	}
 	b.down.Store(true)
 	return c.ask(form(call))
 }
@@ -53,8 +57,8 @@ func TestUnarchivedDDLRedirectsNoCall(t *testing.T) {
 		{"grant usage on schema staged to app", "set search_path = staged, live; set role app", "select nextval('q')"},
 		{"revoke usage on schema live from app", path + "; grant usage on schema staged to app; set role app", "select nextval('q')"},
 		{"grant team to app", "set search_path = staged, live; set role app", "select nextval('q')"},
-		{"alter role postgres set search_path = staged", "", "select nextval('s')"},
-		{"alter database postgres set app.sequence = 's2'", "", "select nextval('s')"},
+		{"alter role postgres set search_path = staged", "reconnect", "select nextval('staged.u')"},
+		{"alter database postgres set app.sequence = 's2'", "reconnect", "select nextval('s')"},
 		{replace, "", "select next_id()"},
 		{replace, "", "select wrapper()"},
 		{"drop function pick(int)", "", "select pick(1)"},
@@ -62,9 +66,11 @@ func TestUnarchivedDDLRedirectsNoCall(t *testing.T) {
 		{"create or replace view ids as select nextval('s2')", "", "table outer_ids"},
 		{"alter table orders rename to old; alter table orders2 rename to orders", "", "select nextval(pg_get_serial_sequence('orders', 'id'))"},
 		{"alter table orders rename id to old; alter table orders rename other to id", "", "select nextval(pg_get_serial_sequence('orders', 'id'))"},
+		{"drop table live.o", path, "select nextval(pg_get_serial_sequence('o', 'id'))"},
+		{"alter table orders alter id set default nextval('s2')", "", "create temp table if not exists m (like orders including defaults); drop table m"},
 		{"alter domain id set default nextval('s2')", "create temp table mine (id id)", "insert into mine default values returning id"},
 	} {
-		for _, form := range bothProtocols {
+		for _, form := range bothProtocols[:2-strings.Count(c[2], ";")] { // Several statements need a Query message.
 			if r := withUnarchived(t, c[0], c[1], c[2], form); r.code != "58030" || len(r.fields) > 0 {
 				t.Errorf("after %s, %s returned %+v", c[0], c[2], r)
 			}
@@ -83,6 +89,7 @@ func TestHarmlessDDLStopsNoCall(t *testing.T) {
 		"create or replace function next_id() returns bigint language sql as $$select nextval('s')$$; create or replace view ids as select nextval('s')",
 		"create function new() returns int return 1; drop function pick(int); alter sequence s2 rename to new; alter table orders add column new int",
 		"drop schema staged cascade; create schema tenant; create sequence tenant.s; create sequence tenant.q",
+		"alter database postgres set app.flag = on; alter role postgres set search_path = staged", // These affect only new sessions.
 		"alter database other rename to renamed",
 	} {
 		if r := withUnarchived(t, ddl, "set search_path = live, public", calls, query); r.code != "" || len(r.other) != 1 {
@@ -90,7 +97,7 @@ func TestHarmlessDDLStopsNoCall(t *testing.T) {
 		}
 	}
 	// A name that is in two schemas of the path depends on the privileges of the first, but a deployment may repeat them.
-	const ddl = "grant usage on schema live to app; grant all on schema public, staged to app; create role new; alter role app password 'new'"
+	const ddl = "grant usage on schema live to app; grant all on schema public, staged to app; create role new; alter role app password 'new'; grant team to app"
 	if r := withUnarchived(t, ddl, "set search_path = live, public", "select nextval('twice')", query); r.code != "" {
 		t.Errorf("after %s: %+v", ddl, r)
 	}
@@ -101,7 +108,8 @@ func TestCatalogShowsUnarchivedDDLWithWarning(t *testing.T) {
 	for _, down := range []bool{false, true} {
 		b.down.Store(down)
 		for _, sql := range []string{"table pg_type", "select relname from pg_class, pg_namespace", "table information_schema.sequences",
-			"select obj_description('plain'::regclass)", "select last_value from pg_sequences where sequencename = 'plain'"} {
+			"select obj_description('plain'::regclass)", "select to_regclass('gone')", "select pg_get_functiondef('latest'::regproc)",
+			"select last_value from pg_sequences where sequencename = 'plain'"} {
 			r := c.ask(query(sql))
 			warnings := slices.DeleteFunc(r.other, func(text string) bool { return !strings.Contains(text, "not archived") })
 			if r.code != "" || len(r.fields) == 0 || b.waits.Swap(0) == 0 || (len(warnings) == 1) != down {

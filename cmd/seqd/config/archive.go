@@ -16,7 +16,7 @@ type ArchiveFlags struct {
 	Archive         string  `placeholder:"URL" help:"PostgreSQL database to copy the Raft log to. See docs/archive.md."`
 	ArchiveMargin   *uint64 `type:"optional-number" placeholder:"N" rare:"" help:"Values by which a sequence may be ahead of the archive (default: 10000000). It is fixed when attaching."`
 	ArchiveRestore  string  `placeholder:"ID" help:"Let empty nodes restore this lost cluster from the archive."`
-	ArchiveComplete string  `placeholder:"ID" rare:"" help:"State that PostgreSQL has lost no commit of this cluster, so that its restore needs no hold."`
+	ArchiveComplete string  `placeholder:"ID" rare:"" help:"State that the server being restored has every commit of this cluster, so that no hold is needed."`
 }
 
 // maxArchiveMargin is the largest --archive-margin, in values.

@@ -22,6 +22,7 @@ func (a *analyzer) bind(c *callExpr) error {
 			pgtypes.Format(pgtypes.ElemOf(c.Args[0]))))
 		return nil
 	}
+	a.readsDefinitions = a.readsDefinitions || !a.lax && readsDefinition(c.Fn.Name)
 	if c.impl = function.Find(c.Fn); c.impl != nil {
 		if a.s != nil && a.s.Database().UnicodeCase() {
 			a.bindUnicode(c)
@@ -90,4 +91,9 @@ func alwaysFailing(err error) *function.Implementation {
 		Func: func(function.Session, *function.Call, []value) (value, error) { return value{}, err },
 		Set:  func(function.Session, *function.Call, []value) (function.Set, error) { return nil, err },
 	}
+}
+
+// readsDefinition reports whether a built-in function shows a comment, a definition, or whether an object exists.
+func readsDefinition(name string) bool {
+	return strings.HasSuffix(name, "_description") || strings.HasPrefix(name, "to_reg") || strings.HasPrefix(name, "pg_get_") && strings.HasSuffix(name, "def")
 }

@@ -60,8 +60,8 @@ type analyzer struct {
 	// lax defers the error for an unsupported function until the function is called. It is set for system views,
 	// which refer to many such functions.
 	lax bool
-	// readsComments is set by obj_description and its relatives, whose reads are not listed.
-	readsComments bool
+	// readsDefinitions is set by a function that reads the catalog; see readsDefinition.
+	readsDefinitions bool
 	// recursing holds the recursive WITH items that are being analyzed, keyed by their queries.
 	recursing map[*parser.SelectStmt]*cte
 	// repeats is the number of enclosing BETWEEN expressions whose left operand is analyzed more than once.

@@ -38,7 +38,6 @@ func (a *analyzer) sqlBody(c *callExpr) error {
 		}
 		known, _ = sqlFunctions.LoadOrStore(key, fn)
 	}
-	a.readsComments = a.readsComments || strings.HasSuffix(c.Fn.Name, "_description") && !a.lax
 	fn := known.(*sqlFunction)
 	c.impl = &function.Implementation{Func: fn.call, Set: fn.open, AnySize: true}
 	return nil

@@ -44,7 +44,8 @@ type State struct {
 
 	Since    uint64 // Index at which the cluster became Attached. No earlier state can be restored.
 	Restored uint64 // Index at which this cluster replaced another, or 0.
-	Replaced string // ID of that cluster, if the restore has happened in engine.ChecksFormat.
+	Replaced string // ID of that cluster; empty if release 0.6.0 has restored it.
+	Doubted  bool   // That restore began with a hold.
 	Archived uint64 // Highest index that a leader has reported as archived.
 	// Changed is the index of the last change, and CatalogChanged that of the last one that wrote the catalog.
 	Changed, CatalogChanged uint64

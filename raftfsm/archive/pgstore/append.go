@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/archive"
@@ -22,7 +23,10 @@ func (s *Store) Append(ctx context.Context, at archive.Place, previous archive.L
 		}
 	}
 	stored, err := c.append(ctx, at.Origin, previous, row)
-	c.appends = stored // After a conflict, the next survey can use the connection.
+	c.appended = time.Time{} // After a conflict, the next survey can use the connection.
+	if stored {
+		c.appended = time.Now()
+	}
 	s.idle.put(at.Server, c, err)
 	if err == nil && !stored {
 		return archive.ErrConflict

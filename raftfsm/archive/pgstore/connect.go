@@ -19,12 +19,12 @@ const connectTimeout = 10 * time.Second
 type conn struct {
 	pg        *pgconn.PgConn
 	user      string
-	path      []string // Schemas of the search path.
-	pathGiven bool     // The path comes from the connection string, not from the role.
-	table     table    // Result of the last successful call of locate.
-	origin    string   // SQL expression for table.history.
-	unsynced  string   // Message of a warning in the last round trip that a standby may lack the commit.
-	appends   bool     // The connection has been used for an append.
+	path      []string  // Schemas of the search path.
+	pathGiven bool      // The path comes from the connection string, not from the role.
+	table     table     // Result of the last successful call of locate.
+	origin    string    // SQL expression for table.history.
+	unsynced  string    // Message of a warning in the last round trip that a standby may lack the commit.
+	appended  time.Time // When the connection last stored a row.
 	// prepared holds the statements that have been prepared, by their text. It is nil behind a pooler.
 	prepared map[string]*pgconn.StatementDescription
 }
