@@ -61,9 +61,13 @@ func (c *conn) append(ctx context.Context, origin attachment.Origin, previous ar
 }
 
 // insert stores row if previous is the newest row and the table is still durable. Making a table unlogged or replacing
-// it changes its file node, which is cheaper to check than pg_class. A pooler can switch to another server at any time.
+// it changes its file node, which is cheaper to check than pg_class.
 func (c *conn) insert(ctx context.Context, previous archive.Link, row archive.Row) (stored bool, err error) {
-	durable := `current_setting('fsync') = 'on' AND pg_relation_filenode($4::text::regclass)::int8 = $5 AND ` + c.origin + ` = $6::text`
+	origin := `$6`
+	if c.prepared == nil { // A pooler can switch servers at any time. Elsewhere, the check would only cost a tenth more.
+		origin = c.origin
+	}
+	durable := `current_setting('fsync') = 'on' AND pg_relation_filenode($4::text::regclass)::int8 = $5 AND $6::text = ` + origin
 	name := c.table.name
 	if row.Data == nil {
 		row.Data = []byte{}
