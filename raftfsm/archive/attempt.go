@@ -141,7 +141,8 @@ func (w *writer) begin(h history, c candidate) error {
 // arrive sets the stamp of the records that follow the tip of c.
 func (w *writer) arrive(h history, c candidate) {
 	a, now := w.a, w.a.Wall().UnixMilli()
-	if h.wrote != 0 && now-h.wrote > quietPeriod.Milliseconds() { // A server that is silent now may show later what happened.
+	// A server that is silent now may show later what has happened meanwhile.
+	if starts := !h.followed && h.paused == (period{}); h.wrote != 0 && (starts || now-h.wrote > quietPeriod.Milliseconds()) {
 		a.paused.Store(&period{h.wrote, now})
 	}
 	w.stamp = h.stampFor(c, now, a.Archived(), a.FSM.LastIndex())

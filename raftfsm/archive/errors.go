@@ -188,10 +188,10 @@ func errAbandoned(c candidate, last attachment.Origin, v view) error {
 	}
 	if len(v.silent) > 0 {
 		e.Message += "; " + sqlstate.From(v.failure).Message
-		return e.WithHint("Make the current primary reachable. If it is gone for good, as after a drill, and the data directories are not copies, " +
+		return e.WithHint("Make the current primary reachable. If it is permanently gone, as after a drill, and the data directories are not copies, " +
 			"remove it from --archive, and restart one node at a time.")
 	}
-	return e.WithHint("Make --archive lead to the current primary. If that is gone for good, as after a drill or a rollback, and the data " +
+	return e.WithHint("Make --archive lead to the current primary. If that is permanently gone, as after a drill or a rollback, and the data " +
 		"directories are not copies, run seqd cluster detach, and drop the table seqd_archive, which starts a new archive.")
 }
 

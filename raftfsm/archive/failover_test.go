@@ -276,6 +276,24 @@ func TestLostSiteIsFencedLater(t *testing.T) {
 	})
 }
 
+// The disk is copied just before a failover, and started at once while the new primary is down.
+func TestRevertedDiskIsFencedLater(t *testing.T) {
+	withPair(t, false, func(t *testing.T, x pair) {
+		copied := x.lists(x.clone())
+		x.only(x.b)
+		x.start().wantKeys(3, 3)
+		x.stop()
+		time.Sleep(100 * time.Millisecond)
+		x.only(x.a)
+		copied.start()
+		x.only(x.a, x.b)
+		time.Sleep(20 * time.Second)
+		if a := copied.ArchiveStatus(); a.State != peer.ArchiveFenced {
+			t.Errorf("%+v", a)
+		}
+	})
+}
+
 func TestSlowPrimaryKeepsTheClusterFromADrill(t *testing.T) {
 	withPair(t, true, func(t *testing.T, x pair) {
 		x.a.Delay = 2 * time.Second
