@@ -43,6 +43,7 @@ func withArchive(t *testing.T, test func(*testing.T, archivedCluster)) {
 
 func (x archivedCluster) restart(m *testNode) {
 	m.stop(true)
+	time.Sleep(defaultTiming.Election / 2) // Otherwise the restart takes no time, and the leader may not notice it.
 	m.start()
 	eventually(x.t, "caught up", m.node.Load().CaughtUp)
 }
