@@ -27,6 +27,16 @@ func TestFenceIsFinal(t *testing.T) {
 	}
 }
 
+func TestOnlyTheOperatorEndsSuperseded(t *testing.T) {
+	for kind := NoteBegin; kind <= NoteOverrule; kind++ {
+		s := State{Phase: Detached}
+		s.Apply(1, 1, &Note{Kind: NoteSupersede})
+		if s.Apply(2, 1, &Note{Kind: kind}); (s.Phase == Superseded) == (kind == NoteOverrule) || !s.Detached() {
+			t.Errorf("note %d leads to phase %d", kind, s.Phase)
+		}
+	}
+}
+
 // A restore skips a margin of reserved values, but has no margin for keys or for a new position.
 func TestOnlyChangesWaitForTheArchive(t *testing.T) {
 	for _, c := range []struct {
