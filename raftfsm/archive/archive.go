@@ -86,8 +86,9 @@ type Config struct {
 	// CheckVoters returns an error unless all voters could take over the archive at the target. If that is empty, none
 	// of them may have an archive.
 	CheckVoters func(ctx context.Context, target string) error
-	// RevertedVoter names a voter that has just started without entries which it once had, or returns "".
-	RevertedVoter func(context.Context) string
+	// RevertedVoter names a voter that has just started without entries which it once had, or returns "". If too few
+	// voters have responded to tell, known is false.
+	RevertedVoter func(context.Context) (name string, known bool)
 	// Advanced is called when Cover or Overdue may have changed, and Decided when MayServe may have. Neither may block.
 	Advanced, Decided func()
 }

@@ -56,10 +56,16 @@ func (a *Archiver) Lead(term uint64) {
 // pollVoters looks for a reverted disk. Its vote can elect a leader that lacks committed entries, although that leader
 // has been running all the time.
 func (w *writer) pollVoters() {
-	ctx, cancel := context.WithTimeout(w.ctx, firstContact)
-	defer cancel()
-	reverted := w.a.RevertedVoter(ctx)
-	w.update(func(p *progress) { p.polled, p.reverted = true, reverted })
+	for known := false; !known && w.ctx.Err() == nil; {
+		ctx, cancel := context.WithTimeout(w.ctx, firstContact)
+		var reverted string
+		if reverted, known = w.a.RevertedVoter(ctx); known {
+			w.update(func(p *progress) { p.polled, p.reverted = true, reverted })
+		} else {
+			pause(w.ctx, retryMin, nil)
+		}
+		cancel()
+	}
 }
 
 // overrule lets a superseded cluster serve again once the operator has removed --archive from every voter. One node is

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -66,19 +67,31 @@ func (n *Node) storedByVoters(term uint64) (voters []attachment.Voter) {
 }
 
 // revertedVoter names a voter that started with a shorter log than a heartbeat has recorded for it. It names this
-// leader if it lacks entries that a follower has applied.
-func (n *Node) revertedVoter(ctx context.Context) string {
+// leader if it lacks entries that a follower has applied. Otherwise it has an answer only if a quorum has responded.
+func (n *Node) revertedVoter(ctx context.Context) (name string, known bool) {
 	last := n.fsm.Archive().Heartbeat
-	answers, _, _ := n.askVoters(ctx)
+	answers, _, voters := n.askVoters(ctx)
 	for _, s := range answers {
 		if a := s.Archive; a != nil && a.StartIndex != 0 && a.StartIndex < last.Stored(s.Node) {
-			return n.name(s.Node)
+			return n.name(s.Node), true
 		}
 	}
 	if slices.ContainsFunc(answers, n.lacksEntriesOf) {
-		return n.name(n.identity.Node)
+		return n.name(n.identity.Node), true
 	}
-	return ""
+	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return s.Term == 0 }) // Its log is not open yet.
+	return "", len(answers) >= voters/2
+}
+
+// hasLapsed reports whether this leader of an attached cluster has had no quorum for so long that another one may have
+// served. If that one's voters were then reverted, they accept this leader again, and only a new leader looks for
+// reverted voters. The raft library misses the lapse if a paused process finds responses in its buffers.
+func (n *Node) hasLapsed(term uint64) bool {
+	if !n.started.Load() || n.Archived() == math.MaxUint64 {
+		return false
+	}
+	heard := n.quorumHeard(term)
+	return !heard.IsZero() && time.Since(heard) > lapsedAfter*n.timing.Election
 }
 
 // lacksEntriesOf reports whether a follower has applied entries that this leader lacks. Only reverted disks can

@@ -307,3 +307,31 @@ func TestArchiveOutageWithRevertedLeader(t *testing.T) {
 		eventually(t, "fenced", func() bool { return reverted[0].node.Load().Health().Reason == peer.ReasonFenced })
 	})
 }
+
+// The leader's Raft loop stands still, as in a paused process, and finds fresh responses when it continues. After a
+// long pause, these could come from voters that have followed another leader and were then reverted.
+func TestArchiveEndsALeadershipThatHasLapsed(t *testing.T) {
+	for pause, stays := range map[time.Duration]bool{defaultTiming.Election: true, defaultTiming.Election * 21 / 10: false} {
+		withArchive(t, func(t *testing.T, x archivedCluster) {
+			leader := x.leader()
+			n := leader.node.Load()
+			id, term, goOn := create(t, n, "a", nil), n.Term(), leader.hang()
+			eventually(t, "the Raft loop is blocked", func() bool { return n.store.Disk.BlockedFor() > 0 })
+			for _, m := range x.nodes {
+				x.isolate(m)
+			}
+			time.Sleep(pause)
+			for _, m := range x.nodes {
+				x.cuts.Delete(leader.name + ">" + m.name)
+			}
+			time.Sleep(defaultTiming.Election * 6 / 10)
+			goOn()
+			time.Sleep(2 * defaultTiming.Election)
+			if n.leads(term) != stays {
+				t.Errorf("after a pause of %v, the node leads: %t", pause, !stays)
+			}
+			x.cuts.Clear()
+			next(t, x.leader().node.Load().Sequence(id))
+		})
+	}
+}

@@ -18,6 +18,7 @@ type followerProgress struct {
 // Progress describes the replication to one follower.
 type Progress struct {
 	Heard  time.Time // Time of the last response.
+	Asked  time.Time // Time at which the latest answered request was sent. The response may have waited in a buffer.
 	Since  time.Time // Start of the current run of answered requests; zero if the last request failed.
 	Index  uint64    // Index of the last entry known to be in the follower's log.
 	Commit uint64    // The highest commit index that the follower has acknowledged.
@@ -29,8 +30,8 @@ type Progress struct {
 // silent reports whether the last request got no response.
 func (p Progress) silent() bool { return p.Since.IsZero() && !p.laterTerm }
 
-// answered records a follower's response to an AppendEntries request.
-func (r *followerProgress) answered(id raft.ServerID, a *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) {
+// answered records a follower's response to an AppendEntries request that was sent at the given time.
+func (r *followerProgress) answered(id raft.ServerID, sent time.Time, a *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if a.Term < r.term {
@@ -46,6 +47,9 @@ func (r *followerProgress) answered(id raft.ServerID, a *raft.AppendEntriesReque
 		return
 	}
 	x.Heard = time.Now()
+	if sent.After(x.Asked) {
+		x.Asked = sent
+	}
 	if x.Since.IsZero() {
 		x.Since = x.Heard
 	}
