@@ -324,11 +324,11 @@ func TestArchiveEndsALeadershipThatHasLapsed(t *testing.T) {
 			for _, m := range x.nodes {
 				x.cuts.Delete(leader.name + ">" + m.name)
 			}
-			time.Sleep(defaultTiming.Election * 6 / 10)
+			time.Sleep(defaultTiming.Election * 8 / 10) // Raft waits for up to 70% of it after a failed heartbeat.
 			goOn()
 			time.Sleep(2 * defaultTiming.Election)
-			if n.leads(term) != stays {
-				t.Errorf("after a pause of %v, the node leads: %t", pause, !stays)
+			if resigned := n.resigned.Load() == term; resigned == stays || resigned && n.leads(term) {
+				t.Errorf("after a pause of %v, resigned: %t, leads: %t", pause, resigned, n.leads(term))
 			}
 			x.cuts.Clear()
 			next(t, x.leader().node.Load().Sequence(id))

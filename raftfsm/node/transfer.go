@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -90,8 +91,32 @@ func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 	return s, err
 }
 
-// transfer makes another voter the leader. The caller must ensure that nothing is proposed in the meantime.
+// seal keeps all entries out of the log during a transfer, including those that the leader appends without passing its
+// gate. The successor would lose its election if another voter had a later entry.
+type seal struct{ transfers, appends atomic.Int32 }
+
+// unlessSet calls a function that appends an entry and waits for it, unless a transfer is in progress.
+func (s *seal) unlessSet(appendEntry func() error) error {
+	s.appends.Add(1)
+	defer s.appends.Add(-1)
+	if s.transfers.Load() > 0 {
+		return raft.ErrLeadershipTransferInProgress
+	}
+	return appendEntry()
+}
+
+// set rejects appends until the result is called. It waits for earlier ones only briefly, because the disk may hang.
+func (s *seal) set(wait time.Duration) (lift func()) {
+	s.transfers.Add(1)
+	for end := time.Now().Add(wait); s.appends.Load() > 0 && time.Now().Before(end); {
+		time.Sleep(transferPoll)
+	}
+	return func() { s.transfers.Add(-1) }
+}
+
+// transfer makes another voter the leader. The node must not be serving.
 func (n *Node) transfer(term uint64, to string) error {
+	lift := n.seal.set(n.timing.Election / 10)
 	s, err := n.successor(term, to)
 	if err == nil {
 		err = n.awaitLog(term, s.ID)
@@ -99,6 +124,7 @@ func (n *Node) transfer(term uint64, to string) error {
 	if err == nil {
 		err = n.electOther(term, s)
 	}
+	lift()
 	if err != nil {
 		return fmt.Errorf("could not transfer leadership: %w", err)
 	}

@@ -1,11 +1,17 @@
 package node
 
 import (
+	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"seqd/engine"
+	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/codec"
+	"seqd/raftfsm/node/transport"
 )
 
 // hang blocks a node's Raft loop at its next log write, until the returned function is called.
@@ -64,6 +70,42 @@ func TestTransferDuringRenewal(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The successor would lose its election if another voter had a later entry.
+func TestTransferAppendsNothingAfterItsLastEntry(t *testing.T) {
+	var c Config
+	var timeoutNow atomic.Pointer[func()]
+	c.Seams.WrapNetwork = func(n transport.Network) transport.Network { return beforeTimeoutNow{n, &timeoutNow} }
+	inVirtualTime(t, c, func(t *testing.T, x *testCluster) {
+		n := x.start(3).leader().node.Load()
+		time.Sleep(time.Second)
+		last, term := uint64(0), n.Term()
+		appendEntries := func() {
+			last = n.raft.LastIndex()
+			n.Announce(last + 1)
+			_, err := n.log(codec.Entry{Term: term, Command: &engine.Tick{}}, nil)
+			if time.Sleep(time.Millisecond); !errors.Is(err, allocator.ErrNotServing) || n.raft.LastIndex() != last {
+				t.Errorf("got %v, and %d new entries", err, n.raft.LastIndex()-last)
+			}
+		}
+		timeoutNow.Store(&appendEntries)
+		if must(t, n.Admin().Transfer(t.Context(), "")); last == 0 {
+			t.Error("no election was requested")
+		}
+	})
+}
+
+type beforeTimeoutNow struct {
+	transport.Network
+	call *atomic.Pointer[func()]
+}
+
+func (b beforeTimeoutNow) TimeoutNow(id raft.ServerID, to raft.ServerAddress, a *raft.TimeoutNowRequest, r *raft.TimeoutNowResponse) error {
+	if call := b.call.Swap(nil); call != nil {
+		(*call)()
+	}
+	return b.Network.TimeoutNow(id, to, a, r)
 }
 
 // TestTransferToANodeThatHangs attempts two leadership transfers to a hung node, and then briefly partitions the
