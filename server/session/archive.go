@@ -13,7 +13,7 @@ import (
 
 // A change is visible to sessions before it is archived. A client that learned of it could use a number that a restore
 // returns again. A statement therefore notes the log index of everything that it reads, and its results, notices and
-// error are pending until that index is archived. A successful commit ends the wait, because it follows those changes in
+// error are withheld until that index is archived. A successful commit ends the wait, because it follows those changes in
 // the Raft log and has been archived itself.
 //
 // Statistics note nothing, so that clients can monitor during an outage. For DDL, see redefinition.go.
