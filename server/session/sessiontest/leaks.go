@@ -77,20 +77,17 @@ func (l *Leaks) Await() error {
 	return fmt.Errorf("%d kinds of objects are still in memory, such as:\n%s", len(left), strings.Join(left[:min(len(left), 20)], "\n"))
 }
 
-// removeStoppedTimers makes the runtime forget stopped timers, whose functions can refer to a server or a session. Each
-// processor removes them only when they make up a quarter of its timers.
+// removeStoppedTimers makes the runtime forget stopped timers, whose functions can refer to a server or a session. A
+// processor removes them only when they make up a quarter of its timers. No goroutine can choose its processor, so all
+// timers are first moved to one.
 func removeStoppedTimers() {
-	var all sync.WaitGroup
-	for range 4 * runtime.GOMAXPROCS(0) {
-		all.Go(func() {
-			var timers [1000]*time.Timer
-			for i := range timers {
-				timers[i] = time.AfterFunc(time.Hour, func() {})
-			}
-			for _, t := range timers {
-				t.Stop()
-			}
-		})
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	var timers [4000]*time.Timer
+	for i := range timers {
+		timers[i] = time.AfterFunc(time.Hour, func() {})
 	}
-	all.Wait()
+	for _, t := range timers {
+		t.Stop()
+	}
+	runtime.Gosched()
 }
