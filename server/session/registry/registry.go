@@ -100,6 +100,7 @@ type Registry struct {
 	closedTotals struct{ statements, values uint64 } // Statements run and values allocated by closed sessions. See Totals.
 	// Counters for pg_stat_database. The commits and rollbacks of a session are added here only when it closes.
 	databases map[engine.OID]query.DatabaseStatistics
+	sweepAt   int           // When the map above reaches this size, dropped databases are removed from it.
 	departed  chan struct{} // Closed when the next session closes; nil if no statement is waiting for that.
 	closed    closedSessions
 }
@@ -142,6 +143,7 @@ func (r *Registry) Join(e *Entry, who Session) error {
 	}
 	r.sessions[e.pid], r.backend = e, who.Backend
 	r.occupants[db.OID]++
+	r.forgetDroppedDatabases()
 	counted := r.databases[db.OID]
 	counted.Sessions++
 	r.databases[db.OID] = counted

@@ -54,6 +54,20 @@ func (r *Registry) DatabaseStatistics(db engine.OID) query.DatabaseStatistics {
 	return all
 }
 
+// forgetDroppedDatabases occasionally removes the counters of dropped databases. The caller must hold mu.
+func (r *Registry) forgetDroppedDatabases() {
+	const minSweep = 64
+	if len(r.databases) < max(r.sweepAt, minSweep) {
+		return
+	}
+	c := r.backend.Catalog()
+	maps.DeleteFunc(r.databases, func(oid engine.OID, _ query.DatabaseStatistics) bool {
+		_, exists := c.DatabaseByOID(oid)
+		return !exists
+	})
+	r.sweepAt = 2 * len(r.databases)
+}
+
 // addClosedCounts adds a closed session's counters to the registry's totals. The caller must hold mu.
 func (r *Registry) addClosedCounts(db engine.OID, c Counts) {
 	r.closedTotals.statements += c.Statements

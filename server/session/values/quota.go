@@ -2,6 +2,7 @@ package values
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
@@ -12,17 +13,25 @@ import (
 // Quotas enforces seqd.max_values_per_second, which limits the combined allocation rate of a role's sessions on
 // this node. Roles without that setting have no quota.
 type Quotas struct {
-	mu sync.Mutex
-	of map[engine.OID]*Quota
+	mu      sync.Mutex
+	of      map[engine.OID]*Quota
+	sweepAt int // When the map reaches this size, dropped roles are removed from it.
 }
 
 // ForRole returns the quota of the role with the given OID, and creates the quota on first use.
-func (q *Quotas) ForRole(oid engine.OID) *Quota {
+func (q *Quotas) ForRole(c *engine.Catalog, oid engine.OID) *Quota {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.of[oid] == nil {
 		if q.of == nil {
 			q.of = map[engine.OID]*Quota{}
+		}
+		if len(q.of) >= q.sweepAt {
+			maps.DeleteFunc(q.of, func(role engine.OID, _ *Quota) bool {
+				_, exists := c.RoleByOID(role)
+				return !exists
+			})
+			q.sweepAt = 2 * len(q.of)
 		}
 		q.of[oid] = &Quota{}
 	}
