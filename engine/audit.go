@@ -71,7 +71,7 @@ func (d *Database) Audited(seq OID) bool { return d.notes.find(AuditLabel(seq).K
 func (d *Database) AuditPages(seq OID) (pages []*SecurityLabel) {
 	list, _ := denseGet(d.notes.dense, seq)
 	for _, o := range list {
-		if l, ok := o.(*SecurityLabel); ok && strings.HasPrefix(l.Provider, auditProvider+" ") {
+		if l := auditPageOf(o); l != nil {
 			pages = append(pages, l)
 		}
 	}

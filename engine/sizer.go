@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"maps"
 	"reflect"
 )
@@ -71,7 +72,8 @@ func (s *RowSizer) adjust(c *Contents, by int) {
 	})
 }
 
-// CatalogSizer is like RowSizer, but measures the objects of a catalog.
+// CatalogSizer is like RowSizer, but measures the objects of a catalog. It omits audit pages, which have their own
+// limit (see AuditSizer).
 type CatalogSizer struct {
 	last        *Catalog
 	bytes       int64
@@ -106,13 +108,13 @@ func (s *CatalogSizer) adjust(c *Catalog, by int) {
 	notesOf := func(d *Database) func([]Object, int) {
 		return func(list []Object, by int) {
 			for _, o := range list {
-				s.count(d, o, by)
+				if auditPageOf(o) == nil {
+					s.count(d, o, by)
+				}
 			}
 		}
 	}
-	if s.bytes += int64(by) * c.roleBytes; s.owners != nil {
-		s.owners[0] += int64(by) * c.roleBytes
-	}
+	s.bytes += int64(by) * c.roleBytes
 	adjustReferences(&s.notes, c.notes.root, by, notesOf(nil))
 	adjustReferences(&s.list, c.databases.root, by, func(d *Database, by int) {
 		if s.visited++; !adjustCount(&s.databases, d, by) {
@@ -137,20 +139,45 @@ func adjustObjects[V Object](s *CatalogSizer, d *Database, r *references[V], obj
 // count adds or removes an object of database d, which is nil for a shared object.
 func (s *CatalogSizer) count(d *Database, o Object, by int) {
 	bytes := int64(by) * Footprint(o)
-	if s.bytes += bytes; s.owners != nil {
+	if s.bytes += bytes; s.owners != nil && d != nil {
 		s.owners[d.payer(o)] += bytes
 	}
 }
 
+// unknownPayer is the key of BytesByOwner for comments and labels whose owner is not determined, such as those on
+// constraints. They are kept apart from the roles, so that they cannot block CREATE ROLE.
+const unknownPayer = ^OID(0)
+
 // BytesByOwner returns the approximate size in bytes of the objects that each role owns, in two versions of a
-// catalog. Indexes, comments and labels count for the owner of their object. The key 0 stands for all objects without
-// an owner, such as roles. BytesByOwner visits the whole catalog.
+// catalog. Indexes, comments and labels count for the owner of their object, and settings for their role or the owner of
+// their database. The key 0 stands for the roles themselves. BytesByOwner visits the whole catalog.
 func BytesByOwner(old, next *Catalog) (before, after map[OID]int64) {
 	s := CatalogSizer{owners: map[OID]int64{}}
 	s.Measure(old)
 	before = maps.Clone(s.owners)
 	s.Measure(next)
+	old.addSharedBytes(before)
+	next.addSharedBytes(s.owners)
 	return before, s.owners
+}
+
+// addSharedBytes adds the objects that belong to no database to a result of BytesByOwner.
+func (c *Catalog) addSharedBytes(owners map[OID]int64) {
+	databaseOwner := func(oid OID) OID {
+		if d, ok := c.DatabaseByOID(oid); ok {
+			return d.Owner
+		}
+		return 0
+	}
+	owners[0] += c.roleBytes
+	for s := range c.Settings {
+		owners[0] -= Footprint(s)
+		owners[cmp.Or(s.Role, databaseOwner(s.Database))] += Footprint(s)
+	}
+	c.notes.each(func(o Object) bool {
+		owners[databaseOwner(o.Key().OID)] += Footprint(o)
+		return true
+	})
 }
 
 // payer returns the role for which an object of d counts in BytesByOwner.
@@ -173,9 +200,6 @@ func (d *Database) payer(o Object) OID {
 	case *Index:
 		return d.payerOf(o.Table)
 	}
-	if d == nil {
-		return 0
-	}
 	return d.payerOf(o.Key().OID) // A comment or a label has the OID of its object.
 }
 
@@ -192,28 +216,22 @@ func (d *Database) payerOf(oid OID) OID {
 	if s, ok := denseGet(d.schemas, oid); ok {
 		return s.Owner
 	}
-	return 0
+	return unknownPayer
 }
 
-// RowBytesOwnedBy returns the approximate size in bytes of the rows in a role's tables. A table that databases share
-// is counted once. Counting stops as soon as the size exceeds limit.
-func (c *Contents) RowBytesOwnedBy(role OID, limit int64) (bytes int64) {
-	counted := map[*Rows]bool{}
-	denseAll(c.rows, func(database OID, tables dense[*Rows]) bool {
-		d, ok := c.Catalog.DatabaseByOID(database)
-		if !ok {
-			return true
-		}
-		denseAll(tables, func(table OID, r *Rows) bool {
-			if t, ok := d.TableByOID(table); ok && t.Owner == role && !counted[r] {
+// RowBytesByOwner returns the approximate size in bytes of the rows in each role's tables. A table that databases
+// share is counted once. It visits every table that has rows.
+func (c *Contents) RowBytesByOwner() map[OID]int64 {
+	owned, counted := map[OID]int64{}, map[*Rows]bool{}
+	c.EachTable(func(database OID, r *Rows) {
+		if d, ok := c.Catalog.DatabaseByOID(database); ok && !counted[r] {
+			if t, ok := d.TableByOID(r.Table); ok {
 				counted[r] = true
-				bytes += r.size()
+				owned[t.Owner] += r.size()
 			}
-			return bytes <= limit
-		})
-		return bytes <= limit
+		}
 	})
-	return bytes
+	return owned
 }
 
 // Footprint returns the approximate memory that an object uses in a catalog, in bytes, including its entries in the

@@ -1,20 +1,37 @@
-// Package reserve defines the reserve for small consumers, which every limit on stored data has: --table-memory,
-// --catalog-memory and --key-memory. The reserve ensures that a role that fills a limit does not block other roles. It
-// is in addition to the limit, so a single role can still store as much as the limit says.
+// Package reserve decides which role is affected when a shared store is full. The largest user is affected first.
 //
-// Whether a consumer is small depends only on the stored data, so it is the same on all nodes and after a restart.
+// The limits on stored data, --table-memory, --catalog-memory and --key-memory, reject new data. Each has a reserve,
+// which is in addition to the limit, so a single role can still store as much as the limit says. Histories and
+// statistics drop old entries instead (see Shed).
 package reserve
 
 // Limit is a limit on stored data, in bytes.
 type Limit int64
 
-// Size returns the number of bytes by which small consumers may exceed the limit.
+// Size returns the size of the reserve in bytes. The stored data never exceeds the limit by more.
 func (l Limit) Size() int64 { return int64(l) / 8 }
 
-// Share returns the size in bytes up to which a role or an object is a small consumer.
+// Share returns the size in bytes up to which a role or an object is small.
 func (l Limit) Share() int64 { return int64(l) / 64 }
 
-// ForLargeOwner returns the part of the reserve that a small object may use if its owner is large. Such objects must
-// work, because applications often write to objects that one role owns. But that role must not be able to use up the
-// reserve with many small objects.
+// ForLargeOwner returns the part of the reserve that a small object may use whatever the size of its owner. Such
+// objects must work, because applications often write to objects that one role owns. But that role must not be able to
+// use up the reserve with many small objects.
 func (l Limit) ForLargeOwner() int64 { return l.Size() / 2 }
+
+// ForRole returns the number of bytes by which the total may exceed the limit after a role has added growth bytes.
+//
+// A small role may use the whole reserve, and a role with more than half of the limit none of it. Any other role may
+// take less than it leaves, and the larger it is, the less. Several roles that grow without bound therefore all stop
+// before the reserve is used up, and the last Share is left to small roles.
+func (l Limit) ForRole(u Use, growth int64) int64 {
+	owned := u.Owned + growth
+	switch {
+	case owned <= l.Share():
+		return l.Size()
+	case owned > int64(l)/2:
+		return 0
+	}
+	weight := float64(l) / float64(int64(l)-owned)
+	return max(0, l.Size()-l.Share()-int64(weight*float64(u.Taken+growth)))
+}

@@ -30,7 +30,9 @@ type auditBuffer struct {
 	mu        sync.Mutex
 	records   map[engine.SequenceID][]engine.AllocationRecord // Buffered records, by sequence. Sequence.Took adds to them.
 	drainedAt int64                                           // Time of the last drainAudit call, in Unix milliseconds.
+	count     int                                             // Number of buffered records.
 
+	stored  auditSize
 	writing sync.Mutex // Held during writeAudit.
 	swept   time.Time
 }
@@ -50,10 +52,11 @@ const (
 	auditSweepInterval = 10 * time.Minute
 )
 
-// Retention limits the allocation records that are kept for each sequence.
+// Retention limits the allocation records that are kept.
 type Retention struct {
-	Size int           // Maximum size in bytes.
-	For  time.Duration // Maximum age; 0 means unlimited.
+	Size          int           // Maximum size for each sequence, in bytes.
+	CatalogMemory int64         // The limit from which auditLimit derives that of all sequences; 0 means unlimited.
+	For           time.Duration // Maximum age; 0 means unlimited.
 }
 
 // Took records that a session received a block of values from an audited sequence.
@@ -85,7 +88,7 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.AllocationRecord) {
 			last = &list[len(list)-1]
 		}
 		last.Block.Last, last.Until = r.Block.Last, now
-		k.records[id] = list
+		b.storeRecords(id, list)
 		return
 	}
 	end := max(len(list)-1, 0) // Only the last record can be merged with r.
@@ -93,14 +96,14 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.AllocationRecord) {
 		r.From = max(now, list[end].Until+1)
 		r.Until = r.From
 	}
-	k.records[id] = append(list[:end], engine.MergeRecords(append(list[end:], r))...)
+	b.storeRecords(id, append(list[:end], engine.MergeRecords(append(list[end:], r))...))
 }
 
 // drainAudit removes and returns the buffered allocation records, with the details of their sessions filled in.
 func (b *Backend) drainAudit() (all []usage.Taken) {
 	b.audit.mu.Lock()
 	taken := b.audit.records
-	b.audit.records, b.audit.drainedAt = nil, time.Now().UnixMilli()
+	b.audit.records, b.audit.count, b.audit.drainedAt = nil, 0, time.Now().UnixMilli()
 	b.audit.mu.Unlock()
 	for id, runs := range taken {
 		all = append(all, usage.Taken{ID: id, Records: b.identify(runs)})
@@ -155,6 +158,7 @@ func (b *Backend) writeAudit(reported ...usage.Taken) error {
 			return err
 		}
 		b.usage.Dequeue(end)
+		b.trimAudit()
 		if !more {
 			return nil
 		}
@@ -163,29 +167,36 @@ func (b *Backend) writeAudit(reported ...usage.Taken) error {
 }
 
 // commitRecords commits allocation records, using one log entry for each database. b.audit.writing must be held.
-//
-// It must keep working after Close, because a leader still accepts reports while it shuts down. It therefore does
-// not use b.ctx, which Close cancels.
 func (b *Backend) commitRecords(list []usage.Taken) error {
 	if !b.node.Serving() {
 		return allocator.ErrNotServing // The catalog may be too stale to show which sequences are audited.
 	}
-	runs := map[engine.SequenceID][]engine.AllocationRecord{}
+	catalog, runs := b.node.Catalog(), map[engine.SequenceID][]engine.AllocationRecord{}
 	if k := &b.audit; time.Since(k.swept) > auditSweepInterval {
 		k.swept = time.Now()
-		for _, u := range b.usage.List(0) {
-			runs[u.ID] = nil
+		for _, p := range catalog.AuditPages() {
+			for _, database := range p.Databases {
+				runs[engine.SequenceID{Database: database, Sequence: p.Label.OID}] = nil
+			}
 		}
 	}
 	for _, t := range list {
 		runs[t.ID] = append(runs[t.ID], t.Records...)
 	}
-	catalog, changes := b.node.Catalog(), map[engine.OID][]engine.Write{}
+	changes := map[engine.OID][]engine.Write{}
 	for id, runs := range runs {
 		if db, ok := catalog.DatabaseByOID(id.Database); ok && db.Audited(id.Sequence) {
 			changes[id.Database] = append(changes[id.Database], b.pages(db, id.Sequence, runs)...)
 		}
 	}
+	return b.commitPages(changes)
+}
+
+// commitPages commits writes of audit pages, which are keyed by database.
+//
+// It must keep working after Close, because a leader still accepts reports while it shuts down. It therefore does
+// not use b.ctx, which Close cancels.
+func (b *Backend) commitPages(changes map[engine.OID][]engine.Write) error {
 	ctx, cancel := context.WithTimeout(context.Background(), auditWriteTimeout)
 	defer cancel()
 	for database, writes := range changes {

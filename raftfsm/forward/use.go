@@ -148,6 +148,7 @@ func (r *reporter) unused() (list []usage.Skip) {
 // startReports starts the goroutine that sends usage statistics to the leader. The reportLast method stops it.
 func (b *Backend) startReports() {
 	m := &b.reporter
+	b.usage.SetOwners(func(id engine.SequenceID) engine.OID { return b.node.Catalog().SequenceOwner(id) })
 	m.addSkips(b.usage.TakeDeferred()...)
 	ctx, stop := context.WithCancel(b.ctx)
 	m.stop, m.stopped = stop, make(chan struct{})
@@ -163,6 +164,7 @@ func (b *Backend) shareUses(ctx context.Context) {
 	for ctx.Err() == nil {
 		r := b.route.Load()
 		err := b.share(ctx, r, false)
+		b.measureAudit(b.node.Catalog())
 		_ = b.usage.Save(false) // A failure to save statistics is not worth reporting.
 		pause := usesEvery
 		switch {

@@ -3,9 +3,9 @@
 package keyed
 
 import (
+	"cmp"
 	"crypto/rand"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,7 +27,7 @@ type State interface {
 // Memory enforces --key-memory on the leader. The limit can differ between nodes, so Memory stores its decisions in
 // the commands. The allocations in flight are not counted, and can exceed the limit by one command per node.
 //
-// Small consumers can exceed the limit (see package reserve). A superuser who restores a dump can use the whole
+// The smaller users can exceed the limit (see package reserve). A superuser who restores a dump can use the whole
 // reserve, because the dumped node may have used it, and the dump lists the keys in a different order.
 type Memory struct {
 	state   State
@@ -35,10 +35,8 @@ type Memory struct {
 	reserve reserve.Limit
 	loading atomic.Int64 // Maximum growth of the commits in flight, in bytes.
 
-	mu       sync.Mutex
-	owned    map[engine.OID]int64 // The last result of State.KeyBytesByOwner.
-	total    int64                // The size of all keys and requests at that time, in bytes.
-	measured time.Time
+	ledger   reserve.Ledger
+	measured atomic.Pointer[time.Time] // When the last measurement for the ledger began.
 }
 
 // NewMemory returns a Memory with a limit in bytes. A limit of 0 means no limit.
@@ -119,8 +117,9 @@ func (m *Memory) AdmitBranch(c *engine.CreateDatabase) error {
 // grant is the part of the reserve that one command may use.
 type grant struct {
 	m       *Memory
-	used    int64 // The memory in use before the command, in bytes.
-	granted int64 // The growth that add has accepted, in bytes.
+	used    int64                // The memory in use before the command, in bytes.
+	granted int64                // The growth that add has accepted, in bytes.
+	byOwner map[engine.OID]int64 // The same growth, by the owner of the sequence.
 }
 
 // add reports whether a sequence may use the reserve to grow by the given number of bytes.
@@ -130,26 +129,87 @@ func (g *grant) add(id engine.SequenceID, growth int64) bool {
 	if bytes == 0 {
 		growth += counters.SetBytes
 	}
-	growth += g.granted
-	excess := g.used + growth - m.limit
-	if owner == engine.InvalidOID || bytes+growth > m.reserve.Share() || excess > m.reserve.Size() ||
-		excess > m.reserve.ForLargeOwner() && m.ownedBy(owner)+growth > m.reserve.Share() {
+	excess, own := g.used+g.granted+growth-m.limit, g.byOwner[owner]+growth
+	if owner == engine.InvalidOID || excess > m.reserve.Size() {
 		return false
 	}
-	g.granted = growth
+	use := m.useOf(owner)
+	use.Owned = max(use.Owned, bytes) // The sequence may have changed its owner since the measurement.
+	room := m.reserve.ForRole(use, own)
+	if bytes+own <= m.reserve.Share() {
+		room = max(room, m.reserve.ForLargeOwner())
+	}
+	if room == 0 || excess > room {
+		m.refresh()
+		return false
+	}
+	if g.byOwner == nil {
+		g.byOwner = map[engine.OID]int64{}
+	}
+	g.granted, g.byOwner[owner] = g.granted+growth, own
 	return true
 }
 
-// ownedBy estimates the size of the keys and requests of a role's sequences. A measurement visits every sequence that
-// has keys, so it is reused for up to a second. Until then, all growth is attributed to the role.
-func (m *Memory) ownedBy(role engine.OID) int64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+// useOf estimates the use of a role's sequences. It measures them only if the total has changed considerably.
+func (m *Memory) useOf(role engine.OID) reserve.Use {
 	total := m.state.KeyUsage().Bytes
-	if total < m.total || total > m.total+m.reserve.Share()/8 || time.Since(m.measured) > time.Second {
-		m.owned, m.total, m.measured = m.state.KeyBytesByOwner(), total, time.Now()
+	if m.ledger.Outdated(m.reserve, total) {
+		m.measured.Store(new(time.Now()))
+		m.measure()
 	}
-	return m.owned[role] + total - m.total
+	return m.ledger.Use(role, total)
+}
+
+// refresh starts a measurement in the background, at most once per second. It detects changes that do not affect the
+// total, such as a new owner.
+func (m *Memory) refresh() {
+	if last := m.measured.Load(); last != nil && time.Since(*last) > time.Second && m.measured.CompareAndSwap(last, new(time.Now())) {
+		go m.measure()
+	}
+}
+
+// measure updates the ledger. It visits every sequence that has keys.
+func (m *Memory) measure() {
+	var total int64
+	owned := m.state.KeyBytesByOwner()
+	for _, bytes := range owned {
+		total += bytes
+	}
+	m.ledger.Record(m.reserve, total, owned)
+}
+
+// ExplainAllocate returns the results of a command, with the use of the sequence's owner added to each error about the
+// limit. It does not modify the results, which the state machine keeps.
+func (m *Memory) ExplainAllocate(c *engine.Allocate, results []engine.KeyResult) []engine.KeyResult {
+	if !slices.ContainsFunc(results, func(r engine.KeyResult) bool { return isFull(r.Err) }) {
+		return results
+	}
+	results = slices.Clone(results)
+	for i := range results {
+		results[i].Err = m.explain(c.Calls[i].ID, c.Calls[i].MaxGrowth(), results[i].Err)
+	}
+	return results
+}
+
+// ExplainCommit is like ExplainAllocate for the error of a commit that changes keys.
+func (m *Memory) ExplainCommit(c *engine.Commit, err *sqlstate.Error) *sqlstate.Error {
+	if !isFull(err) {
+		return err
+	}
+	largest := slices.MaxFunc(c.Keys, func(x, y engine.ChangeKeys) int { return cmp.Compare(x.MaxGrowth(), y.MaxGrowth()) })
+	return m.explain(engine.SequenceID{Database: c.Database, Sequence: largest.Sequence}, largest.MaxGrowth(), err)
+}
+
+func isFull(err *sqlstate.Error) bool { return err != nil && err.Code == sqlstate.OutOfMemory }
+
+func (m *Memory) explain(id engine.SequenceID, growth int64, err *sqlstate.Error) *sqlstate.Error {
+	if !isFull(err) {
+		return err
+	}
+	_, owner := m.state.KeyBytes(id)
+	explained := *err
+	explained.Detail = m.reserve.Describe(m.state.Catalog(), owner, m.useOf(owner), growth) + " " + err.Detail
+	return &explained
 }
 
 // TickInterval is the period of leadership that one engine.Tick stands for.

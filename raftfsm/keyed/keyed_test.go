@@ -57,7 +57,7 @@ func TestLargeOwnerCannotUseUpTheReserve(t *testing.T) {
 	if excess := s.KeyUsage().Bytes - testLimit; excess > m.reserve.ForLargeOwner() || excess < m.reserve.Size()/4 {
 		t.Errorf("the small sequences of a large owner exceed the limit by %d bytes", excess)
 	}
-	if bytes := fill(s, m, smallSequence); bytes > m.reserve.Share() || bytes < m.reserve.Share()*3/4 {
+	if bytes := fill(s, m, smallSequence); bytes > m.reserve.Size()/4 || bytes < m.reserve.Share() {
 		t.Errorf("a small owner has %d bytes", bytes)
 	}
 }
@@ -104,6 +104,28 @@ func TestSlowTickIsNotMadeUp(t *testing.T) {
 		})
 		if !slices.Equal(at, []time.Duration{60 * time.Second, 270 * time.Second}) {
 			t.Errorf("ticks at %v", at)
+		}
+	})
+}
+
+// countingState counts the measurements that visit every sequence.
+type countingState struct {
+	*engine.Store
+	measurements int
+}
+
+func (s *countingState) KeyBytesByOwner() map[engine.OID]int64 {
+	s.measurements++
+	return s.Store.KeyBytesByOwner()
+}
+
+func TestAdmissionRarelyVisitsAllSequences(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &countingState{Store: newKeyStore(t)}
+		m := NewMemory(s, 16*testLimit)
+		fill(s.Store, m, largeSequence)
+		if bytes := fill(s.Store, m, smallSequence); bytes < testLimit/2 || s.measurements > 64 {
+			t.Errorf("%d measurements for %d bytes", s.measurements, bytes)
 		}
 	})
 }

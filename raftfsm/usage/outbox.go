@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"seqd/engine"
+	"seqd/engine/reserve"
 )
 
 // outbox queues the allocation records that are not yet known to be in the Raft log. A record is removed only after
@@ -14,13 +15,14 @@ import (
 // the duplicate.
 type outbox struct {
 	list    []Taken
-	first   uint64 // total number of entries removed from the queue so far, which is also the absolute position of its first entry
-	records int    // total number of allocation records in all queued entries
+	ends    []uint64 // for each entry, the queue position after it
+	added   uint64   // total number of entries queued so far
+	records int      // total number of allocation records in all queued entries
 }
 
 const (
-	// maxQueuedRecords limits the size of the outbox. Further records are dropped, and the audit reports their
-	// values as unknown.
+	// maxQueuedRecords limits the size of the outbox. At the limit, the oldest records of the role that has the most
+	// are dropped, and the audit reports their values as unknown.
 	maxQueuedRecords = 100_000
 	// maxBatchRecords limits the number of allocation records in one report or commit. It is a soft limit: a queue
 	// entry is never split, so the last entry can take a batch over the limit.
@@ -38,11 +40,26 @@ func (t *Table) Queue(list ...Taken) {
 func (t *Table) queue(list ...Taken) {
 	o := &t.outbox
 	for _, x := range list {
-		if o.records < maxQueuedRecords {
-			o.list, o.records = append(o.list, x), o.records+len(x.Records)
-			t.serial++
-		}
+		o.added++
+		o.list, o.ends, o.records = append(o.list, x), append(o.ends, o.added), o.records+len(x.Records)
+		t.serial++
 	}
+	if o.records <= maxQueuedRecords {
+		return
+	}
+	entries := make([]reserve.Entry, len(o.list))
+	for i, x := range o.list {
+		entries[i] = reserve.Entry{Owner: t.ownerOf(x.ID), Size: int64(len(x.Records))}
+	}
+	drop, kept := reserve.Shed(entries, maxQueuedRecords), outbox{added: o.added}
+	for i, x := range o.list {
+		if len(drop) > 0 && drop[0] == i {
+			drop = drop[1:]
+			continue
+		}
+		kept.list, kept.ends, kept.records = append(kept.list, x), append(kept.ends, o.ends[i]), kept.records+len(x.Records)
+	}
+	*o = kept
 }
 
 // queueSkipped queues a record of values that the leader skipped, if the sequence is audited. The caller must hold
@@ -59,8 +76,10 @@ func (t *Table) queueSkipped(id engine.SequenceID, run engine.AllocationRecord) 
 func (t *Table) Queued() (list []Taken, end uint64, more bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	list = t.outbox.batch()
-	return list, t.outbox.first + uint64(len(list)), len(list) < len(t.outbox.list)
+	if list = t.outbox.batch(); len(list) > 0 {
+		end = t.outbox.ends[len(list)-1]
+	}
+	return list, end, len(list) < len(t.outbox.list)
 }
 
 func (o *outbox) batch() []Taken {
@@ -76,10 +95,10 @@ func (o *outbox) batch() []Taken {
 func (t *Table) Dequeue(end uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for o := &t.outbox; o.first < end; o.first++ {
+	for o := &t.outbox; len(o.list) > 0 && o.ends[0] <= end; {
 		o.records -= len(o.list[0].Records)
 		o.list[0] = Taken{}
-		o.list = o.list[1:]
+		o.list, o.ends = o.list[1:], o.ends[1:]
 		t.serial++
 	}
 }

@@ -22,12 +22,13 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/engine/reserve"
 	"seqd/engine/sequence"
 	"seqd/protocol/background"
 	"seqd/raftfsm/allocator"
 )
 
-// maxRows is the maximum number of sequences in the table. The least recently updated sequence is evicted first.
+// maxRows is the maximum number of sequences in the table. See Table.evict.
 const maxRows = 50_000
 
 // Table holds the statistics of all recently used sequences, one row per sequence.
@@ -53,10 +54,11 @@ type Table struct {
 	outbox  outbox
 	// allocation records that the previous leader could not commit and passed on in its final Copy
 	handedOver []Taken
-	deferred   []Skip                         // counts of skipped values that were not reported before a shutdown; see Table.Defer
-	cached     map[uint64][]engine.SequenceID // for each node process, the sequences that have values in its node cache
-	lastLists  map[uint64][]Skip              // for each node process, its last list of cached values, if the rows still match that list
-	state      Source                         // the replicated state; set by Table.Begin
+	deferred   []Skip                             // counts of skipped values that were not reported before a shutdown; see Table.Defer
+	cached     map[uint64][]engine.SequenceID     // for each node process, the sequences that have values in its node cache
+	lastLists  map[uint64][]Skip                  // for each node process, its last list of cached values, if the rows still match that list
+	state      Source                             // the replicated state; set by Table.Begin
+	ownerOf    func(engine.SequenceID) engine.OID // see Table.SetOwners
 
 	polls longPolls
 	keys  keyCounts
@@ -82,7 +84,15 @@ var spans = [...]float64{60, 3600, 24 * 3600}
 func New() *Table {
 	return &Table{date: time.Now, life: rand.Uint64(), rows: map[engine.SequenceID]*list.Element{},
 		unnamed: map[uint64][]*row{}, reports: map[uint64]uint64{}, cached: map[uint64][]engine.SequenceID{},
-		lastLists: map[uint64][]Skip{}}
+		lastLists: map[uint64][]Skip{}, ownerOf: func(engine.SequenceID) engine.OID { return engine.BootstrapSuperuser }}
+}
+
+// SetOwners sets the function that returns the owner of a sequence, or InvalidOID if it has been dropped. The owners
+// determine what the table drops when it is full. Until the call, all sequences count for one role.
+func (t *Table) SetOwners(ownerOf func(engine.SequenceID) engine.OID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.ownerOf = ownerOf
 }
 
 // Source provides read access to the replicated state.
@@ -180,7 +190,7 @@ func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, rel
 // reset discards all statistics and queued allocation records. It is called when they turn out to belong to another
 // cluster.
 func (t *Table) reset() {
-	t.outbox = outbox{first: t.outbox.first + uint64(len(t.outbox.list))}
+	t.outbox = outbox{added: t.outbox.added}
 	clear(t.rows)
 	t.order.Init()
 }
@@ -287,13 +297,25 @@ func (t *Table) End() {
 	t.mu.Unlock()
 }
 
-// add inserts a row. If the table is full, it first evicts the least recently changed row.
+// evict makes room in a full table. It removes the rows of dropped sequences, and then the least recently changed rows
+// of the roles that have the most.
+func (t *Table) evict() {
+	ids, entries := make([]engine.SequenceID, 0, len(t.rows)), make([]reserve.Entry, 0, len(t.rows))
+	for e := t.order.Back(); e != nil; e = e.Prev() {
+		id := e.Value.(*row).ID
+		ids, entries = append(ids, id), append(entries, reserve.Entry{Owner: t.ownerOf(id), Size: 1})
+	}
+	for _, i := range reserve.Shed(entries, maxRows) {
+		t.order.Remove(t.rows[ids[i]])
+		delete(t.rows, ids[i])
+	}
+	clear(t.lastLists)
+}
+
+// add inserts a row.
 func (t *Table) add(r *row) *list.Element {
 	if len(t.rows) >= maxRows {
-		oldest := t.order.Back()
-		t.order.Remove(oldest)
-		delete(t.rows, oldest.Value.(*row).ID)
-		clear(t.lastLists)
+		t.evict()
 	}
 	e := t.order.PushFront(r)
 	t.rows[r.ID] = e

@@ -172,7 +172,8 @@ func TestMaxRows(t *testing.T) {
 		})
 	}
 	list := table.List(0)
-	if len(list) != maxRows || list[0].ID.Sequence != maxRows+9 || list[maxRows-1].ID.Sequence != 10 {
+	const kept = maxRows - maxRows/16 + 10
+	if len(list) != kept || list[0].ID.Sequence != maxRows+9 || list[kept-1].ID.Sequence != maxRows/16 {
 		t.Errorf("%d, from %v to %v", len(list), list[0].ID, list[len(list)-1].ID)
 	}
 	copies, serial, rows := 0, uint64(0), 0
@@ -180,7 +181,7 @@ func TestMaxRows(t *testing.T) {
 		c := table.Since(table.life, serial)
 		serial, more, rows = c.Serial, c.More, rows+len(c.Rows)
 	}
-	if rows != maxRows || copies != maxRows/maxCopyRows {
+	if rows != kept || copies != kept/maxCopyRows+1 {
 		t.Errorf("%d rows in %d copies", rows, copies)
 	}
 }

@@ -38,6 +38,7 @@ type running struct {
 	server     *server.Server
 	directory  *session.Directory
 	capacity   *capacity.Limits
+	auditUsage func() (used, limit int64)
 	memory     int64 // Memory available to the process, in bytes.
 	access     *access
 	exhaustion *exhaustionMonitor
@@ -136,6 +137,7 @@ func (w *adminServer) state() (s admin.State) {
 	rows, catalog := x.capacity.Usage(x.node.Contents())
 	s.TableBytes, s.TableLimit, s.MemoryLimit = rows.Used, rows.Limit, x.memory
 	s.CatalogBytes, s.CatalogLimit = catalog.Used, catalog.Limit
+	s.AuditBytes, s.AuditLimit = x.auditUsage()
 	keys, keyLimit := x.node.KeyUsage()
 	s.Keys, s.Requests, s.KeyBytes, s.KeyLimit = keys.Keys, keys.Requests, keys.Bytes, keyLimit
 	s.Sequences, s.KeyStates = x.exhaustion.metrics, x.exhaustion.keys.metrics

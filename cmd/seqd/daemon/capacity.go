@@ -6,6 +6,7 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/engine/sql/budget"
+	"seqd/raftfsm/forward"
 	"seqd/server/session/capacity"
 )
 
@@ -27,10 +28,10 @@ func newCapacity(cfg *config.Serve, logger *slog.Logger) *capacity.Limits {
 	return capacity.New(int64(cfg.TableMemory), catalogMemory(cfg, usable), logger)
 }
 
-// maxStoredData returns the size in bytes of the rows, the catalog and the keys when all of their limits are full,
-// including the reserves for small consumers. Unlimited rows count as 0.
+// maxStoredData returns the size in bytes of the rows, the catalog, the keys and the audit records when all of their
+// limits are full, including the reserves. Unlimited rows count as 0.
 func maxStoredData(cfg *config.Serve, usable int64) int64 {
-	var total int64
+	total := forward.MinAuditMemory(catalogMemory(cfg, usable))
 	for _, limit := range []int64{int64(cfg.TableMemory), catalogMemory(cfg, usable), keyMemory(cfg, usable)} {
 		limit = min(limit, math.MaxInt64/8) // The sum must not overflow.
 		total += limit + limit/8

@@ -62,7 +62,7 @@ func TestTableMemoryCountsPrivateRows(t *testing.T) {
 	answers(t, a, []answer{{fill("mine", 8000), "8000"}})
 	for execute(a, fill("mine", 1)) == nil {
 	}
-	answers(t, b, []answer{{fill("t", 1), "1"}, {fill("t", 10), "10"}, {fill("t", 200), "53200"}})
+	answers(t, b, []answer{{fill("t", 1), "1"}, {fill("t", 10), "10"}, {fill("t", 600), "53200"}})
 	// The rows of a session are released before it disappears from pg_stat_activity.
 	if err := a.Close(t.Context()); err != nil {
 		t.Fatal(err)

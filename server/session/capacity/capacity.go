@@ -8,7 +8,7 @@
 // Private data never blocks a small change. Otherwise any role could stop all writes by filling a temporary table.
 // Committed data is still bounded, because every change is checked against it.
 //
-// Committed data does not block a small consumer either, which can use a reserve above the limit (see reserve.go).
+// Committed data blocks the largest user first. The others can use a reserve above the limit (see package reserve).
 package capacity
 
 import (
@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/engine/reserve"
 	"seqd/engine/sql/budget"
 )
 
@@ -69,6 +70,7 @@ type limit[State any] struct {
 	newSizer func() sizer[State]
 	log      *slog.Logger
 	warning  string
+	ledger   reserve.Ledger
 
 	mu     sync.Mutex
 	sizer  sizer[State] // Nil unless a measurement was made within keepSizer.

@@ -29,10 +29,6 @@ type Claim struct {
 	// dropped is the size of the committed rows of tables that the transaction has dropped. It is computed only
 	// before a row is rejected, so it can be too low.
 	dropped int64
-	// owned is the size of the committed rows of the role owner, which is 0 if they have not been measured. They are
-	// measured again as often as committed.
-	owner engine.OID
-	owned int64
 }
 
 // NewClaim returns an empty claim.
@@ -80,7 +76,7 @@ func (c *Claim) setObjects(bytes int64) {
 
 // AdmitRow claims memory for a row that the transaction is about to write to t. It fails if the live rows would exceed
 // the limit, or if all row versions together would exceed twice the limit. The second rule allows one transaction to
-// update every row, and bounds what savepoints can keep. A small consumer may also use the reserve.
+// update every row, and bounds what savepoints can keep. The smaller users may also use the reserve.
 func (c *Claim) AdmitRow(p Private, t Table, bytes int64) error {
 	if c == nil {
 		return nil
@@ -91,7 +87,7 @@ func (c *Claim) AdmitRow(p Private, t Table, bytes int64) error {
 		return nil
 	}
 	if c.trust -= max(bytes, 0); c.trust <= 0 {
-		c.committed, c.trust, c.owner = l.measure(c.source.Contents()), l.small(), 0
+		c.committed, c.trust = l.measure(c.source.Contents()), l.small()
 	}
 	temporary, _ := p.Temp.Bytes()
 	if c.checkRows(excess, temporary, 0) == nil {
@@ -99,28 +95,37 @@ func (c *Claim) AdmitRow(p Private, t Table, bytes int64) error {
 	}
 	contents := c.source.Contents()
 	c.committed, c.dropped = l.measure(contents), p.Tx.DroppedBytes(contents)
+	if c.checkRows(excess, temporary, c.rowReserve(contents, t, excess)) == nil {
+		return nil
+	}
+	c.measureRowOwners(contents) // The estimate can be too high.
 	err := c.checkRows(excess, temporary, c.rowReserve(contents, t, excess))
-	if err != nil {
-		c.setRows(p, 0)
+	if err == nil {
+		return nil
+	}
+	c.setRows(p, 0)
+	if err.Detail == "" && t.OID != 0 && !t.Temporary {
+		err.Detail = l.describe(contents.Catalog, t.Owner, c.committed, excess)
 	}
 	return err
 }
 
 // checkRows checks the result of setRows against the limit plus the given part of the reserve. The argument temporary
 // is the size of the session's temporary rows before the transaction.
-func (c *Claim) checkRows(excess, temporary, reserve int64) error {
+func (c *Claim) checkRows(excess, temporary, reserve int64) *sqlstate.Error {
 	l := &c.limits.rows
 	live, versions := c.committed-c.dropped+excess, c.committed+c.versions
 	if c.versions > l.small() {
 		live += l.private.Load() - c.rows
 		versions += c.limits.versions.Load() - c.versions
 	}
-	// Small consumers can take the total above the limit. That must not prevent other roles from updating their rows.
+	// The smaller users can take the total above the limit. That must not prevent other roles from updating their rows.
 	grows, usedReserve := excess-temporary-c.dropped > 0, min(max(0, c.committed-l.max), l.reserve())
 	switch {
 	case grows && live > l.max+reserve:
 		return sqlstate.Errorf(sqlstate.OutOfMemory, "out of table memory: the limit for all tables together is %s", budget.Size(l.max)).
-			WithHint("seqd is designed for small tables, such as test fixtures. Keep application data in your main database, or increase --table-memory.")
+			WithHint("seqd is designed for small tables, such as test fixtures. Keep application data in your main database, or increase --table-memory. " +
+				"pg_total_relation_size shows the size of a table.")
 	case versions > 2*l.max+usedReserve+reserve:
 		return sqlstate.New(sqlstate.OutOfMemory, "out of table memory: open transactions keep too many row versions").
 			WithDetail("The old and new versions of all rows together can use at most twice the table memory limit. That limit is %s.", budget.Size(l.max)).
@@ -137,7 +142,7 @@ func (c *Claim) AdmitCommit(p Private) error {
 	}
 	l := &c.limits.catalog
 	before := l.measure(p.Tx.Base()) // Both catalogs include the session's temporary objects.
-	err := c.admitObjects(before, l.measure(p.Tx.Catalog())-before, func() bool { return c.onlySmallOwnersGrow(p.Tx.Base(), p.Tx.Catalog()) })
+	err := c.admitObjects(before, l.measure(p.Tx.Catalog())-before, func() (int64, string) { return c.objectReserve(p.Tx.Base(), p.Tx.Catalog(), 0, 0) })
 	if err != nil {
 		l.measure(p.Tx.Base()) // Do not let the sizer keep the rejected objects in memory.
 	}
@@ -150,12 +155,12 @@ func (c *Claim) AdmitDatabase(d *engine.DatabaseInfo) error {
 		return nil
 	}
 	catalog, growth := c.source.Contents().Catalog, engine.Footprint(d)
-	return c.admitObjects(c.limits.catalog.measure(catalog)+c.objects, growth, func() bool { return c.staysSmall(catalog, d.Owner, growth) })
+	return c.admitObjects(c.limits.catalog.measure(catalog)+c.objects, growth, func() (int64, string) { return c.objectReserve(catalog, catalog, d.Owner, growth) })
 }
 
 // admitObjects claims growth bytes. The argument before is the size of the catalog that the session sees. The
-// function small reports whether the change may use the reserve; it is slow.
-func (c *Claim) admitObjects(before, growth int64, small func() bool) error {
+// function reserve returns the result of objectReserve.
+func (c *Claim) admitObjects(before, growth int64, reserve func() (int64, string)) error {
 	if growth <= 0 {
 		return nil
 	}
@@ -165,12 +170,17 @@ func (c *Claim) admitObjects(before, growth int64, small func() bool) error {
 	if c.objects > l.small() {
 		used += l.private.Load() - c.objects
 	}
-	if used <= l.max || used <= l.max+l.reserve() && small() {
+	if used <= l.max {
+		return nil
+	}
+	room, why := reserve()
+	if used <= l.max+room {
 		return nil
 	}
 	c.setObjects(c.objects - growth)
 	return sqlstate.Errorf(sqlstate.OutOfMemory, "out of catalog memory: the limit for all object definitions together is %s", budget.Size(l.max)).
-		WithHint("Drop objects or comments that are no longer needed, or increase --catalog-memory.")
+		WithDetail("%s", why).
+		WithHint("Drop objects or comments that are no longer needed, or increase --catalog-memory. pg_shdepend lists the objects of each role.")
 }
 
 // Committed updates the claim after tx has committed, and logs a warning if a limit is nearly reached.

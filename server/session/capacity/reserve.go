@@ -1,6 +1,9 @@
 package capacity
 
 import (
+	"maps"
+	"slices"
+
 	"seqd/engine"
 	"seqd/engine/reserve"
 )
@@ -8,41 +11,60 @@ import (
 // reserve returns the size of the limit's reserve, in bytes. Package reserve has the rules.
 func (l *limit[State]) reserve() int64 { return reserve.Limit(l.max).Size() }
 
-// share returns the size in bytes up to which a role or a table is a small consumer.
-func (l *limit[State]) share() int64 { return reserve.Limit(l.max).Share() }
-
 // Table identifies the table to which a row is written.
-type Table struct{ Database, OID, Owner engine.OID }
+type Table struct {
+	Database, OID, Owner engine.OID
+	Temporary            bool
+}
 
 // rowReserve returns the part of the reserve that a transaction may use if it adds growth bytes and writes to t.
 func (c *Claim) rowReserve(contents *engine.Contents, t Table, growth int64) int64 {
 	l := &c.limits.rows
-	room := l.share() - max(0, growth)
-	if rows := contents.Rows(t.Database, t.OID); t.OID == 0 || room < 0 || rows != nil && rows.Bytes > room {
+	limit, growth := reserve.Limit(l.max), max(0, growth)
+	// Temporary rows do not count for their owner, so they must not take more than a small table could.
+	if t.OID == 0 || t.Temporary && growth > limit.Share() {
 		return 0
 	}
-	if c.owner != t.Owner {
-		c.owner, c.owned = t.Owner, contents.RowBytesOwnedBy(t.Owner, l.share())
+	if l.ledger.Outdated(limit, c.committed) {
+		c.measureRowOwners(contents)
 	}
-	if c.owned > room {
-		return reserve.Limit(l.max).ForLargeOwner()
+	room := limit.ForRole(l.ledger.Use(t.Owner, c.committed), growth)
+	if rows := contents.Rows(t.Database, t.OID); growth <= limit.Share() && (rows == nil || rows.Bytes+growth <= limit.Share()) {
+		room = max(room, limit.ForLargeOwner())
 	}
-	return l.reserve()
+	return room
 }
 
-// onlySmallOwnersGrow reports whether all roles that own more in next than in old are still small consumers.
-func (c *Claim) onlySmallOwnersGrow(old, next *engine.Catalog) bool {
+// measureRowOwners updates the ledger of the rows. It visits every table.
+func (c *Claim) measureRowOwners(contents *engine.Contents) {
+	l := &c.limits.rows
+	l.ledger.Record(reserve.Limit(l.max), c.committed, contents.RowBytesByOwner())
+}
+
+// describe returns text about a role's use of the limit at the given total.
+func (l *limit[State]) describe(c *engine.Catalog, role engine.OID, total, growth int64) string {
+	return reserve.Limit(l.max).Describe(c, role, l.ledger.Use(role, total), growth)
+}
+
+// objectReserve returns the part of the reserve that a change of the catalog may use, and describes the role that
+// determines it. The role creator also adds the given number of bytes. It visits the whole catalog.
+func (c *Claim) objectReserve(old, next *engine.Catalog, creator engine.OID, added int64) (room int64, why string) {
+	l := &c.limits.catalog
 	before, after := engine.BytesByOwner(old, next)
-	for owner, bytes := range after {
-		if bytes > before[owner] && bytes > c.limits.catalog.share() {
-			return false
+	after[creator] += added
+	var total int64
+	for _, bytes := range before {
+		total += bytes
+	}
+	limit := reserve.Limit(l.max)
+	l.ledger.Record(limit, total, before)
+	room = limit.Size()
+	for _, owner := range slices.Sorted(maps.Keys(after)) {
+		if growth := after[owner] - before[owner]; growth > 0 {
+			if own := limit.ForRole(l.ledger.Use(owner, total), growth); own <= room {
+				room, why = own, l.describe(next, owner, total, growth)
+			}
 		}
 	}
-	return true
-}
-
-// staysSmall reports whether a role is still a small consumer after it has added growth bytes to the catalog.
-func (c *Claim) staysSmall(catalog *engine.Catalog, role engine.OID, growth int64) bool {
-	_, owned := engine.BytesByOwner(catalog, catalog)
-	return owned[role]+growth <= c.limits.catalog.share()
+	return room, why
 }

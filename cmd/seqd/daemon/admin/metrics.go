@@ -65,6 +65,8 @@ var metrics = []metric{
 	counter("refills", "Total number of times that this node, as leader, reserved a range of sequence values in the Raft log.", func(s *State) float64 { return float64(s.Refills) }),
 	gauge("catalog_memory_bytes", "Memory used by the definitions of all objects, in bytes.", func(s *State) float64 { return float64(s.CatalogBytes) }),
 	gauge("catalog_memory_limit_bytes", "Memory limit for the definitions of all objects (--catalog-memory), in bytes.", func(s *State) float64 { return float64(s.CatalogLimit) }),
+	gauge("audit_memory_bytes", "Memory used by the records of the allocation audit, in bytes.", func(s *State) float64 { return float64(s.AuditBytes) }),
+	gauge("audit_memory_limit_bytes", "Memory limit for the records of the allocation audit, in bytes. It is half of --catalog-memory, or less if definitions need the memory.", func(s *State) float64 { return float64(s.AuditLimit) }),
 	gauge("keys", "Number of per-key counters in all sequences.", func(s *State) float64 { return float64(s.Keys) }),
 	gauge("key_requests", "Number of request IDs stored in all sequences.", func(s *State) float64 { return float64(s.Requests) }),
 	gauge("sequences_suspended", "Number of sequences whose per-key counters are suspended, so that nextval calls that pass a key fail.", func(s *State) float64 { return float64(s.suspended) }),

@@ -1,0 +1,98 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// team returns a session that acts as a new role, which has a schema of its own.
+func (s *sqlServer) team(name string) *pgconn.PgConn {
+	conn := s.connect("postgres")
+	answers(s.t, conn, []answer{{fmt.Sprintf("CREATE ROLE %s; CREATE SCHEMA AUTHORIZATION %[1]s; SET ROLE %[1]s; SELECT 1", name), "1"}})
+	return conn
+}
+
+// TestLargestUserIsRejectedFirst fills each limit with many small objects of one or two roles.
+func TestLargestUserIsRejectedFirst(t *testing.T) {
+	// Each statement adds about the given number of kilobytes to the object with the given number.
+	for flag, add := range map[string]func(object, kB int) string{
+		"--key-memory": func(object, kB int) string {
+			return fmt.Sprintf("CREATE SEQUENCE IF NOT EXISTS s%d; COMMIT; SELECT nextvals('s%[1]d', array_agg(lpad(gen_random_uuid()::text, 230))) FROM generate_series(1, %d)", object, 4*kB)
+		},
+		"--table-memory": func(object, kB int) string {
+			return fmt.Sprintf("CREATE TABLE IF NOT EXISTS t%d (n int, filler text); %s", object, fill(fmt.Sprint("t", object), kB))
+		},
+		"--catalog-memory": func(_, kB int) string {
+			return fmt.Sprintf(`DO $$ DECLARE s text := gen_random_uuid(); BEGIN
+				EXECUTE format('CREATE SEQUENCE %%I', s); EXECUTE format('COMMENT ON SEQUENCE %%I IS %%L', s, repeat('x', %d)); END $$`, 1000*kB-400)
+		},
+	} {
+		for _, c := range []struct{ percent, careless int }{{2, 1}, {40, 1}, {20, 2}, {40, 2}} {
+			t.Run(fmt.Sprint(flag, c), func(t *testing.T) {
+				s := startSQL(t, flag, "1MiB")
+				answers(t, s.connect("postgres"), []answer{{"CREATE EXTENSION seqd_keys; SELECT 1", "1"}})
+				quiet := s.team("quiet")
+				if err := execute(quiet, add(0, 10*c.percent)); err != nil {
+					t.Fatal(err)
+				}
+				for i := range c.careless {
+					conn, want := s.team(fmt.Sprint("careless", i)), fmt.Sprintf(`role "careless%d" use about`, i)
+					var err error
+					for object := 0; err == nil && object < 200; object++ {
+						err = execute(conn, add(object, 8))
+					}
+					if e, _ := errors.AsType[*pgconn.PgError](err); code(err) != "53200" || !strings.Contains(e.Detail, want) ||
+						strings.Contains(e.Detail, "more than those of any other role") != (i == 0) {
+						t.Fatalf("careless role %d: %#v", i, err)
+					}
+				}
+				for i := range 8 {
+					if err := execute(quiet, add(0, 1)); err != nil {
+						t.Fatalf("change %d of the quiet role: %v", i, err)
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestSettingsCountForTheirRole(t *testing.T) {
+	s := startSQL(t, "--catalog-memory", "1MiB")
+	admin := s.connect("postgres")
+	err := execute(admin, "CREATE ROLE careless")
+	for i, size := 0, 1<<19; size > 16; i++ {
+		if err = execute(admin, fmt.Sprintf("ALTER ROLE careless SET my.v%d = '%s'", i, strings.Repeat("x", size))); err != nil {
+			size /= 2
+		}
+	}
+	if code(err) != "53200" {
+		t.Fatal(err)
+	}
+	answers(t, admin, []answer{{"CREATE ROLE other; SELECT 1", "1"}})
+}
+
+func TestAuditRecordsDoNotBlockDefinitions(t *testing.T) {
+	s := startSQL(t, "--catalog-memory", "1MiB")
+	quiet, busy := s.team("quiet"), s.team("busy")
+	answers(t, quiet, []answer{{"CREATE SEQUENCE s WITH (audit = blocks); COMMIT; SELECT nextval('s')", "1"}})
+	const who = "SELECT count(*) FROM seqd.who('%s', 1) WHERE taken IS NOT NULL" // It waits until all records are stored.
+	for i := range 50 {
+		name := fmt.Sprint("s", i) // A call of setval is a record, and so is the nextval after it.
+		answers(t, busy, []answer{
+			{"CREATE SEQUENCE " + name + " WITH (audit = blocks); SELECT 1", "1"},
+			{fmt.Sprintf("SELECT count(nextval('%s') + setval('%[1]s', 10 * g)) FROM generate_series(1, 250) g", name), "250"},
+			{fmt.Sprintf(who, name), "1"},
+		})
+	}
+	answers(t, busy, []answer{{fmt.Sprintf(who, "s0"), "0"}})
+	answers(t, quiet, []answer{{fmt.Sprintf(who, "s"), "1"}, {"COMMENT ON SEQUENCE s IS '" + strings.Repeat("x", 950_000) + "'; SELECT 1", "1"}})
+	answers(t, busy, []answer{{fmt.Sprintf(who, "s0"), "0"}})
+	answers(t, quiet, []answer{{fmt.Sprintf(who, "s"), "1"}})
+	if used, limit := s.member.forward.AuditUsage(); limit >= 128<<10 || used > limit {
+		t.Errorf("beside a nearly full catalog, the records use %d of %d bytes", used, limit)
+	}
+}
