@@ -143,6 +143,30 @@ groups:
           summary: "{{ $labels.instance }}: keys and requests use {{ $value | humanize1024 }}B, over 80% of --key-memory"
           runbook: docs/runbook.md#key-memory-nearly-full
 
+      - alert: SeqdCatalogMemoryNearLimit
+        expr: seqd_catalog_memory_bytes > 0.8 * seqd_catalog_memory_limit_bytes
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: object definitions use {{ $value | humanize1024 }}B, over 80% of --catalog-memory"
+          runbook: docs/runbook.md#catalog-memory-nearly-full
+
+      - alert: SeqdSessionMemoryNearLimit
+        expr: seqd_session_memory_bytes > 0.8 * seqd_session_memory_limit_bytes
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: sessions use {{ $value | humanize1024 }}B, over 80% of their memory limit"
+          runbook: docs/runbook.md#session-memory-nearly-full
+
+      - alert: SeqdAuditMemoryNearLimit
+        expr: seqd_audit_memory_bytes > 0.8 * seqd_audit_memory_limit_bytes
+        for: 5m
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }}: audit records use {{ $value | humanize1024 }}B, over 80% of their memory limit"
+          runbook: docs/runbook.md#audit-memory-nearly-full
+
       - alert: SeqdKeysSuspended
         expr: max by (job, namespace) (seqd_sequences_suspended) > 0
         for: 1m

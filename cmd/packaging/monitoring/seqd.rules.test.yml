@@ -23,6 +23,12 @@ tests:
       - {series: 'seqd_disk_size_bytes{job="seqd", instance="a"}', values: '1e12x80'}
       - {series: 'process_resident_memory_bytes{job="seqd", instance="a"}', values: '1e8x80'}
       - {series: 'seqd_memory_limit_bytes{job="seqd", instance="a"}', values: '1e9x80'}
+      - {series: 'seqd_catalog_memory_bytes{job="seqd", instance="a"}', values: '1e6x80'}
+      - {series: 'seqd_catalog_memory_limit_bytes{job="seqd", instance="a"}', values: '67108864x80'}
+      - {series: 'seqd_session_memory_bytes{job="seqd", instance="a"}', values: '1e6x80'}
+      - {series: 'seqd_session_memory_limit_bytes{job="seqd", instance="a"}', values: '67108864x80'}
+      - {series: 'seqd_audit_memory_bytes{job="seqd", instance="a"}', values: '1e6x80'}
+      - {series: 'seqd_audit_memory_limit_bytes{job="seqd", instance="a"}', values: '67108864x80'}
       - {series: 'seqd_key_memory_bytes{job="seqd", instance="a"}', values: '1e6x80'}
       - {series: 'seqd_key_memory_limit_bytes{job="seqd", instance="a"}', values: '67108864x80'}
       - {series: 'seqd_table_memory_bytes{job="seqd", instance="a"}', values: '1e6x80'}
@@ -44,6 +50,9 @@ tests:
       - {eval_time: 15m, alertname: SeqdMemoryNearLimit}
       - {eval_time: 15m, alertname: SeqdTableMemoryNearLimit}
       - {eval_time: 15m, alertname: SeqdKeyMemoryNearLimit}
+      - {eval_time: 15m, alertname: SeqdCatalogMemoryNearLimit}
+      - {eval_time: 15m, alertname: SeqdSessionMemoryNearLimit}
+      - {eval_time: 15m, alertname: SeqdAuditMemoryNearLimit}
       - {eval_time: 15m, alertname: SeqdCertificateEndsSoon}
       - {eval_time: 15m, alertname: SeqdManyErrors}
 
@@ -181,6 +190,12 @@ tests:
       - {series: 'seqd_disk_size_bytes{job="seqd", instance="a"}', values: '1e11x80'}
       - {series: 'process_resident_memory_bytes{job="seqd", instance="a"}', values: '1073741824x80'}
       - {series: 'seqd_memory_limit_bytes{job="seqd", instance="a"}', values: '1.1e9x80'}
+      - {series: 'seqd_catalog_memory_bytes{job="seqd", instance="a"}', values: '62914560x80'}
+      - {series: 'seqd_catalog_memory_limit_bytes{job="seqd", instance="a"}', values: '67108864x80'}
+      - {series: 'seqd_session_memory_bytes{job="seqd", instance="a"}', values: '62914560x80'}
+      - {series: 'seqd_session_memory_limit_bytes{job="seqd", instance="a"}', values: '67108864x80'}
+      - {series: 'seqd_audit_memory_bytes{job="seqd", instance="a"}', values: '62914560x80'}
+      - {series: 'seqd_audit_memory_limit_bytes{job="seqd", instance="a"}', values: '67108864x80'}
       - {series: 'seqd_key_memory_bytes{job="seqd", instance="a"}', values: '62914560x80'}
       - {series: 'seqd_key_memory_limit_bytes{job="seqd", instance="a"}', values: '67108864x80'}
       - {series: 'seqd_table_memory_bytes{job="seqd", instance="a"}', values: '62914560x80'}
@@ -235,6 +250,27 @@ tests:
             exp_annotations:
               summary: 'a: table rows use 60MiB, over 80% of --table-memory'
               runbook: docs/runbook.md#table-memory-nearly-full
+      - eval_time: 15m
+        alertname: SeqdCatalogMemoryNearLimit
+        exp_alerts:
+          - exp_labels: {severity: warning, job: seqd, instance: a}
+            exp_annotations:
+              summary: 'a: object definitions use 60MiB, over 80% of --catalog-memory'
+              runbook: docs/runbook.md#catalog-memory-nearly-full
+      - eval_time: 15m
+        alertname: SeqdSessionMemoryNearLimit
+        exp_alerts:
+          - exp_labels: {severity: warning, job: seqd, instance: a}
+            exp_annotations:
+              summary: 'a: sessions use 60MiB, over 80% of their memory limit'
+              runbook: docs/runbook.md#session-memory-nearly-full
+      - eval_time: 15m
+        alertname: SeqdAuditMemoryNearLimit
+        exp_alerts:
+          - exp_labels: {severity: info, job: seqd, instance: a}
+            exp_annotations:
+              summary: 'a: audit records use 60MiB, over 80% of their memory limit'
+              runbook: docs/runbook.md#audit-memory-nearly-full
       - eval_time: 15m
         alertname: SeqdKeyMemoryNearLimit
         exp_alerts:
