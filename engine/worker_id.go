@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -90,11 +91,11 @@ const endedWord = "ended"
 // Object returns the security label that stores the worker ID. Older releases ignore the text after the holder.
 func (w *WorkerID) Object() *SecurityLabel {
 	text := fmt.Sprintf("%d %d %q %q %q", w.Token, w.Millis, w.Holder.Role, w.Holder.Application, w.Holder.Address)
-	if w.Owner != InvalidOID {
+	if w.Owner != InvalidOID || w.Ended {
 		text += fmt.Sprintf(" %d", w.Owner)
-		if w.Ended {
-			text += " " + endedWord
-		}
+	}
+	if w.Ended {
+		text += " " + endedWord
 	}
 	return &SecurityLabel{Class: ClassWorkerID, OID: workerOID(w.Pool, w.Number),
 		Provider: strconv.FormatInt(w.Number, 10) + " " + w.Pool, Label: text}
@@ -162,4 +163,26 @@ func (d *Database) WorkerID(pool string, number int64) (w *WorkerID, version uin
 		return l.WorkerID(), l.Version
 	}
 	return nil, 0
+}
+
+// WorkerIDFollower reports how the worker IDs of a database change from one catalog to the next. The zero value has
+// seen none.
+type WorkerIDFollower struct{ seen *node[[]Object] }
+
+// Follow calls removed and added for the worker IDs that differ from those of the previous call, including the
+// LastToken record. A changed ID is removed and then added. The running time depends only on the size of the difference.
+func (f *WorkerIDFollower) Follow(d *Database, removed, added func(w *WorkerID, version uint64)) {
+	each := func(report func(*WorkerID, uint64)) func([]Object) {
+		return func(list []Object) {
+			for _, o := range list {
+				if l, ok := o.(*SecurityLabel); ok {
+					if w := l.WorkerID(); w != nil {
+						report(w, l.Version)
+					}
+				}
+			}
+		}
+	}
+	differences(f.seen, d.notes.root, slices.Equal[[]Object], each(removed), each(added))
+	f.seen = d.notes.root
 }

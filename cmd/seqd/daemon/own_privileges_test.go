@@ -186,6 +186,25 @@ func TestLeasesFollowTheirRole(t *testing.T) {
 	answers(t, dropped, []answer{{renewC, "t"}, {"SELECT number FROM seqd.lease('q', '1 hour')", "42704"}})
 }
 
+// TestSuperuserRevokesALease takes a number away from a role, as the manual describes.
+func TestSuperuserRevokesALease(t *testing.T) {
+	conn := startSQL(t).connect("postgres")
+	for i, retire := range []string{"SELECT", "DROP ROLE worker", "REASSIGN OWNED BY worker TO postgres",
+		"GRANT worker TO postgres; REASSIGN OWNED BY worker TO postgres"} {
+		pool := fmt.Sprintf("'p%d'", i)
+		lease := " FROM seqd.lease(" + pool + ", '1 hour')"
+		args := "(" + pool + ", 0, " + column(t, conn, "DROP ROLE IF EXISTS worker; CREATE ROLE worker; SET ROLE worker; SELECT token"+lease)[0] + ")"
+		answers(t, conn, []answer{
+			{"RESET ROLE; " + retire + "; SELECT 1", "1"},
+			{"SELECT seqd.release(pool, number, token) FROM seqd.leases() WHERE pool = " + pool, "t"},
+			{"SELECT seqd.release" + args, "f"},
+			{"SELECT seqd.renew" + args, "55000"},
+			{"SELECT number, seqd.release(" + pool + ", number, token)" + lease, "1 t"},
+			{"SELECT number" + lease, "1"},
+		})
+	}
+}
+
 // TestLeaseSurvivesRotation takes a lease as the login blue, retires that login in several ways, and goes on as green.
 func TestLeaseSurvivesRotation(t *testing.T) {
 	const drop = "; DROP OWNED BY blue; DROP ROLE blue"
