@@ -128,6 +128,27 @@ func (c *Catalog) Mentions(role OID, yield func(database OID, n int) bool) {
 	})
 }
 
+// DatabasesOf yields the databases that a role owns, or in whose ACLs it appears. For a built-in role, whose references
+// are not counted, it yields all databases.
+func (c *Catalog) DatabasesOf(role OID) func(yield func(*Database) bool) {
+	return func(yield func(*Database) bool) {
+		if role < FirstNormalObjectID {
+			c.Databases(yield)
+			return
+		}
+		missing, _ := tableGet(c.mentions, role)
+		c.Databases(func(d *Database) bool {
+			before := missing
+			for _, r := range rolesOf(&d.DatabaseInfo) {
+				if r == role {
+					missing--
+				}
+			}
+			return (missing == before || yield(d)) && missing > 0
+		})
+	}
+}
+
 // sawOID raises nextOID above oid, so that a committed OID is never reused. It ignores temporary OIDs.
 func (c *Catalog) sawOID(oid OID) {
 	if oid >= c.nextOID && oid < FirstTemporaryOID {
