@@ -169,8 +169,12 @@ type PutSequence struct {
 	Move          Move           // ignored for a new sequence
 	From          sequence.State // used with MoveOn and MoveTo: the position before the transaction allocated values; zero if unknown
 	ResetLogCount bool           // used with MoveNone: reset log_cnt to 0
-	Seen          uint64         // used with MoveTo; see check.go
+	Seen          uint64         // used with MoveTo (see check.go), and with MoveOn (see OnlySkips)
 }
+
+// OnlySkips reports whether the write comes from Tx.SkipAtCommit, so that no client has received the values that it
+// passes. Only the statistics depend on this. The result is always false before ChecksFormat.
+func (w *PutSequence) OnlySkips() bool { return w.Move == MoveOn && w.Seen != 0 }
 
 // Move specifies what happens to the position of an existing sequence when a transaction that changed the sequence
 // commits. The distinction matters if the transaction has lost its lock on the sequence, because other sessions may

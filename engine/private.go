@@ -42,7 +42,7 @@ type PrivatePosition struct {
 	taken []sequence.Block
 	// Before is the committed position at the time when the transaction first altered the sequence.
 	Before sequence.State
-	// shared marks a placeholder from SetOptions. It only provides a new epoch; Tx.Private ignores it.
+	// shared marks a placeholder from SetOptions or SkipAtCommit. It provides a new epoch; Tx.Private ignores it.
 	shared  bool
 	numbers Numbers
 }

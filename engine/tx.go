@@ -174,7 +174,7 @@ func (w *PutSequence) setPosition(p *PrivatePosition) {
 	if w.Expect != 0 {
 		w.Move, w.From = p.move, p.from
 		w.ResetLogCount = p.move == MoveNone && state.LogCount == 0
-		if p.move == MoveTo {
+		if p.move == MoveTo || p.shared {
 			w.Seen = p.seen
 		}
 	}

@@ -1,5 +1,7 @@
 package engine
 
+import "seqd/engine/sequence"
+
 // SetOptions changes the label options of a locked sequence, whose position is at. It starts a new epoch, for the
 // transaction at once and for other sessions at the commit.
 //
@@ -33,6 +35,36 @@ func (t *Tx) PendingEpoch(oid OID) uint64 {
 		return p.Epoch
 	}
 	return 0
+}
+
+// SkipAtCommit is like SetOptions without a change of the options, but the commit also skips n values, which must not
+// pass the sequence's limit. One commit can thus move many sequences. It fails if the position is no longer at.
+//
+// Invariant: before the transaction uses the shared position again, it allocates the values and calls SkipDone.
+func (t *Tx) SkipAtCommit(seq *Sequence, at Position, n uint64) error {
+	if err := t.putLocked(seq, at); err != nil {
+		return err
+	}
+	t.rewrite(seq.OID, &PrivatePosition{State: sequence.Skip(seq.Params, at.State, n), move: MoveOn, from: at.State, seen: at.Serial, shared: true})
+	return nil
+}
+
+// PendingSkip returns the position from which SkipAtCommit moves a sequence, and the position after the skip. The last
+// result is false if no skip is pending. A nil Tx has none.
+func (t *Tx) PendingSkip(oid OID) (from, to sequence.State, ok bool) {
+	if t == nil {
+		return from, to, false
+	}
+	if p, ok := t.private[oid]; ok && p.shared && p.move == MoveOn {
+		return p.from, p.State, true
+	}
+	return from, to, false
+}
+
+// SkipDone records that the values of a pending skip have been allocated. No rollback undoes that.
+func (t *Tx) SkipDone(oid OID) {
+	p := t.private[oid]
+	p.move, p.from, p.seen = MoveNone, sequence.State{}, 0
 }
 
 // BaseSequence returns the definition of a sequence without the transaction's changes.

@@ -96,7 +96,7 @@ func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 	}
 	var all map[engine.SequenceID]sequence.State
 	for _, w := range commit.Writes {
-		if put, ok := w.(*engine.PutSequence); ok && put.Expect != 0 && put.From != (sequence.State{}) {
+		if put, ok := w.(*engine.PutSequence); ok && put.Expect != 0 && put.From != (sequence.State{}) && !put.OnlySkips() {
 			if all == nil {
 				all = map[engine.SequenceID]sequence.State{}
 			}

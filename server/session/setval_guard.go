@@ -68,11 +68,11 @@ func (e *setvalGuard) Advance(oid engine.OID, value int64) (int64, error) {
 }
 
 // Skip implements query.Session.
-func (e *setvalGuard) Skip(function string, oid engine.OID, count engine.SkipCount) (int64, error) {
+func (e *setvalGuard) Skip(function string, oid engine.OID, count engine.SkipCount, atCommit bool) (int64, error) {
 	if err := e.guard.CheckAdvance(unguarded{e.evaluator}, oid, function); err != nil {
 		return 0, err
 	}
-	return e.evaluator.Skip(function, oid, count)
+	return e.evaluator.Skip(function, oid, count, atCommit)
 }
 
 func (s *Session) reclaimable() *restore.Reclaimable { return &s.directory.reclaimable }

@@ -60,6 +60,24 @@ func TestMisspelledOwnFunction(t *testing.T) {
 	}
 }
 
+// TestResumeSkipsWithOneCommit checks that the number of log entries does not grow with the number of sequences.
+func TestResumeSkipsWithOneCommit(t *testing.T) {
+	s := startSQL(t)
+	conn := s.connect("postgres")
+	column(t, conn, `CREATE EXTENSION seqd_keys;
+		DO $$ BEGIN FOR i IN 1..200 LOOP EXECUTE 'CREATE SEQUENCE s' || i; END LOOP; END $$; SELECT 1`)
+	answers(t, conn, []answer{{"SELECT nextval('s1')", "1"}})
+	before := s.member.node.Applied()
+	column(t, conn, "SELECT count(seqd.resume(oid::regclass, skip => 1000)) FROM pg_class WHERE relkind = 'S'")
+	if entries := s.member.node.Applied() - before; entries > 20 {
+		t.Errorf("200 sequences took %d log entries", entries)
+	}
+	answers(t, conn, []answer{
+		{"SELECT values_given, skipped FROM seqd.stat_sequences() WHERE sequencename = 's1'", "1 1000"},
+		{"SELECT nextval('s1'), nextval('s200'), nextval('s200', 'key')", "1002 1001 1001"},
+	})
+}
+
 // TestLeases tests the SQL interface of worker ID leases. The leasing logic is tested in raftfsm/workers.
 func TestLeases(t *testing.T) {
 	s := startSQL(t)

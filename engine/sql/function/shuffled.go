@@ -33,12 +33,12 @@ func positionOf(s Session, _ *Call, a []Value) (Value, error) {
 			value, seq.Name, seq.Params.Min, seq.Params.Max).
 			WithHint("Pass a value between the sequence's current MINVALUE and MAXVALUE. Other values have no position in its shuffled order.")
 	}
-	return pgtypes.NewInt(shuffledPosition(seq, value)), nil
+	return pgtypes.NewInt(permutationOf(seq).Position(value)), nil
 }
 
-// shuffledPosition returns the position of a value that is within the bounds of a shuffled sequence.
-func shuffledPosition(seq *engine.Sequence, value int64) int64 {
-	return shuffle.For(shuffle.Key{Secret: seq.Options.Secret, Min: seq.Params.Min, Max: seq.Params.Max}).Position(value)
+// permutationOf returns the permutation of a shuffled sequence.
+func permutationOf(seq *engine.Sequence) *shuffle.Permutation {
+	return shuffle.For(shuffle.Key{Secret: seq.Options.Secret, Min: seq.Params.Min, Max: seq.Params.Max})
 }
 
 // advanceShuffled implements seqd.advance_shuffled. Its result reveals a position, so it requires ownership.
@@ -60,12 +60,12 @@ func advanceShuffled(s Session, _ *Call, a []Value) (Value, error) {
 			return 0, err
 		}
 		return sequence.Skipped(seq.Params, at, to), checkValuesLeft(s, seq, at, to, a[2].Bool())
-	}))
+	}, false))
 }
 
 // positionPast returns the first position from at onward after which a shuffled sequence returns none of the IDs.
 func positionPast(s Session, seq *engine.Sequence, at sequence.State, ids []Value) (sequence.State, error) {
-	above := false
+	permutation, above := permutationOf(seq), false
 	for _, id := range ids {
 		if err := s.Meter().Check(1); err != nil {
 			return at, err
@@ -75,7 +75,7 @@ func positionPast(s Session, seq *engine.Sequence, at sequence.State, ids []Valu
 		case id.Int() > seq.Params.Max:
 			above = true
 		default:
-			if position := shuffledPosition(seq, id.Int()); position >= at.LastValue {
+			if position := permutation.Position(id.Int()); position >= at.LastValue {
 				at = sequence.State{LastValue: position, IsCalled: true}
 			}
 		}

@@ -84,6 +84,35 @@ func TestSkipIsAppliedOrFails(t *testing.T) {
 	c.expect("DROP EXTENSION seqd_keys CASCADE; SELECT seqd.resume_keys('s', 10)", "CREATE EXTENSION")
 }
 
+// TestSkipPrecedesLaterStatements checks that a transaction sees its skip, although that can wait for the commit.
+func TestSkipPrecedesLaterStatements(t *testing.T) {
+	for _, x := range []struct{ sql, result, end, next string }{
+		{"SELECT 1", "1", "COMMIT", "101"},
+		{"SELECT 1", "1", "ROLLBACK", "1"},
+		{"SELECT last_value, is_called FROM s", "100 t", "COMMIT", "101"},
+		{"SELECT nextval('s')", "101", "COMMIT", "102"},
+		{"SELECT nextval('s')", "101", "ROLLBACK", "102"},
+		{"DISCARD SEQUENCES; SELECT last FROM seqd.nextval_range('s', 5)", "105", "COMMIT", "106"},
+		{"SAVEPOINT p; SELECT nextval('s')", "101", "ROLLBACK TO p; COMMIT", "102"},
+		{"SAVEPOINT p; SELECT seqd.resume('s', 10)", "f", "COMMIT", "111"},
+		{"SAVEPOINT p; SELECT seqd.resume('s', 10)", "f", "ROLLBACK TO p; COMMIT", "101"},
+		{"SAVEPOINT p; DROP SEQUENCE s; SELECT 1", "1", "ROLLBACK TO p; COMMIT", "101"},
+		{"SELECT seqd.advance('s', 50)", "100", "COMMIT", "101"},
+		{"SELECT setval('s', 500)", "500", "COMMIT", "501"},
+		{"ALTER SEQUENCE s INCREMENT 5; SELECT 1", "1", "COMMIT", "105"},
+		{"ALTER SEQUENCE s SET (order = node); GRANT USAGE ON s TO PUBLIC; SELECT 1", "1", "COMMIT", "101"},
+	} {
+		t.Run(x.sql+"; "+x.end, func(t *testing.T) {
+			c, other := start(t)
+			c.expect("CREATE SEQUENCE s", "")
+			c.expect("BEGIN; SELECT seqd.resume('s', 100)", "")
+			c.expect(x.sql, "[["+x.result+"]]")
+			c.expect(x.end, "")
+			other.expect("SELECT nextval('s')", "[["+x.next+"]]")
+		})
+	}
+}
+
 func TestAdvanceShuffled(t *testing.T) {
 	c, other := start(t)
 	c.expect("CREATE SEQUENCE plain; CREATE SEQUENCE old "+shuffled+"; CREATE SEQUENCE s CACHE 50 "+shuffled, "")

@@ -10,9 +10,12 @@ import (
 // Skip locks a sequence of any kind, and discards as many positions as count returns for its definition and position.
 // It returns the resulting last_value. The caller must have checked privileges, and View.Tx must not be nil.
 //
-// The positions are allocated, so a rollback never brings them back unless the position is private. The call
-// starts a new epoch even if the count is 0, because cached values precede the position that count has seen.
-func (s *Caller) Skip(oid engine.OID, count engine.SkipCount) (int64, error) {
+// The positions are allocated, so a rollback never brings them back unless the position is private. That takes a log
+// entry for each sequence. If atCommit is set, the commit skips them instead, unless the transaction uses the sequence
+// again. The count must then stay within the sequence's limit.
+//
+// The call starts a new epoch even if the count is 0, because cached values precede the position that count has seen.
+func (s *Caller) Skip(oid engine.OID, count engine.SkipCount, atCommit bool) (int64, error) {
 	e, err := s.entryFor(oid)
 	if err != nil {
 		return 0, err
@@ -38,7 +41,18 @@ func (s *Caller) Skip(oid engine.OID, count engine.SkipCount) (int64, error) {
 	if err := s.Backend.RequireFormat(s.Interrupt, engine.ChunksFormat); err != nil {
 		return 0, s.clientError(err)
 	}
-	last := pos.State.LastValue
+	if atCommit && n > 0 {
+		return sequence.Skip(seq.Params, pos.State, n).LastValue, s.View.Tx.SkipAtCommit(seq, pos, n)
+	}
+	last, err := s.skipShared(e, pos.State.LastValue, n)
+	if err != nil {
+		return 0, err
+	}
+	return last, s.View.Tx.SetOptions(seq, pos)
+}
+
+// skipShared allocates and discards the n positions after last, and returns the final one.
+func (s *Caller) skipShared(e *entry, last int64, n uint64) (int64, error) {
 	for n > 0 {
 		s.Host.Yield()
 		block, _, err := e.handle.NextRange(s.Interrupt, uint64(s.PID), min(n, math.MaxInt64))
@@ -48,5 +62,25 @@ func (s *Caller) Skip(oid engine.OID, count engine.SkipCount) (int64, error) {
 		e.handle.Unused(s.PID, block, engine.SkippedBySetval, true)
 		n, last = n-block.Count(), block.Last
 	}
-	return last, s.View.Tx.SetOptions(seq, pos)
+	return last, nil
+}
+
+// finishSkip applies a pending skip now. It must precede each allocation, lock or change of a shared position.
+func (s *Caller) finishSkip(oid engine.OID) error {
+	from, to, pending := s.View.Tx.PendingSkip(oid)
+	if !pending {
+		return nil
+	}
+	e, err := s.entryFor(oid)
+	if err != nil {
+		return err
+	}
+	seq, err := s.definition(e)
+	if err != nil {
+		return err
+	}
+	if _, err = s.skipShared(e, from.LastValue, sequence.Skipped(seq.Params, from, to)); err == nil {
+		s.View.Tx.SkipDone(oid)
+	}
+	return err
 }
