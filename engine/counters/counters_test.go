@@ -143,6 +143,10 @@ func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
 			maps.DeleteFunc(m.newer, func(q [2]string, _ int64) bool { return q[0] == key })
 			maps.DeleteFunc(m.older, func(q [2]string, _ int64) bool { return q[0] == key })
 		}
+	case x < 80:
+		s.DeleteRequest(request[0], request[1])
+		delete(m.newer, request)
+		delete(m.older, request)
 	case x < 150:
 		v := 1 + rng.Int64N(3)
 		if ok := s.LoadRequest(rules, Request{request[0], request[1], v}); ok != (!stored || want == v) {

@@ -39,6 +39,7 @@ type Set struct {
 	keys         table
 	newer, older table  // the two generations of requests; a request is in at most one of them
 	age          uint32 // number of ticks since the newer generation began; 0 while there are no requests
+	values       table  // the index of the requests' values; see unique.go
 	suspended    bool
 	offset       uint64 // number of values after START that a new key skips
 	skipped      *skip
