@@ -90,6 +90,13 @@ func (d *keyDraft) delete(change *ChangeKeys) *sqlstate.Error {
 			set.Delete(k.Key)
 		}
 	}
+	for _, q := range change.DeleteRequests {
+		if v, exists := set.Request(q.Key, q.ID); exists && v != q.Value {
+			return errConcurrentUpdate().WithDetail("Request \"%s\" for key \"%s\" of sequence \"%s\" has got another value since the transaction read it.", q.ID, q.Key, seq.Name)
+		} else if exists {
+			set.DeleteRequest(q.Key, q.ID)
+		}
+	}
 	return nil
 }
 
@@ -112,7 +119,7 @@ func (d *keyDraft) checkUnique() *sqlstate.Error {
 }
 
 // CheckUniqueRequests returns an error if the changes would give two requests of a key in set the same value. It
-// ignores the changes of other sequences.
+// ignores the changes of other sequences. Nothing else may be using set.
 func CheckUniqueRequests(seq *Sequence, set *counters.Set, changes []ChangeKeys) *sqlstate.Error {
 	if seq.Params.Cycle {
 		return nil
@@ -135,7 +142,7 @@ func CheckUniqueRequests(seq *Sequence, set *counters.Set, changes []ChangeKeys)
 // ErrSharedValue returns the error for two requests that have the same key and value.
 func ErrSharedValue(seq *Sequence, key string, value int64) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.UniqueViolation, "two requests for key \"%s\" of sequence \"%s\" have the value %d", key, seq.Name, value).
-		WithHint("Check the application's data for duplicates. To replace the requests of a key, delete the key from sequence_keys, and load it again in the same transaction.")
+		WithHint("Check the application's data for duplicates. To replace a request, delete it from sequence_requests in the same transaction.")
 }
 
 func (d *keyDraft) load(change *ChangeKeys) *sqlstate.Error {
@@ -151,7 +158,7 @@ func (d *keyDraft) load(change *ChangeKeys) *sqlstate.Error {
 		if !set.LoadRequest(rules, q) {
 			stored, _ := set.Request(q.Key, q.ID)
 			return sqlstate.Errorf(sqlstate.UniqueViolation, "request \"%s\" for key \"%s\" of sequence \"%s\" already has the value %d",
-				q.ID, q.Key, seq.Name, stored).WithHint("To replace the requests of a key, delete the key from sequence_keys first.")
+				q.ID, q.Key, seq.Name, stored).WithHint("To replace a request, delete it from sequence_requests in the same transaction.")
 		}
 	}
 	if change.ClearOffset {

@@ -1,6 +1,10 @@
 package engine
 
-import "seqd/engine/counters"
+import (
+	"slices"
+
+	"seqd/engine/counters"
+)
 
 // KeyScope describes the sequences whose keyed calls can have a different outcome depending on whether they are
 // applied before or after a command. It plays the role for keys that Conflicts plays for positions.
@@ -8,9 +12,20 @@ type KeyScope struct {
 	all       bool
 	databases [2]OID // the databases that are affected as a whole; unused elements are InvalidOID
 	sequences map[SequenceID]bool
+	list      []SequenceID // the keys of sequences
 	// writes holds the relations that a Commit changes in the given database.
 	writes   map[OID]Write
 	database OID
+	onlyKeys bool
+}
+
+// OnlyKeys reports whether the command changes nothing but the keys and requests of some sequences.
+func (k *KeyScope) OnlyKeys() bool { return k.onlyKeys }
+
+func (k *KeyScope) add(id SequenceID) {
+	if !k.sequences[id] {
+		k.sequences[id], k.list = true, append(k.list, id)
+	}
 }
 
 // KeyScopeOf returns the scope of a command. If the command is a Commit, the second argument must hold its writes,
@@ -20,15 +35,17 @@ func KeyScopeOf(c Command, writes map[OID]Write) KeyScope {
 	switch c := c.(type) {
 	case *Commit:
 		k.writes, k.database = writes, c.Database
+		k.onlyKeys = len(c.Writes)+len(c.Rows)+len(c.Notifications) == 0 && !c.ClearKeys
 		for i := range c.Keys {
-			k.sequences[SequenceID{c.Database, c.Keys[i].Sequence}] = true
+			k.add(SequenceID{c.Database, c.Keys[i].Sequence})
 		}
 		if changesKeysExtension(c) {
 			k.databases[0] = c.Database
 		}
 	case *Allocate:
+		k.onlyKeys = true
 		for i := range c.Calls {
-			k.sequences[c.Calls[i].ID] = true
+			k.add(c.Calls[i].ID)
 		}
 	case *CreateDatabase:
 		k.databases = [2]OID{c.Template, c.Database.OID}
@@ -49,16 +66,20 @@ func changesKeysExtension(c *Commit) bool {
 	return c.ClearKeys
 }
 
+// Covers reports whether the keyed calls on a sequence must be applied after the command that k describes.
+func (k *KeyScope) Covers(id SequenceID) bool {
+	return k.all || k.sequences[id] || id.Database == k.databases[0] || id.Database == k.databases[1] ||
+		id.Database == k.database && k.writes[id.Sequence] != nil
+}
+
 // Overlaps reports whether c must be applied after the command that k describes.
 func (k *KeyScope) Overlaps(c *Allocate) bool {
-	for i := range c.Calls {
-		id := c.Calls[i].ID
-		if k.all || k.sequences[id] || id.Database == k.databases[0] || id.Database == k.databases[1] ||
-			id.Database == k.database && k.writes[id.Sequence] != nil {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.Calls, func(call KeyCall) bool { return k.Covers(call.ID) })
+}
+
+// MayOvertake reports whether the Commit that k describes can be applied before an earlier command.
+func (k *KeyScope) MayOvertake(earlier *KeyScope) bool {
+	return earlier.onlyKeys && !slices.ContainsFunc(earlier.list, k.Covers)
 }
 
 // The amounts of work that take a few milliseconds.
@@ -73,11 +94,7 @@ const (
 func (s *Store) SlowOnKeys(c Command) bool {
 	switch c := c.(type) {
 	case *Commit:
-		for i := range c.Keys {
-			if set, _ := s.set(SequenceID{c.Database, c.Keys[i].Sequence}); (len(c.Keys[i].Delete) > 0 || c.Keys[i].Unique) && set.Usage().Requests > manyRequests {
-				return true
-			}
-		}
+		return s.requestsToRead(c) > manyRequests
 	case *Tick:
 		sets := 0
 		denseAll(s.keys, func(_ OID, d databaseKeys) bool {
@@ -89,6 +106,56 @@ func (s *Store) SlowOnKeys(c Command) bool {
 		return sets > manySets
 	}
 	return false
+}
+
+// requestsToRead estimates the number of stored requests that applying a commit reads.
+func (s *Store) requestsToRead(c *Commit) (count int) {
+	type key struct {
+		sequence OID
+		name     string
+	}
+	read, deletes := map[key]bool{}, slices.ContainsFunc(c.Keys, func(c ChangeKeys) bool { return len(c.Delete)+len(c.DeleteRequests) > 0 })
+	for i := range c.Keys {
+		change := &c.Keys[i]
+		id := SequenceID{c.Database, change.Sequence}
+		seq, exists := s.sequence(id)
+		set, _ := s.set(id)
+		if !exists || set.Usage().Requests == 0 {
+			continue
+		}
+		for _, k := range change.Delete {
+			count += set.RequestsNear(k.Key)
+		}
+		for _, q := range change.Requests { // A deletion drops the index that MayHaveValue uses.
+			if k := (key{seq.OID, q.Key}); change.Unique && !read[k] && (deletes || set.MayHaveValue(seq.Params.Increment > 0, q)) {
+				read[k], count = true, count+set.RequestsNear(q.Key)
+			}
+		}
+	}
+	return count
+}
+
+// MergeKeys replaces Merge for a command whose scope has OnlyKeys. Since the copy was made, s can also have applied the
+// commits for which MayOvertake is true.
+func (s *Store) MergeKeys(start, next *Store, k *KeyScope) {
+	for _, id := range k.list {
+		was, now := start.storedSet(id), next.storedSet(id)
+		if was == now {
+			continue
+		}
+		old, _ := s.set(id)
+		if now == nil {
+			s.putSet(id, nil, old.Usage())
+		} else {
+			s.putSet(id, now.set.Fork(), old.Usage())
+		}
+	}
+}
+
+func (s *Store) storedSet(id SequenceID) *ownedSet {
+	d, _ := denseGet(s.keys, id.Database)
+	o, _ := denseGet(d.sets, id.Sequence)
+	return o
 }
 
 // mergeKeys is the part of Merge that concerns keys. It starts from the keys of next, and adds the sets that Allocate

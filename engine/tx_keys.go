@@ -73,6 +73,15 @@ func (t *Tx) DeleteKey(seq *Sequence, key string, seen int64) error {
 	return err
 }
 
+// DeleteRequest is like DeleteKey for one request. Its key keeps its value.
+func (t *Tx) DeleteRequest(seq *Sequence, key, request string, seen int64) error {
+	c, err := t.changeKeys(seq, key, request)
+	if err == nil {
+		c.DeleteRequests = append(c.DeleteRequests, counters.Request{Key: strings.Clone(key), ID: strings.Clone(request), Value: seen})
+	}
+	return err
+}
+
 // ResumeKeys ends the suspension of a sequence when the transaction commits. It also makes the counter of every
 // key skip the given number of values, including keys that are created later. The counters skip values even if the
 // sequence is not suspended.

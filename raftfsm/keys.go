@@ -1,11 +1,50 @@
 package raftfsm
 
 import (
+	"context"
+	"slices"
+
 	"seqd/engine"
 	"seqd/engine/counters"
 )
 
-// Counters returns an immutable view of the keys and requests of a sequence, in constant time.
+// AwaitKeys waits until the keys of a sequence show every entry that counts as applied now. See task.lazy.
+func (f *FSM) AwaitKeys(ctx context.Context, id engine.SequenceID) error {
+	var merged chan struct{}
+	f.mu.RLock()
+	for _, t := range f.tasks.list {
+		if t.lazy() && !t.done && t.keys.Covers(id) {
+			merged = t.merged
+		}
+	}
+	f.mu.RUnlock()
+	if merged == nil {
+		return nil
+	}
+	select {
+	case <-merged:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// QueuesCalls reports whether a keyed call on a sequence would have to wait for a command in the background.
+func (f *FSM) QueuesCalls(id engine.SequenceID) bool {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return slices.ContainsFunc(f.tasks.list, func(t *task) bool { return t.keys.Covers(id) })
+}
+
+// SlowOnKeys reports whether a commit will be applied in the background even if it has no chunks.
+func (f *FSM) SlowOnKeys(c *engine.Commit) bool {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.store.SlowOnKeys(c)
+}
+
+// Counters returns an immutable view of the keys and requests of a sequence, in constant time. Unless an outdated view
+// does no harm, call AwaitKeys first.
 func (f *FSM) Counters(id engine.SequenceID) *counters.Set {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"reflect"
@@ -30,10 +31,10 @@ func logOf(t *testing.T, index uint64, e codec.Entry) *raft.Log {
 }
 
 // keyLogs returns a random log with keys, and the same log with a chunk before about half of the commits.
-func keyLogs(t *testing.T, seed uint64, n int) (whole, chunked []*raft.Log) {
+func keyLogs(t *testing.T, seed, format uint64, n int) (whole, chunked []*raft.Log) {
 	g := logtest.New(seed)
-	g.Objects, g.Keys = true, true
-	whole = []*raft.Log{logOf(t, 2, codec.Entry{Format: engine.KindsFormat})}
+	g.Objects, g.Keys, g.DeleteRequests = true, true, format >= engine.ChecksFormat
+	whole = []*raft.Log{logOf(t, 2, codec.Entry{Format: format})}
 	chunked = slices.Clone(whole)
 	for i := range uint64(n) {
 		index := 10 + 2*i
@@ -58,7 +59,8 @@ func keyLogs(t *testing.T, seed uint64, n int) (whole, chunked []*raft.Log) {
 // It returns the responses by index, and a snapshot after each entry.
 func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Response, snapshots []raft.FSMSnapshot) {
 	responses = map[uint64]Response{}
-	placeholder := &task{command: &engine.Tick{}, done: true} // a queue that is not empty starts no goroutine
+	// A queue that is not empty starts no goroutine.
+	placeholder := &task{command: &engine.Tick{}, done: true, format: engine.ChecksFormat, keys: engine.KeyScopeOf(&engine.Allocate{}, nil)}
 	f.tasks.list = []*task{placeholder}
 	var start *engine.Store
 	var records []codec.OfflineChange
@@ -102,7 +104,7 @@ func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Resp
 func TestKeysFollowLogOrder(t *testing.T) {
 	values, seeds := 0, testskip.Count(t, 2, 10)
 	for seed := range testskip.Seeds(t, seeds) {
-		whole, chunked := keyLogs(t, seed, 250)
+		whole, chunked := keyLogs(t, seed, engine.KindsFormat, 250)
 		inOrder, reordered := New("c"), New("c")
 		results, snapshots := overtake(t, reordered, chunked)
 		for _, l := range whole {
@@ -131,6 +133,74 @@ func TestKeysFollowLogOrder(t *testing.T) {
 	}
 	if values < 100*seeds {
 		t.Errorf("the logs allocated only %d values", values)
+	}
+}
+
+// TestCommitsOvertakeKeys is like TestKeysFollowLogOrder in the format that has lazy tasks.
+func TestCommitsOvertakeKeys(t *testing.T) {
+	overtaken := 0
+	for seed := range testskip.Seeds(t, testskip.Count(t, 6, 40)) {
+		_, logs := keyLogs(t, seed, engine.ChecksFormat, 400)
+		inOrder, reordered := New("c"), New("c")
+		results, snapshots := overtake(t, reordered, logs)
+		for i, l := range logs {
+			want := inOrder.Apply(l).(Response)
+			if want.Async != nil {
+				want = <-want.Async
+				inOrder.WaitAsync()
+			}
+			if got := results[l.Index].Result; !reflect.DeepEqual(got.Err, want.Result.Err) || !reflect.DeepEqual(got.Keys, want.Result.Keys) {
+				t.Fatalf("seed %d, entry %d: got %+v, want %+v", seed, l.Index, got, want.Result)
+			}
+			pending := snapshots[i].(*snapshot).pending
+			if e, _ := codec.DecodeEntry(l.Data); len(pending) > 0 && pending[len(pending)-1].index < l.Index && reflect.TypeOf(e.Command) == reflect.TypeOf(&engine.Commit{}) {
+				overtaken++
+			} else if i%8 != 0 {
+				continue
+			}
+			if !bytes.Equal(persist(t, snapshots[i]), persist(t, capture(t, inOrder))) {
+				t.Fatalf("seed %d: the states differ after entry %d", seed, l.Index)
+			}
+		}
+		if reordered.KeyUsage() != inOrder.KeyUsage() {
+			t.Fatalf("seed %d: the keys use %+v, want %+v", seed, reordered.KeyUsage(), inOrder.KeyUsage())
+		}
+	}
+	if overtaken == 0 {
+		t.Error("no commit has overtaken another")
+	}
+}
+
+// While keys are being loaded, only their readers and the changes to their sequence wait.
+func TestLoadingKeysCountsAsApplied(t *testing.T) {
+	k := newKeyed(t)
+	k.apply(codec.Entry{Format: engine.ChecksFormat})
+	k.tasks.list = []*task{{command: &engine.Tick{}, done: true, format: engine.ChecksFormat, keys: engine.KeyScopeOf(&engine.Allocate{}, nil)}}
+	id := codec.ChunkID(1, 1)
+	k.apply(codec.Entry{Chunk: &codec.Chunk{ID: id, Keys: []engine.ChangeKeys{{Sequence: 20000, Load: []engine.KeyValue{{Key: "k", Value: 70}}}}}})
+	k.apply(codec.Entry{Join: id, Command: &engine.Commit{Database: engine.PostgresDatabase, KeyRoom: 1 << 20}})
+	drop := func(oid engine.OID) Response {
+		return k.apply(codec.Entry{Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.DropSequence{OID: oid, Expect: 1}}}})
+	}
+	if r := drop(20001); r.Async != nil || r.Result.Err != nil || k.Applied() != r.Index || k.Visible() != r.Index {
+		t.Errorf("dropping another sequence: %+v, applied %d, visible %d", r, k.Applied(), k.Visible())
+	}
+	expired, cancel := context.WithCancel(t.Context())
+	cancel()
+	loaded, other := engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000}, engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20001}
+	if k.AwaitKeys(expired, loaded) == nil || k.AwaitKeys(expired, other) != nil || !k.QueuesCalls(loaded) || k.QueuesCalls(other) {
+		t.Error("exactly the readers and callers of the loaded sequence must wait")
+	}
+	if r := drop(20000); r.Async == nil || k.Applied() != r.Index-1 || k.Visible() != r.Index-1 {
+		t.Errorf("dropping the loaded sequence: %+v, applied %d, visible %d", r, k.Applied(), k.Visible())
+	}
+	k.finish()
+	go k.runTasks()
+	if err := k.AwaitKeys(t.Context(), loaded); err != nil {
+		t.Error(err)
+	}
+	if k.WaitAsync(); k.Applied() != k.LastIndex() || k.KeyUsage() != (counters.Usage{}) {
+		t.Errorf("applied %d of %d entries, with %+v", k.Applied(), k.LastIndex(), k.KeyUsage())
 	}
 }
 
@@ -248,7 +318,10 @@ func TestKeyWithManyRequestsIsDeletedInTheBackground(t *testing.T) {
 	commit := func(c engine.ChangeKeys) Response {
 		return k.apply(codec.Entry{Command: &engine.Commit{Database: engine.PostgresDatabase, Keys: []engine.ChangeKeys{c}, KeyRoom: 1 << 30}})
 	}
-	commit(load)
+	load.Load = []engine.KeyValue{{Key: "k", Value: 1}, {Key: "small", Value: 1}}
+	if commit(load); commit(engine.ChangeKeys{Sequence: 20000, Delete: load.Load[1:]}).Async != nil {
+		t.Error("a key without requests was deleted in the background")
+	}
 	r := commit(engine.ChangeKeys{Sequence: 20000, Delete: []engine.KeyValue{{Key: "k", Value: 1}}})
 	if r.Async == nil {
 		t.Fatal("the deletion blocked the log")

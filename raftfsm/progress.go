@@ -39,7 +39,7 @@ func (f *FSM) Visible() uint64 {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	for _, t := range f.tasks.list {
-		if !t.done {
+		if !t.done && !t.lazy() {
 			return t.index - 1
 		}
 	}

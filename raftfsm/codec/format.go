@@ -392,6 +392,9 @@ func hasChecks(e Entry) bool {
 			return true
 		}
 	}
+	if slices.ContainsFunc(keyChangesOf(e), func(c engine.ChangeKeys) bool { return len(c.DeleteRequests) > 0 }) {
+		return true
+	}
 	return slices.ContainsFunc(writesOf(e), func(w engine.Write) bool {
 		put, ok := w.(*engine.PutSequence)
 		return ok && put.Seen != 0

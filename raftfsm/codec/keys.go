@@ -37,9 +37,11 @@ func checkChangeKeys(c *engine.ChangeKeys) error {
 			}
 		}
 	}
-	for i := range c.Requests {
-		if err := engine.CheckKey(c.Requests[i].Key, c.Requests[i].ID); err != nil {
-			return err
+	for _, list := range [][]counters.Request{c.DeleteRequests, c.Requests} {
+		for i := range list {
+			if err := engine.CheckKey(list[i].Key, list[i].ID); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -86,9 +88,10 @@ func (c *coder) changeKeys(o *engine.ChangeKeys) {
 	boolean(c, 5, &o.Resume)
 	unsigned(c, 6, &o.Skip)
 	boolean(c, 7, &o.Suspend)
-	boolean(c, 8, &o.ClearOffset) // since format 10
-	unsigned(c, 9, &o.MinOffset)  // since format 10
-	boolean(c, 10, &o.Unique)     // since format 11
+	boolean(c, 8, &o.ClearOffset)                // since format 10
+	unsigned(c, 9, &o.MinOffset)                 // since format 10
+	boolean(c, 10, &o.Unique)                    // since format 11
+	list(c, 11, &o.DeleteRequests, c.keyRequest) // since format 12
 	if c.decoded() {
 		c.fail(checkChangeKeys(o))
 	}

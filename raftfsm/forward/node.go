@@ -32,7 +32,9 @@ type Node interface {
 	// For a sequence that the current leader has not used yet, this is also the exact current position.
 	Replicated(engine.SequenceID) (engine.Position, bool)
 	// Counters returns this node's copy of the keys and requests of a sequence.
+	// AwaitKeys waits until that copy shows every entry that Applied includes.
 	Counters(engine.SequenceID) *counters.Set
+	AwaitKeys(context.Context, engine.SequenceID) error
 
 	// Leader returns the node ID and cluster address of the leader, or empty strings if the leader is unknown.
 	// LeaderChanged returns a channel that is closed the next time the result of Leader changes.

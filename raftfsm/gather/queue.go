@@ -179,6 +179,24 @@ func (t *Ticket[T]) complete(err error) {
 func (q *Queue[T]) Requeue(tickets []*Ticket[T]) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.requeue(tickets)
+}
+
+// Postpone is like Requeue after a delay, during which the sender continues with other batches. If the sender has exited
+// by then, Postpone calls send to replace it.
+func (q *Queue[T]) Postpone(tickets []*Ticket[T], delay time.Duration, send func()) {
+	time.AfterFunc(delay, func() {
+		q.mu.Lock()
+		q.requeue(tickets)
+		start := !q.sending
+		q.sending = true
+		if q.mu.Unlock(); start {
+			send()
+		}
+	})
+}
+
+func (q *Queue[T]) requeue(tickets []*Ticket[T]) {
 	tickets = slices.DeleteFunc(tickets, func(t *Ticket[T]) bool {
 		if t.canceled == nil {
 			return t.completed

@@ -57,6 +57,13 @@ func (g *Generator) room() int64         { return []int64{-1, 500, 1 << 30, 1 <<
 
 // changeKeys adds changes to tx. It ignores the errors of sequences that cannot have keys.
 func (g *Generator) changeKeys(tx *engine.Tx, seq *engine.Sequence) {
+	if g.DeleteRequests && g.rng.IntN(4) == 0 {
+		c := g.store.Counters(engine.SequenceID{Database: engine.PostgresDatabase, Sequence: seq.OID}).RequestCursor()
+		if q, ok := c.Next(); ok {
+			_ = tx.DeleteRequest(seq, q.Key, q.ID, q.Value+int64(g.rng.IntN(10)/9))
+			_ = tx.LoadRequest(seq, q.Key, "other", q.Value-int64(g.rng.IntN(2)), true)
+		}
+	}
 	switch g.rng.IntN(6) {
 	case 0:
 		_ = tx.ResumeKeys(seq, g.rng.Uint64N(5))

@@ -113,8 +113,15 @@ func offsetOf(s Transaction, definition *engine.Sequence) (uint64, error) {
 	return offset, nil
 }
 
-// Delete deletes a row that a scan of Keys has returned, together with the key's requests.
-func Delete(s Transaction, row []pgtypes.Value) error { return change(s, row, s.Changes().DeleteKey) }
+// Delete deletes a row that a scan of the table has returned. Deleting a key also deletes its requests.
+func (t Table) Delete(s Transaction, row []pgtypes.Value) error {
+	if t == Keys {
+		return change(s, row, s.Changes().DeleteKey)
+	}
+	return change(s, row, func(seq *engine.Sequence, key string, value int64) error {
+		return s.Changes().DeleteRequest(seq, key, row[RequestColumn].Text(), value)
+	})
+}
 
 // change checks the privileges on a row's sequence, passes the row to record, and accounts for its memory.
 func change(s Transaction, row []pgtypes.Value, record func(seq *engine.Sequence, key string, value int64) error) error {

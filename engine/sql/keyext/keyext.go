@@ -84,7 +84,7 @@ func Tables(db *engine.Database, x *engine.Extension) (list []*engine.Table) {
 func (t Table) Unsupported(operation string) *sqlstate.Error {
 	hint := "Use INSERT to move a key forward, and DELETE to remove it."
 	if t == Requests {
-		hint = "Rows of this table expire after the period in the sequence's \"retain\" option. Deleting a key from sequence_keys also deletes the rows for that key."
+		hint = "Use INSERT to store a request, and DELETE to remove it. Requests also expire after the period in the sequence's \"retain\" option."
 	}
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "table \"%s\" does not support %s", t, operation).WithHint("%s", hint)
 }

@@ -107,7 +107,6 @@ func TestUnsupportedStatements(t *testing.T) {
 	for _, sql := range []string{
 		"UPDATE v SET last_value = 0",
 		"UPDATE sequence_requests SET value = 0",
-		"DELETE FROM sequence_requests",
 		"MERGE INTO sequence_keys USING (SELECT) x ON true WHEN MATCHED THEN DELETE",
 		"INSERT INTO sequence_keys VALUES ('s', 'a', 1) ON CONFLICT (sequence, key) DO UPDATE SET last_value = 1",
 		"SELECT FROM sequence_keys FOR UPDATE",

@@ -14,7 +14,7 @@ import (
 // that the table does not support.
 func (m *modification) setKeyTable(db *engine.Database, t *engine.Table) error {
 	m.keyTable = keyext.TableOf(db, t)
-	if m.keyTable == "" || m.verb == verbInsert || m.verb == verbDelete && m.keyTable == keyext.Keys {
+	if m.keyTable == "" || m.verb == verbInsert || m.verb == verbDelete {
 		return nil
 	}
 	return m.keyTable.Unsupported(m.verb.tag())
@@ -51,25 +51,28 @@ func (c *changer) insertKey() error {
 	return c.done(verbInsert, 0)
 }
 
-// deletedKey identifies a row of sequence_keys.
+// deletedKey identifies a row of a table of seqd_keys.
 type deletedKey struct {
-	sequence uint32
-	key      string
+	sequence     uint32
+	key, request string
 }
 
-// deletedKeySize is the approximate size of an entry of changer.deletedKeys without the key's text, in bytes.
-const deletedKeySize = 64
+// deletedKeySize is the approximate size of an entry of changer.deletedKeys without its text, in bytes.
+const deletedKeySize = 80
 
-// deleteKey deletes the key in the query's current row.
+// deleteKey deletes the key or the request in the query's current row.
 func (c *changer) deleteKey() error {
 	row := c.t.f.row
 	copy(row, c.f.row[c.modification.table.slot:])
 	if c.q.from != source(c.modification.table) { // A join can return the same key again.
-		id := deletedKey{row[keyext.SequenceColumn].OID(), strings.Clone(row[keyext.KeyColumn].Text())}
+		id := deletedKey{sequence: row[keyext.SequenceColumn].OID(), key: strings.Clone(row[keyext.KeyColumn].Text())}
+		if c.keyTable == keyext.Requests {
+			id.request = strings.Clone(row[keyext.RequestColumn].Text())
+		}
 		if c.deletedKeys[id] {
 			return nil
 		}
-		if err := c.memory.Take(deletedKeySize + len(id.key)); err != nil {
+		if err := c.memory.Take(deletedKeySize + len(id.key) + len(id.request)); err != nil {
 			return err
 		}
 		if c.deletedKeys == nil {
@@ -77,7 +80,7 @@ func (c *changer) deleteKey() error {
 		}
 		c.deletedKeys[id] = true
 	}
-	if err := keyext.Delete(c.live, row); err != nil {
+	if err := c.keyTable.Delete(c.live, row); err != nil {
 		return err
 	}
 	return c.done(verbDelete, 0)
