@@ -83,7 +83,7 @@ func TestServeConn(t *testing.T) {
 func nobody() *Client { return &Client{Startup: &wire.Startup{}} }
 
 func TestProcessIDs(t *testing.T) {
-	r := newRegistry(100)
+	r := newRegistry(100, 0)
 	r.serial = math.MaxInt32 - 2
 	var pids []uint32
 	for range 3 {

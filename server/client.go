@@ -14,6 +14,7 @@ type Client struct {
 	Conn    *wire.Conn
 	Startup *wire.Startup // nil after Handler.Begin has succeeded
 	user    string
+	class   Class
 	// SystemUser is the authentication method and the authenticated identity, separated by a colon. It is empty if
 	// the client did not have to authenticate.
 	SystemUser string

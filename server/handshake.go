@@ -18,6 +18,9 @@ func (s *Server) handshake(l *login) (*Client, error) {
 	if client == nil || err != nil {
 		return nil, err
 	}
+	if s.cfg.Classify != nil {
+		client.class = s.cfg.Classify(client)
+	}
 	sessions, err := s.registry.add(client)
 	if err != nil {
 		return nil, err

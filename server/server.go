@@ -78,6 +78,16 @@ func (Trust) Authenticate(context.Context, *Client) error { return nil }
 // Admit implements Authenticator.
 func (Trust) Admit(*Client, int) error { return nil }
 
+// Class determines which connection limit applies to a client.
+type Class byte
+
+// The classes of clients.
+const (
+	Ordinary  Class = iota
+	Superuser       // may also use Config.ReservedConnections
+	Internal        // a session that the server opens for itself; these are counted separately from all others
+)
+
 // Default values for Config.
 const (
 	DefaultMaxConnections = 10000
@@ -89,9 +99,12 @@ const (
 type Config struct {
 	Handler       Handler
 	Authenticator Authenticator // default: Trust
-	// MaxConnections is the maximum number of sessions. Further clients are refused with SQLSTATE 53300
-	// (too_many_connections).
-	MaxConnections int
+	// MaxConnections is the number of sessions at which ordinary clients are refused with SQLSTATE 53300
+	// (too_many_connections). Superusers can open ReservedConnections more.
+	MaxConnections, ReservedConnections int
+	// Classify returns the class of an authenticated client. It is called before the client is counted, so a refused
+	// client never occupies a reserved connection. It must not block. By default, every client is Ordinary.
+	Classify func(*Client) Class
 	// MaxPending limits unauthenticated connections, which do not count toward MaxConnections. The limit applies
 	// separately to each of these groups:
 	//   - clients that have sent nothing yet
@@ -168,7 +181,7 @@ func New(cfg Config) *Server {
 		ctx: ctx, end: end, cfg: cfg, log: cfg.Logger,
 		pending:    newPending(cfg.MaxPending, cfg.Logger),
 		handshakes: newAuthQueue(cfg.MaxPending), proofs: newAuthQueue(cfg.MaxPending),
-		registry:      newRegistry(cfg.MaxConnections),
+		registry:      newRegistry(cfg.MaxConnections, cfg.ReservedConnections),
 		idleGC:        newIdleGC(),
 		listeners:     map[net.Listener]struct{}{},
 		badStartups:   logthrottle.Throttle[[2]string]{Every: time.Hour},

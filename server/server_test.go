@@ -116,6 +116,35 @@ func TestMaxConnections(t *testing.T) {
 	s.login(v30)
 }
 
+func TestReservedConnections(t *testing.T) {
+	classes := map[string]Class{"app": Ordinary, "root": Superuser, "console": Internal}
+	s := start(t, Config{MaxConnections: 2, ReservedConnections: 1, Classify: func(c *Client) Class { return classes[c.Startup.User] }})
+	as := func(user string) *peer {
+		p := s.dial()
+		p.send(&pgproto3.StartupMessage{ProtocolVersion: v30, Parameters: map[string]string{"user": user}})
+		return p
+	}
+	var open []*peer
+	admit := func(users ...string) {
+		for _, user := range users {
+			open = append(open, as(user))
+			expect[*pgproto3.AuthenticationOk](open[len(open)-1])
+		}
+	}
+	admit("console", "app", "app")
+	as("app").expectFatal("53300", "remaining connection slots are reserved for non-replication superuser connections")
+	admit("root", "console")
+	for _, user := range []string{"root", "app"} {
+		as(user).expectFatal("53300", "sorry, too many clients already")
+	}
+	open[0].conn.Close()
+	eventually(t, "the console has left", func() bool { return s.Stats().Sessions == 4 })
+	as("root").expectFatal("53300", "sorry, too many clients already")
+	open[1].conn.Close()
+	eventually(t, "a client has left", func() bool { return s.Stats().Sessions == 3 })
+	admit("root")
+}
+
 // TestPending checks that silent connections are evicted, oldest first, to make room for clients that log in.
 func TestPending(t *testing.T) {
 	s := start(t, Config{MaxPending: 2})
