@@ -62,7 +62,7 @@ type Session interface {
 	// Restore returns nil unless the statement is in restore mode.
 	Restore() *dump.Restore
 	// KeyBatches calls keyload.BeginBatches.
-	KeyBatches(t *engine.Table) (*keyload.Batches, error)
+	KeyBatches(t *engine.Table) *keyload.Batches
 	// CreateFailed reports whether CREATE TABLE has failed for a name in this session.
 	CreateFailed(name parser.RangeVar) bool
 }

@@ -47,15 +47,15 @@ func newSession(t *testing.T) *session {
 	return s
 }
 
-func (s *session) Database() *engine.Database                         { return s.db }
-func (s *session) Client() copyio.Client                              { return copyio.Client{Conn: &s.client, Statement: &s.client} }
-func (s *session) Restore() *dump.Restore                             { return nil }
-func (s *session) KeyBatches(*engine.Table) (*keyload.Batches, error) { return nil, nil }
-func (s *session) CreateFailed(name parser.RangeVar) bool             { return name.Name == "failed" }
-func (s *session) IsFresh(engine.OID) bool                            { return false }
-func (s *session) Notice(n *sqlstate.Error)                           { s.notices = append(s.notices, n.Message) }
-func (s *session) ClientError(err error) *sqlstate.Error              { return sqlstate.From(err) }
-func (s *session) Plan(parser.Statement) (Query, error)               { return Query{}, nil }
+func (s *session) Database() *engine.Database                { return s.db }
+func (s *session) Client() copyio.Client                     { return copyio.Client{Conn: &s.client, Statement: &s.client} }
+func (s *session) Restore() *dump.Restore                    { return nil }
+func (s *session) KeyBatches(*engine.Table) *keyload.Batches { return nil }
+func (s *session) CreateFailed(name parser.RangeVar) bool    { return name.Name == "failed" }
+func (s *session) IsFresh(engine.OID) bool                   { return false }
+func (s *session) Notice(n *sqlstate.Error)                  { s.notices = append(s.notices, n.Message) }
+func (s *session) ClientError(err error) *sqlstate.Error     { return sqlstate.From(err) }
+func (s *session) Plan(parser.Statement) (Query, error)      { return Query{}, nil }
 
 func (s *session) RequireRelation(name parser.RangeVar) (engine.Relation, error) {
 	if name.Name != s.t.Name {

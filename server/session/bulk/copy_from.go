@@ -111,9 +111,7 @@ func copyRows(s Session, c *parser.CopyStmt, o *copyformat.Options, src *relatio
 		return skipRows(r, err, l.read.DiscardRest)
 	}
 	table, _ := s.Database().TableByOID(src.oid)
-	if l.keys, err = s.KeyBatches(table); err != nil {
-		return 0, err
-	}
+	l.keys = s.KeyBatches(table)
 	l.to, l.types, err = newInserter(s, &parser.InsertStmt{Relation: *c.Relation, Where: c.Where, Defaults: o.HasDefault}, table, copied, false)
 	if err != nil {
 		return 0, instead(err)

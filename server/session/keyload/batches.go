@@ -19,7 +19,7 @@ import (
 // Invariant: from the first batch until the COPY commits, every sequence that has received rows or has no keys is
 // suspended. A failed load therefore leaves these sequences suspended even if the node crashes.
 //
-// Invariant: a COPY resumes nothing if another load has failed since it began, because that load relies on the same
+// Invariant: a COPY resumes nothing if another load has failed since its first batch, because that load relies on the same
 // suspension. A failed load and a COPY that resumes both call Tx.TouchKeys, so neither can overlook the other.
 
 // batchBytes is the size at which a batch is committed. A batch fits in one Raft log entry, so other calls wait for
@@ -29,13 +29,10 @@ const batchBytes = 128 << 10
 // BatchSession is a Session that can commit keys before its transaction ends.
 type BatchSession interface {
 	Session
-	// Authority returns the privileges of all roles, and CurrentRole the role whose privileges apply.
+	// Authority returns the privileges of all roles.
 	Authority() engine.Access
-	CurrentRole() *engine.Role
 	// CheckRelationPrivilege requires any of the privileges p.
 	CheckRelationPrivilege(relation engine.OID, p acl.Privileges) error
-	// InBlock reports whether the transaction can have statements besides the running one.
-	InBlock() bool
 	// StoredKeys returns the keys of a sequence as this node has applied them.
 	StoredKeys(seq engine.OID) (*counters.Set, error)
 	// CommitBatch commits changes without ending the transaction or releasing its locks.
@@ -47,29 +44,24 @@ type BatchSession interface {
 // Batches holds the state of a COPY that loads keys in batches. A nil Batches does nothing.
 type Batches struct {
 	s         BatchSession
-	version   uint64              // Database.KeysVersion at the start of the load.
+	version   uint64              // Database.KeysVersion before the first batch.
 	suspended map[engine.OID]bool // The sequences that the load has suspended; nil before the first batch.
 	committed bool                // At least one batch has been committed.
 }
 
 // BeginBatches prepares a COPY into t, before the COPY changes the transaction. It returns nil unless the COPY may
 // commit in batches.
-func BeginBatches(s BatchSession, t *engine.Table) (*Batches, error) {
+func BeginBatches(s BatchSession, t *engine.Table) *Batches {
 	if !s.RestoringDump() || keyext.TableOf(s.Database(), t) == "" {
-		return nil, nil
+		return nil
 	}
 	if s.Authority().Superuser(s.CurrentRole().OID) {
 		s.Changes().UseKeyReserve()
 	}
 	if s.InBlock() || s.Changes().Dirty() {
-		return nil, nil
+		return nil
 	}
-	// Loads take turns. Otherwise one load could resume a sequence whose suspension another one relies on.
-	db, err := lockLoads(s)
-	if err != nil {
-		return nil, err
-	}
-	return &Batches{s: s, version: db.KeysVersion()}, nil
+	return &Batches{s: s}
 }
 
 // RowAdded commits the current batch if it is full.
@@ -117,13 +109,14 @@ func (b *Batches) Finish() error {
 // commit commits the rows that the transaction has collected, and suspends their sequences in the same log entry.
 func (b *Batches) commit() error {
 	s := b.s
-	db, err := s.RequireDatabase()
+	// Loads in batches take turns. Otherwise one could resume a sequence whose suspension another one relies on.
+	db, err := lockTable(s, keyext.Requests)
 	if err != nil {
 		return err
 	}
 	first := b.suspended == nil
 	if first {
-		b.suspended = map[engine.OID]bool{}
+		b.suspended, b.version = map[engine.OID]bool{}, db.KeysVersion()
 	}
 	for _, change := range s.Changes().KeyChanges() {
 		if seq, ok := db.SequenceByOID(change.Sequence); ok {

@@ -1,0 +1,237 @@
+// Package keylocks tests which loads of keys and positions wait for each other, on the nodes of a real cluster.
+package keylocks
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
+)
+
+const (
+	nodes = 3
+	setUp = "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s"
+	// dumpHeader has the settings with which the output of pg_dump begins.
+	dumpHeader = "SET check_function_bodies = off; SELECT set_config('search_path', '', false)"
+	setval     = "SELECT setval('public.s', 1, false)"
+	loadKey    = "INSERT INTO public.sequence_keys VALUES ('public.s', 'k', 7)"
+	cause      = "SELECT coalesce(min(cause), 'none') FROM seqd.suspended_sequences s WHERE s.sequencename = 's'"
+)
+
+var (
+	sharedCluster = seqdserver.Shared(func() (*seqdserver.Cluster, error) {
+		return seqdserver.StartVoters(seqdserver.ClusterOptions{Nodes: nodes})
+	})
+	databases int
+)
+
+func TestMain(m *testing.M) { seqdserver.Main(m) }
+
+type client struct {
+	t        *testing.T
+	conn     *pgconn.PgConn
+	database string
+}
+
+func connect(t *testing.T, node int, database string) client {
+	conn, err := pgconn.Connect(t.Context(), strings.Replace(sharedCluster(t).DSN(node%nodes), "/postgres?", "/"+database+"?", 1))
+	must.OK(t, err)
+	t.Cleanup(func() { _ = conn.Close(context.Background()) })
+	return client{t, conn, database}
+}
+
+// start creates a database, and returns sessions on two nodes.
+func start(t *testing.T) (a, b client) {
+	c := connect(t, 0, "postgres")
+	if databases++; databases == 1 {
+		c.expect("CREATE ROLE a; CREATE ROLE b", "")
+	}
+	name := fmt.Sprint("d", databases)
+	c.expect("CREATE DATABASE "+name, "")
+	return connect(t, databases, name), connect(t, databases+1, name)
+}
+
+// expect runs sql. Its error or its last rows must contain want. If want is empty, it must succeed.
+func (c client) expect(sql, want string) {
+	c.t.Helper()
+	results, err := c.conn.Exec(c.t.Context(), sql).ReadAll()
+	got := fmt.Sprint(err)
+	if err == nil {
+		got = fmt.Sprintf("%s", results[len(results)-1].Rows)
+	}
+	if !strings.Contains(got, want) || want == "" && err != nil {
+		c.t.Errorf("%s\n got: %s\nwant: %s", sql, got, want)
+	}
+}
+
+// teams returns the sessions of two roles. Each has a schema with its name and a sequence s, and both can update the
+// sequence public.s. A lock wait of either one is an error.
+func teams(t *testing.T) (a, b client) {
+	a, b = start(t)
+	a.expect(setUp+"; GRANT ALL ON s TO PUBLIC", "")
+	for name, c := range map[string]client{"a": a, "b": b} {
+		c.expect(fmt.Sprintf("CREATE SCHEMA AUTHORIZATION %[1]s; SET ROLE %[1]s; CREATE SEQUENCE %[1]s.s; SET lock_timeout = '2s'", name), "")
+	}
+	return a, b
+}
+
+// work has ordinary statements on the sequence s in the schema X.
+var work = []string{
+	"SELECT pg_catalog.setval('X.s', 5, true);",
+	"INSERT INTO public.sequence_keys VALUES ('X.s', 'k', 7)",
+	"INSERT INTO public.sequence_requests VALUES ('X.s', 'other', 'r', 9)",
+	"DELETE FROM public.sequence_keys WHERE sequence = 'X.s'::regclass",
+	"SELECT seqd.resume('X.s', skip => 1)",
+	"ALTER SEQUENCE X.s INCREMENT 2",
+	"LOCK public.sequence_keys, public.sequence_requests IN ROW EXCLUSIVE MODE",
+}
+
+func TestOpenTransactionBlocksNoOtherSequence(t *testing.T) {
+	for _, setting := range []string{"SELECT", dumpHeader, dumpHeader + "; RESET ROLE"} {
+		a, b := teams(t)
+		a.expect(setting, "")
+		a.expect("BEGIN", "")
+		for _, sql := range work {
+			a.expect(strings.ReplaceAll(sql, "X.", "a."), "")
+		}
+		for _, header := range []string{"SELECT", dumpHeader, dumpHeader + "; RESET ROLE"} {
+			for _, sql := range work {
+				b.expect(header, "")
+				b.expect("BEGIN", "")
+				b.expect(strings.ReplaceAll(sql, "X.", "b."), "")
+				b.expect("COMMIT", "")
+				if !strings.HasPrefix(sql, "LOCK") {
+					b.expect(strings.ReplaceAll(sql, "X.", "b."), "")
+				}
+			}
+		}
+		a.expect("COMMIT", "")
+	}
+}
+
+// TestOpenCopyBlocksNoOtherSequence leaves a COPY open after it has committed batches.
+func TestOpenCopyBlocksNoOtherSequence(t *testing.T) {
+	a, b := teams(t)
+	a.expect(dumpHeader, "")
+	b.expect(dumpHeader, "")
+	const statement = "COPY public.sequence_keys FROM STDIN"
+	r, w := io.Pipe()
+	done := make(chan error, 1)
+	go func() {
+		_, err := a.conn.CopyFrom(t.Context(), r, statement)
+		r.Close()
+		done <- err
+	}()
+	for i := range 5000 {
+		fmt.Fprintf(w, "a.s\t%0100d\t1\n", i)
+	}
+	watcher := connect(t, 0, a.database)
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		results, err := watcher.conn.Exec(t.Context(), "SELECT FROM sequence_keys LIMIT 1").ReadAll()
+		if must.OK(t, err); results[0].CommandTag.RowsAffected() > 0 {
+			break
+		} else if time.Now().After(deadline) {
+			t.Fatal("no batch was committed")
+		}
+	}
+	b.expect("SELECT setval('b.s', 1)", "")
+	_, err := b.conn.CopyFrom(t.Context(), strings.NewReader("b.s\tk\t7\n"), statement)
+	must.OK(t, err)
+	w.Close()
+	must.OK(t, <-done)
+	watcher.expect("SELECT nextval('a.s', 'k'), nextval('b.s', 'k'), nextval('s', 'k')", "[[1 8 1]]")
+}
+
+func TestSeedFilesShareASequence(t *testing.T) {
+	a, b := teams(t)
+	a.expect("BEGIN", "")
+	for _, c := range []client{a, b} {
+		c.expect("SELECT pg_catalog.setval('public.s', 5, true);", "")
+	}
+}
+
+func TestLoadWaitsForItsOwnSequence(t *testing.T) {
+	a, b := teams(t)
+	a.expect(dumpHeader, "")
+	b.expect(dumpHeader+"; SET lock_timeout = 50", "")
+	a.expect("BEGIN; "+loadKey, "")
+	b.expect(setval, "55P03")
+	b.expect(loadKey, "55P03")
+}
+
+func TestRolledBackTableSuppliesNothing(t *testing.T) {
+	for end, want := range map[string]string{"ROLLBACK": "keys_unknown", "ROLLBACK TO p; COMMIT": "keys_unknown", "SAVEPOINT q; ROLLBACK TO q; COMMIT": "none"} {
+		a, b := start(t)
+		a.expect(setUp+"; CREATE SEQUENCE other", "")
+		a.expect(dumpHeader, "")
+		b.expect(dumpHeader, "")
+		a.expect("BEGIN; SAVEPOINT p; INSERT INTO public.sequence_keys VALUES ('public.other', 'k', 7); "+end, "")
+		a.expect("SELECT", "")
+		b.expect(setval, "")
+		b.expect(cause, want)
+	}
+}
+
+// TestConcurrentJobs runs the statements of pg_restore --jobs at the same time. The two tables list the sequences in
+// opposite orders.
+func TestConcurrentJobs(t *testing.T) {
+	for range testskip.Count(t, 10, 40) {
+		c, _ := start(t)
+		c.expect(setUp+"; CREATE SEQUENCE u; CREATE SEQUENCE keyless; COMMENT ON SEQUENCE s IS 'seqd_keys: keys=present offset=20'", "")
+		var jobs sync.WaitGroup
+		for i, sql := range []string{
+			setval, "SELECT setval('public.u', 1)", "SELECT setval('public.keyless', 1)", loadKey + ", ('public.u', 'k', 3)",
+			"INSERT INTO public.sequence_requests VALUES ('public.u', 'k', 'r', 3), ('public.s', 'k', 'r', 7)",
+		} {
+			job := connect(t, i, c.database)
+			jobs.Go(func() {
+				job.expect(dumpHeader, "")
+				job.expect(sql, "")
+			})
+		}
+		jobs.Wait()
+		c.expect("SELECT nextval('s', 'k'), nextval('u', 'k'), nextval('keyless', 'k')", "[[21 4 1]]")
+	}
+}
+
+func TestOrdinaryRoleCannotLockOutOthers(t *testing.T) {
+	a, b := teams(t)
+	b.expect("RESET ROLE; CREATE VIEW public.v AS TABLE sequence_keys; GRANT ALL ON public.v TO a", "")
+	a.expect("CREATE VIEW a.v AS TABLE sequence_requests; CREATE TABLE a.sequence_keys ()", "")
+	b.expect("BEGIN; LOCK sequence_keys, sequence_requests IN ROW EXCLUSIVE MODE", "") // A request for a stronger lock would wait.
+	for _, table := range []string{"public.sequence_keys", "public.sequence_requests", "public.v", "a.v"} {
+		for mode, want := range map[string]string{
+			"ACCESS SHARE": "", "ROW SHARE": "", "ROW EXCLUSIVE": "", "SHARE UPDATE EXCLUSIVE": "42501", "SHARE": "42501",
+			"SHARE ROW EXCLUSIVE": "42501", "EXCLUSIVE": "42501", "ACCESS EXCLUSIVE": "42501",
+		} {
+			a.expect("BEGIN; LOCK "+table+" IN "+mode+" MODE", want)
+			a.expect("ROLLBACK", "")
+		}
+	}
+	for _, sql := range []string{
+		"DROP TABLE T", "TRUNCATE T", "ALTER TABLE T DISABLE TRIGGER ALL", "ALTER TABLE T RENAME TO x", "ALTER TABLE T OWNER TO a",
+		"ALTER TABLE T SET UNLOGGED", "ALTER TABLE T SET SCHEMA a", "ALTER TABLE T RENAME key TO x", "CREATE INDEX ON T (key)",
+		"REINDEX TABLE T", "COMMENT ON TABLE T IS ''", "DROP EXTENSION seqd_keys CASCADE", "DROP INDEX public.sequence_keys_pkey",
+		"ALTER INDEX public.sequence_keys_pkey RENAME TO x", "DROP SCHEMA public CASCADE",
+		"CREATE TABLE a.t (s regclass, k text, FOREIGN KEY (s, k) REFERENCES T)",
+		"CREATE FUNCTION a.f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN END'; CREATE TRIGGER x AFTER INSERT ON T EXECUTE FUNCTION a.f()",
+	} {
+		sql = strings.ReplaceAll(sql+" ", " T ", " public.sequence_keys ")
+		sql = strings.ReplaceAll(sql, " T)", " public.sequence_keys)")
+		if _, err := a.conn.Exec(t.Context(), sql).ReadAll(); err == nil || strings.Contains(err.Error(), "55P03") {
+			t.Errorf("%s: got %v, want a rejection that does not wait for a lock", sql, err)
+		}
+	}
+	a.expect("BEGIN; LOCK a.sequence_keys; ANALYZE public.sequence_keys; GRANT SELECT ON public.sequence_keys TO b; CREATE TABLE a.copy (LIKE public.sequence_keys); COMMIT", "")
+	b.expect("COMMIT; GRANT MAINTAIN ON sequence_keys TO a", "")
+	a.expect("BEGIN; LOCK public.sequence_keys", "")
+}
