@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/protocol/connstring"
 	"seqd/protocol/sqlstate"
 )
 
@@ -25,7 +26,7 @@ const (
 // IsReady implements pg_isready, and returns its exit status.
 func IsReady(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	fail := func(err error) int {
-		fmt.Fprintln(stderr, "pg_isready: error:", err)
+		fmt.Fprintln(stderr, "pg_isready: error:", connstring.HideArguments(err.Error(), args))
 		return noAttempt
 	}
 	options, err := parseOptions(args, map[string]string{"timeout": "t:"})
@@ -45,7 +46,7 @@ func IsReady(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			}
 		}
 	}
-	cfg, err := connectionConfig(options)
+	cfg, shown, err := connectionConfig(options)
 	if err != nil {
 		return fail(err)
 	}
@@ -55,7 +56,7 @@ func IsReady(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		defer cancel()
 	}
 	status := ping(ctx, cfg)
-	fmt.Fprintf(stdout, "%s:%d - %s\n", cfg.Host, cfg.Port, [...]string{"accepting connections", "rejecting connections", "no response"}[status])
+	fmt.Fprintf(stdout, "%s:%s - %s\n", shown.Host, shown.Port, [...]string{"accepting connections", "rejecting connections", "no response"}[status])
 	return status
 }
 

@@ -4,6 +4,7 @@ package client
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/image/entrypoint"
+	"seqd/protocol/connstring"
 )
 
 // option is a command-line option in its short form. A positional argument has the letter 0.
@@ -66,7 +68,7 @@ func parseOptions(args []string, own map[string]string) (list []option, err erro
 
 // connectionConfig returns the connection settings that the options select. Settings that are not given come from
 // the PG* environment variables, or else describe the server in this container.
-func connectionConfig(options []option) (*pgconn.Config, error) {
+func connectionConfig(options []option) (_ *pgconn.Config, shown connstring.Shown, _ error) {
 	values := map[byte]string{}
 	for _, o := range options {
 		values[o.letter] = o.value
@@ -85,10 +87,14 @@ func connectionConfig(options []option) (*pgconn.Config, error) {
 	// environment.
 	for name, value := range defaults {
 		if err := os.Setenv(name, value); err != nil {
-			return nil, err
+			return nil, shown, err
 		}
 	}
-	return pgconn.ParseConfig(text)
+	cfg, err := pgconn.ParseConfig(text)
+	if err != nil {
+		return nil, shown, errors.New("invalid connection string: " + connstring.Reason(err))
+	}
+	return cfg, connstring.Show(text, cfg), nil
 }
 
 // localServer returns the directory and the port number of the Unix socket of this container's server. If it finds

@@ -44,7 +44,7 @@ func describeOptions(args []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	c, err := connectionConfig(options)
+	c, _, err := connectionConfig(options)
 	if err != nil {
 		return "", err
 	}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"seqd/cmd/seqd/sqlscript"
+	"seqd/protocol/connstring"
 )
 
 var psqlOptions = map[string]string{
@@ -40,11 +41,12 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 	s := &sqlscript.Session{Result: out.print, Output: stdout, Failed: report}
 	actions, err := configure(s, out, options)
 	var cfg *pgconn.Config
+	var shown connstring.Shown
 	if err == nil {
-		cfg, err = connectionConfig(options)
+		cfg, shown, err = connectionConfig(options)
 	}
 	if err != nil {
-		report(err)
+		report(errors.New(connstring.HideArguments(err.Error(), args)))
 		return psqlFailed
 	}
 	cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { fmt.Fprintf(stderr, "%s:  %s\n", n.Severity, n.Message) }
@@ -54,7 +56,7 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		return pgconn.ConnectConfig(ctx, c)
 	}
 	if err := s.Open(ctx, cfg.User, cmp.Or(cfg.Database, cfg.User)); err != nil {
-		report(err)
+		report(errors.New(shown.Hide(err.Error())))
 		return psqlNoConnection
 	}
 	defer s.Close(ctx)

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"seqd/protocol/connstring"
 )
 
 // ArchiveFlags are the server's flags for the archive.
@@ -61,38 +63,10 @@ func (r *Restore) validate() error {
 	return nil
 }
 
-// hidden replaces a secret.
-const hidden = "xxxxx"
-
-// These patterns match the password of a connection string. They take as much text as they can, because a malformed
-// string does not show where its password ends.
-var (
-	urlPassword       = regexp.MustCompile(`(://[^:/\s]*:).*@`)
-	parameterPassword = regexp.MustCompile(`(?i)((?:^|[^\w-]|ssl)password\s*=).+`)
-)
-
-// HidePasswords removes the passwords of connection strings from a text, such as an error that quotes an argument.
-func HidePasswords(text string) string {
-	return urlPassword.ReplaceAllString(parameterPassword.ReplaceAllString(text, "${1}"+hidden), "${1}"+hidden+"@")
-}
-
-// HideArchive returns a copy of a command line without the value of --archive.
-func HideArchive(args []string) []string {
-	shown := slices.Clone(args)
-	for i, arg := range args {
-		if strings.HasPrefix(arg, "--archive=") {
-			shown[i] = "--archive=" + hidden
-		} else if i > 0 && args[i-1] == "--archive" {
-			shown[i] = hidden
-		}
-	}
-	return shown
-}
-
 // exposedPassword returns a warning if other OS users can read a password in the server's --archive.
 func exposedPassword(ctx *kong.Context, cli *CLI, f *file) []Warning {
 	const message, remedy = "other users may be able to read the archive's password", "; move the password to a file, and name it with passfile= in the URL"
-	if address, _, _ := strings.Cut(cli.Serve.Archive, "?"); !urlPassword.MatchString(address) && !parameterPassword.MatchString(cli.Serve.Archive) {
+	if !connstring.HasPassword(cli.Serve.Archive) {
 		return nil
 	}
 	if onCommandLine(ctx, "archive") {

@@ -76,7 +76,7 @@ func TestMisplacedURLIsHidden(t *testing.T) {
 		} {
 			t.Run("", func(t *testing.T) {
 				args := withSetting(t, strings.ReplaceAll(c[0], "URL", url), strings.ReplaceAll(c[1], "URL", url), 0o600)
-				if _, _, err := parse(t, args...); err == nil || strings.Contains(HidePasswords(cmp.Or(UnknownCommand(args), err).Error()), "hunter2") {
+				if _, _, err := parse(t, args...); err == nil || strings.Contains(HidePasswords(cmp.Or(UnknownCommand(args), err).Error(), args), "hunter2") {
 					t.Errorf("%q: got %v, want an error without the password", c, err)
 				}
 			})
@@ -106,5 +106,16 @@ func TestExposedArchivePassword(t *testing.T) {
 				t.Errorf("%+v: got the warnings %v", c, cli.Warnings)
 			}
 		})
+	}
+}
+
+func TestValuesThatResemblePasswords(t *testing.T) {
+	for _, line := range []string{
+		"sync --from a --to b --map public.password=app.secret", "doctor password shop", "doctor host=a password=b", "doctor password=a dbname=b",
+		"bench a=postgres://u:p@127.0.0.1 own", "--data-dir db-password=1", "--set app.password=1", "--set app.url=postgres://u:p@127.0.0.1",
+	} {
+		if _, _, err := parse(t, strings.Fields(line)...); err != nil {
+			t.Errorf("%s: %v", line, err)
+		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/protocol/connstring"
 	"seqd/protocol/sqlstate"
 )
 
@@ -41,17 +42,10 @@ func (h host) String() string {
 }
 
 var (
-	// urlParts splits a URL as libpq does: scheme, user information, hosts with database, and query.
-	urlParts = regexp.MustCompile(`(?s)^(postgres(?:ql)?://)([^@/]*@)?([^?]*)\??(.*)$`)
-	// credentials matches text that contains a password, or a URL that may.
-	credentials = regexp.MustCompile(`(?i)password\s*=|://`)
 	// emptyLastValue matches a keyword/value string whose last value would absorb an appended keyword.
 	emptyLastValue = regexp.MustCompile(`^(\w+\s*=\s*('(\\.|[^'\\])*'\s*|\S+\s+))*\w+\s*=$`)
-	// safeReason matches the reasons for a parse error that quote nothing but the name of a file or service.
-	safeReason = regexp.MustCompile(`^(failed to (configure TLS|read service)[^=]*$|(invalid|unknown) \w+|could not match.*)`)
 
-	// serverParameters are sent to the server. ignoredParameters tune libpq, and are unknown to pgconn.
-	serverParameters  = []string{"application_name", "client_encoding", "options", "search_path", "timezone"}
+	// ignoredParameters tune libpq, and are unknown to pgconn.
 	ignoredParameters = []string{
 		"fallback_application_name", "keepalives", "keepalives_count", "keepalives_idle", "keepalives_interval",
 		"load_balance_hosts", "sslcompression", "tcp_user_timeout",
@@ -90,7 +84,7 @@ func parseSource(text string) (*source, error) {
 // normalize returns a connection string to which parameters can be appended. It rejects a URL in which an unescaped
 // character would move part of the password into a name, because names appear in messages.
 func normalize(text string) (string, error) {
-	parts := urlParts.FindStringSubmatch(text)
+	parts := connstring.SplitURL(text)
 	switch {
 	case parts == nil && !strings.Contains(text, "="):
 		return "", invalid("it does not start with postgres://")
@@ -99,22 +93,18 @@ func normalize(text string) (string, error) {
 	case parts == nil:
 		return text + " ", nil
 	}
-	misplaced := strings.Contains(parts[3], "@") || credentials.MatchString(parts[2])
-	text = parts[1] + parts[2] + parts[3] + "?"
-	for pair := range strings.SplitSeq(parts[4], "&") {
+	if connstring.Misplaced(text) {
+		return "", invalid(`it contains an unescaped "@" or "/"`)
+	}
+	text = parts[0] + parts[1] + parts[2] + "?"
+	for pair := range strings.SplitSeq(parts[3], "&") {
 		key, value, _ := strings.Cut(pair, "=")
-		if strings.Contains(pair, "@") && !slices.Contains([]string{"user", "password", "passfile", "application_name"}, key) {
-			misplaced = true
-		}
 		if key == "options" {
 			pair = "options=" + strings.ReplaceAll(value, "=", "%3D")
 		}
 		if pair != "" {
 			text += pair + "&"
 		}
-	}
-	if misplaced {
-		return "", invalid(`it contains an unescaped "@" or "/"`)
 	}
 	return text, nil
 }
@@ -123,24 +113,18 @@ func normalize(text string) (string, error) {
 func parseConfig(text string) (*pgconn.Config, error) {
 	config, err := pgconn.ParseConfig(text)
 	if err != nil {
-		reason := ""
-		if e, ok := err.(*pgconn.ParseConfigError); ok {
-			e.ConnString = ""
-			reason = safeReason.FindString(strings.TrimPrefix(e.Error(), "cannot parse ``: "))
-		}
-		return nil, invalid(cmp.Or(reason, "syntax error"))
+		return nil, invalid(connstring.Reason(err))
 	}
 	names := []string{config.User, config.Database}
 	for _, key := range slices.Sorted(maps.Keys(config.RuntimeParams)) {
 		switch value := config.RuntimeParams[key]; {
-		case slices.Contains(serverParameters, key):
+		case connstring.IsServerSetting(key):
 			names = append(names, value)
 		case slices.Contains(ignoredParameters, key), key == "gssencmode" && value != "require":
 			delete(config.RuntimeParams, key)
 		case strings.Contains(key, "://"):
 			return nil, invalid("it does not start with postgres://")
-		case !plainName.MatchString(strings.ToLower(key)), strings.Contains(strings.ToLower(text), "password"),
-			!urlParts.MatchString(text) && strings.Contains(text, "@"):
+		case connstring.MayBePassword(text, key):
 			return nil, invalid("unsupported parameter (not shown, because it may be part of the password)")
 		default:
 			return nil, invalid(fmt.Sprintf("unsupported parameter %q", key))
@@ -152,7 +136,7 @@ func parseConfig(text string) (*pgconn.Config, error) {
 		}
 		names = append(names, h.name)
 	}
-	if slices.ContainsFunc(names, credentials.MatchString) {
+	if slices.ContainsFunc(names, connstring.HasCredentials) {
 		return nil, invalid("a password or URL is part of another parameter")
 	}
 	return config, nil
@@ -172,7 +156,7 @@ func hostsOf(config *pgconn.Config) []host {
 // would use the first host's password for all of them.
 func (s *source) configFor(h host) (*pgconn.Config, error) {
 	format, encode := "host='%s' port=%d dbname='%s'", strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace
-	if urlParts.MatchString(s.text) {
+	if connstring.SplitURL(s.text) != nil {
 		format, encode = "host=%s&port=%d&dbname=%s", escape
 	}
 	config, err := parseConfig(s.text + fmt.Sprintf(format, encode(h.name), h.port, encode(s.database)))

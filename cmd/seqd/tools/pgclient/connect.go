@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/protocol/connstring"
 )
 
 // connectTimeout is the connection timeout if the connection string does not set connect_timeout.
@@ -34,7 +35,7 @@ func ConnectAs(ctx context.Context, dsn, application string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return connect(ctx, cfg, application)
+	return connect(ctx, dsn, cfg, application)
 }
 
 // connectWritable is like Connect, but target_session_attrs defaults to read-write, which skips the seqd nodes that
@@ -43,7 +44,7 @@ func ConnectAs(ctx context.Context, dsn, application string) (*Conn, error) {
 func connectWritable(ctx context.Context, dsn string, cfg *pgx.ConnConfig, orReadOnly bool) (*Conn, error) {
 	// pgx represents the value "any" like a missing setting.
 	if cfg.ValidateConnect != nil || strings.Contains(dsn, "target_session_attrs") || os.Getenv("PGTARGETSESSIONATTRS") != "" {
-		return connect(ctx, cfg, defaultApplication)
+		return connect(ctx, dsn, cfg, defaultApplication)
 	}
 	writable, sawReadOnly := cfg.Copy(), false
 	writable.ValidateConnect = func(ctx context.Context, c *pgconn.PgConn) error {
@@ -51,20 +52,22 @@ func connectWritable(ctx context.Context, dsn string, cfg *pgx.ConnConfig, orRea
 		sawReadOnly = sawReadOnly || errors.Is(err, pgconn.ErrReadOnlyConnection)
 		return err
 	}
-	conn, err := connect(ctx, writable, defaultApplication)
+	conn, err := connect(ctx, dsn, writable, defaultApplication)
 	if err != nil && sawReadOnly && orReadOnly {
-		return connect(ctx, cfg, defaultApplication)
+		return connect(ctx, dsn, cfg, defaultApplication)
 	}
 	return conn, err
 }
 
-func connect(ctx context.Context, cfg *pgx.ConnConfig, application string) (*Conn, error) {
+func connect(ctx context.Context, dsn string, cfg *pgx.ConnConfig, application string) (*Conn, error) {
+	shown := connstring.Show(dsn, &cfg.Config)
 	if cfg.ConnectTimeout == 0 {
 		cfg.ConnectTimeout = connectTimeout
 	}
-	if _, set := cfg.RuntimeParams["application_name"]; !set {
-		cfg.RuntimeParams["application_name"] = application
+	if name, set := cfg.RuntimeParams["application_name"]; set {
+		application = connstring.Name(name) // Other sessions can read it.
 	}
+	cfg.RuntimeParams["application_name"] = application
 	cfg.RuntimeParams["client_encoding"] = "UTF8"
 	cfg.OnNotice = func(c *pgconn.PgConn, n *pgconn.Notice) {
 		if n.Code == notGranted {
@@ -81,7 +84,7 @@ func connect(ctx context.Context, cfg *pgx.ConnConfig, application string) (*Con
 		conn, err = pgx.ConnectConfig(ctx, cfg)
 	}
 	if err != nil {
-		return nil, errors.New(pgsql.Printable(connectError(cfg, err).Error()))
+		return nil, errors.New(pgsql.Printable(connectError(cfg, shown, err).Error()))
 	}
 	return &Conn{conn: conn}, nil
 }
@@ -93,7 +96,7 @@ func parseDSN(dsn string) (*pgx.ConnConfig, error) {
 	}
 	cfg, err := pgx.ParseConfig(dsn)
 	if err != nil {
-		return nil, errors.New(pgsql.Printable(withoutPassword(err)))
+		return nil, errors.New("invalid connection string: " + pgsql.Printable(connstring.Reason(err)))
 	}
 	if err := CheckDSN(dsn, &cfg.Config); err != nil {
 		return nil, fmt.Errorf("invalid connection string: %w", err)
@@ -118,14 +121,15 @@ func NotGranted(conn *Conn) error {
 
 // connectError condenses a connection error to one line. If the server rejected the connection, the line contains
 // the server's message.
-func connectError(cfg *pgx.ConnConfig, err error) error {
+func connectError(cfg *pgx.ConnConfig, shown connstring.Shown, err error) error {
+	place := shown.Database + " on " + net.JoinHostPort(shown.Host, shown.Port)
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
-		return fmt.Errorf("%s: %s: %s (SQLSTATE %s)", where(cfg), pg.Severity, pg.Message, pg.Code)
+		return fmt.Errorf("%s: %s: %s (SQLSTATE %s)", place, pg.Severity, shown.Hide(pg.Message), pg.Code)
 	}
-	text := err.Error()
+	text := shown.Hide(err.Error())
 	switch {
 	case pgconn.Timeout(err):
-		return fmt.Errorf("%s: connection timed out after %v", where(cfg), cfg.ConnectTimeout)
+		return fmt.Errorf("%s: connection timed out after %v", place, cfg.ConnectTimeout)
 	case strings.Contains(text, "invalid body length"):
 		return fmt.Errorf("%s: the server does not speak the PostgreSQL protocol; check the host and port", where(cfg))
 	}
@@ -135,22 +139,12 @@ func connectError(cfg *pgx.ConnConfig, err error) error {
 			text = text[i+len(before):]
 		}
 	}
-	return fmt.Errorf("%s: %s", where(cfg), strings.TrimSpace(text))
+	return fmt.Errorf("%s: %s", place, strings.TrimSpace(text))
 }
 
-// withoutPassword returns the reason why pgx could not parse a connection string. The pgx error quotes the string
-// and cannot always redact the password in a malformed one, so only the text after the quote is safe to show.
-func withoutPassword(err error) string {
-	text := err.Error()
-	if i := strings.LastIndex(text, "`: "); i >= 0 {
-		text = text[i+3:]
-	}
-	return "invalid connection string: " + text
-}
-
-// where returns a printable name for a database, such as "shop on db1:5432".
+// where returns a printable name for a database that has accepted a connection, such as "shop on db1:5432".
 func where(cfg *pgx.ConnConfig) string {
-	return pgsql.Printable(cfg.Database) + " on " + address(cfg)
+	return pgsql.Printable(connstring.Name(cfg.Database)) + " on " + address(cfg)
 }
 
 // Where returns a printable name for the database of conn, such as "shop on db1:5432".
@@ -163,5 +157,5 @@ func (c *Conn) Database() string { return c.conn.Config().Database }
 func (c *Conn) Address() string { return address(c.conn.Config()) }
 
 func address(cfg *pgx.ConnConfig) string {
-	return net.JoinHostPort(pgsql.Printable(cfg.Host), strconv.Itoa(int(cfg.Port)))
+	return net.JoinHostPort(pgsql.Printable(connstring.Name(cfg.Host)), strconv.Itoa(int(cfg.Port)))
 }

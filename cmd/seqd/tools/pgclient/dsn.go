@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/protocol/connstring"
 )
 
 var (
@@ -16,8 +18,6 @@ var (
 	parameterName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.]*$`)
 	// namesServer matches a connection string that names a host or a service.
 	namesServer = regexp.MustCompile(`(^|[\s?&'])(host|service)\s*=|^postgres(ql)?://([^/@]*@)?[^/?@:][^/?@]*([/?]|$)`)
-	// usualSettings lists the settings that a connection string may contain without naming a host.
-	usualSettings = []string{"application_name", "client_encoding", "options", "search_path", "timezone"}
 )
 
 // CheckDSN rejects a malformed connection string that pgx has accepted. The second argument is the parsed string.
@@ -32,7 +32,10 @@ func CheckDSN(dsn string, cfg *pgconn.Config) error {
 			return errors.New("invalid parameter name; a URL must start with postgres:// or postgresql://")
 		case key == "hostaddr":
 			return errors.New(`the parameter "hostaddr" is not supported; use "host"`)
-		case !slices.Contains(usualSettings, strings.ToLower(key)) && !namesServer.MatchString(dsn):
+		case connstring.IsServerSetting(strings.ToLower(key)) || namesServer.MatchString(dsn):
+		case connstring.MayBePassword(dsn, key):
+			return errors.New("unknown parameter (not shown, because it may be part of the password); check the spelling and the quotes")
+		default:
 			return fmt.Errorf("unknown parameter %q; check the spelling (server settings are accepted only if the connection string also names a host)", key)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/protocol/connstring"
 )
 
 // ErrNoRows is the error of Row.Scan if the query has returned no row.
@@ -30,7 +31,7 @@ func Reason(err error) string {
 		return "the server closed the connection"
 	}
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
-		reason := fmt.Sprintf("%s (SQLSTATE %s)", pgsql.Printable(pg.Message), pgsql.Printable(pg.Code))
+		reason := fmt.Sprintf("%s (SQLSTATE %s)", pgsql.Printable(connstring.Hide(pg.Message)), pgsql.Printable(pg.Code))
 		if pg.Code == "40003" && pg.Detail != "" { // seqd uses the detail to say whether the change is committed.
 			reason += ". " + strings.TrimSuffix(pgsql.Printable(pg.Detail), ".")
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/protocol/connstring"
 )
 
 // Query is a query that returns one row, with the user's relations that it uses.
@@ -148,7 +149,7 @@ func CutAdvice(message string) (string, bool) { return strings.CutSuffix(message
 // WatcherDSN returns a connection string for a role named watcher, quoted for a shell.
 func (c *Conn) WatcherDSN() string {
 	cfg := c.conn.Config()
-	dsn := "host=" + dsnValue(cfg.Host) + " port=" + strconv.Itoa(int(cfg.Port)) + " dbname=" + dsnValue(cfg.Database) + " user=watcher"
+	dsn := "host=" + dsnValue(connstring.Name(cfg.Host)) + " port=" + strconv.Itoa(int(cfg.Port)) + " dbname=" + dsnValue(connstring.Name(cfg.Database)) + " user=watcher"
 	return "'" + pgsql.Printable(strings.ReplaceAll(dsn, "'", `'\''`)) + "'"
 }
 

@@ -3,23 +3,25 @@
 package target
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
-	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/protocol/connstring"
 )
 
 // DSN is a parsed target argument from the command line.
 type DSN struct {
 	Name   string // name given with NAME=; "" if none
 	Config *pgconn.Config
+	Shown  connstring.Shown // the parts of Config that may be printed
 }
 
 // keywords are the parameter names with which a libpq key=value connection string can start. They cannot be used as
@@ -40,7 +42,9 @@ func ParseDSN(text string) (DSN, error) {
 	var err error
 	if strings.TrimSpace(dsn) == "" {
 		err = errors.New("the string is empty")
-	} else if d.Config, err = pgconn.ParseConfig(dsn); err == nil {
+	} else if d.Config, err = pgconn.ParseConfig(dsn); err != nil {
+		err = errors.New(connstring.Reason(err))
+	} else {
 		err = pgclient.CheckDSN(dsn, d.Config)
 	}
 	if err != nil {
@@ -48,11 +52,10 @@ func ParseDSN(text string) (DSN, error) {
 		if shown == "" {
 			shown = "target"
 		}
-		return d, fmt.Errorf("%s: invalid connection string (expected postgres://user@host:port/database or \"host=… port=… user=…\"): %s", shown, pgsql.Printable(cause(err)))
+		return d, fmt.Errorf("%s: invalid connection string (expected postgres://user@host:port/database or \"host=… port=… user=…\"): %s", shown, pgsql.Printable(err.Error()))
 	}
-	if d.Config.RuntimeParams["application_name"] == "" {
-		d.Config.RuntimeParams["application_name"] = "seqd bench"
-	}
+	d.Shown = connstring.Show(dsn, d.Config)
+	d.Config.RuntimeParams["application_name"] = cmp.Or(connstring.Name(d.Config.RuntimeParams["application_name"]), "seqd bench")
 	return d, nil
 }
 
@@ -68,29 +71,18 @@ func isName(s string) bool {
 	return strings.IndexFunc(s, func(r rune) bool { return r <= ' ' || strings.ContainsRune("/:@?&'\"", r) }) < 0
 }
 
-// cause returns the part of a pgconn error message that follows the quoted connection string.
-func cause(err error) string {
-	text := err.Error()
-	if i := strings.LastIndex(text, "`: "); i >= 0 {
-		text = text[i+len("`: "):]
-	}
-	return text
-}
+// Redacted returns a connection URL that has only the target's user, host, port and database.
+func (d DSN) Redacted() string { return redacted(d.Shown) }
 
-// Redacted returns the target's connection URL without the password.
-func (d DSN) Redacted() string { return Redacted(d.Config) }
-
-// Redacted returns a connection URL for c that has only the user, host, port and database.
-func Redacted(c *pgconn.Config) string {
-	u := url.URL{Scheme: "postgres", Path: "/" + c.Database}
-	if c.User != "" {
-		u.User = url.User(c.User)
+func redacted(s connstring.Shown) string {
+	u := url.URL{Scheme: "postgres", Path: "/" + s.Database}
+	if s.User != "" {
+		u.User = url.User(s.User)
 	}
-	port := strconv.Itoa(int(c.Port))
-	if socket(c.Host) {
-		u.RawQuery = url.Values{"host": {c.Host}, "port": {port}}.Encode()
+	if socket(s.Host) {
+		u.RawQuery = url.Values{"host": {s.Host}, "port": {s.Port}}.Encode()
 	} else {
-		u.Host = net.JoinHostPort(c.Host, port)
+		u.Host = net.JoinHostPort(s.Host, s.Port)
 	}
 	return u.String()
 }
@@ -98,10 +90,10 @@ func Redacted(c *pgconn.Config) string {
 // DefaultName returns the name to use for a server that the user did not name: its host:port, or its socket
 // directory.
 func (d DSN) DefaultName() string {
-	if socket(d.Config.Host) {
-		return d.Config.Host
+	if socket(d.Shown.Host) {
+		return d.Shown.Host
 	}
-	return net.JoinHostPort(d.Config.Host, strconv.Itoa(int(d.Config.Port)))
+	return net.JoinHostPort(d.Shown.Host, d.Shown.Port)
 }
 
 // Remote returns the first host that is neither a loopback address nor a Unix socket, or "" if there is none. Host

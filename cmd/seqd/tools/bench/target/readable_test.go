@@ -9,6 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/protocol/connstring"
+
 	"seqd/cmd/e2e/harness/ports"
 )
 
@@ -18,7 +20,7 @@ func TestReadableConnectionError(t *testing.T) {
 	if err == nil {
 		t.Fatal("the connection succeeded, want an error")
 	}
-	got := readable(err).Error()
+	got := readable(err, connstring.Shown{}).Error()
 	if !strings.HasPrefix(got, "cannot connect: dial tcp 127.0.0.1:") || strings.Count(got, "dial") != 1 || strings.Contains(got, "secret") {
 		t.Error(got)
 	}
@@ -34,7 +36,7 @@ func TestReadableTimeout(t *testing.T) {
 	if err == nil {
 		t.Fatal("the connection succeeded, want a timeout")
 	}
-	if got := readable(err).Error(); got != "timed out waiting for the server" {
+	if got := readable(err, connstring.Shown{}).Error(); got != "timed out waiting for the server" {
 		t.Error(got)
 	}
 }
