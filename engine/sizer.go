@@ -148,6 +148,9 @@ func (s *CatalogSizer) count(d *Database, o Object, by int) {
 // constraints. They are kept apart from the roles, so that they cannot block CREATE ROLE.
 const unknownPayer = ^OID(0)
 
+// LeasePayer is the key of BytesByOwner for worker ID leases.
+const LeasePayer = unknownPayer - 1
+
 // BytesByOwner returns the approximate size in bytes of the objects that each role owns, in two versions of a
 // catalog. Indexes, comments and labels count for the owner of their object, and settings for their role or the owner of
 // their database. The key 0 stands for the roles themselves. BytesByOwner visits the whole catalog.
@@ -199,6 +202,9 @@ func (d *Database) payer(o Object) OID {
 		return o.Role
 	case *Index:
 		return d.payerOf(o.Table)
+	}
+	if Class(o.Key().Second) == ClassWorkerID {
+		return LeasePayer
 	}
 	return d.payerOf(o.Key().OID) // A comment or a label has the OID of its object.
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // team returns a session that acts as a new role, which has a schema of its own.
@@ -95,4 +97,16 @@ func TestAuditRecordsDoNotBlockDefinitions(t *testing.T) {
 	if used, limit := s.member.forward.AuditUsage(); limit >= 128<<10 || used > limit {
 		t.Errorf("beside a nearly full catalog, the records use %d of %d bytes", used, limit)
 	}
+}
+
+func TestLeasesDoNotBlockDefinitions(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
+	s := startSQL(t, "--catalog-memory", "1MiB")
+	quiet, careless := s.team("quiet"), s.team("careless")
+	const comment = "CREATE SEQUENCE s; COMMENT ON SEQUENCE s IS '%s'; SELECT 1"
+	answers(t, careless, []answer{
+		{fmt.Sprintf(comment, strings.Repeat("x", 1_000_000)), "1"},
+		{"SELECT count(seqd.lease('pool', '1 hour')) FROM generate_series(1, 700)", "700"},
+	})
+	answers(t, quiet, []answer{{fmt.Sprintf(comment, "x"), "1"}})
 }

@@ -52,6 +52,10 @@ func (c *Claim) objectReserve(old, next *engine.Catalog, creator engine.OID, add
 	l := &c.limits.catalog
 	before, after := engine.BytesByOwner(old, next)
 	after[creator] += added
+	// This limit does not reject worker ID leases, which have their own. They must therefore not block definitions.
+	leases := before[engine.LeasePayer]
+	delete(before, engine.LeasePayer)
+	delete(after, engine.LeasePayer)
 	var total int64
 	for _, bytes := range before {
 		total += bytes
@@ -66,5 +70,5 @@ func (c *Claim) objectReserve(old, next *engine.Catalog, creator engine.OID, add
 			}
 		}
 	}
-	return room, why
+	return room + leases, why
 }
