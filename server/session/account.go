@@ -64,6 +64,7 @@ func (s *Session) account() *account {
 		return a
 	}
 	a := &account{SessionAccount: s.budget.OpenSession(memoryOwner{s}, uint32(s.identity.Login().OID))}
+	a.SetSuperuser(s.identity.Login().Superuser)
 	a.message.Reset(a.SessionAccount)
 	s.memory.Store(a)
 	for name, p := range s.prepared {

@@ -31,9 +31,10 @@ const (
 // SessionAccount is the memory account of one session. Unless a method says otherwise, only the goroutine that
 // currently runs the session may call it. A nil SessionAccount has no limits.
 type SessionAccount struct {
-	node  *Node
-	owner Owner // Nil if the session cannot be interrupted.
-	role  uint32
+	node      *Node
+	owner     Owner // Nil if the session cannot be interrupted.
+	role      uint32
+	superuser bool
 
 	used       atomic.Int64  // Total bytes; the sum of the next four fields and of any pending Account.Room.
 	statements atomic.Int64  // Bytes charged by the accounts of statements.
@@ -61,6 +62,13 @@ func (n *Node) OpenSession(owner Owner, role uint32) *SessionAccount {
 		return nil
 	}
 	return &SessionAccount{node: n, owner: owner, role: role}
+}
+
+// SetSuperuser records whether the user who logged in is a superuser. Call it before the session is charged.
+func (s *SessionAccount) SetSuperuser(superuser bool) {
+	if s != nil {
+		s.superuser = superuser
+	}
 }
 
 // Used returns the number of bytes charged to the session. It can be called from any goroutine.

@@ -14,6 +14,8 @@ import (
 //  3. The victim is the largest session of the role that uses the most memory, so a role gains nothing by spreading
 //     its memory over many sessions. If the victim is the requester, the request fails. Otherwise the victim is
 //     canceled or terminated, and the requester proceeds when the memory has been released.
+//  4. A superuser's session is spared while the large sessions of superusers use at most a quarter of the limit. An
+//     operator can therefore list and terminate thousands of small sessions that have filled the limit.
 
 // Bounds in bytes for the size up to which a session counts as small. See Node.small.
 const (
@@ -140,13 +142,14 @@ func (n *Node) relieve(requester *SessionAccount, tolerated int64) error {
 			n.shedding.Unlock()
 			continue
 		}
+		spared := requester != nil && requester.superuser && n.sparesSuperusers()
 		n.shedding.Unlock()
 		if waits && time.Now().Before(deadline) {
 			time.Sleep(pause)
 			collected, collections = false, n.begun.Load()
 			continue
 		}
-		if requester == nil || requester.used.Load() <= n.small() {
+		if requester == nil || spared || requester.used.Load() <= n.small() {
 			return nil
 		}
 		n.rejected.Add(1)
@@ -192,6 +195,18 @@ func (n *Node) dropCaches(requester *SessionAccount) {
 	}
 }
 
+// sparesSuperusers reports whether the sessions of superusers that are not small use at most a quarter of the limit. The
+// caller must hold n.shedding.
+func (n *Node) sparesSuperusers() bool {
+	total, small := int64(0), n.small()
+	for s := range n.sessions {
+		if used := s.used.Load(); s.superuser && used > small {
+			total += used
+		}
+	}
+	return total <= n.limit.Load()/4
+}
+
 // choose returns the next victim, or nil if all sessions are small. It also returns the number of bytes that earlier
 // victims are about to release. The caller must hold n.shedding.
 func (n *Node) choose(requester *SessionAccount) (victim *SessionAccount, why Shortage, releasing int64) {
@@ -200,6 +215,7 @@ func (n *Node) choose(requester *SessionAccount) (victim *SessionAccount, why Sh
 		largest    *SessionAccount
 	}
 	roles, small, now := map[uint32]role{}, n.small(), time.Now()
+	spares := n.sparesSuperusers()
 	consider := func(s *SessionAccount) {
 		used := s.used.Load()
 		if s != requester && (s.terminated || now.Sub(s.shedAt) < grace) {
@@ -208,7 +224,7 @@ func (n *Node) choose(requester *SessionAccount) (victim *SessionAccount, why Sh
 		}
 		r := roles[s.role]
 		// Caches alone never make a session a victim, because it drops them after its current message.
-		if r.used += used; used-s.cached.Load() > small && (used > r.most || used == r.most && s == requester) {
+		if r.used += used; used-s.cached.Load() > small && !(spares && s.superuser) && (used > r.most || used == r.most && s == requester) {
 			r.most, r.largest = used, s
 		}
 		roles[s.role] = r
