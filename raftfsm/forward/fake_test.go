@@ -172,10 +172,6 @@ func (n *fakeNode) Uses() []allocator.Use { return n.allocator.Uses() }
 
 func (n *fakeNode) Counters(id engine.SequenceID) *counters.Set { return n.fsm.Counters(id) }
 
-func (n *fakeNode) AwaitKeys(ctx context.Context, id engine.SequenceID) error {
-	return n.fsm.AwaitKeys(ctx, id)
-}
-
 func (n *fakeNode) Replicated(id engine.SequenceID) (engine.Position, bool) {
 	_, pos, ok := n.fsm.Sequence(id)
 	return pos, ok

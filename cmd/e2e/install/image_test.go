@@ -72,7 +72,7 @@ func testAsPostgres(t *testing.T, i *image, lab *netlab.Lab) {
 	c := i.create(t, lab.Prefix(0), env, mounts...).start("postgres", "-c", "fsync=off", "-c", "max_connections=77")
 	c.awaitLog(postgresReady, 2).await(c.healthy)
 	url := "postgresql://test:secret@" + lab.Addr(0) + ":5432/ids"
-	expectQuery(t, url, "select nextval('orders') || current_setting('max_connections')", "value 100080")
+	expectQuery(t, url, "select nextval('orders') || current_setting('max_connections')", "value 100077")
 	expectQuery(t, url, "select upper('é') || current_setting('lc_ctype')", "value Éen_US.utf8")
 	expectQuery(t, strings.Replace(url, "secret", "wrong", 1), "select 1", "28P01")
 
