@@ -8,7 +8,7 @@ import (
 
 func (f *fakeSession) Advance(engine.OID, int64) (int64, error) { return 0, errors.ErrUnsupported }
 
-func (*fakeSession) Skip(string, engine.OID, engine.SkipCount) (int64, error) {
+func (*fakeSession) Skip(string, engine.OID, engine.SkipCount, bool) (int64, error) {
 	return 0, errors.ErrUnsupported
 }
 
