@@ -22,7 +22,7 @@ var (
 	// credentials matches the start of a password, or of a URL that may contain one.
 	credentials = regexp.MustCompile(`(?i)password\s*=|://`)
 	// doubtful matches the place in a name where a mistyped password could start.
-	doubtful = regexp.MustCompile(`[=:]`)
+	doubtful = regexp.MustCompile(`[=:;]`)
 	// passwordKey matches the keyword of a password, also in the spellings of other drivers.
 	passwordKey = regexp.MustCompile(`(?i)pass?w|pwd`)
 	plainKey    = regexp.MustCompile(`^[A-Za-z_][\w.]*$`)

@@ -124,3 +124,17 @@ func TestOrdinaryNamesAreShown(t *testing.T) {
 		t.Errorf("got %s", HideArguments(line, args))
 	}
 }
+
+// A usage error quotes an argument that no parser of connection strings has seen.
+func TestMistypedKeywordInAnArgument(t *testing.T) {
+	for _, arg := range []string{"host=h pasword=Hunter2", "host=h pwd=Hunter2", "host=h password:Hunter2", "host=h password Hunter2",
+		"user=apppassword=Hunter2", "postgres://h/db?user=app:Hunter2", "postgres://app;Hunter2@h/db"} {
+		if got := HideArguments("unexpected argument "+arg, []string{"sync", arg}); strings.Contains(got, "Hunter2") || !strings.HasPrefix(got, "unexpected argument ") {
+			t.Errorf("%s: %s", arg, got)
+		}
+	}
+	const safe = "cannot read /etc/secret"
+	if got := HideArguments(safe, []string{"--auth", "password", "--password-file", "/etc/secret"}); got != safe {
+		t.Error(got)
+	}
+}

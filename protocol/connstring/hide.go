@@ -28,8 +28,9 @@ func Hide(text string) string {
 }
 
 var (
-	// argumentPasswords match the passwords in an argument, also in a URL without a scheme.
-	argumentPasswords = []*regexp.Regexp{parameterPassword, regexp.MustCompile(`(://[^:]*:).*@`), regexp.MustCompile(`(:)[^/].*@`)}
+	// argumentPasswords match the passwords in an argument, also after a mistyped keyword or in a URL without a scheme.
+	argumentPasswords = []*regexp.Regexp{regexp.MustCompile(`(?i)((?:pass?w\w*|pwd)[\s=:]+).+`), regexp.MustCompile(`(user=[^\s:;]*[:;]).+`),
+		regexp.MustCompile(`(://[^:;]*[:;]).*@`), regexp.MustCompile(`(:)[^/].*@`)}
 	// nextParameter matches the start of a parameter that ends the password before it.
 	nextParameter = regexp.MustCompile(`[\s&](host|port|user|dbname|sslmode)=`)
 )
