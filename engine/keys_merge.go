@@ -77,7 +77,7 @@ func (k *KeyScope) Overlaps(c *Allocate) bool {
 	return slices.ContainsFunc(c.Calls, func(call KeyCall) bool { return k.Covers(call.ID) })
 }
 
-// MayOvertake reports whether the Commit that k describes can be applied before an earlier command.
+// MayOvertake reports whether the command that k describes can be applied before an earlier command.
 func (k *KeyScope) MayOvertake(earlier *KeyScope) bool {
 	return earlier.onlyKeys && !slices.ContainsFunc(earlier.list, k.Covers)
 }
@@ -136,7 +136,7 @@ func (s *Store) requestsToRead(c *Commit) (count int) {
 }
 
 // MergeKeys replaces Merge for a command whose scope has OnlyKeys. Since the copy was made, s can also have applied the
-// commits for which MayOvertake is true.
+// commands for which MayOvertake is true.
 func (s *Store) MergeKeys(start, next *Store, k *KeyScope) {
 	for _, id := range k.list {
 		was, now := start.storedSet(id), next.storedSet(id)

@@ -185,6 +185,9 @@ func TestLoadingKeysCountsAsApplied(t *testing.T) {
 	if r := drop(20001); r.Async != nil || r.Result.Err != nil || k.Applied() != r.Index || k.Visible() != r.Index {
 		t.Errorf("dropping another sequence: %+v, applied %d, visible %d", r, k.Applied(), k.Visible())
 	}
+	if r := k.apply(codec.Entry{Command: &engine.DropDatabase{OID: 30000}}); r.Async != nil {
+		t.Error("dropping another database waits")
+	}
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()
 	loaded, other := engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000}, engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20001}

@@ -18,8 +18,8 @@ import (
 // the sequence must not have CYCLE. It can extend the index, and so counts as a modification of s.
 func (s *Set) SharedValue(ascending bool, loaded iter.Seq[Request]) (q Request, other string, found bool) {
 	ids := map[Request]string{} // The map's keys have no ID.
-	suspect := map[string]bool{}
-	var keys []string // The keys of suspect, in a deterministic order.
+	reached, suspect := map[string]bool{}, map[string]bool{}
+	var keys []string // The keys of reached. Their order must not depend on the index.
 	for q := range loaded {
 		if _, stored := s.Request(q.Key, q.ID); stored {
 			continue
@@ -29,11 +29,12 @@ func (s *Set) SharedValue(ascending bool, loaded iter.Seq[Request]) (q Request, 
 			return q, other, true
 		}
 		ids[value] = q.ID
-		if !suspect[q.Key] && s.MayHaveValue(ascending, q) {
-			suspect[q.Key], keys = true, append(keys, q.Key)
+		if !reached[q.Key] && s.reached(ascending, q) {
+			reached[q.Key], keys = true, append(keys, q.Key)
 		}
+		suspect[q.Key] = suspect[q.Key] || !s.indexExcludes(q) // After a change of direction, any value can be stored.
 	}
-	for _, key := range keys {
+	for _, key := range slices.DeleteFunc(keys, func(key string) bool { return !suspect[key] }) {
 		var values []int64
 		c := s.RequestCursorOf(key)
 		for stored, ok := c.Next(); ok; stored, ok = c.Next() {
@@ -49,17 +50,18 @@ func (s *Set) SharedValue(ascending bool, loaded iter.Seq[Request]) (q Request, 
 	return Request{}, "", false
 }
 
-// MayHaveValue reports whether only reading the stored requests of q's key can show that none has q's value.
+// MayHaveValue reports whether SharedValue would read the stored requests of q's key because of q.
 func (s *Set) MayHaveValue(ascending bool, q Request) bool {
-	if !s.reached(ascending, q) {
-		return false
-	}
-	var buffer [maxName]byte
-	return !s.isIndexed(q.Key) || s.indexWord(wordName(buffer[:0], q.Key, q.Value))&bitOf(q.Value) != 0
+	return s.reached(ascending, q) && !s.indexExcludes(q)
+}
+
+// indexExcludes reports whether the index proves that no stored request has the key and the value of q.
+func (s *Set) indexExcludes(q Request) bool {
+	return s.isIndexed(q.Key) && s.indexWord(wordName(nil, q.Key, q.Value))&bitOf(q.Value) == 0
 }
 
 // HasIndex reports whether DropIndex would free any memory.
-func (s *Set) HasIndex() bool { return s.values.root != nil }
+func (s *Set) HasIndex() bool { return s != nil && s.values.root != nil }
 
 // DropIndex frees the index that SharedValue has built.
 func (s *Set) DropIndex() { s.values = table{} }

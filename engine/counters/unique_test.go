@@ -74,3 +74,25 @@ func TestIndexChangesNoResult(t *testing.T) {
 		}
 	}
 }
+
+// Replicas differ in what they have indexed. Even the request that an error names must be the same on all of them.
+func TestIndexChangesNoError(t *testing.T) {
+	rng, indexed := rand.New(rand.NewPCG(1, 3)), &Set{}
+	for _, key := range []string{"a", "b"} {
+		for i := range int64(200) {
+			indexed.LoadRequest(rules, Request{key, fmt.Sprint(i), 2 * i})
+		}
+		indexed.SharedValue(true, slices.Values([]Request{{key, "new", 1}}))
+	}
+	for range 500 {
+		plain, ascending, loaded := indexed.Snapshot(), rng.IntN(2) == 0, []Request{}
+		plain.DropIndex()
+		for i := range 4 {
+			loaded = append(loaded, Request{string(rune('a' + rng.IntN(2))), fmt.Sprint("new", i), rng.Int64N(800)})
+		}
+		got, want := fmt.Sprint(indexed.SharedValue(ascending, slices.Values(loaded))), fmt.Sprint(plain.SharedValue(ascending, slices.Values(loaded)))
+		if got != want || !indexed.HasIndex() {
+			t.Fatalf("%v: got %s with the index, and %s without", loaded, got, want)
+		}
+	}
+}

@@ -19,6 +19,15 @@ func (l Limit) Share() int64 { return int64(l) / 64 }
 // use up the reserve with many small objects.
 func (l Limit) ForLargeOwner() int64 { return l.Size() / 2 }
 
+// ForSmallObject is like ForRole for a small object of any owner. Its owner can take a Share even if roles of medium
+// size have used up ForLargeOwner.
+func (l Limit) ForSmallObject(u Use, growth int64) int64 {
+	if u.Taken+growth <= l.Share() {
+		return l.Size() - l.Share()
+	}
+	return l.ForLargeOwner()
+}
+
 // ForRole returns the number of bytes by which the total may exceed the limit after a role has added growth bytes.
 //
 // A small role may use the whole reserve, and a role with more than half of the limit none of it. Any other role may

@@ -102,3 +102,18 @@ func TestShed(t *testing.T) {
 		}
 	}
 }
+
+// Applications often write to small objects that one large role owns.
+func TestSmallObjectWorksBesideMediumRoles(t *testing.T) {
+	const l = Limit(64 << 20)
+	var excess int64
+	medium := [2]Use{{Owned: int64(l) / 10}, {Owned: int64(l) / 10}}
+	for i := range 100_000 {
+		if u := &medium[i%2]; excess+100 <= l.ForRole(*u, 100) {
+			excess, u.Owned, u.Taken = excess+100, u.Owned+100, u.Taken+100
+		}
+	}
+	if room := l.ForSmallObject(Use{Owned: int64(l) * 8 / 10}, 100); excess <= l.ForLargeOwner() || room < excess+100 {
+		t.Errorf("the limit is exceeded by %d bytes, and a small object may exceed it by %d", excess, room)
+	}
+}

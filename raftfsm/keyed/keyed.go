@@ -137,7 +137,7 @@ func (g *grant) add(id engine.SequenceID, growth int64) bool {
 	use.Owned = max(use.Owned, bytes) // The sequence may have changed its owner since the measurement.
 	room := m.reserve.ForRole(use, own)
 	if bytes+own <= m.reserve.Share() {
-		room = max(room, m.reserve.ForLargeOwner())
+		room = max(room, m.reserve.ForSmallObject(use, own))
 	}
 	if room == 0 || excess > room {
 		m.refresh()

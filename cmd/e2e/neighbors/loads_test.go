@@ -3,6 +3,7 @@ package neighbors
 import (
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
@@ -90,5 +91,14 @@ func (n *neighbor) callAudited() {
 }
 
 func (n *neighbor) leakLeases() {
-	n.must("SELECT count(l) FROM generate_series(1, 9000) i, seqd.lease('leaked' || left('', i), '1 day') l")
+	var sessions sync.WaitGroup
+	for range 90 {
+		conn := connect(n.b, n.dsn)
+		sessions.Go(func() {
+			if err := exec(conn, "SELECT count(l) FROM generate_series(1, 100) i, seqd.lease('leaked' || left('', i), '1 day') l"); err != nil {
+				n.b.Error(err)
+			}
+		})
+	}
+	sessions.Wait()
 }

@@ -28,9 +28,10 @@ func (c *Claim) rowReserve(contents *engine.Contents, t Table, growth int64) int
 	if l.ledger.Outdated(limit, c.committed) {
 		c.measureRowOwners(contents)
 	}
-	room := limit.ForRole(l.ledger.Use(t.Owner, c.committed), growth)
+	use := l.ledger.Use(t.Owner, c.committed)
+	room := limit.ForRole(use, growth)
 	if rows := contents.Rows(t.Database, t.OID); growth <= limit.Share() && (rows == nil || rows.Bytes+growth <= limit.Share()) {
-		room = max(room, limit.ForLargeOwner())
+		room = max(room, limit.ForSmallObject(use, growth))
 	}
 	return room
 }

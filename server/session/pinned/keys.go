@@ -48,11 +48,13 @@ func (r *Registry) measureKeys(state State) map[*Set]int64 {
 		}
 	}
 	r.mu.Unlock()
+	noWait, cancel := context.WithCancel(context.Background())
+	cancel() // Omit the keys that a large commit is changing. Memory is scarcest during such a commit.
 	sizes := map[*Set]int64{}
 	for s, list := range views {
 		for _, view := range list {
 			if old := view.set.Value(); old != nil {
-				if now, err := state.Counters(context.Background(), view.id); err == nil {
+				if now, err := state.Counters(noWait, view.id); err == nil {
 					sizes[s] += old.Unshared(now)
 				}
 			}
