@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -34,6 +35,7 @@ var calls = []struct{ name, sql string }{
 
 // BenchmarkNeighbors prints the latency of one role's calls beside each load of another. It fails if any call does.
 func BenchmarkNeighbors(b *testing.B) {
+	syscall.Sync() // Otherwise the first server's syncs wait for the files that the build has written.
 	table := "| The neighbor |"
 	for _, call := range calls {
 		table += " " + call.name + " |"
