@@ -92,7 +92,8 @@ func TestFullCatalogHasRoomForSmallOwners(t *testing.T) {
 	fill(t, c, "COMMENT ON TABLE t0 IS NULL; COMMENT ON TABLE t0 IS '"+strings.Repeat("x", 100_000)+"'; CREATE TABLE u# (a int, b int, c int, d int)")
 	fill(t, c, "CREATE SEQUENCE s#")
 	expect(t, c, "SET ROLE small; CREATE TABLE mine (id serial PRIMARY KEY); COMMENT ON TABLE mine IS 'small'", "")
-	expect(t, c, "COMMENT ON TABLE mine IS '"+strings.Repeat("x", 20_000)+"'", "53200")
+	expect(t, c, "COMMENT ON TABLE mine IS '"+strings.Repeat("x", 20_000)+"'", "")
+	expect(t, c, "COMMENT ON TABLE mine IS '"+strings.Repeat("x", 100_000)+"'", "53200") // This would take most of the reserve.
 	expect(t, c, "SET ROLE large; CREATE SEQUENCE another", "53200")
 	expect(t, c, "RESET ROLE; DROP TABLE t0; SET ROLE large; CREATE SEQUENCE another", "")
 }
@@ -108,6 +109,6 @@ func TestFullTablesHaveRoomForSmallConsumers(t *testing.T) {
 	fill(t, c, "INSERT INTO little VALUES ('')")
 	expect(t, c, "UPDATE big SET v = upper(v)", "")
 	expect(t, c, "SET ROLE small; CREATE TABLE mine AS SELECT repeat('x', 10000)", "")
-	expect(t, c, "CREATE TABLE more AS SELECT repeat('x', 10000)", "53200")
-	expect(t, c, "RESET ROLE; DELETE FROM big; SET ROLE small; CREATE TABLE more AS SELECT repeat('x', 10000)", "")
+	expect(t, c, "CREATE TABLE more AS SELECT repeat('x', 100000)", "53200")
+	expect(t, c, "RESET ROLE; DELETE FROM big; SET ROLE small; CREATE TABLE more AS SELECT repeat('x', 100000)", "")
 }
