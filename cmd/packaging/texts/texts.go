@@ -49,9 +49,9 @@ func splitDefault(help string) (rest, value string) {
 }
 
 // precedence explains the three ways to set a flag.
-const precedence = "Every flag can also be set by an environment variable (--data-dir is SEQD_DATA_DIR) or by a key in the " +
-	"YAML or JSON file that --config names. The command line overrides the environment, which overrides the file. If a flag has another " +
-	"meaning in another command, the name of its variable includes the command, as in SEQD_DOCTOR_SKIP."
+const precedence = "A flag can also be set by an environment variable (--data-dir is SEQD_DATA_DIR) or by a key in the " +
+	"YAML or JSON file that --config names. The command line overrides the environment, which overrides the file. If the name of a " +
+	"flag's variable includes the command, as in SEQD_RESTORE_DRY_RUN, use that variable or the command line."
 
 // exitStatuses describes each exit status. The index is the status.
 var exitStatuses = []string{

@@ -144,7 +144,7 @@ func (f *file) Validate(app *kong.Application) error {
 			continue
 		}
 		for _, flag := range n.Flags {
-			if flag.Name != "help" && flag.Name != "config" {
+			if readsShared(flag) && flag.Name != "help" && flag.Name != "config" {
 				known = append(known, flag.Name)
 			}
 		}

@@ -89,6 +89,9 @@ func (h *helpText) command(node *kong.Node, abridged bool) {
 	}
 	h.flags(c.Flags, abridged)
 	footer := "A flag can also be set by an environment variable: --config is SEQD_CONFIG."
+	if i := slices.IndexFunc(c.Flags, Flag.HasOwnVariable); i >= 0 {
+		footer += fmt.Sprintf(" Some variables name the command: --%s is %s.", c.Flags[i].Name, c.Flags[i].Variable)
+	}
 	if abridged {
 		footer += ` Run "seqd help serve --all" for details and for the rarely needed flags.`
 	}

@@ -10,34 +10,77 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// A flag's variable is normally named after the flag alone, so all commands that have the flag share the variable.
-// That is correct only if the flag means the same in all of them. Otherwise the "env" struct tag gives the flag a
-// variable of its own, such as SEQD_DOCTOR_SKIP. Released scripts use the shared variable, so it remains a fallback.
+// A shared setting is a variable or a configuration key that is named after a flag alone, such as SEQD_DRY_RUN or
+// dry-run. Users set it for one command, but it reaches every command that reads it.
+//
+// Invariant: a shared setting never gains a reader. Only the flags in sharedFlags read one, and the server's flags
+// whose names are not in that list. Every other flag has no key, and a variable that names its command, such as
+// SEQD_RESTORE_DRY_RUN.
 
-// foreignValues recognizes the values of a shared variable or configuration key that are meant for another command.
-// The map's key is the variable of the flag that must ignore them.
+// sharedFlags lists, by command, the flags for which a release has offered a shared setting. It never changes. Some of
+// these flags also have a variable of their own, in the struct tag "env".
+var sharedFlags = map[string]string{
+	"serve":           "data-dir socket-dir node-id non-voter cluster-cert cluster-key cluster-ca",
+	"health":          "node timeout cluster-cert cluster-key cluster-ca",
+	"cluster":         "node timeout cluster-cert cluster-key cluster-ca",
+	"cluster status":  "json",
+	"cluster join":    "non-voter",
+	"cluster recover": "data-dir hold skip yes detach assume-down",
+	"backup":          "node timeout cluster-cert cluster-key cluster-ca",
+	"restore":         "data-dir node-id hold skip detach",
+	"cert":            "dir client cluster-node days bundle install",
+	"doctor":          "notes fail-on skip soon scan fix include yes json prometheus prometheus-file widen print-grants",
+	"feed":            "from to only except dry-run block ahead every metrics once scan print-grants",
+	"return":          "from to only scan shard print-grants",
+	"sync":            "from to margin dry-run check only except map max-gap scan wait print-grants",
+	"trial":           "port socket-dir",
+	"bench": "preset cache clients protocol depth batch session prelog nodes time-limit rounds duration kill own-dir yes " +
+		"details json csv benchstat html png svg show compare",
+}
+
+// mayShare reports whether a flag of the command may read the shared setting with its name.
+func mayShare(command, flag string) bool {
+	taken := false
+	for other, flags := range sharedFlags {
+		if slices.Contains(strings.Fields(flags), flag) {
+			if other == command {
+				return true
+			}
+			taken = true
+		}
+	}
+	return command == "" || command == "serve" && !taken
+}
+
+// foreignValues recognizes the values of a shared setting that are meant for another command. The map's key is the
+// variable of the flag that must ignore them.
 var foreignValues = map[string]func(value string) bool{
 	"SEQD_SKIP":        areFindingKinds,
 	"SEQD_DOCTOR_SKIP": func(value string) bool { return strings.IndexAny(value, "0123456789") == 0 },
 	"SEQD_JSON":        func(value string) bool { return !isBoolean(value) },
 	"SEQD_BENCH_JSON":  isBoolean,
-	// A setting for seqd feed must not turn a recovery into a preview that exits with status 0.
-	"SEQD_RECOVER_DRY_RUN": func(string) bool { return true },
-	backupArchiveVariable:  func(string) bool { return true },
 }
 
 // backupArchiveVariable sets "seqd backup --archive". The command normally runs with the server's environment or
 // configuration file, so it ignores the server's archive without a warning.
 const backupArchiveVariable = "SEQD_BACKUP_ARCHIVE"
 
+// onlyVariable is the entry of a flag's Tag.Vars that holds its variable, if the flag reads no shared setting.
+const onlyVariable = "only_variable"
+
 // ownVariable returns the flag's documented variable. Flag.Envs is not reliable for this, because it omits variables
 // that are ignored.
-func ownVariable(flag *kong.Flag) string { return cmp.Or(flag.Tag.Get("env"), variableOf(flag.Name)) }
+func ownVariable(flag *kong.Flag) string {
+	return cmp.Or(flag.Tag.Vars[onlyVariable], flag.Tag.Get("env"), variableOf(flag.Name))
+}
 
-// isForeign reports whether the flag must ignore a value of its shared variable or configuration key.
+// readsShared reports whether the flag reads the shared setting with its name.
+func readsShared(flag *kong.Flag) bool { return flag.Tag.Vars[onlyVariable] == "" }
+
+// isForeign reports whether the flag must ignore a value of the shared setting with its name.
 func isForeign(flag *kong.Flag, value string) bool {
 	foreign := foreignValues[ownVariable(flag)]
-	return foreign != nil && foreign(unquote(value))
+	return !readsShared(flag) || foreign != nil && foreign(unquote(value))
 }
 
 func isBoolean(text string) bool {
@@ -52,17 +95,37 @@ func areFindingKinds(text string) bool {
 	return !slices.ContainsFunc(strings.Split(text, ","), func(kind string) bool { return !slices.Contains(kinds, unquote(kind)) })
 }
 
-// assignSharedVariables decides which flags read each shared variable that is set.
-func assignSharedVariables(k *kong.Kong) error {
-	return kong.Visit(k.Model.Node, func(node kong.Visitable, next kong.Next) error {
-		if flag, ok := node.(*kong.Flag); ok && flag.Name != "help" {
-			switch shared := variableOf(flag.Name); {
-			case !variableSet(shared):
-			case isForeign(flag, os.Getenv(shared)):
-				flag.Tag.Envs = slices.DeleteFunc(slices.Clone(flag.Tag.Envs), func(name string) bool { return name == shared })
-			case !slices.Contains(flag.Tag.Envs, shared):
-				flag.Tag.Envs = append(slices.Clone(flag.Tag.Envs), shared)
+// assignVariables decides which variables each flag reads.
+func assignVariables(k *kong.Kong) error {
+	for todo := []*kong.Node{k.Model.Node}; len(todo) > 0; todo = append(todo[1:], todo[0].Children...) {
+		for _, flag := range todo[0].Flags {
+			if flag.Name == "help" {
+				continue
 			}
+			if !mayShare(todo[0].Path(), flag.Name) {
+				flag.Tag.Vars = flag.Tag.Vars.CloneWith(kong.Vars{onlyVariable: variableOf(todo[0].Name + "-" + flag.Name)})
+			}
+			own, shared := ownVariable(flag), variableOf(flag.Name)
+			switch foreign := variableSet(shared) && isForeign(flag, os.Getenv(shared)); {
+			case own == shared && foreign:
+				flag.Tag.Envs = nil
+			case own == shared || foreign || !variableSet(shared):
+				flag.Tag.Envs = []string{own}
+			default:
+				flag.Tag.Envs = []string{own, shared}
+			}
+		}
+	}
+	return nil
+}
+
+// ignoreOtherCommands keeps kong from parsing the variables of the commands that are not selected, because an invalid
+// value would stop the selected one.
+func ignoreOtherCommands(ctx *kong.Context) error {
+	selected := ctx.Flags()
+	return kong.Visit(ctx.Model.Node, func(node kong.Visitable, next kong.Next) error {
+		if flag, ok := node.(*kong.Flag); ok && !slices.Contains(selected, flag) {
+			flag.Tag.Envs = nil
 		}
 		return next(nil)
 	})

@@ -7,10 +7,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/alecthomas/kong"
 )
 
-// TestVariablesHaveOneMeaning fails if a new flag shares its variable with another command. If the flag means the same
-// there, add it below. Otherwise give it a variable of its own with the "env" struct tag.
+// TestVariablesHaveOneMeaning fails if the name of a new flag's variable happens to be in use. Rename the flag then.
 func TestVariablesHaveOneMeaning(t *testing.T) {
 	const nodeCommands = "backup, cluster, health"
 	sameMeaning := map[string]string{
@@ -47,6 +48,7 @@ func TestVariablesHaveOneMeaning(t *testing.T) {
 
 func TestSharedSettings(t *testing.T) {
 	confirmed := func(c *CLI) any { return c.Cluster.Recover.Confirmed() }
+	restoreDryRun := func(c *CLI) any { return c.Restore.DryRun }
 	doctorYes := func(c *CLI) any { return c.Doctor.Yes }
 	doctorSkip := func(c *CLI) any { return c.Doctor.Skip }
 	benchJSON := func(c *CLI) any { return c.Bench.JSON }
@@ -76,6 +78,10 @@ func TestSharedSettings(t *testing.T) {
 		{"SEQD_DRY_RUN=on", "cluster recover --yes --dry-run", confirmed, "false", ""},
 		{"SEQD_RECOVER_DRY_RUN=on", "cluster recover --yes", confirmed, "false", ""},
 		{"dry-run: true", "cluster recover --yes", confirmed, "true", "ignoring"},
+		{"SEQD_DRY_RUN=on", "restore f", restoreDryRun, "false", "ignoring"},
+		{"dry-run: true", "restore f", restoreDryRun, "false", "ignoring"},
+		{"SEQD_RESTORE_DRY_RUN=on", "restore f", restoreDryRun, "true", ""},
+		{"SEQD_ARCHIVE_MARGIN=lots", "restore f", restoreDryRun, "false", ""},
 		{"SEQD_YES=on", "bench", func(c *CLI) any { return c.Bench.Yes }, "true", ""},
 		{"SEQD_YES=on", "doctor --fix", doctorYes, "true", "using"},
 		{"SEQD_DOCTOR_YES=on", "doctor", doctorYes, "false", ""},
@@ -129,5 +135,27 @@ func TestInvalidSkipIsRejected(t *testing.T) {
 		if _, _, err := parse(t, "restore", "f"); err == nil {
 			t.Errorf("SEQD_SKIP=%s was accepted", value)
 		}
+	}
+}
+
+// A flag that is added to any command must not read a variable or a key that users have set for another one.
+func TestNewFlagsShareNoSetting(t *testing.T) {
+	var cli struct {
+		Serve struct {
+			Check, Fresh bool
+		} `cmd:""`
+		Restore struct {
+			Check, Fresh, Hold bool
+		} `cmd:""`
+	}
+	for _, variable := range []string{"SEQD_CHECK", "SEQD_FRESH", "SEQD_HOLD"} {
+		t.Setenv(variable, "true")
+	}
+	p, err := kong.New(&cli, kong.PostBuild(assignVariables))
+	if err == nil {
+		_, err = p.Parse([]string{"restore"})
+	}
+	if got, want := fmt.Sprint(cli), "{{false true} {false false true}}"; err != nil || got != want {
+		t.Errorf("got %s and the error %v, want %s", got, err, want)
 	}
 }
