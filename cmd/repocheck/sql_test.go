@@ -11,10 +11,10 @@ import (
 )
 
 // examiners matches the source files of the commands that work on users' databases.
-var examiners = regexp.MustCompile(`^cmd/seqd/(tools/(doctor|feed|seqsync|pginspect)/|(doctor|feed|sync|grants)\w*\.go$)`)
+var examiners = regexp.MustCompile(`^cmd/seqd/(tools/(advance|doctor|feed|seqsync|pginspect)/|(advance|doctor|feed|sync|grants)\w*\.go$)`)
 
-// TestToolsUseOneSQLLayer checks that seqd doctor, sync, feed and return connect only through pgclient, which accepts
-// only pgsql.Text, and that only pgsql turns a variable into such text.
+// TestToolsUseOneSQLLayer checks that seqd advance, doctor, sync, feed and return connect only through pgclient, which
+// accepts only pgsql.Text, and that only pgsql turns a variable into such text.
 func TestToolsUseOneSQLLayer(t *testing.T) {
 	goFiles(t, func(name string, source []byte) {
 		if !strings.HasPrefix(name, "cmd/seqd/") || strings.HasSuffix(name, "_test.go") || path.Base(path.Dir(name)) == "pgsql" {

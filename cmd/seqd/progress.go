@@ -31,15 +31,17 @@ type counter struct {
 	bar   *progressbar.ProgressBar // Nil if out is not a terminal.
 	began time.Time
 	next  time.Time // Earliest time of the next progress line.
+	// uneven is set if the steps differ so much in length that the remaining time cannot be estimated.
+	uneven bool
 }
 
 // lineEvery is the interval between progress lines when the output is not a terminal.
 const lineEvery = 5 * time.Second
 
-func newCounter(out io.Writer) *counter {
-	c := &counter{out: out}
+func newCounter(out io.Writer, uneven bool) *counter {
+	c := &counter{out: out, uneven: uneven}
 	if f, ok := out.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-		c.bar = progressbar.NewOptions(-1, progressbar.OptionSetWriter(f), progressbar.OptionShowCount(), progressbar.OptionSetPredictTime(true),
+		c.bar = progressbar.NewOptions(-1, progressbar.OptionSetWriter(f), progressbar.OptionShowCount(), progressbar.OptionSetPredictTime(!uneven),
 			progressbar.OptionShowElapsedTimeOnFinish(), progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish(), progressbar.OptionSetWidth(20))
 	}
 	return c
@@ -62,7 +64,7 @@ func (c *counter) at(done, total int, what string) {
 	if now := time.Now(); !now.Before(c.next) {
 		c.next = now.Add(lineEvery)
 		rest := ""
-		if done > 0 {
+		if done > 0 && !c.uneven {
 			rest = fmt.Sprintf(", %v left", left(c.began, done, total))
 		}
 		fmt.Fprintf(c.out, "step %d of %d%s: %s\n", done, total, rest, what)

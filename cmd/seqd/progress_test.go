@@ -10,7 +10,7 @@ import (
 // TestCounterInALog checks that, without a terminal, progress is printed periodically and not for every step.
 func TestCounterInALog(t *testing.T) {
 	var out bytes.Buffer
-	c := newCounter(&out)
+	c := newCounter(&out, false)
 	c.say("begins")
 	for done := range 1000 {
 		c.at(done, 1000, "step")

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"seqd/cmd/seqd/daemon/admin"
+	"seqd/cmd/seqd/tools/advance"
 	"seqd/cmd/seqd/tools/doctor"
 	"seqd/cmd/seqd/tools/feed"
 )
@@ -42,6 +43,9 @@ func metrics(t *testing.T) (list []Metric) {
 			}
 		}
 		slices.SortFunc(list[first:], func(a, b Metric) int { return strings.Compare(a.Name, b.Name) })
+	}
+	for _, g := range advance.Gauges {
+		list = append(list, Metric{Name: "seqd_advance_" + g[0], Help: g[1]})
 	}
 	for _, g := range doctor.Gauges {
 		list = append(list, Metric{Name: "seqd_doctor_" + g[0], Help: g[1]})

@@ -58,7 +58,7 @@ var exitStatuses = []string{
 	"The command succeeded, or the server shut down cleanly.",
 	"The command failed, or the server could not start or stopped because of an error. Standard error gives the reason.",
 	"A flag, an environment variable or the configuration file is invalid, and nothing was changed. " +
-		"The commands health, doctor and sync have further meanings for 1 and 2, and sync may have advanced some sequences.",
+		"The commands health, advance, doctor and sync have further meanings for 1 and 2, and advance and sync may have changed some sequences.",
 }
 
 // brief returns the first sentence or clause of a help text, without the default and the final period.

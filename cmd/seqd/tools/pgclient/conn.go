@@ -1,5 +1,5 @@
-// Package pgclient makes the connections of seqd doctor, sync, feed and return. It runs only SQL that package pgsql
-// has built.
+// Package pgclient makes the connections of seqd advance, doctor, sync, feed and return. It runs only SQL that package
+// pgsql has built.
 package pgclient
 
 import (
@@ -29,6 +29,8 @@ import (
 // Invariant: a superuser never runs the code of a less privileged role. Planning a query on a table can run such code,
 // and neither READ ONLY nor SET ROLE confines it. Each and QueryRow are therefore only for catalogs and built-in
 // functions, and reject a query that names any other relation. For those, see Batch and Tx.
+//
+// Describe and Stream, which run the user's own SQL, have other settings and no guard; see written.go.
 type Conn struct {
 	// IgnoreChecks lets a superuser's Batch read a table whose CHECK constraints call another role's code. Batch then turns
 	// constraint_exclusion off, which is the planner's only reason to evaluate them.

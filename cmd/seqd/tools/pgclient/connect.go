@@ -1,6 +1,7 @@
 package pgclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,6 +73,8 @@ func connect(ctx context.Context, dsn string, cfg *pgx.ConnConfig, application s
 	cfg.OnNotice = func(c *pgconn.PgConn, n *pgconn.Notice) {
 		if n.Code == notGranted {
 			c.CustomData()[notGranted] = pgsql.Printable(n.Message)
+		} else if list, _ := c.CustomData()[warnings].([]string); n.SeverityUnlocalized == "WARNING" && len(list) < maxWarnings {
+			c.CustomData()[warnings] = append(list, pgsql.Printable(strings.TrimSpace(n.Message+". "+n.Hint)))
 		}
 	}
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec // a connection pooler may not support prepared statements
@@ -84,9 +87,28 @@ func connect(ctx context.Context, dsn string, cfg *pgx.ConnConfig, application s
 		conn, err = pgx.ConnectConfig(ctx, cfg)
 	}
 	if err != nil {
-		return nil, errors.New(pgsql.Printable(connectError(cfg, shown, err).Error()))
+		text := pgsql.Printable(connectError(cfg, shown, err).Error())
+		if HasCode(err, "3D000") { // invalid_catalog_name
+			return nil, NoDatabaseError(text)
+		}
+		return nil, errors.New(text)
 	}
 	return &Conn{conn: conn}, nil
+}
+
+// NoDatabaseError means that the server has refused a connection because the database does not exist.
+type NoDatabaseError string
+
+// Error implements error.
+func (e NoDatabaseError) Error() string { return string(e) }
+
+// DatabaseOf returns the name of the database to which a connection string leads.
+func DatabaseOf(dsn string) (string, error) {
+	cfg, err := parseDSN(dsn)
+	if err != nil {
+		return "", err
+	}
+	return cmp.Or(cfg.Database, cfg.User), nil
 }
 
 func parseDSN(dsn string) (*pgx.ConnConfig, error) {
@@ -117,6 +139,20 @@ func NotGranted(conn *Conn) error {
 		return fmt.Errorf("%s", message)
 	}
 	return nil
+}
+
+// A connection keeps up to maxWarnings of the server's warnings in its custom data, under the key warnings.
+const (
+	warnings    = "warnings"
+	maxWarnings = 10
+)
+
+// Warnings returns the printable warnings that the server has sent since the previous call.
+func (c *Conn) Warnings() []string {
+	data := c.conn.PgConn().CustomData()
+	defer delete(data, warnings)
+	list, _ := data[warnings].([]string)
+	return list
 }
 
 // connectError condenses a connection error to one line. If the server rejected the connection, the line contains

@@ -40,5 +40,18 @@ func Reason(err error) string {
 	return pgsql.Printable(err.Error())
 }
 
+// Explain is like Reason, and adds the detail and the hint of a server error.
+func Explain(err error) string {
+	text := Reason(err)
+	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
+		for _, more := range []string{pg.Detail, pg.Hint} {
+			if more = strings.TrimSuffix(pgsql.Printable(connstring.Hide(more)), "."); !strings.Contains(text, more) {
+				text += ". " + more
+			}
+		}
+	}
+	return text
+}
+
 // IsLockTimeout reports whether err is 55P03 (lock_not_available), after which a retry may succeed.
 func IsLockTimeout(err error) bool { return HasCode(err, "55P03") }

@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // nodeTimeout is how long ConnectNode first waits for each node if the connection string does not set connect_timeout.
@@ -21,6 +23,20 @@ func ConnectNode(ctx context.Context, dsn string, avoid []string) (*Conn, error)
 	if err != nil {
 		return nil, err
 	}
+	return connectNode(ctx, dsn, cfg, avoid)
+}
+
+// ConnectNodeTo is like ConnectNode, but replaces the database of the connection string.
+func ConnectNodeTo(ctx context.Context, dsn, database string) (*Conn, error) {
+	cfg, err := parseDSN(dsn)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Database = database
+	return connectNode(ctx, dsn, cfg, nil)
+}
+
+func connectNode(ctx context.Context, dsn string, cfg *pgx.ConnConfig, avoid []string) (*Conn, error) {
 	quick := cfg.Copy()
 	if quick.ConnectTimeout == 0 {
 		quick.ConnectTimeout = nodeTimeout

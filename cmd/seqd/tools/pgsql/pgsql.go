@@ -64,6 +64,10 @@ func argument(arg any) any {
 	return Literal(fmt.Sprint(arg))
 }
 
+// Written accepts a query that the user of a command has written, without a final semicolon. The result ends with a
+// line break, so that a comment cannot hide what follows it.
+func Written(sql string) Text { return Text(strings.TrimRight(sql, "; \t\r\n") + "\n") }
+
 // Join concatenates the parts, with the separator between them.
 func Join(parts []Text, separator Text) Text {
 	return Text(strings.Join(Strings(parts), string(separator)))

@@ -1,0 +1,103 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"seqd/cmd/seqd/config"
+	"seqd/cmd/seqd/tools/advance"
+	"seqd/server/textfile"
+)
+
+// rowWait implements advance.Options.RowWait.
+const rowWait = 10 * time.Second
+
+// runAdvance runs seqd advance. Its exit codes mean the same as those of seqd doctor.
+func runAdvance(c *config.Advance, in io.Reader, out, errOut io.Writer) int {
+	var report *advance.Report
+	var err error
+	if c.Draft != "" {
+		err = printDraft(c.Draft, out, errOut)
+	} else {
+		report = advanceSequences(c, in, errOut)
+		err = writeAdvanceReport(c, report, out, errOut)
+	}
+	switch {
+	case err != nil:
+		fmt.Fprintf(errOut, "seqd: %v\n", err)
+		return exitNotChecked
+	case report == nil:
+	case report.Found():
+		return exitFound
+	case !report.Complete():
+		return exitNotChecked
+	}
+	return exitOK
+}
+
+func printDraft(dsn string, out, errOut io.Writer) error {
+	text, warnings, err := advance.Draft(context.Background(), dsn)
+	for _, warning := range warnings {
+		fmt.Fprintf(errOut, "seqd: warning: %s\n", warning)
+	}
+	if err == nil {
+		_, err = io.WriteString(out, text)
+	}
+	return err
+}
+
+// advanceSequences returns a report even for an invalid file, so that the metrics of an earlier check are replaced.
+func advanceSequences(c *config.Advance, in io.Reader, errOut io.Writer) *advance.Report {
+	var text []byte
+	var err error
+	if c.File == "-" {
+		text, err = io.ReadAll(in)
+	} else {
+		text, err = os.ReadFile(c.File)
+	}
+	if err != nil {
+		return &advance.Report{Error: err.Error()}
+	}
+	file, err := advance.Parse(textfile.Decode(text))
+	if err != nil {
+		return &advance.Report{Error: c.File + ": " + err.Error()}
+	}
+	ctx, stop := untilSignal()
+	defer stop()
+	progress := newCounter(errOut, true)
+	defer progress.end()
+	progress.next = time.Now().Add(time.Second) // A short run prints no progress to a log.
+	options := advance.Options{Check: c.Check, Resume: c.Resume, Margin: c.MarginOrDefault(), RowWait: rowWait}
+	if c.PrometheusFile == "" { // cron would mail the progress.
+		options.Progress = progress.at
+	}
+	return advance.Run(ctx, file, options)
+}
+
+// writeAdvanceReport writes the report in the format that the flags select. With --prometheus-file, it prints only problems.
+func writeAdvanceReport(c *config.Advance, r *advance.Report, out, errOut io.Writer) error {
+	if c.PrometheusFile != "" {
+		err := writeFile(c.PrometheusFile, func(w io.Writer) error {
+			_, err := io.WriteString(w, r.Prometheus())
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("--prometheus-file %s: %w", c.PrometheusFile, err)
+		}
+		if r.Complete() && !r.Found() {
+			return nil
+		}
+		out = errOut
+	}
+	switch {
+	case c.JSON:
+		return r.WriteJSON(out)
+	case len(r.Results) == 0:
+		_, err := fmt.Fprintf(errOut, "seqd: %s\n", r.Error)
+		return err
+	}
+	return r.Print(out)
+}

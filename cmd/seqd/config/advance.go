@@ -1,0 +1,49 @@
+package config
+
+import "errors"
+
+// Advance holds the arguments of seqd advance.
+type Advance struct {
+	File string `arg:"" optional:"" help:"YAML or JSON file that says where the IDs are stored, or - for standard input."`
+
+	Resume bool    `help:"Also resume the file's sequences after a restore, and end the hold if no other is left."`
+	Margin *uint64 `placeholder:"N" help:"With --resume, values to skip for IDs that were never stored (default: 1000). Keys and counters in rows skip none, and no sequence skips more than 1% of its remaining values."`
+	Check  bool    `help:"Change nothing, and exit with status 1 if a stored ID is ahead of seqd."`
+	Draft  string  `placeholder:"DSN" help:"Print a first draft of the file, with every sequence of the seqd server at this connection string."`
+
+	JSON           bool   `name:"json" help:"Print the result as JSON."`
+	PrometheusFile string `name:"prometheus-file" placeholder:"FILE" help:"With --check, write metrics to this file atomically, for node_exporter's textfile collector."`
+}
+
+// Help returns the detailed description of the command.
+func (*Advance) Help() string {
+	return `The file names seqd, the PostgreSQL databases that store IDs, and queries for each sequence. Start with --draft, and see docs/advance.md. The command only reads those databases, never moves a sequence backward, and is safe to repeat or interrupt.
+
+It exits with status 0 on success, 1 if --check finds seqd behind or --resume leaves a sequence suspended, and 2 if it could not finish.`
+}
+
+// MarginOrDefault returns the value of --margin.
+func (a *Advance) MarginOrDefault() uint64 {
+	if a.Margin == nil {
+		return 1000
+	}
+	return *a.Margin
+}
+
+func (a *Advance) validate() error {
+	switch {
+	case a.Draft != "" && *a != Advance{Draft: a.Draft}:
+		return errors.New("--draft: takes no file and no other flag; to save the draft, add > FILE")
+	case a.Draft == "" && a.File == "":
+		return errors.New("expected the file that says where the IDs are stored; seqd advance --draft DSN prints a first draft")
+	case a.Check && a.Resume:
+		return errors.New("--check and --resume cannot be combined")
+	case a.Margin != nil && !a.Resume:
+		return errors.New("--margin: requires --resume")
+	case a.PrometheusFile != "" && !a.Check:
+		return errors.New("--prometheus-file: requires --check")
+	case a.PrometheusFile != "" && a.JSON:
+		return errors.New("--json and --prometheus-file cannot be combined")
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+package advance
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/protocol/connstring"
+)
+
+const draftHead = `# This file tells "seqd advance" where the IDs of each sequence are stored.
+# Keep passwords in ~/.pgpass.
+seqd: %s
+
+# The PostgreSQL databases that store IDs, each with a name of your choice.
+databases:
+  # shop: host=db1 dbname=shop user=watcher
+
+# For each sequence, check "keys", and write queries for all tables that store its IDs.
+# If no table stores them, write "queries: none".
+sequences:
+`
+
+const draftTail = `
+# Counters in the rows of seqd's own tables, if there are any.
+# rows:
+#   TABLE.COLUMN:
+#     key: KEY_COLUMN
+#     queries:
+#       shop: SELECT key, number FROM ...
+`
+
+// Draft returns a file with every sequence of the server, and any warnings. Parse rejects it until the user has added queries.
+func Draft(ctx context.Context, dsn string) (text string, warnings []string, err error) {
+	f := &File{seqd: dsn}
+	if f.database, err = pgclient.DatabaseOf(dsn); err != nil {
+		return "", nil, err
+	}
+	r := newRun(f, Options{})
+	defer r.close()
+	home, err := r.target(ctx, f.database)
+	if err != nil {
+		return "", nil, errors.New(strings.TrimPrefix(explain(err), "seqd: "))
+	}
+	if connstring.HasPassword(dsn) {
+		r.report.warn("the draft hides the password. Remove it from the line \"seqd\", and put it in ~/.pgpass")
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, draftHead, scalar(connstring.Hide(dsn)))
+	err = r.eachDatabase(ctx, home, func(t *target) error {
+		for _, d := range t.sequences {
+			b.WriteString(draftEntry(f, d))
+		}
+		return nil
+	})
+	if err != nil {
+		return "", nil, errors.New(explain(err))
+	}
+	return b.String() + draftTail, r.report.Warnings, nil
+}
+
+// draftEntry returns the entry of a sequence. It leaves "keys" empty unless seqd knows the answer.
+func draftEntry(f *File, d *definition) string {
+	keys, queries := noKeys, "\n      # shop: SELECT id FROM ..."
+	const counters, gapless = "\n      # shop: SELECT key, number FROM ...", "\n      # shop: SELECT key, request_id, number FROM ..."
+	switch {
+	case d.requests > 0:
+		keys, queries = "# counters or gapless", counters+" (counters)"+gapless+" (gapless)"
+	case d.keys > 0:
+		keys, queries = counterKeys, counters
+	case d.suspension.cause != "" && d.values == "" && d.target.keysSchema != "": // Its first key may have been lost.
+		keys = "# none, counters or gapless"
+	}
+	if d.Cycle {
+		queries = " # Write none, because stored IDs do not show the position of a sequence with CYCLE."
+	}
+	return fmt.Sprintf("  %s: # %s\n    keys: %s\n    queries:%s\n", scalar(f.spell(d.objectName)), cmp.Or(d.values, "plain"), keys, queries)
+}
+
+// plainScalar matches text that needs no quotes in YAML.
+var plainScalar = regexp.MustCompile(`^\w([\w.,=/@?&% -]|:\S)*\w$|^\w$`)
+
+// scalar formats text for YAML.
+func scalar(text string) string {
+	switch {
+	case plainScalar.MatchString(text):
+		return text
+	case pgsql.Printable(text) == text:
+		return "'" + strings.ReplaceAll(text, "'", "''") + "'"
+	}
+	return strconv.Quote(text)
+}

@@ -1,0 +1,117 @@
+package advance
+
+import (
+	"fmt"
+
+	"seqd/engine/sequence"
+)
+
+// A number that seqd allocated but no document stored would become a gap if seqd forgot its request. Such a number is
+// therefore assigned to a document that is still waiting for one, whose retry then receives it.
+//
+// Invariant: the requests of a key are loaded in the order of their numbers. An interrupted run thus never moves a key past
+// a number that has no request.
+
+// maxWaiting limits the memory for the waiting documents of one key, and so the number of gaps that can be filled.
+const maxWaiting = 250000
+
+// maxAssignments limits the assignments that a report lists.
+const maxAssignments = 100
+
+// series is what the comparison knows about the documents of the current key.
+type series struct {
+	previous  record
+	waiting   []string         // documents that have no number, in their database or in seqd
+	unstored  map[string]bool  // documents that have no number in their database
+	allocated map[int64]string // those among them that have one in seqd, by that number
+	overflow  bool             // whether maxWaiting was exceeded
+	// earliest is the first number whose request seqd remembers, if remembers is set. Earlier requests have expired or
+	// were never made, and loading them would only waste memory.
+	earliest  int64
+	remembers bool
+}
+
+// addDocument processes a document. If known is set, allocated is the number that seqd has for its request.
+func (c *comparison) addDocument(r record, allocated int64, known bool) error {
+	s, p := &c.series, c.params
+	previous := s.previous
+	s.previous = r
+	switch {
+	case r.Request == "":
+		return c.errorf("a document has a NULL or empty request ID")
+	case previous.Request == r.Request || r.Numbered && s.unstored[r.Request]:
+		return c.errorf("document %s occurs twice. Check that no table is listed twice", quoteKey(r.Request))
+	case r.Numbered && previous.Numbered && previous.Number == r.Number:
+		return c.errorf("documents %s and %s both have the number %d", quoteKey(previous.Request), quoteKey(r.Request), r.Number)
+	case r.Numbered && known && allocated != r.Number:
+		return c.errorf("document %s has the number %d, but seqd gave it %d", quoteKey(r.Request), r.Number, allocated)
+	case r.Numbered && s.allocated[r.Number] != "":
+		return c.errorf("document %s has the number %d, but seqd has assigned that number to %s. If an earlier run omitted a table, restore again",
+			quoteKey(r.Request), r.Number, quoteKey(s.allocated[r.Number]))
+	}
+	if known && (!s.remembers || isAhead(p, after(allocated), s.earliest)) {
+		s.earliest, s.remembers = allocated, true
+	}
+	switch {
+	case !r.Numbered:
+		s.addWaiting(r.Request, allocated, known)
+	case known:
+	case isAhead(p, c.at, r.Number):
+		if err := c.fillGaps(r.Number); err != nil {
+			return err
+		}
+		return c.change(r, r.Number)
+	case c.needsCreating(r.Number), s.remembers && isAhead(p, after(s.earliest), r.Number):
+		return c.change(r, r.Number)
+	}
+	return nil
+}
+
+func (s *series) addWaiting(request string, allocated int64, known bool) {
+	if s.unstored == nil {
+		s.unstored, s.allocated = map[string]bool{}, map[int64]string{}
+	}
+	switch {
+	case known && len(s.allocated) < maxWaiting:
+		s.allocated[allocated], s.unstored[request] = request, true
+	case known: // seqd itself rejects a second request for the number.
+	case len(s.waiting) < maxWaiting:
+		s.waiting, s.unstored[request] = append(s.waiting, request), true
+	default:
+		s.overflow = true
+	}
+}
+
+// fillGaps assigns the numbers between the key's position and a stored number to waiting documents.
+func (c *comparison) fillGaps(stored int64) error {
+	s, p := &c.series, c.params
+	if err := checkRange(p, stored); err != nil {
+		return c.errorf("%v", err)
+	}
+	if !sequence.Apart(stored, c.at.LastValue, p.Increment) {
+		return c.errorf("the sequence cannot return the stored number %d. If another generator has made it, exclude it with WHERE", stored)
+	}
+	for {
+		gap := sequence.Skip(p, c.at, 1).LastValue
+		switch {
+		case gap == stored:
+			return nil
+		case len(s.waiting) == 0 && s.overflow:
+			return c.errorf("more than %d numbers are not stored. Look for another table or database", maxWaiting)
+		case len(s.waiting) == 0:
+			return c.errorf(`documents are missing: none has the number %d, and none is waiting for it. Look for another table or database. `+
+				`If the documents were deleted, insert the key's last number (see "Gapless numbers" in docs/advance.md)`, gap)
+		}
+		assigned := record{Key: c.key, Request: s.waiting[0], Number: gap, Numbered: true}
+		if s.waiting, c.Assigned = s.waiting[1:], c.Assigned+1; len(c.Assignments) < maxAssignments {
+			c.Assignments = append(c.Assignments, Assignment{assigned.Key, assigned.Request, gap})
+		}
+		if err := c.change(assigned, stored); err != nil {
+			return err
+		}
+	}
+}
+
+func (c *comparison) errorf(format string, args ...any) error {
+	return fmt.Errorf("key %s: %s", quoteKey(c.key), fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,157 @@
+package advance
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
+)
+
+// The application's databases sort their rows, and this file merges the results. The command therefore sees each key
+// once, and needs memory only for one batch.
+
+// batchSize is the number of records that one statement looks up or loads in seqd.
+const batchSize = 10000
+
+// record is a number with its key. The fields are exported for the spool.
+type record struct {
+	Key      string // the key's columns, separated by NUL bytes
+	Request  string // "" except in a gapless series
+	Number   int64
+	Numbered bool // false for a document that waits for its number
+}
+
+// keyedQueries describes how to read the records of some queries.
+type keyedQueries struct {
+	queries    []query
+	params     sequence.Params
+	keyColumns int
+	requests   bool // whether the queries have a column for the request ID
+	documents  bool // whether to return every row, instead of each key's furthest number
+}
+
+// sql returns one query that combines those for a database. Its order is that of compare.
+func (k keyedQueries) sql(queries []query) pgsql.Text {
+	names, key := []pgsql.Text{}, []pgsql.Text{}
+	for i := range k.keyColumns {
+		names = append(names, pgsql.Format("k%d", i))
+		key = append(key, pgsql.Format("pg_catalog.convert_to(k%d::pg_catalog.text, 'UTF8')", i))
+	}
+	request := pgsql.Text("''::pg_catalog.bytea")
+	if k.keyColumns == 0 {
+		key = append(key, request)
+	}
+	if k.requests {
+		names = append(names, "r")
+	}
+	if k.documents {
+		request = "pg_catalog.convert_to(r::pg_catalog.text, 'UTF8')"
+	}
+	var branches []pgsql.Text
+	for _, q := range queries {
+		branches = append(branches, pgsql.Format("SELECT %s, %s, v::pg_catalog.int8 FROM (%s) q (%s)",
+			pgsql.Join(key, " || pg_catalog.decode('00', 'hex') || "), request, q.sql, pgsql.Join(append(names, "v"), ", ")))
+	}
+	all, order := "("+pgsql.Join(branches, " UNION ALL ")+") u (k, r, v)", pgsql.Text("ASC")
+	if k.params.Increment < 0 {
+		order = "DESC"
+	}
+	if k.documents {
+		return pgsql.Format("SELECT k, r, v FROM %s ORDER BY 1, 3 %s NULLS FIRST, 2", all, order)
+	}
+	group := pgsql.Text("k")
+	if isInterleaved(k.params) { // Keep the furthest number of each generator.
+		group = pgsql.Format("k, v %% (%d)", k.params.Increment)
+	}
+	return pgsql.Format("SELECT k, ''::pg_catalog.bytea, %s(v) FROM %s WHERE v IS NOT NULL GROUP BY %s ORDER BY 1, 3 %s", furthest(k.params), all, group, order)
+}
+
+// compare orders records by key. Within a key, the waiting documents come first, and then the numbers in the order of the sequence.
+func (k keyedQueries) compare(a, b record) int {
+	numbers := cmp.Compare(a.Number, b.Number)
+	switch {
+	case a.Numbered && !b.Numbered:
+		numbers = 1
+	case !a.Numbered && b.Numbered:
+		numbers = -1
+	case k.params.Increment < 0:
+		numbers = -numbers
+	}
+	return cmp.Or(strings.Compare(a.Key, b.Key), numbers, strings.Compare(a.Request, b.Request))
+}
+
+// cursor is the unread part of one database's records.
+type cursor struct {
+	query  query // the first of the database's queries
+	stream *pgclient.Stream
+	head   record
+	done   bool
+}
+
+func (c *cursor) next() error {
+	values, err := c.stream.Next()
+	switch c.done = values == nil; {
+	case err != nil:
+		return c.query.wrap(err)
+	case c.done:
+		return nil
+	case values[0] == nil && values[2] == nil: // A document without a key cannot have been given a number.
+		return c.next()
+	case values[0] == nil:
+		return c.query.wrap(errors.New("a row has a number, but its key is NULL. Exclude such rows with WHERE"))
+	}
+	if c.head = (record{Key: string(values[0]), Request: string(values[1]), Numbered: values[2] != nil}); c.head.Numbered {
+		c.head.Number = bigint(values[2])
+	}
+	return nil
+}
+
+// eachBatch calls visit with all records of the queries, in order. The slice is valid only during the call. Every
+// database has taken its snapshot before the first call.
+func (r *run) eachBatch(ctx context.Context, k keyedQueries, visit func([]record) error) error {
+	var cursors []*cursor
+	for i, q := range k.queries {
+		inOther := func(other query) bool { return other.database != q.database }
+		if slices.ContainsFunc(k.queries[:i], func(other query) bool { return !inOther(other) }) {
+			continue
+		}
+		conn, err := r.source(ctx, q.database)
+		if err != nil {
+			return err
+		}
+		stream, err := conn.Stream(ctx, k.sql(slices.DeleteFunc(slices.Clone(k.queries), inOther)))
+		if err != nil {
+			return q.wrap(err)
+		}
+		defer stream.Close()
+		cursors = append(cursors, &cursor{query: q, stream: stream})
+	}
+	for _, c := range cursors {
+		if err := c.next(); err != nil {
+			return err
+		}
+	}
+	var batch []record
+	for {
+		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.done })
+		if len(batch) == batchSize || len(cursors) == 0 && len(batch) > 0 {
+			if err := visit(batch); err != nil {
+				return err
+			}
+			batch = batch[:0]
+		}
+		if len(cursors) == 0 {
+			return nil
+		}
+		first := slices.MinFunc(cursors, func(a, b *cursor) int { return k.compare(a.head, b.head) })
+		batch = append(batch, first.head)
+		if err := first.next(); err != nil {
+			return err
+		}
+	}
+}

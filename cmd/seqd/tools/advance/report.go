@@ -1,0 +1,241 @@
+package advance
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/cmd/seqd/tools/promtext"
+)
+
+// Report is the outcome of a run. Its JSON form is part of the command's interface.
+type Report struct {
+	Results     []*Result `json:"results"`
+	Suspended   []string  `json:"suspended,omitempty"` // sequences that are still suspended after resuming
+	HoldEnded   bool      `json:"hold_ended,omitempty"`
+	HoldRemains bool      `json:"hold_remains,omitempty"`
+	Warnings    []string  `json:"warnings,omitempty"`
+	Error       string    `json:"error,omitempty"` // a failure that does not belong to one result
+
+	check, resume bool
+	changing      bool // whether the run has started to change seqd
+}
+
+// Status is the outcome of a job.
+type Status string
+
+// Values of Status.
+const (
+	Unchecked Status = "unchecked" // The run ended before the job had read its IDs.
+	OK        Status = "ok"        // seqd was already past the stored IDs.
+	Ahead     Status = "ahead"     // A stored ID is ahead of seqd.
+	Advanced  Status = "advanced"  // A stored ID was ahead, and seqd has now passed it.
+	Missing   Status = "missing"   // seqd lacks the database, the sequence or the table.
+	Failed    Status = "failed"
+)
+
+// Result is the outcome for the ordinary counter of a sequence, for its keys, or for a column of counters.
+type Result struct {
+	Database string `json:"database"` // in seqd
+	Name     string `json:"name"`     // schema-qualified name of the sequence or the column
+	Kind     string `json:"kind"`     // plain, time, shuffled, counters, gapless or row; "" if that is unknown
+	Findings
+	Resumed bool   `json:"resumed,omitempty"`
+	Error   string `json:"error,omitempty"`
+
+	label    string      // the name as the file would spell it
+	sequence *definition // nil for counters in rows, and before validation
+}
+
+// Findings holds the part of a Result that comes from comparing the stored IDs.
+type Findings struct {
+	Status      Status       `json:"status"`
+	StoredID    *int64       `json:"stored_id,omitempty"` // the stored ID that an ordinary counter reaches last
+	Count       int64        `json:"count,omitempty"`     // number of shuffled IDs, keys or rows that were read
+	Ahead       int64        `json:"ahead,omitempty"`     // number of keys or rows that were ahead of seqd
+	Assigned    int64        `json:"assigned,omitempty"`  // number of gapless numbers for waiting documents
+	Assignments []Assignment `json:"assignments,omitempty"`
+	Found       string       `json:"-"`
+	Detail      string       `json:"detail,omitempty"`
+}
+
+// Assignment is a number that was allocated but never stored, and the waiting document that receives it.
+type Assignment struct {
+	Key     string `json:"key"`
+	Request string `json:"request"`
+	Number  int64  `json:"number"`
+}
+
+func (r *run) newResult(name objectName, column, kind string) *Result {
+	result := &Result{Database: name.database, Name: pgsql.Name(name.schema, name.name).String(), Kind: kind, label: r.file.label(name)}
+	if result.Status = Unchecked; column != "" {
+		suffix := "." + pgsql.Identifier(column).String()
+		result.Name, result.label = result.Name+suffix, result.label+suffix
+	}
+	r.report.Results = append(r.report.Results, result)
+	return result
+}
+
+func (r *Result) result() *Result { return r }
+
+func (r *Result) failed() bool { return r.Error != "" }
+
+func (r *Result) fail(err error) {
+	r.Status, r.Detail, r.Error, r.Assigned, r.Assignments = Failed, "", explain(err), 0, nil
+	if errors.As(err, new(missingError)) {
+		r.Status = Missing
+	} else if errors.As(err, new(aheadError)) {
+		r.Status = Ahead
+	}
+}
+
+// isBehind reports whether seqd could repeat a stored ID.
+func (r *Result) isBehind() bool { return r.Status == Ahead || r.Status == Missing }
+
+func (r *Report) warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// Found reports whether a check has found seqd behind, or resuming has left a sequence suspended.
+func (r *Report) Found() bool {
+	return len(r.Suspended) > 0 || r.check && slices.ContainsFunc(r.Results, (*Result).isBehind)
+}
+
+// Complete reports whether the run has done everything that was asked.
+func (r *Report) Complete() bool {
+	return r.Error == "" && !slices.ContainsFunc(r.Results, func(result *Result) bool { return result.failed() && !(r.check && result.isBehind()) })
+}
+
+// Print writes a table of the results, the failures, and a conclusion.
+func (r *Report) Print(out io.Writer) error {
+	var table, b strings.Builder
+	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "NAME\tKIND\tSTORED\tRESULT\tDETAIL")
+	for _, result := range r.Results {
+		status := string(result.Status)
+		if result.Resumed {
+			status += ", resumed"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", result.label, cmp.Or(result.Kind, "-"), cmp.Or(result.Found, "-"), status, pgsql.Printable(result.Detail))
+	}
+	_ = w.Flush() // Writing to a strings.Builder cannot fail.
+	for line := range strings.Lines(table.String()) {
+		b.WriteString(strings.TrimRight(line, " \n") + "\n")
+	}
+	b.WriteString("\n")
+	for _, line := range append(r.notes(), r.conclusion()) {
+		b.WriteString(line + "\n")
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+// notes returns the lines that do not fit in the table. Results that have failed for the same reason share a line.
+func (r *Report) notes() (lines []string) {
+	var failures []string
+	labels := map[string][]string{}
+	for _, result := range r.Results {
+		if result.failed() && labels[result.Error] == nil {
+			failures = append(failures, result.Error)
+		}
+		labels[result.Error] = append(labels[result.Error], result.label)
+		if result.Status != Advanced {
+			continue
+		}
+		for _, a := range result.Assignments {
+			lines = append(lines, fmt.Sprintf("%s: key %s: number %d is assigned to document %s", result.label, quoteKey(a.Key), a.Number, quoteKey(a.Request)))
+		}
+		if more := result.Assigned - int64(len(result.Assignments)); more > 0 {
+			lines = append(lines, fmt.Sprintf("%s: and %s more, which sequence_requests shows", result.label, count(more, "")))
+		}
+	}
+	for _, warning := range r.Warnings {
+		lines = append(lines, "warning: "+warning)
+	}
+	for _, failure := range failures {
+		lines = append(lines, fmt.Sprintf("error: %s: %s", strings.Join(slices.Compact(labels[failure]), ", "), failure))
+	}
+	if r.Error != "" {
+		lines = append(lines, "error: "+r.Error)
+	}
+	return lines
+}
+
+func (r *Report) conclusion() string {
+	switch {
+	case r.check && r.Found():
+		return `seqd is behind the stored IDs, and can return duplicates. Stop its clients, and see "Stored IDs are ahead" in docs/advance.md.`
+	case r.check && !r.Complete():
+		return "The check is incomplete."
+	case !r.Complete() && !r.changing:
+		return "Nothing was changed. Correct the errors, and run the command again."
+	case !r.Complete():
+		return "The command did not finish. Correct the errors, and run it again, which is safe."
+	case len(r.Suspended) > 0:
+		text := "These sequences are not in the file, and stay suspended: "
+		if r.HoldRemains {
+			text = "The hold continues. " + text
+		} else if r.HoldEnded {
+			text = "The hold has ended. " + text
+		}
+		return text + strings.Join(r.Suspended, ", ") + ". Add them, and run the command again."
+	case r.HoldEnded:
+		return "seqd is past all stored IDs. The hold has ended."
+	case !r.check && !r.resume && slices.ContainsFunc(r.Results, (*Result).isSuspended):
+		return "seqd is past all stored IDs. To resume the suspended sequences, run the command with --resume."
+	}
+	return "seqd is past all stored IDs."
+}
+
+func (r *Result) isSuspended() bool { return r.sequence != nil && r.sequence.suspension.cause != "" }
+
+// WriteJSON writes the report as JSON.
+func (r *Report) WriteJSON(out io.Writer) error {
+	whole := *r
+	if whole.Results == nil {
+		whole.Results = []*Result{}
+	}
+	encoder := json.NewEncoder(out)
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(whole)
+}
+
+// Gauges lists the name and the help text of each metric, in the order of the output.
+var Gauges = [][2]string{
+	{"up", "Whether everything in the file could be checked (1) or not (0)."},
+	{"ahead", "Whether a stored ID is ahead of this sequence or counter, or seqd lacks it (1), or not (0)."},
+}
+
+// Prometheus returns the result of a check in the text format of Prometheus.
+func (r *Report) Prometheus() string {
+	m, number := promtext.Samples{}, map[bool]float64{true: 1}
+	m.Add("up", number[r.Complete()])
+	for _, result := range r.Results {
+		if result.isBehind() || result.Status == OK {
+			m.Add("ahead", number[result.isBehind()], "database", result.Database, "name", result.Name, "kind", result.Kind)
+		}
+	}
+	return m.Text("seqd_advance_", Gauges)
+}
+
+// count formats a number with thousands separators, and with a noun unless that is empty.
+func count(n int64, noun string) string {
+	text := strconv.FormatInt(n, 10)
+	for i := len(text) - 3; i > 0; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	switch {
+	case noun == "":
+		return text
+	case n != 1:
+		noun += "s"
+	}
+	return text + " " + noun
+}

@@ -1,0 +1,115 @@
+package advance
+
+import (
+	"context"
+	"fmt"
+
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
+)
+
+// marginShare limits a margin to this fraction of the values that a sequence has left.
+const marginShare = 100
+
+// resume resumes the file's suspended sequences, lists those that remain in any database, and ends the hold.
+func (r *run) resume(ctx context.Context) error {
+	r.step = "resuming"
+	r.progress("")
+	for _, j := range r.jobs {
+		if ordinary, ok := j.(*ordinaryJob); ok && ordinary.sequence.suspension.cause != "" {
+			if err := ordinary.skipMargin(ctx); err != nil {
+				return fmt.Errorf("cannot add a margin to %s: %s", ordinary.label, explain(err))
+			}
+		}
+	}
+	resumed := map[*definition]bool{} // A sequence can have two jobs.
+	for _, j := range r.jobs {
+		result := j.result()
+		d := result.sequence
+		if d == nil || d.suspension.cause == "" {
+			continue
+		}
+		if !resumed[d] {
+			if err := d.target.change(ctx, "SELECT seqd.resume("+d.regclass()+")"); err != nil {
+				return fmt.Errorf("cannot resume %s: %s", result.label, explain(err))
+			}
+		}
+		resumed[d], result.Resumed = true, true
+	}
+	return r.endHold(ctx)
+}
+
+// skipMargin skips values that may have been allocated but never stored. It does not pass the margin to seqd.resume,
+// which would also give the sequence a key offset. Shuffled sequences are the exception, because they cannot have keys,
+// and do not support seqd.advance.
+func (j *ordinaryJob) skipMargin(ctx context.Context) error {
+	d := j.sequence
+	at, err := d.position(ctx)
+	margin := min(j.run.Margin, d.ValuesLeft(at)/marginShare)
+	if err != nil || margin == 0 || d.Cycle {
+		return err
+	}
+	sql := pgsql.Format("SELECT seqd.advance(%s, (%d)::int8)", d.regclass(), sequence.Skip(d.Params, at, margin).LastValue)
+	if d.values == "shuffled" {
+		sql = pgsql.Format("SELECT seqd.resume(%s, %d)", d.regclass(), margin)
+	}
+	if err := d.target.change(ctx, sql); err != nil {
+		return err
+	}
+	j.Resumed = d.values == "shuffled"
+	return j.describeMove(ctx)
+}
+
+// endHold lists the sequences that are still suspended, and ends the hold unless one of them is held.
+func (r *run) endHold(ctx context.Context) error {
+	home, err := r.target(ctx, r.file.database)
+	if err != nil {
+		return err
+	}
+	held := false
+	err = r.eachDatabase(ctx, home, func(t *target) error {
+		return t.eachSuspended(ctx, func(name objectName, s suspension) {
+			held = held || s.cause == "held"
+			r.report.Suspended = append(r.report.Suspended, r.file.label(name))
+		})
+	})
+	var restored string
+	if err == nil && !held {
+		err = home.conn.QueryRow(ctx, "SELECT current_setting('seqd.restored')").Scan(&restored)
+	}
+	if err != nil || restored != "on" {
+		r.report.HoldRemains = held
+		return err
+	}
+	var ended bool
+	err = home.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return tx.QueryRow(ctx, "SELECT seqd.end_hold()").Scan(&ended) })
+	if err != nil {
+		return fmt.Errorf("the sequences are resumed, but SELECT seqd.end_hold() failed: %s", explain(err))
+	}
+	r.report.HoldEnded = ended
+	return nil
+}
+
+// eachDatabase visits the databases of the server. It warns about those that the role cannot open.
+func (r *run) eachDatabase(ctx context.Context, home *target, visit func(*target) error) error {
+	var names []string
+	var name string
+	err := home.conn.Each(ctx, "SELECT datname FROM pg_database WHERE datallowconn ORDER BY datname <> current_database(), datname",
+		[]any{&name}, func() { names = append(names, name) })
+	for i := 0; i < len(names) && err == nil; i++ {
+		_, inUse := r.targets[names[i]]
+		t, failure := r.target(ctx, names[i])
+		if failure != nil {
+			r.report.warn("cannot list the sequences of database %s: %s", pgsql.Identifier(names[i]), explain(failure))
+			err = ctx.Err()
+		} else {
+			err = visit(t)
+		}
+		if !inUse && t.conn != nil { // A server can have more databases than connections.
+			t.conn.Close()
+			delete(r.targets, names[i])
+		}
+	}
+	return err
+}

@@ -1,0 +1,160 @@
+package advance
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
+)
+
+// rowParams describes a counter in a row as a sequence. Any number is ahead of a row that does not exist.
+var rowParams = sequence.Params{Start: math.MinInt64, Increment: 1, Min: math.MinInt64, Max: math.MaxInt64}
+
+// rowsJob covers the counters in one column of a table in seqd.
+type rowsJob struct {
+	*Result
+	run     *run
+	entry   rowEntry
+	target  *target
+	changes changes
+
+	// input is a FROM item named u, which turns the parameters of arguments into the columns k0, k1 and so on, v, and the
+	// index i. The condition matches compares these keys with those of the table, which is named t.
+	input, matches pgsql.Text
+	keys           []pgsql.Text // the keys of u, cast to the types of the table's columns
+}
+
+func newRowsJob(r *run, e rowEntry) *rowsJob {
+	return &rowsJob{Result: r.newResult(e.objectName, e.column, "row"), run: r, entry: e, changes: changes{spool: &r.spool}}
+}
+
+func (j *rowsJob) validate(ctx context.Context) (err error) {
+	e := j.entry
+	if j.target, err = j.run.target(ctx, e.database); err != nil {
+		return err
+	}
+	types := map[string]pgsql.Text{}
+	var column, schema, name string
+	err = j.target.conn.Each(ctx, `SELECT attname, nspname, typname FROM pg_attribute JOIN pg_type t ON t.oid = atttypid JOIN pg_namespace n ON n.oid = typnamespace
+WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped`, []any{&column, &schema, &name}, func() { types[column] = pgsql.Name(schema, name) },
+		pgsql.Name(e.schema, e.name).String())
+	if err != nil {
+		return err
+	}
+	for _, column := range append(slices.Clone(e.key), e.column) {
+		if len(types) == 0 {
+			return missingError("seqd has no such table. Create it, or correct the file")
+		} else if types[column] == "" {
+			return missingError(fmt.Sprintf("the table has no column %s", pgsql.Identifier(column)))
+		}
+	}
+	var arrays, names []pgsql.Text
+	var want []string
+	j.matches = "true"
+	for i, column := range e.key {
+		arrays, names = append(arrays, pgsql.Format("$%d::text[]", i+1)), append(names, pgsql.Format("k%d", i))
+		j.keys = append(j.keys, pgsql.Format("u.k%d::%s", i, types[column]))
+		j.matches += pgsql.Format(" AND t.%s = %s", pgsql.Identifier(column), j.keys[i])
+		want = append(want, "key "+pgsql.Identifier(column).String())
+	}
+	j.input = pgsql.Format("unnest(%s) WITH ORDINALITY u (%s)",
+		pgsql.Join(append(arrays, pgsql.Format("$%d::int8[]", len(e.key)+1)), ", "), pgsql.Join(append(names, "v", "i"), ", "))
+	return j.run.describe(ctx, e.queries, shape{append(want, "number"), []string{"min"}})
+}
+
+// arguments returns the parameters of j.input.
+func (j *rowsJob) arguments(batch []record) (args []any) {
+	columns := make([][]string, len(j.entry.key))
+	for _, r := range batch {
+		for i, part := range strings.Split(r.Key, "\x00")[:len(columns)] {
+			columns[i] = append(columns[i], part)
+		}
+	}
+	for _, column := range columns {
+		args = append(args, column)
+	}
+	_, _, numbers := columnsOf(batch)
+	return append(args, numbers)
+}
+
+func (j *rowsJob) read(ctx context.Context) error {
+	c := &comparison{Findings: &j.Findings, params: rowParams}
+	if !j.run.Check {
+		c.load = j.changes.add
+	}
+	err := j.run.eachBatch(ctx, keyedQueries{queries: j.entry.queries, params: rowParams, keyColumns: len(j.entry.key)}, func(batch []record) error {
+		last, err := j.lookUp(ctx, batch)
+		isPending := func(r record) bool { value, exists := last[r.Key]; return !exists || value < r.Number }
+		deadline := time.Now().Add(j.run.RowWait)
+		for err == nil && j.run.Check && j.Ahead == 0 && slices.ContainsFunc(batch, isPending) && time.Now().Before(deadline) {
+			time.Sleep(j.run.RowWait / 100)
+			last, err = j.lookUp(ctx, batch)
+		}
+		for i := 0; i < len(batch) && err == nil; i++ {
+			c.startKey(batch[i], last)
+			err = c.addCounter(batch[i])
+		}
+		j.run.progress(": " + count(j.Count, "row"))
+		return err
+	})
+	c.finish("row")
+	return err
+}
+
+// lookUp returns the counter of each key in a batch that has one.
+func (j *rowsJob) lookUp(ctx context.Context, batch []record) (map[string]int64, error) {
+	e, last := j.entry, map[string]int64{}
+	var index, rows int
+	var value *int64
+	var ambiguous error
+	err := j.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
+		tx.UseNamed(e.schema, e.name)
+		return tx.Each(ctx, pgsql.Format("SELECT u.i, count(*), min(t.%s::int8) FROM %s JOIN %s t ON %s GROUP BY u.i",
+			pgsql.Identifier(e.column), j.input, pgsql.Name(e.schema, e.name), j.matches), []any{&index, &rows, &value}, func() {
+			if key := batch[index-1].Key; rows > 1 {
+				ambiguous = fmt.Errorf(`%d rows have the key %s. List all columns that identify a row under "key"`, rows, quoteKey(key))
+			} else if value != nil {
+				last[key] = *value
+			}
+		}, j.arguments(batch)...)
+	})
+	if err == nil {
+		err = ambiguous
+	}
+	return last, err
+}
+
+func (j *rowsJob) advance(ctx context.Context) error {
+	e := j.entry
+	table, counter := pgsql.Name(e.schema, e.name), pgsql.Identifier(e.column)
+	var columns, names []pgsql.Text
+	for i, column := range e.key {
+		columns, names = append(columns, pgsql.Identifier(column)), append(names, pgsql.Format("k%d", i))
+	}
+	// Several records can belong to one row, so combine them.
+	wanted := pgsql.Format("(SELECT %s FROM %s GROUP BY %s) u (%s)", pgsql.Join(append(slices.Clone(j.keys), "max(v)"), ", "), j.input,
+		pgsql.Join(append(slices.Clone(j.keys), "v IS NULL"), ", "), pgsql.Join(append(names, "v"), ", "))
+	update := pgsql.Format("UPDATE %s t SET %s = u.v FROM %s WHERE %s AND (t.%[2]s IS NULL OR t.%[2]s < u.v)", table, counter, wanted, j.matches)
+	insert := pgsql.Format("INSERT INTO %s (%s) SELECT * FROM %s WHERE NOT EXISTS (SELECT FROM %[1]s t WHERE %[4]s)",
+		table, pgsql.Join(append(columns, counter), ", "), wanted, j.matches)
+	err := j.changes.each(func(batch []record) error {
+		return j.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
+			tx.UseNamed(e.schema, e.name)
+			// A row that another session commits between the two statements is then still updated.
+			if err := tx.Exec(ctx, insert, j.arguments(batch)...); err != nil {
+				return err
+			}
+			return tx.Exec(ctx, update, j.arguments(batch)...)
+		})
+	})
+	if err == nil && j.Status == Ahead {
+		j.Status, j.Detail = Advanced, count(j.Ahead, "row")
+	}
+	return err
+}

@@ -1,0 +1,207 @@
+package advance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
+)
+
+// lockTimeout is how long a statement in seqd waits for a lock.
+const lockTimeout = 10 * time.Second
+
+// target is a database in seqd.
+type target struct {
+	conn       *pgclient.Conn
+	err        error // why the database cannot be used
+	name       string
+	keysSchema string // schema of the extension seqd_keys, or ""
+	sequences  []*definition
+	byName     map[objectName]*definition
+}
+
+// definition is a sequence in seqd.
+type definition struct {
+	objectName
+	sequence.Params
+	target *target
+	oid    uint32
+	values string // "time", "shuffled" or ""
+
+	keys, requests int64
+	keyOffset      uint64
+	suspension     suspension
+}
+
+// suspension is a row of seqd.suspended_sequences. It is zero for a sequence that is not suspended.
+type suspension struct{ missing, cause, hint string }
+
+// target connects to a database of seqd and reads its sequences, unless it has done so before.
+func (r *run) target(ctx context.Context, database string) (*target, error) {
+	t := r.targets[database]
+	if t == nil {
+		t = &target{name: database, byName: map[objectName]*definition{}}
+		r.targets[database] = t
+		t.err = t.open(ctx, r.file.seqd)
+	}
+	return t, t.err
+}
+
+func (t *target) open(ctx context.Context, dsn string) (err error) {
+	if t.conn, err = pgclient.ConnectNodeTo(ctx, dsn, t.name); errors.As(err, new(pgclient.NoDatabaseError)) {
+		return missingError("seqd: " + err.Error())
+	} else if err != nil {
+		return fmt.Errorf("seqd: %w", err)
+	}
+	if isSeqd, err := t.conn.IsSeqd(ctx); err != nil {
+		return err
+	} else if !isSeqd {
+		return fmt.Errorf("%s is not a seqd server; check the host and the port", pgclient.Where(t.conn))
+	}
+	err = t.conn.Each(ctx, "SELECT nspname FROM pg_extension e JOIN pg_namespace n ON n.oid = e.extnamespace WHERE extname = 'seqd_keys'",
+		[]any{&t.keysSchema}, func() {})
+	if err != nil {
+		return err
+	}
+	byOID := map[uint32]*definition{}
+	err = t.eachDefinition(ctx, "true", func(d definition) {
+		t.sequences, t.byName[d.objectName], byOID[d.oid] = append(t.sequences, &d), &d, &d
+	})
+	if err != nil {
+		return err
+	}
+	var row definition
+	err = t.conn.Each(ctx, "SELECT sequence::oid, coalesce(keys, 0), coalesce(requests, 0), coalesce(key_offset, 0) FROM seqd.stat_keys()",
+		[]any{&row.oid, &row.keys, &row.requests, &row.keyOffset}, func() {
+			if d := byOID[row.oid]; d != nil {
+				d.keys, d.requests, d.keyOffset = row.keys, row.requests, row.keyOffset
+			}
+		})
+	if err != nil {
+		return err
+	}
+	return t.eachSuspended(ctx, func(name objectName, s suspension) {
+		if d := t.byName[name]; d != nil {
+			d.suspension = s
+		}
+	})
+}
+
+// eachDefinition visits the sequences that meet a condition on pg_sequence, in the order of their names.
+func (t *target) eachDefinition(ctx context.Context, condition pgsql.Text, visit func(definition)) error {
+	d := definition{objectName: objectName{database: t.name}, target: t}
+	return t.conn.Each(ctx, `SELECT c.oid, nspname, relname, seqstart, seqincrement, seqmin, seqmax, seqcycle, `+pginspect.ValuesSQL+`
+FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid JOIN pg_namespace n ON n.oid = relnamespace
+LEFT JOIN pg_seclabel ON objoid = c.oid AND provider = 'seqd' WHERE relpersistence <> 't' AND `+condition+` ORDER BY nspname, relname`,
+		[]any{&d.oid, &d.schema, &d.name, &d.Start, &d.Increment, &d.Min, &d.Max, &d.Cycle, &d.values}, func() { visit(d) })
+}
+
+func (t *target) eachSuspended(ctx context.Context, visit func(objectName, suspension)) error {
+	name, s := objectName{database: t.name}, suspension{}
+	return t.conn.Each(ctx, "SELECT schemaname, sequencename, missing, cause, hint FROM seqd.suspended_sequences() ORDER BY 1, 2",
+		[]any{&name.schema, &name.name, &s.missing, &s.cause, &s.hint}, func() { visit(name, s) })
+}
+
+// change runs statements in a transaction.
+func (t *target) change(ctx context.Context, sql pgsql.Text) error {
+	return t.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return tx.Exec(ctx, sql) })
+}
+
+// find returns the sequence of an entry, if it is what the entry says.
+func (r *run) find(ctx context.Context, e sequenceEntry) (*definition, error) {
+	t, err := r.target(ctx, e.database)
+	if err != nil {
+		return nil, err
+	}
+	d := t.byName[e.objectName]
+	switch {
+	case d == nil:
+		for _, other := range t.sequences {
+			if strings.EqualFold(other.name, e.name) {
+				return nil, missingError(fmt.Sprintf("seqd has no such sequence. If you mean %s, write %s", r.file.label(other.objectName), scalar(r.file.spell(other.objectName))))
+			}
+		}
+		return nil, missingError("seqd has no such sequence. Create it, or correct the file")
+	case d.suspension.missing == "secret":
+		return d, fmt.Errorf("the sequence's secret is missing. %s", pgsql.Printable(d.suspension.hint))
+	case d.Cycle && len(e.ordinary)+len(e.withKey) > 0:
+		return d, errors.New(`the sequence has CYCLE, so stored IDs do not show its position. Write "queries: none", and set the position yourself`)
+	case e.keys == noKeys && (d.keys > 0 || d.suspension.cause == "keys_not_loaded"):
+		return d, errors.New(`the file says "keys: none", but the sequence has keys. Write "keys: counters" or "keys: gapless"`)
+	case e.keys != noKeys && d.values != "":
+		return d, fmt.Errorf(`a sequence with values = %s cannot have keys. Write "keys: none"`, d.values)
+	case e.keys != noKeys && t.keysSchema == "":
+		return d, missingError("the database in seqd has no keys. Run CREATE EXTENSION seqd_keys there, or correct the file")
+	}
+	return d, nil
+}
+
+// refresh reads the definition again, and reports whether it has changed.
+func (d *definition) refresh(ctx context.Context) (changed bool, err error) {
+	err = d.target.eachDefinition(ctx, pgsql.Format("seqrelid = %d::oid", d.oid), func(now definition) {
+		changed = now.Params != d.Params || now.values != d.values
+		d.Params, d.values = now.Params, now.values
+	})
+	return changed, err
+}
+
+// regclass returns an SQL expression for the sequence.
+func (d *definition) regclass() pgsql.Text { return pgsql.Format("%d::oid::regclass", d.oid) }
+
+// position reads the position of the ordinary counter.
+func (d *definition) position(ctx context.Context) (at sequence.State, err error) {
+	query := pgclient.Query{SQL: "SELECT last_value, is_called FROM " + pgsql.Name(d.schema, d.name), Reads: &pgclient.Relation{OID: d.oid, Schema: d.schema, Name: d.name}}
+	err = d.target.conn.Batch(ctx, lockTimeout, []pgclient.Query{query}, func(_ int, row pgclient.Row) error {
+		return row.Scan(&at.LastValue, &at.IsCalled)
+	})
+	return at, err
+}
+
+// after returns the position of a counter that has just returned the value.
+func after(value int64) sequence.State { return sequence.State{LastValue: value, IsCalled: true} }
+
+// isAhead reports whether a counter at the given position has yet to pass the value.
+func isAhead(p sequence.Params, at sequence.State, value int64) bool {
+	return sequence.MovesBackward(at, after(value), p.Increment)
+}
+
+// checkRange returns an error if the value is after the end of a sequence.
+func checkRange(p sequence.Params, value int64) error {
+	limit, name := p.Max, "MAXVALUE"
+	if p.Increment < 0 {
+		limit, name = p.Min, "MINVALUE"
+	}
+	if isAhead(p, after(limit), value) {
+		return aheadError(fmt.Sprintf("the stored ID %d is beyond the sequence's %s (%d). If a change of its range was lost, repeat it. "+
+			"If such IDs have another origin, exclude them with WHERE", value, name, limit))
+	}
+	return nil
+}
+
+// isInterleaved reports whether other generators can use the values between those of a sequence.
+func isInterleaved(p sequence.Params) bool { return p.Increment != 1 && p.Increment != -1 }
+
+// furthest returns the aggregate that finds the value that a sequence reaches last.
+func furthest(p sequence.Params) pgsql.Text {
+	if p.Increment < 0 {
+		return "pg_catalog.min"
+	}
+	return "pg_catalog.max"
+}
+
+// uselessAggregates implements shape.useless for a counter.
+func (r *run) uselessAggregates(d *definition) []string {
+	switch {
+	case d.values == "shuffled", r.Check && isInterleaved(d.Params):
+		return []string{"max", "min"}
+	case d.Increment < 0:
+		return []string{"max"}
+	}
+	return []string{"min"}
+}

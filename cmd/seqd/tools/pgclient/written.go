@@ -1,0 +1,101 @@
+package pgclient
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"seqd/cmd/seqd/tools/pgsql"
+)
+
+// This file runs SQL that the user of a command has written; see pgsql.Written. Such SQL means what it would mean in
+// psql, so it gets the role's own search_path and has no time limit. The guard for superusers cannot know which code
+// it runs, so callers warn a superuser instead.
+
+// beginWritten starts the transaction of a written query.
+const beginWritten = `BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY;
+SET LOCAL row_security = off; SET LOCAL jit = off; SET LOCAL lock_timeout = '1min'; SET LOCAL statement_timeout = 0`
+
+// Column describes a column of a query's result.
+type Column struct {
+	Name string
+	Type string // name in pg_type, or "" unless the type is built in; a domain appears as its base type
+}
+
+// Describe returns the columns of a written query without running it.
+func (c *Conn) Describe(ctx context.Context, sql pgsql.Text) (columns []Column, err error) {
+	defer c.endWritten(ctx)
+	if _, err := c.conn.Exec(ctx, beginWritten); err != nil {
+		return nil, err
+	}
+	statement, err := c.conn.PgConn().Prepare(ctx, "", string(sql), nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, field := range statement.Fields {
+		column := Column{Name: field.Name}
+		if t, ok := c.conn.TypeMap().TypeForOID(field.DataTypeOID); ok {
+			column.Type = t.Name
+		}
+		columns = append(columns, column)
+	}
+	return columns, nil
+}
+
+func (c *Conn) endWritten(ctx context.Context) {
+	if _, err := c.conn.Exec(ctx, "ROLLBACK"); err != nil {
+		c.Close()
+	}
+}
+
+// Stream is the result of a written query, which is read one row at a time.
+type Stream struct {
+	conn     *Conn
+	ctx      context.Context
+	cancel   context.CancelFunc
+	result   *pgconn.ResultReader
+	finished bool
+}
+
+// Stream runs a written query in a READ ONLY transaction. The connection is busy until the caller closes the result.
+func (c *Conn) Stream(ctx context.Context, sql pgsql.Text) (*Stream, error) {
+	if _, err := c.conn.Exec(ctx, beginWritten); err != nil {
+		c.endWritten(ctx)
+		return nil, err
+	}
+	s := &Stream{conn: c}
+	s.ctx, s.cancel = context.WithCancel(ctx)
+	s.result = c.conn.PgConn().ExecParams(s.ctx, string(sql), nil, nil, nil, []int16{pgtype.BinaryFormatCode})
+	return s, nil
+}
+
+// Next returns the values of the next row in binary format, which are valid until the next call. A nil value is NULL.
+// After the last row, Next returns no values.
+func (s *Stream) Next() ([][]byte, error) {
+	if !s.finished && s.result.NextRow() {
+		return s.result.Values(), nil
+	}
+	s.finished = true
+	_, err := s.result.Close()
+	return nil, cmp.Or(s.ctx.Err(), err)
+}
+
+// Close ends the transaction. If rows remain, it closes the connection instead of reading them.
+func (s *Stream) Close() {
+	if s.finished {
+		s.conn.endWritten(s.ctx)
+	}
+	s.cancel()
+	if !s.finished {
+		_, _ = s.result.Close() // The cancellation is the expected error.
+		s.conn.Close()
+	}
+}
+
+// UseNamed permits statements on a relation until tx ends, without checking which code they can run. It is only for a
+// relation in seqd that the user of the command has named.
+func (tx Tx) UseNamed(schema, name string) {
+	*tx.guarded = append(*tx.guarded, pgsql.Name(schema, name).String())
+}
