@@ -51,7 +51,7 @@ func TestHoldInCluster(t *testing.T) {
 		wantOutcome(t, c.DSN(i), "SELECT nextval('cached')", "is held")
 		wantOutcome(t, c.DSN(i), "SHOW seqd.restored", "[[on]]")
 		awaitHealth(t, c.Peer(i), 1, "on hold")
-		awaitAdminPage(t, s, "/readyz", http.StatusOK, "ok")
+		awaitAdminPage(t, s, "/readyz", http.StatusOK, "^ok: .*; on hold")
 		awaitAdminPage(t, s, "/", http.StatusOK, "The cluster is on hold")
 		awaitAdminPage(t, s, "/metrics", http.StatusOK, `seqd_suspensions\{cause="held",missing="position"\} 2`)
 	}

@@ -191,3 +191,11 @@ func TestReadinessLeavesSequencesAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestReadinessNamesTheHold(t *testing.T) {
+	for _, path := range []string{"/readyz", "/readyz?offline"} {
+		if code, body := request(State{Leads: true, Hold: true}, path); code != http.StatusOK || !strings.HasPrefix(body, "ok: leads; on hold") {
+			t.Errorf("%s: got %d %q, want 200 and the hold", path, code, body)
+		}
+	}
+}
