@@ -1,6 +1,8 @@
 package node
 
 import (
+	"path/filepath"
+
 	"seqd/raftfsm/lease"
 	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
@@ -16,6 +18,20 @@ func (n *Node) reportLastRun() {
 	n.backups.last.CompareAndSwap(0, n.store.Dir.ReadLastBackup().Unix())
 	n.warnIfUnrecorded(n.store.Dir.RecordRunning())
 	n.running = true
+}
+
+// logNewCluster logs that the node has created a cluster from nothing. seqd cannot tell a first start from a mistyped
+// path or a volume that is not mounted, but a missing parent directory suggests one of those.
+func (n *Node) logNewCluster() {
+	const remedy = "if you expected existing data, stop this node before clients get duplicate IDs, and check --data-dir and that its volume is mounted"
+	dir := n.config.DataDir
+	if absolute, err := filepath.Abs(dir); err == nil {
+		dir = absolute
+	}
+	n.config.Logger.Info("created a new cluster, because the data directory was empty", "data_dir", dir, "remedy", remedy)
+	if parent := n.store.CreatedParent; parent != "" {
+		n.config.Logger.Warn("created missing parent directories for a new cluster", "parent", parent, "data_dir", dir, "remedy", remedy)
+	}
 }
 
 // warnIfUnrecorded logs the error, if any, from recording that the node has started or stopped.

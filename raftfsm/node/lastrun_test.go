@@ -9,6 +9,34 @@ import (
 	"seqd/raftfsm/usage"
 )
 
+const newCluster = `level=INFO msg="created a new cluster`
+
+func TestNewClusterIsLogged(t *testing.T) {
+	for _, c := range []struct {
+		dir, parent string
+		ephemeral   bool
+	}{{dir: ""}, {dir: "/data"}, {dir: "/data/"}, {dir: "/volume/seqd/data", parent: "/volume"}, {dir: "/volume/data", ephemeral: true}} {
+		var log logBuffer
+		root := t.TempDir()
+		closeNode(t, open(t, Config{DataDir: root + c.dir, Ephemeral: c.ephemeral, Logger: log.logger()}))
+		text := log.String()
+		if strings.Contains(text, newCluster) == c.ephemeral || strings.Contains(text, "WARN") != (c.parent != "") ||
+			c.parent != "" && !strings.Contains(text, "parent="+root+c.parent+" ") {
+			t.Errorf("%+v: the log has:\n%s", c, text)
+		}
+	}
+}
+
+func TestOnlyTheFounderLogsANewCluster(t *testing.T) {
+	var log logBuffer
+	inVirtualTime(t, Config{Logger: log.logger()}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		if strings.Count(log.String(), newCluster) != 1 {
+			t.Errorf("want one new cluster, but the log has:\n%s", log.String())
+		}
+	})
+}
+
 func TestLastRunIsLogged(t *testing.T) {
 	dir := t.TempDir()
 	statistics := usage.New()
@@ -16,12 +44,12 @@ func TestLastRunIsLogged(t *testing.T) {
 		t.Helper()
 		var log logBuffer
 		n := open(t, Config{DataDir: dir, PrelogMax: DefaultPrelogMax, Logger: log.logger(), Usage: statistics})
-		if text := log.String(); !strings.Contains(text, want) || want == "" && text != "" {
+		if text := log.String(); !strings.Contains(text, want) || strings.Contains(text, newCluster) != (want == newCluster) {
 			t.Errorf("the log has %q, want %q", text, want)
 		}
 		return n
 	}
-	n := start("")
+	n := start(newCluster)
 	id := create(t, n, "s", nil)
 	closeNode(t, n)
 

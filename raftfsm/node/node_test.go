@@ -182,8 +182,8 @@ func TestNodeLifecycle(t *testing.T) {
 		t.Fatalf("nextval returned %d after a crash with values reserved up to 134, want 135", got)
 	}
 	closeNode(t, n)
-	if text := log.String(); strings.Count(text, "\n") != 2 || strings.Count(text, `msg="previous shutdown was `) != 2 {
-		t.Errorf("want only two lines about the previous shutdown in the server log, got:\n%s", log.String())
+	if text := log.String(); strings.Count(text, "\n") != 3 || strings.Count(text, `msg="previous shutdown was `) != 2 {
+		t.Errorf("want only one line about the new cluster and two about the previous shutdown in the server log, got:\n%s", log.String())
 	}
 	_, _, err = s.Next(t.Context(), me)
 	if !errors.Is(err, allocator.ErrNotServing) || sqlstate.CodeOf(err) != sqlstate.CannotConnectNow {

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
@@ -116,5 +117,14 @@ func TestNewDataDirectoryIsDurable(t *testing.T) {
 		if !synced[dir] {
 			t.Errorf("%s was not synced", dir)
 		}
+	}
+}
+
+func TestCreateRejectsTheDataOfAnotherNode(t *testing.T) {
+	dir := t.TempDir()
+	s, _ := initialized(t, dir)
+	must.OK(t, s.Close())
+	if err := Create(dir, "other", nil); err == nil || !strings.Contains(err.Error(), "is not empty") {
+		t.Errorf("got %v, want an error that the directory is not empty", err)
 	}
 }

@@ -58,7 +58,7 @@ func (d *Dir) writeSeed(seed Seed) error {
 // Create makes the data directory of a new one-node cluster. It calls seed with the identity of the new node, to get
 // the cluster's state. It fails if the directory already holds data.
 func Create(path, node string, seed func(Identity) Seed) error {
-	d, err := openDataDir(path, node)
+	d, err := openDataDir(path, "") // Existing data is an error, whichever node it belongs to.
 	if err != nil {
 		return err
 	}
@@ -66,6 +66,7 @@ func Create(path, node string, seed func(Identity) Seed) error {
 	if !d.fresh {
 		return fmt.Errorf("data directory %s is not empty: it holds the data of node %q; choose a different directory", path, peer.NameOf(d.identity.Node))
 	}
+	d.identity = NewIdentity(node)
 	if err := errors.Join(d.writeSeed(seed(d.identity)), d.RemoveClaim()); err != nil {
 		return fmt.Errorf("data directory %s: %w", path, err)
 	}
