@@ -1,5 +1,3 @@
-//go:build ignore
-
 // This file caches blocks of IDs from seqd. It needs pool.go. See docs/applications.md.
 package main
 

@@ -1,10 +1,8 @@
-//go:build ignore
-
 // This program numbers invoices without gaps, for each tenant and year. See "Gapless numbers" in docs/keys.md.
 //
-// Run ../sql/invoices.sql, and replace the hosts here and in pool.go. Then run, in a directory with these two files:
+// Run ../sql/invoices.sql, and replace the hosts here and in pool.go. Then run, in a copy of this directory:
 //
-//	go mod init invoices && go get github.com/jackc/pgx/v5/pgxpool && go build invoices.go pool.go
+//	go build
 //	./invoices add acme doc-1 doc-2    # prints "doc-1 INV-2026-000001" and so on
 //	./invoices retry                   # every minute, on any number of machines
 package main

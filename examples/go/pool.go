@@ -1,5 +1,3 @@
-//go:build ignore
-
 // This file gets each ID from seqd through a pgx pool, and survives the failure of a node. See docs/applications.md.
 package main
 
