@@ -1,0 +1,64 @@
+// Package invisible finds the characters that make a name differ from another one that looks the same. Editors,
+// spreadsheets and web pages add such characters to users' files.
+package invisible
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// misreadMark is the byte order mark of UTF-8, as it reads in Latin-1 or Windows-1252.
+const misreadMark = "ï»¿"
+
+var names = map[rune]string{
+	' ': "a space", '\t': "a tab", '\r': "a carriage return", '\n': "a line feed",
+	'\u00a0': "a no-break space", '\u200b': "a zero-width space", '\ufeff': "a byte order mark",
+}
+
+// Describe returns a phrase such as "ends with a space (U+0020)" for the first invisible character of text, or "" if
+// there is none. It ignores ordinary spaces and control characters within the text, because they serve as separators.
+func Describe(text string) string {
+	if strings.HasPrefix(text, misreadMark) {
+		return "begins with a byte order mark that was read in another encoding"
+	}
+	var previous rune
+	for i, c := range text {
+		if Is(c) && !joins(previous, c) {
+			switch {
+			case i == 0:
+				return "begins with " + name(c)
+			case i+utf8.RuneLen(c) == len(text):
+				return "ends with " + name(c)
+			case c > unicode.MaxASCII && c != '\u3000': // U+3000 is the ordinary space of Chinese and Japanese.
+				return "contains " + name(c)
+			}
+		}
+		previous = c
+	}
+	return ""
+}
+
+// Is reports whether c is white space, or has no visible form.
+func Is(c rune) bool {
+	if c <= unicode.MaxASCII {
+		return c <= ' ' || c == unicode.MaxASCII
+	}
+	return unicode.In(c, unicode.White_Space, unicode.Cc, unicode.Cf, unicode.Other_Default_Ignorable_Code_Point) &&
+		!unicode.Is(unicode.Prepended_Concatenation_Mark, c)
+}
+
+// joins reports whether c is a joiner or a tag that changes how the previous character looks, as in Persian or an emoji.
+func joins(previous, c rune) bool {
+	const firstShaped, firstTag, lastTag = '\u0600', '\U000e0020', '\U000e007f'
+	return (unicode.Is(unicode.Join_Control, c) || c >= firstTag && c <= lastTag) &&
+		previous >= firstShaped && !unicode.In(previous, unicode.Latin, unicode.Han)
+}
+
+func name(c rune) string {
+	if name, ok := names[c]; ok {
+		return fmt.Sprintf("%s (%U)", name, c)
+	}
+	return fmt.Sprintf("an invisible character (%U)", c)
+}
