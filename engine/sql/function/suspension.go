@@ -41,6 +41,7 @@ type resumption struct {
 	skip     uint64
 	cause    engine.Cause
 	ordinary bool // The skip applies to the ordinary counter too.
+	skipped  bool // The call has skipped values.
 }
 
 func newResumption(s Session, a []Value) (*resumption, error) {
@@ -83,8 +84,9 @@ func resume(s Session, _ *Call, a []Value) (Value, error) {
 		if _, err := s.Skip("seqd.resume", r.seq.OID, r.checkedSkip, true); err != nil {
 			return Value{}, err
 		}
+		r.skipped = r.skip > 0
 	}
-	resumed, err := r.resumeKeys()
+	resumed, err := r.finish()
 	if err != nil || !held {
 		return pgtypes.NewBool(resumed), err
 	}
@@ -108,7 +110,7 @@ func resumeOnlyKeys(s Session, _ *Call, a []Value) (Value, error) {
 		_, name := schemaAndName(s.Database(), r.seq)
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "sequence \"%s\" is still held", r.seq.Name).WithHint("%s", r.cause.Hint(name)))
 	}
-	resumed, err := r.resumeKeys()
+	resumed, err := r.finish()
 	return pgtypes.NewBool(resumed), err
 }
 
@@ -120,12 +122,24 @@ func (r *resumption) checkKeyed() *sqlstate.Error {
 	return engine.CheckKeyed(r.seq)
 }
 
+// finish calls resumeKeys. It warns if the call has only skipped values, as when a script runs a second time.
+func (r *resumption) finish() (bool, error) {
+	resumed, err := r.resumeKeys()
+	if err == nil && r.skipped && r.cause == "" && !resumed {
+		r.s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" was not suspended, but skips %d values", r.seq.Name, r.skip).
+			WithDetail("A skip applies even if there is nothing to resume, so repeating it leaves another gap.").
+			WithHint("To skip values only once, resume only the sequences in seqd.suspended_sequences."))
+	}
+	return resumed, err
+}
+
 // resumeKeys resumes and skips the keys, if the sequence can have any.
 func (r *resumption) resumeKeys() (bool, error) {
 	if r.cause == "" && r.skip == 0 || r.checkKeyed() != nil {
 		return false, nil
 	}
-	resumed, err := r.s.ResumeKeys(r.seq, r.skip)
+	resumed, skipped, err := r.s.ResumeKeys(r.seq, r.skip)
+	r.skipped = r.skipped || skipped
 	if err == nil && r.skip > 0 {
 		notice := sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" also skip %d values", r.seq.Name, r.skip).
 			WithHint("When all keys that were lost exist again, call seqd.remove_key_offset.")

@@ -5,6 +5,7 @@ import (
 	"seqd/engine/acl"
 	"seqd/engine/sequence"
 	"seqd/engine/sql/pgtypes"
+	"seqd/protocol/invisible"
 	"seqd/protocol/sqlstate"
 )
 
@@ -47,6 +48,25 @@ func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 		}
 		return s.Changes().LoadKey(seq, key, value)
 	})
+}
+
+// InvisibleWarning returns a warning if the key or the request ID of an inserted row has an invisible character, and
+// otherwise nil. A dump needs no warning, because it has the keys exactly as they were stored.
+func (t Table) InvisibleWarning(s Session, row []pgtypes.Value) *sqlstate.Error {
+	what, text := "key", row[KeyColumn].Text()
+	effect := "A call without that character uses another key, which can return values that are in use."
+	found := invisible.Describe(text)
+	if found == "" && t == Requests {
+		what, text = "request ID", row[RequestColumn].Text()
+		effect = "A retry without that character counts as a new request, and gets another value."
+		found = invisible.Describe(text)
+	}
+	if found == "" || s.LoadsPgDump() {
+		return nil
+	}
+	return sqlstate.Warningf(sqlstate.Warning, "%s %q %s", what, text, found).
+		WithDetail("The character is stored as part of the %s. %s Later rows of this statement are not checked.", what, effect).
+		WithHint("Unless the character is intended, remove it from the data, and load the rows again.")
 }
 
 // applySkip keeps a row from moving an absent key backward. After seqd.resume_keys has skipped values, an absent key

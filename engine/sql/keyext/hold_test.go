@@ -2,6 +2,7 @@ package keyext_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -165,4 +166,31 @@ func TestLoadedRequestsHaveDistinctValues(t *testing.T) {
 	other.expect(loadKey+"; "+load+"('public.s', 'k', 'z', 2)", "")
 	other.expectNotice(setval, shared)
 	c.expect(load+"('s', 'k', 'z', 2), ('s', 'k', 'w', 3)", "")
+}
+
+func TestSkipWithoutSuspensionWarns(t *testing.T) {
+	c, dump := startHeld(t, setUp+"; CREATE SEQUENCE mixed "+shuffled)
+	warns := func(sql string, want int) {
+		t.Helper()
+		c.notices.Reset()
+		c.expect(sql, "")
+		if got := c.notices.String(); strings.Count(got, "was not suspended, but skips 10 values") != want {
+			t.Errorf("%s\n got notices: %q\nwant %d warnings", sql, got, want)
+		}
+	}
+	warns("SELECT seqd.resume_keys('s', 10)", 0)
+	warns("SELECT seqd.resume('s', 10), seqd.resume('mixed', 10)", 0)
+	warns("SELECT seqd.resume('s', 10), seqd.resume('mixed', 10)", 2)
+	warns("SELECT seqd.end_hold(), seqd.resume('s'), seqd.resume_keys('s', 0)", 0)
+	warns("SELECT seqd.resume_keys('s', 10) FROM generate_series(1, 3)", 1) // Only the first call skips.
+	for _, call := range []string{"seqd.resume('lost', 10)", "seqd.resume_keys('lost', 10) FROM generate_series(1, 3)"} {
+		c.expect("CREATE SEQUENCE lost", "")
+		dump.expect(dumpHeader, "")
+		dump.expect("SELECT pg_catalog.setval('public.lost', 1, false);", "")
+		c.expect("SELECT count(*) FROM seqd.suspended_sequences", "[[1]]")
+		warns("SELECT "+call, 0)
+		warns("SELECT "+call, 1)
+		c.expect("DROP SEQUENCE lost", "")
+	}
+	warns("DROP EXTENSION seqd_keys CASCADE; SELECT seqd.resume('s', 10)", 1)
 }

@@ -45,6 +45,12 @@ func (c *changer) insertKey() error {
 	if err := c.keyTable.Insert(c.live, c.t.f.row); err != nil {
 		return err
 	}
+	if !c.warnedOfKey {
+		if warning := c.keyTable.InvisibleWarning(c.live, c.t.f.row); warning != nil {
+			c.live.Notice(warning)
+			c.warnedOfKey = true
+		}
+	}
 	if err := c.tick(); err != nil {
 		return err
 	}

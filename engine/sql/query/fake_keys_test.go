@@ -17,9 +17,12 @@ func (*fakeSession) NextKeyed(_ engine.OID, keys, _ []string) ([]int64, error) {
 	return make([]int64, len(keys)), nil
 }
 
-func (*fakeSession) CatchUp() error                                                { return nil }
-func (*fakeSession) Counters(engine.OID) (*counters.Set, error)                    { return nil, nil }
-func (*fakeSession) ResumeKeys(*engine.Sequence, uint64) (bool, error)             { return false, nil }
+func (*fakeSession) CatchUp() error                             { return nil }
+func (*fakeSession) Counters(engine.OID) (*counters.Set, error) { return nil, nil }
+func (*fakeSession) ResumeKeys(*engine.Sequence, uint64) (bool, bool, error) {
+	return false, false, nil
+}
+func (*fakeSession) LoadsPgDump() bool                                             { return false }
 func (*fakeSession) LockKeys(engine.OID, engine.LockModes) error                   { return nil }
 func (*fakeSession) ClearKeyOffset(*engine.Sequence) error                         { return nil }
 func (*fakeSession) KeyLoaded(keyext.Table, *engine.Sequence, string, int64) error { return nil }
