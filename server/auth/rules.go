@@ -19,14 +19,19 @@ func (a *Authenticator) load() *rules {
 	r := &rules{ident: &hba.Mappings{}}
 	if a.cfg.HBAFile != "" {
 		r.hba = hba.ParseRules(a.cfg.HBAFile, os.ReadFile, a.cfg.TLS)
-		for _, w := range r.hba.Warnings {
-			a.log.Warn(w.Message, "file", w.File, "line", w.Line, "hint", w.Hint)
-		}
+		a.warn(r.hba.Warnings)
 	}
 	if a.cfg.IdentFile != "" {
 		r.ident = hba.ParseMappings(a.cfg.IdentFile, os.ReadFile)
+		a.warn(r.ident.Warnings)
 	}
 	return r
+}
+
+func (a *Authenticator) warn(warnings []hba.LineError) {
+	for _, w := range warnings {
+		a.log.Warn(w.Message, "file", w.File, "line", w.Line, "hint", w.Hint)
+	}
 }
 
 func (r *rules) errors() []hba.LineError {

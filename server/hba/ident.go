@@ -26,6 +26,7 @@ type FileMapping struct {
 type Mappings struct {
 	Mappings []Mapping
 	Errors   []LineError // if non-empty, the mappings must not be used
+	Warnings []LineError // warnings about invisible characters
 	Rows     []FileMapping
 }
 
@@ -39,6 +40,7 @@ func ParseMappings(name string, read ReadFile) *Mappings {
 	}
 	z := tokenizer{read: read}
 	for _, l := range z.tokenize(name, string(textfile.Decode(content))) {
+		f.Warnings = append(f.Warnings, l.warnings()...)
 		m, message := parseMapping(l)
 		if message != "" {
 			f.Errors = append(f.Errors, LineError{File: l.file, Line: l.number, Message: message})

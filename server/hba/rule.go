@@ -112,7 +112,7 @@ type FileRule struct {
 type Rules struct {
 	Rules    []Rule
 	Errors   []LineError // if non-empty, the rules must not be used
-	Warnings []LineError // warnings about rules that can never match
+	Warnings []LineError // warnings about rules that can never match, or that have invisible characters
 	Rows     []FileRule
 }
 
@@ -136,6 +136,7 @@ func ParseRules(name string, read ReadFile, tls bool) *Rules {
 }
 
 func (f *Rules) add(l line, tls bool) {
+	f.Warnings = append(f.Warnings, l.warnings()...)
 	p := ruleParser{fields: l.fields, rule: Rule{File: l.file, Line: l.number, Text: l.text}}
 	if l.err != "" {
 		p.fail("%s", l.err)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 
+	"seqd/protocol/invisible"
 	"seqd/server/textfile"
 )
 
@@ -40,6 +41,20 @@ type line struct {
 	text   string
 	fields []field
 	err    string
+}
+
+// warnings returns a warning for the line's first token that has an invisible character. Spaces within quotes are
+// visible.
+func (l line) warnings() []LineError {
+	for _, f := range l.fields {
+		for _, t := range f {
+			if found := invisible.Describe(strings.Trim(t.Text, " ")); found != "" {
+				return []LineError{{File: l.file, Line: l.number, Message: "authentication file contains an invisible character",
+					Hint: fmt.Sprintf("%q %s, so it does not match a name without that character.", t.Text, found)}}
+			}
+		}
+	}
+	return nil
 }
 
 // tokenizer reads a file and the files that it includes.
