@@ -2,10 +2,14 @@ package sqlscript
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"regexp"
 	"strings"
+
+	"seqd/protocol/invisible"
 )
 
 // statement is a piece of a script: SQL text, a backslash command, or both.
@@ -16,6 +20,8 @@ type statement struct {
 	// before the command.
 	command         string
 	copyIn, copyOut bool // The statement is COPY FROM STDIN or COPY TO STDOUT.
+	// warning describes the first unquoted name that has an invisible character.
+	warning error
 }
 
 // scanner splits a script into statements as psql does. It holds one statement in memory at a time.
@@ -153,6 +159,9 @@ func (l *lexer) token(rest string, backslashes bool) (n int, blank bool) {
 		for n < len(rest) && (isLetter(rest[n]) || rest[n] == '$' || '0' <= rest[n] && rest[n] <= '9') {
 			n++
 		}
+		if found := invisible.Describe(rest[:n]); found != "" && l.warning == nil {
+			l.warning = fmt.Errorf("the name %q %s; remove that character, or put the name in double quotes", rest[:n], found)
+		}
 		if l.parentheses == 0 {
 			l.word(strings.ToLower(rest[:n]))
 		}
@@ -203,6 +212,8 @@ type copyData struct {
 	strict bool   // The end of the script is an error.
 	rest   string // Unread part of the current row.
 	err    error  // io.EOF after the last row.
+	// warning describes the first row that differs from the end marker only in invisible characters.
+	warning error
 }
 
 var errTruncated = errors.New(`the script ends in the rows of a COPY, so it may be truncated; if it is complete, add the line \. after the last row`)
@@ -214,11 +225,14 @@ func (d *copyData) Read(p []byte) (n int, err error) {
 			if d.rest, d.err = d.script.readLine(); strings.TrimRight(d.rest, "\r\n") == `\.` {
 				d.rest, d.err = "", io.EOF
 			} else if d.err == io.EOF && d.strict {
-				d.err = errTruncated
+				d.err = cmp.Or(d.warning, errTruncated)
 			} else if rows, after, ok := strings.Cut(d.rest, "\r\\.\r"); strings.HasPrefix(d.rest, "\\.\r") || strings.TrimSpace(after) != "" {
 				d.rest, d.err = "", errLineEnds // The server would ignore everything after the marker.
 			} else if ok {
 				d.rest, d.err = rows+"\r", io.EOF
+			} else if d.warning == nil && strings.TrimFunc(d.rest, invisible.Is) == `\.` {
+				d.warning = fmt.Errorf(`line %d is not the end marker of the COPY, because it %s; put \. alone on that line`,
+					d.script.line, invisible.Describe(strings.TrimRight(d.rest, "\r\n")))
 			}
 		}
 		copied := copy(p[n:], d.rest)

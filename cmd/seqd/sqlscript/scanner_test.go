@@ -74,3 +74,35 @@ func TestHiddenStatementsAreRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestInvisibleCharactersInNames(t *testing.T) {
+	for script, warns := range map[string]bool{
+		"create sequence orders\u200b;": true, "create sequence orders\u00a0;": true, "create table t (\u00a0id int);": true,
+		"\ufeffcreate sequence café;\r\n": false, "create sequence \"a\u00a0b\";": false,
+		"select /*\u00a0*/ 'a\u00a0b', $$\u200b$$ --\u00a0\n;": false,
+	} {
+		if st, err := newScanner(strings.NewReader(script)).next(); err != nil || (st.warning != nil) != warns {
+			t.Errorf("%q: got warning %v and error %v, want a warning: %t", script, st.warning, err, warns)
+		}
+	}
+}
+
+func TestInvisibleCharactersInEndMarker(t *testing.T) {
+	for rows, want := range map[string]string{
+		"1\n\\. \na;\n": "line 2 is not the end marker of the COPY, because it ends with a space",
+		"1\n\\.\u00a0":  "ends with a no-break space",
+		"\t\\.\r\n":     "begins with a tab",
+		"1\n\\\\. \n":   "truncated",
+	} {
+		if _, err := io.ReadAll(&copyData{script: newScanner(strings.NewReader(rows)), strict: true}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", rows, err, want)
+		}
+	}
+	// In CSV, such a line is a valid row, and the rows end at a later marker.
+	for rows, warns := range map[string]bool{"\\. \na;\n\\.\n": true, "1 \r\n\\.\r\n": false} {
+		d := &copyData{script: newScanner(strings.NewReader(rows)), strict: true}
+		if _, err := io.ReadAll(d); err != nil || (d.warning != nil) != warns {
+			t.Errorf("%q: got warning %v and error %v, want a warning: %t", rows, d.warning, err, warns)
+		}
+	}
+}

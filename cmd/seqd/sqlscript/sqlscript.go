@@ -26,6 +26,8 @@ type Session struct {
 	// script continues.
 	StopOnError bool
 	Failed      func(error)
+	// Warn, if set, receives warnings about invisible characters in a script.
+	Warn func(line int, warning error)
 	// RejectTruncated makes it an error if the script ends before the line `\.` that terminates the rows of a COPY.
 	RejectTruncated bool
 
@@ -133,6 +135,7 @@ func (s *Session) RunCommand(ctx context.Context, text string, stdin io.Reader) 
 
 // execute runs a statement. COPY FROM STDIN reads its rows from script.
 func (s *Session) execute(ctx context.Context, st statement, script *scanner) error {
+	s.warn(st.line, st.warning)
 	if st.command != "" {
 		return s.command(ctx, st, script)
 	}
@@ -148,6 +151,7 @@ func (s *Session) execute(ctx context.Context, st statement, script *scanner) er
 				return failed
 			}
 		}
+		s.warn(st.line, rows.warning)
 	case st.copyOut:
 		_, err = s.conn.CopyTo(ctx, s.Output, st.sql)
 		return describe(err)
@@ -158,6 +162,12 @@ func (s *Session) execute(ctx context.Context, st statement, script *scanner) er
 		s.Result(&pgconn.Result{CommandTag: tag})
 	}
 	return describe(err)
+}
+
+func (s *Session) warn(line int, warning error) {
+	if warning != nil && s.Warn != nil {
+		s.Warn(line, warning)
+	}
 }
 
 // query runs SQL text and passes each result to use, which may be nil.

@@ -128,7 +128,10 @@ func (i *initializer) session(logger *slog.Logger, parameters map[string]string)
 		}
 		return conn, err
 	}
-	return &sqlscript.Session{Dial: dial, Output: io.Discard, StopOnError: true, RejectTruncated: true, Failed: func(err error) {
+	warn := func(line int, warning error) {
+		logger.Warn("initialization script contains an invisible character", "line", line, "hint", warning)
+	}
+	return &sqlscript.Session{Dial: dial, Warn: warn, Output: io.Discard, StopOnError: true, RejectTruncated: true, Failed: func(err error) {
 		logger.Warn("initialization script continues after an error, because it turned ON_ERROR_STOP off", "error", err)
 	}}
 }
