@@ -113,7 +113,7 @@ func checkHealth(c *config.Health, out, errOut io.Writer) int {
 // printSkipped prints the result of "seqd cluster skip": how far the sequences were advanced, and which sequences
 // are now exhausted.
 func printSkipped(out io.Writer, r peer.SkipReply) error {
-	_, err := fmt.Fprintf(out, "%d sequences advanced by %d values\n", r.Sequences, r.Steps)
+	_, err := fmt.Fprintf(out, "%d sequences advanced by %d values, in addition to any values that were reserved but not used\n", r.Sequences, r.Steps)
 	if r.Offline > 0 && err == nil {
 		_, err = fmt.Fprintf(out, "%d of them have the label option offline=, and were advanced further to skip the values that nodes may have cached\n", r.Offline)
 	}

@@ -125,7 +125,7 @@ func (r *Report) printSummary(b *strings.Builder) {
 	switch {
 	case r.timed > 0 && r.timed == r.Sequences:
 	case r.plan.Steps != nil:
-		fmt.Fprintf(b, "%s %d sequences by %d values (--skip)\n", verb, r.Sequences, *r.plan.Steps)
+		fmt.Fprintf(b, "%s %d sequences by %d values (--skip), in addition to any values that were reserved but not used\n", verb, r.Sequences, *r.plan.Steps)
 	case r.Least == r.Most:
 		fmt.Fprintf(b, "%s %d sequences by %d values\n", verb, r.Sequences-r.timed, r.Most)
 	default:

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"seqd/protocol/invisible"
 )
 
 // yamlMistakes lists common mistakes in a line of YAML, with the advice for each. The first match applies.
@@ -35,6 +37,9 @@ func explainSyntax(text []byte, err error) error {
 		var prefix map[string]any
 		if yaml.Unmarshal([]byte(strings.Join(lines[:i], "")), &prefix) != nil {
 			continue
+		}
+		if found := invisible.Describe(strings.Trim(lines[i], " \t\r\n")); found != "" {
+			return fmt.Errorf("line %d: the line %s; remove that character, or replace it with an ordinary space", i+1, found)
 		}
 		for _, mistake := range yamlMistakes {
 			if mistake.line.MatchString(strings.TrimRight(lines[i], "\r\n")) {

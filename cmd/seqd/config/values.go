@@ -177,7 +177,7 @@ func decodePercent(ctx *kong.DecodeContext, target reflect.Value) error {
 	}
 	n, err := strconv.ParseUint(decimal(strings.TrimSpace(strings.TrimSuffix(unquote(written), "%"))), 10, 8)
 	if err != nil || n > 100 {
-		return fmt.Errorf("expected a percentage from 0 to 100, not %q", written)
+		return fmt.Errorf("expected a percentage as a whole number from 0 to 100, not %q", written)
 	}
 	target.SetUint(n)
 	return nil

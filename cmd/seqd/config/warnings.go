@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"seqd/protocol/invisible"
 )
 
 // Warning describes a setting that is valid, but probably does not do what the user intended. Such a setting is not
@@ -46,7 +48,7 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 	if serving {
 		settable = append(slices.Clone(settable), "password") // PasswordVariable has no flag.
 	}
-	list := sharedSettingWarnings(ctx, f)
+	list := append(sharedSettingWarnings(ctx, f), invisibleValues(ctx)...)
 	for _, variable := range seqdVariables() {
 		name := flagName(strings.TrimPrefix(variable, "SEQD_"))
 		meant := variableOf(nearest(name, settable))
@@ -72,7 +74,32 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 	if cli.Serve.Password != "" && cli.Serve.AllowUnauthenticated {
 		list = append(list, Warning{"setting has no effect, because a password is set", "allow-unauthenticated", "remove either this setting or the password"})
 	}
+	if password := cli.Serve.Password; strings.TrimSpace(password) != password { // SCRAM ignores most other invisible characters.
+		list = append(list, Warning{invisibleValue, "password", "the password begins or ends with white space, which clients must send too"})
+	}
 	return slices.Concat(list, cli.Serve.implausibleValues(), exposedPassword(ctx, cli, f))
+}
+
+const invisibleValue = "value contains an invisible character"
+
+// invisibleValues returns a warning for each setting whose text has an invisible character.
+func invisibleValues(ctx *kong.Context) (list []Warning) {
+	for _, flag := range ctx.Flags() {
+		var texts []string
+		switch value := flag.Target.Interface().(type) {
+		case string:
+			texts = []string{value}
+		case []string:
+			texts = value
+		}
+		for _, text := range texts {
+			if found := invisible.Describe(text); found != "" {
+				list = append(list, Warning{invisibleValue, flag.Name, "the value " + found + "; remove that character unless it is intended"})
+				break
+			}
+		}
+	}
+	return list
 }
 
 // flagSet holds the names and the environment variables of some flags.
