@@ -14,11 +14,12 @@ import (
 const procedure = `
 This data is not yet safe for clients. "Restore procedure" in docs/backup-and-recovery.md has the commands for these steps:
   1. Stop the old cluster and its clients. Make sure that lost nodes cannot come back.
-  2. Create and start the new cluster. %s
-  3. Repeat the lost changes. The data lacks all later DDL and setval calls, and these can move a sequence back.
-  4. Advance past the IDs in use. Cover every database that stores them, and the counters per key and in rows.
-  5. Resume the sequences. %s
-     Run seqd feed once if you use it, with all of its databases. Then start the clients, and take a new backup.
+  2. Start the new cluster, and repeat the lost changes. %s
+     The data lacks all later DDL and setval calls. Repeat them now, because they can move a sequence back.
+  3. Advance and resume the sequences. Users of worker IDs or seqd feed have extra steps. Otherwise, run:
+       seqd advance ids.yaml --resume
+     The file says where your IDs are stored; "seqd advance --draft DSN" prints a first draft.
+     %s
 `
 
 // rehearsal follows the procedure if the backup was read from an archive, which is how an operator checks it.
@@ -37,11 +38,11 @@ func procedureFor(f recovery.Founded) string {
 		return "\n" + start + ` Then continue with step 4 under "Replicas differ" in docs/runbook.md, which says what to check.` + "\n"
 	}
 	if f.Held {
-		return fmt.Sprintf(procedure, start, "Call seqd.resume for each one, and then run: SELECT seqd.end_hold();")
+		return fmt.Sprintf(procedure, start, "When the hold has ended, start the clients, and take a new backup.")
 	}
 	private := fmt.Sprintf(`Without --hold, nextval serves from the estimates at once, so start only this node, on a private port:
        %s --data-dir %s --listen 127.0.0.1:6433 --cluster-listen off`, program, shellWord(f.DataDir))
-	return fmt.Sprintf(procedure, private, "Call seqd.resume for each row of seqd.suspended_sequences, and stop the node.\n     "+start)
+	return fmt.Sprintf(procedure, private, "Use the private port in it, and then stop the node. "+start+"\n     Then start the clients, and take a new backup.")
 }
 
 // printFounded reports what a restore or a recovery did, and what the operator must do next.

@@ -123,7 +123,7 @@ func checkImported(ctx context.Context, shop *pgxpool.Pool, key string) error {
 		return err
 	}
 	if !ok {
-		return fmt.Errorf("key %s has numbers that were not imported. After a restore, run gapless.sql of docs/keys.md. "+
+		return fmt.Errorf("key %s has numbers that were not imported. After a restore, run seqd advance (docs/advance.md). "+
 			"Otherwise, in seqd, as the sequence's owner, run: INSERT INTO sequence_keys VALUES ('invoices', '%s', %d)", key, strings.ReplaceAll(key, "'", "''"), highest)
 	}
 	checkedKeys.Store(key, true)

@@ -80,8 +80,8 @@ def check_imported(shop, key):
         OR coalesce(max(last_value), 0) >= %s FROM sequence_keys WHERE sequence = 'invoices'::regclass AND key = %s""",
                        highest, key)
     if not ok:
-        raise psycopg.DataError(f"key {key} has numbers that were not imported. After a restore, run gapless.sql of "
-                                "docs/keys.md. Otherwise, in seqd, as the sequence's owner, "
+        raise psycopg.DataError(f"key {key} has numbers that were not imported. After a restore, run seqd advance "
+                                "(docs/advance.md). Otherwise, in seqd, as the sequence's owner, "
                                 f"run: INSERT INTO sequence_keys VALUES ('invoices', {quote(key)}, {highest})")
     checked_keys.add(key)
 

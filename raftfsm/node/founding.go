@@ -167,7 +167,7 @@ func (f *founding) try(ctx context.Context) (ok bool, err error) {
 		if s.Doubt != "" {
 			n.config.Logger.Warn("the restored cluster is on hold, because the archive may lack the latest changes", "reason", s.Doubt,
 				"effect", "nextval fails for each sequence until you resume it",
-				"remedy", `make sure that the old cluster has stopped, and continue with step 3 of "Restore procedure" in docs/backup-and-recovery.md`)
+				"remedy", `make sure that the old cluster has stopped, repeat any lost DDL, and take step 3 of "Restore procedure" in docs/backup-and-recovery.md`)
 		}
 	} else {
 		n.config.Logger.Info("attached to the archive", args...)

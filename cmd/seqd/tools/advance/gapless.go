@@ -100,7 +100,7 @@ func (c *comparison) fillGaps(stored int64) error {
 			return c.errorf("more than %d numbers are not stored. Look for another table or database", maxWaiting)
 		case len(s.waiting) == 0:
 			return c.errorf(`documents are missing: none has the number %d, and none is waiting for it. Look for another table or database. `+
-				`If the documents were deleted, insert the key's last number (see "Gapless numbers" in docs/advance.md)`, gap)
+				`If the documents were deleted, see "Gapless numbers" in docs/advance.md`, gap)
 		}
 		assigned := record{Key: c.key, Request: s.waiting[0], Number: gap, Numbered: true}
 		if s.waiting, c.Assigned = s.waiting[1:], c.Assigned+1; len(c.Assignments) < maxAssignments {
