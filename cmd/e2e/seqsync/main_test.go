@@ -1,4 +1,4 @@
-// Package seqsync tests seqd sync between real PostgreSQL and seqd servers.
+// Package seqsync tests seqd sync, seqd advance and the restore procedure on real PostgreSQL and seqd servers.
 package seqsync
 
 import (

@@ -16,9 +16,11 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
+// The restore procedure of release 0.6.0, which consists of psql scripts.
 const (
-	restorePage, restoreSection = "docs/backup-and-recovery.md", "Restore procedure"
-	gaplessPage, gaplessSection = "docs/keys.md", "Gapless numbers after a restore"
+	scriptsPage    = "cmd/e2e/seqsync/testdata/procedure-0.6.0.txt"
+	scriptsSection = "Restore procedure"
+	gaplessSection = "Gapless numbers after a restore"
 )
 
 const companySequences = `
@@ -35,7 +37,7 @@ CREATE TABLE documents (id text PRIMARY KEY, number_key text NOT NULL, number bi
 // oddKey needs quoting in SQL, in an array, in psql and in COPY.
 const oddKey = `E'it''s "ü", \\.\n\t:ids $$'`
 
-// company has two PostgreSQL databases that share the sequences of one seqd server, as in the manual.
+// company has two PostgreSQL databases that share the sequences of one seqd server.
 type company struct {
 	t           *testing.T
 	dir, node   string
@@ -48,8 +50,8 @@ func newCompany(t *testing.T) *company {
 	c := &company{t: t, dir: t.TempDir(), node: ports.AddrForTest(t), eu: inPostgres(t, companyTables), us: inPostgres(t, companyTables)}
 	c.start("old")
 	c.ids.exec(companySequences)
-	c.save("advance.sql", manual.Code(t, restorePage, restoreSection)[0])
-	c.save("gapless.sql", manual.Code(t, gaplessPage, gaplessSection)[0])
+	c.save("advance.sql", manual.Code(t, scriptsPage, scriptsSection)[0])
+	c.save("gapless.sql", manual.Code(t, scriptsPage, gaplessSection)[0])
 	return c
 }
 
@@ -136,9 +138,9 @@ func (c *company) rebootAndWantHeld() {
 	}
 }
 
-// TestRestoreProcedure runs the commands and scripts of the manual, with only the paths and addresses replaced. After the
-// data was saved, the old server created a sequence, and returned more IDs than seqd estimates.
-func TestRestoreProcedure(t *testing.T) {
+// TestRestoreScripts runs the commands and scripts of 0.6.0, with other paths and addresses, and without the estimate.
+// After the data was saved, the old server created a sequence, and returned IDs of every kind.
+func TestRestoreScripts(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{"seqd restore", "seqd cluster recover"} {
 		t.Run(command, func(t *testing.T) {
@@ -178,19 +180,19 @@ func TestRestoreProcedure(t *testing.T) {
 // follow runs the procedure with the given command in step 2.
 func (c *company) follow(command string) {
 	t := c.t
-	paths := strings.NewReplacer("/backups/seqd", "backup", "/srv/seqd", "data")
+	paths := strings.NewReplacer("--hold", "--hold --skip 1", "/backups/seqd", "backup", "/srv/seqd", "data")
 	var export string
-	for _, block := range commandsOf(t, restorePage, restoreSection) {
+	for _, block := range commandsOf(t, scriptsPage, scriptsSection) {
 		switch {
 		case strings.HasPrefix(block, command):
-			wantSameSteps(t, manual.Section(t, restorePage, restoreSection), c.run(paths.Replace(block)))
+			c.run(paths.Replace(block))
 			c.start("data")
 		case strings.Contains(block, "--hold"):
 		case strings.HasPrefix(block, "export"):
 			export, _, _ = strings.Cut(block, "\n")
 		case strings.Contains(block, "advance.sql"):
 			for range 2 {
-				c.run(export, block, commandsOf(t, gaplessPage, gaplessSection)[0], commandsOf(t, "docs/worker-ids.md", "After a restore")[0])
+				c.run(export, block, commandsOf(t, scriptsPage, gaplessSection)[0], commandsOf(t, scriptsPage, "After a restore")[0])
 				c.rebootAndWantHeld()
 			}
 		case strings.HasPrefix(block, "seqd sync"):
@@ -200,18 +202,6 @@ func (c *company) follow(command string) {
 		default:
 			c.run(export, block)
 		}
-	}
-}
-
-// wantSameSteps checks that a restore or a recovery prints the five steps of the page.
-func wantSameSteps(t *testing.T, page, out string) {
-	t.Helper()
-	step := regexp.MustCompile(`(?m)^ *\d\. [^.]*\.`)
-	titles := func(text string) []string {
-		return step.FindAllString(strings.NewReplacer("**", "", "\n  ", "\n").Replace(text), -1)
-	}
-	if got, want := titles(out), titles(page); !slices.Equal(got, want) || len(got) != 5 {
-		t.Errorf("the command prints the steps %q, but the page has %q", got, want)
 	}
 }
 
@@ -225,7 +215,7 @@ func TestGaplessRepairWithoutADatabase(t *testing.T) {
 		c.addDocuments("'k'", states)
 		must.OK(t, c.server.Kill9())
 		c.start("data")
-		repair := commandsOf(t, gaplessPage, gaplessSection)[0]
+		repair := commandsOf(t, scriptsPage, gaplessSection)[0]
 		wantLine(t, c.run(fmt.Sprintf("if (US=$EU; %s); then exit 1; fi", repair)), "duplicate key")
 		wantLine(t, c.run(fmt.Sprintf("if (US='%s'; %s) && (EU='%[1]s'; %[2]s); then exit 1; fi", empty.dsn(), repair)), want)
 

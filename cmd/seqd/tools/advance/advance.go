@@ -84,6 +84,7 @@ func Run(ctx context.Context, f *File, o Options) *Report {
 			if err := r.resume(ctx); err != nil {
 				r.report.Error = explain(err)
 			}
+			r.collectWarnings()
 		}
 	}
 	if ctx.Err() != nil {

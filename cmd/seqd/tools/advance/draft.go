@@ -56,6 +56,12 @@ func Draft(ctx context.Context, dsn string) (text string, warnings []string, err
 	err = r.eachDatabase(ctx, home, func(t *target) error {
 		for _, d := range t.sequences {
 			b.WriteString(draftEntry(f, d))
+			if d.keys == 0 {
+				continue
+			}
+			if at, err := d.position(ctx); err != nil || at.IsCalled {
+				b.WriteString("    queries-without-key: # Write none if the application always passes a key.\n      # shop: SELECT id FROM ...\n")
+			}
 		}
 		return nil
 	})

@@ -41,6 +41,7 @@ type sequenceEntry struct {
 	objectName
 	keys              string
 	ordinary, withKey []query // the queries for nextval without and with a key
+	coversOrdinary    bool    // whether the entry says where the IDs of nextval without a key are, even if that is nowhere
 }
 
 // rowEntry is an entry of the section "rows", which describes counters in the rows of a table.
@@ -140,6 +141,7 @@ func (f *File) addSequence(key, value *yaml.Node) error {
 	}
 	queries, err := f.parseQueries(key, field["queries"])
 	without := field["queries-without-key"]
+	s.coversOrdinary = s.keys == noKeys || without != nil
 	switch {
 	case err != nil:
 	case s.keys == noKeys && without != nil:
@@ -214,8 +216,22 @@ func (f *File) spell(name objectName) string {
 // label returns a name for use in messages.
 func (f *File) label(name objectName) string { return pgsql.Printable(f.spell(name)) }
 
-// operatorAsComment matches a YAML comment that is probably the rest of a query, after the operator #, #> or #-.
-var operatorAsComment = regexp.MustCompile(`^#[>-]`)
+var (
+	// operatorAsComment matches a YAML comment that is probably the rest of a query, after the operator #> or #-.
+	operatorAsComment = regexp.MustCompile(`^#[>-]`)
+	// sqlComment matches a query with a comment that runs to the end of its line.
+	sqlComment = regexp.MustCompile(`^([^'"]|'[^']*'|"[^"]*")*?--`)
+)
+
+// checkQuery rejects a node unless it holds the whole query. Except in the literal style, YAML joins lines, and an SQL
+// comment would then hide the following ones.
+func checkQuery(sql *yaml.Node) error {
+	if sql.Kind != yaml.ScalarNode || isNull(sql) || operatorAsComment.MatchString(sql.LineComment) ||
+		sql.Style != yaml.LiteralStyle && sqlComment.MatchString(sql.Value) {
+		return errorAt(sql, `expected a query. If it contains ": ", " #" or a comment, write "|" after the colon and the query on the next line`)
+	}
+	return nil
+}
 
 // parseQueries parses the queries of an entry. The node is nil if the entry has no such field.
 func (f *File) parseQueries(entry, node *yaml.Node) (queries []query, err error) {
@@ -231,8 +247,8 @@ func (f *File) parseQueries(entry, node *yaml.Node) (queries []query, err error)
 				return errorAt(key, "expected a query after the colon")
 			}
 			for _, sql := range elements(value) {
-				if sql.Kind != yaml.ScalarNode || isNull(sql) || operatorAsComment.MatchString(sql.LineComment) {
-					return errorAt(sql, `expected a query. If it contains ": " or " #", write "|" after the colon and the query on the next line`)
+				if err := checkQuery(sql); err != nil {
+					return err
 				}
 				queries = append(queries, query{database, pgsql.Written(sql.Value), sql.Line})
 			}
@@ -256,16 +272,14 @@ func connectionString(node *yaml.Node) (dsn, database string, err error) {
 	return node.Value, database, nil
 }
 
-// fields returns the values of a mapping that are not null. Each key must be among the known ones.
+// fields returns the values of a mapping. Each key must be among the known ones.
 func fields(node *yaml.Node, known ...string) (map[string]*yaml.Node, error) {
 	values := map[string]*yaml.Node{}
 	return values, eachPair(node, func(key, value *yaml.Node) error {
 		if !slices.Contains(known, key.Value) {
 			return errorAt(key, "unknown field %q; expected one of: %s", connstring.Hide(key.Value), strings.Join(known, ", "))
 		}
-		if !isNull(value) {
-			values[key.Value] = value
-		}
+		values[key.Value] = value
 		return nil
 	})
 }

@@ -22,8 +22,7 @@ const maxAssignments = 100
 type series struct {
 	previous  record
 	waiting   []string         // documents that have no number, in their database or in seqd
-	unstored  map[string]bool  // documents that have no number in their database
-	allocated map[int64]string // those among them that have one in seqd, by that number
+	allocated map[int64]string // documents that have a number only in seqd, by that number
 	overflow  bool             // whether maxWaiting was exceeded
 	// earliest is the first number whose request seqd remembers, if remembers is set. Earlier requests have expired or
 	// were never made, and loading them would only waste memory.
@@ -37,10 +36,10 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 	previous := s.previous
 	s.previous = r
 	switch {
-	case r.Request == "":
-		return c.errorf("a document has a NULL or empty request ID")
-	case previous.Request == r.Request || r.Numbered && s.unstored[r.Request]:
-		return c.errorf("document %s occurs twice. Check that no table is listed twice", quoteKey(r.Request))
+	case r.Numbered && !c.exists && c.offset > 0:
+		return c.errorf("the sequence has a key offset, which would leave a gap. Stop its clients, call seqd.remove_key_offset, and run this command again")
+	case r.Numbered && !c.exists && isAhead(p, after(r.Number), p.Start) && !p.InBounds(r.Number):
+		return c.errorf("the stored number %d is before the sequence's range. Exclude such documents with WHERE", r.Number)
 	case r.Numbered && previous.Numbered && previous.Number == r.Number:
 		return c.errorf("documents %s and %s both have the number %d", quoteKey(previous.Request), quoteKey(r.Request), r.Number)
 	case r.Numbered && known && allocated != r.Number:
@@ -61,22 +60,22 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 			return err
 		}
 		return c.change(r, r.Number)
-	case c.needsCreating(r.Number), s.remembers && isAhead(p, after(s.earliest), r.Number):
+	case !c.exists, s.remembers && isAhead(p, after(s.earliest), r.Number): // A new key continues even a numbering before START.
 		return c.change(r, r.Number)
 	}
 	return nil
 }
 
 func (s *series) addWaiting(request string, allocated int64, known bool) {
-	if s.unstored == nil {
-		s.unstored, s.allocated = map[string]bool{}, map[int64]string{}
+	if s.allocated == nil {
+		s.allocated = map[int64]string{}
 	}
 	switch {
 	case known && len(s.allocated) < maxWaiting:
-		s.allocated[allocated], s.unstored[request] = request, true
+		s.allocated[allocated] = request
 	case known: // seqd itself rejects a second request for the number.
 	case len(s.waiting) < maxWaiting:
-		s.waiting, s.unstored[request] = append(s.waiting, request), true
+		s.waiting = append(s.waiting, request)
 	default:
 		s.overflow = true
 	}

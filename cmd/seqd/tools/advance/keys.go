@@ -1,6 +1,7 @@
 package advance
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -27,10 +28,15 @@ func (j *keysJob) validate(ctx context.Context) (err error) {
 	if j.sequence, err = j.run.find(ctx, j.entry); err != nil {
 		return err
 	}
-	if _, err := j.sequence.position(ctx); err != nil { // Without the SELECT privilege, the keys would seem to be missing.
+	at, err := j.sequence.position(ctx)
+	if err != nil { // Without the SELECT privilege, the keys would seem to be missing.
 		return err
 	}
-	want := shape{[]string{"key", "number"}, j.run.uselessAggregates(j.sequence)}
+	// A restore moves every ordinary counter, so a suspended sequence does not show whether that counter was in use.
+	if at.IsCalled && !j.entry.coversOrdinary && j.sequence.suspension.cause == "" {
+		j.run.report.warn(`%s was also used without a key, or moved by a restore. Add "queries-without-key" for such IDs, or write "queries-without-key: none"`, j.label)
+	}
+	want := shape{[]string{"key", "number"}, uselessAggregates(j.sequence)}
 	if j.entry.keys == gaplessKeys {
 		want = shape{[]string{"key", "request ID", "number"}, []string{"max", "min"}}
 	}
@@ -44,6 +50,11 @@ func (j *keysJob) read(ctx context.Context) error {
 	c := &comparison{Findings: &j.Findings, params: d.Params, offset: d.keyOffset}
 	if !j.run.Check {
 		c.load = j.changes.add
+	}
+	if k.documents {
+		if err := j.checkRequestIDs(ctx, k); err != nil {
+			return err
+		}
 	}
 	var records int64
 	err := j.run.eachBatch(ctx, k, func(batch []record) error {
@@ -63,7 +74,27 @@ func (j *keysJob) read(ctx context.Context) error {
 	if c.finish("key"); k.documents {
 		j.Found += ", " + count(records, "document")
 	}
-	return err
+	return cmp.Or(err, j.changes.flush())
+}
+
+// checkRequestIDs returns an error unless the documents of each key have different request IDs.
+func (j *keysJob) checkRequestIDs(ctx context.Context, k keyedQueries) error {
+	var previous record
+	k.byRequest = true
+	return j.run.eachBatch(ctx, k, func(batch []record) error {
+		for _, r := range batch {
+			switch {
+			case r.Request == "":
+				return fmt.Errorf("key %s: a document has a NULL or empty request ID", quoteKey(r.Key))
+			case r.Key == previous.Key && r.Request == previous.Request:
+				return fmt.Errorf("key %s: document %s occurs twice. Check that no table is listed twice, and that request IDs differ between tables",
+					quoteKey(r.Key), quoteKey(r.Request))
+			}
+			previous = r
+		}
+		j.run.progress(": request IDs")
+		return nil
+	})
 }
 
 // lookUp returns seqd's last value for each key of a batch. If withRequests is set, it also returns seqd's number for each

@@ -33,6 +33,7 @@ type keyedQueries struct {
 	keyColumns int
 	requests   bool // whether the queries have a column for the request ID
 	documents  bool // whether to return every row, instead of each key's furthest number
+	byRequest  bool // whether to sort the documents of a key by request ID, instead of by number
 }
 
 // sql returns one query that combines those for a database. Its order is that of compare.
@@ -61,8 +62,12 @@ func (k keyedQueries) sql(queries []query) pgsql.Text {
 	if k.params.Increment < 0 {
 		order = "DESC"
 	}
-	if k.documents {
-		return pgsql.Format("SELECT k, r, v FROM %s ORDER BY 1, 3 %s NULLS FIRST, 2", all, order)
+	// A document without a key cannot have been given a number.
+	documents := pgsql.Format("SELECT k, r, v FROM %s WHERE k IS NOT NULL OR v IS NOT NULL ORDER BY 1, ", all)
+	if k.byRequest {
+		return documents + "2"
+	} else if k.documents {
+		return documents + "3 " + order + " NULLS FIRST, 2"
 	}
 	group := pgsql.Text("k")
 	if isInterleaved(k.params) { // Keep the furthest number of each generator.
@@ -75,6 +80,8 @@ func (k keyedQueries) sql(queries []query) pgsql.Text {
 func (k keyedQueries) compare(a, b record) int {
 	numbers := cmp.Compare(a.Number, b.Number)
 	switch {
+	case k.byRequest:
+		numbers = 0
 	case a.Numbered && !b.Numbered:
 		numbers = 1
 	case !a.Numbered && b.Numbered:
@@ -100,8 +107,6 @@ func (c *cursor) next() error {
 		return c.query.wrap(err)
 	case c.done:
 		return nil
-	case values[0] == nil && values[2] == nil: // A document without a key cannot have been given a number.
-		return c.next()
 	case values[0] == nil:
 		return c.query.wrap(errors.New("a row has a number, but its key is NULL. Exclude such rows with WHERE"))
 	}

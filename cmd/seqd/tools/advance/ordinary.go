@@ -35,7 +35,7 @@ func (j *ordinaryJob) validate(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return j.run.describe(ctx, j.entry.ordinary, shape{[]string{"ID"}, j.run.uselessAggregates(j.sequence)})
+	return j.run.describe(ctx, j.entry.ordinary, shape{[]string{"ID"}, uselessAggregates(j.sequence)})
 }
 
 func (j *ordinaryJob) read(ctx context.Context) (err error) {

@@ -3,6 +3,7 @@ package advance
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
@@ -84,7 +85,10 @@ func (r *run) endHold(ctx context.Context) error {
 	}
 	var ended bool
 	err = home.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return tx.QueryRow(ctx, "SELECT seqd.end_hold()").Scan(&ended) })
-	if err != nil {
+	wasHeld := func(result *Result) bool { return result.sequence != nil && result.sequence.suspension.cause == "held" }
+	if pgclient.HasCode(err, "42501") && !slices.ContainsFunc(r.report.Results, wasHeld) { // insufficient_privilege
+		r.report.warn("if the cluster is on hold, a superuser must run SELECT seqd.end_hold()")
+	} else if err != nil {
 		return fmt.Errorf("the sequences are resumed, but SELECT seqd.end_hold() failed: %s", explain(err))
 	}
 	r.report.HoldEnded = ended

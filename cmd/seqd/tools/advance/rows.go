@@ -1,6 +1,7 @@
 package advance
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -104,7 +105,7 @@ func (j *rowsJob) read(ctx context.Context) error {
 		return err
 	})
 	c.finish("row")
-	return err
+	return cmp.Or(err, j.changes.flush())
 }
 
 // lookUp returns the counter of each key in a batch that has one.

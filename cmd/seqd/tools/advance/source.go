@@ -61,8 +61,8 @@ type shape struct {
 var (
 	textTypes   = []string{"text", "varchar", "name"}
 	numberTypes = []string{"int2", "int4", "int8", "numeric"}
-	// selectList matches the start of a query up to its first FROM.
-	selectList = regexp.MustCompile(`(?is)^.*?\bfrom\b`)
+	// selectList matches the start of a query, or of a branch of a UNION, up to its first FROM.
+	selectList = regexp.MustCompile(`(?is)(^|\bunion\b).*?\bfrom\b`)
 	aggregate  = regexp.MustCompile(`(?i)\b(max|min)\s*\(`)
 )
 
@@ -99,8 +99,10 @@ func (s shape) check(sql pgsql.Text, columns []pgclient.Column) error {
 		}
 	}
 	used := []string{columns[len(columns)-1].Name} // A column is named after its aggregate, unless it has an alias.
-	if calls := aggregate.FindAllStringSubmatch(selectList.FindString(sql.String()), -1); calls != nil {
-		used = append(used, strings.ToLower(calls[len(calls)-1][1]))
+	for _, list := range selectList.FindAllString(sql.String(), -1) {
+		if calls := aggregate.FindAllStringSubmatch(list, -1); calls != nil {
+			used = append(used, strings.ToLower(calls[len(calls)-1][1]))
+		}
 	}
 	for _, name := range s.useless {
 		if slices.Contains(used, name) {

@@ -17,19 +17,27 @@ type spool struct {
 // changes holds the records that one job will load into seqd, in order.
 type changes struct {
 	spool   *spool
-	offsets []int64 // where each full batch starts in the spool
-	last    []record
+	offsets []int64  // where each batch starts in the spool
+	pending []record // the records that are not in the spool yet
 }
 
 func (c *changes) add(r record) error {
-	if c.last = append(c.last, r); len(c.last) < batchSize {
+	if c.pending = append(c.pending, r); len(c.pending) < batchSize {
 		return nil
 	}
-	offset, err := c.spool.write(c.last)
+	return c.flush()
+}
+
+// flush moves the pending records to the spool. Call it after the last add.
+func (c *changes) flush() error {
+	if len(c.pending) == 0 {
+		return nil
+	}
+	offset, err := c.spool.write(c.pending)
 	if err != nil {
 		return fmt.Errorf("cannot write a temporary file; set TMPDIR to a directory with enough space: %w", err)
 	}
-	c.offsets, c.last = append(c.offsets, offset), c.last[:0]
+	c.offsets, c.pending = append(c.offsets, offset), nil
 	return nil
 }
 
@@ -44,10 +52,7 @@ func (c *changes) each(visit func([]record) error) error {
 			return err
 		}
 	}
-	if len(c.last) == 0 {
-		return nil
-	}
-	return visit(c.last)
+	return nil
 }
 
 func (s *spool) write(batch []record) (offset int64, err error) {

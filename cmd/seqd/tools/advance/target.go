@@ -196,9 +196,9 @@ func furthest(p sequence.Params) pgsql.Text {
 }
 
 // uselessAggregates implements shape.useless for a counter.
-func (r *run) uselessAggregates(d *definition) []string {
+func uselessAggregates(d *definition) []string {
 	switch {
-	case d.values == "shuffled", r.Check && isInterleaved(d.Params):
+	case d.values == "shuffled", isInterleaved(d.Params):
 		return []string{"max", "min"}
 	case d.Increment < 0:
 		return []string{"max"}

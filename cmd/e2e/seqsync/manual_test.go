@@ -1,0 +1,175 @@
+package seqsync
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/ports"
+)
+
+const (
+	advancePage                 = "docs/advance.md"
+	restorePage, restoreSection = "docs/backup-and-recovery.md", "Restore procedure"
+)
+
+const manualSequences = `
+CREATE EXTENSION seqd_keys; CREATE SEQUENCE orders START 1000000; CREATE SEQUENCE events WITH (values = time);
+CREATE SEQUENCE customer_numbers MINVALUE 10000000 MAXVALUE 99999999 WITH (values = shuffled);
+CREATE SEQUENCE invoices START 1000 WITH (retain = 'forever'); CREATE TABLE counters (name text PRIMARY KEY, last bigint NOT NULL);
+CREATE TABLE snowflake_time (number bigint PRIMARY KEY, reserved bigint NOT NULL);`
+
+const manualTickets = "CREATE SEQUENCE tickets;"
+
+const manualTables = `
+CREATE TABLE orders (id bigserial PRIMARY KEY); CREATE TABLE events (id bigint PRIMARY KEY); CREATE TABLE archived_events (LIKE events);
+CREATE TABLE customers (number integer UNIQUE); CREATE TABLE tickets (number bigint, tenant text DEFAULT 'acme', UNIQUE (tenant, number));
+CREATE TABLE receipts (number bigint PRIMARY KEY);
+CREATE TABLE documents (id text PRIMARY KEY, number_key text NOT NULL, number bigint, UNIQUE (number_key, number));`
+
+// newShop returns a company with the names and the file of docs/advance.md.
+func newShop(t *testing.T, sequences string) *company {
+	c := &company{t: t, dir: t.TempDir(), node: ports.AddrForTest(t), eu: inPostgres(t, manualTables), us: inPostgres(t, manualTables)}
+	c.start("old")
+	c.ids.exec(sequences)
+	return c
+}
+
+// localize replaces the addresses and paths of the manual. It also disables the estimate of a restore, which could hide a fault.
+func (c *company) localize(text string) string {
+	const reader = " options=-crole=pg_read_all_data"
+	return strings.NewReplacer("host=/run/seqd port=5433 dbname=ids user=postgres", c.ids.dsn(),
+		"host=db1 dbname=shop user=watcher", c.eu.dsn()+reader, "host=db2 dbname=shop user=watcher", c.us.dsn()+reader,
+		"--hold", "--hold --skip 1", "/backups/seqd", "backup", "/srv/seqd", "data", "/var/lib/prometheus/node-exporter/", "").Replace(text)
+}
+
+var (
+	transcript = regexp.MustCompile("(?s)```\n *\\$ ([^\n]*)\n(.*?)```")
+	varying    = regexp.MustCompile(`(?m)^warning: .* superuser.*\n|was \d+|\d{7,}|^ +`)
+	spaces     = regexp.MustCompile(` +`)
+)
+
+// followTranscript runs the command that a section shows with a prompt, and compares its output except for large numbers.
+func (c *company) followTranscript(page, heading string) {
+	c.t.Helper()
+	c.save("ids.yaml", c.localize(manual.Code(c.t, advancePage, "The file")[0]))
+	shown := transcript.FindStringSubmatch(manual.Section(c.t, page, heading))
+	normal := func(text string) string { return spaces.ReplaceAllString(varying.ReplaceAllString(text, ""), " ") }
+	if out := c.run(shown[1] + " 2>progress"); normal(out) != normal(shown[2]) {
+		c.t.Errorf("%s shows:\n%s\nbut the output is:\n%s", page, shown[2], out)
+	}
+}
+
+// TestMoveANumbering follows docs/advance.md.
+func TestMoveANumbering(t *testing.T) {
+	t.Parallel()
+	c := newShop(t, manualSequences+manualTickets)
+	c.eu.exec(`INSERT INTO orders VALUES (17); INSERT INTO archived_events VALUES (262283421412098049); INSERT INTO receipts VALUES (88);
+		INSERT INTO tickets VALUES (5, 'acme'), (9, 'bolt'); INSERT INTO documents VALUES ('a', 'acme/2026', 1000), ('b', 'acme/2026', 1002)`)
+	c.us.exec("INSERT INTO orders VALUES (1000412); INSERT INTO tickets VALUES (6, 'acme'); INSERT INTO documents VALUES ('c', 'acme/2026', 1001)")
+	c.run(c.localize(commandsOf(t, advancePage, "The file")[0]))
+	wantLine(t, c.run("if seqd advance ids.yaml; then exit 1; fi"), "ids.yaml: line", "customer_numbers has no queries")
+
+	c.followTranscript(advancePage, "Advancing")
+	c.followTranscript(advancePage, "Checking")
+	metrics := c.run(c.localize(commandsOf(t, advancePage, "Checking")[0]), "cat seqd-advance.prom")
+	wantLine(t, metrics, "seqd_advance_up 1")
+	wantLine(t, metrics, `seqd_advance_ahead{database="postgres",name="public.orders",kind="plain"} 0`)
+	for call, want := range map[string]int64{
+		"nextval('orders')": 1000413, "nextval('tickets', 'acme')": 7, "nextval('tickets', 'bolt')": 10, "(SELECT last FROM counters)": 88,
+		"nextval('invoices', 'acme/2026', 'c')": 1001, "nextval('invoices', 'acme/2026', 'd')": 1003,
+	} {
+		if got := c.ids.number("SELECT " + call); got != want {
+			t.Errorf("%s = %d, want %d", call, got, want)
+		}
+	}
+}
+
+// useShop stores n IDs of each kind. The tables reject duplicates.
+func (c *company) useShop(n int) {
+	c.t.Helper()
+	series := fmt.Sprintf(" FROM generate_series(1, %d)", n)
+	store(c.ids, c.us, "orders", "SELECT nextval('orders')"+series)
+	store(c.ids, c.eu, "events", "SELECT nextval('events')"+series)
+	store(c.ids, c.us, "customers", "SELECT nextval('customer_numbers')"+series)
+	store(c.ids, c.eu, "tickets", "SELECT nextval('tickets', 'acme')")
+	store(c.ids, c.eu, "receipts", "INSERT INTO counters VALUES ('invoice', 1) ON CONFLICT (name) DO UPDATE SET last = counters.last + 1 RETURNING last")
+}
+
+// TestRestoreProcedure runs the commands of the manual. After the data was saved, the old server created a sequence, and
+// returned IDs of every kind.
+func TestRestoreProcedure(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"seqd restore", "seqd cluster recover"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			c := newShop(t, manualSequences)
+			c.addDocuments("'acme/2026'", "sss")
+			if command == "seqd restore" {
+				c.run("seqd backup backup --node " + c.node)
+			} else { // A copy of the data directory stands for a node that lags behind.
+				must.OK(t, errors.Join(c.server.Stop(), os.CopyFS(filepath.Join(c.dir, "data"), os.DirFS(filepath.Join(c.dir, "old")))))
+				c.start("old")
+			}
+			c.ids.exec(manualTickets + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
+			c.save("lost-changes.sql", manualTickets)
+			c.useShop(12000)
+			c.addDocuments("'acme/2026'", "sassww")
+			must.OK(t, c.server.Kill9())
+
+			c.followProcedure(command)
+			c.useShop(500)
+			c.wantGapless()
+			if n := c.ids.number("SELECT count(*) FROM snowflake_time WHERE to_timestamp(reserved / 1000) BETWEEN now() AND now() + '1 hour'"); n != 1024 {
+				t.Errorf("%d worker numbers are reserved", n)
+			}
+			wantLine(t, seqd(t, 0, "health", "--node", c.node), "healthy")
+			// A key offset would make the following commands fail for a sequence that never had keys.
+			if n := c.ids.number("SELECT count(*) FROM seqd.stat_keys() WHERE key_offset > 0"); n != 0 {
+				t.Errorf("%d sequences have a key offset", n)
+			}
+			runSync(c.ids, inSeqd(t, "CREATE SEQUENCE orders"), 0, "--only", "orders")
+			c.run(`"${PSQL%psql}pg_dump" "$IDS" -t orders --no-comments --no-security-labels`)
+		})
+	}
+}
+
+// followProcedure runs the procedure with the given command in step 2.
+func (c *company) followProcedure(command string) {
+	t := c.t
+	for _, block := range commandsOf(t, restorePage, restoreSection) {
+		switch {
+		case strings.HasPrefix(block, command):
+			wantSameSteps(t, manual.Section(t, restorePage, restoreSection), c.run(c.localize(block)))
+			c.start("data")
+		case strings.Contains(block, "--hold"):
+		case strings.HasPrefix(block, "seqd sync"): // The step for seqd feed needs a sequence with the same name.
+			c.eu.exec("ALTER SEQUENCE orders_id_seq RENAME TO orders_next; ALTER TABLE orders RENAME TO all_orders; ALTER SEQUENCE orders_next RENAME TO orders")
+			wantLine(t, c.run(c.localize(block)), "stay held")
+			c.eu.exec("DROP SEQUENCE orders CASCADE; ALTER TABLE all_orders RENAME TO orders")
+		default:
+			c.run(c.localize(block))
+		}
+	}
+	c.ids.exec(manual.Code(t, "docs/worker-ids.md", "After a restore")[0])
+	c.followTranscript(restorePage, restoreSection)
+}
+
+// wantSameSteps checks that a restore or a recovery prints the three steps of the page.
+func wantSameSteps(t *testing.T, page, out string) {
+	t.Helper()
+	step := regexp.MustCompile(`(?m)^ *\d\. [^.]*\.`)
+	titles := func(text string) []string {
+		return step.FindAllString(strings.NewReplacer("**", "", "\n  ", "\n").Replace(text), -1)
+	}
+	if got, want := titles(out), titles(page); !slices.Equal(got, want) || len(got) != 3 {
+		t.Errorf("the command prints the steps %q, but the page has %q", got, want)
+	}
+}

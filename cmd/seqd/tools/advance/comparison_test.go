@@ -1,0 +1,176 @@
+package advance
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"seqd/engine/sequence"
+)
+
+// keyModel is seqd's state for one key, named "k".
+type keyModel struct {
+	params   sequence.Params
+	last     map[string]int64 // empty until the key exists
+	requests map[string]int64
+}
+
+func newKeyModel(r *rand.Rand) *keyModel {
+	p := sequence.Params{Increment: []int64{1, 1, -1, 3, -2}[r.IntN(5)], Min: math.MinInt64, Max: math.MaxInt64}
+	p.Start = []int64{0, 7, math.MaxInt64 - 200, math.MinInt64 + 200}[r.IntN(4)]
+	return &keyModel{p, map[string]int64{}, map[string]int64{}}
+}
+
+func (m *keyModel) clone() *keyModel {
+	return &keyModel{m.params, maps.Clone(m.last), maps.Clone(m.requests)}
+}
+
+func (m *keyModel) nextval(request string) int64 {
+	if value, known := m.requests[request]; known {
+		return value
+	}
+	value := m.params.Start
+	if last, exists := m.last["k"]; exists {
+		value = last + m.params.Increment
+	}
+	m.load(record{Request: request, Number: value})
+	return value
+}
+
+func (m *keyModel) load(r record) {
+	if last, exists := m.last["k"]; !exists || (r.Number > last) == (m.params.Increment > 0) {
+		m.last["k"] = r.Number
+	}
+	if r.Request != "" {
+		m.requests[r.Request] = r.Number
+	}
+}
+
+// plan returns what a run would load for the records, and the number of keys that are ahead.
+func (m *keyModel) plan(records []record, check bool) (loads []record, ahead int64, err error) {
+	c := &comparison{Findings: &Findings{}, params: m.params}
+	if !check {
+		c.load = func(r record) error { loads = append(loads, r); return nil }
+	}
+	for _, r := range slices.SortedFunc(slices.Values(records), keyedQueries{params: m.params}.compare) {
+		c.startKey(r, m.last)
+		if allocated, known := m.requests[r.Request]; r.Request != "" {
+			err = errors.Join(err, c.addDocument(r, allocated, known))
+		} else {
+			err = errors.Join(err, c.addCounter(r))
+		}
+	}
+	return loads, c.Ahead, err
+}
+
+// TestGaplessAfterInterruptedRuns restores a random backup, and interrupts the loading at random points. Every document's
+// retry must then return its stored number, and all numbers together must have no gap.
+func TestGaplessAfterInterruptedRuns(t *testing.T) {
+	for seed := range uint64(3000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		live := newKeyModel(r)
+		restored, documents := live.clone(), make([]record, 1+r.IntN(12))
+		backupAfter := r.IntN(len(documents) + 1)
+		for i, name := range r.Perm(len(documents)) {
+			d := record{Key: "k", Request: fmt.Sprint("d", name)}
+			if state := r.IntN(4); state > 0 { // The number is allocated, and usually stored.
+				if number := live.nextval(d.Request); state > 1 {
+					d.Number, d.Numbered = number, true
+				}
+			}
+			if documents[i] = d; i < backupAfter {
+				restored = live.clone()
+			}
+		}
+		for run := range 4 {
+			loads, _, err := restored.plan(documents, false)
+			if err != nil || run == 3 && loads != nil {
+				t.Fatalf("seed %d, run %d: %v, %v", seed, run, loads, err)
+			}
+			if run < 2 {
+				loads = loads[:r.IntN(len(loads)+1)]
+			}
+			for _, load := range loads {
+				restored.load(load)
+			}
+		}
+		steps := map[int64]bool{}
+		for _, d := range documents {
+			number := restored.nextval(d.Request)
+			step := (number - live.params.Start) / live.params.Increment
+			if d.Numbered && number != d.Number || steps[step] || step >= int64(len(documents)) {
+				t.Fatalf("seed %d: %+v receives %d, in %+v", seed, d, number, documents)
+			}
+			steps[step] = true
+		}
+	}
+}
+
+// TestCountersPassEveryNumber checks that a key continues with its first own value after all stored numbers, and that a
+// check reports it exactly if it would return one of them.
+func TestCountersPassEveryNumber(t *testing.T) {
+	for seed := range uint64(3000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		m := newKeyModel(r)
+		for range r.IntN(3) * r.IntN(10) {
+			m.nextval("")
+		}
+		stored := make([]record, 1+r.IntN(3))
+		for i := range stored {
+			stored[i] = record{Key: "k", Number: m.params.Start + r.Int64N(61) - 30, Numbered: true}
+		}
+		var want int64
+		repeats, future := false, m.clone()
+		for passed := false; !passed; {
+			want = future.nextval("")
+			repeats = repeats || slices.ContainsFunc(stored, func(s record) bool { return s.Number == want })
+			passed = !slices.ContainsFunc(stored, func(s record) bool { return s.Number == want || (s.Number > want) == (m.params.Increment > 0) })
+		}
+		if _, ahead, err := m.plan(stored, true); err != nil || (ahead > 0) != repeats {
+			t.Fatalf("seed %d: the check reports %d, %v for %+v and %v", seed, ahead, err, m, stored)
+		}
+		loads, _, err := m.plan(stored, false)
+		for _, load := range loads {
+			m.load(load)
+		}
+		if got := m.nextval(""); err != nil || got != want {
+			t.Fatalf("seed %d: got %d, %v; want %d after %v", seed, got, err, want, stored)
+		}
+	}
+}
+
+func TestChangesKeepTheirOrder(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	var s spool
+	defer s.close()
+	jobs := []*changes{{spool: &s}, {spool: &s}}
+	for n := range int64(2*batchSize + 7) {
+		for i, c := range jobs {
+			if err := c.add(record{Key: fmt.Sprint(i), Number: n}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for i, c := range jobs {
+		if err := c.flush(); err != nil {
+			t.Fatal(err)
+		}
+		var next int64
+		err := c.each(func(batch []record) error {
+			for _, r := range batch {
+				if r != (record{Key: fmt.Sprint(i), Number: next}) {
+					return fmt.Errorf("got %v at position %d", r, next)
+				}
+				next++
+			}
+			return nil
+		})
+		if err != nil || next != 2*batchSize+7 {
+			t.Errorf("read %d records: %v", next, err)
+		}
+	}
+}
