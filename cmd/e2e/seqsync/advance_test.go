@@ -24,6 +24,9 @@ func advanceFile(ids, a, b *database, entries string) string {
 
 // entryOf returns the section "sequences" for a sequence named s, whose query runs in both databases.
 func entryOf(keys, query string) string {
+	if keys != "none" {
+		keys += ", queries-without-key: none"
+	}
 	return fmt.Sprintf("sequences: {s: {keys: %s, queries: {'a, b': %q}}}", keys, query)
 }
 
@@ -138,7 +141,7 @@ func TestAdvanceRejects(t *testing.T) {
 		"lost range":          {shuffled, "(2000000)", plainEntry, "beyond the sequence's MAXVALUE"},
 		"NULL key":            {keyed, "(5)", counterEntry, "its key is NULL"},
 		"long key":            {keyed, "(5, repeat('x', 256))", counterEntry, "at most 255 bytes"},
-		"missing documents":   {keyed, "(1, 'a', 'p'), (1, 'x', 'p'), (4, 'x', 'q'), (NULL, 'x', 'w')", gaplessEntry, "documents are missing: none has the number 3"},
+		"missing documents":   {keyed, "(1, 'a', 'p'), (1, 'x', 'p'), (4, 'x', 'q'), (NULL, 'x', 'w')", gaplessEntry, "documents are missing: none has a number from 2 to 3"},
 		"one number twice":    {keyed, "(1, 'x', 'p'), (1, 'x', 'q')", gaplessEntry, "both have the number 1"},
 		"one document twice":  {keyed, "(NULL, 'x', 'p'), (1, 'x', 'p')", gaplessEntry, "occurs twice"},
 		"one request twice":   {keyed, "(1, 'x', 'p'), (2, 'x', 'q'), (3, 'x', 'p')", gaplessEntry, "occurs twice"},
@@ -163,6 +166,28 @@ func TestAdvanceRejects(t *testing.T) {
 			wantLine(t, out, "Nothing was changed")
 			if ids.wantNext(map[string]int64{"valid": 1}); state() != before {
 				t.Errorf("the keys have changed to %s", state())
+			}
+		})
+	}
+}
+
+// TestAdvanceWarns follows the advice of each warning, which must then disappear.
+func TestAdvanceWarns(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ seqd, rows, warning, remedy string }{
+		"passed gap": {"INSERT INTO sequence_keys VALUES ('s', 'x', 3)", "(1, 'x', 'p'), (NULL, 'x', 'w'), (3, 'x', 'q')",
+			"no document has the number 2", "INSERT INTO sequence_requests VALUES ('s', 'x', 'w', 2)"},
+		"archived": {"", "(NULL, 'x', 'w'), (2, 'x', 'q')", "insert it with the number 1", "DELETE FROM sequence_keys; COMMIT; INSERT INTO sequence_keys VALUES ('s', 'x', 1)"},
+		"no rows":  {"INSERT INTO sequence_keys VALUES ('s', 'x', 3)", "", "the queries return no numbers", "DELETE FROM sequence_keys"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ids := inSeqd(t, withKeys+"CREATE SEQUENCE s;"+c.seqd)
+			file := advanceFile(ids, tableWith(t, c.rows), tableWith(t, ""), gaplessEntry)
+			wantLine(t, seqd(t, 0, "advance", file), "warning: s: ", c.warning)
+			ids.exec(c.remedy)
+			if out := seqd(t, 0, "advance", file); strings.Contains(out, "warning: s: ") {
+				t.Errorf("the warning remains:\n%s", out)
 			}
 		})
 	}
@@ -195,7 +220,7 @@ func TestAdvanceManyKeys(t *testing.T) {
 	a, b := inPostgres(t, fmt.Sprintf(fill, 1)), inPostgres(t, fmt.Sprintf(fill, 2))
 	b.exec("UPDATE t SET id = NULL WHERE id = 11000")
 	ids := inSeqd(t, withKeys+"CREATE SEQUENCE s; CREATE SEQUENCE c")
-	file := advanceFile(ids, a, b, strings.Replace(gaplessEntry, "{s:", "{c: {keys: counters, queries: {'a, b': 'SELECT k || r, id FROM t'}}, s:", 1))
+	file := advanceFile(ids, a, b, strings.Replace(gaplessEntry, "{s:", "{c: {keys: counters, queries-without-key: none, queries: {'a, b': 'SELECT k || r, id FROM t'}}, s:", 1))
 	wantLine(t, seqd(t, 0, "advance", file), "2 keys, 24,000 documents", "2 numbers assigned")
 	if n := ids.number("SELECT count(*) FROM sequence_requests WHERE request = value::text"); n != 24000 {
 		t.Errorf("%d requests have their number", n)
@@ -237,13 +262,11 @@ func TestResumeWithoutAHold(t *testing.T) {
 	t.Parallel()
 	c := newShop(t, withKeys+"CREATE ROLE app LOGIN; CREATE SEQUENCE s; ALTER SEQUENCE s OWNER TO app")
 	c.ids.exec("SELECT nextval('s'), nextval('s', 'x')")
-	file := advanceFile(c.ids, c.eu, c.us, entryOf("counters", "SELECT 'x', 50"))
-	wantLine(t, seqd(t, 0, "advance", "--draft", c.ids.dsn()), "queries-without-key:")
-	wantLine(t, seqd(t, 0, "advance", file), "s was also used without a key")
+	wantLine(t, seqd(t, 0, "advance", "--draft", c.ids.dsn()), "queries-without-key: # Write none")
 	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data")
 	must.OK(t, c.server.Stop())
 	c.start("data")
-	file = advanceFile(c.ids, c.eu, c.us, entryOf("counters", "SELECT 'x', 90000"))
+	file := advanceFile(c.ids, c.eu, c.us, entryOf("counters", "SELECT 'x', 90000"))
 	wantLine(t, c.run("sed '1s/user=postgres/user=app/' "+file+" | seqd advance - --resume"), "advanced, resumed")
 	if n := c.ids.number("SELECT nextval('s', 'x')"); n != 90001 {
 		t.Errorf("the key continues at %d", n)
@@ -296,7 +319,7 @@ func TestCheckWhileApplicationsWrite(t *testing.T) {
 	}
 	ids.exec("CREATE SEQUENCE keyed")
 	calls["keyed"] = "SELECT nextval('keyed', 'keyed')"
-	entries += "  keyed: {keys: counters, queries: {a: \"SELECT k, id FROM t WHERE k = 'keyed'\"}}\n"
+	entries += "  keyed: {keys: counters, queries-without-key: none, queries: {a: \"SELECT k, id FROM t WHERE k = 'keyed'\"}}\n"
 
 	writer, shop := on(t, cluster.Nodes[1], "postgres"), pgserver.Connect(t, a.dsn())
 	write := func() {

@@ -49,6 +49,7 @@ func TestVariablesHaveOneMeaning(t *testing.T) {
 func TestSharedSettings(t *testing.T) {
 	confirmed := func(c *CLI) any { return c.Cluster.Recover.Confirmed() }
 	restoreDryRun := func(c *CLI) any { return c.Restore.DryRun }
+	advanceMode := func(c *CLI) any { return fmt.Sprint(c.Advance.Check, c.Advance.Resume) }
 	doctorYes := func(c *CLI) any { return c.Doctor.Yes }
 	doctorSkip := func(c *CLI) any { return c.Doctor.Skip }
 	benchJSON := func(c *CLI) any { return c.Bench.JSON }
@@ -82,6 +83,10 @@ func TestSharedSettings(t *testing.T) {
 		{"dry-run: true", "restore f", restoreDryRun, "false", "ignoring"},
 		{"SEQD_RESTORE_DRY_RUN=on", "restore f", restoreDryRun, "true", ""},
 		{"SEQD_ARCHIVE_MARGIN=lots", "restore f", restoreDryRun, "false", ""},
+		{"SEQD_CHECK=on", "advance f", advanceMode, "false false", "ignoring"},
+		{"check: true", "advance f", advanceMode, "false false", "ignoring"},
+		{"SEQD_RESUME=on", "advance f", advanceMode, "false false", "ignoring"},
+		{"SEQD_ADVANCE_CHECK=on", "advance f", advanceMode, "true false", ""},
 		{"SEQD_YES=on", "bench", func(c *CLI) any { return c.Bench.Yes }, "true", ""},
 		{"SEQD_YES=on", "doctor --fix", doctorYes, "true", "using"},
 		{"SEQD_DOCTOR_YES=on", "doctor", doctorYes, "false", ""},

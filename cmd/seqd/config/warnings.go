@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -51,9 +52,11 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 	list := append(sharedSettingWarnings(ctx, f), invisibleValues(ctx)...)
 	for _, variable := range seqdVariables() {
 		name := flagName(strings.TrimPrefix(variable, "SEQD_"))
-		meant := variableOf(nearest(name, settable))
+		meant := nearest(name, settable)
+		meant = cmp.Or(own.variableOf[meant], variableOf(meant))
 		switch {
 		case own.variables[variable] || variable == PasswordVariable:
+		case own.variableOf[name] != "" && variable == variableOf(name): // sharedSettingWarnings covers this.
 		case all.variables[variable]:
 			if serving && !forAdministration(name, os.Getenv(variable)) {
 				list = append(list, Warning{"environment variable has no effect on the server", variable, didYouMean(meant)})
@@ -104,15 +107,16 @@ func invisibleValues(ctx *kong.Context) (list []Warning) {
 
 // flagSet holds the names and the environment variables of some flags.
 type flagSet struct {
-	names     []string
-	variables map[string]bool
+	names      []string
+	variables  map[string]bool
+	variableOf map[string]string // the documented variable of each name
 }
 
 func flagsOf(flags []*kong.Flag) flagSet {
-	set := flagSet{variables: map[string]bool{}}
+	set := flagSet{variables: map[string]bool{}, variableOf: map[string]string{}}
 	for _, flag := range flags {
 		if flag.Name != "help" {
-			set.names = append(set.names, flag.Name)
+			set.names, set.variableOf[flag.Name] = append(set.names, flag.Name), ownVariable(flag)
 		}
 		for _, variable := range flag.Envs {
 			set.variables[variable] = true

@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"seqd/engine/sequence"
@@ -62,6 +63,11 @@ func (m *keyModel) plan(records []record, check bool) (loads []record, ahead int
 			err = errors.Join(err, c.addDocument(r, allocated, known))
 		} else {
 			err = errors.Join(err, c.addCounter(r))
+		}
+	}
+	for _, doubt := range c.doubts {
+		if strings.Contains(doubt, "has passed it") {
+			err = errors.Join(err, errors.New(doubt))
 		}
 	}
 	return loads, c.Ahead, err

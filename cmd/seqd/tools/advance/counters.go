@@ -14,6 +14,7 @@ type comparison struct {
 	params sequence.Params
 	offset uint64             // the sequence's key offset
 	load   func(record) error // receives the changes; nil in a check
+	doubts []string           // warnings for the report
 
 	key     string
 	started bool           // whether key is valid
@@ -93,6 +94,16 @@ func (c *comparison) change(r record, stored int64) error {
 		return nil
 	}
 	return c.load(r)
+}
+
+// maxDoubts limits the warnings of one job.
+const maxDoubts = 5
+
+// doubt records something that is suspicious, but can be harmless.
+func (c *comparison) doubt(text string) {
+	if len(c.doubts) < maxDoubts {
+		c.doubts = append(c.doubts, text)
+	}
 }
 
 // finish describes the result. The noun is what the job calls a key.

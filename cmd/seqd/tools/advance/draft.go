@@ -11,6 +11,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
 	"seqd/protocol/connstring"
 )
 
@@ -55,13 +56,11 @@ func Draft(ctx context.Context, dsn string) (text string, warnings []string, err
 	fmt.Fprintf(&b, draftHead, scalar(connstring.Hide(dsn)))
 	err = r.eachDatabase(ctx, home, func(t *target) error {
 		for _, d := range t.sequences {
-			b.WriteString(draftEntry(f, d))
-			if d.keys == 0 {
-				continue
+			at, err := sequence.State{}, error(nil)
+			if d.keys > 0 {
+				at, err = d.position(ctx)
 			}
-			if at, err := d.position(ctx); err != nil || at.IsCalled {
-				b.WriteString("    queries-without-key: # Write none if the application always passes a key.\n      # shop: SELECT id FROM ...\n")
-			}
+			b.WriteString(draftEntry(f, d, at.IsCalled || err != nil))
 		}
 		return nil
 	})
@@ -71,8 +70,9 @@ func Draft(ctx context.Context, dsn string) (text string, warnings []string, err
 	return b.String() + draftTail, r.report.Warnings, nil
 }
 
-// draftEntry returns the entry of a sequence. It leaves "keys" empty unless seqd knows the answer.
-func draftEntry(f *File, d *definition) string {
+// draftEntry returns the entry of a sequence. It leaves a field empty unless seqd knows the answer. The flag called says
+// whether a sequence with keys may also have been used without one.
+func draftEntry(f *File, d *definition, called bool) string {
 	keys, queries := noKeys, "\n      # shop: SELECT id FROM ..."
 	const counters, gapless = "\n      # shop: SELECT key, number FROM ...", "\n      # shop: SELECT key, request_id, number FROM ..."
 	switch {
@@ -85,6 +85,11 @@ func draftEntry(f *File, d *definition) string {
 	}
 	if d.Cycle {
 		queries = " # Write none, because stored IDs do not show the position of a sequence with CYCLE."
+	}
+	if d.keys > 0 && called {
+		queries += "\n    queries-without-key: # Write none if the application always passes a key."
+	} else if d.keys > 0 {
+		queries += "\n    queries-without-key: none"
 	}
 	return fmt.Sprintf("  %s: # %s\n    keys: %s\n    queries:%s\n", scalar(f.spell(d.objectName)), cmp.Or(d.values, "plain"), keys, queries)
 }

@@ -41,7 +41,6 @@ type sequenceEntry struct {
 	objectName
 	keys              string
 	ordinary, withKey []query // the queries for nextval without and with a key
-	coversOrdinary    bool    // whether the entry says where the IDs of nextval without a key are, even if that is nowhere
 }
 
 // rowEntry is an entry of the section "rows", which describes counters in the rows of a table.
@@ -141,15 +140,14 @@ func (f *File) addSequence(key, value *yaml.Node) error {
 	}
 	queries, err := f.parseQueries(key, field["queries"])
 	without := field["queries-without-key"]
-	s.coversOrdinary = s.keys == noKeys || without != nil
 	switch {
 	case err != nil:
 	case s.keys == noKeys && without != nil:
 		err = errorAt(without, `a sequence without keys needs only "queries"`)
 	case s.keys == noKeys:
 		s.ordinary = queries
-	case without == nil:
-		s.withKey = queries
+	case without == nil || isNull(without): // Resuming releases the calls without a key too.
+		err = errorAt(key, `%s needs "queries-without-key: none" if the application always passes a key, and otherwise queries in that field`, f.label(name))
 	default:
 		s.withKey = queries
 		s.ordinary, err = f.parseQueries(key, without)
@@ -296,7 +294,7 @@ func eachPair(node *yaml.Node, visit func(key, value *yaml.Node) error) error {
 	for pair := range slices.Chunk(node.Content, 2) {
 		key := resolve(pair[0])
 		if line, twice := lines[key.Value]; twice {
-			return errorAt(key, "this name already appears on line %d. To give a database several queries, write them as a list", line)
+			return errorAt(key, "this name already appears on line %d. Combine the two; several queries for one database go in a list", line)
 		}
 		lines[key.Value] = key.Line
 		if err := visit(key, resolve(pair[1])); err != nil {

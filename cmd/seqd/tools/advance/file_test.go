@@ -59,11 +59,12 @@ var invalidFiles = map[string]string{
 
 	head + "sequences: {s: {queries: none}}":                                   `s needs "keys: none"`,
 	head + "sequences: {s: {keys: yes, queries: none}}":                        `s needs "keys: none"`,
+	head + "sequences: {s: {keys: counters, queries: none}}":                   `s needs "queries-without-key: none"`,
 	head + "sequences: {s: {keys: none}}":                                      "s has no queries",
 	head + "sequences: {s: {keys: none, queries: {a: []}}}":                    "expected a query",
 	head + "sequences: {s: {keys: none, queries: {a: }}}":                      "expected a query",
 	head + "sequences: {s: {keys: none, queries: {c: SELECT 1}}}":              `"c" is not listed`,
-	head + "sequences: {s: {keys: none, queries: {a: SELECT 1, a: SELECT 2}}}": "write them as a list",
+	head + "sequences: {s: {keys: none, queries: {a: SELECT 1, a: SELECT 2}}}": "go in a list",
 	head + "sequences: {a.b.c.d: {keys: none, queries: none}}":                 "expected a name",
 	head + "sequences: {s: &e {keys: none, queries: none}, public.S: *e}":      "s is listed twice",
 	head + "rows: {c: {key: k, queries: none}}":                                "TABLE.COLUMN",
@@ -108,7 +109,7 @@ func FuzzDraft(f *testing.F) {
 			}
 		}
 		d := &definition{objectName: objectName{database, schema, name}, target: &target{}}
-		entry := draftEntry(&File{database: "ids"}, d)
+		entry := draftEntry(&File{database: "ids"}, d, false)
 		if _, err := Parse([]byte(head + "sequences:\n" + entry)); err == nil {
 			t.Errorf("an entry without queries is accepted:\n%s", entry)
 		}

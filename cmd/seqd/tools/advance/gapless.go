@@ -51,12 +51,15 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 	if known && (!s.remembers || isAhead(p, after(allocated), s.earliest)) {
 		s.earliest, s.remembers = allocated, true
 	}
+	if previous.Numbered && len(s.waiting) > 0 && !isAhead(p, c.initial, r.Number) {
+		c.checkPassed(previous.Number, r.Number)
+	}
 	switch {
 	case !r.Numbered:
 		s.addWaiting(r.Request, allocated, known)
 	case known:
 	case isAhead(p, c.at, r.Number):
-		if err := c.fillGaps(r.Number); err != nil {
+		if err := c.fillGaps(r.Number, !previous.Numbered && !c.exists); err != nil {
 			return err
 		}
 		return c.change(r, r.Number)
@@ -81,8 +84,21 @@ func (s *series) addWaiting(request string, allocated int64, known bool) {
 	}
 }
 
-// fillGaps assigns the numbers between the key's position and a stored number to waiting documents.
-func (c *comparison) fillGaps(stored int64) error {
+// checkPassed warns about a gap between two stored numbers that seqd has already passed. It is too late to assign such a
+// number, because seqd may have returned it for a request that it has forgotten.
+func (c *comparison) checkPassed(from, to int64) {
+	p := c.params
+	for gap := from + p.Increment; isAhead(p, after(gap), to) && sequence.Apart(from, to, p.Increment); gap += p.Increment {
+		if c.series.allocated[gap] == "" {
+			c.doubt(c.errorf("no document has the number %d, and seqd has passed it. To give it to a waiting document, insert that request into sequence_requests", gap).Error())
+			return
+		}
+	}
+}
+
+// fillGaps assigns the numbers between the key's position and a stored number to waiting documents. The flag oldest is
+// set if nothing shows that the key ever had an earlier number.
+func (c *comparison) fillGaps(stored int64, oldest bool) error {
 	s, p := &c.series, c.params
 	if err := checkRange(p, stored); err != nil {
 		return c.errorf("%v", err)
@@ -90,17 +106,19 @@ func (c *comparison) fillGaps(stored int64) error {
 	if !sequence.Apart(stored, c.at.LastValue, p.Increment) {
 		return c.errorf("the sequence cannot return the stored number %d. If another generator has made it, exclude it with WHERE", stored)
 	}
-	for {
+	gaps := sequence.Skipped(p, c.at, after(stored)) - 1
+	switch first := sequence.Skip(p, c.at, 1).LastValue; {
+	case gaps > uint64(len(s.waiting)) && s.overflow:
+		return c.errorf("more than %d numbers are not stored. Look for another table or database", maxWaiting)
+	case gaps > uint64(len(s.waiting)):
+		return c.errorf(`documents are missing: none has a number from %d to %d, and too few are waiting for one. Look for another table or database. `+
+			`If the documents were deleted, see "Gapless numbers" in docs/advance.md`, first, stored-p.Increment)
+	case gaps > 0 && oldest:
+		c.doubt(c.errorf("numbers before the oldest document (%d) go to waiting documents. If archived documents have these numbers, delete the key "+
+			"from sequence_keys, insert it with the number %d, and run the command again", stored, stored-p.Increment).Error())
+	}
+	for range gaps {
 		gap := sequence.Skip(p, c.at, 1).LastValue
-		switch {
-		case gap == stored:
-			return nil
-		case len(s.waiting) == 0 && s.overflow:
-			return c.errorf("more than %d numbers are not stored. Look for another table or database", maxWaiting)
-		case len(s.waiting) == 0:
-			return c.errorf(`documents are missing: none has the number %d, and none is waiting for it. Look for another table or database. `+
-				`If the documents were deleted, see "Gapless numbers" in docs/advance.md`, gap)
-		}
 		assigned := record{Key: c.key, Request: s.waiting[0], Number: gap, Numbered: true}
 		if s.waiting, c.Assigned = s.waiting[1:], c.Assigned+1; len(c.Assignments) < maxAssignments {
 			c.Assignments = append(c.Assignments, Assignment{assigned.Key, assigned.Request, gap})
@@ -109,6 +127,7 @@ func (c *comparison) fillGaps(stored int64) error {
 			return err
 		}
 	}
+	return nil
 }
 
 func (c *comparison) errorf(format string, args ...any) error {

@@ -28,13 +28,8 @@ func (j *keysJob) validate(ctx context.Context) (err error) {
 	if j.sequence, err = j.run.find(ctx, j.entry); err != nil {
 		return err
 	}
-	at, err := j.sequence.position(ctx)
-	if err != nil { // Without the SELECT privilege, the keys would seem to be missing.
+	if _, err := j.sequence.position(ctx); err != nil { // Without the SELECT privilege, the keys would seem to be missing.
 		return err
-	}
-	// A restore moves every ordinary counter, so a suspended sequence does not show whether that counter was in use.
-	if at.IsCalled && !j.entry.coversOrdinary && j.sequence.suspension.cause == "" {
-		j.run.report.warn(`%s was also used without a key, or moved by a restore. Add "queries-without-key" for such IDs, or write "queries-without-key: none"`, j.label)
 	}
 	want := shape{[]string{"key", "number"}, uselessAggregates(j.sequence)}
 	if j.entry.keys == gaplessKeys {
@@ -73,6 +68,12 @@ func (j *keysJob) read(ctx context.Context) error {
 	})
 	if c.finish("key"); k.documents {
 		j.Found += ", " + count(records, "document")
+	}
+	if err == nil && records == 0 && d.keys > 0 && j.entry.withKey != nil {
+		c.doubt("seqd has " + count(d.keys, "key") + ", but the queries return no numbers. Check that they read the right databases")
+	}
+	for _, doubt := range c.doubts {
+		j.run.report.warn("%s: %s", j.label, doubt)
 	}
 	return cmp.Or(err, j.changes.flush())
 }

@@ -175,9 +175,9 @@ func (r *Report) conclusion() string {
 	case r.check && !r.Complete():
 		return "The check is incomplete."
 	case !r.Complete() && !r.changing:
-		return "Nothing was changed. Correct the errors, and run the command again."
+		return "Nothing was changed."
 	case !r.Complete():
-		return "The command did not finish. Correct the errors, and run it again, which is safe."
+		return "The command did not finish. It is safe to run it again."
 	case len(r.Suspended) > 0:
 		text := "These sequences are not in the file, and stay suspended: "
 		if r.HoldRemains {

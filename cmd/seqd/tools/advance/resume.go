@@ -2,6 +2,7 @@ package advance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -86,10 +87,13 @@ func (r *run) endHold(ctx context.Context) error {
 	var ended bool
 	err = home.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return tx.QueryRow(ctx, "SELECT seqd.end_hold()").Scan(&ended) })
 	wasHeld := func(result *Result) bool { return result.sequence != nil && result.sequence.suspension.cause == "held" }
-	if pgclient.HasCode(err, "42501") && !slices.ContainsFunc(r.report.Results, wasHeld) { // insufficient_privilege
+	switch denied := pgclient.HasCode(err, "42501"); { // insufficient_privilege
+	case denied && slices.ContainsFunc(r.report.Results, wasHeld):
+		return errors.New("the sequences are resumed, but only a superuser can end the hold. Connect as one, or have one run SELECT seqd.end_hold()")
+	case denied: // The setting is also on after a restore without a hold.
 		r.report.warn("if the cluster is on hold, a superuser must run SELECT seqd.end_hold()")
-	} else if err != nil {
-		return fmt.Errorf("the sequences are resumed, but SELECT seqd.end_hold() failed: %s", explain(err))
+	case err != nil:
+		return fmt.Errorf("the sequences are resumed, but the hold did not end: %s", explain(err))
 	}
 	r.report.HoldEnded = ended
 	return nil
