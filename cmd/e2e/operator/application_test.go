@@ -3,6 +3,7 @@ package operator
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +16,7 @@ import (
 // smallBatch is the most IDs that the application takes at once, except from a shuffled sequence.
 const smallBatch = 30
 
-// statement returns SQL with which the application gets IDs. Each row has a value, and then its key if it has one.
+// statement returns SQL with which the application gets IDs. Each row has a value, and then any key and request ID.
 func (w *world) statement(about subject) string {
 	k, n := about.kind, 2+w.rand.IntN(smallBatch-1)
 	shuffled := n
@@ -29,12 +30,12 @@ func (w *world) statement(about subject) string {
 	insert := fmt.Sprintf("INSERT INTO %s (n) SELECT generate_series(1, %d) RETURNING id; DELETE FROM %[1]s WHERE n > 1",
 		k.relation(), n)
 	// A new key comes into use every ten steps.
-	keys := fmt.Sprintf("k FROM generate_series(2025, %d) k", 2026+w.number/10)
+	keys := fmt.Sprintf("FROM generate_series(2025, %d) k", 2026+w.number/10)
 	switch {
 	case k.requests:
-		return fmt.Sprintf("SELECT nextval('%s', k::text, '%s'), %s", k.sequence(), w.newName("doc"), keys)
+		return fmt.Sprintf("SELECT nextval('%s', k::text, '%s'), k, '%[2]s' %s", k.sequence(), w.newName("doc"), keys)
 	case k.keyed:
-		return fmt.Sprintf("SELECT nextval('%s', k::text), %s", k.sequence(), keys)
+		return fmt.Sprintf("SELECT nextval('%s', k::text), k %s", k.sequence(), keys)
 	case k.ranges:
 		return fmt.Sprintf("SELECT generate_series(first, last, (last - first) / %d) FROM seqd.nextval_range('%s', %d)",
 			n-1, k.sequence(), n)
@@ -68,6 +69,8 @@ func (w *world) useSequence(about subject) {
 		ids, err = w.call(about, w.statement(about))
 	}
 	switch {
+	case l.held && len(ids) > 0 && !l.spoiled:
+		w.violation(about, "serves during the hold", fmt.Sprint("it returned ", ids[0]))
 	case err == nil:
 		l.mustServe, l.sampled = true, true
 		if k.requests {
@@ -102,7 +105,7 @@ func (w *world) listedAsSuspended(about subject) bool {
 // repeatRequest sends the last request ID again, which asks for the same answer. Any other answer must be new.
 func (w *world) repeatRequest(about subject) {
 	l := about.db.lineages[about.kind]
-	if l.lastRequest == "" {
+	if l.lastRequest == "" || l.held {
 		return
 	}
 	n := w.runningNode()
@@ -110,8 +113,11 @@ func (w *world) repeatRequest(about subject) {
 	others := slices.DeleteFunc(w.parse(rows), func(i id) bool { return slices.Contains(l.lastAnswer, i) })
 	if len(others) > 0 {
 		w.record(about, n, l.lastRequest, others)
+		if l.mustRemember {
+			w.violation(about, "has forgotten a request", fmt.Sprintf("it returned %v instead of %v", others, l.lastAnswer))
+		}
 	}
-	l.lastRequest = ""
+	l.lastRequest, l.mustRemember = "", false
 }
 
 // call runs statements of the application on a random node, and checks the IDs that they return.
@@ -141,11 +147,18 @@ func (w *world) parse(rows [][][]byte) []id {
 	return ids
 }
 
+var requestID = regexp.MustCompile(`doc\d+`)
+
 // record adds the IDs that a statement returned to their lineage, and reports those that are not new.
 func (w *world) record(about subject, n *node, sql string, ids []id) {
 	l := about.db.lineages[about.kind]
 	w.script.add(about, "%s >>%s", shellWords(psql(n, about.db.name, "-c", sql)...), l.file)
 	w.check(about, ids)
+	if about.kind.requests {
+		for _, i := range ids {
+			l.requests[i] = requestID.FindString(sql)
+		}
+	}
 }
 
 // check is record for IDs whose statements are not in the script.
@@ -156,7 +169,7 @@ func (w *world) check(about subject, ids []id) {
 	}
 	w.tally.of(about.kind).ids += len(ids)
 	if repeated := l.receive(ids, w.number); len(repeated) > 0 {
-		w.script.add(about, "sort %s | uniq -d    # prints the duplicates", l.file)
+		w.script.add(about, "cut -d'|' -f1,2 %s | sort | uniq -d    # prints the duplicates", l.file)
 		w.violation(about, "repeats IDs", fmt.Sprintf("%d of %d, such as %v, which was first received in step %d",
 			len(repeated), len(ids), repeated[0], l.received[repeated[0]]))
 	}

@@ -1,6 +1,6 @@
 // Package operator checks that no ordinary step of an operator makes seqd return a duplicate. Package chaos checks the
-// allocator under faults. This test checks what surrounds it: dumps, restores, recovery, seqd sync, templates, changes
-// of options, and nodes that restart or lose their data.
+// allocator under faults. This test checks what surrounds it: dumps, restores, recovery, seqd advance, seqd sync,
+// templates, changes of options, and nodes that restart or lose their data.
 //
 // # Worlds and steps
 //
@@ -21,6 +21,9 @@
 // Instead of an ID, the application may get the error 55000 with a hint, but only from a sequence that may lack a part
 // of its data. A sequence that is undisturbed, completely restored or resumed must serve. The test also fails if a
 // step never ran or a kind of sequence never served.
+//
+// During a hold, no sequence may serve until seqd advance has resumed it. With --check, that command must report no
+// sequence of a healthy cluster, and must report the keys that a restore has lost.
 //
 // # With an archive
 //
@@ -44,8 +47,8 @@
 //	OPERATOR_PORT  the first port to use; each test needs 14 (default: any free ones)
 //
 // For a violation, the test prints the seed and a shell script with the commands that led to it, and continues. The
-// script opens a new session for each statement, whereas the test keeps its sessions. If the script runs seqd sync, it
-// needs an empty PostgreSQL server at the address that it names. It omits the concurrent clients.
+// script opens a new session for each statement, whereas the test keeps its sessions. If the script runs seqd sync or
+// seqd advance, it needs an empty PostgreSQL server at the address that it names. It omits the concurrent clients.
 //
 // # Files
 //
@@ -56,6 +59,7 @@
 //	application_test.go  getting IDs, and judging the answers
 //	steps_*test.go       the list of steps, and the steps by subject
 //	repair_test.go       seqd sync and seqd.resume
+//	advance_test.go      seqd advance and its file
 //	archive_test.go      attaching, outages of PostgreSQL, and the restore procedure
 //	load_test.go         concurrent clients, and counters without gaps
 //	world_test.go        databases and their lineages

@@ -23,20 +23,26 @@ func (i id) String() string {
 // lineage holds the IDs that one sequence must never return again: its own, and those that the sequences it was copied
 // from had returned when their data was copied.
 type lineage struct {
-	file     string       // The file in which the printed script collects the same IDs.
-	received map[id]int32 // The number of the step in which each ID was received.
+	file     string        // The file in which the printed script collects the same IDs.
+	received map[id]int32  // The number of the step in which each ID was received.
+	requests map[id]string // The request ID with which each ID was received, if the script has the call.
 
 	// mustServe is false while the sequence may lack a part of its data, so that an error is the right answer.
 	mustServe bool
+	// held is true from a restore with --hold until the sequence is resumed. Any ID is then a violation.
+	held bool
 	// spoiled is true after a violation. The lineage and its copies are then no longer checked, because every later
 	// step would report the same fault again.
 	spoiled bool
 	// sampled is true if the application has taken a large batch since a shuffled sequence was created, copied or
 	// changed. Such batches take most of a step's time, and only they show that a secret has changed.
 	sampled bool
+	// lastRange is the number of the last range to which the sequence was moved, or 0.
+	lastRange int
 
-	lastRequest string // The last statement that passed a request ID, or "".
-	lastAnswer  []id
+	lastRequest  string // The last statement that passed a request ID, or "".
+	lastAnswer   []id
+	mustRemember bool // seqd advance has loaded that request, so no other answer is right.
 }
 
 // receive records IDs, and returns those that the lineage already had.
@@ -54,7 +60,7 @@ func (l *lineage) receive(ids []id, step int) (repeated []id) {
 // clone returns a lineage that has the same past and its own future.
 func (l *lineage) clone(file string) *lineage {
 	c := *l
-	c.file, c.received, c.sampled = file, maps.Clone(l.received), false
+	c.file, c.received, c.requests, c.sampled = file, maps.Clone(l.received), maps.Clone(l.requests), false
 	return &c
 }
 

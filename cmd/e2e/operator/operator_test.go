@@ -53,6 +53,7 @@ type features struct {
 	optionSyntax  bool // CREATE SEQUENCE … WITH, and ALTER SEQUENCE … SET and RESET.
 	suspension    bool // seqd.suspended_sequences and seqd.resume.
 	recoverDryRun bool
+	advance       bool // seqd advance.
 }
 
 func TestOperator(t *testing.T)            { newRun(t, false).runWorlds(t) }
@@ -81,17 +82,20 @@ func newRun(t *testing.T, archived bool) *run {
 	var err error
 	r.selected, err = regexp.Compile(os.Getenv("STEPS"))
 	must.OK(t, err)
+	r.ports = choosePorts(t, 2+4*clusterSize)
+	r.has = detectFeatures(t, r.ports[1])
+	fmt.Printf("Features of %s: %+v\n", r.seqdBin, r.has)
 	all, options := steps, pgserver.Options{}
 	if archived {
 		all, options = r.archiveDeck(), archiveServer
 	}
-	r.deck = slices.DeleteFunc(slices.Clone(all), func(s step) bool { return !r.selected.MatchString(s.name) })
+	r.deck = slices.DeleteFunc(slices.Clone(all), func(s step) bool {
+		return !r.selected.MatchString(s.name) || s.needsAdvance && !r.has.advance ||
+			s.optional && r.short() && r.selected.String() == ""
+	})
 	if len(r.deck) == 0 {
-		t.Fatalf("no step matches %q; steps_test.go and steps_archive_test.go list the names", r.selected)
+		t.Fatalf("no step that the binary supports matches %q; steps_test.go and steps_archive_test.go list the names", r.selected)
 	}
-	r.ports = choosePorts(t, 2+4*clusterSize)
-	r.has = detectFeatures(t, r.ports[1])
-	fmt.Printf("Features of %s: %+v\n", r.seqdBin, r.has)
 	options.Port = r.ports[0]
 	r.postgres = pgserver.ForTest(t, options)
 	if archived {
@@ -136,5 +140,6 @@ func detectFeatures(t *testing.T, port int) features {
 		optionSyntax:  accepts("CREATE SEQUENCE probe WITH (audit = blocks)"),
 		suspension:    accepts("SELECT * FROM seqd.suspended_sequences"),
 		recoverDryRun: strings.Contains(seqdserver.RunForTest(t, "cluster", "recover", "--help"), "--dry-run"),
+		advance:       strings.Contains(seqdserver.RunForTest(t, "--help"), "\n  advance "),
 	}
 }

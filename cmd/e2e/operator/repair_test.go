@@ -129,7 +129,7 @@ func (w *world) sync(db *database) {
 		unlinked = pick(w, simple)
 	}
 	for _, k := range simple {
-		w.store(subject{db, k})
+		w.store(subject{db, k}, k.relation()+"_rows")
 		if k != unlinked {
 			link(k)
 		}
@@ -150,14 +150,20 @@ func (w *world) sync(db *database) {
 }
 
 // store creates a table in PostgreSQL that holds the IDs of a lineage.
-func (w *world) store(about subject) {
-	table, l := about.kind.relation()+"_rows", about.db.lineages[about.kind]
-	w.inPostgres(subject{db: about.db}, fmt.Sprintf("CREATE TABLE %s (id bigint)", table))
+func (w *world) store(about subject, table string) {
+	l, columns, row := about.db.lineages[about.kind], "id bigint", "%[1]d\n"
+	switch {
+	case about.kind.requests:
+		columns, row = "id bigint, key text, request text", "%d|%d|%s\n"
+	case about.kind.keyed:
+		columns, row = "id bigint, key text", "%[1]d|%[2]d\n"
+	}
+	w.inPostgres(subject{db: about.db}, fmt.Sprintf("CREATE TABLE %s (%s)", table, columns))
 	var text strings.Builder
 	for i := range l.received {
-		fmt.Fprintln(&text, i.value)
+		fmt.Fprintf(&text, row, i.value, i.key, l.requests[i])
 	}
-	sql := fmt.Sprintf("COPY %s FROM STDIN", table)
+	sql := fmt.Sprintf("COPY %s FROM STDIN (DELIMITER '|')", table)
 	w.script.add(about, "%s <%s", shellWords("psql", "-Xq", w.postgres.DSN("postgres"), "-c", sql), l.file)
 	_, err := w.storage.PgConn().CopyFrom(w.t.Context(), strings.NewReader(text.String()), sql)
 	must.OK(w.t, err)

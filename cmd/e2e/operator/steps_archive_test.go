@@ -40,7 +40,7 @@ func (r *run) archiveDeck() []step {
 	if r.short() && r.selected.String() == "" {
 		return archiveSteps[:shortSteps]
 	}
-	ordinary := strings.Fields("template options options-rollback alter alter-rollback transfer-leader restart kill empty-node")
+	ordinary := strings.Fields("template options options-rollback alter alter-rollback transfer-leader restart kill empty-node advance-check")
 	return slices.Concat(archiveSteps,
 		slices.DeleteFunc(slices.Clone(steps), func(s step) bool { return !slices.Contains(ordinary, s.name) }))
 }

@@ -107,6 +107,11 @@ func (w *world) rollBackAlter() {
 // moveToNewRange restarts a shuffled sequence in a range that no sequence has used.
 func (w *world) moveToNewRange(about subject) {
 	w.ranges++
-	about.db.lineages[about.kind].sampled = false
-	w.exec(about, fmt.Sprintf("ALTER SEQUENCE %s %s RESTART", about.kind.sequence(), rangeClauses(w.ranges)))
+	w.moveToRange(about, w.ranges)
+}
+
+func (w *world) moveToRange(about subject, n int) {
+	l := about.db.lineages[about.kind]
+	l.sampled, l.lastRange = false, n
+	w.exec(about, fmt.Sprintf("ALTER SEQUENCE %s %s RESTART", about.kind.sequence(), rangeClauses(n)))
 }

@@ -5,7 +5,7 @@ const backupFile = "backup"
 // restore restores a backup without comparing positions with the application's IDs. The application has received
 // fewer IDs since the backup than seqd ever skips, so none of them may be repeated.
 func (w *world) restore() {
-	w.restoreBackup()
+	w.restoreBackup(w.useAll)
 	w.start(w.nodes...)
 	w.use(w.databases...)         // Keys are suspended, and everything else serves.
 	if w.oneIn(2) && !w.short() { // The suspension must survive a crash.
@@ -15,13 +15,15 @@ func (w *world) restore() {
 }
 
 // restoreAndSync restores a backup with a skip that is too small, so that only the checks prevent duplicates.
-func (w *world) restoreAndSync() { w.checkAndReopen(w.restoreBackup("--skip", "1")) }
+func (w *world) restoreAndSync() { w.checkAndReopen(w.restoreBackup(w.useAll, "--skip", "1")) }
 
-// restoreBackup takes a backup, lets the application continue, and loses the cluster. It returns the node into whose
-// directory it has restored the backup.
-func (w *world) restoreBackup(flags ...string) *node {
+func (w *world) useAll() { w.use(w.databases...) }
+
+// restoreBackup takes a backup, calls meanwhile, and loses the cluster. It returns the node into whose directory it has
+// restored the backup.
+func (w *world) restoreBackup(meanwhile func(), flags ...string) *node {
 	w.mustCommand(subject{}, "seqd", "backup", backupFile, "--node", w.runningNode().peer)
-	w.use(w.databases...)
+	meanwhile()
 	w.loseDisks(w.nodes...)
 	n := pick(w, w.nodes)
 	words := []string{"seqd", "restore", backupFile, "--data-dir", n.name, "--node-id", n.name}
@@ -30,22 +32,26 @@ func (w *world) restoreBackup(flags ...string) *node {
 	return n
 }
 
-// recoverFromOneNode creates a new cluster from a node that has missed the latest allocations.
-func (w *world) recoverFromOneNode() {
+func (w *world) recoverAndSync() {
+	w.checkAndReopen(w.recoverNode(w.useAll, flagsIf(w.oneIn(2), "--skip", "1")...))
+}
+
+// recoverNode creates a new cluster from a node that was down during meanwhile, and returns that node.
+func (w *world) recoverNode(meanwhile func(), flags ...string) *node {
 	w.awaitVoters()
 	n := w.runningNode()
 	// A node catches up before it reports that a name does not exist. It then has all databases and options.
 	_, _ = w.retry(n, "postgres", "DROP SEQUENCE IF EXISTS there_is_none")
 	w.kill(n)
-	w.use(w.databases...)
+	meanwhile()
 	w.loseDisks(w.others(n)...)
-	words := []string{"seqd", "cluster", "recover", "--data-dir", n.name, "--yes"}
+	words := append([]string{"seqd", "cluster", "recover", "--data-dir", n.name, "--yes"}, flags...)
 	if w.has.recoverDryRun {
 		w.mustCommand(subject{}, append(words, "--dry-run")...)
 	}
-	w.mustCommand(subject{}, append(words, flagsIf(w.oneIn(2), "--skip", "1")...)...)
+	w.mustCommand(subject{}, words...)
 	w.expectSuspendedKeys()
-	w.checkAndReopen(n)
+	return n
 }
 
 func (w *world) expectSuspendedKeys() {

@@ -13,6 +13,10 @@ type step struct {
 	copies func(copying) bool
 	// needsCluster is true if a world with a standalone server omits the step.
 	needsCluster bool
+	// needsAdvance is true if a binary without seqd advance omits the step.
+	needsAdvance bool
+	// optional is true if a short run omits the step, unless STEPS selects it.
+	optional bool
 }
 
 var steps = []step{
@@ -42,7 +46,10 @@ var steps = []step{
 	{name: "sync", take: (*world).syncRunningCluster},
 	{name: "restore", take: (*world).restore},
 	{name: "restore-sync", take: (*world).restoreAndSync},
-	{name: "recover", take: (*world).recoverFromOneNode},
+	{name: "recover", take: (*world).recoverAndSync},
+	{name: "restore-advance", take: func(w *world) { w.holdAndAdvance(w.restoreBackup) }, needsAdvance: true},
+	{name: "recover-advance", take: func(w *world) { w.holdAndAdvance(w.recoverNode) }, needsAdvance: true, optional: true},
+	{name: "advance-check", take: (*world).checkHealthyCluster, needsAdvance: true},
 
 	{name: "transfer-leader", take: (*world).transferLeader, needsCluster: true},
 	{name: "restart", take: func(w *world) { w.interrupt(w.stop) }},

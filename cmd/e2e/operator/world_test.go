@@ -125,7 +125,7 @@ func pick[T any](w *world, list []T) T { return list[w.rand.IntN(len(list))] }
 
 // newLineage returns the lineage of a sequence that starts anew.
 func (w *world) newLineage() *lineage {
-	return &lineage{file: w.newName("ids"), received: map[id]int32{}, mustServe: true}
+	return &lineage{file: w.newName("ids"), received: map[id]int32{}, requests: map[id]string{}, mustServe: true}
 }
 
 // fork returns the lineage of a copy whose data is being read now. about names the copy.
