@@ -79,6 +79,9 @@ func (w *world) entry(about subject) string {
 	case about.kind.keyed:
 		keys, query = "counters", "SELECT key, id FROM %s"
 	}
+	if about.kind.keyed {
+		keys += "\n    queries-without-key: none"
+	}
 	return fmt.Sprintf("  %s:\n    keys: %s\n    queries: {app: '%s'}\n", about.fullName(), keys, fmt.Sprintf(query, about.table()))
 }
 
