@@ -29,8 +29,8 @@ const (
 func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 	return change(s, row, func(seq *engine.Sequence, key string, value int64) error {
 		if keys := AnnouncedByKey(key); keys != (engine.DumpedKeys{}) {
-			if err := engine.CheckKeyed(seq); err != nil {
-				return err
+			if t == Keys && s.RestoringDump() && engine.CheckKeyed(seq) != nil {
+				return nil // A restore suspends the keys of every plain sequence. If the source has real keys, their rows fail.
 			}
 			if t == Keys && s.AnnouncementLoaded(seq, keys) {
 				return nil

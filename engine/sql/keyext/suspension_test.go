@@ -165,6 +165,16 @@ func TestOffsetFromDumpMovesExistingKeys(t *testing.T) {
 	c.expect("SELECT nextvals('s', '{lost,ahead,new}')", "[[{101,501,101}]]")
 }
 
+func TestAnnouncementForASequenceThatCannotHaveKeys(t *testing.T) {
+	c, dump := start(t)
+	c.expect(setUp+"; CREATE SEQUENCE timed WITH (values = time)", "")
+	c.expect("INSERT INTO sequence_keys VALUES ('timed', 'seqd_keys: keys=suspended', 1)", "22023")
+	dump.expect(dumpHeader, "")
+	dump.expect("INSERT INTO public.sequence_keys VALUES ('public.timed', 'seqd_keys: keys=suspended', 1)", "")
+	c.expect(cause, "none")
+	dump.expect("INSERT INTO public.sequence_keys VALUES ('public.timed', 'real', 1)", "55000")
+}
+
 func TestFailedLoadSparesKeysInUse(t *testing.T) {
 	const suspended = "SELECT string_agg(sequencename, ' ' ORDER BY sequencename) FROM seqd.suspended_sequences"
 	const missing = "INSERT INTO public.sequence_requests VALUES ('public.missing', 'k', 'r', 1)"
