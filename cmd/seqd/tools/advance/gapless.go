@@ -90,7 +90,7 @@ func (c *comparison) checkPassed(from, to int64) {
 	p := c.params
 	for gap := from + p.Increment; isAhead(p, after(gap), to) && sequence.Apart(from, to, p.Increment); gap += p.Increment {
 		if c.series.allocated[gap] == "" {
-			c.doubt(c.errorf("no document has the number %d, and seqd has passed it. To give it to a waiting document, insert that request into sequence_requests", gap).Error())
+			c.doubt(c.errorf("no document has the number %d, and seqd has passed it. If no document ever had it, give it to a waiting one with a row in sequence_requests", gap).Error())
 			return
 		}
 	}
