@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dustin/go-humanize"
+
 	"seqd/engine/sequence"
 )
 
@@ -113,7 +115,7 @@ func (c *comparison) finish(noun string) {
 		c.Status = Ahead
 	}
 	if c.Ahead > 1 {
-		c.Detail += fmt.Sprintf(", and %s more", count(c.Ahead-1, ""))
+		c.Detail += fmt.Sprintf(", and %s more", humanize.Comma(c.Ahead-1))
 	}
 }
 

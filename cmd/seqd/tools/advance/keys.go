@@ -6,11 +6,10 @@ import (
 	"fmt"
 
 	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/counters"
 )
-
-// maxKeyBytes is the length limit of a key or a request ID in seqd.
-const maxKeyBytes = 255
 
 // keysJob covers the counters per key, or the gapless numbers, of a sequence.
 type keysJob struct {
@@ -103,8 +102,8 @@ func (j *keysJob) checkRequestIDs(ctx context.Context, k keyedQueries) error {
 func (j *keysJob) lookUp(ctx context.Context, batch []record, withRequests bool) (last map[string]int64, requests map[int]int64, err error) {
 	var keys []string
 	for i, r := range batch {
-		if len(r.Key) > maxKeyBytes || len(r.Request) > maxKeyBytes {
-			return nil, nil, fmt.Errorf("key %s: a key or a request ID can have at most %d bytes", quoteKey(r.Key), maxKeyBytes)
+		if len(r.Key) > counters.MaxKey || len(r.Request) > counters.MaxRequest {
+			return nil, nil, fmt.Errorf("key %s: a key or a request ID can have at most %d bytes", quoteKey(r.Key), counters.MaxKey)
 		}
 		if i == 0 || r.Key != batch[i-1].Key {
 			keys = append(keys, r.Key)
@@ -112,10 +111,10 @@ func (j *keysJob) lookUp(ctx context.Context, batch []record, withRequests bool)
 	}
 	d := j.sequence
 	last, requests = map[string]int64{}, map[int]int64{}
-	err = d.target.conn.ReadOwnTables(ctx, lockTimeout, d.target.keysSchema, keyTables, func(tx pgclient.Tx) error {
+	err = d.target.conn.ReadOwnTables(ctx, lockTimeout, d.target.keysSchema, pginspect.KeyTables, func(tx pgclient.Tx) error {
 		var key string
 		var value int64
-		err := tx.Each(ctx, pgsql.Format("SELECT key, last_value FROM %s WHERE sequence = %s AND key = ANY ($1::text[])", d.keyTable(0), d.regclass()),
+		err := tx.Each(ctx, pgsql.Format("SELECT key, last_value FROM %s WHERE sequence = %s AND key = ANY ($1::text[])", d.keyTable(pginspect.KeysTable), d.regclass()),
 			[]any{&key, &value}, func() { last[key] = value }, keys)
 		if err != nil || !withRequests {
 			return err
@@ -130,7 +129,7 @@ func (j *keysJob) lookUp(ctx context.Context, batch []record, withRequests bool)
 		}
 		keys, ids, _ := columnsOf(known)
 		return tx.Each(ctx, pgsql.Format(`SELECT i, value FROM unnest($1::text[], $2::text[], $3::int4[]) u (k, r, i)
-JOIN %s ON sequence = %s AND key = k AND request = r`, d.keyTable(1), d.regclass()), []any{&index, &value}, func() { requests[index] = value }, keys, ids, indexes)
+JOIN %s ON sequence = %s AND key = k AND request = r`, d.keyTable(pginspect.RequestsTable), d.regclass()), []any{&index, &value}, func() { requests[index] = value }, keys, ids, indexes)
 	})
 	return last, requests, err
 }
@@ -143,13 +142,13 @@ func (j *keysJob) advance(ctx context.Context) error {
 		loaded += int64(len(batch))
 		keys, requests, numbers := columnsOf(batch)
 		return d.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
-			if err := tx.UseOwnTables(ctx, pgclient.ToWrite, d.target.keysSchema, keyTables...); err != nil {
+			if err := tx.UseOwnTables(ctx, pgclient.ToWrite, d.target.keysSchema, pginspect.KeyTables...); err != nil {
 				return err
 			}
 			if j.entry.keys == gaplessKeys {
-				return tx.Exec(ctx, pgsql.Format("INSERT INTO %s SELECT %s, * FROM unnest($1::text[], $2::text[], $3::int8[])", d.keyTable(1), d.regclass()), keys, requests, numbers)
+				return tx.Exec(ctx, pgsql.Format("INSERT INTO %s SELECT %s, * FROM unnest($1::text[], $2::text[], $3::int8[])", d.keyTable(pginspect.RequestsTable), d.regclass()), keys, requests, numbers)
 			}
-			return tx.Exec(ctx, pgsql.Format("INSERT INTO %s SELECT %s, * FROM unnest($1::text[], $2::int8[])", d.keyTable(0), d.regclass()), keys, numbers)
+			return tx.Exec(ctx, pgsql.Format("INSERT INTO %s SELECT %s, * FROM unnest($1::text[], $2::int8[])", d.keyTable(pginspect.KeysTable), d.regclass()), keys, numbers)
 		})
 	})
 	if err == nil && j.Status == Ahead {
@@ -160,11 +159,8 @@ func (j *keysJob) advance(ctx context.Context) error {
 	return err
 }
 
-// keyTables lists the tables of the extension seqd_keys.
-var keyTables = []string{"sequence_keys", "sequence_requests"}
-
-// keyTable returns the qualified name of keyTables[i].
-func (d *definition) keyTable(i int) pgsql.Text { return pgsql.Name(d.target.keysSchema, keyTables[i]) }
+// keyTable returns the qualified name of a table of the extension seqd_keys.
+func (d *definition) keyTable(name string) pgsql.Text { return pgsql.Name(d.target.keysSchema, name) }
 
 func columnsOf(batch []record) (keys, requests []string, numbers []int64) {
 	for _, r := range batch {

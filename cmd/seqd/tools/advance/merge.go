@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -120,16 +121,17 @@ func (c *cursor) next() error {
 // database has taken its snapshot before the first call.
 func (r *run) eachBatch(ctx context.Context, k keyedQueries, visit func([]record) error) error {
 	var cursors []*cursor
-	for i, q := range k.queries {
-		inOther := func(other query) bool { return other.database != q.database }
-		if slices.ContainsFunc(k.queries[:i], func(other query) bool { return !inOther(other) }) {
-			continue
-		}
+	byDatabase := map[string][]query{}
+	for _, q := range k.queries {
+		byDatabase[q.database] = append(byDatabase[q.database], q)
+	}
+	for _, database := range slices.Sorted(maps.Keys(byDatabase)) {
+		q := byDatabase[database][0]
 		conn, err := r.source(ctx, q.database)
 		if err != nil {
 			return err
 		}
-		stream, err := conn.Stream(ctx, k.sql(slices.DeleteFunc(slices.Clone(k.queries), inOther)))
+		stream, err := conn.Stream(ctx, k.sql(byDatabase[database]))
 		if err != nil {
 			return q.wrap(err)
 		}

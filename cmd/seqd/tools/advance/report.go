@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/dustin/go-humanize"
 
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/cmd/seqd/tools/promtext"
@@ -153,7 +154,7 @@ func (r *Report) notes() (lines []string) {
 			lines = append(lines, fmt.Sprintf("%s: key %s: number %d is assigned to document %s", result.label, quoteKey(a.Key), a.Number, quoteKey(a.Request)))
 		}
 		if more := result.Assigned - int64(len(result.Assignments)); more > 0 {
-			lines = append(lines, fmt.Sprintf("%s: and %s more, which sequence_requests shows", result.label, count(more, "")))
+			lines = append(lines, fmt.Sprintf("%s: and %s more, which sequence_requests shows", result.label, humanize.Comma(more)))
 		}
 	}
 	for _, warning := range r.Warnings {
@@ -225,17 +226,10 @@ func (r *Report) Prometheus() string {
 	return m.Text("seqd_advance_", Gauges)
 }
 
-// count formats a number with thousands separators, and with a noun unless that is empty.
+// count formats a number with thousands separators, and with its noun.
 func count(n int64, noun string) string {
-	text := strconv.FormatInt(n, 10)
-	for i := len(text) - 3; i > 0; i -= 3 {
-		text = text[:i] + "," + text[i:]
-	}
-	switch {
-	case noun == "":
-		return text
-	case n != 1:
+	if n != 1 {
 		noun += "s"
 	}
-	return text + " " + noun
+	return humanize.Comma(n) + " " + noun
 }

@@ -25,19 +25,18 @@ func (r *run) resume(ctx context.Context) error {
 			}
 		}
 	}
-	resumed := map[*definition]bool{} // A sequence can have two jobs.
 	for _, j := range r.jobs {
 		result := j.result()
 		d := result.sequence
 		if d == nil || d.suspension.cause == "" {
 			continue
 		}
-		if !resumed[d] {
+		if !d.resumed { // A sequence can have two jobs, and skipMargin resumes a shuffled one.
 			if err := d.target.change(ctx, "SELECT seqd.resume("+d.regclass()+")"); err != nil {
 				return fmt.Errorf("cannot resume %s: %s", result.label, explain(err))
 			}
 		}
-		resumed[d], result.Resumed = true, true
+		d.resumed, result.Resumed = true, true
 	}
 	return r.endHold(ctx)
 }
@@ -59,7 +58,8 @@ func (j *ordinaryJob) skipMargin(ctx context.Context) error {
 	if err := d.target.change(ctx, sql); err != nil {
 		return err
 	}
-	j.Resumed = d.values == "shuffled"
+	d.resumed = d.values == "shuffled"
+	j.Resumed = d.resumed
 	return j.describeMove(ctx)
 }
 

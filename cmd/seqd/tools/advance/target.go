@@ -36,7 +36,8 @@ type definition struct {
 
 	keys, requests int64
 	keyOffset      uint64
-	suspension     suspension
+	suspension     suspension // at the start of the run
+	resumed        bool       // whether the run has ended that suspension
 }
 
 // suspension is a row of seqd.suspended_sequences. It is zero for a sequence that is not suspended.
@@ -64,9 +65,7 @@ func (t *target) open(ctx context.Context, dsn string) (err error) {
 	} else if !isSeqd {
 		return fmt.Errorf("%s is not a seqd server; check the host and the port", pgclient.Where(t.conn))
 	}
-	err = t.conn.Each(ctx, "SELECT nspname FROM pg_extension e JOIN pg_namespace n ON n.oid = e.extnamespace WHERE extname = 'seqd_keys'",
-		[]any{&t.keysSchema}, func() {})
-	if err != nil {
+	if t.keysSchema, err = pginspect.KeysSchema(ctx, t.conn); err != nil {
 		return err
 	}
 	byOID := map[uint32]*definition{}
