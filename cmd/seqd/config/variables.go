@@ -38,18 +38,20 @@ var sharedFlags = map[string]string{
 		"details json csv benchstat html png svg show compare",
 }
 
-// mayShare reports whether a flag of the command may read the shared setting with its name.
-func mayShare(command, flag string) bool {
-	taken := false
-	for other, flags := range sharedFlags {
-		if slices.Contains(strings.Fields(flags), flag) {
-			if other == command {
-				return true
-			}
-			taken = true
+// sharedReaders returns sharedFlags by the name of the flag.
+func sharedReaders() map[string][]string {
+	commands := map[string][]string{}
+	for command, flags := range sharedFlags {
+		for flag := range strings.FieldsSeq(flags) {
+			commands[flag] = append(commands[flag], command)
 		}
 	}
-	return command == "" || command == "serve" && !taken
+	return commands
+}
+
+// mayShare reports whether a command's flag may read the shared setting that has the given readers.
+func mayShare(command string, readers []string) bool {
+	return command == "" || slices.Contains(readers, command) || command == "serve" && readers == nil
 }
 
 // foreignValues recognizes the values of a shared setting that are meant for another command. The map's key is the
@@ -97,12 +99,13 @@ func areFindingKinds(text string) bool {
 
 // assignVariables decides which variables each flag reads.
 func assignVariables(k *kong.Kong) error {
+	readers := sharedReaders()
 	for todo := []*kong.Node{k.Model.Node}; len(todo) > 0; todo = append(todo[1:], todo[0].Children...) {
 		for _, flag := range todo[0].Flags {
 			if flag.Name == "help" {
 				continue
 			}
-			if !mayShare(todo[0].Path(), flag.Name) {
+			if !mayShare(todo[0].Path(), readers[flag.Name]) {
 				flag.Tag.Vars = flag.Tag.Vars.CloneWith(kong.Vars{onlyVariable: variableOf(todo[0].Name + "-" + flag.Name)})
 			}
 			own, shared := ownVariable(flag), variableOf(flag.Name)
