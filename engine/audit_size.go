@@ -23,11 +23,7 @@ type AuditSizer struct {
 
 // Measure returns the sum of the footprints of all audit pages in c, in bytes.
 func (s *AuditSizer) Measure(c *Catalog) int64 {
-	if c != s.last {
-		s.adjust(c, +1)
-		s.adjust(s.last, -1)
-		s.last = c
-	}
+	remeasure(&s.last, c, s.adjust)
 	return s.bytes
 }
 

@@ -38,6 +38,16 @@ func adjustCount[K comparable](counts *map[K]int, key K, by int) bool {
 	return n == 0 || n == by
 }
 
+// remeasure moves a sizer from the version that it measured last to the next one. It adds the references of the new
+// version first, so that the nodes that both share stay referenced, and are not visited.
+func remeasure[T any](last **T, next *T, adjust func(version *T, by int)) {
+	if next != *last {
+		adjust(next, +1)
+		adjust(*last, -1)
+		*last = next
+	}
+}
+
 // RowSizer measures the memory used by table rows. Rows that databases share are counted once. A measurement takes
 // time in proportion to the changes since the previous one, whose Contents the sizer keeps alive. The zero value is
 // ready for use. A RowSizer is not safe for concurrent use.
@@ -52,11 +62,7 @@ type RowSizer struct {
 
 // Measure returns the approximate size of all rows in c, in bytes.
 func (s *RowSizer) Measure(c *Contents) int64 {
-	if c != s.last {
-		s.adjust(c, +1)
-		s.adjust(s.last, -1)
-		s.last = c
-	}
+	remeasure(&s.last, c, s.adjust)
 	return s.bytes
 }
 
@@ -93,11 +99,7 @@ type CatalogSizer struct {
 
 // Measure returns the approximate size of all objects in c, in bytes.
 func (s *CatalogSizer) Measure(c *Catalog) int64 {
-	if c != s.last {
-		s.adjust(c, +1)
-		s.adjust(s.last, -1)
-		s.last = c
-	}
+	remeasure(&s.last, c, s.adjust)
 	return s.bytes
 }
 
