@@ -55,18 +55,25 @@ type testNode struct {
 	port     *peer.Transport
 	node     atomic.Pointer[Node] // Nil while the node is stopped.
 	disk     slowDisk
+	log      seams.Log        // The latest start's log store, below disk.
 	backend  *forward.Backend // The backend for sessions; see cachers.
 }
 
-// slowDisk is a log store whose writes can be blocked, which also blocks raft's main loop.
+// slowDisk can delay or block the writes of a node, which also blocks raft's main loop. It outlasts a restart.
 type slowDisk struct {
-	seams.Log
 	hold  atomic.Pointer[chan struct{}]
 	delay atomic.Int64 // Duration of each write.
 	sync  atomic.Int64 // Duration of each sync.
 }
 
-func (d *slowDisk) StoreLogs(logs []*raft.Log) error {
+// slowLog is a log store on a slowDisk. Each start of a node has its own, because a stopped node's transport can
+// still finish a read.
+type slowLog struct {
+	seams.Log
+	*slowDisk
+}
+
+func (d slowLog) StoreLogs(logs []*raft.Log) error {
 	if held := d.hold.Load(); held != nil {
 		<-*held
 	}
@@ -115,7 +122,7 @@ func (x *testCluster) add() *testNode {
 	m.config.NodeID = m.name
 	m.config.DataDir = filepath.Join(x.t.TempDir(), m.name)
 	m.config.Fatal = func(err error) { x.t.Errorf("%s: fatal: %v", m.name, err) }
-	m.config.wrapLog = func(b seams.Log) seams.Log { m.disk.Log = b; return &m.disk }
+	m.config.wrapLog = func(b seams.Log) seams.Log { m.log = b; return slowLog{b, &m.disk} }
 	m.config.beforeSync = func() { time.Sleep(time.Duration(m.disk.sync.Load())) }
 	m.config.Seams.WrapNetwork = func(t transport.Network) transport.Network {
 		t = &rafttest.Firewall{NetworkTransport: t.(*raft.NetworkTransport), From: m.name, Cuts: &x.cuts}

@@ -116,8 +116,7 @@ func (a *crashImages) capture(node, source string) {
 func (a *crashImages) attach(m *testNode) *testNode {
 	m.config.Seams.Applying = a.applying
 	m.config.wrapLog = func(b seams.Log) seams.Log {
-		m.disk.Log = &imagingStore{Log: b, shot: func() { a.capture(m.name, m.config.DataDir) }}
-		return &m.disk
+		return slowLog{&imagingStore{Log: b, shot: func() { a.capture(m.name, m.config.DataDir) }}, &m.disk}
 	}
 	return m
 }

@@ -133,7 +133,7 @@ func TestLeaderStaysUnlessAnotherWouldServeBetter(t *testing.T) {
 			time.Sleep(time.Second)
 			setSyncTime(1200*ms, x.nodes...)
 			for range 4 {
-				must(x.t, x.nodes[0].disk.Set([]byte("key"), nil))
+				must(x.t, x.nodes[0].log.Set([]byte("key"), nil))
 			}
 		},
 		"one slow follower":        func(x *healthTrial) { setSyncTime(3*time.Second, x.nodes[2]) },
