@@ -370,6 +370,7 @@ func (n *fakeNode) IssueCacheLease(context.Context, uint64, uint64) (uint64, tim
 	if !n.Serving() {
 		return 0, 0, allocator.ErrNotServing
 	}
+	time.Sleep(n.cacheLeaseDelay)
 	return n.Applied(), time.Second, nil
 }
 func (n *fakeNode) Silence() time.Duration   { return 0 }

@@ -15,6 +15,8 @@ import (
 
 // fakeOffline is the part of a fakeNode that offline sequences need.
 type fakeOffline struct {
+	cacheLeaseDelay time.Duration // Time that the node takes to issue a cache lease.
+
 	leases    *offline.Leader
 	rechecked atomic.Uint64
 	lags      bool // The node applies no log entries. Guarded by fakeCluster.mu.

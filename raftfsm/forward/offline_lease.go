@@ -47,7 +47,8 @@ func (b *Backend) maintainOfflineLease(ctx context.Context) {
 			if b.updateClustered() {
 				if due || r != m.route || state.Latest != m.latest {
 					m.route, m.latest, due = r, state.Latest, false
-					b.Current() // Keep the cache lease warm, so that no statement has to wait for it.
+					// With an offline lease, statements do not wait for the cache lease. Get that first, and keep it warm.
+					b.TryCurrent(ctx)
 					b.renewOfflineLease(ctx, r)
 					b.reviewDeferred()
 				}

@@ -14,6 +14,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/lease"
 )
 
 // offlineCluster returns a cluster whose leader is node 0, and each node's handle of a sequence with offline=30s. The
@@ -23,7 +24,8 @@ func offlineCluster(t *testing.T, size int, change func(*sequence.Params)) (*fak
 	return c, c.createOffline(t, change)
 }
 
-func (c *fakeCluster) createOffline(t *testing.T, change func(*sequence.Params)) (handles []*Sequence) {
+// createForOffline makes all nodes members, and creates a sequence that is not offline yet.
+func (c *fakeCluster) createForOffline(t *testing.T, change func(*sequence.Params)) *Sequence {
 	c.lead(0)
 	for _, name := range c.names() {
 		e := codec.Entry{Format: engine.NewestFormat, Member: &codec.PutMember{Member: codec.Member{ID: name, Voter: true}}}
@@ -31,7 +33,11 @@ func (c *fakeCluster) createOffline(t *testing.T, change func(*sequence.Params))
 			t.Fatal(err)
 		}
 	}
-	first := c.nodes[0].create(t, "s", change)
+	return c.nodes[0].create(t, "s", change)
+}
+
+func (c *fakeCluster) createOffline(t *testing.T, change func(*sequence.Params)) (handles []*Sequence) {
+	first := c.createForOffline(t, change)
 	first.setOffline(t, 30)
 	time.Sleep(time.Second)
 	for _, n := range c.nodes {
@@ -459,6 +465,24 @@ func TestOfflineOnSingleNode(t *testing.T) {
 		ctx, _ := contextEnded()
 		if err := s.b.AwaitOffline(ctx, 1, nil); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// TestFirstOfflineLease checks that an idle follower gets its cache lease before its offline lease. Otherwise, it would
+// briefly act as in an outage: its queries would read an unverified catalog, and warn about an unreachable leader.
+func TestFirstOfflineLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, nil)
+		s, follower := c.createForOffline(t, nil), c.nodes[1].backend
+		time.Sleep(2*lease.WarmFor + time.Millisecond)
+		c.nodes[0].cacheLeaseDelay = 100 * time.Millisecond
+		s.setOffline(t, 30)
+		for synctest.Wait(); !follower.ServesOffline(); synctest.Wait() {
+			time.Sleep(time.Millisecond)
+		}
+		if !follower.TryCurrent(t.Context()) {
+			t.Error("the follower is not current, although it reaches the leader")
 		}
 	})
 }
