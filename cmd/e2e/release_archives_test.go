@@ -113,8 +113,7 @@ func storeArchive(t *testing.T, name string) {
 	must.OK(t, server.Kill9())
 	s.await("^0$", func() string { return s.postgres("SELECT count(*) FROM pg_stat_activity WHERE usename = 'seqd'") })
 
-	dump, err := pgserver.Run(t, "", "pg_dump", "--inserts", "--table", "seqd.seqd_archive", s.pg.DSN("postgres"))
-	must.OK(t, err)
+	dump := pgserver.Dump(t, "--inserts", "--table", "seqd.seqd_archive", s.pg.DSN("postgres"))
 	dump = regexp.MustCompile(`(?m)^(--.*|\\.*)?\n`).ReplaceAllString(dump, "") // Comments, and commands for psql.
 	must.OK(t, os.MkdirAll(archivesDir, 0o755))
 	writeCompressed(t, filepath.Join(archivesDir, name+".sql.gz"), dump)

@@ -219,14 +219,12 @@ func (p *pair) dump() {
 	// With such small blocks every move is urgent, so the feeder does not wait for pg_dump. A dump during which the
 	// sequence has moved cannot be restored.
 	var dump string
-	var err error
 	seqdserver.Eventually(p.t, "a dump without a move", func() bool {
 		before := definitions(p.t, p.bases[0])
-		dump, err = pgserver.Run(p.t, "", "pg_dump", "-t", p.tables[0], p.bases[0].dsn())
-		must.OK(p.t, err)
+		dump = pgserver.Dump(p.t, "-t", p.tables[0], p.bases[0].dsn())
 		return definitions(p.t, p.bases[0]) == before
 	})
-	_, err = pgserver.Run(p.t, dump, "psql", "-Xq", "-v", "ON_ERROR_STOP=1", clone.dsn())
+	_, err := pgserver.Run(p.t, dump, "psql", "-Xq", "-v", "ON_ERROR_STOP=1", clone.dsn())
 	must.OK(p.t, err)
 	once(p.t, []string{"feed", "--every", "20ms", "--block", "3000", "--from", p.source.DSN(), "--to", clone.dsn()})
 	id := run(p.t, clone.dsn(), "INSERT INTO "+p.tables[0]+" DEFAULT VALUES RETURNING id")

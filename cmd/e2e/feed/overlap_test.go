@@ -89,8 +89,7 @@ func TestCopiesGetNewBlocks(t *testing.T) {
 	run(t, a.dsn(), ordersTable)
 	once(t, feedArgs(source.DSN(), a))
 	insertOrders(t, a, 10)
-	dump, err := pgserver.Run(t, "", "pg_dump", "--clean", "--if-exists", a.dsn())
-	must.OK(t, err)
+	dump := pgserver.Dump(t, "--clean", "--if-exists", a.dsn())
 	restore := func(b base) {
 		_, err := pgserver.Run(t, dump, "psql", "-Xq", "-v", "ON_ERROR_STOP=1", b.dsn())
 		must.OK(t, err)

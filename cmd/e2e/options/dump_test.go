@@ -62,8 +62,7 @@ func TestCrashesAndRestore(t *testing.T) {
 		}
 		awaitMore(t, count, 1000)
 		all = append(all, stop()...)
-		dump, err = pgserver.Run(t, "", "pg_dump", dsn(server, "postgres"))
-		must.OK(t, err)
+		dump = pgserver.Dump(t, dsn(server, "postgres"))
 	}
 	if n := duplicates(all); n > 0 {
 		t.Errorf("%d duplicates among %d values", n, len(all))
@@ -89,8 +88,7 @@ func TestSecretIsHidden(t *testing.T) {
 		seen.WriteString(watcher.exec("SELECT * FROM pg_stat_activity"))
 	}
 	seen.WriteString(watcher.exec("SELECT * FROM pg_seclabel; SELECT * FROM pg_seclabels; SELECT * FROM seqd.stat_sequences()"))
-	dump, err := pgserver.Run(t, "", "pg_dump", "--no-owner", "--no-subscriptions", db.dsn(0)+" user=watcher")
-	must.OK(t, err)
+	dump := pgserver.Dump(t, "--no-owner", "--no-subscriptions", db.dsn(0)+" user=watcher")
 	db.exec("SELECT 'end of the secret test'")
 	seqdserver.Eventually(t, "the last statement is logged", func() bool {
 		return strings.Contains(sharedLog.String(), "end of the secret test")

@@ -67,10 +67,9 @@ func TestOfflineLabelIsDumped(t *testing.T) {
 	const check = "LABELOF s => order=node offline=90s audit=blocks"
 	db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order=node offline=90s audit=blocks'; SELECT nextval('s')")
 	last := db.exec("SELECT nextval('s')")
-	dump, err := pgserver.Run(t, "", "pg_dump", db.dsn(1))
-	must.OK(t, err)
+	dump := pgserver.Dump(t, db.dsn(1))
 	restored := newDatabase(t, "")
-	_, err = pgserver.Run(t, dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", restored.dsn(2))
+	_, err := pgserver.Run(t, dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", restored.dsn(2))
 	must.OK(t, err)
 	restored.script(check + "\nSELECT nextval('s') > " + last + " => t")
 }

@@ -101,7 +101,7 @@ func TestDump(t *testing.T) {
 	o := &observer{}
 	o.next(c, nextval)
 	dumped := o.last
-	dump := run("", "pg_dump", source.DSN())
+	dump := pgserver.Dump(t, source.DSN())
 
 	target, c := start(t, seqdserver.Options{})
 	run(dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", target.DSN())

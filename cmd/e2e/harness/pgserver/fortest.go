@@ -82,6 +82,16 @@ func Run(tb testing.TB, input, program string, args ...string) (string, error) {
 	return string(out), err
 }
 
+// Dump runs pg_dump, and returns the script. Warnings go to the test's log, because they would break the script.
+func Dump(tb testing.TB, args ...string) string {
+	tb.Helper()
+	cmd := exec.CommandContext(tb.Context(), Program(tb, "pg_dump"), args...)
+	cmd.Stderr = tb.Output()
+	script, err := cmd.Output()
+	must.OK(tb, err)
+	return string(script)
+}
+
 // ForTest calls Require, and starts a server that stops when the test ends.
 func ForTest(tb testing.TB, opts Options) *Server {
 	tb.Helper()
