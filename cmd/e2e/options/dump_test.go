@@ -88,7 +88,9 @@ func TestSecretIsHidden(t *testing.T) {
 		seen.WriteString(watcher.exec("SELECT * FROM pg_stat_activity"))
 	}
 	seen.WriteString(watcher.exec("SELECT * FROM pg_seclabel; SELECT * FROM pg_seclabels; SELECT * FROM seqd.stat_sequences()"))
-	dump := pgserver.Dump(t, "--no-owner", "--no-subscriptions", db.dsn(0)+" user=watcher")
+	// Unlike Dump, Run includes the warnings, which must not contain the secret either.
+	dump, err := pgserver.Run(t, "", "pg_dump", "--no-owner", "--no-subscriptions", db.dsn(0)+" user=watcher")
+	must.OK(t, err)
 	db.exec("SELECT 'end of the secret test'")
 	seqdserver.Eventually(t, "the last statement is logged", func() bool {
 		return strings.Contains(sharedLog.String(), "end of the secret test")
