@@ -88,7 +88,7 @@ func (s *Set) SetBase(name, value string) error {
 		return err
 	}
 	s.addPlaceholder(p)
-	s.setBase(entry{p.key, value, "client"})
+	s.setBase(entry{p.key, value, clientSource})
 	return nil
 }
 
@@ -104,6 +104,9 @@ func (s *Set) validate(name, value string, from origin) (*parameter, string, err
 	}
 	now, _ := s.Get(p.key)
 	value, err = p.check(value, now)
+	if err == nil && from == bySession && p.key == VersionParameter && value != now { // A pooler may repeat the value.
+		err = errVersionFixed()
+	}
 	return p, value, err
 }
 
@@ -120,8 +123,11 @@ func (s *Set) addPlaceholder(p *parameter) {
 	}
 }
 
-// serverSource is the source of a value from the server's configuration.
-const serverSource = "configuration file"
+// These are the sources of values from the server's configuration and from the startup packet.
+const (
+	serverSource = "configuration file"
+	clientSource = "client"
+)
 
 // SetServer assigns a default from the server's configuration. The client can override it.
 func (s *Set) SetServer(name, value string) error {
