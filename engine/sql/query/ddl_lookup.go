@@ -42,6 +42,23 @@ func (s catalogEnv) StatementText() string {
 	return ""
 }
 
+// ViewOrigins implements syscat.ViewAnalyzer. Like pg_get_viewdef, it needs no privileges.
+func (s catalogEnv) ViewOrigins(t *engine.Table) []syscat.Origin {
+	v, err := openView(s.Session, t, nil)
+	if err != nil {
+		return nil
+	}
+	q, _, err := v.inspect()
+	if err != nil {
+		return nil
+	}
+	origins := make([]syscat.Origin, len(q.cols))
+	for i, c := range q.cols {
+		origins[i] = syscat.Origin{Relation: c.TableOID, Column: c.Attnum}
+	}
+	return origins
+}
+
 // AnalyzeKey implements syscat.KeyAnalyzer. It needs no privileges, and runs no user-defined code.
 func (s catalogEnv) AnalyzeKey(t *engine.Table, expression string) (syscat.Key, bool) {
 	x, err := parseExpression(s.Session, expression)

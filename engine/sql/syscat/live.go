@@ -14,11 +14,9 @@ var lives = map[string]live{
 		"adrelid": func(env Env, key value) Rows { return defaultRows(tableOf(env, key)) },
 		"oid":     func(env Env, key value) Rows { return withOID(defaultRows(tablesNaming(env, key)), 0, keyOID(key)) },
 	}},
-	"pg_rewrite": {rows: allTables(ruleRows), size: perTable(1), by: finder{
-		"ev_class": func(env Env, key value) Rows { return each(flat(tableOf(env, key), ruleRows), fillRow) },
-		"oid": func(env Env, key value) Rows {
-			return withOID(each(flat(tablesNaming(env, key), ruleRows), fillRow), 0, keyOID(key))
-		},
+	"pg_rewrite": {rows: func(env Env) Rows { return ruleRows(env, collect(env.Database().Tables)) }, size: perTable(1), by: finder{
+		"ev_class": func(env Env, key value) Rows { return ruleRows(env, tableOf(env, key)) },
+		"oid":      func(env Env, key value) Rows { return withOID(ruleRows(env, tablesNaming(env, key)), 0, keyOID(key)) },
 	}},
 	"pg_index": {rows: indexRows, size: func(env Env) int { return env.Database().IndexCount() }, by: finder{
 		"indexrelid": func(env Env, key value) Rows {
@@ -139,11 +137,6 @@ func flat[T, R any](list []T, rows func(T) []R) []R {
 		out = append(out, rows(x)...)
 	}
 	return out
-}
-
-// allTables yields the rows of every user-defined table.
-func allTables(rows func(*engine.Table) [][]value) func(env Env) Rows {
-	return func(env Env) Rows { return each(flat(collect(env.Database().Tables), rows), fillRow) }
 }
 
 func fillRow(row, values []value) { copy(row, values) }

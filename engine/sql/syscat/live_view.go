@@ -1,6 +1,9 @@
 package syscat
 
 import (
+	"fmt"
+	"strings"
+
 	"seqd/engine"
 	"seqd/engine/sql/pgtypes"
 )
@@ -20,12 +23,45 @@ func viewClass(env Env, row []value, t *engine.Table) {
 	c.fill(row)
 }
 
-// ruleRows returns the row of pg_rewrite that defines a view. It returns no rows for a table.
-func ruleRows(t *engine.Table) [][]value {
-	if t.View == nil {
-		return nil
+// Origin is the column of a table or view that a view's column reads. It is zero for a computed column.
+type Origin struct {
+	Relation engine.OID
+	Column   int16
+}
+
+// ViewAnalyzer is an optional interface of an Env.
+type ViewAnalyzer interface {
+	// ViewOrigins returns the origin of each column of a view, or nil if its query cannot be analyzed.
+	ViewOrigins(view *engine.Table) []Origin
+}
+
+// ruleRows returns the rows of pg_rewrite that define the views among tables.
+func ruleRows(env Env, tables []*engine.Table) Rows {
+	return eachPart(tables, func(*engine.Table) int { return 1 }, func(row []value, t *engine.Table, _ int) bool {
+		if t.View == nil {
+			return false
+		}
+		var origins []Origin
+		if a, ok := env.(ViewAnalyzer); ok {
+			origins = a.ViewOrigins(t)
+		}
+		copy(row, []value{oid(t.View.Rule), text("_RETURN"), oid(t.OID), char('1'), char('O'), flag(true), text("<>"), text(ruleAction(origins))})
+		return true
+	})
+}
+
+// ruleAction returns pg_rewrite.ev_action. Clients such as PostgREST convert this node tree to JSON to find the keys of
+// a view. It has only the fields that they read, and the first field of each node.
+func ruleAction(origins []Origin) string {
+	list := "<>"
+	if len(origins) > 0 {
+		entries := make([]string, len(origins))
+		for i, o := range origins {
+			entries[i] = fmt.Sprintf("{TARGETENTRY :expr <> :resno %d :resorigtbl %d :resorigcol %d}", i+1, o.Relation, o.Column)
+		}
+		list = "(" + strings.Join(entries, " ") + ")"
 	}
-	return [][]value{{oid(t.View.Rule), text("_RETURN"), oid(t.OID), char('1'), char('O'), flag(true), text("<>"), text(t.View.Query)}}
+	return "({QUERY :commandType 1 :targetList " + list + "})"
 }
 
 // ruleDependencies returns what the rule of a view depends on.
