@@ -75,7 +75,7 @@ func userTriggerDefinition(s Session, t *engine.Table, x *engine.Trigger, pretty
 		}
 	}
 	if x.When != "" {
-		level += " WHEN (" + namespace.NameObjects(s, s.TriggerCondition(t, x.When, pretty)) + ")"
+		level += " WHEN (" + namespace.NameObjects(s, s.ShownCondition(x.When, t, pretty)) + ")"
 	}
 	for _, arg := range x.Args {
 		args = append(args, "'"+strings.ReplaceAll(arg, "'", "''")+"'")

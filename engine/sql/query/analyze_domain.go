@@ -2,6 +2,7 @@ package query
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 
 	"seqd/engine"
@@ -176,29 +177,10 @@ func DomainCheck(s Session, x parser.Expr, written string, typ pgtypes.OID, typm
 		return "", err
 	}
 	d := &deparser{s: s, cells: map[int]expr{a.value.slot: &columnExpr{name: domainValue}}, stored: true}
-	if d.expr(e, false); d.unknown || a.needsCollate() {
+	if d.expr(e, false); d.unknown || a.needsCollate() || usesSQLSyntax(reflect.ValueOf(x)) {
 		return a.markFunctions(written, nil), nil
 	}
 	return d.b.String(), nil
-}
-
-// prettyCheck returns a domain's CHECK expression without redundant parentheses.
-func prettyCheck(s Session, text string, domain *engine.Domain) string {
-	a := &analyzer{s: s}
-	a.value = &cellExpr{info: info{t: pgtypes.OID(domain.Type), mod: domain.Typmod}, slot: a.newCell()}
-	x, err := parseExpression(s, text)
-	if err != nil {
-		return text
-	}
-	e, err := (&scope{level: &level{}, a: a}).expr(x)
-	if err != nil {
-		return text
-	}
-	d := &deparser{s: s, cells: map[int]expr{a.value.slot: &columnExpr{name: domainValue}}, pretty: true}
-	if d.expr(e, false); d.unknown || a.needsCollate() {
-		return text
-	}
-	return d.b.String()
 }
 
 // CheckDomain returns an error if a value in a table's column violates a new domain constraint. t must contain only

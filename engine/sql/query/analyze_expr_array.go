@@ -41,7 +41,7 @@ func (s *scope) array(n *parser.ArrayExpr, want pgtypes.OID, mod int32) (expr, e
 				return nil, sqlstate.Errorf(sqlstate.CannotCoerce, "cannot cast type %s to %s",
 					pgtypes.Format(args[i].typ()), pgtypes.Format(elemType)).At(int(args[i].pos()))
 			}
-			args[i] = r
+			args[i], out.mod = r, mod
 		}
 	case len(args) == 0:
 		return nil, sqlstate.New(sqlstate.IndeterminateDatatype, "cannot determine type of empty array").

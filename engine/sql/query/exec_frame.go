@@ -3,7 +3,6 @@ package query
 import (
 	"slices"
 
-	"seqd/engine"
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/pgtypes"
 )
@@ -69,16 +68,6 @@ func (f *frame) up(n int) *frame {
 		f = f.outer
 	}
 	return f
-}
-
-// PrettyCheck implements function.Session.
-func (r *execution) PrettyCheck(text string, d *engine.Domain) string {
-	return prettyCheck(r.Session, text, d)
-}
-
-// PrettyText implements function.Session.
-func (r *execution) PrettyText(text string, t *engine.Table) string {
-	return prettyText(text, r.Session, t)
 }
 
 // tick counts a unit of work. It periodically yields the CPU and checks for cancellation.

@@ -33,7 +33,7 @@ var lives = map[string]live{
 		"confrelid": constraintsReferencing,
 		"conname":   constraintsNamed,
 		"contypid": func(env Env, key value) Rows {
-			return each(flat(found(env.Database().TypeByOID(keyOID(key))), domainConstraints), fillRow)
+			return domainConstraintRows(env, found(env.Database().TypeByOID(keyOID(key))))
 		},
 		"oid": constraintByOID,
 	}},
