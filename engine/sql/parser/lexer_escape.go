@@ -19,7 +19,7 @@ type Strings struct {
 // escapes holds the state for scanning an E'…' string, or a '…' string with escapes.
 type escapes struct {
 	*lexer
-	token  *token
+	pos    Pos  // Position of the string.
 	warn   bool // Whether the next escape causes a warning.
 	out    []byte
 	first  rune // A high surrogate that a low surrogate must follow.
@@ -28,7 +28,7 @@ type escapes struct {
 
 // escapeString scans E'…', or a '…' with escapes. from is the offset after the opening quote.
 func (l *lexer) escapeString(t *token, from int, warn bool) *sqlstate.Error {
-	e := escapes{lexer: l, token: t, warn: warn}
+	e := escapes{lexer: l, pos: t.pos, warn: warn}
 	for i := from; ; {
 		l.meter.Tick(2)
 		if i >= len(l.src) {
@@ -90,7 +90,7 @@ func (e *escapes) escape(i int) (int, *sqlstate.Error) {
 	}
 	if c == '\'' && e.strings.NoQuote {
 		return 0, sqlstate.New(sqlstate.NonstandardUseOfEscape, `unsafe use of \' in a string literal`).
-			WithHint(`Use '' to write quotes in strings. \' is insecure in client-only encodings.`).At(int(e.token.pos))
+			WithHint(`Use '' to write quotes in strings. \' is insecure in client-only encodings.`).At(int(e.pos))
 	}
 	e.warnOf(c)
 	n := 2
@@ -132,7 +132,7 @@ func (e *escapes) warnOf(c byte) {
 		what, hint = `\\`, `Use the escape string syntax for backslashes, e.g., E'\\'.`
 	}
 	e.notices = append(e.notices, sqlstate.Warningf(sqlstate.NonstandardUseOfEscape, "nonstandard use of %s in a string literal", what).
-		WithHint("%s", hint).At(int(e.token.pos)))
+		WithHint("%s", hint).At(int(e.pos)))
 }
 
 // byte appends a byte that was specified by a numeric escape.
