@@ -63,7 +63,7 @@ func (a *analyzer) bindUnicode(c *callExpr) {
 // inheritsCollationC reports whether an operand of e has the collation "C". A COLLATE clause and the type name give that
 // collation, and only strings pass it on. The condition of a CASE, for example, does not.
 func (a *analyzer) inheritsCollationC(e expr) (found bool) {
-	e.children(func(operand *expr) {
+	visitChildren(e, func(operand *expr) {
 		if x := *operand; x != nil && !found {
 			t := x.typ()
 			found = a.collatedC[x] || t == pgtypes.Name ||

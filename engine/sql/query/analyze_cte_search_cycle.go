@@ -98,8 +98,6 @@ type goesOnExpr struct {
 	marks []expr // The parent row's mark and the mark for a cycle; nil without CYCLE.
 }
 
-func (e *goesOnExpr) children(visit func(*expr)) { visitAll(e.marks, visit) }
-
 func (e *goesOnExpr) eval(f *frame) (_ value, err error) {
 	var v [2]value
 	for i, mark := range e.marks {

@@ -28,8 +28,6 @@ type domainExpr struct {
 	asked   bool // Set if the statement has an explicit cast to the domain.
 }
 
-func (e *domainExpr) children(v func(*expr)) { v(&e.arg) }
-
 func (e *domainExpr) eval(f *frame) (value, error) {
 	v, err := e.arg.eval(f)
 	if err != nil {

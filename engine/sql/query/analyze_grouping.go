@@ -48,7 +48,7 @@ func (s *scope) aggregateCall(c *parser.FuncCall, fn *builtin.Function, args []e
 		return nil, err
 	}
 	var parts []expr
-	agg.children(func(e *expr) { parts = append(parts, *e) })
+	visitChildren(agg, func(e *expr) { parts = append(parts, *e) })
 	if level := innermost(parts[len(agg.direct):]); level > 0 {
 		return s.outerAggregate(c, level, agg)
 	}
@@ -178,7 +178,7 @@ func (g *grouper) rewrite(e *expr) error {
 	if sub, ok := (*e).(*sublinkExpr); ok && sub.correlated {
 		err = g.rewriteSubquery(sub)
 	}
-	(*e).children(func(c *expr) {
+	visitChildren(*e, func(c *expr) {
 		if err == nil {
 			err = g.rewrite(c)
 		}

@@ -215,8 +215,6 @@ type groupingExpr struct {
 	keys  []int
 }
 
-func (e *groupingExpr) children(func(*expr)) {}
-
 func (e *groupingExpr) eval(f *frame) (value, error) {
 	set := e.g.sets[f.up(e.level).groups[len(e.g.keys)].Int()]
 	bits := int64(0)

@@ -15,8 +15,6 @@ type outerAggExpr struct {
 	agg   expr
 }
 
-func (e *outerAggExpr) children(func(*expr)) {}
-
 func (e *outerAggExpr) eval(f *frame) (value, error) { return e.agg.eval(f.up(e.level)) }
 
 // outerAggregate analyzes an aggregate call again, in the enclosing query that it belongs to.
@@ -151,7 +149,7 @@ func references(e expr, depth int, visit func(e expr, level int)) {
 	if level >= depth {
 		visit(e, level-depth)
 	}
-	e.children(func(c *expr) { references(*c, depth, visit) })
+	visitChildren(e, func(c *expr) { references(*c, depth, visit) })
 }
 
 func (q *query) references(depth int, visit func(e expr, level int)) {

@@ -78,8 +78,6 @@ type rowInputExpr struct {
 	to  spi.Type
 }
 
-func (e *rowInputExpr) children(v func(*expr)) { v(&e.arg) }
-
 func (e *rowInputExpr) eval(f *frame) (value, error) {
 	v, err := e.arg.eval(f)
 	if err != nil {

@@ -80,7 +80,7 @@ func (q *query) addSets(e expr, stage setStage) (depth int) {
 			return 0
 		}
 	}
-	e.children(func(c *expr) { depth = max(depth, q.addSets(*c, stage)) })
+	visitChildren(e, func(c *expr) { depth = max(depth, q.addSets(*c, stage)) })
 	if !ok {
 		return depth
 	}

@@ -46,7 +46,7 @@ func (a *analyzer) checkImmutable(e expr, rejection error) error {
 // expr describes e. params are the arguments of the function whose body contains e.
 func (in *inliner) expr(e expr, params []inlinedExpr) (x inlinedExpr, err error) {
 	var args []inlinedExpr
-	e.children(func(child *expr) {
+	visitChildren(e, func(child *expr) {
 		if err == nil && *child != nil {
 			var arg inlinedExpr
 			arg, err = in.expr(*child, params)

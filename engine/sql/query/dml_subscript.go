@@ -98,11 +98,6 @@ type storeExpr struct {
 	part expr
 }
 
-func (e *storeExpr) children(v func(*expr)) {
-	e.to.children(v)
-	v(&e.part)
-}
-
 func (e *storeExpr) eval(f *frame) (value, error) {
 	v, err := e.to.arg.eval(f)
 	if err != nil {

@@ -308,7 +308,7 @@ func (s *scope) computeColumns(q *query) (err error) {
 			case *sublinkExpr:
 				n.q.walkAll(depth+1, visit)
 			}
-			(*e).children(visit(depth))
+			visitChildren(*e, visit(depth))
 		}
 	}
 	q.walkAll(0, visit)

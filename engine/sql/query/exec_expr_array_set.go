@@ -65,7 +65,7 @@ func isRunConstant(e expr) bool {
 		return false
 	}
 	constant := true
-	e.children(func(c *expr) { constant = constant && isRunConstant(*c) })
+	visitChildren(e, func(c *expr) { constant = constant && isRunConstant(*c) })
 	return constant
 }
 

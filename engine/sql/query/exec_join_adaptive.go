@@ -20,8 +20,6 @@ type probeExpr struct {
 	join *joinSource
 }
 
-func (e *probeExpr) children(v func(*expr)) { v(&e.arg) }
-
 func (e *probeExpr) eval(f *frame) (value, error) {
 	if slices.Contains(f.joins.building, e.join) {
 		return value{}, sqlstate.New(sqlstate.InternalError, "a join condition was evaluated while the hash table for that join was being built")
@@ -271,5 +269,5 @@ func (c *constancy) expr(e expr, depth int) {
 	case *groupExpr, *srfExpr, *windowExpr:
 		c.constant = c.constant && depth > 0
 	}
-	e.children(func(child *expr) { c.expr(*child, depth) })
+	visitChildren(e, func(child *expr) { c.expr(*child, depth) })
 }

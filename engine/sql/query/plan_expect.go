@@ -51,7 +51,7 @@ func planExpected(q *query) {
 	visitAll(q.targets, collect)
 	if q.group != nil {
 		for _, agg := range q.group.aggs {
-			agg.children(collect)
+			visitChildren(agg, collect)
 		}
 	}
 	if values, ok := q.from.(*valuesSource); ok {
@@ -89,7 +89,7 @@ func eachCertainNextval(e expr, visit func(*callExpr)) {
 	default:
 		return
 	}
-	e.children(func(c *expr) { eachCertainNextval(*c, visit) })
+	visitChildren(e, func(c *expr) { eachCertainNextval(*c, visit) })
 }
 
 // before makes a call run f first.

@@ -84,7 +84,7 @@ func exprSlots(e expr, depth int, add func(int)) {
 	case *aggExpr: // its query visits its parts; twice at each level would take exponential time
 		return
 	}
-	e.children(func(c *expr) { exprSlots(*c, depth, add) })
+	visitChildren(e, func(c *expr) { exprSlots(*c, depth, add) })
 }
 
 func querySlots(q *query, depth int, add func(int)) {

@@ -37,7 +37,7 @@ func (a *analyzer) shareSortKeys(q *query) (err error) {
 				return
 			}
 		}
-		(*e).children(replace)
+		visitChildren(*e, replace)
 	}
 	for i, late := range q.late {
 		if late {

@@ -12,7 +12,7 @@ func copyExpr(e expr, replace func(expr) expr) expr {
 	if out == e { // The node and its children are shared.
 		return e
 	}
-	out.children(func(c *expr) { *c = copyExpr(*c, replace) })
+	visitChildren(out, func(c *expr) { *c = copyExpr(*c, replace) })
 	return out
 }
 

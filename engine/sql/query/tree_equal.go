@@ -73,8 +73,8 @@ func (s *sameness) same(a, b expr) bool {
 		return false
 	}
 	var left, right []expr
-	a.children(func(c *expr) { left = append(left, *c) })
-	b.children(func(c *expr) { right = append(right, *c) })
+	visitChildren(a, func(c *expr) { left = append(left, *c) })
+	visitChildren(b, func(c *expr) { right = append(right, *c) })
 	if len(left) != len(right) {
 		return false
 	}
