@@ -34,7 +34,8 @@ func FuzzLexer(f *testing.F) {
 		}
 		last := 0
 		for n := 0; ; n++ {
-			tok, err := l.next()
+			var tok token
+			err := l.next(&tok)
 			if err != nil {
 				checkError(t, sql, err)
 				return

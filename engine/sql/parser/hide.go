@@ -85,7 +85,8 @@ func hidePasswords(m *meter.Meter, src string, literals Strings, labels bool) st
 	after := false            // The previous token is PASSWORD.
 	secret, name := false, "" // Whether the previous tokens are "secret =", and the text of the last one.
 	for {
-		t, err := l.next()
+		var t token
+		err := l.next(&t)
 		switch {
 		case err != nil && (after || labels):
 			return meter.String(m.Write(m.Write(b, src[kept:t.start]), hidden))

@@ -168,46 +168,47 @@ func commentEnd(m *meter.Meter, s string, off int) int {
 	return -1
 }
 
-// next scans the next token. The filter handles the UESCAPE clause and the keywords that depend on the following token
-// (NOT, NULLS, WITH), as base_yylex does in PostgreSQL.
-func (l *lexer) next() (token, *sqlstate.Error) {
+// next scans the next token into t. The filter handles the UESCAPE clause and the keywords that depend on the following
+// token (NOT, NULLS, WITH), as base_yylex does in PostgreSQL.
+func (l *lexer) next(t *token) *sqlstate.Error {
 	l.meter.Tick(4 * meter.Step)
 	if err := l.skipSpace(); err != nil {
-		return token{}, err
+		*t = token{}
+		return err
 	}
 	start := l.off
-	t := token{start: start, end: start, pos: l.posAt(start)}
+	*t = token{start: start, end: start, pos: l.posAt(start)}
 	if start >= len(l.src) {
-		return t, nil // tokEOF
+		return nil // tokEOF
 	}
 	l.tokens++
 	if l.tokens > maxTokens {
-		return t, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
 			"query string has more than %d tokens", maxTokens).WithHint("Send fewer or shorter statements at a time.")
 	}
 	var err *sqlstate.Error
 	c := l.src[start]
 	switch {
 	case isIdentStart(c):
-		err = l.word(&t)
+		err = l.word(t)
 	case c == '\'' && l.strings.Escapes:
-		err = l.escapeString(&t, start+1, l.strings.Warns)
+		err = l.escapeString(t, start+1, l.strings.Warns)
 	case c == '\'':
-		err = l.plainString(&t, start+1)
+		err = l.plainString(t, start+1)
 	case c == '"':
-		t.text, err = l.quotedIdent(&t, start+1)
+		t.text, err = l.quotedIdent(t, start+1)
 	case isDigit(c), c == '.' && isDigit(l.at(start+1)):
-		err = l.number(&t)
+		err = l.number(t)
 	case c == '$':
-		err = l.dollar(&t)
+		err = l.dollar(t)
 	default:
-		err = l.punctuation(&t)
+		err = l.punctuation(t)
 	}
 	if err != nil {
-		return t, err
+		return err
 	}
 	l.off = t.end
-	return t, nil
+	return nil
 }
 
 // at returns the byte at off, or 0 at the end.

@@ -10,11 +10,12 @@ type filter struct {
 	hasAhead bool
 }
 
-// token returns the next token for the grammar.
-func (f *filter) token() (token, *sqlstate.Error) {
-	t, err := f.raw()
-	if err != nil {
-		return t, err
+// token stores the next token for the grammar in t.
+func (f *filter) token(t *token) (err *sqlstate.Error) {
+	if f.hasAhead {
+		*t, f.hasAhead = f.ahead, false
+	} else if err = f.lexer.next(t); err != nil {
+		return err
 	}
 	switch t.kind {
 	case kwNot, kwNulls, kwWith:
@@ -23,25 +24,16 @@ func (f *filter) token() (token, *sqlstate.Error) {
 		}
 	case tokString, tokIdent:
 		if t.unicode {
-			err = f.finishUnicode(&t)
+			err = f.finishUnicode(t)
 		}
 	}
-	return t, err
-}
-
-// raw returns the next token of the lexer, which look may have read already.
-func (f *filter) raw() (token, *sqlstate.Error) {
-	if f.hasAhead {
-		f.hasAhead = false
-		return f.ahead, nil
-	}
-	return f.lexer.next()
+	return err
 }
 
 // look reads one token ahead. A lexical error there is reported at once, as
 // PostgreSQL does.
-func (f *filter) look() (err *sqlstate.Error) {
-	f.ahead, err = f.lexer.next()
+func (f *filter) look() *sqlstate.Error {
+	err := f.lexer.next(&f.ahead)
 	f.hasAhead = err == nil
 	return err
 }
@@ -73,8 +65,8 @@ func (f *filter) finishUnicode(t *token) *sqlstate.Error {
 	escape := byte('\\')
 	if f.ahead.kind == kwUescape {
 		f.hasAhead = false
-		s, err := f.lexer.next()
-		if err != nil {
+		var s token
+		if err := f.lexer.next(&s); err != nil {
 			return err
 		}
 		if s.kind != tokString || s.unicode {

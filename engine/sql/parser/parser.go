@@ -161,12 +161,8 @@ func (p *parser) advance() {
 			p.throw(p.peekErr)
 		}
 		p.tok = p.buf
-	} else {
-		t, err := p.token()
-		if err != nil {
-			p.throw(err)
-		}
-		p.tok = t
+	} else if err := p.token(&p.tok); err != nil {
+		p.throw(err)
 	}
 	if k := p.tok.kind; k == tokIdent || p.copiesAll && !k.isKeyword() {
 		p.tok.text = strings.Clone(p.tok.text)
@@ -179,7 +175,7 @@ func (p *parser) textFrom(start int) string { return strings.Clone(p.src[start:p
 // peek returns the kind of the token after the current one.
 func (p *parser) peek() kind {
 	if !p.peeked {
-		p.buf, p.peekErr = p.token()
+		p.peekErr = p.token(&p.buf)
 		p.peeked = true
 		if p.peekErr != nil {
 			p.buf.kind = tokEOF

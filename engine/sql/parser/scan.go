@@ -35,7 +35,8 @@ func Scan(m *meter.Meter, text string, strings Strings, yield func(Token) error)
 	l.strings = strings
 	f := filter{lexer: l}
 	for {
-		t, err := f.token()
+		var t token
+		err := f.token(&t)
 		if err != nil {
 			return err
 		}
