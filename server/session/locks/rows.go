@@ -72,7 +72,7 @@ func (s *Set) Take(tag engine.LockTag, modes engine.LockModes, try bool) (got bo
 		return true, nil
 	}
 	defer s.owner.BeginWait()()
-	defer s.beginWait(StatusOf(tag, modes), tag, modes)(false)
+	defer s.showWait(StatusOf(tag, modes), tag, modes)()
 	if !l.coarse {
 		got, err = s.backend.LockRows(s.interrupt, s.pid(), tag, modes, try)
 	} else {

@@ -90,13 +90,12 @@ func StatusOf(tag engine.LockTag, modes engine.LockModes) query.Lock {
 // beginWait records that the session is requesting a lock. When the request finishes, the caller must call the
 // returned function, passing true if the lock was acquired.
 func (s *Set) beginWait(l query.Lock, tag engine.LockTag, modes engine.LockModes) (got func(bool)) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.wanted = &Request{l, tag, modes, time.Now()}
+	done := s.showWait(l, tag, modes)
 	return func(ok bool) {
+		defer done()
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.wanted = nil
+		s.wanted = nil // At once, so that the lock is never shown as both held and wanted.
 		switch {
 		case !ok:
 		case l.Type == "relation":
@@ -116,31 +115,37 @@ func (s *Set) ShowLeaderWait(oid engine.OID) (done func()) {
 	if s.backend.Leads() {
 		return func() {}
 	}
-	w, _ := leaderWaits.Get().(*leaderWait)
+	return s.showWait(s.relationLock(oid, engine.RowExclusive.String()), engine.LockTag{}, 0)
+}
+
+// showWait shows a request in pg_locks until done is called.
+func (s *Set) showWait(l query.Lock, tag engine.LockTag, modes engine.LockModes) (done func()) {
+	w, _ := shownWaits.Get().(*shownWait)
 	if w == nil {
-		w = new(leaderWait)
+		w = new(shownWait)
 		w.done = w.end
 	}
-	w.of, w.Lock, w.Since = s, s.relationLock(oid, engine.RowExclusive.String()), time.Now()
+	w.of, w.Request = s, Request{l, tag, modes, time.Now()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wanted = &w.Request
 	return w.done
 }
 
-// leaderWait is the record of one ShowLeaderWait call. Every nextval on a follower needs one, so they are reused.
-type leaderWait struct {
+// shownWait is the record of one showWait call. Every row lock needs one, and so does every nextval on a follower, so they
+// are reused.
+type shownWait struct {
 	Request
 	of   *Set
 	done func() // The method value of end.
 }
 
-var leaderWaits sync.Pool
+var shownWaits sync.Pool
 
-func (w *leaderWait) end() {
+func (w *shownWait) end() {
 	w.of.mu.Lock()
 	w.of.wanted = nil
 	w.of.mu.Unlock()
 	w.of = nil
-	leaderWaits.Put(w)
+	shownWaits.Put(w)
 }
