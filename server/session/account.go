@@ -44,6 +44,8 @@ type account struct {
 
 	indexes *query.Indexes // Indexes on temporary tables; nil until first needed.
 
+	definitions *definitions // See plan_cache.go; nil until first needed.
+
 	running  query.Running   // Statements that are waiting for a user-defined function.
 	routines *routine.Runner // Nil until the session runs user-defined code.
 

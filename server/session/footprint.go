@@ -45,6 +45,9 @@ func (s *Session) footprint() budget.Footprint {
 	if s.fast != nil {
 		f.Cached += int64(sequenceSize * len(s.fast.named.known))
 	}
+	if a.definitions != nil {
+		f.Cached += a.definitions.Bytes()
+	}
 	if s.tx != nil {
 		f.Fixed += s.tx.footprint()
 	}

@@ -61,8 +61,9 @@ func (s *state) readSettings() {
 	if encoding != s.settingsCache.encoding {
 		s.session.setEncoding(encoding)
 	}
-	literals := s.stringLiterals(encoding)
-	if literals != s.settingsCache.strings {
+	literals, style := s.stringLiterals(encoding), s.readStyle()
+	restoringDump := checkBodies == "off" && s.settings.GetAfterCommit("check_function_bodies") == "off"
+	if old := s.settingsCache; literals != old.strings || old.style != nil && (restoringDump != old.restoringDump || !sameInput(style, old.style)) {
 		s.session.clearTextCaches()
 	}
 	keepAlive := s.readKeepAlive()
@@ -80,10 +81,10 @@ func (s *state) readSettings() {
 		valuesPerSecond:    int64(s.settings.Number("seqd.max_values_per_second")),
 		readOnly:           s.transactionSetting("transaction_read_only") == "on",
 		isolation:          isolations[s.transactionSetting("transaction_isolation")],
-		restoringDump:      checkBodies == "off" && s.settings.GetAfterCommit("check_function_bodies") == "off",
+		restoringDump:      restoringDump,
 		searchPath:         path,
 		resolution:         s.identity.ResolutionKey(),
-		style:              s.readStyle(),
+		style:              style,
 		encoding:           encoding,
 		strings:            literals,
 		keepAlive:          keepAlive,
@@ -91,6 +92,11 @@ func (s *state) readSettings() {
 	}
 	s.settingsCache.fastPathOK = s.settingsCache.transactionTimeout == 0 && s.settingsCache.valuesPerSecond == 0 &&
 		!s.settingsCache.logged.Enabled()
+}
+
+// sameInput reports whether two styles give each literal the same value.
+func sameInput(a, b *pgtypes.Style) bool {
+	return a.Order == b.Order && a.Intervals == b.Intervals && a.Zone.String() == b.Zone.String()
 }
 
 // readStyle reads the settings that control the text output of values, such as DateStyle and TimeZone.
@@ -107,7 +113,10 @@ func (s *state) readStyle() *pgtypes.Style {
 	if zone, ok := timezone.Find(get("timezone")); ok {
 		st.Zone = zone
 	}
-	st.Now = func() int64 { return pgtypes.FromUnixMicros(s.transactionTime().UnixMicro()).Int() }
+	st.Now = func() int64 {
+		s.tx.unrepeatable = true
+		return pgtypes.FromUnixMicros(s.transactionTime().UnixMicro()).Int()
+	}
 	st.Limits = s
 	return &st
 }

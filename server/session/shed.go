@@ -86,6 +86,7 @@ func (s *Session) dropCaches() {
 			s.dropPlan(sql)
 		}
 	}
+	a.definitions = nil
 	a.routines.DropCache()
 	if s.indexesDroppable() {
 		a.indexes.Clear()

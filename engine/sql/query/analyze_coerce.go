@@ -189,7 +189,7 @@ func (a *analyzer) coerce(e expr, target pgtypes.OID, typmod int32, ctx coercion
 // castCall builds a call of a cast function. If the function has further parameters, they receive the type modifier and
 // whether the cast is explicit.
 func (a *analyzer) castCall(fn *builtin.Function, e expr, target pgtypes.OID, ctx coercion, typmod int32, inf info) (expr, error) {
-	c := &callExpr{info: inf, Call: function.Call{Fn: fn}, args: []expr{e}, cast: true, implicit: true}
+	c := &callExpr{info: inf, Call: function.Call{Fn: fn}, args: append(make([]expr, 0, len(fn.Args)), e), cast: true, implicit: true}
 	if ctx == coerceExplicit {
 		c.implicit = false
 	}

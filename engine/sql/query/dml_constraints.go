@@ -25,6 +25,7 @@ type guard struct {
 	indexed   []int          // Positions of the columns that any index reads; nil if no index calls a user-defined function.
 	triggers  *tableTriggers // nil if the table has no enabled triggers
 	cells     int
+	exprBytes int // Approximate size of the expressions.
 }
 
 type rowCheck struct {
@@ -61,7 +62,7 @@ func newGuard(s Session, rel *heapRelation) (*guard, error) {
 		return g.analyzeIndexes(a)
 	})
 	slices.SortFunc(g.checks, func(a, b rowCheck) int { return cmp.Compare(a.name, b.name) })
-	g.cells = a.cells
+	g.cells, g.exprBytes = a.cells, a.grown
 	for _, k := range g.indexes {
 		k.cells = a.cells
 	}

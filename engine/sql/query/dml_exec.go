@@ -168,12 +168,12 @@ type changer struct {
 // changer starts one of the statement's modifications, and fires its BEFORE STATEMENT triggers. outer is the frame
 // of the enclosing level, or nil for the statement itself.
 func (c *changes) changer(m *modification, outer *frame, out *returned) (*changer, error) {
-	t := &changedTable{guard: m.guard, f: &frame{}}
-	if m.catalog == nil {
-		var err error
-		if t, err = c.table(m.guard.rel.t, m.guard); err != nil {
-			return nil, err
-		}
+	var t *changedTable
+	var err error
+	if m.catalog != nil {
+		t = &changedTable{guard: m.guard, f: &frame{}}
+	} else if t, err = c.table(m.guard.rel.t, m.guard); err != nil {
+		return nil, err
 	}
 	f := &frame{execution: c.execution, outer: outer, row: make([]value, m.q.slots)}
 	x := &changer{modification: m, changes: c, t: t, f: f, out: out, touched: map[uint32]bool{}}

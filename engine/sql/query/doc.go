@@ -29,7 +29,8 @@
 //
 // The remaining files support those phases or other packages:
 //
-//	relation*     what FROM can read: tables and their indexes, sequences, system catalogs
+//	relation*     what FROM can read: tables and their indexes, sequences, system catalogs;
+//	              relation_definitions.go caches what statements derive from a table's definition
 //	deparse*      query tree to SQL text, for stored defaults, constraints and pg_get_viewdef
 //	routine_*     services for user-defined code: the types of variables, and assignment casts
 //	ddl_*         services for package ddl: validating expressions, rewriting rows in ALTER TABLE

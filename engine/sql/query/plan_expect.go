@@ -67,7 +67,7 @@ func planExpected(q *query) {
 	announceTogether(constant)
 }
 
-// constantOf returns the constant that e is or relabels, or nil. A column default relabels an OID as regclass.
+// constantOf returns the constant that e is or relabels, or nil.
 func constantOf(e expr) *constExpr {
 	if n, ok := e.(*relabelExpr); ok {
 		return constantOf(n.arg)

@@ -20,6 +20,7 @@ func TestParse(t *testing.T) {
 		{"SELECT 1", 1, 0},
 		{"SELECT 1 AS " + strings.Repeat("a", 64), 2, 2}, // The name is truncated.
 		{"SELECT 1" + strings.Repeat(" ", MaxText), 2, 0},
+		{"SELECT nextval('s') FROM generate_series(1, 10)", 1, 0},
 		{"SELECT FROM WHERE", 2, 0},
 	} {
 		c, misses, notices := New(), 0, 0
@@ -79,5 +80,16 @@ func TestPlanNeedsTheSameCatalog(t *testing.T) {
 func TestLongLiteralIsChargedOnce(t *testing.T) {
 	if size := TreeSize("SELECT '" + strings.Repeat("x", 1<<20) + "'"); size > 1<<20+1<<10 {
 		t.Errorf("a literal of 1 MiB is charged %d bytes", size)
+	}
+}
+
+func TestStatementsOnTablesAreCachedWhenRepeated(t *testing.T) {
+	c := New()
+	for _, sql := range []string{"INSERT INTO t VALUES (1)", "SELECT a FROM t WHERE id = 1", "DELETE FROM t"} {
+		for _, want := range []bool{false, true} {
+			if _, err := c.Parse(sql, parser.Strings{}, nil, func(string) error { return nil }, nil); err != nil || c.ParsedWithoutNotices(sql) != want {
+				t.Errorf("%s: cached is %v, error %v", sql, !want, err)
+			}
+		}
 	}
 }

@@ -1,0 +1,118 @@
+package session
+
+import (
+	"slices"
+
+	"seqd/engine"
+	"seqd/engine/sql/parser"
+	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/query"
+	"seqd/server/session/stmtcache"
+)
+
+// A session caches the plans of the texts that its client repeats, and the analyzed definitions of the tables that it
+// uses. An entry is used only with the catalog, role and search path for which it was made. A change of any other setting
+// that affects analysis empties both caches (see clearTextCaches).
+
+// maxPlans is the number of plans that a session caches, and maxPlanKept is the maximum size of each, in bytes.
+const (
+	maxPlans    = 128
+	maxPlanKept = 1 << 20
+)
+
+// cachedPlan returns the statement that planAndCache has cached for a text, or nil if there is none that is still valid.
+func (s *Session) cachedPlan(sql string, declared []pgtypes.OID) *prepared {
+	s.cachedSettings() // This can empty the cache.
+	p := s.plans[sql]
+	if p == nil || !s.current(p) || (p.declared == nil) != (declared == nil) || !slices.Equal(p.declared, declared) {
+		return nil
+	}
+	return p
+}
+
+// planAndCache analyzes the only statement of a text. It caches the result if the text is likely to be sent again, which
+// the shared cache of syntax trees decides.
+func (s *Session) planAndCache(sql string, raw *parser.RawStmt, declared []pgtypes.OID) (*prepared, error) {
+	s.dropPlan(sql)
+	s.tx.unrepeatable = false
+	p, err := s.analyzeFrom(sql, raw.Stmt, raw.Text, declared)
+	if err == nil && p.plan != nil && p.plan.Size() <= maxPlanKept && !s.tx.unrepeatable && s.parsedWithoutNotices(sql) {
+		s.keepPlan(sql, p)
+	}
+	return p, err
+}
+
+func (s *Session) keepPlan(sql string, p *prepared) {
+	if s.dropPlan(sql); len(s.plans) >= maxPlans {
+		for other := range s.plans { // Evict a random plan.
+			s.dropPlan(other)
+			break
+		}
+	}
+	p.nameBytes = len(sql)
+	s.account().retain(p, byName)
+	if s.plans == nil {
+		s.plans = map[string]*prepared{}
+	}
+	s.plans[sql] = p
+}
+
+// planSimple plans one statement of a simple query.
+func (s *Session) planSimple(raw *parser.RawStmt, alone bool, sql string) (*prepared, error) {
+	if !alone || !needsPlan(raw.Stmt) || len(sql) > stmtcache.MaxText {
+		return s.analyzeFrom(sql, raw.Stmt, raw.Text, nil)
+	}
+	if p := s.cachedPlan(sql, nil); p != nil {
+		return p, nil
+	}
+	return s.planAndCache(sql, raw, nil)
+}
+
+// planParsed plans the statement of a Parse message. The caller can modify the result.
+func (s *Session) planParsed(name, sql string, raw *parser.RawStmt, declared []pgtypes.OID) (*prepared, error) {
+	// Unlike a simple query, the statement cannot change its columns later, so its catalog must be up to date.
+	if name != "" || !needsPlan(raw.Stmt) || len(sql) > stmtcache.MaxText || !s.isCurrent() {
+		return s.analyzeFrom(sql, raw.Stmt, raw.Text, declared)
+	}
+	p := s.cachedPlan(sql, declared)
+	if p == nil {
+		var err error
+		if p, err = s.planAndCache(sql, raw, declared); err != nil {
+			return nil, err
+		}
+	}
+	return new(*p), nil
+}
+
+func (s *Session) dropPlan(sql string) {
+	if p := s.plans[sql]; p != nil {
+		delete(s.plans, sql)
+		s.account().release(p, byName)
+	}
+}
+
+// dropPlans empties both caches.
+func (s *Session) dropPlans() {
+	for sql := range s.plans {
+		s.dropPlan(sql)
+	}
+	if a := s.memory.Load(); a != nil {
+		a.definitions = nil
+	}
+}
+
+// definitions is a cache of tables, with the catalog and the name resolution for which it is valid.
+type definitions struct {
+	query.Definitions
+	catalog    *engine.Catalog
+	resolution string
+}
+
+// Definitions implements query.Session.
+func (e evaluator) Definitions() *query.Definitions {
+	catalog, resolution, a := e.Catalog(), e.s.cachedSettings().resolution, e.s.account()
+	if d := a.definitions; d == nil || d.catalog != catalog || d.resolution != resolution {
+		a.definitions = &definitions{catalog: catalog, resolution: resolution}
+	}
+	return &a.definitions.Definitions
+}
