@@ -80,9 +80,9 @@ func (c *Column) precision() (precision, scale int32) {
 	return packed >> 16, packed << 21 >> 21
 }
 
-// integerRange returns the range of integers that the column can hold. The last result is true only if the column's
+// IntegerRange returns the range of integers that the column can hold. The last result is true only if the column's
 // type is known to have a smaller range than bigint.
-func (c *Column) integerRange() (least, most int64, narrow bool) {
+func (c *Column) IntegerRange() (least, most int64, narrow bool) {
 	switch precision, scale := c.precision(); {
 	case c.Type == int2OID:
 		return math.MinInt16, math.MaxInt16, true
@@ -105,7 +105,7 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 		r.Limit = p.Min
 	}
 	d.fedBy(s, func(t *Table, number int) {
-		least, most, narrow := t.Columns[number-1].integerRange()
+		least, most, narrow := t.Columns[number-1].IntegerRange()
 		if !narrow {
 			return
 		}
