@@ -20,7 +20,7 @@ func (s *Session) evaluatorFor(p *prepared) query.Session {
 	e, plan := evaluator{s}, p.plan
 	guard := setguard.Guard{Sources: plan.Sources()}
 	unused := func(table engine.OID) bool { return !unguarded{e}.HadCommittedRows(table) }
-	if targets := plan.ChangeTargets(); slices.ContainsFunc(targets, unused) {
+	if targets := plan.ChangeTargets(); slices.ContainsFunc(targets, unused) && !(unguarded{e}).Disposable() {
 		guard.Targets = targets
 	} else if targets == nil && s.tx.frame != nil { // A default or a trigger allocates values for its caller's rows.
 		guard.Targets = s.tx.frame.caller.targets
@@ -105,6 +105,10 @@ func (u unguarded) Tables() restore.Tables      { return u.s.partialTables().Tab
 func (u unguarded) Epoch(oid engine.OID) uint64 { return u.s.caller().Epoch(oid) }
 
 func (u unguarded) Cached(oid engine.OID) uint64 { return u.s.caller().Cached(oid) }
+
+func (u unguarded) Disposable() bool {
+	return u.s.directory.Disposable != nil && u.s.directory.Disposable()
+}
 
 func (u unguarded) HadCommittedRows(table engine.OID) bool {
 	if engine.IsTemporary(table) {

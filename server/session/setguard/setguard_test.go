@@ -23,6 +23,7 @@ type session struct {
 	db          *engine.Database
 	at          sequence.State
 	reclaimable restore.Reclaimable
+	disposable  bool
 }
 
 func newSession(t *testing.T) *session {
@@ -56,6 +57,7 @@ func (s *session) Sequence(oid engine.OID) (*engine.Sequence, error) {
 func (s *session) Settable(oid engine.OID, _ string) (*engine.Sequence, error) {
 	return s.Sequence(oid)
 }
+func (s *session) Disposable() bool                                 { return s.disposable }
 func (s *session) Epoch(engine.OID) uint64                          { return 1 }
 func (s *session) Cached(engine.OID) uint64                         { return 0 }
 func (s *session) HadCommittedRows(engine.OID) bool                 { return false }
@@ -94,5 +96,15 @@ func TestGuard(t *testing.T) {
 		check("forward", test.forward, func(g *Guard, s *session) (int64, error) { return g.SetVal(s, seqOID, 10, true) })
 		check("backward", test.backward, func(g *Guard, s *session) (int64, error) { return g.SetVal(s, seqOID, 1, false) })
 		check("seqd.advance", test.advance, func(g *Guard, s *session) (int64, error) { return g.Advance(s, seqOID, 10) })
+	}
+}
+
+func TestDisposableServerGuardsOnlyIncompleteTables(t *testing.T) {
+	for source, allowed := range map[engine.OID]bool{unused: true, truncated: false} {
+		s := newSession(t)
+		s.disposable = true
+		if _, err := (&Guard{Sources: []query.Source{{Table: source}}}).SetVal(s, seqOID, 1, false); allowed != (err == nil) {
+			t.Errorf("table %d: got %v, want allowed=%t", source, err, allowed)
+		}
 	}
 }
