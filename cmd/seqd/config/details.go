@@ -11,6 +11,13 @@ Sizes and durations take the units of postgresql.conf, such as 64MB, 30s or 5min
 }
 
 // Help returns the detailed description of the command.
+func (*Run) Help() string {
+	return `The command finds the server through DATABASE_URL and libpq's variables, as in "seqd run --init schema.sql -- pytest". The server keeps nothing, and ignores the configuration of "seqd serve".
+
+The exit status is that of the command. It is 125 if the server fails, 126 if the command cannot be run, and 127 if it is not found.`
+}
+
+// Help returns the detailed description of the command.
 func (*Cluster) Help() string {
 	return `All subcommands take these flags, and all except "recover" connect to a node's cluster port. If the cluster uses TLS, pass the three certificate flags or the node's --config file. With sudo, the command reads them from the packaged service's /etc/seqd/seqd.yaml.`
 }

@@ -15,7 +15,7 @@ const (
 
 // foreignCommands holds advice for commands that users know from pg_ctl, systemctl and similar programs.
 var foreignCommands = map[string]string{
-	"start": startAdvice, "run": startAdvice, "server": startAdvice, "stop": stopAdvice, "shutdown": stopAdvice,
+	"start": startAdvice, "server": startAdvice, "stop": stopAdvice, "shutdown": stopAdvice,
 	"status": nodesAdvice, "members": nodesAdvice, "nodes": nodesAdvice,
 	"cluster list": nodesAdvice, "cluster members": nodesAdvice, "cluster nodes": nodesAdvice,
 	"restart": `To restart the packaged service, run "sudo systemctl restart seqd". To restart any other server, stop it with SIGTERM and run "seqd serve".`,

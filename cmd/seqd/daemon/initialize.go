@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -59,7 +60,7 @@ func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*n
 		return nil, err
 	}
 	gate.member = m
-	srv := newServer(&scratch, m.backend, gate, map[string]string{}, newDirectory(m), newCapacity(&scratch, logger), logger)
+	srv := newServer(&scratch, m.backend, gate, map[string]string{}, newDirectory(cfg, m), newCapacity(&scratch, logger), logger)
 	err = initdb.Run(ctx, &cfg.InitFlags, func() net.Conn {
 		client, server := net.Pipe()
 		go srv.ServeConn(&inProcessConn{Conn: server, from: &net.UnixAddr{Net: "unix"}})
@@ -128,6 +129,9 @@ func warnIfPasswordUnchecked(cfg *config.Serve, a *access, logger *slog.Logger) 
 // sessionDefaults returns the defaults that the flags give to session parameters.
 func sessionDefaults(cfg *config.Serve) []settings.Parameter {
 	defaults := []settings.Parameter{{Name: "seqd.max_staleness", Value: maxStaleness(cfg)}}
+	if cfg.PostgreSQLVersion > settings.CatalogVersion {
+		defaults = append(defaults, settings.Parameter{Name: settings.VersionParameter, Value: strconv.Itoa(cfg.PostgreSQLVersion)})
+	}
 	for line := range strings.Lines(strings.Join(cfg.Set, "\n")) { // SEQD_SET holds one assignment per line.
 		if name, value, _ := strings.Cut(line, "="); strings.TrimSpace(line) != "" {
 			defaults = append(defaults, settings.Parameter{Name: strings.TrimSpace(name), Value: strings.TrimSpace(value)})

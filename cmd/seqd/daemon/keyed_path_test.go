@@ -208,7 +208,7 @@ func connectHooked(t *testing.T, after func(d *session.Directory, owner uint64) 
 		t.Fatal(err)
 	}
 	gate.member = m
-	d := newDirectory(m)
+	d := newDirectory(&config.Serve{}, m)
 	hooked := hookedBackend{m.backend, func(owner uint64) error { return after(d, owner) }}
 	c := connect(t, newServer(&cli.Serve, hooked, gate, map[string]string{}, d, newCapacity(&cli.Serve, logger), logger))
 	prepareKeyed(t, c)
@@ -301,8 +301,8 @@ func TestKeyMemoryDefaults(t *testing.T) {
 		{config.Serve{}, 2 * gib, gib / 4, 2 * gib},
 		{config.Serve{}, 64 * gib, gib, 64 * gib},
 		{config.Serve{Ephemeral: true}, 2 * gib, gib / 8, 2 * gib},
-		{config.Serve{KeyMemory: 3 * gib}, 4 * gib, 3 * gib, 3 * gib / 2},
-		{config.Serve{KeyMemory: 8 * gib}, 4 * gib, 8 * gib, 0},
+		{config.Serve{MemoryFlags: config.MemoryFlags{KeyMemory: 3 * gib}}, 4 * gib, 3 * gib, 3 * gib / 2},
+		{config.Serve{MemoryFlags: config.MemoryFlags{KeyMemory: 8 * gib}}, 4 * gib, 8 * gib, 0},
 	} {
 		if keys, beside := keyMemory(&x.cfg, x.usable), memoryBesideKeys(&x.cfg, x.usable); keys != x.keys || beside != x.beside {
 			t.Errorf("--key-memory %s with %d bytes: %d for keys, %d beside them", x.cfg.KeyMemory, x.usable, keys, beside)

@@ -160,7 +160,7 @@ func parkClient(t *testing.T, sql string) *parkedClient {
 		t.Fatal(err)
 	}
 	gate.member = m
-	p := &parkedClient{backend: &heldBackend{Backend: m.backend, started: make(chan func(), 1)}, directory: newDirectory(m), request: simple(t, sql)}
+	p := &parkedClient{backend: &heldBackend{Backend: m.backend, started: make(chan func(), 1)}, directory: newDirectory(&config.Serve{}, m), request: simple(t, sql)}
 	srv := newServer(&cli.Serve, p.backend, gate, map[string]string{}, p.directory, newCapacity(&cli.Serve, logger), logger)
 	p.other = connect(t, srv)
 	p.other.ask(simple(t, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s"), 1)

@@ -1,0 +1,96 @@
+package testserver
+
+import (
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const host = "127.0.0.1"
+
+// address identifies the database of the temporary server.
+type address struct{ port, user, database string }
+
+var (
+	// connectionVariable matches the variables of libpq and its imitations that choose a server or can prevent the login.
+	// PGCLUSTER belongs to Debian's wrapper for psql.
+	connectionVariable = regexp.MustCompile(`^PG(HOST\w*|PORT|DATABASE|USER\w*|PASS\w*|SERVICE\w*|SYSCONFDIR|CLUSTER|SSL\w*|GSS\w*|KRB\w*|` +
+		`REQUIRE\w*|CHANNELBINDING|TARGETSESSIONATTRS|LOADBALANCEHOSTS|M(IN|AX)PROTOCOLVERSION)$`)
+	// partVariable matches the common names for the parts of an application's database address.
+	partVariable = regexp.MustCompile(`^((?:TEST_)?(?:DB|DATABASE|PG|POSTGRES|POSTGRESQL)_(?:TEST_)?)(HOST|HOSTNAME|SERVER|PORT|USER|USERNAME|NAME|DB|DATABASE)$`)
+	// urlScheme matches the start of a URL for PostgreSQL, in the spellings of common frameworks.
+	urlScheme = regexp.MustCompile(`(?i)^["' ]*((?:\w+:)*(?:postgres|postgresql|postgis|pgsql|psql|pgx\d?|ecto)(?:\+\w+)?)://`)
+	// keywordString matches a connection string of libpq, PDO or Npgsql that names a host or a database.
+	keywordString = regexp.MustCompile(`^(pgsql:)?(?:\w+=\S*[ ;]+)*(dbname=|service=[\w.-]+$|Host=.*;\s*Database=|host=.*[ ;](?:user|sslmode)=)`)
+)
+
+// environment returns the command's environment, in which no variable names another PostgreSQL server.
+//
+// An application's own variables are overridden and not removed, because it would replace a missing one by a default or
+// by the value in a .env file.
+func (a address) environment(inherited []string) (list []string) {
+	set := map[string]string{
+		"DATABASE_URL": a.url("postgresql"), "PGHOST": host, "PGPORT": a.port, "PGUSER": a.user, "PGDATABASE": a.database,
+		"PGSSLMODE": "disable", // Some drivers require TLS by default, and others reject this parameter in a URL.
+	}
+	for _, entry := range inherited {
+		name, value, _ := strings.Cut(entry, "=")
+		part, scheme, keywords := partVariable.FindStringSubmatch(name), urlScheme.FindStringSubmatch(value), keywordString.FindStringSubmatch(value)
+		switch {
+		case connectionVariable.MatchString(name):
+		case scheme != nil:
+			set[name] = a.url(scheme[1])
+		case keywords != nil:
+			set[name] = a.keywords(keywords[1], keywords[2])
+		case part != nil:
+			set[name] = a.part(part[2])
+			if set[name] == host { // With the default port, the application would reach a local PostgreSQL.
+				set[part[1]+"PORT"] = a.port
+			}
+		default:
+			list = append(list, entry)
+		}
+	}
+	list = slices.DeleteFunc(list, func(entry string) bool {
+		name, _, _ := strings.Cut(entry, "=")
+		return set[name] != ""
+	})
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		list = append(list, name+"="+set[name])
+	}
+	return list
+}
+
+func (a address) url(scheme string) string {
+	// url.URL would leave some characters unescaped that libpq takes for delimiters.
+	escape := func(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
+	place := host + ":" + a.port + "/" + escape(a.database)
+	if strings.HasPrefix(scheme, "jdbc:") { // JDBC does not accept a user before the host.
+		return scheme + "://" + place + "?user=" + escape(a.user)
+	}
+	return scheme + "://" + escape(a.user) + "@" + place
+}
+
+// keywords returns a connection string in the syntax of one that has the given prefix and keyword.
+func (a address) keywords(prefix, keyword string) string {
+	quote := func(s string) string { return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(s) + "'" }
+	if strings.HasPrefix(keyword, "Host=") {
+		return "Host=" + host + ";Port=" + a.port + ";Database=" + a.database + ";Username=" + a.user
+	}
+	return prefix + "host=" + host + " port=" + a.port + " dbname=" + quote(a.database) + " user=" + quote(a.user)
+}
+
+// part returns the value for a variable whose name ends with the given word.
+func (a address) part(word string) string {
+	switch word {
+	case "HOST", "HOSTNAME", "SERVER":
+		return host
+	case "PORT":
+		return a.port
+	case "USER", "USERNAME":
+		return a.user
+	}
+	return a.database
+}

@@ -1,0 +1,62 @@
+package testserver
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+func TestEnvironment(t *testing.T) {
+	const (
+		place    = "me@127.0.0.1:7/app"
+		keywords = "host=127.0.0.1 port=7 dbname='app' user='me'"
+		kept     = "(kept)"
+	)
+	to := address{port: "7", user: "me", database: "app"}
+	always := to.environment(nil)
+	if want := "DATABASE_URL=postgresql://" + place + " PGDATABASE=app PGHOST=127.0.0.1 PGPORT=7 PGSSLMODE=disable PGUSER=me"; strings.Join(always, " ") != want {
+		t.Errorf("got %q, want %s", always, want)
+	}
+	for inherited, want := range map[string]string{
+		"PGHOST=/tmp": "", "PGHOSTADDR=127.0.0.2": "", "PGSERVICE=live": "", "PGSERVICEFILE=f": "", "PGCLUSTER=15/main": "",
+		"PGPASSWORD=x": "", "PGSSLMODE=require": "", "PGSSLROOTCERT=system": "", "PGTARGETSESSIONATTRS=standby": "", "PGUSERNAME=u": "",
+		"DATABASE_URL=sqlite:///db": "", "DATABASE_URL=": "",
+
+		"DATABASE_URL=postgresql+asyncpg://u:p@127.0.0.2/live?host=/tmp": "DATABASE_URL=postgresql+asyncpg://" + place,
+		"TEST_DATABASE_URL=postgres:///live":                             "TEST_DATABASE_URL=postgres://" + place,
+		`DIRECT_URL="postgresql://127.0.0.2/live"`:                       "DIRECT_URL=postgresql://" + place,
+		"SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.2/live":         "SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.1:7/app?user=me",
+		"DSN=user=u dbname=live":                                         "DSN=" + keywords,
+		"DSN=host=127.0.0.2 user=u":                                      "DSN=" + keywords,
+		"DSN=service=live":                                               "DSN=" + keywords,
+		"DSN=pgsql:host=127.0.0.2;dbname=live":                           "DSN=pgsql:" + keywords,
+		"DB=Host=127.0.0.2;Database=live":                                "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
+		"DB_HOST=127.0.0.2":                                              "DB_HOST=127.0.0.1 DB_PORT=7",
+		"POSTGRES_DB=live":                                               "POSTGRES_DB=app",
+		"TEST_DATABASE_USER=u":                                           "TEST_DATABASE_USER=me",
+
+		"PGTZ=UTC": kept, "PGOPTIONS=-c search_path=app": kept, "PGAPPNAME=tests": kept, "PGP_KEY=k": kept, "REDIS_URL=redis://127.0.0.2": kept,
+		"MONGO_DB_HOST=127.0.0.2": kept, "NOTE=see postgres://127.0.0.2": kept, "OTEL_RESOURCE_ATTRIBUTES=service=web,team=a": kept,
+		"DSN=mysql:host=127.0.0.2;dbname=live": kept, "SMTP=host=127.0.0.2 port=25": kept, "PATH=/usr/lib/postgresql/15/bin": kept,
+	} {
+		if want == kept {
+			want = inherited
+		}
+		all := to.environment([]string{inherited})
+		added := slices.DeleteFunc(slices.Clone(all), func(entry string) bool { return slices.Contains(always, entry) })
+		if got := strings.Join(added, " "); got != want || len(all) < len(always) {
+			t.Errorf("%s: got %q, want %q", inherited, got, want)
+		}
+	}
+}
+
+func TestOddNamesSurviveInConnectionStrings(t *testing.T) {
+	to := address{port: "7", user: "a:b@c d", database: `x/y?z='\+%é`}
+	for _, text := range []string{to.url("postgresql"), to.keywords("", "dbname=")} {
+		if c, err := pgconn.ParseConfig(text); err != nil || c.User != to.user || c.Database != to.database || c.Port != 7 {
+			t.Errorf("%s: got %+v, %v", text, c, err)
+		}
+	}
+}
