@@ -165,6 +165,7 @@ func WithoutChecks(c Command, current func(ReleaseItem) bool) Command {
 	case *Commit:
 		next := *c
 		next.Exact, next.KeepKeys, next.Checked, next.Writes = items(c.Exact), false, false, bigslice.Clone(c.Writes)
+		next.TransactionID = 0
 		for i, w := range c.Writes {
 			if put, ok := w.(*PutSequence); ok && put.Seen != 0 {
 				plain := *put

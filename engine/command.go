@@ -82,6 +82,8 @@ type Commit struct {
 	KeepKeys bool
 	// Checked makes Store.Apply call Store.Check. The leader sets it once the cluster has reached ChecksFormat.
 	Checked bool
+	// TransactionID is the transaction's ID if its client has asked for it, and otherwise 0. See Contents.LastTransaction.
+	TransactionID uint64
 	// KeySeed and KeyRoom are like Allocate.Seed and Allocate.Room. The leader sets them if Keys is not empty, and
 	// they are zero otherwise. Until then, KeyRoom is UnlimitedRoom.
 	KeySeed counters.Seed

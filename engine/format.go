@@ -93,7 +93,8 @@ const (
 	//   - The number of a transaction's chunks.
 	//
 	// It also adds ChangeKeys.DeleteRequests, the archive's origin, a change of its URL, and the phase Superseded. Its snapshots store the hash of the
-	// commands, which nodes compare (raftfsm.History), and the Redefinitions that are not archived.
+	// commands, which nodes compare (raftfsm.History), and the Redefinitions that are not archived. Commits and snapshots
+	// store transaction IDs (see Contents.LastTransaction).
 	ChecksFormat = 12
 
 	// NewestFormat is the newest format that this release supports. It reads all earlier formats too.

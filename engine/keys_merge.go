@@ -35,7 +35,7 @@ func KeyScopeOf(c Command, writes map[OID]Write) KeyScope {
 	switch c := c.(type) {
 	case *Commit:
 		k.writes, k.database = writes, c.Database
-		k.onlyKeys = len(c.Writes)+len(c.Rows)+len(c.Notifications) == 0 && !c.ClearKeys
+		k.onlyKeys = len(c.Writes)+len(c.Rows)+len(c.Notifications) == 0 && !c.ClearKeys && c.TransactionID == 0
 		for i := range c.Keys {
 			k.add(SequenceID{c.Database, c.Keys[i].Sequence})
 		}

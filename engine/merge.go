@@ -58,6 +58,7 @@ func (w *PutSequence) definesOnly() bool {
 // false for each of those positions, and KeyScope.Overlaps for each Allocate.
 func (s *Store) Merge(start, next *Store) {
 	s.catalog, s.rows, s.contents = next.catalog, denseFork(next.rows), nil
+	s.lastTransaction = next.lastTransaction
 	positions := tableFork(next.positions)
 	s.owner = &owner{}
 	tableAll(s.positions, func(db OID, now dense[packed]) bool {

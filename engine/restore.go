@@ -72,6 +72,9 @@ type Restore struct {
 	lineage
 }
 
+// SetLastTransaction restores Contents.LastTransaction.
+func (r *Restore) SetLastTransaction(id uint64) { r.store.lastTransaction = id }
+
 // NewRestore returns a Restore that starts from an empty Store with the given next OID.
 func NewRestore(nextOID OID) *Restore {
 	return &Restore{store: &Store{catalog: &Catalog{nextOID: nextOID}}, open: map[OID]*draft{},

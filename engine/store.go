@@ -24,6 +24,8 @@ type Store struct {
 	// changing them does not invalidate cached plans, in particular those of nextval queries.
 	rows     dense[dense[*Rows]]
 	contents *Contents // cached result of Contents; nil after rows have changed
+	// lastTransaction is Contents.LastTransaction.
+	lastTransaction uint64
 	// keys holds the counters per key and the idempotent requests of each database, and keyUsage is their total size.
 	keys     dense[databaseKeys]
 	keyUsage counters.Usage
@@ -49,6 +51,9 @@ func NewStoreWithLocale(collate, ctype string) *Store {
 // Catalog returns the current catalog, which is immutable.
 func (s *Store) Catalog() *Catalog { return s.catalog }
 
+// LastTransaction returns Contents.LastTransaction.
+func (s *Store) LastTransaction() uint64 { return s.lastTransaction }
+
 // Position returns the replicated position of a sequence.
 func (s *Store) Position(id SequenceID) (Position, bool) {
 	t, ok := tableGet(s.positions, id.Database)
@@ -62,7 +67,7 @@ func (s *Store) Position(id SequenceID) (Position, bool) {
 // Snapshot returns a copy of the state in constant time. Later changes to s do not affect the copy. Snapshot
 // modifies s, so it requires the same exclusive access as Apply.
 func (s *Store) Snapshot() *Store {
-	c := &Store{catalog: s.catalog, keyUsage: s.keyUsage}
+	c := &Store{catalog: s.catalog, keyUsage: s.keyUsage, lastTransaction: s.lastTransaction}
 	c.positions, c.rows, c.keys = tableFork(s.positions), denseFork(s.rows), denseFork(s.keys)
 	// The Store now shares its nodes with the copy and must no longer modify them in place.
 	s.positions, s.rows, s.keys, s.owner = tableFork(c.positions), denseFork(c.rows), denseFork(c.keys), nil
@@ -238,6 +243,7 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 	}
 	s.commitRows(index, c, v, before)
 	keys.commit()
+	s.lastTransaction = max(s.lastTransaction, c.TransactionID)
 	return Result{Effects: effects}
 }
 

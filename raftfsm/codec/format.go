@@ -388,7 +388,7 @@ func hasChecks(e Entry) bool {
 	case *engine.CreateDatabase:
 		return slices.ContainsFunc(c.Exact, seen)
 	case *engine.Commit:
-		if c.Checked || c.KeepKeys || e.Chunks != 0 || slices.ContainsFunc(c.Exact, seen) {
+		if c.Checked || c.KeepKeys || c.TransactionID != 0 || e.Chunks != 0 || slices.ContainsFunc(c.Exact, seen) {
 			return true
 		}
 	}

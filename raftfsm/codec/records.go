@@ -122,12 +122,14 @@ func (l *loader) record(tag byte, body []byte) error {
 
 func (l *loader) readHeader(c *coder) error {
 	var nextOID engine.OID
-	err := c.decode(func() { c.header(&l.header, &nextOID) })
+	var lastTransaction uint64
+	err := c.decode(func() { c.header(&l.header, &nextOID, &lastTransaction) })
 	if l.bare {
 		l.restore = engine.NewRestoreBare(nextOID)
 	} else {
 		l.restore = engine.NewRestore(nextOID)
 	}
+	l.restore.SetLastTransaction(lastTransaction)
 	return err
 }
 

@@ -93,7 +93,7 @@ func isError(answer string) bool {
 func TestStatusOfATransactionWithUnknownOutcome(t *testing.T) {
 	conn := &script{}
 	s := open(t, &interrupted{memory: newMemory(), interrupt: func() {}, unknown: true}, conn)
-	id := s.directory.Sessions.Snapshot(0).Max // The next ID.
+	id := s.finishedTransactions().Max // The next ID.
 	conn.in = append(conn.in, simple("create sequence s"))
 	if _, err := runSession(t, s); err != io.EOF {
 		t.Fatal(err)

@@ -11,6 +11,10 @@ func (e evaluator) ExportSnapshot() (string, error) {
 	if len(s.tx.savepoints) > 0 {
 		return "", sqlstate.New(sqlstate.ActiveSQLTransaction, "cannot export a snapshot from a subtransaction")
 	}
+	finished, err := e.Transactions()
+	if err != nil {
+		return "", err
+	}
 	contents, err := s.contents()
 	if err != nil {
 		return "", err
@@ -18,7 +22,7 @@ func (e evaluator) ExportSnapshot() (string, error) {
 	if s.tx.snapshot != nil {
 		contents = s.tx.snapshot.Contents
 	}
-	id := s.entry.ExportSnapshot(contents, len(s.tx.exported)+1)
+	id := s.entry.ExportSnapshot(finished, contents, len(s.tx.exported)+1)
 	s.tx.exported = append(s.tx.exported, id)
 	return id, nil
 }
@@ -32,11 +36,11 @@ func (s *Session) setSnapshot(v *parser.VariableSetStmt) error {
 	if s.cachedSettings().isolation == readCommitted {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
 	}
-	contents, err := s.entry.ImportSnapshot(v.Values[0].(*parser.Const).Text)
+	finished, contents, err := s.entry.ImportSnapshot(v.Values[0].(*parser.Const).Text)
 	if err != nil {
 		return err
 	}
 	s.tx.queried = true // The isolation level cannot change once there is a snapshot.
-	s.keepSnapshot(contents)
+	s.keepSnapshot(finished, contents)
 	return nil
 }

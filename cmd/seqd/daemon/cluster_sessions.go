@@ -24,6 +24,15 @@ func shareSessions(m *member, srv *server.Server, local *registry.Registry) {
 	}, localSessions{srv, local})
 	srv.SetCluster(sessions)
 	local.Cluster = clusterSessions{sessions}
+	local.Rank = func() (rank, nodes int) {
+		self, _ := m.node.Membership()
+		m.node.EachMember(func(id, _ string) {
+			if nodes++; id < self {
+				rank++
+			}
+		})
+		return rank, nodes
+	}
 }
 
 // localSessions implements forward.LocalSessions.

@@ -3,6 +3,7 @@ package query
 import (
 	"seqd/engine"
 	"seqd/engine/sql/keyext"
+	"seqd/engine/sql/pgtypes"
 )
 
 // snapshot is the session as seen by a statement that reads tables. The rows stay as they were when the statement
@@ -13,7 +14,11 @@ type snapshot struct {
 	indexes  *Indexes
 	versions map[engine.OID]*versions
 	keys     keyext.Reader
+	finished *pgtypes.Snapshot
 }
+
+// Transactions implements Session. A transaction that commits while the statement runs is still in progress for it.
+func (s *snapshot) Transactions() (*pgtypes.Snapshot, error) { return s.finished, nil }
 
 // Rows implements Session.
 func (s *snapshot) Rows(table engine.OID) *engine.Rows {
@@ -65,6 +70,10 @@ func (p *Plan) freeze(s Session) (Session, error) {
 			return nil, err
 		}
 	}
+	finished, err := s.Transactions()
+	if err != nil {
+		return nil, err
+	}
 	seen, err := s.Snapshot(p.catalog, p.tables)
 	if err != nil {
 		return nil, err
@@ -73,5 +82,5 @@ func (p *Plan) freeze(s Session) (Session, error) {
 	if p.Changes() {
 		indexes = indexes.below(ofStatement)
 	}
-	return &snapshot{Session: s, seen: seen, indexes: indexes}, nil
+	return &snapshot{Session: s, seen: seen, indexes: indexes, finished: finished}, nil
 }

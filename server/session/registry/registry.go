@@ -67,6 +67,8 @@ type Registry struct {
 	started time.Time
 	// Cluster gives access to the sessions of other nodes. It is nil if there can be no other nodes.
 	Cluster Cluster
+	// Rank returns the number of nodes in the cluster, and a number below it that no other node has. It may be nil.
+	Rank func() (rank, nodes int)
 	// LogWritten returns statistics on this node's writes to the Raft log. It may be nil.
 	LogWritten func() query.LogStatistics
 	// Copies returns the nodes to which this node replicates its Raft log (see query.Host.Replicas). The function

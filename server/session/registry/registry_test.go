@@ -182,12 +182,12 @@ func TestShedSuspect(t *testing.T) {
 func TestExportedSnapshot(t *testing.T) {
 	withTwo(t, func(t *testing.T, _ *Registry, first, second *fakeMember) {
 		contents := new(engine.Contents)
-		id := first.ExportSnapshot(contents, 1)
-		if got, err := second.ImportSnapshot(id); got != contents || err != nil {
+		id := first.ExportSnapshot(nil, contents, 1)
+		if _, got, err := second.ImportSnapshot(id); got != contents || err != nil {
 			t.Errorf("during the transaction: %p, %v", got, err)
 		}
 		first.ForgetSnapshots([]string{id})
-		if _, err := second.ImportSnapshot(id); sqlstate.CodeOf(err) != sqlstate.InvalidParameterValue {
+		if _, _, err := second.ImportSnapshot(id); sqlstate.CodeOf(err) != sqlstate.InvalidParameterValue {
 			t.Errorf("after the transaction: %v", err)
 		}
 	})

@@ -1,0 +1,92 @@
+package session
+
+import (
+	"slices"
+
+	"seqd/engine"
+	"seqd/engine/sql/pgtypes"
+	"seqd/protocol/sqlstate"
+)
+
+// The reader of an outbox table takes the rows whose transaction ID is below the xmin of its snapshot, and continues after
+// the last one. It misses no row as long as these rules hold:
+//   - A transaction that asks for its ID gets a higher one than every transaction that had asked for its own and has
+//     committed. This holds across nodes and restarts.
+//   - A statement sees the rows of every transaction that its snapshot shows as finished. This holds only for the
+//     transactions of the same node, so the client of a cluster gets a warning.
+
+// transactionID implements sessionHooks. It returns the current transaction's ID, and assigns one if necessary.
+func (s *Session) transactionID() uint64 {
+	if s.tx.id == 0 {
+		s.tx.id = s.entry.BeginTransaction()
+	}
+	return s.tx.id
+}
+
+// TransactionID implements query.Session.
+func (e evaluator) TransactionID(assign bool) (uint64, error) {
+	s := e.s
+	if !s.tx.idShown && (assign || s.tx.id != 0) {
+		if err := s.catchUpOnce(); err != nil {
+			return 0, err
+		}
+		s.tx.id, s.tx.idShown = s.entry.ShowTransaction(s.backend.Contents().LastTransaction), true
+	}
+	return s.tx.id, nil
+}
+
+// withTransactionID adds the transaction's ID to its commit, if the client knows the ID. As in PostgreSQL, such a
+// transaction is logged even if it has changed nothing, in which case c is nil.
+func (s *state) withTransactionID(c *engine.Commit) *engine.Commit {
+	if !s.tx.idShown || s.tx.id <= s.backend.Contents().LastTransaction {
+		return c
+	}
+	whole := engine.Commit{Database: s.database}
+	if c != nil {
+		whole = *c
+	}
+	whole.TransactionID = s.tx.id
+	return &whole
+}
+
+// finishedTransactions implements sessionHooks.
+func (s *Session) finishedTransactions() *pgtypes.Snapshot {
+	return s.directory.Sessions.Finished(s.backend.Contents().LastTransaction)
+}
+
+// catchUpTransactions implements sessionHooks. A follower may not have applied a commit of its own clients yet, so the
+// snapshot is taken before it catches up.
+func (s *Session) catchUpTransactions() (*pgtypes.Snapshot, error) {
+	finished := s.finishedTransactions()
+	if err := s.catchUpOnce(); err != nil {
+		return nil, err
+	}
+	return s.directory.Sessions.Extend(finished, s.backend.Contents().LastTransaction), nil
+}
+
+// Transactions implements query.Session.
+func (e evaluator) Transactions() (*pgtypes.Snapshot, error) {
+	if e.s.lacksSnapshot() {
+		if _, err := e.s.contents(); err != nil {
+			return nil, err
+		}
+	}
+	if then := e.s.tx.snapshot; then != nil {
+		return then.finished, nil
+	}
+	return e.s.catchUpTransactions()
+}
+
+// ShowTransactions implements query.Session. The warning is sent once per session, because a reader polls.
+func (e evaluator) ShowTransactions(finished *pgtypes.Snapshot) pgtypes.Snapshot {
+	s := e.s
+	if !s.warnedOfSnapshot && s.directory.Sessions.HasOtherNodes() {
+		s.warnedOfSnapshot = true
+		s.notice(sqlstate.Warningf(sqlstate.Warning, "a transaction snapshot covers only the transactions of this node").
+			WithDetail("A transaction that is in progress on another node, such as a former leader, can appear finished. A reader that relies on the snapshot can miss its rows.").
+			WithHint("Connect the reader and all writers to the leader, with target_session_attrs=primary, and reconnect when the leader changes."))
+	}
+	shown := *finished
+	shown.Running = slices.DeleteFunc(slices.Sorted(slices.Values(shown.Running)), func(id uint64) bool { return id == s.tx.id })
+	return shown
+}
