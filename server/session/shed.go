@@ -101,7 +101,9 @@ func (s *Session) dropCaches() {
 func (s *Session) reparse(p *prepared) error {
 	statements, err := s.cache.statements.Parse(*p.source, parser.Strings{}, s.parseMeter(*p.source), s.admitText, func(*sqlstate.Error) {}) // Parse has sent the notices.
 	if err != nil {
-		return err
+		if statements, err = s.parseLaterSyntax(*p.source, parser.Strings{}, err); err != nil {
+			return err
+		}
 	}
 	p.stmt = statements[0].Stmt
 	s.account().resize(p)

@@ -25,6 +25,9 @@ type callPos struct{ arg, sort Pos } // The first named argument, and ORDER BY.
 // application parses func_application. plain reports whether the arguments could be type modifiers, ignoring the parts
 // that callPos records.
 func (p *parser) application(name []string, pos Pos) (f *FuncCall, at callPos, plain bool) {
+	if p.startsSQLJSON(name) {
+		return p.sqlJSONCall(name[0], pos), at, false
+	}
 	f = &FuncCall{Name: name, Pos: pos}
 	outer := p.down()
 	p.want('(')

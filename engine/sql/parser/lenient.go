@@ -70,9 +70,20 @@ var sqlJSONFunctions = map[string]bool{
 }
 
 // rejectSQLJSON fails with 0A000 (feature_not_supported) for a construct of SQL/JSON.
-func (p *parser) rejectSQLJSON(construct string, pos Pos) {
-	p.throw(sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the SQL/JSON syntax of %s", construct).
-		WithHint("Use the JSON functions and operators of PostgreSQL 15, such as json_build_object.").At(int(pos)))
+func (p *parser) rejectSQLJSON(construct string, pos Pos) { p.throw(errSQLJSON(construct, pos)) }
+
+func errSQLJSON(construct string, pos Pos) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the SQL/JSON syntax of %s", construct).
+		WithHint("Use the JSON functions and operators of PostgreSQL 15, such as json_build_object.").At(int(pos))
+}
+
+// UnsupportedSQLJSON returns an error if a call that matches no function is SQL/JSON syntax in PostgreSQL 16 to 18, as in
+// JSON_ARRAY(1, 2). Otherwise it returns nil.
+func UnsupportedSQLJSON(c *FuncCall) error {
+	if name := c.Name[0]; len(c.Name) == 1 && (sqlJSONFunctions[name] || name == "json_scalar") && (name != "json_object" || len(c.Args) == 0) {
+		return errSQLJSON(upper(name), c.Pos)
+	}
+	return nil
 }
 
 // lenientExpr calls read to parse a default, a check or a generation expression.

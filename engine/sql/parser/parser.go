@@ -53,11 +53,15 @@ func Parse(sql string) (Result, error) { return ParseWith(sql, Strings{}) }
 func ParseWith(sql string, strings Strings) (Result, error) { return ParseMetered(nil, sql, strings) }
 
 // ParseMetered is like ParseWith, but can be canceled through m.
-func ParseMetered(m *meter.Meter, sql string, strings Strings) (r Result, stopped error) {
+func ParseMetered(m *meter.Meter, sql string, strings Strings) (Result, error) {
+	return parse(m, sql, strings, nil)
+}
+
+func parse(m *meter.Meter, sql string, strings Strings, json *translation) (r Result, stopped error) {
 	defer meter.Catch(&stopped)
 	p, err := newParser(m, sql)
 	if err == nil {
-		p.strings = strings
+		p.strings, p.json = strings, json
 		err = p.run(func() { r.Stmts = p.stmtMulti() })
 		r.Notices = p.notices
 	}
@@ -95,8 +99,9 @@ func ParseTypeName(s string) (TypeName, error) {
 
 // parser is a recursive-descent parser with one token of lookahead.
 type parser struct {
-	skipViews bool // see ParseWithoutViews
-	copiesAll bool // The current statement gets a copy of every token, and not only of its identifiers.
+	skipViews bool         // see ParseWithoutViews
+	copiesAll bool         // The current statement gets a copy of every token, and not only of its identifiers.
+	json      *translation // Nil except in ParseSQLJSON.
 
 	filter
 	tok     token // The current token.
@@ -163,6 +168,9 @@ func (p *parser) advance() {
 		p.tok = p.buf
 	} else if err := p.token(&p.tok); err != nil {
 		p.throw(err)
+	}
+	if p.json != nil {
+		p.tok.pos = p.json.original(p.tok.pos)
 	}
 	if k := p.tok.kind; k == tokIdent || p.copiesAll && !k.isKeyword() {
 		p.tok.text = strings.Clone(p.tok.text)

@@ -188,6 +188,8 @@ func (p *parser) target() ResTarget {
 		t.Name = p.colLabel()
 	} else if p.tok.kind.isBareLabel() {
 		t.Name = p.colLabel()
+	} else if p.json != nil {
+		p.keepSQLJSONName(t.Expr)
 	}
 	return t
 }

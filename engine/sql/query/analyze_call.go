@@ -225,6 +225,11 @@ func typesOf(args []expr) []pgtypes.OID {
 }
 
 func (s *scope) noFunction(c *parser.FuncCall, inputs []pgtypes.OID) error {
+	if err := parser.UnsupportedSQLJSON(c); err != nil {
+		if version, _ := s.a.s.Setting("server_version"); !strings.HasPrefix(version, "15.") {
+			return err
+		}
+	}
 	e := sqlstate.Errorf(sqlstate.UndefinedFunction, "function %s does not exist", signature(c.Name, c.ArgNames, inputs)).At(int(c.Pos))
 	if len(c.OrderBy) > 1 && !c.WithinGroup {
 		return e.WithHint("No aggregate function matches the given name and argument types. Perhaps you misplaced ORDER BY; ORDER BY must appear after all regular arguments of the aggregate.")
