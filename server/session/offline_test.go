@@ -38,6 +38,7 @@ func TestOfflineSequenceNeedsNoLeader(t *testing.T) {
 		{queries("select next_o()", "select loop_o()", "do $$begin perform nextval('o'); end$$"), false},
 		{queries("prepare p as select nextval('o')", "execute p", "deallocate p"), false},
 		{queries("begin isolation level repeatable read", "select 1", "select nextval('o')", "select next_o()", "commit"), false},
+		{queries("select nextval('o'), txid_status(txid_current()), pg_current_snapshot() is null"), false},
 		{queries("set statement_timeout = '1min'", "select nextval('o')"), false},
 		{queries("set seqd.max_values_per_second = 1000000", "select nextval('o')"), false},
 		{queries("set seqd.max_staleness = 0", "select nextval('o')", "select nextval('o') from generate_series(1, 2)"), false},

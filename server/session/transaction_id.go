@@ -11,7 +11,7 @@ import (
 // The reader of an outbox table takes the rows whose transaction ID is below the xmin of its snapshot, and continues after
 // the last one. It misses no row as long as these rules hold:
 //   - A transaction that asks for its ID gets a higher one than every transaction that had asked for its own and has
-//     committed. This holds across nodes and restarts.
+//     committed a change. This holds across nodes and restarts.
 //   - A statement sees the rows of every transaction that its snapshot shows as finished. This holds only for the
 //     transactions of the same node, so the client of a cluster gets a warning.
 
@@ -27,26 +27,31 @@ func (s *Session) transactionID() uint64 {
 func (e evaluator) TransactionID(assign bool) (uint64, error) {
 	s := e.s
 	if !s.tx.idShown && (assign || s.tx.id != 0) {
-		if err := s.catchUpOnce(); err != nil {
-			return 0, err
+		if s.hasLeader() {
+			if err := s.catchUpOnce(); err != nil {
+				return 0, err
+			}
 		}
 		s.tx.id, s.tx.idShown = s.entry.ShowTransaction(s.backend.Contents().LastTransaction), true
 	}
 	return s.tx.id, nil
 }
 
-// withTransactionID adds the transaction's ID to its commit, if the client knows the ID. As in PostgreSQL, such a
-// transaction is logged even if it has changed nothing, in which case c is nil.
+// withTransactionID adds the transaction's ID to its commit, if the client knows the ID. A transaction that changes
+// nothing has no commit. No row can hold its ID, and it must work without a leader.
 func (s *state) withTransactionID(c *engine.Commit) *engine.Commit {
-	if !s.tx.idShown || s.tx.id <= s.backend.Contents().LastTransaction {
+	if !s.tx.idShown {
 		return c
 	}
-	whole := engine.Commit{Database: s.database}
-	if c != nil {
-		whole = *c
-	}
+	whole := *c
 	whole.TransactionID = s.tx.id
 	return &whole
+}
+
+// hasLeader reports whether the statement can catch up. Otherwise the functions for transaction IDs use what this node
+// knows, because clients call them during an outage to monitor the node or to learn a transaction's outcome.
+func (s *state) hasLeader() bool {
+	return s.caughtUp || s.freshness == confirmed || s.freshness == unchecked && s.backend.TryCurrent(s.interrupt)
 }
 
 // finishedTransactions implements sessionHooks.
@@ -66,13 +71,16 @@ func (s *Session) catchUpTransactions() (*pgtypes.Snapshot, error) {
 
 // Transactions implements query.Session.
 func (e evaluator) Transactions() (*pgtypes.Snapshot, error) {
-	if e.s.lacksSnapshot() {
+	if e.s.lacksSnapshot() && e.s.hasLeader() {
 		if _, err := e.s.contents(); err != nil {
 			return nil, err
 		}
 	}
 	if then := e.s.tx.snapshot; then != nil {
 		return then.finished, nil
+	}
+	if !e.s.hasLeader() {
+		return e.s.finishedTransactions(), nil
 	}
 	return e.s.catchUpTransactions()
 }

@@ -16,10 +16,11 @@ func TestTransactionIDsAreStored(t *testing.T) {
 	c := connect(t, s.Addr())
 	stored := func() string { return strconv.FormatUint(s.Contents().LastTransaction, 10) }
 	c.exec("CREATE TABLE t (id serial); INSERT INTO t DEFAULT VALUES; SELECT pg_current_snapshot()")
+	c.exec("SELECT txid_current()")
 	if stored() != "0" {
-		t.Errorf("ID %s is stored, although no client has asked for one", stored())
+		t.Errorf("ID %s is stored, although no client that changed something has asked for one", stored())
 	}
-	for _, sql := range []string{"SELECT txid_current()", "INSERT INTO t DEFAULT VALUES; SELECT txid_current_if_assigned()"} {
+	for _, sql := range []string{"SELECT txid_current(); INSERT INTO t DEFAULT VALUES", "INSERT INTO t DEFAULT VALUES; SELECT txid_current_if_assigned()"} {
 		if id := c.exec(sql)[0]; stored() != id {
 			t.Errorf("%s returned %s, but %s is stored", sql, id, stored())
 		}

@@ -174,20 +174,20 @@ func IsChange(c engine.Command) bool {
 	case nil, *engine.Reserve, *engine.Release, *engine.Tick, *engine.Recheck:
 		return false
 	case *engine.Commit:
-		return !onlyBookkeeping(c)
+		return !onlyAudits(c)
 	}
 	return true
 }
 
-// onlyBookkeeping reports whether a commit only stores allocation records or a transaction ID. If it had to wait during an
-// outage, the records would be lost, or a transaction that changes nothing would fail.
-func onlyBookkeeping(c *engine.Commit) bool {
+// onlyAudits reports whether a commit only stores allocation records. No client waits for such a commit, and the records
+// would be lost if it had to wait during an outage.
+func onlyAudits(c *engine.Commit) bool {
 	for _, w := range c.Writes {
 		if k := engine.KeyOf(w); !k.Bookkeeping() || engine.Class(k.Second) == engine.ClassWorkerID || k == engine.AuditLabel(k.OID).Key() {
 			return false
 		}
 	}
-	return (len(c.Writes) > 0 || c.TransactionID != 0) && len(c.Rows)+len(c.Keys)+len(c.Notifications) == 0
+	return len(c.Writes) > 0 && len(c.Rows)+len(c.Keys)+len(c.Notifications) == 0
 }
 
 // Executed records a command in log order. Only a reservation, which is never applied in the background, needs its

@@ -46,7 +46,6 @@ func TestOnlyChangesWaitForTheArchive(t *testing.T) {
 		{&engine.Allocate{}, true}, {&engine.SetVal{}, true}, {&engine.Commit{}, true},
 		{&engine.CreateDatabase{}, true}, {&engine.DropDatabase{}, true},
 		{&engine.Reserve{}, false}, {&engine.Release{}, false}, {&engine.Tick{}, false}, {&engine.Recheck{}, false},
-		{&engine.Commit{TransactionID: 1}, false}, {&engine.Commit{TransactionID: 1, Rows: make([]engine.ChangeRows, 1)}, true},
 	} {
 		s := State{Phase: Attached}
 		if s.Executed(7, c.command, false, engine.Result{}); IsChange(c.command) != c.change || (s.Changed == 7) != c.change {
