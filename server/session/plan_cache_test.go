@@ -62,6 +62,7 @@ func TestCachesFollowChanges(t *testing.T) {
 		{"", insert, "CREATE OR REPLACE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 9'", `"9"`, true},
 		{"", insert, "ALTER TABLE t RENAME TO u", "42P01", true},
 		{"", insert, "CREATE TEMP TABLE t (a int DEFAULT 6, e int, d int, f int)", `"6"`, false},
+		{"SET search_path = joe, public; DROP TABLE joe.t", insert, "CREATE TABLE joe.t (a int DEFAULT 6, e int, d int, f int)", `"6"`, true},
 		{"", insert, "SET search_path = joe", `"7"`, false},
 		{"", insert, "SET ROLE joe", `"7"`, false},
 		{"SET ROLE joe", insert, "REVOKE USAGE ON SCHEMA joe FROM joe", `"1"`, true},
@@ -91,6 +92,17 @@ func TestCachesFollowChanges(t *testing.T) {
 				t.Errorf("%s: after %s: got %s, want %s", x.sql, x.change, got, x.want)
 			}
 		}
+	}
+}
+
+func TestCachedTablesOfOneName(t *testing.T) {
+	s := openUnlimited(t, newMemory(), 1)
+	s.send(simple("CREATE SCHEMA n; CREATE TABLE t AS SELECT 1 a; CREATE TABLE n.t AS SELECT 2 a; CREATE TABLE n.u ()"))
+	if got := s.send(simple("SELECT concat((TABLE n.t), (TABLE t), (TABLE n.t), (TABLE public.t), (TABLE t))")); !strings.Contains(got, `"21211"`) {
+		t.Errorf("got %s", got)
+	}
+	if got := s.answer(simple("TABLE n.u; TABLE u")); !strings.Contains(got, "42P01") {
+		t.Errorf("a table outside the search path: %s", got)
 	}
 }
 

@@ -58,7 +58,7 @@ func tokens(s string) ([]token, bool) {
 		}
 		return r
 	}, s)}
-	var out []token
+	out := make([]token, 0, 4) // Enough for a timestamp in ISO 8601.
 	size := 0
 	for {
 		l.skip(func(c byte) bool { return isSpace(c) })

@@ -12,18 +12,14 @@ import (
 // role and search path, and for the settings that affect literals. It belongs to one session. The zero value is empty.
 type Definitions struct {
 	tables map[*engine.Table]*definition
-	named  map[tableName]*definition
+	named  map[string]*definition // The last table that each name has been resolved to.
 	bytes  int64
-}
-
-type tableName struct {
-	schema engine.OID
-	name   string
 }
 
 // definition holds the cached parts of one table. All but rel are computed on first use.
 type definition struct {
 	rel      *heapRelation
+	path     []engine.OID // The schemas in which a search for the table's name has found it.
 	guard    *guard
 	defaults []*cachedDefault // By position in rel.columns.
 	out, in  []*foreignKey    // The results of foreignKeys, if hasKeys is set.
@@ -56,9 +52,9 @@ func (c *Definitions) of(s Session, t *engine.Table) *definition {
 		return d
 	}
 	if c.tables == nil || c.bytes > maxDefinitionBytes {
-		*c = Definitions{tables: map[*engine.Table]*definition{}, named: map[tableName]*definition{}}
+		*c = Definitions{tables: map[*engine.Table]*definition{}, named: map[string]*definition{}}
 	}
-	c.tables[t], c.named[tableName{t.Schema, t.Name}] = d, d
+	c.tables[t] = d
 	c.bytes += int64(definitionSize+tableColSize*len(t.Columns)) + keyBytes(d.rel.indexes)
 	return d
 }
@@ -81,12 +77,21 @@ func (d *definition) relation() *heapRelation {
 	return &own
 }
 
-// tableNamed returns a table that is in the cache, or nil.
-func (c *Definitions) tableNamed(schema engine.OID, name string) *heapRelation {
-	if d := c.named[tableName{schema, name}]; d != nil {
+// tableOnPath returns the table that noteFound has recorded for a name and a list of schemas, or nil.
+func (c *Definitions) tableOnPath(path []engine.OID, name string) *heapRelation {
+	if d := c.named[name]; d != nil && slices.Equal(d.path, path) {
 		return d.relation()
 	}
 	return nil
+}
+
+// noteFound records that a search for a name in a list of schemas has found a relation, if that is a cached table.
+func (c *Definitions) noteFound(path []engine.OID, found Relation) {
+	if r, ok := found.(*heapRelation); ok && c.tables[r.t] != nil {
+		d := c.tables[r.t]
+		c.bytes += int64(4 * max(0, len(path)-cap(d.path)))
+		d.path, c.named[r.t.Name] = append(d.path[:0], path...), d
+	}
 }
 
 // relationOf is newHeapRelation with the session's cache.
