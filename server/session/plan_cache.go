@@ -10,17 +10,17 @@ import (
 	"seqd/server/session/stmtcache"
 )
 
-// A session caches the plans of the texts that its client repeats, and the analyzed definitions of the tables that it
-// uses. An entry is used only with the catalog, role and search path for which it was made. A change of any other setting
-// that affects analysis empties both caches (see clearTextCaches).
+// A session caches the plans of the texts and the shapes (see query.Shape) that its client repeats, and the analyzed
+// definitions of the tables that it uses. An entry is used only with the catalog, role and search path for which it was
+// made. A change of any other setting that affects analysis empties both caches (see clearTextCaches).
 
 // maxPlans is the number of plans that a session caches, and maxPlanKept is the maximum size of each, in bytes.
 const (
-	maxPlans    = 128
+	maxPlans    = 256
 	maxPlanKept = 1 << 20
 )
 
-// cachedPlan returns the statement that planAndCache has cached for a text, or nil if there is none that is still valid.
+// cachedPlan returns the statement that is cached for a text or a shape, or nil if there is none that is still valid.
 func (s *Session) cachedPlan(sql string, declared []pgtypes.OID) *prepared {
 	s.cachedSettings() // This can empty the cache.
 	p := s.plans[sql]
@@ -33,13 +33,47 @@ func (s *Session) cachedPlan(sql string, declared []pgtypes.OID) *prepared {
 // planAndCache analyzes the only statement of a text. It caches the result if the text is likely to be sent again, which
 // the shared cache of syntax trees decides.
 func (s *Session) planAndCache(sql string, raw *parser.RawStmt, declared []pgtypes.OID) (*prepared, error) {
+	p := &prepared{text: raw.Text, stmt: raw.Stmt, declared: declared, sharable: true}
+	if declared == nil && !s.restoringDump() {
+		p.shape = query.ShapeOf(raw.Stmt, sql)
+	}
 	s.dropPlan(sql)
 	s.tx.unrepeatable = false
-	p, err := s.analyzeFrom(sql, raw.Stmt, raw.Text, declared)
-	if err == nil && p.plan != nil && p.plan.Size() <= maxPlanKept && !s.tx.unrepeatable && s.parsedWithoutNotices(sql) {
+	if err := s.plan(p); err != nil || p.plan == nil || p.plan.Size() > maxPlanKept || s.tx.unrepeatable {
+		return p, err
+	}
+	if p.shape != nil {
+		s.cache.statements.NoteSeen(p.shape.Key)
+	}
+	if s.parsedWithoutNotices(sql) {
 		s.keepPlan(sql, p)
 	}
-	return p, err
+	return p, nil
+}
+
+// planByShape derives a statement's plan from the plan of its shape, or returns nil if that is not possible. It analyzes a
+// shape only after a statement of that shape has been planned without notices, because they would be sent twice.
+func (s *Session) planByShape(p *prepared) (*query.Plan, error) {
+	e, key := evaluator{s}, p.shape.Key
+	catalog := e.Catalog()
+	shared := s.cachedPlan(key, nil)
+	if shared == nil {
+		if !s.cache.statements.Seen(key) {
+			return nil, nil
+		}
+		plan, err := query.AnalyzeShape(p.stmt, p.shape, e)
+		if err != nil || s.tx.unrepeatable {
+			return nil, err
+		}
+		shared = &prepared{text: p.text, stmt: p.stmt, plan: plan, catalog: catalog, resolution: s.cachedSettings().resolution}
+		if plan == nil || plan.Size() <= maxPlanKept { // An entry without a plan prevents further attempts.
+			s.keepPlan(key, shared)
+		}
+	}
+	if shared.plan == nil {
+		return nil, nil
+	}
+	return shared.plan.Bind(p.shape, e), nil
 }
 
 func (s *Session) keepPlan(sql string, p *prepared) {

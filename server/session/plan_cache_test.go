@@ -67,6 +67,8 @@ func TestCachesFollowChanges(t *testing.T) {
 		{"", insert, "SET ROLE joe", `"7"`, false},
 		{"SET ROLE joe", insert, "REVOKE USAGE ON SCHEMA joe FROM joe", `"1"`, true},
 		{"SET ROLE joe; SET search_path = public", insert, "REVOKE EXECUTE ON FUNCTION f FROM PUBLIC", "42501", true},
+		{"", "INSERT INTO t (a) VALUES ('2') RETURNING a, d", "ALTER TABLE t ALTER a TYPE numeric(2, 1)", `"2.0"`, true},
+		{"", "UPDATE p SET id = 1 WHERE id = 1", "SET ROLE joe", "42501", false},
 		{"", "SELECT * FROM p", "ALTER TABLE p ADD b int DEFAULT 5", `"5"`, true},
 		{"", "SELECT '2020-01-01'::timestamptz", "SET TimeZone = 'Asia/Tokyo'", "00:00:00+09", false},
 		{"", "SELECT '01/02/2020'::date FROM p", "SET DateStyle = DMY", "2020-02-01", false},
@@ -153,7 +155,7 @@ func TestCachesAreBoundedAndCharged(t *testing.T) {
 	s.send(simple(create.String()))
 	most := int64(0)
 	for i := range tables {
-		s.send(slices.Repeat(asSimple(fmt.Sprintf("INSERT INTO t%d (up) VALUES (1)", i)), 2)...)
+		s.send(slices.Repeat(asSimple(fmt.Sprintf("INSERT INTO t%d (up) VALUES (1)", i)), 3)...)
 		most = max(most, s.account().definitions.Bytes())
 	}
 	definitions := s.account().definitions.Bytes()

@@ -18,7 +18,7 @@ func (s *scope) expr(x parser.Expr) (expr, error) {
 	}
 	switch n := x.(type) {
 	case *parser.Const:
-		return constant(n)
+		return s.literalOrParam(n)
 	case *expandedField:
 		return n.e, n.err
 	case *parser.ParamRef:

@@ -20,6 +20,9 @@ type analyzer struct {
 	params *params
 	cells  int
 	kept   int
+	// literals become parameters, and so do the expressions in derived. Both are nil except in AnalyzeShape.
+	literals []*parser.Const
+	derived  []expr
 	// reusable lists the volatile WITH items and functions in FROM, in the order of their analysis.
 	reusable []*reuse
 	// subNames are the column names of scalar subqueries, for naming columns after them.

@@ -96,7 +96,7 @@ func (p *Plan) begin(s Session, args []pgtypes.Value) (*execution, *returned, er
 	}
 	out := &returned{width: len(p.Columns)}
 	out.memory.Reset(s.Budget())
-	r := &execution{Session: seen, args: p.named(s, args), timeSlice: s.TimeSlice(), memory: &out.memory, cells: make([]value, p.cells)}
+	r := &execution{Session: seen, args: p.arguments(s, args), timeSlice: s.TimeSlice(), memory: &out.memory, cells: make([]value, p.cells)}
 	s.Running().writes++
 	newChanges(r, s).manyParts = len(p.modifications) > 1
 	if err = p.mayStart(r); err != nil {

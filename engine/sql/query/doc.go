@@ -21,7 +21,8 @@
 //	analyze*      syntax tree to query tree: names, types, overloads, grouping, windows, views;
 //	              start with analyze.go (SELECT) and analyze_expr.go (expressions)
 //	plan*         the Plan and its optimization: constant folding, pushdown of conditions, index
-//	              lookups, join order, recognition of plain nextval calls, EXPLAIN; start with plan.go
+//	              lookups, join order, recognition of plain nextval calls, EXPLAIN; start with plan.go.
+//	              plan_shape.go shares a plan between statements that differ only in their data
 //	exec*         row iterators, expression evaluation, privilege checks, row locks, memory limits;
 //	              start with exec.go and exec_expr.go
 //	dml*          analysis and execution of statements that modify rows, with NOT NULL, CHECK, unique

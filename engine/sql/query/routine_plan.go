@@ -20,7 +20,7 @@ type Evaluation struct{ rows }
 // Open starts a plan for which IsExpression is true. Unlike Plan.Open, it normally does not allocate.
 func (e *Evaluation) Open(p *Plan, s Session, args []pgtypes.Value) error {
 	r := &e.rows
-	r.execution = execution{Session: s, args: p.named(s, args), timeSlice: s.TimeSlice(), memory: &r.memory, stack: r.stack[:0]}
+	r.execution = execution{Session: s, args: p.arguments(s, args), timeSlice: s.TimeSlice(), memory: &r.memory, stack: r.stack[:0]}
 	r.memory.Reset(s.Budget())
 	if err := p.mayStart(&r.execution); err != nil {
 		return err
