@@ -35,7 +35,7 @@ type publishedRow struct {
 
 var (
 	rateCell, cpuCell, p99Cell = []string{rateUnit}, []string{cpuUnit}, []string{p99Unit}
-	latencyCell                = []string{p50Unit, p99Unit}
+	p50Cell, latencyCell       = []string{p50Unit}, []string{p50Unit, p99Unit}
 )
 
 var published = []publishedRow{
@@ -60,6 +60,15 @@ var published = []publishedRow{
 	{"queue jobs/s", "rows", "Queue32", rateCell, seqdDisk, false},
 	{"new connections/s", "connect", "Connect", rateCell, seqdDisk, false},
 	{"KiB per idle connection", "idle", "Idle", []string{bytesUnit}, seqdDisk, false},
+	{label: "*An application's tests, without a disk: p50 µs*"},
+	{"migrate 60 tables", "tests", "TestsMigrate", p50Cell, seqdDisk, false},
+	{"a test that rolls back", "tests", "TestsRollback", p50Cell, seqdDisk, false},
+	{"… with CHECK constraints", "tests", "TestsRollbackChecks", p50Cell, seqdDisk, false},
+	{"… with unnamed statements", "tests", "TestsRollbackUnnamed", p50Cell, seqdDisk, false},
+	{"… with named statements", "tests", "TestsRollbackNamed", p50Cell, seqdDisk, false},
+	{"a test that truncates", "tests", "TestsTruncate", p50Cell, seqdDisk, false},
+	{"a test in a new database", "tests", "TestsNewDatabase", p50Cell, seqdDisk, false},
+	{"introspect 10 tables", "tests", "TestsIntrospect", p50Cell, seqdDisk, false},
 	{label: "*Mock disk: p50 / p99 µs*"},
 	{"nextval, 100/s", "realistic", "SlowNextval100", latencyCell, seqdDisk, false},
 	{"% over 1 ms", "realistic", "SlowNextval100", []string{slowUnit}, seqdDisk, false},

@@ -53,6 +53,7 @@ var allParts = []part{
 	{"pooled", "through PgBouncer, 32 clients", (*suite).pooled},
 	{"crowded", "10,000 connections of which 100 are busy", (*suite).crowded},
 	{"branches", "CREATE DATABASE from a template that contains rows", (*suite).branches},
+	{"tests", "an application's tests, on an ephemeral seqd and on PostgreSQL in RAM without fsync", (*suite).appTests},
 	{"rows", "a queue, a gapless counter, updates of different rows; 32 clients", (*suite).rowLocks},
 	{"cluster", "one hot sequence on three nodes", (*suite).cluster},
 	{"many", "1,000,000 sequences; memory, startup time and snapshots", (*suite).many},

@@ -1,0 +1,26 @@
+package testapp
+
+import (
+	"context"
+	"testing"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+func TestMain(m *testing.M) { seqdserver.Main(m) }
+
+func TestSteps(t *testing.T) {
+	dsn := "postgres://postgres@" + seqdserver.ForTest(t, seqdserver.Options{}).Addr() + "/postgres?sslmode=disable"
+	for _, o := range []Options{{}, {Protocol: Unnamed, Checks: true}, {Protocol: Named}} {
+		a, err := Open(t.Context(), dsn, o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, step := range []func(context.Context) error{a.Migrate, a.RollBack, a.Truncate, a.RollBack, a.InNewDatabase, a.Introspect, a.Vacuum} {
+			if err := step(t.Context()); err != nil {
+				t.Fatalf("%+v, step %d: %v", o, i, err)
+			}
+		}
+		a.Close(t.Context())
+	}
+}
