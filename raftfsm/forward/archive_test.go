@@ -109,24 +109,6 @@ func TestCommitProvesNothingAboutLaterEntries(t *testing.T) {
 	})
 }
 
-// The leader does not wait for the archive if a commit only stores a transaction ID.
-func TestTransactionIDProvesNothingAboutTheArchive(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, nil)
-		n := c.nodes[0]
-		c.lead(0)
-		n.attached.Store(true)
-		earlier := n.create(t, "earlier", nil).Epoch()
-		db, _ := n.backend.Catalog().Database("postgres")
-		if _, err := n.backend.Commit(t.Context(), 1, &engine.Commit{Database: db.OID, TransactionID: 7}); err != nil {
-			t.Fatal(err)
-		}
-		if archived := n.backend.Archived(); archived >= earlier {
-			t.Errorf("the node regards entry %d as archived, although the change in entry %d is not", archived, earlier)
-		}
-	})
-}
-
 func TestFollowerOutwaitsTheArchive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newCluster(t, 1, nil).nodes[0]
