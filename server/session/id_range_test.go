@@ -79,7 +79,16 @@ func TestIDRanges(t *testing.T) {
 		big + alter + "MAXVALUE 100; " + alter + "NO MAXVALUE RESTART":       "1",
 		identity + "ALTER TABLE t ALTER id SET START 20 SET CACHE 1 RESTART": "20",
 
+		// A used sequence keeps a position that still fits.
+		big + use + alter + "START 5":                       "large 3",
+		narrow + use + alter + "MAXVALUE 2000000000":        "integer 3",
+		narrow + use + alter + "MINVALUE 1000 START 1000":   "integer 3",
+		big + use + alter + "START 5; " + alter + "RESTART": "5",
+
 		// Columns limit the range.
+		"CREATE TABLE t (id serial, code text GENERATED ALWAYS AS (lpad(id::text, 6, '0')) STORED)":       "1",
+		bare + "CREATE DOMAIN d AS int" + next:                                                            "integer 1",
+		bare + "CREATE DOMAIN d AS text; ALTER DOMAIN d SET DEFAULT 'x' || nextval('t_id_seq')":           "1",
 		bare + "CREATE TABLE t (id int" + next + ")":                                                      "integer 1",
 		bare + "CREATE TABLE t (id int DEFAULT nextval('t_id_seq'::text))":                                "integer 1",
 		bare + "CREATE TABLE t (id smallint); " + alter + "OWNED BY t.id":                                 "smallint 1",

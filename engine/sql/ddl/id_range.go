@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
@@ -12,7 +13,8 @@ import (
 
 // This file implements --ids (see package idrange). A new sequence gets an offset. When its options or its columns
 // change, it gets another offset if necessary, and its position moves by the difference. A position that setval or
-// RESTART WITH has put outside the range stays where it is.
+// RESTART WITH has put outside the range stays where it is. A used sequence moves backward only if its position no
+// longer fits, because the lower values may have been inserted explicitly.
 //
 // Invariant: a sequence that has lost its offset never gets one again.
 
@@ -60,20 +62,22 @@ func (s *executor) chooseOffset(seq *engine.Sequence, pool idrange.Pool) idrange
 
 // resolveAlter applies the options of ALTER SEQUENCE to a locked sequence, and adapts its offset to the result.
 func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, options []engine.Option) (engine.Definition, error) {
-	d, old := engine.Definition{Params: seq.Params, State: pos.State}, s.offsetOf(seq.OID)
+	actual, old := engine.Definition{Params: seq.Params, State: pos.State}, s.offsetOf(seq.OID)
 	if old == 0 {
-		return engine.AlterOptions(d, options)
+		return engine.AlterOptions(actual, options)
 	}
-	inRange := old.Covers(d.State.LastValue)
+	// The statement is valid if it is for the position that PostgreSQL would have, or for an ID that the client has seen.
+	unshifted, inRange := actual, old.Covers(pos.State.LastValue)
 	if inRange {
-		d.State.LastValue -= int64(old) // New bounds must be checked against the position that PostgreSQL would have.
+		unshifted.State.LastValue -= int64(old)
 	}
-	d, err := engine.AlterOptions(d, options)
+	d, err := engine.AlterOptions(unshifted, options)
+	if err != nil && pos.State.IsCalled {
+		d, err = engine.AlterOptions(actual, options)
+		inRange = false
+	}
 	if err != nil {
 		return d, err
-	}
-	if i := slices.IndexFunc(options, func(o engine.Option) bool { return o.Kind == engine.OptionRestart }); i >= 0 {
-		inRange = options[i].Value == ""
 	}
 	next, offset := *seq, old
 	next.Params = d.Params
@@ -82,22 +86,26 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 			offset = s.chooseOffset(&next, pool)
 		}
 	}
-	if inRange {
+	switch {
+	case slices.ContainsFunc(options, func(o engine.Option) bool { return o.Kind == engine.OptionRestart && o.Value == "" }):
 		d.State.LastValue += int64(offset)
-		s.noteMove(seq, pos, &d)
+	case inRange && !d.Restarted:
+		d.State.LastValue = pos.State.LastValue
+		s.move(&next, &d, offset-old)
 	}
 	return d, s.Changes().SetIDOffset(seq.OID, offset)
 }
 
-// noteMove marks a definition as restarted if a new offset has changed its position.
-func (s *executor) noteMove(seq *engine.Sequence, from engine.Position, d *engine.Definition) {
-	if d.Restarted || d.State.LastValue == from.State.LastValue {
+// move shifts the position in d by the change of the sequence's offset.
+func (s *executor) move(seq *engine.Sequence, d *engine.Definition, by idrange.Offset) {
+	backward := by < 0 && d.State.IsCalled
+	if by == 0 || backward && d.State.LastValue < min(seq.Params.Max, s.narrowestColumn(seq).limit) {
 		return
 	}
-	d.Restarted = true
-	if d.State.IsCalled && d.State.LastValue < from.State.LastValue {
+	d.State.LastValue, d.Restarted = d.State.LastValue+int64(by), true
+	if backward {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" now returns lower IDs than before", seq.Name).
-			WithDetail("The range that --ids had chosen no longer fits. The sequence continues after %d.", d.State.LastValue))
+			WithDetail("The range that --ids had chosen no longer fits. The sequence continues after %d, and existing rows keep their IDs.", d.State.LastValue))
 	}
 }
 
@@ -110,8 +118,7 @@ func (s *executor) moveToPool(seq *engine.Sequence, pool idrange.Pool) (*engine.
 	}
 	d, old, offset := engine.Definition{Params: seq.Params, State: pos.State}, s.offsetOf(seq.OID), s.chooseOffset(seq, pool)
 	if old.Covers(d.State.LastValue) {
-		d.State.LastValue += int64(offset - old)
-		s.noteMove(seq, pos, &d)
+		s.move(seq, &d, offset-old)
 	}
 	if err := s.redefine(seq, *seq, d, pos); err != nil {
 		return nil, pos, err
@@ -141,8 +148,7 @@ func (s *executor) fitRange(oid engine.OID) error {
 		return nil
 	}
 	if narrowest := s.narrowestColumn(seq); pool != s.IDs().PoolFor(seq.Params, math.MaxInt64) {
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "column \"%s\" of table \"%s\" limits the IDs that --ids gives to sequence \"%s\"",
-			narrowest.column, narrowest.table, seq.Name))
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%s limits the IDs that --ids gives to sequence \"%s\"", narrowest.what, seq.Name))
 	}
 	_, _, err := s.moveToPool(seq, pool)
 	return err
@@ -169,6 +175,10 @@ func (s *executor) fitRanges(t *engine.Table) error {
 			}
 		}
 	}
+	return s.fitEach(sequences)
+}
+
+func (s *executor) fitEach(sequences []engine.OID) error {
 	slices.Sort(sequences)
 	for _, oid := range slices.Compact(sequences) {
 		if err := s.fitRange(oid); err != nil {
@@ -191,35 +201,52 @@ func (s *executor) poolOf(seq *engine.Sequence) idrange.Pool {
 	return s.IDs().PoolFor(seq.Params, s.narrowestColumn(seq).limit)
 }
 
-// columnLimit is the largest ID that a column can hold.
+// columnLimit is the largest ID that a column or a domain can hold.
 type columnLimit struct {
-	table, column string
-	limit         int64
+	what  string
+	limit int64
 }
 
-// narrowestColumn examines the columns that a sequence fills, and the foreign keys that reference them directly or
-// indirectly. A default that computes something from the ID, such as lpad(nextval('s')::text, 6, '0'), has the limit 0.
+// narrowestColumn examines the columns and domains that a sequence fills, and the foreign keys that reference those
+// columns directly or indirectly. The limit is 0 if a default or a generated column computes something from the ID, as
+// lpad(nextval('s')::text, 6, '0') does.
 func (s *executor) narrowestColumn(seq *engine.Sequence) columnLimit {
 	type place struct {
 		t *engine.Table
 		n int16
+	}
+	narrowest := columnLimit{limit: math.MaxInt64}
+	note := func(limit int64, format string, names ...any) {
+		if limit < narrowest.limit {
+			narrowest = columnLimit{fmt.Sprintf(format, names...), limit}
+		}
+	}
+	const column, domain = "column \"%s\" of table \"%s\"", "domain \"%s\""
+	for _, t := range s.Database().DomainsUsing(seq.OID) {
+		if t.Domain.Default != "nextval("+engine.SequenceText(seq.OID)+")" {
+			note(0, domain, t.Name)
+		}
+		note(largestID(&engine.Column{Type: t.Domain.Type, Typmod: t.Domain.Typmod}), domain, t.Name)
 	}
 	var places []place
 	for _, t := range s.tablesUsing(seq) {
 		for i := range t.Columns {
 			switch c := &t.Columns[i]; {
 			case !c.Dropped && c.Default != nil && slices.Contains(c.Default.Sequences, seq.OID) && s.defaultSequence(c) != seq.OID:
-				return columnLimit{t.Name, c.Name, 0}
+				note(0, column, c.Name, t.Name)
 			case s.fillsColumn(seq, t, i):
 				places = append(places, place{t, int16(i + 1)})
 			}
 		}
 	}
-	narrowest := columnLimit{limit: math.MaxInt64}
 	for i := 0; i < len(places); i++ {
 		at := places[i]
-		if c := at.t.ColumnAt(at.n); largestID(c) < narrowest.limit {
-			narrowest = columnLimit{at.t.Name, c.Name, largestID(c)}
+		for j := range at.t.Columns {
+			if c := &at.t.Columns[j]; j+1 == int(at.n) {
+				note(largestID(c), column, c.Name, at.t.Name)
+			} else if !c.Dropped && c.Generated && slices.Contains(c.From, at.n) {
+				note(0, column, c.Name, at.t.Name)
+			}
 		}
 		s.Database().Referencing(at.t.OID, func(child *engine.Table) bool {
 			for _, key := range child.Constraints {
