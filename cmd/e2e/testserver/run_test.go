@@ -65,6 +65,7 @@ func TestStatusAndOutput(t *testing.T) {
 		"not executable":     {[]string{"--", bad}, result{"", "permission denied", 126}},
 		"bad script":         {[]string{"--init", bad, "--", "echo", "ran"}, result{"", `type "nonsense" does not exist`, 125}},
 		"a server's flag":    {[]string{"--data-dir", "data", "--", "true"}, result{"", "--data-dir", 2}},
+		"configuration file": {[]string{"--config", bad, "--", "true"}, result{"", "reads no configuration file", 2}},
 		"old version":        {[]string{"--postgresql-version", "14", "--", "true"}, result{"", "from 15 on", 2}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -82,7 +83,7 @@ func TestServerConfigurationIsIgnored(t *testing.T) {
 	cmd := command(t, "--", "sh", "-c", "echo $PGHOST:$PGPORT")
 	cmd.Env = append(cmd.Env, "HOME="+home, "TMPDIR="+home, "SEQD_DATA_DIR="+home+"/data", "SEQD_LISTEN=127.0.0.1:1", "SEQD_JOIN=127.0.0.1:1",
 		"SEQD_ARCHIVE=postgresql://127.0.0.1:1/archive", "SEQD_PASSWORD=secret", "SEQD_INIT=missing.sql", "SEQD_SOCKET_DIR="+home,
-		"SEQD_CONFIG="+write(t, "seqd.yaml", "database: live\nhba-file: missing\ndata-dir: "+home+"/other\n"))
+		"SEQD_CONFIG="+write(t, "seqd.yaml", "database: live\nnot-a-key: 1\ndata-dir: "+home+"/other\n"))
 	got := run(t, cmd)
 	if got.status != 0 || got.stderr != "" {
 		t.Fatalf("got %+v", got)

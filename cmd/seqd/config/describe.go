@@ -59,7 +59,11 @@ func describe(node *kong.Node, name string) Command {
 	c := Command{Name: name, Help: node.Help, Details: node.Detail}
 	var arguments []string
 	for _, argument := range node.Positional {
-		arguments = append(arguments, argument.Summary())
+		if argument.Passthrough {
+			arguments = append(arguments, "[-- <"+argument.Name+"> ...]")
+		} else {
+			arguments = append(arguments, argument.Summary())
+		}
 		c.Positional = append(c.Positional, Argument{Name: argument.Name, Help: argument.Help})
 	}
 	c.Arguments = strings.Join(arguments, " ")

@@ -70,7 +70,11 @@ func (h *helpText) command(node *kong.Node, abridged bool) {
 	if len(c.Commands) > 0 {
 		c.Arguments = "<command>"
 	}
-	fmt.Fprintf(h, "Usage: seqd %s [flags]\n", strings.TrimSpace(c.Name+" "+c.Arguments))
+	usage := strings.TrimSpace(c.Name+" "+c.Arguments) + " [flags]"
+	if strings.HasPrefix(c.Arguments, "[-- ") { // Later flags belong to the other program.
+		usage = c.Name + " [flags] " + c.Arguments
+	}
+	fmt.Fprintf(h, "Usage: seqd %s\n", usage)
 	h.paragraphs(c.Help)
 	if !abridged {
 		h.paragraphs(c.Details)
@@ -84,13 +88,16 @@ func (h *helpText) command(node *kong.Node, abridged bool) {
 	for _, a := range c.Positional {
 		h.row("<"+a.Name+">", a.Help, flagColumn)
 	}
-	for parent := node.Parent; parent != nil; parent = parent.Parent {
+	for parent := node.Parent; parent != nil && readsConfigFile(node); parent = parent.Parent {
 		c.Flags = append(c.Flags, describeFlags(parent.Flags)...)
 	}
 	h.flags(c.Flags, abridged)
 	footer := "A flag can also be set by an environment variable: --config is SEQD_CONFIG."
 	if i := slices.IndexFunc(c.Flags, Flag.HasOwnVariable); i >= 0 {
 		footer += fmt.Sprintf(" Some variables name the command: --%s is %s.", c.Flags[i].Name, c.Flags[i].Variable)
+	}
+	if !readsConfigFile(node) {
+		footer = "A flag can also be set by the environment variable that follows its description."
 	}
 	if abridged {
 		footer += ` Run "seqd help serve --all" for details and for the rarely needed flags.`

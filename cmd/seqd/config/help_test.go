@@ -39,8 +39,8 @@ func TestHelpListsEveryCommandAndFlag(t *testing.T) {
 		}
 		text := helpOf(t, c.Name+" --all")
 		for _, f := range append(c.Flags, root.Flags...) {
-			if !strings.Contains(text, "\n  "+f.Usage()+"  ") {
-				t.Errorf("the help of %s lacks %s", c.Name, f.Usage())
+			if want := c.Name != "run" || f.Name != "config"; strings.Contains(text, "\n  "+f.Usage()+"  ") != want {
+				t.Errorf("the help of %s: listing %s should be %t", c.Name, f.Usage(), want)
 			}
 		}
 	}

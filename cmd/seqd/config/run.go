@@ -76,3 +76,6 @@ func isRunWithCommand(args []string) bool {
 	run := slices.Index(args, "run")
 	return run >= 0 && slices.ContainsFunc(args[run+1:], func(arg string) bool { return !strings.HasPrefix(arg, "-") })
 }
+
+// readsConfigFile reports whether a command has the flag --config. That file describes the user's real server.
+func readsConfigFile(command *kong.Node) bool { return command.Name != "run" }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"reflect"
 	"slices"
@@ -126,6 +127,12 @@ func assignVariables(k *kong.Kong) error {
 // value would stop the selected one.
 func ignoreOtherCommands(ctx *kong.Context) error {
 	selected := ctx.Flags()
+	if node := ctx.Selected(); node != nil && !readsConfigFile(node) {
+		if onCommandLine(ctx, "config") {
+			return fmt.Errorf("--config: seqd %s reads no configuration file; pass its flags, or set their variables", node.Name)
+		}
+		selected = node.Flags
+	}
 	return kong.Visit(ctx.Model.Node, func(node kong.Visitable, next kong.Next) error {
 		if flag, ok := node.(*kong.Flag); ok && !slices.Contains(selected, flag) {
 			flag.Tag.Envs = nil

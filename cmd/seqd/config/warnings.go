@@ -50,7 +50,7 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 		settable = append(slices.Clone(settable), "password") // PasswordVariable has no flag.
 	}
 	list := append(sharedSettingWarnings(ctx, f), invisibleValues(ctx)...)
-	if ctx.Selected().Name == "run" && !onCommandLine(ctx, "config") {
+	if ctx.Selected().Name == "run" {
 		// The command promises to ignore the user's server. Only the variables of TestFlags are probably meant for it.
 		list = slices.DeleteFunc(list, func(w Warning) bool {
 			return w.Message != invisibleValue && w.Setting != "SEQD_IDS" && w.Setting != "SEQD_POSTGRESQL_VERSION"

@@ -19,12 +19,19 @@ var (
 	connectionVariable = regexp.MustCompile(`^PG(HOST\w*|PORT|DATABASE|USER\w*|PASS\w*|SERVICE\w*|SYSCONFDIR|CLUSTER|SSL\w*|GSS\w*|KRB\w*|` +
 		`REQUIRE\w*|CHANNELBINDING|TARGETSESSIONATTRS|LOADBALANCEHOSTS|M(IN|AX)PROTOCOLVERSION)$`)
 	// partVariable matches the common names for the parts of an application's database address.
-	partVariable = regexp.MustCompile(`^((?:TEST_)?(?:DB|DATABASE|PG|POSTGRES|POSTGRESQL)_(?:TEST_)?)(HOST|HOSTNAME|SERVER|PORT|USER|USERNAME|NAME|DB|DATABASE)$`)
-	// urlScheme matches the start of a URL for PostgreSQL, in the spellings of common frameworks.
-	urlScheme = regexp.MustCompile(`(?i)^["' ]*((?:\w+:)*(?:postgres|postgresql|postgis|pgsql|psql|pgx\d?|ecto)(?:\+\w+)?)://`)
+	partVariable = regexp.MustCompile(`^((?:TEST_)?(?:DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?(?:TEST_)?)(HOST|HOSTNAME|SERVER|PORT|USER|USERNAME|NAME|DB|DATABASE|SSLMODE)$`)
+	// wholeURL matches a value that is a URL for PostgreSQL, and embeddedURL one within an option or a JSON text. Their
+	// submatches are the scheme and the query.
+	wholeURL    = regexp.MustCompile(`(?is)^\s*` + urlScheme + `[^?]*\??(.*)`)
+	embeddedURL = regexp.MustCompile(`(?i)\b` + urlScheme + `[^?\s"']*\??([^\s"']*)`)
+	// addressParameter matches the parameters of a URL that choose a server or can prevent the login.
+	addressParameter = regexp.MustCompile(`(?i)^($|host|port|dbname|database|user|pass|service|ssl|gss|krb|require|channel|target|load_?balance|socket|unix)`)
 	// keywordString matches a connection string of libpq, PDO or Npgsql that names a host or a database.
-	keywordString = regexp.MustCompile(`^(pgsql:)?(?:\w+=\S*[ ;]+)*(dbname=|service=[\w.-]+$|Host=.*;\s*Database=|host=.*[ ;](?:user|sslmode)=)`)
+	keywordString = regexp.MustCompile(`^(pgsql:)?(?:\w+=\S*[ ;]+)*(dbname=|service=[\w.-]+( |$)|Host=.*;\s*Database=|host(addr)?=[^,]*$)`)
 )
+
+// urlScheme matches the start of a URL for PostgreSQL, in the spellings of common frameworks.
+const urlScheme = `((?:\w+[:+])*(?:postgres|postgresql|postgis|pgsql|psql|pgx\d?|ecto)(?:\+\w+)?)://`
 
 // environment returns the command's environment, in which no variable names another PostgreSQL server.
 //
@@ -32,16 +39,18 @@ var (
 // by the value in a .env file.
 func (a address) environment(inherited []string) (list []string) {
 	set := map[string]string{
-		"DATABASE_URL": a.url("postgresql"), "PGHOST": host, "PGPORT": a.port, "PGUSER": a.user, "PGDATABASE": a.database,
+		"DATABASE_URL": a.url("postgresql", ""), "PGHOST": host, "PGPORT": a.port, "PGUSER": a.user, "PGDATABASE": a.database,
 		"PGSSLMODE": "disable", // Some drivers require TLS by default, and others reject this parameter in a URL.
 	}
 	for _, entry := range inherited {
 		name, value, _ := strings.Cut(entry, "=")
-		part, scheme, keywords := partVariable.FindStringSubmatch(name), urlScheme.FindStringSubmatch(value), keywordString.FindStringSubmatch(value)
+		part, keywords := partVariable.FindStringSubmatch(name), keywordString.FindStringSubmatch(value)
 		switch {
 		case connectionVariable.MatchString(name):
-		case scheme != nil:
-			set[name] = a.url(scheme[1])
+		case wholeURL.MatchString(value):
+			set[name] = a.redirect(wholeURL, value)
+		case embeddedURL.MatchString(value):
+			set[name] = a.redirect(embeddedURL, value)
 		case keywords != nil:
 			set[name] = a.keywords(keywords[1], keywords[2])
 		case part != nil:
@@ -63,14 +72,23 @@ func (a address) environment(inherited []string) (list []string) {
 	return list
 }
 
-func (a address) url(scheme string) string {
+// redirect replaces each URL that a pattern finds in a text.
+func (a address) redirect(pattern *regexp.Regexp, text string) string {
+	return pattern.ReplaceAllStringFunc(text, func(old string) string {
+		found := pattern.FindStringSubmatch(old)
+		return a.url(found[1], found[2])
+	})
+}
+
+// url returns the database's URL with those parameters of a query that do not belong to an address, such as a schema.
+func (a address) url(scheme, query string) string {
 	// url.URL would leave some characters unescaped that libpq takes for delimiters.
 	escape := func(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
-	place := host + ":" + a.port + "/" + escape(a.database)
+	user, parameters := escape(a.user)+"@", slices.DeleteFunc(strings.Split(query, "&"), addressParameter.MatchString)
 	if strings.HasPrefix(scheme, "jdbc:") { // JDBC does not accept a user before the host.
-		return scheme + "://" + place + "?user=" + escape(a.user)
+		user, parameters = "", append(parameters, "user="+escape(a.user))
 	}
-	return scheme + "://" + escape(a.user) + "@" + place
+	return strings.TrimSuffix(scheme+"://"+user+host+":"+a.port+"/"+escape(a.database)+"?"+strings.Join(parameters, "&"), "?")
 }
 
 // keywords returns a connection string in the syntax of one that has the given prefix and keyword.
@@ -91,6 +109,8 @@ func (a address) part(word string) string {
 		return a.port
 	case "USER", "USERNAME":
 		return a.user
+	case "SSLMODE":
+		return "disable"
 	}
 	return a.database
 }

@@ -24,22 +24,30 @@ func TestEnvironment(t *testing.T) {
 		"PGPASSWORD=x": "", "PGSSLMODE=require": "", "PGSSLROOTCERT=system": "", "PGTARGETSESSIONATTRS=standby": "", "PGUSERNAME=u": "",
 		"DATABASE_URL=sqlite:///db": "", "DATABASE_URL=": "",
 
-		"DATABASE_URL=postgresql+asyncpg://u:p@127.0.0.2/live?host=/tmp": "DATABASE_URL=postgresql+asyncpg://" + place,
-		"TEST_DATABASE_URL=postgres:///live":                             "TEST_DATABASE_URL=postgres://" + place,
-		`DIRECT_URL="postgresql://127.0.0.2/live"`:                       "DIRECT_URL=postgresql://" + place,
-		"SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.2/live":         "SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.1:7/app?user=me",
-		"DSN=user=u dbname=live":                                         "DSN=" + keywords,
-		"DSN=host=127.0.0.2 user=u":                                      "DSN=" + keywords,
-		"DSN=service=live":                                               "DSN=" + keywords,
-		"DSN=pgsql:host=127.0.0.2;dbname=live":                           "DSN=pgsql:" + keywords,
-		"DB=Host=127.0.0.2;Database=live":                                "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
-		"DB_HOST=127.0.0.2":                                              "DB_HOST=127.0.0.1 DB_PORT=7",
-		"POSTGRES_DB=live":                                               "POSTGRES_DB=app",
-		"TEST_DATABASE_USER=u":                                           "TEST_DATABASE_USER=me",
+		"DATABASE_URL=postgresql+asyncpg://u:p@127.0.0.2/live?host=/tmp":        "DATABASE_URL=postgresql+asyncpg://" + place,
+		"TEST_DATABASE_URL=postgres:///live":                                    "TEST_DATABASE_URL=postgres://" + place,
+		`DIRECT_URL="postgresql://127.0.0.2/live"`:                              `DIRECT_URL="postgresql://` + place + `"`,
+		"PRISMA=postgres://127.0.0.2/live?sslmode=require&schema=app&host=/tmp": "PRISMA=postgres://" + place + "?schema=app",
+		"RESULT_BACKEND=db+postgresql://127.0.0.2/live":                         "RESULT_BACKEND=db+postgresql://" + place,
+		"PYTEST_ADDOPTS=--db=postgres://127.0.0.2/live -q":                      "PYTEST_ADDOPTS=--db=postgres://" + place + " -q",
+		`CONFIG={"a":"postgres:///a","b":"postgres:///b"}`:                      `CONFIG={"a":"postgres://` + place + `","b":"postgres://` + place + `"}`,
+		"DSN=host=127.0.0.2 port=5432":                                          "DSN=" + keywords,
+		"DBHOST=127.0.0.2":                                                      "DBHOST=127.0.0.1 DBPORT=7",
+		"SQL_PORT=5432":                                                         "SQL_PORT=7",
+		"DB_SSLMODE=require":                                                    "DB_SSLMODE=disable",
+		"SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.2/live":                "SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.1:7/app?user=me",
+		"DSN=user=u dbname=live":                                                "DSN=" + keywords,
+		"DSN=host=127.0.0.2 user=u":                                             "DSN=" + keywords,
+		"DSN=service=live":                                                      "DSN=" + keywords,
+		"DSN=pgsql:host=127.0.0.2;dbname=live":                                  "DSN=pgsql:" + keywords,
+		"DB=Host=127.0.0.2;Database=live":                                       "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
+		"DB_HOST=127.0.0.2":                                                     "DB_HOST=127.0.0.1 DB_PORT=7",
+		"POSTGRES_DB=live":                                                      "POSTGRES_DB=app",
+		"TEST_DATABASE_USER=u":                                                  "TEST_DATABASE_USER=me",
 
 		"PGTZ=UTC": kept, "PGOPTIONS=-c search_path=app": kept, "PGAPPNAME=tests": kept, "PGP_KEY=k": kept, "REDIS_URL=redis://127.0.0.2": kept,
-		"MONGO_DB_HOST=127.0.0.2": kept, "NOTE=see postgres://127.0.0.2": kept, "OTEL_RESOURCE_ATTRIBUTES=service=web,team=a": kept,
-		"DSN=mysql:host=127.0.0.2;dbname=live": kept, "SMTP=host=127.0.0.2 port=25": kept, "PATH=/usr/lib/postgresql/15/bin": kept,
+		"MONGO_DB_HOST=127.0.0.2": kept, "URL=perfecto://127.0.0.2": kept, "OTEL_RESOURCE_ATTRIBUTES=service=web,team=a": kept,
+		"DSN=mysql:host=127.0.0.2;dbname=live": kept, "LABELS=host=a,team=b": kept, "PATH=/usr/lib/postgresql/15/bin": kept,
 	} {
 		if want == kept {
 			want = inherited
@@ -54,7 +62,7 @@ func TestEnvironment(t *testing.T) {
 
 func TestOddNamesSurviveInConnectionStrings(t *testing.T) {
 	to := address{port: "7", user: "a:b@c d", database: `x/y?z='\+%é`}
-	for _, text := range []string{to.url("postgresql"), to.keywords("", "dbname=")} {
+	for _, text := range []string{to.url("postgresql", ""), to.keywords("", "dbname=")} {
 		if c, err := pgconn.ParseConfig(text); err != nil || c.User != to.user || c.Database != to.database || c.Port != 7 {
 			t.Errorf("%s: got %+v, %v", text, c, err)
 		}
