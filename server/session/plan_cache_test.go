@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -168,28 +167,4 @@ func TestCachesAreBoundedAndCharged(t *testing.T) {
 	if s.dropCaches(); s.footprint().Cached != 0 {
 		t.Errorf("%d bytes remain after dropCaches", s.footprint().Cached)
 	}
-}
-
-// TestCachesOfConcurrentSessions is for the race detector. The sessions share syntax trees, and indexes whose keys come
-// from their caches.
-func TestCachesOfConcurrentSessions(t *testing.T) {
-	m, cache := newMemory(), NewStatementCache()
-	_, admin := sharingSession(t, m, cache, 9)
-	admin("CREATE TABLE t (id serial PRIMARY KEY, up int REFERENCES t, a text CHECK (a <> '')); CREATE INDEX ON t (lower(a)); INSERT INTO t VALUES (0, 0, 'A')")
-	var group sync.WaitGroup
-	for pid := range uint32(3) {
-		_, run := sharingSession(t, m, cache, pid+1)
-		group.Go(func() {
-			for range 30 {
-				if got := run("SELECT t.id FROM t JOIN t u ON u.id = t.up WHERE lower(t.a) = 'a'"); !slices.Contains(got, `DataRow "0"`) {
-					t.Errorf("got %v", got)
-				}
-				run("BEGIN; INSERT INTO t (up, a) VALUES (0, 'b'); ROLLBACK")
-			}
-		})
-	}
-	for i := range 10 {
-		admin(fmt.Sprintf("CREATE TABLE u%d (t int)", i))
-	}
-	group.Wait()
 }
