@@ -1,6 +1,7 @@
 package query
 
 import (
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -137,7 +138,7 @@ func Generation(s Session, x parser.Expr, written string, t *engine.Table, colum
 	if err := a.checkFormat(); err != nil {
 		return "", nil, err
 	}
-	if text, ok := deparseStored(fits, s); ok && !a.needsCollate() {
+	if text, ok := deparseStored(fits, s); ok && !a.needsCollate() && !usesSQLSyntax(reflect.ValueOf(x)) {
 		return text, from, nil
 	}
 	return a.markFunctions(strings.TrimSpace(written), t), from, nil
@@ -175,31 +176,10 @@ func generationColumns(e expr, t *engine.Table) (from []int16, err error) {
 
 var errNotImmutable error = sqlstate.New(sqlstate.InvalidObjectDefinition, "generation expression is not immutable")
 
-// RenamedColumn returns the stored expression text, updated for the renaming of a table's column to name.
-func RenamedColumn(s Session, text string, t *engine.Table, number int16, name string) string {
-	a := &analyzer{s: s}
-	rel := newHeapRelation(s.Database(), t)
-	var e expr
-	err := a.asCatalog(func() (err error) { e, err = a.ofRow(rel, text); return err })
-	if err != nil {
-		return text
-	}
-	anyExpr(e, func(e expr) bool {
-		if c, ok := e.(*columnExpr); ok && c.attnum == number {
-			c.name = name
-		}
-		return false
-	})
-	if renamed, ok := deparseStored(e, s); ok && !a.needsCollate() {
-		return renamed
-	}
-	return renamedAsWritten(s, text, e, number, name)
-}
-
 // reference matches a possibly qualified name at the start of a text.
 var reference = regexp.MustCompile(`^(?:[\pL_][\pL\pN_$]*|"(?:[^"]|"")+")(?:\s*\.\s*(?:[\pL_][\pL\pN_$]*|"(?:[^"]|"")+"))*`)
 
-// renamedAsWritten is like RenamedColumn, for an expression that is stored as written. e is the analyzed expression.
+// renamedAsWritten is like WithColumnName, for an expression that is stored as written. e is the analyzed expression.
 func renamedAsWritten(s Session, text string, e expr, number int16, name string) string {
 	names := map[parser.Pos]string{}
 	anyExpr(e, func(e expr) bool {

@@ -159,19 +159,7 @@ func (d *deparser) rowReference(e expr) bool {
 	return ok
 }
 
-// TriggerCondition implements function.Session.
-func (r *execution) TriggerCondition(t *engine.Table, text string, pretty bool) string {
-	e, err := (&analyzer{s: r.Session}).storedCondition(newHeapRelation(r.Database(), t), text)
-	if err != nil {
-		return text
-	}
-	if shown, ok := deparseCondition(e, &deparser{s: r.Session, pretty: pretty, stored: true}); ok && !strings.Contains(strings.ToUpper(text), "COLLATE") {
-		return shown
-	}
-	return text
-}
-
-// RenamedInCondition is like RenamedColumn, for Trigger.When.
+// RenamedInCondition is like WithColumnName, for Trigger.When.
 func RenamedInCondition(s Session, text string, t *engine.Table, number int16, name string) string {
 	e, err := (&analyzer{s: s}).storedCondition(newHeapRelation(s.Database(), t), text)
 	if err != nil {
