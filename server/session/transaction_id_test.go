@@ -42,7 +42,7 @@ func TestSnapshotWarnsInCluster(t *testing.T) {
 		s := startServer(t)
 		s.Directory.Sessions.Rank = func() (int, int) { return 0, nodes }
 		for _, function := range []string{"pg_current_snapshot", "txid_current_snapshot"} {
-			c := connect(t, s.Addr())
+			c := logIn(t, s.Pipe())
 			warnings := func(sql string) int {
 				return strings.Count(strings.Join(c.ask(query(sql)).other, "\n"), "only the transactions of this node")
 			}
