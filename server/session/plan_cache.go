@@ -14,10 +14,11 @@ import (
 // definitions of the tables that it uses. An entry is used only with the catalog, role and search path for which it was
 // made. A change of any other setting that affects analysis empties both caches (see clearTextCaches).
 
-// maxPlans is the number of plans that a session caches, and maxPlanKept is the maximum size of each, in bytes.
+// The limits of a session's cache of plans.
 const (
-	maxPlans    = 256
-	maxPlanKept = 1 << 20
+	maxPlans     = 256
+	maxPlanKept  = 1 << 20 // Bytes of one plan.
+	maxPlanBytes = 8 << 20 // Bytes of the plans that are kept when another is added.
 )
 
 // cachedPlan returns the statement that is cached for a text or a shape, or nil if there is none that is still valid.
@@ -76,11 +77,17 @@ func (s *Session) planByShape(p *prepared) (*query.Plan, error) {
 	return shared.plan.Bind(p.shape, e), nil
 }
 
+// keepPlan caches a plan. It evicts random plans to make room, and all plans for other catalogs, because each of them keeps
+// its catalog in memory.
 func (s *Session) keepPlan(sql string, p *prepared) {
-	if s.dropPlan(sql); len(s.plans) >= maxPlans {
-		for other := range s.plans { // Evict a random plan.
-			s.dropPlan(other)
-			break
+	s.dropPlan(sql)
+	var bytes int64
+	for text, other := range s.plans {
+		if other.plan != nil {
+			bytes += other.plan.Size()
+		}
+		if other.catalog != p.catalog || len(s.plans) >= maxPlans || bytes > maxPlanBytes {
+			s.dropPlan(text)
 		}
 	}
 	p.nameBytes = len(sql)

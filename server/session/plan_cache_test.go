@@ -70,6 +70,8 @@ func TestCachesFollowChanges(t *testing.T) {
 		{"", "UPDATE p SET id = 1 WHERE id = 1", "SET ROLE joe", "42501", false},
 		{"", "SELECT * FROM p", "ALTER TABLE p ADD b int DEFAULT 5", `"5"`, true},
 		{"", "SELECT '2020-01-01'::timestamptz", "SET TimeZone = 'Asia/Tokyo'", "00:00:00+09", false},
+		{"", "SELECT 'ab'::bytea::text FROM p", "SET bytea_output = escape", `"ab"`, false},
+		{"", "SELECT (1 / 3::float8)::text FROM p", "SET extra_float_digits = -12", `"0.333"`, false},
 		{"", "SELECT '01/02/2020'::date FROM p", "SET DateStyle = DMY", "2020-02-01", false},
 		{"", "SELECT extract(hour FROM '-1 2:00'::interval)", "SET IntervalStyle = sql_standard", `"-2"`, false},
 	} {
@@ -166,5 +168,16 @@ func TestCachesAreBoundedAndCharged(t *testing.T) {
 	}
 	if s.dropCaches(); s.footprint().Cached != 0 {
 		t.Errorf("%d bytes remain after dropCaches", s.footprint().Cached)
+	}
+}
+
+func TestPlansKeepOneCatalog(t *testing.T) {
+	s := openUnlimited(t, newMemory(), 1)
+	for i := range 10 {
+		s.send(simple(fmt.Sprintf("CREATE TABLE t%d (id int)", i)))
+		s.send(slices.Repeat(asSimple(fmt.Sprintf("SELECT * FROM t%d", i)), 3)...)
+	}
+	if len(s.plans) != 1 {
+		t.Errorf("%d plans are cached, want only the last", len(s.plans))
 	}
 }

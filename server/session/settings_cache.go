@@ -63,7 +63,7 @@ func (s *state) readSettings() {
 	}
 	literals, style := s.stringLiterals(encoding), s.readStyle()
 	restoringDump := checkBodies == "off" && s.settings.GetAfterCommit("check_function_bodies") == "off"
-	if old := s.settingsCache; literals != old.strings || old.style != nil && (restoringDump != old.restoringDump || !sameInput(style, old.style)) {
+	if old := s.settingsCache; literals != old.strings || old.style != nil && (restoringDump != old.restoringDump || !sameConstants(style, old.style)) {
 		s.session.clearTextCaches()
 	}
 	keepAlive := s.readKeepAlive()
@@ -94,9 +94,10 @@ func (s *state) readSettings() {
 		!s.settingsCache.logged.Enabled()
 }
 
-// sameInput reports whether two styles give each literal the same value.
-func sameInput(a, b *pgtypes.Style) bool {
-	return a.Order == b.Order && a.Intervals == b.Intervals && a.Zone.String() == b.Zone.String()
+// sameConstants reports whether two styles give each constant the same value. Folding a cast to text uses the output settings.
+func sameConstants(a, b *pgtypes.Style) bool {
+	return a.Dates == b.Dates && a.Order == b.Order && a.Escape == b.Escape && a.FloatDigits == b.FloatDigits &&
+		a.Intervals == b.Intervals && a.Zone.String() == b.Zone.String()
 }
 
 // readStyle reads the settings that control the text output of values, such as DateStyle and TimeZone.
