@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"seqd/engine"
@@ -53,6 +54,20 @@ func TestSnapshotWarnsInCluster(t *testing.T) {
 			if n := warnings(poll) + warnings(poll); n != min(nodes-1, 1) {
 				t.Errorf("%d nodes: %s sent %d warnings", nodes, function, n)
 			}
+		}
+	}
+}
+
+func TestOutcomesSurviveAJoin(t *testing.T) {
+	s := startServer(t)
+	var others atomic.Int64
+	s.Directory.Sessions.Rank = func() (int, int) { return 0, 1 + int(others.Load()) }
+	c := logIn(t, s.Pipe())
+	ids := slices.Concat(c.exec("SELECT txid_current()"), c.exec("SELECT txid_current()"))
+	others.Store(2)
+	for _, id := range ids {
+		if got := c.exec("SELECT txid_status(" + id + ")"); got[0] != "committed" {
+			t.Errorf("transaction %s has the status %q", id, got)
 		}
 	}
 }

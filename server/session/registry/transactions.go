@@ -27,6 +27,9 @@ type transactionIDs struct {
 	failed  map[uint64]sqlstate.Outcome // Transactions that aborted or whose outcome is unknown.
 	order   []uint64                    // The IDs in the map above, oldest first.
 	skipped []idRange                   // The IDs that this node has skipped, in ascending order.
+	// The IDs from rankedFrom on were assigned while the node had this rank among this many nodes.
+	rank, nodes int
+	rankedFrom  uint64
 	// snapshot caches the result of Finished. It is nil after a transaction has finished.
 	snapshot atomic.Pointer[pgtypes.Snapshot]
 }
@@ -78,6 +81,13 @@ func (t *transactionIDs) skipTo(next uint64) {
 	t.next = next
 }
 
+// setRank records the node's current rank. The caller must hold t.mu.
+func (t *transactionIDs) setRank(rank, nodes int) {
+	if rank != t.rank || nodes != t.nodes {
+		t.rank, t.nodes, t.rankedFrom = rank, nodes, t.next
+	}
+}
+
 func (t *transactionIDs) wasSkipped(id uint64) bool {
 	i := sort.Search(len(t.skipped), func(i int) bool { return t.skipped[i].end > id })
 	return i < len(t.skipped) && t.skipped[i].first <= id
@@ -91,6 +101,7 @@ func (t *transactionIDs) wasSkipped(id uint64) bool {
 func (t *transactionIDs) show(id, floor uint64, rank, nodes int, now time.Time) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.setRank(rank, nodes)
 	t.skipTo(floor + 1)
 	if n := uint64(nodes); n > 1 {
 		next := max(t.next, uint64(now.UnixMicro()))
@@ -145,6 +156,7 @@ func (r *Registry) TransactionStatus(id uint64) (string, error) {
 	t := &r.xids
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.setRank(rank, nodes)
 	_, running := t.running[id]
 	switch {
 	case id == 0, id >= t.next && nodes > 1 && id < uint64(time.Now().Add(maxClockLead).UnixMicro()):
@@ -153,7 +165,7 @@ func (r *Registry) TransactionStatus(id uint64) (string, error) {
 		return "", sqlstate.Errorf(sqlstate.InvalidParameterValue, "transaction ID %d is in the future", id)
 	case uint32(id) == 1, uint32(id) == 2: // PostgreSQL's BootstrapTransactionId and FrozenTransactionId.
 		return "committed", nil
-	case nodes > 1 && id%uint64(nodes) != uint64(rank):
+	case nodes > 1 && id >= t.rankedFrom && id%uint64(nodes) != uint64(rank):
 		return "", nil
 	case running:
 		return "in progress", nil
