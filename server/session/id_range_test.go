@@ -80,10 +80,13 @@ func TestIDRanges(t *testing.T) {
 		identity + "ALTER TABLE t ALTER id SET START 20 SET CACHE 1 RESTART": "20",
 
 		// A used sequence keeps a position that still fits.
-		big + use + alter + "START 5":                       "large 3",
-		narrow + use + alter + "MAXVALUE 2000000000":        "integer 3",
-		narrow + use + alter + "MINVALUE 1000 START 1000":   "integer 3",
-		big + use + alter + "START 5; " + alter + "RESTART": "5",
+		big + use + alter + "START 5":                                                                          "large 3",
+		narrow + use + alter + "MAXVALUE 2000000000":                                                           "integer 3",
+		narrow + use + alter + "MINVALUE 1000 START 1000":                                                      "integer 3",
+		big + use + alter + "START 5; " + alter + "RESTART":                                                    "5",
+		narrow + "SELECT setval('t_id_seq', nextval('t_id_seq') + 4, false); " + alter + "MAXVALUE 2000000000": "integer 5",
+		narrow + "SELECT setval('t_id_seq', nextval('t_id_seq') + 4, false); " + alter + "INCREMENT 997":       "integer 5",
+		big + "CREATE ROLE joe; SET ROLE joe; CREATE TEMP TABLE u (id int" + next + "); RESET ROLE":            "large 1",
 
 		// Columns limit the range.
 		"CREATE TABLE t (id serial, code text GENERATED ALWAYS AS (lpad(id::text, 6, '0')) STORED)":       "1",

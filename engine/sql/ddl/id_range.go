@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"seqd/engine"
+	"seqd/engine/sequence"
 	"seqd/engine/sequence/idrange"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -71,8 +72,9 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 	if inRange {
 		unshifted.State.LastValue -= int64(old)
 	}
+	used := hasMoved(pos.State, old)
 	d, err := engine.AlterOptions(unshifted, options)
-	if err != nil && pos.State.IsCalled {
+	if err != nil && used {
 		d, err = engine.AlterOptions(actual, options)
 		inRange = false
 	}
@@ -82,7 +84,7 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 	next, offset := *seq, old
 	next.Params = d.Params
 	if next.Params != seq.Params {
-		if pool := s.poolOf(&next); pool != old.Pool() || int64(old)%next.Params.Increment != 0 && !d.State.IsCalled {
+		if pool := s.poolOf(&next); pool != old.Pool() || int64(old)%next.Params.Increment != 0 && !used {
 			offset = s.chooseOffset(&next, pool)
 		}
 	}
@@ -91,21 +93,27 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 		d.State.LastValue += int64(offset)
 	case inRange && !d.Restarted:
 		d.State.LastValue = pos.State.LastValue
-		s.move(&next, &d, offset-old)
+		s.move(&next, &d, old, offset)
 	}
 	return d, s.Changes().SetIDOffset(seq.OID, offset)
 }
 
+// hasMoved reports whether nextval or setval has moved a sequence from the start of its range.
+func hasMoved(at sequence.State, offset idrange.Offset) bool {
+	return at.IsCalled || at.LastValue != int64(offset)+1
+}
+
 // move shifts the position in d by the change of the sequence's offset.
-func (s *executor) move(seq *engine.Sequence, d *engine.Definition, by idrange.Offset) {
-	backward := by < 0 && d.State.IsCalled
+func (s *executor) move(seq *engine.Sequence, d *engine.Definition, old, offset idrange.Offset) {
+	by := offset - old
+	backward := by < 0 && hasMoved(d.State, old)
 	if by == 0 || backward && d.State.LastValue < min(seq.Params.Max, s.narrowestColumn(seq).limit) {
 		return
 	}
 	d.State.LastValue, d.Restarted = d.State.LastValue+int64(by), true
 	if backward {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" now returns lower IDs than before", seq.Name).
-			WithDetail("The range that --ids had chosen no longer fits. The sequence continues after %d, and existing rows keep their IDs.", d.State.LastValue))
+			WithDetail("The range that --ids had chosen no longer fits. The sequence has moved to %d, and existing rows keep their IDs.", d.State.LastValue))
 	}
 }
 
@@ -118,7 +126,7 @@ func (s *executor) moveToPool(seq *engine.Sequence, pool idrange.Pool) (*engine.
 	}
 	d, old, offset := engine.Definition{Params: seq.Params, State: pos.State}, s.offsetOf(seq.OID), s.chooseOffset(seq, pool)
 	if old.Covers(d.State.LastValue) {
-		s.move(seq, &d, offset-old)
+		s.move(seq, &d, old, offset)
 	}
 	if err := s.redefine(seq, *seq, d, pos); err != nil {
 		return nil, pos, err
@@ -136,11 +144,11 @@ func (s *executor) dropOffset(seq *engine.Sequence, pos engine.Position) (*engin
 	return s.moveToPool(seq, idrange.Pool{})
 }
 
-// fitRange moves a sequence to the pool that its columns need.
+// fitRange moves a sequence to the pool that its columns need. As with ALTER SEQUENCE, only its owner can do that.
 func (s *executor) fitRange(oid engine.OID) error {
 	old := s.offsetOf(oid)
 	seq, ok := s.Database().SequenceByOID(oid)
-	if old == 0 || !ok {
+	if old == 0 || !ok || s.mustOwnRelation(seq) != nil {
 		return nil
 	}
 	pool := s.poolOf(seq)
