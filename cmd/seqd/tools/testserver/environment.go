@@ -25,9 +25,12 @@ var (
 	wholeURL    = regexp.MustCompile(`(?is)^\s*` + urlScheme + `[^?]*\??(.*)`)
 	embeddedURL = regexp.MustCompile(`(?i)\b` + urlScheme + `[^?\s"']*\??([^\s"']*)`)
 	// addressParameter matches the parameters of a URL that choose a server or can prevent the login.
-	addressParameter = regexp.MustCompile(`(?i)^($|host|port|dbname|database|user|pass|service|ssl|gss|krb|require|channel|target|load_?balance|socket|unix)`)
-	// keywordString matches a connection string of libpq, PDO or Npgsql that names a host or a database.
-	keywordString = regexp.MustCompile(`^(pgsql:)?(?:\w+=\S*[ ;]+)*(dbname=|service=[\w.-]+( |$)|Host=.*;\s*Database=|host(addr)?=[^,]*$)`)
+	addressParameter = regexp.MustCompile(`(?i)^($|host|port|dbname|database|user|pass|service|ssl|gss|krb|require|channel|target|load_?balance|socket|unix)|://`)
+	// firstKeyword matches the start of a connection string of libpq, PDO or Npgsql, and keyword each part of its address.
+	firstKeyword = regexp.MustCompile(`^\s*(pgsql:)?[\w ]+=`)
+	keyword      = regexp.MustCompile(`(?i)(?:^|pgsql:|[\s;])(host|hostaddr|server|port|dbname|database|service|user|username|sslmode)\s*=`)
+	// semicolonKeyword distinguishes the syntax of Npgsql from that of libpq.
+	semicolonKeyword = regexp.MustCompile(`;[\w ]+=`)
 )
 
 // urlScheme matches the start of a URL for PostgreSQL, in the spellings of common frameworks.
@@ -44,15 +47,15 @@ func (a address) environment(inherited []string) (list []string) {
 	}
 	for _, entry := range inherited {
 		name, value, _ := strings.Cut(entry, "=")
-		part, keywords := partVariable.FindStringSubmatch(name), keywordString.FindStringSubmatch(value)
+		part := partVariable.FindStringSubmatch(name)
 		switch {
 		case connectionVariable.MatchString(name):
 		case wholeURL.MatchString(value):
 			set[name] = a.redirect(wholeURL, value)
 		case embeddedURL.MatchString(value):
 			set[name] = a.redirect(embeddedURL, value)
-		case keywords != nil:
-			set[name] = a.keywords(keywords[1], keywords[2])
+		case isKeywordString(value):
+			set[name] = a.keywords(value)
 		case part != nil:
 			set[name] = a.part(part[2])
 			if set[name] == host { // With the default port, the application would reach a local PostgreSQL.
@@ -91,10 +94,24 @@ func (a address) url(scheme, query string) string {
 	return strings.TrimSuffix(scheme+"://"+user+host+":"+a.port+"/"+escape(a.database)+"?"+strings.Join(parameters, "&"), "?")
 }
 
-// keywords returns a connection string in the syntax of one that has the given prefix and keyword.
-func (a address) keywords(prefix, keyword string) string {
+// isKeywordString reports whether a value is a connection string with keywords. A single keyword is not enough, because it
+// often means something else, and because PGHOST or PGPORT then still applies. A service is the exception.
+func isKeywordString(value string) bool {
+	found := keyword.FindAllStringSubmatch(value, -1)
+	switch {
+	case !firstKeyword.MatchString(value) || found == nil:
+		return false
+	case slices.ContainsFunc(found, func(k []string) bool { return strings.EqualFold(k[1], "server") }):
+		return strings.Contains(value, "5432") // Other database systems use this keyword too.
+	}
+	return len(found) > 1 || found[0][1] == "service" && strings.Count(value, "=") == 1
+}
+
+// keywords returns a connection string in the syntax of an old one.
+func (a address) keywords(old string) string {
 	quote := func(s string) string { return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(s) + "'" }
-	if strings.HasPrefix(keyword, "Host=") {
+	prefix := firstKeyword.FindStringSubmatch(old)[1]
+	if prefix == "" && semicolonKeyword.MatchString(old) {
 		return "Host=" + host + ";Port=" + a.port + ";Database=" + a.database + ";Username=" + a.user
 	}
 	return prefix + "host=" + host + " port=" + a.port + " dbname=" + quote(a.database) + " user=" + quote(a.user)
