@@ -25,6 +25,9 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	if n.choosingCluster.Load() {
 		return reply, errChoosingCluster
 	}
+	if n.config.Alone != nil {
+		return reply, n.config.Alone
+	}
 	if n.config.Enter == nil {
 		return reply, sqlstate.New(sqlstate.FeatureNotSupported, "this node does not support requests to join another cluster")
 	}

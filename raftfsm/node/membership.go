@@ -138,6 +138,9 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	if err != nil {
 		return peer.JoinReply{}, err
 	}
+	if n.config.Alone != nil {
+		return peer.JoinReply{}, n.config.Alone
+	}
 	if n.choosingCluster.Load() && len(n.servers()) == 1 {
 		return peer.JoinReply{}, errChoosingCluster
 	}

@@ -9,11 +9,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/seqd/tools/proc"
 )
 
 func TestMain(m *testing.M) { seqdserver.Main(m) }
@@ -132,6 +135,20 @@ func TestIDsNeedADisposableServer(t *testing.T) {
 			t.Errorf("%s: got %v", flags, err)
 		}
 	}
+}
+
+func TestServerWithIDsStaysAlone(t *testing.T) {
+	alone, other := ports.AddrForTest(t), ports.AddrForTest(t)
+	seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--ids", "large", "--cluster-listen", alone}})
+	seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", other}})
+	const want = "a server with --ids cannot be part of a cluster"
+	if _, err := seqdserver.Run("cluster", "join", "--node", alone, other); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("joining another cluster: got %v", err)
+	}
+	joiner, err := proc.Start(seqdserver.Cmd(t.Context(), "--ephemeral", "--listen", "127.0.0.1:0", "--socket-dir", "off",
+		"--cluster-listen", ports.AddrForTest(t), "--join", alone), syscall.SIGKILL, nil)
+	must.OK(t, err)
+	seqdserver.Eventually(t, "the new node logs why it cannot join", func() bool { return strings.Contains(joiner.Tail(), want) })
 }
 
 // TestResetFromEmptyTable checks which servers let setval move a sequence backward if its table has never had rows.
