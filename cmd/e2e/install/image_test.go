@@ -24,6 +24,7 @@ func TestImage(t *testing.T) {
 	t.Run("postgres", func(t *testing.T) { testAsPostgres(t, i, lab) })
 	t.Run("initialization", func(t *testing.T) { testSlowInitialization(t, i) })
 	t.Run("seqd", func(t *testing.T) { testAsSeqd(t, i, lab) })
+	t.Run("test flags", func(t *testing.T) { testFlagsForTests(t, i, lab) })
 	t.Run("compose", func(t *testing.T) { testCompose(t, i, lab) })
 	t.Run("licenses", func(t *testing.T) {
 		text, err := os.ReadFile(filepath.Join(i.root, "usr/share/doc/seqd/THIRD-PARTY-LICENSES"))
@@ -65,6 +66,14 @@ func initScript(t *testing.T, sql string) mount {
 }
 
 const postgresReady = "database system is ready to accept connections"
+
+func testFlagsForTests(t *testing.T, i *image, lab *netlab.Lab) {
+	env := []string{"POSTGRES_PASSWORD=secret", "SEQD_EPHEMERAL=true", "SEQD_IDS=large", "SEQD_POSTGRESQL_VERSION=17"}
+	c := i.create(t, lab.Prefix(0), env, initScript(t, "create sequence orders")).start("postgres")
+	c.awaitLog(postgresReady, 2).await(c.healthy)
+	expectQuery(t, "postgresql://postgres:secret@"+lab.Addr(0)+":5432/postgres", "select (nextval('orders') > 2 ^ 53) || version()", "value truePostgreSQL 17")
+	c.stop()
+}
 
 func testAsPostgres(t *testing.T, i *image, lab *netlab.Lab) {
 	env := []string{"POSTGRES_USER=test", "POSTGRES_PASSWORD=secret", "POSTGRES_DB=ids"}
