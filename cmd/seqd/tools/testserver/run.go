@@ -13,7 +13,6 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -56,8 +55,8 @@ func Run(c *config.Run, errOut io.Writer) int {
 		<-server.Done()
 	}()
 	select {
-	case port := <-ready:
-		to := address{port: port, user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, "postgres")}
+	case addr := <-ready:
+		to := address{port: strings.TrimPrefix(addr, host+":"), user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, "postgres")}
 		command.Env = to.environment(os.Environ())
 	case <-server.Done():
 		fmt.Fprintf(errOut, "%s\nseqd: the temporary server did not start, so %q was not run\n", serverLog(server), words[0])
@@ -87,30 +86,22 @@ func cannotRun(name string, err error, errOut io.Writer) int {
 	return exitNotFound
 }
 
-var readyLine = regexp.MustCompile(`^seqd \S+ ready: listening on 127\.0\.0\.1:(\d+)`)
-
-// startServer starts an ephemeral server. The channel receives its port when it is ready.
+// startServer starts an ephemeral server. The channel receives its address when it is ready.
 func startServer(flags []string) (*proc.Process, <-chan string, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, nil, err
 	}
-	cmd := exec.Command(self, slices.Concat([]string{"serve", "--ephemeral", "--listen=127.0.0.1:0", "--cluster-listen=off",
+	cmd := exec.Command(self, slices.Concat([]string{"serve", "--ephemeral", "--listen=" + host + ":0", "--cluster-listen=off",
 		"--socket-dir=off", "--log-level=warn"}, flags)...)
 	// The flags are the server's whole configuration. NOTIFY_SOCKET belongs to the command, and an invalid
 	// variable of libpq would stop --init.
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(entry string) bool {
+	env := slices.DeleteFunc(os.Environ(), func(entry string) bool {
 		return strings.HasPrefix(strings.ToUpper(entry), "SEQD_") || strings.HasPrefix(entry, "PG") || strings.HasPrefix(entry, "NOTIFY_SOCKET=")
 	})
 	cmd.Stdin = os.Stdin // for --init /dev/stdin
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	ready := make(chan string, 1)
-	p, err := proc.Start(cmd, syscall.SIGKILL, func(line string) {
-		if found := readyLine.FindStringSubmatch(line); found != nil && len(ready) == 0 {
-			ready <- found[1]
-		}
-	})
-	return p, ready, err
+	return proc.StartSeqdWith(cmd, env)
 }
 
 // runCommand runs the command to its end, and returns its exit status as a shell would report it.
@@ -153,5 +144,5 @@ func reportServer(server *proc.Process, status int, errOut io.Writer) int {
 
 // serverLog returns the end of the server log.
 func serverLog(server *proc.Process) string {
-	return strings.Join(slices.DeleteFunc(strings.Split(server.Tail(), "\n"), readyLine.MatchString), "\n")
+	return strings.Join(slices.DeleteFunc(strings.Split(server.Tail(), "\n"), proc.IsReadyLine), "\n")
 }
