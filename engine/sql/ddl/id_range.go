@@ -67,7 +67,8 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 	if old == 0 {
 		return engine.AlterOptions(actual, options)
 	}
-	// The statement is valid if it is for the position that PostgreSQL would have, or for an ID that the client has seen.
+	// New bounds are first checked against the position that PostgreSQL would have. A client may also have derived them
+	// from an ID that it has seen, so the actual position of a used sequence is the second choice.
 	unshifted, inRange := actual, old.Covers(pos.State.LastValue)
 	if inRange {
 		unshifted.State.LastValue -= int64(old)
@@ -84,7 +85,7 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 	next, offset := *seq, old
 	next.Params = d.Params
 	if next.Params != seq.Params {
-		if pool := s.poolOf(&next); pool != old.Pool() || int64(old)%next.Params.Increment != 0 && !used {
+		if pool := s.IDs().PoolFor(next.Params, s.narrowestColumn(&next).limit); pool != old.Pool() || int64(old)%next.Params.Increment != 0 && !used {
 			offset = s.chooseOffset(&next, pool)
 		}
 	}
@@ -151,11 +152,12 @@ func (s *executor) fitRange(oid engine.OID) error {
 	if old == 0 || !ok || s.mustOwnRelation(seq) != nil {
 		return nil
 	}
-	pool := s.poolOf(seq)
+	narrowest := s.narrowestColumn(seq)
+	pool := s.IDs().PoolFor(seq.Params, narrowest.limit)
 	if pool == old.Pool() {
 		return nil
 	}
-	if narrowest := s.narrowestColumn(seq); pool != s.IDs().PoolFor(seq.Params, math.MaxInt64) {
+	if pool != s.IDs().PoolFor(seq.Params, math.MaxInt64) {
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%s limits the IDs that --ids gives to sequence \"%s\"", narrowest.what, seq.Name))
 	}
 	_, _, err := s.moveToPool(seq, pool)
@@ -203,10 +205,6 @@ func isIndexedUniquely(db *engine.Database, t *engine.Table, columns []int16) (f
 		return !found
 	})
 	return found
-}
-
-func (s *executor) poolOf(seq *engine.Sequence) idrange.Pool {
-	return s.IDs().PoolFor(seq.Params, s.narrowestColumn(seq).limit)
 }
 
 // columnLimit is the largest ID that a column or a domain can hold.
