@@ -184,22 +184,32 @@ func TestRolledBackTableSuppliesNothing(t *testing.T) {
 // TestConcurrentJobs runs the statements of pg_restore --jobs at the same time. The two tables list the sequences in
 // opposite orders.
 func TestConcurrentJobs(t *testing.T) {
-	for range testskip.Count(t, 10, 40) {
+	const offset = "; CREATE SEQUENCE u; CREATE SEQUENCE keyless; COMMENT ON SEQUENCE s IS 'seqd_keys: keys=present offset=20'"
+	for round := range testskip.Count(t, 10, 40) {
 		c, _ := start(t)
-		c.expect(setUp+"; CREATE SEQUENCE u; CREATE SEQUENCE keyless; COMMENT ON SEQUENCE s IS 'seqd_keys: keys=present offset=20'", "")
+		c.expect(setUp+offset, "")
+		// The source has skipped the key too, so the order of the jobs does not matter.
+		before, first, key, want := "SELECT", setval, strings.Replace(loadKey, "7", "27", 1), "[[28 4 1]]"
+		if round%2 == 1 { // A key below the offset skips only if the position holds the lock first.
+			before, first, key, want = "BEGIN; "+setval, "COMMIT", loadKey, "[[21 4 1]]"
+		}
 		var jobs sync.WaitGroup
+		begin := make(chan struct{})
 		for i, sql := range []string{
-			setval, "SELECT setval('public.u', 1)", "SELECT setval('public.keyless', 1)", loadKey + ", ('public.u', 'k', 3)",
+			first, "SELECT setval('public.u', 1)", "SELECT setval('public.keyless', 1)", key + ", ('public.u', 'k', 3)",
 			"INSERT INTO public.sequence_requests VALUES ('public.u', 'k', 'r', 3), ('public.s', 'k', 'r', 7)",
 		} {
 			job := connect(t, i, c.database)
-			jobs.Go(func() {
-				job.expect(dumpHeader, "")
-				job.expect(sql, "")
-			})
+			job.expect(dumpHeader, "")
+			if i == 0 {
+				job.expect(before, "")
+			}
+			jobs.Go(func() { <-begin; job.expect(sql, "") })
 		}
+		close(begin)
 		jobs.Wait()
-		c.expect("SELECT nextval('s', 'k'), nextval('u', 'k'), nextval('keyless', 'k')", "[[21 4 1]]")
+		c.expect("SELECT nextval('s', 'k'), nextval('u', 'k'), nextval('keyless', 'k')", want)
+		c.expect("SELECT nextval('s', 'new')", "[[21]]")
 	}
 }
 
