@@ -206,14 +206,14 @@ func (r *reader) readUses(ctx context.Context, query pgsql.Text) (uses []*use, e
 	err = r.conn.Each(ctx, `
 WITH uses (seq, tab, col, how) AS (`+query+`)
 SELECT u.seq, u.how, u.tab, a.attnum, a.attname, a.atttypid, a.atttypmod, t.typcategory = 'S',
-  a.atthasdef, a.atthasdef OR a.attidentity <> '' OR t.typdefaultbin IS NOT NULL,
+  a.attidentity = 'a', a.atthasdef, a.atthasdef OR a.attidentity <> '' OR t.typdefaultbin IS NOT NULL,
   coalesce(CASE WHEN u.how = 't' THEN pg_get_expr(t.typdefaultbin, 0)
     WHEN u.how IN ('d', 'n') AND a.attgenerated = '' THEN pg_get_expr(coalesce(d.adbin, t.typdefaultbin), 0) END, '')
 FROM uses u JOIN pg_class c ON c.oid = u.tab JOIN pg_namespace n ON n.oid = c.relnamespace
 JOIN pg_attribute a ON a.attrelid = u.tab AND a.attnum = u.col JOIN pg_type t ON t.oid = a.atttypid
 LEFT JOIN pg_attrdef d ON d.adrelid = u.tab AND d.adnum = u.col
 ORDER BY n.nspname, c.relname, a.attnum, u.how`,
-		[]any{&sequence, &u.how, &table, &u.column.Number, &u.column.Name, &kind, &modifier, &u.text, &own, &u.filled, &u.column.Default},
+		[]any{&sequence, &u.how, &table, &u.column.Number, &u.column.Name, &kind, &modifier, &u.text, &u.column.Always, &own, &u.filled, &u.column.Default},
 		func() {
 			found := u
 			if found.sequence = r.sequences[sequence]; found.sequence == nil || r.relations[table] == nil {
@@ -224,6 +224,9 @@ ORDER BY n.nspname, c.relname, a.attnum, u.how`,
 			}
 			found.column.Table = r.relations[table].asTable()
 			found.column.Type, found.column.Capacity = r.columnType(kind, modifier, u.text)
+			for oid := kind; r.domains[oid].base != 0; oid = r.domains[oid].base {
+				found.column.domains = append(found.column.domains, oid)
+			}
 			if u.filled && !own && u.how != "i" {
 				found.column.Domain = r.domains[kind].name
 			}

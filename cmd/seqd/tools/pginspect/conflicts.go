@@ -29,6 +29,8 @@ type Conflict struct {
 	First, Last int64
 	// Furthest is the furthest value in the column within the sequence's bounds, even if the sequence would skip it.
 	Furthest int64
+	// Nearest is the first value in the column that the sequence or a pooled allocator may still generate.
+	Nearest int64
 	// Pooled reports whether the column seems to use the values that the sequence skips, as a pooled allocator or
 	// an import does. It is false if the values seem to come from interleaved sites. See LooksPooled for the rule.
 	Pooled bool
@@ -46,7 +48,7 @@ func (c Conflict) PastFurthest() int64 { return c.Sequence.roundUp(c.Furthest) }
 // replace its elements with modified copies. If a sequence seems to have a conflict, its position is read again.
 //
 // If the sequence will skip all the values found in a column, Collides is false, and one of the following holds:
-//   - Pooled is false. The values appear to belong to interleaved sites.
+//   - Pooled is false. The values may belong to interleaved sites, or to a pooled allocator with small pools.
 //   - Pooled is true, and Furthest is less than one INCREMENT before the sequence's next value v. With INCREMENT
 //     50, that is harmless if the application uses the IDs v..v+49. It causes duplicates if the application uses
 //     v-49..v.
@@ -226,23 +228,28 @@ func (c *check) decide() bool {
 	case c.exact != nil && !s.Later(next, *c.exact):
 		c.Collides, c.Last = true, *c.exact
 	}
-	c.First = c.Last // until findFirst finds an earlier one
+	c.First, c.Nearest = c.Last, c.Furthest // until findFirst finds earlier ones
 	return true
 }
 
-// findFirst sets First in the checks that collide.
+// findFirst sets Nearest, and First in the checks that collide.
 func findFirst(ctx context.Context, conn *pgclient.Conn, checks []*check) error {
-	var searches []*search
+	var colliding, skipped []*search
 	for _, c := range checks {
 		if next, _ := c.Sequence.Next(); c.Collides {
-			searches = append(searches, c.searches(next, !c.Pooled, false)...)
+			colliding = append(colliding, c.searches(next, !c.Pooled, false)...)
+		}
+		if c.skips() {
+			skipped = append(skipped, c.searches(c.from(), false, false)...)
 		}
 	}
-	return runSearches(ctx, conn, searches, func(s *search, value int64) {
-		c := s.check
-		if value = c.Sequence.roundUp(value); c.Sequence.Later(c.First, value) {
-			c.First = value
-		}
+	nearer := func(s *search, value int64) { s.check.Nearest = s.check.Sequence.earlier(s.check.Nearest, value) }
+	if err := runSearches(ctx, conn, skipped, nearer); err != nil {
+		return err
+	}
+	return runSearches(ctx, conn, colliding, func(s *search, value int64) {
+		nearer(s, value)
+		s.check.First = s.check.Sequence.earlier(s.check.First, s.check.Sequence.roundUp(value))
 	})
 }
 

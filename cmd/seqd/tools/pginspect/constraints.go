@@ -2,6 +2,7 @@ package pginspect
 
 import (
 	"context"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -13,8 +14,9 @@ import (
 	"seqd/engine/sql/parser"
 )
 
-// Constraint limits the values of a column to some ranges. It is a CHECK constraint that compares the column with
-// constants, or the combined bounds and CHECK constraints of a table's partitions. Other constraints are not analyzed.
+// Constraint limits the values of a column to some ranges. It is a CHECK constraint of the table or of the column's
+// domain that compares the column with constants, or the combined bounds and CHECK constraints of a table's partitions.
+// Other constraints are not analyzed.
 type Constraint struct {
 	Column  *Column
 	Name    string     // such as "CHECK constraint positive"
@@ -101,7 +103,30 @@ func (db *Database) ReadConstraints(ctx context.Context, conn *pgclient.Conn, se
 	for _, c := range all {
 		found[c] = append(found[c], newConstraint(c, "the partition bounds or a partition's CHECK constraint", partitions.union(c.Table.relation, c.Name)...))
 	}
-	return found, nil
+	return found, readDomainChecks(ctx, conn, all, found)
+}
+
+// readDomainChecks adds the CHECK constraints of the columns' domains to found.
+func readDomainChecks(ctx context.Context, conn *pgclient.Conn, columns []*Column, found map[*Column][]Constraint) error {
+	users := map[uint32][]*Column{}
+	for _, c := range columns {
+		for _, oid := range c.domains {
+			users[oid] = append(users[oid], c)
+		}
+	}
+	if len(users) == 0 {
+		return nil
+	}
+	var oid uint32
+	var name, expression string
+	return conn.Each(ctx, pgsql.Format(`
+SELECT contypid, conname, pg_get_expr(conbin, 0) FROM pg_constraint WHERE contype = 'c' AND contypid IN (SELECT unnest(%s)) ORDER BY oid`,
+		slices.Collect(maps.Keys(users))), []any{&oid, &name, &expression}, func() {
+		allowed := checkRange(expression, "value")
+		for _, c := range users[oid] {
+			found[c] = append(found[c], newConstraint(c, "the domain's CHECK constraint "+pgsql.Identifier(name).String(), allowed))
+		}
+	})
 }
 
 // partitionRanges holds, for a column of a partition, the ranges that its values must all be within.
@@ -169,6 +194,9 @@ func checkRange(expression, column string) interval {
 	return anyValue
 }
 
+// integerTypes holds the names that the parser gives to the types to which a cast leaves an integer unchanged.
+var integerTypes = []string{"int2", "int4", "int8", "numeric"}
+
 // where narrows i by a condition. It ignores everything except AND and comparisons of the named column with a constant.
 func (i interval) where(condition parser.Expr, name string) interval {
 	if and, ok := condition.(*parser.BoolExpr); ok && and.Op == parser.BoolAnd {
@@ -183,6 +211,9 @@ func (i interval) where(condition parser.Expr, name string) interval {
 	op, column, constant := e.Op[0], e.Left, partOf(e.Right)
 	if constant == nil {
 		op, column, constant = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<="}[op], e.Right, partOf(e.Left)
+	}
+	if cast, ok := column.(*parser.TypeCast); ok && slices.Contains(integerTypes, cast.Type.Names[len(cast.Type.Names)-1]) {
+		column = cast.Arg // PostgreSQL casts a column to the base type of its domain.
 	}
 	if ref, ok := column.(*parser.ColumnRef); !ok || !slices.Equal(ref.Fields, []string{name}) || constant == nil || constant.number == nil {
 		return i

@@ -79,6 +79,7 @@ type Column struct {
 	Number     int16
 	Type       Type
 	Identity   bool
+	Always     bool     // whether it is GENERATED ALWAYS AS IDENTITY, so that an ordinary INSERT cannot supply its value
 	Default    string   // default expression, if it uses the sequence
 	Domain     string   // if Default belongs to the column's domain, the name of that domain, quoted for SQL
 	ByName     bool     // whether the default names the sequence as text, which is looked up on every call
@@ -93,6 +94,7 @@ type Column struct {
 	Retired    bool     // whether a wider column has replaced this one; see ReadRetired
 
 	cast    *interval // sequence values that fit the casts in Default; nil if it has no narrowing cast
+	domains []uint32  // the column's type, if it is a domain, and the domains on which that is based
 	definer bool      // whether Function can use the sequence with the privileges of its own owner
 }
 
@@ -113,10 +115,11 @@ type Table struct {
 // Index holds the properties of an index that determine whether it enforces uniqueness and whether it can find a
 // column's maximum.
 type Index struct {
-	Columns []int16
-	Unique  bool
-	Partial bool
-	Ordered bool // whether the index is a B-tree
+	Columns   []int16
+	Unique    bool
+	Exclusion bool // whether the index enforces an exclusion constraint
+	Partial   bool
+	Ordered   bool // whether the index is a B-tree
 }
 
 // Type is the data type of a sequence or column.
@@ -197,6 +200,12 @@ func (c *Column) bounds() (lowest, highest int64) {
 		return max(lowest, c.cast.lowest), min(highest, c.cast.highest)
 	}
 	return lowest, highest
+}
+
+// Fits reports whether the column's type and default can store the given sequence value.
+func (c *Column) Fits(value int64) bool {
+	lowest, highest := c.bounds()
+	return lowest <= value && value <= highest
 }
 
 // HasNarrowingCast reports whether the default casts the sequence's value to smallint or integer. Such a cast limits

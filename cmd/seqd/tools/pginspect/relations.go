@@ -83,10 +83,11 @@ func (r *reader) readIndexes(ctx context.Context) error {
 	var first string
 	var i Index
 	return r.conn.Each(ctx, `
-SELECT i.indrelid, i.indisvalid, i.indkey::int2[], coalesce(a.attname::text, ''), i.indisunique, i.indpred IS NOT NULL, m.amname = 'btree'
+SELECT i.indrelid, i.indisvalid, i.indkey::int2[], coalesce(a.attname::text, ''), i.indisunique, i.indisexclusion,
+  i.indpred IS NOT NULL, m.amname = 'btree'
 FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid JOIN pg_am m ON m.oid = c.relam
 LEFT JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[0]`,
-		[]any{&table, &valid, &i.Columns, &first, &i.Unique, &i.Partial, &i.Ordered}, func() {
+		[]any{&table, &valid, &i.Columns, &first, &i.Unique, &i.Exclusion, &i.Partial, &i.Ordered}, func() {
 			rel := r.relations[table]
 			if rel == nil {
 				return

@@ -25,7 +25,7 @@ func (u Unverified) String() string {
 func (s *Sequence) Unverified() (all []Unverified) {
 	for _, c := range s.Columns {
 		if c.UsesSequence() && !c.HoldsValues() {
-			all = append(all, Unverified{c.String(), c.WhyNotSearchable(), c.mayBeUnique() && !c.Table.isEmpty()})
+			all = append(all, Unverified{c.String(), c.WhyNotSearchable(), c.MayBeUnique() && !c.Table.isEmpty()})
 		}
 	}
 	for _, v := range s.views {
@@ -36,11 +36,11 @@ func (s *Sequence) Unverified() (all []Unverified) {
 	return all
 }
 
-// mayBeUnique reports whether a unique index contains c, or an expression that may depend on c. The indexes of
-// partitions and child tables are not read, so any of them may be such an index.
-func (c *Column) mayBeUnique() bool {
+// MayBeUnique reports whether a unique index or an exclusion constraint contains c, or an expression that may depend
+// on c. The indexes of partitions and child tables are not read, so any of them may be such an index.
+func (c *Column) MayBeUnique() bool {
 	return slices.ContainsFunc(c.Table.Indexes, func(i Index) bool {
-		return i.Unique && (slices.Contains(i.Columns, c.Number) || slices.Contains(i.Columns, 0))
+		return (i.Unique || i.Exclusion) && (slices.Contains(i.Columns, c.Number) || slices.Contains(i.Columns, 0))
 	}) || slices.ContainsFunc(c.Table.relation.family()[1:], func(r *relation) bool { return r.indexes > len(c.Table.Indexes) })
 }
 
