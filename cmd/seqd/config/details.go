@@ -34,7 +34,7 @@ func (*Recover) Help() string {
 
 // Help returns the detailed description of the command.
 func (*Doctor) Help() string {
-	return `Without --fix, the command changes nothing. It exits with status 0 if no problems remain, 1 if there are findings, and 2 if it cannot examine a database, or has no findings but could not check everything.`
+	return `Without --fix, the command changes nothing. It exits with status 0 if no problems remain, 1 if there are findings other than advisory notes, and 2 if it cannot examine a database, or has no findings but could not check everything.`
 }
 
 // Help returns the detailed description of the command.

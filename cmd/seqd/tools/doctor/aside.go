@@ -18,7 +18,7 @@ func checkIgnored(fed *pginspect.Sequence) (found []Finding) {
 				f.Level = Warning
 			}
 		}
-		f.Text = text
+		f.Text, f.imminent = text, true // Nothing is known about the inserts into this column.
 		found = append(found, f)
 	}
 	for _, a := range s.SetAside() {

@@ -10,6 +10,7 @@ import (
 // deniedFinding returns the finding for a role whose inserts fail because it lacks a privilege.
 func deniedFinding(d pginspect.Denied) Finding {
 	f := newFinding(Denied, Critical, d.Sequence, d.Column)
+	f.imminent = true
 	into := d.Into
 	if into != d.Column.Table.String() {
 		into += " (a view of " + d.Column.Table.String() + ")"

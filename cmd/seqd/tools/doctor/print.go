@@ -14,13 +14,14 @@ import (
 // indent is the prefix of the lines that continue a finding, such as its SQL.
 const indent = "          "
 
-// summaries holds a summary for each kind of warning that tends to repeat. A schema often has many such warnings
-// with one cause, long before inserts fail. Print shows only the first of them in full.
+// summaries holds a summary for each kind of warning or advisory note that tends to repeat. A schema often has many of
+// them with one cause, long before inserts fail. Print shows only the first of them in full.
 var summaries = map[Kind]string{
-	Pooled:    "%d columns contain IDs that a pooled ID generator (such as Hibernate's) would use next",
-	Reference: "%d foreign key columns are narrower than the keys that they reference",
-	Ignored:   "%d columns that were left out of the checks may overflow",
-	Narrower:  "%d columns have a larger data type than their sequences",
+	Pooled:      "%d columns contain IDs that a pooled ID generator (such as Hibernate's) would use next",
+	Interleaved: "%d columns contain later IDs that their sequences skip, but that a pooled or HiLo generator would use",
+	Reference:   "%d foreign key columns are narrower than the keys that they reference",
+	Ignored:     "%d columns that were left out of the checks may overflow",
+	Narrower:    "%d columns have a larger data type than their sequences",
 }
 
 // printer collects lines. It escapes each of them, so that no text from the server can start a new line or send
@@ -32,8 +33,8 @@ func (p *printer) line(format string, args ...any) {
 }
 
 // Print writes the report in human-readable form. The SQL in it can be pasted into psql. By default it summarizes
-// repeated warnings, long lists, long fixes, and the notes that are not about exhaustion. If the argument all is true,
-// it lists every finding with its SQL. It never prints the script in Finding.Steps.
+// repeated warnings, long lists, long fixes, and the notes that are neither advisory nor about exhaustion. If the argument
+// all is true, it lists every finding with its SQL. It never prints the script in Finding.Steps.
 func (r *Report) Print(out io.Writer, all bool) error {
 	p := &printer{}
 	if r.Error != "" {
@@ -48,13 +49,13 @@ func (r *Report) Print(out io.Writer, all bool) error {
 	listed := false
 	for rest := r.Findings; len(rest) > 0; {
 		f, n := rest[0], 1 // The next n findings have the same level and kind.
-		for n < len(rest) && rest[n].Level == f.Level && rest[n].Kind == f.Kind {
+		for n < len(rest) && rest[n].Level == f.Level && rest[n].Kind == f.Kind && rest[n].Advisory == f.Advisory {
 			n++
 		}
 		switch {
-		case !all && f.Level == Note && f.Kind != Ends:
+		case !all && f.Level == Note && f.Kind != Ends && !f.Advisory:
 			notes = append(notes, fmt.Sprintf("%d %s", n, f.Kind))
-		case !all && n > 1 && summaries[f.Kind] != "" && f.Level == Warning:
+		case !all && n > 1 && summaries[f.Kind] != "" && (f.Level == Warning || f.Advisory):
 			listed = true
 			p.line("")
 			p.line("%-8s  %s: %s. To list them with their SQL, add --notes.", f.Level, f.Kind, fmt.Sprintf(summaries[f.Kind], n))
@@ -84,14 +85,22 @@ func (r *Report) Print(out io.Writer, all bool) error {
 	return err
 }
 
-// Summary returns the number of findings, in total and by level.
+// Summary returns the number of findings, in total and by level. It says "no findings" only if everything was checked.
 func (r *Report) Summary() string {
-	if len(r.Findings) == 0 {
+	switch {
+	case len(r.Findings) > 0:
+	case len(r.Unread)+len(r.Uncompared) > 0:
+		return "nothing found, but not everything was checked"
+	default:
 		return "no findings"
 	}
-	byLevel := map[Level]int{}
+	byLevel, advisory := map[Level]int{}, 0
 	for _, f := range r.Findings {
-		byLevel[f.Level]++
+		if f.Advisory {
+			advisory++
+		} else {
+			byLevel[f.Level]++
+		}
 	}
 	var parts []string
 	for _, level := range Levels {
@@ -100,6 +109,9 @@ func (r *Report) Summary() string {
 		} else if n > 0 {
 			parts = append(parts, count(n, string(level)))
 		}
+	}
+	if advisory > 0 {
+		parts = append(parts, count(advisory, "advisory note"))
 	}
 	return fmt.Sprintf("%s (%s)", count(len(r.Findings), "finding"), strings.Join(parts, ", "))
 }

@@ -1,0 +1,127 @@
+package doctor
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// expectFindings compares the findings, each given as "LEVEL KIND SEQUENCE", in any order. The level of an advisory
+// note is "advisory".
+func (p patient) expectFindings(want ...string) {
+	p.Helper()
+	var got []string
+	for sequence, list := range p.findings() {
+		for _, f := range list {
+			if f.Advisory {
+				f.Level = "advisory"
+			}
+			got = append(got, f.Level+" "+f.Kind+" "+strings.TrimPrefix(sequence, "public."))
+		}
+	}
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		p.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// testSmallPools checks the IDs that a sequence skips. They are reported, but a healthy database must pass its checks.
+func testSmallPools(p patient) {
+	execute(p.T, p.conn, `
+CREATE TABLE hilo (id bigint PRIMARY KEY); CREATE SEQUENCE hilo_seq INCREMENT 10 OWNED BY hilo.id;
+INSERT INTO hilo SELECT g FROM generate_series(1, 98) g WHERE g <> 91; SELECT setval('hilo_seq', 81);
+CREATE TABLE pooled (id bigint PRIMARY KEY); CREATE SEQUENCE pooled_seq INCREMENT 10 OWNED BY pooled.id;
+INSERT INTO pooled SELECT generate_series(1, 95); SELECT setval('pooled_seq', 91);
+CREATE TABLE below (id bigint PRIMARY KEY); CREATE SEQUENCE below_seq INCREMENT 10 OWNED BY below.id;
+INSERT INTO below SELECT generate_series(1, 91); SELECT setval('below_seq', 91);
+CREATE TABLE site (id bigint GENERATED ALWAYS AS IDENTITY (INCREMENT 2) PRIMARY KEY);
+INSERT INTO site OVERRIDING SYSTEM VALUE SELECT generate_series(2, 200, 2)`)
+	p.expectFindings("advisory interleaved hilo_seq", "advisory pooled pooled_seq")
+	p.contains(p.doctor(0), "2 findings (2 advisory notes)", "note      interleaved: public.hilo_seq returns 91 next", "note      pooled: public.pooled_seq")
+	if out := p.doctor(0, "--prometheus"); !regexp.MustCompile(`advisory_notes.*} 2\n`).MatchString(out) || regexp.MustCompile(`_findings.*} [^0]`).MatchString(out) {
+		p.Errorf("want two advisory notes that do not count as findings:\n%s", out)
+	}
+	p.contains(p.doctor(0, "--skip", "pooled,interleaved"), "no findings")
+	p.contains(p.doctor(0, "--fix", "--yes"), "risky fixes are: pooled, interleaved")
+	p.contains(p.doctor(0, "--fix", "--yes", "--include", "pooled,interleaved"), "Remaining: no findings")
+	p.expect("ARRAY[nextval('hilo_seq'), nextval('pooled_seq')]", "{111,111}")
+
+	// After an import, the safe fix clears the last pool too. It does not follow another database that is far ahead.
+	execute(p.T, p.conn, `SELECT setval('pooled_seq', 1); TRUNCATE hilo; SELECT setval('hilo_seq', 1);
+INSERT INTO hilo SELECT generate_series(11, 91, 10) UNION SELECT generate_series(2, 9002, 10)`)
+	p.contains(p.doctor(0, "--fix", "--yes"), "fixed: public.pooled_seq", "applied: public.hilo_seq")
+	p.expect("ARRAY[nextval('hilo_seq'), nextval('pooled_seq')]", "{101,111}")
+}
+
+// testIncompleteFix checks that a fix that succeeds is not called "fixed" while another fault makes inserts fail.
+func testIncompleteFix(p patient) {
+	execute(p.T, p.conn, `CREATE TABLE t (id serial PRIMARY KEY CHECK (id <= 50)); INSERT INTO t SELECT generate_series(1, 50)`)
+	out := p.doctor(1, "--fix", "--yes")
+	p.contains(out, "\napplied: public.t_id_seq returns 1 next", "\n  Inserts can still fail: public.t_id_seq returns 51 next")
+	if strings.Contains(out, "fixed:") {
+		p.Error(out)
+	}
+}
+
+func testRejected(p patient) {
+	execute(p.T, p.conn, `
+CREATE TABLE negative (id serial PRIMARY KEY CHECK (id > 0)); ALTER SEQUENCE negative_id_seq MINVALUE -9000 RESTART -9000;
+CREATE DOMAIN positive AS bigint CHECK (VALUE > 0); CREATE DOMAIN key AS positive;
+CREATE TABLE typed (id key); CREATE SEQUENCE typed_seq MINVALUE -9000 OWNED BY typed.id; ALTER TABLE typed ALTER id SET DEFAULT nextval('typed_seq');
+CREATE TABLE full_parts (id bigserial) PARTITION BY RANGE (id); CREATE TABLE full_1 PARTITION OF full_parts FOR VALUES FROM (1) TO (1000);
+CREATE TABLE late_parts (id bigserial) PARTITION BY RANGE (id); CREATE TABLE late_1 PARTITION OF late_parts FOR VALUES FROM (1) TO (1000);
+CREATE TABLE roomy (id bigserial CHECK (id > 0)) PARTITION BY RANGE (id); CREATE TABLE roomy_1 PARTITION OF roomy FOR VALUES FROM (1) TO (1000);
+SELECT setval('full_parts_id_seq', 999), setval('late_parts_id_seq', 990);
+CREATE TABLE tiny (id int GENERATED ALWAYS AS IDENTITY (START 2147483600))`)
+	p.expectFindings("critical rejected negative_id_seq", "critical rejected typed_seq", "critical rejected full_parts_id_seq",
+		"advisory rejected late_parts_id_seq", "advisory ends tiny_id_seq")
+	p.contains(p.doctor(1), "because of CHECK constraint negative_id_check", "returns 1000 after as few as 9 more inserts")
+	execute(p.T, p.conn, `ALTER TABLE negative DROP CONSTRAINT negative_id_check; SELECT setval('typed_seq', 1);
+CREATE TABLE full_2 PARTITION OF full_parts DEFAULT`)
+	p.doctor(0)
+}
+
+// testWastefulCache simulates short sessions with DISCARD SEQUENCES. The other tables have gaps for other reasons.
+func testWastefulCache(p patient) {
+	for _, name := range []string{"short", "long", "purged", "few"} {
+		execute(p.T, p.conn, "CREATE TABLE "+name+" (id int GENERATED ALWAYS AS IDENTITY (CACHE 1000) PRIMARY KEY)")
+	}
+	execute(p.T, p.conn, `DO $$ BEGIN FOR i IN 1..30 LOOP
+  INSERT INTO short SELECT FROM generate_series(0, i % 3); INSERT INTO long SELECT FROM generate_series(1, 600 + i);
+  IF i <= 3 THEN INSERT INTO few DEFAULT VALUES; END IF;
+  DISCARD SEQUENCES;
+END LOOP; END $$;
+INSERT INTO purged SELECT FROM generate_series(1, 9000); DELETE FROM purged WHERE hashint4(id) % 50 <> 0`)
+	p.expectFindings("advisory cache short_id_seq")
+	p.contains(p.doctor(0), "note      cache: public.short_id_seq has CACHE 1000, but recent sessions stored only 2 of those values", "CACHE 1;")
+	execute(p.T, p.conn, "SELECT setval('short_id_seq', 1700000000)")
+	p.contains(p.doctor(1), "note      ends: public.short_id_seq", "note      cache: ")
+	p.doctor(1, "--fix", "--yes", "--include", "cache")
+	p.expectFindings("note ends short_id_seq", "advisory sparse short_id_seq")
+}
+
+// testSparse checks that the restart which the note names works, and that no fix runs it.
+func testSparse(p patient) {
+	execute(p.T, p.conn, `
+CREATE TABLE queue (id serial PRIMARY KEY); INSERT INTO queue VALUES (1), (2), (2147483000); SELECT setval('queue_id_seq', 2147483647);
+CREATE TABLE log (id serial PRIMARY KEY); INSERT INTO log SELECT generate_series(2147473000, 2147483647); SELECT setval('log_id_seq', 2147483647);
+CREATE TABLE odd (id smallint GENERATED BY DEFAULT AS IDENTITY (INCREMENT -2) PRIMARY KEY); INSERT INTO odd VALUES (-4); SELECT setval('odd_id_seq', -32767);
+CREATE TABLE upserts (id smallserial PRIMARY KEY); INSERT INTO upserts SELECT generate_series(1, 32767, 200); SELECT setval('upserts_id_seq', 32767);
+CREATE TABLE filled (id smallserial PRIMARY KEY); INSERT INTO filled SELECT FROM generate_series(1, 32767);
+CREATE TABLE young (id serial PRIMARY KEY); SELECT setval('young_id_seq', 1000000000)`)
+	out := p.doctor(1, "--fix", "--yes", "--include", "behind,pooled,interleaved,cache")
+	p.contains(out, "only 3 of its values in public.queue.id", "which gives it 2147482997 values", "existing ID 2147483000", "a restart reuses IDs",
+		"only 164 of its values in public.upserts.id", "have to renumber")
+	if n := strings.Count(out, "sparse: "); n != 4 {
+		p.Errorf("%d notes, want 4:\n%s", n, out)
+	}
+	p.expect("SELECT last_value FROM queue_id_seq", "2147483647")
+	for _, restart := range regexp.MustCompile(`ALTER SEQUENCE \S+ RESTART WITH -?\d+`).FindAllString(out, -1) {
+		execute(p.T, p.conn, restart)
+	}
+	for table, want := range map[string]string{"queue": "3", "log": "1", "odd": "-7"} {
+		execute(p.T, p.conn, "INSERT INTO "+table+" DEFAULT VALUES")
+		p.expect("lastval()", want)
+	}
+}

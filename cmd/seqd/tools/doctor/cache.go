@@ -1,0 +1,72 @@
+package doctor
+
+import (
+	"fmt"
+
+	"github.com/dustin/go-humanize"
+
+	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
+)
+
+// A session takes CACHE values at once, and loses those that it has not used when it closes. Short sessions therefore
+// leave a pattern in the table: runs of consecutive IDs that begin exactly CACHE values apart. Deleted rows and
+// rollbacks leave gaps too, but not such regular ones.
+const (
+	// minWastefulCache is the smallest CACHE for which that pattern is unlikely to arise by chance.
+	minWastefulCache = 5
+	// minClosedSessions is the number of runs that prove a waste. The runs of open sessions may still grow.
+	minClosedSessions = 5
+)
+
+// waste describes how sessions have used their recent caches. The zero value means that no waste is evident.
+type waste struct{ taken, stored float64 } // numbers of values
+
+// valuesPerRow returns the number of sequence values that one stored ID costs.
+func (w waste) valuesPerRow() float64 {
+	if w.stored == 0 {
+		return 1
+	}
+	return w.taken / w.stored
+}
+
+// wasteOf examines the newest values of s, newest first. It returns the zero waste unless the CACHE accounts for most
+// of the gaps, and most of the cached values are lost. The argument sessions is the number of open sessions.
+func wasteOf(s *pginspect.Sequence, values []int64, sessions int) waste {
+	var w waste
+	runs, caches := 0, 0
+	var start, length int // index of the first value of the previous run, and number of values in the current one
+	for i := len(values) - 1; i >= 0; i-- {
+		if i < len(values)-1 && distance(values[i], values[i+1]) <= step(s) {
+			length++
+			continue
+		}
+		if runs > 0 && distance(values[i], values[start])/step(s) == uint64(s.Cache) {
+			caches++
+			w.taken += float64(s.Cache)
+			w.stored += float64(distance(values[start], values[start-length+1])/step(s) + 1)
+		}
+		runs, start, length = runs+1, i, 1
+	}
+	if caches < runs/2 || caches < sessions+minClosedSessions || w.stored >= w.taken/2 {
+		return waste{}
+	}
+	return w
+}
+
+// checkCache returns a note if the CACHE of s wastes most of its values.
+func checkCache(s *pginspect.Sequence, w waste) []Finding {
+	if w == (waste{}) {
+		return nil
+	}
+	f := newFinding(Cache, Note, s, s.Columns[0])
+	f.advise()
+	limit, _ := s.Unfed().Capacity()
+	_, f.used = usage(s.Unfed(), limit)
+	f.Text = fmt.Sprintf("%s has CACHE %d, but recent sessions stored only %s of those values on average, so the IDs jump and the sequence is used up %.0f times as fast as necessary. "+
+		"Each session has a cache of its own, unlike in Oracle, and loses the rest of it when it closes or runs DISCARD ALL",
+		s.SQL(), s.Cache, humanize.FtoaWithDigits(float64(s.Cache)/w.valuesPerRow(), 1), w.valuesPerRow())
+	f.SQL = []pgsql.Text{pgsql.Format("ALTER SEQUENCE %s CACHE 1", s.SQL())}
+	f.Risk = "the fix would make nextval slower for long sessions that call it often; seqd bench measures by how much. It does not recover the lost values."
+	return []Finding{f}
+}

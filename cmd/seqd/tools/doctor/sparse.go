@@ -1,0 +1,129 @@
+package doctor
+
+import (
+	"fmt"
+
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+const (
+	// sparseShare is the largest fraction of a sequence's used values that an almost empty table holds.
+	sparseShare = 0.01
+	// restartShare is the fraction of a sequence's values that a restart must gain to be worth naming.
+	restartShare = 0.01
+	// minRowBytes is the size of PostgreSQL's row header and line pointer, which bounds the rows in a table of a given size.
+	minRowBytes = 28
+)
+
+// vacancy describes the unused values of a nearly exhausted sequence. The zero value means that its tables are not known
+// to be almost empty.
+type vacancy struct {
+	rows    string // how many IDs the tables hold, as in "only 12"
+	restart int64  // first value of the largest known range of unused values
+	calls   uint64 // number of values in that range
+	next    *int64 // the stored ID that ends the range; nil if the range extends to the limit
+}
+
+// usedRange returns the values that s can return to its columns.
+func usedRange(s *pginspect.Sequence) (from, to int64) {
+	limit, _ := s.Capacity()
+	return origin(s, limit), limit
+}
+
+// vacancyOf examines the oldest and the newest values of s.
+func vacancyOf(s *pginspect.Sequence, oldest, newest sample) vacancy {
+	from, limit := usedRange(s)
+	var v vacancy
+	consider := func(after, before *int64) {
+		if restart, calls := unusedBetween(s, after, before); calls > v.calls {
+			v.restart, v.calls, v.next = restart, calls, before
+		}
+	}
+	// The range between the two samples is unknown, unless they are complete.
+	var previous *int64
+	for i := range oldest.values {
+		consider(previous, &oldest.values[i])
+		previous = &oldest.values[i]
+	}
+	var following *int64
+	for i := range newest.values {
+		consider(&newest.values[i], following)
+		following = &newest.values[i]
+	}
+	if len(oldest.values)+len(newest.values) == 0 {
+		consider(nil, nil)
+	}
+	total, fit := float64(distance(from, limit)/step(s))+1, 0.0 // fit is the number of rows that could fit in the tables.
+	for _, c := range s.Columns {
+		fit += float64(c.Table.Bytes / minRowBytes)
+	}
+	switch {
+	case newest.complete && float64(len(newest.values)) <= sparseShare*total:
+		v.rows = fmt.Sprintf("only %d", len(newest.values))
+	case !newest.complete && fit >= sampleSize && fit <= sparseShare*total: // A smaller figure means that the size is unknown.
+		v.rows = fmt.Sprintf("fewer than %.0f", fit)
+	case float64(v.calls) > total/2:
+		v.rows = "less than half"
+	default:
+		return vacancy{}
+	}
+	if float64(v.calls) < restartShare*total || v.calls <= s.Left(limit) {
+		v.calls = 0
+	}
+	return v
+}
+
+// unusedBetween returns the first value and the number of values that s can return between two stored IDs. A nil ID
+// stands for the end of the sequence's range. The values keep the offset of s, and a whole INCREMENT of distance from both
+// IDs, so that they also suit interleaved databases and pooled allocators.
+func unusedBetween(s *pginspect.Sequence, after, before *int64) (first int64, calls uint64) {
+	first, last := usedRange(s)
+	reserved := uint64(0)
+	if after != nil {
+		first = *after
+	}
+	if before != nil {
+		last, reserved = *before, 1
+	}
+	offset := distance(first, s.Last) % step(s)
+	if s.Later(first, s.Last) && offset > 0 {
+		offset = step(s) - offset
+	}
+	if after != nil {
+		offset += step(s)
+	}
+	if s.Later(first, last) || distance(first, last) < offset {
+		return 0, 0
+	}
+	calls = (distance(first, last)-offset)/step(s) + 1 - reserved
+	if s.Ascending() {
+		return first + int64(offset), calls
+	}
+	return first - int64(offset), calls
+}
+
+// checkSparse returns a note if s is nearly exhausted although its tables are almost empty. The note names a restart,
+// but has no SQL, so that no flag and no paste can run it: only the user knows who still refers to the old IDs.
+func checkSparse(s *pginspect.Sequence, v vacancy) []Finding {
+	if v.rows == "" {
+		return nil
+	}
+	f := newFinding(Sparse, Note, s, s.Columns[0])
+	f.advise()
+	var columns []string
+	for _, c := range s.Columns {
+		columns = append(columns, c.String())
+	}
+	f.Text = fmt.Sprintf("%s is running out, but seqd found %s of its values in %s. Deleted rows, failed inserts and INSERT … ON CONFLICT all use up values. ",
+		s.SQL(), v.rows, list(columns, " and "))
+	f.Risk = "a restart reuses IDs, to which logs, caches and other systems may still refer, and new rows then sort before old ones. seqd doctor never runs it."
+	if v.calls == 0 {
+		f.Text += "The IDs are scattered, so before you could restart the sequence, you would have to renumber the rows and everything that refers to them"
+		return []Finding{f}
+	}
+	f.Text += fmt.Sprintf("Instead of raising the limit, you can run ALTER SEQUENCE %s RESTART WITH %d, which gives it %s", s.SQL(), v.restart, count(v.calls, "value"))
+	if v.next != nil {
+		f.Text += fmt.Sprintf(". Inserts fail again when it reaches the existing ID %d, unless the old rows are gone by then", *v.next)
+	}
+	return []Finding{f}
+}
