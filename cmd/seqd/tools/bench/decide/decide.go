@@ -3,19 +3,22 @@
 //
 // # Rule
 //
-// A larger CACHE loses more values and returns more of them out of order, so the smallest size that is fast enough
-// wins. Every condition below must hold for a whole confidence interval, not only for the estimate.
+// A larger CACHE loses more values and returns most of them out of order, so it must gain much to be recommended. Every
+// condition below must hold for a whole confidence interval, not only for the estimate.
 //
-//   - A size is too small if a larger size is more than 5% faster (MinGain).
-//   - A size is sufficient if no larger size is more than 10% faster (MaxGain). Larger sizes that are themselves too
+//   - A size is too small if a larger size is more than 10% faster (MinGain).
+//   - A size is sufficient if no larger size is more than 25% faster (MaxGain). Larger sizes that are themselves too
 //     small are ignored, because another size is faster than they are.
+//   - A size is worthwhile if it is more than 10% faster than the smallest size. It is pointless if it is not, and is at
+//     most 25% faster: it would cost the order of the values and gain little.
 //   - The answer is the smallest measured size, if that size is sufficient. Otherwise it is the first size that is
-//     not too small, if that size is sufficient and is faster than the smallest size.
-//   - In all other cases the result is inconclusive. The measurements may still bound the answer: it is at least the
-//     first size that is not too small, and at most the next size that is sufficient.
+//     neither too small nor pointless, if that size is sufficient and worthwhile.
+//   - In all other cases a large gain is still open, and the result is inconclusive. The measurements may still bound the
+//     answer: it is at least that first size, and at most the next size that is sufficient.
 //
-// If the true gain is between 5% and 10%, either answer is acceptable. With a single threshold, no number of rounds
-// could decide a gain that is close to it.
+// If the true gain is between 10% and 25%, either answer is acceptable. With a single threshold, no number of rounds
+// could decide a gain that is close to it. A gain near the lower one, as is usual on PostgreSQL, is soon shown to be
+// below the upper one, and therefore gets the smaller size in almost every run.
 //
 // # Repeated checks
 //
@@ -33,9 +36,9 @@ import (
 
 const (
 	// MinGain is the throughput gain that justifies a larger CACHE.
-	MinGain = 0.05
+	MinGain = 0.10
 	// MaxGain is the largest throughput gain that a recommendation may give up.
-	MaxGain = 0.10
+	MaxGain = 0.25
 	// Confidence is the probability that all intervals of a decision contain the true ratios.
 	Confidence = 0.95
 	// FirstCheckpoint is the number of rounds after which the caller first checks the result.
@@ -118,9 +121,14 @@ func apply(n int, ratio func(larger, smaller int) Interval) Result {
 		}
 		return most
 	}
-	first := slices.Index(r.TooSmall, false)
+	worthwhile := func(i int) bool { return ratio(i, 0).Low > 1+MinGain }
+	pointless := func(i int) bool { return i > 0 && !worthwhile(i) && ratio(i, 0).High <= 1+MaxGain }
+	first := 0
+	for first < n-1 && (r.TooSmall[first] || pointless(first)) {
+		first++
+	}
 	for _, i := range []int{0, first} {
-		if headroom(i) <= 1+MaxGain && (i == 0 || ratio(i, 0).Low > 1) {
+		if headroom(i) <= 1+MaxGain && (i == 0 || worthwhile(i)) {
 			r.Choice, r.Headroom = i, headroom(i)
 			return r
 		}

@@ -52,12 +52,14 @@ func TestRule(t *testing.T) {
 		{"the smallest size was not measured", steady(15, 0, 100, 200), Inconclusive},
 		{"flat", steady(15, 100, 101, 99), 0},
 		{"larger is slower", steady(15, 100, 80, 50), 0},
-		{"gain just below the limit", steady(15, 100, 100, 109), 0},
-		{"gain just above the limit", steady(15, 100, 100, 111), 2},
+		{"the usual gain of PostgreSQL", steady(15, 100, 106, 111), 0},
+		{"gain just below the limit", steady(15, 100, 100, 124), 0},
+		{"gain just above the limit", steady(15, 100, 100, 126), 2},
+		{"a small gain is not worth the disorder", steady(15, 100, 108, 127), 2},
 		{"levels off", steady(15, 10, 50, 97, 99, 100), 2},
 		{"peak in the middle", steady(15, 10, 100, 60), 1},
 		{"keeps rising", steady(15, 1, 2, 4, 8), 3},
-		{"small steps add up", steady(15, 100, 104, 108, 112, 116), 3},
+		{"small steps add up", steady(15, 100, 108, 117, 126, 136), 3},
 	} {
 		if got := Cache(tt.rates); got.Choice != tt.want {
 			t.Errorf("%s: got %+v, want choice %d", tt.name, got, tt.want)
@@ -112,12 +114,15 @@ func (s scenario) simulate(random *rand.Rand, limit int) (r Result, rounds int) 
 // wrong reports whether the true throughputs contradict the recommendation.
 func (s scenario) wrong(choice int) bool {
 	for i := range choice {
-		if slices.Max(s.truth[i:]) <= s.truth[i]*(1+MinGain) {
+		if slices.Max(s.truth[i:]) <= s.truth[i]*(1+MinGain) && (i == 0 || s.truth[i] > s.truth[0]*(1+MaxGain)) {
 			return true
 		}
 	}
-	return slices.Max(s.truth[choice:]) > s.truth[choice]*(1+MaxGain) || (choice > 0 && s.truth[choice] <= s.truth[0])
+	return s.tooSlow(choice) || (choice > 0 && s.truth[choice] <= s.truth[0]*(1+MinGain))
 }
+
+// tooSlow reports whether the best size is more than 25% faster than the recommended one.
+func (s scenario) tooSlow(choice int) bool { return slices.Max(s.truth) > 1.25*s.truth[choice] }
 
 // missed reports whether any interval or bound in r excludes the truth.
 func (s scenario) missed(r Result) bool {
@@ -144,10 +149,10 @@ func TestSimulations(t *testing.T) {
 		{name: "flat with outliers", truth: flat, noise: 0.05, outliers: 0.05, decidedMin: 0.85, decidedMax: 1},
 		{name: "knee with outliers", truth: knee, noise: 0.05, outliers: 0.05, decidedMin: 0.8, decidedMax: 1},
 		// A wrong answer is most likely if the gain is just outside the range in which both answers are acceptable.
-		{name: "gain of 4.9%", truth: []float64{100, 104.9}, noise: 0.1, decidedMax: 1},
-		{name: "gain of 10.1%", truth: []float64{100, 110.1}, noise: 0.1, decidedMax: 1},
-		{name: "flat with heavy noise", truth: flat, noise: 0.6, outliers: 0.1, decidedMax: 0.02},
-		{name: "gain of 15% with heavy noise", truth: []float64{100, 115, 115}, noise: 0.6, outliers: 0.1, decidedMax: 0.03},
+		{name: "gain of 9.9%", truth: []float64{100, 109.9}, noise: 0.1, decidedMax: 1},
+		{name: "gain of 25.1%", truth: []float64{100, 125.1}, noise: 0.1, decidedMax: 1},
+		{name: "flat with heavy noise", truth: flat, noise: 0.9, outliers: 0.1, decidedMax: 0.03},
+		{name: "gain of 30% with heavy noise", truth: []float64{100, 130, 130}, noise: 0.9, outliers: 0.1, decidedMax: 0.03},
 	} {
 		random := rand.New(rand.NewPCG(uint64(seed), 1))
 		var decided, wrong, missed, rounds float64
@@ -168,6 +173,38 @@ func TestSimulations(t *testing.T) {
 		t.Logf("%-30s decided %5.1f%%, wrong %.2f%%, interval missed %.2f%%, %.0f rounds", s.name, 100*decided/n, 100*wrong/n, 100*missed/n, rounds/n)
 		if wrong/n > 0.02 || missed/n > 1-Confidence || decided/n < s.decidedMin || decided/n > s.decidedMax {
 			t.Errorf("%s: a rate is outside its limits", s.name)
+		}
+	}
+}
+
+// TestKnownGains sweeps the gain of the largest size from 0 to 200%. The noise is what a quiet and a busy machine with
+// two shared cores showed, and a default run on PostgreSQL has time for 75 rounds.
+func TestKnownGains(t *testing.T) {
+	runs := max(40, testskip.Scaled(t, 40))
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, gain := range []float64{0, 0.05, 0.1, 0.15, 0.2, 0.26, 0.3, 0.5, 1, 2} {
+		for _, share := range []float64{0.1, 1} { // The middle size achieves this share of the gain.
+			for _, machine := range []struct {
+				name           string
+				noise, answers float64 // answers is the least fraction of runs that must recommend a size
+			}{{"quiet", 0.1, 0.9}, {"busy", 0.15, 0.8}} {
+				s := scenario{truth: []float64{1, 1 + share*gain, 1 + gain}, noise: machine.noise, outliers: 0.01}
+				choices, tooSlow := map[int]int{}, 0
+				for range runs {
+					r, _ := s.simulate(random, 75)
+					choices[r.Choice]++
+					if r.Choice != Inconclusive && s.tooSlow(r.Choice) {
+						tooSlow++
+					}
+				}
+				same := max(choices[0], choices[1], choices[2])
+				t.Logf("throughputs %.2f, %s: choices %v, %d too slow", s.truth, machine.name, choices, tooSlow)
+				// Between the thresholds and close to them, the answer may vary or take more rounds.
+				clear := gain <= 0.1 || gain >= 0.3
+				if 20*tooSlow >= runs || clear && float64(same) < machine.answers*float64(runs) {
+					t.Errorf("throughputs %.2f, %s: choices %v, of which %d are too slow", s.truth, machine.name, choices, tooSlow)
+				}
+			}
 		}
 	}
 }
