@@ -111,7 +111,11 @@ func (r *runner) where(round, point int) string {
 func (r *runner) open(ctx context.Context) {
 	for i, t := range r.Targets {
 		schema := fmt.Sprintf("seqd_bench_%016x", rand.Uint64())
-		if err := t.Open(ctx, schema); err != nil && ctx.Err() == nil {
+		err := t.Open(ctx, schema)
+		if err == nil && slices.ContainsFunc(r.Points, func(p result.Point) bool { return p.Insert }) {
+			err = t.CheckUnpublished(ctx)
+		}
+		if err != nil && ctx.Err() == nil {
 			r.markDead(i, "setup failed: "+err.Error())
 			continue
 		}

@@ -91,7 +91,7 @@ func (c *conn) roundTrip(message []byte, deadline time.Time) (answer result.Erro
 	return answer, err
 }
 
-// received accumulates the responses to one pipeline of nextval statements.
+// received accumulates the responses to one pipeline of statements.
 type received struct {
 	values, statements int64
 	// These fields detect out-of-order values:

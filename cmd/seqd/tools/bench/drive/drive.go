@@ -1,5 +1,5 @@
-// Package drive is the load generator of seqd bench. It calls nextval over the PostgreSQL protocol as fast as
-// possible and counts the results.
+// Package drive is the load generator of seqd bench. It calls nextval, or inserts rows, over the PostgreSQL
+// protocol as fast as possible and counts the results.
 //
 // Connections are established with pgconn, which handles passwords, TLS and service files. After that the package
 // speaks the protocol itself, so that the load generator is not the bottleneck. It encodes each request only once,
@@ -37,6 +37,10 @@ type Load struct {
 	// actual number is random, uniformly distributed from 1 to 2·Every-1. A fixed number could distort the
 	// results: if it were a multiple of CACHE, each session would use up its cache exactly and lose no values.
 	Every int
+	// Table makes the clients insert rows instead of calling nextval. The table needs the columns id, which Sequence
+	// fills, and payload. The clients pause when they have inserted RowsMax rows; see Fleet.Full.
+	Table   string
+	RowsMax int64
 }
 
 func (l *Load) check() error {
@@ -67,7 +71,7 @@ type Tally struct {
 	SessionEnds, Discards int64
 	Errors                []result.Error
 	// Failure is the error that stopped a client early: a lost or refused connection, or a timeout. An error
-	// response to a nextval statement does not stop the client, and is only counted in Errors.
+	// response to a measured statement does not stop the client, and is only counted in Errors.
 	Failure error
 }
 
@@ -83,6 +87,7 @@ type Fleet struct {
 	load    Load
 	clients []*client
 	highest atomic.Int64  // largest value that any client has received
+	rows    atomic.Int64  // rows inserted since the last call of Emptied; stays 0 without a table
 	elapsed time.Duration // time under load since the last call of Take
 }
 
@@ -124,8 +129,9 @@ func (f *Fleet) Run(ctx context.Context, d time.Duration) *Tally {
 	return f.Take()
 }
 
-// Drive generates load for the duration d, or until ctx is canceled. The counters accumulate until the next call of
-// Take. A client that has failed stays idle until that call. Drive returns the error of a failed client, if any.
+// Drive generates load for the duration d, or until ctx is canceled or the table is full. The counters accumulate until
+// the next call of Take. A client that has failed stays idle until that call. Drive returns the error of a failed
+// client, if any.
 func (f *Fleet) Drive(ctx context.Context, d time.Duration) error {
 	began := time.Now()
 	var wg sync.WaitGroup
@@ -139,6 +145,12 @@ func (f *Fleet) Drive(ctx context.Context, d time.Duration) error {
 	}
 	return nil
 }
+
+// Full reports whether the clients have inserted Load.RowsMax rows. They then send no statements until Emptied is called.
+func (f *Fleet) Full() bool { return f.load.Table != "" && f.rows.Load() >= f.load.RowsMax }
+
+// Emptied records that the caller has deleted the table's rows.
+func (f *Fleet) Emptied() { f.rows.Store(0) }
 
 // Elapsed returns the time under load since the last call of Take.
 func (f *Fleet) Elapsed() time.Duration { return f.elapsed }
@@ -255,7 +267,7 @@ func (c *client) run(ctx context.Context, until time.Time) {
 	// Stop waiting for responses when ctx is canceled.
 	defer context.AfterFunc(ctx, func() { c.open.Load().cancel() })()
 	err := c.conn.net.SetDeadline(until.Add(answerTimeout))
-	for now := time.Now(); err == nil && now.Before(until) && ctx.Err() == nil; {
+	for now := time.Now(); err == nil && now.Before(until) && ctx.Err() == nil && !c.fleet.Full(); {
 		if c.renewAt > 0 && c.since >= c.renewAt {
 			err = c.renew(ctx, until)
 			now = time.Now()
@@ -277,7 +289,7 @@ func (c *client) fail(err error) {
 	}
 }
 
-// round sends one pipeline of nextval statements and reads the responses.
+// round sends one pipeline of statements and reads the responses.
 func (c *client) round(sent time.Time) (now time.Time, err error) {
 	highest := &c.fleet.highest
 	floor := highest.Load()
@@ -296,7 +308,11 @@ func (c *client) round(sent time.Time) (now time.Time, err error) {
 			break
 		}
 	}
-	c.since += c.fleet.load.Depth
+	load := &c.fleet.load
+	if load.Table != "" { // A failed insert counts too, because its rows take space until they are vacuumed.
+		c.fleet.rows.Add(int64(load.Depth * load.Batch))
+	}
+	c.since += load.Depth
 	c.gotValue = c.gotValue || r.values > 0
 	c.tally.Values += r.values
 	c.tally.Statements += r.statements

@@ -24,6 +24,7 @@ type Axes struct {
 	Session  []string // "long", "reconnect:N" or "discard:N"
 	Prelog   []uint64 // values of --prelog-max for servers that the benchmark starts; empty means seqd's default
 	Nodes    []int    // cluster sizes for servers that the benchmark starts
+	Insert   bool     // whether all workloads insert rows
 }
 
 // Default is the name of the default preset.
@@ -60,7 +61,7 @@ func Preset(name string, given Axes) (Axes, error) {
 	if !ok {
 		return a, fmt.Errorf("unknown preset %q: must be one of %s", name, strings.Join(Presets(), ", "))
 	}
-	a.Depth, a.Batch = []int{50}, []int{1}
+	a.Depth, a.Batch, a.Insert = []int{50}, []int{1}, given.Insert
 	if len(a.Nodes) == 0 {
 		a.Nodes = []int{1}
 	}
@@ -91,6 +92,10 @@ const (
 	pointsMax  = 10000
 )
 
+// RowsMax is the number of rows at which the benchmark empties its table. It also limits the rows that the clients
+// insert at once, so the table never has twice as many.
+const RowsMax = 20000
+
 // Points returns one workload for each combination of the parameter values. CACHE varies fastest. Workloads that
 // differ only in CACHE therefore appear in adjacent table rows.
 func (a Axes) Points() ([]result.Point, error) {
@@ -112,7 +117,7 @@ func (a Axes) Points() ([]result.Point, error) {
 							return nil, err
 						}
 						for _, cache := range a.Cache {
-							list = append(list, result.Point{Cache: cache, Clients: clients, Protocol: protocol, Depth: depth, Batch: batch, Session: style, Every: every})
+							list = append(list, result.Point{Cache: cache, Clients: clients, Protocol: protocol, Depth: depth, Batch: batch, Session: style, Every: every, Insert: a.Insert})
 						}
 					}
 				}
@@ -121,6 +126,11 @@ func (a Axes) Points() ([]result.Point, error) {
 	}
 	if len(list) > pointsMax {
 		return nil, fmt.Errorf("the workload flags produce %d combinations, but the limit is %d", len(list), pointsMax)
+	}
+	for _, p := range list {
+		if rows := int64(p.Clients) * int64(p.Depth) * int64(p.Batch); p.Insert && rows > RowsMax {
+			return nil, fmt.Errorf("--workload insert: the clients would insert %d rows at once, but the limit is %d; lower --clients, --depth or --batch", rows, RowsMax)
+		}
 	}
 	return list, nil
 }

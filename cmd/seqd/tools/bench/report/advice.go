@@ -13,7 +13,7 @@ import (
 )
 
 // rule explains the decision of package decide to the reader of a report.
-var rule = fmt.Sprintf("A CACHE size counts as too small if some larger size is more than %.0f%% faster. A size is recommended if all smaller sizes are too small and no larger size is more than %.0f%% faster. "+
+var rule = fmt.Sprintf("A larger CACHE is recommended only if it is more than %.0f%% faster than the smallest size. No size is recommended unless every larger one is at most %.0f%% faster. "+
 	"The error bars are %.0f%% confidence intervals, widened because the benchmark compares several sizes and evaluates the results repeatedly while it runs.",
 	100*decide.MinGain, 100*decide.MaxGain, 100*decide.Confidence)
 
@@ -23,6 +23,18 @@ type decision struct {
 	target int
 	points []int // indexes in Run.Points, in increasing order of CACHE
 	main   bool  // whether the family decides the target's recommendation
+}
+
+// fastest returns the index of the size with the largest estimated gain, other than the smallest size. It prefers sizes
+// that have a confidence interval.
+func (d decision) fastest() int {
+	best := 1
+	for i, g := range d.Gains {
+		if i > 0 && g.Bounded() && (!d.Gains[best].Bounded() || g.Ratio > d.Gains[best].Ratio) {
+			best = i
+		}
+	}
+	return best
 }
 
 // decideAll returns the decisions for all targets and all families that compare CACHE sizes.
@@ -56,7 +68,11 @@ func (v *page) cache(d decision, i int) string { return cacheAxis.phrase(v.Point
 // workload describes a decision's workload. It omits the protocol and the batch size if they are the usual ones.
 func (v *page) workload(d decision) string {
 	p := v.Points[d.points[0]]
-	list := []axis{clientsAxis}
+	var list []axis
+	if p.Insert {
+		list = append(list, workloadAxis)
+	}
+	list = append(list, clientsAxis)
 	if p.Batch > 1 || v.axes.varies(batchAxis) {
 		list = append(list, batchAxis)
 	}
@@ -98,7 +114,7 @@ func (v *page) advice() []advice {
 		case len(main) > 0 && main[i].Choice != decide.Inconclusive:
 			d := main[i]
 			a.Verdict, a.Inconclusive = "Use "+v.cache(d, d.Choice), false
-			a.Facts = slices.Concat([]fact{{"Gain", v.describeGain(d)}}, v.costs(d, d.Choice), v.exceptions(d))
+			a.Facts = slices.Concat([]fact{{"Gain", v.describeGain(d)}}, v.saving(d, d.Choice), v.costs(d, d.Choice), v.exceptions(d))
 		case t.Problem != "":
 			a.Facts = []fact{{"Reason", "The target could not be measured completely."}, {"Next step", "Fix the reported error, and run the benchmark again."}}
 		case len(main) == 0:
@@ -106,7 +122,7 @@ func (v *page) advice() []advice {
 		case v.bounds(main[i]) != "":
 			d := main[i]
 			a.Verdict, a.Inconclusive = "Use "+v.bounds(d), false
-			a.Facts = slices.Concat(v.describeBounds(d), []fact{{"To narrow it", v.nextStep(d)}}, v.exceptions(d))
+			a.Facts = slices.Concat(v.describeBounds(d), v.saving(d, d.AtLeast), []fact{{"To narrow it", v.nextStep(d)}}, v.exceptions(d))
 		default:
 			d := main[i]
 			a.Facts = slices.Concat([]fact{{"Reason", v.describeDoubt(d)}, {"Next step", v.nextStep(d)}}, v.exceptions(d))
@@ -143,11 +159,13 @@ func withInterval(g decide.Interval) string {
 func (v *page) describeGain(d decision) string {
 	most := math.Ceil(100 * (d.Headroom - 1))
 	if d.Choice == 0 {
-		bound := fmt.Sprintf("gains at most %.0f%%", most)
+		measured := fmt.Sprintf("(%.0f%% confidence, measured up to %s)", 100*decide.Confidence, v.cache(d, len(d.points)-1))
 		if most <= 0 {
-			bound = "gains nothing"
+			return "A larger CACHE gains nothing " + measured + "."
 		}
-		return fmt.Sprintf("A larger CACHE %s (%.0f%% confidence, measured up to %s).", bound, 100*decide.Confidence, v.cache(d, len(d.points)-1))
+		best := d.fastest()
+		return fmt.Sprintf("The choice matters little: the fastest larger size, %s, measured %s. A larger CACHE gains at most %.0f%% %s, so that is the most that %s can cost you.",
+			v.cache(d, best), change(d.Gains[best].Ratio, math.Round), most, measured, v.cache(d, 0))
 	}
 	g := d.Gains[d.Choice]
 	text := fmt.Sprintf("%s throughput over %s %s. ", change(g.Ratio, math.Round), v.cache(d, 0), withInterval(g))
@@ -158,6 +176,26 @@ func (v *page) describeGain(d decision) string {
 		return text + "A larger CACHE gains nothing more."
 	}
 	return text + fmt.Sprintf("A larger CACHE gains at most another %.0f%%.", most)
+}
+
+// saving states the gain of a decision's i-th size as time, which users can compare with the time of their inserts. For
+// the smallest size, it describes the fastest other one. It returns nothing if the run has measured inserts.
+func (v *page) saving(d decision, i int) []fact {
+	p, base := v.Points[d.points[0]], v.at(d.target, d.points[0])
+	if i == 0 {
+		i = d.fastest()
+	}
+	if p.Insert || base == nil || !(base.rate.median > 0) || !d.Gains[i].Bounded() {
+		return nil
+	}
+	each := 1e6 * float64(p.Clients) / base.rate.median // microseconds
+	saved := "no time"
+	if ratio := d.Gains[i].Ratio; ratio > 1 {
+		saved = "about " + digits(each-each/ratio) + " µs"
+	}
+	return []fact{{"Inserts", fmt.Sprintf("With %s, a client waits %s µs for each value, and %s saves it %s. "+
+		"An insert spends most of its time on other work, so inserts gain less. To measure them, add --workload insert.",
+		v.cache(d, 0), digits(each), v.cache(d, i), saved)}}
 }
 
 // bounds describes the sizes that an inconclusive decision leaves open. It returns "" if it has excluded none.
@@ -242,14 +280,9 @@ func (v *page) exceptions(main decision) []fact {
 
 // describeDoubt explains an inconclusive result, and states what the measurements do show.
 func (v *page) describeDoubt(d decision) string {
-	best, rounds := 1, 0
-	for i, g := range d.Gains {
-		if i > 0 && g.Bounded() && (!d.Gains[best].Bounded() || g.Ratio > d.Gains[best].Ratio) {
-			best = i
-		}
-		if i > 0 {
-			rounds = max(rounds, g.Rounds)
-		}
+	best, rounds := d.fastest(), 0
+	for _, g := range d.Gains[1:] {
+		rounds = max(rounds, g.Rounds)
 	}
 	g := d.Gains[best]
 	if !g.Bounded() {
@@ -258,7 +291,7 @@ func (v *page) describeDoubt(d decision) string {
 	text := fmt.Sprintf("After %s, the gain of %s over %s is %s %s. ", plural(int64(g.Rounds), "round"), v.cache(d, best), v.cache(d, 0),
 		change(g.Ratio, math.Round), withInterval(g))
 	if d.TooSmall[0] {
-		return text + "A size below " + v.cache(d, d.AtLeast) + " is clearly slower, but the measurements are too noisy to choose among the others."
+		return text + "A size below " + v.cache(d, d.AtLeast) + " is clearly slower or gains little, but the measurements are too noisy to choose among the others."
 	}
 	return text + "The measurements are too noisy to show whether a larger CACHE is worthwhile, so keep " + v.cache(d, 0) + " for now."
 }

@@ -38,7 +38,7 @@ func above(p result.Point, cache int64, factor float64) float64 {
 }
 
 // swing returns a factor that is too noisy for a decision.
-func swing(round int) float64 { return []float64{1.12, 1 / 1.12}[round%2] }
+func swing(round int) float64 { return []float64{1.3, 1 / 1.3}[round%2] }
 
 // noise makes every CACHE above 1 alternately faster and slower by the given factor, the largest in the opposite phase.
 func noise(factor float64) func(*result.Run) {
@@ -81,6 +81,8 @@ func TestAdvice(t *testing.T) {
 		want    []string
 	}{
 		{"flat", noise(1.035), "Use CACHE 1", []string{"A larger CACHE gains at most 4%", "No values are lost when a session closes"}},
+		{"small gain", throughput(func(p result.Point, round int) float64 { return above(p, 1, 1.1*[]float64{1.06, 1 / 1.06}[round%2]) }), "Use CACHE 1",
+			[]string{"CACHE 4, measured +10%", "gains at most 17%", "a client waits 80.0 µs for each value, and CACHE 4 saves it about 7.27 µs", "inserts gain less"}},
 		{"larger is slower", throughput(func(p result.Point, _ int) float64 { return 1 / float64(p.Cache) }), "Use CACHE 1", []string{"gains nothing"}},
 		{"keeps rising", throughput(func(p result.Point, _ int) float64 { return float64(p.Cache) }), "Use CACHE 1,024",
 			[]string{"+102,300% throughput over CACHE 1", "may be faster still", "Up to 1,023 each time", "were returned out of order"}},
@@ -90,15 +92,15 @@ func TestAdvice(t *testing.T) {
 		{"only a lower bound", throughput(func(p result.Point, round int) float64 { return above(p, 1, 3) * above(p, 256, swing(round)) }),
 			"Use at least CACHE 4", []string{"A size below CACHE 4 is clearly slower", "With CACHE 4, up to 3 each time", "--time-limit"}},
 		{"only an upper bound", throughput(func(p result.Point, round int) float64 { return above(p, 1, swing(round)) }),
-			"Use at most CACHE 4", []string{"too noisy", "A size above CACHE 4 gains at most another 10%"}},
+			"Use at most CACHE 4", []string{"too noisy", "A size above CACHE 4 gains at most another 25%"}},
 		{"both bounds", throughput(func(p result.Point, round int) float64 {
 			return above(p, 1, 3) * above(p, 4, swing(round)) * above(p, 16, swing(round))
 		}),
 			"Use CACHE 4 to 64", []string{"clearly slower", "A size above CACHE 64"}},
-		{"noise", noise(1.12), "Inconclusive", []string{"too noisy", "About 44 rounds", "--time-limit 4m"}},
+		{"noise", noise(1.3), "Inconclusive", []string{"too noisy", "About 44 rounds", "--time-limit 4m"}},
 		{"heavy noise", noise(3), "Inconclusive", []string{"too noisy", "Stop other work"}},
 		{"few rounds", keep(func(s result.Sample) bool { return s.Round <= 5 }), "Inconclusive", []string{"5 completed", "About 15 rounds"}},
-		{"fixed rounds", func(r *result.Run) { noise(1.12)(r); r.Command = []string{"--rounds=22"} }, "Inconclusive", []string{"Omit --rounds"}},
+		{"fixed rounds", func(r *result.Run) { noise(1.3)(r); r.Command = []string{"--rounds=22"} }, "Inconclusive", []string{"Omit --rounds"}},
 		{"interrupted", func(r *result.Run) { r.Samples, r.Interrupted = nil, true }, "Inconclusive", []string{"let it finish"}},
 		{"one size", func(r *result.Run) {
 			keep(func(s result.Sample) bool { return s.Point == 0 })(r)
@@ -120,6 +122,24 @@ func TestAdvice(t *testing.T) {
 		top, _, _ := strings.Cut(shownBy(t, func(w io.Writer) error { return HTML(w, r) }), "<details")
 		if !strings.Contains(top, "postgres</span> "+tt.verdict+"</h2>") || strings.Count(top, "<figure") > 1 {
 			t.Errorf("%s: the page does not start with %q and at most one plot", tt.name, tt.verdict)
+		}
+	}
+}
+
+// TestInsertReport checks that a run of inserts cannot be mistaken for one of nextval calls.
+func TestInsertReport(t *testing.T) {
+	r := decidedRun()
+	for i := range r.Points {
+		r.Points[i].Insert = true
+	}
+	for want, write := range map[string]func(io.Writer) error{
+		"Recommendation for inserts, 8 clients": func(w io.Writer) error { return Summary(w, r, 80) },
+		",insert\n":                             func(w io.Writer) error { return CSV(w, r) },
+		"BenchmarkInsert/":                      func(w io.Writer) error { return Benchstat(w, r) },
+		"There is nothing to compare":           func(w io.Writer) error { return Compare(w, Named{"a", r}, Named{"b", decidedRun()}, 80) },
+	} {
+		if got := shownBy(t, write); !strings.Contains(got, want) || strings.Contains(got, "--workload insert") {
+			t.Errorf("want %q, and no advice to measure inserts, in:\n%.3000s", want, got)
 		}
 	}
 }

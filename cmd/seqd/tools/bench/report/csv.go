@@ -69,6 +69,7 @@ var csvColumns = []struct {
 		}
 		return integer(n)
 	}},
+	{"workload", func(r *result.Run, s *result.Sample) string { return workloadName(r.Points[s.Point]) }},
 }
 
 // CSV writes the measurements of a run as CSV rows, in chronological order.

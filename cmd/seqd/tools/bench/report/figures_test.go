@@ -55,7 +55,7 @@ func TestTradeOff(t *testing.T) {
 			chosen = append(chosen, m.label)
 		}
 	}
-	if !slices.Equal(labels, []string{"1", "", "", "64", "", "1,024"}) || !slices.Equal(chosen, []string{"64"}) {
+	if !slices.Equal(labels, []string{"1", "", "16", "", "", "1,024"}) || !slices.Equal(chosen, []string{"16"}) {
 		t.Errorf("labels %q, chosen %q", labels, chosen)
 	}
 	c := v.at(1, f.points[3])

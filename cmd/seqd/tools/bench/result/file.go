@@ -22,6 +22,9 @@ func Write(w io.Writer, r *Run) error {
 	if slices.ContainsFunc(r.Targets, func(t Target) bool { return t.Role != "" }) {
 		r.Format = 2
 	}
+	if slices.ContainsFunc(r.Points, func(p Point) bool { return p.Insert }) {
+		r.Format = 3
+	}
 	if err := r.check(); err != nil {
 		return fmt.Errorf("cannot save an invalid run: %w", err)
 	}

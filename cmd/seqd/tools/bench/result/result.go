@@ -8,8 +8,8 @@ import (
 )
 
 // Format is the newest version of the file format. Increment it whenever an older seqd would misread or reject a
-// file written by the new one. Version 2 adds Target.Role.
-const Format = 2
+// file written by the new one. Version 2 adds Target.Role, and version 3 adds Point.Insert.
+const Format = 3
 
 // Run holds the results of one benchmark run, in which every server is measured with the same workloads over
 // several rounds.
@@ -98,6 +98,9 @@ type Point struct {
 	Batch    int    `json:"batch"` // values per statement
 	Session  string `json:"session"`
 	Every    int    `json:"every,omitempty"` // mean number of statements between reconnects or DISCARD ALLs; 0 if sessions stay open
+	// Insert reports whether each value becomes the primary key of a new row, instead of only being selected. It needs
+	// format 3.
+	Insert bool `json:"insert,omitempty"`
 }
 
 // Sample is one measurement: one server, one workload, one round. A nil field was not measured.
@@ -182,6 +185,9 @@ func (p Point) String() string {
 	}
 	if p.Every > 0 {
 		text += fmt.Sprintf(", %s every %d", p.Session, p.Every)
+	}
+	if p.Insert {
+		text += ", inserts"
 	}
 	return text
 }

@@ -26,7 +26,7 @@ func full() *Run {
 		Interrupted: true,
 		Targets: []Target{{Name: "seqd", DSN: "d", Kind: "seqd", Version: "0.1.0", Local: true, Own: true, Nodes: 3, PrelogMax: pointer(uint64(0)),
 			Role: "leader", CPUUnknown: "a", LogUnknown: "b", Problem: "c"}},
-		Points: []Point{{Cache: 10, Clients: 2, Protocol: Pipelined, Depth: 50, Batch: 7, Session: Discard, Every: 100}},
+		Points: []Point{{Cache: 10, Clients: 2, Protocol: Pipelined, Depth: 50, Batch: 7, Session: Discard, Every: 100, Insert: true}},
 		Samples: []Sample{{Round: 1, Values: 11, Drawn: 12, Statements: 11, Seconds: 2, Latency: l, ServerCPUSeconds: pointer(0.5), DriverCPUSeconds: 0.25,
 			LogRecords: pointer(int64(4)), LogSyncs: pointer(int64(3)), SessionEnds: 2, Discards: 5, OutOfOrder: 1,
 			Lost:   Lost{SessionEnd: pointer(int64(1)), Discard: pointer(int64(2)), Kill: pointer(int64(4))},
@@ -76,15 +76,19 @@ func TestEveryFieldRoundTrips(t *testing.T) {
 
 // TestOldestFormatIsWritten checks that earlier releases can read every run that has nothing new.
 func TestOldestFormatIsWritten(t *testing.T) {
-	for role, format := range map[string]string{"": `"format": 1,`, "follower": `"format": 2,`} {
+	for format, tt := range map[int]struct {
+		role   string
+		insert bool
+	}{1: {}, 2: {role: "follower"}, 3: {insert: true}} {
 		r := full()
-		r.Targets[0].Role = role
+		r.Targets[0].Role, r.Points[0].Insert = tt.role, tt.insert
 		var written strings.Builder
 		if err := Write(&written, r); err != nil {
 			t.Fatal(err)
 		}
-		if text := written.String(); !strings.Contains(text, format) || strings.Contains(text, `"role"`) != (role != "") {
-			t.Errorf("role %q: want %s in:\n%s", role, format, text)
+		text := written.String()
+		if r.Format != format || strings.Contains(text, `"role"`) != (tt.role != "") || strings.Contains(text, `"insert"`) != tt.insert {
+			t.Errorf("%+v: want format %d in:\n%s", tt, format, text)
 		}
 	}
 }
@@ -105,7 +109,7 @@ func TestCorruptFiles(t *testing.T) {
 		{"cut off", whole.String()[:whole.Len()/2], "not a complete seqd bench result file"},
 		{"something else", `{"a": 1}`, "no format number"},
 		{"a list", `[1]`, "not a complete seqd bench result file"},
-		{"newer", `{"format": 99, "new": true}`, "format version 99, but this release supports only versions up to 2"},
+		{"newer", `{"format": 99, "new": true}`, "format version 99, but this release supports only versions up to 3"},
 		{"unknown field", change(`"round": 1`, `"round": 1, "colour": 2`), `unknown field "colour"`},
 		{"no such target", change(`"target": 0`, `"target": 7`), "target 7"},
 		{"no such point", change(`"point": 0`, `"point": -1`), "workload -1"},
