@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"context"
 	"fmt"
+	"slices"
 
 	"github.com/dustin/go-humanize"
 
@@ -17,6 +19,9 @@ const (
 	minWastefulCache = 5
 	// minClosedSessions is the number of runs that prove a waste. The runs of open sessions may still grow.
 	minClosedSessions = 5
+	// The newest IDs are examined, up to wasteRows of them. They come from at most wasteCaches more caches than there are
+	// open sessions, so that a table's old partitions are not read.
+	wasteRows, wasteCaches = 5000, 50
 )
 
 // waste describes how sessions have used their recent caches. The zero value means that no waste is evident.
@@ -28,6 +33,32 @@ func (w waste) valuesPerRow() float64 {
 		return 1
 	}
 	return w.taken / w.stored
+}
+
+// readWaste sets facts.waste.
+func (e *examiner) readWaste(ctx context.Context) error {
+	cached := slices.DeleteFunc(slices.Clone(e.db.Sequences), func(s *pginspect.Sequence) bool { return s.Cache < minWastefulCache })
+	last, err := e.sampleEnds(ctx, cached, 1, func(s *pginspect.Sequence) (from, to int64) { return origin(s.Unfed(), s.Last), s.Last })
+	cached = slices.DeleteFunc(cached, func(s *pginspect.Sequence) bool { return len(last[s].values) == 0 })
+	if err != nil || len(cached) == 0 {
+		return err
+	}
+	var sessions int
+	if err := e.conn.QueryRow(ctx, "SELECT count(*) - 1 FROM pg_stat_activity WHERE datname = current_database()").Scan(&sessions); err != nil {
+		return err
+	}
+	newest, err := e.sampleEnds(ctx, cached, wasteRows, func(s *pginspect.Sequence) (from, to int64) {
+		from, to = origin(s.Unfed(), s.Last), last[s].values[0]
+		if caches := int64(sessions + wasteCaches); distance(from, to)/step(s)/uint64(s.Cache) > uint64(caches) {
+			from = to - caches*s.Cache*s.Increment
+		}
+		return from, to
+	})
+	e.waste = map[*pginspect.Sequence]waste{}
+	for s, rows := range newest {
+		e.waste[s] = wasteOf(s, rows.values, sessions)
+	}
+	return err
 }
 
 // wasteOf examines the newest values of s, newest first. It returns the zero waste unless the CACHE accounts for most

@@ -1,17 +1,31 @@
 package doctor
 
 import (
+	"context"
 	"fmt"
 
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
+// readConstraints sets the facts that checkRejected needs.
+func (e *examiner) readConstraints(ctx context.Context) (err error) {
+	// The searches for collisions already report the tables that cannot be read.
+	if e.constraints, err = new(pginspect.Database).ReadConstraints(ctx, e.conn, e.db.Sequences); err != nil {
+		return err
+	}
+	e.rerouted = map[uint32]bool{}
+	var table uint32
+	return e.conn.Each(ctx, `
+SELECT tgrelid FROM pg_trigger WHERE tgtype::int & 7 = 7 /* BEFORE INSERT, FOR EACH ROW */
+UNION SELECT ev_class FROM pg_rewrite WHERE ev_type = '3' /* ON INSERT */`, []any{&table}, func() { e.rerouted[table] = true })
+}
+
 // checkRejected returns a finding for each column that cannot store a value that s returns to one of the next
 // nearCalls inserts.
 //
-// The finding is critical only if inserts certainly fail now. Otherwise a job may add the missing partition in time, or
-// the column may belong to an old table that shares the sequence and receives no more rows.
-func checkRejected(s *pginspect.Sequence, constraints map[*pginspect.Column][]pginspect.Constraint) (found []Finding) {
+// The finding is critical only if inserts certainly fail now. Otherwise a job may add the missing partition in time,
+// a trigger may send the row elsewhere, or the column may belong to an old table that shares the sequence.
+func checkRejected(s *pginspect.Sequence, constraints map[*pginspect.Column][]pginspect.Constraint, rerouted map[uint32]bool) (found []Finding) {
 	for _, c := range s.Columns {
 		if !s.Read || !c.HoldsValues() || !c.InUse() {
 			continue
@@ -24,7 +38,7 @@ func checkRejected(s *pginspect.Sequence, constraints map[*pginspect.Column][]pg
 			continue
 		}
 		f := newFinding(Rejected, Critical, s, c)
-		if calls > 0 || len(s.Columns) > 1 || !c.UsesSequence() {
+		if calls > 0 || len(s.Columns) > 1 || !c.UsesSequence() || rerouted[c.Table.OID] {
 			f.advise()
 		}
 		when := "next"

@@ -4,13 +4,9 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"seqd/cmd/seqd/tools/pginspect"
 )
-
-// sampleSize is the number of IDs that are read from one end of a sequence's columns.
-const sampleSize = 5000
 
 // sample holds the stored values of a sequence that are closest to one end of its range.
 type sample struct {
@@ -18,45 +14,9 @@ type sample struct {
 	complete bool    // whether the columns hold no other values in the range
 }
 
-// readSamples sets the facts that explain why sequences use up their values.
-func (e *examiner) readSamples(ctx context.Context, soon time.Duration) error {
-	e.waste, e.vacancies = map[*pginspect.Sequence]waste{}, map[*pginspect.Sequence]vacancy{}
-	cached := slices.DeleteFunc(slices.Clone(e.db.Sequences), func(s *pginspect.Sequence) bool { return s.Cache < minWastefulCache })
-	newest, err := e.sampleEnds(ctx, cached, func(s *pginspect.Sequence) (from, to int64) { return origin(s.Unfed(), s.Last), s.Last })
-	if err != nil {
-		return err
-	}
-	if len(newest) > 0 {
-		var sessions int
-		if err := e.conn.QueryRow(ctx, "SELECT count(*) - 1 FROM pg_stat_activity WHERE datname = current_database()").Scan(&sessions); err != nil {
-			return err
-		}
-		for s, rows := range newest {
-			e.waste[s] = wasteOf(s, rows.values, sessions)
-		}
-	}
-	exhausted := slices.DeleteFunc(slices.Clone(e.db.Sequences), func(s *pginspect.Sequence) bool {
-		found := checkExhaustion(s, e.waste[s], soon)
-		return len(found) == 0 || found[0].used < noteUsed || s.Note != nil || s.Cycle
-	})
-	if newest, err = e.sampleEnds(ctx, exhausted, usedRange); err != nil {
-		return err
-	}
-	oldest, err := e.sampleEnds(ctx, exhausted, func(s *pginspect.Sequence) (from, to int64) {
-		to, from = usedRange(s)
-		return from, to
-	})
-	for s, rows := range newest {
-		if first, ok := oldest[s]; ok {
-			e.vacancies[s] = vacancyOf(s, first, rows)
-		}
-	}
-	return err
-}
-
-// sampleEnds reads, for each sequence, the values in the range "between" that are closest to its end "to". It omits a
-// sequence unless all its columns can be searched. The samples only serve notes, so failures are not recorded.
-func (e *examiner) sampleEnds(ctx context.Context, sequences []*pginspect.Sequence, between func(*pginspect.Sequence) (from, to int64)) (map[*pginspect.Sequence]sample, error) {
+// sampleEnds reads, for each sequence, up to "size" values in the range "between" that are closest to its end "to". It
+// omits a sequence unless all its columns can be searched. The samples only serve notes, so failures are not recorded.
+func (e *examiner) sampleEnds(ctx context.Context, sequences []*pginspect.Sequence, size int, between func(*pginspect.Sequence) (from, to int64)) (map[*pginspect.Sequence]sample, error) {
 	var all []*pginspect.NewestSearch
 	searches := map[*pginspect.Sequence][]*pginspect.NewestSearch{}
 	for _, s := range sequences {
@@ -67,7 +27,7 @@ func (e *examiner) sampleEnds(ctx context.Context, sequences []*pginspect.Sequen
 		toward := *s
 		toward.Increment = int64(cmp.Or(cmp.Compare(to, from), 1))
 		for _, c := range s.Columns {
-			q := &pginspect.NewestSearch{Sequence: &toward, Column: c, From: from, To: to, Limit: sampleSize}
+			q := &pginspect.NewestSearch{Sequence: &toward, Column: c, From: from, To: to, Limit: size}
 			all, searches[s] = append(all, q), append(searches[s], q)
 		}
 	}
@@ -99,6 +59,7 @@ func merge(searches []*pginspect.NewestSearch) sample {
 	if searches[0].Sequence.Ascending() {
 		slices.Reverse(values)
 	}
-	// Beyond sampleSize values, a column whose search was cut off may have values that are missing here.
-	return sample{complete: len(values) < sampleSize, values: slices.Compact(values[:min(len(values), sampleSize)])}
+	size := searches[0].Limit
+	// Beyond that many values, a column whose search was cut off may have values that are missing here.
+	return sample{complete: len(values) < size, values: slices.Compact(values[:min(len(values), size)])}
 }

@@ -1,7 +1,10 @@
 package doctor
 
 import (
+	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"seqd/cmd/seqd/tools/pginspect"
 )
@@ -11,6 +14,8 @@ const (
 	sparseShare = 0.01
 	// restartShare is the fraction of a sequence's values that a restart must gain to be worth naming.
 	restartShare = 0.01
+	// vacancyRows is the number of IDs that are read from each end of a sequence's range.
+	vacancyRows = 1000
 	// minRowBytes is the size of PostgreSQL's row header and line pointer, which bounds the rows in a table of a given size.
 	minRowBytes = 28
 )
@@ -21,7 +26,7 @@ type vacancy struct {
 	rows    string // how many IDs the tables hold, as in "only 12"
 	restart int64  // first value of the largest known range of unused values
 	calls   uint64 // number of values in that range
-	next    *int64 // the stored ID that ends the range; nil if the range extends to the limit
+	next    *int64 // the stored ID that ends the range; nil if a limit or a constraint does
 }
 
 // usedRange returns the values that s can return to its columns.
@@ -30,12 +35,45 @@ func usedRange(s *pginspect.Sequence) (from, to int64) {
 	return origin(s, limit), limit
 }
 
-// vacancyOf examines the oldest and the newest values of s.
-func vacancyOf(s *pginspect.Sequence, oldest, newest sample) vacancy {
+// readVacancies sets facts.vacancies.
+func (e *examiner) readVacancies(ctx context.Context, soon time.Duration) error {
+	exhausted := slices.DeleteFunc(slices.Clone(e.db.Sequences), func(s *pginspect.Sequence) bool {
+		found := checkExhaustion(s, e.waste[s], soon)
+		return len(found) == 0 || found[0].used < noteUsed || s.Note != nil || s.Cycle
+	})
+	newest, err := e.sampleEnds(ctx, exhausted, vacancyRows, usedRange)
+	if err != nil {
+		return err
+	}
+	oldest, err := e.sampleEnds(ctx, exhausted, vacancyRows, func(s *pginspect.Sequence) (from, to int64) {
+		to, from = usedRange(s)
+		return from, to
+	})
+	e.vacancies = map[*pginspect.Sequence]vacancy{}
+	for s, last := range newest {
+		var constraints []pginspect.Constraint
+		for _, c := range s.Columns {
+			constraints = append(constraints, e.constraints[c]...)
+		}
+		if first, ok := oldest[s]; ok {
+			e.vacancies[s] = vacancyOf(s, first, last, constraints)
+		}
+	}
+	return err
+}
+
+// vacancyOf examines the oldest and the newest values of s. Only values that the constraints accept count as unused.
+func vacancyOf(s *pginspect.Sequence, oldest, newest sample, constraints []pginspect.Constraint) vacancy {
 	from, limit := usedRange(s)
 	var v vacancy
 	consider := func(after, before *int64) {
-		if restart, calls := unusedBetween(s, after, before); calls > v.calls {
+		restart, calls := unusedBetween(s, after, before)
+		for _, k := range constraints {
+			if rejected, ok := k.FirstRejected(pginspect.Block{First: restart, Last: restart + int64(calls-1)*s.Increment}); ok && calls > 0 {
+				calls, before = distance(restart, rejected)/step(s), nil
+			}
+		}
+		if calls > v.calls {
 			v.restart, v.calls, v.next = restart, calls, before
 		}
 	}
@@ -60,7 +98,7 @@ func vacancyOf(s *pginspect.Sequence, oldest, newest sample) vacancy {
 	switch {
 	case newest.complete && float64(len(newest.values)) <= sparseShare*total:
 		v.rows = fmt.Sprintf("only %d", len(newest.values))
-	case !newest.complete && fit >= sampleSize && fit <= sparseShare*total: // A smaller figure means that the size is unknown.
+	case !newest.complete && fit >= vacancyRows && fit <= sparseShare*total: // A smaller figure means that the size is unknown.
 		v.rows = fmt.Sprintf("fewer than %.0f", fit)
 	case float64(v.calls) > total/2:
 		v.rows = "less than half"
@@ -118,7 +156,7 @@ func checkSparse(s *pginspect.Sequence, v vacancy) []Finding {
 		s.SQL(), v.rows, list(columns, " and "))
 	f.Risk = "a restart reuses IDs, to which logs, caches and other systems may still refer, and new rows then sort before old ones. seqd doctor never runs it."
 	if v.calls == 0 {
-		f.Text += "The IDs are scattered, so before you could restart the sequence, you would have to renumber the rows and everything that refers to them"
+		f.Text += "seqd found no large range of unused IDs that the table accepts. Before you could restart the sequence, you would have to renumber the rows, or change the constraints or partitions"
 		return []Finding{f}
 	}
 	f.Text += fmt.Sprintf("Instead of raising the limit, you can run ALTER SEQUENCE %s RESTART WITH %d, which gives it %s", s.SQL(), v.restart, count(v.calls, "value"))

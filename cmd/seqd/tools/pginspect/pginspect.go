@@ -120,6 +120,8 @@ type Index struct {
 	Exclusion bool // whether the index enforces an exclusion constraint
 	Partial   bool
 	Ordered   bool // whether the index is a B-tree
+
+	inExpressions []int16 // the columns that its expressions use, if the server shows them; 0 is the whole row
 }
 
 // Type is the data type of a sequence or column.

@@ -2,7 +2,9 @@ package pginspect
 
 import (
 	"context"
+	"regexp"
 	"slices"
+	"strconv"
 
 	"seqd/cmd/seqd/tools/pgsql"
 )
@@ -77,17 +79,20 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN
 		})
 }
 
+// columnInTree matches a column's number in a stored expression. Unlike pg_get_expr, reading that locks no table.
+var columnInTree = regexp.MustCompile(`:varattno (\d+)`)
+
 func (r *reader) readIndexes(ctx context.Context) error {
 	var table uint32
 	var valid bool
-	var first string
+	var first, expressions string
 	var i Index
 	return r.conn.Each(ctx, `
 SELECT i.indrelid, i.indisvalid, i.indkey::int2[], coalesce(a.attname::text, ''), i.indisunique, i.indisexclusion,
-  i.indpred IS NOT NULL, m.amname = 'btree'
+  i.indpred IS NOT NULL, m.amname = 'btree', coalesce(i.indexprs::text, '')
 FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid JOIN pg_am m ON m.oid = c.relam
 LEFT JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[0]`,
-		[]any{&table, &valid, &i.Columns, &first, &i.Unique, &i.Exclusion, &i.Partial, &i.Ordered}, func() {
+		[]any{&table, &valid, &i.Columns, &first, &i.Unique, &i.Exclusion, &i.Partial, &i.Ordered, &expressions}, func() {
 			rel := r.relations[table]
 			if rel == nil {
 				return
@@ -99,6 +104,10 @@ LEFT JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[0]`,
 			if t := r.tables[table]; t != nil && valid && len(i.Columns) > 0 {
 				index := i
 				index.Columns = slices.Clone(i.Columns)
+				for _, m := range columnInTree.FindAllStringSubmatch(expressions, -1) {
+					number, _ := strconv.ParseInt(m[1], 10, 16)
+					index.inExpressions = append(index.inExpressions, int16(number))
+				}
 				t.Indexes = append(t.Indexes, index)
 			}
 		})

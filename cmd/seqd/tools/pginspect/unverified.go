@@ -25,7 +25,7 @@ func (u Unverified) String() string {
 func (s *Sequence) Unverified() (all []Unverified) {
 	for _, c := range s.Columns {
 		if c.UsesSequence() && !c.HoldsValues() {
-			all = append(all, Unverified{c.String(), c.WhyNotSearchable(), c.MayBeUnique() && !c.Table.isEmpty()})
+			all = append(all, Unverified{c.String(), c.WhyNotSearchable(), c.mayBeUnique() && !c.Table.isEmpty()})
 		}
 	}
 	for _, v := range s.views {
@@ -36,11 +36,20 @@ func (s *Sequence) Unverified() (all []Unverified) {
 	return all
 }
 
-// MayBeUnique reports whether a unique index or an exclusion constraint contains c, or an expression that may depend
-// on c. The indexes of partitions and child tables are not read, so any of them may be such an index.
-func (c *Column) MayBeUnique() bool {
+// mayBeUnique reports whether a unique index contains c, or an expression that may depend on c. The indexes of
+// partitions and child tables are not read, so any of them may be such an index.
+func (c *Column) mayBeUnique() bool {
 	return slices.ContainsFunc(c.Table.Indexes, func(i Index) bool {
-		return (i.Unique || i.Exclusion) && (slices.Contains(i.Columns, c.Number) || slices.Contains(i.Columns, 0))
+		return i.Unique && (slices.Contains(i.Columns, c.Number) || slices.Contains(i.Columns, 0))
+	}) || slices.ContainsFunc(c.Table.relation.family()[1:], func(r *relation) bool { return r.indexes > len(c.Table.Indexes) })
+}
+
+// MayRejectDuplicates reports whether an index of any kind can reject a row because of its value in c. Unlike Table.Unique,
+// it includes partial indexes, expressions, exclusion constraints, and indexes that only some partitions have.
+func (c *Column) MayRejectDuplicates() bool {
+	return slices.ContainsFunc(c.Table.Indexes, func(i Index) bool {
+		unknown := slices.Contains(i.Columns, 0) && (len(i.inExpressions) == 0 || slices.Contains(i.inExpressions, 0))
+		return (i.Unique || i.Exclusion) && (unknown || slices.Contains(i.Columns, c.Number) || slices.Contains(i.inExpressions, c.Number))
 	}) || slices.ContainsFunc(c.Table.relation.family()[1:], func(r *relation) bool { return r.indexes > len(c.Table.Indexes) })
 }
 
