@@ -26,6 +26,13 @@ func TestInserts(t *testing.T) {
 			testInterruptedInserts(t, dsn)
 		}
 	})
+	t.Run("reports failed inserts", func(t *testing.T) {
+		small := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--table-memory", "256KiB"}})
+		c := newCommand(t, small.DSN(), "--workload", "insert", "--cache", "1", "--clients", "1", "--batch", "10000", "--session", "long", "--rounds", "1", "--duration", "50ms")
+		if c.code(t) != 1 || !strings.Contains(c.errOut.String(), "raise --table-memory") || schemas(t, small.DSN()) != "0" {
+			t.Errorf("want an error about the memory, and no schema:\n%s", &c.errOut)
+		}
+	})
 	t.Run("spares subscribers", func(t *testing.T) {
 		args := []string{dsns[0], "--cache", "1", "--clients", "1", "--session", "long", "--rounds", "1", "--duration", "10ms", "--workload"}
 		execute(t, dsns[0], "CREATE PUBLICATION nothing")
