@@ -38,7 +38,7 @@ INSERT INTO below SELECT generate_series(1, 91); SELECT setval('below_seq', 91);
 CREATE TABLE site (id bigint GENERATED ALWAYS AS IDENTITY (INCREMENT 2) PRIMARY KEY);
 INSERT INTO site OVERRIDING SYSTEM VALUE SELECT generate_series(2, 200, 2)`)
 	p.expectFindings("advisory interleaved hilo_seq", "advisory pooled pooled_seq")
-	p.contains(p.doctor(0), "2 findings (2 advisory notes)", "note      interleaved: public.hilo_seq returns 91 next", "note      pooled: public.pooled_seq")
+	p.contains(p.doctor(0), "2 findings (2 advisory notes)", "advisory  interleaved: public.hilo_seq returns 91 next", "advisory  pooled: public.pooled_seq")
 	if out := p.doctor(0, "--prometheus"); !regexp.MustCompile(`advisory_notes.*} 2\n`).MatchString(out) || regexp.MustCompile(`_findings.*} [^0]`).MatchString(out) {
 		p.Errorf("want two advisory notes that do not count as findings:\n%s", out)
 	}
@@ -57,7 +57,7 @@ INSERT INTO hilo SELECT generate_series(11, 91, 10) UNION SELECT generate_series
 // testIncompleteFix checks that a fix that succeeds is not called "fixed" while another fault makes inserts fail.
 func testIncompleteFix(p patient) {
 	execute(p.T, p.conn, `CREATE TABLE t (id serial PRIMARY KEY CHECK (id <= 50)); INSERT INTO t SELECT generate_series(1, 50)`)
-	out := p.doctor(1, "--fix", "--yes")
+	out := p.doctor(0, "--fix", "--yes") // A table can be limited to 50 rows on purpose.
 	p.contains(out, "\napplied: public.t_id_seq returns 1 next", "\n  Inserts can still fail: public.t_id_seq returns 51 next")
 	execute(p.T, p.conn, "SELECT setval('t_id_seq', 1)")
 	if out += p.doctor(0, "--fix", "--yes", "--skip", "rejected"); strings.Contains(out, "fixed:") {
@@ -77,10 +77,11 @@ CREATE SEQUENCE tickets AS smallint MAXVALUE 4 CYCLE OWNED BY queue.ticket; ALTE
 CREATE TABLE events (id bigserial CHECK (id < 1) NO INHERIT); CREATE TABLE new_events () INHERITS (events);
 CREATE FUNCTION route() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO new_events VALUES (NEW.id); RETURN NULL; END';
 CREATE TRIGGER route BEFORE INSERT ON events FOR EACH ROW EXECUTE FUNCTION route();
+CREATE TABLE months (id serial PRIMARY KEY CHECK (id BETWEEN 1 AND 12)); INSERT INTO months SELECT FROM generate_series(1, 12);
 CREATE TABLE cached (id int GENERATED ALWAYS AS IDENTITY (CACHE 20)); INSERT INTO cached DEFAULT VALUES;
 CREATE ROLE lookalike LOGIN; GRANT SELECT ON ALL TABLES IN SCHEMA public TO lookalike; GRANT SELECT ON ALL SEQUENCES IN SCHEMA public TO lookalike;
 REVOKE SELECT ON pg_stat_activity FROM PUBLIC`)
-	p.expectFindings("advisory cycles tickets", "advisory rejected events_id_seq")
+	p.expectFindings("advisory cycles tickets", "advisory rejected events_id_seq", "advisory rejected months_id_seq")
 	p.doctor(0, "--fix", "--yes", "--include", "behind,ends,cycles,pooled,interleaved,cache")
 	execute(p.T, p.conn, "INSERT INTO users SELECT FROM generate_series(1, 9); INSERT INTO queue SELECT FROM generate_series(1, 9); INSERT INTO events DEFAULT VALUES")
 	p.dsn = strings.Replace(p.dsn, "postgres@", "lookalike@", 1)
@@ -96,13 +97,19 @@ CREATE TABLE full_parts (id bigserial) PARTITION BY RANGE (id); CREATE TABLE ful
 CREATE TABLE late_parts (id bigserial) PARTITION BY RANGE (id); CREATE TABLE late_1 PARTITION OF late_parts FOR VALUES FROM (1) TO (1000);
 CREATE TABLE roomy (id bigserial CHECK (id > 0)) PARTITION BY RANGE (id); CREATE TABLE roomy_1 PARTITION OF roomy FOR VALUES FROM (1) TO (1000);
 SELECT setval('full_parts_id_seq', 999), setval('late_parts_id_seq', 990);
+CREATE TABLE no_parts (id bigserial) PARTITION BY LIST (id);
+CREATE TABLE half (id bigserial) PARTITION BY HASH (id); CREATE TABLE half_0 PARTITION OF half FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+CREATE TABLE thirds (id bigserial) PARTITION BY HASH (id); CREATE TABLE third_0 PARTITION OF thirds FOR VALUES WITH (MODULUS 3, REMAINDER 0);
+CREATE TABLE third_1 PARTITION OF thirds FOR VALUES WITH (MODULUS 3, REMAINDER 1); CREATE TABLE third_2 PARTITION OF thirds FOR VALUES WITH (MODULUS 3, REMAINDER 2);
 CREATE TABLE tiny (id int GENERATED ALWAYS AS IDENTITY (START 2147483600))`)
 	p.expectFindings("critical rejected negative_id_seq", "critical rejected typed_seq", "critical rejected full_parts_id_seq",
-		"advisory rejected late_parts_id_seq", "advisory ends tiny_id_seq")
+		"advisory rejected late_parts_id_seq", "advisory ends tiny_id_seq", "advisory rejected no_parts_id_seq", "advisory rejected half_id_seq")
 	p.contains(p.doctor(1), "because of CHECK constraint negative_id_check", "returns 1000 after as few as 9 more inserts")
 	execute(p.T, p.conn, `ALTER TABLE negative DROP CONSTRAINT negative_id_check; SELECT setval('typed_seq', 1);
 CREATE TABLE full_2 PARTITION OF full_parts DEFAULT`)
 	p.doctor(0)
+	execute(p.T, p.conn, "CREATE TABLE rounded (id serial PRIMARY KEY); ALTER TABLE rounded ALTER id TYPE numeric(5, -1)")
+	p.contains(p.doctor(1, "--notes"), "ignored: public.rounded.id")
 }
 
 // testWastefulCache simulates short sessions with DISCARD SEQUENCES. The other tables have gaps for other reasons.
@@ -117,9 +124,11 @@ func testWastefulCache(p patient) {
 END LOOP; END $$;
 INSERT INTO purged SELECT FROM generate_series(1, 9000); DELETE FROM purged WHERE hashint4(id) % 50 <> 0`)
 	p.expectFindings("advisory cache short_id_seq")
-	p.contains(p.doctor(0), "note      cache: public.short_id_seq has CACHE 1000, but recent sessions stored only 2 of those values", "CACHE 1;")
+	p.contains(p.doctor(0), "advisory  cache: public.short_id_seq has CACHE 1000, but recent sessions stored only 2 values of each cache", "CACHE 1;")
 	execute(p.T, p.conn, "SELECT setval('short_id_seq', 1700000000)")
-	p.contains(p.doctor(1), "note      ends: public.short_id_seq", "note      cache: ")
+	p.contains(p.doctor(1), "note      ends: public.short_id_seq", "advisory  cache: ")
+	execute(p.T, p.conn, "INSERT INTO short OVERRIDING SYSTEM VALUE SELECT generate_series(500000001, 1700000000, 100000000)")
+	p.contains(p.doctor(1), "A restart would gain little")
 	p.doctor(1, "--fix", "--yes", "--include", "cache")
 	p.expectFindings("note ends short_id_seq", "advisory sparse short_id_seq")
 }
@@ -136,8 +145,8 @@ CREATE TABLE pruned (id serial PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABL
 SELECT setval('pruned_id_seq', 2100000000); INSERT INTO pruned DEFAULT VALUES;
 CREATE TABLE young (id serial PRIMARY KEY); SELECT setval('young_id_seq', 1000000000)`)
 	out := p.doctor(1, "--fix", "--yes", "--include", "behind,pooled,interleaved,cache")
-	p.contains(out, "only 3 of its values in public.queue.id", "which gives it 2147482997 values", "existing ID 2147483000", "a restart reuses IDs",
-		"only 164 of its values in public.upserts.id", "have to renumber")
+	p.contains(out, "only 3 of them in public.queue.id", "which gives it 2147482997 values", "existing ID 2147483000", "a restart reuses IDs",
+		"only 164 of them in public.upserts.id", "have to renumber")
 	if n := strings.Count(out, "sparse: "); n != 5 || strings.Contains(out, "pruned_id_seq RESTART") {
 		p.Errorf("%d notes, want 5, and no restart outside the partitions:\n%s", n, out)
 	}

@@ -72,9 +72,11 @@ func wasteOf(s *pginspect.Sequence, values []int64, sessions int) waste {
 			length++
 			continue
 		}
-		if runs > 0 && distance(values[i], values[start])/step(s) == uint64(s.Cache) {
-			caches++
-			w.taken += float64(s.Cache)
+		if taken := distance(values[i], values[start]) / step(s); runs > 0 && taken%uint64(s.Cache) == 0 { // A long session takes several caches.
+			if taken == uint64(s.Cache) {
+				caches++
+			}
+			w.taken += float64(taken)
 			w.stored += float64(distance(values[start], values[start-length+1])/step(s) + 1)
 		}
 		runs, start, length = runs+1, i, 1
@@ -94,8 +96,8 @@ func checkCache(s *pginspect.Sequence, w waste) []Finding {
 	f.advise()
 	limit, _ := s.Unfed().Capacity()
 	_, f.used = usage(s.Unfed(), limit)
-	f.Text = fmt.Sprintf("%s has CACHE %d, but recent sessions stored only %s of those values on average, so the IDs jump and the sequence is used up %.0f times as fast as necessary. "+
-		"Each session has a cache of its own, unlike in Oracle, and loses the rest of it when it closes or runs DISCARD ALL",
+	f.Text = fmt.Sprintf("%s has CACHE %d, but recent sessions stored only %s values of each cache on average, so the IDs jump and the sequence is used up %.0f times as fast as necessary. "+
+		"Each session has a cache of its own, and loses the rest of it when it closes or runs DISCARD ALL",
 		s.SQL(), s.Cache, humanize.FtoaWithDigits(float64(s.Cache)/w.valuesPerRow(), 1), w.valuesPerRow())
 	f.SQL = []pgsql.Text{pgsql.Format("ALTER SEQUENCE %s CACHE 1", s.SQL())}
 	f.Risk = "the fix would make nextval slower for long sessions that call it often; seqd bench measures by how much. It does not recover the lost values."

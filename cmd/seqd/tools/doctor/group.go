@@ -73,7 +73,7 @@ func (p *printer) group(g *group, all bool) {
 			p.line("%s-- and %d more. To list them with their SQL, add --notes.", indent, len(g.findings)-i)
 			return
 		}
-		p.line("%-8s  %s: %s", f.Level, f.Kind, strings.TrimSuffix(f.Text, g.ending))
+		p.line("%-8s  %s: %s", f.label(), f.Kind, strings.TrimSuffix(f.Text, g.ending))
 		p.fix(f, []pgsql.Text{pgsql.Join(f.script(), "; ")}, all)
 	}
 }

@@ -58,7 +58,7 @@ func (r *Report) Print(out io.Writer, all bool) error {
 		case !all && n > 1 && summaries[f.Kind] != "" && (f.Level == Warning || f.Advisory):
 			listed = true
 			p.line("")
-			p.line("%-8s  %s: %s. To list them with their SQL, add --notes.", f.Level, f.Kind, fmt.Sprintf(summaries[f.Kind], n))
+			p.line("%-8s  %s: %s. To list them with their SQL, add --notes.", f.label(), f.Kind, fmt.Sprintf(summaries[f.Kind], n))
 			p.line("%s-- Most urgent finding: %s", indent, f.Text)
 		default:
 			listed = true
@@ -124,6 +124,14 @@ func (f Finding) String() string {
 	return p.String()
 }
 
+// label returns the word with which the text report begins f.
+func (f *Finding) label() string {
+	if f.Advisory {
+		return "advisory"
+	}
+	return string(f.Level)
+}
+
 // shortFix is the largest number of statements in a fix that Print shows by default.
 const shortFix = 3
 
@@ -131,7 +139,7 @@ const shortFix = 3
 var plainName = regexp.MustCompile(`^[\w.]+$`)
 
 func (p *printer) finding(f Finding, all bool) {
-	p.line("%-8s  %s: %s", f.Level, f.Kind, f.Text)
+	p.line("%-8s  %s: %s", f.label(), f.Kind, f.Text)
 	p.cautions(f)
 	p.fix(f, f.script(), all)
 	widen := "--widen and the name of the sequence"

@@ -7,72 +7,99 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// readConstraints sets the facts that checkRejected needs.
-func (e *examiner) readConstraints(ctx context.Context) (err error) {
+// acceptance holds the facts that decide whether the tables accept the next values. Tables are identified by OID.
+type acceptance struct {
+	constraints map[*pginspect.Column][]pginspect.Constraint
+	rerouted    map[uint32]bool // tables whose new rows may be changed or stored elsewhere, by a trigger, a rule or inheritance
+	unfinished  map[uint32]bool // partitioned tables that have no partitions, or lack a hash partition
+}
+
+// readAcceptance sets facts.acceptance.
+func (e *examiner) readAcceptance(ctx context.Context) (err error) {
 	// The searches for collisions already report the tables that cannot be read.
 	if e.constraints, err = new(pginspect.Database).ReadConstraints(ctx, e.conn, e.db.Sequences); err != nil {
 		return err
 	}
-	e.rerouted = map[uint32]bool{}
+	e.rerouted, e.unfinished = map[uint32]bool{}, map[uint32]bool{}
 	var table uint32
-	return e.conn.Each(ctx, `
+	if err := e.conn.Each(ctx, `
 SELECT tgrelid FROM pg_trigger WHERE tgtype::int & 7 = 7 /* BEFORE INSERT, FOR EACH ROW */
-UNION SELECT ev_class FROM pg_rewrite WHERE ev_type = '3' /* ON INSERT */`, []any{&table}, func() { e.rerouted[table] = true })
+UNION SELECT ev_class FROM pg_rewrite WHERE ev_type = '3' /* ON INSERT */
+UNION SELECT i.inhparent FROM pg_inherits i JOIN pg_class c ON c.oid = i.inhparent WHERE c.relkind = 'r'`,
+		[]any{&table}, func() { e.rerouted[table] = true }); err != nil {
+		return err
+	}
+	return e.conn.Each(ctx, `
+SELECT p.partrelid FROM pg_partitioned_table p LEFT JOIN pg_inherits i ON i.inhparent = p.partrelid LEFT JOIN pg_class c ON c.oid = i.inhrelid
+GROUP BY p.partrelid, p.partstrat HAVING count(c.oid) = 0 OR p.partstrat = 'h'
+  AND sum(1 / substring(pg_get_expr(c.relpartbound, 0), '^FOR VALUES WITH .modulus ([0-9]+)')::numeric) < 0.999999`,
+		[]any{&table}, func() { e.unfinished[table] = true })
+}
+
+// rejection describes a value that a column cannot store.
+type rejection struct {
+	value   int64
+	inserts int    // number of inserts that succeed before it
+	by      string // what rejects it; "" if no value is rejected
+	full    bool   // whether a CHECK constraint ends the IDs there, as it may on purpose in a table of fixed size
 }
 
 // checkRejected returns a finding for each column that cannot store a value that s returns to one of the next
 // nearCalls inserts.
 //
-// The finding is critical only if inserts certainly fail now. Otherwise a job may add the missing partition in time,
-// a trigger may send the row elsewhere, or the column may belong to an old table that shares the sequence.
-func checkRejected(s *pginspect.Sequence, constraints map[*pginspect.Column][]pginspect.Constraint, rerouted map[uint32]bool) (found []Finding) {
+// The finding is critical only if inserts fail now, and no design explains that. Otherwise a job may add the missing
+// partition in time, a trigger may send the row elsewhere, or the table may be meant to receive no more rows.
+func checkRejected(s *pginspect.Sequence, a acceptance) (found []Finding) {
 	for _, c := range s.Columns {
 		if !s.Read || !c.HoldsValues() || !c.InUse() {
 			continue
 		}
-		value, calls, by := firstRejected(*s, c, constraints[c], 1)
-		if by == "" && s.Cache > 1 {
-			value, calls, by = firstRejected(*s, c, constraints[c], s.Cache)
-		}
-		if by == "" {
-			continue
+		r := firstRejected(*s, c, a.constraints[c], 1)
+		if r.by == "" && s.Cache > 1 {
+			r = firstRejected(*s, c, a.constraints[c], s.Cache)
 		}
 		f := newFinding(Rejected, Critical, s, c)
-		if calls > 0 || len(s.Columns) > 1 || !c.UsesSequence() || rerouted[c.Table.OID] {
+		f.imminent = true
+		switch {
+		case r.by != "":
+			when := "next"
+			if r.inserts > 0 {
+				when = "after as few as " + count(r.inserts, "more insert")
+			}
+			f.Text = fmt.Sprintf("%s returns %d %s, but %s cannot store that value, because of %s: inserts into that table then fail. "+
+				"Change the table so that it accepts the value, or set the sequence to unused values that the table accepts", s.SQL(), r.value, when, c.SQL(), r.by)
+		case a.unfinished[c.Table.OID]:
+			f.Text = fmt.Sprintf("%s fills %s, but partitions of that table are missing: inserts fail until you create them", s.SQL(), c.SQL())
+		default:
+			continue
+		}
+		if r.by == "" || r.inserts > 0 || r.full || len(s.Columns) > 1 || !c.UsesSequence() || a.rerouted[c.Table.OID] {
 			f.advise()
 		}
-		when := "next"
-		if calls > 0 {
-			when = "after as few as " + count(calls, "more insert")
-		}
-		f.imminent = true
-		f.Text = fmt.Sprintf("%s returns %d %s, but %s cannot store that value, because of %s: inserts into that table then fail. "+
-			"Change the table so that it accepts the value, or set the sequence to unused values that the table accepts", s.SQL(), value, when, c.SQL(), by)
 		found = append(found, f)
 	}
 	return found
 }
 
-// firstRejected follows s through nearCalls inserts, each of which uses up "stride" values. It returns the first value
-// that c cannot store, the number of inserts before it, and what rejects it. The last result is "" if there is no such
-// value. Overflow is left to checkExhaustion.
-func firstRejected(s pginspect.Sequence, c *pginspect.Column, constraints []pginspect.Constraint, stride int64) (value int64, calls int, by string) {
+// firstRejected follows s through nearCalls inserts, each of which uses up "stride" values, and returns the first value
+// that c cannot store. Overflow is left to checkExhaustion.
+func firstRejected(s pginspect.Sequence, c *pginspect.Column, constraints []pginspect.Constraint, stride int64) rejection {
 	limit := s.Limit(c)
-	for calls := range nearCalls {
+	for inserts := range nearCalls {
 		value, more := s.Next()
 		if !more || s.Later(value, limit) {
 			break
 		}
 		if !c.Fits(value) {
-			return value, calls, "its type"
+			return rejection{value: value, inserts: inserts, by: "its type"}
 		}
 		for _, k := range constraints {
 			if !k.Allows(value) {
-				return value, calls, k.Name
+				return rejection{value: value, inserts: inserts, by: k.Name, full: !k.Partitions && !k.AllowsAfter(&s, value)}
 			}
 		}
 		skipped := min(uint64(stride), s.Left(s.Limit(nil))) - 1
 		s.Last, s.Called = value+int64(skipped)*s.Increment, true
 	}
-	return 0, 0, ""
+	return rejection{}
 }

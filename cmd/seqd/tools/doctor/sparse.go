@@ -96,16 +96,18 @@ func vacancyOf(s *pginspect.Sequence, oldest, newest sample, constraints []pgins
 		fit += float64(c.Table.Bytes / minRowBytes)
 	}
 	switch {
+	case len(newest.values) == 0:
+		v.rows = "none"
 	case newest.complete && float64(len(newest.values)) <= sparseShare*total:
 		v.rows = fmt.Sprintf("only %d", len(newest.values))
 	case !newest.complete && fit >= vacancyRows && fit <= sparseShare*total: // A smaller figure means that the size is unknown.
-		v.rows = fmt.Sprintf("fewer than %.0f", fit)
+		v.rows = fmt.Sprintf("less than %.0f%%", 100*sparseShare)
 	case float64(v.calls) > total/2:
 		v.rows = "less than half"
 	default:
 		return vacancy{}
 	}
-	if float64(v.calls) < restartShare*total || v.calls <= s.Left(limit) {
+	if float64(v.calls) < restartShare*total || v.calls/2 <= s.Left(limit) {
 		v.calls = 0
 	}
 	return v
@@ -152,16 +154,16 @@ func checkSparse(s *pginspect.Sequence, v vacancy) []Finding {
 	for _, c := range s.Columns {
 		columns = append(columns, c.String())
 	}
-	f.Text = fmt.Sprintf("%s is running out, but seqd found %s of its values in %s. Deleted rows, failed inserts and INSERT … ON CONFLICT all use up values. ",
+	f.Text = fmt.Sprintf("%s has used most of its values, but seqd found %s of them in %s. Deleted rows, failed inserts and INSERT … ON CONFLICT all use up values. ",
 		s.SQL(), v.rows, list(columns, " and "))
 	f.Risk = "a restart reuses IDs, to which logs, caches and other systems may still refer, and new rows then sort before old ones. seqd doctor never runs it."
 	if v.calls == 0 {
-		f.Text += "seqd found no large range of unused IDs that the table accepts. Before you could restart the sequence, you would have to renumber the rows, or change the constraints or partitions"
+		f.Text += "A restart would gain little, because seqd found no large range of unused IDs that the table accepts. You would first have to renumber the rows, or change the constraints or partitions"
 		return []Finding{f}
 	}
 	f.Text += fmt.Sprintf("Instead of raising the limit, you can run ALTER SEQUENCE %s RESTART WITH %d, which gives it %s", s.SQL(), v.restart, count(v.calls, "value"))
 	if v.next != nil {
-		f.Text += fmt.Sprintf(". Inserts fail again when it reaches the existing ID %d, unless the old rows are gone by then", *v.next)
+		f.Text += fmt.Sprintf(". Inserts will fail when it reaches the existing ID %d, unless the old rows are gone by then", *v.next)
 	}
 	return []Finding{f}
 }

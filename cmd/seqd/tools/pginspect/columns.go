@@ -263,7 +263,11 @@ func (r *reader) columnType(oid uint32, modifier int32, text bool) (t Type, capa
 	for d, ok := r.domains[oid]; ok; d, ok = r.domains[oid] { // Domains can be nested.
 		oid, modifier = d.base, max(modifier, d.modifier)
 	}
-	if t = builtinTypes[oid]; t == Numeric || text {
+	t = builtinTypes[oid]
+	if t == Numeric && modifier >= 4 && (modifier-4)<<21 < 0 { // A negative scale rounds the values; see typmodCapacity.
+		return Other, 0
+	}
+	if t == Numeric || text {
 		capacity = typmodCapacity(modifier, text)
 	}
 	return t, capacity

@@ -18,9 +18,18 @@ import (
 // domain that compares the column with constants, or the combined bounds and CHECK constraints of a table's partitions.
 // Other constraints are not analyzed.
 type Constraint struct {
-	Column  *Column
-	Name    string     // such as "CHECK constraint positive"
-	allowed []interval // sequence values
+	Column *Column
+	Name   string // such as "CHECK constraint positive"
+	// Partitions reports whether this is the combined constraint of the partitions, rather than one CHECK constraint.
+	Partitions bool
+	allowed    []interval // sequence values
+}
+
+// AllowsAfter reports whether the constraint accepts any value that comes after the given one in the direction of s.
+func (k Constraint) AllowsAfter(s *Sequence, value int64) bool {
+	return slices.ContainsFunc(k.allowed, func(i interval) bool {
+		return i.lowest <= i.highest && (s.Later(i.lowest, value) || s.Later(i.highest, value))
+	})
 }
 
 // Allows reports whether the constraint accepts the given sequence value.
@@ -101,7 +110,9 @@ func (db *Database) ReadConstraints(ctx context.Context, conn *pgclient.Conn, se
 		}
 	}
 	for _, c := range all {
-		found[c] = append(found[c], newConstraint(c, "the partition bounds or a partition's CHECK constraint", partitions.union(c.Table.relation, c.Name)...))
+		k := newConstraint(c, "the partition bounds or a partition's CHECK constraint", partitions.union(c.Table.relation, c.Name)...)
+		k.Partitions = true
+		found[c] = append(found[c], k)
 	}
 	return found, readDomainChecks(ctx, conn, all, found)
 }
