@@ -126,7 +126,8 @@ func TestKeysFollowLogOrder(t *testing.T) {
 				t.Fatal(err)
 			}
 			replay(f, chunked[i+1:])
-			if f.WaitAsync(); !bytes.Equal(persist(t, capture(t, f)), want) || f.KeyUsage() != inOrder.KeyUsage() {
+			f.WaitAsync()
+			if !bytes.Equal(persist(t, capture(t, f)), want) || f.KeyUsage() != inOrder.KeyUsage() {
 				t.Fatalf("seed %d: the snapshot after %d entries leads to a different state", seed, i)
 			}
 		}
@@ -202,7 +203,8 @@ func TestLoadingKeysCountsAsApplied(t *testing.T) {
 	if err := k.AwaitKeys(t.Context(), loaded); err != nil {
 		t.Error(err)
 	}
-	if k.WaitAsync(); k.Applied() != k.LastIndex() || k.KeyUsage() != (counters.Usage{}) {
+	k.WaitAsync()
+	if k.Applied() != k.LastIndex() || k.KeyUsage() != (counters.Usage{}) {
 		t.Errorf("applied %d of %d entries, with %+v", k.Applied(), k.LastIndex(), k.KeyUsage())
 	}
 }
@@ -322,14 +324,16 @@ func TestKeyWithManyRequestsIsDeletedInTheBackground(t *testing.T) {
 		return k.apply(codec.Entry{Command: &engine.Commit{Database: engine.PostgresDatabase, Keys: []engine.ChangeKeys{c}, KeyRoom: 1 << 30}})
 	}
 	load.Load = []engine.KeyValue{{Key: "k", Value: 1}, {Key: "small", Value: 1}}
-	if commit(load); commit(engine.ChangeKeys{Sequence: 20000, Delete: load.Load[1:]}).Async != nil {
+	commit(load)
+	if commit(engine.ChangeKeys{Sequence: 20000, Delete: load.Load[1:]}).Async != nil {
 		t.Error("a key without requests was deleted in the background")
 	}
 	r := commit(engine.ChangeKeys{Sequence: 20000, Delete: []engine.KeyValue{{Key: "k", Value: 1}}})
 	if r.Async == nil {
 		t.Fatal("the deletion blocked the log")
 	}
-	if r = <-r.Async; r.Result.Err != nil || k.KeyUsage() != (counters.Usage{}) {
+	r = <-r.Async
+	if r.Result.Err != nil || k.KeyUsage() != (counters.Usage{}) {
 		t.Errorf("the deletion returned %v and left %+v", r.Result.Err, k.KeyUsage())
 	}
 }

@@ -203,7 +203,8 @@ func TestReusedNameWaits(t *testing.T) {
 				s.restart()
 				for name, seconds := range map[string]uint32{"an unrelated name": 0, freed: seconds} {
 					r := s.apply(codec.Entry{Command: c.reuse(*old, name)})
-					if s.waits(r, seconds); r.Result.Err != nil {
+					s.waits(r, seconds)
+					if r.Result.Err != nil {
 						t.Fatal(r.Result.Err)
 					}
 				}
@@ -363,7 +364,8 @@ func TestOfflineChangesFollowLogOrder(t *testing.T) {
 				}
 				if i%60 == 0 {
 					replay(f, logs[i+1:])
-					if f.WaitAsync(); !same(f) {
+					f.WaitAsync()
+					if !same(f) {
 						t.Fatalf("seed %d: the snapshot of entry %d and the rest of the log lead to a different state", seed, l.Index)
 					}
 				}

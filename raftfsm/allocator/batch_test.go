@@ -33,7 +33,8 @@ func TestBatchEqualsSingles(t *testing.T) {
 			}
 			fetches := make([]Fetch, len(owners))
 			if many.TryNextBatch(1, fetches) {
-				if tried++; cache != 1 {
+				tried++
+				if cache != 1 {
 					t.Errorf("a batch was served without waiting although CACHE is %d", cache)
 				}
 			} else {
@@ -172,7 +173,8 @@ func BenchmarkNextBatch64(b *testing.B) {
 	owners, out := make([]uint64, 64), make([]Fetch, 64)
 	b.ReportAllocs()
 	for b.Loop() {
-		if s.NextBatch(context.Background(), owners, out); out[63].Err != nil {
+		s.NextBatch(context.Background(), owners, out)
+		if out[63].Err != nil {
 			b.Fatal(out[63].Err)
 		}
 	}

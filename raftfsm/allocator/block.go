@@ -34,7 +34,8 @@ func (s *Sequence) takeBlock(n uint64) (run sequence.Block, ok bool, err error) 
 // the values of a request are contiguous. See catchUp for the last parameter.
 func (s *Sequence) takeFirst(size uint64, planned int64) (block sequence.Block, ok bool, err error) {
 	if s.def.Options != nil {
-		if ok, err = s.catchUp(size, planned); !ok {
+		ok, err = s.catchUp(size, planned)
+		if !ok {
 			return block, false, err
 		}
 	}

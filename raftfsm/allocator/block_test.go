@@ -35,7 +35,8 @@ func TestBlockEqualsSingles(t *testing.T) {
 						if err != nil || b.First != at || b.Last > run.Last {
 							t.Fatalf("run %+v, one by one %+v at %d, %v", run, b, at, err)
 						}
-						if at = b.Last; at == run.Last {
+						at = b.Last
+						if at == run.Last {
 							break
 						}
 					}

@@ -82,7 +82,8 @@ func (s *Sequence) installAllBut(excess uint64) {
 	for n := total - min(total, excess); n > 0; {
 		head, rest, more := h.blocks[0].Cut(min(n, h.blocks[0].Count()))
 		s.install(head)
-		if n -= head.Count(); more {
+		n -= head.Count()
+		if more {
 			h.blocks[0] = rest
 		} else {
 			h.blocks = h.blocks[1:]

@@ -22,7 +22,8 @@ func TestUnmoved(t *testing.T) {
 		"setval to the same value": {func(p *engine.Position) { p.Epoch++ }, false},
 	} {
 		p := h.At
-		if c.change(&p); h.Unmoved(p) != c.want {
+		c.change(&p)
+		if h.Unmoved(p) != c.want {
 			t.Errorf("%s: Unmoved is %t", name, !c.want)
 		}
 	}
@@ -96,10 +97,12 @@ func TestPinDelaysUnlock(t *testing.T) {
 	first, second := pin(nil, granted), pin(nil, granted)
 	l.a.Unlock(1)
 	pin(ErrLocksLost, granted)
-	if first(0); s.lockedBy.Load() != 1 {
+	first(0)
+	if s.lockedBy.Load() != 1 {
 		t.Error("the lock was released while a command relied on it")
 	}
-	if second(0); s.lockedBy.Load() != 0 {
+	second(0)
+	if s.lockedBy.Load() != 0 {
 		t.Error("the lock was not released after the last command")
 	}
 }

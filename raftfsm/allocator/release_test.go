@@ -98,7 +98,8 @@ func TestReleaseWithUnknownOutcome(t *testing.T) {
 				if _, release := c.(*engine.Release); !release {
 					return l.propose(ctx, c)
 				}
-				if releases++; committed {
+				releases++
+				if committed {
 					_, _ = l.propose(ctx, c)
 				}
 				return engine.Result{}, sqlstate.UnknownOutcome(nil)

@@ -14,7 +14,8 @@ func TestSnapshotEndsEpoch(t *testing.T) {
 	l.mu.Lock()
 	l.store.Apply(99, &engine.SetVal{ID: s.id, State: sequence.State{LastValue: 1}})
 	l.mu.Unlock()
-	if l.a.Restored(); s.Epoch() != 99 {
+	l.a.Restored()
+	if s.Epoch() != 99 {
 		t.Errorf("the epoch is %d, want 99, so cached values remain valid", s.Epoch())
 	}
 }

@@ -23,7 +23,8 @@ func callFor(t *testing.T, l *fakeLog, s *Sequence, rate float64, d time.Duratio
 		time.Sleep(time.Duration(rng.ExpFloat64() / rate * float64(time.Second)))
 		skipped = max(skipped, l.position(s.id).State.LastValue-exact(t, s).LastValue)
 		began := time.Now()
-		if value(t, s, 1); time.Since(began) > 0 {
+		value(t, s, 1)
+		if time.Since(began) > 0 {
 			waited++
 		}
 	}
@@ -64,7 +65,8 @@ func TestSteadySmallRangesNeverWait(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			began := time.Now()
 			_, _, err := s.NextRange(bounded(t), 1, 20)
-			if must.OK(t, err); i >= 30 && time.Since(began) > 0 {
+			must.OK(t, err)
+			if i >= 30 && time.Since(began) > 0 {
 				t.Fatalf("range %d has waited", i)
 			}
 		}

@@ -131,7 +131,8 @@ func TestReservationsAreRenewedTogether(t *testing.T) {
 		entries := l.entries.Load()
 		for i := range 300 {
 			began := time.Now()
-			if onTime(t, func() int64 { return value(t, all[i%3], 1) }); time.Since(began) > 0 {
+			onTime(t, func() int64 { return value(t, all[i%3], 1) })
+			if time.Since(began) > 0 {
 				t.Fatalf("call %d waited for a commit", i)
 			}
 			time.Sleep(100 * time.Millisecond)
@@ -141,7 +142,8 @@ func TestReservationsAreRenewedTogether(t *testing.T) {
 		}
 		time.Sleep(renewFor + 2*renewEvery)
 		entries = l.entries.Load()
-		if time.Sleep(time.Minute); l.entries.Load() != entries {
+		time.Sleep(time.Minute)
+		if l.entries.Load() != entries {
 			t.Error("idle sequences are still renewed")
 		}
 	})
@@ -167,7 +169,8 @@ func TestWrongClock(t *testing.T) {
 		first := value(t, s, 1)
 		wall.skew.Store(int64(-time.Hour))
 		for i := range int64(100) {
-			if time.Sleep(time.Second); value(t, s, 1) != first+1+i {
+			time.Sleep(time.Second)
+			if value(t, s, 1) != first+1+i {
 				t.Fatal("the sequence does not count while the clock is behind")
 			}
 		}
@@ -216,7 +219,8 @@ func TestBranchAndShutdownReleaseReservedTime(t *testing.T) {
 			}
 			return engine.Result{}, nil
 		})
-		if l.stop(); l.position(s.id).State.LastValue != v {
+		l.stop()
+		if l.position(s.id).State.LastValue != v {
 			t.Errorf("after a shutdown the position is %+v, want %d", l.position(s.id), v)
 		}
 	})

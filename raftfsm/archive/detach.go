@@ -35,8 +35,11 @@ func (a *Archiver) Detach(ctx context.Context) (_ peer.DetachReply, err error) {
 	reply := peer.DetachReply{Target: s.Target}
 	if a.Store == nil {
 		reply.NotClosed = "the leader has no --archive"
-	} else if reply.Reattaches, err = w.close(ctx); err != nil {
-		reply.NotClosed = sqlstate.From(err).Message
+	} else {
+		reply.Reattaches, err = w.close(ctx)
+		if err != nil {
+			reply.NotClosed = sqlstate.From(err).Message
+		}
 	}
 	return reply, nil
 }
@@ -47,7 +50,8 @@ func (w *writer) close(ctx context.Context) (unused bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	for {
-		if unused, err = w.closeOnce(ctx); !errors.Is(err, ErrConflict) {
+		unused, err = w.closeOnce(ctx)
+		if !errors.Is(err, ErrConflict) {
 			return unused, err
 		}
 	}

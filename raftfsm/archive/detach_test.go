@@ -124,7 +124,8 @@ func TestDetachedClusterStopsOnEvidence(t *testing.T) {
 				if _, err := s.tryNext(plain); (err != nil) != c.stops || s.Health().OK() == c.stops {
 					t.Fatalf("%v, %+v", err, s.Health())
 				}
-				if s.stop(); c.stops {
+				s.stop()
+				if c.stops {
 					s.link.Delay = 4 * time.Second
 					s.refuses("without --archive")
 				}

@@ -82,7 +82,8 @@ func rowsOf(f *memstore.Faulty) int { return len(f.Store.(*memstore.Store).Rows(
 func (x pair) wantWrites(to, other *memstore.Faulty) {
 	x.t.Helper()
 	before, idle := rowsOf(to), rowsOf(other)
-	if time.Sleep(3 * time.Second); rowsOf(to) == before || rowsOf(other) != idle {
+	time.Sleep(3 * time.Second)
+	if rowsOf(to) == before || rowsOf(other) != idle {
 		x.t.Fatalf("the records do not go to %s alone: %+v", to.Target(), x.ArchiveStatus())
 	}
 }
@@ -351,7 +352,8 @@ func TestEventStopsNothing(t *testing.T) {
 			withServer(t, func(t *testing.T, s *server) {
 				s.store.Promote()
 				s.start().populate().wantKeys(1, 1)
-				if s.store.Become(event); restarts {
+				s.store.Become(event)
+				if restarts {
 					s.stop()
 					s.start()
 				}
@@ -373,7 +375,8 @@ func TestRestoreOfHalfRepairedArchiveNeedsHold(t *testing.T) {
 				s.link.Down.Store(err == nil)
 				return err
 			})
-			if s.store.SetRows(rows); promoted {
+			s.store.SetRows(rows)
+			if promoted {
 				s.store.Promote()
 			}
 			time.Sleep(3 * time.Second)

@@ -152,10 +152,12 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, doubt stri
 	mark := rand.Text()
 	a := attachment.State{Phase: attachment.Attached, ID: mark, Target: f.Store.Target(), Margin: f.marginOr(DefaultMargin)}
 	if f.Restore != "" {
-		if c, doubt, err = f.awaitQuiet(ctx, c); err != nil {
+		c, doubt, err = f.awaitQuiet(ctx, c)
+		if err != nil {
 			return err
 		}
-		if s, err = replay(ctx, f.Store, f.at, f.tip); err != nil {
+		s, err = replay(ctx, f.Store, f.at, f.tip)
+		if err != nil {
 			return err
 		}
 		old := s.Cluster.Archive

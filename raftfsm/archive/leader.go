@@ -59,7 +59,8 @@ func (w *writer) pollVoters() {
 	for known := false; !known && w.ctx.Err() == nil; {
 		ctx, cancel := context.WithTimeout(w.ctx, firstContact)
 		var reverted string
-		if reverted, known = w.a.RevertedVoter(ctx); known {
+		reverted, known = w.a.RevertedVoter(ctx)
+		if known {
 			w.update(func(p *progress) { p.polled, p.reverted = true, reverted })
 		} else {
 			pause(w.ctx, retryMin, nil)

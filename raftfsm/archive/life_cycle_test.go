@@ -141,7 +141,8 @@ func TestAttach(t *testing.T) {
 		before, calls := s.clone(), 0
 		s.config.Archive.Store = s.link
 		s.onAppend(func(store func() error) error {
-			if calls++; calls > 2 {
+			calls++
+			if calls > 2 {
 				return memstore.ErrDown
 			}
 			return store()

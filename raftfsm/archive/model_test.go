@@ -172,7 +172,8 @@ func TestModelFindsMistakes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			trace := c.explore(t)
-			if t.Log(strings.Join(trace, "\n")); trace == nil || !strings.Contains(trace[len(trace)-1], c.want) {
+			t.Log(strings.Join(trace, "\n"))
+			if trace == nil || !strings.Contains(trace[len(trace)-1], c.want) {
 				t.Error("the model has not found the harm")
 			}
 		})

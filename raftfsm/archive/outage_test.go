@@ -36,7 +36,8 @@ func TestChangesFailAndRecover(t *testing.T) {
 		s.start().populate().link.Down.Store(true)
 		began := time.Now()
 		_, err := s.Sequence(plain).SetVal(t.Context(), 1, sequence.State{LastValue: 5000})
-		if s.wantCode(err, sqlstate.StatementCompletionUnknown); !strings.Contains(sqlstate.From(err).Hint, "Once the archive is available") {
+		s.wantCode(err, sqlstate.StatementCompletionUnknown)
+		if !strings.Contains(sqlstate.From(err).Hint, "Once the archive is available") {
 			t.Errorf("hint: %s", sqlstate.From(err).Hint)
 		}
 		_, err = s.tryKey()
@@ -83,7 +84,8 @@ func TestTimeOrderedInLongOutage(t *testing.T) {
 		var last int64
 		for minute := 1; minute <= 7; minute++ {
 			time.Sleep(time.Minute)
-			if last = s.next(timed); (last>>shift == time.Now().UnixMilli()) != (minute < 5) {
+			last = s.next(timed)
+			if (last>>shift == time.Now().UnixMilli()) != (minute < 5) {
 				t.Errorf("minute %d: the value is %v old", minute, time.Since(time.UnixMilli(last>>shift)))
 			}
 		}
@@ -111,7 +113,8 @@ func TestWorkerIDOfReplacedCluster(t *testing.T) {
 				}
 			}
 			id, err := restored.worker(lease)
-			if restored.must(err); id.Number == held.Number {
+			restored.must(err)
+			if id.Number == held.Number {
 				if time.Since(renewed) < duration || renewed.Sub(began) < attachment.Window-duration {
 					t.Errorf("renewed after %v, and reassigned after %v", renewed.Sub(began), time.Since(began))
 				}
@@ -157,7 +160,8 @@ func TestEmptiedStoreIsAnOutage(t *testing.T) {
 	withServer(t, func(t *testing.T, s *server) {
 		s.start().populate().store.SetRows(nil)
 		time.Sleep(2 * archive.Timeout)
-		if s.next(plain); !strings.Contains(s.ArchiveStatus().Remedy, "seqd cluster detach") {
+		s.next(plain)
+		if !strings.Contains(s.ArchiveStatus().Remedy, "seqd cluster detach") {
 			t.Fatalf("%+v", s.ArchiveStatus())
 		}
 		_, err := s.Admin().Detach(t.Context())
@@ -182,7 +186,8 @@ func TestFlakyStore(t *testing.T) {
 		s.config.Archive.SnapshotAfter = 5000
 		calls := 0
 		s.start().onAppend(func(store func() error) error {
-			if calls++; calls%4 == 0 {
+			calls++
+			if calls%4 == 0 {
 				return memstore.ErrDown
 			}
 			err := store()
@@ -212,7 +217,8 @@ func (s *server) wantPruned() {
 type slowPrune struct{ *memstore.Faulty }
 
 func (s slowPrune) Prune(ctx context.Context, at archive.Place, first uint64, witness archive.Link) error {
-	if time.Sleep(time.Second); s.Down.Load() {
+	time.Sleep(time.Second)
+	if s.Down.Load() {
 		return memstore.ErrDown
 	}
 	return s.Store.Prune(ctx, at, first, witness)

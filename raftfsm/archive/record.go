@@ -173,7 +173,8 @@ func (r *reader) numbers(into ...*uint64) {
 
 func (r *reader) bytes() (b []byte) {
 	var n uint64
-	if r.numbers(&n); n > uint64(len(r.rest)) {
+	r.numbers(&n)
+	if n > uint64(len(r.rest)) {
 		*r = reader{failed: true}
 		return nil
 	}

@@ -64,7 +64,8 @@ func (s *server) open() (reason string) {
 	waiting.Store("")
 	s.config.Waiting = func(what string) { waiting.Store(what) }
 	var err error
-	if s.Node, err = node.Open(ctx, s.config); err != nil {
+	s.Node, err = node.Open(ctx, s.config)
+	if err != nil {
 		return waiting.Load().(string) + ": " + err.Error()
 	}
 	return ""

@@ -48,7 +48,8 @@ func survey(ctx context.Context, store Store, patience time.Duration, wall func(
 	for _, c := range s.Copies {
 		var r record
 		if c.Tip.Number != 0 {
-			if r, err = decode(c.Tip); err != nil {
+			r, err = decode(c.Tip)
+			if err != nil {
 				v.silent, v.failure = append(v.silent, c.Server), err
 				continue
 			}

@@ -67,7 +67,8 @@ func (c *coder) decode(fields func()) error {
 func (c *coder) all(fields func()) {
 	for {
 		start := c.pos
-		if fields(); c.number == 0 {
+		fields()
+		if c.number == 0 {
 			return
 		}
 		if c.pos == start {
@@ -128,7 +129,8 @@ func (c *coder) advanceSlowly() {
 			c.fail(errMalformed)
 			return
 		}
-		switch b = b[tag:]; {
+		b = b[tag:]
+		switch {
 		case c.typ == protowire.VarintType:
 			c.value, size = protowire.ConsumeVarint(b)
 		case c.typ == protowire.BytesType:
@@ -187,7 +189,8 @@ func (c *coder) takeMessage(fields func()) {
 	n, end := c.number, c.end
 	c.pos, c.end = c.pos-int(c.value), c.pos
 	c.advance()
-	if c.all(fields); c.err != nil {
+	c.all(fields)
+	if c.err != nil {
 		c.err = fmt.Errorf("field %d: %w", n, c.err)
 		return
 	}
@@ -265,7 +268,8 @@ func signed[T ~int | ~int16 | ~int32 | ~int64](c *coder, n protowire.Number, v *
 // float describes a uint32 field that holds the bits of a float32.
 func float(c *coder, n protowire.Number, v *float32) {
 	bits := math.Float32bits(*v)
-	if unsigned(c, n, &bits); c.decoding {
+	unsigned(c, n, &bits)
+	if c.decoding {
 		*v = math.Float32frombits(bits)
 	}
 }

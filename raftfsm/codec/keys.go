@@ -51,7 +51,8 @@ func checkChangeKeys(c *engine.ChangeKeys) error {
 func keySeed(c *coder, n protowire.Number, seed *counters.Seed) {
 	if c.number == n {
 		b := c.takeBytes()
-		if copy(seed[:], b); len(b) != len(seed) {
+		copy(seed[:], b)
+		if len(b) != len(seed) {
 			c.fail(fmt.Errorf("field %d: the seed for hashing keys has the wrong length", n))
 		}
 	} else if !c.decoding && *seed != (counters.Seed{}) {

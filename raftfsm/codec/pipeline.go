@@ -84,7 +84,8 @@ func (f *pipeline) restore(to *engine.Restore) {
 			continue
 		}
 		for i := range batch {
-			if failed = batch[i].restore(to); failed != nil {
+			failed = batch[i].restore(to)
+			if failed != nil {
 				close(f.empty)
 				break
 			}

@@ -375,7 +375,8 @@ func TestSnapshotPermit(t *testing.T) {
 			nodes := newCluster(t, "ABC", x.wrong)
 			a, began := nodes[0], time.Now()
 			a.commitTerm = x.commitTerm
-			if delete(a.peers, "C"); x.then != nil {
+			delete(a.peers, "C")
+			if x.then != nil {
 				x.then(nodes)
 			}
 			if x.asks {

@@ -115,7 +115,8 @@ func TestFollowerOutwaitsTheArchive(t *testing.T) {
 		n.attached.Store(true)
 		ctx, cancel := n.backend.callContext(n.backend.route.Load(), false, 0)
 		defer cancel()
-		if time.Sleep(archive.Timeout + time.Second); ctx.Err() != nil {
+		time.Sleep(archive.Timeout + time.Second)
+		if ctx.Err() != nil {
 			t.Error("a call expires before the leader can report that the change was not proposed")
 		}
 	})

@@ -44,7 +44,8 @@ func (b *Backend) measureAudit(c *engine.Catalog) (used, limit int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var definitions int64
-	if used = s.pages.Measure(c); used > MinAuditMemory(b.retention.CatalogMemory)/2 {
+	used = s.pages.Measure(c)
+	if used > MinAuditMemory(b.retention.CatalogMemory)/2 {
 		definitions = s.definitions.Measure(c)
 	} else {
 		s.definitions = engine.CatalogSizer{} // The records are far from any limit.
@@ -100,7 +101,8 @@ func excessPages(c *engine.Catalog, limit int64) map[engine.OID][]engine.Write {
 func (b *Backend) storeRecords(id engine.SequenceID, list []engine.AllocationRecord) {
 	k := &b.audit
 	k.count += len(list) - len(k.records[id])
-	if k.records[id] = list; k.count <= maxBufferedRecords {
+	k.records[id] = list
+	if k.count <= maxBufferedRecords {
 		return
 	}
 	c := b.node.Catalog()

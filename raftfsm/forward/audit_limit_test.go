@@ -72,7 +72,8 @@ func TestBufferOfAllSequencesIsBounded(t *testing.T) {
 	}
 	quiet, all := 0, 0
 	for _, x := range b.drainAudit() {
-		if all += len(x.Records); x.ID.Sequence == quietSequence {
+		all += len(x.Records)
+		if x.ID.Sequence == quietSequence {
 			quiet = len(x.Records)
 		}
 	}

@@ -80,14 +80,16 @@ func TestCloseWaitsForBackgroundRequests(t *testing.T) {
 				first.order(t, test.order)
 				s := first.at(t, c.nodes[1])
 				test.start(t, s, func() { kind.Store(int32(test.kind)) })
-				if synctest.Wait(); !stuck.Load() {
+				synctest.Wait()
+				if !stuck.Load() {
 					t.Fatal("the request was not sent")
 				}
 				go func() {
 					s.b.Close()
 					closed.Store(true)
 				}()
-				if synctest.Wait(); closed.Load() {
+				synctest.Wait()
+				if closed.Load() {
 					t.Error("Close returned while a request was in flight")
 				}
 			})

@@ -63,7 +63,8 @@ func (c checksRecorder) Call(ctx context.Context, kind byte, body []byte) ([]byt
 	if q := new(request); kind == kindSetVal && q.decode(kind, body) == nil {
 		e, _ := codec.DecodeEntry(q.entry)
 		seen := e.Command.(*engine.SetVal).Seen
-		if *c.seen = append(*c.seen, seen); c.old && seen != 0 {
+		*c.seen = append(*c.seen, seen)
+		if c.old && seen != 0 {
 			q.entry = []byte("an unknown format")
 			body = q.encode(kind)
 		}
@@ -85,7 +86,8 @@ func TestLeaderGetsChecksIfItCan(t *testing.T) {
 				t.Errorf("old leader: %v: %v", old, err)
 			}
 		}
-		if b.Close(); !slices.Equal(seen, want) {
+		b.Close()
+		if !slices.Equal(seen, want) {
 			t.Errorf("old leader: %v: sent %v, want %v", old, seen, want)
 		}
 	}
@@ -113,7 +115,8 @@ func TestOldLeaderGetsNoRangeFlag(t *testing.T) {
 		var sent uint64
 		b := New(Config{Node: oldFormatNode{c.nodes[1], format}, Dial: func(addr string) Client { return rangeRecorder{c.dial(c.nodes[1], addr), &sent} }})
 		block, _, err := b.Sequence(id).NextRange(t.Context(), 1, 5|engine.NearClock)
-		if b.Close(); err != nil || block.Count() != 5 || sent != want {
+		b.Close()
+		if err != nil || block.Count() != 5 || sent != want {
 			t.Errorf("format %d: sent the size %#x and received %v, %v", format, sent, block, err)
 		}
 	}
@@ -136,7 +139,8 @@ func TestOldLeaderGetsNoLargeRange(t *testing.T) {
 	} {
 		b := New(Config{Node: oldFormatNode{c.nodes[1], row.format}, Dial: func(addr string) Client { return c.dial(c.nodes[1], addr) }})
 		_, _, err := b.Sequence(id).NextRange(t.Context(), 1, row.size)
-		if b.Close(); sqlstate.CodeOf(err) != row.want {
+		b.Close()
+		if sqlstate.CodeOf(err) != row.want {
 			t.Errorf("format %d, size %#x: got %v, want %s", row.format, row.size, err, row.want)
 		}
 	}

@@ -69,7 +69,8 @@ func TestNextBlock(t *testing.T) {
 		if calls := n.backend.calls.Load() - before; calls != 1 {
 			t.Errorf("%d requests", calls)
 		}
-		if run, _, err = s.NextBlock(context.Background(), 1, 100); err != nil || run.Count() != 20 {
+		run, _, err = s.NextBlock(context.Background(), 1, 100)
+		if err != nil || run.Count() != 20 {
 			t.Error(run, err)
 		}
 		_, _, err = s.NextBlock(context.Background(), 1, 100)
@@ -86,7 +87,8 @@ func TestNextBlock(t *testing.T) {
 		_, _, err = s.NextBlock(short, 2, 10)
 		wantCode(t, err, sqlstate.QueryCanceled)
 		for got := uint64(0); got < 5; {
-			if run, _, err = s.NextBlock(context.Background(), 1, 5); err != nil {
+			run, _, err = s.NextBlock(context.Background(), 1, 5)
+			if err != nil {
 				t.Fatal(err)
 			}
 			got += run.Count()

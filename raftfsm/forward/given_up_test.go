@@ -42,11 +42,13 @@ func TestCanceledLockRequest(t *testing.T) {
 				b.Unlock(7)
 				lock()
 			}
-			if time.Sleep(2 * time.Second); kept.Free(8) {
+			time.Sleep(2 * time.Second)
+			if kept.Free(8) {
 				t.Errorf("the %s lock was released by the canceled request", when)
 			}
 			b.Unlock(7)
-			if time.Sleep(time.Second); !kept.Free(8) || !slow.Free(8) {
+			time.Sleep(time.Second)
+			if !kept.Free(8) || !slow.Free(8) {
 				t.Errorf("%s: a lock was never released", when)
 			}
 		})

@@ -84,10 +84,12 @@ func (s *Sequence) nextCached(ctx context.Context, owner, cache, n uint64) (b se
 		p := s.cachePolicy()
 		want := p.portion(cache, n)
 		if s.cache.any.Load() {
-			if epoch, err = s.confirmed(ctx, owner); err != nil {
+			epoch, err = s.confirmed(ctx, owner)
+			if err != nil {
 				return b, 0, false, err
 			}
-			if b, ok = s.takeCached(p, owner, epoch, want); ok {
+			b, ok = s.takeCached(p, owner, epoch, want)
+			if ok {
 				return b, epoch, true, nil
 			}
 		}
@@ -152,7 +154,8 @@ func within(b, outer sequence.Block) bool {
 // held.
 func (s *Sequence) finishRefill(f allocator.Fetch, serial uint64) (provided bool) {
 	k := &s.cache
-	switch provided = f.Err == nil && f.Block.Increment != 0; {
+	provided = f.Err == nil && f.Block.Increment != 0
+	switch {
 	case !provided:
 		k.notBefore = s.b.node.Now() + refillPause
 	case serial == k.serial:

@@ -36,7 +36,8 @@ func (byPace) portion(cache, _ uint64) uint64 { return cache }
 
 func (p byPace) used(_, n uint64) {
 	k := &p.s.cache
-	if k.paced.pace.Use(n); k.left < k.low {
+	k.paced.pace.Use(n)
+	if k.left < k.low {
 		p.startRefill()
 	}
 }
@@ -55,7 +56,8 @@ func (p byPace) awaitRefill(ctx context.Context, owner, n uint64, misses int) (r
 	if done != nil && !received(ctx, done) {
 		return false, allocator.Canceled(ctx)
 	}
-	if retry = done != nil && misses < refillTries; !retry {
+	retry = done != nil && misses < refillTries
+	if !retry {
 		p.s.invalidateCache() // The next value comes from the leader, so any cached values would be out of order.
 	}
 	return retry, nil

@@ -106,7 +106,8 @@ func TestRealCluster(t *testing.T) {
 						create(m, fmt.Sprint("t", i, k))
 						created.Add(1)
 					case k%100 == 99 && j == 2:
-						if _, err = m.backend.Lock(ctx, owner, s.id); err == nil {
+						_, err = m.backend.Lock(ctx, owner, s.id)
+						if err == nil {
 							err = a.next(ctx, s, owner)
 						}
 						m.backend.Unlock(owner)

@@ -41,7 +41,8 @@ func (b *Backend) maintainOfflineLease(ctx context.Context) {
 		r, state := b.route.Load(), b.node.Offline()
 		var rerouted <-chan struct{}
 		if len(b.node.OfflineSequences()) > 0 || len(state.Unconfirmed) > 0 || len(m.tracked) > 0 {
-			if rerouted = r.superseded; tick == nil {
+			rerouted = r.superseded
+			if tick == nil {
 				tick = time.After(offlineLeaseInterval)
 			}
 			if b.updateClustered() {
@@ -71,7 +72,8 @@ func (b *Backend) maintainOfflineLease(ctx context.Context) {
 func (b *Backend) updateClustered() bool {
 	o := &b.offline
 	_, members := b.node.Membership()
-	if o.clustered.Store(members > 1); members <= 1 {
+	o.clustered.Store(members > 1)
+	if members <= 1 {
 		o.since.Store(0)
 		o.renewer.tracked = nil
 	}

@@ -129,7 +129,8 @@ func appendTopUpResults(b []byte, index uint64, list []topUp) []byte {
 	var result []byte
 	for i := range list {
 		t := &list[i]
-		if result = result[:0]; t.fetch.Err != nil || t.fetch.Block.Increment != 0 {
+		result = result[:0]
+		if t.fetch.Err != nil || t.fetch.Block.Increment != 0 {
 			result = appendFetches(result, []allocator.Fetch{t.fetch})
 		}
 		b = appendBytes(appendUints(b, t.limit), result)

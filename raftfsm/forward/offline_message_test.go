@@ -39,7 +39,8 @@ func TestOfflineMessages(t *testing.T) {
 		}
 		for n := range x.encoded {
 			r := reader{b: x.encoded[:n]}
-			if x.decode(&r); r.end() == nil {
+			x.decode(&r)
+			if r.end() == nil {
 				t.Errorf("accepted %d of %d bytes of %+v", n, len(x.encoded), x.want)
 			}
 		}

@@ -52,7 +52,8 @@ func (s *Sequence) setOffline(t testing.TB, seconds uint32) {
 	db, _ := s.b.Catalog().DatabaseByOID(s.id.Database)
 	def, _ := db.SequenceByOID(s.id.Sequence)
 	next := *def
-	if next.Order, next.Options = engine.OrderNode, nil; seconds != 0 {
+	next.Order, next.Options = engine.OrderNode, nil
+	if seconds != 0 {
 		next.Options = &engine.LabelOptions{Offline: seconds}
 	}
 	put := &engine.PutSequence{Sequence: next, Expect: def.Version, Move: engine.MoveNone}
@@ -118,7 +119,8 @@ func TestOfflineOutage(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 				_, _, err := s.Next(t.Context(), 1)
-				if wantCode(t, err, sqlstate.CannotConnectNow); s.Offline() || s.b.ServesOffline() {
+				wantCode(t, err, sqlstate.CannotConnectNow)
+				if s.Offline() || s.b.ServesOffline() {
 					t.Error("the lease outlasts the period")
 				}
 				c.lead(2)
@@ -294,7 +296,8 @@ func TestOfflineWaitIsInterrupted(t *testing.T) {
 		check := func(ctx context.Context, s *Sequence) {
 			t.Helper()
 			_, _, err := setvalAndWait(ctx, t, s)
-			if wantCode(t, err, sqlstate.StatementCompletionUnknown); !strings.Contains(sqlstate.From(err).Detail, `committed, but node "2"`) {
+			wantCode(t, err, sqlstate.StatementCompletionUnknown)
+			if !strings.Contains(sqlstate.From(err).Detail, `committed, but node "2"`) {
 				t.Errorf("detail %q", sqlstate.From(err).Detail)
 			}
 			if s.b.offline.waits.any.Load() {
@@ -351,7 +354,8 @@ func TestOfflineSequenceIsLocked(t *testing.T) {
 		lock()
 		time.AfterFunc(3*time.Second, func() { leader.backend.Unlock(7) })
 		began := time.Now()
-		if value(t, s, 1); time.Since(began) != 3*time.Second {
+		value(t, s, 1)
+		if time.Since(began) != 3*time.Second {
 			t.Errorf("the call waited for %v", time.Since(began))
 		}
 		time.Sleep(time.Second)
@@ -367,7 +371,8 @@ func TestOfflineSequenceIsLocked(t *testing.T) {
 		}
 		c.lead(-1)
 		began = time.Now()
-		if value(t, s, 1); time.Since(began) != 0 || !s.b.Current() {
+		value(t, s, 1)
+		if time.Since(began) != 0 || !s.b.Current() {
 			t.Errorf("without a leader, the call waited for %v", time.Since(began))
 		}
 	})

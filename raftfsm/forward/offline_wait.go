@@ -109,7 +109,8 @@ func (b *Backend) AwaitOffline(ctx context.Context, owner uint64, notify func(*s
 			lag.Left -= time.Since(answered)
 			return lag.Error(err)
 		}
-		if lag, answered = next, time.Now(); len(lag.Nodes) == 0 {
+		lag, answered = next, time.Now()
+		if len(lag.Nodes) == 0 {
 			break
 		}
 		if notify != nil && answered.Sub(began) >= offlinePoll {

@@ -36,7 +36,8 @@ func (s *Sessions) PID(n uint32) uint32 {
 	prefix := pidPrefix(s.b.name)
 	sharers, rank := uint32(1), uint32(0)
 	for _, m := range s.mayHave(prefix) {
-		if sharers++; m.ID < s.b.name {
+		sharers++
+		if m.ID < s.b.name {
 			rank++
 		}
 	}

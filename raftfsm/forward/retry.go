@@ -97,7 +97,8 @@ func (b *Backend) retry(ctx context.Context, p policy, attempt func(*route) erro
 			// waitLimit, so start counting again.
 			failures = 0
 		}
-		if failures++; failures == 1 {
+		failures++
+		if failures == 1 {
 			since = time.Now()
 		}
 		if p.resend != whileQueued && time.Since(since) >= b.waitLimit() {
@@ -119,7 +120,8 @@ func sendBatches[T any](ctx context.Context, b *Backend, q *gather.Queue[T], siz
 	for more := true; more; {
 		_, err := b.retry(ctx, policy{resend: whileQueued}, func(r *route) error {
 			batch := q.Take(size)
-			if more = len(batch) > 0; !more {
+			more = len(batch) > 0
+			if !more {
 				return nil
 			}
 			failed, cause := attempt(r, batch)

@@ -49,7 +49,8 @@ func TestRetry(t *testing.T) {
 			attempts := 0
 			_, err := b.retry(ctx, x.policy, func(*route) error {
 				time.Sleep(time.Second)
-				if attempts++; attempts == untilCancel {
+				attempts++
+				if attempts == untilCancel {
 					cancel()
 				}
 				return x.script[min(attempts, len(x.script))-1]

@@ -61,7 +61,8 @@ func (s *Sessions) call(to Member, kind byte, q request) *directCall {
 	}
 	timeout := signalTimeout
 	if kind == kindActivity || kind == kindLockTable {
-		if timeout = listTimeout; unresponsive {
+		timeout = listTimeout
+		if unresponsive {
 			c.giveUp = time.After(unresponsiveListWait)
 		}
 	}
@@ -118,7 +119,8 @@ func (s *Sessions) beginCall(to Member, unauthenticated bool) (unresponsive bool
 		load = &peerLoad{}
 		s.load[to.ID] = load
 	}
-	switch unresponsive = time.Now().Before(load.unresponsiveUntil); {
+	unresponsive = time.Now().Before(load.unresponsiveUntil)
+	switch {
 	case unresponsive && load.calls > 0:
 		return true, errUnresponsive
 	case unauthenticated && load.calls >= maxCancelLookups:

@@ -51,7 +51,8 @@ func TestOutcomeAfterRetries(t *testing.T) {
 				})
 				c.lead(0)
 				_, err := c.nodes[1].create(t, "s", nil).SetVal(t.Context(), 1, sequence.State{LastValue: 5}, 0)
-				if synctest.Wait(); sqlstate.CodeOf(err) != x.want || executed != x.executed {
+				synctest.Wait()
+				if sqlstate.CodeOf(err) != x.want || executed != x.executed {
 					t.Errorf("got %v after %d executions, want SQLSTATE %q after %d", err, executed, x.want, x.executed)
 				}
 			})
@@ -77,10 +78,12 @@ func TestCacheLeaseExpiry(t *testing.T) {
 		if err := b.AwaitCurrent(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if time.Sleep(time.Until(expiry) - 1); !b.Current() {
+		time.Sleep(time.Until(expiry) - 1)
+		if !b.Current() {
 			t.Error("the cache lease has expired early")
 		}
-		if time.Sleep(time.Nanosecond); b.Current() {
+		time.Sleep(time.Nanosecond)
+		if b.Current() {
 			t.Error("the follower uses its cache lease for more than 80% of the duration")
 		}
 	})

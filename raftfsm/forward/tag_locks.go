@@ -239,7 +239,8 @@ func (b *Backend) maintainTags() {
 		r := b.route.Load()
 		granted, err := b.renewAllTags(r)
 		if err == nil && r != reported {
-			if err = b.reportReclaimed(b.ctx, r); err == nil {
+			err = b.reportReclaimed(b.ctx, r)
+			if err == nil {
 				reported = r
 			}
 		}
@@ -280,7 +281,8 @@ func (b *Backend) renewAllTags(r *route) (granted bool, err error) {
 	})
 	k.mu.Unlock()
 	for some := range slices.Chunk(list, maxTags) {
-		if err = b.renewTags(r, some, limit); err != nil {
+		err = b.renewTags(r, some, limit)
+		if err != nil {
 			break
 		}
 	}

@@ -108,10 +108,12 @@ func TestAdvisoryLocksOfUnreachableNodeExpire(t *testing.T) {
 				t.Fatalf("could not take a lock that should be free: %v", err)
 			}
 			holder.isolated.Store(true)
-			if time.Sleep(allocator.LockLease - time.Millisecond); leader.tryAdvisory(t, 1, 7, nil) {
+			time.Sleep(allocator.LockLease - time.Millisecond)
+			if leader.tryAdvisory(t, 1, 7, nil) {
 				t.Fatalf("exclusive=%t: the lock was released before its lease expired", exclusive)
 			}
-			if time.Sleep(2 * time.Millisecond); !leader.tryAdvisory(t, 1, 7, nil) {
+			time.Sleep(2 * time.Millisecond)
+			if !leader.tryAdvisory(t, 1, 7, nil) {
 				t.Errorf("exclusive=%t: the lock is still held after its lease has expired", exclusive)
 			}
 		})

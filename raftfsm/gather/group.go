@@ -79,7 +79,8 @@ func (g *Group) Pause(took time.Duration) {
 	case g.backoff > 0:
 		g.backoff--
 	case enough > 1 && before < enough:
-		if g.await(enough); g.wasUseful(before, enough) {
+		g.await(enough)
+		if g.wasUseful(before, enough) {
 			g.missed = max(g.missed-1, 0)
 			break
 		}
@@ -116,7 +117,8 @@ func (g *Group) expire() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	left := maxPause - time.Since(g.began)
-	switch g.armed = g.target > 0 && left > 0; {
+	g.armed = g.target > 0 && left > 0
+	switch {
 	case g.armed:
 		g.timer.Reset(left)
 	case g.target > 0:

@@ -190,7 +190,8 @@ func (q *Queue[T]) Postpone(tickets []*Ticket[T], delay time.Duration, send func
 		q.requeue(tickets)
 		start := !q.sending
 		q.sending = true
-		if q.mu.Unlock(); start {
+		q.mu.Unlock()
+		if start {
 			send()
 		}
 	})

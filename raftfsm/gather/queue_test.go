@@ -113,7 +113,8 @@ func TestReuse(t *testing.T) {
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if q.Add(x, 1, nil); x.Await(ctx, nil) || x.Err != nil {
+		q.Add(x, 1, nil)
+		if x.Await(ctx, nil) || x.Err != nil {
 			t.Error("the ticket has the result of its previous use")
 		}
 		n := testing.AllocsPerRun(10, func() {

@@ -98,7 +98,8 @@ func TestSlowTickIsNotMadeUp(t *testing.T) {
 		began, stop := time.Now(), make(chan struct{})
 		time.AfterFunc(5*time.Minute, func() { close(stop) })
 		RunTicks(time.Minute, stop, func() {
-			if at = append(at, time.Since(began)); len(at) == 1 {
+			at = append(at, time.Since(began))
+			if len(at) == 1 {
 				time.Sleep(150 * time.Second)
 			}
 		})

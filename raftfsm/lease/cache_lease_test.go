@@ -67,10 +67,12 @@ func TestStoppedWaitFails(t *testing.T) {
 
 func TestDisabledTableIssuesNoLeases(t *testing.T) {
 	withCacheLeases(t, func(t *testing.T, g *CacheLeases) {
-		if g.SetDisabled(true); !g.Disabled() || g.Register(1, 4, testD) || g.Left() != 0 {
+		g.SetDisabled(true)
+		if !g.Disabled() || g.Register(1, 4, testD) || g.Left() != 0 {
 			t.Error("a disabled table has issued a lease")
 		}
-		if g.SetDisabled(false); g.Disabled() || !g.Register(1, 4, testD) {
+		g.SetDisabled(false)
+		if g.Disabled() || !g.Register(1, 4, testD) {
 			t.Error("the table issues no leases after it was enabled again")
 		}
 	})

@@ -50,7 +50,8 @@ func TestSnapshotHidesALongerLease(t *testing.T) {
 	h.Applied(short, c.at)
 	w.Restored(short, testD)
 	w.Applied(short, c.at)
-	if c.at += w.Wait(); h.Holds() {
+	c.at += w.Wait()
+	if h.Holds() {
 		t.Error("the wait ended while the previous leader was still serving")
 	}
 	w.Restored(Record{Holder: "a", Boot: "boot", Term: 1}, testD)

@@ -95,7 +95,8 @@ func (m *offlineModel) lead(s offlineState, l int8) {
 	applied := s.leaders[l].applied
 	if applied < s.committed {
 		t := s
-		if t.leaders[l].applied++; l == s.current() {
+		t.leaders[l].applied++
+		if l == s.current() {
 			t.waited = 0
 		}
 		m.add(t, "%c applies entry %d", "AB"[l], applied+1)
@@ -137,7 +138,8 @@ func (m *offlineModel) process(s offlineState, n int) {
 		t.processes[n] = modelProcess{age: oldAge}
 		m.add(t, "%c restarts", name)
 		if p.ticket != 0 {
-			if t.orphan = (modelRequest{phase: releaseSent, to: p.ticket - 1, ticket: p.ticket}); m.serveAfterLeave {
+			t.orphan = (modelRequest{phase: releaseSent, to: p.ticket - 1, ticket: p.ticket})
+			if m.serveAfterLeave {
 				t.processes[n].age = p.age
 			}
 			m.add(t, "%c releases its lease and restarts", name)
@@ -188,7 +190,8 @@ func (m *offlineModel) advance(s offlineState, n int) {
 		if m.fromReply {
 			r.age = 0
 		}
-		if p.ticket, p.request = r.ticket, (modelRequest{}); r.phase == replyGranted {
+		p.ticket, p.request = r.ticket, (modelRequest{})
+		if r.phase == replyGranted {
 			p.age = min(p.age, r.age)
 		}
 		m.add(s, "%c receives the reply", name)

@@ -24,7 +24,8 @@ func (g *Generator) keyCommand() engine.Command {
 	case !tx.Database().HasKeysExtension():
 		_ = tx.Put(KeysExtension())
 	case x < 1:
-		if _ = tx.Drop(tx.Get(KeysExtension().Key())); g.rng.IntN(2) == 0 {
+		_ = tx.Drop(tx.Get(KeysExtension().Key()))
+		if g.rng.IntN(2) == 0 {
 			_ = tx.Put(KeysExtension())
 		}
 	case x < 8:

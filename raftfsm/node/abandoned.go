@@ -23,7 +23,8 @@ type abandoned struct {
 func (a *abandoned) add(n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	switch a.count += n; {
+	a.count += n
+	switch {
 	case a.count == 0:
 		close(a.finished)
 		a.finished = nil

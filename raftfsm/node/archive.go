@@ -207,7 +207,8 @@ func (a admin) Detach(ctx context.Context) (reply peer.DetachReply, err error) {
 	}
 	end := time.Now().Add(archive.Timeout)
 	n.poll(ctx, func() bool { // An election may be in progress.
-		if reply, err = n.archiver.Detach(ctx); errors.Is(err, allocator.ErrNotServing) {
+		reply, err = n.archiver.Detach(ctx)
+		if errors.Is(err, allocator.ErrNotServing) {
 			err = n.notServing()
 		}
 		return !errors.Is(err, allocator.ErrNotServing) || time.Now().After(end)

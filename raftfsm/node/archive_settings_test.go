@@ -218,7 +218,8 @@ func TestMemberWithUnrelatedArchiveWithdraws(t *testing.T) {
 		x.setDown(true, m) // It must not forget.
 		_ = x.leader().node.Load().Admin().Transfer(t.Context(), m.name)
 		for range 2000 {
-			if time.Sleep(5 * time.Millisecond); n.Serving() {
+			time.Sleep(5 * time.Millisecond)
+			if n.Serving() {
 				t.Fatal("the node serves")
 			}
 		}

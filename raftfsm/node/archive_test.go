@@ -108,7 +108,8 @@ func TestRetryWaitsForTheArchive(t *testing.T) {
 		if n.Archived() >= index {
 			t.Fatal("the first attempt was archived before the retry")
 		}
-		if attempt(); n.Archived() < index {
+		attempt()
+		if n.Archived() < index {
 			t.Errorf("the retry has acknowledged entry %d, but the archive ends at %d", index, n.Archived())
 		}
 	})
@@ -194,7 +195,8 @@ func TestArchiveOfEmptiedNodes(t *testing.T) {
 				}
 			})
 		}
-		if all.Wait(); t.Failed() {
+		all.Wait()
+		if t.Failed() {
 			return
 		}
 		for _, m := range x.nodes {
@@ -259,7 +261,8 @@ func TestArchiveOutageWithRevertedVoters(t *testing.T) {
 			x.cuts.Store("entries A>C", true)
 			last := next(t, x.leader().node.Load().Sequence(id))
 			for _, m := range restarted {
-				if m.stop(false); revert {
+				m.stop(false)
+				if revert {
 					m.config.DataDir = copies[m]
 				}
 			}

@@ -29,7 +29,8 @@ func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (in
 	if term == 0 || !n.grants.Register(gateway, applied, d) {
 		return 0, 0, allocator.ErrNotServing
 	}
-	if index, _ = n.invalidations.last(); index > applied {
+	index, _ = n.invalidations.last()
+	if index > applied {
 		n.Announce(index)
 	}
 	if err := n.confirmTerm(ctx, term); err != nil {

@@ -85,7 +85,8 @@ func (c *cachers) allocate(ctx context.Context, m *testNode, owner uint64) {
 		}
 		if !cached || epoch != s.Epoch() {
 			var err error
-			if block, epoch, err = nextForwarded(ctx, s, owner); err != nil {
+			block, epoch, err = nextForwarded(ctx, s, owner)
+			if err != nil {
 				cached = false
 				continue
 			}

@@ -158,7 +158,8 @@ func TestJoinWaitsUntilOthersKnowTheVoter(t *testing.T) {
 		m.config.Join = []string{x.nodes[0].addr}
 		x.cuts.Store("entries A>B", true)
 		wait := x.openAll(m)
-		if time.Sleep(3 * time.Second); m.node.Load() != nil {
+		time.Sleep(3 * time.Second)
+		if m.node.Load() != nil {
 			t.Error("the node is ready, but B does not know it")
 		}
 		x.nodes[1].stop(false) // A voter that is down does not delay the join.
@@ -176,13 +177,15 @@ func TestRestartedNodeIsReadyOnceReplicatedTo(t *testing.T) {
 			x.cuts.Store("entries A>C", true) // A leader of an older release does this during its backoff.
 			m.start()
 			n := m.node.Load()
-			if time.Sleep(2 * time.Second); n.Health().Reason != peer.ReasonStarting || !n.Available() {
+			time.Sleep(2 * time.Second)
+			if n.Health().Reason != peer.ReasonStarting || !n.Available() {
 				t.Errorf("with heartbeats only: health %+v, available: %v", n.Health(), n.Available())
 			}
 			x.cuts.Clear()
 			eventually(t, "readiness", func() bool { return n.Health().OK() })
 			x.cuts.Store("entries A>C", true)
-			if time.Sleep(5 * time.Second); !n.Health().OK() {
+			time.Sleep(5 * time.Second)
+			if !n.Health().OK() {
 				t.Errorf("health %+v; lag alone must not matter after the start", n.Health())
 			}
 			x.cuts.Clear()
@@ -198,7 +201,8 @@ func TestReplicationResumesAtOnceAfterOutage(t *testing.T) {
 			id := create(t, leader, outage.String(), nil)
 			time.Sleep(outage)
 			m.start()
-			if time.Sleep(time.Second); !m.node.Load().Health().OK() || m.node.Load().Sequence(id) == nil {
+			time.Sleep(time.Second)
+			if !m.node.Load().Health().OK() || m.node.Load().Sequence(id) == nil {
 				t.Errorf("one second after an outage of %v: health %+v", outage, m.node.Load().Health())
 			}
 		}
@@ -227,7 +231,8 @@ func TestFollowerNoticesWrongNodeAtLeadersAddress(t *testing.T) {
 		a, b, c := x.nodes[0], x.nodes[1], x.nodes[2]
 		x.network.Redirect(b.addr, a.addr, c.addr)
 		x.block(rafttest.DialConnects, a, b)
-		if time.Sleep(reportedWithin); b.node.Load().Health().Reason != peer.ReasonLeaderUnreachable {
+		time.Sleep(reportedWithin)
+		if b.node.Load().Health().Reason != peer.ReasonLeaderUnreachable {
 			t.Errorf("health %+v", b.node.Load().Health())
 		}
 		x.network.Heal() // This leaves open connections alone, as a corrected DNS record does.

@@ -40,7 +40,8 @@ func withWrongCluster(t *testing.T, test func(*testing.T, *wrongCluster)) {
 		}
 		for _, m := range c.nodes {
 			x.saboteurs[m] = &sabotage.Saboteur{}
-			if m.config.Seams.WrapFSM = x.saboteurs[m].Wrap; m != x.a {
+			m.config.Seams.WrapFSM = x.saboteurs[m].Wrap
+			if m != x.a {
 				m.config.Join = []string{x.a.addr}
 			}
 			m.start()
@@ -123,7 +124,8 @@ func TestWrongFollowerIsContained(t *testing.T) {
 			}
 			b := x.b.node.Load()
 			b.trans.ElectAtOnce(raft.ServerID(b.identity.Node), b.trans.LocalAddr())
-			if x.wait(time.Second, x.b); a.Term() != term || !b.Stranded() {
+			x.wait(time.Second, x.b)
+			if a.Term() != term || !b.Stranded() {
 				t.Errorf("the term has gone from %d to %d; stranded: %t", term, a.Term(), b.Stranded())
 			}
 			for range 3 { // The other two nodes take turns.
@@ -136,7 +138,8 @@ func TestWrongFollowerIsContained(t *testing.T) {
 			other := map[*testNode]*testNode{x.a: x.c, x.c: x.a}[old]
 			old.stop(false)
 			for range 100 {
-				if x.wait(100*time.Millisecond, x.nodes...); b.raft.State() == raft.Leader {
+				x.wait(100*time.Millisecond, x.nodes...)
+				if b.raft.State() == raft.Leader {
 					t.Fatal("B was elected")
 				}
 			}
@@ -346,7 +349,8 @@ func TestUnfitLeaderPassesOverWrongNode(t *testing.T) {
 		x.mislead(sabotage.Skip, x.b)
 		x.wait(time.Second, x.b)
 		x.full.Store(true)
-		if x.wait(3*time.Second, x.b); !x.c.node.Load().Serving() {
+		x.wait(3*time.Second, x.b)
+		if !x.c.node.Load().Serving() {
 			t.Errorf("C has not taken over:\n%s", x.log)
 		}
 	})

@@ -119,7 +119,8 @@ func (n *Node) isChosen(c leaderContact) bool {
 		if x.Suffrage != raft.Voter {
 			continue
 		}
-		if voters++; x.ID != c.id && string(x.ID) != n.identity.Node {
+		voters++
+		if x.ID != c.id && string(x.ID) != n.identity.Node {
 			pending++
 			go func() { replies <- n.askLeaderExit(ctx, x) }()
 		}
@@ -133,7 +134,8 @@ func (n *Node) isChosen(c leaderContact) bool {
 		if reply.Term != c.term || outranks(*reply, own) {
 			return false
 		}
-		if agreed++; agreed == quorum {
+		agreed++
+		if agreed == quorum {
 			// A voter that has not responded yet may outrank this node, and two candidates could split the vote.
 			// Wait for it, but only briefly, because it may be down.
 			time.AfterFunc(max(time.Since(began), n.timing.Election/4), cancel)

@@ -80,7 +80,8 @@ func TestTransferSkipsNoValues(t *testing.T) {
 		t.Errorf("%d values were returned and the largest is %d, want no gaps", len(d.list), greatest)
 	}
 	t.Logf("%d values; leadership transfers took %v; longest gap between values %v", len(d.list), took, d.longestGap())
-	if slices.Sort(took); took[len(took)/2] > stableTiming.Lease {
+	slices.Sort(took)
+	if took[len(took)/2] > stableTiming.Lease {
 		t.Error("the median leadership transfer took longer than the leader lease")
 	}
 }

@@ -227,7 +227,8 @@ func (n *Node) otherVoters() (list []raft.Server) {
 // do not respond, and the number of all voters.
 func (n *Node) askVoters(ctx context.Context) (answers []peer.Status, missing []string, voters int) {
 	others := n.otherVoters()
-	if voters = len(others); n.isVoter() {
+	voters = len(others)
+	if n.isVoter() {
 		voters++
 	}
 	answers, missing = n.ask(ctx, others)

@@ -141,14 +141,16 @@ func TestFaultyNodeSaysSo(t *testing.T) {
 				time.Sleep(failedWithin - reportedWithin)
 				select {
 				case err := <-failed:
-					if wantCode(t, err, sqlstate.CannotConnectNow); !strings.Contains(sqlstate.From(err).Hint, "target_session_attrs=read-write") {
+					wantCode(t, err, sqlstate.CannotConnectNow)
+					if !strings.Contains(sqlstate.From(err).Hint, "target_session_attrs=read-write") {
 						t.Errorf("the hint of %v does not name the option", err)
 					}
 				default:
 					t.Error("nextval on the faulty node has not failed")
 				}
 				asked := time.Now()
-				if m.backend.TryCurrent(t.Context()); time.Since(asked) > 500*time.Millisecond {
+				m.backend.TryCurrent(t.Context())
+				if time.Since(asked) > 500*time.Millisecond {
 					t.Errorf("a login would wait for %v", time.Since(asked))
 				}
 				must(t, <-served)
@@ -206,7 +208,8 @@ func TestHungDiskKeepsOutcomesApart(t *testing.T) {
 			wantCode(t, x.nextval(m), sqlstate.CannotConnectNow)
 			via := x.nodes[size-1]
 			status, err := via.port.Admin(via.addr).Status(t.Context())
-			if must(t, err); size == 1 {
+			must(t, err)
+			if size == 1 {
 				via.port.PollNodes(t.Context(), &status)
 			}
 			if h := status.Nodes[0].Health; h == nil || h.Reason != peer.ReasonDiskHung {
@@ -243,7 +246,8 @@ func TestIdleNodeChecksItsDisk(t *testing.T) {
 			fault.Store(false)
 			x.awaitRecovery()
 		}
-		if n.ReportStopping(); n.Health().Reason != peer.ReasonStopping {
+		n.ReportStopping()
+		if n.Health().Reason != peer.ReasonStopping {
 			t.Errorf("health %+v during the shutdown", n.Health())
 		}
 	})
@@ -297,7 +301,8 @@ func TestFollowerThatCannotCatchUp(t *testing.T) {
 				t.Fatalf("health %+v", h)
 			}
 			asked := time.Now()
-			if wantCode(t, x.nextval(m), sqlstate.CannotConnectNow); time.Since(asked) > time.Second {
+			wantCode(t, x.nextval(m), sqlstate.CannotConnectNow)
+			if time.Since(asked) > time.Second {
 				t.Errorf("nextval waited for %v", time.Since(asked))
 			}
 		}
@@ -357,7 +362,8 @@ func TestLeaderStaysIfNoOtherCanServe(t *testing.T) {
 		x.cuts.Store("C>B", true)
 		x.network.Cut(rafttest.DialConnects, c.addr, b.addr)
 		eventually(t, "a transfer", func() bool { return n.Term() != term })
-		if time.Sleep(time.Second); !n.Health().OK() {
+		time.Sleep(time.Second)
+		if !n.Health().OK() {
 			t.Errorf("health %+v during the election", n.Health())
 		}
 		x.cuts.Clear()

@@ -79,7 +79,8 @@ func TestKeysSurviveLoadSkipAndRestore(t *testing.T) {
 func restoreAndRecover(t *testing.T, n *Node, dir string) []recovery.Founded {
 	t.Helper()
 	check := func(err error) {
-		if t.Helper(); err != nil {
+		t.Helper()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

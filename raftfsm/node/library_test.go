@@ -55,13 +55,15 @@ func TestTimeoutsChangeAtOnce(t *testing.T) {
 		stale := r.ReloadableConfig()
 		expect := func(step string, least, most int) {
 			t.Helper()
-			if time.Sleep(5 * time.Second); len(requests) < least || len(requests) > most {
+			time.Sleep(5 * time.Second)
+			if len(requests) < least || len(requests) > most {
 				t.Errorf("%s: %d elections in all, want %d to %d", step, len(requests), least, most)
 			}
 		}
 		expect("without timeouts", 0, 0)
 		r.set(time.Second, time.Hour)
-		if must(t, r.ReloadConfig(stale)); r.ReloadableConfig().HeartbeatTimeout != time.Second {
+		must(t, r.ReloadConfig(stale))
+		if r.ReloadableConfig().HeartbeatTimeout != time.Second {
 			t.Errorf("a change of the log's limits has reverted the timeouts: %+v", r.ReloadableConfig())
 		}
 		expect("with a heartbeat timeout", 1, 1)

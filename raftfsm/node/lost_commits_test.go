@@ -56,14 +56,16 @@ func TestNodeWithProofOfLostCommitsStops(t *testing.T) {
 				last = next(t, x.leader().node.Load().Sequence(id))
 			}
 			must(t, witness.node.Load().WaitApplied(t.Context(), x.leader().node.Load().Applied()))
-			if x.isolate(witness); c.restarts {
+			x.isolate(witness)
+			if c.restarts {
 				time.Sleep(recordCommitsEvery)
 				witness.stop(c.clean)
 				witness.start()
 			}
 			revert()
 			leader := x.leader(witness).node.Load()
-			if x.cuts.Clear(); !witness.yields() || witness.node.Load().Health().Reason != peer.ReasonCommitsLost {
+			x.cuts.Clear()
+			if !witness.yields() || witness.node.Load().Health().Reason != peer.ReasonCommitsLost {
 				t.Fatalf("%+v: the node keeps serving, with the health %+v", c, witness.node.Load().Health())
 			}
 
@@ -74,7 +76,8 @@ func TestNodeWithProofOfLostCommitsStops(t *testing.T) {
 				s, err := leader.Admin().Status(t.Context())
 				reported <- err == nil && slices.ContainsFunc(s.Nodes, func(n peer.NodeStatus) bool { return n.Health.HasLostCommits() })
 			}()
-			if witness.staysStopped("has lost commits"); !<-reported {
+			witness.staysStopped("has lost commits")
+			if !<-reported {
 				t.Errorf("%+v: the leader's status does not show the loss", c)
 			}
 
@@ -85,7 +88,8 @@ func TestNodeWithProofOfLostCommitsStops(t *testing.T) {
 			_, err = survivor.Recover(recovery.Options{Skip: new(uint64)})
 			survivor.Close()
 			must(t, err)
-			if witness.start(); next(t, x.leader().node.Load().Sequence(id)) <= last {
+			witness.start()
+			if next(t, x.leader().node.Load().Sequence(id)) <= last {
 				t.Errorf("%+v: the recovered node repeats values up to %d", c, last)
 			}
 		})
@@ -104,7 +108,8 @@ func TestJoiningNodeWithProofOfLostCommits(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(witness.config.DataDir, "joining"), nil, 0o600))
 		revert()
 		x.leader()
-		if witness.start(); !witness.yields() {
+		witness.start()
+		if !witness.yields() {
 			t.Error("the node has not stopped")
 		}
 	})

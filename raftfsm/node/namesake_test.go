@@ -32,14 +32,16 @@ func TestReplacedDirectoryIsRemoved(t *testing.T) {
 			_, m, _ := x.startWithSameFlags()
 			old := m.replace()
 			successor, addr := m.id(), m.addr
-			if m.stop(false); moved {
+			m.stop(false)
+			if moved {
 				m.addr = ""
 			}
 			fatal := make(chan error, 10)
 			m.config.DataDir, m.config.Fatal = old, func(err error) { fatal <- err }
 			m.start()
 			for range 40 {
-				if time.Sleep(100 * time.Millisecond); m.node.Load().Health().OK() {
+				time.Sleep(100 * time.Millisecond)
+				if m.node.Load().Health().OK() {
 					t.Fatal("the replaced directory is healthy")
 				}
 			}
@@ -133,7 +135,8 @@ func TestJoinDeletesRecordOfRemovedNode(t *testing.T) {
 		m.stop(false)
 		must(t, n.raft.RemoveServer(raft.ServerID(m.id()), 0, 0).Error())
 		old := m.id()
-		if m.replace(); n.hasMemberRecord(old) {
+		m.replace()
+		if n.hasMemberRecord(old) {
 			t.Errorf("the records are %v", n.fsm.Members())
 		}
 	})

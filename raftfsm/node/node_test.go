@@ -200,7 +200,8 @@ func TestDataDirIsCreated(t *testing.T) {
 	}
 	closeNode(t, n)
 	c.NodeID = ""
-	if n = open(t, c); n.identity != id {
+	n = open(t, c)
+	if n.identity != id {
 		t.Errorf("identity %+v became %+v", id, n.identity)
 	}
 }

@@ -25,7 +25,8 @@ func survivor(t *testing.T, c Config) (path string, id engine.SequenceID, last i
 	n := open(t, c)
 	id = create(t, n, "s", nil)
 	for i := range 50 {
-		if last = next(t, n.Sequence(id)); i == 20 && c.SnapshotThreshold != 0 {
+		last = next(t, n.Sequence(id))
+		if i == 20 && c.SnapshotThreshold != 0 {
 			if err := n.snapshot(); err != nil {
 				t.Fatal(err)
 			}
@@ -92,7 +93,8 @@ func backupOf(t *testing.T, n *Node) []byte {
 			t.Fatal(err)
 		}
 		b.Write(part.Data)
-		if token = part.Token; token == 0 {
+		token = part.Token
+		if token == 0 {
 			return b.Bytes()
 		}
 	}
@@ -175,7 +177,8 @@ func TestRestore(t *testing.T) {
 	closeNode(t, m)
 	h, s, c = read()
 	path = t.TempDir() // An existing but empty directory.
-	if f, err = recovery.Restore(path, "", info, h, s, c, recovery.Options{}); err != nil || f.Skipped.Least < 4096 {
+	f, err = recovery.Restore(path, "", info, h, s, c, recovery.Options{})
+	if err != nil || f.Skipped.Least < 4096 {
 		t.Fatalf("%+v, %v", f, err)
 	}
 	if v := next(t, openAt(t, path).Sequence(id)); v <= last+int64(f.Skipped.Least) {

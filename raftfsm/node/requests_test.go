@@ -51,7 +51,8 @@ func (x *adminTrial) leader() *Node {
 func (x *adminTrial) take() (skipped int64) {
 	x.t.Helper()
 	v := next(x.t, x.leader().Sequence(x.id))
-	if skipped = v - x.last - 1; skipped < 0 {
+	skipped = v - x.last - 1
+	if skipped < 0 {
 		x.t.Errorf("nextval returned %d after %d", v, x.last)
 	}
 	x.last = v
@@ -179,7 +180,8 @@ func TestEveryAdminRequestIsSafe(t *testing.T) {
 			n.config.Enter = func(peer.EnterRequest) { x.t.Error("a member was told to join another cluster") }
 		}
 		for _, kind := range append(kinds, peer.AdminRemove) { // The other cases need all three nodes.
-			if x.run(kind, adminCases[kind]); x.leader() != x.nodes[0] {
+			x.run(kind, adminCases[kind])
+			if x.leader() != x.nodes[0] {
 				x.handOver()
 			}
 		}
@@ -210,7 +212,8 @@ func TestAdminRequestsBeforeRaftStarts(t *testing.T) {
 				x.t.Errorf("kind %d got no reply", kind)
 			}
 		}
-		if cancel(); <-opened == nil {
+		cancel()
+		if <-opened == nil {
 			x.t.Error("the node has joined, so the requests came too late")
 		}
 	})
@@ -302,7 +305,8 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 		err := resend(func() error {
 			return a.trans.Network.TimeoutNow("C", peer.RaftTarget("C", "C"), &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
 		})
-		if time.Sleep(5 * time.Second); err == nil || c.Term() != term {
+		time.Sleep(5 * time.Second)
+		if err == nil || c.Term() != term {
 			x.t.Errorf("a former leader's request to campaign returned %v, and the term went from %d to %d", err, term, c.Term())
 		}
 		x.take()
@@ -312,7 +316,8 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 // resend repeats a request that fails, because the three pooled connections to a node may all have been closed.
 func resend(send func() error) (err error) {
 	for range 4 {
-		if err = send(); err == nil {
+		err = send()
+		if err == nil {
 			break
 		}
 	}

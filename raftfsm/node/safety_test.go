@@ -131,7 +131,8 @@ func TestAlterAfterLostLockRepeatsNoValue(t *testing.T) {
 			must(t, tx.AlterSequence(def, engine.Definition{Params: def.Params, State: at.State}, at))
 			n.Unlock(other)
 			last := next(t, n.Sequence(id))
-			if _, err = n.Commit(t.Context(), other, tx.Commit()); err != nil {
+			_, err = n.Commit(t.Context(), other, tx.Commit())
+			if err != nil {
 				wantCode(t, err, sqlstate.SerializationFailure)
 			}
 			if got := next(t, n.Sequence(id)); got <= last {

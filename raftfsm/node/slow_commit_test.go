@@ -45,7 +45,8 @@ func TestSlowCommitPostponesOnlyItsOwnCalls(t *testing.T) {
 	for i, changes := range [][]engine.ChangeKeys{load, {{Sequence: own.Sequence, Delete: []engine.KeyValue{{Key: "k", Value: 1}}}}} {
 		var postponed []engine.KeyResult
 		check := func() {
-			if postponed = n.postponed(calls); postponed != nil {
+			postponed = n.postponed(calls)
+			if postponed != nil {
 				postponed = propose(calls)
 			}
 			if n.postponed(&engine.Allocate{Calls: calls.Calls[:1]}) != nil || len(n.slow.turn) == 0 {

@@ -74,7 +74,8 @@ func (n *Node) othersSync(count int, estimate func(peer.SyncTimes) time.Duration
 			times = append(times, estimate(t))
 		}
 	}
-	if slices.Sort(times); count >= len(times) {
+	slices.Sort(times)
+	if count >= len(times) {
 		return 0, false
 	}
 	return times[count], true

@@ -65,7 +65,8 @@ func TestTransferDuringRenewal(t *testing.T) {
 			<-renewing
 			began := time.Now()
 			must(t, old.node.Load().Admin().Transfer(t.Context(), ""))
-			if x.leader(old); time.Since(began) > 200*time.Millisecond {
+			x.leader(old)
+			if time.Since(began) > 200*time.Millisecond {
 				t.Fatalf("the successor served after %v", time.Since(began))
 			}
 		}
@@ -85,12 +86,14 @@ func TestTransferAppendsNothingAfterItsLastEntry(t *testing.T) {
 			last = n.raft.LastIndex()
 			n.Announce(last + 1)
 			_, err := n.log(codec.Entry{Term: term, Command: &engine.Tick{}}, nil)
-			if time.Sleep(time.Millisecond); !errors.Is(err, allocator.ErrNotServing) || n.raft.LastIndex() != last {
+			time.Sleep(time.Millisecond)
+			if !errors.Is(err, allocator.ErrNotServing) || n.raft.LastIndex() != last {
 				t.Errorf("got %v, and %d new entries", err, n.raft.LastIndex()-last)
 			}
 		}
 		timeoutNow.Store(&appendEntries)
-		if must(t, n.Admin().Transfer(t.Context(), "")); last == 0 {
+		must(t, n.Admin().Transfer(t.Context(), ""))
+		if last == 0 {
 			t.Error("no election was requested")
 		}
 	})

@@ -55,7 +55,8 @@ func (n *Node) beginWait(what string) *startupWait {
 			}
 			refusal, remedy := w.rejection()
 			urgent := remedy != "" && remedy == seen && remedy != reported // A new remedy that has lasted does not wait.
-			if seen = remedy; !urgent && time.Now().Before(due) {
+			seen = remedy
+			if !urgent && time.Now().Before(due) {
 				continue
 			}
 			due, next, reported = time.Now().Add(next), min(2*next, reportIntervalMax), remedy

@@ -51,7 +51,8 @@ func TestConfirmationUsesLongestPeriod(t *testing.T) {
 		now  time.Duration
 		want []uint64
 	}{{4 * time.Second, nil}, {49 * time.Second, []uint64{8}}, {50 * time.Second, []uint64{7, 8}}} {
-		if c.now = x.now; !slices.Equal(c.Confirmable(), x.want) {
+		c.now = x.now
+		if !slices.Equal(c.Confirmable(), x.want) {
 			t.Errorf("after %v: %v, want %v", x.now, c.Confirmable(), x.want)
 		}
 	}
@@ -134,7 +135,8 @@ func TestRatesAreSummed(t *testing.T) {
 	if a, both := report("a", 100), report("b", 50); a != 200 || both != 300 {
 		t.Errorf("rates %d and %d", a, both)
 	}
-	if c.now += 2 * time.Second; report("b", 50) != 100 {
+	c.now += 2 * time.Second
+	if report("b", 50) != 100 {
 		t.Error("the report of a silent node still counts")
 	}
 }

@@ -69,7 +69,8 @@ func (f flow) write(b []byte, timeout time.Duration, moved func(bytes int)) (n i
 		if err != nil {
 			return n, err
 		}
-		if b = b[written:]; len(b) == 0 {
+		b = b[written:]
+		if len(b) == 0 {
 			break
 		}
 		if err := f.awaitWindow(timeout, moved); err != nil {

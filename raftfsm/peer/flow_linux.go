@@ -15,10 +15,12 @@ func (f flow) inFlight() (waiting, most int, ok bool) {
 	err := f.raw.Control(func(fd uintptr) {
 		var info *unix.TCPInfo
 		var err error
-		if waiting, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ); err != nil {
+		waiting, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
+		if err != nil {
 			return
 		}
-		if info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err != nil {
+		info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+		if err != nil {
 			return
 		}
 		most, ok = window(info.Delivery_rate, time.Duration(info.Min_rtt)*time.Microsecond), true

@@ -103,7 +103,8 @@ func (f *frameReader) body(n int) ([]byte, error) {
 		if err := fill(f.r, b[read:]); err != nil {
 			return nil, err
 		}
-		if read = len(b); read == n {
+		read = len(b)
+		if read == n {
 			return b, nil
 		}
 		grown := make([]byte, min(n, 2*read))

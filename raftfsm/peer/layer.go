@@ -117,7 +117,8 @@ func (c *raftConn) Close() error {
 func (c *raftConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	for extra := time.Duration(0); n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && extra < c.diskWait(); extra += diskWaitStep {
-		if err = c.Conn.SetReadDeadline(time.Now().Add(diskWaitStep)); err == nil {
+		err = c.Conn.SetReadDeadline(time.Now().Add(diskWaitStep))
+		if err == nil {
 			n, err = c.Conn.Read(b)
 		}
 	}

@@ -283,9 +283,12 @@ func (l *link) heartbeat(every, dead time.Duration, ping bool) {
 		}
 		if l.heard.Swap(false) {
 			silent = 0
-		} else if silent += every; silent >= dead {
-			l.fail(errSilent)
-			return
+		} else {
+			silent += every
+			if silent >= dead {
+				l.fail(errSilent)
+				return
+			}
 		}
 		if ping {
 			l.ping()

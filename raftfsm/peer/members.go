@@ -46,7 +46,8 @@ func (t *Transport) dialForCalls(addr string, s StreamType) (_ net.Conn, check f
 	conn, other, err := t.handshake(addr, s, handshakeTimeout)
 	check = func() error { return t.checkMember(addr, other.NodeID) }
 	if err == nil && other.ClusterID != "" {
-		if err = check(); err != nil {
+		err = check()
+		if err != nil {
 			_ = conn.Close()
 			return nil, nil, err
 		}

@@ -223,7 +223,8 @@ func (t *Transport) receive(conn net.Conn) (s StreamType, from Identity, h handl
 	if err != nil {
 		return s, from, handlers{}, err
 	}
-	if _, err = conn.Write(b); err == nil {
+	_, err = conn.Write(b)
+	if err == nil {
 		err = conn.SetDeadline(time.Time{})
 	}
 	return s, from, h, err

@@ -46,7 +46,8 @@ func TestConnectionsAreReady(t *testing.T) {
 	if err == nil {
 		t.Fatal("the dial succeeded although nothing is listening:", conn)
 	}
-	if conn, err = from.Dial(target(b), time.Second); err != nil || ready() != sparesKept-1 {
+	conn, err = from.Dial(target(b), time.Second)
+	if err != nil || ready() != sparesKept-1 {
 		t.Fatal(err, ready())
 	}
 	if _, err := conn.Write([]byte{7}); err != nil {

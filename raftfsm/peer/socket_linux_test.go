@@ -45,7 +45,8 @@ func TestRawCallsCarryMoreThanTheBuffers(t *testing.T) {
 		written <- errors.Join(err, a.CloseWrite())
 	}()
 	got, err := io.ReadAll(rawReader{b})
-	if err = errors.Join(err, <-written); err != nil || !bytes.Equal(got, sent) {
+	err = errors.Join(err, <-written)
+	if err != nil || !bytes.Equal(got, sent) {
 		t.Errorf("received %d of %d bytes, error %v", len(got), len(sent), err)
 	}
 }

@@ -92,7 +92,8 @@ func Listen(c Config) (*Transport, error) {
 }
 
 func (t *Transport) listenOn(n Network) (err error) {
-	if t.listener, err = n.Listen(t.config.Listen); err != nil {
+	t.listener, err = n.Listen(t.config.Listen)
+	if err != nil {
 		return fmt.Errorf("could not open the cluster port: %w", err)
 	}
 	t.addr = cmp.Or(t.config.Advertise, t.listener.Addr().String())
@@ -269,15 +270,18 @@ func (t *Transport) handshake(addr string, s StreamType, timeout time.Duration) 
 	if err != nil {
 		return nil, other, err
 	}
-	if conn = withRawCalls(conn); t.tls != nil {
+	conn = withRawCalls(conn)
+	if t.tls != nil {
 		conn = tls.Client(conn, t.clientTLS(addr))
 	}
-	if conn, err = t.track(conn); err != nil {
+	conn, err = t.track(conn)
+	if err != nil {
 		return nil, other, err
 	}
 	deadline, _ := ctx.Deadline()
 	_ = conn.SetDeadline(deadline)
-	if other, err = t.sendPreface(conn, addr, s); err != nil {
+	other, err = t.sendPreface(conn, addr, s)
+	if err != nil {
 		_ = conn.Close()
 		if errors.Is(err, ErrNoNode) {
 			return nil, other, err // The message already contains the address.

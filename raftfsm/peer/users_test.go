@@ -80,14 +80,16 @@ func TestTakenPort(t *testing.T) {
 		go func() {
 			defer close(done)
 			var conn net.Conn
-			if conn, _, err = d.handshake(addr, StreamAdmin, testTimeout); err == nil {
+			conn, _, err = d.handshake(addr, StreamAdmin, testTimeout)
+			if err == nil {
 				_ = conn.Close()
 			}
 		}()
 		var conn net.Conn
 		otheruser.Do(t, func() {
 			var failed error // err belongs to the other goroutine.
-			if conn, failed = l.Accept(); failed != nil {
+			conn, failed = l.Accept()
+			if failed != nil {
 				t.Fatal(failed)
 			}
 		})

@@ -283,7 +283,8 @@ func (g *generation) repeatInvoices() {
 		answered := map[string]bool{}
 		for _, c := range slices.Backward(old.calls) {
 			if c.seq == g.invoices && !answered[c.request] {
-				if answered[c.request] = true; c.outcome != done || len(answered) < 10 {
+				answered[c.request] = true
+				if c.outcome != done || len(answered) < 10 {
 					g.numberInvoice(g.members[0], g.random(), keyCall{seq: c.seq, keys: c.keys, request: c.request})
 				}
 			}
@@ -324,7 +325,8 @@ func (g *generation) branch(n *nemesis) {
 		_ = s.backend.CreateDatabase(l.ctx, 1, &engine.CreateDatabase{Database: info, Template: engine.PostgresDatabase})
 	})
 	for i := 0; i < 20 && n.over.Err() == nil; i++ {
-		if n.wait(g.think / 4); g.allocateOnce(n.over, n.victim(), &q, n.rng) {
+		n.wait(g.think / 4)
+		if g.allocateOnce(n.over, n.victim(), &q, n.rng) {
 			g.parent.saw(branched)
 		}
 	}

@@ -50,7 +50,8 @@ func (g *generation) restoreID() string {
 func (g *generation) startRestored() *generation {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if g.restored = g.startMembers(ctx, g.members); g.restored {
+	g.restored = g.startMembers(ctx, g.members)
+	if g.restored {
 		g.note("restored")
 		g.parent.saw(restoredLoss)
 	}
@@ -60,7 +61,8 @@ func (g *generation) startRestored() *generation {
 // lose destroys the cluster, usually after it has run ahead of the archive.
 func (g *generation) lose() {
 	n := g.nemesis()
-	if n.wait(time.Second); n.rng.IntN(4) > 0 {
+	n.wait(time.Second)
+	if n.rng.IntN(4) > 0 {
 		defer g.cutOff()()
 		n.wait(2 * time.Second)
 	}
@@ -74,7 +76,8 @@ func (g *generation) loseAndRestore() *generation {
 
 func loseUnderAllFaults(g *generation) *generation {
 	g.suffer(allFaults(), clockFaults)
-	if g = g.loseAndRestore(); g.restored {
+	g = g.loseAndRestore()
+	if g.restored {
 		g.suffer(allFaults(), clockFaults)
 	}
 	return g
@@ -142,7 +145,8 @@ func crashDuringRestore(g *generation) *generation {
 		left := 1 + n.rng.IntN(2+3000/g.parent.options.PartBytes)
 		s.locked(func() {
 			s.appending = func(l *process) {
-				if left--; left == 0 {
+				left--
+				if left == 0 {
 					signal()
 				}
 			}
@@ -150,7 +154,8 @@ func crashDuringRestore(g *generation) *generation {
 		end := s.disturb([]symptom{losesReply, landsLate}[n.rng.IntN(2)], 10*n.rng.IntN(2), everyMember)
 		l := founder.start()
 		<-reached.Done()
-		if n.wait(s.latency + 4*time.Millisecond); l.server.Load() == nil {
+		n.wait(s.latency + 4*time.Millisecond)
+		if l.server.Load() == nil {
 			g.parent.saw(crashedRestore)
 		}
 		n.note("crash %s", founder.name)
@@ -160,7 +165,8 @@ func crashDuringRestore(g *generation) *generation {
 	// The last record of a restore changes the ID. If the founder has crashed after it, the operator must pass the new one.
 	founder.start()
 	g.await("the restore's last record", func() bool { return g.restoreID() != g.restore })
-	if time.Sleep(time.Second); !founder.ready() {
+	time.Sleep(time.Second)
+	if !founder.ready() {
 		n.kill(founder)
 		g.restore = g.restoreID()
 	}
@@ -174,7 +180,8 @@ func restoreTwice(g *generation) *generation {
 	writers := map[*cluster]bool{}
 	r.store.locked(func() {
 		r.store.appending = func(l *process) {
-			if writers[l.m.c] = true; writers[a.cluster] && writers[b.cluster] {
+			writers[l.m.c] = true
+			if writers[a.cluster] && writers[b.cluster] {
 				r.saw(racedRestore)
 			}
 		}
@@ -328,7 +335,8 @@ func serveDuringOutage(g *generation) *generation {
 		}
 		old := g.leader()
 		[]func(){n.crash, n.stop, n.transfer, n.loseOneVolume, func() { n.killMember(old) }}[n.rng.IntN(5)]()
-		if g.recover(); g.leader() != old {
+		g.recover()
+		if g.leader() != old {
 			g.parent.saw(outageFailover)
 		}
 	}

@@ -287,7 +287,8 @@ func (d *disk) Identity() seams.Identity {
 func (d *disk) SetIdentity(id seams.Identity) error {
 	err := d.write(func(i *image) {
 		first := i.identity.Node == ""
-		if i.identity = id; first {
+		i.identity = id
+		if first {
 			d.checkImage(i, (*watcher).starts)
 		}
 	})
@@ -305,7 +306,8 @@ func (d *disk) Committed() (index, term uint64) {
 
 func (d *disk) SetCommitted(index, term uint64) {
 	d.check(func(w *watcher, i *image) {
-		if i.committed = (entryID{index, term}); index > 0 && !w.isCommitted(i.committed) {
+		i.committed = (entryID{index, term})
+		if index > 0 && !w.isCommitted(i.committed) {
 			w.fail("%s records the entry %v as committed", i.identity.Node, i.committed)
 		}
 	})

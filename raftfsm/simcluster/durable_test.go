@@ -94,7 +94,8 @@ func (n *nemesis) enlist(m *member) {
 	m.mu.Lock()
 	m.removed = false
 	m.mu.Unlock()
-	if m.start(); !n.c.until(n.over, m.ready) {
+	m.start()
+	if !n.c.until(n.over, m.ready) {
 		n.c.fail("%s could not join", m.name)
 	}
 }

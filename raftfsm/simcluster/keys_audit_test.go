@@ -102,7 +102,8 @@ func (r *keyRun) checkRetention(name string, list []allocation) (expired int) {
 		}
 		owners[a.value] = a.request
 		old, ok := stored[a.request]
-		if stored[a.request] = a; !ok || old.value == a.value {
+		stored[a.request] = a
+		if !ok || old.value == a.value {
 			continue
 		}
 		expired++

@@ -279,7 +279,8 @@ func TestKeys(t *testing.T) {
 	}
 	for seed := range seedsUntil(t, count, enough) {
 		r, n := simulateKeys(t, seed, noKeyBug, slices.Concat(allFaults(), lostAnswers, transfers))
-		if expired += n; len(r.failures) > 0 {
+		expired += n
+		if len(r.failures) > 0 {
 			(&runResult{cluster: r.cluster}).record(t, seed)
 		}
 		for _, c := range r.calls {

@@ -69,7 +69,8 @@ func (n *nemesis) deposeInBackoff() {
 		if !ok || isHeartbeat(a) || left == 0 {
 			return mishap{}
 		}
-		if left--; left == 0 {
+		left--
+		if left == 0 {
 			signal()
 		}
 		return mishap{lost: true}

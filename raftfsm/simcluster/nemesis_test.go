@@ -62,7 +62,8 @@ func (c *cluster) injectFaults(d time.Duration, faults []fault) {
 	for sleep(ctx, time.Duration(rng.ExpFloat64()*float64(700*time.Millisecond))) == nil {
 		n := rng.IntN(total)
 		for _, f := range faults {
-			if n -= f.weight; n < 0 {
+			n -= f.weight
+			if n < 0 {
 				x := &nemesis{c: c, rng: c.random(), over: ctx}
 				all.Go(func() { f.do(x) })
 				break

@@ -391,7 +391,8 @@ func (p *pipe) read(b []byte) (int, wait, error) {
 				return 0, w, s.end
 			}
 			n := copy(b, s.b)
-			if s.b = s.b[n:]; len(s.b) == 0 {
+			s.b = s.b[n:]
+			if len(s.b) == 0 {
 				p.queue = p.queue[1:]
 			}
 			return n, w, nil

@@ -150,7 +150,8 @@ func TestReplacedVolumeReturns(t *testing.T) {
 		current := n.swapVolume(m, old)
 		third.start()
 		for range 3 {
-			if n.outlastFailover(); c.serving() != nil || m.ready() {
+			n.outlastFailover()
+			if c.serving() != nil || m.ready() {
 				c.fail("the cluster serves with the old volume of %s", m.name)
 			}
 		}

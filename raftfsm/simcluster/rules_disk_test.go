@@ -92,7 +92,8 @@ func (w *watcher) sets(i *image, key string, value []byte) {
 // node's own. Every entry is in the log of the current term's leader.
 func (w *watcher) stores(i *image, entries []*raft.Log) {
 	name, term, prev := i.identity.Node, i.number(keyTerm), i.lastEntry()
-	if w.acts(i); entries[0].Index != prev.index+1 {
+	w.acts(i)
+	if entries[0].Index != prev.index+1 {
 		w.fail("%s stores entry %d, but its log ends at %d and its snapshot at %d", name, entries[0].Index, i.last, i.base().index)
 		return
 	}
@@ -131,7 +132,8 @@ func (w *watcher) deletes(i *image, first, last uint64) {
 
 // snapshots checks a finished snapshot. Rule: it is not older than the node's last one. See also checkSnapshot.
 func (w *watcher) snapshots(i *image, meta raft.SnapshotMeta) {
-	if w.bases = append(w.bases, meta.Index); meta.Index < i.base().index {
+	w.bases = append(w.bases, meta.Index)
+	if meta.Index < i.base().index {
 		w.fail("%s finishes a snapshot at index %d after one at %d", i.identity.Node, meta.Index, i.base().index)
 	}
 	w.checkSnapshot(i, entryID{meta.Index, meta.Term}, membership{meta.ConfigurationIndex, meta.Configuration.Servers})

@@ -57,14 +57,16 @@ func (w *watcher) hears(from string, request, response any) {
 	switch r := request.(type) {
 	case *raft.AppendEntriesRequest:
 		x := response.(*raft.AppendEntriesResponse)
-		if term, answered = r.Term, x.Term; isHeartbeat(r) {
+		term, answered = r.Term, x.Term
+		if isHeartbeat(r) {
 			return // hashicorp/raft ignores the term of this response, and learns it from the next request.
 		} else if x.Success {
 			index = lastOf(r).index
 		}
 	case *raft.InstallSnapshotRequest:
 		x := response.(*raft.InstallSnapshotResponse)
-		if term, answered = r.Term, x.Term; x.Success {
+		term, answered = r.Term, x.Term
+		if x.Success {
 			index = r.LastLogIndex
 		}
 	default:
@@ -142,7 +144,8 @@ func (w *watcher) answers(i *image, before arrival, request, response any) {
 			w.checkCandidate(i, string(r.ID), entryID{r.LastLogIndex, r.LastLogTerm})
 			w.acts(i)
 			// Rule: a vote is on disk before the candidate learns of it.
-			if w.vote(ballot{i.identity.Node, r.Term}, string(r.ID)); i.number(keyVoteTerm) != r.Term {
+			w.vote(ballot{i.identity.Node, r.Term}, string(r.ID))
+			if i.number(keyVoteTerm) != r.Term {
 				w.fail("%s grants a vote in term %d that it has not stored", i.identity.Node, r.Term)
 			}
 		}
@@ -172,7 +175,8 @@ func (w *watcher) checkCandidate(i *image, candidate string, last entryID) {
 // Raft uses the newest members on the disk.
 func (w *watcher) answersLeader(i *image, answered uint64, success bool, last entryID) {
 	name := i.identity.Node
-	if w.acts(i); i.number(keyTerm) < answered {
+	w.acts(i)
+	if i.number(keyTerm) < answered {
 		w.fail("%s answers in term %d, which it has not stored", name, answered)
 	}
 	if success && !w.holds(i, last) {

@@ -145,7 +145,8 @@ func (g *rules) record(id entryID) *logged {
 // link sets the content and the predecessor of an entry.
 func (g *rules) link(prev *logged, entry *raft.Log) *logged {
 	r := g.record(idOf(entry))
-	if r.entry = entry; prev != nil {
+	r.entry = entry
+	if prev != nil {
 		r.prev, r.members = prev, prev.members
 	}
 	if entry.Type == raft.LogConfiguration {
@@ -199,7 +200,8 @@ func (g *rules) checkChange(l *leadership, from, to *membership) {
 // may be that of later members. hashicorp/raft also lets the previous members commit the change itself, which is safe
 // because the two quorums overlap.
 func (l *leadership) replicated(index uint64) bool {
-	if index = max(index, l.start); index > l.log.last() {
+	index = max(index, l.start)
+	if index > l.log.last() {
 		return false
 	}
 	return slices.ContainsFunc(l.members, func(m *membership) bool {
@@ -244,7 +246,8 @@ func (g *rules) adopt(i *image) {
 		entry := i.logs[index]
 		if r := g.record(idOf(entry)); r.entry == nil || r.prev == nil {
 			members := r.members
-			if g.link(prev, entry); len(members.servers) > 0 {
+			g.link(prev, entry)
+			if len(members.servers) > 0 {
 				r.members = members // The members before a snapshot are unknown.
 			}
 		}

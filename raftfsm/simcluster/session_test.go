@@ -131,7 +131,8 @@ func (s *session) next(ctx context.Context, q *seq) bool {
 		if !h.Offline() {
 			err = s.on.AwaitCurrent(ctx)
 		}
-		if free = h.Free(s.owner); err == nil && !free {
+		free = h.Free(s.owner)
+		if err == nil && !free {
 			err = h.AwaitFree(ctx, s.owner)
 		}
 		if err != nil {

@@ -159,7 +159,8 @@ func seedsUntil(t *testing.T, count int, enough func(runs int) bool) iter.Seq[ui
 			if !yield(seed) {
 				return
 			}
-			if runs++; runs >= count && enough(runs) {
+			runs++
+			if runs >= count && enough(runs) {
 				return
 			}
 		}

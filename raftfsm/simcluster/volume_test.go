@@ -29,7 +29,8 @@ var pasts = []past{byLog, byOldSnapshot, byLateSnapshot}
 
 func (c *cluster) setPast(p past) {
 	const never = 1 << 30
-	switch c.past = p; p {
+	c.past = p
+	switch p {
 	case byLog:
 		c.trailingLogs = never
 	case byOldSnapshot:
@@ -45,7 +46,8 @@ func (c *cluster) writePast(ctx context.Context) bool {
 	x, q := c.setupSession(), &seq{name: "past", params: plain(1), sets: true, churn: true}
 	err := x.make(ctx, q)
 	for i := 0; i < 5*raftlog.ReadBatch && err == nil; i++ {
-		if x.set(ctx, q); i == 2*raftlog.ReadBatch && c.past == byOldSnapshot {
+		x.set(ctx, q)
+		if i == 2*raftlog.ReadBatch && c.past == byOldSnapshot {
 			err = x.process.server.Load().node.Admin().Snapshot(ctx)
 		}
 	}

@@ -24,7 +24,8 @@ func Contents(s *engine.Store) string {
 		if tables+db.SequenceCount() == 0 {
 			continue
 		}
-		if databases++; databases <= shownDatabases {
+		databases++
+		if databases <= shownDatabases {
 			keys := s.DatabaseKeyUsage(db.OID)
 			fmt.Fprintf(&b, "  database %s: %d sequences, %d keys, %d request IDs, %d tables, %d rows\n",
 				quote(db.Name), db.SequenceCount(), keys.Keys, keys.Requests, tables, rows)

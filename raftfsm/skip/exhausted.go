@@ -21,7 +21,8 @@ func AtLimit(s *engine.Store) (sequences, atLimit int, names []string) {
 		if p := seq.Params; p.Cycle || !pos.State.IsCalled || p.StepsLeft(pos.State.LastValue) > 0 {
 			continue
 		}
-		if atLimit++; atLimit <= exhaustedNamesMax {
+		atLimit++
+		if atLimit <= exhaustedNamesMax {
 			names = append(names, Name(db, seq.Schema, seq.Name))
 		}
 	}

@@ -47,7 +47,8 @@ func (k Suspended) String() string {
 	names = nil
 	count := 0
 	k.withKeys(func(db *engine.Database, seq *engine.Sequence, keys int) {
-		if count++; count <= shown {
+		count++
+		if count <= shown {
 			names = append(names, fmt.Sprintf("%s: %d keys", Name(db, seq.Schema, seq.Name), keys))
 		}
 	})

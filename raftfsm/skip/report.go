@@ -92,7 +92,8 @@ func (r *Report) String() string {
 	var names []string
 	tables := 0
 	for db, t := range r.tables {
-		if tables++; tables <= shown {
+		tables++
+		if tables <= shown {
 			names = append(names, Name(db, t.Schema, t.Name))
 		}
 	}

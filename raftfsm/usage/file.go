@@ -59,7 +59,8 @@ func (t *Table) Open(path string) {
 		return
 	}
 	c := content{}
-	if body = body[:size]; crc32.ChecksumIEEE(body) != sum || json.Unmarshal(body, &c) != nil {
+	body = body[:size]
+	if crc32.ChecksumIEEE(body) != sum || json.Unmarshal(body, &c) != nil {
 		return
 	}
 	t.cluster, t.deferred = c.Cluster, c.Deferred
@@ -121,7 +122,8 @@ func (t *Table) Save(now bool) error {
 	all = all[maxHead-len(head):]
 	copy(all, head)
 	if f.open == nil {
-		if f.open, err = os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE, 0o600); err != nil {
+		f.open, err = os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE, 0o600)
+		if err != nil {
 			return err
 		}
 	}

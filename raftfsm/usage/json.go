@@ -20,7 +20,8 @@ func marshal(b *bytes.Buffer, rest any, n int, get func(i int) *row, work *backg
 	b.Truncate(b.Len() - len("}\n"))
 	b.WriteString(`,"Rows":[`)
 	for i := range n {
-		if work.Step(); i > 0 {
+		work.Step()
+		if i > 0 {
 			b.WriteByte(',')
 		}
 		if err := encoder.Encode(get(i)); err != nil {
@@ -61,7 +62,8 @@ func DecodeCopy(b []byte) (c Copy, err error) {
 			return c, err
 		}
 	}
-	if _, err = decoder.Token(); err == nil {
+	_, err = decoder.Token()
+	if err == nil {
 		b, err = json.Marshal(rest)
 	}
 	if err != nil {

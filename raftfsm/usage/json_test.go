@@ -16,13 +16,15 @@ func TestCopyIsPlainJSON(t *testing.T) {
 		var got Copy
 		b, err := want.Encode()
 		must.OK(t, err)
-		if must.OK(t, json.Unmarshal(b, &got)); len(got.Rows) == 0 {
+		must.OK(t, json.Unmarshal(b, &got))
+		if len(got.Rows) == 0 {
 			got.Rows = nil
 		}
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("encoded as %s", b)
 		}
-		if b, err = json.Marshal(want); want.Rows == nil {
+		b, err = json.Marshal(want)
+		if want.Rows == nil {
 			b = append([]byte(`{"Rows":null,"Unknown":[1],`), b[1:]...)
 		}
 		must.OK(t, err)

@@ -26,7 +26,8 @@ func TestKeysDoNotPredictExhaustion(t *testing.T) {
 		t.Errorf("a restore would use the rates %+v", rates)
 	}
 	table.End()
-	if table.Begin("c", state(at(0)), true); !table.List(0)[0].Estimated {
+	table.Begin("c", state(at(0)), true)
+	if !table.List(0)[0].Estimated {
 		t.Error("the count is exact after a change of leader")
 	}
 }

@@ -76,7 +76,8 @@ func (t *Table) queueSkipped(id engine.SequenceID, run engine.AllocationRecord) 
 func (t *Table) Queued() (list []Taken, end uint64, more bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if list = t.outbox.batch(); len(list) > 0 {
+	list = t.outbox.batch()
+	if len(list) > 0 {
 		end = t.outbox.ends[len(list)-1]
 	}
 	return list, end, len(list) < len(t.outbox.list)

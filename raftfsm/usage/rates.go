@@ -63,7 +63,8 @@ func (t *Table) RecentRates(within time.Duration) (rates []Recent) {
 	for e := t.order.Front(); e != nil; e = e.Next() {
 		if r := e.Value.(*row); now-r.Last <= within.Microseconds() && r.Values > 0 {
 			shown := *r
-			if shown.rates(now); shown.Sums[0] >= least {
+			shown.rates(now)
+			if shown.Sums[0] >= least {
 				rates = append(rates, Recent{r.ID, shown.Minute})
 			}
 		}

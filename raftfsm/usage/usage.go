@@ -203,7 +203,8 @@ func (t *Table) Count(uses func() []allocator.Use) {
 	var work background.Work
 	for list := uses(); ; list = list[countStep:] {
 		work.Step()
-		if t.count(list[:min(len(list), countStep)]); len(list) <= countStep {
+		t.count(list[:min(len(list), countStep)])
+		if len(list) <= countStep {
 			return
 		}
 	}

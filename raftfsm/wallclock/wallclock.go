@@ -103,7 +103,8 @@ func (k *check) covers(now time.Duration, offset int64, maxAge time.Duration) bo
 // Await is like Now, but if the time is unknown, it waits for one check or until ctx is done. It does not need Run.
 // It uses ctx only on the calling goroutine, so the check continues after ctx is done.
 func (c *Clock) Await(ctx context.Context) (millis int64, known bool) {
-	if millis, known = c.Now(); known || !c.acquire(ctx) {
+	millis, known = c.Now()
+	if known || !c.acquire(ctx) {
 		return millis, known
 	}
 	done := make(chan struct{})
@@ -205,8 +206,10 @@ func (c *Clock) ask(ctx context.Context, voters []Voter) (r reading, ok bool) {
 		for i < len(latestFirst) && latestFirst[i].high > answer.high {
 			i++
 		}
-		if latestFirst = slices.Insert(latestFirst, i, *answer); len(latestFirst) >= needed {
-			if r, ok = latestFirst[needed-1], true; r.confirms(c.offset()) {
+		latestFirst = slices.Insert(latestFirst, i, *answer)
+		if len(latestFirst) >= needed {
+			r, ok = latestFirst[needed-1], true
+			if r.confirms(c.offset()) {
 				break
 			}
 		}

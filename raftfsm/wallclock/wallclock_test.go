@@ -30,7 +30,8 @@ func newCluster(skews ...time.Duration) *cluster {
 	var voters []Voter
 	for i := 1; i < len(skews); i++ {
 		voters = append(voters, func(ctx context.Context) (time.Time, error) {
-			if c.asked.Add(1); c.skews[i].Load() == int64(down) {
+			c.asked.Add(1)
+			if c.skews[i].Load() == int64(down) {
 				<-ctx.Done()
 			}
 			return wall(i), ctx.Err()
@@ -108,7 +109,8 @@ func TestReadingsAge(t *testing.T) {
 
 		synctest.Wait()
 		asked := c.asked.Load()
-		if time.Sleep(time.Hour); c.asked.Load() != asked {
+		time.Sleep(time.Hour)
+		if c.asked.Load() != asked {
 			t.Error("the voters were asked although the clock was not used")
 		}
 		c.set(time.Hour, down, down)

@@ -67,7 +67,8 @@ func (p *pool) Pop() any {
 	last := len(p.queue) - 1
 	n := p.queue[last]
 	p.queue[last], p.queue = nil, p.queue[:last]
-	if p.taken[n.Number/64] &^= 1 << (n.Number % 64); p.taken[n.Number/64] == 0 {
+	p.taken[n.Number/64] &^= 1 << (n.Number % 64)
+	if p.taken[n.Number/64] == 0 {
 		delete(p.taken, n.Number/64)
 	}
 	return n
@@ -98,7 +99,8 @@ func (x *index) remove(id *engine.WorkerID, _ uint64) {
 	}
 	x.unlist(x.numbers[slotOf(id)])
 	delete(x.numbers, slotOf(id))
-	if x.counts[id.Owner]--; x.counts[id.Owner] == 0 {
+	x.counts[id.Owner]--
+	if x.counts[id.Owner] == 0 {
 		delete(x.counts, id.Owner)
 	}
 }
@@ -115,13 +117,15 @@ func (x *index) push(n *number, due time.Duration) {
 // unlist takes a lease out of its pool's queue, or out of the expired leases.
 func (x *index) unlist(n *number) {
 	if expired := x.expired[n.Owner]; expired[n] {
-		if delete(expired, n); len(expired) == 0 {
+		delete(expired, n)
+		if len(expired) == 0 {
 			delete(x.expired, n.Owner)
 		}
 		return
 	}
 	p := x.pools[n.Pool]
-	if heap.Remove(p, n.place); p.Len() == 0 {
+	heap.Remove(p, n.place)
+	if p.Len() == 0 {
 		delete(x.pools, n.Pool)
 	}
 }
@@ -136,7 +140,8 @@ func (x *index) schedule(n *number, due time.Duration) {
 func (x *index) expire(name string, now time.Duration, deadline func(*number) time.Duration) {
 	for p := x.pools[name]; p != nil && p.Len() > 0 && p.queue[0].due < now; {
 		n := p.queue[0]
-		if n.due = deadline(n); n.due >= now {
+		n.due = deadline(n)
+		if n.due >= now {
 			heap.Fix(p, 0)
 			continue
 		}
@@ -155,7 +160,8 @@ func (x *index) expireAll(now time.Duration, deadline func(*number) time.Duratio
 	}
 	x.due = math.MaxInt64
 	for name, p := range x.pools {
-		if x.expire(name, now, deadline); p.Len() > 0 {
+		x.expire(name, now, deadline)
+		if p.Len() > 0 {
 			x.due = min(x.due, p.queue[0].due)
 		}
 	}

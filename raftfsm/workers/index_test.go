@@ -133,7 +133,8 @@ func TestLowestNumberIsLeased(t *testing.T) {
 				for s.number = 0; !until[s].Before(now); {
 					s.number++
 				}
-				if id = c.lease(s.pool, time.Duration(1+rng.IntN(60))*time.Second); id.Number != s.number {
+				id = c.lease(s.pool, time.Duration(1+rng.IntN(60))*time.Second)
+				if id.Number != s.number {
 					t.Fatalf("leased %d, want %d", id.Number, s.number)
 				}
 				hold(id, now)

@@ -110,11 +110,13 @@ func TestWholeMarginIsUsable(t *testing.T) {
 		if c := h.cover(); c.Excess != 0 || c.Left != 10 {
 			t.Errorf("cycle=%t, within the margin: %+v", cycle, c)
 		}
-		if h.reserve(15); h.cover().Excess != 5 {
+		h.reserve(15)
+		if h.cover().Excess != 5 {
 			t.Errorf("cycle=%t, beyond the margin: %+v", cycle, h.cover())
 		}
 		h.Archived = h.next() - 1
-		if h.heartbeat(1); len(h.Debts) != 0 {
+		h.heartbeat(1)
+		if len(h.Debts) != 0 {
 			t.Errorf("archived debts remain: %v", h.Debts)
 		}
 	}
@@ -130,10 +132,12 @@ func TestUnarchivedChangeCoversNothing(t *testing.T) {
 		h := newHistory(bigint, nil, 1000)
 		*index(h) = h.next()
 		h.log()
-		if h.reserve(1); h.cover().Excess != Unbounded {
+		h.reserve(1)
+		if h.cover().Excess != Unbounded {
 			t.Errorf("unarchived %s: %+v", name, h.cover())
 		}
-		if h.Archived = *index(h); h.cover().Excess != 0 {
+		h.Archived = *index(h)
+		if h.cover().Excess != 0 {
 			t.Errorf("archived %s: %+v", name, h.cover())
 		}
 	}

@@ -21,7 +21,8 @@ func TestHistoryEndsWithTheTerm(t *testing.T) {
 func TestFenceIsFinal(t *testing.T) {
 	for kind := NoteBegin; kind <= NoteOverrule; kind++ {
 		s := State{Phase: Fenced}
-		if s.Apply(1, 1, &Note{Kind: kind}); s.Phase != Fenced {
+		s.Apply(1, 1, &Note{Kind: kind})
+		if s.Phase != Fenced {
 			t.Errorf("note %d leads to phase %d", kind, s.Phase)
 		}
 	}
@@ -31,7 +32,8 @@ func TestOnlyTheOperatorEndsSuperseded(t *testing.T) {
 	for kind := NoteBegin; kind <= NoteOverrule; kind++ {
 		s := State{Phase: Detached}
 		s.Apply(1, 1, &Note{Kind: NoteSupersede})
-		if s.Apply(2, 1, &Note{Kind: kind}); (s.Phase == Superseded) == (kind == NoteOverrule) || !s.Detached() {
+		s.Apply(2, 1, &Note{Kind: kind})
+		if (s.Phase == Superseded) == (kind == NoteOverrule) || !s.Detached() {
 			t.Errorf("note %d leads to phase %d", kind, s.Phase)
 		}
 	}
@@ -48,7 +50,8 @@ func TestOnlyChangesWaitForTheArchive(t *testing.T) {
 		{&engine.Reserve{}, false}, {&engine.Release{}, false}, {&engine.Tick{}, false}, {&engine.Recheck{}, false},
 	} {
 		s := State{Phase: Attached}
-		if s.Executed(7, c.command, false, engine.Result{}); IsChange(c.command) != c.change || (s.Changed == 7) != c.change {
+		s.Executed(7, c.command, false, engine.Result{})
+		if IsChange(c.command) != c.change || (s.Changed == 7) != c.change {
 			t.Errorf("%T in entry 7: IsChange is %t, want %t; the last change is entry %d", c.command, IsChange(c.command), c.change, s.Changed)
 		}
 	}

@@ -18,7 +18,8 @@ func (s *Store) Append(ctx context.Context, at archive.Place, previous archive.L
 	}
 	c := s.idle.takeForAppend(at.Server)
 	if c == nil {
-		if c, err = s.source.open(ctx, at.Server); err != nil {
+		c, err = s.source.open(ctx, at.Server)
+		if err != nil {
 			return err
 		}
 	}
@@ -39,7 +40,8 @@ func (c *conn) append(ctx context.Context, origin attachment.Origin, previous ar
 	for {
 		tried := c.table
 		if tried.exists() && tried.unwritable() == nil && !tried.origin.Differs(origin) {
-			if stored, err = c.insert(ctx, previous, row); stored || err != nil {
+			stored, err = c.insert(ctx, previous, row)
+			if stored || err != nil {
 				return stored, err
 			}
 		}

@@ -114,7 +114,8 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 			c.unsynced = n.Message
 		}
 	}
-	if c.pg, err = pgconn.ConnectConfig(ctx, config); err != nil {
+	c.pg, err = pgconn.ConnectConfig(ctx, config)
+	if err != nil {
 		e := sqlstate.From(explain(err))
 		if e.Code == sqlstate.InvalidPassword && config.Password == "" {
 			e.Hint = "No password was found. Check that the password file exists, that seqd can read it, and that one of its lines matches."

@@ -20,7 +20,8 @@ func takePath(params map[string]string) (path []string) {
 	for _, m := range pathOption.FindAllStringSubmatch(params["options"], -1) {
 		path = splitPath(escaped.ReplaceAllString(m[1], "$1"))
 	}
-	if params["options"] = strings.TrimSpace(pathOption.ReplaceAllString(params["options"], "")); params["options"] == "" {
+	params["options"] = strings.TrimSpace(pathOption.ReplaceAllString(params["options"], ""))
+	if params["options"] == "" {
 		delete(params, "options")
 	}
 	if value, ok := params["search_path"]; ok {

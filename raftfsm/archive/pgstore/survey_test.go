@@ -74,7 +74,8 @@ func testFailover(f *fixture) {
 	must.OK(f, err)
 	defer silent.Close()
 	all, err := f.open("postgres://app@%s,%s/postgres?search_path=s&connect_timeout=999", silent.Addr(), f.server.Addr()).Survey(f.ctx, time.Millisecond)
-	if must.OK(f, err); !slices.Equal(all.Silent, []string{silent.Addr().String()}) {
+	must.OK(f, err)
+	if !slices.Equal(all.Silent, []string{silent.Addr().String()}) {
 		f.Fatalf("%+v", all)
 	}
 	f.fails(all.Failure, "did not answer in time")
@@ -90,7 +91,8 @@ func testFailover(f *fixture) {
 	s.Disconnect()
 	copies = f.survey(s).Copies
 	a, b := copies[0], copies[1]
-	if f.fails(a.Unwritable, "read-only"); b.Unwritable != nil || !b.Origin.After(a.Origin) || !b.Restarted {
+	f.fails(a.Unwritable, "read-only")
+	if b.Unwritable != nil || !b.Origin.After(a.Origin) || !b.Restarted {
 		f.Fatalf("after the promotion: %+v", copies)
 	}
 	must.OK(f, s.Store.Append(f.ctx, b.Place, row(1).Link, row(2)))

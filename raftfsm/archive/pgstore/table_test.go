@@ -101,7 +101,8 @@ func testLongRead(f *fixture) {
 	var err error
 	for rows == 0 && f.ctx.Err() == nil { // On a busy machine, even a trivial statement can time out.
 		err = reader.Read(f.ctx, 1, 20, func(archive.Row) error {
-			if rows++; rows == 1 {
+			rows++
+			if rows == 1 {
 				f.exec("DELETE FROM s.seqd_archive")
 				time.Sleep(250 * time.Millisecond)
 			}

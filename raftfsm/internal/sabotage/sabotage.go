@@ -54,7 +54,8 @@ type wrapped struct {
 
 // Apply implements raft.FSM.
 func (w wrapped) Apply(l *raft.Log) any {
-	if l = w.s.treat(l); l == nil {
+	l = w.s.treat(l)
+	if l == nil {
 		return nil
 	}
 	return w.ConfigurationStore.Apply(l)

@@ -81,7 +81,8 @@ func TestLogDoesNotRetainResults(t *testing.T) {
 	if err := b.StoreLog(&f.log); err != nil {
 		t.Fatal(err)
 	}
-	if runtime.GC(); result.Value() != nil {
+	runtime.GC()
+	if result.Value() != nil {
 		t.Error("the log keeps the result of its entry in memory")
 	}
 	var l raft.Log
@@ -123,7 +124,8 @@ func TestSnapshotsOfLargeStateAreRare(t *testing.T) {
 		scale uint64
 	}{{250 << 20, 15}, {1 << 20, 1}} {
 		snapshots.size = x.size
-		if l.AdaptToSnapshot(); c.SnapshotThreshold != x.scale*100 || c.TrailingLogs != x.scale*200 {
+		l.AdaptToSnapshot()
+		if c.SnapshotThreshold != x.scale*100 || c.TrailingLogs != x.scale*200 {
 			t.Errorf("after a snapshot of %d bytes: %+v", x.size, c)
 		}
 	}
@@ -143,7 +145,8 @@ func TestBudget(t *testing.T) {
 		}
 	}
 	for applied, want := range map[uint64]bool{3: false, 4: true} {
-		if fsm.index = applied; l.NeedsSnapshot() != want {
+		fsm.index = applied
+		if l.NeedsSnapshot() != want {
 			t.Errorf("with %d entries applied: NeedsSnapshot = %v", applied, !want)
 		}
 	}

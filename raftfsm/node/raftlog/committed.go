@@ -66,7 +66,8 @@ func (l *Log) Committed() (index, term uint64) {
 func (l *Log) nearestCommitted(index, commit uint64) entryID {
 	base, _ := l.state()
 	var own raft.Log
-	if index = min(index, max(commit, base.index)); index > 0 && index != base.index && l.Stored(index, &own) == nil {
+	index = min(index, max(commit, base.index))
+	if index > 0 && index != base.index && l.Stored(index, &own) == nil {
 		return entryID{own.Index, own.Term}
 	}
 	return base

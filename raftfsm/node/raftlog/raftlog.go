@@ -68,7 +68,8 @@ func New(c Config) (_ *Log, err error) {
 	l.bounded = newBoundedLog(c.Store, l.leastBudget, c.Last, c.Sizes, c.OverBudget)
 	l.receipts = &receipts{LogStore: l.bounded, now: c.Now}
 	l.readAhead = &readAhead{LogStore: l.receipts, sizes: l.bounded, limit: l.leastBudget, fsm: c.FSM, committedAsLeader: l.committedAsLeader}
-	if l.installable, err = newInstallable(l.readAhead, c.Snapshots, l.commitIndex); err != nil {
+	l.installable, err = newInstallable(l.readAhead, c.Snapshots, l.commitIndex)
+	if err != nil {
 		return nil, err
 	}
 	var entry raft.Log

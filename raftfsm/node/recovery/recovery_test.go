@@ -78,7 +78,8 @@ func TestRecoverStartsFromTheLastEntry(t *testing.T) {
 	f, err := s.Recover(Options{Skip: steps})
 	must.OK(t, err)
 	s.Close()
-	if s = survivor(t, path); s.lastValue() != 5010 || s.Node != "a" || s.Cluster != f.Cluster || s.Cluster == old.Cluster {
+	s = survivor(t, path)
+	if s.lastValue() != 5010 || s.Node != "a" || s.Cluster != f.Cluster || s.Cluster == old.Cluster {
 		t.Errorf("the sequence is at %d in %+v", s.lastValue(), s)
 	}
 	if s.state.Lease().Holder == "" {

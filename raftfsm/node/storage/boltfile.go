@@ -221,7 +221,8 @@ func (f *boltFile) leaf(flags uint32, bucket string, depth int, k, v []byte) err
 	if root := binary.NativeEndian.Uint64(v); root != 0 {
 		return f.page(root, string(k), depth+1, nil, nil)
 	}
-	if v = v[boltBucketSize:]; len(v) < boltPageHeader {
+	v = v[boltBucketSize:]
+	if len(v) < boltPageHeader {
 		return fmt.Errorf("%w: truncated bucket", errDamagedFile)
 	}
 	return f.elements(v, string(k), depth+1, nil, nil)

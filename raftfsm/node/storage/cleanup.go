@@ -49,7 +49,8 @@ func (c *contents) cleanUpLog(logs raft.LogStore) error {
 	}
 	to := c.first - 1
 	if c.first == 0 {
-		if to, err = logs.LastIndex(); err != nil {
+		to, err = logs.LastIndex()
+		if err != nil {
 			return err
 		}
 	}

@@ -72,7 +72,8 @@ func unusableFile(path string, err error) error {
 	case errors.Is(err, tail.ErrMismatch):
 		advice = fmt.Sprintf("If %s or %s was replaced, put the original back. %s", logFile, tailFile, salvageAdvice)
 	case tailDamage(err) != nil:
-		if advice = salvageAdvice; isAccessError(err) {
+		advice = salvageAdvice
+		if isAccessError(err) {
 			advice = "Try to fix the operating system error, and restart the node. If the error persists, the file is damaged. " + advice
 		}
 	case outOfSpace(err):

@@ -60,7 +60,8 @@ type failsOnce struct {
 }
 
 func (f *failsOnce) Set([]byte, []byte) error {
-	if f.writes++; f.writes == 1 {
+	f.writes++
+	if f.writes == 1 {
 		return syscall.EIO
 	}
 	return nil
@@ -95,7 +96,8 @@ func TestHungWriteIsMeasured(t *testing.T) {
 		defer s.Close()
 		go func() { _ = s.log.StoreLog(&raft.Log{Index: 1}) }()
 		for _, want := range []time.Duration{40 * time.Second, 0} {
-			if time.Sleep(40 * time.Second); s.Disk.BlockedFor() != want {
+			time.Sleep(40 * time.Second)
+			if s.Disk.BlockedFor() != want {
 				t.Errorf("blocked for %v, want %v", s.Disk.BlockedFor(), want)
 			}
 		}

@@ -24,7 +24,8 @@ func NestedWith(path string) string {
 	path = filepath.Clean(path)
 	for _, dir := range []string{path, resolve(path)} {
 		for dir != filepath.Dir(dir) && !isScratch(dir) {
-			if dir = filepath.Dir(dir); holdsData(dir) {
+			dir = filepath.Dir(dir)
+			if holdsData(dir) {
 				return dir
 			}
 		}

@@ -38,7 +38,8 @@ func TestInterruptedRecovery(t *testing.T) {
 	for at := 0; ; at++ {
 		dir, n := copyDataDir(t, used), 0
 		rename = func(from, to string) error {
-			if n++; n > at {
+			n++
+			if n > at {
 				return errors.New("broken off")
 			}
 			return os.Rename(from, to)
@@ -47,7 +48,8 @@ func TestInterruptedRecovery(t *testing.T) {
 		rename = os.Rename
 		switch {
 		case err == nil:
-			if wantState(t, dir, Config{}, recovered); at < 7 {
+			wantState(t, dir, Config{}, recovered)
+			if at < 7 {
 				t.Errorf("the recovery made only %d renames, want at least 7", at)
 			}
 			if kept, _ := filepath.Glob(filepath.Join(dir, beforeRecovery("*"), tailFile)); len(kept) != 1 {

@@ -51,7 +51,8 @@ func verifyOrSalvage(d *Dir) (c *contents, warning string, err error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, syscall.EIO) {
 		return nil, "", unusableFile(path, err)
 	}
-	if c, err = verify(d); err != nil {
+	c, err = verify(d)
+	if err != nil {
 		return nil, "", err
 	}
 	base, _ := c.base()
@@ -76,7 +77,8 @@ func (s *salvagedTail) open(body seams.Log, hasKey bool) (log *tail.Log, err err
 	if !hasKey {
 		return tail.New(body), nil
 	}
-	if log, s.complete, err = tail.Salvage(body, s.contents); err != nil {
+	log, s.complete, err = tail.Salvage(body, s.contents)
+	if err != nil {
 		return nil, err
 	}
 	if p := log.Pending(); len(p) > 0 {

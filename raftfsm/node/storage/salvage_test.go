@@ -63,7 +63,8 @@ func TestRecoverySalvagesTail(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := copyDataDir(t, x.dir)
-			if must.OK(t, os.Remove(filepath.Join(dir, x.file))); x.contents != nil {
+			must.OK(t, os.Remove(filepath.Join(dir, x.file)))
+			if x.contents != nil {
 				put(t, filepath.Join(dir, x.file), string(x.contents))
 			}
 			if x.warning != "" {

@@ -59,7 +59,8 @@ func (c *contents) copyLog(from, to string) (size int64, err error) {
 		return 0, err
 	}
 	err = bbolt.Compact(copied, old, reserveBytes/4)
-	if err = errors.Join(err, copied.Sync(), copied.Close()); err != nil {
+	err = errors.Join(err, copied.Sync(), copied.Close())
+	if err != nil {
 		return 0, err
 	}
 	var again contents

@@ -44,7 +44,8 @@ func TestSlowWritesMakeTheDiskSlow(t *testing.T) {
 		}
 		time.Sleep(delay)
 		must.OK(t, r.log.Entries.DeleteRange(503, 503)) // This needs a checkpoint, whose header is a slow write too.
-		if time.Sleep(syncWindow - delay/2); r.Disk.SyncTimes().Longest != delay {
+		time.Sleep(syncWindow - delay/2)
+		if r.Disk.SyncTimes().Longest != delay {
 			t.Errorf("after a checkpoint: got %+v, want Longest %v", r.Disk.SyncTimes(), delay)
 		}
 	})
@@ -58,7 +59,8 @@ func TestFillingTheTailIsNotSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, step := range []string{"creation", "restart"} {
 			r := run(t, dir, halvesFormat)
-			if r.add(3); r.Disk.SyncTimes() != (SyncTimes{}) {
+			r.add(3)
+			if r.Disk.SyncTimes() != (SyncTimes{}) {
 				t.Errorf("after the %s: got %+v, want a fast disk", step, r.Disk.SyncTimes())
 			}
 			dir = r.crashed()
@@ -116,7 +118,8 @@ func TestSlowSpaceQueriesDelayOneCheck(t *testing.T) {
 		for range 30 {
 			time.Sleep(spaceCheckInterval)
 			began := time.Now()
-			if _ = d.Check(); time.Since(began) != 0 {
+			_ = d.Check()
+			if time.Since(began) != 0 {
 				t.Fatalf("a check waited for %v", time.Since(began))
 			}
 		}

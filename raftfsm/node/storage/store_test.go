@@ -69,7 +69,8 @@ func usedDataDir(t testing.TB) (dir string, want []byte) {
 		}
 		l := rafttest.Entry(t, i, e)
 		must.OK(t, log.Entries.StoreLog(l))
-		if fsm.Apply(l); i == 300 {
+		fsm.Apply(l)
+		if i == 300 {
 			sink := beginSnapshot(t, s.Snapshots, i)
 			_, err := sink.Write(rafttest.StateOf(t, fsm))
 			must.OK(t, errors.Join(err, sink.Close(), log.Entries.DeleteRange(1, 150)))
@@ -104,7 +105,8 @@ func start(t testing.TB, dir string, c Config) (state []byte, err error) {
 	must.OK(t, r.Shutdown().Error())
 	for i := r.AppliedIndex() + 1; i <= r.LastIndex(); i++ {
 		var l raft.Log
-		if must.OK(t, log.Entries.GetLog(i, &l)); l.Type == raft.LogCommand {
+		must.OK(t, log.Entries.GetLog(i, &l))
+		if l.Type == raft.LogCommand {
 			fsm.Apply(&l)
 		}
 	}
@@ -229,7 +231,8 @@ func TestEmptyLogIsValidOnlyWhileJoining(t *testing.T) {
 		t.Errorf("reading for a recovery returned %v, want an error that there is no data", err)
 	}
 	s, err = Open(dir, Config{})
-	if must.OK(t, err); s.Identity != id || !s.Joining || s.Fresh() {
+	must.OK(t, err)
+	if s.Identity != id || !s.Joining || s.Fresh() {
 		t.Errorf("reopened as %+v", s)
 	}
 	must.OK(t, errors.Join(s.MarkJoined(), s.Close()))

@@ -32,7 +32,8 @@ func TestSlowDisk(t *testing.T) {
 			if got := d.SyncTimes(); got != c.want {
 				t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 			}
-			if time.Sleep(syncWindow + ms); d.SyncTimes() != (SyncTimes{}) {
+			time.Sleep(syncWindow + ms)
+			if d.SyncTimes() != (SyncTimes{}) {
 				t.Errorf("%s: an idle disk has %+v", name, d.SyncTimes())
 			}
 		})

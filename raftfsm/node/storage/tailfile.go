@@ -162,7 +162,8 @@ func (t *tailedLog) startIfDue() error {
 	case err != nil:
 		return err
 	}
-	if t.setVersion(id.Format); id.Format < halvesVersion {
+	t.setVersion(id.Format)
+	if id.Format < halvesVersion {
 		return nil
 	}
 	return t.checkpointIfSpace() // Divide the file now, because this append is slow anyway.
@@ -175,7 +176,8 @@ func (t *tailedLog) createFile(contents []byte) (tail.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err = f.WriteAt(contents, 0); err == nil {
+	_, err = f.WriteAt(contents, 0)
+	if err == nil {
 		err = f.Sync()
 	}
 	if err == nil {

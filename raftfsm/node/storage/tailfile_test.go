@@ -58,7 +58,8 @@ func marks(t *testing.T, dir string) (key, version bool) {
 	t.Helper()
 	s, err := OpenStopped(dir)
 	must.OK(t, err)
-	if s.Close(); s.Warning != "" {
+	s.Close()
+	if s.Warning != "" {
 		t.Error(s.Warning)
 	}
 	return s.found.hasTail, s.Identity.Format >= tailVersion
@@ -94,11 +95,13 @@ func TestHalvesBeginWithTheClusterFormat(t *testing.T) {
 		return file[28] != 0 // The last field of the header.
 	}
 	version := func() int { return run(t, r.crashed(), 0).Identity.Format }
-	if r.add(300); divided() || version() != tailVersion {
+	r.add(300)
+	if divided() || version() != tailVersion {
 		t.Errorf("before the switch, the directory has version %d; divided is %v", version(), divided())
 	}
 	r.format = halvesFormat
-	if r.add(1); !divided() || version() != halvesVersion {
+	r.add(1)
+	if !divided() || version() != halvesVersion {
 		t.Errorf("after the switch, the directory has version %d; divided is %v", version(), divided())
 	}
 	r.add(600)
@@ -173,7 +176,8 @@ func TestInterruptedTailCreation(t *testing.T) {
 		r, n, image := run(t, copyDataDir(t, used), tailFormat), 0, ""
 		syncDir = func(path string) error {
 			if path == r.dir {
-				if n++; n == at+1 {
+				n++
+				if n == at+1 {
 					image = r.crashed()
 					return syscall.ENOSPC
 				}

@@ -18,14 +18,16 @@ type crashing struct {
 }
 
 func (c *crashing) Set(key, value []byte) error {
-	if c.left--; c.left < 0 {
+	c.left--
+	if c.left < 0 {
 		return nil
 	}
 	return c.StableStore.Set(key, value)
 }
 
 func (c *crashing) SetUint64(key []byte, v uint64) error {
-	if c.left--; c.left < 0 {
+	c.left--
+	if c.left < 0 {
 		return nil
 	}
 	return c.StableStore.SetUint64(key, v)

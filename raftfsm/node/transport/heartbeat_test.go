@@ -130,7 +130,8 @@ func (c *trio) diverges() bool {
 	})
 	var same bool
 	for range 300 { // A either catches up or has diverged permanently.
-		if same = slices.Equal(c.machines["A"].Entries(), end()); same {
+		same = slices.Equal(c.machines["A"].Entries(), end())
+		if same {
 			break
 		}
 		time.Sleep(10 * time.Millisecond)

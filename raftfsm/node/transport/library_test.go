@@ -80,7 +80,8 @@ func TestVoteRequestsOutlastClosedConnections(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			attempts := 0
 			w := New(scripted{Network: Loopback("near"), vote: func() error {
-				if attempts++; attempts > c.failures {
+				attempts++
+				if attempts > c.failures {
 					return nil
 				}
 				time.Sleep(c.each)
@@ -125,7 +126,8 @@ func TestElectionStartsAtOnce(t *testing.T) {
 		w := New(Loopback("near"), Config{})
 		r := soleVoter(t, w)
 		w.ElectAtOnce("near", "near")
-		if synctest.Wait(); r.State() != raft.Leader {
+		synctest.Wait()
+		if r.State() != raft.Leader {
 			t.Errorf("the only voter is a %v until its election timeout", r.State())
 		}
 	})

@@ -27,7 +27,8 @@ func TestAppendsDoNotWaitForCheckpoints(t *testing.T) {
 	}
 	d.losePower()
 	l, err := d.open()
-	if must.OK(t, err); !sameEntries(readAll(t, l), want) {
+	must.OK(t, err)
+	if !sameEntries(readAll(t, l), want) {
 		t.Error("the log is wrong after a power loss")
 	}
 }
@@ -39,7 +40,8 @@ func TestSlowCheckpoint(t *testing.T) {
 		want = append(want, entry(i, 1, 1))
 		must.OK(t, l.StoreLog(want[i-1]))
 		reopened, err := open(d, bytes.Clone(d.durable), small)
-		if must.OK(t, err); !sameEntries(readAll(t, reopened), want) {
+		must.OK(t, err)
+		if !sameEntries(readAll(t, reopened), want) {
 			t.Fatalf("a power loss after append %d loses entries", i)
 		}
 	}
@@ -55,7 +57,8 @@ func TestFailedCheckpointIsReported(t *testing.T) {
 	if err := l.StoreLog(want[5]); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("the append returned %v", err)
 	}
-	if must.OK(t, l.StoreLog(want[5])); !sameEntries(readAll(t, l), want) {
+	must.OK(t, l.StoreLog(want[5]))
+	if !sameEntries(readAll(t, l), want) {
 		t.Error("the log is wrong after the retry")
 	}
 }
@@ -94,13 +97,15 @@ func dividedExample() (file []byte, entries []*raft.Log) {
 func TestStoredDividedExample(t *testing.T) {
 	file, entries := dividedExample()
 	stored, err := os.ReadFile("testdata/version3.tail")
-	if must.OK(t, err); !bytes.Equal(file, stored) {
+	must.OK(t, err)
+	if !bytes.Equal(file, stored) {
 		t.Error("the encoding has changed")
 	}
 	d := newDisk()
 	d.entries[7], d.keys["TailGeneration"] = *entry(7, 1, 1), []byte{9, 7, 6, 5, 4, 3, 2, 1}
 	l, err := open(d, stored, limits{blocks: 4})
-	if must.OK(t, err); !sameEntries(l.Pending(), entries) {
+	must.OK(t, err)
+	if !sameEntries(l.Pending(), entries) {
 		t.Error("the stored entries were misread")
 	}
 }

@@ -71,7 +71,8 @@ func (p *process) do(after []*raft.Log, op func() error) {
 		p.restart(after)
 		return
 	}
-	if p.want = after; !sameEntries(readAll(p.t, p.log), after) {
+	p.want = after
+	if !sameEntries(readAll(p.t, p.log), after) {
 		p.t.Fatalf("%s: the running log is wrong after step %d", p.name, p.disk.steps)
 	}
 }
@@ -80,7 +81,8 @@ func (p *process) do(after []*raft.Log, op func() error) {
 func (p *process) restart(alternative []*raft.Log) {
 	for running := false; !running; {
 		var err error
-		if p.log, err = p.disk.open(); err != nil {
+		p.log, err = p.disk.open()
+		if err != nil {
 			p.t.Fatalf("%s: the log was rejected after step %d: %v", p.name, p.disk.steps, err)
 		}
 		got := readAll(p.t, p.log)
@@ -88,7 +90,8 @@ func (p *process) restart(alternative []*raft.Log) {
 			p.t.Fatalf("%s: after step %d, the log has %d entries that match neither the %d before the operation nor the %d after it",
 				p.name, p.disk.steps, len(got), len(p.want), len(alternative))
 		}
-		if running = p.disk.keys[Key] == nil || p.retry(func() error { return p.log.Resume(p.disk) }); running {
+		running = p.disk.keys[Key] == nil || p.retry(func() error { return p.log.Resume(p.disk) })
+		if running {
 			p.want = got
 		}
 	}
@@ -195,7 +198,8 @@ func TestTornRecordsDoNotMix(t *testing.T) {
 			t.Fatal("a torn append succeeded")
 		}
 		l, err := d.open()
-		if must.OK(t, err); !sameEntries(readAll(t, l), want) {
+		must.OK(t, err)
+		if !sameEntries(readAll(t, l), want) {
 			t.Errorf("restart %v: two torn records were read as entry %d", restart, next)
 		}
 	}

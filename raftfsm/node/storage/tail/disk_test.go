@@ -188,7 +188,8 @@ func runBackground() {
 // open starts a new process, which reads the log.
 func (d *disk) open() (*Log, error) {
 	background = nil
-	if d.crashed = false; d.keys[Key] != nil {
+	d.crashed = false
+	if d.keys[Key] != nil {
 		return open(d, bytes.Clone(d.cache), small)
 	}
 	l := New(d)

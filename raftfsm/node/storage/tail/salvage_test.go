@@ -69,7 +69,8 @@ func TestSalvageIsExact(t *testing.T) {
 func TestSalvageIgnoresUnrelatedRecords(t *testing.T) {
 	ignored := func(what string, body *disk, file []byte) {
 		l, complete, err := salvage(body, file, small)
-		if must.OK(t, err); complete || len(l.Pending()) > 0 {
+		must.OK(t, err)
+		if complete || len(l.Pending()) > 0 {
 			t.Errorf("%s: got %d entries; complete is %v", what, len(l.Pending()), complete)
 		}
 	}

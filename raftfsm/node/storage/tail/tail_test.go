@@ -86,7 +86,8 @@ func TestLostSector(t *testing.T) {
 			continue
 		}
 		l, err := open(d, file, small)
-		if must.OK(t, err); !sameEntries(readAll(t, l), entries[:3]) {
+		must.OK(t, err)
+		if !sameEntries(readAll(t, l), entries[:3]) {
 			t.Errorf("the torn record was not dropped if offset %d was missing", at)
 		}
 	}
@@ -149,7 +150,8 @@ func TestCompactionDoesNotBlockAppends(t *testing.T) {
 		body, done := slowDeletion{d, make(chan struct{})}, make(chan error)
 		l.Log = body
 		go func() { done <- l.DeleteRange(1, 2) }()
-		if synctest.Wait(); l.writing.TryLock() {
+		synctest.Wait()
+		if l.writing.TryLock() {
 			l.writing.Unlock()
 			entries = append(entries, entry(4, 1, 1))
 			must.OK(t, l.StoreLog(entries[3]))
@@ -159,7 +161,8 @@ func TestCompactionDoesNotBlockAppends(t *testing.T) {
 		close(body.proceed)
 		must.OK(t, <-done)
 		l, err := d.open()
-		if must.OK(t, err); !sameEntries(readAll(t, l), entries[2:]) {
+		must.OK(t, err)
+		if !sameEntries(readAll(t, l), entries[2:]) {
 			t.Error("the log is wrong after a restart")
 		}
 	})
@@ -190,7 +193,8 @@ func TestStoredExample(t *testing.T) {
 	d := newDisk()
 	d.entries[7], d.keys["TailGeneration"] = *entry(7, 1, 1), []byte{9, 7, 6, 5, 4, 3, 2, 1}
 	l, err := Open(d, stored)
-	if must.OK(t, err); !sameEntries(l.Pending(), entries) {
+	must.OK(t, err)
+	if !sameEntries(l.Pending(), entries) {
 		t.Error("the stored entries were misread")
 	}
 }
