@@ -104,7 +104,8 @@ func (q *authQueue) enqueue(s *slot, from netip.Prefix) {
 		q.lanes[from] = own
 	}
 	own.slots = append(own.slots, s)
-	if q.waiting++; q.waiting <= q.waitMax {
+	q.waiting++
+	if q.waiting <= q.waitMax {
 		return
 	}
 	longest := own

@@ -43,7 +43,8 @@ func TestCancelRequestForAnotherNode(t *testing.T) {
 	}
 	p := r.dial()
 	p.send(&pgproto3.CancelRequest{ProcessID: 1, SecretKey: []byte("abcd")})
-	if p.expectEnd(); !cluster.delivered.Load() {
+	p.expectEnd()
+	if !cluster.delivered.Load() {
 		t.Error("the connection closed before the request was delivered")
 	}
 	p = r.dial()

@@ -61,7 +61,8 @@ func (c *connection) suspend() bool {
 
 func (c *connection) begin(l *login) (err error) {
 	defer c.recoverPanic(c.conn, &err)
-	if c.client, err = c.handshake(l); c.client == nil || err != nil {
+	c.client, err = c.handshake(l)
+	if c.client == nil || err != nil {
 		return err
 	}
 	c.log.Debug("session started", "client", origin(c.conn), "pid", c.client.PID,
@@ -140,7 +141,8 @@ func (s *Server) closeConn(conn *wire.Conn, err error) {
 		times := 1
 		if hangup {
 			host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-			if times = s.badStartups.Due([2]string{host, e.Message}, time.Now()); times > 1 {
+			times = s.badStartups.Due([2]string{host, e.Message}, time.Now())
+			if times > 1 {
 				attrs = append(attrs, "times", times)
 			}
 		}

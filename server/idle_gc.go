@@ -53,7 +53,8 @@ func (s *idleGC) count(sessions int) {
 		s.counted = 0
 	}
 	s.latest = time.Now()
-	if s.counted += sessions; s.counted < idleGCMinSessions {
+	s.counted += sessions
+	if s.counted < idleGCMinSessions {
 		return
 	}
 	if s.timer == nil {

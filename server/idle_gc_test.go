@@ -24,7 +24,8 @@ func TestIdleGC(t *testing.T) {
 		if n := collections.Load(); n > 0 {
 			t.Errorf("%d collections ran before a burst was over", n)
 		}
-		if time.Sleep(time.Minute); collections.Load() != 1 {
+		time.Sleep(time.Minute)
+		if collections.Load() != 1 {
 			t.Errorf("%d collections ran after the burst", collections.Load())
 		}
 	})

@@ -74,7 +74,8 @@ func takeLock(lock, socket string) error {
 		f, err := os.OpenFile(lock, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if err == nil {
 			_, err = fmt.Fprintln(f, os.Getpid())
-			if err = errors.Join(err, f.Close()); err != nil {
+			err = errors.Join(err, f.Close())
+			if err != nil {
 				err = errors.Join(err, os.Remove(lock))
 			}
 			return err

@@ -49,7 +49,8 @@ func finish(t *testing.T, f *pgproto3.Frontend, mechanism string, c *xdg.ClientC
 		}
 		switch m := msg.(type) {
 		case *pgproto3.AuthenticationSASLContinue:
-			if step, err = c.Step(string(m.Data)); err != nil {
+			step, err = c.Step(string(m.Data))
+			if err != nil {
 				t.Fatal(err)
 			}
 			f.Send(&pgproto3.SASLResponse{Data: []byte(step)})

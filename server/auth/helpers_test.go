@@ -137,7 +137,8 @@ func startInMemory(t *testing.T, rules, maps string, change func(*server.Config)
 	r := &running{t: t}
 	dir := t.TempDir()
 	var err error
-	if r.set, err = certs.OpenSet(filepath.Join(dir, "tls"), 10); err != nil {
+	r.set, err = certs.OpenSet(filepath.Join(dir, "tls"), 10)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := r.set.Server([]string{"localhost", "127.0.0.1"}); err != nil {
@@ -161,7 +162,8 @@ func startInMemory(t *testing.T, rules, maps string, change func(*server.Config)
 			t.Fatal(err)
 		}
 	}
-	if r.Authenticator, err = New(cfg); err != nil {
+	r.Authenticator, err = New(cfg)
+	if err != nil {
 		t.Fatal(err)
 	}
 	serverConfig := server.Config{Handler: idle{}, Authenticator: r.Authenticator, Logger: logger, Wire: wire.Config{TLS: store.Config}}

@@ -139,7 +139,8 @@ func (c *conversation) proof(verifier scram.Verifier, binding []byte) ([]byte, *
 	}
 	first := initial.Data
 	if len(first) == 0 { // no initial response; the client-first-message follows an empty challenge
-		if first, err = c.challenge(nil); err != nil {
+		first, err = c.challenge(nil)
+		if err != nil {
 			return nil, nil, err
 		}
 	}

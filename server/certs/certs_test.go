@@ -208,7 +208,8 @@ func TestReload(t *testing.T) {
 	}
 	log.Reset()
 	later()
-	if serial(); log.Len() > 0 {
+	serial()
+	if log.Len() > 0 {
 		t.Errorf("the same failure was logged twice: %s", &log)
 	}
 	move(ServerKey)

@@ -178,7 +178,8 @@ func CheckNode(certFile, caFile string, now time.Time) error {
 		options.Intermediates.AddCert(c)
 	}
 	usage := "clientAuth"
-	if _, err = chain[0].Verify(options); err == nil {
+	_, err = chain[0].Verify(options)
+	if err == nil {
 		usage, options.KeyUsages = "serverAuth", []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 		_, err = chain[0].Verify(options)
 	}

@@ -80,7 +80,8 @@ func (s *Set) load() error {
 		return err
 	}
 	var ok bool
-	if s.key, ok = pair.PrivateKey.(crypto.Signer); !ok {
+	s.key, ok = pair.PrivateKey.(crypto.Signer)
+	if !ok {
 		return fmt.Errorf("the key in %s cannot be used for signing", s.Path(CAKey))
 	}
 	s.cert = pair.Leaf
@@ -109,7 +110,8 @@ func (s *Set) create() error {
 	}
 	template.NotAfter = time.Now().AddDate(authorityYears, 0, 0)
 	s.key = key
-	if s.cert, err = s.sign(template, template, key); err != nil {
+	s.cert, err = s.sign(template, template, key)
+	if err != nil {
 		return err
 	}
 	return s.write(CACert, CAKey, s.cert, key)

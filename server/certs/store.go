@@ -132,7 +132,8 @@ func (s *Store) load() (*tls.Config, error) {
 	if s.files.ClientCA == "" {
 		return config, nil
 	}
-	if config.ClientCAs, err = LoadPool(s.files.ClientCA); err != nil {
+	config.ClientCAs, err = LoadPool(s.files.ClientCA)
+	if err != nil {
 		return nil, fmt.Errorf("--tls-client-ca: %w", err)
 	}
 	// TLS rejects an invalid client certificate. pg_hba.conf decides whether a certificate is required at all.

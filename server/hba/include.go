@@ -27,7 +27,8 @@ func (z *tokenizer) expand(l line) []line {
 		}
 		directory := paths[0]
 		var err error
-		if paths, err = confFiles(directory); err != nil {
+		paths, err = confFiles(directory)
+		if err != nil {
 			return l.failed(`could not open directory "%s": %s`, directory, reason(err))
 		}
 	default:

@@ -253,7 +253,8 @@ func (p *ruleParser) parse() {
 	if p.err != nil {
 		return
 	}
-	switch r.Type = Type(typ.Text); r.Type {
+	r.Type = Type(typ.Text)
+	switch r.Type {
 	case Local, Host, HostSSL, HostNoSSL, HostGSSEnc, HostNoGSSEnc:
 	default:
 		p.fail(`invalid connection type "%s"`, typ.Text)

@@ -111,7 +111,8 @@ func (s *Session) settle() {
 	if a.computing.Load() {
 		a.computing.Store(false)
 	}
-	if a.provisional = s.tx.state != txNone; !a.provisional && s.sequences.Len() > 2*a.liveSequences+sequenceStep {
+	a.provisional = s.tx.state != txNone
+	if !a.provisional && s.sequences.Len() > 2*a.liveSequences+sequenceStep {
 		if db := s.db(); db != nil {
 			s.sequences.ForgetDropped(s.pid, db)
 		}
@@ -203,7 +204,8 @@ const largeOutput = 32 << 10
 func (o connOwner) BeforeWait(buffered int) {
 	o.s.yieldCPU()
 	if a := o.s.memory.Load(); a != nil && buffered >= largeOutput {
-		if a.output = int64(buffered); a.writer != nil {
+		a.output = int64(buffered)
+		if a.writer != nil {
 			a.output = max(0, a.output-a.writer.Charged()) // The writer pays for a large row.
 		}
 		a.Record(o.s.footprint())

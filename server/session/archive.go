@@ -148,7 +148,8 @@ func (s *Session) releaseOutput() error {
 	if h.err != nil {
 		return h.err
 	}
-	if s.pending = nil; len(h.messages) > 0 {
+	s.pending = nil
+	if len(h.messages) > 0 {
 		s.conn.SetOutput(append(s.conn.Output(len(h.messages)), h.messages...))
 	}
 	return nil
@@ -166,7 +167,8 @@ func (s *Session) endPending(err error) error {
 	case s.releaseOutput() != nil:
 		err = h.err
 	}
-	if s.pending = nil; err != nil {
+	s.pending = nil
+	if err != nil {
 		s.markOpenResults(h.index)
 	}
 	return err

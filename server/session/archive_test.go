@@ -31,7 +31,8 @@ func (b *lagging) Archived() uint64 { return b.archived.Load() }
 
 func (b *lagging) AwaitArchived(ctx context.Context, index uint64) error {
 	b.awaited.Store(index)
-	if b.waits.Add(1); b.hung.Load() {
+	b.waits.Add(1)
+	if b.hung.Load() {
 		<-ctx.Done()
 		return ctx.Err()
 	}
@@ -164,7 +165,8 @@ func TestStatementWaitsForItsNewestRead(t *testing.T) {
 		_, want := b.LastChanges()
 		for _, form := range bothProtocols {
 			b.awaited.Store(0)
-			if c.must(form(x.read)); b.awaited.Load() != want {
+			c.must(form(x.read))
+			if b.awaited.Load() != want {
 				t.Errorf("%s: waited for entry %d, want %d (%s)", x.read, b.awaited.Load(), want, x.change)
 			}
 		}

@@ -87,7 +87,8 @@ func (h valuesHost) AuditSetval(seq *engine.Sequence, handle values.Handle, stat
 	moved := changes.SetTo(state)
 	if was, known := handle.Replaced(epoch); err == nil && known {
 		var back bool
-		if moved, back = changes.MovedBack(seq.Params, was, state); !back {
+		moved, back = changes.MovedBack(seq.Params, was, state)
+		if !back {
 			return
 		}
 	}

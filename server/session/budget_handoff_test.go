@@ -23,7 +23,8 @@ func TestRequestAfterSlowRequestStartsWithHandOff(t *testing.T) {
 	s.conn = conn
 	expectHandOffs := func(when string, want int) {
 		conn.count = 0
-		if s.send(&pgproto3.Sync{}); conn.count != want {
+		s.send(&pgproto3.Sync{})
+		if conn.count != want {
 			t.Errorf("%s: %d handoffs, want %d", when, conn.count, want)
 		}
 	}

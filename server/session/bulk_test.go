@@ -19,7 +19,8 @@ func TestStalledCopyReleasesTimeSlice(t *testing.T) {
 		calls, stopped := 0, make(chan struct{})
 		close(stopped)
 		other := node.NewTimeSlice(func() <-chan struct{} { calls++; return stopped })
-		if other.Enter(); calls > 1 {
+		other.Enter()
+		if calls > 1 {
 			t.Error("another statement has to wait for the COPY")
 		}
 		other.Leave()

@@ -30,17 +30,20 @@ func TestFunctionsReleaseTheirMemory(t *testing.T) {
 	calls := simple("SELECT sum(f(g)) FROM generate_series(1, 100) g")
 	s.send(calls)
 	cached := s.account().routines.Bytes()
-	if s.send(calls); cached == 0 || s.account().routines.Bytes() != cached || s.footprint().Cached < cached {
+	s.send(calls)
+	if cached == 0 || s.account().routines.Bytes() != cached || s.footprint().Cached < cached {
 		t.Errorf("compiled functions took %d bytes, and then %d; the footprint is %+v", cached, s.account().routines.Bytes(), s.footprint())
 	}
 	// The last statement discards the cache while f is running.
 	s.send(simple("BEGIN"), calls, simple("CREATE OR REPLACE FUNCTION put(n int) RETURNS int LANGUAGE sql AS 'DISCARD PLANS; SELECT 1'"), calls)
-	if s.dropCaches(); s.account().routines.Bytes() != 0 || len(s.tx.savepoints) != 0 || s.tx.frame != nil {
+	s.dropCaches()
+	if s.account().routines.Bytes() != 0 || len(s.tx.savepoints) != 0 || s.tx.frame != nil {
 		t.Errorf("%d bytes and %d savepoints remain", s.account().routines.Bytes(), len(s.tx.savepoints))
 	}
 	s.send(simple("COMMIT"))
 	defer s.resume() // Closing the session needs a transaction.
-	if s.trim(); s.memory.Load() != nil {
+	s.trim()
+	if s.memory.Load() != nil {
 		t.Error("the idle session keeps its account")
 	}
 }

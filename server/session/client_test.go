@@ -139,7 +139,8 @@ func (c *client) finishAllBut(n int) (r response) {
 		case *pgproto3.CopyData:
 			r.other = append(r.other, string(m.Data))
 		case *pgproto3.ErrorResponse:
-			if c.failed = true; r.code == "" {
+			c.failed = true
+			if r.code == "" {
 				r.code, r.message = m.Code, m.Message
 			}
 			if m.Severity == "FATAL" {

@@ -99,8 +99,11 @@ func (s *Session) learnFast(p *portal, text string) {
 	var t template.Template
 	if p.single.session != nil || p.series != nil || control != noControl {
 		t = template.Exact(message)
-	} else if t, keyed = keyedTemplate(p.stmt, message); keyed == nil {
-		return
+	} else {
+		t, keyed = keyedTemplate(p.stmt, message)
+		if keyed == nil {
+			return
+		}
 	}
 	if p.formats.Check() != nil {
 		return
@@ -263,7 +266,8 @@ func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 			break // A misplaced BEGIN or COMMIT needs a warning, which only the slow path sends.
 		}
 		u := &units[n]
-		if u.set(&m, done); !m.Repeat && !s.resolveUnit(u, &m) {
+		u.set(&m, done)
+		if !m.Repeat && !s.resolveUnit(u, &m) {
 			*u = fastUnit{}
 			break
 		}

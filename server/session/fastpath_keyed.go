@@ -34,7 +34,8 @@ func keyedTemplate(p *prepared, message []byte) (t template.Template, _ *query.K
 		return t, nil
 	}
 	t = template.Exact(message)
-	if t, ok = t.WithHoles(); !ok || t.IsQuery() && t.Holes() != call.Arity {
+	t, ok = t.WithHoles()
+	if !ok || t.IsQuery() && t.Holes() != call.Arity {
 		return t, nil
 	}
 	if t.IsQuery() {
@@ -72,7 +73,8 @@ func (s *Session) scanKeyed(in []byte, m *fastMatch, units *fastUnits) []fastUni
 			break
 		}
 		u := &units[n]
-		if u.set(m, done); m.Query {
+		u.set(m, done)
+		if m.Query {
 			u.text = string(m.Message.SQL())
 		}
 		n, done, final, k.calls = n+1, u.end, m.Final, append(k.calls, call)

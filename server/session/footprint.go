@@ -206,12 +206,16 @@ func (a *account) countMessage(text string, add bool) {
 	}
 	at := unsafe.StringData(text)
 	if add {
-		if a.messages[at]++; a.messages[at] == 1 {
+		a.messages[at]++
+		if a.messages[at] == 1 {
 			a.objects.Fixed += int64(len(text))
 		}
-	} else if a.messages[at]--; a.messages[at] == 0 {
-		a.objects.Fixed -= int64(len(text))
-		delete(a.messages, at)
+	} else {
+		a.messages[at]--
+		if a.messages[at] == 0 {
+			a.objects.Fixed -= int64(len(text))
+			delete(a.messages, at)
+		}
 	}
 }
 

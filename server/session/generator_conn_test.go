@@ -41,7 +41,8 @@ func (a *generatorConn) Receive() (pgproto3.FrontendMessage, error) {
 		if !a.failed {
 			a.answered++
 		}
-		if a.in, a.sql = a.next(); len(a.in) == 0 {
+		a.in, a.sql = a.next()
+		if len(a.in) == 0 {
 			a.over = true
 			return nil, io.EOF
 		}

@@ -164,7 +164,8 @@ func TestSameSchemaGetsSameIDs(t *testing.T) {
 			t.Errorf("run %d: the IDs of the template, its copy or the truncated copy differ from %v", run, want)
 		}
 	}
-	if slices.Sort(want); len(slices.Compact(want)) != tables || want[tables-1] > math.MaxInt32/2 {
+	slices.Sort(want)
+	if len(slices.Compact(want)) != tables || want[tables-1] > math.MaxInt32/2 {
 		t.Errorf("the first IDs are not distinct integers: %v", want)
 	}
 }

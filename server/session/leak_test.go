@@ -143,7 +143,8 @@ func checkMemoryReturns(t *testing.T, run func(budgeted)) (uncharged, charged in
 	t.Helper()
 	var grown int64
 	for range 4 {
-		if uncharged, charged, grown = measureSession(t, run); max(uncharged, grown) <= paddingSize/2 {
+		uncharged, charged, grown = measureSession(t, run)
+		if max(uncharged, grown) <= paddingSize/2 {
 			break
 		}
 	}

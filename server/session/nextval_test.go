@@ -306,7 +306,8 @@ var rules = []rule{
 		got, err := c.form.values(c.finish().fields)
 		want := make([]int64, len(got))
 		for i := range want {
-			if want[i] = c.next + int64(i); i > 0 && c.form.pipeline > 1 {
+			want[i] = c.next + int64(i)
+			if i > 0 && c.form.pipeline > 1 {
 				want[i] = int64(i)
 			}
 		}

@@ -243,7 +243,8 @@ type rule struct {
 func rulesFor(f form, k kind, short bool) []rule {
 	complete := k.has(plain) || !f.has(variant) && !k.has(variant)
 	if short {
-		if complete = k.has(plain) && !f.has(variant); !k.has(plain) && f.has(variant) {
+		complete = k.has(plain) && !f.has(variant)
+		if !k.has(plain) && f.has(variant) {
 			return nil
 		}
 	}

@@ -98,7 +98,8 @@ func (b *offlineMemory) DropDatabase(ctx context.Context, owner uint64, c *engin
 
 func (b *offlineMemory) AwaitOffline(ctx context.Context, owner uint64, notify func(*sqlstate.Error)) error {
 	pending := b.pending[owner]
-	if b.pending[owner] = 0; pending == 0 || b.await == nil {
+	b.pending[owner] = 0
+	if pending == 0 || b.await == nil {
 		return nil
 	}
 	return b.await(ctx, notify)

@@ -267,7 +267,8 @@ func TestAdvanceWaitsEvenIfThePositionIsHigher(t *testing.T) {
 		waited = true
 		return nil
 	}
-	if c.check("100", simple("select seqd.advance('s', 5)")); !waited {
+	c.check("100", simple("select seqd.advance('s', 5)"))
+	if !waited {
 		t.Error("the statement did not wait for the other nodes")
 	}
 }

@@ -118,7 +118,8 @@ func (s *Session) planParsed(name, sql string, raw *parser.RawStmt, declared []p
 	p := s.cachedPlan(sql, declared)
 	if p == nil {
 		var err error
-		if p, err = s.planAndCache(sql, raw, declared); err != nil {
+		p, err = s.planAndCache(sql, raw, declared)
+		if err != nil {
 			return nil, err
 		}
 	}

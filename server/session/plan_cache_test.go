@@ -122,7 +122,8 @@ func TestUnrepeatablePlansAreNotCached(t *testing.T) {
 		"INSERT INTO t DEFAULT VALUES":        true,
 	} {
 		for _, form := range []func(string) []pgproto3.FrontendMessage{asSimple, asUnnamed} {
-			if s.send(slices.Repeat(form(sql), 3)...); (s.plans[sql] != nil) != cached {
+			s.send(slices.Repeat(form(sql), 3)...)
+			if (s.plans[sql] != nil) != cached {
 				t.Errorf("%s: cached is %v", sql, !cached)
 			}
 		}
@@ -166,7 +167,8 @@ func TestCachesAreBoundedAndCharged(t *testing.T) {
 	if cached := s.footprint().Cached; cached < definitions+maxPlans*planSize {
 		t.Errorf("the caches are charged only %d bytes", cached)
 	}
-	if s.dropCaches(); s.footprint().Cached != 0 {
+	s.dropCaches()
+	if s.footprint().Cached != 0 {
 		t.Errorf("%d bytes remain after dropCaches", s.footprint().Cached)
 	}
 }

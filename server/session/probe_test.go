@@ -70,7 +70,8 @@ func (p *probe) traced() (functions []string) {
 		name := runtime.FuncForPC(pc - 1).Name() // pc is a return address.
 		functions = append(functions, name[strings.LastIndexByte(name, '/')+1:])
 	}
-	if p.callers = nil; p.woke {
+	p.callers = nil
+	if p.woke {
 		functions = append(functions, parked)
 	}
 	slices.Sort(functions)
@@ -218,12 +219,14 @@ func (p *probe) StartAllocate(ctx context.Context, owner uint64, calls []engine.
 	k := new(pendingKeys)
 	allocate := func() {
 		var started values.PendingKeys
-		if started, k.err = p.Backend.StartAllocate(ctx, owner, calls, nil); k.err == nil {
+		started, k.err = p.Backend.StartAllocate(ctx, owner, calls, nil)
+		if k.err == nil {
 			k.results, k.err = started.Wait(ctx)
 		}
 	}
 	var pending bool
-	if k.request, pending = p.submit(allocate, wake); !pending {
+	k.request, pending = p.submit(allocate, wake)
+	if !pending {
 		k.answer()
 	}
 	return k, nil
@@ -286,7 +289,8 @@ func (s probedSequence) blockSize(n uint64) uint64 {
 func (s probedSequence) start(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, values.PendingBlock, error) {
 	b := new(pendingBlock)
 	var pending bool
-	if b.request, pending = s.p.submit(func() { b.block, b.epoch, b.err = s.Handle.NextRange(ctx, owner, n) }, wake); pending {
+	b.request, pending = s.p.submit(func() { b.block, b.epoch, b.err = s.Handle.NextRange(ctx, owner, n) }, wake)
+	if pending {
 		return sequence.Block{}, 0, b, nil
 	}
 	return b.block, b.epoch, nil, b.err

@@ -31,7 +31,8 @@ func (o memoryOwner) DropCaches(own bool) {
 		return
 	}
 	o.s.conn.Borrow(func() {
-		if o.s.dropCaches(); o.s.tx == nil {
+		o.s.dropCaches()
+		if o.s.tx == nil {
 			o.s.trimAccount()
 		}
 	})
@@ -101,7 +102,8 @@ func (s *Session) dropCaches() {
 func (s *Session) reparse(p *prepared) error {
 	statements, err := s.cache.statements.Parse(*p.source, parser.Strings{}, s.parseMeter(*p.source), s.admitText, func(*sqlstate.Error) {}) // Parse has sent the notices.
 	if err != nil {
-		if statements, err = s.parseLaterSyntax(*p.source, parser.Strings{}, err); err != nil {
+		statements, err = s.parseLaterSyntax(*p.source, parser.Strings{}, err)
+		if err != nil {
 			return err
 		}
 	}

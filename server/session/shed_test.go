@@ -22,7 +22,8 @@ type droppingBackend struct {
 }
 
 func (b *droppingBackend) Catalog() *engine.Catalog {
-	if b.calls--; b.calls == 0 {
+	b.calls--
+	if b.calls == 0 {
 		b.session.dropCaches()
 	}
 	return b.Backend.Catalog()
@@ -88,7 +89,8 @@ func TestDroppedSequencesAreForgotten(t *testing.T) {
 	const churn = "CREATE TEMP TABLE t (id serial); INSERT INTO t DEFAULT VALUES; DROP TABLE t"
 	s.send(simple("BEGIN; DROP SEQUENCE kept"))
 	for i := range 4 * sequenceStep {
-		if s.send(simple(churn)); i == 2*sequenceStep {
+		s.send(simple(churn))
+		if i == 2*sequenceStep {
 			s.send(simple("ROLLBACK"))
 		}
 	}
@@ -108,7 +110,8 @@ func TestStateOfSequencesCountsOnlyWhenHeapIsFull(t *testing.T) {
 	}
 	few.send(simple("DISCARD ALL"), simple("SELECT count(nextval('s' || g)) FROM generate_series(1, 100) g"))
 	many.send(simple("SELECT count(nextval(oid)) FROM pg_class WHERE relkind = 'S'"))
-	if many.trim(); node.Used() > count*sequenceSize/2 {
+	many.trim()
+	if node.Used() > count*sequenceSize/2 {
 		t.Errorf("the sessions are charged %d bytes", node.Used())
 	}
 	many.resume()

@@ -67,7 +67,8 @@ func TestShuffledKeyWarnings(t *testing.T) {
 	} {
 		var last response
 		for statement := range strings.SplitSeq(script, "\n") {
-			if last = c.ask(query(statement)); last.code != "" {
+			last = c.ask(query(statement))
+			if last.code != "" {
 				t.Fatalf("%s: %s", statement, last.message)
 			}
 		}

@@ -74,7 +74,8 @@ func (p permutationChange) test(t *testing.T, timing callTiming) {
 	if timing.allocatedFirst {
 		r.execute()
 	}
-	if admin.exec(p.change); timing.lags {
+	admin.exec(p.change)
+	if timing.lags {
 		server.lagging.Store(before)
 	}
 	r.answer()

@@ -82,7 +82,8 @@ func TestIndexThatDoesNotFit(t *testing.T) {
 	s.send(simple("CREATE INDEX wide ON t (lpad(v, 8000)); INSERT INTO t SELECT * FROM t"))
 	s.rejects("SELECT FROM t WHERE lpad(v, 8000) = ''", "53200 out of index memory")
 	s.send(simple("DROP INDEX wide; SELECT FROM t WHERE lpad(v, 8000) = ''"))
-	if s.cache.indexes.Clear(); s.cache.indexes.Bytes() != 0 {
+	s.cache.indexes.Clear()
+	if s.cache.indexes.Bytes() != 0 {
 		t.Errorf("the empty cache counts %d bytes", s.cache.indexes.Bytes())
 	}
 }
@@ -99,7 +100,8 @@ func TestPrivateIndexesAreCharged(t *testing.T) {
 			all = append(all, s.useIndex(2+i))
 		}
 		s.rejects(strings.Join(all, " UNION ALL "), "53200")
-		if s.send(simple("ROLLBACK")); node.Used() > mib {
+		s.send(simple("ROLLBACK"))
+		if node.Used() > mib {
 			t.Errorf("%s: %d bytes remain charged", create, node.Used())
 		}
 	}
@@ -135,7 +137,8 @@ func TestIndexesReleaseDeletedRows(t *testing.T) {
 			rows := weak.Make(evaluator{s: s.Session}.Rows(table))
 			s.send(simple(remove))
 			s.cache.indexes.Sweep(s.backend.Contents())
-			if runtime.GC(); rows.Value() != nil {
+			runtime.GC()
+			if rows.Value() != nil {
 				t.Errorf("%s, %s: the old rows are still in memory", create, remove)
 			}
 		}
@@ -161,7 +164,8 @@ func (s budgeted) workAfterCancel(sql string, start uint64) (work uint64, cancel
 				return
 			default:
 			}
-			if metrics.Read(sample); sample[0].Value.Uint64() >= start && s.interrupt.Running() {
+			metrics.Read(sample)
+			if sample[0].Value.Uint64() >= start && s.interrupt.Running() {
 				s.interrupt.Cancel(errTestCancel)
 				at <- allocations()
 				return
@@ -207,7 +211,8 @@ func TestLongChangesCheckForCancellation(t *testing.T) {
 			restart()
 			start := whole * (try % 3) / 4
 			work, canceled := s.workAfterCancel(sql, start)
-			if seen = seen || canceled; work > whole/4 {
+			seen = seen || canceled
+			if work > whole/4 {
 				t.Fatalf("%s: canceled after %d of %d bytes, but allocated %d more", sql, start, whole, work)
 			}
 		}

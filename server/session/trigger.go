@@ -26,7 +26,8 @@ func (e evaluator) RunTrigger(t *engine.Table, run func() error) (omitted bool, 
 		return false, run()
 	}
 	undo, deferred := s.internalSavepoint(), s.tx.deferred.savepoint()
-	if err = run(); !r.OmitsTrigger(err) {
+	err = run()
+	if !r.OmitsTrigger(err) {
 		return false, err
 	}
 	undo()

@@ -75,7 +75,8 @@ func (d Decoder) Arguments(m *pgproto3.Bind, types []pgtypes.OID) ([]pgtypes.Val
 			text = raw
 			args[i], err = d.textArgument(types[i], raw)
 		case format == pgproto3.BinaryFormat:
-			if args[i], err = d.Field(types[i], raw, true); errors.Is(err, pgtypes.ErrBinaryLength) {
+			args[i], err = d.Field(types[i], raw, true)
+			if errors.Is(err, pgtypes.ErrBinaryLength) {
 				err = sqlstate.Errorf(sqlstate.InvalidBinaryRepresentation, "incorrect binary data format in bind parameter %d", i+1)
 			}
 		default:

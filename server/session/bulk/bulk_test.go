@@ -104,7 +104,8 @@ type client struct {
 
 func (c *client) Receive() (pgproto3.FrontendMessage, error) {
 	data := []byte(c.data)
-	if c.data = ""; len(data) == 0 {
+	c.data = ""
+	if len(data) == 0 {
 		return &pgproto3.CopyDone{}, nil
 	}
 	return &pgproto3.CopyData{Data: data}, nil

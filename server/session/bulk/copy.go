@@ -34,7 +34,8 @@ func Copy(s Session, c *parser.CopyStmt) (uint64, error) {
 	var copied []string
 	var err error
 	if c.Relation != nil {
-		if src, err = findRelation(s, *c.Relation); err != nil {
+		src, err = findRelation(s, *c.Relation)
+		if err != nil {
 			return 0, copyIntoMissingTable(s, c, err)
 		}
 		if err := checkWhere(s, c, src); err != nil {
@@ -49,7 +50,8 @@ func Copy(s Session, c *parser.CopyStmt) (uint64, error) {
 		if err := copyformat.CheckColumns(src.columns, c.Columns, src.name); err != nil {
 			return 0, copyIntoMissingColumn(s, c, err)
 		}
-		if copied = c.Columns; copied == nil {
+		copied = c.Columns
+		if copied == nil {
 			copied = src.columns
 		}
 		if err := checkPrivileges(s, src, copied, c.From); err != nil {

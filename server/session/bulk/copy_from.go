@@ -190,7 +190,8 @@ func (l *loader) readLostKey(last int) (err error) {
 		if err != nil || f.Null || f.Default {
 			return err
 		}
-		if row[i], err = l.s.Input(l.types[column], f.Data, false); err != nil {
+		row[i], err = l.s.Input(l.types[column], f.Data, false)
+		if err != nil {
 			return err
 		}
 	}
@@ -212,8 +213,11 @@ func (l *loader) insertRow() (err error) {
 		}
 		if f.Default {
 			err = l.to.SetDefault(i)
-		} else if err = l.setValue(i, f); err != nil && l.options.IgnoreErrors && namespace.IsInputError(err) {
-			return l.skipRow(i, f)
+		} else {
+			err = l.setValue(i, f)
+			if err != nil && l.options.IgnoreErrors && namespace.IsInputError(err) {
+				return l.skipRow(i, f)
+			}
 		}
 		if err != nil {
 			return err

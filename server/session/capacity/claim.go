@@ -86,7 +86,8 @@ func (c *Claim) AdmitRow(p Private, t Table, bytes int64) error {
 	if l.max == 0 {
 		return nil
 	}
-	if c.trust -= max(bytes, 0); c.trust <= 0 {
+	c.trust -= max(bytes, 0)
+	if c.trust <= 0 {
 		c.committed, c.trust = l.measure(c.source.Contents()), l.small()
 	}
 	temporary, _ := p.Temp.Bytes()

@@ -94,7 +94,8 @@ func TestReader(t *testing.T) {
 		for ; more && err == nil; rows++ {
 			more, err = r.Next()
 		}
-		if r.Close(); rows != c.rows || (err == nil) != (c.code == "") || err != nil && sqlstate.CodeOf(err) != c.code {
+		r.Close()
+		if rows != c.rows || (err == nil) != (c.code == "") || err != nil && sqlstate.CodeOf(err) != c.code {
 			t.Errorf("%s: %d rows, %v", name, rows, err)
 		}
 	}

@@ -49,7 +49,8 @@ func (r *Reader) Receive() (data []byte, err error) {
 	if !r.client.Conn.InputWaiting() {
 		r.client.Statement.TimeSlice().Leave() // A client that stalls must not block the long-running statements of other sessions.
 	}
-	if data, r.received, err = r.client.receive(r.Where); r.received {
+	data, r.received, err = r.client.receive(r.Where)
+	if r.received {
 		err = io.EOF
 	}
 	return data, err
@@ -100,7 +101,8 @@ func (r *skippedRows) hasCorruptEndMarker(data []byte) bool {
 	found := false
 	for rest := r.text; !found; {
 		var more bool
-		if _, rest, more = bytes.Cut(rest, []byte("\n\\.")); !more || len(rest) == 0 {
+		_, rest, more = bytes.Cut(rest, []byte("\n\\."))
+		if !more || len(rest) == 0 {
 			break
 		}
 		found = rest[0] != '\n' && rest[0] != '\r'

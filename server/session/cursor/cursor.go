@@ -290,7 +290,8 @@ func (c *Cursor) read() ([]pgtypes.Value, error) {
 		c.Close()
 		return nil, nil
 	}
-	if row = slices.Clone(row); row == nil {
+	row = slices.Clone(row)
+	if row == nil {
 		row = []pgtypes.Value{} // Use an empty slice for a row without columns, because nil signals the end of the rows.
 	}
 	if c.scroll {

@@ -111,10 +111,12 @@ func TestFailedQuery(t *testing.T) {
 		"Next":  func(c *Cursor) { _, _ = c.Next() },
 	} {
 		c := New("c", &series{last: 1, err: errors.New("division by zero")}, true, nil)
-		if move(c); c.Check() != nil {
+		move(c)
+		if c.Check() != nil {
 			t.Errorf("%s: the cursor failed at the first row", name)
 		}
-		if move(c); sqlstate.CodeOf(c.Check()) != sqlstate.ObjectNotInPrerequisiteState {
+		move(c)
+		if sqlstate.CodeOf(c.Check()) != sqlstate.ObjectNotInPrerequisiteState {
 			t.Errorf("%s: got %v after an error", name, c.Check())
 		}
 	}

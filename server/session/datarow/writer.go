@@ -108,13 +108,15 @@ func (w *Writer) field(l *Layout, i int, v pgtypes.Value) (data []byte, err erro
 		return data, nil
 	}
 	if metered(typ, v, l.Encoding) { // The value gets a buffer of its own.
-		if data, err = l.appendValue(nil, typ, v, binary); err != nil {
+		data, err = l.appendValue(nil, typ, v, binary)
+		if err != nil {
 			return nil, err
 		}
 		return data, w.memory.Take(cap(data))
 	}
 	from := len(w.buf)
-	if w.buf, err = l.appendValue(w.buf, typ, v, binary); err != nil {
+	w.buf, err = l.appendValue(w.buf, typ, v, binary)
+	if err != nil {
 		return nil, err
 	}
 	// Appending a later column may move w.buf to a new array. This slice stays valid, because it still points

@@ -168,7 +168,8 @@ func (l *Load) covers(p query.Part) bool {
 // Finish changes the definitions that the loaded rows contradict. It drops each omitted index, and allows NULL in each
 // omitted generated column.
 func (l *Load) Finish() error {
-	if l.Close(); l == nil {
+	l.Close()
+	if l == nil {
 		return nil
 	}
 	if l.finishKeys != nil {

@@ -70,12 +70,14 @@ func (r *Restore) warnOmitted(what ddl.Omission, err error) {
 	d, o, e := r.state, omissions[what], sqlstate.From(err)
 	message := strings.Replace(o.message, "%s", e.Message, 1)
 	hash := crc32.ChecksumIEEE([]byte(message))
-	if d.omitted[what]++; d.omitted[what] > 1 && (d.warned[hash] || len(d.warned) >= maxWarnings) {
+	d.omitted[what]++
+	if d.omitted[what] > 1 && (d.warned[hash] || len(d.warned) >= maxWarnings) {
 		return
 	}
 	d.warned[hash] = true
 	w := sqlstate.Warningf(sqlstate.FeatureNotSupported, "%s", message)
-	if w.Hint = o.hint; e.Code[:2] == "23" || what == ddl.OmitCheck {
+	w.Hint = o.hint
+	if e.Code[:2] == "23" || what == ddl.OmitCheck {
 		w.Detail = "The constraint can depend on the locale of the source database, or on a collation, type, feature or rows that seqd does not have."
 	}
 	r.s.Notice(w)

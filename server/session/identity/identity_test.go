@@ -201,7 +201,8 @@ func TestSharedNames(t *testing.T) {
 	if e := c.Get(ofAnn, name); e != nil {
 		t.Errorf("in another scope: %+v", e)
 	}
-	if c.Purge(); c.Get(ofJoe, name) != nil {
+	c.Purge()
+	if c.Get(ofJoe, name) != nil {
 		t.Error("the name has survived Purge")
 	}
 }

@@ -92,7 +92,8 @@ func (c *Context) SetWake(wake func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.wake = wake
-	if c.forgetOld(); wake != nil && c.cause != nil {
+	c.forgetOld()
+	if wake != nil && c.cause != nil {
 		wake()
 	}
 }
@@ -193,7 +194,8 @@ func (c *Context) Shed(cause *sqlstate.Error, terminate bool) budget.Outcome {
 func (c *Context) BeginCommit() *sqlstate.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.forgetOld(); c.cause != nil && c.cause.Code == sqlstate.OutOfMemory {
+	c.forgetOld()
+	if c.cause != nil && c.cause.Code == sqlstate.OutOfMemory {
 		return c.cause
 	}
 	c.committing = true
@@ -223,7 +225,8 @@ func (c *Context) CancelAfter(d time.Duration, cause *sqlstate.Error) (stop func
 		timer.Stop()
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if stopped = true; c.cause == cause && !c.fatal {
+		stopped = true
+		if c.cause == cause && !c.fatal {
 			c.forget()
 		}
 	}

@@ -156,7 +156,8 @@ func TestWake(t *testing.T) {
 		t.Errorf("woken %d times, want 2", woken)
 	}
 	c.Begin()
-	if c.SetWake(wake); woken != 2 {
+	c.SetWake(wake)
+	if woken != 2 {
 		t.Error("the next statement was woken")
 	}
 }

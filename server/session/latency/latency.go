@@ -68,7 +68,8 @@ func (h *Histogram) Observe(d time.Duration, weight uint64) {
 	defer h.mu.Unlock()
 	h.counts[bucket] += weight
 	h.seconds += d.Seconds() * float64(weight)
-	if h.samples++; h.samples%samplesPerStep != 0 {
+	h.samples++
+	if h.samples%samplesPerStep != 0 {
 		return
 	}
 	h.addSteps(1)

@@ -113,7 +113,8 @@ func (s *Set) UnlockAdvisory(tag engine.LockTag, shared bool) bool {
 func (s *Set) advisoryRelease(l advisoryLock, c *advisoryCount) {
 	if *c == (advisoryCount{}) {
 		s.mu.Lock()
-		if delete(s.advisory.granted, l); len(s.advisory.granted) == 0 {
+		delete(s.advisory.granted, l)
+		if len(s.advisory.granted) == 0 {
 			s.advisory = nil // A map does not shrink.
 		}
 		s.mu.Unlock()
@@ -149,7 +150,8 @@ func (s *Set) ReleaseAdvisory(n int) {
 		c.transaction = false
 		s.advisoryRelease(list[i], c)
 	}
-	if a.byTransaction = list[:n]; n == 0 {
+	a.byTransaction = list[:n]
+	if n == 0 {
 		a.byTransaction = nil
 	}
 }

@@ -42,13 +42,15 @@ func TestNotificationsWaitForTheArchive(t *testing.T) {
 		defer late.Close()
 		add(7, 3, "7")
 		time.Sleep(time.Minute)
-		if expect(t, early); early.Waiting() || woken.Load() != 0 {
+		expect(t, early)
+		if early.Waiting() || woken.Load() != 0 {
 			t.Error("a listener was woken")
 		}
 
 		a.archived.Store(5)
 		time.Sleep(time.Second)
-		if expect(t, early, "a=5"); woken.Load() == 0 {
+		expect(t, early, "a=5")
+		if woken.Load() == 0 {
 			t.Error("no listener was woken")
 		}
 		q.Acknowledged(2)

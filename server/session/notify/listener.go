@@ -131,7 +131,8 @@ func (q *Queue) remove(l *Listener) {
 func (q *Queue) forget(l *Listener, name string) {
 	delete(l.channels, name)
 	key := channel{l.database, name}
-	if delete(q.channels[key], l); len(q.channels[key]) == 0 {
+	delete(q.channels[key], l)
+	if len(q.channels[key]) == 0 {
 		delete(q.channels, key)
 	}
 }

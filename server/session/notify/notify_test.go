@@ -95,7 +95,8 @@ func TestWoken(t *testing.T) {
 		send(q, database, "a=1")
 		<-l.woken
 		send(q, database, "a=2")
-		if expect(t, l, "a=1", "a=2"); len(l.woken) > 0 {
+		expect(t, l, "a=1", "a=2")
+		if len(l.woken) > 0 {
 			t.Errorf("round %d: woken again", round)
 		}
 	}
@@ -123,7 +124,8 @@ func TestSlowListener(t *testing.T) {
 	if e := <-slow.ended; e.Code != sqlstate.ProgramLimitExceeded || e.Severity != sqlstate.SeverityFatal {
 		t.Errorf("%v", e)
 	}
-	if expect(t, slow); q.Usage() != 0 || len(quick.ended) > 0 {
+	expect(t, slow)
+	if q.Usage() != 0 || len(quick.ended) > 0 {
 		t.Errorf("%g of the queue is used, %d ended", q.Usage(), len(quick.ended))
 	}
 }
@@ -133,7 +135,8 @@ func TestMissed(t *testing.T) {
 	q := New()
 	q.Missed() // This has no effect while there are no listeners.
 	l := listen(q, database, "a")
-	if expect(t, l); len(l.ended) > 0 {
+	expect(t, l)
+	if len(l.ended) > 0 {
 		t.Error("the listener was terminated although it missed no notification")
 	}
 	q.Missed()

@@ -255,7 +255,8 @@ func (t Tracker) Filled(target engine.OID, sources []query.Source) error {
 // Changed is called after a data-modifying statement has succeeded. It calls Loaded, and Filled for each table that the
 // statement has changed, except for the target of an INSERT that takes its keys from a sequence.
 func (t Tracker) Changed(stmt parser.Statement, plan *query.Plan) error {
-	if t.Loaded(stmt); len(plan.Sources()) == 0 {
+	t.Loaded(stmt)
+	if len(plan.Sources()) == 0 {
 		return nil
 	}
 	named := t.Target(stmt)

@@ -182,11 +182,13 @@ func TestUnparsedTextMarksEveryTarget(t *testing.T) {
 func TestMarkSpreadsToParentsAndCopies(t *testing.T) {
 	s, tracker := newSession(t)
 	fromA := []query.Source{{Table: tableA}}
-	if check(t, tracker.Filled(tableB, fromA)); s.Database().LacksRows(tableB) {
+	check(t, tracker.Filled(tableB, fromA))
+	if s.Database().LacksRows(tableB) {
 		t.Error("the copy of a complete table is marked")
 	}
 	tracker.ChildFailed(parse(t, "CREATE TABLE child () INHERITS (a)"))
-	if check(t, tracker.Filled(tableB, fromA)); !s.Database().LacksRows(tableB) {
+	check(t, tracker.Filled(tableB, fromA))
+	if !s.Database().LacksRows(tableB) {
 		t.Error("the copy of an incomplete table is not marked")
 	}
 	if got, _ := s.end(); got != "a" {
@@ -234,7 +236,8 @@ func TestStoreSparesKeysInUse(t *testing.T) {
 		tracker.Failed(parse(t, "COPY sequence_keys FROM STDIN"), errRow)
 		_, warning := s.end()
 		set, err := s.Counters(t.Context(), engine.SequenceID{Database: engine.PostgresDatabase, Sequence: sequenceS})
-		if check(t, err); set.Suspended() != c.want || (warning != nil) != c.want {
+		check(t, err)
+		if set.Suspended() != c.want || (warning != nil) != c.want {
 			t.Errorf("%+v: suspended: %v, warning: %v", c, set.Suspended(), warning)
 		}
 	}
@@ -247,7 +250,8 @@ func TestRejectedLabelOutlastsTheRollback(t *testing.T) {
 	_, err := s.Commit(t.Context(), 1, s.tx.Commit())
 	check(t, err)
 	tracker.LabelRejected(sequenceS)
-	if s.end(); s.Database().HasMarker(supplied) {
+	s.end()
+	if s.Database().HasMarker(supplied) {
 		t.Error("the secret still counts as supplied")
 	}
 }

@@ -29,7 +29,8 @@ type Backend interface {
 // rollback, because rejected rows are missing in either case. It returns a warning for the client, or nil.
 func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warning *sqlstate.Error) {
 	taken := n.n
-	if n.n = nil; taken == nil || len(taken.pending)+len(taken.keys)+len(taken.rejected) == 0 {
+	n.n = nil
+	if taken == nil || len(taken.pending)+len(taken.keys)+len(taken.rejected) == 0 {
 		return nil
 	}
 	// The statement's context would not do, because the session may be closing.

@@ -117,7 +117,8 @@ func (e *Entry) BeginAndEnd(text string, status byte, transaction time.Time) {
 		return
 	}
 	e.mu.Lock()
-	if e.beginLocked(text, now); !transaction.IsZero() {
+	e.beginLocked(text, now)
+	if !transaction.IsZero() {
 		e.transaction = transaction.UnixMicro()
 	}
 	e.setIdleLocked(status)

@@ -23,7 +23,8 @@ func TestClockTicksOnlyUnderLoad(t *testing.T) {
 				t.Errorf("with a read every %v, a timer runs: %v", load.pause, ticks)
 			}
 		}
-		if time.Sleep(time.Second); c.micros.Load() != 0 {
+		time.Sleep(time.Second)
+		if c.micros.Load() != 0 {
 			t.Error("the timer still runs on an idle server")
 		}
 	})

@@ -163,7 +163,8 @@ func (e *Entry) Leave(final Counts) {
 	defer r.mu.Unlock()
 	if r.sessions[e.pid] == e {
 		delete(r.sessions, e.pid)
-		if r.occupants[e.database]--; r.occupants[e.database] == 0 {
+		r.occupants[e.database]--
+		if r.occupants[e.database] == 0 {
 			delete(r.occupants, e.database)
 		}
 		r.addClosedCounts(e.database, final)

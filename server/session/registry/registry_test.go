@@ -136,7 +136,8 @@ func TestDatabaseInUse(t *testing.T) {
 		if err := first.CheckDatabaseNotInUse(testDatabase.OID, "%s is in use", "postgres"); sqlstate.CodeOf(err) != sqlstate.ObjectInUse {
 			t.Errorf("with another session: %v", err)
 		}
-		if first.TerminateOthers(testDatabase.OID); first.ctx.Terminated() != nil || second.ctx.Terminated() == nil {
+		first.TerminateOthers(testDatabase.OID)
+		if first.ctx.Terminated() != nil || second.ctx.Terminated() == nil {
 			t.Error("TerminateOthers must terminate only the other session")
 		}
 		time.AfterFunc(databaseInUseTimeout/2, func() { second.Leave(Counts{}) })

@@ -60,7 +60,8 @@ func (r *Registry) mostSequences(limit int64) (largest *Entry) {
 	defer r.mu.Unlock()
 	for _, e := range r.sessions {
 		if u, ok := e.member.Usage(); ok && e.member.Context().Terminated() == nil {
-			if total += u.Sequences; u.Sequences > most {
+			total += u.Sequences
+			if u.Sequences > most {
 				largest, most = e, u.Sequences
 			}
 		}

@@ -75,8 +75,11 @@ func (t *transactionIDs) skipTo(next uint64) {
 	}
 	if n := len(t.skipped); n > 0 && t.skipped[n-1].end == t.next {
 		t.skipped[n-1].end = next
-	} else if t.skipped = append(t.skipped, idRange{t.next, next}); n == maxSkipped {
-		t.first, t.skipped = max(t.first, t.skipped[0].end), t.skipped[1:]
+	} else {
+		t.skipped = append(t.skipped, idRange{t.next, next})
+		if n == maxSkipped {
+			t.first, t.skipped = max(t.first, t.skipped[0].end), t.skipped[1:]
+		}
 	}
 	t.next = next
 }
@@ -209,7 +212,8 @@ func (t *transactionIDs) finished(floor uint64) *pgtypes.Snapshot {
 	t.last = max(t.last, floor)
 	s := &pgtypes.Snapshot{Min: t.last + 1, Max: t.last + 1}
 	for id := range t.running {
-		if s.Min = min(s.Min, id); id < s.Max {
+		s.Min = min(s.Min, id)
+		if id < s.Max {
 			s.Running = append(s.Running, id)
 		}
 	}

@@ -51,7 +51,8 @@ func (l *Leaks) count(what string, n int) {
 	if l.alive == nil {
 		l.alive = map[string]int{}
 	}
-	if l.alive[what] += n; l.alive[what] == 0 {
+	l.alive[what] += n
+	if l.alive[what] == 0 {
 		delete(l.alive, what)
 	}
 }

@@ -67,7 +67,8 @@ func TestEverySettingIsClassified(t *testing.T) {
 		lists = append(lists, strings.Fields(names))
 	}
 	for _, name := range slices.Concat(lists...) {
-		if count[name]++; parameters[name] == nil {
+		count[name]++
+		if parameters[name] == nil {
 			t.Errorf("%s is not a parameter", name)
 		}
 	}

@@ -110,7 +110,8 @@ func (p *parameter) number(value string) (f float64, hint string, ok bool) {
 	if !ok {
 		return 0, "", false
 	}
-	if rest = strings.Trim(rest, space); rest != "" {
+	rest = strings.Trim(rest, space)
+	if rest != "" {
 		list, hint := scales(p.unit)
 		found := false
 		for i, sc := range list {
@@ -127,7 +128,8 @@ func (p *parameter) number(value string) (f float64, hint string, ok bool) {
 		}
 	}
 	if p.kind == integer {
-		if f = math.RoundToEven(f); f > math.MaxInt32 || f < math.MinInt32 {
+		f = math.RoundToEven(f)
+		if f > math.MaxInt32 || f < math.MinInt32 {
 			return 0, "Value exceeds integer range.", false
 		}
 	}

@@ -18,7 +18,8 @@ func ParseOptions(options string) ([]Parameter, error) {
 		word := words[i]
 		assignment, ok := strings.CutPrefix(word, "--")
 		if !ok {
-			if assignment, ok = strings.CutPrefix(word, "-c"); ok && assignment == "" && i+1 < len(words) {
+			assignment, ok = strings.CutPrefix(word, "-c")
+			if ok && assignment == "" && i+1 < len(words) {
 				i++
 				assignment = words[i]
 			}

@@ -61,7 +61,8 @@ func TestTreesAreBoundedInBytes(t *testing.T) {
 	if c.ParsedWithoutNotices(text(0)) || c.trees.Len() != n-1 {
 		t.Errorf("the cache has %d of %d trees, want all but the oldest", c.trees.Len(), n)
 	}
-	if c.Purge(); c.Bytes() != 0 {
+	c.Purge()
+	if c.Bytes() != 0 {
 		t.Errorf("the empty cache counts %d bytes", c.Bytes())
 	}
 }

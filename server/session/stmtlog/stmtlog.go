@@ -151,7 +151,8 @@ func (w *writer) addStatement(s Statement) (err error) {
 	for i, v := range s.Args {
 		shown, mark := "NULL", m.Mark()
 		if !v.IsNull() {
-			if shown = w.host.Style().TextOf(s.Types[i], v); len(shown) != len(v.Text()) {
+			shown = w.host.Style().TextOf(s.Types[i], v)
+			if len(shown) != len(v.Text()) {
 				m.Grow(len(shown))
 			}
 		}
@@ -169,11 +170,13 @@ func (w *writer) add(list *[]any, key, text string) {
 			n--
 		}
 		*list, w.bytes = append(*list, key, text[:n]), w.bytes+len(key)+n
-		if text = text[n:]; text == "" && w.bytes <= maxLine {
+		text = text[n:]
+		if text == "" && w.bytes <= maxLine {
 			return
 		}
 		w.host.TimeSlice().Enter()
-		if w.flush(); text == "" {
+		w.flush()
+		if text == "" {
 			return
 		}
 		w.host.TimeSlice().Meter().Tick(maxLine)

@@ -86,7 +86,8 @@ func TestLinesEndBetweenCharacters(t *testing.T) {
 	Rules{kinds: All}.Begin(&r, Statement{Text: sql, Kind: All})
 	for _, line := range r.lines {
 		part := line.Value.Group()[0].Value.String()
-		if got += part; len(part) > maxLine || !utf8.ValidString(part) {
+		got += part
+		if len(part) > maxLine || !utf8.ValidString(part) {
 			t.Errorf("a line has %d bytes, or splits a character", len(part))
 		}
 	}

@@ -64,7 +64,8 @@ func expectedMatch(e *entry, in []byte) (want Match[*entry], values [][]byte, ok
 		ok = bytes.Equal(rest, fixed) && !slices.ContainsFunc(values, func(v []byte) bool { return v == nil })
 	}
 	ok = ok || want.Repeat
-	if _, want.Query = m.(*pgproto3.Query); want.Query {
+	_, want.Query = m.(*pgproto3.Query)
+	if want.Query {
 		want.Described, want.Synced, want.Final = true, true, true
 		return want, values, ok && !want.Parsed
 	}
@@ -137,7 +138,8 @@ func FuzzMatcher(f *testing.F) {
 			if c.Match(in, c, &got) != ok {
 				t.Fatalf("got match=%v, want %v", !ok, ok)
 			}
-			if want.values = got.values; ok && (!reflect.DeepEqual(got, want) || !slices.EqualFunc(valuesOf(&e.template, &got.Filled), values, bytes.Equal)) {
+			want.values = got.values
+			if ok && (!reflect.DeepEqual(got, want) || !slices.EqualFunc(valuesOf(&e.template, &got.Filled), values, bytes.Equal)) {
 				t.Fatalf("got %+v, want %+v with the values %q", got, want, values)
 			}
 		}

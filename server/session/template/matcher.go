@@ -88,7 +88,8 @@ func (x *Matcher[E]) Reset() {
 // statement in m.
 func (x *Matcher[E]) Match(in []byte, statements Statements[E], m *Match[E]) bool {
 	rest := in
-	if m.Parsed = len(in) > 0 && in[0] == 'P'; m.Parsed {
+	m.Parsed = len(in) > 0 && in[0] == 'P'
+	if m.Parsed {
 		rest, _ = bytes.CutPrefix(in, statements.UnnamedParse())
 	}
 	if len(rest) == 0 || rest[0] != 'B' && (rest[0] != 'Q' || m.Parsed) {

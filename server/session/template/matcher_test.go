@@ -130,7 +130,8 @@ func TestPrediction(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 	delete(c.planned, "BEGIN")
-	if c.Reset(); c.scan(in) != "" {
+	c.Reset()
+	if c.scan(in) != "" {
 		t.Error("a dropped statement matches after Reset")
 	}
 }

@@ -66,7 +66,8 @@ func (m Message) OnlyText() (value []byte, ok bool) {
 // parameters locates the parameters of a Bind message. It fails if there are more than MaxHoles, or if one is NULL.
 func (m Message) parameters() (h holes, ok bool) {
 	_, rest := cutString(m[headerSize:]) // The portal.
-	if _, rest = cutString(rest); len(rest) < 2 {
+	_, rest = cutString(rest)
+	if len(rest) < 2 {
 		return h, false
 	}
 	codes := int(binary.BigEndian.Uint16(rest))
@@ -74,12 +75,14 @@ func (m Message) parameters() (h holes, ok bool) {
 		return h, false
 	}
 	formats := rest[2 : 2+2*codes]
-	if h.count = int(binary.BigEndian.Uint16(rest[2+2*codes:])); h.count > MaxHoles {
+	h.count = int(binary.BigEndian.Uint16(rest[2+2*codes:]))
+	if h.count > MaxHoles {
 		return h, false
 	}
 	at := len(m) - len(rest) + 2*codes + 4
 	for i := range h.count {
-		if h.spans[i], ok = m.parameterAt(at); !ok {
+		h.spans[i], ok = m.parameterAt(at)
+		if !ok {
 			return h, false
 		}
 		at = h.spans[i].to

@@ -14,10 +14,12 @@ func NextvalCall(sql []byte) (literal []byte, ok bool) {
 		return nil, false
 	}
 	rest, _ = cutFold(rest, "pg_catalog.")
-	if rest, ok = cutFold(rest, "nextval("); !ok {
+	rest, ok = cutFold(rest, "nextval(")
+	if !ok {
 		return nil, false
 	}
-	if rest, ok = cut(skipSpace(rest), "'"); ok {
+	rest, ok = cut(skipSpace(rest), "'")
+	if ok {
 		literal, _, _ = bytes.Cut(rest, []byte{'\''})
 	}
 	return literal, true

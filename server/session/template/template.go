@@ -39,7 +39,8 @@ func Exact(message []byte) Template { return Template{message: bytes.Clone(messa
 //
 // A backslash in a literal has no special meaning, so standard_conforming_strings must be on.
 func (t *Template) WithHoles() (open Template, ok bool) {
-	if open.message = t.message; t.IsQuery() {
+	open.message = t.message
+	if t.IsQuery() {
 		open.holes, ok = t.message.literals()
 	} else {
 		open.holes, ok = t.message.parameters()
@@ -76,7 +77,8 @@ func (f *Filled) Value(i int) []byte { return f.values[i].of(f.Message) }
 
 // match reports whether the input starts with a complete message that matches t. If so, it stores the message in f.
 func (t *Template) match(in []byte, f *Filled) bool {
-	if f.Repeat = bytes.HasPrefix(in, t.message); f.Repeat {
+	f.Repeat = bytes.HasPrefix(in, t.message)
+	if f.Repeat {
 		f.Message, f.values = in[:len(t.message)], t.spans
 		return true
 	}

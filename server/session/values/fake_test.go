@@ -64,7 +64,8 @@ func (p pendingKeys) Wait(ctx context.Context) ([]engine.KeyResult, error) { ret
 func (n *node) StartAllocate(_ context.Context, _ uint64, calls []engine.KeyCall, wake func()) (values.PendingKeys, error) {
 	n.requests, n.wake = n.requests+1, wake
 	return pendingKeys(func(ctx context.Context) ([]engine.KeyResult, error) {
-		if once(&n.before); ctx.Err() != nil {
+		once(&n.before)
+		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		results := make([]engine.KeyResult, len(calls))
@@ -95,7 +96,8 @@ type pendingBlock func(context.Context) (sequence.Block, uint64, error)
 func (p pendingBlock) Wait(ctx context.Context) (sequence.Block, uint64, error) { return p(ctx) }
 
 func (h handle) execute(ctx context.Context, allocate func() (sequence.Block, uint64, error)) (sequence.Block, uint64, error) {
-	if once(&h.n.before); ctx.Err() != nil {
+	once(&h.n.before)
+	if ctx.Err() != nil {
 		return sequence.Block{}, 0, ctx.Err()
 	}
 	defer once(&h.n.after)
@@ -308,7 +310,8 @@ func (s *session) expect(want string, got ...string) {
 
 func (s *session) View() values.View {
 	v := s.view
-	if v.Catalog = s.node.Catalog(); v.Tx != nil {
+	v.Catalog = s.node.Catalog()
+	if v.Tx != nil {
 		v.Catalog = v.Tx.Catalog()
 	}
 	return v

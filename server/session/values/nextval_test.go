@@ -98,7 +98,8 @@ func TestRules(t *testing.T) {
 				if len(want[i]) != len(denied) {
 					last, count = want[i], 2
 				}
-				if s.view.Role = (&engine.Role{OID: engine.BootstrapSuperuser, Superuser: true}); want[i] != dropped && s.view.Planned == nil {
+				s.view.Role = (&engine.Role{OID: engine.BootstrapSuperuser, Superuser: true})
+				if want[i] != dropped && s.view.Planned == nil {
 					s.expect(last+" "+last, s.currval(), s.lastval())
 				}
 				if s.state.Count() != count {
@@ -227,7 +228,8 @@ func TestShuffled(t *testing.T) {
 	s.expect(unsupported, s.next(values.Range))
 	c := s.call(values.Plain)
 	c.Count = 3
-	if s.must(s.caller().Run(c)); !c.HasShuffled() {
+	s.must(s.caller().Run(c))
+	if !c.HasShuffled() {
 		t.Fatal("the session cache does not have the other values")
 	}
 	for i, v := range []int64{c.Block.First, s.state.NextShuffled(c), s.state.NextShuffled(c)} {
@@ -243,7 +245,8 @@ func TestParking(t *testing.T) {
 		start := func() (*session, *values.Call) {
 			s := newSession(t, 1)
 			c := s.call(kind)
-			if c.Parking = values.NewParking(func() {}); !s.caller().Start(c) {
+			c.Parking = values.NewParking(func() {})
+			if !s.caller().Start(c) {
 				t.Fatal("the call was not parked")
 			}
 			return s, c

@@ -79,7 +79,8 @@ func (s *Caller) finishSkip(oid engine.OID) error {
 	if err != nil {
 		return err
 	}
-	if _, err = s.skipShared(e, from.LastValue, sequence.Skipped(seq.Params, from, to)); err == nil {
+	_, err = s.skipShared(e, from.LastValue, sequence.Skipped(seq.Params, from, to))
+	if err == nil {
 		s.View.Tx.SkipDone(oid)
 	}
 	return err

@@ -25,7 +25,8 @@ func TestPrivilegesOfOtherFunctions(t *testing.T) {
 func TestSetvalAndAdvance(t *testing.T) {
 	for _, private := range []bool{false, true} {
 		s := newSession(t, 5)
-		if s.grant(acl.Usage | acl.Update); private {
+		s.grant(acl.Usage | acl.Update)
+		if private {
 			s.must(s.restart(s.begin(), 1))
 		}
 		next := func() string { return s.next(values.Plain) }
@@ -94,7 +95,8 @@ func TestForgetDropped(t *testing.T) {
 		s.next(values.Plain)
 	}
 	db, _ := s.node.Catalog().DatabaseByOID(s.database)
-	if s.state.ForgetDropped(1, db); s.state.Len() != 1 {
+	s.state.ForgetDropped(1, db)
+	if s.state.Len() != 1 {
 		t.Errorf("the state has %d sequences, want 1", s.state.Len())
 	}
 }
