@@ -48,4 +48,21 @@
 //   - On the leader, pg_stat_activity lists the followers with negative process IDs.
 //   - nextval assigns no transaction ID. pg_xact_status knows only the node's transactions since it started, and only
 //     back to the oldest of its last 10,000 rollbacks.
+//
+// # Other differences
+//
+//   - EXPLAIN (VERBOSE, FORMAT JSON) lists all null-extended columns under a top-level left join, for Rust's sqlx.
+//   - pg_rewrite.ev_action contains only the origin of each column of a user's view, which PostgREST and postgres-meta
+//     read.
+//   - A WHEN query_canceled handler can catch only the first cancellation of a statement.
+//   - Locking sequence_keys or sequence_requests in a mode above ROW EXCLUSIVE requires the MAINTAIN privilege.
+//   - VACUUM, ANALYZE, REINDEX and CLUSTER do nothing, except that REINDEX, CLUSTER and VACUUM FULL rebuild the indexes
+//     that call user-defined functions.
+//   - Transaction IDs increase across nodes and restarts: a new ID is higher than every ID that pg_current_xact_id
+//     returned to a transaction that has committed a change. In a cluster, a transaction gets its ID when it first asks
+//     for it. The ID modulo the number of nodes identifies its node.
+//   - A dump cannot express the cause of suspension definition_differs, so it shows such a sequence as exhausted.
+//   - Dump mode tolerates only errors caused by an unsupported feature, seqd's sort order, pg_dump's empty search_path,
+//     or something that the load has skipped or not yet reached. Any other violated constraint, missing table or
+//     failing trigger is an error.
 package sql

@@ -11,6 +11,8 @@
 //   - No timer runs while round trips are rare.
 //
 // All functions are safe for concurrent use. The number of Ps never changes unless Start has been called.
+//
+// seqd always adds one P to GOMAXPROCS, for the thread that waits for clients.
 package oneproc
 
 import (

@@ -2,17 +2,96 @@
 //
 // Invariant: a restore continues after every value returned, and contains every change acknowledged. Four rules keep it:
 //
-//   - No client learns of a change until it is archived (Archiver.Await). Only the leader's own successful append counts,
+//  1. No client learns of a change until it is archived (Archiver.Await). Only the leader's own successful append counts,
 //     because a row that can be read need not be durable.
-//   - A sequence may be ahead of the archive, but only by the margin that a restore skips (package attachment).
-//   - Each append names its predecessor, and a leader continues only a record that its own history contains. Otherwise
+//  2. A sequence may be ahead of the archive, but only by the margin that a restore skips (package attachment).
+//  3. Each append names its predecessor, and a leader continues only a record that its own history contains. Otherwise
 //     the cluster is a copy, or has been replaced, and it is fenced (attempt.go).
-//   - A process whose disk may be a copy serves only after an append of its own (verdict.go).
+//  4. A process whose disk may be a copy serves only after an append of its own (verdict.go).
 //
 // These rules assume one table that loses nothing. The files survey.go and choice.go choose among its copies on several
-// servers, and notice when one may have lost records. "The archive" in docs/design.md has the whole argument.
+// servers, and notice when one may have lost records. "The archive" in docs/design.md has an overview.
 //
 // An Archiver runs on every node. A Founder runs on an empty node that is about to create or join a cluster.
+//
+// DDL can redirect a call, so the state machine lists what unarchived DDL has redefined (engine/redefinition.go), and
+// calls that use those objects wait. Queries of the catalog wait too, but only warn in an outage, because drivers need
+// them to connect.
+//
+// Values beyond the margin are uncovered, as are all new values of a sequence with an unarchived definition or
+// position. The accounting is replicated, so it survives a failover. Larger reservations could not replace the margin:
+// they enlarge every crash's gap, and do not cover unused sequences.
+//
+// Each leadership logs a random mark, which its records carry. The newest record is the tip. The archive is ahead if
+// its tip has a mark or an entry that the cluster lacks. If it has lost records instead, the leader sends them again. A
+// new leader asks a quorum whether a voter's disk was reverted, and steps down after a pause that could hide another
+// leader.
+//
+// # Phases
+//
+// The phase is replicated (attachment/state.go), so every later leader knows it.
+//
+//   - None: Nothing waits. When all voters name an empty archive, the phase becomes Attaching. An empty node instead
+//     creates its cluster as Attached.
+//   - Attaching: Nothing waits, and the archive cannot be restored yet. When the archive has caught up, the phase
+//     becomes Attached.
+//   - Attached: Rules 1 and 2 apply. When the operator detaches, the phase becomes Detached. When the archive is ahead,
+//     the phase becomes Fenced.
+//   - Detached: Nothing waits. The leader closes the archive against restores. When the archive is ahead, the phase
+//     becomes Superseded. When the table is empty, the phase becomes Attaching.
+//   - Superseded: The cluster does not serve. It is not fenced, because it may have returned more than the archive
+//     covers. When no voter has --archive, the phase becomes Detached.
+//   - Fenced: The cluster does not serve. This phase never ends.
+//
+// # Evidence and verdicts
+//
+// A leader serves only while its verdict is "permitted". The first matching case decides (verdict.go:verdict,
+// archive.TestEveryVerdict).
+//
+//   - The phase is Fenced or Superseded: fenced, superseded. An earlier leader has had proof.
+//   - The node has no --archive: permitted, unless the cluster is attached. It could not keep rules 1 and 3.
+//   - The archive has had less than half a second to answer, or neither it nor a quorum has answered: undecided. They
+//     may have evidence.
+//   - The tip is ahead of a detached cluster: superseded. The leader stops before it has logged that.
+//   - The leader has appended, or the cluster is not attached and the archive has nothing against it: permitted. Of two
+//     copies, only one can append.
+//   - This process has only ever found another cluster's archive: unrelated. Its cluster may have been created in the
+//     place of a lost one.
+//   - The cluster is attached, and a voter's disk was reverted: revertedVoter. That vote can elect a leader that lacks
+//     entries.
+//   - This process has followed a serving leader: permitted. Its data is that leader's, so an outage does not prevent a
+//     failover.
+//   - The operator has detached from an archive that is still unreadable: permitted. That is the way out if the archive
+//     is lost.
+//   - Anything else: unverified. The disk may be a copy.
+//
+// # Several servers
+//
+// Rules 3 and 4 assume one table that loses nothing, but PostgreSQL can have two primaries, and a failover can lose
+// commits. Each record therefore has a stamp with its origin: the system identifier, the timeline, and the OIDs of the
+// database and the table. Heartbeats replicate the origin that is in use. A survey reads the tip on every server, and
+// the leader chooses one copy for all operations (choice.go:choose). A timeline alone cannot decide, because a drill
+// also has a later one, and pg_upgrade an earlier one.
+//
+//   - Ahead: The cluster lacks its tip, even if the server is a standby. It comes first, and fences the cluster.
+//   - Rival: It is ahead, but belongs to the cluster that this one replaced, or began while this one was writing
+//     elsewhere. It is reported, and never used. Otherwise a drill would fence production.
+//   - Current: Its origin is the cluster's. The leader appends to it.
+//   - Successor: Its tip was written on another origin, or the cluster has written to its later timeline. A promoted
+//     standby is used once the current copy is gone, or has been down. A later timeline that the cluster has used is
+//     preferred.
+//   - Abandoned: Its tip was written there, but the cluster has since moved on. It could hide a copy that is ahead.
+//     Only a running leader returns to it, and only within five seconds of its last append or if every listed server
+//     answers. A changed URL counts as the operator's consent.
+//
+// A restore continues the copy with the most of the log. It starts on hold unless the tip was written on that very
+// origin (survey.go:doubt). While a leader writes lost records again, its stamps say how much is still owed, so the
+// first record after a failover does not lift the doubt.
+//
+// archive.TestModel runs these functions in every interleaving of two clusters, two servers and four faults. It checks
+// that no value repeats and no healthy cluster is fenced, apart from the risks that docs/archive.md lists, and that an
+// outdated cluster stays stopped. archive.TestModelFindsMistakes removes one rule at a time. Raft, snapshots and DDL
+// are left to the simulation.
 package archive
 
 import (

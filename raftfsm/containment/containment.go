@@ -20,6 +20,25 @@
 //   - A fingerprint is exact or missing. Lag, a failed read and a changing log give no answer, and never a wrong one.
 //   - A node that differs still does after a restart. Its snapshot may have kept the wrong state, and the nodes that could
 //     object may be down. The restart may also have repaired it, so it confirms a leader with which it then agrees.
+//
+// A joining node becomes a voter only after a comparison. The hash ignores what commands do, so different builds agree
+// on it.
+//
+// # Limits
+//
+// Fingerprints cannot catch the following:
+//
+//   - A command that has different effects on two nodes, or a snapshot that is written wrongly. For those, the leader
+//     appends a marker to the log after a start or a join, and then hourly. Each node hashes its whole state at that
+//     entry, and compares the digest with those of identical builds (node.TestReplicasAreCompared). Such a difference
+//     is only reported, because it does not show which side is wrong. No report is cleared by a later match, because
+//     the wrong state may have spread.
+//   - A leader that goes wrong while it serves. Clients have received values from its state, so that state prevails.
+//     All followers then differ, until they receive its snapshot.
+//   - A quorum that goes wrong in the same way before a confirmed leader has noticed, or that has lost commits.
+//   - A wrong node that is elected before it has been found out, while the healthy voter is silent. Its snapshot, or a
+//     wrong entry in its log, can then reach the third node.
+//   - Requests that a wrong follower computes from its data in the two seconds before it is found out.
 package containment
 
 import (

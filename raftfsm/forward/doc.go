@@ -38,4 +38,10 @@
 //     without interruption.
 //   - A session's change is applied on its own node before the change is acknowledged (read-your-writes). Keyed
 //     allocations are the exception: Backend.Counters catches up with the leader instead.
+//
+// # Large transactions
+//
+// A large transaction is applied in the background. If it changes only keys, later commits such as leases overtake it
+// too, and only the readers of those keys wait (raftfsm.TestCommitsOvertakeKeys). The leader postpones the keyed calls
+// on its sequences, because one of them would hold up a whole batch (forward.TestPostponedCallsWaitOutsideTheBatch).
 package forward

@@ -31,4 +31,47 @@
 // (member.go), groups them (group.go), looks for overlaps (overlap.go), and decides which ones need a block (plan.go).
 // Tasks (task.go) then check those members against their tables (check.go, rows.go), and change them (assign.go,
 // schedule.go).
+//
+// # Operation
+//
+// The rules that users must follow to avoid duplicates are under "seqd feed" in docs/postgresql-tools.md. All databases
+// must be reachable the first time. Later, a database that is down gets its block when it is reachable again. Renaming
+// objects and widening keys are safe.
+//
+// A sequence is left out, even with --only, if it would jump from a value that its table accepts to a first block that
+// does not entirely fit the table's constraints. Any other block that does not fit is assigned with a warning, and
+// inserts can then fail at once. Create partitions ahead of the highest block of any database.
+//
+// If seqd or seqd feed is down, each database continues until its block is used up, and inserts then fail with 2200H
+// (sequence_generator_limit_exceeded). A block is sized to last a day (--ahead), but an outage may begin when only a
+// fifth is left. That can be two minutes for a busy integer key.
+//
+// An open transaction that has used a sequence delays its next block, and other inserts can then wait up to 20 seconds
+// at a time. They fail if the block runs out, as it can during a long transaction. At the defaults, a single 25,000-row
+// insert can fail, so set --block to several times your largest batch.
+//
+// Every poll checks whether two databases could generate the same IDs. If so, it separates their blocks and raises an
+// alert, but it cannot prevent duplicates before that poll. Adding a copy of a database reports an overlap once.
+//
+// A setval outside the block fails. Ignore that error when you restore a dump. To import higher IDs, detach the
+// sequence first.
+//
+// # Detaching a database
+//
+// To make the sequences ordinary again, stop seqd feed and run seqd return --to DSN. Each sequence gets its original
+// bounds back, and continues after the largest ID in its table. If no column uses it, pass --from to skip all assigned
+// blocks. To keep IDs unique across two databases afterward, detach both without a pause, adding --from and --shard 1/2
+// or --shard 2/2. One then gets the odd IDs, and the other the even ones.
+//
+// # Writing to both servers during a move
+//
+// To switch applications one at a time, follow "Cutover with logical replication" in docs/postgresql-tools.md, with
+// these changes. TestMove in cmd/e2e/feed runs this procedure.
+//
+//   - Omit the steps that run seqd sync, except for sequences that seqd feed leaves out.
+//   - After you start replication, repeat "seqd feed --once --from SEQD --to OLD --to NEW" until it exits with status
+//     0. Then leave it running without --once. Do not write to the new server before that.
+//   - Once the existing rows are copied, applications can write to either server. Rows are not replicated back to the
+//     old one.
+//   - After you drop the subscription, stop seqd feed and run "seqd return --from SEQD --to NEW".
 package feed

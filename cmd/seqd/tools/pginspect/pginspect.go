@@ -1,5 +1,30 @@
 // Package pginspect reads the sequences of a PostgreSQL database, their current positions and the columns that use
 // them. It supports the system catalogs of PostgreSQL 12 and later, and of compatible servers.
+//
+// # IDs that do not count
+//
+// The commands that use this package advance a sequence past ordinary IDs, but only report these four cases:
+//
+//   - A placeholder is an ID just below a power of ten or two, such as 999999999, after a gap of more than 10,000
+//     values. seqd sync fails if it is among the next 1,000 values. seqd feed assigns blocks around it.
+//   - Other IDs after such a gap may come from another database. seqd sync fails unless you raise --max-gap. seqd feed
+//     jumps past them if they are in the first half of the remaining values.
+//   - IDs in a table whose owner has no privilege on the sequence are not trusted. seqd sync fails if they are among
+//     the next 1,000 values. seqd feed fails if they are in a block, but withholds only a first block.
+//   - Some IDs cannot be traced to the sequence, because a unique column's default transforms its values, or the
+//     default is on a view of a table that does not count. seqd sync then trusts the source's position, except after a
+//     restore. seqd feed fails unless --only names the sequence.
+//
+// # Constraints
+//
+// The commands check the coming values of a numeric column against these constraints:
+//
+//   - CHECK constraints of the table or a domain that compare the column with an integer using <, <=, >, >= or BETWEEN,
+//     alone or joined to other conditions by AND.
+//   - Such constraints on partitions at any level, and the bounds of range partitions whose key begins with the column.
+//     A value passes if any one partition could accept it, such as a default partition.
+//
+// They do not check other constraints, list partitions, generated columns, foreign tables or inheritance children.
 package pginspect
 
 import (
