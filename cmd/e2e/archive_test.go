@@ -180,3 +180,20 @@ func TestArchiveCopies(t *testing.T) {
 	s.restartAll("--archive", s.url)
 	s.awaitAttached()
 }
+
+// TestArchiveReplacedByItsBackup restores an archive through a backup file, to get a hold. If the operator forgets to drop
+// the old table, the first advice must not be the restore without a hold.
+func TestArchiveReplacedByItsBackup(t *testing.T) {
+	s := newArchiveSite(t, 1)
+	n, file := s.nodes[0], filepath.Join(t.TempDir(), "backup")
+	s.restartAll("--archive", s.url, s.initFlag())
+	s.allocate()
+	s.loseDisks()
+	s.expect(`^0 `, s.seqd("backup", "--archive", s.url, file))
+	s.expect(`^0 .*drop the table seqd_archive`, s.seqd("restore", file, "--hold", "--data-dir", n.dir))
+	s.start(n, "--archive", s.url)
+	s.awaitCommand(`^2 .*If you have restored this cluster from a backup.*drop the table seqd_archive.*--archive-restore`, "health")
+	s.postgres("DROP TABLE seqd.seqd_archive")
+	s.awaitCommand(`archive: +attached`, "cluster", "status")
+	s.awaitCommand(`^1 degraded: on hold`, "health")
+}

@@ -23,8 +23,10 @@ This data is not yet safe for clients. "Restore procedure" in docs/backup-and-re
 `
 
 // rehearsal follows the procedure if the backup was read from an archive, which is how an operator checks it.
+// The operator may instead be replacing an outdated archive, which the new cluster would otherwise offer to restore.
 const rehearsal = `
 If this was a rehearsal, it has succeeded: the archive is intact. Skip these steps, leave the cluster running, and delete the copy.
+Otherwise, once the old cluster has stopped, drop the table seqd_archive before you start the new nodes, and keep the backup file.
 `
 
 // procedureFor completes procedure for a new cluster.

@@ -116,7 +116,10 @@ func errNotOurs(target string, tip header, s attachment.State, cluster string) e
 		e = problem("the archive at %s is from a later attachment of this cluster", target)
 	}
 	if tip.stage == restorable {
-		e.Hint = fmt.Sprintf("If this cluster's data directories were reverted, or were created after a loss of data, "+restoreAdvice+". ", tip.cluster)
+		if tip.cluster != cluster && !s.Attached() { // This case comes first, because restoring an outdated archive repeats values.
+			e.Hint = "If you have restored this cluster from a backup because that archive is outdated, drop the table seqd_archive. "
+		}
+		e.Hint += fmt.Sprintf("If this cluster's data directories were reverted, or were created by accident after a loss of data, "+restoreAdvice+". ", tip.cluster)
 	}
 	e.Hint += "If this cluster has the latest data or is unrelated, "
 	if s.Attached() {
