@@ -41,7 +41,8 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 	case r.Numbered && !c.exists && isAhead(p, after(r.Number), p.Start) && !p.InBounds(r.Number):
 		return c.errorf("the stored number %d is before the sequence's range. Exclude such documents with WHERE", r.Number)
 	case r.Numbered && previous.Numbered && previous.Number == r.Number:
-		return c.errorf("documents %s and %s both have the number %d", quoteKey(previous.Request), quoteKey(r.Request), r.Number)
+		return c.errorf("documents %s and %s both have the number %d. To give one of them a new number, set its number to NULL, "+
+			"delete its request ID from sequence_requests in seqd, and run the command again", quoteKey(previous.Request), quoteKey(r.Request), r.Number)
 	case r.Numbered && known && allocated != r.Number:
 		return c.errorf("document %s has the number %d, but seqd gave it %d", quoteKey(r.Request), r.Number, allocated)
 	case r.Numbered && s.allocated[r.Number] != "":
