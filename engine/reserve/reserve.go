@@ -6,37 +6,25 @@
 //
 // # Shared stores
 //
-// Each item names a store that sessions share, its limit, and what happens when it is full.
+// Every store that sessions share has a limit, and frees the entries of dropped objects. When one of these is full, the
+// role that uses the most bears the cost:
 //
-//   - Keys and request IDs (--key-memory). The largest role is rejected. Entries of dropped objects are removed at
-//     once.
-//   - Rows (--table-memory). The largest role is rejected. Entries of dropped objects are removed at once.
-//   - Definitions, comments, labels, role and database settings (--catalog-memory). The largest role is rejected.
-//     Entries of dropped objects are removed at once.
-//   - Worker ID leases (10,000 per role and database). That role is rejected. Entries of dropped objects are removed on
-//     expiry.
-//   - Audit records (half of --catalog-memory). The largest role loses its oldest. Entries of dropped objects are
-//     removed at once.
-//   - A node's audit buffer and outbox (100,000 records each). The largest role loses some. Entries of dropped objects
-//     are removed when sent.
-//   - Sequence statistics and their file (50,000 sequences). The largest role loses its oldest. Entries of dropped
-//     objects are removed when full, or with a new leader.
-//   - Locks, prepared statements, cursors, session settings, LISTEN channels, exported snapshots (--query-memory). The
-//     largest role loses its largest session. Entries of dropped objects are removed with the session.
-//   - Notification queue (64 MiB). The slowest listeners are disconnected. Entries of dropped objects are removed when
-//     read.
-//   - Outcomes of aborted transactions (10,000). pg_xact_status returns NULL for any role's oldest.
-//   - Results of forwarded requests (4,096 per node). The oldest cannot be retried.
-//   - Shared caches of statements, plans, names and patterns (at most 16 MiB each, and 256 plans). Any role's entry is
-//     computed again. Entries of dropped objects are removed on eviction.
-//   - Allocator state and node caches (one entry per sequence). Entries of dropped objects are removed at once, or in a
-//     periodic sweep.
-//   - Rate limiters and database statistics (one entry per role or database). Entries of dropped objects are removed in
-//     a periodic sweep.
-//   - Metrics of single sequences (top lists, and 1,000 near exhaustion). The least urgent are omitted. Entries of
-//     dropped objects are removed at the next check.
-//   - Log throttles, console events (100 kinds each, 50 events). Further kinds are not logged for a while; the oldest
-//     event is dropped. Entries of dropped objects are removed with time.
+//   - Keys and request IDs (--key-memory), rows (--table-memory) and definitions (--catalog-memory) reject its new data.
+//   - Audit records (half of --catalog-memory), a node's audit buffer and outbox (100,000 records each) and sequence
+//     statistics (50,000 sequences) drop some of its entries.
+//   - Locks, prepared statements, cursors, session settings, LISTEN channels and exported snapshots (--query-memory)
+//     cost it its largest session.
+//   - Worker ID leases are limited to 10,000 for each role and database.
+//
+// The other stores do not distinguish roles:
+//
+//   - The notification queue (64 MiB) disconnects the slowest listeners.
+//   - The outcomes of aborted transactions (10,000), the results of forwarded requests (4,096 per node) and the
+//     console's events (50) forget the oldest.
+//   - The caches of statements, plans, names and patterns (at most 16 MiB each, and 256 plans) evict any entry.
+//   - The metrics of single sequences (top lists, and 1,000 near exhaustion) omit the least urgent.
+//   - A log throttle (100 kinds) omits further kinds for a while.
+//   - Allocator state, node caches, rate limiters and database statistics have one entry for each object.
 package reserve
 
 // Limit is a limit on stored data, in bytes.
