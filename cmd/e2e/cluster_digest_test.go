@@ -173,15 +173,23 @@ func TestWrongAndFailedNode(t *testing.T) {
 // runbookStep runs a block of commands from the runbook's section on replicas that differ on the given node.
 func runbookStep(t *testing.T, c *seqdserver.Cluster, block, node int, env ...string) {
 	t.Helper()
-	commands := manual.Blocks(manual.Section(t, "docs/runbook.md", "Replicas differ"))[block].Commands
-	script := strings.NewReplacer("/srv/db1", `"$DB1"`, "/srv/db2", `"$DB2"`, "/srv/db3", `"$DB3"`, "seqd cluster snapshot", `"$BIN" cluster snapshot --node `+c.Peer(node),
-		"seqd ", `"$BIN" `, "psql ", `"$PSQL" -X `).Replace(strings.Join(commands, "\n"))
+	step := manual.Blocks(manual.Section(t, "docs/runbook.md", "Replicas differ"))[block]
+	here := strings.NewReplacer("/var/lib/seqd", `"$DB1"`, "/srv/db2", `"$DB2"`, "/srv/db3", `"$DB3"`,
+		"sudo seqd cluster snapshot", `"$BIN" cluster snapshot --node `+c.Peer(node), "sudo seqd health", `"$BIN" health --node `+c.Peer(node),
+		"sudo seqd ", `"$BIN" `, "psql 'host=/run/seqd port=5433 dbname=ids user=postgres'", `"$PSQL" -X "$IDS"`)
 	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
-	cmd.Env = append(append(proc.Environment(), env...), "BIN="+seqdserver.BinaryForTest(t), "DB1="+c.DataDir(0), "DB2="+c.DataDir(1), "DB3="+c.DataDir(2))
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s\n%v\n%s", script, err, out)
+	for i, command := range step.Commands {
+		if command == "sudo seqd health" {
+			awaitHealth(t, c.Peer(node), 0, "healthy")
+		}
+		cmd := exec.CommandContext(ctx, "bash", "-ec", here.Replace(command))
+		cmd.Env = append(append(proc.Environment(), env...), "BIN="+seqdserver.BinaryForTest(t), "DB1="+c.DataDir(0), "DB2="+c.DataDir(1), "DB3="+c.DataDir(2))
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s\n%v\n%s", command, err, out)
+		}
+		must.OK(t, manual.CheckOutput(command, step.Shown[i], string(out)))
 	}
 }
 

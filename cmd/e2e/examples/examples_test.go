@@ -188,11 +188,3 @@ func TestFalseClaimsAreRejected(t *testing.T) {
 	}
 	must.OK(t, checkClaim("TestExamples", "README.md", ""))
 }
-
-func TestShownOutputIsCompared(t *testing.T) {
-	for shown, want := range map[string]bool{"n\n---\n12\n(1 row)": true, "n\n--\n…\n(1 row)": true, "n\n---\n1\n(1 row)": false, "12": false} {
-		if got := matches(shown, "  n  \n-----\n  12\n(1 row)\n\n"); got != want {
-			t.Errorf("matches(%q) = %v", shown, got)
-		}
-	}
-}

@@ -187,22 +187,3 @@ func replace(blocks []*block, rule string) error {
 	}
 	return nil
 }
-
-var (
-	spaces  = regexp.MustCompile(`[ \t]+`)
-	dashes  = regexp.MustCompile(`--+`)
-	margins = regexp.MustCompile(`\s*\n\s*`)
-)
-
-// matches reports whether output is what a page shows. The widths of columns do not matter.
-func matches(shown, output string) bool {
-	plain := func(text string) string {
-		text = dashes.ReplaceAllString(spaces.ReplaceAllString(strings.TrimSpace(text), " "), "--")
-		return margins.ReplaceAllString(text, "\n")
-	}
-	parts := strings.Split(plain(shown), "…")
-	for i, part := range parts {
-		parts[i] = regexp.QuoteMeta(strings.TrimSpace(part))
-	}
-	return regexp.MustCompile(`(?s)^` + strings.Join(parts, ".*") + `$`).MatchString(plain(output))
-}

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
@@ -232,7 +233,7 @@ func statementsOf(text string) (found []entry) {
 }
 
 func compare(e entry, output string, notes map[string]string) error {
-	if strings.TrimSpace(e.shown) != "" && notes["varies"] == "" && !matches(e.shown, output) {
+	if strings.TrimSpace(e.shown) != "" && notes["varies"] == "" && !manual.Matches(e.shown, output) {
 		return fmt.Errorf("%s\nprinted\n%s\nbut the page shows\n%s", e.typed, output, e.shown)
 	}
 	return nil

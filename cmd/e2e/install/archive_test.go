@@ -19,10 +19,7 @@ import (
 
 const archivePage = "docs/archive.md"
 
-var (
-	restoreHint = regexp.MustCompile(`--archive-restore[ =](\w{26})`)
-	attached    = regexp.MustCompile(`archive: +attached`)
-)
+var restoreHint = regexp.MustCompile(`--archive-restore[ =](\w{26})`)
 
 // serveArchive starts a PostgreSQL behind a listener, and prepares it as the manual says.
 func serveArchive(t *testing.T, l net.Listener) {
@@ -48,15 +45,14 @@ func archiveLifecycle(s *site) {
 	db1 := s.nodes[0]
 	s.follow("docs/install.md", "Running as a service")
 	s.follow(archivePage, "Attaching")
-	seqdserver.Eventually(t, "the service is attached", func() bool { return attached.MatchString(s.output(db1, "sudo seqd cluster status")) })
 
 	used := ""
 	for restores := 1; restores <= 2; restores++ {
 		if db1.init != 0 {
 			s.output(db1, "sudo systemctl reset-failed seqd") // systemd permits only five starts in ten seconds.
 		}
-		steps := manual.Blocks(strings.ReplaceAll(manual.Section(t, archivePage, "Restoring"), "\n       ", "\n    "))
-		s.play(steps[:2])
+		steps := section(t, archivePage, "Restoring")
+		s.play(steps[:3])
 		s.eventually(func() error {
 			hints := restoreHint.FindAllStringSubmatch(s.logs(), -1)
 			if hints == nil || hints[len(hints)-1][1] == used {
@@ -65,9 +61,8 @@ func archiveLifecycle(s *site) {
 			used = hints[len(hints)-1][1]
 			return nil
 		})
-		steps[2].Commands[0] = strings.Replace(steps[2].Commands[0], ": ID", ": "+used, 1)
-		s.play(steps[2:])
-		s.eventually(func() error { return db1.typed("", "sudo seqd health").Run() })
+		steps[3].Commands[0] = strings.Replace(steps[3].Commands[0], ": ID", ": "+used, 1)
+		s.play(steps[3:])
 		query := fmt.Sprintf(`psql -h /run/seqd -p 5433 -U postgres -Atc "select nextval('orders') / 10000000 = %d"`, restores)
 		if got := s.output(db1, query); got != "t\n" {
 			t.Errorf("restore %d did not skip the margin: %s", restores, got)

@@ -114,6 +114,10 @@ func clusterLifecycle(s *site) {
 	}
 	c.nextvalAt(1, 2, 3)
 
+	s.follow("docs/backup-and-recovery.md", "Replacing a node that lost its data")
+	s.awaitCluster(db1)
+	c.nextvalAt(3)
+
 	s.follow("docs/backup-and-recovery.md", "Taking a backup")
 	c.nextvalAt(2) // This value is allocated after the backup.
 	s.follow("docs/backup-and-recovery.md", "Restoring a backup")
@@ -128,6 +132,7 @@ func clusterLifecycle(s *site) {
 		s.provide(n)
 	}
 	s.follow("docs/backup-and-recovery.md", "Recovering from loss of quorum")
+	s.awaitCluster(db1)
 	s.endHold()
 	c.nextvalAt(1, 2, 3)
 	s.serviceOwnsItsFiles()

@@ -156,11 +156,33 @@ func (s *site) play(blocks []manual.Block) {
 			s.t.Fatalf("no machine matches %q", block.Where)
 		}
 		for _, h := range hosts {
-			for _, line := range block.Commands {
-				s.enter(h, line)
+			for i, line := range block.Commands {
+				if block.Shown[i] == "" {
+					s.enter(h, line)
+				} else {
+					s.expect(h, line, block.Shown[i])
+				}
 			}
 		}
 	}
+}
+
+// settingsNotice matches the lines in which a command reports which settings and user it has chosen. The pages omit them.
+var settingsNotice = regexp.MustCompile(`(?m)^seqd: (using .* /etc/seqd/seqd.yaml|writing files as user .*)\n`)
+
+// expect runs a line whose output the page shows. It repeats the checks of a cluster's state, as an operator would.
+func (s *site) expect(h *host, line, shown string) {
+	check := func(out string) error {
+		return manual.CheckOutput(line, shown, settingsNotice.ReplaceAllString(out, ""))
+	}
+	if line != "sudo seqd health" && !strings.HasPrefix(line, "sudo seqd cluster status") {
+		must.OK(s.t, check(s.output(h, line)))
+		return
+	}
+	s.eventually(func() error {
+		out, _ := h.typed("", line).CombinedOutput() // The page may show an unhealthy cluster.
+		return check(string(out))
+	})
 }
 
 // enter runs one line of the page, which must succeed.
@@ -174,10 +196,6 @@ func (s *site) enter(h *host, line string) {
 		}
 	case line == "sudo seqd cluster status": // The page says to repeat this command.
 		s.awaitCluster(h)
-	case strings.HasSuffix(line, " --dry-run"):
-		if out := s.output(h, line); !strings.Contains(out, "Nothing was changed") {
-			t.Fatalf("%s on %s:\n%s", line, h.name, out)
-		}
 	case h.init == 0 && strings.HasPrefix(line, "sudo apt install "):
 		s.output(h, strings.Replace(line, "apt install", dpkg+" --install", 1))
 		h.service = startService(t, h.machine, h.shared, unit)

@@ -46,8 +46,9 @@ func newShop(t *testing.T, sequences string) *company {
 func (c *company) localize(text string) string {
 	const reader = " options=-crole=pg_read_all_data"
 	return strings.NewReplacer("host=/run/seqd port=5433 dbname=ids user=postgres", c.ids.dsn(),
-		"host=db1 dbname=shop user=watcher", c.eu.dsn()+reader, "host=db2 dbname=shop user=watcher", c.us.dsn()+reader,
-		"--hold", "--hold --skip 1", "/backups/seqd", "backup", "/srv/seqd", "data", "/var/lib/prometheus/node-exporter/", "").Replace(text)
+		"host=pg1 dbname=shop user=watcher", c.eu.dsn()+reader, "host=pg2 dbname=shop user=watcher", c.us.dsn()+reader,
+		"sudo ", "", "seqd health", "seqd health --node "+c.node, "--data-dir /var/lib/seqd ", "",
+		"--hold", "--hold --skip 1 --data-dir data", "/var/backups/seqd", "backup", "/var/lib/prometheus/node-exporter/", "").Replace(text)
 }
 
 var (
@@ -141,33 +142,77 @@ func TestRestoreProcedure(t *testing.T) {
 	}
 }
 
-// followProcedure runs the procedure with the given command in step 2.
+// TestRenumberADuplicate follows the hint for two documents with one number, during a hold. seqd knows only the document "b".
+func TestRenumberADuplicate(t *testing.T) {
+	t.Parallel()
+	for renumbered, kept := range map[string]string{"b": "c", "c": "b"} {
+		t.Run(renumbered, func(t *testing.T) {
+			t.Parallel()
+			c := newShop(t, manualSequences+manualTickets+"INSERT INTO sequence_requests VALUES ('invoices', 'k', 'a', 1000), ('invoices', 'k', 'b', 1001)")
+			c.eu.exec("INSERT INTO documents VALUES ('a', 'k', 1000), ('b', 'k', 1001)")
+			c.us.exec("INSERT INTO documents VALUES ('c', 'k', 1001)")
+			c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
+			must.OK(t, c.server.Stop())
+			c.start("data")
+			c.save("ids.yaml", c.localize(manual.Code(t, advancePage, "The file")[0]))
+			wantLine(t, c.run("if seqd advance ids.yaml --resume; then exit 1; fi"), "both have the number 1001", "to NULL", "from sequence_requests")
+
+			for _, db := range []*database{c.eu, c.us} {
+				db.exec("UPDATE documents SET number = NULL WHERE id = '" + renumbered + "'")
+			}
+			c.ids.exec("DELETE FROM sequence_requests WHERE sequence = 'invoices'::regclass AND key = 'k' AND request = '" + renumbered + "'")
+			wantLine(t, c.run("seqd advance ids.yaml --resume"), "The hold has ended")
+			for document, want := range map[string]int64{kept: 1001, renumbered: 1002} {
+				if got := c.ids.number("SELECT nextval('invoices', 'k', '" + document + "')"); got != want {
+					t.Errorf("document %s gets the number %d, want %d", document, got, want)
+				}
+			}
+		})
+	}
+}
+
+// followProcedure runs the procedure with the given command in step 2. TestDebianPackage compares the output of that
+// command, and runs the lines that control the service.
 func (c *company) followProcedure(command string) {
 	t := c.t
-	for _, block := range commandsOf(t, restorePage, restoreSection) {
-		switch {
-		case strings.HasPrefix(block, command):
-			wantSameSteps(t, manual.Section(t, restorePage, restoreSection), c.run(c.localize(block)))
-			c.start("data")
-		case strings.Contains(block, "--hold"):
-		case strings.HasPrefix(block, "seqd sync"): // The step for seqd feed needs a sequence with the same name.
-			c.eu.exec("ALTER SEQUENCE orders_id_seq RENAME TO orders_next; ALTER TABLE orders RENAME TO all_orders; ALTER SEQUENCE orders_next RENAME TO orders")
-			wantLine(t, c.run(c.localize(block)), "stay held")
-			c.eu.exec("DROP SEQUENCE orders CASCADE; ALTER TABLE all_orders RENAME TO orders")
-		default:
-			c.run(c.localize(block))
+	page, out := manual.Section(t, restorePage, restoreSection), ""
+	for line := range strings.Lines(strings.Join(commandsOf(t, restorePage, restoreSection), "\n")) {
+		if strings.HasPrefix(line, "sudo "+command) {
+			out = c.run(c.localize(line))
 		}
 	}
+	wantSameSteps(t, page, out)
+	c.start("data")
+	c.followChecks("Repeating the lost changes")
+
+	// The step for seqd feed needs a sequence with the same name.
+	c.eu.exec("ALTER SEQUENCE orders_id_seq RENAME TO orders_next; ALTER TABLE orders RENAME TO all_orders; ALTER SEQUENCE orders_next RENAME TO orders")
+	wantLine(t, c.run(c.localize(commandsOf(t, restorePage, "Restoring with seqd feed")[0])), "stay held")
+	c.eu.exec("DROP SEQUENCE orders CASCADE; ALTER TABLE all_orders RENAME TO orders")
+
 	c.ids.exec(manual.Code(t, "docs/worker-ids.md", "After a restore")[0])
 	c.followTranscript(restorePage, restoreSection)
+	c.followChecks("3. Advance and resume the sequences")
+}
+
+// followChecks runs the indented commands of a section of the procedure, and compares their output.
+func (c *company) followChecks(heading string) {
+	for _, block := range manual.Blocks(manual.Section(c.t, restorePage, heading)) {
+		for i, command := range block.Commands {
+			if strings.HasPrefix(block.Shown[i], "degraded:") {
+				command += " || test $? = 1"
+			}
+			must.OK(c.t, manual.CheckOutput(command, block.Shown[i], c.run(c.localize(command))))
+		}
+	}
 }
 
 // wantSameSteps checks that a restore or a recovery prints the three steps of the page.
 func wantSameSteps(t *testing.T, page, out string) {
 	t.Helper()
-	step := regexp.MustCompile(`(?m)^ *\d\. [^.]*\.`)
+	step := regexp.MustCompile(`(?m)^\d\. [^.\n]*`)
 	titles := func(text string) []string {
-		return step.FindAllString(strings.NewReplacer("**", "", "\n  ", "\n").Replace(text), -1)
+		return step.FindAllString(strings.NewReplacer("### ", "", "\n  ", "\n").Replace(text), -1)
 	}
 	if got, want := titles(out), titles(page); !slices.Equal(got, want) || len(got) != 3 {
 		t.Errorf("the command prints the steps %q, but the page has %q", got, want)

@@ -2,6 +2,7 @@
 package manual
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -31,19 +32,20 @@ func Example(t testing.TB, name string) string {
 	return found[0]
 }
 
-// Section returns the text under a heading of a page. The page's path is relative to the root of the repository.
+// Section returns the text under a heading of a page, with its subsections. The page's path is relative to the root of
+// the repository.
 func Section(t testing.TB, page, heading string) string {
 	t.Helper()
 	text, err := os.ReadFile(Path(t, page))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, below, found := strings.Cut(string(text), "\n## "+heading+"\n")
-	if !found {
+	at := regexp.MustCompile(`\n(##+) ` + regexp.QuoteMeta(heading) + `\n`).FindSubmatchIndex(text)
+	if at == nil {
 		t.Fatalf("%s has no %q", page, heading)
 	}
-	below, _, _ = strings.Cut(below, "\n## ")
-	return below
+	level := at[3] - at[2]
+	return regexp.MustCompile(fmt.Sprintf(`\n#{2,%d} `, level)).Split(string(text[at[1]:]), 2)[0]
 }
 
 var fenced = regexp.MustCompile("(?s)```\\w+\n(.*?)```")
@@ -66,24 +68,36 @@ type Block struct {
 	// has no such comment.
 	Where    string
 	Commands []string
+	// Shown has the output that the page shows for each command, or "".
+	Shown []string
 }
 
-// Blocks returns the indented code blocks of a text. Each line is one command, and an empty line ends a block.
+// Blocks returns the indented code blocks of a text. An empty line ends a block. Each line is one command, except in a
+// block with prompts ("$ "), where the lines without a prompt are output.
 func Blocks(text string) (blocks []Block) {
-	open := false
+	open, prompted := false, false
 	for line := range strings.Lines(text) {
 		code, indented := strings.CutPrefix(strings.TrimRight(line, "\n"), "    ")
 		if indented && !open {
-			blocks = append(blocks, Block{})
+			blocks, prompted = append(blocks, Block{}), false
 		}
-		if open = indented; !open {
+		open = indented
+		if !open {
 			continue
 		}
 		last := &blocks[len(blocks)-1]
-		if where, ok := strings.CutPrefix(code, "# On "); ok {
+		where, isWhere := strings.CutPrefix(strings.TrimSpace(code), "# On ")
+		command, hasPrompt := strings.CutPrefix(strings.TrimSpace(code), "$ ")
+		switch {
+		case isWhere:
 			last.Where = strings.TrimSuffix(where, ":")
-		} else {
-			last.Commands = append(last.Commands, code)
+		case hasPrompt:
+			prompted = true
+			last.Commands, last.Shown = append(last.Commands, command), append(last.Shown, "")
+		case prompted:
+			last.Shown[len(last.Shown)-1] += code + "\n"
+		default:
+			last.Commands, last.Shown = append(last.Commands, code), append(last.Shown, "")
 		}
 	}
 	return blocks
