@@ -18,7 +18,7 @@ type ArchiveFlags struct {
 	Archive         string  `placeholder:"URL" help:"PostgreSQL database to copy the Raft log to. See docs/archive.md."`
 	ArchiveMargin   *uint64 `type:"optional-number" placeholder:"N" rare:"" help:"Values by which a sequence may be ahead of the archive (default: 10000000). It is fixed when attaching."`
 	ArchiveRestore  string  `placeholder:"ID" help:"Let empty nodes restore this lost cluster from the archive."`
-	ArchiveComplete string  `placeholder:"ID" rare:"" help:"State that the server being restored has every commit of this cluster, so that no hold is needed."`
+	ArchiveComplete string  `placeholder:"ID" rare:"" help:"Confirm that PostgreSQL has all of this cluster's records, so that the restore needs no hold."`
 }
 
 // maxArchiveMargin is the largest --archive-margin, in values.
