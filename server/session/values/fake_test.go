@@ -153,7 +153,8 @@ type session struct {
 	view       values.View // The method View adds the catalog.
 	seq        engine.OID  // The OID that "s" had when the session looked it up.
 	joe, guest *engine.Role
-	cache      int64 // CACHE of the sequences that create makes.
+	cache      int64      // CACHE of the sequences that create makes.
+	unarchived engine.OID // The sequence whose last DDL is not archived, if any.
 }
 
 func newSession(t *testing.T, cache int64) *session {
@@ -342,7 +343,13 @@ func (s *session) AwaitCurrent() error {
 	return nil
 }
 
-func (*session) AwaitDefinition(engine.OID) (bool, error) { return true, nil }
+// AwaitDefinition fails for the unarchived sequence, as if the archive were unavailable.
+func (s *session) AwaitDefinition(oid engine.OID) (bool, error) {
+	if oid == s.unarchived {
+		return false, sqlstate.New(sqlstate.IOError, "the archive is unavailable")
+	}
+	return true, nil
+}
 
 func (s *session) RequireCurrent(offline bool) error {
 	if offline {

@@ -22,6 +22,7 @@ const (
 	readOnly    = "25006"
 	canceled    = "57014"
 	noLeader    = "57P03"
+	noArchive   = "58030"
 	notReady    = "55000"
 	unsupported = "0A000"
 	dropped     = "42P01"
@@ -51,6 +52,11 @@ var rules = []struct {
 			seq.Name = "renamed"
 			return tx.Put(&seq)
 		})
+	}},
+	// A keyed call needs no such check, because its own log entry is archived after the DDL.
+	{"changed by unarchived DDL", want{noArchive, noArchive, noArchive, "2"}, func(s *session) {
+		s.unarchived = s.seq
+		s.grant(acl.Update)
 	}},
 	{"restarted", want{"50", "50", "50", "2"}, func(s *session) { s.change(func(tx *engine.Tx) error { return s.restart(tx, 50) }) }},
 	{"restarted under a lock", want{"50", "50", "50", "2"}, func(s *session) {
