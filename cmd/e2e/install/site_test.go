@@ -179,8 +179,14 @@ func (s *site) expect(h *host, line, shown string) {
 		must.OK(s.t, check(s.output(h, line)))
 		return
 	}
+	if line == "sudo seqd cluster status" {
+		s.awaitCluster(h) // The comparison of the wording ignores roles and lag.
+	}
 	s.eventually(func() error {
-		out, _ := h.typed("", line).CombinedOutput() // The page may show an unhealthy cluster.
+		out, err := h.typed("", line).CombinedOutput()
+		if err != nil && !strings.Contains(shown, "unavailable:") {
+			return fmt.Errorf("%s: %w\n%s", line, err, out)
+		}
 		return check(string(out))
 	})
 }
