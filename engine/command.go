@@ -58,8 +58,8 @@ type Commit struct {
 	//   - The leader has reserved values of the sequence.
 	//   - The sequence continues from its current position (its Move is MoveNone or MoveOn).
 	//
-	// Invariant: after reading these positions, the leader allocates no values from these sequences to other
-	// sessions until the command is applied.
+	// Invariant: after reading these positions, the leader allocates no values from these sequences until the
+	// command is applied.
 	Exact []ReleaseItem
 	// Rows holds the changes to table rows. A table can have several entries. All entries are validated before the
 	// first is applied.
@@ -117,7 +117,8 @@ type CreateDatabase struct {
 	// Apply ignores an item whose epoch is out of date. The command that started the newer epoch has already stored
 	// an exact position.
 	//
-	// Invariant: after reading these positions, the leader makes no reservation until the command is applied.
+	// Invariant: after reading these positions, the leader allocates no values from the template until the command is
+	// applied. The copy could otherwise have a row with a later value.
 	Exact []ReleaseItem
 }
 

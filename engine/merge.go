@@ -44,6 +44,17 @@ func allocatesLike(a, b *Sequence) bool {
 	return a.Params == b.Params && a.Offline() == b.Offline() && a.Options.ofValues() == b.Options.ofValues()
 }
 
+// ReplacesPosition reports whether a write drops an existing sequence, or stores a position for it.
+func ReplacesPosition(w Write) bool {
+	switch w := w.(type) {
+	case *DropSequence:
+		return true
+	case *PutSequence:
+		return w.Expect != 0 && !w.definesOnly()
+	}
+	return false
+}
+
 // definesOnly reports whether w changes the definition of an existing sequence without affecting its position.
 func (w *PutSequence) definesOnly() bool {
 	rest := *w

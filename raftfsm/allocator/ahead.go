@@ -29,7 +29,7 @@ func (s *Sequence) NextAhead(ctx context.Context, want uint64) (f Fetch) {
 		s.mu.Unlock()
 		return Fetch{Err: err}
 	}
-	if s.locker != 0 || s.lockWanted() {
+	if s.blocked() {
 		s.mu.Unlock()
 		return Fetch{Err: ErrBlocked}
 	}

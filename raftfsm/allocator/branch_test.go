@@ -9,14 +9,13 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/engine/sequence"
 )
 
 // branch creates a database with the given name, using postgres as the template.
 func (l *fakeLog) branch(oid engine.OID, name string) error {
-	r, err := l.a.Branch(context.Background(), &engine.CreateDatabase{
+	r, err := l.a.Execute(context.Background(), 1, &engine.CreateDatabase{
 		Database: engine.DatabaseInfo{OID: oid, Name: name, Owner: engine.BootstrapSuperuser}, Template: engine.PostgresDatabase,
-	}, func(c *engine.CreateDatabase) (engine.Result, error) { return l.propose(context.Background(), c) })
+	}, func(c engine.Command) (engine.Result, error) { return l.propose(context.Background(), c) })
 	if err == nil && r.Err != nil {
 		err = r.Err
 	}
@@ -81,32 +80,6 @@ func TestBranchUnderLoad(t *testing.T) {
 	}
 	cancel()
 	users.Wait()
-	l.stop()
-}
-
-// TestSetValDuringBranch checks that a branch reflects a setval that is committed after the exact positions were
-// read.
-func TestSetValDuringBranch(t *testing.T) {
-	l := newFakeLog(t, DefaultPrelogMax, nil)
-	s := l.create("s", nil)
-	value(t, s, 1)
-	r, err := l.a.Branch(t.Context(), &engine.CreateDatabase{
-		Database: engine.DatabaseInfo{OID: 20000, Name: "d", Owner: engine.BootstrapSuperuser}, Template: engine.PostgresDatabase,
-	}, func(c *engine.CreateDatabase) (engine.Result, error) {
-		if len(c.Exact) != 1 {
-			t.Errorf("exact positions: %+v", c.Exact)
-		}
-		if _, err := s.SetVal(context.Background(), 1, sequence.State{LastValue: 500, IsCalled: true}); err != nil {
-			t.Error(err)
-		}
-		return l.propose(context.Background(), c)
-	})
-	if err != nil || r.Err != nil {
-		t.Fatal(err, r.Err)
-	}
-	if v := value(t, l.a.Sequence(engine.SequenceID{Database: 20000, Sequence: s.id.Sequence}), 1); v != 501 {
-		t.Errorf("the branch's next value is %d, want 501", v)
-	}
 	l.stop()
 }
 

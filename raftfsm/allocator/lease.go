@@ -49,7 +49,7 @@ func (s *Sequence) awaitsLease() bool {
 // firstUnblocked returns the first queued request that is not blocked by another session's lock, or nil.
 func (s *Sequence) firstUnblocked() *waiter {
 	for _, w := range s.queue {
-		if s.locker == 0 || w.owner == s.locker {
+		if !s.lockedOut(w) {
 			return w
 		}
 	}
@@ -62,18 +62,6 @@ func (s *Sequence) wasConfirmed() {
 	defer s.mu.Unlock()
 	s.inflight = false
 	s.serveQueue()
-}
-
-// submit adds work to the queue of the flush goroutine, and wakes that goroutine. The callback inserts the work
-// into the queue, and runs with the queue's mutex held.
-func (a *Allocator) submit(put func(*workQueue)) {
-	a.work.mu.Lock()
-	put(&a.work)
-	a.work.mu.Unlock()
-	a.work.signal()
-	if a.term.Load() == 0 {
-		a.work.fail(ErrNotServing) // The allocator has stopped, so nothing would ever take this work from the queue. Fail it now.
-	}
 }
 
 // Confirm checks that this node is still the leader. A nil result guarantees that no newer leader had started
@@ -90,7 +78,15 @@ func (a *Allocator) Confirm(ctx context.Context) error {
 // Concurrent calls share an entry.
 func (a *Allocator) ConfirmByLog(ctx context.Context) error {
 	done := make(chan error, 1)
-	a.submit(func(d *workQueue) { d.confirms = append(d.confirms, done) })
+	a.work.mu.Lock()
+	a.work.confirms = append(a.work.confirms, done)
+	a.work.mu.Unlock()
+
+	a.work.signal()
+	if a.term.Load() == 0 {
+		a.work.fail(ErrNotServing) // The allocator has stopped, so nothing would ever take the call from the queue.
+	}
+
 	tick := time.NewTicker(stallPoll)
 	defer tick.Stop()
 	for {
@@ -110,13 +106,10 @@ func (a *Allocator) ConfirmByLog(ctx context.Context) error {
 // stallPoll is the interval at which Confirm checks whether the Raft log can still be written.
 const stallPoll = 100 * time.Millisecond
 
-// fail empties the queue. Pending Confirm calls and tasks fail with err.
+// fail empties the queue. Pending Confirm calls fail with err.
 func (d *workQueue) fail(err error) {
-	_, confirms, tasks := d.take()
+	_, confirms := d.take()
 	answer(confirms, err)
-	for _, e := range tasks {
-		e.end(err)
-	}
 }
 
 func answer(waiting []chan error, err error) {

@@ -83,12 +83,12 @@ func TestWrongPositionsStopTheNode(t *testing.T) {
 		"idle": func(*fakeLog, *Sequence) { time.Sleep(waitLimit) },
 		"alter": func(l *fakeLog, s *Sequence) {
 			put := &engine.PutSequence{Sequence: *s.def, Expect: s.def.Version, Move: engine.MoveNone}
-			_, _ = l.a.Commit(ctx, 1, &engine.Commit{Database: s.id.Database, Writes: []engine.Write{put}},
-				func(*engine.Commit) (engine.Result, error) { panic("the position was proposed") })
+			_, _ = l.a.Execute(ctx, 1, &engine.Commit{Database: s.id.Database, Writes: []engine.Write{put}},
+				func(engine.Command) (engine.Result, error) { panic("the position was proposed") })
 		},
 		"branch": func(l *fakeLog, s *Sequence) {
-			_, _ = l.a.Branch(ctx, &engine.CreateDatabase{Template: s.id.Database},
-				func(*engine.CreateDatabase) (engine.Result, error) { panic("the position was proposed") })
+			_, _ = l.a.Execute(ctx, 1, &engine.CreateDatabase{Template: s.id.Database},
+				func(engine.Command) (engine.Result, error) { panic("the position was proposed") })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -16,7 +16,7 @@ import "seqd/engine"
 // recheck describes the engine.Recheck entries that have been applied since this node became the leader. Each such
 // entry makes all nodes ask whether a sequence is locked before they use its cached values again.
 type recheck struct {
-	count uint64 // Number of entries applied.
+	count uint32 // Number of entries applied. If it wraps around, a lock at worst causes an unnecessary entry.
 	index uint64 // Log index of the latest entry.
 }
 

@@ -213,7 +213,8 @@ func TestBranchAndShutdownReleaseReservedTime(t *testing.T) {
 	withTimeOrder(t, time.Millisecond, func(t *testing.T, l *fakeLog, s *Sequence, _ *fakeWall) {
 		v := value(t, s, 1)
 		c := &engine.CreateDatabase{Template: engine.PostgresDatabase}
-		_, _ = l.a.Branch(bounded(t), c, func(c *engine.CreateDatabase) (engine.Result, error) {
+		_, _ = l.a.Execute(bounded(t), 1, c, func(proposed engine.Command) (engine.Result, error) {
+			c := proposed.(*engine.CreateDatabase)
 			if len(c.Exact) != 1 || c.Exact[0].State.LastValue != v {
 				t.Errorf("a branch starts at %+v, want %d", c.Exact, v)
 			}
@@ -282,9 +283,9 @@ func TestRenewalAfterUnknownCommitKeepsIsCalled(t *testing.T) {
 		s := l.createTimed("s")
 		last := value(t, s, 1)
 		alter := &engine.Commit{Database: s.id.Database, Writes: []engine.Write{
-			&engine.PutSequence{Sequence: engine.Sequence{OID: s.id.Sequence}, Move: engine.MoveNone}}}
-		lost := func(*engine.Commit) (engine.Result, error) { return engine.Result{}, sqlstate.UnknownOutcome(nil) }
-		if _, err := l.a.Commit(t.Context(), 1, alter, lost); !isUnknown(err) {
+			&engine.PutSequence{Sequence: engine.Sequence{OID: s.id.Sequence}, Expect: 1, Move: engine.MoveNone}}}
+		lost := func(engine.Command) (engine.Result, error) { return engine.Result{}, sqlstate.UnknownOutcome(nil) }
+		if _, err := l.a.Execute(t.Context(), 1, alter, lost); !isUnknown(err) {
 			t.Fatalf("commit: %v", err)
 		}
 		time.Sleep(reservedTime)

@@ -259,8 +259,8 @@ func alter(ctx context.Context, random *rand.Rand, l *fakeLog, a *auditor, owner
 		l.a.Unlock(owner)
 	}
 	time.Sleep(time.Duration(random.IntN(1000)) * time.Microsecond)
-	r, err := l.a.Commit(ctx, owner, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{put}},
-		func(c *engine.Commit) (engine.Result, error) { return l.propose(ctx, c) })
+	r, err := l.a.Execute(ctx, owner, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{put}},
+		func(c engine.Command) (engine.Result, error) { return l.propose(ctx, c) })
 	switch {
 	case err != nil:
 		return err

@@ -290,14 +290,7 @@ func (n *fakeNode) Change(ctx context.Context, id codec.Request, h allocator.Loc
 		w = response.Offline
 		return response.Result, err
 	}
-	switch c := c.(type) {
-	case *engine.Commit:
-		r, err = n.allocator.Commit(ctx, h.Owner, c, func(c *engine.Commit) (engine.Result, error) { return propose(c) })
-	case *engine.CreateDatabase:
-		r, err = n.allocator.Branch(ctx, c, func(c *engine.CreateDatabase) (engine.Result, error) { return propose(c) })
-	default:
-		r, err = propose(c)
-	}
+	r, err = n.allocator.Execute(ctx, h.Owner, c, propose)
 	return r, w, err
 }
 

@@ -1,0 +1,99 @@
+package allocator
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"seqd/engine"
+)
+
+// Execute proposes a session's command, and freezes the sequences that depend on it meanwhile (see freeze.go).
+//
+// Two commands need exact positions, which only the leader knows, so Execute adds them. A sequence that a commit alters
+// without giving it a new position continues from its last value, even if the transaction has lost its locks. So does
+// each sequence in the copy of a template. The template keeps its reserved values.
+//
+// Execute calls propose on the caller's goroutine, so a slow command delays no other sequence. Canceling ctx interrupts
+// the wait for the freeze.
+func (a *Allocator) Execute(ctx context.Context, owner uint64, c engine.Command,
+	propose func(engine.Command) (engine.Result, error)) (engine.Result, error) {
+	affected, ok := scopeOf(c)
+	if !ok {
+		return propose(c)
+	}
+
+	f, err := a.freeze(ctx, affected)
+	if err != nil {
+		return engine.Result{}, err
+	}
+	defer a.thaw(f)
+
+	var movedBack []*Sequence // The sequences whose reservations the command cancels.
+	switch original := c.(type) {
+	case *engine.Commit:
+		commit := *a.rejectStalePositions(owner, original)
+		movedBack = a.needingExact(original)
+		commit.Exact = a.exact(movedBack)
+		c = &commit
+	case *engine.CreateDatabase:
+		create := *original
+		create.Exact = a.exact(f.held)
+		c = &create
+	}
+
+	r, err := propose(c)
+	if isUnknown(err) {
+		discardReserved(movedBack) // The command can still be applied after the freeze.
+	}
+	return r, err
+}
+
+// scopeOf returns the sequences that a command freezes, or false if there are none.
+func scopeOf(c engine.Command) (scope, bool) {
+	switch c := c.(type) {
+	case *engine.CreateDatabase:
+		return scope{database: c.Template}, true
+	case *engine.DropDatabase:
+		return scope{database: c.OID}, true
+	case *engine.Commit:
+		var sequences map[engine.OID]bool
+		for _, w := range c.Writes {
+			if !engine.ReplacesPosition(w) {
+				continue
+			}
+			if sequences == nil {
+				sequences = map[engine.OID]bool{}
+			}
+			sequences[engine.KeyOf(w).OID] = true
+		}
+		return scope{c.Database, sequences}, sequences != nil
+	}
+	return scope{}, false
+}
+
+// exact returns the exact positions of frozen sequences, sorted by OID. It omits those that the Raft log already has.
+func (a *Allocator) exact(frozen []*Sequence) (items []engine.ReleaseItem) {
+	for _, s := range frozen {
+		s.mu.Lock()
+		if s.diverged() {
+			items = append(items, s.releaseItem())
+		}
+		s.mu.Unlock()
+	}
+	a.assertIntact()
+
+	slices.SortFunc(items, func(a, b engine.ReleaseItem) int { return cmp.Compare(a.ID.Sequence, b.ID.Sequence) })
+	return items
+}
+
+// discardReserved makes sequences skip their reserved values. The next reservation follows the command in the Raft log.
+func discardReserved(list []*Sequence) {
+	for _, s := range list {
+		s.mu.Lock()
+		if s.diverged() {
+			s.trimReserved(0)
+		}
+		s.mu.Unlock()
+	}
+}
