@@ -84,15 +84,18 @@ func (k *KeyScope) MayOvertake(earlier *KeyScope) bool {
 
 // The amounts of work that take a few milliseconds.
 const (
-	manyRequests = 1 << 16
-	manySets     = 1 << 13
+	manyRequests  = 1 << 16
+	manySets      = 1 << 13
+	manyPositions = 1 << 13
 )
 
-// SlowOnKeys reports whether a small command can take long because of the keys and requests that are stored. That
-// is the case for a deletion and for ChangeKeys.Unique, which can read millions of requests of a key, and for a Tick,
-// which visits every set.
-func (s *Store) SlowOnKeys(c Command) bool {
+// Slow reports whether a command without chunks can take long. That is the case for a deletion and for
+// ChangeKeys.Unique, which can read millions of requests of a key, for a Tick, which visits every set, and for the copy
+// of a template in which many sequences are in use.
+func (s *Store) Slow(c Command) bool {
 	switch c := c.(type) {
+	case *CreateDatabase:
+		return len(c.Exact) > manyPositions
 	case *Commit:
 		return s.requestsToRead(c) > manyRequests
 	case *Tick:

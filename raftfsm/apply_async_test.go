@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
@@ -227,6 +228,73 @@ func TestMissingChunk(t *testing.T) {
 		f.WaitAsync()
 		if complete := chunks[0] == late; r.Discarded == complete || (f.Catalog() != before) != complete {
 			t.Errorf("chunks %v: got %+v, and the catalog has changed: %t", chunks, r, f.Catalog() != before)
+		}
+	}
+}
+
+// queueLarge applies a transaction with the given request ID that stays in the background until the result is called.
+func queueLarge(t *testing.T, f *FSM, request codec.Request) (apply func(codec.Entry) Response, finish func()) {
+	index := uint64(1)
+	apply = func(e codec.Entry) Response {
+		index++
+		e.Term = 1
+		data, err := codec.EncodeEntry(e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return f.Apply(&raft.Log{Index: index, Term: 1, Data: data}).(Response)
+	}
+	apply(codec.Entry{Format: engine.NewestFormat})
+
+	observer := &slow{large: make(chan struct{}), goOn: make(chan struct{})}
+	f.Observe(observer)
+
+	var writes []engine.Write
+	for i := range engine.OID(200) {
+		writes = append(writes, &engine.DropSequence{OID: 20000 + i, Expect: 1})
+	}
+	apply(codec.Entry{Chunk: &codec.Chunk{ID: codec.ChunkID(1, 1), Writes: writes[1:]}})
+	apply(codec.Entry{Join: codec.ChunkID(1, 1), Request: request, Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: writes[:1]}})
+	<-observer.large
+	return apply, func() { close(observer.goOn) }
+}
+
+// TestRetryDoesNotBlockTheLog repeats requests while a large transaction is applied. If Apply waited for it, all
+// goroutines would be blocked, which fails the test.
+func TestRetryDoesNotBlockTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		large, small := codec.Request{Gateway: 1, Counter: 1}, codec.Request{Gateway: 1, Counter: 2}
+		apply, finish := queueLarge(t, New("c"), large)
+
+		setval := codec.Entry{Request: small, Command: &engine.SetVal{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 30000}}}
+		first, again := apply(setval), apply(setval)
+		if !again.Repeated || again.Result.Err != first.Result.Err {
+			t.Errorf("the retry of an applied request returned %+v, the first attempt %+v", again, first)
+		}
+
+		queued := apply(codec.Entry{Request: large, Command: &engine.Commit{Database: engine.PostgresDatabase}})
+		finish()
+		if r := <-queued.Async; !r.Repeated || r.Index != queued.Index || r.Result.Err == nil {
+			t.Errorf("the retry of a queued request returned %+v, want the error of its first attempt", r)
+		}
+	})
+}
+
+// TestLargeCopyIsAppliedInTheBackground checks that the positions of a template do not delay other sequences.
+func TestLargeCopyIsAppliedInTheBackground(t *testing.T) {
+	for positions, want := range map[int]bool{100: false, 10_000: true} {
+		c := &engine.CreateDatabase{Database: engine.DatabaseInfo{OID: 20000, Name: "copy", Owner: engine.BootstrapSuperuser},
+			Template: engine.PostgresDatabase, Exact: make([]engine.ReleaseItem, positions)}
+		data, err := codec.EncodeEntry(codec.Entry{Term: 1, Command: c})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		f := New("c")
+		r := f.Apply(&raft.Log{Index: 2, Term: 1, Data: data}).(Response)
+		f.WaitAsync()
+		if _, exists := f.Catalog().Database("copy"); !exists || (r.Async != nil) != want {
+			t.Errorf("with %d positions: the copy exists: %t, response: %+v", positions, exists, r)
 		}
 	}
 }

@@ -36,11 +36,11 @@ func (f *FSM) QueuesCalls(id engine.SequenceID) bool {
 	return slices.ContainsFunc(f.tasks.list, func(t *task) bool { return t.keys.Covers(id) })
 }
 
-// SlowOnKeys reports whether a commit will be applied in the background even if it has no chunks.
-func (f *FSM) SlowOnKeys(c *engine.Commit) bool {
+// Slow reports whether a commit will be applied in the background even if it has no chunks.
+func (f *FSM) Slow(c *engine.Commit) bool {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return f.store.SlowOnKeys(c)
+	return f.store.Slow(c)
 }
 
 // Counters returns an immutable view of the keys and requests of a sequence, in constant time. Unless an outdated view

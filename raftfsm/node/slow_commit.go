@@ -79,7 +79,7 @@ func (n *Node) logCommit(e codec.Entry, h allocator.Locks, c *engine.Commit, sta
 	switch {
 	case n.config.isLarge(c) && n.fsm.Format() >= engine.ChunksFormat:
 		return n.logChunks(e, h, c, stalled)
-	case len(c.Keys) > 0 && n.fsm.SlowOnKeys(c):
+	case len(c.Keys) > 0 && n.fsm.Slow(c):
 		if !n.slow.begin(n.down) {
 			return r, allocator.ErrNotServing
 		}
