@@ -86,6 +86,7 @@ func (q *request) code() string {
 type client struct {
 	id        int
 	member    *member
+	database  string
 	conn      *pgconn.PgConn
 	gate      *gate
 	names     map[string]string // Names of prepared statements, by SQL text.
@@ -102,7 +103,7 @@ type client struct {
 
 // connect opens a new session.
 func (c *client) connect() error {
-	cfg, err := pgconn.ParseConfig("host=127.0.0.1 port=1 user=postgres password=x dbname=postgres sslmode=disable")
+	cfg, err := pgconn.ParseConfig("host=127.0.0.1 port=1 user=postgres password=x sslmode=disable dbname=" + c.database)
 	if err != nil {
 		return err
 	}

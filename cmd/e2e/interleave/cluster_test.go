@@ -53,6 +53,7 @@ func (m *member) Begin(c *server.Client) (server.Session, error) {
 type cluster struct {
 	t       *testing.T
 	members []*member
+	jitter  jitter
 	hosts   sync.Map // *host by address
 }
 
@@ -89,6 +90,7 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 		},
 	}
 	cfg.Seams.Clock = func() time.Duration { return time.Hour + time.Since(began) } // The boot clock is not virtual.
+	cfg.Seams.Proposing = c.jitter.delay
 	var err error
 	if clustered {
 		m.port, err = peer.Listen(peer.Config{Listen: name, Network: c, Identity: func() peer.Identity { return *identity.Load() }})

@@ -13,7 +13,9 @@
 //   - A value repeats only after a statement that moves the counter back over it, or if it was allocated after an
 //     ALTER SEQUENCE or CREATE SEQUENCE that was rolled back (ledger_test.go).
 //   - Values that were passed to seqd.advance or seqd.advance_shuffled, skipped by seqd.resume, or loaded into a key
-//     are not returned afterward, even in the same transaction. A new key never starts below the key offset.
+//     are not returned afterward, even in the same transaction. A new key never starts below the key offset, even
+//     if it is loaded during the skip.
+//   - The copy of a template that is in use continues after its own rows (copies_test.go).
 //   - A request ID keeps its value, one range of a shuffled sequence has one secret, and a suspended sequence returns
 //     nothing.
 //   - After each transaction, every property of every sequence has the value of its last committed write, and no

@@ -2,6 +2,7 @@ package interleave
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -330,6 +331,7 @@ func (r *run) sweep() {
 		}
 	}
 	for _, o := range r.visible(r.clients[0]) {
-		each(r.clients[0], func(g *builder) { nextvals(g, append(slices.Clone(o.keys), g.newKey())) }, o)
+		imported := slices.Sorted(maps.Keys(o.imported))
+		each(r.clients[0], func(g *builder) { nextvals(g, append(slices.Concat(o.keys, imported), g.newKey())) }, o)
 	}
 }

@@ -59,7 +59,7 @@ const (
 
 // checkCoverage keeps the test from passing because its statements fail.
 func checkCoverage(t *testing.T, size, seeds int, succeeded map[string]int) {
-	kinds := append([]string{"nextval", "sweep", "pause", "wait", string(prepared), string(block), string(caught)}, controlKinds...)
+	kinds := append([]string{"nextval", "sweep", "copy of a template", "pause", "wait", string(prepared), string(block), string(caught)}, controlKinds...)
 	if seeds >= manySeeds {
 		kinds = append(kinds, "ALTER TABLE", "suspension after a failed load", "reconnect")
 		for _, g := range generators {

@@ -37,7 +37,7 @@ const (
 	allocated factKind = iota // A client received the positions from lo to hi.
 	used                      // The positions up to hi count as used.
 	skipped                   // The next hi positions count as used.
-	offset                    // For new keys, the positions up to hi count as used.
+	offset                    // For new keys, the positions up to hi count as used. The skip was lo.
 	moved                     // The counter was set, so that positions from lo on can come again.
 	void                      // The allocation is exempt from all rules.
 	unoffset                  // The key offset was removed.
@@ -78,6 +78,8 @@ type ledger struct {
 	facts   []*fact
 	touched map[string]int  // The time of the first statement that named each key.
 	loaded  map[string]bool // Keys that a statement has tried to load, which ignore the offset.
+	// imported has the position that was loaded for each key that no other statement uses before the sweep.
+	imported map[string]int64
 }
 
 func (l *ledger) all(kind factKind, key string) (list []*fact) {
@@ -233,11 +235,15 @@ func (c counter) skips() violation {
 
 func (c counter) offsets() violation {
 	for _, f := range c.all(offset, c.key) {
-		if c.loaded[c.key] || c.touched[c.key] < f.n {
+		limit := f.hi
+		if position, ok := c.imported[c.key]; ok {
+			limit = min(limit, position+f.lo) // The key skips if the load came first, and gets the offset otherwise.
+		} else if c.loaded[c.key] || c.touched[c.key] < f.n {
 			continue
 		}
-		if b := c.below(f.hi, f, f, append(c.all(unoffset, c.key), c.moves...)); b != nil {
-			return broken("offset"+place(f, b), "%v made new keys start after %d, but %v got %d", f, f.hi, b, b.lo)
+
+		if b := c.below(limit, f, f, append(c.all(unoffset, c.key), c.moves...)); b != nil {
+			return broken("offset"+place(f, b), "%v made new keys start after %d, but %v got %d", f, limit, b, b.lo)
 		}
 	}
 	return violation{}

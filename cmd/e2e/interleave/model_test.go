@@ -46,7 +46,8 @@ type object struct {
 	// The values are not checked after a reversal or an unknown outcome, or if the sequence has had both CYCLE and a
 	// near limit.
 	unchecked, cycled, limited bool
-	loadsRequests              bool           // Excludes CYCLE, with which a loaded request does not advance its key.
+	excludesCycle              bool           // With CYCLE, a loaded request does not advance its key, and a loaded key ignores the offset.
+	importer                   *client        // The session that has last imported a key.
 	failures                   map[string]int // Number of recent failures, by kind of statement.
 	ledger
 	committed map[string]string // The properties; an absent one is the empty string.
@@ -57,7 +58,7 @@ type object struct {
 func newObject(id string, f family) *object {
 	return &object{id: id, family: f, committed: map[string]string{}, changed: map[string]int{}, replaced: map[[2]string]int{},
 		secrets: slices.Clone(secrets),
-		keys:    []string{"a"}, reached: map[int64]int64{}, failures: map[string]int{}, ledger: ledger{touched: map[string]int{}, loaded: map[string]bool{}}}
+		keys:    []string{"a"}, reached: map[int64]int64{}, failures: map[string]int{}, ledger: ledger{touched: map[string]int{}, loaded: map[string]bool{}, imported: map[string]int64{}}}
 }
 
 // signed converts between the positions and the values of a sequence that is not shuffled.

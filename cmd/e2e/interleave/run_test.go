@@ -52,13 +52,14 @@ func play(t *testing.T, seed uint64, size int, succeeded map[string]int) *run {
 	defer r.disconnect()
 	r.start(size, r.profile.hold)
 	for i := range 2 + r.random.IntN(3) {
-		c := &client{id: i + 1, member: pick(r, r.members...)}
+		c := &client{id: i + 1, member: pick(r, r.members...), database: "postgres"}
 		r.must(c.connect())
 		r.clients = append(r.clients, c)
 	}
 	r.setUp()
 	if r.schedule() {
 		r.sweep()
+		r.copyTemplate()
 	}
 	for _, o := range r.objects {
 		if o.unchecked || o.cycled && o.limited {

@@ -182,7 +182,7 @@ var alterStatements = []generator{
 	{"far limit", altering, 0.5, func(g *builder) { limit(g, 2_000_000_000+g.random.Int64N(100)) }},
 	{"near limit", altering, 0.1, func(g *builder) { g.o.limited = true; limit(g, g.highest()+300) }},
 	{"CYCLE", altering, 0.5, func(g *builder) {
-		if g.chance(0.5) && !g.o.loadsRequests {
+		if g.chance(0.5) && !g.o.excludesCycle {
 			g.o.cycled = true
 			g.redefine("CYCLE", "cycle", "true")
 		} else {

@@ -2,6 +2,7 @@ package interleave
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -79,6 +80,25 @@ func load(g *builder, call keyedCall) {
 	})
 }
 
+// importBesideSkip loads a new key with a low value. If another session has done that and not committed, it skips instead.
+func importBesideSkip(g *builder) {
+	o := g.o
+	if other := o.importer; other != nil && other != g.c && slices.ContainsFunc(other.log, func(e entry) bool { return e.object == o }) {
+		resume(g, pick(g.run, "resume", "resume_keys"), 100)
+		return
+	}
+	if o.cycled {
+		return // A key that wraps around has no offset.
+	}
+
+	key, position := fmt.Sprint("i", len(o.imported)), 1+g.random.Int64N(5)
+	o.imported[key], o.importer, o.excludesCycle = position, g.c, true
+	g.add(fmt.Sprintf("INSERT INTO sequence_keys VALUES ('%s', '%s', %d)", g.name, key, o.signed(position)), func(e *effect) {
+		e.pending(o, fact{kind: used, key: key, hi: position})
+		e.write(o, true, []string{"missing", ""})
+	})
+}
+
 // failLoad adds a part of a dump that fails, and so suspends keys as a restore does.
 func failLoad(g *builder) {
 	g.alone = true
@@ -128,10 +148,11 @@ var keyStatements = []generator{
 			callWithRequest(g, pick(g.run, g.o.requests...), true)
 		}
 	}},
+	{"load beside a skip", keyed, 2, importBesideSkip},
 	{"load a key", keyAdmin, 1, func(g *builder) { load(g, keyedCall{key: g.key()}) }},
 	{"load a request", keyAdmin, 0.5, func(g *builder) {
 		if !g.o.cycled {
-			g.o.loadsRequests = true
+			g.o.excludesCycle = true
 			load(g, g.newRequest())
 		}
 	}},

@@ -118,7 +118,7 @@ func resume(g *builder, function string, skip int64) {
 		e.pending(o, fact{kind: skipped, key: allKeys, hi: skip})
 		start, _ := e.certain(o, "start")
 		increment, _ := e.certain(o, "increment")
-		f := e.pending(o, fact{kind: offset, key: allKeys, hi: o.beforeOffset(start, increment, skip)})
+		f := e.pending(o, fact{kind: offset, key: allKeys, lo: skip, hi: o.beforeOffset(start, increment, skip)})
 		if !e.is(o, "start", start) || !e.is(o, "increment", increment) {
 			f.hi = math.MinInt64
 		}
