@@ -103,8 +103,13 @@ func (s *Store) checkOffsetKept(c *Commit, old, next *Sequence) *sqlstate.Error 
 // checkKeysKept returns an error if a commit that drops KeysExtension would discard anything that prevents duplicates.
 func (s *Store) checkKeysKept(c *Commit, db *Database) (err *sqlstate.Error) {
 	after := map[OID]*Sequence{} // nil if the sequence is dropped
+	kept := map[OID]DumpedKeys{}
 	for _, w := range c.Writes {
-		if k, o, _ := write(w); k.Class == ClassRelation {
+		switch k, o, _ := write(w); {
+		case IsKeptKeysMarker(o):
+			marker := o.(*Comment)
+			kept[marker.OID], _ = ParseDumpedKeys(marker.Text)
+		case k.Class == ClassRelation:
 			after[k.OID], _ = o.(*Sequence)
 		}
 	}
@@ -113,7 +118,7 @@ func (s *Store) checkKeysKept(c *Commit, db *Database) (err *sqlstate.Error) {
 			seq = next
 		}
 		if set, _ := s.set(SequenceID{db.OID, oid}); seq != nil {
-			err = CheckKeysKept(seq, seq.Name, set, false)
+			err = CheckKeysKept(seq, seq.Name, SummaryOf(set), kept[oid])
 		}
 		return err == nil
 	}

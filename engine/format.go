@@ -87,7 +87,7 @@ const (
 	//   - Random steps between the tokens of worker IDs.
 	ArchiveFormat = 11
 
-	// ChecksFormat adds the fields with which the state machine checks a command (see check.go):
+	// ChecksFormat (release 0.7.0) adds the fields with which the state machine checks a command (see check.go):
 	//   - Commit.Checked and Commit.KeepKeys.
 	//   - The field Seen of SetVal, PutSequence and ReleaseItem.
 	//   - The number of a transaction's chunks.
@@ -97,6 +97,10 @@ const (
 	// store transaction IDs (see Contents.LastTransaction).
 	ChecksFormat = 12
 
+	// KeptKeysFormat adds the marker of Tx.SetKeptKeys. An older release would reject the commit that writes it, and
+	// would not restore the key offset from it.
+	KeptKeysFormat = 13
+
 	// NewestFormat is the newest format that this release supports. It reads all earlier formats too.
-	NewestFormat = ChecksFormat
+	NewestFormat = KeptKeysFormat
 )

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"math"
 	"slices"
 
 	"seqd/engine/counters"
@@ -49,15 +50,21 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 	return nil
 }
 
-// AdvancedKeys returns the sequences whose keys the transaction has loaded, skipped or suspended.
-func (t *Tx) AdvancedKeys() map[OID]bool {
-	advanced := map[OID]bool{}
+// ChangedKeys returns the sequences whose keys the transaction has changed.
+func (t *Tx) ChangedKeys() map[OID]bool {
+	changed := map[OID]bool{}
 	for _, c := range t.KeyChanges() {
-		if len(c.Load)+len(c.Requests) > 0 || c.Skip > 0 || c.MinOffset > 0 || c.Suspend {
-			advanced[c.Sequence] = true
-		}
+		changed[c.Sequence] = true
 	}
-	return advanced
+	return changed
+}
+
+// WithPendingKeys adds the transaction's loads, skips and suspensions to the committed state of a sequence's keys. It
+// ignores the changes that remove any of these.
+func (t *Tx) WithPendingKeys(seq *Sequence, committed DumpedKeys) DumpedKeys {
+	p := t.pendingKeys(seq)
+	committed.Offset += min(p.skip, math.MaxUint64-committed.Offset)
+	return committed.Merge(DumpedKeys{Present: len(p.loaded) > 0, Suspended: p.suspends, Offset: p.offset})
 }
 
 // pendingKeys summarizes a transaction's changes to the keys of one sequence.
@@ -65,6 +72,7 @@ type pendingKeys struct {
 	offsetChange
 	loaded    map[string]int64   // the furthest value that was loaded for each key
 	requests  map[[2]string]bool // the key and the ID of each loaded request
+	suspends  bool
 	ascending bool
 	read      int // the number of elements of Tx.KeyChanges that the summary covers
 }
@@ -96,6 +104,7 @@ func (t *Tx) pendingKeys(seq *Sequence) *pendingKeys {
 			continue
 		}
 		p.add(c)
+		p.suspends = p.suspends || c.Suspend
 		for _, k := range c.Load {
 			p.load(k.Key, k.Value)
 		}

@@ -147,8 +147,12 @@ func RequiredFormat(e Entry) uint64 {
 }
 
 // formatOfLabel returns the cluster format that is required to write an internal security label, such as a worker
-// ID. It returns 0 for any other write.
+// ID, or a marker that older releases must not ignore. It returns 0 for any other write.
 func formatOfLabel(put *engine.Put) uint64 {
+	if engine.IsKeptKeysMarker(put.Object) {
+		return engine.KeptKeysFormat
+	}
+
 	l, ok := put.Object.(*engine.SecurityLabel)
 	if !ok {
 		return 0

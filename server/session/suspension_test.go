@@ -34,3 +34,13 @@ func TestSuspensionStopsOlderNodes(t *testing.T) {
 		t.Error("the state machine does not reject calls with a key")
 	}
 }
+
+// TestOlderNodesWouldLoseKeptOffset checks that DROP EXTENSION needs CASCADE until every node can keep the offset.
+func TestOlderNodesWouldLoseKeptOffset(t *testing.T) {
+	s := openBudgeted(t, mixedCluster{newMemory()}, nil, budget.NewNode(1<<30, 1<<30, 2), 1)
+	s.send(simple("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s"), simple("SELECT seqd.resume_keys('s', skip => 10)"))
+
+	if got := s.send(simple("DROP EXTENSION seqd_keys")); !strings.Contains(got, "2BP01") {
+		t.Errorf("got %s, want 2BP01", got)
+	}
+}

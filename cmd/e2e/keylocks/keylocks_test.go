@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -219,11 +220,10 @@ func TestOrdinaryRoleCannotLockOutOthers(t *testing.T) {
 	a.expect("CREATE VIEW a.v AS TABLE sequence_requests; CREATE TABLE a.sequence_keys ()", "")
 	b.expect("BEGIN; LOCK sequence_keys, sequence_requests IN ROW EXCLUSIVE MODE", "") // A request for a stronger lock would wait.
 	for _, table := range []string{"public.sequence_keys", "public.sequence_requests", "public.v", "a.v"} {
-		for mode, want := range map[string]string{
-			"ACCESS SHARE": "", "ROW SHARE": "", "ROW EXCLUSIVE": "", "SHARE UPDATE EXCLUSIVE": "42501", "SHARE": "42501",
-			"SHARE ROW EXCLUSIVE": "42501", "EXCLUSIVE": "42501", "ACCESS EXCLUSIVE": "42501",
-		} {
-			a.expect("BEGIN; LOCK "+table+" IN "+mode+" MODE", want)
+		for _, mode := range []string{"ACCESS SHARE", "ROW SHARE", "ROW EXCLUSIVE", "SHARE UPDATE EXCLUSIVE", "SHARE",
+			"SHARE ROW EXCLUSIVE", "EXCLUSIVE", "ACCESS EXCLUSIVE"} {
+			a.expect("BEGIN; LOCK "+table+" IN "+mode+" MODE", "")
+			b.expect("INSERT INTO sequence_keys VALUES ('b.s', 'k', 7)", "")
 			a.expect("ROLLBACK", "")
 		}
 	}
@@ -244,4 +244,125 @@ func TestOrdinaryRoleCannotLockOutOthers(t *testing.T) {
 	a.expect("BEGIN; LOCK a.sequence_keys; ANALYZE public.sequence_keys; GRANT SELECT ON public.sequence_keys TO b; CREATE TABLE a.copy (LIKE public.sequence_keys); COMMIT", "")
 	b.expect("COMMIT; GRANT MAINTAIN ON sequence_keys TO a", "")
 	a.expect("BEGIN; LOCK public.sequence_keys", "")
+}
+
+// TestOwnerLocksItsOwnKeys checks that LOCK TABLE still excludes everyone who can change the role's keys.
+func TestOwnerLocksItsOwnKeys(t *testing.T) {
+	const lock = "BEGIN; LOCK sequence_keys IN SHARE ROW EXCLUSIVE MODE"
+
+	a, b := teams(t)
+	a.expect("SELECT nextval('public.s', 'k')", "")
+	b.expect("SET lock_timeout = 50", "")
+
+	a.expect(lock+"; INSERT INTO sequence_keys VALUES ('a.s', 'k', 5)", "")
+	b.expect(loadKey, "55P03")
+	b.expect("DELETE FROM sequence_keys WHERE sequence = 'public.s'::regclass", "55P03")
+	b.expect("SELECT nextval('public.s'), nextval('public.s', 'k')", "[[1 2]]")
+	b.expect(lock+" NOWAIT", "could not obtain lock")
+	b.expect("ROLLBACK", "")
+	a.expect("COMMIT; SELECT nextval('a.s', 'k')", "[[6]]")
+
+	// The waiting statement holds no other sequence, so a load in another order does not deadlock.
+	b.expect("RESET ROLE; BEGIN; INSERT INTO sequence_keys VALUES ('a.s', 'k', 7)", "")
+	wait := a.startWaiting(lock)
+	b.expect(loadKey+"; COMMIT", "")
+	wait()
+}
+
+// startWaiting runs sql until it waits for a lock. The result waits for it to succeed.
+func (c client) startWaiting(sql string) (wait func()) {
+	c.t.Helper()
+	c.expect("SET lock_timeout = '1min'", "")
+
+	var running sync.WaitGroup
+	running.Go(func() { c.expect(sql, "") })
+
+	observer := connect(c.t, 0, c.database)
+	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
+		results, err := observer.conn.Exec(c.t.Context(),
+			"SELECT FROM pg_locks l JOIN pg_database d ON d.oid = l.database WHERE NOT granted AND datname = current_database()").ReadAll()
+		must.OK(c.t, err)
+
+		if results[0].CommandTag.RowsAffected() > 0 {
+			return running.Wait
+		}
+		if time.Now().After(deadline) {
+			running.Wait()
+			c.t.Fatalf("%s does not wait", sql)
+		}
+	}
+}
+
+// TestLoadBesideAnOffset runs a load and a change of the key offset in both orders. The key must end up after the offset.
+func TestLoadBesideAnOffset(t *testing.T) {
+	for name, change := range map[string]string{
+		"resume":      "SELECT seqd.resume('s', skip => 1000)",
+		"resume_keys": "SELECT seqd.resume_keys('s', skip => 1000)",
+		"dump":        dumpHeader + "; SELECT setval('public.s', 1, false)",
+		"alter":       "SELECT seqd.resume_keys('s', skip => 1); ALTER SEQUENCE s INCREMENT 1",
+	} {
+		for _, loadFirst := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s/load first=%t", name, loadFirst), func(t *testing.T) {
+				first, second := start(t)
+				first.expect(setUp, "")
+				switch name {
+				case "dump":
+					first.expect("COMMENT ON SEQUENCE s IS 'seqd_keys: offset=1000'", "")
+				case "alter":
+					first.expect("ALTER SEQUENCE s INCREMENT 1000", "")
+				}
+
+				statements := []string{change, loadKey}
+				if loadFirst {
+					slices.Reverse(statements)
+				}
+				first.expect("BEGIN; "+statements[0], "")
+				wait := second.startWaiting(statements[1])
+				first.expect("COMMIT", "")
+				wait()
+
+				first.expect("SELECT seqd.resume('public.s')", "") // The dump has suspended the keys.
+				first.expect("SELECT public.nextval('public.s', 'k') > 1000", "[[t]]")
+			})
+		}
+	}
+}
+
+// TestWaitingForKeysBlocksNoNextval lets a statement that needs both locks of a sequence wait for either of them. The
+// holder then asks for the other one, which must not cause a deadlock.
+func TestWaitingForKeysBlocksNoNextval(t *testing.T) {
+	const skip, nextval = "SELECT seqd.resume_keys('t_id_seq', skip => 10)", "SELECT nextval('t_id_seq')"
+	const load, lockSequence = "INSERT INTO sequence_keys VALUES ('t_id_seq', 'k', 1)", "ALTER SEQUENCE t_id_seq CACHE 1"
+
+	holder, waiter := start(t)
+	holder.expect(setUp+"; CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY)", "")
+
+	increment := 1
+	for _, needsBoth := range []string{
+		"ALTER SEQUENCE t_id_seq INCREMENT %d", "ALTER TABLE t ALTER id SET INCREMENT %d", "SELECT seqd.resume('t_id_seq', skip => %d)",
+	} {
+		for _, held := range [][2]string{{skip, nextval}, {load, nextval}, {lockSequence, skip}, {lockSequence, load}} {
+			increment++
+			holder.expect("BEGIN; "+held[0], "")
+			wait := waiter.startWaiting(fmt.Sprintf(needsBoth, increment))
+			holder.expect(held[1]+"; COMMIT", "")
+			wait()
+		}
+	}
+}
+
+// TestLoadDelaysNoOtherStatement tries the statements that resemble a change of the key offset.
+func TestLoadDelaysNoOtherStatement(t *testing.T) {
+	a, b := start(t)
+	a.expect(setUp, "")
+	a.expect("BEGIN; "+loadKey, "")
+
+	b.expect("SET lock_timeout = '2s'", "")
+	for _, sql := range []string{
+		loadKey, "SELECT seqd.resume('s')", "SELECT seqd.remove_key_offset('s')", "SELECT seqd.advance('s', 10)",
+		"ALTER SEQUENCE s START 1 INCREMENT 1 CACHE 5", "SELECT nextval('s'), nextval('s', 'k')", "DELETE FROM sequence_keys",
+	} {
+		b.expect(sql, "")
+	}
+	a.expect("COMMIT", "")
 }

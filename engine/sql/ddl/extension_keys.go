@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"seqd/engine"
@@ -153,7 +154,8 @@ func checkKeyTablesKept(tables []*engine.Table, plan []engine.Dropped) error {
 }
 
 // dropKeys is called for a plan that drops seqd_keys, and with it the keys of the sequences that the plan keeps. That
-// requires CASCADE, and a notice then names them.
+// requires CASCADE, and a warning then names them. Without CASCADE, a sequence that has no keys keeps its key offset and
+// its suspension.
 func (s *executor) dropKeys(plan []engine.Dropped, behavior parser.DropBehavior) error {
 	if s.Changes().DiscardsKeys() {
 		return nil
@@ -164,29 +166,82 @@ func (s *executor) dropKeys(plan []engine.Dropped, behavior parser.DropBehavior)
 	}
 	var names []string
 	count := 0
-	err := eachWithKeys(s.Session, func(seq *engine.Sequence, lost *sqlstate.Error) error {
+	err := eachWithKeys(s.Session, func(seq *engine.Sequence, keys engine.DumpedKeys, lost *sqlstate.Error) error {
 		switch {
 		case dropped[engine.TableRef(seq.OID, 0)]:
 			return nil
 		case behavior != parser.Cascade:
-			return lost
+			if err := s.keepKeys(seq, keys, lost); err != nil {
+				return err
+			}
 		}
 		if count++; count <= maxReported {
 			names = append(names, s.DisplayName(seq))
 		}
 		return nil
 	})
-	if err != nil || behavior != parser.Cascade {
+	if err != nil {
 		return err
 	}
+
 	if count > maxReported {
 		names = append(names, fmt.Sprintf("and %d more", count-maxReported))
 	}
-	if count > 0 {
+	list := strings.Join(names, ", ")
+
+	switch {
+	case count == 0:
+	case behavior == parser.Cascade:
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "dropping extension %s discards the keys of sequences that are not dropped", keyext.Name).
-			WithDetail("If the extension is created again, the keys of these sequences start again at START: %s.", strings.Join(names, ", ")))
+			WithDetail("If the extension is created again, the keys of these sequences start again at START: %s.", list))
+	default:
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "key offsets and suspensions are kept until extension %s is created again", keyext.Name).
+			WithDetail("These sequences have no keys, but may have lost some: %s.", list).
+			WithHint("To discard them, create the extension again, and drop it with CASCADE."))
 	}
-	s.Changes().DiscardKeys()
+
+	if behavior == parser.Cascade {
+		s.Changes().DiscardKeys()
+	}
+	return nil
+}
+
+// keepKeys moves the key offset and the suspension of a sequence to a marker. It returns lost if that is not enough, or
+// if some node would ignore the marker.
+func (s *executor) keepKeys(seq *engine.Sequence, keys engine.DumpedKeys, lost *sqlstate.Error) error {
+	if keys.Present {
+		return lost
+	}
+
+	err := s.Evaluator().RequireFormat(engine.KeptKeysFormat)
+	if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
+		return lost
+	}
+	if err != nil {
+		return err
+	}
+	return s.Changes().SetKeptKeys(seq.OID, keys)
+}
+
+// restoreKeptKeys undoes keepKeys when the extension has been created.
+func (s *executor) restoreKeptKeys() error {
+	db := s.Database()
+
+	for seq := range db.Sequences {
+		kept := db.KeptKeys(seq.OID)
+		if kept == (engine.DumpedKeys{}) {
+			continue
+		}
+
+		if engine.CheckKeyed(seq) == nil {
+			if err := keyext.RestoreKept(s.Evaluator(), seq, kept); err != nil {
+				return err
+			}
+		}
+		if err := s.Changes().SetKeptKeys(seq.OID, engine.DumpedKeys{}); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -194,32 +249,60 @@ func (s *executor) dropKeys(plan []engine.Dropped, behavior parser.DropBehavior)
 // no lock, so a sequence may have received its first key since. The state machine repeats the check from
 // engine.ChecksFormat on.
 func CheckKeysKept(s Session) error {
-	return eachWithKeys(s, func(_ *engine.Sequence, lost *sqlstate.Error) error { return lost })
+	return eachWithKeys(s, func(_ *engine.Sequence, _ engine.DumpedKeys, lost *sqlstate.Error) error { return lost })
 }
 
 // eachWithKeys calls visit for each sequence for which engine.CheckKeysKept returns an error.
-func eachWithKeys(s Session, visit func(seq *engine.Sequence, lost *sqlstate.Error) error) error {
+func eachWithKeys(s Session, visit func(seq *engine.Sequence, keys engine.DumpedKeys, lost *sqlstate.Error) error) error {
 	e := s.Evaluator()
 	if err := e.CatchUp(); err != nil || s.Database() == nil {
 		return err
 	}
-	pending := s.Changes().AdvancedKeys()
-	for seq := range s.Database().Sequences {
+
+	db, changed := s.Database(), s.Changes().ChangedKeys()
+	for seq := range db.Sequences {
 		set, err := e.Counters(seq.OID)
-		if err == nil && (!set.IsZero() || pending[seq.OID]) {
-			if lost := engine.CheckKeysKept(seq, s.DisplayName(seq), set, pending[seq.OID]); lost != nil {
-				err = visit(seq, lost)
-			}
-		}
 		if err != nil {
 			return err
+		}
+
+		keys := engine.SummaryOf(set)
+		if changed[seq.OID] {
+			keys = s.Changes().WithPendingKeys(seq, keys)
+		}
+		if keys == (engine.DumpedKeys{}) {
+			continue
+		}
+
+		if lost := engine.CheckKeysKept(seq, s.DisplayName(seq), keys, db.KeptKeys(seq.OID)); lost != nil {
+			if err := visit(seq, keys, lost); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// keepKeyOffset is called when a locked sequence gets other parameters. It converts the key offset, and the one that a
-// dump has announced, so that they still cover the values that lost keys may have returned.
+// lockKeysFor must be called before a statement locks a sequence in order to apply options to it.
+func (s *executor) lockKeysFor(seq *engine.Sequence, options []engine.Option) error {
+	movesOffset := func(o engine.Option) bool {
+		switch o.Kind {
+		case engine.OptionStart:
+			return o.Value != strconv.FormatInt(seq.Params.Start, 10)
+		case engine.OptionIncrement:
+			return o.Value != strconv.FormatInt(seq.Params.Increment, 10)
+		}
+		return false
+	}
+
+	if !slices.ContainsFunc(options, movesOffset) {
+		return nil
+	}
+	return s.Evaluator().LockKeysAndSequence(seq.OID)
+}
+
+// keepKeyOffset is called when a locked sequence gets other parameters. It converts the key offset, and those that a dump
+// has announced or DROP EXTENSION has kept, so that they still cover the values that lost keys may have returned.
 func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error {
 	from, tx := old.Params, s.Changes()
 	if engine.IsTemporary(old.OID) || from.Start == to.Start && from.Increment == to.Increment {
@@ -235,6 +318,13 @@ func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error
 	if err := tx.SetDumpedKeys(old.OID, dumped); err != nil {
 		return err
 	}
+
+	kept := tx.Database().KeptKeys(old.OID)
+	kept.Offset = engine.ConvertOffset(kept.Offset, from, to)
+	if err := tx.SetKeptKeys(old.OID, kept); err != nil {
+		return err
+	}
+
 	var reader keyext.Reader
 	cause, err := reader.Suspension(s.Evaluator(), old)
 	if err != nil {

@@ -81,6 +81,9 @@ func resume(s Session, _ *Call, a []Value) (Value, error) {
 	r.ordinary = !r.cause.OfKeys() || s.Catalog().OnHold()
 	// Nodes can fill their caches during a hold, with values below the position that the operator has checked.
 	if r.skip > 0 && r.ordinary || held && r.seq.Order == engine.OrderNode {
+		if err := s.LockKeysAndSequence(r.seq.OID); err != nil {
+			return Value{}, err
+		}
 		if _, err := s.Skip("seqd.resume", r.seq.OID, r.checkedSkip, true); err != nil {
 			return Value{}, err
 		}

@@ -18,8 +18,11 @@ type Transaction interface {
 	Grow(t *engine.Table, bytes int) error
 }
 
-// The lock modes for the keys of a sequence. Loads of a suspended sequence run concurrently with each other. A statement
-// that resumes the keys, or that changes the key offset or its meaning, runs alone. Allocations take no lock.
+// The lock modes for the keys of a sequence. Loads and deletions run concurrently with each other. A statement that resumes
+// the keys, or that changes the key offset or its meaning, runs alone. Allocations take no lock.
+//
+// Invariant: a transaction whose changes depend on the key offset reads it under one of these locks, so the offset is
+// still the same when the transaction commits.
 const (
 	LoadLock   = engine.RowExclusive
 	OffsetLock = engine.ShareRowExclusive
@@ -37,10 +40,11 @@ func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 			}
 			return CheckNotReserved(key)
 		}
-		if err := applySkip(s, seq, key, value); err != nil {
+		// A dump's stronger lock comes first. It could deadlock with RaiseOffset if it waited while holding LoadLock.
+		if err := s.KeyLoaded(t, seq, key, value); err != nil {
 			return err
 		}
-		if err := s.KeyLoaded(t, seq, key, value); err != nil {
+		if err := applySkip(s, seq.OID, key, value); err != nil {
 			return err
 		}
 		if t == Requests {
@@ -71,11 +75,17 @@ func (t Table) InvisibleWarning(s Session, row []pgtypes.Value) *sqlstate.Error 
 
 // applySkip keeps a row from moving an absent key backward. After seqd.resume_keys has skipped values, an absent key
 // starts after those values, because lost log entries may have allocated them.
-func applySkip(s Transaction, seq *engine.Sequence, key string, value int64) error {
-	offset, err := offsetOf(s, seq)
-	if err != nil || offset == 0 || seq.Params.Cycle {
+func applySkip(s Transaction, oid engine.OID, key string, value int64) error {
+	offset, err := lockOffset(s, oid)
+	if err != nil || offset == 0 {
 		return err
 	}
+
+	seq, err := s.Sequence(oid) // The offset counts in the definition that the previous holder of the lock has left.
+	if err != nil || seq.Params.Cycle {
+		return err
+	}
+
 	skipped, within := withinOffset(seq.Params, offset, value)
 	if !within {
 		return nil
@@ -96,7 +106,11 @@ func withinOffset(p sequence.Params, offset uint64, value int64) (skipped int64,
 // RaiseOffset applies the offset from a dump. It also moves the existing keys past the offset, because they may be
 // older copies of keys that the source has lost.
 func RaiseOffset(s Transaction, seq *engine.Sequence, offset uint64) error {
-	set, err := new(Reader).Counters(s, seq.OID)
+	if err := s.LockKeys(seq.OID, OffsetLock); err != nil {
+		return err
+	}
+
+	set, err := s.Counters(seq.OID)
 	if err != nil {
 		return err
 	}
@@ -112,22 +126,43 @@ func RaiseOffset(s Transaction, seq *engine.Sequence, offset uint64) error {
 	return s.Changes().RaiseKeyOffset(seq, offset)
 }
 
-// offsetOf returns the number of values that an absent key skips. A skip is expected only while a sequence is suspended,
-// so no other sequence is locked. The statement's lock on the table has brought this node up to date.
-func offsetOf(s Transaction, definition *engine.Sequence) (uint64, error) {
-	seq := definition.OID
-	if offset, known := s.Changes().KeyOffset(seq); known {
+// RestoreKept gives a sequence back the key offset and the suspension that it had when the extension was dropped.
+func RestoreKept(s Transaction, seq *engine.Sequence, kept engine.DumpedKeys) error {
+	tx := s.Changes()
+
+	if kept.Offset != 0 {
+		if err := RaiseOffset(s, seq, kept.Offset); err != nil {
+			return err
+		}
+
+		set, err := s.Counters(seq.OID)
+		if err != nil {
+			return err
+		}
+		tx.NoteKeyOffset(seq.OID, max(set.Offset(), kept.Offset)) // It applies to the transaction's own loads too.
+	}
+
+	if kept.Suspended {
+		return tx.SuspendKeys(seq)
+	}
+	return nil
+}
+
+// lockOffset takes LoadLock, and returns the number of values that an absent key skips.
+func lockOffset(s Transaction, seq engine.OID) (uint64, error) {
+	if offset, locked := s.Changes().KeyOffset(seq); locked {
 		return offset, nil
 	}
-	set, err := s.Counters(seq)
-	if err == nil && (set.Suspended() || s.Catalog().Suspension(s.Database(), definition) != "") {
-		if err = s.LockKeys(seq, LoadLock); err == nil {
-			set, err = s.Counters(seq)
-		}
+
+	if err := s.LockKeys(seq, LoadLock); err != nil {
+		return 0, err
 	}
+
+	set, err := s.Counters(seq)
 	if err != nil {
 		return 0, err
 	}
+
 	s.Changes().NoteKeyOffset(seq, set.Offset())
 	offset, _ := s.Changes().KeyOffset(seq)
 	return offset, nil
@@ -135,10 +170,14 @@ func offsetOf(s Transaction, definition *engine.Sequence) (uint64, error) {
 
 // Delete deletes a row that a scan of the table has returned. Deleting a key also deletes its requests.
 func (t Table) Delete(s Transaction, row []pgtypes.Value) error {
-	if t == Keys {
-		return change(s, row, s.Changes().DeleteKey)
-	}
 	return change(s, row, func(seq *engine.Sequence, key string, value int64) error {
+		if err := s.LockKeys(seq.OID, LoadLock); err != nil {
+			return err
+		}
+
+		if t == Keys {
+			return s.Changes().DeleteKey(seq, key, value)
+		}
 		return s.Changes().DeleteRequest(seq, key, row[RequestColumn].Text(), value)
 	})
 }

@@ -1,31 +1,98 @@
 package keyext_test
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestDropExtensionNeedsCascade checks each kind of state that a plain DROP EXTENSION must not discard, and follows the
 // advice of the error.
 func TestDropExtensionNeedsCascade(t *testing.T) {
-	for name, test := range map[string]struct{ protect, remove string }{
-		"key":    {"INSERT INTO sequence_keys VALUES ('s', 'a', 5)", "DELETE FROM sequence_keys"},
-		"offset": {"SELECT seqd.resume_keys('s', skip => 10)", "SELECT seqd.remove_key_offset('s')"},
+	const load = "INSERT INTO sequence_keys VALUES ('s', 'a', 5)"
+
+	a, b := start(t)
+	a.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "")
+	a.expect(load+"; DROP EXTENSION seqd_keys", "2BP01")
+	a.expect("BEGIN; DROP EXTENSION seqd_keys", "")
+	b.expect(load, "")
+	a.expect("COMMIT", "2BP01")
+	a.expect("DROP EXTENSION seqd_keys", "2BP01")
+	a.expectNotice("BEGIN; DROP EXTENSION seqd_keys CASCADE; ROLLBACK", "discards the keys")
+	a.expectNotice("BEGIN; DROP SEQUENCE s; DROP EXTENSION seqd_keys CASCADE; ROLLBACK", "")
+	a.expect("BEGIN; DROP EXTENSION seqd_keys CASCADE; CREATE EXTENSION seqd_keys; DROP EXTENSION seqd_keys; ROLLBACK", "")
+	a.expect("BEGIN; SAVEPOINT p; DROP EXTENSION seqd_keys CASCADE; ROLLBACK TO p; DROP EXTENSION seqd_keys", "2BP01")
+	a.expect("ROLLBACK", "")
+	a.expect("DELETE FROM sequence_keys", "")
+	a.expectNotice("DROP EXTENSION seqd_keys", "")
+}
+
+// TestOffsetSurvivesDropExtension checks the first value of a key that may have been lost. With the original options, the
+// offset takes it to 1001.
+func TestOffsetSurvivesDropExtension(t *testing.T) {
+	const drop, create = "DROP EXTENSION seqd_keys;", "CREATE EXTENSION seqd_keys;"
+	const load, alter = "INSERT INTO sequence_keys VALUES ('s', 'lost', 11);", "ALTER SEQUENCE s INCREMENT 1;"
+
+	for _, test := range []struct {
+		statements []string
+		want       string
+	}{
+		{[]string{drop, create}, "[[1001]]"},
+		{[]string{drop + create}, "[[1001]]"},
+		{[]string{drop, create, drop, create}, "[[1001]]"},
+		{[]string{drop + create + drop, create}, "[[1001]]"},
+		{[]string{drop, create + drop, create}, "[[1001]]"},
+		{[]string{drop, "BEGIN;" + create + "ROLLBACK", create}, "[[1001]]"},
+		{[]string{drop, create + load}, "[[1001]]"},
+		{[]string{drop + create + load}, "[[1001]]"},
+		{[]string{drop, alter, create}, "[[1001]]"},
+		{[]string{drop + alter, create}, "[[1001]]"},
+		{[]string{drop + alter + create}, "[[1001]]"},
+		{[]string{drop, create + alter}, "[[1001]]"},
+		{[]string{alter + drop, create}, "[[1001]]"},
+		{[]string{alter + drop + create}, "[[1001]]"},
+		{[]string{"SELECT seqd.resume_keys('s', skip => 1);" + drop, create}, "[[1011]]"},
+		{[]string{drop, create, "SELECT seqd.remove_key_offset('s')", drop, create}, "[[1]]"},
+		{[]string{drop, create, "DROP EXTENSION seqd_keys CASCADE", create}, "[[1]]"},
+		{[]string{drop, "DROP SEQUENCE s; CREATE SEQUENCE s", create}, "[[1]]"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			a, b := start(t)
-			a.expect("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "")
-			a.expect(test.protect+"; DROP EXTENSION seqd_keys", "2BP01")
-			a.expect("BEGIN; DROP EXTENSION seqd_keys", "")
-			b.expect(test.protect, "")
-			a.expect("COMMIT", "2BP01")
-			a.expect("DROP EXTENSION seqd_keys", "2BP01")
-			a.expectNotice("BEGIN; DROP EXTENSION seqd_keys CASCADE; ROLLBACK", "discards the keys")
-			a.expectNotice("BEGIN; DROP SEQUENCE s; DROP EXTENSION seqd_keys CASCADE; ROLLBACK", "")
-			a.expect("BEGIN; DROP EXTENSION seqd_keys CASCADE; CREATE EXTENSION seqd_keys; DROP EXTENSION seqd_keys; ROLLBACK", "")
-			a.expect("BEGIN; SAVEPOINT p; DROP EXTENSION seqd_keys CASCADE; ROLLBACK TO p; DROP EXTENSION seqd_keys", "2BP01")
-			a.expect("ROLLBACK", "")
-			a.expect(test.remove, "")
-			a.expectNotice("DROP EXTENSION seqd_keys", "")
-		})
+		c, _ := start(t)
+		c.expect(create+"CREATE SEQUENCE s INCREMENT 10", "")
+		c.expect("SELECT seqd.resume_keys('s', skip => 100)", "")
+		for _, sql := range test.statements {
+			c.expect(sql, "")
+		}
+		c.expect("SELECT nextval('s', 'lost') -- "+strings.Join(test.statements, " | "), test.want)
 	}
+}
+
+// TestDropExtensionLosesNoConcurrentSkip changes the offset after the statement has read it.
+func TestDropExtensionLosesNoConcurrentSkip(t *testing.T) {
+	const skip = "SELECT seqd.resume_keys('s', skip => 10)"
+
+	a, b := start(t)
+	a.expect(setUp, "")
+	for range 2 { // In the first round, there is no offset yet.
+		a.expect("BEGIN; DROP EXTENSION seqd_keys", "")
+		b.expect(skip, "")
+		a.expect("COMMIT", "2BP01")
+	}
+
+	a.expectNotice("DROP EXTENSION seqd_keys", "are kept until")
+	a.expect("CREATE EXTENSION seqd_keys", "")
+	a.expect("SELECT nextval('s', 'lost')", "[[21]]")
+}
+
+func TestSuspensionSurvivesDropExtension(t *testing.T) {
+	c, _ := start(t)
+	c.expect(setUp, "")
+	c.expect("SET check_function_bodies = off; INSERT INTO sequence_keys VALUES ('s', 'lost', 50), ('s', NULL, 1)", "23502")
+	c.expect("RESET ALL; SELECT nextval('s', 'lost')", "55000")
+
+	c.expectNotice("DROP EXTENSION seqd_keys", "are kept until")
+	c.expect("CREATE EXTENSION seqd_keys", "")
+	c.expect("SELECT nextval('s', 'lost')", "55000")
+	c.expect("SELECT seqd.resume('s', skip => 50)", "[[t]]")
+	c.expect("SELECT nextval('s', 'lost')", "[[51]]")
 }
 
 // TestReinstallKeepsNewKeys checks that a key that is first used during a reinstallation does not start again.

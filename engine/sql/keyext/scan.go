@@ -27,6 +27,9 @@ type Session interface {
 	Counters(seq engine.OID) (*counters.Set, error)
 	// LockKeys locks the keys of a sequence until the transaction ends, and brings this node up to date.
 	LockKeys(seq engine.OID, mode engine.LockModes) error
+	// LockKeysAndSequence must be called before a statement locks a sequence, if it will also take OffsetLock. The
+	// statement then never blocks nextval while it waits for the keys.
+	LockKeysAndSequence(seq engine.OID) error
 	// ResumeKeys ends the suspension of a sequence's keys when the transaction commits. It waits for concurrent loads
 	// and calls. It returns false if the keys are not suspended by then, or if the transaction has already resumed them.
 	// In either case, the largest skip of these calls and of the transaction applies.
@@ -95,10 +98,10 @@ func (r *Reader) DumpedKeys(s Session, seq *engine.Sequence) (k engine.DumpedKey
 		k = engine.DumpedKeys{Suspended: true, Offset: db.DumpedKeys(seq.OID).Offset}
 	}
 	if !db.HasKeysExtension() || engine.CheckKeyed(seq) != nil {
-		return k, nil
+		return k.Merge(db.KeptKeys(seq.OID)), nil
 	}
 	set, err := r.Counters(s, seq.OID)
-	return k.Merge(engine.DumpedKeys{Present: set.Len() > 0, Suspended: set.Suspended(), Offset: set.Offset()}), err
+	return k.Merge(engine.SummaryOf(set)), err
 }
 
 // Sequences returns the sequences that have keys or an offset, or whose keys are suspended, regardless of privileges.

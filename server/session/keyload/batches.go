@@ -148,11 +148,6 @@ func (b *Batches) commit() error {
 // only if it has no keys, so that the load does not interrupt the clients of unrelated sequences.
 func (b *Batches) suspend(seq *engine.Sequence, hasRows bool) error {
 	s := b.s
-	if hasRows {
-		if err := s.Keys().LockKeys(seq.OID, keyext.LoadLock); err != nil {
-			return err
-		}
-	}
 	set, err := s.StoredKeys(seq.OID)
 	if err != nil || set.Suspended() || !hasRows && (set.Len() > 0 || b.suspended[seq.OID]) {
 		return err
