@@ -57,8 +57,8 @@ func TestOldArchives(t *testing.T) {
 // dumpedRow matches a row of seqd_archive: its number, checksum, time and data.
 var dumpedRow = regexp.MustCompile(`(?m)^INSERT INTO \S+ VALUES \((\d+), '\\x(\w{32})', '[^']+', '\\x(\w+)'\);$`)
 
-// loadDump returns a store with the rows of a dump.
-func loadDump(t *testing.T, dump string) *memstore.Store {
+// dumpedRows returns the rows of a dump, oldest first.
+func dumpedRows(t *testing.T, dump string) []archive.Row {
 	var rows []archive.Row
 	for _, m := range dumpedRow.FindAllStringSubmatch(dump, -1) {
 		number, err := strconv.ParseUint(m[1], 10, 64)
@@ -68,8 +68,13 @@ func loadDump(t *testing.T, dump string) *memstore.Store {
 		rows = append(rows, archive.Row{Link: archive.Link{Number: number, Checksum: [16]byte(b)}, Data: b[16:]})
 	}
 	slices.SortFunc(rows, func(a, b archive.Row) int { return int(a.Number) - int(b.Number) })
+	return rows
+}
+
+// loadDump returns a store with the rows of a dump.
+func loadDump(t *testing.T, dump string) *memstore.Store {
 	store := memstore.New("dump")
-	store.SetRows(rows)
+	store.SetRows(dumpedRows(t, dump))
 	return store
 }
 
@@ -89,7 +94,19 @@ func replayDump(t *testing.T, dump string) *seqdserver.Server {
 func (s *archiveSite) restoreStandalone(dump string) *seqdserver.Server {
 	summary, err := archive.Inspect(s.t.Context(), loadDump(s.t, dump))
 	must.OK(s.t, err)
-	return seqdserver.ForTest(s.t, seqdserver.Options{DataDir: s.t.TempDir(), Args: []string{"--archive", s.url, "--archive-restore", summary.Cluster}})
+
+	args := []string{"--archive", s.url, "--archive-restore", summary.Cluster}
+	if recordVersion(s.t, dump) > 1 {
+		// These records name the PostgreSQL that they were written to. In any other, the restore would start on hold.
+		args = append(args, "--archive-complete", summary.Cluster)
+	}
+	return seqdserver.ForTest(s.t, seqdserver.Options{DataDir: s.t.TempDir(), Args: args})
+}
+
+// recordVersion returns the format of the newest record in a dump.
+func recordVersion(t *testing.T, dump string) byte {
+	rows := dumpedRows(t, dump)
+	return rows[len(rows)-1].Data[0]
 }
 
 // storeArchive runs folderSetup, kills the server and dumps its archive. It then restores that with the same binary, to
@@ -115,6 +132,10 @@ func storeArchive(t *testing.T, name string) {
 
 	dump := pgserver.Dump(t, "--inserts", "--table", "seqd.seqd_archive", s.pg.DSN("postgres"))
 	dump = regexp.MustCompile(`(?m)^(--.*|\\.*)?\n`).ReplaceAllString(dump, "") // Comments, and commands for psql.
+	if got := recordVersion(t, dump); got != archive.Version {
+		t.Fatalf("the archive has records of version %d, want %d", got, archive.Version)
+	}
+
 	must.OK(t, os.MkdirAll(archivesDir, 0o755))
 	writeCompressed(t, filepath.Join(archivesDir, name+".sql.gz"), dump)
 	known.record(t, s.restoreStandalone(dump), filepath.Join(archivesDir, name+".json"))
