@@ -40,7 +40,9 @@ const MaxLeases = 10_000
 // ErrTooManyLeases returns the error for a role that would exceed MaxLeases.
 func ErrTooManyLeases(role string) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "role \"%s\" cannot lease more than %d worker IDs in one database", role, MaxLeases).
-		WithHint("Call seqd.release for worker IDs that are no longer needed, or wait until their leases expire.")
+		WithDetail("The limit includes revoked and expired leases whose numbers are still reserved.").
+		WithHint("Call seqd.release for the leases in seqd.leases() that are no longer needed, or wait until they expire. " +
+			"A superuser can remove the leases in seqd.ended_leases() with seqd.free.")
 }
 
 // Holder describes a session for display. The session holds a worker ID or has allocated sequence values. The field
@@ -55,8 +57,8 @@ const LastToken = -1
 // WorkerRequest is a worker ID operation that a session sends to the leader.
 type WorkerRequest struct {
 	Do WorkerAction
-	// ID holds the arguments. WorkerLease uses Pool, Millis and Holder. WorkerRenew and WorkerRelease use Pool,
-	// Number and Token.
+	// ID holds the arguments. WorkerLease uses Pool, Millis and Holder. WorkerRenew, WorkerRelease and WorkerFree
+	// use Pool, Number and Token.
 	ID WorkerID
 	// Role is the session's current role. It is InvalidOID in a request from a release that has no lease owners.
 	Role OID
@@ -65,18 +67,26 @@ type WorkerRequest struct {
 // WorkerAction is the operation of a WorkerRequest.
 type WorkerAction byte
 
-// Worker ID operations. The values are part of the protocol between nodes and must not change.
+// Worker ID operations. The values are part of the protocol between nodes and must not change. A leader of any release
+// rejects an operation that it does not know.
 const (
 	WorkerLease   WorkerAction = 1 // leases and returns the lowest free number
 	WorkerRenew   WorkerAction = 2 // extends the lease; fails if the ID may have been leased to another holder
 	WorkerRelease WorkerAction = 3 // ends the lease; returns the ID if it was still leased
-	WorkerList    WorkerAction = 4 // returns all worker IDs in the database; the tokens of other roles are 0
+	WorkerList    WorkerAction = 4 // returns the current leases of the database; the tokens of other roles are 0
+
+	// A lease that was revoked or has expired still reserves its number for a while.
+	WorkerListEnded WorkerAction = 5 // returns those leases; the tokens are 0 unless the role is a superuser
+	WorkerFree      WorkerAction = 6 // removes such a lease; returns the ID if it was still reserved
 )
+
+// Removes reports whether the operation ends or removes a lease, so that a repetition finds nothing to do.
+func (a WorkerAction) Removes() bool { return a == WorkerRelease || a == WorkerFree }
 
 // LeasedID is a WorkerID together with the remaining time of its lease.
 type LeasedID struct {
 	WorkerID
-	Remaining int64 // in milliseconds; 0 means that the ID may soon be leased to another holder
+	Remaining int64 // milliseconds until the lease expires or, for WorkerListEnded, until its number is free
 }
 
 // workerOID returns the OID under which a worker ID is stored. It is a hash, so several worker IDs can share an

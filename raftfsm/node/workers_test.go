@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -59,6 +60,43 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 		wrong.Token++
 		if _, err := ask(x.nodes[2], engine.WorkerRenew, wrong); sqlstate.CodeOf(err) != sqlstate.ObjectNotInPrerequisiteState {
 			t.Errorf("renewing another holder's lease returned %v, want object_not_in_prerequisite_state", err)
+		}
+	})
+}
+
+// TestRevokedNumberIsFreedThroughAnyNode lists and frees revoked leases after a failover.
+func TestRevokedNumberIsFreedThroughAnyNode(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+		x.start(3)
+		for _, m := range x.nodes {
+			m.serve()
+		}
+		ask := func(m *testNode, role engine.OID, what engine.WorkerAction, id engine.WorkerID) []engine.LeasedID {
+			t.Helper()
+			ids, err := m.backend.Workers(t.Context(), engine.PostgresDatabase, engine.WorkerRequest{Do: what, ID: id, Role: role})
+			if err != nil || len(ids) != 1 {
+				t.Fatalf("action %d on %s returned %+v, %v", what, m.name, ids, err)
+			}
+			return ids
+		}
+		const holder, root = engine.PgReadAllStats, engine.BootstrapSuperuser
+		wanted := engine.WorkerID{Pool: "p", Millis: time.Hour.Milliseconds(), Holder: engine.Holder{Role: "pg_read_all_stats"}}
+
+		for range 2 {
+			id := ask(x.nodes[0], holder, engine.WorkerLease, wanted)[0].WorkerID
+			ask(x.nodes[0], root, engine.WorkerRelease, id)
+			dead := x.leader()
+			dead.stop(false)
+			dead.start()
+			dead.serve()
+
+			for _, m := range x.nodes {
+				if got := ask(m, root, engine.WorkerListEnded, engine.WorkerID{})[0]; got.Number != 0 || got.Token != id.Token || !got.Ended {
+					t.Errorf("%s lists %+v, want number 0 as revoked with token %d", m.name, got, id.Token)
+				}
+			}
+			follower := x.nodes[slices.IndexFunc(x.nodes, func(m *testNode) bool { return m != x.leader() })]
+			ask(follower, root, engine.WorkerFree, id)
 		}
 	})
 }

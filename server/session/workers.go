@@ -33,6 +33,11 @@ func (e evaluator) Workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
 		application, _ := s.settings.Get("application_name")
 		q.ID.Holder = engine.Holder{Role: role.Name, Application: application, Address: s.session.clientAddress()}
 	}
+	if q.Do == engine.WorkerFree {
+		if err := s.checkWritable("free()"); err != nil {
+			return nil, err
+		}
+	}
 	s.yieldCPU()
 	var ids []engine.LeasedID
 	err := s.committing(func() (err error) {

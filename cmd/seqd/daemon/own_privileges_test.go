@@ -64,6 +64,8 @@ var ownPrivileges = []struct{ object, sql, want string }{
 	{"seqd.restored", "SELECT set_config('seqd.restored', 'on', true)", "55P02 55P02 55P02 55P02 55P02"},
 
 	{"seqd.leases", "SELECT num_nonnulls(token, address) || role FROM seqd.leases()", "0owner 0owner 0owner 0owner 2owner"},
+	{"seqd.ended_leases", "SELECT count(*) FROM seqd.ended_leases()", "0 0 0 0 0"},
+	{"seqd.free", "SELECT seqd.free('p', 0, TOKEN)", "denied denied denied denied denied"},
 	{"seqd.lease", "SELECT number FROM seqd.lease('p', '1 hour')", "1 2 3 4 5"},
 	{"seqd.renew", "SELECT seqd.renew('p', 0, TOKEN)", "denied denied denied denied t"},
 	{"seqd.release", "SELECT seqd.release('p', 0, TOKEN)", "denied denied denied denied t"},
@@ -186,7 +188,7 @@ func TestLeasesFollowTheirRole(t *testing.T) {
 	answers(t, dropped, []answer{{renewC, "t"}, {"SELECT number FROM seqd.lease('q', '1 hour')", "42704"}})
 }
 
-// TestSuperuserRevokesALease takes a number away from a role, as the manual describes.
+// TestSuperuserRevokesALease takes a number away from a role and frees it, as the manual describes.
 func TestSuperuserRevokesALease(t *testing.T) {
 	conn := startSQL(t).connect("postgres")
 	for i, retire := range []string{"SELECT", "DROP ROLE worker", "REASSIGN OWNED BY worker TO postgres",
@@ -196,11 +198,18 @@ func TestSuperuserRevokesALease(t *testing.T) {
 		args := "(" + pool + ", 0, " + column(t, conn, "DROP ROLE IF EXISTS worker; CREATE ROLE worker; SET ROLE worker; SELECT token"+lease)[0] + ")"
 		answers(t, conn, []answer{
 			{"RESET ROLE; " + retire + "; SELECT 1", "1"},
+			{"SELECT seqd.free" + args, "55000"},
 			{"SELECT seqd.release(pool, number, token) FROM seqd.leases() WHERE pool = " + pool, "t"},
 			{"SELECT seqd.release" + args, "f"},
 			{"SELECT seqd.renew" + args, "55000"},
 			{"SELECT number, seqd.release(" + pool + ", number, token)" + lease, "1 t"},
 			{"SELECT number" + lease, "1"},
+			{"SELECT pool = " + pool + ", number, duration, remaining > duration, address, revoked FROM seqd.ended_leases()", "t 0 01:00:00 t 127.0.0.1 t"},
+			{"SET ROLE pg_signal_backend; SELECT number, num_nonnulls(token, address) FROM seqd.ended_leases()", "0 0"},
+			{"RESET ROLE; BEGIN READ ONLY; SELECT seqd.free" + args, "25006"},
+			{"ROLLBACK; RESET ROLE; SELECT seqd.free(pool, number, token) FROM seqd.ended_leases()", "t"},
+			{"SELECT number" + lease, "0"},
+			{"SELECT seqd.free" + args, "f"},
 		})
 	}
 }
