@@ -94,9 +94,12 @@ func (l *SecurityLabel) at(version uint64) Object {
 // list is sorted by compareNotes.
 //
 // Invariant: copies of the map share the lists, so a list is always replaced and never modified in place.
-type notes struct{ dense[[]Object] }
+type notes struct {
+	dense[[]Object]
+	leaseBytes int64 // sum of leaseFootprint over all notes
+}
 
-func (n *notes) fork() notes { return notes{denseFork(n.dense)} }
+func (n *notes) fork() notes { return notes{denseFork(n.dense), n.leaseBytes} }
 
 // compareNotes compares the key of a comment or security label with k, for sorting. The entries for one OID are
 // ordered by class, column and provider. Comments have no provider, so they sort before security labels.
@@ -119,7 +122,9 @@ func (n *notes) add(o Object) {
 	list, _ := denseGet(n.dense, k.OID)
 	i, found := slices.BinarySearchFunc(list, k, compareNotes)
 	list = slices.Clone(list)
+	n.leaseBytes += leaseFootprint(o)
 	if found {
+		n.leaseBytes -= leaseFootprint(list[i])
 		list[i] = o
 	} else {
 		list = slices.Insert(list, i, o)
@@ -139,6 +144,8 @@ func (n *notes) filter(oid OID, keep func(Object) bool) {
 	for _, o := range list {
 		if keep(o) {
 			kept = append(kept, o)
+		} else {
+			n.leaseBytes -= leaseFootprint(o)
 		}
 	}
 	switch {

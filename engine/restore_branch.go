@@ -106,6 +106,7 @@ func (v *draft) switchTo(base, next *Database) error {
 	v.d.schemas, v.d.defaultACLs, v.d.tables = next.schemas, next.defaultACLs, next.tables
 	v.d.indexes, v.d.notes, v.d.sequences = next.indexes, next.notes, next.sequences
 	v.d.types, v.d.functions = next.types, next.functions
+	v.d.notes.leaseBytes = base.notes.leaseBytes + leaseGrowth(base, next)
 	base.diff(next, func(Object) {}, link)
 	if failed != nil {
 		return failed
@@ -116,6 +117,19 @@ func (v *draft) switchTo(base, next *Database) error {
 		}
 	}, check)
 	return failed
+}
+
+// leaseGrowth returns the number of bytes by which the worker ID leases of next exceed those of base.
+func leaseGrowth(base, next *Database) (bytes int64) {
+	count := func(by int64) func([]Object) {
+		return func(list []Object) {
+			for _, o := range list {
+				bytes += by * leaseFootprint(o)
+			}
+		}
+	}
+	differences(base.notes.root, next.notes.root, nil, count(-1), count(+1))
+	return bytes
 }
 
 // diff compares the objects of two databases. It calls before() for each object that is only in d, and now() for

@@ -80,6 +80,9 @@ func (s *RowSizer) adjust(c *Contents, by int) {
 
 // CatalogSizer is like RowSizer, but measures the objects of a catalog. It omits audit pages, which have their own
 // limit (see AuditSizer).
+//
+// Worker ID leases count in full for every database that has them. The leader indexes each database's leases separately,
+// and ends the sharing with the template when it removes the expired ones.
 type CatalogSizer struct {
 	last        *Catalog
 	bytes       int64
@@ -110,7 +113,7 @@ func (s *CatalogSizer) adjust(c *Catalog, by int) {
 	notesOf := func(d *Database) func([]Object, int) {
 		return func(list []Object, by int) {
 			for _, o := range list {
-				if auditPageOf(o) == nil {
+				if auditPageOf(o) == nil && leaseFootprint(o) == 0 {
 					s.count(d, o, by)
 				}
 			}
@@ -123,6 +126,7 @@ func (s *CatalogSizer) adjust(c *Catalog, by int) {
 			return
 		}
 		s.count(d, &d.DatabaseInfo, by)
+		s.countLeases(d, by)
 		adjustReferences(&s.notes, d.notes.root, by, notesOf(d))
 		adjustObjects(s, d, &s.schemas, d.schemas, by)
 		adjustObjects(s, d, &s.defaultACLs, d.defaultACLs, by)
@@ -143,6 +147,15 @@ func (s *CatalogSizer) count(d *Database, o Object, by int) {
 	bytes := int64(by) * Footprint(o)
 	if s.bytes += bytes; s.owners != nil && d != nil {
 		s.owners[d.payer(o)] += bytes
+	}
+}
+
+// countLeases adds or removes the worker ID leases of a database.
+func (s *CatalogSizer) countLeases(d *Database, by int) {
+	bytes := int64(by) * d.LeaseBytes()
+	s.bytes += bytes
+	if s.owners != nil && bytes != 0 {
+		s.owners[LeasePayer] += bytes
 	}
 }
 

@@ -175,6 +175,22 @@ func (d *Database) WorkerID(pool string, number int64) (w *WorkerID, version uin
 	return nil, 0
 }
 
+// LeaseBytes returns the approximate memory that the database's worker ID leases use, in constant time. It omits the
+// LastToken record.
+func (d *Database) LeaseBytes() int64 { return d.notes.leaseBytes }
+
+// lastTokenProvider is the provider of the label that stores the LastToken record.
+var lastTokenProvider = (&WorkerID{Number: LastToken}).Object().Provider
+
+// leaseFootprint returns the Footprint of a worker ID lease, and 0 for any other object.
+func leaseFootprint(o Object) int64 {
+	l, ok := o.(*SecurityLabel)
+	if !ok || l.Class != ClassWorkerID || l.Provider == lastTokenProvider {
+		return 0
+	}
+	return Footprint(l)
+}
+
 // WorkerIDFollower reports how the worker IDs of a database change from one catalog to the next. The zero value has
 // seen none.
 type WorkerIDFollower struct{ seen *node[[]Object] }

@@ -14,7 +14,8 @@
 //     statistics (50,000 sequences) drop some of its entries.
 //   - Locks, prepared statements, cursors, session settings, LISTEN channels and exported snapshots (--query-memory)
 //     cost it its largest session.
-//   - Worker ID leases are limited to 10,000 for each role and database.
+//   - Worker ID leases are limited to 10,000 for each role and database. They count toward --catalog-memory, which
+//     rejects only a new database that would copy them.
 //
 // The other stores do not distinguish roles:
 //

@@ -94,3 +94,26 @@ func TestEveryTakenNumberIsListed(t *testing.T) {
 		}
 	}
 }
+
+// TestLeasesExpireInAnUnusedCopy checks that the leases in a copy of a template do not keep their memory permanently.
+func TestLeasesExpireInAnUnusedCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const copied = 20000
+		c := newCluster(t)
+		c.lease("p", time.Second)
+		c.index++
+		r := c.store.Apply(c.index, &engine.CreateDatabase{Database: engine.DatabaseInfo{OID: copied, Name: "copy", Owner: 10}, Template: database})
+		if r.Err != nil {
+			t.Fatal(r.Err)
+		}
+
+		for range 2 {
+			c.Sweep()
+			time.Sleep(2 * time.Second)
+		}
+		db, _ := c.config.Catalog().DatabaseByOID(copied)
+		if id, _ := db.WorkerID("p", 0); id != nil {
+			t.Errorf("the copy still has %+v", id)
+		}
+	})
+}

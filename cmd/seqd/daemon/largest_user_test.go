@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -109,4 +110,48 @@ func TestLeasesDoNotBlockDefinitions(t *testing.T) {
 		{"SELECT count(seqd.lease('pool', '1 hour')) FROM generate_series(1, 700)", "700"},
 	})
 	answers(t, quiet, []answer{{fmt.Sprintf(comment, "x"), "1"}})
+}
+
+// TestCopiedLeasesCountTowardTheLimit copies a template with leases until the catalog is full, and follows the hint.
+func TestCopiedLeasesCountTowardTheLimit(t *testing.T) {
+	s := startSQL(t, "--catalog-memory", "1MiB")
+	admin := s.connect("postgres")
+	column(t, admin, "CREATE ROLE worker; SET ROLE worker; SELECT seqd.lease('p', '1 hour') FROM generate_series(1, 100)")
+	column(t, admin, "RESET ROLE")
+
+	var err error
+	copies := 0
+	for ; err == nil && copies < 50; copies++ {
+		err = execute(admin, fmt.Sprintf("CREATE DATABASE copy%d TEMPLATE postgres", copies))
+	}
+	e, _ := errors.AsType[*pgconn.PgError](err)
+	if code(err) != "53200" || !strings.Contains(e.Detail, "worker ID leases") || !strings.Contains(e.Hint, "seqd.free") {
+		t.Fatalf("after %d copies: %#v", copies, err)
+	}
+
+	// Only a copy of the leases is rejected.
+	answers(t, s.connect("copy1"), []answer{
+		{"SELECT count(seqd.renew(pool, number, token)) FROM seqd.leases()", "100"},
+		{"SELECT seqd.release('p', number, token) FROM seqd.lease('p', '1 hour')", "t"},
+		{"CREATE SEQUENCE s; COMMENT ON SEQUENCE s IS '" + strings.Repeat("x", 200_000) + "'; SELECT 1", "1"},
+	})
+	must.OK(t, execute(admin, "CREATE DATABASE empty"))
+
+	for i := 2; i < 12; i++ {
+		must.OK(t, execute(admin, fmt.Sprint("DROP DATABASE copy", i)))
+	}
+	err = nil
+	for copies = 0; err == nil && copies < 50; copies++ {
+		err = execute(admin, fmt.Sprintf("CREATE DATABASE again%d TEMPLATE postgres", copies))
+	}
+	if copies == 1 || code(err) != "53200" {
+		t.Fatalf("after DROP DATABASE, attempt %d returned %v", copies, err)
+	}
+
+	column(t, admin, "SELECT seqd.release(pool, number, token) FROM seqd.leases()")
+	if err := execute(admin, "CREATE DATABASE last TEMPLATE postgres"); code(err) != "53200" {
+		t.Fatalf("with revoked leases: %v", err)
+	}
+	column(t, admin, "SELECT seqd.free(pool, number, token) FROM seqd.ended_leases()")
+	must.OK(t, execute(admin, "CREATE DATABASE last TEMPLATE postgres"))
 }

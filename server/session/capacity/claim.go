@@ -143,25 +143,47 @@ func (c *Claim) AdmitCommit(p Private) error {
 	}
 	l := &c.limits.catalog
 	before := l.measure(p.Tx.Base()) // Both catalogs include the session's temporary objects.
-	err := c.admitObjects(before, l.measure(p.Tx.Catalog())-before, func() (int64, string) { return c.objectReserve(p.Tx.Base(), p.Tx.Catalog(), 0, 0) })
+	err := c.admitObjects(before, l.measure(p.Tx.Catalog())-before, func() (int64, *sqlstate.Error) {
+		room, leases, why := c.objectReserve(p.Tx.Base(), p.Tx.Catalog(), 0, 0)
+		return room + leases, c.errCatalogFull(why)
+	})
 	if err != nil {
 		l.measure(p.Tx.Base()) // Do not let the sizer keep the rejected objects in memory.
 	}
 	return err
 }
 
-// AdmitDatabase claims memory for a new database. The database shares all its objects with its template.
-func (c *Claim) AdmitDatabase(d *engine.DatabaseInfo) error {
+// AdmitDatabase claims memory for a new database. The database shares all its objects with its template, except for the
+// worker ID leases (see engine.CatalogSizer).
+func (c *Claim) AdmitDatabase(create *engine.CreateDatabase) error {
 	if c == nil || c.limits.catalog.max == 0 {
 		return nil
 	}
-	catalog, growth := c.source.Contents().Catalog, engine.Footprint(d)
-	return c.admitObjects(c.limits.catalog.measure(catalog)+c.objects, growth, func() (int64, string) { return c.objectReserve(catalog, catalog, d.Owner, growth) })
+
+	catalog := c.source.Contents().Catalog
+	var copied int64
+	if template, ok := catalog.DatabaseByOID(create.Template); ok {
+		copied = template.LeaseBytes()
+	}
+	growth := engine.Footprint(&create.Database) + copied
+
+	return c.admitObjects(c.limits.catalog.measure(catalog)+c.objects, growth, func() (int64, *sqlstate.Error) {
+		room, leases, why := c.objectReserve(catalog, catalog, create.Database.Owner, growth)
+		if copied == 0 {
+			return room + leases, c.errCatalogFull(why)
+		}
+		return room, c.errCatalogFull(why).
+			WithDetail("The new database needs %s for the worker ID leases of its template. The leases of all databases already use %s. %s",
+				budget.Size(copied), budget.Size(leases), why).
+			WithHint("Remove the leases from the template, drop databases that are no longer needed, or increase --catalog-memory. " +
+				"As a superuser, call seqd.release for the rows of seqd.leases(), and then seqd.free for the rows of seqd.ended_leases(). " +
+				"Stop the holders first.")
+	})
 }
 
-// admitObjects claims growth bytes. The argument before is the size of the catalog that the session sees. The
-// function reserve returns the result of objectReserve.
-func (c *Claim) admitObjects(before, growth int64, reserve func() (int64, string)) error {
+// admitObjects claims growth bytes. The argument before is the size of the catalog that the session sees. If the limit is
+// exceeded, the function reserve returns by how many bytes that is allowed, and the error for a larger excess.
+func (c *Claim) admitObjects(before, growth int64, reserve func() (int64, *sqlstate.Error)) error {
 	if growth <= 0 {
 		return nil
 	}
@@ -174,12 +196,17 @@ func (c *Claim) admitObjects(before, growth int64, reserve func() (int64, string
 	if used <= l.max {
 		return nil
 	}
-	room, why := reserve()
+	room, full := reserve()
 	if used <= l.max+room {
 		return nil
 	}
 	c.setObjects(c.objects - growth)
-	return sqlstate.Errorf(sqlstate.OutOfMemory, "out of catalog memory: the limit for all object definitions together is %s", budget.Size(l.max)).
+	return full
+}
+
+// errCatalogFull returns the error for a change that exceeds --catalog-memory. The argument comes from objectReserve.
+func (c *Claim) errCatalogFull(why string) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.OutOfMemory, "out of catalog memory: the limit for all object definitions together is %s", budget.Size(c.limits.catalog.max)).
 		WithDetail("%s", why).
 		WithHint("Drop objects or comments that are no longer needed, or increase --catalog-memory. pg_shdepend lists the objects of each role.")
 }

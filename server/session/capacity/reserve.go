@@ -49,12 +49,14 @@ func (l *limit[State]) describe(c *engine.Catalog, role engine.OID, total, growt
 
 // objectReserve returns the part of the reserve that a change of the catalog may use, and describes the role that
 // determines it. The role creator also adds the given number of bytes. It visits the whole catalog.
-func (c *Claim) objectReserve(old, next *engine.Catalog, creator engine.OID, added int64) (room int64, why string) {
+//
+// This limit does not reject seqd.lease, so worker ID leases must not block definitions. The result leases is their size,
+// by which a change that adds no lease may also exceed the limit.
+func (c *Claim) objectReserve(old, next *engine.Catalog, creator engine.OID, added int64) (room, leases int64, why string) {
 	l := &c.limits.catalog
 	before, after := engine.BytesByOwner(old, next)
 	after[creator] += added
-	// This limit does not reject worker ID leases, which have their own. They must therefore not block definitions.
-	leases := before[engine.LeasePayer]
+	leases = before[engine.LeasePayer]
 	delete(before, engine.LeasePayer)
 	delete(after, engine.LeasePayer)
 	var total int64
@@ -71,5 +73,5 @@ func (c *Claim) objectReserve(old, next *engine.Catalog, creator engine.OID, add
 			}
 		}
 	}
-	return room + leases, why
+	return room, leases, why
 }
