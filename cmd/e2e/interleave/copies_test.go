@@ -49,6 +49,10 @@ var insertions = []string{
 
 // copyTemplate checks that the sequence of each copy continues after the rows of that copy.
 func (r *run) copyTemplate() {
+	if r.profile.hold {
+		return // The sequence of each copy would be held.
+	}
+
 	r.queryOnce("postgres", "CREATE DATABASE live")
 	r.queryOnce("live", "CREATE SEQUENCE s "+pick(r, "", "", "CACHE 5", "WITH (order = node)")+
 		"; CREATE TABLE t (id bigint DEFAULT nextval('s'))")

@@ -238,6 +238,8 @@ func (g *builder) generate() {
 	})]
 	if missing := c.likely(g.o, "missing"); remedies[missing] != nil && g.chance(0.3) && (missing != "keys" || g.chance(0.2)) {
 		chosen = generatorOf(pick(g.run, remedies[missing]...))
+	} else if g.otherImports() && g.chance(0.5) {
+		chosen = generatorOf("load beside a skip")
 	} else if !c.temporary && c.previous == altering && g.chance(p.temporaries) {
 		chosen = generatorOf("CREATE TEMPORARY TABLE")
 	} else if !allocate && c.change != nil && g.o.failures[c.change.kind] == 0 && g.chance(p.repeats) {

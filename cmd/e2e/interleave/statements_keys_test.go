@@ -80,10 +80,16 @@ func load(g *builder, call keyedCall) {
 	})
 }
 
+// otherImports reports whether another session has probably imported a key of the sequence, and has not committed.
+func (g *builder) otherImports() bool {
+	other := g.o.importer
+	return other != nil && other != g.c && slices.ContainsFunc(other.log, func(e entry) bool { return e.object == g.o })
+}
+
 // importBesideSkip loads a new key with a low value. If another session has done that and not committed, it skips instead.
 func importBesideSkip(g *builder) {
 	o := g.o
-	if other := o.importer; other != nil && other != g.c && slices.ContainsFunc(other.log, func(e entry) bool { return e.object == o }) {
+	if g.otherImports() {
 		resume(g, pick(g.run, "resume", "resume_keys"), 100)
 		return
 	}
@@ -148,7 +154,7 @@ var keyStatements = []generator{
 			callWithRequest(g, pick(g.run, g.o.requests...), true)
 		}
 	}},
-	{"load beside a skip", keyed, 2, importBesideSkip},
+	{"load beside a skip", keyed, 3, importBesideSkip},
 	{"load a key", keyAdmin, 1, func(g *builder) { load(g, keyedCall{key: g.key()}) }},
 	{"load a request", keyAdmin, 0.5, func(g *builder) {
 		if !g.o.cycled {
