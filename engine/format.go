@@ -97,8 +97,9 @@ const (
 	// store transaction IDs (see Contents.LastTransaction).
 	ChecksFormat = 12
 
-	// KeptKeysFormat adds the marker of Tx.SetKeptKeys. An older release would reject the commit that writes it, and
-	// would not restore the key offset from it.
+	// KeptKeysFormat adds:
+	//   - The marker of Tx.SetKeptKeys. An older release would reject the commit that writes it.
+	//   - Stored SQL that calls seqd.ended_leases or seqd.free.
 	KeptKeysFormat = 13
 
 	// NewestFormat is the newest format that this release supports. It reads all earlier formats too.
