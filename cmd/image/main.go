@@ -14,6 +14,7 @@ import (
 	"seqd/cmd/image/client"
 	"seqd/cmd/image/entrypoint"
 	"seqd/cmd/image/shell"
+	"seqd/protocol/logsink"
 )
 
 func main() { os.Exit(run(filepath.Base(os.Args[0]), os.Args[1:])) }
@@ -29,8 +30,11 @@ func run(name string, args []string) int {
 	case "postgres":
 		args = append([]string{name}, args...)
 	}
-	code, err := entrypoint.Exec(args, os.Stderr)
-	fmt.Fprintln(os.Stderr, "seqd:", err)
+
+	logsink.SurviveClosedPipe()
+	defer logsink.Stderr.Flush(logsink.ExitTimeout)
+	code, err := entrypoint.Exec(args, logsink.Stderr)
+	fmt.Fprintln(logsink.Stderr, "seqd:", err)
 	return code
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/owner"
+	"seqd/protocol/logsink"
 )
 
 // identityFile is the file whose owner shows which user has created a node's data. A server that runs as root can
@@ -28,7 +29,7 @@ func becomeServiceUser(cfg *config.Serve) error {
 	if os.Geteuid() != 0 || cfg.Ephemeral || config.ServiceUserFor(cfg.DataDir) == "" {
 		return nil
 	}
-	target, err := owner.Prepare(cfg.DataDir, config.ServiceUser, 0o700, os.Stderr)
+	target, err := owner.Prepare(cfg.DataDir, config.ServiceUser, 0o700, logsink.Stderr)
 	if err == nil {
 		target.KeepRootIfOwns(identityFile)
 		target.Become()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/tools/proc"
+	"seqd/protocol/logsink"
 )
 
 // trialNodes is the number of nodes that the command "seqd trial" starts.
@@ -22,7 +24,10 @@ const trialNodes = 3
 
 // trial implements the command "seqd trial". It starts three nodes as child processes and runs until Ctrl-C, or
 // until a node fails to start.
-func trial(c *config.Trial, out io.Writer) error {
+func trial(c *config.Trial, stdout io.Writer) error {
+	out := logsink.New(stdout)
+	defer out.Flush(logsink.ExitTimeout)
+
 	ctx, stop := untilSignal()
 	defer stop()
 	self, err := os.Executable()
@@ -34,7 +39,6 @@ func trial(c *config.Trial, out io.Writer) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	out = &lineWriter{to: out}
 	var nodes []*trialNode
 	defer func() {
 		for _, n := range nodes {
@@ -46,7 +50,7 @@ func trial(c *config.Trial, out io.Writer) error {
 	}()
 	exited := make(chan int, trialNodes)
 	for i := range trialNodes {
-		n, err := startTrialNode(self, dir, c, i, out)
+		n, err := startTrialNode(self, dir, c, i, out.At(logsink.Ordinary))
 		if err != nil {
 			return err
 		}
@@ -72,9 +76,7 @@ func trial(c *config.Trial, out io.Writer) error {
 		fmt.Fprintf(&b, "  %s in a browser\n", console)
 	}
 	fmt.Fprintf(&b, "  %s cluster status --node 127.0.0.1:%d\n\n", self, trialPeerPort(c.Port, 0))
-	if _, err := io.WriteString(out, b.String()); err != nil {
-		return err
-	}
+	fmt.Fprint(out, b.String())
 	<-ctx.Done()
 	return nil
 }
@@ -122,6 +124,7 @@ func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*t
 		defer close(n.exited)
 		var once sync.Once
 		lines := bufio.NewScanner(pipe)
+		lines.Buffer(nil, math.MaxInt) // A logged statement can exceed the default limit, at which the scanner would stop.
 		for lines.Scan() {
 			fmt.Fprintf(out, "%s | %s\n", name, lines.Text())
 			if found := consoleIn.FindStringSubmatch(lines.Text()); found != nil && n.console == "" {
@@ -139,16 +142,4 @@ func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*t
 		}
 	}()
 	return n, nil
-}
-
-// lineWriter serializes writes, so that lines from different nodes do not interleave.
-type lineWriter struct {
-	mu sync.Mutex
-	to io.Writer
-}
-
-func (w *lineWriter) Write(b []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.to.Write(b)
 }

@@ -20,6 +20,8 @@ import (
 	"os"
 	"runtime/debug"
 	"time"
+
+	"seqd/protocol/logsink"
 )
 
 // A Rule states an invariant, in the words that the operator sees.
@@ -50,6 +52,9 @@ const reportTimeout = time.Second
 // caller's locks, or write the untrusted state back to the Raft log, as a clean shutdown would.
 func Broken(rule Rule, format string, args ...any) {
 	time.AfterFunc(reportTimeout, func() { os.Exit(ExitStatus) })
+
+	// The report bypasses the queue of the server log, which a slow output might not empty in time.
+	logsink.Stderr.Flush(reportTimeout / 2)
 	fmt.Fprintf(os.Stderr, "seqd: broken invariant: %s: %s\n"+
 		"The node stops so that it cannot return a duplicate. Restart it, and report this message as a bug.\n\n%s",
 		rule, fmt.Sprintf(format, args...), debug.Stack())

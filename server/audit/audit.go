@@ -56,6 +56,9 @@ type Sink interface {
 	Record(Event)
 }
 
+// message is the message of every event.
+const message = "audit"
+
 // Log is a Sink that writes to a logger. Refusals are logged as warnings, and other events at level Info.
 type Log struct{ Logger *slog.Logger }
 
@@ -76,8 +79,12 @@ func (l Log) Record(e Event) {
 		attrs = append(attrs, slog.String("action", c.Action), slog.String("object", c.Object),
 			slog.String("old", c.Old), slog.String("new", c.New))
 	}
-	l.Logger.LogAttrs(context.Background(), level, "audit", append(attrs, e.Details...)...)
+	l.Logger.LogAttrs(context.Background(), level, message, append(attrs, e.Details...)...)
 }
+
+// IsChange reports whether a record of the server log is the event of a change. Refusals are not, because any
+// unauthenticated peer can cause them.
+func IsChange(r slog.Record) bool { return r.Message == message && r.Level == slog.LevelInfo }
 
 func appendActor(attrs []slog.Attr, a Actor) []slog.Attr {
 	attrs = append(attrs, slog.String("role", a.Role))

@@ -3,7 +3,6 @@ package entrypoint
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -13,11 +12,13 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"seqd/protocol/logsink"
 )
 
 // Exec replaces this process with the command that the arguments and the environment select. It returns only if it
 // fails, with an exit status and the reason.
-func Exec(args []string, log io.Writer) (int, error) {
+func Exec(args []string, log *logsink.Sink) (int, error) {
 	c := Container{Args: args, Env: map[string]string{}, Files: os.DirFS("/")}
 	c.Mounts, c.ReadOnly = mountPoints()
 	c.Unwritable = slices.DeleteFunc(slices.Clone(c.Mounts), func(m string) bool { return unix.Access(m, unix.W_OK|unix.X_OK) == nil })
@@ -59,6 +60,8 @@ func Exec(args []string, log io.Writer) (int, error) {
 	if err != nil {
 		return 127, err
 	}
+
+	log.Flush(logsink.ExitTimeout)
 	return 126, syscall.Exec(program, plan.Args, os.Environ())
 }
 

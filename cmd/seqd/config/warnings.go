@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"regexp"
@@ -31,7 +32,7 @@ func (w Warning) String() string { return fmt.Sprintf("%s: %q; %s", w.Message, w
 func (c *CLI) Warn(command string, w io.Writer) {
 	for _, warning := range c.Warnings {
 		if command == "serve" {
-			c.Serve.Logger(w).Warn(warning.Message, "setting", warning.Setting, "hint", warning.Hint)
+			slog.New(c.Serve.LogHandler(w)).Warn(warning.Message, "setting", warning.Setting, "hint", warning.Hint)
 		} else {
 			fmt.Fprintf(w, "seqd: warning: %s\n", warning)
 		}

@@ -12,6 +12,7 @@ import (
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/daemon/admin"
 	"seqd/cmd/seqd/daemon/console"
+	"seqd/protocol/logsink"
 	"seqd/raftfsm/node"
 	"seqd/raftfsm/peer"
 	"seqd/server"
@@ -108,6 +109,7 @@ func (w *adminServer) logWritten(d time.Duration) {
 func (w *adminServer) state() (s admin.State) {
 	x := w.current.Load()
 	if x == nil {
+		s.DroppedLines = logsink.Stderr.Dropped()
 		s.Silence, s.Health = math.MaxInt64, peer.Health{Reason: peer.ReasonStarting, Detail: "the server is starting"}
 		if h, lost := w.claim.LostCommits(); lost {
 			s.Health = h
@@ -128,7 +130,7 @@ func (w *adminServer) state() (s admin.State) {
 	}
 	comparison := x.node.Comparison()
 	s.ReplicasCompared, s.ReplicasDiffer = comparison.Compared, comparison.Difference != ""
-	s.LastBackup = x.node.LastBackup()
+	s.LastBackup, s.DroppedLines = x.node.LastBackup(), logsink.Stderr.Dropped()
 	memory := x.directory.Sessions.Memory()
 	s.SessionBytes, s.SessionLimit = memory.Used, memory.Limit
 	s.MemoryRejections, s.MemoryVictims = memory.Rejected, memory.Canceled+memory.Terminated

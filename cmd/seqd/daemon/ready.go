@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"regexp"
 	"strings"
 	"time"
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/daemon/sdnotify"
+	"seqd/protocol/logsink"
 	"seqd/server"
 )
 
@@ -49,9 +49,9 @@ func announceWhenWritable(cfg *config.Serve, m *member, line string, logger *slo
 
 // announceReady prints the line that says that the server is ready, and notifies systemd.
 func announceReady(cfg *config.Serve, line string, logger *slog.Logger) {
-	fmt.Fprintln(os.Stderr, line)
+	fmt.Fprintln(logsink.Stderr, line)
 	if cfg.PostgresReady {
-		fmt.Fprint(os.Stderr, postgresReadyLines)
+		fmt.Fprint(logsink.Stderr, postgresReadyLines)
 	}
 	notifySystemd(logger, sdnotify.Ready, sdnotify.Status(line))
 }

@@ -62,6 +62,7 @@ var metrics = []metric{
 	counter("log_entries", "Total number of entries written to this node's Raft log.", func(s *State) float64 { return float64(s.LogEntries) }),
 	counter("log_bytes", "Total bytes of entries written to this node's Raft log.", func(s *State) float64 { return float64(s.LogBytes) }),
 	counter("log_syncs", "Total number of fsync calls on the Raft log.", func(s *State) float64 { return float64(s.LogSyncs) }),
+	counter("server_log_dropped_lines", "Total number of lines that are missing from the server log, because standard error was blocked, too slow or failing.", func(s *State) float64 { return float64(s.DroppedLines) }),
 	counter("refills", "Total number of times that this node, as leader, reserved a range of sequence values in the Raft log.", func(s *State) float64 { return float64(s.Refills) }),
 	gauge("catalog_memory_bytes", "Memory used by the definitions of all objects, in bytes.", func(s *State) float64 { return float64(s.CatalogBytes) }),
 	gauge("catalog_memory_limit_bytes", "Memory limit for the definitions of all objects (--catalog-memory), in bytes.", func(s *State) float64 { return float64(s.CatalogLimit) }),

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"time"
 )
 
 // State changes that a service can report.
@@ -15,11 +16,17 @@ const (
 	Stopping = "STOPPING=1"
 )
 
+// sendTimeout limits how long a service manager can delay the server.
+const sendTimeout = time.Second
+
+var errNotRead = errors.New("the service manager is not reading its socket, so the notification is delayed")
+
 // Status returns the notification ("STATUS=…") that sets the text shown by "systemctl status".
 func Status(text string) string { return "STATUS=" + strings.ReplaceAll(text, "\n", " ") }
 
 // Send sends notifications, such as Ready, to the service manager in one message. It does nothing if NOTIFY_SOCKET
-// is not set.
+// is not set. If the manager does not read its socket, Send returns an error after a short time, and the message is
+// delivered when the manager continues.
 func Send(assignments ...string) error {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {
@@ -31,6 +38,17 @@ func Send(assignments ...string) error {
 	if err != nil {
 		return err
 	}
-	_, err = conn.Write([]byte(strings.Join(assignments, "\n")))
-	return errors.Join(err, conn.Close())
+
+	sent := make(chan error, 1)
+	go func() {
+		_, err := conn.Write([]byte(strings.Join(assignments, "\n")))
+		sent <- errors.Join(err, conn.Close())
+	}()
+
+	select {
+	case err := <-sent:
+		return err
+	case <-time.After(sendTimeout):
+		return errNotRead
+	}
 }

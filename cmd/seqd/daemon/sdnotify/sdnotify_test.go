@@ -3,6 +3,7 @@ package sdnotify
 import (
 	"net"
 	"path/filepath"
+	"runtime"
 	"testing"
 )
 
@@ -28,5 +29,22 @@ func TestSend(t *testing.T) {
 	n, err := l.Read(b)
 	if want := "READY=1\nSTATUS=one two"; err != nil || string(b[:n]) != want {
 		t.Errorf("got %q, %v, want %q", b[:n], err, want)
+	}
+}
+
+func TestSendToManagerThatDoesNotRead(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "notify")
+	t.Setenv("NOTIFY_SOCKET", path)
+	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+
+	for err == nil {
+		err = Send(Stopping)
+	}
+	if runtime.GOOS == "linux" && err != errNotRead { // Other systems return an error instead of blocking.
+		t.Errorf("got %v, want %v", err, errNotRead)
 	}
 }
