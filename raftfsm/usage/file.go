@@ -29,6 +29,48 @@ type file struct {
 	at    time.Time     // time of the last save
 	open  *os.File
 	size  int // length of the last save in bytes
+	// writing receives the result of a write that is still running, and is nil if there is none. That write owns the
+	// field open.
+	writing chan error
+}
+
+// writeTimeout limits how long a hung disk can delay a save, and with it the reports to the leader and the shutdown.
+var writeTimeout = 5 * time.Second
+
+var errWriteHangs = errors.New("a write to the statistics file has not finished")
+
+// write overwrites the file. After writeTimeout, it returns errWriteHangs and lets the write continue.
+func (f *file) write(data []byte) error {
+	result := make(chan error, 1)
+	f.writing = result
+	go func() {
+		var err error
+		if f.open == nil {
+			f.open, err = os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE, 0o600)
+		}
+		if err == nil {
+			_, err = f.open.WriteAt(data, 0)
+		}
+		result <- err
+	}()
+
+	select {
+	case err := <-result:
+		f.writing = nil
+		return err
+	case <-time.After(writeTimeout):
+		return errWriteHangs
+	}
+}
+
+// hangs reports whether an earlier write is still running.
+func (f *file) hangs() bool {
+	select {
+	case <-f.writing:
+		f.writing = nil
+	default:
+	}
+	return f.writing != nil
 }
 
 // saveDelayFactor limits the time spent on saving statistics to about 1%. If a save takes time t, the next one is
@@ -90,6 +132,10 @@ func (t *Table) Save(now bool) error {
 	if f.path == "" || !now && begun.Sub(f.at) < f.delay {
 		return nil
 	}
+	if f.hangs() {
+		return errWriteHangs
+	}
+
 	t.mu.Lock()
 	if t.serial == f.saved {
 		t.mu.Unlock()
@@ -121,14 +167,12 @@ func (t *Table) Save(now bool) error {
 	head := fmt.Appendf(nil, headLine+"\n", fileFormat, len(all)-maxHead, crc32.ChecksumIEEE(all[maxHead:]))
 	all = all[maxHead-len(head):]
 	copy(all, head)
-	if f.open == nil {
-		f.open, err = os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE, 0o600)
-		if err != nil {
-			return err
-		}
+
+	err = f.write(all)
+	if err == nil {
+		f.saved = serial
 	}
-	_, err = f.open.WriteAt(all, 0)
-	f.saved, f.at, f.size = serial, time.Now(), body.Len()
+	f.at, f.size = time.Now(), body.Len()
 	f.delay = saveDelayFactor * (f.at.Sub(begun) - work.Slept())
 	return err
 }
@@ -136,7 +180,7 @@ func (t *Table) Save(now bool) error {
 // Close saves any changes and closes the statistics file.
 func (t *Table) Close() error {
 	err := t.Save(true)
-	if t.file.open != nil {
+	if !t.file.hangs() && t.file.open != nil {
 		err = errors.Join(err, t.file.open.Close())
 	}
 	return err
