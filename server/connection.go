@@ -3,12 +3,14 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"runtime/debug"
 	"time"
 
+	"seqd/engine/sql/parser"
 	"seqd/protocol/eventloop"
 	"seqd/protocol/sqlstate"
 	"seqd/protocol/wire"
@@ -114,7 +116,7 @@ func (c *connection) finish(err error) {
 // must be deferred.
 func (s *Server) recoverPanic(conn *wire.Conn, err *error) {
 	if p := recover(); p != nil {
-		s.log.Error("panic in a session", "client", origin(conn), "panic", p, "stack", string(debug.Stack()))
+		s.log.Error("panic in a session", "client", origin(conn), "panic", parser.HideInMessage(fmt.Sprint(p)), "stack", string(debug.Stack()))
 		*err = sqlstate.Fatalf(sqlstate.InternalError, "terminating connection due to an internal error")
 	}
 }
@@ -137,7 +139,7 @@ func (s *Server) closeConn(conn *wire.Conn, err error) {
 			level = slog.LevelDebug
 		}
 		hangup := errors.Is(err, wire.ErrHangup)
-		attrs := []any{"client", origin(conn), "error", err}
+		attrs := []any{"client", origin(conn), "error", parser.HideInMessage(err.Error())}
 		times := 1
 		if hangup {
 			host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())

@@ -9,6 +9,8 @@ package audit
 import (
 	"context"
 	"log/slog"
+
+	"seqd/protocol/connstring"
 )
 
 // Kind identifies the type of an event.
@@ -79,7 +81,17 @@ func (l Log) Record(e Event) {
 		attrs = append(attrs, slog.String("action", c.Action), slog.String("object", c.Object),
 			slog.String("old", c.Old), slog.String("new", c.New))
 	}
-	l.Logger.LogAttrs(context.Background(), level, message, append(attrs, e.Details...)...)
+	attrs = append(attrs, e.Details...)
+
+	if e.Kind == LoginRefused { // A misconfigured client may send its connection string as the name of a database or a role.
+		for i, a := range attrs {
+			if text := a.Value.String(); connstring.HasPassword(text) {
+				attrs[i].Value = slog.StringValue(connstring.Hide(text))
+			}
+		}
+	}
+
+	l.Logger.LogAttrs(context.Background(), level, message, attrs...)
 }
 
 // IsChange reports whether a record of the server log is the event of a change. Refusals are not, because any

@@ -30,3 +30,11 @@ func TestLine(t *testing.T) {
 		}
 	}
 }
+
+func TestConnectionStringAsDatabase(t *testing.T) {
+	var b bytes.Buffer
+	Log{slog.New(slog.NewTextHandler(&b, nil))}.Record(Event{Kind: LoginRefused, Actor: Actor{Role: "joe", Database: "postgres://joe:Hunter2@h/db"}})
+	if !strings.Contains(b.String(), "database=postgres://joe:xxxxx@h/db") {
+		t.Errorf("the log has %s", &b)
+	}
+}

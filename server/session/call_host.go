@@ -66,7 +66,7 @@ func (h routineHost) Notice(n *sqlstate.Error) {
 		return
 	}
 	if s.reaches(n, "log_min_messages", serverLevels) {
-		s.logLine("message from a function", []any{"severity", n.Severity, "text", sqlstate.Clip(n.Message)})
+		s.logLine("message from a function", []any{"severity", n.Severity, "text", s.loggable(n.Message)})
 	}
 	if s.reaches(n, "client_min_messages", clientLevels) {
 		s.sendNotice(n)

@@ -49,7 +49,7 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		report(errors.New(connstring.HideArguments(err.Error(), args)))
 		return psqlFailed
 	}
-	cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { fmt.Fprintf(stderr, "%s:  %s\n", n.Severity, n.Message) }
+	cfg.OnNotice = s.OnNotice(func(n *pgconn.Notice) { fmt.Fprintf(stderr, "%s:  %s\n", n.Severity, n.Message) })
 	s.Dial = func(ctx context.Context, user, database string) (*pgconn.PgConn, error) {
 		c := cfg.Copy()
 		c.User, c.Database = user, database

@@ -22,14 +22,14 @@ func (s *Session) command(ctx context.Context, st statement, script *scanner) er
 	args := arguments(strings.TrimRight(st.command[len(name):], "; \t"))
 	switch {
 	case slices.ContainsFunc(argument.FindAllString(st.command[len(name):], -1), startsCommand):
-		return fmt.Errorf("the psql command %s must be alone on its line", name)
+		return fmt.Errorf("the psql command %s must be alone on its line", shown(name, st.sql))
 	case name == `\g` && len(args) == 0 && st.sql != "":
 		st.command = ""
 		return s.execute(ctx, st, script)
 	case name == `\gexec` && st.sql != "" && !st.copyIn:
 		return s.executeResults(ctx, st.sql)
 	case st.sql != "":
-		return fmt.Errorf("the psql command %s is not supported inside a statement; check for a missing semicolon", name)
+		return fmt.Errorf("the psql command %s is not supported inside a statement; check for a missing semicolon", shown(name, st.sql))
 	case name == `\c`, name == `\connect`:
 		return s.connect(ctx, args)
 	case (name == `\i` || name == `\include`) && len(args) == 1:
@@ -61,6 +61,7 @@ func (s *Session) Set(name, value string) error {
 	switch value = strings.ToLower(value); {
 	case slices.Contains([]string{"ECHO", "QUIET", "VERBOSITY", "SHOW_CONTEXT"}, name):
 	case name != "ON_ERROR_STOP":
+		name, _, _ = strings.Cut(name, "=") // The value of a mistyped assignment may be a password.
 		return fmt.Errorf("the psql variable %s is not supported; write its value into the script", name)
 	case slices.Contains([]string{"", "1", "on", "true", "yes"}, value):
 		s.StopOnError = true

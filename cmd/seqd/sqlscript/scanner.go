@@ -160,7 +160,8 @@ func (l *lexer) token(rest string, backslashes bool) (n int, blank bool) {
 			n++
 		}
 		if found := invisible.Describe(rest[:n]); found != "" && l.warning == nil {
-			l.warning = fmt.Errorf("the name %q %s; remove that character, or put the name in double quotes", rest[:n], found)
+			l.warning = fmt.Errorf("the name %q %s; remove that character, or put the name in double quotes",
+				shown(rest[:n], l.text.String()), found)
 		}
 		if l.parentheses == 0 {
 			l.word(strings.ToLower(rest[:n]))

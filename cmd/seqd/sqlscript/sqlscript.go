@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/engine/sql/parser"
 )
 
 // Session runs scripts on one connection at a time. Call Open first.
@@ -34,6 +36,7 @@ type Session struct {
 	conn           *pgconn.PgConn
 	user, database string
 	files          []string // The scripts that are running, outermost first.
+	sql            string   // The statement that is running.
 }
 
 // Open connects to a database, and then closes any previous connection.
@@ -135,6 +138,7 @@ func (s *Session) RunCommand(ctx context.Context, text string, stdin io.Reader) 
 
 // execute runs a statement. COPY FROM STDIN reads its rows from script.
 func (s *Session) execute(ctx context.Context, st statement, script *scanner) error {
+	s.sql = st.sql
 	s.warn(st.line, st.warning)
 	if st.command != "" {
 		return s.command(ctx, st, script)
@@ -154,14 +158,14 @@ func (s *Session) execute(ctx context.Context, st statement, script *scanner) er
 		s.warn(st.line, rows.warning)
 	case st.copyOut:
 		_, err = s.conn.CopyTo(ctx, s.Output, st.sql)
-		return describe(err)
+		return s.describe(err)
 	default:
 		return s.query(ctx, st.sql, s.Result)
 	}
 	if err == nil && s.Result != nil {
 		s.Result(&pgconn.Result{CommandTag: tag})
 	}
-	return describe(err)
+	return s.describe(err)
 }
 
 func (s *Session) warn(line int, warning error) {
@@ -181,10 +185,11 @@ func (s *Session) query(ctx context.Context, sql string, use func(*pgconn.Result
 			use(r)
 		}
 	}
-	return describe(results.Close())
+	return s.describe(results.Close())
 }
 
-// Error is an error that the server returned for a statement. Its text includes the detail and the hint.
+// Error is an error that the server returned for a statement. Its text includes the detail and the hint, but no
+// password.
 type Error struct{ *pgconn.PgError }
 
 // Error implements error.
@@ -198,9 +203,34 @@ func (e *Error) Error() string {
 	return text
 }
 
-func describe(err error) error {
+func (s *Session) describe(err error) error {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return &Error{e}
+		return &Error{s.hidePasswords(*e)}
 	}
 	return err
+}
+
+// OnNotice returns a handler for the connections that Dial opens. It passes each notice to show, without passwords.
+func (s *Session) OnNotice(show func(*pgconn.Notice)) pgconn.NoticeHandler {
+	return func(_ *pgconn.PgConn, n *pgconn.Notice) {
+		show((*pgconn.Notice)(s.hidePasswords(pgconn.PgError(*n))))
+	}
+}
+
+// hidePasswords redacts an error or a notice of the running statement. The output of a script often goes to a log.
+func (s *Session) hidePasswords(e pgconn.PgError) *pgconn.PgError {
+	for _, field := range []*string{&e.Message, &e.Detail, &e.Hint, &e.Where} {
+		*field = parser.HideInMessage(*field, s.sql, e.InternalQuery)
+	}
+
+	e.InternalQuery = parser.HidePasswords(e.InternalQuery)
+	return &e
+}
+
+// shown returns a word that follows the SQL text before, or a placeholder if the word may be a part of a password.
+func shown(word, before string) string {
+	if !strings.HasSuffix(parser.HidePasswords(before+word), word) {
+		return "***"
+	}
+	return word
 }

@@ -18,7 +18,7 @@ func TestHidePasswords(t *testing.T) {
 		{"ALTER ROLE \"password\" PASSWORD 'x'", "ALTER ROLE \"password\" PASSWORD '***'"},
 		{"ALTER ROLE a PASSWORD 'x", "ALTER ROLE a PASSWORD '***'"},
 		{"ALTER ROLE a PASSWORD E'\\", "ALTER ROLE a PASSWORD '***'"},
-		{"ALTER ROLE ä PASSWORD 'ö' 'x'", "ALTER ROLE ä PASSWORD '***' 'x'"},
+		{"ALTER ROLE ä PASSWORD 'ö' 'x'", "ALTER ROLE ä PASSWORD '***' '***'"},
 		{"ALTER ROLE a PASSWORD 'x' \xff", hidden},
 		{"SECURITY LABEL ON SEQUENCE s IS 'values=shuffled secret=00'; SELECT 'x'", "SECURITY LABEL ON SEQUENCE s IS '***'; SELECT 'x'"},
 		{"security /**/ label on sequence secret is $$secert=0123456789abcdef$$", "security /**/ label on sequence secret is '***'"},
@@ -37,10 +37,46 @@ func TestHidePasswords(t *testing.T) {
 		{"DO $$ BEGIN CREATE ROLE a PASSWORD 'x'; END $$; SELECT 'y'", "DO '***'; SELECT 'y'"},
 		{"DO 'BEGIN EXECUTE format(''ALTER USER a PASSWORD %L'', ''x''); END'", "DO '***'"},
 		{"DO $$ BEGIN UPDATE users SET password = ''; END $$", "DO $$ BEGIN UPDATE users SET password = ''; END $$"},
+		{`CREATE ROLE a PASSWORD "x" LOGIN`, "CREATE ROLE a PASSWORD '***' LOGIN"},
+		{"CREATE USER a PASSWORD x y VALID UNTIL 'z'; SELECT x", "CREATE USER a PASSWORD '***' '***' VALID UNTIL 'z'; SELECT x"},
+		{"ALTER ROLE a PASSWORD = 'x'", "ALTER ROLE a PASSWORD '***' '***'"},
+		{"ALTER ROLE a PASSWORD 'x'y'z", "ALTER ROLE a PASSWORD '***''***''***'"},
+		{"ALTER ROLE a PASSWORD 'x' logn", "ALTER ROLE a PASSWORD '***' logn"},
+		{"ALTER ROLE a PASSWORD 'x'; /*", "ALTER ROLE a PASSWORD '***'; /*"},
+		{"ALTER ROLE a PASSWORD 'x' /*", "ALTER ROLE a PASSWORD '***' '***'"},
+		{"SELECT 1x; ALTER ROLE a PASSWORD 'x'", "SELECT '***'"},
+		{"SELECT 'a; ALTER ROLE a PASSWORD 'x y'", "SELECT '***''***' '***''***'"},
+		{"DO $$ BEGIN CREATE ROLE a PASSWORD 'x'; END", "DO '***'"},
+		{`DO $$ BEGIN CREATE ROLE a PASSWORD "x"; END $$`, "DO '***'"},
+		{"SELECT format('ALTER ROLE %I PASSWORD %2$L', a, 'x'); SELECT 'y'", "SELECT format('***', a, '***'); SELECT 'y'"},
+		{"SELECT 'ALTER ROLE a PASSWORD ' || quote_literal('x')", "SELECT '***' || quote_literal('***')"},
+		{"SELECT 1 -- ALTER ROLE a PASSWORD 'x'", "SELECT 1'***'"},
+		{"CREATE SUBSCRIPTION s CONNECTION 'host=h password=x' PUBLICATION p", "CREATE SUBSCRIPTION s CONNECTION '***' PUBLICATION p"},
+		{"SELECT 'postgres://a:x@h/db'", "SELECT '***'"},
+		{"SELECT 'http://h:80/a@b', 'postgres://a@h'", "SELECT 'http://h:80/a@b', 'postgres://a@h'"},
+		{"CREATE TABLE users (role text, password text) -- the user's password is hashed", "CREATE TABLE users (role text, password text) -- the user's password is hashed"},
+		{"SELECT a FROM users WHERE password = $1 -- check the user password\n", "SELECT a FROM users WHERE password = $1 -- check the user password\n"},
+		{`SELECT 'a\', 'postgres://a:x@h'`, `SELECT 'a\', 'postgres:// '***'`},
+		{"SELECT 'http://h", "SELECT 'http://h"},
+		{"SET app.db_password TO 'x'", "SET app.db_password TO '***'"},
 		{"", ""},
 	} {
 		if got := HidePasswords(tt.src); got != tt.want {
 			t.Errorf("%q: %q, want %q", tt.src, got, tt.want)
 		}
 	}
+}
+
+// The redaction runs on any text that a client has sent. It must not panic, nor change a text that has no secret.
+func FuzzHide(f *testing.F) {
+	f.Add(`syntax error at or near "x"`, "ALTER ROLE a PASSWORD x /*")
+	f.Add("SQL statement \"create role a password 'x'\"\nSQL function f", "DO $$ alter sequence s set (secret = 'a') $$ -- a://b:c@d")
+	f.Fuzz(func(t *testing.T, message, src string) {
+		shown, shownMessage := HidePasswords(src), HideInMessage(message, src)
+
+		both := message + src
+		if !mentionsPassword(nil, both) && !maySetSecret(nil, both) && (shown != src || shownMessage != message) {
+			t.Errorf("got %q and %q", shown, shownMessage)
+		}
+	})
 }

@@ -4,6 +4,7 @@
 package changes
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -178,7 +179,7 @@ func text(fields []field) string {
 		if b.Len() > 0 {
 			b.WriteByte(' ')
 		}
-		b.WriteString(f.name + "=" + f.value)
+		b.WriteString(f.name + "=" + cmp.Or(f.redacted, f.value))
 	}
 	return b.String()
 }

@@ -10,17 +10,19 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
+	"seqd/engine/sql/parser"
+	"seqd/protocol/sqlstate"
 )
 
 // field is one property of an object.
 type field struct {
 	name, value string
-	privilege   bool // A change to the field is logged as a privilege change.
+	redacted    string // If the value has a password, the text that the log shows instead.
+	privilege   bool   // A change to the field is logged as a privilege change.
 }
 
 func yesNo(name string, v bool) field   { return field{name: name, value: strconv.FormatBool(v)} }
 func number(name string, v int64) field { return field{name: name, value: strconv.FormatInt(v, 10)} }
-func quoted(name, v string) field       { return field{name: name, value: strconv.Quote(v)} }
 func (n names) acl(a acl.ACL) field     { return n.columnACL("acl", a) }
 func (n names) owner(oid engine.OID) field {
 	return field{name: "owner", value: n.role(oid), privilege: true}
@@ -52,6 +54,19 @@ func (n names) columnACL(name string, a acl.ACL) field {
 		items[i] = item.Format(n.roleName)
 	}
 	return field{name: name, value: "{" + strings.Join(items, ",") + "}", privilege: true}
+}
+
+// quoted returns a field with arbitrary text. Its value keeps any password, so that a change of it is noticed.
+func quoted(name, v string) field {
+	f := field{name: name, value: strconv.Quote(v)}
+	head := sqlstate.Clip(v) // The search cannot be canceled.
+
+	if strings.HasSuffix(strings.TrimSuffix(name, ")"), "password") { // A setting such as app.db_password.
+		f.redacted = `"***"`
+	} else if shown := parser.HideInMessage(head); shown != head {
+		f.redacted = strconv.Quote(shown)
+	}
+	return f
 }
 
 // fields returns the properties of an object that the audit log shows.

@@ -147,7 +147,10 @@ func (w *writer) addStatement(s Statement) (err error) {
 	m, account := w.host.TimeSlice().Meter(), w.host.OpenAccount()
 	defer account.Close()
 	defer m.Finish(m.Enter(account), &err)
-	w.add(&w.attrs, "statement", parser.HidePasswordsMetered(m, s.Text))
+	text := parser.HidePasswordsMetered(m, s.Text)
+	w.add(&w.attrs, "statement", text)
+
+	secret := text != s.Text // Any parameter may then be inserted as the password.
 	for i, v := range s.Args {
 		shown, mark := "NULL", m.Mark()
 		if !v.IsNull() {
@@ -155,6 +158,9 @@ func (w *writer) addStatement(s Statement) (err error) {
 			if len(shown) != len(v.Text()) {
 				m.Grow(len(shown))
 			}
+		}
+		if secret || parser.HoldsPassword(m, shown) {
+			shown = "***"
 		}
 		w.add(&w.params, "$"+strconv.Itoa(i+1), shown)
 		m.Release(mark)

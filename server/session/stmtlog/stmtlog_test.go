@@ -95,3 +95,16 @@ func TestLinesEndBetweenCharacters(t *testing.T) {
 		t.Errorf("got %d bytes, want %d", len(got), len(sql))
 	}
 }
+
+func TestPasswordInParameter(t *testing.T) {
+	for text, value := range map[string]string{
+		"SELECT format('ALTER ROLE a PASSWORD %L', $1)": "Hunter2",
+		"SELECT run($1)": "ALTER ROLE a PASSWORD 'Hunter2'",
+	} {
+		var r recorder
+		Rules{All, -1, false}.Begin(&r, Statement{Text: text, Kind: All, Args: []pgtypes.Value{pgtypes.NewText(value)}, Types: []pgtypes.OID{pgtypes.Text}})
+		if line := r.lines[0].String(); !strings.Contains(line, "$1=***") {
+			t.Errorf("the log has %s", line)
+		}
+	}
+}

@@ -106,7 +106,8 @@ func (i *initializer) runScript(ctx context.Context, user, database, path string
 // notices go to the logger.
 func (i *initializer) session(logger *slog.Logger, parameters map[string]string) *sqlscript.Session {
 	parameters["application_name"] = "seqd init"
-	dial := func(ctx context.Context, user, database string) (*pgconn.PgConn, error) {
+	s := &sqlscript.Session{Output: io.Discard, StopOnError: true, RejectTruncated: true}
+	s.Dial = func(ctx context.Context, user, database string) (*pgconn.PgConn, error) {
 		// ParseConfig also reads the PG* environment variables. The settings that matter are overridden below.
 		c, err := pgconn.ParseConfig("host=127.0.0.1 port=1 user=x password=x sslmode=disable connect_timeout=0")
 		if err != nil {
@@ -115,25 +116,26 @@ func (i *initializer) session(logger *slog.Logger, parameters map[string]string)
 		c.User, c.Database, c.RuntimeParams = user, database, parameters
 		c.Fallbacks, c.ValidateConnect, c.RequireAuth, c.ChannelBinding = nil, nil, "", "disable"
 		c.DialFunc = func(context.Context, string, string) (net.Conn, error) { return i.dial(), nil }
-		c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+		c.OnNotice = s.OnNotice(func(n *pgconn.Notice) {
 			level := slog.LevelInfo
 			if n.SeverityUnlocalized == "WARNING" {
 				level = slog.LevelWarn
 			}
 			logger.Log(ctx, level, "message from initialization script", "message", strings.TrimSpace(n.Message+" "+n.Detail), "hint", n.Hint)
-		}
+		})
 		conn, err := pgconn.ConnectConfig(ctx, c)
 		if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 			return nil, refused // Omit the placeholder address from the message.
 		}
 		return conn, err
 	}
-	warn := func(line int, warning error) {
+	s.Warn = func(line int, warning error) {
 		logger.Warn("initialization script contains an invisible character", "line", line, "hint", warning)
 	}
-	return &sqlscript.Session{Dial: dial, Warn: warn, Output: io.Discard, StopOnError: true, RejectTruncated: true, Failed: func(err error) {
+	s.Failed = func(err error) {
 		logger.Warn("initialization script continues after an error, because it turned ON_ERROR_STOP off", "error", err)
-	}}
+	}
+	return s
 }
 
 // unsupportedSuffixes identifies the files that the postgres image runs, but seqd cannot run.
