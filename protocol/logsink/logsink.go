@@ -222,11 +222,3 @@ func (s *Sink) writing() *batch {
 	}
 	return s.queue[0]
 }
-
-// blocked reports whether a write has been running for stallTimeout.
-func (s *Sink) blocked() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	return len(s.queue) > 0 && time.Since(s.pace.since) >= stallTimeout
-}

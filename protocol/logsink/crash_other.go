@@ -1,8 +1,0 @@
-//go:build !linux
-
-package logsink
-
-import "time"
-
-// ExitIfCrashBlocks does nothing outside Linux.
-func ExitIfCrashBlocks(tick time.Duration, status int) {}
