@@ -6,9 +6,6 @@ import (
 	"seqd/engine/sequence/idrange"
 )
 
-// columnIDOffset continues the column numbers of the markers in suspension.go.
-const columnIDOffset = -15
-
 // IDOffset returns the offset that --ids has given to a sequence, or 0. A server without that flag ignores it.
 func (d *Database) IDOffset(seq OID) idrange.Offset {
 	text, marked := d.notes.comment(ClassRelation, seq, columnIDOffset)
