@@ -26,7 +26,7 @@ const trialNodes = 3
 // until a node fails to start.
 func trial(c *config.Trial, stdout io.Writer) error {
 	out := logsink.New(stdout)
-	defer out.Flush(logsink.ExitTimeout)
+	defer out.Finish()
 
 	ctx, stop := untilSignal()
 	defer stop()

@@ -132,6 +132,15 @@ func (s *Sink) countDropped(text []byte) {
 	s.unreported += n
 }
 
+// countLost counts the unwritten part of a batch. A lost report must be repeated. The caller must hold mu.
+func (s *Sink) countLost(b *batch, lost []byte) {
+	if b.reports > 0 {
+		s.unreported += b.reports
+	} else {
+		s.countDropped(lost)
+	}
+}
+
 // drain writes batches until the queue is empty.
 func (s *Sink) drain() {
 	s.mu.Lock()
@@ -149,12 +158,9 @@ func (s *Sink) drain() {
 		s.pace.wrote(len(b.text))
 
 		reportDue := s.unreported > 0 && (len(s.queue) == 0 || time.Since(s.reportedAt) >= reportInterval)
-		switch {
-		case len(lost) > 0 && b.reports > 0:
-			s.unreported += b.reports
-		case len(lost) > 0:
-			s.countDropped(lost)
-		case reportDue:
+		if len(lost) > 0 {
+			s.countLost(b, lost)
+		} else if reportDue {
 			s.queueReport()
 		}
 
@@ -195,11 +201,40 @@ func (s *Sink) Dropped() uint64 {
 }
 
 const (
-	// ExitTimeout is the usual argument of Flush before a process exits.
-	ExitTimeout = 5 * time.Second
+	// exitTimeout is how long Finish waits for a slow output. Kubernetes allows 30 seconds for the whole shutdown.
+	exitTimeout = 20 * time.Second
 	// stallTimeout is the time after which Flush takes a write for blocked.
 	stallTimeout = time.Second
 )
+
+// Finish must be called before the process exits. If the output is too slow for the remaining lines, Finish drops them,
+// so that the log still ends with their number.
+func (s *Sink) Finish() {
+	began := time.Now()
+	s.Flush(exitTimeout)
+
+	if time.Since(began) >= exitTimeout {
+		s.dropWaiting()
+		s.Flush(2 * stallTimeout) // This covers the current write and the report.
+	}
+}
+
+// dropWaiting drops the batches whose write has not begun.
+func (s *Sink) dropWaiting() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if len(s.queue) == 0 {
+		return
+	}
+
+	for _, b := range s.queue[1:] {
+		s.size -= len(b.text)
+		s.countLost(b, b.text)
+		close(b.done)
+	}
+	s.queue = s.queue[:1]
+}
 
 // Flush waits until the queue is empty. It gives up after the timeout, or as soon as the output is blocked.
 func (s *Sink) Flush(timeout time.Duration) {

@@ -111,12 +111,12 @@ func TestBlockedOutput(t *testing.T) {
 		if s.size > int(Warning)+2*len(text) {
 			t.Errorf("the queue holds %d bytes", s.size)
 		}
-		if waited := timed(func() { s.Flush(ExitTimeout) }); waited != stallTimeout {
+		if waited := timed(func() { s.Finish() }); waited != stallTimeout {
 			t.Errorf("Flush waited for %v", waited)
 		}
 
 		release()
-		s.Flush(ExitTimeout)
+		s.Finish()
 		log := out.String()
 		missing := 2*lines - strings.Count(log, "flood")
 		if missing == 0 || s.Dropped() != uint64(missing) {
@@ -152,7 +152,7 @@ func TestSlowOutputDoesNotSlowCallers(t *testing.T) {
 				t.Errorf("with a line every %v, the caller waited for %v", pause, waited)
 			}
 
-			s.Flush(ExitTimeout)
+			s.Finish()
 			if out.String() != want.String() {
 				t.Errorf("with a line every %v, lines are missing or out of order", pause)
 			}
@@ -189,7 +189,7 @@ func TestBurstLosesNothing(t *testing.T) {
 		}
 
 		sessions.Wait()
-		s.Flush(ExitTimeout)
+		s.Finish()
 		if n := strings.Count(out.String(), "\n"); n != 220 || s.Dropped() != 0 {
 			t.Errorf("%d lines were written and %d were dropped", n, s.Dropped())
 		}
@@ -207,7 +207,7 @@ func TestFailingOutput(t *testing.T) {
 
 		for i := range 4 {
 			fmt.Fprintln(s, i)
-			s.Flush(ExitTimeout)
+			s.Finish()
 		}
 		if log := out.String(); !strings.HasPrefix(log, "2\n3\n") || !strings.Contains(log, " lines=2 ") || s.Dropped() != 2 {
 			t.Errorf("%d lines were dropped, and the log is:\n%s", s.Dropped(), log)
@@ -215,16 +215,24 @@ func TestFailingOutput(t *testing.T) {
 	})
 }
 
-func TestFlushIsBounded(t *testing.T) {
+// TestFinishCountsWhatASlowOutputMisses checks that every line arrives or is counted, although the exit is bounded.
+func TestFinishCountsWhatASlowOutputMisses(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *Sink, out *output) {
+		const lines = 100
+
 		out.delay(stallTimeout / 2)
-		for range 100 {
+		for range lines {
 			fmt.Fprintln(s, strings.Repeat("x", batchSize))
 		}
 
-		if waited := timed(func() { s.Flush(ExitTimeout) }); waited != ExitTimeout {
-			t.Errorf("Flush waited for %v", waited)
+		if waited := timed(s.Finish); waited < exitTimeout || waited > exitTimeout+2*stallTimeout {
+			t.Errorf("Finish waited for %v", waited)
 		}
-		s.Flush(time.Hour)
+
+		text := out.String()
+		missing := lines - strings.Count(text, "xxx\n")
+		if want := fmt.Sprintf("lines=%d ", missing); missing == 0 || !strings.Contains(text, want) {
+			t.Errorf("%d lines are missing, and the log ends with %q", missing, text[len(text)-200:])
+		}
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// Stderr is the Sink for standard error. A process that uses it must call Flush before it exits.
+// Stderr is the Sink for standard error. A process that uses it must call Finish before it exits.
 var Stderr = New(os.Stderr)
 
 // SurviveClosedPipe keeps the process running if the reader of its standard output or standard error exits. By

@@ -61,7 +61,7 @@ func Exec(args []string, log *logsink.Sink) (int, error) {
 		return 127, err
 	}
 
-	log.Flush(logsink.ExitTimeout)
+	log.Finish()
 	return 126, syscall.Exec(program, plan.Args, os.Environ())
 }
 
