@@ -59,6 +59,9 @@ func (t *Tx) ChangedKeys() map[OID]bool {
 	return changed
 }
 
+// LoadedKeys returns the furthest value that the transaction has loaded for each key. The caller must not modify the map.
+func (t *Tx) LoadedKeys(seq *Sequence) map[string]int64 { return t.pendingKeys(seq).loaded }
+
 // WithPendingKeys adds the transaction's loads, skips and suspensions to the committed state of a sequence's keys. It
 // ignores the changes that remove any of these.
 func (t *Tx) WithPendingKeys(seq *Sequence, committed DumpedKeys) DumpedKeys {

@@ -25,6 +25,7 @@ type txKeys struct {
 // keyResume is what a transaction knows about the calls of seqd.resume_keys for one sequence.
 type keyResume struct {
 	known     bool   // NoteKeyOffset has been called
+	deferred  bool   // DeferKeyOffset has been called
 	committed uint64 // the argument of NoteKeyOffset
 	own       bool   // the transaction has called ResumeKeys
 	skip      uint64 // the sum of the arguments of ResumeKeys
@@ -158,6 +159,19 @@ func (t *Tx) NoteKeyOffset(seq OID, offset uint64) {
 	r, _ := denseGet(t.keys.resumed, seq)
 	r.known, r.committed = true, offset
 	densePut(&t.keys.resumed, seq, r)
+}
+
+// DeferKeyOffset records that the transaction loads keys of a sequence without knowing its offset yet.
+func (t *Tx) DeferKeyOffset(seq OID) {
+	r, _ := denseGet(t.keys.resumed, seq)
+	r.deferred = true
+	densePut(&t.keys.resumed, seq, r)
+}
+
+// DefersKeyOffset reports whether DeferKeyOffset has been called.
+func (t *Tx) DefersKeyOffset(seq OID) bool {
+	r, _ := denseGet(t.keys.resumed, seq)
+	return r.deferred
 }
 
 // KeyOffset returns the number of values that a new key of a sequence will skip after the transaction has committed.

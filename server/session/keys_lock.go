@@ -1,6 +1,9 @@
 package session
 
 import (
+	"maps"
+	"slices"
+
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sql/keyext"
@@ -12,22 +15,30 @@ import (
 
 // LockKeys implements keyext.Session.
 func (e evaluator) LockKeys(seq engine.OID, mode engine.LockModes) error {
-	_, err := e.s.locks.Take(engine.TableTag(e.s.database, seq), mode, false)
+	_, err := e.s.lockKeys(seq, mode, false)
 	return err
+}
+
+func (s *state) lockKeys(seq engine.OID, mode engine.LockModes, try bool) (bool, error) {
+	return s.locks.Take(engine.TableTag(s.database, seq), mode, try)
 }
 
 // LockKeysAndSequence implements keyext.Session.
 //
 // No fixed order of the two locks is right. The holder of the keys may be about to call nextval, and the holder of the
-// sequence may be about to load a key. The method therefore waits for the sequence first, but gives it up if it has to
-// wait for the keys too.
+// sequence may be about to skip its keys. The method therefore holds neither lock while it waits for the other.
 func (e evaluator) LockKeysAndSequence(seq engine.OID) error {
 	s, host := e.s, valuesHost{&e.s.state}
 	if db := s.db(); db == nil || !db.HasKeysExtension() || host.Private(seq) != nil {
 		return nil
 	}
 
-	if canGiveUp := !s.tx.locks; canGiveUp {
+	// A transaction can give up its sequence locks only all at once, so one that has any can only wait beforehand.
+	if s.tx.locks {
+		return s.awaitKeys(seq)
+	}
+
+	for {
 		release := host.LockBriefly(seq)
 
 		_, err := host.Lock(seq, engine.ShareRowExclusive)
@@ -38,58 +49,89 @@ func (e evaluator) LockKeysAndSequence(seq engine.OID) error {
 			return err
 		}
 
-		got, err := s.locks.Take(engine.TableTag(s.database, seq), keyext.OffsetLock, true)
-		if got || err != nil {
+		if got, err := s.lockKeys(seq, keyext.IntentLock, true); got || err != nil {
 			return err
 		}
+
 		release()
+		if err := s.awaitKeys(seq); err != nil {
+			return err
+		}
 	}
-	return e.LockKeys(seq, keyext.OffsetLock)
+}
+
+// awaitKeys waits until no other transaction is changing the key offset of a sequence. It keeps no lock.
+func (s *state) awaitKeys(seq engine.OID) error {
+	defer s.locks.UnlockTo(s.locks.RowCount())
+
+	_, err := s.lockKeys(seq, keyext.IntentLock, false)
+	return err
+}
+
+// lockChangedKeys locks the keys that the transaction is about to commit, which applies their key offsets.
+func (s *Session) lockChangedKeys() error {
+	if len(s.tx.overlay.KeyChanges()) == 0 {
+		return nil
+	}
+
+	sequences := slices.Sorted(maps.Keys(s.tx.overlay.ChangedKeys()))
+	if _, err := s.lockAllKeys(sequences, keyext.LoadLock, false); err != nil {
+		return err
+	}
+
+	for _, seq := range sequences {
+		if err := keyext.Lock(s.evaluator(), seq, keyext.LoadLock); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // lockOwnKeys stands in for a lock on a table of seqd_keys, if the role must not block the other users of that table. It
 // locks the keys of every sequence that the role can update. It also locks the role, whose sessions then exclude each
-// other even if it has no sequence yet. If try is true, it returns false instead of waiting.
-//
-// It holds none of these locks while it waits for one, because a load locks its sequences in the order of its rows.
+// other even if it has no sequence yet.
 func (s *state) lockOwnKeys(role engine.OID, mode engine.LockModes, try bool) (bool, error) {
+	db, err := s.loader().RequireDatabase()
+	if err != nil {
+		return false, err
+	}
+
+	objects, access := []engine.OID{role}, s.identity.Authority()
+	for seq := range db.Sequences {
+		if engine.CheckKeyed(seq) == nil && access.Has(role, acl.Sequence, seq.Owner, seq.ACL, acl.Update) != 0 {
+			objects = append(objects, seq.OID)
+		}
+	}
+	return s.lockAllKeys(objects, mode, try)
+}
+
+// lockAllKeys locks the keys of several sequences. If try is true, it returns false instead of waiting.
+//
+// It holds none of these locks while it waits for one, because other statements take them in the order of their rows.
+func (s *state) lockAllKeys(sequences []engine.OID, mode engine.LockModes, try bool) (bool, error) {
 	held := s.locks.RowCount()
 
-	for {
-		busy, err := s.tryOwnKeys(role, mode)
-		if err != nil || busy == engine.InvalidOID {
-			return err == nil, err
+	for next := 0; next < len(sequences); {
+		seq := sequences[next]
+
+		got, err := s.lockKeys(seq, mode, true)
+		if err != nil {
+			return false, err
+		}
+		if got {
+			next++
+			continue
 		}
 
 		s.locks.UnlockTo(held)
 		if try {
 			return false, nil
 		}
-		if _, err := s.locks.Take(engine.TableTag(s.database, busy), mode, false); err != nil {
+
+		if _, err := s.lockKeys(seq, mode, false); err != nil {
 			return false, err
 		}
+		next = 0
 	}
-}
-
-// tryOwnKeys takes the locks of lockOwnKeys without waiting. It returns the first object whose lock is unavailable.
-func (s *state) tryOwnKeys(role engine.OID, mode engine.LockModes) (busy engine.OID, err error) {
-	if got, err := s.locks.Take(engine.TableTag(s.database, role), mode, true); !got || err != nil {
-		return role, err
-	}
-
-	db, err := s.loader().RequireDatabase()
-	if err != nil {
-		return engine.InvalidOID, err
-	}
-
-	access := s.identity.Authority()
-	for seq := range db.Sequences {
-		if engine.CheckKeyed(seq) != nil || access.Has(role, acl.Sequence, seq.Owner, seq.ACL, acl.Update) == 0 {
-			continue
-		}
-		if got, err := s.locks.Take(engine.TableTag(s.database, seq.OID), mode, true); !got || err != nil {
-			return seq.OID, err
-		}
-	}
-	return engine.InvalidOID, nil
+	return true, nil
 }

@@ -40,7 +40,8 @@ func TestOlderNodesWouldLoseKeptOffset(t *testing.T) {
 	s := openBudgeted(t, mixedCluster{newMemory()}, nil, budget.NewNode(1<<30, 1<<30, 2), 1)
 	s.send(simple("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s"), simple("SELECT seqd.resume_keys('s', skip => 10)"))
 
-	if got := s.send(simple("DROP EXTENSION seqd_keys")); !strings.Contains(got, "2BP01") {
-		t.Errorf("got %s, want 2BP01", got)
+	s.send(simple("DO 'BEGIN DROP EXTENSION seqd_keys; EXCEPTION WHEN dependent_objects_still_exist THEN NULL; END'"))
+	if !s.db().HasKeysExtension() {
+		t.Error("the extension was dropped")
 	}
 }

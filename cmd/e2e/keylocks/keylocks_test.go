@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -262,10 +261,10 @@ func TestOwnerLocksItsOwnKeys(t *testing.T) {
 	b.expect("ROLLBACK", "")
 	a.expect("COMMIT; SELECT nextval('a.s', 'k')", "[[6]]")
 
-	// The waiting statement holds no other sequence, so a load in another order does not deadlock.
-	b.expect("RESET ROLE; BEGIN; INSERT INTO sequence_keys VALUES ('a.s', 'k', 7)", "")
+	// The waiting statement holds no other sequence, so a skip in another order does not deadlock.
+	b.expect("RESET ROLE; BEGIN; SELECT seqd.resume_keys('a.s', skip => 1)", "")
 	wait := a.startWaiting(lock)
-	b.expect(loadKey+"; COMMIT", "")
+	b.expect("SELECT seqd.resume_keys('public.s', skip => 1); COMMIT", "")
 	wait()
 }
 
@@ -293,7 +292,7 @@ func (c client) startWaiting(sql string) (wait func()) {
 	}
 }
 
-// TestLoadBesideAnOffset runs a load and a change of the key offset in both orders. The key must end up after the offset.
+// TestLoadBesideAnOffset runs a load and a change of the key offset at the same time. The key must end up after the offset.
 func TestLoadBesideAnOffset(t *testing.T) {
 	for name, change := range map[string]string{
 		"resume":      "SELECT seqd.resume('s', skip => 1000)",
@@ -301,8 +300,8 @@ func TestLoadBesideAnOffset(t *testing.T) {
 		"dump":        dumpHeader + "; SELECT setval('public.s', 1, false)",
 		"alter":       "SELECT seqd.resume_keys('s', skip => 1); ALTER SEQUENCE s INCREMENT 1",
 	} {
-		for _, loadFirst := range []bool{true, false} {
-			t.Run(fmt.Sprintf("%s/load first=%t", name, loadFirst), func(t *testing.T) {
+		for _, order := range []string{"change during the load", "load during the change"} {
+			t.Run(name+"/"+order, func(t *testing.T) {
 				first, second := start(t)
 				first.expect(setUp, "")
 				switch name {
@@ -312,14 +311,17 @@ func TestLoadBesideAnOffset(t *testing.T) {
 					first.expect("ALTER SEQUENCE s INCREMENT 1000", "")
 				}
 
-				statements := []string{change, loadKey}
-				if loadFirst {
-					slices.Reverse(statements)
+				switch order {
+				case "change during the load":
+					first.expect("BEGIN; "+loadKey, "")
+					second.expect(change, "")
+					first.expect("COMMIT", "")
+				case "load during the change":
+					first.expect("BEGIN; "+change, "")
+					wait := second.startWaiting(loadKey)
+					first.expect("COMMIT", "")
+					wait()
 				}
-				first.expect("BEGIN; "+statements[0], "")
-				wait := second.startWaiting(statements[1])
-				first.expect("COMMIT", "")
-				wait()
 
 				first.expect("SELECT seqd.resume('public.s')", "") // The dump has suspended the keys.
 				first.expect("SELECT public.nextval('public.s', 'k') > 1000", "[[t]]")
@@ -341,7 +343,7 @@ func TestWaitingForKeysBlocksNoNextval(t *testing.T) {
 	for _, needsBoth := range []string{
 		"ALTER SEQUENCE t_id_seq INCREMENT %d", "ALTER TABLE t ALTER id SET INCREMENT %d", "SELECT seqd.resume('t_id_seq', skip => %d)",
 	} {
-		for _, held := range [][2]string{{skip, nextval}, {load, nextval}, {lockSequence, skip}, {lockSequence, load}} {
+		for _, held := range [][2]string{{skip, nextval}, {lockSequence, skip}, {lockSequence, load}} {
 			increment++
 			holder.expect("BEGIN; "+held[0], "")
 			wait := waiter.startWaiting(fmt.Sprintf(needsBoth, increment))
@@ -351,18 +353,46 @@ func TestWaitingForKeysBlocksNoNextval(t *testing.T) {
 	}
 }
 
-// TestLoadDelaysNoOtherStatement tries the statements that resemble a change of the key offset.
-func TestLoadDelaysNoOtherStatement(t *testing.T) {
+// TestLockOfAnotherSequenceChangesNothing repeats these cases with a transaction that cannot give up a sequence's lock.
+func TestLockOfAnotherSequenceChangesNothing(t *testing.T) {
+	holder, waiter := start(t)
+	holder.expect(setUp+"; CREATE SEQUENCE other", "")
+
+	for i, held := range [][2]string{
+		{"SELECT seqd.resume_keys('s', skip => 10)", "SELECT nextval('s')"},
+		{"ALTER SEQUENCE s CACHE 1", "ALTER SEQUENCE s INCREMENT 100"},
+		{"ALTER SEQUENCE s CACHE 1", loadKey},
+	} {
+		holder.expect("BEGIN; "+held[0], "")
+		wait := waiter.startWaiting(fmt.Sprint("ALTER SEQUENCE other CACHE 1; ALTER SEQUENCE s INCREMENT ", 2+i))
+		holder.expect(held[1]+"; COMMIT", "")
+		wait()
+	}
+}
+
+// TestOpenLoadDelaysNoOtherStatement also checks that the offset at COMMIT applies, with the definition at that time.
+func TestOpenLoadDelaysNoOtherStatement(t *testing.T) {
 	a, b := start(t)
 	a.expect(setUp, "")
 	a.expect("BEGIN; "+loadKey, "")
 
 	b.expect("SET lock_timeout = '2s'", "")
 	for _, sql := range []string{
-		loadKey, "SELECT seqd.resume('s')", "SELECT seqd.remove_key_offset('s')", "SELECT seqd.advance('s', 10)",
-		"ALTER SEQUENCE s START 1 INCREMENT 1 CACHE 5", "SELECT nextval('s'), nextval('s', 'k')", "DELETE FROM sequence_keys",
+		"INSERT INTO sequence_keys VALUES ('s', 'other', 1); SELECT seqd.resume('s', skip => 5000)", "SELECT seqd.remove_key_offset('s')",
+		"ALTER SEQUENCE s CACHE 5; ALTER SEQUENCE s INCREMENT 10", "SELECT seqd.resume_keys('s', skip => 10)", "ALTER SEQUENCE s INCREMENT 1",
 	} {
 		b.expect(sql, "")
 	}
+
+	a.expect("SELECT nextval('s'); COMMIT", "")
+	a.expect("SELECT nextval('s', 'k')", "[[101]]")
+}
+
+// TestAlterWithoutOffsetDelaysNoLoad tries the change that most resembles one of the key offset.
+func TestAlterWithoutOffsetDelaysNoLoad(t *testing.T) {
+	a, b := start(t)
+	a.expect(setUp, "")
+	a.expect("BEGIN; ALTER SEQUENCE s INCREMENT 2", "")
+	b.expect("SET lock_timeout = '2s'; "+loadKey, "")
 	a.expect("COMMIT", "")
 }

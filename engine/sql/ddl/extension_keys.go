@@ -195,7 +195,7 @@ func (s *executor) dropKeys(plan []engine.Dropped, behavior parser.DropBehavior)
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "dropping extension %s discards the keys of sequences that are not dropped", keyext.Name).
 			WithDetail("If the extension is created again, the keys of these sequences start again at START: %s.", list))
 	default:
-		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "key offsets and suspensions are kept until extension %s is created again", keyext.Name).
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "key offsets and suspensions are kept, and apply again when extension %s is created", keyext.Name).
 			WithDetail("These sequences have no keys, but may have lost some: %s.", list).
 			WithHint("To discard them, create the extension again, and drop it with CASCADE."))
 	}
@@ -233,10 +233,12 @@ func (s *executor) restoreKeptKeys() error {
 			continue
 		}
 
-		if engine.CheckKeyed(seq) == nil {
-			if err := keyext.RestoreKept(s.Evaluator(), seq, kept); err != nil {
-				return err
-			}
+		if engine.CheckKeyed(seq) != nil {
+			s.Notice(sqlstate.Warningf(sqlstate.Warning, "the key offset and the suspension of sequence \"%s\" are discarded", seq.Name).
+				WithDetail("The sequence now has the option values=%s, so it cannot have keys.", seq.Values()).
+				WithHint("If you reset that option and use keys again, first call seqd.resume_keys with a skip of at least %d.", kept.Offset))
+		} else if err := keyext.RestoreKept(s.Evaluator(), seq, kept); err != nil {
+			return err
 		}
 		if err := s.Changes().SetKeptKeys(seq.OID, engine.DumpedKeys{}); err != nil {
 			return err
@@ -309,7 +311,7 @@ func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error
 		return nil
 	}
 	if tx.Database().HasKeysExtension() {
-		if err := s.Evaluator().LockKeys(old.OID, keyext.OffsetLock); err != nil {
+		if err := keyext.Lock(s.Evaluator(), old.OID, keyext.IntentLock); err != nil {
 			return err
 		}
 	}
@@ -346,6 +348,14 @@ func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error
 			WithDetail("RESTART and setval do not move keys.").
 			WithHint("Keep the sign of INCREMENT, or use another sequence."))
 	}
+
+	// Without an offset, the parameters do not matter to concurrent loads.
+	if set.Offset() != 0 {
+		if err := keyext.Lock(s.Evaluator(), old.OID, keyext.OffsetLock); err != nil {
+			return err
+		}
+	}
+
 	if offset := tx.ConvertKeyOffset(old.OID, from, to, set.Offset()); offset != 0 {
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" now skip %d values", old.Name, offset).
 			WithDetail("The key offset was converted to the new START and INCREMENT.").

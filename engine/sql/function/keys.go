@@ -77,11 +77,33 @@ func removeKeyOffset(s Session, _ *Call, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
+	if kept := s.Database().KeptKeys(seq.OID); kept.Offset != 0 {
+		return pgtypes.NewBool(true), changeKeptOffset(s, "seqd.remove_key_offset", seq, func(uint64) uint64 { return 0 })
+	}
+
 	set, err := new(keyext.Reader).Counters(s, seq.OID)
 	if err != nil || set.Offset() == 0 {
 		return pgtypes.NewBool(false), err
 	}
 	return pgtypes.NewBool(true), s.ClearKeyOffset(seq)
+}
+
+// changeKeptOffset changes the key offset that DROP EXTENSION has kept for a sequence. It fails if another
+// transaction has created the extension since the caller saw that offset.
+func changeKeptOffset(s Session, function string, seq *engine.Sequence, change func(uint64) uint64) error {
+	tx, err := s.CatalogChanges(function)
+	if err != nil {
+		return err
+	}
+
+	kept := tx.Database().KeptKeys(seq.OID)
+	if kept == (engine.DumpedKeys{}) {
+		return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent update")
+	}
+
+	kept.Offset = change(kept.Offset)
+	return tx.SetKeptKeys(seq.OID, kept)
 }
 
 // statKeys implements seqd.stat_keys. It returns a row for each sequence of the database that has keys or an
@@ -105,14 +127,15 @@ func statKeys(s Session, c *Call, _ []Value) (Set, error) {
 		if err != nil {
 			return Value{}, false, err
 		}
+		keys := engine.SummaryOf(set).Merge(db.KeptKeys(seq.OID))
 		row := []Value{s.Regclass(seq.OID), {}, pgtypes.NewText(seq.Name), {}, {}, {},
-			pgtypes.NewBool(set.Suspended() || db.Suspension(seq) != ""), {}}
+			pgtypes.NewBool(keys.Suspended || db.Suspension(seq) != ""), {}}
 		if schema, ok := db.SchemaByOID(seq.Schema); ok {
 			row[1] = pgtypes.NewText(schema.Name)
 		}
 		if u := set.Usage(); all || s.Allow(seq.OID, acl.Usage|acl.Select) == nil {
 			row[3], row[4], row[5] = pgtypes.NewInt(u.Keys), pgtypes.NewInt(u.Requests), pgtypes.NewInt(u.Bytes)
-			row[7] = pgtypes.NewInt(int64(min(set.Offset(), math.MaxInt64)))
+			row[7] = pgtypes.NewInt(int64(min(keys.Offset, math.MaxInt64)))
 		}
 		return RecordOf(c.Out, row), true, nil
 	}, nil

@@ -1,6 +1,8 @@
 package function
 
 import (
+	"math"
+
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/engine/sql/keyext"
@@ -138,6 +140,12 @@ func (r *resumption) finish() (bool, error) {
 
 // resumeKeys resumes and skips the keys, if the sequence can have any.
 func (r *resumption) resumeKeys() (bool, error) {
+	if kept := r.s.Database().KeptKeys(r.seq.OID); kept != (engine.DumpedKeys{}) && r.skip > 0 {
+		return false, changeKeptOffset(r.s, "seqd.resume", r.seq, func(offset uint64) uint64 {
+			return offset + min(r.skip, math.MaxUint64-offset)
+		})
+	}
+
 	if r.cause == "" && r.skip == 0 || r.checkKeyed() != nil {
 		return false, nil
 	}

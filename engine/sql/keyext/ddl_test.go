@@ -52,6 +52,8 @@ func TestOffsetSurvivesDropExtension(t *testing.T) {
 		{[]string{alter + drop + create}, "[[1001]]"},
 		{[]string{"SELECT seqd.resume_keys('s', skip => 1);" + drop, create}, "[[1011]]"},
 		{[]string{drop, create, "SELECT seqd.remove_key_offset('s')", drop, create}, "[[1]]"},
+		{[]string{drop, "SELECT seqd.resume('s', skip => 1)", create}, "[[1011]]"},
+		{[]string{drop, "SELECT seqd.remove_key_offset('s')", create}, "[[1]]"},
 		{[]string{drop, create, "DROP EXTENSION seqd_keys CASCADE", create}, "[[1]]"},
 		{[]string{drop, "DROP SEQUENCE s; CREATE SEQUENCE s", create}, "[[1]]"},
 	} {
@@ -77,7 +79,8 @@ func TestDropExtensionLosesNoConcurrentSkip(t *testing.T) {
 		a.expect("COMMIT", "2BP01")
 	}
 
-	a.expectNotice("DROP EXTENSION seqd_keys", "are kept until")
+	a.expectNotice("DROP EXTENSION seqd_keys", "are kept")
+	a.expect("SELECT sequence, key_offset FROM seqd.stat_keys()", "[[s 20]]")
 	a.expect("CREATE EXTENSION seqd_keys", "")
 	a.expect("SELECT nextval('s', 'lost')", "[[21]]")
 }
@@ -88,7 +91,7 @@ func TestSuspensionSurvivesDropExtension(t *testing.T) {
 	c.expect("SET check_function_bodies = off; INSERT INTO sequence_keys VALUES ('s', 'lost', 50), ('s', NULL, 1)", "23502")
 	c.expect("RESET ALL; SELECT nextval('s', 'lost')", "55000")
 
-	c.expectNotice("DROP EXTENSION seqd_keys", "are kept until")
+	c.expectNotice("DROP EXTENSION seqd_keys", "are kept")
 	c.expect("CREATE EXTENSION seqd_keys", "")
 	c.expect("SELECT nextval('s', 'lost')", "55000")
 	c.expect("SELECT seqd.resume('s', skip => 50)", "[[t]]")
@@ -209,4 +212,44 @@ func TestResumeThenAllocate(t *testing.T) {
 	c.expect("SELECT seqd.resume('s'); SELECT nextval('s')", "Commit the transaction first")
 	c.expect("SELECT seqd.resume('s')", "")
 	c.expect("SELECT seqd.resume('s'); SELECT nextval('s', 'a')", "[[1]]")
+}
+
+// TestLoadGetsTheOffsetOfItsTime loads a key before and after the transaction's own changes of an offset of 100.
+func TestLoadGetsTheOffsetOfItsTime(t *testing.T) {
+	const load = "INSERT INTO sequence_keys VALUES ('s', 'lost', 5);"
+	const skip, remove = "SELECT seqd.resume_keys('s', skip => 10);", "SELECT seqd.remove_key_offset('s');"
+
+	for sql, want := range map[string]string{
+		load:                                   "[[101]]",
+		load + skip:                            "[[111]]",
+		skip + load:                            "[[111]]",
+		load + remove:                          "[[101]]",
+		remove + load:                          "[[6]]",
+		load + "ALTER SEQUENCE s INCREMENT 2;": "[[102]]",
+		load + "SAVEPOINT p;" + skip + "ROLLBACK TO p;":        "[[101]]",
+		"SAVEPOINT p;" + load + skip + "ROLLBACK TO p;" + load: "[[101]]",
+	} {
+		c, _ := start(t)
+		c.expect(setUp, "")
+		c.expect("SELECT seqd.resume_keys('s', skip => 100)", "")
+		c.expect("BEGIN;"+sql+"COMMIT", "")
+		c.expect("SELECT nextval('s', 'lost') -- "+sql, want)
+	}
+}
+
+// TestDumpedOffsetNeedsNoExtension loads the dump of a database in which DROP EXTENSION has kept an offset.
+func TestDumpedOffsetNeedsNoExtension(t *testing.T) {
+	c, _ := start(t)
+	c.expect("SET check_function_bodies = off; CREATE SEQUENCE s; COMMENT ON SEQUENCE s IS 'seqd_keys: offset=100'", "")
+	c.expectNotice("SELECT pg_catalog.setval('public.s', 1, false)", "")
+	c.expect("RESET ALL; CREATE EXTENSION seqd_keys", "")
+	c.expect("SELECT nextval('s', 'lost')", "[[101]]")
+}
+
+func TestDiscardedOffsetCausesWarning(t *testing.T) {
+	c, _ := start(t)
+	c.expect(setUp, "")
+	c.expect("SELECT seqd.resume_keys('s', skip => 100); DROP EXTENSION seqd_keys", "")
+	c.expect("ALTER SEQUENCE s SET (values = time)", "")
+	c.expectNotice("CREATE EXTENSION seqd_keys", "are discarded")
 }

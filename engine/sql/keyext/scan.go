@@ -27,8 +27,8 @@ type Session interface {
 	Counters(seq engine.OID) (*counters.Set, error)
 	// LockKeys locks the keys of a sequence until the transaction ends, and brings this node up to date.
 	LockKeys(seq engine.OID, mode engine.LockModes) error
-	// LockKeysAndSequence must be called before a statement locks a sequence, if it will also take OffsetLock. The
-	// statement then never blocks nextval while it waits for the keys.
+	// LockKeysAndSequence must be called before a statement locks a sequence, if it will also take IntentLock. It
+	// waits for the other changes of the key offset without blocking nextval, unless the transaction does so already.
 	LockKeysAndSequence(seq engine.OID) error
 	// ResumeKeys ends the suspension of a sequence's keys when the transaction commits. It waits for concurrent loads
 	// and calls. It returns false if the keys are not suspended by then, or if the transaction has already resumed them.
@@ -107,12 +107,18 @@ func (r *Reader) DumpedKeys(s Session, seq *engine.Sequence) (k engine.DumpedKey
 // Sequences returns the sequences that have keys or an offset, or whose keys are suspended, regardless of privileges.
 func (r *Reader) Sequences(s Session) ([]*engine.Sequence, error) {
 	db := s.Database()
-	if r.inUse != nil || !db.HasKeysExtension() {
+	if r.inUse != nil {
 		return r.inUse, nil
 	}
 	list := []*engine.Sequence{}
 	for seq := range db.Sequences {
 		if engine.CheckKeyed(seq) != nil {
+			continue
+		}
+		if !db.HasKeysExtension() {
+			if db.KeptKeys(seq.OID) != (engine.DumpedKeys{}) {
+				list = append(list, seq)
+			}
 			continue
 		}
 		set, err := r.Counters(s, seq.OID)

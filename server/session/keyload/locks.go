@@ -20,12 +20,10 @@ import (
 // Invariant: an open transaction block holds only locks on its own sequences. The arrival of sequence_keys concerns
 // every sequence of the role, so it is recorded at commit.
 
-// loadMode conflicts with itself and with keyext.OffsetLock, but not with the locks of INSERT and DELETE.
-const loadMode = engine.ShareUpdateExclusive
-
-// lock waits for the other loads that have locked an object. It returns the database as it is afterward.
+// lock waits for the other loads that have locked an object, but not for an ordinary INSERT or DELETE. It returns the
+// database as it is afterward.
 func lock(s Session, oid engine.OID) (*engine.Database, error) {
-	if err := s.Keys().LockKeys(oid, loadMode); err != nil {
+	if err := s.Keys().LockKeys(oid, keyext.IntentLock); err != nil {
 		return nil, err
 	}
 	return s.RequireDatabase()
