@@ -8,6 +8,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
 )
 
 func TestUnmoved(t *testing.T) {
@@ -104,5 +105,19 @@ func TestPinDelaysUnlock(t *testing.T) {
 	second(0)
 	if s.lockedBy.Load() != 0 {
 		t.Error("the lock was not released after the last command")
+	}
+}
+
+// TestRejectedCommandDelaysNoReservation covers a command that is queued behind a large transaction.
+func TestRejectedCommandDelaysNoReservation(t *testing.T) {
+	c := Rejected(&engine.Commit{Database: engine.PostgresDatabase})
+	writes := map[engine.OID]engine.Write{engine.KeyOf(c.Writes[0]).OID: c.Writes[0]}
+
+	first := engine.SequenceID{Database: engine.PostgresDatabase, Sequence: engine.FirstNormalObjectID}
+	if engine.Conflicts(c, writes, engine.NewCatalog(), first) {
+		t.Error("a reservation of the first sequence must wait for the command")
+	}
+	if err := engine.NewStore().Apply(2, c).Err; err == nil || err.Code != sqlstate.SerializationFailure {
+		t.Errorf("the command returns %v, want 40001", err)
 	}
 }

@@ -79,7 +79,7 @@ func removeKeyOffset(s Session, _ *Call, a []Value) (Value, error) {
 	}
 
 	if kept := s.Database().KeptKeys(seq.OID); kept.Offset != 0 {
-		return pgtypes.NewBool(true), changeKeptOffset(s, "seqd.remove_key_offset", seq, func(uint64) uint64 { return 0 })
+		return pgtypes.NewBool(true), changeKeptKeys(s, "seqd.remove_key_offset", seq, func(kept *engine.DumpedKeys) { kept.Offset = 0 })
 	}
 
 	set, err := new(keyext.Reader).Counters(s, seq.OID)
@@ -89,20 +89,21 @@ func removeKeyOffset(s Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.NewBool(true), s.ClearKeyOffset(seq)
 }
 
-// changeKeptOffset changes the key offset that DROP EXTENSION has kept for a sequence. It fails if another
-// transaction has created the extension since the caller saw that offset.
-func changeKeptOffset(s Session, function string, seq *engine.Sequence, change func(uint64) uint64) error {
+// changeKeptKeys changes what DROP EXTENSION has kept for a sequence. It fails if another transaction has created the
+// extension since the caller saw that state.
+func changeKeptKeys(s Session, function string, seq *engine.Sequence, change func(*engine.DumpedKeys)) error {
 	tx, err := s.CatalogChanges(function)
 	if err != nil {
 		return err
 	}
 
-	kept := tx.Database().KeptKeys(seq.OID)
-	if kept == (engine.DumpedKeys{}) {
+	db := tx.Database()
+	if db.HasKeysExtension() {
 		return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent update")
 	}
 
-	kept.Offset = change(kept.Offset)
+	kept := db.KeptKeys(seq.OID)
+	change(&kept)
 	return tx.SetKeptKeys(seq.OID, kept)
 }
 

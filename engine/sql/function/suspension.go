@@ -140,10 +140,15 @@ func (r *resumption) finish() (bool, error) {
 
 // resumeKeys resumes and skips the keys, if the sequence can have any.
 func (r *resumption) resumeKeys() (bool, error) {
-	if kept := r.s.Database().KeptKeys(r.seq.OID); kept != (engine.DumpedKeys{}) && r.skip > 0 {
-		return false, changeKeptOffset(r.s, "seqd.resume", r.seq, func(offset uint64) uint64 {
-			return offset + min(r.skip, math.MaxUint64-offset)
+	db := r.s.Database()
+	if kept := db.KeptKeys(r.seq.OID); kept.Suspended || (kept.Offset != 0 && r.skip > 0) {
+		err := changeKeptKeys(r.s, "seqd.resume", r.seq, func(kept *engine.DumpedKeys) {
+			kept.Suspended = false
+			kept.Offset += min(r.skip, math.MaxUint64-kept.Offset)
 		})
+		if err != nil || db.Suspension(r.seq) == "" { // Otherwise a dump has suspended the sequence too.
+			return kept.Suspended, err
+		}
 	}
 
 	if r.cause == "" && r.skip == 0 || r.checkKeyed() != nil {

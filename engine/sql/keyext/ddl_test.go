@@ -86,16 +86,25 @@ func TestDropExtensionLosesNoConcurrentSkip(t *testing.T) {
 }
 
 func TestSuspensionSurvivesDropExtension(t *testing.T) {
-	c, _ := start(t)
-	c.expect(setUp, "")
-	c.expect("SET check_function_bodies = off; INSERT INTO sequence_keys VALUES ('s', 'lost', 50), ('s', NULL, 1)", "23502")
-	c.expect("RESET ALL; SELECT nextval('s', 'lost')", "55000")
+	const resume = "SELECT seqd.resume(sequence, skip => 50) FROM seqd.suspended_sequences"
 
-	c.expectNotice("DROP EXTENSION seqd_keys", "are kept")
-	c.expect("CREATE EXTENSION seqd_keys", "")
-	c.expect("SELECT nextval('s', 'lost')", "55000")
-	c.expect("SELECT seqd.resume('s', skip => 50)", "[[t]]")
-	c.expect("SELECT nextval('s', 'lost')", "[[51]]")
+	for _, resumeFirst := range []bool{false, true} {
+		c, _ := start(t)
+		c.expect(setUp, "")
+		c.expect("SET check_function_bodies = off; INSERT INTO sequence_keys VALUES ('s', 'lost', 50), ('s', NULL, 1)", "23502")
+		c.expect("RESET ALL; SELECT nextval('s', 'lost')", "55000")
+		c.expectNotice("DROP EXTENSION seqd_keys", "are kept")
+
+		if resumeFirst {
+			c.expect(resume, "[[t]]")
+			c.expect("CREATE EXTENSION seqd_keys", "")
+		} else {
+			c.expect("CREATE EXTENSION seqd_keys", "")
+			c.expect("SELECT nextval('s', 'lost')", "55000")
+			c.expect(resume, "[[t]]")
+		}
+		c.expect("SELECT nextval('s', 'lost')", "[[51]]")
+	}
 }
 
 // TestReinstallKeepsNewKeys checks that a key that is first used during a reinstallation does not start again.

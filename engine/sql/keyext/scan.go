@@ -82,9 +82,17 @@ func (r *Reader) Counters(s Session, seq engine.OID) (*counters.Set, error) {
 // Suspension returns why a sequence of any kind is suspended, or "".
 func (r *Reader) Suspension(s Session, seq *engine.Sequence) (engine.Cause, error) {
 	db := s.Database()
-	if cause := s.Catalog().Suspension(db, seq); cause != "" || !db.HasKeysExtension() || engine.CheckKeyed(seq) != nil {
+	if cause := s.Catalog().Suspension(db, seq); cause != "" || engine.CheckKeyed(seq) != nil {
 		return cause, nil
 	}
+
+	if !db.HasKeysExtension() {
+		if db.KeptKeys(seq.OID).Suspended {
+			return engine.LostAllocations, nil
+		}
+		return "", nil
+	}
+
 	if set, err := r.Counters(s, seq.OID); err != nil || !set.Suspended() {
 		return "", err
 	}
