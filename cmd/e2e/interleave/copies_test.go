@@ -20,10 +20,11 @@ type jitter struct {
 
 const maxJitter = 4 * time.Millisecond
 
-func (j *jitter) start(seed uint64) {
+// use sets the source of the delays, or ends them if it is nil.
+func (j *jitter) use(random *rand.Rand) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.random = rand.New(rand.NewPCG(seed, 0))
+	j.random = random
 }
 
 func (j *jitter) delay() {
@@ -48,6 +49,9 @@ var insertions = []string{
 }
 
 // copyTemplate checks that the sequence of each copy continues after the rows of that copy.
+//
+// It must run before any sequence is audited. Audit records are proposed under a mutex, and virtual time stands still
+// while a goroutine waits for one, so a delay would never end.
 func (r *run) copyTemplate() {
 	if r.profile.hold {
 		return // The sequence of each copy would be held.
@@ -57,7 +61,9 @@ func (r *run) copyTemplate() {
 	r.queryOnce("live", "CREATE SEQUENCE s "+pick(r, "", "", "CACHE 5", "WITH (order = node)")+
 		"; CREATE TABLE t (id bigint DEFAULT nextval('s'))")
 	r.queryOnce("live", insertions[0])
-	r.jitter.start(r.random.Uint64())
+
+	r.jitter.use(rand.New(rand.NewPCG(r.random.Uint64(), 0)))
+	defer r.jitter.use(nil)
 
 	for i := range 3 {
 		name := fmt.Sprint("copy", i)

@@ -233,11 +233,20 @@ func (c counter) skips() violation {
 	return violation{}
 }
 
+// maxIncrement is the largest INCREMENT that a statement sets.
+const maxIncrement = 5
+
 func (c counter) offsets() violation {
 	for _, f := range c.all(offset, c.key) {
+		if f.hi == math.MinInt64 {
+			continue // The model does not know the parameters in which the skip counts.
+		}
+
 		limit := f.hi
 		if position, ok := c.imported[c.key]; ok {
-			limit = min(limit, position+f.lo) // The key skips if the load came first, and gets the offset otherwise.
+			// The key skips if the load came first. Otherwise it gets the last value within the offset, which is up to one
+			// step before the limit if INCREMENT has grown since.
+			limit = min(limit-(maxIncrement-1), position+f.lo)
 		} else if c.loaded[c.key] || c.touched[c.key] < f.n {
 			continue
 		}

@@ -97,6 +97,8 @@ func (r *run) observe() map[string]map[string]string {
 		p := describe(catalog, db, seq)
 		if cause := catalog.Suspension(db, seq); cause != "" {
 			p["missing"] = cause.Missing()
+		} else if db.KeptKeys(seq.OID).Suspended && engine.CheckKeyed(seq) == nil {
+			p["missing"] = "keys"
 		} else if keys := n.Counters(engine.SequenceID{Database: db.OID, Sequence: seq.OID}); keys != nil && keys.Suspended() {
 			p["missing"] = "keys"
 			r.succeeded["suspension after a failed load"]++

@@ -51,6 +51,7 @@ func play(t *testing.T, seed uint64, size int, succeeded map[string]int) *run {
 	defer r.stop()
 	defer r.disconnect()
 	r.start(size, r.profile.hold)
+	r.copyTemplate()
 	for i := range 2 + r.random.IntN(3) {
 		c := &client{id: i + 1, member: pick(r, r.members...), database: "postgres"}
 		r.must(c.connect())
@@ -59,7 +60,6 @@ func play(t *testing.T, seed uint64, size int, succeeded map[string]int) *run {
 	r.setUp()
 	if r.schedule() {
 		r.sweep()
-		r.copyTemplate()
 	}
 	for _, o := range r.objects {
 		if o.unchecked || o.cycled && o.limited {

@@ -176,7 +176,9 @@ func (g *builder) option(name, value string) {
 }
 
 var alterStatements = []generator{
-	{"INCREMENT", altering, 2, func(g *builder) { g.parameter("INCREMENT", "increment", g.o.signed(pick[int64](g.run, 1, 1, 2, 5))) }},
+	{"INCREMENT", altering, 2, func(g *builder) {
+		g.parameter("INCREMENT", "increment", g.o.signed(pick[int64](g.run, 1, 1, 2, maxIncrement)))
+	}},
 	{"CACHE", altering, 3, func(g *builder) { g.parameter("CACHE", "cache", pick[int64](g.run, 1, 4, 10, 30)) }},
 	{"START", altering, 1, func(g *builder) { g.parameter("START", "start", g.o.signed(1+g.random.Int64N(100))) }},
 	{"far limit", altering, 0.5, func(g *builder) { limit(g, 2_000_000_000+g.random.Int64N(100)) }},
