@@ -96,7 +96,7 @@ func (a *Allocator) register(f *freeze) (handles []*Sequence) {
 	a.freezes = append(a.freezes, f)
 
 	if f.sequences == nil {
-		return a.handlesOf(f.database)
+		return a.handlesOfLocked(f.database)
 	}
 
 	for oid := range f.sequences {

@@ -18,8 +18,8 @@ const templateWait = 2 * time.Second
 func (a *Allocator) AwaitTemplate(owner uint64, template engine.OID) error {
 	ctx, cancel := context.WithTimeout(context.Background(), templateWait)
 	defer cancel()
-	for _, s := range a.handles() {
-		if s.id.Database != template || s.Free(owner) {
+	for _, s := range a.handlesOf(template) {
+		if s.Free(owner) {
 			continue
 		}
 		switch err := a.AwaitUnlock(ctx, owner, s.id); {
