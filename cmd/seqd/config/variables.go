@@ -175,6 +175,27 @@ func sharedSettingWarnings(ctx *kong.Context, f *file) (list []Warning) {
 	return list
 }
 
+// rejectSharedDryRun stops "seqd restore" if the shared setting asks for a dry run. Release 0.6.0 obeyed that setting, and
+// 0.7.0 ignored it. Either choice would report success for something that the user may not have meant.
+func rejectSharedDryRun(ctx *kong.Context, f *file) error {
+	flags := ctx.Flags()
+	flag := flags[slices.IndexFunc(flags, func(flag *kong.Flag) bool { return flag.Name == "dry-run" })]
+	if overridden(ctx, flag) {
+		return nil
+	}
+
+	setting, value := "the variable "+variableOf(flag.Name), os.Getenv(variableOf(flag.Name))
+	if !variableSet(variableOf(flag.Name)) {
+		setting, value = "the configuration key "+flag.Name, f.values[flag.Name].Value
+	}
+	if on, _ := parseBool(unquote(value)); !on {
+		return nil
+	}
+
+	return fmt.Errorf("%s may be meant for another command, so nothing was done; to only verify the backup, pass --dry-run, "+
+		"and to restore it, pass --dry-run=false", setting)
+}
+
 // renamedFlags maps the old name of each renamed flag to its current name, so that the old name still works in the
 // configuration file and as an environment variable. On the command line, old names work through the flag's
 // "aliases" struct tag instead. The help does not show old names.

@@ -79,8 +79,11 @@ func TestSharedSettings(t *testing.T) {
 		{"SEQD_DRY_RUN=on", "cluster recover --yes --dry-run", confirmed, "false", ""},
 		{"SEQD_RECOVER_DRY_RUN=on", "cluster recover --yes", confirmed, "false", ""},
 		{"dry-run: true", "cluster recover --yes", confirmed, "true", "ignoring"},
-		{"SEQD_DRY_RUN=on", "restore f", restoreDryRun, "false", "ignoring"},
-		{"dry-run: true", "restore f", restoreDryRun, "false", "ignoring"},
+		{"SEQD_DRY_RUN=off", "restore f", restoreDryRun, "false", "ignoring"},
+		{"dry-run: false", "restore f", restoreDryRun, "false", "ignoring"},
+		{"SEQD_DRY_RUN=on", "restore f --dry-run", restoreDryRun, "true", ""},
+		{"SEQD_DRY_RUN=on", "restore f --dry-run=false", restoreDryRun, "false", ""},
+		{"dry-run: true", "restore f --dry-run=false", restoreDryRun, "false", ""},
 		{"SEQD_RESTORE_DRY_RUN=on", "restore f", restoreDryRun, "true", ""},
 		{"SEQD_ARCHIVE_MARGIN=lots", "restore f", restoreDryRun, "false", ""},
 		{"SEQD_CHECK=on", "advance f", advanceMode, "false false", "ignoring"},
@@ -162,5 +165,29 @@ func TestNewFlagsShareNoSetting(t *testing.T) {
 	}
 	if got, want := fmt.Sprint(cli), "{{false true} {false false true}}"; err != nil || got != want {
 		t.Errorf("got %s and the error %v, want %s", got, err, want)
+	}
+}
+
+func TestRestoreRejectsTheSharedDryRun(t *testing.T) {
+	wantError := func(setting string, args ...string) {
+		t.Helper()
+		_, _, err := parse(t, args...)
+		if err == nil || !strings.Contains(err.Error(), setting) || !strings.Contains(err.Error(), "pass --dry-run,") {
+			t.Errorf("with %s, got the error %v", setting, err)
+		}
+	}
+
+	file := filepath.Join(t.TempDir(), "seqd.yaml")
+	if err := os.WriteFile(file, []byte("dry-run: true"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	wantError("key dry-run", "restore", "f", "--config", file)
+
+	t.Setenv("SEQD_DRY_RUN", "1")
+	wantError("SEQD_DRY_RUN", "restore", "f")
+
+	t.Setenv("SEQD_RESTORE_DRY_RUN", "1")
+	if cli, _, err := parse(t, "restore", "f"); err != nil || !cli.Restore.DryRun {
+		t.Errorf("the command's own variable does not decide: %v", err)
 	}
 }
