@@ -70,7 +70,7 @@ func (m *keyModel) plan(records []record, check bool) (loads []record, ahead int
 			err = errors.Join(err, errors.New(doubt))
 		}
 	}
-	return loads, c.Ahead, err
+	return loads, c.Ahead, errors.Join(err, c.contradictions.first)
 }
 
 // TestGaplessAfterInterruptedRuns restores a random backup, and interrupts the loading at random points. Every document's
@@ -178,5 +178,33 @@ func TestChangesKeepTheirOrder(t *testing.T) {
 		if err != nil || next != 2*batchSize+7 {
 			t.Errorf("read %d records: %v", next, err)
 		}
+	}
+}
+
+// A recovered node has logged the requests "x" and "y", but its cluster gave their numbers to other documents.
+func TestContradictedRequestsAreListedTogether(t *testing.T) {
+	m := &keyModel{sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 100}, map[string]int64{}, map[string]int64{}}
+	for _, request := range []string{"a", "x", "y's", "z"} {
+		m.nextval(request)
+	}
+	documents := []record{{"k", "x", 0, false}, {"k", "z", 0, false}, {"k", "a", 1, true}, {"k", "b", 2, true}, {"k", "c", 3, true}, {"k", "y's", 5, true}}
+
+	c := &comparison{Findings: &Findings{}, params: m.params}
+	for _, r := range documents {
+		c.startKey(r, m.last)
+		allocated, known := m.requests[r.Request]
+		if err := c.addDocument(r, allocated, known); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const want = "DELETE FROM t WHERE sequence = s AND (key, request) IN (VALUES ('k', 'x'), ('k', 'y''s'));"
+	if err := c.contradictions.err("t", "s"); err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Fatalf("got %v", err)
+	}
+
+	delete(m.requests, "x")
+	delete(m.requests, "y's")
+	if _, _, err := m.plan(documents, false); err != nil {
+		t.Errorf("after the statement: %v", err)
 	}
 }

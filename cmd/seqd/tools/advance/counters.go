@@ -18,6 +18,8 @@ type comparison struct {
 	load   func(record) error // receives the changes; nil in a check
 	doubts []string           // warnings for the report
 
+	contradictions contradictions // The job fails if there are any.
+
 	key     string
 	started bool           // whether key is valid
 	exists  bool           // whether seqd has the key

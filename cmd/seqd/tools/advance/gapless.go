@@ -3,6 +3,7 @@ package advance
 import (
 	"fmt"
 
+	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
 )
 
@@ -44,9 +45,9 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 		return c.errorf("documents %s and %s both have the number %d. To give one of them a new number, set its number to NULL, "+
 			"delete its request ID from sequence_requests in seqd, and run the command again", quoteKey(previous.Request), quoteKey(r.Request), r.Number)
 	case r.Numbered && known && allocated != r.Number:
-		return c.errorf("document %s has the number %d, but seqd gave it %d", quoteKey(r.Request), r.Number, allocated)
+		c.contradict(r.Request, "document %s has the number %d, but seqd gave it %d", quoteKey(r.Request), r.Number, allocated)
 	case r.Numbered && s.allocated[r.Number] != "":
-		return c.errorf("document %s has the number %d, but seqd has assigned that number to %s. If an earlier run omitted a table, restore again",
+		c.contradict(s.allocated[r.Number], "document %s has the number %d, but seqd has assigned that number to %s. If an earlier run omitted a table, restore again",
 			quoteKey(r.Request), r.Number, quoteKey(s.allocated[r.Number]))
 	}
 	if known && (!s.remembers || isAhead(p, after(allocated), s.earliest)) {
@@ -68,6 +69,36 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 		return c.change(r, r.Number)
 	}
 	return nil
+}
+
+// contradictions holds the requests in seqd that contradict stored documents. A recovered node can have logged a request
+// that its cluster never committed, and a reverted one can have repeated numbers that the application then rejected.
+type contradictions struct {
+	first    error
+	requests []pgsql.Text // The key and the ID of up to maxContradictions requests, as rows.
+}
+
+// maxContradictions limits the length of the statement that deletes them.
+const maxContradictions = 1000
+
+// contradict lets the comparison continue, so that one statement can delete all such requests.
+func (c *comparison) contradict(request, format string, args ...any) {
+	x := &c.contradictions
+	if x.first == nil {
+		x.first = c.errorf(format, args...)
+	}
+	if len(x.requests) < maxContradictions {
+		x.requests = append(x.requests, pgsql.Format("(%s, %s)", pgsql.Literal(c.key), pgsql.Literal(request)))
+	}
+}
+
+// err returns nil if there is no contradiction.
+func (x *contradictions) err(table, sequence pgsql.Text) error {
+	if x.first == nil {
+		return nil
+	}
+	return fmt.Errorf("%w. If the stored numbers are right, as after a recovery, delete the requests that contradict them in seqd, and run the command again: "+
+		"DELETE FROM %s WHERE sequence = %s AND (key, request) IN (VALUES %s);", x.first, table, sequence, pgsql.Join(x.requests, ", "))
 }
 
 func (s *series) addWaiting(request string, allocated int64, known bool) {

@@ -65,6 +65,7 @@ func (j *keysJob) read(ctx context.Context) error {
 		j.run.progress(": " + count(records, "row"))
 		return err
 	})
+	err = cmp.Or(c.contradictions.err(d.keyTable(pginspect.RequestsTable), d.regclass()), err) // They can cause other errors.
 	if c.finish("key"); k.documents {
 		j.Found += ", " + count(records, "document")
 	}
