@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 )
 
@@ -14,9 +15,12 @@ import (
 // it has that marker, so no way of creating one can escape the hold. The SuspensionMarker is separate, so that a
 // dump or a secret, which remove it, never resume a held sequence.
 //
-// Invariant: a hold begins only in the initial state of a cluster, so no session has values of a held sequence.
+// Invariant: a hold begins only in the initial state of a cluster, or in one that has stopped serving.
 //
 // Invariant: a hold ends only when no sequence is held. Store.Apply enforces this.
+
+// RestoreProcedure is the section of the manual to which every message about a recovery links.
+const RestoreProcedure = "docs/backup-and-recovery.md#restore-procedure"
 
 // holdMarker returns the marker of a hold. It belongs to the bootstrap superuser, who cannot be dropped.
 func holdMarker(id string) *Comment {
@@ -41,6 +45,9 @@ func (s *Store) Hold(index uint64, id string) {
 	s.catalog = s.catalog.fork()
 	s.catalog.notes.add(holdMarker(id).at(index))
 }
+
+// BeginHold is like Store.Hold, for an existing cluster that does not serve.
+func (t *Tx) BeginHold(id string) error { return t.SetMarker(holdMarker(id)) }
 
 // holdID returns the ID of the hold, or "" if there is none.
 func (c *Catalog) holdID() string {
@@ -84,6 +91,20 @@ func (c *Catalog) eachHeld(hold string, visit func(*Database, *Sequence)) {
 			}
 		}
 	}
+}
+
+// AdvancedInHold reports whether a statement has set or confirmed the position of a held sequence since the hold began.
+// The argument is its committed position. seqd.advance counts even if the sequence was far enough already.
+func (t *Tx) AdvancedInHold(seq *Sequence, at Position) bool {
+	if i, written := t.at[seq.Key()]; written {
+		if put, ok := t.writes[i].(*PutSequence); ok && !put.definesOnly() {
+			return true
+		}
+	}
+
+	began := t.view.notes.find(holdMarker("").Key()).version()
+	onlyCreated := at.State == sequence.State{LastValue: seq.Params.Start} && at.Epoch <= seq.Version
+	return at.Epoch > began && !onlyCreated
 }
 
 // ResumeHeld exempts a sequence from the hold.

@@ -19,7 +19,7 @@ type Header struct {
 	Seed               Seed
 	Keys, Newer, Older uint32 // the numbers of the root nodes
 	Age                uint32
-	Suspended          bool
+	Suspended, Stale   bool
 	Offset             uint64
 }
 
@@ -35,7 +35,7 @@ func Encode(sets []*Set, write func(Node)) []Header {
 	}
 	headers := make([]Header, len(sets))
 	for i, s := range sets {
-		headers[i] = Header{Seed: s.seed, Age: s.age, Suspended: s.suspended, Offset: s.offset,
+		headers[i] = Header{Seed: s.seed, Age: s.age, Suspended: s.suspended, Stale: s.stale, Offset: s.offset,
 			Keys: e.node(s.keys.root, s.skipped), Newer: e.node(s.newer.root, nil), Older: e.node(s.older.root, nil)}
 	}
 	return headers

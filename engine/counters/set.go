@@ -41,6 +41,7 @@ type Set struct {
 	age          uint32 // number of ticks since the newer generation began; 0 while there are no requests
 	values       table  // the index of the requests' values; see unique.go
 	suspended    bool
+	stale        bool   // see Stale
 	offset       uint64 // number of values after START that a new key skips
 	skipped      *skip
 	owner        *owner // nil until the first modification after a copy
@@ -109,6 +110,9 @@ func (s *Set) Bytes() int64 { return s.Usage().Bytes }
 
 // Suspended reports whether allocations must be rejected, because recent log entries may have been lost.
 func (s *Set) Suspended() bool { return s != nil && s.suspended }
+
+// Stale reports whether the keys come from a restore, and none has been loaded since. It implies Suspended.
+func (s *Set) Stale() bool { return s.Len() > 0 && s.stale }
 
 // Offset returns the number of values after START that a new key skips. See Resume.
 func (s *Set) Offset() uint64 {

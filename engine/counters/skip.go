@@ -57,6 +57,9 @@ func (k *Skipper) Skip(s *Set, p sequence.Params, steps uint64) {
 // Suspend marks the set as suspended. The caller must then reject allocations.
 func (s *Set) Suspend() { s.suspended = true }
 
+// SuspendRestored is like Suspend, but also marks the keys as stale.
+func (s *Set) SuspendRestored() { s.suspended, s.stale = true, s.Len() > 0 }
+
 // SetOffset sets the result of Offset. Existing keys stay unchanged.
 func (s *Set) SetOffset(steps uint64) { s.offset = steps }
 
@@ -64,7 +67,7 @@ func (s *Set) SetOffset(steps uint64) { s.offset = steps }
 // exist yet, because lost log entries may have created them.
 func (s *Set) Resume(p sequence.Params, steps uint64) {
 	new(Skipper).Skip(s, p, steps)
-	s.suspended = false
+	s.suspended, s.stale = false, false
 	s.offset += min(steps, math.MaxUint64-s.offset)
 }
 

@@ -79,6 +79,9 @@ func resume(s Session, _ *Call, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+	if err := r.warnIfUnchecked(true); err != nil {
+		return Value{}, err
+	}
 	held := r.cause == engine.Held
 	r.ordinary = !r.cause.OfKeys() || s.Catalog().OnHold()
 	// Nodes can fill their caches during a hold, with values below the position that the operator has checked.
@@ -111,12 +114,51 @@ func resumeOnlyKeys(s Session, _ *Call, a []Value) (Value, error) {
 	if err := r.checkKeyed(); err != nil && r.skip > 0 {
 		return Value{}, err
 	}
+	if err := r.warnIfUnchecked(false); err != nil {
+		return Value{}, err
+	}
 	if r.cause == engine.Held {
 		_, name := schemaAndName(s.Database(), r.seq)
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "sequence \"%s\" is still held", r.seq.Name).WithHint("%s", r.cause.Hint(name)))
 	}
 	resumed, err := r.finish()
 	return pgtypes.NewBool(resumed), err
+}
+
+// warnIfUnchecked warns if the call resumes what a restore has left, although nothing has compared it with the IDs in
+// use. A sequence with keys is judged by those alone, because few applications use its ordinary counter too. The argument
+// says whether the call also ends the hold of that counter.
+func (r *resumption) warnIfUnchecked(endsHold bool) error {
+	if r.skip > 0 || (r.cause != engine.Held && r.cause != engine.LostAllocations) {
+		return nil
+	}
+
+	tx, err := r.s.CatalogChanges("seqd.resume")
+	if err != nil {
+		return err
+	}
+	if err := r.s.CatchUp(); err != nil {
+		return err
+	}
+	keys, err := r.s.Counters(r.seq.OID)
+	if err != nil {
+		return err
+	}
+
+	const remedy = "Before clients use the sequence, run seqd advance, or "
+	switch {
+	case tx.ResumesKeys(r.seq.OID) && keys.Len() > 0, len(tx.LoadedKeys(r.seq)) > 0:
+	case keys.Stale():
+		r.s.Notice(sqlstate.Warningf(sqlstate.Warning, "the keys of sequence \"%s\" are resumed, but none has been loaded since the restore", r.seq.Name).
+			WithDetail("Each key continues from the restored data, and repeats any values that were returned later.").
+			WithHint(remedy + "insert the last value of every key into sequence_keys."))
+	case !endsHold || r.cause != engine.Held || keys.Len() > 0 || r.seq.Params.Cycle:
+	case !tx.AdvancedInHold(r.seq, r.s.Replicated(r.seq.OID)):
+		r.s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" is resumed, but has not been advanced since the restore", r.seq.Name).
+			WithDetail("If its IDs are in use anywhere, it can return them again.").
+			WithHint(remedy + "pass the IDs in use to seqd.advance or seqd.advance_shuffled."))
+	}
+	return nil
 }
 
 // checkKeyed returns an error if the sequence cannot have keys, and no dump has announced any.

@@ -194,3 +194,49 @@ func TestSkipWithoutSuspensionWarns(t *testing.T) {
 	}
 	warns("DROP EXTENSION seqd_keys CASCADE; SELECT seqd.resume('s', 10)", 1)
 }
+
+func TestResumingWithoutACheckWarns(t *testing.T) {
+	const (
+		keysWarning     = "none has been loaded since the restore"
+		positionWarning = "has not been advanced since the restore"
+		loadSameValue   = "INSERT INTO sequence_keys VALUES ('s', 'k', 1)"
+	)
+
+	for _, x := range []struct{ before, call, want string }{
+		{"", "SELECT seqd.advance('s', 1000), seqd.resume('s')", keysWarning},
+		{"", "SELECT seqd.resume_keys('s')", keysWarning},
+		{"BEGIN; " + loadSameValue + "; ROLLBACK", "SELECT seqd.resume('s')", keysWarning},
+		{loadSameValue, "SELECT seqd.resume('s')", ""},
+		{"", loadSameValue + "; SELECT seqd.resume('s')", ""},
+		{"INSERT INTO sequence_requests VALUES ('s', 'k', 'r', 2)", "SELECT seqd.resume('s')", ""},
+		{"SELECT seqd.resume_keys('s', 10)", "SELECT seqd.resume('s')", ""},
+
+		{"", "SELECT seqd.resume('plain')", positionWarning},
+		{"", "SELECT seqd.resume('mixed')", positionWarning},
+		{"GRANT USAGE ON plain TO PUBLIC", "SELECT seqd.resume('plain')", positionWarning},
+		{"", "GRANT USAGE ON plain TO PUBLIC; SELECT seqd.resume('plain')", positionWarning},
+		{"CREATE SEQUENCE again", "SELECT seqd.resume('again')", positionWarning},
+		{"CREATE SEQUENCE again; SELECT seqd.advance('again', 7)", "SELECT seqd.resume('again')", ""},
+		{"", "CREATE SEQUENCE migrated; SELECT seqd.resume('migrated')", ""},
+		{"SELECT seqd.advance('plain', 1)", "SELECT seqd.resume('plain')", ""}, // It was far enough already.
+		{"SELECT seqd.advance('plain', 9); GRANT USAGE ON plain TO PUBLIC", "SELECT seqd.resume('plain')", ""},
+		{"ALTER SEQUENCE plain RESTART 1000", "SELECT seqd.resume('plain')", ""},
+		{"", "SELECT seqd.advance('plain', 9), seqd.resume('plain')", ""},
+		{"", "SELECT seqd.advance_shuffled('mixed', '{}'), seqd.resume('mixed')", ""},
+		{"SELECT seqd.advance_shuffled('mixed', '{}')", "SELECT seqd.resume('mixed')", ""},
+		{"", "SELECT seqd.resume('mixed', 10)", ""},
+		{"", "SELECT seqd.resume('ring')", ""},
+	} {
+		t.Run(x.before+"|"+x.call, func(t *testing.T) {
+			c, other := start(t)
+			other.expect(setUp+"; CREATE SEQUENCE plain; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE mixed "+shuffled, "")
+			other.expect("SELECT nextval('s', 'k'), setval('plain', 5), nextval('mixed')", "")
+			c.server.Hold()
+
+			if x.before != "" {
+				other.expect(x.before, "")
+			}
+			c.expectNotice(x.call, x.want)
+		})
+	}
+}
