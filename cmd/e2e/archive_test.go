@@ -65,7 +65,7 @@ func TestArchiveRevertedDisks(t *testing.T) {
 		}
 		s.expect(`^1 .*fenced`, s.seqd("cluster", "detach", "--node", s.nodes[0].peer))
 		s.stop(s.nodes[0])
-		s.expect(`^1 .*(stop these nodes|--archive-restore)`, s.seqd("cluster", "recover", "--dry-run", "--data-dir", s.nodes[0].dir))
+		s.expect(`^1 .*(stop these nodes|The archive is the better source)`, s.seqd("cluster", "recover", "--dry-run", "--data-dir", s.nodes[0].dir))
 		s.start(s.nodes[0], flags...)
 		s.restore(flags...)
 		s.awaitCommand("margin 1000,", "cluster", "status")
@@ -156,9 +156,8 @@ func TestArchiveCopies(t *testing.T) {
 	s.await("^3$", func() string {
 		return s.ask(held.sql, "SELECT count(*) FROM seqd.suspended_sequences WHERE cause = 'held'")
 	})
-	id := ""
 	for _, command := range [][]string{{"restore", plain, "--data-dir", restored.dir}, {"cluster", "recover", "--yes", "--data-dir", n.dir}} {
-		id = s.expect(`^1 .*`+archiveRestoreHint+`.*--detach`, s.seqd(command...))
+		s.expect(`^1 .*restore the archive as seqd health.*--detach --hold`, s.seqd(command...))
 		s.expect(`^0 .*does not cover the new cluster`, s.seqd(append(command, "--detach")...))
 	}
 	for node, above := range map[*archiveNode]string{rehearsed: "10000000", restored: "2", n: "2"} {
@@ -170,7 +169,8 @@ func TestArchiveCopies(t *testing.T) {
 	}
 
 	s.loseDisks()
-	s.restartAll("--archive", s.url, "--archive-restore", id)
+	s.restartAll("--archive", s.url)
+	s.restartAll("--archive", s.url, "--archive-restore", s.awaitWaiting(n, archiveRestoreHint))
 	s.allocate()
 
 	// Replace the old cluster with a copy, as the warning describes.
@@ -192,7 +192,7 @@ func TestArchiveReplacedByItsBackup(t *testing.T) {
 	s.expect(`^0 `, s.seqd("backup", "--archive", s.url, file))
 	s.expect(`^0 .*drop the table seqd_archive`, s.seqd("restore", file, "--hold", "--data-dir", n.dir))
 	s.start(n, "--archive", s.url)
-	s.awaitCommand(`^2 .*If you have restored this cluster from a backup.*drop the table seqd_archive.*--archive-restore`, "health")
+	s.awaitCommand(`^2 .*If you have restored this cluster from a backup.*drop the table seqd_archive.*restore the archive`, "health")
 	s.postgres("DROP TABLE seqd.seqd_archive")
 	s.awaitCommand(`archive: +attached`, "cluster", "status")
 	s.awaitCommand(`^1 degraded: on hold`, "health")

@@ -103,8 +103,7 @@ func differingCluster(t *testing.T) (c *seqdserver.Cluster, allocate func(node i
 // digest can find this difference.
 func TestReplicasDiffer(t *testing.T) {
 	t.Parallel()
-	testskip.Slow(t, testskip.NeedsProgram)
-	psql := pgserver.Program(t, "psql")
+	testskip.Slow(t, testskip.TakesLong)
 	c, allocate := differingCluster(t)
 	allocate(0)
 	advanceReplica(t, c, 2, false)
@@ -119,7 +118,7 @@ func TestReplicasDiffer(t *testing.T) {
 	used := allocate(2)
 
 	stopForMerge(t, c, 0, 1, 2)
-	mergeReplicas(t, c, psql)
+	mergeReplicas(t, c)
 	for i, v := range allocate(1) {
 		if v <= used[i] {
 			t.Errorf("counter %d returned %d after %d", i, v, used[i])
@@ -134,8 +133,7 @@ func TestReplicasDiffer(t *testing.T) {
 // the runbook without a leader.
 func TestWrongAndFailedNode(t *testing.T) {
 	t.Parallel()
-	testskip.Slow(t, testskip.NeedsProgram)
-	psql := pgserver.Program(t, "psql")
+	testskip.Slow(t, testskip.TakesLong)
 	c, allocate := differingCluster(t)
 	allocate(0)
 	advanceReplica(t, c, 2, true)
@@ -158,10 +156,10 @@ func TestWrongAndFailedNode(t *testing.T) {
 
 	stopForMerge(t, c, 1, 2)
 	preview := seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(1), "--merge", c.DataDir(0), "--dry-run")
-	if strings.Count(preview, "Pass its data directory with --merge") != 1 || !strings.Contains(preview, `WARNING: node "node3"`) {
+	if strings.Count(preview, "pass its data directory with --merge") != 1 || !strings.Contains(preview, `WARNING: node "node3"`) {
 		t.Errorf("a recovery that omits a directory prints:\n%s", preview)
 	}
-	mergeReplicas(t, c, psql)
+	mergeReplicas(t, c)
 	for i, v := range allocate(2) {
 		if v <= 1e12 {
 			t.Errorf("counter %d returned %d, which the wrong node had passed", i, v)
@@ -170,21 +168,17 @@ func TestWrongAndFailedNode(t *testing.T) {
 	awaitHealth(t, c.Peer(2), 0, "healthy")
 }
 
-// runbookStep runs a block of commands from the runbook's section on replicas that differ on the given node.
-func runbookStep(t *testing.T, c *seqdserver.Cluster, block, node int, env ...string) {
+// runbookStep runs a block of commands from a section of the manual on the given node.
+func runbookStep(t *testing.T, c *seqdserver.Cluster, page, heading string, block, node int) {
 	t.Helper()
-	step := manual.Blocks(manual.Section(t, "docs/runbook.md", "Replicas differ"))[block]
+	step := manual.Blocks(manual.Section(t, page, heading))[block]
 	here := strings.NewReplacer("/var/lib/seqd", `"$DB1"`, "/srv/db2", `"$DB2"`, "/srv/db3", `"$DB3"`,
-		"sudo seqd cluster snapshot", `"$BIN" cluster snapshot --node `+c.Peer(node), "sudo seqd health", `"$BIN" health --node `+c.Peer(node),
-		"sudo seqd ", `"$BIN" `, "psql 'host=/run/seqd port=5433 dbname=ids user=postgres'", `"$PSQL" -X "$IDS"`)
+		"sudo seqd cluster snapshot", `"$BIN" cluster snapshot --node `+c.Peer(node), "sudo seqd ", `"$BIN" `)
 	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
 	defer cancel()
 	for i, command := range step.Commands {
-		if command == "sudo seqd health" {
-			awaitHealth(t, c.Peer(node), 0, "healthy")
-		}
 		cmd := exec.CommandContext(ctx, "bash", "-ec", here.Replace(command))
-		cmd.Env = append(append(proc.Environment(), env...), "BIN="+seqdserver.BinaryForTest(t), "DB1="+c.DataDir(0), "DB2="+c.DataDir(1), "DB3="+c.DataDir(2))
+		cmd.Env = append(proc.Environment(), "BIN="+seqdserver.BinaryForTest(t), "DB1="+c.DataDir(0), "DB2="+c.DataDir(1), "DB3="+c.DataDir(2))
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s\n%v\n%s", command, err, out)
@@ -196,21 +190,27 @@ func runbookStep(t *testing.T, c *seqdserver.Cluster, block, node int, env ...st
 // stopForMerge performs the first step of the runbook on the nodes that are running.
 func stopForMerge(t *testing.T, c *seqdserver.Cluster, running ...int) {
 	for _, i := range running {
-		runbookStep(t, c, 0, i)
+		runbookStep(t, c, "docs/runbook.md", "Replicas differ", 0, i)
 	}
 	for _, i := range running {
 		must.OK(t, c.Stop(i))
 	}
 }
 
-// mergeReplicas performs the remaining steps, and keeps the definitions of the first node.
-func mergeReplicas(t *testing.T, c *seqdserver.Cluster, psql string) {
-	runbookStep(t, c, 1, 0)
+// mergeReplicas performs the remaining steps, and keeps the definitions of the first node. It resumes the sequences without
+// advancing them, which the manual forbids, so that the callers see how far the merge alone has moved them.
+func mergeReplicas(t *testing.T, c *seqdserver.Cluster) {
+	for block := range 2 {
+		runbookStep(t, c, "docs/backup-and-recovery.md", "Merging the nodes' data", block, 0)
+	}
 	for i, pattern := range []string{"before-*/raft.db", "raft.db", "raft.db"} {
 		if kept, _ := filepath.Glob(filepath.Join(c.DataDir(i), pattern)); len(kept) != 1 {
 			t.Errorf("the recovery has kept the files %q of node %d", kept, i)
 		}
 	}
 	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0)))
-	runbookStep(t, c, 2, 0, "IDS="+c.DSN(0), "PSQL="+psql)
+	awaitHealth(t, c.Peer(0), 1, "end the hold with seqd advance --resume")
+
+	_, err := pgserver.Connect(t, c.DSN(0)).Exec(t.Context(), "SELECT seqd.resume(sequence) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
+	must.OK(t, err)
 }

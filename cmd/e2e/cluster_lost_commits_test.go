@@ -19,8 +19,7 @@ import (
 // returned values that the other has not reached.
 func TestCommitsLost(t *testing.T) {
 	t.Parallel()
-	testskip.Slow(t, testskip.NeedsProgram)
-	psql := pgserver.Program(t, "psql")
+	testskip.Slow(t, testskip.TakesLong)
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
 	query := func(dsn, sql string) []int64 { return queryColumn[int64](t, pgserver.Connect(t, dsn), sql) }
 	_, err := pgserver.Connect(t, c.DSN(0)).Exec(t.Context(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE before; CREATE SEQUENCE after")
@@ -42,7 +41,7 @@ func TestCommitsLost(t *testing.T) {
 
 	awaitStopped := func() {
 		awaitHealth(t, c.Peer(leader), 1, `"node1" at `+c.Peer(0)+" cannot serve: the cluster has lost commits")
-		awaitHealth(t, c.Peer(0), 2, "docs/runbook.md#commits-lost")
+		awaitHealth(t, c.Peer(0), 2, "docs/backup-and-recovery.md#restore-procedure")
 		seqdserver.Eventually(t, "the node logs why it has stopped", func() bool {
 			log := c.Nodes[0].Tail()
 			return strings.Contains(log[max(0, strings.LastIndex(log, "--- restart ---")):], "not serving: the cluster has lost commits")
@@ -59,11 +58,11 @@ func TestCommitsLost(t *testing.T) {
 
 	must.OK(t, c.Stop(0))
 	if out, err := seqdserver.Run("cluster", "recover", "--data-dir", c.DataDir(0), "--hold", "--yes"); err == nil ||
-		!strings.Contains(out+err.Error(), "Nothing was changed. Stop all nodes, keep every data directory") {
+		!strings.Contains(out+err.Error(), "Nothing was changed. Keep every data directory") {
 		t.Errorf("a recovery beside the running nodes returned %v: %s", err, out)
 	}
 	must.OK(t, errors.Join(c.Stop(1), c.Stop(2)))
-	mergeReplicas(t, c, psql)
+	mergeReplicas(t, c)
 	for _, name := range []string{"'before'", "'after'"} {
 		if got := query(c.DSN(1), "SELECT unnest(ARRAY[nextval("+name+"), nextval("+name+", 'k')])"); got[0] <= jump || got[1] <= 1 {
 			t.Errorf("%s and its key continue with %v", name, got)

@@ -7,8 +7,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
@@ -78,6 +81,38 @@ func TestHoldInCluster(t *testing.T) {
 	awaitLogged(t, c.Nodes[2], "action=DROP object=hold")
 	awaitHealth(t, c.Peer(0), 0, "healthy")
 	wantOutcome(t, c.DSN(0), "SHOW seqd.restored", "[[off]]")
+}
+
+// TestRestoreWithoutHoldLeadsToTheProcedure runs the command with which a restore offers to add the hold afterward.
+func TestRestoreWithoutHoldLeadsToTheProcedure(t *testing.T) {
+	t.Parallel()
+	node, backup, data := ports.AddrForTest(t), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
+	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node}})
+	wantOutcome(t, s.DSN(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s; SELECT nextval('s', 'k')", "[[1]]")
+	seqdserver.RunForTest(t, "backup", backup, "--node", node)
+
+	out := seqdserver.RunForTest(t, "restore", backup, "--data-dir", data)
+	command := regexp.MustCompile(`seqd (cluster recover .*)`).FindStringSubmatch(out)
+	if command == nil || !strings.Contains(out, "WARNING: without --hold") {
+		t.Fatalf("the restore printed:\n%s", out)
+	}
+	seqdserver.RunForTest(t, strings.Fields(command[1])...)
+
+	// The warning about the keys depends on the stored state, so it must survive a snapshot.
+	s = seqdserver.ForTest(t, seqdserver.Options{DataDir: data})
+	wantOutcome(t, s.DSN(), "SELECT nextval('s')", "is held")
+	config, err := pgconn.ParseConfig(s.DSN())
+	must.OK(t, err)
+	var warnings string
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { warnings += n.Message }
+	conn, err := pgconn.ConnectConfig(t.Context(), config)
+	must.OK(t, err)
+	defer seqdserver.Disconnect(conn)
+
+	must.OK(t, conn.Exec(t.Context(), "SELECT seqd.resume('s')").Close())
+	if !strings.Contains(warnings, "none has been loaded") {
+		t.Errorf("resuming the keys gave the warnings %q", warnings)
+	}
 }
 
 func TestRecordsOfBackupAndRestore(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"seqd/raftfsm/archive"
 	"seqd/raftfsm/archive/pgstore"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/hold"
 	"seqd/raftfsm/peer"
 )
 
@@ -38,9 +39,8 @@ func backupArchive(c *config.Backup, file *owner.Target, out, errOut io.Writer) 
 	if err != nil {
 		return err
 	}
-	if state.Doubt != "" {
-		fmt.Fprintf(errOut, "seqd: warning: the archive may lack the latest changes: %s\n"+
-			"A restore from the archive would start on hold. Restore this backup only with --hold.\n", state.Doubt)
+	if !state.Decision.Proven {
+		fmt.Fprintf(errOut, "seqd: warning: the archive may lack the latest changes: %s\nRestore this backup only with --hold.\n", state.Decision.Reason)
 	}
 	contents := state.Store.Contents()
 	info := codec.BackupInfo{Created: uint64(began.Add(-state.Age).Unix()), Node: archiveNode,
@@ -64,9 +64,8 @@ func requireDetach(cluster, target string, detach bool) error {
 		return nil
 	}
 	return fmt.Errorf(`cluster %s is attached to the archive %s; nothing was changed.
-Restore it from the archive instead, which loses no data (see docs/archive.md): stop all nodes, move their data
-directories away, and start them with --archive and --archive-restore %[1]s
-If the archive is lost too, or you only want a copy for testing, repeat this command with --detach`, cluster, target)
+The archive is the better source. To restore it, %s.
+If the archive is lost too, or you only want a copy for testing, repeat this command with --detach --hold`, cluster, target, hold.Procedure(hold.FromArchive))
 }
 
 // warnDetached warns that a cluster from a restore or a recovery is not attached to the archive target, if there is one.
@@ -92,9 +91,7 @@ To leave that too, wait until seqd cluster status shows "attached", and repeat t
 	if r.NotClosed != "" {
 		fmt.Fprintf(errOut, "seqd: warning: the archive was not closed: %s\n"+
 			"A restore from it repeats the values returned from now on. To try to close it again, repeat this command.\n", r.NotClosed)
-		next = `If the data directories may have been reverted or copied, stop the cluster now, and keep the table. Restore the archive,
-and advance the sequences and keys past the IDs in use.
-Otherwise take a backup`
+		next = "If the data directories may have been reverted or copied, " + hold.Procedure("run seqd cluster recover --hold on one node") + ".\nOtherwise take a backup"
 	}
 	_, err := fmt.Fprintf(out, `detached from the archive %s, which no longer protects the cluster
 %s with seqd backup, and then do one of the following:

@@ -38,7 +38,7 @@ func TestCommandToCopy(t *testing.T) {
 			t.Errorf("%s: the checklist is printed: %t", dir, printed)
 		}
 		_, command, _ := strings.Cut(out.String(), "--data-dir ")
-		command, _, _ = strings.Cut(command, " --listen")
+		command, _, _ = strings.Cut(command, " --hold")
 		got, err := exec.Command("sh", "-c", "printf %s "+command).Output()
 		if err != nil || string(got) != dir {
 			t.Errorf("%s: the shell printed %q for the command %s, error %v", dir, got, command, err)

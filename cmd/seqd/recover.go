@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -13,7 +14,7 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/owner"
-	"seqd/raftfsm/node"
+	"seqd/raftfsm/hold"
 	"seqd/raftfsm/node/recovery"
 	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
@@ -40,7 +41,7 @@ func recoverCluster(c *config.Cluster, out io.Writer) error {
 
 func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	if c.Recover.DryRun && storage.RecoveryInterrupted(c.Recover.DataDir) {
-		return fmt.Errorf("a recovery of %s was interrupted; to complete it, run the command with --yes instead of --dry-run", c.Recover.DataDir)
+		return fmt.Errorf("a recovery of %s was interrupted; to complete it, run the command with --hold --yes instead of --dry-run", c.Recover.DataDir)
 	}
 	s, err := recovery.OpenSurvivor(c.Recover.DataDir)
 	if err != nil {
@@ -48,13 +49,16 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	}
 	defer s.Close()
 	self := describeSurvivor(s, out)
-	choice, err := mergeOthers(s, c.Recover.Merge, out)
+	choice, differ, err := mergeOthers(s, c.Recover.Merge, out)
 	if err != nil {
 		return err
 	}
 	others := slices.DeleteFunc(slices.Clone(s.Members), func(x peer.NodeStatus) bool { return x.ID == s.Node })
 	if err := requireDown(t, s, others, c.Recover.AssumeDown, out); err != nil {
 		return err
+	}
+	if differ && s.Archive != "" && !c.Recover.Detach {
+		return fmt.Errorf("replicas differ, so the archive %s may lack values too; nothing was changed. Repeat this command with --detach --hold", s.Archive)
 	}
 	if err := requireDetach(s.Cluster, s.Archive, c.Recover.Detach); err != nil {
 		return err
@@ -73,10 +77,10 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 `, self, choice, s.Preview(options).Summary())
 		warnDetached(s.Archive, os.Stderr)
 		if c.Recover.DryRun {
-			_, err := fmt.Fprintf(out, "Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --data-dir %s.\n", shellWord(s.DataDir))
+			_, err := fmt.Fprintf(out, "Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --hold --data-dir %s.\n", shellWord(s.DataDir))
 			return err
 		}
-		return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --data-dir %s, or --dry-run for a preview", shellWord(s.DataDir))
+		return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --hold --data-dir %s, or --dry-run for a preview", shellWord(s.DataDir))
 	}
 	founded, err := s.Recover(options)
 	if err != nil {
@@ -97,46 +101,52 @@ func describeSurvivor(s *recovery.Survivor, out io.Writer) (self string) {
 	return self
 }
 
-// divergence returns the evidence that the nodes have different histories, and the remedy. Both are empty if there is none.
-func divergence(s *recovery.Survivor) (evidence, remedy string) {
+// divergence returns the evidence that the nodes have different histories, or "" if there is none.
+func divergence(s *recovery.Survivor) string {
 	switch {
 	case s.LostCommit != "":
-		return "the cluster has lost commits: " + s.LostCommit, node.LostCommitsRemedy
+		return "the cluster has lost commits: " + s.LostCommit
 	case s.Difference != "":
-		return "replicas differ: " + s.Difference, "Stop all nodes, keep every data directory, and follow docs/runbook.md#replicas-differ."
+		return "replicas differ: " + s.Difference
 	}
-	return "", ""
+	return ""
 }
 
-// mergeOthers adds the data directories that --merge names. It returns the advice on which node to recover.
-func mergeOthers(s *recovery.Survivor, dirs []string, out io.Writer) (choice string, err error) {
-	evidence, _ := divergence(s)
+// mergeOthers adds the data directories that --merge names. It returns the advice on which node to recover, and reports
+// whether any node has found that replicas differ.
+func mergeOthers(s *recovery.Survivor, dirs []string, out io.Writer) (choice string, differ bool, err error) {
+	evidence, differ := divergence(s), s.Difference != ""
 	read := map[string]bool{s.Node: true}
 	for _, dir := range dirs {
 		other, err := s.Merge(dir)
 		if err != nil {
-			return "", fmt.Errorf("--merge %s: %w", dir, err)
+			return "", false, fmt.Errorf("--merge %s: %w", dir, err)
 		}
+
 		describeSurvivor(other, out)
-		if evidence == "" {
-			evidence, _ = divergence(other)
-		}
+		evidence, differ = cmp.Or(evidence, divergence(other)), differ || other.Difference != ""
 		read[other.Node] = true
 	}
+
 	if evidence == "" && len(dirs) == 0 {
 		return `If several nodes survived, recover
-the one with the highest Raft term; if the terms are equal, choose the one with the highest log entry.`, nil
+the one with the highest Raft term; if the terms are equal, choose the one with the highest log entry.`, false, nil
 	}
+
 	if evidence != "" {
-		fmt.Fprintf(out, "WARNING: %s. The other nodes can have values that this one lacks, whatever their Raft terms.\n", evidence)
+		fmt.Fprintf(out, "WARNING: %s. Each node can have data that the others lack. Neither its Raft term nor this report shows which one is intact.\n", evidence)
 	}
 	for _, x := range s.Members {
 		if !read[x.ID] {
-			fmt.Fprintf(out, "WARNING: node %s is not merged. Pass its data directory with --merge, or pass --hold if it is lost.\n", peer.Name(x.ID, x.Addr))
+			fmt.Fprintf(out, "WARNING: node %s is not merged. Unless it is lost, pass its data directory with --merge.\n", peer.Name(x.ID, x.Addr))
 		}
 	}
-	return `Only this node's definitions and
-table rows are kept, so recover the node that last served as the leader.`, nil
+	if len(dirs) > 0 {
+		fmt.Fprint(out, s.Differences())
+	}
+
+	return `Only this node's definitions, privileges
+and rows are kept. Recover the node that lacks the least of what --merge lists, and repeat the other changes afterward.`, differ, nil
 }
 
 // probe is the result of checking whether one member of the old cluster is still running.
@@ -204,9 +214,10 @@ func requireDown(t *peer.Transport, s *recovery.Survivor, others []peer.NodeStat
 		}
 		up = append(up, where)
 	}
-	switch _, remedy := divergence(s); {
-	case len(up) > 0 && remedy != "":
-		return fmt.Errorf("cannot recover while other members are running (%s), and they may be repeating values. Nothing was changed. %s", strings.Join(up, ", "), remedy)
+	switch {
+	case len(up) > 0 && divergence(s) != "":
+		return fmt.Errorf("cannot recover while other members are running (%s), and they may be repeating values. Nothing was changed. Keep every data directory, and %s",
+			strings.Join(up, ", "), hold.Procedure(hold.FromMerge))
 	case leader != "":
 		return fmt.Errorf("the cluster has a leader (node %s), so the cluster is working and needs no recovery. "+
 			"Start this node as usual, or see \"Replacing a node that lost its data\" in docs/backup-and-recovery.md", leader)

@@ -6,20 +6,21 @@ import (
 	"strings"
 
 	"seqd/cmd/seqd/config"
+	"seqd/engine"
 	"seqd/raftfsm/node/recovery"
 )
 
-// procedure summarizes the restore procedure of docs/backup-and-recovery.md, with the same numbers and titles. The order
-// matters: a setval or RESTART that is repeated later would undo the step that advances a sequence.
+// procedure is the long form of hold.Procedure, with the numbers and titles of the manual. The order matters: a setval
+// or RESTART that is repeated later would undo the step that advances a sequence.
 const procedure = `
-This data is not yet safe for clients. "Restore procedure" in docs/backup-and-recovery.md has the commands for these steps:
+This data is not yet safe for clients. ` + engine.RestoreProcedure + ` has the commands for these steps:
   1. Stop the old cluster and its clients. Make sure that lost nodes cannot come back.
-  2. Start the new cluster, and repeat the lost changes. %s
+  2. Start the new cluster, and repeat the lost changes. %sStart this node with %s, and any others with empty data directories.
      The data lacks all later DDL and setval calls. Repeat them now, because they can move a sequence back.
   3. Advance and resume the sequences. Users of worker IDs or seqd feed have extra steps. Otherwise, run:
        seqd advance ids.yaml --resume
      The file says where your IDs are stored; "seqd advance --draft DSN" prints a first draft.
-     %s
+     When the hold has ended, start the clients, and take a new backup.
 `
 
 // rehearsal follows the procedure if the backup was read from an archive, which is how an operator checks it.
@@ -35,16 +36,12 @@ func procedureFor(f recovery.Founded) string {
 	if config.ServiceUserFor(f.DataDir) != "" {
 		program, how = "sudo seqd", `"sudo systemctl start seqd"`
 	}
-	start := fmt.Sprintf("Start this node with %s, and any others with empty data directories.", how)
-	if f.Held && f.Merged {
-		return "\n" + start + ` Then continue with step 4 under "Replicas differ" in docs/runbook.md, which says what to check.` + "\n"
+
+	var addHold string
+	if !f.Decision.Hold {
+		addHold = fmt.Sprintf("First add the hold:\n       %s cluster recover --data-dir %s --hold --skip 0 --yes\n     ", program, shellWord(f.DataDir))
 	}
-	if f.Held {
-		return fmt.Sprintf(procedure, start, "When the hold has ended, start the clients, and take a new backup.")
-	}
-	private := fmt.Sprintf(`Without --hold, nextval serves from the estimates at once, so start only this node, on a private port:
-       %s --data-dir %s --listen 127.0.0.1:6433 --cluster-listen off`, program, shellWord(f.DataDir))
-	return fmt.Sprintf(procedure, private, "Use the private port in it, and then stop the node. "+start+"\n     Then start the clients, and take a new backup.")
+	return fmt.Sprintf(procedure, addHold, how)
 }
 
 // printFounded reports what a restore or a recovery did, and what the operator must do next.

@@ -40,7 +40,7 @@
 //   - Detached: Nothing waits. The leader closes the archive against restores. When the archive is ahead, the phase
 //     becomes Superseded. When the table is empty, the phase becomes Attaching.
 //   - Superseded: The cluster does not serve. It is not fenced, because it may have returned more than the archive
-//     covers. When no voter has --archive, the phase becomes Detached.
+//     covers. When no voter has --archive, the cluster goes on hold, and the phase becomes Detached.
 //   - Fenced: The cluster does not serve. This phase never ends.
 //
 // # Evidence and verdicts
@@ -84,9 +84,9 @@
 //     Only a running leader returns to it, and only within five seconds of its last append or if every listed server
 //     answers. A changed URL counts as the operator's consent.
 //
-// A restore continues the copy with the most of the log. It starts on hold unless the tip was written on that very
-// origin (survey.go:doubt). While a leader writes lost records again, its stamps say how much is still owed, so the
-// first record after a failover does not lift the doubt.
+// A restore continues the copy with the most of the log. Package hold decides whether it starts on hold
+// (survey.go:decide). While a leader writes lost records again, its stamps say how much is still owed, so the first
+// record after a failover is no proof.
 //
 // archive.TestModel runs these functions in every interleaving of two clusters, two servers and four faults. It checks
 // that no value repeats and no healthy cluster is fenced, apart from the risks that docs/archive.md lists, and that an
@@ -158,6 +158,8 @@ type Config struct {
 	Entry func(index uint64, l *raft.Log) error
 	// Commit logs a note in the given term. For a heartbeat, it fails unless the node is serving.
 	Commit func(ctx context.Context, term uint64, n attachment.Note) error
+	// Hold logs the beginning of a hold in the given term.
+	Hold func(ctx context.Context, term uint64) error
 	// Followed reports whether this process has served as leader, or has caught up with a leader that was serving.
 	Followed func() bool
 	// NonVoter reports whether this node is not meant to vote, so that it never leads.

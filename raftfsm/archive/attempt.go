@@ -78,7 +78,7 @@ func (w *writer) read() (history, candidate, error) {
 	w.update(func(p *progress) {
 		p.unreadable, p.unusable = err != nil, err != nil || h.judge(c) == notOurs
 		if err == nil {
-			p.read, p.foreign, p.superseded = c.header, c.Number != 0 && !h.owns(c), h.superseded(c)
+			p.foreign, p.superseded = c.Number != 0 && !h.owns(c), h.superseded(c)
 		}
 	})
 	return h, c, err
@@ -193,5 +193,5 @@ func (w *writer) supersede() error {
 			return err
 		}
 	}
-	return errSuperseded(w.target(), w.tip)
+	return errSuperseded(w.target())
 }

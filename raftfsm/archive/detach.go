@@ -71,7 +71,7 @@ func (w *writer) closeOnce(ctx context.Context) (unused bool, err error) {
 	case err != nil:
 		return false, err
 	case h.superseded(chosen):
-		return false, errSuperseded(a.target(), chosen.header)
+		return false, errSuperseded(a.target())
 	case !h.named && !h.owns(chosen):
 		return false, errors.New("the leader's --archive does not lead to it")
 	}

@@ -9,6 +9,7 @@ import (
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/archive/attachment"
+	"seqd/raftfsm/hold"
 )
 
 var errUnavailable = sqlstate.New(sqlstate.IOError, "the archive is unavailable").
@@ -37,11 +38,15 @@ func problem(format string, args ...any) *sqlstate.Error {
 }
 
 const (
-	restoreAdvice   = "stop all nodes, empty their data directories, and start them with --archive-restore %s"
-	backupAdvice    = "If the cluster is lost, restore a backup file (seqd restore --detach --hold)."
 	votersAdvice    = "Run all voters with the same --archive."
 	leftOverAdvice  = "To attach again, drop the table seqd_archive. Otherwise change or remove --archive."
 	elsewhereAdvice = "To start an unrelated cluster, name another database or schema in --archive, or drop the table seqd_archive."
+)
+
+var (
+	restoreAdvice = hold.Procedure(hold.FromArchive)
+	recoverAdvice = hold.Procedure("run seqd cluster recover --hold --detach on a remaining node")
+	backupAdvice  = "If the cluster is lost, " + hold.Procedure(hold.FromBackup+" --detach") + "."
 )
 
 // couldNot adds the failed action to an error of the store, which may be nil.
@@ -75,23 +80,33 @@ func checkRestorable(target string, tip header) *sqlstate.Error {
 	return nil
 }
 
-// errUsed tells the operator how to restore an archive. The parameter "doubt" is the result of view.doubt.
-func errUsed(target string, v view, tip candidate, restore, doubt string) error {
+// errUsed tells the operator how to restore an archive. No other message names the ID for that, because the operator
+// must see when the archive was last written.
+func errUsed(target string, v view, tip candidate, restore string, d hold.Decision) error {
 	written := time.UnixMilli(tip.written).UTC().Format(time.RFC3339) // An age would be outdated when clients see the error.
 	e := problem("the archive at %s belongs to cluster %s, and was last written at %s", target, tip.cluster, written)
-	e.Hint = fmt.Sprintf("If that cluster is lost, "+restoreAdvice+" to replace it. ", tip.cluster)
 	if len(v.silent) > 0 {
 		e.Message += fmt.Sprintf(" on %s; %s cannot be read, and has later records if it has been the primary since", tip.Server, strings.Join(v.silent, ", "))
 	}
 	if restore != "" {
 		e.Message += "; --archive-restore names another cluster"
 	}
-	if newer, ok := v.newerThan(tip); ok {
-		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. To avoid that, make %s the primary first. ", doubt, newer.Server)
-	} else if doubt != "" {
+
+	e.Hint = "If that cluster is lost, " + hold.Procedure("start all nodes with empty data directories and --archive-restore "+tip.cluster) + ". "
+	newer, hasNewer := v.newerThan(tip)
+	switch {
+	case hasNewer:
+		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. To avoid that, make %s the primary first. ", d.Reason, newer.Server)
+	case d.Hold:
 		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. If you know that %s has every commit up to the loss of the cluster, "+
-			"also pass --archive-complete %s. ", doubt, tip.Server, tip.cluster)
+			"also pass --archive-complete %s. ", d.Reason, tip.Server, tip.cluster)
+	case d.Proven:
+		e.Hint += "The restore will add no hold. If the last write was before the loss, see that section about an outdated archive instead. "
+	default:
+		e.Hint += fmt.Sprintf("Warning: the restore will add no hold, although %s. Unless you know that it is complete, "+
+			"see that section about an outdated archive instead. ", d.Reason)
 	}
+
 	e.Hint += "If the cluster still exists, join it with --join. An unrelated cluster needs another database or schema in --archive."
 	return e
 }
@@ -119,7 +134,7 @@ func errNotOurs(target string, tip header, s attachment.State, cluster string) e
 		if tip.cluster != cluster && !s.Attached() { // This case comes first, because restoring an outdated archive repeats values.
 			e.Hint = "If you have restored this cluster from a backup because that archive is outdated, drop the table seqd_archive. "
 		}
-		e.Hint += fmt.Sprintf("If this cluster's data directories were reverted, or were created by accident after a loss of data, "+restoreAdvice+". ", tip.cluster)
+		e.Hint += "If this cluster's data directories were reverted, or were created by accident after a loss of data, " + restoreAdvice + ". "
 	}
 	e.Hint += "If this cluster has the latest data or is unrelated, "
 	if s.Attached() {
@@ -133,32 +148,24 @@ func errLeftOver(target string) *sqlstate.Error {
 	return problem("the archive at %s is left from an earlier attachment of this cluster", target).WithHint(leftOverAdvice)
 }
 
-// errSuperseded describes a superseded cluster. The tip is zero if it has not been read.
-func errSuperseded(target string, tip header) error {
-	e := problem("the archive at %s has data that this detached cluster lacks, so the cluster may return duplicates", target).
-		WithHint("Either the data directories were reverted or copied, or another cluster has used the archive. ")
-	if tip.stage == restorable {
-		e.Hint += fmt.Sprintf("To continue from the archive, which lacks all values since the detach, "+restoreAdvice+". ", tip.cluster)
-	} else if tip.Number == 0 {
-		e.Hint += "To continue from the archive, which lacks all values since the detach, restore it as docs/archive.md says. "
-	}
-	e.Hint += "To continue from this cluster's data, restart all of its nodes without --archive. In any case, advance the sequences and keys past the IDs in use."
-	return e
+// errSuperseded does not offer the archive, which lacks all values since the detach, and could be restored without a hold.
+func errSuperseded(target string) error {
+	return problem("the archive at %s has data that this detached cluster lacks, so the cluster may return duplicates", target).
+		WithHint("Either the data directories were reverted or copied, or another cluster has used the archive and must stop too. To continue from this cluster's data, %s.",
+			hold.Procedure("drop the table seqd_archive, start all nodes without --archive"))
 }
 
 // errFenced describes a fenced cluster. The tip is zero if it has not been read.
 func errFenced(target string, tip header, cluster string) error {
 	e := problem("the cluster is fenced: the archive at %s has newer data than the nodes' data directories", target)
-	switch {
-	case tip.Number == 0:
-		return e.WithHint("Stop all nodes, empty their data directories, and start them. They then log how to restore the archive.")
-	case tip.stage != restorable:
-		return e.WithHint("That archive is closed or incomplete. Restore the cluster's newer archive if it has one. Otherwise see seqd cluster recover --detach --hold.")
-	case tip.cluster != cluster:
+	switch read := tip.Number != 0; {
+	case read && tip.stage != restorable:
+		return e.WithHint("That archive is closed or incomplete. Restore the cluster's newer archive if it has one. Otherwise %s.", recoverAdvice)
+	case read && tip.cluster != cluster:
 		return problem("the cluster is fenced: cluster %s has replaced it in the archive at %s", tip.cluster, target).
-			WithHint("Send clients to the new cluster. If that is lost too, "+restoreAdvice+".", tip.cluster)
+			WithHint("Send clients to the new cluster. If that is lost too, %s.", restoreAdvice)
 	}
-	return e.WithHint("The data directories were reverted or copied. Unless another copy of the cluster is running, "+restoreAdvice+".", tip.cluster)
+	return e.WithHint("The data directories were reverted or copied. Unless another copy of the cluster is running, %s.", restoreAdvice)
 }
 
 func errNoOption(target string) error {
@@ -176,7 +183,7 @@ func errUnrelated(target, cluster string, tip header) error {
 	e := problem("this node does not join cluster %s, because the archive at %s belongs to cluster %s", cluster, target, tip.cluster)
 	e.Hint = fmt.Sprintf("If cluster %s was created by mistake after a loss of data, it returns duplicates: stop it now. ", cluster)
 	if tip.stage == restorable {
-		e.Hint += fmt.Sprintf("Then give every node the same --archive, "+restoreAdvice+". ", tip.cluster)
+		e.Hint += "Then give every node the same --archive, and " + restoreAdvice + ". "
 	}
 	e.Hint += "If it is the right cluster, correct or remove this node's --archive."
 	e.Cause = errOtherCluster
@@ -242,5 +249,5 @@ func errUnverified(cause error, s attachment.State) error {
 
 func errReverted(node string, cause error) error {
 	return problem("the disk of node %s was reverted, so the leader must confirm that its own data is current: %s", node, sqlstate.From(cause).Message).
-		WithHint("Make the archive reachable. If it is permanently lost, see seqd cluster recover --detach --hold.")
+		WithHint("Make the archive reachable. If it is permanently lost, %s.", recoverAdvice)
 }

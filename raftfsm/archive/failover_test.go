@@ -346,6 +346,24 @@ func TestRestoreAfterEventNeedsHold(t *testing.T) {
 	}
 }
 
+func TestRestoreWithoutProofNeedsHold(t *testing.T) {
+	hide := func(*memstore.Store) {}
+	for reason, after := range map[string]func(*memstore.Store){"has restarted": (*memstore.Store).Restart, "could not read": hide} {
+		withServer(t, func(t *testing.T, s *server) {
+			if reason == "could not read" {
+				s.store.Become(func(o *attachment.Origin) { o.Timeline = 0 })
+			}
+			s.start().populate().wantKeys(1, 1)
+			r := s.lose()
+			time.Sleep(time.Second)
+			after(s.store)
+
+			newServer(t, s.store).refuses(reason)
+			r.start().wantHold(true)
+		})
+	}
+}
+
 func TestEventStopsNothing(t *testing.T) {
 	for _, event := range events {
 		for _, restarts := range []bool{false, true} {
@@ -440,10 +458,16 @@ func TestRestoreWhileAServerIsMissing(t *testing.T) {
 	})
 	t.Run("the old primary shows that nothing was lost", func(t *testing.T) {
 		withPair(t, false, func(t *testing.T, x pair) {
+			x.only(x.a, x.b)
+			x.lists(x.replacement()).start().wantHold(false).wantKeys(3, 3)
+		})
+	})
+	t.Run("the old primary has restarted, perhaps from a snapshot", func(t *testing.T) {
+		withPair(t, false, func(t *testing.T, x pair) {
 			time.Sleep(time.Second)
 			x.store.Restart()
 			x.only(x.a, x.b)
-			x.lists(x.replacement()).start().wantHold(false).wantKeys(3, 3)
+			x.lists(x.replacement()).start().wantHold(true)
 		})
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/hold"
 )
 
 // quietPeriod is how long an archive must not have grown before it is restored. This only protects a running cluster
@@ -45,41 +46,39 @@ func (f *Founder) Check(ctx context.Context) error {
 	return err
 }
 
-// check returns the copy to continue, and the reason why a restore of it needs a hold, if any.
-func (f *Founder) check(ctx context.Context) (c candidate, doubt string, err error) {
+// check returns the copy to continue, and how a restore of it starts.
+func (f *Founder) check(ctx context.Context) (c candidate, d hold.Decision, err error) {
 	v, err := survey(ctx, f.Store, thoroughly, time.Now)
 	if err == nil {
 		c, err = v.forRestore()
 	}
 	if err != nil {
-		return c, "", err
+		return c, d, err
 	}
 	moved := f.Restore != "" && c.Origin.Differs(f.at.Origin) // The restore may now need a hold.
 	f.resume(c)
 	if f.state != nil && !moved && (c.Link == f.from || c.mark == f.state.Cluster.Archive.Current.ID) {
-		return c, f.state.Doubt, nil // An earlier attempt continues.
+		return c, f.state.Decision, nil // An earlier attempt continues.
 	}
 	f.state = nil
 	f.endUpload()
 	if used := v.where(func(c candidate) bool { return c.Number != 0 }); c.Number == 0 && len(used) > 0 {
-		return c, "", v.unwritable(used)
+		return c, d, v.unwritable(used)
 	}
 	if c.Number == 0 && f.Restore == "" {
-		return c, "", nil
+		return c, d, nil
 	}
 	if err := checkRestorable(f.Store.Target(), c.header); err != nil {
 		if c.Number == 0 {
 			err.Hint += " A new cluster must start without --archive-restore."
 		}
-		return c, "", err
+		return c, d, err
 	}
-	if _, refuted := v.newerThan(c); refuted || f.Complete != c.cluster {
-		doubt = v.doubt(c)
-	}
+	d = v.decide(c, f.Complete == c.cluster)
 	if f.Restore != c.cluster {
-		return c, doubt, errUsed(f.Store.Target(), v, c, f.Restore, doubt)
+		return c, d, errUsed(f.Store.Target(), v, c, f.Restore, d)
 	}
-	return c, doubt, f.alive
+	return c, d, f.alive
 }
 
 // CheckJoin returns an error if the archive shows that the given cluster is not the one to join. If the archive cannot be
@@ -116,9 +115,9 @@ func (f *Founder) CheckJoin(ctx context.Context, cluster string, hasArchive bool
 // The first record fences the old cluster, and only the last one changes the cluster ID. A restore that is interrupted
 // before then can be repeated with the same options. Afterward, the new cluster is the one to restore, even if it never ran.
 func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
-	c, doubt, err := f.check(ctx)
+	c, d, err := f.check(ctx)
 	if err == nil && f.state == nil {
-		err = f.prepare(ctx, initial, c, doubt)
+		err = f.prepare(ctx, initial, c, d)
 	}
 	if err != nil {
 		return nil, err
@@ -148,11 +147,11 @@ func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 }
 
 // prepare sets f.state and f.stamp. Its last parameters are the results of check.
-func (f *Founder) prepare(ctx context.Context, s *State, c candidate, doubt string) (err error) {
+func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Decision) (err error) {
 	mark := rand.Text()
 	a := attachment.State{Phase: attachment.Attached, ID: mark, Target: f.Store.Target(), Margin: f.marginOr(DefaultMargin)}
 	if f.Restore != "" {
-		c, doubt, err = f.awaitQuiet(ctx, c)
+		c, d, err = f.awaitQuiet(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -161,35 +160,35 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, doubt stri
 			return err
 		}
 		old := s.Cluster.Archive
-		a.Replaced, a.Doubted = f.Restore, doubt != ""
+		a.Replaced, a.Doubted = f.Restore, d.Hold
 		a.ID, a.Margin, a.Earlier, a.Restored = old.ID, f.marginOr(old.Margin), append(old.Earlier, old.Current), s.Header.Index
 	}
 	h, cluster := s.Header, *s.Cluster
 	a.Current, a.Since, a.Archived, a.Origin = attachment.Mark{ID: mark, Term: h.Term, End: h.Index}, h.Index, h.Index, c.Origin
 	h.Cluster, cluster.Archive = f.cluster, a
 	f.stamp = stamp{origin: c.Origin, arrived: uint64(time.Now().UnixMilli())}
-	if doubt != "" {
+	if d.Hold {
 		s.Store.SuspendKeys()
 		s.Store.Hold(h.Index, f.cluster)
 		f.stamp.owed = h.Index // If this restore is interrupted, the next one needs a hold too.
 	}
-	f.state, f.from = &State{h, s.Store, &cluster, c.Age, doubt}, f.tip.Link
+	f.state, f.from = &State{h, s.Store, &cluster, c.Age, d}, f.tip.Link
 	return nil
 }
 
 // awaitQuiet is like check, but waits until the tip is older than quietPeriod. It tolerates one period of growth, because
 // a lost cluster's last append can arrive late.
-func (f *Founder) awaitQuiet(ctx context.Context, c candidate) (_ candidate, doubt string, err error) {
+func (f *Founder) awaitQuiet(ctx context.Context, c candidate) (_ candidate, d hold.Decision, err error) {
 	for range 2 {
 		before := f.tip
 		if !pause(ctx, quietPeriod-c.Age, nil) {
-			return c, "", context.Cause(ctx)
+			return c, d, context.Cause(ctx)
 		}
-		c, doubt, err = f.check(ctx)
+		c, d, err = f.check(ctx)
 		if err != nil || f.tip == before {
-			return c, doubt, err
+			return c, d, err
 		}
 	}
 	f.alive = errAlive(f.Store.Target(), f.tip.cluster)
-	return c, "", f.alive
+	return c, d, f.alive
 }

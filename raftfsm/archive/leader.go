@@ -6,6 +6,7 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/archive/attachment"
+	"seqd/raftfsm/hold"
 	"seqd/raftfsm/peer"
 )
 
@@ -69,13 +70,23 @@ func (w *writer) pollVoters() {
 	}
 }
 
-// overrule lets a superseded cluster serve again once the operator has removed --archive from every voter. One node is
-// not enough, because every detach is followed by a rolling restart that removes the option.
+// overrule lets a superseded cluster start a new history once the operator has removed --archive from every voter. One
+// node is not enough, because every detach is followed by a rolling restart that removes the option.
 func (w *writer) overrule() {
+	a, d := w.a, hold.Decide(hold.Facts{Source: hold.Superseded})
 	for wait := time.Duration(0); pause(w.ctx, wait, nil); wait = retryMax {
-		if w.a.CheckVoters(w.ctx, "") == nil && w.commit(attachment.Note{Kind: attachment.NoteOverrule}) == nil {
-			w.a.Logger.Warn("continuing from outdated data, because no voter has --archive any more",
-				"remedy", "advance the sequences and keys past the IDs in use")
+		if a.CheckVoters(w.ctx, "") != nil {
+			continue
+		}
+
+		// The hold comes first, so that the cluster never serves without it.
+		if d.Hold && a.Hold(w.ctx, w.term) != nil {
+			continue
+		}
+
+		if w.commit(attachment.Note{Kind: attachment.NoteOverrule}) == nil {
+			a.Logger.Warn("continuing from outdated data, because no voter has --archive any more", "reason", d.Reason,
+				"effect", hold.Effect, "remedy", hold.Remedy)
 			return
 		}
 	}

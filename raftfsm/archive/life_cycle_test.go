@@ -8,6 +8,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/archive"
 	"seqd/raftfsm/archive/memstore"
+	"seqd/raftfsm/hold"
 	"seqd/raftfsm/peer"
 )
 
@@ -54,7 +55,7 @@ func TestCopyIsFenced(t *testing.T) {
 		ofStopped, rows := s.clone(), s.store.Rows()
 		s.start().wantKeys(2, 2)
 		s.stop()
-		ofStopped.refuses("--archive-restore " + s.ClusterID())
+		ofStopped.refuses(hold.FromArchive)
 		s.store.SetRows(rows)
 		ofStopped.refuses("fenced")
 	})
@@ -156,7 +157,7 @@ func TestAttach(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		s.wantKeys(3, 3)
 		r := s.lose()
-		before.refuses("--archive-restore " + s.ClusterID())
+		before.refuses(hold.FromArchive)
 		s.config.Archive.Store = nil
 		s.refuses("has no --archive")
 		s.config.Archive.Store = memstore.New("there")

@@ -230,7 +230,7 @@ func (m model) restore(w *world) bool {
 	w.now, w.marks, old.outdated = w.now+2, w.marks+1, true
 	l := host.tip.modelLog
 	l.cluster, l.mark, l.index, l.value = 1, w.marks, l.index+1, l.value+1
-	l.ends[l.mark], l.onHold = l.index, !m.neverDoubts && v.doubt(c) != ""
+	l.ends[l.mark], l.onHold = l.index, !m.neverDoubts && v.decide(c, false).Hold
 	host.tip, host.restarted = modelRecord{modelLog: l, written: w.now, timeline: host.timeline, arrived: w.now}, false
 	w.processes[1] = modelProcess{modelDisk: modelDisk{l, attachment.Attached, l.index, host.timeline, w.now, l.value + 1}, up: true}
 	w.backup = modelDisk{}

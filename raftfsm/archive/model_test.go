@@ -11,7 +11,7 @@ import (
 
 // This file checks the safety argument of this package in every interleaving of a small world: a primary and its
 // asynchronous standby, two processes that each stand for a cluster's leader, and one sequence with a margin of 1. The
-// decisions are made by the real history.choose, history.judge, history.stampFor, view.doubt and grounds.verdict. The
+// decisions are made by the real history.choose, history.judge, history.stampFor, view.decide and grounds.verdict. The
 // steps are in model_steps_test.go.
 //
 // Three properties must hold:

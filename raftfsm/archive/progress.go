@@ -13,7 +13,6 @@ type progress struct {
 
 	evidence
 
-	read     header // The tip that the last successful read has found.
 	unusable bool   // The last attempt has found no copy that belongs to the cluster.
 	at       Place  // The copy to which this writer has last appended.
 	returned bool   // The cluster had abandoned that copy.

@@ -13,6 +13,7 @@ import (
 	"seqd/raftfsm"
 	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/hold"
 )
 
 // State is the state with which a new cluster can start.
@@ -21,7 +22,8 @@ type State struct {
 	Store   *engine.Store
 	Cluster *codec.Cluster
 	Age     time.Duration // Time since the archive was last written.
-	Doubt   string        // Why the archive may lack acknowledged changes, or "". A restored cluster is then on hold.
+
+	Decision hold.Decision // Whether a restore from the archive starts on hold.
 }
 
 // Summary describes an archive.
@@ -54,7 +56,7 @@ func Replay(ctx context.Context, store Store) (*State, error) {
 	for err == nil {
 		s, failed := replay(ctx, store, c.Place, c.header)
 		if failed == nil {
-			s.Cluster.Archive, s.Age, s.Doubt = attachment.State{}, c.Age, v.doubt(c)
+			s.Cluster.Archive, s.Age, s.Decision = attachment.State{}, c.Age, v.decide(c, false)
 			return s, nil
 		}
 		base := c.base

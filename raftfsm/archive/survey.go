@@ -3,11 +3,11 @@ package archive
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/hold"
 )
 
 // PostgreSQL copies the archive to its standbys, and more than one server can become writable: an old primary can boot
@@ -135,27 +135,20 @@ func (v view) newerThan(c candidate) (candidate, bool) {
 	return candidate{}, false
 }
 
-// doubt says why a copy may lack acknowledged records. It returns "" if there is no such reason.
-func (v view) doubt(c candidate) string {
-	if other, ok := v.newerThan(c); ok {
-		return fmt.Sprintf("%s has newer records than %s, but is not writable", other.Server, c.Server)
+// decide says how a restore of c starts. The parameter "stated" is true if the operator knows that c has every record.
+func (v view) decide(c candidate, stated bool) hold.Decision {
+	newer, _ := v.newerThan(c)
+
+	witness := c
+	if writers := v.where(func(other candidate) bool { return other.Link == c.Link && other.native() }); len(writers) > 0 {
+		witness = writers[0]
 	}
-	writers := v.where(func(other candidate) bool { return other.Link == c.Link && other.native() })
-	switch {
-	case c.stamp == stamp{}:
-		return ""
-	case c.owed != 0:
-		return "PostgreSQL may have lost records, and the cluster had not finished writing them again"
-	case len(writers) > 0 && (!writers[0].Restarted || len(v.silent) == 0):
-		return ""
-	case len(writers) > 0:
-		return fmt.Sprintf("%s has restarted since the last record, and %s, which may have taken over, cannot be read", writers[0].Server, v.silent[0])
-	case c.origin.System != c.Origin.System:
-		return "the table has been moved to another PostgreSQL installation since the last record, as pg_upgrade or a dump does"
-	case c.origin.Timeline != c.Origin.Timeline:
-		return fmt.Sprintf("PostgreSQL has failed over or was recovered since the last record (from timeline %d to %d)", c.origin.Timeline, c.Origin.Timeline)
-	}
-	return "the table has been copied or loaded from a dump since the last record"
+
+	return hold.Decide(hold.Facts{Source: hold.Archive, Stated: stated, Record: hold.Record{
+		Server: c.Server, Newer: newer.Server,
+		Stamped: c.stamp != stamp{}, Owed: c.owed != 0,
+		WrittenTo: c.origin, FoundIn: witness.Origin, Restarted: witness.Restarted,
+	}})
 }
 
 // unwritable returns the error for copies that could be continued, but are all read-only.

@@ -80,7 +80,7 @@ func (w *writer) warnOfServers(h history, v view, c candidate) {
 			"remedy", "move the archive to a database of its own (docs/archive.md), or publish a list of tables without seqd_archive")
 	}
 	if c.Server != "" && c.primary() && c.Origin.Timeline == 0 {
-		a.warnOnce(c.Server, "cannot read PostgreSQL's timeline", "server", c.Server, "effect", "a restore cannot notice a failover",
+		a.warnOnce(c.Server, "cannot read PostgreSQL's timeline", "server", c.Server, "effect", "every restore from the archive starts on hold",
 			"remedy", "grant the role EXECUTE on pg_current_wal_lsn and pg_walfile_name")
 	}
 	var rival error

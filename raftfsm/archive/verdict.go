@@ -92,7 +92,7 @@ func (a *Archiver) MayServe() error {
 	case fenced, missingOption:
 		return a.checkState(s)
 	case superseded:
-		return errSuperseded(s.Target, p.read)
+		return errSuperseded(s.Target)
 	case unrelated:
 		return errUnverified(other, s)
 	case revertedVoter:

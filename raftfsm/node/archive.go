@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
@@ -26,7 +27,7 @@ func (n *Node) newArchiver() *archive.Archiver {
 	return archive.New(archive.Config{
 		Options: n.config.Archive, Cluster: n.identity.Cluster, FSM: n.fsm, Logger: n.config.Logger, Now: n.clock, Wall: n.wall, Clock: n.wallClock,
 		Entry:  func(index uint64, l *raft.Log) error { return n.raftLog.Stored(index, l) },
-		Commit: n.logArchiveNote, Followed: n.CaughtUp, NonVoter: n.staysNonVoter, CheckVoters: n.checkArchiveVoters, RevertedVoter: n.revertedVoter,
+		Commit: n.logArchiveNote, Hold: n.logHold, Followed: n.CaughtUp, NonVoter: n.staysNonVoter, CheckVoters: n.checkArchiveVoters, RevertedVoter: n.revertedVoter,
 		Advanced: func() { n.allocator.Archived() },
 		Decided: func() {
 			select {
@@ -50,6 +51,27 @@ func (n *Node) logArchiveNote(ctx context.Context, term uint64, note attachment.
 		note.Heartbeat.Voters = n.storedByVoters(term)
 	}
 	_, err := n.log(codec.Entry{Term: term, Archive: &note}, ctx.Done())
+	return err
+}
+
+// logHold puts a cluster that does not serve on hold. It needs no lock, because no client can commit.
+func (n *Node) logHold(ctx context.Context, term uint64) error {
+	catalog := n.Catalog()
+	var database engine.OID // Any database will do, because the hold is shared.
+	for db := range catalog.Databases {
+		database = db.OID
+		break
+	}
+
+	tx := engine.Begin(catalog, database, nil)
+	if err := tx.BeginHold(rand.Text()); err != nil {
+		return err
+	}
+
+	r, err := n.log(codec.Entry{Term: term, Command: tx.Commit()}, ctx.Done())
+	if err == nil && r.Result.Err != nil {
+		return r.Result.Err
+	}
 	return err
 }
 

@@ -188,7 +188,7 @@ func wantNoStart(m *testNode, logged string) {
 }
 
 func TestEmptyNodeJoinsNoUnrelatedCluster(t *testing.T) {
-	for logged, down := range map[string]bool{"--archive-restore": false, "before it knows that its own is unused": true} {
+	for logged, down := range map[string]bool{"restore the archive": false, "before it knows that its own is unused": true} {
 		inVirtualTime(t, Config{Timing: defaultTiming}, func(t *testing.T, c *testCluster) {
 			x, m := archivedCluster{c.start(1), usedStore(t, c)}, c.add()
 			m.config.Join, m.config.Archive.Store = []string{x.nodes[0].addr}, &memstore.Faulty{Store: x.store}
@@ -279,6 +279,12 @@ func TestSupersededClusterStaysStopped(t *testing.T) {
 			restart(m)
 		}
 		create(t, x.leader().node.Load(), "a", nil)
+		time.Sleep(time.Second)
+		for _, n := range x.running() {
+			if !n.Catalog().OnHold() {
+				t.Errorf("%s continues from outdated data without a hold", n.identity.Node)
+			}
+		}
 	})
 }
 

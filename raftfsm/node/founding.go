@@ -9,6 +9,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/archive"
+	"seqd/raftfsm/hold"
 	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
 )
@@ -164,10 +165,13 @@ func (f *founding) try(ctx context.Context) (ok bool, err error) {
 	if n.config.restores() {
 		n.config.Logger.Info("restored from the archive", append(args, "old_cluster", n.config.Archive.Restore, "cluster", f.cluster,
 			"age", s.Age.Round(time.Second), "took", time.Since(began).Round(time.Millisecond))...)
-		if s.Doubt != "" {
-			n.config.Logger.Warn("the restored cluster is on hold, because the archive may lack the latest changes", "reason", s.Doubt,
-				"effect", "nextval fails for each sequence until you resume it",
-				"remedy", `make sure that the old cluster has stopped, repeat any lost DDL, and take step 3 of "Restore procedure" in docs/backup-and-recovery.md`)
+		switch d := s.Decision; {
+		case d.Hold:
+			n.config.Logger.Warn("the restored cluster is on hold, because the archive may lack the latest changes", "reason", d.Reason,
+				"effect", hold.Effect, "remedy", hold.Remedy)
+		case !d.Proven:
+			n.config.Logger.Warn("the restored cluster has no hold, although the archive may lack the latest changes", "reason", d.Reason,
+				"remedy", "unless you know that the archive is complete, stop the clients, and run seqd advance")
 		}
 	} else {
 		n.config.Logger.Info("attached to the archive", args...)

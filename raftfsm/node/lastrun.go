@@ -3,9 +3,9 @@ package node
 import (
 	"path/filepath"
 
+	"seqd/raftfsm/hold"
 	"seqd/raftfsm/lease"
 	"seqd/raftfsm/node/storage"
-	"seqd/raftfsm/peer"
 	"seqd/raftfsm/usage"
 )
 
@@ -45,10 +45,10 @@ func (n *Node) warnIfUnrecorded(err error) {
 func (n *Node) logRestore(last storage.Shutdown) {
 	switch logger := n.config.Logger; {
 	case n.Catalog().OnHold():
-		logger.Warn("the cluster is on hold after a restore or a recovery", "effect", peer.HoldEffect, "remedy", peer.HoldRemedy)
+		logger.Warn("the cluster is on hold after a restore or a recovery", "effect", hold.Effect, "remedy", hold.Remedy)
 	case last == storage.JustRestored:
 		logger.Warn("sequence positions are estimates after a restore or a recovery without --hold", "effect", "nextval may return IDs that are in use",
-			"remedy", "keep clients away until you have finished docs/backup-and-recovery.md#restore-procedure")
+			"remedy", "unless you know that the estimates are large enough, "+hold.Procedure(hold.FromSurvivor))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/hold"
 	"seqd/raftfsm/node/raftlog"
 	"seqd/raftfsm/peer"
 )
@@ -57,12 +58,9 @@ func (n *Node) stopForLostCommit(proof *raftlog.LostCommit) {
 	claim.mu.Unlock()
 	n.markReady() // A joining node would wait in Open forever.
 	if err != nil {
-		n.config.Logger.Error("could not record that commits were lost", "error", err, "remedy", "do not restart this node before you follow the runbook")
+		n.config.Logger.Error("could not record that commits were lost", "error", err, "remedy", "do not restart this node before you have recovered the cluster")
 	}
 }
-
-// LostCommitsRemedy tells an operator what to do if a cluster has lost commits.
-const LostCommitsRemedy = "Stop all nodes, keep every data directory, and follow docs/runbook.md#commits-lost."
 
 // LostCommits returns the health of a node that has proof that its cluster has lost commits. The second result is false
 // for any other node.
@@ -80,5 +78,5 @@ func (c *Claim) lostError() *sqlstate.Error {
 		return nil
 	}
 	return sqlstate.Errorf(sqlstate.CannotConnectNow, "the cluster has lost commits, so values may repeat: %s", *text).
-		WithHint("%s", LostCommitsRemedy)
+		WithHint("Keep every data directory, and %s.", hold.Procedure(hold.FromMerge))
 }

@@ -11,12 +11,21 @@ import (
 	"seqd/engine/sequence"
 )
 
+// Replica is the state of one node.
+type Replica struct {
+	Name  string // Its data directory.
+	Store *engine.Store
+	Later bool // Its requests replace the ones with which they conflict.
+}
+
 // Merged describes how Merge has advanced a replica past other replicas of its cluster.
 type Merged struct {
-	replicas int
-	moved    map[engine.SequenceID]bool // The sequences that another replica had advanced further, or one of whose keys it had.
-	unmerged []unmerged
-	listed   map[string]int // The index in unmerged, by name.
+	replicas  int
+	moved     map[engine.SequenceID]bool // The sequences that another replica had advanced further, or one of whose keys it had.
+	unmerged  []unmerged
+	listed    map[string]int // The index in unmerged, by name.
+	conflicts []conflict
+	omitted   map[omission]bool // The elements of conflicts.
 }
 
 // unmerged is a sequence whose values the merged state could return again.
@@ -27,13 +36,14 @@ type unmerged struct {
 }
 
 // Merge moves each sequence and each key of s forward, until it is past the one with the same name in every other store.
-// It also adds their request IDs. Names count and OIDs do not, because replicas that differ can have given one OID to two
+// It also adds their requests. Names count and OIDs do not, because replicas that differ can have given one OID to two
 // sequences. Definitions and rows stay those of s. The second argument is stored as the Raft log index of the change.
 //
 // A position does not always show which values have been returned, for example after RESTART. Merge lists such sequences.
-func Merge(s *engine.Store, index uint64, others []*engine.Store) Merged {
-	m, own := Merged{replicas: len(others), moved: map[engine.SequenceID]bool{}, listed: map[string]int{}}, s.Snapshot()
-	for _, other := range others {
+func Merge(s *engine.Store, index uint64, others []Replica) Merged {
+	m, own := Merged{replicas: len(others), moved: map[engine.SequenceID]bool{}, listed: map[string]int{}, omitted: map[omission]bool{}}, s.Snapshot()
+	for _, replica := range others {
+		other := replica.Store
 		positions := map[engine.SequenceID]sequence.State{}
 		for db := range other.Catalog().Databases {
 			for theirs := range db.Sequences {
@@ -43,7 +53,7 @@ func Merge(s *engine.Store, index uint64, others []*engine.Store) Merged {
 				merged := ours != nil && countsAlike(ours, theirs) && ours.Params.InBounds(at.State.LastValue)
 				if merged {
 					positions[id] = at.State
-					merged = m.mergeKeys(s, index, id, ours, other, from) && !renamed(own, id, from) && !movedBack(own, id, ours, at)
+					merged = m.mergeKeys(s, index, id, ours, replica, from) && !renamed(own, id, from) && !movedBack(own, id, ours, at)
 				}
 				if !merged {
 					m.list(unmerged{db, theirs, at.State.LastValue})
@@ -133,17 +143,18 @@ func (m *Merged) mergePositions(s *engine.Store, index uint64, positions map[eng
 }
 
 // mergeKeys loads the keys that are ahead in the other store and the requests that only it has, and reports whether that has succeeded.
-func (m *Merged) mergeKeys(s *engine.Store, index uint64, id engine.SequenceID, seq *engine.Sequence, other *engine.Store, from engine.SequenceID) bool {
-	ours, theirs, change := s.Counters(id), other.Counters(from), engine.ChangeKeys{Sequence: id.Sequence}
+func (m *Merged) mergeKeys(s *engine.Store, index uint64, id engine.SequenceID, seq *engine.Sequence, other Replica, from engine.SequenceID) bool {
+	ours, theirs, change := s.Counters(id), other.Store.Counters(from), engine.ChangeKeys{Sequence: id.Sequence, Unique: true}
 	for key, last := range theirs.All {
 		if own, exists := ours.Get(key); !exists || own != last && (last > own) == (seq.Params.Increment > 0) {
 			change.Load = append(change.Load, engine.KeyValue{Key: key, Value: last})
 		}
 	}
-	requests := theirs.RequestCursor()
-	for q, ok := requests.Next(); ok; q, ok = requests.Next() {
-		if _, stored := ours.Request(q.Key, q.ID); !stored {
-			change.Requests = append(change.Requests, q)
+	db, _ := s.Catalog().DatabaseByOID(id.Database)
+	for _, c := range mergeRequests(&change, seq, ours, theirs, other.Later) {
+		c.db, c.sequence = quote(db.Name), qualified(db, seq.Schema, seq.Name)
+		if !m.omitted[c.omission] { // Two other replicas often have the same requests.
+			m.omitted[c.omission], m.conflicts = true, append(m.conflicts, c)
 		}
 	}
 	if theirs.Offset() > ours.Offset() {
@@ -173,6 +184,7 @@ func (m Merged) String() string {
 		names = append(names, Name(x.db, x.seq.Schema, x.seq.Name))
 	}
 	printList(b, "sequences that could NOT BE MERGED, because a data directory lacks them, or has renamed, reset or redefined them", len(m.unmerged), names)
+	printConflicts(b, m.conflicts)
 	return b.String()
 }
 
@@ -181,6 +193,9 @@ func (m Merged) WriteChecklist(out io.Writer) error {
 	w := bufio.NewWriter(out)
 	for _, x := range m.unmerged {
 		fmt.Fprintf(w, "not_merged\t%s\t%s\t\t\t%d\n", quote(x.db.Name), qualified(x.db, x.seq.Schema, x.seq.Name), x.last)
+	}
+	for _, c := range m.conflicts {
+		fmt.Fprintf(w, "request_omitted\t%s\t%s, key %q, request %q\t\t\t%d\n", c.db, c.sequence, c.request.Key, c.request.ID, c.request.Value)
 	}
 	return w.Flush()
 }

@@ -14,6 +14,14 @@ import (
 	"seqd/raftfsm/logtest"
 )
 
+// replicas names the stores n0, n1 and so on.
+func replicas(stores ...*engine.Store) (list []Replica) {
+	for i, s := range stores {
+		list = append(list, Replica{Name: fmt.Sprint("n", i), Store: s})
+	}
+	return list
+}
+
 func TestMergeContinuesAfterEveryReplica(t *testing.T) {
 	params := func(increment, low, high int64) sequence.Params {
 		return sequence.Params{Type: sequence.BigInt, Start: low, Increment: increment, Min: low, Max: high, Cache: 1}
@@ -39,7 +47,7 @@ func TestMergeContinuesAfterEveryReplica(t *testing.T) {
 		for _, last := range x.others {
 			others = append(others, newStore(t, x.theirs, last, []string{"s"}))
 		}
-		m := Merge(s, 9, others)
+		m := Merge(s, 9, replicas(others...))
 		var list strings.Builder
 		must.OK(t, m.WriteChecklist(&list))
 		if at, _ := s.Position(first); at.State.LastValue != x.want || !at.State.IsCalled || m.Complete() == x.listed {
@@ -55,7 +63,7 @@ func TestMergeContinuesAfterEveryReplica(t *testing.T) {
 // Replicas that differ can have given the same OIDs to other sequences. That looks like a rename, so it is listed too.
 func TestMergeGoesByNames(t *testing.T) {
 	s := newStore(t, ascending, 5, []string{"only_here", "both"})
-	m := Merge(s, 9, []*engine.Store{newStore(t, ascending, 70, []string{"both", "only_there"})})
+	m := Merge(s, 9, replicas(newStore(t, ascending, 70, []string{"both", "only_there"})))
 	here, _ := s.Position(first)
 	both, _ := s.Position(engine.SequenceID{Database: first.Database, Sequence: first.Sequence + 1})
 	if here.State.LastValue != 5 || both.State.LastValue != 70 || m.Complete() || !strings.Contains(m.String(), "a: public.both; a: public.only_there; b: public.both and 3 more\n") {
@@ -82,7 +90,7 @@ func TestMergeListsWhatPositionsHide(t *testing.T) {
 		"dropped there":       {newStore(t, ascending, 5, []string{"s"}), newStore(t, ascending, 5, nil), true},
 		"not yet known there": {newStore(t, ascending, 5, []string{"s"}), empty, false},
 	} {
-		if m := Merge(x.ours, 9, []*engine.Store{x.theirs}); m.Complete() == x.listed {
+		if m := Merge(x.ours, 9, replicas(x.theirs)); m.Complete() == x.listed {
 			t.Errorf("%s: %s", name, m)
 		}
 	}
@@ -101,7 +109,7 @@ func TestMergeOfKeys(t *testing.T) {
 	s, other := withKeys(0, key("ahead", 9), key("behind", 1)), withKeys(100, key("ahead", 3), key("behind", 4), key("new", 2))
 	request := engine.ChangeKeys{Sequence: first.Sequence, Requests: []counters.Request{{Key: "new", ID: "order 7", Value: 2}}}
 	other.Apply(3, &engine.Commit{Database: first.Database, KeyRoom: engine.UnlimitedRoom, Keys: []engine.ChangeKeys{request}})
-	m := Merge(s, 9, []*engine.Store{other})
+	m := Merge(s, 9, replicas(other))
 	if v, _ := s.Counters(first).Request("new", "order 7"); v != 2 {
 		t.Errorf("a retry of the other replica's request gets %d", v)
 	}
@@ -113,7 +121,63 @@ func TestMergeOfKeys(t *testing.T) {
 	if offset := s.Counters(first).Offset(); offset != 100 || !m.Complete() {
 		t.Errorf("the key offset is %d; %s", offset, m)
 	}
-	if m := Merge(newStore(t, ascending, 5, []string{"s"}), 9, []*engine.Store{other}); m.Complete() {
+	if m := Merge(newStore(t, ascending, 5, []string{"s"}), 9, replicas(other)); m.Complete() {
 		t.Error("keys were merged into a database that lacks their extension")
+	}
+}
+
+func TestMergeChecksRequestsAsSQLDoes(t *testing.T) {
+	// A request is written as its ID and its value, such as "a1".
+	withRequests := func(p sequence.Params, requests string) *engine.Store {
+		change := engine.ChangeKeys{Sequence: first.Sequence}
+		for q := range strings.FieldsSeq(requests) {
+			change.Requests = append(change.Requests, counters.Request{Key: "k", ID: q[:1], Value: int64(q[1] - '0')})
+		}
+
+		s := newStore(t, p, 5, []string{"s"}, logtest.KeysExtension())
+		if err := s.Apply(2, &engine.Commit{Database: first.Database, KeyRoom: engine.UnlimitedRoom, Keys: []engine.ChangeKeys{change}}).Err; err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+
+	for _, x := range []struct {
+		name, ours, theirs string
+		later, cycle       bool
+		want               string
+		conflicts          int
+	}{
+		{"a node that lags", "a1", "a1 b2", false, false, "a1 b2", 0},
+		{"one value", "a1 y2", "a1 x2 z3", false, false, "a1 y2 z3", 1},
+		{"one value, in a later log", "a1 x2 z3", "a1 y2", true, false, "a1 y2 z3", 1},
+		{"one request", "a1 b2 x3", "a1 x2", false, false, "a1 b2 x3", 1},
+		{"one request, in a later log", "a1 x2", "a1 b2 x3", true, false, "a1 b2 x3", 1},
+		{"swapped", "a1 b2", "b1 a2", true, false, "a2 b1", 2},
+		{"a cycle repeats its values", "a1", "b1", false, true, "a1 b1", 0},
+	} {
+		p := ascending
+		p.Cycle = x.cycle
+		s, other := withRequests(p, x.ours), Replica{Store: withRequests(p, x.theirs), Later: x.later}
+		m := Merge(s, 9, []Replica{other, other})
+
+		var got []string
+		cursor := s.Counters(first).RequestCursor()
+		for q, ok := cursor.Next(); ok; q, ok = cursor.Next() {
+			got = append(got, fmt.Sprint(q.ID, q.Value))
+		}
+		slices.Sort(got)
+
+		var list strings.Builder
+		must.OK(t, m.WriteChecklist(&list))
+		listed := strings.Count(m.String(), "is left out") == x.conflicts && strings.Count(list.String(), "request_omitted") == x.conflicts
+		if strings.Join(got, " ") != x.want || !m.Complete() || !listed {
+			t.Errorf("%s: got the requests %s, want %s and %d conflicts; %s%s", x.name, got, x.want, x.conflicts, m, &list)
+		}
+	}
+
+	// An earlier release may have stored two requests with one value.
+	s := withRequests(ascending, "a1")
+	if m := Merge(s, 9, replicas(withRequests(ascending, "b2 c2"))); !m.Complete() || s.Counters(first).Usage().Requests != 2 || len(m.conflicts) != 1 {
+		t.Errorf("the merge has %d requests; %s", s.Counters(first).Usage().Requests, m)
 	}
 }

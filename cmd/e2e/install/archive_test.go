@@ -51,7 +51,7 @@ func archiveLifecycle(s *site) {
 		if db1.init != 0 {
 			s.output(db1, "sudo systemctl reset-failed seqd") // systemd permits only five starts in ten seconds.
 		}
-		steps := section(t, archivePage, "Restoring")
+		steps := section(t, "docs/backup-and-recovery.md", "Restoring the archive")
 		s.play(steps[:3])
 		s.eventually(func() error {
 			hints := restoreHint.FindAllStringSubmatch(s.logs(), -1)

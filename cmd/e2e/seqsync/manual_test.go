@@ -177,7 +177,7 @@ func (c *company) followProcedure(command string) {
 	t := c.t
 	page, out := manual.Section(t, restorePage, restoreSection), ""
 	for line := range strings.Lines(strings.Join(commandsOf(t, restorePage, restoreSection), "\n")) {
-		if strings.HasPrefix(line, "sudo "+command) {
+		if strings.HasPrefix(line, "sudo "+command) && !strings.Contains(line, "--merge") {
 			out = c.run(c.localize(line))
 		}
 	}

@@ -58,7 +58,7 @@ func (b *Backup) validate() error {
 
 func (r *Restore) validate() error {
 	if isURL(r.File) {
-		return errors.New("expected a file, not a URL; to restore from an archive, start empty nodes with --archive (see docs/archive.md)")
+		return errors.New("expected a file, not a URL; to restore from an archive, start empty nodes with --archive (see docs/backup-and-recovery.md#restore-procedure)")
 	}
 	return nil
 }

@@ -24,12 +24,12 @@ func (*Cluster) Help() string {
 
 // Help returns the detailed description of the command.
 func (*Restore) Help() string {
-	return `Stop all nodes of the old cluster first. The command advances every sequence by an estimate, which may be too small. Pass --hold, and follow the steps that it prints ("Restore procedure" in docs/backup-and-recovery.md).`
+	return `Stop all nodes of the old cluster first. The command advances every sequence by an estimate, which may be too small. Pass --hold, and follow the steps that it prints (docs/backup-and-recovery.md#restore-procedure).`
 }
 
 // Help returns the detailed description of the command.
 func (*Recover) Help() string {
-	return `Stop all remaining nodes first, and make sure that the lost nodes cannot come back. Changes that had not reached this node are lost. Pass --hold, and follow the steps that the command prints ("Restore procedure" in docs/backup-and-recovery.md).`
+	return `Stop all remaining nodes first, and make sure that the lost nodes cannot come back. Changes that had not reached this node are lost. Pass --hold, and follow the steps that the command prints (docs/backup-and-recovery.md#restore-procedure).`
 }
 
 // Help returns the detailed description of the command.

@@ -2,8 +2,8 @@
 // and a [Survivor] takes it from a node whose cluster has permanently lost its quorum.
 //
 // In both cases, the old cluster may have returned values that the data does not show. Every sequence is therefore
-// advanced (see package skip), and all counters per key are suspended. A hold also suspends the sequences themselves.
-// The new cluster gets a new ID, so that old members are rejected if they come back.
+// advanced (see package skip), and all counters per key are suspended. A hold (see package hold) also suspends
+// the sequences themselves. The new cluster gets a new ID, so that old members are rejected if they come back.
 // Package storage reads and writes the files.
 package recovery
 
@@ -16,6 +16,7 @@ import (
 
 	"seqd/engine"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/hold"
 	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/skip"
 )
@@ -23,15 +24,18 @@ import (
 // Options holds the operator's choices.
 type Options struct {
 	Skip *uint64 // See skip.Plan.Steps.
-	Hold bool    // Data that is already on hold gets a new hold regardless, because its positions were never confirmed.
+	Hold bool    // If it is false, the operator states that the estimates are large enough.
+}
+
+func (o Options) facts(source hold.Source) hold.Facts {
+	return hold.Facts{Source: source, Stated: !o.Hold}
 }
 
 // Founded describes the new cluster that a restore or a recovery creates.
 type Founded struct {
 	Node, Cluster string
 	DataDir       string
-	Merged        bool // Other data directories were merged.
-	Held          bool
+	Decision      hold.Decision
 	Skipped       *skip.Report
 	keys          skip.Suspended
 	merged        skip.Merged
@@ -40,10 +44,12 @@ type Founded struct {
 // Summary describes what was advanced or suspended, and what the operator must check.
 func (f Founded) Summary() string {
 	text := f.Skipped.String() + f.keys.String() + f.merged.String()
-	if f.Held {
-		text += "The new cluster starts on hold: nextval fails for each sequence until you resume it.\n"
+	if f.Decision.Hold {
+		return text + "The new cluster starts on hold: nextval fails for each sequence until you resume it.\n" +
+			"It needs the hold because " + f.Decision.Reason + ".\n"
 	}
-	return text
+	return text + "WARNING: without --hold, nextval serves at once, although " + f.Decision.Reason + ".\n" +
+		"It repeats IDs if a sequence is not advanced far enough.\n"
 }
 
 // PrintChecklist prints everything that the operator must check, as tab-separated values.
@@ -75,21 +81,25 @@ func ArchiveOf(c *codec.Cluster) string {
 
 // found derives a new cluster's initial state from the state of an old cluster, which it modifies. The new state's log
 // index is one higher than the old state's. The old cluster's members and stored request results are not carried over.
-// The new state also continues after the values of the other given replicas, and is on hold if it cannot.
+// The new state also continues after the values of the other given replicas.
 //
 // The sequences must be advanced in the initial state itself. Advancing them with a later log entry would be unsafe,
 // because a crash could lose that entry and cause duplicate values.
-func found(path string, id storage.Identity, h codec.Header, s *engine.Store, others []*engine.Store, plan skip.Plan, hold bool) (storage.Seed, Founded) {
+func found(path string, id storage.Identity, h codec.Header, s *engine.Store, others []skip.Replica, plan skip.Plan, facts hold.Facts) (storage.Seed, Founded) {
 	h.Index, h.Term, h.Cluster = h.Index+1, max(1, h.Term), id.Cluster
-	f := Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, Merged: len(others) > 0, merged: skip.Merge(s, h.Index, others)}
+	f := Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, merged: skip.Merge(s, h.Index, others)}
 	f.Skipped, f.keys = plan.Apply(s, h.Index), skip.SuspendKeys(s)
+
+	facts.Unmerged, facts.Unfinished = !f.merged.Complete(), s.Catalog().OnHold()
 	for _, other := range others {
-		hold = hold || other.Catalog().OnHold()
+		facts.Unfinished = facts.Unfinished || other.Store.Catalog().OnHold()
 	}
-	f.Held = hold || s.Catalog().OnHold() || !f.merged.Complete()
-	if f.Held {
+
+	f.Decision = hold.Decide(facts)
+	if f.Decision.Hold {
 		s.Hold(h.Index, id.Cluster)
 	}
+
 	return storage.Seed{Header: h, Store: s, Cluster: &codec.Cluster{Format: engine.NewestFormat, Largest: plan.Largest}}, f
 }
 
@@ -98,7 +108,7 @@ func found(path string, id storage.Identity, h codec.Header, s *engine.Store, ot
 func Restore(path, node string, info codec.BackupInfo, h codec.Header, s *engine.Store, c *codec.Cluster, o Options) (Founded, error) {
 	var f Founded
 	err := storage.Create(path, node, func(id storage.Identity) (seed storage.Seed) {
-		seed, f = found(path, id, h, s, nil, planFor(info, c, o), o.Hold)
+		seed, f = found(path, id, h, s, nil, planFor(info, c, o), o.facts(hold.Backup))
 		return seed
 	})
 	if err != nil {
@@ -109,7 +119,7 @@ func Restore(path, node string, info codec.BackupInfo, h codec.Header, s *engine
 
 // PreviewRestore returns the result that Restore would have. It modifies s, but writes no file.
 func PreviewRestore(info codec.BackupInfo, h codec.Header, s *engine.Store, c *codec.Cluster, o Options) Founded {
-	_, f := found("", storage.NewIdentity(""), h, s, nil, planFor(info, c, o), o.Hold)
+	_, f := found("", storage.NewIdentity(""), h, s, nil, planFor(info, c, o), o.facts(hold.Backup))
 	f.Skipped.Preview = true
 	return f
 }

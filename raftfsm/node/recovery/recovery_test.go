@@ -111,3 +111,19 @@ func TestRecoverWithUnconfirmedOfflineChange(t *testing.T) {
 		t.Errorf("the new cluster has the changes %+v and the offline sequences %v", fsm.Offline(), fsm.OfflineSequences())
 	}
 }
+
+func TestLatestLogIsMergedLast(t *testing.T) {
+	node := func(name string, term, index uint64) *Survivor {
+		return &Survivor{Node: name, Term: term, Index: index}
+	}
+	s := node("own", 3, 10)
+	s.others = []*Survivor{node("d", 4, 9), node("b", 2, 99), node("c", 3, 11), node("a", 3, 10)}
+
+	var order string
+	for _, x := range s.mergeOrder() {
+		order += x.Node
+	}
+	if order != "abcd" {
+		t.Errorf("the nodes are merged in the order %s", order)
+	}
+}

@@ -12,6 +12,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/hold"
 	"seqd/raftfsm/node/storage/tail"
 )
 
@@ -47,13 +48,15 @@ var errOtherCluster = errors.New("the file belongs to another cluster")
 const (
 	rejoinAdvice = "remove it from the cluster (seqd cluster remove), and then join it again with an empty data directory. "
 	noCopyAdvice = "Do not start from a copy of the data directory or its files, because values would repeat"
+)
 
+var (
 	// replaceAdvice is the advice for a data directory that cannot be repaired.
 	replaceAdvice = "If this node belongs to a cluster that is otherwise healthy, " + rejoinAdvice +
-		"Otherwise, use seqd restore --hold with a backup. " + noCopyAdvice
+		"Otherwise, " + hold.Procedure(hold.FromBackup) + ". " + noCopyAdvice
 	// salvageAdvice is the advice for a damaged tail file.
 	salvageAdvice = "If this node belongs to a cluster whose other nodes have a quorum, " + rejoinAdvice +
-		"Otherwise, run seqd cluster recover --hold, which salvages the intact entries and reports what may be lost. " + noCopyAdvice
+		"Otherwise, " + hold.Procedure("run seqd cluster recover --hold, which salvages the intact entries") + ". " + noCopyAdvice
 )
 
 // unusableFile returns the error for a file in the data directory that cannot be used. The error includes advice.

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"seqd/raftfsm/hold"
 )
 
 // Kind says how a sequence chooses its values.
@@ -143,7 +145,7 @@ func kindProblems(d *Data) (all []problem) {
 	}
 	if d.Hold {
 		all = append(all, problem{warn, "The cluster is on hold after a restore or a recovery",
-			"New sequences are held too. When you have resumed all sequences, run SELECT seqd.end_hold()."})
+			"New sequences are held too. To serve again, " + hold.Remedy + "."})
 	}
 	var ahead group
 	suspended := map[suspension]*group{}

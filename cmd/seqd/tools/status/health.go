@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 
+	"seqd/raftfsm/hold"
 	"seqd/raftfsm/peer"
 )
 
@@ -153,7 +154,7 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 	// A missing leader is described from the view, which also shows whether there is a quorum.
 	specific := v.Own != nil && !v.Own.OK() && v.Own.Reason != peer.ReasonNoLeader
 	up, all := v.voters()
-	blocked := v.archiveBlock()
+	blocked, lostQuorum := v.archiveBlock(), false
 	switch {
 	case blocked != "":
 		h.add(Unavailable, "%s", blocked)
@@ -165,6 +166,7 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 	// is therefore not reported as unavailable.
 	case !v.hasQuorum() && (v.Leader == "" || v.fromLeader()):
 		h.add(symptom, "no quorum: %d of %d voters are up", up, all)
+		lostQuorum = true
 	case v.Leader == "":
 		h.add(symptom, "node %s has no leader", v.name(v.Contacted))
 	case reason != "":
@@ -179,7 +181,7 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 		h.add(Degraded, "replicas differ (%s): %s", strings.Join(found, ", "), peer.DifferenceRemedy)
 	}
 	if v.Hold {
-		h.add(Degraded, "on hold after a restore or a recovery, so %s: %s", peer.HoldEffect, peer.HoldRemedy)
+		h.add(Degraded, "on hold after a restore or a recovery, so %s: %s", hold.Effect, hold.Remedy)
 	}
 	for _, n := range v.Nodes {
 		switch problem, serves := v.Problem(n); {
@@ -193,6 +195,9 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 		}
 	}
 	h.addArchiveProblems(v.ArchiveProblems())
+	if lostQuorum {
+		h.add(symptom, "start the nodes that are down, or if most have permanently lost their data, %s", hold.Procedure(hold.FromSurvivor))
+	}
 	h.summary = fmt.Sprintf("all %d nodes are up; the leader is %s", len(v.Nodes), v.name(v.Leader))
 	if len(v.Nodes) == 1 {
 		h.summary = fmt.Sprintf("node %s is running as a single node", v.name(v.Leader))
