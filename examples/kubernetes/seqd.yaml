@@ -17,27 +17,26 @@
 # If a NetworkPolicy restricts egress, let every pod reach PostgreSQL. After changing the secret, restart the pods as
 # above. To rehearse or detach, run the commands of docs/archive.md with "kubectl exec".
 #
+# After a loss of data, follow docs/backup-and-recovery.md#restore-procedure: stop the clients, start the new cluster in
+# one of the following ways and repeat the lost changes, and end any hold with "seqd advance --resume".
+#
 # To restore from the archive, if most pods have lost their volumes or the cluster is fenced:
 # 1. Check that "seqd backup --archive URL FILE" can read the archive. Then start all pods with empty volumes.
 #      kubectl scale statefulset/seqd --replicas=0
 #      kubectl delete pvc -l app.kubernetes.io/name=seqd
 #      kubectl scale statefulset/seqd --replicas=3
 # 2. Find "--archive-restore ID" in the server log, and check that the archive's last write fits the time of the loss.
-#    If it announces a hold, see "Restoring after a PostgreSQL failover" in docs/archive.md.
 #      kubectl logs -l app.kubernetes.io/name=seqd
 # 3. Set that ID, which works only once. Delete the pods, because a rolling update waits for unready ones.
 #      kubectl set env statefulset/seqd SEQD_ARCHIVE_RESTORE=ID
 #      kubectl delete pod -l app.kubernetes.io/name=seqd
 #
-# The next two procedures are for a cluster without an archive.
+# Without an archive, if most pods have lost their volumes: scale the StatefulSet to 0. In a pod that mounts the remaining
+# volume, run "seqd cluster recover --hold --data-dir /var/lib/seqd/data". To start the new cluster, scale up again.
 #
-# If most pods have lost their volumes: scale the StatefulSet to 0. In a pod that mounts the remaining volume, follow
-# docs/backup-and-recovery.md#restore-procedure with "seqd cluster recover --hold --data-dir /var/lib/seqd/data".
-# To start the new cluster, scale up again.
-#
-# If all pods have lost their volumes: scale to 0, delete all PersistentVolumeClaims, and create the claim
-# data-seqd-0 again. In a pod that mounts it, follow the same procedure with
-# "seqd restore FILE --hold --data-dir /var/lib/seqd/data --node-id seqd-0".
+# Without an archive, if all pods have lost their volumes: scale to 0, delete all PersistentVolumeClaims, and create the
+# claim data-seqd-0 again. In a pod that mounts it, run
+# "seqd restore FILE --hold --data-dir /var/lib/seqd/data --node-id seqd-0", and scale up again.
 
 apiVersion: v1
 kind: ConfigMap
