@@ -215,18 +215,19 @@ func (w *world) restoreIfFenced() (fenced bool) {
 
 // restoreArchive is the whole restore procedure: empty the directories, and pass the ID that the nodes log.
 func (w *world) restoreArchive() {
-	id := w.loggedID(w.running()...)
 	w.loseDisks(w.nodes...)
-	if id == "" || w.oneIn(2) && !w.short() { // A fenced cluster may have logged the ID already.
-		w.comeBack()
-		w.await("a node logs --archive-restore ID", func() bool { id = w.loggedID(w.nodes...); return id != "" })
-		if !w.short() && w.deploy() == nil {
-			w.giveUp(subject{}, "an empty node has accepted the migration")
-		}
-		w.stop(w.nodes...)
+	w.comeBack()
+	var id string
+	w.await("a node logs --archive-restore ID", func() bool { id = w.loggedID(w.nodes...); return id != "" })
+	if !w.short() && w.deploy() == nil {
+		w.giveUp(subject{}, "an empty node has accepted the migration")
 	}
+
+	// No step reverts PostgreSQL without letting the cluster repair the archive, so a restart has lost nothing.
+	restarted := slices.ContainsFunc(w.nodes, func(n *node) bool { return strings.Contains(n.process.Tail(), "has restarted since") })
+	w.stop(w.nodes...)
 	w.archive.restore = id
-	if w.archive.lossless {
+	if w.archive.lossless || restarted {
 		w.archive.complete = id
 	}
 	w.startPostgres()

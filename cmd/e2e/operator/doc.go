@@ -29,7 +29,7 @@
 //
 // In TestOperatorWithArchive, the cluster has an archive in PostgreSQL, and the steps lose or revert its disks while
 // clients keep calling every node. The operator only empties the directories and passes the --archive-restore ID from
-// the server log. PostgreSQL has an asynchronous standby, which the steps promote after a crash, for a switchover or for a
+// the server log, with --archive-complete if PostgreSQL has only restarted. PostgreSQL has an asynchronous standby, which the steps promote after a crash, for a switchover or for a
 // drill. The old primary boots again, pg_upgrade runs, and the URL changes. No ID may repeat, no counter may have a gap, and
 // nothing may be suspended. The seed selects the margin, whether the archive is attached later, and whether the server
 // is standalone.
@@ -37,6 +37,14 @@
 // No repeat is excused. Instead, the steps avoid the remaining risks in docs/archive.md. They let the cluster repair a
 // reverted archive before it loses its disks. Unless the margin is 0, they also let it write to the archive after its
 // disks have been copied, and let the third node receive later heartbeats before two are reverted.
+//
+// # Disasters
+//
+// TestDisasters checks the messages that lead out of a disaster. Each of its worlds suffers one: every node keeps
+// running, reboots, lags, is reverted or is lost, and the archive's PostgreSQL restarts, stays down, is reverted or fails
+// over. The operator then does only what seqd health and the commands print, while most clients ignore the order to stop.
+// Every world must end healthy. An ID may repeat only under an exception of the manual (plan.exception), and never after
+// the operator has begun the restore procedure.
 //
 // # Running the test
 //
@@ -62,6 +70,7 @@
 //	advance_test.go      seqd advance and its file
 //	archive_test.go      attaching, outages of PostgreSQL, and the restore procedure
 //	load_test.go         concurrent clients, and counters without gaps
+//	disaster_*test.go    the disasters, their clients, and the operator who obeys
 //	world_test.go        databases and their lineages
 //	nodes_test.go        starting and stopping nodes
 //	commands_test.go     running programs and statements

@@ -83,8 +83,8 @@ func (w *world) giveUp(about subject, format string, args ...any) {
 
 func (w *world) explain(about subject) {
 	// Any positive duration selects the long form of a world, and a short one ends the run after the first.
-	fmt.Printf("To repeat this world, run: make operator SCALE=%v SEED=%d STEPS='%s'%s\n",
-		min(w.duration.Minutes(), 0.01), w.seed, w.selected, strings.Join(flagsIf(w.archived, " ARCHIVE=1"), ""))
+	fmt.Printf("To repeat this world, run: make %s SCALE=%v SEED=%d STEPS='%s'%s\n",
+		w.target, min(w.duration.Minutes(), 0.01), w.seed, w.selected, strings.Join(flagsIf(w.archived, " ARCHIVE=1"), ""))
 	fmt.Printf("Or run these commands in an empty directory:\n\n%skill $node1 $node2 $node3\n\n", w.script.excerpt(about))
 }
 

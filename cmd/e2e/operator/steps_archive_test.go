@@ -114,8 +114,8 @@ func (w *world) loseMost() {
 	w.wait(4 * time.Second)
 	w.kill(w.nodes...)
 	out, err := w.command(subject{}, "seqd", "cluster", "recover", "--data-dir", survivor.name, "--yes")
-	if err == nil || !strings.Contains(out, "--archive-restore") {
-		w.giveUp(subject{}, "seqd cluster recover must fail and name --archive-restore:\n%s", out)
+	if err == nil || !strings.Contains(out, "The archive is the better source") {
+		w.giveUp(subject{}, "seqd cluster recover must fail and lead to the archive:\n%s", out)
 	}
 	w.restoreArchive()
 }

@@ -20,6 +20,8 @@ type world struct {
 	seed uint64
 	dir  string // Working directory of all commands.
 
+	target string // The make target that runs this world.
+
 	step   string     // Name of the current step.
 	number int        // Number of the current step.
 	rand   *rand.Rand // Each step has its own, so that timing in one step does not change the choices of the next.
@@ -61,7 +63,7 @@ func (d *database) kinds() []*kind {
 
 // newWorld starts a cluster, whose --init scripts create the home database.
 func newWorld(t *testing.T, r *run, seed uint64) *world {
-	w := &world{run: r, t: t, seed: seed, dir: t.TempDir(), ranges: 1}
+	w := &world{run: r, t: t, seed: seed, dir: t.TempDir(), target: "operator", ranges: 1}
 	w.sessions = map[sessionKey]*pgconn.PgConn{}
 	t.Cleanup(w.close)
 	w.begin("start")

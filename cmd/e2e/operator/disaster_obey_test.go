@@ -1,0 +1,217 @@
+package operator
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The operator has not read the manual. It knows which machines are down or have lost their disks, but not which were
+// reverted. Everything else comes from the messages, including the flags of the commands.
+
+// rule is something that the operator does if a message says so.
+type rule struct {
+	name    string
+	message string               // A regular expression.
+	applies func(*disaster) bool // The condition that the message states, or nil.
+	do      func(d *disaster, match []string)
+}
+
+// rules are tried in order.
+var rules = []rule{
+	{"start PostgreSQL", `archive`, func(d *disaster) bool { return d.archive.down }, func(d *disaster, _ []string) { d.startPostgres() }},
+	{"restore the archive", `--archive-restore (\w{26})`, nil, (*disaster).restoreFromArchive},
+	{"empty the nodes", `start all nodes with empty data directories, restore the archive`, nil, (*disaster).emptyAll},
+	{"merge", `run seqd cluster recover((?: --\w+)*) with --merge`, nil, (*disaster).merge},
+	{"merge as in 0.7.0", `runbook.md#commits-lost`, nil, func(d *disaster, _ []string) { d.merge([]string{"", "--hold"}) }},
+	{"start nodes", `is down|nodes that are down|nothing listens`, func(d *disaster) bool { return len(d.startable()) > 0 }, (*disaster).startNodes},
+	{"recover", `run seqd cluster recover((?: --\w+)*) on a remaining node`, (*disaster).mostAreLost, (*disaster).recover},
+	{"start after a total loss", `nothing listens`, func(d *disaster) bool { return len(d.missing) == len(d.nodes) }, (*disaster).startAfterTotalLoss},
+	{"advance", `on hold after .*seqd advance --resume`, nil, (*disaster).advance},
+}
+
+const (
+	// settleTime is how long the cluster must be healthy, and how long it gets after each action.
+	settleTime   = 2 * time.Second
+	recoveryTime = 3 * time.Minute
+)
+
+// obey applies the rules until every node says that the cluster is healthy.
+func (d *disaster) obey() {
+	var reports string
+	var healthySince time.Time
+	time.Sleep(settleTime)
+
+	for began := time.Now(); time.Since(began) < recoveryTime; time.Sleep(settleTime / 4) {
+		var healthy bool
+		reports, healthy = d.askNodes()
+		switch {
+		case !healthy:
+			healthySince = time.Time{}
+			d.applyRule(reports)
+		case healthySince.IsZero():
+			healthySince = time.Now()
+		case time.Since(healthySince) > settleTime:
+			return
+		}
+	}
+
+	d.giveUp(subject{}, "after the actions %q, the cluster is not healthy:\n%s", d.actions, reports)
+}
+
+// askNodes runs seqd health for every node. No node may exit by itself.
+func (d *disaster) askNodes() (reports string, healthy bool) {
+	want := fmt.Sprintf("healthy: all %d nodes are up", len(d.nodes))
+	if d.standalone() {
+		want = "healthy: "
+	}
+
+	healthy = true
+	for _, n := range d.nodes {
+		out, _ := d.inspect("seqd", "health", "--node", n.peer) // The text has the result.
+		reports, healthy = reports+out, healthy && strings.HasPrefix(out, want)
+
+		if n.process == nil {
+			continue
+		}
+		select {
+		case <-n.process.Done():
+			d.giveUp(subject{}, "%s has exited after the actions %q", n.name, d.actions)
+		default:
+		}
+	}
+	return reports, healthy
+}
+
+func (d *disaster) applyRule(reports string) {
+	for _, r := range rules {
+		match := regexp.MustCompile(r.message).FindStringSubmatch(reports)
+		if match == nil || (r.applies != nil && !r.applies(d)) {
+			continue
+		}
+
+		d.actions = append(d.actions, r.name)
+		d.script.add(subject{}, "# The message %q means: %s", match[0], r.name)
+		r.do(d, match)
+		time.Sleep(settleTime)
+		return
+	}
+}
+
+func (d *disaster) mostAreLost() bool { return len(d.missing) > len(d.nodes)/2 }
+
+// remaining returns the nodes that have data.
+func (d *disaster) remaining() []*node {
+	return slices.DeleteFunc(slices.Clone(d.nodes), func(n *node) bool { return slices.Contains(d.missing, n) })
+}
+
+// startable returns the nodes that are down. An empty one is worth starting only if the others have a quorum.
+func (d *disaster) startable() []*node {
+	nodes := slices.Clone(d.nodes)
+	if d.mostAreLost() {
+		nodes = d.remaining()
+	}
+	return slices.DeleteFunc(nodes, func(n *node) bool { return n.process != nil })
+}
+
+func (d *disaster) startNodes([]string) {
+	for _, n := range d.startable() {
+		d.launch(n, d.clusterFlags(n)...)
+	}
+}
+
+// stopEverything is step 1 of the procedure. The old history ends here, and with it any exception.
+func (d *disaster) stopEverything() {
+	d.app.stopped.Store(true)
+	d.stop(d.nodes...)
+	d.app.excused.Store(false)
+}
+
+// startAllBut starts all nodes, and empties all but the given one, which may be nil.
+func (d *disaster) startAllBut(kept *node) {
+	d.loseDisks(d.others(kept)...)
+	d.missing = nil
+	d.startNodes(nil)
+}
+
+func (d *disaster) emptyAll([]string) {
+	d.stopEverything()
+	d.startAllBut(nil)
+}
+
+func (d *disaster) restoreFromArchive(match []string) {
+	d.archive.restore = match[1]
+	d.emptyAll(nil)
+
+	for _, n := range d.nodes { // Until then, a node that has not joined yet shows the ID of the new cluster.
+		d.awaitReady(n, timeout)
+	}
+}
+
+func (d *disaster) merge(match []string) {
+	n := pick(d.world, d.remaining())
+	flags := strings.Fields(match[1])
+	for _, other := range d.remaining() {
+		flags = append(flags, flagsIf(other != n, "--merge", other.name)...)
+	}
+	d.found(n, append([]string{"cluster", "recover", "--yes"}, flags...))
+}
+
+func (d *disaster) recover(match []string) {
+	d.found(pick(d.world, d.remaining()), append([]string{"cluster", "recover", "--yes"}, strings.Fields(match[1])...))
+}
+
+// startAfterTotalLoss has no node to ask. Nodes with an archive can simply be started. Otherwise the operator has a backup,
+// and reads how to use it.
+func (d *disaster) startAfterTotalLoss([]string) {
+	if d.archived {
+		d.startAllBut(nil)
+		return
+	}
+
+	help, _ := d.inspect("seqd", "restore", "--help")
+	n, holds := pick(d.world, d.nodes), strings.Contains(strings.Join(strings.Fields(help), " "), "Pass --hold")
+	d.found(n, append([]string{"restore", backupFile, "--node-id", n.name}, flagsIf(holds, "--hold")...))
+}
+
+// found runs a command that starts a new history on one node, and does what it prints.
+func (d *disaster) found(n *node, words []string) {
+	d.stopEverything()
+	out, err := d.command(subject{}, slices.Concat([]string{"seqd"}, words, []string{"--data-dir", n.name})...)
+
+	switch {
+	case err != nil && strings.Contains(out, "start all nodes with empty data directories"):
+		d.startAllBut(nil)
+	case err != nil || !strings.Contains(out, "any others with empty data directories"):
+		d.giveUp(subject{}, "the operator cannot follow this: %v\n%s", err, out)
+	case strings.Contains(out, `step 4 under "Replicas differ"`): // The runbook of 0.7.0 resumed a merge at once.
+		d.startAllBut(n)
+		d.mustBecomeReady(n)
+		d.runSQL(n, "SELECT count(seqd.resume(sequence)) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
+	default:
+		d.startAllBut(n)
+	}
+}
+
+var suggestedStatement = regexp.MustCompile(`DELETE FROM .*;`)
+
+// advance is step 3 of the procedure. If it fails, the cluster stays on hold, and the rule applies again.
+func (d *disaster) advance([]string) {
+	n := d.runningNode()
+	d.app.writeTable(d.t, d.shop)
+	d.writeFile("ids.yaml", fmt.Sprintf(applicationFile, n.dsn(homeDatabase), d.shop.DSN("postgres")))
+
+	out, err := d.command(subject{}, "seqd", "advance", "ids.yaml", "--resume")
+	if statement := suggestedStatement.FindString(out); err != nil && statement != "" {
+		d.actions = append(d.actions, "delete requests")
+		d.runSQL(n, statement)
+	} else if err != nil {
+		d.t.Log(err)
+	}
+}
+
+func (d *disaster) runSQL(n *node, sql string) {
+	d.mustCommand(subject{}, psql(n, homeDatabase, "-v", "ON_ERROR_STOP=1", "-c", sql)...)
+}
