@@ -53,7 +53,7 @@ func (d *disaster) obey() {
 			d.applyRule(reports)
 		case healthySince.IsZero():
 			healthySince = time.Now()
-		case time.Since(healthySince) > settleTime:
+		case time.Since(healthySince) > settleTime && !d.archive.down: // The nodes report an outage only after five seconds.
 			return
 		}
 	}
