@@ -142,6 +142,22 @@ func TestRestoreProcedure(t *testing.T) {
 	}
 }
 
+// After a restore that has lost nothing, the command has no key to load. seqd.resume warns about that, but the command must not.
+func TestResumeOfCurrentKeysIsSilent(t *testing.T) {
+	t.Parallel()
+	c := newShop(t, manualSequences+manualTickets)
+	c.useShop(3)
+	c.addDocuments("'k'", "ss")
+	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
+	must.OK(t, c.server.Stop())
+	c.start("data")
+
+	c.save("ids.yaml", c.localize(manual.Code(t, advancePage, "The file")[0]))
+	if out := c.run("seqd advance ids.yaml --resume --margin 0"); strings.Contains(out, "since the restore") || !strings.Contains(out, "The hold has ended") {
+		t.Errorf("the command printed:\n%s", out)
+	}
+}
+
 // TestRenumberADuplicate follows the hint for two documents with one number, during a hold. seqd knows only the document "b".
 func TestRenumberADuplicate(t *testing.T) {
 	t.Parallel()

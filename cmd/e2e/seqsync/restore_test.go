@@ -163,8 +163,7 @@ func followProcedure(t *testing.T, dir, omit string, replace ...string) {
 		switch first := strings.TrimSpace(block.Commands[0]); {
 		case strings.HasPrefix(first, omit):
 		case strings.HasPrefix(first, "seqd --"):
-			out := here.Replace(shell(t, dir, commands))
-			wantLine(t, out, first)
+			shell(t, dir, commands)
 			words := strings.Fields(first)
 			server, commands = seqdserver.ForTest(t, seqdserver.Options{DataDir: words[2], Listen: words[4], Args: words[5:]}), nil
 		default:

@@ -18,6 +18,8 @@ package advance
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"seqd/cmd/seqd/tools/pgclient"
@@ -146,9 +148,15 @@ func (r *run) progress(detail string) {
 func (r *run) collectWarnings() {
 	for _, t := range r.targets {
 		if t.conn != nil {
-			r.report.Warnings = append(r.report.Warnings, t.conn.Warnings()...)
+			r.report.Warnings = append(r.report.Warnings, slices.DeleteFunc(t.conn.Warnings(), asksForThisCommand)...)
 		}
 	}
+}
+
+// asksForThisCommand recognizes the warnings of seqd.resume about a sequence that nothing has changed since a restore.
+// This command has compared the sequence with the stored IDs, and found no need for a change.
+func asksForThisCommand(warning string) bool {
+	return strings.Contains(warning, " since the restore") && strings.Contains(warning, "run seqd advance")
 }
 
 func (r *run) close() {
