@@ -40,7 +40,8 @@ func recoverCluster(c *config.Cluster, out io.Writer) error {
 }
 
 func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
-	if c.Recover.DryRun && storage.RecoveryInterrupted(c.Recover.DataDir) {
+	interrupted := storage.RecoveryInterrupted(c.Recover.DataDir)
+	if c.Recover.DryRun && interrupted {
 		return fmt.Errorf("a recovery of %s was interrupted; to complete it, run the command with --hold --yes instead of --dry-run", c.Recover.DataDir)
 	}
 	s, err := recovery.OpenSurvivor(c.Recover.DataDir)
@@ -48,6 +49,11 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 		return err
 	}
 	defer s.Close()
+	if interrupted { // The directory now belongs to the new cluster, which has everything that was merged.
+		fmt.Fprintln(out, "completed the interrupted recovery; to print the remaining steps, the command now recovers its result")
+		c.Recover.Merge = nil
+	}
+
 	self := describeSurvivor(s, out)
 	choice, differ, err := mergeOthers(s, c.Recover.Merge, out)
 	if err != nil {
@@ -146,7 +152,7 @@ the one with the highest Raft term; if the terms are equal, choose the one with 
 	}
 
 	return `Only this node's definitions, privileges
-and rows are kept. Recover the node that lacks the least of what --merge lists, and repeat the other changes afterward.`, differ, nil
+and rows are kept. Recover the node that has the changes you want, as --merge lists them, and repeat the others afterward.`, differ, nil
 }
 
 // probe is the result of checking whether one member of the old cluster is still running.

@@ -2,10 +2,16 @@ package main
 
 import (
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/seqd/config"
+	"seqd/engine"
+	"seqd/raftfsm/codec"
 	"seqd/raftfsm/node/recovery"
 	"seqd/raftfsm/peer"
 )
@@ -59,5 +65,24 @@ func TestRecoverRequiresMembersDown(t *testing.T) {
 		if err := requireDown(transport, &recovery.Survivor{Cluster: "c"}, others, c.assumeDown, &out); (err == nil) != c.allowed || !strings.Contains(out.String(), c.prints) {
 			t.Errorf("%+v: %v\n%s", c, err, &out)
 		}
+	}
+}
+
+func TestInterruptedMergeCanBeRepeated(t *testing.T) {
+	restore := func(path string) {
+		_, err := recovery.Restore(path, "a", codec.BackupInfo{}, codec.Header{Index: 1}, engine.NewStore(), &codec.Cluster{}, recovery.Options{})
+		must.OK(t, err)
+	}
+
+	// The new files are complete, and the old ones have been moved away.
+	dir, result, other := t.TempDir(), t.TempDir(), t.TempDir()
+	restore(result)
+	restore(other)
+	must.OK(t, os.Rename(result, filepath.Join(dir, "recovered")))
+
+	var out strings.Builder
+	c := &config.Cluster{Recover: config.Recover{DataDir: dir, Merge: []string{other}, Hold: true, Yes: true}}
+	if err := recoverNode(c, nil, &out); err != nil || !strings.Contains(out.String(), "seqd advance") {
+		t.Errorf("%v\n%s", err, &out)
 	}
 }

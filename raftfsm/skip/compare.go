@@ -11,9 +11,6 @@ import (
 	"seqd/engine/acl"
 )
 
-// shownDifferences is the maximum number of lines that Compare prints for one group of replicas.
-const shownDifferences = 20
-
 // Compare describes the definitions, privileges and rows that some replicas have and others lack. A merge keeps those of
 // the first replica. Positions and keys are left out, because Merge combines them.
 func Compare(replicas []Replica) string {
@@ -250,19 +247,16 @@ func (c *comparison) compareRows(database engine.OID) {
 	}
 }
 
-// String formats the result for a terminal.
+// String formats the result for a terminal. It omits nothing, because the operator must repeat every lost change.
 func (c *comparison) String() string {
 	if len(c.groups) == 0 {
 		return "All data directories have the same definitions, privileges and rows.\n"
 	}
 
 	b := &strings.Builder{}
+	b.WriteString("The data directories differ. What a directory lacks has either never reached it, or was dropped, revoked or deleted there.\n")
 	for _, group := range c.groups {
-		lines := c.lines[group]
-		fmt.Fprintf(b, "%s:\n  %s\n", group, strings.Join(lines[:min(len(lines), shownDifferences)], "\n  "))
-		if len(lines) > shownDifferences {
-			fmt.Fprintf(b, "  and %d more\n", len(lines)-shownDifferences)
-		}
+		fmt.Fprintf(b, "%s:\n  %s\n", group, strings.Join(c.lines[group], "\n  "))
 	}
 	return b.String()
 }

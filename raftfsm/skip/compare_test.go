@@ -37,7 +37,7 @@ Only in n1 (NOT KEPT):
 `
 	var got strings.Builder
 	for line := range strings.Lines(Compare(replicas(reverted, intact, reverted))) {
-		if !strings.Contains(line, " b: ") { // The second database has the same definitions.
+		if !strings.Contains(line, " b: ") && !strings.HasPrefix(line, "The data directories differ") { // The second database has the same definitions.
 			got.WriteString(line)
 		}
 	}

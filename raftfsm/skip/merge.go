@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"seqd/engine"
@@ -63,6 +64,11 @@ func Merge(s *engine.Store, index uint64, others []Replica) Merged {
 		m.listDropped(own, other.Catalog())
 		m.mergePositions(s, index, positions)
 	}
+
+	m.conflicts = slices.DeleteFunc(m.conflicts, func(c conflict) bool { // A later replica can have brought a request back.
+		value, kept := s.Counters(c.id).Request(c.request.Key, c.request.ID)
+		return kept && value == c.request.Value
+	})
 	return m
 }
 
@@ -152,7 +158,7 @@ func (m *Merged) mergeKeys(s *engine.Store, index uint64, id engine.SequenceID, 
 	}
 	db, _ := s.Catalog().DatabaseByOID(id.Database)
 	for _, c := range mergeRequests(&change, seq, ours, theirs, other.Later) {
-		c.db, c.sequence = quote(db.Name), qualified(db, seq.Schema, seq.Name)
+		c.id, c.db, c.sequence = id, quote(db.Name), qualified(db, seq.Schema, seq.Name)
 		if !m.omitted[c.omission] { // Two other replicas often have the same requests.
 			m.omitted[c.omission], m.conflicts = true, append(m.conflicts, c)
 		}

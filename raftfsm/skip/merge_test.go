@@ -175,6 +175,11 @@ func TestMergeChecksRequestsAsSQLDoes(t *testing.T) {
 		}
 	}
 
+	yields, wins := Replica{Store: withRequests(ascending, "b1")}, Replica{Store: withRequests(ascending, "b1"), Later: true}
+	if m := Merge(withRequests(ascending, "a1"), 9, []Replica{yields, wins}); len(m.conflicts) != 1 || m.conflicts[0].request.ID != "a" {
+		t.Errorf("only the request a is left out, but the merge says: %s", m)
+	}
+
 	// An earlier release may have stored two requests with one value.
 	s := withRequests(ascending, "a1")
 	if m := Merge(s, 9, replicas(withRequests(ascending, "b2 c2"))); !m.Complete() || s.Counters(first).Usage().Requests != 2 || len(m.conflicts) != 1 {

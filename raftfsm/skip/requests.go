@@ -17,6 +17,7 @@ type conflict struct {
 
 // omission is a request that a merge leaves out. The names are quoted.
 type omission struct {
+	id           engine.SequenceID
 	db, sequence string
 	request      counters.Request
 }
