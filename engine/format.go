@@ -100,7 +100,7 @@ const (
 	// KeptKeysFormat adds:
 	//   - The marker of Tx.SetKeptKeys. An older release would reject the commit that writes it.
 	//   - Stored SQL that calls seqd.ended_leases or seqd.free.
-	//   - In snapshots, counters.Set.Stale. Only the initial state of a cluster sets it, so all nodes agree on it.
+	//   - In snapshots, counters.Set.Stale. Nothing sets it in an earlier format, so all nodes agree on it.
 	KeptKeysFormat = 13
 
 	// NewestFormat is the newest format that this release supports. It reads all earlier formats too.

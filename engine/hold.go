@@ -15,7 +15,8 @@ import (
 // it has that marker, so no way of creating one can escape the hold. The SuspensionMarker is separate, so that a
 // dump or a secret, which remove it, never resume a held sequence.
 //
-// Invariant: a hold begins only in the initial state of a cluster, or in one that has stopped serving.
+// Invariant: no session has valid values of a held sequence. A hold begins in the initial state of a cluster, or in one
+// that has stopped serving, and then starts a new epoch for every sequence.
 //
 // Invariant: a hold ends only when no sequence is held. Store.Apply enforces this.
 

@@ -168,7 +168,9 @@ func (d *keyDraft) load(change *ChangeKeys) *sqlstate.Error {
 	if change.Resume {
 		set.Resume(seq.Params, change.Skip)
 	}
-	if change.Suspend {
+	if change.Suspend && d.store.catalog.OnHold() {
+		set.SuspendRestored()
+	} else if change.Suspend {
 		set.Suspend()
 	}
 	return nil

@@ -91,7 +91,7 @@ To leave that too, wait until seqd cluster status shows "attached", and repeat t
 	if r.NotClosed != "" {
 		fmt.Fprintf(errOut, "seqd: warning: the archive was not closed: %s\n"+
 			"A restore from it repeats the values returned from now on. To try to close it again, repeat this command.\n", r.NotClosed)
-		next = "If the data directories may have been reverted or copied, " + hold.Procedure("run seqd cluster recover --hold on one node") + ".\nOtherwise take a backup"
+		next = "If the data directories may have been reverted or copied, " + hold.Procedure(hold.FromDetached) + ".\nOtherwise take a backup"
 	}
 	_, err := fmt.Fprintf(out, `detached from the archive %s, which no longer protects the cluster
 %s with seqd backup, and then do one of the following:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"seqd/raftfsm/archive/memstore"
+	"seqd/raftfsm/hold"
 	"seqd/raftfsm/peer"
 )
 
@@ -127,7 +128,7 @@ func TestDetachedClusterStopsOnEvidence(t *testing.T) {
 				s.stop()
 				if c.stops {
 					s.link.Delay = 4 * time.Second
-					s.refuses("without --archive")
+					s.refuses(hold.FromDetached)
 				}
 				s.config.Archive.Store = nil
 				s.start().next(plain)

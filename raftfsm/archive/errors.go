@@ -101,7 +101,7 @@ func errUsed(target string, v view, tip candidate, restore string, d hold.Decisi
 		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. If you know that %s has every commit up to the loss of the cluster, "+
 			"also pass --archive-complete %s. ", d.Reason, tip.Server, tip.cluster)
 	case d.Proven:
-		e.Hint += "The restore will add no hold. If the last write was before the loss, see that section about an outdated archive instead. "
+		e.Hint += "The new cluster will be on hold only if the lost one was. If the last write was before the loss, see that section about an outdated archive instead. "
 	default:
 		e.Hint += fmt.Sprintf("Warning: the restore will add no hold, although %s. Unless you know that it is complete, "+
 			"see that section about an outdated archive instead. ", d.Reason)
@@ -132,7 +132,7 @@ func errNotOurs(target string, tip header, s attachment.State, cluster string) e
 	}
 	if tip.stage == restorable {
 		if tip.cluster != cluster && !s.Attached() { // This case comes first, because restoring an outdated archive repeats values.
-			e.Hint = "If you have restored this cluster from a backup because that archive is outdated, drop the table seqd_archive. "
+			e.Hint = "If you have restored or recovered this cluster because that archive is outdated or detached, only drop the table seqd_archive. "
 		}
 		e.Hint += "If this cluster's data directories were reverted, or were created by accident after a loss of data, " + restoreAdvice + ". "
 	}
@@ -152,7 +152,7 @@ func errLeftOver(target string) *sqlstate.Error {
 func errSuperseded(target string) error {
 	return problem("the archive at %s has data that this detached cluster lacks, so the cluster may return duplicates", target).
 		WithHint("Either the data directories were reverted or copied, or another cluster has used the archive and must stop too. To continue from this cluster's data, %s.",
-			hold.Procedure("drop the table seqd_archive, start all nodes without --archive"))
+			hold.Procedure(hold.FromDetached))
 }
 
 // errFenced describes a fenced cluster. The tip is zero if it has not been read.

@@ -16,7 +16,7 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 		message, hint = "the disk of this node does not respond", "Check the storage of the data directory."
 	case peer.ReasonFenced:
 		return sqlstate.New(sqlstate.CannotConnectNow, "the cluster is fenced, because its archive has newer data").
-			WithDetail("%s.", h.Detail).WithHint("Connect to the cluster that has the newer data, or restore it from the archive.")
+			WithDetail("%s.", h.Detail).WithHint("Connect to the cluster that has the newer data, or follow %s.", engine.RestoreProcedure)
 	case peer.ReasonDiffers:
 		message, hint = "this node does not serve, because its data differs from the cluster's", "Use another node."
 	case peer.ReasonWrongArchive:

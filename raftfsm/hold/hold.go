@@ -17,7 +17,7 @@
 //   - An outdated archive is saved with seqd backup --archive, and is then a Backup.
 //   - A replaced node copies the data of a running cluster.
 //   - seqd cluster detach is the operator's statement that the disks are current. If the archive later refutes it, the
-//     cluster is Superseded.
+//     cluster stops, and its hint leads to a Survivor. Superseded is the way out that release 0.7.0 has offered.
 //   - A dump loses no allocation of its target. Sequences that it leaves incomplete are suspended one by one.
 //   - Empty nodes and reverted disks look like a new cluster and a restart. Only an archive or another node can tell, and
 //     it then stops the cluster until the operator starts a new history.

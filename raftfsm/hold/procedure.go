@@ -15,6 +15,7 @@ const (
 	FromBackup   = "run seqd restore FILE --hold"
 	FromSurvivor = "run seqd cluster recover --hold on a remaining node"
 	FromMerge    = "run seqd cluster recover --hold with --merge DIR for every other node"
+	FromDetached = "run seqd cluster recover --hold on one node, drop the table seqd_archive"
 	FromArchive  = "start all nodes with empty data directories, restore the archive as seqd health then says"
 )
 

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
@@ -51,27 +50,6 @@ func (n *Node) logArchiveNote(ctx context.Context, term uint64, note attachment.
 		note.Heartbeat.Voters = n.storedByVoters(term)
 	}
 	_, err := n.log(codec.Entry{Term: term, Archive: &note}, ctx.Done())
-	return err
-}
-
-// logHold puts a cluster that does not serve on hold. It needs no lock, because no client can commit.
-func (n *Node) logHold(ctx context.Context, term uint64) error {
-	catalog := n.Catalog()
-	var database engine.OID // Any database will do, because the hold is shared.
-	for db := range catalog.Databases {
-		database = db.OID
-		break
-	}
-
-	tx := engine.Begin(catalog, database, nil)
-	if err := tx.BeginHold(rand.Text()); err != nil {
-		return err
-	}
-
-	r, err := n.log(codec.Entry{Term: term, Command: tx.Commit()}, ctx.Done())
-	if err == nil && r.Result.Err != nil {
-		return r.Result.Err
-	}
 	return err
 }
 

@@ -259,8 +259,10 @@ func TestSupersededClusterStaysStopped(t *testing.T) {
 				}
 			}
 		}
+		used := create(t, x.leader().node.Load(), "used", nil)
 		leader := x.supersede()
 		wantStopped("the discovery")
+		before, _ := leader.node.Load().Replicated(used)
 		x.setDown(true, x.nodes...)
 		leader.stop(false)
 		wantStopped("a failover")
@@ -281,7 +283,8 @@ func TestSupersededClusterStaysStopped(t *testing.T) {
 		create(t, x.leader().node.Load(), "a", nil)
 		time.Sleep(time.Second)
 		for _, n := range x.running() {
-			if !n.Catalog().OnHold() {
+			// Without a new epoch, a session that has used the sequence would not notice the hold.
+			if now, _ := n.Replicated(used); !n.Catalog().OnHold() || now.Epoch == before.Epoch {
 				t.Errorf("%s continues from outdated data without a hold", n.identity.Node)
 			}
 		}

@@ -22,8 +22,10 @@ type rule struct {
 // rules are tried in order.
 var rules = []rule{
 	{"start PostgreSQL", `archive`, func(d *disaster) bool { return d.archive.down }, func(d *disaster, _ []string) { d.startPostgres() }},
+	{"drop the table", `If you have restored or recovered this cluster .* drop the table`, (*disaster).hasFounded, (*disaster).dropTable},
 	{"restore the archive", `--archive-restore (\w{26})`, nil, (*disaster).restoreFromArchive},
 	{"empty the nodes", `start all nodes with empty data directories, restore the archive`, nil, (*disaster).emptyAll},
+	{"recover a detached cluster", `run seqd cluster recover((?: --\w+)*) on one node, drop the table`, nil, (*disaster).recoverDetached},
 	{"merge", `run seqd cluster recover((?: --\w+)*) with --merge`, nil, (*disaster).merge},
 	{"merge as in 0.7.0", `runbook.md#commits-lost`, nil, func(d *disaster, _ []string) { d.merge([]string{"", "--hold"}) }},
 	{"start nodes", `is down|nodes that are down|nothing listens`, func(d *disaster) bool { return len(d.startable()) > 0 }, (*disaster).startNodes},
@@ -163,6 +165,18 @@ func (d *disaster) recover(match []string) {
 	d.found(pick(d.world, d.remaining()), append([]string{"cluster", "recover", "--yes"}, strings.Fields(match[1])...))
 }
 
+func (d *disaster) recoverDetached(match []string) {
+	d.stopEverything()
+	d.dropTable(nil)
+	d.recover(match)
+}
+
+func (d *disaster) hasFounded() bool { return d.founded }
+
+func (d *disaster) dropTable([]string) {
+	d.mustCommand(subject{}, "psql", "-Xq", d.postgres.DSN(d.archive.databases[0]), "-c", "DROP TABLE IF EXISTS seqd_archive")
+}
+
 // startAfterTotalLoss has no node to ask. Nodes with an archive can simply be started. Otherwise the operator has a backup,
 // and reads how to use it.
 func (d *disaster) startAfterTotalLoss([]string) {
@@ -191,6 +205,7 @@ func (d *disaster) found(n *node, words []string) {
 		d.mustBecomeReady(n)
 		d.runSQL(n, "SELECT count(seqd.resume(sequence)) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
 	default:
+		d.founded = true
 		d.startAllBut(n)
 	}
 }

@@ -32,6 +32,7 @@ const (
 	undisturbed  postgresFate = "keeps running"
 	restarts     postgresFate = "restarts"
 	staysDown    postgresFate = "stays down"
+	abandoned    postgresFate = "is down until somebody has detached the cluster"
 	setBack      postgresFate = "is reverted"
 	setBackAlone postgresFate = "is reverted, and has no standby"
 	failsOver    postgresFate = "fails over"
@@ -42,12 +43,14 @@ type plan struct {
 	name     string
 	nodes    []fate
 	postgres postgresFate // Empty without an archive.
+	needs    string       // A rule that the operator must apply. Without it, seqd has not noticed the disaster.
 }
 
-// aimedPlans are the disasters after which an earlier release repeated IDs. Every run begins with them.
+// aimedPlans are the disasters after which an earlier release had no hold. Every run begins with them.
 var aimedPlans = []plan{
-	{"lost-commits", []fate{lags, reverted, reverted}, ""},
-	{"site-snapshot", []fate{reverted}, setBackAlone},
+	{"lost-commits", []fate{lags, reverted, reverted}, "", "merge"},
+	{"site-snapshot", []fate{reverted}, setBackAlone, "restore the archive"},
+	{"hasty-detach", []fate{reverted}, abandoned, "recover a detached cluster"},
 }
 
 func (w *world) randomPlan() plan {
@@ -57,7 +60,7 @@ func (w *world) randomPlan() plan {
 	}
 
 	if w.archived {
-		p.postgres = pick(w, []postgresFate{undisturbed, restarts, staysDown, setBack, setBackAlone, failsOver})
+		p.postgres = pick(w, []postgresFate{undisturbed, restarts, staysDown, abandoned, setBack, setBackAlone, failsOver})
 	}
 	return p
 }
@@ -70,8 +73,10 @@ func (p plan) exception() string {
 		return ""
 	case p.postgres == "":
 		return "A node forgets values that it has returned"
-	case p.postgres == staysDown:
+	case p.postgres == staysDown || p.postgres == abandoned:
 		return "You start a reverted node while PostgreSQL is down"
+	case !slices.ContainsFunc(p.nodes, func(f fate) bool { return f != reverted && f != lost }):
+		return "" // The archive has later changes than every snapshot, so it must fence the cluster.
 	case p.postgres == setBack || p.postgres == setBackAlone || p.postgres == failsOver:
 		return "You revert seqd to a snapshot, and the archive lacks all later changes"
 	}
@@ -85,6 +90,7 @@ type disaster struct {
 	app     *application
 	shop    *pgserver.Server // Holds the application's tables. No disaster strikes it.
 	missing []*node          // The machines that have lost their disks, and have not been started since.
+	founded bool             // A restore or a recovery has succeeded.
 	actions []string         // The names of the rules that the operator has applied.
 }
 
@@ -180,6 +186,10 @@ func (d *disaster) live() (outcome string) {
 		d.giveUp(subject{}, "%d IDs were returned twice after the actions %q, such as %s", len(repeats), d.actions, repeats[0])
 	}
 
+	if d.plan.needs != "" && !slices.Contains(d.actions, d.plan.needs) {
+		d.giveUp(subject{}, "the actions %q lack %q", d.actions, d.plan.needs)
+	}
+
 	outcome = strings.Join(slices.Compact(slices.Sorted(slices.Values(d.actions))), ", ")
 	if excused > 0 {
 		outcome += fmt.Sprintf(" (repeats in the old history: %q)", d.plan.exception())
@@ -251,7 +261,7 @@ func (d *disaster) strike() {
 	case restarts:
 		d.stopPostgres()
 		d.startPostgres()
-	case staysDown:
+	case staysDown, abandoned:
 		d.stopPostgres()
 	case setBack, setBackAlone:
 		d.stopPostgres()
@@ -270,6 +280,24 @@ func (d *disaster) strike() {
 	for _, n := range d.withFate(reboots, reverted) {
 		d.launch(n, d.clusterFlags(n)...)
 	}
+
+	if d.plan.postgres == abandoned {
+		d.detachInHaste()
+	}
+}
+
+// detachInHaste ignores the warning not to detach a reverted cluster. It gives up if there is no leader.
+func (d *disaster) detachInHaste() {
+	for attempt := 0; attempt < 5 && len(d.running()) > len(d.nodes)/2; attempt++ {
+		time.Sleep(time.Second)
+		if _, err := d.command(subject{}, "seqd", "cluster", "detach", "--node", d.runningNode().peer); err == nil {
+			break
+		}
+	}
+
+	time.Sleep(time.Second)
+	d.startPostgres()
+	time.Sleep(2 * settleTime) // The cluster is healthy until it has read the archive again.
 }
 
 // TestExceptionsAreInTheManual keeps the test from excusing more than the manual declares.
@@ -277,8 +305,8 @@ func TestExceptionsAreInTheManual(t *testing.T) {
 	declared := manual.Section(t, "docs/choosing-an-id.md", "Exceptions") + manual.Section(t, "docs/archive.md", "Remaining risks")
 	declared = regexp.MustCompile(`\s+`).ReplaceAllString(declared, " ")
 
-	for _, f := range []postgresFate{"", undisturbed, restarts, staysDown, setBack, setBackAlone, failsOver} {
-		if name := (plan{nodes: []fate{reverted}, postgres: f}).exception(); !strings.Contains(declared, name) {
+	for _, f := range []postgresFate{"", undisturbed, restarts, staysDown, abandoned, setBack, setBackAlone, failsOver} {
+		if name := (plan{nodes: []fate{reverted, lags}, postgres: f}).exception(); !strings.Contains(declared, name) {
 			t.Errorf("the manual lacks the exception %q", name)
 		}
 	}

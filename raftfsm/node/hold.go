@@ -1,0 +1,55 @@
+package node
+
+import (
+	"context"
+	"crypto/rand"
+
+	"seqd/engine"
+	"seqd/raftfsm/codec"
+)
+
+// logHold puts a cluster that does not serve on hold. It needs no lock, because no client can commit. It uses only
+// commands that earlier releases apply too, and may be repeated after an error.
+func (n *Node) logHold(ctx context.Context, term uint64) error {
+	execute := func(c engine.Command) error {
+		r, err := n.log(codec.Entry{Term: term, Command: c}, ctx.Done())
+		if err == nil && r.Result.Err != nil {
+			return r.Result.Err
+		}
+		return err
+	}
+
+	beginHold := func() error {
+		var database engine.OID // Any database will do, because the hold is shared.
+		for db := range n.Catalog().Databases {
+			database = db.OID
+			break
+		}
+
+		tx := engine.Begin(n.Catalog(), database, nil)
+		if err := tx.BeginHold(rand.Text()); err != nil {
+			return err
+		}
+		return execute(tx.Commit())
+	}
+
+	// An open session looks for a hold only when a sequence has a new epoch, so that must follow the hold.
+	if err := beginHold(); err != nil {
+		return err
+	}
+	if err := execute(&engine.SkipAll{}); err != nil {
+		return err
+	}
+
+	if n.fsm.Format() >= engine.KeptKeysFormat { // An earlier release would not mark the keys as stale.
+		sets, _ := n.fsm.Store().StoredKeys()
+		for _, x := range sets {
+			suspend := []engine.ChangeKeys{{Sequence: x.ID.Sequence, Suspend: true}}
+			if err := execute(&engine.Commit{Database: x.ID.Database, Keys: suspend}); err != nil {
+				return err
+			}
+		}
+	}
+
+	return beginHold() // Otherwise the new epochs would count as the operator's advance.
+}
