@@ -88,7 +88,8 @@ func TestRestoreWithoutHoldLeadsToTheProcedure(t *testing.T) {
 	t.Parallel()
 	node, backup, data := ports.AddrForTest(t), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
 	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node}})
-	wantOutcome(t, s.DSN(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s; SELECT nextval('s', 'k')", "[[1]]")
+	wantOutcome(t, s.DSN(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "[]")
+	wantOutcome(t, s.DSN(), "SELECT nextval('s', 'k')", "[[1]]")
 	seqdserver.RunForTest(t, "backup", backup, "--node", node)
 
 	out := seqdserver.RunForTest(t, "restore", backup, "--data-dir", data)
