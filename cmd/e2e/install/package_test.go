@@ -140,8 +140,8 @@ func clusterLifecycle(s *site) {
 
 // endHold takes the last step of the restore procedure.
 func (s *site) endHold() {
-	const command = `psql 'host=/run/seqd port=5433 dbname=postgres user=postgres' -Atc "select seqd.resume('orders'), seqd.end_hold()"`
-	if out := s.output(s.nodes[0], command); strings.TrimSpace(out) != "t|t" {
+	const command = `psql 'host=/run/seqd port=5433 dbname=postgres user=postgres' -Atc "select seqd.advance('orders', 10) > 10, seqd.resume('orders'), seqd.end_hold()"`
+	if out := s.output(s.nodes[0], command); strings.TrimSpace(out) != "t|t|t" {
 		s.t.Errorf("the cluster was not on hold: %s", out)
 	}
 }
