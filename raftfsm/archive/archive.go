@@ -70,19 +70,11 @@
 // Rules 3 and 4 assume one table that loses nothing, but PostgreSQL can have two primaries, and a failover can lose
 // commits. Each record therefore has a stamp with its origin: the system identifier, the timeline, and the OIDs of the
 // database and the table. Heartbeats replicate the origin that is in use. A survey reads the tip on every server, and
-// the leader chooses one copy for all operations (choice.go:choose). A timeline alone cannot decide, because a drill
-// also has a later one, and pg_upgrade an earlier one.
+// the leader chooses one copy for all operations. The file choice.go has the three rules for that.
 //
-//   - Ahead: The cluster lacks its tip, even if the server is a standby. It comes first, and fences the cluster.
-//   - Rival: It is ahead, but belongs to the cluster that this one replaced, or began while this one was writing
-//     elsewhere. It is reported, and never used. Otherwise a drill would fence production.
-//   - Current: Its origin is the cluster's. The leader appends to it.
-//   - Successor: Its tip was written on another origin, or the cluster has written to its later timeline. A promoted
-//     standby is used once the current copy is gone, or has been down. A later timeline that the cluster has used is
-//     preferred.
-//   - Abandoned: Its tip was written there, but the cluster has since moved on. It could hide a copy that is ahead.
-//     Only a running leader returns to it, and only within five seconds of its last append or if every listed server
-//     answers. A changed URL counts as the operator's consent.
+// The choice lasts for one attempt. Every attempt begins with new connections, and ends when an append fails, or when
+// further surveys show that the URL has stopped leading to the chosen copy (watch.go). A proxy leaves open connections
+// alone when it moves, so successful appends prove nothing about the URL.
 //
 // A restore continues the copy with the most of the log. Package hold decides whether it starts on hold
 // (survey.go:decide). While a leader writes lost records again, its stamps say how much is still owed, so the first
@@ -188,12 +180,12 @@ type Archiver struct {
 	written  atomic.Int64           // When the last successful append of any leader began, by Config.Now.
 	writer   atomic.Pointer[writer] // Nil unless this node is the leader.
 	probed   atomic.Pointer[probe]
-	paused   atomic.Pointer[period] // See history.paused.
-	recheck  chan struct{}          // Makes the next probe start at once.
+	recheck  chan struct{} // Makes the next probe start at once.
 	stop     context.CancelFunc
 	probing  sync.WaitGroup
 	warned   sync.Map // The keys of warnOnce.
 	settings settings
+	silence  silence
 }
 
 // New returns an Archiver. It must be called before Raft is started.
@@ -202,7 +194,6 @@ func New(c Config) *Archiver {
 	a.settings.since = c.Now()
 	a.written.Store(int64(c.Now()))
 	a.probed.Store(&probe{})
-	a.paused.Store(&period{})
 	c.FSM.OnArchiveNote(a.noted)
 	return a
 }
@@ -236,8 +227,7 @@ func (a *Archiver) noted() {
 // history returns what the replicated state says about the archive.
 func (a *Archiver) history() history {
 	s := a.FSM.Archive()
-	return history{State: s, cluster: a.Cluster, wrote: s.Heartbeat.Written(), paused: *a.paused.Load(),
-		followed: a.Followed(), named: s.Target == a.target()}
+	return history{State: s, cluster: a.Cluster, wrote: s.Heartbeat.Written(), followed: a.Followed(), named: s.Target == a.target()}
 }
 
 // warnOnce logs a warning, unless this process has logged one with the same key.

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"context"
 	"crypto/rand"
 
 	"seqd/engine"
@@ -41,17 +42,13 @@ func (w *writer) history() history {
 	if p := w.progress.Load(); p.tip.Number != 0 && p.tip.archive == h.ID {
 		h.Origin, h.wrote = p.at.Origin, w.a.Wall().Add(-w.a.age()).UnixMilli()
 	}
-	h.recent = w.a.age() < Timeout
+	h.writing = h.followed && w.a.age() < Timeout
 	return h
 }
 
 // choose surveys the servers, and chooses a copy. The view is zero if the survey has failed.
-func (w *writer) choose(hurried bool) (v view, h history, c candidate, err error) {
-	patience := thoroughly
-	if hurried {
-		patience = briefly
-	}
-	v, err = survey(w.ctx, w.Store, patience, w.a.Wall)
+func (w *writer) choose(ctx context.Context, hurried bool) (v view, h history, c candidate, err error) {
+	v, err = survey(ctx, w.Store, patience(hurried), w.a.Wall)
 	h = w.history() // This follows the survey, so that it includes everything that this cluster has written.
 	if err == nil {
 		c, err = h.choose(v)
@@ -60,13 +57,12 @@ func (w *writer) choose(hurried bool) (v view, h history, c candidate, err error
 }
 
 // read chooses a copy, and publishes the evidence.
-func (w *writer) read() (history, candidate, error) {
+func (w *writer) read() (view, history, candidate, error) {
 	a := w.a
-	w.move.Store(false)
 	hurried := a.Followed() && !w.patient
-	v, h, c, err := w.choose(hurried)
+	v, h, c, err := w.choose(w.ctx, hurried)
 	if hurried && err == nil && len(v.silent) > 0 && c.Origin.Differs(h.Origin) { // The cluster's own server may only be slow.
-		v, h, c, err = w.choose(false)
+		v, h, c, err = w.choose(w.ctx, false)
 	}
 	if v.copies != nil {
 		w.patient = err != nil
@@ -81,17 +77,20 @@ func (w *writer) read() (history, candidate, error) {
 			p.foreign, p.superseded = c.Number != 0 && !h.owns(c), h.superseded(c)
 		}
 	})
-	return h, c, err
+	return v, h, c, err
 }
 
-// attempt compares the store with the cluster's history, and then copies the log until something fails.
+// attempt compares the store with the cluster's history, and then copies the log until something fails. Its connections
+// end with it.
 func (w *writer) attempt() error {
+	defer w.Store.Disconnect()
+
 	a := w.a
 	w.expect()
 	if a.checkState(a.FSM.Archive()) != nil {
 		return nil
 	}
-	h, c, err := w.read()
+	v, h, c, err := w.read()
 	if err != nil || h.Phase == attachment.Superseded {
 		return err
 	}
@@ -103,7 +102,7 @@ func (w *writer) attempt() error {
 	case supersedes:
 		return w.supersede()
 	case closable:
-		return w.stayDetached(h.named)
+		return w.stayDetached(h, v)
 	case fences:
 		return w.fence()
 	case leftOver:
@@ -116,7 +115,7 @@ func (w *writer) attempt() error {
 		return err
 	}
 	w.arrive(h, c)
-	return w.copy()
+	return w.copyWatching(c)
 }
 
 // begin logs the mark that this leader's records will carry. It starts a new attachment if the cluster has none.
@@ -141,23 +140,17 @@ func (w *writer) begin(h history, c candidate) error {
 // arrive sets the stamp of the records that follow the tip of c.
 func (w *writer) arrive(h history, c candidate) {
 	a, now := w.a, w.a.Wall().UnixMilli()
-	// A server that is silent now may show later what has happened meanwhile.
-	if starts := !h.followed && h.paused == (period{}); h.wrote != 0 && (starts || now-h.wrote > quietPeriod.Milliseconds()) {
-		a.paused.Store(&period{h.wrote, now})
-	}
 	w.stamp = h.stampFor(c, now, a.Archived(), a.FSM.LastIndex())
 	if a.FSM.Format() < engine.ChecksFormat { // An older release may have to read the tip.
 		w.stamp = stamp{}
 	}
-	returned := h.abandoned(c)
 	switch args := []any{"server", c.Server, "timeline", c.Origin.Timeline, "previous_timeline", h.Origin.Timeline}; {
-	case returned:
+	case h.abandoned(c):
 		a.Logger.Warn("returning to an earlier server of the archive, because the later one is gone", append(args,
 			"remedy", "unless that was a drill or a rollback, stop this server: it is an old primary")...)
 	case h.Attached() && c.Origin.Differs(h.Origin):
 		a.Logger.Info("the archive continues on another server or timeline", args...)
 	}
-	w.update(func(p *progress) { p.returned = returned || p.returned && !c.Origin.Differs(h.Origin) })
 }
 
 // stampFor returns the stamp with which a leader continues a copy. If the copy may have lost records, it owes the whole

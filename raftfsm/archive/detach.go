@@ -76,7 +76,7 @@ func (w *writer) closeOnce(ctx context.Context) (unused bool, err error) {
 		return false, errors.New("the leader's --archive does not lead to it")
 	}
 	for _, c := range v.copies {
-		if !h.owns(c) || c.stage == closed || h.ahead(c) || !c.writable() && c.Server != chosen.Server {
+		if !h.open(c) || !c.writable() && c.Server != chosen.Server {
 			continue
 		}
 		x, r := chain{Options: a.Options, at: c.Place, tip: c.header, stamp: c.stamp}, record{header: c.header}
@@ -88,15 +88,21 @@ func (w *writer) closeOnce(ctx context.Context) (unused bool, err error) {
 	return chosen.Number == 0, nil
 }
 
-// stayDetached handles a store that still holds the archive which the cluster has left. The parameter "named" is false
-// if the operator has changed the URL since, and so expects the cluster to attach.
-func (w *writer) stayDetached(named bool) error {
+// stayDetached handles a store that still holds the archive which the cluster has left.
+func (w *writer) stayDetached(h history, v view) error {
 	w.update(func(p *progress) { p.verified = true })
-	if _, err := w.close(w.ctx); err != nil {
-		return err
+
+	if v.has(func(c candidate) bool { return c.primary() && h.open(c) }) {
+		if _, err := w.close(w.ctx); err != nil {
+			return err
+		}
 	}
-	if named {
-		return pending{errors.New("its table is left from before the detach"), leftOverAdvice}
+
+	if !h.named { // The operator has changed the URL since, and so expects the cluster to attach.
+		return errLeftOver(w.target())
 	}
-	return errLeftOver(w.target())
+	return pending{errors.New("its table is left from before the detach"), leftOverAdvice}
 }
+
+// open reports whether a copy of a detached cluster's archive could still be restored.
+func (h history) open(c candidate) bool { return h.owns(c) && c.stage != closed && !h.ahead(c) }

@@ -60,6 +60,24 @@ func TestDetachedClusterIsReminded(t *testing.T) {
 	})
 }
 
+// The manual advises a detach during an outage. The operator must not forget it afterward.
+func TestDetachedClusterIsRemindedAfterOutage(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server) {
+		s.start().populate().link.Down.Store(true)
+		s.detach()
+		time.Sleep(time.Minute)
+
+		s.link.Down.Store(false)
+		time.Sleep(2 * time.Second)
+		s.wantProblem("left from before the detach")
+
+		s.store.SetRows(nil)
+		time.Sleep(2 * time.Second)
+		s.wantProblem("")
+		s.lose().start().wantKeys(1, 1)
+	})
+}
+
 // PostgreSQL has moved to another host, so the detach cannot close the archive.
 func TestDetachedTableAtNewAddress(t *testing.T) {
 	withServer(t, func(t *testing.T, s *server) {

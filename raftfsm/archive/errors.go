@@ -220,6 +220,25 @@ func errOnlyRival(c candidate, v view) error {
 	return e.WithHint("Make this cluster's own server reachable. %s", e.Hint)
 }
 
+func errTwoPrimaries(used, other candidate) error {
+	return problem("two servers of the archive are writable: the leader uses %s (timeline %d), and not %s (timeline %d)",
+		used.Server, used.Origin.Timeline, other.Server, other.Origin.Timeline).
+		WithHint("Stop the server that is not the real primary, make it a standby, or remove it from --archive. seqd then uses the other.")
+}
+
+// errUnreadableHost describes the failure of some hosts in a survey that has found a primary.
+func errUnreadableHost(cause error) error {
+	e := sqlstate.From(cause)
+	return problem("a server in --archive cannot be read, so commits would stop after a failover to it: %s", e.Message).
+		WithHint("%s", strings.TrimSpace(e.Hint+" If that server is permanently gone, remove it from --archive."))
+}
+
+func errReconnect(cause error) error {
+	e := sqlstate.From(cause)
+	return problem("commits will stop when the leader's connection to the archive closes, because a new one does not work: %s", e.Message).
+		WithHint("%s", e.Hint)
+}
+
 func errForked(a, b candidate) error {
 	return problem("clusters %s and %s were running at the same time, with archives on %s and %s", a.cluster, b.cluster, a.Server, b.Server).
 		WithHint("In --archive, list only the server of the cluster that had the clients.")

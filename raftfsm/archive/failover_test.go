@@ -11,7 +11,6 @@ import (
 	"seqd/raftfsm/archive"
 	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/archive/memstore"
-	"seqd/raftfsm/peer"
 )
 
 // pair is a server whose URL lists the primary a and the host b, which is down until it takes over.
@@ -130,15 +129,33 @@ func TestSingleHostLeadsToOldPrimary(t *testing.T) {
 	})
 }
 
-// The failover happens, and the old primary boots, while the cluster is down.
-func TestClusterFollowsFailoverThatItMissed(t *testing.T) {
-	withPair(t, false, func(t *testing.T, x pair) {
-		time.Sleep(time.Second)
-		x.store.Restart()
-		x.only(x.a, x.b)
-		x.start()
-		x.wantWrites(x.b, x.a)
-	})
+// wantProblem checks that the server serves, and reports a problem with the given text. An empty text means no problem.
+func (s *server) wantProblem(text string) {
+	s.t.Helper()
+	a := s.ArchiveStatus()
+	if !s.Health().OK() || a.Unavailable || !strings.Contains(a.Problem, text) || (text == "") != (a.Problem == "") {
+		s.t.Fatalf("want the problem %q, got %+v, %+v", text, a, s.Health())
+	}
+}
+
+// The failover happens, and the old primary boots, while the cluster is down. That looks exactly like a drill.
+func TestFailoverThatTheClusterHasMissed(t *testing.T) {
+	for _, lags := range []bool{false, true} {
+		withPair(t, lags, func(t *testing.T, x pair) {
+			time.Sleep(time.Second)
+			x.store.Restart()
+			x.only(x.a, x.b)
+			x.start().wantKeys(3, 3)
+			x.wantProblem("uses here (timeline 1), and not b (timeline 2)")
+
+			x.store.Demote()
+			x.wantKeys(4, 4)
+			x.wantWrites(x.b, x.a)
+			x.wantProblem("")
+			x.stop()
+			x.lists(x.replacement()).start().wantHold(false).wantKeys(5, 5)
+		})
+	}
 }
 
 func TestDrillStopsNothing(t *testing.T) {
@@ -148,8 +165,9 @@ func TestDrillStopsNothing(t *testing.T) {
 			x.start().wantKeys(3, 3)
 			time.Sleep(2 * time.Minute)
 			x.wantWrites(x.a, x.b)
-			if a := x.ArchiveStatus(); a.Problem != "" || !x.log.has("more than one server") {
-				t.Errorf("%+v", a)
+			x.wantProblem("two servers of the archive are writable")
+			if !x.log.has("more than one server") {
+				t.Error("the server log lacks the warning")
 			}
 			x.stop()
 			x.lists(x.replacement()).start().wantHold(false).wantKeys(4, 4)
@@ -184,17 +202,22 @@ func TestWayBackFromDrill(t *testing.T) {
 	})
 }
 
-func TestClusterPrefersTheLaterTimelineAgain(t *testing.T) {
+// The new primary restarts while the old one is running, so the cluster returns to the old one.
+func TestWayBackFromOldPrimary(t *testing.T) {
 	withPair(t, false, func(t *testing.T, x pair) {
 		x.failOver()
 		x.only(x.a)
 		x.wantKeys(4, 4)
 		x.only(x.a, x.b)
 		time.Sleep(2 * archive.Timeout)
-		x.wantWrites(x.b, x.a)
-		x.stop()
+		x.wantWrites(x.a, x.b)
+		x.wantProblem("uses here")
+
 		x.only(x.b)
-		x.lists(x.replacement()).start().wantHold(false).wantKeys(5, 5)
+		x.wantKeys(5, 5)
+		x.wantProblem("")
+		x.stop()
+		x.lists(x.replacement()).start().wantHold(false).wantKeys(6, 6)
 	})
 }
 
@@ -237,6 +260,38 @@ func TestRestoreOnDrillServerFencesNothing(t *testing.T) {
 	})
 }
 
+// The drill's clock is ahead, so that it seems to begin after every append.
+func TestClocksDoNotFenceAWritingLeader(t *testing.T) {
+	withPair(t, true, func(t *testing.T, x pair) {
+		x.config.Seams.Wall = func() time.Time { return time.Now().Add(-time.Hour) }
+		x.start().wantKeys(3, 3)
+		drill := x.replacement()
+		drill.config.Archive.Store = x.b.Store
+		drill.start()
+
+		x.only(x.a, x.b)
+		x.onAppend(func(func() error) error { x.a.OnAppend.Store(nil); return memstore.ErrDown })
+		time.Sleep(time.Minute)
+		x.wantKeys(4, 4)
+		x.wantProblem(drill.ClusterID())
+	})
+}
+
+func TestReplacedClusterFencesNothing(t *testing.T) {
+	withPair(t, false, func(t *testing.T, x pair) {
+		r := x.lists(x.replacement()).start()
+		time.Sleep(2 * time.Second)
+		r.stop()
+
+		time.Sleep(time.Second)
+		x.only(x.b)
+		x.start().stop()
+
+		x.only(x.a, x.b)
+		r.start().wantProblem(x.ClusterID())
+	})
+}
+
 // A site is lost with the cluster and the primary, and comes back after the restore.
 func TestLostSiteReturns(t *testing.T) {
 	withPair(t, true, func(t *testing.T, x pair) {
@@ -245,23 +300,19 @@ func TestLostSiteReturns(t *testing.T) {
 		x.store.Restart()
 		x.only(x.a, x.b)
 		time.Sleep(10 * time.Second)
-		if a := r.ArchiveStatus(); a.Problem != "" {
-			t.Errorf("%+v", a)
-		}
+		r.wantProblem("two servers")
 		x.refuses("has replaced it")
 		time.Sleep(2 * time.Minute)
 		x.only(x.a) // The old primary has records that the new cluster lacks.
 		time.Sleep(2 * archive.Timeout)
 		x.only(x.a, x.b)
 		time.Sleep(2 * time.Minute)
-		if a := r.ArchiveStatus(); !r.Serving() || a.Problem != "" {
-			t.Errorf("%+v", a)
-		}
+		r.wantProblem("uses b")
 	})
 }
 
-// The same, but the site can at first reach only its own primary.
-func TestLostSiteIsFencedLater(t *testing.T) {
+// The same, but the site can at first reach only its own primary. That is a remaining risk.
+func TestLostSiteIsReportedLater(t *testing.T) {
 	withPair(t, true, func(t *testing.T, x pair) {
 		x.only(x.b)
 		x.lists(x.replacement()).start().stop()
@@ -271,14 +322,12 @@ func TestLostSiteIsFencedLater(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		x.only(x.a, x.b)
 		time.Sleep(20 * time.Second)
-		if a := x.ArchiveStatus(); a.State != peer.ArchiveFenced {
-			t.Errorf("%+v", a)
-		}
+		x.wantProblem("that this cluster lacks")
 	})
 }
 
 // The disk is copied just before a failover, and started at once while the new primary is down.
-func TestRevertedDiskIsFencedLater(t *testing.T) {
+func TestRevertedDiskIsReportedLater(t *testing.T) {
 	withPair(t, false, func(t *testing.T, x pair) {
 		copied := x.lists(x.clone())
 		x.only(x.b)
@@ -289,9 +338,7 @@ func TestRevertedDiskIsFencedLater(t *testing.T) {
 		copied.start()
 		x.only(x.a, x.b)
 		time.Sleep(20 * time.Second)
-		if a := copied.ArchiveStatus(); a.State != peer.ArchiveFenced {
-			t.Errorf("%+v", a)
-		}
+		copied.wantProblem("that this cluster lacks")
 	})
 }
 

@@ -44,7 +44,6 @@ func (a *Archiver) Lead(term uint64) {
 	}
 	w.tasks.Go(w.run)
 	w.tasks.Go(w.maintain)
-	w.tasks.Go(w.watchServers)
 	w.tasks.Go(w.sendHeartbeats)
 	w.tasks.Go(w.pollVoters)
 	w.tasks.Go(func() {

@@ -6,6 +6,8 @@ import (
 	"seqd/raftfsm/archive/attachment"
 )
 
+const drillStep = "a drill restores the archive on the second host"
+
 // next returns the successors of a world.
 func (m model) next(from world) (steps []step) {
 	var s step
@@ -22,7 +24,10 @@ func (m model) next(from world) (steps []step) {
 			continue
 		}
 		try(who+"returns a value", 0, func(w *world) bool { return m.allocate(w, &w.processes[i], &s.violation) })
-		try(who+"reads the archive", 0, func(w *world) bool { return m.read(w, &w.processes[i], &s.violation) })
+		try(who+"reads the archive", 0, func(w *world) bool { return m.read(w, &w.processes[i], false, &s.violation) })
+		if m.history(&from.processes[i], false).writing {
+			try(who+"reads the archive after a pause", 0, func(w *world) bool { return m.read(w, &w.processes[i], true, &s.violation) })
+		}
 		try(who+"appends its log", 0, func(w *world) bool { return m.write(w, &w.processes[i], true) })
 		try(who+"appends only a part of its log", 0, func(w *world) bool { return m.write(w, &w.processes[i], false) })
 		try(who+"restarts", 1, func(w *world) bool { return m.restart(w, &w.processes[i], false) })
@@ -32,6 +37,9 @@ func (m model) next(from world) (steps []step) {
 	try("the first disk is copied", 0, (*world).copyDisk)
 	try("the second process starts from that copy", 1, (*world).startCopy)
 	try("the second process restores the archive", 1, m.restore)
+	if slices.Contains(m.after, drillStep) {
+		try(drillStep, 1, (*world).rehearse)
+	}
 	try("the standby catches up", 0, (*world).replicate)
 	try("the standby is promoted", 1, (*world).promote)
 	for i, who := range []string{"the first host ", "the second host "} {
@@ -122,12 +130,15 @@ func (m model) allocate(w *world, p *modelProcess, violation *string) bool {
 }
 
 // read is writer.attempt.
-func (m model) read(w *world, p *modelProcess, violation *string) bool {
+func (m model) read(w *world, p *modelProcess, paused bool, violation *string) bool {
 	v, ok := w.view()
 	if !ok || p.phase == attachment.Fenced || p.phase == attachment.Superseded {
 		return false
 	}
-	h, all := m.history(p), v
+	h, all := m.history(p, paused), v
+	if m.trustsAnyAppend && v.has(h.current) {
+		h.writing = true
+	}
 	if m.usesFirstHost {
 		v.copies = v.where(candidate.primary)[:1]
 		h.Origin = attachment.Origin{}
@@ -138,7 +149,8 @@ func (m model) read(w *world, p *modelProcess, violation *string) bool {
 	}
 	switch h.judge(c) {
 	case fences:
-		if !p.outdated && !w.excused {
+		likeReplaced := w.drill && (paused || !p.followed)
+		if !p.outdated && !w.excused && !likeReplaced {
 			*violation = "a healthy cluster is fenced"
 		}
 		p.phase, p.knows = attachment.Fenced, true
@@ -162,7 +174,7 @@ func (m model) read(w *world, p *modelProcess, violation *string) bool {
 // hidesEvidence reports a remaining risk: an outdated cluster is not fenced if it goes on with its own server or a promoted
 // standby, while the records that it lacks are lost, unreachable, or on a branch that began while it was still writing.
 func (w *world) hidesEvidence(p *modelProcess, v view, chosen candidate) bool {
-	h := model{}.history(p)
+	h := model{}.history(p, true)
 	shown := slices.ContainsFunc(v.copies, func(c candidate) bool {
 		return h.ahead(c) && (c.began() >= h.wrote || c.origin == h.Origin) && c.cluster != h.Replaced
 	})
@@ -191,6 +203,7 @@ func (m model) write(w *world, p *modelProcess, whole bool) bool {
 	}
 	host.tip, host.restarted = r, false
 	p.tip, p.verified, p.timeline, p.wrote = w.now, true, host.timeline, w.now
+	w.drill = false
 	return true
 }
 
@@ -234,5 +247,20 @@ func (m model) restore(w *world) bool {
 	host.tip, host.restarted = modelRecord{modelLog: l, written: w.now, timeline: host.timeline, arrived: w.now}, false
 	w.processes[1] = modelProcess{modelDisk: modelDisk{l, attachment.Attached, l.index, host.timeline, w.now, l.value + 1}, up: true}
 	w.backup = modelDisk{}
+	return true
+}
+
+// rehearse restores the archive on the promoted standby, while the first process uses the primary. The new cluster has no
+// clients, so only its record matters. No other cluster follows it.
+func (w *world) rehearse() bool {
+	first, host := &w.processes[0], &w.hosts[1]
+	if first.at != 1 || first.timeline != 1 || first.phase != attachment.Attached || w.processes[1].up || !host.up || host.timeline == 0 {
+		return false
+	}
+
+	w.now, w.marks, w.drill, w.backup = w.now+2, w.marks+1, true, modelDisk{}
+	l := modelLog{cluster: 1, mark: w.marks, index: host.tip.index + 1}
+	host.tip, host.restarted = modelRecord{modelLog: l, written: w.now, timeline: host.timeline, arrived: w.now}, false
+	w.processes[1] = modelProcess{up: true, modelDisk: modelDisk{phase: attachment.Fenced}}
 	return true
 }

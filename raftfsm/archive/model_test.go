@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,7 +18,8 @@ import (
 // Three properties must hold:
 //   - No value is returned twice, unless one of the manual's remaining risks has occurred (world.excused).
 //   - A cluster that has learned that it is outdated never serves again.
-//   - A cluster that is neither a copy nor replaced is never fenced.
+//   - A cluster that is neither a copy nor replaced is never fenced. That includes a restore as a drill, unless the
+//     cluster stops writing at that very time, which makes the drill look like a replacement.
 
 // modelLog is what a log, or a record of it, says about a cluster. Indexes count changes, and the time
 // advances by two with each append, so that a read can lie between them.
@@ -66,17 +68,28 @@ type world struct {
 	returned         uint16 // Bit n is set once the value n has been returned.
 	faults, restarts uint8
 	excused          bool
+	drill            bool // A drill has restored the archive, and the first process has not appended since.
 }
 
 // mistakes are deviations from the design. The model must find the harm of each.
 type mistakes struct {
-	trustsDisk, usesFirstHost, forgetsOrigin, neverDoubts, forgetsDebt, forgetsSuperseded, trustsRivals bool
+	trustsDisk, usesFirstHost, neverDoubts, forgetsDebt, forgetsSuperseded bool
+
+	// Each of these removes one exception from choice.go.
+	trustsAnyAppend, forgetsWriting, readsNoClock, forgetsAbandoned bool
 }
 
 type model struct {
 	mistakes
-	faults, appends uint8 // These limit the world.
+	faults, appends uint8    // These limit the world.
+	after           []string // The steps with which every trace begins.
 }
+
+// These are values of model.after. A drill occurs only there, because it would multiply the number of states.
+var (
+	aDrill    = []string{"the standby is promoted", drillStep}
+	aFailover = []string{"the standby is promoted", "the first host crashes", "the first process reads the archive", "the first process appends its log"}
+)
 
 type step struct {
 	world
@@ -114,10 +127,13 @@ func (w *world) view() (v view, ok bool) {
 	return v, ok
 }
 
-func (m model) history(p *modelProcess) history {
-	h := history{cluster: name(p.cluster), wrote: int64(p.wrote), followed: p.followed, recent: p.verified && !p.outdated, named: true}
+// history returns what a process knows. The parameter "paused" is true if Timeout has passed since its last append. It has
+// for an outdated process, because nobody reverts or replaces a cluster so quickly.
+func (m model) history(p *modelProcess, paused bool) history {
+	h := history{cluster: name(p.cluster), wrote: int64(p.wrote), followed: p.followed, named: true}
+	h.writing = p.followed && !p.outdated && !paused && !m.forgetsWriting
 	h.State = attachment.State{Phase: p.phase, ID: "a", Origin: originOf(p.timeline), Archived: uint64(p.archived)}
-	if p.cluster == 1 && !m.trustsRivals {
+	if p.cluster == 1 {
 		h.Replaced = name(0)
 	}
 	for id, end := range p.ends {
@@ -128,11 +144,11 @@ func (m model) history(p *modelProcess) history {
 			h.Earlier = append(h.Earlier, mark)
 		}
 	}
-	if m.forgetsOrigin && !p.followed {
-		h.Origin = attachment.Origin{}
-	}
-	if m.trustsRivals {
+	if m.readsNoClock {
 		h.wrote = -1
+	}
+	if m.forgetsAbandoned {
+		h.Archived = 0
 	}
 	return h
 }
@@ -144,15 +160,23 @@ func (m model) explore(t *testing.T) (trace []string) {
 	begin := world{now: 1, hosts: [2]modelHost{{up: true, timeline: 1, tip: tip}, {up: true, tip: tip}}}
 	begin.processes[0] = modelProcess{modelDisk: modelDisk{first, attachment.Attached, 1, 1, 1, 1},
 		up: true, verified: true, followed: true, marked: true, at: 1, tip: 1, arrived: 1}
+
+	for _, what := range m.after {
+		steps := m.next(begin)
+		begin = steps[slices.IndexFunc(steps, func(s step) bool { return s.what == what })].world
+	}
+
 	parts := func(s *step) (*world, string, string) { return &s.world, s.what, s.violation }
 	return explore.Model[world, step]{Next: m.next, Parts: parts}.Explore(t, begin, 20_000_000)
 }
 
 func TestModel(t *testing.T) {
 	t.Parallel()
-	m := testskip.Size(t, model{faults: 3, appends: 2}, model{faults: 4, appends: 3})
-	if trace := m.explore(t); trace != nil {
-		t.Fatal(strings.Join(trace, "\n"))
+	general := testskip.Size(t, model{faults: 3, appends: 2}, model{faults: 4, appends: 3})
+	for _, m := range []model{general, {faults: 5, appends: 3, after: aDrill}} {
+		if trace := m.explore(t); trace != nil {
+			t.Fatal(strings.Join(slices.Concat(m.after, trace), "\n"))
+		}
 	}
 }
 
@@ -162,17 +186,20 @@ func TestModelFindsMistakes(t *testing.T) {
 		model
 		want string
 	}{
-		"a disk is trusted":          {model{mistakes{trustsDisk: true}, 1, 1}, duplicate},
-		"the first host is used":     {model{mistakes{usesFirstHost: true}, 3, 3}, fenced},
-		"the origin is not stored":   {model{mistakes{forgetsOrigin: true}, 4, 2}, fenced},
-		"a restore never doubts":     {model{mistakes{neverDoubts: true}, 3, 3}, duplicate},
-		"one record lifts the doubt": {model{mistakes{forgetsDebt: true}, 3, 4}, duplicate},
-		"superseded is not stored":   {model{mistakes{forgetsSuperseded: true}, 5, 1}, "although it knows"},
-		"another branch is evidence": {model{mistakes{trustsRivals: true}, 3, 2}, fenced},
+		"a disk is trusted":          {model{mistakes{trustsDisk: true}, 1, 1, nil}, duplicate},
+		"the first host is used":     {model{mistakes{usesFirstHost: true}, 3, 3, nil}, fenced},
+		"a restore never doubts":     {model{mistakes{neverDoubts: true}, 3, 3, nil}, duplicate},
+		"one record lifts the doubt": {model{mistakes{forgetsDebt: true}, 3, 4, nil}, duplicate},
+		"superseded is not stored":   {model{mistakes{forgetsSuperseded: true}, 5, 1, nil}, "although it knows"},
+
+		"any append is proof":           {model{mistakes{trustsAnyAppend: true}, 3, 2, nil}, duplicate},
+		"clocks judge a writing leader": {model{mistakes{forgetsWriting: true}, 2, 1, aDrill}, fenced},
+		"no clock is read":              {model{mistakes{readsNoClock: true}, 3, 2, aDrill}, fenced},
+		"any primary will do":           {model{mistakes{forgetsAbandoned: true}, 4, 3, aFailover}, fenced},
 	} {
 		t.Run(name, func(t *testing.T) {
 			trace := c.explore(t)
-			t.Log(strings.Join(trace, "\n"))
+			t.Log(strings.Join(slices.Concat(c.after, trace), "\n"))
 			if trace == nil || !strings.Contains(trace[len(trace)-1], c.want) {
 				t.Error("the model has not found the harm")
 			}

@@ -15,16 +15,16 @@ type progress struct {
 
 	unusable bool   // The last attempt has found no copy that belongs to the cluster.
 	at       Place  // The copy to which this writer has last appended.
-	returned bool   // The cluster had abandoned that copy.
 	tip      header // The last record that this writer has appended.
 	current  bool   // The last append has succeeded, and the next one can archive new entries.
 	overdue  bool   // No append has succeeded for Timeout.
 
-	pendingSince time.Time // When the cluster began to wait to attach; valid while err has the type pending.
+	pendingUntil time.Time // When the wait to attach becomes a problem; valid while err has the type pending.
 
-	err    error // Why the last attempt failed.
-	upkeep error // Why the last attempt to prune or count failed.
-	rival  error // Describes another cluster that is writing to a copy of the archive.
+	err       error // Why the last attempt failed.
+	upkeep    error // Why the last attempt to prune or count failed.
+	second    error // Describes a second writable copy of the archive.
+	reconnect error // Why the leader could not go on if its connection were closed.
 }
 
 // update publishes a change, and wakes everything that depends on it.
@@ -105,8 +105,12 @@ func (w *writer) ended(err error) {
 	before := w.progress.Load().err
 	w.update(func(p *progress) {
 		p.decided, p.current, p.err = true, false, err
-		if !errors.As(before, new(pending)) {
-			p.pendingSince = time.Now()
+		switch {
+		case errors.As(before, new(pending)):
+		case sqlstate.CodeOf(before) == sqlstate.IOError && a.FSM.Archive().Detached():
+			p.pendingUntil = time.Now() // An outage has ended, and with it the reason for the detach.
+		default:
+			p.pendingUntil = time.Now().Add(attachWithin)
 		}
 	})
 	a.Decided()

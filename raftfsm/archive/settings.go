@@ -6,17 +6,18 @@ import (
 	"sync/atomic"
 	"time"
 
-	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/archive/attachment"
 )
 
-// A node's settings are judged by what they lead to, never by their text, and only until they have passed once. Whatever
-// happens to PostgreSQL later would affect all nodes alike, so taking them out of service would only add an outage.
+// A node's settings are judged by what the node can do with them, never by their text or by an error code, which a pooler
+// replaces. They are judged only until they have passed once. Whatever happens to PostgreSQL later would affect all nodes
+// alike, so taking them out of service would only add an outage.
 
 // settings holds what a process has learned about its --archive, as leader or as follower.
 type settings struct {
 	since     time.Duration         // When the process started, by Config.Now.
 	last      atomic.Pointer[check] // Nil until a check has begun after the node had caught up.
+	changed   atomic.Bool           // At the first such check, the cluster had not yet written with this URL.
 	accepted  atomic.Bool           // Unready has returned nil.
 	related   atomic.Bool           // The store has had this cluster's archive, or was free for it.
 	unrelated atomic.Pointer[error] // See Archiver.Unrelated.
@@ -33,17 +34,11 @@ func (h history) objection(target string, c candidate, err error) error {
 	case err != nil:
 		return err
 	case !h.owns(c) && (h.Attached() || c.Number != 0 && !h.related(c)):
-		return misconfigured(errNotOurs(target, c.header, h.State, h.cluster))
+		return errNotOurs(target, c.header, h.State, h.cluster)
 	case !h.Attached() && !c.writable():
 		return view{}.unwritable([]candidate{c})
 	}
 	return nil
-}
-
-func misconfigured(err error) error {
-	e := *sqlstate.From(err)
-	e.Cause = ErrSettings
-	return &e
 }
 
 // checked records the result of reading the store. The candidate is zero if no copy was chosen.
@@ -62,7 +57,9 @@ func (a *Archiver) checked(h history, c candidate, objection error) {
 		}
 	}
 	if h.followed || a.writer.Load() != nil {
-		x.last.Store(&check{objection})
+		if first := x.last.Swap(&check{objection}) == nil; first {
+			x.changed.Store(!h.named)
+		}
 	}
 	if h.followed {
 		_ = a.Unready() // The settings must pass now, even if nobody asks.
@@ -88,29 +85,27 @@ func (a *Archiver) Unready() error {
 	if x.accepted.Load() || a.NonVoter() {
 		return nil
 	}
-	s := a.FSM.Archive()
+
+	// If the leader cannot write with the same URL either, the node's failure says nothing about its settings.
+	s, last := a.FSM.Archive(), x.last.Load()
+	outage := s.Target == a.target() && s.Heartbeat.Unavailable
+	needed := s.Attached() && !outage
+
 	var err error
-	switch last := x.last.Load(); {
+	switch {
 	case a.Store == nil && s.Phase == attachment.Attached:
 		err = a.checkState(s)
 	case a.Store == nil || s.Phase == attachment.Fenced:
-	case last == nil && a.Now()-x.since < Timeout && !(s.Target == a.target() && s.Heartbeat.Unavailable):
+	case last == nil && (needed || !outage && a.Now()-x.since < Timeout):
 		err = errChecking
-	case last == nil:
-		err = excuse(s, a.target(), errChecking)
-	default:
-		err = cmp.Or(a.Unrelated(), excuse(s, a.target(), last.err))
+	case last != nil && needed:
+		err = cmp.Or(a.Unrelated(), last.err)
+	case last != nil:
+		err = a.Unrelated()
 	}
+
 	if err == nil {
 		x.accepted.Store(true)
-	}
-	return err
-}
-
-// excuse returns the error of a check, or nil if the error may be an outage and not the fault of the node's settings.
-func excuse(s attachment.State, target string, err error) error {
-	if !s.Attached() || s.Target == target && (s.Heartbeat.Unavailable || !errors.Is(err, ErrSettings)) {
-		return nil
 	}
 	return err
 }

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// probeEvery is the interval at which a follower checks that it could take over the archive. It uses a new connection
-	// each time, so an outdated password is reported before a failover needs it.
+	// probeEvery is the interval at which a follower checks that it could take over the archive. An outdated password
+	// is thus reported before a failover needs it.
 	probeEvery = 30 * time.Second
 	// probeSoon is that interval while something is wrong.
 	probeSoon = 2 * time.Second
@@ -47,10 +47,13 @@ func (a *Archiver) probe(ctx context.Context) {
 			a.probed.CompareAndSwap(before, &probe{tip: before.tip})
 			continue
 		}
-		if !needed && checked && before.err == nil && before.successes == 0 && h.Phase == phase && time.Since(last) < probeEvery {
+		suspect, _ := a.silence.state()
+		calm := !needed && checked && before.err == nil && before.successes == 0 && h.Phase == phase
+		if calm && !suspect && time.Since(last) < probeEvery {
 			continue
 		}
-		p := a.probeOnce(ctx, h)
+
+		p := a.probeOnce(ctx, h, !calm)
 		if a.writer.Load() == nil || h.Phase == attachment.Fenced || ctx.Err() != nil {
 			a.Store.Disconnect()
 		}
@@ -66,10 +69,11 @@ func (a *Archiver) probe(ctx context.Context) {
 }
 
 // probeOnce reads the store. The history precedes the read, so that a current copy has everything that it calls archived.
-func (a *Archiver) probeOnce(ctx context.Context, h history) probe {
-	v, err := survey(ctx, a.Store, briefly, a.Wall)
+func (a *Archiver) probeOnce(ctx context.Context, h history, hurried bool) probe {
+	v, err := survey(ctx, a.Store, patience(hurried), a.Wall)
 	var c candidate
 	if err == nil {
+		a.noteSilence(v)
 		c, err = h.choose(v)
 	}
 	if err == nil && h.owns(c) && !c.writable() && h.Phase == attachment.Attached { // The follower's log may lack its mark.
@@ -79,7 +83,10 @@ func (a *Archiver) probeOnce(ctx context.Context, h history) probe {
 	}
 	now := a.FSM.Archive()
 	err = h.objection(a.target(), c, err)
-	if err == nil && h.Phase == attachment.Attached && !h.named && !now.Heartbeat.Unavailable && c.index < h.Archived {
+
+	// Only a serving leader logs heartbeats, so they say nothing to a process that has never followed one.
+	leaderWrites := h.Phase == attachment.Attached && h.followed && !now.Heartbeat.Unavailable
+	if err == nil && leaderWrites && !h.named && c.index < h.Archived {
 		err = errOtherCopy(c)
 	}
 	if now.ID != h.ID {
@@ -115,7 +122,8 @@ func (a *Archiver) Status() *peer.ArchiveStatus {
 		unfit, probed = nil, &probe{}
 	}
 	status := &peer.ArchiveStatus{State: peer.ArchiveAttaching, Target: s.Target, Option: a.target(), Margin: s.Margin,
-		CanLead: unfit == nil && a.Followed(), Reaches: unfit == nil && probed.successes >= reachesAfter}
+		CanLead: unfit == nil && a.Followed(), Reaches: unfit == nil && probed.successes >= reachesAfter,
+		CutOff: s.Attached() && (unfit != nil || probed.failed())}
 	switch {
 	case s.Phase == attachment.Fenced:
 		status.State = peer.ArchiveFenced
@@ -136,6 +144,9 @@ func (a *Archiver) Status() *peer.ArchiveStatus {
 	if err == nil && status.Unavailable {
 		err = problem("the leader cannot write to the archive at %s", s.Target)
 	}
+	if err == nil && s.Phase == attachment.Attached && !a.NonVoter() { // Any problem would keep the cluster from attaching.
+		_, err = a.silence.state()
+	}
 	if e := sqlstate.From(cmp.Or(unfit, err)); e != nil {
 		status.Problem, status.Remedy = e.Message, e.Hint
 	}
@@ -152,12 +163,12 @@ func (w *writer) describe(status *peer.ArchiveStatus, s attachment.State) error 
 		return err
 	case errors.As(p.err, &waiting):
 		status.Pending = p.err.Error()
-		if time.Since(p.pendingSince) < attachWithin {
+		if time.Now().Before(p.pendingUntil) {
 			return nil
 		}
 		return problem("the cluster cannot attach to the archive: %s", status.Pending).WithHint("%s", waiting.remedy)
 	case p.overdue || !s.Attached():
 		return p.err
 	}
-	return cmp.Or(p.rival, p.upkeep)
+	return cmp.Or(p.second, p.reconnect, p.upkeep)
 }

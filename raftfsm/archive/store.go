@@ -16,8 +16,9 @@ import (
 type Store interface {
 	// Target describes the store's settings, without credentials. It does no I/O.
 	Target() string
-	// Survey reads the newest row of every copy, and writes nothing. Once it has found a writable copy, it waits at most
-	// for the given patience. It fails unless a primary has answered.
+	// Survey reads the newest row of every copy, and writes nothing. It always uses new connections, because an open one
+	// need not lead where its host leads now. Once it has found a writable copy, it waits at most for the given
+	// patience. It fails unless a primary has answered.
 	Survey(ctx context.Context, patience time.Duration) (Survey, error)
 	// Append stores the row that follows previous, and returns nil only if that row and all earlier ones are durable.
 	// It returns ErrConflict unless the server still has the given origin, and previous exists and has no successor. The
@@ -42,16 +43,18 @@ type Place struct {
 
 // Survey holds the answers of a store's servers.
 type Survey struct {
-	Copies  []Copy
-	Silent  []string // The hosts whose copy could not be read.
-	Failure error    // The reasons for that; nil if Silent is empty.
+	Copies   []Copy
+	Silent   []string // The hosts whose copy could not be read.
+	Rejected []string // The silent hosts that have answered with an error, and so are not merely down.
+	Failure  error    // The reasons for that; nil if Silent is empty.
 }
 
 // Copy describes the archive on one server.
 type Copy struct {
 	Place
-	Tip Row           // The row with the highest number, or the zero Row. It need not be durable.
-	Age time.Duration // Time since that row was appended.
+	Host string        // The entry of the store's settings that has led to the server.
+	Tip  Row           // The row with the highest number, or the zero Row. It need not be durable.
+	Age  time.Duration // Time since that row was appended.
 
 	Restarted    bool // The server has started since then.
 	Standby      bool
@@ -73,6 +76,3 @@ type Row struct {
 
 // ErrConflict means that an append had no effect, because the copy is no longer as the last survey has found it.
 var ErrConflict = errors.New("the newest record of the archive has changed")
-
-// ErrSettings is the cause of a store's error if a server has rejected the settings. Other errors may be outages.
-var ErrSettings = errors.New("the settings of the archive are wrong")

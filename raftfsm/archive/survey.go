@@ -22,6 +22,13 @@ const (
 	thoroughly = Timeout
 )
 
+func patience(hurried bool) time.Duration {
+	if hurried {
+		return briefly
+	}
+	return thoroughly
+}
+
 // candidate is a copy with the decoded header of its tip, which is zero if the copy is empty.
 type candidate struct {
 	Copy
@@ -31,9 +38,10 @@ type candidate struct {
 
 // view is a decoded Survey. It has at least one primary.
 type view struct {
-	copies  []candidate
-	silent  []string
-	failure error
+	copies   []candidate
+	silent   []string
+	rejected []string
+	failure  error
 }
 
 // survey reads all copies. A copy whose tip cannot be decoded counts as silent.
@@ -44,13 +52,13 @@ func survey(ctx context.Context, store Store, patience time.Duration, wall func(
 	if err != nil {
 		return view{}, couldNot("read", err)
 	}
-	v := view{silent: s.Silent, failure: s.Failure}
+	v := view{silent: s.Silent, rejected: s.Rejected, failure: s.Failure}
 	for _, c := range s.Copies {
 		var r record
 		if c.Tip.Number != 0 {
 			r, err = decode(c.Tip)
 			if err != nil {
-				v.silent, v.failure = append(v.silent, c.Server), err
+				v.silent, v.rejected, v.failure = append(v.silent, c.Host), append(v.rejected, c.Host), err
 				continue
 			}
 		}
@@ -67,6 +75,8 @@ func survey(ctx context.Context, store Store, patience time.Duration, wall func(
 func (v view) where(match func(candidate) bool) []candidate {
 	return slices.DeleteFunc(slices.Clone(v.copies), func(c candidate) bool { return !match(c) })
 }
+
+func (v view) has(match func(candidate) bool) bool { return slices.ContainsFunc(v.copies, match) }
 
 func (c candidate) primary() bool  { return !c.Standby }
 func (c candidate) writable() bool { return c.Unwritable == nil }

@@ -2,9 +2,6 @@ package archive
 
 import (
 	"context"
-	"slices"
-	"strings"
-	"time"
 )
 
 // maintain deletes the records before each new snapshot. If others are missing, it requests a snapshot.
@@ -41,64 +38,4 @@ func (w *writer) pruneAndCount(at Place, tip header) error {
 		w.broken.Store(tip.base)
 	}
 	return err
-}
-
-// watchServers repeats the survey while the appends succeed, because an old primary accepts them too. It does so more often
-// after the leader has begun with a server, which is when others tend to return.
-func (w *writer) watchServers() {
-	var at Place
-	var interval, due time.Duration
-	for a := w.a; pause(w.ctx, Timeout, nil); {
-		p := w.progress.Load()
-		if p.at != at || p.returned {
-			at, interval, due = p.at, Timeout, 0
-		}
-		if !p.current || a.Now() < due {
-			continue
-		}
-		interval = min(2*interval, maintainEvery)
-		due = a.Now() + interval
-		v, h, c, err := w.choose(false)
-		if v.copies == nil {
-			continue // The appends show whether that matters.
-		}
-		w.warnOfServers(h, v, c)
-		// The server in use may merely have refused a second connection.
-		answered := len(v.silent) == 0 || slices.ContainsFunc(v.copies, func(c candidate) bool { return c.Origin == h.Origin })
-		if err == nil && answered && (c.Origin != h.Origin || h.ahead(c)) {
-			w.move.Store(true)
-		}
-	}
-}
-
-// warnOfServers reports what the operator should know about a survey, from which the leader has chosen c, if any.
-func (w *writer) warnOfServers(h history, v view, c candidate) {
-	a := w.a
-	if names := strings.Join(c.Publications, ","); names != "" {
-		a.warnOnce(names, "a publication includes the archive's table", "archive", a.target(), "publication", names,
-			"effect", "subscribers that lack the table stop replicating, and the others receive password verifiers and secrets",
-			"remedy", "move the archive to a database of its own (docs/archive.md), or publish a list of tables without seqd_archive")
-	}
-	if c.Server != "" && c.primary() && c.Origin.Timeline == 0 {
-		a.warnOnce(c.Server, "cannot read PostgreSQL's timeline", "server", c.Server, "effect", "every restore from the archive starts on hold",
-			"remedy", "grant the role EXECUTE on pg_current_wal_lsn and pg_walfile_name")
-	}
-	var rival error
-	for _, other := range v.copies {
-		// The hold of a restore has already allowed for the records that a failover lost.
-		expected := other.cluster == h.Replaced && h.Doubted && other.written <= c.began()
-		switch {
-		case c.Server == "" || !other.writable():
-		case h.related(other) && h.completedBy(v).rival(other) && !expected:
-			rival = errRival(other)
-		case other.Origin.Differs(c.Origin):
-			a.warnOnce(c.Server+other.Server, "more than one server of the archive is writable", "using", c.Server, "timeline", c.Origin.Timeline,
-				"other", other.Server, "other_timeline", other.Origin.Timeline,
-				"remedy", "stop the server that is not the real primary, or make it a standby; seqd then uses the other")
-		}
-	}
-	if rival != nil && w.progress.Load().rival == nil {
-		a.Logger.Warn("another cluster is using a copy of the archive", logArgs(a.target(), rival)...)
-	}
-	w.update(func(p *progress) { p.rival = rival })
 }

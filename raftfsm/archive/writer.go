@@ -36,7 +36,6 @@ type writer struct {
 	mu       sync.Mutex // Serializes the updates of progress.
 	progress atomic.Pointer[progress]
 	broken   atomic.Uint64 // A snapshot after which records are missing.
-	move     atomic.Bool   // The copy in use is no longer the one that a survey chooses.
 
 	// Only the method run uses the remaining fields.
 	chain
@@ -57,7 +56,6 @@ func newWriter(a *Archiver, term uint64) *writer {
 }
 
 func (w *writer) run() {
-	defer w.Store.Disconnect()
 	defer w.endUpload()
 	defer w.stopExpecting()
 	for ; pause(w.ctx, w.backoff, w.retry); w.backoff = min(max(2*w.backoff, retryMin), retryMax) {
@@ -69,17 +67,17 @@ func (w *writer) run() {
 
 func (w *writer) commit(n attachment.Note) error { return w.a.Commit(w.ctx, w.term, n) }
 
-// copy appends records until that fails, the cluster detaches, or the leadership ends.
-func (w *writer) copy() error {
+// copy appends records until that fails, the cluster detaches, or ctx is done.
+func (w *writer) copy(ctx context.Context) error {
 	a := w.a
 	w.large = fragment{}
 	for {
 		s := a.FSM.Archive()
 		// A deposed leader can apply its successor's entries. Under the old mark, they would look like those of a copy.
-		if !s.Copying() || s.Current.ID != w.mark || w.ctx.Err() != nil || w.readyIndex() > s.Current.End {
+		if !s.Copying() || s.Current.ID != w.mark || ctx.Err() != nil || w.readyIndex() > s.Current.End {
 			return nil
 		}
-		if w.move.Load() || w.stamp == (stamp{}) && a.FSM.Format() >= engine.ChecksFormat { // The last node was just upgraded.
+		if w.stamp == (stamp{}) && a.FSM.Format() >= engine.ChecksFormat { // The last node was just upgraded.
 			return ErrConflict
 		}
 		began, stage := a.Now(), w.tip.stage
@@ -88,7 +86,7 @@ func (w *writer) copy() error {
 			return err
 		}
 		w.expect()
-		if err := w.append(w.ctx, r); err != nil {
+		if err := w.append(ctx, r); err != nil {
 			return err
 		}
 		behind := w.tip.base == 0 || gap && w.upload != nil
@@ -101,7 +99,7 @@ func (w *writer) copy() error {
 				return err
 			}
 		}
-		w.awaitWork(w.tip.index < s.Current.End && (!gap || w.upload == nil))
+		w.awaitWork(ctx, w.tip.index < s.Current.End && (!gap || w.upload == nil))
 	}
 }
 
@@ -172,7 +170,7 @@ func (w *writer) addEntries(r *record, end uint64) error {
 }
 
 // awaitWork waits for new entries, unless some are left, or for the next part of the snapshot.
-func (w *writer) awaitWork(left bool) {
+func (w *writer) awaitWork(ctx context.Context, left bool) {
 	var parts <-chan *part
 	if w.upload != nil {
 		parts = w.upload.parts
@@ -189,7 +187,7 @@ func (w *writer) awaitWork(left bool) {
 				continue // The last record already had the entry.
 			}
 		case <-idle:
-		case <-w.ctx.Done():
+		case <-ctx.Done():
 		}
 		return
 	}

@@ -199,6 +199,22 @@ func (w *leadershipWatcher) checkArchive() bool {
 	return w.transfer("this node cannot use the archive: transferring leadership", answers)
 }
 
+// findCutOffVoters asks the voters whether they could use the archive, before this leader picks its successor.
+func (n *Node) findCutOffVoters() {
+	var statuses []peer.Status
+	if n.fsm.Archive().Attached() {
+		statuses, _ = n.askStatuses(context.Background(), n.otherVoters(), n.timing.Election/4)
+	}
+
+	var ids []string
+	for _, s := range statuses {
+		if s.CutOffFromArchive() {
+			ids = append(ids, s.Node)
+		}
+	}
+	n.succession.setCutOff(ids)
+}
+
 // Detach implements peer.Admin.
 func (a admin) Detach(ctx context.Context) (reply peer.DetachReply, err error) {
 	n := a.n

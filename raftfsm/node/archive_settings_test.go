@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"sync"
 	"testing"
@@ -43,11 +42,11 @@ func (x archivedCluster) follower() *testNode {
 	return x.nodes[0]
 }
 
-// rejecting is a store whose server rejects the password.
-type rejecting struct{ archive.Store }
-
-func (rejecting) Survey(context.Context, time.Duration) (archive.Survey, error) {
-	return archive.Survey{}, errors.Join(errors.New("wrong password"), archive.ErrSettings)
+// rejecting returns a link to a server that rejects the password.
+func rejecting(store archive.Store) archive.Store {
+	f := &memstore.Faulty{Store: store}
+	f.Rejects.Store(true)
+	return f
 }
 
 func TestReadinessDependsOnTheSettings(t *testing.T) {
@@ -66,15 +65,16 @@ func TestReadinessDependsOnTheSettings(t *testing.T) {
 		"a standby too": {store: func(x archivedCluster) archive.Store {
 			return memstore.Group{{Store: x.store.Copy("standby").Demote()}, {Store: x.store}}
 		}},
-		"unreachable":           {store: func(x archivedCluster) archive.Store { return link(x.store, "", true) }},
 		"unreachable in outage": {store: func(x archivedCluster) archive.Store { return link(x.store, "", true) }, outage: true},
-		"hanging":               {store: func(x archivedCluster) archive.Store { return &memstore.Faulty{Store: x.store, Delay: time.Hour} }},
-		"rejected like all":     {store: func(x archivedCluster) archive.Store { return rejecting{x.store} }, outage: true},
+		"hanging in outage":     {store: func(x archivedCluster) archive.Store { return &memstore.Faulty{Store: x.store, Delay: time.Hour} }, outage: true},
+		"rejected like all":     {store: func(x archivedCluster) archive.Store { return rejecting(x.store) }, outage: true},
 
 		"none":           {store: func(archivedCluster) archive.Store { return nil }, unready: "has no --archive"},
+		"unreachable":    {store: func(x archivedCluster) archive.Store { return link(x.store, "", true) }, unready: "connection refused"},
+		"hanging":        {store: func(x archivedCluster) archive.Store { return &memstore.Faulty{Store: x.store, Delay: time.Hour} }, unready: "is checking"},
 		"typo":           {store: func(x archivedCluster) archive.Store { return link(x.store, "typo", true) }, unready: "connection refused"},
 		"typo in outage": {store: func(x archivedCluster) archive.Store { return link(x.store, "typo", true) }, outage: true, unready: "connection refused"},
-		"password":       {store: func(x archivedCluster) archive.Store { return rejecting{x.store} }, unready: "wrong password"},
+		"password":       {store: func(x archivedCluster) archive.Store { return rejecting(x.store) }, unready: "wrong password"},
 		"empty":          {store: func(archivedCluster) archive.Store { return memstore.New("here") }, unready: "is empty"},
 		"used":           {store: func(x archivedCluster) archive.Store { return usedStore(x.t, x.testCluster) }, unready: "another cluster"},
 		"clone":          {store: func(x archivedCluster) archive.Store { return x.store.Copy("clone").Promote() }, unready: "outdated copy"},

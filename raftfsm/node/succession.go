@@ -19,8 +19,21 @@ type succession struct {
 	began     atomic.Uint64                      // Log index at which the latest leader began to serve.
 	successor atomic.Pointer[raft.ServerAddress] // Address of the node to which this node last transferred its leadership.
 
-	mu   sync.Mutex
-	seen map[string]time.Time // For each node ID, the last time at which the node was a member of the cluster.
+	mu     sync.Mutex
+	seen   map[string]time.Time // For each node ID, the last time at which the node was a member of the cluster.
+	cutOff []string             // The IDs of the voters that could not use the archive when Node.findCutOffVoters last asked.
+}
+
+func (s *succession) isCutOff(id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Contains(s.cutOff, id)
+}
+
+func (s *succession) setCutOff(ids []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cutOff = ids
 }
 
 // The method leased is called for each leader lease in the Raft log, with the previous lease and the new one. If

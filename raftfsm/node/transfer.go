@@ -25,9 +25,12 @@ import (
 const transferLimit = 5 * time.Second
 
 // handOver performs a complete leadership transfer. It stops serving, commits the exact position of every sequence,
-// releases the leader lease, and makes the voter with the given ID the leader. If the ID is empty, it picks the
-// voter with the longest log. If the transfer fails, this node resumes serving.
+// releases the leader lease, and makes the voter with the given ID the leader. If the ID is empty, the method
+// successor picks one. If the transfer fails, this node resumes serving.
 func (n *Node) handOver(ctx context.Context, to string) error {
+	if to == "" {
+		n.findCutOffVoters()
+	}
 	if term := n.leadsBut(forArchive); term != 0 {
 		return n.transfer(term, to)
 	}
@@ -63,7 +66,7 @@ func (n *Node) awaitTarget(to string) {
 }
 
 // successor returns the target of a leadership transfer, which is the voter with the given ID. If the ID is empty,
-// the target is the reachable voter with the longest log.
+// the target is the reachable voter with the longest log, preferably one whose disk and archive work.
 func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 	err = errors.New("no other voter is reachable")
 	if to != "" {
@@ -81,7 +84,7 @@ func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 			continue
 		}
 		has := n.trans.Progress(term, x.ID).Index
-		if disk, _ := n.diskOf(string(x.ID)); disk.Slow > 0 {
+		if disk, _ := n.diskOf(string(x.ID)); disk.Slow > 0 || n.succession.isCutOff(string(x.ID)) {
 			has = 0 // Choose this node only if there is no other.
 		}
 		if n.stays(term, x.ID) && (err != nil || has > farthest) {

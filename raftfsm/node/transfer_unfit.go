@@ -94,9 +94,12 @@ func (w *leadershipWatcher) checkSlowDisk() bool {
 }
 
 // transfer logs the message and transfers the leadership to the first candidate that is caught up, has a working
-// disk and can serve a quorum. It returns false if there is none.
+// disk and can serve a quorum. It prefers one that can use the archive, and returns false if there is none.
 func (w *leadershipWatcher) transfer(message string, candidates []peer.Status) (tried bool) {
 	n := w.n
+	cutOff := slices.DeleteFunc(slices.Clone(candidates), func(s peer.Status) bool { return !s.CutOffFromArchive() })
+	candidates = append(slices.DeleteFunc(candidates, peer.Status.CutOffFromArchive), cutOff...)
+
 	i := slices.IndexFunc(candidates, func(s peer.Status) bool {
 		if h := s.Health; h != nil && (h.Reason == peer.ReasonDiskHung || h.Reason == peer.ReasonBehind || h.Reason == peer.ReasonStopping) {
 			return false

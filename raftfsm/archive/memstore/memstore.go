@@ -97,7 +97,8 @@ var errStandby = errors.New("the server is a standby")
 func (s *Store) Survey(context.Context, time.Duration) (archive.Survey, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := archive.Copy{Place: archive.Place{Server: s.target, Origin: s.origin}, Tip: s.tip(), Age: time.Since(s.written), Restarted: s.started.After(s.written)}
+	c := archive.Copy{Place: archive.Place{Server: s.target, Origin: s.origin}, Host: s.target,
+		Tip: s.tip(), Age: time.Since(s.written), Restarted: s.started.After(s.written)}
 	if s.standby {
 		c.Standby, c.Unwritable, c.Origin.Timeline = true, errStandby, 0
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/archive"
@@ -24,14 +23,12 @@ func (s *Store) Append(ctx context.Context, at archive.Place, previous archive.L
 		}
 	}
 	stored, err := c.append(ctx, at.Origin, previous, row)
-	c.appended = time.Time{} // After a conflict, the next survey can use the connection.
-	if stored {
-		c.appended = time.Now()
-	}
-	s.idle.put(at.Server, c, err)
 	if err == nil && !stored {
-		return archive.ErrConflict
+		err = archive.ErrConflict
 	}
+
+	c.appends = true
+	s.idle.put(at.Server, c, err)
 	return err
 }
 

@@ -104,7 +104,11 @@ func testConcurrent(f *fixture) {
 		}
 	}
 	f.has(f.store, 1, 2, 3, 4, 5)
-	f.await(backends(3, "true"))
+
+	for _, s := range stores {
+		s.Disconnect()
+	}
+	f.await(backends(0, "true")) // The race has leaked no connection.
 }
 
 func testSynchronousCommit(f *fixture) {

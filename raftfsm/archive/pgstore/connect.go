@@ -19,12 +19,12 @@ const connectTimeout = 10 * time.Second
 type conn struct {
 	pg        *pgconn.PgConn
 	user      string
-	path      []string  // Schemas of the search path.
-	pathGiven bool      // The path comes from the connection string, not from the role.
-	table     table     // Result of the last successful call of locate.
-	origin    string    // SQL expression for table.history.
-	unsynced  string    // Message of a warning in the last round trip that a standby may lack the commit.
-	appended  time.Time // When the connection last stored a row.
+	path      []string // Schemas of the search path.
+	pathGiven bool     // The path comes from the connection string, not from the role.
+	table     table    // Result of the last successful call of locate.
+	origin    string   // SQL expression for table.history.
+	unsynced  string   // Message of a warning in the last round trip that a standby may lack the commit.
+	appends   bool     // The connection has stored a row, so a leader is using it.
 	// prepared holds the statements that have been prepared, by their text. It is nil behind a pooler.
 	prepared map[string]*pgconn.StatementDescription
 }
@@ -117,13 +117,16 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 	c.pg, err = pgconn.ConnectConfig(ctx, config)
 	if err != nil {
 		e := sqlstate.From(explain(err))
-		if e.Code == sqlstate.InvalidPassword && config.Password == "" {
+		switch {
+		case e.Code == sqlstate.InvalidPassword && config.Password == "":
 			e.Hint = "No password was found. Check that the password file exists, that seqd can read it, and that one of its lines matches."
+		case e.Code == sqlstate.ProtocolViolation && e.Hint == "": // PgBouncer has this code for every error.
+			e.Hint = "Check the role, the password and the database in the URL, and the log of the pooler."
 		}
 		return nil, e
 	}
 	var isSeqd bool
-	err = c.run(ctx, statement{
+	err = c.query(ctx, statement{
 		sql: `SELECT version(), current_user, current_setting('search_path'), pg_backend_pid()::int8`,
 		each: func(v [][]byte) error {
 			isSeqd, c.user = strings.Contains(string(v[0]), "(seqd)"), string(v[1])
@@ -160,7 +163,7 @@ const (
 func (c *conn) chooseOrigin(ctx context.Context) error {
 	for _, parts := range [][2]string{{systemSQL, timelineSQL}, {"0", timelineSQL}, {systemSQL, "0"}} {
 		c.origin = "concat(" + parts[0] + ", ' ', " + parts[1] + ")"
-		if err := c.run(ctx, statement{sql: "SELECT " + c.origin}); err == nil || c.pg.IsClosed() {
+		if err := c.query(ctx, statement{sql: "SELECT " + c.origin}); err == nil || c.pg.IsClosed() {
 			return err
 		}
 	}

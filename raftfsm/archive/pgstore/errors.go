@@ -13,7 +13,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/protocol/sqlstate"
-	"seqd/raftfsm/archive"
 )
 
 // hints holds the advice for errors of the server.
@@ -30,10 +29,13 @@ var hints = map[sqlstate.Code]string{
 // tlsRejected matches the errors of a TLS handshake that the settings cause.
 var tlsRejected = regexp.MustCompile(`x509: |server refused TLS|remote error: tls`)
 
-// rejected returns an error that is not caused by an outage.
+// errRejected is the cause of an error with which a running server, or a pooler, has answered.
+var errRejected = errors.New("the server has rejected the request")
+
+// rejected returns an error with the cause errRejected.
 func rejected(code sqlstate.Code, message string) *sqlstate.Error {
 	e := sqlstate.New(code, message)
-	e.Hint, e.Cause = hints[code], archive.ErrSettings
+	e.Hint, e.Cause = hints[code], errRejected
 	return e
 }
 
@@ -51,11 +53,11 @@ func explain(err error) error {
 		return nil
 	}
 	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
-		e := sqlstate.New(sqlstate.Code(pg.Code), pg.Message)
-		if hints[e.Code] != "" && e.Code != sqlstate.LockNotAvailable {
-			return rejected(e.Code, e.Message)
+		e := rejected(sqlstate.Code(pg.Code), pg.Message)
+		e.Hint = cmp.Or(e.Hint, pg.Hint)
+		if e.Code == sqlstate.CannotConnectNow { // The server is starting or stopping, which pg_isready also counts as down.
+			e.Cause = nil
 		}
-		e.Hint = cmp.Or(hints[e.Code], pg.Hint)
 		return e
 	}
 	e := sqlstate.New(sqlstate.ConnectionFailure, err.Error()).
@@ -68,10 +70,10 @@ func explain(err error) error {
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, pgconn.ErrConnClosed):
 		e.Message = "the server closed the connection unexpectedly"
 	case strings.Contains(e.Message, "invalid body length"):
-		e.Message, e.Cause = "the server does not speak the PostgreSQL protocol", archive.ErrSettings
+		e.Message, e.Cause = "the server does not speak the PostgreSQL protocol", errRejected
 	default:
 		if tlsRejected.MatchString(e.Message) {
-			e.Cause = archive.ErrSettings
+			e.Cause = errRejected
 		}
 		// pgconn lists its attempts with and without TLS, each after the address.
 		for _, before := range []string{"\n\t", "): ", "connect: "} {

@@ -1,16 +1,9 @@
 package pgstore
 
-import (
-	"sync"
-	"time"
+import "sync"
 
-	"seqd/raftfsm/archive"
-)
-
-// appends reports whether a leader is using the connection. Even an idle leader appends every two seconds.
-func (c *conn) appends() bool { return time.Since(c.appended) < archive.Timeout }
-
-// pool holds at most one idle connection for each server. The zero value is empty.
+// pool holds at most one idle connection for each server. It passes a survey's connection to the call that acts on the
+// result, which thus reaches the same server, and keeps a leader's connection between its appends. The zero value is empty.
 type pool struct {
 	mu    sync.Mutex
 	conns map[string]*conn
@@ -21,7 +14,7 @@ func (p *pool) takeSpare(server string) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c := p.conns[server]
-	if c == nil || c.appends() {
+	if c == nil || c.appends {
 		return nil
 	}
 	delete(p.conns, server)
@@ -56,7 +49,7 @@ func (p *pool) exchange(server string, c *conn) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old := p.conns[server]
-	if old != nil && !c.appends() {
+	if old != nil && !c.appends {
 		return c
 	}
 	if p.conns == nil {

@@ -9,7 +9,6 @@ import (
 	"context"
 	"encoding/binary"
 	"math"
-	"time"
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/archive"
@@ -40,11 +39,15 @@ func (s *Store) Target() string { return s.source.target }
 func (s *Store) Disconnect() { s.idle.closeAll() }
 
 // Read implements archive.Store. It holds one row in memory at a time.
-func (s *Store) Read(ctx context.Context, at archive.Place, first, last uint64, each func(archive.Row) error) error {
-	c, err := s.acquire(ctx, at.Server)
-	if err != nil {
-		return err
+func (s *Store) Read(ctx context.Context, at archive.Place, first, last uint64, each func(archive.Row) error) (err error) {
+	c := s.idle.takeSpare(at.Server)
+	if c == nil {
+		c, err = s.source.open(ctx, at.Server)
+		if err != nil {
+			return err
+		}
 	}
+
 	err = c.ifTableExists(ctx, statement{
 		sql:  `SELECT number, checksum, data FROM ` + c.table.name + ` WHERE number BETWEEN $1 AND $2 ORDER BY number`,
 		args: [][]byte{encodeInt(first), encodeInt(last)},
@@ -90,22 +93,6 @@ func (s *Store) Prune(ctx context.Context, at archive.Place, first uint64, witne
 			AND EXISTS (SELECT FROM ` + c.table.name + ` WHERE number = $2 AND checksum = $3)`,
 		args: [][]byte{encodeInt(first), encodeInt(witness.Number), witness.Checksum[:]},
 	})
-}
-
-// staleAfter is the time that an idle connection has to answer before it is replaced.
-const staleAfter = 2 * time.Second
-
-// acquire returns a connection that has just located the table.
-func (s *Store) acquire(ctx context.Context, server string) (*conn, error) {
-	if c := s.idle.takeSpare(server); c != nil {
-		probe, cancel := context.WithTimeout(ctx, staleAfter)
-		defer cancel()
-		if c.locate(probe) == nil {
-			return c, nil
-		}
-		c.close()
-	}
-	return s.source.open(ctx, server)
 }
 
 func decodeRow(values [][]byte) (archive.Row, error) {

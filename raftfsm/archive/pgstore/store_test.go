@@ -47,7 +47,8 @@ func runCases(t *testing.T, bin string) {
 		{"publications", testPublications},
 		{"origin", testOrigin},
 		{"failover", testFailover},
-		{"settings", testSettings},
+		{"rejected", testRejected},
+		{"movedHost", testMovedHost},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(newFixture(t, s)) })
 	}

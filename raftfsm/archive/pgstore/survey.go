@@ -2,6 +2,7 @@ package pgstore
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +16,9 @@ type answer struct {
 	err error
 }
 
+func (a answer) succeeded() bool { return a.err == nil }
+func (a answer) rejected() bool  { return errors.Is(a.err, errRejected) }
+
 // Survey implements archive.Store. It asks all addresses of all hosts at once. Ages are measured by the servers' clocks.
 func (s *Store) Survey(ctx context.Context, patience time.Duration) (archive.Survey, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -25,34 +29,84 @@ func (s *Store) Survey(ctx context.Context, patience time.Duration) (archive.Sur
 	answers := make([][]answer, len(s.source.hosts))
 	var asking sync.WaitGroup
 	for i, h := range s.source.hosts {
-		asking.Go(func() { answers[i] = s.askHost(ctx, h, found) })
+		asking.Go(func() { answers[i] = s.keepAsking(ctx, h, found) })
 	}
 	asking.Wait()
 
 	var all archive.Survey
 	var failures, standbys []error
 	for i, list := range answers {
-		before := len(all.Copies)
+		host := s.source.hosts[i].String()
 		for _, a := range list {
-			if a.err == nil {
+			if a.succeeded() {
+				a.Host = host
 				all.Copies = append(all.Copies, a.Copy)
 			}
 			if a.Standby {
 				standbys = append(standbys, onServer(a.Server, a.Unwritable))
 			}
 		}
-		if len(all.Copies) == before { // One answer is enough, because few servers listen on every address of their name.
-			all.Silent = append(all.Silent, s.source.hosts[i].String())
-			for _, a := range list {
-				failures = append(failures, a.err)
-			}
+
+		// One answer is enough, because few servers listen on every address of their name.
+		if slices.ContainsFunc(list, answer.succeeded) {
+			continue
+		}
+		all.Silent = append(all.Silent, host)
+		if slices.ContainsFunc(list, answer.rejected) {
+			all.Rejected = append(all.Rejected, host)
+		}
+		for _, a := range list {
+			failures = append(failures, a.err)
 		}
 	}
+
 	if len(standbys) == len(all.Copies) {
 		return archive.Survey{}, combine(slices.Concat(failures, standbys))
 	}
 	all.Failure = combine(failures)
 	return all, nil
+}
+
+// askAgainAfter is how long a host may take to answer before it is asked a second time.
+const askAgainAfter = 2 * time.Second
+
+// keepAsking is like askHost, but does not depend on one request. That may wait for a server that hangs, while the host
+// already leads to its successor. The first request continues meanwhile, because the server may only be slow.
+func (s *Store) keepAsking(ctx context.Context, h host, found func()) []answer {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	results := make(chan []answer, 2)
+	asking.Go(func() { results <- s.askHost(ctx, h, found) })
+	asking.Go(func() {
+		if answers := s.askAgain(ctx, h, found); answers != nil {
+			results <- answers
+		}
+	})
+	return <-results
+}
+
+// askAgain asks a host at intervals, until all of its addresses answer or fail in time, and one of them has a copy. It
+// returns nil if ctx is done first.
+func (s *Store) askAgain(ctx context.Context, h host, found func()) []answer {
+	for due := time.Tick(askAgainAfter); ; {
+		select {
+		case <-due:
+		case <-ctx.Done():
+			return nil
+		}
+
+		limited, cancel := context.WithTimeout(ctx, askAgainAfter)
+		answers := s.askHost(limited, h, found)
+		inTime := limited.Err() == nil
+		cancel()
+
+		if inTime && slices.ContainsFunc(answers, answer.succeeded) {
+			return answers
+		}
+	}
 }
 
 // askHost reads the copy at each address of a host, and calls found for a writable one.
@@ -84,7 +138,11 @@ const publicationsQuery = `SELECT pubname FROM pg_publication
 	WHERE CASE WHEN puballtables THEN true ELSE $1::int8 IN (SELECT relid::int8 FROM pg_get_publication_tables(pubname)) END ORDER BY 1`
 
 func (s *Store) readCopy(ctx context.Context, server string) (archive.Copy, error) {
-	c, err := s.acquire(ctx, server)
+	if outdated := s.idle.takeSpare(server); outdated != nil {
+		outdated.close()
+	}
+
+	c, err := s.source.open(ctx, server)
 	if err != nil {
 		return archive.Copy{}, err
 	}
@@ -104,7 +162,7 @@ func (s *Store) readCopy(ctx context.Context, server string) (archive.Copy, erro
 		return archive.Copy{}, onServer(server, err)
 	}
 	if x.Unwritable == nil { // The result only causes a warning, so a server that hides its publications is no failure.
-		err = c.run(ctx, statement{sql: publicationsQuery, args: [][]byte{encodeInt(t.origin.Table)}, each: func(values [][]byte) error {
+		err = c.query(ctx, statement{sql: publicationsQuery, args: [][]byte{encodeInt(t.origin.Table)}, each: func(values [][]byte) error {
 			x.Publications = append(x.Publications, string(values[0]))
 			return nil
 		}})

@@ -1,12 +1,13 @@
 package pgstore
 
 import (
-	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"time"
 
 	"seqd/cmd/e2e/harness/bouncer"
+	"seqd/cmd/e2e/harness/haproxy"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
@@ -68,6 +69,7 @@ func testOrigin(f *fixture) {
 // testFailover promotes a standby while the old primary keeps running, and then makes that read-only.
 func testFailover(f *fixture) {
 	f.fill(f.store, 1, 1)
+	f.exec("ALTER ROLE app SET default_transaction_isolation = serializable") // A standby does not support it.
 	standby := startServer(f, f.server.bin)
 	must.OK(f, standby.Follow(f.server.Server))
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
@@ -83,12 +85,11 @@ func testFailover(f *fixture) {
 	s := f.open("postgres://app@%s,%s/postgres?search_path=s", f.server.Addr(), standby.Addr())
 	pooled := f.open("postgres://app@127.0.0.1:%d/postgres?search_path=s", bouncer.ForTest(f, standby.Port, "transaction", 1).Port)
 	copies := f.survey(s).Copies
-	if a, b := copies[0], copies[1]; a.Unwritable != nil || a.Restarted || !b.Standby || b.Unwritable == nil || b.Tip.Link != row(1).Link {
+	if a, b := copies[0], copies[1]; a.Unwritable != nil || a.Restarted || !b.Standby || b.Unwritable == nil || b.Tip.Link != row(1).Link || b.Origin.System == 0 {
 		f.Fatalf("before the promotion: %+v", copies)
 	}
 	must.OK(f, standby.Promote())
 	f.exec("ALTER ROLE app SET default_transaction_read_only = on")
-	s.Disconnect()
 	copies = f.survey(s).Copies
 	a, b := copies[0], copies[1]
 	f.fails(a.Unwritable, "read-only")
@@ -109,18 +110,66 @@ func testFailover(f *fixture) {
 	f.conflicts(pooled.Store.Append(f.ctx, at, row(3).Link, row(4)))
 }
 
-// testSettings checks which errors can make a starting node unready although its URL is unchanged.
-func testSettings(f *fixture) {
-	for _, query := range []string{"user=nobody&password=wrong", "dbname=typo", "search_path=typo", "sslmode=require"} {
-		if err := f.tip(f.with(query)); !errors.Is(err, archive.ErrSettings) {
-			f.Errorf("%s: %v", query, err)
+// testRejected checks which failures of a listed host show that it is running.
+func testRejected(f *fixture) {
+	other := startServer(f, f.server.bin)
+	pooler := fmt.Sprint("127.0.0.1:", bouncer.ForTest(f, other.Port, "transaction", 1).Port)
+	wants := func(host string, rejected bool) {
+		f.Helper()
+		all := f.survey(f.open("postgres://app@%s,%s/postgres?search_path=s", host, f.server.Addr()))
+		if !slices.Equal(all.Silent, []string{host}) || slices.Contains(all.Rejected, host) != rejected || all.Copies[0].Host != f.server.Addr() {
+			f.Errorf("%s: %+v", host, all)
 		}
+		f.fails(all.Failure, host)
 	}
-	f.exec("ALTER ROLE app CONNECTION LIMIT 0")
-	defer f.exec("ALTER ROLE app CONNECTION LIMIT -1")
-	for _, s := range []*client{f.store, f.open("postgres://app@%s/postgres", ports.AddrForTest(f))} {
-		if err := f.tip(s); err == nil || errors.Is(err, archive.ErrSettings) {
-			f.Errorf("an outage has the error %v", err)
-		}
+
+	wants(ports.AddrForTest(f), false)
+	wants(other.Addr(), true) // It lacks the schema.
+
+	_, err := pgserver.Connect(f, other.DSN("postgres")).Exec(f.ctx, "ALTER ROLE app NOLOGIN")
+	must.OK(f, err)
+	wants(other.Addr(), true)
+	wants(pooler, true)
+}
+
+// testMovedHost moves a proxy, which leaves its open connections alone.
+func testMovedHost(f *fixture) {
+	f.fill(f.store, 1, 1)
+	standby := startServer(f, f.server.bin)
+	must.OK(f, standby.Follow(f.server.Server))
+	proxy := haproxy.ForTest(f, standby.Port)
+	s := f.open("postgres://app@127.0.0.1:%d/postgres?search_path=s&connect_timeout=999", proxy.Port)
+	f.fails(f.tip(s), "is a standby")
+
+	must.OK(f, proxy.Move(f.server.Port))
+	old := f.survey(s).Copies[0]
+	must.OK(f, s.Store.Append(f.ctx, old.Place, row(1).Link, row(2)))
+
+	must.OK(f, standby.Promote())
+	must.OK(f, proxy.Move(standby.Port))
+	moved := f.survey(s).Copies[0]
+	if !moved.Origin.After(old.Origin) {
+		f.Fatalf("the survey has found %+v", moved)
 	}
+
+	// The connection of the appends stays, until it is asked to write to another origin.
+	must.OK(f, s.Store.Append(f.ctx, old.Place, row(2).Link, row(3)))
+	next := row(moved.Tip.Number + 1)
+	f.conflicts(s.Store.Append(f.ctx, moved.Place, moved.Tip.Link, next))
+	must.OK(f, s.Store.Append(f.ctx, moved.Place, moved.Tip.Link, next))
+
+	// A survey that waits for a hung server notices the next move.
+	hung, err := net.Listen("tcp", "127.0.0.1:0")
+	must.OK(f, err)
+	defer hung.Close()
+	must.OK(f, proxy.Move(hung.Addr().(*net.TCPAddr).Port))
+	result := start(func() error {
+		_, err := s.Survey(f.ctx, timeout)
+		return err
+	})
+	waiting, err := hung.Accept()
+	must.OK(f, err)
+	defer waiting.Close()
+	must.OK(f, proxy.Move(standby.Port))
+	must.OK(f, <-result)
 }

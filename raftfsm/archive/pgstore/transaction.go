@@ -45,16 +45,30 @@ type statement struct {
 
 var binaryFormat = []int16{1}
 
-// transact runs a transaction in one round trip. A stricter isolation level would take the snapshot before the locks.
+// transact runs a transaction with the given settings in one round trip.
 func (c *conn) transact(ctx context.Context, settings string, body ...statement) error {
-	begin := []statement{{sql: `BEGIN ISOLATION LEVEL READ COMMITTED`}, {sql: settings}}
-	all := slices.Concat(begin, body, []statement{{sql: `COMMIT`}})
+	all := transaction(slices.Concat([]statement{{sql: settings}}, body)...)
 	if settings == appendSettings {
 		if err := c.prepare(ctx, all); err != nil {
 			return err
 		}
 	}
-	err := c.run(ctx, all...)
+	return c.runOrRollBack(ctx, all)
+}
+
+// query is like transact for a statement that reads no table of the archive, and so needs no settings.
+func (c *conn) query(ctx context.Context, s statement) error {
+	return c.runOrRollBack(ctx, transaction(s))
+}
+
+// transaction adds BEGIN and COMMIT. A stricter isolation level would take the snapshot before the locks, and a standby
+// rejects every statement if the default is serializable.
+func transaction(body ...statement) []statement {
+	return slices.Concat([]statement{{sql: `BEGIN ISOLATION LEVEL READ COMMITTED`}}, body, []statement{{sql: `COMMIT`}})
+}
+
+func (c *conn) runOrRollBack(ctx context.Context, statements []statement) error {
+	err := c.run(ctx, statements...)
 	if err != nil && !c.pg.IsClosed() && c.run(ctx, statement{sql: `ROLLBACK`}) != nil {
 		c.close()
 	}

@@ -1,0 +1,98 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+)
+
+// watchEvery is the pause between two surveys by a leader that is writing. It is below Timeout, so that a request which
+// waits for a hung server survives if the URL has moved on.
+const watchEvery = 3 * time.Second
+
+// copyWatching copies the log to the chosen copy for as long as the URL leads there.
+func (w *writer) copyWatching(chosen candidate) error {
+	ctx, cancel := context.WithCancelCause(w.ctx)
+	earlier := w.progress.Load().tip.Link
+
+	var watching sync.WaitGroup
+	watching.Go(func() { cancel(w.watch(ctx, chosen, earlier)) })
+	err := w.copy(ctx)
+	cancel(nil)
+	watching.Wait()
+
+	if errors.Is(context.Cause(ctx), ErrConflict) {
+		return ErrConflict
+	}
+	return err
+}
+
+// watch repeats the survey until ctx is done. It returns ErrConflict as soon as the leader must choose again. The
+// parameter "earlier" is the last record of an earlier attempt, which may have used another copy.
+func (w *writer) watch(ctx context.Context, used candidate, earlier Link) error {
+	defer w.reportReconnect(nil)
+
+	for failures := 0; pause(ctx, watchEvery, nil); {
+		if last := w.progress.Load().tip.Link; last != earlier {
+			used.Link = last
+		}
+
+		v, h, c, err := w.choose(ctx, false)
+		if ctx.Err() != nil {
+			break
+		}
+		if v.copies != nil {
+			w.warnOfServers(h, v, c)
+			w.a.noteSilence(v)
+		}
+
+		switch {
+		case h.owns(c) && h.ahead(c), h.movedFrom(used, v):
+			return ErrConflict
+		case v.has(used.continuedBy):
+			failures = 0
+			w.reportReconnect(nil)
+		default: // The open connection is the only one that works, so the leader keeps it.
+			failures++
+			if failures >= lasting {
+				w.reportReconnect(cmp.Or(h.objection(w.target(), c, err), v.failure))
+			}
+		}
+	}
+	return nil
+}
+
+// continuedBy reports whether a later survey has found c again, and could append to it. The number tells two servers
+// apart even if they hide their timelines.
+func (c candidate) continuedBy(later candidate) bool {
+	return later.writable() && !later.Origin.Differs(c.Origin) && later.Number >= c.Number
+}
+
+// movedFrom reports whether the URL leads to another writable copy of the archive instead of the one in use. Silence is no
+// sign of that, because the server may merely have refused a second connection.
+func (h history) movedFrom(used candidate, v view) bool {
+	if v.has(used.continuedBy) || slices.Contains(v.silent, used.Host) {
+		return false
+	}
+	return v.has(func(c candidate) bool { return c.writable() && h.judge(c) != notOurs })
+}
+
+// reportReconnect publishes why a new connection could not continue the archive. The cause is nil if it could.
+func (w *writer) reportReconnect(cause error) {
+	before := w.progress.Load().reconnect
+	if cause == nil && before == nil {
+		return
+	}
+
+	var err error
+	if cause != nil {
+		err = errReconnect(cause)
+	}
+	if before == nil {
+		w.a.Logger.Warn("cannot reconnect to the archive", logArgs(w.target(), err)...)
+	}
+	w.update(func(p *progress) { p.reconnect = err })
+}
