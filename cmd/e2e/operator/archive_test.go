@@ -68,7 +68,7 @@ func (w *world) createArchive() {
 	name := w.newName(fmt.Sprintf("archive%d_", w.seed))
 	w.mustCommand(subject{}, "psql", "-Xq", w.postgres.DSN("postgres"), "-c", "CREATE DATABASE "+name)
 	w.archive.databases = append(w.archive.databases, name)
-	w.setURL(w.postgres.Addr(), w.standby.Addr())
+	w.setURL(w.hosts()...)
 }
 
 // setURL lists the given hosts in the URL that the nodes use from their next start.

@@ -23,6 +23,7 @@ type rule struct {
 var rules = []rule{
 	{"start PostgreSQL", `archive`, func(d *disaster) bool { return d.archive.down }, func(d *disaster, _ []string) { d.startPostgres() }},
 	{"drop the table", `If you have restored or recovered this cluster .* drop the table`, (*disaster).hasFounded, (*disaster).dropTable},
+	{"attach again", `To attach again, drop the table`, nil, (*disaster).dropTable},
 	{"restore the archive", `--archive-restore (\w{26})`, nil, (*disaster).restoreFromArchive},
 	{"empty the nodes", `start all nodes with empty data directories, restore the archive`, nil, (*disaster).emptyAll},
 	{"recover a detached cluster", `run seqd cluster recover((?: --\w+)*) on one node, drop the table`, nil, (*disaster).recoverDetached},

@@ -34,6 +34,9 @@
 // nothing may be suspended. The seed selects the margin, whether the archive is attached later, and whether the server
 // is standalone.
 //
+// With ENDPOINT, the URL names only HAProxy or PgBouncer, which follows the primary a little late. Further steps then move
+// that address while the old primary still accepts writes, or has become a standby.
+//
 // No repeat is excused. Instead, the steps avoid the remaining risks in docs/archive.md. They let the cluster repair a
 // reverted archive before it loses its disks. Unless the margin is 0, they also let it write to the archive after its
 // disks have been copied, and let the third node receive later heartbeats before two are reverted.
@@ -52,6 +55,7 @@
 //	SEQD_SEED      the seed of the first world (default: 1)
 //	SEQD_SCALE     how many minutes to run; the first world always takes all its steps (default: 0, one short world)
 //	STEPS          a regular expression that selects steps (default: all)
+//	ENDPOINT       haproxy, pgbouncer (in session mode) or pgbouncer-transaction (default: direct connections)
 //	OPERATOR_PORT  the first port to use; each test needs 14 (default: any free ones)
 //
 // For a violation, the test prints the seed and a shell script with the commands that led to it, and continues. The
@@ -69,6 +73,7 @@
 //	repair_test.go       seqd sync and seqd.resume
 //	advance_test.go      seqd advance and its file
 //	archive_test.go      attaching, outages of PostgreSQL, and the restore procedure
+//	endpoint_test.go     HAProxy and PgBouncer in front of the archive
 //	load_test.go         concurrent clients, and counters without gaps
 //	disaster_*test.go    the disasters, their clients, and the operator who obeys
 //	world_test.go        databases and their lineages

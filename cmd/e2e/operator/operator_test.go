@@ -36,6 +36,7 @@ type run struct {
 	has                  features
 	postgres             *pgserver.Server // The primary.
 	standby              *pgserver.Server // Nil without an archive.
+	endpoint             *endpoint        // Nil if the URL lists the servers themselves.
 	storage              *pgx.Conn        // The application's connection to PostgreSQL.
 	tally                *tally
 }
@@ -87,6 +88,7 @@ func newRun(t *testing.T, archived bool) *run {
 	fmt.Printf("Features of %s: %+v\n", r.seqdBin, r.has)
 	all, options := steps, pgserver.Options{}
 	if archived {
+		r.endpoint = startEndpoint(t, os.Getenv("ENDPOINT"), r.ports[0])
 		all, options = r.archiveDeck(), archiveServer
 	}
 	r.deck = slices.DeleteFunc(slices.Clone(all), func(s step) bool {

@@ -40,8 +40,14 @@ func (r *run) archiveDeck() []step {
 	if r.short() && r.selected.String() == "" {
 		return archiveSteps[:shortSteps]
 	}
+
+	deck := archiveSteps
+	if r.endpoint != nil {
+		deck = slices.DeleteFunc(slices.Concat(deck, endpointSteps), func(s step) bool { return s.name == "drill" })
+	}
+
 	ordinary := strings.Fields("template options options-rollback alter alter-rollback transfer-leader restart kill empty-node advance-check")
-	return slices.Concat(archiveSteps,
+	return slices.Concat(deck,
 		slices.DeleteFunc(slices.Clone(steps), func(s step) bool { return !slices.Contains(ordinary, s.name) }))
 }
 

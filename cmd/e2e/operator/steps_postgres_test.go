@@ -9,7 +9,7 @@ import (
 )
 
 // These actions give PostgreSQL its ordinary life. Between two steps, w.postgres is the primary, w.standby follows it,
-// and the URL lists both.
+// and the URL lists both, or names an endpoint that leads to the primary.
 
 func (w *world) onPostgres(s *pgserver.Server, command string, do func() error) {
 	w.script.add(subject{}, "%s    # port %d", command, s.Port)
@@ -19,7 +19,7 @@ func (w *world) onPostgres(s *pgserver.Server, command string, do func() error) 
 // promote makes the standby the primary, whatever state the old one is in.
 func (w *world) promote() {
 	w.onPostgres(w.standby, "pg_ctl promote", w.standby.Promote)
-	w.postgres, w.standby = w.standby, w.postgres
+	w.swapServers()
 	w.tally.promotions++
 }
 
@@ -113,7 +113,7 @@ func (w *world) loseSite() {
 	w.await("a node announces the hold", func() bool { return strings.Contains(w.nodes[0].process.Tail(), "will start on hold") })
 	if !w.archive.lossless {
 		w.bootOldPrimary()
-		w.postgres, w.standby = w.standby, w.postgres
+		w.swapServers()
 	}
 }
 
@@ -126,10 +126,11 @@ func (w *world) upgradePostgres() {
 
 // changeURL removes the standby from the URL, and then adds it again, with another name for the primary.
 func (w *world) changeURL() {
-	w.setURL(w.postgres.Addr())
+	hosts := w.hosts()
+	w.setURL(hosts[0])
 	w.roll()
 	w.writeArchive()
-	w.setURL(w.standby.Addr(), strings.Replace(w.postgres.Addr(), w.postgres.Host(), "localhost", 1))
+	w.setURL(append(hosts[1:], strings.Replace(hosts[0], w.postgres.Host(), "localhost", 1))...)
 	w.roll()
 	w.writeArchive()
 }

@@ -1,0 +1,68 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/haproxy"
+	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+)
+
+// TestArchiveFollowsProxy moves the URL's only address while the old primary accepts writes, and then moves it back to a
+// server that is still a standby.
+func TestArchiveFollowsProxy(t *testing.T) {
+	s := newArchiveSite(t, 1)
+	first, second := s.pg, pgserver.ForTest(t, pgserver.Options{Fsync: true})
+	proxy := haproxy.ForTest(t, first.Port)
+	s.url = strings.Replace(s.url, first.Addr(), fmt.Sprint("127.0.0.1:", proxy.Port), 1)
+	s.restartAll("--archive", s.url, s.initFlag())
+	s.allocate()
+
+	must.OK(t, second.Follow(first))
+	must.OK(t, second.Promote())
+	s.allocate()
+	tip := s.sql(second.Addr(), "SELECT max(number) FROM seqd.seqd_archive")
+	must.OK(t, proxy.Move(second.Port))
+	s.await("^t$", func() string { return s.sql(second.Addr(), "SELECT max(number) > "+tip+" FROM seqd.seqd_archive") })
+
+	must.OK(t, first.Follow(second))
+	must.OK(t, proxy.Move(first.Port))
+	must.OK(t, second.Shutdown())
+	s.awaitCommand(`^1 degraded.*is a standby`, "health")
+	must.OK(t, first.Promote())
+	s.allocate()
+	s.awaitCommand(`^0 healthy`, "health")
+}
+
+// TestArchiveWithoutSuperuser follows the manual as the administrator of a managed service.
+func TestArchiveWithoutSuperuser(t *testing.T) {
+	t.Parallel()
+	for version, bin := range map[string]func(testing.TB) string{"15": pgserver.Require, "18": pgserver.Require18} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			pg := pgserver.ForTest(t, pgserver.Options{Bin: bin(t), Fsync: true})
+			s := &archiveSite{t: t, pg: pg, nodes: []*archiveNode{newArchiveNode(t)}, seen: map[string]bool{}}
+			s.postgres("CREATE ROLE admin LOGIN CREATEDB CREATEROLE")
+
+			administer := func(database, sql string) {
+				_, err := pgserver.Connect(t, "postgres://admin@"+pg.Addr()+"/"+database).Exec(t.Context(), sql)
+				must.OK(t, err)
+			}
+			for statement := range strings.Lines(manual.Code(t, "docs/archive.md", "Attaching")[0]) {
+				administer("postgres", statement)
+			}
+
+			s.url = "postgres://seqd@" + pg.Addr() + "/seqd"
+			s.restartAll("--archive", s.url, s.initFlag())
+			s.allocate()
+			s.restore("--archive", s.url)
+
+			s.expect(`^0 detached`, s.seqd("cluster", "detach", "--node", s.nodes[0].peer))
+			administer("seqd", "DROP TABLE seqd_archive")
+			s.awaitAttached()
+		})
+	}
+}
