@@ -89,7 +89,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has a problem with the archive"
-          description: The node cannot use the archive, or the cluster cannot attach to it. seqd health shows the cause.
+          description: The archive does not protect the cluster, or commits will stop after a failover. seqd health shows the cause.
+          runbook: docs/runbook.md#archive-alerts
+
+      - alert: SeqdArchiveDetached
+        # A node without --archive lacks the metric. A rolling restart that attaches or detaches ends before the alert fires.
+        expr: max by (job, namespace) (seqd_archive_attached) == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }} is not attached to its archive"
+          description: Nodes have --archive, but the archive does not protect the cluster. seqd cluster status shows why.
           runbook: docs/runbook.md#archive-alerts
 
       - alert: SeqdSequenceEnded

@@ -486,5 +486,24 @@ tests:
           - exp_labels: {severity: warning, job: seqd, instance: c}
             exp_annotations:
               summary: c has a problem with the archive
-              description: The node cannot use the archive, or the cluster cannot attach to it. seqd health shows the cause.
+              description: The archive does not protect the cluster, or commits will stop after a failover. seqd health shows the cause.
+              runbook: docs/runbook.md#archive-alerts
+
+  - name: one cluster stays detached, one moves its archive, one gives it up, and one has a node that is joining
+    interval: 1m
+    input_series:
+      - {series: 'seqd_archive_attached{job="forgotten", instance="a"}', values: '0x40'}
+      - {series: 'seqd_archive_attached{job="moved", instance="b"}', values: '0x20 1x20'}
+      - {series: 'seqd_archive_attached{job="left", instance="c"}', values: '0x20 stale'}
+      - {series: 'seqd_archive_attached{job="growing", instance="d"}', values: '1x40'}
+      - {series: 'seqd_archive_attached{job="growing", instance="e"}', values: '0x40'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: SeqdArchiveDetached}
+      - eval_time: 35m
+        alertname: SeqdArchiveDetached
+        exp_alerts:
+          - exp_labels: {severity: warning, job: forgotten}
+            exp_annotations:
+              summary: forgotten is not attached to its archive
+              description: Nodes have --archive, but the archive does not protect the cluster. seqd cluster status shows why.
               runbook: docs/runbook.md#archive-alerts
