@@ -180,7 +180,8 @@ type Archiver struct {
 	written  atomic.Int64           // When the last successful append of any leader began, by Config.Now.
 	writer   atomic.Pointer[writer] // Nil unless this node is the leader.
 	probed   atomic.Pointer[probe]
-	recheck  chan struct{} // Makes the next probe start at once.
+	paused   atomic.Pointer[period] // See history.paused.
+	recheck  chan struct{}          // Makes the next probe start at once.
 	stop     context.CancelFunc
 	probing  sync.WaitGroup
 	warned   sync.Map // The keys of warnOnce.
@@ -194,6 +195,7 @@ func New(c Config) *Archiver {
 	a.settings.since = c.Now()
 	a.written.Store(int64(c.Now()))
 	a.probed.Store(&probe{})
+	a.paused.Store(&period{})
 	c.FSM.OnArchiveNote(a.noted)
 	return a
 }
@@ -227,7 +229,8 @@ func (a *Archiver) noted() {
 // history returns what the replicated state says about the archive.
 func (a *Archiver) history() history {
 	s := a.FSM.Archive()
-	return history{State: s, cluster: a.Cluster, wrote: s.Heartbeat.Written(), followed: a.Followed(), named: s.Target == a.target()}
+	return history{State: s, cluster: a.Cluster, wrote: s.Heartbeat.Written(), paused: *a.paused.Load(),
+		followed: a.Followed(), named: s.Target == a.target()}
 }
 
 // warnOnce logs a warning, unless this process has logged one with the same key.

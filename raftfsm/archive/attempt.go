@@ -61,7 +61,8 @@ func (w *writer) read() (view, history, candidate, error) {
 	a := w.a
 	hurried := a.Followed() && !w.patient
 	v, h, c, err := w.choose(w.ctx, hurried)
-	if hurried && err == nil && len(v.silent) > 0 && c.Origin.Differs(h.Origin) { // The cluster's own server may only be slow.
+	mayBeSlow := v.missed(w.used) || w.used.Server == "" && len(v.silent) > 0 // This is about the cluster's own server.
+	if hurried && err == nil && mayBeSlow && c.Origin.Differs(h.Origin) {
 		v, h, c, err = w.choose(w.ctx, false)
 	}
 	if v.copies != nil {
@@ -115,7 +116,7 @@ func (w *writer) attempt() error {
 		return err
 	}
 	w.arrive(h, c)
-	return w.copyWatching(c)
+	return w.copyWatching()
 }
 
 // begin logs the mark that this leader's records will carry. It starts a new attachment if the cluster has none.
@@ -140,6 +141,11 @@ func (w *writer) begin(h history, c candidate) error {
 // arrive sets the stamp of the records that follow the tip of c.
 func (w *writer) arrive(h history, c candidate) {
 	a, now := w.a, w.a.Wall().UnixMilli()
+	if !h.writing && h.wrote != 0 { // A server that is silent now may show later what has happened meanwhile.
+		a.paused.Store(&period{h.wrote, now})
+	}
+
+	w.used = c
 	w.stamp = h.stampFor(c, now, a.Archived(), a.FSM.LastIndex())
 	if a.FSM.Format() < engine.ChecksFormat { // An older release may have to read the tip.
 		w.stamp = stamp{}

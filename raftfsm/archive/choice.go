@@ -20,12 +20,18 @@ import (
 type history struct {
 	attachment.State
 	cluster string
-	wrote   int64 // When the cluster last wrote to State.Origin, in milliseconds since 1970; 0 if that is unknown.
+	wrote   int64  // When the cluster last wrote to State.Origin, in milliseconds since 1970; 0 if that is unknown.
+	paused  period // The last interruption of the cluster's appends that this process has ended.
 
 	followed bool // See Config.Followed.
 	writing  bool // The node has followed or served, is the leader, and the last append began less than Timeout ago.
 	named    bool // The node's --archive is the one with which the cluster last wrote.
 }
+
+// period is a time span, in milliseconds since 1970.
+type period struct{ from, until int64 }
+
+func (p period) contains(millis int64) bool { return p.from <= millis && millis < p.until }
 
 // choose returns the copy that decides whether the cluster may serve, and to which it then writes.
 func (h history) choose(v view) (candidate, error) {
@@ -119,8 +125,13 @@ func (h history) rival(c candidate, v view) bool {
 		return true
 	}
 
-	// A drill restores the archive on B between two appends to A ("clocks judge a writing leader"). No clock is asked
-	// while the appends continue.
+	// The lost site reaches A before B, and appends. That must not change the verdict (TestLostSiteIsFencedLater).
+	if h.paused.contains(c.began()) {
+		return false
+	}
+
+	// A drill restores the archive on B between two appends to A ("clocks judge a writing leader"). Clocks alone never
+	// fence a cluster: its appends must have been interrupted.
 	if h.writing {
 		return true
 	}

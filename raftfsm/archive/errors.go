@@ -223,7 +223,7 @@ func errOnlyRival(c candidate, v view) error {
 func errTwoPrimaries(used, other candidate) error {
 	return problem("two servers of the archive are writable: the leader uses %s (timeline %d), and not %s (timeline %d)",
 		used.Server, used.Origin.Timeline, other.Server, other.Origin.Timeline).
-		WithHint("Stop the server that is not the real primary, make it a standby, or remove it from --archive. seqd then uses the other.")
+		WithHint("Shut the server that is not the real primary down cleanly, or make it a standby. seqd then uses the other.")
 }
 
 // errUnreadableHost describes the failure of some hosts in a survey that has found a primary.

@@ -11,6 +11,7 @@ import (
 	"seqd/raftfsm/archive"
 	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/archive/memstore"
+	"seqd/raftfsm/peer"
 )
 
 // pair is a server whose URL lists the primary a and the host b, which is down until it takes over.
@@ -311,8 +312,8 @@ func TestLostSiteReturns(t *testing.T) {
 	})
 }
 
-// The same, but the site can at first reach only its own primary. That is a remaining risk.
-func TestLostSiteIsReportedLater(t *testing.T) {
+// The same, but the site can at first reach only its own primary.
+func TestLostSiteIsFencedLater(t *testing.T) {
 	withPair(t, true, func(t *testing.T, x pair) {
 		x.only(x.b)
 		x.lists(x.replacement()).start().stop()
@@ -322,12 +323,32 @@ func TestLostSiteIsReportedLater(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		x.only(x.a, x.b)
 		time.Sleep(20 * time.Second)
-		x.wantProblem("that this cluster lacks")
+		if a := x.ArchiveStatus(); a.State != peer.ArchiveFenced {
+			t.Errorf("%+v", a)
+		}
+	})
+}
+
+// The cluster keeps running, but is cut off from both servers while a restore replaces it. Then B answers last.
+func TestCutOffClusterIsFencedLater(t *testing.T) {
+	withPair(t, true, func(t *testing.T, x pair) {
+		x.b.Delay = 2 * time.Second
+		x.start().link.Down.Store(true)
+		time.Sleep(2 * archive.Timeout)
+		r := x.replacement()
+		r.config.Archive.Store = x.b.Store
+		r.start()
+
+		x.only(x.a, x.b)
+		time.Sleep(2 * archive.Timeout)
+		if a := x.ArchiveStatus(); a.State != peer.ArchiveFenced {
+			t.Errorf("%+v", a)
+		}
 	})
 }
 
 // The disk is copied just before a failover, and started at once while the new primary is down.
-func TestRevertedDiskIsReportedLater(t *testing.T) {
+func TestRevertedDiskIsFencedLater(t *testing.T) {
 	withPair(t, false, func(t *testing.T, x pair) {
 		copied := x.lists(x.clone())
 		x.only(x.b)
@@ -338,7 +359,9 @@ func TestRevertedDiskIsReportedLater(t *testing.T) {
 		copied.start()
 		x.only(x.a, x.b)
 		time.Sleep(20 * time.Second)
-		copied.wantProblem("that this cluster lacks")
+		if a := copied.ArchiveStatus(); a.State != peer.ArchiveFenced {
+			t.Errorf("%+v", a)
+		}
 	})
 }
 

@@ -14,7 +14,7 @@ const lasting = 3
 // silence is a node's record of the listed hosts that it cannot read. Commits would stop after a failover to one of them.
 //
 // A host that is down is only logged, because nothing fails over to it, and it is normal after a failover. A host is a
-// problem if it rejects the node, or if it has not answered once since the operator changed the URL.
+// problem if it rejects the node, or if it has not answered once since the process started with a new URL.
 type silence struct {
 	mu       sync.Mutex
 	surveyed bool

@@ -43,6 +43,12 @@ func TestMistypedStandbyIsReported(t *testing.T) {
 		x.start()
 		time.Sleep(3 * archive.Timeout)
 		x.wantProblem("connection refused")
+
+		founded := newServer(t, memstore.New("there"))
+		founded.config.Archive.Store = memstore.Group{founded.link, x.b}
+		founded.start()
+		time.Sleep(3 * archive.Timeout)
+		founded.wantProblem("connection refused")
 	})
 }
 

@@ -17,7 +17,7 @@ import (
 type settings struct {
 	since     time.Duration         // When the process started, by Config.Now.
 	last      atomic.Pointer[check] // Nil until a check has begun after the node had caught up.
-	changed   atomic.Bool           // At the first such check, the cluster had not yet written with this URL.
+	changed   atomic.Bool           // At the first such check, the URL was new to the cluster.
 	accepted  atomic.Bool           // Unready has returned nil.
 	related   atomic.Bool           // The store has had this cluster's archive, or was free for it.
 	unrelated atomic.Pointer[error] // See Archiver.Unrelated.
@@ -58,7 +58,8 @@ func (a *Archiver) checked(h history, c candidate, objection error) {
 	}
 	if h.followed || a.writer.Load() != nil {
 		if first := x.last.Swap(&check{objection}) == nil; first {
-			x.changed.Store(!h.named)
+			founded := h.Heartbeat.Time == 0 && h.Restored == 0
+			x.changed.Store(!h.named || founded)
 		}
 	}
 	if h.followed {

@@ -46,7 +46,8 @@ type Survey struct {
 	Copies   []Copy
 	Silent   []string // The hosts whose copy could not be read.
 	Rejected []string // The silent hosts that have answered with an error, and so are not merely down.
-	Failure  error    // The reasons for that; nil if Silent is empty.
+	Failed   []string // The servers that could not be read, even if their host has another address.
+	Failure  error    // The reasons for the silence; nil if Silent is empty.
 }
 
 // Copy describes the archive on one server.

@@ -16,7 +16,7 @@ import (
 
 // These are the times for which a survey waits for further servers.
 const (
-	// briefly is for a running leader, whose requests are waiting. It has all data, so missing a server is harmless.
+	// briefly is for a running leader, whose requests are waiting. It has all data, and its next survey is thorough.
 	briefly = 500 * time.Millisecond
 	// thoroughly is for a process that depends on the archive to learn what is current.
 	thoroughly = Timeout
@@ -41,6 +41,7 @@ type view struct {
 	copies   []candidate
 	silent   []string
 	rejected []string
+	failed   []string
 	failure  error
 }
 
@@ -52,7 +53,7 @@ func survey(ctx context.Context, store Store, patience time.Duration, wall func(
 	if err != nil {
 		return view{}, couldNot("read", err)
 	}
-	v := view{silent: s.Silent, rejected: s.Rejected, failure: s.Failure}
+	v := view{silent: s.Silent, rejected: s.Rejected, failed: s.Failed, failure: s.Failure}
 	for _, c := range s.Copies {
 		var r record
 		if c.Tip.Number != 0 {
@@ -77,6 +78,11 @@ func (v view) where(match func(candidate) bool) []candidate {
 }
 
 func (v view) has(match func(candidate) bool) bool { return slices.ContainsFunc(v.copies, match) }
+
+// missed reports whether the survey has tried in vain to reach the server on which an earlier one had found c.
+func (v view) missed(c candidate) bool {
+	return slices.Contains(v.silent, c.Host) || slices.Contains(v.failed, c.Server)
+}
 
 func (c candidate) primary() bool  { return !c.Standby }
 func (c candidate) writable() bool { return c.Unwritable == nil }

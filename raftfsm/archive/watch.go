@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
+	"fmt"
 	"sync"
 	"time"
 )
@@ -13,10 +13,13 @@ import (
 // waits for a hung server survives if the URL has moved on.
 const watchEvery = 3 * time.Second
 
+// errEvidence ends an attempt because a survey has found a copy that stops the cluster.
+var errEvidence = fmt.Errorf("%w on another server", ErrConflict)
+
 // copyWatching copies the log to the chosen copy for as long as the URL leads there.
-func (w *writer) copyWatching(chosen candidate) error {
+func (w *writer) copyWatching() error {
 	ctx, cancel := context.WithCancelCause(w.ctx)
-	earlier := w.progress.Load().tip.Link
+	chosen, earlier := w.used, w.progress.Load().tip.Link
 
 	var watching sync.WaitGroup
 	watching.Go(func() { cancel(w.watch(ctx, chosen, earlier)) })
@@ -24,13 +27,14 @@ func (w *writer) copyWatching(chosen candidate) error {
 	cancel(nil)
 	watching.Wait()
 
-	if errors.Is(context.Cause(ctx), ErrConflict) {
+	if cause := context.Cause(ctx); errors.Is(cause, ErrConflict) {
+		w.patient = cause == errEvidence // Otherwise every attempt could miss a slow server.
 		return ErrConflict
 	}
 	return err
 }
 
-// watch repeats the survey until ctx is done. It returns ErrConflict as soon as the leader must choose again. The
+// watch repeats the survey until ctx is done. It returns a conflict as soon as the leader must choose again. The
 // parameter "earlier" is the last record of an earlier attempt, which may have used another copy.
 func (w *writer) watch(ctx context.Context, used candidate, earlier Link) error {
 	defer w.reportReconnect(nil)
@@ -50,7 +54,9 @@ func (w *writer) watch(ctx context.Context, used candidate, earlier Link) error 
 		}
 
 		switch {
-		case h.owns(c) && h.ahead(c), h.movedFrom(used, v):
+		case h.owns(c) && h.ahead(c):
+			return errEvidence
+		case h.movedFrom(used, v):
 			return ErrConflict
 		case v.has(used.continuedBy):
 			failures = 0
@@ -74,7 +80,7 @@ func (c candidate) continuedBy(later candidate) bool {
 // movedFrom reports whether the URL leads to another writable copy of the archive instead of the one in use. Silence is no
 // sign of that, because the server may merely have refused a second connection.
 func (h history) movedFrom(used candidate, v view) bool {
-	if v.has(used.continuedBy) || slices.Contains(v.silent, used.Host) {
+	if v.has(used.continuedBy) || v.missed(used) {
 		return false
 	}
 	return v.has(func(c candidate) bool { return c.writable() && h.judge(c) != notOurs })

@@ -147,3 +147,16 @@ func TestSlowAppendIsNotAbandoned(t *testing.T) {
 		}
 	})
 }
+
+// The URL has a second host, which hangs. The leader must not wait for it when the first one has moved.
+func TestHungHostCausesNoOutageAfterMove(t *testing.T) {
+	withPair(t, false, func(t *testing.T, x pair) {
+		x.b.Delay = time.Hour
+		x.only(x.a, x.b)
+		x.start()
+		time.Sleep(time.Minute)
+
+		x.store.Promote()
+		x.wantKeys(3, 3)
+	})
+}

@@ -40,8 +40,9 @@ type writer struct {
 	// Only the method run uses the remaining fields.
 	chain
 	mark     string
-	large    fragment // The unsent rest of an entry that did not fit in the last record.
-	patient  bool     // The last survey has found no usable copy, perhaps because a server is slow.
+	used     candidate // The copy that the last attempt has chosen for its appends.
+	large    fragment  // The unsent rest of an entry that did not fit in the last record.
+	patient  bool      // The next survey must wait for slow servers, because the last one has found no usable copy.
 	deadline *time.Timer
 	backoff  time.Duration
 	reported time.Time // When the server log last reported a failure that has not ended.

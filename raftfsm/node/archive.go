@@ -206,9 +206,14 @@ func (n *Node) findCutOffVoters() {
 		statuses, _ = n.askStatuses(context.Background(), n.otherVoters(), n.timing.Election/4)
 	}
 
+	// In an outage, or if the other voters lag, the longest log remains the best choice.
+	better := func(s peer.Status) bool {
+		return s.Node != "" && !s.CutOffFromArchive() && !s.Starting() && s.Applied+maxPromotionLag >= n.fsm.Applied()
+	}
+
 	var ids []string
 	for _, s := range statuses {
-		if s.CutOffFromArchive() {
+		if s.CutOffFromArchive() && slices.ContainsFunc(statuses, better) {
 			ids = append(ids, s.Node)
 		}
 	}

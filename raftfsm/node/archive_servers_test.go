@@ -121,3 +121,22 @@ func TestSuccessorCanUseTheArchive(t *testing.T) {
 		}
 	}
 }
+
+func TestSuccessorInOutageHasTheLongestLog(t *testing.T) {
+	withArchive(t, func(t *testing.T, x archivedCluster) {
+		lagging, current, leader := x.nodes[0], x.nodes[1], x.nodes[2]
+		if x.leader() != leader {
+			must(t, x.leader().node.Load().Admin().Transfer(t.Context(), leader.name))
+		}
+		x.setDown(true, x.nodes...)
+		time.Sleep(time.Minute)
+
+		n := leader.node.Load()
+		x.cuts.Store("entries "+leader.name+">"+lagging.name, true)
+		time.Sleep(2 * time.Second)
+		n.findCutOffVoters()
+		if s, err := n.successor(n.Term(), ""); err != nil || string(s.ID) != current.node.Load().identity.Node {
+			t.Errorf("the successor is %s (%v)", s.ID, err)
+		}
+	})
+}

@@ -21,7 +21,7 @@ type succession struct {
 
 	mu     sync.Mutex
 	seen   map[string]time.Time // For each node ID, the last time at which the node was a member of the cluster.
-	cutOff []string             // The IDs of the voters that could not use the archive when Node.findCutOffVoters last asked.
+	cutOff []string             // The IDs of the voters that the last call of Node.findCutOffVoters has ruled out.
 }
 
 func (s *succession) isCutOff(id string) bool {

@@ -13,7 +13,7 @@ func archiveFails(j *job) {
 	superuser("CREATE ROLE guest LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC")
 	must.OK(j, seqdserver.ForTest(j, seqdserver.Options{DataDir: dir}).Stop())
 	s := j.serveCopy(dir, "--archive", "postgres://guest@"+pg.Addr()+"/postgres")
-	j.fires(alert{"SeqdArchiveProblem", "has a problem with the archive"}, alert{"SeqdArchiveDetached", "is not attached to its archive"})
+	j.fires(alert{"SeqdArchiveDetached", "is not attached to its archive"}, alert{"SeqdArchiveProblem", "has a problem with the archive"})
 	superuser("GRANT CREATE ON SCHEMA public TO guest")
 	j.session(s.DSN())("CREATE SEQUENCE s")
 	j.repeat(s.DSN(), "SELECT nextval('s')")

@@ -41,6 +41,8 @@ func (s *Store) Survey(ctx context.Context, patience time.Duration) (archive.Sur
 			if a.succeeded() {
 				a.Host = host
 				all.Copies = append(all.Copies, a.Copy)
+			} else if a.Server != "" {
+				all.Failed = append(all.Failed, a.Server)
 			}
 			if a.Standby {
 				standbys = append(standbys, onServer(a.Server, a.Unwritable))
@@ -126,6 +128,7 @@ func (s *Store) askHost(ctx context.Context, h host, found func()) []answer {
 			case err != nil && context.Cause(ctx) == context.DeadlineExceeded:
 				err = onServer(e.String(), explain(context.DeadlineExceeded))
 			}
+			c.Server = e.String()
 			answers[i] = answer{c, err}
 		})
 	}

@@ -117,7 +117,8 @@ func testRejected(f *fixture) {
 	wants := func(host string, rejected bool) {
 		f.Helper()
 		all := f.survey(f.open("postgres://app@%s,%s/postgres?search_path=s", host, f.server.Addr()))
-		if !slices.Equal(all.Silent, []string{host}) || slices.Contains(all.Rejected, host) != rejected || all.Copies[0].Host != f.server.Addr() {
+		missed := slices.Equal(all.Silent, []string{host}) && slices.Equal(all.Failed, all.Silent)
+		if !missed || slices.Contains(all.Rejected, host) != rejected || all.Copies[0].Host != f.server.Addr() {
 			f.Errorf("%s: %+v", host, all)
 		}
 		f.fails(all.Failure, host)
