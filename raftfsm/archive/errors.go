@@ -229,8 +229,12 @@ func errTwoPrimaries(used, other candidate) error {
 // errUnreadableHost describes the failure of some hosts in a survey that has found a primary.
 func errUnreadableHost(cause error) error {
 	e := sqlstate.From(cause)
-	return problem("a server in --archive cannot be read, so commits would stop after a failover to it: %s", e.Message).
+	return problem("a server in --archive is unusable, so commits would stop after a failover to it: %s", e.Message).
 		WithHint("%s", strings.TrimSpace(e.Hint+" If that server is permanently gone, remove it from --archive."))
+}
+
+func errForeignStandby(server string) error {
+	return problem("%s is the standby of another PostgreSQL system", server).WithHint("Check the hosts in --archive.")
 }
 
 func errReconnect(cause error) error {

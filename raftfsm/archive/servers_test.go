@@ -5,10 +5,11 @@ import (
 	"time"
 
 	"seqd/raftfsm/archive"
+	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/archive/memstore"
 )
 
-const unreadable = "cannot read a server of the archive"
+const unreadable = "cannot use a server of the archive"
 
 // withStandby runs a test after the operator has added host b to the URL. The server has not started again.
 func withStandby(t *testing.T, test func(*testing.T, pair)) {
@@ -50,6 +51,17 @@ func TestMistypedStandbyIsReported(t *testing.T) {
 		time.Sleep(3 * archive.Timeout)
 		founded.wantProblem("connection refused")
 	})
+}
+
+func TestStandbyOfAnotherSystemIsReported(t *testing.T) {
+	for system, problem := range map[uint64]string{1: "", 0: "", 2: "standby of another"} { // 0 means hidden.
+		withStandby(t, func(t *testing.T, x pair) {
+			x.b.Store = memstore.New("b").Demote().Become(func(o *attachment.Origin) { o.System = system })
+			x.start()
+			time.Sleep(3 * archive.Timeout)
+			x.wantProblem(problem)
+		})
+	}
 }
 
 func TestStandbyThatIsDownIsOnlyLogged(t *testing.T) {

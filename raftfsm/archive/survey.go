@@ -40,7 +40,7 @@ type candidate struct {
 type view struct {
 	copies   []candidate
 	silent   []string
-	rejected []string
+	rejected []string // The hosts that are running, but could not take over.
 	failed   []string
 	failure  error
 }
@@ -69,6 +69,12 @@ func survey(ctx context.Context, store Store, patience time.Duration, wall func(
 	}
 	if len(v.where(candidate.primary)) == 0 {
 		return view{}, v.failure
+	}
+
+	for _, c := range s.Copies {
+		if c.Standby && !v.has(func(p candidate) bool { return p.primary() && p.Origin.SameSystem(c.Origin) }) {
+			v.rejected, v.failure = append(v.rejected, c.Host), cmp.Or(v.failure, errForeignStandby(c.Server))
+		}
 	}
 	return v, nil
 }

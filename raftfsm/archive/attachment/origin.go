@@ -19,3 +19,8 @@ func (o Origin) Differs(other Origin) bool {
 func (o Origin) After(other Origin) bool {
 	return o.System == other.System && other.Timeline != 0 && o.Timeline > other.Timeline
 }
+
+// SameSystem reports whether one server could be a standby of the other.
+func (o Origin) SameSystem(other Origin) bool {
+	return !Origin{System: o.System}.Differs(Origin{System: other.System})
+}

@@ -63,7 +63,7 @@ func (c *conn) append(ctx context.Context, origin attachment.Origin, previous ar
 // it changes its file node, which is cheaper to check than pg_class.
 func (c *conn) insert(ctx context.Context, previous archive.Link, row archive.Row) (stored bool, err error) {
 	origin := `$6`
-	if c.prepared == nil { // A pooler can switch servers at any time. Elsewhere, the check would only cost a tenth more.
+	if c.pooled() { // A pooler can switch servers at any time. Elsewhere, the check would only cost a tenth more.
 		origin = c.origin
 	}
 	durable := `current_setting('fsync') = 'on' AND pg_relation_filenode($4::text::regclass)::int8 = $5 AND $6::text = ` + origin

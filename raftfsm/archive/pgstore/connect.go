@@ -35,6 +35,15 @@ func (c *conn) close() {
 	_ = c.pg.Close(ctx)
 }
 
+func (c *conn) pooled() bool { return c.prepared == nil }
+
+// discard closes the connection within a transaction, which makes a pooler close its own connection to the server. The
+// pooler could otherwise keep a demoted primary, although the address that it connects to has moved.
+func (c *conn) discard(ctx context.Context) {
+	_ = c.run(ctx, statement{sql: `BEGIN ISOLATION LEVEL READ COMMITTED`}) // After an error, the next survey tries again.
+	c.close()
+}
+
 // endpoint is one address of a host.
 type endpoint struct {
 	host
@@ -117,11 +126,8 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 	c.pg, err = pgconn.ConnectConfig(ctx, config)
 	if err != nil {
 		e := sqlstate.From(explain(err))
-		switch {
-		case e.Code == sqlstate.InvalidPassword && config.Password == "":
+		if e.Code == sqlstate.InvalidPassword && config.Password == "" {
 			e.Hint = "No password was found. Check that the password file exists, that seqd can read it, and that one of its lines matches."
-		case e.Code == sqlstate.ProtocolViolation && e.Hint == "": // PgBouncer has this code for every error.
-			e.Hint = "Check the role, the password and the database in the URL, and the log of the pooler."
 		}
 		return nil, e
 	}

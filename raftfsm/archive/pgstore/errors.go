@@ -22,6 +22,8 @@ var hints = map[sqlstate.Code]string{
 	sqlstate.InvalidCatalogName:     "Check the database in the URL.",
 	sqlstate.ReadOnlySQLTransaction: "If another server has taken over, add it to the URL. Otherwise turn default_transaction_read_only off for the role.",
 	sqlstate.LockNotAvailable:       "Look in pg_locks for the session that has locked seqd_archive. It may be waiting for a synchronous standby.",
+	// PgBouncer has this code for every error.
+	sqlstate.ProtocolViolation: "Look for the cause in the pooler's log. Check that PostgreSQL is running, and that seqd, the pooler and PostgreSQL have the same password.",
 	sqlstate.InsufficientPrivilege: "The role needs CONNECT on the database, and CREATE on the schema to create seqd_archive. " +
 		"On an existing table it needs SELECT to read, and INSERT, UPDATE and DELETE to write, without row security.",
 }

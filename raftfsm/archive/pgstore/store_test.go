@@ -49,6 +49,7 @@ func runCases(t *testing.T, bin string) {
 		{"failover", testFailover},
 		{"rejected", testRejected},
 		{"movedHost", testMovedHost},
+		{"movedBehindPooler", testMovedBehindPooler},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(newFixture(t, s)) })
 	}

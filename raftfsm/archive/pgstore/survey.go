@@ -164,6 +164,11 @@ func (s *Store) readCopy(ctx context.Context, server string) (archive.Copy, erro
 		c.close()
 		return archive.Copy{}, onServer(server, err)
 	}
+	if x.Unwritable != nil && c.pooled() {
+		c.discard(ctx)
+		return x, nil
+	}
+
 	if x.Unwritable == nil { // The result only causes a warning, so a server that hides its publications is no failure.
 		err = c.query(ctx, statement{sql: publicationsQuery, args: [][]byte{encodeInt(t.origin.Table)}, each: func(values [][]byte) error {
 			x.Publications = append(x.Publications, string(values[0]))

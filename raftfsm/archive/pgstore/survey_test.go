@@ -174,3 +174,21 @@ func testMovedHost(f *fixture) {
 	must.OK(f, proxy.Move(standby.Port))
 	must.OK(f, <-result)
 }
+
+// testMovedBehindPooler moves the address to which a pooler connects, while that has a connection to a standby.
+func testMovedBehindPooler(f *fixture) {
+	f.fill(f.store, 1, 1)
+	standby := startServer(f, f.server.bin)
+	must.OK(f, standby.Follow(f.server.Server))
+
+	for _, mode := range []string{"session", "transaction"} {
+		proxy := haproxy.ForTest(f, standby.Port)
+		s := f.open("postgres://app@127.0.0.1:%d/postgres?search_path=s", bouncer.ForTest(f, proxy.Port, mode, 1).Port)
+		f.fails(f.tip(s), "is a standby")
+
+		must.OK(f, proxy.Move(f.server.Port))
+		for err := f.tip(s); err != nil; err = f.tip(s) { // The pooler may have connected again before the move.
+			f.fails(err, "is a standby")
+		}
+	}
+}
