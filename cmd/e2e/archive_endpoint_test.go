@@ -37,6 +37,23 @@ func TestArchiveFollowsProxy(t *testing.T) {
 	s.awaitCommand(`^0 healthy`, "health")
 }
 
+// TestArchiveWrongPasswordStopsRollingRestart also checks that seqd health gives the reason only once.
+func TestArchiveWrongPasswordStopsRollingRestart(t *testing.T) {
+	s := newArchiveSite(t, 3)
+	s.restartAll("--archive", s.url, s.initFlag())
+	s.allocate()
+
+	n := s.nodes[2]
+	s.stop(n)
+	s.start(n, "--archive", strings.Replace(s.url, archivePassword, "mistyped", 1))
+	s.await(`^503 .*authentication failed`, func() string { return s.get(n, "/readyz") })
+
+	report := s.awaitCommand(`^1 degraded.*cannot serve.*authentication failed.*`, "health")
+	if strings.Count(report, "authentication failed") != 1 {
+		t.Error(report)
+	}
+}
+
 // TestArchiveWithoutSuperuser follows the manual as the administrator of a managed service.
 func TestArchiveWithoutSuperuser(t *testing.T) {
 	t.Parallel()

@@ -72,7 +72,7 @@ func consoleArchive(a *admin.Archive, view *status.View) (c console.Archive) {
 			Database: a.Database, Sequence: a.Sequence, Lasts: a.Lasts}
 	}
 	for _, p := range view.ArchiveProblems() {
-		c.Problems = append(c.Problems, console.ArchiveProblem(p))
+		c.Problems = append(c.Problems, console.ArchiveProblem{Text: p.Text, Remedy: p.Remedy, Outage: p.Outage})
 	}
 	return c
 }

@@ -36,6 +36,8 @@ type ArchiveProblem struct {
 	Text   string // In the style of peer.Health.Detail. It names the nodes, unless the whole cluster has the problem.
 	Remedy string // Full sentences; may be empty.
 	Outage bool   // The cluster cannot write to the archive.
+
+	own string // If only one node has the problem, this is Text without that node's name.
 }
 
 // ArchiveProblems returns the distinct problems with the archive.
@@ -46,7 +48,7 @@ func (v *View) ArchiveProblems() (problems []ArchiveProblem) {
 		first := reports[0]
 		reports = slices.DeleteFunc(reports, func(r archiveReport) bool { return r.Option == first.Option })
 		if first.Problem != "" {
-			problems = append(problems, ArchiveProblem{first.Problem, first.Remedy, first.Unavailable})
+			problems = append(problems, ArchiveProblem{Text: first.Problem, Remedy: first.Remedy, Outage: first.Unavailable})
 		}
 	}
 	nodes := map[string][]string{}
@@ -61,7 +63,7 @@ func (v *View) ArchiveProblems() (problems []ArchiveProblem) {
 			continue
 		case len(names) >= len(v.Nodes):
 		case len(names) == 1:
-			p.Text = "node " + names[0] + ": " + p.Text
+			p.Text, p.own = "node "+names[0]+": "+p.Text, p.Text
 		default:
 			p.Text = "nodes " + strings.Join(names, ", ") + ": " + p.Text
 		}
@@ -99,7 +101,7 @@ func lacksLeader(h *peer.Health) bool {
 // could then not serve until the archive is back.
 func (h *Health) addArchiveProblems(problems []ArchiveProblem) {
 	for _, p := range problems {
-		if i := slices.IndexFunc(h.Reasons, func(r string) bool { return strings.Contains(r, p.Text) }); i >= 0 {
+		if i := slices.IndexFunc(h.Reasons, func(r string) bool { return strings.Contains(r, cmp.Or(p.own, p.Text)) }); i >= 0 {
 			h.Reasons[i] = p.withRemedy(h.Reasons[i])
 		} else {
 			h.add(Degraded, "%s", p.withRemedy(p.Text))
