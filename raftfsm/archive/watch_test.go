@@ -134,7 +134,7 @@ func TestSlowAppendIsNotAbandoned(t *testing.T) {
 	withEndpoint(t, plainOrigin, func(s *server, e *endpoint) {
 		promoted := s.store.Copy("here").Promote()
 		rows := len(promoted.Rows())
-		s.wantKeys(2, 5)
+		s.wantKeys(2, 50)
 
 		link := &memstore.Faulty{Store: promoted}
 		slow := func(store func() error) error { time.Sleep(archive.Timeout - time.Second); return store() }
