@@ -226,8 +226,8 @@ func errTwoPrimaries(used, other candidate) error {
 		WithHint("Shut the server that is not the real primary down cleanly, or make it a standby. seqd then uses the other.")
 }
 
-// errUnreadableHost describes the failure of some hosts in a survey that has found a primary.
-func errUnreadableHost(cause error) error {
+// errUnusableHost describes the failure of some hosts in a survey that has found a primary.
+func errUnusableHost(cause error) error {
 	e := sqlstate.From(cause)
 	return problem("a server in --archive is unusable, so commits would stop after a failover to it: %s", e.Message).
 		WithHint("%s", strings.TrimSpace(e.Hint+" If that server is permanently gone, remove it from --archive."))

@@ -93,7 +93,7 @@ func (f *Founder) CheckJoin(ctx context.Context, cluster string, hasArchive bool
 	known := f.tip
 	v, err := survey(ctx, f.Store, briefly, time.Now)
 	if err == nil {
-		if len(v.where(func(c candidate) bool { return c.cluster == cluster })) > 0 {
+		if v.has(func(c candidate) bool { return c.cluster == cluster }) {
 			return nil
 		}
 		f.resume(slices.MaxFunc(v.copies, compareRecency))

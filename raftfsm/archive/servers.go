@@ -27,7 +27,7 @@ type silence struct {
 // noteSilence records a successful survey. It must be called only for periodic ones, which are seconds apart.
 func (a *Archiver) noteSilence(v view) {
 	if a.silence.note(v, a.settings.changed.Load()) {
-		a.Logger.Warn("cannot use a server of the archive", logArgs(a.target(), errUnreadableHost(v.failure))...)
+		a.Logger.Warn("cannot use a server of the archive", logArgs(a.target(), errUnusableHost(v.failure))...)
 	}
 }
 
@@ -52,7 +52,7 @@ func (s *silence) note(v view, changed bool) bool {
 
 	s.problem = nil
 	if s.suspect >= lasting {
-		s.problem = errUnreadableHost(v.failure)
+		s.problem = errUnusableHost(v.failure)
 	}
 	return s.surveys == lasting || s.suspect == lasting
 }

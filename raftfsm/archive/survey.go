@@ -67,7 +67,7 @@ func survey(ctx context.Context, store Store, patience time.Duration, wall func(
 			v.copies = append(v.copies, candidate{c, r.header, wall().Add(-c.Age).UnixMilli()})
 		}
 	}
-	if len(v.where(candidate.primary)) == 0 {
+	if !v.has(candidate.primary) {
 		return view{}, v.failure
 	}
 
@@ -139,7 +139,7 @@ func (v view) newest(match func(candidate) bool) (candidate, error) {
 
 // forRestore returns the copy from which a new cluster continues.
 func (v view) forRestore() (candidate, error) {
-	if len(v.where(candidate.writable)) == 0 {
+	if !v.has(candidate.writable) {
 		return v.newest(candidate.primary) // The append will say what is wrong.
 	}
 	return v.newest(candidate.writable)

@@ -208,7 +208,7 @@ func (n *Node) findCutOffVoters() {
 
 	// In an outage, or if the other voters lag, the longest log remains the best choice.
 	better := func(s peer.Status) bool {
-		return s.Node != "" && !s.CutOffFromArchive() && !s.Starting() && s.Applied+maxPromotionLag >= n.fsm.Applied()
+		return s.Node != "" && !s.CutOffFromArchive() && n.keepsUp(s)
 	}
 
 	var ids []string

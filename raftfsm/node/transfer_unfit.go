@@ -107,7 +107,7 @@ func (w *leadershipWatcher) transfer(message string, candidates []peer.Status) (
 		if s.LeaderUnreachable && linked(s, candidates) < n.quorum() {
 			return false
 		}
-		return !s.DiskFull && !s.Starting() && !n.guard.Differs(s.Node) && s.Applied+maxPromotionLag >= n.fsm.Applied()
+		return !s.DiskFull && !n.guard.Differs(s.Node) && n.keepsUp(s)
 	})
 	if i < 0 {
 		return false
@@ -120,6 +120,11 @@ func (w *leadershipWatcher) transfer(message string, candidates []peer.Status) (
 		n.config.Logger.Warn("leadership transfer failed", "to", to, "address", n.addressOf(to), "error", err)
 	}
 	return true
+}
+
+// keepsUp reports whether a voter has started, and has applied nearly as much of the log as this node.
+func (n *Node) keepsUp(s peer.Status) bool {
+	return !s.Starting() && s.Applied+maxPromotionLag >= n.fsm.Applied()
 }
 
 // quorum returns the size of a quorum. This node must be a voter.

@@ -40,7 +40,7 @@ func (c *conn) pooled() bool { return c.prepared == nil }
 // discard closes the connection within a transaction, which makes a pooler close its own connection to the server. The
 // pooler could otherwise keep a demoted primary, although the address that it connects to has moved.
 func (c *conn) discard(ctx context.Context) {
-	_ = c.run(ctx, statement{sql: `BEGIN ISOLATION LEVEL READ COMMITTED`}) // After an error, the next survey tries again.
+	_ = c.run(ctx, statement{sql: beginSQL}) // After an error, the next survey tries again.
 	c.close()
 }
 

@@ -61,10 +61,13 @@ func (c *conn) query(ctx context.Context, s statement) error {
 	return c.runOrRollBack(ctx, transaction(s))
 }
 
-// transaction adds BEGIN and COMMIT. A stricter isolation level would take the snapshot before the locks, and a standby
+// beginSQL starts every transaction. A stricter isolation level would take the snapshot before the locks, and a standby
 // rejects every statement if the default is serializable.
+const beginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED`
+
+// transaction adds BEGIN and COMMIT.
 func transaction(body ...statement) []statement {
-	return slices.Concat([]statement{{sql: `BEGIN ISOLATION LEVEL READ COMMITTED`}}, body, []statement{{sql: `COMMIT`}})
+	return slices.Concat([]statement{{sql: beginSQL}}, body, []statement{{sql: `COMMIT`}})
 }
 
 func (c *conn) runOrRollBack(ctx context.Context, statements []statement) error {
