@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
@@ -140,17 +142,17 @@ func TestWrongAndFailedNode(t *testing.T) {
 	awaitAdminPage(t, c.Nodes[2], "/readyz", http.StatusServiceUnavailable, "docs/runbook.md#replicas-differ")
 	awaitAdminPage(t, c.Nodes[2], "/metrics", http.StatusOK, `seqd_unavailable{reason="differs"} 1`)
 	awaitHealth(t, c.Peer(0), 1, `"node3" at `+c.Peer(2)+" cannot serve: this node's data differs")
-	seqdserver.Eventually(t, "the wrong node rejects nextval", func() bool {
-		_, err := pgserver.Connect(t, c.DSN(2)).Exec(t.Context(), "SELECT nextval('s')")
-		return err != nil && strings.Contains(err.Error(), "its data differs from the cluster's (SQLSTATE 57P03)")
-	})
+	awaitRejection(t, c.DSN(2))
 	if out, err := seqdserver.Cmd(t.Context(), "backup", filepath.Join(t.TempDir(), "b"), "--node", c.Peer(2)).CombinedOutput(); err != nil ||
 		!strings.Contains(string(out), "warning: back up another node too") {
 		t.Errorf("a backup of the wrong node returned %v: %s", err, out)
 	}
-	allocate(1)
 
-	must.OK(t, c.Kill9(0))
+	// The wrong node cannot campaign, so a leader is elected only if the other survivor's log is at least as long.
+	must.OK(t, c.Stop(2))
+	allocate(1)
+	must.OK(t, errors.Join(c.Kill9(0), c.Restart(2)))
+	awaitRejection(t, c.DSN(2))
 	awaitAdminPage(t, c.Nodes[1], "/metrics", http.StatusOK, `seqd_unavailable{reason="unconfirmed"} 1`)
 	awaitHealth(t, c.Peer(1), 2, "docs/runbook.md#replicas-differ")
 
@@ -166,6 +168,20 @@ func TestWrongAndFailedNode(t *testing.T) {
 		}
 	}
 	awaitHealth(t, c.Peer(2), 0, "healthy")
+}
+
+// awaitRejection waits until a node whose data differs returns no values. If it has found the difference before it first
+// caught up with the leader, it already rejects the login.
+func awaitRejection(t *testing.T, dsn string) {
+	t.Helper()
+	seqdserver.Eventually(t, "the wrong node rejects nextval", func() bool {
+		conn, err := pgx.Connect(t.Context(), dsn)
+		if err == nil {
+			defer conn.Close(t.Context())
+			_, err = conn.Exec(t.Context(), "SELECT nextval('s')")
+		}
+		return err != nil && strings.Contains(err.Error(), "its data differs from the cluster's (SQLSTATE 57P03)")
+	})
 }
 
 // runbookStep runs a block of commands from a section of the manual on the given node.
