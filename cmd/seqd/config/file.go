@@ -10,12 +10,12 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/alecthomas/kong"
 	"go.yaml.in/yaml/v3"
 
+	"seqd/cmd/seqd/tools/yamlfile"
 	"seqd/server/textfile"
 )
 
@@ -37,80 +37,54 @@ func (f *file) load(r io.Reader) (kong.Resolver, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.name, err)
 	}
-	written, err := decode(textfile.Decode(content))
+	settings, err := decode(textfile.Decode(content))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %s", f.name, strings.TrimPrefix(err.Error(), "yaml: "))
+		return nil, fmt.Errorf("%s: %w", f.name, err)
 	}
+
 	f.values, f.used = map[string]yaml.Node{}, map[string]bool{}
-	for _, key := range inOrder(written) {
-		name := flagName(key)
+	for _, s := range settings {
+		name := flagName(s.Key.Value)
 		if before, twice := f.values[name]; twice {
-			return nil, fmt.Errorf("%s, line %d: %s was already set on line %d", f.name, written[key].Line, key, before.Line)
+			return nil, fmt.Errorf("%s, line %d: %s was already set on line %d", f.name, s.Key.Line, s.Key.Value, before.Line)
 		}
-		f.values[name] = written[key]
+
+		value := *s.Value
+		value.Line, value.Column = s.Key.Line, s.Key.Column // Error messages name the line of the key.
+		f.values[name] = value
 	}
 	return f, nil
 }
 
-// decode parses a configuration file and returns its top-level values by key.
-func decode(text []byte) (map[string]yaml.Node, error) {
-	if json.Valid(text) {
-		text = plainEscapes(text)
-	}
+// decode parses a configuration file and returns its top-level entries.
+func decode(text []byte) ([]yamlfile.Pair, error) {
 	if section := iniSection.FindIndex(text); section != nil && !json.Valid(text) {
-		return nil, fmt.Errorf("line %d: TOML and INI files are not supported; expected \"key: value\" lines, such as listen: 127.0.0.1:5433",
-			1+bytes.Count(text[:section[0]], []byte("\n")))
+		return nil, fmt.Errorf("line %d: TOML and INI files are not supported; %s", 1+bytes.Count(text[:section[0]], []byte("\n")), expectedLines)
 	}
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	var document, next yaml.Node
-	if err := decoder.Decode(&document); err != nil {
-		if errors.Is(err, io.EOF) {
-			return nil, nil
-		}
-		return nil, explainSyntax(text, err)
-	}
-	if err := decoder.Decode(&next); err == nil && next.Content[0].Tag != "!!null" {
-		return nil, fmt.Errorf("line %d: a second YAML document starts here, after ---; put all settings in one document",
-			next.Content[0].Line)
-	} else if err != nil && !errors.Is(err, io.EOF) {
-		return nil, explainSyntax(text, err)
-	}
-	root := document.Content[0]
-	if root.Tag == "!!null" {
-		return nil, nil
+
+	root, err := yamlfile.Parse(text, mistakes...)
+	if root == nil {
+		return nil, err
 	}
 	if root.Kind != yaml.MappingNode {
-		return nil, explainSyntax(text, fmt.Errorf("line %d: expected \"key: value\" lines, such as listen: 127.0.0.1:5433", root.Line))
+		return nil, yamlfile.Explain(text, yamlfile.ErrorAt(root, expectedLines), mistakes)
 	}
-	values := map[string]yaml.Node{}
-	err := root.Decode(&values)
-	for i := 0; i+1 < len(root.Content); i += 2 { // Give each value its key's position, for error messages.
-		if value, ok := values[root.Content[i].Value]; ok {
-			value.Line, value.Column = root.Content[i].Line, root.Content[i].Column
-			values[root.Content[i].Value] = value
-		}
-	}
-	var several *yaml.TypeError
-	if errors.As(err, &several) {
-		err = errors.New(strings.Join(several.Errors, "; "))
-	}
-	return values, err
+	return yamlfile.Pairs(root)
 }
+
+const expectedLines = `expected "key: value" lines, such as listen: 127.0.0.1:5433`
 
 // iniSection matches a section header of a TOML or INI file.
 var iniSection = regexp.MustCompile(`(?m)^\[[\w. -]+\][ \t\r]*$`)
 
-var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
-
-// plainEscapes rewrites the strings in a JSON text so that they use only escapes that YAML also accepts.
-func plainEscapes(text []byte) []byte {
-	return jsonString.ReplaceAllFunc(text, func(literal []byte) []byte {
-		var s string
-		if err := json.Unmarshal(literal, &s); err != nil {
-			return literal
-		}
-		return strconv.AppendQuote(nil, s)
-	})
+// mistakes lists the common mistakes in a line of a configuration file.
+var mistakes = []yamlfile.Mistake{
+	{Line: regexp.MustCompile(`^[\w-]+ *=`), Advice: expectedLines},
+	{Line: regexp.MustCompile(`^ +[\w-]+: `), Advice: "the line is indented; start every key at the beginning of its line"},
+	{
+		Line:   regexp.MustCompile("^[\\w-]+: +([*\\[{@%`&!|>]|.*:( |$))"),
+		Advice: `the value contains a character that is special in YAML; put the value in quotes, as in listen: "[::]:5433"`,
+	},
 }
 
 // flagName returns the name of the flag that a key sets. As in postgresql.conf, keys are case-insensitive and may
@@ -175,9 +149,6 @@ func (f *file) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 		return nil, nil
 	}
 	f.used[flag.Name] = true
-	for node.Kind == yaml.AliasNode {
-		node = *node.Alias
-	}
 	switch {
 	case node.Kind == yaml.SequenceNode:
 		var list []string

@@ -1,10 +1,9 @@
 package advance
 
 import (
-	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/cmd/seqd/tools/yamlfile"
 	"seqd/engine/sql/parser"
 	"seqd/protocol/connstring"
 )
@@ -24,6 +24,7 @@ type File struct {
 	databases map[string]string // connection strings of the application's databases, by the file's names
 	sequences []sequenceEntry
 	rows      []rowEntry
+	yaml      string // the text of the file, unless it is JSON
 }
 
 // objectName is the full name of a sequence or a table in seqd.
@@ -58,24 +59,30 @@ type query struct {
 	line     int
 }
 
+// mistakes holds the advice for any other syntax error.
+var mistakes = []yamlfile.Mistake{{
+	Line:   regexp.MustCompile(`: `),
+	Advice: `check the indentation. If a query has special characters, write "|" after the colon and the query on the next line`,
+}}
+
 // Parse parses a file, which is YAML or JSON in UTF-8.
 func Parse(text []byte) (*File, error) {
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	var document, next yaml.Node
-	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
+	root, err := yamlfile.Parse(text, mistakes...)
+	if err != nil {
+		return nil, errors.New(pgsql.Printable(err.Error()))
+	}
+	if root == nil {
 		return nil, errors.New("the file is empty; seqd advance --draft DSN prints a first draft")
-	} else if err != nil {
-		return nil, fmt.Errorf(`%s; indent with spaces, and if a query has special characters, write "|" after the colon and the query on the next line`,
-			pgsql.Printable(strings.TrimPrefix(err.Error(), "yaml: ")))
 	}
-	if err := decoder.Decode(&next); !errors.Is(err, io.EOF) && (err != nil || !isNull(next.Content[0])) {
-		return nil, errors.New("the file has a second YAML document, after ---")
-	}
-	top, err := fields(document.Content[0], "seqd", "databases", "sequences", "rows")
+
+	top, err := fields(root, "seqd", "databases", "sequences", "rows")
 	if err != nil {
 		return nil, err
 	}
 	f := &File{databases: map[string]string{}}
+	if !json.Valid(text) {
+		f.yaml = string(text)
+	}
 	if top["seqd"] == nil {
 		return nil, errors.New(`the file does not name the server; add a line such as "seqd: host=127.0.0.1 port=5433 dbname=ids user=postgres"`)
 	}
@@ -84,7 +91,7 @@ func Parse(text []byte) (*File, error) {
 	}
 	err = eachPair(top["databases"], func(key, value *yaml.Node) (err error) {
 		if strings.ContainsAny(key.Value, ",=/") {
-			return errorAt(key, `expected a short name, a colon and a connection string, as in "shop: host=db1 dbname=shop"`)
+			return yamlfile.ErrorAt(key, `expected a short name, a colon and a connection string, as in "shop: host=db1 dbname=shop"`)
 		}
 		f.databases[key.Value], _, err = connectionString(value)
 		return err
@@ -136,18 +143,18 @@ func (f *File) addSequence(key, value *yaml.Node) error {
 		s.keys = field["keys"].Value
 	}
 	if !slices.Contains([]string{noKeys, counterKeys, gaplessKeys}, s.keys) {
-		return errorAt(key, `%s needs "keys: none", "keys: counters" or "keys: gapless"`, f.label(name))
+		return yamlfile.ErrorAt(key, `%s needs "keys: none", "keys: counters" or "keys: gapless"`, f.label(name))
 	}
 	queries, err := f.parseQueries(key, field["queries"])
 	without := field["queries-without-key"]
 	switch {
 	case err != nil:
 	case s.keys == noKeys && without != nil:
-		err = errorAt(without, `a sequence without keys needs only "queries"`)
+		err = yamlfile.ErrorAt(without, `a sequence without keys needs only "queries"`)
 	case s.keys == noKeys:
 		s.ordinary = queries
-	case without == nil || isNull(without): // Resuming releases the calls without a key too.
-		err = errorAt(key, `%s needs "queries-without-key: none" if the application always passes a key, and otherwise queries in that field`, f.label(name))
+	case yamlfile.IsNull(without): // Resuming releases the calls without a key too.
+		err = yamlfile.ErrorAt(key, `%s needs "queries-without-key: none" if the application always passes a key, and otherwise queries in that field`, f.label(name))
 	default:
 		s.withKey = queries
 		s.ordinary, err = f.parseQueries(key, without)
@@ -166,13 +173,13 @@ func (f *File) addRows(key, value *yaml.Node) error {
 		return err
 	}
 	if field["key"] == nil {
-		return errorAt(key, `the entry needs the columns that identify a row, as in "key: name" or "key: [tenant, year]". For a table with one row, write "key: []"`)
+		return yamlfile.ErrorAt(key, `the entry needs the columns that identify a row, as in "key: name" or "key: [tenant, year]". For a table with one row, write "key: []"`)
 	}
 	r := rowEntry{objectName: name, column: column}
-	for _, node := range elements(field["key"]) {
+	for _, node := range yamlfile.Elements(field["key"]) {
 		parts, err := parser.ParseNameList(node.Value)
 		if err != nil || len(parts) != 1 || parts[0] == column || slices.Contains(r.key, parts[0]) {
-			return errorAt(node, "expected the name of another column")
+			return yamlfile.ErrorAt(node, "expected the name of another column")
 		}
 		r.key = append(r.key, parts[0])
 	}
@@ -192,7 +199,7 @@ func (f *File) parseName(node *yaml.Node, withColumn bool) (name objectName, col
 		}
 	}
 	if err != nil || len(parts) < 1 || len(parts) > 3 {
-		return name, "", errorAt(node, "expected a name in the form %s", expected)
+		return name, "", yamlfile.ErrorAt(node, "expected a name in the form %s", expected)
 	}
 	full := append([]string{f.database, "public"}[:3-len(parts)], parts...)
 	return objectName{full[0], full[1], full[2]}, column, nil
@@ -217,18 +224,23 @@ func (f *File) label(name objectName) string { return pgsql.Printable(f.spell(na
 var (
 	// operatorAsComment matches a YAML comment that is probably the rest of a query, after the operator #> or #-.
 	operatorAsComment = regexp.MustCompile(`^#[>-]`)
-	// sqlComment matches a query with a comment that runs to the end of its line.
-	sqlComment = regexp.MustCompile(`^([^'"]|'[^']*'|"[^"]*")*?--`)
+	// quotedOrComment matches a literal, a quoted name, or an SQL comment that runs to the end of its line.
+	quotedOrComment = regexp.MustCompile(`'[^']*'|"[^"]*"|--.*`)
 )
 
-// checkQuery rejects a node unless it holds the whole query. Except in the literal style, YAML joins lines, and an SQL
-// comment would then hide the following ones.
-func checkQuery(sql *yaml.Node) error {
-	if sql.Kind != yaml.ScalarNode || isNull(sql) || operatorAsComment.MatchString(sql.LineComment) ||
-		sql.Style != yaml.LiteralStyle && sqlComment.MatchString(sql.Value) {
-		return errorAt(sql, `expected a query. If it contains ": ", " #" or a comment, write "|" after the colon and the query on the next line`)
+// checkQuery rejects a node unless it holds the whole query.
+func (f *File) checkQuery(sql *yaml.Node) error {
+	isText := sql.Kind == yaml.ScalarNode && !yamlfile.IsNull(sql)
+	if !isText || operatorAsComment.MatchString(sql.LineComment) || slices.ContainsFunc(quotedOrComment.FindAllString(sql.Value, -1), f.isJoinedComment) {
+		return yamlfile.ErrorAt(sql, `expected a query. If it contains ": ", " #" or a comment, write "|" after the colon and the query on the next line`)
 	}
 	return nil
+}
+
+// isJoinedComment reports whether a part of a query is a comment that no single line of the file has. YAML has then
+// joined it with the following lines, which it hides.
+func (f *File) isJoinedComment(part string) bool {
+	return f.yaml != "" && strings.HasPrefix(part, "--") && !strings.Contains(f.yaml, part)
 }
 
 // parseQueries parses the queries of an entry. The node is nil if the entry has no such field.
@@ -239,13 +251,13 @@ func (f *File) parseQueries(entry, node *yaml.Node) (queries []query, err error)
 	err = eachPair(node, func(key, value *yaml.Node) error {
 		for database := range strings.SplitSeq(key.Value, ",") {
 			if database = strings.TrimSpace(database); f.databases[database] == "" {
-				return errorAt(key, `%q is not listed under "databases"`, connstring.Hide(database))
+				return yamlfile.ErrorAt(key, `%q is not listed under "databases"`, connstring.Hide(database))
 			}
-			if len(elements(value)) == 0 {
-				return errorAt(key, "expected a query after the colon")
+			if len(yamlfile.Elements(value)) == 0 {
+				return yamlfile.ErrorAt(key, "expected a query after the colon")
 			}
-			for _, sql := range elements(value) {
-				if err := checkQuery(sql); err != nil {
+			for _, sql := range yamlfile.Elements(value) {
+				if err := f.checkQuery(sql); err != nil {
 					return err
 				}
 				queries = append(queries, query{database, pgsql.Written(sql.Value), sql.Line})
@@ -254,18 +266,18 @@ func (f *File) parseQueries(entry, node *yaml.Node) (queries []query, err error)
 		return nil
 	})
 	if err == nil && len(queries) == 0 {
-		err = errorAt(entry, `%s has no queries. Add a line such as "shop: SELECT id FROM orders" under "queries". If no IDs are stored, write "queries: none"`,
+		err = yamlfile.ErrorAt(entry, `%s has no queries. Add a line such as "shop: SELECT id FROM orders" under "queries". If no IDs are stored, write "queries: none"`,
 			pgsql.Printable(entry.Value))
 	}
 	return queries, err
 }
 
 func connectionString(node *yaml.Node) (dsn, database string, err error) {
-	if node.Kind != yaml.ScalarNode || isNull(node) || strings.TrimSpace(node.Value) == "" {
-		return "", "", errorAt(node, "expected a connection string, such as host=db1 dbname=shop user=watcher")
+	if node.Kind != yaml.ScalarNode || yamlfile.IsNull(node) || strings.TrimSpace(node.Value) == "" {
+		return "", "", yamlfile.ErrorAt(node, "expected a connection string, such as host=db1 dbname=shop user=watcher")
 	}
 	if database, err = pgclient.DatabaseOf(node.Value); err != nil {
-		return "", "", errorAt(node, "%v", err)
+		return "", "", yamlfile.ErrorAt(node, "%v", err)
 	}
 	return node.Value, database, nil
 }
@@ -275,7 +287,7 @@ func fields(node *yaml.Node, known ...string) (map[string]*yaml.Node, error) {
 	values := map[string]*yaml.Node{}
 	return values, eachPair(node, func(key, value *yaml.Node) error {
 		if !slices.Contains(known, key.Value) {
-			return errorAt(key, "unknown field %q; expected one of: %s", connstring.Hide(key.Value), strings.Join(known, ", "))
+			return yamlfile.ErrorAt(key, "unknown field %q; expected one of: %s", connstring.Hide(key.Value), strings.Join(known, ", "))
 		}
 		values[key.Value] = value
 		return nil
@@ -284,46 +296,25 @@ func fields(node *yaml.Node, known ...string) (map[string]*yaml.Node, error) {
 
 // eachPair calls visit for each key and value of a mapping. A missing or null node is an empty mapping.
 func eachPair(node *yaml.Node, visit func(key, value *yaml.Node) error) error {
-	if node == nil || isNull(node) {
+	if yamlfile.IsNull(node) {
 		return nil
 	}
 	if node.Kind != yaml.MappingNode {
-		return errorAt(node, `expected indented lines in the form "name: value". docs/advance.md has an example`)
+		return yamlfile.ErrorAt(node, `expected indented lines in the form "name: value". docs/advance.md has an example`)
 	}
-	lines := map[string]int{}
-	for pair := range slices.Chunk(node.Content, 2) {
-		key := resolve(pair[0])
-		if line, twice := lines[key.Value]; twice {
-			return errorAt(key, "this name already appears on line %d. Combine the two; several queries for one database go in a list", line)
-		}
-		lines[key.Value] = key.Line
-		if err := visit(key, resolve(pair[1])); err != nil {
+
+	pairs, err := yamlfile.Pairs(node)
+	if errors.As(err, new(*yamlfile.DuplicateError)) {
+		return fmt.Errorf("%w. Combine the two; several queries for one database go in a list", err)
+	}
+	if err != nil {
+		return err
+	}
+
+	for _, p := range pairs {
+		if err := visit(p.Key, p.Value); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// elements returns the elements of a list. Any other node counts as a list of itself.
-func elements(node *yaml.Node) (list []*yaml.Node) {
-	if node.Kind != yaml.SequenceNode {
-		return []*yaml.Node{node}
-	}
-	for _, element := range node.Content {
-		list = append(list, resolve(element))
-	}
-	return list
-}
-
-func resolve(node *yaml.Node) *yaml.Node {
-	if node.Kind == yaml.AliasNode {
-		return node.Alias
-	}
-	return node
-}
-
-func isNull(node *yaml.Node) bool { return node.Tag == "!!null" }
-
-func errorAt(node *yaml.Node, format string, args ...any) error {
-	return fmt.Errorf("line %d: %s", node.Line, fmt.Sprintf(format, args...))
 }

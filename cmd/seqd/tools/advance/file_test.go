@@ -1,6 +1,7 @@
 package advance
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -46,6 +47,30 @@ func TestParse(t *testing.T) {
 	}
 }
 
+// TestParseAccepts has the forms that programs write, and comments that hide nothing.
+func TestParseAccepts(t *testing.T) {
+	const json = `{"seqd": "dbname=ids", "databases": {"a": "dbname=a"}, "sequences": {"s": {"keys": "none", "queries": {"a": "%s"}}}}`
+	const entry = head + "sequences:\n  s:\n    keys: none\n    queries:\n      a: "
+
+	for text, want := range map[string]pgsql.Text{
+		fmt.Sprintf(json, `SELECT 4\/2`):                         "SELECT 4/2",
+		fmt.Sprintf(json, `SELECT '\ud842\udfb7'`):               "SELECT '\U00020BB7'",
+		fmt.Sprintf(json, `SELECT 1 -- \"all\"\nFROM t`):         "SELECT 1 -- \"all\"\nFROM t",
+		entry + "SELECT 1 -- it's all":                           "SELECT 1 -- it's all",
+		entry + `"SELECT 1 -- all\nFROM t"`:                      "SELECT 1 -- all\nFROM t",
+		entry + "|\r\n        SELECT 1 -- all\r\n        FROM t": "SELECT 1 -- all\nFROM t",
+
+		head + "sequences:\n  r: &r {keys: none, queries: {a: SELECT 1}}\n  s: {<<: *r}": "SELECT 1",
+	} {
+		f, err := Parse([]byte(text))
+		if err != nil {
+			t.Errorf("%q: %v", text, err)
+		} else if got := f.sequences[len(f.sequences)-1].ordinary[0].sql; got != want+"\n" {
+			t.Errorf("%q: got the query %q", text, got)
+		}
+	}
+}
+
 var invalidFiles = map[string]string{
 	"":                             "the file is empty",
 	"sequences:":                   "does not name the server",
@@ -55,7 +80,7 @@ var invalidFiles = map[string]string{
 	head + "  c:":                  "line 5: expected a connection string",
 	head + "---\nrows: {}":         "second YAML document",
 	head + "sequences: [s]":        "line 5: expected indented lines",
-	head + "sequences:\n\ts":       "indent with spaces",
+	head + "sequences:\n\ts":       "line 6: the line is indented with a tab",
 
 	head + "sequences: {s: {queries: none}}":                                   `s needs "keys: none"`,
 	head + "sequences: {s: {keys: yes, queries: none}}":                        `s needs "keys: none"`,
