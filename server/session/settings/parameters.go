@@ -151,6 +151,8 @@ var unlisted = []parameter{
 // seqdParameters lists the parameters that only seqd has. Their names start with "seqd.", like the parameters of an
 // extension.
 var seqdParameters = []parameter{
+	{Name: "seqd.key_memory", Default: "0", context: internal, Description: "Shows the memory limit for keys and request IDs, in bytes."},
+	{Name: "seqd.key_memory_used", Default: "0", context: internal, Description: "Shows the memory that keys and request IDs use in all databases, in bytes."},
 	{Name: "seqd.max_staleness", Default: "-1", kind: integer, unit: "ms", minText: "-1", maxText: "2147483647", context: user,
 		Description: "Sets how long queries can keep reading this node's copy of the catalog after the node loses contact with the leader.",
 		extra:       "With 0, the node checks with the leader before every query that reads the catalog. -1 disables the limit."},
