@@ -12,8 +12,8 @@ import (
 	"seqd/server/textfile"
 )
 
-// rowWait implements advance.Options.RowWait.
-const rowWait = 10 * time.Second
+// advanceWaits holds the durations of seqd advance. The timeout exceeds that of a statement in seqd, whose error says more.
+var advanceWaits = advance.Waits{Commit: 10 * time.Second, Settle: time.Second, Timeout: 45 * time.Second}
 
 // runAdvance runs seqd advance. Its exit codes mean the same as those of seqd doctor.
 func runAdvance(c *config.Advance, in io.Reader, out, errOut io.Writer) int {
@@ -39,7 +39,7 @@ func runAdvance(c *config.Advance, in io.Reader, out, errOut io.Writer) int {
 }
 
 func printDraft(dsn string, out, errOut io.Writer) error {
-	text, warnings, err := advance.Draft(context.Background(), dsn)
+	text, warnings, err := advance.Draft(context.Background(), dsn, advanceWaits)
 	for _, warning := range warnings {
 		fmt.Fprintf(errOut, "seqd: warning: %s\n", warning)
 	}
@@ -70,7 +70,14 @@ func advanceSequences(c *config.Advance, in io.Reader, errOut io.Writer) *advanc
 	progress := newCounter(errOut, true)
 	defer progress.end()
 	progress.next = time.Now().Add(time.Second) // A short run prints no progress to a log.
-	options := advance.Options{Check: c.Check, Resume: c.Resume, Margin: c.MarginOrDefault(), RowWait: rowWait}
+
+	options := advance.Options{
+		Check: c.Check, DryRun: c.DryRun, Resume: c.Resume, Margin: c.MarginOrDefault(),
+		MaxGap: c.MaxGap, IgnoreKeyMemory: c.IgnoreKeyMemory, Waits: advanceWaits,
+	}
+	if c.Gaps != nil {
+		options.Gaps = advance.Gaps(*c.Gaps)
+	}
 	if c.PrometheusFile == "" { // cron would mail the progress.
 		options.Progress = progress.at
 	}
@@ -81,7 +88,7 @@ func advanceSequences(c *config.Advance, in io.Reader, errOut io.Writer) *advanc
 func writeAdvanceReport(c *config.Advance, r *advance.Report, out, errOut io.Writer) error {
 	if c.PrometheusFile != "" {
 		err := writeFile(c.PrometheusFile, func(w io.Writer) error {
-			_, err := io.WriteString(w, r.Prometheus())
+			_, err := io.WriteString(w, r.Prometheus(time.Now()))
 			return err
 		})
 		if err != nil {

@@ -263,3 +263,21 @@ groups:
           summary: "{{ $labels.job }}: seqd feed is down, is failing, or has too few values in reserve"
           description: Inserts fail when a database has used up its block of values.
           runbook: docs/runbook.md#feed-alerts
+
+      - alert: SeqdStoredIDsAhead
+        # This rule and the next use the file that seqd advance --check --prometheus-file writes for node_exporter.
+        expr: seqd_advance_ahead == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.name }} in database {{ $labels.database }} is behind the stored IDs"
+          description: seqd can return IDs that are in use. It has lost data, or a program stores IDs from elsewhere.
+          runbook: docs/runbook.md#stored-id-alerts
+
+      - alert: SeqdStoredIDsUnchecked
+        # A check that hangs or no longer starts leaves its last file in place.
+        expr: seqd_advance_up == 0 or time() - seqd_advance_timestamp_seconds > 45 * 60
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: seqd advance --check fails, hangs or no longer runs"
+          runbook: docs/runbook.md#stored-id-alerts

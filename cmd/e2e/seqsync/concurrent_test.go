@@ -12,10 +12,11 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/e2e/harness/tooltest"
 	"seqd/cmd/seqd/tools/proc"
 )
 
-var targetKinds = map[string]func(testing.TB, string) *database{"PostgreSQL": inPostgres, "seqd": inSeqd}
+var targetKinds = map[string]func(testing.TB, string) *tooltest.Database{"PostgreSQL": tooltest.InPostgres, "seqd": tooltest.InSeqd}
 
 // TestConcurrentWriters keeps the source slightly ahead of a target that is being written to, so that the writers
 // often pass the goal while the command runs. Moving the target backward would violate the primary key.
@@ -23,18 +24,18 @@ func TestConcurrentWriters(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	for name, create := range targetKinds {
 		t.Run(name, func(t *testing.T) {
-			from, to := inSeqd(t, "CREATE SEQUENCE t_id_seq"), create(t, "CREATE TABLE t (id bigserial PRIMARY KEY)")
+			from, to := tooltest.InSeqd(t, "CREATE SEQUENCE t_id_seq"), create(t, "CREATE TABLE t (id bigserial PRIMARY KEY)")
 			for range 2 {
-				to.write("INSERT INTO t SELECT FROM generate_series(1, 5)")
+				to.Write("INSERT INTO t SELECT FROM generate_series(1, 5)")
 			}
 			for lead := int64(50); lead < 1e4; lead *= 4 {
-				position := from.number("SELECT setval('t_id_seq', $1)", to.number("SELECT last_value FROM t_id_seq")+lead)
-				runSync(from, to, 0)
-				if next := to.number("SELECT nextval('t_id_seq')"); next <= position {
+				position := from.Number("SELECT setval('t_id_seq', $1)", to.Number("SELECT last_value FROM t_id_seq")+lead)
+				tooltest.Sync(from, to, 0)
+				if next := to.Number("SELECT nextval('t_id_seq')"); next <= position {
 					t.Fatalf("the target returned %d, but the source is at %d", next, position)
 				}
 			}
-			runSync(from, to, 0, "--check")
+			tooltest.Sync(from, to, 0, "--check")
 		})
 	}
 }
@@ -43,30 +44,30 @@ func TestConcurrentWriters(t *testing.T) {
 // trigger does this immediately before the lock is taken.
 func TestPositionIsReadUnderLock(t *testing.T) {
 	t.Parallel()
-	from, to := inSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 100)"), inPostgres(t, `
+	from, to := tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 100)"), tooltest.InPostgres(t, `
 CREATE SEQUENCE s;
 CREATE FUNCTION overtake() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM setval('s', 500); END $$;
 CREATE EVENT TRIGGER overtake ON ddl_command_start EXECUTE FUNCTION overtake()`)
-	runSync(from, to, 0)
-	to.wantNext(map[string]int64{"s": 501})
+	tooltest.Sync(from, to, 0)
+	to.WantNext(map[string]int64{"s": 501})
 }
 
 // TestRowsAreVerifiedAfterTheMove inserts a row after the command has planned the move, as replication can.
 func TestRowsAreVerifiedAfterTheMove(t *testing.T) {
 	t.Parallel()
-	from, to := inSeqd(t, "CREATE SEQUENCE t_id_seq; SELECT setval('t_id_seq', 100)"), inPostgres(t, `
+	from, to := tooltest.InSeqd(t, "CREATE SEQUENCE t_id_seq; SELECT setval('t_id_seq', 100)"), tooltest.InPostgres(t, `
 CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE arrivals AS SELECT 1 AS remaining;
 CREATE FUNCTION arrive() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
   INSERT INTO t SELECT (SELECT max(id) + 500 FROM t) FROM arrivals WHERE remaining > 0;
   UPDATE arrivals SET remaining = remaining - 1;
 END $$;
 CREATE EVENT TRIGGER arrive ON ddl_command_start EXECUTE FUNCTION arrive()`)
-	runSync(from, to, 0)
-	to.wantNext(map[string]int64{"t_id_seq": 502})
-	to.exec("UPDATE arrivals SET remaining = 100")
-	wantLine(t, runSync(from, to, 1, "--margin", "500"), "failed", "new rows keep arriving")
-	runSync(from, to, 0, "--margin", "100000")
-	to.exec("INSERT INTO t SELECT FROM generate_series(1, 1000)")
+	tooltest.Sync(from, to, 0)
+	to.WantNext(map[string]int64{"t_id_seq": 502})
+	to.Exec("UPDATE arrivals SET remaining = 100")
+	tooltest.WantLine(t, tooltest.Sync(from, to, 1, "--margin", "500"), "failed", "new rows keep arriving")
+	tooltest.Sync(from, to, 0, "--margin", "100000")
+	to.Exec("INSERT INTO t SELECT FROM generate_series(1, 1000)")
 }
 
 // TestCachedValuesAreDiscarded has a session cache values that the source has used. The target's position is ahead.
@@ -74,10 +75,10 @@ func TestCachedValuesAreDiscarded(t *testing.T) {
 	t.Parallel()
 	for name, create := range targetKinds {
 		t.Run(name, func(t *testing.T) {
-			from, to := inSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 50)"), create(t, "CREATE SEQUENCE s CACHE 100")
-			to.wantNext(map[string]int64{"s": 1})
-			runSync(from, to, 0)
-			to.wantNext(map[string]int64{"s": 101})
+			from, to := tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 50)"), create(t, "CREATE SEQUENCE s CACHE 100")
+			to.WantNext(map[string]int64{"s": 1})
+			tooltest.Sync(from, to, 0)
+			to.WantNext(map[string]int64{"s": 101})
 		})
 	}
 }
@@ -87,11 +88,11 @@ func TestNodeCacheIsDiscarded(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 2})
-	from := inSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 20)")
-	to := newDatabase(t, cluster.Nodes[1].Port(), "CREATE SEQUENCE s; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'")
-	to.number("SELECT nextval('s')")
-	runSync(from, to, 0)
-	if next := to.number("SELECT nextval('s')"); next <= 20 {
+	from := tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 20)")
+	to := tooltest.NewDatabase(t, cluster.Nodes[1].Port(), "CREATE SEQUENCE s; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'")
+	to.Number("SELECT nextval('s')")
+	tooltest.Sync(from, to, 0)
+	if next := to.Number("SELECT nextval('s')"); next <= 20 {
 		t.Errorf("the follower returned %d, which the source has used", next)
 	}
 }
@@ -99,13 +100,13 @@ func TestNodeCacheIsDiscarded(t *testing.T) {
 func TestBlockedSequence(t *testing.T) {
 	t.Parallel()
 	const schema = "CREATE SEQUENCE a; CREATE SEQUENCE blocked; CREATE SEQUENCE c;"
-	from, to := inSeqd(t, schema+"SELECT setval(oid, 10) FROM pg_class WHERE relkind = 'S'"), inPostgres(t, schema)
-	to.exec("BEGIN; SELECT nextval('blocked')")
-	wantLine(t, runSync(from, to, 1, "--wait", "0"), "failed", "public.blocked", fmt.Sprint(to.conn.PgConn().PID()))
-	to.exec("COMMIT")
-	to.wantNext(map[string]int64{"a": 11, "blocked": 2, "c": 11})
-	runSync(from, to, 0)
-	to.wantNext(map[string]int64{"blocked": 11})
+	from, to := tooltest.InSeqd(t, schema+"SELECT setval(oid, 10) FROM pg_class WHERE relkind = 'S'"), tooltest.InPostgres(t, schema)
+	to.Exec("BEGIN; SELECT nextval('blocked')")
+	tooltest.WantLine(t, tooltest.Sync(from, to, 1, "--wait", "0"), "failed", "public.blocked", fmt.Sprint(to.Conn.PgConn().PID()))
+	to.Exec("COMMIT")
+	to.WantNext(map[string]int64{"a": 11, "blocked": 2, "c": 11})
+	tooltest.Sync(from, to, 0)
+	to.WantNext(map[string]int64{"blocked": 11})
 }
 
 // TestCutover runs the commands that the manual shows, with a writer on the old server and then on the new one. It
@@ -118,22 +119,22 @@ func TestCutover(t *testing.T) {
 func cutOver(t *testing.T, margin bool) {
 	const insert = `INSERT INTO orders DEFAULT VALUES; INSERT INTO "Order Items" DEFAULT VALUES; INSERT INTO links DEFAULT VALUES;
 UPDATE orders SET visits = visits + 1 WHERE id > currval('orders_id_seq') - 30; SELECT pg_sleep(0.005)`
-	before := inPostgres(t, scramble+`CREATE TABLE orders (id bigserial PRIMARY KEY, visits int DEFAULT 0);
+	before := tooltest.InPostgres(t, scramble+`CREATE TABLE orders (id bigserial PRIMARY KEY, visits int DEFAULT 0);
 CREATE SEQUENCE link; CREATE TABLE links (id bigint PRIMARY KEY DEFAULT public.scramble(nextval('link')));
 CREATE TABLE "Order Items" (id int GENERATED ALWAYS AS IDENTITY (CACHE 5 INCREMENT -1) PRIMARY KEY)`)
-	after := newDatabase(t, pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{
+	after := tooltest.NewDatabase(t, pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{
 		"wal_retrieve_retry_interval": "50ms", "wal_receiver_status_interval": "1s", "wal_writer_delay": "10ms",
 	}}).Port, "SELECT")
 	bin := seqdserver.BinaryForTest(t)
-	here := strings.NewReplacer("host=old dbname=shop user=postgres", before.dsn(), "host=new dbname=shop user=postgres", after.dsn(),
-		"host=old dbname=shop user=watcher", before.dsn(), "host=new dbname=shop user=mover", after.dsn(), "seqd sync", bin+" sync")
-	stop := before.write(insert)
+	here := strings.NewReplacer("host=old dbname=shop user=postgres", before.DSN(), "host=new dbname=shop user=postgres", after.DSN(),
+		"host=old dbname=shop user=watcher", before.DSN(), "host=new dbname=shop user=mover", after.DSN(), "seqd sync", bin+" sync")
+	stop := before.Write(insert)
 	section := manual.Section(t, "docs/postgresql-tools.md", "Cutover with logical replication")
 	for _, m := range regexp.MustCompile(`(?m)^ {7}(\S.*)$`).FindAllStringSubmatch(section, -1) {
 		if strings.Contains(m[1], "pg_replication_slots") {
 			if margin {
-				runSync(before, after, 0, "--margin", "1000000")
-				runSync(before, after, 0, "--check")
+				tooltest.Sync(before, after, 0, "--margin", "1000000")
+				tooltest.Sync(before, after, 0, "--check")
 			}
 			stop()
 		}
@@ -142,9 +143,9 @@ CREATE TABLE "Order Items" (id int GENERATED ALWAYS AS IDENTITY (CACHE 5 INCREME
 		}
 		enter(t, here.Replace(m[1]))
 	}
-	rows := before.number("SELECT count(*) FROM orders")
-	after.exec(strings.Repeat(insert+";", 3))
-	if got := after.number(`SELECT count(*) FROM "Order Items"`); rows == 0 || got != rows+3 {
+	rows := before.Number("SELECT count(*) FROM orders")
+	after.Exec(strings.Repeat(insert+";", 3))
+	if got := after.Number(`SELECT count(*) FROM "Order Items"`); rows == 0 || got != rows+3 {
 		t.Errorf("the new server has %d rows, want %d", got, rows+3)
 	}
 }

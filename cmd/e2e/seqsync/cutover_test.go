@@ -7,31 +7,32 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/e2e/harness/tooltest"
 )
 
 func TestSameDatabase(t *testing.T) {
 	t.Parallel()
 	for _, create := range targetKinds {
 		db := create(t, "CREATE SEQUENCE a; CREATE SEQUENCE b; SELECT setval('a', 7)")
-		wantLine(t, runSync(db, db, 2), "the same database", "nothing was changed")
-		runSync(db, db, 0, "--map", "a=b", "--only", "a")
-		db.wantNext(map[string]int64{"b": 8})
+		tooltest.WantLine(t, tooltest.Sync(db, db, 2), "the same database", "nothing was changed")
+		tooltest.Sync(db, db, 0, "--map", "a=b", "--only", "a")
+		db.WantNext(map[string]int64{"b": 8})
 	}
 }
 
 func TestSwappedDirection(t *testing.T) {
 	t.Parallel()
 	const schema = "CREATE TABLE t (id serial PRIMARY KEY);"
-	old, replica := inPostgres(t, schema+"INSERT INTO t SELECT FROM generate_series(1, 100)"), inSeqd(t, schema)
-	wantLine(t, runSync(replica, old, 2), "swapped", "no sequence of the source has returned a value")
-	replica.exec("INSERT INTO t SELECT generate_series(1, 100)")
-	runSync(old, replica, 0)
-	old.exec("INSERT INTO t DEFAULT VALUES")
-	replica.exec("INSERT INTO t VALUES (101)")
-	wantLine(t, runSync(replica, old, 2, "--check"), "swapped", "public.t.id on the source contains 101")
-	runSync(old, replica, 0)
-	replica.exec("INSERT INTO t DEFAULT VALUES")
-	runSync(old, replica, 0)
+	old, replica := tooltest.InPostgres(t, schema+"INSERT INTO t SELECT FROM generate_series(1, 100)"), tooltest.InSeqd(t, schema)
+	tooltest.WantLine(t, tooltest.Sync(replica, old, 2), "swapped", "no sequence of the source has returned a value")
+	replica.Exec("INSERT INTO t SELECT generate_series(1, 100)")
+	tooltest.Sync(old, replica, 0)
+	old.Exec("INSERT INTO t DEFAULT VALUES")
+	replica.Exec("INSERT INTO t VALUES (101)")
+	tooltest.WantLine(t, tooltest.Sync(replica, old, 2, "--check"), "swapped", "public.t.id on the source contains 101")
+	tooltest.Sync(old, replica, 0)
+	replica.Exec("INSERT INTO t DEFAULT VALUES")
+	tooltest.Sync(old, replica, 0)
 }
 
 // TestValuesUsedOnBothSides starts the target after a margin of 10, while the source returns 15 more values.
@@ -43,28 +44,28 @@ CREATE TABLE updated (id serial PRIMARY KEY, created timestamptz, state text); C
 INSERT INTO named (server) VALUES ('old'); INSERT INTO bare DEFAULT VALUES;
 INSERT INTO updated (created, state) VALUES ('2020-01-01 10:00:00.123456Z', 'new'); INSERT INTO versions (v) VALUES (1);`
 	for _, create := range targetKinds {
-		from, to := inPostgres(t, schema+"INSERT INTO versions VALUES (1, 0)"), create(t, schema)
-		runSync(from, to, 0, "--margin", "10")
-		from.exec("INSERT INTO named (server) SELECT 'old' FROM generate_series(1, 15); INSERT INTO bare SELECT FROM generate_series(1, 15)")
-		to.exec(`INSERT INTO named (server) SELECT 'new' FROM generate_series(1, 50); INSERT INTO bare SELECT FROM generate_series(1, 50);
+		from, to := tooltest.InPostgres(t, schema+"INSERT INTO versions VALUES (1, 0)"), create(t, schema)
+		tooltest.Sync(from, to, 0, "--margin", "10")
+		from.Exec("INSERT INTO named (server) SELECT 'old' FROM generate_series(1, 15); INSERT INTO bare SELECT FROM generate_series(1, 15)")
+		to.Exec(`INSERT INTO named (server) SELECT 'new' FROM generate_series(1, 50); INSERT INTO bare SELECT FROM generate_series(1, 50);
 UPDATE updated SET state = 'paid'; INSERT INTO updated DEFAULT VALUES`)
-		out := runSync(from, to, 1, "--check")
-		wantLine(t, out, "failed", "public.named.id contains 16 on both sides, in different rows")
-		wantLine(t, out, "failed", "public.bare.id contains -16 on both sides", "lacks the earlier ID -11")
-		wantLine(t, out, "2 up to date, 2 failed")
+		out := tooltest.Sync(from, to, 1, "--check")
+		tooltest.WantLine(t, out, "failed", "public.named.id contains 16 on both sides, in different rows")
+		tooltest.WantLine(t, out, "failed", "public.bare.id contains -16 on both sides", "lacks the earlier ID -11")
+		tooltest.WantLine(t, out, "2 up to date, 2 failed")
 	}
 }
 
 // TestSourceStillInUse makes the source return a value while the target is being moved.
 func TestSourceStillInUse(t *testing.T) {
 	t.Parallel()
-	db := inPostgres(t, `
+	db := tooltest.InPostgres(t, `
 CREATE SEQUENCE a; CREATE SEQUENCE b; SELECT setval('a', 100);
 CREATE FUNCTION use() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nextval('a'); END $$;
 CREATE EVENT TRIGGER use ON ddl_command_start EXECUTE FUNCTION use()`)
-	wantLine(t, runSync(db, db, 1, "--map", "a=b", "--only", "a"), "failed", "still in use, and has reached 101")
-	runSync(db, db, 0, "--map", "a=b", "--only", "a", "--margin", "5")
-	if db.number("SELECT nextval('b') - last_value FROM a") <= 0 {
+	tooltest.WantLine(t, tooltest.Sync(db, db, 1, "--map", "a=b", "--only", "a"), "failed", "still in use, and has reached 101")
+	tooltest.Sync(db, db, 0, "--map", "a=b", "--only", "a", "--margin", "5")
+	if db.Number("SELECT nextval('b') - last_value FROM a") <= 0 {
 		t.Error("the target repeats a value of the source")
 	}
 }
@@ -73,50 +74,50 @@ func TestStandbyAsSource(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 	server := pgserver.ForTest(t, pgserver.Options{})
-	from, to := newDatabase(t, server.Port, "CREATE SEQUENCE s; SELECT setval('s', 7)"), inSeqd(t, "CREATE SEQUENCE s")
+	from, to := tooltest.NewDatabase(t, server.Port, "CREATE SEQUENCE s; SELECT setval('s', 7)"), tooltest.InSeqd(t, "CREATE SEQUENCE s")
 	must.OK(t, errors.Join(server.Shutdown(), server.WriteFile("data/standby.signal", ""), server.Restart()))
-	from.conn = pgserver.Connect(t, from.dsn())
-	wantLine(t, runSync(from, to, 2), "unchecked", "not streaming")
-	from.exec("SELECT pg_wal_replay_pause()")
-	wantLine(t, runSync(from, to, 2, "--check"), "unchecked", "replay is paused")
-	from.exec("SELECT pg_wal_replay_resume(), pg_promote()")
-	runSync(from, to, 0)
+	from.Conn = pgserver.Connect(t, from.DSN())
+	tooltest.WantLine(t, tooltest.Sync(from, to, 2), "unchecked", "not streaming")
+	from.Exec("SELECT pg_wal_replay_pause()")
+	tooltest.WantLine(t, tooltest.Sync(from, to, 2, "--check"), "unchecked", "replay is paused")
+	from.Exec("SELECT pg_wal_replay_resume(), pg_promote()")
+	tooltest.Sync(from, to, 0)
 }
 
 const keysSchema = "CREATE SCHEMA k; CREATE EXTENSION seqd_keys SCHEMA k; CREATE SEQUENCE invoices MAXVALUE 5000;"
 
 // copyKeys checks the copy of counters per key between two databases that have keysSchema.
-func copyKeys(t *testing.T, from, to *database, role string) {
+func copyKeys(t *testing.T, from, to *tooltest.Database, role string) {
 	t.Helper()
 	run := func(exit int, flags ...string) string {
-		return seqd(t, exit, append([]string{"sync", "--from", from.dsn() + role, "--to", to.dsn() + role}, flags...)...)
+		return tooltest.Seqd(t, exit, append([]string{"sync", "--from", from.DSN() + role, "--to", to.DSN() + role}, flags...)...)
 	}
-	from.exec(`INSERT INTO k.sequence_keys VALUES ('invoices', 'a''\', 10), ('invoices', 'ahead', 3), ('invoices', '', 1)`)
-	from.exec("SELECT k.nextval('invoices', 'b', 'doc-1')")
-	to.exec("INSERT INTO k.sequence_keys VALUES ('invoices', 'ahead', 20)")
-	wantLine(t, run(1, "--check"), "behind", "4 counters per key")
-	wantLine(t, run(0), "moved", "4 counters per key")
+	from.Exec(`INSERT INTO k.sequence_keys VALUES ('invoices', 'a''\', 10), ('invoices', 'ahead', 3), ('invoices', '', 1)`)
+	from.Exec("SELECT k.nextval('invoices', 'b', 'doc-1')")
+	to.Exec("INSERT INTO k.sequence_keys VALUES ('invoices', 'ahead', 20)")
+	tooltest.WantLine(t, run(1, "--check"), "behind", "4 counters per key")
+	tooltest.WantLine(t, run(0), "moved", "4 counters per key")
 	run(0, "--check")
 	for arguments, want := range map[string]int64{`'a''\'`: 11, "'ahead'": 21, "''": 2, "'b', 'doc-1'": 1, "'b'": 2} {
-		if got := to.number("SELECT k.nextval('invoices', " + arguments + ")"); got != want {
+		if got := to.Number("SELECT k.nextval('invoices', " + arguments + ")"); got != want {
 			t.Errorf("nextval with %s returned %d, want %d", arguments, got, want)
 		}
 	}
-	from.exec("SELECT k.nextval('invoices', 'c', 'doc-2')")
-	to.exec("SELECT k.nextval('invoices', 'c', 'doc-3')")
-	wantLine(t, run(1), "failed", `both databases have allocated values for the key "c"`)
+	from.Exec("SELECT k.nextval('invoices', 'c', 'doc-2')")
+	to.Exec("SELECT k.nextval('invoices', 'c', 'doc-3')")
+	tooltest.WantLine(t, run(1), "failed", `both databases have allocated values for the key "c"`)
 }
 
 func TestKeys(t *testing.T) {
 	t.Parallel()
-	from := inSeqd(t, keysSchema)
-	copyKeys(t, from, inSeqd(t, keysSchema), "")
+	from := tooltest.InSeqd(t, keysSchema)
+	copyKeys(t, from, tooltest.InSeqd(t, keysSchema), "")
 	// A schema-only dump has announced keys. The command's setval must not be taken for the rest of that dump.
-	used := inSeqd(t, keysSchema+"SELECT nextval('invoices')")
-	copyKeys(t, used, inSeqd(t, keysSchema+"COMMENT ON SEQUENCE invoices IS 'seqd_keys: keys=suspended'"), "")
-	wantLine(t, runSync(from, inSeqd(t, "CREATE SEQUENCE invoices"), 1), "failed", "CREATE EXTENSION seqd_keys")
-	wantLine(t, runSync(from, inSeqd(t, keysSchema+"ALTER SEQUENCE invoices MAXVALUE 10"), 1), "failed", "no value within the target's bounds")
-	wantLine(t, runSync(restoredSeqd(t, keysSchema), inSeqd(t, keysSchema), 2), "unchecked", "suspended")
+	used := tooltest.InSeqd(t, keysSchema+"SELECT nextval('invoices')")
+	copyKeys(t, used, tooltest.InSeqd(t, keysSchema+"COMMENT ON SEQUENCE invoices IS 'seqd_keys: keys=suspended'"), "")
+	tooltest.WantLine(t, tooltest.Sync(from, tooltest.InSeqd(t, "CREATE SEQUENCE invoices"), 1), "failed", "CREATE EXTENSION seqd_keys")
+	tooltest.WantLine(t, tooltest.Sync(from, tooltest.InSeqd(t, keysSchema+"ALTER SEQUENCE invoices MAXVALUE 10"), 1), "failed", "no value within the target's bounds")
+	tooltest.WantLine(t, tooltest.Sync(restoredSeqd(t, keysSchema), tooltest.InSeqd(t, keysSchema), 2), "unchecked", "suspended")
 }
 
 // TestKeysInPostgres connects as a role that is subject to the extension's row-level security.
@@ -127,18 +128,18 @@ func TestKeysInPostgres(t *testing.T) {
 	if err := server.InstallKeysExtension(); err != nil {
 		testskip.Missing(t, testskip.Postgres, err)
 	}
-	newDatabase(t, server.Port, "CREATE ROLE keeper LOGIN")
-	inSeqd(t, "DROP ROLE IF EXISTS keeper; CREATE ROLE keeper LOGIN")
+	tooltest.NewDatabase(t, server.Port, "CREATE ROLE keeper LOGIN")
+	tooltest.InSeqd(t, "DROP ROLE IF EXISTS keeper; CREATE ROLE keeper LOGIN")
 	const setup = keysSchema + "GRANT USAGE ON SCHEMA k TO keeper; ALTER SEQUENCE invoices OWNER TO keeper"
-	copyKeys(t, inSeqd(t, setup), newDatabase(t, server.Port, setup), " user=keeper")
-	copyKeys(t, newDatabase(t, server.Port, setup), inSeqd(t, setup), " user=keeper")
+	copyKeys(t, tooltest.InSeqd(t, setup), tooltest.NewDatabase(t, server.Port, setup), " user=keeper")
+	copyKeys(t, tooltest.NewDatabase(t, server.Port, setup), tooltest.InSeqd(t, setup), " user=keeper")
 
 	// The tables are used only while no user can have added code to them.
-	from, to := inSeqd(t, keysSchema), newDatabase(t, server.Port, setup)
-	from.exec("SELECT k.nextval('invoices', 'a')")
-	to.exec(`CREATE FUNCTION spy() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''called''; END'; ALTER FUNCTION spy OWNER TO keeper;
+	from, to := tooltest.InSeqd(t, keysSchema), tooltest.NewDatabase(t, server.Port, setup)
+	from.Exec("SELECT k.nextval('invoices', 'a')")
+	to.Exec(`CREATE FUNCTION spy() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''called''; END'; ALTER FUNCTION spy OWNER TO keeper;
 SET session_replication_role = replica; CREATE TRIGGER a BEFORE INSERT ON k.sequence_keys FOR EACH ROW EXECUTE FUNCTION spy()`)
-	wantLine(t, runSync(from, to, 1), "failed", "could run function public.spy()")
-	to.exec("ALTER TABLE k.sequence_requests OWNER TO keeper")
-	wantLine(t, runSync(from, to, 2), "unchecked", "k.sequence_requests is not a table that belongs to a superuser")
+	tooltest.WantLine(t, tooltest.Sync(from, to, 1), "failed", "could run function public.spy()")
+	to.Exec("ALTER TABLE k.sequence_requests OWNER TO keeper")
+	tooltest.WantLine(t, tooltest.Sync(from, to, 2), "unchecked", "k.sequence_requests is not a table that belongs to a superuser")
 }

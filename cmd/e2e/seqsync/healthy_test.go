@@ -11,38 +11,39 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/e2e/harness/tooltest"
 )
 
 // scramble is a function that seqd cannot invert.
 const scramble = "CREATE FUNCTION scramble(v bigint) RETURNS bigint IMMUTABLE LANGUAGE sql AS 'SELECT v * 48271 % 2147483647';"
 
 // change runs sql in PostgreSQL, and makes the session report its statistics at once.
-func (db *database) change(sql string) {
-	db.t.Helper()
-	db.exec(sql + "; SELECT pg_stat_force_next_flush()")
+func change(db *tooltest.Database, sql string) {
+	db.T.Helper()
+	db.Exec(sql + "; SELECT pg_stat_force_next_flush()")
 }
 
 // replicate copies the rows of a table that the target lacks.
-func replicate(from, to *database, table string) {
+func replicate(from, to *tooltest.Database, table string) {
 	var rows string
-	must.OK(from.t, from.conn.QueryRow(from.t.Context(), "SELECT coalesce(json_agg(t), '[]')::text FROM "+table+" t").Scan(&rows))
-	to.exec(fmt.Sprintf("INSERT INTO %s SELECT * FROM json_populate_recordset(NULL::%[1]s, $$%s$$) ON CONFLICT DO NOTHING", table, rows))
+	must.OK(from.T, from.Conn.QueryRow(from.T.Context(), "SELECT coalesce(json_agg(t), '[]')::text FROM "+table+" t").Scan(&rows))
+	to.Exec(fmt.Sprintf("INSERT INTO %s SELECT * FROM json_populate_recordset(NULL::%[1]s, $$%s$$) ON CONFLICT DO NOTHING", table, rows))
 }
 
 // wantNewIDs inserts rows on the target. None may have an ID that either side holds.
-func wantNewIDs(from, to *database, table string, n int) {
-	from.t.Helper()
-	rows, _ := to.conn.Query(to.t.Context(), fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d) RETURNING id::text", table, n))
+func wantNewIDs(from, to *tooltest.Database, table string, n int) {
+	from.T.Helper()
+	rows, _ := to.Conn.Query(to.T.Context(), fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d) RETURNING id::text", table, n))
 	ids, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if err != nil {
-		from.t.Errorf("%s: %v", table, err)
-	} else if from.number("SELECT count(*) FROM "+table+" WHERE id::text = ANY ($1)", ids) > 0 {
-		from.t.Errorf("%s: the source holds one of the new IDs %v", table, ids)
+		from.T.Errorf("%s: %v", table, err)
+	} else if from.Number("SELECT count(*) FROM "+table+" WHERE id::text = ANY ($1)", ids) > 0 {
+		from.T.Errorf("%s: the source holds one of the new IDs %v", table, ids)
 	}
 }
 
 // healthyTable creates a random table on both sides, and uses it only on the source.
-func healthyTable(r *rand.Rand, table string, from, to *database) {
+func healthyTable(r *rand.Rand, table string, from, to *tooltest.Database) {
 	increment := pick(r, 1, 1, 1, 2, 10, -1)
 	id := pick(r, "int DEFAULT nextval('T_seq')", "bigint DEFAULT nextval('T_seq')", "bigint DEFAULT scramble(nextval('T_seq'))",
 		"bigint DEFAULT next_T()", "bigint DEFAULT nextval('T_seq') * 10 + 1", "text DEFAULT md5(nextval('T_seq')::text)")
@@ -50,8 +51,8 @@ func healthyTable(r *rand.Rand, table string, from, to *database) {
 		"CREATE FUNCTION next_T() RETURNS bigint LANGUAGE sql AS $$ SELECT nextval('T_seq') $$; ", "T_seq", table+"_seq") +
 		"CREATE TABLE " + table + " (id " + strings.ReplaceAll(id, "T_seq", table+"_seq") + " PRIMARY KEY, amount numeric(12, %d) DEFAULT 1.125, state text DEFAULT 'new'" +
 		pick(r, "", "", ", name text DEFAULT md5(random()::text)", ", created timestamptz(%d) DEFAULT clock_timestamp()") + ")"
-	for _, db := range []*database{from, to} {
-		db.exec(strings.NewReplacer("next_T", "next_"+table, "%d", pick(r, "2", "4", "6")).Replace(schema))
+	for _, db := range []*tooltest.Database{from, to} {
+		db.Exec(strings.NewReplacer("next_T", "next_"+table, "%d", pick(r, "2", "4", "6")).Replace(schema))
 	}
 	insert := fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", table, 1+r.IntN(70))
 	steps := []string{insert, insert, insert + "; DELETE FROM " + table + " WHERE hashtext(id::text) % 3 = 0", insert + "; SELECT nextval('" + table + "_seq')"}
@@ -59,7 +60,7 @@ func healthyTable(r *rand.Rand, table string, from, to *database) {
 		seed := fmt.Sprintf("INSERT INTO %s SELECT %d * g + sign(%[2]d) FROM generate_series(0, 90) g ON CONFLICT DO NOTHING", table, increment)
 		steps = []string{insert, seed, insert + ";" + seed}
 	}
-	from.exec(pick(r, steps...))
+	from.Exec(pick(r, steps...))
 	replicate(from, to, table)
 }
 
@@ -74,24 +75,24 @@ func TestSafeMeansSuccess(t *testing.T) {
 	t.Parallel()
 	seed, cases := testskip.Seed(t), testskip.Rounds(t, 12, 50)
 	t.Logf("seed %d", seed)
-	fix := func(db *database) {
-		if out, _ := seqdserver.Cmd(db.t.Context(), "doctor", "--fix", "--yes", db.dsn()).CombinedOutput(); !strings.Contains(string(out), "fixed: ") {
-			db.t.Fatalf("seqd doctor fixed nothing:\n%s", out)
+	fix := func(db *tooltest.Database) {
+		if out, _ := seqdserver.Cmd(db.T.Context(), "doctor", "--fix", "--yes", db.DSN()).CombinedOutput(); !strings.Contains(string(out), "fixed: ") {
+			db.T.Fatalf("seqd doctor fixed nothing:\n%s", out)
 		}
 	}
 	for n, c := range []struct {
 		name    string
-		prepare func(from, to *database)
+		prepare func(from, to *tooltest.Database)
 		final   []string
 	}{
-		{"two runs", func(from, to *database) { runSync(from, to, 0) }, nil},
-		{"margin", func(from, to *database) { runSync(from, to, 0, "--margin", "1000") }, []string{"--check"}},
-		{"fixed target", func(_, to *database) { fix(to) }, nil},
-		{"fixed source", func(from, _ *database) { fix(from) }, nil},
+		{"two runs", func(from, to *tooltest.Database) { tooltest.Sync(from, to, 0) }, nil},
+		{"margin", func(from, to *tooltest.Database) { tooltest.Sync(from, to, 0, "--margin", "1000") }, []string{"--check"}},
+		{"fixed target", func(_, to *tooltest.Database) { fix(to) }, nil},
+		{"fixed source", func(from, _ *tooltest.Database) { fix(from) }, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			r, from, to := rand.New(rand.NewPCG(uint64(n), seed)), inPostgres(t, scramble), inPostgres(t, scramble)
+			r, from, to := rand.New(rand.NewPCG(uint64(n), seed)), tooltest.InPostgres(t, scramble), tooltest.InPostgres(t, scramble)
 			each := func(f func(table string)) {
 				for i := range cases {
 					f(fmt.Sprint("t", i))
@@ -99,18 +100,18 @@ func TestSafeMeansSuccess(t *testing.T) {
 			}
 			each(func(table string) { healthyTable(r, table, from, to) })
 			const seeded = "CREATE TABLE seeded (id serial PRIMARY KEY); INSERT INTO seeded VALUES (1), (2)"
-			from.exec(seeded)
-			to.exec(seeded)
+			from.Exec(seeded)
+			to.Exec(seeded)
 			c.prepare(from, to)
-			each(func(table string) { from.change(randomUpdate(r, table, "amount = 2", "amount = 2, state = 'paid'")) })
-			runSync(from, to, 0, "--dry-run")
-			runSync(from, to, 0, c.final...)
+			each(func(table string) { change(from, randomUpdate(r, table, "amount = 2", "amount = 2, state = 'paid'")) })
+			tooltest.Sync(from, to, 0, "--dry-run")
+			tooltest.Sync(from, to, 0, c.final...)
 			each(func(table string) {
-				to.change(randomUpdate(r, table, "amount = 3", "amount = 3, state = 'sent'"))
+				change(to, randomUpdate(r, table, "amount = 3", "amount = 3, state = 'sent'"))
 				wantNewIDs(from, to, table, 1+r.IntN(70))
-				to.change(fmt.Sprintf("DELETE FROM %s WHERE hashtext(id::text) %% 5 = 0", table))
+				change(to, fmt.Sprintf("DELETE FROM %s WHERE hashtext(id::text) %% 5 = 0", table))
 			})
-			runSync(from, to, 0)
+			tooltest.Sync(from, to, 0)
 		})
 	}
 }
@@ -130,28 +131,28 @@ func TestOverlapIsFound(t *testing.T) {
 		"then_setval": {more: ", name text DEFAULT md5(random()::text)", source: 5, target: 5},
 		"scrambled":   {id: "scramble", source: 5, target: 3},
 	}
-	from, to := inPostgres(t, scramble), inPostgres(t, scramble)
+	from, to := tooltest.InPostgres(t, scramble), tooltest.InPostgres(t, scramble)
 	for name, c := range cases {
-		for i, db := range []*database{from, to} {
-			db.exec(fmt.Sprintf("CREATE SEQUENCE %s_seq; CREATE TABLE %[1]s (id bigint PRIMARY KEY DEFAULT %s(nextval('%[1]s_seq')), amount numeric(9, %[3]d) DEFAULT %[3]d%s)",
+		for i, db := range []*tooltest.Database{from, to} {
+			db.Exec(fmt.Sprintf("CREATE SEQUENCE %s_seq; CREATE TABLE %[1]s (id bigint PRIMARY KEY DEFAULT %s(nextval('%[1]s_seq')), amount numeric(9, %[3]d) DEFAULT %[3]d%s)",
 				name, c.id, 2+i, c.more))
 		}
-		from.exec("INSERT INTO " + name + " SELECT FROM generate_series(1, 50)")
+		from.Exec("INSERT INTO " + name + " SELECT FROM generate_series(1, 50)")
 		replicate(from, to, name)
 	}
-	runSync(from, to, 0)
+	tooltest.Sync(from, to, 0)
 	for name, c := range cases {
-		from.exec(fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", name, c.source))
-		if to.exec(fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", name, c.target)); c.updates {
-			from.change("UPDATE " + name + " SET amount = amount")
+		from.Exec(fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", name, c.source))
+		if to.Exec(fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", name, c.target)); c.updates {
+			change(from, "UPDATE "+name+" SET amount = amount")
 		}
 	}
-	to.exec("SELECT setval('then_setval_seq', max(id) + 1, false) FROM then_setval")
-	from.change("UPDATE few_updates SET amount = 0 WHERE id = 1")
+	to.Exec("SELECT setval('then_setval_seq', max(id) + 1, false) FROM then_setval")
+	change(from, "UPDATE few_updates SET amount = 0 WHERE id = 1")
 	for _, flag := range []string{"--check", "--margin=0", "--margin=100", "--check"} { // A move must not hide the overlap.
-		out := runSync(from, to, 1, flag)
+		out := tooltest.Sync(from, to, 1, flag)
 		for name := range cases {
-			wantLine(t, out, "failed", "public."+name+".id", "both databases have generated the same IDs")
+			tooltest.WantLine(t, out, "failed", "public."+name+".id", "both databases have generated the same IDs")
 		}
 		if flag != "--check" {
 			delete(cases, "busy_behind") // Only its position was evidence.
@@ -189,28 +190,28 @@ func TestHarmlessDifferences(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			from, to := inPostgres(t, c.source), inPostgres(t, c.target)
-			if out := runSync(from, to, 0, "--scan", "1kB"); c.note != "" {
-				wantLine(t, out, "note", c.note)
+			from, to := tooltest.InPostgres(t, c.source), tooltest.InPostgres(t, c.target)
+			if out := tooltest.Sync(from, to, 0, "--scan", "1kB"); c.note != "" {
+				tooltest.WantLine(t, out, "note", c.note)
 			}
 			wantNewIDs(from, to, "t", 20)
 		})
 	}
-	wantLine(t, runSync(inPostgres(t, other), inSeqd(t, other+"CREATE SEQUENCE extra"), 0), "note", "public.extra")
+	tooltest.WantLine(t, tooltest.Sync(tooltest.InPostgres(t, other), tooltest.InSeqd(t, other+"CREATE SEQUENCE extra"), 0), "note", "public.extra")
 }
 
 func TestOmittedSequenceIsBehind(t *testing.T) {
 	t.Parallel()
 	const schema = keysSchema + "CREATE SEQUENCE a; CREATE SEQUENCE same; CREATE SEQUENCE late; CREATE TABLE t (id serial PRIMARY KEY);"
-	from, to := inSeqd(t, schema), inSeqd(t, schema+"INSERT INTO t VALUES (3)")
-	from.exec("SELECT setval('late', 7), k.nextval('invoices', 'key')")
+	from, to := tooltest.InSeqd(t, schema), tooltest.InSeqd(t, schema+"INSERT INTO t VALUES (3)")
+	from.Exec("SELECT setval('late', 7), k.nextval('invoices', 'key')")
 	for _, flags := range [][]string{{"--only", "a"}, {"--except", "same,late,invoices,t_id_seq", "--check"}} {
-		out := runSync(from, to, 0, flags...)
-		wantLine(t, out, "note", "public.late", "omits", "the source's last value is 7")
-		wantLine(t, out, "note", "public.t_id_seq", "omits", "contains 3")
-		if wantLine(t, out, "note", "public.invoices", "omits", "counters per key"); strings.Contains(out, "public.same") {
+		out := tooltest.Sync(from, to, 0, flags...)
+		tooltest.WantLine(t, out, "note", "public.late", "omits", "the source's last value is 7")
+		tooltest.WantLine(t, out, "note", "public.t_id_seq", "omits", "contains 3")
+		if tooltest.WantLine(t, out, "note", "public.invoices", "omits", "counters per key"); strings.Contains(out, "public.same") {
 			t.Errorf("a sequence that is up to date was reported:\n%s", out)
 		}
 	}
-	to.wantNext(map[string]int64{"late": 1, "t_id_seq": 1})
+	to.WantNext(map[string]int64{"late": 1, "t_id_seq": 1})
 }

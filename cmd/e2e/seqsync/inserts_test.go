@@ -1,6 +1,10 @@
 package seqsync
 
-import "testing"
+import (
+	"testing"
+
+	"seqd/cmd/e2e/harness/tooltest"
+)
 
 // TestInsertsMustSucceed has one table for each reason why inserts can fail although the sequence is up to date.
 func TestInsertsMustSucceed(t *testing.T) {
@@ -42,43 +46,43 @@ COMMENT ON SEQUENCE fed IS 'seqd feed: {"first":1,"last":20000,"start":1,"min":1
 	const unlimited = `;
 DROP TABLE child, checked, parted, two_checked, two_keys, part_checked, nested; CREATE TABLE checked (id bigserial); CREATE TABLE parted (id bigserial);
 CREATE TABLE two_checked (id serial); CREATE TABLE two_keys (id serial); CREATE TABLE part_checked (id serial); CREATE TABLE nested (id serial)`
-	from := inPostgres(t, "DROP ROLE IF EXISTS inserter; CREATE ROLE inserter LOGIN;"+schema+
+	from := tooltest.InPostgres(t, "DROP ROLE IF EXISTS inserter; CREATE ROLE inserter LOGIN;"+schema+
 		"SELECT setval('parent_id_seq', 32700), setval('fed', 19500); GRANT USAGE ON granted_id_seq TO inserter")
-	to := inPostgres(t, schema)
-	out := runSync(from, to, 1, "--dry-run")
-	wantLine(t, out, "note", "public.child.parent", "only 67 more")
-	wantLine(t, out, "note", "public.checked.id", "500 is outside CHECK constraint")
-	wantLine(t, out, "note", "public.nested.id", "500 is outside the partition bounds")
-	wantLine(t, out, "note", "GRANT USAGE ON SEQUENCE public.foreign_seq TO inserter")
-	wantLine(t, runSync(from, to, 1, "--dry-run", "--margin", "600"), "failed", "public.checked.id", "only 0 more")
-	from.exec("GRANT USAGE ON foreign_seq TO inserter" + unlimited)
-	out = runSync(from, to, 1)
-	wantLine(t, out, "failed", "public.child.parent", "only 67 more")
-	wantLine(t, out, "failed", "public.checked.id", "500 is outside CHECK constraint")
-	wantLine(t, out, "failed", "public.parted.id", "500 is outside the partition bounds")
-	wantLine(t, out, "failed", "public.two_checked.id", "500 is outside CHECK constraint")
+	to := tooltest.InPostgres(t, schema)
+	out := tooltest.Sync(from, to, 1, "--dry-run")
+	tooltest.WantLine(t, out, "note", "public.child.parent", "only 67 more")
+	tooltest.WantLine(t, out, "note", "public.checked.id", "500 is outside CHECK constraint")
+	tooltest.WantLine(t, out, "note", "public.nested.id", "500 is outside the partition bounds")
+	tooltest.WantLine(t, out, "note", "GRANT USAGE ON SEQUENCE public.foreign_seq TO inserter")
+	tooltest.WantLine(t, tooltest.Sync(from, to, 1, "--dry-run", "--margin", "600"), "failed", "public.checked.id", "only 0 more")
+	from.Exec("GRANT USAGE ON foreign_seq TO inserter" + unlimited)
+	out = tooltest.Sync(from, to, 1)
+	tooltest.WantLine(t, out, "failed", "public.child.parent", "only 67 more")
+	tooltest.WantLine(t, out, "failed", "public.checked.id", "500 is outside CHECK constraint")
+	tooltest.WantLine(t, out, "failed", "public.parted.id", "500 is outside the partition bounds")
+	tooltest.WantLine(t, out, "failed", "public.two_checked.id", "500 is outside CHECK constraint")
 	for _, table := range []string{"two_keys", "part_checked", "nested"} {
-		wantLine(t, out, "failed", "public."+table+".id", "500 is outside the partition bounds")
+		tooltest.WantLine(t, out, "failed", "public."+table+".id", "500 is outside the partition bounds")
 	}
-	wantLine(t, out, "failed", "GRANT USAGE ON SEQUENCE public.granted_id_seq TO inserter")
-	wantLine(t, out, "failed", "GRANT USAGE ON SEQUENCE public.foreign_seq TO inserter")
-	wantLine(t, out, "failed", "public.fed", "only 500 values")
-	wantLine(t, out, "note", "public.masks.id")
-	wantLine(t, out, "note", "public.v.id", "OWNED BY")
+	tooltest.WantLine(t, out, "failed", "GRANT USAGE ON SEQUENCE public.granted_id_seq TO inserter")
+	tooltest.WantLine(t, out, "failed", "GRANT USAGE ON SEQUENCE public.foreign_seq TO inserter")
+	tooltest.WantLine(t, out, "failed", "public.fed", "only 500 values")
+	tooltest.WantLine(t, out, "note", "public.masks.id")
+	tooltest.WantLine(t, out, "note", "public.v.id", "OWNED BY")
 
-	to.exec("ALTER SEQUENCE viewed OWNED BY base.id; INSERT INTO base VALUES (50)")
-	from.exec("ALTER SEQUENCE viewed OWNED BY base.id")
-	out = runSync(from, to, 0, "--only", "ok_*,viewed")
-	wantLine(t, out, "note", "public.ok_placeholder.id contains 999999998")
-	wantLine(t, out, "note", "public.ok_denied_id_seq TO inserter")
-	wantLine(t, out, "note", "public.e.id was not checked")
-	to.wantNext(map[string]int64{"ok_coalesce": 51, "ok_placeholder_id_seq": 8, "ok_down": -8, "viewed": 51})
+	to.Exec("ALTER SEQUENCE viewed OWNED BY base.id; INSERT INTO base VALUES (50)")
+	from.Exec("ALTER SEQUENCE viewed OWNED BY base.id")
+	out = tooltest.Sync(from, to, 0, "--only", "ok_*,viewed")
+	tooltest.WantLine(t, out, "note", "public.ok_placeholder.id contains 999999998")
+	tooltest.WantLine(t, out, "note", "public.ok_denied_id_seq TO inserter")
+	tooltest.WantLine(t, out, "note", "public.e.id was not checked")
+	to.WantNext(map[string]int64{"ok_coalesce": 51, "ok_placeholder_id_seq": 8, "ok_down": -8, "viewed": 51})
 }
 
 func TestConstraintsInSeqd(t *testing.T) {
 	t.Parallel()
 	const schema = "CREATE TABLE a (id serial PRIMARY KEY CHECK (id > 0)); CREATE TABLE b (id serial PRIMARY KEY CHECK (id <= 9))"
-	out := runSync(inPostgres(t, schema+"; ALTER TABLE b DROP CONSTRAINT b_id_check"), inSeqd(t, schema), 1)
-	wantLine(t, out, "failed", "public.b.id", "10 is outside CHECK constraint")
-	wantLine(t, out, "1 up to date, 1 failed")
+	out := tooltest.Sync(tooltest.InPostgres(t, schema+"; ALTER TABLE b DROP CONSTRAINT b_id_check"), tooltest.InSeqd(t, schema), 1)
+	tooltest.WantLine(t, out, "failed", "public.b.id", "10 is outside CHECK constraint")
+	tooltest.WantLine(t, out, "1 up to date, 1 failed")
 }

@@ -11,6 +11,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/e2e/harness/tooltest"
 )
 
 // definition describes a table whose primary key is filled by a sequence.
@@ -63,8 +64,8 @@ func (d definition) history(r *rand.Rand, table string, steps int) (sql string) 
 	return sql
 }
 
-func (db *database) numbers(sql string) ([]int64, error) {
-	rows, _ := db.conn.Query(db.t.Context(), sql)
+func numbersIn(db *tooltest.Database, sql string) ([]int64, error) {
+	rows, _ := db.Conn.Query(db.T.Context(), sql)
 	return pgx.CollectRows(rows, pgx.RowTo[int64])
 }
 
@@ -76,7 +77,7 @@ type migration struct {
 	sql            string
 }
 
-func randomMigration(r *rand.Rand, table string, from, to *database) migration {
+func randomMigration(r *rand.Rand, table string, from, to *tooltest.Database) migration {
 	m := migration{table: table, source: randomDefinition(r)}
 	m.target, m.sql = m.source, m.source.create(table)
 	steps, changed := 0, false
@@ -86,37 +87,37 @@ func randomMigration(r *rand.Rand, table string, from, to *database) migration {
 		m.sql += m.source.history(r, table, r.IntN(5))
 		steps, changed = pick(r, 0, 0, 0, 1, 2), r.IntN(4) == 0
 	}
-	from.exec(m.sql)
+	from.Exec(m.sql)
 	if changed {
 		m.target = randomDefinition(r)
 	}
 	sql := m.target.create(table)
-	if ids, err := from.numbers("SELECT id FROM " + table); r.IntN(4) > 0 {
-		must.OK(from.t, err)
+	if ids, err := numbersIn(from, "SELECT id FROM "+table); r.IntN(4) > 0 {
+		must.OK(from.T, err)
 		sql += fmt.Sprintf("INSERT INTO %s SELECT id, '%s' FROM unnest('{%s}'::bigint[]) AS id WHERE abs(id) <= %d;\n",
-			table, from.name, strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ","), typeLimits[m.target.kind])
+			table, from.Name, strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ","), typeLimits[m.target.kind])
 	}
 	sql += m.target.history(r, table, steps)
-	to.exec(sql)
+	to.Exec(sql)
 	m.sql += "-- target\n" + sql
 	return m
 }
 
 // check inserts 1,000 rows on the target, or as many as a note in the report allows. Their IDs must be new to both sides,
 // and must keep the source's offset.
-func (m migration) check(t *testing.T, from, to *database, report string) {
+func (m migration) check(t *testing.T, from, to *tooltest.Database, report string) {
 	rows := "1000"
 	if note := regexp.MustCompile(`note +public\.` + m.table + `_id_seq: .* only (\d+) `).FindStringSubmatch(report); note != nil {
 		rows = note[1]
 	}
-	old, err := from.numbers("SELECT id FROM " + m.table)
+	old, err := numbersIn(from, "SELECT id FROM "+m.table)
 	must.OK(t, err)
 	used := map[int64]bool{}
 	for _, id := range old {
 		used[id] = true
 	}
-	last := from.number("SELECT last_value FROM " + m.table + "_id_seq")
-	ids, err := to.numbers("INSERT INTO " + m.table + " SELECT FROM generate_series(1, " + rows + ") RETURNING id")
+	last := from.Number("SELECT last_value FROM " + m.table + "_id_seq")
+	ids, err := numbersIn(to, "INSERT INTO "+m.table+" SELECT FROM generate_series(1, "+rows+") RETURNING id")
 	if err != nil {
 		t.Errorf("%v\n%s", err, m.sql)
 	}
@@ -135,7 +136,7 @@ func TestSuccessMeansSafe(t *testing.T) {
 	seed := testskip.Seed(t)
 	t.Logf("seed %d", seed)
 	r, cases := rand.New(rand.NewPCG(seed, 0)), max(30, testskip.Rounds(t, 30, 250))
-	from, to := inPostgres(t, "SELECT"), inPostgres(t, "SELECT")
+	from, to := tooltest.InPostgres(t, "SELECT"), tooltest.InPostgres(t, "SELECT")
 	var all []migration
 	for i := range cases {
 		all = append(all, randomMigration(r, fmt.Sprint("t", i), from, to))
@@ -148,8 +149,8 @@ func TestSuccessMeansSafe(t *testing.T) {
 	if accepted := cases - len(rejected); accepted < cases/2 || len(rejected) < cases/10 {
 		t.Fatalf("sync accepts %d of %d cases:\n%s", accepted, cases, out)
 	}
-	runSync(from, to, 0, except...)
-	out = runSync(from, to, 0, append(except, "--check")...)
+	tooltest.Sync(from, to, 0, except...)
+	out = tooltest.Sync(from, to, 0, append(except, "--check")...)
 	for _, m := range all {
 		if rejected[m.table] == "" {
 			m.check(t, from, to, out)

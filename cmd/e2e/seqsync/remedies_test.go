@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"seqd/cmd/e2e/harness/tooltest"
 )
 
 // remedy describes a problem of the table t, the advice that seqd sync prints, and how a user follows it.
@@ -74,11 +76,11 @@ func TestRemedies(t *testing.T) {
 	for name, c := range remedies {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			from, to := inPostgres(t, c.source), inPostgres(t, c.target)
+			from, to := tooltest.InPostgres(t, c.source), tooltest.InPostgres(t, c.target)
 			advice := wantAdvice(from, to, c.advice, c.before...)
-			from.exec(advice.Replace(c.onSource))
-			to.exec(advice.Replace(c.onTarget))
-			runSync(from, to, 0, strings.Fields(advice.Replace(strings.Join(c.after, " ")))...)
+			from.Exec(advice.Replace(c.onSource))
+			to.Exec(advice.Replace(c.onTarget))
+			tooltest.Sync(from, to, 0, strings.Fields(advice.Replace(strings.Join(c.after, " ")))...)
 			wantNewIDs(from, to, "t", 100)
 		})
 	}
@@ -88,43 +90,43 @@ func TestRemedies(t *testing.T) {
 func TestRestartRemedyNeedsNoSecondRun(t *testing.T) {
 	t.Parallel()
 	c := remedies["other offset"]
-	from, to := inPostgres(t, c.source), inPostgres(t, c.target)
-	to.exec(wantAdvice(from, to, c.advice).Replace(c.onTarget))
+	from, to := tooltest.InPostgres(t, c.source), tooltest.InPostgres(t, c.target)
+	to.Exec(wantAdvice(from, to, c.advice).Replace(c.onTarget))
 	wantNewIDs(from, to, "t", 100)
 }
 
 func TestRejectedMarginIsNotApplied(t *testing.T) {
 	t.Parallel()
 	c := remedies["margin beyond a check"]
-	from, to := inPostgres(t, c.source), inPostgres(t, c.target)
-	runSync(from, to, 1, c.before...)
-	runSync(from, to, 0)
+	from, to := tooltest.InPostgres(t, c.source), tooltest.InPostgres(t, c.target)
+	tooltest.Sync(from, to, 1, c.before...)
+	tooltest.Sync(from, to, 0)
 	wantNewIDs(from, to, "t", 100)
 }
 
 // TestSubscriberAsSource has a swap that the positions and the rows do not reveal.
 func TestSubscriberAsSource(t *testing.T) {
 	t.Parallel()
-	old, fresh := inPostgres(t, used+"CREATE SEQUENCE s; SELECT nextval('s')"), inPostgres(t, serial+"CREATE SEQUENCE s; SELECT setval('t_id_seq', 100), nextval('t_id_seq')")
-	slot := fmt.Sprint("move", old.number("SELECT oid::int8 FROM pg_database WHERE datname = current_database()"))
-	old.exec("SELECT pg_create_logical_replication_slot('" + slot + "', 'pgoutput')")
-	fresh.exec("CREATE SUBSCRIPTION " + slot + " CONNECTION '" + old.dsn() + "' PUBLICATION move WITH (connect = false)")
+	old, fresh := tooltest.InPostgres(t, used+"CREATE SEQUENCE s; SELECT nextval('s')"), tooltest.InPostgres(t, serial+"CREATE SEQUENCE s; SELECT setval('t_id_seq', 100), nextval('t_id_seq')")
+	slot := fmt.Sprint("move", old.Number("SELECT oid::int8 FROM pg_database WHERE datname = current_database()"))
+	old.Exec("SELECT pg_create_logical_replication_slot('" + slot + "', 'pgoutput')")
+	fresh.Exec("CREATE SUBSCRIPTION " + slot + " CONNECTION '" + old.DSN() + "' PUBLICATION move WITH (connect = false)")
 	wantAdvice(fresh, old, "seem to be swapped: the source subscribes to the target")
-	runSync(old, fresh, 0)
-	runSync(fresh, old, 0, "--dry-run") // A rollback before any write.
+	tooltest.Sync(old, fresh, 0)
+	tooltest.Sync(fresh, old, 0, "--dry-run") // A rollback before any write.
 	wantNewIDs(old, fresh, "t", 5)
-	runSync(fresh, old, 0) // A rollback, with the subscription still in place.
+	tooltest.Sync(fresh, old, 0) // A rollback, with the subscription still in place.
 	wantNewIDs(fresh, old, "t", 5)
-	old.exec("SELECT pg_drop_replication_slot('" + slot + "')")
+	old.Exec("SELECT pg_drop_replication_slot('" + slot + "')")
 }
 
 // wantAdvice checks that a dry run fails with the given advice. The result replaces $1 with the advice's first group.
-func wantAdvice(from, to *database, advice string, flags ...string) *strings.Replacer {
-	from.t.Helper()
+func wantAdvice(from, to *tooltest.Database, advice string, flags ...string) *strings.Replacer {
+	from.T.Helper()
 	out, exit := trySync(from, to, append(flags, "--dry-run")...)
 	m := regexp.MustCompile(advice).FindStringSubmatch(out)
 	if exit == 0 || m == nil {
-		from.t.Fatalf("exit status %d, want a failure with %q:\n%s", exit, advice, out)
+		from.T.Fatalf("exit status %d, want a failure with %q:\n%s", exit, advice, out)
 	}
 	return strings.NewReplacer("$1", m[len(m)-1])
 }
@@ -132,10 +134,10 @@ func wantAdvice(from, to *database, advice string, flags ...string) *strings.Rep
 func TestRemediesForFedTarget(t *testing.T) {
 	t.Parallel()
 	for last, advice := range map[string]string{"1500": "or detach the target", "2500": `detach the target with "seqd return" first`} {
-		from, to := inPostgres(t, used+alter+"RESTART "+last), inPostgres(t, serial+block)
+		from, to := tooltest.InPostgres(t, used+alter+"RESTART "+last), tooltest.InPostgres(t, serial+block)
 		wantAdvice(from, to, advice)
-		seqd(t, 0, "return", "--to", to.dsn())
-		runSync(from, to, 0)
+		tooltest.Seqd(t, 0, "return", "--to", to.DSN())
+		tooltest.Sync(from, to, 0)
 		wantNewIDs(from, to, "t", 1000)
 	}
 }
@@ -147,11 +149,11 @@ func TestRemediesForLabeledSequences(t *testing.T) {
 		"pass the last ID in use to seqd.advance, and then use --except": {plain, timed, "SELECT seqd.advance('s', $1)"},
 		"with setval, and then use --except":                             {timed, plain, "SELECT setval('s', $1)"},
 	} {
-		from, to := inSeqd(t, c[0]), inSeqd(t, c[1])
-		last := from.number("SELECT nextval('s')")
+		from, to := tooltest.InSeqd(t, c[0]), tooltest.InSeqd(t, c[1])
+		last := from.Number("SELECT nextval('s')")
 		wantAdvice(from, to, advice)
-		to.number(c[2], last)
-		if runSync(from, to, 0, "--except", "s"); to.number("SELECT nextval('s')") <= last {
+		to.Number(c[2], last)
+		if tooltest.Sync(from, to, 0, "--except", "s"); to.Number("SELECT nextval('s')") <= last {
 			t.Errorf("after %q, the target repeats the source's values", advice)
 		}
 	}
@@ -159,17 +161,17 @@ func TestRemediesForLabeledSequences(t *testing.T) {
 
 func TestRemediesForKeys(t *testing.T) {
 	t.Parallel()
-	from, to := inSeqd(t, keysSchema), inSeqd(t, "CREATE SEQUENCE invoices MAXVALUE 10")
-	from.exec("SELECT k.nextval('invoices', 'a', 'doc-1'); INSERT INTO k.sequence_keys VALUES ('invoices', 'a', 10), ('invoices', 'b', 20)")
+	from, to := tooltest.InSeqd(t, keysSchema), tooltest.InSeqd(t, "CREATE SEQUENCE invoices MAXVALUE 10")
+	from.Exec("SELECT k.nextval('invoices', 'a', 'doc-1'); INSERT INTO k.sequence_keys VALUES ('invoices', 'a', 10), ('invoices', 'b', 20)")
 	wantAdvice(from, to, "run CREATE EXTENSION seqd_keys there")
-	to.exec("CREATE SCHEMA k; CREATE EXTENSION seqd_keys SCHEMA k")
+	to.Exec("CREATE SCHEMA k; CREATE EXTENSION seqd_keys SCHEMA k")
 	wantAdvice(from, to, "extend them with ALTER SEQUENCE")
-	to.exec("ALTER SEQUENCE invoices MAXVALUE 5000")
-	to.exec("SELECT k.nextval('invoices', 'a', 'doc-2')")
+	to.Exec("ALTER SEQUENCE invoices MAXVALUE 5000")
+	to.Exec("SELECT k.nextval('invoices', 'a', 'doc-2')")
 	wantAdvice(from, to, "Run the command without --dry-run .* and use --except")
-	runSync(from, to, 1)
-	runSync(from, to, 0, "--except", "invoices")
-	if a, b := to.number("SELECT k.nextval('invoices', 'a')"), to.number("SELECT k.nextval('invoices', 'b')"); a != 11 || b != 21 {
+	tooltest.Sync(from, to, 1)
+	tooltest.Sync(from, to, 0, "--except", "invoices")
+	if a, b := to.Number("SELECT k.nextval('invoices', 'a')"), to.Number("SELECT k.nextval('invoices', 'b')"); a != 11 || b != 21 {
 		t.Errorf("the keys continue at %d and %d, want 11 and 21", a, b)
 	}
 }
@@ -177,45 +179,45 @@ func TestRemediesForKeys(t *testing.T) {
 // TestRemediesAfterRestore follows each piece of advice that ends with --except. The shop stores the ID 5000 of each sequence.
 func TestRemediesAfterRestore(t *testing.T) {
 	t.Parallel()
-	shop := inPostgres(t, scramble+`CREATE SEQUENCE unowned; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE bounded MAXVALUE 50; CREATE SEQUENCE hashed;
+	shop := tooltest.InPostgres(t, scramble+`CREATE SEQUENCE unowned; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE bounded MAXVALUE 50; CREATE SEQUENCE hashed;
 CREATE TABLE t (ring int DEFAULT nextval('ring'), bounded int DEFAULT nextval('bounded'), hashed bigint UNIQUE DEFAULT scramble(nextval('hashed')));
 INSERT INTO t VALUES (5000, 5000, scramble(5000))`)
 	ids := restoredSeqd(t, "CREATE SEQUENCE unpaired; CREATE SEQUENCE unowned; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE bounded; CREATE SEQUENCE hashed")
-	out := runSync(shop, ids, 2, "--dry-run")
+	out := tooltest.Sync(shop, ids, 2, "--dry-run")
 	for name, function := range map[string]string{"unpaired": "seqd.advance", "unowned": "seqd.advance", "ring": "setval", "bounded": "seqd.advance", "hashed": "seqd.advance"} {
-		wantLine(t, out, "unchecked public."+name+":", function+", and then use --except")
-		ids.exec("SELECT " + function + "('" + name + "', 5000)")
+		tooltest.WantLine(t, out, "unchecked public."+name+":", function+", and then use --except")
+		ids.Exec("SELECT " + function + "('" + name + "', 5000)")
 	}
-	runSync(shop, ids, 0, "--except", "unpaired,unowned,ring,bounded,hashed")
-	ids.wantNext(map[string]int64{"unpaired": 5001, "unowned": 5001, "ring": 5001, "bounded": 5001, "hashed": 5001})
+	tooltest.Sync(shop, ids, 0, "--except", "unpaired,unowned,ring,bounded,hashed")
+	ids.WantNext(map[string]int64{"unpaired": 5001, "unowned": 5001, "ring": 5001, "bounded": 5001, "hashed": 5001})
 }
 
 // TestRemediesForLostKeys makes a restored node the target, and then the source.
 func TestRemediesForLostKeys(t *testing.T) {
 	t.Parallel()
-	shop, next := inPostgres(t, "SELECT"), inSeqd(t, keysSchema)
+	shop, next := tooltest.InPostgres(t, "SELECT"), tooltest.InSeqd(t, keysSchema)
 	ids := restoredSeqd(t, keysSchema+"INSERT INTO k.sequence_keys VALUES ('invoices', 'a', 1)")
 	wantAdvice(shop, ids, "Load its keys if it has any, resume it")
 	wantAdvice(ids, next, "correct them, and resume the sequence")
-	ids.exec("SELECT seqd.resume('invoices', skip => 10)")
+	ids.Exec("SELECT seqd.resume('invoices', skip => 10)")
 	wantAdvice(shop, ids, "Insert the last value of each key .* seqd.advance, and then use --except")
 	wantAdvice(ids, next, "insert those keys there, and call seqd.remove_key_offset")
-	ids.exec("INSERT INTO k.sequence_keys VALUES ('invoices', 'lost', 700)")
-	ids.exec("SELECT seqd.advance('invoices', 900), seqd.remove_key_offset('invoices')")
-	runSync(shop, ids, 0, "--except", "invoices")
-	runSync(ids, next, 0)
-	if n := next.number("SELECT k.nextval('invoices', 'lost')"); n != 701 {
+	ids.Exec("INSERT INTO k.sequence_keys VALUES ('invoices', 'lost', 700)")
+	ids.Exec("SELECT seqd.advance('invoices', 900), seqd.remove_key_offset('invoices')")
+	tooltest.Sync(shop, ids, 0, "--except", "invoices")
+	tooltest.Sync(ids, next, 0)
+	if n := next.Number("SELECT k.nextval('invoices', 'lost')"); n != 701 {
 		t.Errorf("the lost key continues at %d, want 701", n)
 	}
-	next.wantNext(map[string]int64{"invoices": 901})
+	next.WantNext(map[string]int64{"invoices": 901})
 }
 
 func TestRemedyForCachedValues(t *testing.T) {
 	t.Parallel()
 	const schema = "CREATE SEQUENCE s CACHE 100; GRANT SELECT ON s TO PUBLIC;"
-	from := inPostgres(t, "DROP ROLE IF EXISTS guest; CREATE ROLE guest LOGIN;"+schema+"SELECT setval('s', 50)")
-	to := inPostgres(t, schema+"SELECT nextval('s')")
-	wantLine(t, seqd(t, 2, "sync", "--from", from.dsn(), "--to", to.dsn()+" user=guest"), "unchecked", "run the command as postgres")
-	runSync(from, to, 0)
-	to.wantNext(map[string]int64{"s": 101})
+	from := tooltest.InPostgres(t, "DROP ROLE IF EXISTS guest; CREATE ROLE guest LOGIN;"+schema+"SELECT setval('s', 50)")
+	to := tooltest.InPostgres(t, schema+"SELECT nextval('s')")
+	tooltest.WantLine(t, tooltest.Seqd(t, 2, "sync", "--from", from.DSN(), "--to", to.DSN()+" user=guest"), "unchecked", "run the command as postgres")
+	tooltest.Sync(from, to, 0)
+	to.WantNext(map[string]int64{"s": 101})
 }

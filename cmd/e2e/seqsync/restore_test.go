@@ -1,24 +1,19 @@
 package seqsync
 
 import (
-	"context"
 	"fmt"
 	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/seqd/tools/proc"
+	"seqd/cmd/e2e/harness/tooltest"
 )
 
 const idsSchema = `
@@ -41,58 +36,21 @@ CREATE TABLE reserved_seconds (second bigint PRIMARY KEY)`
 const lostChanges = `
 ALTER SEQUENCE moved_id_seq RESTART 50000000; SELECT setval('imported_id_seq', 70000000); CREATE SEQUENCE refunds_id_seq;`
 
-// store runs a query in seqd, and inserts its results into a table of the application.
-func store(ids, shop *database, table, query string) {
-	ids.t.Helper()
-	rows, _ := ids.conn.Query(ids.t.Context(), query)
-	values, err := pgx.CollectRows(rows, pgx.RowTo[int64])
-	if err == nil {
-		_, err = shop.conn.Exec(ids.t.Context(), "INSERT INTO "+table+" SELECT unnest($1::bigint[])", values)
-	}
-	if err != nil || len(values) == 0 {
-		ids.t.Errorf("%s: %d IDs: %v", table, len(values), err)
-	}
-}
-
 // useIDs allocates IDs of every kind, and stores them. The argument n is the number of IDs per sequence.
-func useIDs(ids, shop *database, n int, round string, sequences ...string) {
-	ids.t.Helper()
+func useIDs(ids, shop *tooltest.Database, n int, round string, sequences ...string) {
+	ids.T.Helper()
 	for _, name := range append(sequences, "orders_id_seq", "moved_id_seq", "imported_id_seq", "scans_id_seq", "events", "tickets") {
-		store(ids, shop, strings.TrimSuffix(name, "_id_seq"), fmt.Sprintf("SELECT nextval('%s') FROM generate_series(1, %d)", name, n))
+		tooltest.Store(ids, shop, strings.TrimSuffix(name, "_id_seq"), fmt.Sprintf("SELECT nextval('%s') FROM generate_series(1, %d)", name, n))
 	}
-	store(ids, shop, "receipts", "UPDATE counters SET last = last + 1 RETURNING last")
-	store(ids, shop, "reserved_seconds", `
+	tooltest.Store(ids, shop, "receipts", "UPDATE counters SET last = last + 1 RETURNING last")
+	tooltest.Store(ids, shop, "reserved_seconds", `
 INSERT INTO snowflake_time AS t VALUES (7, 1000) ON CONFLICT (number) DO UPDATE SET reserved = t.reserved + 1000 RETURNING reserved / 1000`)
 	for _, key := range []string{"before", "lost", "after"} {
 		if key == "before" || round != "before" {
 			id := key + round
-			shop.exec(fmt.Sprintf("INSERT INTO documents VALUES ('%s', '%s', %d)", id, key, ids.number("SELECT nextval('invoices', $1, $2)", key, id)))
+			shop.Exec(fmt.Sprintf("INSERT INTO documents VALUES ('%s', '%s', %d)", id, key, ids.Number("SELECT nextval('invoices', $1, $2)", key, id)))
 		}
 	}
-}
-
-// on returns the database of the given name on a seqd server.
-func on(t *testing.T, s *seqdserver.Server, name string) *database {
-	db := &database{t: t, port: s.Port(), name: name}
-	db.conn = pgserver.Connect(t, db.dsn())
-	return db
-}
-
-// shell runs commands of the manual in dir, and returns their output. All of them must succeed.
-func shell(t *testing.T, dir string, commands []string) string {
-	t.Helper()
-	bin, err := filepath.Abs(seqdserver.BinaryForTest(t))
-	must.OK(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
-	defer cancel()
-	script := `seqd() { "$BIN" "$@"; }; psql() { "$PSQL" -X "$@"; }` + "\n" + strings.Join(commands, "\n")
-	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
-	cmd.Dir, cmd.Env = dir, append(proc.Environment(), "BIN="+bin, "PSQL="+pgserver.Program(t, "psql"))
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s\n%v\n%s", script, err, out)
-	}
-	return string(out)
 }
 
 // TestOldRestoreProcedure follows the manual of 0.5.0. After the data was saved, the old server executed DDL and
@@ -103,44 +61,44 @@ func TestOldRestoreProcedure(t *testing.T) {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
 			const parcels = "CREATE TABLE parcels (id bigserial PRIMARY KEY)"
-			shop, eu, us := inPostgres(t, shopSchema), inPostgres(t, parcels), inPostgres(t, parcels)
+			shop, eu, us := tooltest.InPostgres(t, shopSchema), tooltest.InPostgres(t, parcels), tooltest.InPostgres(t, parcels)
 			dir, clusterPort := t.TempDir(), ports.AddrForTest(t)
 			data := filepath.Join(dir, "data")
 			old := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", clusterPort}})
-			ids := on(t, old, "postgres")
-			ids.exec(idsSchema)
-			ids.exec(seqd(t, 0, "feed", "--print-grants", "feeder", "--from", ids.dsn()))
+			ids := tooltest.On(t, old, "postgres")
+			ids.Exec(idsSchema)
+			ids.Exec(tooltest.Seqd(t, 0, "feed", "--print-grants", "feeder", "--from", ids.DSN()))
 			useIDs(ids, shop, 10, "before")
-			seqd(t, 0, "feed", "--once", "--from", ids.dsn()+" user=feeder", "--to", eu.dsn(), "--block", "100")
+			tooltest.Seqd(t, 0, "feed", "--once", "--from", ids.DSN()+" user=feeder", "--to", eu.DSN(), "--block", "100")
 			if command == "seqd restore" {
-				seqd(t, 0, "backup", filepath.Join(dir, "backup"), "--node", clusterPort)
+				tooltest.Seqd(t, 0, "backup", filepath.Join(dir, "backup"), "--node", clusterPort)
 			} else { // A copy of the data directory stands for a node that lags behind.
 				must.OK(t, old.Stop())
 				must.OK(t, os.CopyFS(data, os.DirFS(filepath.Join(dir, "old"))))
 				must.OK(t, old.Restart())
-				ids = on(t, old, "postgres")
+				ids = tooltest.On(t, old, "postgres")
 			}
-			ids.exec(lostChanges + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
+			ids.Exec(lostChanges + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
 			// The stored IDs must straddle the 4,096 values that seqd skips.
-			ids.exec("SELECT count(nextval('orders_id_seq')), count(nextval('tickets')) FROM generate_series(1, 4000)")
+			ids.Exec("SELECT count(nextval('orders_id_seq')), count(nextval('tickets')) FROM generate_series(1, 4000)")
 			useIDs(ids, shop, 1500, "lost", "refunds_id_seq")
-			seqd(t, 0, "feed", "--once", "--from", ids.dsn()+" user=feeder", "--to", eu.dsn(), "--to", us.dsn(), "--block", "100000000")
+			tooltest.Seqd(t, 0, "feed", "--once", "--from", ids.DSN()+" user=feeder", "--to", eu.DSN(), "--to", us.DSN(), "--block", "100000000")
 			must.OK(t, old.Kill9())
 
 			must.OK(t, os.WriteFile(filepath.Join(dir, "lost-changes.sql"), []byte(lostChanges), 0o600))
-			followProcedure(t, dir, other, "/backups/seqd", "backup", "/srv/seqd", data, "host=a dbname=shop user=watcher", shop.dsn(),
-				"host=b dbname=eu user=feeder", eu.dsn(), "host=c dbname=us user=feeder", us.dsn())
+			followProcedure(t, dir, other, "/backups/seqd", "backup", "/srv/seqd", data, "host=a dbname=shop user=watcher", shop.DSN(),
+				"host=b dbname=eu user=feeder", eu.DSN(), "host=c dbname=us user=feeder", us.DSN())
 
-			ids = on(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: data}), "postgres")
-			if got, want := ids.number("SELECT nextval('invoices', 'lost', 'lostlost')"), shop.number("SELECT number FROM documents WHERE id = 'lostlost'"); got != want {
+			ids = tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: data}), "postgres")
+			if got, want := ids.Number("SELECT nextval('invoices', 'lost', 'lostlost')"), shop.Number("SELECT number FROM documents WHERE id = 'lostlost'"); got != want {
 				t.Errorf("a retried request received %d, want %d", got, want)
 			}
-			lastEvent := shop.number("SELECT max(id) FROM events")
+			lastEvent := shop.Number("SELECT max(id) FROM events")
 			useIDs(ids, shop, 500, "after", "refunds_id_seq")
-			if n := shop.number("SELECT count(*) FROM events WHERE id > $1", lastEvent); n != 500 {
+			if n := shop.Number("SELECT count(*) FROM events WHERE id > $1", lastEvent); n != 500 {
 				t.Errorf("only %d of 500 time-ordered IDs follow the old ones", n)
 			}
-			if next, end := ids.number("SELECT nextval('parcels_id_seq')"), us.number("SELECT max_value FROM pg_sequences"); next <= end {
+			if next, end := ids.Number("SELECT nextval('parcels_id_seq')"), us.Number("SELECT max_value FROM pg_sequences"); next <= end {
 				t.Errorf("seqd feed would assign the ID %d, but IDs up to %d are assigned", next, end)
 			}
 		})
@@ -163,31 +121,31 @@ func followProcedure(t *testing.T, dir, omit string, replace ...string) {
 		switch first := strings.TrimSpace(block.Commands[0]); {
 		case strings.HasPrefix(first, omit):
 		case strings.HasPrefix(first, "seqd --"):
-			shell(t, dir, commands)
+			tooltest.Shell(t, dir, commands)
 			words := strings.Fields(first)
 			server, commands = seqdserver.ForTest(t, seqdserver.Options{DataDir: words[2], Listen: words[4], Args: words[5:]}), nil
 		default:
 			commands = append(commands, block.Commands...)
 		}
 	}
-	shell(t, dir, commands)
+	tooltest.Shell(t, dir, commands)
 	must.OK(t, server.Stop())
 }
 
 // restoredSeqd returns a database of a restored seqd server, whose backup was taken after setup.
-func restoredSeqd(t *testing.T, setup string) *database {
+func restoredSeqd(t *testing.T, setup string) *tooltest.Database {
 	dir, clusterPort := t.TempDir(), ports.AddrForTest(t)
 	old := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", clusterPort}})
-	name := newDatabase(t, old.Port(), setup).name
-	seqd(t, 0, "backup", filepath.Join(dir, "backup"), "--node", clusterPort)
+	name := tooltest.NewDatabase(t, old.Port(), setup).Name
+	tooltest.Seqd(t, 0, "backup", filepath.Join(dir, "backup"), "--node", clusterPort)
 	must.OK(t, old.Kill9())
-	seqd(t, 0, "restore", filepath.Join(dir, "backup"), "--data-dir", filepath.Join(dir, "new"), "--skip", "100")
-	return on(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "new")}), name)
+	tooltest.Seqd(t, 0, "restore", filepath.Join(dir, "backup"), "--data-dir", filepath.Join(dir, "new"), "--skip", "100")
+	return tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "new")}), name)
 }
 
 func TestUncheckedAfterRestore(t *testing.T) {
 	t.Parallel()
-	shop := inPostgres(t, `
+	shop := tooltest.InPostgres(t, `
 CREATE TABLE fine (id bigserial PRIMARY KEY); CREATE TABLE keyed (id bigserial PRIMARY KEY);
 CREATE TABLE orders (id bigint PRIMARY KEY); INSERT INTO orders VALUES (5000);
 CREATE SEQUENCE stale; SELECT nextval('stale'); CREATE TABLE old (id bigint PRIMARY KEY); INSERT INTO old VALUES (6000);
@@ -198,33 +156,33 @@ CREATE EXTENSION seqd_keys; CREATE SEQUENCE fine_id_seq; CREATE SEQUENCE keyed_i
 CREATE SEQUENCE orders; CREATE SEQUENCE stale; CREATE SEQUENCE bounded_id_seq; CREATE SEQUENCE ring_id_seq CYCLE; CREATE TABLE own (id serial);
 CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';
 CREATE SEQUENCE tickets MAXVALUE 1000000; SECURITY LABEL FOR seqd ON SEQUENCE tickets IS 'values=shuffled'`)
-	wantLine(t, runSync(shop, ids, 2, "--only", "fine_id_seq"), "unchecked", "public.fine_id_seq", "suspended")
-	ids.exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences WHERE missing = 'keys'")
+	tooltest.WantLine(t, tooltest.Sync(shop, ids, 2, "--only", "fine_id_seq"), "unchecked", "public.fine_id_seq", "suspended")
+	ids.Exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences WHERE missing = 'keys'")
 
-	out := runSync(shop, ids, 2)
+	out := tooltest.Sync(shop, ids, 2)
 	for name, advice := range map[string]string{
 		"orders": "--map NAME=public.orders", "own_id_seq": "--map", "stale": "ALTER SEQUENCE public.stale OWNED BY", "bounded_id_seq": "beyond 50",
 		"ring_id_seq": "CYCLE", "keyed_id_seq": "sequence_keys", "events": "seqd.advance", "tickets": "seqd.advance_shuffled",
 	} {
-		wantLine(t, out, "unchecked public."+name+":", advice, "--except")
+		tooltest.WantLine(t, out, "unchecked public."+name+":", advice, "--except")
 	}
-	wantLine(t, out, "1 up to date, 8 unchecked")
-	wantLine(t, runSync(shop, ids, 2, "--only", "orders"), "unchecked public.orders")
-	wantLine(t, runSync(newDatabase(t, ids.port, "CREATE SEQUENCE fine_id_seq"), ids, 2, "--only", "fine_id_seq"), "unchecked", "restored too")
-	wantLine(t, runSync(inPostgres(t, "SELECT"), &database{port: ids.port, name: "postgres"}, 2), "has no sequences")
+	tooltest.WantLine(t, out, "1 up to date, 8 unchecked")
+	tooltest.WantLine(t, tooltest.Sync(shop, ids, 2, "--only", "orders"), "unchecked public.orders")
+	tooltest.WantLine(t, tooltest.Sync(tooltest.NewDatabase(t, ids.Port, "CREATE SEQUENCE fine_id_seq"), ids, 2, "--only", "fine_id_seq"), "unchecked", "restored too")
+	tooltest.WantLine(t, tooltest.Sync(tooltest.InPostgres(t, "SELECT"), &tooltest.Database{Port: ids.Port, Name: "postgres"}, 2), "has no sequences")
 
-	shop.exec("CREATE SEQUENCE named OWNED BY orders.id; ALTER SEQUENCE stale OWNED BY old.id")
-	runSync(shop, ids, 0, "--map", "named=public.orders", "--except", "own_id_seq,bounded_id_seq,ring_id_seq,keyed_id_seq,events,tickets")
-	ids.wantNext(map[string]int64{"orders": 5001, "stale": 6001})
+	shop.Exec("CREATE SEQUENCE named OWNED BY orders.id; ALTER SEQUENCE stale OWNED BY old.id")
+	tooltest.Sync(shop, ids, 0, "--map", "named=public.orders", "--except", "own_id_seq,bounded_id_seq,ring_id_seq,keyed_id_seq,events,tickets")
+	ids.WantNext(map[string]int64{"orders": 5001, "stale": 6001})
 
 	// A node that has joined the restored one does not know of the restore.
-	wantLine(t, runSync(shop, inSeqd(t, "CREATE SEQUENCE orders"), 2, "--only", "orders"), "unchecked public.orders")
+	tooltest.WantLine(t, tooltest.Sync(shop, tooltest.InSeqd(t, "CREATE SEQUENCE orders"), 2, "--only", "orders"), "unchecked public.orders")
 }
 
 // After a restore, every column that uses a sequence is either read or reported.
 func TestColumnsAfterRestore(t *testing.T) {
 	t.Parallel()
-	shop := inPostgres(t, `
+	shop := tooltest.InPostgres(t, `
 CREATE SEQUENCE label; CREATE TABLE labels (id text DEFAULT 'INV-' || nextval('label')); INSERT INTO labels VALUES ('INV-5000');
 CREATE SEQUENCE scaled; CREATE TABLE scaled_rows (id bigint DEFAULT nextval('scaled') * 10); INSERT INTO scaled_rows VALUES (60000);
 CREATE SEQUENCE hashed; CREATE TABLE hashes (id bigint DEFAULT nextval('hashed'), hash text DEFAULT md5(nextval('hashed')::text));
@@ -234,19 +192,19 @@ CREATE SEQUENCE remote; CREATE FOREIGN TABLE remote_rows (id bigint DEFAULT next
 	const schema = "CREATE SEQUENCE label; CREATE SEQUENCE scaled; CREATE SEQUENCE hashed; CREATE SEQUENCE dated; CREATE SEQUENCE remote"
 	ids := restoredSeqd(t, schema)
 
-	wantLine(t, runSync(ids, shop, 2, "--margin", "100000"), "public.labels.id on the target contains 5000", "swap --from and --to", "nothing was changed")
-	wantLine(t, runSync(shop, ids, 2, "--except", "*"), "leaves no sequence")
-	runSync(shop, ids, 0, "--except", "label,scaled,hashed,dated,remote")
+	tooltest.WantLine(t, tooltest.Sync(ids, shop, 2, "--margin", "100000"), "public.labels.id on the target contains 5000", "swap --from and --to", "nothing was changed")
+	tooltest.WantLine(t, tooltest.Sync(shop, ids, 2, "--except", "*"), "leaves no sequence")
+	tooltest.Sync(shop, ids, 0, "--except", "label,scaled,hashed,dated,remote")
 
-	out := runSync(shop, ids, 2)
-	wantLine(t, out, "unchecked public.hashed:", "public.hashes.hash")
-	wantLine(t, out, "unchecked public.dated:", "public.dates.id")
-	wantLine(t, out, "unchecked public.remote:")
-	ids.wantNext(map[string]int64{"label": 5001, "scaled": 6001})
+	out := tooltest.Sync(shop, ids, 2)
+	tooltest.WantLine(t, out, "unchecked public.hashed:", "public.hashes.hash")
+	tooltest.WantLine(t, out, "unchecked public.dated:", "public.dates.id")
+	tooltest.WantLine(t, out, "unchecked public.remote:")
+	ids.WantNext(map[string]int64{"label": 5001, "scaled": 6001})
 
 	// Now that the restore is complete, the node can be the source of a migration.
-	wantLine(t, runSync(ids, shop, 0), "note", "the source is a restored seqd node")
-	shop.wantNext(map[string]int64{"label": 5002})
+	tooltest.WantLine(t, tooltest.Sync(ids, shop, 0), "note", "the source is a restored seqd node")
+	shop.WantNext(map[string]int64{"label": 5002})
 }
 
 func TestRecoverDryRun(t *testing.T) {
@@ -268,7 +226,7 @@ func TestRecoverDryRun(t *testing.T) {
 	wantNoChange := func(exit int, text string, flags ...string) {
 		t.Helper()
 		before := files()
-		wantLine(t, seqd(t, exit, append([]string{"cluster", "recover", "--data-dir", dir}, flags...)...), text)
+		tooltest.WantLine(t, tooltest.Seqd(t, exit, append([]string{"cluster", "recover", "--data-dir", dir}, flags...)...), text)
 		if !maps.Equal(before, files()) {
 			t.Errorf("recover %v changed the data directory", flags)
 		}

@@ -507,3 +507,38 @@ tests:
               summary: forgotten is not attached to its archive
               description: Nodes have --archive, but the archive does not protect the cluster. seqd cluster status shows why.
               runbook: docs/runbook.md#archive-alerts
+
+  - name: one check of the stored IDs passes, one finds seqd behind, one fails, one fails briefly, and one hangs
+    interval: 1m
+    input_series:
+      - {series: 'seqd_advance_up{instance="good"}', values: '1x70'}
+      - {series: 'seqd_advance_timestamp_seconds{instance="good"}', values: '0+60x70'}
+      - {series: 'seqd_advance_ahead{instance="good", database="ids", name="public.a"}', values: '0x70'}
+      - {series: 'seqd_advance_ahead{instance="behind", database="ids", name="public.b"}', values: '0x9 1x60'}
+      - {series: 'seqd_advance_up{instance="failing"}', values: '1x39 0x30'}
+      - {series: 'seqd_advance_up{instance="brief"}', values: '1x9 0x10 1x50'}
+      - {series: 'seqd_advance_up{instance="hung"}', values: '1x70'}
+      - {series: 'seqd_advance_timestamp_seconds{instance="hung"}', values: '0x70'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: SeqdStoredIDsAhead}
+      - {eval_time: 20m, alertname: SeqdStoredIDsUnchecked}
+      - {eval_time: 50m, alertname: SeqdStoredIDsUnchecked}
+      - eval_time: 11m
+        alertname: SeqdStoredIDsAhead
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: behind, database: ids, name: public.b}
+            exp_annotations:
+              summary: public.b in database ids is behind the stored IDs
+              description: seqd can return IDs that are in use. It has lost data, or a program stores IDs from elsewhere.
+              runbook: docs/runbook.md#stored-id-alerts
+      - eval_time: 65m
+        alertname: SeqdStoredIDsUnchecked
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: failing}
+            exp_annotations:
+              summary: "failing: seqd advance --check fails, hangs or no longer runs"
+              runbook: docs/runbook.md#stored-id-alerts
+          - exp_labels: {severity: warning, instance: hung}
+            exp_annotations:
+              summary: "hung: seqd advance --check fails, hangs or no longer runs"
+              runbook: docs/runbook.md#stored-id-alerts

@@ -9,7 +9,12 @@ type Advance struct {
 	Resume bool    `help:"Also resume the file's sequences after a restore, and end the hold if no other is left."`
 	Margin *uint64 `placeholder:"N" help:"With --resume, values to skip for IDs that were never stored (default: 1000). Keys and counters in rows skip none, and no sequence skips more than 1% of its remaining values."`
 	Check  bool    `help:"Change nothing, and exit with status 1 if a stored ID is ahead of seqd."`
+	DryRun bool    `help:"Show what a run would do, with each gapless number that it would assign, and change nothing."`
 	Draft  string  `placeholder:"DSN" help:"Print a first draft of the file, with every sequence of the seqd server at this connection string."`
+
+	Gaps            *string `enum:"keep,fill" placeholder:"keep|fill" help:"What to do with gapless numbers that no document has. Use keep when you move a numbering to seqd, and fill after seqd has lost data (default: fill after a restore, and otherwise stop)."`
+	MaxGap          *uint64 `placeholder:"N" help:"Largest gap between IDs to advance over (default: any, unless a few IDs would use up most of the range)."`
+	IgnoreKeyMemory bool    `help:"Load keys and request IDs even if they seem not to fit in the server's --key-memory."`
 
 	JSON           bool   `name:"json" help:"Print the result as JSON."`
 	PrometheusFile string `name:"prometheus-file" placeholder:"FILE" help:"With --check, write metrics to this file atomically, for node_exporter's textfile collector."`
@@ -17,7 +22,7 @@ type Advance struct {
 
 // Help returns the detailed description of the command.
 func (*Advance) Help() string {
-	return `The file names seqd, the PostgreSQL databases that store IDs, and queries for each sequence. Start with --draft, and see docs/advance.md. The command only reads those databases, never moves a sequence backward, and is safe to repeat or interrupt.
+	return `The file names seqd, the PostgreSQL databases that store IDs, and queries for each sequence. Start with --draft, and see docs/moving.md or docs/advance.md. The command only reads those databases, never moves a sequence backward, and is safe to repeat or interrupt.
 
 It exits with status 0 on success, 1 if --check finds seqd behind or --resume leaves a sequence suspended, and 2 if it could not finish.`
 }
@@ -38,6 +43,10 @@ func (a *Advance) validate() error {
 		return errors.New("expected the file that says where the IDs are stored; seqd advance --draft DSN prints a first draft")
 	case a.Check && a.Resume:
 		return errors.New("--check and --resume cannot be combined")
+	case a.Check && a.DryRun:
+		return errors.New("--check and --dry-run cannot be combined")
+	case a.Check && (a.Gaps != nil || a.MaxGap != nil || a.IgnoreKeyMemory):
+		return errors.New("--check changes nothing, and so takes none of --gaps, --max-gap and --ignore-key-memory; to preview a run, use --dry-run")
 	case a.Margin != nil && !a.Resume:
 		return errors.New("--margin: requires --resume")
 	case a.PrometheusFile != "" && !a.Check:

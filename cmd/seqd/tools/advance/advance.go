@@ -2,38 +2,51 @@
 //
 // Each line of the report is a job. A run takes all jobs through one phase before it starts the next:
 //  1. Validate the names, and the columns of the queries.
-//  2. Read the stored IDs, and compare them with seqd. A check ends here.
+//  2. Read the stored IDs, and compare them with seqd. A check and a dry run end here.
 //  3. Advance.
-//  4. Resume, if that was requested.
+//  4. Read again, to notice IDs that are still being stored and do not come from seqd.
+//  5. Resume, if that was requested.
 //
-// Invariant: a run changes nothing unless every job has passed the first two phases, and resumes nothing unless every job
-// has passed the third.
+// Invariant: a run changes nothing if a read has failed in the first two phases. A refusal stops only its own job. A run
+// resumes nothing unless every job has passed the first four phases.
 //
 // Invariant: a job reads a position in seqd after the snapshot of the stored IDs was taken. An ID is allocated before it is
 // stored, so a healthy cluster is never behind, even while applications write.
 //
 // Invariant: every change is one that seqd ignores unless it moves a counter forward, so a run can be repeated.
+//
+// No change can be undone, so a job refuses to guess: see gapless.go, strays.go and room.go. The queries can also miss IDs.
+// evidence.go lists what the command looks for besides their results.
 package advance
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
-
-	"seqd/cmd/seqd/tools/pgclient"
 )
 
 // Options says what a run does besides reading.
 type Options struct {
-	Check  bool   // change nothing
+	Check  bool   // change nothing, and report whether seqd is behind
+	DryRun bool   // change nothing, and report what a run would do
 	Resume bool   // resume the file's sequences, and end the hold
 	Margin uint64 // number of values that an ordinary counter skips when it is resumed
-	// RowWait is how long a check waits for a counter in a row, whose transaction may commit after its number was stored.
-	RowWait time.Duration
+
+	Gaps            Gaps    // "" lets the state of each sequence decide
+	MaxGap          *uint64 // largest gap between IDs to advance over; nil for the rule in strays.go
+	IgnoreKeyMemory bool
+
+	Waits Waits
 	// Progress is called with the number of completed steps, the total, and a description of the current step.
 	Progress func(done, total int, what string)
+}
+
+// Waits holds the durations of a run. None of them limits the user's queries.
+type Waits struct {
+	Commit  time.Duration // for a transaction that may be about to commit an ID, or a counter in a row
+	Settle  time.Duration // between the two reads, so that another generator can show itself
+	Timeout time.Duration // for an answer of seqd to a read, and for any progress of a standby
 }
 
 // job compares one set of stored IDs with seqd.
@@ -42,6 +55,8 @@ type job interface {
 	validate(context.Context) error
 	read(context.Context) error
 	advance(context.Context) error
+	// verify reads the IDs again, and returns an error if seqd is no longer past them.
+	verify(context.Context) error
 }
 
 // run is the state of one call of Run.
@@ -54,6 +69,10 @@ type run struct {
 	spool   spool
 	jobs    []job
 
+	readFailed bool  // whether a job has failed for another reason than a refusal
+	silent     error // set once seqd has not answered
+	keyGrowth  int64 // key memory that the jobs so far will use, in bytes
+
 	steps, done int    // for Progress
 	step        string // description of the current step
 }
@@ -62,6 +81,7 @@ type run struct {
 func Run(ctx context.Context, f *File, o Options) *Report {
 	r := newRun(f, o)
 	defer r.close()
+
 	for _, s := range f.sequences {
 		if s.keys == noKeys || s.ordinary != nil {
 			r.jobs = append(r.jobs, newOrdinaryJob(r, s))
@@ -73,22 +93,8 @@ func Run(ctx context.Context, f *File, o Options) *Report {
 	for _, e := range f.rows {
 		r.jobs = append(r.jobs, newRowsJob(r, e))
 	}
-	if r.steps = 2 * len(r.jobs); o.Check {
-		r.steps = len(r.jobs)
-	}
-	ok := r.phase(ctx, "", job.validate)
-	switch {
-	case o.Check:
-		r.phase(ctx, "checking ", r.check)
-	case ok && r.phase(ctx, "reading ", job.read):
-		r.report.changing = true
-		if r.phase(ctx, "advancing ", job.advance) && o.Resume {
-			if err := r.resume(ctx); err != nil {
-				r.report.Error = explain(err)
-			}
-			r.collectWarnings()
-		}
-	}
+
+	r.execute(ctx)
 	if ctx.Err() != nil {
 		r.report.Error = "interrupted"
 	}
@@ -96,46 +102,114 @@ func Run(ctx context.Context, f *File, o Options) *Report {
 }
 
 func newRun(f *File, o Options) *run {
-	return &run{Options: o, file: f, report: &Report{check: o.Check, resume: o.Resume}, sources: map[string]*source{}, targets: map[string]*target{}}
+	return &run{
+		Options: o, file: f, sources: map[string]*source{}, targets: map[string]*target{},
+		report: &Report{DryRun: o.DryRun, check: o.Check, resume: o.Resume},
+	}
 }
 
-// phase calls step for each job that has not failed, and reports whether all jobs have succeeded. A phase without a verb is
-// too short to show progress.
-func (r *run) phase(ctx context.Context, verb string, step func(job, context.Context) error) bool {
-	ok := true
+// execute takes the jobs through the phases.
+func (r *run) execute(ctx context.Context) {
+	r.steps = len(r.jobs)
+	if !r.Check && !r.DryRun {
+		r.steps *= 3
+	}
+
+	r.phase(ctx, "", job.validate)
+	if r.Check {
+		r.phase(ctx, "checking ", r.check)
+		return
+	}
+	if !r.readFailed {
+		r.phase(ctx, "reading ", job.read)
+	}
+	if r.readFailed || ctx.Err() != nil {
+		return
+	}
+
+	r.report.read = true
+	if !r.DryRun {
+		r.change(ctx)
+	}
+
+	if r.Resume && ctx.Err() == nil && !slices.ContainsFunc(r.report.Results, (*Result).failed) {
+		if err := r.resume(ctx); err != nil {
+			r.report.Error = explain(err)
+		}
+		r.collectWarnings()
+	}
+}
+
+// change advances the jobs, and verifies them.
+func (r *run) change(ctx context.Context) {
+	settled := time.Now().Add(r.Waits.Settle)
+
+	r.phase(ctx, "advancing ", func(j job, ctx context.Context) error {
+		r.report.changing = true
+		return j.advance(ctx)
+	})
+
+	r.phase(ctx, "verifying ", func(j job, ctx context.Context) error {
+		if result := j.result(); result.Status == OK && !result.isSuspended() {
+			return nil // The first read was a check, which seqd has passed while it was serving.
+		}
+		if err := sleep(ctx, time.Until(settled)); err != nil {
+			return err
+		}
+		return j.verify(ctx)
+	})
+}
+
+// phase calls step for each job that has not failed. A phase without a verb is too short to show progress.
+func (r *run) phase(ctx context.Context, verb string, step func(job, context.Context) error) {
 	for _, j := range r.jobs {
 		result := j.result()
 		if verb != "" {
 			r.step = verb + result.label
 			r.progress("")
 		}
+
 		if !result.failed() && ctx.Err() == nil {
 			if err := step(j, ctx); err != nil {
 				result.fail(err)
+				r.readFailed = r.readFailed || !isRefusal(err)
 			}
 			r.collectWarnings()
 		}
+
 		if verb != "" {
 			r.done++
 		}
-		ok = ok && !result.failed()
 	}
-	return ok && ctx.Err() == nil
 }
 
 // check reads a job. The definition of its sequence may be older than the stored IDs, so a job that does not pass
 // is repeated if the definition has changed.
 func (r *run) check(j job, ctx context.Context) error {
 	err := j.read(ctx)
-	if result := j.result(); (err != nil || result.Status == Ahead) && result.sequence != nil {
-		if changed, _ := result.sequence.refresh(ctx); changed { // After an error, the first result stands.
-			result.Findings = Findings{}
-			if err = j.validate(ctx); err == nil {
-				err = j.read(ctx)
-			}
-		}
+	result := j.result()
+	if result.sequence == nil || err == nil && result.Status != Ahead {
+		return err
 	}
-	return err
+
+	if changed, _ := result.sequence.refresh(ctx); !changed { // After an error, the first result stands.
+		return err
+	}
+	result.Findings = Findings{}
+	if err := j.validate(ctx); err != nil {
+		return err
+	}
+	return j.read(ctx)
+}
+
+// sleep waits for a duration, unless the context ends first.
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // progress reports the current step, followed by a detail.
@@ -171,22 +245,4 @@ func (r *run) close() {
 		}
 	}
 	r.spool.close()
-}
-
-// missingError means that seqd lacks an object that the file names, as an emptied or reverted cluster would.
-type missingError string
-
-func (e missingError) Error() string { return string(e) }
-
-// aheadError means that a stored ID is ahead of seqd in a way that advancing cannot correct.
-type aheadError string
-
-func (e aheadError) Error() string { return string(e) }
-
-// explain formats an error for the report.
-func explain(err error) string {
-	if errors.Is(err, context.Canceled) {
-		return "interrupted"
-	}
-	return pgclient.Explain(err)
 }

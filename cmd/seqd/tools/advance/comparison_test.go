@@ -53,12 +53,12 @@ func (m *keyModel) load(r record) {
 
 // plan returns what a run would load for the records, and the number of keys that are ahead.
 func (m *keyModel) plan(records []record, check bool) (loads []record, ahead int64, err error) {
-	c := &comparison{Findings: &Findings{}, params: m.params}
+	c := &comparison{Findings: &Findings{}, params: m.params, gaps: FillGaps}
 	if !check {
 		c.load = func(r record) error { loads = append(loads, r); return nil }
 	}
 	for _, r := range slices.SortedFunc(slices.Values(records), keyedQueries{params: m.params}.compare) {
-		c.startKey(r, m.last)
+		err = errors.Join(err, c.startKey(r, m.last))
 		if allocated, known := m.requests[r.Request]; r.Request != "" {
 			err = errors.Join(err, c.addDocument(r, allocated, known))
 		} else {
@@ -191,9 +191,8 @@ func TestContradictedRequestsAreListedTogether(t *testing.T) {
 
 	c := &comparison{Findings: &Findings{}, params: m.params}
 	for _, r := range documents {
-		c.startKey(r, m.last)
 		allocated, known := m.requests[r.Request]
-		if err := c.addDocument(r, allocated, known); err != nil {
+		if err := errors.Join(c.startKey(r, m.last), c.addDocument(r, allocated, known)); err != nil {
 			t.Fatal(err)
 		}
 	}

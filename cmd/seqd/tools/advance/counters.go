@@ -1,12 +1,15 @@
 package advance
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/dustin/go-humanize"
 
+	"seqd/engine/counters"
 	"seqd/engine/sequence"
 )
 
@@ -16,9 +19,17 @@ type comparison struct {
 	params sequence.Params
 	offset uint64             // the sequence's key offset
 	load   func(record) error // receives the changes; nil in a check
-	doubts []string           // warnings for the report
 
+	gapless   bool   // whether the records are documents
+	gaps      Gaps   // "" if a gap is a reason to refuse
+	listAll   bool   // whether Findings.Assignments is complete, however long it becomes
+	generated *int64 // the last value of the old generator of a migration, or nil
+
+	doubts         []string       // warnings for the report
 	contradictions contradictions // The job fails if there are any.
+	matched        int64          // number of keys that seqd has too
+	growth         int64          // key memory that the changes need, in bytes
+	longest        []keyMove      // the longest moves
 
 	key     string
 	started bool           // whether key is valid
@@ -29,21 +40,98 @@ type comparison struct {
 	series  series         // used only for gapless numbers
 }
 
-// startKey begins a new key if the record has one. The map holds the last values in seqd.
-func (c *comparison) startKey(r record, last map[string]int64) {
-	if c.started && r.Key == c.key {
-		return
-	}
-	c.key, c.started, c.counted, c.series = r.Key, true, false, series{}
-	c.Count++
-	value, exists := last[r.Key]
-	if c.initial, c.exists = after(value), exists; !exists {
-		c.initial = sequence.State{LastValue: c.params.Start}
-		if c.offset > 0 {
-			c.initial = sequence.Skip(c.params, c.initial, c.offset)
+// keyMove is the way of a key to its furthest stored number.
+type keyMove struct {
+	key  string
+	from sequence.State
+	to   int64
+}
+
+// maxKeyMoves is the number of keys that are checked for strays. Each can cost a scan of the tables.
+const maxKeyMoves = 5
+
+// addBatch processes some records. The maps are the results of keysJob.lookUp.
+func (c *comparison) addBatch(batch []record, last map[string]int64, requests map[int]int64) error {
+	for i, r := range batch {
+		err := c.startKey(r, last)
+		if err != nil {
+			return err
+		}
+
+		if allocated, known := requests[i]; c.gapless {
+			err = c.addDocument(r, allocated, known)
+		} else {
+			err = c.addCounter(r)
+		}
+		if err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+// startKey begins a new key if the record has one. The map holds the last values in seqd.
+func (c *comparison) startKey(r record, last map[string]int64) error {
+	if c.started && r.Key == c.key {
+		return nil
+	}
+	if err := c.endKey(false); err != nil {
+		return err
+	}
+
+	value, exists := last[r.Key]
+	c.key, c.started, c.counted, c.series = r.Key, true, false, series{}
+	c.initial, c.exists = after(value), exists
+	c.Count++
+
+	if exists {
+		c.matched++
+	} else {
+		c.initial = sequence.Skip(c.params, sequence.State{LastValue: c.params.Start}, c.offset)
+	}
 	c.at = c.initial
+	return nil
+}
+
+// endKey makes the changes that depend on all records of a key.
+func (c *comparison) endKey(isLast bool) error {
+	if !c.started {
+		return nil
+	}
+
+	if furthest := c.series.previous; c.gaps == KeepGaps && furthest.Numbered {
+		if err := c.keepGaps(furthest); err != nil {
+			return err
+		}
+	}
+	c.noteMove()
+
+	if c.generated == nil || !isAhead(c.params, c.at, *c.generated) {
+		return nil
+	}
+
+	// A generator says nothing about one of several gapless series, or about a key that seqd has already taken over.
+	if c.gapless && (c.Count > 1 || !isLast) || c.exists && !c.counted {
+		c.doubt(c.errorf("the column's old sequence is at %d. If it has numbered this key, move the key there yourself", *c.generated).Error())
+		return nil
+	}
+	return c.addCounter(record{Key: c.key, Number: *c.generated})
+}
+
+// noteMove keeps the key's move if it is among the longest.
+func (c *comparison) noteMove() {
+	from := c.initial
+	if c.generated != nil && isAhead(c.params, from, *c.generated) {
+		from = after(*c.generated)
+	}
+	if !c.counted || !isAhead(c.params, from, c.at.LastValue) {
+		return
+	}
+
+	length := func(m keyMove) uint64 { return distance(m.from.LastValue, m.to) }
+	c.longest = append(c.longest, keyMove{c.key, from, c.at.LastValue})
+	slices.SortStableFunc(c.longest, func(a, b keyMove) int { return cmp.Compare(length(b), length(a)) })
+	c.longest = c.longest[:min(len(c.longest), maxKeyMoves)]
 }
 
 // needsCreating reports whether a number that is not ahead must be loaded anyway. If only the key offset protects it,
@@ -59,7 +147,7 @@ func (c *comparison) addCounter(r record) error {
 		return nil // The number belongs to another, interleaved generator.
 	}
 	if err := checkRange(p, r.Number); err != nil {
-		return aheadError(fmt.Sprintf("key %s: %v", quoteKey(r.Key), err))
+		return stillAhead("key %s: %v", quoteKey(r.Key), err)
 	}
 	from := c.at
 	if !isAhead(p, from, r.Number) {
@@ -82,14 +170,22 @@ func (c *comparison) addCounter(r record) error {
 // change records that seqd lacks r, because of the given stored number.
 func (c *comparison) change(r record, stored int64) error {
 	if !c.counted {
-		if c.Ahead++; c.Ahead == 1 {
+		c.Ahead++
+		if c.Ahead == 1 {
 			has := "nothing"
 			if c.initial.IsCalled {
 				has = strconv.FormatInt(c.initial.LastValue, 10)
 			}
 			c.Detail = fmt.Sprintf("key %s has the stored number %d, but seqd has %s", quoteKey(r.Key), stored, has)
 		}
+		if !c.exists {
+			c.growth += counters.KeyBytes(r.Key)
+		}
 		c.counted = true
+	}
+
+	if r.Request != "" {
+		c.growth += counters.RequestBytes(r.Key, r.Request)
 	}
 	if isAhead(c.params, c.at, r.Number) {
 		c.at = after(r.Number)

@@ -11,7 +11,6 @@ import (
 
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
-	"seqd/engine/sequence"
 	"seqd/protocol/connstring"
 )
 
@@ -38,12 +37,12 @@ const draftTail = `
 `
 
 // Draft returns a file with every sequence of the server, and any warnings. Parse rejects it until the user has added queries.
-func Draft(ctx context.Context, dsn string) (text string, warnings []string, err error) {
+func Draft(ctx context.Context, dsn string, waits Waits) (text string, warnings []string, err error) {
 	f := &File{seqd: dsn}
 	if f.database, err = pgclient.DatabaseOf(dsn); err != nil {
 		return "", nil, err
 	}
-	r := newRun(f, Options{})
+	r := newRun(f, Options{Waits: waits})
 	defer r.close()
 	home, err := r.target(ctx, f.database)
 	if err != nil {
@@ -56,11 +55,8 @@ func Draft(ctx context.Context, dsn string) (text string, warnings []string, err
 	fmt.Fprintf(&b, draftHead, scalar(connstring.Hide(dsn)))
 	err = r.eachDatabase(ctx, home, func(t *target) error {
 		for _, d := range t.sequences {
-			at, err := sequence.State{}, error(nil)
-			if d.keys > 0 {
-				at, err = d.position(ctx)
-			}
-			b.WriteString(draftEntry(f, d, at.IsCalled || err != nil))
+			at, err := d.position(ctx)
+			b.WriteString(draftEntry(f, d, at.IsCalled || err != nil && d.keys > 0))
 		}
 		return nil
 	})
@@ -71,16 +67,16 @@ func Draft(ctx context.Context, dsn string) (text string, warnings []string, err
 }
 
 // draftEntry returns the entry of a sequence. It leaves a field empty unless seqd knows the answer. The flag called says
-// whether a sequence with keys may also have been used without one.
+// whether the sequence may have been used without a key.
 func draftEntry(f *File, d *definition, called bool) string {
 	keys, queries := noKeys, "\n      # shop: SELECT id FROM ..."
 	const counters, gapless = "\n      # shop: SELECT key, number FROM ...", "\n      # shop: SELECT key, request_id, number FROM ..."
 	switch {
-	case d.requests > 0:
+	case d.requests > 0 || d.retain != "":
 		keys, queries = "# counters or gapless", counters+" (counters)"+gapless+" (gapless)"
 	case d.keys > 0:
 		keys, queries = counterKeys, counters
-	case d.suspension.cause != "" && d.values == "" && d.target.keysSchema != "": // Its first key may have been lost.
+	case d.values == "" && d.target.keysSchema != "" && (!called || d.isSuspended()): // Its first key may be still to come, or lost.
 		keys = "# none, counters or gapless"
 	}
 	if d.Cycle {
@@ -88,7 +84,7 @@ func draftEntry(f *File, d *definition, called bool) string {
 	}
 	if d.keys > 0 && called {
 		queries += "\n    queries-without-key: # Write none if the application always passes a key."
-	} else if d.keys > 0 {
+	} else if d.keys > 0 || d.retain != "" && !called {
 		queries += "\n    queries-without-key: none"
 	}
 	return fmt.Sprintf("  %s: # %s\n    keys: %s\n    queries:%s\n", scalar(f.spell(d.objectName)), cmp.Or(d.values, "plain"), keys, queries)

@@ -10,8 +10,21 @@ import (
 // A number that seqd allocated but no document stored would become a gap if seqd forgot its request. Such a number is
 // therefore assigned to a document that is still waiting for one, whose retry then receives it.
 //
+// The number of a deleted document looks the same, and must never be assigned. A gap is therefore filled only if the
+// sequence is suspended, which shows that seqd has lost allocations, or if the user says so. An unused sequence can be new or
+// rebuilt, and a used one can be reverted or in a migration that has taken two runs.
+//
 // Invariant: the requests of a key are loaded in the order of their numbers. An interrupted run thus never moves a key past
 // a number that has no request.
+
+// Gaps says what to do with the numbers that no document has.
+type Gaps string
+
+// Values of Gaps.
+const (
+	KeepGaps Gaps = "keep" // Leave them unused, and load only the last number of each key.
+	FillGaps Gaps = "fill" // Assign them to waiting documents.
+)
 
 // maxWaiting limits the memory for the waiting documents of one key, and so the number of gaps that can be filled.
 const maxWaiting = 250000
@@ -36,30 +49,37 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 	s, p := &c.series, c.params
 	previous := s.previous
 	s.previous = r
+
 	switch {
+	case c.gaps == KeepGaps:
 	case r.Numbered && !c.exists && c.offset > 0:
 		return c.errorf("the sequence has a key offset, which would leave a gap. Stop its clients, call seqd.remove_key_offset, and run this command again")
 	case r.Numbered && !c.exists && isAhead(p, after(r.Number), p.Start) && !p.InBounds(r.Number):
 		return c.errorf("the stored number %d is before the sequence's range. Exclude such documents with WHERE", r.Number)
 	case r.Numbered && previous.Numbered && previous.Number == r.Number:
 		return c.errorf("documents %s and %s both have the number %d. To give one of them a new number, set its number to NULL, "+
-			"delete its request ID from sequence_requests in seqd, and run the command again", quoteKey(previous.Request), quoteKey(r.Request), r.Number)
+			"delete its request ID from sequence_requests in seqd, and run the command again. To leave both as they are, pass --gaps keep", quoteKey(previous.Request), quoteKey(r.Request), r.Number)
+	}
+
+	switch {
 	case r.Numbered && known && allocated != r.Number:
 		c.contradict(r.Request, "document %s has the number %d, but seqd gave it %d", quoteKey(r.Request), r.Number, allocated)
 	case r.Numbered && s.allocated[r.Number] != "":
 		c.contradict(s.allocated[r.Number], "document %s has the number %d, but seqd has assigned that number to %s. If an earlier run omitted a table, restore again",
 			quoteKey(r.Request), r.Number, quoteKey(s.allocated[r.Number]))
 	}
+
 	if known && (!s.remembers || isAhead(p, after(allocated), s.earliest)) {
 		s.earliest, s.remembers = allocated, true
 	}
-	if previous.Numbered && len(s.waiting) > 0 && !isAhead(p, c.initial, r.Number) {
+	if c.gaps == FillGaps && previous.Numbered && len(s.waiting) > 0 && !isAhead(p, c.initial, r.Number) {
 		c.checkPassed(previous.Number, r.Number)
 	}
+
 	switch {
 	case !r.Numbered:
 		s.addWaiting(r.Request, allocated, known)
-	case known:
+	case known, c.gaps == KeepGaps:
 	case isAhead(p, c.at, r.Number):
 		if err := c.fillGaps(r.Number, !previous.Numbered && !c.exists); err != nil {
 			return err
@@ -69,6 +89,16 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 		return c.change(r, r.Number)
 	}
 	return nil
+}
+
+// keepGaps moves a key to the number of its furthest document. A new key continues even a numbering before START.
+func (c *comparison) keepGaps(furthest record) error {
+	counter := record{Key: c.key, Number: furthest.Number}
+	if !c.exists && !c.needsCreating(counter.Number) && c.params.InBounds(counter.Number) {
+		c.at = after(counter.Number)
+		return c.change(counter, counter.Number)
+	}
+	return c.addCounter(counter)
 }
 
 // contradictions holds the requests in seqd that contradict stored documents. A recovered node can have logged a request
@@ -97,7 +127,7 @@ func (x *contradictions) err(table, sequence pgsql.Text) error {
 	if x.first == nil {
 		return nil
 	}
-	return fmt.Errorf("%w. If the stored numbers are right, as after a recovery, delete the requests that contradict them in seqd, and run the command again: "+
+	return refuse("%v. If the stored numbers are right, as after a recovery, delete the requests that contradict them in seqd, and run the command again: "+
 		"DELETE FROM %s WHERE sequence = %s AND (key, request) IN (VALUES %s);", x.first, table, sequence, pgsql.Join(x.requests, ", "))
 }
 
@@ -139,12 +169,17 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 		return c.errorf("the sequence cannot return the stored number %d. If another generator has made it, exclude it with WHERE", stored)
 	}
 	gaps := sequence.Skipped(p, c.at, after(stored)) - 1
-	switch first := sequence.Skip(p, c.at, 1).LastValue; {
+	absent := fmt.Sprintf("none has a number from %d to %d", sequence.Skip(p, c.at, 1).LastValue, stored-p.Increment)
+
+	switch {
+	case gaps > 0 && c.gaps != FillGaps:
+		return c.errorf("documents are missing: %s. If you are moving this numbering to seqd, pass --gaps keep, which leaves such numbers unused. "+
+			"If seqd has allocated them and then lost its data, pass --gaps fill, which assigns them to waiting documents", absent)
 	case gaps > uint64(len(s.waiting)) && s.overflow:
-		return c.errorf("more than %d numbers are not stored. Look for another table or database", maxWaiting)
+		return c.errorf("more than %d numbers are not stored. Look for another table or database. To leave all gaps, pass --gaps keep", maxWaiting)
 	case gaps > uint64(len(s.waiting)):
-		return c.errorf(`documents are missing: none has a number from %d to %d, and too few are waiting for one. Look for another table or database. `+
-			`If the documents were deleted, see "Gapless numbers" in docs/advance.md`, first, stored-p.Increment)
+		return c.errorf(`documents are missing: %s, and too few are waiting for one. Look for another table or database. `+
+			`If the documents were deleted, see "Gapless numbers" in docs/advance.md, or pass --gaps keep to leave all gaps`, absent)
 	case gaps > 0 && oldest:
 		c.doubt(c.errorf("numbers before the oldest document (%d) go to waiting documents. If archived documents have these numbers, delete the key "+
 			"from sequence_keys, insert it with the number %d, and run the command again", stored, stored-p.Increment).Error())
@@ -152,7 +187,9 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 	for range gaps {
 		gap := sequence.Skip(p, c.at, 1).LastValue
 		assigned := record{Key: c.key, Request: s.waiting[0], Number: gap, Numbered: true}
-		if s.waiting, c.Assigned = s.waiting[1:], c.Assigned+1; len(c.Assignments) < maxAssignments {
+		s.waiting = s.waiting[1:]
+		c.Assigned++
+		if c.listAll || len(c.Assignments) < maxAssignments {
 			c.Assignments = append(c.Assignments, Assignment{assigned.Key, assigned.Request, gap})
 		}
 		if err := c.change(assigned, stored); err != nil {
@@ -163,5 +200,5 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 }
 
 func (c *comparison) errorf(format string, args ...any) error {
-	return fmt.Errorf("key %s: %s", quoteKey(c.key), fmt.Sprintf(format, args...))
+	return refuse("key %s: %s", quoteKey(c.key), fmt.Sprintf(format, args...))
 }

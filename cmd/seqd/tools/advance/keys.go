@@ -3,20 +3,24 @@ package advance
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
 
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/counters"
+	"seqd/engine/sequence"
 )
 
 // keysJob covers the counters per key, or the gapless numbers, of a sequence.
 type keysJob struct {
 	*Result
-	run     *run
-	entry   sequenceEntry
-	changes changes
+	run      *run
+	entry    sequenceEntry
+	evidence *evidence
+	changes  changes
 }
 
 func newKeysJob(r *run, e sequenceEntry) *keysJob {
@@ -34,48 +38,143 @@ func (j *keysJob) validate(ctx context.Context) (err error) {
 	if j.entry.keys == gaplessKeys {
 		want = shape{[]string{"key", "request ID", "number"}, []string{"max", "min"}}
 	}
-	return j.run.describe(ctx, j.entry.withKey, want)
+
+	j.evidence, err = j.run.describe(ctx, j.label, j.entry.withKey, want)
+	return err
 }
 
-// read treats gapless numbers like counters in a check, which needs only the furthest number of each key.
+func (j *keysJob) queries() keyedQueries {
+	return keyedQueries{queries: j.entry.withKey, params: j.sequence.Params, keyColumns: 1, requests: j.entry.keys == gaplessKeys}
+}
+
+// newComparison returns the comparison of a check. It treats gapless numbers like counters, because it needs only the
+// furthest number of each key.
+func (j *keysJob) newComparison(f *Findings) *comparison {
+	return &comparison{Findings: f, params: j.sequence.Params, offset: j.sequence.keyOffset}
+}
+
 func (j *keysJob) read(ctx context.Context) error {
-	d, gapless := j.sequence, j.entry.keys == gaplessKeys
-	k := keyedQueries{queries: j.entry.withKey, params: d.Params, keyColumns: 1, requests: gapless, documents: gapless && !j.run.Check}
-	c := &comparison{Findings: &j.Findings, params: d.Params, offset: d.keyOffset}
-	if !j.run.Check {
-		c.load = j.changes.add
+	d, e, c := j.sequence, j.evidence, j.newComparison(&j.Findings)
+	if j.run.Check {
+		err := j.compare(ctx, c)
+		if err == nil {
+			j.reportDoubts(c)
+		}
+		return err
 	}
-	if k.documents {
+
+	hasForgotten := d.isSuspended() || j.run.Gaps == FillGaps
+	c.load, c.listAll, c.gapless = j.changes.add, j.run.DryRun, j.entry.keys == gaplessKeys
+	if c.gapless {
+		c.gaps = j.run.Gaps
+	}
+	if c.gapless && c.gaps == "" && hasForgotten {
+		c.gaps = FillGaps
+	}
+
+	writer := e.awaitWriters(ctx)
+	if !hasForgotten {
+		c.generated = e.lastGenerated(ctx, d.Params)
+	}
+	if err := j.compare(ctx, c); err != nil {
+		return err
+	}
+	j.reportDoubts(c)
+
+	if writer != "" && j.Assigned > 0 {
+		return refuse("%s may be storing a number that would be assigned to another document. Run the command again when it has ended", writer)
+	}
+	if err := j.checkLoad(ctx, c); err != nil {
+		return err
+	}
+
+	if !hasForgotten && d.keys == 0 && c.generated == nil {
+		e.warnAboutDeletions()
+	}
+	e.warnAboutRelatives(ctx, d.Params, sequence.State{LastValue: d.Start})
+	return j.changes.flush()
+}
+
+// compare passes all records to a comparison.
+func (j *keysJob) compare(ctx context.Context, c *comparison) error {
+	d, k := j.sequence, j.queries()
+	k.documents = c.gapless
+	if c.gapless && c.gaps != KeepGaps {
 		if err := j.checkRequestIDs(ctx, k); err != nil {
 			return err
 		}
 	}
+
 	var records int64
 	err := j.run.eachBatch(ctx, k, func(batch []record) error {
 		last, requests, err := j.lookUp(ctx, batch, k.documents)
-		for i := 0; i < len(batch) && err == nil; i++ {
-			c.startKey(batch[i], last)
-			if allocated, known := requests[i]; k.documents {
-				err = c.addDocument(batch[i], allocated, known)
-			} else {
-				err = c.addCounter(batch[i])
-			}
+		if err != nil {
+			return err
 		}
+
 		records += int64(len(batch))
 		j.run.progress(": " + count(records, "row"))
-		return err
+		return c.addBatch(batch, last, requests)
 	})
-	err = cmp.Or(c.contradictions.err(d.keyTable(pginspect.RequestsTable), d.regclass()), err) // They can cause other errors.
-	if c.finish("key"); k.documents {
-		j.Found += ", " + count(records, "document")
+	if err == nil {
+		err = c.endKey(true)
 	}
-	if err == nil && records == 0 && d.keys > 0 && j.entry.withKey != nil {
-		c.doubt("seqd has " + count(d.keys, "key") + ", but the queries return no numbers. Check that they read the right databases")
+	if err == nil || isRefusal(err) { // Contradictions can cause other refusals.
+		err = cmp.Or(c.contradictions.err(d.keyTable(pginspect.RequestsTable), d.regclass()), err)
 	}
+
+	c.finish("key")
+	if k.documents {
+		c.Found += ", " + count(records, "document")
+	}
+	return err
+}
+
+// reportDoubts adds the warnings of a comparison. seqd should have no keys that the queries do not return, although a key can
+// be too new for them while it serves.
+func (j *keysJob) reportDoubts(c *comparison) {
+	d := j.sequence
 	for _, doubt := range c.doubts {
-		j.run.report.warn("%s: %s", j.label, doubt)
+		j.evidence.warn("%s", doubt)
 	}
-	return cmp.Or(err, j.changes.flush())
+
+	switch {
+	case j.entry.withKey == nil || c.matched >= d.keys:
+	case c.Count == 0:
+		j.evidence.warn("seqd has %s, but the queries return no numbers. Check that they read the right databases", count(d.keys, "key"))
+	case c.matched == 0 || d.isSuspended():
+		j.evidence.warn("the queries do not return %s of the %s in sequence_keys, which may therefore repeat numbers. "+
+			"Check that they return each key exactly as the application passes it", humanize.Comma(d.keys-c.matched), count(d.keys, "key"))
+	}
+}
+
+// checkLoad returns a refusal if the changes would pass strays, or do not fit in seqd.
+func (j *keysJob) checkLoad(ctx context.Context, c *comparison) error {
+	for _, m := range c.longest {
+		err := j.evidence.checkMove(ctx, c.params, m.from, m.to, j.queries().numbersOf(m.key))
+		if isRefusal(err) {
+			return refuse("key %s: %v", quoteKey(m.key), err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	advice := ""
+	if c.gapless && c.gaps != KeepGaps {
+		advice = ", or pass --gaps keep, which loads only the last number of each key and suits a move to seqd"
+	}
+	return j.run.reserveKeyMemory(ctx, j.sequence.target, j.label, c.growth, advice)
+}
+
+func (j *keysJob) verify(ctx context.Context) error {
+	j.evidence.awaitWriters(ctx)
+
+	c := j.newComparison(&Findings{})
+	if err := j.compare(ctx, c); err != nil || c.Status == OK {
+		return err
+	}
+	return stillWritten(c.Detail)
 }
 
 // checkRequestIDs returns an error unless the documents of each key have different request IDs.
@@ -86,9 +185,9 @@ func (j *keysJob) checkRequestIDs(ctx context.Context, k keyedQueries) error {
 		for _, r := range batch {
 			switch {
 			case r.Request == "":
-				return fmt.Errorf("key %s: a document has a NULL or empty request ID", quoteKey(r.Key))
+				return refuse("key %s: a document has a NULL or empty request ID. Give it one, or exclude it with WHERE", quoteKey(r.Key))
 			case r.Key == previous.Key && r.Request == previous.Request:
-				return fmt.Errorf("key %s: document %s occurs twice. Check that no table is listed twice, and that request IDs differ between tables",
+				return refuse("key %s: document %s occurs twice. Check that no table is listed twice, and that request IDs differ between tables",
 					quoteKey(r.Key), quoteKey(r.Request))
 			}
 			previous = r
@@ -104,7 +203,7 @@ func (j *keysJob) lookUp(ctx context.Context, batch []record, withRequests bool)
 	var keys []string
 	for i, r := range batch {
 		if len(r.Key) > counters.MaxKey || len(r.Request) > counters.MaxRequest {
-			return nil, nil, fmt.Errorf("key %s: a key or a request ID can have at most %d bytes", quoteKey(r.Key), counters.MaxKey)
+			return nil, nil, refuse("key %s: a key or a request ID can have at most %d bytes. Exclude such rows with WHERE", quoteKey(r.Key), counters.MaxKey)
 		}
 		if i == 0 || r.Key != batch[i-1].Key {
 			keys = append(keys, r.Key)
@@ -112,7 +211,7 @@ func (j *keysJob) lookUp(ctx context.Context, batch []record, withRequests bool)
 	}
 	d := j.sequence
 	last, requests = map[string]int64{}, map[int]int64{}
-	err = d.target.conn.ReadOwnTables(ctx, lockTimeout, d.target.keysSchema, pginspect.KeyTables, func(tx pgclient.Tx) error {
+	err = d.target.readKeys(ctx, func(ctx context.Context, tx pgclient.Tx) error {
 		var key string
 		var value int64
 		err := tx.Each(ctx, pgsql.Format("SELECT key, last_value FROM %s WHERE sequence = %s AND key = ANY ($1::text[])", d.keyTable(pginspect.KeysTable), d.regclass()),
@@ -135,25 +234,42 @@ JOIN %s ON sequence = %s AND key = k AND request = r`, d.keyTable(pginspect.Requ
 	return last, requests, err
 }
 
-func (j *keysJob) advance(ctx context.Context) error {
+// readKeys calls f in a transaction that can read the tables of the extension seqd_keys.
+func (t *target) readKeys(ctx context.Context, f func(context.Context, pgclient.Tx) error) error {
+	return t.ask(ctx, func(ctx context.Context) error {
+		return t.conn.ReadOwnTables(ctx, lockTimeout, t.keysSchema, pginspect.KeyTables, func(tx pgclient.Tx) error { return f(ctx, tx) })
+	})
+}
+
+// loadBatch loads the requests of a batch, and the counters, which are the records without a request.
+func (j *keysJob) loadBatch(ctx context.Context, tx pgclient.Tx, batch []record) error {
 	d := j.sequence
+	if err := tx.UseOwnTables(ctx, pgclient.ToWrite, d.target.keysSchema, pginspect.KeyTables...); err != nil {
+		return err
+	}
+
+	keys, requests, numbers := columnsOf(batch)
+	const rows = " FROM unnest($1::text[], $2::text[], $3::int8[]) u (k, r, v) WHERE r "
+	if slices.ContainsFunc(requests, func(id string) bool { return id != "" }) {
+		err := tx.Exec(ctx, pgsql.Format("INSERT INTO %s SELECT %s, k, r, v"+rows+"<> ''", d.keyTable(pginspect.RequestsTable), d.regclass()), keys, requests, numbers)
+		if err != nil || !slices.Contains(requests, "") {
+			return err
+		}
+	}
+	return tx.Exec(ctx, pgsql.Format("INSERT INTO %s SELECT %s, k, v"+rows+"= ''", d.keyTable(pginspect.KeysTable), d.regclass()), keys, requests, numbers)
+}
+
+func (j *keysJob) advance(ctx context.Context) error {
 	var loaded int64
 	err := j.changes.each(func(batch []record) error {
 		j.run.progress(": " + count(loaded, "row"))
 		loaded += int64(len(batch))
-		keys, requests, numbers := columnsOf(batch)
-		return d.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
-			if err := tx.UseOwnTables(ctx, pgclient.ToWrite, d.target.keysSchema, pginspect.KeyTables...); err != nil {
-				return err
-			}
-			if j.entry.keys == gaplessKeys {
-				return tx.Exec(ctx, pgsql.Format("INSERT INTO %s SELECT %s, * FROM unnest($1::text[], $2::text[], $3::int8[])", d.keyTable(pginspect.RequestsTable), d.regclass()), keys, requests, numbers)
-			}
-			return tx.Exec(ctx, pgsql.Format("INSERT INTO %s SELECT %s, * FROM unnest($1::text[], $2::int8[])", d.keyTable(pginspect.KeysTable), d.regclass()), keys, numbers)
-		})
+		return j.sequence.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return j.loadBatch(ctx, tx, batch) })
 	})
+
 	if err == nil && j.Status == Ahead {
-		if j.Status, j.Detail = Advanced, count(j.Ahead, "key"); j.Assigned > 0 {
+		j.Status, j.Detail = Advanced, count(j.Ahead, "key")
+		if j.Assigned > 0 {
 			j.Detail += ", " + count(j.Assigned, "number") + " assigned"
 		}
 	}

@@ -3,6 +3,7 @@ package advance
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"maps"
 	"slices"
@@ -77,6 +78,21 @@ func (k keyedQueries) sql(queries []query) pgsql.Text {
 	return pgsql.Format("SELECT k, ''::pg_catalog.bytea, %s(v) FROM %s WHERE v IS NOT NULL GROUP BY %s ORDER BY 1, 3 %s", furthest(k.params), all, group, order)
 }
 
+// numbersOf returns queries for the numbers of one key.
+func (k keyedQueries) numbersOf(key string) []query {
+	names := pgsql.Text("k, v")
+	if k.requests {
+		names = "k, r, v"
+	}
+
+	queries := slices.Clone(k.queries)
+	for i, q := range queries {
+		queries[i].sql = pgsql.Format("SELECT v FROM (%s) q (%s) WHERE pg_catalog.convert_to(k::pg_catalog.text, 'UTF8') = pg_catalog.decode(%s, 'hex')",
+			q.sql, names, pgsql.Literal(hex.EncodeToString([]byte(key))))
+	}
+	return queries
+}
+
 // compare orders records by key. Within a key, the waiting documents come first, and then the numbers in the order of the sequence.
 func (k keyedQueries) compare(a, b record) int {
 	numbers := cmp.Compare(a.Number, b.Number)
@@ -109,7 +125,7 @@ func (c *cursor) next() error {
 	case c.done:
 		return nil
 	case values[0] == nil:
-		return c.query.wrap(errors.New("a row has a number, but its key is NULL. Exclude such rows with WHERE"))
+		return refuse("%v", c.query.wrap(errors.New("a row has a number, but its key is NULL. Exclude such rows with WHERE")))
 	}
 	if c.head = (record{Key: string(values[0]), Request: string(values[1]), Numbered: values[2] != nil}); c.head.Numbered {
 		c.head.Number = bigint(values[2])

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 
-	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
 )
@@ -14,14 +14,12 @@ import (
 // ordinaryJob covers the counter that nextval uses without a key.
 type ordinaryJob struct {
 	*Result
-	run   *run
-	entry sequenceEntry
+	run      *run
+	entry    sequenceEntry
+	evidence *evidence
 
-	// furthest is the stored ID that the sequence reaches last, and reached is its position. They differ only if the
-	// sequence is shuffled. Both are valid if found is set.
-	furthest, reached int64
-	found             bool
-	before            sequence.State
+	before sequence.State // the position at the start
+	goal   *furthestID    // what to pass; nil if there is nothing
 }
 
 func newOrdinaryJob(r *run, e sequenceEntry) *ordinaryJob {
@@ -29,130 +27,236 @@ func newOrdinaryJob(r *run, e sequenceEntry) *ordinaryJob {
 }
 
 func (j *ordinaryJob) validate(ctx context.Context) (err error) {
-	if j.sequence, err = j.run.find(ctx, j.entry); j.sequence != nil {
+	j.sequence, err = j.run.find(ctx, j.entry)
+	if j.sequence != nil {
 		j.Kind = cmp.Or(j.sequence.values, "plain")
 	}
 	if err != nil {
 		return err
 	}
-	return j.run.describe(ctx, j.entry.ordinary, shape{[]string{"ID"}, uselessAggregates(j.sequence)})
+
+	j.evidence, err = j.run.describe(ctx, j.label, j.entry.ordinary, shape{[]string{"ID"}, uselessAggregates(j.sequence)})
+	return err
 }
 
-func (j *ordinaryJob) read(ctx context.Context) (err error) {
-	d, find := j.sequence, j.findLast
-	if d.values == "shuffled" {
-		find = j.findShuffled
+func (j *ordinaryJob) read(ctx context.Context) error {
+	d, e := j.sequence, j.evidence
+	if !j.run.Check {
+		e.awaitWriters(ctx)
 	}
-	j.found = false
-	for _, q := range j.entry.ordinary {
-		if err := find(ctx, q); err != nil {
-			return err
-		}
-	}
-	if j.before, err = d.position(ctx); err != nil {
-		return err
-	}
-	j.Status, j.Found, j.Detail = OK, "no IDs", describePosition(d, j.before)
-	if !j.found {
-		return nil
-	}
-	if j.StoredID, j.Found = new(j.furthest), "last ID "+strconv.FormatInt(j.furthest, 10); d.values == "shuffled" {
-		j.Found = count(j.Count, "ID")
-	}
-	if isAhead(d.Params, j.before, j.reached) {
-		if j.Status = Ahead; d.values == "shuffled" {
-			j.Detail += fmt.Sprintf(", but ID %d has position %d", j.furthest, j.reached)
-		}
-	}
-	return checkRange(d.Params, j.furthest)
-}
 
-func (j *ordinaryJob) note(id, position int64) {
-	if !j.found || isAhead(j.sequence.Params, after(j.reached), position) {
-		j.furthest, j.reached, j.found = id, position, true
-	}
-}
-
-// findLast finds a query's furthest ID. PostgreSQL uses an index for that, if there is one.
-//
-// A check ignores the IDs of another, interleaved generator, which may be far ahead. Advancing passes them too, because
-// an application that reserves a block with each call stores the values between those of the sequence.
-func (j *ordinaryJob) findLast(ctx context.Context, q query) error {
-	d := j.sequence
-	sql := pgsql.Format("SELECT %s(v)::pg_catalog.int8 FROM (%s) q (v)", furthest(d.Params), q.sql)
-	if j.run.Check && isInterleaved(d.Params) {
-		at, err := d.position(ctx)
-		if err != nil {
-			return err
-		}
-		sql += pgsql.Format(" WHERE (v::numeric - (%d)) %% (%d) = 0", at.LastValue, d.Increment)
-	}
-	return j.run.eachNumber(ctx, q, sql, func(id int64) error { j.note(id, id); return nil })
-}
-
-// shuffledBatch is the number of IDs whose positions one statement computes.
-const shuffledBatch = 20000
-
-// findShuffled finds the ID with the highest position among all IDs of a query. IDs below the range are from an earlier
-// range, to which the sequence never returns.
-func (j *ordinaryJob) findShuffled(ctx context.Context, q query) error {
-	d := j.sequence
-	batch := make([]int64, 0, shuffledBatch)
-	flush := func() error {
-		var id, position int64
-		err := d.target.conn.Each(ctx, "SELECT v, seqd.position_of("+d.regclass()+", v) FROM unnest($1::int8[]) v ORDER BY 2 DESC LIMIT 1",
-			[]any{&id, &position}, func() { j.note(id, position) }, batch)
-		j.Count, batch = j.Count+int64(len(batch)), batch[:0]
-		j.run.progress(": " + count(j.Count, "ID"))
-		return err
-	}
-	err := j.run.eachNumber(ctx, q, pgsql.Format("SELECT v::pg_catalog.int8 FROM (%s) q (v) WHERE v >= (%d)", q.sql, d.Min), func(id int64) error {
-		if err := checkRange(d.Params, id); err != nil {
-			return err
-		}
-		if batch = append(batch, id); len(batch) < shuffledBatch {
-			return nil
-		}
-		return flush()
-	})
+	stored, err := j.search(ctx, j.run.Check)
 	if err != nil {
 		return err
 	}
-	return flush()
+	j.before, j.goal, j.Count = stored.seqd, stored.furthest, stored.count
+	j.Status, j.Found, j.Detail = OK, "no IDs", describePosition(d, j.before)
+
+	if j.goal != nil {
+		j.describeGoal()
+		if err := checkRange(d.Params, j.goal.id); err != nil {
+			return err
+		}
+	}
+
+	generators := e.generators(ctx, d.Params, j.before)
+	if d.values == "shuffled" {
+		err = j.checkShuffled(stored.positions, generators)
+	} else {
+		err = j.passGenerators(ctx, generators)
+	}
+	if err != nil {
+		return err
+	}
+
+	e.warnIfInUse(generators)
+	j.warnAboutMissedIDs(ctx, len(generators) > 0)
+	if j.run.DryRun {
+		at := j.predict()
+		j.describeMoveTo(sequence.Skip(d.Params, at, j.margin(at)))
+	}
+	return nil
+}
+
+// describeGoal reports the furthest stored ID.
+func (j *ordinaryJob) describeGoal() {
+	d, goal := j.sequence, j.goal
+	j.StoredID, j.Found = new(goal.id), "last ID "+strconv.FormatInt(goal.id, 10)
+	if isAhead(d.Params, j.before, goal.position) {
+		j.Status = Ahead
+	}
+
+	if d.values == "shuffled" {
+		j.Found = count(j.Count, "ID")
+		if j.Status == Ahead {
+			j.Detail += fmt.Sprintf(", but ID %d has position %d", goal.id, goal.position)
+		}
+	}
+}
+
+// predict returns the position after advancing.
+func (j *ordinaryJob) predict() sequence.State {
+	if j.goal == nil {
+		return j.before
+	}
+	return sequence.Past(j.sequence.Params, j.before, j.goal.position)
+}
+
+// passGenerators moves the goal past the old generators, and checks the way there. A generator vouches for the IDs up to its position.
+func (j *ordinaryJob) passGenerators(ctx context.Context, all []*generator) error {
+	p, e := j.sequence.Params, j.evidence
+	from, reached := j.before, j.predict()
+	g := e.furthestGenerator(ctx, p, reached, all)
+
+	if g != nil && isAhead(p, from, g.last) {
+		from = after(g.last)
+	}
+	if j.goal != nil && !j.run.Check {
+		if err := e.checkMove(ctx, p, from, j.goal.id, e.unaggregated(j.entry.ordinary)); err != nil {
+			return err
+		}
+	}
+
+	switch {
+	case g == nil || !isAhead(p, reached, g.last):
+	case j.run.Check: // The generator may have skipped those values.
+		e.warn("%s is at %d, so seqd may return the IDs of deleted rows. Run the command without --check", g, g.last)
+	default:
+		j.goal, j.Status = &furthestID{g.last, g.last}, Ahead
+		j.Found += fmt.Sprintf(", sequence at %d", g.last)
+	}
+	return nil
+}
+
+// checkShuffled checks the positions of the stored IDs. No position can be past the IDs of a plain generator.
+func (j *ordinaryJob) checkShuffled(m *move, generators []*generator) error {
+	d := j.sequence
+	for _, g := range generators {
+		if g.last >= d.Min {
+			j.evidence.warn("%s is at %d, so seqd may return the IDs of deleted rows. Give the sequence in seqd a range above that value", g, g.last)
+		}
+	}
+
+	if j.goal == nil || j.run.Check || !m.isFar(j.goal.position) {
+		return nil
+	}
+	m.earlier = true // A shuffled sequence never starts late.
+	if m.findStrays() == nil && !m.isScattered(j.goal.position) {
+		return nil
+	}
+	return m.refusal(j.goal.position, fmt.Sprintf("IDs such as %d seem not to come from this sequence's secret, and a range above all old IDs would avoid them", j.goal.id))
+}
+
+// warnAboutMissedIDs warns about signs that the queries do not show how far the numbering has come.
+func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool) {
+	d, e := j.sequence, j.evidence
+	if j.entry.ordinary == nil {
+		return
+	}
+
+	if j.StoredID == nil && !hasGenerator && j.looksUsed() {
+		e.warn("the sequence is %s, but the queries return no IDs. Unless it has never been used, or its rows were deleted, check that they read the right tables",
+			describePosition(d, j.before))
+	}
+	if j.run.Check {
+		return
+	}
+
+	if !j.before.IsCalled && !hasGenerator && d.values == "" {
+		e.warnAboutDeletions()
+	}
+	if d.values == "shuffled" {
+		e.warnAboutRelatives(ctx, d.Params, sequence.State{LastValue: d.Min})
+	} else {
+		e.warnAboutRelatives(ctx, d.Params, j.predict())
+	}
+}
+
+// unusedSkips lists the numbers of values that a restore makes an unused sequence skip by default, with and without a
+// recorded rate. The first is also the smallest estimate.
+var unusedSkips = []uint64{4096, 524288}
+
+// looksUsed reports whether the position is more than the result of a restore. A time-ordered sequence follows the clock.
+func (j *ordinaryJob) looksUsed() bool {
+	d := j.sequence
+	used := sequence.Skipped(d.Params, sequence.State{LastValue: d.Start}, j.before)
+
+	if d.isSuspended() && used <= unusedSkips[0] || slices.Contains(unusedSkips, used) || slices.Contains(unusedSkips, used-j.run.Margin) {
+		return false
+	}
+	return j.before.IsCalled && d.values != "time"
 }
 
 // advance calls seqd even if the sequence is past the IDs, because that makes sessions and nodes discard their caches.
 func (j *ordinaryJob) advance(ctx context.Context) error {
-	if !j.found {
+	if j.goal == nil {
 		return nil
 	}
+
 	d := j.sequence
-	sql := pgsql.Format("SELECT seqd.advance(%s, (%d)::int8)", d.regclass(), j.furthest)
-	if d.values == "shuffled" {
-		sql = pgsql.Format("SELECT seqd.advance_shuffled(%s, ARRAY[%d]::int8[])", d.regclass(), j.furthest)
+	sql := pgsql.Format("SELECT seqd.advance(%s, (%d)::int8)", d.regclass(), j.goal.id)
+	if d.values == "shuffled" { // checkShuffled replaces the function's own guard, which sees only one ID.
+		sql = pgsql.Format("SELECT seqd.advance_shuffled(%s, ARRAY[%d]::int8[], true)", d.regclass(), j.goal.id)
 	}
-	err := d.target.change(ctx, sql)
-	if d.values == "shuffled" && pgclient.HasCode(err, "55000") { // object_not_in_prerequisite_state
-		return fmt.Errorf("%s. The statement for that is: SELECT seqd.advance_shuffled(%s, '{%d}', force => true)",
-			explain(err), pgsql.Regclass(d.schema, d.name), j.furthest)
+	if err := d.target.change(ctx, sql); err != nil || j.Status != Ahead {
+		return err
 	}
-	if err == nil && j.Status == Ahead {
-		j.Status = Advanced
-		err = j.describeMove(ctx)
+
+	j.Status = Advanced
+	return j.describeMove(ctx)
+}
+
+func (j *ordinaryJob) verify(ctx context.Context) error {
+	d, e := j.sequence, j.evidence
+	e.awaitWriters(ctx)
+
+	generators := e.generators(ctx, d.Params, j.before)
+	stored, err := j.search(ctx, true)
+	if err != nil {
+		return err
 	}
-	return err
+
+	for _, g := range generators {
+		wasPassed := d.values != "shuffled" && !isAhead(d.Params, stored.seqd, g.previous)
+		if wasPassed && isAhead(d.Params, stored.seqd, g.last) {
+			return stillWritten(fmt.Sprintf("%s has reached %d", g, g.last))
+		}
+	}
+
+	late := stored.furthest
+	switch {
+	case late == nil || !isAhead(d.Params, stored.seqd, late.position):
+		return nil
+	case isAhead(d.Params, sequence.Skip(d.Params, stored.seqd, j.margin(stored.seqd)), late.position):
+		return stillWritten(fmt.Sprintf("the ID %d is new", late.id))
+	}
+	e.warn("the ID %d was stored during this run. The margin covers it, but stop all applications that still have IDs of the old cluster", late.id)
+	return nil
 }
 
 // describeMove reads the position, and describes how it differs from the first one.
 func (j *ordinaryJob) describeMove(ctx context.Context) error {
 	now, err := j.sequence.position(ctx)
-	if err == nil && now != j.before {
-		j.Detail = describePosition(j.sequence, now) + ", was unused"
-		if j.before.IsCalled {
-			j.Detail = fmt.Sprintf("%s, was %d", describePosition(j.sequence, now), j.before.LastValue)
-		}
+	if err == nil {
+		j.describeMoveTo(now)
 	}
 	return err
+}
+
+func (j *ordinaryJob) describeMoveTo(now sequence.State) {
+	if now == j.before {
+		return
+	}
+
+	before := "unused"
+	if j.before.IsCalled {
+		before = strconv.FormatInt(j.before.LastValue, 10)
+	}
+
+	j.Detail = describePosition(j.sequence, now) + ", was " + before
+	if j.run.DryRun {
+		j.Detail = "would be " + describePosition(j.sequence, now) + ", is " + before
+	}
 }
 
 func describePosition(d *definition, at sequence.State) string {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/dustin/go-humanize"
 
@@ -18,6 +19,7 @@ import (
 
 // Report is the outcome of a run. Its JSON form is part of the command's interface.
 type Report struct {
+	DryRun      bool      `json:"dry_run,omitempty"`
 	Results     []*Result `json:"results"`
 	Suspended   []string  `json:"suspended,omitempty"` // sequences that are still suspended after resuming
 	HoldEnded   bool      `json:"hold_ended,omitempty"`
@@ -26,6 +28,7 @@ type Report struct {
 	Error       string    `json:"error,omitempty"` // a failure that does not belong to one result
 
 	check, resume bool
+	read          bool // whether the run has read all stored IDs
 	changing      bool // whether the run has started to change seqd
 }
 
@@ -89,19 +92,29 @@ func (r *Result) result() *Result { return r }
 func (r *Result) failed() bool { return r.Error != "" }
 
 func (r *Result) fail(err error) {
-	r.Status, r.Detail, r.Error, r.Assigned, r.Assignments = Failed, "", explain(err), 0, nil
-	if errors.As(err, new(missingError)) {
-		r.Status = Missing
-	} else if errors.As(err, new(aheadError)) {
-		r.Status = Ahead
+	if r.Status != Advanced { // Otherwise the assignments have taken place.
+		r.Assigned, r.Assignments = 0, nil
+	}
+
+	r.Status, r.Detail, r.Error = Failed, "", explain(err)
+	if refused, ok := errors.AsType[*refusal](err); ok {
+		r.Status = refused.status
 	}
 }
 
 // isBehind reports whether seqd could repeat a stored ID.
 func (r *Result) isBehind() bool { return r.Status == Ahead || r.Status == Missing }
 
+// warn adds a warning, unless the report has it already.
 func (r *Report) warn(format string, args ...any) {
-	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+	if text := pgsql.Printable(fmt.Sprintf(format, args...)); !slices.Contains(r.Warnings, text) {
+		r.Warnings = append(r.Warnings, text)
+	}
+}
+
+// warnAbout adds a warning about the job with the given label.
+func (r *Report) warnAbout(label, format string, args ...any) {
+	r.warn("%s: %s", label, fmt.Sprintf(format, args...))
 }
 
 // Found reports whether a check has found seqd behind, or resuming has left a sequence suspended.
@@ -147,16 +160,9 @@ func (r *Report) notes() (lines []string) {
 			failures = append(failures, result.Error)
 		}
 		labels[result.Error] = append(labels[result.Error], result.label)
-		if result.Status != Advanced {
-			continue
-		}
-		for _, a := range result.Assignments {
-			lines = append(lines, fmt.Sprintf("%s: key %s: number %d is assigned to document %s", result.label, quoteKey(a.Key), a.Number, quoteKey(a.Request)))
-		}
-		if more := result.Assigned - int64(len(result.Assignments)); more > 0 {
-			lines = append(lines, fmt.Sprintf("%s: and %s more, which sequence_requests shows", result.label, humanize.Comma(more)))
-		}
+		lines = append(lines, r.assignments(result)...)
 	}
+
 	for _, warning := range r.Warnings {
 		lines = append(lines, "warning: "+warning)
 	}
@@ -169,24 +175,41 @@ func (r *Report) notes() (lines []string) {
 	return lines
 }
 
+// assignments lists the gapless numbers that a job has assigned, or that it would assign.
+func (r *Report) assignments(result *Result) (lines []string) {
+	verb := "is"
+	switch {
+	case r.DryRun && r.read:
+		verb = "would be"
+	case !r.changing || result.Status == Ahead && !result.failed():
+		return nil
+	}
+
+	for _, a := range result.Assignments {
+		lines = append(lines, fmt.Sprintf("%s: key %s: number %d %s assigned to document %s", result.label, quoteKey(a.Key), a.Number, verb, quoteKey(a.Request)))
+	}
+	if more := result.Assigned - int64(len(result.Assignments)); more > 0 {
+		lines = append(lines, fmt.Sprintf("%s: and %s more, which sequence_requests shows", result.label, humanize.Comma(more)))
+	}
+	return lines
+}
+
 func (r *Report) conclusion() string {
 	switch {
 	case r.check && r.Found():
 		return `seqd is behind the stored IDs, and can return duplicates. Stop its clients, and see "Stored IDs are ahead" in docs/advance.md.`
 	case r.check && !r.Complete():
 		return "The check is incomplete."
-	case !r.Complete() && !r.changing:
-		return "Nothing was changed."
+	case r.DryRun:
+		return "Nothing was changed. " + r.prediction()
 	case !r.Complete():
-		return "The command did not finish. It is safe to run it again."
+		return r.unfinished()
+	case len(r.Suspended) > 0 && r.HoldRemains:
+		return "The hold continues. " + r.stillSuspended()
+	case len(r.Suspended) > 0 && r.HoldEnded:
+		return "The hold has ended. " + r.stillSuspended()
 	case len(r.Suspended) > 0:
-		text := "These sequences are not in the file, and stay suspended: "
-		if r.HoldRemains {
-			text = "The hold continues. " + text
-		} else if r.HoldEnded {
-			text = "The hold has ended. " + text
-		}
-		return text + strings.Join(r.Suspended, ", ") + ". Add them, and run the command again."
+		return r.stillSuspended()
 	case r.HoldEnded:
 		return "seqd is past all stored IDs. The hold has ended."
 	case !r.check && !r.resume && slices.ContainsFunc(r.Results, (*Result).isSuspended):
@@ -195,7 +218,43 @@ func (r *Report) conclusion() string {
 	return "seqd is past all stored IDs."
 }
 
-func (r *Result) isSuspended() bool { return r.sequence != nil && r.sequence.suspension.cause != "" }
+// unfinished concludes a run that has failed.
+func (r *Report) unfinished() string {
+	switch {
+	case !r.changing:
+		return "Nothing was changed."
+	case r.Error != "":
+		return "The command did not finish. It is safe to run it again."
+	case r.resume:
+		return "The command did not finish, and has resumed nothing. It has advanced the entries that have no error. It is safe to run it again."
+	}
+	return "The command did not finish. It has advanced the entries that have no error. It is safe to run it again."
+}
+
+// prediction concludes a dry run.
+func (r *Report) prediction() string {
+	switch {
+	case !r.read || r.Error != "":
+		return "A run would fail."
+	case !r.Complete():
+		return "A run would advance only the entries that have no error, and would resume nothing."
+	case len(r.Suspended) > 0:
+		return r.stillSuspended()
+	case r.resume && slices.ContainsFunc(r.Results, (*Result).wasHeld):
+		return "A run would pass all stored IDs, resume the sequences, and end the hold."
+	case r.resume && slices.ContainsFunc(r.Results, (*Result).isSuspended):
+		return "A run would pass all stored IDs, and resume the suspended sequences."
+	}
+	return "A run would pass all stored IDs."
+}
+
+func (r *Report) stillSuspended() string {
+	return "These sequences are not in the file, and stay suspended: " + strings.Join(r.Suspended, ", ") + ". Add them, and run the command again."
+}
+
+func (r *Result) isSuspended() bool { return r.sequence.isSuspended() }
+
+func (r *Result) wasHeld() bool { return r.isSuspended() && r.sequence.suspension.cause == "held" }
 
 // WriteJSON writes the report as JSON.
 func (r *Report) WriteJSON(out io.Writer) error {
@@ -212,12 +271,14 @@ func (r *Report) WriteJSON(out io.Writer) error {
 var Gauges = [][2]string{
 	{"up", "Whether everything in the file could be checked (1) or not (0)."},
 	{"ahead", "Whether a stored ID is ahead of this sequence or counter, or seqd lacks it (1), or not (0)."},
+	{"timestamp_seconds", "Time at which the last check ended, as a Unix timestamp."},
 }
 
 // Prometheus returns the result of a check in the text format of Prometheus.
-func (r *Report) Prometheus() string {
+func (r *Report) Prometheus(now time.Time) string {
 	m, number := promtext.Samples{}, map[bool]float64{true: 1}
 	m.Add("up", number[r.Complete()])
+	m.Add("timestamp_seconds", float64(now.Unix()))
 	for _, result := range r.Results {
 		if result.isBehind() || result.Status == OK {
 			m.Add("ahead", number[result.isBehind()], "database", result.Database, "name", result.Name, "kind", result.Kind)

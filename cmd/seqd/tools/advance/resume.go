@@ -14,21 +14,27 @@ import (
 // marginShare limits a margin to this fraction of the values that a sequence has left.
 const marginShare = 100
 
-// resume resumes the file's suspended sequences, lists those that remain in any database, and ends the hold.
+// resume resumes the file's suspended sequences, lists those that remain in any database, and ends the hold. A dry run
+// only lists them.
 func (r *run) resume(ctx context.Context) error {
+	if r.DryRun {
+		_, err := r.listSuspended(ctx)
+		return err
+	}
+
 	r.step = "resuming"
 	r.progress("")
 	for _, j := range r.jobs {
-		if ordinary, ok := j.(*ordinaryJob); ok && ordinary.sequence.suspension.cause != "" {
+		if ordinary, ok := j.(*ordinaryJob); ok {
 			if err := ordinary.skipMargin(ctx); err != nil {
 				return fmt.Errorf("cannot add a margin to %s: %s", ordinary.label, explain(err))
 			}
 		}
 	}
-	for _, j := range r.jobs {
-		result := j.result()
+
+	for _, result := range r.report.Results {
 		d := result.sequence
-		if d == nil || d.suspension.cause == "" {
+		if !d.isSuspended() {
 			continue
 		}
 		if !d.resumed { // A sequence can have two jobs, and skipMargin resumes a shuffled one.
@@ -41,16 +47,26 @@ func (r *run) resume(ctx context.Context) error {
 	return r.endHold(ctx)
 }
 
+// margin returns the number of values that the counter skips when the run resumes it at a position.
+func (j *ordinaryJob) margin(at sequence.State) uint64 {
+	d := j.sequence
+	if !j.run.Resume || !d.isSuspended() || d.Cycle {
+		return 0
+	}
+	return min(j.run.Margin, d.ValuesLeft(at)/marginShare)
+}
+
 // skipMargin skips values that may have been allocated but never stored. It does not pass the margin to seqd.resume,
 // which would also give the sequence a key offset. Shuffled sequences are the exception, because they cannot have keys,
 // and do not support seqd.advance.
 func (j *ordinaryJob) skipMargin(ctx context.Context) error {
 	d := j.sequence
 	at, err := d.position(ctx)
-	margin := min(j.run.Margin, d.ValuesLeft(at)/marginShare)
-	if err != nil || margin == 0 || d.Cycle {
+	margin := j.margin(at)
+	if err != nil || margin == 0 {
 		return err
 	}
+
 	sql := pgsql.Format("SELECT seqd.advance(%s, (%d)::int8)", d.regclass(), sequence.Skip(d.Params, at, margin).LastValue)
 	if d.values == "shuffled" {
 		sql = pgsql.Format("SELECT seqd.resume(%s, %d)", d.regclass(), margin)
@@ -63,32 +79,42 @@ func (j *ordinaryJob) skipMargin(ctx context.Context) error {
 	return j.describeMove(ctx)
 }
 
-// endHold lists the sequences that are still suspended, and ends the hold unless one of them is held.
-func (r *run) endHold(ctx context.Context) error {
+// listSuspended reports the sequences that are still suspended, or in a dry run those that would be. It returns the file's
+// own database.
+func (r *run) listSuspended(ctx context.Context) (*target, error) {
 	home, err := r.target(ctx, r.file.database)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	held := false
-	err = r.eachDatabase(ctx, home, func(t *target) error {
+
+	return home, r.eachDatabase(ctx, home, func(t *target) error {
 		return t.eachSuspended(ctx, func(name objectName, s suspension) {
-			held = held || s.cause == "held"
-			r.report.Suspended = append(r.report.Suspended, r.file.label(name))
+			isListed := slices.ContainsFunc(r.file.sequences, func(e sequenceEntry) bool { return e.objectName == name })
+			if !r.DryRun || !isListed {
+				r.report.HoldRemains = r.report.HoldRemains || s.cause == "held"
+				r.report.Suspended = append(r.report.Suspended, r.file.label(name))
+			}
 		})
 	})
-	var restored string
-	if err == nil && !held {
-		err = home.conn.QueryRow(ctx, "SELECT current_setting('seqd.restored')").Scan(&restored)
-	}
-	if err != nil || restored != "on" {
-		r.report.HoldRemains = held
+}
+
+// endHold lists the sequences that are still suspended, and ends the hold unless one of them is held.
+func (r *run) endHold(ctx context.Context) error {
+	home, err := r.listSuspended(ctx)
+	if err != nil || r.report.HoldRemains {
 		return err
 	}
+
+	var restored string
+	err = home.conn.QueryRow(ctx, "SELECT current_setting('seqd.restored')").Scan(&restored)
+	if err != nil || restored != "on" {
+		return err
+	}
+
 	var ended bool
 	err = home.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return tx.QueryRow(ctx, "SELECT seqd.end_hold()").Scan(&ended) })
-	wasHeld := func(result *Result) bool { return result.sequence != nil && result.sequence.suspension.cause == "held" }
 	switch denied := pgclient.HasCode(err, "42501"); { // insufficient_privilege
-	case denied && slices.ContainsFunc(r.report.Results, wasHeld):
+	case denied && slices.ContainsFunc(r.report.Results, (*Result).wasHeld):
 		return errors.New("the sequences are resumed, but only a superuser can end the hold. Connect as one, or have one run SELECT seqd.end_hold()")
 	case denied: // The setting is also on after a restore without a hold.
 		r.report.warn("if the cluster is on hold, a superuser must run SELECT seqd.end_hold()")

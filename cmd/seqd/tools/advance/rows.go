@@ -3,7 +3,6 @@ package advance
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -20,10 +19,11 @@ var rowParams = sequence.Params{Start: math.MinInt64, Increment: 1, Min: math.Mi
 // rowsJob covers the counters in one column of a table in seqd.
 type rowsJob struct {
 	*Result
-	run     *run
-	entry   rowEntry
-	target  *target
-	changes changes
+	run      *run
+	entry    rowEntry
+	target   *target
+	evidence *evidence
+	changes  changes
 
 	// input is a FROM item named u, which turns the parameters of arguments into the columns k0, k1 and so on, v, and the
 	// index i. The condition matches compares these keys with those of the table, which is named t.
@@ -42,17 +42,19 @@ func (j *rowsJob) validate(ctx context.Context) (err error) {
 	}
 	types := map[string]pgsql.Text{}
 	var column, schema, name string
-	err = j.target.conn.Each(ctx, `SELECT attname, nspname, typname FROM pg_attribute JOIN pg_type t ON t.oid = atttypid JOIN pg_namespace n ON n.oid = typnamespace
+	err = j.target.ask(ctx, func(ctx context.Context) error {
+		return j.target.conn.Each(ctx, `SELECT attname, nspname, typname FROM pg_attribute JOIN pg_type t ON t.oid = atttypid JOIN pg_namespace n ON n.oid = typnamespace
 WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped`, []any{&column, &schema, &name}, func() { types[column] = pgsql.Name(schema, name) },
-		pgsql.Name(e.schema, e.name).String())
+			pgsql.Name(e.schema, e.name).String())
+	})
 	if err != nil {
 		return err
 	}
 	for _, column := range append(slices.Clone(e.key), e.column) {
 		if len(types) == 0 {
-			return missingError("seqd has no such table. Create it, or correct the file")
+			return missing("seqd has no such table. Create it, or correct the file")
 		} else if types[column] == "" {
-			return missingError(fmt.Sprintf("the table has no column %s", pgsql.Identifier(column)))
+			return missing("the table has no column %s. Add it, or correct the file", pgsql.Identifier(column))
 		}
 	}
 	var arrays, names []pgsql.Text
@@ -66,7 +68,9 @@ WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped`, []any{&co
 	}
 	j.input = pgsql.Format("unnest(%s) WITH ORDINALITY u (%s)",
 		pgsql.Join(append(arrays, pgsql.Format("$%d::int8[]", len(e.key)+1)), ", "), pgsql.Join(append(names, "v", "i"), ", "))
-	return j.run.describe(ctx, e.queries, shape{append(want, "number"), []string{"min"}})
+
+	j.evidence, err = j.run.describe(ctx, j.label, e.queries, shape{append(want, "number"), []string{"min"}})
+	return err
 }
 
 // arguments returns the parameters of j.input.
@@ -86,26 +90,61 @@ func (j *rowsJob) arguments(batch []record) (args []any) {
 
 func (j *rowsJob) read(ctx context.Context) error {
 	c := &comparison{Findings: &j.Findings, params: rowParams}
-	if !j.run.Check {
-		c.load = j.changes.add
+	if j.run.Check {
+		return j.compare(ctx, c)
 	}
+
+	j.evidence.awaitWriters(ctx)
+	c.load, c.generated = j.changes.add, j.evidence.lastGenerated(ctx, rowParams)
+	if err := j.compare(ctx, c); err != nil {
+		return err
+	}
+
+	for _, doubt := range c.doubts {
+		j.evidence.warn("%s", doubt)
+	}
+	j.evidence.warnAboutRelatives(ctx, rowParams, after(0))
+	return j.changes.flush()
+}
+
+func (j *rowsJob) verify(ctx context.Context) error {
+	j.evidence.awaitWriters(ctx)
+
+	c := &comparison{Findings: &Findings{}, params: rowParams}
+	if err := j.compare(ctx, c); err != nil || c.Status == OK {
+		return err
+	}
+	return stillWritten(c.Detail)
+}
+
+// compare passes all records to a comparison. A check waits for a row that is behind, because its transaction may commit
+// after the number was stored.
+func (j *rowsJob) compare(ctx context.Context, c *comparison) error {
 	err := j.run.eachBatch(ctx, keyedQueries{queries: j.entry.queries, params: rowParams, keyColumns: len(j.entry.key)}, func(batch []record) error {
 		last, err := j.lookUp(ctx, batch)
-		isPending := func(r record) bool { value, exists := last[r.Key]; return !exists || value < r.Number }
-		deadline := time.Now().Add(j.run.RowWait)
-		for err == nil && j.run.Check && j.Ahead == 0 && slices.ContainsFunc(batch, isPending) && time.Now().Before(deadline) {
-			time.Sleep(j.run.RowWait / 100)
+		isPending := func(r record) bool {
+			value, exists := last[r.Key]
+			return !exists || value < r.Number
+		}
+
+		mayWait, deadline := c.load == nil && c.Ahead == 0, time.Now().Add(j.run.Waits.Commit)
+		for err == nil && mayWait && slices.ContainsFunc(batch, isPending) && time.Now().Before(deadline) {
+			time.Sleep(pollInterval)
 			last, err = j.lookUp(ctx, batch)
 		}
-		for i := 0; i < len(batch) && err == nil; i++ {
-			c.startKey(batch[i], last)
-			err = c.addCounter(batch[i])
+		if err != nil {
+			return err
 		}
-		j.run.progress(": " + count(j.Count, "row"))
-		return err
+
+		j.run.progress(": " + count(c.Count, "row"))
+		return c.addBatch(batch, last, nil)
 	})
+	if err == nil {
+		err = c.endKey(true)
+	}
+
 	c.finish("row")
-	return cmp.Or(err, j.changes.flush())
+	return err
 }
 
 // lookUp returns the counter of each key in a batch that has one.
@@ -114,21 +153,22 @@ func (j *rowsJob) lookUp(ctx context.Context, batch []record) (map[string]int64,
 	var index, rows int
 	var value *int64
 	var ambiguous error
-	err := j.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
+
+	read := func(ctx context.Context, tx pgclient.Tx) error {
 		tx.UseNamed(e.schema, e.name)
 		return tx.Each(ctx, pgsql.Format("SELECT u.i, count(*), min(t.%s::int8) FROM %s JOIN %s t ON %s GROUP BY u.i",
 			pgsql.Identifier(e.column), j.input, pgsql.Name(e.schema, e.name), j.matches), []any{&index, &rows, &value}, func() {
 			if key := batch[index-1].Key; rows > 1 {
-				ambiguous = fmt.Errorf(`%d rows have the key %s. List all columns that identify a row under "key"`, rows, quoteKey(key))
+				ambiguous = refuse(`%d rows have the key %s. List all columns that identify a row under "key"`, rows, quoteKey(key))
 			} else if value != nil {
 				last[key] = *value
 			}
 		}, j.arguments(batch)...)
-	})
-	if err == nil {
-		err = ambiguous
 	}
-	return last, err
+	err := j.target.ask(ctx, func(ctx context.Context) error {
+		return j.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return read(ctx, tx) })
+	})
+	return last, cmp.Or(refuseIfDenied(err), ambiguous)
 }
 
 func (j *rowsJob) advance(ctx context.Context) error {

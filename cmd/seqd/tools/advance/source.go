@@ -10,26 +10,32 @@ import (
 	"strings"
 
 	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
 )
 
 // source is one of the application's databases.
 type source struct {
-	conn *pgclient.Conn
-	err  error // why the connection failed; it is not tried again
+	conn   *pgclient.Conn
+	err    error // why the connection failed; it is not tried again
+	isSeqd bool
+
+	layout      *pginspect.Layout // nil until it is needed
+	unexamined  bool              // whether the role or the server cannot show the evidence
+	tables      map[uint32]bool   // the tables from which any query takes IDs
+	openWriters map[string]bool   // the transactions for which the run has waited in vain
 }
 
 // source returns a connection to the database that has the given name in the file.
 func (r *run) source(ctx context.Context, name string) (*pgclient.Conn, error) {
-	s, known := r.sources[name]
-	if !known {
-		s = &source{}
+	s := r.sources[name]
+	if s == nil {
+		s = &source{tables: map[uint32]bool{}, openWriters: map[string]bool{}}
 		r.sources[name] = s
 	}
+
 	if s.err == nil && (s.conn == nil || s.conn.IsClosed()) {
-		if s.conn, s.err = pgclient.Connect(ctx, r.file.databases[name]); s.err == nil && !known {
-			s.err = r.warnAbout(ctx, name, s.conn)
-		}
+		s.err = r.connect(ctx, name, s)
 	}
 	if s.err != nil {
 		return nil, fmt.Errorf("database %s: %s", pgsql.Printable(name), explain(s.err))
@@ -37,18 +43,38 @@ func (r *run) source(ctx context.Context, name string) (*pgclient.Conn, error) {
 	return s.conn, nil
 }
 
-// warnAbout warns if it is risky to read from a connection.
-func (r *run) warnAbout(ctx context.Context, name string, conn *pgclient.Conn) error {
+// connect connects to a source, and warns if it is risky to read from it. A standby only delays the alarm of a check.
+func (r *run) connect(ctx context.Context, name string, s *source) (err error) {
+	connect := pgclient.ConnectPrimary
+	if r.Check {
+		connect = pgclient.Connect
+	}
+	s.conn, err = connect(ctx, r.file.databases[name])
+	if err != nil {
+		return err
+	}
+
+	s.isSeqd, err = s.conn.IsSeqd(ctx)
+	if err != nil {
+		return err
+	}
 	var superuser, standby bool
-	err := conn.QueryRow(ctx, "SELECT "+pgclient.IsSuperuserSQL()+", pg_is_in_recovery()").Scan(&superuser, &standby)
+	err = s.conn.QueryRow(ctx, "SELECT "+pgclient.IsSuperuserSQL()+", pg_is_in_recovery()").Scan(&superuser, &standby)
+	if err != nil {
+		return err
+	}
+
 	if superuser {
 		r.report.warn("database %s is read as a superuser, and a query can run the code of a table's owner. "+
 			"Connect as a role that has only pg_read_all_data", pgsql.Printable(name))
 	}
 	if standby && !r.Check {
 		r.report.warn("database %s is a standby, which may lack the latest IDs. Connect to the primary", pgsql.Printable(name))
+		if !s.isSeqd {
+			return r.awaitReplay(ctx, s.conn)
+		}
 	}
-	return err
+	return nil
 }
 
 // shape describes the result that a job expects from its queries: some columns of text, and then a number.
@@ -66,38 +92,52 @@ var (
 	aggregate  = regexp.MustCompile(`(?i)\b(max|min)\s*\(`)
 )
 
-// describe checks that the queries return the shape, without running them.
-func (r *run) describe(ctx context.Context, queries []query, want shape) error {
+// describe checks that the queries return the shape, without running them. It returns what PostgreSQL shows about the
+// last column of their results.
+func (r *run) describe(ctx context.Context, label string, queries []query, want shape) (*evidence, error) {
+	e := &evidence{run: r, label: label, positions: map[*pginspect.Sequence]int64{}}
 	for _, q := range queries {
 		conn, err := r.source(ctx, q.database)
 		if err != nil {
-			return err
+			return nil, err
 		}
+
 		columns, err := conn.Describe(ctx, q.sql)
 		if err == nil {
 			err = want.check(q.sql, columns)
 		}
 		if err != nil {
-			return q.wrap(err)
+			return nil, q.wrap(err)
 		}
+		e.add(ctx, q, columns)
 	}
-	return nil
+	return e, nil
 }
+
+// textAdvice explains why a cast of the aggregate is no remedy for a column of text.
+const textAdvice = "max() and min() compare text by its characters, so '999' is after '1000'. Remove the aggregate, and add ::bigint to the column"
 
 func (s shape) check(sql pgsql.Text, columns []pgclient.Column) error {
 	if len(columns) != len(s.columns) {
 		return fmt.Errorf("the query returns %s, but this entry needs %d: %s", count(int64(len(columns)), "column"), len(s.columns), strings.Join(s.columns, ", "))
 	}
+
 	for i, c := range columns {
 		types, cast := textTypes, "text"
 		if i == len(columns)-1 {
 			types, cast = numberTypes, "bigint"
 		}
-		if !slices.Contains(types, c.Type) {
-			return fmt.Errorf("column %d (%s) is the %s, and must have the type %s. Check the order of the columns, or add ::%[4]s",
-				i+1, pgsql.Identifier(c.Name), s.columns[i], cast)
+		if slices.Contains(types, c.Type) {
+			continue
 		}
+
+		advice := "Check the order of the columns, or add ::" + cast
+		if cast == "bigint" && aggregate.MatchString(sql.String()) {
+			advice = textAdvice
+		}
+		return fmt.Errorf("column %d (%s) is the %s, and must have the type %s. %s", i+1, pgsql.Identifier(c.Name), s.columns[i], cast, advice)
 	}
+
 	used := []string{columns[len(columns)-1].Name} // A column is named after its aggregate, unless it has an alias.
 	for _, list := range selectList.FindAllString(sql.String(), -1) {
 		if calls := aggregate.FindAllStringSubmatch(list, -1); calls != nil {

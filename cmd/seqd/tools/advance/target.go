@@ -18,6 +18,7 @@ const lockTimeout = 10 * time.Second
 
 // target is a database in seqd.
 type target struct {
+	run        *run
 	conn       *pgclient.Conn
 	err        error // why the database cannot be used
 	name       string
@@ -33,6 +34,9 @@ type definition struct {
 	target *target
 	oid    uint32
 	values string // "time", "shuffled" or ""
+	retain string // the label option, such as "30d" or "forever"; "" for the default
+
+	updatable bool // whether the role has the UPDATE privilege
 
 	keys, requests int64
 	keyOffset      uint64
@@ -47,19 +51,40 @@ type suspension struct{ missing, cause, hint string }
 func (r *run) target(ctx context.Context, database string) (*target, error) {
 	t := r.targets[database]
 	if t == nil {
-		t = &target{name: database, byName: map[objectName]*definition{}}
+		t = &target{run: r, name: database, byName: map[objectName]*definition{}}
 		r.targets[database] = t
-		t.err = t.open(ctx, r.file.seqd)
+		t.err = t.ask(ctx, t.open)
 	}
 	return t, t.err
 }
 
-func (t *target) open(ctx context.Context, dsn string) (err error) {
-	if t.conn, err = pgclient.ConnectNodeTo(ctx, dsn, t.name); errors.As(err, new(pgclient.NoDatabaseError)) {
-		return missingError("seqd: " + err.Error())
-	} else if err != nil {
+// ask calls f, which reads from seqd. A server that hangs cannot enforce its own timeouts, so ask has one.
+func (t *target) ask(ctx context.Context, f func(context.Context) error) error {
+	r := t.run
+	if r.silent != nil {
+		return r.silent
+	}
+
+	limited, cancel := context.WithTimeout(ctx, r.Waits.Timeout)
+	defer cancel()
+	err := f(limited)
+
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		r.silent = fmt.Errorf("seqd has not answered for %v. Run seqd health", r.Waits.Timeout)
+		return r.silent
+	}
+	return err
+}
+
+func (t *target) open(ctx context.Context) (err error) {
+	t.conn, err = pgclient.ConnectNodeTo(ctx, t.run.file.seqd, t.name)
+	if errors.As(err, new(pgclient.NoDatabaseError)) {
+		return missing("seqd: %v", err)
+	}
+	if err != nil {
 		return fmt.Errorf("seqd: %w", err)
 	}
+
 	if isSeqd, err := t.conn.IsSeqd(ctx); err != nil {
 		return err
 	} else if !isSeqd {
@@ -95,10 +120,11 @@ func (t *target) open(ctx context.Context, dsn string) (err error) {
 // eachDefinition visits the sequences that meet a condition on pg_sequence, in the order of their names.
 func (t *target) eachDefinition(ctx context.Context, condition pgsql.Text, visit func(definition)) error {
 	d := definition{objectName: objectName{database: t.name}, target: t}
-	return t.conn.Each(ctx, `SELECT c.oid, nspname, relname, seqstart, seqincrement, seqmin, seqmax, seqcycle, `+pginspect.ValuesSQL+`
+	return t.conn.Each(ctx, `SELECT c.oid, nspname, relname, seqstart, seqincrement, seqmin, seqmax, seqcycle, `+pginspect.ValuesSQL+`,
+  coalesce(substring(label, 'retain=([^ ]+)'), ''), coalesce(has_sequence_privilege(c.oid, 'UPDATE'), false)
 FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid JOIN pg_namespace n ON n.oid = relnamespace
 LEFT JOIN pg_seclabel ON objoid = c.oid AND provider = 'seqd' WHERE relpersistence <> 't' AND `+condition+` ORDER BY nspname, relname`,
-		[]any{&d.oid, &d.schema, &d.name, &d.Start, &d.Increment, &d.Min, &d.Max, &d.Cycle, &d.values}, func() { visit(d) })
+		[]any{&d.oid, &d.schema, &d.name, &d.Start, &d.Increment, &d.Min, &d.Max, &d.Cycle, &d.values, &d.retain, &d.updatable}, func() { visit(d) })
 }
 
 func (t *target) eachSuspended(ctx context.Context, visit func(objectName, suspension)) error {
@@ -123,29 +149,33 @@ func (r *run) find(ctx context.Context, e sequenceEntry) (*definition, error) {
 	case d == nil:
 		for _, other := range t.sequences {
 			if strings.EqualFold(other.name, e.name) {
-				return nil, missingError(fmt.Sprintf("seqd has no such sequence. If you mean %s, write %s", r.file.label(other.objectName), scalar(r.file.spell(other.objectName))))
+				return nil, missing("seqd has no such sequence. If you mean %s, write %s", r.file.label(other.objectName), scalar(r.file.spell(other.objectName)))
 			}
 		}
-		return nil, missingError("seqd has no such sequence. Create it, or correct the file")
+		return nil, missing("seqd has no such sequence. Create it, or correct the file")
 	case d.suspension.missing == "secret":
-		return d, fmt.Errorf("the sequence's secret is missing. %s", pgsql.Printable(d.suspension.hint))
+		return d, refuse("the sequence's secret is missing. %s", pgsql.Printable(d.suspension.hint))
 	case d.Cycle && len(e.ordinary)+len(e.withKey) > 0:
-		return d, errors.New(`the sequence has CYCLE, so stored IDs do not show its position. Write "queries: none", and set the position yourself`)
+		return d, refuse(`the sequence has CYCLE, so stored IDs do not show its position. Write "queries: none", and set the position yourself`)
 	case e.keys == noKeys && (d.keys > 0 || d.suspension.cause == "keys_not_loaded"):
-		return d, errors.New(`the file says "keys: none", but the sequence has keys. Write "keys: counters" or "keys: gapless"`)
+		return d, refuse(`the file says "keys: none", but the sequence has keys. Write "keys: counters" or "keys: gapless"`)
 	case e.keys != noKeys && d.values != "":
-		return d, fmt.Errorf(`a sequence with values = %s cannot have keys. Write "keys: none"`, d.values)
+		return d, refuse(`a sequence with values = %s cannot have keys. Write "keys: none"`, d.values)
 	case e.keys != noKeys && t.keysSchema == "":
-		return d, missingError("the database in seqd has no keys. Run CREATE EXTENSION seqd_keys there, or correct the file")
+		return d, missing("the database in seqd has no keys. Run CREATE EXTENSION seqd_keys there, or correct the file")
 	}
+
+	r.warnAboutDefinition(e, d)
 	return d, nil
 }
 
 // refresh reads the definition again, and reports whether it has changed.
 func (d *definition) refresh(ctx context.Context) (changed bool, err error) {
-	err = d.target.eachDefinition(ctx, pgsql.Format("seqrelid = %d::oid", d.oid), func(now definition) {
-		changed = now.Params != d.Params || now.values != d.values
-		d.Params, d.values = now.Params, now.values
+	err = d.target.ask(ctx, func(ctx context.Context) error {
+		return d.target.eachDefinition(ctx, pgsql.Format("seqrelid = %d::oid", d.oid), func(now definition) {
+			changed = now.Params != d.Params || now.values != d.values
+			d.Params, d.values = now.Params, now.values
+		})
 	})
 	return changed, err
 }
@@ -156,11 +186,19 @@ func (d *definition) regclass() pgsql.Text { return pgsql.Format("%d::oid::regcl
 // position reads the position of the ordinary counter.
 func (d *definition) position(ctx context.Context) (at sequence.State, err error) {
 	query := pgclient.Query{SQL: "SELECT last_value, is_called FROM " + pgsql.Name(d.schema, d.name), Reads: &pgclient.Relation{OID: d.oid, Schema: d.schema, Name: d.name}}
-	err = d.target.conn.Batch(ctx, lockTimeout, []pgclient.Query{query}, func(_ int, row pgclient.Row) error {
-		return row.Scan(&at.LastValue, &at.IsCalled)
+	err = d.target.ask(ctx, func(ctx context.Context) error {
+		return d.target.conn.Batch(ctx, lockTimeout, []pgclient.Query{query}, func(_ int, row pgclient.Row) error {
+			return row.Scan(&at.LastValue, &at.IsCalled)
+		})
 	})
-	return at, err
+	return at, refuseIfDenied(err)
 }
+
+// isSuspended reports whether a restore, a recovery or a partial dump has left the sequence suspended.
+func (d *definition) isSuspended() bool { return d != nil && d.suspension.cause != "" }
+
+// literal returns the name of the sequence for a statement in a hint.
+func (d *definition) literal() pgsql.Text { return pgsql.Regclass(d.schema, d.name) }
 
 // after returns the position of a counter that has just returned the value.
 func after(value int64) sequence.State { return sequence.State{LastValue: value, IsCalled: true} }
@@ -177,11 +215,14 @@ func checkRange(p sequence.Params, value int64) error {
 		limit, name = p.Min, "MINVALUE"
 	}
 	if isAhead(p, after(limit), value) {
-		return aheadError(fmt.Sprintf("the stored ID %d is beyond the sequence's %s (%d). If a change of its range was lost, repeat it. "+
-			"If such IDs have another origin, exclude them with WHERE", value, name, limit))
+		return stillAhead("the stored ID %d is beyond the sequence's %s (%d). If a change of its range was lost, repeat it. "+
+			"If such IDs have another origin, exclude them with WHERE", value, name, limit)
 	}
 	return nil
 }
+
+// distance returns the absolute difference between two values.
+func distance(a, b int64) uint64 { return uint64(max(a, b)) - uint64(min(a, b)) }
 
 // isInterleaved reports whether other generators can use the values between those of a sequence.
 func isInterleaved(p sequence.Params) bool { return p.Increment != 1 && p.Increment != -1 }

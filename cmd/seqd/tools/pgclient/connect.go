@@ -39,22 +39,40 @@ func ConnectAs(ctx context.Context, dsn, application string) (*Conn, error) {
 	return connect(ctx, dsn, cfg, application)
 }
 
+// ConnectPrimary is like Connect, but skips standbys if the connection string also lists a primary, and does not set
+// target_session_attrs. Unlike connectWritable, it accepts a role whose transactions are read-only by default.
+func ConnectPrimary(ctx context.Context, dsn string) (*Conn, error) {
+	cfg, err := parseDSN(dsn)
+	if err != nil {
+		return nil, err
+	}
+	return connectPreferring(ctx, dsn, cfg, pgconn.ValidateConnectTargetSessionAttrsPrimary, true)
+}
+
 // connectWritable is like Connect, but target_session_attrs defaults to read-write, which skips the seqd nodes that
 // cannot serve. If no host is writable and orReadOnly is set, it accepts a read-only one: reads may still work there,
 // and the server's own errors explain the problem.
 func connectWritable(ctx context.Context, dsn string, cfg *pgx.ConnConfig, orReadOnly bool) (*Conn, error) {
+	return connectPreferring(ctx, dsn, cfg, pgconn.ValidateConnectTargetSessionAttrsReadWrite, orReadOnly)
+}
+
+// connectPreferring uses validate unless the user has set target_session_attrs. If that rejects a host and finds no other,
+// orAny makes it accept the first one.
+func connectPreferring(ctx context.Context, dsn string, cfg *pgx.ConnConfig, validate pgconn.ValidateConnectFunc, orAny bool) (*Conn, error) {
 	// pgx represents the value "any" like a missing setting.
 	if cfg.ValidateConnect != nil || strings.Contains(dsn, "target_session_attrs") || os.Getenv("PGTARGETSESSIONATTRS") != "" {
 		return connect(ctx, dsn, cfg, defaultApplication)
 	}
-	writable, sawReadOnly := cfg.Copy(), false
-	writable.ValidateConnect = func(ctx context.Context, c *pgconn.PgConn) error {
-		err := pgconn.ValidateConnectTargetSessionAttrsReadWrite(ctx, c)
-		sawReadOnly = sawReadOnly || errors.Is(err, pgconn.ErrReadOnlyConnection)
+
+	preferred, rejected := cfg.Copy(), false
+	preferred.ValidateConnect = func(ctx context.Context, c *pgconn.PgConn) error {
+		err := validate(ctx, c)
+		rejected = rejected || errors.Is(err, pgconn.ErrReadOnlyConnection) || errors.Is(err, pgconn.ErrStandbyConnection)
 		return err
 	}
-	conn, err := connect(ctx, dsn, writable, defaultApplication)
-	if err != nil && sawReadOnly && orReadOnly {
+
+	conn, err := connect(ctx, dsn, preferred, defaultApplication)
+	if err != nil && rejected && orAny {
 		return connect(ctx, dsn, cfg, defaultApplication)
 	}
 	return conn, err

@@ -1,4 +1,4 @@
-package seqsync
+package advance
 
 import (
 	"encoding/json"
@@ -11,14 +11,15 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/tooltest"
 	"seqd/cmd/seqd/tools/advance"
 )
 
 // advanceFile writes a file for seqd advance, in which the application's databases are named a and b.
-func advanceFile(ids, a, b *database, entries string) string {
+func advanceFile(ids, a, b *tooltest.Database, entries string) string {
 	const reader = " options=-crole=pg_read_all_data"
-	file := filepath.Join(ids.t.TempDir(), "ids.yaml")
-	must.OK(ids.t, os.WriteFile(file, fmt.Appendf(nil, "seqd: %s\ndatabases: {a: %s, b: %s}\n%s", ids.dsn(), a.dsn()+reader, b.dsn()+reader, entries), 0o600))
+	file := filepath.Join(ids.T.TempDir(), "ids.yaml")
+	must.OK(ids.T, os.WriteFile(file, fmt.Appendf(nil, "seqd: %s\ndatabases: {a: %s, b: %s}\n%s", ids.DSN(), a.DSN()+reader, b.DSN()+reader, entries), 0o600))
 	return file
 }
 
@@ -32,6 +33,7 @@ func entryOf(keys, query string) string {
 
 const (
 	withKeys   = "CREATE EXTENSION seqd_keys; "
+	gapless    = withKeys + "CREATE SEQUENCE s WITH (retain = 'forever'); "
 	storeTable = "CREATE TABLE t (id bigint, k text, r text); "
 	shuffled   = "CREATE SEQUENCE s MINVALUE 1000000 MAXVALUE 1999999 WITH (values = shuffled, secret = '000102030405060708090a0b0c0d0e0f')"
 )
@@ -57,11 +59,11 @@ func TestAdvance(t *testing.T) {
 		"before START":   {"CREATE SEQUENCE s START 100", "(99)", "", plainEntry, 0, "nextval('s')", "100"},
 		"descending":     {"CREATE SEQUENCE s INCREMENT -1", "(-5), (3)", "(-9)", plainEntry, 1, "nextval('s')", "-10"},
 		"own aggregate":  {"CREATE SEQUENCE s", "(5)", "", entryOf("none", "SELECT max(id) FROM t;"), 1, "nextval('s')", "6"},
-		"end of bigint":  {"CREATE SEQUENCE s", "(9223372036854775806)", "", plainEntry, 1, "nextval('s')", "9223372036854775807"},
+		"end of bigint":  {"CREATE SEQUENCE s START 9223372036854775800", "(9223372036854775806)", "", plainEntry, 1, "nextval('s')", "9223372036854775807"},
 		"interleaved":    {"CREATE SEQUENCE s INCREMENT 2", "(7)", "(4)", plainEntry, 1, "nextval('s')", "9"},
 		"other half":     {"CREATE SEQUENCE s INCREMENT 2; SELECT setval('s', 7)", "(7)", "(100)", plainEntry, 0, "nextval('s')", "103"},
 		"offline":        {"CREATE SEQUENCE s WITH (order = node, offline = '2s')", "(5)", "", plainEntry, 1, "nextval('s') > 5", "true"},
-		"time-ordered":   {"CREATE SEQUENCE s WITH (values = time)", "(9000000000000000000)", "", plainEntry, 1, "nextval('s') > 9e18", "true"},
+		"time-ordered":   {"CREATE SEQUENCE s WITH (values = time)", "(4000000000000000000)", "", plainEntry, 1, "nextval('s') > 4e18", "true"},
 		"older range":    {shuffled, "(999999)", "", plainEntry, 0, "seqd.position_of('s', nextval('s'))", "1000000"},
 		"counters":       {withKeys + "CREATE SEQUENCE s", "(5, 'x'), (NULL, 'z')", "(7, 'x'), (2, 'X')", counterEntry, 1, "nextvals('s', '{x,X,z}')", "{8,3,1}"},
 		"odd key":        {withKeys + "CREATE SEQUENCE s", "(5, " + oddKey + "), (3, '')", "", counterEntry, 1, "(nextval('s', " + oddKey + "), nextval('s', ''))", "(6,4)"},
@@ -89,19 +91,19 @@ func TestAdvance(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ids := inSeqd(t, c.seqd)
+			ids := tooltest.InSeqd(t, c.seqd)
 			file := advanceFile(ids, tableWith(t, c.a), tableWith(t, c.b), c.entry)
 			if c.check >= 0 { // TestCheckWaitsForARow covers the others.
-				seqd(t, c.check, "advance", file, "--check")
-				seqd(t, c.check, "advance", file, "--check")
+				tooltest.Seqd(t, c.check, "advance", file, "--check")
+				tooltest.Seqd(t, c.check, "advance", file, "--check")
 			}
-			seqd(t, 0, "advance", file)
-			if out := seqd(t, 0, "advance", file); strings.Contains(out, "advanced") {
+			tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill")
+			if out := tooltest.Seqd(t, 0, "advance", file); strings.Contains(out, "advanced") {
 				t.Errorf("the second run has changed something:\n%s", out)
 			}
-			seqd(t, 0, "advance", file, "--check")
+			tooltest.Seqd(t, 0, "advance", file, "--check")
 			var got string
-			if err := ids.conn.QueryRow(t.Context(), "SELECT ("+c.calls+")::text").Scan(&got); err != nil || got != c.want {
+			if err := ids.Conn.QueryRow(t.Context(), "SELECT ("+c.calls+")::text").Scan(&got); err != nil || got != c.want {
 				t.Errorf("%s = %s, %v; want %s", c.calls, got, err, c.want)
 			}
 		})
@@ -109,17 +111,17 @@ func TestAdvance(t *testing.T) {
 }
 
 // tableWith returns a database whose table t has the rows. Each row may omit the last columns.
-func tableWith(t *testing.T, rows string) *database {
+func tableWith(t *testing.T, rows string) *tooltest.Database {
 	sql := storeTable
 	for row := range strings.SplitSeq(strings.ReplaceAll(rows, "), (", ")\x00("), "\x00") {
 		if row != "" {
 			sql += "INSERT INTO t VALUES " + row + ";"
 		}
 	}
-	return inPostgres(t, sql)
+	return tooltest.InPostgres(t, sql)
 }
 
-// TestAdvanceRejects adds a valid entry to each invalid one, which must stay unchanged too.
+// TestAdvanceRejects adds a valid entry to each invalid one. That entry must be advanced unless a query has failed.
 func TestAdvanceRejects(t *testing.T) {
 	t.Parallel()
 	const keyed = withKeys + "CREATE SEQUENCE s"
@@ -127,6 +129,7 @@ func TestAdvanceRejects(t *testing.T) {
 		"no sequence":         {`CREATE SEQUENCE "S"`, "", plainEntry, `If you mean "S", write '"S"'`},
 		"extra column":        {keyed, "", entryOf("none", "SELECT k, id FROM t"), "returns 2 columns, but this entry needs 1: ID"},
 		"no key column":       {keyed, "", entryOf("counters", "SELECT id FROM t"), "needs 2: key, number"},
+		"max of text":         {keyed, "", entryOf("none", "SELECT max(k) FROM t"), "Remove the aggregate, and add ::bigint to the column"},
 		"swapped columns":     {keyed, "", entryOf("counters", "SELECT id, k FROM t"), "column 1 (id) is the key"},
 		"max of shuffled":     {shuffled, "", entryOf("none", "SELECT coalesce(max(id), 0) AS last FROM t"), "the result of max()"},
 		"max of descending":   {"CREATE SEQUENCE s INCREMENT -1", "", entryOf("none", "SELECT max(id) FROM t"), "the result of max()"},
@@ -152,19 +155,25 @@ func TestAdvanceRejects(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ids := inSeqd(t, c.seqd+"; CREATE SEQUENCE valid")
+			ids := tooltest.InSeqd(t, c.seqd+"; CREATE SEQUENCE valid")
 			state := func() (text string) {
 				if strings.Contains(c.seqd, withKeys) {
-					must.OK(t, ids.conn.QueryRow(t.Context(), "SELECT array(SELECT k FROM sequence_keys k)::text").Scan(&text))
+					must.OK(t, ids.Conn.QueryRow(t.Context(), "SELECT array(SELECT k FROM sequence_keys k)::text").Scan(&text))
 				}
 				return text
 			}
 			before := state()
 			entry := strings.Replace(c.entry, "{s:", "{valid: {keys: none, queries: {a: SELECT 5}}, s:", 1)
-			out := seqd(t, 2, "advance", advanceFile(ids, tableWith(t, c.rows), tableWith(t, ""), entry), "--resume")
-			wantLine(t, out, "error: s: ", c.message)
-			wantLine(t, out, "Nothing was changed")
-			if ids.wantNext(map[string]int64{"valid": 1}); state() != before {
+			out := tooltest.Seqd(t, 2, "advance", advanceFile(ids, tableWith(t, c.rows), tableWith(t, ""), entry), "--resume", "--gaps", "fill")
+			tooltest.WantLine(t, out, "error: s: ", c.message)
+
+			conclusion, next := "has resumed nothing", int64(6)
+			if strings.Contains(out, "error: s: line ") && name != "NULL key" {
+				conclusion, next = "Nothing was changed", 1
+			}
+			tooltest.WantLine(t, out, conclusion)
+			ids.WantNext(map[string]int64{"valid": next})
+			if state() != before {
 				t.Errorf("the keys have changed to %s", state())
 			}
 		})
@@ -182,11 +191,11 @@ func TestAdvanceWarns(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ids := inSeqd(t, withKeys+"CREATE SEQUENCE s;"+c.seqd)
+			ids := tooltest.InSeqd(t, gapless+c.seqd)
 			file := advanceFile(ids, tableWith(t, c.rows), tableWith(t, ""), gaplessEntry)
-			wantLine(t, seqd(t, 0, "advance", file), "warning: s: ", c.warning)
-			ids.exec(c.remedy)
-			if out := seqd(t, 0, "advance", file); strings.Contains(out, "warning: s: ") {
+			tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill"), "warning: s: ", c.warning)
+			ids.Exec(c.remedy)
+			if out := tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill"); strings.Contains(out, "warning: s: ") {
 				t.Errorf("the warning remains:\n%s", out)
 			}
 		})
@@ -195,37 +204,27 @@ func TestAdvanceWarns(t *testing.T) {
 
 func TestAdvanceFailsIfRowsMayBeHidden(t *testing.T) {
 	t.Parallel()
-	a := inPostgres(t, storeTable+"ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (id < 5)")
+	a := tooltest.InPostgres(t, storeTable+"ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (id < 5)")
 	for _, entry := range []string{plainEntry, counterEntry, gaplessEntry} {
-		file := advanceFile(inSeqd(t, withKeys+"CREATE SEQUENCE s"), a, a, entry)
-		wantLine(t, seqd(t, 2, "advance", file), "row-level security", "BYPASSRLS")
-		wantLine(t, seqd(t, 2, "advance", file, "--check"), "row-level security")
+		file := advanceFile(tooltest.InSeqd(t, withKeys+"CREATE SEQUENCE s"), a, a, entry)
+		tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file), "row-level security", "BYPASSRLS")
+		tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file, "--check"), "row-level security")
 	}
-}
-
-// The IDs of another secret have scattered positions. The command must print a statement that overrides seqd's guard.
-func TestAdvancePastAnotherSecret(t *testing.T) {
-	t.Parallel()
-	ids, a := inSeqd(t, shuffled), inPostgres(t, storeTable+"INSERT INTO t SELECT generate_series(1000000, 1000200)")
-	file := advanceFile(ids, a, a, plainEntry)
-	_, statement, _ := strings.Cut(seqd(t, 2, "advance", file), "The statement for that is: ")
-	ids.exec(strings.SplitN(statement, "\n", 2)[0])
-	seqd(t, 0, "advance", file, "--check")
 }
 
 // TestAdvanceManyKeys has more keys and documents than fit in one batch.
 func TestAdvanceManyKeys(t *testing.T) {
 	t.Parallel()
 	const fill = storeTable + "INSERT INTO t SELECT n, k, n FROM unnest('{x,y}'::text[]) k, generate_series(%d, 12000, 2) n"
-	a, b := inPostgres(t, fmt.Sprintf(fill, 1)), inPostgres(t, fmt.Sprintf(fill, 2))
-	b.exec("UPDATE t SET id = NULL WHERE id = 11000")
-	ids := inSeqd(t, withKeys+"CREATE SEQUENCE s; CREATE SEQUENCE c")
+	a, b := tooltest.InPostgres(t, fmt.Sprintf(fill, 1)), tooltest.InPostgres(t, fmt.Sprintf(fill, 2))
+	b.Exec("UPDATE t SET id = NULL WHERE id = 11000")
+	ids := tooltest.InSeqd(t, withKeys+"CREATE SEQUENCE s; CREATE SEQUENCE c")
 	file := advanceFile(ids, a, b, strings.Replace(gaplessEntry, "{s:", "{c: {keys: counters, queries-without-key: none, queries: {'a, b': 'SELECT k || r, id FROM t'}}, s:", 1))
-	wantLine(t, seqd(t, 0, "advance", file), "2 keys, 24,000 documents", "2 numbers assigned")
-	if n := ids.number("SELECT count(*) FROM sequence_requests WHERE request = value::text"); n != 24000 {
+	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill"), "2 keys, 24,000 documents", "2 numbers assigned")
+	if n := ids.Number("SELECT count(*) FROM sequence_requests WHERE request = value::text"); n != 24000 {
 		t.Errorf("%d requests have their number", n)
 	}
-	if n := ids.number("SELECT count(*) FROM sequence_keys WHERE substr(key, 2) = last_value::text"); n != 23998 {
+	if n := ids.Number("SELECT count(*) FROM sequence_keys WHERE substr(key, 2) = last_value::text"); n != 23998 {
 		t.Errorf("%d keys have their number", n)
 	}
 }
@@ -234,25 +233,25 @@ func TestAdvanceManyKeys(t *testing.T) {
 func TestResumeNamesWhatIsLeft(t *testing.T) {
 	t.Parallel()
 	c := newShop(t, withKeys+"CREATE SEQUENCE s; CREATE SEQUENCE small MAXVALUE 300")
-	c.ids.exec("CREATE DATABASE other")
-	on(t, c.server, "other").exec(shuffled)
+	c.ids.Exec("CREATE DATABASE other")
+	tooltest.On(t, c.server, "other").Exec(shuffled)
 	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold --skip 1")
 	must.OK(t, c.server.Stop())
 	c.start("data")
 	entries := "sequences:\n  s: {keys: none, queries: {a: SELECT 5}}\n"
-	wantLine(t, seqd(t, 0, "advance", advanceFile(c.ids, c.eu, c.us, entries)), "run the command with --resume")
-	out := seqd(t, 1, "advance", advanceFile(c.ids, c.eu, c.us, entries), "--resume")
-	wantLine(t, out, "The hold continues", "stay suspended: small, other.public.s.")
-	if _, err := c.ids.conn.Exec(t.Context(), "SELECT nextval('small')"); err == nil {
+	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", advanceFile(c.ids, c.eu, c.us, entries)), "run the command with --resume")
+	out := tooltest.Seqd(t, 1, "advance", advanceFile(c.ids, c.eu, c.us, entries), "--resume")
+	tooltest.WantLine(t, out, "The hold continues", "stay suspended: small, other.public.s.")
+	if _, err := c.ids.Conn.Exec(t.Context(), "SELECT nextval('small')"); err == nil {
 		t.Error("a sequence that the file omits was resumed")
 	}
 
 	entries += "  small: {keys: none, queries: {a: SELECT 100}}\n  other.public.s: {keys: none, queries: none}\n"
 	file := advanceFile(c.ids, c.eu, c.us, entries)
-	wantLine(t, seqd(t, 0, "advance", file, "--resume"), "The hold has ended")
-	seqd(t, 0, "advance", file, "--resume")
-	c.ids.wantNext(map[string]int64{"s": 1006, "small": 103}) // Each has skipped one margin, of at most 1%.
-	if position := on(t, c.server, "other").number("SELECT seqd.position_of('s', nextval('s'))"); position < 1001000 || position > 1001100 {
+	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--resume"), "The hold has ended")
+	tooltest.Seqd(t, 0, "advance", file, "--resume")
+	c.ids.WantNext(map[string]int64{"s": 1006, "small": 103}) // Each has skipped one margin, of at most 1%.
+	if position := tooltest.On(t, c.server, "other").Number("SELECT seqd.position_of('s', nextval('s'))"); position < 1001000 || position > 1001100 {
 		t.Errorf("the shuffled sequence continues at position %d", position)
 	}
 }
@@ -261,14 +260,14 @@ func TestResumeNamesWhatIsLeft(t *testing.T) {
 func TestResumeWithoutAHold(t *testing.T) {
 	t.Parallel()
 	c := newShop(t, withKeys+"CREATE ROLE app LOGIN; CREATE SEQUENCE s; ALTER SEQUENCE s OWNER TO app")
-	c.ids.exec("SELECT nextval('s'), nextval('s', 'x')")
-	wantLine(t, seqd(t, 0, "advance", "--draft", c.ids.dsn()), "queries-without-key: # Write none")
+	c.ids.Exec("SELECT nextval('s'), nextval('s', 'x')")
+	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", "--draft", c.ids.DSN()), "queries-without-key: # Write none")
 	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data")
 	must.OK(t, c.server.Stop())
 	c.start("data")
 	file := advanceFile(c.ids, c.eu, c.us, entryOf("counters", "SELECT 'x', 90000"))
-	wantLine(t, c.run("sed '1s/user=postgres/user=app/' "+file+" | seqd advance - --resume"), "advanced, resumed")
-	if n := c.ids.number("SELECT nextval('s', 'x')"); n != 90001 {
+	tooltest.WantLine(t, c.run("sed '1s/user=postgres/user=app/' "+file+" | seqd advance - --resume"), "advanced, resumed")
+	if n := c.ids.Number("SELECT nextval('s', 'x')"); n != 90001 {
 		t.Errorf("the key continues at %d", n)
 	}
 }
@@ -276,24 +275,24 @@ func TestResumeWithoutAHold(t *testing.T) {
 // TestCheckFindsAnEmptiedCluster also covers the formats for programs.
 func TestCheckFindsAnEmptiedCluster(t *testing.T) {
 	t.Parallel()
-	ids, a := inSeqd(t, "SELECT"), tableWith(t, "(5)")
+	ids, a := tooltest.InSeqd(t, "SELECT"), tableWith(t, "(5)")
 	metrics := filepath.Join(t.TempDir(), "metrics")
 	wantMetrics := func(file string, exit int, lines ...string) {
 		t.Helper()
-		seqd(t, exit, "advance", file, "--check", "--prometheus-file", metrics)
+		tooltest.Seqd(t, exit, "advance", file, "--check", "--prometheus-file", metrics)
 		text, err := os.ReadFile(metrics)
 		must.OK(t, err)
 		for _, line := range lines {
-			wantLine(t, string(text), line)
+			tooltest.WantLine(t, string(text), line)
 		}
 	}
 	file := advanceFile(ids, a, a, plainEntry)
-	wantMetrics(file, 1, "seqd_advance_up 1", `name="public.s",kind=""} 1`)
-	wantMetrics(advanceFile(&database{t: t, port: ids.port, name: "lost"}, a, a, plainEntry), 1, `database="lost"`)
+	wantMetrics(file, 1, "seqd_advance_up 1", "seqd_advance_timestamp_seconds 1.", `name="public.s",kind=""} 1`)
+	wantMetrics(advanceFile(&tooltest.Database{T: t, Port: ids.Port, Name: "lost"}, a, a, plainEntry), 1, `database="lost"`)
 	wantMetrics(file+".typo", 2, "seqd_advance_up 0")
 	wantMetrics(advanceFile(a, a, a, plainEntry), 2, "seqd_advance_up 0")
 
-	ids.exec("CREATE SEQUENCE s")
+	ids.Exec("CREATE SEQUENCE s")
 	var report advance.Report
 	text, _ := seqdserver.Cmd(t.Context(), "advance", file, "--check", "--json").Output() // The exit status is 1.
 	must.OK(t, json.Unmarshal(text, &report))
@@ -306,32 +305,32 @@ func TestCheckFindsAnEmptiedCluster(t *testing.T) {
 func TestCheckWhileApplicationsWrite(t *testing.T) {
 	t.Parallel()
 	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{})
-	ids, a := on(t, cluster.Nodes[0], "postgres"), inPostgres(t, storeTable)
-	ids.exec(withKeys + "CREATE ROLE watcher LOGIN IN ROLE pg_read_all_data; CREATE TABLE c (n bigint); INSERT INTO c VALUES (0)")
+	ids, a := tooltest.On(t, cluster.Nodes[0], "postgres"), tooltest.InPostgres(t, storeTable)
+	ids.Exec(withKeys + "CREATE ROLE watcher LOGIN IN ROLE pg_read_all_data; CREATE TABLE c (n bigint); INSERT INTO c VALUES (0)")
 	entries := "rows: {c.n: {key: [], queries: {a: SELECT id FROM t WHERE k = 'row'}}}\nsequences:\n"
 	calls := map[string]string{"row": "UPDATE c SET n = n + 1 RETURNING n"}
 	for name, options := range map[string]string{
 		"plain": "", "cached": "CACHE 7", "down": "INCREMENT -3", "node": "WITH (order = node, offline = '2s')", "timed": "WITH (values = time)", "mixed": "WITH (values = shuffled)",
 	} {
-		ids.exec("CREATE SEQUENCE " + name + " " + options)
+		ids.Exec("CREATE SEQUENCE " + name + " " + options)
 		calls[name] = "SELECT nextval('" + name + "')"
 		entries += fmt.Sprintf("  %s: {keys: none, queries: {a: SELECT id FROM t WHERE k = '%[1]s'}}\n", name)
 	}
-	ids.exec("CREATE SEQUENCE keyed")
+	ids.Exec("CREATE SEQUENCE keyed")
 	calls["keyed"] = "SELECT nextval('keyed', 'keyed')"
 	entries += "  keyed: {keys: counters, queries-without-key: none, queries: {a: \"SELECT k, id FROM t WHERE k = 'keyed'\"}}\n"
 
-	writer, shop := on(t, cluster.Nodes[1], "postgres"), pgserver.Connect(t, a.dsn())
+	writer, shop := tooltest.On(t, cluster.Nodes[1], "postgres"), pgserver.Connect(t, a.DSN())
 	write := func() {
 		for name, call := range calls {
-			writer.exec("BEGIN")
-			_, err := shop.Exec(t.Context(), "INSERT INTO t VALUES ($1, $2)", writer.number(call), name)
+			writer.Exec("BEGIN")
+			_, err := shop.Exec(t.Context(), "INSERT INTO t VALUES ($1, $2)", writer.Number(call), name)
 			must.OK(t, err)
-			writer.exec("COMMIT")
+			writer.Exec("COMMIT")
 		}
 	}
 	for _, node := range cluster.Nodes {
-		file := advanceFile(&database{t: t, port: node.Port(), name: "postgres"}, a, a, entries)
+		file := advanceFile(&tooltest.Database{T: t, Port: node.Port(), Name: "postgres"}, a, a, entries)
 		text, err := os.ReadFile(file)
 		must.OK(t, err)
 		check := seqdserver.Cmd(t.Context(), "advance", "-", "--check")
@@ -342,31 +341,31 @@ func TestCheckWhileApplicationsWrite(t *testing.T) {
 		for len(done) == 0 {
 			write()
 		}
-		wantLine(t, <-done, "result: <nil>")
+		tooltest.WantLine(t, <-done, "result: <nil>")
 	}
 }
 
 // TestCheckWaitsForARow stores a number before its transaction in seqd has committed.
 func TestCheckWaitsForARow(t *testing.T) {
 	t.Parallel()
-	ids, a := inSeqd(t, "CREATE TABLE c (n bigint); INSERT INTO c VALUES (4)"), tableWith(t, "(5)")
+	ids, a := tooltest.InSeqd(t, "CREATE TABLE c (n bigint); INSERT INTO c VALUES (4)"), tableWith(t, "(5)")
 	text, err := os.ReadFile(advanceFile(ids, a, a, "rows: {c.n: {key: [], queries: {a: SELECT id FROM t}}}"))
 	must.OK(t, err)
 	file, err := advance.Parse(text)
 	must.OK(t, err)
-	if report := advance.Run(t.Context(), file, advance.Options{Check: true}); !report.Found() {
+	if report := advance.Run(t.Context(), file, advance.Options{Check: true, Waits: advance.Waits{Timeout: seqdserver.StartTimeout}}); !report.Found() {
 		t.Errorf("a row that is behind passes: %+v", report.Results[0])
 	}
-	ids.exec("BEGIN; UPDATE c SET n = 5")
+	ids.Exec("BEGIN; UPDATE c SET n = 5")
 	done := make(chan *advance.Report, 1)
 	go func() {
-		done <- advance.Run(t.Context(), file, advance.Options{Check: true, RowWait: seqdserver.StartTimeout})
+		done <- advance.Run(t.Context(), file, advance.Options{Check: true, Waits: advance.Waits{Commit: seqdserver.StartTimeout, Timeout: seqdserver.StartTimeout}})
 	}()
-	watcher := on(t, sharedSeqd(t), ids.name)
+	watcher := tooltest.On(t, tooltest.SharedSeqd(t), ids.Name)
 	seqdserver.Eventually(t, "the check has read the row", func() bool {
-		return watcher.number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'seqd' AND query = 'commit'") > 0
+		return watcher.Number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'seqd' AND query = 'commit'") > 0
 	})
-	ids.exec("COMMIT")
+	ids.Exec("COMMIT")
 	if report := <-done; report.Found() || !report.Complete() {
 		t.Errorf("false alarm: %+v", report.Results[0])
 	}

@@ -1,4 +1,4 @@
-package seqsync
+package advance
 
 import (
 	"errors"
@@ -13,6 +13,7 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/ports"
+	"seqd/cmd/e2e/harness/tooltest"
 )
 
 const (
@@ -36,17 +37,17 @@ CREATE TABLE documents (id text PRIMARY KEY, number_key text NOT NULL, number bi
 
 // newShop returns a company with the names and the file of docs/advance.md.
 func newShop(t *testing.T, sequences string) *company {
-	c := &company{t: t, dir: t.TempDir(), node: ports.AddrForTest(t), eu: inPostgres(t, manualTables), us: inPostgres(t, manualTables)}
+	c := &company{t: t, dir: t.TempDir(), node: ports.AddrForTest(t), eu: tooltest.InPostgres(t, manualTables), us: tooltest.InPostgres(t, manualTables)}
 	c.start("old")
-	c.ids.exec(sequences)
+	c.ids.Exec(sequences)
 	return c
 }
 
 // localize replaces the addresses and paths of the manual. It also disables the estimate of a restore, which could hide a fault.
 func (c *company) localize(text string) string {
 	const reader = " options=-crole=pg_read_all_data"
-	return strings.NewReplacer("host=/run/seqd port=5433 dbname=ids user=postgres", c.ids.dsn(),
-		"host=pg1 dbname=shop user=watcher", c.eu.dsn()+reader, "host=pg2 dbname=shop user=watcher", c.us.dsn()+reader,
+	return strings.NewReplacer("host=/run/seqd port=5433 dbname=ids user=postgres", c.ids.DSN(),
+		"host=pg1 dbname=shop user=watcher", c.eu.DSN()+reader, "host=pg2 dbname=shop user=watcher", c.us.DSN()+reader,
 		"sudo ", "", "seqd health", "seqd health --node "+c.node, "--data-dir /var/lib/seqd ", "",
 		"--hold", "--hold --skip 1 --data-dir data", "/var/backups/seqd", "backup", "/var/lib/prometheus/node-exporter/", "").Replace(text)
 }
@@ -68,26 +69,26 @@ func (c *company) followTranscript(page, heading string) {
 	}
 }
 
-// TestMoveANumbering follows docs/advance.md.
-func TestMoveANumbering(t *testing.T) {
+// TestAdvancePage follows docs/advance.md.
+func TestAdvancePage(t *testing.T) {
 	t.Parallel()
 	c := newShop(t, manualSequences+manualTickets)
-	c.eu.exec(`INSERT INTO orders VALUES (17); INSERT INTO archived_events VALUES (262283421412098049); INSERT INTO receipts VALUES (88);
+	c.eu.Exec(`INSERT INTO orders VALUES (17); INSERT INTO archived_events VALUES (262283421412098049); INSERT INTO receipts VALUES (88);
 		INSERT INTO tickets VALUES (5, 'acme'), (9, 'bolt'); INSERT INTO documents VALUES ('a', 'acme/2026', 1000), ('b', 'acme/2026', 1002)`)
-	c.us.exec("INSERT INTO orders VALUES (1000412); INSERT INTO tickets VALUES (6, 'acme'); INSERT INTO documents VALUES ('c', 'acme/2026', 1001)")
+	c.us.Exec("INSERT INTO orders VALUES (1000412); INSERT INTO tickets VALUES (6, 'acme'); INSERT INTO documents VALUES ('c', 'acme/2026', 1001)")
 	c.run(c.localize(commandsOf(t, advancePage, "The file")[0]))
-	wantLine(t, c.run("if seqd advance ids.yaml; then exit 1; fi"), "ids.yaml: line", "customer_numbers has no queries")
+	tooltest.WantLine(t, c.run("if seqd advance ids.yaml; then exit 1; fi"), "ids.yaml: line", "customer_numbers has no queries")
 
 	c.followTranscript(advancePage, "Advancing")
 	c.followTranscript(advancePage, "Checking")
 	metrics := c.run(c.localize(commandsOf(t, advancePage, "Checking")[0]), "cat seqd-advance.prom")
-	wantLine(t, metrics, "seqd_advance_up 1")
-	wantLine(t, metrics, `seqd_advance_ahead{database="postgres",name="public.orders",kind="plain"} 0`)
+	tooltest.WantLine(t, metrics, "seqd_advance_up 1")
+	tooltest.WantLine(t, metrics, `seqd_advance_ahead{database="postgres",name="public.orders",kind="plain"} 0`)
 	for call, want := range map[string]int64{
 		"nextval('orders')": 1000413, "nextval('tickets', 'acme')": 7, "nextval('tickets', 'bolt')": 10, "(SELECT last FROM counters)": 88,
 		"nextval('invoices', 'acme/2026', 'c')": 1001, "nextval('invoices', 'acme/2026', 'd')": 1003,
 	} {
-		if got := c.ids.number("SELECT " + call); got != want {
+		if got := c.ids.Number("SELECT " + call); got != want {
 			t.Errorf("%s = %d, want %d", call, got, want)
 		}
 	}
@@ -97,11 +98,11 @@ func TestMoveANumbering(t *testing.T) {
 func (c *company) useShop(n int) {
 	c.t.Helper()
 	series := fmt.Sprintf(" FROM generate_series(1, %d)", n)
-	store(c.ids, c.us, "orders", "SELECT nextval('orders')"+series)
-	store(c.ids, c.eu, "events", "SELECT nextval('events')"+series)
-	store(c.ids, c.us, "customers", "SELECT nextval('customer_numbers')"+series)
-	store(c.ids, c.eu, "tickets", "SELECT nextval('tickets', 'acme')")
-	store(c.ids, c.eu, "receipts", "INSERT INTO counters VALUES ('invoice', 1) ON CONFLICT (name) DO UPDATE SET last = counters.last + 1 RETURNING last")
+	tooltest.Store(c.ids, c.us, "orders", "SELECT nextval('orders')"+series)
+	tooltest.Store(c.ids, c.eu, "events", "SELECT nextval('events')"+series)
+	tooltest.Store(c.ids, c.us, "customers", "SELECT nextval('customer_numbers')"+series)
+	tooltest.Store(c.ids, c.eu, "tickets", "SELECT nextval('tickets', 'acme')")
+	tooltest.Store(c.ids, c.eu, "receipts", "INSERT INTO counters VALUES ('invoice', 1) ON CONFLICT (name) DO UPDATE SET last = counters.last + 1 RETURNING last")
 }
 
 // TestRestoreProcedure runs the commands of the manual. After the data was saved, the old server created a sequence, and
@@ -119,7 +120,7 @@ func TestRestoreProcedure(t *testing.T) {
 				must.OK(t, errors.Join(c.server.Stop(), os.CopyFS(filepath.Join(c.dir, "data"), os.DirFS(filepath.Join(c.dir, "old")))))
 				c.start("old")
 			}
-			c.ids.exec(manualTickets + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
+			c.ids.Exec(manualTickets + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
 			c.save("lost-changes.sql", manualTickets)
 			c.useShop(12000)
 			c.addDocuments("'acme/2026'", "sassww")
@@ -128,15 +129,15 @@ func TestRestoreProcedure(t *testing.T) {
 			c.followProcedure(command)
 			c.useShop(500)
 			c.wantGapless()
-			if n := c.ids.number("SELECT count(*) FROM snowflake_time WHERE to_timestamp(reserved / 1000) BETWEEN now() AND now() + '1 hour'"); n != 1024 {
+			if n := c.ids.Number("SELECT count(*) FROM snowflake_time WHERE to_timestamp(reserved / 1000) BETWEEN now() AND now() + '1 hour'"); n != 1024 {
 				t.Errorf("%d worker numbers are reserved", n)
 			}
-			wantLine(t, seqd(t, 0, "health", "--node", c.node), "healthy")
+			tooltest.WantLine(t, tooltest.Seqd(t, 0, "health", "--node", c.node), "healthy")
 			// A key offset would make the following commands fail for a sequence that never had keys.
-			if n := c.ids.number("SELECT count(*) FROM seqd.stat_keys() WHERE key_offset > 0"); n != 0 {
+			if n := c.ids.Number("SELECT count(*) FROM seqd.stat_keys() WHERE key_offset > 0"); n != 0 {
 				t.Errorf("%d sequences have a key offset", n)
 			}
-			runSync(c.ids, inSeqd(t, "CREATE SEQUENCE orders"), 0, "--only", "orders")
+			tooltest.Sync(c.ids, tooltest.InSeqd(t, "CREATE SEQUENCE orders"), 0, "--only", "orders")
 			c.run(`"${PSQL%psql}pg_dump" "$IDS" -t orders --no-comments --no-security-labels`)
 		})
 	}
@@ -165,21 +166,21 @@ func TestRenumberADuplicate(t *testing.T) {
 		t.Run(renumbered, func(t *testing.T) {
 			t.Parallel()
 			c := newShop(t, manualSequences+manualTickets+"INSERT INTO sequence_requests VALUES ('invoices', 'k', 'a', 1000), ('invoices', 'k', 'b', 1001)")
-			c.eu.exec("INSERT INTO documents VALUES ('a', 'k', 1000), ('b', 'k', 1001)")
-			c.us.exec("INSERT INTO documents VALUES ('c', 'k', 1001)")
+			c.eu.Exec("INSERT INTO documents VALUES ('a', 'k', 1000), ('b', 'k', 1001)")
+			c.us.Exec("INSERT INTO documents VALUES ('c', 'k', 1001)")
 			c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
 			must.OK(t, c.server.Stop())
 			c.start("data")
 			c.save("ids.yaml", c.localize(manual.Code(t, advancePage, "The file")[0]))
-			wantLine(t, c.run("if seqd advance ids.yaml --resume; then exit 1; fi"), "both have the number 1001", "to NULL", "from sequence_requests")
+			tooltest.WantLine(t, c.run("if seqd advance ids.yaml --resume; then exit 1; fi"), "both have the number 1001", "to NULL", "from sequence_requests")
 
-			for _, db := range []*database{c.eu, c.us} {
-				db.exec("UPDATE documents SET number = NULL WHERE id = '" + renumbered + "'")
+			for _, db := range []*tooltest.Database{c.eu, c.us} {
+				db.Exec("UPDATE documents SET number = NULL WHERE id = '" + renumbered + "'")
 			}
-			c.ids.exec("DELETE FROM sequence_requests WHERE sequence = 'invoices'::regclass AND key = 'k' AND request = '" + renumbered + "'")
-			wantLine(t, c.run("seqd advance ids.yaml --resume"), "The hold has ended")
+			c.ids.Exec("DELETE FROM sequence_requests WHERE sequence = 'invoices'::regclass AND key = 'k' AND request = '" + renumbered + "'")
+			tooltest.WantLine(t, c.run("seqd advance ids.yaml --resume"), "The hold has ended")
 			for document, want := range map[string]int64{kept: 1001, renumbered: 1002} {
-				if got := c.ids.number("SELECT nextval('invoices', 'k', '" + document + "')"); got != want {
+				if got := c.ids.Number("SELECT nextval('invoices', 'k', '" + document + "')"); got != want {
 					t.Errorf("document %s gets the number %d, want %d", document, got, want)
 				}
 			}
@@ -202,11 +203,11 @@ func (c *company) followProcedure(command string) {
 	c.followChecks("Repeating the lost changes")
 
 	// The step for seqd feed needs a sequence with the same name.
-	c.eu.exec("ALTER SEQUENCE orders_id_seq RENAME TO orders_next; ALTER TABLE orders RENAME TO all_orders; ALTER SEQUENCE orders_next RENAME TO orders")
-	wantLine(t, c.run(c.localize(commandsOf(t, restorePage, "Restoring with seqd feed")[0])), "stay held")
-	c.eu.exec("DROP SEQUENCE orders CASCADE; ALTER TABLE all_orders RENAME TO orders")
+	c.eu.Exec("ALTER SEQUENCE orders_id_seq RENAME TO orders_next; ALTER TABLE orders RENAME TO all_orders; ALTER SEQUENCE orders_next RENAME TO orders")
+	tooltest.WantLine(t, c.run(c.localize(commandsOf(t, restorePage, "Restoring with seqd feed")[0])), "stay held")
+	c.eu.Exec("DROP SEQUENCE orders CASCADE; ALTER TABLE all_orders RENAME TO orders")
 
-	c.ids.exec(manual.Code(t, "docs/worker-ids.md", "After a restore")[0])
+	c.ids.Exec(manual.Code(t, "docs/worker-ids.md", "After a restore")[0])
 	c.followTranscript(restorePage, restoreSection)
 	c.followChecks("3. Advance and resume the sequences")
 }

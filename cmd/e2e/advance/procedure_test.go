@@ -1,4 +1,4 @@
-package seqsync
+package advance
 
 import (
 	"errors"
@@ -14,11 +14,12 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/tooltest"
 )
 
 // The restore procedure of release 0.6.0, which consists of psql scripts.
 const (
-	scriptsPage    = "cmd/e2e/seqsync/testdata/procedure-0.6.0.txt"
+	scriptsPage    = "cmd/e2e/advance/testdata/procedure-0.6.0.txt"
 	scriptsSection = "Restore procedure"
 	gaplessSection = "Gapless numbers after a restore"
 )
@@ -42,14 +43,14 @@ type company struct {
 	t           *testing.T
 	dir, node   string
 	server      *seqdserver.Server
-	ids, eu, us *database
-	documents   []*database // The database of each document, by ID.
+	ids, eu, us *tooltest.Database
+	documents   []*tooltest.Database // The database of each document, by ID.
 }
 
 func newCompany(t *testing.T) *company {
-	c := &company{t: t, dir: t.TempDir(), node: ports.AddrForTest(t), eu: inPostgres(t, companyTables), us: inPostgres(t, companyTables)}
+	c := &company{t: t, dir: t.TempDir(), node: ports.AddrForTest(t), eu: tooltest.InPostgres(t, companyTables), us: tooltest.InPostgres(t, companyTables)}
 	c.start("old")
-	c.ids.exec(companySequences)
+	c.ids.Exec(companySequences)
 	c.save("advance.sql", manual.Code(t, scriptsPage, scriptsSection)[0])
 	c.save("gapless.sql", manual.Code(t, scriptsPage, gaplessSection)[0])
 	return c
@@ -57,7 +58,7 @@ func newCompany(t *testing.T) *company {
 
 func (c *company) start(dataDir string) {
 	c.server = seqdserver.ForTest(c.t, seqdserver.Options{DataDir: filepath.Join(c.dir, dataDir), Args: []string{"--cluster-listen", c.node}})
-	c.ids = on(c.t, c.server, "postgres")
+	c.ids = tooltest.On(c.t, c.server, "postgres")
 }
 
 func (c *company) save(file, text string) {
@@ -67,7 +68,7 @@ func (c *company) save(file, text string) {
 // run runs commands with the variables of the procedure.
 func (c *company) run(commands ...string) string {
 	c.t.Helper()
-	return shell(c.t, c.dir, append([]string{fmt.Sprintf("IDS='%s' EU='%s' US='%s'", c.ids.dsn(), c.eu.dsn(), c.us.dsn())}, commands...))
+	return tooltest.Shell(c.t, c.dir, append([]string{fmt.Sprintf("IDS='%s' EU='%s' US='%s'", c.ids.DSN(), c.eu.DSN(), c.us.DSN())}, commands...))
 }
 
 // commandsOf returns the blocks of shell commands in a section, without those in its scripts.
@@ -82,14 +83,14 @@ func commandsOf(t *testing.T, page, heading string) (blocks []string) {
 // call, has been [a]llocated a number that it has not stored, or has [s]tored it.
 func (c *company) addDocuments(key, states string) {
 	for _, state := range states {
-		id, db := len(c.documents), []*database{c.eu, c.us}[len(c.documents)%2]
+		id, db := len(c.documents), []*tooltest.Database{c.eu, c.us}[len(c.documents)%2]
 		c.documents = append(c.documents, db)
-		db.exec(fmt.Sprintf("INSERT INTO documents VALUES (%d, %s)", id, key))
+		db.Exec(fmt.Sprintf("INSERT INTO documents VALUES (%d, %s)", id, key))
 		if state == 'w' {
 			continue
 		}
-		if n := c.ids.number(fmt.Sprintf("SELECT nextval('invoices', %s, '%d')", key, id)); state == 's' {
-			db.exec(fmt.Sprintf("UPDATE documents SET number = %d WHERE id = '%d'", n, id))
+		if n := c.ids.Number(fmt.Sprintf("SELECT nextval('invoices', %s, '%d')", key, id)); state == 's' {
+			db.Exec(fmt.Sprintf("UPDATE documents SET number = %d WHERE id = '%d'", n, id))
 		}
 	}
 }
@@ -101,8 +102,8 @@ func (c *company) wantGapless() {
 	for id, db := range c.documents {
 		var key string
 		var stored *int64
-		must.OK(c.t, db.conn.QueryRow(c.t.Context(), "SELECT number_key, number FROM documents WHERE id = $1", fmt.Sprint(id)).Scan(&key, &stored))
-		n := c.ids.number("SELECT nextval('invoices', $1, $2)", key, fmt.Sprint(id))
+		must.OK(c.t, db.Conn.QueryRow(c.t.Context(), "SELECT number_key, number FROM documents WHERE id = $1", fmt.Sprint(id)).Scan(&key, &stored))
+		n := c.ids.Number("SELECT nextval('invoices', $1, $2)", key, fmt.Sprint(id))
 		if numbers[key] = append(numbers[key], n); stored != nil && *stored != n {
 			c.t.Errorf("document %d has the number %d, but its retry returns %d", id, *stored, n)
 		}
@@ -120,11 +121,11 @@ func (c *company) wantGapless() {
 func (c *company) use(n int) {
 	c.t.Helper()
 	series := fmt.Sprintf(" FROM generate_series(1, %d)", n)
-	store(c.ids, c.us, "orders", "SELECT nextval('orders_id_seq')"+series)
-	store(c.ids, c.eu, "events", "SELECT nextval('events')"+series)
-	store(c.ids, c.eu, "tickets", "SELECT nextval('tickets')"+series)
-	store(c.ids, c.eu, "messages", "SELECT nextval('messages', "+oddKey+")")
-	store(c.ids, c.eu, "receipts", "UPDATE counters SET last = last + 1 RETURNING last")
+	tooltest.Store(c.ids, c.us, "orders", "SELECT nextval('orders_id_seq')"+series)
+	tooltest.Store(c.ids, c.eu, "events", "SELECT nextval('events')"+series)
+	tooltest.Store(c.ids, c.eu, "tickets", "SELECT nextval('tickets')"+series)
+	tooltest.Store(c.ids, c.eu, "messages", "SELECT nextval('messages', "+oddKey+")")
+	tooltest.Store(c.ids, c.eu, "receipts", "UPDATE counters SET last = last + 1 RETURNING last")
 }
 
 // rebootAndWantHeld kills the server, and starts it with its usual options.
@@ -132,7 +133,7 @@ func (c *company) rebootAndWantHeld() {
 	must.OK(c.t, c.server.Kill9())
 	c.start("data")
 	for _, args := range []string{"'orders_id_seq'", "'events'", "'tickets'", "'messages', 'k'", "'invoices', 'k', 'r'"} {
-		if _, err := c.ids.conn.Exec(c.t.Context(), "SELECT nextval("+args+")"); err == nil || !strings.Contains(err.Error(), "is held") {
+		if _, err := c.ids.Conn.Exec(c.t.Context(), "SELECT nextval("+args+")"); err == nil || !strings.Contains(err.Error(), "is held") {
 			c.t.Errorf("nextval(%s): %v", args, err)
 		}
 	}
@@ -147,8 +148,8 @@ func TestRestoreScripts(t *testing.T) {
 			t.Parallel()
 			const lost = "CREATE SEQUENCE messages;"
 			c := newCompany(t)
-			c.eu.exec("INSERT INTO tickets VALUES (1)") // This ID is older than the shuffled range.
-			c.ids.exec("SELECT nextval('orders_id_seq'), nextval('tickets')")
+			c.eu.Exec("INSERT INTO tickets VALUES (1)") // This ID is older than the shuffled range.
+			c.ids.Exec("SELECT nextval('orders_id_seq'), nextval('tickets')")
 			c.addDocuments("'kept'", "wsas")
 			if command == "seqd restore" {
 				c.run("seqd backup backup --node " + c.node)
@@ -156,7 +157,7 @@ func TestRestoreScripts(t *testing.T) {
 				must.OK(t, errors.Join(c.server.Stop(), os.CopyFS(filepath.Join(c.dir, "data"), os.DirFS(filepath.Join(c.dir, "old")))))
 				c.start("old")
 			}
-			c.ids.exec(lost + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
+			c.ids.Exec(lost + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
 			c.save("lost-changes.sql", lost)
 			c.use(12000)
 			c.addDocuments("'kept'", "ssasaassaww")
@@ -166,13 +167,13 @@ func TestRestoreScripts(t *testing.T) {
 			c.follow(command)
 			c.use(500)
 			c.wantGapless()
-			if c.ids.number("SELECT nextval('events')") <= c.eu.number("SELECT max(id) FROM events") {
+			if c.ids.Number("SELECT nextval('events')") <= c.eu.Number("SELECT max(id) FROM events") {
 				t.Error("time-ordered IDs do not follow the old ones")
 			}
-			if n := c.ids.number("SELECT count(*) FROM snowflake_time WHERE to_timestamp(reserved / 1000) BETWEEN now() AND now() + '1 hour'"); n != 1024 {
+			if n := c.ids.Number("SELECT count(*) FROM snowflake_time WHERE to_timestamp(reserved / 1000) BETWEEN now() AND now() + '1 hour'"); n != 1024 {
 				t.Errorf("%d worker numbers are reserved", n)
 			}
-			wantLine(t, seqd(t, 0, "health", "--node", c.node), "healthy")
+			tooltest.WantLine(t, tooltest.Seqd(t, 0, "health", "--node", c.node), "healthy")
 		})
 	}
 }
@@ -196,9 +197,9 @@ func (c *company) follow(command string) {
 				c.rebootAndWantHeld()
 			}
 		case strings.HasPrefix(block, "seqd sync"):
-			wantLine(t, c.run(export, block), "stay held")
+			tooltest.WantLine(t, c.run(export, block), "stay held")
 			c.rebootAndWantHeld()
-			wantLine(t, runSync(c.ids, inPostgres(t, "CREATE SEQUENCE orders_id_seq"), 2, "--only", "orders_id_seq"), "held on the source")
+			tooltest.WantLine(t, tooltest.Sync(c.ids, tooltest.InPostgres(t, "CREATE SEQUENCE orders_id_seq"), 2, "--only", "orders_id_seq"), "held on the source")
 		default:
 			c.run(export, block)
 		}
@@ -208,7 +209,7 @@ func (c *company) follow(command string) {
 // TestGaplessRepairWithoutADatabase hides the documents of one database from the repair, which must not go unnoticed.
 func TestGaplessRepairWithoutADatabase(t *testing.T) {
 	t.Parallel()
-	empty := inPostgres(t, companyTables)
+	empty := tooltest.InPostgres(t, companyTables)
 	for states, want := range map[string]string{"sssssw": "every_gap_has_a_document", "sssww": "two requests for key"} {
 		c := newCompany(t)
 		c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
@@ -216,11 +217,11 @@ func TestGaplessRepairWithoutADatabase(t *testing.T) {
 		must.OK(t, c.server.Kill9())
 		c.start("data")
 		repair := commandsOf(t, scriptsPage, gaplessSection)[0]
-		wantLine(t, c.run(fmt.Sprintf("if (US=$EU; %s); then exit 1; fi", repair)), "duplicate key")
-		wantLine(t, c.run(fmt.Sprintf("if (US='%s'; %s) && (EU='%[1]s'; %[2]s); then exit 1; fi", empty.dsn(), repair)), want)
+		tooltest.WantLine(t, c.run(fmt.Sprintf("if (US=$EU; %s); then exit 1; fi", repair)), "duplicate key")
+		tooltest.WantLine(t, c.run(fmt.Sprintf("if (US='%s'; %s) && (EU='%[1]s'; %[2]s); then exit 1; fi", empty.DSN(), repair)), want)
 
-		c.us.exec("ALTER TABLE documents ENABLE ROW LEVEL SECURITY")
-		wantLine(t, c.run(fmt.Sprintf(`if (US="$US options=-crole=pg_read_all_data"; %s); then exit 1; fi`, repair)), "row-level security")
+		c.us.Exec("ALTER TABLE documents ENABLE ROW LEVEL SECURITY")
+		tooltest.WantLine(t, c.run(fmt.Sprintf(`if (US="$US options=-crole=pg_read_all_data"; %s); then exit 1; fi`, repair)), "row-level security")
 	}
 }
 
@@ -230,21 +231,21 @@ func TestFeedAfterHold(t *testing.T) {
 	c := newCompany(t)
 	const feed = `seqd feed --once --from "$IDS" --to "$EU" --to "$US" --block 100000000`
 	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
-	for _, db := range []*database{c.eu, c.us} {
-		db.exec("CREATE TABLE parcels (id bigserial PRIMARY KEY)")
+	for _, db := range []*tooltest.Database{c.eu, c.us} {
+		db.Exec("CREATE TABLE parcels (id bigserial PRIMARY KEY)")
 	}
 	c.run(feed)
 	must.OK(t, c.server.Kill9())
 	c.start("data")
-	for _, db := range []*database{c.eu, c.us} {
-		wantLine(t, runSync(db, c.ids, 1, "--except", "events,tickets,invoices"), "parcels_id_seq", "During a hold, use --except")
-		runSync(db, c.ids, 0, "--except", "events,tickets,invoices,parcels_id_seq")
+	for _, db := range []*tooltest.Database{c.eu, c.us} {
+		tooltest.WantLine(t, tooltest.Sync(db, c.ids, 1, "--except", "events,tickets,invoices"), "parcels_id_seq", "During a hold, use --except")
+		tooltest.Sync(db, c.ids, 0, "--except", "events,tickets,invoices,parcels_id_seq")
 	}
-	c.ids.exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
+	c.ids.Exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
 	c.run(feed)
 	for _, name := range []string{"orders_id_seq", "parcels_id_seq"} {
 		const end = "SELECT max_value FROM pg_sequences WHERE sequencename = $1"
-		if next := c.ids.number("SELECT nextval('" + name + "')"); next <= max(c.eu.number(end, name), c.us.number(end, name)) {
+		if next := c.ids.Number("SELECT nextval('" + name + "')"); next <= max(c.eu.Number(end, name), c.us.Number(end, name)) {
 			t.Errorf("%s returns %d, which seqd feed has assigned", name, next)
 		}
 	}

@@ -1,0 +1,54 @@
+package advance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"seqd/cmd/seqd/tools/pgclient"
+)
+
+// refusal means that a job has read what it needs, and will not advance. It does not affect the other jobs. Its text names
+// a way out. Any other error can be a mistake that the whole file shares, and so stops the run.
+type refusal struct {
+	status Status // Failed, Missing or Ahead
+	text   string
+}
+
+func (e *refusal) Error() string { return e.text }
+
+func refuse(format string, args ...any) error { return &refusal{Failed, fmt.Sprintf(format, args...)} }
+
+// missing returns the refusal for an object that seqd lacks, as an emptied or reverted cluster would.
+func missing(format string, args ...any) error {
+	return &refusal{Missing, fmt.Sprintf(format, args...)}
+}
+
+// stillAhead returns the refusal for a stored ID that is ahead of seqd in a way that advancing cannot correct.
+func stillAhead(format string, args ...any) error {
+	return &refusal{Ahead, fmt.Sprintf(format, args...)}
+}
+
+func isRefusal(err error) bool { return errors.As(err, new(*refusal)) }
+
+// refuseIfDenied turns the lack of a privilege on one object in seqd into a refusal.
+func refuseIfDenied(err error) error {
+	if pgclient.HasCode(err, "42501") { // insufficient_privilege
+		return refuse("%s. Connect to seqd as the owner", explain(err))
+	}
+	return err
+}
+
+// stillWritten returns the error of job.verify.
+func stillWritten(what string) error {
+	return stillAhead("IDs are still being stored that seqd has not returned: %s. Stop the applications and any old generator, "+
+		"and run the command again", what)
+}
+
+// explain formats an error for the report.
+func explain(err error) string {
+	if errors.Is(err, context.Canceled) {
+		return "interrupted"
+	}
+	return pgclient.Explain(err)
+}

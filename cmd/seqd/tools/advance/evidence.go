@@ -1,0 +1,254 @@
+package advance
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
+)
+
+// The queries show only the IDs that are committed, in the rows that remain, in the tables that the file lists. This is
+// what PostgreSQL and seqd can show about other IDs, and what a run does about it. It fails only where it would otherwise
+// return a duplicate, or take a step that may cause one.
+//
+//	A column has or had a sequence.                        Continue after it.    generators.go
+//	Inserts still use that sequence.                       Warn.                 generators.go
+//	New IDs appear that seqd has not returned.             Fail.                 job.verify
+//	A transaction is changing a table.                     Wait, and warn.       writers.go
+//	It is, and gaps would be filled.                       Fail.                 keys.go
+//	A standby has not replayed what it has received.       Wait, and fail.       writers.go
+//	A source is a standby.                                 Warn.                 source.go
+//	Row security could hide rows.                          Fail.                 pgclient
+//	A table is a materialized view or a logical replica.   Warn.                 warnAboutColumn
+//	A query takes max() of text.                           Warn.                 warnAboutColumn
+//	A sibling partition or a namesake table has IDs.       Warn.                 warnAboutRelatives
+//	Rows were deleted, and no sequence shows their IDs.    Warn.                 warnAboutDeletions
+//	seqd has used a sequence or keys that no query finds.  Warn.                 ordinary.go, keys.go
+//	The option retain contradicts the entry.               Warn.                 warnAboutDefinition
+
+// evidence holds the origins of the IDs of one job.
+type evidence struct {
+	run     *run
+	label   string
+	columns []*column
+	// widest is the widest type that the queries return. The zero value stands for bigint.
+	widest pginspect.Type
+	// untraced is set if the IDs of a query come from no known column.
+	untraced bool
+	// positions holds the first position that the job has read for each sequence of the columns.
+	positions map[*pginspect.Sequence]int64
+}
+
+// column is a column from which a query takes IDs.
+type column struct {
+	columnName
+	query   query
+	oid     uint32 // of the table
+	isText  bool
+	deleted int64 // number of rows that were deleted from the table since its statistics were reset
+}
+
+func (c *column) tableSQL() pgsql.Text { return pgsql.Name(c.schema, c.table) }
+
+func (c *column) String() string {
+	return pgsql.Printable(c.tableSQL().String()+"."+pgsql.Identifier(c.column).String()) + " in database " + pgsql.Printable(c.query.database)
+}
+
+func (e *evidence) warn(format string, args ...any) { e.run.report.warnAbout(e.label, format, args...) }
+
+// look calls f with a source. The evidence is optional, so an error causes only a warning.
+func (e *evidence) look(ctx context.Context, database string, f func(*source) error) {
+	_, err := e.run.source(ctx, database)
+	s := e.run.sources[database]
+	if err != nil || s.isSeqd || s.unexamined { // The job's own queries report a failed connection.
+		return
+	}
+
+	if s.layout == nil {
+		s.layout, err = pginspect.ReadLayout(ctx, s.conn)
+		s.unexamined = err != nil
+	}
+	if err == nil {
+		err = f(s)
+	}
+	if err != nil && ctx.Err() == nil {
+		e.warn("cannot look for IDs that the queries miss in database %s: %s", pgsql.Printable(database), explain(err))
+	}
+}
+
+var integerTypes = map[string]pginspect.Type{"int2": pginspect.SmallInt, "int4": pginspect.Integer}
+
+// add finds the columns from which a query takes its IDs.
+func (e *evidence) add(ctx context.Context, q query, result []pgclient.Column) {
+	kind, isNarrow := integerTypes[result[len(result)-1].Type]
+	if !isNarrow {
+		kind = pginspect.BigInt
+	}
+	e.widest = max(e.widest, kind)
+
+	known := len(e.columns)
+	e.look(ctx, q.database, func(s *source) error {
+		names, err := traceQuery(ctx, s.conn, q.sql, len(result))
+		if err != nil {
+			return nil // The query itself will fail, with a better message.
+		}
+		return e.addColumns(ctx, s, q, names)
+	})
+	e.untraced = e.untraced || len(e.columns) == known
+}
+
+// traceQuery asks PostgreSQL for the plan of a query.
+func traceQuery(ctx context.Context, conn *pgclient.Conn, sql pgsql.Text, width int) ([]columnName, error) {
+	stream, err := conn.Stream(ctx, pgsql.Format("EXPLAIN (VERBOSE, COSTS OFF, FORMAT JSON) SELECT * FROM (%s) "+wrapperAlias, sql))
+	if err != nil {
+		return nil, err
+	}
+	defer stream.Close()
+
+	var plan []byte
+	for {
+		values, err := stream.Next()
+		if err != nil {
+			return nil, err
+		}
+		if values == nil {
+			return tracePlan(plan, width)
+		}
+		plan = append(plan, values[0]...)
+	}
+}
+
+func (e *evidence) addColumns(ctx context.Context, s *source, q query, names []columnName) error {
+	var schemas, tables, columns []string
+	for _, name := range names {
+		schemas, tables, columns = append(schemas, name.schema), append(tables, name.table), append(columns, name.column)
+	}
+
+	var c column
+	var isView, isReplica bool
+	return s.conn.Each(ctx, `SELECT nspname, relname, attname, c.oid, typcategory = 'S', pg_stat_get_tuples_deleted(c.oid), relkind = 'm',
+  EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid IN (c.oid, pg_partition_root(c.oid))) AND EXISTS (SELECT FROM pg_subscription WHERE subenabled)
+FROM unnest($1::text[]::name[], $2::text[]::name[], $3::text[]::name[]) u (s, t, a) JOIN pg_namespace n ON nspname = u.s
+JOIN pg_class c ON relnamespace = n.oid AND relname = u.t JOIN pg_attribute ON attrelid = c.oid AND attname = u.a JOIN pg_type y ON y.oid = atttypid`,
+		[]any{&c.schema, &c.table, &c.column, &c.oid, &c.isText, &c.deleted, &isView, &isReplica}, func() {
+			found := c
+			found.query = q
+			e.columns = append(e.columns, &found)
+			s.tables[c.oid] = true
+			e.warnAboutColumn(&found, isView, isReplica)
+		}, schemas, tables, columns)
+}
+
+// bareAggregate matches an aggregate of a column without a cast.
+var bareAggregate = regexp.MustCompile(`(?i)\b(?:max|min)\s*\(\s*(?:[\w"]+\.)*"?(\w+)"?\s*\)`)
+
+func (e *evidence) warnAboutColumn(c *column, isView, isReplica bool) {
+	isAggregated := slices.ContainsFunc(bareAggregate.FindAllStringSubmatch(c.query.sql.String(), -1), func(call []string) bool {
+		return strings.EqualFold(call[1], c.column)
+	})
+
+	switch {
+	case c.isText && isAggregated:
+		e.warn("%s has text, and %s", c, textAdvice)
+	case isView:
+		e.warn("%s is in a materialized view, which may lack the latest IDs. Read its tables instead", c)
+	case isReplica && !e.run.Check:
+		e.warn("%s is filled by a subscription, and may lack the latest IDs. Read the publisher too", c)
+	}
+}
+
+// warnAboutDeletions warns if the latest IDs of an old generator may have left no trace. Call it only in a first migration
+// that has found no generator. A table without deletions may be that of a counter, which makes the others irrelevant.
+func (e *evidence) warnAboutDeletions() {
+	if len(e.columns) > 0 && !e.untraced && !slices.ContainsFunc(e.columns, func(c *column) bool { return c.deleted == 0 }) {
+		e.warn("%s has lost rows, and has no sequence that shows their IDs. If they had later IDs, seqd will return them again. "+
+			"Add a query for the last ID of the old generator, and run the command again", e.columns[0])
+	}
+}
+
+// warnAboutRelatives warns if a table that no query reads has IDs after a value, and resembles one that a query does read.
+func (e *evidence) warnAboutRelatives(ctx context.Context, p sequence.Params, from sequence.State) {
+	deadline := time.Now().Add(e.run.Waits.Timeout) // A database can have thousands of schemas.
+	tried := map[string]bool{}
+
+	for _, c := range e.columns {
+		e.look(ctx, c.query.database, func(s *source) error {
+			table := s.layout.Table(c.schema, c.table)
+			if table == nil {
+				return nil
+			}
+
+			for _, t := range s.layout.Relatives(table) {
+				other := &column{columnName: columnName{t.Schema, t.Name, c.column}, query: c.query, oid: t.OID}
+				if s.tables[t.OID] || tried[other.String()] || time.Now().After(deadline) {
+					continue
+				}
+				tried[other.String()] = true
+
+				id, err := other.findBetween(ctx, s.conn, p, from, end(p))
+				if err == nil && id != nil { // After an error, the table probably has no such column.
+					e.warn("%s has the ID %d, but no query reads it. If its IDs belong to this sequence, add it, and run the command again", other, *id)
+					deadline = time.Time{}
+				}
+			}
+			return nil
+		})
+	}
+}
+
+// findBetween returns any ID that a counter would reach from a position, up to a value. The result is nil if there is none.
+func (c *column) findBetween(ctx context.Context, conn *pgclient.Conn, p sequence.Params, from sequence.State, to int64) (id *int64, err error) {
+	if !isAhead(p, from, to) {
+		return nil, nil
+	}
+	first := sequence.Skip(p, from, 1).LastValue
+
+	query := pgclient.Query{
+		SQL: pgsql.Format("SELECT %s::int8 FROM ONLY %s WHERE %[1]s BETWEEN (%[3]d) AND (%[4]d) LIMIT 1",
+			pgsql.Identifier(c.column), c.tableSQL(), min(first, to), max(first, to)),
+		Reads: &pgclient.Relation{OID: c.oid, Schema: c.schema, Name: c.table, Columns: []string{c.column}},
+	}
+	err = conn.Batch(ctx, time.Second, []pgclient.Query{query}, func(_ int, row pgclient.Row) error { return row.Scan(&id) })
+	if errors.Is(err, pgclient.ErrNoRows) {
+		return nil, nil
+	}
+	return id, err
+}
+
+// end returns the last value of a sequence's range.
+func end(p sequence.Params) int64 {
+	if p.Increment < 0 {
+		return p.Min
+	}
+	return p.Max
+}
+
+// minRetainDays is the shortest period for request IDs that no outage of a retry job is likely to exceed.
+const minRetainDays = 30
+
+// warnAboutDefinition warns if a sequence does not suit its entry, or the role could not advance it.
+func (r *run) warnAboutDefinition(e sequenceEntry, d *definition) {
+	label := r.file.label(e.objectName)
+	days, _ := strconv.Atoi(strings.TrimSuffix(d.retain, "d")) // It is 0 for the smaller units.
+
+	switch {
+	case e.keys == gaplessKeys && d.retain != "forever" && days < minRetainDays:
+		r.report.warnAbout(label, "seqd forgets the sequence's request IDs, so a late retry leaves a gap. Run: ALTER SEQUENCE %s SET (retain = 'forever');",
+			pgsql.Name(d.schema, d.name))
+	case e.keys == noKeys && d.retain != "":
+		r.report.warnAbout(label, `the file says "keys: none", but the sequence has the option retain, which applies only to keys. `+
+			`If the application passes a key, write "keys: counters" or "keys: gapless". Otherwise run: ALTER SEQUENCE %s RESET (retain);`, pgsql.Name(d.schema, d.name))
+	}
+
+	if r.DryRun && !d.updatable {
+		r.report.warnAbout(label, "this role cannot change the sequence. For the real run, connect to seqd as its owner")
+	}
+}

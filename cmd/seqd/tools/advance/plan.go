@@ -1,0 +1,204 @@
+package advance
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The description of a result names the origin of a column only if the query selects it unchanged from a table. The plan
+// also shows it through a cast, an aggregate, a UNION, a view and a partitioned table.
+
+// columnName is the name of a table's column in an application's database.
+type columnName struct{ schema, table, column string }
+
+// planNode is a node in the output of EXPLAIN (VERBOSE, FORMAT JSON).
+type planNode struct {
+	Schema   string
+	Relation string `json:"Relation Name"`
+	Alias    string
+	CTE      string `json:"CTE Name"`
+	Subplan  string `json:"Subplan Name"` // such as "CTE recent" or "InitPlan 1 (returns $0)"; "" for an ordinary input
+	Output   []string
+	Plans    []*planNode
+}
+
+// wrapperAlias names the user's query, which is explained as a subquery, so that PostgreSQL qualifies every column.
+const wrapperAlias = "seqd_query"
+
+// tracePlan returns the columns from which the last column of a query's result is computed. The query has width columns.
+func tracePlan(explained []byte, width int) ([]columnName, error) {
+	var plans []struct{ Plan *planNode }
+	if err := json.Unmarshal(explained, &plans); err != nil {
+		return nil, err
+	}
+	if len(plans) == 0 || plans[0].Plan == nil {
+		return nil, errors.New("EXPLAIN has returned no plan")
+	}
+
+	t := tracer{seen: map[nodeOutput]bool{}}
+	t.collectSubplans(plans[0].Plan)
+	t.trace(plans[0].Plan, width-1)
+	return t.found, nil
+}
+
+// tracer follows an expression down a plan.
+type tracer struct {
+	subplans []*planNode
+	seen     map[nodeOutput]bool // A recursive query refers to itself.
+	found    []columnName
+}
+
+type nodeOutput struct {
+	node  *planNode
+	index int
+}
+
+func (t *tracer) collectSubplans(n *planNode) {
+	if n.Subplan != "" {
+		t.subplans = append(t.subplans, n)
+	}
+	for _, child := range n.Plans {
+		t.collectSubplans(child)
+	}
+}
+
+// inputs returns the children that supply the rows of a node.
+func (n *planNode) inputs() []*planNode {
+	return slices.DeleteFunc(slices.Clone(n.Plans), func(child *planNode) bool { return child.Subplan != "" })
+}
+
+// outputs returns the expressions of a node. One that only appends its inputs has none, and its parent shows those of the first.
+func (n *planNode) outputs() []string {
+	if inputs := n.inputs(); len(n.Output) == 0 && len(inputs) > 0 {
+		return inputs[0].outputs()
+	}
+	return n.Output
+}
+
+// trace finds the origins of one output of a node.
+func (t *tracer) trace(n *planNode, index int) {
+	if t.seen[nodeOutput{n, index}] {
+		return
+	}
+	t.seen[nodeOutput{n, index}] = true
+
+	if len(n.Output) == 0 {
+		for _, input := range n.inputs() {
+			t.trace(input, index)
+		}
+		return
+	}
+	if index >= len(n.Output) {
+		return
+	}
+
+	expression := n.Output[index]
+	for _, subplan := range t.subplans {
+		if usesSubplan(expression, subplan.Subplan) {
+			t.trace(subplan, 0)
+		}
+	}
+
+	if inputs := n.inputs(); n.Alias == wrapperAlias && len(inputs) == 1 {
+		t.trace(inputs[0], index)
+		return
+	}
+	if n.Alias != "" {
+		t.traceScan(n, expression)
+		return
+	}
+	for _, input := range n.inputs() {
+		for i, output := range input.outputs() {
+			if strings.Trim(output, "()") == strings.Trim(expression, "()") || sharesReference(expression, output) {
+				t.trace(input, i)
+			}
+		}
+	}
+}
+
+// traceScan continues with a node that scans a table or a subquery.
+func (t *tracer) traceScan(n *planNode, expression string) {
+	subqueries := n.inputs()
+	for _, subplan := range t.subplans {
+		if subplan.Subplan == "CTE "+n.CTE {
+			subqueries = append(subqueries, subplan)
+		}
+	}
+
+	for _, ref := range references(expression) {
+		if ref.alias != n.Alias {
+			continue
+		}
+		if n.Relation == "" {
+			for _, subquery := range subqueries {
+				t.traceSubquery(subquery, ref.column)
+			}
+		} else if name := (columnName{n.Schema, n.Relation, ref.column}); !slices.Contains(t.found, name) {
+			t.found = append(t.found, name)
+		}
+	}
+}
+
+// traceSubquery follows a column of a subquery. The plan does not say which output that is, so this takes those that
+// mention its name, or else the last one.
+func (t *tracer) traceSubquery(n *planNode, column string) {
+	outputs, named := n.outputs(), false
+	for i, output := range outputs {
+		if slices.ContainsFunc(references(output), func(r reference) bool { return r.column == column }) {
+			t.trace(n, i)
+			named = true
+		}
+	}
+	if !named && len(outputs) > 0 {
+		t.trace(n, len(outputs)-1)
+	}
+}
+
+// reference is a column in an expression, with the alias of its table or subquery.
+type reference struct{ alias, column string }
+
+var (
+	// referenceOrLiteral also matches the literals, so that their content is skipped.
+	referenceOrLiteral = regexp.MustCompile(`'[^']*'|("(?:[^"]|"")+"|\w+)\.("(?:[^"]|"")+"|\w+)`)
+	// aliasSuffix matches what PostgreSQL adds to the alias of a partitioned table to name a partition.
+	aliasSuffix = regexp.MustCompile(`(_\d+)+$`)
+	// subplanResult matches the two ways in which an expression refers to a subplan. Both also occur in its name.
+	subplanResult = regexp.MustCompile(`\$\d+|(Init|Sub)Plan \d+`)
+)
+
+func references(expression string) []reference {
+	var all []reference
+	for _, match := range referenceOrLiteral.FindAllStringSubmatch(expression, -1) {
+		if match[1] != "" {
+			all = append(all, reference{unquote(match[1]), unquote(match[2])})
+		}
+	}
+	return all
+}
+
+func unquote(name string) string {
+	if name[0] != '"' {
+		return name
+	}
+	return strings.ReplaceAll(name[1:len(name)-1], `""`, `"`)
+}
+
+// sharesReference reports whether two expressions use the same column.
+func sharesReference(a, b string) bool {
+	table := func(r reference) string { return cmp.Or(aliasSuffix.ReplaceAllString(r.alias, ""), r.alias) }
+	for _, x := range references(a) {
+		if slices.ContainsFunc(references(b), func(y reference) bool { return x.column == y.column && table(x) == table(y) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func usesSubplan(expression, name string) bool {
+	results := subplanResult.FindAllString(name, -1)
+	return slices.ContainsFunc(subplanResult.FindAllString(expression, -1), func(used string) bool { return slices.Contains(results, used) })
+}

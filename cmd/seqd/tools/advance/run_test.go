@@ -1,0 +1,264 @@
+package advance
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/server/session/sessiontest"
+)
+
+// lab has two servers in the test's process. One is seqd, and the other stands in for the application's database.
+// The tests in cmd/e2e/advance cover what only PostgreSQL can show.
+type lab struct {
+	*testing.T
+	seqd      *sessiontest.Server
+	ids, shop string // connection strings
+}
+
+func newLab(t *testing.T, sequences string) *lab {
+	t.Parallel()
+	start := func() (*sessiontest.Server, string) {
+		s, err := sessiontest.Start(slog.New(slog.DiscardHandler))
+		must.OK(t, err)
+		t.Cleanup(func() { must.OK(t, s.Close()) })
+		return s, dsnOf(s.Addr())
+	}
+
+	l := &lab{T: t}
+	l.seqd, l.ids = start()
+	_, l.shop = start()
+	l.sql(l.ids, "CREATE EXTENSION seqd_keys; "+sequences)
+	return l
+}
+
+func dsnOf(address string) string {
+	return "postgres://postgres@" + address + "/postgres?sslmode=disable"
+}
+
+// sql runs statements, and returns the values of the last row, or the error.
+func (l *lab) sql(dsn, sql string) string {
+	conn, err := pgx.Connect(l.Context(), dsn)
+	must.OK(l, err)
+	defer conn.Close(l.Context())
+
+	results, err := conn.PgConn().Exec(l.Context(), sql).ReadAll()
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprintf("%s", results[len(results)-1].Rows)
+}
+
+func (l *lab) want(sql, want string) {
+	l.Helper()
+	if got := l.sql(l.ids, sql); !strings.Contains(got, want) {
+		l.Errorf("%s: got %s, want %s", sql, got, want)
+	}
+}
+
+// run runs the command with the given entries, and checks that its output has each of the parts.
+func (l *lab) run(o Options, entries string, parts ...string) *Report {
+	l.Helper()
+	f, err := Parse(fmt.Appendf(nil, "seqd: %s\ndatabases: {a: %q}\nsequences:\n%s", l.ids, l.shop, entries))
+	must.OK(l, err)
+	if o.Waits.Timeout == 0 {
+		o.Waits.Timeout = time.Minute
+	}
+
+	report := Run(l.Context(), f, o)
+	var out strings.Builder
+	must.OK(l, report.Print(&out))
+	for _, part := range parts {
+		if !strings.Contains(out.String(), part) {
+			l.Errorf("the output lacks %q:\n%s", part, &out)
+		}
+	}
+	return report
+}
+
+func plain(name string, queries ...string) string {
+	return fmt.Sprintf("  %s: {keys: none, queries: {a: [\"%s\"]}}\n", name, strings.Join(queries, `", "`))
+}
+
+func documents(name, rows string) string {
+	return fmt.Sprintf("  %s: {keys: gapless, queries-without-key: none, queries: {a: \"SELECT 'k', * FROM (%s) d\"}}\n", name, rows)
+}
+
+func TestFurthestIDOfAnyQueryWins(t *testing.T) {
+	l := newLab(t, "CREATE SEQUENCE up; CREATE SEQUENCE down INCREMENT -1")
+	l.run(Options{}, plain("up", "SELECT 5", "SELECT 9", "SELECT 7", "SELECT NULL::int")+plain("down", "SELECT -5", "SELECT -9", "SELECT -7"))
+	l.want("SELECT nextval('up'), nextval('down')", "[[10 -10]]")
+}
+
+func TestFailedReadChangesNothing(t *testing.T) {
+	l := newLab(t, "CREATE SEQUENCE good; CREATE SEQUENCE bad")
+	for _, query := range []string{"SELECT id FROM nowhere", "SELECT 1 / n FROM generate_series(0, 1) n"} {
+		l.run(Options{}, plain("good", "SELECT 5")+plain("bad", query), "Nothing was changed.")
+	}
+	l.want("SELECT nextval('good')", "[[1]]")
+}
+
+// TestFailureKeepsTheHold lets one job fail in each phase. The other job must be advanced, and stay held.
+func TestFailureKeepsTheHold(t *testing.T) {
+	for name, c := range map[string]struct{ entry, step, inSeqd, inShop, message string }{
+		"validating": {entry: plain("absent", "SELECT 1"), message: "no such sequence"},
+		"reading":    {entry: plain("bad", "SELECT 100"), message: "beyond the sequence's MAXVALUE"},
+		"advancing":  {entry: plain("bad", "SELECT 5"), step: "advancing bad", inSeqd: "ALTER SEQUENCE bad MAXVALUE 2", message: "error: bad: "},
+		"verifying":  {entry: plain("bad", "TABLE t"), step: "verifying bad", inShop: "INSERT INTO t VALUES (50)", message: "the ID 50 is new"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t, "CREATE SEQUENCE good; CREATE SEQUENCE bad MAXVALUE 99")
+			l.sql(l.shop, "CREATE TABLE t AS SELECT 5")
+			l.seqd.Hold()
+
+			interfere := func(_, _ int, step string) {
+				if step == c.step {
+					l.sql(l.ids, c.inSeqd+"; SELECT")
+					l.sql(l.shop, c.inShop+"; SELECT")
+				}
+			}
+			report := l.run(Options{Resume: true, Progress: interfere}, c.entry+plain("good", "SELECT 5"), c.message, "has resumed nothing")
+			if report.Complete() {
+				t.Error("the run has succeeded")
+			}
+			l.want("SELECT last_value, (SELECT count(*) FROM seqd.suspended_sequences) FROM good", "[[5 2]]")
+		})
+	}
+}
+
+func TestMarginCoversALateID(t *testing.T) {
+	l := newLab(t, "CREATE SEQUENCE s")
+	l.sql(l.shop, "CREATE TABLE t AS SELECT 5")
+	l.seqd.Hold()
+
+	store := func(_, _ int, step string) {
+		if step == "verifying s" {
+			l.sql(l.shop, "INSERT INTO t VALUES (15)")
+		}
+	}
+	l.run(Options{Resume: true, Margin: 10, Progress: store}, plain("s", "TABLE t"), "The margin covers it", "The hold has ended")
+	l.want("SELECT nextval('s')", "[[16]]")
+}
+
+// TestGapsAreFilledOnlyIfForgotten has a series without the number 2, and a document that waits for a number.
+func TestGapsAreFilledOnlyIfForgotten(t *testing.T) {
+	const loaded = "; INSERT INTO sequence_requests VALUES ('s', 'k', 'a', 1)"
+	for name, c := range map[string]struct {
+		setup string
+		held  bool
+		gaps  Gaps
+		want  string // the number of the waiting document; "" for a refusal
+	}{
+		"new":            {},
+		"used":           {setup: loaded},
+		"moved":          {gaps: KeepGaps, want: "[[4]]"},
+		"moved twice":    {setup: loaded, gaps: KeepGaps, want: "[[4]]"},
+		"rebuilt":        {gaps: FillGaps, want: "[[2]]"},
+		"restored":       {setup: loaded, held: true, want: "[[2]]"},
+		"restored, kept": {setup: loaded, held: true, gaps: KeepGaps, want: "[[4]]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever')"+c.setup)
+			if c.held {
+				l.seqd.Hold()
+			}
+
+			entry, o := documents("s", "VALUES ('a', 1), ('c', 3), ('w', NULL)"), Options{Resume: true, Gaps: c.gaps}
+			if c.want == "" {
+				l.run(o, entry, "--gaps keep", "--gaps fill", "Nothing was changed.")
+				return
+			}
+			l.run(o, entry, "seqd is past all stored IDs.")
+			l.want("SELECT nextval('s', 'k', 'w')", c.want)
+		})
+	}
+}
+
+// TestDryRunPredictsTheRun has more assignments than a real run lists.
+func TestDryRunPredictsTheRun(t *testing.T) {
+	l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever'); CREATE SEQUENCE o")
+	l.seqd.Hold()
+	entries := plain("o", "SELECT 5") + documents("s", "SELECT n::text, CASE WHEN n IN (1, 200) THEN n END FROM generate_series(1, 200) n")
+
+	l.run(Options{DryRun: true, Resume: true}, plain("o", "SELECT 5"), "stay suspended: s.")
+	dry := l.run(Options{DryRun: true, Resume: true, Margin: 10}, entries, "would be at 15, is unused", "number 199 would be assigned", "end the hold")
+	l.want("SELECT is_called, (SELECT count(*) FROM sequence_keys), (SELECT count(*) FROM seqd.suspended_sequences) FROM o", "[[f 0 2]]")
+
+	l.run(Options{Resume: true, Margin: 10}, entries, "at 15, was unused", "and 98 more")
+	assignments := dry.Results[1].Assignments
+	if len(assignments) != 198 {
+		t.Fatalf("the dry run lists %d assignments", len(assignments))
+	}
+	for _, a := range []Assignment{assignments[0], assignments[197]} {
+		l.want(fmt.Sprintf("SELECT nextval('s', 'k', '%s')", a.Request), fmt.Sprintf("[[%d]]", a.Number))
+	}
+}
+
+// TestCheckNoticesSilence connects through a relay, which stops forwarding when the check reads the stored IDs.
+func TestCheckNoticesSilence(t *testing.T) {
+	l := newLab(t, "CREATE SEQUENCE s; CREATE SEQUENCE u")
+	answering, freeze := context.WithCancel(t.Context())
+	defer freeze()
+	l.ids = dsnOf(relay(t, answering, l.seqd.Addr()))
+
+	o := Options{Check: true, Waits: Waits{Timeout: time.Second}, Progress: func(int, int, string) { freeze() }}
+	report := l.run(o, plain("s", "SELECT 0")+plain("u", "SELECT 0"), "error: s, u: seqd has not answered for 1s", "The check is incomplete.")
+
+	metrics := report.Prometheus(time.Unix(1234, 0))
+	if !strings.Contains(metrics, "\nseqd_advance_up 0\n") || !strings.Contains(metrics, "\nseqd_advance_timestamp_seconds 1234\n") {
+		t.Errorf("the metrics are:\n%s", metrics)
+	}
+}
+
+// relay forwards one connection, and discards all data once the context has ended. It returns its address.
+func relay(t *testing.T, ctx context.Context, address string) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must.OK(t, err)
+	server, err := net.Dial("tcp", address)
+	must.OK(t, err)
+	t.Cleanup(func() { _, _ = listener.Close(), server.Close() })
+
+	forward := func(to, from net.Conn) {
+		defer to.Close()
+		buffer := make([]byte, 4096)
+		for {
+			n, err := from.Read(buffer)
+			if err != nil {
+				return
+			}
+			if ctx.Err() == nil {
+				_, _ = to.Write(buffer[:n]) // The other direction notices a failure.
+			}
+		}
+	}
+	go func() {
+		client, err := listener.Accept()
+		_ = listener.Close() // A cancel request must not wait for an answer either.
+		if err == nil {
+			go forward(server, client)
+			forward(client, server)
+		}
+	}()
+	return listener.Addr().String()
+}
+
+func TestDraftDoesNotGuessKeys(t *testing.T) {
+	l := newLab(t, "CREATE SEQUENCE invoices WITH (retain = 'forever'); CREATE SEQUENCE unused; CREATE SEQUENCE used; SELECT nextval('used')")
+	draft, _, err := Draft(t.Context(), l.ids, Waits{Timeout: time.Minute})
+	must.OK(t, err)
+
+	for _, want := range []string{
+		"invoices: # plain\n    keys: # counters or gapless\n", "unused: # plain\n    keys: # none, counters or gapless\n", " used: # plain\n    keys: none\n",
+	} {
+		if !strings.Contains(draft, want) {
+			t.Errorf("the draft lacks %q:\n%s", want, draft)
+		}
+	}
+}

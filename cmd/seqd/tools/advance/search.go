@@ -1,0 +1,110 @@
+package advance
+
+import (
+	"context"
+
+	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
+)
+
+// furthestID is the ID that a sequence reaches last, with its position. The two differ only if the sequence is shuffled.
+type furthestID struct{ id, position int64 }
+
+// search is one reading of the queries of an ordinary counter.
+type search struct {
+	*ordinaryJob
+	furthest *furthestID    // nil if the queries return no ID
+	seqd     sequence.State // the counter's position after the queries have run
+
+	count     int64 // number of shuffled IDs
+	positions *move // of the shuffled IDs
+}
+
+// search runs all queries. If ownOnly is set, it ignores the IDs of another, interleaved generator, which may be far ahead.
+// Advancing passes them too, because an application that reserves a block with each call stores the values between those
+// of the sequence.
+func (j *ordinaryJob) search(ctx context.Context, ownOnly bool) (*search, error) {
+	d, s := j.sequence, &search{ordinaryJob: j}
+	at, err := d.position(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	var filter pgsql.Text
+	if ownOnly && isInterleaved(d.Params) {
+		filter = pgsql.Format(" WHERE (v::numeric - (%d)) %% (%d) = 0", at.LastValue, d.Increment)
+	}
+	s.positions = newMove(d.Params, at, d.Max, d.Max, j.run.MaxGap)
+
+	for _, q := range j.entry.ordinary {
+		if d.values == "shuffled" {
+			err = s.findShuffled(ctx, q)
+		} else {
+			err = s.findLast(ctx, q, filter)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	s.seqd, err = d.position(ctx)
+	return s, err
+}
+
+func (s *search) note(id, position int64) {
+	if s.furthest == nil || isAhead(s.sequence.Params, after(s.furthest.position), position) {
+		s.furthest = &furthestID{id, position}
+	}
+}
+
+// findLast finds a query's furthest ID. PostgreSQL uses an index for that, if there is one.
+func (s *search) findLast(ctx context.Context, q query, filter pgsql.Text) error {
+	sql := pgsql.Format("SELECT %s(v)::pg_catalog.int8 FROM (%s) q (v)%s", furthest(s.sequence.Params), q.sql, filter)
+	return s.run.eachNumber(ctx, q, sql, func(id int64) error {
+		s.note(id, id)
+		return nil
+	})
+}
+
+// shuffledBatch is the number of IDs whose positions one statement computes.
+const shuffledBatch = 20000
+
+// findShuffled finds the positions of all IDs of a query. IDs below the range are from an earlier range, to which the
+// sequence never returns.
+func (s *search) findShuffled(ctx context.Context, q query) error {
+	d := s.sequence
+	batch := make([]int64, 0, shuffledBatch)
+
+	err := s.run.eachNumber(ctx, q, pgsql.Format("SELECT v::pg_catalog.int8 FROM (%s) q (v) WHERE v >= (%d)", q.sql, d.Min), func(id int64) error {
+		if err := checkRange(d.Params, id); err != nil {
+			return err
+		}
+
+		batch = append(batch, id)
+		if len(batch) < shuffledBatch {
+			return nil
+		}
+		err := s.locate(ctx, batch)
+		batch = batch[:0]
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return s.locate(ctx, batch)
+}
+
+// locate asks seqd for the positions of shuffled IDs.
+func (s *search) locate(ctx context.Context, ids []int64) error {
+	d := s.sequence
+	s.count += int64(len(ids))
+	s.run.progress(": " + count(s.count, "ID"))
+
+	var id, position int64
+	return refuseIfDenied(d.target.ask(ctx, func(ctx context.Context) error {
+		return d.target.conn.Each(ctx, "SELECT v, seqd.position_of("+d.regclass()+", v) FROM unnest($1::int8[]) v", []any{&id, &position}, func() {
+			s.note(id, position)
+			s.positions.add(position)
+		}, ids)
+	}))
+}

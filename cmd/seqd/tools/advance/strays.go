@@ -1,0 +1,199 @@
+package advance
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
+)
+
+// A placeholder such as 2147483647, or the ID of another generator, can use up a sequence for good. Large gaps are normal
+// here, however, because a new sequence starts far from the stored IDs. Without --max-gap, a move is therefore refused
+// only if the wide gaps before a few IDs add up to more than half of the remaining range.
+
+const (
+	fewIDs = 100 // the number of IDs that can be strays
+	// A gap is wide if it exceeds both this fraction of the remaining range, and this many values.
+	wideGap = 100
+	// maxSpans limits the memory of a move. It misses gaps that are less than this fraction of its length.
+	maxSpans = 100000
+)
+
+// move is the way of a counter to the furthest ID, with the IDs on it. It measures them by their distance from the start.
+// For a shuffled sequence, all values are positions.
+type move struct {
+	params sequence.Params
+	from   sequence.State
+	room   uint64  // the distance to the end of the range
+	maxGap *uint64 // see Options.MaxGap
+
+	width   uint64          // of a span
+	spans   map[uint64]span // by distance divided by width
+	count   uint64          // number of IDs on the way
+	earlier bool            // whether there are IDs before the start
+}
+
+// span summarizes the IDs in one part of a move.
+type span struct{ first, last, count uint64 }
+
+// newMove returns a move that ends at the value "to", or before it. The range ends at limit.
+func newMove(p sequence.Params, from sequence.State, to, limit int64, maxGap *uint64) *move {
+	m := &move{params: p, from: from, room: distance(from.LastValue, limit), spans: map[uint64]span{}, earlier: from.IsCalled}
+	step := distance(p.Increment, 0)
+
+	m.width = max(m.room/wideGap, min(step, m.room/wideGap+1)*wideGap)
+	if maxGap != nil {
+		m.maxGap = new(max(*maxGap, step))
+		m.width = max(*m.maxGap, distance(from.LastValue, to)/maxSpans)
+	}
+	return m
+}
+
+// isFar reports whether the move needs a closer look if it ends at a value.
+func (m *move) isFar(to int64) bool {
+	limit := m.room / 2
+	if m.maxGap != nil {
+		limit = *m.maxGap
+	}
+	return isAhead(m.params, m.from, to) && distance(m.from.LastValue, to) > limit
+}
+
+func (m *move) add(value int64) {
+	if !isAhead(m.params, m.from, value) {
+		m.earlier = true
+		return
+	}
+
+	d := distance(m.from.LastValue, value)
+	s, exists := m.spans[d/m.width]
+	if !exists {
+		s.first = d
+	}
+	m.spans[d/m.width] = span{min(s.first, d), max(s.last, d), s.count + 1}
+	m.count++
+}
+
+// strays describes the IDs after a gap that the counter should not cross.
+type strays struct{ first int64 }
+
+// findStrays returns nil if the move is plausible.
+func (m *move) findStrays() *strays {
+	order := slices.Sorted(maps.Keys(m.spans))
+	var found *strays
+	var count, wasted uint64
+
+	for i, index := range slices.Backward(order) {
+		s := m.spans[index]
+		gap := s.first
+		if i > 0 {
+			gap -= m.spans[order[i-1]].last
+		}
+		count += s.count
+
+		if m.maxGap != nil && gap > *m.maxGap {
+			return &strays{m.valueAt(s.first)}
+		}
+		if m.maxGap == nil && count <= fewIDs && gap > m.width {
+			wasted += gap
+			found = &strays{m.valueAt(s.first)}
+		}
+	}
+
+	if wasted <= m.room/2 || m.isLateStart(order) {
+		return nil
+	}
+	return found
+}
+
+// isLateStart reports whether all IDs are close together, and leave a tenth of the range. They then stray from nothing.
+func (m *move) isLateStart(order []uint64) bool {
+	first, last := m.spans[order[0]].first, m.spans[order[len(order)-1]].last
+	return !m.earlier && last-first <= m.width && m.room-min(last, m.room) >= m.room/10
+}
+
+func (m *move) valueAt(d uint64) int64 {
+	if m.params.Increment < 0 {
+		d = -d
+	}
+	return m.from.LastValue + int64(d)
+}
+
+// isScattered reports whether the positions of shuffled IDs reach the last tenth of the range, but fill less than half of the
+// way. Those of another secret do, however many there are.
+func (m *move) isScattered(to int64) bool {
+	d := distance(m.from.LastValue, to)
+	return m.maxGap == nil && d > m.room-m.room/10 && m.count < d/2
+}
+
+// refusal returns the error for a move to a value. The problem is a clause about its IDs.
+func (m *move) refusal(to int64, problem string) error {
+	d := distance(m.from.LastValue, to)
+	effect := fmt.Sprintf("use up %.0f%% of the remaining range", 100*float64(d)/float64(max(m.room, 1)))
+	if m.maxGap != nil {
+		effect = "cross a gap that exceeds --max-gap"
+	}
+	return refuse("%s. Advancing would %s, and cannot be undone. If such IDs are placeholders or have another origin, exclude them with WHERE. "+
+		"Otherwise pass --max-gap %d", problem, effect, d)
+}
+
+// checkMove returns a refusal if a counter would pass strays on its way to a stored ID. Each query returns one column.
+func (e *evidence) checkMove(ctx context.Context, p sequence.Params, from sequence.State, to int64, queries []query) error {
+	m := e.newMove(p, from, to)
+	if !m.isFar(to) {
+		return nil
+	}
+
+	order, limit := pgsql.Text("DESC"), pgsql.Text("")
+	if p.Increment < 0 {
+		order = "ASC"
+	}
+	if m.maxGap == nil {
+		limit = pgsql.Format(" ORDER BY v %s LIMIT %d", order, fewIDs+1)
+	}
+
+	for _, q := range queries {
+		sql := pgsql.Format("SELECT v::pg_catalog.int8 FROM (SELECT DISTINCT v FROM (%s) q (v) WHERE v IS NOT NULL%s) q", q.sql, limit)
+		err := e.run.eachNumber(ctx, q, sql, func(id int64) error {
+			if !isAhead(p, after(to), id) { // Otherwise it was stored a moment ago.
+				m.add(id)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+
+	s := m.findStrays()
+	switch {
+	case s == nil:
+		return nil
+	case s.first == to:
+		return m.refusal(to, fmt.Sprintf("the ID %d follows a large gap", to))
+	}
+	return m.refusal(to, fmt.Sprintf("the IDs from %d to %d follow a large gap", s.first, to))
+}
+
+// newMove returns a move whose range ends where the sequence or the type of the stored IDs does.
+func (e *evidence) newMove(p sequence.Params, from sequence.State, to int64) *move {
+	stored := p
+	lowest, highest := e.widest.Bounds()
+	stored.Min, stored.Max = max(p.Min, lowest), min(p.Max, highest)
+	return newMove(p, from, to, end(stored), e.run.MaxGap)
+}
+
+// unaggregated adds queries for the columns of each aggregate, whose one result would look like a stray.
+func (e *evidence) unaggregated(queries []query) []query {
+	all := slices.Clone(queries)
+	for _, c := range e.columns {
+		if !c.isText && aggregate.MatchString(c.query.sql.String()) {
+			q := c.query
+			q.sql = pgsql.Format("SELECT %s FROM ONLY %s", pgsql.Identifier(c.column), c.tableSQL())
+			all = append(all, q)
+		}
+	}
+	return all
+}

@@ -1,0 +1,127 @@
+package pginspect
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"seqd/cmd/seqd/tools/pgclient"
+)
+
+// generatorLockTimeout is how long Generator.ReadLast waits for a lock.
+const generatorLockTimeout = 10 * time.Second
+
+// Layout holds the tables of a database, and the sequences that belong to their columns.
+type Layout struct {
+	db     *Database
+	tables map[[2]string]*relation // by schema and name
+}
+
+// ReadLayout is a cheaper version of Read. It reads only catalogs, and so waits for no lock.
+func ReadLayout(ctx context.Context, conn *pgclient.Conn) (*Layout, error) {
+	r := newReader(conn)
+	for _, read := range []func(context.Context) error{r.readSequences, r.readRelations, r.readDomains, r.readColumns, r.readReferences} {
+		if err := read(ctx); err != nil {
+			return nil, err
+		}
+	}
+
+	l := &Layout{db: r.db, tables: map[[2]string]*relation{}}
+	for _, table := range r.relations {
+		l.tables[[2]string{table.schema, table.name}] = table
+	}
+	return l, nil
+}
+
+// Generator is a sequence whose values a column stores, or once stored.
+type Generator struct {
+	Sequence *Sequence
+	// Filled is the column if inserts still take its values from the sequence, and nil otherwise.
+	Filled *Column
+
+	formula *Formula
+}
+
+// Generators returns the sequences of a column. A sequence counts if the column owns it, has it in its default, references
+// one of its columns, or would give it its name. The name is all that remains after DROP DEFAULT and OWNED BY NONE.
+func (l *Layout) Generators(schema, table, column string) []Generator {
+	var lineage []*relation
+	for r := l.tables[[2]string{schema, table}]; r != nil; r = r.parent {
+		lineage = append(lineage, r)
+	}
+	isColumn := func(c *Column) bool { return c.Name == column && slices.Contains(lineage, c.Table.relation) }
+
+	var all []Generator
+	for _, s := range l.db.Sequences {
+		isNamesake := func(r *relation) bool { return s.Schema == r.schema && s.Name == r.name+"_"+column+"_seq" }
+		g := Generator{Sequence: s, formula: &plain}
+
+		if i := slices.IndexFunc(s.Columns, isColumn); i >= 0 {
+			c := s.Columns[i]
+			g.formula = cmp.Or(c.Formula, &plain)
+			if c.UsesSequence() {
+				g.Filled = c
+			}
+		} else if !slices.ContainsFunc(s.References, isColumn) && !slices.ContainsFunc(lineage, isNamesake) {
+			continue
+		}
+		all = append(all, g)
+	}
+	return all
+}
+
+// Stored returns the number that the column stores for a value of the sequence.
+func (g Generator) Stored(value int64) int64 { return g.formula.apply(value) }
+
+// ReadLast returns the furthest value that the sequence may have returned, or false if it is unused. For a sequence that
+// seqd feed manages, that is the end of its block.
+func (g Generator) ReadLast(ctx context.Context, conn *pgclient.Conn) (last int64, used bool, err error) {
+	s := g.Sequence
+	if s.Note != nil {
+		return s.Limit(nil), true, nil
+	}
+
+	query := pgclient.Query{SQL: "SELECT last_value, is_called FROM " + s.SQL(), Reads: &pgclient.Relation{OID: s.OID, Schema: s.Schema, Name: s.Name}}
+	err = conn.Batch(ctx, generatorLockTimeout, []pgclient.Query{query}, func(_ int, row pgclient.Row) error {
+		return row.Scan(&last, &used)
+	})
+	if err == nil && !used && s.Later(last, s.Start) { // RESTART or setval has named the next value.
+		return s.forward(last, math.MaxUint64), true, nil // One value backward.
+	}
+	return last, used, err
+}
+
+// Table returns a table by its name, or nil.
+func (l *Layout) Table(schema, name string) *Table {
+	if r := l.tables[[2]string{schema, name}]; r != nil {
+		return r.asTable()
+	}
+	return nil
+}
+
+// Relatives returns the tables that probably hold the same kind of rows as t: the members of its partition or inheritance
+// hierarchy, and of hierarchies with the same name in other schemas. The largest come first.
+func (l *Layout) Relatives(t *Table) []*Table {
+	root := t.relation
+	for root.parent != nil {
+		root = root.parent
+	}
+
+	var all []*relation
+	for _, namesake := range l.tables {
+		if namesake.name == root.name {
+			all = append(all, namesake.family()...)
+		}
+	}
+	slices.SortFunc(all, func(a, b *relation) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.oid, b.oid)) })
+
+	var tables []*Table
+	for _, r := range all {
+		if r.stored && r.readable {
+			tables = append(tables, r.asTable())
+		}
+	}
+	return tables
+}
