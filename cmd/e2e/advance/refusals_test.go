@@ -33,6 +33,9 @@ func TestStrays(t *testing.T) {
 		"time-ordered":     {"CREATE SEQUENCE s WITH (values = time)", "INSERT INTO t VALUES (9000000000000000000)", plainEntry, true},
 		"aggregate":        {integer, fifty + "INSERT INTO t VALUES (2000000000)", entryIn("none", "SELECT max(id) FROM t"), true},
 		"key":              {withKeys + integer, fifty + "INSERT INTO t VALUES (2147483647, 'x'), (7, 'y')", counterEntry, true},
+		"many strays":      {integer, fifty + "INSERT INTO t SELECT generate_series(2147483000, 2147483647)", plainEntry, true},
+		"sequence follows": {integer, fifty + "CREATE SEQUENCE t_id_seq; INSERT INTO t VALUES (setval('t_id_seq', 2000000000))", plainEntry, true},
+		"repeated IDs":     {shuffled, "INSERT INTO t SELECT 1000000 + n % 3 FROM generate_series(1, 900) n", plainEntry, true},
 		"another secret":   {shuffled, "INSERT INTO t SELECT generate_series(1000000, 1000200)", plainEntry, true},
 
 		"large jump":       {"CREATE SEQUENCE s", fifty + "INSERT INTO t VALUES (1000000000000000000)", plainEntry, false},
@@ -42,7 +45,7 @@ func TestStrays(t *testing.T) {
 		"small range":      {"CREATE SEQUENCE s MAXVALUE 60", fifty, plainEntry, false},
 		"old rows gone":    {integer, fifty + "INSERT INTO t SELECT generate_series(2100000000, 2100000200)", plainEntry, false},
 		"late start":       {integer, "INSERT INTO t VALUES (1500000000), (1500000007)", plainEntry, false},
-		"sequence vouches": {integer, fifty + "CREATE SEQUENCE t_id_seq; INSERT INTO t VALUES (setval('t_id_seq', 2000000000))", plainEntry, false},
+		"sequence vouches": {integer, fifty + "CREATE SEQUENCE t_id_seq; INSERT INTO t VALUES (setval('t_id_seq', 1500000000))", plainEntry, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -103,7 +106,7 @@ func TestRepairAfterARevert(t *testing.T) {
 
 	out := tooltest.Seqd(t, 2, "advance", file)
 	ids.Exec(regexp.MustCompile("DELETE FROM .*;").FindString(out))
-	tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file), "from 4 to 4", "--gaps fill")
+	tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file), "none has the number 4", "--gaps fill")
 	if out := tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill"); strings.Contains(out, "warning: s: ") {
 		t.Errorf("false alarm:\n%s", out)
 	}

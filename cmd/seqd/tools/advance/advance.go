@@ -131,8 +131,14 @@ func (r *run) execute(ctx context.Context) {
 	if !r.DryRun {
 		r.change(ctx)
 	}
+	resumes := r.Resume && ctx.Err() == nil && !slices.ContainsFunc(r.report.Results, (*Result).failed)
 
-	if r.Resume && ctx.Err() == nil && !slices.ContainsFunc(r.report.Results, (*Result).failed) {
+	for _, j := range r.jobs {
+		if ordinary, ok := j.(*ordinaryJob); ok && r.DryRun && !ordinary.failed() {
+			ordinary.preview(resumes)
+		}
+	}
+	if resumes {
 		if err := r.resume(ctx); err != nil {
 			r.report.Error = explain(err)
 		}

@@ -25,11 +25,13 @@ type comparison struct {
 	listAll   bool   // whether Findings.Assignments is complete, however long it becomes
 	generated *int64 // the last value of the old generator of a migration, or nil
 
-	doubts         []string       // warnings for the report
-	contradictions contradictions // The job fails if there are any.
-	matched        int64          // number of keys that seqd has too
-	growth         int64          // key memory that the changes need, in bytes
-	longest        []keyMove      // the longest moves
+	doubts          []string       // warnings for the report
+	contradictions  contradictions // The job fails if there are any.
+	matched         int64          // number of keys that seqd has too
+	growth          int64          // key memory that the changes need, in bytes
+	longest         []keyMove      // the longest moves
+	backfilled      []record       // the first requests that are loaded although their key has passed them
+	passedGenerator bool           // whether a key was moved to the value of generated
 
 	key     string
 	started bool           // whether key is valid
@@ -96,6 +98,9 @@ func (c *comparison) startKey(r record, last map[string]int64) error {
 // endKey makes the changes that depend on all records of a key.
 func (c *comparison) endKey(isLast bool) error {
 	if !c.started {
+		if isLast && c.generated != nil {
+			c.doubt(fmt.Sprintf("the column's old sequence is at %d, but the queries return no keys. Load any that it has numbered yourself", *c.generated))
+		}
 		return nil
 	}
 
@@ -115,21 +120,19 @@ func (c *comparison) endKey(isLast bool) error {
 		c.doubt(c.errorf("the column's old sequence is at %d. If it has numbered this key, move the key there yourself", *c.generated).Error())
 		return nil
 	}
+
+	c.passedGenerator = true
 	return c.addCounter(record{Key: c.key, Number: *c.generated})
 }
 
 // noteMove keeps the key's move if it is among the longest.
 func (c *comparison) noteMove() {
-	from := c.initial
-	if c.generated != nil && isAhead(c.params, from, *c.generated) {
-		from = after(*c.generated)
-	}
-	if !c.counted || !isAhead(c.params, from, c.at.LastValue) {
+	if !c.counted || !isAhead(c.params, c.initial, c.at.LastValue) {
 		return
 	}
 
 	length := func(m keyMove) uint64 { return distance(m.from.LastValue, m.to) }
-	c.longest = append(c.longest, keyMove{c.key, from, c.at.LastValue})
+	c.longest = append(c.longest, keyMove{c.key, c.initial, c.at.LastValue})
 	slices.SortStableFunc(c.longest, func(a, b keyMove) int { return cmp.Compare(length(b), length(a)) })
 	c.longest = c.longest[:min(len(c.longest), maxKeyMoves)]
 }
@@ -209,6 +212,9 @@ func (c *comparison) doubt(text string) {
 // finish describes the result. The noun is what the job calls a key.
 func (c *comparison) finish(noun string) {
 	c.Status, c.Found = OK, count(c.Count, noun)
+	if c.passedGenerator {
+		c.Found += fmt.Sprintf(", sequence at %d", *c.generated)
+	}
 	if c.Ahead > 0 {
 		c.Status = Ahead
 	}

@@ -28,9 +28,10 @@ import (
 //	A source is a standby.                                 Warn.                 source.go
 //	Row security could hide rows.                          Fail.                 pgclient
 //	A table is a materialized view or a logical replica.   Warn.                 warnAboutColumn
-//	A query takes max() of text.                           Warn.                 warnAboutColumn
+//	A query takes max() of text, or has a bare LIMIT.      Warn.                 warnAboutColumn, add
 //	A sibling partition or a namesake table has IDs.       Warn.                 warnAboutRelatives
-//	Rows were deleted, and no sequence shows their IDs.    Warn.                 warnAboutDeletions
+//	Rows were deleted, and no sequence shows their IDs.    Warn.                 warnAboutUnknownGenerator
+//	A query hides its column.                              Warn.                 warnAboutUnknownGenerator
 //	seqd has used a sequence or keys that no query finds.  Warn.                 ordinary.go, keys.go
 //	The option retain contradicts the entry.               Warn.                 warnAboutDefinition
 
@@ -43,6 +44,8 @@ type evidence struct {
 	widest pginspect.Type
 	// untraced is set if the IDs of a query come from no known column.
 	untraced bool
+	// opaque is a query whose plan hides the origin of its IDs, or nil.
+	opaque *query
 	// positions holds the first position that the job has read for each sequence of the columns.
 	positions map[*pginspect.Sequence]int64
 }
@@ -50,10 +53,10 @@ type evidence struct {
 // column is a column from which a query takes IDs.
 type column struct {
 	columnName
-	query   query
-	oid     uint32 // of the table
-	isText  bool
-	deleted int64 // number of rows that were deleted from the table since its statistics were reset
+	query            query
+	oid              uint32 // of the table
+	isText, isNumber bool
+	deleted          int64 // number of rows that were deleted from the table since its statistics were reset
 }
 
 func (c *column) tableSQL() pgsql.Text { return pgsql.Name(c.schema, c.table) }
@@ -84,6 +87,11 @@ func (e *evidence) look(ctx context.Context, database string, f func(*source) er
 	}
 }
 
+var (
+	limitClause = regexp.MustCompile(`(?i)\blimit\s+\d+\s*$`)
+	orderClause = regexp.MustCompile(`(?i)\border\s+by\b`)
+)
+
 var integerTypes = map[string]pginspect.Type{"int2": pginspect.SmallInt, "int4": pginspect.Integer}
 
 // add finds the columns from which a query takes its IDs.
@@ -94,19 +102,26 @@ func (e *evidence) add(ctx context.Context, q query, result []pgclient.Column) {
 	}
 	e.widest = max(e.widest, kind)
 
+	if limitClause.MatchString(q.sql.String()) && !orderClause.MatchString(q.sql.String()) {
+		e.warn("the query on line %d has LIMIT but no ORDER BY, so it may omit the latest IDs", q.line)
+	}
+
 	known := len(e.columns)
 	e.look(ctx, q.database, func(s *source) error {
-		names, err := traceQuery(ctx, s.conn, q.sql, len(result))
+		t, err := traceQuery(ctx, s.conn, q.sql, len(result))
 		if err != nil {
 			return nil // The query itself will fail, with a better message.
 		}
-		return e.addColumns(ctx, s, q, names)
+		if t.lost {
+			e.opaque = &q
+		}
+		return e.addColumns(ctx, s, q, t.found)
 	})
 	e.untraced = e.untraced || len(e.columns) == known
 }
 
 // traceQuery asks PostgreSQL for the plan of a query.
-func traceQuery(ctx context.Context, conn *pgclient.Conn, sql pgsql.Text, width int) ([]columnName, error) {
+func traceQuery(ctx context.Context, conn *pgclient.Conn, sql pgsql.Text, width int) (*tracer, error) {
 	stream, err := conn.Stream(ctx, pgsql.Format("EXPLAIN (VERBOSE, COSTS OFF, FORMAT JSON) SELECT * FROM (%s) "+wrapperAlias, sql))
 	if err != nil {
 		return nil, err
@@ -134,11 +149,11 @@ func (e *evidence) addColumns(ctx context.Context, s *source, q query, names []c
 
 	var c column
 	var isView, isReplica bool
-	return s.conn.Each(ctx, `SELECT nspname, relname, attname, c.oid, typcategory = 'S', pg_stat_get_tuples_deleted(c.oid), relkind = 'm',
+	return s.conn.Each(ctx, `SELECT nspname, relname, attname, c.oid, typcategory = 'S', typcategory = 'N', pg_stat_get_tuples_deleted(c.oid), relkind = 'm',
   EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid IN (c.oid, pg_partition_root(c.oid))) AND EXISTS (SELECT FROM pg_subscription WHERE subenabled)
 FROM unnest($1::text[]::name[], $2::text[]::name[], $3::text[]::name[]) u (s, t, a) JOIN pg_namespace n ON nspname = u.s
 JOIN pg_class c ON relnamespace = n.oid AND relname = u.t JOIN pg_attribute ON attrelid = c.oid AND attname = u.a JOIN pg_type y ON y.oid = atttypid`,
-		[]any{&c.schema, &c.table, &c.column, &c.oid, &c.isText, &c.deleted, &isView, &isReplica}, func() {
+		[]any{&c.schema, &c.table, &c.column, &c.oid, &c.isText, &c.isNumber, &c.deleted, &isView, &isReplica}, func() {
 			found := c
 			found.query = q
 			e.columns = append(e.columns, &found)
@@ -165,9 +180,15 @@ func (e *evidence) warnAboutColumn(c *column, isView, isReplica bool) {
 	}
 }
 
-// warnAboutDeletions warns if the latest IDs of an old generator may have left no trace. Call it only in a first migration
-// that has found no generator. A table without deletions may be that of a counter, which makes the others irrelevant.
-func (e *evidence) warnAboutDeletions() {
+// warnAboutUnknownGenerator warns if the latest IDs of an old generator may have left no trace. Call it only in a first
+// migration that has found no generator.
+func (e *evidence) warnAboutUnknownGenerator() {
+	if q := e.opaque; q != nil {
+		e.warn("PostgreSQL does not show which column the query on line %d reads, so seqd cannot continue after its sequence. "+
+			"If it has one, add a query that selects the column directly, and run the command again", q.line)
+	}
+
+	// A table without deletions may be that of a counter, which makes the others irrelevant.
 	if len(e.columns) > 0 && !e.untraced && !slices.ContainsFunc(e.columns, func(c *column) bool { return c.deleted == 0 }) {
 		e.warn("%s has lost rows, and has no sequence that shows their IDs. If they had later IDs, seqd will return them again. "+
 			"Add a query for the last ID of the old generator, and run the command again", e.columns[0])

@@ -57,6 +57,7 @@ type query struct {
 	database string
 	sql      pgsql.Text
 	line     int
+	optional bool // whether the command has made the query up, and ignores its errors
 }
 
 // mistakes holds the advice for any other syntax error.
@@ -260,7 +261,7 @@ func (f *File) parseQueries(entry, node *yaml.Node) (queries []query, err error)
 				if err := f.checkQuery(sql); err != nil {
 					return err
 				}
-				queries = append(queries, query{database, pgsql.Written(sql.Value), sql.Line})
+				queries = append(queries, query{database: database, sql: pgsql.Written(sql.Value), line: sql.Line})
 			}
 		}
 		return nil

@@ -36,7 +36,7 @@ func TestParse(t *testing.T) {
 		t.Fatal(err)
 	}
 	orders, odd, row := f.sequences[0], f.sequences[1], f.rows[0]
-	if orders.objectName != (objectName{"ids", "public", "orders"}) || len(orders.ordinary) != 2 || orders.ordinary[1] != (query{"b", "SELECT id FROM orders\n", 9}) {
+	if orders.objectName != (objectName{"ids", "public", "orders"}) || len(orders.ordinary) != 2 || orders.ordinary[1] != (query{database: "b", sql: "SELECT id FROM orders\n", line: 9}) {
 		t.Errorf("got %+v", orders)
 	}
 	if odd.objectName != (objectName{"other", "s", "Odd"}) || odd.withKey != nil || len(odd.ordinary) != 3 {

@@ -2,6 +2,7 @@ package advance
 
 import (
 	"fmt"
+	"slices"
 
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
@@ -10,8 +11,9 @@ import (
 // A number that seqd allocated but no document stored would become a gap if seqd forgot its request. Such a number is
 // therefore assigned to a document that is still waiting for one, whose retry then receives it.
 //
-// The number of a deleted document looks the same, and must never be assigned. A gap is therefore filled only if the
-// sequence is suspended, which shows that seqd has lost allocations, or if the user says so. An unused sequence can be new or
+// The number of a deleted document looks the same, and must never be assigned. A gap is therefore filled only if a
+// restore has suspended the sequence, which shows that seqd has lost allocations, or if the user says so.
+// An unused sequence can be new or
 // rebuilt, and a used one can be reverted or in a migration that has taken two runs.
 //
 // Invariant: the requests of a key are loaded in the order of their numbers. An interrupted run thus never moves a key past
@@ -49,24 +51,26 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 	s, p := &c.series, c.params
 	previous := s.previous
 	s.previous = r
+	// The number is from before a move to seqd, or its request has expired.
+	isHistory := c.exists && !known && !isAhead(p, c.initial, r.Number) && !(s.remembers && !isAhead(p, after(r.Number), s.earliest))
 
 	switch {
-	case c.gaps == KeepGaps:
+	case c.gaps == KeepGaps, isHistory:
 	case r.Numbered && !c.exists && c.offset > 0:
 		return c.errorf("the sequence has a key offset, which would leave a gap. Stop its clients, call seqd.remove_key_offset, and run this command again")
 	case r.Numbered && !c.exists && isAhead(p, after(r.Number), p.Start) && !p.InBounds(r.Number):
 		return c.errorf("the stored number %d is before the sequence's range. Exclude such documents with WHERE", r.Number)
 	case r.Numbered && previous.Numbered && previous.Number == r.Number:
-		return c.errorf("documents %s and %s both have the number %d. To give one of them a new number, set its number to NULL, "+
-			"delete its request ID from sequence_requests in seqd, and run the command again. To leave both as they are, pass --gaps keep", quoteKey(previous.Request), quoteKey(r.Request), r.Number)
+		return c.errorf("documents %s and %s both have the number %d. If one is the row of an old counter, or both must keep it, pass --gaps keep. "+
+			"To give one of them a new number, set its number to NULL, delete its request ID from sequence_requests in seqd, and run the command again",
+			quoteKey(previous.Request), quoteKey(r.Request), r.Number)
 	}
 
 	switch {
 	case r.Numbered && known && allocated != r.Number:
-		c.contradict(r.Request, "document %s has the number %d, but seqd gave it %d", quoteKey(r.Request), r.Number, allocated)
+		c.contradict(c.key, r.Request, "document %s has the number %d, but seqd gave it %d", quoteKey(r.Request), r.Number, allocated)
 	case r.Numbered && s.allocated[r.Number] != "":
-		c.contradict(s.allocated[r.Number], "document %s has the number %d, but seqd has assigned that number to %s. If an earlier run omitted a table, restore again",
-			quoteKey(r.Request), r.Number, quoteKey(s.allocated[r.Number]))
+		c.contradictByRival(r, s.allocated[r.Number])
 	}
 
 	if known && (!s.remembers || isAhead(p, after(allocated), s.earliest)) {
@@ -86,6 +90,9 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 		}
 		return c.change(r, r.Number)
 	case !c.exists, s.remembers && isAhead(p, after(s.earliest), r.Number): // A new key continues even a numbering before START.
+		if c.exists && len(c.backfilled) < batchSize {
+			c.backfilled = append(c.backfilled, r)
+		}
 		return c.change(r, r.Number)
 	}
 	return nil
@@ -112,14 +119,22 @@ type contradictions struct {
 const maxContradictions = 1000
 
 // contradict lets the comparison continue, so that one statement can delete all such requests.
-func (c *comparison) contradict(request, format string, args ...any) {
+func (c *comparison) contradict(key, request, format string, args ...any) {
 	x := &c.contradictions
 	if x.first == nil {
-		x.first = c.errorf(format, args...)
+		x.first = fmt.Errorf("key %s: %s", quoteKey(key), fmt.Sprintf(format, args...))
 	}
-	if len(x.requests) < maxContradictions {
-		x.requests = append(x.requests, pgsql.Format("(%s, %s)", pgsql.Literal(c.key), pgsql.Literal(request)))
+
+	row := pgsql.Format("(%s, %s)", pgsql.Literal(key), pgsql.Literal(request))
+	if len(x.requests) < maxContradictions && !slices.Contains(x.requests, row) {
+		x.requests = append(x.requests, row)
 	}
+}
+
+// contradictByRival records that seqd has given the number of a document to another request.
+func (c *comparison) contradictByRival(r record, rival string) {
+	c.contradict(r.Key, rival, "document %s has the number %d, but seqd has assigned that number to %s. If an earlier run omitted a table, restore again",
+		quoteKey(r.Request), r.Number, quoteKey(rival))
 }
 
 // err returns nil if there is no contradiction.
@@ -170,6 +185,9 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 	}
 	gaps := sequence.Skipped(p, c.at, after(stored)) - 1
 	absent := fmt.Sprintf("none has a number from %d to %d", sequence.Skip(p, c.at, 1).LastValue, stored-p.Increment)
+	if gaps == 1 {
+		absent = fmt.Sprintf("none has the number %d", stored-p.Increment)
+	}
 
 	switch {
 	case gaps > 0 && c.gaps != FillGaps:

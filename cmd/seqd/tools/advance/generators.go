@@ -3,7 +3,6 @@ package advance
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
@@ -17,6 +16,8 @@ type generator struct {
 	last   int64 // the furthest ID that it may have generated
 	// previous is the value of last when the job first read the sequence.
 	previous int64
+	// interleaved is set if its coming values lie between those of the counter. Its earlier values may not have.
+	interleaved bool
 }
 
 func (g *generator) String() string {
@@ -45,7 +46,10 @@ func (e *evidence) generators(ctx context.Context, p sequence.Params, at sequenc
 					e.positions[found.Sequence] = found.Stored(last)
 				}
 
-				g := &generator{found, c, found.Stored(last), e.positions[found.Sequence]}
+				g := &generator{Generator: found, column: c, last: found.Stored(last), previous: e.positions[found.Sequence]}
+				keepsItsResidue := sequence.Apart(g.Stored(0), g.Stored(g.Sequence.Increment), p.Increment)
+				g.interleaved = keepsItsResidue && !sequence.Apart(g.last, at.LastValue, p.Increment)
+
 				if used && g.overlaps(p, at) {
 					all = append(all, g)
 				}
@@ -56,16 +60,12 @@ func (e *evidence) generators(ctx context.Context, p sequence.Params, at sequenc
 	return all
 }
 
-// overlaps reports whether the generator and a counter can ever return the same value. Separate ranges and interleaved
-// values are the usual ways to run two generators side by side.
+// overlaps reports whether the generator's range has any of the values that a counter has left.
 func (g *generator) overlaps(p sequence.Params, at sequence.State) bool {
 	s := g.Sequence
 	startsLater := isAhead(p, after(end(p)), g.Stored(s.Start))
 	endsEarlier := !isAhead(p, at, g.Stored(s.Unfed().Limit(nil)))
-	keepsItsResidue := sequence.Apart(g.Stored(0), g.Stored(s.Increment), p.Increment)
-	isInterleaved := keepsItsResidue && !sequence.Apart(g.last, at.LastValue, p.Increment)
-
-	return s.Ascending() == (p.Increment > 0) && !startsLater && !endsEarlier && !isInterleaved
+	return s.Ascending() == (p.Increment > 0) && !startsLater && !endsEarlier
 }
 
 // furthestGenerator returns the generator after which a counter must continue, or nil. The argument "reached" is the
@@ -74,9 +74,7 @@ func (e *evidence) furthestGenerator(ctx context.Context, p sequence.Params, rea
 	var furthest *generator
 	for _, g := range all {
 		if doubt := e.doubtAbout(ctx, p, reached, g); doubt != "" {
-			if isAhead(p, reached, g.last) {
-				e.warn("seqd does not continue after %s, which is at %d, because %s", g, g.last, doubt)
-			}
+			e.warn("seqd does not continue after %s, which is at %d, because %s", g, g.last, doubt)
 		} else if furthest == nil || isAhead(p, after(furthest.last), g.last) {
 			furthest = g
 		}
@@ -84,44 +82,67 @@ func (e *evidence) furthestGenerator(ctx context.Context, p sequence.Params, rea
 	return furthest
 }
 
-// lastGenerated returns the value after which keys or rows must continue, or nil. They share the generators, so the
-// queries' numbers cannot show whether a generator is far from them.
-func (e *evidence) lastGenerated(ctx context.Context, p sequence.Params) *int64 {
-	start := sequence.State{LastValue: p.Start}
-	all := e.generators(ctx, p, start)
+// lastGenerated is like furthestGenerator for keys or rows, which share their generators. It returns the generator's last
+// value, or nil.
+func (e *evidence) lastGenerated(ctx context.Context, k keyedQueries) (*int64, error) {
+	p := k.params
+	reached := sequence.State{LastValue: p.Start}
+	all := e.generators(ctx, p, reached)
+	if len(all) == 0 {
+		return nil, nil
+	}
 	e.warnIfInUse(all)
 
-	var last *int64
-	for _, g := range all {
-		if !leavesRoom(p, g.last) {
-			e.warn("seqd does not continue after %s, because almost no values remain after %d", g, g.last)
-		} else if last == nil || isAhead(p, after(*last), g.last) {
-			last = &g.last
+	for _, q := range k.queries {
+		err := e.run.eachNumber(ctx, q, pgsql.Format("SELECT %s(v)::pg_catalog.int8 FROM %s", furthest(p), k.from(q)), func(number int64) error {
+			if isAhead(p, reached, number) {
+				reached = after(number)
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
 		}
 	}
-	return last
+
+	if g := e.furthestGenerator(ctx, p, reached, all); g != nil {
+		return &g.last, nil
+	}
+	return nil, nil
 }
 
-// leavesRoom reports whether a hundredth of a counter's range follows a value.
-func leavesRoom(p sequence.Params, value int64) bool {
-	return checkRange(p, value) == nil && p.StepsLeft(value) >= p.StepsLeft(p.Start)/100
+// vouches reports whether a generator at a value shows that the IDs before it are no strays. setval(max(id)) makes a sequence
+// follow a placeholder, so a position in the last tenth of the range shows nothing.
+func (e *evidence) vouches(p sequence.Params, value int64) bool {
+	p = e.storable(p)
+	return e.run.MaxGap == nil && checkRange(p, value) == nil && p.StepsLeft(value) >= p.StepsLeft(p.Start)/10
 }
 
-// doubtAbout returns a reason not to trust the position of a generator, or "". setval(max(id)) makes a sequence follow a
-// placeholder, or the IDs of another range.
+// vouchedFor returns the position from which a move needs a check for strays. The generator's last value can be nil.
+func (e *evidence) vouchedFor(p sequence.Params, from sequence.State, generated *int64) sequence.State {
+	if generated != nil && isAhead(p, from, *generated) && e.vouches(p, *generated) {
+		return after(*generated)
+	}
+	return from
+}
+
+// doubtAbout returns a reason not to move a counter from a position to a generator, or "".
 func (e *evidence) doubtAbout(ctx context.Context, p sequence.Params, reached sequence.State, g *generator) string {
 	const ifSo = ". If it has generated the IDs up to there, "
-	gap := distance(reached.LastValue, g.last)
+	gap, limit := distance(reached.LastValue, g.last), e.run.MaxGap
+	override := fmt.Sprintf("%spass --max-gap %d", ifSo, gap)
 
-	switch limit := e.run.MaxGap; {
+	switch {
+	case !isAhead(p, reached, g.last):
 	case checkRange(p, g.last) != nil:
 		return "that is beyond its range" + ifSo + "extend the range, and run the command again"
-	case limit != nil && gap <= *limit:
-		return ""
-	case !leavesRoom(p, g.last):
-		return fmt.Sprintf("almost no values would remain%spass --max-gap %d", ifSo, gap)
+	case limit != nil && gap > *limit:
+		return "the gap exceeds --max-gap" + override
+	case limit != nil:
+	case gap > distance(p.Start, end(e.storable(p)))/2 && !e.vouches(p, g.last):
+		return "few values would remain" + override
 	case e.excludesIDs(ctx, p, reached, g):
-		return fmt.Sprintf("the queries exclude later IDs of %s%spass --max-gap %d", g.column, ifSo, gap)
+		return "the queries exclude later IDs of " + g.column.String() + override
 	}
 	return ""
 }
@@ -129,7 +150,7 @@ func (e *evidence) doubtAbout(ctx context.Context, p sequence.Params, reached se
 // excludesIDs reports whether a generator is among IDs that the queries do not return, and that are far from those that they do.
 func (e *evidence) excludesIDs(ctx context.Context, p sequence.Params, reached sequence.State, g *generator) bool {
 	var id *int64
-	if !g.column.isText {
+	if g.column.isNumber {
 		e.look(ctx, g.column.query.database, func(s *source) error {
 			// Without an answer, the generator counts.
 			id, _ = g.column.findBetween(ctx, s.conn, p, sequence.Skip(p, reached, pginspect.DefaultMaxGap), g.last)
@@ -141,13 +162,22 @@ func (e *evidence) excludesIDs(ctx context.Context, p sequence.Params, reached s
 
 // warnIfInUse warns about the generators that an INSERT without an ID still calls.
 func (e *evidence) warnIfInUse(all []*generator) {
-	inUse := slices.DeleteFunc(slices.Clone(all), func(g *generator) bool { return g.Filled == nil || g.Sequence.Note != nil })
-	for _, g := range inUse {
-		action := "DROP DEFAULT"
-		if g.Filled.Identity {
-			action = "DROP IDENTITY"
+	for _, g := range all {
+		c := g.Filled
+		if c == nil || g.interleaved || g.Sequence.Note != nil {
+			continue
 		}
-		e.warn("inserts can still take IDs from %s, and seqd would return them again. After a successful run, run there: ALTER TABLE %s ALTER %s %s;",
-			g, g.Filled.Table.SQL(), pgsql.Identifier(g.Filled.Name), action)
+
+		action, condition := "DROP DEFAULT", ""
+		if c.Identity {
+			action = "DROP IDENTITY"
+		} else if c.Domain != "" {
+			action = "SET DEFAULT NULL"
+		}
+		if !g.Direct {
+			condition = ", and if that table shares this numbering"
+		}
+		e.warn("inserts can still take IDs from %s, and seqd would return them again. After a successful run%s, run there: ALTER TABLE %s ALTER %s %s;",
+			g, condition, c.Table.SQL(), pgsql.Identifier(c.Name), action)
 	}
 }

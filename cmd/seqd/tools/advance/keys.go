@@ -21,6 +21,7 @@ type keysJob struct {
 	entry    sequenceEntry
 	evidence *evidence
 	changes  changes
+	before   sequence.State // the position of the ordinary counter
 }
 
 func newKeysJob(r *run, e sequenceEntry) *keysJob {
@@ -31,7 +32,8 @@ func (j *keysJob) validate(ctx context.Context) (err error) {
 	if j.sequence, err = j.run.find(ctx, j.entry); err != nil {
 		return err
 	}
-	if _, err := j.sequence.position(ctx); err != nil { // Without the SELECT privilege, the keys would seem to be missing.
+	j.before, err = j.sequence.position(ctx)
+	if err != nil { // Without the SELECT privilege, the keys would seem to be missing.
 		return err
 	}
 	want := shape{[]string{"key", "number"}, uselessAggregates(j.sequence)}
@@ -53,7 +55,15 @@ func (j *keysJob) newComparison(f *Findings) *comparison {
 	return &comparison{Findings: f, params: j.sequence.Params, offset: j.sequence.keyOffset}
 }
 
-func (j *keysJob) read(ctx context.Context) error {
+// isRestored reports whether seqd has lost allocations of a numbering that it may have served. A sequence without keys is
+// also suspended if it was created during a hold, or by a dump without them. Only a restore moves its ordinary counter.
+func (j *keysJob) isRestored() bool {
+	d := j.sequence
+	byRestore := d.suspension.cause == "held" || d.suspension.cause == "lost_allocations"
+	return d.isSuspended() && (d.keys > 0 || byRestore && j.before.IsCalled)
+}
+
+func (j *keysJob) read(ctx context.Context) (err error) {
 	d, e, c := j.sequence, j.evidence, j.newComparison(&j.Findings)
 	if j.run.Check {
 		err := j.compare(ctx, c)
@@ -63,8 +73,8 @@ func (j *keysJob) read(ctx context.Context) error {
 		return err
 	}
 
-	hasForgotten := d.isSuspended() || j.run.Gaps == FillGaps
 	c.load, c.listAll, c.gapless = j.changes.add, j.run.DryRun, j.entry.keys == gaplessKeys
+	hasForgotten := j.isRestored() || c.gapless && j.run.Gaps == FillGaps
 	if c.gapless {
 		c.gaps = j.run.Gaps
 	}
@@ -74,7 +84,10 @@ func (j *keysJob) read(ctx context.Context) error {
 
 	writer := e.awaitWriters(ctx)
 	if !hasForgotten {
-		c.generated = e.lastGenerated(ctx, d.Params)
+		c.generated, err = e.lastGenerated(ctx, j.queries())
+	}
+	if err != nil {
+		return err
 	}
 	if err := j.compare(ctx, c); err != nil {
 		return err
@@ -89,7 +102,7 @@ func (j *keysJob) read(ctx context.Context) error {
 	}
 
 	if !hasForgotten && d.keys == 0 && c.generated == nil {
-		e.warnAboutDeletions()
+		e.warnAboutUnknownGenerator()
 	}
 	e.warnAboutRelatives(ctx, d.Params, sequence.State{LastValue: d.Start})
 	return j.changes.flush()
@@ -119,6 +132,9 @@ func (j *keysJob) compare(ctx context.Context, c *comparison) error {
 	if err == nil {
 		err = c.endKey(true)
 	}
+	if err == nil && len(c.backfilled) > 0 {
+		err = j.findRivals(ctx, c)
+	}
 	if err == nil || isRefusal(err) { // Contradictions can cause other refusals.
 		err = cmp.Or(c.contradictions.err(d.keyTable(pginspect.RequestsTable), d.regclass()), err)
 	}
@@ -128,6 +144,23 @@ func (j *keysJob) compare(ctx context.Context, c *comparison) error {
 		c.Found += ", " + count(records, "document")
 	}
 	return err
+}
+
+// findRivals finds the requests that hold the number of a stored document, and belong to no document themselves. A reverted
+// seqd has them if the application has rolled their documents back.
+func (j *keysJob) findRivals(ctx context.Context, c *comparison) error {
+	d := j.sequence
+	keys, requests, numbers := columnsOf(c.backfilled)
+	var document record
+	var rival string
+
+	return d.target.readKeys(ctx, func(ctx context.Context, tx pgclient.Tx) error {
+		return tx.Each(ctx, pgsql.Format(`SELECT k, r, v, request FROM unnest($1::text[], $2::text[], $3::int8[]) u (k, r, v)
+JOIN (SELECT key, request, value FROM %s WHERE sequence = %s AND key = ANY ($1::text[])) s ON key = k AND value = v`, d.keyTable(pginspect.RequestsTable), d.regclass()),
+			[]any{&document.Key, &document.Request, &document.Number, &rival}, func() {
+				c.contradictByRival(document, rival)
+			}, keys, requests, numbers)
+	})
 }
 
 // reportDoubts adds the warnings of a comparison. seqd should have no keys that the queries do not return, although a key can
@@ -151,7 +184,7 @@ func (j *keysJob) reportDoubts(c *comparison) {
 // checkLoad returns a refusal if the changes would pass strays, or do not fit in seqd.
 func (j *keysJob) checkLoad(ctx context.Context, c *comparison) error {
 	for _, m := range c.longest {
-		err := j.evidence.checkMove(ctx, c.params, m.from, m.to, j.queries().numbersOf(m.key))
+		err := j.evidence.checkMove(ctx, c.params, j.evidence.vouchedFor(c.params, m.from, c.generated), m.to, j.queries().numbersOf(m.key))
 		if isRefusal(err) {
 			return refuse("key %s: %v", quoteKey(m.key), err)
 		}

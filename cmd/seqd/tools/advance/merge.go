@@ -40,25 +40,21 @@ type keyedQueries struct {
 
 // sql returns one query that combines those for a database. Its order is that of compare.
 func (k keyedQueries) sql(queries []query) pgsql.Text {
-	names, key := []pgsql.Text{}, []pgsql.Text{}
+	var key []pgsql.Text
 	for i := range k.keyColumns {
-		names = append(names, pgsql.Format("k%d", i))
 		key = append(key, pgsql.Format("pg_catalog.convert_to(k%d::pg_catalog.text, 'UTF8')", i))
 	}
 	request := pgsql.Text("''::pg_catalog.bytea")
 	if k.keyColumns == 0 {
 		key = append(key, request)
 	}
-	if k.requests {
-		names = append(names, "r")
-	}
 	if k.documents {
 		request = "pg_catalog.convert_to(r::pg_catalog.text, 'UTF8')"
 	}
 	var branches []pgsql.Text
 	for _, q := range queries {
-		branches = append(branches, pgsql.Format("SELECT %s, %s, v::pg_catalog.int8 FROM (%s) q (%s)",
-			pgsql.Join(key, " || pg_catalog.decode('00', 'hex') || "), request, q.sql, pgsql.Join(append(names, "v"), ", ")))
+		branches = append(branches, pgsql.Format("SELECT %s, %s, v::pg_catalog.int8 FROM %s",
+			pgsql.Join(key, " || pg_catalog.decode('00', 'hex') || "), request, k.from(q)))
 	}
 	all, order := "("+pgsql.Join(branches, " UNION ALL ")+") u (k, r, v)", pgsql.Text("ASC")
 	if k.params.Increment < 0 {
@@ -78,17 +74,24 @@ func (k keyedQueries) sql(queries []query) pgsql.Text {
 	return pgsql.Format("SELECT k, ''::pg_catalog.bytea, %s(v) FROM %s WHERE v IS NOT NULL GROUP BY %s ORDER BY 1, 3 %s", furthest(k.params), all, group, order)
 }
 
-// numbersOf returns queries for the numbers of one key.
-func (k keyedQueries) numbersOf(key string) []query {
-	names := pgsql.Text("k, v")
-	if k.requests {
-		names = "k, r, v"
+// from returns a query as a FROM item. Its columns are k0, k1 and so on, r if it has request IDs, and v.
+func (k keyedQueries) from(q query) pgsql.Text {
+	var names []pgsql.Text
+	for i := range k.keyColumns {
+		names = append(names, pgsql.Format("k%d", i))
 	}
+	if k.requests {
+		names = append(names, "r")
+	}
+	return pgsql.Format("(%s) q (%s)", q.sql, pgsql.Join(append(names, "v"), ", "))
+}
 
+// numbersOf returns queries for the numbers of one key of a sequence.
+func (k keyedQueries) numbersOf(key string) []query {
 	queries := slices.Clone(k.queries)
 	for i, q := range queries {
-		queries[i].sql = pgsql.Format("SELECT v FROM (%s) q (%s) WHERE pg_catalog.convert_to(k::pg_catalog.text, 'UTF8') = pg_catalog.decode(%s, 'hex')",
-			q.sql, names, pgsql.Literal(hex.EncodeToString([]byte(key))))
+		queries[i].sql = pgsql.Format("SELECT v FROM %s WHERE pg_catalog.convert_to(k0::pg_catalog.text, 'UTF8') = pg_catalog.decode(%s, 'hex')",
+			k.from(q), pgsql.Literal(hex.EncodeToString([]byte(key))))
 	}
 	return queries
 }

@@ -70,11 +70,8 @@ func (j *ordinaryJob) read(ctx context.Context) error {
 	}
 
 	e.warnIfInUse(generators)
-	j.warnAboutMissedIDs(ctx, len(generators) > 0)
-	if j.run.DryRun {
-		at := j.predict()
-		j.describeMoveTo(sequence.Skip(d.Params, at, j.margin(at)))
-	}
+	explainsIDs := func(g *generator) bool { return j.StoredID == nil || !isAhead(d.Params, after(g.last), *j.StoredID) }
+	j.warnAboutMissedIDs(ctx, slices.ContainsFunc(generators, explainsIDs))
 	return nil
 }
 
@@ -102,16 +99,29 @@ func (j *ordinaryJob) predict() sequence.State {
 	return sequence.Past(j.sequence.Params, j.before, j.goal.position)
 }
 
-// passGenerators moves the goal past the old generators, and checks the way there. A generator vouches for the IDs up to its position.
+// preview describes the position after a run.
+func (j *ordinaryJob) preview(resumes bool) {
+	at := j.predict()
+	if resumes {
+		at = sequence.Skip(j.sequence.Params, at, j.margin(at))
+	}
+	j.describeMoveTo(at)
+}
+
+// passGenerators moves the goal past the old generators, and checks the way there.
 func (j *ordinaryJob) passGenerators(ctx context.Context, all []*generator) error {
 	p, e := j.sequence.Params, j.evidence
-	from, reached := j.before, j.predict()
+	reached := j.predict()
+	if j.run.Check {
+		all = slices.DeleteFunc(slices.Clone(all), func(g *generator) bool { return g.interleaved })
+	}
 	g := e.furthestGenerator(ctx, p, reached, all)
 
-	if g != nil && isAhead(p, from, g.last) {
-		from = after(g.last)
-	}
 	if j.goal != nil && !j.run.Check {
+		from := j.before
+		if g != nil {
+			from = e.vouchedFor(p, from, &g.last)
+		}
 		if err := e.checkMove(ctx, p, from, j.goal.id, e.unaggregated(j.entry.ordinary)); err != nil {
 			return err
 		}
@@ -163,7 +173,7 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 	}
 
 	if !j.before.IsCalled && !hasGenerator && d.values == "" {
-		e.warnAboutDeletions()
+		e.warnAboutUnknownGenerator()
 	}
 	if d.values == "shuffled" {
 		e.warnAboutRelatives(ctx, d.Params, sequence.State{LastValue: d.Min})
@@ -218,8 +228,12 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 
 	for _, g := range generators {
 		wasPassed := d.values != "shuffled" && !isAhead(d.Params, stored.seqd, g.previous)
-		if wasPassed && isAhead(d.Params, stored.seqd, g.last) {
+		switch {
+		case !wasPassed || g.interleaved || !isAhead(d.Params, stored.seqd, g.last):
+		case g.Direct:
 			return stillWritten(fmt.Sprintf("%s has reached %d", g, g.last))
+		default:
+			e.warn("%s is still in use, and has reached %d. If its IDs share this numbering, stop its clients, and run the command again", g, g.last)
 		}
 	}
 

@@ -29,8 +29,8 @@ type planNode struct {
 // wrapperAlias names the user's query, which is explained as a subquery, so that PostgreSQL qualifies every column.
 const wrapperAlias = "seqd_query"
 
-// tracePlan returns the columns from which the last column of a query's result is computed. The query has width columns.
-func tracePlan(explained []byte, width int) ([]columnName, error) {
+// tracePlan finds the columns from which the last column of a query's result is computed. The query has width columns.
+func tracePlan(explained []byte, width int) (*tracer, error) {
 	var plans []struct{ Plan *planNode }
 	if err := json.Unmarshal(explained, &plans); err != nil {
 		return nil, err
@@ -39,17 +39,19 @@ func tracePlan(explained []byte, width int) ([]columnName, error) {
 		return nil, errors.New("EXPLAIN has returned no plan")
 	}
 
-	t := tracer{seen: map[nodeOutput]bool{}}
+	t := &tracer{seen: map[nodeOutput]bool{}}
 	t.collectSubplans(plans[0].Plan)
 	t.trace(plans[0].Plan, width-1)
-	return t.found, nil
+	return t, nil
 }
 
 // tracer follows an expression down a plan.
 type tracer struct {
 	subplans []*planNode
 	seen     map[nodeOutput]bool // A recursive query refers to itself.
-	found    []columnName
+
+	found []columnName
+	lost  bool // whether the expression also has an origin that the plan does not show
 }
 
 type nodeOutput struct {
@@ -134,6 +136,7 @@ func (t *tracer) traceScan(n *planNode, expression string) {
 			continue
 		}
 		if n.Relation == "" {
+			t.lost = t.lost || n.Schema != "" && n.Schema != "pg_catalog" // It is the result of a user's function.
 			for _, subquery := range subqueries {
 				t.traceSubquery(subquery, ref.column)
 			}
@@ -144,17 +147,25 @@ func (t *tracer) traceScan(n *planNode, expression string) {
 }
 
 // traceSubquery follows a column of a subquery. The plan does not say which output that is, so this takes those that
-// mention its name, or else the last one.
+// mention its name, or the only one that uses any column.
 func (t *tracer) traceSubquery(n *planNode, column string) {
-	outputs, named := n.outputs(), false
-	for i, output := range outputs {
-		if slices.ContainsFunc(references(output), func(r reference) bool { return r.column == column }) {
-			t.trace(n, i)
-			named = true
+	var named, used []int
+	for i, output := range n.outputs() {
+		refs := references(output)
+		if slices.ContainsFunc(refs, func(r reference) bool { return r.column == column }) {
+			named = append(named, i)
+		}
+		if len(refs) > 0 || subplanResult.MatchString(output) {
+			used = append(used, i)
 		}
 	}
-	if !named && len(outputs) > 0 {
-		t.trace(n, len(outputs)-1)
+
+	if named == nil && len(used) == 1 {
+		named = used
+	}
+	t.lost = t.lost || named == nil && used != nil
+	for _, i := range named {
+		t.trace(n, i)
 	}
 }
 

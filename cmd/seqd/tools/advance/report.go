@@ -220,15 +220,18 @@ func (r *Report) conclusion() string {
 
 // unfinished concludes a run that has failed.
 func (r *Report) unfinished() string {
-	switch {
-	case !r.changing:
+	if !r.changing {
 		return "Nothing was changed."
-	case r.Error != "":
-		return "The command did not finish. It is safe to run it again."
-	case r.resume:
-		return "The command did not finish, and has resumed nothing. It has advanced the entries that have no error. It is safe to run it again."
 	}
-	return "The command did not finish. It has advanced the entries that have no error. It is safe to run it again."
+
+	text := "The command did not finish."
+	if r.Error == "" && r.resume {
+		text = "The command did not finish, and has resumed nothing."
+	}
+	if r.Error == "" && slices.ContainsFunc(r.Results, func(result *Result) bool { return !result.failed() }) {
+		text += " It has advanced the entries that have no error."
+	}
+	return text + " It is safe to run it again."
 }
 
 // prediction concludes a dry run.

@@ -18,8 +18,7 @@ const marginShare = 100
 // only lists them.
 func (r *run) resume(ctx context.Context) error {
 	if r.DryRun {
-		_, err := r.listSuspended(ctx)
-		return err
+		return r.previewEndOfHold(ctx)
 	}
 
 	r.step = "resuming"
@@ -98,6 +97,23 @@ func (r *run) listSuspended(ctx context.Context) (*target, error) {
 	})
 }
 
+// errHoldNeedsSuperuser is the result of a run that could do everything but end the hold.
+var errHoldNeedsSuperuser = errors.New("only a superuser can end the hold. Connect as one, or have one run SELECT seqd.end_hold()")
+
+func (r *run) previewEndOfHold(ctx context.Context) error {
+	home, err := r.listSuspended(ctx)
+	if err != nil || r.report.HoldRemains || !slices.ContainsFunc(r.report.Results, (*Result).wasHeld) {
+		return err
+	}
+
+	var superuser bool
+	err = home.conn.QueryRow(ctx, "SELECT current_setting('is_superuser')::bool").Scan(&superuser)
+	if err == nil && !superuser {
+		return errHoldNeedsSuperuser
+	}
+	return err
+}
+
 // endHold lists the sequences that are still suspended, and ends the hold unless one of them is held.
 func (r *run) endHold(ctx context.Context) error {
 	home, err := r.listSuspended(ctx)
@@ -115,7 +131,7 @@ func (r *run) endHold(ctx context.Context) error {
 	err = home.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return tx.QueryRow(ctx, "SELECT seqd.end_hold()").Scan(&ended) })
 	switch denied := pgclient.HasCode(err, "42501"); { // insufficient_privilege
 	case denied && slices.ContainsFunc(r.report.Results, (*Result).wasHeld):
-		return errors.New("the sequences are resumed, but only a superuser can end the hold. Connect as one, or have one run SELECT seqd.end_hold()")
+		return fmt.Errorf("the sequences are resumed, but %w", errHoldNeedsSuperuser)
 	case denied: // The setting is also on after a restore without a hold.
 		r.report.warn("if the cluster is on hold, a superuser must run SELECT seqd.end_hold()")
 	case err != nil:

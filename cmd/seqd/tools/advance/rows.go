@@ -88,14 +88,22 @@ func (j *rowsJob) arguments(batch []record) (args []any) {
 	return append(args, numbers)
 }
 
-func (j *rowsJob) read(ctx context.Context) error {
+func (j *rowsJob) queries() keyedQueries {
+	return keyedQueries{queries: j.entry.queries, params: rowParams, keyColumns: len(j.entry.key)}
+}
+
+func (j *rowsJob) read(ctx context.Context) (err error) {
 	c := &comparison{Findings: &j.Findings, params: rowParams}
 	if j.run.Check {
 		return j.compare(ctx, c)
 	}
 
 	j.evidence.awaitWriters(ctx)
-	c.load, c.generated = j.changes.add, j.evidence.lastGenerated(ctx, rowParams)
+	c.load = j.changes.add
+	c.generated, err = j.evidence.lastGenerated(ctx, j.queries())
+	if err != nil {
+		return err
+	}
 	if err := j.compare(ctx, c); err != nil {
 		return err
 	}
@@ -120,7 +128,7 @@ func (j *rowsJob) verify(ctx context.Context) error {
 // compare passes all records to a comparison. A check waits for a row that is behind, because its transaction may commit
 // after the number was stored.
 func (j *rowsJob) compare(ctx context.Context, c *comparison) error {
-	err := j.run.eachBatch(ctx, keyedQueries{queries: j.entry.queries, params: rowParams, keyColumns: len(j.entry.key)}, func(batch []record) error {
+	err := j.run.eachBatch(ctx, j.queries(), func(batch []record) error {
 		last, err := j.lookUp(ctx, batch)
 		isPending := func(r record) bool {
 			value, exists := last[r.Key]

@@ -156,13 +156,15 @@ func TestGapsAreFilledOnlyIfForgotten(t *testing.T) {
 		gaps  Gaps
 		want  string // the number of the waiting document; "" for a refusal
 	}{
-		"new":            {},
-		"used":           {setup: loaded},
-		"moved":          {gaps: KeepGaps, want: "[[4]]"},
-		"moved twice":    {setup: loaded, gaps: KeepGaps, want: "[[4]]"},
-		"rebuilt":        {gaps: FillGaps, want: "[[2]]"},
-		"restored":       {setup: loaded, held: true, want: "[[2]]"},
-		"restored, kept": {setup: loaded, held: true, gaps: KeepGaps, want: "[[4]]"},
+		"new":                   {},
+		"used":                  {setup: loaded},
+		"moved":                 {gaps: KeepGaps, want: "[[4]]"},
+		"moved twice":           {setup: loaded, gaps: KeepGaps, want: "[[4]]"},
+		"rebuilt":               {gaps: FillGaps, want: "[[2]]"},
+		"created in a hold":     {held: true},
+		"restored without keys": {setup: "; SELECT setval('s', 4096)", held: true, want: "[[2]]"},
+		"restored":              {setup: loaded, held: true, want: "[[2]]"},
+		"restored, kept":        {setup: loaded, held: true, gaps: KeepGaps, want: "[[4]]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever')"+c.setup)
@@ -181,9 +183,25 @@ func TestGapsAreFilledOnlyIfForgotten(t *testing.T) {
 	}
 }
 
+// A document that was rolled back leaves a request that no query returns.
+func TestRivalRequestIsFoundBeforeTheLoad(t *testing.T) {
+	l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests VALUES ('s', 'k', 'a', 1), ('s', 'k', 'gone', 2)")
+	l.run(Options{DryRun: true}, documents("s", "VALUES ('a', 1), ('b', 2), ('c', 3)"), "IN (VALUES ('k', 'gone'));")
+}
+
+// Two documents from before a move must not block every later restore.
+func TestOldDuplicatesAreHistory(t *testing.T) {
+	l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever')")
+	entry := documents("s", "VALUES ('a', 1), ('b', 1)")
+
+	l.run(Options{}, entry, "both have the number 1", "--gaps keep")
+	l.run(Options{Gaps: KeepGaps}, entry, "seqd is past all stored IDs.")
+	l.run(Options{}, entry, "seqd is past all stored IDs.")
+}
+
 // TestDryRunPredictsTheRun has more assignments than a real run lists.
 func TestDryRunPredictsTheRun(t *testing.T) {
-	l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever'); CREATE SEQUENCE o")
+	l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever'); CREATE SEQUENCE o; SELECT setval('s', 4096)")
 	l.seqd.Hold()
 	entries := plain("o", "SELECT 5") + documents("s", "SELECT n::text, CASE WHEN n IN (1, 200) THEN n END FROM generate_series(1, 200) n")
 

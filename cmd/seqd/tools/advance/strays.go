@@ -12,13 +12,15 @@ import (
 
 // A placeholder such as 2147483647, or the ID of another generator, can use up a sequence for good. Large gaps are normal
 // here, however, because a new sequence starts far from the stored IDs. Without --max-gap, a move is therefore refused
-// only if the wide gaps before a few IDs add up to more than half of the remaining range.
+// only if the wide gaps before a few IDs add up to more than half of the remaining range. If the move would exhaust
+// the sequence, any number of IDs counts as few.
 
 const (
 	fewIDs = 100 // the number of IDs that can be strays
 	// A gap is wide if it exceeds both this fraction of the remaining range, and this many values.
 	wideGap = 100
-	// maxSpans limits the memory of a move. It misses gaps that are less than this fraction of its length.
+	// maxSpans limits the memory of a move. It misses gaps that are less than this fraction of its length, and notices a
+	// repeated ID only among this many.
 	maxSpans = 100000
 )
 
@@ -32,6 +34,7 @@ type move struct {
 
 	width   uint64          // of a span
 	spans   map[uint64]span // by distance divided by width
+	seen    map[uint64]bool // the distances of the first IDs
 	count   uint64          // number of IDs on the way
 	earlier bool            // whether there are IDs before the start
 }
@@ -41,7 +44,7 @@ type span struct{ first, last, count uint64 }
 
 // newMove returns a move that ends at the value "to", or before it. The range ends at limit.
 func newMove(p sequence.Params, from sequence.State, to, limit int64, maxGap *uint64) *move {
-	m := &move{params: p, from: from, room: distance(from.LastValue, limit), spans: map[uint64]span{}, earlier: from.IsCalled}
+	m := &move{params: p, from: from, room: distance(from.LastValue, limit), spans: map[uint64]span{}, seen: map[uint64]bool{}, earlier: from.IsCalled}
 	step := distance(p.Increment, 0)
 
 	m.width = max(m.room/wideGap, min(step, m.room/wideGap+1)*wideGap)
@@ -61,6 +64,9 @@ func (m *move) isFar(to int64) bool {
 	return isAhead(m.params, m.from, to) && distance(m.from.LastValue, to) > limit
 }
 
+// exhausts reports whether less than a thousandth of the range remains after a distance.
+func (m *move) exhausts(d uint64) bool { return d >= m.room-m.room/1000 }
+
 func (m *move) add(value int64) {
 	if !isAhead(m.params, m.from, value) {
 		m.earlier = true
@@ -68,6 +74,13 @@ func (m *move) add(value int64) {
 	}
 
 	d := distance(m.from.LastValue, value)
+	if m.seen[d] {
+		return
+	}
+	if len(m.seen) < maxSpans {
+		m.seen[d] = true
+	}
+
 	s, exists := m.spans[d/m.width]
 	if !exists {
 		s.first = d
@@ -96,7 +109,8 @@ func (m *move) findStrays() *strays {
 		if m.maxGap != nil && gap > *m.maxGap {
 			return &strays{m.valueAt(s.first)}
 		}
-		if m.maxGap == nil && count <= fewIDs && gap > m.width {
+		isFew := count <= fewIDs || m.exhausts(m.spans[order[len(order)-1]].last)
+		if m.maxGap == nil && isFew && gap > m.width {
 			wasted += gap
 			found = &strays{m.valueAt(s.first)}
 		}
@@ -141,28 +155,27 @@ func (m *move) refusal(to int64, problem string) error {
 
 // checkMove returns a refusal if a counter would pass strays on its way to a stored ID. Each query returns one column.
 func (e *evidence) checkMove(ctx context.Context, p sequence.Params, from sequence.State, to int64, queries []query) error {
-	m := e.newMove(p, from, to)
+	m := newMove(p, from, to, end(e.storable(p)), e.run.MaxGap)
 	if !m.isFar(to) {
 		return nil
 	}
 
-	order, limit := pgsql.Text("DESC"), pgsql.Text("")
+	notLater, order := pgsql.Text("<="), pgsql.Text("DESC")
 	if p.Increment < 0 {
-		order = "ASC"
+		notLater, order = ">=", "ASC"
 	}
-	if m.maxGap == nil {
-		limit = pgsql.Format(" ORDER BY v %s LIMIT %d", order, fewIDs+1)
+	condition := pgsql.Format("v %s (%d)", notLater, to) // A later ID was stored a moment ago.
+	if m.maxGap == nil && !m.exhausts(distance(from.LastValue, to)) {
+		condition += pgsql.Format(" ORDER BY v %s LIMIT %d", order, fewIDs+1)
 	}
 
 	for _, q := range queries {
-		sql := pgsql.Format("SELECT v::pg_catalog.int8 FROM (SELECT DISTINCT v FROM (%s) q (v) WHERE v IS NOT NULL%s) q", q.sql, limit)
+		sql := pgsql.Format("SELECT v::pg_catalog.int8 FROM (SELECT DISTINCT v FROM (%s) q (v) WHERE %s) q", q.sql, condition)
 		err := e.run.eachNumber(ctx, q, sql, func(id int64) error {
-			if !isAhead(p, after(to), id) { // Otherwise it was stored a moment ago.
-				m.add(id)
-			}
+			m.add(id)
 			return nil
 		})
-		if err != nil {
+		if err != nil && !q.optional {
 			return err
 		}
 	}
@@ -177,20 +190,21 @@ func (e *evidence) checkMove(ctx context.Context, p sequence.Params, from sequen
 	return m.refusal(to, fmt.Sprintf("the IDs from %d to %d follow a large gap", s.first, to))
 }
 
-// newMove returns a move whose range ends where the sequence or the type of the stored IDs does.
-func (e *evidence) newMove(p sequence.Params, from sequence.State, to int64) *move {
-	stored := p
-	lowest, highest := e.widest.Bounds()
-	stored.Min, stored.Max = max(p.Min, lowest), min(p.Max, highest)
-	return newMove(p, from, to, end(stored), e.run.MaxGap)
+// storable limits the range of a sequence to the type of the stored IDs.
+func (e *evidence) storable(p sequence.Params) sequence.Params {
+	if lowest, highest := e.widest.Bounds(); lowest <= p.Start && p.Start <= highest {
+		p.Min, p.Max = max(p.Min, lowest), min(p.Max, highest)
+	}
+	return p
 }
 
 // unaggregated adds queries for the columns of each aggregate, whose one result would look like a stray.
 func (e *evidence) unaggregated(queries []query) []query {
 	all := slices.Clone(queries)
 	for _, c := range e.columns {
-		if !c.isText && aggregate.MatchString(c.query.sql.String()) {
+		if c.isNumber && aggregate.MatchString(c.query.sql.String()) {
 			q := c.query
+			q.optional = true // The role may be able to read only a view of the table.
 			q.sql = pgsql.Format("SELECT %s FROM ONLY %s", pgsql.Identifier(c.column), c.tableSQL())
 			all = append(all, q)
 		}

@@ -38,8 +38,10 @@ func ReadLayout(ctx context.Context, conn *pgclient.Conn) (*Layout, error) {
 // Generator is a sequence whose values a column stores, or once stored.
 type Generator struct {
 	Sequence *Sequence
-	// Filled is the column if inserts still take its values from the sequence, and nil otherwise.
+	// Filled is a column whose inserts still use the sequence, or nil. If Direct is false, it is unrelated to the column in
+	// question, and can hold another numbering.
 	Filled *Column
+	Direct bool
 
 	formula *Formula
 }
@@ -56,16 +58,21 @@ func (l *Layout) Generators(schema, table, column string) []Generator {
 	var all []Generator
 	for _, s := range l.db.Sequences {
 		isNamesake := func(r *relation) bool { return s.Schema == r.schema && s.Name == r.name+"_"+column+"_seq" }
-		g := Generator{Sequence: s, formula: &plain}
+		own, isReferenced := slices.IndexFunc(s.Columns, isColumn), slices.ContainsFunc(s.References, isColumn)
+		if own < 0 && !isReferenced && !slices.ContainsFunc(lineage, isNamesake) {
+			continue
+		}
 
-		if i := slices.IndexFunc(s.Columns, isColumn); i >= 0 {
-			c := s.Columns[i]
+		g := Generator{Sequence: s, formula: &plain}
+		if i := slices.IndexFunc(s.Columns, (*Column).UsesSequence); i >= 0 {
+			g.Filled, g.Direct = s.Columns[i], isReferenced
+		}
+		if own >= 0 {
+			c := s.Columns[own]
 			g.formula = cmp.Or(c.Formula, &plain)
 			if c.UsesSequence() {
-				g.Filled = c
+				g.Filled, g.Direct = c, true
 			}
-		} else if !slices.ContainsFunc(s.References, isColumn) && !slices.ContainsFunc(lineage, isNamesake) {
-			continue
 		}
 		all = append(all, g)
 	}
