@@ -49,6 +49,7 @@ func TestVariablesHaveOneMeaning(t *testing.T) {
 func TestSharedSettings(t *testing.T) {
 	confirmed := func(c *CLI) any { return c.Cluster.Recover.Confirmed() }
 	restoreDryRun := func(c *CLI) any { return c.Restore.DryRun }
+	advanceLimits := func(c *CLI) any { return fmt.Sprint(c.Advance.DryRun, c.Advance.MaxGap != nil) }
 	advanceMode := func(c *CLI) any { return fmt.Sprint(c.Advance.Check, c.Advance.Resume) }
 	doctorYes := func(c *CLI) any { return c.Doctor.Yes }
 	doctorSkip := func(c *CLI) any { return c.Doctor.Skip }
@@ -89,6 +90,9 @@ func TestSharedSettings(t *testing.T) {
 		{"SEQD_CHECK=on", "advance f", advanceMode, "false false", "ignoring"},
 		{"check: true", "advance f", advanceMode, "false false", "ignoring"},
 		{"SEQD_RESUME=on", "advance f", advanceMode, "false false", "ignoring"},
+		{"SEQD_DRY_RUN=on", "advance f", advanceLimits, "false false", "ignoring"},
+		{"max-gap: 5", "advance f", advanceLimits, "false false", "ignoring"},
+		{"SEQD_ADVANCE_MAX_GAP=5", "advance f", advanceLimits, "false true", ""},
 		{"SEQD_ADVANCE_CHECK=on", "advance f", advanceMode, "true false", ""},
 		{"SEQD_YES=on", "bench", func(c *CLI) any { return c.Bench.Yes }, "true", ""},
 		{"SEQD_YES=on", "doctor --fix", doctorYes, "true", "using"},

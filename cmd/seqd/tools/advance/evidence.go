@@ -40,7 +40,7 @@ type evidence struct {
 	run     *run
 	label   string
 	columns []*column
-	// widest is the widest type that the queries return. The zero value stands for bigint.
+	// widest is the widest type that the queries return.
 	widest pginspect.Type
 	// untraced is set if the IDs of a query come from no known column.
 	untraced bool
@@ -242,14 +242,6 @@ func (c *column) findBetween(ctx context.Context, conn *pgclient.Conn, p sequenc
 		return nil, nil
 	}
 	return id, err
-}
-
-// end returns the last value of a sequence's range.
-func end(p sequence.Params) int64 {
-	if p.Increment < 0 {
-		return p.Min
-	}
-	return p.Max
 }
 
 // minRetainDays is the shortest period for request IDs that no outage of a retry job is likely to exceed.

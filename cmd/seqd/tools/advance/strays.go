@@ -10,7 +10,7 @@ import (
 	"seqd/engine/sequence"
 )
 
-// A placeholder such as 2147483647, or the ID of another generator, can use up a sequence for good. Large gaps are normal
+// A placeholder such as 2147483647, or the ID of another generator, can exhaust a sequence. Large gaps are normal
 // here, however, because a new sequence starts far from the stored IDs. Without --max-gap, a move is therefore refused
 // only if the wide gaps before a few IDs add up to more than half of the remaining range. If the move would exhaust
 // the sequence, any number of IDs counts as few.

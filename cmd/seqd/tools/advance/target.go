@@ -210,15 +210,23 @@ func isAhead(p sequence.Params, at sequence.State, value int64) bool {
 
 // checkRange returns an error if the value is after the end of a sequence.
 func checkRange(p sequence.Params, value int64) error {
-	limit, name := p.Max, "MAXVALUE"
+	limit, name := end(p), "MAXVALUE"
 	if p.Increment < 0 {
-		limit, name = p.Min, "MINVALUE"
+		name = "MINVALUE"
 	}
 	if isAhead(p, after(limit), value) {
 		return stillAhead("the stored ID %d is beyond the sequence's %s (%d). If a change of its range was lost, repeat it. "+
 			"If such IDs have another origin, exclude them with WHERE", value, name, limit)
 	}
 	return nil
+}
+
+// end returns the last value of a sequence's range.
+func end(p sequence.Params) int64 {
+	if p.Increment < 0 {
+		return p.Min
+	}
+	return p.Max
 }
 
 // distance returns the absolute difference between two values.

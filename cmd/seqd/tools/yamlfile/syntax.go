@@ -20,6 +20,7 @@ type Mistake struct {
 // commonMistakes lists the mistakes that any file can have. The first match applies.
 var commonMistakes = []Mistake{
 	{regexp.MustCompile(`^ *\t`), "the line is indented with a tab; YAML allows only spaces"},
+	{regexp.MustCompile("^```"), "remove the lines with ```, which belong to Markdown"},
 	{regexp.MustCompile(`^ *[\w-]+:\S`), `put a space after the colon, as in "key: value"`},
 	{regexp.MustCompile(`[“”‘’]`), "replace the typographic quotation marks with plain ones"},
 	{regexp.MustCompile(`: +("[^"]*|'[^']*)$`), "the closing quotation mark is missing"},

@@ -50,6 +50,7 @@ func TestRead(t *testing.T) {
 
 		"x: {<<: 1}":             "line 1: expected the alias of a mapping after <<",
 		"x:\n  a: 1\n  a: 2":     `line 3: mapping key "a" already defined at line 2`,
+		"```yaml\nx: {}\n```":    "line 1: remove the lines with ```, which belong to Markdown",
 		"x: {[a]: 1}":            "line 1: expected a name before the colon",
 		"x:\n\ta: 1":             "line 2: the line is indented with a tab; YAML allows only spaces",
 		"x: {}\n---\n---\ny: {}": "line 4: a second YAML document starts here, after ---; put everything in one document",

@@ -1,0 +1,102 @@
+package advance
+
+import (
+	"context"
+	"slices"
+
+	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/counters"
+)
+
+// This file holds the statements on the tables of the extension seqd_keys.
+
+// lookUp returns seqd's last value for each key of a batch. If withRequests is set, it also returns seqd's number for each
+// request, by its index in the batch. What seqd lacks is absent from the maps.
+func (j *keysJob) lookUp(ctx context.Context, batch []record, withRequests bool) (last map[string]int64, requests map[int]int64, err error) {
+	var keys []string
+	for i, r := range batch {
+		if len(r.Key) > counters.MaxKey || len(r.Request) > counters.MaxRequest {
+			return nil, nil, refuse("key %s: a key or a request ID can have at most %d bytes. Exclude such rows with WHERE", quoteKey(r.Key), counters.MaxKey)
+		}
+		if i == 0 || r.Key != batch[i-1].Key {
+			keys = append(keys, r.Key)
+		}
+	}
+	d := j.sequence
+	last, requests = map[string]int64{}, map[int]int64{}
+	err = d.target.readKeys(ctx, func(ctx context.Context, tx pgclient.Tx) error {
+		var key string
+		var value int64
+		err := tx.Each(ctx, pgsql.Format("SELECT key, last_value FROM %s WHERE sequence = %s AND key = ANY ($1::text[])", d.keyTable(pginspect.KeysTable), d.regclass()),
+			[]any{&key, &value}, func() { last[key] = value }, keys)
+		if err != nil || !withRequests {
+			return err
+		}
+		var index int
+		var indexes []int
+		var known []record
+		for i, r := range batch {
+			if _, exists := last[r.Key]; exists {
+				indexes, known = append(indexes, i), append(known, r)
+			}
+		}
+		keys, ids, _ := columnsOf(known)
+		return tx.Each(ctx, pgsql.Format(`SELECT i, value FROM unnest($1::text[], $2::text[], $3::int4[]) u (k, r, i)
+JOIN %s ON sequence = %s AND key = k AND request = r`, d.keyTable(pginspect.RequestsTable), d.regclass()), []any{&index, &value}, func() { requests[index] = value }, keys, ids, indexes)
+	})
+	return last, requests, err
+}
+
+// findRivals finds the requests that hold the number of a stored document, and belong to no document themselves. A reverted
+// seqd has them if the application has rolled their documents back.
+func (j *keysJob) findRivals(ctx context.Context, c *comparison) error {
+	d := j.sequence
+	keys, requests, numbers := columnsOf(c.backfilled)
+	var document record
+	var rival string
+
+	return d.target.readKeys(ctx, func(ctx context.Context, tx pgclient.Tx) error {
+		return tx.Each(ctx, pgsql.Format(`SELECT k, r, v, request FROM unnest($1::text[], $2::text[], $3::int8[]) u (k, r, v)
+JOIN (SELECT key, request, value FROM %s WHERE sequence = %s AND key = ANY ($1::text[])) s ON key = k AND value = v`, d.keyTable(pginspect.RequestsTable), d.regclass()),
+			[]any{&document.Key, &document.Request, &document.Number, &rival}, func() {
+				c.contradictByRival(document, rival)
+			}, keys, requests, numbers)
+	})
+}
+
+// readKeys calls f in a transaction that can read the tables of the extension seqd_keys.
+func (t *target) readKeys(ctx context.Context, f func(context.Context, pgclient.Tx) error) error {
+	return t.ask(ctx, func(ctx context.Context) error {
+		return t.conn.ReadOwnTables(ctx, lockTimeout, t.keysSchema, pginspect.KeyTables, func(tx pgclient.Tx) error { return f(ctx, tx) })
+	})
+}
+
+// loadBatch loads the requests of a batch, and the counters, which are the records without a request.
+func (j *keysJob) loadBatch(ctx context.Context, tx pgclient.Tx, batch []record) error {
+	d := j.sequence
+	if err := tx.UseOwnTables(ctx, pgclient.ToWrite, d.target.keysSchema, pginspect.KeyTables...); err != nil {
+		return err
+	}
+
+	keys, requests, numbers := columnsOf(batch)
+	const rows = " FROM unnest($1::text[], $2::text[], $3::int8[]) u (k, r, v) WHERE r "
+	if slices.ContainsFunc(requests, func(id string) bool { return id != "" }) {
+		err := tx.Exec(ctx, pgsql.Format("INSERT INTO %s SELECT %s, k, r, v"+rows+"<> ''", d.keyTable(pginspect.RequestsTable), d.regclass()), keys, requests, numbers)
+		if err != nil || !slices.Contains(requests, "") {
+			return err
+		}
+	}
+	return tx.Exec(ctx, pgsql.Format("INSERT INTO %s SELECT %s, k, v"+rows+"= ''", d.keyTable(pginspect.KeysTable), d.regclass()), keys, requests, numbers)
+}
+
+// keyTable returns the qualified name of a table of the extension seqd_keys.
+func (d *definition) keyTable(name string) pgsql.Text { return pgsql.Name(d.target.keysSchema, name) }
+
+func columnsOf(batch []record) (keys, requests []string, numbers []int64) {
+	for _, r := range batch {
+		keys, requests, numbers = append(keys, r.Key), append(requests, r.Request), append(numbers, r.Number)
+	}
+	return keys, requests, numbers
+}
