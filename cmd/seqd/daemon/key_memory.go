@@ -1,6 +1,9 @@
 package daemon
 
-import "seqd/cmd/seqd/config"
+import (
+	"seqd/cmd/seqd/config"
+	"seqd/server/session/capacity"
+)
 
 // maxDefaultKeyMemory is the largest default of --key-memory, in bytes.
 const maxDefaultKeyMemory = 1 << 30
@@ -31,4 +34,10 @@ func keyMemory(cfg *config.Serve, usable int64) int64 {
 // memory that keys really use is also subtracted at run time, when the heap is nearly full (see budget.Heap).
 func memoryBesideKeys(cfg *config.Serve, usable int64) int64 {
 	return max(usable-max(keyMemory(cfg, usable)-usable/keyShare, 0), 0)
+}
+
+// keyMemoryUse implements capacity.Limits.Keys.
+func (m *member) keyMemoryUse() capacity.Usage {
+	usage, limit := m.node.KeyUsage()
+	return capacity.Usage{Used: usage.Bytes, Limit: limit}
 }

@@ -24,6 +24,9 @@ import (
 
 // Limits holds the limits that all sessions of a node share. A nil Limits imposes none.
 type Limits struct {
+	// Keys returns the use of key memory, whose limit the leader enforces. It can be nil.
+	Keys func() Usage
+
 	rows    limit[*engine.Contents]
 	catalog limit[*engine.Catalog]
 	// versions is the size of all row versions that sessions hold privately, including those that replace a
