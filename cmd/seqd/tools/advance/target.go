@@ -197,9 +197,6 @@ func (d *definition) position(ctx context.Context) (at sequence.State, err error
 // isSuspended reports whether a restore, a recovery or a partial dump has left the sequence suspended.
 func (d *definition) isSuspended() bool { return d != nil && d.suspension.cause != "" }
 
-// literal returns the name of the sequence for a statement in a hint.
-func (d *definition) literal() pgsql.Text { return pgsql.Regclass(d.schema, d.name) }
-
 // after returns the position of a counter that has just returned the value.
 func after(value int64) sequence.State { return sequence.State{LastValue: value, IsCalled: true} }
 
