@@ -111,7 +111,7 @@ func randomParams(r *rand.Rand) (Params, State) {
 			p.Increment = []int64{1, -1, 2, -3, 7, -10, 33}[r.Intn(7)]
 		}
 		s := State{IsCalled: r.Intn(3) > 0, LastValue: p.Min}
-		if span := distance(p.Min, p.Max); span > 0 {
+		if span := Distance(p.Min, p.Max); span > 0 {
 			off := r.Uint64()
 			if r.Intn(2) == 0 {
 				off = uint64(r.Intn(100)) // near one end of the range

@@ -131,7 +131,7 @@ func (c *comparison) noteMove() {
 		return
 	}
 
-	length := func(m keyMove) uint64 { return distance(m.from.LastValue, m.to) }
+	length := func(m keyMove) uint64 { return sequence.Distance(m.from.LastValue, m.to) }
 	c.longest = append(c.longest, keyMove{c.key, c.initial, c.at.LastValue})
 	slices.SortStableFunc(c.longest, func(a, b keyMove) int { return cmp.Compare(length(b), length(a)) })
 	c.longest = c.longest[:min(len(c.longest), maxKeyMoves)]

@@ -129,7 +129,7 @@ func (e *evidence) vouchedFor(p sequence.Params, from sequence.State, generated 
 // doubtAbout returns a reason not to move a counter from a position to a generator, or "".
 func (e *evidence) doubtAbout(ctx context.Context, p sequence.Params, reached sequence.State, g *generator) string {
 	const ifSo = ". If it has generated the IDs up to there, "
-	gap, limit := distance(reached.LastValue, g.last), e.run.MaxGap
+	gap, limit := sequence.Distance(reached.LastValue, g.last), e.run.MaxGap
 	override := fmt.Sprintf("%spass --max-gap %d", ifSo, gap)
 
 	switch {
@@ -139,7 +139,7 @@ func (e *evidence) doubtAbout(ctx context.Context, p sequence.Params, reached se
 	case limit != nil && gap > *limit:
 		return "the gap exceeds --max-gap" + override
 	case limit != nil:
-	case gap > distance(p.Start, end(e.storable(p)))/2 && !e.vouches(p, g.last):
+	case gap > sequence.Distance(p.Start, end(e.storable(p)))/2 && !e.vouches(p, g.last):
 		return "few values would remain" + override
 	case e.excludesIDs(ctx, p, reached, g):
 		return "the queries exclude later IDs of " + g.column.String() + override

@@ -44,13 +44,13 @@ type span struct{ first, last, count uint64 }
 
 // newMove returns a move that ends at the value "to", or before it. The range ends at limit.
 func newMove(p sequence.Params, from sequence.State, to, limit int64, maxGap *uint64) *move {
-	m := &move{params: p, from: from, room: distance(from.LastValue, limit), spans: map[uint64]span{}, seen: map[uint64]bool{}, earlier: from.IsCalled}
-	step := distance(p.Increment, 0)
+	m := &move{params: p, from: from, room: sequence.Distance(from.LastValue, limit), spans: map[uint64]span{}, seen: map[uint64]bool{}, earlier: from.IsCalled}
+	step := sequence.Distance(p.Increment, 0)
 
 	m.width = max(m.room/wideGap, min(step, m.room/wideGap+1)*wideGap)
 	if maxGap != nil {
 		m.maxGap = new(max(*maxGap, step))
-		m.width = max(*m.maxGap, distance(from.LastValue, to)/maxSpans)
+		m.width = max(*m.maxGap, sequence.Distance(from.LastValue, to)/maxSpans)
 	}
 	return m
 }
@@ -61,7 +61,7 @@ func (m *move) isFar(to int64) bool {
 	if m.maxGap != nil {
 		limit = *m.maxGap
 	}
-	return isAhead(m.params, m.from, to) && distance(m.from.LastValue, to) > limit
+	return isAhead(m.params, m.from, to) && sequence.Distance(m.from.LastValue, to) > limit
 }
 
 // exhausts reports whether less than a thousandth of the range remains after a distance.
@@ -73,7 +73,7 @@ func (m *move) add(value int64) {
 		return
 	}
 
-	d := distance(m.from.LastValue, value)
+	d := sequence.Distance(m.from.LastValue, value)
 	if m.seen[d] {
 		return
 	}
@@ -138,13 +138,13 @@ func (m *move) valueAt(d uint64) int64 {
 // isScattered reports whether the positions of shuffled IDs reach the last tenth of the range, but fill less than half of the
 // way. Those of another secret do, however many there are.
 func (m *move) isScattered(to int64) bool {
-	d := distance(m.from.LastValue, to)
+	d := sequence.Distance(m.from.LastValue, to)
 	return m.maxGap == nil && d > m.room-m.room/10 && m.count < d/2
 }
 
 // refusal returns the error for a move to a value. The problem is a clause about its IDs.
 func (m *move) refusal(to int64, problem string) error {
-	d := distance(m.from.LastValue, to)
+	d := sequence.Distance(m.from.LastValue, to)
 	effect := fmt.Sprintf("use up %.0f%% of the remaining range", 100*float64(d)/float64(max(m.room, 1)))
 	if m.maxGap != nil {
 		effect = "cross a gap that exceeds --max-gap"
@@ -165,7 +165,7 @@ func (e *evidence) checkMove(ctx context.Context, p sequence.Params, from sequen
 		notLater, order = ">=", "ASC"
 	}
 	condition := pgsql.Format("v %s (%d)", notLater, to) // A later ID was stored a moment ago.
-	if m.maxGap == nil && !m.exhausts(distance(from.LastValue, to)) {
+	if m.maxGap == nil && !m.exhausts(sequence.Distance(from.LastValue, to)) {
 		condition += pgsql.Format(" ORDER BY v %s LIMIT %d", order, fewIDs+1)
 	}
 

@@ -226,9 +226,6 @@ func end(p sequence.Params) int64 {
 	return p.Max
 }
 
-// distance returns the absolute difference between two values.
-func distance(a, b int64) uint64 { return uint64(max(a, b)) - uint64(min(a, b)) }
-
 // isInterleaved reports whether other generators can use the values between those of a sequence.
 func isInterleaved(p sequence.Params) bool { return p.Increment != 1 && p.Increment != -1 }
 

@@ -9,6 +9,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
 )
 
 // A session takes CACHE values at once, and loses those that it has not used when it closes. Short sessions therefore
@@ -49,7 +50,7 @@ func (e *examiner) readWaste(ctx context.Context) error {
 	}
 	newest, err := e.sampleEnds(ctx, cached, wasteRows, func(s *pginspect.Sequence) (from, to int64) {
 		from, to = origin(s.Unfed(), s.Last), last[s].values[0]
-		if caches := int64(sessions + wasteCaches); distance(from, to)/step(s)/uint64(s.Cache) > uint64(caches) {
+		if caches := int64(sessions + wasteCaches); sequence.Distance(from, to)/step(s)/uint64(s.Cache) > uint64(caches) {
 			from = to - caches*s.Cache*s.Increment
 		}
 		return from, to
@@ -68,16 +69,16 @@ func wasteOf(s *pginspect.Sequence, values []int64, sessions int) waste {
 	runs, caches := 0, 0
 	var start, length int // index of the first value of the previous run, and number of values in the current one
 	for i := len(values) - 1; i >= 0; i-- {
-		if i < len(values)-1 && distance(values[i], values[i+1]) <= step(s) {
+		if i < len(values)-1 && sequence.Distance(values[i], values[i+1]) <= step(s) {
 			length++
 			continue
 		}
-		if taken := distance(values[i], values[start]) / step(s); runs > 0 && taken%uint64(s.Cache) == 0 { // A long session takes several caches.
+		if taken := sequence.Distance(values[i], values[start]) / step(s); runs > 0 && taken%uint64(s.Cache) == 0 { // A long session takes several caches.
 			if taken == uint64(s.Cache) {
 				caches++
 			}
 			w.taken += float64(taken)
-			w.stored += float64(distance(values[start], values[start-length+1])/step(s) + 1)
+			w.stored += float64(sequence.Distance(values[start], values[start-length+1])/step(s) + 1)
 		}
 		runs, start, length = runs+1, i, 1
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/engine/sequence"
 )
 
 // A sequence with an INCREMENT above 1 skips values, and its table can contain them for two reasons. Interleaved
@@ -31,7 +32,7 @@ func mayBePooled(c pginspect.Conflict) bool {
 // if there is one, does not announce.
 func threatensPool(c pginspect.Conflict) bool {
 	s := c.Sequence
-	return mayBePooled(c) && (!c.Collides || callsUntil(s, c.First) > nearCalls && distance(c.Nearest, c.First) >= step(s))
+	return mayBePooled(c) && (!c.Collides || callsUntil(s, c.First) > nearCalls && sequence.Distance(c.Nearest, c.First) >= step(s))
 }
 
 // coverPools moves the end of b past the given value, which is the last one before a large gap. An import leaves a few
@@ -40,7 +41,7 @@ func threatensPool(c pginspect.Conflict) bool {
 func (b *collision) coverPools(value int64) {
 	s := b.Sequence
 	end, fits := alignedAt(s, value)
-	if mayBePooled(b.Conflict) && fits && s.Later(end, b.Last) && distance(end, b.Last)/step(s) <= nearCalls && !skipsMost(s, end) {
+	if mayBePooled(b.Conflict) && fits && s.Later(end, b.Last) && sequence.Distance(end, b.Last)/step(s) <= nearCalls && !skipsMost(s, end) {
 		b.end, b.Last = end, end
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/engine/sequence"
 )
 
 const (
@@ -70,7 +71,7 @@ func vacancyOf(s *pginspect.Sequence, oldest, newest sample, constraints []pgins
 		restart, calls := unusedBetween(s, after, before)
 		for _, k := range constraints {
 			if rejected, ok := k.FirstRejected(pginspect.Block{First: restart, Last: restart + int64(calls-1)*s.Increment}); ok && calls > 0 {
-				calls, before = distance(restart, rejected)/step(s), nil
+				calls, before = sequence.Distance(restart, rejected)/step(s), nil
 			}
 		}
 		if calls > v.calls {
@@ -91,7 +92,7 @@ func vacancyOf(s *pginspect.Sequence, oldest, newest sample, constraints []pgins
 	if len(oldest.values)+len(newest.values) == 0 {
 		consider(nil, nil)
 	}
-	total, fit := float64(distance(from, limit)/step(s))+1, 0.0 // fit is the number of rows that could fit in the tables.
+	total, fit := float64(sequence.Distance(from, limit)/step(s))+1, 0.0 // fit is the number of rows that could fit in the tables.
 	for _, c := range s.Columns {
 		fit += float64(c.Table.Bytes / minRowBytes)
 	}
@@ -125,17 +126,17 @@ func unusedBetween(s *pginspect.Sequence, after, before *int64) (first int64, ca
 	if before != nil {
 		last, reserved = *before, 1
 	}
-	offset := distance(first, s.Last) % step(s)
+	offset := sequence.Distance(first, s.Last) % step(s)
 	if s.Later(first, s.Last) && offset > 0 {
 		offset = step(s) - offset
 	}
 	if after != nil {
 		offset += step(s)
 	}
-	if s.Later(first, last) || distance(first, last) < offset {
+	if s.Later(first, last) || sequence.Distance(first, last) < offset {
 		return 0, 0
 	}
-	calls = (distance(first, last)-offset)/step(s) + 1 - reserved
+	calls = (sequence.Distance(first, last)-offset)/step(s) + 1 - reserved
 	if s.Ascending() {
 		return first + int64(offset), calls
 	}

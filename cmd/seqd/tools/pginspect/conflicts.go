@@ -8,6 +8,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
 )
 
 // Conflict describes values that a column already contains although its sequence has not reached them. All values
@@ -283,6 +284,6 @@ func (s *Sequence) roundUp(value int64) int64 {
 	if !s.Later(value, next) {
 		return next
 	}
-	steps := min((distance(value, next)-1)/s.step()+1, s.Left(s.Limit(nil))-1)
+	steps := min((sequence.Distance(value, next)-1)/s.step()+1, s.Left(s.Limit(nil))-1)
 	return next + int64(steps)*s.Increment // overflows cancel out, because the result is within the bounds
 }

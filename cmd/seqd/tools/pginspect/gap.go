@@ -6,6 +6,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
 )
 
 // valueGap is a range of sequence values that none of the sequence's columns contains. It excludes both of its ends.
@@ -74,7 +75,7 @@ func (db *Database) readGap(ctx context.Context, conn *pgclient.Conn, q gapSearc
 				continue
 			}
 			value := w.check.Column.Formula.invert(*w.after)
-			if !s.Later(value, gap.Before) || distance(value, gap.Before) <= q.MaxGap {
+			if !s.Later(value, gap.Before) || sequence.Distance(value, gap.Before) <= q.MaxGap {
 				active = append(active, w)
 			} else if gap.Column == nil || s.Later(gap.After, value) {
 				gap.After, gap.Column = value, w.check.Column

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/engine/sequence"
 )
 
 // A placeholder is an ID that was chosen because it is the largest that fits some width, such as 999999999 or
@@ -16,7 +17,7 @@ const placeholderRange = 100
 
 // placeholdersAround returns the range of possible placeholders that contains value, or false if there is none.
 func placeholdersAround(value int64) (interval, bool) {
-	size := distance(value, 0)
+	size := sequence.Distance(value, 0)
 	for _, base := range []uint64{10, 2} {
 		power := base
 		for power <= size && power <= math.MaxUint64/base {
@@ -37,7 +38,7 @@ func placeholdersAround(value int64) (interval, bool) {
 // returns the first of them as Rows.Far, or the zero Rows if there is none.
 func (db *Database) cutPlaceholders(ctx context.Context, conn *pgclient.Conn, all *span, maxGap uint64, unindexed int64) (r Rows, err error) {
 	s := all.sequence
-	for all.found != nil && distance(all.from, all.found.Value) > maxGap {
+	for all.found != nil && sequence.Distance(all.from, all.found.Value) > maxGap {
 		around, ok := placeholdersAround(all.found.Value)
 		edge := s.earlier(around.lowest, around.highest)
 		if !ok || !s.Later(edge, all.from) {
@@ -55,10 +56,10 @@ func (db *Database) cutPlaceholders(ctx context.Context, conn *pgclient.Conn, al
 		if before.found != nil {
 			previous = before.found.Value
 		}
-		if among.found == nil || distance(previous, among.found.Value) <= maxGap {
+		if among.found == nil || sequence.Distance(previous, among.found.Value) <= maxGap {
 			break
 		}
-		*all, r = before, Rows{Far: among.found, Gap: distance(previous, among.found.Value), Placeholder: true}
+		*all, r = before, Rows{Far: among.found, Gap: sequence.Distance(previous, among.found.Value), Placeholder: true}
 	}
 	return r, nil
 }

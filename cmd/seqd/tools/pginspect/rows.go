@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/engine/sequence"
 )
 
 // A table can contain values that its sequence has yet to return. After an import, the sequence must move past them.
@@ -118,7 +119,7 @@ func (db *Database) ReadRows(ctx context.Context, conn *pgclient.Conn, searches 
 			return nil, err
 		}
 		if q.belowZero() && r.Far == nil {
-			if q.From = 0; r.Near == nil || distance(r.Near.Value, 0) > s.step() {
+			if q.From = 0; r.Near == nil || sequence.Distance(r.Near.Value, 0) > s.step() {
 				firsts, into = append(firsts, q.span(false)), append(into, &r.Far)
 			} else if rest, err := db.ReadRows(ctx, conn, []RowSearch{q}, unindexed); err != nil { // No negative value is left.
 				return nil, err
@@ -160,9 +161,9 @@ func (db *Database) splitAtGap(ctx context.Context, conn *pgclient.Conn, q RowSe
 	if s.Later(q.From, capacity) {
 		capacity = s.Unfed().Ceiling()
 	}
-	half := distance(q.From, s.earlier(capacity, all.to)) / 2
+	half := sequence.Distance(q.From, s.earlier(capacity, all.to)) / 2
 	if maxGap == s.MaxGap(DefaultMaxGap) { // If few values remain, even a small gap can lead to a placeholder.
-		maxGap = min(maxGap, s.MaxGap(distance(q.From, capacity)/2))
+		maxGap = min(maxGap, s.MaxGap(sequence.Distance(q.From, capacity)/2))
 	}
 	reach := maxGap
 	if q.Leap && !s.Later(q.From, capacity) {
@@ -172,7 +173,7 @@ func (db *Database) splitAtGap(ctx context.Context, conn *pgclient.Conn, q RowSe
 	if r.Placeholder {
 		r.Gap = max(r.Gap, q.MaxGap+1)
 	}
-	if r.Near = all.found; err != nil || r.Near == nil || distance(q.From, r.Near.Value) <= reach {
+	if r.Near = all.found; err != nil || r.Near == nil || sequence.Distance(q.From, r.Near.Value) <= reach {
 		return r, err
 	}
 	near, start := *all, q.From
@@ -195,7 +196,7 @@ func (db *Database) splitAtGap(ctx context.Context, conn *pgclient.Conn, q RowSe
 	near.to = gap.Before
 	err = db.searchSpans(ctx, conn, []*span{&near}, unindexed, true)
 	if r.Near = near.found; gap.Column != nil {
-		r.Far, r.Gap, r.Placeholder = &Row{gap.After, gap.Column}, max(distance(gap.Before, gap.After), q.MaxGap+1), false
+		r.Far, r.Gap, r.Placeholder = &Row{gap.After, gap.Column}, max(sequence.Distance(gap.Before, gap.After), q.MaxGap+1), false
 	}
 	return r, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
 )
 
 // This file decides which columns count for a sequence, and rows.go decides which of their values count. The commands
@@ -197,7 +198,7 @@ func (db *Database) ReadRetired(ctx context.Context, conn *pgclient.Conn, sequen
 		ceiling := s.Ceiling()
 		for _, p := range columns {
 			c := p.columns[0]
-			idle := p.complete && c.WhyNotSearchable() == "" && (p.found == nil || distance(p.found.Value, s.Last) > s.MaxGap(DefaultMaxGap))
+			idle := p.complete && c.WhyNotSearchable() == "" && (p.found == nil || sequence.Distance(p.found.Value, s.Last) > s.MaxGap(DefaultMaxGap))
 			c.Retired = c.Retired || idle && s.outgrows(c, ceiling) && slices.ContainsFunc(columns, p.replacedBy)
 		}
 	}
@@ -231,5 +232,3 @@ func (s *Sequence) earlier(a, b int64) int64 {
 	}
 	return a
 }
-
-func distance(a, b int64) uint64 { return uint64(max(a, b)) - uint64(min(a, b)) }
