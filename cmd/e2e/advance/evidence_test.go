@@ -179,6 +179,21 @@ func TestWarnsAboutDeletedRows(t *testing.T) {
 	}
 }
 
+// TestWarnsAboutASubscription needs no replication to take place, so its subscription has no slot on the publisher.
+func TestWarnsAboutASubscription(t *testing.T) {
+	t.Parallel()
+	port := pgserver.ForTest(t, pgserver.Options{}).Port
+	publisher := tooltest.NewDatabase(t, port, storeTable+"CREATE PUBLICATION p FOR TABLE t")
+	shop := tooltest.NewDatabase(t, port, storeTable)
+	file := advanceFile(tooltest.InSeqd(t, "CREATE SEQUENCE s"), shop, shop, plainEntry)
+
+	shop.Exec(fmt.Sprintf("CREATE SUBSCRIPTION s CONNECTION '%s' PUBLICATION p WITH (create_slot = false, copy_data = false)", publisher.DSN()))
+	wantWarning(t, tooltest.Seqd(t, 0, "advance", file), "filled by a subscription")
+
+	shop.Exec("ALTER SUBSCRIPTION s DISABLE")
+	wantWarning(t, tooltest.Seqd(t, 0, "advance", file), "")
+}
+
 // A check never changes seqd, so it can only warn about a sequence that a move with release 0.7.0 has not passed.
 func TestCheckWarnsAboutTheOldSequence(t *testing.T) {
 	t.Parallel()
