@@ -12,9 +12,8 @@ import (
 // therefore assigned to a document that is still waiting for one, whose retry then receives it.
 //
 // The number of a deleted document looks the same, and must never be assigned. A gap is therefore filled only if a
-// restore has suspended the sequence, which shows that seqd has lost allocations, or if the user says so.
-// An unused sequence can be new or
-// rebuilt, and a used one can be reverted or in a migration that has taken two runs.
+// restore has suspended the sequence, which shows that seqd has lost allocations, or if the user says so. Otherwise an
+// unused sequence can be new or rebuilt, and a used one can be reverted or in a move that has taken two runs.
 //
 // Invariant: the requests of a key are loaded in the order of their numbers. An interrupted run thus never moves a key past
 // a number that has no request.
@@ -51,8 +50,11 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 	s, p := &c.series, c.params
 	previous := s.previous
 	s.previous = r
-	// The number is from before a move to seqd, or its request has expired.
-	isHistory := c.exists && !known && !isAhead(p, c.initial, r.Number) && !(s.remembers && !isAhead(p, after(r.Number), s.earliest))
+
+	// A number is history if it is from before a move to seqd, or if its request has expired.
+	isPassed := c.exists && !isAhead(p, c.initial, r.Number)
+	precedesRequests := !s.remembers || isAhead(p, after(r.Number), s.earliest)
+	isHistory := isPassed && precedesRequests && !known
 
 	switch {
 	case c.gaps == KeepGaps, isHistory:
@@ -184,13 +186,17 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 		return c.errorf("the sequence cannot return the stored number %d. If another generator has made it, exclude it with WHERE", stored)
 	}
 	gaps := sequence.Skipped(p, c.at, after(stored)) - 1
+	if gaps == 0 {
+		return nil
+	}
+
 	absent := fmt.Sprintf("none has a number from %d to %d", sequence.Skip(p, c.at, 1).LastValue, stored-p.Increment)
 	if gaps == 1 {
 		absent = fmt.Sprintf("none has the number %d", stored-p.Increment)
 	}
 
 	switch {
-	case gaps > 0 && c.gaps != FillGaps:
+	case c.gaps != FillGaps:
 		return c.errorf("documents are missing: %s. If you are moving this numbering to seqd, pass --gaps keep, which leaves such numbers unused. "+
 			"If seqd has allocated them and then lost its data, pass --gaps fill, which assigns them to waiting documents", absent)
 	case gaps > uint64(len(s.waiting)) && s.overflow:
@@ -198,7 +204,7 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 	case gaps > uint64(len(s.waiting)):
 		return c.errorf(`documents are missing: %s, and too few are waiting for one. Look for another table or database. `+
 			`If the documents were deleted, see "Gapless numbers" in docs/advance.md, or pass --gaps keep to leave all gaps`, absent)
-	case gaps > 0 && oldest:
+	case oldest:
 		c.doubt(c.errorf("numbers before the oldest document (%d) go to waiting documents. If archived documents have these numbers, delete the key "+
 			"from sequence_keys, insert it with the number %d, and run the command again", stored, stored-p.Increment).Error())
 	}

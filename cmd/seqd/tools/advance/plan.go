@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"seqd/engine/sql/parser"
 )
 
 // The description of a result names the origin of a column only if the query selects it unchanged from a table. The plan
@@ -183,19 +185,13 @@ var (
 
 func references(expression string) []reference {
 	var all []reference
-	for _, match := range referenceOrLiteral.FindAllStringSubmatch(expression, -1) {
-		if match[1] != "" {
-			all = append(all, reference{unquote(match[1]), unquote(match[2])})
+	for _, match := range referenceOrLiteral.FindAllString(expression, -1) {
+		parts, err := parser.ParseNameList(match)
+		if match[0] != '\'' && err == nil && len(parts) == 2 {
+			all = append(all, reference{parts[0], parts[1]})
 		}
 	}
 	return all
-}
-
-func unquote(name string) string {
-	if name[0] != '"' {
-		return name
-	}
-	return strings.ReplaceAll(name[1:len(name)-1], `""`, `"`)
 }
 
 // sharesReference reports whether two expressions use the same column.

@@ -24,7 +24,7 @@ func (r *run) resume(ctx context.Context) error {
 	r.step = "resuming"
 	r.progress("")
 	for _, j := range r.jobs {
-		if ordinary, ok := j.(*ordinaryJob); ok {
+		if ordinary, ok := j.(*ordinaryJob); ok && ordinary.isSuspended() {
 			if err := ordinary.skipMargin(ctx); err != nil {
 				return fmt.Errorf("cannot add a margin to %s: %s", ordinary.label, explain(err))
 			}

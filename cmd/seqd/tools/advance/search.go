@@ -25,16 +25,21 @@ type search struct {
 // of the sequence.
 func (j *ordinaryJob) search(ctx context.Context, ownOnly bool) (*search, error) {
 	d, s := j.sequence, &search{ordinaryJob: j}
-	at, err := d.position(ctx)
-	if err != nil {
-		return nil, err
-	}
-
+	var err error
 	var filter pgsql.Text
-	if ownOnly && isInterleaved(d.Params) {
-		filter = pgsql.Format(" WHERE (v::numeric - (%d)) %% (%d) = 0", at.LastValue, d.Increment)
+
+	if filters := ownOnly && isInterleaved(d.Params); filters || d.values == "shuffled" {
+		at, err := d.position(ctx)
+		if err != nil {
+			return nil, err
+		}
+
+		if filters {
+			filter = pgsql.Format(" WHERE (v::numeric - (%d)) %% (%d) = 0", at.LastValue, d.Increment)
+		} else {
+			s.positions = newMove(d.Params, at, d.Max, d.Max, j.run.MaxGap)
+		}
 	}
-	s.positions = newMove(d.Params, at, d.Max, d.Max, j.run.MaxGap)
 
 	for _, q := range j.entry.ordinary {
 		if d.values == "shuffled" {

@@ -89,13 +89,10 @@ func (m *move) add(value int64) {
 	m.count++
 }
 
-// strays describes the IDs after a gap that the counter should not cross.
-type strays struct{ first int64 }
-
-// findStrays returns nil if the move is plausible.
-func (m *move) findStrays() *strays {
+// findStrays returns the first ID after a gap that the counter should not cross, or nil if the move is plausible.
+func (m *move) findStrays() *int64 {
 	order := slices.Sorted(maps.Keys(m.spans))
-	var found *strays
+	var found *int64
 	var count, wasted uint64
 
 	for i, index := range slices.Backward(order) {
@@ -107,12 +104,12 @@ func (m *move) findStrays() *strays {
 		count += s.count
 
 		if m.maxGap != nil && gap > *m.maxGap {
-			return &strays{m.valueAt(s.first)}
+			return new(m.valueAt(s.first))
 		}
 		isFew := count <= fewIDs || m.exhausts(m.spans[order[len(order)-1]].last)
 		if m.maxGap == nil && isFew && gap > m.width {
 			wasted += gap
-			found = &strays{m.valueAt(s.first)}
+			found = new(m.valueAt(s.first))
 		}
 	}
 
@@ -180,14 +177,14 @@ func (e *evidence) checkMove(ctx context.Context, p sequence.Params, from sequen
 		}
 	}
 
-	s := m.findStrays()
+	first := m.findStrays()
 	switch {
-	case s == nil:
+	case first == nil:
 		return nil
-	case s.first == to:
+	case *first == to:
 		return m.refusal(to, fmt.Sprintf("the ID %d follows a large gap", to))
 	}
-	return m.refusal(to, fmt.Sprintf("the IDs from %d to %d follow a large gap", s.first, to))
+	return m.refusal(to, fmt.Sprintf("the IDs from %d to %d follow a large gap", *first, to))
 }
 
 // storable limits the range of a sequence to the type of the stored IDs.

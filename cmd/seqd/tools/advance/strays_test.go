@@ -23,8 +23,8 @@ func TestStraysAfterRandomTables(t *testing.T) {
 			last += 1 + r.Int64N(step)
 			m.add(sign * last)
 		}
-		if s := m.findStrays(); s != nil {
-			t.Fatalf("seed %d: false alarm about %d", seed, s.first)
+		if first := m.findStrays(); first != nil {
+			t.Fatalf("seed %d: false alarm about %d", seed, *first)
 		}
 
 		m.add(end(p))
