@@ -236,6 +236,13 @@ func TestConfirm(t *testing.T) {
 			a.peers, n[0] = n[0].peers, a
 		}},
 		{"a voter is wrong and one is down", "ABC", "B", undecided, func(n []*fake) { delete(n[0].peers, "C") }},
+		{"both of two agree", "AB", "", confirmed, nil},
+		{"one of two is down", "AB", "", undecided, func(n []*fake) { delete(n[0].peers, "B") }},
+		{"one of two is wrong", "AB", "B", undecided, nil},
+		{"one of four is wrong", "ABCD", "D", confirmed, nil},
+		{"two of four are down", "ABCD", "", undecided, func(n []*fake) { n[0].peers = map[string]*fake{"B": n[1]} }},
+		{"two of four are wrong", "ABCD", "AB", undecided, nil},
+		{"the leader of four is wrong", "ABCD", "A", outvoted, nil},
 		{"two of five are wrong", "ABCDE", "AB", outvoted, nil},
 		{"the others disagree among themselves", "ABC", "B", undecided, func(n []*fake) { n[2].apply(4) }},
 		{"one node answers for two", "ABCDE", "", undecided, func(n []*fake) { n[0].peers = map[string]*fake{"B": n[1], "C": n[1]} }},
@@ -268,6 +275,32 @@ func TestConfirm(t *testing.T) {
 			}
 			if got != x.want || got != undecided && nodes[0].Differs("A") != (got == outvoted) {
 				t.Errorf("%s: %s (%v), want %s; %+v", x.name, got, err, x.want, nodes[0].Health())
+			}
+		})
+	}
+}
+
+// TestAgrees asks whether the joining node B may become a voter. Only an answer with the same fingerprint counts.
+func TestAgrees(t *testing.T) {
+	for _, x := range []struct {
+		name, wrong string
+		want        bool
+		then        func(nodes []*fake)
+	}{
+		{"has the same data", "", true, nil},
+		{"has other data", "B", false, nil},
+		{"does not answer", "", false, func(n []*fake) { delete(n[0].peers, "B") }},
+		{"lacks the entry", "", false, func(n []*fake) { n[0].peers["B"] = newFake(t, "B", sampleLog(t, "ABC", engine.ChecksFormat)[:4], 1, 2) }},
+		{"is not the node at its address", "", false, func(n []*fake) { n[0].peers["B"] = n[2] }},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := newCluster(t, "ABC", x.wrong)
+			if x.then != nil {
+				x.then(nodes)
+			}
+
+			if got := nodes[0].Agrees(t.Context(), barrier, voters("B")[0]); got != x.want {
+				t.Errorf("a node that %s: agrees is %t", x.name, got)
 			}
 		})
 	}
