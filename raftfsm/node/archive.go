@@ -17,6 +17,7 @@ import (
 	"seqd/raftfsm/archive"
 	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/node/health"
 	"seqd/raftfsm/peer"
 )
 
@@ -29,10 +30,7 @@ func (n *Node) newArchiver() *archive.Archiver {
 		Commit: n.logArchiveNote, Hold: n.logHold, Followed: n.CaughtUp, NonVoter: n.staysNonVoter, CheckVoters: n.checkArchiveVoters, RevertedVoter: n.revertedVoter,
 		Advanced: func() { n.allocator.Archived() },
 		Decided: func() {
-			select {
-			case n.archiveDecided <- struct{}{}:
-			default:
-			}
+			signal(n.archiveDecided)
 			n.health.recheck()
 		},
 	})
@@ -104,7 +102,7 @@ func (n *Node) lacksEntriesOf(s peer.Status) bool {
 // that is empty, no voter may have an archive.
 func (n *Node) checkArchiveVoters(ctx context.Context, target string) error {
 	if n.choosingCluster.Load() {
-		return errors.New(choosingDetail)
+		return errors.New(health.ChoosingDetail)
 	}
 	if n.Format() < engine.ArchiveFormat {
 		return errors.New("not all nodes run a release that supports the archive")
@@ -172,20 +170,6 @@ func (n *Node) reportWaiting(err error) {
 func withHint(err error) string {
 	e := sqlstate.From(err)
 	return strings.TrimRight(e.Message+". "+e.Hint, ". ")
-}
-
-// checkArchive replaces a verdict if the archive is the reason why the node cannot serve.
-func (n *Node) checkArchive(v verdict, leads bool) verdict {
-	switch objection, unrelated := n.role.Load().objection, n.archiver.Unrelated(); {
-	case n.fsm.Archive().Phase == attachment.Fenced:
-		return unavailable(peer.ReasonFenced, true, "%s", withHint(n.archiver.MayServe()))
-	case unrelated != nil && !leads:
-		return unavailable(peer.ReasonWrongArchive, true, "%s", withHint(unrelated))
-	case !leads || objection == nil || objection == archive.ErrUndecided:
-	case !errors.Is(objection, archive.ErrUndecided) && !n.CaughtUp(), !v.OK():
-		return unavailable(peer.ReasonArchive, false, "%s", withHint(objection))
-	}
-	return v
 }
 
 // checkArchive reports whether this node is a leader that has tried to give way to a node with better access to the archive.

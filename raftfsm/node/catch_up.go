@@ -35,6 +35,7 @@ type startup struct {
 	lastIndex          uint64                             // Index of the last entry when Raft started.
 	wasVoter           bool                               // The node was a voter when Raft started.
 	archive            atomic.Pointer[peer.ArchiveStatus] // Set while an empty node with an archive looks for its cluster.
+	refusal            atomic.Pointer[string]             // See health.Facts.Refusal.
 	running            sync.WaitGroup                     // Counts catchUpAtStart and recordCommits, which write to the data directory.
 }
 

@@ -258,7 +258,7 @@ func (n *Node) stayStopped(ctx context.Context) error {
 	if proof := n.config.Claim.lost.Load(); proof != nil {
 		n.config.Logger.Error("not serving: the cluster has lost commits", "detail", *proof, "effect", "values may repeat", "remedy", e.Hint)
 	} else {
-		n.health.verdict.Store(&verdict{Health: peer.Health{Reason: peer.ReasonStarting, Detail: why}})
+		n.startup.refusal.Store(&why)
 		n.config.Logger.Error("not serving: another cluster has a member at this address", "caller", n.config.Claim.caller(), "remedy", e.Hint)
 	}
 	if n.config.Waiting != nil {

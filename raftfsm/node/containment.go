@@ -105,18 +105,6 @@ func (n *Node) mayCampaign() error {
 	return n.guard.MayCampaign()
 }
 
-// checkReplica replaces a verdict if a difference between replicas is the reason why the node cannot serve.
-func (n *Node) checkReplica(v verdict) verdict {
-	switch h := n.guard.Health(); {
-	case h.Reason == peer.ReasonDiffers:
-		n.markReady() // A joining node is never promoted, and would wait in Open forever.
-		return verdict{Health: h, stranded: true}
-	case h.Reason == peer.ReasonUnconfirmed && (!v.OK() || !n.CaughtUp()):
-		return verdict{Health: h, stranded: v.stranded}
-	}
-	return v
-}
-
 // Compare implements peer.Admin.
 func (a admin) Compare(ctx context.Context, r peer.CompareRequest) (peer.CompareReply, error) {
 	if !a.n.started.Load() {

@@ -52,7 +52,7 @@ func (n *Node) beginFounding(cluster string) *founding {
 func (f *founding) end() {
 	if f.founder != nil {
 		f.founder.Close()
-		f.n.health.verdict.Store(nil)
+		f.n.startup.refusal.Store(nil)
 		f.n.startup.archive.Store(nil)
 	}
 }
@@ -122,7 +122,7 @@ func (f *founding) refuse(err error, pause time.Duration) {
 	f.refusal, f.next = nil, time.Now().Add(pause)
 	if err == nil {
 		f.publish("")
-		f.n.health.verdict.Store(nil)
+		f.n.startup.refusal.Store(nil)
 		return
 	}
 	e := *sqlstate.From(err)
@@ -131,7 +131,7 @@ func (f *founding) refuse(err error, pause time.Duration) {
 	}
 	f.refusal = &e
 	f.publish(e.Message)
-	f.n.health.verdict.Store(&verdict{Health: peer.Health{Reason: peer.ReasonStarting, Detail: withHint(&e)}})
+	f.n.startup.refusal.Store(new(withHint(&e)))
 }
 
 // try reports whether the node may now create its cluster. If not, f.refusal has the reason. An error is final.

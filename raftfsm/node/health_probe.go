@@ -15,7 +15,7 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// This file collects the evidence for health.go that needs I/O. Heartbeats arrive on connections that the leader has
+// This file collects the evidence for health_monitor.go that needs I/O. Heartbeats arrive on connections that the leader has
 // opened, so they do not show that a follower can send requests. A follower therefore probes the leader twice per
 // election timeout.
 
@@ -41,8 +41,6 @@ type leaderProbe struct {
 
 // probes holds the results of this node's probes, and records the probes that it has received.
 type probes struct {
-	news chan struct{} // Signaled when a result may change the node's health.
-
 	mu       sync.Mutex
 	result   leaderProbe
 	received map[string]time.Time // Time of the latest probe from each node.
@@ -95,7 +93,7 @@ func (n *Node) probe() {
 		}
 		handedOver := id == "" && n.health.unreachable.Load() != 0
 		pause := n.timing.Election / 2
-		if v := n.health.verdict.Load(); diskChanged || handedOver || v != nil && !v.OK() {
+		if c := n.health.latest.Load(); diskChanged || handedOver || (c != nil && !c.fault.OK()) {
 			n.health.recheck()
 			pause /= 2 // Notice a recovery sooner.
 		}

@@ -178,10 +178,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	}
 	// A single-node cluster issues no cache leases. Enable them, because the cluster now has another member.
 	n.grants.SetDisabled(false)
-	select {
-	case n.newMember <- struct{}{}:
-	default:
-	}
+	signal(n.newMember)
 	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes(), Founded: founded, Term: term}, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"seqd/raftfsm/node/health"
 	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
 )
@@ -28,7 +29,8 @@ const (
 
 // disks holds what this node knows about the disks of the cluster.
 type disks struct {
-	delay atomic.Int64 // See Node.DiskDelay.
+	delay   atomic.Int64 // See Node.DiskDelay.
+	wasSlow time.Time    // Last time at which the disk was slow; zero once the server log has reported the end.
 
 	mu      sync.Mutex
 	reports map[string]diskReport // By node ID.
@@ -47,7 +49,7 @@ func (n *Node) noteDisk(id string, t peer.SyncTimes) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.reports, func(_ string, r diskReport) bool { return now.After(r.expires) })
-	d.reports[id] = diskReport{t, now.Add(unavailableAfter * n.timing.Election)}
+	d.reports[id] = diskReport{t, now.Add(health.UnavailableAfter * n.timing.Election)}
 }
 
 // diskOf returns another node's report, if there is a recent one.
@@ -123,7 +125,7 @@ func (n *Node) compareDisk(leader peer.SyncTimes) {
 	case worstSync(n.syncTimes()) < worstSync(leader)/2: // This disk may have slowed down since its last sync.
 		n.store.Disk.Measure(n.timing.Election / 2)
 	default: // No entries arrive during the leader's checkpoint, and the last result must not expire meanwhile.
-		n.store.Disk.Measure(unavailableAfter * n.timing.Election)
+		n.store.Disk.Measure(health.UnavailableAfter * n.timing.Election)
 	}
 }
 
@@ -132,8 +134,7 @@ func (n *Node) compareDisk(leader peer.SyncTimes) {
 const slowLogPause = time.Minute
 
 // adaptToDisks updates the timeouts that depend on the disks, and logs a change of this node's disk.
-func (w *healthMonitor) adaptToDisks(leads bool) {
-	n := w.n
+func (n *Node) adaptToDisks(leads bool) {
 	delay := n.health.probes.latest().diskDelay
 	if leads {
 		delay = n.quorumSync(finishedSync)
@@ -155,12 +156,12 @@ func (w *healthMonitor) adaptToDisks(leads bool) {
 
 	switch slow := n.syncTimes().Slow; {
 	case slow > 0:
-		if w.wasSlow.IsZero() {
+		if n.disks.wasSlow.IsZero() {
 			n.config.Logger.Warn("disk is slow", "sync_time", slow.Round(time.Millisecond), "remedy", "check the volume's load and its I/O limits")
 		}
-		w.wasSlow = time.Now()
-	case !w.wasSlow.IsZero() && time.Since(w.wasSlow) > slowLogPause:
+		n.disks.wasSlow = time.Now()
+	case !n.disks.wasSlow.IsZero() && time.Since(n.disks.wasSlow) > slowLogPause:
 		n.config.Logger.Info("disk has had no slow period for a minute")
-		w.wasSlow = time.Time{}
+		n.disks.wasSlow = time.Time{}
 	}
 }
