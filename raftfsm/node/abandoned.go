@@ -46,7 +46,7 @@ func (n *Node) awaitProposal(propose func() error, stalled <-chan struct{}) erro
 			defer n.abandoned.add(-1)
 			select {
 			case <-finished:
-			case <-n.down:
+			case <-n.life.down():
 			}
 		}()
 	}

@@ -31,7 +31,7 @@ func (n *Node) announce() {
 	for failures := 0; !n.isRegistered(); {
 		select {
 		case <-tick.C:
-		case <-n.down:
+		case <-n.life.down():
 			return
 		}
 		if n.Serving() {
@@ -124,7 +124,7 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 	}
 	if string(servers[i].Address) != r.Addr {
 		n.config.Logger.Info("member address changed", "node", r.ID, "old_address", servers[i].Address, "new_address", r.Addr)
-		if err := n.await(func() error { return n.readdress(servers[i], r.Addr) }, n.leave); err != nil {
+		if err := n.await(func() error { return n.readdress(servers[i], r.Addr) }, n.life.leaving()); err != nil {
 			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not change the address of node %s to %s: %w", n.name(r.ID), r.Addr, err)
 		}
 	}
@@ -133,7 +133,7 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 	if j := slices.IndexFunc(members, func(m codec.Member) bool { return m.ID == r.ID }); j >= 0 {
 		m.Voter = members[j].Voter
 	}
-	_, err = n.log(codec.Entry{Term: term, Member: &codec.PutMember{Member: m}}, n.leave)
+	_, err = n.log(codec.Entry{Term: term, Member: &codec.PutMember{Member: m}}, n.life.leaving())
 	return err
 }
 

@@ -85,7 +85,7 @@ func (n *Node) revertedVoter(ctx context.Context) (name string, known bool) {
 // served. If that one's voters were then reverted, they accept this leader again, and only a new leader looks for
 // reverted voters. The raft library misses the lapse if a paused process finds responses in its buffers.
 func (n *Node) hasLapsed(term uint64) bool {
-	if !n.started.Load() || n.Archived() == math.MaxUint64 {
+	if !n.life.reached(stageStarted) || n.Archived() == math.MaxUint64 {
 		return false
 	}
 	heard := n.quorumHeard(term)
@@ -101,7 +101,7 @@ func (n *Node) lacksEntriesOf(s peer.Status) bool {
 // checkArchiveVoters returns an error unless every voter could lead a cluster that is attached to the target. If
 // that is empty, no voter may have an archive.
 func (n *Node) checkArchiveVoters(ctx context.Context, target string) error {
-	if n.choosingCluster.Load() {
+	if n.startup.undecided.Load() {
 		return errors.New(health.ChoosingDetail)
 	}
 	if n.Format() < engine.ArchiveFormat {
@@ -133,7 +133,7 @@ func (n *Node) obeyArchive() {
 		n.awaitArchive(r.term, err)
 		select { // No proposal of this period may land in the next one.
 		case <-n.gate.empty():
-		case <-n.leave:
+		case <-n.life.leaving():
 		}
 	case n.leadsBut(forArchive) == 0:
 	case err == nil:
@@ -148,8 +148,8 @@ func (n *Node) awaitArchive(term uint64, objection error) {
 	n.become(role{phase: waiting, term: term, reason: forArchive, objection: objection})
 	switch {
 	case objection == archive.ErrUndecided:
-	case n.choosingCluster.Load():
-		n.markReady() // The node may be about to join the cluster that owns the archive.
+	case n.startup.undecided.Load():
+		n.life.advance(stageReady) // The node may be about to join the cluster that owns the archive.
 	default:
 		n.reportWaiting(objection)
 	}
@@ -157,12 +157,8 @@ func (n *Node) awaitArchive(term uint64, objection error) {
 
 // reportWaiting tells the caller of Open why it has not returned.
 func (n *Node) reportWaiting(err error) {
-	select {
-	case <-n.ready:
-	default:
-		if n.config.Waiting != nil {
-			n.config.Waiting(withHint(err))
-		}
+	if !n.life.reached(stageReady) && n.config.Waiting != nil {
+		n.config.Waiting(withHint(err))
 	}
 }
 
@@ -207,7 +203,7 @@ func (n *Node) findCutOffVoters() {
 // Detach implements peer.Admin.
 func (a admin) Detach(ctx context.Context) (reply peer.DetachReply, err error) {
 	n := a.n
-	if !n.started.Load() {
+	if !n.life.reached(stageStarted) {
 		return reply, allocator.ErrNotServing
 	}
 	end := time.Now().Add(archive.Timeout)
@@ -224,7 +220,7 @@ func (a admin) Detach(ctx context.Context) (reply peer.DetachReply, err error) {
 // ArchiveStatus returns this node's view of the archive, or nil if there is none. It does no I/O.
 func (n *Node) ArchiveStatus() *peer.ArchiveStatus {
 	s := n.archiver.Status()
-	if s != nil && !n.CaughtUp() && !n.joining && n.startup.target.Load() == 0 { // A serving leader records newer entries.
+	if s != nil && !n.CaughtUp() && !n.startup.joining && n.startup.target.Load() == 0 { // A serving leader records newer entries.
 		s.StartIndex = n.startup.lastIndex
 	}
 	return s

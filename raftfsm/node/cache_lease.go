@@ -45,7 +45,7 @@ func (n *Node) awaitApplied(index uint64) bool {
 	if n.grants.Left() > 0 {
 		n.Announce(index)
 	}
-	return n.grants.Wait(index, n.down)
+	return n.grants.Wait(index, n.life.down())
 }
 
 // Holds reports whether this node is serving and holds the leader lease, so that no other node can be serving.

@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
 )
 
 // A starting node cannot tell from its own log how far behind it is, so it asks the leader. It uses only requests that
-// every release answers. The node passes two stages.
+// every release answers. The node passes two steps.
 //
 // First, a joining node is admitted when it has the entry that added it. Its ID is new, but it can still be taken for
 // an earlier member whose votes and log are lost:
@@ -22,22 +23,55 @@ import (
 //     even as the only one.
 //
 // Invariant: until it is admitted, a node neither campaigns, votes nor serves, and no leader promotes it. The cluster
-// therefore never needs it for a quorum, and it can wait for a leader. The data directory records this stage.
+// therefore never needs it for a quorum, and it can wait for a leader. The data directory records this step.
 //
 // Second, every node has caught up when another node may be stopped: it has applied the leader's log, receives new
 // entries, and votes unless it joined as a non-voter. Only then does Health first report it as ready.
 
-// startup records the stages that a node has passed. Neither stage is ever undone.
+// standing says how far a node has caught up. It never decreases.
+type standing uint32
+
+const (
+	unadmitted standing = iota
+	admitted
+	caughtUp
+)
+
+// startup holds what a node finds out while it starts.
 type startup struct {
-	admitted, caughtUp atomic.Bool
-	target             atomic.Uint64                      // The leader's applied index when this node last asked for it.
-	joinTerm           uint64                             // The leader's term when this process joined the cluster.
-	lastIndex          uint64                             // Index of the last entry when Raft started.
-	wasVoter           bool                               // The node was a voter when Raft started.
-	archive            atomic.Pointer[peer.ArchiveStatus] // Set while an empty node with an archive looks for its cluster.
-	refusal            atomic.Pointer[string]             // See health.Facts.Refusal.
-	running            sync.WaitGroup                     // Counts catchUpAtStart and recordCommits, which write to the data directory.
+	// These fields are set before Raft starts.
+	joining        bool          // The node has joined a cluster, but was not admitted when Raft started.
+	joinTerm       uint64        // The leader's term when this process joined the cluster.
+	foundingFormat uint64        // Newest format that all expected nodes supported when this process created the cluster.
+	seed           *storage.Seed // A new cluster's state, from when it is archived until it is in the data directory.
+
+	// These describe an empty or yielded node to the others, and are nil once Raft starts.
+	archive atomic.Pointer[peer.ArchiveStatus]
+	refusal atomic.Pointer[string] // See health.Facts.Refusal.
+
+	lastIndex uint64 // Index of the last entry when Raft started.
+	wasVoter  bool   // The node was a voter when Raft started.
+	recorded  bool   // The data directory records that the node is running.
+
+	// undecided is true until a node that may have to leave its cluster has decided to stay. It remains true if Open
+	// fails, so that no other node joins during the shutdown.
+	undecided atomic.Bool
+
+	standing atomic.Uint32
+	target   atomic.Uint64  // The leader's applied index when this node last asked for it.
+	writers  sync.WaitGroup // Counts catchUpAtStart and recordCommits, which write to the data directory.
 }
+
+// raise increases the standing to s, unless it is higher already.
+func (u *startup) raise(s standing) {
+	for from := unadmitted; from < s; from++ {
+		u.standing.CompareAndSwap(uint32(from), uint32(s))
+	}
+}
+
+func (u *startup) is(s standing) bool { return standing(u.standing.Load()) >= s }
+
+func (u *startup) isAdmitted() bool { return u.is(admitted) }
 
 // leaderPosition is the state of the leader's log at some time after this node asked for it.
 type leaderPosition struct {
@@ -47,20 +81,20 @@ type leaderPosition struct {
 // catchUpPollMax is the longest interval at which a starting node checks its progress.
 const catchUpPollMax = 100 * time.Millisecond
 
-// catchUpAtStart takes the node through both stages. It returns early if the node shuts down.
+// catchUpAtStart takes the node through both steps. It returns early if the node shuts down.
 func (n *Node) catchUpAtStart() {
-	if n.joining {
+	if n.startup.joining {
 		defer n.beginWait("waiting to receive the cluster's data after joining").end()
 	}
 	if n.poll(context.Background(), func() bool { return n.CaughtUp() || n.catchUpRound() }) {
-		n.startup.caughtUp.Store(true)
+		n.startup.raise(caughtUp)
 		n.archiver.CaughtUp()
-		n.markReady()
+		n.life.advance(stageReady)
 	}
 }
 
 // CaughtUp reports whether the node has caught up with its cluster, or served as its leader, since it started.
-func (n *Node) CaughtUp() bool { return n.startup.caughtUp.Load() }
+func (n *Node) CaughtUp() bool { return n.startup.is(caughtUp) }
 
 // catchUpRound waits until this node has reached the leader's present position, and reports whether it has caught up.
 // After a long round, the leader may be far ahead again (Raft thesis, section 4.2.1).
@@ -108,21 +142,21 @@ func (n *Node) hasApplied(index uint64) bool {
 
 // admit lets a joining node take part in elections, from now on and after a restart.
 func (n *Node) admit() error {
-	if n.startup.admitted.Load() {
+	if n.startup.isAdmitted() {
 		return nil
 	}
 	if err := n.store.MarkJoined(); err != nil {
 		return err
 	}
 	n.timeouts.set(n.timing.Election, n.timing.Election)
-	n.startup.admitted.Store(true)
+	n.startup.raise(admitted)
 	return nil
 }
 
 // reportedApplied returns the applied index that this node reports to others. Leaders of all releases promote a node
 // that is within maxPromotionLag, so the index stays further behind until the node is admitted.
 func (n *Node) reportedApplied() uint64 {
-	if n.startup.admitted.Load() {
+	if n.startup.isAdmitted() {
 		return n.fsm.Applied()
 	}
 	target := n.startup.target.Load()
@@ -159,7 +193,7 @@ func (n *Node) poll(ctx context.Context, done func() bool) bool {
 		case <-changed:
 		case <-ctx.Done():
 			return false
-		case <-n.down:
+		case <-n.life.down():
 			return false
 		}
 	}

@@ -132,7 +132,7 @@ func (n *Node) isNew() bool {
 		return true
 	}
 	voters := 0
-	if n.started.Load() {
+	if n.life.reached(stageStarted) {
 		for _, s := range n.servers() {
 			if s.Suffrage == raft.Voter {
 				voters++

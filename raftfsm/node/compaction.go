@@ -33,7 +33,7 @@ func (n *Node) compactWhenDue(interval time.Duration) {
 		select {
 		case <-n.compactDue:
 		case <-tick.C:
-		case <-n.down:
+		case <-n.life.down():
 			return
 		}
 		if n.compactLog() {
@@ -43,7 +43,7 @@ func (n *Node) compactWhenDue(interval time.Duration) {
 		}
 		select {
 		case <-time.After(delay):
-		case <-n.down:
+		case <-n.life.down():
 			return
 		}
 	}

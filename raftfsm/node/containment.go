@@ -67,7 +67,7 @@ var errUnconfirmed = errors.New("no quorum has confirmed this node's data")
 // confirmState waits until a quorum has confirmed this leader's state, and reports whether it has. If not, the node steps
 // down, because another one may reach more voters or have the right state.
 func (n *Node) confirmState(barrier containment.EntryID) bool {
-	ctx, cancel := context.WithTimeoutCause(untilClosed(n.leave), resignAfter*n.timing.Election+n.DiskDelay(), errUnconfirmed)
+	ctx, cancel := context.WithTimeoutCause(untilClosed(n.life.leaving()), resignAfter*n.timing.Election+n.DiskDelay(), errUnconfirmed)
 	defer cancel()
 	err := n.guard.Confirm(ctx, barrier)
 	var outvoted containment.Outvoted
@@ -99,7 +99,7 @@ func (c untilClosed) Err() error {
 
 // mayCampaign returns an error if this node must not ask for votes.
 func (n *Node) mayCampaign() error {
-	if !n.started.Load() {
+	if !n.life.reached(stageStarted) {
 		return allocator.ErrNotServing
 	}
 	return n.guard.MayCampaign()
@@ -107,7 +107,7 @@ func (n *Node) mayCampaign() error {
 
 // Compare implements peer.Admin.
 func (a admin) Compare(ctx context.Context, r peer.CompareRequest) (peer.CompareReply, error) {
-	if !a.n.started.Load() {
+	if !a.n.life.reached(stageStarted) {
 		return peer.CompareReply{}, allocator.ErrNotServing
 	}
 	return a.n.guard.Answer(ctx, r), nil

@@ -42,7 +42,7 @@ func (n *Node) Comparison() digest.Result { return n.checker.Result() }
 
 // Digest implements peer.Admin.
 func (a admin) Digest(_ context.Context, r peer.DigestRequest) (peer.DigestReply, error) {
-	if !a.n.started.Load() {
+	if !a.n.life.reached(stageStarted) {
 		return peer.DigestReply{}, allocator.ErrNotServing
 	}
 	return a.n.checker.Answer(r), nil

@@ -53,7 +53,7 @@ func (n *Node) leaderContact() leaderContact {
 // no Raft connection from that leader. It is false on a node that is shutting down. Such a node must not help to
 // elect a leader, which would lose its quorum and skip the values that it has reserved.
 func (n *Node) disconnectedSince(c leaderContact) bool {
-	if c.id == "" || n.raft.State() != raft.Follower || n.stopping.Load() {
+	if c.id == "" || n.raft.State() != raft.Follower || n.life.reached(stageClosing) {
 		return false
 	}
 	connected, _ := n.config.Peer.RaftConnected(string(c.id))
@@ -70,7 +70,7 @@ func (n *Node) watchLeader() {
 		}
 		select {
 		case <-closed:
-		case <-n.down:
+		case <-n.life.down():
 			return
 		}
 	}
@@ -100,7 +100,7 @@ func (n *Node) retryWhileDisconnected(c leaderContact, try func() bool) bool {
 		}
 		select {
 		case <-time.After(pause):
-		case <-n.down:
+		case <-n.life.down():
 			return false
 		}
 	}

@@ -75,7 +75,7 @@ func (n *Node) require(format, term uint64) error {
 	if n.fsm.Format() >= format {
 		return nil
 	}
-	err := n.raiseFormat(term, n.leave)
+	err := n.raiseFormat(term, n.life.leaving())
 	if n.fsm.Format() >= format {
 		return nil
 	}

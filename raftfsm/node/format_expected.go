@@ -26,7 +26,7 @@ type expectedNodes struct {
 func (n *Node) askExpected(ctx context.Context) (e expectedNodes) {
 	e.oldest.Version = n.config.maxFormat()
 	names := map[string]bool{peer.NameOf(n.identity.Node): true}
-	if n.started.Load() {
+	if n.life.reached(stageStarted) {
 		n.EachMember(func(id, _ string) { names[peer.NameOf(id)] = true })
 	}
 	// Only a member's address may see the cluster ID (see claim.go).
@@ -67,7 +67,7 @@ func (e expectedNodes) tooOld() *sqlstate.Error {
 // errExpectedSilent means that the format of an expected node is unknown.
 var errExpectedSilent = sqlstate.New(sqlstate.CannotConnectNow, "fewer nodes respond than --bootstrap-expect requires")
 
-// chooseFormat sets n.foundingFormat before this node creates a cluster. It returns an error if an expected node could
+// chooseFormat sets n.startup.foundingFormat before this node creates a cluster. It returns an error if an expected node could
 // not join that cluster, or objects to it.
 func (n *Node) chooseFormat(ctx context.Context) error {
 	e := n.askExpected(ctx)
@@ -81,7 +81,7 @@ func (n *Node) chooseFormat(ctx context.Context) error {
 	if seeded := n.config.InitialState != nil || n.config.Archive.Store != nil; seeded && e.addr != "" {
 		return e.tooOld().WithHint("Upgrade that node. A cluster that is created with an archive, or with options such as --init, needs data format %d.", n.config.maxFormat())
 	}
-	n.foundingFormat = uint64(e.oldest.Version)
+	n.startup.foundingFormat = uint64(e.oldest.Version)
 	return nil
 }
 
@@ -91,8 +91,8 @@ func (n *Node) expectedFormat() (uint64, error) {
 	if len(n.servers()) >= n.config.BootstrapExpect {
 		return uint64(n.config.maxFormat()), nil
 	}
-	if n.fsm.Format() < n.foundingFormat {
-		return n.foundingFormat, nil // This node has just asked them.
+	if n.fsm.Format() < n.startup.foundingFormat {
+		return n.startup.foundingFormat, nil // This node has just asked them.
 	}
 	switch e := n.askExpected(context.Background()); {
 	case e.count < n.config.BootstrapExpect && time.Since(n.identity.Founded) < newClusterAge:

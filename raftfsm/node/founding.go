@@ -160,7 +160,7 @@ func (f *founding) try(ctx context.Context) (ok bool, err error) {
 		f.refuse(err, pause)
 		return false, nil
 	}
-	n.seed = &storage.Seed{Header: s.Header, Store: s.Store, Cluster: s.Cluster}
+	n.startup.seed = &storage.Seed{Header: s.Header, Store: s.Store, Cluster: s.Cluster}
 	args := []any{"archive", s.Cluster.Archive.Target, "margin", s.Cluster.Archive.Margin}
 	if n.config.restores() {
 		n.config.Logger.Info("restored from the archive", append(args, "old_cluster", n.config.Archive.Restore, "cluster", f.cluster,

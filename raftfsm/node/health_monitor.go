@@ -48,7 +48,7 @@ func (n *Node) monitorHealth() {
 		case <-timer.C:
 		case <-changed:
 		case <-n.health.news:
-		case <-n.down:
+		case <-n.life.down():
 			return
 		}
 	}
@@ -63,7 +63,7 @@ func (n *Node) actOn(s *health.Sample) {
 	}
 
 	if s.Replica.Reason == peer.ReasonDiffers {
-		n.markReady() // No leader promotes such a node, so Open would wait forever if it is joining.
+		n.life.advance(stageReady) // No leader promotes such a node, so Open would wait forever if it is joining.
 	}
 }
 
@@ -82,7 +82,7 @@ func (n *Node) publish(sample health.Sample, since *time.Time) {
 	}
 
 	switch {
-	case n.stopping.Load():
+	case n.life.reached(stageClosing):
 	case now.fault.OK() && !before.fault.OK():
 		n.config.Logger.Info("cluster available again", "after", time.Since(*since).Round(time.Millisecond))
 	case now.fault.Reason != before.fault.Reason, now.stranded && !before.stranded:

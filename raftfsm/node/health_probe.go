@@ -101,7 +101,7 @@ func (n *Node) probe() {
 		select {
 		case <-timer.C:
 		case <-changed:
-		case <-n.down:
+		case <-n.life.down():
 			return
 		}
 	}
@@ -159,7 +159,7 @@ func (n *Node) cancelOnNewLeader(ctx context.Context, id string, cancel func()) 
 		case <-changed:
 		case <-ctx.Done():
 			return
-		case <-n.down:
+		case <-n.life.down():
 			return
 		}
 	}

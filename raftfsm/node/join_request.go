@@ -22,7 +22,7 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	if _, err := n.awaitServing(ctx); err != nil {
 		return reply, err
 	}
-	if n.choosingCluster.Load() {
+	if n.startup.undecided.Load() {
 		return reply, errChoosingCluster
 	}
 	if n.config.Alone != nil {

@@ -17,7 +17,7 @@ func (n *Node) reportLastRun() {
 	n.logRestore(last)
 	n.backups.last.CompareAndSwap(0, n.store.Dir.ReadLastBackup().Unix())
 	n.warnIfUnrecorded(n.store.Dir.RecordRunning())
-	n.running = true
+	n.startup.recorded = true
 }
 
 // logNewCluster logs that the node has created a cluster from nothing. seqd cannot tell a first start from a mistyped

@@ -280,7 +280,7 @@ func TestNothingHangsAtShutdown(t *testing.T) {
 		}()
 	}
 	time.Sleep(20 * time.Millisecond)
-	n.signalDown() // shutdown does this after it stops Raft.
+	n.life.advance(stageDown) // shutdown does this after it stops Raft.
 	for range 20 {
 		if code := sqlstate.CodeOf(<-done); code != sqlstate.StatementCompletionUnknown && code != sqlstate.CannotConnectNow {
 			t.Errorf("SQLSTATE %s", code)

@@ -28,7 +28,7 @@ func (n *Node) recordCommits() {
 	for running := true; running; {
 		select {
 		case <-tick.C:
-		case <-n.down:
+		case <-n.life.down():
 			running = false
 		}
 		if n.raft.CommitIndex() > recorded && len(n.servers()) > 1 {
@@ -56,7 +56,7 @@ func (n *Node) stopForLostCommit(proof *raftlog.LostCommit) {
 		err = n.store.Dir.WriteLostCommit(text)
 	}
 	claim.mu.Unlock()
-	n.markReady() // A joining node would wait in Open forever.
+	n.life.advance(stageReady) // A joining node would wait in Open forever.
 	if err != nil {
 		n.config.Logger.Error("could not record that commits were lost", "error", err, "remedy", "do not restart this node before you have recovered the cluster")
 	}

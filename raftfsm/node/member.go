@@ -57,7 +57,7 @@ func (n *Node) servers() []raft.Server { return n.raft.GetConfiguration().Config
 
 // onlyVoter reports whether this node is the cluster's only voter.
 func (n *Node) onlyVoter() bool {
-	return n.startup.admitted.Load() && onlyVoter(n.servers(), n.identity.Node)
+	return n.startup.isAdmitted() && onlyVoter(n.servers(), n.identity.Node)
 }
 
 func onlyVoter(servers []raft.Server, node string) bool {
@@ -141,7 +141,7 @@ func (n *Node) notServing() error {
 // awaitServing returns the term in which this node is serving as leader. If another node is the leader, the error
 // contains that node's address. During an election, awaitServing waits a limited time for the result.
 func (n *Node) awaitServing(ctx context.Context) (uint64, error) {
-	if !n.started.Load() {
+	if !n.life.reached(stageStarted) {
 		return 0, allocator.ErrNotServing
 	}
 	end := time.After(3*n.timing.Election + n.timing.Lease)
@@ -157,7 +157,7 @@ func (n *Node) awaitServing(ctx context.Context) (uint64, error) {
 		case <-changed:
 		case <-end:
 			return 0, n.notServing()
-		case <-n.down:
+		case <-n.life.down():
 			return 0, n.notServing()
 		case <-ctx.Done():
 			return 0, context.Cause(ctx)
@@ -196,7 +196,7 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 
 // Snapshot takes a Raft snapshot on this node.
 func (a admin) Snapshot(context.Context) error {
-	if !a.n.started.Load() {
+	if !a.n.life.reached(stageStarted) {
 		return allocator.ErrNotServing
 	}
 	return a.n.snapshot()
@@ -206,7 +206,7 @@ func (a admin) Snapshot(context.Context) error {
 func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	n := a.n
 	health := n.Health()
-	if !n.started.Load() {
+	if !n.life.reached(stageStarted) {
 		// Report the cluster ID even now. Other nodes take a node without one for a new node, and may bootstrap.
 		id := n.published.Load()
 		return peer.Status{ClusterID: id.ClusterID, Node: id.NodeID, Instance: n.instance, Version: n.config.maxFormat(),

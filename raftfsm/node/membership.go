@@ -141,7 +141,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	if n.config.Alone != nil {
 		return peer.JoinReply{}, n.config.Alone
 	}
-	if n.choosingCluster.Load() && len(n.servers()) == 1 {
+	if n.startup.undecided.Load() && len(n.servers()) == 1 {
 		return peer.JoinReply{}, errChoosingCluster
 	}
 	if r.ID == "" || r.Addr == "" {
@@ -167,12 +167,12 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 		return peer.JoinReply{}, err
 	}
 	m := codec.Member{ID: r.ID, Address: r.Addr, Version: uint64(r.Version), Voter: !r.NonVoter}
-	if _, err := n.log(codec.Entry{Term: term, Member: &codec.PutMember{Member: m}}, n.leave); err != nil {
+	if _, err := n.log(codec.Entry{Term: term, Member: &codec.PutMember{Member: m}}, n.life.leaving()); err != nil {
 		return peer.JoinReply{}, err
 	}
 	err = n.await(func() error {
 		return n.raft.AddNonvoter(raft.ServerID(r.ID), raft.ServerAddress(r.Addr), 0, enqueueTimeout).Error()
-	}, n.leave)
+	}, n.life.leaving())
 	if err != nil {
 		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not add node %s: %w", peer.Name(r.ID, r.Addr), err)
 	}
@@ -269,7 +269,7 @@ func (n *Node) remove(ctx context.Context, id string) error {
 				return err
 			}
 		}
-		err := n.await(func() error { return n.raft.RemoveServer(raft.ServerID(id), 0, enqueueTimeout).Error() }, n.leave)
+		err := n.await(func() error { return n.raft.RemoveServer(raft.ServerID(id), 0, enqueueTimeout).Error() }, n.life.leaving())
 		if err != nil {
 			n.grants.SetDisabled(false)
 			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not remove node %s: %w", n.name(id), err)

@@ -44,15 +44,17 @@ func closeNode(t testing.TB, n *Node) {
 // kill simulates a crash: it stops the node without releasing its reservations or its lease.
 func kill(t testing.TB, n *Node) {
 	t.Helper()
-	n.closing.Do(func() {
-		defer close(n.closed)
-		close(n.leave)
-		<-n.left
-		if err := errors.Join(n.stopRaft(), n.closeStorage()); err != nil {
-			t.Error("kill:", err)
-		}
-		n.becomeFollower()
-	})
+	if !n.life.advance(stageLeaving) {
+		<-n.life.at(stageClosed)
+		return
+	}
+	defer n.life.advance(stageClosed)
+
+	<-n.left
+	if err := errors.Join(n.stopRaft(), n.closeStorage()); err != nil {
+		t.Error("kill:", err)
+	}
+	n.becomeFollower()
 }
 
 // create commits a new sequence.

@@ -68,7 +68,7 @@ func (n *Node) OfflineLag(ctx context.Context, w codec.OfflineWait, limit time.D
 		select {
 		case <-changed:
 		case <-time.After(min(lag.Left, time.Until(end))):
-		case <-n.down:
+		case <-n.life.down():
 			return lag, allocator.ErrNotServing
 		case <-ctx.Done():
 			return lag, allocator.Canceled(ctx)
@@ -99,7 +99,7 @@ func (n *Node) hasMemberRecord(id string) bool {
 
 // logRemoval deletes a member's record. Changes of offline sequences wait for that node until its lease has expired.
 func (n *Node) logRemoval(term uint64, id string) error {
-	_, err := n.log(codec.Entry{Term: term, Member: &codec.PutMember{Member: codec.Member{ID: id}, Gone: true}}, n.leave)
+	_, err := n.log(codec.Entry{Term: term, Member: &codec.PutMember{Member: codec.Member{ID: id}, Gone: true}}, n.life.leaving())
 	return err
 }
 

@@ -126,7 +126,7 @@ func (n *Node) becomeServing(barrier containment.EntryID, released bool) {
 	n.allocator.Start(term)
 	n.gate.open(term)
 	n.become(role{phase: serving, term: term, leadership: l})
-	n.startup.caughtUp.Store(true) // This can let Open return, so the node must be serving first.
+	n.startup.raise(caughtUp) // This can let Open return, so the node must be serving first.
 	n.archiver.Serving()
 	for _, task := range []func(*leadership){n.renewLease, n.manageMembership, n.sweepWorkers, n.ageRequests, n.confirmOfflineChanges} {
 		l.tasks.Go(func() { task(l) })
@@ -134,7 +134,7 @@ func (n *Node) becomeServing(barrier containment.EntryID, released bool) {
 	if n.config.Peer != nil {
 		go n.guard.Share(untilClosed(l.stop), barrier) // It proposes nothing, so the leadership need not wait for it.
 	}
-	n.markReady()
+	n.life.advance(stageReady)
 	n.changes.notify()
 }
 

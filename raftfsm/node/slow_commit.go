@@ -80,7 +80,7 @@ func (n *Node) logCommit(e codec.Entry, h allocator.Locks, c *engine.Commit, sta
 	case n.config.isLarge(c) && n.fsm.Format() >= engine.ChunksFormat:
 		return n.logChunks(e, h, c, stalled)
 	case len(c.Keys) > 0 && n.fsm.Slow(c):
-		if !n.slow.begin(n.down) {
+		if !n.slow.begin(n.life.down()) {
 			return r, allocator.ErrNotServing
 		}
 		defer n.slow.end()

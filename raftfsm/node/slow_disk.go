@@ -146,7 +146,7 @@ func (n *Node) adaptToDisks(leads bool) {
 
 	if n.onlyVoter() && n.guard.Differs(n.identity.Node) {
 		n.timeouts.set(never, never) // Its list of members is wrong. It would elect itself, without a request that could be withheld.
-	} else if n.startup.admitted.Load() {
+	} else if n.startup.isAdmitted() {
 		election := n.timing.Election
 		for needed := syncsPerRequest * n.quorumSync(worstSync); election < needed; {
 			election *= 2 // Each change restarts the timer, so the steps are coarse.

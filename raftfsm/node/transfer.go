@@ -48,7 +48,7 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 		select {
 		case <-over:
 			n.prepare(term)
-		case <-n.leave:
+		case <-n.life.leaving():
 		}
 	}
 	return err
@@ -166,7 +166,7 @@ func (n *Node) electOther(term uint64, s raft.Server) error {
 			}
 			sent = nil
 		case <-time.After(transferPoll):
-		case <-n.down:
+		case <-n.life.down():
 			return raft.ErrRaftShutdown
 		}
 		if time.Now().After(end) {
@@ -189,7 +189,7 @@ func (n *Node) awaitSuccessor() {
 		case <-changed:
 		case <-end:
 			return
-		case <-n.down:
+		case <-n.life.down():
 			return
 		}
 	}

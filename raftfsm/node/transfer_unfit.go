@@ -36,7 +36,7 @@ type leadershipWatcher struct {
 func (w *leadershipWatcher) check() {
 	n := w.n
 	probed := n.health.probes.receivedWithin(3 * n.timing.Election / 2)
-	if n.stopping.Load() || w.checkSlowDisk() || w.checkArchive() || !n.Serving() {
+	if n.life.reached(stageClosing) || w.checkSlowDisk() || w.checkArchive() || !n.Serving() {
 		return
 	}
 	if n.store.Disk.WasFull() {
