@@ -127,7 +127,7 @@ func (n *Node) checkArchiveVoters(ctx context.Context, target string) error {
 
 // obeyArchive starts or stops serving as the archive requires. It runs on the leadershipLoop goroutine.
 func (n *Node) obeyArchive() {
-	r, err := n.role.Load(), n.archiver.MayServe()
+	r, err := n.gate.role.Load(), n.archiver.MayServe()
 	switch {
 	case r.phase == serving && err != nil && err != archive.ErrUndecided:
 		n.awaitArchive(r.term, err)

@@ -49,7 +49,7 @@ func (n *Node) awaitApplied(index uint64) bool {
 }
 
 // Holds reports whether this node is serving and holds the leader lease, so that no other node can be serving.
-func (n *Node) Holds() bool { return n.gate.current() != 0 && n.holder.Holds() }
+func (n *Node) Holds() bool { return n.Serving() && n.holder.Holds() }
 
 // Now returns the time of a monotonic clock that keeps running while the machine is suspended.
 func (n *Node) Now() time.Duration { return n.clock() }

@@ -117,7 +117,7 @@ func (n *Node) sample(evidence *health.Evidence, leads bool) health.Sample {
 }
 
 func (n *Node) sampleLeader(evidence *health.Evidence) (l health.Leader, lapse time.Duration) {
-	role := n.role.Load()
+	role := n.gate.role.Load()
 	term := n.raft.CurrentTerm()
 	last := n.raft.LastIndex()
 	sending := n.config.Peer != nil && time.Now().Before(n.config.Peer.SendingUntil())
@@ -174,7 +174,7 @@ func (n *Node) sampleArchive() (a health.Archive) {
 	}
 
 	// The plain error only says that the leader has not tried to read the archive yet.
-	if err := n.role.Load().objection; err != nil && err != archive.ErrUndecided {
+	if err := n.gate.role.Load().objection; err != nil && err != archive.ErrUndecided {
 		a.Objection = withHint(err)
 		a.Undecided = errors.Is(err, archive.ErrUndecided)
 	}

@@ -97,7 +97,7 @@ func TestMergedChangesOfLeadership(t *testing.T) {
 		n := x.start(1).leader().node.Load()
 		var first *leadership
 		must(t, n.onLeadershipLoop(t.Context(), func() error {
-			first = n.role.Load().leadership
+			first = n.gate.role.Load().leadership
 			n.trans.ElectAtOnce(raft.ServerID(n.identity.Node), n.trans.LocalAddr())
 			time.Sleep(time.Second)
 			return nil

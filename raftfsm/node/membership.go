@@ -260,7 +260,7 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		if !n.Serving() {
 			return n.notServing()
 		}
-		term := n.role.Load().term
+		term := n.gate.role.Load().term
 		last := len(n.servers()) == 2
 		// Only one node will remain. A single-node cluster assumes that no cache leases exist, so wait until the
 		// departing node's cache lease has expired.

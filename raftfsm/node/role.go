@@ -70,6 +70,7 @@ type role struct {
 	reason     reason      // Empty while the node follows or serves.
 	objection  error       // The archive's answer, if the reason is forArchive.
 	leadership *leadership // Set while the node serves.
+	served     time.Time   // When the node last stopped serving; zero if it never has. Node.become sets it.
 }
 
 // leadership is one continuous period during which this node serves as leader, within one term.
@@ -81,21 +82,24 @@ type leadership struct {
 }
 
 // Serving reports whether this node is the leader and is ready to serve requests.
-func (n *Node) Serving() bool { return n.role.Load().phase == serving }
+func (n *Node) Serving() bool { return n.gate.current() != 0 }
 
 // become changes the role. If the node was serving, it returns no more values from memory afterward. Proposals for setval
 // and commits may still be in flight; see awaitProposals.
 func (n *Node) become(next role) {
-	old := n.role.Load()
+	old := n.gate.role.Load()
 	if !old.phase.mayBecome(next.phase) {
 		panic(fmt.Sprintf("node: role %+v cannot follow %+v", next, *old))
 	}
+
 	if old.phase != serving {
-		n.role.Store(&next)
+		next.served = old.served
+		n.gate.set(&next)
 		return
 	}
-	n.served.Store(new(time.Now()))
-	n.role.Store(&next)
+
+	next.served = time.Now()
+	n.gate.set(&next)
 	n.stopServing(old.leadership)
 	n.changes.notify()
 }
@@ -124,7 +128,6 @@ func (n *Node) becomeServing(barrier containment.EntryID, released bool) {
 	}
 	n.unreleased.Store(true)
 	n.allocator.Start(term)
-	n.gate.open(term)
 	n.become(role{phase: serving, term: term, leadership: l})
 	n.startup.raise(caughtUp) // This can let Open return, so the node must be serving first.
 	n.archiver.Serving()
@@ -141,14 +144,13 @@ func (n *Node) becomeServing(barrier containment.EntryID, released bool) {
 // becomePaused stops a serving leader, and returns its term. The caller must later call prepare, unless the node loses
 // the leadership or shuts down.
 func (n *Node) becomePaused(why reason) (term uint64) {
-	term = n.role.Load().term
+	term = n.gate.role.Load().term
 	n.become(role{phase: paused, term: term, reason: why})
 	return term
 }
 
 // stopServing undoes becomeServing.
 func (n *Node) stopServing(l *leadership) {
-	n.gate.close()
 	n.holder.Close()
 	n.allocator.Stop()
 	if n.config.Usage != nil {
@@ -161,7 +163,7 @@ func (n *Node) stopServing(l *leadership) {
 
 // leadsBut returns the term in which this node is Raft's leader but does not serve for the given reason, or 0.
 func (n *Node) leadsBut(why reason) (term uint64) {
-	if r := n.role.Load(); r.reason == why && n.leads(r.term) {
+	if r := n.gate.role.Load(); r.reason == why && n.leads(r.term) {
 		return r.term
 	}
 	return 0

@@ -31,7 +31,7 @@ func TestStoppedLeaderServesAgain(t *testing.T) {
 		x.store.SetRows(nil) // DROP TABLE seqd_archive
 		time.Sleep(10 * time.Second)
 		if !n.Serving() || !n.Health().OK() || n.Term() != term {
-			t.Fatalf("role %+v, health %+v", *n.role.Load(), n.Health())
+			t.Fatalf("role %+v, health %+v", *n.gate.role.Load(), n.Health())
 		}
 		if v := next(t, n.Sequence(id)); v <= last {
 			t.Errorf("%d follows %d", v, last)
@@ -50,7 +50,7 @@ func TestHealthNamesTheStepOfAWaitingLeader(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for _, n := range x.running() {
 			if h := n.Health(); n.Serving() || !strings.Contains(h.Detail, string(forPreviousLease)) {
-				t.Errorf("%s: role %+v, health %+v", n.identity.Node, *n.role.Load(), h)
+				t.Errorf("%s: role %+v, health %+v", n.identity.Node, *n.gate.role.Load(), h)
 			}
 		}
 		time.Sleep(time.Minute)
@@ -62,12 +62,12 @@ func TestHealthNamesTheStepOfAWaitingLeader(t *testing.T) {
 func TestOnlyAWaitingLeaderBeginsToServe(t *testing.T) {
 	for _, from := range []phase{following, serving, paused} {
 		n := newNode(Config{})
-		n.role.Store(&role{phase: from})
+		n.gate.set(&role{phase: from})
 		func() {
 			defer func() { _ = recover() }()
 			n.become(role{phase: serving, term: 1})
 		}()
-		if n.role.Load().term != 0 {
+		if n.gate.role.Load().term != 0 {
 			t.Errorf("a node began to serve in phase %d", from)
 		}
 	}

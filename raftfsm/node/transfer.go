@@ -37,7 +37,7 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 	if !n.Serving() {
 		return n.notLeader()
 	}
-	if _, err := n.successor(n.role.Load().term, to); err != nil {
+	if _, err := n.successor(n.gate.role.Load().term, to); err != nil {
 		return err // Fail early, before clients are interrupted.
 	}
 	term := n.becomePaused(forTransfer)
