@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
 )
 
@@ -50,13 +52,15 @@ func (c *Claim) caller() string {
 	return c.by
 }
 
-// callers holds what a node knows about the members of other clusters that call it. Claim.mu guards it.
+// callers holds what a node knows about the members of other clusters that call it. Claim.mu guards the first group
+// of fields.
 type callers struct {
 	founded  time.Time // A copy of identity.Founded.
 	restored bool      // A copy of storage.Dir.Restored.
-	closed   bool      // The node has released its data directory.
 	seen     map[peer.Identity]*caller
+
 	yielded  chan struct{} // See Node.Yielded.
+	yielding sync.Once
 }
 
 type caller struct {
@@ -70,14 +74,7 @@ type caller struct {
 // then reports the reason and does not serve.
 func (n *Node) Yielded() <-chan struct{} { return n.callers.yielded }
 
-func (n *Node) hasYielded() bool {
-	select {
-	case <-n.callers.yielded:
-		return true
-	default:
-		return false
-	}
-}
+func (c *callers) yield() { c.yielding.Do(func() { close(c.yielded) }) }
 
 // called handles a connection from a member of another cluster.
 func (n *Node) called(call peer.ForeignCall) {
@@ -103,8 +100,8 @@ func (n *Node) noteCaller(from peer.Identity, by string, isNew bool) (warn bool,
 	claim.mu.Lock()
 	defer claim.mu.Unlock()
 	own := n.published.Load().ClusterID
-	if own == from.ClusterID || n.callers.closed {
-		return false, nil // The node has joined the caller's cluster meanwhile, or is closed.
+	if own == from.ClusterID {
+		return false, nil // The node has joined the caller's cluster meanwhile.
 	}
 	if !isNew && !n.callers.restored {
 		if c := n.callers.seen[from]; c != nil && !c.warned {
@@ -114,11 +111,14 @@ func (n *Node) noteCaller(from peer.Identity, by string, isNew bool) (warn bool,
 		return false, nil
 	}
 	if claim.by == "" {
+		err = n.store.WriteClaim(by)
+		if errors.Is(err, storage.ErrClosed) {
+			return false, nil // The Claim may belong to this node's successor by now.
+		}
 		claim.by = by
-		err = n.store.Dir.WriteClaim(by)
 	}
-	if own != "" && !n.hasYielded() {
-		close(n.callers.yielded)
+	if own != "" {
+		n.callers.yield()
 	}
 	return false, err
 }

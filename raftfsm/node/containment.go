@@ -17,22 +17,12 @@ import (
 func (n *Node) newGuard() *containment.Guard {
 	return containment.New(containment.Config{
 		Node: n.identity.Node, Election: n.timing.Election, Replica: replica{n}, FSM: n.fsm, Report: n.checker.Report, Changed: n.health.recheck,
-		Record: n.recordVerdict, Recorded: n.store.ReadVerdict(),
+		Record: n.store.WriteVerdict, Recorded: n.store.ReadVerdict(),
 		Ask: func(ctx context.Context, addr string, r peer.CompareRequest) (peer.CompareReply, error) {
 			return n.config.Peer.Admin(addr).Compare(ctx, r)
 		},
 		Disconnect: func(addr string) { n.config.Peer.Client(addr, peer.StreamAdmin).Disconnect() },
 	})
-}
-
-// recordVerdict can be called by a request that outlasts the node, when the data directory is no longer locked.
-func (n *Node) recordVerdict(text string) error {
-	n.config.Claim.mu.Lock()
-	defer n.config.Claim.mu.Unlock()
-	if n.callers.closed {
-		return raft.ErrRaftShutdown
-	}
-	return n.store.WriteVerdict(text)
 }
 
 // replica implements containment.Replica.

@@ -117,7 +117,7 @@ func TestStartingNodeIsNotNew(t *testing.T) {
 			if len(x.running()) > 0 {
 				t.Error("the empty nodes formed a cluster while a node with data was starting")
 			}
-			must(t, errors.Join(starting.closeStorage(), full.port.Close()))
+			must(t, errors.Join(starting.store.Close(), full.port.Close()))
 			full.port = nil
 			x.openAll(full)()
 			wait()

@@ -1,12 +1,14 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/hold"
 	"seqd/raftfsm/node/raftlog"
+	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
 )
 
@@ -45,19 +47,11 @@ func (n *Node) stopForLostCommit(proof *raftlog.LostCommit) {
 	_ = n.trans.Close() // An error leaves no connection usable either.
 	text := fmt.Sprintf("node %s has the Raft log entry %d, but the leader %s lacked it in term %d",
 		n.name(n.identity.Node), proof.Index, n.name(string(proof.Leader)), proof.Term)
-	claim := n.config.Claim
-	claim.lost.Store(&text)
-	claim.mu.Lock()
-	if !n.hasYielded() {
-		close(n.callers.yielded)
-	}
-	var err error
-	if !n.callers.closed {
-		err = n.store.Dir.WriteLostCommit(text)
-	}
-	claim.mu.Unlock()
+	n.config.Claim.lost.Store(&text)
+	err := n.store.WriteLostCommit(text, n.callers.yield)
+
 	n.life.advance(stageReady) // A joining node would wait in Open forever.
-	if err != nil {
+	if err != nil && !errors.Is(err, storage.ErrClosed) {
 		n.config.Logger.Error("could not record that commits were lost", "error", err, "remedy", "do not restart this node before you have recovered the cluster")
 	}
 }

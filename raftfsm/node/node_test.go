@@ -51,7 +51,7 @@ func kill(t testing.TB, n *Node) {
 	defer n.life.advance(stageClosed)
 
 	<-n.left
-	if err := errors.Join(n.stopRaft(), n.closeStorage()); err != nil {
+	if err := errors.Join(n.stopRaft(), n.store.Close()); err != nil {
 		t.Error("kill:", err)
 	}
 	n.becomeFollower()

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"seqd/cmd/e2e/harness/must"
 )
@@ -65,7 +66,7 @@ func TestDataDirIsPrivate(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, _ := initialized(t, dir)
-	must.OK(t, errors.Join(s.Dir.RecordRunning(), s.Dir.WriteClaim("b"), s.Close()))
+	must.OK(t, errors.Join(s.Dir.RecordRunning(), s.WriteClaim("b"), s.Close()))
 	for i := range 2 { // First a new snapshots directory, then a world-readable one as older releases created.
 		if i > 0 {
 			_, err := start(t, dir, Config{})
@@ -126,5 +127,22 @@ func TestCreateRejectsTheDataOfAnotherNode(t *testing.T) {
 	must.OK(t, s.Close())
 	if err := Create(dir, "other", nil); err == nil || !strings.Contains(err.Error(), "is not empty") {
 		t.Errorf("got %v, want an error that the directory is not empty", err)
+	}
+}
+
+// Requests from other nodes and from tools can outlast a node, whose directory another process may then be using.
+func TestClosedStoreWritesNoNotes(t *testing.T) {
+	dir := t.TempDir()
+	s, err := Open(dir, Config{})
+	must.OK(t, err)
+	must.OK(t, s.Close())
+
+	for file, err := range map[string]error{
+		claimFile: s.WriteClaim("b"), verdictFile: s.WriteVerdict("b"), lostCommitFile: s.WriteLostCommit("b", func() {}),
+		differenceFile: s.WriteDifference("b"), lastBackupFile: s.WriteLastBackup(time.Now()),
+	} {
+		if !errors.Is(err, ErrClosed) || s.Dir.has(file) {
+			t.Errorf("%s: got %v; the file exists: %t", file, err, s.Dir.has(file))
+		}
 	}
 }

@@ -93,7 +93,7 @@ func TestSyncsOfRunningNode(t *testing.T) {
 		{"vote", tailFormat, func(_ *Store, l Log) error { return l.Stable.Set(keyVoteCandidate, []byte("b")) }, boltCommit},
 		{"compaction", 0, func(_ *Store, l Log) error { return l.Entries.DeleteRange(1, 1) }, boltCommit},
 		{"checkpoint", tailFormat, func(s *Store, _ Log) error { return s.Close() }, boltCommit + newGeneration},
-		{"claim", 0, func(s *Store, _ Log) error { return s.Dir.WriteClaim("b") }, "+other-cluster sync ."},
+		{"claim", 0, func(s *Store, _ Log) error { return s.WriteClaim("b") }, "+other-cluster sync ."},
 		{"last run", 0, func(s *Store, _ Log) error { return s.Dir.RecordRunning() }, "+last-run sync last-run"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
