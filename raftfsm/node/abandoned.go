@@ -41,9 +41,9 @@ func (n *Node) awaitProposal(propose func() error, stalled <-chan struct{}) erro
 		return propose()
 	}, stalled)
 	if err == errStalled {
-		n.abandoned.add(1)
+		n.stall.abandoned.add(1)
 		go func() {
-			defer n.abandoned.add(-1)
+			defer n.stall.abandoned.add(-1)
 			select {
 			case <-finished:
 			case <-n.life.down():
@@ -54,17 +54,17 @@ func (n *Node) awaitProposal(propose func() error, stalled <-chan struct{}) erro
 }
 
 // awaitAbandoned is like stall.state, but first waits for the abandoned proposals unless there is a stall.
-func (n *Node) awaitAbandoned() (stalled <-chan struct{}, why *sqlstate.Error) {
-	stalled, why = n.stall.state()
-	n.abandoned.mu.Lock()
-	finished := n.abandoned.finished
-	n.abandoned.mu.Unlock()
+func (s *stall) awaitAbandoned() (stalled <-chan struct{}, why *sqlstate.Error) {
+	stalled, why = s.state()
+	s.abandoned.mu.Lock()
+	finished := s.abandoned.finished
+	s.abandoned.mu.Unlock()
 	if why != nil || finished == nil {
 		return stalled, why
 	}
 	select {
 	case <-finished:
-		return n.stall.state()
+		return s.state()
 	case <-stalled:
 		return nil, allocator.ErrNotServing // The request is retried, and then gets the error of the stall.
 	}

@@ -29,11 +29,11 @@ func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 	next(t, n.Sequence(id))
 	def, _, _ := n.fsm.Sequence(id)
 	hold.Store(true)
-	go func() { <-held; n.setHung(true) }()
+	go func() { <-held; n.stall.setHung(true) }()
 	_, err := n.Commit(t.Context(), me, &engine.Commit{Database: id.Database,
 		Writes: []engine.Write{&engine.PutSequence{Sequence: *def, Expect: def.Version, Move: engine.MoveNone}}})
 	wantCode(t, err, sqlstate.StatementCompletionUnknown)
-	n.setHung(false)
+	n.stall.setHung(false)
 
 	time.AfterFunc(100*time.Millisecond, func() { close(proceed) }) // A reservation that does not wait is faster.
 	first := next(t, n.Sequence(id))

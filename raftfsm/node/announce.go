@@ -104,10 +104,10 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 	if err != nil {
 		return err
 	}
-	if !n.lockMembers(ctx.Done()) {
+	if !n.membership.lock(ctx.Done()) {
 		return context.Cause(ctx)
 	}
-	defer n.unlockMembers()
+	defer n.membership.unlock()
 	servers := n.servers() // A name is not enough here, or a replaced data directory could displace its successor.
 	i := slices.IndexFunc(servers, func(x raft.Server) bool { return string(x.ID) == r.ID })
 	if i < 0 {

@@ -25,12 +25,12 @@ import (
 
 func (n *Node) newArchiver() *archive.Archiver {
 	return archive.New(archive.Config{
-		Options: n.config.Archive, Cluster: n.identity.Cluster, FSM: n.fsm, Logger: n.config.Logger, Now: n.clock, Wall: n.wall, Clock: n.wallClock,
+		Options: n.config.Archive, Cluster: n.identity.Cluster, FSM: n.fsm, Logger: n.config.Logger, Now: n.lease.clock, Wall: n.wall, Clock: n.wallClock,
 		Entry:  func(index uint64, l *raft.Log) error { return n.raftLog.Stored(index, l) },
 		Commit: n.logArchiveNote, Hold: n.logHold, Followed: n.CaughtUp, NonVoter: n.staysNonVoter, CheckVoters: n.checkArchiveVoters, RevertedVoter: n.revertedVoter,
 		Advanced: func() { n.allocator.Archived() },
 		Decided: func() {
-			signal(n.archiveDecided)
+			signal(n.leader.archiveDecided)
 			n.health.recheck()
 		},
 	})
@@ -197,7 +197,7 @@ func (n *Node) findCutOffVoters() {
 			ids = append(ids, s.Node)
 		}
 	}
-	n.succession.setCutOff(ids)
+	n.transfers.Avoid(ids)
 }
 
 // Detach implements peer.Admin.

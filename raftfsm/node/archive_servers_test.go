@@ -135,7 +135,7 @@ func TestSuccessorInOutageHasTheLongestLog(t *testing.T) {
 		x.cuts.Store("entries "+leader.name+">"+lagging.name, true)
 		time.Sleep(2 * time.Second)
 		n.findCutOffVoters()
-		if s, err := n.successor(n.Term(), ""); err != nil || string(s.ID) != current.node.Load().identity.Node {
+		if s, err := n.transfers.Target(n.Term(), ""); err != nil || string(s.ID) != current.node.Load().identity.Node {
 			t.Errorf("the successor is %s (%v)", s.ID, err)
 		}
 	})

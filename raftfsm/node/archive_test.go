@@ -330,7 +330,7 @@ func TestArchiveEndsALeadershipThatHasLapsed(t *testing.T) {
 			time.Sleep(defaultTiming.Election * 8 / 10) // Raft waits for up to 70% of it after a failed heartbeat.
 			goOn()
 			time.Sleep(2 * defaultTiming.Election)
-			if resigned := n.resigned.Load() == term; resigned == stays || resigned && n.leads(term) {
+			if resigned := n.leader.resigned.Load() == term; resigned == stays || resigned && n.leads(term) {
 				t.Errorf("after a pause of %v, resigned: %t, leads: %t", pause, resigned, n.leads(term))
 			}
 			x.cuts.Clear()

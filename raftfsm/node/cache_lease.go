@@ -3,9 +3,11 @@ package node
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/lease"
 )
 
 // This file implements the leader's side of cache leases. See package lease for the protocol.
@@ -26,10 +28,10 @@ func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (in
 	//   - Checking that this node holds the leader lease. The next leader waits out only those cache leases that
 	//     were registered before the leader lease ended.
 	term := n.gate.current()
-	if term == 0 || !n.grants.Register(gateway, applied, d) {
+	if term == 0 || !n.caches.leases.Register(gateway, applied, d) {
 		return 0, 0, allocator.ErrNotServing
 	}
-	index, _ = n.invalidations.last()
+	index, _ = n.caches.invalidations.last()
 	if index > applied {
 		n.Announce(index)
 	}
@@ -42,48 +44,58 @@ func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (in
 // awaitApplied waits until every node has either applied the log up to index or lost its cache lease. It returns
 // false if this node shuts down first.
 func (n *Node) awaitApplied(index uint64) bool {
-	if n.grants.Left() > 0 {
+	if n.caches.leases.Left() > 0 {
 		n.Announce(index)
 	}
-	return n.grants.Wait(index, n.life.down())
+	return n.caches.leases.Wait(index, n.life.down())
 }
 
 // Holds reports whether this node is serving and holds the leader lease, so that no other node can be serving.
-func (n *Node) Holds() bool { return n.Serving() && n.holder.Holds() }
+func (n *Node) Holds() bool { return n.Serving() && n.lease.holder.Holds() }
 
 // Now returns the time of a monotonic clock that keeps running while the machine is suspended.
-func (n *Node) Now() time.Duration { return n.clock() }
+func (n *Node) Now() time.Duration { return n.lease.clock() }
 
 // LastInvalidation returns the index of the last log entry that made cached state stale. Examples are a catalog
 // change and a setval call. The returned channel is closed when the next such entry is applied.
-func (n *Node) LastInvalidation() (index uint64, next <-chan struct{}) { return n.invalidations.last() }
+func (n *Node) LastInvalidation() (index uint64, next <-chan struct{}) {
+	return n.caches.invalidations.last()
+}
 
 // openGrants initializes the table of cache leases when this node becomes the leader. becomeServing calls it after the
 // previous leader's lease has expired.
 func (n *Node) openGrants() {
 	alone := len(n.servers()) == 1
-	n.grants.SetDisabled(alone)
+	n.caches.leases.SetDisabled(alone)
 	if alone {
 		// This node is the only member, so there is no cache lease to wait for. Former members have none either,
 		// because the leader lets all cache leases expire before it shrinks a cluster to one node.
 		return
 	}
-	n.grants.Open(n.waiter.Ended() + n.timing.Lease)
+	n.caches.leases.Open(n.lease.waiter.Ended() + n.timing.Lease)
 }
 
 // awaitGrants stops issuing cache leases and waits until all existing ones have expired. If ctx is canceled first,
 // the node resumes issuing cache leases.
 func (n *Node) awaitGrants(ctx context.Context) error {
-	n.grants.SetDisabled(true)
-	for left := n.grants.Left(); left > 0; left = n.grants.Left() {
+	n.caches.leases.SetDisabled(true)
+	for left := n.caches.leases.Left(); left > 0; left = n.caches.leases.Left() {
 		select {
 		case <-time.After(left):
 		case <-ctx.Done():
-			n.grants.SetDisabled(false)
+			n.caches.leases.SetDisabled(false)
 			return context.Cause(ctx)
 		}
 	}
 	return nil
+}
+
+// nodeCaches is what a node knows about the state that the nodes cache.
+type nodeCaches struct {
+	leases        *lease.CacheLeases // The leases that this node has issued as the leader.
+	invalidations invalidations
+	rechecked     atomic.Uint64 // See Node.Rechecked.
+	announced     atomic.Uint64 // Highest commit index that Node.Announce has pushed to the followers.
 }
 
 // invalidations tracks the last log entry that invalidated cached state, and wakes the goroutines that wait for the

@@ -148,7 +148,7 @@ func (n *Node) admit() error {
 	if err := n.store.MarkJoined(); err != nil {
 		return err
 	}
-	n.timeouts.set(n.timing.Election, n.timing.Election)
+	n.raft.setTimeouts(n.timing.Election, n.timing.Election)
 	n.startup.raise(admitted)
 	return nil
 }

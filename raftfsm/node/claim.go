@@ -59,6 +59,9 @@ type callers struct {
 	restored bool      // A copy of storage.Dir.Restored.
 	seen     map[peer.Identity]*caller
 
+	// published is a copy of Node.identity that is safe to read while the node is still looking for its cluster.
+	published atomic.Pointer[peer.Identity]
+
 	yielded  chan struct{} // See Node.Yielded.
 	yielding sync.Once
 }
@@ -99,7 +102,7 @@ func (n *Node) noteCaller(from peer.Identity, by string, isNew bool) (warn bool,
 	claim := n.config.Claim
 	claim.mu.Lock()
 	defer claim.mu.Unlock()
-	own := n.published.Load().ClusterID
+	own := n.callers.published.Load().ClusterID
 	if own == from.ClusterID {
 		return false, nil // The node has joined the caller's cluster meanwhile.
 	}
@@ -126,7 +129,7 @@ func (n *Node) noteCaller(from peer.Identity, by string, isNew bool) (warn bool,
 // isNew reports whether this node has no cluster yet, or has a cluster that may have been created by accident.
 func (n *Node) isNew() bool {
 	n.config.Claim.mu.Lock()
-	founded, own := n.callers.founded, n.published.Load().ClusterID
+	founded, own := n.callers.founded, n.callers.published.Load().ClusterID
 	n.config.Claim.mu.Unlock()
 	if own == "" {
 		return true

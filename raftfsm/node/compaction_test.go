@@ -92,7 +92,7 @@ func TestKeyedAllocationsCauseSnapshot(t *testing.T) {
 		t.Fatal(err, r.Err)
 	}
 	before := n.raft.LastIndex()
-	n.keyChanges.count.Store(replayLeast*replayStep - engine.MaxAllocate)
+	n.compactor.Applied(&engine.Allocate{Calls: []engine.KeyCall{{Keys: make([]string, 1<<20-1)}}}) // One change too few.
 	call := engine.KeyCall{ID: id, Keys: slices.Repeat([]string{"a"}, engine.MaxAllocate)}
 	if r, err := n.Propose(t.Context(), &engine.Allocate{Calls: []engine.KeyCall{call}}); err != nil || r.Keys[0].Err != nil {
 		t.Fatal(err, r)
@@ -101,12 +101,4 @@ func TestKeyedAllocationsCauseSnapshot(t *testing.T) {
 		list, err := n.store.Snapshots.List()
 		return err == nil && len(list) > 0 && list[0].Index > before
 	})
-}
-
-func TestLargeStateNeedsMoreChangesForSnapshot(t *testing.T) {
-	var k keyChanges
-	k.count.Store(2_000_000)
-	if !k.due(1_000_000) || k.due(10_000_000) {
-		t.Errorf("due with one million keys: %v; with ten million: %v", k.due(1_000_000), k.due(10_000_000))
-	}
 }

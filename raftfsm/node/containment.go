@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -62,29 +61,13 @@ func (n *Node) confirmState(barrier containment.EntryID) bool {
 	err := n.guard.Confirm(ctx, barrier)
 	var outvoted containment.Outvoted
 	if errors.As(err, &outvoted) {
-		n.awaitTarget(outvoted.By)
+		n.transfers.AwaitTarget(n.Term(), outvoted.By)
 		_ = n.transfer(barrier.Term, outvoted.By) // If this fails, the others hold an election.
 	}
 	if err != nil && !errors.Is(err, context.Canceled) && n.leads(barrier.Term) {
 		n.resign(barrier.Term, err.Error())
 	}
 	return err == nil
-}
-
-// untilClosed is a context that is canceled when the channel is closed.
-type untilClosed <-chan struct{}
-
-func (untilClosed) Deadline() (time.Time, bool) { return time.Time{}, false }
-func (c untilClosed) Done() <-chan struct{}     { return c }
-func (untilClosed) Value(any) any               { return nil }
-
-func (c untilClosed) Err() error {
-	select {
-	case <-c:
-		return context.Canceled
-	default:
-		return nil
-	}
 }
 
 // mayCampaign returns an error if this node must not ask for votes.

@@ -3,7 +3,9 @@ package node
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -35,6 +37,29 @@ const (
 	exitRetryMax = 32 * time.Millisecond
 )
 
+// earlyElection runs the early elections of one node.
+type earlyElection struct {
+	node    string
+	timeout time.Duration // The election timeout.
+	raft    *raft.Raft
+	port    *peer.Transport
+	life    *lifeCycle
+	logger  *slog.Logger
+
+	isVoter  func() bool
+	differs  func(id string) bool // See containment.Guard.Differs.
+	campaign func()
+
+	exited atomic.Pointer[leaderContact] // The last contact with the latest leader that appeared to have exited.
+}
+
+func (n *Node) newEarlyElection() *earlyElection {
+	return &earlyElection{
+		node: n.identity.Node, timeout: n.timing.Election, raft: n.raft.Raft, port: n.config.Peer, life: n.life, logger: n.config.Logger,
+		isVoter: n.isVoter, differs: n.guard.Differs, campaign: n.campaign,
+	}
+}
+
 // leaderContact identifies the latest message that a follower has received from a leader.
 type leaderContact struct {
 	term  uint64
@@ -43,34 +68,34 @@ type leaderContact struct {
 	heard time.Time
 }
 
-func (n *Node) leaderContact() leaderContact {
-	c := leaderContact{term: n.raft.CurrentTerm(), heard: n.raft.LastContact()}
-	c.addr, c.id = n.raft.LeaderWithID()
+func (e *earlyElection) leaderContact() leaderContact {
+	c := leaderContact{term: e.raft.CurrentTerm(), heard: e.raft.LastContact()}
+	c.addr, c.id = e.raft.LeaderWithID()
 	return c
 }
 
 // disconnectedSince reports whether this node still follows the leader of c, has received nothing since c, and has
 // no Raft connection from that leader. It is false on a node that is shutting down. Such a node must not help to
 // elect a leader, which would lose its quorum and skip the values that it has reserved.
-func (n *Node) disconnectedSince(c leaderContact) bool {
-	if c.id == "" || n.raft.State() != raft.Follower || n.life.reached(stageClosing) {
+func (e *earlyElection) disconnectedSince(c leaderContact) bool {
+	if c.id == "" || e.raft.State() != raft.Follower || e.life.reached(stageClosing) {
 		return false
 	}
-	connected, _ := n.config.Peer.RaftConnected(string(c.id))
-	return !connected && n.leaderContact() == c
+	connected, _ := e.port.RaftConnected(string(c.id))
+	return !connected && e.leaderContact() == c
 }
 
 // watchLeader attempts an early election whenever the last Raft connection from the leader closes. It runs until
 // Raft shuts down.
-func (n *Node) watchLeader() {
+func (e *earlyElection) watchLeader() {
 	for {
-		_, closed := n.config.Peer.RaftConnected("")
-		if c := n.leaderContact(); n.disconnectedSince(c) && n.isVoter() {
-			n.electEarly(c)
+		_, closed := e.port.RaftConnected("")
+		if c := e.leaderContact(); e.disconnectedSince(c) && e.isVoter() {
+			e.electEarly(c)
 		}
 		select {
 		case <-closed:
-		case <-n.life.down():
+		case <-e.life.down():
 			return
 		}
 	}
@@ -78,29 +103,29 @@ func (n *Node) watchLeader() {
 
 // electEarly performs the steps of an early election. It returns when the election has started on any node, when
 // the leader has reconnected, or when the election timeout has expired.
-func (n *Node) electEarly(c leaderContact) {
+func (e *earlyElection) electEarly(c leaderContact) {
 	// The kernel may close the listener slightly after the connections, so one attempt is not enough.
-	refuses := func() bool { return n.config.Peer.Refuses(string(c.addr), n.timing.Election) }
-	if !n.retryWhileDisconnected(c, refuses) {
+	refuses := func() bool { return e.port.Refuses(string(c.addr), e.timeout) }
+	if !e.retryWhileDisconnected(c, refuses) {
 		return
 	}
-	n.exited.Store(&c)
-	if !n.retryWhileDisconnected(c, func() bool { return n.isChosen(c) }) {
+	e.exited.Store(&c)
+	if !e.retryWhileDisconnected(c, func() bool { return e.isChosen(c) }) {
 		return
 	}
-	n.config.Logger.Warn("leader refuses connections: starting an election", "previous_leader", c.id, "address", c.addr)
-	n.trans.ElectAtOnce(raft.ServerID(n.identity.Node), n.trans.LocalAddr())
+	e.logger.Warn("leader refuses connections: starting an election", "previous_leader", c.id, "address", c.addr)
+	e.campaign()
 }
 
 // retryWhileDisconnected calls try until it succeeds. It returns false as soon as disconnectedSince does.
-func (n *Node) retryWhileDisconnected(c leaderContact, try func() bool) bool {
-	for pause := exitRetryMin; n.disconnectedSince(c); pause = min(2*pause, exitRetryMax) {
+func (e *earlyElection) retryWhileDisconnected(c leaderContact, try func() bool) bool {
+	for pause := exitRetryMin; e.disconnectedSince(c); pause = min(2*pause, exitRetryMax) {
 		if try() {
-			return n.disconnectedSince(c)
+			return e.disconnectedSince(c)
 		}
 		select {
 		case <-time.After(pause):
-		case <-n.life.down():
+		case <-e.life.down():
 			return false
 		}
 	}
@@ -109,10 +134,14 @@ func (n *Node) retryWhileDisconnected(c leaderContact, try func() bool) bool {
 
 // isChosen asks the other voters whether the leader of c has exited, and reports whether this node is to start the
 // election.
-func (n *Node) isChosen(c leaderContact) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), n.timing.Election)
+func (e *earlyElection) isChosen(c leaderContact) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), e.timeout)
 	defer cancel()
-	servers, began, own := n.servers(), time.Now(), n.leaderExit()
+
+	servers := e.raft.GetConfiguration().Configuration().Servers
+	began := time.Now()
+	own := e.leaderExit()
+
 	replies := make(chan *peer.LeaderExit, len(servers)) // Receives nil for a voter that does not respond.
 	voters, pending := 0, 0
 	for _, x := range servers {
@@ -120,9 +149,9 @@ func (n *Node) isChosen(c leaderContact) bool {
 			continue
 		}
 		voters++
-		if x.ID != c.id && string(x.ID) != n.identity.Node {
+		if x.ID != c.id && string(x.ID) != e.node {
 			pending++
-			go func() { replies <- n.askLeaderExit(ctx, x) }()
+			go func() { replies <- e.askLeaderExit(ctx, x) }()
 		}
 	}
 	agreed, quorum := 1, voters/2+1
@@ -138,15 +167,15 @@ func (n *Node) isChosen(c leaderContact) bool {
 		if agreed == quorum {
 			// A voter that has not responded yet may outrank this node, and two candidates could split the vote.
 			// Wait for it, but only briefly, because it may be down.
-			time.AfterFunc(max(time.Since(began), n.timing.Election/4), cancel)
+			time.AfterFunc(max(time.Since(began), e.timeout/4), cancel)
 		}
 	}
 	return agreed >= quorum
 }
 
 // askLeaderExit returns the reply of the voter x, or nil if x does not respond or runs an older release.
-func (n *Node) askLeaderExit(ctx context.Context, x raft.Server) *peer.LeaderExit {
-	reply, err := n.config.Peer.Admin(string(x.Address)).LeaderExit(ctx)
+func (e *earlyElection) askLeaderExit(ctx context.Context, x raft.Server) *peer.LeaderExit {
+	reply, err := e.port.Admin(string(x.Address)).LeaderExit(ctx)
 	if err != nil || reply.Node != string(x.ID) {
 		return nil
 	}
@@ -159,14 +188,19 @@ func outranks(a, b peer.LeaderExit) bool {
 }
 
 // LeaderExit tells another voter whether this node has observed the exit of its leader.
-func (a admin) LeaderExit(context.Context) (peer.LeaderExit, error) { return a.n.leaderExit(), nil }
+func (a admin) LeaderExit(context.Context) (peer.LeaderExit, error) {
+	if !a.n.life.reached(stageStarted) {
+		return peer.LeaderExit{Node: a.n.callers.published.Load().NodeID}, nil
+	}
+	return a.n.election.leaderExit(), nil
+}
 
-func (n *Node) leaderExit() peer.LeaderExit {
-	reply := peer.LeaderExit{Node: n.identity.Node}
-	if c := n.exited.Load(); c != nil && n.disconnectedSince(*c) {
+func (e *earlyElection) leaderExit() peer.LeaderExit {
+	reply := peer.LeaderExit{Node: e.node}
+	if c := e.exited.Load(); c != nil && e.disconnectedSince(*c) {
 		reply.Term = c.term
-		if !n.guard.Differs(n.identity.Node) { // Otherwise the node cannot campaign, so it must outrank no other.
-			reply.LastTerm, reply.LastIndex = lastEntry(n.raft)
+		if !e.differs(e.node) { // Otherwise the node cannot campaign, so it must outrank no other.
+			reply.LastTerm, reply.LastIndex = lastEntry(e.raft)
 		}
 	}
 	return reply

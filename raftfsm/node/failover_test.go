@@ -143,7 +143,7 @@ func pausedLeader(t *testing.T, x *testCluster) *allocations {
 		}
 	})
 	successor := x.leader(old).node.Load()
-	if n.holder.Holds() {
+	if n.lease.holder.Holds() {
 		t.Error("two nodes hold a lease")
 	}
 	for range 50 {
@@ -316,7 +316,7 @@ func TestRemove(t *testing.T) {
 			}
 		}
 		x.voters(1)
-		if !n.holder.Exempted() {
+		if !n.lease.holder.Exempted() {
 			t.Error("the leader still needs a lease although it is the only voter again")
 		}
 		time.Sleep(2 * fastTiming.Lease)
@@ -335,7 +335,7 @@ func TestRemove(t *testing.T) {
 		again.config.Join = []string{leader.addr}
 		again.start()
 		x.voters(2)
-		if n.holder.Exempted() || n.fsm.Lease().Holder != leader.name {
+		if n.lease.holder.Exempted() || n.fsm.Lease().Holder != leader.name {
 			t.Errorf("the leader of two nodes is exempt from the lease or does not hold it: %+v", n.fsm.Lease())
 		}
 	})

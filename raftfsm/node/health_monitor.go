@@ -56,9 +56,9 @@ func (n *Node) monitorHealth() {
 
 // actOn takes the actions that a sample calls for.
 func (n *Node) actOn(s *health.Sample) {
-	n.setHung(s.Disk.Blocked > 0)
+	n.stall.setHung(s.Disk.Blocked > 0)
 
-	if s.Leads && !s.OnlyVoter && s.Leader.Uncommitted > resignAfter*n.timing.Election+syncsPerRequest*n.quorumSync(worstSync) {
+	if s.Leads && !s.OnlyVoter && s.Leader.Uncommitted > resignAfter*n.timing.Election+n.disks.QuorumWait() {
 		n.resign(s.Leader.Term, "log entries are not being committed")
 	}
 
@@ -102,8 +102,8 @@ func (n *Node) publish(sample health.Sample, since *time.Time) {
 func (n *Node) sample(evidence *health.Evidence, leads bool) health.Sample {
 	s := health.Sample{Node: n.name(n.identity.Node), Leads: leads, OnlyVoter: n.onlyVoter()}
 
-	s.Disk = health.Disk{Slow: n.syncTimes().Slow, AlmostFull: n.store.Disk.WasFull(), AwaitsSpace: n.stall.isFull()}
-	s.Disk.Blocked, s.Disk.Hung = evidence.Disk(time.Now(), n.store.Disk.BlockedFor(), n.limitDiskWait(fasterBy*finishedSync(n.syncTimes())))
+	s.Disk = health.Disk{Slow: n.disks.Own().Slow, AlmostFull: n.store.Disk.WasFull(), AwaitsSpace: n.stall.isFull()}
+	s.Disk.Blocked, s.Disk.Hung = evidence.Disk(time.Now(), n.store.Disk.BlockedFor(), n.disks.UsualWrite())
 
 	if leads {
 		s.Leader, s.Lapse = n.sampleLeader(evidence)
@@ -128,7 +128,7 @@ func (n *Node) sampleLeader(evidence *health.Evidence) (l health.Leader, lapse t
 		p.Heard = n.quorumHeard(term)
 	}
 
-	l = health.Leader{Term: term, Resigned: term <= n.resigned.Load(), Step: string(role.reason)}
+	l = health.Leader{Term: term, Resigned: term <= n.leader.resigned.Load(), Step: string(role.reason)}
 	l.Uncommitted, lapse = evidence.Leader(time.Now(), p)
 	if n.health.latest.Load() == nil {
 		return l, 0 // A node that has never served is still starting, for example by applying a long log.

@@ -75,7 +75,9 @@ func (p *probes) receivedWithin(d time.Duration) map[string]time.Time {
 // probe checks the disk and the leader periodically, until the node shuts down. On the leader, it also transfers the
 // leadership if another node would serve better.
 func (n *Node) probe() {
-	disk, leading := diskWatcher{n: n}, leadershipWatcher{n: n}
+	disk := diskWatcher{disk: n.store.Disk, idle: idleSyncAfter * n.timing.Election, logger: n.config.Logger}
+	leading := leadershipWatcher{n: n}
+
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -128,9 +130,9 @@ func (n *Node) probeLeader(id, addr string, self bool) leaderProbe {
 	err := n.config.Peer.Client(addr, peer.StreamRPC).Connect(ctx)
 	if err == nil || errors.As(err, new(*peer.Refused)) { // A leader that is starting rejects the handshake.
 		var reply peer.ProbeReply
-		reply, err = n.config.Peer.Admin(addr).Probe(ctx, peer.ProbeRequest{Disk: n.syncTimes()})
+		reply, err = n.config.Peer.Admin(addr).Probe(ctx, peer.ProbeRequest{Disk: n.disks.Own()})
 		r.complaint, r.archive, r.diskDelay = reply.Complaint, reply.AwaitsArchive, reply.DiskDelay
-		n.compareDisk(reply.Disk)
+		n.disks.Compare(reply.Disk)
 		n.Require(reply.Required)
 	}
 	switch {
@@ -171,15 +173,15 @@ func (n *Node) answerProbe(ctx context.Context, from string, body []byte) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	n.noteDisk(from, r.Disk)
+	n.disks.Note(from, r.Disk)
 	n.health.probes.receive(from)
 	complaint, err := admin{n: n}.UnavailableReason(ctx)
 	if err != nil {
 		return nil, err
 	}
-	required, _ := n.invalidations.last()
+	required, _ := n.caches.invalidations.last()
 	return peer.ProbeReply{Complaint: complaint, AwaitsArchive: n.Health().Reason == peer.ReasonArchive,
-		Required: required, Disk: n.syncTimes(), DiskDelay: n.DiskDelay()}.Encode()
+		Required: required, Disk: n.disks.Own(), DiskDelay: n.DiskDelay()}.Encode()
 }
 
 // reachableVoters returns the IDs of the voters that answer this node, without asking the given leader.
@@ -209,59 +211,4 @@ func (n *Node) noLeaderReason(ctx context.Context) (why string, electing, replac
 		problem = "no quorum"
 	}
 	return fmt.Sprintf("%s: %d of %d voters unreachable (%s)", problem, len(missing), voters, strings.Join(missing, ", ")), quorum, false
-}
-
-// otherVoters returns all voters except this node.
-func (n *Node) otherVoters() (list []raft.Server) {
-	for _, x := range n.servers() {
-		if x.Suffrage == raft.Voter && string(x.ID) != n.identity.Node {
-			list = append(list, x)
-		}
-	}
-	return list
-}
-
-// askVoters asks the other voters for their status. It returns their answers, the IDs and addresses of the voters that
-// do not respond, and the number of all voters.
-func (n *Node) askVoters(ctx context.Context) (answers []peer.Status, missing []string, voters int) {
-	others := n.otherVoters()
-	voters = len(others)
-	if n.isVoter() {
-		voters++
-	}
-	answers, missing = n.ask(ctx, others)
-	return answers, missing, voters
-}
-
-// ask is like askVoters for the given members.
-func (n *Node) ask(ctx context.Context, others []raft.Server) (answers []peer.Status, missing []string) {
-	all, _ := n.askStatuses(ctx, others, askTimeout)
-	for i, x := range others {
-		// A node that has lost its data belongs to no cluster, and cannot vote.
-		if all[i].Node == string(x.ID) && all[i].ClusterID == n.identity.Cluster {
-			answers = append(answers, all[i])
-			n.noteDisk(all[i].Node, all[i].Disk)
-		} else {
-			missing = append(missing, fmt.Sprintf("%s at %s", peer.NameOf(string(x.ID)), x.Address))
-		}
-	}
-	return answers, missing
-}
-
-// askStatuses asks the given members for their status, all at once. A member's status is empty if its request has
-// failed. If it has failed before the timeout, as it does for a process that has exited, refused is true.
-func (n *Node) askStatuses(ctx context.Context, members []raft.Server, timeout time.Duration) (statuses []peer.Status, refused []bool) {
-	deadline := time.Now().Add(timeout)
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	statuses, refused = make([]peer.Status, len(members)), make([]bool, len(members))
-	var asking sync.WaitGroup
-	for i, x := range members {
-		asking.Go(func() {
-			s, err := n.config.Peer.Admin(string(x.Address)).StatusBrief(ctx)
-			statuses[i], refused[i] = s, err != nil && time.Now().Before(deadline)
-		})
-	}
-	asking.Wait()
-	return statuses, refused
 }

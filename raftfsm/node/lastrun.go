@@ -15,7 +15,6 @@ func (n *Node) reportLastRun() {
 	last := n.store.Dir.LastShutdown()
 	n.logLastRun(last)
 	n.logRestore(last)
-	n.backups.last.CompareAndSwap(0, n.store.Dir.ReadLastBackup().Unix())
 	n.warnIfUnrecorded(n.store.Dir.RecordRunning())
 	n.startup.recorded = true
 }
@@ -62,7 +61,7 @@ func (n *Node) logLastRun(last storage.Shutdown) {
 	case n.onlyVoter():
 		logger.Warn("previous shutdown was not clean", append([]any{
 			"effect", "any values that were reserved or cached but not used were skipped; values remain unique",
-		}, n.gapAttrs(n.gap.Load())...)...)
+		}, n.gapAttrs(n.leader.gap.Load())...)...)
 	default:
 		logger.Warn("previous shutdown was not clean", "effect", "any values cached on this node were skipped; "+
 			"reserved values were skipped only if this node was the leader (if so, the next leader reports the skipped values in its server log)")

@@ -51,7 +51,7 @@ func TestStatsShowLastEntry(t *testing.T) {
 func TestTimeoutsChangeAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		waiting, requests := waitingRaft(t, nil)
-		r := &raftTimeouts{Raft: waiting}
+		r := &tunedRaft{Raft: waiting}
 		stale := r.ReloadableConfig()
 		expect := func(step string, least, most int) {
 			t.Helper()
@@ -61,13 +61,13 @@ func TestTimeoutsChangeAtOnce(t *testing.T) {
 			}
 		}
 		expect("without timeouts", 0, 0)
-		r.set(time.Second, time.Hour)
+		r.setTimeouts(time.Second, time.Hour)
 		must(t, r.ReloadConfig(stale))
 		if r.ReloadableConfig().HeartbeatTimeout != time.Second {
 			t.Errorf("a change of the log's limits has reverted the timeouts: %+v", r.ReloadableConfig())
 		}
 		expect("with a heartbeat timeout", 1, 1)
-		r.set(time.Second, time.Second)
+		r.setTimeouts(time.Second, time.Second)
 		expect("with a shorter election timeout", 3, 6)
 	})
 }

@@ -280,7 +280,7 @@ func TestNothingHangsAtShutdown(t *testing.T) {
 		}()
 	}
 	time.Sleep(20 * time.Millisecond)
-	n.life.advance(stageDown) // shutdown does this after it stops Raft.
+	go kill(t, n) // This waits for the disk, but the requests must not.
 	for range 20 {
 		if code := sqlstate.CodeOf(<-done); code != sqlstate.StatementCompletionUnknown && code != sqlstate.CannotConnectNow {
 			t.Errorf("SQLSTATE %s", code)

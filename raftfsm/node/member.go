@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -19,12 +18,8 @@ import (
 // ErrRemoved is passed to Config.Fatal when this node has been removed from its cluster.
 var ErrRemoved = errors.New("this node was removed from its cluster; to reuse it, empty its data directory and start it with --join")
 
-const (
-	// maxPromotionLag is the number of log entries by which a node may lag and still count as caught up.
-	maxPromotionLag = 100
-	// askTimeout is the timeout for a status request to another node.
-	askTimeout = time.Second
-)
+// maxPromotionLag is the number of log entries by which a node may lag and still count as caught up.
+const maxPromotionLag = 100
 
 // admin implements peer.Admin for the local node.
 type admin struct {
@@ -53,54 +48,6 @@ func (n *Node) adminHandler() peer.Handler {
 	}
 }
 
-func (n *Node) servers() []raft.Server { return n.raft.GetConfiguration().Configuration().Servers }
-
-// onlyVoter reports whether this node is the cluster's only voter.
-func (n *Node) onlyVoter() bool {
-	return n.startup.isAdmitted() && onlyVoter(n.servers(), n.identity.Node)
-}
-
-func onlyVoter(servers []raft.Server, node string) bool {
-	voters := 0
-	for _, s := range servers {
-		if s.Suffrage == raft.Voter {
-			voters++
-			if s.ID != raft.ServerID(node) {
-				return false
-			}
-		}
-	}
-	return voters == 1
-}
-
-func (n *Node) notLeader() error {
-	id, addr, self := n.Leader()
-	// Do not redirect the caller. Either no leader is known, or this node is the Raft leader but is not serving at
-	// the moment.
-	if id == "" || self {
-		addr = ""
-	}
-	return &peer.NotLeader{LeaderAddr: addr}
-}
-
-// EachMember calls f with the ID and the cluster address of every member that this node knows, including itself. It does
-// not wait for Raft or for the state machine.
-func (n *Node) EachMember(f func(id, addr string)) {
-	for _, s := range n.servers() {
-		f(string(s.ID), string(s.Address))
-	}
-}
-
-// addressOf returns the cluster address of the member with the given ID, or "" if there is none.
-func (n *Node) addressOf(id string) string {
-	for _, s := range n.servers() {
-		if string(s.ID) == id {
-			return string(s.Address)
-		}
-	}
-	return ""
-}
-
 // members implements peer.Members.
 type members struct{ n *Node }
 
@@ -116,26 +63,6 @@ func (m members) Expected(addr, answered string) string {
 		}
 	}
 	return ""
-}
-
-// name returns the name and the cluster address of a member, for use in a message.
-func (n *Node) name(id string) string { return peer.Name(id, n.addressOf(id)) }
-
-// memberNames lists the names and cluster addresses of all members, for use in a message.
-func (n *Node) memberNames() string {
-	var names []string
-	for _, s := range n.servers() {
-		names = append(names, peer.Name(string(s.ID), string(s.Address)))
-	}
-	return strings.Join(names, ", ")
-}
-
-func (n *Node) notServing() error {
-	var elsewhere *peer.NotLeader
-	if err := n.notLeader(); errors.As(err, &elsewhere) && elsewhere.LeaderAddr != "" {
-		return err
-	}
-	return allocator.ErrNotServing
 }
 
 // awaitServing returns the term in which this node is serving as leader. If another node is the leader, the error
@@ -183,7 +110,7 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 	case to != "" && !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == to && s.Suffrage == raft.Voter }):
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no voter %q", peer.NameOf(to))
 	}
-	n.awaitTarget(to)
+	n.transfers.AwaitTarget(n.Term(), to)
 	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
 		target := "another node"
 		if to != "" {
@@ -208,8 +135,8 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	health := n.Health()
 	if !n.life.reached(stageStarted) {
 		// Report the cluster ID even now. Other nodes take a node without one for a new node, and may bootstrap.
-		id := n.published.Load()
-		return peer.Status{ClusterID: id.ClusterID, Node: id.NodeID, Instance: n.instance, Version: n.config.maxFormat(),
+		id := n.callers.published.Load()
+		return peer.Status{ClusterID: id.ClusterID, Node: id.NodeID, Instance: n.process.id, Version: n.config.maxFormat(),
 			Release: n.config.Release, Health: &health, Archive: n.startup.archive.Load()}, nil
 	}
 	id, addr, self := n.Leader()
@@ -218,18 +145,18 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 		// elected a new leader. This node cannot learn of that election while the write is blocked.
 		id, addr, self = "", "", false
 	}
-	r := n.waiter.Record()
-	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Instance: n.instance, Leader: id, LeaderAddr: addr,
+	r := n.lease.waiter.Record()
+	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Instance: n.process.id, Leader: id, LeaderAddr: addr,
 		Term: n.raft.CurrentTerm(), Applied: n.reportedApplied(), Commit: n.commitIndex(), Nodes: n.nodes(),
-		Version: n.config.maxFormat(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(), Disk: n.syncTimes(),
-		Release: n.config.Release, Started: n.began, Clock: n.wall().UnixMilli(), Health: &health,
+		Version: n.config.maxFormat(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(), Disk: n.disks.Own(),
+		Release: n.config.Release, Started: n.process.began, Clock: n.wall().UnixMilli(), Health: &health,
 		HearsLeader: id != "" && n.Silence() < n.timing.Election/2}
 	s.Difference, s.Archive = n.Comparison().Difference, n.ArchiveStatus()
 	s.Hold = n.Catalog().OnHold()
 	if p := n.health.probes.latest(); p.leader == id && p.unreachable {
 		s.LeaderUnreachable, s.Reaches = true, p.reaches
 	}
-	if left := n.waiter.Left(); left > 0 {
+	if left := n.lease.waiter.Left(); left > 0 {
 		s.LeaseHolder, s.LeaseLeft = r.Holder, left
 	}
 	if self && !a.brief {

@@ -14,18 +14,24 @@ import (
 
 // This file holds the leader's side of adding, promoting and removing members.
 
-// lockMembers starts a change of the members, and returns false if stop is closed first. Each change checks a node and
-// then acts on its ID. Without the lock, a promotion could apply to a node that has been replaced since the check.
-func (n *Node) lockMembers(stop <-chan struct{}) bool {
+// memberChanges orders the changes of the members.
+type memberChanges struct {
+	turn   chan struct{} // A semaphore.
+	joined chan struct{} // Tells manageMembership that another node has just joined.
+}
+
+// lock starts a change of the members, and returns false if stop is closed first. Each change checks a node and then acts
+// on its ID. Without the lock, a promotion could apply to a node that has been replaced since the check.
+func (m *memberChanges) lock(stop <-chan struct{}) bool {
 	select {
-	case n.changingMembers <- struct{}{}:
+	case m.turn <- struct{}{}:
 		return true
 	case <-stop:
 		return false
 	}
 }
 
-func (n *Node) unlockMembers() { <-n.changingMembers }
+func (m *memberChanges) unlock() { <-m.turn }
 
 // manageMembership runs for as long as this node serves as leader. It promotes joining nodes to voters once they
 // have caught up, and raises the cluster's format version once all members support a newer one.
@@ -38,7 +44,7 @@ func (n *Node) manageMembership(l *leadership) {
 	defer tick.Stop()
 	for i := 0; ; {
 		select {
-		case <-n.newMember:
+		case <-n.membership.joined:
 			n.promoteSoon(l)
 		case <-tick.C:
 			n.promoteCaughtUp(l)
@@ -93,10 +99,10 @@ func (n *Node) promoteSoon(l *leadership) {
 
 // promoteCaughtUp makes voters of the joining nodes that have caught up with the log.
 func (n *Node) promoteCaughtUp(l *leadership) {
-	if !n.lockMembers(l.stop) {
+	if !n.membership.lock(l.stop) {
 		return
 	}
-	defer n.unlockMembers()
+	defer n.membership.unlock()
 	for _, x := range n.servers() {
 		if !n.awaitsPromotion(x) {
 			continue
@@ -120,10 +126,10 @@ func (n *Node) promoteCaughtUp(l *leadership) {
 // promote makes the node x a voter. If this leader has been the only voter so far, it has no leader lease. It
 // acquires the lease first, because another leader can be elected once x is a voter.
 func (n *Node) promote(l *leadership, x raft.Server) error {
-	if n.holder.Exempted() {
-		n.holder.Exempt(false)
+	if n.lease.holder.Exempted() {
+		n.lease.holder.Exempt(false)
 		if err := n.proposeLease(l.term, l.stop); err != nil {
-			n.holder.Exempt(n.onlyVoter())
+			n.lease.holder.Exempt(n.onlyVoter())
 			return err
 		}
 	}
@@ -152,10 +158,10 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 			"node %s supports only data formats up to %d, but the cluster uses format %d", peer.Name(r.ID, r.Addr), r.Version, f).
 			WithHint("Upgrade the node to the release that the other nodes run.")
 	}
-	if !n.lockMembers(ctx.Done()) {
+	if !n.membership.lock(ctx.Done()) {
 		return peer.JoinReply{}, context.Cause(ctx)
 	}
-	defer n.unlockMembers()
+	defer n.membership.unlock()
 	var founded time.Time
 	if n.isNew() { // Check this first, because prepareJoin may remove a voter.
 		founded = n.identity.Founded
@@ -177,8 +183,8 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not add node %s: %w", peer.Name(r.ID, r.Addr), err)
 	}
 	// A single-node cluster issues no cache leases. Enable them, because the cluster now has another member.
-	n.grants.SetDisabled(false)
-	signal(n.newMember)
+	n.caches.leases.SetDisabled(false)
+	signal(n.membership.joined)
 	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes(), Founded: founded, Term: term}, nil
 }
 
@@ -232,10 +238,10 @@ func (a admin) Remove(ctx context.Context, name string) error {
 		return err
 	}
 	if id != n.identity.Node {
-		if !n.lockMembers(ctx.Done()) {
+		if !n.membership.lock(ctx.Done()) {
 			return context.Cause(ctx)
 		}
-		defer n.unlockMembers()
+		defer n.membership.unlock()
 		return n.remove(ctx, id)
 	}
 	if n.onlyVoter() {
@@ -271,11 +277,11 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		}
 		err := n.await(func() error { return n.raft.RemoveServer(raft.ServerID(id), 0, enqueueTimeout).Error() }, n.life.leaving())
 		if err != nil {
-			n.grants.SetDisabled(false)
+			n.caches.leases.SetDisabled(false)
 			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not remove node %s: %w", n.name(id), err)
 		}
 		if n.onlyVoter() {
-			n.holder.Exempt(true)
+			n.lease.holder.Exempt(true)
 		}
 		return n.logRemoval(term, id)
 	})

@@ -50,7 +50,7 @@ func kill(t testing.TB, n *Node) {
 	}
 	defer n.life.advance(stageClosed)
 
-	<-n.left
+	<-n.leader.loopExited
 	if err := errors.Join(n.stopRaft(), n.store.Close()); err != nil {
 		t.Error("kill:", err)
 	}

@@ -30,7 +30,7 @@ func (n *Node) IssueOfflineLease(ctx context.Context, q offline.Request) (offlin
 		return offline.Reply{}, allocator.ErrNotServing
 	}
 	r := n.offline.Request(q)
-	r.Index, _ = n.invalidations.last()
+	r.Index, _ = n.caches.invalidations.last()
 	r.Index = max(r.Index, n.fsm.Offline().Latest)
 	if r.Index > q.Applied && q.Node != n.identity.Node {
 		n.Announce(r.Index)

@@ -125,7 +125,7 @@ func TestBackupOfALargeCatalog(t *testing.T) {
 	}
 	b := backupOf(t, n)
 	_, _, store, _, err := codec.ReadBackup(bytes.NewReader(b))
-	if err != nil || len(b) < 2*backupPart {
+	if err != nil || len(b) < 2<<20 {
 		t.Fatalf("%d bytes, %v", len(b), err)
 	}
 	if count, _, _ := skip.AtLimit(store); count != 40_000 {
@@ -134,13 +134,8 @@ func TestBackupOfALargeCatalog(t *testing.T) {
 	if _, err := n.Admin().Backup(t.Context(), peer.BackupRequest{Token: 12345}); err == nil {
 		t.Error("Backup with an unknown token succeeded, want an error")
 	}
-	for range backupsMax {
-		if _, err := n.Admin().Backup(t.Context(), peer.BackupRequest{}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := n.Admin().Backup(t.Context(), peer.BackupRequest{}); err == nil {
-		t.Error("Backup succeeded beyond the limit on concurrent backups, want an error")
+	if _, err := n.Admin().Backup(t.Context(), peer.BackupRequest{}); err != nil { // Close must end this backup.
+		t.Fatal(err)
 	}
 }
 

@@ -67,7 +67,7 @@ func (x *adminTrial) handOver() {
 		to = "B"
 	}
 	must(x.t, from.Admin().Transfer(x.ctx, to))
-	eventually(x.t, "the new leader hears from the old one", func() bool { n := x.leader(); return n.stays(n.Term(), raft.ServerID(from.identity.Node)) })
+	eventually(x.t, "the new leader hears from the old one", func() bool { n := x.leader(); return n.transfers.Stays(n.Term(), raft.ServerID(from.identity.Node)) })
 }
 
 // adminCase sends one kind of request and checks the reply.

@@ -124,9 +124,9 @@ func (n *Node) becomeServing(barrier containment.EntryID, released bool) {
 	}
 	n.workers.Start()
 	if n.config.Usage != nil {
-		n.gap.Store(n.config.Usage.Begin(n.identity.Cluster, n.fsm, released))
+		n.leader.gap.Store(n.config.Usage.Begin(n.identity.Cluster, n.fsm, released))
 	}
-	n.unreleased.Store(true)
+	n.leader.unreleased.Store(true)
 	n.allocator.Start(term)
 	n.become(role{phase: serving, term: term, leadership: l})
 	n.startup.raise(caughtUp) // This can let Open return, so the node must be serving first.
@@ -151,7 +151,7 @@ func (n *Node) becomePaused(why reason) (term uint64) {
 
 // stopServing undoes becomeServing.
 func (n *Node) stopServing(l *leadership) {
-	n.holder.Close()
+	n.lease.holder.Close()
 	n.allocator.Stop()
 	if n.config.Usage != nil {
 		n.config.Usage.Count(n.allocator.Uses)

@@ -20,6 +20,7 @@ type slowCommits struct {
 	turn      chan struct{}                   // A semaphore.
 	scope     atomic.Pointer[engine.KeyScope] // Nil until the commit's last entry is proposed.
 	postponed atomic.Bool                     // A call has been postponed during this turn.
+	chunked   uint64                          // Number of transactions that have been split into chunks. Guarded by turn.
 }
 
 // begin waits for the caller's turn, which it must end. The result is false if stop is closed first.

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"log/slog"
 	"sync"
+	"time"
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
@@ -11,6 +13,9 @@ import (
 // stall tracks whether the Raft log cannot be written, because the disk is full or hangs. Requests that need the log
 // then fail instead of waiting for the disk.
 type stall struct {
+	changed   func(why *sqlstate.Error) // Called with mu held, and with the error that state now returns.
+	abandoned abandoned
+
 	mu         sync.Mutex
 	full, hung bool
 	begun      chan struct{} // Closed when a stall begins.
@@ -41,9 +46,8 @@ func (s *stall) isFull() bool {
 	return s.full
 }
 
-// setStall sets one of the flags of n.stall.
-func (n *Node) setStall(flag *bool, on bool) {
-	s := &n.stall
+// set changes one of the flags.
+func (s *stall) set(flag *bool, on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if *flag == on {
@@ -52,7 +56,7 @@ func (n *Node) setStall(flag *bool, on bool) {
 	before := s.full || s.hung
 	*flag = on
 	why := s.why()
-	n.allocator.Stalled(why)
+	s.changed(why)
 	switch {
 	case why == nil:
 		s.begun = make(chan struct{})
@@ -61,7 +65,8 @@ func (n *Node) setStall(flag *bool, on bool) {
 	}
 }
 
-func (n *Node) setHung(on bool) { n.setStall(&n.stall.hung, on) }
+func (s *stall) setHung(on bool) { s.set(&s.hung, on) }
+func (s *stall) setFull(on bool) { s.set(&s.full, on) }
 
 // The method stalled is a callback for the log store. The store passes an error when it starts waiting for disk
 // space, and nil when it stops waiting.
@@ -71,7 +76,7 @@ func (n *Node) stalled(err error) {
 	} else {
 		n.config.Logger.Error("cannot write to the Raft log: waiting for disk space and serving only sequence values that are already reserved", "error", err)
 	}
-	n.setStall(&n.stall.full, err != nil)
+	n.stall.setFull(err != nil)
 }
 
 // idleSyncAfter is the number of election timeouts without a write after which a node checks that its disk responds.
@@ -79,23 +84,25 @@ const idleSyncAfter = 7
 
 // diskWatcher checks the disk while the node does not use it.
 type diskWatcher struct {
-	n    *Node
-	full bool // At the last check, writes were being rejected because the disk was almost full.
+	disk   *storage.Disk
+	idle   time.Duration // How long the disk may go without a sync.
+	logger *slog.Logger
+	full   bool // At the last check, writes were being rejected because the disk was almost full.
 }
 
 // check starts a sync of an idle disk if one is due. It also logs a message and returns true if the node has started or
 // stopped rejecting writes because the disk is almost full.
 func (w *diskWatcher) check() (changed bool) {
-	n := w.n
-	n.store.Disk.SyncIfIdle(idleSyncAfter * n.timing.Election)
-	full := n.store.Disk.Check() != nil
-	switch logger := n.config.Logger; {
+	w.disk.SyncIfIdle(w.idle)
+
+	full := w.disk.Check() != nil
+	switch {
 	case full == w.full:
 		return false
 	case full:
-		logger.Error("disk is almost full: rejecting writes and serving only sequence values that are already reserved")
+		w.logger.Error("disk is almost full: rejecting writes and serving only sequence values that are already reserved")
 	default:
-		logger.Info("disk space is available again: accepting writes")
+		w.logger.Info("disk space is available again: accepting writes")
 	}
 	w.full = full
 	return true

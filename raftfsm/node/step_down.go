@@ -16,15 +16,13 @@ const (
 	resignAfter = 8
 	// lapsedAfter is how long the leader of an attached cluster may go without a quorum before it steps down.
 	lapsedAfter = 2
-	// stuckAfter is how long a write to the Raft log may take before the leader stops sending heartbeats.
-	stuckAfter = 3
 )
 
 // resign makes this node step down as the leader of the given term. From then on, the transport sends no
 // AppendEntries requests of that term, not even heartbeats. Raft therefore steps down, and the other nodes elect a
 // new leader.
 func (n *Node) resign(term uint64, why string) {
-	if n.resigned.Swap(term) != term {
+	if n.leader.resigned.Swap(term) != term {
 		n.config.Logger.Warn("stepping down as leader", "term", term, "reason", why)
 	}
 }
@@ -45,7 +43,7 @@ func (n *Node) mayLead(term uint64) error {
 	switch {
 	case n.isStuck():
 		return errStuck
-	case term <= n.resigned.Load():
+	case term <= n.leader.resigned.Load():
 		return errResigned
 	}
 	return nil
@@ -54,9 +52,7 @@ func (n *Node) mayLead(term uint64) error {
 // isStuck reports whether a write to the Raft log of a cluster member is waiting for space, is hanging, or is taking much
 // longer than it would under another leader.
 func (n *Node) isStuck() bool {
-	blocked := n.store.Disk.BlockedFor()
-	tooLong := blocked >= diskWaitMax*n.timing.Election || blocked > stuckAfter*n.timing.Election && n.othersAreFaster(blocked)
-	return n.config.Peer != nil && (n.stall.isFull() || tooLong)
+	return n.config.Peer != nil && (n.stall.isFull() || n.disks.Stuck())
 }
 
 // quorumHeard returns the latest time at which a quorum is known to have followed this leader.

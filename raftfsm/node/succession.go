@@ -16,24 +16,10 @@ import (
 // succession tracks leader changes and recent members of the cluster. A new leader needs this information to let
 // sessions reacquire the locks that they held under the previous leader (see allocator/reclaim.go).
 type succession struct {
-	began     atomic.Uint64                      // Log index at which the latest leader began to serve.
-	successor atomic.Pointer[raft.ServerAddress] // Address of the node to which this node last transferred its leadership.
+	began atomic.Uint64 // Log index at which the latest leader began to serve.
 
-	mu     sync.Mutex
-	seen   map[string]time.Time // For each node ID, the last time at which the node was a member of the cluster.
-	cutOff []string             // The IDs of the voters that the last call of Node.findCutOffVoters has ruled out.
-}
-
-func (s *succession) isCutOff(id string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Contains(s.cutOff, id)
-}
-
-func (s *succession) setCutOff(ids []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.cutOff = ids
+	mu   sync.Mutex
+	seen map[string]time.Time // For each node ID, the last time at which the node was a member of the cluster.
 }
 
 // The method leased is called for each leader lease in the Raft log, with the previous lease and the new one. If
@@ -59,13 +45,4 @@ func (s *succession) members(servers []raft.Server) []string {
 	}
 	maps.DeleteFunc(s.seen, func(_ string, at time.Time) bool { return now.Sub(at) > allocator.LockLease })
 	return slices.Collect(maps.Keys(s.seen))
-}
-
-// Successor returns the cluster address of the node that took over as leader when this node was closed. It returns
-// "" if Close did not transfer leadership.
-func (n *Node) Successor() string {
-	if addr := n.succession.successor.Load(); addr != nil {
-		return string(*addr)
-	}
-	return ""
 }

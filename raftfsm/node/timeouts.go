@@ -10,15 +10,15 @@ import (
 // never is a timeout that does not expire. It is the only way to keep the raft library from campaigning.
 const never = 50 * 365 * 24 * time.Hour
 
-// raftTimeouts changes the timeouts of a running Raft instance. The library reloads them together with the limits of
+// tunedRaft is a Raft instance whose timeouts can change. The library reloads them together with the limits of
 // the log, so package raftlog makes its changes through this type too.
-type raftTimeouts struct {
+type tunedRaft struct {
 	*raft.Raft
 	mu sync.Mutex
 }
 
 // ReloadConfig implements raftlog.Raft. It keeps the current timeouts.
-func (t *raftTimeouts) ReloadConfig(c raft.ReloadableConfig) error {
+func (t *tunedRaft) ReloadConfig(c raft.ReloadableConfig) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.ReloadableConfig()
@@ -26,9 +26,9 @@ func (t *raftTimeouts) ReloadConfig(c raft.ReloadableConfig) error {
 	return t.Raft.ReloadConfig(c)
 }
 
-// set changes how long a follower waits for a heartbeat, and how long a candidate waits for votes. The second must be
-// at least the first, and the first at least Timing.Election.
-func (t *raftTimeouts) set(heartbeat, election time.Duration) {
+// setTimeouts changes how long a follower waits for a heartbeat, and how long a candidate waits for votes. The second
+// must be at least the first, and the first at least Timing.Election.
+func (t *tunedRaft) setTimeouts(heartbeat, election time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.ReloadableConfig()

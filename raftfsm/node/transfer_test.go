@@ -145,13 +145,13 @@ func TestStuckLeaderStepsDown(t *testing.T) {
 		if hangs == old {
 			hangs = x.nodes[1]
 		}
-		for round := 1; n.resigned.Load() == 0; round++ { // About half of the attempts trigger the bug.
+		for round := 1; n.leader.resigned.Load() == 0; round++ { // About half of the attempts trigger the bug.
 			if round > 20 {
 				t.Fatal("could not reproduce a leader that is rejected after Raft's leadership transfer")
 			}
 			x.interruptTransfers(old, hangs)
 			eventually(t, old.name+" leads again", func() bool {
-				if n.Serving() || n.resigned.Load() != 0 {
+				if n.Serving() || n.leader.resigned.Load() != 0 {
 					return true
 				}
 				if leader := x.leader().node.Load(); leader != n {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"seqd/raftfsm/lease"
+	"seqd/raftfsm/node/disks"
 	"seqd/raftfsm/peer"
 )
 
@@ -13,11 +14,14 @@ import (
 // leadership:
 //
 //   - Its disk is almost full. It then rejects all writes, although other nodes may have space.
-//   - Its disk is slow, and the other nodes have a quorum of faster ones (see slow_disk.go).
+//   - Its disk is slow, and the other nodes have a quorum of faster ones (see package disks).
 //   - Its followers cannot connect to it, for example because of a firewall. They then cannot forward requests.
 //   - It cannot use the archive, and another node can (see archive.go).
 //
 // A leader whose writes fail or hang cannot transfer the leadership. It stops sending heartbeats instead (see errStuck).
+
+// transferLimit is the timeout for such a transfer.
+const transferLimit = 5 * time.Second
 
 // These are the limits, in election timeouts, of the pause between two transfers by an unreachable leader. The pause
 // doubles each time, in case the transfers fail.
@@ -75,12 +79,12 @@ func (w *leadershipWatcher) check() {
 // checkSlowDisk reports whether this node is a leader that should give way because of its slow disk, and tries to do so.
 func (w *leadershipWatcher) checkSlowDisk() bool {
 	n := w.n
-	term, slow := n.Term(), n.syncTimes().Slow
-	if slow == 0 || !n.leads(term) || !n.othersAreFaster(slow) {
+	term, slow := n.Term(), n.disks.Own().Slow
+	if slow == 0 || !n.leads(term) || !n.disks.OthersAreFaster(slow) {
 		return false
 	}
 	answers, _, _ := n.askVoters(context.Background())
-	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return s.DiskFull || fasterBy*worstSync(s.Disk) > slow })
+	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return s.DiskFull || !disks.MuchFaster(s.Disk, slow) })
 	switch {
 	case len(answers) < n.quorum():
 		return false
@@ -126,9 +130,6 @@ func (w *leadershipWatcher) transfer(message string, candidates []peer.Status) (
 func (n *Node) keepsUp(s peer.Status) bool {
 	return !s.Starting() && s.Applied+maxPromotionLag >= n.fsm.Applied()
 }
-
-// quorum returns the size of a quorum. This node must be a voter.
-func (n *Node) quorum() int { return (len(n.otherVoters())+1)/2 + 1 }
 
 // linked returns the number of voters that a candidate could serve, including itself. A leader and its follower must
 // each be able to connect to the other.

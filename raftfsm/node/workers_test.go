@@ -120,7 +120,7 @@ func TestPausedLeaderHasNoWorkerIDs(t *testing.T) {
 		// A paused node does not notice that it has lost the leadership.
 		resume := make(chan struct{})
 		defer close(resume)
-		old.leadershipCalls <- func() { <-resume }
+		old.leader.calls <- func() { <-resume }
 		x.separate(rafttest.DialHangs, "B", "C")
 		pause := func(d time.Duration) {
 			for ; d > 0; d -= 10 * time.Millisecond {

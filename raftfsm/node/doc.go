@@ -1,0 +1,60 @@
+// Package node runs one member of a seqd cluster. It connects hashicorp/raft, its on-disk or in-memory stores, the
+// state machine, and the allocator that serves values while the node is the leader. It also decides when a leader
+// may start serving and when a change may be acknowledged.
+//
+// Two state machines describe a node: its stage says how far it has started or stopped (stage.go), and its role says
+// whether it serves (role.go).
+//
+// # Packages
+//
+// The parts that do not need a Node are packages of their own:
+//
+//	storage     the data directory
+//	raftlog     the layers above the stored log
+//	transport   Raft's messages
+//	serverlog   Raft's log messages
+//	health      whether the node can serve, and if not, why
+//	disks       slow disks, and the timeouts that depend on them
+//	transfer    leadership transfers, and which voters are staying
+//	compaction  when to take a snapshot
+//	backups     the backups in progress
+//	recovery    restore and recovery
+//
+// # Goroutines
+//
+// The caller of Open sets the fields of Node, and finds the node's cluster (join.go). Requests run on the goroutines of
+// their sessions and connections. The following ones run until the stage stageDown, unless noted. Only the named
+// goroutine changes the state in the right column.
+//
+//	leadershipLoop      starts and stops serving, until stageLeaving     the role; afterward, Close owns it
+//	catchUpAtStart      follows the leader until the node has caught up  startup.target
+//	monitorHealth       samples the health, and acts on it               health.latest, stall.hung, the disks' delay
+//	probe               probes the leader, and replaces an unfit one     the result in health.probes
+//	handleObservations  reports changes of the leader
+//	logEvents           logs them
+//	compactor.Run       takes snapshots
+//
+// A node with a cluster port also runs these:
+//
+//	watchLeader         starts an early election                         election.exited
+//	detectRemoval       asks whether the node is still a member
+//	announce            reports a new address, until it is recorded
+//	keepReady           keeps connections to the other members open
+//	recordCommits       records the commit index for the next process    the file of that record
+//
+// While a leader serves, it runs the tasks that Node.becomeServing lists. Raft's own goroutines call logObserver, the
+// callbacks of the transport, and Node.stalled, which owns stall.full. The archiver and the checker have goroutines too.
+//
+// # Order of locks
+//
+// A goroutine may wait only for something that comes later in this list than everything that it holds:
+//
+//  1. membership.turn
+//  2. the leadershipLoop goroutine (see Node.onLeadershipLoop)
+//  3. a place in the gate, for which that goroutine waits when it stops serving
+//  4. slow.turn
+//  5. Raft
+//  6. Claim.mu, and then the store's lock for notes; or stall.mu, and then the allocator's locks
+//
+// Every other mutex guards only the fields next to it, and nothing is awaited while it is held.
+package node

@@ -1,0 +1,120 @@
+package node
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/peer"
+)
+
+// This file reads the members and the leader from Raft. Its functions do not wait, and use no other part of the node.
+
+func (n *Node) servers() []raft.Server { return n.raft.GetConfiguration().Configuration().Servers }
+
+// otherVoters returns all voters except this node.
+func (n *Node) otherVoters() (list []raft.Server) {
+	for _, x := range n.servers() {
+		if x.Suffrage == raft.Voter && string(x.ID) != n.identity.Node {
+			list = append(list, x)
+		}
+	}
+	return list
+}
+
+// quorum returns the size of a quorum. This node must be a voter.
+func (n *Node) quorum() int { return (len(n.otherVoters())+1)/2 + 1 }
+
+func (n *Node) isVoter() bool {
+	for _, x := range n.servers() {
+		if string(x.ID) == n.identity.Node {
+			return x.Suffrage == raft.Voter && n.startup.isAdmitted()
+		}
+	}
+	return false
+}
+
+// onlyVoter reports whether this node is the cluster's only voter.
+func (n *Node) onlyVoter() bool {
+	return n.startup.isAdmitted() && onlyVoter(n.servers(), n.identity.Node)
+}
+
+func onlyVoter(servers []raft.Server, node string) bool {
+	voters := 0
+	for _, s := range servers {
+		if s.Suffrage == raft.Voter {
+			voters++
+			if s.ID != raft.ServerID(node) {
+				return false
+			}
+		}
+	}
+	return voters == 1
+}
+
+// EachMember calls f with the ID and the cluster address of every member that this node knows, including itself. It does
+// not wait for Raft or for the state machine.
+func (n *Node) EachMember(f func(id, addr string)) {
+	for _, s := range n.servers() {
+		f(string(s.ID), string(s.Address))
+	}
+}
+
+// addressOf returns the cluster address of the member with the given ID, or "" if there is none.
+func (n *Node) addressOf(id string) string {
+	for _, s := range n.servers() {
+		if string(s.ID) == id {
+			return string(s.Address)
+		}
+	}
+	return ""
+}
+
+// name returns the name and the cluster address of a member, for use in a message.
+func (n *Node) name(id string) string { return peer.Name(id, n.addressOf(id)) }
+
+// memberNames lists the names and cluster addresses of all members, for use in a message.
+func (n *Node) memberNames() string {
+	var names []string
+	for _, s := range n.servers() {
+		names = append(names, peer.Name(string(s.ID), string(s.Address)))
+	}
+	return strings.Join(names, ", ")
+}
+
+// Leader returns the current leader as known to this node. nodeID is empty if no leader is known.
+func (n *Node) Leader() (nodeID, clusterAddr string, isSelf bool) {
+	addr, id := n.raft.LeaderWithID()
+	return string(id), string(addr), string(id) == n.identity.Node
+}
+
+// Term returns the latest Raft term that this node knows of.
+func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
+
+// leads reports whether this node is still the Raft leader of the given term.
+func (n *Node) leads(term uint64) bool {
+	return n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term
+}
+
+// commitIndex returns the highest index that this node knows to be committed, even if it is withheld from Raft.
+func (n *Node) commitIndex() uint64 { return max(n.raft.CommitIndex(), n.raftLog.WithheldCommit()) }
+
+func (n *Node) notLeader() error {
+	id, addr, self := n.Leader()
+	// Do not redirect the caller. Either no leader is known, or this node is the Raft leader but is not serving at
+	// the moment.
+	if id == "" || self {
+		addr = ""
+	}
+	return &peer.NotLeader{LeaderAddr: addr}
+}
+
+func (n *Node) notServing() error {
+	var elsewhere *peer.NotLeader
+	if err := n.notLeader(); errors.As(err, &elsewhere) && elsewhere.LeaderAddr != "" {
+		return err
+	}
+	return allocator.ErrNotServing
+}
