@@ -56,6 +56,14 @@ groups:
           description: Values may repeat. Follow the runbook before you stop or replace a node.
           runbook: docs/runbook.md#replicas-differ
 
+      - alert: SeqdDataAtRisk
+        expr: seqd_data_at_risk == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} may lose its data if it restarts"
+          description: Its files have been deleted or replaced, or its snapshots keep failing. Do not stop the node. Run seqd backup, and follow the runbook.
+          runbook: docs/runbook.md#data-at-risk
+
       - alert: SeqdCommitsLost
         expr: seqd_unavailable{reason="commits_lost"} == 1
         labels: {severity: critical}

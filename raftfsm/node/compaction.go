@@ -15,6 +15,7 @@ import (
 func (n *Node) newCompactor() *compaction.Compactor {
 	return compaction.New(compaction.Config{
 		Snapshot: n.snapshot,
+		Failed:   n.store.SnapshotFailed,
 		StoredKeys: func() int64 {
 			stored := n.fsm.KeyUsage()
 			return stored.Keys + stored.Requests

@@ -32,6 +32,7 @@
 //	probe               probes the leader, and replaces an unfit one     the result in health.probes
 //	handleObservations  reports changes of the leader
 //	logEvents           logs them
+//	risk.watch          checks the data directory, if there is one       health.risk
 //	compactor.Run       takes snapshots
 //
 // A node with a cluster port also runs these:

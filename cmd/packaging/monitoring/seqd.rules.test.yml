@@ -16,6 +16,7 @@ tests:
       - {series: 'seqd_follower_answers{job="seqd", instance="a", node="b"}', values: '1x80'}
       - {series: 'seqd_follower_behind_entries{job="seqd", instance="a", node="b"}', values: '3x80'}
       - {series: 'seqd_replicas_differ{job="seqd", instance="a"}', values: '0x80'}
+      - {series: 'seqd_data_at_risk{job="seqd", instance="a"}', values: '0x80'}
       - {series: 'seqd_log_stalled{job="seqd", instance="a"}', values: '0x80'}
       - {series: 'seqd_unavailable{job="seqd", instance="a", reason="no_leader"}', values: '0x59 1 0x20'}
       - {series: 'seqd_sequence_ending{job="seqd", instance="a", database="shop", schema="public", sequence="s"}', values: '0x80'}
@@ -42,6 +43,7 @@ tests:
       - {eval_time: 15m, alertname: SeqdNodeAway}
       - {eval_time: 15m, alertname: SeqdNodeBehind}
       - {eval_time: 15m, alertname: SeqdReplicasDiffer}
+      - {eval_time: 15m, alertname: SeqdDataAtRisk}
       - {eval_time: 15m, alertname: SeqdCommitsLost}
       - {eval_time: 15m, alertname: SeqdLogStalled}
       - {eval_time: 15m, alertname: SeqdSequenceEnded}
@@ -418,6 +420,21 @@ tests:
               summary: The replicas of seqd differ
               description: Values may repeat. Follow the runbook before you stop or replace a node.
               runbook: docs/runbook.md#replicas-differ
+
+  - name: the data directory of one node is deleted
+    interval: 15s
+    input_series:
+      - {series: 'seqd_data_at_risk{job="seqd", instance="a"}', values: '0 0 1x6'}
+      - {series: 'seqd_data_at_risk{job="seqd", instance="b"}', values: '0x8'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: SeqdDataAtRisk
+        exp_alerts:
+          - exp_labels: {severity: critical, job: seqd, instance: a}
+            exp_annotations:
+              summary: a may lose its data if it restarts
+              description: Its files have been deleted or replaced, or its snapshots keep failing. Do not stop the node. Run seqd backup, and follow the runbook.
+              runbook: docs/runbook.md#data-at-risk
 
   - name: one node has proof of lost commits, and another is starting
     interval: 15s

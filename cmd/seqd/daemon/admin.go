@@ -130,6 +130,7 @@ func (w *adminServer) state() (s admin.State) {
 	}
 	comparison := x.node.Comparison()
 	s.ReplicasCompared, s.ReplicasDiffer = comparison.Compared, comparison.Difference != ""
+	s.DataAtRisk = x.node.DataAtRisk() != ""
 	s.LastBackup, s.DroppedLines = x.node.LastBackup(), logsink.Stderr.Dropped()
 	memory := x.directory.Sessions.Memory()
 	s.SessionBytes, s.SessionLimit = memory.Used, memory.Limit

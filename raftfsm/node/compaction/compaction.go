@@ -11,6 +11,7 @@ import (
 // Config connects a Compactor to its node.
 type Config struct {
 	Snapshot   func() error // Takes a snapshot, and logs any error.
+	Failed     func() bool  // Reports whether the last snapshot has failed, whoever took it.
 	StoredKeys func() int64 // Returns the number of stored keys and requests.
 }
 
@@ -21,7 +22,8 @@ type Log interface {
 	FirstIndex() (uint64, error)
 }
 
-// Compactor takes a snapshot whenever the Raft log is too large, or would take too long to replay.
+// Compactor takes a snapshot whenever the Raft log is too large, or would take too long to replay. It also
+// repeats a snapshot that has failed, so that the node soon knows whether the fault lasts.
 type Compactor struct {
 	config     Config
 	due        chan struct{} // Signals that the log may need a snapshot.
@@ -79,7 +81,7 @@ func (c *Compactor) compact(log Log) bool {
 	large := log.NeedsSnapshot()
 	changes := c.keyChanges.Load()
 	slowToReplay := changes >= max(replayLeast*replayStep, c.config.StoredKeys()/replayShare)
-	if !large && !slowToReplay {
+	if !large && !slowToReplay && !c.config.Failed() {
 		return true
 	}
 

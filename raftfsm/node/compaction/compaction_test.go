@@ -13,9 +13,9 @@ import (
 // node is a log that a snapshot empties, with a running Compactor.
 type node struct {
 	*Compactor
-	large, fails    atomic.Bool
-	first, attempts atomic.Uint64
-	stored          atomic.Int64
+	large, fails, failed atomic.Bool
+	first, attempts      atomic.Uint64
+	stored               atomic.Int64
 }
 
 func (n *node) AdaptToSnapshot()            {}
@@ -24,7 +24,8 @@ func (n *node) FirstIndex() (uint64, error) { return n.first.Load(), nil }
 
 func (n *node) snapshot() error {
 	n.attempts.Add(1)
-	if n.fails.Load() {
+	n.failed.Store(n.fails.Load())
+	if n.failed.Load() {
 		return errors.New("no space")
 	}
 
@@ -36,7 +37,7 @@ func (n *node) snapshot() error {
 func withNode(t *testing.T, test func(*testing.T, *node)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &node{}
-		n.Compactor = New(Config{Snapshot: n.snapshot, StoredKeys: n.stored.Load})
+		n.Compactor = New(Config{Snapshot: n.snapshot, Failed: n.failed.Load, StoredKeys: n.stored.Load})
 		go n.Run(n, time.Minute, t.Context().Done())
 		test(t, n)
 	})
@@ -79,6 +80,19 @@ func TestFailingSnapshotsAreRare(t *testing.T) {
 		if got := n.attempts.Load(); got < 6 || got > 20 {
 			t.Errorf("%d attempts in a minute", got)
 		}
+	})
+}
+
+func TestFailedSnapshotIsRepeatedUntilItSucceeds(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.fails.Store(true)
+		n.failed.Store(true)
+		time.Sleep(time.Minute)
+		n.wantAttempts(t, "while snapshots fail", 2)
+
+		n.fails.Store(false)
+		time.Sleep(time.Hour)
+		n.wantAttempts(t, "afterward", 3)
 	})
 }
 

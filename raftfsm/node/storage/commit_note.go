@@ -24,6 +24,10 @@ func (s *Store) WriteCommitted(index, term uint64) error {
 	if s.Dir == nil {
 		return nil
 	}
+	if err := s.Dir.mayWrite(); err != nil {
+		return err
+	}
+
 	f, err := os.OpenFile(s.Dir.file(committedFile), os.O_WRONLY|os.O_CREATE, 0o600) // The record has a fixed size.
 	if err != nil {
 		return err

@@ -20,6 +20,7 @@ import (
 const (
 	metaSumFile = "label.crc32c"
 	stateFile   = "state.bin" // The file in which raft stores a snapshot's contents.
+	metaFile    = "meta.json" // The file in which it stores the metadata.
 	tmpSuffix   = ".tmp"      // Suffix of a snapshot directory that is still being written.
 )
 

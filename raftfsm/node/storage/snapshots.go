@@ -29,19 +29,29 @@ type snapshotStore struct {
 // make it world-readable. The permissions of the data directory may be too loose to protect it.
 func openSnapshots(dir string, logger hclog.Logger) (snapshotStore, error) {
 	s := snapshotStore{path: filepath.Join(dir, snapshotsDir)}
-	err := os.Mkdir(s.path, 0o700)
-	if err == nil {
-		err = syncDir(dir)
-	} else if errors.Is(err, fs.ErrExist) {
-		// An older release may have created the directory with loose permissions. Ignore errors, because some file
-		// systems do not support chmod.
-		_ = os.Chmod(s.path, 0o700)
-		err = nil
+	if err := makeSnapshotsDir(dir); err != nil {
+		return s, err
 	}
-	if err == nil {
-		s.SnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(dir, keepSnapshots, logger)
-	}
+
+	// An older release may have created the directory with loose permissions. Ignore errors, because some file
+	// systems do not support chmod.
+	_ = os.Chmod(s.path, 0o700)
+
+	var err error
+	s.SnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(dir, keepSnapshots, logger)
 	return s, err
+}
+
+// makeSnapshotsDir creates the directory of the snapshots, unless it exists. It does not create the data directory.
+func makeSnapshotsDir(dataDir string) error {
+	err := os.Mkdir(filepath.Join(dataDir, snapshotsDir), 0o700)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return syncDir(dataDir)
 }
 
 // Create implements raft.SnapshotStore. A snapshot's name consists of its term, its index and the current time in

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -79,7 +80,8 @@ type tailedLog struct {
 	dir    *Dir
 	format func() uint64 // May be nil.
 	syncs  *syncMeter
-	opened *syncedFile // The existing tail file, until resume has handed it over.
+	opened *syncedFile                // The existing tail file, until resume has handed it over.
+	inUse  atomic.Pointer[syncedFile] // The tail file that the log writes to; nil if there is none yet.
 
 	mu      sync.Mutex
 	version int // The version that the identity file is known to have.
@@ -113,6 +115,7 @@ func (t *tailedLog) resume() error {
 		return err
 	}
 	dropCache(t.opened.file)
+	t.inUse.Store(t.opened)
 	t.opened = nil
 	return t.checkpointIfSpace()
 }
@@ -187,6 +190,7 @@ func (t *tailedLog) createFile(contents []byte) (tail.File, error) {
 		return nil, errors.Join(err, f.Close(), os.Remove(t.dir.file(tailFile)))
 	}
 	dropCache(f.file)
+	t.inUse.Store(f)
 	return f, nil
 }
 
@@ -195,7 +199,12 @@ func (t *tailedLog) openFile(flags int) (*syncedFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &syncedFile{file: f, syncs: t.syncs}, nil
+
+	info, err := f.Stat()
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return &syncedFile{file: f, info: info, syncs: t.syncs}, nil
 }
 
 // Close implements seams.Log.
@@ -213,6 +222,7 @@ var onOneProc = oneproc.Active
 // syncedFile implements tail.File.
 type syncedFile struct {
 	file  *os.File
+	info  os.FileInfo
 	syncs *syncMeter
 
 	async      *asyncSyncer // Nil if it has not been needed, is not supported or has failed.

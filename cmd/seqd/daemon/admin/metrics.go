@@ -52,6 +52,7 @@ var metrics = []metric{
 		return float64(s.Commit - min(s.Commit, s.Applied))
 	}),
 	gauge("raft_snapshot_index", "Index of the last Raft log entry in the latest snapshot.", func(s *State) float64 { return float64(s.Snapshot) }),
+	gauge("data_at_risk", "1 if a file that this node needs for a restart has been deleted or replaced, or its snapshots keep failing, otherwise 0.", func(s *State) float64 { return boolValue(s.DataAtRisk) }),
 	gauge("replicas_differ", "1 if this node's data has differed from another node's, otherwise 0.", func(s *State) float64 { return boolValue(s.ReplicasDiffer) }),
 	gauge("replicas_compared_timestamp_seconds", "Time of this process's last comparison with another node, in Unix seconds, or 0.", func(s *State) float64 {
 		return float64(max(0, s.ReplicasCompared.Unix()))

@@ -113,6 +113,19 @@ func (v *View) hasQuorum() bool {
 // Problem says what is wrong with a member, as the rest of a sentence that starts with its name. The text is empty if
 // nothing is wrong. The second result is true if the member can still serve clients.
 func (v *View) Problem(n peer.NodeStatus) (text string, serves bool) {
+	text, serves = v.fault(n)
+	if n.DataAtRisk != "" && serves {
+		return dataAtRisk(n), true
+	}
+	return text, serves
+}
+
+func dataAtRisk(n peer.NodeStatus) string {
+	return "has data at risk, because " + n.DataAtRisk + ". " + peer.DataAtRiskRemedy
+}
+
+// fault is like Problem, but omits a risk to the member's data.
+func (v *View) fault(n peer.NodeStatus) (text string, serves bool) {
 	health := v.healthOf(n)
 	silent := n.Lag == nil && !health.HasLostCommits() // Such a node responds, but has no lag because it does not run Raft.
 	switch {
@@ -184,7 +197,11 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 		h.add(Degraded, "on hold after a restore or a recovery, so %s: %s", hold.Effect, hold.Remedy)
 	}
 	for _, n := range v.Nodes {
-		switch problem, serves := v.Problem(n); {
+		if n.DataAtRisk != "" { // No other problem may hide this one, because its remedy could be a restart.
+			h.add(Degraded, "node %s %s", v.name(n.ID), dataAtRisk(n))
+		}
+
+		switch problem, serves := v.fault(n); {
 		case problem == "":
 		case n.ID == v.Contacted && reason != "" && strings.HasSuffix(problem, reason): // Reported above.
 		case blocked != "" && n.Lag != nil && !n.DiskFull && lacksLeader(v.healthOf(n)):

@@ -47,6 +47,9 @@ func (v *View) Print(out io.Writer) error {
 		if health := v.healthOf(member); health != nil && !health.OK() {
 			fmt.Fprintf(w, "unavailable:\t%s (%s): %s\n", peer.NameOf(member.ID), health.Reason, oneLine(health.Detail))
 		}
+		if member.DataAtRisk != "" {
+			fmt.Fprintf(w, "problem:\tnode %s %s\n", v.name(member.ID), oneLine(dataAtRisk(member)))
+		}
 	}
 	if err := w.Flush(); err != nil || len(v.Nodes) == 0 {
 		return err
@@ -103,11 +106,13 @@ type node struct {
 	Message *string      `json:"unavailable_message"`
 	// RaftID identifies the member's data directory, whereas ID is its name.
 	RaftID string `json:"raft_id"`
+	// DataAtRisk says why the node could not restart with its data. It is absent if no such risk is known.
+	DataAtRisk string `json:"data_at_risk,omitempty"`
 }
 
 func (v *View) describe(member peer.NodeStatus) node {
 	n := node{ID: peer.NameOf(member.ID), RaftID: member.ID, Address: member.Addr, Role: "voter", State: "up", DiskFull: member.DiskFull,
-		Release: nullIfZero(member.Release), MaxFormat: member.Version,
+		Release: nullIfZero(member.Release), MaxFormat: member.Version, DataAtRisk: member.DataAtRisk,
 		Started: nullIfZero(member.Started.UTC()), LastContact: nullIfZero(member.Heard.UTC())}
 	switch {
 	case member.ID == v.Leader:

@@ -1,0 +1,265 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/testskip"
+	"seqd/engine"
+	"seqd/raftfsm/codec"
+)
+
+// tampered is a running store whose files a test changes. Its log begins at entry 151, and its snapshot ends at entry 300.
+type tampered struct {
+	*running
+	t *testing.T
+	// These are copies of the directory. The first is older than the log file's last transaction, and the second lacks only
+	// entries of the tail file.
+	old, recent string
+	other       string // The directory of another cluster.
+}
+
+func (x *tampered) path(name string) string { return filepath.Join(x.dir, name) }
+
+func (x *tampered) remove(pattern string) {
+	paths, _ := filepath.Glob(x.path(pattern))
+	if len(paths) == 0 {
+		x.t.Fatal("nothing matches " + pattern)
+	}
+	for _, path := range paths {
+		must.OK(x.t, os.RemoveAll(path))
+	}
+}
+
+// overwrite copies a file as cp does, which keeps the inode.
+func (x *tampered) overwrite(name, from string) {
+	b, err := os.ReadFile(filepath.Join(from, name))
+	must.OK(x.t, err)
+	put(x.t, x.path(name), string(b))
+}
+
+// replace moves a file or a directory into place.
+func (x *tampered) replace(name, from string) {
+	x.remove(name)
+	must.OK(x.t, os.Rename(filepath.Join(copyDataDir(x.t, from), name), x.path(name)))
+}
+
+// snapshot copies the state of the snapshot in x.old into a new one, whose metadata names the given entry.
+func (x *tampered) snapshot(index uint64) error {
+	_, trans := raft.NewInmemTransport("a")
+	sink, err := x.Snapshots.Create(raft.SnapshotVersionMax, index, 2, alone, 1, trans)
+	if err != nil {
+		return err
+	}
+
+	paths, _ := filepath.Glob(filepath.Join(x.old, snapshotsDir, "*", stateFile))
+	state, err := os.ReadFile(paths[0])
+	must.OK(x.t, err)
+	_, err = sink.Write(state)
+	return errors.Join(err, sink.Close())
+}
+
+// withTampered calls test with a function that returns a new running store each time.
+func withTampered(t *testing.T, test func(open func(*testing.T) *tampered)) {
+	used, _ := usedDataDir(t)
+	other, _ := usedDataDir(t)
+
+	test(func(t *testing.T) *tampered {
+		x := &tampered{running: run(t, copyDataDir(t, used), engine.NewestFormat), t: t, other: other}
+		x.add(2)
+		x.old = x.crashed()
+
+		must.OK(t, x.tailed.Checkpoint())
+		x.add(2)
+		x.recent = x.crashed()
+
+		x.add(2)
+		must.OK(t, x.CheckRestart())
+		return x
+	})
+}
+
+// TestCheckRestartAgreesWithARestart changes the files of a running node, and compares the result with a real start.
+func TestCheckRestartAgreesWithARestart(t *testing.T) {
+	cases := []struct {
+		name, want string
+		change     func(*tampered)
+	}{
+		{"directory deleted", "the data directory", func(x *tampered) { x.remove(".") }},
+		{"directory emptied", "identity.json has been deleted", func(x *tampered) { x.remove("*") }},
+		{"directory replaced by a copy", "raft.db has been replaced", func(x *tampered) { x.replace(".", x.recent) }},
+		{"directory replaced by another node's", "identity.json has been replaced", func(x *tampered) { x.replace(".", x.other) }},
+		{"identity emptied", "identity.json is damaged", func(x *tampered) { put(x.t, x.path(identityFile), "") }},
+		{"log deleted", "raft.db has been deleted", func(x *tampered) { x.remove(logFile) }},
+		{"log replaced", "raft.db has been replaced", func(x *tampered) { x.replace(logFile, x.old) }},
+		{"log overwritten", "raft.db has been overwritten", func(x *tampered) {
+			x.overwrite(logFile, x.old)
+			x.t.Cleanup(func() { x.overwrite(logFile, x.recent) }) // Otherwise bolt would panic at its next write.
+		}},
+		{"tail deleted", "raft.tail has been deleted", func(x *tampered) { x.remove(tailFile) }},
+		{"tail replaced", "raft.tail has been replaced", func(x *tampered) { x.replace(tailFile, x.recent) }},
+		{"tail truncated", "raft.tail has been overwritten", func(x *tampered) { put(x.t, x.path(tailFile), "") }},
+		{"tail overwritten before an append", "raft.tail has been overwritten", func(x *tampered) {
+			x.overwrite(tailFile, x.recent)
+			x.add(1)
+		}},
+		{"empty tail overwritten", "raft.tail has been overwritten", func(x *tampered) {
+			must.OK(x.t, x.tailed.Checkpoint())
+			x.overwrite(tailFile, x.recent)
+		}},
+		{"snapshots deleted", "has been deleted or replaced", func(x *tampered) { x.remove(snapshotsDir) }},
+		{"snapshot's contents deleted", "has been deleted or replaced", func(x *tampered) { x.remove("snapshots/*/" + stateFile) }},
+		{"snapshot's metadata deleted", "has been deleted or replaced", func(x *tampered) { x.remove("snapshots/*/" + metaFile) }},
+		{"snapshots replaced", "belongs to another cluster", func(x *tampered) { x.replace(snapshotsDir, x.other) }},
+
+		{"identity written again", "", func(x *tampered) { x.replace(identityFile, x.old) }},
+		{"snapshots replaced by a copy", "", func(x *tampered) { x.replace(snapshotsDir, x.old) }},
+		{"lock deleted", "", func(x *tampered) { x.remove(lockFile) }},
+		{"directory moved back", "", func(x *tampered) {
+			must.OK(x.t, os.Rename(x.dir, x.dir+".old"))
+			if x.CheckRestart() == nil {
+				x.t.Error("the move was not noticed")
+			}
+			must.OK(x.t, os.Rename(x.dir+".old", x.dir))
+		}},
+		{"directory replaced by a link to it", "", func(x *tampered) {
+			must.OK(x.t, errors.Join(os.Rename(x.dir, x.dir+".new"), os.Symlink(x.dir+".new", x.dir)))
+		}},
+		{"files of the runbook deleted", "", func(x *tampered) {
+			for _, name := range []string{differenceFile, claimFile, ChecklistFile, beforeRecovery("c")} {
+				put(x.t, x.path(name), "")
+				must.OK(x.t, x.CheckRestart())
+				x.remove(name)
+			}
+		}},
+		{"snapshot deleted that the log can replace", "", func(x *tampered) {
+			must.OK(x.t, x.snapshot(400))
+			x.remove("snapshots/2-400-*")
+		}},
+		{"snapshots deleted and written again", "", func(x *tampered) {
+			x.remove(snapshotsDir)
+			must.OK(x.t, x.snapshot(300))
+		}},
+	}
+
+	withTampered(t, func(open func(*testing.T) *tampered) {
+		for _, c := range cases {
+			t.Run(c.name, func(t *testing.T) {
+				x := open(t)
+				want, err := start(t, x.crashed(), Config{})
+				must.OK(t, err)
+
+				c.change(x)
+				found := x.CheckRestart()
+				if (found == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(found), c.want) {
+					t.Errorf("got %v, want %q", found, c.want)
+				}
+
+				var got []byte
+				if _, missing := os.Stat(x.dir); missing == nil {
+					got, err = start(t, x.crashed(), Config{})
+				}
+				if keepsData := err == nil && bytes.Equal(got, want); keepsData != (found == nil) {
+					t.Errorf("a restart keeps the data: %t (%v), but the check returned %v", keepsData, err, found)
+				}
+			})
+		}
+	})
+}
+
+func TestBindMountIsNoAlarm(t *testing.T) {
+	testskip.Slow(t, testskip.NeedsRoot)
+	withTampered(t, func(open func(*testing.T) *tampered) {
+		x := open(t)
+		if err := unix.Mount(x.dir, x.dir, "", unix.MS_BIND, ""); err != nil {
+			testskip.Missing(t, testskip.Root, fmt.Errorf("a bind mount needs root: %w", err))
+		}
+		defer func() { must.OK(t, unix.Unmount(x.dir, unix.MNT_DETACH)) }()
+
+		must.OK(t, x.CheckRestart())
+	})
+}
+
+// The node reports a result only if the next check confirms it, but an overwritten file is never forgotten.
+func TestOwnWritesAreNoAlarm(t *testing.T) {
+	withTampered(t, func(open func(*testing.T) *tampered) {
+		x := open(t)
+		var done atomic.Bool
+		go func() {
+			defer done.Store(true)
+			for range 3 {
+				x.add(300)
+				if err := errors.Join(x.tailed.Checkpoint(), x.snapshot(300)); err != nil {
+					t.Error(err)
+				}
+			}
+		}()
+
+		for !done.Load() {
+			_ = x.CheckRestart()
+		}
+		must.OK(t, x.CheckRestart())
+	})
+}
+
+func TestSnapshotsThatKeepFailing(t *testing.T) {
+	dir := t.TempDir()
+	s, _ := initialized(t, dir)
+	defer s.Close()
+
+	attempt := func(step string, fails, reported bool) {
+		t.Helper()
+		_, trans := raft.NewInmemTransport("a")
+		sink, err := s.Snapshots.Create(raft.SnapshotVersionMax, 1, 1, alone, 1, trans)
+		if err == nil {
+			err = errors.Join(codec.WriteSnapshot(sink, codec.Header{Cluster: s.Identity.Cluster}, engine.NewStore(), &codec.Cluster{}), sink.Close())
+		}
+
+		found := s.CheckRestart()
+		if (err != nil) != fails || s.SnapshotFailed() != fails || strings.Contains(fmt.Sprint(found), "snapshots keep failing") != reported {
+			t.Errorf("%s: the snapshot returned %v, and the check %v", step, err, found)
+		}
+	}
+
+	path := filepath.Join(dir, snapshotsDir)
+	must.OK(t, os.Remove(path))
+	put(t, path, "not a directory")
+	attempt("one failure", true, false)
+	attempt("two failures", true, true)
+
+	must.OK(t, os.Remove(path))
+	attempt("after the repair", false, false)
+
+	for range 2 {
+		must.OK(t, beginSnapshot(t, s.Snapshots, 2).Cancel())
+	}
+	must.OK(t, s.CheckRestart())
+}
+
+// An operator may restore the backup into the old path before the node has stopped.
+func TestNothingIsWrittenToAnotherNodesDirectory(t *testing.T) {
+	withTampered(t, func(open func(*testing.T) *tampered) {
+		x := open(t)
+		x.replace(".", x.other)
+		before := fingerprint(t, x.dir)
+
+		for i, err := range []error{x.snapshot(400), x.WriteCommitted(400, 2), x.WriteVerdict("differs"), x.Dir.RecordStopped(400)} {
+			if !errors.Is(err, errTakenOver) {
+				t.Errorf("write %d returned %v", i, err)
+			}
+		}
+		if fingerprint(t, x.dir) != before {
+			t.Error("the other node's directory has changed")
+		}
+	})
+}
