@@ -12,6 +12,15 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 	h, message := b.node.Health(), "could not reach the cluster leader"
 	hint := "Try again in a moment. The cluster can elect a leader only if a quorum (a majority of its voting nodes) is running and connected."
 	switch h.Reason {
+	case peer.ReasonDiskFull, peer.ReasonNoLeader:
+		// While other nodes can serve, the error stays 57P03, after which clients try one of them.
+		switch nodeIsFull, clusterIsFull := b.node.OutOfSpace(); {
+		case clusterIsFull:
+			return sqlstate.New(sqlstate.DiskFull, "could not write to the Raft log of a quorum: No space left on device").
+				WithDetail("%s.", h.Detail).WithHint("Run seqd health to see which nodes have a full disk, and free some space on them.")
+		case nodeIsFull:
+			message, hint = "the disk of this node is full", "Free some space on the file system of the data directory."
+		}
 	case peer.ReasonDiskHung:
 		message, hint = "the disk of this node does not respond", "Check the storage of the data directory."
 	case peer.ReasonFenced:

@@ -371,6 +371,7 @@ func (n *fakeNode) Format() uint64           { return engine.NewestFormat }
 func (n *fakeNode) Health() peer.Health      { return peer.Health{} }
 func (n *fakeNode) Available() bool          { return true }
 func (n *fakeNode) DiskDelay() time.Duration { return 0 }
+func (n *fakeNode) OutOfSpace() (_, _ bool)  { return false, false }
 func (n *fakeNode) Stranded() bool           { return false }
 func (n *fakeNode) Require(uint64)           {}
 func (n *fakeNode) Locks() []engine.LockState {

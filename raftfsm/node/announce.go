@@ -1,7 +1,9 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -43,10 +45,30 @@ func (n *Node) announce() {
 		}
 		failures++
 		if old := n.addressOf(n.identity.Node); failures == announceWarnAfter && old != "" && old != n.self().Addr {
-			n.config.Logger.Warn("the cluster has not recorded this node's new address", "old_address", old, "error", err,
-				"remedy", "restart this node at its old address, and move it only while the other voters have a quorum")
+			cause, remedy := n.addressConflict()
+			n.config.Logger.Warn("the cluster has not recorded this node's new address", "old_address", old, "error", cmp.Or(cause, err.Error()),
+				"remedy", cmp.Or(remedy, "restart this node at its old address, and move it only while the other voters have a quorum"))
 		}
 	}
+}
+
+// addressConflict describes why the cluster cannot record this node's address, if it has that on record for another member.
+// Otherwise both results are empty.
+func (n *Node) addressConflict() (cause, remedy string) {
+	recorded := n.addressOf(n.identity.Node)
+	if n.config.Peer == nil || recorded == "" {
+		return "", ""
+	}
+
+	addr := n.config.Peer.Addr()
+	for _, x := range n.servers() {
+		if string(x.Address) == addr && string(x.ID) != n.identity.Node {
+			other := peer.NameOf(string(x.ID))
+			return fmt.Sprintf("this node runs at %s, which the cluster has on record for node %q", addr, other),
+				fmt.Sprintf("restart this node at %s, and if the two have swapped their addresses, restart node %q at %s", recorded, other, addr)
+		}
+	}
+	return "", ""
 }
 
 func (n *Node) self() peer.Announcement {

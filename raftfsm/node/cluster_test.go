@@ -59,11 +59,12 @@ type testNode struct {
 	backend  *forward.Backend // The backend for sessions; see cachers.
 }
 
-// slowDisk can delay or block the writes of a node, which also blocks raft's main loop. It outlasts a restart.
+// slowDisk can delay, block or fail the writes of a node, which blocks raft's main loop. It outlasts a restart.
 type slowDisk struct {
-	hold  atomic.Pointer[chan struct{}]
-	delay atomic.Int64 // Duration of each write.
-	sync  atomic.Int64 // Duration of each sync.
+	hold    atomic.Pointer[chan struct{}]
+	delay   atomic.Int64          // Duration of each write.
+	sync    atomic.Int64          // Duration of each sync.
+	failure atomic.Pointer[error] // The result of each append, if not nil.
 }
 
 // slowLog is a log store on a slowDisk. Each start of a node has its own, because a stopped node's transport can
@@ -76,6 +77,9 @@ type slowLog struct {
 func (d slowLog) StoreLogs(logs []*raft.Log) error {
 	if held := d.hold.Load(); held != nil {
 		<-*held
+	}
+	if err := d.failure.Load(); err != nil {
+		return *err
 	}
 	time.Sleep(time.Duration(d.delay.Load()))
 	return d.Log.StoreLogs(logs)

@@ -152,7 +152,7 @@ func (n *Node) sampleFollower(evidence *health.Evidence) (f health.Follower, lap
 
 	switch leader, _, _ := n.Leader(); leader {
 	case "":
-		f.NoLeader = probe.noLeader
+		f.NoLeader = probe.why
 		f.Electing = probe.electing
 	case probe.leader:
 		f.Complaint = probe.complaint

@@ -3,10 +3,8 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -34,9 +32,7 @@ type leaderProbe struct {
 	diskDelay   time.Duration // That leader's Node.DiskDelay.
 	served      time.Time     // Last time at which any leader answered that it can serve.
 
-	noLeader string // Why there is no leader.
-	electing bool   // A quorum is reachable, and none of its members has a leader.
-	replaced bool   // Other nodes follow a leader that this node does not hear.
+	noLeader // Set if there is no leader. Its field outOfSpace is also set while this node waits for disk space.
 }
 
 // probes holds the results of this node's probes, and records the probes that it has received.
@@ -113,16 +109,20 @@ func (n *Node) probe() {
 func (n *Node) probeLeader(id, addr string, self bool) leaderProbe {
 	last := n.health.probes.latest()
 	r := leaderProbe{leader: id, answered: time.Now(), served: last.served}
+	if id != "" && n.stall.isFull() { // Raft cannot notice that the leader is gone while it waits for space.
+		r.outOfSpace = n.explainNoLeader(context.Background()).outOfSpace
+	}
 	if self {
 		return r
 	}
+
 	limit := unreachableAfter * n.timing.Election
 	ctx, cancel := context.WithTimeout(context.Background(), max(askTimeout, limit))
 	defer cancel()
 	go n.cancelOnNewLeader(ctx, id, cancel)
 	if id == "" {
-		if why, electing, replaced := n.noLeaderReason(ctx); !errors.Is(ctx.Err(), context.Canceled) {
-			r.noLeader, r.electing, r.replaced = why, electing, replaced
+		if found := n.explainNoLeader(ctx); !errors.Is(ctx.Err(), context.Canceled) {
+			r.noLeader = found
 		}
 		return r
 	}
@@ -191,24 +191,4 @@ func (n *Node) reachableVoters(leader string) (ids []string) {
 		ids = append(ids, s.Node)
 	}
 	return ids
-}
-
-// noLeaderReason returns a message that says why this node has no leader. For the other results, see the fields
-// of leaderProbe.
-func (n *Node) noLeaderReason(ctx context.Context) (why string, electing, replaced bool) {
-	answers, missing, voters := n.askVoters(ctx)
-	for _, s := range answers {
-		// A node that merely has not yet noticed the leader's failure does not count.
-		if s.HearsLeader && s.Leader != n.identity.Node {
-			return fmt.Sprintf("no contact with the leader %s, which other nodes follow", n.name(s.Leader)), false, true
-		}
-	}
-	if len(missing) == 0 {
-		return "no leader has been elected", true, false
-	}
-	problem, quorum := "no leader", voters-len(missing) > voters/2
-	if !quorum {
-		problem = "no quorum"
-	}
-	return fmt.Sprintf("%s: %d of %d voters unreachable (%s)", problem, len(missing), voters, strings.Join(missing, ", ")), quorum, false
 }

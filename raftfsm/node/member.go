@@ -198,7 +198,7 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 					return
 				}
 				// If that node also believes that it leads, it would answer StatusHere by asking this node again.
-				other, _ = n.config.Peer.Admin(x.Addr).StatusBrief(ctx) // An error leaves the status empty.
+				other = n.config.Peer.StatusAt(ctx, x.Addr, s.ClusterID)
 			}
 			if x.Update(s.ClusterID, &other) {
 				x.Lag = new(max(0, int64(s.Applied-other.Applied)))

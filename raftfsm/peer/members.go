@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"fmt"
 	"net"
 	"strings"
 	"time"
@@ -75,7 +76,7 @@ func (t *Transport) wrongNode(addr, want, got string) error {
 		t.config.Logger.Warn("another node answers at a member's address", "node", NameOf(want), "address", addr, "answered", NameOf(got),
 			"effect", "the member counts as down", "remedy", remedy)
 	}
-	return refusef("address %s leads to %s", addr, WrongNode(got, want))
+	return &Refused{Reason: fmt.Sprintf("address %s leads to %s", addr, WrongNode(got, want)), answered: got}
 }
 
 // misdirected is a Raft connection to the wrong node. It sends only the first byte of a request, which is its type.

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"sync"
 )
 
@@ -61,10 +62,26 @@ func (c *AdminClient) StatusBrief(ctx context.Context) (Status, error) {
 // IsStatusBrief reports whether an administrative request comes from AdminClient.StatusBrief.
 func IsStatusBrief(kind byte, body []byte) bool { return kind == AdminStatus && len(body) > 0 }
 
+// StatusAt returns the brief status of the node at the address of a member of the given cluster. If another member answers
+// there, the status has only that node's identity. After any other error, it is empty.
+func (t *Transport) StatusAt(ctx context.Context, addr, cluster string) Status {
+	s, err := t.Admin(addr).StatusBrief(ctx)
+	if refused, ok := errors.AsType[*Refused](err); ok && refused.answered != "" {
+		return Status{ClusterID: cluster, Node: refused.answered}
+	}
+	return s
+}
+
 // Update copies what a member of the given cluster reports about itself. It returns false unless the report comes from that
 // member while it runs Raft. An earlier release that has lost its data responds with the same ID, but has no cluster.
 func (n *NodeStatus) Update(cluster string, own *Status) bool {
-	if own.Node != n.ID || own.ClusterID != cluster {
+	if own.ClusterID != cluster {
+		return false
+	}
+	if own.Node != n.ID {
+		if NameOf(own.Node) != NameOf(n.ID) {
+			n.AnsweredBy = own.Node
+		}
 		return false
 	}
 	if own.Starting() {
@@ -87,7 +104,7 @@ func (t *Transport) PollNodes(ctx context.Context, s *Status) {
 		all.Go(func() {
 			n, here := &s.Nodes[i], *s
 			if n.ID != s.Node {
-				here, _ = t.Admin(n.Addr).StatusHere(ctx) // An error leaves the status empty.
+				here = t.StatusAt(ctx, n.Addr, s.ClusterID)
 			}
 			if n.Update(s.ClusterID, &here) {
 				n.Lag = new(int64)

@@ -37,6 +37,8 @@ const (
 type Refused struct {
 	Reason string
 	early  bool // One side was not ready yet, which is normal while a node joins.
+	// answered is the ID of the member that has answered at another member's address, if that is the reason.
+	answered string
 }
 
 func (r *Refused) Error() string { return "refused: " + r.Reason }

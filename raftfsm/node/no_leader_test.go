@@ -1,0 +1,98 @@
+package node
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+)
+
+// TestFullDisksAreNamed fills disks completely, which stops Raft on their nodes. While a quorum has space, the clients
+// of the other nodes must still get the error after which they try another node.
+func TestFullDisksAreNamed(t *testing.T) {
+	const serves, nodeIsFull, clusterIsFull = "", sqlstate.CannotConnectNow, sqlstate.DiskFull
+
+	for _, c := range []struct {
+		name, full string
+		want       [3]sqlstate.Code
+	}{
+		{"a follower", "C", [3]sqlstate.Code{serves, serves, nodeIsFull}},
+		{"both followers", "BC", [3]sqlstate.Code{clusterIsFull, clusterIsFull, clusterIsFull}},
+		{"the leader and a follower", "AC", [3]sqlstate.Code{clusterIsFull, clusterIsFull, clusterIsFull}},
+		{"all", "ABC", [3]sqlstate.Code{clusterIsFull, clusterIsFull, clusterIsFull}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			withHealthTrial(t, 3, Config{}, func(t *testing.T, x *healthTrial) {
+				for _, m := range x.nodes {
+					if strings.Contains(c.full, m.name) {
+						m.disk.failure.Store(new(error(syscall.ENOSPC)))
+					}
+				}
+				_, _ = x.nodes[0].node.Load().Propose(t.Context(), &engine.Recheck{}) // Every node must apply this entry.
+				time.Sleep(2 * failedWithin)
+
+				for i, m := range x.nodes {
+					err := x.nextval(m)
+					if (err == nil) != (c.want[i] == serves) {
+						t.Errorf("%s: got %v, want %q", m.name, err, c.want[i])
+					} else if e := sqlstate.From(err); err != nil && (e.Code != c.want[i] || strings.Contains(e.Message, "could not reach")) {
+						t.Errorf("%s: got %v (%s), want %s", m.name, err, e.Detail, c.want[i])
+					}
+				}
+
+				for _, m := range x.nodes {
+					m.disk.failure.Store(nil)
+				}
+				x.awaitRecovery()
+			})
+		})
+	}
+}
+
+// TestSwappedAddressesAreNamed restarts two followers at each other's address, and then follows the remedy.
+func TestSwappedAddressesAreNamed(t *testing.T) {
+	var log logBuffer
+	inVirtualTime(t, Config{Logger: log.logger()}, func(t *testing.T, x *testCluster) {
+		b, c := x.start(3).nodes[1], x.nodes[2]
+		swap := func() {
+			b.stop(true)
+			c.stop(true)
+			b.addr, c.addr = c.addr, b.addr
+			b.start()
+			c.start()
+			time.Sleep(10 * time.Second)
+		}
+
+		swap()
+		left := 0
+		for _, m := range []*testNode{b, c} {
+			if h := m.node.Load().Health(); !h.OK() {
+				left++
+				if !strings.Contains(h.Detail, "this node runs at "+m.addr+", which the cluster has on record for node") {
+					t.Errorf("%s: %+v", m.name, h)
+				}
+			}
+		}
+		if left == 0 || !strings.Contains(log.String(), "if the two have swapped their addresses") {
+			t.Errorf("%d nodes are left out, and the server log is:\n%s", left, log.String())
+		}
+
+		a := x.nodes[0]
+		status, err := a.node.Load().Admin().Status(t.Context())
+		must(t, err)
+		a.port.PollNodes(t.Context(), &status)
+		if got := status.Nodes[1].AnsweredBy; got != c.id() {
+			t.Errorf("the address of B is answered by %q", got)
+		}
+
+		swap()
+		for _, m := range x.nodes {
+			if h := m.node.Load().Health(); !h.OK() {
+				t.Errorf("after the remedy, %s: %+v", m.name, h)
+			}
+		}
+	})
+}
