@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -30,6 +31,7 @@ type Health struct {
 	Level   Level
 	Reasons []string // The problems found, worst first; empty if the cluster is healthy.
 	summary string   // Description of a healthy cluster.
+	unknown bool     // The node may be serving, but could not be asked. The level is Unavailable.
 }
 
 // String returns the single line that "seqd health" prints.
@@ -37,6 +39,9 @@ func (h Health) String() string {
 	text := h.summary
 	if len(h.Reasons) > 0 {
 		text = strings.Join(h.Reasons, "; ")
+	}
+	if h.unknown {
+		return "unknown: " + oneLine(text)
 	}
 	return h.Level.String() + ": " + oneLine(text)
 }
@@ -64,10 +69,22 @@ func Check(ctx context.Context, t *peer.Transport, addr string) (h Health) {
 			"To check a server that runs with --cluster-listen off, use pg_isready, or request /readyz on the admin port (--admin-listen)", addr)
 	case ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded):
 		h.add(Unavailable, "the node at %s accepts connections but did not respond in time", addr)
+	case isExpiry(err):
+		h.unknown = true
+		h.add(Unavailable, "could not get the status of the node at %s, because a certificate of the cluster port has expired or is not yet valid (%v). "+
+			"The nodes keep serving as long as their connections to each other stay open, which pg_isready or /readyz shows. "+
+			"Do not restart a node without a valid certificate, and see docs/runbook.md#certificate-expiry", addr, err)
 	default:
 		h.add(Unavailable, "could not get the status of the node at %s: %v", addr, err)
 	}
 	return h
+}
+
+// isExpiry reports whether either side of a TLS handshake has rejected a certificate for its period of validity. The
+// other side's verdict arrives as an alert, whose type crypto/tls does not export.
+func isExpiry(err error) bool {
+	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
+	return (ok && invalid.Reason == x509.Expired) || strings.Contains(err.Error(), "tls: expired certificate")
 }
 
 // Health has the leader confirm that it still has a quorum, and evaluates the view.
@@ -129,6 +146,9 @@ func (v *View) fault(n peer.NodeStatus) (text string, serves bool) {
 	health := v.healthOf(n)
 	silent := n.Lag == nil && !health.HasLostCommits() // Such a node responds, but has no lag because it does not run Raft.
 	switch {
+	case silent && n.AnsweredBy != "":
+		return fmt.Sprintf("is unreachable, because its address leads to node %q. If the two have swapped their addresses, restart both with their "+
+			"earlier ones. Otherwise check the DNS record or the proxy of that address, and --cluster-advertise", peer.NameOf(n.AnsweredBy)), false
 	case silent && n.ID == v.Contacted:
 		return "is unreachable from the leader", false
 	case silent:
