@@ -15,7 +15,7 @@ import (
 func (n *Node) newCompactor() *compaction.Compactor {
 	return compaction.New(compaction.Config{
 		Snapshot: n.snapshot,
-		Failed:   n.store.SnapshotFailed,
+		Lacking:  n.store.LacksSnapshot,
 		StoredKeys: func() int64 {
 			stored := n.fsm.KeyUsage()
 			return stored.Keys + stored.Requests

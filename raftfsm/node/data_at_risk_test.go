@@ -56,7 +56,7 @@ func TestFailingSnapshotsAreReportedWithinAMinute(t *testing.T) {
 		m := x.start(1).leader()
 		n := m.node.Load()
 		path := filepath.Join(m.config.DataDir, "snapshots")
-		must(t, errors.Join(os.Remove(path), os.WriteFile(path, nil, 0o600)))
+		must(t, errors.Join(os.Remove(path), os.Symlink(filepath.Join(t.TempDir(), "unmounted"), path)))
 
 		if n.snapshot() == nil {
 			t.Fatal("the snapshot did not fail")
@@ -98,6 +98,27 @@ func TestRiskNeedsTwoFailedChecks(t *testing.T) {
 
 		if text := log.String(); strings.Count(text, "data is at risk") != 1 || strings.Count(text, "no longer at risk") != 1 {
 			t.Error(text)
+		}
+	})
+}
+
+func TestDeletedSnapshotIsWrittenAgain(t *testing.T) {
+	inVirtualTime(t, Config{TrailingLogs: 1}, func(t *testing.T, x *testCluster) {
+		m := x.start(1).leader()
+		id := create(t, m.node.Load(), "s", nil)
+		last := next(t, m.node.Load().Sequence(id))
+		must(t, m.node.Load().snapshot())
+
+		must(t, os.RemoveAll(filepath.Join(m.config.DataDir, "snapshots")))
+		time.Sleep(time.Minute)
+		if risk := m.node.Load().DataAtRisk(); risk != "" {
+			t.Fatal(risk)
+		}
+
+		m.stop(false)
+		m.start()
+		if v := next(t, m.node.Load().Sequence(id)); v <= last {
+			t.Errorf("%d follows %d", v, last)
 		}
 	})
 }

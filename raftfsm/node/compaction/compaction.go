@@ -11,7 +11,7 @@ import (
 // Config connects a Compactor to its node.
 type Config struct {
 	Snapshot   func() error // Takes a snapshot, and logs any error.
-	Failed     func() bool  // Reports whether the last snapshot has failed, whoever took it.
+	Lacking    func() bool  // Reports whether the last snapshot has failed or been lost, whoever took it.
 	StoredKeys func() int64 // Returns the number of stored keys and requests.
 }
 
@@ -23,7 +23,7 @@ type Log interface {
 }
 
 // Compactor takes a snapshot whenever the Raft log is too large, or would take too long to replay. It also
-// repeats a snapshot that has failed, so that the node soon knows whether the fault lasts.
+// repeats a snapshot that has failed or been lost, which repairs the fault or soon shows that it lasts.
 type Compactor struct {
 	config     Config
 	due        chan struct{} // Signals that the log may need a snapshot.
@@ -81,7 +81,7 @@ func (c *Compactor) compact(log Log) bool {
 	large := log.NeedsSnapshot()
 	changes := c.keyChanges.Load()
 	slowToReplay := changes >= max(replayLeast*replayStep, c.config.StoredKeys()/replayShare)
-	if !large && !slowToReplay && !c.config.Failed() {
+	if !large && !slowToReplay && !c.config.Lacking() {
 		return true
 	}
 

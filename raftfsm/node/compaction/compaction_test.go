@@ -37,7 +37,7 @@ func (n *node) snapshot() error {
 func withNode(t *testing.T, test func(*testing.T, *node)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &node{}
-		n.Compactor = New(Config{Snapshot: n.snapshot, Failed: n.failed.Load, StoredKeys: n.stored.Load})
+		n.Compactor = New(Config{Snapshot: n.snapshot, Lacking: n.failed.Load, StoredKeys: n.stored.Load})
 		go n.Run(n, time.Minute, t.Context().Done())
 		test(t, n)
 	})

@@ -13,20 +13,21 @@ import (
 
 // A running node keeps its log open and its state in memory, so it keeps working after its files have been deleted or
 // replaced. This file finds that out before a restart does. It compares files by their inodes, so another path to the same
-// file, such as a bind mount, makes no difference. The store holds each of those files open, so no inode is reused.
+// file, such as a bind mount, makes no difference. It asks the open files each time, because the numbers of a
+// device can change while a process runs.
 
 // restartCheck is what CheckRestart remembers between its calls.
 type restartCheck struct {
-	logFile     os.FileInfo // The log file that the store has opened.
-	transaction uint64      // The ID of the latest transaction seen in that file. It never decreases.
-	overwritten error       // The evidence is lost as the node continues to write, so it is kept.
+	transaction uint64 // The ID of the latest transaction seen in the log file. It never decreases.
+	overwritten error  // The evidence is lost as the node continues to write, so it is kept.
 }
 
 // ErrInconclusive means that CheckRestart lacked the resources for its work.
 var ErrInconclusive = errors.New("the data directory could not be checked")
 
-// CheckRestart returns an error if the node could not restart with its data, or if its snapshots keep failing. It reads only
-// metadata and a few headers, writes nothing, and delays no write. It must not be called concurrently.
+// CheckRestart returns an error if the node could not restart with its data, or if its snapshots keep failing. It writes
+// nothing, and delays no write. Unless a snapshot is missing, it reads only metadata and a few headers. It must not be
+// called concurrently.
 //
 // A change that is in progress, such as a new snapshot, can cause a single false result.
 func (s *Store) CheckRestart() error {
@@ -34,7 +35,7 @@ func (s *Store) CheckRestart() error {
 		return nil
 	}
 
-	for _, check := range []func() error{s.Dir.checkIdentity, s.checkLogFile, s.checkTailFile, s.checkSnapshots, s.watched.failure} {
+	for _, check := range []func() error{s.Dir.checkIdentity, s.checkLogFile, s.checkTailFile, s.checkSnapshots} {
 		err := check()
 		if hasErrno(err, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM) {
 			return ErrInconclusive
@@ -43,11 +44,8 @@ func (s *Store) CheckRestart() error {
 			return err
 		}
 	}
-	return nil
+	return s.watched.failure()
 }
-
-// errTakenOver means that the path of a running node's data directory leads to another node's data.
-var errTakenOver = errors.New("has been replaced")
 
 // checkIdentity returns an error unless the identity file names this node. It compares the contents, because the file may
 // be written again with the same ones.
@@ -67,15 +65,32 @@ func (d *Dir) checkIdentity() error {
 		return fmt.Errorf("%s is damaged", path)
 	}
 	if id.Cluster != d.identity.Cluster || id.Node != d.identity.Node {
-		return fmt.Errorf("%s %w, and now names node %q of cluster %s", path, errTakenOver, peer.NameOf(id.Node), id.Cluster)
+		return fmt.Errorf("%s has been replaced, and now names node %q of cluster %s", path, peer.NameOf(id.Node), id.Cluster)
 	}
 	return nil
 }
 
-// mayWrite returns an error if a new file would land in another node's data directory, such as a backup that has been
-// restored in the place of this one.
+// errReplaced means that a path leads to another file than the one that the store has open.
+var errReplaced = errors.New("has been replaced")
+
+// holdsLog returns an error unless the path of the directory still leads to the log file that the store has open. Only then
+// may a snapshot be written, because Raft then deletes entries from that file.
+func (d *Dir) holdsLog() error {
+	if d.log == nil {
+		return nil // No node runs in the directory.
+	}
+
+	f, err := reopen(d.file(logFile), d.log)
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+// mayWrite returns an error if a note would land in another data directory, such as a backup that has been restored in
+// the place of this one.
 func (d *Dir) mayWrite() error {
-	if err := d.checkIdentity(); errors.Is(err, errTakenOver) {
+	if err := d.holdsLog(); errors.Is(err, errReplaced) {
 		return err
 	}
 	return nil
@@ -83,7 +98,7 @@ func (d *Dir) mayWrite() error {
 
 func (s *Store) checkLogFile() error {
 	c := &s.restart
-	f, err := reopen(s.Dir.file(logFile), c.logFile)
+	f, err := reopen(s.Dir.file(logFile), s.Dir.log)
 	if err != nil {
 		return err
 	}
@@ -108,7 +123,7 @@ func (s *Store) checkTailFile() error {
 		return nil
 	}
 
-	f, err := reopen(s.Dir.file(tailFile), opened.info)
+	f, err := reopen(s.Dir.file(tailFile), opened.file)
 	if err != nil {
 		return err
 	}
@@ -121,15 +136,17 @@ func (s *Store) checkTailFile() error {
 }
 
 // reopen opens a file for reading, if the path still leads to the file that the store has opened.
-func reopen(path string, opened os.FileInfo) (*os.File, error) {
+func reopen(path string, opened *os.File) (*os.File, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, lostFile(path, err)
 	}
 
-	now, err := f.Stat()
-	if err == nil && !os.SameFile(now, opened) {
-		err = fmt.Errorf("%s has been replaced", path)
+	found, err := f.Stat()
+	own, ownErr := opened.Stat()
+	err = errors.Join(err, ownErr)
+	if err == nil && !os.SameFile(found, own) {
+		err = fmt.Errorf("%s %w", path, errReplaced)
 	}
 	if err != nil {
 		_ = f.Close() // Nothing was written.

@@ -217,7 +217,7 @@ func TestSnapshotsThatKeepFailing(t *testing.T) {
 	s, _ := initialized(t, dir)
 	defer s.Close()
 
-	attempt := func(step string, fails, reported bool) {
+	attempt := func(step string, fails bool) {
 		t.Helper()
 		_, trans := raft.NewInmemTransport("a")
 		sink, err := s.Snapshots.Create(raft.SnapshotVersionMax, 1, 1, alone, 1, trans)
@@ -225,25 +225,58 @@ func TestSnapshotsThatKeepFailing(t *testing.T) {
 			err = errors.Join(codec.WriteSnapshot(sink, codec.Header{Cluster: s.Identity.Cluster}, engine.NewStore(), &codec.Cluster{}), sink.Close())
 		}
 
-		found := s.CheckRestart()
-		if (err != nil) != fails || s.SnapshotFailed() != fails || strings.Contains(fmt.Sprint(found), "snapshots keep failing") != reported {
-			t.Errorf("%s: the snapshot returned %v, and the check %v", step, err, found)
+		if (err != nil) != fails || s.LacksSnapshot() != fails {
+			t.Errorf("%s: the snapshot returned %v, and is lacking: %t", step, err, s.LacksSnapshot())
 		}
 	}
 
-	path := filepath.Join(dir, snapshotsDir)
-	must.OK(t, os.Remove(path))
-	put(t, path, "not a directory")
-	attempt("one failure", true, false)
-	attempt("two failures", true, true)
-
-	must.OK(t, os.Remove(path))
-	attempt("after the repair", false, false)
-
-	for range 2 {
-		must.OK(t, beginSnapshot(t, s.Snapshots, 2).Cancel())
-	}
+	log := filepath.Join(dir, logFile)
+	must.OK(t, os.Rename(log, log+".old"))
+	attempt("one failure", true)
+	must.OK(t, os.Rename(log+".old", log))
 	must.OK(t, s.CheckRestart())
+
+	must.OK(t, beginSnapshot(t, s.Snapshots, 2).Cancel())
+	if err := s.CheckRestart(); !strings.Contains(fmt.Sprint(err), "snapshots keep failing") {
+		t.Errorf("after two failures: %v", err)
+	}
+
+	attempt("after the repair", false)
+	must.OK(t, s.CheckRestart())
+
+	must.OK(t, os.RemoveAll(filepath.Join(dir, snapshotsDir)))
+	if err := s.CheckRestart(); err != nil || !s.LacksSnapshot() {
+		t.Errorf("without a snapshot that only followers need: %v, and it is lacking: %t", err, s.LacksSnapshot())
+	}
+	attempt("without the directory", false)
+}
+
+// Raft shortens the open log after a snapshot, so the original directory would be incomplete when it returns.
+func TestNoSnapshotIsWrittenAwayFromTheLog(t *testing.T) {
+	withTampered(t, func(open func(*testing.T) *tampered) {
+		x := open(t)
+		for name, standIn := range map[string]string{"an empty directory": t.TempDir(), "a copy": x.crashed()} {
+			must.OK(t, errors.Join(os.Rename(x.dir, x.dir+".old"), os.Rename(standIn, x.dir)))
+			if x.snapshot(400) == nil {
+				t.Errorf("a snapshot was written to %s", name)
+			}
+			must.OK(t, errors.Join(os.RemoveAll(x.dir), os.Rename(x.dir+".old", x.dir)))
+		}
+		must.OK(t, x.snapshot(400))
+	})
+}
+
+// The cluster's format can rise at any time, which makes the next append write the identity file.
+func TestUpgradeLeavesALostDirectoryAlone(t *testing.T) {
+	dir, _ := usedDataDir(t)
+	r := run(t, dir, 1)
+	must.OK(t, os.RemoveAll(dir))
+
+	r.format = engine.NewestFormat
+	r.add(1)
+	if _, err := os.Stat(dir); err == nil {
+		t.Error("the directory exists again")
+	}
 }
 
 // An operator may restore the backup into the old path before the node has stopped.
@@ -251,10 +284,12 @@ func TestNothingIsWrittenToAnotherNodesDirectory(t *testing.T) {
 	withTampered(t, func(open func(*testing.T) *tampered) {
 		x := open(t)
 		x.replace(".", x.other)
+		put(t, x.path(verdictFile), "")
 		before := fingerprint(t, x.dir)
+		must.OK(t, x.WriteVerdict(""))
 
 		for i, err := range []error{x.snapshot(400), x.WriteCommitted(400, 2), x.WriteVerdict("differs"), x.Dir.RecordStopped(400)} {
-			if !errors.Is(err, errTakenOver) {
+			if !errors.Is(err, errReplaced) {
 				t.Errorf("write %d returned %v", i, err)
 			}
 		}

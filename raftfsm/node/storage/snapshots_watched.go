@@ -2,6 +2,7 @@ package storage
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,6 +22,7 @@ type watchedSnapshots struct {
 
 	mu       sync.Mutex
 	newest   *raft.SnapshotMeta // The newest snapshot that the node has loaded or finished; nil if there is none.
+	missing  bool               // The last check has not found that snapshot.
 	failures int                // Number of snapshots that have failed since the last one was finished.
 	cause    error              // The error of the last failure.
 }
@@ -35,7 +37,7 @@ func (w *watchedSnapshots) remembered() *raft.SnapshotMeta {
 // of its log and its members there, and without them it could not be elected, so its data could not be backed up.
 func (w *watchedSnapshots) List() (list []*raft.SnapshotMeta, _ error) {
 	newest := w.remembered()
-	if _, err := os.Stat(w.path); err == nil && w.dir.mayWrite() == nil {
+	if _, err := os.Stat(w.path); err == nil && w.dir.holdsLog() == nil {
 		list, _ = w.snapshotStore.List() // The library logs an error, and Create and CheckRestart get it too.
 	}
 
@@ -48,7 +50,7 @@ func (w *watchedSnapshots) List() (list []*raft.SnapshotMeta, _ error) {
 // Create implements raft.SnapshotStore. If the directory of the snapshots has been deleted, it creates that again.
 func (w *watchedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration,
 	membersIndex uint64, trans raft.Transport) (sink raft.SnapshotSink, err error) {
-	err = w.dir.mayWrite()
+	err = w.dir.holdsLog()
 	if err == nil {
 		err = makeSnapshotsDir(w.dir.path)
 	}
@@ -76,6 +78,7 @@ func (w *watchedSnapshots) ended(meta *raft.SnapshotMeta, err error) {
 	}
 
 	w.failures = 0
+	w.missing = false
 	if w.newest == nil || meta.Index >= w.newest.Index {
 		w.newest = meta
 	}
@@ -92,18 +95,19 @@ func (w *watchedSnapshots) failure() error {
 	return fmt.Errorf("its snapshots keep failing: %w", w.cause)
 }
 
-// SnapshotFailed reports whether the last attempt to write a snapshot has failed.
-func (s *Store) SnapshotFailed() bool {
+// LacksSnapshot reports whether the last snapshot has failed, or CheckRestart has found it missing. The node should then
+// take another. Even if a restart would not need it, a follower may.
+func (s *Store) LacksSnapshot() bool {
 	if s.watched == nil {
 		return false
 	}
 
 	s.watched.mu.Lock()
 	defer s.watched.mu.Unlock()
-	return s.watched.failures > 0
+	return s.watched.failures > 0 || s.watched.missing
 }
 
-// watchedSink reports the first failure of a snapshot, or its completion. A snapshot that is merely canceled has neither.
+// watchedSink reports the first failure of a snapshot, or its completion.
 type watchedSink struct {
 	raft.SnapshotSink
 	store *watchedSnapshots
@@ -121,9 +125,11 @@ func (s *watchedSink) Write(b []byte) (int, error) {
 	return n, err
 }
 
+var errCanceled = errors.New("the server log has the error")
+
 // Cancel implements raft.SnapshotSink.
 func (s *watchedSink) Cancel() error {
-	s.end.Do(func() {})
+	s.end.Do(func() { s.store.ended(nil, errCanceled) })
 	return s.SnapshotSink.Cancel()
 }
 
@@ -138,14 +144,14 @@ func (s *watchedSink) Close() error {
 // the log still has all entries since an older one, or since the beginning.
 func (s *Store) checkSnapshots() error {
 	newest := s.watched.remembered()
-	if newest == nil {
-		return nil
-	}
-
 	base, err := s.Dir.lastSnapshotIndex()
-	if err != nil {
+	if err != nil || newest == nil {
 		return err
 	}
+
+	s.watched.mu.Lock()
+	s.watched.missing = base < newest.Index
+	s.watched.mu.Unlock()
 
 	for index := newest.Index; index > base; index-- {
 		var l raft.Log

@@ -141,7 +141,7 @@ func (t *tailedLog) StoreLogs(logs []*raft.Log) error {
 }
 
 // startIfDue creates the tail file and raises the directory's version if the cluster's format allows it. If the disk has
-// no room for that, appends continue as before.
+// no room for that, or the directory is lost, appends continue as before.
 func (t *tailedLog) startIfDue() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -152,6 +152,11 @@ func (t *tailedLog) startIfDue() error {
 		t.skip--
 		return nil
 	}
+	if t.dir.holdsLog() != nil {
+		t.skip = tailRetryAfter
+		return nil
+	}
+
 	id := t.dir.identity
 	id.Format = versionFor(t.format())
 	err := t.Start(t.createFile)
@@ -199,12 +204,7 @@ func (t *tailedLog) openFile(flags int) (*syncedFile, error) {
 	if err != nil {
 		return nil, err
 	}
-
-	info, err := f.Stat()
-	if err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return &syncedFile{file: f, info: info, syncs: t.syncs}, nil
+	return &syncedFile{file: f, syncs: t.syncs}, nil
 }
 
 // Close implements seams.Log.
@@ -222,7 +222,6 @@ var onOneProc = oneproc.Active
 // syncedFile implements tail.File.
 type syncedFile struct {
 	file  *os.File
-	info  os.FileInfo
 	syncs *syncMeter
 
 	async      *asyncSyncer // Nil if it has not been needed, is not supported or has failed.
