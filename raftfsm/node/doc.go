@@ -57,5 +57,5 @@
 //  5. Raft
 //  6. Claim.mu, and then the store's lock for notes; or stall.mu, and then the allocator's locks
 //
-// Every other mutex guards only the fields next to it, and nothing is awaited while it is held.
+// Every other mutex is held only briefly, and never during a wait for anything in this list.
 package node

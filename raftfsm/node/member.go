@@ -152,6 +152,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 		Release: n.config.Release, Started: n.process.began, Clock: n.wall().UnixMilli(), Health: &health,
 		HearsLeader: id != "" && n.Silence() < n.timing.Election/2}
 	s.Difference, s.Archive = n.Comparison().Difference, n.ArchiveStatus()
+	s.AwaitsSpace = n.stall.isFull()
 	s.DataAtRisk = n.DataAtRisk()
 	s.Hold = n.Catalog().OnHold()
 	if p := n.health.probes.latest(); p.leader == id && p.unreachable {

@@ -11,7 +11,7 @@ type noLeader struct {
 	why        string // In the form of peer.Health.Detail.
 	electing   bool   // A quorum is reachable, and none of its members has a leader.
 	replaced   bool   // Other nodes follow a leader that this node does not hear.
-	outOfSpace bool   // A quorum is reachable, but too many of its members have a full disk.
+	outOfSpace bool   // So many voters wait for disk space that the others are no quorum.
 }
 
 // explainNoLeader asks the voters why this node has no leader.
@@ -35,19 +35,22 @@ func (n *Node) surveyVoters(ctx context.Context) noLeader {
 		if s.HearsLeader && s.Leader != n.identity.Node {
 			return noLeader{why: fmt.Sprintf("no contact with the leader %s, which other nodes follow", n.name(s.Leader)), replaced: true}
 		}
-		if s.DiskFull {
+		if s.AwaitsSpace {
 			full = append(full, n.name(s.Node))
 		}
 	}
 
 	reachable := voters - len(missing)
 	unreachable := fmt.Sprintf("%d of %d voters unreachable (%s)", len(missing), voters, strings.Join(missing, ", "))
+	noSpace := fmt.Sprintf("%d of %d voters have a full disk (%s)", len(full), voters, strings.Join(full, ", "))
+
 	switch {
 	case len(missing) > 0 && reachable <= voters/2:
 		return noLeader{why: "no quorum: " + unreachable}
+	case len(full) > 0 && voters-len(full) <= voters/2:
+		return noLeader{why: "no quorum: " + noSpace, electing: true, outOfSpace: true}
 	case len(full) > 0 && reachable-len(full) <= voters/2:
-		why := fmt.Sprintf("no quorum: %d of %d voters have a full disk (%s)", len(full), voters, strings.Join(full, ", "))
-		return noLeader{why: why, electing: true, outOfSpace: true}
+		return noLeader{why: "no quorum: " + unreachable + ", and " + noSpace, electing: true}
 	case len(missing) > 0:
 		return noLeader{why: "no leader: " + unreachable, electing: true}
 	}

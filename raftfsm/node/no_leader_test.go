@@ -2,12 +2,15 @@ package node
 
 import (
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/forward"
+	"seqd/raftfsm/peer"
 )
 
 // TestFullDisksAreNamed fills disks completely, which stops Raft on their nodes. While a quorum has space, the clients
@@ -43,6 +46,12 @@ func TestFullDisksAreNamed(t *testing.T) {
 					}
 				}
 
+				if m := x.nodes[2]; c.want[2] == clusterIsFull { // A first login keeps the code that pg_isready knows.
+					first := forward.New(forward.Config{Node: m.node.Load(), Dial: func(addr string) forward.Client { return m.port.Client(addr, peer.StreamRPC) }})
+					wantCode(t, first.AwaitInitialSync(t.Context()), sqlstate.CannotConnectNow)
+					first.Close()
+				}
+
 				for _, m := range x.nodes {
 					m.disk.failure.Store(nil)
 				}
@@ -50,6 +59,38 @@ func TestFullDisksAreNamed(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Starting the node that is down would end this outage, so the disks must not get all the blame.
+func TestOneFullDiskDoesNotExplainAnOutage(t *testing.T) {
+	var almostFull atomic.Bool
+	c := Config{FreeSpace: func() (free, total uint64, err error) {
+		if almostFull.Load() {
+			return 0, 1 << 40, nil
+		}
+		return 1 << 39, 1 << 40, nil
+	}}
+
+	withHealthTrial(t, 3, c, func(t *testing.T, x *healthTrial) {
+		n := x.nodes[0].node.Load()
+		x.nodes[1].disk.failure.Store(new(error(syscall.ENOSPC)))
+		_, _ = n.Propose(t.Context(), &engine.Recheck{})
+
+		almostFull.Store(true) // Such a disk does not keep its node from voting.
+		time.Sleep(time.Second)
+		if found := n.explainNoLeader(t.Context()); found.outOfSpace {
+			t.Errorf("with almost full disks: %+v", found)
+		}
+		almostFull.Store(false)
+
+		x.nodes[2].stop(false)
+		time.Sleep(2 * failedWithin)
+		e := sqlstate.From(x.nextval(x.nodes[0]))
+		if e.Code != sqlstate.CannotConnectNow || !strings.Contains(e.Detail, "1 of 3 voters unreachable") || !strings.Contains(e.Detail, "1 of 3 voters have a full disk") {
+			t.Errorf("got %v (%s)", e, e.Detail)
+		}
+		x.nodes[1].disk.failure.Store(nil)
+	})
 }
 
 // TestSwappedAddressesAreNamed restarts two followers at each other's address, and then follows the remedy.

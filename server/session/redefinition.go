@@ -188,7 +188,7 @@ func (s *state) awaitCatalog() error {
 		return nil
 	}
 	err := s.awaitDDL(last)
-	if code := sqlstate.CodeOf(err); code != sqlstate.IOError && code != sqlstate.CannotConnectNow {
+	if code := sqlstate.CodeOf(err); code != sqlstate.IOError && !meansNoLeader(code) {
 		return err
 	}
 	s.tx.warnedOfDDL = true

@@ -193,13 +193,19 @@ func (s *Session) warnStale(hint string) {
 // the error from Backend.CatchUp.
 func (s *Session) tooStale(err error, silence, limit time.Duration) error {
 	e := s.clientError(err)
-	if e.Code != sqlstate.CannotConnectNow {
+	if !meansNoLeader(e.Code) {
 		return e // For example, the statement was canceled.
 	}
 	value, _ := s.settings.Get("seqd.max_staleness")
 	return sqlstate.New(sqlstate.CannotConnectNow, "the catalog of this node is older than seqd.max_staleness allows").
 		WithDetail("%s The limit (seqd.max_staleness) is %s.", lastContact(silence), value).
 		WithHint("Connect to another node, or increase seqd.max_staleness (-1 disables the limit).")
+}
+
+// meansNoLeader reports whether a wait for the leader has failed because there is none. If full disks are the cause, the
+// error names them.
+func meansNoLeader(code sqlstate.Code) bool {
+	return code == sqlstate.CannotConnectNow || code == sqlstate.DiskFull
 }
 
 // lastContact returns a sentence that says when the node last heard from the leader.

@@ -131,10 +131,13 @@ func (v *View) hasQuorum() bool {
 // nothing is wrong. The second result is true if the member can still serve clients.
 func (v *View) Problem(n peer.NodeStatus) (text string, serves bool) {
 	text, serves = v.fault(n)
-	if n.DataAtRisk != "" && serves {
-		return dataAtRisk(n), true
+	switch {
+	case n.DataAtRisk == "":
+		return text, serves
+	case text == "":
+		return dataAtRisk(n), serves
 	}
-	return text, serves
+	return text + ", and " + dataAtRisk(n), serves
 }
 
 func dataAtRisk(n peer.NodeStatus) string {
