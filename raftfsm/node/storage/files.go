@@ -34,6 +34,8 @@ const (
 	committedFile = "committed" // See commit_note.go.
 	// lostCommitFile describes a committed entry that this node has and a leader lacked.
 	lostCommitFile = "commits-lost"
+	// overwrittenFile keeps a node from starting, because its log has been overwritten with an earlier copy.
+	overwrittenFile = "overwritten"
 	// ChecklistFile lists the sequences and tables that the operator should check after a restore or a recovery. A
 	// node does not read its contents.
 	ChecklistFile = "checklist.tsv"
@@ -59,7 +61,7 @@ type dataFile struct {
 // a directory removes all of them, and a recovery replaces all of them.
 var raftFiles = []dataFile{{name: logFile}, {name: tailFile, optional: true}, {name: snapshotsDir}, {name: joiningFile, optional: true},
 	{name: differenceFile, optional: true}, {name: committedFile, optional: true}, {name: lostCommitFile, optional: true},
-	{name: verdictFile, optional: true}, {name: lastRunFile, optional: true}, {name: lastBackupFile, optional: true}}
+	{name: verdictFile, optional: true}, {name: overwrittenFile, optional: true}, {name: lastRunFile, optional: true}, {name: lastBackupFile, optional: true}}
 
 // syncDir makes the entries of a directory durable. It is a variable so that tests can replace it.
 var syncDir = func(path string) error {

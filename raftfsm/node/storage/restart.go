@@ -16,12 +16,6 @@ import (
 // file, such as a bind mount, makes no difference. It asks the open files each time, because the numbers of a
 // device can change while a process runs.
 
-// restartCheck is what CheckRestart remembers between its calls.
-type restartCheck struct {
-	transaction uint64 // The ID of the latest transaction seen in the log file. It never decreases.
-	overwritten error  // The evidence is lost as the node continues to write, so it is kept.
-}
-
 // ErrInconclusive means that CheckRestart lacked the resources for its work.
 var ErrInconclusive = errors.New("the data directory could not be checked")
 
@@ -35,7 +29,7 @@ func (s *Store) CheckRestart() error {
 		return nil
 	}
 
-	for _, check := range []func() error{s.Dir.checkIdentity, s.checkLogFile, s.checkTailFile, s.checkSnapshots} {
+	for _, check := range []func() error{s.Dir.checkIdentity, s.Dir.checkLogFile, s.checkTailFile, s.checkSnapshots} {
 		err := check()
 		if hasErrno(err, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM) {
 			return ErrInconclusive
@@ -80,11 +74,7 @@ func (d *Dir) holdsLog() error {
 		return nil // No node runs in the directory.
 	}
 
-	f, err := reopen(d.file(logFile), d.log)
-	if err != nil {
-		return err
-	}
-	return f.Close()
+	return leadsTo(d.file(logFile), d.log.file)
 }
 
 // mayWrite returns an error if a note would land in another data directory, such as a backup that has been restored in
@@ -96,25 +86,15 @@ func (d *Dir) mayWrite() error {
 	return nil
 }
 
-func (s *Store) checkLogFile() error {
-	c := &s.restart
-	f, err := reopen(s.Dir.file(logFile), s.Dir.log)
-	if err != nil {
-		return err
+func (d *Dir) checkLogFile() error {
+	err := d.holdsLog()
+	if err == nil && d.log.absolute != "" {
+		err = leadsTo(d.log.absolute, d.log.file)
 	}
-	defer f.Close()
-
-	// This reads the file and not bolt's mapping of it, which would crash the process if the file had been truncated.
-	bolt := boltFile{in: f}
-	if err := bolt.readMetas(); err != nil {
-		return fmt.Errorf("%s: %w", f.Name(), err)
+	if err == nil {
+		err = d.log.check()
 	}
-
-	if bolt.meta.tx < c.transaction {
-		c.overwritten = fmt.Errorf("%s has been overwritten", f.Name())
-	}
-	c.transaction = bolt.meta.tx
-	return c.overwritten
+	return err
 }
 
 func (s *Store) checkTailFile() error {
@@ -130,9 +110,18 @@ func (s *Store) checkTailFile() error {
 	defer f.Close()
 
 	if s.tailed.Overwritten(f) {
-		s.restart.overwritten = fmt.Errorf("%s has been overwritten", f.Name())
+		s.tailOverwritten = fmt.Errorf("%s %w", f.Name(), errOverwritten)
 	}
-	return s.restart.overwritten
+	return s.tailOverwritten
+}
+
+// leadsTo returns an error unless the path leads to the given file.
+func leadsTo(path string, opened *os.File) error {
+	f, err := reopen(path, opened)
+	if err != nil {
+		return err
+	}
+	return f.Close()
 }
 
 // reopen opens a file for reading, if the path still leads to the file that the store has opened.
@@ -158,7 +147,7 @@ func reopen(path string, opened *os.File) (*os.File, error) {
 // lostFile describes the error from opening a file or a directory.
 func lostFile(what string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s has been deleted or moved", what)
+		return fmt.Errorf("%s has been deleted, moved or hidden by a mount", what)
 	}
 	return err
 }

@@ -177,6 +177,56 @@ func TestCheckRestartAgreesWithARestart(t *testing.T) {
 	})
 }
 
+// A busy node writes to the file before any check has run, and bolt may then panic. A recovery must still be possible.
+func TestNodeDoesNotStartAfterItsLogWasOverwritten(t *testing.T) {
+	dir, _ := usedDataDir(t)
+	old := copyDataDir(t, dir)
+
+	var fatal error
+	s, err := Open(dir, Config{Fatal: func(err error) { fatal = err }})
+	must.OK(t, err)
+	log, err := s.Log()
+	must.OK(t, err)
+
+	for index := uint64(501); fatal == nil && index < 600; index++ {
+		if index == 550 {
+			(&tampered{running: &running{dir: dir}, t: t}).overwrite(logFile, old)
+		}
+		_ = log.Entries.StoreLog(&raft.Log{Index: index, Term: 2, Type: raft.LogNoop, Data: make([]byte, 4096)}) // Fatal gets the error.
+	}
+	_ = s.Close() // The log has failed.
+
+	if !errors.Is(fatal, errOverwritten) {
+		t.Fatalf("the node exits with %v", fatal)
+	}
+	wantRefusal(t, dir, Config{}, "were overwritten while the node was running")
+
+	stopped, err := OpenStopped(dir)
+	must.OK(t, err)
+	id := NewIdentity("a")
+	must.OK(t, stopped.Replace(id, Seed{Header: codec.Header{Cluster: id.Cluster, Index: 600, Term: 3}, Store: engine.NewStore(), Cluster: &codec.Cluster{}}))
+	stopped.Close()
+
+	_, err = start(t, dir, Config{})
+	must.OK(t, err)
+}
+
+// The next process resolves a relative path again, in whichever directory then has the name of this one's.
+func TestWorkingDirectoryIsReplaced(t *testing.T) {
+	parent := filepath.Join(t.TempDir(), "app")
+	must.OK(t, os.Mkdir(parent, 0o700))
+	t.Chdir(parent)
+
+	s, _ := initialized(t, "data")
+	defer s.Close()
+	must.OK(t, s.CheckRestart())
+
+	must.OK(t, errors.Join(os.Rename(parent, parent+".old"), os.CopyFS(parent, os.DirFS(parent+".old"))))
+	if err := s.CheckRestart(); !errors.Is(err, errReplaced) {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestBindMountIsNoAlarm(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRoot)
 	withTampered(t, func(open func(*testing.T) *tampered) {
@@ -190,7 +240,7 @@ func TestBindMountIsNoAlarm(t *testing.T) {
 	})
 }
 
-// The node reports a result only if the next check confirms it, but an overwritten file is never forgotten.
+// The node reports a result only if the next check confirms it, but an overwritten tail file is never forgotten.
 func TestOwnWritesAreNoAlarm(t *testing.T) {
 	withTampered(t, func(open func(*testing.T) *tampered) {
 		x := open(t)
