@@ -25,7 +25,7 @@ func TestDataAtRisk(t *testing.T) {
 
 	must.OK(t, os.RemoveAll(dir))
 	awaitAdminPage(t, s, "/metrics", http.StatusOK, "\nseqd_data_at_risk 1")
-	awaitHealth(t, c.Peer(0), 1, "has data at risk, because the data directory "+dir+" has been deleted or moved")
+	awaitHealth(t, c.Peer(0), 1, "has data at risk, because the data directory "+dir+" has been deleted")
 	awaitAdminPage(t, s, "/readyz", http.StatusOK, "ok")
 	awaitAdminPage(t, s, "/healthz", http.StatusOK, "")
 

@@ -12,10 +12,11 @@ import (
 
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/node/storage"
+	"seqd/raftfsm/peer"
 )
 
 // TestDeletedDirectoriesAreReported deletes the data of a whole cluster, whose nodes have started from snapshots. The
-// cluster must still elect a leader, because a backup needs one.
+// cluster must still elect a leader, because only a backup with a leader is complete.
 func TestDeletedDirectoriesAreReported(t *testing.T) {
 	inVirtualTime(t, Config{TrailingLogs: 1}, func(t *testing.T, x *testCluster) {
 		id := create(t, x.start(3).leader().node.Load(), "s", nil)
@@ -47,6 +48,13 @@ func TestDeletedDirectoriesAreReported(t *testing.T) {
 			if at, _ := store.Position(id); at.State.LastValue < last {
 				t.Errorf("the backup of %s has the sequence at %+v, after it returned %d", m.ID, at.State, last)
 			}
+		}
+
+		x.nodes[1].stop(false)
+		x.nodes[2].stop(false)
+		time.Sleep(time.Minute)
+		if part, err := x.nodes[0].node.Load().Admin().Backup(t.Context(), peer.BackupRequest{}); err != nil || !part.Stale {
+			t.Errorf("the backup of the last node returned %v, and is stale: %t", err, part.Stale)
 		}
 	})
 }

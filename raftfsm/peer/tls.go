@@ -2,7 +2,9 @@ package peer
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"strings"
 )
 
 // SetTLS replaces Config.TLS for new connections, both incoming and outgoing. Established connections stay open. The
@@ -18,4 +20,15 @@ func (t *Transport) SetTLS(c *tls.Config) error {
 	c.MinVersion = tls.VersionTLS13
 	t.tls.Store(c)
 	return nil
+}
+
+// IsExpiry reports whether either side of a TLS handshake has rejected a certificate for its period of validity. The
+// other side's verdict arrives as an alert, whose type crypto/tls does not export.
+func IsExpiry(err error) bool {
+	if err == nil {
+		return false
+	}
+
+	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
+	return (ok && invalid.Reason == x509.Expired) || strings.Contains(err.Error(), "tls: expired certificate")
 }

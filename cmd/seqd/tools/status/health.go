@@ -2,7 +2,6 @@ package status
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -69,7 +68,7 @@ func Check(ctx context.Context, t *peer.Transport, addr string) (h Health) {
 			"To check a server that runs with --cluster-listen off, use pg_isready, or request /readyz on the admin port (--admin-listen)", addr)
 	case ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded):
 		h.add(Unavailable, "the node at %s accepts connections but did not respond in time", addr)
-	case isExpiry(err):
+	case peer.IsExpiry(err):
 		h.unknown = true
 		h.add(Unavailable, "could not get the status of the node at %s, because a certificate of the cluster port has expired or is not yet valid (%v). "+
 			"The nodes keep serving as long as their connections to each other stay open, which pg_isready or /readyz shows. "+
@@ -78,13 +77,6 @@ func Check(ctx context.Context, t *peer.Transport, addr string) (h Health) {
 		h.add(Unavailable, "could not get the status of the node at %s: %v", addr, err)
 	}
 	return h
-}
-
-// isExpiry reports whether either side of a TLS handshake has rejected a certificate for its period of validity. The
-// other side's verdict arrives as an alert, whose type crypto/tls does not export.
-func isExpiry(err error) bool {
-	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
-	return (ok && invalid.Reason == x509.Expired) || strings.Contains(err.Error(), "tls: expired certificate")
 }
 
 // Health has the leader confirm that it still has a quorum, and evaluates the view.
@@ -235,7 +227,8 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 		}
 	}
 	h.addArchiveProblems(v.ArchiveProblems())
-	if lostQuorum {
+	atRisk := slices.ContainsFunc(v.Nodes, func(n peer.NodeStatus) bool { return n.DataAtRisk != "" })
+	if lostQuorum && !atRisk { // The procedure begins by stopping all nodes.
 		h.add(symptom, "start the nodes that are down, or if most have permanently lost their data, %s", hold.Procedure(hold.FromSurvivor))
 	}
 	h.summary = fmt.Sprintf("all %d nodes are up; the leader is %s", len(v.Nodes), v.name(v.Leader))

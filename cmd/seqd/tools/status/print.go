@@ -47,8 +47,9 @@ func (v *View) Print(out io.Writer) error {
 		if health := v.healthOf(member); health != nil && !health.OK() {
 			fmt.Fprintf(w, "unavailable:\t%s (%s): %s\n", peer.NameOf(member.ID), health.Reason, oneLine(health.Detail))
 		}
-		if member.DataAtRisk != "" {
-			fmt.Fprintf(w, "problem:\tnode %s %s\n", v.name(member.ID), oneLine(dataAtRisk(member)))
+		if member.DataAtRisk != "" || member.AnsweredBy != "" { // The table below shows the other problems.
+			problem, _ := v.Problem(member)
+			fmt.Fprintf(w, "problem:\tnode %s %s\n", v.name(member.ID), oneLine(problem))
 		}
 	}
 	if err := w.Flush(); err != nil || len(v.Nodes) == 0 {
