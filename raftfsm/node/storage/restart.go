@@ -13,8 +13,8 @@ import (
 
 // A running node keeps its log open and its state in memory, so it keeps working after its files have been deleted or
 // replaced. This file finds that out before a restart does. It compares files by their inodes, so another path to the same
-// file, such as a bind mount, makes no difference. It asks the open files each time, because the numbers of a
-// device can change while a process runs.
+// file, such as a bind mount, makes no difference. It asks the open files each time, because a device's number can
+// change while a process runs.
 
 // ErrInconclusive means that CheckRestart lacked the resources for its work.
 var ErrInconclusive = errors.New("the data directory could not be checked")
