@@ -379,3 +379,23 @@ func TestFirstLoginAfterPartition(t *testing.T) {
 		x.network.Heal()
 	})
 }
+
+// Available has a fast path, which must not wait for the next check to notice these changes.
+func TestNodeIsUnavailableAtOnce(t *testing.T) {
+	for reason, change := range map[peer.Reason]func(*Node){
+		peer.ReasonStopping:    (*Node).ReportStopping,
+		peer.ReasonStarting:    func(n *Node) { n.startup.undecided.Store(true) },
+		peer.ReasonCommitsLost: func(n *Node) { n.config.Claim.lost.Store(new("a proof")) },
+	} {
+		inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
+			n := x.start(1).leader().node.Load()
+			time.Sleep(time.Second)
+			before := n.Available()
+
+			change(n)
+			if !before || n.Available() || n.Health().Reason != reason {
+				t.Errorf("%s: available before: %t, and after: %t; %+v", reason, before, n.Available(), n.Health())
+			}
+		})
+	}
+}
