@@ -17,7 +17,7 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 		switch nodeIsFull, clusterIsFull := b.node.OutOfSpace(); {
 		case clusterIsFull:
 			return sqlstate.New(sqlstate.DiskFull, "could not write to the Raft log of a quorum: No space left on device").
-				WithDetail("%s.", h.Detail).WithHint("Run seqd health to see which nodes have a full disk, and free some space on them.")
+				WithDetail("%s.", h.Detail).WithHint(peer.FullDisksHint)
 		case nodeIsFull:
 			message, hint = "the disk of this node is full", "Free some space on the file system of the data directory."
 		}

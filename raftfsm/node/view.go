@@ -10,7 +10,7 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// This file reads the members and the leader from Raft. Its functions do not wait, and use no other part of the node.
+// This file reads the members and the leader from Raft. None of its functions waits.
 
 func (n *Node) servers() []raft.Server { return n.raft.GetConfiguration().Configuration().Servers }
 

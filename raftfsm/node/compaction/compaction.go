@@ -11,7 +11,7 @@ import (
 // Config connects a Compactor to its node.
 type Config struct {
 	Snapshot   func() error // Takes a snapshot, and logs any error.
-	Lacking    func() bool  // Reports whether the last snapshot has failed or been lost, whoever took it.
+	Lacking    func() bool  // Reports whether the last snapshot has failed or been lost, even if Raft took it.
 	StoredKeys func() int64 // Returns the number of stored keys and requests.
 }
 

@@ -56,7 +56,7 @@ type Disk struct {
 type Archive struct {
 	Fenced    string // The archive has newer data than the cluster.
 	Unrelated string // The archive in the node's settings belongs to another cluster.
-	Objection string // Why this leader may not serve.
+	Objection string // The archive's reason for keeping this leader from serving.
 	Undecided bool   // The objection is only that the archive could not be read yet.
 }
 

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -55,7 +54,7 @@ func (d *Dir) checkIdentity() error {
 	}
 
 	var id Identity
-	if err := json.Unmarshal(b, &id); err != nil || id.Format < 1 || id.Cluster == "" || id.Node == "" {
+	if !id.decode(b) {
 		return fmt.Errorf("%s is damaged", path)
 	}
 	if id.Cluster != d.identity.Cluster || id.Node != d.identity.Node {
