@@ -14,6 +14,7 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/owner"
+	"seqd/protocol/plural"
 	"seqd/raftfsm/hold"
 	"seqd/raftfsm/node/recovery"
 	"seqd/raftfsm/node/storage"
@@ -99,8 +100,8 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 // describeSurvivor prints what a data directory holds, and returns the description of its node.
 func describeSurvivor(s *recovery.Survivor, out io.Writer) (self string) {
 	self = (&peer.Status{Nodes: s.Members}).Describe(s.Node)
-	fmt.Fprintf(out, "%s: node %s of cluster %s, Raft log up to entry %d of term %d, %d sequences\n",
-		s.DataDir, self, s.Cluster, s.Index, s.Term, s.Sequences)
+	fmt.Fprintf(out, "%s: node %s of cluster %s, Raft log up to entry %d of term %d, %s\n",
+		s.DataDir, self, s.Cluster, s.Index, s.Term, plural.Count(s.Sequences, "sequence"))
 	if s.Warning != "" {
 		fmt.Fprintf(out, "WARNING: %s\n", s.Warning)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"seqd/engine"
+	"seqd/protocol/plural"
 )
 
 // shownDatabases is the maximum number of databases that Contents describes.
@@ -27,8 +28,9 @@ func Contents(s *engine.Store) string {
 		databases++
 		if databases <= shownDatabases {
 			keys := s.DatabaseKeyUsage(db.OID)
-			fmt.Fprintf(&b, "  database %s: %d sequences, %d keys, %d request IDs, %d tables, %d rows\n",
-				quote(db.Name), db.SequenceCount(), keys.Keys, keys.Requests, tables, rows)
+			fmt.Fprintf(&b, "  database %s: %s, %s, %s, %s, %s\n",
+				quote(db.Name), plural.Count(db.SequenceCount(), "sequence"), plural.Count(keys.Keys, "key"),
+				plural.Count(keys.Requests, "request ID"), plural.Count(tables, "table"), plural.Count(rows, "row"))
 		}
 	}
 	switch {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"seqd/engine"
+	"seqd/protocol/plural"
 )
 
 // Suspended describes the counters per key that a restore or a recovery has suspended. Keys are not advanced like
@@ -49,7 +50,7 @@ func (k Suspended) String() string {
 	k.withKeys(func(db *engine.Database, seq *engine.Sequence, keys int) {
 		count++
 		if count <= shown {
-			names = append(names, fmt.Sprintf("%s: %d keys", Name(db, seq.Schema, seq.Name), keys))
+			names = append(names, fmt.Sprintf("%s: %s", Name(db, seq.Schema, seq.Name), plural.Count(keys, "key")))
 		}
 	})
 	printList(b, "sequences whose keys must be loaded before you resume them", count, names)

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"seqd/engine"
+	"seqd/protocol/plural"
 )
 
 // shown is the maximum number of sequences or tables that each list in the printed report shows. The checklist
@@ -121,16 +122,17 @@ func (r *Report) printSummary(b *strings.Builder) {
 		verb = "Would advance"
 	}
 	if r.timed > 0 {
-		fmt.Fprintf(b, "%s %d time-ordered sequences to the current time\n", verb, r.timed)
+		fmt.Fprintf(b, "%s %s to the current time\n", verb, plural.Count(r.timed, "time-ordered sequence"))
 	}
 	switch {
 	case r.timed > 0 && r.timed == r.Sequences:
 	case r.plan.Steps != nil:
-		fmt.Fprintf(b, "%s %d sequences by %d values (--skip), in addition to any values that were reserved but not used\n", verb, r.Sequences, *r.plan.Steps)
+		fmt.Fprintf(b, "%s %s by %s (--skip), in addition to any values that were reserved but not used\n",
+			verb, plural.Count(r.Sequences, "sequence"), plural.Count(*r.plan.Steps, "value"))
 	case r.Least == r.Most:
-		fmt.Fprintf(b, "%s %d sequences by %d values\n", verb, r.Sequences-r.timed, r.Most)
+		fmt.Fprintf(b, "%s %s by %s\n", verb, plural.Count(r.Sequences-r.timed, "sequence"), plural.Count(r.Most, "value"))
 	default:
-		fmt.Fprintf(b, "%s %d sequences (smallest advance: %d values, largest: %d values)\n", verb, r.Sequences-r.timed, r.Least, r.Most)
+		fmt.Fprintf(b, "%s %d sequences (smallest advance: %s, largest: %d values)\n", verb, r.Sequences-r.timed, plural.Count(r.Least, "value"), r.Most)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/protocol/plural"
 )
 
 // Inserts on the target can fail although the sequence's values are new and fit the column's type. This file checks
@@ -57,7 +58,7 @@ func (p *pair) checkConstraint(k pginspect.Constraint, old []pginspect.Constrain
 			return
 		}
 		if !k.Allows(at.value(t)) {
-			why := fmt.Sprintf("column %s on the target can store only %d more values, because %d is outside %s; extend that range", k.Column, n, at.value(t), k.Name)
+			why := fmt.Sprintf("column %s on the target can store only %s, because %d is outside %s; extend that range", k.Column, plural.Count(n, "more value"), at.value(t), k.Name)
 			onSourceToo := sourceRejects(at) && (n > 0 || sourceRejects(next(p.source)))
 			if p.reject(why, onSourceToo); !onSourceToo && p.margin > 0 && p.behind() { // No later run could undo the move.
 				p.failure = why + ", or lower --margin"
