@@ -275,11 +275,11 @@ func (s *Set) Reset(name string, local bool) error {
 	return nil
 }
 
-// ResetAll implements RESET ALL. It skips the parameters that are marked noResetAll, and those that the session may
-// not change.
+// ResetAll implements RESET ALL. It skips the parameters that are marked noResetAll. Like PostgreSQL, it checks no
+// privileges, so it also resets what the session has set under another role.
 func (s *Set) ResetAll() {
 	for _, e := range s.values {
-		if p, ok := parameters[e.key]; ok && (p.noResetAll || p.checkChangeable(bySession, s.superuser()) != nil) {
+		if p, ok := parameters[e.key]; ok && p.noResetAll {
 			continue
 		}
 		s.store(e.key, nil, false)
