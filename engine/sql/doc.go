@@ -15,18 +15,15 @@
 //
 // # Tables and types
 //
-//   - Writes do not evaluate the expressions of an index that is not unique, unless it calls a user-defined function.
-//     If such an expression fails for a row, queries scan the table.
+//   - If an expression of an index fails for a row that seqd has accepted with a warning, queries scan the table.
 //   - If an index is not unique, a write succeeds even if its function needs a missing object or privilege. The function
 //     of a unique index also finds names in its own schema and in public, if the session's search path lacks them.
 //   - The values of parameters do not count when the planner decides whether a partial index applies.
 //   - A DEFERRABLE unique constraint makes the second of two transactions wait at its INSERT. In IMMEDIATE mode, it is
 //     checked before any AFTER trigger fires.
 //   - COPY FROM checks unique constraints for each row, so it can report another error first.
-//   - A temporary table can have a foreign key to a permanent table.
 //   - An expression with a subscript, a row constructor or special syntax is stored and shown as written.
-//   - A new enum label can be used in the transaction that adds it. RENAME VALUE does not update the expressions of
-//     other sessions' temporary tables.
+//   - RENAME VALUE does not update the expressions of other sessions' temporary tables.
 //   - A named NOT NULL constraint is missing from pg_constraint, and dumps omit its name. Catalogs and dumps show a
 //     virtual generated column as STORED.
 //   - Several grantors of one role membership share one entry. Of the predefined roles of PostgreSQL 16 to 18, only

@@ -39,8 +39,19 @@ func enumEnd(which func([]Value) Value) Func {
 		if err != nil {
 			return Value{}, err
 		}
-		return which(list), nil
+		return which(list), useLabels(s, c, which(list))
 	}
+}
+
+// useLabels calls Session.UseLabel for the values that a function returns.
+func useLabels(s Session, c *Call, values ...Value) error {
+	t, _ := s.Database().TypeByOID(engine.OID(c.Args[0]))
+	for _, v := range values {
+		if err := s.UseLabel(t, &engine.Label{OID: engine.OID(v.OID()), Name: v.Text()}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // enumRange implements enum_range, with or without bounds. A NULL bound leaves that end of the range open.
@@ -56,5 +67,5 @@ func enumRange(s Session, c *Call, a []Value) (Value, error) {
 		}
 		within = append(within, v)
 	}
-	return pgtypes.List(c.Args[0], within), nil
+	return pgtypes.List(c.Args[0], within), useLabels(s, c, within...)
 }

@@ -263,7 +263,8 @@ func (a *alteration) all() error {
 
 // buildIndexes builds the indexes that are new, or whose keys may have changed.
 func (a *alteration) buildIndexes() error {
-	for _, k := range a.guard.indexes {
+	others := slices.DeleteFunc(slices.Clone(a.guard.limited), func(k *indexKey) bool { return k.index.Unique || k.mayFail })
+	for _, k := range slices.Concat(a.guard.indexes, others) {
 		isNew := a.New.ConstraintOf(k.index.OID) != nil && a.Old.ConstraintOf(k.index.OID) == nil
 		if isNew || a.moved || k.reads(a.redefines) {
 			if err := k.build(a.s, a.tx); err != nil {

@@ -60,6 +60,7 @@ func (k *indexKey) buildRows(s Session, tx *engine.Tx, store bool) error {
 		memory: reservation{cache: s.Indexes()}}
 	defer seen.memory.release()
 	rows, _ := tx.Rows(k.rel.t.OID)
+	limited := k.hasLimits()
 	for row := range rows.All {
 		if err := f.tick(); err != nil {
 			return err
@@ -68,6 +69,9 @@ func (k *indexKey) buildRows(s Session, tx *engine.Tx, store bool) error {
 			return err
 		}
 		key, err := k.ofRow(f)
+		if err == nil && limited {
+			err = k.checkRow(f)
+		}
 		if err == nil && store {
 			columns, keys := tuple.Split(row.Values)
 			err = rewriteRow(s, tx, k.rel.t, row, columns+string(keys.With(uint32(k.index.OID), key.bytes)))

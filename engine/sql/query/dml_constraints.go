@@ -22,6 +22,7 @@ type guard struct {
 	checks    []rowCheck
 	keys      []*indexKey    // Keys of the unique indexes, in the order in which PostgreSQL checks them.
 	indexes   []*indexKey    // The keys, and those of the other indexes that call user-defined functions, in the same order.
+	limited   []*indexKey    // Keys of the indexes for which PostgreSQL could reject a row; see checkRow.
 	indexed   []int          // Positions of the columns that any index reads; nil if no index calls a user-defined function.
 	triggers  *tableTriggers // nil if the table has no enabled triggers
 	cells     int
@@ -34,7 +35,7 @@ type rowCheck struct {
 	domain engine.OID // The domain that has the constraint, or 0 for a table's constraint.
 }
 
-// newGuard analyzes the constraints of a table, and the expressions of its unique indexes.
+// newGuard analyzes the constraints of a table, and the expressions of its indexes.
 func newGuard(s Session, rel *heapRelation) (*guard, error) {
 	a := &analyzer{s: s}
 	g := &guard{rel: rel}
@@ -63,7 +64,7 @@ func newGuard(s Session, rel *heapRelation) (*guard, error) {
 	})
 	slices.SortFunc(g.checks, func(a, b rowCheck) int { return cmp.Compare(a.name, b.name) })
 	g.cells, g.exprBytes = a.cells, a.grown
-	for _, k := range g.indexes {
+	for _, k := range slices.Concat(g.indexes, g.limited) {
 		k.cells = a.cells
 	}
 	return g, err
@@ -75,15 +76,15 @@ func (g *guard) analyzeIndexes(a *analyzer) error {
 	a.s.Database().IndexesOf(g.rel.t.OID, func(i *engine.Index) bool { all = append(all, i); return true })
 	withFunctions := slices.ContainsFunc(all, CallsFunction)
 	for _, i := range all {
-		if !i.Unique && !withFunctions {
-			continue
-		}
 		k, err := a.keyOf(g.rel, i)
 		if err != nil {
 			if i.Unique {
 				return err
 			}
 			continue // A dump can contain an index with an expression that seqd does not support.
+		}
+		if k.hasLimits() {
+			g.limited = append(g.limited, k)
 		}
 		if i.Unique {
 			g.keys = append(g.keys, k)

@@ -165,6 +165,12 @@ type newKeys struct {
 // admitAll computes the keys of the row in the table's frame, and checks them against the unique indexes. replaced and
 // old are as for write.
 func (c *changes) admitAll(t *changedTable, replaced engine.Row, old []value) (keys newKeys, err error) {
+	for _, k := range t.limited {
+		if err := k.checkRow(t.f); err != nil {
+			return keys, err
+		}
+	}
+
 	writes, kept := c.running.writes, t.keepsKeys(old)
 	for _, k := range t.indexes {
 		key := rowKey{indexKey: k}

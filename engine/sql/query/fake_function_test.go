@@ -18,5 +18,11 @@ func (f *fakeSession) RunAsOwner(engine.OID, OwnerMode) (func(), error) { return
 // Shuffled implements Session. The fake has only plain sequences.
 func (f *fakeSession) Shuffled() (uint64, engine.OID) { return 0, engine.InvalidOID }
 
+// Tolerate implements Session.
+func (f *fakeSession) Tolerate(err *sqlstate.Error) error { return err }
+
+// UseLabel implements Session.
+func (f *fakeSession) UseLabel(*engine.Type, *engine.Label) error { return nil }
+
 // WarnAndLog implements Session.
 func (f *fakeSession) WarnAndLog(_ engine.OID, warning *sqlstate.Error) { f.Notice(warning) }

@@ -107,7 +107,7 @@ func guardOf(s Session, t *engine.Table) (*guard, error) {
 			return nil, err
 		}
 		d.guard = g
-		c.bytes += definitionSize + int64(g.exprBytes) + keyBytes(g.indexes)
+		c.bytes += definitionSize + int64(g.exprBytes) + keyBytes(g.indexes) + keyBytes(g.limited)
 	}
 	return d.guard, nil
 }

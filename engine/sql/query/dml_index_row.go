@@ -1,0 +1,152 @@
+package query
+
+import (
+	"slices"
+
+	"seqd/engine"
+	"seqd/engine/sql/pgtypes"
+	"seqd/protocol/sqlstate"
+)
+
+// PostgreSQL stores a row in each index when it writes to the table. It rejects the write if an expression of the index
+// fails, or if the index row is too large. seqd has neither limit, but checks both; see Session.Tolerate.
+
+// These sizes in bytes describe PostgreSQL's index rows, with its default page size.
+const (
+	maxBtreeRow   = 2704
+	maxIndexRow   = 8191 // A larger row gets another message.
+	indexRowHead  = 8
+	nullBitmap    = 8
+	maxShortValue = 126 // A value up to this length has a header of one byte, and is not aligned.
+	longValueHead = 4
+	minCompressed = 510 // A value is compressed only if it is larger than this, including its header.
+)
+
+// isString reports whether the size of a type's values is the length of their text.
+func isString(t pgtypes.OID) bool {
+	return t == pgtypes.Text || t == pgtypes.Varchar || t == pgtypes.BPChar || t == pgtypes.Bytea || pgtypes.IsCitext(t)
+}
+
+// hasLimits reports whether checkRow can find a fault. It leaves out user-defined functions, which must run only once.
+func (k *indexKey) hasLimits() bool {
+	includesString := slices.ContainsFunc(k.index.Include, func(n int16) bool { return isString(k.rel.columns[k.rel.place(n)].Type) })
+	return k.functions == nil && (k.mayFail || includesString || slices.ContainsFunc(k.types, isString))
+}
+
+// checkRow passes the error to Session.Tolerate with which PostgreSQL would reject the row in f, if that is certain.
+func (k *indexKey) checkRow(f *frame) error {
+	var buffer [4]value
+	values, out, err := k.evaluate(f, buffer[:0])
+	switch {
+	case err != nil && k.mayFail && sqlstate.CodeOf(err)[:2] == "22": // The class of data exceptions.
+		return f.Tolerate(sqlstate.From(err))
+	case err != nil && k.mayFail && !dependsOnLoad(err): // seqd may lack a feature.
+		return nil
+	case err != nil:
+		return err
+	case out || k.index.Method != "btree":
+		return nil
+	}
+
+	types := slices.Clip(k.types)
+	for _, n := range k.index.Include {
+		at := k.rel.place(n)
+		values, types = append(values, f.row[at]), append(types, k.rel.columns[at].Type)
+	}
+	if indexRowSize(values, types, func(text string) int { return len(text) }) <= maxBtreeRow {
+		return nil
+	}
+
+	switch size := indexRowSize(values, types, leastStoredSize); {
+	case size > maxIndexRow:
+		return f.Tolerate(sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "index row requires %d bytes, maximum size is %d", size, maxIndexRow))
+	case size > maxBtreeRow:
+		err := sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "index row size %d exceeds btree version 4 maximum %d for index \"%s\"", size, maxBtreeRow, k.index.Name)
+		return f.Tolerate(err.WithHint("Values larger than 1/3 of a buffer page cannot be indexed.\n" +
+			"Consider a function index of an MD5 hash of the value, or use full text indexing."))
+	}
+	return nil
+}
+
+// CheckIndexRows applies the limits of PostgreSQL to the existing rows, for a new index that seqd need not build.
+func CheckIndexRows(s Session, t *engine.Table, index *engine.Index) error {
+	k, err := analyzeKey(s, newHeapRelation(s.Database(), t), index)
+	if err != nil || !k.hasLimits() {
+		return nil // An index with an expression that seqd does not support is never used.
+	}
+
+	now, err := s.Newest(t.OID)
+	if err != nil {
+		return err
+	}
+
+	f := &frame{execution: newExecution(s), row: make([]value, len(k.rel.columns))}
+	defer f.memory.Close()
+	f.cells = make([]value, k.cells)
+	for row := range now.Rows.All {
+		if err := f.tick(); err != nil {
+			return err
+		}
+		if err := k.rel.decodeFor(s, row, f.row); err != nil {
+			return err
+		}
+		if err := k.checkRow(f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// indexRowSize returns a lower bound for the size of an index row. It is exact if stored is, and if the row has only
+// strings and values of a fixed size. The function stored returns the size of a long string.
+func indexRowSize(values []value, types []pgtypes.OID, stored func(string) int) int {
+	size := indexRowHead
+	if slices.ContainsFunc(values, value.IsNull) {
+		size += nullBitmap
+	}
+
+	for i, v := range values {
+		t, builtIn := pgtypes.TypeByOID(types[i])
+		switch {
+		case v.IsNull():
+		case isString(types[i]) && len(v.Text()) <= maxShortValue:
+			size += 1 + len(v.Text())
+		case isString(types[i]):
+			size = alignUp(size, 4) + longValueHead + stored(v.Text())
+		case builtIn && t.ByVal:
+			size = alignUp(size, int(t.Len)) + int(t.Len)
+		case builtIn && t.Len > 0 && types[i] != pgtypes.Name: // An index stores a name without its padding.
+			size += int(t.Len)
+		}
+	}
+	return alignUp(size, 8)
+}
+
+func alignUp(size, unit int) int { return (size + unit - 1) / unit * unit }
+
+// leastStoredSize returns a lower bound for the size of a string after PostgreSQL's default compression.
+//
+// That method replaces only runs of four or more bytes that have occurred before, except among the last three bytes. Every
+// other byte costs nine bits. The string is stored unchanged unless it shrinks by a quarter.
+func leastStoredSize(text string) int {
+	if longValueHead+len(text) <= minCompressed {
+		return len(text)
+	}
+
+	const run, examined = 4, 64 << 10 // The limit bounds the time and the memory. A part of the string gives a bound too.
+	seen, literals, repeatedUntil := map[string]bool{}, 0, 0
+	for i := 0; i+run <= min(len(text), examined); i++ {
+		if seen[text[i:i+run]] {
+			repeatedUntil = i + run
+		}
+		seen[text[i:i+run]] = true
+		if i >= repeatedUntil {
+			literals++
+		}
+	}
+
+	if least := literals * 9 / 8; least < len(text)*3/4 {
+		return least
+	}
+	return len(text)
+}
