@@ -34,6 +34,10 @@ func backupArchive(c *config.Backup, file *owner.Target, out, errOut io.Writer) 
 		return &config.UsageError{Err: fmt.Errorf("--archive: %w", err)}
 	}
 	defer store.Disconnect()
+	if warning := store.Warning(); warning != "" {
+		fmt.Fprintf(errOut, "seqd: warning: reading %s, but %s\n", store.Target(), warning)
+	}
+
 	began := time.Now()
 	state, err := archive.Replay(context.Background(), store)
 	if err != nil {

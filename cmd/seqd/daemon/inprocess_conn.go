@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"seqd/protocol/conninfo"
 )
 
 // inProcessConn is the server's end of an in-process connection, which the web console uses to run SQL. It needs no
@@ -26,25 +28,19 @@ const consoleStatementTimeout = "1500"
 
 // connectInProcess opens a read-only superuser session on this server, without a socket.
 func (x *running) connectInProcess(ctx context.Context, from net.Addr) (*pgx.Conn, error) {
-	// ParseConfig also reads the PG* environment variables and files. The settings that matter are overridden
-	// below.
-	cfg, err := pgx.ParseConfig("host=127.0.0.1 port=1 user=x password=x dbname=x sslmode=disable")
+	cfg, err := conninfo.InProcess(x.access.superuser(), x.access.database(), func() net.Conn {
+		client, server := net.Pipe()
+		go x.server.ServeConn(&inProcessConn{Conn: server, from: from})
+		return client
+	})
 	if err != nil {
 		return nil, err
 	}
-	cfg.User, cfg.Password, cfg.Database = x.access.superuser(), "", x.access.database()
-	cfg.Fallbacks, cfg.ValidateConnect, cfg.AfterConnect = nil, nil, nil
-	cfg.RequireAuth, cfg.ChannelBinding = "", "disable"
+
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec
 	cfg.RuntimeParams = map[string]string{
 		"application_name": "seqd console", "default_transaction_read_only": "on", "search_path": "pg_catalog",
 		"statement_timeout": consoleStatementTimeout, "log_statement": "none", "log_min_duration_statement": "-1",
-	}
-	cfg.LookupFunc = func(context.Context, string) ([]string, error) { return []string{"127.0.0.1"}, nil }
-	cfg.DialFunc = func(context.Context, string, string) (net.Conn, error) {
-		client, server := net.Pipe()
-		go x.server.ServeConn(&inProcessConn{Conn: server, from: from})
-		return client, nil
 	}
 	return pgx.ConnectConfig(ctx, cfg)
 }

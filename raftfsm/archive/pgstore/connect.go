@@ -52,7 +52,7 @@ type endpoint struct {
 
 // String returns the value of archive.Place.Server.
 func (e endpoint) String() string {
-	if e.address == e.name {
+	if e.address == e.Address {
 		return e.host.String()
 	}
 	return e.host.String() + " (" + e.address + ")"
@@ -62,7 +62,7 @@ func (e endpoint) String() string {
 func (s *source) endpointOf(server string) (endpoint, error) {
 	for _, h := range s.hosts {
 		if server == h.String() {
-			return endpoint{h, h.name}, nil
+			return endpoint{h, h.Address}, nil
 		}
 		if address, ok := strings.CutPrefix(server, h.String()+" ("); ok {
 			return endpoint{h, strings.TrimSuffix(address, ")")}, nil
@@ -73,8 +73,8 @@ func (s *source) endpointOf(server string) (endpoint, error) {
 
 // resolve returns the addresses of a host, which can belong to different servers.
 func (s *source) resolve(ctx context.Context, h host) (endpoints []endpoint, err error) {
-	if h.isSocket() {
-		return []endpoint{{h, h.name}}, nil
+	if h.IsSocket() {
+		return []endpoint{{h, h.Address}}, nil
 	}
 	config, err := s.configFor(h)
 	if err != nil {
@@ -82,7 +82,7 @@ func (s *source) resolve(ctx context.Context, h host) (endpoints []endpoint, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(config.ConnectTimeout, connectTimeout))
 	defer cancel()
-	addresses, err := config.LookupFunc(ctx, h.name)
+	addresses, err := config.LookupFunc(ctx, h.Address)
 	for _, address := range addresses {
 		endpoints = append(endpoints, endpoint{h, address})
 	}

@@ -6,13 +6,13 @@ import (
 	"maps"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/protocol/conninfo"
 	"seqd/protocol/connstring"
 	"seqd/protocol/sqlstate"
 )
@@ -21,51 +21,39 @@ import (
 type source struct {
 	text     string // The connection string, which may contain a password.
 	hosts    []host
+	differs  string // How psql would read the string differently, or "".
 	database string
 	path     []string // Schemas to search, or nil for the role's search path.
 	target   string
 }
 
-type host struct {
-	name string // Host name, IP address or socket directory.
-	port uint16
-}
-
-func (h host) isSocket() bool { return strings.HasPrefix(h.name, "/") }
+type host struct{ conninfo.Host }
 
 func (h host) String() string {
-	name := strings.ToLower(h.name)
-	if h.isSocket() {
-		name = escape(h.name)
+	name := strings.ToLower(h.Address)
+	if h.IsSocket() {
+		name = escape(h.Address)
 	}
-	return net.JoinHostPort(name, strconv.Itoa(int(h.port)))
+	return net.JoinHostPort(name, strconv.Itoa(int(h.Port)))
 }
 
-var (
-	// emptyLastValue matches a keyword/value string whose last value would absorb an appended keyword.
-	emptyLastValue = regexp.MustCompile(`^(\w+\s*=\s*('(\\.|[^'\\])*'\s*|\S+\s+))*\w+\s*=$`)
-
-	// ignoredParameters tune libpq, and are unknown to pgconn.
-	ignoredParameters = []string{
-		"fallback_application_name", "keepalives", "keepalives_count", "keepalives_idle", "keepalives_interval",
-		"load_balance_hosts", "sslcompression", "tcp_user_timeout",
-	}
-)
-
 func parseSource(text string) (*source, error) {
-	text, err := normalize(strings.TrimSpace(text))
+	text = strings.TrimSpace(text)
+	p, err := parse(text)
 	if err != nil {
 		return nil, err
 	}
-	config, err := parseConfig(text)
-	if err != nil {
-		return nil, err
-	}
-	s := &source{text: text, database: cmp.Or(config.Database, config.User), path: takePath(config.RuntimeParams)}
+
+	s := &source{text: text, differs: p.DiffersFromPsql(), database: p.Database, path: takePath(p.Settings)}
 	if s.path != nil && len(s.path) == 0 {
 		return nil, invalid("search_path names no schema that can hold a table")
 	}
-	s.hosts = hostsOf(config)
+	for _, h := range p.Hosts {
+		if !slices.Contains(s.hosts, host{h}) {
+			s.hosts = append(s.hosts, host{h})
+		}
+	}
+
 	var hosts, schemas []string
 	for _, h := range s.hosts {
 		hosts = append(hosts, h.String())
@@ -81,47 +69,27 @@ func parseSource(text string) (*source, error) {
 	return s, nil
 }
 
-// normalize returns a connection string to which parameters can be appended. It rejects a URL in which an unescaped
-// character would move part of the password into a name, because names appear in messages.
-func normalize(text string) (string, error) {
-	parts := connstring.SplitURL(text)
+// parse resolves a connection string. It keeps the meaning that the string had in earlier releases, because another
+// meaning could lead an upgraded node to another table. Like libpq, it rejects unknown parameters. It also rejects a
+// string in which a typing error has moved part of the password into a name, because names appear in messages.
+func parse(text string) (*conninfo.Params, error) {
 	switch {
-	case parts == nil && !strings.Contains(text, "="):
-		return "", invalid("it does not start with postgres://")
-	case parts == nil && emptyLastValue.MatchString(text):
-		return text + "'' ", nil
-	case parts == nil:
-		return text + " ", nil
+	case connstring.SplitURL(text) == nil && !strings.Contains(text, "="):
+		return nil, invalid("it does not start with postgres://")
+	case connstring.Misplaced(text):
+		return nil, invalid(`it contains an unescaped "@" or "/"`)
 	}
-	if connstring.Misplaced(text) {
-		return "", invalid(`it contains an unescaped "@" or "/"`)
-	}
-	text = parts[0] + parts[1] + parts[2] + "?"
-	for pair := range strings.SplitSeq(parts[3], "&") {
-		key, value, _ := strings.Cut(pair, "=")
-		if key == "options" {
-			pair = "options=" + strings.ReplaceAll(value, "=", "%3D")
-		}
-		if pair != "" {
-			text += pair + "&"
-		}
-	}
-	return text, nil
-}
 
-// parseConfig is pgconn.ParseConfig with errors that never quote a password. Like libpq, it rejects unknown parameters.
-func parseConfig(text string) (*pgconn.Config, error) {
-	config, err := pgconn.ParseConfig(text)
+	p, err := conninfo.ParseAsReleased(text)
 	if err != nil {
-		return nil, invalid(connstring.Reason(err))
+		return nil, invalid(err.Error())
 	}
-	names := []string{config.User, config.Database}
-	for _, key := range slices.Sorted(maps.Keys(config.RuntimeParams)) {
-		switch value := config.RuntimeParams[key]; {
+
+	names := []string{p.User, p.Database}
+	for _, key := range slices.Sorted(maps.Keys(p.Settings)) {
+		switch {
 		case connstring.IsServerSetting(key):
-			names = append(names, value)
-		case slices.Contains(ignoredParameters, key), key == "gssencmode" && value != "require":
-			delete(config.RuntimeParams, key)
+			names = append(names, p.Settings[key])
 		case strings.Contains(key, "://"):
 			return nil, invalid("it does not start with postgres://")
 		case connstring.MayBePassword(text, key):
@@ -130,39 +98,33 @@ func parseConfig(text string) (*pgconn.Config, error) {
 			return nil, invalid(fmt.Sprintf("unsupported parameter %q", key))
 		}
 	}
-	for _, h := range hostsOf(config) {
-		if !h.isSocket() && strings.ContainsAny(h.name, "@=/ ") {
+
+	for _, h := range p.Hosts {
+		if !strings.HasPrefix(h.Address, "/") && strings.ContainsAny(h.Address, "@=/ ") {
 			return nil, invalid("invalid host name")
 		}
-		names = append(names, h.name)
+		names = append(names, h.Address)
 	}
 	if slices.ContainsFunc(names, connstring.HasCredentials) {
 		return nil, invalid("a password or URL is part of another parameter")
 	}
-	return config, nil
+	return p, nil
 }
 
-func hostsOf(config *pgconn.Config) []host {
-	hosts := []host{{config.Host, config.Port}}
-	for _, f := range config.Fallbacks {
-		if h := (host{f.Host, f.Port}); !slices.Contains(hosts, h) {
-			hosts = append(hosts, h)
-		}
-	}
-	return hosts
-}
-
-// configFor reads the password, service and certificate files again. It does so for a single host, because pgconn
-// would use the first host's password for all of them.
+// configFor returns the configuration for a host. It reads the password, service and certificate files again.
 func (s *source) configFor(h host) (*pgconn.Config, error) {
-	format, encode := "host='%s' port=%d dbname='%s'", strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace
-	if connstring.SplitURL(s.text) != nil {
-		format, encode = "host=%s&port=%d&dbname=%s", escape
-	}
-	config, err := parseConfig(s.text + fmt.Sprintf(format, encode(h.name), h.port, encode(s.database)))
+	p, err := parse(s.text)
 	if err != nil {
 		return nil, err
 	}
+
+	p.Database = s.database
+	full, err := p.Config(h.Host)
+	if err != nil {
+		return nil, invalid(err.Error())
+	}
+
+	config := &full.Config
 	params := config.RuntimeParams
 	takePath(params)
 	params["application_name"] = cmp.Or(params["application_name"], "seqd archive")

@@ -51,15 +51,15 @@ func TestTarget(t *testing.T) {
 func TestInvalidURL(t *testing.T) {
 	clearEnvironment(t)
 	for url, cause := range map[string]string{
-		"":                                     "does not start with postgres://",
-		"postgress://localhost/db?sslmode=a":   "does not start with postgres://",
-		"postgres://localhost:x/db":            "invalid port",
-		"postgres://localhost/db?schema=a":     `unsupported parameter "schema"`,
-		"postgres://localhost/db?search_path=": "names no schema",
-		"postgres://localhost/db?sslmode=a":    "sslmode is invalid",
-		"host=localhost sslrootcert=missing":   "unable to read CA file",
-		"host=localhost gssencmode=require":    "unsupported parameter",
-		"service=a servicefile=missing":        "failed to read service",
+		"":                                       "does not start with postgres://",
+		"postgress://localhost/db?sslmode=a":     "does not start with postgres://",
+		"postgres://localhost:x/db":              "invalid port",
+		"postgres://localhost/db?schema=a":       `unsupported parameter "schema"`,
+		"postgres://localhost/db?search_path=":   "names no schema",
+		"postgres://localhost/db?sslmode=a":      "sslmode is invalid",
+		"sslmode=require host=::1 sslrootcert=x": "unable to read CA file",
+		"host=localhost gssencmode=require":      "is not supported",
+		"service=a servicefile=missing":          "failed to read service",
 	} {
 		_, err := New(url)
 		(&fixture{TB: t}).fails(err, cause)

@@ -3,9 +3,11 @@ package console
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestEventsAreSentences(t *testing.T) {
@@ -46,5 +48,40 @@ func TestHeadlinesMatchTheLog(t *testing.T) {
 		if !strings.Contains(source.String(), "("+strconv.Quote(message)) {
 			t.Errorf("nothing logs %q", message)
 		}
+	}
+}
+
+// TestRingForgetsANormalStart checks that nodes which start a moment apart leave no problems, and that real ones stay.
+func TestRingForgetsANormalStart(t *testing.T) {
+	var r Ring
+	ready := time.Now()
+	log := func(after time.Duration, message, node string) {
+		r.add(Event{Time: ready.Add(after), Text: message + node, message: message, node: node})
+	}
+
+	log(-time.Second, "not ready yet", "")
+	r.Ready(ready)
+	log(time.Second, "cluster unavailable", "")
+	log(time.Second, "node is unreachable", "2")
+	log(time.Second, "node is unreachable", "3")
+	log(2*time.Second, "cluster available again", "")
+	log(3*time.Second, "node is reachable again", "2")
+	log(time.Minute, "cluster unavailable", "")
+	log(time.Minute, "cluster available again", "")
+	log(time.Hour, "node is reachable again", "3")
+
+	var got []string
+	for _, e := range r.Events() {
+		got = append(got, e.Text)
+	}
+	if want := []string{"node is reachable again3", "cluster available again", "cluster unavailable", "node is unreachable3"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestValuesFigureAgreesWithTheSequences(t *testing.T) {
+	d := &Data{Sequences: []Sequence{{PerSecond: 2}, {PerSecond: 3}}}
+	if got, want := valuesFigure(d, rates{}), (figure{"Values", "5", "per second, last minute"}); got != want {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -69,6 +69,20 @@ const SequencesMax = 8
 // queryMax is the maximum length of a query on the page, in bytes.
 const queryMax = 200
 
+// valuesFigure returns the rate of values. This node's reading covers only a moment, in which a sequence that is in use
+// may return nothing. The figure then is the sum of the sequences' rates, so that it agrees with their table.
+func valuesFigure(d *Data, r rates) figure {
+	var lastMinute float64
+	for _, s := range d.Sequences {
+		lastMinute += s.PerSecond
+	}
+
+	if r.values == 0 && lastMinute > 0 {
+		return figure{"Values", rate(lastMinute), "per second, last minute"}
+	}
+	return figure{"Values", rate(r.values), "per second"}
+}
+
 func newPage(d *Data, r rates) *page {
 	v := &page{Node: d.Node, Version: d.Version, Now: d.Now.UTC().Format("15:04:05"), Unanswered: d.Unanswered,
 		Psql: d.Psql, Starting: d.Starting, Cluster: len(d.Nodes) > 1}
@@ -88,7 +102,7 @@ func newPage(d *Data, r rates) *page {
 		v.Events = append(v.Events, newEventRow(e, d.Now))
 	}
 	v.Figures = []figure{
-		{"Values", rate(r.values), "per second"},
+		valuesFigure(d, r),
 		{"Statements", rate(r.statements), "per second"},
 		{"Errors", rate(r.errors * 60), "per minute"},
 		{"Sessions", count(float64(d.Sessions)), "connected"},

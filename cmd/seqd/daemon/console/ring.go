@@ -19,6 +19,8 @@ type Event struct {
 	Text    string // The message as a sentence.
 	Details string // Further sentences; may be empty.
 	Times   int    // Number of consecutive repetitions; Time is the time of the last one.
+
+	message, node string // The log message, and the node that it is about.
 }
 
 // Ring is a ring buffer of the most recent server log messages, which the page shows (see Ring.Tee). It omits audit
@@ -26,6 +28,42 @@ type Event struct {
 type Ring struct {
 	mu     sync.Mutex
 	events []Event
+	ready  time.Time // When the server became ready; zero until then.
+}
+
+// The nodes of a cluster never start at the same moment, so a normal start logs that some are missing. The Ring forgets
+// such a message if it came before startWindow had passed since the server became ready, and was resolved within
+// startPatience. The server log keeps it.
+const (
+	startWindow   = 5 * time.Second
+	startPatience = time.Minute
+)
+
+// resolves maps the message that ends a problem to the message that has reported it.
+var resolves = map[string]string{
+	"no longer waiting for other nodes": notReady,
+	"cluster available again":           "cluster unavailable",
+	"node is reachable again":           "node is unreachable",
+}
+
+const notReady = "not ready yet"
+
+// Ready records that the server has begun to accept clients.
+func (r *Ring) Ready(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.ready = now
+	r.events = slices.DeleteFunc(r.events, func(e Event) bool { return e.message == notReady })
+}
+
+// forgetStartProblem removes the problems of the start that an event resolves, and reports whether there were any.
+func (r *Ring) forgetStartProblem(resolution Event) bool {
+	problem, before := resolves[resolution.message], len(r.events)
+	r.events = slices.DeleteFunc(r.events, func(e Event) bool {
+		atStart := r.ready.IsZero() || e.Time.Sub(r.ready) < startWindow
+		return e.message == problem && e.node == resolution.node && atStart && resolution.Time.Sub(e.Time) < startPatience
+	})
+	return len(r.events) < before
 }
 
 // Tee returns a logger that writes to the given logger and also adds messages to the Ring. The Ring receives all
@@ -50,6 +88,10 @@ func (r *Ring) Events() []Event {
 func (r *Ring) add(e Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.forgetStartProblem(e) {
+		return
+	}
+
 	if n := len(r.events); n > 0 {
 		last := &r.events[n-1]
 		if last.Text == e.Text && last.Details == e.Details && last.Level == e.Level {
@@ -79,8 +121,12 @@ func (t *tap) Enabled(ctx context.Context, l slog.Level) bool {
 // Handle implements slog.Handler.
 func (t *tap) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= t.from && r.Message != "audit" {
-		text, details := describe(r.Message, t.fields(r))
-		t.ring.add(Event{Time: r.Time, Level: r.Level, Text: text, Details: details, Times: 1})
+		e, fields := Event{Time: r.Time, Level: r.Level, Times: 1, message: r.Message}, t.fields(r)
+		e.Text, e.Details = describe(r.Message, fields)
+		if i := slices.IndexFunc(fields, func(f field) bool { return f.key == "node" }); i >= 0 {
+			e.node = fields[i].value
+		}
+		t.ring.add(e)
 	}
 	if !t.Handler.Enabled(ctx, r.Level) {
 		return nil

@@ -20,6 +20,7 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/sqlscript"
+	"seqd/protocol/conninfo"
 	"seqd/protocol/scram"
 )
 
@@ -108,14 +109,12 @@ func (i *initializer) session(logger *slog.Logger, parameters map[string]string)
 	parameters["application_name"] = "seqd init"
 	s := &sqlscript.Session{Output: io.Discard, StopOnError: true, RejectTruncated: true}
 	s.Dial = func(ctx context.Context, user, database string) (*pgconn.PgConn, error) {
-		// ParseConfig also reads the PG* environment variables. The settings that matter are overridden below.
-		c, err := pgconn.ParseConfig("host=127.0.0.1 port=1 user=x password=x sslmode=disable connect_timeout=0")
+		c, err := conninfo.InProcess(user, database, i.dial)
 		if err != nil {
 			return nil, err
 		}
-		c.User, c.Database, c.RuntimeParams = user, database, parameters
-		c.Fallbacks, c.ValidateConnect, c.RequireAuth, c.ChannelBinding = nil, nil, "", "disable"
-		c.DialFunc = func(context.Context, string, string) (net.Conn, error) { return i.dial(), nil }
+
+		c.RuntimeParams = parameters
 		c.OnNotice = s.OnNotice(func(n *pgconn.Notice) {
 			level := slog.LevelInfo
 			if n.SeverityUnlocalized == "WARNING" {
@@ -123,7 +122,7 @@ func (i *initializer) session(logger *slog.Logger, parameters map[string]string)
 			}
 			logger.Log(ctx, level, "message from initialization script", "message", strings.TrimSpace(n.Message+" "+n.Detail), "hint", n.Hint)
 		})
-		conn, err := pgconn.ConnectConfig(ctx, c)
+		conn, err := pgconn.ConnectConfig(ctx, &c.Config)
 		if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 			return nil, refused // Omit the placeholder address from the message.
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/protocol/conninfo"
 	"seqd/protocol/connstring"
 )
 
@@ -32,80 +32,85 @@ func Connect(ctx context.Context, dsn string) (*Conn, error) {
 
 // ConnectAs is like Connect, with another default for application_name.
 func ConnectAs(ctx context.Context, dsn, application string) (*Conn, error) {
-	cfg, err := parseDSN(dsn)
+	p, err := parseDSN(dsn)
 	if err != nil {
 		return nil, err
 	}
-	return connect(ctx, dsn, cfg, application)
+	return connect(ctx, p, application, unchanged)
 }
 
 // ConnectPrimary is like Connect, but skips standbys if the connection string also lists a primary, and does not set
 // target_session_attrs. Unlike connectWritable, it accepts a role whose transactions are read-only by default.
 func ConnectPrimary(ctx context.Context, dsn string) (*Conn, error) {
-	cfg, err := parseDSN(dsn)
+	p, err := parseDSN(dsn)
 	if err != nil {
 		return nil, err
 	}
-	return connectPreferring(ctx, dsn, cfg, pgconn.ValidateConnectTargetSessionAttrsPrimary, true)
+	return connectPreferring(ctx, p, unchanged, pgconn.ValidateConnectTargetSessionAttrsPrimary, true)
 }
+
+// adjustment changes the configuration for a host before it is used.
+type adjustment func(*pgx.ConnConfig)
+
+func unchanged(*pgx.ConnConfig) {}
 
 // connectWritable is like Connect, but target_session_attrs defaults to read-write, which skips the seqd nodes that
 // cannot serve. If no host is writable and orReadOnly is set, it accepts a read-only one: reads may still work there,
 // and the server's own errors explain the problem.
-func connectWritable(ctx context.Context, dsn string, cfg *pgx.ConnConfig, orReadOnly bool) (*Conn, error) {
-	return connectPreferring(ctx, dsn, cfg, pgconn.ValidateConnectTargetSessionAttrsReadWrite, orReadOnly)
+func connectWritable(ctx context.Context, p *conninfo.Params, adjust adjustment, orReadOnly bool) (*Conn, error) {
+	return connectPreferring(ctx, p, adjust, pgconn.ValidateConnectTargetSessionAttrsReadWrite, orReadOnly)
 }
 
 // connectPreferring uses validate unless the user has set target_session_attrs. If that rejects a host and finds no other,
 // orAny makes it accept the first one.
-func connectPreferring(ctx context.Context, dsn string, cfg *pgx.ConnConfig, validate pgconn.ValidateConnectFunc, orAny bool) (*Conn, error) {
-	// pgx represents the value "any" like a missing setting.
-	if cfg.ValidateConnect != nil || strings.Contains(dsn, "target_session_attrs") || os.Getenv("PGTARGETSESSIONATTRS") != "" {
-		return connect(ctx, dsn, cfg, defaultApplication)
+func connectPreferring(ctx context.Context, p *conninfo.Params, adjust adjustment, validate pgconn.ValidateConnectFunc, orAny bool) (*Conn, error) {
+	if p.TargetSessionAttrs() != "" {
+		return connect(ctx, p, defaultApplication, adjust)
 	}
 
-	preferred, rejected := cfg.Copy(), false
-	preferred.ValidateConnect = func(ctx context.Context, c *pgconn.PgConn) error {
-		err := validate(ctx, c)
-		rejected = rejected || errors.Is(err, pgconn.ErrReadOnlyConnection) || errors.Is(err, pgconn.ErrStandbyConnection)
-		return err
-	}
+	rejected := false
+	conn, err := connect(ctx, p, defaultApplication, func(cfg *pgx.ConnConfig) {
+		adjust(cfg)
+		cfg.ValidateConnect = func(ctx context.Context, c *pgconn.PgConn) error {
+			err := validate(ctx, c)
+			rejected = rejected || errors.Is(err, pgconn.ErrReadOnlyConnection) || errors.Is(err, pgconn.ErrStandbyConnection)
+			return err
+		}
+	})
 
-	conn, err := connect(ctx, dsn, preferred, defaultApplication)
 	if err != nil && rejected && orAny {
-		return connect(ctx, dsn, cfg, defaultApplication)
+		return connect(ctx, p, defaultApplication, adjust)
 	}
 	return conn, err
 }
 
-func connect(ctx context.Context, dsn string, cfg *pgx.ConnConfig, application string) (*Conn, error) {
-	shown := connstring.Show(dsn, &cfg.Config)
-	if cfg.ConnectTimeout == 0 {
-		cfg.ConnectTimeout = connectTimeout
-	}
-	if name, set := cfg.RuntimeParams["application_name"]; set {
+func connect(ctx context.Context, p *conninfo.Params, application string, adjust adjustment) (*Conn, error) {
+	if name, set := p.Settings["application_name"]; set {
 		application = connstring.Name(name) // Other sessions can read it.
 	}
-	cfg.RuntimeParams["application_name"] = application
-	cfg.RuntimeParams["client_encoding"] = "UTF8"
-	cfg.OnNotice = func(c *pgconn.PgConn, n *pgconn.Notice) {
-		if n.Code == notGranted {
-			c.CustomData()[notGranted] = pgsql.Printable(n.Message)
-		} else if list, _ := c.CustomData()[warnings].([]string); n.SeverityUnlocalized == "WARNING" && len(list) < maxWarnings {
-			c.CustomData()[warnings] = append(list, pgsql.Printable(strings.TrimSpace(n.Message+". "+n.Hint)))
-		}
-	}
-	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec // a connection pooler may not support prepared statements
-	conn, err := pgx.ConnectConfig(ctx, cfg)
+
+	var timeout time.Duration
+	conn, host, err := p.Connect(ctx, func(cfg *pgx.ConnConfig) {
+		adjust(cfg)
+		timeout = cmp.Or(cfg.ConnectTimeout, connectTimeout)
+		cfg.ConnectTimeout = timeout
+		cfg.RuntimeParams["application_name"] = application
+		cfg.RuntimeParams["client_encoding"] = "UTF8"
+		cfg.OnNotice = keepNotice
+		cfg.DefaultQueryExecMode = pgx.QueryExecModeExec // A connection pooler may not support prepared statements.
+	})
+
 	if err == nil && conn.PgConn().ParameterStatus("server_encoding") == "SQL_ASCII" {
 		// An SQL_ASCII database can store arbitrary bytes. With a UTF8 client encoding, the server would fail on
 		// any result that is not valid UTF-8. Reconnect and request the bytes unconverted.
+		cfg := conn.Config()
 		(&Conn{conn: conn}).Close()
 		cfg.RuntimeParams["client_encoding"] = "SQL_ASCII"
 		conn, err = pgx.ConnectConfig(ctx, cfg)
 	}
+
 	if err != nil {
-		text := pgsql.Printable(connectError(cfg, shown, err).Error())
+		text := pgsql.Printable(connectError(p.Show(host), timeout, err).Error())
 		if HasCode(err, "3D000") { // invalid_catalog_name
 			return nil, NoDatabaseError(text)
 		}
@@ -122,26 +127,20 @@ func (e NoDatabaseError) Error() string { return string(e) }
 
 // DatabaseOf returns the name of the database to which a connection string leads.
 func DatabaseOf(dsn string) (string, error) {
-	cfg, err := parseDSN(dsn)
+	p, err := parseDSN(dsn)
 	if err != nil {
 		return "", err
 	}
-	return cmp.Or(cfg.Database, cfg.User), nil
+	return p.Database, nil
 }
 
-func parseDSN(dsn string) (*pgx.ConnConfig, error) {
-	dsn, err := expandBareWord(dsn)
-	if err != nil {
-		return nil, fmt.Errorf("invalid connection string: %w", err)
+// keepNotice stores the notices that NotGranted and Warnings return.
+func keepNotice(c *pgconn.PgConn, n *pgconn.Notice) {
+	if n.Code == notGranted {
+		c.CustomData()[notGranted] = pgsql.Printable(n.Message)
+	} else if list, _ := c.CustomData()[warnings].([]string); n.SeverityUnlocalized == "WARNING" && len(list) < maxWarnings {
+		c.CustomData()[warnings] = append(list, pgsql.Printable(strings.TrimSpace(n.Message+". "+n.Hint)))
 	}
-	cfg, err := pgx.ParseConfig(dsn)
-	if err != nil {
-		return nil, errors.New("invalid connection string: " + pgsql.Printable(connstring.Reason(err)))
-	}
-	if err := CheckDSN(dsn, &cfg.Config); err != nil {
-		return nil, fmt.Errorf("invalid connection string: %w", err)
-	}
-	return cfg, nil
 }
 
 // notGranted is the SQLSTATE of the warning privilege_not_granted. A GRANT by a role without the grant option
@@ -175,7 +174,7 @@ func (c *Conn) Warnings() []string {
 
 // connectError condenses a connection error to one line. If the server rejected the connection, the line contains
 // the server's message.
-func connectError(cfg *pgx.ConnConfig, shown connstring.Shown, err error) error {
+func connectError(shown connstring.Shown, timeout time.Duration, err error) error {
 	place := shown.Database + " on " + net.JoinHostPort(shown.Host, shown.Port)
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
 		return fmt.Errorf("%s: %s: %s (SQLSTATE %s)", place, pg.Severity, shown.Hide(pg.Message), pg.Code)
@@ -183,9 +182,9 @@ func connectError(cfg *pgx.ConnConfig, shown connstring.Shown, err error) error 
 	text := shown.Hide(err.Error())
 	switch {
 	case pgconn.Timeout(err):
-		return fmt.Errorf("%s: connection timed out after %v", place, cfg.ConnectTimeout)
+		return fmt.Errorf("%s: connection timed out after %v", place, timeout)
 	case strings.Contains(text, "invalid body length"):
-		return fmt.Errorf("%s: the server does not speak the PostgreSQL protocol; check the host and port", where(cfg))
+		return fmt.Errorf("%s: the server does not speak the PostgreSQL protocol; check the host and port", place)
 	}
 	// pgx lists every address that it tried; keep the last reason.
 	for _, before := range []string{"`: ", "\n", "dial error: ", "): "} {
@@ -196,20 +195,17 @@ func connectError(cfg *pgx.ConnConfig, shown connstring.Shown, err error) error 
 	return fmt.Errorf("%s: %s", place, strings.TrimSpace(text))
 }
 
-// where returns a printable name for a database that has accepted a connection, such as "shop on db1:5432".
-func where(cfg *pgx.ConnConfig) string {
-	return pgsql.Printable(connstring.Name(cfg.Database)) + " on " + address(cfg)
+// Where returns a printable name for the database of conn, such as "shop on db1:5432". It names the host that has
+// answered.
+func Where(conn *Conn) string {
+	return pgsql.Printable(connstring.Name(conn.Database())) + " on " + conn.Address()
 }
-
-// Where returns a printable name for the database of conn, such as "shop on db1:5432".
-func Where(conn *Conn) string { return where(conn.conn.Config()) }
 
 // Database returns the name of the database in the connection string.
 func (c *Conn) Database() string { return c.conn.Config().Database }
 
 // Address returns the host and port of the server.
-func (c *Conn) Address() string { return address(c.conn.Config()) }
-
-func address(cfg *pgx.ConnConfig) string {
+func (c *Conn) Address() string {
+	cfg := c.conn.Config()
 	return net.JoinHostPort(pgsql.Printable(connstring.Name(cfg.Host)), strconv.Itoa(int(cfg.Port)))
 }

@@ -20,7 +20,7 @@ func TestParseDSN(t *testing.T) {
 		"127.0.0.1", "127.0.0.1:5432", "me:secret@127.0.0.1/shop", "postgres:/me:secret@127.0.0.1/shop",
 		"postgress://me:secret@127.0.0.1/shop?sslmode=disable", "jdbc:postgresql://127.0.0.1/shop?password=secret",
 		" postgres://me:secret@127.0.0.1/shop?sslmode=disable", "pg=postgres://me:secret@127.0.0.1/shop",
-		"hots=127.0.0.1 password=secret", "Host=127.0.0.1;Password=secret", "hostaddr=127.0.0.1", "postgres://me:secret@/shop?hots=127.0.0.1",
+		"hots=127.0.0.1 password=secret", "Host=127.0.0.1;Password=secret", "hostaddr=localhost", "postgres://me:secret@/shop?hots=127.0.0.1",
 	} {
 		if _, err := parseDSN(dsn); err == nil || !strings.HasPrefix(err.Error(), "invalid connection string: ") || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: %v", dsn, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/protocol/conninfo"
 	"seqd/protocol/connstring"
 )
 
@@ -160,7 +161,7 @@ func dsnValue(value string) string {
 	if plainValue.MatchString(value) {
 		return value
 	}
-	return "'" + strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(value) + "'"
+	return conninfo.Quote(value)
 }
 
 // MayAccess returns a *UserCodeError if the role is a superuser, and the access to the tables could run the code of a

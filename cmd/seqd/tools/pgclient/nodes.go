@@ -1,6 +1,7 @@
 package pgclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"seqd/protocol/conninfo"
 )
 
 // nodeTimeout is how long ConnectNode first waits for each node if the connection string does not set connect_timeout.
@@ -19,38 +22,39 @@ var errAvoided = errors.New("the node has failed recently")
 // "avoid", which holds results of Conn.Node, and soon gives up on a node that does not answer. If that fails, it tries
 // all nodes with the normal timeout.
 func ConnectNode(ctx context.Context, dsn string, avoid []string) (*Conn, error) {
-	cfg, err := parseDSN(dsn)
+	p, err := parseDSN(dsn)
 	if err != nil {
 		return nil, err
 	}
-	return connectNode(ctx, dsn, cfg, avoid)
+	return connectNode(ctx, p, avoid)
 }
 
 // ConnectNodeTo is like ConnectNode, but replaces the database of the connection string.
 func ConnectNodeTo(ctx context.Context, dsn, database string) (*Conn, error) {
-	cfg, err := parseDSN(dsn)
+	p, err := parseDSN(dsn)
 	if err != nil {
 		return nil, err
 	}
-	cfg.Database = database
-	return connectNode(ctx, dsn, cfg, nil)
+	p.Database = database
+	return connectNode(ctx, p, nil)
 }
 
-func connectNode(ctx context.Context, dsn string, cfg *pgx.ConnConfig, avoid []string) (*Conn, error) {
-	quick := cfg.Copy()
-	if quick.ConnectTimeout == 0 {
-		quick.ConnectTimeout = nodeTimeout
-	}
-	quick.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
-		if slices.Contains(avoid, address) {
-			return nil, errAvoided
+func connectNode(ctx context.Context, p *conninfo.Params, avoid []string) (*Conn, error) {
+	quick := func(cfg *pgx.ConnConfig) {
+		cfg.ConnectTimeout = cmp.Or(cfg.ConnectTimeout, nodeTimeout)
+		dial := cfg.DialFunc
+		cfg.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if slices.Contains(avoid, address) {
+				return nil, errAvoided
+			}
+			return dial(ctx, network, address)
 		}
-		return cfg.DialFunc(ctx, network, address)
 	}
-	if conn, err := connectWritable(ctx, dsn, quick, false); err == nil {
+
+	if conn, err := connectWritable(ctx, p, quick, false); err == nil {
 		return conn, nil
 	}
-	return connectWritable(ctx, dsn, cfg, true)
+	return connectWritable(ctx, p, unchanged, true)
 }
 
 // Node returns the network address to which the connection leads.

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"seqd/protocol/conninfo"
 )
 
 // cpuReader measures the total CPU time of a server: its top-level processes and all their descendants. Exited
@@ -155,7 +157,7 @@ func parseStat(text []byte) (p process, err error) {
 // socket in it.
 func (m *cpuReader) listener(host string, port int) (int, error) {
 	inodes := map[string]bool{}
-	if socket(host) {
+	if conninfo.IsSocket(host) {
 		name := filepath.Join(host, ".s.PGSQL."+strconv.Itoa(port))
 		m.table("unix", func(f []string) {
 			if len(f) > 7 && f[7] == name {

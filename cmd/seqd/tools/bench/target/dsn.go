@@ -10,26 +10,18 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/protocol/conninfo"
 	"seqd/protocol/connstring"
 )
 
 // DSN is a parsed target argument from the command line.
 type DSN struct {
 	Name   string // name given with NAME=; "" if none
-	Config *pgconn.Config
-	Shown  connstring.Shown // the parts of Config that may be printed
+	Params *conninfo.Params
+	Shown  connstring.Shown // the parts of Params that may be printed, with the first host
 }
-
-// keywords are the parameter names with which a libpq key=value connection string can start. They cannot be used as
-// server names. Otherwise "host=…" could be either a connection string or a server named "host".
-var keywords = strings.Fields(`host hostaddr port dbname user password passfile service servicefile sslmode sslrootcert
-	sslcert sslkey sslpassword sslnegotiation sslcertmode sslsni connect_timeout application_name options target_session_attrs
-	channel_binding min_protocol_version max_protocol_version krbspn krbsrvname require_auth client_encoding fallback_application_name
-	gssencmode keepalives requirepeer search_path timezone`)
 
 // ParseDSN parses a connection string, which may be prefixed with "NAME=" to name the server. Missing parameters
 // come from libpq's environment variables and files. Errors do not include the password.
@@ -42,10 +34,8 @@ func ParseDSN(text string) (DSN, error) {
 	var err error
 	if strings.TrimSpace(dsn) == "" {
 		err = errors.New("the string is empty")
-	} else if d.Config, err = pgconn.ParseConfig(dsn); err != nil {
-		err = errors.New(connstring.Reason(err))
 	} else {
-		err = pgclient.CheckDSN(dsn, d.Config)
+		d.Params, err = pgclient.ParseConnectionString(dsn)
 	}
 	if err != nil {
 		shown := pgsql.Printable(d.Name)
@@ -54,19 +44,16 @@ func ParseDSN(text string) (DSN, error) {
 		}
 		return d, fmt.Errorf("%s: invalid connection string (expected postgres://user@host:port/database or \"host=… port=… user=…\"): %s", shown, pgsql.Printable(err.Error()))
 	}
-	d.Shown = connstring.Show(dsn, d.Config)
-	d.Config.RuntimeParams["application_name"] = cmp.Or(connstring.Name(d.Config.RuntimeParams["application_name"]), "seqd bench")
+	d.Shown = d.Params.Show(d.Params.Hosts[0])
+	d.Params.Settings["application_name"] = cmp.Or(connstring.Name(d.Params.Settings["application_name"]), "seqd bench")
 	return d, nil
 }
 
+// isName reports whether a word before "=" names a server. Otherwise "host=…" could be either a connection string or a
+// server named "host".
 func isName(s string) bool {
-	if s == "" || len(s) > 40 {
+	if s == "" || len(s) > 40 || conninfo.IsKeyword(s) || s == "search_path" {
 		return false
-	}
-	for _, k := range keywords {
-		if s == k {
-			return false
-		}
 	}
 	return strings.IndexFunc(s, func(r rune) bool { return r <= ' ' || strings.ContainsRune("/:@?&'\"", r) }) < 0
 }
@@ -79,7 +66,7 @@ func redacted(s connstring.Shown) string {
 	if s.User != "" {
 		u.User = url.User(s.User)
 	}
-	if socket(s.Host) {
+	if conninfo.IsSocket(s.Host) {
 		u.RawQuery = url.Values{"host": {s.Host}, "port": {s.Port}}.Encode()
 	} else {
 		u.Host = net.JoinHostPort(s.Host, s.Port)
@@ -89,33 +76,30 @@ func redacted(s connstring.Shown) string {
 
 // DefaultName returns the name to use for a server that the user did not name: its host:port, or its socket
 // directory.
-func (d DSN) DefaultName() string {
-	if socket(d.Shown.Host) {
-		return d.Shown.Host
+func (d DSN) DefaultName() string { return nameOf(d.Shown) }
+
+func nameOf(s connstring.Shown) string {
+	if conninfo.IsSocket(s.Host) {
+		return s.Host
 	}
-	return net.JoinHostPort(d.Shown.Host, d.Shown.Port)
+	return net.JoinHostPort(s.Host, s.Port)
 }
 
 // Remote returns the first host that is neither a loopback address nor a Unix socket, or "" if there is none. Host
 // names are not resolved, because they could resolve differently when the connection is made.
 func (d DSN) Remote() string {
-	if !isLocal(d.Config.Host) {
-		return d.Config.Host
-	}
-	for _, f := range d.Config.Fallbacks {
-		if !isLocal(f.Host) {
-			return f.Host
+	for _, h := range d.Params.Hosts {
+		if !isLocal(h.Address) {
+			return h.Address
 		}
 	}
 	return ""
 }
 
 func isLocal(host string) bool {
-	if socket(host) || host == "localhost" {
+	if conninfo.IsSocket(host) || host == "localhost" {
 		return true
 	}
 	ip := net.ParseIP(host)
 	return ip != nil && ip.IsLoopback()
 }
-
-func socket(host string) bool { return strings.HasPrefix(host, "/") || strings.HasPrefix(host, "@") }

@@ -33,7 +33,7 @@ func TestBadDSN(t *testing.T) {
 		"pg=postgres://me:hidden@h:5/d?sslmode=hidden", "name=postgres://me:hid den@h/d", "host=h password='hidden",
 		"pg=postgres://me:hidden@%zz/d",
 		// pgx accepts these strings, and would connect to the local socket.
-		"pg=", "pg= ", "pg=hots=127.0.0.1", "hostaddr=127.0.0.1", "postgress://me:hidden@127.0.0.1/d?sslmode=disable",
+		"pg=", "pg= ", "pg=hots=127.0.0.1", "hostaddr=localhost", "postgress://me:hidden@127.0.0.1/d?sslmode=disable",
 		"a/b=postgres://me:hidden@127.0.0.1/d", strings.Repeat("n", 41) + "=postgres://me:hidden@127.0.0.1/d",
 	} {
 		_, err := ParseDSN(text)

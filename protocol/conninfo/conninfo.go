@@ -1,0 +1,229 @@
+// Package conninfo gives a PostgreSQL connection string the meaning that it has to psql. The tools and the archive
+// connect through it. It follows the chapter on libpq in PostgreSQL's manual: a parameter comes from the string, the
+// service file, an environment variable or its default, in that order.
+//
+// pgconn has a parser of its own, but it ignores some parameters that choose the server or protect the connection, and
+// rejects others. It therefore receives only resolved values, for one host at a time.
+//
+// Every parameter that affects the server or the security is obeyed or rejected. Beyond libpq, the package accepts what
+// seqd 0.7.0 did, such as a server setting in the place of a keyword. Its errors never quote a password.
+package conninfo
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os/user"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/protocol/connstring"
+)
+
+// Params is a resolved connection string.
+type Params struct {
+	Hosts          []Host
+	User, Database string
+	// Settings holds the parameters for the server, which include all that are not keywords of libpq.
+	Settings map[string]string
+	// NamesServer reports whether the string itself has a host or a service.
+	NamesServer bool
+
+	text    string
+	values  values
+	dialect dialect
+}
+
+// Host is one element of the list of servers.
+type Host struct {
+	// Address is a host name, an IP address or a socket directory. It is the parameter hostaddr, or else host.
+	Address string
+	Port    uint16
+
+	name string // The name to look for in the server's certificate and in the password file.
+}
+
+// IsSocket reports whether the host is reached through a Unix socket.
+func (h Host) IsSocket() bool { return IsSocket(h.Address) }
+
+// IsSocket reports whether an address is a socket directory, or the name of an abstract socket.
+func IsSocket(address string) bool {
+	return strings.HasPrefix(address, "/") || strings.HasPrefix(address, "@")
+}
+
+// Parse resolves a URL or a string of keywords and values.
+func Parse(text string) (*Params, error) {
+	return parse(text, likeLibpq)
+}
+
+// ParseAlone is like Parse, but ignores the environment and the user's files. It suits a server that seqd has started.
+func ParseAlone(text string) (*Params, error) {
+	return parse(text, alone)
+}
+
+// ParseAsReleased is like Parse, but keeps the meaning that the string and the environment had in seqd 0.7.0.
+func ParseAsReleased(text string) (*Params, error) {
+	return parse(text, asReleased)
+}
+
+func parse(text string, d dialect) (*Params, error) {
+	given, err := split(text)
+	if err != nil {
+		return nil, err
+	}
+
+	p := &Params{text: text, dialect: d, Settings: map[string]string{}}
+	p.NamesServer = given["host"] != "" || given["hostaddr"] != "" || given["service"] != ""
+	p.values, err = d.resolve(given)
+	if err != nil {
+		return nil, err
+	}
+
+	p.User = cmp.Or(p.values["user"], osUser().Username)
+	p.Database = cmp.Or(p.values["dbname"], p.User)
+	for key, value := range p.values {
+		if k, known := keywords[key]; !known || k.forServer && value != "" {
+			p.Settings[key] = value
+		}
+	}
+	if fallback := p.values["fallback_application_name"]; fallback != "" && p.Settings["application_name"] == "" {
+		p.Settings["application_name"] = fallback
+	}
+	if p.Settings["client_encoding"] == "auto" { // libpq would choose the terminal's encoding.
+		delete(p.Settings, "client_encoding")
+	}
+
+	p.Hosts, err = hostsOf(p.values)
+	if err != nil {
+		return nil, err
+	}
+	return p, p.validate()
+}
+
+// osUser returns the user of this process, or the zero value if the system does not know it.
+func osUser() user.User {
+	if u, err := user.Current(); err == nil {
+		return *u
+	}
+	return user.User{}
+}
+
+// hostsOf combines the lists in host, hostaddr and port.
+func hostsOf(v values) ([]Host, error) {
+	names, addresses, ports := strings.Split(v["host"], ","), strings.Split(v["hostaddr"], ","), strings.Split(v["port"], ",")
+	switch {
+	case v["hostaddr"] == "":
+		addresses = make([]string, len(names))
+	case v["host"] == "":
+		names = make([]string, len(addresses))
+	case len(names) != len(addresses):
+		return nil, fmt.Errorf("could not match %d host names to %d hostaddr values", len(names), len(addresses))
+	}
+	if len(ports) == 1 {
+		ports = slices.Repeat(ports, len(names))
+	}
+	if len(ports) != len(names) {
+		return nil, fmt.Errorf("could not match %d port numbers to %d hosts", len(ports), len(names))
+	}
+
+	hosts := make([]Host, len(names))
+	for i := range hosts {
+		port, err := strconv.ParseUint(cmp.Or(strings.TrimSpace(ports[i]), "5432"), 10, 16)
+		if err != nil || port == 0 {
+			return nil, errors.New("invalid port")
+		}
+		if _, err := netip.ParseAddr(addresses[i]); err != nil && addresses[i] != "" {
+			return nil, errors.New("invalid hostaddr (or PGHOSTADDR): expected an IP address")
+		}
+
+		address := cmp.Or(addresses[i], names[i], defaultHost())
+		hosts[i] = Host{Address: address, Port: uint16(port), name: cmp.Or(names[i], address)}
+	}
+	return hosts, nil
+}
+
+// validate rejects the values that no connection could obey.
+func (p *Params) validate() error {
+	for _, key := range slices.Sorted(maps.Keys(p.values)) {
+		value, choices := p.values[key], keywords[key].choices
+		if value != "" && choices != "" && !slices.Contains(strings.Fields(choices), value) {
+			return fmt.Errorf("%s is invalid; expected one of: %s", key, strings.ReplaceAll(choices, " ", ", "))
+		}
+	}
+	if p.values["gssencmode"] == "require" {
+		return errors.New("gssencmode=require (or PGGSSENCMODE) is not supported; to encrypt with TLS, set gssencmode=disable and sslmode=require")
+	}
+
+	for _, h := range p.Hosts {
+		if _, err := p.Config(h); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// TargetSessionAttrs returns the parameter target_session_attrs, or "" if it is not set.
+func (p *Params) TargetSessionAttrs() string { return p.values["target_session_attrs"] }
+
+// Show returns the parts that can be printed before the given host has accepted them.
+func (p *Params) Show(h Host) connstring.Shown {
+	c := &pgconn.Config{User: p.User, Database: p.Database, Host: h.Address, Port: h.Port, RuntimeParams: p.Settings}
+	for _, other := range p.Hosts {
+		c.Fallbacks = append(c.Fallbacks, &pgconn.FallbackConfig{Host: other.Address, Port: other.Port})
+	}
+	return connstring.Show(p.text, c)
+}
+
+// DiffersFromPsql describes how psql would read the string differently, or returns "". Only the result of
+// ParseAsReleased can differ.
+func (p *Params) DiffersFromPsql() string {
+	psql, err := Parse(p.text)
+	if err != nil {
+		return "psql would read other settings, which seqd cannot use: " + err.Error()
+	}
+
+	var keys []string
+	sameAddress := func(a, b Host) bool { return a.Address == b.Address && a.Port == b.Port }
+	if !slices.EqualFunc(p.Hosts, psql.Hosts, sameAddress) {
+		keys = append(keys, "host, hostaddr or port")
+	}
+	ours, theirs := p.effective(), psql.effective()
+	for _, key := range slices.Sorted(maps.Keys(keywords)) {
+		if ours[key] != theirs[key] {
+			keys = append(keys, key)
+		}
+	}
+
+	if keys == nil {
+		return ""
+	}
+	return "psql would use another value of " + strings.Join(keys, ", ")
+}
+
+// effective returns the parameters that choose the database or protect the connection, except for the hosts.
+func (p *Params) effective() values {
+	v := values{"user": p.User, "dbname": p.Database, "options": p.values["options"], "require_auth": p.values["require_auth"]}
+	for _, h := range p.Hosts {
+		keys := []string{"sslmode", "sslrootcert", "channel_binding"}
+		switch {
+		case h.IsSocket():
+			keys = []string{"requirepeer"}
+		case p.values["sslmode"] == "disable":
+			keys = []string{"sslmode"}
+		case p.verifies():
+			keys = append(keys, "sslcrl", "sslcrldir")
+		}
+		for _, key := range keys {
+			v[key] = p.values[key]
+		}
+		if !h.IsSocket() && strings.EqualFold(p.values["ssl_min_protocol_version"], "TLSv1.3") {
+			v["ssl_min_protocol_version"] = "TLSv1.3"
+		}
+	}
+	return v
+}

@@ -1,0 +1,162 @@
+package conninfo
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// cmd/e2e/connstrings compares this package with psql. These tests need no server.
+
+// inHome gives a test an empty environment, and a home directory with a service that is defined twice.
+func inHome(t testing.TB, assignments string) {
+	for _, entry := range os.Environ() {
+		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "PG") {
+			t.Setenv(name, "")
+		}
+	}
+
+	home := t.TempDir()
+	services := "[twice]\nhost=127.0.0.1\nuser=u\n[twice]\nhost=127.0.0.2\nuser=u\n[once]\nhost=127.0.0.3\nuser=u\n"
+	if err := os.WriteFile(filepath.Join(home, ".pg_service.conf"), []byte(services), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for assignment := range strings.FieldsSeq("HOME=" + home + " PGSYSCONFDIR=" + home + " " + assignments) {
+		name, value, _ := strings.Cut(assignment, "=")
+		t.Setenv(name, value)
+	}
+}
+
+// TestAsReleased checks that a string keeps the meaning that pgconn gave it in seqd 0.7.0, and when that deserves a warning.
+func TestAsReleased(t *testing.T) {
+	for _, c := range []struct{ environment, text, differs string }{
+		{"PGHOSTADDR=127.0.0.2", "host=127.0.0.1 user=u", "hostaddr"},
+		{"", "service=twice", "host"},
+		{"PGSERVICE=twice", "dbname=d", "host"},
+		{"PGUSER=other", "host=127.0.0.1 user=''", "user"},
+		{"PGREQUIRESSL=1", "host=127.0.0.1 user=u", "sslmode"},
+		{"PGGSSENCMODE=require", "host=127.0.0.1 user=u", "gssencmode"},
+		{"PGREQUIREPEER=nobody", "host=/tmp user=u", "requirepeer"},
+		{"PGSSLMINPROTOCOLVERSION=TLSv1.3", "host=127.0.0.1 user=u", "ssl_min_protocol_version"},
+
+		{"PGHOSTADDR=127.0.0.1", "host=127.0.0.1 user=u", ""},
+		{"PGHOST=127.0.0.1 PGSERVICE=once", "postgres:///d", ""},
+		{"PGREQUIRESSL=1", "host=127.0.0.1 user=u sslmode=require", ""},
+		{"PGREQUIRESSL=1 PGSSLCRL=f", "host=/tmp user=u", ""},
+		{"PGGSSENCMODE=disable PGREQUIREPEER=nobody PGLOADBALANCEHOSTS=random", "host=127.0.0.1 user=u", ""},
+	} {
+		t.Run(c.environment+" "+c.text, func(t *testing.T) {
+			inHome(t, c.environment)
+			want, wantErr := pgconn.ParseConfig(c.text)
+			p, err := ParseAsReleased(c.text)
+			if err != nil || wantErr != nil {
+				t.Fatal(err, wantErr)
+			}
+
+			got, err := p.Config(p.Hosts[0])
+			if err != nil || got.Host != want.Host || got.User != want.User || len(got.Fallbacks) != len(want.Fallbacks) {
+				t.Errorf("got %+v, %v, want %+v", got, err, want)
+			}
+			if differs := p.DiffersFromPsql(); !strings.Contains(differs, c.differs) || (differs == "") != (c.differs == "") {
+				t.Errorf("got the warning %q, want one with %q", differs, c.differs)
+			}
+		})
+	}
+}
+
+func TestAloneIgnoresTheEnvironment(t *testing.T) {
+	inHome(t, "PGHOSTADDR=127.0.0.2 PGSERVICE=missing PGPORT=x PGSSLMODE=require PGOPTIONS=-x PGCHANNELBINDING=require PGTARGETSESSIONATTRS=standby")
+	c, err := InProcess("it's", "d", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.Host != "127.0.0.1" || c.User != "it's" || c.TLSConfig != nil || len(c.RuntimeParams) > 0 || c.ChannelBinding == "require" || c.ValidateConnect != nil {
+		t.Errorf("got %+v", c)
+	}
+}
+
+func TestRandomOrderOfHosts(t *testing.T) {
+	inHome(t, "")
+	p, err := Parse("host=127.0.0.1,127.0.0.2 load_balance_hosts=random sslmode=disable")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	orders := map[string]bool{}
+	for range 64 {
+		order := ""
+		_, _, _ = p.Connect(t.Context(), func(c *pgx.ConnConfig) {
+			order += c.Host
+			c.DialFunc = func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }
+		})
+		orders[order] = true
+	}
+	if len(orders) != 2 {
+		t.Errorf("got the orders %v", orders)
+	}
+}
+
+func TestAbstractSocket(t *testing.T) {
+	inHome(t, "")
+	name := fmt.Sprint("@seqd-conninfo-", os.Getpid())
+	l, err := net.Listen("unix", name+"/.s.PGSQL.7")
+	if err != nil {
+		t.Skip("this system has no abstract sockets:", err)
+	}
+	defer l.Close()
+	go func() {
+		if conn, err := l.Accept(); err == nil {
+			refusal := "SFATAL\x00C3D000\x00Mreached\x00\x00"
+			_, _ = conn.Write(append([]byte{'E', 0, 0, 0, byte(4 + len(refusal))}, refusal...))
+		}
+	}()
+
+	p, err := Parse("port=7 host=" + name)
+	if err == nil {
+		_, _, err = p.Connect(t.Context(), nil)
+	}
+	if !strings.Contains(fmt.Sprint(err), "reached") {
+		t.Errorf("got %v", err)
+	}
+}
+
+// FuzzSplit checks that the parameters of a string survive being quoted again, and that pgconn, which follows libpq's
+// syntax too, reads the same names from every string that it accepts.
+func FuzzSplit(f *testing.F) {
+	for _, text := range []string{
+		`host=a port=1 user='b c'dbname=d\ e password=f\`, "user = u\tdbname = 'a\\'b'", "dbname= user=u",
+		"postgres://u:p%40@[::1]:5,b/d%20e?options=-c%20a%3Db&", "postgresql://?user=u&dbname=%64", "postgres://u@:1/",
+	} {
+		f.Add(text)
+	}
+
+	inHome(f, "")
+	f.Fuzz(func(t *testing.T, text string) {
+		v, err := split(text)
+		if c, theirs := pgconn.ParseConfig(text); theirs == nil && v["service"] == "" && len(c.RuntimeParams) == 0 {
+			if err != nil || c.Database != v["dbname"] || v["user"] != "" && c.User != v["user"] {
+				t.Fatalf("got %q, %v, but pgconn reads %+v", v, err, c)
+			}
+		}
+		if err != nil {
+			return
+		}
+
+		var quoted strings.Builder
+		maps.DeleteFunc(v, func(key, _ string) bool { return !IsKeyword(key) })
+		for key, value := range v {
+			quoted.WriteString(key + "=" + Quote(value))
+		}
+		if again, err := split(quoted.String()); err != nil || !maps.Equal(again, v) {
+			t.Errorf("%q became %q, %v", v, again, err)
+		}
+	})
+}

@@ -1,0 +1,196 @@
+package conninfo
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgpassfile"
+
+	"seqd/protocol/connstring"
+)
+
+// dialect decides which sources complete a connection string.
+type dialect int
+
+const (
+	likeLibpq dialect = iota
+	// asReleased ignores the variables that are marked as added, an empty user, and the default list of revoked
+	// certificates. In the user's service file, the last definition counts instead of the first.
+	asReleased
+	alone // The string is the only source.
+)
+
+// resolve adds the parameters of the service, the environment and the user's files to v.
+func (d dialect) resolve(v values) (values, error) {
+	if d == alone {
+		return v, nil
+	}
+	if d == asReleased && v["user"] == "" {
+		delete(v, "user")
+	}
+
+	v.setDefault("service", os.Getenv("PGSERVICE"))
+	if v["service"] != "" {
+		service, err := d.findService(v["service"], cmp.Or(v["servicefile"], os.Getenv("PGSERVICEFILE"), d.inHome(".pg_service.conf")))
+		if err != nil {
+			return nil, fmt.Errorf("failed to read service: %s", connstring.Name(err.Error()))
+		}
+		for key, value := range service {
+			v.setDefault(key, value)
+		}
+	}
+
+	for key, k := range keywords {
+		if value := os.Getenv(k.variable); value != "" && !(k.added && d == asReleased) {
+			v.setDefault(key, value)
+		}
+	}
+	if strings.HasPrefix(os.Getenv("PGREQUIRESSL"), "1") && d != asReleased {
+		v.setDefault("sslmode", "require")
+	}
+
+	d.addFiles(v)
+	return v, nil
+}
+
+// addFiles sets the parameters that name a file to their defaults, if those files exist.
+func (d dialect) addFiles(v values) {
+	add := func(key, name string) {
+		_, present := v[key]
+		if v[key] == "" && !(present && d == asReleased) && exists(d.inHome(name)) {
+			v[key] = d.inHome(name)
+		}
+	}
+
+	add("passfile", ".pgpass")
+	add("sslrootcert", ".postgresql/root.crt")
+	if v["sslcrldir"] == "" && d != asReleased {
+		add("sslcrl", ".postgresql/root.crl")
+	}
+	add("sslkey", ".postgresql/postgresql.key")
+	if v["sslkey"] != "" {
+		add("sslcert", ".postgresql/postgresql.crt")
+	}
+}
+
+// inHome returns the path of a file in the home directory, or "" if there is no such directory.
+func (d dialect) inHome(name string) string {
+	home := os.Getenv("HOME")
+	if home == "" && d != asReleased {
+		home = osUser().HomeDir
+	}
+	if home == "" {
+		return ""
+	}
+	return filepath.Join(home, name)
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// firstExisting returns the first of the paths that exists, or "".
+func firstExisting(paths ...string) string {
+	for _, path := range paths {
+		if exists(path) {
+			return path
+		}
+	}
+	return ""
+}
+
+// defaultHost returns the socket directory that the common builds of libpq use by default.
+func defaultHost() string {
+	return cmp.Or(firstExisting("/var/run/postgresql", "/private/tmp", "/tmp"), "localhost")
+}
+
+// systemServiceFile returns the path of the system's service file, or "". Its default is compiled into libpq, so the
+// function tries the directories of the common builds.
+func systemServiceFile() string {
+	if dir := os.Getenv("PGSYSCONFDIR"); dir != "" {
+		return filepath.Join(dir, "pg_service.conf")
+	}
+	return firstExisting("/etc/postgresql-common/pg_service.conf", "/etc/sysconfig/pgsql/pg_service.conf", "/etc/pg_service.conf",
+		"/etc/postgresql/pg_service.conf", "/usr/local/pgsql/etc/pg_service.conf", "/opt/homebrew/etc/postgresql/pg_service.conf")
+}
+
+// findService returns the parameters of a service, from the user's file or else from the system's.
+func (d dialect) findService(name, userFile string) (values, error) {
+	service, err := d.readService(name, userFile)
+	if service == nil && err == nil {
+		service, err = likeLibpq.readService(name, systemServiceFile())
+	}
+	if service == nil && err == nil {
+		err = fmt.Errorf("the service %q is defined neither in %s nor in the system's service file", name, cmp.Or(userFile, "~/.pg_service.conf"))
+	}
+	return service, err
+}
+
+// readService returns the parameters of a service in one file. It returns nil if the file or the service does not exist.
+func (d dialect) readService(name, path string) (service values, err error) {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	inside := false
+	for i, line := range strings.Split(string(text), "\n") {
+		line = strings.TrimSpace(line)
+		key, value, isPair := strings.Cut(line, "=")
+		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
+
+		switch {
+		case strings.HasPrefix(line, "[") && service != nil && d != asReleased:
+			return service, nil
+		case strings.HasPrefix(line, "["):
+			inside = strings.HasPrefix(line, "["+name+"]")
+			if inside {
+				service = values{}
+			}
+		case !inside || line == "" || line[0] == '#':
+		case strings.HasPrefix(line, "ldap"):
+			return nil, fmt.Errorf("%s, line %d: LDAP lookups are not supported", path, i+1)
+		case !isPair || key == "service" && d != asReleased:
+			return nil, fmt.Errorf("%s, line %d: syntax error", path, i+1)
+		case d == asReleased:
+			service.set(key, value)
+		default:
+			service.setDefault(key, value)
+		}
+	}
+	return service, nil
+}
+
+// password returns the password for a host. It reads the password file on every call, so that a change takes effect.
+func (p *Params) password(h Host) string {
+	if given := p.values["password"]; given != "" {
+		return given
+	}
+
+	file, err := pgpassfile.ReadPassfile(p.values["passfile"])
+	if err != nil {
+		return "" // The server may need no password.
+	}
+	find := func(host string) string {
+		return file.FindPassword(host, strconv.Itoa(int(h.Port)), p.Database, p.User)
+	}
+
+	// To libpq, only the default socket directory is localhost. To seqd 0.7.0, all of them were.
+	switch {
+	case !IsSocket(h.name):
+		return find(h.name)
+	case h.name == defaultHost() || p.dialect == asReleased:
+		return cmp.Or(find("localhost"), find(h.name))
+	}
+	return cmp.Or(find(h.name), find("localhost"))
+}
