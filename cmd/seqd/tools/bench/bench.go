@@ -115,7 +115,17 @@ func (r *runner) open(ctx context.Context) {
 		if err == nil && slices.ContainsFunc(r.Points, func(p result.Point) bool { return p.Insert }) {
 			err = t.CheckUnpublished(ctx)
 		}
-		if err != nil && ctx.Err() == nil {
+		if err == nil && slices.ContainsFunc(r.Points, prepares) {
+			err = t.CheckPreparedStatements(ctx)
+		}
+		if ctx.Err() != nil {
+			return
+		}
+
+		t.Info.Name = unusedName(t.Info.Name, func(name string) bool { // Open may have renamed it.
+			return slices.ContainsFunc(r.Targets, func(other *target.Target) bool { return other != t && other.Info.Name == name })
+		})
+		if err != nil {
 			r.markDead(i, "setup failed: "+err.Error())
 			continue
 		}
@@ -123,6 +133,11 @@ func (r *runner) open(ctx context.Context) {
 			r.related = r.related || (!r.dead[j] && t.Related(ctx, earlier))
 		}
 	}
+}
+
+// prepares reports whether the clients of a workload use a named prepared statement.
+func prepares(p result.Point) bool {
+	return p.Protocol == result.Prepared || p.Protocol == result.Pipelined
 }
 
 func (r *runner) close(ctx context.Context) error {

@@ -317,9 +317,9 @@ const evidenceNote = "Each rate is the median over all rounds. Each gain compare
 
 // evidence returns a table of the results on which the recommendations are based.
 func (v *page) evidence() (header []string, rows [][]string) {
-	header = []string{"target", "CACHE", "values/s", "gain", fmt.Sprintf("%.0f%% interval", 100*decide.Confidence), "unordered", "rounds"}
+	header = []string{"target", "CACHE", v.unit() + "/s", "gain", fmt.Sprintf("%.0f%% interval", 100*decide.Confidence), "unordered", "rounds"}
 	for _, d := range v.mainDecisions() {
-		name, address, _ := strings.Cut(v.Targets[d.target].Name, " at ") // Two rows keep the table narrow.
+		name := v.shortName(d.target)
 		for i, point := range d.points {
 			c := v.at(d.target, point)
 			if c == nil {
@@ -330,7 +330,7 @@ func (v *page) evidence() (header []string, rows [][]string) {
 				gain, interval = change(d.Gains[i].Ratio, math.Round), span(d.Gains[i])
 			}
 			rows = append(rows, []string{name, cacheAxis.label(v.Points[point]), whole(c.rate.median), gain, interval, percent(c.outOfOrder), whole(float64(c.rounds))})
-			name, address = address, ""
+			name = ""
 		}
 	}
 	return header, rows

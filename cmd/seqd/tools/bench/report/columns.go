@@ -47,25 +47,25 @@ func quantile(header string, q float64) column {
 	}, func(c *cell) bool { return c.latency.TotalCount() > 0 }}
 }
 
-// groups returns all groups of table columns. Its arguments are the name of the baseline server and the number of
-// servers under test. Ratios are relative to the baseline server.
-func groups(first string, targets int) []group {
+// groups returns all groups of table columns. Ratios are relative to the first server.
+func (v *page) groups() []group {
+	first, targets := v.firstName(), len(v.Targets)
 	rate := []column{
-		numeric("values/s", "median throughput over all rounds", whole, func(c *cell) float64 { return c.rate.median }),
+		numeric(v.unit()+"/s", "median throughput over all rounds", whole, func(c *cell) float64 { return c.rate.median }),
 		numeric("±", "largest deviation of any round's throughput from the median", percent, func(c *cell) float64 { return c.rate.spread() }),
 	}
 	if targets > 1 {
 		rate = append(rate, ratioColumn("throughput relative to "+first+", compared round by round, with its margin of error (95% confidence), or ? if there were too few rounds to trust it", func(c *cell) relative { return c.ratio }))
 	}
 	cost := []column{
-		numeric("CPU s/M", "server CPU seconds per million values", digits, func(c *cell) float64 { return c.cpu }),
+		numeric("CPU s/M", "server CPU seconds per million "+v.unit(), digits, func(c *cell) float64 { return c.cpu }),
 	}
 	if targets > 1 {
 		cost = append(cost, ratioColumn("CPU time relative to "+first, func(c *cell) relative { return c.cpuRatio }))
 	}
 	cost = append(cost,
-		numeric("log/1k", "log records (Raft entries in seqd, WAL records in PostgreSQL) per 1000 values", digits, func(c *cell) float64 { return c.records }),
-		numeric("sync/1k", "log flushes (fsync) per 1000 values", digits, func(c *cell) float64 { return c.syncs }),
+		numeric("log/1k", "log records (Raft entries in seqd, WAL records in PostgreSQL) per 1000 "+v.unit(), digits, func(c *cell) float64 { return c.records }),
+		numeric("sync/1k", "log flushes (fsync) per 1000 "+v.unit(), digits, func(c *cell) float64 { return c.syncs }),
 	)
 	return []group{
 		{"Throughput", rate},

@@ -161,10 +161,10 @@ func (v *page) tip(c *cell, what string) string {
 
 func (v *page) rateMark(c *cell, x float64) mark {
 	return mark{x: x, y: c.rate.median, low: c.rate.low, high: c.rate.high,
-		tip: v.tip(c, whole(c.rate.median)+" values/s"+c.rate.formatSpread())}
+		tip: v.tip(c, whole(c.rate.median)+" "+v.unit()+"/s"+c.rate.formatSpread())}
 }
 
-func rates(list []series) scale {
+func (v *page) rates(list []series) scale {
 	// Switch to a log scale if the smallest value would be too small to see on a linear one.
 	lowest, highest := math.Inf(1), 0.0
 	for _, s := range list {
@@ -172,7 +172,7 @@ func rates(list []series) scale {
 			lowest, highest = min(lowest, m.y), max(highest, m.y)
 		}
 	}
-	y := scale{label: "values per second", show: short}
+	y := scale{label: v.unit() + " per second", show: short}
 	if lowest > 0 && highest > 30*lowest {
 		y.form = logarithmic
 	}
@@ -195,7 +195,7 @@ func (v *page) throughputAlongCache(f family) figure {
 		m.chosen = v.recommended(c)
 		return m, true
 	})
-	fig.y = rates(fig.series)
+	fig.y = v.rates(fig.series)
 	return fig
 }
 
@@ -211,7 +211,7 @@ func (v *page) tradeOff(f family) figure {
 		}
 		return m, true
 	})
-	fig.y = rates(fig.series)
+	fig.y = v.rates(fig.series)
 	fig.y.label += " (marker labels show CACHE)"
 	return fig
 }
@@ -238,9 +238,9 @@ func (v *page) killsAlongCache(f family) figure {
 
 func (v *page) cpuAlongCache(f family) figure {
 	return figure{id: "cpu", title: "Server CPU time", x: v.cacheScale(f),
-		y: scale{label: "CPU seconds per million values", show: short},
+		y: scale{label: "CPU seconds per million " + v.unit(), show: short},
 		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) {
-			return v.flat(c, c.cpu, digits(c.cpu)+" CPU seconds per million values")
+			return v.flat(c, c.cpu, digits(c.cpu)+" CPU seconds per million "+v.unit())
 		})}
 }
 
@@ -257,7 +257,7 @@ func (v *page) throughputAlong(x axis) func(family) figure {
 			}
 		}
 		fig.series = v.eachTarget(f, func(i int, c *cell) (mark, bool) { return v.rateMark(c, fig.x.ticks[i].at), true })
-		fig.y = rates(fig.series)
+		fig.y = v.rates(fig.series)
 		return fig
 	}
 }
@@ -271,7 +271,7 @@ func (v *page) throughputByTarget() []figure {
 		fig.x.ticks = append(fig.x.ticks, tick{float64(i), v.Targets[c.target].Name})
 		fig.series = append(fig.series, series{c.target, v.Targets[c.target].Name, []mark{v.rateMark(c, float64(i))}})
 	}
-	fig.y = rates(fig.series)
+	fig.y = v.rates(fig.series)
 	return []figure{fig}
 }
 

@@ -71,7 +71,7 @@ func TestRateScale(t *testing.T) {
 		for _, y := range ys {
 			s.marks = append(s.marks, mark{y: y})
 		}
-		return rates([]series{s}).form
+		return (&page{Run: &result.Run{}}).rates([]series{s}).form
 	}
 	if of(10, 290) != linear || of(10, 310) != logarithmic || of(0, 310) != linear || of() != linear {
 		t.Error("wrong choice between a linear and a logarithmic scale")

@@ -71,6 +71,25 @@ func displayName(t result.Target) string {
 	return strings.TrimSpace(t.Kind+" "+t.Role) + " at " + t.Name
 }
 
+// shortName returns a name that keeps a table narrow. It omits the address, unless two targets differ only in that.
+func (v *page) shortName(target int) string {
+	what, address, _ := strings.Cut(v.Targets[target].Name, " at ")
+	for i, other := range v.Targets {
+		if i != target && address != "" && (other.Name == what || strings.HasPrefix(other.Name, what+" at ")) {
+			return address
+		}
+	}
+	return what
+}
+
+// unit returns what the throughput counts.
+func (v *page) unit() string {
+	if slices.ContainsFunc(v.Points, func(p result.Point) bool { return p.Insert }) {
+		return "rows"
+	}
+	return "values"
+}
+
 func describeTarget(t result.Target) string {
 	if t.Kind == "" {
 		return "unreachable at " + t.DSN
