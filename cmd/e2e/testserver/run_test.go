@@ -30,6 +30,9 @@ func command(t *testing.T, args ...string) *exec.Cmd {
 	return cmd
 }
 
+// unused is part of the warning after a command that has not connected.
+const unused = "no client connected"
+
 type result struct {
 	stdout, stderr string
 	status         int
@@ -57,12 +60,12 @@ func TestStatusAndOutput(t *testing.T) {
 		args []string
 		want result // The standard error must contain want.stderr, and be empty if that is.
 	}{
-		"success":            {[]string{"--", "true"}, result{}},
+		"success":            {[]string{"--", "true"}, result{"", unused, 0}},
 		"failure":            {[]string{"--", "sh", "-c", "echo out; exit 7"}, result{"out\n", "", 7}},
 		"killed":             {[]string{"--", "sh", "-c", "kill -TERM $$"}, result{"", "", 143}},
-		"verbatim arguments": {[]string{"--", "printf", "[%s]", "a,b", `"q"`, "", " ", "--", "--all", "--help", "postgres://u:p@127.0.0.1"}, result{`[a,b]["q"][][ ][--][--all][--help][postgres://u:p@127.0.0.1]`, "", 0}},
-		"no separator":       {[]string{"--database", "app", "sh", "-c", "echo $PGDATABASE", "--ids"}, result{"app\n", "", 0}},
-		"core limit":         {[]string{"--", "sh", "-c", "ulimit -Hc"}, result{run(t, exec.Command("sh", "-c", "ulimit -Hc")).stdout, "", 0}},
+		"verbatim arguments": {[]string{"--", "printf", "[%s]", "a,b", `"q"`, "", " ", "--", "--all", "--help", "postgres://u:p@127.0.0.1"}, result{`[a,b]["q"][][ ][--][--all][--help][postgres://u:p@127.0.0.1]`, unused, 0}},
+		"no separator":       {[]string{"--database", "app", "sh", "-c", "echo $PGDATABASE", "--ids"}, result{"app\n", unused, 0}},
+		"core limit":         {[]string{"--", "sh", "-c", "ulimit -Hc"}, result{run(t, exec.Command("sh", "-c", "ulimit -Hc")).stdout, unused, 0}},
 		"not found":          {[]string{"--", "no-such-program"}, result{"", "command not found", 127}},
 		"path not found":     {[]string{"--", "./no-such-program"}, result{"", "command not found", 127}},
 		"not executable":     {[]string{"--", bad}, result{"", "permission denied", 126}},
@@ -88,7 +91,7 @@ func TestServerConfigurationIsIgnored(t *testing.T) {
 		"SEQD_ARCHIVE=postgresql://127.0.0.1:1/archive", "SEQD_PASSWORD=secret", "SEQD_INIT=missing.sql", "SEQD_SOCKET_DIR="+home,
 		"SEQD_CONFIG="+write(t, "seqd.yaml", "database: live\nnot-a-key: 1\ndata-dir: "+home+"/other\n"))
 	got := run(t, cmd)
-	if got.status != 0 || got.stderr != "" {
+	if got.status != 0 || strings.Count(got.stderr, "\n") != 1 || !strings.Contains(got.stderr, unused) {
 		t.Fatalf("got %+v", got)
 	}
 	if conn, err := net.Dial("tcp", strings.TrimSpace(got.stdout)); err == nil && conn.Close() == nil && serverIsLeft(home) {

@@ -14,24 +14,24 @@ import (
 //	seqd 0.1.0 ready: listening on 127.0.0.1:5433, data in ./seqd-data; try: psql -h 127.0.0.1 -p 5433 -U postgres
 var readyLine = regexp.MustCompile(`^seqd \S+ ready: listening on ([^\s,]+),`)
 
-// IsReadyLine reports whether a line of seqd's output says that the server is ready.
-func IsReadyLine(line string) bool { return readyLine.MatchString(line) }
+// ReadyAddress returns the address for clients if a line of seqd's output says that the server is ready, and "" otherwise.
+func ReadyAddress(line string) string {
+	if m := readyLine.FindStringSubmatch(line); m != nil {
+		return m[1]
+	}
+	return ""
+}
 
 // StartSeqd starts a seqd process, setting its environment variables to the result of Environment(). The child is
 // killed if this process exits first. When the server is ready, the address on which it accepts clients is sent on
 // the returned channel.
 func StartSeqd(cmd *exec.Cmd) (p *Process, ready <-chan string, err error) {
-	return StartSeqdWith(cmd, Environment())
-}
-
-// StartSeqdWith is like StartSeqd, with the given environment.
-func StartSeqdWith(cmd *exec.Cmd, env []string) (p *Process, ready <-chan string, err error) {
-	cmd.Env = env
+	cmd.Env = Environment()
 	addr := make(chan string, 1)
 	p, err = Start(cmd, syscall.SIGKILL, func(line string) {
-		if m := readyLine.FindStringSubmatch(line); m != nil {
+		if address := ReadyAddress(line); address != "" {
 			select {
-			case addr <- m[1]:
+			case addr <- address:
 			default:
 			}
 		}

@@ -2,16 +2,14 @@ package testserver
 
 import (
 	"maps"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
 )
 
-const host = "127.0.0.1"
-
-// address identifies the database of the temporary server.
-type address struct{ port, user, database string }
+// An application puts its address together from its variables, its .env files, libpq's variables and its own defaults.
+// If only some of those parts were redirected, the tests could reach another database of the real server. An address is
+// therefore redirected as a whole or not at all.
 
 var (
 	// connectionVariable matches the variables of libpq and its imitations that choose a server or can prevent the login.
@@ -20,114 +18,202 @@ var (
 		`REQUIRE\w*|CHANNELBINDING|TARGETSESSIONATTRS|LOADBALANCEHOSTS|M(IN|AX)PROTOCOLVERSION)$`)
 	// partVariable matches the common names for the parts of an application's database address.
 	partVariable = regexp.MustCompile(`^((?:TEST_)?(?:DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?(?:TEST_)?)(HOST|HOSTNAME|SERVER|PORT|USER|USERNAME|NAME|DB|DATABASE|SSLMODE)$`)
-	// wholeURL matches a value that is a URL for PostgreSQL, and embeddedURL one within an option or a JSON text. Their
-	// submatches are the scheme and the query.
-	wholeURL    = regexp.MustCompile(`(?is)^\s*` + urlScheme + `[^?]*\??(.*)`)
-	embeddedURL = regexp.MustCompile(`(?i)\b` + urlScheme + `[^?\s"']*\??([^\s"']*)`)
-	// addressParameter matches the parameters of a URL that choose a server or can prevent the login.
-	addressParameter = regexp.MustCompile(`(?i)^($|host|port|dbname|database|user|pass|service|ssl|gss|krb|require|channel|target|load_?balance|socket|unix)|://`)
-	// firstKeyword matches the start of a connection string of libpq, PDO or Npgsql, and keyword each part of its address.
-	firstKeyword = regexp.MustCompile(`^\s*(pgsql:)?[\w ]+=`)
-	keyword      = regexp.MustCompile(`(?i)(?:^|pgsql:|[\s;])(host|hostaddr|server|port|dbname|database|service|user|username|sslmode)\s*=`)
-	// semicolonKeyword distinguishes the syntax of Npgsql from that of libpq.
-	semicolonKeyword = regexp.MustCompile(`;[\w ]+=`)
 )
 
-// urlScheme matches the start of a URL for PostgreSQL, in the spellings of common frameworks.
-const urlScheme = `((?:\w+[:+])*(?:postgres|postgresql|postgis|pgsql|psql|pgx\d?|ecto)(?:\+\w+)?)://`
+// The last words of the variables for each part of an address.
+var (
+	hostWords     = []string{"HOST", "HOSTNAME", "SERVER"}
+	userWords     = []string{"USER", "USERNAME"}
+	databaseWords = []string{"NAME", "DB", "DATABASE"}
+)
 
-// environment returns the command's environment, in which no variable names another PostgreSQL server.
+// commonPrefixes begin the variables that applications most often read.
+var commonPrefixes = []string{"DB_", "DATABASE_", "POSTGRES_"}
+
+type variable struct{ name, value string }
+
+// part returns the prefix and the last word of a variable for one part of an address, or two empty strings.
+func (v variable) part() (prefix, word string) {
+	if m := partVariable.FindStringSubmatch(v.name); m != nil && v.addresses() == nil {
+		return m[1], m[2]
+	}
+	return "", ""
+}
+
+// isOwnPart reports whether the variable is a part of an address, and belongs to the application instead of libpq.
+func (v variable) isOwnPart() bool {
+	prefix, _ := v.part()
+	return prefix != "" && !connectionVariable.MatchString(v.name)
+}
+
+// is returns a function that reports whether a variable is a part with one of the given last words.
+func is(words ...string) func(variable) bool {
+	return func(v variable) bool {
+		_, word := v.part()
+		return v.value != "" && slices.Contains(words, word)
+	}
+}
+
+// addresses returns the addresses of the URLs or the connection string in the variable.
+func (v variable) addresses() []address {
+	_, old := address{}.redirect(v.value)
+	return old
+}
+
+// borrowsDatabase reports whether an address in a .env file takes the name of its database from another variable.
+func (a address) borrowsDatabase() bool { return a.database == "" || strings.Contains(a.database, "$") }
+
+// sources holds the variables from which the command may take an address.
+type sources struct {
+	inherited []variable
+	dotenv    []variable // Most libraries use one of these only if the environment lacks it.
+}
+
+func newSources(environment []string, dotenv []variable) sources {
+	s := sources{dotenv: dotenv}
+	for _, entry := range environment {
+		name, value, _ := strings.Cut(entry, "=")
+		s.inherited = append(s.inherited, variable{name, value})
+	}
+	return s
+}
+
+// environment returns the command's environment, in which no variable names another PostgreSQL server. The argument
+// serviceFile is as for needsServiceFile.
 //
 // An application's own variables are overridden and not removed, because it would replace a missing one by a default or
 // by the value in a .env file.
-func (a address) environment(inherited []string) (list []string) {
+func (s sources) environment(a address, serviceFile string) (list []string) {
 	set := map[string]string{
-		"DATABASE_URL": a.url("postgresql", ""), "PGHOST": host, "PGPORT": a.port, "PGUSER": a.user, "PGDATABASE": a.database,
+		"DATABASE_URL": a.url("postgresql", nil), "PGHOST": host, "PGPORT": a.port, "PGUSER": a.user, "PGDATABASE": a.database,
 		"PGSSLMODE": "disable", // Some drivers require TLS by default, and others reject this parameter in a URL.
 	}
-	for _, entry := range inherited {
-		name, value, _ := strings.Cut(entry, "=")
-		part := partVariable.FindStringSubmatch(name)
-		switch {
-		case connectionVariable.MatchString(name):
-		case wholeURL.MatchString(value):
-			set[name] = a.redirect(wholeURL, value)
-		case embeddedURL.MatchString(value):
-			set[name] = a.redirect(embeddedURL, value)
-		case isKeywordString(value):
-			set[name] = a.keywords(value)
-		case part != nil:
-			set[name] = a.part(part[2])
-			if set[name] == host { // With the default port, the application would reach a local PostgreSQL.
-				set[part[1]+"PORT"] = a.port
-			}
-		default:
-			list = append(list, entry)
+
+	// A complete address in a file stays as it is, because it takes nothing from the variables that change.
+	for _, v := range s.dotenv {
+		switch redirected, old := a.redirect(v.value); {
+		case v.name == "PGHOSTADDR":
+			set[v.name] = host
+		case v.name == "PGSERVICE":
+			set[v.name], set["PGSERVICEFILE"] = serviceName, serviceFile
+		case slices.ContainsFunc(old, address.borrowsDatabase) && !s.inherits(v.name):
+			set[v.name] = redirected
 		}
 	}
-	list = slices.DeleteFunc(list, func(entry string) bool {
-		name, _, _ := strings.Cut(entry, "=")
-		return set[name] != ""
-	})
+
+	for _, prefix := range s.prefixes() {
+		for _, word := range slices.Concat(hostWords, userWords, databaseWords, []string{"PORT"}) {
+			set[prefix+word] = a.part(word)
+		}
+		if s.defines(prefix + "SSLMODE") {
+			set[prefix+"SSLMODE"] = "disable"
+		}
+	}
+
+	for _, v := range s.inherited {
+		redirected, old := a.redirect(v.value)
+		switch {
+		case connectionVariable.MatchString(v.name):
+		case old != nil:
+			set[v.name] = redirected
+		case set[v.name] == "":
+			list = append(list, v.name+"="+v.value)
+		}
+	}
+
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		list = append(list, name+"="+set[name])
 	}
 	return list
 }
 
-// redirect replaces each URL that a pattern finds in a text.
-func (a address) redirect(pattern *regexp.Regexp, text string) string {
-	return pattern.ReplaceAllStringFunc(text, func(old string) string {
-		found := pattern.FindStringSubmatch(old)
-		return a.url(found[1], found[2])
-	})
+// inherits reports whether the environment has a variable.
+func (s sources) inherits(name string) bool { return has(s.inherited, name) }
+
+// defines reports whether the environment or a file has a variable.
+func (s sources) defines(name string) bool { return s.inherits(name) || has(s.dotenv, name) }
+
+func has(variables []variable, name string) bool {
+	return slices.ContainsFunc(variables, func(v variable) bool { return v.name == name })
 }
 
-// url returns the database's URL with those parameters of a query that do not belong to an address, such as a schema.
-func (a address) url(scheme, query string) string {
-	// url.URL would leave some characters unescaped that libpq takes for delimiters.
-	escape := func(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
-	user, parameters := escape(a.user)+"@", slices.DeleteFunc(strings.Split(query, "&"), addressParameter.MatchString)
-	if strings.HasPrefix(scheme, "jdbc:") { // JDBC does not accept a user before the host.
-		user, parameters = "", append(parameters, "user="+escape(a.user))
+// prefixes returns the prefixes of the application's variables whose parts must all be set. The application may mix
+// prefixes, so they are either all redirected, or none of them.
+func (s sources) prefixes() (prefixes []string) {
+	ownDatabase := func(v variable) bool { return v.isOwnPart() && is(databaseWords...)(v) }
+	if !slices.ContainsFunc(s.inherited, variable.isOwnPart) && slices.ContainsFunc(s.dotenv, ownDatabase) {
+		return nil // The address in the files takes no name from the environment.
 	}
-	return strings.TrimSuffix(scheme+"://"+user+host+":"+a.port+"/"+escape(a.database)+"?"+strings.Join(parameters, "&"), "?")
-}
 
-// isKeywordString reports whether a value is a connection string with keywords. A single keyword is not enough, because it
-// often means something else, and because PGHOST or PGPORT then still applies. A service is the exception.
-func isKeywordString(value string) bool {
-	found := keyword.FindAllStringSubmatch(value, -1)
-	switch {
-	case !firstKeyword.MatchString(value) || found == nil:
-		return false
-	case slices.ContainsFunc(found, func(k []string) bool { return strings.EqualFold(k[1], "server") }):
-		return strings.Contains(value, "5432") // Other database systems use this keyword too.
+	all := slices.DeleteFunc(slices.Concat(s.inherited, s.dotenv), func(v variable) bool { return !v.isOwnPart() })
+	for _, v := range all {
+		prefix, _ := v.part()
+		prefixes = append(prefixes, prefix, strings.ReplaceAll(prefix, "TEST_", ""))
 	}
-	return len(found) > 1 || found[0][1] == "service" && strings.Count(value, "=") == 1
-}
 
-// keywords returns a connection string in the syntax of an old one.
-func (a address) keywords(old string) string {
-	quote := func(s string) string { return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(s) + "'" }
-	prefix := firstKeyword.FindStringSubmatch(old)[1]
-	if prefix == "" && semicolonKeyword.MatchString(old) {
-		return "Host=" + host + ";Port=" + a.port + ";Database=" + a.database + ";Username=" + a.user
+	if slices.ContainsFunc(all, ownDatabase) && !slices.ContainsFunc(all, is(append(hostWords, "PORT")...)) {
+		prefixes = append(prefixes, commonPrefixes...) // The application has defaults, for variables whose names are unknown.
 	}
-	return prefix + "host=" + host + " port=" + a.port + " dbname=" + quote(a.database) + " user=" + quote(a.user)
+	return prefixes
 }
 
 // part returns the value for a variable whose name ends with the given word.
 func (a address) part(word string) string {
-	switch word {
-	case "HOST", "HOSTNAME", "SERVER":
+	switch {
+	case slices.Contains(hostWords, word):
 		return host
-	case "PORT":
-		return a.port
-	case "USER", "USERNAME":
+	case slices.Contains(userWords, word):
 		return a.user
-	case "SSLMODE":
-		return "disable"
+	case word == "PORT":
+		return a.port
 	}
 	return a.database
+}
+
+// serviceName names the empty service that replaces the one in a .env file.
+const serviceName = "seqd"
+
+// needsServiceFile reports whether the environment must name a file that defines serviceName. A service overrides libpq's
+// other variables, and only another service keeps the application from loading the one in its .env file.
+func (s sources) needsServiceFile() bool { return has(s.dotenv, "PGSERVICE") }
+
+// defaultDatabase returns the name of the database if the user has chosen none.
+//
+// Some applications let their .env file override the environment. If that file has the real server's port but leaves the
+// database to a variable, the name must be one that the real server lacks.
+func (s sources) defaultDatabase() string {
+	borrowsWithPort := func(v variable) bool {
+		return slices.ContainsFunc(v.addresses(), func(a address) bool { return a.port != "" && a.borrowsDatabase() })
+	}
+	onlyInherited := func(v variable) bool { return v.isOwnPart() && is(databaseWords...)(v) && !has(s.dotenv, v.name) }
+
+	namesServer := slices.ContainsFunc(s.dotenv, is("PORT")) || s.needsServiceFile()
+	leavesDatabase := !slices.ContainsFunc(s.dotenv, is(databaseWords...)) || slices.ContainsFunc(s.inherited, onlyInherited)
+	if namesServer && leavesDatabase || slices.ContainsFunc(s.dotenv, borrowsWithPort) {
+		return "seqd_run"
+	}
+	return "postgres"
+}
+
+// merged returns one variable for each of the databases that the environment names, if there are several.
+func (s sources) merged() (names []string) {
+	var databases []string
+	for _, v := range s.inherited {
+		found := v.addresses()
+		if v.isOwnPart() && is(databaseWords...)(v) {
+			found = []address{{database: v.value}}
+		}
+
+		for _, a := range found {
+			if a.database != "" && !slices.Contains(databases, a.database) {
+				databases, names = append(databases, a.database), append(names, v.name)
+			}
+		}
+	}
+
+	if len(databases) < 2 {
+		return nil
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

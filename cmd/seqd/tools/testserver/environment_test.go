@@ -1,11 +1,15 @@
 package testserver
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/must"
 )
 
 func TestEnvironment(t *testing.T) {
@@ -15,7 +19,7 @@ func TestEnvironment(t *testing.T) {
 		kept     = "(kept)"
 	)
 	to := address{port: "7", user: "me", database: "app"}
-	always := to.environment(nil)
+	always := sources{}.environment(to, "")
 	if want := "DATABASE_URL=postgresql://" + place + " PGDATABASE=app PGHOST=127.0.0.1 PGPORT=7 PGSSLMODE=disable PGUSER=me"; strings.Join(always, " ") != want {
 		t.Errorf("got %q, want %s", always, want)
 	}
@@ -36,19 +40,24 @@ func TestEnvironment(t *testing.T) {
 		"DB=Database=live; Host=127.0.0.2":                                      "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
 		"DB=Server=127.0.0.2;Port=5432;User Id=u":                               "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
 		"URLS=postgres:///a?schema=a,postgres://127.0.0.2/live":                 "URLS=postgres://" + place,
-		"TAGS=env=ci service=web":                                               kept, "TAGS=host=runner": kept, "DB=Server=127.0.0.2;Database=live": kept,
-		"DBHOST=127.0.0.2":   "DBHOST=127.0.0.1 DBPORT=7",
-		"SQL_PORT=5432":      "SQL_PORT=7",
-		"DB_SSLMODE=require": "DB_SSLMODE=disable",
-		"SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.2/live": "SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.1:7/app?user=me",
-		"DSN=user=u dbname=live":                                 "DSN=" + keywords,
-		"DSN=host=127.0.0.2 user=u":                              "DSN=" + keywords,
-		"DSN=service=live":                                       "DSN=" + keywords,
-		"DSN=pgsql:host=127.0.0.2;dbname=live":                   "DSN=pgsql:" + keywords,
-		"DB=Host=127.0.0.2;Database=live":                        "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
-		"DB_HOST=127.0.0.2":                                      "DB_HOST=127.0.0.1 DB_PORT=7",
-		"POSTGRES_DB=live":                                       "POSTGRES_DB=app",
-		"TEST_DATABASE_USER=u":                                   "TEST_DATABASE_USER=me",
+		"TAGS=env=ci service=web":                                               kept, "TAGS=host=runner": kept,
+		"DB=Server=127.0.0.2;Database=live;User Id=sa": kept, "DB=Server=127.0.0.2,1433;Database=live": kept, "DB=server=a;mode=b": kept,
+		"DB=Server=127.0.0.2;Database=live;Trusted_Connection=True": kept, "DSN=dbi:mysql:host=127.0.0.2;database=live": kept,
+
+		"DB=Server=127.0.0.2;Database=live;User Id=u;Password=\"a;b\";Search Path=app;SSL Mode=Require": "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Search Path=app",
+		"DB=Host=127.0.0.2;Database=live;SSL Mode=Disable":                                              "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;SSL Mode=Disable",
+		"DSN=dbi:Pg:dbname=live":                                                                      "DSN=dbi:Pg:" + keywords,
+		"DSN=dbi:Pg:db=live;host=127.0.0.2;options='-c a=b;c'":                                        "DSN=dbi:Pg:" + keywords + " options='-c a=b;c'",
+		"DSN=host=127.0.0.2 user=u sslmode=disable TimeZone=Asia/Tokyo sslrootcert=f":                 "DSN=" + keywords + " sslmode=disable TimeZone=Asia/Tokyo",
+		"DSN=host=127.0.0.2 user=u options='-c search_path=a,b;x=y' sslmode=verify-full":              "DSN=" + keywords + " options='-c search_path=a,b;x=y'",
+		"URL=postgres://127.0.0.2/live?sslmode=disable&socket_timeout=5&password=p":                   "URL=postgres://" + place + "?sslmode=disable&socket_timeout=5",
+		"URL=postgres://127.0.0.2/live?target_session_attrs=standby&channel_binding=require&ssl=true": "URL=postgres://" + place,
+		"SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.2/live":                                      "SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.1:7/app?user=me",
+		"DSN=user=u dbname=live":               "DSN=" + keywords,
+		"DSN=host=127.0.0.2 user=u":            "DSN=" + keywords,
+		"DSN=service=live":                     "DSN=" + keywords,
+		"DSN=pgsql:host=127.0.0.2;dbname=live": "DSN=pgsql:" + keywords,
+		"DB=Host=127.0.0.2;Database=live":      "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
 
 		"PGTZ=UTC": kept, "PGOPTIONS=-c search_path=app": kept, "PGAPPNAME=tests": kept, "PGP_KEY=k": kept, "REDIS_URL=redis://127.0.0.2": kept,
 		"MONGO_DB_HOST=127.0.0.2": kept, "URL=perfecto://127.0.0.2": kept, "OTEL_RESOURCE_ATTRIBUTES=service=web,team=a": kept,
@@ -57,7 +66,7 @@ func TestEnvironment(t *testing.T) {
 		if want == kept {
 			want = inherited
 		}
-		all := to.environment([]string{inherited})
+		all := newSources([]string{inherited}, nil).environment(to, "")
 		added := slices.DeleteFunc(slices.Clone(all), func(entry string) bool { return slices.Contains(always, entry) })
 		if got := strings.Join(added, " "); got != want || len(all) < len(always) {
 			t.Errorf("%s: got %q, want %q", inherited, got, want)
@@ -67,9 +76,104 @@ func TestEnvironment(t *testing.T) {
 
 func TestOddNamesSurviveInConnectionStrings(t *testing.T) {
 	to := address{port: "7", user: "a:b@c d", database: `x/y?z='\+%é`}
-	for _, text := range []string{to.url("postgresql", ""), to.keywords("dbname=x")} {
+	redirected, _ := to.redirect("dbname=x user=y")
+	for _, text := range []string{to.url("postgresql", nil), redirected} {
 		if c, err := pgconn.ParseConfig(text); err != nil || c.User != to.user || c.Database != to.database || c.Port != 7 {
 			t.Errorf("%s: got %+v, %v", text, c, err)
 		}
+	}
+}
+
+// parts returns the values of some variables in an environment. A missing one is shown as "-".
+func parts(environment []string, names string) string {
+	var values []string
+	for name := range strings.FieldsSeq(names) {
+		value := "-"
+		for _, entry := range environment {
+			if rest, ok := strings.CutPrefix(entry, name+"="); ok {
+				value = rest
+			}
+		}
+		values = append(values, value)
+	}
+	return strings.Join(values, " ")
+}
+
+// sourcesOf returns the sources for an environment and a .env file, each given as assignments with spaces between them.
+func sourcesOf(environment, dotenv string) sources {
+	return newSources(strings.Fields(environment), newSources(strings.Fields(dotenv), nil).inherited)
+}
+
+func TestAddressIsRedirectedAsAWhole(t *testing.T) {
+	const whole, untouched = "127.0.0.1 7 app me", "- - - -"
+	for _, c := range []struct{ environment, dotenv, names, want string }{
+		{"DB_NAME=test", "", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
+		{"DBHOST=127.0.0.2", "", "DBHOST DBPORT DBDATABASE DBUSERNAME", whole},
+		{"TEST_DB_NAME=test", "", "DB_HOST DB_PORT TEST_DB_NAME DB_USER", whole},
+		{"POSTGRES_DB=test", "", "DB_HOST DATABASE_PORT POSTGRES_DB POSTGRES_USER", whole},
+		{"POSTGRES_DB=test", "SQL_HOST=127.0.0.2", "SQL_HOST SQL_PORT POSTGRES_DB SQL_USER", whole},
+		{"PGDATABASE=test", "DB_HOST=127.0.0.2 DB_PORT=5432", "DB_HOST DB_PORT PGDATABASE PGUSER", whole},
+		{"DB_SSLMODE=require", "", "DB_SSLMODE", "disable"},
+		{"", "URL=postgres://127.0.0.2:5432", "URL", "postgres://me@127.0.0.1:7/app"},
+		{"", "URL=postgres://127.0.0.2/${DB_NAME}", "URL", "postgres://me@127.0.0.1:7/app"},
+		{"PGSERVICE=test", "PGSERVICE=live PGHOSTADDR=127.0.0.2", "PGSERVICE PGSERVICEFILE PGHOSTADDR", "seqd file 127.0.0.1"},
+
+		{"", "DB_HOST=127.0.0.2 DB_NAME=other", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
+		{"", "URL=postgres://127.0.0.2/other", "URL", "-"},
+		{"PGHOST=127.0.0.2 MONGO_DB_NAME=x", "", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
+		{"POSTGRES_HOST=127.0.0.2 POSTGRES_DB=test", "", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
+	} {
+		environment := sourcesOf(c.environment, c.dotenv).environment(address{port: "7", user: "me", database: "app"}, "file")
+		if got := parts(environment, c.names); got != c.want {
+			t.Errorf("with %q and the file %q, %s are %q, want %q", c.environment, c.dotenv, c.names, got, c.want)
+		}
+	}
+}
+
+func TestDefaultDatabase(t *testing.T) {
+	for _, c := range []struct{ environment, dotenv, want string }{
+		{"", "", "postgres"},
+		{"DB_NAME=test", "", "postgres"},
+		{"DB_NAME=test", "DB_PORT=5432 DB_NAME=live", "postgres"},
+		{"DB_NAME=test", "DB_HOST=127.0.0.1 PORT=8000", "postgres"},
+		{"", "URL=postgres://127.0.0.1:5432/live", "postgres"},
+		{"DB_NAME=test", "DB_PORT=5432", "seqd_run"},
+		{"DB_NAME=test", "DB_PORT=5432 POSTGRES_DB=live", "seqd_run"},
+		{"DB_NAME=test", "URL=postgres://127.0.0.1:5432/$DB_NAME", "seqd_run"},
+	} {
+		if got := sourcesOf(c.environment, c.dotenv).defaultDatabase(); got != c.want {
+			t.Errorf("with %q and the file %q: got %s, want %s", c.environment, c.dotenv, got, c.want)
+		}
+	}
+}
+
+func TestMerged(t *testing.T) {
+	for environment, want := range map[string]string{
+		"A=postgres:///app B=postgres:///shadow":                    "A B",
+		"A=postgres:///app DB_NAME=other":                           "A DB_NAME",
+		"A=postgres://127.0.0.1:1/app B=postgres://127.0.0.1:2/app": "",
+		"A=postgres:///a%20b B=postgres:///?dbname=a%20b":           "",
+		"A=postgres:///app DB_NAME=app PGDATABASE=mine":             "",
+		"A=postgres:///app B=postgres://127.0.0.1 DB_NAME=":         "",
+	} {
+		if got := strings.Join(sourcesOf(environment, "").merged(), " "); got != want {
+			t.Errorf("%s: got %q, want %q", environment, got, want)
+		}
+	}
+}
+
+func TestReadDotenv(t *testing.T) {
+	root := t.TempDir()
+	text := "\uFEFFA=1\r\n# B=2\nexport C = \"x # y\" # comment\nD='z'\nE=a#b # comment\nF=\n"
+	must.OK(t, os.WriteFile(filepath.Join(root, ".env"), []byte(text), 0o600))
+	must.OK(t, os.MkdirAll(filepath.Join(root, "tests", ".env"), 0o700)) // A virtual environment of Python.
+	must.OK(t, os.MkdirAll(filepath.Join(root, "other", ".git"), 0o700))
+
+	want := []variable{{"A", "1"}, {"C", "x # y"}, {"D", "z"}, {"E", "a#b"}, {"F", ""}}
+	if got := readDotenv(filepath.Join(root, "tests")); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := readDotenv(filepath.Join(root, "other")); got != nil {
+		t.Errorf("the search has left the repository, and found %q", got)
 	}
 }

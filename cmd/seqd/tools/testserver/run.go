@@ -30,7 +30,8 @@ const (
 	exitSignaled     = 128 // The signal's number is added.
 )
 
-// Run runs the command and returns the exit status for this process. It writes to errOut only if something fails.
+// Run runs the command and returns the exit status for this process. It writes to errOut only if something fails, or
+// if the result proves less than it seems.
 func Run(c *config.Run, errOut io.Writer) int {
 	words := []string(c.Command)
 	if len(words) == 0 {
@@ -45,7 +46,16 @@ func Run(c *config.Run, errOut io.Writer) int {
 	}
 	signals := catchSignals()
 	defer signals.close()
-	server, ready, err := startServer(c.ServerFlags)
+
+	dir, _ := os.Getwd() // Without it, only the current directory is searched.
+	sources := newSources(os.Environ(), readDotenv(cmp.Or(dir, ".")))
+	to := address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, sources.defaultDatabase())}
+	flags := c.ServerFlags
+	if c.Database == "" && to.database != "postgres" {
+		flags = append(slices.Clone(flags), "--database="+to.database)
+	}
+
+	server, err := startServer(flags)
 	if err != nil {
 		fmt.Fprintf(errOut, "seqd: cannot start the temporary server: %v\n", err)
 		return exitServerFailed
@@ -54,21 +64,44 @@ func Run(c *config.Run, errOut io.Writer) int {
 		_ = server.Signal(syscall.SIGKILL)
 		<-server.Done()
 	}()
+
+	var skipped string
 	select {
-	case addr := <-ready:
-		to := address{port: strings.TrimPrefix(addr, host+":"), user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, "postgres")}
-		command.Env = to.environment(os.Environ())
+	case start := <-server.ready:
+		to.port, skipped = strings.TrimPrefix(start.address, host+":"), start.skipped
 	case <-server.Done():
-		fmt.Fprintf(errOut, "%s\nseqd: the temporary server did not start, so %q was not run\n", serverLog(server), words[0])
+		fmt.Fprintf(errOut, "%s\nseqd: the temporary server did not start, so %q was not run\n", server.log(), words[0])
 		return exitServerFailed
 	case sig := <-signals.caught:
 		return exitSignaled + int(sig.(syscall.Signal))
 	}
+
+	serviceFile := ""
+	if sources.needsServiceFile() {
+		if serviceFile, err = writeServiceFile(); err != nil {
+			fmt.Fprintf(errOut, "seqd: cannot override the PGSERVICE of the .env file: %v\n", err)
+			return exitServerFailed
+		}
+		defer os.Remove(serviceFile)
+	}
+
+	command.Env = sources.environment(to, serviceFile)
 	status, err := runCommand(command, signals)
 	if err != nil {
 		return cannotRun(words[0], err, errOut)
 	}
-	return reportServer(server, status, errOut)
+	return report(server, to, status, []string{skipped, mergedDatabases(sources.merged())}, errOut)
+}
+
+// writeServiceFile returns the path of a new temporary file that defines the empty service serviceName.
+func writeServiceFile() (string, error) {
+	f, err := os.CreateTemp("", "seqd-run-*.conf")
+	if err != nil {
+		return "", err
+	}
+
+	_, err = f.WriteString("[" + serviceName + "]\n")
+	return f.Name(), errors.Join(err, f.Close())
 }
 
 func cannotRun(name string, err error, errOut io.Writer) int {
@@ -84,24 +117,6 @@ func cannotRun(name string, err error, errOut io.Writer) int {
 		fmt.Fprintln(errOut, `To use the syntax of a shell, run "seqd run -- sh -c 'COMMAND'".`)
 	}
 	return exitNotFound
-}
-
-// startServer starts an ephemeral server. The channel receives its address when it is ready.
-func startServer(flags []string) (*proc.Process, <-chan string, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, nil, err
-	}
-	cmd := exec.Command(self, slices.Concat([]string{"serve", "--ephemeral", "--listen=" + host + ":0", "--cluster-listen=off",
-		"--socket-dir=off", "--log-level=warn"}, flags)...)
-	// The flags are the server's whole configuration. NOTIFY_SOCKET belongs to the command, and an invalid
-	// variable of libpq would stop --init.
-	env := slices.DeleteFunc(os.Environ(), func(entry string) bool {
-		return strings.HasPrefix(strings.ToUpper(entry), "SEQD_") || strings.HasPrefix(entry, "PG") || strings.HasPrefix(entry, "NOTIFY_SOCKET=")
-	})
-	cmd.Stdin = os.Stdin // for --init /dev/stdin
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	return proc.StartSeqdWith(cmd, env)
 }
 
 // runCommand runs the command to its end, and returns its exit status as a shell would report it.
@@ -128,21 +143,30 @@ func runCommand(command *exec.Cmd, signals *relay) (int, error) {
 	return status.ExitStatus(), nil
 }
 
-// reportServer shows the server's warnings if the command or the server has failed, and returns the final status.
-func reportServer(server *proc.Process, status int, errOut io.Writer) int {
+// report prints what the user must know after the command has exited, and returns the final status. Empty caveats are
+// ignored. The server's warnings are shown only if the command or the server has failed.
+func report(s *server, at address, status int, caveats []string, errOut io.Writer) int {
 	select {
-	case <-server.Done():
-		fmt.Fprintf(errOut, "%s\nseqd: the temporary server exited while the command was running\n", serverLog(server))
+	case <-s.Done():
+		fmt.Fprintf(errOut, "%s\nseqd: the temporary server exited while the command was running\n", s.log())
 		return cmp.Or(status, exitServerFailed)
 	default:
 	}
-	if log := serverLog(server); status != 0 && log != "" {
-		fmt.Fprintf(errOut, "seqd: the temporary server logged:\n%s\n", log)
+
+	if status == 0 {
+		caveats = append(caveats, unusedServer(at))
+	} else {
+		s.flushLog()
+		caveats = append(caveats, recreatedDatabase(s.Tail()))
+		if log := s.log(); log != "" {
+			fmt.Fprintf(errOut, "seqd: the temporary server logged:\n%s\n", log)
+		}
+	}
+
+	for _, caveat := range caveats {
+		if caveat != "" {
+			fmt.Fprintf(errOut, "seqd: warning: %s\n", caveat)
+		}
 	}
 	return status
-}
-
-// serverLog returns the end of the server log.
-func serverLog(server *proc.Process) string {
-	return strings.Join(slices.DeleteFunc(strings.Split(server.Tail(), "\n"), proc.IsReadyLine), "\n")
 }

@@ -1,0 +1,181 @@
+package testserver
+
+import (
+	"cmp"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"seqd/protocol/conninfo"
+)
+
+// This file finds the PostgreSQL addresses in a variable's value, and replaces them.
+
+const host = "127.0.0.1"
+
+// address identifies a database. Its fields can be empty if it was found in a variable.
+type address struct{ port, user, database string }
+
+// urlScheme matches the start of a URL for PostgreSQL, in the spellings of common frameworks.
+const urlScheme = `((?:\w+[:+])*(?:postgres|postgresql|postgis|pgsql|psql|pgx\d?|ecto)(?:\+\w+)?)://`
+
+var (
+	// wholeURL matches a value that is a URL for PostgreSQL, and embeddedURL one within an option or a JSON text. Their
+	// submatches are the scheme, the rest up to the query, and the query.
+	wholeURL    = regexp.MustCompile(`(?is)^\s*` + urlScheme + `([^?]*)\??(.*)`)
+	embeddedURL = regexp.MustCompile(`(?i)\b` + urlScheme + `([^?\s"']*)\??([^\s"']*)`)
+	// urlPlace matches the end of a URL's second submatch. Its own submatches are the port and the database.
+	urlPlace = regexp.MustCompile(`^(?:.*@)?[^/]*?(?::([^/:\]]+))?(?:/(.*))?$`)
+
+	// keywordString matches the start of a connection string with keywords. The submatch is the prefix of PDO or DBI.
+	keywordString = regexp.MustCompile(`(?i)^\s*(pgsql:|dbi:Pg(?:\(.*?\))?:)?[\w ]+=`)
+	// semicolonKeyword distinguishes the syntax of Npgsql from that of libpq.
+	semicolonKeyword = regexp.MustCompile(`;[\w ]+=`)
+	quoted           = regexp.MustCompile(`'(?:\\.|[^'\\])*'`)
+	// These patterns match one keyword with its value: in libpq's syntax, in Npgsql's, and in the mixture of PDO and DBI.
+	spacedPair    = regexp.MustCompile(`[\w.]+\s*=\s*(?:'(?:\\.|[^'\\])*'|(?:\\.|\S)*)`)
+	semicolonPair = regexp.MustCompile(`\w[\w ]*=\s*(?:"[^"]*"|'[^']*'|[^;])*`)
+	mixedPair     = regexp.MustCompile(`[\w.]+\s*=\s*(?:'(?:\\.|[^'\\])*'|[^\s;]*)`)
+	// otherProduct matches what only a connection string for SQL Server or MySQL contains.
+	otherProduct = regexp.MustCompile(`(?i)(^|;)\s*(initial catalog|trusted_connection|encrypt|multipleactiveresultsets|provider|driver|` +
+		`charset|allow\w+|trustservercertificate)\s*=|(user ?id|uid|user(name)?)\s*=\s*(sa|root)\s*(;|$)|\b(1433|3306)\b|server\s*=\s*(tcp:|\(|[^;]*\\)`)
+
+	// addressKey matches the normalized keywords that choose a server or belong to the login.
+	addressKey = regexp.MustCompile(`^(pg)?(host(addr|name)?|server|datasource|port|db(name)?|database|user(name|id)?|uid|` +
+		`password|passfile|pwd|psw|service(file)?|socket(dir|factory\w*)?|unix\w+|cloudsqlinstance)$`)
+	// demandKey matches the keywords that demand something of the server, and noDemand their values that do not.
+	demandKey = regexp.MustCompile(`^(ssl|gss|krb|require|channelbinding|targetse|(root|client)certificate|integratedsecurity)`)
+	noDemand  = regexp.MustCompile(`(?i)^(disable|allow|prefer|false|off|0|any|read-?write|primary|prefer-?(standby|secondary))$`)
+)
+
+// parameter is a keyword with its value, as it was written.
+type parameter string
+
+// key returns the keyword in lower case, without the separators in which drivers differ.
+func (p parameter) key() string {
+	key, _, _ := strings.Cut(string(p), "=")
+	return strings.NewReplacer("_", "", " ", "").Replace(strings.ToLower(key))
+}
+
+func (p parameter) value() string {
+	_, value, _ := strings.Cut(string(p), "=")
+	return strings.Trim(value, ` '"`)
+}
+
+// parameters is the content of a connection string, or the query of a URL.
+type parameters []string
+
+// get returns the value of the last parameter that has one of the keys.
+func (all parameters) get(keys ...string) string {
+	for _, p := range slices.Backward(all) {
+		if slices.Contains(keys, parameter(p).key()) {
+			return parameter(p).value()
+		}
+	}
+	return ""
+}
+
+// count returns the number of parameters that have one of the keys.
+func (all parameters) count(keys ...string) (n int) {
+	for _, p := range all {
+		if slices.Contains(keys, parameter(p).key()) {
+			n++
+		}
+	}
+	return n
+}
+
+// address returns the port and the database that the parameters name.
+func (all parameters) address() address {
+	return address{port: all.get("port"), database: all.get("dbname", "database", "db")}
+}
+
+// kept returns the parameters that neither choose another server nor prevent the login.
+func (all parameters) kept() []string {
+	return slices.DeleteFunc(slices.Clone(all), func(text string) bool {
+		p := parameter(text)
+		isDemand := demandKey.MatchString(p.key()) && !noDemand.MatchString(p.value())
+		return text == "" || addressKey.MatchString(p.key()) || isDemand || strings.Contains(text, "://")
+	})
+}
+
+// redirect returns a value in which each PostgreSQL address is replaced by a. It also returns the old addresses.
+func (a address) redirect(value string) (redirected string, old []address) {
+	for _, pattern := range []*regexp.Regexp{wholeURL, embeddedURL} {
+		redirected = pattern.ReplaceAllStringFunc(value, func(text string) string {
+			m := pattern.FindStringSubmatch(text)
+			query := parameters(strings.Split(m[3], "&"))
+			old = append(old, urlAddress(m[2], query))
+			return a.url(m[1], query.kept())
+		})
+		if old != nil {
+			return redirected, old
+		}
+	}
+
+	if redirected, all := a.redirectKeywords(value); all != nil {
+		return redirected, []address{all.address()}
+	}
+	return value, nil
+}
+
+// urlAddress returns the port and the database that a URL names.
+func urlAddress(place string, query parameters) address {
+	found := query.address()
+	if m := urlPlace.FindStringSubmatch(strings.TrimSpace(place)); m != nil {
+		found.port, found.database = cmp.Or(found.port, m[1]), cmp.Or(found.database, m[2])
+	}
+	if name, err := url.PathUnescape(found.database); err == nil {
+		found.database = name
+	}
+	return found
+}
+
+// url returns the database's URL with further parameters.
+func (a address) url(scheme string, query []string) string {
+	// url.URL would leave some characters unescaped that libpq takes for delimiters.
+	escape := func(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
+	user := escape(a.user) + "@"
+	if strings.HasPrefix(scheme, "jdbc:") { // JDBC does not accept a user before the host.
+		user, query = "", append(query, "user="+escape(a.user))
+	}
+	return strings.TrimSuffix(scheme+"://"+user+host+":"+a.port+"/"+escape(a.database)+"?"+strings.Join(query, "&"), "?")
+}
+
+// redirectKeywords redirects a connection string with keywords, and keeps its syntax. It returns the old parameters, or
+// nil if the value is no such string.
+func (a address) redirectKeywords(value string) (string, parameters) {
+	m := keywordString.FindStringSubmatch(value)
+	if m == nil {
+		return "", nil
+	}
+
+	place := []string{"host=" + host, "port=" + a.port, "dbname=" + conninfo.Quote(a.database), "user=" + conninfo.Quote(a.user)}
+	prefix, pair, separator := m[1], spacedPair, " "
+	switch {
+	case prefix != "":
+		pair = mixedPair
+	case semicolonKeyword.MatchString(quoted.ReplaceAllString(value, "")):
+		place = []string{"Host=" + host, "Port=" + a.port, "Database=" + a.database, "Username=" + a.user}
+		pair, separator = semicolonPair, ";"
+	}
+
+	all := parameters(pair.FindAllString(strings.TrimPrefix(strings.TrimSpace(value), prefix), -1))
+	if prefix == "" && !all.nameDatabase(value) {
+		return "", nil
+	}
+	return prefix + strings.Join(append(place, all.kept()...), separator), all
+}
+
+// nameDatabase reports whether the parameters of a value are a connection string for PostgreSQL. A single keyword is not
+// enough, because it often means something else, and because PGHOST or PGPORT then still applies. A service is the exception.
+func (all parameters) nameDatabase(value string) bool {
+	switch {
+	case all.count("server") > 0 && !strings.Contains(value, "5432"): // Other products use this keyword too.
+		return all.count("database") > 0 && !otherProduct.MatchString(value)
+	case all.count("service") == 1 && strings.Count(value, "=") == 1:
+		return true
+	}
+	return all.count("host", "hostaddr", "server", "port", "dbname", "database", "service", "user", "username", "userid", "sslmode") > 1
+}

@@ -1,0 +1,105 @@
+package testserver
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/protocol/conninfo"
+)
+
+// This file finds the reasons why a run proves less than it seems. Each is one line, with its remedy.
+
+var (
+	// skippedLine matches the server's summary of a dump, unless it has only skipped the owners and privileges of roles
+	// that do not exist. No test can depend on those, and nearly every dump has them.
+	skippedLine = regexp.MustCompile(`msg="skipped parts of a restored dump".* (?:on_missing_objects|rows|statements|column_types|table_kinds|` +
+		`defaults\w*|encodings|views|generated_\w+|triggers_and_rules|row_checks|collations)=`)
+	// scriptMessage matches a warning that a script has received. The submatch is the quoted text.
+	scriptMessage = regexp.MustCompile(`msg="message from initialization script".* message=("(?:\\.|[^"\\])*")`)
+	// skipCause matches the text of a warning about something that was skipped. The submatch is the cause.
+	skipCause = regexp.MustCompile(`^(.+?): (?:the affected|the database is|statements that|views that|columns of)`)
+)
+
+const (
+	scriptFailed = `msg="initialization script continues after an error`
+	// recreatedDefault is the server's message if a client drops the database "postgres" from a session in it.
+	recreatedDefault = `msg="a client tried to recreate the default database"`
+)
+
+// skippedByInit describes what the scripts of --init have skipped, given the server log up to the moment when the server
+// became ready. It returns "" if they have skipped nothing.
+func skippedByInit(log []string) string {
+	skipped := false
+	var causes []string
+	for _, line := range log {
+		skipped = skipped || skippedLine.MatchString(line) || strings.Contains(line, scriptFailed)
+		if m := scriptMessage.FindStringSubmatch(line); m != nil {
+			text, _ := strconv.Unquote(m[1])
+			if cause := skipCause.FindStringSubmatch(text); cause != nil && !slices.Contains(causes, cause[1]) {
+				causes = append(causes, cause[1])
+			}
+		}
+	}
+	if !skipped {
+		return ""
+	}
+
+	example := ""
+	switch {
+	case len(causes) == 1:
+		example = " (" + causes[0] + ")"
+	case len(causes) > 1:
+		example = fmt.Sprintf(" (%s, and %d more)", causes[0], len(causes)-1)
+	}
+	return "--init skipped parts of the schema" + pgsql.Printable(example) + "; test those on PostgreSQL. To list them, run: seqd run --init FILE -- false"
+}
+
+// mergedDatabases describes the variables that name different databases, or returns "" if there are none.
+func mergedDatabases(variables []string) string {
+	if variables == nil {
+		return ""
+	}
+	return "the different databases of " + pgsql.Printable(strings.Join(variables, ", ")) +
+		" were one in this run; unset the variables that the tests do not use, or see docs/testing.md#several-databases"
+}
+
+// recreatedDatabase returns the remedy if a client has tried to recreate the default database, and "" otherwise.
+func recreatedDatabase(log string) string {
+	if !strings.Contains(log, recreatedDefault) {
+		return ""
+	}
+	return `the command cannot recreate the database "postgres" while it is connected to it; pass --database NAME to seqd run`
+}
+
+// askTimeout limits the time for asking the server whether it has had clients.
+const askTimeout = 5 * time.Second
+
+// unusedServer returns a warning if no client has connected to the server, and "" otherwise. If the server does not
+// answer, a client has changed its roles or databases.
+func unusedServer(a address) string {
+	p, err := conninfo.ParseAlone(a.url("postgresql", []string{"sslmode=disable"}))
+	if err != nil {
+		return ""
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+	defer cancel()
+	conn, _, err := p.Connect(ctx, nil)
+	if err != nil {
+		return ""
+	}
+	defer conn.Close(ctx)
+
+	var sessions int64 // It includes this one.
+	err = conn.QueryRow(ctx, "SELECT sum(sessions)::int8 FROM pg_catalog.pg_stat_database").Scan(&sessions)
+	if err != nil || sessions > 1 {
+		return ""
+	}
+	return "no client connected to the temporary server, so the command may have used another database; make it connect to DATABASE_URL"
+}

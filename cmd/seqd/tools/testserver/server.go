@@ -1,0 +1,75 @@
+package testserver
+
+import (
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"seqd/cmd/seqd/tools/proc"
+)
+
+// server is the temporary server.
+type server struct {
+	*proc.Process
+	ready chan started
+}
+
+// started describes a server that has become ready.
+type started struct {
+	address string
+	skipped string // The result of skippedByInit.
+}
+
+// maxStartLines limits the lines of the log that are kept for skippedByInit. A session sends about 1,000 warnings at most.
+const maxStartLines = 10_000
+
+// startServer starts an ephemeral server.
+func startServer(flags []string) (*server, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+
+	cmd := exec.Command(self, slices.Concat([]string{"serve", "--ephemeral", "--listen=" + host + ":0", "--cluster-listen=off",
+		"--socket-dir=off", "--log-level=warn"}, flags)...)
+	// The flags are the server's whole configuration, and NOTIFY_SOCKET belongs to the command.
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(entry string) bool {
+		return strings.HasPrefix(strings.ToUpper(entry), "SEQD_") || strings.HasPrefix(entry, "PG") || strings.HasPrefix(entry, "NOTIFY_SOCKET=")
+	})
+	cmd.Stdin = os.Stdin // for --init /dev/stdin
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+
+	s := &server{ready: make(chan started, 1)}
+	var log []string
+	isReady := false
+	s.Process, err = proc.Start(cmd, syscall.SIGKILL, func(line string) {
+		switch address := proc.ReadyAddress(line); {
+		case isReady:
+		case address != "":
+			isReady = true
+			s.ready <- started{address, skippedByInit(log)}
+		default:
+			log = append(log[max(0, len(log)-maxStartLines):], line)
+		}
+	})
+	return s, err
+}
+
+// flushTimeout limits the wait for the end of the server log.
+const flushTimeout = time.Second
+
+// flushLog stops the server, which then writes the messages that it has queued.
+func (s *server) flushLog() {
+	_ = s.Stop(syscall.SIGTERM, flushTimeout) // A server that takes longer is killed.
+}
+
+// log returns the end of the server log, without the lines that report prints in its own words.
+func (s *server) log() string {
+	lines := slices.DeleteFunc(strings.Split(s.Tail(), "\n"), func(line string) bool {
+		return proc.ReadyAddress(line) != "" || strings.Contains(line, recreatedDefault)
+	})
+	return strings.Join(lines, "\n")
+}
