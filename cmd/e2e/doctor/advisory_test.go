@@ -43,7 +43,7 @@ INSERT INTO site OVERRIDING SYSTEM VALUE SELECT generate_series(2, 200, 2)`)
 		p.Errorf("want two advisory notes that do not count as findings:\n%s", out)
 	}
 	p.contains(p.doctor(0, "--skip", "pooled,interleaved"), "no findings")
-	p.contains(p.doctor(0, "--fix", "--yes"), "risky fixes are: pooled, interleaved")
+	p.contains(p.doctor(0, "--fix", "--yes"), "--include pooled,interleaved")
 	p.contains(p.doctor(0, "--fix", "--yes", "--include", "pooled,interleaved"), "Remaining: no findings")
 	p.expect("ARRAY[nextval('hilo_seq'), nextval('pooled_seq')]", "{111,111}")
 
@@ -58,7 +58,8 @@ INSERT INTO hilo SELECT generate_series(11, 91, 10) UNION SELECT generate_series
 func testIncompleteFix(p patient) {
 	execute(p.T, p.conn, `CREATE TABLE t (id serial PRIMARY KEY CHECK (id <= 50)); INSERT INTO t SELECT generate_series(1, 50)`)
 	out := p.doctor(0, "--fix", "--yes") // A table can be limited to 50 rows on purpose.
-	p.contains(out, "\napplied: public.t_id_seq returns 1 next", "\n  Inserts can still fail: public.t_id_seq returns 51 next")
+	p.contains(out, "After the fix, inserts can still fail, because CHECK constraint t_id_check",
+		"\napplied: public.t_id_seq (behind). Inserts can still fail: public.t_id_seq returns 51 next")
 	execute(p.T, p.conn, "SELECT setval('t_id_seq', 1)")
 	if out += p.doctor(0, "--fix", "--yes", "--skip", "rejected"); strings.Contains(out, "fixed:") {
 		p.Error(out)
@@ -102,6 +103,10 @@ CREATE TABLE half (id bigserial) PARTITION BY HASH (id); CREATE TABLE half_0 PAR
 CREATE TABLE thirds (id bigserial) PARTITION BY HASH (id); CREATE TABLE third_0 PARTITION OF thirds FOR VALUES WITH (MODULUS 3, REMAINDER 0);
 CREATE TABLE third_1 PARTITION OF thirds FOR VALUES WITH (MODULUS 3, REMAINDER 1); CREATE TABLE third_2 PARTITION OF thirds FOR VALUES WITH (MODULUS 3, REMAINDER 2);
 CREATE TABLE tiny (id int GENERATED ALWAYS AS IDENTITY (START 2147483600))`)
+	p.contains(p.doctor(1), "advisory  rejected: public.typed_seq") // No insert has asked it for a value yet.
+	if _, err := p.conn.Exec(p.Context(), "INSERT INTO typed DEFAULT VALUES"); err == nil {
+		p.Fatal("the insert has succeeded")
+	}
 	p.expectFindings("critical rejected negative_id_seq", "critical rejected typed_seq", "critical rejected full_parts_id_seq",
 		"advisory rejected late_parts_id_seq", "advisory ends tiny_id_seq", "advisory rejected no_parts_id_seq", "advisory rejected half_id_seq")
 	p.contains(p.doctor(1), "because of CHECK constraint negative_id_check", "returns 1000 after as few as 9 more inserts")
@@ -151,7 +156,7 @@ CREATE TABLE young (id serial PRIMARY KEY); SELECT setval('young_id_seq', 100000
 		p.Errorf("%d notes, want 5, and no restart outside the partitions:\n%s", n, out)
 	}
 	p.expect("SELECT last_value FROM queue_id_seq", "2147483647")
-	for _, restart := range regexp.MustCompile(`ALTER SEQUENCE \S+ RESTART WITH -?\d+`).FindAllString(out, -1) {
+	for _, restart := range regexp.MustCompile(`ALTER SEQUENCE \S+ RESTART WITH -?\d+`).FindAllString(unwrapped(out), -1) {
 		execute(p.T, p.conn, restart)
 	}
 	for table, want := range map[string]string{"queue": "3", "log": "1", "odd": "-7"} {

@@ -87,8 +87,11 @@ CREATE TABLE far%[1]d (id serial PRIMARY KEY); INSERT INTO far%[1]d VALUES (%[1]
 		p.Errorf("want two shortened lists:\n%s", out)
 	}
 	out := p.doctor(1, "--notes")
-	if strings.Count(out, "\n") > 4*each+6 || strings.Count(out, "inserts fail") != 2 || strings.Count(out, "Risk:") != 1 || strings.Count(out, "-- BEGIN") != each {
-		p.Errorf("want two explanations, one risk, and two lines for each finding:\n%s", out)
+	if strings.Count(out, "\n") > 12*each+12 || strings.Count(unwrapped(out), "inserts fail") != 2 || strings.Count(out, "Risk:") != 1 || strings.Count(out, "-- BEGIN") != each {
+		p.Errorf("want two explanations, one risk, and only the facts and the SQL of each finding:\n%s", out)
+	}
+	if long := regexp.MustCompile(`.{131}`).FindString(out); long != "" {
+		p.Errorf("a line is too long: %s", long)
 	}
 	execute(p.T, p.conn, pasted(out))
 	p.doctor(0)

@@ -154,6 +154,7 @@ func (p patient) failure(s specimen, styles ...string) string {
 type finding struct {
 	Kind, Level, Sequence, Text string
 	Advisory                    bool
+	SQL                         []string
 }
 
 // findings returns the findings for each sequence. It fails the test if anything was not checked.
@@ -179,6 +180,7 @@ func (p patient) findings() map[string][]finding {
 // about them, both before and after its fixes:
 //   - If doctor finds nothing about the next inserts, or says "fixed", they succeed however the application gets its IDs.
 //   - If doctor calls a duplicate or a rejected value critical, plain inserts fail.
+//   - After the fixes of the first report, plain inserts succeed, unless the report has said that they would not.
 func TestNextInsertsSucceed(t *testing.T) {
 	t.Parallel()
 	pg := pgserver.ForTest(t, pgserver.Options{})
@@ -197,6 +199,7 @@ func TestNextInsertsSucceed(t *testing.T) {
 			execute(t, p.conn, all[i].sql)
 		}
 		p.judgeFindings(all, verdicts)
+		p.judgePrintedFixes(all, verdicts)
 		for _, flags := range [][]string{{}, {"--include", "behind,ends,pooled,interleaved,cycles"}} {
 			out, _ := run(t, slices.Concat([]string{"doctor", "--fix", "--yes"}, flags, []string{p.dsn})...)
 			p.judgeFixes(all, out, verdicts)
@@ -204,7 +207,7 @@ func TestNextInsertsSucceed(t *testing.T) {
 		p.judgeFindings(all, verdicts)
 	}
 	t.Log(verdicts)
-	if want := []string{"applied", "critical", "fixed", "healthy"}; !slices.Equal(slices.Sorted(maps.Keys(verdicts)), want) {
+	if want := []string{"applied", "critical", "fixed", "healthy", "printed"}; !slices.Equal(slices.Sorted(maps.Keys(verdicts)), want) {
 		t.Errorf("the generator does not cover all of %q", want)
 	}
 }
@@ -242,5 +245,31 @@ func (p patient) judgeFixes(all []specimen, out string, verdicts map[string]int)
 				p.Errorf("%s\nbut inserts fail with %s\n%s", line, failure, s.sql)
 			}
 		}
+	}
+}
+
+// judgePrintedFixes runs the SQL of each sequence's findings in their order, tries the inserts, and undoes everything.
+func (p patient) judgePrintedFixes(all []specimen, verdicts map[string]int) {
+	found := p.findings()
+	for _, s := range all {
+		var sql []string
+		announced := false
+		for _, f := range found["public."+s.name+"_seq"] {
+			if slices.Contains([]string{"behind", "ends", "cycles", "rejected", "pooled", "interleaved"}, f.Kind) {
+				sql = append(sql, f.SQL...)
+				announced = announced || f.SQL == nil || strings.Contains(f.Text, "can still fail")
+			}
+		}
+		if sql == nil || announced {
+			continue
+		}
+
+		// Each fix begins with ALTER SEQUENCE or ALTER TABLE, after which a rollback also undoes setval.
+		verdicts["printed"]++
+		execute(p.T, p.conn, "BEGIN; "+strings.Join(sql, "; "))
+		if failure := p.failure(s, "one session"); failure != "" {
+			p.Errorf("after the fixes, inserts fail with %s\n%v\n%s", failure, found["public."+s.name+"_seq"], s.sql)
+		}
+		execute(p.T, p.conn, "ROLLBACK")
 	}
 }

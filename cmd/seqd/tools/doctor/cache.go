@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dustin/go-humanize"
 
@@ -26,7 +27,12 @@ const (
 )
 
 // waste describes how sessions have used their recent caches. The zero value means that no waste is evident.
-type waste struct{ taken, stored float64 } // numbers of values
+type waste struct {
+	taken, stored float64 // numbers of values
+	// perInsert is the number of values that an insert has cost on average while the tables' statistics were collected. It
+	// is 0 unless it could matter for the date of exhaustion.
+	perInsert float64
+}
 
 // valuesPerRow returns the number of sequence values that one stored ID costs.
 func (w waste) valuesPerRow() float64 {
@@ -37,7 +43,7 @@ func (w waste) valuesPerRow() float64 {
 }
 
 // readWaste sets facts.waste.
-func (e *examiner) readWaste(ctx context.Context) error {
+func (e *examiner) readWaste(ctx context.Context, soon time.Duration) error {
 	cached := slices.DeleteFunc(slices.Clone(e.db.Sequences), func(s *pginspect.Sequence) bool { return s.Cache < minWastefulCache })
 	last, err := e.sampleEnds(ctx, cached, 1, func(s *pginspect.Sequence) (from, to int64) { return origin(s.Unfed(), s.Last), s.Last })
 	cached = slices.DeleteFunc(cached, func(s *pginspect.Sequence) bool { return len(last[s].values) == 0 })
@@ -57,9 +63,45 @@ func (e *examiner) readWaste(ctx context.Context) error {
 	})
 	e.waste = map[*pginspect.Sequence]waste{}
 	for s, rows := range newest {
-		e.waste[s] = wasteOf(s, rows.values, sessions)
+		w := wasteOf(s, rows.values, sessions)
+		limit, _ := s.Unfed().Capacity()
+		mayEndSoon := float64(s.Unfed().Left(limit)) < callsPerSecond(s)*w.valuesPerRow()*soon.Seconds()
+		if err == nil && w.stored > 0 && mayEndSoon {
+			w.perInsert, err = e.readValuesPerInsert(ctx, s, w)
+		}
+		e.waste[s] = w
 	}
 	return err
+}
+
+// forecastRows is the largest number of IDs that readValuesPerInsert reads.
+const forecastRows = 100_000
+
+// readValuesPerInsert computes waste.perInsert. The waste of recent sessions says nothing about the other inserts that
+// the statistics have counted, which may be an import. The newest IDs show what those have really cost.
+func (e *examiner) readValuesPerInsert(ctx context.Context, s *pginspect.Sequence, w waste) (float64, error) {
+	var inserts int64
+	for _, c := range s.Columns {
+		inserts += c.Table.Inserts
+	}
+
+	from := origin(s.Unfed(), s.Last)
+	newest, err := e.sampleEnds(ctx, []*pginspect.Sequence{s}, int(min(inserts, forecastRows)), func(*pginspect.Sequence) (int64, int64) { return from, s.Last })
+	return min(valuesPerInsert(s, newest[s].values, inserts), w.valuesPerRow()), err
+}
+
+// valuesPerInsert returns the average number of values that the latest inserts have cost, given the newest IDs, newest
+// first. The inserts before those are assumed to resemble the oldest tenth of them.
+func valuesPerInsert(s *pginspect.Sequence, newest []int64, inserts int64) float64 {
+	if len(newest) < 2 {
+		return 0
+	}
+
+	between := func(a, b int64) float64 { return float64(sequence.Distance(a, b) / step(s)) }
+	oldest, tenth := len(newest)-1, max(len(newest)/10, 1)
+	earlier := float64(inserts-int64(len(newest))) * between(newest[oldest], newest[oldest-tenth]) / float64(tenth)
+	used := min(between(newest[oldest], s.Last)+earlier, between(origin(s.Unfed(), s.Last), s.Last))
+	return used / float64(inserts)
 }
 
 // wasteOf examines the newest values of s, newest first. It returns the zero waste unless the CACHE accounts for most

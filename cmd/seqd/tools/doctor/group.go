@@ -4,8 +4,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"seqd/cmd/seqd/tools/pgsql"
 )
 
 const (
@@ -51,7 +49,7 @@ func groups(found []Finding) (all []*group) {
 	return all
 }
 
-// group prints what the findings have in common once. Each finding then takes a line for its facts and a line for its SQL.
+// group prints what the findings have in common once. Each finding then has only its facts and its SQL.
 func (p *printer) group(g *group, all bool) {
 	if len(g.findings) < minGroup {
 		for _, f := range g.findings {
@@ -62,18 +60,18 @@ func (p *printer) group(g *group, all bool) {
 	}
 	p.line("")
 	if g.ending != "" {
-		p.line("%s-- For each of the next %d findings: %s", indent, len(g.findings), strings.TrimLeft(g.ending, ":. "))
+		p.comment("For each of the next %d findings: %s", len(g.findings), strings.TrimLeft(g.ending, ":. "))
 	}
 	p.cautions(g.findings[0])
 	if slices.ContainsFunc(g.findings, func(f Finding) bool { return len(f.Steps) > 0 }) {
-		p.line("%s-- To print a script that changes the columns to bigint online, add --widen and the name of the sequence.", indent)
+		p.comment("To print a script that changes the columns to bigint online, add --widen and the name of the sequence.")
 	}
 	for i, f := range g.findings {
 		if i == groupShown && !all {
-			p.line("%s-- and %d more. To list them with their SQL, add --notes.", indent, len(g.findings)-i)
+			p.comment("and %d more. To list them with their SQL, add --notes.", len(g.findings)-i)
 			return
 		}
-		p.line("%-8s  %s: %s", f.label(), f.Kind, strings.TrimSuffix(f.Text, g.ending))
-		p.fix(f, []pgsql.Text{pgsql.Join(f.script(), "; ")}, all)
+		p.headline(f, strings.TrimSuffix(f.Text, g.ending))
+		p.fix(f, all)
 	}
 }

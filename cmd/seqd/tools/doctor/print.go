@@ -7,8 +7,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/protocol/plural"
 )
 
 // indent is the prefix of the lines that continue a finding, such as its SQL.
@@ -32,6 +34,43 @@ func (p *printer) line(format string, args ...any) {
 	p.WriteString(pgsql.Printable(fmt.Sprintf(format, args...)) + "\n")
 }
 
+// width is the number of characters after which prose continues on the next line. SQL is never wrapped.
+const width = 100
+
+// word matches the text up to the next space outside a quoted name, and the spaces after it. A line that began inside a
+// name could look like SQL.
+var word = regexp.MustCompile(`(?:"[^"]*"|[^ ])+ *`)
+
+// wrap writes prose. Its first line begins with "first", and the others with "rest".
+func (p *printer) wrap(first, rest, text string) {
+	line := first
+	for i, w := range word.FindAllString(pgsql.Printable(text), -1) {
+		if i > 0 && utf8.RuneCountInString(line+strings.TrimRight(w, " ")) > width {
+			p.WriteString(strings.TrimRight(line, " ") + "\n")
+			line = rest
+		}
+		line += w
+	}
+	p.WriteString(line + "\n")
+}
+
+// comment writes prose between the statements of a fix.
+func (p *printer) comment(format string, args ...any) {
+	p.wrap(indent+"-- ", indent+"-- ", fmt.Sprintf(format, args...))
+}
+
+// headline writes the first lines of a finding.
+func (p *printer) headline(f Finding, text string) {
+	p.wrap(fmt.Sprintf("%-8s  ", f.label()), indent, string(f.Kind)+": "+text)
+}
+
+// Paragraph returns prose in lines of the report's width, with a final newline.
+func Paragraph(text string) string {
+	p := &printer{}
+	p.wrap("", "  ", text)
+	return p.String()
+}
+
 // Print writes the report in human-readable form. The SQL in it can be pasted into psql. By default it summarizes
 // repeated warnings, long lists, long fixes, and the notes that are neither advisory nor about exhaustion. If the argument
 // all is true, it lists every finding with its SQL. It never prints the script in Finding.Steps.
@@ -40,7 +79,7 @@ func (r *Report) Print(out io.Writer, all bool) error {
 	if r.Error != "" {
 		p.line("%s", r.Error)
 	} else {
-		p.line("%s: %s, %s", r.Database, count(r.Sequences, "sequence"), r.Summary())
+		p.line("%s: %s, %s", r.Database, plural.Count(r.Sequences, "sequence"), r.Summary())
 	}
 	if r.Standby && len(r.Findings) > 0 {
 		p.line("This server is a read-only standby. Run the SQL on its primary.")
@@ -58,8 +97,8 @@ func (r *Report) Print(out io.Writer, all bool) error {
 		case !all && n > 1 && summaries[f.Kind] != "" && (f.Level == Warning || f.Advisory):
 			listed = true
 			p.line("")
-			p.line("%-8s  %s: %s. To list them with their SQL, add --notes.", f.label(), f.Kind, fmt.Sprintf(summaries[f.Kind], n))
-			p.line("%s-- Most urgent finding: %s", indent, f.Text)
+			p.headline(f, fmt.Sprintf(summaries[f.Kind], n)+". To list them with their SQL, add --notes.")
+			p.comment("Most urgent finding: %s", f.Text)
 		default:
 			listed = true
 			for _, g := range groups(rest[:n]) {
@@ -78,7 +117,7 @@ func (r *Report) Print(out io.Writer, all bool) error {
 		if all {
 			names = strings.Join(r.Uncompared, ", ")
 		}
-		p.line("Not checked for duplicates, because seqd cannot find their values in the tables: %s", names)
+		p.wrap("", indent, "Not checked for duplicates, because seqd cannot find their values in the tables: "+names)
 	}
 	p.unread(r.Unread, r.advice)
 	_, err := io.WriteString(out, p.String())
@@ -107,13 +146,13 @@ func (r *Report) Summary() string {
 		if n := byLevel[level]; n > 0 && level == Critical {
 			parts = append(parts, fmt.Sprintf("%d critical", n))
 		} else if n > 0 {
-			parts = append(parts, count(n, string(level)))
+			parts = append(parts, plural.Count(n, string(level)))
 		}
 	}
 	if advisory > 0 {
-		parts = append(parts, count(advisory, "advisory note"))
+		parts = append(parts, plural.Count(advisory, "advisory note"))
 	}
-	return fmt.Sprintf("%s (%s)", count(len(r.Findings), "finding"), strings.Join(parts, ", "))
+	return fmt.Sprintf("%s (%s)", plural.Count(len(r.Findings), "finding"), strings.Join(parts, ", "))
 }
 
 // String returns the text, the risk and all the SQL of f as Print shows them.
@@ -139,46 +178,49 @@ const shortFix = 3
 var plainName = regexp.MustCompile(`^[\w.]+$`)
 
 func (p *printer) finding(f Finding, all bool) {
-	p.line("%-8s  %s: %s", f.label(), f.Kind, f.Text)
+	p.headline(f, f.Text)
 	p.cautions(f)
-	p.fix(f, f.script(), all)
+	p.fix(f, all)
 	widen := "--widen and the name of the sequence"
 	if plainName.MatchString(f.Sequence) {
 		widen = "--widen " + f.Sequence
 	}
-	switch {
-	case len(f.Steps) > 0 && len(f.Obstacles) > 0:
-		p.line("%s-- To print a script that changes the columns to bigint online, add %s. It lists %s that you must handle first.", indent, widen, count(len(f.Obstacles), "obstacle"))
-	case len(f.Steps) > 0:
-		p.line("%s-- To print a script that changes the columns to bigint online, add %s", indent, widen)
+	if len(f.Steps) == 0 {
+		return
+	}
+
+	p.comment("To print a script that changes the columns to bigint online, add:")
+	p.line("%s-- %s", indent, widen)
+	if len(f.Obstacles) > 0 {
+		p.comment("It lists %s that you must handle first.", plural.Count(len(f.Obstacles), "obstacle"))
 	}
 }
 
 // cautions prints what to consider before running the SQL of f.
 func (p *printer) cautions(f Finding) {
 	if f.Risk != "" {
-		p.line("%s-- Risk: %s", indent, f.Risk)
+		p.comment("Risk: %s", f.Risk)
 	}
 	if f.unguarded != nil {
-		p.line("%s-- Run the SQL as the owner. It refuses to run as a superuser, because it could call a less privileged role's code.", indent)
+		p.comment("Run the SQL as the owner. It refuses to run as a superuser, because it could call a less privileged role's code.")
 	}
 }
 
-// fix prints the given lines of SQL for f, unless the fix is too long. It also says if --widen cannot help.
-func (p *printer) fix(f Finding, lines []pgsql.Text, all bool) {
+// fix prints the SQL of f, unless the fix is too long. It also says if --widen cannot help.
+func (p *printer) fix(f Finding, all bool) {
 	comment := "" // SQL that has a risk is commented out, so that pasting does not run it.
 	if f.Risk != "" {
 		comment = "-- "
 	}
 	if n := len(f.statements()); n > shortFix && !all {
-		p.line("%s-- The fix has %d statements. To print them, add --notes.", indent, n)
+		p.comment("The fix has %d statements. To print them, add --notes.", n)
 	} else if len(f.SQL) > 0 {
-		for _, sql := range lines {
+		for _, sql := range f.script() {
 			p.line("%s%s%s;", indent, comment, sql)
 		}
 	}
 	if len(f.Steps) == 0 && len(f.Obstacles) > 0 {
-		p.line("%s-- seqd doctor cannot generate a script that changes the columns to bigint online: %s", indent, f.Obstacles[0])
+		p.comment("seqd doctor cannot generate a script that changes the columns to bigint online: %s", f.Obstacles[0])
 	}
 }
 
@@ -193,16 +235,18 @@ func (p *printer) unread(unread []string, advice string) {
 	p.line("")
 	p.line("Not checked:")
 	for _, u := range unread[:min(len(unread), unreadShown)] {
-		p.line("%s%s", indent, strings.TrimSuffix(u, ". "+advice))
+		p.wrap(indent, indent+"  ", strings.TrimSuffix(u, ". "+advice))
 	}
 	if more := len(unread) - unreadShown; more > 0 {
 		p.line("%sand %d more (use --json to list all)", indent, more)
 	}
 	if advice != "" {
-		p.line("%s", advice)
+		sentence, command, _ := strings.Cut(advice, " run: ")
+		p.wrap("", "", sentence+" run:")
+		p.line("  %s", command)
 	}
 	if slices.ContainsFunc(unread, func(u string) bool { return strings.HasSuffix(u, "(SQLSTATE 42501)") }) {
-		p.line("To print the SQL that grants a role the privileges for all checks, run: seqd doctor --print-grants ROLE")
+		p.line("To print the SQL that grants the privileges for all checks, run: seqd doctor --print-grants ROLE")
 	}
 }
 
@@ -224,13 +268,6 @@ func list(names []string, separator string) string {
 		return strings.Join(names, separator)
 	}
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:namesShown], ", "), len(names)-namesShown)
-}
-
-func count[N int | uint64](n N, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 // WriteJSON writes the reports as an indented JSON array.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/protocol/plural"
 )
 
 // acceptance holds the facts that decide whether the tables accept the next values. Tables are identified by OID.
@@ -48,23 +49,21 @@ type rejection struct {
 // nearCalls inserts.
 //
 // The finding is critical only if inserts fail now, and no design explains that. Otherwise a job may add the missing
-// partition in time, a trigger may send the row elsewhere, or the table may be meant to receive no more rows.
+// partition in time, a trigger may send the row elsewhere, or the table may be meant to receive no more rows. Even a
+// failed insert advances the sequence, so one that is still at its start has never been asked for a default.
 func checkRejected(s *pginspect.Sequence, a acceptance) (found []Finding) {
 	for _, c := range s.Columns {
 		if !s.Read || !c.HoldsValues() || !c.InUse() {
 			continue
 		}
-		r := firstRejected(*s, c, a.constraints[c], 1)
-		if r.by == "" && s.Cache > 1 {
-			r = firstRejected(*s, c, a.constraints[c], s.Cache)
-		}
+		r := nextRejected(s, c, a.constraints[c])
 		f := newFinding(Rejected, Critical, s, c)
 		f.imminent = true
 		switch {
 		case r.by != "":
 			when := "next"
 			if r.inserts > 0 {
-				when = "after as few as " + count(r.inserts, "more insert")
+				when = "after as few as " + plural.Count(r.inserts, "more insert")
 			}
 			f.Text = fmt.Sprintf("%s returns %d %s, but %s cannot store that value, because of %s: inserts into that table then fail. "+
 				"Change the table so that it accepts the value, or set the sequence to unused values that the table accepts", s.SQL(), r.value, when, c.SQL(), r.by)
@@ -73,12 +72,28 @@ func checkRejected(s *pginspect.Sequence, a acceptance) (found []Finding) {
 		default:
 			continue
 		}
-		if r.by == "" || r.inserts > 0 || r.full || len(s.Columns) > 1 || !c.UsesSequence() || a.rerouted[c.Table.OID] {
+
+		failsNow := r.by != "" && r.inserts == 0 && !a.rerouted[c.Table.OID]
+		mayBeClosed := r.full || len(s.Columns) > 1
+		inUse := c.UsesSequence() && (s.Generated || s.Last != s.Start)
+		if !failsNow || mayBeClosed || !inUse {
 			f.advise()
+		}
+		if !inUse && r.by != "" {
+			f.Text += ". No change is needed if the inserts supply their own IDs"
 		}
 		found = append(found, f)
 	}
 	return found
+}
+
+// nextRejected returns the first value that c cannot store, whether the next inserts come from one session or from many.
+func nextRejected(s *pginspect.Sequence, c *pginspect.Column, constraints []pginspect.Constraint) rejection {
+	r := firstRejected(*s, c, constraints, 1)
+	if r.by == "" && s.Cache > 1 {
+		return firstRejected(*s, c, constraints, s.Cache)
+	}
+	return r
 }
 
 // firstRejected follows s through nearCalls inserts, each of which uses up "stride" values, and returns the first value

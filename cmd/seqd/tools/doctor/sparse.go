@@ -8,6 +8,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/engine/sequence"
+	"seqd/protocol/plural"
 )
 
 const (
@@ -162,7 +163,7 @@ func checkSparse(s *pginspect.Sequence, v vacancy) []Finding {
 		f.Text += "A restart would gain little, because seqd found no large range of unused IDs that the table accepts. You would first have to renumber the rows, or change the constraints or partitions"
 		return []Finding{f}
 	}
-	f.Text += fmt.Sprintf("Instead of raising the limit, you can run ALTER SEQUENCE %s RESTART WITH %d, which gives it %s", s.SQL(), v.restart, count(v.calls, "value"))
+	f.Text += fmt.Sprintf("Instead of raising the limit, you can run ALTER SEQUENCE %s RESTART WITH %d, which gives it %s", s.SQL(), v.restart, plural.Count(v.calls, "value"))
 	if v.next != nil {
 		f.Text += fmt.Sprintf(". Inserts will fail when it reaches the existing ID %d, unless the old rows are gone by then", *v.next)
 	}

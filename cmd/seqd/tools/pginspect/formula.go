@@ -362,6 +362,10 @@ func (f *Formula) invert(number int64) int64 {
 
 // valueRange returns the range of sequence values for which the stored number is within the given bounds.
 func (f *Formula) valueRange(lowest, highest int64) (first, last int64) {
+	if f.Factor == 1 && f.Add == 0 { // Nearly all columns are like this, and doctor asks for each coming value.
+		return lowest, highest
+	}
+
 	quotient := func(n int64, up bool) int64 {
 		q, rest := new(big.Int).DivMod(new(big.Int).Sub(big.NewInt(n), big.NewInt(f.Add)), big.NewInt(f.Factor), new(big.Int))
 		if up && rest.Sign() > 0 {

@@ -40,6 +40,7 @@ type Database struct {
 	Server    string // display name with host and port; never contains a password
 	Version   string
 	Standby   bool
+	IsSeqd    bool
 	Sequences []*Sequence
 	Unread    []Unread
 	// SearchNonUnique makes the searches for IDs include the columns that store a computed form of the values, such as
@@ -131,6 +132,7 @@ type Table struct {
 	Owner     pgsql.Text // owning role, quoted for SQL
 	Bytes     int64      // size including all partitions, but without indexes
 	PerSecond float64    // average rows inserted per second; 0 if unknown
+	Inserts   int64      // rows on which PerSecond is based
 	Indexes   []Index
 	Unlogged  bool
 

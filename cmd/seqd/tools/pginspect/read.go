@@ -45,11 +45,12 @@ func newReader(conn *pgclient.Conn) *reader {
 
 func read(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
 	r := newReader(conn)
-	if err := conn.QueryRow(ctx, "SELECT current_database(), current_setting('server_version'), pg_is_in_recovery()").
-		Scan(&r.db.Name, &r.db.Version, &r.db.Standby); err != nil {
+	var product string
+	if err := conn.QueryRow(ctx, "SELECT current_database(), current_setting('server_version'), pg_is_in_recovery(), version()").
+		Scan(&r.db.Name, &r.db.Version, &r.db.Standby, &product); err != nil {
 		return nil, err
 	}
-	r.db.Version = pgsql.Printable(r.db.Version)
+	r.db.Version, r.db.IsSeqd = pgsql.Printable(r.db.Version), pgsql.IsSeqd(product)
 	if err := r.readSequences(ctx); err != nil {
 		return nil, fmt.Errorf("cannot read the sequences: %w", err)
 	}
@@ -200,6 +201,7 @@ WHERE datname = current_database()`).Scan(&seconds)
 	return r.conn.Each(ctx, "SELECT relid, coalesce(n_tup_ins, 0) FROM pg_stat_all_tables", []any{&table, &inserts}, func() {
 		for rel := r.relations[table]; rel != nil; rel = rel.parent {
 			if t := r.tables[rel.oid]; t != nil {
+				t.Inserts += inserts
 				t.PerSecond += float64(inserts) / seconds
 			}
 		}
