@@ -58,9 +58,20 @@ func (h *helpText) overview(root *kong.Node) {
 }
 
 func (h *helpText) commands(parent *kong.Node) {
-	h.WriteString("\nCommands:\n")
-	for _, c := range parent.Leaves(true) {
-		h.row(c.Path(), firstSentence(c.Help), commandColumn)
+	title := ""
+	for _, child := range parent.Children {
+		if section := cmp.Or(child.Tag.Get("section"), "Commands:"); section != title {
+			title = section
+			fmt.Fprintf(h, "\n%s\n", title)
+		}
+
+		leaves := child.Leaves(true)
+		if len(leaves) == 0 && !child.Hidden {
+			leaves = []*kong.Node{child}
+		}
+		for _, c := range leaves {
+			h.row(c.Path(), firstSentence(c.Help), commandColumn)
+		}
 	}
 }
 

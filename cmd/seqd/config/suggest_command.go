@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/agnivade/levenshtein"
@@ -56,6 +57,33 @@ func UnknownCommand(args []string) error {
 		return fmt.Errorf("unknown command %q. Did you mean \"seqd %s\"?", typed, best)
 	}
 	return fmt.Errorf("unknown command %q", typed)
+}
+
+// UsageHint returns a sentence that names the help for the command in some rejected arguments.
+func UsageHint(args []string) string {
+	root, _ := Describe() // Without a description, the hint is the general one.
+	name := ""
+	for _, arg := range args {
+		longer := strings.TrimSpace(name + " " + arg)
+		if arg == "--" || name == "run" {
+			break
+		}
+		if slices.Contains(commandNames(root), longer) {
+			name = longer
+		}
+	}
+
+	switch {
+	case UnknownCommand(args) != nil && name != "cluster":
+		return `Run "seqd help" for the commands.`
+	case name == "":
+		return `Run "seqd help" for the commands, or "seqd help serve" for the server's flags.`
+	case name == "cluster":
+		return `Run "seqd help cluster" for its commands.`
+	case name == "run":
+		return `Run "seqd help run" for the flags. A command and its flags follow --, as in: seqd run -- psql -c 'SELECT 1'`
+	}
+	return `Run "seqd help ` + name + `" for its arguments and flags.`
 }
 
 // commandNames returns the names of all commands below c, with the direct subcommands first.

@@ -31,3 +31,14 @@ func TestUnknownCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestUsageHint(t *testing.T) {
+	for args, want := range map[string]string{
+		"--nonsense": "help serve", "serve --nonsense": "help serve", "doctor --nonsense sync": "help doctor", "--config f backup": "help backup",
+		"cluster join": "help cluster join", "cluster nonsense": "help cluster", "nonsense": "help", "run --x sync": "help run",
+	} {
+		if got := UsageHint(strings.Fields(args)); !strings.Contains(got, `"seqd `+want+`"`) {
+			t.Errorf("seqd %s: got %s, want %q", args, got, want)
+		}
+	}
+}
