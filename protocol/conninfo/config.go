@@ -31,7 +31,7 @@ func (p *Params) Config(h Host) (*pgx.ConnConfig, error) {
 		return config, nil
 	}
 	if err := p.configureTLS(&config.Config, h); err != nil {
-		return nil, errors.New("failed to configure TLS: " + connstring.Name(err.Error()))
+		return nil, withDetail("failed to configure TLS", err)
 	}
 	return config, nil
 }

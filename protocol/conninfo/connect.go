@@ -55,9 +55,9 @@ func (p *Params) connectToFirst(ctx context.Context, hosts []Host, adjust func(*
 	return nil, failed, failure
 }
 
-// isFinal reports whether a server has rejected the password or the database. Such an error is the user's to fix, so
+// isFinal reports whether a server has rejected the login or the database. Such an error is the user's to fix, so
 // the other hosts are not tried.
 func isFinal(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && slices.Contains([]string{"28P01", "3D000", "42501"}, e.Code)
+	return ok && slices.Contains([]string{"28000", "28P01", "3D000", "42501"}, e.Code)
 }

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net/netip"
 	"os/user"
 	"slices"
@@ -72,7 +73,7 @@ func ParseAsReleased(text string) (*Params, error) {
 }
 
 func parse(text string, d dialect) (*Params, error) {
-	given, err := split(text)
+	given, err := d.split(text)
 	if err != nil {
 		return nil, err
 	}
@@ -133,12 +134,15 @@ func hostsOf(v values) ([]Host, error) {
 
 	hosts := make([]Host, len(names))
 	for i := range hosts {
-		port, err := strconv.ParseUint(cmp.Or(strings.TrimSpace(ports[i]), "5432"), 10, 16)
-		if err != nil || port == 0 {
+		port, err := strconv.Atoi(cmp.Or(strings.TrimSpace(ports[i]), "5432"))
+		if err != nil || port < 1 || port > math.MaxUint16 {
 			return nil, errors.New("invalid port")
 		}
 		if _, err := netip.ParseAddr(addresses[i]); err != nil && addresses[i] != "" {
 			return nil, errors.New("invalid hostaddr (or PGHOSTADDR): expected an IP address")
+		}
+		if addresses[i] != "" && !IsSocket(names[i]) && strings.ContainsAny(names[i], "=@ ") { // The name may be a misplaced password.
+			return nil, errors.New("invalid host name")
 		}
 
 		address := cmp.Or(addresses[i], names[i], defaultHost())
@@ -149,9 +153,12 @@ func hostsOf(v values) ([]Host, error) {
 
 // validate rejects the values that no connection could obey.
 func (p *Params) validate() error {
+	// The hosts differ only in whether they use TLS.
+	h := p.Hosts[max(slices.IndexFunc(p.Hosts, func(h Host) bool { return !h.IsSocket() }), 0)]
 	for _, key := range slices.Sorted(maps.Keys(p.values)) {
 		value, choices := p.values[key], keywords[key].choices
-		if value != "" && choices != "" && !slices.Contains(strings.Fields(choices), value) {
+		wasAccepted := p.dialect == asReleased && (key != "sslmode" || value == "" || h.IsSocket())
+		if choices != "" && !slices.Contains(strings.Fields(choices), value) && !wasAccepted {
 			return fmt.Errorf("%s is invalid; expected one of: %s", key, strings.ReplaceAll(choices, " ", ", "))
 		}
 	}
@@ -159,12 +166,16 @@ func (p *Params) validate() error {
 		return errors.New("gssencmode=require (or PGGSSENCMODE) is not supported; to encrypt with TLS, set gssencmode=disable and sslmode=require")
 	}
 
-	for _, h := range p.Hosts {
-		if _, err := p.Config(h); err != nil {
-			return err
-		}
+	_, err := p.Config(h)
+	return err
+}
+
+// withDetail returns an error that says what has failed. It omits a cause that may quote a misplaced password.
+func withDetail(what string, cause error) error {
+	if strings.ContainsAny(cause.Error(), "=@") {
+		return errors.New(what)
 	}
-	return nil
+	return fmt.Errorf("%s: %w", what, cause)
 }
 
 // TargetSessionAttrs returns the parameter target_session_attrs, or "" if it is not set.

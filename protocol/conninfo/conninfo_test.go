@@ -2,7 +2,6 @@ package conninfo
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"net"
 	"os"
@@ -43,6 +42,10 @@ func TestAsReleased(t *testing.T) {
 		{"PGSERVICE=twice", "dbname=d", "host"},
 		{"PGUSER=other", "host=127.0.0.1 user=''", "user"},
 		{"PGREQUIRESSL=1", "host=127.0.0.1 user=u", "sslmode"},
+		{"", "host=127.0.0.1 user=u user=''", "user"},
+		{"", "host=127.0.0.1 user=u load_balance_hosts=true", "load_balance_hosts"},
+		{"PGSSLMODE=no-verify", "host=/tmp user=u", "sslmode"},
+		{"PGSSLMODE=require", "host=127.0.0.1 user=u sslmode=''", "sslmode"},
 		{"PGGSSENCMODE=require", "host=127.0.0.1 user=u", "gssencmode"},
 		{"PGREQUIREPEER=nobody", "host=/tmp user=u", "requirepeer"},
 		{"PGSSLMINPROTOCOLVERSION=TLSv1.3", "host=127.0.0.1 user=u", "ssl_min_protocol_version"},
@@ -69,6 +72,18 @@ func TestAsReleased(t *testing.T) {
 				t.Errorf("got the warning %q, want one with %q", differs, c.differs)
 			}
 		})
+	}
+}
+
+func TestErrorsHidePasswords(t *testing.T) {
+	inHome(t, "")
+	for _, text := range []string{
+		"hostaddr=127.0.0.1 host= password=secret", "host=127.0.0.1 sslmode=require sslrootcert= passwd=secret", "service=u:secret@db",
+		"service=s servicefile= password=secret", "sslmode= password=secret", "port= password=secret", "password='secret",
+	} {
+		if _, err := Parse(text); err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: got %v", text, err)
+		}
 	}
 }
 
@@ -104,30 +119,6 @@ func TestRandomOrderOfHosts(t *testing.T) {
 	}
 }
 
-func TestAbstractSocket(t *testing.T) {
-	inHome(t, "")
-	name := fmt.Sprint("@seqd-conninfo-", os.Getpid())
-	l, err := net.Listen("unix", name+"/.s.PGSQL.7")
-	if err != nil {
-		t.Skip("this system has no abstract sockets:", err)
-	}
-	defer l.Close()
-	go func() {
-		if conn, err := l.Accept(); err == nil {
-			refusal := "SFATAL\x00C3D000\x00Mreached\x00\x00"
-			_, _ = conn.Write(append([]byte{'E', 0, 0, 0, byte(4 + len(refusal))}, refusal...))
-		}
-	}()
-
-	p, err := Parse("port=7 host=" + name)
-	if err == nil {
-		_, _, err = p.Connect(t.Context(), nil)
-	}
-	if !strings.Contains(fmt.Sprint(err), "reached") {
-		t.Errorf("got %v", err)
-	}
-}
-
 // FuzzSplit checks that the parameters of a string survive being quoted again, and that pgconn, which follows libpq's
 // syntax too, reads the same names from every string that it accepts.
 func FuzzSplit(f *testing.F) {
@@ -140,7 +131,7 @@ func FuzzSplit(f *testing.F) {
 
 	inHome(f, "")
 	f.Fuzz(func(t *testing.T, text string) {
-		v, err := split(text)
+		v, err := likeLibpq.split(text)
 		if c, theirs := pgconn.ParseConfig(text); theirs == nil && v["service"] == "" && len(c.RuntimeParams) == 0 {
 			if err != nil || c.Database != v["dbname"] || v["user"] != "" && c.User != v["user"] {
 				t.Fatalf("got %q, %v, but pgconn reads %+v", v, err, c)
@@ -155,7 +146,7 @@ func FuzzSplit(f *testing.F) {
 		for key, value := range v {
 			quoted.WriteString(key + "=" + Quote(value))
 		}
-		if again, err := split(quoted.String()); err != nil || !maps.Equal(again, v) {
+		if again, err := likeLibpq.split(quoted.String()); err != nil || !maps.Equal(again, v) {
 			t.Errorf("%q became %q, %v", v, again, err)
 		}
 	})

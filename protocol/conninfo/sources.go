@@ -11,8 +11,6 @@ import (
 	"strings"
 
 	"github.com/jackc/pgpassfile"
-
-	"seqd/protocol/connstring"
 )
 
 // dialect decides which sources complete a connection string.
@@ -31,15 +29,12 @@ func (d dialect) resolve(v values) (values, error) {
 	if d == alone {
 		return v, nil
 	}
-	if d == asReleased && v["user"] == "" {
-		delete(v, "user")
-	}
 
 	v.setDefault("service", os.Getenv("PGSERVICE"))
 	if v["service"] != "" {
-		service, err := d.findService(v["service"], cmp.Or(v["servicefile"], os.Getenv("PGSERVICEFILE"), d.inHome(".pg_service.conf")))
+		service, err := d.findService(v["service"], cmp.Or(v["servicefile"], os.Getenv("PGSERVICEFILE")))
 		if err != nil {
-			return nil, fmt.Errorf("failed to read service: %s", connstring.Name(err.Error()))
+			return nil, withDetail("failed to read service", err)
 		}
 		for key, value := range service {
 			v.setDefault(key, value)
@@ -121,8 +116,14 @@ func systemServiceFile() string {
 		"/etc/postgresql/pg_service.conf", "/usr/local/pgsql/etc/pg_service.conf", "/opt/homebrew/etc/postgresql/pg_service.conf")
 }
 
-// findService returns the parameters of a service, from the user's file or else from the system's.
+// findService returns the parameters of a service, from the user's file or else from the system's. An empty userFile
+// selects the default, which need not exist.
 func (d dialect) findService(name, userFile string) (values, error) {
+	if userFile != "" && !exists(userFile) {
+		return nil, fmt.Errorf("the service file %s does not exist", userFile)
+	}
+
+	userFile = cmp.Or(userFile, d.inHome(".pg_service.conf"))
 	service, err := d.readService(name, userFile)
 	if service == nil && err == nil {
 		service, err = likeLibpq.readService(name, systemServiceFile())

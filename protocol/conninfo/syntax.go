@@ -20,7 +20,7 @@ var (
 )
 
 // split returns the parameters that a connection string contains.
-func split(text string) (values, error) {
+func (d dialect) split(text string) (values, error) {
 	if strings.ContainsRune(text, 0) {
 		return nil, errSyntax
 	}
@@ -42,7 +42,10 @@ func split(text string) (values, error) {
 		case strings.HasPrefix(m[3], "'"):
 			return nil, errors.New("unterminated quoted string")
 		}
-		v.set(m[1], escaped.ReplaceAllString(m[2]+m[3], "$1"))
+		value := escaped.ReplaceAllString(m[2]+m[3], "$1")
+		if d != asReleased || m[1] != "user" || value != "" {
+			v.set(m[1], value)
+		}
 		text = text[len(m[0]):]
 	}
 }

@@ -139,7 +139,13 @@ func (v *verifier) verify(state tls.ConnectionState) error {
 	if err != nil {
 		return err
 	}
-	if v.name != "" && !hasCommonName(server, v.name) {
+
+	// Package x509 applies a CA's name constraints only to alternative names.
+	chain := chains[0]
+	constrained := slices.ContainsFunc(chain, func(c *x509.Certificate) bool {
+		return len(c.PermittedDNSDomains)+len(c.ExcludedDNSDomains)+len(c.PermittedIPRanges)+len(c.ExcludedIPRanges) > 0
+	})
+	if v.name != "" && (constrained || !hasCommonName(server, v.name)) {
 		if err := server.VerifyHostname(v.name); err != nil {
 			return err
 		}
@@ -148,7 +154,6 @@ func (v *verifier) verify(state tls.ConnectionState) error {
 	if v.revocations == nil {
 		return nil
 	}
-	chain := chains[0]
 	for i, c := range chain {
 		issuer := chain[min(i+1, len(chain)-1)]
 		if err := v.checkNotRevoked(c, issuer); err != nil {

@@ -38,6 +38,15 @@ func issue(t *testing.T, ca *certificate, name string, serial int64) *certificat
 	return c
 }
 
+// constrained returns the same CA, limited to the names of another domain.
+func (c *certificate) constrained(t *testing.T) *certificate {
+	template := *c.Certificate
+	template.PermittedDNSDomains = []string{"example.com"}
+	der, err := x509.CreateCertificate(rand.Reader, &template, &template, c.key.Public(), c.key)
+	must.OK(t, err)
+	return &certificate{Certificate: &x509.Certificate{Raw: der}}
+}
+
 func encode(kind string, der []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 }

@@ -61,6 +61,7 @@ service=twice
 PGPORT={B} PGSERVICE=twice | dbname=template1
 service=twice port={B}
 service=missing
+PGSYSCONFDIR={home}/etc PGSERVICEFILE={home}/missing | service=system
 service=nested
 PGSYSCONFDIR={home}/etc | service=system
 PGSYSCONFDIR={home}/etc PGSERVICE=system | dbname=template1
@@ -79,6 +80,8 @@ PGCHANNELBINDING=require | host=127.0.0.1 port={A}
 host=127.0.0.1 port={A} sslmode=disable sslrootcert={home}/missing
 host=127.0.0.1 port={A} sslmode=allow
 host=127.0.0.1 port={A} sslmode=nonsense
+PGSSLMODE=require | host=127.0.0.1 port={B} sslmode=''
+host=127.0.0.1,127.0.0.1 port={A},{B} user=certified dbname=postgres
 host=127.0.0.1 port={B} sslmode=require
 host=127.0.0.1 port={B} requiressl=1
 PGREQUIRESSL=1 | host=127.0.0.1 port={B}
@@ -91,7 +94,8 @@ host=127.0.0.1 port={A} sslmode=require sslrootcert={home}/other.crt
 host=127.0.0.1 port={A} sslmode=require sslrootcert={home}/missing !CA
 host=127.0.0.1 port={A} sslmode=verify-ca sslrootcert={home}/ca.crt
 host=127.0.0.1 port={A} sslmode=verify-full sslrootcert={home}/ca.crt
-host=localhost hostaddr=127.0.0.1 port={A} sslmode=verify-full sslrootcert={home}/ca.crt sslsni=0
+host=db.example.org hostaddr=127.0.0.1 port={A} sslmode=verify-full sslrootcert={home}/ca.crt sslsni=0
+host=db.example.org hostaddr=127.0.0.1 port={A} sslmode=verify-full sslrootcert={home}/constrained.crt
 HOME={home}/distrustful | host=127.0.0.1 port={A} sslmode=require sslrootcert=''
 PGSSLCRL={home}/revoked.crl | host=127.0.0.1 port={A} sslmode=verify-ca sslrootcert={home}/ca.crt
 host=127.0.0.1 port={A} sslmode=verify-ca sslrootcert={home}/ca.crt sslcrl={home}/valid.crl
@@ -124,7 +128,7 @@ nullif(nullif(current_setting('application_name'), 'psql'), 'seqd'), (SELECT ver
 // newLab starts the servers and writes the user's files. It returns the replacer for the words in braces.
 func newLab(t *testing.T) *strings.Replacer {
 	ca, other := issue(t, nil, "CA", 1), issue(t, nil, "Other CA", 1)
-	server, client := issue(t, ca, "localhost", 2), issue(t, ca, "certified", 3)
+	server, client := issue(t, ca, "db.example.org", 2), issue(t, ca, "certified", 3)
 	a := pgserver.ForTest(t, pgserver.Options{
 		Files:    map[string]string{"ca.crt": ca.text(), "server.crt": server.text(), "server.key": server.keyText(t)},
 		Settings: map[string]string{"ssl": "on", "ssl_ca_file": "../ca.crt", "ssl_cert_file": "../server.crt", "ssl_key_file": "../server.key"},
@@ -157,6 +161,7 @@ func newLab(t *testing.T) *strings.Replacer {
 
 		"ca.crt": ca.text(), "other.crt": other.text(), "client.crt": client.text(), ".postgresql/postgresql.key": client.keyText(t),
 		"revoked.crl": ca.revoke(t, 2), "valid.crl": ca.revoke(t, 9), "other.crl": other.revoke(t, 9),
+		"constrained.crt":                  ca.constrained(t).text(),
 		"distrustful/.postgresql/root.crt": other.text(),
 		"revoking/.postgresql/root.crt":    ca.text(), "revoking/.postgresql/root.crl": ca.revoke(t, 2),
 	} {
