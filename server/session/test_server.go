@@ -6,6 +6,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/settings"
 )
@@ -23,7 +24,7 @@ type tolerance struct {
 // has in PostgreSQL.
 func (e evaluator) Tolerate(err *sqlstate.Error) error {
 	s := e.s
-	aboutRow := err.Code == sqlstate.ProgramLimitExceeded || err.Code[:2] == "22"
+	aboutRow := err.Code == sqlstate.ProgramLimitExceeded || query.IsAboutData(err)
 	if s.directory.TestServer && !(aboutRow && s.restoringDump()) {
 		return err
 	}

@@ -62,7 +62,7 @@ func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 		"BEGIN; SAVEPOINT s; ALTER TYPE e ADD VALUE 'b'; ROLLBACK TO s; CREATE TYPE n AS ENUM ('a', 'b'); SELECT enum_range(NULL::n)",
 
 		index + "INSERT INTO t (s) VALUES (noise(2692))",
-		index + "INSERT INTO t (s) VALUES (noise(2693))",
+		index + "INSERT INTO t (s) VALUES (noise(2780))",
 		index + "INSERT INTO t (s) VALUES (noise(9000))",
 		index + "INSERT INTO t (s) VALUES (repeat('abc', 20000))",
 		index + "INSERT INTO t (s) VALUES (repeat(noise(1000), 4))",
@@ -71,12 +71,15 @@ func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 		"INSERT INTO t (s) VALUES (noise(3000)); ALTER TABLE t ADD UNIQUE (s)",
 		"CREATE UNIQUE INDEX ON t (lower(s)); INSERT INTO t (s) VALUES (noise(3000))",
 		"CREATE INDEX ON t (id, s, s); INSERT INTO t (s) VALUES (noise(1400))",
-		"CREATE INDEX ON t (id) INCLUDE (s); INSERT INTO t (s) VALUES (noise(2689))",
+		"CREATE INDEX ON t (id) INCLUDE (s); INSERT INTO t (s) VALUES (noise(2780))",
 		"CREATE INDEX ON t (id) INCLUDE (s); INSERT INTO t (s) VALUES (noise(2688))",
 		"CREATE INDEX ON t (s) WHERE id > 1; CREATE INDEX ON t (md5(s)); CREATE INDEX ON t USING hash (s); INSERT INTO t (s) VALUES (noise(3000))",
 
 		"CREATE INDEX ON t ((s::int)); INSERT INTO t (s) VALUES ('x')",
 		"INSERT INTO t (s) VALUES ('x'); CREATE INDEX ON t ((s::int))",
+		"CREATE DOMAIN d AS int CHECK (VALUE > 0); CREATE INDEX ON t ((s::d)); INSERT INTO t (s) VALUES ('0')",
+		"CREATE TABLE u (s text COMPRESSION lz4); CREATE INDEX ON u (s); INSERT INTO u VALUES (noise(2500) || repeat('a', 400))",
+		"CREATE INDEX ON t ((s::int)); INSERT INTO t (s) VALUES ('1'); DO $$BEGIN INSERT INTO t (s) VALUES ('x');EXCEPTION WHEN unique_violation THEN END$$",
 		"CREATE INDEX ON t (id) WHERE 1 / id > 0; INSERT INTO t (id) VALUES (0)",
 		"CREATE INDEX ON t ((s::int)) WHERE s ~ '^[0-9]+$'; INSERT INTO t (s) VALUES ('x')",
 

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"seqd/engine"
@@ -33,12 +34,31 @@ func (k *indexKey) hasLimits() bool {
 	return k.functions == nil && (k.mayFail || includesString || slices.ContainsFunc(k.types, isString))
 }
 
+// checkIndexRows calls checkRow for the row in the table's frame. If that replaces the row old, it skips the indexes whose
+// columns are unchanged.
+func (t *changedTable) checkIndexRows(old []value) error {
+	changed := func(column int16) bool {
+		at := t.rel.place(column)
+		return !old[at].Same(t.f.row[at])
+	}
+
+	for _, k := range t.limited {
+		if old != nil && !k.reads(changed) {
+			continue
+		}
+		if err := k.checkRow(t.f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // checkRow passes the error to Session.Tolerate with which PostgreSQL would reject the row in f, if that is certain.
 func (k *indexKey) checkRow(f *frame) error {
 	var buffer [4]value
 	values, out, err := k.evaluate(f, buffer[:0])
 	switch {
-	case err != nil && k.mayFail && sqlstate.CodeOf(err)[:2] == "22": // The class of data exceptions.
+	case err != nil && k.mayFail && IsAboutData(err):
 		return f.Tolerate(sqlstate.From(err))
 	case err != nil && k.mayFail && !dependsOnLoad(err): // seqd may lack a feature.
 		return nil
@@ -57,15 +77,23 @@ func (k *indexKey) checkRow(f *frame) error {
 		return nil
 	}
 
-	switch size := indexRowSize(values, types, leastStoredSize); {
+	// The message has the size with the default method. A column may use lz4, so that must not make the row fit either.
+	switch size := indexRowSize(values, types, leastWithPglz); {
+	case size <= maxBtreeRow || indexRowSize(values, types, leastWithLZ4) <= maxBtreeRow:
+		return nil
 	case size > maxIndexRow:
 		return f.Tolerate(sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "index row requires %d bytes, maximum size is %d", size, maxIndexRow))
-	case size > maxBtreeRow:
+	default:
 		err := sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "index row size %d exceeds btree version 4 maximum %d for index \"%s\"", size, maxBtreeRow, k.index.Name)
 		return f.Tolerate(err.WithHint("Values larger than 1/3 of a buffer page cannot be indexed.\n" +
 			"Consider a function index of an MD5 hash of the value, or use full text indexing."))
 	}
-	return nil
+}
+
+// IsAboutData reports whether an error is a data exception or a violated constraint.
+func IsAboutData(err error) bool {
+	class := sqlstate.CodeOf(err)[:2]
+	return class == "22" || class == "23"
 }
 
 // CheckIndexRows applies the limits of PostgreSQL to the existing rows, for a new index that seqd need not build.
@@ -124,29 +152,46 @@ func indexRowSize(values []value, types []pgtypes.OID, stored func(string) int) 
 
 func alignUp(size, unit int) int { return (size + unit - 1) / unit * unit }
 
-// leastStoredSize returns a lower bound for the size of a string after PostgreSQL's default compression.
-//
-// That method replaces only runs of four or more bytes that have occurred before, except among the last three bytes. Every
-// other byte costs nine bits. The string is stored unchanged unless it shrinks by a quarter.
-func leastStoredSize(text string) int {
+// leastWithPglz returns a lower bound for the size of a string after PostgreSQL's default compression. Each literal costs
+// nine bits, and the string is stored unchanged unless it shrinks by a quarter.
+func leastWithPglz(text string) int {
+	literals, _ := repetitions(text)
+	if least := literals * 9 / 8; longValueHead+len(text) > minCompressed && least < len(text)*3/4 {
+		return least
+	}
+	return len(text)
+}
+
+// leastWithLZ4 is like leastWithPglz for lz4, in which a repetition costs three bytes, and the header four.
+func leastWithLZ4(text string) int {
 	if longValueHead+len(text) <= minCompressed {
 		return len(text)
 	}
 
-	const run, examined = 4, 64 << 10 // The limit bounds the time and the memory. A part of the string gives a bound too.
-	seen, literals, repeatedUntil := map[string]bool{}, 0, 0
-	for i := 0; i+run <= min(len(text), examined); i++ {
-		if seen[text[i:i+run]] {
-			repeatedUntil = i + run
+	literals, runs := repetitions(text)
+	return min(literals+3*runs+4, len(text))
+}
+
+// repetitions divides a string into runs that a compression could replace, and literal bytes. Both of PostgreSQL's methods
+// replace only four or more bytes that have occurred before. A collision of hashes, or an unexamined end, only lowers the
+// bounds that follow from the result.
+func repetitions(text string) (literals, runs int) {
+	const least, examined, hashBits = 4, 16 << 10, 19
+	var seen [1 << hashBits / 64]uint64
+	repeatedUntil := -1
+	for i := 0; i+least <= min(len(text), examined); i++ {
+		hash := binary.LittleEndian.Uint32([]byte(text[i:i+least])) * 2654435761 >> (32 - hashBits)
+		if seen[hash/64]>>(hash%64)&1 == 1 {
+			if i > repeatedUntil {
+				runs++
+			}
+			repeatedUntil = i + least
 		}
-		seen[text[i:i+run]] = true
+
+		seen[hash/64] |= 1 << (hash % 64)
 		if i >= repeatedUntil {
 			literals++
 		}
 	}
-
-	if least := literals * 9 / 8; least < len(text)*3/4 {
-		return least
-	}
-	return len(text)
+	return literals, runs
 }

@@ -165,12 +165,6 @@ type newKeys struct {
 // admitAll computes the keys of the row in the table's frame, and checks them against the unique indexes. replaced and
 // old are as for write.
 func (c *changes) admitAll(t *changedTable, replaced engine.Row, old []value) (keys newKeys, err error) {
-	for _, k := range t.limited {
-		if err := k.checkRow(t.f); err != nil {
-			return keys, err
-		}
-	}
-
 	writes, kept := c.running.writes, t.keepsKeys(old)
 	for _, k := range t.indexes {
 		key := rowKey{indexKey: k}
@@ -199,8 +193,8 @@ func (c *changes) admitAll(t *changedTable, replaced engine.Row, old []value) (k
 			return keys, err
 		}
 	}
-	if c.running.writes == writes {
-		return keys, nil
+	if err := t.checkIndexRows(old); err != nil || c.running.writes == writes {
+		return keys, err
 	}
 	keys.later = nil // A function has changed rows, so the earlier checks may be out of date.
 	for _, key := range keys.list {
