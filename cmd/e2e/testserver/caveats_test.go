@@ -28,6 +28,7 @@ func TestCaveats(t *testing.T) {
 		"two databases":       {env: urls, want: "DATABASE_URL, SHADOW_URL were one"},
 		"one database, twice": {env: []string{urls[0], "DIRECT_URL=postgres://127.0.0.1:1/app"}},
 		"recreate default":    {arguments: recreate, want: "pass --database NAME"},
+		"alias":               {script: "CREATE SEQUENCE s;", arguments: "-d seqd_run -c 'TABLE s'", flags: []string{"--database", "app"}},
 		"recreate own":        {arguments: "-d postgres " + recreate, flags: []string{"--database", "app"}},
 		"only a dropped one":  {arguments: "-d template1 -c 'DROP DATABASE postgres'"},
 	} {

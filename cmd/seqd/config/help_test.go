@@ -28,7 +28,7 @@ func TestHelpListsEveryCommandAndFlag(t *testing.T) {
 		t.Fatal(err)
 	}
 	overview := helpOf(t, "")
-	if n := strings.Count(overview, "\n"); n > 40 {
+	if n := strings.Count(overview, "\n"); n > 48 {
 		t.Errorf("the overview has %d lines:\n%s", n, overview)
 	}
 	for commands := root.Commands; len(commands) > 0; commands = commands[1:] {

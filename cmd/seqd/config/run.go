@@ -27,6 +27,10 @@ func (f *TestFlags) validate() error {
 	return nil
 }
 
+// DatabaseAlias is a name under which clients of an ephemeral server can connect to the database of --database, unless a
+// database has that name. seqd run puts it in variables that a command could combine with the address of a real server.
+const DatabaseAlias = "seqd_run"
+
 // Run holds the arguments of the command "seqd run". Each flag is also a flag of the server, to which it is passed.
 type Run struct {
 	Init      []string `sep:"none" placeholder:"FILE|DIR" help:"SQL script to run first, or a directory of .sql and .sql.gz scripts. Repeat the flag to run several."`

@@ -34,12 +34,12 @@ var (
 	semicolonKeyword = regexp.MustCompile(`;[\w ]+=`)
 	quoted           = regexp.MustCompile(`'(?:\\.|[^'\\])*'`)
 	// These patterns match one keyword with its value: in libpq's syntax, in Npgsql's, and in the mixture of PDO and DBI.
-	spacedPair    = regexp.MustCompile(`[\w.]+\s*=\s*(?:'(?:\\.|[^'\\])*'|(?:\\.|\S)*)`)
+	spacedPair    = regexp.MustCompile(`[^\s=]+\s*=\s*(?:'(?:\\.|[^'\\])*'|(?:\\.|\S)*)`)
 	semicolonPair = regexp.MustCompile(`\w[\w ]*=\s*(?:"[^"]*"|'[^']*'|[^;])*`)
 	mixedPair     = regexp.MustCompile(`[\w.]+\s*=\s*(?:'(?:\\.|[^'\\])*'|[^\s;]*)`)
 	// otherProduct matches what only a connection string for SQL Server or MySQL contains.
 	otherProduct = regexp.MustCompile(`(?i)(^|;)\s*(initial catalog|trusted_connection|encrypt|multipleactiveresultsets|provider|driver|` +
-		`charset|allow\w+|trustservercertificate)\s*=|(user ?id|uid|user(name)?)\s*=\s*(sa|root)\s*(;|$)|\b(1433|3306)\b|server\s*=\s*(tcp:|\(|[^;]*\\)`)
+		`uid|pwd|charset|compress|allow\w+|trustservercertificate)\s*=|(user ?id|user(name)?)\s*=\s*(sa|root)\s*(;|$)|\b(1433|3306)\b|server\s*=\s*(tcp:|\(|[^;]*\\)`)
 
 	// addressKey matches the normalized keywords that choose a server or belong to the login.
 	addressKey = regexp.MustCompile(`^(pg)?(host(addr|name)?|server|datasource|port|db(name)?|database|user(name|id)?|uid|` +
@@ -55,6 +55,9 @@ type parameter string
 // key returns the keyword in lower case, without the separators in which drivers differ.
 func (p parameter) key() string {
 	key, _, _ := strings.Cut(string(p), "=")
+	if decoded, err := url.PathUnescape(key); err == nil {
+		key = decoded
+	}
 	return strings.NewReplacer("_", "", " ", "").Replace(strings.ToLower(key))
 }
 
@@ -151,21 +154,23 @@ func (a address) redirectKeywords(value string) (string, parameters) {
 		return "", nil
 	}
 
-	place := []string{"host=" + host, "port=" + a.port, "dbname=" + conninfo.Quote(a.database), "user=" + conninfo.Quote(a.user)}
-	prefix, pair, separator := m[1], spacedPair, " "
-	switch {
-	case prefix != "":
-		pair = mixedPair
-	case semicolonKeyword.MatchString(quoted.ReplaceAllString(value, "")):
-		place = []string{"Host=" + host, "Port=" + a.port, "Database=" + a.database, "Username=" + a.user}
-		pair, separator = semicolonPair, ";"
+	prefix := m[1]
+	rest := strings.TrimPrefix(strings.TrimSpace(value), prefix)
+	if prefix == "" && semicolonKeyword.MatchString(quoted.ReplaceAllString(rest, "")) {
+		if all := parameters(semicolonPair.FindAllString(rest, -1)); all.nameDatabase(value) {
+			place := []string{"Host=" + host, "Port=" + a.port, "Database=" + a.database, "Username=" + a.user}
+			return strings.Join(append(place, all.kept()...), ";"), all
+		}
 	}
 
-	all := parameters(pair.FindAllString(strings.TrimPrefix(strings.TrimSpace(value), prefix), -1))
-	if prefix == "" && !all.nameDatabase(value) {
+	all := parameters(spacedPair.FindAllString(rest, -1))
+	if prefix != "" {
+		all = mixedPair.FindAllString(rest, -1)
+	} else if !all.nameDatabase(value) {
 		return "", nil
 	}
-	return prefix + strings.Join(append(place, all.kept()...), separator), all
+	place := []string{"host=" + host, "port=" + a.port, "dbname=" + conninfo.Quote(a.database), "user=" + conninfo.Quote(a.user)}
+	return prefix + strings.Join(append(place, all.kept()...), " "), all
 }
 
 // nameDatabase reports whether the parameters of a value are a connection string for PostgreSQL. A single keyword is not

@@ -57,7 +57,7 @@ func skippedByInit(log []string) string {
 	case len(causes) > 1:
 		example = fmt.Sprintf(" (%s, and %d more)", causes[0], len(causes)-1)
 	}
-	return "--init skipped parts of the schema" + pgsql.Printable(example) + "; test those on PostgreSQL. To list them, run: seqd run --init FILE -- false"
+	return "--init skipped parts of the schema" + pgsql.Printable(example) + "; test those on PostgreSQL. To list them, replace the command with false"
 }
 
 // mergedDatabases describes the variables that name different databases, or returns "" if there are none.

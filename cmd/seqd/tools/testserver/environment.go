@@ -5,11 +5,14 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"seqd/cmd/seqd/config"
 )
 
 // An application puts its address together from its variables, its .env files, libpq's variables and its own defaults.
 // If only some of those parts were redirected, the tests could reach another database of the real server. An address is
-// therefore redirected as a whole or not at all.
+// therefore redirected as a whole or not at all. Where it is uncertain that the application will use the new host and port,
+// the database gets the name config.DatabaseAlias, which no real server has.
 
 var (
 	// connectionVariable matches the variables of libpq and its imitations that choose a server or can prevent the login.
@@ -18,6 +21,11 @@ var (
 		`REQUIRE\w*|CHANNELBINDING|TARGETSESSIONATTRS|LOADBALANCEHOSTS|M(IN|AX)PROTOCOLVERSION)$`)
 	// partVariable matches the common names for the parts of an application's database address.
 	partVariable = regexp.MustCompile(`^((?:TEST_)?(?:DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?(?:TEST_)?)(HOST|HOSTNAME|SERVER|PORT|USER|USERNAME|NAME|DB|DATABASE|SSLMODE)$`)
+	// serverVariable matches any variable that seems to hold the host or the port of a database.
+	serverVariable = regexp.MustCompile(`(DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?\w*(HOST|HOSTNAME|SERVER|PORT|ADDR|ADDRESS)$`)
+	// otherService matches the names of variables for other products, and otherPort the ports of other databases.
+	otherService = regexp.MustCompile(`MYSQL|MARIA|MSSQL|MONGO|INFLUX|DYNAMO|COUCH|REDIS`)
+	otherPort    = regexp.MustCompile(`^(3306|1433|1521|27017)$`)
 )
 
 // The last words of the variables for each part of an address.
@@ -54,6 +62,11 @@ func is(words ...string) func(variable) bool {
 	}
 }
 
+// namesDatabase reports whether the variable is the application's own, and contains the name of its database.
+func (v variable) namesDatabase() bool {
+	return v.isOwnPart() && is(databaseWords...)(v) && !strings.Contains(v.value, "$")
+}
+
 // addresses returns the addresses of the URLs or the connection string in the variable.
 func (v variable) addresses() []address {
 	_, old := address{}.redirect(v.value)
@@ -84,8 +97,14 @@ func newSources(environment []string, dotenv []variable) sources {
 // An application's own variables are overridden and not removed, because it would replace a missing one by a default or
 // by the value in a .env file.
 func (s sources) environment(a address, serviceFile string) (list []string) {
+	aliased := address{port: a.port, user: a.user, database: config.DatabaseAlias}
+	parts := a
+	if s.mayKeepServer() {
+		parts = aliased
+	}
+
 	set := map[string]string{
-		"DATABASE_URL": a.url("postgresql", nil), "PGHOST": host, "PGPORT": a.port, "PGUSER": a.user, "PGDATABASE": a.database,
+		"DATABASE_URL": a.url("postgresql", nil), "PGHOST": host, "PGPORT": a.port, "PGUSER": a.user, "PGDATABASE": parts.database,
 		"PGSSLMODE": "disable", // Some drivers require TLS by default, and others reject this parameter in a URL.
 	}
 
@@ -103,7 +122,13 @@ func (s sources) environment(a address, serviceFile string) (list []string) {
 
 	for _, prefix := range s.prefixes() {
 		for _, word := range slices.Concat(hostWords, userWords, databaseWords, []string{"PORT"}) {
-			set[prefix+word] = a.part(word)
+			switch name := prefix + word; {
+			case set[name] != "":
+			case s.inherits(name):
+				set[name] = parts.part(word)
+			default: // The application may have a safe default for this variable, beside a fixed host.
+				set[name] = aliased.part(word)
+			}
 		}
 		if s.defines(prefix + "SSLMODE") {
 			set[prefix+"SSLMODE"] = "disable"
@@ -140,8 +165,7 @@ func has(variables []variable, name string) bool {
 // prefixes returns the prefixes of the application's variables whose parts must all be set. The application may mix
 // prefixes, so they are either all redirected, or none of them.
 func (s sources) prefixes() (prefixes []string) {
-	ownDatabase := func(v variable) bool { return v.isOwnPart() && is(databaseWords...)(v) }
-	if !slices.ContainsFunc(s.inherited, variable.isOwnPart) && slices.ContainsFunc(s.dotenv, ownDatabase) {
+	if !slices.ContainsFunc(s.inherited, variable.isOwnPart) && slices.ContainsFunc(s.dotenv, variable.namesDatabase) {
 		return nil // The address in the files takes no name from the environment.
 	}
 
@@ -150,11 +174,23 @@ func (s sources) prefixes() (prefixes []string) {
 		prefix, _ := v.part()
 		prefixes = append(prefixes, prefix, strings.ReplaceAll(prefix, "TEST_", ""))
 	}
-
-	if slices.ContainsFunc(all, ownDatabase) && !slices.ContainsFunc(all, is(append(hostWords, "PORT")...)) {
+	if slices.ContainsFunc(all, variable.namesDatabase) && !slices.ContainsFunc(all, is(append(hostWords, "PORT")...)) {
 		prefixes = append(prefixes, commonPrefixes...) // The application has defaults, for variables whose names are unknown.
 	}
-	return prefixes
+
+	return slices.DeleteFunc(prefixes, func(prefix string) bool {
+		inherited := slices.ContainsFunc(s.inherited, hasPrefix(prefix))
+		isOther := func(v variable) bool { return v.name == prefix+"PORT" && otherPort.MatchString(v.value) }
+		return !inherited && slices.ContainsFunc(s.dotenv, isOther)
+	})
+}
+
+// hasPrefix returns a function that reports whether a variable is a part with the given prefix.
+func hasPrefix(prefix string) func(variable) bool {
+	return func(v variable) bool {
+		own, _ := v.part()
+		return own == prefix
+	}
 }
 
 // part returns the value for a variable whose name ends with the given word.
@@ -177,22 +213,25 @@ const serviceName = "seqd"
 // other variables, and only another service keeps the application from loading the one in its .env file.
 func (s sources) needsServiceFile() bool { return has(s.dotenv, "PGSERVICE") }
 
-// defaultDatabase returns the name of the database if the user has chosen none.
-//
-// Some applications let their .env file override the environment. If that file has the real server's port but leaves the
-// database to a variable, the name must be one that the real server lacks.
-func (s sources) defaultDatabase() string {
-	borrowsWithPort := func(v variable) bool {
-		return slices.ContainsFunc(v.addresses(), func(a address) bool { return a.port != "" && a.borrowsDatabase() })
+// mayKeepServer reports whether the application may combine a redirected name with the real server. That server can be in
+// a variable that seqd does not know, or in a .env file, which some applications let override the environment.
+func (s sources) mayKeepServer() bool {
+	for _, v := range slices.Concat(s.inherited, s.dotenv) {
+		if prefix, _ := v.part(); prefix == "" && serverVariable.MatchString(v.name) && !otherService.MatchString(v.name) && !connectionVariable.MatchString(v.name) {
+			return true
+		}
 	}
-	onlyInherited := func(v variable) bool { return v.isOwnPart() && is(databaseWords...)(v) && !has(s.dotenv, v.name) }
 
-	namesServer := slices.ContainsFunc(s.dotenv, is("PORT")) || s.needsServiceFile()
-	leavesDatabase := !slices.ContainsFunc(s.dotenv, is(databaseWords...)) || slices.ContainsFunc(s.inherited, onlyInherited)
-	if namesServer && leavesDatabase || slices.ContainsFunc(s.dotenv, borrowsWithPort) {
-		return "seqd_run"
+	onlyInherited := func(v variable) bool { return v.namesDatabase() && !has(s.dotenv, v.name) }
+	for _, v := range s.dotenv {
+		prefix, _ := v.part()
+		ownDatabase := func(other variable) bool { return hasPrefix(prefix)(other) && other.namesDatabase() }
+		leavesDatabase := !slices.ContainsFunc(s.dotenv, ownDatabase) || slices.ContainsFunc(s.inherited, onlyInherited)
+		if is("PORT")(v) && leavesDatabase || v.name == "PGSERVICE" || slices.ContainsFunc(v.addresses(), address.borrowsDatabase) {
+			return true
+		}
 	}
-	return "postgres"
+	return false
 }
 
 // merged returns one variable for each of the databases that the environment names, if there are several.
@@ -200,7 +239,7 @@ func (s sources) merged() (names []string) {
 	var databases []string
 	for _, v := range s.inherited {
 		found := v.addresses()
-		if v.isOwnPart() && is(databaseWords...)(v) {
+		if v.namesDatabase() {
 			found = []address{{database: v.value}}
 		}
 

@@ -46,6 +46,9 @@ func TestEnvironment(t *testing.T) {
 
 		"DB=Server=127.0.0.2;Database=live;User Id=u;Password=\"a;b\";Search Path=app;SSL Mode=Require": "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;Search Path=app",
 		"DB=Host=127.0.0.2;Database=live;SSL Mode=Disable":                                              "DB=Host=127.0.0.1;Port=7;Database=app;Username=me;SSL Mode=Disable",
+		"DB=Server=127.0.0.2;Database=live;Uid=u;Pwd=p":                                                 kept, "RUN=NODE_ENV=test node s.js --host=0.0.0.0 --port=3000": kept,
+		"DSN=host=127.0.0.2 dbname=live password=a;b=c":                                               "DSN=" + keywords,
+		"URL=postgres://127.0.0.2/live?%70ort=5432":                                                   "URL=postgres://" + place,
 		"DSN=dbi:Pg:dbname=live":                                                                      "DSN=dbi:Pg:" + keywords,
 		"DSN=dbi:Pg:db=live;host=127.0.0.2;options='-c a=b;c'":                                        "DSN=dbi:Pg:" + keywords + " options='-c a=b;c'",
 		"DSN=host=127.0.0.2 user=u sslmode=disable TimeZone=Asia/Tokyo sslrootcert=f":                 "DSN=" + keywords + " sslmode=disable TimeZone=Asia/Tokyo",
@@ -53,11 +56,11 @@ func TestEnvironment(t *testing.T) {
 		"URL=postgres://127.0.0.2/live?sslmode=disable&socket_timeout=5&password=p":                   "URL=postgres://" + place + "?sslmode=disable&socket_timeout=5",
 		"URL=postgres://127.0.0.2/live?target_session_attrs=standby&channel_binding=require&ssl=true": "URL=postgres://" + place,
 		"SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.2/live":                                      "SPRING_DATASOURCE_URL=jdbc:postgresql://127.0.0.1:7/app?user=me",
-		"DSN=user=u dbname=live":               "DSN=" + keywords,
-		"DSN=host=127.0.0.2 user=u":            "DSN=" + keywords,
-		"DSN=service=live":                     "DSN=" + keywords,
-		"DSN=pgsql:host=127.0.0.2;dbname=live": "DSN=pgsql:" + keywords,
-		"DB=Host=127.0.0.2;Database=live":      "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
+		"DSN=user=u dbname=live":                                                                      "DSN=" + keywords,
+		"DSN=host=127.0.0.2 user=u":                                                                   "DSN=" + keywords,
+		"DSN=service=live":                                                                            "DSN=" + keywords,
+		"DSN=pgsql:host=127.0.0.2;dbname=live":                                                        "DSN=pgsql:" + keywords,
+		"DB=Host=127.0.0.2;Database=live":                                                             "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
 
 		"PGTZ=UTC": kept, "PGOPTIONS=-c search_path=app": kept, "PGAPPNAME=tests": kept, "PGP_KEY=k": kept, "REDIS_URL=redis://127.0.0.2": kept,
 		"MONGO_DB_HOST=127.0.0.2": kept, "URL=perfecto://127.0.0.2": kept, "OTEL_RESOURCE_ATTRIBUTES=service=web,team=a": kept,
@@ -105,20 +108,21 @@ func sourcesOf(environment, dotenv string) sources {
 }
 
 func TestAddressIsRedirectedAsAWhole(t *testing.T) {
-	const whole, untouched = "127.0.0.1 7 app me", "- - - -"
+	const whole, aliased, untouched = "127.0.0.1 7 app me", "127.0.0.1 7 seqd_run me", "- - - -"
 	for _, c := range []struct{ environment, dotenv, names, want string }{
 		{"DB_NAME=test", "", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
-		{"DBHOST=127.0.0.2", "", "DBHOST DBPORT DBDATABASE DBUSERNAME", whole},
+		{"DBHOST=127.0.0.2", "", "DBHOST DBPORT DBDATABASE DBUSERNAME", aliased},
 		{"TEST_DB_NAME=test", "", "DB_HOST DB_PORT TEST_DB_NAME DB_USER", whole},
 		{"POSTGRES_DB=test", "", "DB_HOST DATABASE_PORT POSTGRES_DB POSTGRES_USER", whole},
 		{"POSTGRES_DB=test", "SQL_HOST=127.0.0.2", "SQL_HOST SQL_PORT POSTGRES_DB SQL_USER", whole},
-		{"PGDATABASE=test", "DB_HOST=127.0.0.2 DB_PORT=5432", "DB_HOST DB_PORT PGDATABASE PGUSER", whole},
+		{"PGDATABASE=test", "DB_HOST=127.0.0.2 DB_PORT=5432", "DB_HOST DB_PORT PGDATABASE PGUSER", aliased},
 		{"DB_SSLMODE=require", "", "DB_SSLMODE", "disable"},
 		{"", "URL=postgres://127.0.0.2:5432", "URL", "postgres://me@127.0.0.1:7/app"},
 		{"", "URL=postgres://127.0.0.2/${DB_NAME}", "URL", "postgres://me@127.0.0.1:7/app"},
 		{"PGSERVICE=test", "PGSERVICE=live PGHOSTADDR=127.0.0.2", "PGSERVICE PGSERVICEFILE PGHOSTADDR", "seqd file 127.0.0.1"},
 
 		{"", "DB_HOST=127.0.0.2 DB_NAME=other", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
+		{"POSTGRES_USER=u", "DB_HOST=127.0.0.2 DB_PORT=3306 DB_NAME=other", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
 		{"", "URL=postgres://127.0.0.2/other", "URL", "-"},
 		{"PGHOST=127.0.0.2 MONGO_DB_NAME=x", "", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
 		{"POSTGRES_HOST=127.0.0.2 POSTGRES_DB=test", "", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
@@ -130,19 +134,26 @@ func TestAddressIsRedirectedAsAWhole(t *testing.T) {
 	}
 }
 
-func TestDefaultDatabase(t *testing.T) {
-	for _, c := range []struct{ environment, dotenv, want string }{
-		{"", "", "postgres"},
-		{"DB_NAME=test", "", "postgres"},
-		{"DB_NAME=test", "DB_PORT=5432 DB_NAME=live", "postgres"},
-		{"DB_NAME=test", "DB_HOST=127.0.0.1 PORT=8000", "postgres"},
-		{"", "URL=postgres://127.0.0.1:5432/live", "postgres"},
-		{"DB_NAME=test", "DB_PORT=5432", "seqd_run"},
-		{"DB_NAME=test", "DB_PORT=5432 POSTGRES_DB=live", "seqd_run"},
-		{"DB_NAME=test", "URL=postgres://127.0.0.1:5432/$DB_NAME", "seqd_run"},
+func TestMayKeepServer(t *testing.T) {
+	for _, c := range []struct {
+		environment, dotenv string
+		want                bool
+	}{
+		{"", "", false},
+		{"DB_NAME=test PGHOSTADDR=127.0.0.2 MYSQL_HOST=127.0.0.2", "", false},
+		{"DB_NAME=test", "DB_PORT=5432 DB_NAME=live", false},
+		{"DB_NAME=test", "DB_HOST=127.0.0.1 PORT=8000", false},
+		{"", "URL=postgres://127.0.0.1:5432/live", false},
+
+		{"DB_NAME=test", "DB_PORT=5432", true},
+		{"DB_NAME=test APP_DB_PORT=5432", "", true},
+		{"DB_NAME=test", "DB_ADDR=127.0.0.1:5432", true},
+		{"PGDATABASE=test", "DB_PORT=5432 POSTGRES_DB=live", true},
+		{"PGDATABASE=test", "DB_PORT=5432 DB_NAME=${PGDATABASE}", true},
+		{"DB_NAME=test", "URL=postgres://127.0.0.1:5432/$DB_NAME", true},
 	} {
-		if got := sourcesOf(c.environment, c.dotenv).defaultDatabase(); got != c.want {
-			t.Errorf("with %q and the file %q: got %s, want %s", c.environment, c.dotenv, got, c.want)
+		if got := sourcesOf(c.environment, c.dotenv).mayKeepServer(); got != c.want {
+			t.Errorf("with %q and the file %q: got %t", c.environment, c.dotenv, got)
 		}
 	}
 }

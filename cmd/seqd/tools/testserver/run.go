@@ -14,7 +14,6 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -49,13 +48,8 @@ func Run(c *config.Run, errOut io.Writer) int {
 
 	dir, _ := os.Getwd() // Without it, only the current directory is searched.
 	sources := newSources(os.Environ(), readDotenv(cmp.Or(dir, ".")))
-	to := address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, sources.defaultDatabase())}
-	flags := c.ServerFlags
-	if c.Database == "" && to.database != "postgres" {
-		flags = append(slices.Clone(flags), "--database="+to.database)
-	}
-
-	server, err := startServer(flags)
+	to := address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, "postgres")}
+	server, err := startServer(c.ServerFlags)
 	if err != nil {
 		fmt.Fprintf(errOut, "seqd: cannot start the temporary server: %v\n", err)
 		return exitServerFailed
