@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"seqd/cmd/seqd/tools/pginspect"
 )
@@ -25,7 +26,7 @@ func movedPast(s *pginspect.Sequence, value int64) *pginspect.Sequence {
 // about the collisions of s.
 func checkFilled(s *pginspect.Sequence, found []Finding) []Finding {
 	for _, behind := range found {
-		if behind.after == nil || !behind.imminent {
+		if behind.after == nil || !behind.imminent || behind.column.Untrusted {
 			continue
 		}
 
@@ -43,8 +44,9 @@ func checkFilled(s *pginspect.Sequence, found []Finding) []Finding {
 	return nil
 }
 
-// foresee completes the findings whose fixes would not be enough for the next inserts.
-func (e *examiner) foresee(ctx context.Context, found []Finding) error {
+// foresee completes the findings whose fixes would not be enough for the next inserts. Unless mayAdvance is set, it
+// only describes the rows that a fix would uncover.
+func (e *examiner) foresee(ctx context.Context, found []Finding, mayAdvance bool) error {
 	// The sequences were searched only within their present bounds, and not at all if they have CYCLE.
 	redefined := &examiner{conn: e.conn, db: &pginspect.Database{}, scan: e.scan}
 	owners := map[*pginspect.Sequence]*Finding{}
@@ -59,7 +61,7 @@ func (e *examiner) foresee(ctx context.Context, found []Finding) error {
 		}
 	}
 	for _, b := range redefined.collisions {
-		owners[b.Sequence].passHiddenRows(b)
+		owners[b.Sequence].passHiddenRows(b, mayAdvance)
 	}
 
 	extended := map[*pginspect.Sequence]bool{}
@@ -67,7 +69,7 @@ func (e *examiner) foresee(ctx context.Context, found []Finding) error {
 		extended[f.sequence] = extended[f.sequence] || f.Kind == Ends
 	}
 	for i := range found {
-		if f := &found[i]; f.after != nil && f.SQL != nil {
+		if f := &found[i]; f.after != nil && f.SQL != nil && !strings.Contains(f.Text, stillFails) {
 			f.addRemainingFault(e.acceptance, extended[f.sequence])
 		}
 	}
@@ -76,7 +78,7 @@ func (e *examiner) foresee(ctx context.Context, found []Finding) error {
 
 // passHiddenRows adds a collision that the fix would uncover to f. If the collision is near, the fix also advances the
 // sequence. Its first statement has already locked the sequence.
-func (f *Finding) passHiddenRows(b collision) {
+func (f *Finding) passHiddenRows(b collision, mayAdvance bool) {
 	s := f.sequence
 	if f.Kind == Ends && !s.Later(b.Last, s.Limit(nil)) {
 		return // A finding of the kind Behind covers these rows.
@@ -84,10 +86,10 @@ func (f *Finding) passHiddenRows(b collision) {
 
 	f.Text += fmt.Sprintf(". %s also contains later IDs, up to %d", b.Column.SQL(), b.Furthest)
 	move := checkCollision(b)[0]
-	move.distrust()
 	switch {
 	case !move.imminent:
-	case f.Kind == Ends && move.SQL != nil && b.verified && !b.subscribed:
+	case mayAdvance && f.Kind == Ends && move.SQL != nil && move.Risk == "" && !b.Column.Untrusted:
+		f.Risk += " If another database generates the later IDs, do not apply the fix, because both would then generate the same IDs."
 		f.Text += fmt.Sprintf(", so the fix also advances the sequence past %d", move.after.Last)
 		f.SQL, f.after = append(f.SQL, move.SQL[1:]...), movedPast(f.after, move.after.Last)
 	default:
