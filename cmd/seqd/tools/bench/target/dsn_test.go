@@ -30,7 +30,7 @@ func TestParseDSN(t *testing.T) {
 func TestBadDSN(t *testing.T) {
 	for _, text := range []string{
 		"postgres://me:hidden@127.0.0.1:port/db", "me:hidden@127.0.0.1/db", "pg=host=1 password=hidden port=x", "password=hidden user",
-		"pg=postgres://me:hidden@h:5/d?sslmode=hidden", "name=postgres://me:hid den@h/d", "host=h password='hidden",
+		"pg=postgres://me:hidden@h:5/d?sslmode=hidden", "name=postgres://me:hid%den%@h/d", "host=h password='hidden",
 		"pg=postgres://me:hidden@%zz/d",
 		// pgx accepts these strings, and would connect to the local socket.
 		"pg=", "pg= ", "pg=hots=127.0.0.1", "hostaddr=localhost", "postgress://me:hidden@127.0.0.1/d?sslmode=disable",

@@ -3,6 +3,7 @@ package target
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -10,14 +11,15 @@ import (
 
 const backendSQL = "SELECT pg_catalog.pg_backend_pid()"
 
-// findPooler sets t.Pooled. A pooler announces a process ID of its own to each client.
+// findPooler sets t.Pooled. A pooler announces a process ID of its own to each client. If that cannot be checked, it
+// is safer to assume one.
 func (t *Target) findPooler(ctx context.Context) {
 	if t.Info.Kind != "PostgreSQL" && t.Info.Kind != "seqd" {
 		return
 	}
 
 	backend, err := t.query(ctx, backendSQL)
-	t.Pooled = err == nil && backend != strconv.Itoa(int(t.admin.PID()))
+	t.Pooled = err != nil || backend != strconv.Itoa(int(t.admin.PID()))
 }
 
 // CheckPreparedStatements returns an error if a pooler would send a prepared statement to a server session that does
@@ -51,14 +53,24 @@ func (t *Target) sharesSessions(ctx context.Context) (bool, error) {
 	}
 	defer second.Close(ctx)
 
-	var backends [4]string
-	for i, conn := range []*pgconn.PgConn{t.admin, t.admin, second, t.admin} {
-		if backends[i], err = firstValue(ctx, conn, backendSQL); err != nil {
+	backends := map[*pgconn.PgConn]string{}
+	for _, conn := range slices.Repeat([]*pgconn.PgConn{t.admin, t.admin, second}, probes) {
+		backend, err := firstValue(ctx, conn, backendSQL)
+		if err != nil {
 			return false, err
 		}
+
+		previous, known := backends[conn]
+		backends[conn] = backend
+		if known && previous != backend || backends[t.admin] == backends[second] {
+			return true, nil
+		}
 	}
-	return backends[0] != backends[1] || backends[0] == backends[2] || backends[0] != backends[3], nil
+	return false, nil
 }
+
+// probes is the number of turns in sharesSessions. In a busy pool, a few could seem to keep their sessions by chance.
+const probes = 10
 
 // managesStatements reports whether the pooler prepares statements wherever they are needed, as PgBouncer can since
 // version 1.21. It then renames them. The probe ends in a single Sync, so one session creates and removes the statement.
