@@ -104,8 +104,16 @@ const stillFails = "After the fix, inserts can still fail"
 // reports whether some fix raises the sequence's limit.
 func (f *Finding) addRemainingFault(a acceptance, extended bool) {
 	s := f.after
-	for _, c := range slices.DeleteFunc(slices.Clone(s.Columns), func(c *pginspect.Column) bool { return !c.HoldsValues() || !c.InUse() }) {
-		if r := nextRejected(s, c, a.constraints[c]); r.by != "" {
+	for _, c := range s.Columns {
+		if !c.HoldsValues() || !c.InUse() {
+			continue
+		}
+
+		constraints := a.constraints[c]
+		if slices.Contains(f.exclusive, c.Table.OID) { // The fix changes the column.
+			c = c.Widened()
+		}
+		if r := nextRejected(s, c, constraints); r.by != "" {
 			f.Text += fmt.Sprintf(". %s, because %s rejects the value %d", stillFails, r.by, r.value)
 			return
 		}

@@ -237,6 +237,13 @@ func (c *Column) Fits(value int64) bool {
 	return lowest <= value && value <= highest
 }
 
+// Widened returns a copy of c as it would be with the type bigint, and without a cast in its default.
+func (c *Column) Widened() *Column {
+	wide := *c
+	wide.Type, wide.cast = max(c.Type, BigInt), nil
+	return &wide
+}
+
 // HasNarrowingCast reports whether the default casts the sequence's value to smallint or integer. Such a cast limits
 // the values, whatever the type of the column is.
 func (c *Column) HasNarrowingCast() bool { return c.cast != nil }
