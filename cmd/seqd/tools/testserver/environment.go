@@ -2,7 +2,6 @@ package testserver
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,65 +12,6 @@ import (
 // If only some of those parts were redirected, the tests could reach another database of the real server. An address is
 // therefore redirected as a whole or not at all. Where it is uncertain that the application will use the new host and port,
 // the database gets the name config.DatabaseAlias, which no real server has.
-
-var (
-	// connectionVariable matches the variables of libpq and its imitations that choose a server or can prevent the login.
-	// PGCLUSTER belongs to Debian's wrapper for psql.
-	connectionVariable = regexp.MustCompile(`^PG(HOST\w*|PORT|DATABASE|USER\w*|PASS\w*|SERVICE\w*|SYSCONFDIR|CLUSTER|SSL\w*|GSS\w*|KRB\w*|` +
-		`REQUIRE\w*|CHANNELBINDING|TARGETSESSIONATTRS|LOADBALANCEHOSTS|M(IN|AX)PROTOCOLVERSION)$`)
-	// partVariable matches the common names for the parts of an application's database address.
-	partVariable = regexp.MustCompile(`^((?:TEST_)?(?:DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?(?:TEST_)?)(HOST|HOSTNAME|SERVER|PORT|USER|USERNAME|NAME|DB|DATABASE|SSLMODE)$`)
-	// serverVariable matches any variable that seems to hold the host or the port of a database.
-	serverVariable = regexp.MustCompile(`(DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?\w*(HOST|HOSTNAME|SERVER|PORT|ADDR|ADDRESS)$`)
-	// otherService matches the names of variables for other products, and otherPort the ports of other databases.
-	otherService = regexp.MustCompile(`MYSQL|MARIA|MSSQL|MONGO|INFLUX|DYNAMO|COUCH|REDIS`)
-	otherPort    = regexp.MustCompile(`^(3306|1433|1521|27017)$`)
-)
-
-// The last words of the variables for each part of an address.
-var (
-	hostWords     = []string{"HOST", "HOSTNAME", "SERVER"}
-	userWords     = []string{"USER", "USERNAME"}
-	databaseWords = []string{"NAME", "DB", "DATABASE"}
-)
-
-// commonPrefixes begin the variables that applications most often read.
-var commonPrefixes = []string{"DB_", "DATABASE_", "POSTGRES_"}
-
-type variable struct{ name, value string }
-
-// part returns the prefix and the last word of a variable for one part of an address, or two empty strings.
-func (v variable) part() (prefix, word string) {
-	if m := partVariable.FindStringSubmatch(v.name); m != nil && v.addresses() == nil {
-		return m[1], m[2]
-	}
-	return "", ""
-}
-
-// isOwnPart reports whether the variable is a part of an address, and belongs to the application instead of libpq.
-func (v variable) isOwnPart() bool {
-	prefix, _ := v.part()
-	return prefix != "" && !connectionVariable.MatchString(v.name)
-}
-
-// is returns a function that reports whether a variable is a part with one of the given last words.
-func is(words ...string) func(variable) bool {
-	return func(v variable) bool {
-		_, word := v.part()
-		return v.value != "" && slices.Contains(words, word)
-	}
-}
-
-// namesDatabase reports whether the variable is the application's own, and contains the name of its database.
-func (v variable) namesDatabase() bool {
-	return v.isOwnPart() && is(databaseWords...)(v) && !strings.Contains(v.value, "$")
-}
-
-// addresses returns the addresses of the URLs or the connection string in the variable.
-func (v variable) addresses() []address {
-	_, old := address{}.redirect(v.value)
-	return old
-}
 
 // borrowsDatabase reports whether an address in a .env file takes the name of its database from another variable.
 func (a address) borrowsDatabase() bool { return a.database == "" || strings.Contains(a.database, "$") }
@@ -158,10 +98,6 @@ func (s sources) inherits(name string) bool { return has(s.inherited, name) }
 // defines reports whether the environment or a file has a variable.
 func (s sources) defines(name string) bool { return s.inherits(name) || has(s.dotenv, name) }
 
-func has(variables []variable, name string) bool {
-	return slices.ContainsFunc(variables, func(v variable) bool { return v.name == name })
-}
-
 // prefixes returns the prefixes of the application's variables whose parts must all be set. The application may mix
 // prefixes, so they are either all redirected, or none of them.
 func (s sources) prefixes() (prefixes []string) {
@@ -183,14 +119,6 @@ func (s sources) prefixes() (prefixes []string) {
 		isOther := func(v variable) bool { return v.name == prefix+"PORT" && otherPort.MatchString(v.value) }
 		return !inherited && slices.ContainsFunc(s.dotenv, isOther)
 	})
-}
-
-// hasPrefix returns a function that reports whether a variable is a part with the given prefix.
-func hasPrefix(prefix string) func(variable) bool {
-	return func(v variable) bool {
-		own, _ := v.part()
-		return own == prefix
-	}
 }
 
 // part returns the value for a variable whose name ends with the given word.
@@ -216,10 +144,8 @@ func (s sources) needsServiceFile() bool { return has(s.dotenv, "PGSERVICE") }
 // mayKeepServer reports whether the application may combine a redirected name with the real server. That server can be in
 // a variable that seqd does not know, or in a .env file, which some applications let override the environment.
 func (s sources) mayKeepServer() bool {
-	for _, v := range slices.Concat(s.inherited, s.dotenv) {
-		if prefix, _ := v.part(); prefix == "" && serverVariable.MatchString(v.name) && !otherService.MatchString(v.name) && !connectionVariable.MatchString(v.name) {
-			return true
-		}
+	if slices.ContainsFunc(slices.Concat(s.inherited, s.dotenv), variable.isUnknownServer) {
+		return true
 	}
 
 	onlyInherited := func(v variable) bool { return v.namesDatabase() && !has(s.dotenv, v.name) }

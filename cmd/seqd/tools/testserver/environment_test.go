@@ -140,7 +140,7 @@ func TestMayKeepServer(t *testing.T) {
 		want                bool
 	}{
 		{"", "", false},
-		{"DB_NAME=test PGHOSTADDR=127.0.0.2 MYSQL_HOST=127.0.0.2", "", false},
+		{"DB_NAME=test PGHOSTADDR=127.0.0.2 MYSQL_HOST=127.0.0.2 MONGO_DB_PORT=1 DB_EXPORT=1", "", false},
 		{"DB_NAME=test", "DB_PORT=5432 DB_NAME=live", false},
 		{"DB_NAME=test", "DB_HOST=127.0.0.1 PORT=8000", false},
 		{"", "URL=postgres://127.0.0.1:5432/live", false},
