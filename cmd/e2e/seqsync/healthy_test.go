@@ -209,7 +209,7 @@ func TestOmittedSequenceIsBehind(t *testing.T) {
 		out := tooltest.Sync(from, to, 0, flags...)
 		tooltest.WantLine(t, out, "note", "public.late", "omits", "the source's last value is 7")
 		tooltest.WantLine(t, out, "note", "public.t_id_seq", "omits", "contains 3")
-		if tooltest.WantLine(t, out, "note", "public.invoices", "omits", "counters per key"); strings.Contains(out, "public.same") {
+		if tooltest.WantLine(t, out, "note", "public.invoices", "omits", "1 counter per key"); strings.Contains(out, "public.same") {
 			t.Errorf("a sequence that is up to date was reported:\n%s", out)
 		}
 	}
