@@ -28,7 +28,7 @@ type DSN struct {
 func ParseDSN(text string) (DSN, error) {
 	var d DSN
 	dsn := text
-	if name, rest, ok := strings.Cut(text, "="); ok && isName(name) {
+	if name, rest, ok := strings.Cut(text, "="); ok && isName(name, rest) {
 		d.Name, dsn = name, strings.TrimSpace(rest)
 	}
 	var err error
@@ -49,13 +49,22 @@ func ParseDSN(text string) (DSN, error) {
 	return d, nil
 }
 
-// isName reports whether a word before "=" names a server. Otherwise "host=…" could be either a connection string or a
-// server named "host".
-func isName(s string) bool {
-	if s == "" || len(s) > 40 || conninfo.IsKeyword(s) || s == "search_path" {
+// isName reports whether a word names a server, given the rest of the argument after "=". A keyword does so only if a
+// whole connection string follows it: "replication=host=a" is a server named "replication", but "host=a" has no name.
+func isName(word, rest string) bool {
+	if word == "" || len(word) > 40 || isKeyword(word) && !isConnectionString(rest) {
 		return false
 	}
-	return strings.IndexFunc(s, func(r rune) bool { return r <= ' ' || strings.ContainsRune("/:@?&'\"", r) }) < 0
+	return strings.IndexFunc(word, func(r rune) bool { return r <= ' ' || strings.ContainsRune("/:@?&'\"", r) }) < 0
+}
+
+func isKeyword(word string) bool { return conninfo.IsKeyword(word) || word == "search_path" }
+
+// isConnectionString reports whether text is only a URL, or starts with a parameter.
+func isConnectionString(text string) bool {
+	key, _, hasValue := strings.Cut(text, "=")
+	isOnlyURL := connstring.SplitURL(text) != nil && !strings.Contains(text, " ")
+	return isOnlyURL || hasValue && isKeyword(key)
 }
 
 // Redacted returns a connection URL that has only the target's user, host, port and database.

@@ -10,6 +10,12 @@ func TestParseDSN(t *testing.T) {
 	for _, tt := range []struct{ text, name, redacted, place, remote string }{
 		{"postgres://me:hidden@127.0.0.1:5433/db", "", "postgres://me@127.0.0.1:5433/db", "127.0.0.1:5433", ""},
 		{"seqd=postgres://me:hidden@localhost:1/db?sslmode=disable", "seqd", "postgres://me@localhost:1/db", "localhost:1", ""},
+		{"replication=postgres://me@127.0.0.1:5/d", "replication", "postgres://me@127.0.0.1:5/d", "127.0.0.1:5", ""},
+		{"tcp_user_timeout=host=127.0.0.1 port=5 user=me dbname=d", "tcp_user_timeout", "postgres://me@127.0.0.1:5/d", "127.0.0.1:5", ""},
+		{"tcp_user_timeout=9 host=127.0.0.1 port=5 user=me dbname=d", "", "postgres://me@127.0.0.1:5/d", "127.0.0.1:5", ""},
+		{"application_name=postgres://a/b host=127.0.0.1 port=5 user=me dbname=d", "", "postgres://me@127.0.0.1:5/d", "127.0.0.1:5", ""},
+		{"password=a=b host=127.0.0.1 port=5 user=me dbname=d", "", "postgres://me@127.0.0.1:5/d", "127.0.0.1:5", ""},
+		{"user= host=127.0.0.1 port=5 user=me host=127.0.0.1 dbname=d", "", "postgres://me@127.0.0.1:5/d", "127.0.0.1:5", ""},
 		{"host=::1 port=5 user=me dbname=d password=hidden", "", "postgres://me@[::1]:5/d", "[::1]:5", ""},
 		{"pg=host=/tmp port=5 user=me dbname=d password='hid den'", "pg", "postgres://me@/d?host=%2Ftmp&port=5", "/tmp", ""},
 		{"far=host=db.example.com port=5 user=me dbname=d", "far", "postgres://me@db.example.com:5/d", "db.example.com:5", "db.example.com"},
