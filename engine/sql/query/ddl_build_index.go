@@ -53,21 +53,12 @@ func (k *indexKey) build(s Session, tx *engine.Tx) error {
 }
 
 func (k *indexKey) buildRows(s Session, tx *engine.Tx, store bool) error {
-	f := &frame{execution: newExecution(s), row: make([]value, len(k.rel.columns))}
-	defer f.memory.Close()
-	f.cells = make([]value, k.cells)
 	seen := keySet{hashes: map[[2]uint64]struct{}{}, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
 		memory: reservation{cache: s.Indexes()}}
 	defer seen.memory.release()
 	rows, _ := tx.Rows(k.rel.t.OID)
 	limited := k.hasLimits()
-	for row := range rows.All {
-		if err := f.tick(); err != nil {
-			return err
-		}
-		if err := k.rel.decodeFor(s, row, f.row); err != nil {
-			return err
-		}
+	return k.eachRow(s, rows, func(f *frame, row engine.Row) error {
 		key, err := k.ofRow(f)
 		if err == nil && limited {
 			err = k.checkRow(f)
@@ -83,7 +74,24 @@ func (k *indexKey) buildRows(s Session, tx *engine.Tx, store bool) error {
 				return &marked
 			}
 		}
-		if err != nil {
+		return err
+	})
+}
+
+// eachRow calls visit for each row, with a frame that contains the row's values and in which the key can be evaluated.
+func (k *indexKey) eachRow(s Session, rows *engine.Rows, visit func(*frame, engine.Row) error) error {
+	f := &frame{execution: newExecution(s), row: make([]value, len(k.rel.columns))}
+	defer f.memory.Close()
+	f.cells = make([]value, k.cells)
+
+	for row := range rows.All {
+		if err := f.tick(); err != nil {
+			return err
+		}
+		if err := k.rel.decodeFor(s, row, f.row); err != nil {
+			return err
+		}
+		if err := visit(f, row); err != nil {
 			return err
 		}
 	}

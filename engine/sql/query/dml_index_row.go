@@ -107,22 +107,7 @@ func CheckIndexRows(s Session, t *engine.Table, index *engine.Index) error {
 	if err != nil {
 		return err
 	}
-
-	f := &frame{execution: newExecution(s), row: make([]value, len(k.rel.columns))}
-	defer f.memory.Close()
-	f.cells = make([]value, k.cells)
-	for row := range now.Rows.All {
-		if err := f.tick(); err != nil {
-			return err
-		}
-		if err := k.rel.decodeFor(s, row, f.row); err != nil {
-			return err
-		}
-		if err := k.checkRow(f); err != nil {
-			return err
-		}
-	}
-	return nil
+	return k.eachRow(s, now.Rows, func(f *frame, _ engine.Row) error { return k.checkRow(f) })
 }
 
 // indexRowSize returns a lower bound for the size of an index row. It is exact if stored is, and if the row has only
