@@ -58,7 +58,12 @@ func (r *Ring) Ready(now time.Time) {
 
 // forgetStartProblem removes the problems of the start that an event resolves, and reports whether there were any.
 func (r *Ring) forgetStartProblem(resolution Event) bool {
-	problem, before := resolves[resolution.message], len(r.events)
+	problem, isResolution := resolves[resolution.message]
+	if !isResolution {
+		return false
+	}
+
+	before := len(r.events)
 	r.events = slices.DeleteFunc(r.events, func(e Event) bool {
 		atStart := r.ready.IsZero() || e.Time.Sub(r.ready) < startWindow
 		return e.message == problem && e.node == resolution.node && atStart && resolution.Time.Sub(e.Time) < startPatience
