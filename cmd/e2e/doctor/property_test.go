@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/testskip"
@@ -140,6 +142,15 @@ func tableSQL(r *rand.Rand, name, column string, numeric bool, near func() int64
 	return append(sql, fmt.Sprintf("ALTER TABLE %s %s", name, key))
 }
 
+// patientForSeed returns a new database with the functions of tryInserts.
+func patientForSeed(t *testing.T, pg *pgserver.Server, admin *pgx.Conn, seed uint64) patient {
+	database := fmt.Sprint("seed_", seed)
+	execute(t, admin, "CREATE DATABASE "+database)
+	p := patient{t, pg.DSN(database), pgserver.Connect(t, pg.DSN(database))}
+	execute(t, p.conn, tryInserts)
+	return p
+}
+
 // failure returns the error of the first of the given styles of inserts that fails, or "" if all succeed.
 func (p patient) failure(s specimen, styles ...string) string {
 	for _, style := range styles {
@@ -188,10 +199,7 @@ func TestNextInsertsSucceed(t *testing.T) {
 	execute(t, admin, "CREATE ROLE clerk")
 	verdicts := map[string]int{}
 	for seed := range testskip.Seeds(t, max(1, testskip.Scaled(t, 1))) {
-		database := fmt.Sprint("seed_", seed)
-		execute(t, admin, "CREATE DATABASE "+database)
-		p := patient{t, pg.DSN(database), pgserver.Connect(t, pg.DSN(database))}
-		execute(t, p.conn, tryInserts)
+		p := patientForSeed(t, pg, admin, seed)
 		r := rand.New(rand.NewPCG(seed, 83))
 		var all []specimen
 		for i := range 150 {
