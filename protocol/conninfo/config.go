@@ -140,18 +140,23 @@ func checkPeer(ctx context.Context, conn net.Conn, name string) error {
 	return nil
 }
 
+// ConfigAlone returns the configuration for a server that seqd has started. It ignores the environment and the user's files.
+func ConfigAlone(text string) (*pgx.ConnConfig, error) {
+	p, err := parse(text, alone)
+	if err != nil {
+		return nil, err
+	}
+	return p.Config(p.Hosts[0])
+}
+
 // InProcess returns the configuration for a server in this process. The function dial returns a connection that needs
 // no authentication.
 func InProcess(user, database string, dial func() net.Conn) (*pgx.ConnConfig, error) {
-	p, err := ParseAlone("host=127.0.0.1 sslmode=disable user=" + Quote(user) + " dbname=" + Quote(database))
+	config, err := ConfigAlone("host=127.0.0.1 sslmode=disable user=" + Quote(user) + " dbname=" + Quote(database))
 	if err != nil {
 		return nil, err
 	}
 
-	config, err := p.Config(p.Hosts[0])
-	if err != nil {
-		return nil, err
-	}
 	config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return dial(), nil }
 	return config, nil
 }

@@ -11,12 +11,8 @@ import (
 )
 
 // Connect tries the hosts in turn. It returns the host that has answered, or else the one to which the error belongs. The
-// connection's configuration names only that host. If adjust is not nil, it can change each configuration before use.
+// connection's configuration names only that host. The function adjust can change each configuration before use.
 func (p *Params) Connect(ctx context.Context, adjust func(*pgx.ConnConfig)) (*pgx.Conn, Host, error) {
-	if adjust == nil {
-		adjust = func(*pgx.ConnConfig) {}
-	}
-
 	hosts := slices.Clone(p.Hosts)
 	if p.values["load_balance_hosts"] == "random" {
 		rand.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })

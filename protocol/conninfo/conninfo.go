@@ -62,11 +62,6 @@ func Parse(text string) (*Params, error) {
 	return parse(text, likeLibpq)
 }
 
-// ParseAlone is like Parse, but ignores the environment and the user's files. It suits a server that seqd has started.
-func ParseAlone(text string) (*Params, error) {
-	return parse(text, alone)
-}
-
 // ParseAsReleased is like Parse, but keeps the meaning that the string and the environment had in seqd 0.7.0.
 func ParseAsReleased(text string) (*Params, error) {
 	return parse(text, asReleased)

@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/jackc/pgx/v5"
 )
 
 func TestAbstractSocket(t *testing.T) {
@@ -25,7 +27,7 @@ func TestAbstractSocket(t *testing.T) {
 
 	p, err := Parse("port=7 host=" + name)
 	if err == nil {
-		_, _, err = p.Connect(t.Context(), nil)
+		_, _, err = p.Connect(t.Context(), func(*pgx.ConnConfig) {})
 	}
 	if !strings.Contains(fmt.Sprint(err), "reached") {
 		t.Errorf("got %v", err)

@@ -55,6 +55,9 @@ func Quote(value string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(value) + "'"
 }
 
+// Escape percent-encodes a part of a URL. Package url leaves some of libpq's delimiters unescaped, or writes a space as "+".
+func Escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
+
 // splitURL returns the parameters in the parts of a URL. See connstring.SplitURL.
 func splitURL(credentials, place, query string) (values, error) {
 	authority, database, _ := strings.Cut(place, "/")

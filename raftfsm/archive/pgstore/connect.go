@@ -52,7 +52,7 @@ type endpoint struct {
 
 // String returns the value of archive.Place.Server.
 func (e endpoint) String() string {
-	if e.address == e.Address {
+	if e.address == e.host.Address {
 		return e.host.String()
 	}
 	return e.host.String() + " (" + e.address + ")"

@@ -16,6 +16,7 @@ import (
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
+	"seqd/protocol/conninfo"
 )
 
 func TestMain(m *testing.M) { seqdserver.Main(m) }
@@ -97,7 +98,7 @@ func testPasswords(f *fixture) {
 		f.fails(f.tip(s), `password authentication failed for user "keeper"`)
 	}
 	write(password)
-	for _, s := range append(stores, f.open("postgres://keeper:%s@%s/postgres", escape(password), f.server.Addr())) {
+	for _, s := range append(stores, f.open("postgres://keeper:%s@%s/postgres", conninfo.Escape(password), f.server.Addr())) {
 		must.OK(f, f.tip(s))
 	}
 }

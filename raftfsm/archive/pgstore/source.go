@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,7 +31,7 @@ type host struct{ conninfo.Host }
 func (h host) String() string {
 	name := strings.ToLower(h.Address)
 	if h.IsSocket() {
-		name = escape(h.Address)
+		name = conninfo.Escape(h.Address)
 	}
 	return net.JoinHostPort(name, strconv.Itoa(int(h.Port)))
 }
@@ -59,9 +58,9 @@ func parseSource(text string) (*source, error) {
 		hosts = append(hosts, h.String())
 	}
 	slices.Sort(hosts)
-	s.target = "postgres://" + strings.Join(slices.Compact(hosts), ",") + "/" + escape(s.database)
+	s.target = "postgres://" + strings.Join(slices.Compact(hosts), ",") + "/" + conninfo.Escape(s.database)
 	for _, name := range s.path {
-		schemas = append(schemas, escape(quote(name)))
+		schemas = append(schemas, conninfo.Escape(quote(name)))
 	}
 	if schemas != nil {
 		s.target += "?search_path=" + strings.Join(schemas, ",")
@@ -134,9 +133,6 @@ func (s *source) configFor(h host) (*pgconn.Config, error) {
 	config.MaxProtocolMessageBodyLen = 64 << 20
 	return config, nil
 }
-
-// escape percent-encodes a part of a URL. libpq does not decode "+".
-func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
 
 func invalid(reason string) error {
 	return rejected(sqlstate.InvalidParameterValue, "invalid archive URL: "+reason).WithHint("%s",

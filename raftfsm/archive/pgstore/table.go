@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"seqd/protocol/conninfo"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/archive/attachment"
 )
@@ -138,7 +139,7 @@ func (c *conn) choose(schemas []schema) (schema, error) {
 	if other >= 0 && !c.pathGiven && first.name == "public" {
 		return schema{}, unsuitable("the archive %s is not in the search path of role %s", schemas[other].table.name, quote(c.user)).
 			WithHint("Add search_path=%s to the URL to use it, or search_path=public for a separate archive.",
-				escape(quote(schemas[other].name)))
+				conninfo.Escape(quote(schemas[other].name)))
 	}
 	return first, nil
 }

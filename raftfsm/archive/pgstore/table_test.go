@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/protocol/conninfo"
 	"seqd/raftfsm/archive"
 )
 
@@ -68,7 +69,7 @@ func testSearchPath(f *fixture) {
 	f.has(f.with("search_path=missing,app,S"), 1)
 	f.fill(f.with(""), 1, 2)
 	f.has(f.with("search_path=app,s"), 1, 2)
-	odd := f.with("search_path=" + escape(`"Ä ""b',c"`))
+	odd := f.with("search_path=" + conninfo.Escape(`"Ä ""b',c"`))
 	f.fill(odd, 1, 3)
 	f.has(f.open("%s&user=app", odd.Target()), 1, 2, 3)
 }

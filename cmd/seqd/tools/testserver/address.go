@@ -14,7 +14,7 @@ import (
 
 const host = "127.0.0.1"
 
-// address identifies a database. Its fields can be empty if it was found in a variable.
+// address identifies the database of the temporary server.
 type address struct{ port, user, database string }
 
 // urlScheme matches the start of a URL for PostgreSQL, in the spellings of common frameworks.
@@ -25,8 +25,8 @@ var (
 	// submatches are the scheme, the rest up to the query, and the query.
 	wholeURL    = regexp.MustCompile(`(?is)^\s*` + urlScheme + `([^?]*)\??(.*)`)
 	embeddedURL = regexp.MustCompile(`(?i)\b` + urlScheme + `([^?\s"']*)\??([^\s"']*)`)
-	// urlPlace matches the end of a URL's second submatch. Its own submatches are the port and the database.
-	urlPlace = regexp.MustCompile(`^(?:.*@)?[^/]*?(?::([^/:\]]+))?(?:/(.*))?$`)
+	// urlPath matches a URL's second submatch. Its own submatch is the database.
+	urlPath = regexp.MustCompile(`^(?:.*@)?[^/]*(?:/(.*))?$`)
 
 	// keywordString matches the start of a connection string with keywords. The submatch is the prefix of PDO or DBI.
 	keywordString = regexp.MustCompile(`(?i)^\s*(pgsql:|dbi:Pg(?:\(.*?\))?:)?[\w ]+=`)
@@ -69,10 +69,10 @@ func (p parameter) value() string {
 // parameters is the content of a connection string, or the query of a URL.
 type parameters []string
 
-// get returns the value of the last parameter that has one of the keys.
-func (all parameters) get(keys ...string) string {
+// database returns the database that the parameters name last, or "".
+func (all parameters) database() string {
 	for _, p := range slices.Backward(all) {
-		if slices.Contains(keys, parameter(p).key()) {
+		if key := parameter(p).key(); key == "dbname" || key == "database" || key == "db" {
 			return parameter(p).value()
 		}
 	}
@@ -89,11 +89,6 @@ func (all parameters) count(keys ...string) (n int) {
 	return n
 }
 
-// address returns the port and the database that the parameters name.
-func (all parameters) address() address {
-	return address{port: all.get("port"), database: all.get("dbname", "database", "db")}
-}
-
 // kept returns the parameters that neither choose another server nor prevent the login.
 func (all parameters) kept() []string {
 	return slices.DeleteFunc(slices.Clone(all), func(text string) bool {
@@ -103,13 +98,14 @@ func (all parameters) kept() []string {
 	})
 }
 
-// redirect returns a value in which each PostgreSQL address is replaced by a. It also returns the old addresses.
-func (a address) redirect(value string) (redirected string, old []address) {
+// redirect returns a value in which each PostgreSQL address is replaced by a. It also returns the database of each
+// old address, which is "" if that names none.
+func (a address) redirect(value string) (redirected string, old []string) {
 	for _, pattern := range []*regexp.Regexp{wholeURL, embeddedURL} {
 		redirected = pattern.ReplaceAllStringFunc(value, func(text string) string {
 			m := pattern.FindStringSubmatch(text)
 			query := parameters(strings.Split(m[3], "&"))
-			old = append(old, urlAddress(m[2], query))
+			old = append(old, urlDatabase(m[2], query))
 			return a.url(m[1], query.kept())
 		})
 		if old != nil {
@@ -118,32 +114,31 @@ func (a address) redirect(value string) (redirected string, old []address) {
 	}
 
 	if redirected, all := a.redirectKeywords(value); all != nil {
-		return redirected, []address{all.address()}
+		return redirected, []string{all.database()}
 	}
 	return value, nil
 }
 
-// urlAddress returns the port and the database that a URL names.
-func urlAddress(place string, query parameters) address {
-	found := query.address()
-	if m := urlPlace.FindStringSubmatch(strings.TrimSpace(place)); m != nil {
-		found.port, found.database = cmp.Or(found.port, m[1]), cmp.Or(found.database, m[2])
+// urlDatabase returns the database that a URL names, or "".
+func urlDatabase(place string, query parameters) string {
+	name := query.database()
+	if m := urlPath.FindStringSubmatch(strings.TrimSpace(place)); m != nil {
+		name = cmp.Or(name, m[1])
 	}
-	if name, err := url.PathUnescape(found.database); err == nil {
-		found.database = name
+
+	if decoded, err := url.PathUnescape(name); err == nil {
+		return decoded
 	}
-	return found
+	return name
 }
 
 // url returns the database's URL with further parameters.
 func (a address) url(scheme string, query []string) string {
-	// url.URL would leave some characters unescaped that libpq takes for delimiters.
-	escape := func(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
-	user := escape(a.user) + "@"
+	user := conninfo.Escape(a.user) + "@"
 	if strings.HasPrefix(scheme, "jdbc:") { // JDBC does not accept a user before the host.
-		user, query = "", append(query, "user="+escape(a.user))
+		user, query = "", append(query, "user="+conninfo.Escape(a.user))
 	}
-	return strings.TrimSuffix(scheme+"://"+user+host+":"+a.port+"/"+escape(a.database)+"?"+strings.Join(query, "&"), "?")
+	return strings.TrimSuffix(scheme+"://"+user+host+":"+a.port+"/"+conninfo.Escape(a.database)+"?"+strings.Join(query, "&"), "?")
 }
 
 // redirectKeywords redirects a connection string with keywords, and keeps its syntax. It returns the old parameters, or

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/protocol/conninfo"
 )
@@ -32,30 +34,35 @@ const (
 	recreatedDefault = `msg="a client tried to recreate the default database"`
 )
 
-// skippedByInit describes what the scripts of --init have skipped, given the server log up to the moment when the server
-// became ready. It returns "" if they have skipped nothing.
-func skippedByInit(log []string) string {
-	skipped := false
-	var causes []string
-	for _, line := range log {
-		skipped = skipped || skippedLine.MatchString(line) || strings.Contains(line, scriptFailed)
-		if m := scriptMessage.FindStringSubmatch(line); m != nil {
-			text, _ := strconv.Unquote(m[1])
-			if cause := skipCause.FindStringSubmatch(text); cause != nil && !slices.Contains(causes, cause[1]) {
-				causes = append(causes, cause[1])
-			}
+// skips collects from the server log what the scripts of --init have skipped.
+type skips struct {
+	found  bool
+	causes []string // They are missing if a script has turned warnings off.
+}
+
+// read examines a line that the server has logged before it became ready.
+func (s *skips) read(line string) {
+	s.found = s.found || skippedLine.MatchString(line) || strings.Contains(line, scriptFailed)
+	if m := scriptMessage.FindStringSubmatch(line); m != nil {
+		text, _ := strconv.Unquote(m[1])
+		if cause := skipCause.FindStringSubmatch(text); cause != nil && !slices.Contains(s.causes, cause[1]) {
+			s.causes = append(s.causes, cause[1])
 		}
 	}
-	if !skipped {
+}
+
+// caveat describes what was skipped, or returns "" if nothing was.
+func (s *skips) caveat() string {
+	if !s.found {
 		return ""
 	}
 
 	example := ""
 	switch {
-	case len(causes) == 1:
-		example = " (" + causes[0] + ")"
-	case len(causes) > 1:
-		example = fmt.Sprintf(" (%s, and %d more)", causes[0], len(causes)-1)
+	case len(s.causes) == 1:
+		example = " (" + s.causes[0] + ")"
+	case len(s.causes) > 1:
+		example = fmt.Sprintf(" (%s, and %d more)", s.causes[0], len(s.causes)-1)
 	}
 	return "--init skipped parts of the schema" + pgsql.Printable(example) + "; test those on PostgreSQL. To list them, replace the command with false"
 }
@@ -83,14 +90,14 @@ const askTimeout = 5 * time.Second
 // unusedServer returns a warning if no client has connected to the server, and "" otherwise. If the server does not
 // answer, a client has changed its roles or databases.
 func unusedServer(a address) string {
-	p, err := conninfo.ParseAlone(a.url("postgresql", []string{"sslmode=disable"}))
+	config, err := conninfo.ConfigAlone(a.url("postgresql", []string{"sslmode=disable"}))
 	if err != nil {
 		return ""
 	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
-	conn, _, err := p.Connect(ctx, nil)
+	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {
 		return ""
 	}

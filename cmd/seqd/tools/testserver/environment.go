@@ -13,8 +13,8 @@ import (
 // therefore redirected as a whole or not at all. Where it is uncertain that the application will use the new host and port,
 // the database gets the name config.DatabaseAlias, which no real server has.
 
-// borrowsDatabase reports whether an address in a .env file takes the name of its database from another variable.
-func (a address) borrowsDatabase() bool { return a.database == "" || strings.Contains(a.database, "$") }
+// isBorrowed reports whether the database of an address in a .env file comes from another variable.
+func isBorrowed(database string) bool { return database == "" || strings.Contains(database, "$") }
 
 // sources holds the variables from which the command may take an address.
 type sources struct {
@@ -55,7 +55,7 @@ func (s sources) environment(a address, serviceFile string) (list []string) {
 			set[v.name] = host
 		case v.name == "PGSERVICE":
 			set[v.name], set["PGSERVICEFILE"] = serviceName, serviceFile
-		case slices.ContainsFunc(old, address.borrowsDatabase) && !s.inherits(v.name):
+		case slices.ContainsFunc(old, isBorrowed) && !s.inherits(v.name):
 			set[v.name] = redirected
 		}
 	}
@@ -153,7 +153,7 @@ func (s sources) mayKeepServer() bool {
 		prefix, _ := v.part()
 		ownDatabase := func(other variable) bool { return hasPrefix(prefix)(other) && other.namesDatabase() }
 		leavesDatabase := !slices.ContainsFunc(s.dotenv, ownDatabase) || slices.ContainsFunc(s.inherited, onlyInherited)
-		if is("PORT")(v) && leavesDatabase || v.name == "PGSERVICE" || slices.ContainsFunc(v.addresses(), address.borrowsDatabase) {
+		if is("PORT")(v) && leavesDatabase || v.name == "PGSERVICE" || slices.ContainsFunc(v.databases(), isBorrowed) {
 			return true
 		}
 	}
@@ -164,14 +164,14 @@ func (s sources) mayKeepServer() bool {
 func (s sources) merged() (names []string) {
 	var databases []string
 	for _, v := range s.inherited {
-		found := v.addresses()
+		found := v.databases()
 		if v.namesDatabase() {
-			found = []address{{database: v.value}}
+			found = []string{v.value}
 		}
 
-		for _, a := range found {
-			if a.database != "" && !slices.Contains(databases, a.database) {
-				databases, names = append(databases, a.database), append(names, v.name)
+		for _, database := range found {
+			if database != "" && !slices.Contains(databases, database) {
+				databases, names = append(databases, database), append(names, v.name)
 			}
 		}
 	}

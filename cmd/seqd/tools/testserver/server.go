@@ -20,11 +20,8 @@ type server struct {
 // started describes a server that has become ready.
 type started struct {
 	address string
-	skipped string // The result of skippedByInit.
+	skipped string // The result of skips.caveat.
 }
-
-// maxStartLines limits the lines of the log that are kept for skippedByInit. A session sends about 1,000 warnings at most.
-const maxStartLines = 10_000
 
 // startServer starts an ephemeral server.
 func startServer(flags []string) (*server, error) {
@@ -43,16 +40,16 @@ func startServer(flags []string) (*server, error) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 
 	s := &server{ready: make(chan started, 1)}
-	var log []string
+	var skipped skips
 	isReady := false
 	s.Process, err = proc.Start(cmd, syscall.SIGKILL, func(line string) {
 		switch address := proc.ReadyAddress(line); {
 		case isReady:
 		case address != "":
 			isReady = true
-			s.ready <- started{address, skippedByInit(log)}
+			s.ready <- started{address, skipped.caveat()}
 		default:
-			log = append(log[max(0, len(log)-maxStartLines):], line)
+			skipped.read(line)
 		}
 	})
 	return s, err

@@ -36,7 +36,7 @@ type variable struct{ name, value string }
 
 // part returns the prefix and the last word of a variable for one part of an address, or two empty strings.
 func (v variable) part() (prefix, word string) {
-	if m := partVariable.FindStringSubmatch(v.name); m != nil && v.addresses() == nil {
+	if m := partVariable.FindStringSubmatch(v.name); m != nil && v.databases() == nil {
 		return m[1], m[2]
 	}
 	return "", ""
@@ -61,8 +61,8 @@ func (v variable) namesDatabase() bool {
 	return v.isOwnPart() && is(databaseWords...)(v) && !strings.Contains(v.value, "$")
 }
 
-// addresses returns the addresses of the URLs or the connection string in the variable.
-func (v variable) addresses() []address {
+// databases returns the database of each URL or connection string in the variable. See address.redirect.
+func (v variable) databases() []string {
 	_, old := address{}.redirect(v.value)
 	return old
 }
