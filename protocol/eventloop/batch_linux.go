@@ -8,13 +8,6 @@ package eventloop
 // batchMax is the maximum number of response bytes that are buffered while one batch of epoll events is served.
 const batchMax = 64 << 10
 
-// response is output that the event loop sends after it has served the current batch of events. The connection then
-// goes back to waiting for input.
-type response struct {
-	to    *Conn
-	bytes []byte // a slice of poller.output
-}
-
 // SendAndDisown asks the event loop to send b after the current batch of events. The connection then waits for input
 // without a goroutine, as after Disown.
 //
@@ -24,17 +17,18 @@ func (c *Conn) SendAndDisown(b []byte, serve func()) bool {
 	p, generation := c.poller, c.generation
 	// The code below modifies the poller's fields, so no other goroutine may take over the poller in the meantime.
 	// The watchdog takes a poller over only while p.generation is odd, so make it even temporarily.
-	if p == nil || !c.drained || !p.generation.CompareAndSwap(generation, generation+1) {
+	if p == nil || !c.consumed() || !p.generation.CompareAndSwap(generation, generation+1) {
 		return false
 	}
 	at := len(p.output)
 	// Batch the response only if it fits, and if other connections are being served in the same round of epoll
 	// events. Batching a single response gains nothing.
-	taken := (p.next < p.n || at > 0) && at+len(b) <= batchMax
+	taken := (p.next < len(p.round) || at > 0) && at+len(b) <= batchMax
 	if taken {
 		c.serve, c.poller = serve, nil
+		c.batched = true
 		p.output = append(p.output, b...)
-		p.responses = append(p.responses, response{c, p.output[at:]})
+		p.responses = append(p.responses, message{conn: c, bytes: p.output[at:]})
 	}
 	p.generation.Store(generation)
 	return taken
@@ -55,11 +49,11 @@ func (c *Conn) Unsent() []byte {
 // has new input is served in a later round, and a connection with unsent output in a new goroutine.
 func (p *poller) send() {
 	together := p.ring != nil && len(p.responses) > 1
-	for i := 0; together && i < len(p.responses); i += eventsMax {
-		p.ring.send(p.responses[i:min(i+eventsMax, len(p.responses))])
+	if together {
+		p.ring.transfer(opSend, p.responses)
 	}
 	for _, r := range p.responses {
-		c, rest := r.to, r.bytes
+		c, rest := r.conn, r.bytes[r.done:]
 		if !together {
 			rest, _ = c.Send(rest)
 		}

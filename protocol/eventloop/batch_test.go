@@ -12,7 +12,7 @@ import (
 // A batched response must arrive complete and in order, even if the socket's send buffer is full.
 func TestSendAndDisownWithFullSocket(t *testing.T) {
 	client, c := pair(t)
-	l := &poller{n: 2} // simulate a poller in the middle of a round
+	l := &poller{round: make([]*Conn, 2)} // simulate a poller in the middle of a round
 	var sent []byte
 	written := make(chan error, 1)
 	serve := func() {
@@ -43,11 +43,11 @@ func TestSendAndDisownWithFullSocket(t *testing.T) {
 func TestSendAndDisownIsRefused(t *testing.T) {
 	_, c := pair(t)
 	defer c.Release()
-	replaced := &poller{n: 2}
+	replaced := &poller{round: make([]*Conn, 2)}
 	replaced.generation.Store(2)
 	for why, l := range map[string]*poller{
 		"no poller": nil, "the poller was replaced": replaced, "the round is over": {},
-		"there is no room": {n: 2, output: make([]byte, batchMax)},
+		"there is no room": {round: make([]*Conn, 2), output: make([]byte, batchMax)},
 	} {
 		c.poller = l
 		if c.SendAndDisown([]byte("x"), nil) {
@@ -62,11 +62,11 @@ func TestHandOffSendsBatchedResponses(t *testing.T) {
 	_, slow := pair(t)
 	defer light.Release()
 	defer slow.Release()
-	l := &poller{n: 1} // The poller is not wanted, so it stops after this round.
-	l.events[0].Fd = int32(slow.fd)
+	l := &poller{round: []*Conn{slow}} // The poller is not wanted, so it stops after this round.
 	waiting := make(chan int, 1)
 	light.poller = l
-	if !slow.Disown(func() { waiting <- len(l.responses) }) || !light.SendAndDisown([]byte("x"), func() {}) {
+	slow.serve = func() { waiting <- len(l.responses) }
+	if !light.SendAndDisown([]byte("x"), func() {}) {
 		t.Fatal("could not set up the round")
 	}
 	l.run()

@@ -37,9 +37,11 @@ type Conn struct {
 	poller      *poller       // the poller serving this connection; nil if it has its own goroutine
 	generation  uint64        // value of poller.generation when the poller began serving this connection
 	serve       func()        // the callback passed to Disown
+	received    *inputBuffer  // input that the poller has read ahead; nil if there is none
 	unsent      string        // output left over from SendAndDisown; see Unsent
 	peerTimeout time.Duration // set by SetPeerTimeout
 	drained     bool          // the last read emptied the socket's receive buffer
+	batched     bool          // SendAndDisown has succeeded once, so a poller may read ahead
 	nonblocking bool          // set by SetNonblocking
 
 	mu                          sync.Mutex
@@ -133,9 +135,6 @@ func (c *Conn) control(op int, events uint32) error {
 // event records epoll events for the connection. It returns true if no goroutine was serving the connection, in
 // which case the caller must now serve it.
 func (c *Conn) event(events uint32) (mine bool) {
-	if events == 0 && c.state.CompareAndSwap(unowned, owned) {
-		return true // The event comes from Resume, so there is no reason to read.
-	}
 	if events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR) != 0 {
 		c.peerClosed.Store(true)
 	}
@@ -183,7 +182,10 @@ func (c *Conn) Wake() {
 // Disown returns the connection to the event loop to wait for input, without a goroutine. The event loop runs the
 // serve callback when input arrives or Wake is called. Disown returns false if more input may already be available;
 // the caller then still owns the connection and must read again.
-func (c *Conn) Disown(serve func()) bool { return c.drained && c.Suspend(serve) }
+func (c *Conn) Disown(serve func()) bool { return c.consumed() && c.Suspend(serve) }
+
+// consumed reports whether Read has returned all input that had arrived at the last event.
+func (c *Conn) consumed() bool { return c.drained && c.received == nil }
 
 // Suspend is like Disown, but leaves unread input in the socket. It is for an owner that is waiting for Resume.
 func (c *Conn) Suspend(serve func()) bool {
@@ -247,6 +249,9 @@ func (c *Conn) Read(b []byte) (int, error) {
 				return 0, err
 			}
 		}
+		if c.received != nil {
+			return c.readReceived(b), nil
+		}
 		if !c.drained {
 			switch n, errno := transfer(unix.SYS_RECVFROM, c.fd, b); {
 			case errno == unix.EAGAIN:
@@ -272,7 +277,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 // Await blocks until the socket may be readable or the read deadline expires.
 func (c *Conn) Await() error {
 	c.ackEvents()
-	if !c.drained {
+	if !c.consumed() {
 		return nil
 	}
 	return c.await(&c.readDeadline, func() bool { return c.state.Load() == notified })

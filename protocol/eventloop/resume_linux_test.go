@@ -4,8 +4,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // Every resumed connection must be served, even if more are resumed than fit in a round.
@@ -27,9 +25,7 @@ func TestResume(t *testing.T) {
 		}
 	}
 	resumed.Lock() // Fill the queue before a poller can take from it.
-	for _, c := range list[1:] {
-		resumed.events = append(resumed.events, unix.EpollEvent{Fd: int32(c.fd)})
-	}
+	resumed.conns = append(resumed.conns, list[1:]...)
 	resumed.Unlock()
 	signalResumed()
 	list[0].Resume()

@@ -1,6 +1,7 @@
 package eventloop
 
 import (
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"unsafe"
@@ -8,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ring is an io_uring instance that sends a batch of responses in one system call. Every send is nonblocking and
-// completes before ring.send returns. Between calls, the kernel therefore holds no reference to a socket or to Go
-// memory.
+// ring is an io_uring instance that reads from or writes to many sockets in one system call. Every operation is
+// nonblocking and completes before ring.transfer returns. Between calls, the kernel therefore holds no reference to a
+// socket or to Go memory.
 type ring struct {
 	fd                   int
 	mapped               [][]byte
@@ -49,6 +50,7 @@ const (
 	setupSubmitAll    = 1 << 7 // requires Linux 5.18, which also has all other io_uring features used here
 	enterGetEvents    = 1
 	opSend            = 26
+	opReceive         = 27
 	submissionsOffset = 0x10000000
 )
 
@@ -104,9 +106,9 @@ func (r *ring) works() bool {
 		return false
 	}
 	defer func() { _, _ = unix.Close(pair[0]), unix.Close(pair[1]) }()
-	one := []response{{&Conn{fd: pair[0]}, probe}}
-	r.send(one)
-	return len(one[0].bytes) == 0
+	one := []message{{conn: &Conn{fd: pair[0]}, bytes: probe}}
+	r.transfer(opSend, one)
+	return one[0].done == 1
 }
 
 func (r *ring) close() {
@@ -116,34 +118,44 @@ func (r *ring) close() {
 	_ = unix.Close(r.fd)
 }
 
-// send writes as much of each response as possible, and leaves the unsent bytes in response.bytes. If a write
-// fails, the whole response is left there.
-//
-// The caller may pass at most eventsMax responses. The bytes must not be on a goroutine stack, because a stack
-// could move while the kernel is reading it.
-func (r *ring) send(responses []response) {
+// message is one read or write of a batch.
+type message struct {
+	conn *Conn
+	// The bytes must not be on a goroutine stack, because a stack could move while the kernel is using it.
+	bytes []byte
+	done  int // the number of bytes that were transferred; 0 after an error
+}
+
+// transfer sends or receives as much of each message as possible, and sets message.done.
+func (r *ring) transfer(opcode uint8, messages []message) {
+	for chunk := range slices.Chunk(messages, eventsMax) {
+		r.submit(opcode, chunk)
+	}
+}
+
+// submit is like transfer, for at most eventsMax messages.
+func (r *ring) submit(opcode uint8, messages []message) {
 	first := r.submitted.tail.Load()
-	for i, a := range responses {
+	for i, m := range messages {
 		r.submissions[(first+uint32(i))%eventsMax] = submission{
-			opcode: opSend, fd: int32(a.to.fd), msgFlags: unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL, userData: uint64(i),
-			address: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(a.bytes)))), length: uint32(len(a.bytes)),
+			opcode: opcode, fd: int32(m.conn.fd), msgFlags: unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL, userData: uint64(i),
+			address: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(m.bytes)))), length: uint32(len(m.bytes)),
 		}
 	}
-	r.submitted.tail.Store(first + uint32(len(responses)))
-	_, _, _ = syscall.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), uintptr(len(responses)), 0, 0, 0, 0)
+	r.submitted.tail.Store(first + uint32(len(messages)))
+	_, _, _ = syscall.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), uintptr(len(messages)), 0, 0, 0, 0)
 	taken := r.submitted.head.Load() - first
-	// Withdraw the submissions that the kernel did not accept, so that it cannot send them later.
+	// Withdraw the submissions that the kernel did not accept, so that it cannot run them later.
 	r.submitted.tail.Store(first + taken)
 
 	at := r.completed.head.Load()
-	// Wait for all completions. Linux normally completes these sends immediately, but does not guarantee it.
+	// Wait for all completions. Linux normally completes these operations immediately, but does not guarantee it.
 	for r.completed.tail.Load()-at < taken {
 		_, _, _ = unix.Syscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), 0, uintptr(taken), enterGetEvents, 0, 0)
 	}
 	for i := range taken {
 		c := &r.completions[(at+i)%uint32(len(r.completions))]
-		a := &responses[c.userData]
-		a.bytes = a.bytes[max(c.result, 0):]
+		messages[c.userData].done = max(int(c.result), 0)
 	}
 	r.completed.head.Store(at + taken)
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"testing"
 	"time"
 	"unsafe"
@@ -46,20 +45,19 @@ func TestRing(t *testing.T) {
 	_ = conns[closed].Close()
 	fd, refusals := r.fd, 0
 	for round := 0; round < 2*eventsMax || refusals < 3; round++ {
-		answers := make([]response, 2+round%(eventsMax-1))
+		answers := make([]message, 2+round%(eventsMax-1))
 		for i := range answers {
-			answers[i] = response{conns[i], []byte{byte(round), byte(i)}}
+			answers[i] = message{conn: conns[i], bytes: []byte{byte(round), byte(i)}}
 		}
 		answers[full].bytes = bytes.Repeat([]byte{byte(round)}, 1<<20)
-		asked := slices.Clone(answers)
 		r.fd = fd
 		if round == refusedRound {
 			r.fd = -1
 		}
-		r.send(answers)
+		r.transfer(opSend, answers)
 		for i, a := range answers {
-			n := len(asked[i].bytes) - len(a.bytes)
-			sent[i] = append(sent[i], asked[i].bytes[:n]...)
+			n := a.done
+			sent[i] = append(sent[i], a.bytes[:n]...)
 			if i == full && n == 0 {
 				refusals++
 			} else if (n == 0) != (i == closed || round == refusedRound) {
