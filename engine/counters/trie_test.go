@@ -68,7 +68,7 @@ func TestArrayInLargeSet(t *testing.T) {
 	single := array.Snapshot()
 	var keys []string
 	var want []int64
-	for i := range 20*prefetchGroup + 1 {
+	for i := range 20*PrefetchGroup + 1 {
 		keys = append(keys, []string{"00000007", key(i / 2), ""}[i%3])
 		v, _ := single.Allocate(rules, keys[i:], nil)
 		want = append(want, v...)
