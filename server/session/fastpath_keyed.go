@@ -21,6 +21,7 @@ import (
 // keyedPath holds a session's fast-path state for keyed calls.
 type keyedPath struct {
 	calls []engine.KeyCall // One call for each statement of the current batch.
+	keys  []string         // The memory for the Keys of these calls.
 }
 
 // keyedTemplate returns the template of the message that ran a statement, and the call that the holes belong to. The
@@ -59,7 +60,7 @@ func keyedTemplate(p *prepared, message []byte) (t template.Template, _ *query.K
 // s.fast.keyed.
 func (s *Session) scanKeyed(in []byte, m *fastMatch, units *fastUnits) []fastUnit {
 	k := &s.fast.keyed
-	k.calls = k.calls[:0]
+	k.calls, k.keys = k.calls[:0], k.keys[:0]
 	catalog, resolution := s.catalog(), s.cachedSettings().resolution
 	open, queries := s.tx.state == txStarted, m.Query
 	n, done, final := 0, 0, true
@@ -122,6 +123,10 @@ func (s *Session) keyedCall(m *fastMatch) (call engine.KeyCall, ok bool) {
 		}
 		text[i] = string(raw)
 	}
-	call.Keys, call.Request, call.Idempotent = []string{text[0]}, text[1], k.Arity == 3
+
+	batch := &s.fast.keyed
+	batch.keys = append(batch.keys, text[0])
+	call.Keys = batch.keys[len(batch.keys)-1:]
+	call.Request, call.Idempotent = text[1], k.Arity == 3
 	return call, true
 }

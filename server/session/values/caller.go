@@ -140,7 +140,7 @@ type Backend interface {
 	WallTime(ctx context.Context) (int64, error)
 	// StartAllocate starts executing the keyed calls in order, in one Raft log entry, and calls wake as
 	// Handle.StartBlock does. Canceling ctx withdraws the calls only if they have not been proposed. Otherwise Wait
-	// waits for their outcome. The backend may keep the keys, so the caller must never modify them.
+	// waits for their outcome. The caller must not modify the calls or their keys until Wait has returned.
 	StartAllocate(ctx context.Context, owner uint64, calls []engine.KeyCall, wake func()) (PendingKeys, error)
 }
 

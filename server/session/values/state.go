@@ -37,6 +37,7 @@ type entry struct {
 	cached  bool // Whether there are any cached values.
 	audited bool // The sequence has audit=blocks.
 	settled bool // The result of Statement.AwaitDefinition for the catalog "seen".
+	keyable bool // The catalog "seen" is known to permit keyed calls.
 	origin  origin
 
 	privileges privilegeCache
@@ -240,7 +241,9 @@ func (s *Caller) entryFor(oid engine.OID) (*entry, error) {
 			return nil, sqlstate.Errorf(sqlstate.InternalError, "could not open relation with OID %d", oid)
 		}
 	}
-	e.seen, e.audited, e.settled = s.View.Catalog, s.database(s.View.Catalog).Audited(oid), false
+	e.seen = s.View.Catalog
+	e.audited = s.database(e.seen).Audited(oid)
+	e.settled, e.keyable = false, false
 	return e, nil
 }
 
