@@ -54,11 +54,7 @@ func (b *Backend) AwaitArchived(ctx context.Context, index uint64) error {
 	return err
 }
 
-func (b *Backend) noteArchived(index uint64) {
-	for known := b.archived.Load(); known < index && !b.archived.CompareAndSwap(known, index); {
-		known = b.archived.Load()
-	}
-}
+func (b *Backend) noteArchived(index uint64) { raise(&b.archived, index) }
 
 // archived handles a kindArchived request.
 func (s *Server) archived(ctx context.Context, q *request) ([]byte, error) {

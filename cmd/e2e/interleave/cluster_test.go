@@ -15,6 +15,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sql/query"
+	"seqd/raftfsm/archive"
 	"seqd/raftfsm/forward"
 	"seqd/raftfsm/node"
 	"seqd/raftfsm/peer"
@@ -54,7 +55,9 @@ type cluster struct {
 	t       *testing.T
 	members []*member
 	jitter  jitter
-	hosts   sync.Map // *host by address
+	hosts   sync.Map      // *host by address
+	archive archive.Store // Nil unless the cluster attaches to an archive.
+	sent    sync.Map      // Has the forward.Kind of every request that a node has sent.
 }
 
 // start starts the nodes, and waits until all of them can serve. With hold, the cluster starts as after a restore with
@@ -89,6 +92,7 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 			return node.NewState(store), nil
 		},
 	}
+	cfg.Archive.Store = c.archive
 	cfg.Seams.Clock = func() time.Duration { return time.Hour + time.Since(began) } // The boot clock is not virtual.
 	cfg.Seams.Proposing = c.jitter.delay
 	var err error
@@ -103,7 +107,7 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 	m.node, err = node.Open(context.Background(), cfg)
 	c.must(err)
 	m.forward = forward.New(forward.Config{Node: m.node, Usage: cfg.Usage, Name: name,
-		Dial: func(addr string) forward.Client { return m.port.Client(addr, peer.StreamRPC) }})
+		Dial: func(addr string) forward.Client { return recordingClient{m.port.Client(addr, peer.StreamRPC), &c.sent} }})
 	if clustered {
 		requests := forward.NewServer(m.node)
 		requests.SetBackend(m.forward)
@@ -114,6 +118,17 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 	m.shared = session.Config{Directory: session.NewDirectory(), Statements: session.NewStatementCache(), Logger: logger}
 	m.server = server.New(server.Config{Handler: m, Logger: logger})
 	return m
+}
+
+// recordingClient records the kinds of request that pass through it.
+type recordingClient struct {
+	forward.Client
+	sent *sync.Map
+}
+
+func (c recordingClient) Call(ctx context.Context, kind byte, body []byte) ([]byte, error) {
+	c.sent.Store(forward.Kind{Stream: peer.StreamRPC, Number: kind}, true)
+	return c.Client.Call(ctx, kind, body)
 }
 
 func (c *cluster) must(err error) {

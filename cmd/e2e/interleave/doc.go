@@ -34,6 +34,8 @@
 // A seed repeats its schedule on a standalone server. On a cluster it usually does, but the timers of hashicorp/raft
 // are random.
 //
+// TestNoCallWaitsForATimer uses the same cluster to show that every kind of call needs only its round trips.
+//
 // To add a statement, add a generator to one of the lists in statements_*_test.go. Its effect tells the model what the
 // manual promises. Any change of the generators gives all seeds other schedules.
 package interleave
