@@ -78,6 +78,8 @@ var published = []publishedRow{
 	{"keys, one client", "replicated", "ReplicatedKeys1", latencyCell, seqdDisk, false},
 	{"keys, 32 clients", "replicated", "ReplicatedKeys32", latencyCell, seqdDisk, false},
 	{"nextval, follower, 2,000/s", "replicated", "ReplicatedFollower2000", latencyCell, seqdDisk, false},
+	{"setval, follower, one client", "replicated", "ReplicatedSetval", latencyCell, seqdDisk, false},
+	{"lease and release, follower, one client", "replicated", "ReplicatedLease", latencyCell, seqdDisk, false},
 	{label: "*The same nodes: throughput*"},
 	{"IDs/s, one client", "replicated", "ReplicatedKeys1", rateCell, seqdDisk, false},
 	{"IDs/s, three nodes, 1 ms delays", "replicated", "ReplicatedKeys32", rateCell, seqdDisk, true},

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"seqd/cmd/benchsuite/load"
 	"seqd/cmd/benchsuite/mock"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
@@ -200,10 +201,35 @@ func (s *suite) compareReplicas(clusters []*replicas) error {
 		return err
 	}
 	s.compareLatency(m, name+"nextval at a follower, 2,000/s", etcd)
+	if err := s.changesAtFollower(name, without(followers, etcd)); err != nil {
+		return err
+	}
 	for i, r := range clusters {
 		if at, err := r.leader(); err != nil || r.addrs[at] != leaders[i].addr {
 			return errors.Join(err, fmt.Errorf("the leader of %s has changed, so the results are invalid; repeat the run on a quiet machine", r.name))
 		}
 	}
 	return randomKeysLoad.check(without(leaders, etcd))
+}
+
+// changesAtFollower measures the calls of one client that return only when its follower has applied them.
+func (s *suite) changesAtFollower(name string, followers []*server) error {
+	for _, v := range followers {
+		if err := execute(v.dsn(), "CREATE SEQUENCE moved"); err != nil {
+			return err
+		}
+	}
+
+	for _, call := range []struct{ bench, row, sql string }{
+		{"ReplicatedSetval", "setval at a follower", "SELECT setval('moved', 1)"},
+		{"ReplicatedLease", "lease and release at a follower", "SELECT seqd.release('pool', number, token) FROM seqd.lease('pool', '1 minute')"},
+	} {
+		s.progress("%s", call.row)
+		m, err := s.alternate(call.bench, followers, script(load.Prepared, load.Statement{SQL: call.sql}).from(1))
+		if err != nil {
+			return err
+		}
+		s.compareLatency(m, name+call.row, "")
+	}
+	return nil
 }
