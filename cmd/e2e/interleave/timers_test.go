@@ -113,10 +113,12 @@ type circumstance struct {
 
 var circumstances = []circumstance{
 	{name: "back to back"},
-	{name: "after the leases have expired", idle: leases.WarmFor + 2*leases.Duration},
 	{name: "after a keyed call", idle: time.Millisecond, leader: "SELECT nextval('keyed', 'b')"},
 	{name: "after setval", idle: time.Millisecond, leader: "SELECT setval('plain', 1000000)"},
 }
+
+// longIdle is slow to simulate, so only a follower runs it. Its calls also find the leader without a lease.
+var longIdle = circumstance{name: "after the leases have expired", idle: leases.WarmFor + 2*leases.Duration}
 
 // TestNoCallWaitsForATimer runs every kind of request through the leader and through a follower of an idle cluster.
 // The network, the logs and the archive take no time, so the virtual clock advances only if a call waits for a timer.
@@ -131,13 +133,15 @@ func TestNoCallWaitsForATimer(t *testing.T) {
 
 				for _, m := range c.members[:2] {
 					for _, before := range circumstances {
-						if before.idle < time.Second || !testskip.Shortened(t, testskip.MoreCases) {
-							c.timeCalls(m, before)
-						}
+						c.timeCalls(m, before)
 					}
 					c.timeBlockedCalls(m)
 					c.timeSessionRequests(m)
 				}
+				if !testskip.Shortened(t, testskip.MoreCases) {
+					c.timeCalls(c.members[1], longIdle)
+				}
+
 				for kind := range c.sent.Range {
 					sent[kind.(forward.Kind)] = true
 				}
