@@ -187,7 +187,7 @@ func (c *Conn) Disown(serve func()) bool { return c.consumed() && c.Suspend(serv
 // consumed reports whether Read has returned all input that had arrived at the last event.
 func (c *Conn) consumed() bool { return c.drained && c.received == nil }
 
-// Suspend is like Disown, but leaves unread input in the socket. It is for an owner that is waiting for Resume.
+// Suspend is like Disown, but succeeds even if there is unread input. It is for an owner that is waiting for Resume.
 func (c *Conn) Suspend(serve func()) bool {
 	p := c.poller
 	c.serve, c.poller = serve, nil

@@ -6,7 +6,8 @@ import "sync"
 // then run back to back, without kernel code between them.
 //
 // Invariants:
-//   - Only successful reads are recorded. After any other outcome, Conn.Read asks the socket again and reports the result.
+//   - Only successful reads are recorded. After any other outcome, Conn.Read asks the socket again. A reset that
+//     arrives just before the read then looks like the end of the input.
 //   - A connection has at most one buffer of such input. A client that sends while its statement is parked fills its
 //     socket, and then has to wait.
 //   - The input of a client that is logging in stays in the socket, where the server looks for it before it closes an

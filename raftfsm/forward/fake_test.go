@@ -386,6 +386,8 @@ func (n *fakeNode) LockRows(ctx context.Context, owner uint64, q allocator.RowRe
 	return n.allocator.LockRows(ctx, n, owner, q)
 }
 func (n *fakeNode) Announce(index uint64) { n.announced.Store(index) }
+
+func (n *fakeNode) AnnounceTo(_ string, index uint64) { n.Announce(index) }
 func (n *fakeNode) UnlockTag(owner uint64, tag engine.LockTag, exclusive bool) {
 	n.allocator.UnlockTag(owner, tag, exclusive)
 }

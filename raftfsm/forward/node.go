@@ -100,8 +100,10 @@ type Node interface {
 	UnlockTag(owner uint64, tag engine.LockTag, exclusive bool)
 	LocksReclaimed(node string) error
 	LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error)
-	// Announce prompts the followers to apply the Raft log up to index without delay.
+	// Announce prompts the followers to apply the Raft log up to index without delay. AnnounceTo does so only if
+	// the named follower needs it.
 	Announce(index uint64)
+	AnnounceTo(node string, index uint64)
 	Locks() []engine.LockState
 	// IssueCacheLease allows a follower to use its catalog and cached values for a limited time (see
 	// lease.CacheLeases). The arguments are the ID of the follower's process and the log index that the follower

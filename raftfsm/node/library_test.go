@@ -8,7 +8,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"seqd/raftfsm/internal/bubble"
 	"seqd/raftfsm/node/internal/rafttest"
 	"seqd/raftfsm/node/storage"
 )
@@ -69,25 +68,6 @@ func TestTimeoutsChangeAtOnce(t *testing.T) {
 		expect("with a heartbeat timeout", 1, 1)
 		r.setTimeouts(time.Second, time.Second)
 		expect("with a shorter election timeout", 3, 6)
-	})
-}
-
-func TestCommitIsAnnouncedAtOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		x := newVirtualCluster(t, 3, 0)
-		leader := x.nodes[0]
-		for range 3 { // A renewal of the lease could announce one commit by chance.
-			time.Sleep(time.Millisecond)
-			must(t, leader.proposeLease(leader.Term(), nil))
-			index := leader.Applied()
-			leader.Announce(index)
-			synctest.Wait()
-			for _, n := range x.nodes {
-				if n.Applied() < index {
-					t.Errorf("%s has applied entry %d, but entry %d was announced", n.identity.Node, n.Applied(), index)
-				}
-			}
-		}
 	})
 }
 

@@ -122,6 +122,9 @@ var longIdle = circumstance{name: "after the leases have expired", idle: leases.
 
 // TestNoCallWaitsForATimer runs every kind of request through the leader and through a follower of an idle cluster.
 // The network, the logs and the archive take no time, so the virtual clock advances only if a call waits for a timer.
+//
+// Two deliberate timers are not on the path of such calls: the pause between the batches of three or more clients
+// (gather.Group), and the retries of keyed calls during a large transaction (keyed.PostponeFor).
 func TestNoCallWaitsForATimer(t *testing.T) {
 	sent := map[forward.Kind]bool{}
 	for _, archived := range []bool{false, true} {

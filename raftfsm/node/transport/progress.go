@@ -22,6 +22,8 @@ type Progress struct {
 	Since  time.Time // Start of the current run of answered requests; zero if the last request failed.
 	Index  uint64    // Index of the last entry known to be in the follower's log.
 	Commit uint64    // The highest commit index that the follower has acknowledged.
+	// SentCommit is the highest commit index that was sent to the follower since the last failed request.
+	SentCommit uint64
 	// laterTerm is true if the last request was rejected because the follower has a later term. The raft library ignores
 	// that for a heartbeat, so only another kind of request can make the leader step down.
 	laterTerm bool
@@ -29,6 +31,17 @@ type Progress struct {
 
 // silent reports whether the last request got no response.
 func (p Progress) silent() bool { return p.Since.IsZero() && !p.laterTerm }
+
+// sending records that an AppendEntries request is about to be sent.
+func (r *followerProgress) sending(id raft.ServerID, a *raft.AppendEntriesRequest) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if x, known := r.nodes[id]; known && a.Term == r.term {
+		x.SentCommit = max(x.SentCommit, a.LeaderCommitIndex)
+		r.nodes[id] = x
+	}
+}
 
 // answered records a follower's response to an AppendEntries request that was sent at the given time.
 func (r *followerProgress) answered(id raft.ServerID, sent time.Time, a *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) {
@@ -78,7 +91,8 @@ func (r *followerProgress) failed(id raft.ServerID, term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if x, known := r.nodes[id]; known && term == r.term {
-		x.Since, x.Commit, x.laterTerm = time.Time{}, 0, false
+		x.Since, x.laterTerm = time.Time{}, false
+		x.Commit, x.SentCommit = 0, 0
 		r.nodes[id] = x
 	}
 }

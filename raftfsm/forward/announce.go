@@ -1,0 +1,49 @@
+package forward
+
+import (
+	"context"
+	"sync/atomic"
+
+	"seqd/engine"
+)
+
+// kindAnnounce reports that the sender waits for a committed entry; see Node.AnnounceTo. Every release with
+// engine.KeptKeysFormat supports it.
+const kindAnnounce byte = 32
+
+// requestAnnouncement asks the leader to tell this node that the log is committed up to index, and does not wait for the
+// reply. If the request fails or the leader may be too old for it, the node learns of the commit from Raft's timer.
+func (b *Backend) requestAnnouncement(index uint64) {
+	r := b.route.Load()
+	if r.client == nil || b.node.Format() < engine.KeptKeysFormat {
+		return
+	}
+	if !raise(&r.requested, index) {
+		return // Another session waits for this entry or a later one.
+	}
+
+	b.spawn(func() {
+		ctx, cancel := b.callContext(r, false, 0)
+		defer cancel()
+		_, _ = b.ask(ctx, r, kindAnnounce, &request{node: b.name, size: index})
+	})
+}
+
+// announce handles a kindAnnounce request.
+func (s *Server) announce(_ context.Context, q *request) ([]byte, error) {
+	s.node.AnnounceTo(q.node, min(q.size, s.node.Latest()))
+	return nil, nil
+}
+
+// raise stores index in highest if it is higher than the current value, and reports whether it was.
+func raise(highest *atomic.Uint64, index uint64) bool {
+	for {
+		known := highest.Load()
+		if index <= known {
+			return false
+		}
+		if highest.CompareAndSwap(known, index) {
+			return true
+		}
+	}
+}
