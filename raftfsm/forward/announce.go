@@ -25,7 +25,9 @@ func (b *Backend) requestAnnouncement(index uint64) {
 	b.spawn(func() {
 		ctx, cancel := b.callContext(r, false, 0)
 		defer cancel()
-		_, _ = b.ask(ctx, r, kindAnnounce, &request{node: b.name, size: index})
+
+		self, _ := b.node.Membership()
+		_, _ = b.ask(ctx, r, kindAnnounce, &request{node: self, size: index})
 	})
 }
 

@@ -61,6 +61,7 @@ func TestNextBlock(t *testing.T) {
 		c.lead(0)
 		n := c.nodes[1]
 		s := n.create(t, "s", func(p *sequence.Params) { p.Max = 120 })
+		synctest.Wait() // The request for an announcement may not have been sent yet.
 		before := n.backend.calls.Load()
 		run, epoch, err := s.NextBlock(context.Background(), 1, 100)
 		if err != nil || run != (sequence.Block{First: 1, Last: 100, Increment: 1}) || epoch != s.Epoch() {
