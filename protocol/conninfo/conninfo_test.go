@@ -6,11 +6,14 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/protocol/connstring"
 )
 
 // cmd/e2e/connstrings compares this package with psql. These tests need no server.
@@ -125,13 +128,21 @@ func FuzzSplit(f *testing.F) {
 	for _, text := range []string{
 		`host=a port=1 user='b c'dbname=d\ e password=f\`, "user = u\tdbname = 'a\\'b'", "dbname= user=u",
 		"postgres://u:p%40@[::1]:5,b/d%20e?options=-c%20a%3Db&", "postgresql://?user=u&dbname=%64", "postgres://u@:1/",
+		"postgres://u@[::1,b]",
 	} {
 		f.Add(text)
 	}
 
+	// No address contains a delimiter of the URL. libpq fails to resolve such a host, and split rejects the string.
+	noAddress := regexp.MustCompile(`\[[^\]]*[/?]`)
+
 	inHome(f, "")
 	f.Fuzz(func(t *testing.T, text string) {
 		v, err := likeLibpq.split(text)
+		if noAddress.MatchString(text) && connstring.SplitURL(text) != nil {
+			return
+		}
+
 		if c, theirs := pgconn.ParseConfig(text); theirs == nil && v["service"] == "" && len(c.RuntimeParams) == 0 {
 			if err != nil || c.Database != v["dbname"] || v["user"] != "" && c.User != v["user"] {
 				t.Fatalf("got %q, %v, but pgconn reads %+v", v, err, c)

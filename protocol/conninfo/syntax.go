@@ -62,7 +62,7 @@ func Escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text
 func splitURL(credentials, place, query string) (values, error) {
 	authority, database, _ := strings.Cut(place, "/")
 	var hosts, ports []string
-	for element := range strings.SplitSeq(authority, ",") {
+	for _, element := range splitHosts(authority) {
 		m := urlHost.FindStringSubmatch(element)
 		if m == nil {
 			return nil, errSyntax
@@ -111,4 +111,21 @@ func (v values) setEncoded(key, value string) error {
 	}
 	v.set(key, value)
 	return nil
+}
+
+// splitHosts splits the hosts of a URL at the commas. As in libpq, a comma between an address's brackets is part of it.
+func splitHosts(authority string) (elements []string) {
+	for {
+		start := 0
+		if strings.HasPrefix(authority, "[") {
+			start = max(strings.IndexByte(authority, ']'), 0)
+		}
+
+		length := strings.IndexByte(authority[start:], ',')
+		if length < 0 {
+			return append(elements, authority)
+		}
+		elements = append(elements, authority[:start+length])
+		authority = authority[start+length+1:]
+	}
 }
