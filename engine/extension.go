@@ -100,7 +100,7 @@ func (d *Database) ExtensionByOID(oid OID) (*Extension, bool) {
 	return nil, false
 }
 
-// OIDs of the types that extensions provide. Package engine/sql/pgtypes has the same numbers, and explains why
+// OIDs of the types that extensions provide. Package server/sql/pgtypes has the same numbers, and explains why
 // citext has two.
 const (
 	hstoreType        OID = 0x2ffffff0

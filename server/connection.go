@@ -10,10 +10,10 @@ import (
 	"runtime/debug"
 	"time"
 
-	"seqd/engine/sql/parser"
 	"seqd/protocol/eventloop"
 	"seqd/protocol/sqlstate"
 	"seqd/protocol/wire"
+	"seqd/server/sql/parser"
 )
 
 // connection serves one client from startup until it disconnects. It has no goroutine while the session is waiting

@@ -8,12 +8,12 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/owner"
-	"seqd/engine/sql/query"
 	"seqd/raftfsm/archive"
 	"seqd/raftfsm/archive/pgstore"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/hold"
 	"seqd/raftfsm/peer"
+	"seqd/server/sql/query"
 )
 
 // archiveNode takes the place of the node's name in a backup of an archive. A node ID cannot contain a space.

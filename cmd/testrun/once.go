@@ -122,7 +122,7 @@ func (r *runner) deferred(ctx context.Context) error {
 
 // concurrent are the layers in which goroutines share memory. The rest of the engine starts none, which
 // cmd/repocheck enforces.
-var concurrent = []string{"./protocol/...", "./raftfsm/...", "./server/...", "./engine/sql/budget"}
+var concurrent = []string{"./protocol/...", "./raftfsm/...", "./server/...", "./server/sql/budget"}
 
 func (r *runner) race(ctx context.Context) error {
 	if len(r.patterns) == 0 {

@@ -4,11 +4,11 @@ import (
 	"sync/atomic"
 
 	"seqd/engine"
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/query"
-	"seqd/engine/sql/routine"
 	"seqd/server/session/datarow"
 	"seqd/server/session/pinned"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/query"
+	"seqd/server/sql/routine"
 )
 
 // A session does not charge and credit its objects one by one. It derives its footprint from its current state

@@ -3,9 +3,9 @@ package session
 import (
 	"runtime"
 
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/meter"
 	"seqd/server/session/stmtcache"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/meter"
 )
 
 // This file limits a session's use of the CPU.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine/sql/budget"
+	"seqd/server/sql/budget"
 )
 
 // handOffCounter is a connection that counts the calls of HandOff.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine/sql/budget"
+	"seqd/server/sql/budget"
 )
 
 // The node has one slot for long-running statements. A COPY must not hold it while it waits for its client.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"seqd/engine/sql/budget"
+	"seqd/server/sql/budget"
 )
 
 func TestHandlersCannotIgnoreTimeouts(t *testing.T) {

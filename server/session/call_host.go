@@ -6,13 +6,13 @@ import (
 	"strings"
 	"time"
 
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/query"
-	"seqd/engine/sql/routine"
-	"seqd/engine/sql/spi"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/stmtcache"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
+	"seqd/server/sql/routine"
+	"seqd/server/sql/spi"
 )
 
 // routineHost implements routine.Host; see that interface for the documentation of the methods.

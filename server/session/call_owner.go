@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"seqd/engine"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/query"
-	"seqd/engine/sql/spi"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/query"
+	"seqd/server/sql/spi"
 )
 
 // RunAsOwner implements query.Session.

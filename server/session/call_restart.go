@@ -5,7 +5,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sequence"
-	"seqd/engine/sql/parser"
+	"seqd/server/sql/parser"
 )
 
 // guardRestart applies the setval guard to RESTART WITH inside a function, where dynamic SQL can compute the value

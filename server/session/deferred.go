@@ -4,10 +4,10 @@ import (
 	"maps"
 
 	"seqd/engine"
-	"seqd/engine/sql/namespace"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/namespace"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/query"
 )
 
 // deferredConstraints holds a transaction's pending constraint checks and the modes chosen with SET CONSTRAINTS. A

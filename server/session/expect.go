@@ -2,10 +2,10 @@ package session
 
 import (
 	"seqd/engine"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/query"
 	"seqd/server/session/template"
 	"seqd/server/session/values"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/query"
 )
 
 // A statement or pipeline that uses many sequences would wait for one commit per sequence that has no reserved values.

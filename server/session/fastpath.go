@@ -9,9 +9,9 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sequence"
-	"seqd/engine/sql/query"
 	"seqd/server/session/template"
 	"seqd/server/session/values"
+	"seqd/server/sql/query"
 )
 
 // fastEntry is the fast path's cached response to one Query or Bind message.

@@ -3,8 +3,8 @@ package session
 import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine/sql/parser"
 	"seqd/server/session/template"
+	"seqd/server/sql/parser"
 )
 
 // txControl identifies a plain BEGIN, COMMIT or ROLLBACK, without transaction modes or AND CHAIN. The fast path

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"seqd/engine"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/query"
 	"seqd/protocol/charset"
 	"seqd/server/session/template"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
 )
 
 // This file extends the fast path to SELECT nextval(sequence, key) and SELECT nextval(sequence, key, request). These

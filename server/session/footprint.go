@@ -4,8 +4,8 @@ import (
 	"unsafe"
 
 	"seqd/engine"
-	"seqd/engine/sql/budget"
 	"seqd/server/session/stmtcache"
+	"seqd/server/sql/budget"
 )
 
 // Approximate sizes in bytes of the objects that a session keeps. TestFootprintMatchesHeap compares them with the

@@ -6,8 +6,8 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sql/keyext"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/keyext"
 )
 
 // The lock on the keys of a sequence is a table lock with the sequence's OID. Unlike the lock on the sequence itself, it

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/testskip"
-	"seqd/engine/sql/budget"
+	"seqd/server/sql/budget"
 )
 
 func TestTransactionResumesKeysOnce(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/testskip"
-	"seqd/engine/sql/budget"
+	"seqd/server/sql/budget"
 )
 
 // The sequences fit into the limit, and so does the script, but not both together.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/testskip"
-	"seqd/engine/sql/budget"
+	"seqd/server/sql/budget"
 )
 
 func TestDeferredChecksAreSmall(t *testing.T) {

@@ -1,9 +1,9 @@
 package session
 
 import (
-	"seqd/engine/sql/parser"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/settings"
+	"seqd/server/sql/parser"
 )
 
 // This file holds what differs in a session that reports PostgreSQL 16 or later. See settings.VersionParameter.

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"seqd/cmd/e2e/harness/testskip"
-	"seqd/engine/sql/budget"
+	"seqd/server/sql/budget"
 )
 
 // The tests that measure the heap are not parallel, so no other test runs at the same time.

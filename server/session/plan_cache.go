@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"seqd/engine"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/query"
 	"seqd/server/session/stmtcache"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
 )
 
 // A session caches the plans of the texts and the shapes (see query.Shape) that its client repeats, and the analyzed

@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine/sql/budget"
+	"seqd/server/sql/budget"
 )
 
 func asSimple(sql string) []pgproto3.FrontendMessage { return []pgproto3.FrontendMessage{simple(sql)} }

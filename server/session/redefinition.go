@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"seqd/engine"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/query"
 )
 
 // A statement waits for the archive before it uses a sequence, function, view or table that it may have found only

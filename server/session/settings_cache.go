@@ -4,11 +4,11 @@ import (
 	"strconv"
 	"time"
 
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/timezone"
 	"seqd/protocol/charset"
 	"seqd/server/session/stmtlog"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/timezone"
 )
 
 // settingsCache holds parsed values of the settings that every statement needs. It is rebuilt whenever a setting

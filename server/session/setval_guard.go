@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"seqd/engine"
-	"seqd/engine/sql/query"
-	"seqd/engine/sql/restore"
 	"seqd/server/session/setguard"
+	"seqd/server/sql/query"
+	"seqd/server/sql/restore"
 )
 
 // setvalGuard is the query.Session of a statement that uses tables. It restricts setval to prevent duplicates.

@@ -1,9 +1,9 @@
 package session
 
 import (
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/parser"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/parser"
 )
 
 // This file implements what a session does when its node is short of memory. Package budget chooses the session.

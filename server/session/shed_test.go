@@ -10,8 +10,8 @@ import (
 
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
-	"seqd/engine/sql/budget"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
 )
 
 // droppingBackend makes a session drop its caches in the middle of a statement, as a shortage of memory does.

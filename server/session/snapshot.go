@@ -1,8 +1,8 @@
 package session
 
 import (
-	"seqd/engine/sql/parser"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/parser"
 )
 
 // ExportSnapshot implements pg_export_snapshot. The snapshot is valid until the transaction ends.

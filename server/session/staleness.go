@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/engine/sql/parser"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/parser"
 )
 
 // Once DDL has been acknowledged, every later statement on any node must see it. A statement therefore checks that

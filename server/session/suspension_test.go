@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"seqd/engine"
-	"seqd/engine/sql/budget"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
 )
 
 // mixedCluster is a backend whose cluster has a node of an older release, which ignores the markers of suspensions.

@@ -12,8 +12,8 @@ import (
 
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
-	"seqd/engine/sql/budget"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
 )
 
 // try runs SQL and returns the responses, which may include an error.

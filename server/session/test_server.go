@@ -5,10 +5,10 @@ import (
 	"strconv"
 
 	"seqd/engine"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/settings"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
 )
 
 // This file handles the statements that PostgreSQL rejects, but that seqd can run and has run in earlier releases. A test

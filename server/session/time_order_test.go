@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"seqd/engine/sql/budget"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
 )
 
 // confirmedClock is a backend whose voters have confirmed a time that differs from the local clock.

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"seqd/engine"
-	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/pgtypes"
 )
 
 // The reader of an outbox table takes the rows whose transaction ID is below the xmin of its snapshot, and continues after

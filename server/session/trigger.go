@@ -2,7 +2,7 @@ package session
 
 import (
 	"seqd/engine"
-	"seqd/engine/sql/query"
+	"seqd/server/sql/query"
 )
 
 // Running implements query.Session.

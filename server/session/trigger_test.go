@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"seqd/engine/sql/budget"
+	"seqd/server/sql/budget"
 )
 
 func TestTriggerQueueIsCharged(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine/sql/budget"
+	"seqd/server/sql/budget"
 )
 
 // attempt is like send, but allows errors.

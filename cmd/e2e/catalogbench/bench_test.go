@@ -24,7 +24,7 @@ import (
 // target is the highest acceptable ratio of seqd's CPU time to PostgreSQL's.
 const target = 5
 
-const queriesFile = "../../../engine/sql/query/testdata/catalog_queries.txt"
+const queriesFile = "../../../server/sql/query/testdata/catalog_queries.txt"
 
 func TestMain(m *testing.M) { seqdserver.Main(m) }
 

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/engine/sql/query"
 	"seqd/raftfsm/archive"
 	"seqd/raftfsm/forward"
 	"seqd/raftfsm/node"
@@ -22,6 +21,7 @@ import (
 	"seqd/raftfsm/usage"
 	"seqd/server"
 	"seqd/server/session"
+	"seqd/server/sql/query"
 )
 
 // member is one node with its SQL server, composed as in package daemon.

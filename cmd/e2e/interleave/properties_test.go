@@ -9,7 +9,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sql/syscat"
+	"seqd/server/sql/syscat"
 )
 
 // commit compares the catalog with the writes of a transaction that has committed, or has none. All other properties

@@ -5,9 +5,9 @@ import (
 	"math"
 
 	"seqd/cmd/seqd/config"
-	"seqd/engine/sql/budget"
 	"seqd/raftfsm/forward"
 	"seqd/server/session/capacity"
+	"seqd/server/sql/budget"
 )
 
 // The default of --catalog-memory is the usable memory divided by one of these numbers. The shares are small because

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"strings"
 
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/forward"
 	"seqd/server"
 	"seqd/server/session/registry"
+	"seqd/server/sql/query"
 )
 
 // shareSessions makes cancel requests, pg_terminate_backend, pg_stat_activity and pg_locks work across nodes. It must be

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine/sql/query"
+	"seqd/server/sql/query"
 )
 
 func startSharing(t *testing.T, flags ...string) *sqlServer {

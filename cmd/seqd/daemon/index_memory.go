@@ -2,9 +2,9 @@ package daemon
 
 import (
 	"seqd/cmd/seqd/config"
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/query"
 	"seqd/server/session"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/query"
 )
 
 // indexLimit returns the size in bytes of the cache of table indexes: a quarter of the available memory. If the tables

@@ -12,8 +12,8 @@ import (
 	"seqd/engine"
 	"seqd/engine/counters"
 	"seqd/engine/sequence"
-	"seqd/engine/sql/parser"
 	"seqd/protocol/background"
+	"seqd/server/sql/parser"
 )
 
 // Every node reads all keys in the background, so a metrics scrape and the web console read none. After each scan, it

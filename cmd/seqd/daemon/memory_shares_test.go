@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"seqd/cmd/seqd/config"
-	"seqd/engine/sql/budget"
+	"seqd/server/sql/budget"
 )
 
 var defaultMemoryOptions = &config.Serve{MemoryFlags: config.MemoryFlags{TableMemory: 64 << 20}}
@@ -57,7 +57,7 @@ func TestStoredDataFits(t *testing.T) {
 
 func TestMemoryBudgetIsDocumented(t *testing.T) {
 	const memory = 1 << 30
-	page, err := os.ReadFile("../../../engine/sql/budget/doc.go")
+	page, err := os.ReadFile("../../../server/sql/budget/doc.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestMemoryBudgetIsDocumented(t *testing.T) {
 		_, row, _ := strings.Cut(string(page), "\n//\t"+name)
 		row, _, _ = strings.Cut(row, "\n")
 		if want := fmt.Sprintf("%d MiB", bytes>>20); !strings.Contains(row, want) {
-			t.Errorf("the row %q of engine/sql/budget/doc.go does not say %s", name+row, want)
+			t.Errorf("the row %q of server/sql/budget/doc.go does not say %s", name+row, want)
 		}
 	}
 }

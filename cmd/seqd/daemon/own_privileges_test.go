@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"seqd/engine/sql/builtin"
+	"seqd/server/sql/builtin"
 )
 
 // column returns the first column of a query's result.

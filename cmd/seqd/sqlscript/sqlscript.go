@@ -13,7 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"seqd/engine/sql/parser"
+	"seqd/server/sql/parser"
 )
 
 // Session runs scripts on one connection at a time. Call Open first.

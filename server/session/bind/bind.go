@@ -10,13 +10,13 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine/sql/meter"
-	"seqd/engine/sql/namespace"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/query"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/datarow"
+	"seqd/server/sql/meter"
+	"seqd/server/sql/namespace"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
 )
 
 // CheckCounts returns an error unless a Bind message supplies the given number of parameters, and a format for each.

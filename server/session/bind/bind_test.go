@@ -9,12 +9,12 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"seqd/engine"
-	"seqd/engine/sql/meter"
-	"seqd/engine/sql/namespace"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/query"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/meter"
+	"seqd/server/sql/namespace"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
 )
 
 // session has no objects and no free memory.

@@ -8,13 +8,13 @@ package bulk
 import (
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/copyio"
 	"seqd/server/session/dump"
 	"seqd/server/session/keyload"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
 )
 
 // Names resolves the names of relations and checks the privileges of the current role.

@@ -9,16 +9,16 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/namespace"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/query"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/copyio"
 	"seqd/server/session/dump"
 	"seqd/server/session/keyload"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/namespace"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
 )
 
 // The scenarios of package session compare the results and messages of COPY with PostgreSQL.

@@ -6,11 +6,11 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sql/copyformat"
-	"seqd/engine/sql/namespace"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/copyformat"
+	"seqd/server/sql/namespace"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/query"
 )
 
 // relation describes the relation named in a COPY statement.

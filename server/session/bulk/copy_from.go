@@ -4,18 +4,18 @@ import (
 	"errors"
 
 	"seqd/engine"
-	"seqd/engine/sql/copyformat"
-	"seqd/engine/sql/meter"
-	"seqd/engine/sql/namespace"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/restore"
-	"seqd/engine/sql/spi"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/copyio"
 	"seqd/server/session/dump"
 	"seqd/server/session/keyload"
+	"seqd/server/sql/copyformat"
+	"seqd/server/sql/meter"
+	"seqd/server/sql/namespace"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/restore"
+	"seqd/server/sql/spi"
 )
 
 // copyFrom executes COPY FROM STDIN.

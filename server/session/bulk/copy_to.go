@@ -1,9 +1,9 @@
 package bulk
 
 import (
-	"seqd/engine/sql/copyformat"
-	"seqd/engine/sql/parser"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/copyformat"
+	"seqd/server/sql/parser"
 )
 
 // copyTo executes COPY TO STDOUT. It sends each row as one CopyData message.

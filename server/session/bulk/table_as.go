@@ -2,9 +2,9 @@ package bulk
 
 import (
 	"seqd/engine"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/query"
 )
 
 // CreateTableAs creates the table of CREATE TABLE AS or SELECT INTO, and inserts the rows, which have the given columns.

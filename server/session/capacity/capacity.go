@@ -19,7 +19,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/reserve"
-	"seqd/engine/sql/budget"
+	"seqd/server/sql/budget"
 )
 
 // Limits holds the limits that all sessions of a node share. A nil Limits imposes none.

@@ -2,8 +2,8 @@ package capacity
 
 import (
 	"seqd/engine"
-	"seqd/engine/sql/budget"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
 )
 
 // Source provides the newest committed state.

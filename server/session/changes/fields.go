@@ -10,8 +10,8 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sql/parser"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/parser"
 )
 
 // field is one property of an object.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/pgtypes"
 )
 
 // Conn is the connection to the client. session.Conn documents the methods.

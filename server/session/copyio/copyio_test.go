@@ -8,13 +8,13 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/copyformat"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/query"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/copyformat"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
 )
 
 // script is a client that sends a fixed list of messages, and a statement without limits.

@@ -3,12 +3,12 @@ package copyio
 import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/copyformat"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/datarow"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/copyformat"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
 )
 
 // SendRows sends the data of COPY TO and returns the number of rows.

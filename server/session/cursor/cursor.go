@@ -10,10 +10,10 @@ package cursor
 import (
 	"slices"
 
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
 )
 
 // Source is a running query.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
 )
 
 // series returns the numbers from 1 to last, and then err. Like a query, it reuses its row.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/query"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
 )
 
 // Formats holds format codes as in a Bind message: none if all values are text, one for all values, or one per value.

@@ -5,10 +5,10 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/meter"
-	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/charset"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/meter"
+	"seqd/server/sql/pgtypes"
 )
 
 // Conn is the connection to the client.

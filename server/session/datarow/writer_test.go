@@ -8,11 +8,11 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/query"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
 )
 
 // client passes each message to a function. It is also a statement without a CPU limit.

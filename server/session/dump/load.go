@@ -4,12 +4,12 @@ import (
 	"slices"
 
 	"seqd/engine"
-	"seqd/engine/sql/ddl"
-	"seqd/engine/sql/keyext"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/query"
-	"seqd/engine/sql/restore"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/ddl"
+	"seqd/server/sql/keyext"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/query"
+	"seqd/server/sql/restore"
 )
 
 // CanSkipRows reports whether a restore can continue without a COPY or a data-modifying statement that failed with err.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"seqd/engine/sql/ddl"
-	"seqd/engine/sql/restore"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/ddl"
+	"seqd/server/sql/restore"
 )
 
 // omissions holds a warning for each kind of object that a restore can skip.

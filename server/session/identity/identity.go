@@ -9,9 +9,9 @@ package identity
 import (
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sql/namespace"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/settings"
+	"seqd/server/sql/namespace"
 )
 
 // Catalogs is a session's view of the catalog, which includes its temporary objects and uncommitted changes.

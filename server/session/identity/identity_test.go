@@ -6,9 +6,9 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sql/parser"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/settings"
+	"seqd/server/sql/parser"
 )
 
 const (

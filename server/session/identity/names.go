@@ -3,10 +3,10 @@ package identity
 import (
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sql/namespace"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/namespace"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/query"
 )
 
 // FindSchema looks up a schema by name. pg_temp refers to the session's temporary schema, if it has one.

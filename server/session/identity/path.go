@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"seqd/engine"
-	"seqd/engine/sql/namespace"
-	"seqd/engine/sql/parser"
+	"seqd/server/sql/namespace"
+	"seqd/server/sql/parser"
 )
 
 // searchPath is the search_path setting resolved to schema OIDs. Its first three fields are the inputs to the

@@ -3,7 +3,7 @@ package identity
 import (
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sql/namespace"
+	"seqd/server/sql/namespace"
 )
 
 // mayUse reports whether the current role has the USAGE privilege on a schema.

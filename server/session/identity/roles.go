@@ -2,9 +2,9 @@ package identity
 
 import (
 	"seqd/engine"
-	"seqd/engine/sql/namespace"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/settings"
+	"seqd/server/sql/namespace"
 )
 
 // roles caches the session user and the current user. The cache is valid until a setting or the catalog changes.

@@ -16,8 +16,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"seqd/engine/sql/budget"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
 )
 
 // Context is the context.Context for a session's statements. One instance is reused for all statements and is

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"seqd/engine/sql/budget"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/budget"
 )
 
 var errStop = sqlstate.New(sqlstate.QueryCanceled, "stop")

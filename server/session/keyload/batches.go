@@ -8,9 +8,9 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/counters"
-	"seqd/engine/sql/keyext"
-	"seqd/engine/sql/restore"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/keyext"
+	"seqd/server/sql/restore"
 )
 
 // A dump can have more keys than one transaction can hold. Loading only moves keys forward, so a dump's COPY into a

@@ -6,7 +6,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sql/keyext"
+	"seqd/server/sql/keyext"
 )
 
 // Loads take four kinds of locks, in this order:

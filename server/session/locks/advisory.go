@@ -2,8 +2,8 @@ package locks
 
 import (
 	"seqd/engine"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/query"
 )
 
 // advisoryLocks tracks a session's advisory locks. The leader knows only whether the session holds a lock. The

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/engine/sql/query"
+	"seqd/server/sql/query"
 )
 
 // relationHold is a held lock on a relation. It is a compact alternative to query.Lock, because a transaction may

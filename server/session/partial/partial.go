@@ -19,12 +19,12 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sql/keyext"
-	"seqd/engine/sql/meter"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/query"
-	"seqd/engine/sql/restore"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/keyext"
+	"seqd/server/sql/meter"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/query"
+	"seqd/server/sql/restore"
 )
 
 // Session is the session whose statements import rows.

@@ -9,11 +9,11 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sequence"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/internal/storebackend"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
 )
 
 const (

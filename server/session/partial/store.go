@@ -8,9 +8,9 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/counters"
-	"seqd/engine/sql/keyext"
-	"seqd/engine/sql/restore"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/keyext"
+	"seqd/server/sql/restore"
 )
 
 // storeTimeout limits the time that a session spends storing markers after a transaction.

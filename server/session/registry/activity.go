@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/query"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/query"
 )
 
 // Entry is a session's record in the Registry. Only the session's goroutine may call its methods, except Row and

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/engine/sql/query"
 	"seqd/server/session/locks"
+	"seqd/server/sql/query"
 )
 
 // presumedBlockedAfter is the longest that an uncontended lock request to the leader is expected to take. After

@@ -19,12 +19,12 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/interrupt"
 	"seqd/server/session/locks"
 	"seqd/server/session/notify"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/query"
 )
 
 // Member is a session, as the registry acts on it. All methods can be called from any goroutine, and must not call the

@@ -9,10 +9,10 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/engine"
-	"seqd/engine/sql/budget"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/interrupt"
 	"seqd/server/session/locks"
+	"seqd/server/sql/budget"
 )
 
 var (

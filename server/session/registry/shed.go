@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/engine/sql/budget"
+	"seqd/server/sql/budget"
 )
 
 // Usage describes the memory of a session.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"seqd/engine"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/query"
 )
 
 // Cluster gives access to the sessions of all nodes. Its methods call ctx.Done only on the caller's goroutine.

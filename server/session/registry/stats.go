@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 
 	"seqd/engine"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/query"
 )
 
 // Counts holds a session's numbers of statements, returned sequence values and transactions.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/pgtypes"
 )
 
 // transactionIDs assigns and tracks the transaction IDs of one node. A transaction gets an ID when it first changes

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/engine/sql/budget"
 	"seqd/server"
 	"seqd/server/session"
 	"seqd/server/session/internal/storebackend"
 	"seqd/server/session/settings"
+	"seqd/server/sql/budget"
 )
 
 // memoryLimit bounds the memory of statements, in bytes. It is the default of --statement-memory.

@@ -5,9 +5,9 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sequence"
-	"seqd/engine/sql/query"
-	"seqd/engine/sql/restore"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/query"
+	"seqd/server/sql/restore"
 )
 
 // The database of the tests has one sequence and three tables without rows.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"seqd/engine/sql/parser"
+	"seqd/server/sql/parser"
 )
 
 // Acting describes the role under which a SECURITY DEFINER function runs. That role's privileges apply to SET, but

@@ -22,7 +22,7 @@ var recorded = map[string]string{
  array_to_string(pg_settings_get_flags(name), ' ')
  FROM pg_settings WHERE name <> 'extension_destdir' -- Debian's own
  ORDER BY lower(name) COLLATE "C"`,
-	"../../../engine/sql/timezone/names.txt": `SELECT name FROM pg_timezone_names WHERE name !~ '^posix/' AND name NOT IN ('localtime', 'posixrules')
+	"../../../server/sql/timezone/names.txt": `SELECT name FROM pg_timezone_names WHERE name !~ '^posix/' AND name NOT IN ('localtime', 'posixrules')
  ORDER BY lower(name) COLLATE "C"`,
 }
 

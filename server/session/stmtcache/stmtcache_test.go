@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"seqd/engine"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/query"
 	"seqd/protocol/sqlstate"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/query"
 )
 
 func TestParse(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/settings"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
 )
 
 // Rules holds the settings that select statements for the server log.

@@ -9,9 +9,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"seqd/engine/sql/budget"
-	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
+	"seqd/server/sql/budget"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
 )
 
 // recorder is a Host without resource limits.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"seqd/engine/sql/randomsql"
+	"seqd/server/sql/randomsql"
 )
 
 // Options configures a run.

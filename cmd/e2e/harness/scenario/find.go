@@ -11,8 +11,8 @@ import (
 const Dir = "testdata/scenarios"
 
 // InProcessPackages are the packages whose InProcess cases run without a seqd process, as glob patterns relative to
-// the root of the repository. The tests are TestScenarios in engine/sql and in server/session.
-var InProcessPackages = []string{"engine/sql/*", "server/session"}
+// the root of the repository. The tests are TestScenarios in server/sql and in server/session.
+var InProcessPackages = []string{"server/sql/*", "server/session"}
 
 // Name returns the name of a scenario file, which is also the name of its subtest.
 func Name(path string) string { return strings.TrimSuffix(filepath.Base(path), ".txt") }

@@ -13,8 +13,8 @@ import (
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/cmd/seqd/tools/yamlfile"
-	"seqd/engine/sql/parser"
 	"seqd/protocol/connstring"
+	"seqd/server/sql/parser"
 )
 
 // File says where the IDs of each sequence are stored. docs/advance.md describes its syntax.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"seqd/engine/sql/parser"
+	"seqd/server/sql/parser"
 )
 
 // The description of a result names the origin of a column only if the query selects it unchanged from a table. The plan

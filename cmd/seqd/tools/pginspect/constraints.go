@@ -11,7 +11,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
-	"seqd/engine/sql/parser"
+	"seqd/server/sql/parser"
 )
 
 // Constraint limits the values of a column to some ranges. It is a CHECK constraint of the table or of the column's

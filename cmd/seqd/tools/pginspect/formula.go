@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"seqd/cmd/seqd/tools/pgsql"
-	"seqd/engine/sql/parser"
+	"seqd/server/sql/parser"
 )
 
 // Formula describes how a column default derives the column's value from a sequence value: Factor × value + Add.

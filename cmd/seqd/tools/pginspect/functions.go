@@ -8,7 +8,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
-	"seqd/engine/sql/parser"
+	"seqd/server/sql/parser"
 )
 
 // PostgreSQL does not record which sequences a function uses, so this file reads the functions' source code. The code

@@ -6,7 +6,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
-	"seqd/engine/sql/parser"
+	"seqd/server/sql/parser"
 )
 
 // readViews finds the automatically updatable views of the given tables and returns a map from view OID to table

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"seqd/engine/sql/parser"
+	"seqd/server/sql/parser"
 )
 
 // token matches a string literal, a quoted identifier, a word, white space, a cast, an operator or any other character.

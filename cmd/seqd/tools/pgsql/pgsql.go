@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"seqd/engine/sql/parser"
+	"seqd/server/sql/parser"
 )
 
 // Text is SQL that consists only of constants and quoted parts.

@@ -8,7 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"seqd/engine/sql/parser"
+	"seqd/server/sql/parser"
 )
 
 // Name returns schema.name, quoted for SQL.

@@ -1,0 +1,195 @@
+package budget
+
+import (
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"seqd/server/sql/meter"
+)
+
+// The Go scheduler lets a goroutine run for 10 ms before it preempts it. If queries occupied every CPU, a nextval
+// call would have to wait that long. Long-running statements therefore leave one CPU free and yield frequently.
+const (
+	// brief is how long a statement may run before its session is notified that it may be delaying other sessions.
+	brief = 100 * time.Microsecond
+	// longRunning is the run time after which a statement counts as long-running.
+	longRunning = time.Millisecond
+	// yieldInterval is how often a long-running statement yields to other goroutines.
+	yieldInterval = 200 * time.Microsecond
+	// slice is how long a long-running statement keeps its slot before it queues for one again.
+	slice = 5 * time.Millisecond
+	// A long-running statement sleeps for nap each time it has run for awake. Otherwise the operating system would
+	// let the busy thread run for several milliseconds before it schedules another process, such as the client.
+	awake = time.Millisecond
+	nap   = 50 * time.Microsecond
+	// With only one CPU, none can be left free. A statement then sleeps for half of rest between slices, so that
+	// the runtime polls the network.
+	rest = 2 * time.Millisecond
+)
+
+// gate is a semaphore that limits the number of concurrent long-running statements.
+type gate chan struct{}
+
+// newGate returns a gate that leaves one CPU free, if there is more than one.
+func newGate(processors int) gate { return make(gate, max(1, processors-1)) }
+
+// TimeSlice schedules a session's statements so that a long-running statement does not delay other sessions. It is
+// not safe for concurrent use. A nil TimeSlice never waits.
+type TimeSlice struct {
+	node *Node
+	stop func() <-chan struct{}
+
+	statement Statement    // nil until Watch is called.
+	raised    *atomic.Bool // Set when the statement may have been canceled.
+	meter     meter.Meter
+
+	began    time.Duration // Time of the statement's first clock check; zero before that.
+	checked  time.Duration
+	entered  time.Duration
+	rested   time.Duration
+	inside   bool // Whether the statement holds a slot of the gate.
+	notified bool // Whether stop has been called, which notifies the session that the statement is not brief.
+	wasSlow  bool // Whether a statement has not been brief since the last call of WasSlow.
+
+	left, every int32 // Ticks until the next clock check, and ticks between two checks.
+}
+
+// firstCheck is the number of ticks before a statement first checks the clock. mostTicks is the maximum number of
+// ticks between two checks.
+const (
+	firstCheck = 16
+	mostTicks  = 1024
+)
+
+// NewTimeSlice returns the TimeSlice of a session. stop returns the channel that is closed when the session's
+// statement is canceled. It is called before each wait, and also once a statement turns out not to be brief.
+func (n *Node) NewTimeSlice(stop func() <-chan struct{}) *TimeSlice {
+	t := &TimeSlice{node: n, stop: stop, raised: &neverRaised}
+	t.Begin()
+	return t
+}
+
+var neverRaised atomic.Bool
+
+var epoch = time.Now().Add(-time.Second)
+
+// clock returns the monotonic time, which is always positive.
+func clock() time.Duration { return time.Since(epoch) }
+
+// Begin resets the TimeSlice for a new statement.
+func (t *TimeSlice) Begin() {
+	if t == nil {
+		return
+	}
+	t.Leave()
+	t.began, t.notified, t.left, t.every = 0, false, firstCheck, firstCheck
+	t.meter.Reset((*meterHost)(t))
+}
+
+// Tick counts one unit of work and reports whether the caller should call Step.
+func (t *TimeSlice) Tick() bool {
+	if t == nil {
+		return false
+	}
+	t.left--
+	return t.left < 0 || t.inside && t.raised.Load()
+}
+
+// Step yields the CPU if the statement is long-running. It may block, and the statement may have been canceled by
+// the time it returns.
+func (t *TimeSlice) Step() {
+	if t == nil {
+		return
+	}
+	now := clock()
+	if t.began == 0 {
+		t.began, t.checked = now, now
+	}
+	// Adjust the number of ticks so that the clock is checked about twice per yieldInterval.
+	switch d := now - t.checked; {
+	case d < yieldInterval/4:
+		t.every = min(2*t.every, mostTicks)
+	case d > yieldInterval:
+		t.every = max(t.every/4, 1)
+	}
+	t.left = t.every
+	if now-t.began >= brief {
+		t.notify()
+	}
+	switch {
+	case t.inside && now-t.entered >= slice:
+		t.again()
+	case t.inside && now-t.rested >= awake:
+		time.Sleep(nap)
+		t.rested = clock()
+	case t.inside:
+		runtime.Gosched()
+	case now-t.began >= longRunning:
+		t.Enter()
+	}
+	t.checked = clock()
+}
+
+// notify informs the session, once per statement, that the statement is not brief. The session hands the event
+// loop off to a goroutine that the Go scheduler queues behind this one. If no CPU is idle, that goroutine runs only
+// when the statement yields.
+func (t *TimeSlice) notify() {
+	if !t.notified {
+		t.notified, t.wasSlow = true, true
+		if t.stop(); t.Contended() {
+			runtime.Gosched()
+		}
+	}
+}
+
+// Contended reports whether the CPUs are probably all busy, because every slot for long-running statements is taken
+// or a garbage collection is being forced. Otherwise, yielding would only move the statement to another thread.
+func (t *TimeSlice) Contended() bool {
+	return t != nil && t.node != nil && (len(t.node.gate) == cap(t.node.gate) || t.node.forcing.Load())
+}
+
+// WasSlow reports whether a statement has turned out not to be brief since the previous call.
+func (t *TimeSlice) WasSlow() bool {
+	if t == nil || !t.wasSlow {
+		return false
+	}
+	t.wasSlow = false
+	return true
+}
+
+// Enter waits for one of the slots for long-running statements. Call it before work that is known to be slow.
+func (t *TimeSlice) Enter() {
+	if t == nil || t.node == nil || t.inside {
+		return
+	}
+	t.notify()
+	select {
+	case t.node.gate <- struct{}{}:
+		t.inside = true
+	default:
+		select {
+		case t.node.gate <- struct{}{}:
+			t.inside = true
+		case <-t.stop():
+		}
+	}
+	t.entered = clock()
+}
+
+// again releases the slot and queues for a new one.
+func (t *TimeSlice) again() {
+	t.Leave()
+	if t.node.alone {
+		time.Sleep(rest / 2)
+	}
+	t.Enter()
+}
+
+// Leave releases the statement's slot, if it has one. Call it when the statement finishes or is about to block.
+func (t *TimeSlice) Leave() {
+	if t != nil && t.inside {
+		t.inside = false
+		<-t.node.gate
+	}
+}

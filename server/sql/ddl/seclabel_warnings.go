@@ -1,0 +1,200 @@
+package ddl
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
+	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/query"
+	"seqd/server/sql/syscat"
+)
+
+// maxMillisAhead is the time by which a new label can put a sequence ahead of the clock without a warning.
+const maxMillisAhead = 5000
+
+// warnAboutLabel sends the warnings for a valid label that changes the values of a sequence.
+func (s *executor) warnAboutLabel(old, next *engine.Sequence, lastValue int64) error {
+	switch {
+	case s.RestoringDump() || sameValues(old, next) || old.Values() == engine.ShuffledValues:
+	case next.Values() == engine.TimeValues:
+		s.warnAheadOfClock(next, lastValue)
+	case next.Values() == engine.ShuffledValues:
+		if err := s.warnUsedBeforeRestart(next); err != nil {
+			return err
+		}
+		return s.warnRowsInRange(next)
+	}
+	return nil
+}
+
+// warnDroppedOptions warns about the options that a statement removes without naming them.
+func (s *executor) warnDroppedOptions(old, next *engine.Sequence, label sequenceLabel) {
+	kept := " " + syscat.SequenceLabel(next, label.audited, false)
+	var dropped, restore []string
+	for word := range strings.FieldsSeq(syscat.SequenceLabel(old, s.Database().Audited(old.OID), false)) {
+		name, value, _ := strings.Cut(word, "=")
+		if !strings.Contains(kept, " "+name+"=") && !label.names(name) {
+			dropped = append(dropped, word)
+		} else if name != "values" || old.Values() == next.Values() { // "epoch" and "shift" require values=time.
+			continue
+		}
+		restore = append(restore, name+" = '"+value+"'")
+	}
+	if len(dropped) > 0 {
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "options of sequence \"%s\" were removed: %s", old.Name, strings.Join(dropped, " ")).
+			WithHint("To restore them, run: ALTER SEQUENCE %s SET (%s)", s.DisplayName(old), strings.Join(restore, ", ")))
+	}
+}
+
+// warnShuffledRestart warns if RESTART WITH sets the position of a shuffled sequence, because the argument is easily
+// mistaken for an ID. The sequence was at the position "from".
+func (s *executor) warnShuffledRestart(old *engine.Sequence, d engine.Definition, from sequence.State) {
+	to, p := d.State.LastValue, d.Params
+	if old.Values() != engine.ShuffledValues || !d.Restarted || to == p.Min || to == old.Params.Start || s.RestoringDump() {
+		return
+	}
+	w := sqlstate.Warningf(sqlstate.Warning, "RESTART sets the position of shuffled sequence \"%s\", not its next value", old.Name).
+		WithDetail("Position %d leaves %d of %d values. A position is unrelated to the IDs that the sequence has returned, such as max(id).",
+			to, uint64(p.Max)-uint64(to)+1, uint64(p.Max)-uint64(p.Min)+1)
+	if sameRange(old.Params, p) && from.LastValue < p.Max {
+		if from.IsCalled {
+			from.LastValue++
+		}
+		w = w.WithHint("To undo the change before the next call of nextval, run: ALTER SEQUENCE %s RESTART WITH %d", s.DisplayName(old), from.LastValue)
+	}
+	s.Notice(w)
+}
+
+// warnUsedBeforeRestart warns if a newly shuffled sequence was used and then restarted, unless this transaction has
+// moved it to a range above the used values.
+func (s *executor) warnUsedBeforeRestart(seq *engine.Sequence) (err error) {
+	committed, ok := s.Changes().BaseSequence(seq.OID)
+	if !ok {
+		return nil
+	}
+	var overlaps bool
+	if p, own := s.Changes().Private(seq.OID); own && p.Before.IsCalled {
+		overlaps = seq.Params.Min <= p.Before.LastValue || committed.Params.Increment < 0 && seq.Params.Min <= committed.Params.Max
+	} else if seq.Persistence != engine.Temporary {
+		overlaps, err = hasReturnedValues(s.Session, seq)
+	}
+	if overlaps {
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "shuffled sequence \"%s\" can repeat values that it returned before it was restarted", seq.Name).
+			WithDetail("The sequence can return any value from %d to %d.", seq.Params.Min, seq.Params.Max).
+			WithHint("Unless MINVALUE is above all existing IDs, " + newRangeHint))
+	}
+	return err
+}
+
+const newRangeHint = "roll back, or give the sequence a new range with ALTER SEQUENCE ... MINVALUE n MAXVALUE m START n RESTART, " +
+	"where n is above the current MAXVALUE and all existing IDs."
+
+// warnAheadOfClock warns if the position of a time-ordered sequence encodes a future time.
+func (s *executor) warnAheadOfClock(seq *engine.Sequence, lastValue int64) {
+	layout, _ := seq.TimeOrder()
+	if at := layout.Time(lastValue); at > time.Now().UnixMilli()+maxMillisAhead {
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "time-ordered sequence \"%s\" is ahead of the clock: its position encodes %s UTC",
+			seq.Name, time.UnixMilli(at).UTC().Format(time.DateTime)).
+			WithDetail("The sequence never moves backward. Until the clock catches up, its values are unique but do not encode the time of their allocation.").
+			WithHint("Set an earlier \"epoch\" or a larger \"shift\" with ALTER SEQUENCE ... SET. If another generator created the existing IDs, use the same epoch and shift as that generator."))
+	}
+}
+
+// warnRowsInRange warns if a column that a newly shuffled sequence fills already has a value in the sequence's range.
+// It reads only the tables that the current role owns, so that the warning reveals nothing about other tables.
+func (s *executor) warnRowsInRange(seq *engine.Sequence) error {
+	for _, t := range s.tablesUsing(seq) {
+		if !s.Authority().Owns(s.CurrentRole().OID, t.Owner) {
+			continue
+		}
+		if err := s.LockTable(t.OID, engine.AccessShare); err != nil {
+			return err
+		}
+		t, ok := s.Database().TableByOID(t.OID) // The table may have changed during the wait.
+		if !ok {
+			continue
+		}
+		for i, c := range t.Columns {
+			if _, err := sequenceTypeOf(pgtypes.OID(c.Type)); err != nil || !s.fillsColumn(seq, t, i) {
+				continue
+			}
+			found, err := query.ColumnHasValueBetween(s.Evaluator(), t, int16(i+1), seq.Params.Min, seq.Params.Max)
+			if err != nil {
+				return err
+			}
+			if found {
+				s.Notice(sqlstate.Warningf(sqlstate.Warning, "column \"%s\" of table \"%s\" already contains values in the range of shuffled sequence \"%s\"", c.Name, t.Name, seq.Name).
+					WithDetail("The sequence can return any value from %d to %d, so inserts can fail with duplicate keys.", seq.Params.Min, seq.Params.Max).
+					WithHint("To prevent that, " + newRangeHint))
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// warnShuffledKeys warns about the possible key columns that the statement has connected to a shuffled sequence, and
+// about such columns that it has made part of the primary key. It runs last, because one statement can add both a
+// shuffled column and another primary key.
+func (s *executor) warnShuffledKeys() {
+	for _, pair := range s.shuffled {
+		t, seq, now := s.shuffledColumns(s.Database(), pair)
+		old, _, before := s.shuffledColumns(s.atStart, pair)
+		for _, n := range now {
+			connected := !slices.Contains(before, n)
+			if connected && query.MayBeKey(t, n) ||
+				!connected && slices.Contains(query.PrimaryKey(t), n) && !slices.Contains(query.PrimaryKey(old), n) {
+				s.Notice(query.ShuffledKeyWarning(t, n, seq))
+			}
+		}
+	}
+}
+
+// shuffledColumns looks up a table and a sequence. If the sequence is shuffled, it also returns the numbers of the
+// columns that the sequence fills.
+func (s *executor) shuffledColumns(db *engine.Database, pair [2]engine.OID) (t *engine.Table, seq *engine.Sequence, columns []int16) {
+	t, hasTable := db.TableByOID(pair[0])
+	seq, hasSequence := db.SequenceByOID(pair[1])
+	if hasTable && hasSequence && seq.Values() == engine.ShuffledValues {
+		for i := range t.Columns {
+			if s.fillsColumn(seq, t, i) {
+				columns = append(columns, int16(i+1))
+			}
+		}
+	}
+	return t, seq, columns
+}
+
+// tablesUsing returns the table that owns a sequence, and the tables that use the sequence in a column default.
+func (s *executor) tablesUsing(seq *engine.Sequence) (tables []*engine.Table) {
+	db := s.Database()
+	db.DefaultUsers(seq.OID, func(t *engine.Table) bool {
+		if t.OID != seq.OwnedBy.Table {
+			tables = append(tables, t)
+		}
+		return true
+	})
+	// A default that passes the name as text has no dependency on the sequence, so no index lists its table.
+	for t := range db.Tables {
+		for i := range t.Columns {
+			if s.sequenceNamedByDefault(&t.Columns[i]) == seq.OID && t.OID != seq.OwnedBy.Table && !slices.Contains(tables, t) {
+				tables = append(tables, t)
+			}
+		}
+	}
+	if t, ok := db.TableByOID(seq.OwnedBy.Table); ok {
+		tables = slices.Insert(tables, 0, t)
+	}
+	return tables
+}
+
+// fillsColumn reports whether the column with index i owns the sequence, or has just a call of nextval on the sequence
+// as its default.
+func (s *executor) fillsColumn(seq *engine.Sequence, t *engine.Table, i int) bool {
+	c := &t.Columns[i]
+	return !c.Dropped && (seq.OwnedBy.Table == t.OID && int(seq.OwnedBy.Column) == i+1 || s.defaultSequence(c) == seq.OID)
+}

@@ -1,0 +1,103 @@
+package function
+
+import (
+	"seqd/engine"
+	"seqd/engine/acl"
+	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
+	"seqd/server/sql/pgtypes"
+)
+
+func init() {
+	register(map[string]Func{
+		"nextval_oid": func(s Session, _ *Call, a []Value) (Value, error) {
+			return integerOr(s.NextVal(engine.OID(a[0].OID())))
+		},
+		"currval_oid": func(s Session, _ *Call, a []Value) (Value, error) {
+			return integerOr(s.CurrVal(engine.OID(a[0].OID())))
+		},
+		"seqd.advance": func(s Session, _ *Call, a []Value) (Value, error) {
+			return integerOr(s.Advance(engine.OID(a[0].OID()), a[1].Int()))
+		},
+		"seqd.nextval_range": nextvalRange,
+		"lastval":            func(s Session, _ *Call, _ []Value) (Value, error) { return integerOr(s.LastVal()) },
+		"setval_oid": func(s Session, _ *Call, a []Value) (Value, error) {
+			return integerOr(s.SetVal(engine.OID(a[0].OID()), a[1].Int(), true))
+		},
+		"setval3_oid": func(s Session, _ *Call, a []Value) (Value, error) {
+			return integerOr(s.SetVal(engine.OID(a[0].OID()), a[1].Int(), a[2].Bool()))
+		},
+		"pg_sequence_last_value": sequenceLastValue,
+		"pg_sequence_parameters": sequenceParameters,
+		"pg_get_sequence_data":   sequenceData,
+	})
+}
+
+// IdentityValue implements nextval for identity columns. Unlike nextval, it requires no privilege on the sequence:
+// permission to insert rows is sufficient.
+var IdentityValue = &Implementation{Func: func(s Session, _ *Call, a []Value) (Value, error) {
+	return integerOr(s.IdentityValue(engine.OID(a[0].OID())))
+}}
+
+func nextvalRange(s Session, _ *Call, a []Value) (Value, error) {
+	first, last, err := s.NextValRange(engine.OID(a[0].OID()), a[1].Int())
+	if err != nil {
+		return Value{}, err
+	}
+	return pgtypes.NewRecord(&pgtypes.RecordValue{
+		Fields: []Value{pgtypes.NewInt(first), pgtypes.NewInt(last)}, Types: []pgtypes.OID{pgtypes.Int8, pgtypes.Int8},
+	}), nil
+}
+
+func integerOr(n int64, err error) (Value, error) {
+	if err != nil {
+		return Value{}, err
+	}
+	return pgtypes.NewInt(n), nil
+}
+
+func sequenceLastValue(s Session, _ *Call, a []Value) (Value, error) {
+	if err := s.Allow(engine.OID(a[0].OID()), acl.Usage|acl.Select); err != nil {
+		return Value{}, err
+	}
+	st, err := s.SequenceState(engine.OID(a[0].OID()))
+	if err != nil || !st.IsCalled {
+		return Value{}, err
+	}
+	return pgtypes.NewInt(st.LastValue), nil
+}
+
+// sequenceData implements pg_get_sequence_data. The fields are NULL if the relation is not a sequence, or if the
+// current role lacks the SELECT privilege on it.
+func sequenceData(s Session, c *Call, a []Value) (Value, error) {
+	row := make([]Value, 2)
+	oid := engine.OID(a[0].OID())
+	if _, ok := s.Database().SequenceByOID(oid); ok && s.Allow(oid, acl.Select) == nil {
+		st, err := s.SequenceState(oid)
+		if err != nil {
+			return Value{}, err
+		}
+		row[0], row[1] = pgtypes.NewInt(st.LastValue), pgtypes.NewBool(st.IsCalled)
+	}
+	return RecordOf(c.Fn.Out, row), nil
+}
+
+func sequenceParameters(s Session, c *Call, a []Value) (Value, error) {
+	seq, ok := s.Database().SequenceByOID(engine.OID(a[0].OID()))
+	if !ok {
+		return Value{}, sqlstate.Errorf(sqlstate.InternalError, "cache lookup failed for sequence %d", a[0].OID())
+	}
+	if err := s.Allow(seq.OID, acl.Usage|acl.Select|acl.Update); err != nil {
+		return Value{}, err
+	}
+	p := seq.Params
+	typ := map[sequence.Type]pgtypes.OID{sequence.SmallInt: pgtypes.Int2, sequence.Integer: pgtypes.Int4, sequence.BigInt: pgtypes.Int8}[p.Type]
+	r := &pgtypes.RecordValue{Fields: []Value{
+		pgtypes.NewInt(p.Start), pgtypes.NewInt(p.Min), pgtypes.NewInt(p.Max), pgtypes.NewInt(p.Increment),
+		pgtypes.NewBool(p.Cycle), pgtypes.NewInt(p.Cache), pgtypes.NewInt(int64(typ)),
+	}}
+	for _, o := range c.Fn.Out {
+		r.Types = append(r.Types, o.Type)
+	}
+	return pgtypes.NewRecord(r), nil
+}

@@ -1,0 +1,259 @@
+package function
+
+import (
+	"math"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
+	"seqd/server/sql/keyext"
+	"seqd/server/sql/namespace"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
+)
+
+func init() {
+	register(map[string]Func{"seqd.resume": resume, "seqd.resume_keys": resumeOnlyKeys, "seqd.end_hold": endHold})
+	registerSets(map[string]SetFunc{"seqd.suspended_sequences": suspendedSequences})
+}
+
+// ownedSequence returns the sequence that a regclass names, if the current role owns it.
+func ownedSequence(s Session, name Value) (*engine.Sequence, error) {
+	seq, err := s.Sequence(engine.OID(name.OID()))
+	if err == nil && !(engine.Access{Catalog: s.Catalog(), Database: s.Database()}).Owns(CurrentRole(s), seq.Owner) {
+		return nil, namespace.Denied("must be owner of sequence %s", seq.Name)
+	}
+	return seq, err
+}
+
+// schemaAndName returns the schema of a sequence, and the sequence's qualified name for use in SQL.
+func schemaAndName(db *engine.Database, seq *engine.Sequence) (schema, qualified string) {
+	if in, ok := db.SchemaByOID(seq.Schema); ok {
+		schema = in.Name
+	}
+	return schema, parser.QuoteIdent(schema) + "." + parser.QuoteIdent(seq.Name)
+}
+
+// resumption is a call of seqd.resume or seqd.resume_keys. Both return false if there was nothing to resume.
+//
+// Invariant: a skip is applied or is an error, whether or not the sequence is suspended.
+type resumption struct {
+	s        Session
+	seq      *engine.Sequence
+	skip     uint64
+	cause    engine.Cause
+	ordinary bool // The skip applies to the ordinary counter too.
+	skipped  bool // The call has skipped values.
+}
+
+func newResumption(s Session, a []Value) (*resumption, error) {
+	seq, err := ownedSequence(s, a[0])
+	if err != nil {
+		return nil, err
+	}
+	skip := a[1].Int()
+	if skip < 0 {
+		return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "skip must not be negative: %d", skip)
+	}
+	if err := checkHasSecret(s, seq); err != nil {
+		return nil, err
+	}
+	cause, err := new(keyext.Reader).Suspension(s, seq)
+	return &resumption{s: s, seq: seq, skip: uint64(skip), cause: cause}, err
+}
+
+// checkHasSecret returns an error if a sequence lacks its secret. No skip helps then, because the values of another
+// secret are scattered over the whole range.
+func checkHasSecret(s Session, seq *engine.Sequence) error {
+	if cause := s.Database().Suspension(seq); cause.OfSecret() {
+		_, name := schemaAndName(s.Database(), seq)
+		return cause.Err(seq, name)
+	}
+	return nil
+}
+
+// resume implements seqd.resume. The skip also applies to the ordinary counter, unless only the keys are suspended
+// and there is no hold.
+func resume(s Session, _ *Call, a []Value) (Value, error) {
+	r, err := newResumption(s, a)
+	if err != nil {
+		return Value{}, err
+	}
+	if err := r.warnIfUnchecked(true); err != nil {
+		return Value{}, err
+	}
+	held := r.cause == engine.Held
+	r.ordinary = !r.cause.OfKeys() || s.Catalog().OnHold()
+	// Nodes can fill their caches during a hold, with values below the position that the operator has checked.
+	if r.skip > 0 && r.ordinary || held && r.seq.Order == engine.OrderNode {
+		if err := s.LockKeysAndSequence(r.seq.OID); err != nil {
+			return Value{}, err
+		}
+		if _, err := s.Skip("seqd.resume", r.seq.OID, r.checkedSkip, true); err != nil {
+			return Value{}, err
+		}
+		r.skipped = r.skip > 0
+	}
+	resumed, err := r.finish()
+	if err != nil || !held {
+		return pgtypes.NewBool(resumed), err
+	}
+	tx, err := s.CatalogChanges("seqd.resume")
+	if err != nil {
+		return Value{}, err
+	}
+	return pgtypes.NewBool(true), tx.ResumeHeld(r.seq.OID)
+}
+
+// resumeOnlyKeys implements seqd.resume_keys. It leaves the sequence held, because scripts call it after a load.
+func resumeOnlyKeys(s Session, _ *Call, a []Value) (Value, error) {
+	r, err := newResumption(s, a)
+	if err != nil {
+		return Value{}, err
+	}
+	if err := r.checkKeyed(); err != nil && r.skip > 0 {
+		return Value{}, err
+	}
+	if err := r.warnIfUnchecked(false); err != nil {
+		return Value{}, err
+	}
+	if r.cause == engine.Held {
+		_, name := schemaAndName(s.Database(), r.seq)
+		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "sequence \"%s\" is still held", r.seq.Name).WithHint("%s", r.cause.Hint(name)))
+	}
+	resumed, err := r.finish()
+	return pgtypes.NewBool(resumed), err
+}
+
+// warnIfUnchecked warns if the call resumes what a restore has left, although nothing has compared it with the IDs in
+// use. A sequence with keys is judged by those alone, because few applications use its ordinary counter too. The argument
+// says whether the call also ends the hold of that counter.
+func (r *resumption) warnIfUnchecked(endsHold bool) error {
+	if r.skip > 0 || (r.cause != engine.Held && r.cause != engine.LostAllocations) {
+		return nil
+	}
+
+	tx, err := r.s.CatalogChanges("seqd.resume")
+	if err != nil {
+		return err
+	}
+	if err := r.s.CatchUp(); err != nil {
+		return err
+	}
+	keys, err := r.s.Counters(r.seq.OID)
+	if err != nil {
+		return err
+	}
+
+	const remedy = "Before clients use the sequence, run seqd advance, or "
+	switch {
+	case tx.ResumesKeys(r.seq.OID) && keys.Len() > 0, len(tx.LoadedKeys(r.seq)) > 0:
+	case keys.Stale():
+		r.s.Notice(sqlstate.Warningf(sqlstate.Warning, "the keys of sequence \"%s\" are resumed, but none has been loaded since the restore", r.seq.Name).
+			WithDetail("Each key continues from the restored data, and repeats any values that were returned later.").
+			WithHint(remedy + "insert the last value of every key into sequence_keys."))
+	case !endsHold || r.cause != engine.Held || keys.Len() > 0 || r.seq.Params.Cycle:
+	case !tx.AdvancedInHold(r.seq, r.s.Replicated(r.seq.OID)):
+		r.s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" is resumed, but has not been advanced since the restore", r.seq.Name).
+			WithDetail("If its IDs are in use anywhere, it can return them again.").
+			WithHint(remedy + "pass the IDs in use to seqd.advance or seqd.advance_shuffled."))
+	}
+	return nil
+}
+
+// checkKeyed returns an error if the sequence cannot have keys, and no dump has announced any.
+func (r *resumption) checkKeyed() *sqlstate.Error {
+	if db := r.s.Database(); !db.HasKeysExtension() && db.Suspension(r.seq) == "" {
+		return engine.ErrNoKeysExtension()
+	}
+	return engine.CheckKeyed(r.seq)
+}
+
+// finish calls resumeKeys. It warns if the call has only skipped values, as when a script runs a second time.
+func (r *resumption) finish() (bool, error) {
+	resumed, err := r.resumeKeys()
+	if err == nil && r.skipped && r.cause == "" && !resumed {
+		r.s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" was not suspended, but skips %d values", r.seq.Name, r.skip).
+			WithDetail("A skip applies even if there is nothing to resume, so repeating it leaves another gap.").
+			WithHint("To skip values only once, resume only the sequences in seqd.suspended_sequences."))
+	}
+	return resumed, err
+}
+
+// resumeKeys resumes and skips the keys, if the sequence can have any.
+func (r *resumption) resumeKeys() (bool, error) {
+	db := r.s.Database()
+	if kept := db.KeptKeys(r.seq.OID); kept.Suspended || (kept.Offset != 0 && r.skip > 0) {
+		err := changeKeptKeys(r.s, "seqd.resume", r.seq, func(kept *engine.DumpedKeys) {
+			kept.Suspended = false
+			kept.Offset += min(r.skip, math.MaxUint64-kept.Offset)
+		})
+		if err != nil || db.Suspension(r.seq) == "" { // Otherwise a dump has suspended the sequence too.
+			return kept.Suspended, err
+		}
+	}
+
+	if r.cause == "" && r.skip == 0 || r.checkKeyed() != nil {
+		return false, nil
+	}
+	resumed, skipped, err := r.s.ResumeKeys(r.seq, r.skip)
+	r.skipped = r.skipped || skipped
+	if err == nil && r.skip > 0 {
+		notice := sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" also skip %d values", r.seq.Name, r.skip).
+			WithHint("When all keys that were lost exist again, call seqd.remove_key_offset.")
+		if !r.ordinary {
+			notice = notice.WithDetail("Only keys skip values. To move nextval without a key, call seqd.advance.")
+		}
+		r.s.Notice(notice)
+	}
+	return resumed, err
+}
+
+// checkedSkip is an engine.SkipCount that rejects a skip to the limit of the sequence.
+func (r *resumption) checkedSkip(seq *engine.Sequence, at sequence.State) (uint64, error) {
+	if left := seq.Params.ValuesLeft(at); r.skip > 0 && r.skip >= left {
+		return 0, sqlstate.Errorf(sqlstate.SequenceGeneratorLimitExceeded, "cannot skip %d values of sequence \"%s\", which has %d left before its limit", r.skip, seq.Name, left).
+			WithHint("Pass a smaller skip, or extend the sequence's range. To skip only the values of keys, call seqd.resume_keys.")
+	}
+	return r.skip, nil
+}
+
+// endHold implements seqd.end_hold. It returns false if there is no hold.
+func endHold(s Session, _ *Call, _ []Value) (Value, error) {
+	if !(engine.Access{Catalog: s.Catalog(), Database: s.Database()}).Superuser(CurrentRole(s)) {
+		return Value{}, namespace.Denied("must be superuser to end the hold")
+	}
+	tx, err := s.CatalogChanges("seqd.end_hold")
+	if err != nil || !tx.Catalog().OnHold() {
+		return pgtypes.NewBool(false), err
+	}
+	return pgtypes.NewBool(true), tx.EndHold()
+}
+
+// suspendedSequences implements seqd.suspended_sequences.
+func suspendedSequences(s Session, c *Call, _ []Value) (Set, error) {
+	defer s.IgnoreReads()()
+	var reader keyext.Reader
+	var sequences []*engine.Sequence
+	var causes []engine.Cause
+	db := s.Database()
+	for seq := range db.Sequences {
+		cause, err := reader.Suspension(s, seq)
+		if err != nil {
+			return nil, err
+		}
+		if cause != "" {
+			sequences, causes = append(sequences, seq), append(causes, cause)
+		}
+	}
+	return func() (Value, bool, error) {
+		if len(sequences) == 0 {
+			return Value{}, false, nil
+		}
+		seq, cause, text := sequences[0], causes[0], pgtypes.NewText
+		sequences, causes = sequences[1:], causes[1:]
+		schema, name := schemaAndName(db, seq)
+		return RecordOf(c.Out, []Value{s.Regclass(seq.OID), text(schema), text(seq.Name),
+			text(cause.Missing()), text(string(cause)), text(cause.Reason()), text(cause.Hint(name))}), true, nil
+	}, nil
+}

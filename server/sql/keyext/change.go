@@ -1,0 +1,95 @@
+package keyext
+
+import (
+	"seqd/engine"
+	"seqd/engine/acl"
+	"seqd/protocol/invisible"
+	"seqd/protocol/sqlstate"
+	"seqd/server/sql/pgtypes"
+)
+
+// Transaction is a session that can change keys. The changes take effect when its transaction commits.
+type Transaction interface {
+	Session
+	// Changes returns the transaction's pending changes.
+	Changes() *engine.Tx
+	// Grow fails if the pending changes, and that many more bytes of rows in t, do not fit in memory.
+	Grow(t *engine.Table, bytes int) error
+}
+
+// Insert loads a row of the table, which must not contain NULL. It creates the row's key or moves it forward.
+func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
+	return change(s, row, func(seq *engine.Sequence, key string, value int64) error {
+		if keys := AnnouncedByKey(key); keys != (engine.DumpedKeys{}) {
+			if t == Keys && s.RestoringDump() && engine.CheckKeyed(seq) != nil {
+				return nil // A restore suspends the keys of every plain sequence. If the source has real keys, their rows fail.
+			}
+			if t == Keys && s.AnnouncementLoaded(seq, keys) {
+				return nil
+			}
+			return CheckNotReserved(key)
+		}
+		// A dump's stronger lock comes first. It could deadlock with RaiseOffset if it waited while holding LoadLock.
+		if err := s.KeyLoaded(t, seq, key, value); err != nil {
+			return err
+		}
+		if err := applyOffset(s, seq, key, value); err != nil {
+			return err
+		}
+		if t == Requests {
+			return s.Changes().LoadRequest(seq, key, row[RequestColumn].Text(), value, !s.RestoringDump())
+		}
+		return s.Changes().LoadKey(seq, key, value)
+	})
+}
+
+// InvisibleWarning returns a warning if the key or the request ID of an inserted row has an invisible character, and
+// otherwise nil. A dump needs no warning, because it has the keys exactly as they were stored.
+func (t Table) InvisibleWarning(s Session, row []pgtypes.Value) *sqlstate.Error {
+	what, text := "key", row[KeyColumn].Text()
+	effect := "A call without that character uses another key, which can return values that are in use."
+	found := invisible.Describe(text)
+	if found == "" && t == Requests {
+		what, text = "request ID", row[RequestColumn].Text()
+		effect = "A retry without that character counts as a new request, and gets another value."
+		found = invisible.Describe(text)
+	}
+	if found == "" || s.LoadsPgDump() {
+		return nil
+	}
+	return sqlstate.Warningf(sqlstate.Warning, "%s %q %s", what, text, found).
+		WithDetail("The character is stored as part of the %s. %s Later rows of this statement are not checked.", what, effect).
+		WithHint("Unless the character is intended, remove it from the data, and load the rows again.")
+}
+
+// Delete deletes a row that a scan of the table has returned. Deleting a key also deletes its requests.
+func (t Table) Delete(s Transaction, row []pgtypes.Value) error {
+	if t == Keys {
+		return change(s, row, s.Changes().DeleteKey)
+	}
+	return change(s, row, func(seq *engine.Sequence, key string, value int64) error {
+		return s.Changes().DeleteRequest(seq, key, row[RequestColumn].Text(), value)
+	})
+}
+
+// change checks the privileges on a row's sequence, passes the row to record, and accounts for its memory.
+func change(s Transaction, row []pgtypes.Value, record func(seq *engine.Sequence, key string, value int64) error) error {
+	seq, err := s.Sequence(engine.OID(row[SequenceColumn].OID()))
+	if err != nil {
+		return err
+	}
+	if err := s.Allow(seq.OID, acl.Update); err != nil {
+		return err
+	}
+	if err := record(seq, row[KeyColumn].Text(), row[len(row)-1].Int()); err != nil {
+		return err
+	}
+	// The keys of a sequence count as one table of the sequence's owner.
+	if err := s.Grow(&engine.Table{OID: seq.OID, Owner: seq.Owner}, 0); err != nil {
+		return sqlstate.New(sqlstate.OutOfMemory, "out of memory for uncommitted changes to keys and requests").
+			WithDetail("Until COMMIT, changes to sequence_keys and sequence_requests count toward table memory, like uncommitted changes to other tables.").
+			WithHint("Change fewer keys in one transaction, or increase --table-memory. " +
+				"To restore a dump of any size, use COPY instead of INSERT, and omit --single-transaction.")
+	}
+	return nil
+}

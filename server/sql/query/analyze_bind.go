@@ -1,0 +1,99 @@
+package query
+
+import (
+	"cmp"
+	"strings"
+
+	"seqd/protocol/sqlstate"
+	"seqd/server/sql/function"
+	"seqd/server/sql/pgtypes"
+)
+
+// bind finds the call's implementation and fills in its function.Call. A PostgreSQL function that seqd does not
+// support is rejected with 0A000 (feature_not_supported).
+func (a *analyzer) bind(c *callExpr) error {
+	c.Result, c.Args = c.t, typesOf(c.args)
+	a.noteFunction(c.Fn)
+	if err := a.checkIsolated(c.Fn); err != nil {
+		return err
+	}
+	if c.Fn.Source == "array_sort" && len(c.Args) > 0 && !ordered(c.Args[0]) {
+		c.impl = alwaysFailing(sqlstate.Errorf(sqlstate.FeatureNotSupported, "could not identify a comparison function for type %s",
+			pgtypes.Format(pgtypes.ElemOf(c.Args[0]))))
+		return nil
+	}
+	a.readsDefinitions = a.readsDefinitions || !a.lax && readsDefinition(c.Fn.Name)
+	if c.impl = function.Find(c.Fn); c.impl != nil {
+		if a.s != nil && a.s.Database().UnicodeCase() {
+			a.bindUnicode(c)
+		}
+		return nil
+	}
+	if strings.Contains(c.Fn.Source, "_populate_record") && pgtypes.IsTableRow(c.t) {
+		a.bindPopulate(c)
+		return nil
+	}
+	if c.Fn.Body != "" {
+		return a.sqlBody(c)
+	}
+	what := "function " + signature([]string{c.Fn.Name}, nil, c.Fn.Args)
+	if c.op != "" {
+		what = "operator " + c.op
+		if typ := cmp.Or(pgtypes.OpaqueIn(c.Args[0]), pgtypes.OpaqueIn(c.Args[len(c.Args)-1])); typ != 0 && !a.lax {
+			return pgtypes.OpaqueError(what, typ)
+		}
+	}
+	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s is not supported", what).
+		WithHint("This server implements a subset of PostgreSQL's built-in functions and operators.")
+	if a.lax {
+		c.impl = alwaysFailing(err)
+		return nil
+	}
+	return err
+}
+
+// bindUnicode switches a call to the implementation that follows the database's LC_CTYPE, unless an argument has the
+// collation "C".
+func (a *analyzer) bindUnicode(c *callExpr) {
+	if impl := function.FindUnicode(c.Fn); impl != nil && !a.inheritsCollationC(c) {
+		c.impl = impl
+	}
+}
+
+// inheritsCollationC reports whether an operand of e has the collation "C". A COLLATE clause and the type name give that
+// collation, and only strings pass it on. The condition of a CASE, for example, does not.
+func (a *analyzer) inheritsCollationC(e expr) (found bool) {
+	visitChildren(e, func(operand *expr) {
+		if x := *operand; x != nil && !found {
+			t := x.typ()
+			found = a.collatedC[x] || t == pgtypes.Name ||
+				(isCollatedString(t) || category(t) == 'A') && a.inheritsCollationC(x)
+		}
+	})
+	return found
+}
+
+// noteCollatedC records that an expression has the collation "C".
+func (a *analyzer) noteCollatedC(e expr) {
+	if a.collatedC == nil {
+		a.collatedC = map[expr]bool{}
+	}
+	a.collatedC[e] = true
+}
+
+// needsCollate reports whether a COLLATE clause can affect the result of an analyzed expression. Deparsed text lacks
+// the clause, so the expression must then be stored as written.
+func (a *analyzer) needsCollate() bool { return a.collatedC != nil && a.s.Database().UnicodeCase() }
+
+// alwaysFailing returns an implementation that fails with err whenever it is called.
+func alwaysFailing(err error) *function.Implementation {
+	return &function.Implementation{
+		Func: func(function.Session, *function.Call, []value) (value, error) { return value{}, err },
+		Set:  func(function.Session, *function.Call, []value) (function.Set, error) { return nil, err },
+	}
+}
+
+// readsDefinition reports whether a built-in function shows a comment, a definition, or whether an object exists.
+func readsDefinition(name string) bool {
+	return strings.HasSuffix(name, "_description") || strings.HasPrefix(name, "to_reg") || strings.HasPrefix(name, "pg_get_") && strings.HasSuffix(name, "def")
+}

@@ -1,0 +1,180 @@
+package query
+
+import (
+	"cmp"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+	"seqd/server/sql/namespace"
+	"seqd/server/sql/parser"
+	"seqd/server/sql/pgtypes"
+)
+
+// A stored expression names a user-defined function by its OID (see engine.FunctionMark). Renames, the search path
+// and later overloads therefore cannot change its meaning.
+
+// userCall writes the call of a user-defined function, without the arguments that it leaves to their defaults.
+func (d *deparser) userCall(n *callExpr) {
+	d.put(engine.FunctionMark(n.user.fn.OID), "(")
+	for i, w := range n.user.written {
+		if i > 0 {
+			d.put(", ")
+		}
+		if w.variadic {
+			d.put("VARIADIC ")
+		}
+		if w.name != "" {
+			d.put(parser.QuoteIdent(w.name), " => ")
+		}
+		arg := n.args[w.place]
+		if domain, ok := arg.(*domainExpr); ok {
+			shown := *domain
+			shown.asked, arg = true, &shown
+		} else if *arg.noted() == baseOnly { // With the cast, the call stays valid if the type of a column changes.
+			arg = &relabelExpr{info: info{t: arg.typ(), mod: -1}, arg: arg}
+		}
+		d.expr(arg, true)
+	}
+	d.put(")")
+}
+
+// storedSQL converts a stored expression to SQL text. A user-defined function becomes a quoted identifier that
+// contains its mark.
+func storedSQL(s Session, text string) string {
+	return pgtypes.ReplaceMarks(text, func(oid pgtypes.OID) string {
+		if engine.IsFunctionOID(engine.OID(oid)) {
+			return `"` + pgtypes.Mark(oid) + `"`
+		}
+		return namespace.NameTypes(catalogSession{s}, pgtypes.Mark(oid))
+	})
+}
+
+// bindFunctions replaces the identifiers that storedSQL made with names that the analyzer resolves by OID.
+func bindFunctions(s Session, x parser.Expr) {
+	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
+		c, ok := x.(*parser.FuncCall)
+		if !ok || len(c.Name) != 1 {
+			return
+		}
+		for _, oid := range engine.FunctionsIn(c.Name[0]) {
+			if fn, ok := s.Database().FunctionByOID(oid); ok && c.Name[0] == engine.FunctionMark(oid) {
+				c.Name = []string{boundPrefix + strconv.FormatUint(uint64(oid), 10), fn.Name}
+			}
+		}
+	})
+}
+
+// StoredAsWritten returns the text to store for an expression that CanonicalText cannot deparse. It replaces the
+// names of user-defined functions and types in written with their marks. t is the table whose columns the
+// expression can use, or nil.
+func StoredAsWritten(s Session, written string, t *engine.Table) string {
+	return (&analyzer{s: s}).markFunctions(written, t)
+}
+
+func (a *analyzer) markFunctions(written string, t *engine.Table) string {
+	if t == nil {
+		return a.markFunctionsIn(written, &level{})
+	}
+	return a.markFunctionsIn(written, rowLevel(newHeapRelation(a.s.Database(), t)))
+}
+
+func (a *analyzer) markFunctionsIn(written string, l *level) string {
+	x, err := parseTarget(written)
+	if err != nil {
+		return written
+	}
+	sc := &scope{level: l, a: &analyzer{s: a.s, value: a.value, cells: a.cells, lax: true}}
+	e, err := sc.expr(x)
+	if err != nil {
+		return written
+	}
+	names := portableLiterals(a.s, e, written)
+	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
+		if c, ok := x.(*parser.TypeCast); ok {
+			element := parser.TypeName{Names: c.Type.Names}
+			d, _ := namespace.ResolveAny(a.s, &element) // The expression has been analyzed.
+			if typ := cmp.Or(d.Domain, d.Type); pgtypes.ElemOf(typ) == 0 && (pgtypes.IsTableRow(typ) || engine.IsDefinedType(engine.OID(typ))) {
+				names[c.Type.Pos] = pgtypes.Mark(typ)
+			}
+		}
+		// A column loses its qualifier, because the table can be renamed. A trigger's level has OLD and NEW instead.
+		if c, ok := x.(*parser.ColumnRef); ok && !c.Star && len(c.Fields) > 1 && len(l.names) == 1 {
+			name := c.Fields[len(c.Fields)-1]
+			if slices.ContainsFunc(l.names[0].columns, func(c relColumn) bool { return c.name == name }) {
+				names[c.Pos] = parser.QuoteIdent(name)
+			}
+		}
+	})
+	for _, call := range sc.a.userCalls {
+		if !call.user.implied {
+			names[call.at] = engine.FunctionMark(call.user.fn.OID)
+		}
+	}
+	return replaceNames(written, names)
+}
+
+// portableLiterals returns the literals in the text of e whose meaning depends on settings such as TimeZone, in a form
+// that means the same in every session. The result is an argument for replaceNames.
+func portableLiterals(s Session, e expr, text string) map[parser.Pos]string {
+	literals, runes := map[parser.Pos]string{}, []rune(targetPrefix+text)
+	anyExpr(e, func(e expr) bool {
+		c, ok := e.(*constExpr)
+		if !ok || c.v.IsNull() || c.at < 1 || int(c.at) > len(runes) || runes[c.at-1] != '\'' {
+			return false
+		}
+		switch cmp.Or(pgtypes.ElemOf(c.t), c.t) {
+		case pgtypes.Date, pgtypes.Timestamp, pgtypes.Timestamptz, pgtypes.Time, pgtypes.Timetz, pgtypes.Interval:
+			literals[c.at] = "'" + portableSession{s}.Style().TextOf(c.t, c.v) + "'"
+		}
+		return false
+	})
+	return literals
+}
+
+// replaceable matches a possibly qualified name or a string literal at the start of a text.
+var replaceable = regexp.MustCompile(reference.String() + `|^'[^']*'`)
+
+// replaceNames replaces possibly qualified names and literals in an expression. The keys are their positions in the statement
+// that parseTarget makes of it.
+func replaceNames(text string, names map[parser.Pos]string) string {
+	places := make([]parser.Pos, 0, len(names))
+	for at := range names {
+		places = append(places, at)
+	}
+	slices.SortFunc(places, cmp.Compare)
+	runes := []rune(text)
+	var b strings.Builder
+	done := 0
+	for _, place := range places {
+		at := int(place) - 1 - len(targetPrefix)
+		if at < done || at >= len(runes) {
+			continue
+		}
+		const longestName = 1024
+		if old := replaceable.FindString(string(runes[at:min(at+longestName, len(runes))])); old != "" {
+			b.WriteString(string(runes[done:at]) + names[place])
+			done = at + len([]rune(old))
+		}
+	}
+	return b.String() + string(runes[done:])
+}
+
+// targetPrefix turns an expression into a statement.
+const targetPrefix = "SELECT "
+
+// parseTarget parses the SQL text of an expression.
+func parseTarget(text string) (parser.Expr, error) {
+	res, err := parser.Parse(targetPrefix + text)
+	if err != nil {
+		return nil, err
+	}
+	if sel, ok := res.Stmts[0].Stmt.(*parser.SelectStmt); ok && len(res.Stmts) == 1 && len(sel.Targets) == 1 {
+		return sel.Targets[0].Expr, nil
+	}
+	return nil, sqlstate.New(sqlstate.SyntaxError, "stored text is not a single expression")
+}

@@ -1,0 +1,175 @@
+package query
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"seqd/engine"
+	"seqd/engine/acl"
+	"seqd/protocol/sqlstate"
+	"seqd/server/sql/keyext"
+	"seqd/server/sql/syscat"
+)
+
+// DumpProgress records what the transaction of pg_dump has read.
+type DumpProgress struct {
+	Statement string // The text of the running statement.
+
+	comments, labels bool
+	schema           bool   // It has read pg_default_acl, as pg_dump does with any options.
+	keys             bool   // It has asked for the columns of sequence_keys, as pg_dump does only if it dumps the rows.
+	searched         string // The last statement that noteColumns has searched.
+	positions        dumpedPositions
+}
+
+// noteLookup is called when the running statement reads a system catalog through an index. Most lookups are by OID
+// and in a loop, and it does not ask for those whether the client is pg_dump.
+func noteLookup(s Session, catalog string, byName bool) {
+	if catalog == "pg_attribute" {
+		s.DumpProgress().noteColumns(s.Database())
+	} else if byName || namesDumpedSequences(catalog) {
+		if p := s.DumpProgress(); p != nil {
+			p.positions.note(s.Database(), catalog, p.Statement)
+		}
+	}
+}
+
+// noteColumns is called when the running statement reads pg_attribute. pg_dump lists the OIDs of all its tables in one
+// such statement. p may be nil.
+func (p *DumpProgress) noteColumns(db *engine.Database) {
+	if p == nil || p.keys || p.searched == p.Statement {
+		return
+	}
+	p.searched = p.Statement
+	if x, ok := db.Extension(keyext.Name); ok {
+		numbers := strings.FieldsFunc(p.Statement, func(r rune) bool { return !unicode.IsDigit(r) })
+		p.keys = slices.Contains(numbers, fmt.Sprint(uint32(keyext.Tables(db, x)[0].OID)))
+	}
+}
+
+// scanForDump scans pg_description or pg_seclabel for a dump, and returns nil for any other scan. The dump announces
+// the keys of each sequence, so that the server that loads it can tell whether they are missing. The announcement is
+// part of the sequence's comment. pg_dump reads the comments before the labels, so if it has not read them, it will not
+// write them, and the announcement becomes a label.
+func (r catalogRelation) scanForDump(s Session) (Scan, error) {
+	name, progress := r.t.Relation().Name, s.DumpProgress()
+	if progress == nil {
+		return nil, nil
+	}
+	progress.positions.note(s.Database(), name, progress.Statement)
+	switch name {
+	case "pg_attribute":
+		progress.noteColumns(s.Database())
+	case "pg_auth_members": // Only pg_dumpall reads it.
+		s.Catalog().Memberships(func(m *engine.Membership) bool {
+			warnOfMembership(s, m)
+			return true
+		})
+	case "pg_default_acl":
+		progress.schema = true
+		warnOfMaintain(s)
+	}
+	if name != "pg_description" && name != "pg_seclabel" {
+		return nil, nil
+	}
+	announced := map[engine.OID]engine.DumpedKeys{}
+	if name == "pg_description" || !progress.comments {
+		var reader keyext.Reader
+		for seq := range s.Database().Sequences {
+			keys, err := reader.DumpedKeys(s, seq)
+			if err != nil {
+				return nil, err
+			}
+			if keys != (engine.DumpedKeys{}) {
+				announced[seq.OID] = keys
+			}
+		}
+	}
+	if name == "pg_description" {
+		progress.comments = true
+		return rowsScan(r.t.ScanCommentsForDump(s, announced)), nil
+	}
+	progress.labels = true
+	return rowsScan(syscat.ScanLabelsForDump(s, announced)), nil
+}
+
+// checkDumpable keeps pg_dump from reading a position with which the copy could repeat values, if nothing in the dump
+// would show that. It returns an error or replaces the position, because pg_dump does not print warnings. pg_dump reads
+// all columns, comments and labels before the first position, in one transaction.
+func checkDumpable(s Session, oid engine.OID, position *int64, called *bool) error {
+	dump := s.DumpProgress()
+	if dump == nil || !dump.schema {
+		return nil
+	}
+	dump.positions.read = append(dump.positions.read, oid)
+	seq, ok := s.Database().SequenceByOID(oid)
+	switch {
+	case !ok:
+	case s.Catalog().Holds(s.Database(), oid):
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot dump suspended sequence \"%s\"", seq.Name).
+			WithDetail("%s", engine.Held.Reason()).WithHint("Follow the hint in seqd.suspended_sequences, or exclude the sequence.")
+	case s.Database().Suspension(seq) == engine.DefinitionDiffers: // An error would let any owner block the database's dumps.
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "suspended sequence \"%s\" is dumped as exhausted", seq.Name).WithDetail("%s", engine.DefinitionDiffers.Reason()))
+		if *position, *called = seq.Params.Max, true; seq.Params.Increment < 0 {
+			*position = seq.Params.Min
+		}
+	case dump.labels:
+	case seq.Values() == engine.ShuffledValues && (*called || *position != seq.Params.Start):
+		return errDumpWithoutLabel(seq)
+	case !dump.comments && !dump.keys:
+		if keys, err := new(keyext.Reader).DumpedKeys(s, seq); err != nil || keys == (engine.DumpedKeys{}) {
+			return err
+		}
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot dump sequence \"%s\" without comments and security labels", seq.Name).
+			WithDetail("The sequence has keys, which the dump omits. Only a comment or a label can show that they are missing.").
+			WithHint("Omit --no-comments or --no-security-labels, or dump the whole database.")
+	}
+	return nil
+}
+
+func errDumpWithoutLabel(seq *engine.Sequence) error {
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot dump shuffled sequence \"%s\" without its security label", seq.Name).
+		WithDetail("The copy would count through values that are already in use.").
+		WithHint("Omit --no-security-labels. To move the sequence to PostgreSQL, first give it a new range above its MAXVALUE, with MINVALUE, MAXVALUE, START and RESTART.")
+}
+
+// pg_dump and pg_dumpall omit some privileges, because they treat seqd as PostgreSQL 15. pg_dumpall always prints the
+// following warnings, but pg_dump prints them only in verbose mode.
+
+// warnOfMaintain sends a warning if the database has a grant of the MAINTAIN privilege.
+func warnOfMaintain(s Session) {
+	if grantsMaintain(s.Database()) {
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "the dump omits grants of the MAINTAIN privilege").
+			WithHint("Grant the privilege again after you restore the dump, or use seqd backup."))
+	}
+}
+
+// warnOfMembership sends a warning if a GRANT without INHERIT and SET options would have another effect than m.
+func warnOfMembership(s Session, m *engine.Membership) {
+	role, ok := s.Catalog().RoleByOID(m.Role)
+	member, exists := s.Catalog().RoleByOID(m.Member)
+	if !ok || !exists || !m.NoSet && m.Inherits(member) == member.Inherit {
+		return
+	}
+	s.Notice(sqlstate.Warningf(sqlstate.Warning, "the dump omits the INHERIT and SET options for the membership of role \"%s\" in role \"%s\"", member.Name, role.Name).
+		WithHint("After you restore the dump, grant the role again WITH INHERIT %t, SET %t.", m.Inherits(member), !m.NoSet))
+}
+
+// grantsMaintain reports whether a table's privileges or the default privileges of a database include MAINTAIN.
+func grantsMaintain(d *engine.Database) bool {
+	for o := range d.Objects {
+		var list acl.ACL
+		switch o := o.(type) {
+		case *engine.Table:
+			list = o.ACL
+		case *engine.DefaultACL:
+			list = o.ACL
+		}
+		if slices.ContainsFunc(list, func(i acl.Item) bool { return i.Granted&acl.Maintain != 0 }) {
+			return true
+		}
+	}
+	return false
+}
