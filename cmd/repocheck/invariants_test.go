@@ -65,7 +65,7 @@ func callGraph(t *testing.T) map[string][]*function {
 	byName := map[string][]*function{}
 	goFiles(t, func(path string, source []byte) {
 		dir := filepath.ToSlash(filepath.Dir(path))
-		if strings.HasSuffix(path, "_test.go") || !matchesAny("raftfsm* engine*", dir) || matchesAny("server/sql*", dir) {
+		if strings.HasSuffix(path, "_test.go") || !matchesAny("raftfsm* engine*", dir) {
 			return
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.SkipObjectResolution)

@@ -120,15 +120,26 @@ func (r *runner) deferred(ctx context.Context) error {
 	return r.runAll(ctx, jobs, programsAtOnce, routine)
 }
 
-// concurrent are the layers in which goroutines share memory. The rest of the engine starts none, which
+// concurrent reports whether goroutines share memory in a package. The engine and the rest of SQL start none, which
 // cmd/repocheck enforces.
-var concurrent = []string{"./protocol/...", "./raftfsm/...", "./server/...", "./server/sql/budget"}
-
-func (r *runner) race(ctx context.Context) error {
-	if len(r.patterns) == 0 {
-		r.patterns = concurrent
+func concurrent(pkg string) bool {
+	if strings.HasPrefix(pkg, "server/sql") {
+		return pkg == "server/sql/budget"
 	}
-	programs, err := r.prepare(ctx, "race", "-race")
+	layer, _, _ := strings.Cut(pkg, "/")
+	return layer == "protocol" || layer == "raftfsm" || layer == "server"
+}
+
+// race runs the quick tests under the race detector. Without patterns, it selects the concurrent packages.
+func (r *runner) race(ctx context.Context) error {
+	programs, err := list(ctx, r.patterns...)
+	if err != nil {
+		return err
+	}
+	if len(r.patterns) == 0 {
+		programs = slices.DeleteFunc(programs, func(p program) bool { return !concurrent(p.pkg) })
+	}
+	err = r.build(ctx, programs, "race", "-race")
 	if err != nil {
 		return err
 	}
